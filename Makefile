@@ -306,6 +306,14 @@ nemesis: all ## people chat over three servers while nodes and cables fail (root
 	@sh test/suites.sh "python3 test/nemesis/orders.py" "python3 test/nemesis/orders.py --pause 70" \
 	  "sh test/network.sh python3 test/nemesis/nemesis.py --rounds $(ROUNDS) $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(FAULTS)"
 
+.PHONY: overhead
+CALLS ?= 10000000
+ASAN_CALLS ?= $(CALLS)
+overhead: all ## sends through each binding beside the C API: rate, memory, leaks (CALLS, ASAN_CALLS, ONLY="Go ...")
+	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK))
+	@[ $(ASAN_CALLS) = 0 ] || $(MAKE) -j$(JOBS) --no-print-directory SAN=address build/address/libwkim.so
+	@CC="$(CC)" CXX="$(CXX)" python3 test/perf/overhead/overhead.py $(CALLS) $(ASAN_CALLS) $(ONLY)
+
 large-group: all ## a group of 100,000 members beside small channels
 	@python3 test/perf/large_group.py
 

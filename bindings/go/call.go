@@ -8,39 +8,103 @@ import (
 	"sync"
 )
 
+// A tag is the number of a pending call times chunkMessages, plus the place of a message in it.
+const chunkMessages = 512
+
+// pending is a call that waits for its answer, or a chunk of sends that waits for all of theirs.
+// While it is in calls.open its members are guarded by calls.mu.
+type pending struct {
+	tag     C.uint64_t
+	left    int           // answers still to come
+	results []Result      // of sends
+	one     [1]Result     // room for the results of Send
+	reply   *C.wkim_reply // of any other call
+	done    chan struct{} // gets one value when all is answered or the node has stopped
+}
+
+var spare = sync.Pool{New: func() any { return &pending{done: make(chan struct{}, 1)} }}
+
+func newPending() *pending { return spare.Get().(*pending) }
+
+func (p *pending) release() {
+	*p = pending{done: p.done}
+	spare.Put(p)
+}
+
 // calls are those under way, by their tag.
 type calls struct {
 	queue *queue
 	mu    sync.Mutex
 	tag   C.uint64_t
-	open  map[C.uint64_t]chan C.native_reply
+	open  map[C.uint64_t]*pending
 }
 
-func (c *calls) add() (C.uint64_t, chan C.native_reply) {
-	done := make(chan C.native_reply, 1)
+func (c *calls) add(p *pending, answers int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.tag++
-	c.open[c.tag] = done
-	return c.tag, done
+	c.tag += chunkMessages
+	p.tag, p.left = c.tag, answers
+	c.open[p.tag] = p
 }
 
-// remove gives the channel on which the call waits; nil: it has its answer.
-func (c *calls) remove(tag C.uint64_t) chan C.native_reply {
+// remove takes p out, so that no later answer reaches it.
+func (c *calls) remove(p *pending) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	done := c.open[tag]
-	delete(c.open, tag)
-	return done
+	if c.open[p.tag] == nil {
+		<-p.done
+	}
+	delete(c.open, p.tag)
+}
+
+// answered counts one answer; the caller holds c.mu.
+func (c *calls) answered(p *pending) {
+	if p.left--; p.left == 0 {
+		delete(c.open, p.tag)
+		p.done <- struct{}{}
+	}
+}
+
+// refuse answers the i-th send of p, which the library did not begin.
+func (c *calls) refuse(p *pending, i int, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p.results[i] = Result{Err: err}
+	c.answered(p)
+}
+
+// wait returns nil when p has all its answers.  In any case p is not open afterwards.
+func (c *calls) wait(ctx context.Context, p *pending) error {
+	select {
+	case <-p.done:
+		if p.left > 0 {
+			return stopped()
+		}
+	case <-ctx.Done():
+		if c.remove(p); p.left > 0 {
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 func (c *calls) settle(replies []C.native_reply) {
-	for _, r := range replies {
-		if done := c.remove(r.tag); done != nil {
-			done <- r
-		} else {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range replies {
+		r := &replies[i]
+		place := r.tag % chunkMessages
+		p := c.open[r.tag-place]
+		if p == nil {
 			C.wkim_reply_free(r.reply)
+			continue
 		}
+		if p.results != nil {
+			p.results[place] = takeResult(r)
+		} else {
+			p.reply = r.reply
+		}
+		c.answered(p)
 	}
 }
 
@@ -58,46 +122,43 @@ func (c *calls) end() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for tag, done := range c.open {
+	for tag, p := range c.open {
 		delete(c.open, tag)
-		close(done)
+		p.done <- struct{}{}
 	}
 }
 
-// call begins a call of the library and reads its answer.  A call whose context ends is not waited
-// for any more; the node may still do it.
-func call[T any](ctx context.Context, n *Node, begin func(*C.wkim_queue, C.uint64_t) C.wkim_error,
-	read func(*C.wkim_reply) T) (out T, err error) {
-	if err := ctx.Err(); err != nil {
-		return out, err
+// starter begins a call of the library that answers into this queue with this tag.
+type starter func(*C.wkim_queue, C.uint64_t) C.wkim_error
+
+// ask begins a call and waits until p has its answer.  A call whose context ends is not waited for
+// any more; the node may still do it.
+func (n *Node) ask(ctx context.Context, p *pending, begin starter) error {
+	if err := n.enter(ctx); err != nil {
+		return err
 	}
-	if !n.enter() {
-		return out, stopped()
-	}
-	tag, done := n.calls.add()
-	err = failure(begin(n.calls.queue.c, tag))
+	n.calls.add(p, 1)
+	err := failure(begin(n.calls.queue.c, p.tag))
 	n.leave()
 	if err != nil {
-		n.calls.remove(tag)
+		n.calls.remove(p)
+		return err
+	}
+	return n.calls.wait(ctx, p)
+}
+
+// call makes a call of the library and reads its answer.
+func call[T any](ctx context.Context, n *Node, begin starter, read func(*C.wkim_reply) T) (out T, err error) {
+	p := newPending()
+	defer p.release()
+	if err := n.ask(ctx, p, begin); err != nil {
 		return out, err
 	}
-	var r C.native_reply
-	select {
-	case r = <-done:
-	case <-ctx.Done():
-		if n.calls.remove(tag) != nil {
-			return out, ctx.Err()
-		}
-		r = <-done
+	defer C.wkim_reply_free(p.reply)
+	if err := replyError(p.reply); err != nil {
+		return out, err
 	}
-	if r.reply == nil {
-		return out, stopped()
-	}
-	defer C.wkim_reply_free(r.reply)
-	if r.code < 0 {
-		return out, &Error{Code(r.code), Reason(C.wkim_reply_reason(r.reply)), C.GoString(C.wkim_reply_error(r.reply))}
-	}
-	return read(r.reply), nil
+	return read(p.reply), nil
 }
 
 func nothing(*C.wkim_reply) struct{} { return struct{}{} }

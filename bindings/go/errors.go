@@ -90,7 +90,21 @@ func failure(e C.wkim_error) error {
 	if e.code >= 0 {
 		return nil
 	}
-	return &Error{Code: Code(e.code), Text: C.GoString(&e.text[0])}
+	words := e.text // a copy, or every e would be on the heap
+	return &Error{Code: Code(e.code), Text: C.GoString(&words[0])}
+}
+
+// replyError is the error that an answer holds, or nil.
+func replyError(r *C.wkim_reply) error {
+	code := C.wkim_reply_code(r)
+	if code >= 0 {
+		return nil
+	}
+	return &Error{Code(code), Reason(C.wkim_reply_reason(r)), C.GoString(C.wkim_reply_error(r))}
+}
+
+func invalid(format string, values ...any) error {
+	return &Error{Code: ErrInvalid, Text: fmt.Sprintf(format, values...)}
 }
 
 func stopped() error { return &Error{Code: ErrStopped, Text: "the node is closed"} }

@@ -43,7 +43,7 @@ func (e *events) current() []*reader {
 
 // change adds or removes a reader.  The node makes events only while somebody reads.
 func (e *events) change(n *Node, r *reader, add bool) bool {
-	if !n.enter() {
+	if n.enter(context.Background()) != nil {
 		return false
 	}
 	defer n.leave()

@@ -97,7 +97,7 @@ func ExampleNode_SetToken() {
 func ExampleNode_Metrics() {
 	node, end := begin(context.Background(), nil)
 	defer end()
-	text, err := node.Metrics()
+	text, err := node.Metrics(context.Background())
 	check(err)
 	fmt.Println(strings.HasPrefix(text, "# HELP "))
 	// Output: true

@@ -4,6 +4,7 @@ package wkim
 import "C"
 
 import (
+	"context"
 	"fmt"
 	"net"
 	"syscall"
@@ -56,7 +57,7 @@ func (n *Node) Attach(conn net.Conn) error {
 	if err != nil {
 		return err
 	}
-	if !n.enter() {
+	if n.enter(context.Background()) != nil {
 		syscall.Close(fd)
 		return stopped()
 	}

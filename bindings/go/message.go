@@ -51,37 +51,6 @@ func (m *Message) Text() string {
 	return c.Content
 }
 
-// Outgoing is a message to send.  Without From the system account speaks.
-type Outgoing struct {
-	From        string
-	To          Channel
-	Payload     []byte // Text makes one
-	ClientMsgNo string // empty: one is made
-	Topic       string
-	Flags       uint8
-	Expire      time.Duration // rounded up to seconds; 0: never
-}
-
-// Sent says where a message was stored.
-type Sent struct {
-	ID          int64
-	Seq         uint64
-	ClientMsgNo string
-}
-
-// Send returns when the message is on disk.
-func (n *Node) Send(ctx context.Context, m Outgoing) (Sent, error) {
-	s := C.wkim_send{channel_type: C.uint8_t(m.To.Type), flags: C.uint8_t(m.Flags),
-		expire_s: C.uint32_t((m.Expire + time.Second - 1) / time.Second)}
-	return call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
-		return C.native_send(n.c, s, m.From, m.To.ID, m.ClientMsgNo, m.Topic, first(m.Payload),
-			C.size_t(len(m.Payload)), q, tag)
-	}, func(r *C.wkim_reply) Sent {
-		sent := C.wkim_reply_sent(r)
-		return Sent{int64(sent.message_id), uint64(sent.message_seq), text(sent.client_msg_no)}
-	})
-}
-
 // Reply answers where m was written; to a person as the one it was written to.
 func (n *Node) Reply(ctx context.Context, m *Message, payload []byte) (Sent, error) {
 	if m.To.Type == PersonType {

@@ -4,6 +4,7 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <wkim/wkim.h>
 
 static inline wkim_slice native_text(_GoString_ s)
@@ -22,24 +23,42 @@ static inline wkim_error native_result(int code)
     return e;
 }
 
-/* An answer or event, with what is asked of each. */
+/* An answer or event.  That of a stored message is copied and freed here, which saves two calls
+ * from Go: its `reply` is NULL. */
 typedef struct native_reply {
     wkim_reply *reply;
     uint64_t tag;
-    int kind, code;
+    int64_t message_id;
+    uint64_t message_seq;
+    int kind;
+    uint8_t no_n, no[43]; /* client_msg_no */
 } native_reply;
+
+static inline void native_read(native_reply *out, wkim_reply *r)
+{
+    const wkim_sent *sent = wkim_reply_sent(r);
+
+    out->reply = r;
+    out->tag = wkim_reply_tag(r);
+    out->kind = wkim_reply_kind(r);
+    if (!sent || wkim_reply_code(r) != WKIM_OK || sent->client_msg_no.n > sizeof(out->no))
+        return;
+    out->message_id = sent->message_id;
+    out->message_seq = sent->message_seq;
+    out->no_n = (uint8_t)sent->client_msg_no.n;
+    memcpy(out->no, sent->client_msg_no.p, out->no_n);
+    out->reply = NULL;
+    wkim_reply_free(r);
+}
 
 /* Takes what is there, at most max; does not wait. */
 static inline int native_take(wkim_queue *q, native_reply *out, int max)
 {
+    wkim_reply *r;
     int n = 0;
 
-    while (n < max && wkim_queue_next(q, &out[n].reply, 0) == WKIM_OK) {
-        out[n].tag = wkim_reply_tag(out[n].reply);
-        out[n].kind = wkim_reply_kind(out[n].reply);
-        out[n].code = wkim_reply_code(out[n].reply);
-        n++;
-    }
+    while (n < max && wkim_queue_next(q, &r, 0) == WKIM_OK)
+        native_read(&out[n++], r);
     return n;
 }
 
@@ -78,19 +97,55 @@ static inline wkim_error native_metrics(wkim_node *n, char **out)
     return native_result(wkim_node_metrics(n, out));
 }
 
-/* s holds the numbers. */
-static inline wkim_error native_send(wkim_node *n, wkim_send s, _GoString_ from, _GoString_ channel,
-                                     _GoString_ client_msg_no, _GoString_ topic,
-                                     const uint8_t *payload, size_t payload_n, wkim_queue *q,
-                                     uint64_t tag)
+/* The numbers of a message.  In a chunk its five texts lie one behind the other from `at` on. */
+typedef struct native_row {
+    size_t at, from_n, to_n, no_n, topic_n, payload_n;
+    uint32_t expire_s;
+    uint8_t channel_type, flags;
+} native_row;
+
+static inline int native_send_row(wkim_node *n, const native_row *r, const void *from,
+                                  const void *to, const void *no, const void *topic,
+                                  const void *payload, wkim_queue *q, uint64_t tag)
 {
-    s.size = sizeof(s);
-    s.from_uid = native_text(from);
-    s.channel_id = native_text(channel);
-    s.client_msg_no = native_text(client_msg_no);
-    s.topic = native_text(topic);
-    s.payload = (wkim_slice){ payload, payload_n };
-    return native_result(wkim_message_send(n, &s, q, tag));
+    const wkim_send s = { .size = sizeof(s),
+                          .from_uid = { from, r->from_n },
+                          .channel_id = { to, r->to_n },
+                          .client_msg_no = { no, r->no_n },
+                          .topic = { topic, r->topic_n },
+                          .payload = { payload, r->payload_n },
+                          .expire_s = r->expire_s,
+                          .channel_type = r->channel_type,
+                          .flags = r->flags };
+
+    return wkim_message_send(n, &s, q, tag);
+}
+
+static inline wkim_error native_send(wkim_node *n, native_row r, _GoString_ from, _GoString_ to,
+                                     _GoString_ no, _GoString_ topic, const uint8_t *payload,
+                                     wkim_queue *q, uint64_t tag)
+{
+    return native_result(native_send_row(n, &r, _GoStringPtr(from), _GoStringPtr(to),
+                                         _GoStringPtr(no), _GoStringPtr(topic), payload, q, tag));
+}
+
+/* Sends rows from *next on, row i with tag + i.  After an error *next is the row that failed. */
+static inline wkim_error native_send_rows(wkim_node *n, const native_row *rows, size_t *next,
+                                          size_t end, const uint8_t *bytes, wkim_queue *q,
+                                          uint64_t tag)
+{
+    int rc = WKIM_OK;
+
+    wkim_calls_hold();
+    for (; rc == WKIM_OK && *next < end; *next += rc == WKIM_OK) {
+        const native_row *r = &rows[*next];
+        const uint8_t *from = bytes + r->at, *to = from + r->from_n, *no = to + r->to_n;
+        const uint8_t *topic = no + r->no_n;
+        rc = native_send_row(n, r, from, to, no, topic, topic + r->topic_n, q, tag + *next);
+    }
+    const wkim_error e = native_result(rc);
+    wkim_calls_release();
+    return e;
 }
 
 /* The channel of a message as its sender names it. */

@@ -89,7 +89,7 @@ func (n *Node) create(o Options) error {
 		n.events.queue.free()
 		return err
 	}
-	n.calls.open = map[C.uint64_t]chan C.native_reply{}
+	n.calls.open = map[C.uint64_t]*pending{}
 	n.events.readers = map[*reader]bool{}
 	n.handle = cgo.NewHandle(n.log)
 	C.native_log_to_go(n.c, C.uintptr_t(n.handle))
@@ -138,14 +138,17 @@ func (n *Node) start(ctx context.Context, listen string) error {
 	return nil
 }
 
-// enter allows calls of the library until leave, unless the node is closed.
-func (n *Node) enter() bool {
+// enter allows calls of the library until leave, unless ctx has ended or the node is closed.
+func (n *Node) enter(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	n.life.RLock()
 	if n.closed {
 		n.life.RUnlock()
-		return false
+		return stopped()
 	}
-	return true
+	return nil
 }
 
 func (n *Node) leave() { n.life.RUnlock() }
@@ -174,9 +177,9 @@ func (n *Node) Close() error {
 }
 
 // Metrics are all figures of the node in the text form of Prometheus.
-func (n *Node) Metrics() (string, error) {
-	if !n.enter() {
-		return "", stopped()
+func (n *Node) Metrics(ctx context.Context) (string, error) {
+	if err := n.enter(ctx); err != nil {
+		return "", err
 	}
 	defer n.leave()
 	var text *C.char

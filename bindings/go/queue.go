@@ -17,7 +17,7 @@ type queue struct {
 }
 
 func newQueue() (*queue, error) {
-	q := &queue{got: make([]C.native_reply, 64)}
+	q := &queue{got: make([]C.native_reply, 256)}
 	if err := failure(C.native_queue_new(&q.c)); err != nil {
 		return nil, err
 	}

@@ -5,10 +5,9 @@ set -eu
 cd "$(dirname "$0")"
 root=$(cd ../.. && pwd)
 build=$root/build/go
-mkdir -p "$build"
-sed "s|@PREFIX@|$root|; s|@VERSION@|0|; s|^libdir=.*|libdir=$root/build|" "$root/pkgconfig/wkim.pc.in" >"$build/wkim.pc"
-(cd "$root/test/sdk/go" && go build -mod=readonly -o "$build/say" ./say)
-export PKG_CONFIG_PATH="$build" LD_LIBRARY_PATH="$root/build" CGO_ENABLED=1 SAY="$build/say"
+. ./env.sh
+export SAY="$build/say"
+(cd "$root/test/sdk/go" && go build -mod=readonly -o "$SAY" ./say)
 go vet .
 rc=0
 sh "$root/test/network.sh" go test -race -count=1 -timeout 120s -v "$@" . >"$build/log" 2>&1 || rc=$?

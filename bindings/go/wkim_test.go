@@ -34,6 +34,13 @@ func must(t *testing.T, err error) {
 	}
 }
 
+func is(t *testing.T, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Fatalf("%v, not %v", got, want)
+	}
+}
+
 func same(t *testing.T, got, want any) {
 	t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) {
@@ -99,6 +106,61 @@ func TestCallsAtOnceGetTheirOwnAnswers(t *testing.T) {
 		_, err := fmt.Sscan(string(m.Payload), &i)
 		must(t, err)
 		same(t, m.ID, ids[i])
+	}
+}
+
+func TestABatchHasAResultForEachMessage(t *testing.T) {
+	ctx, node := start(t)
+	must(t, node.SetChannel(ctx, wkim.Group("closed"), wkim.ChannelBan))
+	batch := make([]wkim.Outgoing, 5000)
+	for i := range batch {
+		batch[i] = wkim.Outgoing{From: "alice", To: wkim.Person("bob"), Payload: []byte(fmt.Sprint(i))}
+	}
+	long := strings.Repeat("n", 100)
+	batch[1].ClientMsgNo, batch[1].Topic = long, "weather"
+	batch[7].To, batch[8].To, batch[600].Expire, batch[4999].To = wkim.Group("closed"), wkim.Group(""), -1, wkim.Group("")
+	failed := map[int]error{7: wkim.ReasonBan, 8: wkim.ErrInvalid, 600: wkim.ErrInvalid, 4999: wkim.ErrInvalid}
+	results, err := node.SendMany(ctx, batch)
+	is(t, err, wkim.ReasonBan)
+	seq := 0
+	for i, r := range results {
+		if is(t, r.Err, failed[i]); r.Err == nil {
+			seq++
+			same(t, r.Seq, seq)
+		}
+	}
+	stored, err := node.History(ctx, wkim.Person("bob"), wkim.Range{As: "alice", Start: 2})
+	must(t, err)
+	same(t, []any{stored[0].ClientMsgNo, stored[1].ID, stored[1].Topic, string(stored[1].Payload), long},
+		[]any{results[0].ClientMsgNo, results[1].ID, "weather", 1, results[1].ClientMsgNo})
+	_, err = node.SendMany(ctx, nil)
+	must(t, err)
+}
+
+func TestABatchEndsWithItsContextOrTheNode(t *testing.T) {
+	batch := make([]wkim.Outgoing, 6000)
+	for i := range batch {
+		batch[i] = wkim.Outgoing{From: "alice", To: wkim.Person("bob")}
+	}
+	for _, cause := range []error{context.Canceled, wkim.ErrStopped} {
+		ctx, node := start(t)
+		ctx, cancel := context.WithCancel(ctx)
+		go func(messages <-chan *wkim.Message, cause error) {
+			if <-messages; cause == wkim.ErrStopped {
+				node.Close()
+			} else {
+				cancel()
+			}
+		}(node.Messages(ctx, ""), cause)
+		results, err := node.SendMany(ctx, batch)
+		for err == nil {
+			results, err = node.SendMany(ctx, batch)
+		}
+		for _, r := range results {
+			if r.Seq == 0 {
+				is(t, r.Err, cause)
+			}
+		}
 	}
 }
 

@@ -10,7 +10,7 @@ import os
 import re
 import sys
 
-NUMBERS = {"int": "c_int", "uint8_t": "c_uint8", "uint32_t": "c_uint32", "int32_t": "c_int32",
+NUMBERS = {"int": "c_int", "uint8_t": "c_uint8", "uint16_t": "c_uint16", "uint32_t": "c_uint32", "int32_t": "c_int32",
            "uint64_t": "c_uint64", "int64_t": "c_int64", "size_t": "c_size_t", "wkim_ssize": "c_int64"}
 # Bytes that need not be text.
 BYTES = {"payload", "json", "events"}
@@ -23,7 +23,7 @@ from __future__ import annotations
 import ctypes
 import enum
 from ctypes import (Structure, c_char, c_char_p, c_int, c_int32, c_int64, c_size_t, c_uint8,
-                    c_uint32, c_uint64, c_void_p)
+                    c_uint16, c_uint32, c_uint64, c_void_p)
 from dataclasses import dataclass
 from typing import Any, Optional
 
@@ -129,22 +129,23 @@ def dataclass_of(name, rows, defaults=None):
 def functions(text):
     """One line a function: its result and its arguments; pointers are addresses."""
     yield "\n\ndef declare(lib: Any) -> None:\n    \"\"\"Functions that this library does not have stay undeclared.\"\"\"\n"
-    yield "    for name, result, arguments in FUNCTIONS:\n        function = getattr(lib, name, None)\n"
-    yield "        if function is not None:\n            function.restype, function.argtypes = result, arguments\n"
-    yield "\n\nFUNCTIONS: list[tuple[str, Optional[Any], list[Any]]] = [\n"
+    yield "    for name, (result, arguments) in FUNCTIONS.items():\n        function = getattr(lib, name, None)\n"
+    yield "        if function is not None:\n"
+    yield "            function.restype, function.argtypes = result, [kind for _, kind in arguments]\n"
+    yield "\n\nFUNCTIONS: dict[str, tuple[Optional[Any], list[tuple[str, Any]]]] = {\n"
     for result, stars, name, args in re.findall(
             r"WKIM_API (?:const )?(\w+) (\**)(\w+)\(((?:[^()]|\([^()]*\))*)\);", text):
         kinds = []
         for arg in re.split(r",(?![^(]*\))", " ".join(args.split())):
-            const, kind, pointers = re.match(r" ?(const )?(\w+) ?((?:\*|const )*)", arg).groups()
+            const, kind, pointers, word = re.match(r" ?(const )?(\w+) ?((?:\*|const )*)(\w*)", arg).groups()
             if "(*" in arg or kind.endswith("_fn") or (kind == "char" and not const):
-                kinds.append("c_void_p")
+                kinds.append((word, "c_void_p"))
             elif arg != "void":
                 many = "[" in arg
-                kinds.append(field_type(kind, pointers.count("*") + many, ()))
+                kinds.append((word, field_type(kind, pointers.count("*") + many, ())))
         back = "None" if result == "void" and not stars else field_type(result, len(stars), ())
-        yield '    ("%s", %s, [%s]),\n' % (name, back, ", ".join(kinds))
-    yield "]\n"
+        yield '    "%s": (%s, [%s]),\n' % (name, back, ", ".join('("%s", %s)' % kind for kind in kinds))
+    yield "}\n"
 
 
 # What differs between node.py and sync.py.

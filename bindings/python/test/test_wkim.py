@@ -191,6 +191,22 @@ class Threads(Folder):
         once()
         self.assertEqual(once(), once())
 
+    def test_a_number_that_c_cannot_hold_is_refused(self):
+        with wkim.sync.Node(self.data) as node:
+            good = wkim.Outgoing("bob", "x", "alice")
+            for words, wrong in (("channel_type is 257", lambda: node.send("bob", "x", channel_type=257)),
+                                 ("expire_s is -1", lambda: node.send("bob", "x", expire_s=-1)),
+                                 ("channel_type is 258", lambda: node.channel_set("g", channel_type=258)),
+                                 ("limit is 4294967296", lambda: node.members("g", limit=2**32)),
+                                 ("flags is 256", lambda: node.send_many([good, good._replace(flags=256)])),
+                                 ("type is 263", lambda: codec.encode(codec.Packet(type=263))),
+                                 ("version is 261", lambda: codec.decode(b"", 261))):
+                self.assertRaisesRegex(wkim.Error, words, wrong)
+            sent, = node.send_many([good._replace(client_msg_no="one", topic="weather", expire_s=900)])
+            self.assertEqual([(m.message_id, m.client_msg_no, m.topic, m.expire_s, m.text)
+                              for m in node.history("bob", login_uid="alice")],
+                             [(sent.message_id, "one", "weather", 900, "x")])
+
     def test_a_bad_configuration_names_the_key(self):
         with self.assertRaises(wkim.Error) as met:
             wkim.sync.Node(self.data, {"tokenAuthOm": True}).__enter__()

@@ -7,7 +7,7 @@ from typing import Any, Callable, Iterable, Mapping, Optional, Sequence, TypeVar
 from . import _native
 from ._abi import Err, Sent
 from ._batch import Batch, Outgoing
-from ._library import LIB, Error, check, last_error
+from ._library import LIB, Error, call, check
 from ._native import Event, Native, Queue, Value
 
 T = TypeVar("T")
@@ -62,11 +62,9 @@ class Caller:
     async def _call(self, read: Callable[[int], T], function: Any, *arguments: Any) -> T:
         node = self._running()
         self._queue.tag = tag = self._queue.tag + 1
+        call(function, node.address, *arguments, self._queue.address, tag)
         future: asyncio.Future[T] = self._loop.create_future()
         self._waiting[tag] = future, read
-        if function(node.address, *arguments, self._queue.address, tag) != 0:
-            del self._waiting[tag]
-            raise last_error()
         return await future
 
     async def _send_many(self, messages: Sequence[Outgoing]) -> list[Union[Sent, Error]]:

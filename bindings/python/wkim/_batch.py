@@ -2,23 +2,25 @@
 from __future__ import annotations
 
 import ctypes
+import itertools
 import struct
-from typing import NamedTuple, Sequence, Union
+from typing import Any, NamedTuple, Sequence, Union
 
 from ._abi import ChannelType, Err, SendC, Sent
 from ._extras import Payload, encode
-from ._library import LIB, Error, last_error, reply_error
+from ._library import LIB, QUICK, Error, address_of, fit, last_error, reply_error
 from ._native import Native, Queue
 
 # Under way at a time: more would only wait in the node.
 WINDOW = 4096
 # Sent or answered in a row before others get their turn.
 TURN = 512
-# The members of wkim_send, in their order.
-FORM = struct.Struct("@NPNPNPNPNPNPNI4BqPN")
+# The members of wkim_send in their order, up to the flags; the rest is zero.
+FORM = struct.Struct("@N" + "PN" * 6 + "I2B%dx" % (ctypes.sizeof(SendC) - SendC.setting.offset))
 assert FORM.size == ctypes.sizeof(SendC)
 # The members of wkim_sent that every version has.
 SENT = struct.Struct("@NqQPN")
+SENT_BYTES = ctypes.c_char * SENT.size
 
 
 class Outgoing(NamedTuple):
@@ -28,29 +30,28 @@ class Outgoing(NamedTuple):
     from_uid: str = ""
     channel_type: int = ChannelType.PERSON
     flags: int = 0
+    client_msg_no: str = ""
+    expire_s: int = 0
+    topic: str = ""
 
 
 def _pack(messages: Sequence[Outgoing]) -> tuple[bytes, bytes]:
     """The structures, and the bytes that they point to."""
     texts: list[bytes] = []
-    for to, payload, sender, _, _ in messages:
-        texts += to.encode(), payload if isinstance(payload, bytes) else encode(payload), sender.encode()
+    for to, payload, sender, _, _, number, _, topic in messages:
+        texts += (sender.encode(), to.encode(), number.encode(), topic.encode(),
+                  payload if isinstance(payload, bytes) else encode(payload))
     blob = b"".join(texts)
-    at = ctypes.cast(ctypes.c_char_p(blob), ctypes.c_void_p).value or 0
-    rows, sizes, pack, whole = [], map(len, texts), FORM.pack, FORM.size
-    for (_, _, _, kind, flags), to_n, payload_n, sender_n in zip(messages, sizes, sizes, sizes):
-        payload_at = at + to_n
-        sender_at = payload_at + payload_n
-        rows.append(pack(whole, sender_at, sender_n, at, to_n, 0, 0, 0, 0, payload_at, payload_n, 0, 0,
-                         0, kind, flags, 0, 0, 0, 0, 0))
-        at = sender_at + sender_n
-    return b"".join(rows), blob
-
-
-def _sent(address: int) -> Sent:
-    """As read_sent of the C interface, in a third of its time."""
-    _, message_id, message_seq, at, size = SENT.unpack(ctypes.string_at(address, SENT.size))
-    return Sent(message_id, message_seq, ctypes.string_at(at, size).decode())
+    n = map(len, texts)
+    at = itertools.accumulate(map(len, texts), initial=address_of(blob))
+    _, _, _, kinds, flags, _, expiries, _ = zip(*messages)
+    for name, values, kind in (("channel_type", kinds, ctypes.c_uint8), ("flags", flags, ctypes.c_uint8),
+                               ("expire_s", expiries, ctypes.c_uint32)):
+        for value in set(values):
+            fit(name, value, kind)
+    zero = itertools.repeat(0)
+    return b"".join(map(FORM.pack, itertools.repeat(FORM.size), *(at, n) * 5, zero, zero,
+                        expiries, kinds, flags)), blob
 
 
 class Batch:
@@ -58,52 +59,55 @@ class Batch:
 
     def __init__(self, node: Native, queue: Queue, messages: Sequence[Outgoing]) -> None:
         self._node, self._queue = node, queue
-        self._rows, self._blob = _pack(messages)
+        # All are packed first, so that nothing is sent when one of them has a wrong type.
+        self._rows, self._blob = _pack(messages) if messages else (b"", b"")
         self._first = queue.tag + 1
         self._total = len(messages)
         queue.tag += self._total
         self._sent = self._answered = 0
-        self.results: list[Union[Sent, Error]] = [Error(Err.EUNKNOWN, "not answered")] * self._total
+        self._replies: Any = (ctypes.c_void_p * TURN)()
+        stopped = Error(Err.ESTOPPED, "the node stopped before it answered")
+        self.results: list[Union[Sent, Error]] = [stopped] * self._total
 
     def step(self) -> bool:
         """True: there is nothing to do until the queue has an answer."""
         sent = self._send()
-        return not self._take() and not sent
+        return not self.take() and not sent
 
     @property
     def done(self) -> bool:
         return self._answered == self._total
 
     def _send(self) -> int:
-        before = self._sent
-        end = min(self._total, before + TURN, self._answered + WINDOW)
-        rows = ctypes.cast(ctypes.c_char_p(self._rows), ctypes.c_void_p).value or 0
-        send, node, queue, size = LIB.wkim_message_send, self._node.address, self._queue.address, FORM.size
-        LIB.wkim_calls_hold()
-        try:
-            for i in range(before, end):
-                code = send(node, rows + i * size, queue, self._first + i)
-                if code == Err.EBUSY and self._sent > self._answered:
-                    break
-                if code != 0:
-                    self.results[i] = last_error()
-                    self._answered += 1
+        at = self._sent
+        count = min(self._total, at + TURN, self._answered + WINDOW) - at
+        begun: int = LIB.wkim_message_send_many(self._node.address, address_of(self._rows) + at * FORM.size, count,
+                                                self._queue.address, self._first + at)
+        self._sent += max(begun, 0)
+        if begun < count:
+            error = last_error()
+            if error.code != Err.EBUSY or self._sent == self._answered:
+                self.results[self._sent] = error
                 self._sent += 1
-        finally:
-            LIB.wkim_calls_release()
-        return self._sent - before
-
-    def _take(self) -> int:
-        take, tag_of, code_of, sent_of, free = (self._queue.take, LIB.wkim_reply_tag, LIB.wkim_reply_code,
-                                                LIB.wkim_reply_sent, LIB.wkim_reply_free)
-        for taken in range(TURN):
-            reply = take()
-            if reply is None:
-                return taken
-            i = tag_of(reply) - self._first
-            if i >= 0:
-                error = reply_error(reply) if code_of(reply) else None
-                self.results[i] = error or _sent(sent_of(reply))
                 self._answered += 1
-            free(reply)
-        return TURN
+        return self._sent - at
+
+    def take(self) -> int:
+        """Reads answers that are there; how many."""
+        replies = self._replies[:max(0, LIB.wkim_queue_take(self._queue.address, self._replies, TURN, 0))]
+        try:
+            for reply, tag, code in zip(replies, map(QUICK.wkim_reply_tag, replies),
+                                        map(QUICK.wkim_reply_code, replies)):
+                if tag >= self._first:  # else of an earlier call, which an exception ended
+                    self.results[tag - self._first] = (code and reply_error(reply)) or read_sent(reply)
+                    self._answered += 1
+        finally:
+            for reply in replies:
+                QUICK.wkim_reply_free(reply)
+        return len(replies)
+
+
+def read_sent(reply: int) -> Sent:
+    """As read_sent of the C interface, in a fraction of its time."""
+    _, message_id, message_seq, at, size = SENT.unpack(SENT_BYTES.from_address(QUICK.wkim_reply_sent(reply)))
+    return Sent(message_id, message_seq, ctypes.string_at(at, size).decode("utf-8", "surrogateescape"))

@@ -8,7 +8,7 @@ from typing import Any, Callable, Iterable, Mapping, Optional, Sequence, TypeVar
 from . import _native
 from ._abi import Err, Sent
 from ._batch import Batch, Outgoing
-from ._library import LIB, Error, check, last_error
+from ._library import LIB, Error, call, check
 from ._native import Event, Native, Queue, Value
 
 T = TypeVar("T")
@@ -69,8 +69,7 @@ class Caller:
         try:
             node = self._running()
             answers.tag += 1
-            if function(node.address, *arguments, answers.address, answers.tag) != 0:
-                raise last_error()
+            call(function, node.address, *arguments, answers.address, answers.tag)
             while True:
                 reply = answers.wait()
                 if reply is None:

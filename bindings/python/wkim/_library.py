@@ -2,6 +2,8 @@
 from __future__ import annotations
 
 import ctypes
+import functools
+import operator
 import os
 from typing import Any, Optional
 
@@ -9,16 +11,21 @@ from . import _abi
 from ._abi import Err, Slice
 
 
-def _load() -> Any:
+def _load(how: Any) -> Any:
     """$WKIM_LIBRARY, the library inside this package, or the installed one."""
     bundled = os.path.join(os.path.dirname(__file__), "lib", "libwkim.so.0")
     name = os.environ.get("WKIM_LIBRARY") or (bundled if os.path.exists(bundled) else "libwkim.so.0")
-    library = ctypes.CDLL(name)
+    library = how(name)
     _abi.declare(library)
     return library
 
 
-LIB = _load()
+LIB = _load(ctypes.CDLL)
+# Keeps the interpreter's lock, which is quicker.  Only for calls that neither wait nor log.
+QUICK = _load(ctypes.PyDLL)
+RANGES: dict[Any, range] = {
+    ctypes.c_uint8: range(2**8), ctypes.c_uint16: range(2**16), ctypes.c_uint32: range(2**32),
+    ctypes.c_uint64: range(2**64), ctypes.c_int32: range(-2**31, 2**31), ctypes.c_int64: range(-2**63, 2**63)}
 
 
 class Error(Exception):
@@ -72,16 +79,47 @@ def put(text: str) -> Slice:
     return put_bytes(text.encode("utf-8", "surrogateescape"))
 
 
+def address_of(data: bytes) -> int:
+    return ctypes.c_size_t.from_buffer(ctypes.c_char_p(data)).value
+
+
 def put_bytes(data: bytes) -> Slice:
-    out = Slice(ctypes.cast(ctypes.c_char_p(data), ctypes.c_void_p), len(data))
+    if not data:
+        return Slice()
+    out = Slice(address_of(data), len(data))
     out.data = data
     return out
 
 
+def fit(name: str, value: Any, kind: Any) -> None:
+    """Refuses a number that its C type cannot hold; ctypes would cut it without a word."""
+    allowed = RANGES.get(kind)
+    if allowed is not None and not allowed.start <= operator.index(value) < allowed.stop:
+        raise Error(Err.EINVAL, "%s is %d: it must be from %d to %d" % (name, value, allowed.start, allowed.stop - 1))
+
+
+def call(function: Any, *arguments: Any) -> int:
+    """Calls the library with numbers that a user gave, and raises its error."""
+    for i, name, kind in _number_arguments(function.__name__):
+        fit(name, arguments[i], kind)
+    return check(function(*arguments))
+
+
+@functools.lru_cache(maxsize=None)
+def _number_arguments(function: str) -> list[tuple[int, str, Any]]:
+    return [(i, name, kind) for i, (name, kind) in enumerate(_abi.FUNCTIONS[function][1]) if kind in RANGES]
+
+
+@functools.lru_cache(maxsize=None)
+def _members(kind: Any) -> dict[str, Any]:
+    return dict(kind._fields_)
+
+
 def struct(kind: Any, **members: Any) -> Any:
     """A C structure of these values.  It keeps the texts and arrays that it points to."""
-    out = kind(size=ctypes.sizeof(kind))
+    out, kinds = kind(size=ctypes.sizeof(kind)), _members(kind)
     out.kept = members
     for name, value in members.items():
+        fit(name, value, kinds[name])
         setattr(out, name, ctypes.addressof(value) if isinstance(value, ctypes.Array) else value)
     return out

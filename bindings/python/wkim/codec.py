@@ -8,7 +8,7 @@ from typing import Any, Optional
 
 from . import _abi
 from ._abi import Packet, PacketType, Slice
-from ._library import LIB, Error, check, put, put_bytes, struct
+from ._library import LIB, Error, check, fit, put, put_bytes, struct
 
 __all__ = ["Cipher", "Packet", "PacketType", "decode", "encode"]
 VERSION = 5
@@ -30,12 +30,14 @@ def _size(code: int) -> int:
 
 def decode(data: bytes, version: int = VERSION) -> Optional[tuple[Packet, int]]:
     """The first packet and its size in bytes; None when more bytes are needed."""
+    fit("version", version, ctypes.c_uint8)
     out = struct(_abi.PacketC)
     used = _size(LIB.wkim_packet_decode(ctypes.byref(out), data, len(data), version))
     return (_abi.read_packet(ctypes.addressof(out)), used) if used else None
 
 
 def encode(packet: Packet, version: int = VERSION) -> bytes:
+    fit("version", version, ctypes.c_uint8)
     given = _struct(packet)
     size = _size(LIB.wkim_packet_encode(ctypes.byref(given), version, None, 0))
     out = ctypes.create_string_buffer(size)

@@ -8,7 +8,7 @@ from . import _abi
 from ._abi import (ChannelInfo, ChannelType, Conversation, Deleted, Device, History, List, ListOp, Member, Message,
                    Newest, Page, Presence, Reason, ReplyKind, Sent, Slice)
 from ._aio import Caller, Events
-from ._batch import Outgoing
+from ._batch import Outgoing, read_sent
 from ._extras import Payload, encode
 from ._library import LIB, Error, check, put, put_bytes, struct
 from ._native import Event, Value
@@ -86,8 +86,7 @@ class Node(Caller):
         request = struct(_abi.SendC, from_uid=put(from_uid), channel_id=put(channel_id),
                          payload=put_bytes(encode(payload)), client_msg_no=put(client_msg_no), topic=put(topic),
                          channel_type=channel_type, flags=flags, expire_s=expire_s)
-        return await self._call(lambda r: _abi.read_sent(LIB.wkim_reply_sent(r)), LIB.wkim_message_send,
-                                ctypes.byref(request))
+        return await self._call(read_sent, LIB.wkim_message_send, ctypes.byref(request))
 
     async def send_many(self, messages: Sequence[Outgoing]) -> list[Union[Sent, Error]]:
         """Some times faster than one by one; each has its own result, in the order given."""

@@ -81,6 +81,7 @@ THIRD_crypto := openssl/* immintrin.h
 THIRD_proto  := jansson.h
 THIRD_hook   := jansson.h zlib.h
 THIRD_store  := rocksdb/c.h
+THIRD_bundle := jansson.h zlib.h openssl/evp.h
 THIRD_foreign := snappy-c.h jansson.h
 THIRD_node/api := jansson.h
 THIRD_loop  := event2/*

@@ -1,8 +1,12 @@
 /* Records as JSON: one table says which members a kind has and how they are written. */
 #include "bundle/item.h"
+#include <jansson.h>
 #include <stddef.h>
+#include <stdio.h>
 #include "crypto/crypto.h"
 #include "proto/json_text.h"
+
+#define VALUES_MAX 65536u /* in one line: each costs the parser up to 200 bytes */
 
 enum form {
     FORM_TEXT,   /* bytes that are no UTF-8 stand as <name>_b64 */
@@ -10,7 +14,7 @@ enum form {
     FORM_BOOL,
     FORM_U8,
     FORM_U32,
-    FORM_U64,
+    FORM_U64,    /* text from 2^63 on */
     FORM_ID,     /* text: more digits than some readers of JSON keep */
     FORM_LIST,
     FORM_JSON
@@ -18,9 +22,14 @@ enum form {
 
 #define K(kind) (1u << WK_ITEM_##kind)
 #define MESSAGES (K(MESSAGE) | K(ORPHAN))
-#define IN_CHANNEL (K(CHANNEL) | K(MEMBER) | K(LOG) | MESSAGES | K(CONVERSATION))
+#define EVENT_ROWS (K(EVENT_STATE) | K(EVENT_DELTA))
+#define USER_ROWS (K(COMMANDS_HANDED) | K(CONVERSATIONS_LEFT))
+#define IN_CHANNEL \
+    (K(CHANNEL) | K(MEMBER) | K(LOG) | MESSAGES | K(CONVERSATION) | K(CHANNEL_STATE) | \
+     K(DELETED) | K(SENT) | EVENT_ROWS)
 #define OF_SOMEBODY \
-    (K(USER) | K(DEVICE) | K(MEMBER) | K(CONVERSATION) | K(SYSTEM_UID) | K(PLUGIN_USER))
+    (K(USER) | K(DEVICE) | K(MEMBER) | K(CONVERSATION) | K(SYSTEM_UID) | K(PLUGIN_USER) | \
+     K(SENT) | USER_ROWS)
 #define TIMED (K(USER) | K(DEVICE) | K(CHANNEL) | K(MEMBER) | K(CONVERSATION) | K(PLUGIN_USER))
 
 static const struct field {
@@ -28,9 +37,15 @@ static const struct field {
     uint32_t kinds;
     enum form form;
     size_t at;
+    bool optional; /* not written when it is 0 or empty */
 } fields[] = {
 #define FIELD(name, kinds, form, member) \
-    { name, kinds, FORM_##form, offsetof(struct wk_item, member) }
+    { name, kinds, FORM_##form, offsetof(struct wk_item, member), false }
+#define OPTIONAL(member, kinds, form) \
+    { #member, kinds, FORM_##form, offsetof(struct wk_item, member), true }
+    FIELD("channel_id", IN_CHANNEL | K(EVENT), TEXT, channel_id),
+    FIELD("channel_type", IN_CHANNEL | K(EVENT), U8, channel_type),
+#define CHANNEL_FIELDS 2
     FIELD("list", K(MEMBER), LIST, list),
     FIELD("uid", OF_SOMEBODY, TEXT, uid),
     FIELD("flag", K(DEVICE), U64, device_flag),
@@ -42,7 +57,7 @@ static const struct field {
     FIELD("send_ban", K(CHANNEL), BOOL, send_ban),
     FIELD("allow_stranger", K(CHANNEL), BOOL, allow_stranger),
     FIELD("last_seq", K(LOG), U64, last_seq),
-    FIELD("seq", MESSAGES, U64, seq),
+    FIELD("seq", MESSAGES | K(DELETED) | K(SENT), U64, seq),
     FIELD("message_id", MESSAGES, ID, message_id),
     FIELD("from_uid", MESSAGES, TEXT, from_uid),
     FIELD("term", MESSAGES, U64, term),
@@ -60,14 +75,37 @@ static const struct field {
     FIELD("config", K(PLUGIN), JSON, document),
     FIELD("created_ms", TIMED, U64, created_ms),
     FIELD("updated_ms", TIMED, U64, updated_ms),
+    FIELD("key", EVENT_ROWS, BASE64, key),
+    FIELD("value", EVENT_ROWS | USER_ROWS, BASE64, value),
+    OPTIONAL(implicit, K(CHANNEL), BOOL),
+    OPTIONAL(member_id, K(MEMBER), U64),
+    OPTIONAL(join_seq, K(MEMBER) | K(CONVERSATION), U64),
+    OPTIONAL(first_seq, K(LOG), U64),
+    OPTIONAL(client_seq, MESSAGES, U32),
+    OPTIONAL(stream_no, MESSAGES, TEXT),
+    OPTIONAL(hidden, K(CONVERSATION), BOOL),
+    OPTIONAL(shown, K(CONVERSATION), BOOL),
+    OPTIONAL(activated, K(CONVERSATION), BOOL),
+    OPTIONAL(unread_shift, K(CONVERSATION), U64),
+    OPTIONAL(conversations, K(CHANNEL_STATE), BOOL),
+    OPTIONAL(members_version, K(CHANNEL_STATE), U64),
+    OPTIONAL(subscribers, K(CHANNEL_STATE), U64),
+    OPTIONAL(keep_set, K(CHANNEL_STATE), U8),
+    OPTIONAL(keep_age_s, K(CHANNEL_STATE), U64),
+    OPTIONAL(keep_messages, K(CHANNEL_STATE), U64),
+    OPTIONAL(keep_bytes, K(CHANNEL_STATE), U64),
+#undef OPTIONAL
 #undef FIELD
 };
 
 static const char *const names[WK_ITEM_KINDS] = {
     "user",         "device",     "channel", "member",      "log",  "message", "orphan",
-    "conversation", "system_uid", "plugin",  "plugin_user", "event"
+    "conversation", "system_uid", "plugin",  "plugin_user", "event", "channel_state",
+    "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left"
 };
-static const char *const lists[] = { "", "subscriber", "allow", "deny" }; /* by wk_list_kind */
+/* By enum wk_list_kind. */
+static const char *const lists[] = { "", "subscriber", "allow", "deny", "source" };
+#define N(array) (sizeof(array) / sizeof((array)[0]))
 
 const char *wk_item_name(uint8_t kind)
 {
@@ -121,7 +159,10 @@ static void item_put_base64(struct wk_buf *out, wkim_slice s)
 
 static void item_put_name(struct wk_buf *out, const char *name, const char *tail)
 {
-    wk_buf_printf(out, ",\"%s%s\":", name, tail);
+    wk_buf_bytes(out, ",\"", 2);
+    wk_buf_bytes(out, name, strlen(name));
+    wk_buf_bytes(out, tail, strlen(tail));
+    wk_buf_bytes(out, "\":", 2);
 }
 
 static void item_put_slice(struct wk_buf *out, const char *name, wkim_slice s)
@@ -135,13 +176,30 @@ static void item_put_slice(struct wk_buf *out, const char *name, wkim_slice s)
         item_put_base64(out, s);
 }
 
+/* Of a slice: its length. */
+static uint64_t item_number(enum form form, const void *at)
+{
+    switch (form) {
+    case FORM_BOOL: return *(const bool *)at;
+    case FORM_LIST:
+    case FORM_U8: return *(const uint8_t *)at;
+    case FORM_U32: return *(const uint32_t *)at;
+    case FORM_ID:
+    case FORM_U64: return *(const uint64_t *)at;
+    default: return ((const wkim_slice *)at)->n;
+    }
+}
+
 static void item_put_field(struct wk_buf *out, const struct field *f, const struct wk_item *item)
 {
     const void *at = (const char *)item + f->at;
+    const uint64_t v = item_number(f->form, at);
     const wkim_slice s = f->form == FORM_TEXT || f->form == FORM_BASE64 || f->form == FORM_JSON
                              ? *(const wkim_slice *)at
                              : wk_slice(NULL, 0);
 
+    if (f->optional && v == 0)
+        return;
     if (f->form == FORM_TEXT) {
         item_put_slice(out, f->name, s);
         return;
@@ -149,12 +207,17 @@ static void item_put_field(struct wk_buf *out, const struct field *f, const stru
     item_put_name(out, f->name, "");
     switch (f->form) {
     case FORM_BASE64: item_put_base64(out, s); break;
-    case FORM_BOOL: wk_buf_printf(out, "%s", *(const bool *)at ? "true" : "false"); break;
-    case FORM_U8: wk_buf_decimal(out, *(const uint8_t *)at); break;
-    case FORM_U32: wk_buf_decimal(out, *(const uint32_t *)at); break;
-    case FORM_U64: wk_buf_decimal(out, *(const uint64_t *)at); break;
-    case FORM_ID: wk_buf_printf(out, "\"%lld\"", (long long)*(const int64_t *)at); break;
-    case FORM_LIST: wk_buf_printf(out, "\"%s\"", lists[*(const uint8_t *)at & 3]); break;
+    case FORM_BOOL: wk_buf_printf(out, "%s", v ? "true" : "false"); break;
+    case FORM_U8:
+    case FORM_U32:
+    case FORM_U64:
+        if (v > INT64_MAX)
+            wk_buf_printf(out, "\"%llu\"", (unsigned long long)v);
+        else
+            wk_buf_decimal(out, v);
+        break;
+    case FORM_ID: wk_buf_printf(out, "\"%lld\"", (long long)v); break;
+    case FORM_LIST: wk_buf_printf(out, "\"%s\"", lists[v < N(lists) ? v : 0]); break;
     case FORM_JSON:
         wk_buf_bytes(out, s.n ? s.p : (const uint8_t *)"null", s.n ? s.n : 4);
         break;
@@ -170,19 +233,178 @@ void wk_item_encode(struct wk_buf *out, const struct wk_item *item)
         wk_buf_bytes(out, item->document.p + 1, item->document.n - 1);
         return;
     }
-    if (IN_CHANNEL & 1u << item->kind) {
-        if (item->nameless) {
-            wk_buf_printf(out, ",\"channel_hash\":\"%016llx\"",
-                          (unsigned long long)item->channel_hash);
-        } else {
-            item_put_slice(out, "channel_id", item->channel_id);
-            item_put_name(out, "channel_type", "");
-            wk_buf_decimal(out, item->channel_type);
-        }
-    }
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+    if (item->nameless)
+        wk_buf_printf(out, ",\"channel_hash\":\"%016llx\"", (unsigned long long)item->channel_hash);
+    for (size_t i = item->nameless ? CHANNEL_FIELDS : 0; i < N(fields); i++) {
         if (fields[i].kinds & 1u << item->kind)
             item_put_field(out, &fields[i], item);
     }
     wk_buf_u8(out, '}');
+}
+
+/* ---- decode ---------------------------------------------------------------------------------- */
+
+static wkim_slice item_text(const json_t *v)
+{
+    return wk_slice(json_string_value(v), json_string_length(v));
+}
+
+/* n: it is none of them. */
+static uint8_t item_find(const char *const *words, size_t n, const json_t *v)
+{
+    uint8_t i = 0;
+
+    while (i < n && !wk_slice_eq(item_text(v), wk_str(words[i])))
+        i++;
+    return i;
+}
+
+/* A number, or its digits as a text. */
+static bool item_take_number(const json_t *v, bool is_signed, uint64_t *out)
+{
+    const wkim_slice s = item_text(v);
+    const size_t minus = is_signed && s.n && s.p[0] == '-';
+    const uint64_t max = is_signed ? (uint64_t)INT64_MAX + minus : UINT64_MAX;
+
+    *out = (uint64_t)json_integer_value(v);
+    if (json_is_integer(v))
+        return is_signed || *out <= INT64_MAX;
+    for (size_t i = minus; i < s.n; i++) {
+        const uint8_t digit = (uint8_t)(s.p[i] - '0');
+        if (digit > 9 || *out > (max - digit) / 10)
+            return false;
+        *out = *out * 10 + digit;
+    }
+    *out = minus ? 0 - *out : *out;
+    return s.n > minus;
+}
+
+/* These two write into room that is reserved, so that earlier slices stay where they are. */
+static bool item_take_base64(struct wk_buf *b, const json_t *v, wkim_slice *out)
+{
+    const wkim_slice s = item_text(v);
+
+    if (!json_is_string(v) || s.n > b->cap - b->n)
+        return false;
+    const wkim_ssize n = s.n ? wk_base64_decode(b->p + b->n, s.p, s.n) : 0;
+    *out = wk_slice(b->p + b->n, n < 0 ? 0 : (size_t)n);
+    b->n += out->n;
+    return n >= 0;
+}
+
+static bool item_take_json(struct wk_buf *b, const json_t *v, wkim_slice *out)
+{
+    const size_t room = b->cap - b->n;
+    const size_t n = json_dumpb(v, (char *)b->p + b->n, room, JSON_COMPACT | JSON_ENCODE_ANY);
+
+    *out = wk_slice(b->p + b->n, n > room ? 0 : n);
+    b->n += out->n;
+    return out->n > 0;
+}
+
+static bool item_take_value(struct wk_buf *b, enum form form, const json_t *v, void *at)
+{
+    uint64_t n = 0;
+
+    switch (form) {
+    case FORM_TEXT:
+        *(wkim_slice *)at = item_text(v);
+        return json_is_string(v);
+    case FORM_BASE64: return item_take_base64(b, v, at);
+    case FORM_JSON: return item_take_json(b, v, at);
+    case FORM_BOOL:
+        *(bool *)at = json_is_true(v);
+        return json_is_boolean(v);
+    case FORM_LIST:
+        *(uint8_t *)at = item_find(lists, N(lists), v);
+        return json_is_string(v) && *(uint8_t *)at < N(lists);
+    case FORM_ID:
+    case FORM_U64: return item_take_number(v, form == FORM_ID, at);
+    case FORM_U8:
+    case FORM_U32: break;
+    }
+    if (!item_take_number(v, false, &n) || n > (form == FORM_U8 ? UINT8_MAX : UINT32_MAX))
+        return false;
+    if (form == FORM_U8)
+        *(uint8_t *)at = (uint8_t)n;
+    else
+        *(uint32_t *)at = (uint32_t)n;
+    return true;
+}
+
+static int item_take_fields(struct wk_item_decoder *d, struct wk_item *out, wkim_error *err)
+{
+    char name[40];
+
+    d->unknown = json_object_size(d->json);
+    for (const struct field *f = fields; f < fields + N(fields); f++) {
+        if (!(f->kinds & 1u << out->kind))
+            continue;
+        const json_t *v = json_object_get(d->json, f->name);
+        enum form form = f->form;
+        if (!v && form == FORM_TEXT) {
+            snprintf(name, sizeof(name), "%.30s_b64", f->name);
+            v = json_object_get(d->json, name);
+            form = FORM_BASE64;
+        }
+        if (v && !item_take_value(&d->bytes, form, v, (char *)out + f->at))
+            return wk_fail(err, WKIM_ECORRUPT, "\"%s\" has a wrong type or value", f->name);
+        d->unknown -= v != NULL;
+    }
+    if (out->kind != WK_ITEM_EVENT)
+        return WKIM_OK;
+    d->unknown = 0;
+    return json_object_size(d->json) && item_take_json(&d->bytes, d->json, &out->document)
+               ? WKIM_OK
+               : wk_fail(err, WKIM_ECORRUPT, "the event is empty");
+}
+
+/* At most so many values stand in the line. */
+static size_t item_count_values(wkim_slice line)
+{
+    bool in_text = false;
+    size_t n = 1;
+
+    for (size_t i = 0; i < line.n; i++) {
+        const uint8_t c = line.p[i];
+        if (c == '\\')
+            i++;
+        else if (c == '"')
+            in_text = !in_text;
+        else if (!in_text)
+            n += c == ',' || c == '[' || c == '{';
+    }
+    return n;
+}
+
+int wk_item_decode(struct wk_item_decoder *d, struct wk_item *out, wkim_slice line,
+                   wkim_error *err)
+{
+    const size_t values = item_count_values(line);
+    json_error_t why;
+
+    if (values > VALUES_MAX)
+        return wk_fail(err, WKIM_ECORRUPT, "more than %u values in one record", VALUES_MAX);
+    json_decref(d->json);
+    d->json = json_loadb((const char *)line.p, line.n, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES,
+                         &why);
+    const json_t *kind = json_object_get(d->json, "t");
+    if (!json_is_string(kind))
+        return wk_fail(err, WKIM_ECORRUPT, "%.100s", d->json ? "\"t\" is missing" : why.text);
+    *out = (struct wk_item){ .kind = item_find(names, N(names), kind) };
+    if (out->kind == WK_ITEM_KINDS)
+        return WKIM_EUNSUPPORTED;
+    json_object_del(d->json, "t");
+    wk_buf_clear(&d->bytes);
+    /* Every byte may be decoded and written anew, and a real number grows to 24 characters. */
+    if (wk_buf_reserve(&d->bytes, 2 * line.n + 24 * values) != WKIM_OK)
+        return wk_fail(err, WKIM_ENOMEM, "out of memory");
+    return item_take_fields(d, out, err);
+}
+
+void wk_item_decoder_fini(struct wk_item_decoder *d)
+{
+    json_decref(d->json);
+    d->json = NULL;
+    wk_buf_fini(&d->bytes);
 }

@@ -4,6 +4,7 @@
 #define WK_BUNDLE_ITEM_H
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/mem.h"
 
 enum wk_item_kind {
     WK_ITEM_USER,
@@ -18,6 +19,13 @@ enum wk_item_kind {
     WK_ITEM_PLUGIN,
     WK_ITEM_PLUGIN_USER,
     WK_ITEM_EVENT,
+    WK_ITEM_CHANNEL_STATE, /* retention limits and counters; behind the members of the channel */
+    WK_ITEM_DELETED,       /* the number of a message that was deleted by itself */
+    WK_ITEM_SENT,          /* the last message of a sender, where that message is deleted */
+    WK_ITEM_EVENT_STATE,   /* these four carry a stored value, which begins with its format */
+    WK_ITEM_EVENT_DELTA,
+    WK_ITEM_COMMANDS_HANDED,
+    WK_ITEM_CONVERSATIONS_LEFT,
     WK_ITEM_KINDS
 };
 
@@ -31,13 +39,22 @@ struct wk_item {
     uint8_t level;         /* of a device */
     uint8_t command;       /* conversation: 1 for commands */
     bool ban, large, disband, send_ban, allow_stranger;
-    uint32_t expire_s;
+    bool implicit;         /* channel: it was not created through the API */
+    bool conversations;    /* channel state: the conversations of its receivers were made */
+    /* Conversation: it is hidden if deleted_seq is above 0, unless one of these says otherwise. */
+    bool hidden, shown;
+    bool activated;
+    uint8_t keep_set;      /* enum wk_keep_bits of the store */
+    uint32_t expire_s, client_seq;
+    uint64_t first_seq, join_seq, unread_shift, member_id, members_version, subscribers;
+    uint64_t keep_age_s, keep_messages, keep_bytes;
     int64_t message_id;
     uint64_t channel_hash, device_flag;
     uint64_t seq, last_seq, term, read_seq, deleted_seq;
     uint64_t created_ms, updated_ms, timestamp_ms;
     wkim_slice channel_id; /* as stored */
-    wkim_slice uid, from_uid, token, client_msg_no, topic, payload, plugin_no;
+    wkim_slice uid, from_uid, token, client_msg_no, topic, payload, plugin_no, stream_no;
+    wkim_slice key, value; /* of a stored row; key: what follows the channel */
     wkim_slice document;   /* JSON: an event as a whole, the configuration of a plugin */
 };
 typedef int (*wk_item_fn)(void *user, const struct wk_item *item); /* not WKIM_OK: it ends there */
@@ -46,4 +63,16 @@ const char *wk_item_name(uint8_t kind); /* "user" */
 bool wk_item_has_uid(uint8_t kind);     /* records of the kind belong to somebody */
 /* One JSON object without a line end; out->oom is set without memory. */
 void wk_item_encode(struct wk_buf *out, const struct wk_item *item);
+
+/* What the slices of a decoded record point into, until the next one.  Begins as zeros. */
+struct wk_item_decoder {
+    void *json;
+    struct wk_buf bytes;
+    size_t unknown; /* members of the last record that this version does not know */
+};
+/* A member that is missing is 0 or empty.  WKIM_EUNSUPPORTED: a kind that this version does not
+ * know; WKIM_ECORRUPT, WKIM_ENOMEM. */
+int wk_item_decode(struct wk_item_decoder *d, struct wk_item *out, wkim_slice line,
+                   wkim_error *err);
+void wk_item_decoder_fini(struct wk_item_decoder *d);
 #endif

@@ -3,6 +3,7 @@
 
 usage: test/fuzz/seeds.py TARGET FOLDER      inputs go into FOLDER, words into FOLDER.dict
 """
+import gzip
 import hashlib
 import json
 import pathlib
@@ -132,7 +133,27 @@ def foreign():
     return [b"\0" + cuts + table, b"\xc8" + edit, b"\xe4" + batch], {"rocksdb.properties", "rocksdb.range_del2"}
 
 
-MAKERS = {"fuzz_foreign": foreign, "fuzz_members": members, "fuzz_apply": apply, "fuzz_peer": peer, "fuzz_ws": ws, "fuzz_grpc": grpc,
+def bundle():
+    """A recorded line of each kind, every kind with every member, a log (plain and compressed), a manifest."""
+    recorded = (ROOT / "test/vectors/import-v2/single.expected.jsonl").read_bytes().splitlines()
+    lines = list({json.loads(line)["t"]: line for line in recorded if len(line) < 1000}.values())
+    source = (ROOT / "lib/bundle/item.c").read_text()
+    values = {"TEXT": "a", "BASE64": "AQI=", "BOOL": True, "ID": "-7", "LIST": "deny", "JSON": [0.1], "U64": "9"}
+    members = {name: values.get(form, 1)
+               for name, form in re.findall(r'^ +(?:FIELD|OPTIONAL)\("?(\w+)"?, [^,]+, (\w+)', source, re.M)}
+    kinds = re.findall(r'"(\w+)"', re.search(r"names\[WK_ITEM_KINDS\] = {(.*?)}", source, re.S)[1])
+    lines += [json.dumps({"t": kind, **members}).encode() for kind in kinds]
+    log = b'{"t":"log","last_seq":2}\n{"t":"message","seq":1,"topic_b64":"/w=="}\n{"t":"new"}\n'
+    user = b'{"t":"user"}\n'
+    manifest = {"format": "wkim-bundle", "version": 1, "scope": "delta",
+                "files": [{"path": "r", "rows": 1, "bytes": len(user), "sha256": hashlib.sha256(user).hexdigest()}]}
+    return ([b"L" + line for line in lines] + [b"\3" + log, b"\3" + gzip.compress(log, mtime=0),
+                                               b"\0" + json.dumps(manifest).encode()],
+            {*members, *kinds, "_b64", "18446744073709551615"})
+
+
+MAKERS = {"fuzz_bundle": bundle,
+          "fuzz_foreign": foreign, "fuzz_members": members, "fuzz_apply": apply, "fuzz_peer": peer, "fuzz_ws": ws, "fuzz_grpc": grpc,
           "fuzz_http_body": http_body, "fuzz_jwt": jwt, "fuzz_config_file": config_file}
 
 

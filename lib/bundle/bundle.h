@@ -1,0 +1,63 @@
+/* A bundle: a folder of compressed JSON lines and a manifest with their checksums (README).
+ * One thread at a time; every call blocks on files.  err names the file and, if known, the line. */
+#ifndef WK_BUNDLE_BUNDLE_H
+#define WK_BUNDLE_BUNDLE_H
+#include "bundle/item.h"
+
+#define WK_BUNDLE_LINE_BYTES_MAX (32u << 20)
+
+enum wk_bundle_scope {
+    WK_BUNDLE_FULL,
+    WK_BUNDLE_NODE, /* some slots of a cluster are missing */
+    WK_BUNDLE_DELTA /* only the messages since some time */
+};
+struct wk_bundle_source {
+    enum wk_bundle_scope scope;
+    const char *version;
+    uint64_t node_id, created_ms;
+    uint32_t slot_count;
+};
+
+/* ---- write.c --------------------------------------------------------------------------------- */
+struct wk_bundle_writer;
+/* dir is made if it is missing; the files of an unfinished bundle in it are deleted.  file_bytes:
+ * of lines, after which a new file begins.  WKIM_EEXIST: dir has anything else; EBUSY, EIO. */
+int wk_bundle_create(struct wk_bundle_writer **out, const char *dir, uint64_t file_bytes,
+                     wkim_error *err);
+int wk_bundle_put(struct wk_bundle_writer *w, const struct wk_item *item, wkim_error *err);
+/* Writes the manifest: only then it is a bundle, and all of it is on the disk.  *bytes: of the
+ * compressed files. */
+int wk_bundle_finish(struct wk_bundle_writer *w, const struct wk_bundle_source *source,
+                     uint64_t *bytes, wkim_error *err);
+void wk_bundle_writer_free(struct wk_bundle_writer *w);
+
+/* ---- read.c ---------------------------------------------------------------------------------- */
+struct wk_bundle;
+/* Checks size and checksum of every file.  WKIM_ENOTFOUND: there is no manifest; WKIM_EVERSION,
+ * WKIM_ECORRUPT, WKIM_EIO, WKIM_ENOMEM. */
+int wk_bundle_open(struct wk_bundle **out, const char *dir, wkim_error *err);
+void wk_bundle_close(struct wk_bundle *b);
+struct wk_bundle_reader {
+    wk_item_fn each;
+    /* A line with a kind or with members that this version does not know.  In the second case
+     * each() gets the rest of it. */
+    int (*unknown)(void *user, wkim_slice line);
+    void *user;
+};
+/* Every record in its order.  What a callback returned, or as open. */
+int wk_bundle_read(struct wk_bundle *b, const struct wk_bundle_reader *r, wkim_error *err);
+enum wk_bundle_scope wk_bundle_scope(const struct wk_bundle *b);
+uint64_t wk_bundle_bytes(const struct wk_bundle *b);
+uint64_t wk_bundle_permille(const struct wk_bundle *b); /* of the records are read */
+
+/* ---- file.c: for this room and its tests ----------------------------------------------------- */
+#define WK_BUNDLE_MANIFEST "manifest.json"
+#define WK_BUNDLE_FORMAT "wkim-bundle"
+#define WK_BUNDLE_VERSION 1
+struct wk_bundle_sum {
+    uint64_t bytes;
+    char sha256[65]; /* in hexadecimal */
+};
+int wk_bundle_sum(int fd, struct wk_bundle_sum *out); /* of the whole file; WKIM_EIO */
+const char *wk_bundle_scope_name(unsigned scope);     /* NULL: there is no such */
+#endif

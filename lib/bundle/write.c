@@ -1,0 +1,167 @@
+/* Records -> files of a bundle.  They hold tokens and messages: only their owner may read them. */
+#include "bundle/bundle.h"
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <zlib.h>
+
+#define MANIFEST_NEW WK_BUNDLE_MANIFEST ".new"
+
+struct wk_bundle_writer {
+    char path[160], name[48]; /* of the folder (for errors) and of the file that is written */
+    DIR *dir;
+    int fd;
+    gzFile gz; /* on a duplicate of fd; NULL between two files */
+    uint64_t file_bytes, bytes, rows, all_bytes;
+    json_t *files;
+    struct wk_buf line;
+};
+
+static int write_failed(const struct wk_bundle_writer *w, wkim_error *err)
+{
+    return wk_fail(err, errno == ENOSPC ? WKIM_ENOSPC : WKIM_EIO, "%s/%s: %s", w->path, w->name,
+                   strerror(errno));
+}
+
+static bool write_is_leftover(const char *name)
+{
+    int end = 0;
+
+    (void)sscanf(name, "records-%*[0-9].jsonl.gz%n", &end);
+    return (end && !name[end]) || strcmp(name, MANIFEST_NEW) == 0;
+}
+
+static int write_clear_folder(struct wk_bundle_writer *w, wkim_error *err)
+{
+    const struct dirent *e;
+
+    if (flock(dirfd(w->dir), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        return wk_fail(err, WKIM_EBUSY, "another export writes into %s", w->path);
+    while ((e = readdir(w->dir)) != NULL) {
+        if (e->d_name[0] != '.' && !write_is_leftover(e->d_name))
+            return wk_fail(err, WKIM_EEXIST, "%s has %.40s already: name an empty folder", w->path,
+                           e->d_name);
+    }
+    for (rewinddir(w->dir); (e = readdir(w->dir)) != NULL;) {
+        if (write_is_leftover(e->d_name) && unlinkat(dirfd(w->dir), e->d_name, 0) != 0)
+            return write_failed(w, err);
+    }
+    return WKIM_OK;
+}
+
+int wk_bundle_create(struct wk_bundle_writer **out, const char *dir, uint64_t file_bytes,
+                     wkim_error *err)
+{
+    struct wk_bundle_writer *w = wk_calloc(1, sizeof(*w));
+
+    if (!w)
+        return wk_fail(err, WKIM_ENOMEM, "out of memory");
+    snprintf(w->path, sizeof(w->path), "%.159s", dir);
+    w->fd = -1;
+    w->file_bytes = file_bytes;
+    w->files = json_array();
+    w->dir = mkdir(dir, 0700) == 0 || errno == EEXIST ? opendir(dir) : NULL;
+    const int rc = w->dir ? write_clear_folder(w, err) : write_failed(w, err);
+    if (rc == WKIM_OK)
+        *out = w;
+    else
+        wk_bundle_writer_free(w);
+    return rc;
+}
+
+static bool write_open(struct wk_bundle_writer *w)
+{
+    if (w->fd >= 0)
+        close(w->fd);
+    w->fd = openat(dirfd(w->dir), w->name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return w->fd >= 0;
+}
+
+static bool write_begin_file(struct wk_bundle_writer *w)
+{
+    snprintf(w->name, sizeof(w->name), "records-%06zu.jsonl.gz", json_array_size(w->files) + 1);
+    const int fd = write_open(w) ? fcntl(w->fd, F_DUPFD_CLOEXEC, 0) : -1;
+
+    w->bytes = w->rows = 0;
+    w->gz = gzdopen(fd, "wb1");
+    if (!w->gz && fd >= 0)
+        close(fd);
+    return w->gz != NULL;
+}
+
+static int write_end_file(struct wk_bundle_writer *w, wkim_error *err)
+{
+    const int closed = gzclose(w->gz);
+    struct wk_bundle_sum sum;
+
+    w->gz = NULL;
+    if (closed != Z_OK || fsync(w->fd) != 0 || wk_bundle_sum(w->fd, &sum) != WKIM_OK)
+        return write_failed(w, err);
+    w->all_bytes += sum.bytes;
+    json_t *file = json_pack("{ss sI sI ss}", "path", w->name, "rows", (json_int_t)w->rows, "bytes",
+                             (json_int_t)sum.bytes, "sha256", sum.sha256);
+    return json_array_append_new(w->files, file) == 0 ? WKIM_OK
+                                                      : wk_fail(err, WKIM_ENOMEM, "out of memory");
+}
+
+int wk_bundle_put(struct wk_bundle_writer *w, const struct wk_item *item, wkim_error *err)
+{
+    wk_buf_clear(&w->line);
+    wk_item_encode(&w->line, item);
+    wk_buf_u8(&w->line, '\n');
+    if (w->line.oom)
+        return wk_fail(err, WKIM_ENOMEM, "out of memory");
+    if (w->line.n > WK_BUNDLE_LINE_BYTES_MAX)
+        return wk_fail(err, WKIM_ETOOBIG, "a %s of %zu bytes is more than the %u of a line",
+                       wk_item_name(item->kind), w->line.n, WK_BUNDLE_LINE_BYTES_MAX);
+    if ((!w->gz && !write_begin_file(w)) || gzwrite(w->gz, w->line.p, (unsigned)w->line.n) <= 0)
+        return write_failed(w, err);
+    w->rows++;
+    w->bytes += w->line.n;
+    return w->bytes < w->file_bytes ? WKIM_OK : write_end_file(w, err);
+}
+
+int wk_bundle_finish(struct wk_bundle_writer *w, const struct wk_bundle_source *source,
+                     uint64_t *bytes, wkim_error *err)
+{
+    const int dir = dirfd(w->dir);
+    int rc = w->gz ? write_end_file(w, err) : WKIM_OK;
+
+    if (rc != WKIM_OK)
+        return rc;
+    json_t *manifest = json_pack(
+        "{ss si ss s{ss ss sI sI} sI sO}", "format", WK_BUNDLE_FORMAT, "version", WK_BUNDLE_VERSION,
+        "scope", wk_bundle_scope_name(source->scope), "source", "product", "libwkim", "version",
+        source->version, "node_id", (json_int_t)source->node_id, "slot_count",
+        (json_int_t)source->slot_count, "created_ms", (json_int_t)source->created_ms, "files",
+        w->files);
+    if (!manifest)
+        return wk_fail(err, WKIM_ENOMEM, "out of memory");
+    snprintf(w->name, sizeof(w->name), MANIFEST_NEW);
+    if (!write_open(w) || json_dumpfd(manifest, w->fd, JSON_INDENT(1)) != 0 || fsync(w->fd) != 0 ||
+        renameat(dir, MANIFEST_NEW, dir, WK_BUNDLE_MANIFEST) != 0 || fsync(dir) != 0)
+        rc = write_failed(w, err);
+    json_decref(manifest);
+    *bytes = w->all_bytes;
+    return rc;
+}
+
+void wk_bundle_writer_free(struct wk_bundle_writer *w)
+{
+    if (!w)
+        return;
+    if (w->gz)
+        gzclose(w->gz);
+    if (w->fd >= 0)
+        close(w->fd);
+    if (w->dir)
+        closedir(w->dir);
+    json_decref(w->files);
+    wk_buf_fini(&w->line);
+    wk_free(w);
+}

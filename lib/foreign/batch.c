@@ -10,6 +10,14 @@ static uint64_t batch_little(wkim_slice s)
     return v;
 }
 
+void foreign_batch_span(wkim_slice record, uint64_t *first, uint64_t *end)
+{
+    struct wk_cursor c = wk_cursor(record);
+
+    *first = batch_little(wk_cursor_bytes(&c, 8));
+    *end = *first + batch_little(wk_cursor_bytes(&c, 4));
+}
+
 int foreign_batch_read(wkim_slice record, struct wk_buf *entries, foreign_range_fn each, void *arg)
 {
     struct wk_cursor c = wk_cursor(record);

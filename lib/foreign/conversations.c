@@ -1,6 +1,7 @@
 /* Conversations: rows that their index knows, and those that an orderly stop wrote beside them. */
 #include "foreign/folder.h"
 #include <stdlib.h>
+#include <wkim/id.h>
 #include "base/hash.h"
 
 /* The index of one user: channel hash -> id of the row that counts. */
@@ -151,7 +152,8 @@ static bool conversation_was_told(const struct foreign_reading *g, size_t node,
             if (wk_slice_eq(wk_slice(json_string_value(id), json_string_length(id)),
                             item->channel_id) &&
                 json_integer_value(json_object_get(row, "channel_type")) == item->channel_type &&
-                json_object_get(json_object_get(row, "user_read_seqs"), (const char *)item->uid.p))
+                json_object_getn(json_object_get(row, "user_read_seqs"), (const char *)item->uid.p,
+                                 item->uid.n))
                 return true;
         }
     }
@@ -183,8 +185,34 @@ static int conversation_tell_pending(struct foreign_reading *g, size_t node, jso
     return rc;
 }
 
+/* Without that file, both persons of a channel with messages get the conversation they lack. */
+static int conversation_make_pair(void *arg, size_t node, const struct foreign_row *r)
+{
+    struct foreign_reading *g = arg;
+    struct wk_item item = { .kind = WK_ITEM_CONVERSATION, .channel_id = r->column[1],
+                            .channel_type = (uint8_t)foreign_column(r, 2) };
+    wkim_channel_id id;
+
+    wkim_channel_id_read(&id, item.channel_type, item.channel_id);
+    if (item.channel_type != WKIM_CHANNEL_PERSON || !foreign_is_source(g->f, node, item.channel_id))
+        return WKIM_OK;
+    item.command = id.command != 0;
+    int rc = foreign_has_log(g->f, foreign_channel_hash(item.channel_id, item.channel_type));
+    for (size_t i = 0, n = rc == 1 ? id.n_uids : 0; rc >= 0 && i < n; i++) {
+        item.uid = id.uids[i];
+        if (item.uid.n == 0 || wk_slice_eq(item.uid, WK_LIT(WKIM_SYSTEM_UID)))
+            continue;
+        rc = conversation_is_stored(g, &item);
+        if (rc == 0 && !conversation_was_told(g, g->f->n_nodes, &item))
+            rc = g->r->each(g->r->user, &item);
+    }
+    return rc < 0 ? rc : WKIM_OK;
+}
+
 int foreign_read_conversations(struct foreign_reading *g)
 {
+    static const struct foreign_rows_of pairs = { TABLE_PLACEMENT, 8, false,
+                                                  conversation_make_pair };
     int rc = WKIM_OK;
 
     for (size_t i = 0; i < g->f->n_nodes; i++) {
@@ -200,5 +228,5 @@ int foreign_read_conversations(struct foreign_reading *g)
                 break;
         }
     }
-    return rc;
+    return rc != WKIM_OK || wk_foreign_was_stopped(g->f) ? rc : foreign_each_row(g->f, &pairs, g);
 }

@@ -27,23 +27,28 @@ bool wk_foreign_is_here(const char *dir)
     return folder_exists(dir, "db/wukongimdb") || folder_exists(dir, "data/db/wukongimdb");
 }
 
-/* Its server locks every store. */
+static bool folder_is_locked(const char *dir, const char *stores)
+{
+    char path[PATH_BYTES];
+    bool locked = false;
+
+    for (unsigned i = 0; !locked; i++) {
+        struct flock l = { .l_type = F_RDLCK, .l_whence = SEEK_SET };
+        snprintf(path, sizeof(path), "%s/%s/shard%03u/LOCK", dir, stores, i);
+        const int fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd < 0)
+            break;
+        locked = fcntl(fd, F_GETLK, &l) == 0 && l.l_type != F_UNLCK;
+        close(fd);
+    }
+    return locked;
+}
+
+/* Its server locks every store, and closes one after the other. */
 bool wk_foreign_is_served(const char *dir)
 {
-    static const char *const locks[] = { "db/wukongimdb/shard000/LOCK",
-                                         "data/db/wukongimdb/shard000/LOCK" };
-    struct flock l = { .l_type = F_RDLCK, .l_whence = SEEK_SET };
-    char path[PATH_BYTES];
-    bool served = false;
-
-    for (size_t i = 0; !served && i < sizeof(locks) / sizeof(locks[0]); i++) {
-        snprintf(path, sizeof(path), "%s/%s", dir, locks[i]);
-        const int fd = open(path, O_RDONLY | O_CLOEXEC);
-        served = fd >= 0 && fcntl(fd, F_GETLK, &l) == 0 && l.l_type != F_UNLCK;
-        if (fd >= 0)
-            close(fd);
-    }
-    return served;
+    return folder_is_locked(dir, "db/wukongimdb") || folder_is_locked(dir, "data/db/wukongimdb") ||
+           folder_is_locked(dir, "cluster/logdb") || folder_is_locked(dir, "data/cluster/logdb");
 }
 
 /* ---- stores ---------------------------------------------------------------------------------- */
@@ -64,7 +69,8 @@ static int folder_list_shards(const char *path, struct wk_buf *names, wkim_error
     DIR *dir = opendir(path);
 
     for (const struct dirent *e; dir && (e = readdir(dir)) != NULL;) {
-        if (strncmp(e->d_name, "shard", 5) != 0 || strlen(e->d_name) >= sizeof(name.text))
+        if (strncmp(e->d_name, "shard", 5) != 0 || strlen(e->d_name) != 8 ||
+            strspn(e->d_name + 5, "0123456789") != 3)
             continue;
         memset(&name, 0, sizeof(name));
         memcpy(name.text, e->d_name, strlen(e->d_name));
@@ -80,18 +86,21 @@ static int folder_list_shards(const char *path, struct wk_buf *names, wkim_error
     return WKIM_OK;
 }
 
-static int folder_open_shard(struct foreign_shard *s, const char *path, bool lossy, wkim_error *err)
+static int folder_open_shard(const struct wk_foreign *f, struct foreign_shard *s, const char *path,
+                             wkim_error *err)
 {
-    const int rc = foreign_store_open(&s->store, path, lossy, err);
+    int rc = foreign_store_open(&s->store, path, f->opt.served, err);
 
+    if (rc == WKIM_OK && s->store->loss.code)
+        rc = foreign_lost(f, err, path, "%s", s->store->loss.text);
     if (rc == WKIM_OK && (foreign_rows_init(&s->rows, s->store) != WKIM_OK ||
                           foreign_scan_new(&s->look, s->store) != WKIM_OK))
         return wk_fail(err, WKIM_ENOMEM, "out of memory");
     return rc;
 }
 
-static int folder_open_shards(const char *dir, bool lossy, struct foreign_shard **out, size_t *n,
-                              wkim_error *err)
+static int folder_open_shards(const struct wk_foreign *f, const char *dir,
+                              struct foreign_shard **out, size_t *n, wkim_error *err)
 {
     struct wk_buf names = WK_BUF_INIT;
     char path[PATH_BYTES + 70];
@@ -103,9 +112,14 @@ static int folder_open_shards(const char *dir, bool lossy, struct foreign_shard 
     *out = rc == WKIM_OK ? wk_calloc(all, sizeof(**out)) : NULL;
     if (rc == WKIM_OK && !*out)
         rc = wk_fail(err, WKIM_ENOMEM, "out of memory");
-    while (rc == WKIM_OK && *n < all) {
+    for (uint32_t next = 0; rc == WKIM_OK && *n < all; ++*n) {
+        struct foreign_shard *s = &(*out)[*n];
+        s->number = (uint32_t)strtoul(name[*n].text + 5, NULL, 10);
         snprintf(path, sizeof(path), "%s/%s", dir, name[*n].text);
-        rc = folder_open_shard(&(*out)[(*n)++], path, lossy, err);
+        rc = folder_open_shard(f, s, path, err);
+        for (; rc == WKIM_OK && next < s->number; next++)
+            rc = foreign_lost(f, err, dir, "shard%03u is missing", next);
+        next++;
     }
     wk_buf_fini(&names);
     return rc;
@@ -157,19 +171,30 @@ static uint64_t folder_number(const json_t *object, const char *name)
     return v > 0 ? (uint64_t)v : 0;
 }
 
-/* How far the node had applied the log of each slot. */
-static int folder_read_applied(struct foreign_node *n, uint32_t slots, bool lossy, wkim_error *err)
+/* FNV-1 of 32 bits: it chooses the shard of a slot's log. */
+static uint32_t folder_slot_hash(const char *digits)
 {
+    uint32_t h = 0x811c9dc5u;
+
+    for (; *digits; digits++)
+        h = h * 16777619u ^ (uint8_t)*digits;
+    return h;
+}
+
+/* How far the node had applied the log of each slot. */
+static int folder_read_applied(const struct wk_foreign *f, struct foreign_node *n, wkim_error *err)
+{
+    struct wk_buf samples = WK_BUF_INIT;
     static const uint8_t head[] = { 2, 2, 0, 0 };
     struct foreign_shard *s = NULL;
     char path[PATH_BYTES], digits[16];
     size_t n_shards = 0;
 
     snprintf(path, sizeof(path), "%s/cluster/logdb", n->path);
-    n->applied = wk_calloc(slots, sizeof(*n->applied));
-    int rc = n->applied ? folder_open_shards(path, lossy, &s, &n_shards, err)
+    n->applied = wk_calloc(f->slots, sizeof(*n->applied));
+    int rc = n->applied ? folder_open_shards(f, path, &s, &n_shards, err)
                         : wk_fail(err, WKIM_ENOMEM, "out of memory");
-    for (uint32_t slot = 0; rc == WKIM_OK && slot < slots; slot++) {
+    for (uint32_t slot = 0; rc == WKIM_OK && slot < f->slots; slot++) {
         const int len = snprintf(digits, sizeof(digits), "%u", slot);
         const uint64_t hash = wk_fnv1a64(wk_slice(digits, (size_t)len));
         uint8_t key[12];
@@ -179,19 +204,26 @@ static int folder_read_applied(struct foreign_node *n, uint32_t slots, bool loss
         for (size_t i = 0; rc == WKIM_OK && i < n_shards; i++) {
             wkim_slice v;
             const int found = foreign_look(&s[i], wk_slice(key, sizeof(key)), &v);
+            const struct foreign_sample sample = { folder_slot_hash(digits), s[i].number };
+            if (found == 1)
+                wk_buf_bytes(&samples, &sample, sizeof(sample));
             if (found == 1 && v.n >= 8)
                 n->applied[slot] = foreign_number(wk_slice(v.p, 8));
             else if (found < 0)
                 rc = wk_fail(err, found, "%.300s is damaged", path);
         }
     }
+    if (rc == WKIM_OK && n_shards)
+        rc = foreign_check_shard_count(f, path, s[n_shards - 1].number, &samples, err);
+    wk_buf_fini(&samples);
     folder_close_shards(s, n_shards);
     return rc;
 }
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
-static int folder_open_node(struct foreign_node *n, const char *dir, bool lossy, wkim_error *err)
+static int folder_open_node(const struct wk_foreign *f, struct foreign_node *n, const char *dir,
+                            wkim_error *err)
 {
     char path[PATH_BYTES];
 
@@ -204,27 +236,27 @@ static int folder_open_node(struct foreign_node *n, const char *dir, bool lossy,
     if (!n->path)
         return wk_fail(err, WKIM_ENOMEM, "out of memory");
     snprintf(path, sizeof(path), "%s/db/wukongimdb", n->path);
-    int rc = folder_open_shards(path, lossy, &n->shards, &n->n_shards, err);
+    int rc = folder_open_shards(f, path, &n->shards, &n->n_shards, err);
     if (rc == WKIM_OK)
         rc = folder_json(n->path, "cluster/config/remote.json", false, &n->document, err);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK && !f->opt.served)
         rc = folder_json(n->path, "conversationv2/conversations.json", false, &n->pending, err);
-    return rc;
+    return rc == WKIM_OK ? foreign_check_node(f, n, err) : rc;
 }
 
-/* Of the newest document. */
-static uint32_t folder_slots(const struct wk_foreign *f)
+/* The node with the newest document. */
+static const struct foreign_node *folder_newest(const struct wk_foreign *f)
 {
-    const json_t *best = f->nodes[0].document;
+    const struct foreign_node *best = f->nodes;
 
     for (size_t i = 1; i < f->n_nodes; i++) {
-        const json_t *d = f->nodes[i].document;
-        const uint64_t term = folder_number(d, "term"), most = folder_number(best, "term");
-        if (term > most || (term == most &&
-                            folder_number(d, "version") > folder_number(best, "version")))
-            best = d;
+        const json_t *d = f->nodes[i].document, *b = best->document;
+        const uint64_t term = folder_number(d, "term"), most = folder_number(b, "term");
+        if (term > most ||
+            (term == most && folder_number(d, "version") > folder_number(b, "version")))
+            best = &f->nodes[i];
     }
-    return (uint32_t)folder_number(best, "slotCount");
+    return best;
 }
 
 int wk_foreign_open(struct wk_foreign **out, const char *const *dirs, size_t n,
@@ -241,15 +273,17 @@ int wk_foreign_open(struct wk_foreign **out, const char *const *dirs, size_t n,
     }
     f->opt = *opt;
     for (; rc == WKIM_OK && f->n_nodes < n; f->n_nodes++)
-        rc = folder_open_node(&f->nodes[f->n_nodes], dirs[f->n_nodes], opt->lossy, err);
+        rc = folder_open_node(f, &f->nodes[f->n_nodes], dirs[f->n_nodes], err);
+    if (rc == WKIM_OK)
+        rc = foreign_check_cluster(f, folder_newest(f), err);
     if (rc == WKIM_OK && n > 1) {
-        f->slots = folder_slots(f);
+        f->slots = (uint32_t)folder_number(folder_newest(f)->document, "slotCount");
         if (f->slots == 0 || f->slots > SLOTS_MAX)
             rc = wk_fail(err, WKIM_ECORRUPT, "%.200s/cluster/config/remote.json has no slotCount",
                          f->nodes[0].path);
     }
     for (size_t i = 0; rc == WKIM_OK && n > 1 && i < n; i++)
-        rc = folder_read_applied(&f->nodes[i], f->slots, opt->lossy, err);
+        rc = folder_read_applied(f, &f->nodes[i], err);
     if (rc != WKIM_OK) {
         wk_foreign_close(f);
         return rc;

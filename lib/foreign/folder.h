@@ -73,6 +73,7 @@ void foreign_ids_fini(struct foreign_ids *ids);
 
 /* ---- folder.c -------------------------------------------------------------------------------- */
 struct foreign_shard {
+    uint32_t number;
     struct foreign_store *store;
     struct foreign_rows rows;
     struct foreign_scan *look; /* for single keys beside the rows */
@@ -104,6 +105,22 @@ struct foreign_rows_of {
 };
 int foreign_each_row(struct wk_foreign *f, const struct foreign_rows_of *t, void *arg);
 
+/* ---- complete.c: signs that data are missing.  Each returns what foreign_lost does ----------- */
+/* Tells opt.lost and is WKIM_OK; without that WKIM_ECORRUPT. */
+int foreign_lost(const struct wk_foreign *f, wkim_error *err, const char *path, const char *fmt,
+                 ...) __attribute__((format(printf, 4, 5)));
+struct foreign_sample { /* the hash that chose the shard of some key, and that shard */
+    uint64_t hash;
+    uint32_t shard;
+};
+/* last: the highest number of a shard in the folder `path`. */
+int foreign_check_shard_count(const struct wk_foreign *f, const char *path, uint32_t last,
+                              const struct wk_buf *samples, wkim_error *err);
+int foreign_check_node(const struct wk_foreign *f, struct foreign_node *n, wkim_error *err);
+/* newest: the node with the newest document. */
+int foreign_check_cluster(const struct wk_foreign *f, const struct foreign_node *newest,
+                          wkim_error *err);
+
 /* ---- names.c: hashes -> ids ------------------------------------------------------------------ */
 int foreign_resolve(struct wk_foreign *f);    /* hashes that are wanted */
 int foreign_name_lists(struct wk_foreign *f); /* of all channels with members */
@@ -122,6 +139,7 @@ struct foreign_head {
  * that has most of what was decided about them.  Rows of several nodes are never united, or deleted
  * ones would return. */
 bool foreign_is_source(const struct wk_foreign *f, size_t node, wkim_slice key);
+int foreign_has_log(const struct wk_foreign *f, uint64_t hash); /* 1, 0, or why not known */
 int foreign_read_logs(struct foreign_reading *g);
 int foreign_read_conversations(struct foreign_reading *g);
 #endif

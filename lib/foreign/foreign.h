@@ -9,7 +9,11 @@
 
 struct wk_foreign;
 struct wk_foreign_options {
-    bool lossy;          /* what stands behind damage in a log is given up */
+    /* Gets a sentence for each sign that data are missing, and reading goes on with what is there.
+     * NULL: the first one is WKIM_ECORRUPT. */
+    void (*lost)(void *user, const char *text);
+    void *user;
+    bool served;         /* the server runs: nothing that an orderly stop writes is expected */
     bool messages_only;  /* logs and messages, nothing else */
 };
 /* dirs: one for each node of the old cluster, each with db/wukongimdb (also below data/).

@@ -33,6 +33,7 @@ struct foreign_records {
     bool numbered;   /* a log: chunks of the file's earlier use have another number */
     uint32_t number;
     bool damaged;    /* good chunks follow behind the place where the records end */
+    bool closed;     /* a log: the records end with the mark that closing it writes */
 };
 /* Lives as long as the bytes.  False: there are no more. */
 bool foreign_records_next(struct foreign_records *r, wkim_slice *out);
@@ -113,24 +114,30 @@ struct foreign_store {
     struct wk_buf entries;        /* struct foreign_entry of the logs, sorted */
     struct wk_buf ranges;         /* struct foreign_range, by `from` */
     uint64_t bytes;               /* of all files */
+    uint64_t next_seq;            /* behind the last entry of the logs; 0: they have none */
+    wkim_error loss;              /* code not 0: the first sign that entries are missing */
 };
-/* A consistent state, also while a server writes.  lossy: what stands behind damage in a log is
- * given up.  WKIM_ECORRUPT, WKIM_EVERSION, WKIM_EIO, WKIM_ENOMEM; err names the file. */
-int foreign_store_open(struct foreign_store **out, const char *path, bool lossy, wkim_error *err);
+/* A consistent state, also while a server writes.  served: its last log is not closed.
+ * WKIM_ECORRUPT, WKIM_EVERSION, WKIM_EIO, WKIM_ENOMEM; err names the file. */
+int foreign_store_open(struct foreign_store **out, const char *path, bool served,
+                       wkim_error *err);
 void foreign_store_close(struct foreign_store *s);
 
 /* ---- batch.c: logs --------------------------------------------------------------------------- */
+/* The sequence number of its first entry, and the one behind its last. */
+void foreign_batch_span(wkim_slice record, uint64_t *first, uint64_t *end);
 /* Appends the entries of a log record; range deletions go to each(). */
 int foreign_batch_read(wkim_slice record, struct wk_buf *entries, foreign_range_fn each, void *arg);
 
 /* ---- manifest.c ------------------------------------------------------------------------------ */
 struct foreign_listed {
     uint32_t level;
-    uint64_t number;
+    uint64_t number, size;
     struct wk_buf first, last; /* keys without their tags */
 };
 struct foreign_manifest {
     uint64_t log;        /* earlier logs do not count any more */
+    uint64_t last_seq;   /* no entry of a table has a higher one */
     struct wk_buf files; /* struct foreign_listed, by level, then first key */
 };
 int foreign_manifest_read(struct foreign_manifest *m, uint8_t *p, size_t n, wkim_error *err);

@@ -71,7 +71,7 @@ static int manifest_add(struct foreign_manifest *m, struct wk_cursor *c, bool mo
 
     f.level = (uint32_t)level;
     f.number = wk_cursor_varint(c);
-    (void)wk_cursor_varint(c); /* size */
+    f.size = wk_cursor_varint(c);
     manifest_key(&f.first, c);
     manifest_key(&f.last, c);
     (void)wk_cursor_varint(c); /* lowest and highest sequence number */
@@ -107,8 +107,8 @@ static int manifest_edit(struct foreign_manifest *m, wkim_slice edit, wkim_error
                 return wk_fail(err, WKIM_EVERSION, "the order of its keys is not known");
             break;
         case TAG_LOG: m->log = wk_cursor_varint(&c); break;
+        case TAG_LAST_SEQUENCE: m->last_seq = wk_cursor_varint(&c); break;
         case TAG_NEXT_FILE:
-        case TAG_LAST_SEQUENCE:
         case TAG_EARLIER_LOG: (void)wk_cursor_varint(&c); break;
         case TAG_DELETED_FILE:
             level = wk_cursor_varint(&c);
@@ -147,7 +147,7 @@ int foreign_manifest_read(struct foreign_manifest *m, uint8_t *p, size_t n, wkim
     *m = (struct foreign_manifest){ .log = 0 };
     while (rc == WKIM_OK && foreign_records_next(&r, &edit))
         rc = manifest_edit(m, edit, err);
-    if (rc == WKIM_OK && r.damaged)
+    if (rc == WKIM_OK && (r.damaged || m->log == 0))
         rc = wk_fail(err, WKIM_ECORRUPT, "the manifest is damaged");
     f = manifest_files(m, &n);
     if (n)

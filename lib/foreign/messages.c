@@ -70,6 +70,16 @@ static int messages_find_head(const struct foreign_node *n, uint64_t hash, struc
     return rc < 0 ? rc : WKIM_OK;
 }
 
+int foreign_has_log(const struct wk_foreign *f, uint64_t hash)
+{
+    struct replica r = { .last = 0 };
+    int rc = WKIM_OK;
+
+    for (size_t i = 0; rc == WKIM_OK && r.last == 0 && i < f->n_nodes; i++)
+        rc = messages_find_head(&f->nodes[i], hash, &r);
+    return rc == WKIM_OK ? r.last > 0 : rc;
+}
+
 static int messages_find_end(struct replica *r, uint64_t hash)
 {
     struct foreign_rows *rows = &r->shard->rows;

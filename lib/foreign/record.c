@@ -59,6 +59,15 @@ static bool record_goes_on(const struct foreign_records *r, size_t at)
     return false;
 }
 
+/* An empty chunk without a checksum that has the number of the next log. */
+static bool record_is_end_mark(const struct foreign_records *r)
+{
+    static const uint8_t head[HEAD] = { [6] = 5 };
+
+    return r->n - r->at >= HEAD_NUMBERED && memcmp(r->p + r->at, head, HEAD) == 0 &&
+           record_u32(r->p + r->at + HEAD) == r->number + 1;
+}
+
 /* To the next chunk; false: the file ends. */
 static bool record_skip_rest(struct foreign_records *r)
 {
@@ -80,6 +89,7 @@ bool foreign_records_next(struct foreign_records *r, wkim_slice *out)
     for (bool open = false; record_skip_rest(r);) {
         const bool whole = record_chunk(r, r->at, &c);
         if (!whole || open != (c.part == PART_MIDDLE || c.part == PART_LAST)) {
+            r->closed = !open && record_is_end_mark(r);
             r->damaged = record_goes_on(r, r->at);
             break;
         }

@@ -86,6 +86,11 @@ static int store_add_level(struct foreign_store *s, struct foreign_listed *files
         const int rc = foreign_file_open(&t->file, file, err);
         if (rc != WKIM_OK)
             return rc;
+        if (t->file.size != files[l->n].size) {
+            foreign_file_close(&t->file);
+            return wk_fail(err, WKIM_ECORRUPT, "table %06llu.sst does not have its %llu bytes",
+                           (unsigned long long)t->number, (unsigned long long)files[l->n].size);
+        }
         l->bounds[l->n].last = files[l->n].last; /* taken */
         files[l->n].last = (struct wk_buf)WK_BUF_INIT;
         s->bytes += t->file.size;
@@ -146,7 +151,14 @@ static int store_read_ranges(struct foreign_store *s, wkim_error *err)
 
 /* ---- logs ------------------------------------------------------------------------------------ */
 
-static int store_read_log(struct foreign_store *s, uint64_t number, bool lossy, wkim_error *err)
+static void store_note_loss(struct foreign_store *s, uint64_t log, const char *what)
+{
+    if (!s->loss.code)
+        wk_fail(&s->loss, WKIM_ECORRUPT, "%06llu.log %s", (unsigned long long)log, what);
+}
+
+static int store_read_log(struct foreign_store *s, const struct foreign_manifest *m,
+                          uint64_t number, bool served, wkim_error *err)
 {
     struct wk_buf bytes = WK_BUF_INIT;
     char file[PATH_BYTES];
@@ -166,14 +178,21 @@ static int store_read_log(struct foreign_store *s, uint64_t number, bool lossy, 
     s->bytes += bytes.n;
     struct foreign_records r = { .p = bytes.p, .n = bytes.n, .numbered = true,
                                  .number = (uint32_t)number };
-    while (rc == WKIM_OK && foreign_records_next(&r, &record))
+    while (rc == WKIM_OK && foreign_records_next(&r, &record)) {
+        const uint64_t expected = s->next_seq ? s->next_seq : m->last_seq + 1;
+        uint64_t first;
+        foreign_batch_span(record, &first, &s->next_seq);
+        if (first > expected)
+            store_note_loss(s, number, "does not follow what is before it: a log is missing");
         rc = foreign_batch_read(record, &s->entries, store_add_range, s);
-    if (rc == WKIM_OK && r.damaged && !lossy)
-        rc = WKIM_ECORRUPT;
+    }
+    if (r.damaged)
+        store_note_loss(s, number, "is damaged and has more behind that place");
+    else if (!r.closed && !served)
+        store_note_loss(s, number, "is cut or damaged, or its server was killed");
     return rc == WKIM_OK ? rc
-                         : wk_fail(err, rc,
-                                   "%06llu.log is damaged and has more behind that place; --lossy "
-                                   "goes on without it", (unsigned long long)number);
+                         : wk_fail(err, rc, "%06llu.log cannot be read (%s)",
+                                   (unsigned long long)number, wkim_strerror(rc));
 }
 
 static int store_number_order(const void *a, const void *b)
@@ -182,8 +201,8 @@ static int store_number_order(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static int store_read_logs(struct foreign_store *s, const struct folder *f, uint64_t first,
-                           bool lossy, wkim_error *err)
+static int store_read_logs(struct foreign_store *s, const struct folder *f,
+                           const struct foreign_manifest *m, bool served, wkim_error *err)
 {
     uint64_t *number = (uint64_t *)(void *)f->logs.p;
     const size_t n = f->logs.n / sizeof(*number);
@@ -191,9 +210,11 @@ static int store_read_logs(struct foreign_store *s, const struct folder *f, uint
 
     if (n)
         qsort(number, n, sizeof(*number), store_number_order);
+    if (!n || !bsearch(&m->log, number, n, sizeof(*number), store_number_order))
+        store_note_loss(s, m->log, "is missing, or the manifest is cut");
     for (size_t i = 0; rc == WKIM_OK && i < n; i++) {
-        if (number[i] >= first)
-            rc = store_read_log(s, number[i], lossy, err);
+        if (number[i] >= m->log)
+            rc = store_read_log(s, m, number[i], served, err);
     }
     return rc;
 }
@@ -211,7 +232,7 @@ static int store_range_order(const void *a, const void *b)
 
 /* ---- open ------------------------------------------------------------------------------------ */
 
-static int store_read_once(struct foreign_store *s, const struct folder *f, bool lossy,
+static int store_read_once(struct foreign_store *s, const struct folder *f, bool served,
                            wkim_error *err)
 {
     struct foreign_manifest m = { .log = 0 };
@@ -225,7 +246,7 @@ static int store_read_once(struct foreign_store *s, const struct folder *f, bool
     if (rc == WKIM_OK)
         rc = store_add_tables(s, &m, err);
     if (rc == WKIM_OK)
-        rc = store_read_logs(s, f, m.log, lossy, err);
+        rc = store_read_logs(s, f, &m, served, err);
     foreign_manifest_fini(&m);
     wk_buf_fini(&bytes);
     return rc;
@@ -274,7 +295,7 @@ static bool store_is_same(const struct folder *a, const struct folder *b)
 
 /* A server that runs replaces files at any time, and tells its manifest first: what was read counts
  * when the manifest has not changed meanwhile. */
-static int store_read(struct foreign_store *s, bool lossy, wkim_error *err)
+static int store_read(struct foreign_store *s, bool served, wkim_error *err)
 {
     const struct timespec pause = { 0, 5000000 };
     struct folder now, then;
@@ -282,9 +303,9 @@ static int store_read(struct foreign_store *s, bool lossy, wkim_error *err)
 
     for (int i = 0; i < TRIES; i++) {
         if (rc == WKIM_OK)
-            rc = store_read_once(s, &now, lossy, err);
+            rc = store_read_once(s, &now, served, err);
         const int again = store_look(&then, s->path, err ? &(wkim_error){ 0 } : NULL);
-        const bool same = again == WKIM_OK && store_is_same(&now, &then);
+        const bool same = (again == WKIM_OK || rc != WKIM_OK) && store_is_same(&now, &then);
         wk_buf_fini(&now.logs);
         now = then;
         if (same || (again != WKIM_OK && again != WKIM_ENOTFOUND) || rc == WKIM_ENOMEM)
@@ -302,7 +323,8 @@ static int store_read(struct foreign_store *s, bool lossy, wkim_error *err)
     return rc;
 }
 
-int foreign_store_open(struct foreign_store **out, const char *path, bool lossy, wkim_error *err)
+int foreign_store_open(struct foreign_store **out, const char *path, bool served,
+                       wkim_error *err)
 {
     struct foreign_store *s = wk_calloc(1, sizeof(*s));
     wkim_error why = { 0 };
@@ -313,7 +335,7 @@ int foreign_store_open(struct foreign_store **out, const char *path, bool lossy,
         wk_free(s);
         return wk_fail(err, WKIM_ENOMEM, "out of memory");
     }
-    int rc = store_read(s, lossy, &why);
+    int rc = store_read(s, served, &why);
     if (rc == WKIM_OK)
         rc = store_read_ranges(s, &why);
     if (rc != WKIM_OK) {

@@ -373,6 +373,8 @@ static void write_manifest(struct table *t)
     wk_buf_str(&b, WK_LIT("leveldb.BytewiseComparator"));
     wk_buf_u8(&b, 2);
     wk_buf_varint(&b, LOG_NUMBER);
+    wk_buf_u8(&b, 4);
+    wk_buf_varint(&b, 1);
     wk_buf_bytes(&b, t->edits.p, t->edits.n);
     put_record(&l, wk_buf_slice(&b));
     fclose(l.file);
@@ -423,10 +425,37 @@ static void grow_shard(const char *dir, const struct group *g, size_t n, uint64_
         o.in_batch = 0;
         wk_buf_clear(&o.batch);
     }
+    static const uint8_t zeros[11];
+    const size_t left = BLOCK - l.at % BLOCK;
+    write_all(l.file, zeros, left < sizeof(zeros) ? left : 0);
+    wk_buf_clear(&head); /* the mark of a log that was closed */
+    little(&head, 5ull << 48, 7);
+    little(&head, LOG_NUMBER + 1, 4);
+    write_all(l.file, head.p, head.n);
     fclose(l.file);
     wk_buf_fini(&o.batch);
     wk_buf_fini(&head);
     wk_buf_fini(&b);
+}
+
+static void write_documents(const char *root)
+{
+    static const char *const files[][3] = {
+        { "cluster", NULL, NULL },
+        { "cluster/config", "remote.json", "{\"slotCount\":64,\"nodes\":[{\"id\":1001}]}" },
+        { "conversationv2", "conversations.json", "[]" }
+    };
+    char dir[600];
+
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        snprintf(dir, sizeof(dir), "%s/%s", root, files[i][0]);
+        (void)mkdir(dir, 0755);
+        if (!files[i][1])
+            continue;
+        FILE *f = create(dir, files[i][1]);
+        write_all(f, files[i][2], strlen(files[i][2]));
+        fclose(f);
+    }
 }
 
 int main(int argc, char **argv)
@@ -457,11 +486,12 @@ int main(int argc, char **argv)
                 snprintf(dir, sizeof(dir), "%s/db/wukongimdb/shard%03u", argv[1], shard);
             (void)mkdir(dir, 0755);
         }
-        if (more)
-            grow_shard(dir, g, n, messages, messages + more);
-        else
+        if (!more)
             make_shard(dir, g, n, messages);
+        grow_shard(dir, g, more ? n : 0, messages, messages + more);
     }
+    if (!more)
+        write_documents(argv[1]);
     free(g);
     return 0;
 }

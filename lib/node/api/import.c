@@ -337,13 +337,27 @@ static bool import_is_served(const struct importing *i)
     return false;
 }
 
+/* user NULL: the last pass will tell it. */
+static void import_on_lost(void *user, const char *text)
+{
+    struct importing *i = user;
+
+    if (!i)
+        return;
+    i->counts.left_out++;
+    if (i->opt->left_out)
+        i->opt->left_out(i->opt->user, text, "{}");
+}
+
 static int import_pass(struct importing *i, bool messages_only, wkim_error *err)
 {
     const struct wk_foreign_reader reader = { .each = import_take,
                                               .have = import_have,
                                               .skip = i->counts.passes ? import_skip : NULL,
                                               .user = i };
-    const struct wk_foreign_options opt = { .lossy = i->opt->lossy,
+    const struct wk_foreign_options opt = { .lost = i->opt->lossy ? import_on_lost : NULL,
+                                            .user = messages_only ? NULL : i,
+                                            .served = messages_only || import_is_served(i),
                                             .messages_only = messages_only };
     const uint64_t began_ms = wk_now_ms(), messages = i->counts.messages;
     int rc = wk_foreign_open(&i->source, i->opt->dirs, i->opt->n_dirs, &opt, err);

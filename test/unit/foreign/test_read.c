@@ -38,7 +38,7 @@ static bool take_out(struct got *g, const json_t *want)
 
 static void compare(const char *const *dirs, size_t n_dirs, const char *expected)
 {
-    const struct wk_foreign_options opt = { .lossy = false };
+    const struct wk_foreign_options opt = { .lost = NULL };
     struct wk_foreign *f = NULL;
     struct got g = { .n = 0 };
     const struct wk_foreign_reader reader = { .each = take, .user = &g };

@@ -34,6 +34,7 @@ static void read_all(const char *path, char out[100])
 
     if (rc != WKIM_OK)
         fail_msg("%s", err.text);
+    assert_string_equal(s->loss.text, "");
     assert_int_equal(foreign_scan_new(&scan, s), WKIM_OK);
     assert_int_equal(foreign_scan_seek(scan, wk_slice(NULL, 0)), WKIM_OK);
     EVP_DigestInit_ex(d.ctx, EVP_sha256(), NULL);

@@ -39,6 +39,8 @@ enum im_table {
     IM_TABLE_STATUS = 76, /* by id: what user.onlinestatus still has to tell */
     IM_TABLE_DELIVERED = 78, /* one row: up to which command all have the messages (kept.c) */
     IM_TABLE_HOLDER = 77, /* by node: it may have clients of the slot (holder/) */
+    IM_TABLE_EFFECTS = 79, /* by source slot: its last effect here (conversation/effects.c) */
+    IM_TABLE_KICK = 80,   /* by flag and uid: the last command that ended its logins (kick.c) */
     IM_TABLE_ERASE = 88,  /* by channel: rows below its floor are still stored (retention.c) */
     IM_TABLE_HOLE = 89,   /* by channel and number: deleted by itself (retention.c) */
     IM_TABLE_EXPIRY = 90, /* by time, channel, number: messages with a time limit (retention.c) */
@@ -179,7 +181,7 @@ struct im_slot {
     uint64_t delivered_ms;     /* when that was last put into the log */
     struct wk_list window;     /* messages of the slot that not all receivers have for sure */
     struct wk_list window_link; /* while there are any (window.c) */
-    struct wk_list effects;    /* outbox runs under way */
+    struct im_outbox *outbox;  /* effects that this leader owes; may be NULL */
     struct wk_timer outbox_retry; /* looks at the outbox again */
     struct wk_list statuses;   /* rows of connections under way or owed (status.c) */
     struct wk_timer status_retry;
@@ -330,7 +332,7 @@ int im_pending_old_done_apply(struct im_slot *is, struct wk_txn *txn, const stru
 int im_pending_find(struct im *im, enum im_pending what, uint32_t slot, uint64_t id, uint32_t looks,
                     const struct wk_channel_key *key, uint64_t seq);
 /* round.c: rows that a command both reads and writes.  value: borrowed until the next put. */
-enum im_round_kind { IM_ROUND_LEFT = 1, IM_ROUND_DEVICE = 2, IM_ROUND_PRESENT = 3 };
+enum im_round_kind { IM_ROUND_LEFT = 1, IM_ROUND_DEVICE, IM_ROUND_PRESENT, IM_ROUND_EFFECTS };
 int im_round_get(struct im_slot *is, enum im_round_kind kind, wkim_slice key, wkim_slice *value);
 int im_round_put(struct im_slot *is, enum im_round_kind kind, wkim_slice key, wkim_slice value);
 void im_round_clear(struct im_slot *is);

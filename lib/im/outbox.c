@@ -1,28 +1,68 @@
 /* Effects of a command that live in other slots: a durable row in this slot, calls to the others,
- * then the row goes away.  After a crash the leader runs what is left again; the effects are
- * idempotent. */
+ * then the row goes away.
+ *
+ * A row is cut into parts, each for one target slot.  Parts wait in the queue of their target in
+ * the order of the log, and a queue has one call under way.  So every leader, an old one too, sends
+ * a part only with or behind all earlier ones, and the target needs nothing but the position of the
+ * last one to leave out what it had (conversation/effects.c). */
 #include "im/outbox.h"
 #include "store/txn.h"
 
 #define RETRY_MS 500
-#define UIDS_AT_ONCE 512
+/* Numbers of parts are stored by their targets: how a row is cut is part of the disk format. */
+#define WINDOW_UIDS 512
+#define CALL_BYTES 65536 /* a call takes no further part beyond this */
+#define SECOND_ROW 0x8000u
 
+/* Of one leadership. */
+struct im_outbox {
+    struct im_slot *is;     /* NULL: it is over, and only answers are waited for */
+    uint32_t refs;          /* the slot, calls under way, functions that may see it end */
+    uint64_t unread;        /* rows from this id on are not in memory */
+    struct wk_list runs;    /* in their order */
+    struct wk_map by_id;    /* the same */
+    struct wk_map queues;   /* by target slot */
+    struct wk_list ready;   /* queues with parts and without a call */
+    struct wk_list resting; /* the same after a failure, until the timer */
+};
+
+/* A row in memory. */
 struct run {
-    struct wk_list link;       /* im_slot.effects */
-    struct wk_timer retry;
-    struct im_slot *is;        /* NULL: closed while calls are under way */
-    uint64_t id;
-    uint32_t waiting;          /* calls under way + 1 while they are being sent */
-    int rc;
-    struct wk_call *call;      /* the command's own call; NULL after a restart */
-    struct wk_blob *body;
-    size_t at, next, end;      /* bytes of uids: done, done with those under way, all */
+    struct wk_list link;
+    struct wk_map_entry entry;
+    uint64_t id, now_ms;
+    uint16_t op;          /* IM_CONV_ENSURE or IM_CONV_LEAVE */
+    bool late;            /* a part has failed: the command's answer does not wait for it */
+    uint32_t owed;        /* parts without an answer */
+    struct wk_list parts; /* until they are in their queues */
+    struct wk_call *call; /* the command's own, while it waits */
 };
 
-struct effect_call {
-    struct wk_call call;
+struct part {
+    struct wk_list link;
     struct run *run;
+    struct queue *queue;
+    uint32_t number, window;
+    bool failed;
+    struct wk_buf request;
 };
+
+struct queue {
+    struct wk_map_entry entry;
+    struct wk_list link; /* ready, resting or none */
+    struct im_outbox *outbox;
+    uint32_t slot;
+    uint32_t sent; /* parts in the call under way; 0: there is none */
+    struct wk_list parts;
+    struct part *open; /* while a window is cut: takes further uids */
+    struct wk_call call;
+};
+
+/* Grows in the order of the log, which ids do not: the second row of a command comes first. */
+static uint64_t outbox_position(uint64_t id)
+{
+    return id >> 16 << 16 | (id & (SECOND_ROW - 1)) << 1 | !(id & SECOND_ROW);
+}
 
 void im_outbox_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
                    const struct im_effect_spec *e, wkim_slice uids)
@@ -42,22 +82,218 @@ void im_outbox_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
     wk_buf_fini(&b);
 }
 
-static void outbox_free_run(struct run *r)
+int im_outbox_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
-    WK_ASSERT(r->waiting == 0);
-    wk_timer_disarm(&wk_slot_shard(r->is->slot)->timers, &r->retry);
-    wk_count(&r->is->count->effects, (uint64_t)-1);
+    struct wk_cursor c = wk_cursor(cmd->in);
+    uint64_t id = wk_cursor_u64(&c);
+
+    if (!c.bad)
+        wk_outbox_delete(txn, wk_slot_id(is->slot), id);
+    return WKIM_OK;
+}
+
+/* ---- memory ---------------------------------------------------------------------------------- */
+
+static struct part *outbox_part_at(const struct wk_list *n)
+{
+    return WK_CONTAINER(n, struct part, link);
+}
+
+static struct run *outbox_run_at(const struct wk_list *n)
+{
+    return WK_CONTAINER(n, struct run, link);
+}
+
+static void outbox_free_part(struct part *p)
+{
+    wk_buf_fini(&p->request);
+    wk_free(p);
+}
+
+static void outbox_free_parts(struct wk_list *parts)
+{
+    for (struct wk_list *n; (n = wk_list_pop(parts));)
+        outbox_free_part(outbox_part_at(n));
+}
+
+static void outbox_free_run(struct im_outbox *o, struct run *r)
+{
+    outbox_free_parts(&r->parts);
     wk_list_remove(&r->link);
-    wk_blob_unref(r->body);
+    wk_map_remove(&o->by_id, &r->entry);
     wk_free(r);
 }
+
+static void outbox_free_runs(struct im_outbox *o, struct wk_list *runs)
+{
+    for (struct wk_list *n; (n = wk_list_pop(runs));)
+        outbox_free_run(o, outbox_run_at(n));
+}
+
+static void outbox_free_queue(struct queue *q)
+{
+    outbox_free_parts(&q->parts);
+    wk_map_remove(&q->outbox->queues, &q->entry);
+    wk_free(q);
+}
+
+static void outbox_unref(struct im_outbox *o)
+{
+    if (--o->refs)
+        return;
+    for (struct wk_map_entry *e; (e = wk_map_next(&o->queues, NULL));)
+        outbox_free_queue(WK_CONTAINER(e, struct queue, entry));
+    outbox_free_runs(o, &o->runs);
+    wk_map_fini(&o->queues);
+    wk_map_fini(&o->by_id);
+    wk_free(o);
+}
+
+static struct im_outbox *outbox_of(struct im_slot *is)
+{
+    struct im_outbox *o = is->outbox;
+
+    if (o || !(o = wk_calloc(1, sizeof(*o))))
+        return o;
+    o->is = is;
+    o->refs = 1;
+    wk_map_init(&o->by_id, 0); /* no key comes from outside */
+    wk_map_init(&o->queues, 0);
+    wk_list_init(&o->runs);
+    wk_list_init(&o->ready);
+    wk_list_init(&o->resting);
+    return is->outbox = o;
+}
+
+static struct queue *outbox_queue_of(struct im_outbox *o, wkim_slice uid)
+{
+    const uint32_t slot = wk_cluster_slot_of(wk_slot_cluster(o->is->slot), uid);
+    struct wk_map_entry *e = wk_map_get(&o->queues, wk_slice(&slot, sizeof(slot)));
+    struct queue *q = e ? WK_CONTAINER(e, struct queue, entry) : wk_calloc(1, sizeof(*q));
+
+    if (e || !q)
+        return q;
+    q->outbox = o;
+    q->slot = slot;
+    wk_list_init(&q->link);
+    wk_list_init(&q->parts);
+    if (wk_map_put(&o->queues, &q->entry, wk_slice(&q->slot, sizeof(slot))) == WKIM_OK)
+        return q;
+    wk_free(q);
+    return NULL;
+}
+
+/* ---- a row becomes parts --------------------------------------------------------------------- */
+
+struct cutter {
+    struct im_outbox *outbox;
+    struct wk_list runs; /* that were read, in their order */
+    struct run *run;
+    struct im_effect_spec e;
+    uint32_t window;
+};
+
+/* shared: uids of one slot and window go into one part. */
+static int outbox_cut_uid(struct cutter *c, wkim_slice stored_id, wkim_slice uid, bool shared)
+{
+    struct queue *q = outbox_queue_of(c->outbox, uid);
+
+    if (!q)
+        return WKIM_ENOMEM;
+    struct part *p = q->open;
+    if (!shared || !p || p->window != c->window) {
+        p = q->open = wk_calloc(1, sizeof(*p));
+        if (!p)
+            return WKIM_ENOMEM;
+        *p = (struct part){ .run = c->run, .queue = q, .number = c->run->owed++,
+                            .window = c->window };
+        wk_list_push(&c->run->parts, &p->link);
+        im_channel_key_encode(&p->request, c->e.key.type, stored_id);
+        if (c->e.kind == IM_EFFECT_ENSURE) {
+            wk_buf_u64(&p->request, c->e.read_seq);
+            wk_buf_u8(&p->request, c->e.bits);
+        }
+        wk_buf_u64(&p->request, c->e.now_ms);
+    }
+    wk_buf_str(&p->request, uid);
+    return p->request.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
+/* The list of a person: each uid means the pair of it and the owner.  A list may hold names that no
+ * user can have: they would mean a pair of others. */
+static int outbox_cut_pair(struct cutter *c, wkim_slice uid)
+{
+    const wkim_slice owner = c->e.key.id;
+    struct wk_buf id = WK_BUF_INIT;
+
+    if (wkim_uid_check(owner) != WKIM_ID_FINE || wkim_uid_check(uid) != WKIM_ID_FINE)
+        return WKIM_OK;
+    wk_channel_id_put(&id, WKIM_CHANNEL_PERSON, uid, owner, false);
+    int rc = id.oom ? WKIM_ENOMEM : outbox_cut_uid(c, wk_buf_slice(&id), uid, false);
+    if (rc == WKIM_OK && c->e.bits & IM_ENSURE_OWNER)
+        rc = outbox_cut_uid(c, wk_buf_slice(&id), owner, false);
+    wk_buf_fini(&id);
+    return rc;
+}
+
+/* Bytes that make no sense give no parts. */
+static int outbox_cut(struct cutter *c, wkim_slice body)
+{
+    struct wk_cursor in = wk_cursor(body);
+    struct run *r = c->run;
+    int rc = WKIM_OK;
+
+    c->e.kind = wk_cursor_u8(&in);
+    c->e.bits = wk_cursor_u8(&in);
+    im_channel_key_decode(&in, &c->e.key);
+    c->e.read_seq = wk_cursor_u64(&in);
+    r->now_ms = c->e.now_ms = wk_cursor_u64(&in);
+    r->op = c->e.kind == IM_EFFECT_ENSURE ? IM_CONV_ENSURE : IM_CONV_LEAVE;
+    for (uint32_t n = 0; rc == WKIM_OK && wk_cursor_left(&in); n++) {
+        const wkim_slice uid = wk_cursor_str(&in);
+        if (in.bad)
+            break;
+        c->window = n / WINDOW_UIDS;
+        rc = c->e.bits & IM_ENSURE_PAIR ? outbox_cut_pair(c, uid)
+                                        : outbox_cut_uid(c, c->e.key.id, uid, true);
+    }
+    for (const struct wk_list *n = r->parts.next; n != &r->parts; n = n->next)
+        outbox_part_at(n)->queue->open = NULL;
+    return rc;
+}
+
+static int outbox_read_row(void *arg, uint64_t id, wkim_slice body)
+{
+    struct cutter *c = arg;
+    struct run *r = wk_calloc(1, sizeof(*r));
+
+    if (!r)
+        return WKIM_ENOMEM;
+    r->id = id;
+    wk_list_init(&r->parts);
+    if (wk_map_put(&c->outbox->by_id, &r->entry, wk_slice(&r->id, sizeof(id))) != WKIM_OK) {
+        wk_free(r);
+        return WKIM_ENOMEM;
+    }
+    /* Its place is near that of the row before. */
+    struct wk_list *at = c->run ? c->run->link.next : &c->runs;
+    const uint64_t position = outbox_position(id);
+    while (at != &c->runs && outbox_position(outbox_run_at(at)->id) < position)
+        at = at->next;
+    while (at->prev != &c->runs && outbox_position(outbox_run_at(at->prev)->id) > position)
+        at = at->prev;
+    wk_list_add_before(at, &r->link);
+    c->run = r;
+    return outbox_cut(c, body);
+}
+
+/* ---- answers --------------------------------------------------------------------------------- */
 
 static void outbox_look_again(struct wk_timer *t)
 {
     im_outbox_recover(WK_CONTAINER(t, struct im_slot, outbox_retry));
 }
 
-/* A row whose effects could not be started: it is found in the outbox later. */
 static void outbox_postpone(struct im_slot *is)
 {
     struct wk_shard *s = wk_slot_shard(is->slot);
@@ -69,21 +305,13 @@ static void outbox_postpone(struct im_slot *is)
                wk_slot_id(is->slot));
 }
 
-static void outbox_postpone_run(struct run *r)
-{
-    struct im_slot *is = r->is;
-
-    outbox_free_run(r);
-    outbox_postpone(is);
-}
-
 static void outbox_forget_done(struct wk_call *c)
 {
     wk_call_fini(c);
     wk_free(c);
 }
 
-/* The row is no longer needed; losing this proposal only means that the effect runs once more. */
+/* The row is no longer needed; losing this proposal only means that the next leader sends it. */
 static void outbox_forget(struct im_slot *is, uint64_t id)
 {
     struct wk_buf b = WK_BUF_INIT;
@@ -101,317 +329,234 @@ static void outbox_forget(struct im_slot *is, uint64_t id)
     wk_slot_send(is->slot, c);
 }
 
-static void outbox_execute(struct run *r);
-
-/* The last run of a command answers it. */
-static void outbox_answer_command(struct wk_call *call)
+/* The last run of a command answers it.  Callers may come back at once, so calls are gathered in
+ * `home` and answered when nothing is half done. */
+static void outbox_release(struct run *r, struct wk_list *home)
 {
-    if (call && --call->stage == 0)
-        wk_call_finish(call);
-}
-
-static void outbox_run_finished(struct run *r)
-{
-    if (!r->is) { /* the slot was closed meanwhile; its next leader starts from the row */
-        wk_blob_unref(r->body);
-        wk_free(r);
-        return;
-    }
-    if (r->rc == WKIM_OK && r->next < r->end) {
-        r->at = r->next;
-        outbox_execute(r);
-        return;
-    }
-    struct wk_call *call = r->call;
-
+    if (r->call && --r->call->stage == 0)
+        wk_list_push(home, &r->call->link);
     r->call = NULL;
-    if (r->rc != WKIM_OK) {
-        /* Still owed; the row stays until it worked. */
-        struct wk_shard *s = wk_slot_shard(r->is->slot);
-        if (wk_timer_arm(&s->timers, &r->retry, s->now_ms + RETRY_MS) != WKIM_OK)
-            outbox_postpone_run(r);
-    } else {
-        outbox_forget(r->is, r->id);
-        outbox_free_run(r);
-    }
-    outbox_answer_command(call);
 }
 
-static void outbox_effect_done(struct wk_call *c)
+static void outbox_answer(struct wk_list *home)
 {
-    struct effect_call *e = WK_CONTAINER(c, struct effect_call, call);
-    struct run *r = e->run;
-
-    if (c->code != WKIM_OK)
-        r->rc = c->code;
-    wk_call_fini(c);
-    wk_free(e);
-    if (--r->waiting == 0)
-        outbox_run_finished(r);
+    for (struct wk_list *n; (n = wk_list_pop(home));)
+        wk_call_finish(WK_CONTAINER(n, struct wk_call, link));
 }
 
-static void outbox_send_effect(struct run *r, uint32_t slot, uint16_t op, struct wk_buf *b)
+/* Runs that owe nothing more; they are in no other list. */
+static void outbox_end_runs(struct im_outbox *o, struct wk_list *done)
 {
-    struct effect_call *e = wk_calloc(1, sizeof(*e));
-    struct wk_blob *in = e && !b->oom ? wk_blob_copy(b->p, b->n) : NULL;
+    struct wk_list home;
 
-    if (!in) {
-        wk_free(e);
-        r->rc = WKIM_ENOMEM;
-        return;
-    }
-    e->run = r;
-    wk_call_init(&e->call, op, in, outbox_effect_done);
-    e->call.slot = slot;
-    e->call.origin = wk_slot_shard(r->is->slot);
-    r->waiting++;
-    wk_call_send(wk_slot_cluster(r->is->slot), &e->call);
-}
-
-struct effect {
-    uint8_t kind, bits;
-    struct wk_channel_key key;
-    uint64_t read_seq, now_ms;
-    wkim_slice uids;
-};
-
-static int outbox_decode(struct effect *e, wkim_slice in)
-{
-    struct wk_cursor c = wk_cursor(in);
-
-    e->kind = wk_cursor_u8(&c);
-    e->bits = wk_cursor_u8(&c);
-    im_channel_key_decode(&c, &e->key);
-    e->read_seq = wk_cursor_u64(&c);
-    e->now_ms = wk_cursor_u64(&c);
-    e->uids = wk_cursor_rest(&c);
-    return c.bad ? WKIM_EPROTO : WKIM_OK;
-}
-
-static void outbox_start_request(struct wk_buf *b, const struct effect *e, wkim_slice stored_id)
-{
-    im_channel_key_encode(b, e->key.type, stored_id);
-    if (e->kind == IM_EFFECT_ENSURE) {
-        wk_buf_u64(b, e->read_seq);
-        wk_buf_u8(b, e->bits);
-    }
-    wk_buf_u64(b, e->now_ms);
-}
-
-/* The uids of a long list go in windows, each when the one before is answered, so that no slot gets
- * much at once. */
-static struct wk_cursor outbox_window(const struct run *r, const struct effect *e)
-{
-    return wk_cursor(wk_slice(e->uids.p + r->at, e->uids.n - r->at));
-}
-
-static void outbox_window_end(struct run *r, const struct effect *e, const struct wk_cursor *u)
-{
-    r->end = e->uids.n;
-    r->next = u->bad ? r->end : r->end - wk_cursor_left(u);
-}
-
-/* One call per slot that holds some of the uids. */
-static void outbox_send_grouped(struct run *r, const struct effect *e, uint16_t op)
-{
-    struct wk_cluster *cl = wk_slot_cluster(r->is->slot);
-    uint32_t slots = wk_cluster_slot_count(cl);
-    struct wk_buf *by_slot = wk_calloc(slots, sizeof(*by_slot));
-    struct wk_cursor u = outbox_window(r, e);
-
-    if (!by_slot) {
-        r->rc = WKIM_ENOMEM;
-        return;
-    }
-    for (uint32_t n = 0; n < UIDS_AT_ONCE && wk_cursor_left(&u) && !u.bad; n++) {
-        wkim_slice uid = wk_cursor_str(&u);
-        struct wk_buf *b = &by_slot[wk_cluster_slot_of(cl, uid)];
-        if (b->n == 0)
-            outbox_start_request(b, e, e->key.id);
-        wk_buf_str(b, uid);
-    }
-    outbox_window_end(r, e, &u);
-    for (uint32_t i = 0; i < slots; i++) {
-        if (by_slot[i].n)
-            outbox_send_effect(r, i, op, &by_slot[i]);
-        wk_buf_fini(&by_slot[i]);
-    }
-    wk_free(by_slot);
-}
-
-static void outbox_send_one(struct run *r, const struct effect *e, uint16_t op,
-                            wkim_slice stored_id, wkim_slice uid)
-{
-    struct wk_cluster *cl = wk_slot_cluster(r->is->slot);
-    struct wk_buf b = WK_BUF_INIT;
-
-    outbox_start_request(&b, e, stored_id);
-    wk_buf_str(&b, uid);
-    outbox_send_effect(r, wk_cluster_slot_of(cl, uid), op, &b);
-    wk_buf_fini(&b);
-}
-
-/* The list of a person: each uid means the pair of it and the owner.  A list may hold names that no
- * user can have: they would mean a pair of others. */
-static void outbox_send_pairs(struct run *r, const struct effect *e, uint16_t op)
-{
-    const bool owned = wkim_uid_check(e->key.id) == WKIM_ID_FINE;
-    struct wk_cursor u = outbox_window(r, e);
-
-    for (uint32_t n = 0; n < UIDS_AT_ONCE && wk_cursor_left(&u) && !u.bad; n++) {
-        wkim_slice uid = wk_cursor_str(&u);
-        struct wk_buf id = WK_BUF_INIT;
-        if (!owned || wkim_uid_check(uid) != WKIM_ID_FINE)
+    wk_list_init(&home);
+    for (struct wk_list *n; (n = wk_list_pop(done));) {
+        struct run *r = outbox_run_at(n);
+        const uint64_t id = r->id;
+        outbox_release(r, &home);
+        outbox_free_run(o, r);
+        if (!o->is)
             continue;
-        wk_channel_id_put(&id, WKIM_CHANNEL_PERSON, uid, e->key.id, false);
-        outbox_send_one(r, e, op, wk_buf_slice(&id), uid);
-        if (e->bits & IM_ENSURE_OWNER)
-            outbox_send_one(r, e, op, wk_buf_slice(&id), e->key.id);
-        wk_buf_fini(&id);
+        wk_count(&o->is->count->effects, (uint64_t)-1);
+        outbox_forget(o->is, id);
     }
-    outbox_window_end(r, e, &u);
+    outbox_answer(&home);
 }
 
-static void outbox_execute(struct run *r)
+static void outbox_call_worked(struct queue *q)
 {
-    struct effect e;
+    struct im_outbox *o = q->outbox;
+    struct wk_list done;
 
-    r->rc = WKIM_OK;
-    r->waiting = 1; /* so that answers that come at once do not finish the run */
-    if (outbox_decode(&e, wk_blob_slice(r->body)) == WKIM_OK) {
-        uint16_t op = e.kind == IM_EFFECT_ENSURE ? IM_CONV_ENSURE : IM_CONV_LEAVE;
-        if (e.bits & IM_ENSURE_PAIR)
-            outbox_send_pairs(r, &e, op);
-        else
-            outbox_send_grouped(r, &e, op);
+    wk_list_init(&done);
+    for (struct wk_list *n; q->sent && (n = wk_list_pop(&q->parts)); q->sent--) {
+        struct run *r = outbox_part_at(n)->run;
+        outbox_free_part(outbox_part_at(n));
+        if (--r->owed == 0) {
+            wk_list_remove(&r->link);
+            wk_list_push(&done, &r->link);
+        }
     }
-    if (--r->waiting == 0)
-        outbox_run_finished(r);
+    if (wk_list_empty(&q->parts))
+        outbox_free_queue(q);
+    else
+        wk_list_push(&o->ready, &q->link);
+    outbox_end_runs(o, &done);
 }
 
-static void outbox_on_retry(struct wk_timer *t)
+/* The commands are stored, so they are answered; their effects stay owed. */
+static void outbox_call_failed(struct queue *q)
 {
-    outbox_execute(WK_CONTAINER(t, struct run, retry));
-}
+    struct wk_list home;
 
-static int outbox_start(struct im_slot *is, uint64_t id, wkim_slice body, struct wk_call *call)
-{
-    struct run *r = wk_calloc(1, sizeof(*r));
-
-    if (!r)
-        return WKIM_ENOMEM;
-    r->is = is;
-    r->id = id;
-    r->call = call;
-    r->retry.fire = outbox_on_retry;
-    r->body = wk_blob_copy(body.p, body.n);
-    if (!r->body) {
-        wk_free(r);
-        return WKIM_ENOMEM;
+    wk_list_init(&home);
+    q->sent = 0;
+    for (struct wk_list *n = q->parts.prev; n != &q->parts && !outbox_part_at(n)->failed;
+         n = n->prev) {
+        struct part *p = outbox_part_at(n);
+        p->failed = p->run->late = true;
+        outbox_release(p->run, home.next); /* in front: this walks backwards */
     }
-    wk_list_push(&is->effects, &r->link);
-    wk_count(&is->count->effects, 1);
-    outbox_execute(r);
-    return WKIM_OK;
+    wk_list_push(&q->outbox->resting, &q->link);
+    outbox_postpone(q->outbox->is);
+    outbox_answer(&home);
 }
 
-struct find_row {
-    uint64_t id;
-    struct wk_buf body;
-    bool found;
-};
+/* ---- calls ----------------------------------------------------------------------------------- */
 
-static int outbox_take_row(void *arg, uint64_t id, wkim_slice body)
+static void outbox_send_ready(struct im_outbox *o);
+
+static void outbox_call_done(struct wk_call *c)
 {
-    struct find_row *f = arg;
+    struct queue *q = WK_CONTAINER(c, struct queue, call);
+    struct im_outbox *o = q->outbox;
+    const int code = c->code;
 
-    if (id == f->id) {
-        wk_buf_bytes(&f->body, body.p, body.n);
-        f->found = true;
+    wk_call_fini(c);
+    if (o->is && code != WKIM_OK) {
+        outbox_call_failed(q);
+    } else if (o->is) {
+        outbox_call_worked(q);
+        outbox_send_ready(o);
     }
-    return 1;
+    outbox_unref(o);
 }
 
-static void outbox_start_stored(struct im_slot *is, uint64_t id, struct wk_call *call)
+/* All that waits, but one window of a long list at a time, so that no round gets much at once. */
+static void outbox_send(struct queue *q)
 {
-    struct find_row f = { .id = id };
-    int rc = wk_outbox_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), id, outbox_take_row, &f);
+    struct wk_slot *from = q->outbox->is->slot;
+    struct wk_buf b = WK_BUF_INIT;
+    const struct part *last = NULL;
+    bool frees = true;
 
-    if (rc < 0 || !f.found || f.body.oom ||
-        outbox_start(is, id, wk_buf_slice(&f.body), call) != WKIM_OK) {
-        wk_log(is->im->opt.log, WK_LOG_ERROR, "im", "effect_postponed", "slot=%u id=%llu",
-               wk_slot_id(is->slot), (unsigned long long)id);
+    wk_buf_u32(&b, wk_slot_id(from));
+    for (struct wk_list *n = q->parts.next; n != &q->parts && b.n < CALL_BYTES; n = n->next) {
+        const struct part *p = outbox_part_at(n);
+        if (last && last->run == p->run && last->window != p->window)
+            break;
+        wk_buf_u64(&b, outbox_position(p->run->id));
+        wk_buf_u32(&b, p->number);
+        wk_buf_u64(&b, p->run->now_ms);
+        wk_buf_u16(&b, p->run->op);
+        wk_buf_str(&b, wk_buf_slice(&p->request));
+        frees &= p->run->op == IM_CONV_LEAVE;
+        q->sent++;
+        last = p;
+    }
+    struct wk_blob *in = b.oom ? NULL : wk_blob_copy(b.p, b.n);
+    wk_buf_fini(&b);
+    if (!in) {
+        outbox_call_failed(q);
+        return;
+    }
+    wk_call_init(&q->call, frees ? IM_EFFECTS_LEAVE : IM_EFFECTS, in, outbox_call_done);
+    q->call.slot = q->slot;
+    q->call.origin = wk_slot_shard(from);
+    q->outbox->refs++;
+    wk_call_send(wk_slot_cluster(from), &q->call);
+}
+
+static void outbox_send_ready(struct im_outbox *o)
+{
+    for (struct wk_list *n; o->is && (n = wk_list_pop(&o->ready));)
+        outbox_send(WK_CONTAINER(n, struct queue, link));
+}
+
+/* ---- the leader ------------------------------------------------------------------------------ */
+
+static void outbox_enqueue(struct im_outbox *o, struct run *r)
+{
+    for (struct wk_list *n; (n = wk_list_pop(&r->parts));) {
+        struct queue *q = outbox_part_at(n)->queue;
+        wk_list_push(&q->parts, n);
+        if (q->sent)
+            continue;
+        wk_list_remove(&q->link);
+        wk_list_push(&o->ready, &q->link);
+    }
+}
+
+/* All rows that are not in memory, or none of them: no later one may pass one that is missing. */
+static void outbox_read(struct im_slot *is)
+{
+    struct im_outbox *o = outbox_of(is);
+    struct cutter c = { .outbox = o };
+    struct wk_list empty;
+    int rc = WKIM_ENOMEM;
+
+    wk_list_init(&c.runs);
+    wk_list_init(&empty);
+    if (o)
+        rc = wk_outbox_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), o->unread,
+                            outbox_read_row, &c);
+    if (rc < 0) {
         outbox_postpone(is);
-        if (--call->stage == 0)
-            wk_call_finish(call);
+        wk_log(is->im->opt.log, WK_LOG_ERROR, "im", "effects_postponed", "slot=%u code=%s",
+               wk_slot_id(is->slot), wkim_err_name(rc));
     }
-    wk_buf_fini(&f.body);
+    if (!o)
+        return;
+    if (rc < 0)
+        outbox_free_runs(o, &c.runs);
+    for (struct wk_list *n; (n = wk_list_pop(&c.runs));) {
+        struct run *r = outbox_run_at(n);
+        o->unread = ((r->id >> 16) + 1) << 16; /* the rows of an entry are stored together */
+        wk_count(&is->count->effects, 1);
+        wk_list_push(r->owed ? &o->runs : &empty, n);
+        outbox_enqueue(o, r);
+    }
+    o->refs++;
+    outbox_end_runs(o, &empty);
+    outbox_send_ready(o);
+    outbox_unref(o);
+}
+
+static void outbox_wait_for(const struct im_outbox *o, uint64_t id, struct wk_call *call)
+{
+    struct wk_map_entry *e = o ? wk_map_get(&o->by_id, wk_slice(&id, sizeof(id))) : NULL;
+    struct run *r = e ? WK_CONTAINER(e, struct run, entry) : NULL;
+
+    if (r && !r->late) {
+        r->call = call;
+        call->stage++;
+    }
 }
 
 bool im_outbox_applied(struct im_slot *is, const struct im_command *cmd)
 {
-    struct wk_call *call = cmd->call;
-    const uint8_t bits = call->stage;
-
-    if (!bits)
+    if (!cmd->call->stage)
         return true;
-    call->stage = (uint8_t)((bits & 1) + (bits >> 1 & 1));
-    if (bits & 2)
-        outbox_start_stored(is, cmd->id | 0x8000, call);
-    if (bits & 1)
-        outbox_start_stored(is, cmd->id, call);
-    return false;
-}
-
-int im_outbox_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
-{
-    struct wk_cursor c = wk_cursor(cmd->in);
-    uint64_t id = wk_cursor_u64(&c);
-
-    if (!c.bad)
-        wk_outbox_delete(txn, wk_slot_id(is->slot), id);
-    return WKIM_OK;
-}
-
-static int outbox_recover_row(void *arg, uint64_t id, wkim_slice body)
-{
-    struct im_slot *is = arg;
-    struct wk_list *it, *tmp;
-
-    WK_LIST_EACH(it, tmp, &is->effects) {
-        if (WK_CONTAINER(it, struct run, link)->id == id)
-            return 0; /* under way */
-    }
-    return outbox_start(is, id, body, NULL);
+    if (!is->outbox || cmd->id >= is->outbox->unread)
+        outbox_read(is);
+    cmd->call->stage = 0; /* from here on: the runs that it waits for */
+    outbox_wait_for(is->outbox, cmd->id | SECOND_ROW, cmd->call);
+    outbox_wait_for(is->outbox, cmd->id, cmd->call);
+    return cmd->call->stage == 0;
 }
 
 void im_outbox_recover(struct im_slot *is)
 {
-    int rc =
-        wk_outbox_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), 0, outbox_recover_row, is);
-
-    if (rc < 0) {
-        outbox_postpone(is);
-        wk_log(is->im->opt.log, WK_LOG_ERROR, "im", "outbox_not_recovered", "slot=%u code=%s",
-               wk_slot_id(is->slot), wkim_err_name(rc));
-    }
+    if (is->outbox)
+        wk_list_move(&is->outbox->resting, &is->outbox->ready);
+    outbox_read(is);
 }
 
+/* Commands that wait are stored; their rows tell the next leader what is owed. */
 void im_outbox_drop_all(struct im_slot *is)
 {
-    struct wk_list *n;
+    struct im_outbox *o = is->outbox;
+    struct wk_list home;
 
     wk_timer_disarm(&wk_slot_shard(is->slot)->timers, &is->outbox_retry);
-    while ((n = wk_list_pop(&is->effects))) {
-        struct run *r = WK_CONTAINER(n, struct run, link);
-        if (r->waiting == 0) {
-            outbox_free_run(r);
-            continue;
-        }
-        wk_count(&is->count->effects, (uint64_t)-1);
-        outbox_answer_command(
-            r->call); /* it is stored; its row tells the next leader what is owed */
-        r->call = NULL;
-        r->is = NULL; /* its answers still come: the last one frees it */
-    }
+    if (!o)
+        return;
+    is->outbox = NULL;
+    o->is = NULL;
+    wk_count(&is->count->effects, -(uint64_t)o->by_id.count);
+    wk_list_init(&home);
+    for (const struct wk_list *n = o->runs.next; n != &o->runs; n = n->next)
+        outbox_release(outbox_run_at(n), &home);
+    outbox_unref(o);
+    outbox_answer(&home);
 }

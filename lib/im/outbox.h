@@ -1,6 +1,6 @@
 /* Effects in other slots: a durable row, written with the command that causes them, then calls,
- * then the row goes away.  They are repeated until every slot has answered, so they must be
- * idempotent.  @shard of the slot. */
+ * then the row goes away.  Each slot applies those of this one once and in the order of the log,
+ * whoever leads.  @shard of the slot. */
 #ifndef WK_IM_OUTBOX_H
 #define WK_IM_OUTBOX_H
 #include "im/internal.h"
@@ -18,8 +18,8 @@ struct im_effect_spec {
 /* Write the outbox row; uids: repeated str. */
 void im_outbox_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
                    const struct im_effect_spec *e, wkim_slice uids);
-/* Runs the effects of the command (call->stage: bit 0 the row id, bit 1 the row id + 0x8000).  With
- * any of them the call is finished when every other slot has answered. */
+/* Runs the effects of the command (call->stage is not 0: it has the row id, id + 0x8000 or both).
+ * The call is then finished when every other slot has answered, or one has failed. */
 bool im_outbox_applied(struct im_slot *is, const struct im_command *cmd);
 int im_outbox_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 void im_outbox_recover(struct im_slot *is);

@@ -312,6 +312,25 @@ static void op_leave(struct commands *c, struct wk_buf *out)
     put_uids(c, out);
 }
 
+/* Positions and times around those of before: some parts are new, some are not. */
+static void op_effects(struct commands *c, struct wk_buf *out)
+{
+    struct wk_buf request = WK_BUF_INIT;
+
+    wk_buf_u32(out, (uint32_t)roll(2));
+    for (uint64_t n = roll(4); n; n--) {
+        const bool leave = one_of(c, 3);
+        wk_buf_clear(&request);
+        (leave ? op_leave : op_ensure)(c, &request);
+        wk_buf_u64(out, c->drawn / 32 + roll(3));
+        wk_buf_u32(out, (uint32_t)roll(3));
+        wk_buf_u64(out, one_of(c, 4) ? c->now_ms : 0);
+        wk_buf_u16(out, leave ? IM_CONV_LEAVE : IM_CONV_ENSURE);
+        wk_buf_str(out, wk_buf_slice(&request));
+    }
+    wk_buf_fini(&request);
+}
+
 static void op_plugin(struct commands *c, struct wk_buf *out)
 {
     put_uid(c, out);
@@ -532,6 +551,8 @@ static const struct {
             { IM_CONV_ENSURE, 4, 1, op_ensure },
             { IM_CONV_REMOVE, 1, 1, op_remove },
             { IM_CONV_LEAVE, 2, 1, op_leave },
+            { IM_EFFECTS, 3, 1, op_effects },
+            { IM_EFFECTS_LEAVE, 1, 1, op_effects },
             { IM_PLUGIN_BIND, 2, 1, op_plugin },
             { IM_OUTBOX_DONE, 2, 1, op_done },
             { IM_PENDING_DONE, 2, 1, op_pending_done },

@@ -16,6 +16,8 @@ enum wk_call_result im_conv_move_handle(struct im_slot *is, struct wk_call *c);
 /* row NULL: delete.  Seen by im_conv_get at once. */
 int im_conv_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
                 const struct wk_channel_key *ch, const struct wk_row_conversation *row);
+/* effects.c */
+int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 /* left.c */
 /* A conversation of uid went away: lists of changes tell it. */
 int im_left_note(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,

@@ -34,7 +34,6 @@ static int machine_slot_open(void *user, struct wk_slot *slot)
     wk_map_init(&is->anchors, seed + 5);
     wk_list_init(&is->anchor_age);
     wk_list_init(&is->lru);
-    wk_list_init(&is->effects);
     wk_list_init(&is->sent);
     wk_list_init(&is->statuses);
     wk_list_init(&is->holders);

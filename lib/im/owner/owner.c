@@ -159,10 +159,11 @@ static void owner_login_answered(struct owner_word *w)
     owner_cut_request(w);
     if (c && in) {
         c->level = (uint8_t)w->call.number[0];
+        c->login_index = w->call.number[0] >> 16;
         c->login_no = w->call.number[1];
         if (c->login_no >> 32 > o->asked_no >> 32)
             o->asked_no = c->login_no >> 32 << 32; /* an earlier leader does not know this client */
-        owner_set(c, true, c->kicked, w->call.number[0] >> 8);
+        owner_set(c, true, c->kicked, w->call.number[0] >> 8 & 1);
         owner_watch(o);
     } else if (c) {
         owner_forget(c);

@@ -48,6 +48,7 @@ struct im_conn {
     struct wk_map_entry entry;    /* private, as those below */
     struct owner_word *word;
     uint64_t login_no;
+    uint64_t login_index;         /* of the slot's log, applied when it was let in */
 };
 
 /* owner.c */

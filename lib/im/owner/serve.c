@@ -13,6 +13,7 @@ static void serve_list(const struct im_owner *o, struct wk_buf *out)
         wk_buf_str(out, c->uid);
         wk_buf_u64(out, c->conn);
         wk_buf_u64(out, c->login_no);
+        wk_buf_u64(out, c->login_index);
         wk_buf_u8(out, c->device_flag);
         wk_buf_u8(out, c->level);
         wk_buf_u8(out, (uint8_t)(c->kicked | c->send_ban << 1));

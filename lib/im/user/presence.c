@@ -191,8 +191,7 @@ static void presence_kick_older(struct im_slot *is, const struct im_login *fresh
     }
 }
 
-void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const char *text,
-                  uint32_t delay_ms)
+void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const struct im_kick *kick)
 {
     struct im_user *u = im_user_find(is, uid);
     struct wk_list *it, *tmp;
@@ -202,7 +201,7 @@ void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const char *
     WK_LIST_EACH(it, tmp, &u->logins) {
         struct im_login *l = presence_login_at(it);
         if (!l->kicked && l->flag == flag)
-            presence_kick(is, l, text, delay_ms, false);
+            presence_kick(is, l, kick->text, kick->delay_ms, false);
     }
 }
 
@@ -262,6 +261,7 @@ static enum im_refusal presence_authenticate(struct im_slot *is, uint8_t flag, w
 struct comer {
     wkim_slice uid, device_id, token;
     uint64_t conn, number;
+    uint64_t index; /* applied when it was let in */
     uint8_t flag, level;
     bool kicked, send_ban;
 };
@@ -395,7 +395,9 @@ enum wk_call_result im_login_admit(struct im_slot *is, struct wk_call *c)
     im_refuse(c, why);
     if (!l)
         return WK_CALL_DONE;
-    c->number[0] = (uint64_t)(who.level | who.send_ban << 8);
+    struct wk_slot_look slot;
+    wk_cluster_look(wk_slot_cluster(is->slot), wk_slot_id(is->slot), &slot);
+    c->number[0] = (uint64_t)(who.level | who.send_ban << 8) | slot.applied << 16;
     c->number[1] = who.number;
     if (im_pending_wanted(is->im, IM_PENDING_ONLINESTATUS))
         return im_status_login(is, l, c, presence_count_flag(l->user, l->flag),
@@ -413,6 +415,7 @@ static bool presence_next_row(struct wk_cursor *c, struct comer *who)
     *who = (struct comer){ .uid = wk_cursor_str(c) };
     who->conn = wk_cursor_u64(c);
     who->number = wk_cursor_u64(c);
+    who->index = wk_cursor_u64(c);
     who->flag = wk_cursor_u8(c);
     who->level = wk_cursor_u8(c);
     const uint8_t bits = wk_cursor_u8(c);
@@ -461,13 +464,16 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
 {
     const struct im_user *u = im_user_find(is, who->uid);
     struct im_login *l = u ? presence_find_login(u, who->conn) : NULL;
+    const struct im_kick *kick = NULL;
     bool send_ban = false;
 
     if (l) {
         presence_tell_again(is, l, who);
         return WKIM_OK;
     }
-    const int rc = presence_read_ban(is, who->uid, &send_ban);
+    int rc = presence_read_ban(is, who->uid, &send_ban);
+    if (rc == WKIM_OK && !who->kicked)
+        rc = im_kick_since(is, who->uid, who->flag, who->index, &kick);
     if (rc != WKIM_OK)
         return rc;
     l = presence_enter(is, who);
@@ -485,6 +491,8 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
     l->missed = missed;
     presence_set(l, false, who->kicked || missed, send_ban);
     presence_tell_again(is, l, who);
+    if (!missed && kick)
+        presence_kick(is, l, kick->text, kick->delay_ms, false);
     if (!missed) /* else it is gone, perhaps */
         presence_settle_kicks(is, l->user);
     return WKIM_OK;

@@ -3,9 +3,6 @@
 #include <wkim/channel.h>
 #include "im/channel/channel.h"
 
-#define TOKEN_KICK_DELAY_MS 10000
-#define QUIT_KICK_DELAY_MS 2000
-
 struct token {
     wkim_slice uid, token;
     uint8_t flag, level;
@@ -111,7 +108,8 @@ int im_token_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
     wk_buf_fini(&text);
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
         return rc;
-    return im_device_put(is, txn, t.uid, &row);
+    rc = t.level == WKIM_DEVICE_MASTER ? im_kick_note(is, txn, cmd, t.uid, t.flag) : WKIM_OK;
+    return rc == WKIM_OK ? im_device_put(is, txn, t.uid, &row) : rc;
 }
 
 bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd)
@@ -119,7 +117,7 @@ bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd)
     struct token t;
 
     if (user_decode_token(&t, cmd->in) == WKIM_OK && t.level == WKIM_DEVICE_MASTER)
-        im_user_kick(is, t.uid, t.flag, "账号在其他设备上登录", TOKEN_KICK_DELAY_MS);
+        im_user_kick(is, t.uid, t.flag, &im_token_kick);
     return true;
 }
 
@@ -164,6 +162,8 @@ int im_device_quit_apply(struct im_slot *is, struct wk_txn *txn, const struct im
             row.updated_ms = now;
             rc = im_device_put(is, txn, uid, &row);
         }
+        if (rc == WKIM_OK)
+            rc = im_kick_note(is, txn, cmd, uid, (uint8_t)f);
         wk_buf_fini(&text);
         if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
             return rc;
@@ -184,7 +184,7 @@ bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd)
         struct wk_buf text = WK_BUF_INIT;
         /* Who was never given a token has no device that could quit. */
         if (user_device_get(is, uid, (uint8_t)f, &row, &text) != WKIM_ENOTFOUND)
-            im_user_kick(is, uid, (uint8_t)f, "", QUIT_KICK_DELAY_MS);
+            im_user_kick(is, uid, (uint8_t)f, &im_quit_kick);
         wk_buf_fini(&text);
     }
     return true;

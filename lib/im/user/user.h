@@ -12,8 +12,11 @@ enum wk_call_result im_online_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c);
 struct im_user *im_user_find(struct im_slot *is, wkim_slice uid); /* NULL: not connected */
 /* Connections of one device flag get DISCONNECT with text and close after delay_ms. */
-void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const char *text,
-                  uint32_t delay_ms);
+struct im_kick {
+    const char *text;
+    uint32_t delay_ms;
+};
+void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const struct im_kick *kick);
 /* Flags of a channel were set (in: IM_CHANNEL_SET): a person's say whether that user may send. */
 void im_user_gate(struct im_slot *is, wkim_slice in);
 void im_users_drop_all(struct im_slot *is);
@@ -31,6 +34,14 @@ bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd);
 int im_device_quit_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd);
 enum wk_call_result im_devices_handle(struct im_slot *is, struct wk_call *c);
+/* kick.c */
+extern const struct im_kick im_token_kick, im_quit_kick;
+/* In apply() of TOKEN_SET and DEVICE_QUIT: logins of the device up to now are to end. */
+int im_kick_note(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
+                 wkim_slice uid, uint8_t flag);
+/* What a login is owed that was let in when the log was applied up to `index`; NULL: nothing. */
+int im_kick_since(struct im_slot *is, wkim_slice uid, uint8_t flag, uint64_t index,
+                  const struct im_kick **out);
 /* system.c */
 int im_system_change_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 bool im_system_change_applied(struct im_slot *is, const struct im_command *cmd);

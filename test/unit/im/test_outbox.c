@@ -60,7 +60,7 @@ static void begin_send(const struct pair *p, struct cl_call *call)
 
     im_send_encode(&in, &(struct im_send_head){ .bits = IM_SEND_API }, &r);
     cl_begin(&c, call, IM_SEND, p->slot, &in);
-    for (unsigned i = 0; wk_list_empty(&state_of(p->slot)->effects); i++) {
+    for (unsigned i = 0; state_of(p->slot)->count->effects == 0; i++) {
         (void)cl_poll(&c, 0);
         assert_true(i < 100000000);
     }
@@ -106,10 +106,9 @@ static void late_answers_to_a_closed_slot_touch_nothing(void **state)
     find_pair(&p);
     begin_send(&p, &call);
     change_leader(p.slot);
-    assert_false(wk_list_empty(&state_of(p.slot)->effects));
+    assert_int_equal(state_of(p.slot)->count->effects, 1);
     change_leader(p.slot); /* two runs without a slot, and a third */
     cl_settle(&c);
-    assert_true(wk_list_empty(&state_of(p.slot)->effects));
     assert_int_equal(state_of(p.slot)->count->effects, 0);
     assert_int_equal(cl_outbox(&c, p.slot), 0);
     assert_int_equal(cl_conversations(&c, p.a), 1);
@@ -120,12 +119,59 @@ static void late_answers_to_a_closed_slot_touch_nothing(void **state)
     wk_call_fini(&call.call);
 }
 
+/* Whether "u" has the conversation after this effect of slot 3. */
+static bool after_effect(uint16_t op, uint64_t position, uint32_t part, uint64_t ms)
+{
+    struct wk_buf in = WK_BUF_INIT, request = WK_BUF_INIT;
+
+    im_channel_key_encode(&request, GROUP, wk_str("g"));
+    if (op == IM_CONV_ENSURE) {
+        wk_buf_u64(&request, 0);
+        wk_buf_u8(&request, 0);
+    }
+    wk_buf_u64(&request, ms);
+    wk_buf_str(&request, wk_str("u"));
+    wk_buf_u32(&in, 3);
+    wk_buf_u64(&in, position);
+    wk_buf_u32(&in, part);
+    wk_buf_u64(&in, ms);
+    wk_buf_u16(&in, op);
+    wk_buf_str(&in, wk_buf_slice(&request));
+    wk_buf_fini(&request);
+    assert_int_equal(cl_do_code(&c, IM_EFFECTS, cl_slot(&c, "u"), &in), WKIM_OK);
+    return cl_conversations(&c, "u");
+}
+
+static void an_effect_counts_once_whatever_the_clocks_say(void **state)
+{
+    (void)state;
+    assert_true(after_effect(IM_CONV_ENSURE, 10, 0, 9000));
+    assert_false(after_effect(IM_CONV_LEAVE, 11, 0, 1000));
+    cl_restart(&c, false);
+    assert_false(after_effect(IM_CONV_ENSURE, 10, 0, 9000));
+    assert_true(after_effect(IM_CONV_ENSURE, 11, 1, 1000));
+    assert_true(after_effect(IM_CONV_LEAVE, 11, 0, 1000));
+}
+
+static void effects_of_a_slot_that_lost_the_end_of_its_log_count(void **state)
+{
+    (void)state;
+    assert_true(after_effect(IM_CONV_ENSURE, 500, 0, 1000));
+    assert_false(after_effect(IM_CONV_LEAVE, 7, 0, 2000));
+    assert_true(after_effect(IM_CONV_ENSURE, 8, 0, 2000));
+    assert_true(after_effect(IM_CONV_LEAVE, 7, 0, 2000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_slot_that_closes_answers_whose_effects_are_under_way,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(late_answers_to_a_closed_slot_touch_nothing, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(an_effect_counts_once_whatever_the_clocks_say, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(effects_of_a_slot_that_lost_the_end_of_its_log_count, setup,
                                         teardown),
     };
 

@@ -1,0 +1,88 @@
+/* Effects that the outbox of another slot sends (im/outbox.c).  They come in the order of their
+ * positions there, so a row with the last position tells those that come again or late.
+ *
+ * Positions go back when the other slot loses the end of its log (repair, an older backup).  So the
+ * row also has the newest time of all effects so far: one with a newer time is none of them, and
+ * counting goes on from its position.  No wrong clock lets an effect count twice. */
+#include "im/conversation/conversation.h"
+
+struct mark {
+    uint64_t position;
+    uint32_t part;
+    uint64_t ms;
+};
+
+static struct mark effects_next_mark(struct wk_cursor *c)
+{
+    struct mark m = { .position = wk_cursor_u64(c) };
+
+    m.part = wk_cursor_u32(c);
+    m.ms = wk_cursor_u64(c);
+    return m;
+}
+
+static bool effects_is_new(const struct mark *m, const struct mark *last)
+{
+    return m->ms > last->ms || m->position > last->position ||
+           (m->position == last->position && m->part > last->part);
+}
+
+static int effects_get_mark(struct im_slot *is, wkim_slice source, struct mark *out)
+{
+    struct wk_buf stored = WK_BUF_INIT;
+    wkim_slice row = wk_slice(NULL, 0);
+    int rc = im_round_get(is, IM_ROUND_EFFECTS, source, &row);
+
+    if (rc == WKIM_ENOTFOUND) {
+        rc = wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_EFFECTS, source,
+                        &stored);
+        row = wk_buf_slice(&stored);
+    }
+    if (rc == WKIM_OK) {
+        struct wk_cursor c = wk_cursor(row);
+        *out = effects_next_mark(&c);
+        rc = c.bad ? WKIM_ECORRUPT : WKIM_OK;
+    }
+    wk_buf_fini(&stored);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+static int effects_put_mark(struct im_slot *is, struct wk_txn *txn, wkim_slice source,
+                            const struct mark *m)
+{
+    struct wk_buf row = WK_BUF_INIT;
+
+    wk_buf_u64(&row, m->position);
+    wk_buf_u32(&row, m->part);
+    wk_buf_u64(&row, m->ms);
+    const int rc =
+        row.oom ? WKIM_ENOMEM : im_round_put(is, IM_ROUND_EFFECTS, source, wk_buf_slice(&row));
+    if (rc == WKIM_OK)
+        wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_EFFECTS, source, wk_buf_slice(&row));
+    wk_buf_fini(&row);
+    return rc;
+}
+
+int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    struct wk_cursor c = wk_cursor(cmd->in);
+    const wkim_slice source = wk_cursor_bytes(&c, sizeof(uint32_t));
+    struct mark last = { 0 };
+    bool moved = false;
+    int rc = c.bad ? WKIM_OK : effects_get_mark(is, source, &last);
+
+    while (rc == WKIM_OK && wk_cursor_left(&c) && !c.bad) {
+        const struct mark m = effects_next_mark(&c);
+        struct im_command part = { .id = cmd->id, .op = wk_cursor_u16(&c) };
+        part.in = wk_cursor_str(&c);
+        if (c.bad || !effects_is_new(&m, &last))
+            continue;
+        last = (struct mark){ m.position, m.part, m.ms > last.ms ? m.ms : last.ms };
+        moved = true;
+        if (part.op == IM_CONV_ENSURE)
+            rc = im_conv_ensure_apply(is, txn, &part);
+        else if (part.op == IM_CONV_LEAVE)
+            rc = im_conv_remove_apply(is, txn, &part);
+    }
+    return rc == WKIM_OK && moved ? effects_put_mark(is, txn, source, &last) : rc;
+}

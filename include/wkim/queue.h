@@ -31,7 +31,8 @@ enum wkim_reply_kind {
     WKIM_REPLY_CALL = 1,     /* answer of a call */
     WKIM_EVENT_MESSAGE = 2,  /* a message was stored: wkim_reply_message 0 */
     WKIM_EVENT_ONLINE = 3,   /* a client came or went: wkim_reply_presence */
-    WKIM_EVENT_HOOK = 5      /* a webhook request, wkim/hook.h */
+    WKIM_EVENT_HOOK = 5,     /* a webhook request, wkim/hook.h */
+    WKIM_EVENT_ADMIT = 6     /* a login or a SEND is offered, wkim/admit.h */
 };
 
 /* What each answer holds is said at its call; these functions read it.  They return NULL, or an

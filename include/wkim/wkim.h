@@ -11,6 +11,7 @@
 #include <wkim/data.h>
 #include <wkim/import.h>
 #include <wkim/hook.h>
+#include <wkim/admit.h>
 #include <wkim/session.h>
 #include <wkim/codec.h>
 #include <wkim/message.h>

@@ -22,6 +22,8 @@ uint8_t im_refusal_reason(enum im_refusal why)
 
 uint8_t im_refused_reason(const struct im_refused *r)
 {
+    if (r->reason)
+        return r->reason;
     return r->why ? refusals[r->why].reason : WKIM_REASON_SYSTEM_ERROR;
 }
 
@@ -56,7 +58,7 @@ static wkim_slice refusal_at_most(wkim_slice s, size_t n)
     return wk_slice(s.p, s.n < n ? s.n : n);
 }
 
-/* id, hash of the client_msg_no, cause with type and lengths, code, uid, channel id */
+/* id, hash of the client_msg_no, cause with reason, type and lengths, code, uid, channel id */
 static void refusal_remember(struct im *im, const struct im_refused *r)
 {
     const wkim_slice uid = refusal_at_most(r->uid, TEXT_MAX),
@@ -68,7 +70,7 @@ static void refusal_remember(struct im *im, const struct im_refused *r)
     item[1] = (uint64_t)r->message_id;
     item[2] = im_recent_no(r->client_msg_no);
     item[3] = (uint64_t)id.n << 40 | (uint64_t)uid.n << 24 | (uint64_t)r->channel_type << 16 |
-              (uint64_t)r->why;
+              (uint64_t)r->reason << 56 | (uint64_t)r->why;
     item[4] = (uint64_t)(int64_t)r->code;
     uint32_t n = im_recent_text(item, 5, uid);
     n = im_recent_text(item, n, id);
@@ -80,11 +82,12 @@ static void refusal_remember(struct im *im, const struct im_refused *r)
 
 void im_refused_read(struct im_refused *out, uint64_t *no_hash, const struct im_recent_item *it)
 {
-    const size_t uid_n = it->more[1] >> 24 & 0xffff, id_n = it->more[1] >> 40;
+    const size_t uid_n = it->more[1] >> 24 & 0xffff, id_n = it->more[1] >> 40 & 0xffff;
     const uint64_t *text = it->more + 3;
 
     *no_hash = it->more[0];
     *out = (struct im_refused){ .why = it->more[1] & 0xffff,
+                                .reason = (uint8_t)(it->more[1] >> 56),
                                 .code = (int)(int64_t)it->more[2],
                                 .message_id = it->message_id,
                                 .channel_type = (uint8_t)(it->more[1] >> 16),

@@ -28,6 +28,7 @@ struct im_refused {
     int64_t message_id;       /* 0: none was made */
     uint8_t channel_type;
     uint8_t device_flag;      /* of a login */
+    uint8_t reason;           /* what the client is told; 0: that of `why` */
 };
 uint8_t im_refused_reason(const struct im_refused *r);
 const char *im_refused_cause(const struct im_refused *r);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include "base/limits.h"
 #include "config/config.h"
+#include "node/admit.h"
 #include "node/hook.h"
 #include "node/links.h"
 #include "node/reply.h"
@@ -127,6 +128,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
         n->per[i].memory.close = wk_conn_make_way;
         wk_list_init(&n->per[i].conns);
         wk_list_init(&n->per[i].strangers);
+        wk_list_init(&n->per[i].offers);
         wk_list_init(&n->per[i].turns.waiting);
         n->per[i].turns.timer.fire = wk_conn_turns;
         wk_node_measure_init(&n->per[i]);
@@ -467,8 +469,11 @@ static int node_no_connections(const wkim_node *n)
 
 static void node_close_all(struct wk_shard *s, struct wk_post *p)
 {
+    struct wk_node_shard *ns = WK_CONTAINER(p, struct wk_node_shard, close_all);
+
     (void)s;
-    wk_conn_close_all(WK_CONTAINER(p, struct wk_node_shard, close_all));
+    wk_conn_close_all(ns);
+    wk_admit_stop(ns);
 }
 
 /* The threads have ended: run the work that is still queued on their shards here.  Their time
@@ -564,6 +569,8 @@ void wkim_node_free(wkim_node *n)
     wk_store_close(n->store);
     if (n->lock_fd >= 0)
         close(n->lock_fd);
+    wk_admit_unref(n->admit_login);
+    wk_admit_unref(n->admit_send);
     wk_queue_unref(n->events.queue);
     wkim_config_free(n->cfg);
     wk_free(n->data_dir);

@@ -44,7 +44,7 @@ enum wk_close_reason {
 #define WK_DEVICES 4   /* app, web, pc, others */
 #define WK_WIRES 2     /* binary, JSON-RPC */
 #define WK_CLIENT_KINDS (WK_LISTENERS * WK_DEVICES * WK_WIRES)
-#define WK_REASONS 32  /* enum wkim_reason */
+#define WK_REASONS 32  /* enum wkim_reason; larger ones count as WKIM_REASON_UNKNOWN */
 
 enum wk_limit_scope {
     WK_LIMIT_CONNECT,
@@ -132,6 +132,7 @@ struct wk_node_shard {
     struct wk_snowflake ids;
     struct wk_list conns;          /* struct wk_conn of this shard */
     struct wk_list strangers;      /* of these, not logged in; the oldest first */
+    struct wk_list offers;         /* struct wk_offer without a verdict */
     struct wk_turns turns;
     struct wk_client_memory memory;
     struct wk_fence fence;
@@ -198,6 +199,8 @@ struct wkim_node {
     struct wk_node_hooks *hook;    /* NULL: no webhooks */
     struct wkim_queue *source_queue; /* counted; NULL: nobody carries questions */
     struct wk_node_source *source; /* NULL: no data source */
+    struct wk_admit *admit_login, *admit_send; /* counted; NULL: not offered */
+    struct wk_listen *listen;      /* its ports */
     _Atomic uint32_t event_mask;
     uint64_t start_unix_ms;
     pthread_mutex_t metrics_lock;  /* what follows */
@@ -288,6 +291,11 @@ void wk_conn_free_pool(struct wk_node_shard *ns);
 void wk_conn_turns(struct wk_timer *t); /* fire of wk_turns.timer */
 int wk_conn_fence_start(struct wk_node_shard *ns); /* before the threads run; WKIM_OK or ENOMEM */
 void wk_conn_make_way(struct wk_conn *c); /* close of wk_client_memory */
+/* lib/listen */
+int wk_listen_new(struct wkim_node *n);       /* WKIM_OK or WKIM_ENOMEM */
+void wk_listen_stopping(struct wkim_node *n); /* ports close; WebSockets will close with 1001 */
+void wk_listen_stop(struct wkim_node *n);     /* its threads end, within two seconds */
+void wk_listen_free(struct wkim_node *n);
 /* events.c: on_stored and on_online of im */
 void wk_node_event_message(void *user, const struct wk_record *r);
 void wk_node_event_online(void *user, wkim_slice uid, uint8_t device_flag, bool online,

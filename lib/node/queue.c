@@ -103,7 +103,7 @@ static struct wkim_reply *queue_take_oldest_event(struct wkim_queue *q)
 {
     for (struct wkim_reply **at = &q->head; *at; at = &(*at)->next) {
         struct wkim_reply *r = *at;
-        if (r->kind == WKIM_REPLY_CALL)
+        if (r->kind == WKIM_REPLY_CALL || r->kind == WKIM_EVENT_ADMIT)
             continue;
         *at = r->next;
         if (q->tail == &r->next)

@@ -55,7 +55,7 @@ struct wkim_reply {
         wkim_unread unread;
         wkim_hook_request hook;
     } u;
-    const struct wk_hook_request_ops *request_ops; /* of WKIM_EVENT_HOOK, else NULL */
+    const struct wk_hook_request_ops *request_ops; /* of a hook or an offer, else NULL */
     void *request;
 };
 

@@ -9,6 +9,19 @@ struct wk_node_shard *wk_conn_per(const struct wk_conn *c)
     return wk_node_shard(c->node, c->shard);
 }
 
+wkim_offer wk_conn_offer(const struct wk_conn *c, enum wkim_admit_kind kind)
+{
+    return (wkim_offer){ .size = sizeof(wkim_offer),
+                         .kind = (int32_t)kind,
+                         .listener = c->listener,
+                         .conn_id = (int64_t)c->im.id,
+                         .uid = c->im.uid,
+                         .device_id = c->im.device_id,
+                         .device_flag = c->im.device_flag,
+                         .remote = wk_str(c->remote ? c->remote : ""),
+                         .token = c->token };
+}
+
 void wk_conn_wake(struct wk_conn *c)
 {
     wk_shard_defer(c->shard, WK_STAGE_FLUSH, &c->flush);
@@ -104,6 +117,8 @@ void wk_conn_destroy(struct wk_conn *c)
     if (c->closed)
         return;
     c->closed = true;
+    if (c->login_offer) /* nobody waits for its verdict; SENDs go on without the connection */
+        c->login_offer->done = wk_offer_unref;
     conn_count_end(c);
     im_owner_gone(c->node->im, &c->im);
     wk_limit_leave(c);
@@ -314,6 +329,7 @@ int wk_conn_new(struct wk_conn **out, struct wkim_node *n, const struct wk_trans
     wk_list_init(&c->link);
     wk_list_init(&c->stranger);
     wk_list_init(&c->turn);
+    wk_list_init(&c->offers);
     c->remote = remote ? wk_strdup_n(remote, strlen(remote)) : NULL;
     if (remote && !c->remote) {
         wk_free(c);

@@ -3,6 +3,7 @@
 #ifndef WK_NODE_CONN_CONN_H
 #define WK_NODE_CONN_CONN_H
 #include "im/owner/owner.h"
+#include "node/admit.h"
 #include "node/node.h"
 
 struct wk_conn;
@@ -55,6 +56,8 @@ struct wk_conn {
     uint32_t refs;                  /* one until it is closed, one for each SEND under way */
     uint32_t inflight_bytes;        /* of these SENDs */
     struct send_op *sends, *sends_end; /* SENDs without SENDACK, in the order they came */
+    struct wk_list offers;          /* struct wk_offer of SENDs that have not gone on, in order */
+    struct wk_offer *login_offer;   /* while it has no verdict */
     struct wk_list stranger;        /* in strangers of the shard until it is logged in */
     struct wk_list turn;            /* in wk_turns.waiting */
     uint64_t last_in_ms, close_at_ms;
@@ -105,6 +108,7 @@ void wk_conn_arm(struct wk_conn *c, uint64_t at_ms);
 /* Call after any change of the session. @shard */
 void wk_conn_after_input(struct wk_conn *c);
 struct wk_node_shard *wk_conn_per(const struct wk_conn *c); /* the shard it lives on now */
+wkim_offer wk_conn_offer(const struct wk_conn *c, enum wkim_admit_kind kind); /* who c is */
 
 /* limits.c */
 bool wk_limit_enter(struct wk_conn *c);     /* false: one connection too many, close it */

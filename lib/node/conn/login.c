@@ -8,7 +8,7 @@ static void login_count_verdict(struct wk_conn *c, uint8_t reason)
     struct wk_node_counters *n = &wk_conn_per(c)->count;
     const uint64_t now = c->shard->now_us, us = now > c->connect_us ? now - c->connect_us : 0;
 
-    wk_count(&n->auth[reason % WK_REASONS], 1);
+    wk_count(&n->auth[reason < WK_REASONS ? reason : 0], 1);
     wk_histogram_add(&n->auth_time, WK_BOUNDS_SECONDS, us);
     if (reason != WKIM_REASON_SUCCESS)
         wk_conn_why(c, WK_CLOSE_REFUSED);
@@ -113,15 +113,61 @@ void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cau
     wk_conn_after_input(c);
 }
 
-static void login_start(struct wk_conn *c)
+static void login_refuse_offered(struct wk_conn *c, enum im_refusal why, uint8_t reason)
+{
+    const struct im_refused r = { .why = why,
+                                  .reason = reason,
+                                  .uid = c->im.uid,
+                                  .device_flag = c->im.device_flag };
+
+    im_login_refused(c->node->im, &r);
+    wk_count(&wk_conn_per(c)->count.refused_logins, 1);
+    login_count_verdict(c, im_refused_reason(&r));
+    if (why == IM_REFUSED_PROGRAM_LOGIN)
+        wk_session_refuse(c->session, im_refused_reason(&r));
+    else
+        wk_session_close(c->session); /* it is not the client's fault, so it should try again */
+    wk_conn_after_input(c);
+}
+
+/* With the verdict of the embedding program. */
+static void login_go_on(struct wk_conn *c, enum im_refusal why, uint8_t reason)
 {
     const wkim_slice token = c->token;
 
     c->token = wk_slice(NULL, 0);
-    im_owner_login(c->node->im, &c->im, token);
+    if (why == IM_PERMITTED)
+        im_owner_login(c->node->im, &c->im, token);
+    else
+        login_refuse_offered(c, why, reason);
     /* The token is not needed any more. */
     if (token.n)
         explicit_bzero(c->text + c->im.uid.n + c->im.device_id.n, token.n);
+}
+
+static void login_on_verdict(struct wk_offer *o)
+{
+    struct wk_conn *c = o->user;
+
+    c->login_offer = NULL;
+    login_go_on(c, o->why, o->reason);
+    wk_offer_unref(o);
+}
+
+static void login_start(struct wk_conn *c)
+{
+    enum im_refusal why = IM_PERMITTED;
+
+    if (c->node->admit_login) {
+        const wkim_offer what = wk_conn_offer(c, WKIM_ADMIT_LOGIN);
+        why = wk_offer_make(&c->login_offer, c->node->admit_login, wk_conn_per(c), &what);
+    }
+    if (!c->login_offer) {
+        login_go_on(c, why, 0);
+        return;
+    }
+    c->login_offer->done = login_on_verdict;
+    c->login_offer->user = c;
 }
 
 static void login_arrive(struct wk_shard *s, struct wk_post *p)

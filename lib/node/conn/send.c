@@ -10,8 +10,8 @@
 #define SEND_POOL_MAX 4096
 #define ORDER_MS 500 /* how long a SENDACK waits for those of earlier SENDs */
 
-/* One SEND until its SENDACK: it is in the slots, or its result is known and waits for that of an
- * earlier SEND. */
+/* One SEND until its SENDACK: it is offered to the embedding program, it is in the slots, or its
+ * result is known and waits for that of an earlier SEND. */
 struct send_op {
     struct wk_call call;
     struct wk_conn *conn;
@@ -27,6 +27,8 @@ struct send_op {
     uint64_t read_us; /* when the SEND was read */
     uint64_t put_ms;  /* when it began to wait for its SENDACK */
     struct send_op *next;
+    uint32_t client_seq;       /* while it is offered: what the offer does not hold */
+    struct wk_blob *stream_no; /* the same; NULL: empty */
 };
 
 static void send_op_free(struct wk_node_shard *ns, struct send_op *op)
@@ -51,7 +53,7 @@ static void send_answer(struct wk_conn *c, uint64_t ack, int64_t message_id, uin
     wk_count(&ns->count.out_packets, 1);
     if (reason != WKIM_REASON_SUCCESS)
         wk_count(&ns->count.refused_sends, 1);
-    wk_count(&ns->count.sendack[reason % WK_REASONS], 1);
+    wk_count(&ns->count.sendack[reason < WK_REASONS ? reason : 0], 1);
     (void)wk_session_sendack(c->session, ack, message_id, message_seq, reason);
 }
 
@@ -138,6 +140,20 @@ void wk_conn_order(struct wk_timer *t)
     wk_conn_unref(c);
 }
 
+static void send_op_known(struct wk_conn *c, struct send_op *op)
+{
+    op->known = true;
+    c->refs++;
+    if (op->passed)
+        send_op_answer(c, op);
+    else if (c->sends == op)
+        send_answer_known(c);
+    else
+        send_wait_in_order(c);
+    send_go_on(c);
+    wk_conn_unref(c);
+}
+
 static void send_done(struct wk_call *call)
 {
     struct send_op *op = WK_CONTAINER(call, struct send_op, call);
@@ -151,16 +167,7 @@ static void send_done(struct wk_call *call)
     op->message_seq = op->reason == WKIM_REASON_SUCCESS ? call->number[1] : 0;
     if (op->reason != WKIM_REASON_SUCCESS)
         im_send_call_refused(c->node->im, call);
-    op->known = true;
-    c->refs++;
-    if (op->passed)
-        send_op_answer(c, op);
-    else if (c->sends == op)
-        send_answer_known(c);
-    else
-        send_wait_in_order(c);
-    send_go_on(c);
-    wk_conn_unref(c);
+    send_op_known(c, op);
 }
 
 void wk_conn_free_pool(struct wk_node_shard *ns)
@@ -229,18 +236,28 @@ static void send_op_put(struct wk_conn *c, struct send_op *op, uint64_t ack, siz
     }
 }
 
+/* Tells log and trace; returns the reason for the SENDACK.  reason 0: that of `why`. */
+static uint8_t send_tell_refused(const struct wk_conn *c, const struct wk_send *s,
+                                 int64_t message_id, enum im_refusal why, uint8_t reason)
+{
+    const struct im_refused r = { .why = why,
+                                  .reason = reason,
+                                  .uid = c->im.uid,
+                                  .channel_id = s->channel_id,
+                                  .channel_type = s->channel_type,
+                                  .client_msg_no = s->client_msg_no,
+                                  .message_id = message_id };
+
+    im_send_refused(c->node->im, &r);
+    return im_refused_reason(&r);
+}
+
 static void send_refuse(struct wk_conn *c, const struct wk_send *s, uint64_t ack,
                         int64_t message_id, enum im_refusal why)
 {
     struct send_op *op = c->sends ? send_new(wk_conn_per(c)) : NULL;
-    const uint8_t reason = im_refusal_reason(why);
+    const uint8_t reason = send_tell_refused(c, s, message_id, why, 0);
 
-    im_send_refused(c->node->im, &(struct im_refused){ .why = why,
-                                                       .uid = c->im.uid,
-                                                       .channel_id = s->channel_id,
-                                                       .channel_type = s->channel_type,
-                                                       .client_msg_no = s->client_msg_no,
-                                                       .message_id = message_id });
     if (!op) { /* nothing is before it, or there is no memory to keep the order */
         send_answer(c, ack, message_id, 0, reason);
         return;
@@ -254,26 +271,11 @@ static void send_refuse(struct wk_conn *c, const struct wk_send *s, uint64_t ack
     send_wait_in_order(c);
 }
 
-void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_slice plain,
-                     uint64_t ack)
+static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,
+                                      const struct wk_send *s, uint8_t flags, wkim_slice plain,
+                                      int64_t id)
 {
-    struct wk_conn *c = user;
-    struct wk_node_shard *ns = wk_conn_per(c);
-    struct wk_buf *b = &ns->scratch;
-
-    c->in_msgs++;
-    c->in_msg_bytes += plain.n;
-    c->in_packets++;
-    wk_count(&ns->count.in_msgs, 1);
-    wk_count(&ns->count.in_packets, 1);
-    wk_count(&ns->count.in_type[im_type_index(s->channel_type)], 1);
-    wk_count(&ns->count.in_payload, plain.n);
-    int64_t id = wk_snowflake_next(&ns->ids, c->shard->wall_ms);
-    const enum im_refusal why = send_check(c, s, plain);
-    if (why != IM_PERMITTED) {
-        send_refuse(c, s, ack, id, why);
-        return;
-    }
+    struct wk_buf *b = &wk_conn_per(c)->scratch;
     /* The stored id is built at the end of the request buffer and copied from there into the
      * record. */
     struct wk_buf sid = WK_BUF_INIT;
@@ -293,19 +295,15 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
                            .payload = plain };
     if (!wk_node_recv_fits(c->node, &r, s->channel_id)) {
         wk_buf_fini(&sid);
-        send_refuse(c, s, ack, id, IM_REFUSED_RECV_LONG);
-        return;
+        return IM_REFUSED_RECV_LONG;
     }
     struct im_send_head h = { .conn = c->im.conn };
     wk_buf_clear(b);
     im_send_encode(b, &h, &r);
-    struct send_op *op = b->oom || sid.oom ? NULL : send_new(ns);
-    struct wk_blob *in = op ? wk_blob_copy(b->p, b->n) : NULL;
+    struct wk_blob *in = b->oom || sid.oom ? NULL : wk_blob_copy(b->p, b->n);
     if (!in) {
-        wk_free(op);
         wk_buf_fini(&sid);
-        send_refuse(c, s, ack, id, IM_REFUSED_MEMORY);
-        return;
+        return IM_REFUSED_MEMORY;
     }
     bool person = s->channel_type == WKIM_CHANNEL_PERSON;
     wk_call_init(&op->call, person ? IM_SEND_PEER : IM_SEND, in, send_done);
@@ -314,13 +312,121 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
     wk_buf_fini(&sid);
     op->call.origin = c->shard;
     op->called = true;
-    op->known = false;
-    op->read_us = c->last_in_us;
     op->what = person                                  ? WK_ACK_PERSON
                : s->channel_type == WKIM_CHANNEL_GROUP ? WK_ACK_GROUP
                                                        : WK_ACK_OTHER;
-    send_op_put(c, op, ack, b->n);
-    wk_call_send(c->node->cluster, &op->call);
+    return IM_PERMITTED;
+}
+
+/* Takes o.  The id is made now, so that ids follow the order in which messages are stored. */
+static void send_follow_verdict(struct wk_conn *c, struct wk_offer *o)
+{
+    struct send_op *op = o->user;
+    const wkim_slice plain = o->payload ? wk_blob_slice(o->payload) : o->shown.payload;
+    const struct wk_send s = { .setting = o->shown.setting,
+                               .channel_type = o->shown.channel_type,
+                               .client_seq = op->client_seq,
+                               .expire = o->shown.expire_s,
+                               .client_msg_no = o->shown.client_msg_no,
+                               .stream_no = wk_blob_slice(op->stream_no),
+                               .channel_id = o->shown.channel_id,
+                               .topic = o->shown.topic };
+    /* The stop does not wait for calls that begin after it has closed the connections. */
+    const bool late = c->closed && atomic_load(&c->node->stopping);
+    enum im_refusal why = late ? IM_REFUSED_PROGRAM_SILENT : o->why;
+
+    op->message_id = wk_snowflake_next(&wk_conn_per(c)->ids, c->shard->wall_ms);
+    op->message_seq = 0;
+    if (why == IM_PERMITTED)
+        why = send_make_call(c, op, &s, o->shown.flags, plain, op->message_id);
+    if (why != IM_PERMITTED)
+        op->reason = send_tell_refused(c, &s, op->message_id, why, o->reason);
+    wk_blob_unref(op->stream_no);
+    wk_offer_unref(o);
+    if (op->called)
+        wk_call_send(c->node->cluster, &op->call);
+    else
+        send_op_known(c, op);
+}
+
+/* SENDs go on in the order they came, whichever was answered first. */
+static void send_on_verdict(struct wk_offer *o)
+{
+    struct wk_conn *c = ((struct send_op *)o->user)->conn;
+
+    c->refs++;
+    while (!wk_list_empty(&c->offers)) {
+        o = WK_CONTAINER(c->offers.next, struct wk_offer, in_conn);
+        if (!o->decided)
+            break;
+        wk_list_remove(&o->in_conn);
+        send_follow_verdict(c, o);
+    }
+    wk_conn_unref(c);
+}
+
+static enum im_refusal send_offer(struct wk_conn *c, struct send_op *op, const struct wk_send *s,
+                                  uint8_t flags, wkim_slice plain, uint64_t ack)
+{
+    wkim_offer what = wk_conn_offer(c, WKIM_ADMIT_SEND);
+    struct wk_offer *o;
+
+    what.channel_type = s->channel_type;
+    what.flags = flags;
+    what.setting = s->setting;
+    what.expire_s = s->expire;
+    what.channel_id = s->channel_id;
+    what.client_msg_no = s->client_msg_no;
+    what.topic = s->topic;
+    what.payload = plain;
+    op->client_seq = s->client_seq;
+    op->stream_no = s->stream_no.n ? wk_blob_copy(s->stream_no.p, s->stream_no.n) : NULL;
+    if (s->stream_no.n && !op->stream_no)
+        return IM_REFUSED_MEMORY;
+    const enum im_refusal why = wk_offer_make(&o, c->node->admit_send, wk_conn_per(c), &what);
+    if (why != IM_PERMITTED) {
+        wk_blob_unref(op->stream_no);
+        return why;
+    }
+    o->done = send_on_verdict;
+    o->user = op;
+    wk_list_push(&c->offers, &o->in_conn);
+    send_op_put(c, op, ack, o->bytes + s->stream_no.n);
+    return IM_PERMITTED;
+}
+
+void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_slice plain,
+                     uint64_t ack)
+{
+    struct wk_conn *c = user;
+    struct wk_node_shard *ns = wk_conn_per(c);
+
+    c->in_msgs++;
+    c->in_msg_bytes += plain.n;
+    c->in_packets++;
+    wk_count(&ns->count.in_msgs, 1);
+    wk_count(&ns->count.in_packets, 1);
+    wk_count(&ns->count.in_type[im_type_index(s->channel_type)], 1);
+    wk_count(&ns->count.in_payload, plain.n);
+    int64_t id = wk_snowflake_next(&ns->ids, c->shard->wall_ms);
+    enum im_refusal why = send_check(c, s, plain);
+    struct send_op *op = why == IM_PERMITTED ? send_new(ns) : NULL;
+    if (!op) {
+        send_refuse(c, s, ack, id, why == IM_PERMITTED ? IM_REFUSED_MEMORY : why);
+        return;
+    }
+    op->called = false;
+    op->known = false;
+    op->read_us = c->last_in_us;
+    why = c->node->admit_send ? send_offer(c, op, s, flags, plain, ack)
+                              : send_make_call(c, op, s, flags, plain, id);
+    if (why != IM_PERMITTED) {
+        send_op_free(ns, op);
+        send_refuse(c, s, ack, id, why);
+    } else if (op->called) {
+        send_op_put(c, op, ack, op->call.in->n);
+        wk_call_send(c->node->cluster, &op->call);
+    }
 }
 
 void wk_conn_on_send_refused(void *user, const struct wk_send *s, uint64_t ack)

@@ -27,6 +27,7 @@ struct test_node {
     wkim_node *n;
     wkim_queue *q;
     wkim_queue *questions; /* set before node_start: of the data source */
+    void (*before_start)(wkim_node *n); /* may be NULL */
 };
 
 static inline wkim_slice text(const char *s)
@@ -63,6 +64,8 @@ static inline void node_start(struct test_node *t, const char *const *settings)
     wkim_config_free(cfg);
     if (t->questions)
         assert_int_equal(wkim_node_datasource(t->n, t->questions), WKIM_OK);
+    if (t->before_start)
+        t->before_start(t->n);
     if (wkim_node_start(t->n) != WKIM_OK)
         fail_msg("%s", wkim_last_error()->text);
     assert_int_equal(wkim_node_wait_ready(t->n, 20000), WKIM_OK);

@@ -1,0 +1,247 @@
+/* Logins and SENDs that are offered to the embedding program. */
+#include "node_test.h"
+
+static struct test_node t;
+static wkim_queue *offers;
+static wkim_admit_options options;
+static struct client ann, bob;
+
+static void admit(wkim_node *n)
+{
+    assert_int_equal(wkim_node_admit(n, options.on_offer ? NULL : offers, &options), WKIM_OK);
+}
+
+static void start(wkim_admit_options o)
+{
+    options = o;
+    options.size = sizeof(o);
+    options.timeout_ms = o.timeout_ms ? o.timeout_ms : 600000;
+    t.before_start = admit;
+    tmpdir_new(&t.dir);
+    assert_int_equal(wkim_queue_new(&offers), WKIM_OK);
+    node_start(&t, (const char *[]){ "limits.loginTimeout", "60s", "limits.maxPayload", "2048",
+                                     NULL });
+    if (o.kinds == WKIM_ADMIT_SEND) {
+        client_login(&ann, &t, "ann", "phone", "secret");
+        client_login(&bob, &t, "bob", "phone", "secret");
+    }
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    if (ann.s)
+        client_close(&ann);
+    if (bob.s)
+        client_close(&bob);
+    if (t.n)
+        node_stop(&t);
+    wkim_queue_free(offers);
+    tmpdir_remove(&t.dir);
+    return 0;
+}
+
+static void assert_text(wkim_slice s, const char *expected)
+{
+    assert_int_equal(s.n, strlen(expected));
+    if (s.n)
+        assert_memory_equal(s.p, expected, s.n);
+}
+
+static wkim_reply *offered_login(struct client *c, const char *uid)
+{
+    const wkim_packet p = { .size = sizeof(p), .type = WKIM_PACKET_CONNECT, .version = 5,
+                            .uid = text(uid), .device_id = text("phone"), .token = text("secret") };
+
+    if (c->s)
+        client_close(c);
+    assert_int_equal(client_open(c, &t), WKIM_OK);
+    assert_int_equal(client_put(c, &p), WKIM_OK);
+    return take_reply(offers);
+}
+
+static wkim_reply *offered_send(uint32_t seq)
+{
+    assert_int_equal(client_send(&ann, "bob", seq), WKIM_OK);
+    return take_reply(offers);
+}
+
+static void ann_gets(uint8_t type, int reason)
+{
+    client_expect(&ann, type);
+    assert_int_equal(ann.p.reason, reason);
+}
+
+static void bob_gets(const char *no, const char *payload)
+{
+    client_expect(&bob, WKIM_PACKET_RECV);
+    assert_text(bob.p.client_msg_no, no);
+    assert_text(bob.p.payload, payload);
+}
+
+static void ann_leaves(uint64_t others)
+{
+    wkim_node_stats s = WKIM_INIT(wkim_node_stats);
+
+    client_close(&ann);
+    for (int i = 0; wkim_node_stats_get(t.n, &s) != WKIM_OK || s.connections != others; i++) {
+        assert_true(i < 20000);
+        nanosleep(&(struct timespec){ 0, 1000000 }, NULL);
+    }
+}
+
+static void the_program_decides_on_logins(void **state)
+{
+    (void)state;
+    start((wkim_admit_options){ .kinds = WKIM_ADMIT_LOGIN, .tag = 7 });
+    wkim_reply *r = offered_login(&ann, "ann");
+    assert_int_equal(wkim_reply_tag(r), 7);
+    assert_int_equal(wkim_reply_offer(r)->kind, WKIM_ADMIT_LOGIN);
+    assert_text(wkim_reply_offer(r)->uid, "ann");
+    assert_text(wkim_reply_offer(r)->token, "secret");
+    assert_int_equal(wkim_admit_refuse(r, 0), WKIM_OK);
+    ann_gets(WKIM_PACKET_CONNACK, WKIM_REASON_AUTH_FAIL);
+    assert_int_equal(wkim_admit_refuse(offered_login(&ann, "ann"), 200), WKIM_OK);
+    ann_gets(WKIM_PACKET_CONNACK, 200);
+    assert_int_equal(wkim_admit_replace(offered_login(&ann, "ann"), text("x")), WKIM_EINVAL);
+    ann_gets(WKIM_PACKET_CONNACK, WKIM_REASON_AUTH_FAIL);
+    wkim_reply_free(offered_login(&ann, "ann"));
+    assert_int_equal(client_get(&ann, 20), WKIM_ESTOPPED);
+    r = offered_login(&ann, "ann");
+    ann_leaves(0);
+    assert_int_equal(wkim_admit_accept(r), WKIM_OK);
+
+    r = offered_login(&ann, "ann");
+    const int64_t conn_id = wkim_reply_offer(r)->conn_id;
+    assert_int_equal(client_send(&ann, "bob", 1), WKIM_OK); /* waits for the login */
+    assert_int_equal(wkim_admit_accept(r), WKIM_OK);
+    ann_gets(WKIM_PACKET_CONNACK, WKIM_REASON_SUCCESS);
+    ann_gets(WKIM_PACKET_SENDACK, WKIM_REASON_SUCCESS);
+    assert_int_equal(wkim_node_conn_kick(t.n, 0, text("ann"), conn_id, 0, NULL, 0), WKIM_OK);
+    ann_gets(WKIM_PACKET_DISCONNECT, WKIM_REASON_KICK);
+    assert_int_equal(wkim_node_admit(t.n, offers, NULL), WKIM_EINVAL);
+}
+
+static void sends_keep_their_order_whichever_is_answered_first(void **state)
+{
+    wkim_reply *r[4];
+    int reasons[4] = { 0 };
+
+    (void)state;
+    start((wkim_admit_options){ .kinds = WKIM_ADMIT_SEND });
+    for (uint32_t i = 0; i < 4; i++)
+        r[i] = offered_send(i);
+    assert_text(wkim_reply_offer(r[0])->channel_id, "bob");
+    assert_text(wkim_reply_offer(r[0])->payload, "hi");
+    assert_text(wkim_reply_offer(r[0])->token, "");
+    assert_int_equal(wkim_admit_accept(r[3]), WKIM_OK);
+    assert_int_equal(wkim_admit_replace(r[2], text("changed")), WKIM_OK);
+    assert_int_equal(wkim_admit_refuse(r[1], 129), WKIM_OK);
+    assert_int_equal(wkim_admit_accept(r[0]), WKIM_OK);
+    bob_gets("n0", "hi");
+    bob_gets("n2", "changed");
+    bob_gets("n3", "hi");
+    for (int i = 0; i < 4; i++) {
+        client_expect(&ann, WKIM_PACKET_SENDACK);
+        reasons[ann.p.client_seq % 4] = ann.p.reason;
+    }
+    assert_memory_equal(reasons, ((int[]){ 1, 129, 1, 1 }), sizeof(reasons));
+
+    r[0] = offered_send(4); /* counts though its sender does not wait */
+    ann_leaves(1);
+    assert_int_equal(wkim_admit_accept(r[0]), WKIM_OK);
+    bob_gets("n4", "hi");
+}
+
+static void without_an_answer_in_time_the_fallback_counts(void **state)
+{
+    const int accept = *state != NULL;
+
+    start((wkim_admit_options){ .kinds = WKIM_ADMIT_SEND, .timeout_ms = 20, .fallback = accept });
+    wkim_reply *r = offered_send(1);
+    ann_gets(WKIM_PACKET_SENDACK, accept ? WKIM_REASON_SUCCESS : WKIM_REASON_SYSTEM_ERROR);
+    assert_int_equal(wkim_admit_replace(r, text("late")), WKIM_ETIMEOUT);
+}
+
+static void neither_a_wrong_answer_nor_a_flood_gets_past_the_program(void **state)
+{
+    static const uint8_t large[2049];
+    wkim_reply *r;
+    int offered = 0;
+
+    (void)state;
+    start((wkim_admit_options){ .kinds = WKIM_ADMIT_SEND, .max_bytes = 8192,
+                                .fallback = WKIM_FALLBACK_ACCEPT });
+    assert_int_equal(wkim_admit_refuse(offered_send(1), WKIM_REASON_SUCCESS), WKIM_EINVAL);
+    ann_gets(WKIM_PACKET_SENDACK, WKIM_REASON_NOT_ALLOW_SEND);
+    assert_int_equal(wkim_admit_replace(offered_send(2), (wkim_slice){ large, sizeof(large) }),
+                     WKIM_ETOOBIG);
+    ann_gets(WKIM_PACKET_SENDACK, WKIM_REASON_NOT_ALLOW_SEND);
+    for (uint32_t i = 3; i <= 50; i++)
+        assert_int_equal(client_send(&ann, "bob", i), WKIM_OK);
+    while (ann.p.client_seq != 50)
+        ann_gets(WKIM_PACKET_SENDACK, WKIM_REASON_SYSTEM_ERROR);
+    /* Events in the same queue push out no offer. */
+    assert_int_equal(wkim_node_events(t.n, offers, 1u << WKIM_EVENT_MESSAGE, 1), WKIM_OK);
+    assert_int_equal(call_send(&t, "eve", "bob", "own", NULL), WKIM_OK);
+    bob_gets("own", "hello");
+    for (; wkim_reply_offer(r = take_reply(offers)); offered++) {
+        assert_int_equal(wkim_admit_refuse(r, 99), WKIM_OK);
+        ann_gets(WKIM_PACKET_SENDACK, 99);
+    }
+    assert_int_equal(wkim_admit_accept(r), WKIM_EINVAL);
+    assert_in_range(offered, 2, 20);
+    assert_int_equal(wkim_admit_accept(offered_send(51)), WKIM_OK);
+    bob_gets("n51", "hi");
+}
+
+static void offers_outlive_the_node(void **state)
+{
+    (void)state;
+    start((wkim_admit_options){ 0 });
+    assert_int_equal(wkim_admit_accept(offered_login(&ann, "ann")), WKIM_OK);
+    wkim_reply *send = offered_send(1), *login = offered_login(&bob, "bob");
+    assert_int_equal(wkim_admit_accept(offered_send(2)), WKIM_OK);
+    assert_int_equal(client_send(&ann, "bob", 3), WKIM_OK); /* never taken */
+    assert_int_equal(wkim_node_stop(t.n, 10000), WKIM_OK);
+    client_close(&ann);
+    client_close(&bob);
+    node_stop(&t);
+    assert_text(wkim_reply_offer(send)->uid, "ann");
+    assert_int_equal(wkim_admit_accept(send), WKIM_ETIMEOUT);
+    assert_int_equal(wkim_admit_accept(login), WKIM_ETIMEOUT);
+}
+
+static void payload_becomes_number(wkim_reply *r)
+{
+    (void)wkim_admit_replace(r, wkim_reply_offer(r)->client_msg_no);
+}
+
+static void a_callback_may_answer_at_once(void **state)
+{
+    char no[32];
+
+    (void)state;
+    start((wkim_admit_options){ .kinds = WKIM_ADMIT_SEND, .on_offer = payload_becomes_number });
+    for (uint32_t i = 0; i < 200; i++)
+        assert_int_equal(client_send(&ann, "bob", i), WKIM_OK);
+    for (uint32_t i = 0; i < 200; i++) {
+        snprintf(no, sizeof(no), "n%u", i);
+        bob_gets(no, no);
+    }
+}
+
+int main(void)
+{
+#define TEST(name, state) cmocka_unit_test_prestate_setup_teardown(name, NULL, teardown, state)
+    const struct CMUnitTest tests[] = {
+        TEST(the_program_decides_on_logins, NULL),
+        TEST(sends_keep_their_order_whichever_is_answered_first, NULL),
+        TEST(without_an_answer_in_time_the_fallback_counts, NULL),
+        TEST(without_an_answer_in_time_the_fallback_counts, "accept"),
+        TEST(neither_a_wrong_answer_nor_a_flood_gets_past_the_program, NULL),
+        TEST(offers_outlive_the_node, NULL),
+        TEST(a_callback_may_answer_at_once, NULL),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -29,14 +29,14 @@ CXXFLAGS_ALL := -std=c++17 $(OPT) -Wall -Wextra -Werror -fPIC -fvisibility=hidde
 	-pthread -Ilib -MMD -MP $(CXXFLAGS)
 LDFLAGS_ALL := -pthread $(if $(SAN),-fsanitize=$(SAN)) $(LDFLAGS)
 
-LIB_LIBS := -levent_core -levent_pthreads -lrocksdb -lstdc++ -lsnappy -ljansson -lssl -lcrypto -lz
-SERVER_LIBS := -lwebsockets -levent_core -levent_extra -levent_openssl -levent_pthreads -lyaml -lcurl -lnghttp2 -lprotobuf-c -ljansson -lssl -lcrypto -lz
+LIB_LIBS := -lwebsockets -levent_core -levent_pthreads -lrocksdb -lstdc++ -lsnappy -ljansson -lssl -lcrypto -lz
+SERVER_LIBS := -levent_core -levent_extra -levent_openssl -levent_pthreads -lyaml -lcurl -lnghttp2 -lprotobuf-c -ljansson -lssl -lcrypto -lz
 
 LIB_SRC := $(foreach r,$(ROOMS),$(sort $(wildcard lib/$(r)/*.c)))
 # What takes longest to compile is first, so that nobody waits for it at the end.
 LIB_OBJ := $(B)/lib/store/rocks_heal.o $(LIB_SRC:%.c=$(B)/%.o)
-SERVER_SRC := $(sort $(wildcard server/*.c server/config/*.c server/listen/*.c server/out/*.c server/http/*.c server/http/*/*.c))
-SERVER_OBJ := $(SERVER_SRC:%.c=$(B)/%.o) $(B)/gen/wkhook.pb-c.o
+SERVER_SRC := $(sort $(wildcard server/*.c server/config/*.c server/out/*.c server/http/*.c server/http/*/*.c))
+SERVER_OBJ := $(SERVER_SRC:%.c=$(B)/%.o) $(B)/gen/wkhook.pb-c.o $(B)/lib/net/net.o
 SUPPORT_SRC := $(sort $(wildcard test/support/*.c))
 SUPPORT_OBJ := $(SUPPORT_SRC:%.c=$(B)/%.o)
 
@@ -138,7 +138,6 @@ $(B)/test/unit/server/test_grpc_conn.o: | $(B)/gen/wkhook.pb-c.h
 $(B)/test/unit/server/test_grpc_conn: $(B)/gen/wkhook.pb-c.o
 $(B)/test/unit/server/test_grpc_conn: TEST_OBJ := $(B)/gen/wkhook.pb-c.o
 $(B)/test/unit/server/test_grpc_conn: TEST_LIBS := -lnghttp2 -lprotobuf-c
-$(B)/test/unit/server/test_ws_request: TEST_LIBS := -lwebsockets
 $(B)/test/sim/sim: $(SIM_SRC:%.c=$(B)/%.o) $(B)/libwkim-internal.a $(B)/libtestsupport.a
 	$(Q)$(CC) -o $@ $(SIM_SRC:%.c=$(B)/%.o) $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) $(LIB_LIBS)
 $(B)/test/scenario/raft_core: $(B)/test/scenario/raft_core.o $(B)/libwkim-internal.a

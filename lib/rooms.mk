@@ -3,9 +3,10 @@
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop session cluster control link config \
 	im im/channel im/owner im/user im/conversation im/command im/message im/event im/history im/holder im/import im/machine \
-	hook node node/conn node/api
+	hook node node/conn node/api net listen
 
 LAYER_base    := 0
+LAYER_net     := 0
 LAYER_crypto  := 1
 LAYER_raft    := 1
 LAYER_wal     := 1
@@ -38,8 +39,10 @@ LAYER_im/machine      := 11
 LAYER_node    := 12
 LAYER_node/conn := 13
 LAYER_node/api  := 13
+LAYER_listen    := 14
 
 USES_base    :=
+USES_net     :=
 USES_crypto  := base
 USES_raft    := base
 USES_wal     := base
@@ -71,6 +74,7 @@ USES_im/machine      := base shard proto store cluster im im/channel im/owner im
 	im/event im/history im/holder im/import
 USES_hook    := base shard proto store
 USES_node    := base crypto raft wal shard peer proto store loop session cluster link control members config im hook
+USES_listen  := base net node
 USES_node/conn := base crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base crypto shard proto cluster im im/event im/import bundle foreign node
 
@@ -85,4 +89,5 @@ THIRD_bundle := jansson.h zlib.h openssl/evp.h
 THIRD_foreign := snappy-c.h jansson.h
 THIRD_node/api := jansson.h
 THIRD_loop  := event2/*
+THIRD_listen := event2/* openssl/* libwebsockets.h
 THIRD_link  := openssl/*

@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "net.h"
+#include "net/net.h"
 
 #define SECRET_BYTES 32
 #define WAIT_S 60

@@ -8,13 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/types.h>
 #include <time.h>
 #include <unistd.h>
 
-#define STEP_BACK_NICE 10
 
 static int process_fail(wkim_error *err, int code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
@@ -210,10 +208,4 @@ int wk_process_stop(const wkim_config *cfg, int timeout_s)
     }
     wk_process_pid_remove(cfg);
     return 0;
-}
-
-void wk_process_step_back(void)
-{
-    /* Linux keeps this per thread; 0 is the one that calls. */
-    (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + STEP_BACK_NICE);
 }

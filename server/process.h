@@ -24,8 +24,5 @@ int wk_process_daemon(int argc, char **argv);
 int wk_process_pingback(const char *address);
 /* Tells systemd, when it started us, that clients can connect. */
 void wk_process_notify(void);
-/* From now on this thread gets the processor after the others, a tenth of what they get when all
- * want it: for threads that any stranger can keep busy.  Threads it starts later are like it. */
-void wk_process_step_back(void);
 
 #endif

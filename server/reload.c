@@ -94,11 +94,13 @@ static void reload_config(struct server *s)
 
 void wk_reload(struct server *s)
 {
-    const char *key;
-
     wk_log_file_reopen(s->log);
-    if (s->streams && wk_stream_listen_reload(s->streams, &key) != 0)
-        wk_log_file_say(s->log, WKIM_LOG_ERROR, "certificate_not_reloaded", "key=%s", key);
+    if (wkim_node_listen_reload(s->node) != WKIM_OK) {
+        const char *text = wkim_last_error()->text;
+
+        wk_log_file_say(s->log, WKIM_LOG_ERROR, "certificate_not_reloaded", "key=%.*s",
+                        (int)strcspn(text, ":"), text);
+    }
     wk_log_file_say(s->log, WKIM_LOG_INFO, "log_files_reopened", "signal=SIGHUP");
     reload_config(s);
 }

@@ -19,37 +19,25 @@ static uint64_t serve_now_ms(void)
     return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
 
-static int serve_bind_listeners(struct server *s, wkim_error *err)
+/* They open when the node can serve. */
+static int serve_bind_listeners(struct server *s)
 {
-    struct {
-        struct wk_accept **out;
-        const char *key;
-    } rows[] = {{&s->tcp, "addr"}, {&s->tls, "tlsAddr"}, {&s->ws, "wsAddr"}, {&s->wss, "wssAddr"}};
+    static const struct {
+        const char *key, *scheme;
+    } rows[] = {{"addr", ""}, {"tlsAddr", "tls://"}, {"wsAddr", "ws://"}, {"wssAddr", "wss://"}};
     int rc = WKIM_OK;
 
     for (size_t i = 0; rc == WKIM_OK && i < sizeof(rows) / sizeof(rows[0]); i++) {
-        const char *address = wkim_config_get(s->config, rows[i].key);
+        const wkim_listen_options opt = {.size = sizeof(opt), .name = rows[i].key, .deferred = 1};
+        const char *value = wkim_config_get(s->config, rows[i].key);
+        char address[300];
 
-        if (*address)
-            rc = wk_accept_bind(rows[i].out, rows[i].key, address, &s->files, err);
+        (void)snprintf(address, sizeof(address), "%s%s", strstr(value, "://") ? "" : rows[i].scheme,
+                       value);
+        if (*value)
+            rc = wkim_node_listen(s->node, address, &opt, NULL);
     }
     return rc;
-}
-
-static int serve_open_listeners(struct server *s, wkim_error *err)
-{
-    int rc = WKIM_OK;
-
-    s->accepting = wk_accept_loop_new();
-    if (s->accepting && s->tcp)
-        rc = wk_tcp_start(s, err);
-    if (s->accepting && rc == WKIM_OK && (s->tls || s->ws || s->wss))
-        rc = wk_stream_listen(&s->streams, s, err);
-    if (rc != WKIM_OK || (s->accepting && wk_accept_loop_run(s->accepting) == 0))
-        return rc;
-    err->code = WKIM_ENOMEM;
-    (void)snprintf(err->text, sizeof(err->text), "out of memory, descriptors or threads");
-    return WKIM_ENOMEM;
 }
 
 static void serve_say_error(struct server *s, const wkim_error *err)
@@ -121,7 +109,6 @@ static void serve_say_foreign(struct server *s)
 static void serve_on_ready_timer(evutil_socket_t fd, short what, void *user)
 {
     struct server *s = user;
-    wkim_error err = {0};
 
     (void)fd;
     (void)what;
@@ -137,8 +124,8 @@ static void serve_on_ready_timer(evutil_socket_t fd, short what, void *user)
         return;
     }
     (void)event_del(s->ready_timer);
-    if (serve_open_listeners(s, &err) != WKIM_OK) {
-        serve_say_error(s, &err);
+    if (wkim_node_listen_open(s->node) != WKIM_OK) {
+        serve_say_error(s, wkim_last_error());
         s->exit_code = 1;
         (void)event_base_loopexit(s->base, NULL);
         return;
@@ -155,6 +142,8 @@ static int serve_start_node(struct server *s, wkim_error *err)
     static const struct timeval tick = {0, 10000};
     int rc = wkim_node_new(&s->node, s->config);
 
+    if (rc == WKIM_OK)
+        rc = serve_bind_listeners(s);
     if (rc != WKIM_OK) {
         *err = *wkim_last_error();
         return rc;
@@ -194,35 +183,27 @@ static int serve_start(struct server *s, wkim_error *err)
         rc = wk_log_file_open(&s->log, s->config, s->options->no_stdout, err);
     if (rc != WKIM_OK)
         return rc;
-    wk_files_share(&s->files, s->config, s->log);
+    wk_files_share(s->config, s->log);
     wk_banner_start(s);
     s->base = event_base_new();
-    if (!s->base || wk_trust_init(&s->trust, s->config) != WKIM_OK) {
+    if (!s->base) {
         err->code = WKIM_ENOMEM;
         (void)snprintf(err->text, sizeof(err->text), "out of memory");
         return WKIM_ENOMEM;
     }
-    rc = serve_bind_listeners(s, err);
-    return rc == WKIM_OK ? serve_start_node(s, err) : rc;
+    return serve_start_node(s, err);
 }
 
 /* Client connections end last, when none of their requests is under way any more. */
 static void serve_stop(struct server *s)
 {
     wk_signals_stop(s);
-    wk_accept_loop_stop(s->accepting);
-    wk_accept_free(s->tcp);
-    wk_accept_free(s->tls);
-    wk_accept_free(s->ws);
-    wk_accept_free(s->wss);
-    wk_accept_loop_free(s->accepting);
-    wk_stream_listen_closing(s->streams);
+    wkim_node_listen_close(s->node);
     wk_http_stop(s->http);
     if (s->node)
         (void)wkim_node_stop(s->node, STOP_MS);
     wk_out_stop(s->out);
     wk_out_source_stop(s->out_source);
-    wk_stream_listen_stop(s->streams);
     wk_heap_stop(s->heap);
     if (s->node)
         wkim_node_free(s->node);
@@ -230,7 +211,6 @@ static void serve_stop(struct server *s)
         event_free(s->ready_timer);
     if (s->base)
         event_base_free(s->base);
-    wk_trust_fini(&s->trust);
     if (s->lock_fd >= 0)
         wk_process_pid_remove(s->config);
     if (s->log)

@@ -1,7 +1,6 @@
 /* The process around a node: its configuration, main loop and listeners.
  *
- * Threads: the main thread owns everything here.  Listening sockets, WebSocket and HTTP run on
- * threads of their own behind accepting, streams and http. */
+ * Threads: the main thread owns everything here.  The node and HTTP have their own threads. */
 #ifndef WK_SERVER_SERVER_H
 #define WK_SERVER_SERVER_H
 
@@ -9,20 +8,16 @@
 #include <jansson.h>
 #include <wkim/wkim.h>
 
-#include "listen/accept.h"
-#include "listen/accept_loop.h"
 #include "config/load.h"
 #include "files.h"
 #include "heap.h"
 #include "http/http.h"
 #include "log_file.h"
-#include "net.h"
+#include "net/net.h"
 #include "options.h"
 #include "out/out.h"
 #include "out/source.h"
 #include "process.h"
-
-struct wk_stream_listeners;
 
 struct server {
     const struct wk_options *options;
@@ -30,16 +25,11 @@ struct server {
     wkim_config *reloaded; /* the last one that SIGHUP brought, NULL: none */
     struct wk_problems problems; /* warnings of the configuration */
     struct wk_log_file *log;
-    struct wk_files files;
     struct event_base *base;
     wkim_node *node;
     struct wk_http *http;
     struct wk_out *out; /* NULL: no webhooks */
     struct wk_out_source *out_source; /* NULL: no data source */
-    struct wk_trust trust;
-    struct wk_accept *tcp, *tls, *ws, *wss; /* NULL: not configured */
-    struct wk_accept_loop *accepting;
-    struct wk_stream_listeners *streams; /* tls, ws and wss */
     struct event *ready_timer;
     struct wk_heap *heap;
     struct event *signals[4];
@@ -52,18 +42,6 @@ struct server {
 
 /* Runs until a signal; the exit code of the process. */
 int wk_serve(struct server *s);
-
-/* listen_tcp.c: sockets go to the node as soon as CONNECT is there. */
-int wk_tcp_start(struct server *s, wkim_error *err);
-
-/* listen_stream.c: TLS over TCP, ws:// and wss://, through a session per connection.  `closing`
- * makes every later close of a WebSocket a 1001; stop waits for the closing handshakes, at most two
- * seconds.  Stop before wkim_node_free. */
-int wk_stream_listen(struct wk_stream_listeners **out, struct server *s, wkim_error *err);
-/* Certificate files again.  -1: *key names the one that cannot be used; it stays as it was. */
-int wk_stream_listen_reload(struct wk_stream_listeners *l, const char **key);
-void wk_stream_listen_closing(struct wk_stream_listeners *l); /* NULL allowed */
-void wk_stream_listen_stop(struct wk_stream_listeners *l);    /* NULL allowed */
 
 /* banner.c: what runs where, and the warnings, to the log. */
 void wk_banner_start(struct server *s);

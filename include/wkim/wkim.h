@@ -13,6 +13,7 @@
 #include <wkim/hook.h>
 #include <wkim/admit.h>
 #include <wkim/session.h>
+#include <wkim/listen.h>
 #include <wkim/codec.h>
 #include <wkim/message.h>
 #include <wkim/batch.h>

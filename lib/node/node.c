@@ -116,7 +116,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     n->per = wk_calloc(n->n_shards, sizeof(*n->per));
     if (limits_rc != WKIM_OK || wk_config_clone(&n->cfg, cfg) != WKIM_OK || !n->data_dir ||
         !n->manager_uid || !n->manager_token || !n->visitor_suffix || !n->online_cmd ||
-        !n->shards || !n->per) {
+        !n->shards || !n->per || wk_listen_new(n) != WKIM_OK) {
         wkim_node_free(n);
         return wk_fail(err, WKIM_ENOMEM, "node: out of memory");
     }
@@ -506,6 +506,7 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
     if (!n || !n->started)
         return WKIM_OK;
     atomic_store(&n->stopping, true);
+    wk_listen_stopping(n);
     im_keep_stop(n->im);
     int rc = node_wait_until(n, node_idle, timeout_ms / 2);
     wk_node_hook_drain(n);
@@ -528,6 +529,7 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
     wk_readers_free(n->readers);
     wk_readers_free(n->background);
     n->readers = n->background = NULL;
+    wk_listen_stop(n);
     node_drain_shards(n);
     n->started = false;
     if (wk_store_flush(n->store, &err) != WKIM_OK)
@@ -548,6 +550,7 @@ void wkim_node_free(wkim_node *n)
         wk_cluster_free(n->cluster);
         node_drain_shards(n);
     }
+    wk_listen_free(n);
     wk_node_links_free(n);
     wk_node_hook_free(n);
     wk_node_source_free(n);

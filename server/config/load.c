@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "import.h"
-#include "net.h"
+#include "net/net.h"
 #include "tls.h"
 
 static void load_put_flags(wkim_config *cfg, const struct wk_options *o, struct wk_problems *p)

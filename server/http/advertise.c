@@ -187,7 +187,7 @@ int wk_advertise_read(struct wk_advertise_options *o, const wkim_config *cfg)
         [WK_ADVERTISED_MANAGER] = {"external.managerAddr", "manager.addr"},
         [WK_ADVERTISED_API] = {"external.apiUrl", "httpAddr"},
     };
-    int failed = wk_trust_init(&o->proxies, cfg) != WKIM_OK;
+    int failed = wk_trust_init(&o->proxies, cfg, calloc) != WKIM_OK;
 
     o->host = advertise_copy_usable(wkim_config_get(cfg, "external.ip"));
     o->intranet = advertise_copy_usable(wkim_config_get(cfg, "intranet.tcpAddr"));
@@ -210,5 +210,5 @@ void wk_advertise_fini(struct wk_advertise_options *o)
         free(o->set[i]);
         free(o->listener[i]);
     }
-    wk_trust_fini(&o->proxies);
+    wk_trust_fini(&o->proxies, free);
 }

@@ -6,7 +6,7 @@
 #ifndef WK_HTTP_ADVERTISE_H
 #define WK_HTTP_ADVERTISE_H
 
-#include "net.h"
+#include "net/net.h"
 
 struct wk_req;
 

@@ -1,6 +1,6 @@
 #include "http/listen.h"
 
-#include "net.h"
+#include "net/net.h"
 
 #include <errno.h>
 #include <netinet/tcp.h>

@@ -32,7 +32,7 @@ LIBC = set("""assert.h ctype.h errno.h fcntl.h inttypes.h limits.h math.h poll.h
  sys/resource.h sys/socket.h sys/stat.h sys/statvfs.h sys/time.h sys/types.h sys/uio.h sys/un.h sys/utsname.h
  sys/wait.h sys/ioctl.h sys/syscall.h malloc.h sched.h getopt.h grp.h pwd.h libgen.h ifaddrs.h net/if.h
  setjmp.h sys/sysinfo.h sys/queue.h dlfcn.h glob.h syslog.h sys/prctl.h sys/vfs.h semaphore.h endian.h float.h stdalign.h locale.h""".split())
-SERVER_THIRD = ["event2/*", "libwebsockets.h", "nghttp2/*", "yaml.h", "curl/*", "jansson.h", "openssl/*",
+SERVER_THIRD = ["event2/*", "nghttp2/*", "yaml.h", "curl/*", "jansson.h", "openssl/*",
                 "protobuf-c/*", "*.pb-c.h", "zlib.h"]
 
 checks = []
@@ -158,7 +158,7 @@ def server_includes():
     for f in c_files("server"):
         for n, kind, what in includes(f):
             if kind == '"':
-                if "server/" + what not in FILES:
+                if "server/" + what not in FILES and what != "net/net.h":  # see lib/net/README
                     yield f, n, "\"%s\": write the path of a header below server/" % what
             elif not (what.startswith("wkim/") or what in LIBC
                       or any(fnmatch.fnmatch(what, p) for p in SERVER_THIRD)):

@@ -1,46 +1,18 @@
 /* Links over TLS: both sides have a certificate of the same authority, or there is no link. */
 #include "link_test.h"
-#include <openssl/ec.h>
-#include <openssl/pem.h>
-#include <openssl/x509.h>
 #include <stdlib.h>
-#include "tmpdir.h"
+#include "certificate.h"
 
 static struct host a, b;
 static struct tmpdir dir;
 static char ours_cert[600], ours_key[600], other_cert[600], other_key[600];
 
-/* One that signs itself: certificate and authority at once. */
-static void certificate_new(char *cert_path, char *key_path, const char *name)
-{
-    char file[32];
-    EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509 *x = X509_new();
-    X509_NAME *n = X509_get_subject_name(x);
-
-    ASN1_INTEGER_set(X509_get_serialNumber(x), 1);
-    X509_gmtime_adj(X509_getm_notBefore(x), -3600);
-    X509_gmtime_adj(X509_getm_notAfter(x), 3600);
-    X509_set_pubkey(x, key);
-    X509_NAME_add_entry_by_txt(n, "CN", MBSTRING_ASC, (const unsigned char *)name, -1, -1, 0);
-    X509_set_issuer_name(x, n);
-    assert_true(X509_sign(x, key, EVP_sha256()) > 0);
-    snprintf(file, sizeof(file), "%s.cert", name);
-    FILE *f = fopen(tmpdir_path(&dir, cert_path, 600, file), "w");
-    assert_true(f && PEM_write_X509(f, x) && fclose(f) == 0);
-    snprintf(file, sizeof(file), "%s.key", name);
-    f = fopen(tmpdir_path(&dir, key_path, 600, file), "w");
-    assert_true(f && PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL) && fclose(f) == 0);
-    X509_free(x);
-    EVP_PKEY_free(key);
-}
-
 static int files(void **state)
 {
     (void)state;
     tmpdir_new(&dir);
-    certificate_new(ours_cert, ours_key, "ours");
-    certificate_new(other_cert, other_key, "other");
+    certificate_new(&dir, ours_cert, ours_key, "ours");
+    certificate_new(&dir, other_cert, other_key, "other");
     return 0;
 }
 

@@ -11,6 +11,8 @@
 #include <unistd.h>
 #include <wkim/codec.h>
 
+#include "base/clock.h"
+#include "base/mem.h"
 #include "listen/ws_request.h"
 
 #define PEEK_BYTES (WK_WS_REQUEST_BYTES_MAX + 1) /* one more than a request may have */
@@ -39,14 +41,6 @@ struct wk_filter {
     void *user;
     uint8_t peek[PEEK_BYTES];
 };
-
-uint64_t wk_filter_now_ms(void)
-{
-    struct timespec ts;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
-}
 
 /* Where the PROXY header of a load balancer ends; n: it is not whole yet. */
 static size_t filter_proxy_end(const uint8_t *p, size_t n)
@@ -103,13 +97,13 @@ static int filter_release(struct held *h)
     h->prev->next = h->next;
     h->next->prev = h->prev;
     h->filter->n--;
-    free(h);
+    wk_free(h);
     return fd;
 }
 
 static void filter_arm(struct wk_filter *f)
 {
-    uint64_t now = wk_filter_now_ms(), due = f->head.next->accepted_ms + f->timeout_ms;
+    uint64_t now = wk_now_ms(), due = f->head.next->accepted_ms + f->timeout_ms;
     uint64_t wait = due > now ? due - now : 0;
     struct timeval tv = { (time_t)(wait / 1000), (suseconds_t)(wait % 1000 * 1000) };
 
@@ -120,7 +114,7 @@ static void filter_arm(struct wk_filter *f)
 static void filter_on_timer(evutil_socket_t fd, short what, void *user)
 {
     struct wk_filter *f = user;
-    uint64_t now = wk_filter_now_ms();
+    uint64_t now = wk_now_ms();
 
     (void)fd;
     (void)what;
@@ -165,17 +159,17 @@ static void filter_on_readable(evutil_socket_t fd, short what, void *user)
 
 void wk_filter_add(struct wk_filter *f, int fd)
 {
-    struct held *h = calloc(1, sizeof(*h));
+    struct held *h = wk_calloc(1, sizeof(*h));
 
     if (!h || event_assign(&h->readable, f->base, fd, EV_READ | EV_PERSIST | EV_ET,
                            filter_on_readable, h) != 0) {
-        free(h);
+        wk_free(h);
         (void)close(fd);
         return;
     }
     h->filter = f;
     h->fd = fd;
-    h->accepted_ms = wk_filter_now_ms();
+    h->accepted_ms = wk_now_ms();
     h->next = &f->head;
     h->prev = f->head.prev;
     h->prev->next = h->next->prev = h;
@@ -189,13 +183,13 @@ void wk_filter_add(struct wk_filter *f, int fd)
 struct wk_filter *wk_filter_new(struct event_base *base, enum wk_filter_kind kind,
                                 uint64_t timeout_ms, size_t most, wk_filter_fn fn, void *user)
 {
-    struct wk_filter *f = calloc(1, sizeof(*f));
+    struct wk_filter *f = wk_calloc(1, sizeof(*f));
 
     if (!f)
         return NULL;
     f->timer = evtimer_new(base, filter_on_timer, f);
     if (!f->timer) {
-        free(f);
+        wk_free(f);
         return NULL;
     }
     f->base = base;
@@ -215,5 +209,5 @@ void wk_filter_free(struct wk_filter *f)
     while (f->head.next != &f->head)
         (void)close(filter_release(f->head.next));
     event_free(f->timer);
-    free(f);
+    wk_free(f);
 }

@@ -3,8 +3,8 @@
  *
  * Threads: push by any; take, remove by the owner.  `wake` is called by push when the list was
  * empty; it must be safe on any thread. */
-#ifndef WK_SERVER_READY_H
-#define WK_SERVER_READY_H
+#ifndef WK_LISTEN_READY_H
+#define WK_LISTEN_READY_H
 
 #include <pthread.h>
 

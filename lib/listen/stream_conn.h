@@ -2,18 +2,19 @@
  *
  * Threads: everything belongs to the thread of the connection, except the fields that say
  * otherwise. */
-#ifndef WK_SERVER_LISTEN_STREAM_CONN_H
-#define WK_SERVER_LISTEN_STREAM_CONN_H
+#ifndef WK_LISTEN_STREAM_CONN_H
+#define WK_LISTEN_STREAM_CONN_H
 
 #include <event2/event.h>
 #include <event2/event_struct.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "listen/ready.h"
 #include "listen/stream.h"
 #include "listen/ws_frame.h"
 #include "listen/ws_request.h"
-#include "ready.h"
+#include "node/node.h"
 
 enum wk_stream_at {
     WK_STREAM_HANDSHAKE, /* of TLS */
@@ -88,7 +89,6 @@ struct wk_streams {
     wkim_node *node;
     const struct wk_trust *trust;
     uint64_t login_ms;
-    size_t held_max; /* per thread: a flood here leaves others half of limits.loginMemory */
     struct wk_stream_thread *threads; /* owned */
     size_t n_threads;
     atomic_size_t next_thread;

@@ -1,6 +1,6 @@
 /* The request that opens a WebSocket (RFC 6455 4.2), read and answered.  Pure: no I/O. */
-#ifndef WK_SERVER_LISTEN_WS_REQUEST_H
-#define WK_SERVER_LISTEN_WS_REQUEST_H
+#ifndef WK_LISTEN_WS_REQUEST_H
+#define WK_LISTEN_WS_REQUEST_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -1,12 +1,13 @@
 #include "listen/stream.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "listen/accept_loop.h"
 #include "listen/stream_conn.h"
-#include "process.h"
 
 #define GOODBYE_MS 2000  /* closing handshakes at the stop */
 
@@ -50,10 +51,20 @@ static void stream_on_wake(evutil_socket_t fd, short what, void *user)
 static void *stream_run(void *arg)
 {
     struct wk_stream_thread *t = arg;
+    sigset_t broken_pipe;
 
+    /* OpenSSL writes without MSG_NOSIGNAL, and the program may not ignore SIGPIPE.  So all that
+     * writes runs here, the end of the connections too. */
+    (void)sigemptyset(&broken_pipe);
+    (void)sigaddset(&broken_pipe, SIGPIPE);
+    (void)pthread_sigmask(SIG_BLOCK, &broken_pipe, NULL);
     if (t == &t->owner->handshakes)
-        wk_process_step_back();
+        wk_accept_step_back();
     (void)event_base_dispatch(t->base);
+    while (t->strangers.next != &t->strangers)
+        wk_stream_free(t->strangers.next);
+    while (t->conns.next != &t->conns)
+        wk_stream_free(t->conns.next);
     return NULL;
 }
 
@@ -68,7 +79,7 @@ static int stream_thread_start(struct wk_stream_thread *t, struct wk_streams *s)
     (void)pthread_mutex_init(&t->lock, NULL);
     wk_ready_init(&t->ready, wk_stream_wake, t);
     t->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    t->buf = malloc(WK_STREAM_BUF_BYTES);
+    t->buf = wk_malloc(WK_STREAM_BUF_BYTES);
     if (cfg) {
         (void)event_config_set_flag(cfg, EVENT_BASE_FLAG_NOLOCK); /* one thread owns it */
         t->base = event_base_new_with_config(cfg);
@@ -95,10 +106,6 @@ static void stream_thread_fini(struct wk_stream_thread *t)
     }
     while ((c = wk_stream_take_accepted(t)) != NULL)
         wk_stream_free_accepted(c);
-    while (t->strangers.next != &t->strangers)
-        wk_stream_free(t->strangers.next);
-    while (t->conns.next != &t->conns)
-        wk_stream_free(t->conns.next);
     if (t->wake)
         event_free(t->wake);
     if (t->base)
@@ -107,7 +114,7 @@ static void stream_thread_fini(struct wk_stream_thread *t)
         (void)close(t->wake_fd);
     wk_ready_fini(&t->ready);
     (void)pthread_mutex_destroy(&t->lock);
-    free(t->buf);
+    wk_free(t->buf);
 }
 
 static void stream_streams_free(struct wk_streams *s)
@@ -115,23 +122,22 @@ static void stream_streams_free(struct wk_streams *s)
     stream_thread_fini(&s->handshakes); /* first: it gives to the others */
     for (size_t i = 0; i < s->n_threads; i++)
         stream_thread_fini(&s->threads[i]);
-    free(s->threads);
-    free(s);
+    wk_free(s->threads);
+    wk_free(s);
 }
 
 int wk_streams_start(struct wk_streams **out, wkim_node *node, const wkim_config *cfg,
                      const struct wk_trust *trust, wkim_error *err)
 {
     size_t n = (size_t)wkim_config_int(cfg, "limits.wsThreads");
-    struct wk_streams *s = calloc(1, sizeof(*s));
+    struct wk_streams *s = wk_calloc(1, sizeof(*s));
 
     if (s)
-        s->threads = calloc(n, sizeof(*s->threads));
+        s->threads = wk_calloc(n, sizeof(*s->threads));
     for (size_t i = 0; s && s->threads && i < n; i++) {
         s->node = node;
         s->trust = trust;
         s->login_ms = (uint64_t)wkim_config_int(cfg, "limits.loginTimeout");
-        s->held_max = (size_t)wkim_config_int(cfg, "limits.loginMemory") / 2;
         s->n_threads = i + 1;
         if ((i > 0 || stream_thread_start(&s->handshakes, s) == 0) &&
             stream_thread_start(&s->threads[i], s) == 0)
@@ -140,7 +146,7 @@ int wk_streams_start(struct wk_streams **out, wkim_node *node, const wkim_config
         s = NULL;
     }
     if (!s || !s->threads) {
-        free(s);
+        wk_free(s);
         err->code = WKIM_ENOMEM;
         (void)snprintf(err->text, sizeof(err->text),
                        "limits.wsThreads: out of memory, descriptors or threads");
@@ -153,11 +159,11 @@ int wk_streams_start(struct wk_streams **out, wkim_node *node, const wkim_config
 void wk_streams_take(struct wk_streams *s, int fd, SSL_CTX *tls, enum wkim_listener listener,
                      uint64_t accepted_ms)
 {
-    struct wk_stream *c = calloc(1, sizeof(*c));
+    struct wk_stream *c = wk_calloc(1, sizeof(*c));
 
     if (!c || (tls && SSL_CTX_up_ref(tls) != 1)) {
         (void)close(fd);
-        free(c);
+        wk_free(c);
         return;
     }
     c->thread = &s->handshakes;

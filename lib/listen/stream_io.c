@@ -66,16 +66,12 @@ void wk_stream_shut(struct wk_stream *c)
 
 int wk_stream_remote(const struct wk_trust *trust, int fd, const struct wk_ws_request *r, char *out)
 {
-    struct sockaddr_storage peer = {0};
-    socklen_t len = sizeof(peer);
     char text[WK_ADDR_TEXT], ip[INET6_ADDRSTRLEN], *end;
     const char *port = r ? r->real_port : "";
+    const int trusted = wk_trust_peer(trust, fd, text);
 
-    if (getpeername(fd, (struct sockaddr *)&peer, &len) != 0)
-        peer.ss_family = AF_UNSPEC;
-    wk_net_text((struct sockaddr *)&peer, text);
     memcpy(out, text, WK_ADDR_TEXT);
-    if (!wk_trust_sockaddr(trust, (struct sockaddr *)&peer))
+    if (!trusted)
         return 0;
     if (!r || (!wk_trust_forwarded(trust, r->forwarded_for, ip, sizeof(ip)) &&
                !wk_trust_forwarded(trust, r->real_ip, ip, sizeof(ip))))

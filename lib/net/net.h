@@ -1,6 +1,6 @@
 /* Addresses as text: listeners, peers, trusted proxies. */
-#ifndef WK_SERVER_NET_H
-#define WK_SERVER_NET_H
+#ifndef WK_NET_NET_H
+#define WK_NET_NET_H
 
 #include <netinet/in.h>
 #include <stddef.h>
@@ -31,12 +31,18 @@ struct wk_trust {
     struct wk_cidr *items; /* owned */
     size_t n;              /* 0: everybody is trusted */
 };
-int wk_trust_init(struct wk_trust *t, const wkim_config *cfg); /* WKIM_OK, WKIM_ENOMEM */
-void wk_trust_fini(struct wk_trust *t);
+/* With the caller's allocator.  WKIM_OK or WKIM_ENOMEM. */
+int wk_trust_init(struct wk_trust *t, const wkim_config *cfg, void *(*calloc_fn)(size_t, size_t));
+void wk_trust_fini(struct wk_trust *t, void (*free_fn)(void *));
 int wk_trust_sockaddr(const struct wk_trust *t, const struct sockaddr *sa); /* 1 or 0 */
+/* The same for the peer of a socket; out (WK_ADDR_TEXT) gets its "ip:port". */
+int wk_trust_peer(const struct wk_trust *t, int fd, char *out);
 /* The client of an X-Forwarded-For list: the last address that is no trusted proxy, the first one
  * when everybody is trusted.  1 and the address in out (cap bytes), or 0. */
 int wk_trust_forwarded(const struct wk_trust *t, const char *list, char *out, size_t cap);
+
+#define WK_FILES_RESERVED 1024 /* for everything but clients; a quarter where there are few */
+int wk_net_client_files(void); /* the limit of open files without the reserved ones */
 
 /* Why `address`, the value of `key`, cannot be listened on (an errno), and what helps. */
 void wk_net_bind_error(wkim_error *err, const char *key, const char *address, int e);

@@ -1,5 +1,5 @@
 /* Frames of WebSocket clients, however their bytes are cut. */
-#include "../../../server/listen/ws_frame.c"
+#include "../../../lib/listen/ws_frame.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

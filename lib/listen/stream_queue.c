@@ -43,7 +43,7 @@ void wk_stream_free_accepted(struct wk_stream *c)
     SSL_CTX_free(c->tls);
     SSL_free(c->ssl);
     (void)close(c->fd);
-    free(c);
+    wk_free(c);
 }
 
 void wk_stream_enqueue(struct wk_stream_thread *t, struct wk_stream *c)

@@ -1,6 +1,6 @@
 /* The request that opens a WebSocket, and what an accept filter waits for. */
-#include "../../../server/listen/accept_filter.c"
-#include "../../../server/listen/ws_request.c"
+#include "../../../lib/listen/accept_filter.c"
+#include "../../../lib/listen/ws_request.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,21 +1,22 @@
 /* A listening socket.  It is bound early, so that the start fails at once when the
  * address is in use.  It listens from wk_accept_start on, when the node can serve.
  *
- * Threads: the main thread, while that of the loop does not run. */
-#ifndef WK_SERVER_LISTEN_ACCEPT_H
-#define WK_SERVER_LISTEN_ACCEPT_H
+ * Threads: one at a time; start, and free after it, while that of the loop does not run. */
+#ifndef WK_LISTEN_ACCEPT_H
+#define WK_LISTEN_ACCEPT_H
 
 #include <event2/event.h>
 #include <wkim/error.h>
 
-#include "files.h"
+#include "base/logger.h"
 #include "listen/accept_filter.h"
 
 struct wk_accept;
 
-/* `key` names the configuration key in errors.  Owned: wk_accept_free. */
+/* `key` names the address in errors.  Owned: wk_accept_free. */
 int wk_accept_bind(struct wk_accept **out, const char *key, const char *address,
-                   struct wk_files *files, wkim_error *err);
+                   const struct wk_log *log, wkim_error *err);
+uint16_t wk_accept_port(const struct wk_accept *a);
 /* fn takes each socket whose client has said what `kind` waits for, within login_ms of its accept:
  * non-blocking, close-on-exec, TCP_NODELAY. */
 int wk_accept_start(struct wk_accept *a, struct event_base *base, enum wk_filter_kind kind,

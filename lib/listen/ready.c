@@ -1,4 +1,4 @@
-#include "ready.h"
+#include "listen/ready.h"
 
 #include <stddef.h>
 

@@ -4,8 +4,8 @@
  * but no time of the threads that serve clients.
  *
  * Threads: all calls by the thread of the loop. */
-#ifndef WK_SERVER_LISTEN_ACCEPT_FILTER_H
-#define WK_SERVER_LISTEN_ACCEPT_FILTER_H
+#ifndef WK_LISTEN_ACCEPT_FILTER_H
+#define WK_LISTEN_ACCEPT_FILTER_H
 
 #include <event2/event.h>
 #include <stdint.h>
@@ -19,7 +19,7 @@ enum wk_filter_kind {
 };
 
 /* Takes fd; no byte of it has been read.  A client that begins with something else is passed on as
- * well, so that it gets an answer. */
+ * well, so that it gets an answer.  accepted_ms is of wk_now_ms. */
 typedef void (*wk_filter_fn)(void *user, int fd, uint64_t accepted_ms);
 
 /* A socket whose first message is not complete after timeout_ms is closed.  When there are more
@@ -28,9 +28,6 @@ struct wk_filter *wk_filter_new(struct event_base *base, enum wk_filter_kind kin
                                 uint64_t timeout_ms, size_t most, wk_filter_fn fn, void *user);
 void wk_filter_add(struct wk_filter *f, int fd); /* takes fd */
 void wk_filter_free(struct wk_filter *f);        /* closes what it holds; NULL allowed */
-
-/* The current time on the clock of accepted_ms, which is monotonic. */
-uint64_t wk_filter_now_ms(void);
 
 /* Whether n bytes hold the complete first message.  `seen` of them were examined by earlier calls.
  * Pure. */

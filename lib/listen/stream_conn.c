@@ -6,8 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "listen/accept_filter.h"
-#include "tls.h"
+#include "listen/certificate.h"
 
 #define STRANGERS_MAX 1024 /* per thread */
 #define STRANGERS_ALWAYS 16 /* per thread, whatever others hold of limits.loginMemory */
@@ -62,10 +61,10 @@ void wk_stream_free(struct wk_stream *c)
         wk_stream_shut(c);
     SSL_free(c->ssl);
     (void)close(c->fd);
-    free(c->in.p);
-    free(c->out.p);
+    wk_free(c->in.p);
+    wk_free(c->out.p);
     atomic_fetch_sub(&c->thread->n_conns, 1);
-    free(c);
+    wk_free(c);
 }
 
 static void conn_set_timer(struct wk_stream *c, uint64_t ms)
@@ -87,7 +86,7 @@ static void conn_count(struct wk_stream *c)
         t->held += n - c->held;
     c->held = n;
     while ((wkim_session_reserve(t->owner->node, more) == WKIM_EBUSY ||
-            t->held > t->owner->held_max) &&
+            t->held > t->owner->node->set.login_memory / 2) && /* half is left to others */
            more >= 0 && t->n_strangers > STRANGERS_ALWAYS && t->strangers.next != c) {
         wk_stream_free(t->strangers.next);
         more = 0;
@@ -96,7 +95,7 @@ static void conn_count(struct wk_stream *c)
 
 static int conn_append(struct wk_stream_bytes *b, const void *p, size_t n)
 {
-    uint8_t *grown = realloc(b->p, b->n + n);
+    uint8_t *grown = wk_realloc(b->p, b->n + n);
 
     if (!grown)
         return -1;
@@ -108,7 +107,7 @@ static int conn_append(struct wk_stream_bytes *b, const void *p, size_t n)
 
 static void conn_clear(struct wk_stream_bytes *b)
 {
-    free(b->p);
+    wk_free(b->p);
     *b = (struct wk_stream_bytes){NULL, 0, 0};
 }
 
@@ -321,7 +320,7 @@ static int conn_open_session(struct wk_stream *c, const struct wk_ws_request *r)
                                  .remote = remote,
                                  .proxy = r && trusted,
                                  .listener = c->listener,
-                                 .waited_ms = wk_filter_now_ms() - c->accepted_ms,
+                                 .waited_ms = wk_now_ms() - c->accepted_ms,
                                  .transport_bytes =
                                      c->ssl ? CONN_BYTES + WK_TLS_BYTES : CONN_BYTES };
 
@@ -411,17 +410,9 @@ static int conn_step(struct wk_stream *c, short what)
     return (what & EV_READ || c->ssl) && !c->blocked ? conn_read_once(c) : 0;
 }
 
-static uint64_t conn_now_us(void)
-{
-    struct timespec ts;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (uint64_t)ts.tv_sec * 1000000 + (uint64_t)ts.tv_nsec / 1000;
-}
-
 int wk_stream_has_time(struct wk_stream_thread *t)
 {
-    uint64_t now = conn_now_us();
+    uint64_t now = wk_now_us();
     struct timeval round;
 
     /* The loop reads this clock once per round, so an equal time means the same round. */
@@ -498,7 +489,7 @@ static void conn_on_timer(evutil_socket_t fd, short what, void *user)
 void wk_stream_begin(struct wk_stream *c)
 {
     struct wk_stream_thread *t = c->thread;
-    uint64_t waited = wk_filter_now_ms() - c->accepted_ms, limit = t->owner->login_ms;
+    uint64_t waited = wk_now_ms() - c->accepted_ms, limit = t->owner->login_ms;
 
     conn_link(&t->strangers, c);
     c->stranger = 1;
@@ -533,7 +524,7 @@ void wk_stream_ready(struct wk_stream *c)
         c->in_plain = 0;
         c->in = (struct wk_stream_bytes){NULL, 0, 0};
         rc = conn_take(c, in.p, in.n, plain);
-        free(in.p);
+        wk_free(in.p);
     }
     if (rc == 0 && c->at == WK_STREAM_OPEN && c->out.n == 0)
         rc = conn_pump_out(c);

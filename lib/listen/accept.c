@@ -8,17 +8,24 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "net.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/mem.h"
+#include "net/net.h"
 
 #define BACKLOG 4096
 #define ACCEPT_AT_ONCE 16 /* sockets accepted in a row; then earlier clients get their turn */
-#define DOORS 4           /* addr, tlsAddr, wsAddr, wssAddr; strangers have half of the places */
+#define SILENT_SHARE 8    /* of the places: with four ports strangers have half of them */
+#define SILENT_MAX 262144 /* where open files have next to no limit */
+#define SAY_MS 60000
 
 struct wk_accept {
     int fd;
-    const char *key;
-    struct wk_files *files;
-    char address[256];
+    uint16_t port;
+    int clients_below; /* sockets of clients have smaller numbers: the kernel takes the lowest */
+    uint64_t said_ms;
+    const struct wk_log *log;
+    char key[64], address[256];
     struct event *readable;
     struct event *again; /* timer: accepts again after the process ran out of descriptors */
     struct wk_filter *filter;
@@ -31,20 +38,17 @@ static int accept_fail(const struct wk_accept *a, wkim_error *err)
 }
 
 int wk_accept_bind(struct wk_accept **out, const char *key, const char *address,
-                   struct wk_files *files, wkim_error *err)
+                   const struct wk_log *log, wkim_error *err)
 {
-    struct wk_accept *a = calloc(1, sizeof(*a));
+    struct wk_accept *a = wk_calloc(1, sizeof(*a));
     struct sockaddr_storage sa;
     socklen_t len;
     int one = 1;
 
-    if (!a) {
-        err->code = WKIM_ENOMEM;
-        (void)snprintf(err->text, sizeof(err->text), "out of memory");
-        return WKIM_ENOMEM;
-    }
-    a->key = key;
-    a->files = files;
+    if (!a)
+        return wk_fail(err, WKIM_ENOMEM, "%s: out of memory", key);
+    (void)snprintf(a->key, sizeof(a->key), "%s", key);
+    a->log = log;
     a->fd = -1;
     (void)snprintf(a->address, sizeof(a->address), "%s", address);
     errno = EINVAL;
@@ -53,14 +57,35 @@ int wk_accept_bind(struct wk_accept **out, const char *key, const char *address,
     if (a->fd < 0 || setsockopt(a->fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) != 0 ||
         /* What is accepted inherits it. */
         setsockopt(a->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one)) != 0 ||
-        bind(a->fd, (struct sockaddr *)&sa, len) != 0) {
+        bind(a->fd, (struct sockaddr *)&sa, len) != 0 ||
+        getsockname(a->fd, (struct sockaddr *)&sa, &len) != 0) {
         int rc = accept_fail(a, err);
 
         wk_accept_free(a);
         return rc;
     }
+    a->port = ntohs(sa.ss_family == AF_INET ? ((struct sockaddr_in *)&sa)->sin_port
+                                            : ((struct sockaddr_in6 *)&sa)->sin6_port);
     *out = a;
     return WKIM_OK;
+}
+
+uint16_t wk_accept_port(const struct wk_accept *a)
+{
+    return a->port;
+}
+
+/* Whether an accepted socket may stay.  If not, the log says so once a minute. */
+static int accept_fits(struct wk_accept *a, int fd)
+{
+    if (fd < a->clients_below)
+        return 1;
+    if (a->said_ms == 0 || wk_now_ms() - a->said_ms >= SAY_MS) {
+        a->said_ms = wk_now_ms();
+        wk_log(a->log, WK_LOG_WARN, "listen", "connections_full",
+               "text=\"new clients are closed: only the reserved open files are left\"");
+    }
+    return 0;
 }
 
 static void accept_on_again(evutil_socket_t fd, short what, void *user)
@@ -81,7 +106,7 @@ static void accept_on_readable(evutil_socket_t fd, short what, void *user)
     for (int i = 0; i < ACCEPT_AT_ONCE; i++) {
         int client = accept4(fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
-        if (client >= 0 && wk_files_fit(a->files, client)) {
+        if (client >= 0 && accept_fits(a, client)) {
             wk_filter_add(a->filter, client);
         } else if (client >= 0) {
             (void)close(client);
@@ -96,10 +121,23 @@ static void accept_on_readable(evutil_socket_t fd, short what, void *user)
     }
 }
 
+static void accept_free_events(struct wk_accept *a)
+{
+    if (a->readable)
+        event_free(a->readable);
+    if (a->again)
+        event_free(a->again);
+    wk_filter_free(a->filter);
+    a->readable = a->again = NULL;
+    a->filter = NULL;
+}
+
 int wk_accept_start(struct wk_accept *a, struct event_base *base, enum wk_filter_kind kind,
                     uint64_t login_ms, wk_filter_fn fn, void *user, wkim_error *err)
 {
-    size_t most = (size_t)a->files->clients_below / DOORS / 2;
+    a->clients_below = wk_net_client_files();
+    const size_t share = (size_t)a->clients_below / SILENT_SHARE;
+    const size_t most = share < SILENT_MAX ? share : SILENT_MAX;
 
     a->filter = wk_filter_new(base, kind, login_ms, most, fn, user);
     a->again = evtimer_new(base, accept_on_again, a);
@@ -108,19 +146,17 @@ int wk_accept_start(struct wk_accept *a, struct event_base *base, enum wk_filter
         errno = ENOMEM;
     else if (listen(a->fd, BACKLOG) == 0 && event_add(a->readable, NULL) == 0)
         return WKIM_OK;
-    return accept_fail(a, err);
+    const int rc = accept_fail(a, err);
+    accept_free_events(a);
+    return rc;
 }
 
 void wk_accept_free(struct wk_accept *a)
 {
     if (!a)
         return;
-    if (a->readable)
-        event_free(a->readable);
-    if (a->again)
-        event_free(a->again);
-    wk_filter_free(a->filter);
+    accept_free_events(a);
     if (a->fd >= 0)
         (void)close(a->fd);
-    free(a);
+    wk_free(a);
 }

@@ -1,7 +1,7 @@
 /* WebSocket frames (RFC 6455 5.2).  Reads those of a client from input cut at any byte, unmasks
  * them in place, and writes the heads of frames to the client.  Pure: no I/O, no allocation. */
-#ifndef WK_SERVER_LISTEN_WS_FRAME_H
-#define WK_SERVER_LISTEN_WS_FRAME_H
+#ifndef WK_LISTEN_WS_FRAME_H
+#define WK_LISTEN_WS_FRAME_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-#include "net.h"
+#include "net/net.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 int wk_net_split(const char *text, char *host, size_t cap, unsigned *port)
@@ -137,12 +138,12 @@ static int net_trusted(const struct wk_trust *t, const unsigned char address[16]
     return t->n == 0;
 }
 
-int wk_trust_init(struct wk_trust *t, const wkim_config *cfg)
+int wk_trust_init(struct wk_trust *t, const wkim_config *cfg, void *(*calloc_fn)(size_t, size_t))
 {
     size_t n = wkim_config_list(cfg, "proxyProtocol.trusted", 0, NULL);
 
     t->n = 0;
-    t->items = n ? calloc(n, sizeof(*t->items)) : NULL;
+    t->items = n ? calloc_fn(n, sizeof(*t->items)) : NULL;
     if (n && !t->items)
         return WKIM_ENOMEM;
     for (size_t i = 0; i < n; i++) {
@@ -155,9 +156,9 @@ int wk_trust_init(struct wk_trust *t, const wkim_config *cfg)
     return WKIM_OK;
 }
 
-void wk_trust_fini(struct wk_trust *t)
+void wk_trust_fini(struct wk_trust *t, void (*free_fn)(void *))
 {
-    free(t->items);
+    free_fn(t->items);
     t->items = NULL;
     t->n = 0;
 }
@@ -175,6 +176,17 @@ int wk_trust_sockaddr(const struct wk_trust *t, const struct sockaddr *sa)
         return 1; /* a Unix socket: whoever can open it is trusted */
     }
     return net_trusted(t, address);
+}
+
+int wk_trust_peer(const struct wk_trust *t, int fd, char *out)
+{
+    struct sockaddr_storage peer = {0};
+    socklen_t len = sizeof(peer);
+    /* It fails after a reset, when what the peer sent before can still be read. */
+    const int known = getpeername(fd, (struct sockaddr *)&peer, &len) == 0;
+
+    wk_net_text((struct sockaddr *)&peer, out);
+    return known && wk_trust_sockaddr(t, (struct sockaddr *)&peer);
 }
 
 int wk_trust_forwarded(const struct wk_trust *t, const char *list, char *out, size_t cap)
@@ -253,6 +265,15 @@ void wk_net_own_ip(char *out, size_t cap)
     if (net_routed_ip(&ip) != 0 && net_interface_ip(&ip) != 0)
         ip.s_addr = htonl(INADDR_LOOPBACK);
     (void)inet_ntop(AF_INET, &ip, out, (socklen_t)cap);
+}
+
+int wk_net_client_files(void)
+{
+    struct rlimit r = { WK_FILES_RESERVED, WK_FILES_RESERVED };
+
+    (void)getrlimit(RLIMIT_NOFILE, &r);
+    const int limit = r.rlim_cur < INT32_MAX ? (int)r.rlim_cur : INT32_MAX;
+    return limit - (limit / 4 < WK_FILES_RESERVED ? limit / 4 : WK_FILES_RESERVED);
 }
 
 void wk_net_bind_error(wkim_error *err, const char *key, const char *address, int e)

@@ -3,9 +3,12 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
-#include "process.h"
+#include "base/mem.h"
+
+#define STEP_BACK_NICE 10
 
 struct wk_accept_loop {
     struct event_base *base;
@@ -15,12 +18,19 @@ struct wk_accept_loop {
     int running;
 };
 
+void wk_accept_step_back(void)
+{
+    /* Linux keeps this per thread; 0 is the one that calls. */
+    (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + STEP_BACK_NICE);
+}
+
 static void accept_on_stop(evutil_socket_t fd, short what, void *user)
 {
     struct wk_accept_loop *l = user;
+    eventfd_t n;
 
-    (void)fd;
     (void)what;
+    (void)eventfd_read(fd, &n);
     (void)event_base_loopbreak(l->base);
 }
 
@@ -28,21 +38,21 @@ static void *accept_run(void *user)
 {
     struct wk_accept_loop *l = user;
 
-    wk_process_step_back();
+    wk_accept_step_back();
     (void)event_base_dispatch(l->base);
     return NULL;
 }
 
 struct wk_accept_loop *wk_accept_loop_new(void)
 {
-    struct wk_accept_loop *l = calloc(1, sizeof(*l));
+    struct wk_accept_loop *l = wk_calloc(1, sizeof(*l));
 
     if (!l)
         return NULL;
     l->stop_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     l->base = event_base_new();
     if (l->base && l->stop_fd >= 0)
-        l->stop = event_new(l->base, l->stop_fd, EV_READ, accept_on_stop, l);
+        l->stop = event_new(l->base, l->stop_fd, EV_READ | EV_PERSIST, accept_on_stop, l);
     if (l->stop && event_add(l->stop, NULL) == 0)
         return l;
     wk_accept_loop_free(l);
@@ -80,5 +90,5 @@ void wk_accept_loop_free(struct wk_accept_loop *l)
         event_base_free(l->base);
     if (l->stop_fd >= 0)
         (void)close(l->stop_fd);
-    free(l);
+    wk_free(l);
 }

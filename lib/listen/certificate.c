@@ -1,0 +1,30 @@
+#include "listen/certificate.h"
+
+#include <openssl/err.h>
+
+#include "base/error.h"
+
+SSL_CTX *wk_certificate_load(const char *name, const char *cert_file, const char *key_file,
+                             wkim_error *err)
+{
+    SSL_CTX *ctx = SSL_CTX_new(TLS_server_method());
+
+    if (!ctx) {
+        wk_fail(err, WKIM_ECONFIG, "%s: TLS cannot be set up", name);
+        return NULL;
+    }
+    SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
+    SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
+                              SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION);
+    SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
+    if (SSL_CTX_use_certificate_chain_file(ctx, cert_file) != 1 ||
+        SSL_CTX_use_PrivateKey_file(ctx, key_file, SSL_FILETYPE_PEM) != 1) {
+        wk_fail(err, WKIM_ECONFIG, "%s: cannot use certificate \"%.100s\", key \"%.100s\"", name,
+                cert_file, key_file);
+        ERR_clear_error();
+        SSL_CTX_free(ctx);
+        return NULL;
+    }
+    return ctx;
+}

@@ -1,0 +1,14 @@
+/* The server side of TLS for clients: version 1.2 and later. */
+#ifndef WK_LISTEN_CERTIFICATE_H
+#define WK_LISTEN_CERTIFICATE_H
+
+#include <openssl/ssl.h>
+#include <wkim/error.h>
+
+#define WK_TLS_BYTES 40960 /* of a connection in OpenSSL */
+
+/* Owned: SSL_CTX_free.  NULL: the text of *err (may be NULL) begins with `name`. */
+SSL_CTX *wk_certificate_load(const char *name, const char *cert_file, const char *key_file,
+                             wkim_error *err);
+
+#endif

@@ -1,7 +1,7 @@
 # Rooms of libwkim: name, layer, rooms it may include.  Read by the Makefile and by test/tidy.
 # A name with a slash is a part of the room before it: it may also include that room's internal.h.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
-ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop session cluster control link config \
+ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
 	im im/channel im/owner im/user im/conversation im/command im/message im/event im/history im/holder im/import im/machine \
 	hook node node/conn node/api net listen
 
@@ -21,6 +21,7 @@ LAYER_foreign := 4
 LAYER_loop   := 2
 LAYER_session := 3
 LAYER_cluster := 3
+LAYER_backup  := 5
 LAYER_link    := 4
 LAYER_control := 4
 LAYER_im      := 4
@@ -57,6 +58,7 @@ USES_foreign := base bundle
 USES_loop   := base shard
 USES_session := base crypto proto
 USES_cluster := base shard raft wal proto store
+USES_backup  := base wal store cluster im
 USES_link    := base shard loop peer cluster
 USES_control := base shard raft store cluster members
 USES_im      := base shard proto store cluster
@@ -73,7 +75,7 @@ USES_im/import       := base shard proto store cluster im im/channel im/user im/
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/message \
 	im/event im/history im/holder im/import
 USES_hook    := base shard proto store
-USES_node    := base crypto raft wal shard peer proto store loop session cluster link control members config im hook
+USES_node    := base crypto raft wal shard peer proto store loop session cluster link control members config im hook backup
 USES_listen  := base net node
 USES_node/conn := base crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base crypto shard proto cluster im im/event im/import bundle foreign node
@@ -84,6 +86,7 @@ THIRD_base   := nmmintrin.h
 THIRD_crypto := openssl/* immintrin.h
 THIRD_proto  := jansson.h
 THIRD_hook   := jansson.h zlib.h
+THIRD_backup := snappy-c.h
 THIRD_store  := rocksdb/c.h
 THIRD_bundle := jansson.h zlib.h openssl/evp.h
 THIRD_foreign := snappy-c.h jansson.h

@@ -37,7 +37,6 @@ static int ask_fetch(CURL *e, const char *url, const char *token, const char *bo
     (void)curl_easy_setopt(e, CURLOPT_HTTPHEADER, headers);
     (void)curl_easy_setopt(e, CURLOPT_WRITEDATA, out);
     (void)curl_easy_setopt(e, CURLOPT_PROXY, "");
-    (void)curl_easy_setopt(e, CURLOPT_TIMEOUT, (long)ANSWER_S);
     if (body)
         (void)curl_easy_setopt(e, CURLOPT_POSTFIELDS, body);
     const CURLcode rc = curl_easy_perform(e);
@@ -63,7 +62,8 @@ static void ask_say_refused(const char *url, long status, const char *text, size
     json_decref(j);
 }
 
-int wk_ask(const wkim_config *cfg, const char *path, const char *body, json_t **out)
+static int ask_within(long seconds, const wkim_config *cfg, const char *path, const char *body,
+                      json_t **out)
 {
     char url[320], *text = NULL;
     size_t n = 0;
@@ -73,6 +73,8 @@ int wk_ask(const wkim_config *cfg, const char *path, const char *body, json_t **
     FILE *f = open_memstream(&text, &n);
 
     *out = NULL;
+    if (e)
+        (void)curl_easy_setopt(e, CURLOPT_TIMEOUT, seconds);
     if (!e || !f || ask_url(cfg, path, url, sizeof(url)) != 0) {
         fprintf(stderr, "wkim-server: no memory, or httpAddr is empty\n");
     } else if (ask_fetch(e, url, wkim_config_get(cfg, "managerToken"), body, f, &status) == 0) {
@@ -87,4 +89,14 @@ int wk_ask(const wkim_config *cfg, const char *path, const char *body, json_t **
     free(text);
     curl_easy_cleanup(e);
     return rc;
+}
+
+int wk_ask(const wkim_config *cfg, const char *path, const char *body, json_t **out)
+{
+    return ask_within(ANSWER_S, cfg, path, body, out);
+}
+
+int wk_ask_and_wait(const wkim_config *cfg, const char *path, const char *body, json_t **out)
+{
+    return ask_within(0, cfg, path, body, out);
 }

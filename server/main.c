@@ -76,6 +76,13 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_MOVE:
         rc = main_judge(s);
         return rc ? rc : wk_change(s->config, s->options);
+    case WK_COMMAND_BACKUP:
+        rc = main_judge(s);
+        return rc ? rc : wk_backup_command(s->config, s->options->word);
+    case WK_COMMAND_RESTORE:
+        rc = main_judge(s);
+        return rc ? rc
+                  : wk_restore_command(s->options->word, wkim_config_get(s->config, "dataDir"));
     case WK_COMMAND_CHECK_DATA:
     case WK_COMMAND_REPAIR_DATA:
         rc = main_judge(s);
@@ -129,6 +136,10 @@ int main(int argc, char **argv)
     }
     if (options.command == WK_COMMAND_HASH)
         return main_hash_password();
+    if (options.command == WK_COMMAND_CHECK_BACKUP)
+        return wk_restore_command(options.word, NULL);
+    if (options.command == WK_COMMAND_RESTORE && options.data)
+        return wk_restore_command(options.word, options.data);
     if (options.data &&
         (options.command == WK_COMMAND_CHECK_DATA || options.command == WK_COMMAND_REPAIR_DATA))
         return main_data_command(&options, options.data);

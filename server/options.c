@@ -51,7 +51,7 @@ static const struct {
     {"strict-config", 0, 0, O_STRICT, "           configuration warnings are errors"},
     {"verbose", 'v', 0, O_VERBOSE, "           check-config: print every value"},
     {"timeout", 0, 1, O_TIMEOUT, "SECONDS    stop: wait this long before killing (30)"},
-    {"data", 0, 1, O_DATA, "DIR        check-data, repair-data: the folder instead of dataDir"},
+    {"data", 0, 1, O_DATA, "DIR        check-data, repair-data, restore: instead of dataDir"},
     {"from-v2", 0, 1, O_FROM_V2, "DIR        import: data of a WuKongIM 2 node; once for each"},
     {"dry-run", 0, 0, O_DRY_RUN, "           import: read and count, write nothing"},
     {"follow", 0, 0, O_FOLLOW,
@@ -64,7 +64,7 @@ static const struct {
 #define N_OPTIONS (sizeof(table) / sizeof(table[0]))
 
 static const struct {
-    const char *name; /* and the numbers that have to follow */
+    const char *name; /* and what has to follow: NAME, DIR or numbers */
     enum wk_command command;
     const char *text;
 } commands[] = {
@@ -78,6 +78,9 @@ static const struct {
     {"discard NODE", WK_COMMAND_DISCARD, "the same for a node that is lost for good"},
     {"lead SLOT NODE", WK_COMMAND_LEAD, "let a node lead a slot; node 0: the cluster chooses"},
     {"move SLOT FROM TO", WK_COMMAND_MOVE, "move the replica of a slot, or its lead"},
+    {"backup NAME", WK_COMMAND_BACKUP, "save the data of the running server in <backup.dir>/NAME"},
+    {"check-backup DIR", WK_COMMAND_CHECK_BACKUP, "1 when the backup could not be restored"},
+    {"restore DIR", WK_COMMAND_RESTORE, "make dataDir, which has no data yet, from a backup"},
     {"check-config", WK_COMMAND_CHECK, "check the configuration and exit; 78 when it is bad"},
     {"hash-password", WK_COMMAND_HASH, "read a password, print what auth.users may hold instead"},
     {"check-data", WK_COMMAND_CHECK_DATA,
@@ -266,6 +269,10 @@ static int options_take_command(struct wk_options *o, int *a, int argc, char **a
         if (strlen(argv[*a]) != n || strncmp(argv[*a], commands[i].name, n) != 0)
             continue;
         o->command = commands[i].command;
+        if (!strcmp(commands[i].name + n, " NAME") || !strcmp(commands[i].name + n, " DIR")) {
+            o->word = *a + 1 < argc ? argv[++*a] : "-";
+            return *o->word == '-' ? options_bad("an argument is missing:", commands[i].name) : 0;
+        }
         return options_take_numbers(o, commands[i].name, a, argc, argv);
     }
     return options_bad("unknown command", argv[*a]);

@@ -15,6 +15,9 @@ enum wk_command {
     WK_COMMAND_DISCARD,
     WK_COMMAND_LEAD,
     WK_COMMAND_MOVE,
+    WK_COMMAND_BACKUP,
+    WK_COMMAND_CHECK_BACKUP,
+    WK_COMMAND_RESTORE,
     WK_COMMAND_HASH,
     WK_COMMAND_CHECK_DATA,
     WK_COMMAND_REPAIR_DATA,
@@ -29,6 +32,7 @@ enum wk_command {
 struct wk_options {
     enum wk_command command;
     unsigned numbers[3]; /* behind the command: nodes and slots */
+    const char *word;    /* or a NAME or DIR */
     const char *config;                   /* file, NULL: none */
     const char *data;                     /* check-data, repair-data; NULL: dataDir */
     const char *mode;                     /* NULL: not given */

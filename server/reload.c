@@ -4,7 +4,7 @@
 
 #include "log_line.h"
 
-/* Keys that take effect at once. */
+/* Keys that take effect at once, beside those of the node. */
 static const char *const live[] = {"logger.level", "managerToken", "auth.users",
                                    "jwt.secret",   "jwt.expire",   "jwt.issuer"};
 
@@ -13,7 +13,7 @@ static int reload_is_live(const char *key)
     for (size_t i = 0; i < sizeof(live) / sizeof(live[0]); i++)
         if (strcmp(key, live[i]) == 0)
             return 1;
-    return 0;
+    return wkim_config_is_live(key);
 }
 
 /* Compares values, not texts: "60s" equals "1m". */
@@ -67,6 +67,17 @@ static int reload_changes(struct server *s, const wkim_config *fresh, int say)
     return changed;
 }
 
+static int reload_node(struct server *s, const wkim_config *fresh)
+{
+    const char *key;
+    int rc = WKIM_OK;
+
+    for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
+        if (wkim_config_is_live(key))
+            rc = wkim_node_configure(s->node, key, wkim_config_get(fresh, key));
+    return rc;
+}
+
 static void reload_config(struct server *s)
 {
     struct wk_problems problems = {NULL, 0, 0, 0};
@@ -82,7 +93,8 @@ static void reload_config(struct server *s)
     wk_problems_fini(&problems);
     wk_log_file_set_level(s->log, fresh);
     wkim_node_set_log_level(s->node, wk_log_file_level(s->log));
-    if (reload_changes(s, fresh, 0) && wk_http_reload(s->http, fresh) != WKIM_OK) {
+    if (reload_changes(s, fresh, 0) &&
+        (reload_node(s, fresh) != WKIM_OK || wk_http_reload(s->http, fresh) != WKIM_OK)) {
         wk_log_file_say(s->log, WKIM_LOG_ERROR, "config_not_reloaded", "text=\"out of memory\"");
         wkim_config_free(fresh);
         return;

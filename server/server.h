@@ -61,6 +61,11 @@ int wk_change(const wkim_config *cfg, const struct wk_options *o);
 /* ask.c: POST with a body, else GET.  0 with *out, owned; 1: refused, -1: no answer; the reason
  * was printed. */
 int wk_ask(const wkim_config *cfg, const char *path, const char *body, json_t **out);
+/* The same without a time limit. */
+int wk_ask_and_wait(const wkim_config *cfg, const char *path, const char *body, json_t **out);
+/* backup.c: exit codes.  data_dir NULL: the backup is only checked. */
+int wk_backup_command(const wkim_config *cfg, const char *name);
+int wk_restore_command(const char *dir, const char *data_dir);
 /* What the node waits for, as one line; empty: nothing that it knows. */
 void wk_status_waits(wkim_node *n, char *out, size_t cap);
 

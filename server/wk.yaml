@@ -205,6 +205,8 @@ cluster:
   #  caFile: /etc/wukongim/nodes-ca.pem
   #  certFile: /etc/wukongim/node.pem
   #  keyFile: /etc/wukongim/node.key
+#backup:
+#  dir: /mnt/backups              # of `wkim-server backup NAME`; default: <rootDir>/backups
 storage:
   sync: true                      # false: acknowledged messages may be lost when the machine fails
   segmentSize: 64MiB              # a log segment is closed beyond this

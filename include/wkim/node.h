@@ -32,8 +32,27 @@ typedef void (*wkim_log_fn)(void *user, int level, const char *room, const char 
 WKIM_API int wkim_node_new(wkim_node **out, const wkim_config *cfg);
 /* Before start. */
 WKIM_API void wkim_node_set_log(wkim_node *n, int level, wkim_log_fn fn, void *user);
+typedef struct wkim_log_line {
+    size_t size;
+    wkim_slice room, event, fields; /* as wkim_log_fn gets them */
+    uint64_t dropped;               /* lines that were dropped so far */
+    int32_t level;                  /* enum wkim_log_level */
+    int32_t reserved;
+} wkim_log_line;
+WKIM_API const wkim_log_line *wkim_reply_log(const wkim_reply *r);
+/* Instead of wkim_node_set_log, before start: lines (WKIM_EVENT_LOG) go into q.  While `max` (0:
+ * 10000) replies wait there, new lines are dropped and counted. */
+WKIM_API int wkim_node_set_log_queue(wkim_node *n, int level, wkim_queue *q, size_t max);
 /* Any thread, any time. */
 WKIM_API void wkim_node_set_log_level(wkim_node *n, int level);
+/* Changes a key of this node (not of its cluster, and not on disk) while it runs.  Any thread, any
+ * time; it counts from the next check of that limit, and times that run already end as they were
+ * set.  Errors as wkim_config_set; WKIM_EUNSUPPORTED: the key is read at the start only. */
+WKIM_API int wkim_node_configure(wkim_node *n, const char *key, const char *value);
+/* 1: wkim_node_configure takes the key.  Those are connIdleTime, messageRetry.interval, .maxCount,
+ * .scanInterval, and limits.connectRate, .maxPayload, .sendPerSecond, .maxConnectionsPerIp (which
+ * does not count connections that came while it was 0). */
+WKIM_API int wkim_config_is_live(const char *key);
 /* Opens the data directory, recovers, starts the threads.  Returns once they run; slots become
  * ready on their own. */
 WKIM_API int wkim_node_start(wkim_node *n);

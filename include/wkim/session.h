@@ -23,6 +23,10 @@ typedef struct wkim_session_options {
     int32_t listener;            /* enum wkim_listener, for the metrics */
     uint64_t waited_ms;          /* since it was accepted; counts towards limits.loginTimeout */
     uint64_t transport_bytes;    /* memory of the transport; counts towards limits.loginMemory */
+    /* Instead of on_ready: WKIM_EVENT_SESSION with `tag` comes into the queue.  It is never
+     * dropped; the next comes only after it was freed.  One may still come after the close. */
+    wkim_queue *queue;
+    uint64_t tag;
 } wkim_session_options;
 
 /* Where a client came in. */

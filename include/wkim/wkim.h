@@ -20,6 +20,8 @@
 #include <wkim/channel.h>
 #include <wkim/user.h>
 #include <wkim/conversation.h>
+#include <wkim/directory.h>
+#include <wkim/backup.h>
 #include <wkim/command.h>
 #include <wkim/event.h>
 #endif

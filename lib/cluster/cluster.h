@@ -138,6 +138,11 @@ enum wk_slot_phase wk_cluster_trouble(struct wk_cluster *c, uint32_t slot,
  * says, NULL when it does not know the slot.  `*to` is UINT64_MAX when nobody knows how many. */
 bool wk_slot_lost(const struct wk_wal_group_state *g, uint64_t applied, uint64_t *from,
                   uint64_t *to);
+/* Up to which entry the store has the slot.  WKIM_ENOTFOUND: it has no replica, or one whose rows
+ * are coming or going. */
+int wk_slot_stored(struct wk_store *s, uint32_t slot, struct wk_row_applied *out);
+/* Rows that were copied into a store become a slot whose one member is whoever opens it. */
+void wk_slot_store_alone(struct wk_txn *t, uint32_t slot, const struct wk_row_applied *at);
 uint64_t wk_cluster_free_bytes(const struct wk_cluster *c); /* of the disk, a second ago */
 uint32_t wk_cluster_in_phase(const struct wk_cluster *c, enum wk_slot_phase phase);
 

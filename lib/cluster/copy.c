@@ -53,6 +53,23 @@ int wk_seed_mark_get(struct wk_store *s, uint32_t slot, struct wk_seed_mark *out
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
+int wk_slot_stored(struct wk_store *s, uint32_t slot, struct wk_row_applied *out)
+{
+    struct wk_seed_mark m;
+    const int rc = wk_seed_mark_get(s, slot, &m);
+
+    if (rc != WKIM_OK)
+        return rc;
+    return m.what == WK_MARK_PULLS || m.what == WK_MARK_FORGETS ? WKIM_ENOTFOUND
+                                                                : wk_applied_get(s, slot, out);
+}
+
+void wk_slot_store_alone(struct wk_txn *t, uint32_t slot, const struct wk_row_applied *at)
+{
+    wk_value_delete(t, slot, WK_LIT(WK_CONF_ROW));
+    wk_applied_put(t, slot, at);
+}
+
 /* ---- on a reader ----------------------------------------------------------------------------- */
 
 static int copy_start(struct wk_seed *x)

@@ -196,6 +196,8 @@ static int config_derive(wkim_config *c)
     if (rc == WKIM_OK)
         rc = config_derive_path(c, "dataDir", config_value_of(c, "rootDir"), "data");
     if (rc == WKIM_OK)
+        rc = config_derive_path(c, "backup.dir", config_value_of(c, "rootDir"), "backups");
+    if (rc == WKIM_OK)
         rc = config_derive_path(c, "plugin.socketPath", config_value_of(c, "rootDir"),
                                 "run/wukongim.sock");
     if (rc == WKIM_OK)

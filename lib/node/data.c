@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include "backup/backup.h"
 #include <wkim/data.h>
 #include "base/buf.h"
 #include "base/cursor.h"
@@ -87,7 +88,7 @@ int wk_data_usable(const char *data_dir, int mode, wkim_error *err)
 {
     static const char *const folders[] = { "state", "state/rows", "log" };
     char path[PATH_BYTES];
-    int rc = WKIM_OK;
+    int rc = wk_backup_refuse_unfinished(data_dir, err);
 
     for (size_t i = 0; rc == WKIM_OK && i < sizeof(folders) / sizeof(folders[0]); i++) {
         snprintf(path, sizeof(path), "%s/%s", data_dir, folders[i]);

@@ -1,5 +1,8 @@
-/* Events of the node (messages stored, users online) into the queue of whoever wants them. */
+/* Events of the node (messages stored, users online, lines of the log) into the queue of whoever
+ * wants them. */
 #include "node/reply.h"
+
+#define LOG_LINES_DEFAULT 10000
 
 int wkim_node_events(wkim_node *n, wkim_queue *q, uint32_t mask, size_t max)
 {
@@ -71,4 +74,37 @@ void wk_node_event_online(void *user, wkim_slice uid, uint8_t device_flag, bool 
                     .device_flag = device_flag, .online = online, .conn_id = (int64_t)conn_id,
                     .device_count = device_count, .user_count = user_count);
     event_emit(n, r);
+}
+
+static void event_log(void *user, int level, const char *room, const char *event,
+                      const char *fields)
+{
+    struct wkim_node *n = user;
+    const bool fits = wk_queue_length(n->log_lines.queue) < n->log_lines.max;
+    struct wkim_reply *r = fits ? wk_reply_new(WKIM_EVENT_LOG, 0) : NULL;
+    const size_t room_n = strlen(room), event_n = strlen(event);
+
+    if (r)
+        wk_buf_printf(&r->bytes, "%s%s%s", room, event, fields);
+    if (!r || r->bytes.oom) {
+        atomic_fetch_add(&n->log_dropped, 1);
+        wkim_reply_free(r);
+        return;
+    }
+    WK_REPLY_ANSWER(r, LOG, log, .level = level, .room = wk_slice(r->bytes.p, room_n),
+                    .event = wk_slice(r->bytes.p + room_n, event_n),
+                    .fields = wk_slice(r->bytes.p + room_n + event_n, strlen(fields)),
+                    .dropped = atomic_load(&n->log_dropped));
+    wk_queue_put(n->log_lines.queue, r);
+}
+
+int wkim_node_set_log_queue(wkim_node *n, int level, wkim_queue *q, size_t max)
+{
+    if (!n || !q || n->started)
+        return wk_refuse(WKIM_EINVAL, "node or queue is NULL, or the node is started already");
+    wk_queue_unref(n->log_lines.queue);
+    n->log_lines.queue = wk_queue_ref(q);
+    n->log_lines.max = max ? max : LOG_LINES_DEFAULT;
+    n->log = (struct wk_log){ level, event_log, n };
+    return WKIM_OK;
 }

@@ -59,31 +59,22 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
 {
     struct wk_node_settings *s = &n->set;
 
+    wk_node_live_read(n, cfg);
     s->encrypt = !wkim_config_int(cfg, "disableEncryption");
     s->allow_json = !wkim_config_int(cfg, "disableJSONRPC");
     s->token_auth = wkim_config_int(cfg, "tokenAuthOn");
     s->version_max =
         (uint8_t)(node_number(cfg, "proto.maxVersion") == 6 ? 6 : WK_PROTO_VERSION_DEFAULT);
-    s->idle_ms = node_number(cfg, "connIdleTime");
     s->connect_ms = node_number(cfg, "limits.loginTimeout");
     s->auth_ms = 2 * s->connect_ms;
-    s->retry_ms = node_number(cfg, "messageRetry.interval");
     s->fence_ms = node_number(cfg, "cluster.fenceTimeout");
-    s->retry_scan_ms = node_number(cfg, "messageRetry.scanInterval");
-    s->retry_max = node_number(cfg, "messageRetry.maxCount");
     s->unacked_max = node_number(cfg, "limits.maxUnacked");
     if (!s->unacked_max)
         s->unacked_max = WK_CONN_UNACKED_MAX;
     if (!wkim_config_is_set(cfg, "limits.maxUnacked") && node_number(cfg, "userMsgQueueMaxSize"))
         s->unacked_max = node_number(cfg, "userMsgQueueMaxSize");
-    s->per_address_max = node_number(cfg, "limits.maxConnectionsPerIp");
-    s->connect_rate = node_number(cfg, "limits.connectRate");
-    s->send_rate = node_number(cfg, "limits.sendPerSecond");
     s->connections_max = node_number(cfg, "limits.maxConnections");
     s->login_memory = node_number(cfg, "limits.loginMemory");
-    s->payload_max = node_number(cfg, "limits.maxPayload");
-    if (!s->payload_max)
-        s->payload_max = WK_FRAME_BYTES_MAX;
     s->outbound_max = WK_OUTBOUND_BYTES_MAX;
     s->node_id = node_number(cfg, "cluster.nodeId");
 }
@@ -508,6 +499,7 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
     atomic_store(&n->stopping, true);
     wk_listen_stopping(n);
     im_keep_stop(n->im);
+    wk_node_backup_stop(n);
     int rc = node_wait_until(n, node_idle, timeout_ms / 2);
     wk_node_hook_drain(n);
     (void)node_wait_until(n, node_events_saved, timeout_ms / 5); /* by their timers */
@@ -575,6 +567,7 @@ void wkim_node_free(wkim_node *n)
     wk_admit_unref(n->admit_login);
     wk_admit_unref(n->admit_send);
     wk_queue_unref(n->events.queue);
+    wk_queue_unref(n->log_lines.queue);
     wkim_config_free(n->cfg);
     wk_free(n->data_dir);
     wk_free(n->manager_uid);

@@ -151,14 +151,16 @@ struct wk_node_shard {
 struct wk_node_settings {
     bool encrypt, allow_json, token_auth;
     uint8_t version_max;
-    uint64_t idle_ms, connect_ms, auth_ms;
-    uint64_t retry_ms, retry_scan_ms, retry_max, unacked_max;
+    uint64_t connect_ms, auth_ms, unacked_max;
     uint64_t fence_ms;             /* 0: never */
-    uint64_t connections_max, payload_max, outbound_max, login_memory;
+    uint64_t connections_max, outbound_max, login_memory;
     uint64_t client_memory;        /* of each shard */
-    uint64_t per_address_max, connect_rate, send_rate; /* 0: no limit */
     uint64_t node_id;
+    /* live.c: these may change at any time. */
+    _Atomic uint64_t idle_ms, retry_ms, retry_scan_ms, retry_max, payload_max;
+    _Atomic uint64_t per_address_max, connect_rate, send_rate; /* 0: no limit */
 };
+void wk_node_live_read(struct wkim_node *n, const wkim_config *cfg);
 
 /* Whether r fits into a RECV frame for clients that see its channel as `channel`. */
 bool wk_node_recv_fits(const struct wkim_node *n, const struct wk_record *r, wkim_slice channel);
@@ -176,6 +178,9 @@ struct wkim_node {
     char *data_dir;
     char *manager_uid, *manager_token, *visitor_suffix, *online_cmd;
     struct wk_log log;
+    struct wk_events_target log_lines; /* of wkim_node_set_log_queue */
+    _Atomic uint64_t log_dropped;
+    struct wk_backup_job *backup;  /* the latest; under api_lock */
     struct wk_store *store;
     struct wk_readers *readers, *background;
     struct wk_fs fs;
@@ -244,6 +249,7 @@ void wk_reply_result(struct wkim_reply *r, int code, int32_t reason);
 struct wkim_queue *wk_queue_ref(struct wkim_queue *q);       /* NULL allowed */
 void wk_queue_unref(struct wkim_queue *q);
 void wk_queue_put(struct wkim_queue *q, struct wkim_reply *r); /* q NULL: freed */
+size_t wk_queue_length(struct wkim_queue *q);
 /* Bytes of the answers that were not taken yet; NULL without a queue. */
 const _Atomic size_t *wk_queue_waiting(const struct wkim_queue *q);
 /* Drops the oldest event when more than max wait; returns how many were dropped. */
@@ -300,6 +306,8 @@ void wk_listen_free(struct wkim_node *n);
 void wk_node_event_message(void *user, const struct wk_record *r);
 void wk_node_event_online(void *user, wkim_slice uid, uint8_t device_flag, bool online,
                           uint64_t conn_id, uint64_t device_count, uint64_t user_count);
+/* backup.c: waits for its thread, which ends soon once `stopping` is set. */
+void wk_node_backup_stop(struct wkim_node *n);
 /* data.c: WKIM_EIO names the first file of state and log that may not be used (R_OK, W_OK). */
 int wk_data_usable(const char *data_dir, int mode, wkim_error *err);
 #endif

@@ -77,6 +77,14 @@ const _Atomic size_t *wk_queue_waiting(const struct wkim_queue *q)
     return q ? &q->bytes : NULL;
 }
 
+size_t wk_queue_length(struct wkim_queue *q)
+{
+    pthread_mutex_lock(&q->lock);
+    const size_t n = q->n;
+    pthread_mutex_unlock(&q->lock);
+    return n;
+}
+
 int wkim_queue_fd(const wkim_queue *q)
 {
     return q->fd;
@@ -103,7 +111,7 @@ static struct wkim_reply *queue_take_oldest_event(struct wkim_queue *q)
 {
     for (struct wkim_reply **at = &q->head; *at; at = &(*at)->next) {
         struct wkim_reply *r = *at;
-        if (r->kind == WKIM_REPLY_CALL || r->kind == WKIM_EVENT_ADMIT)
+        if (r->kind != WKIM_EVENT_MESSAGE && r->kind != WKIM_EVENT_ONLINE)
             continue;
         *at = r->next;
         if (q->tail == &r->next)
@@ -155,14 +163,6 @@ size_t wk_queue_put_event(struct wkim_queue *q, struct wkim_reply *r, size_t max
     return queue_put(q, r, max);
 }
 
-static bool queue_any(struct wkim_queue *q)
-{
-    pthread_mutex_lock(&q->lock);
-    const bool any = q->head != NULL;
-    pthread_mutex_unlock(&q->lock);
-    return any;
-}
-
 /* woken: somebody ended the wait, and there is no answer. */
 static struct wkim_reply *queue_take(struct wkim_queue *q, bool *woken)
 {
@@ -199,7 +199,7 @@ wkim_ssize wkim_queue_take(wkim_queue *q, wkim_reply **out, size_t max, int time
     const int rc = wkim_queue_next(q, out, timeout_ms);
     if (rc != WKIM_OK)
         return rc;
-    for (n = 1; n < max && queue_any(q); n++) {
+    for (n = 1; n < max && wk_queue_length(q); n++) {
         out[n] = queue_take(q, &woken);
         if (!out[n])
             break;

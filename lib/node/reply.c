@@ -19,6 +19,10 @@ void wkim_reply_free(wkim_reply *r)
 {
     if (!r)
         return;
+    if (r->give_back) {
+        r->give_back(r);
+        return;
+    }
     if (r->request_ops)
         r->request_ops->release(r->request);
     wk_buf_fini(&r->bytes);
@@ -338,6 +342,16 @@ const wkim_sent *wkim_reply_sent(const wkim_reply *r)
 const wkim_trace *wkim_reply_trace(const wkim_reply *r)
 {
     return REPLY_READ(r, TRACE, trace);
+}
+
+const wkim_backup *wkim_reply_backup(const wkim_reply *r)
+{
+    return REPLY_READ(r, BACKUP, backup);
+}
+
+const wkim_log_line *wkim_reply_log(const wkim_reply *r)
+{
+    return REPLY_READ(r, LOG, log);
 }
 
 const wkim_newest *wkim_reply_newest(const wkim_reply *r)

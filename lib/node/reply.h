@@ -12,6 +12,8 @@ enum wk_reply_answer {
     WK_ANSWER_NONE,
     WK_ANSWER_SENT,
     WK_ANSWER_TRACE,
+    WK_ANSWER_BACKUP,
+    WK_ANSWER_LOG,
     WK_ANSWER_NEWEST,
     WK_ANSWER_DELETED,
     WK_ANSWER_HISTORY,
@@ -27,6 +29,7 @@ struct wkim_reply {
     struct wkim_reply *next;
     int kind, code, reason;
     uint64_t tag;
+    void (*give_back)(struct wkim_reply *r); /* instead of freeing it: notice.c */
     char text[128];
     struct wk_buf bytes;
     enum wk_reply_layout layout;
@@ -45,6 +48,8 @@ struct wkim_reply {
     union {
         wkim_sent sent;
         wkim_trace trace;
+        wkim_backup backup;
+        wkim_log_line log;
         wkim_newest newest;
         wkim_deleted deleted;
         wkim_history history;

@@ -97,6 +97,14 @@ void wk_value_put(struct wk_txn *t, uint32_t slot, wkim_slice name, wkim_slice v
     wk_txn_put_end(t);
 }
 
+void wk_value_delete(struct wk_txn *t, uint32_t slot, wkim_slice name)
+{
+    struct wk_key k;
+
+    applied_value_key(&k, slot, name);
+    wk_txn_delete(t, WK_COLUMN_QUEUES, &k);
+}
+
 int wk_value_get(struct wk_store *s, uint32_t slot, wkim_slice name, struct wk_buf *out)
 {
     struct wk_key k;

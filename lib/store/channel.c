@@ -103,3 +103,34 @@ int wk_channel_get(struct wk_store *s, uint32_t slot, const struct wk_channel_ke
     channel_key(&k, slot, ch);
     return wk_store_get(s, WK_COLUMN_METADATA, &k, channel_decode, out);
 }
+
+struct channel_scan {
+    wk_channel_each each;
+    void *arg;
+};
+
+static int channel_scan_row(void *arg, wkim_slice key, wkim_slice value)
+{
+    const struct channel_scan *scan = arg;
+    struct wk_cursor c = wk_cursor(key);
+    struct wk_channel_key ch;
+    struct wk_row_channel row;
+
+    (void)wk_cursor_bytes(&c, WK_KEY_HEAD_BYTES);
+    ch.type = wk_cursor_u8(&c);
+    ch.id = wk_cursor_str16(&c);
+    const int rc = c.bad ? WKIM_ECORRUPT : channel_decode(&row, value);
+    return rc == WKIM_OK ? scan->each(scan->arg, &ch, &row) : rc;
+}
+
+int wk_channel_scan(struct wk_store *s, uint32_t slot, const struct wk_channel_key *after,
+                    wk_channel_each each, void *arg)
+{
+    struct channel_scan scan = { each, arg };
+    struct wk_key k;
+
+    wk_key_init(&k, slot, WK_TABLE_CHANNEL);
+    if (after)
+        wk_key_channel(&k, after);
+    return wk_store_scan_after(s, &k, channel_scan_row, &scan);
+}

@@ -63,3 +63,31 @@ int wk_device_get(struct wk_store *s, uint32_t slot, wkim_slice uid, uint8_t fla
     *out = row;
     return WKIM_OK;
 }
+
+struct device_scan {
+    int (*each)(void *arg, wkim_slice uid);
+    void *arg;
+};
+
+static int device_scan_row(void *arg, wkim_slice key, wkim_slice value)
+{
+    const struct device_scan *scan = arg;
+    struct wk_cursor c = wk_cursor(key);
+
+    (void)value;
+    (void)wk_cursor_bytes(&c, WK_KEY_HEAD_BYTES);
+    const wkim_slice uid = wk_cursor_str16(&c);
+    return c.bad ? WKIM_ECORRUPT : scan->each(scan->arg, uid);
+}
+
+int wk_device_scan(struct wk_store *s, uint32_t slot, wkim_slice after,
+                   int (*each)(void *arg, wkim_slice uid), void *arg)
+{
+    struct device_scan scan = { each, arg };
+    struct wk_key k;
+
+    wk_key_init(&k, slot, WK_TABLE_DEVICE);
+    if (after.n)
+        wk_key_id(&k, after);
+    return wk_store_scan_after(s, &k, device_scan_row, &scan);
+}

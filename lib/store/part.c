@@ -150,7 +150,7 @@ int wk_part_write(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wk
     const wkim_slice end = wk_buf_slice(&own->to);
     struct part_row have, want;
 
-    if (!part_is_sound(wk_buf_slice(&own->after), to, rows) ||
+    if (own->column >= WK_COLUMN_COUNT || !part_is_sound(wk_buf_slice(&own->after), to, rows) ||
         (end.n && (to.n == 0 || part_compare(to, end) > 0)))
         return WKIM_EPROTO;
     part_row_next(&have, &mine);
@@ -169,14 +169,14 @@ int wk_part_write(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wk
     return wk_txn_rc(t);
 }
 
-int wk_store_cut(struct wk_store **out, struct wk_store *s, uint32_t slot)
+static int part_cut(struct wk_store **out, struct wk_store *s, uint32_t first, uint32_t end)
 {
-    const uint8_t lo[2] = { (uint8_t)(slot >> 8), (uint8_t)slot };
-    const uint8_t hi[2] = { (uint8_t)((slot + 1) >> 8), (uint8_t)(slot + 1) };
-    struct wk_store *cut = slot < UINT16_MAX ? wk_calloc(1, sizeof(*cut)) : NULL;
+    const uint8_t lo[2] = { (uint8_t)(first >> 8), (uint8_t)first };
+    const uint8_t hi[2] = { (uint8_t)(end >> 8), (uint8_t)end };
+    struct wk_store *cut = wk_calloc(1, sizeof(*cut));
 
     if (!cut)
-        return slot < UINT16_MAX ? WKIM_ENOMEM : WKIM_EINVAL;
+        return WKIM_ENOMEM;
     const int rc = s->ops->cut(s->self, wk_slice(lo, 2), wk_slice(hi, 2), cut);
     if (rc != WKIM_OK) {
         wk_free(cut);
@@ -184,4 +184,14 @@ int wk_store_cut(struct wk_store **out, struct wk_store *s, uint32_t slot)
     }
     *out = cut;
     return WKIM_OK;
+}
+
+int wk_store_cut(struct wk_store **out, struct wk_store *s, uint32_t slot)
+{
+    return slot < UINT16_MAX ? part_cut(out, s, slot, slot + 1) : WKIM_EINVAL;
+}
+
+int wk_store_cut_all(struct wk_store **out, struct wk_store *s)
+{
+    return part_cut(out, s, 0, UINT16_MAX);
 }

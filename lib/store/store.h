@@ -104,6 +104,7 @@ void wk_slot_rows_delete(struct wk_txn *t, uint32_t slot);
 #define WK_NODE_ROWS 0xf001u /* instead of a slot: rows of this node, which no other one gets */
 /* Small named values: cluster id, slot count, raft configuration of a slot ... */
 void wk_value_put(struct wk_txn *t, uint32_t slot, wkim_slice name, wkim_slice value);
+void wk_value_delete(struct wk_txn *t, uint32_t slot, wkim_slice name);
 int wk_value_get(struct wk_store *s, uint32_t slot, wkim_slice name, struct wk_buf *out);
 /* How many slots there are: fixed when the data is created, as another count would hide rows. */
 void wk_slot_count_put(struct wk_txn *t, uint32_t count);
@@ -173,6 +174,11 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
                     const struct wk_row_channel *row);
 int wk_channel_get(struct wk_store *s, uint32_t slot, const struct wk_channel_key *ch,
                    struct wk_row_channel *out);
+/* Ascending by key, those behind `after` (NULL: from the first; it need not exist). */
+typedef int (*wk_channel_each)(void *arg, const struct wk_channel_key *ch,
+                               const struct wk_row_channel *row);
+int wk_channel_scan(struct wk_store *s, uint32_t slot, const struct wk_channel_key *after,
+                    wk_channel_each each, void *arg);
 
 /* Three lists of uids per channel. */
 enum wk_list_kind {
@@ -203,6 +209,9 @@ void wk_device_put(struct wk_txn *t, uint32_t slot, wkim_slice uid,
 /* token is copied into *token (cleared first); row->token is borrowed from it. */
 int wk_device_get(struct wk_store *s, uint32_t slot, wkim_slice uid, uint8_t flag,
                   struct wk_row_device *out, struct wk_buf *token);
+/* The uid of each device, ascending by key, behind all devices of `after` (may be empty). */
+int wk_device_scan(struct wk_store *s, uint32_t slot, wkim_slice after,
+                   int (*each)(void *arg, wkim_slice uid), void *arg);
 void wk_system_uid_put(struct wk_txn *t, uint32_t slot, wkim_slice uid);
 void wk_system_uid_delete(struct wk_txn *t, uint32_t slot, wkim_slice uid);
 int wk_system_uid_scan(struct wk_store *s, uint32_t slot, int (*each)(void *arg, wkim_slice uid),
@@ -261,6 +270,8 @@ int wk_row_scan(struct wk_store *s, uint32_t slot, uint8_t table, wkim_slice pre
 /* The rows of the slot as they are now, for wk_applied_get and wk_part_read alone, while the store
  * goes on.  One thread at a time.  Close it soon: what is deleted meanwhile keeps its room. */
 int wk_store_cut(struct wk_store **out, struct wk_store *s, uint32_t slot);
+/* The same for all slots and the rows of the node, at one moment; also for wk_value_get. */
+int wk_store_cut_all(struct wk_store **out, struct wk_store *s);
 
 /* Rows that follow each other.  A slot is copied part by part: begin with zeros, wk_part_read,
  * wk_part_next ...  The applied index is in none: who copies writes it at the end. */

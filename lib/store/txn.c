@@ -160,3 +160,14 @@ void wk_txn_delete_range(struct wk_txn *t, enum wk_column c, const struct wk_key
     wk_buf_bytes(&t->ops, hi->p, hi->n);
     txn_op_end(t);
 }
+
+int wk_store_scan_after(struct wk_store *s, struct wk_key *after, wk_backend_each fn, void *arg)
+{
+    if (after->rc != WKIM_OK)
+        return after->rc;
+    const uint8_t end[WK_KEY_HEAD_BYTES] = { after->p[0], after->p[1], (uint8_t)(after->p[2] + 1) };
+    if (after->n > WK_KEY_HEAD_BYTES)
+        wk_key_after_prefix(after);
+    const struct wk_range r = { wk_key_slice(after), wk_slice(end, sizeof(end)), false, false };
+    return s->ops->scan(s->self, WK_COLUMN_METADATA, &r, fn, arg);
+}

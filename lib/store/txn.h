@@ -30,6 +30,9 @@ void wk_txn_fail(struct wk_txn *t, int rc);
 /* The same for reads. */
 int wk_store_get(struct wk_store *s, enum wk_column c, const struct wk_key *k, wk_backend_value fn,
                  void *arg);
+/* The rest of a table of metadata: rows behind all whose keys begin with *after, which is changed;
+ * all rows when that is only slot and table. */
+int wk_store_scan_after(struct wk_store *s, struct wk_key *after, wk_backend_each fn, void *arg);
 /* Appends the value without its first byte, the format: 1 to `newest`.  The bytes mean the same in
  * each. */
 int wk_store_get_bytes(struct wk_store *s, enum wk_column c, const struct wk_key *k, uint8_t newest,

@@ -63,6 +63,7 @@ static void options_read_texts(struct wk_http_options *o, const wkim_config *cfg
     o->manager_uid = strdup(options_text_of(cfg, "managerUID"));
     o->mode = strdup(options_text_of(cfg, "mode"));
     o->web_dir = options_find_web_dir();
+    o->backup_dir = strdup(options_text_of(cfg, "backup.dir"));
     o->tls_cert =
         strdup(*options_text_of(cfg, "tlsAddr") ? options_text_of(cfg, "tlsConfig.certFile") : "");
     o->wss_cert =
@@ -151,7 +152,7 @@ int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim
 
     if (rc == WKIM_OK && (!o->debug_on || o->config_json) && o->api_addr && o->manager_addr &&
         o->demo_addr && o->token && o->manager_uid && o->mode && o->web_dir && o->tls_cert &&
-        o->wss_cert)
+        o->wss_cert && o->backup_dir)
         return WKIM_OK;
     wk_http_options_fini(o);
     err->code = WKIM_ENOMEM;
@@ -170,6 +171,7 @@ void wk_http_options_fini(struct wk_http_options *o)
     free(o->manager_uid);
     free(o->mode);
     free(o->web_dir);
+    free(o->backup_dir);
     free(o->tls_cert);
     free(o->wss_cert);
     *o = (struct wk_http_options){0};

@@ -29,6 +29,7 @@ struct wk_http_options {
     char *mode;
     struct wk_advertise_options advertise;
     char *web_dir;
+    char *backup_dir;
     char *tls_cert, *wss_cert;                 /* files; "": not served */
     char *config_json;    /* every key with its value, secrets masked; only with debug_on */
     int64_t tag_expire_ms;

@@ -350,6 +350,17 @@ class Config(unittest.TestCase):
         self.assertNotIn("s3cret", self.log(server))
         self.assertNotIn("p4ssword", self.log(server))
 
+    def test_a_hangup_sets_and_lifts_a_limit_of_the_node(self):
+        server = srv.Server({"logger": {"level": "info"}})
+        self.addCleanup(server.close)
+        server.start()
+        message = {"from_uid": "a", "channel_id": "b", "channel_type": 1, "payload": "eHh4" * 1000}
+        self.hangup(server, '"config_changed","room":"server","key":"limits.maxPayload"', limits={"maxPayload": 2048})
+        self.assertEqual(server.post("/message/send", message)[0], 413)
+        del server.options["limits"]
+        self.hangup(server, '"config_changed","room":"server","key":"connIdleTime"', connIdleTime="1m")
+        self.assertEqual(server.post("/message/send", message)[0], 200)
+
     def login(self, server, name, password):
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.ports["manager"], timeout=20)) as c:
             c.request("POST", "/manager/login", json.dumps({"username": name, "password": password}),

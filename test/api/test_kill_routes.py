@@ -29,6 +29,7 @@ KEEPS_NOTHING = {
     "/manager/login", "/conn/kick", "/conn/remove", "/tag/remove", "/user/systemuids_add_to_cache",
     "/user/systemuids_remove_from_cache", "/cluster/*", "/plugins/*",
     "/pluginconfig/:no", "/plugin/uninstall",       # no plugin runs here: always refused
+    "/cluster/backup",                              # changes nothing in the node
     "/slot/skip",                                   # refused without an entry that cannot be applied
     "/cluster/nodes/:id/leave", "/cluster/nodes/:id/stay", "/cluster/nodes/:id/remove",     # refused by a node alone
     "/cluster/slots/:id/leader", "/cluster/slots/:id/migrate",

@@ -23,6 +23,7 @@ void im_list_count(struct wk_row_channel *row, uint8_t list, uint64_t n); /* it 
 int im_list_change_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 enum wk_call_result im_list_change_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_list_get_handle(struct im_slot *is, struct wk_call *c);
+enum wk_call_result im_list_has_handle(struct im_slot *is, struct wk_call *c);
 /* list_split.c: a change of more than IM_LIST_PIECE uids, as many small commands in a row. */
 #define IM_LIST_PIECE 512
 #define IM_LIST_QUIET 0x80 /* of the op in a command, set by the leader */

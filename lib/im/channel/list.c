@@ -298,3 +298,25 @@ enum wk_call_result im_list_get_handle(struct im_slot *is, struct wk_call *c)
 {
     return im_read(is, c, list_get_read);
 }
+
+static void list_has_read(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
+    struct wk_channel_key key;
+    struct wk_row_member row;
+
+    im_channel_key_decode(&cur, &key);
+    const uint8_t list = wk_cursor_u8(&cur);
+    const wkim_slice uid = wk_cursor_str(&cur);
+    const int rc = cur.bad || list < WK_LIST_SUBSCRIBER || list > WK_LIST_DENY
+                       ? WKIM_EINVAL
+                       : wk_member_get(wk_slot_store(is->slot), c->slot, &key, list, uid, &row);
+    if (rc == WKIM_OK)
+        im_row_a(&c->out, uid, row.id, row.created_ms, row.updated_ms);
+    c->code = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+enum wk_call_result im_list_has_handle(struct im_slot *is, struct wk_call *c)
+{
+    return im_read(is, c, list_has_read);
+}

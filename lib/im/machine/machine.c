@@ -4,6 +4,7 @@
 #include "im/channel/channel.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
+#include "im/directory.h"
 #include "im/event/event.h"
 #include "im/history/history.h"
 #include "im/holder/holder.h"

@@ -133,3 +133,22 @@ int wkim_channel_list_get(wkim_node *n, int list, wkim_slice channel_id, uint8_t
     return wk_api_send(n, IM_LIST_GET, slot, &in, WK_REPLY_MEMBERS, channel_fill_page,
                        wk_slice(NULL, 0), q, tag);
 }
+
+int wkim_channel_list_has(wkim_node *n, int list, wkim_slice channel_id, uint8_t channel_type,
+                          wkim_slice uid, wkim_queue *q, uint64_t tag)
+{
+    struct wk_buf in = WK_BUF_INIT;
+    uint32_t slot;
+    int rc = channel_check_list(list);
+
+    if (rc == WKIM_OK)
+        rc = wk_api_check_uid("uid", uid);
+    if (rc == WKIM_OK)
+        rc = channel_start(n, &in, channel_type, channel_id, &slot);
+    if (rc != WKIM_OK)
+        return rc;
+    wk_buf_u8(&in, (uint8_t)list);
+    wk_buf_str(&in, uid);
+    return wk_api_send(n, IM_LIST_HAS, slot, &in, WK_REPLY_MEMBERS, NULL, wk_slice(NULL, 0), q,
+                       tag);
+}

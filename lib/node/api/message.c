@@ -226,6 +226,8 @@ int wkim_message_send(wkim_node *n, const wkim_send *given, wkim_queue *q, uint6
         rc = WK_SIZED_IN(&s, given, "wkim_send");
     if (rc != WKIM_OK)
         return rc;
+    if (s.channel_type == 0 && !s.keep_type_zero)
+        s.channel_type = WKIM_CHANNEL_PERSON;
     rc = message_start_send(n, s, q, tag);
     if (rc != WKIM_OK)
         im_send_refused(n->im, &(struct im_refused){ .code = rc,

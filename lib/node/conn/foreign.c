@@ -5,6 +5,7 @@
 #include "node/conn/conn.h"
 #include <pthread.h>
 #include "base/limits.h"
+#include "node/notice.h"
 
 #define IN_BYTES_MAX (1048576u + 65536u)
 #define IN_BYTES_BEFORE_LOGIN_MAX 4096u /* what waits for the shard */
@@ -19,6 +20,7 @@ struct wkim_session {
     struct wk_shard *shard;      /* where conn lives */
     void (*on_ready)(void *user);
     void *user;
+    struct wk_notice *notice;    /* which on_ready raises, if there is a queue */
     struct wk_buf in, out;       /* out: u32 length, u8 text, frame ... */
     uint32_t in_max;
     struct wk_buf current;       /* transport side: frames being drained */
@@ -273,22 +275,27 @@ int wkim_session_open(wkim_session **out, wkim_node *n, const wkim_session_optio
     wkim_session_options o;
     int rc = WK_SIZED_IN(&o, opt, "wkim_session_options");
 
+    if (rc == WKIM_OK && o.queue && o.on_ready)
+        rc = wk_refuse(WKIM_EINVAL, "wkim_session_options has both on_ready and a queue");
     if (rc == WKIM_OK)
         rc = wk_conn_room(n);
     if (rc != WKIM_OK)
         return rc;
     wk_error_begin();
-    s = wk_calloc(1, sizeof(*s));
+    struct wk_notice *notice = o.queue ? wk_notice_new(o.queue, WKIM_EVENT_SESSION, o.tag) : NULL;
+    s = notice || !o.queue ? wk_calloc(1, sizeof(*s)) : NULL;
     rc = s ? wk_conn_new(&s->conn, n, &foreign_ops, o.remote, o.proxy != 0) : WKIM_ENOMEM;
     if (rc != WKIM_OK) {
+        wk_notice_close(notice);
         wk_free(s);
         return (int)wk_error_end(rc);
     }
     pthread_mutex_init(&s->lock, NULL);
     atomic_init(&s->refs, 2);
     s->node = n;
-    s->on_ready = o.on_ready;
-    s->user = o.user;
+    s->notice = notice;
+    s->on_ready = notice ? wk_notice_raise : o.on_ready;
+    s->user = notice ? notice : o.user;
     s->post.run = foreign_on_post;
     s->in_max = IN_BYTES_BEFORE_LOGIN_MAX;
     s->conn->foreign = s;
@@ -383,6 +390,7 @@ void wkim_session_close(wkim_session *s)
         return;
     pthread_mutex_lock(&s->lock);
     s->on_ready = NULL;
+    wk_notice_close(s->notice);
     s->closing = true;
     foreign_notify_shard(s);
     pthread_mutex_unlock(&s->lock);

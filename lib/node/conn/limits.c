@@ -58,6 +58,8 @@ static bool limit_fits(uint64_t *due_us, uint64_t now_us, uint64_t per_s)
 {
     uint64_t at = *due_us > now_us ? *due_us : now_us;
 
+    if (per_s == 0) /* the limit was lifted a moment ago */
+        return true;
     if (at - now_us + 1000000 / per_s > 1000000)
         return false;
     *due_us = at + 1000000 / per_s;
@@ -93,7 +95,8 @@ static bool limit_address_enter(struct wkim_node *n, wkim_slice text, struct wk_
             a = NULL;
         }
     }
-    bool ok = a && a->connections < n->set.per_address_max;
+    const uint64_t max = n->set.per_address_max;
+    bool ok = a && (max == 0 || a->connections < max);
     if (ok)
         a->connections++;
     pthread_mutex_unlock(&n->limits.lock);

@@ -259,6 +259,7 @@ static wkim_send message_send_of(const struct send_body *b)
                         .from_uid = message_unless_blank(b->from_uid),
                         .channel_id = b->channel_id,
                         .channel_type = b->channel_type,
+                        .keep_type_zero = 1,
                         .client_msg_no = message_unless_blank(b->client_msg_no),
                         .topic = b->topic,
                         .device_id = b->device_id,

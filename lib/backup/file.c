@@ -1,0 +1,190 @@
+#include "backup/file.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <snappy-c.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include "base/cursor.h"
+#include "base/hash.h"
+
+#define MAGIC WK_LIT("wkim backup 1")
+/* A part ends with the row that fills it, and a row came through the log. */
+#define FRAME_BYTES_MAX (2 * (size_t)WK_PART_BYTES + WK_WAL_RECORD_BYTES_MAX)
+
+int wk_backup_errno(wkim_error *err, const char *path)
+{
+    const int e = errno;
+    const int code = e == ENOSPC || e == EDQUOT ? WKIM_ENOSPC
+                     : e == EEXIST              ? WKIM_EEXIST
+                     : e == ENOENT              ? WKIM_ENOTFOUND
+                                                : WKIM_EIO;
+
+    return wk_fail(err, code, "%s: %s", strerror(e), path);
+}
+
+int wk_backup_path(char out[PATH_MAX], const char *dir, const char *name, wkim_error *err)
+{
+    return snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX
+               ? WKIM_OK
+               : wk_fail(err, WKIM_ETOOBIG, "a path has at most %d bytes: %s", PATH_MAX - 1, dir);
+}
+
+int wk_backup_folder_sync(const char *dir, wkim_error *err)
+{
+    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int rc = fd >= 0 && fsync(fd) == 0 ? WKIM_OK : wk_backup_errno(err, dir);
+
+    if (fd >= 0)
+        close(fd);
+    return rc;
+}
+
+int wk_backup_folder_make(const char *dir, wkim_error *err)
+{
+    char path[PATH_MAX], parent[PATH_MAX];
+    int rc = wk_backup_path(path, dir, "", err);
+
+    for (char *p = path; rc == WKIM_OK && (p = strchr(p + 1, '/')); *p = '/') {
+        *p = 0;
+        if (mkdir(path, 0750) != 0)
+            rc = errno == EEXIST ? WKIM_OK : wk_backup_errno(err, path);
+        else if ((rc = wk_backup_path(parent, path, "..", err)) == WKIM_OK)
+            rc = wk_backup_folder_sync(parent, err);
+    }
+    return rc;
+}
+
+static int file_begin(struct wk_backup_file *f, const char *dir, const char *name, int flags,
+                      wkim_error *err)
+{
+    int rc = wk_backup_path(f->path, dir, name, err);
+
+    if (rc != WKIM_OK)
+        return rc;
+    const int fd = open(f->path, flags | O_CLOEXEC, 0600);
+    f->crc = 0;
+    f->bytes = 0;
+    f->stream = fd < 0 ? NULL : fdopen(fd, flags & O_CREAT ? "w" : "r");
+    if (!f->stream)
+        rc = wk_backup_errno(err, f->path);
+    if (!f->stream && fd >= 0)
+        close(fd);
+    return rc;
+}
+
+void wk_backup_file_close(struct wk_backup_file *f)
+{
+    if (f->stream)
+        (void)fclose(f->stream);
+    f->stream = NULL;
+    wk_buf_fini(&f->frame);
+    wk_buf_fini(&f->packed);
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+int wk_backup_file_create(struct wk_backup_file *f, const char *dir, const char *name,
+                          wkim_error *err)
+{
+    return file_begin(f, dir, name, O_WRONLY | O_CREAT | O_EXCL, err);
+}
+
+int wk_backup_file_write(struct wk_backup_file *f, wkim_error *err)
+{
+    size_t n = snappy_max_compressed_length(f->frame.n);
+
+    if (f->frame.n > FRAME_BYTES_MAX)
+        return wk_fail(err, WKIM_ETOOBIG, "a row has more than %zu bytes", FRAME_BYTES_MAX);
+    if (f->frame.oom || wk_buf_reserve(&f->packed, n) != WKIM_OK ||
+        snappy_compress((const char *)f->frame.p, f->frame.n, (char *)f->packed.p, &n) != SNAPPY_OK)
+        return WKIM_ENOMEM;
+    wk_buf_clear(&f->frame);
+    f->crc = wk_crc32c(f->crc, f->packed.p, n);
+    const uint32_t front[2] = { htobe32((uint32_t)n), htobe32(f->crc) };
+    f->bytes += sizeof(front) + n;
+    if (fwrite(front, sizeof(front), 1, f->stream) != 1 ||
+        fwrite(f->packed.p, n, 1, f->stream) != 1)
+        return wk_backup_errno(err, f->path);
+    return WKIM_OK;
+}
+
+int wk_backup_file_write_head(struct wk_backup_file *f, wkim_error *err)
+{
+    const struct wk_backup_head *h = &f->head;
+
+    wk_buf_str(&f->frame, MAGIC);
+    wk_buf_u32(&f->frame, WK_STORE_FORMAT);
+    wk_buf_bytes(&f->frame, h->cluster, sizeof(h->cluster));
+    wk_buf_u64(&f->frame, h->unix_ms);
+    wk_buf_u32(&f->frame, h->slot_count);
+    for (uint32_t i = 0; i < h->slot_count; i++) {
+        wk_buf_u64(&f->frame, h->applied[i].index);
+        wk_buf_u64(&f->frame, h->applied[i].term);
+        wk_buf_u64(&f->frame, h->applied[i].mark);
+    }
+    return wk_backup_file_write(f, err);
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+int wk_backup_file_damaged(const struct wk_backup_file *f, wkim_error *err)
+{
+    if (ferror(f->stream))
+        return wk_backup_errno(err, f->path);
+    return wk_fail(err, WKIM_ECORRUPT, "the backup is %s near byte %llu of %s",
+                   feof(f->stream) ? "cut off" : "damaged", (unsigned long long)f->bytes, f->path);
+}
+
+int wk_backup_file_read(struct wk_backup_file *f, wkim_error *err)
+{
+    uint32_t front[2];
+    size_t plain;
+
+    if (fread(front, sizeof(front), 1, f->stream) != 1)
+        return wk_backup_file_damaged(f, err);
+    const size_t n = be32toh(front[0]);
+    if (n == 0 || n > snappy_max_compressed_length(FRAME_BYTES_MAX))
+        return wk_backup_file_damaged(f, err);
+    if (wk_buf_reserve(&f->packed, n) != WKIM_OK)
+        return WKIM_ENOMEM;
+    char *packed = (char *)f->packed.p;
+    if (fread(packed, n, 1, f->stream) != 1 || wk_crc32c(f->crc, packed, n) != be32toh(front[1]) ||
+        snappy_uncompressed_length(packed, n, &plain) != SNAPPY_OK || plain > FRAME_BYTES_MAX)
+        return wk_backup_file_damaged(f, err);
+    wk_buf_clear(&f->frame);
+    if (wk_buf_reserve(&f->frame, plain + 1) != WKIM_OK)
+        return WKIM_ENOMEM;
+    if (snappy_uncompress(packed, n, (char *)f->frame.p, &plain) != SNAPPY_OK)
+        return wk_backup_file_damaged(f, err);
+    f->frame.n = plain;
+    f->crc = be32toh(front[1]);
+    f->bytes += sizeof(front) + n;
+    return WKIM_OK;
+}
+
+int wk_backup_file_open(struct wk_backup_file *f, const char *dir, const char *name,
+                        wkim_error *err)
+{
+    struct wk_backup_head *h = &f->head;
+    int rc = file_begin(f, dir, name, O_RDONLY, err);
+
+    if (rc == WKIM_OK)
+        rc = wk_backup_file_read(f, err);
+    if (rc != WKIM_OK)
+        return rc;
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&f->frame));
+    if (!wk_slice_eq(wk_cursor_str(&c), MAGIC) || wk_cursor_u32(&c) > WK_STORE_FORMAT)
+        return wk_fail(err, WKIM_EVERSION, "a newer version wrote the backup %s", f->path);
+    for (size_t i = 0; i < sizeof(h->cluster); i++)
+        h->cluster[i] = wk_cursor_u8(&c);
+    h->unix_ms = wk_cursor_u64(&c);
+    h->slot_count = wk_cursor_u32(&c);
+    if (h->slot_count == 0 || h->slot_count > WK_SLOT_COUNT_MAX)
+        return wk_backup_file_damaged(f, err);
+    for (uint32_t i = 0; i < h->slot_count; i++) {
+        h->applied[i].index = wk_cursor_u64(&c);
+        h->applied[i].term = wk_cursor_u64(&c);
+        h->applied[i].mark = wk_cursor_u64(&c);
+    }
+    return c.bad || wk_cursor_left(&c) ? wk_backup_file_damaged(f, err) : WKIM_OK;
+}

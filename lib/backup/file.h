@@ -1,0 +1,41 @@
+/* One file of a backup, written or read frame by frame.  The README has the format. */
+#ifndef WK_BACKUP_FILE_H
+#define WK_BACKUP_FILE_H
+#include <limits.h>
+#include <stdio.h>
+#include "backup/backup.h"
+#include "base/limits.h"
+
+#define WK_BACKUP_ENDING ".backup"
+#define WK_BACKUP_UNFINISHED WK_BACKUP_ENDING ".part"
+
+struct wk_backup_head {
+    uint8_t cluster[WK_BACKUP_CLUSTER_BYTES];
+    uint64_t unix_ms;
+    uint32_t slot_count;
+    struct wk_row_applied applied[WK_SLOT_COUNT_MAX];
+};
+struct wk_backup_file {
+    FILE *stream;
+    char path[PATH_MAX];
+    uint32_t crc;   /* of the frames so far */
+    uint64_t bytes; /* likewise */
+    struct wk_buf frame, packed;
+    struct wk_backup_head head;
+};
+/* A new file, for its owner alone, or one to read, whose head is read.  Close it also on errors. */
+int wk_backup_file_create(struct wk_backup_file *f, const char *dir, const char *name,
+                          wkim_error *err);
+int wk_backup_file_open(struct wk_backup_file *f, const char *dir, const char *name,
+                        wkim_error *err);
+void wk_backup_file_close(struct wk_backup_file *f);
+int wk_backup_file_write_head(struct wk_backup_file *f, wkim_error *err);
+int wk_backup_file_write(struct wk_backup_file *f, wkim_error *err); /* f->frame, then empty */
+int wk_backup_file_read(struct wk_backup_file *f, wkim_error *err);  /* into f->frame */
+int wk_backup_file_damaged(const struct wk_backup_file *f, wkim_error *err); /* WKIM_ECORRUPT */
+
+int wk_backup_errno(wkim_error *err, const char *path); /* errno as code and text */
+int wk_backup_path(char out[PATH_MAX], const char *dir, const char *name, wkim_error *err);
+int wk_backup_folder_make(const char *dir, wkim_error *err); /* durably, with its parents */
+int wk_backup_folder_sync(const char *dir, wkim_error *err);
+#endif

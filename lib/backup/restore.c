@@ -1,0 +1,279 @@
+/* The files of a backup are read twice: to check them and to find the newest copy of each slot,
+ * then to write these into a new store. */
+#include "backup/file.h"
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/file.h>
+#include <unistd.h>
+#include "base/cursor.h"
+#include "base/mem.h"
+#include "base/sized.h"
+#include "cluster/cluster.h"
+#include "im/directory.h"
+
+#define MARKER "RESTORING" /* a file in the data directory, until all is on disk */
+
+struct restore {
+    const char *dir;
+    wkim_error *err;
+    struct wk_backup_file file;
+    struct wk_backup_head newest; /* of all files, slot by slot; the time of the oldest */
+    uint64_t bytes;
+    struct wk_txn *txn;           /* NULL: nothing is written */
+    bool written[WK_SLOT_COUNT_MAX];
+};
+
+int wk_backup_refuse_unfinished(const char *data_dir, wkim_error *err)
+{
+    char path[PATH_MAX];
+    const int rc = wk_backup_path(path, data_dir, MARKER, err);
+
+    if (rc != WKIM_OK || access(path, F_OK) != 0)
+        return rc;
+    return wk_fail(err, WKIM_ECORRUPT,
+                   "dataDir: a restore did not finish; empty \"%s\" and restore again", data_dir);
+}
+
+/* ---- one file -------------------------------------------------------------------------------- */
+
+static int restore_compare_head(struct restore *r)
+{
+    static const uint8_t alone[WK_BACKUP_CLUSTER_BYTES];
+    const struct wk_backup_head *h = &r->file.head;
+    struct wk_backup_head *all = &r->newest;
+
+    if (all->slot_count == 0)
+        *all = *h;
+    else if (h->slot_count != all->slot_count || !memcmp(h->cluster, alone, sizeof(alone)) ||
+             memcmp(h->cluster, all->cluster, sizeof(alone)))
+        return wk_fail(r->err, WKIM_EINVAL, "%s is of another cluster than the files beside it",
+                       r->file.path);
+    if (h->unix_ms < all->unix_ms)
+        all->unix_ms = h->unix_ms;
+    for (uint32_t i = 0; i < h->slot_count; i++) {
+        if (h->applied[i].index > all->applied[i].index)
+            all->applied[i] = h->applied[i];
+    }
+    return WKIM_OK;
+}
+
+static bool restore_takes(const struct restore *r, uint32_t slot)
+{
+    return r->txn && slot < r->newest.slot_count && !r->written[slot] &&
+           r->file.head.applied[slot].index == r->newest.applied[slot].index;
+}
+
+static int restore_rows(struct restore *r)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&r->file.frame));
+    const uint32_t slot = wk_cursor_u32(&c);
+    const struct wk_part nothing = { .column = wk_cursor_u8(&c) };
+
+    if (c.bad || slot >= r->file.head.slot_count)
+        return wk_backup_file_damaged(&r->file, r->err);
+    if (!restore_takes(r, slot))
+        return WKIM_OK;
+    const int rc = wk_part_write(r->txn, slot, &nothing, wk_slice(NULL, 0), wk_cursor_rest(&c));
+    if (rc == WKIM_EPROTO)
+        return wk_backup_file_damaged(&r->file, r->err);
+    return rc == WKIM_OK ? wk_txn_commit(r->txn, r->err) : rc;
+}
+
+static int restore_file(struct restore *r, const char *name)
+{
+    struct wk_backup_file *f = &r->file;
+    int rc = wk_backup_file_open(f, r->dir, name, r->err);
+
+    if (rc == WKIM_OK && !r->txn)
+        rc = restore_compare_head(r);
+    while (rc == WKIM_OK && (rc = wk_backup_file_read(f, r->err)) == WKIM_OK && f->frame.n)
+        rc = restore_rows(r);
+    if (rc == WKIM_OK && fgetc(f->stream) != EOF)
+        rc = wk_backup_file_damaged(f, r->err);
+    for (uint32_t i = 0; rc == WKIM_OK && i < f->head.slot_count; i++)
+        r->written[i] |= restore_takes(r, i);
+    r->bytes += f->bytes;
+    wk_backup_file_close(f);
+    return rc;
+}
+
+/* ---- the folder ------------------------------------------------------------------------------ */
+
+static bool restore_ends_with(const char *name, const char *ending)
+{
+    const size_t n = strlen(name), k = strlen(ending);
+
+    return n > k && strcmp(name + n - k, ending) == 0;
+}
+
+static int restore_folder(struct restore *r)
+{
+    DIR *d = opendir(r->dir);
+    int rc = WKIM_OK;
+
+    if (!d)
+        return wk_backup_errno(r->err, r->dir);
+    r->bytes = 0;
+    for (const struct dirent *e; rc == WKIM_OK && (e = readdir(d));) {
+        if (restore_ends_with(e->d_name, WK_BACKUP_UNFINISHED))
+            rc = wk_fail(r->err, WKIM_ECORRUPT, "the backup is unfinished: %s/%s", r->dir,
+                         e->d_name);
+        else if (restore_ends_with(e->d_name, WK_BACKUP_ENDING))
+            rc = restore_file(r, e->d_name);
+    }
+    closedir(d);
+    if (rc == WKIM_OK && r->newest.slot_count == 0)
+        return wk_fail(r->err, WKIM_ENOTFOUND, "there is no backup in %s", r->dir);
+    for (uint32_t i = 0; rc == WKIM_OK && i < r->newest.slot_count; i++) {
+        if (r->txn ? !r->written[i] : r->newest.applied[i].index == 0)
+            rc = wk_fail(r->err, WKIM_ENOTFOUND,
+                         "the backup lacks slot %u: put files of more nodes into %s", i, r->dir);
+    }
+    return rc;
+}
+
+/* ---- the data directory ---------------------------------------------------------------------- */
+
+static int restore_store(struct restore *r, const char *path)
+{
+    struct wk_store *store = NULL;
+    int rc = wk_store_open(&store, path, NULL, r->err);
+
+    if (rc == WKIM_OK)
+        rc = wk_txn_new(&r->txn, store);
+    if (rc == WKIM_OK)
+        rc = restore_folder(r);
+    if (rc == WKIM_OK) {
+        for (uint32_t i = 0; i < r->newest.slot_count; i++) {
+            wk_slot_store_alone(r->txn, i, &r->newest.applied[i]);
+            im_forget_nodes(r->txn, i);
+        }
+        wk_slot_count_put(r->txn, r->newest.slot_count);
+        rc = wk_txn_commit(r->txn, r->err);
+    }
+    if (rc == WKIM_OK)
+        rc = wk_store_flush(store, r->err);
+    wk_txn_free(r->txn);
+    wk_store_close(store);
+    return rc;
+}
+
+/* Without entries: each slot's begins behind its rows. */
+static int restore_log(struct restore *r, const char *path)
+{
+    const struct wk_wal_options options = { .segment_bytes = WK_WAL_SEGMENT_BYTES };
+    struct wk_wal *log = NULL;
+    struct wk_fs fs;
+    int rc = wk_fs_posix_new(&fs, path, r->err);
+
+    if (rc != WKIM_OK)
+        return rc;
+    rc = wk_wal_open(&log, &fs, &options, r->err);
+    for (uint32_t i = 0; rc == WKIM_OK && i < r->newest.slot_count; i++)
+        rc = wk_wal_reset(log, i, r->newest.applied[i].index, r->newest.applied[i].term, r->err);
+    wk_wal_close(log);
+    wk_fs_posix_free(&fs);
+    return rc;
+}
+
+static int restore_mark(const char *data_dir, bool on, wkim_error *err)
+{
+    char path[PATH_MAX];
+    int rc = wk_backup_path(path, data_dir, MARKER, err);
+
+    if (rc == WKIM_OK)
+        rc = wk_backup_folder_sync(data_dir, err);
+    if (rc != WKIM_OK)
+        return rc;
+    const int fd = on ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0640) : -1;
+    if (on ? fd < 0 || close(fd) != 0 : unlink(path) != 0)
+        return wk_backup_errno(err, path);
+    return wk_backup_folder_sync(data_dir, err);
+}
+
+static int restore_absent(char path[PATH_MAX], const char *data_dir, const char *name,
+                          wkim_error *err)
+{
+    const int rc = wk_backup_path(path, data_dir, name, err);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (access(path, F_OK) == 0)
+        return wk_fail(err, WKIM_EEXIST, "a restore needs a directory without data; there is %s",
+                       path);
+    return errno == ENOENT ? WKIM_OK : wk_backup_errno(err, path);
+}
+
+static int restore_locked(struct restore *r, const char *data_dir)
+{
+    char state[PATH_MAX], log[PATH_MAX];
+    int rc = restore_absent(state, data_dir, "state", r->err);
+
+    if (rc == WKIM_OK)
+        rc = restore_absent(log, data_dir, "log", r->err);
+    if (rc == WKIM_OK)
+        rc = restore_mark(data_dir, true, r->err);
+    if (rc == WKIM_OK)
+        rc = restore_store(r, state);
+    if (rc == WKIM_OK)
+        rc = restore_log(r, log);
+    return rc == WKIM_OK ? restore_mark(data_dir, false, r->err) : rc;
+}
+
+/* With the lock that a node takes. */
+static int restore_into(struct restore *r, const char *data_dir)
+{
+    char path[PATH_MAX];
+    int rc = wk_backup_path(path, data_dir, "LOCK", r->err);
+
+    if (rc == WKIM_OK)
+        rc = wk_backup_folder_make(data_dir, r->err);
+    if (rc != WKIM_OK)
+        return rc;
+    const int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
+    if (fd < 0)
+        return wk_backup_errno(r->err, path);
+    rc = flock(fd, LOCK_EX | LOCK_NB) == 0
+             ? restore_locked(r, data_dir)
+             : wk_fail(r->err, WKIM_EEXIST,
+                       "a restore needs a directory without data; %s is in use", data_dir);
+    close(fd);
+    return rc;
+}
+
+/* data_dir NULL: only check. */
+static int restore_run(const char *dir, const char *data_dir, wkim_backup *out, wkim_error *err)
+{
+    wkim_backup found = WKIM_INIT(wkim_backup);
+    int rc = dir && *dir ? WKIM_OK : wk_fail(err, WKIM_EINVAL, "dir is empty");
+
+    if (rc == WKIM_OK && out) /* a bad size is told before anything is done */
+        rc = WK_SIZED_OUT(out, &found, "wkim_backup");
+    if (rc != WKIM_OK)
+        return rc;
+    struct restore *r = wk_calloc(1, sizeof(*r));
+    if (!r)
+        return WKIM_ENOMEM;
+    r->dir = dir;
+    r->err = err;
+    rc = restore_folder(r);
+    if (rc == WKIM_OK && data_dir)
+        rc = restore_into(r, data_dir);
+    found = (wkim_backup){ sizeof(found), r->newest.unix_ms, r->bytes, r->newest.slot_count,
+                           r->newest.slot_count };
+    wk_free(r);
+    return rc == WKIM_OK && out ? WK_SIZED_OUT(out, &found, "wkim_backup") : rc;
+}
+
+int wkim_backup_check(const char *dir, wkim_backup *out)
+{
+    return (int)wk_error_end(restore_run(dir, NULL, out, wk_error_begin()));
+}
+
+int wkim_backup_restore(const char *dir, const char *data_dir, wkim_backup *out)
+{
+    if (!data_dir || !*data_dir)
+        return wk_refuse(WKIM_EINVAL, "data_dir is empty");
+    return (int)wk_error_end(restore_run(dir, data_dir, out, wk_error_begin()));
+}

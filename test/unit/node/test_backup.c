@@ -1,0 +1,241 @@
+/* Backup of a node that runs, and what a restore takes and refuses.  Clusters: test/cluster. */
+#include "node_test.h"
+#include <signal.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include "backup/file.h"
+
+static struct test_node t, copy;
+static char dir[600], file[600], data[600];
+
+static int setup(void **state)
+{
+    (void)state;
+    tmpdir_new(&t.dir);
+    tmpdir_new(&copy.dir);
+    tmpdir_path(&t.dir, dir, sizeof(dir), "backups/one");
+    tmpdir_path(&t.dir, file, sizeof(file), "backups/one/node-7.backup");
+    tmpdir_path(&copy.dir, data, sizeof(data), "data");
+    node_start(&t, (const char *[]){ "cluster.nodeId", "7", NULL });
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    if (t.n)
+        node_stop(&t);
+    if (copy.n)
+        node_stop(&copy);
+    tmpdir_remove(&t.dir);
+    tmpdir_remove(&copy.dir);
+    return 0;
+}
+
+static int backup(void)
+{
+    assert_int_equal(wkim_node_backup(t.n, dir, t.q, 0), WKIM_OK);
+    return take_code(t.q);
+}
+
+static wkim_slice payload_of(uint64_t seq)
+{
+    static uint8_t bytes[20000];
+
+    for (size_t i = 0; i < sizeof(bytes); i++)
+        bytes[i] = (uint8_t)((seq = seq * 6364136223846793005u + 1) >> 56);
+    return (wkim_slice){ bytes, sizeof(bytes) };
+}
+
+static void send_number(struct test_node *n, uint64_t seq, wkim_queue *q)
+{
+    const wkim_send s = { .size = sizeof(s),
+                          .from_uid = text("ann"),
+                          .channel_id = text("ben"),
+                          .payload = payload_of(seq) };
+
+    assert_int_equal(wkim_message_send(n->n, &s, q, 0), WKIM_OK);
+}
+
+/* How many messages there are; each is the one of its number. */
+static size_t history_of(struct test_node *n)
+{
+    const wkim_message_range all = { .size = sizeof(all),
+                                     .login_uid = text("ann"),
+                                     .channel_id = text("ben"),
+                                     .channel_type = 1,
+                                     .limit = 1000 };
+
+    assert_int_equal(wkim_message_sync(n->n, &all, n->q, 0), WKIM_OK);
+    wkim_reply *r = take_reply(n->q);
+    const size_t count = wkim_reply_count(r);
+    assert_string_equal(wkim_reply_error(r), "");
+    for (size_t i = 0; i < count; i++) {
+        const wkim_message *m = wkim_reply_message(r, i);
+        const wkim_slice sent = payload_of(i + 1);
+        assert_int_equal(m->message_seq, i + 1);
+        assert_int_equal(m->payload.n, sent.n);
+        assert_memory_equal(m->payload.p, sent.p, sent.n);
+    }
+    wkim_reply_free(r);
+    return count;
+}
+
+static void what_was_acknowledged_is_restored_while_more_is_written(void **state)
+{
+    const char *const other[] = { "cluster.nodeId", "9", "tokenAuthOn", "true", NULL };
+    wkim_backup found = WKIM_INIT(wkim_backup);
+    struct client ben;
+    struct stat st;
+    (void)state;
+
+    assert_int_equal(wkim_user_token_set(t.n, text("ben"), text("pw"), 0, 0, t.q, 0), WKIM_OK);
+    for (uint64_t i = 1; i <= 120; i++) /* more than two parts */
+        send_number(&t, i, t.q);
+    for (int i = 0; i <= 120; i++)
+        assert_int_equal(take_code(t.q), WKIM_OK);
+    assert_int_equal(history_of(&t), 120);
+    assert_int_equal(wkim_node_backup(t.n, dir, t.q, 0), WKIM_OK);
+    for (uint64_t i = 121; i <= 200; i++)
+        send_number(&t, i, NULL);
+    wkim_reply *r = take_reply(t.q);
+    assert_string_equal(wkim_reply_error(r), "");
+    assert_int_equal(wkim_backup_restore(dir, data, &found), WKIM_OK);
+    assert_memory_equal(&found, wkim_reply_backup(r), sizeof(found));
+    wkim_reply_free(r);
+    assert_int_equal(stat(file, &st), 0);
+    assert_int_equal(found.bytes, st.st_size);
+    assert_int_equal(st.st_mode & 077, 0);
+
+    node_start(&copy, other);
+    const size_t count = history_of(&copy);
+    assert_in_range(count, 120, 200);
+    client_login(&ben, &copy, "ben", "d", "pw");
+    send_number(&copy, count + 1, copy.q);
+    assert_int_equal(take_code(copy.q), WKIM_OK);
+    client_expect(&ben, WKIM_PACKET_RECV);
+    client_close(&ben);
+
+    assert_int_equal(backup(), WKIM_EEXIST); /* nothing is overwritten */
+    assert_int_equal(wkim_backup_restore(dir, data, NULL), WKIM_EEXIST);
+    node_stop(&copy);
+    assert_int_equal(wkim_backup_restore(dir, data, NULL), WKIM_EEXIST);
+    node_start(&copy, other);
+    assert_int_equal(history_of(&copy), count + 1);
+}
+
+static int restore_of(const char *path, const uint8_t *p, size_t n)
+{
+    (void)unlink(path);
+    FILE *f = fopen(path, "w");
+    assert_int_equal(fwrite(p, 1, n, f), n);
+    assert_int_equal(fclose(f), 0);
+    return wkim_backup_restore(dir, data, NULL);
+}
+
+static void damaged_unfinished_and_mixed_backups_are_refused_before_a_write(void **state)
+{
+    uint8_t p[4096] = { 0 };
+    char other[700];
+    (void)state;
+
+    assert_int_equal(wkim_backup_check(t.dir.path, NULL), WKIM_ENOTFOUND);
+    assert_int_equal(call_send(&t, "ann", "ben", "1", NULL), WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_OK);
+    assert_int_equal(backup(), WKIM_OK);
+    FILE *f = fopen(file, "r");
+    const size_t n = fread(p, 1, sizeof(p), f);
+    fclose(f);
+    assert_in_range(n, 100, sizeof(p) - 1);
+    snprintf(other, sizeof(other), "%s/node-8.backup", dir);
+    assert_int_equal(restore_of(other, p, n), WKIM_EINVAL);
+    assert_int_equal(unlink(other), 0);
+    snprintf(other, sizeof(other), "%s/node-8.backup.part", dir);
+    assert_int_equal(restore_of(other, p, n), WKIM_ECORRUPT);
+    assert_int_equal(unlink(other), 0);
+    for (size_t i = 0; i < n; i++) {
+        assert_int_equal(restore_of(file, p, i), WKIM_ECORRUPT);
+        p[i] ^= 0x10;
+        assert_int_equal(restore_of(file, p, n), WKIM_ECORRUPT);
+        p[i] ^= 0x10;
+    }
+    assert_int_equal(restore_of(file, p, n + 1), WKIM_ECORRUPT);
+    assert_non_null(strstr(wkim_last_error()->text, "node-7.backup"));
+    assert_int_equal(access(data, F_OK), -1);
+    assert_int_equal(restore_of(file, p, n), WKIM_OK);
+}
+
+/* Checksums are right, so that it shows only when the rows are written. */
+static void no_node_starts_on_a_restore_that_failed_half_way(void **state)
+{
+    static struct wk_backup_file f;
+    wkim_config *cfg;
+    wkim_node *n;
+    (void)state;
+
+    f.head.slot_count = 1;
+    f.head.applied[0] = (struct wk_row_applied){ 5, 2, 0 };
+    assert_int_equal(wk_backup_file_create(&f, t.dir.path, "node-1.backup", NULL), WKIM_OK);
+    assert_int_equal(wk_backup_file_write_head(&f, NULL), WKIM_OK);
+    wk_buf_bytes(&f.frame, "\0\0\0\0\77\1k\1v", 9); /* there is no such column */
+    assert_int_equal(wk_backup_file_write(&f, NULL), WKIM_OK);
+    assert_int_equal(wk_backup_file_write(&f, NULL), WKIM_OK);
+    wk_backup_file_close(&f);
+    assert_int_equal(wkim_backup_restore(t.dir.path, data, NULL), WKIM_ECORRUPT);
+    assert_int_equal(wkim_config_new(&cfg), WKIM_OK);
+    assert_int_equal(wkim_config_set(cfg, "dataDir", data, WKIM_SOURCE_FLAG, NULL), WKIM_OK);
+    assert_int_equal(wkim_node_new(&n, cfg), WKIM_OK);
+    assert_int_equal(wkim_node_start(n), WKIM_ECORRUPT);
+    assert_non_null(strstr(wkim_last_error()->text, "restore did not finish"));
+    wkim_node_free(n);
+    wkim_config_free(cfg);
+}
+
+static void a_stop_or_a_failing_disk_leaves_no_file(void **state)
+{
+    const struct wk_row_applied at = { 5, 2, 0 };
+    _Atomic bool stop = true;
+    struct wk_backup_source from = { .slot_count = 1, .applied_min = &at.index, .stop = &stop };
+    struct wk_txn *txn;
+    struct rlimit was;
+    wkim_backup made;
+    (void)state;
+
+    assert_int_equal(wkim_node_backup(t.n, data, t.q, 0), WKIM_OK);
+    assert_int_equal(wkim_node_stop(t.n, 10000), WKIM_OK);
+    const int code = take_code(t.q);
+    assert_true(code == WKIM_OK || code == WKIM_ESTOPPED);
+    assert_int_equal(wkim_backup_check(data, NULL), code == WKIM_OK ? WKIM_OK : WKIM_ENOTFOUND);
+    assert_int_equal(wkim_node_backup(t.n, dir, t.q, 0), WKIM_ESTOPPED);
+    node_stop(&t);
+
+    assert_int_equal(wk_store_open(&from.store, NULL, NULL, NULL), WKIM_OK);
+    assert_int_equal(wk_txn_new(&txn, from.store), WKIM_OK);
+    wk_applied_put(txn, 0, &at);
+    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
+    wk_txn_free(txn);
+    assert_int_equal(wk_backup_save(&from, dir, &made, NULL), WKIM_ESTOPPED);
+    stop = false;
+    signal(SIGXFSZ, SIG_IGN);
+    getrlimit(RLIMIT_FSIZE, &was);
+    setrlimit(RLIMIT_FSIZE, &(struct rlimit){ 10, was.rlim_max });
+    const int full = wk_backup_save(&from, dir, &made, NULL);
+    setrlimit(RLIMIT_FSIZE, &was);
+    assert_int_equal(full, WKIM_EIO);
+    assert_int_equal(rmdir(dir), 0);
+    wk_store_close(from.store);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(what_was_acknowledged_is_restored_while_more_is_written),
+        TEST(damaged_unfinished_and_mixed_backups_are_refused_before_a_write),
+        TEST(no_node_starts_on_a_restore_that_failed_half_way),
+        TEST(a_stop_or_a_failing_disk_leaves_no_file),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -232,7 +232,25 @@ wheel: deps ## Python package with all libraries in it (build/wheels)
 	$(call install_deps,python3-venv)
 	@sh bindings/python/wheel.sh
 
+.PHONY: deb release reproducible bare-packages
+deb: deps ## Debian packages of library, headers and server (build/deb)
+	$(call install_deps,dpkg-dev)
+	@$(MAKE) -j$(JOBS) --no-print-directory all web
+	@sh pkgconfig/deb.sh $(VERSION)
+
+release: ## all packages of HEAD with signed checksums (build/release; KEY=id of a GnuPG key)
+	$(call install_deps,git gpg gpg-agent)
+	@sh pkgconfig/release.sh sign "$(KEY)"
+
+reproducible: ## two builds of HEAD give the same packages
+	@sh pkgconfig/release.sh compare
+
+bare-packages: $(if $(PACKAGES),,deb wheel) ## people chat through the packages in a fresh Debian (root; PACKAGES=folder)
+	$(call install_deps,$(DEPS_WEB) debootstrap iproute2 gcc pkg-config)
+	@sh test/bare/packages.sh $(or $(PACKAGES),build/deb build/wheels)
+
 dist: ## source archive
+	@mkdir -p build
 	git archive --prefix=libwkim-$(VERSION)/ -o build/libwkim-$(VERSION).tar.gz HEAD
 
 # ---- longer suites -------------------------------------------------------------------------------------

@@ -3,13 +3,19 @@
 # usage: bindings/python/wheel.sh
 set -eu
 cd "$(dirname "$0")/../.."
-tools=build/python-tools
-if [ ! -x "$tools/bin/patchelf" ]; then
+umask 022
+export LC_ALL=C.UTF-8 SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}"
+tools=build/python-tools work=build/wheels/work
+if [ ! -x "$tools/bin/wheel" ]; then
     python3 -m venv "$tools"
-    "$tools/bin/pip" install --quiet --disable-pip-version-check auditwheel==6.4.2 patchelf==0.17.2.4
+    "$tools/bin/pip" install --quiet --disable-pip-version-check auditwheel==6.4.2 patchelf==0.17.2.4 wheel==0.45.1
 fi
-rm -rf build/wheels
-"$tools/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir build/wheels/plain ./bindings/python
-PATH="$PWD/$tools/bin:$PATH" auditwheel repair --wheel-dir build/wheels build/wheels/plain/*.whl
-rm -r build/wheels/plain
+rm -rf build/wheels build/python-wheel
+"$tools/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir $work/plain ./bindings/python
+PATH="$PWD/$tools/bin:$PATH" auditwheel repair --wheel-dir $work $work/plain/*.whl
+"$tools/bin/wheel" unpack --dest $work/files $work/*.whl
+sh bindings/python/licences.sh $work/files/*
+chmod -R u=rwX,go=rX $work/files
+"$tools/bin/wheel" pack --dest-dir build/wheels $work/files/*
+rm -r $work
 ls -l build/wheels

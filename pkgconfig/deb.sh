@@ -1,0 +1,67 @@
+#!/bin/sh
+# Makes the Debian packages in build/deb of what `make install` installs.  Needs no root.
+# usage: pkgconfig/deb.sh VERSION
+set -eu
+umask 022
+cd "$(dirname "$0")/.."
+version=$1 top=$PWD out=$PWD/build/deb
+multiarch=$(dpkg-architecture -qDEB_HOST_MULTIARCH)
+libdir=usr/lib/$multiarch
+export SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}"
+
+# The packages that hold what wkim.pc names for static linking.
+static_depends() {
+    for name in $(sed -n 's/^Libs.private://p' "$top/pkgconfig/wkim.pc.in" | sed 's/ -l/ lib/g'); do
+        dpkg-query -S "*/$multiarch/$name.so" 2>/dev/null | cut -d: -f1
+    done | LC_ALL=C sort -u | paste -sd,
+}
+
+# pack PACKAGE [BINARY...]: its dependencies are computed from the binaries.
+pack() {
+    package=$1 tree=debian/$1
+    shift
+    install -D -m 644 "$top/LICENSE" "$tree/usr/share/doc/$package/copyright"
+    gzip -9n <"$top/CHANGELOG.md" >"$tree/usr/share/doc/$package/changelog.gz"
+    if [ $# -gt 0 ]; then
+        strip --strip-unneeded "$@"
+        dpkg-shlibdeps --warnings=1 -T"$tree.substvars" "$@"
+    fi
+    chmod -R u=rwX,go=rX,g-s "$tree"
+    (cd "$tree" && find usr -type f | LC_ALL=C sort | xargs md5sum >DEBIAN/md5sums)
+    dpkg-gencontrol -p"$package" -P"$tree" -T"$tree.substvars"
+    dpkg-deb --root-owner-group -Zxz --build "$tree" "$out" >/dev/null
+}
+
+rm -rf "$out"
+lib=debian/libwkim0 dev=debian/libwkim-dev server=debian/wkim-server
+make -s install-lib PREFIX=/usr DESTDIR="$out/$dev"
+make -s install-server PREFIX=/usr DESTDIR="$out/$server"
+cd "$out"
+mkdir -p $lib/DEBIAN $dev/DEBIAN $server/DEBIAN "$lib/$libdir" "$dev/$libdir"
+cp "$top/pkgconfig/debian/control" debian/
+printf 'libwkim (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' "$version" \
+    "$(sed -n 's/^Maintainer: //p' debian/control)" "$(date -uRd "@$SOURCE_DATE_EPOCH")" >debian/changelog
+
+mv $dev/usr/lib/libwkim.so.* "$lib/$libdir/"
+chmod 644 "$lib/$libdir/libwkim.so.$version"
+echo "libwkim 0 libwkim0 (>= $version)" >$lib/DEBIAN/shlibs
+echo "activate-noawait ldconfig" >$lib/DEBIAN/triggers
+pack libwkim0 "$lib/$libdir/libwkim.so.$version"
+
+mv $dev/usr/lib/libwkim.* $dev/usr/lib/pkgconfig "$dev/$libdir/"
+sed -i "s|^libdir=.*|&/$multiarch|" "$dev/$libdir/pkgconfig/wkim.pc"
+strip --strip-debug -D "$dev/$libdir/libwkim.a"
+echo "static:Depends=$(static_depends)" >$dev.substvars
+pack libwkim-dev
+
+# A lasting user, with the protections that DynamicUser implies.
+own='User=wkim\nStateDirectoryMode=0750\nProtectSystem=strict\nProtectHome=read-only\nPrivateTmp=yes\nNoNewPrivileges=yes'
+sed -i "s/^DynamicUser=yes/$own/" $server/usr/lib/systemd/system/wkim.service
+for script in postinst prerm postrm; do
+    install -m 755 "$top/pkgconfig/debian/$script" $server/DEBIAN/
+done
+echo /etc/wkim/wk.yaml >$server/DEBIAN/conffiles
+pack wkim-server $server/usr/bin/*
+
+rm -r debian
+ls -l "$out"

@@ -1,0 +1,63 @@
+#!/bin/sh
+# The packages, each kind alone in a fresh copy of this machine's Debian: the published JavaScript SDK
+# chats through them.  Ends with "N passed, N failed".
+# usage: test/bare/packages.sh FOLDER...      with *.deb and *.whl; needs root, debootstrap, Node.js
+set -u
+cd "$(dirname "$0")/../.." || exit 1
+release=$(. /etc/os-release && echo "$VERSION_CODENAME")
+. test/bare/system.sh
+debs=$(find "$@" -maxdepth 1 -name '*.deb') wheel=$(find "$@" -maxdepth 1 -name '*.whl')
+install="apt-get install -y -q --no-install-recommends"
+
+succeeds() {
+    (inside "$1") >>"$log" 2>&1
+}
+
+# serves COMMAND [CHECK]: while COMMAND runs, in a network of its own, people chat and CHECK succeeds.
+serves() {
+    rm -f "$root/srv/started"
+    inside "touch /srv/started; $1" "sh test/network.sh" >>"$log" 2>&1 &
+    run=$!
+    beside="nsenter -t $run -n"
+    until_true "[ -f '$root/srv/started' ]" &&
+        $beside timeout 120 sh -c 'until ss -ltn | grep -q ":5200 "; do sleep 0.2; done' &&
+        $beside node test/bare/chat.mjs ws://127.0.0.1:5200 >>"$log" 2>&1 &&
+        (inside "${2:-true}" "$beside") >>"$log" 2>&1
+    rc=$?
+    kill -KILL "$run" 2>/dev/null
+    wait "$run" 2>/dev/null
+    return $rc
+}
+
+unit() {
+    sed -n "s/^$1=//p" "$root/usr/lib/systemd/system/wkim.service"
+}
+
+# The compiler is this machine's; headers, flags and libraries are the packages'.
+embeds() {
+    libdir=$(dirname "$root"/usr/lib/*/libwkim.so)
+    flags=$(PKG_CONFIG_LIBDIR=$libdir/pkgconfig PKG_CONFIG_SYSROOT_DIR=$root pkg-config --cflags --libs wkim) &&
+        cc --sysroot="$root" examples/embed_node.c $flags -o "$root/srv/embed" >>"$log" 2>&1 &&
+        succeeds "/srv/embed /srv/data"
+}
+
+[ -n "$debs" ] && [ -n "$wheel" ] || fail "no *.deb or no *.whl in $*: make deb wheel"
+[ -d test/sdk/node_modules/ws ] || npm ci --prefix test/sdk --loglevel=error || fail "no SDK"
+healthy=$(sed -n 's/^ \+CMD //p' pkgconfig/Dockerfile)
+: >"$log"
+
+make_root
+cp $debs "$root/srv/"
+step "wkim-server installs alone" succeeds "apt-get update -q; $install /srv/wkim-server_*.deb"
+step "the unit's command, as its user: people chat, the image's health check passes" serves \
+    "setpriv --reuid $(unit User) --regid $(unit User) --init-groups env -i $(unit Environment) $(unit ExecStart)" "$healthy"
+step "purging keeps the data" succeeds "dpkg --purge wkim-server; [ ! -e /etc/wkim ] && ls /var/lib/wkim/*/data"
+step "the library installs" succeeds "$install /srv/libwkim*.deb"
+step "a program builds and runs with it" embeds
+
+make_root
+cp $wheel "$root/srv/"
+step "the wheel installs with nothing but Python" succeeds \
+    "apt-get update -q; $install python3-venv; python3 -m venv /srv/env; /srv/env/bin/pip install --no-index /srv/wkim-*.whl"
+step "python -m wkim: people chat" serves "cd /srv; env/bin/python -m wkim"
+finish

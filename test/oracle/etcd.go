@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"hash/fnv"
 	"io"
 	"log"
 	"reflect"
@@ -25,8 +24,9 @@ func (d *disk) InitialState() (pb.HardState, pb.ConfState, error) {
 }
 
 type member struct {
-	core *raft.RawNode // nil: it is down
-	disk *disk
+	core    *raft.RawNode // nil: it is down
+	disk    *disk
+	timeout *int // of elections, inside the core
 }
 
 // etcd does what core.c does, with the cores of etcd.
@@ -65,6 +65,8 @@ func (e *etcd) start(id uint64) {
 	})
 	must(err)
 	m.core = core
+	m.timeout = (*int)(unsafe.Pointer(reflect.ValueOf(core).Elem().FieldByName("raft").Elem().
+		FieldByName("randomizedElectionTimeout").UnsafeAddr()))
 	e.settle(id)
 }
 
@@ -91,9 +93,7 @@ func (e *etcd) settle(id uint64) {
 // tick lets no election begin: the two sides draw other timeouts.
 func (e *etcd) tick(id uint64, times int) {
 	for ; e.nodes[id].core != nil && times > 0; times-- {
-		timeout := reflect.ValueOf(e.nodes[id].core).Elem().FieldByName("raft").Elem().
-			FieldByName("randomizedElectionTimeout")
-		*(*int)(unsafe.Pointer(timeout.UnsafeAddr())) = 1 << 30
+		*e.nodes[id].timeout = 1 << 30
 		e.nodes[id].core.Tick()
 		e.settle(id)
 	}
@@ -127,14 +127,19 @@ func (e *etcd) do(what string, a, b uint64, text string) {
 }
 
 func (e *etcd) run() {
-	for len(e.queue) > 0 {
-		msg := e.queue[0]
-		e.queue = e.queue[1:]
+	for i := 0; i < len(e.queue); i++ {
+		msg := e.queue[i]
 		if core := e.nodes[msg.To].core; core != nil && !e.cut[[2]uint64{msg.From, msg.To}] {
 			_ = core.Step(msg)
 			e.settle(msg.To)
 		}
 	}
+	e.queue = e.queue[:0]
+}
+
+func (e *etcd) leads(id uint64) bool {
+	core := e.nodes[id].core
+	return core != nil && core.BasicStatus().RaftState == raft.StateLeader
 }
 
 var roles = map[raft.StateType]string{raft.StateFollower: "follower", raft.StateCandidate: "candidate",
@@ -148,16 +153,20 @@ func (e *etcd) show(id uint64) string {
 	}
 	s := m.core.Status()
 	last, _ := m.disk.LastIndex()
-	hash := fnv.New64a()
+	const prime = 1099511628211 // FNV-1a, with a term as one unit
+	hash := uint64(14695981039346656037)
 	if last > 0 {
 		entries, err := m.disk.Entries(1, last+1, 1<<62)
 		must(err)
 		for _, entry := range entries {
-			fmt.Fprintf(hash, "/%d:%s", entry.Term, entry.Data)
+			hash = (hash ^ entry.Term<<8) * prime
+			for _, b := range entry.Data {
+				hash = (hash ^ uint64(b)) * prime
+			}
 		}
 	}
 	line := fmt.Sprintf("%d %s term %d vote %d leader %d commit %d last %d log %016x", id,
-		roles[s.RaftState], s.Term, s.Vote, s.Lead, s.Commit, last, hash.Sum64())
+		roles[s.RaftState], s.Term, s.Vote, s.Lead, s.Commit, last, hash)
 	for i := uint64(1); s.RaftState == raft.StateLeader && i < uint64(len(e.nodes)); i++ {
 		line += fmt.Sprintf(" %d:%d", i, s.Progress[i].Match)
 	}

@@ -3,17 +3,17 @@
 //
 //	go run . [-seed S] [-seeds N] [-steps N] [-trace] CORE
 //
-// CORE is the program of core.c.
+// CORE is the program of ../scenario/raft_core.c.
 package main
 
 import (
-	"bufio"
+	"bytes"
 	"flag"
 	"fmt"
-	"io"
 	"math/rand"
 	"os"
 	"os/exec"
+	"runtime/debug"
 	"strings"
 )
 
@@ -21,28 +21,26 @@ type trial struct {
 	rng   *rand.Rand
 	etcd  *etcd
 	n     uint64
-	input io.WriteCloser
-	lines *bufio.Scanner
-	said  []string
-	trace bool
+	input []byte // the script for our cores
 	texts int
 }
 
+// step is the lines of one command, and the state of etcd's nodes after it.
+type step struct {
+	from, to int // in the script
+	state    string
+}
+
 func (t *trial) say(what string, a, b uint64, text string) {
-	line := fmt.Sprintf("%s %d %d", what, a, b)
 	if text != "" {
-		line = fmt.Sprintf("%s %d %s", what, a, text)
+		t.input = fmt.Appendln(t.input, what, a, text)
+	} else {
+		t.input = fmt.Appendln(t.input, what, a, b)
 	}
-	t.said = append(t.said, line)
-	fmt.Fprintln(t.input, line)
 	t.etcd.do(what, a, b, text)
 }
 
 func (t *trial) node() uint64 { return 1 + uint64(t.rng.Intn(int(t.n))) }
-
-func (t *trial) leads(id uint64) bool {
-	return strings.Contains(t.etcd.show(id), " leader term ")
-}
 
 // hears says whether most members answer the node.
 func (t *trial) hears(id uint64) bool {
@@ -64,7 +62,7 @@ func (t *trial) each(f func(id uint64)) {
 // elect lets the node stand when nobody feels bound to the leader any more.
 func (t *trial) elect(id uint64) {
 	t.each(func(i uint64) {
-		if !t.leads(i) {
+		if !t.etcd.leads(i) {
 			t.say("tick", i, 10, "")
 		}
 	})
@@ -90,7 +88,7 @@ func (t *trial) alone(id uint64, what string) {
 func (t *trial) leader() uint64 {
 	leader := t.node()
 	t.each(func(i uint64) {
-		if t.leads(i) {
+		if t.etcd.leads(i) {
 			leader = i
 		}
 	})
@@ -130,7 +128,7 @@ func (t *trial) command() {
 		t.alone(a, "join")
 	case k < 87:
 		a = t.leader()
-		if t.leads(a) && t.etcd.nodes[b].core != nil && !t.etcd.cut[[2]uint64{a, b}] {
+		if t.etcd.leads(a) && t.etcd.nodes[b].core != nil && !t.etcd.cut[[2]uint64{a, b}] {
 			t.say("transfer", a, b, "")
 		}
 	case k < 91:
@@ -140,25 +138,14 @@ func (t *trial) command() {
 	}
 }
 
-// answers are the lines of core.c after all messages have arrived there.
-func (t *trial) answers() []string {
-	fmt.Fprintln(t.input, "run")
-	var all []string
-	for t.lines.Scan() && t.lines.Text() != "." {
-		all = append(all, t.lines.Text())
-	}
-	return all
-}
-
 // settle gives leaders the time to bring everybody up to date, or to see that they are alone: then
 // the two sides do so at other ticks.
-func (t *trial) settle() []string {
-	var ours []string
+func (t *trial) settle() {
 	for beat := 0; beat < 4; beat++ {
-		ours = t.answers()
+		t.input = append(t.input, "run\n"...)
 		t.etcd.run()
 		t.each(func(i uint64) {
-			if !t.leads(i) {
+			if !t.etcd.leads(i) {
 				return
 			}
 			if t.hears(i) {
@@ -168,49 +155,42 @@ func (t *trial) settle() []string {
 			}
 		})
 	}
-	ours = t.answers()
+	t.input = append(t.input, "run\nshow\n"...)
 	t.etcd.run()
-	return ours
 }
 
-func (t *trial) run(steps int) error {
-	for step := 0; step < steps; step++ {
-		from := len(t.said)
+// play runs etcd's side.  Commands depend on it alone, so ours can take the whole script at once.
+func (t *trial) play(steps []step) {
+	for i := range steps {
+		s := &steps[i]
+		s.from = len(t.input)
 		t.command()
-		ours := t.settle()
-		if t.trace {
-			fmt.Printf("%s\n  %s\n", strings.Join(t.said[from:], ", "), strings.Join(ours, "\n  "))
-		}
-		if uint64(len(ours)) != t.n {
-			return fmt.Errorf("step %d: the core says %q", step, ours)
-		}
-		for i, line := range ours {
-			if theirs := t.etcd.show(uint64(i + 1)); line != theirs {
-				return fmt.Errorf("step %d: after %s\n  etcd %s\n  ours %s", step,
-					strings.Join(t.said[from:], ", "), theirs, line)
-			}
-		}
+		t.settle()
+		s.to = len(t.input)
+		t.each(func(id uint64) { s.state += t.etcd.show(id) + "\n" })
 	}
-	return nil
 }
 
-func one(core string, seed int64, steps int, trace bool) error {
-	program := exec.Command(core)
-	program.Stderr = os.Stderr
-	input, err := program.StdinPipe()
-	must(err)
-	output, err := program.StdoutPipe()
-	must(err)
-	must(program.Start())
-	t := &trial{rng: rand.New(rand.NewSource(seed)), input: input, lines: bufio.NewScanner(output),
-		trace: trace}
+func one(core string, seed int64, count int, trace bool) error {
+	t := &trial{rng: rand.New(rand.NewSource(seed))}
 	t.n = []uint64{1, 2, 3, 3, 3, 4, 5, 5}[t.rng.Intn(8)]
-	fmt.Fprintln(input, "nodes", t.n)
+	t.input = fmt.Appendln(nil, "nodes", t.n)
 	t.etcd = newEtcd(t.n)
-	err = t.run(steps)
-	input.Close()
-	if end := program.Wait(); err == nil {
-		err = end
+	steps := make([]step, count)
+	t.play(steps)
+	program := exec.Command(core)
+	program.Stdin, program.Stderr = bytes.NewReader(t.input), os.Stderr
+	output, err := program.Output()
+	ours, rest := "", string(output)
+	for i, s := range steps {
+		ours, rest, _ = strings.Cut(rest, ".\n")
+		if trace {
+			fmt.Printf("%s%s\n", t.input[s.from:s.to], ours)
+		}
+		if ours != s.state {
+			return fmt.Errorf("step %d: after\n%setcd:\n%sours (error: %v):\n%s", i, t.input[s.from:s.to],
+				s.state, err, ours)
+		}
 	}
 	return err
 }
@@ -221,6 +201,7 @@ func main() {
 	steps := flag.Int("steps", 300, "commands of a run")
 	trace := flag.Bool("trace", false, "tell each command and what became of it")
 	flag.Parse()
+	debug.SetGCPercent(1000) // little lives long
 	failed := int64(0)
 	for s := *seed; s < *seed+*seeds; s++ {
 		if err := one(flag.Arg(0), s, *steps, *trace); err != nil {
@@ -228,6 +209,7 @@ func main() {
 			failed++
 		}
 	}
+	fmt.Printf("%d commands\n", *seeds*int64(*steps))
 	fmt.Printf("%d passed, %d failed\n", *seeds-failed, failed)
 	if failed > 0 {
 		os.Exit(1)

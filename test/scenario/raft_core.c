@@ -1,13 +1,14 @@
 /* Several cores of lib/raft that do what standard input says, for oracle.go to compare.
  *
  *   nodes N           tick N TIMES     campaign N        propose N TEXT     transfer N TO
- *   cut A B           join A B         crash N           start N            run
+ *   cut A B           join A B         crash N           start N            run     show
  *
- * "run" delivers messages until there are none, and answers with a line for each node and ".". */
+ * "run" delivers messages until there are none; "show" prints a line for each node and ".". */
 #include "raft_cluster.h"
 #include "raft/internal.h"
 
 #define ROUNDS_MAX 10000
+#define FNV_PRIME 1099511628211u
 
 static struct node *core_node(struct cluster *c, uint64_t id)
 {
@@ -52,11 +53,11 @@ static void core_propose(struct node *n, const char *text)
     (void)node_step(n, &ev);
 }
 
-/* FNV-1a, as oracle.go has it. */
+/* FNV-1a, as etcd.go has it. */
 static uint64_t core_hash(uint64_t h, const void *p, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        h = (h ^ ((const uint8_t *)p)[i]) * 1099511628211u;
+        h = (h ^ ((const uint8_t *)p)[i]) * FNV_PRIME;
     return h;
 }
 
@@ -64,7 +65,6 @@ static void core_show(const struct node *n)
 {
     struct wk_raft_status st;
     uint64_t h = 14695981039346656037u;
-    char term[24];
 
     if (!n->r) {
         printf("%" PRIu64 " down\n", n->id);
@@ -73,8 +73,7 @@ static void core_show(const struct node *n)
     wk_raft_status(n->r, &st);
     for (uint64_t i = n->d.first; i <= n->d.last; i++) {
         const wkim_slice s = wk_blob_slice(n->d.log[i].data);
-        snprintf(term, sizeof(term), "/%" PRIu64 ":", n->d.log[i].term);
-        h = core_hash(core_hash(h, term, strlen(term)), s.p, s.n);
+        h = core_hash((h ^ n->d.log[i].term << 8) * FNV_PRIME, s.p, s.n);
     }
     printf("%" PRIu64 " %s term %" PRIu64 " vote %" PRIu64 " leader %" PRIu64 " commit %" PRIu64
            " last %" PRIu64 " log %016" PRIx64, n->id, role_names[st.role], st.term, st.vote,
@@ -99,11 +98,14 @@ static void core_run(struct cluster *c)
         printf("%.*s%s\n", (int)c->out.n, (const char *)c->out.p,
                c->n_queue ? "messages never end" : "");
     wk_buf_clear(&c->out);
+}
+
+static void core_show_all(const struct cluster *c)
+{
     for (uint64_t i = 1; i <= NODES_MAX; i++)
         if (c->node[i].exists)
             core_show(&c->node[i]);
     puts(".");
-    fflush(stdout);
 }
 
 static void core_do(struct cluster *c, const char *what, uint64_t a, const char *rest)
@@ -113,6 +115,8 @@ static void core_do(struct cluster *c, const char *what, uint64_t a, const char 
 
     if (strcmp(what, "run") == 0) {
         core_run(c);
+    } else if (strcmp(what, "show") == 0) {
+        core_show_all(c);
     } else if (strcmp(what, "nodes") == 0) {
         core_nodes(c, a);
     } else if (strcmp(what, "tick") == 0) {

@@ -282,7 +282,19 @@ sim: $(SIMS) $(B)/test/unit/wal/test_crash_points ## simulator: SEED=first (draw
 .PHONY: oracle
 oracle: $(B)/test/scenario/raft_core ## the Raft core does what that of etcd does (Go; SEED=first, SEEDS=how many)
 	$(call install_deps,$(DEPS_SDK))
-	@cd test/oracle && go run . -seed $(if $(filter fresh,$(SEED)),1,$(SEED)) -seeds $(or $(SEEDS),50) $(abspath $<)
+	@cd test/oracle && go run . -seed $(if $(filter fresh,$(SEED)),1,$(SEED)) -seeds $(or $(SEEDS),3334) $(abspath $<)
+
+.PHONY: model linear
+model: $(B)/test/sim/sim ## TLC checks the TLA+ model of a slot, and traces of the simulator against it (SEED, SEEDS, PARTS)
+	$(call install_deps,$(DEPS_TEST) python3-pip $(if $(shell command -v java),,default-jre-headless))
+	@CC="$(CC)" CFLAGS='$(filter-out -MMD -MP,$(CFLAGS_ALL))' LIBS="$(LDFLAGS_ALL) $(LIB_LIBS)" \
+	  python3 test/model/model.py $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(if $(SEEDS),--seeds $(SEEDS)) $(B) $(PARTS)
+
+linear: ROUNDS = 10
+linear: server ## porcupine checks what clients of three failing servers see (root, Go; ROUNDS, SEED, FAULTS)
+	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK) iproute2)
+	@cd test/linear && go test -vet=off . && go build -o $(abspath $(B))/linear/check .
+	@sh test/network.sh python3 test/linear/linear.py --rounds $(ROUNDS) $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(B)/linear/check $(FAULTS)
 
 .PHONY: mutants
 mutants: $(SIMS) $(B)/test/scenario/test_raft_scenario $(B)/test/unit/im/holder/test_delivery ## planted faults are found (SEEDS, MUTANTS="name ...")

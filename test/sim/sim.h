@@ -89,6 +89,12 @@ struct sim_group {
     } waits[16];
 };
 
+struct sim_seen { /* of group 0, when sim_model.c last looked */
+    uint64_t term, vote, commit, applied;
+    uint8_t role;
+    bool installing;
+};
+
 struct sim_node {
     struct sim *sim;
     uint64_t id; /* 1.. */
@@ -102,6 +108,7 @@ struct sim_node {
     bool writing;
     struct sim_item *queue, **queue_end, *round;
     struct sim_group *groups;
+    struct sim_seen seen;
 };
 
 struct sim_entry_id { /* first sight of an entry (index, term): content and predecessor are fixed */
@@ -125,7 +132,7 @@ struct sim_options {
     uint64_t seed;
     unsigned nodes, groups;
     uint64_t steps;
-    bool trace;
+    bool trace, model;
 };
 
 /* Drawn from the seed: which faults, how often, which limits. */
@@ -210,6 +217,12 @@ void sim_check_restart(struct sim_node *n, uint32_t group, const struct wk_wal_g
 void sim_check_read(struct sim_node *n, uint32_t group, const struct wk_raft_read_state *r);
 void sim_check_vote(struct sim_node *n, uint32_t group, const struct wk_raft_msg *m);
 void sim_check_free(struct sim *s);
+
+/* sim_model.c */
+void sim_model_start(struct sim_node *n, uint32_t group);
+void sim_model_step(struct sim_node *n, uint32_t group); /* before the update is taken */
+void sim_model_batch(struct sim_node *n, const struct sim_item *it, bool durable);
+void sim_model_send(struct sim_node *n, uint32_t group, const struct wk_raft_msg *m);
 
 /* sim_fault.c */
 void sim_fault(struct sim *s);

@@ -1,5 +1,5 @@
 /* sim --seed S [--seeds N] [--nodes 3..7] [--groups 1..64] [--steps N] [--twice] [--trace]
- *     [--first]
+ *     [--first] [--model]
  * sim --scenario NAME|all
  * One line per failing seed; a single seed prints its state hash.  --twice runs every seed two
  * times and compares the hashes.  --first ends with the first seed that fails. */
@@ -119,14 +119,16 @@ int main(int argc, char **argv)
         else if (strcmp(a, "--scenario") == 0)
             return sim_scenarios(v) != 0;
         else if (strcmp(a, "--twice") == 0 || strcmp(a, "--trace") == 0 ||
-                 strcmp(a, "--first") == 0) {
+                 strcmp(a, "--first") == 0 || strcmp(a, "--model") == 0) {
             i--;
             first = first || a[2] == 'f';
             twice = twice || a[3] == 'w';
             opt.trace = opt.trace || a[4] == 'a';
+            opt.model = opt.model || a[2] == 'm';
         } else {
             fprintf(stderr, "usage: sim [--seed S] [--seeds N] [--nodes 3..7] [--groups 1..64] "
-                            "[--steps N] [--twice] [--trace] [--first] | --scenario NAME|all\n");
+                            "[--steps N] [--twice] [--trace] [--first] [--model] | "
+                            "--scenario NAME|all\n");
             return 2;
         }
     }

@@ -162,10 +162,12 @@ static void item_done(struct sim_node *n, struct sim_item *it)
     const uint32_t k = it->batch.n_entries;
 
     sim_check_durable(n, it);
+    sim_model_batch(n, it, true);
     for (struct sim_frame *f = it->frames; f; f = f->next) {
         struct wk_raft_msg m;
         if (wk_raft_msg_decode(&m, wk_slice(f->p, f->n)) == WKIM_OK) {
             sim_check_vote(n, it->group, &m);
+            sim_model_send(n, it->group, &m);
             wk_raft_msg_fini(&m);
         }
         frame_send(s, f);
@@ -238,6 +240,7 @@ static void update_persist(struct sim_node *n, uint32_t group, const struct wk_r
                                       .entries = e,
                                       .n_entries = rd->n_entries};
     sim_check_entries(n, group, rd->entries, rd->n_entries, 0);
+    sim_model_batch(n, it, false);
     sim_submit(n, it);
 }
 
@@ -262,6 +265,7 @@ static void update(struct sim_node *n, uint32_t group)
             continue;
         }
         sim_check_vote(n, group, &rd.msgs[i]);
+        sim_model_send(n, group, &rd.msgs[i]);
         frame_send(n->sim, f);
         free(f);
     }
@@ -287,6 +291,7 @@ int sim_node_step(struct sim_node *n, uint32_t group, const struct wk_raft_event
     if (!g->raft)
         return WKIM_ESTOPPED;
     const int rc = wk_raft_step(g->raft, ev);
+    sim_model_step(n, group);
     if (wk_raft_fault(g->raft))
         sim_fail(n->sim, "node %llu group %u: core stopped: %s", U(n->id), group,
                  wk_raft_fault(g->raft));
@@ -423,6 +428,7 @@ static bool group_start(struct sim_node *n, uint32_t group)
     g->pull.resetting = g->pull.superseded = false;
     if (wk_raft_new(&g->raft, &opt, &err) != WKIM_OK)
         sim_fail(n->sim, "node %llu group %u does not start: %s", U(n->id), group, err.text);
+    sim_model_start(n, group);
     return true;
 }
 

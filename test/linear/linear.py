@@ -1,0 +1,163 @@
+#!/usr/bin/env python3
+"""Records what clients of three real servers see under faults, and has CHECK (check.go) judge it."""
+import argparse
+import json
+import os
+import pathlib
+import random
+import subprocess
+import sys
+import threading
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "nemesis"))
+import nemesis  # noqa: E402
+from nemesis import faults, people, srv  # noqa: E402
+import wkproto  # noqa: E402
+
+CHANNELS, GROUP, PAGE = ["room%d" % i for i in range(6)], 2, 5
+WRITERS, READERS = 6, 9
+ANSWER_S, PROGRESS_S, PAUSE_S = 1, 90, 0.05
+FAULTS = "kill cut_off freeze mute kill_all deaf stop bridge kill_majority flapping".split()
+
+
+class Client(threading.Thread):
+    """One operation after the other.  `turn` says which node it asks."""
+
+    def __init__(self, index, nodes, seed):
+        super().__init__(daemon=True)
+        self.index, self.turn, self.uid, self.nodes = index, index, "u%d" % index, nodes
+        self.rng, self.history = random.Random("%d %d" % (seed, index)), []
+        self.ending, self.connection = threading.Event(), None
+
+    def node(self):
+        nodes = list(self.nodes)
+        return nodes[self.turn % len(nodes)]
+
+    def run(self):
+        while not self.ending.wait(self.rng.random() * 2 * PAUSE_S):
+            self.operate(self.rng.choice(CHANNELS))
+
+    def record(self, channel, call, answered, **what):
+        self.history.append({"client": self.index, "channel": channel, "call": call,
+                             "return": time.monotonic_ns() if answered else 0, **what})
+
+
+class Reader(Client):
+    def operate(self, channel, limit=PAGE, wait=ANSWER_S):
+        call = time.monotonic_ns()
+        answer = people.ask(self.node(), "/channel/messagesync", {
+            "login_uid": self.uid, "channel_id": channel, "channel_type": GROUP, "limit": limit}, wait)
+        if answer is not None:
+            self.record(channel, call, True, limit=limit,
+                        read=[{"seq": m["message_seq"], "no": m["client_msg_no"]} for m in answer["messages"]])
+        return answer is not None
+
+
+class Writer(Client):
+    def operate(self, channel):
+        number = "%s-%d" % (self.uid, len(self.history))
+        self.send(channel, number)
+        if self.rng.random() < 0.05:
+            self.move()
+            self.send(channel, number)
+
+    def move(self):
+        if self.connection:
+            self.connection.close()
+        self.connection, self.turn = None, self.turn + 1
+
+    def attempt(self, channel, number):
+        """The sequence number, or 0."""
+        try:
+            if not self.connection:
+                self.connection = wkproto.Client(self.node().tcp, self.uid)
+                if not self.connection.wait("CONNACK", ANSWER_S, reasonCode=1):
+                    return 0
+            ack = self.connection.say(channel, GROUP, number, ANSWER_S, number=number)
+        except OSError:
+            return 0
+        return ack["messageSeq"] if ack and ack["reasonCode"] == 1 else 0
+
+    def send(self, channel, number):
+        call = time.monotonic_ns()
+        while not (seq := self.attempt(channel, number)) and not self.ending.wait(PAUSE_S):
+            self.move()
+        self.record(channel, call, seq, send={"seq": seq, "no": number})
+
+
+def until(what, holds):
+    def check():
+        assert holds(), "not within %d s: %s" % (PROGRESS_S, what)
+    srv.eventually(check, PROGRESS_S)
+
+
+def progress(clients):
+    goals = {c: len(c.history) + 10 for c in clients}
+    until("every client is served", lambda: all(len(c.history) >= n for c, n in goals.items()))
+
+
+def play(field, opt):
+    """The history."""
+    field.cluster.start()
+    clients = [(Writer if i < WRITERS else Reader)(i, field.nodes, opt.seed) for i in range(WRITERS + READERS)]
+    for channel in CHANNELS:
+        group = {"channel_id": channel, "channel_type": GROUP, "subscribers": [c.uid for c in clients]}
+        until("a group is made", lambda: people.ask(field.nodes[0], "/channel", group))
+    for client in clients:
+        client.start()
+    progress(clients)
+    for i in range(opt.rounds):
+        name = opt.faults[i % len(opt.faults)]
+        for _ in faults.FAULTS[name](field):
+            time.sleep(field.rng.choice((2, 5, 8)))
+        field.cluster.wait()
+        progress(clients)
+        print("%-13s %d operations so far" % (name, sum(len(c.history) for c in clients)), flush=True)
+    for client in clients:
+        client.ending.set()
+        client.join()
+    for reader in clients[-len(field.nodes):]:
+        for channel in CHANNELS:
+            until("the last read", lambda: reader.operate(channel, 1000, PROGRESS_S))
+    return [op for c in clients for op in c.history]
+
+
+def judge(check, name, history):
+    path = check.parent / name
+    path.write_text("".join(json.dumps(op) + "\n" for op in history))
+    return subprocess.run([check, path], stdout=subprocess.PIPE, text=True, check=False)
+
+
+def with_stale_read(history):
+    """One channel, whose first read is answered once more after everything else."""
+    own = [op for op in history if op["channel"] == CHANNELS[0]]
+    first = min((op for op in own if "read" in op), key=lambda op: op["return"])
+    return own + [{**first, "call": time.monotonic_ns(), "return": time.monotonic_ns()}]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--rounds", type=int, default=len(FAULTS))
+    parser.add_argument("--seed", type=int, default=int.from_bytes(os.urandom(3), "big"))
+    parser.add_argument("check", type=pathlib.Path, metavar="CHECK")
+    parser.add_argument("faults", nargs="*", default=FAULTS, metavar="FAULT", help="taken in turn")
+    opt = parser.parse_args()
+    print("seed %d" % opt.seed, flush=True)
+    field, verdict = nemesis.Field(opt.seed), None
+    try:
+        history = play(field, opt)
+        verdict = judge(opt.check, "history.jsonl", history)
+    finally:
+        if not verdict or verdict.returncode:
+            field.keep()
+        field.cluster.close()
+        field.network.close()
+    if "Illegal" not in judge(opt.check, "planted.jsonl", with_stale_read(history)).stdout:
+        sys.exit("a planted stale read was accepted")
+    print(verdict.stdout, end="")
+    return verdict.returncode
+
+
+if __name__ == "__main__":
+    sys.exit(main())

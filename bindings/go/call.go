@@ -5,7 +5,10 @@ import "C"
 
 import (
 	"context"
+	"math"
+	"strings"
 	"sync"
+	"unsafe"
 )
 
 // A tag is the number of a pending call times chunkMessages, plus the place of a message in it.
@@ -131,27 +134,29 @@ func (c *calls) end() {
 // starter begins a call of the library that answers into this queue with this tag.
 type starter func(*C.wkim_queue, C.uint64_t) C.wkim_error
 
-// ask begins a call and waits until p has its answer.  A call whose context ends is not waited for
-// any more; the node may still do it.
-func (n *Node) ask(ctx context.Context, p *pending, begin starter) error {
+// begin starts a call whose one answer goes to p.
+func (n *Node) begin(ctx context.Context, p *pending, start starter) error {
 	if err := n.enter(ctx); err != nil {
 		return err
 	}
+	defer n.leave()
 	n.calls.add(p, 1)
-	err := failure(begin(n.calls.queue.c, p.tag))
-	n.leave()
+	err := failure(start(n.calls.queue.c, p.tag))
 	if err != nil {
 		n.calls.remove(p)
-		return err
 	}
-	return n.calls.wait(ctx, p)
+	return err
 }
 
-// call makes a call of the library and reads its answer.
+// call makes a call of the library and reads its answer.  A call whose context ends is not waited
+// for any more; the node may still do it.
 func call[T any](ctx context.Context, n *Node, begin starter, read func(*C.wkim_reply) T) (out T, err error) {
 	p := newPending()
 	defer p.release()
-	if err := n.ask(ctx, p, begin); err != nil {
+	if err := n.begin(ctx, p, begin); err != nil {
+		return out, err
+	}
+	if err := n.calls.wait(ctx, p); err != nil {
 		return out, err
 	}
 	defer C.wkim_reply_free(p.reply)
@@ -162,3 +167,53 @@ func call[T any](ctx context.Context, n *Node, begin starter, read func(*C.wkim_
 }
 
 func nothing(*C.wkim_reply) struct{} { return struct{}{} }
+
+// each makes the reader of a list from that of one element.
+func each[T any](read func(*C.wkim_reply, C.size_t) T) func(*C.wkim_reply) []T {
+	return func(r *C.wkim_reply) []T {
+		all := make([]T, C.wkim_reply_count(r))
+		for i := range all {
+			all[i] = read(r, C.size_t(i))
+		}
+		return all
+	}
+}
+
+// paged is a call that answers with at most limit elements and the cursor of the next ones.
+func paged[T any](ctx context.Context, n *Node, limit int, begin starter,
+	read func(*C.wkim_reply, C.size_t) T) (page []T, next string, err error) {
+	if limit < 0 || limit > math.MaxInt32 {
+		return nil, "", invalid("limit is %d: it must be from 0 to %d", limit, math.MaxInt32)
+	}
+	page, err = call(ctx, n, begin, func(r *C.wkim_reply) []T {
+		if p := C.wkim_reply_page(r); p != nil {
+			next = text(p.cursor)
+		}
+		return each(read)(r)
+	})
+	return page, next, err
+}
+
+// direct makes a call of the library that answers at once; it gets the texts as strings of C.
+func (n *Node) direct(ctx context.Context, do func([]*C.char) C.wkim_error, texts ...string) error {
+	c, err := terminated(texts...)
+	if err != nil {
+		return err
+	}
+	if err := n.enter(ctx); err != nil {
+		return err
+	}
+	defer n.leave()
+	return failure(do(c))
+}
+
+// terminated gives strings of C in Go's memory, for calls that do not keep them.
+func terminated(texts ...string) (all []*C.char, err error) {
+	for _, s := range texts {
+		if strings.Contains(s, "\x00") {
+			return nil, invalid("%q holds a NUL character: remove it", s)
+		}
+		all = append(all, (*C.char)(unsafe.Pointer(&append([]byte(s), 0)[0])))
+	}
+	return all, nil
+}

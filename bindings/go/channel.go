@@ -23,8 +23,11 @@ type Channel struct {
 	Type ChannelType
 }
 
+// Person is the conversation with uid.
 func Person(uid string) Channel { return Channel{uid, PersonType} }
-func Group(id string) Channel   { return Channel{id, GroupType} }
+
+// Group is the group with this id.
+func Group(id string) Channel { return Channel{id, GroupType} }
 
 // Flags of channels.
 const (
@@ -44,7 +47,7 @@ func (n *Node) SetChannel(ctx context.Context, c Channel, flags uint32) error {
 }
 
 // List is one of the three lists of a channel.
-type List int
+type List int32
 
 const (
 	Subscribers List = C.WKIM_LIST_SUBSCRIBER
@@ -87,27 +90,28 @@ type Member struct {
 // Members gives one page of a list by rising uid.  next is `after` of the page behind it, empty at the
 // end.  limit 0: as many as fit into an answer.
 func (n *Node) Members(ctx context.Context, c Channel, of List, after string, limit int) (page []Member, next string, err error) {
-	page, err = call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
+	return paged(ctx, n, limit, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
 		return C.native_members(n.c, C.int(of), c.ID, C.uint8_t(c.Type), after, C.uint32_t(limit), q, tag)
-	}, func(r *C.wkim_reply) []Member {
-		all := make([]Member, C.wkim_reply_count(r))
-		for i := range all {
-			m := C.wkim_reply_member(r, C.size_t(i))
-			all[i] = Member{text(m.uid), time.UnixMilli(int64(m.created_ms))}
-		}
-		if p := C.wkim_reply_page(r); p != nil {
-			next = text(p.cursor)
-		}
-		return all
+	}, func(r *C.wkim_reply, i C.size_t) Member {
+		m := C.wkim_reply_member(r, i)
+		return Member{text(m.uid), time.UnixMilli(int64(m.created_ms))}
 	})
-	return page, next, err
 }
 
-// SetToken gives uid the token with which its devices of this flag (0: app, 1: web, 2: pc) log in.
-// The configuration tokenAuthOn makes tokens needed.
-func (n *Node) SetToken(ctx context.Context, uid, token string, device uint8) error {
-	_, err := call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
-		return C.native_token_set(n.c, uid, token, C.uint8_t(device), C.WKIM_DEVICE_SLAVE, q, tag)
-	}, nothing)
-	return err
+// IsMember says whether uid is on a list of the channel.
+func (n *Node) IsMember(ctx context.Context, c Channel, of List, uid string) (bool, error) {
+	return call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
+		return C.native_is_member(n.c, C.int(of), c.ID, C.uint8_t(c.Type), uid, q, tag)
+	}, func(r *C.wkim_reply) bool { return C.wkim_reply_count(r) > 0 })
+}
+
+// Channels gives one page of the channels that were made, in no order.  cursor is empty at first, then
+// `next` of the page before, which is empty at the end.  limit 0: 100; at most 1000.
+func (n *Node) Channels(ctx context.Context, cursor string, limit int) (page []Channel, next string, err error) {
+	return paged(ctx, n, limit, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
+		return C.native_channels(n.c, cursor, C.uint32_t(limit), q, tag)
+	}, func(r *C.wkim_reply, i C.size_t) Channel {
+		c := C.wkim_reply_channel(r, i)
+		return Channel{text(c.stored_id), ChannelType(c.channel_type)}
+	})
 }

@@ -35,7 +35,7 @@ const (
 func (c Code) Error() string { return C.GoString(C.wkim_strerror(C.int(c))) }
 
 // Reason says why something was refused, as clients are told: errors.Is(err, wkim.ReasonBan).
-type Reason int
+type Reason uint8
 
 const (
 	ReasonUnknown         Reason = C.WKIM_REASON_UNKNOWN

@@ -97,11 +97,11 @@ func (n *Node) Events(ctx context.Context) <-chan any {
 	return read(ctx, n, func(event any) (any, bool) { return event, true })
 }
 
-// Messages are those of Events that are written to this uid or channel; to "": all messages.
+// Messages are those of Events that others write to this uid or channel; to "": all messages.
 func (n *Node) Messages(ctx context.Context, to string) <-chan *Message {
 	return read(ctx, n, func(event any) (*Message, bool) {
 		m, ok := event.(*Message)
-		return m, ok && (to == "" || m.To.ID == to)
+		return m, ok && (to == "" || m.To.ID == to && m.From != to)
 	})
 }
 

@@ -2,6 +2,7 @@ package wkim_test
 
 import (
 	"context"
+	"crypto/subtle"
 	"fmt"
 	"log"
 	"os"
@@ -11,10 +12,11 @@ import (
 )
 
 // begin starts a node in a folder that goes away.
-func begin(ctx context.Context, config map[string]string) (node *wkim.Node, end func()) {
+func begin(ctx context.Context, o wkim.Options) (node *wkim.Node, end func()) {
 	dir, err := os.MkdirTemp("", "wkim")
 	check(err)
-	node, err = wkim.Start(ctx, wkim.Options{DataDir: dir, Config: config})
+	o.DataDir = dir
+	node, err = wkim.Start(ctx, o)
 	check(err)
 	return node, func() {
 		check(node.Close())
@@ -28,11 +30,38 @@ func check(err error) {
 	}
 }
 
+// A node inside a program, with ports for apps and browsers.  dial plays an app; reason 1 is success.
+func Example_embed() {
+	dir, err := os.MkdirTemp("", "wkim")
+	check(err)
+	defer os.RemoveAll(dir)
+	node, err := wkim.Start(context.Background(), wkim.Options{DataDir: dir,
+		Listen: []string{"tcp://127.0.0.1:0", "ws://127.0.0.1:0"}})
+	check(err)
+	defer node.Close()
+	fmt.Println("alice logs in: reason", dial(node).login("alice", ""))
+	// Output: alice logs in: reason 1
+}
+
+// Send one message, then several at once.
+func Example_send() {
+	ctx := context.Background()
+	node, end := begin(ctx, wkim.Options{})
+	defer end()
+	parcel := wkim.Outgoing{From: "shop", To: wkim.Person("bob"), Payload: wkim.Text("Your parcel is on its way.")}
+	sent, err := node.Send(ctx, parcel)
+	check(err)
+	more, err := node.SendMany(ctx, []wkim.Outgoing{parcel, parcel})
+	check(err)
+	fmt.Println("stored as numbers", sent.Seq, more[0].Seq, more[1].Seq)
+	// Output: stored as numbers 1 2 3
+}
+
 // Hear of every message that anybody sends.
-func ExampleNode_Messages() {
+func Example_receive() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	node, end := begin(ctx, nil)
+	node, end := begin(ctx, wkim.Options{})
 	defer end()
 	messages := node.Messages(ctx, "")
 	_, err := node.Send(ctx, wkim.Outgoing{From: "alice", To: wkim.Person("bob"), Payload: wkim.Text("hello")})
@@ -43,9 +72,9 @@ func ExampleNode_Messages() {
 }
 
 // Read a history page by page, from the newest message back.
-func ExampleNode_History() {
+func Example_history() {
 	ctx := context.Background()
-	node, end := begin(ctx, nil)
+	node, end := begin(ctx, wkim.Options{})
 	defer end()
 	for _, text := range []string{"hello", "again", "bye"} {
 		_, err := node.Send(ctx, wkim.Outgoing{From: "alice", To: wkim.Person("bob"), Payload: wkim.Text(text)})
@@ -70,9 +99,9 @@ func ExampleNode_History() {
 }
 
 // Make a group and write to it.
-func ExampleNode_Add() {
+func Example_group() {
 	ctx := context.Background()
-	node, end := begin(ctx, nil)
+	node, end := begin(ctx, wkim.Options{})
 	defer end()
 	climbers := wkim.Group("climbers")
 	check(node.SetChannel(ctx, climbers, 0))
@@ -85,20 +114,99 @@ func ExampleNode_Add() {
 	// Output: message 1 went to alice and bob
 }
 
-// Let in only who has a token of yours.
-func ExampleNode_SetToken() {
-	ctx := context.Background()
-	node, end := begin(ctx, map[string]string{"tokenAuthOn": "true"})
+// Your program decides who may log in.
+func Example_authentication() {
+	tokens := map[string]string{"alice": "secret"}
+	node, end := begin(context.Background(), wkim.Options{Listen: []string{"tcp://127.0.0.1:0"},
+		OnLogin: func(ctx context.Context, l *wkim.Login) error {
+			token, known := tokens[l.UID] // or ask your database, with ctx
+			if !known || subtle.ConstantTimeCompare([]byte(token), []byte(l.Token)) != 1 {
+				return wkim.ReasonAuthFail
+			}
+			return nil
+		}})
 	defer end()
-	check(node.SetToken(ctx, "alice", "secret", 0))
+	fmt.Println("a guess: reason", dial(node).login("alice", "guess"))
+	fmt.Println("her token: reason", dial(node).login("alice", "secret"))
 	// Output:
+	// a guess: reason 2
+	// her token: reason 1
 }
 
-func ExampleNode_Metrics() {
-	node, end := begin(context.Background(), nil)
+// Refuse or change messages of clients before they are stored or delivered.
+func Example_moderation() {
+	ctx := context.Background()
+	node, end := begin(ctx, wkim.Options{Listen: []string{"tcp://127.0.0.1:0"},
+		OnSend: func(ctx context.Context, d *wkim.Draft) error {
+			switch text := d.Text(); {
+			case strings.Contains(text, "casino"):
+				return wkim.ReasonNotAllowSend
+			case strings.Contains(text, "darn"):
+				d.Payload = wkim.Text(strings.ReplaceAll(text, "darn", "****"))
+			}
+			return nil
+		}})
 	defer end()
-	text, err := node.Metrics(context.Background())
+	stored, alice := node.Messages(ctx, ""), dial(node)
+	alice.login("alice", "")
+	fmt.Println("reasons:", alice.say("bob", "to the casino"), alice.say("bob", "darn rain"))
+	fmt.Println("stored:", (<-stored).Text())
+	// Output:
+	// reasons: 11 1
+	// stored: **** rain
+}
+
+// Answer everything that is written to the user "robot".
+func Example_bot() {
+	ctx := context.Background()
+	node, end := begin(ctx, wkim.Options{Listen: []string{"tcp://127.0.0.1:0"}})
+	defer end()
+	questions := node.Messages(ctx, "robot")
+	go func() {
+		for m := range questions {
+			if _, err := node.Reply(ctx, m, wkim.Text("You said: "+m.Text())); err != nil {
+				log.Print(err)
+			}
+		}
+	}()
+	alice := dial(node)
+	alice.login("alice", "")
+	alice.say("robot", "hello")
+	fmt.Println(alice.hear())
+	// Output: You said: hello
+}
+
+// The figures of a node, as Prometheus reads them.
+func Example_metrics() {
+	ctx := context.Background()
+	node, end := begin(ctx, wkim.Options{})
+	defer end()
+	text, err := node.Metrics(ctx)
 	check(err)
 	fmt.Println(strings.HasPrefix(text, "# HELP "))
 	// Output: true
+}
+
+// Save a node while it runs, and start another one from the backup.
+func Example_backup() {
+	ctx := context.Background()
+	node, end := begin(ctx, wkim.Options{})
+	defer end()
+	dir, err := os.MkdirTemp("", "wkim")
+	check(err)
+	defer os.RemoveAll(dir)
+	_, err = node.Send(ctx, wkim.Outgoing{From: "alice", To: wkim.Person("bob"), Payload: wkim.Text("keep this")})
+	check(err)
+	_, err = node.Backup(ctx, dir+"/saved")
+	check(err)
+
+	_, err = wkim.Restore(ctx, dir+"/saved", dir+"/restored")
+	check(err)
+	restored, err := wkim.Start(ctx, wkim.Options{DataDir: dir + "/restored"})
+	check(err)
+	defer restored.Close()
+	messages, err := restored.History(ctx, wkim.Person("bob"), wkim.Range{As: "alice"})
+	check(err)
+	fmt.Println(messages[0].Text())
+	// Output: keep this
 }

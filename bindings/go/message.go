@@ -43,12 +43,18 @@ func Text(s string) []byte {
 }
 
 // Text is what a person typed; "" for pictures, commands and everything else.
-func (m *Message) Text() string {
-	var c content
-	if json.Unmarshal(m.Payload, &c) != nil || c.Type != 1 {
+func (m *Message) Text() string { return textOf(m.Payload) }
+
+// textOf reads keys as clients do.  A struct would also take "Content", and so let a sender show one text
+// to a moderator and another to the receivers.
+func textOf(payload []byte) (s string) {
+	var members map[string]json.RawMessage
+	var kind float64
+	if json.Unmarshal(payload, &members) != nil || json.Unmarshal(members["type"], &kind) != nil || kind != 1 ||
+		json.Unmarshal(members["content"], &s) != nil {
 		return ""
 	}
-	return c.Content
+	return s
 }
 
 // Reply answers where m was written; to a person as the one it was written to.
@@ -87,23 +93,20 @@ func (n *Node) History(ctx context.Context, c Channel, r Range) ([]*Message, err
 	if r.Forward {
 		q.pull_up = 1
 	}
-	return call(ctx, n, func(queue *C.wkim_queue, tag C.uint64_t) C.wkim_error {
+	page, _, err := paged(ctx, n, r.Limit, func(queue *C.wkim_queue, tag C.uint64_t) C.wkim_error {
 		return C.native_history(n.c, q, r.As, c.ID, queue, tag)
-	}, func(reply *C.wkim_reply) []*Message {
-		all := make([]*Message, C.wkim_reply_count(reply))
-		for i := range all {
-			all[i] = readMessage(C.wkim_reply_message(reply, C.size_t(i)))
-		}
-		return all
-	})
+	}, func(reply *C.wkim_reply, i C.size_t) *Message { return readMessage(C.wkim_reply_message(reply, i)) })
+	return page, err
 }
 
 func readMessage(m *C.wkim_message) *Message {
 	return &Message{ID: int64(m.message_id), Seq: uint64(m.message_seq), Time: time.UnixMilli(int64(m.timestamp_ms)),
 		From: text(m.from_uid), To: Channel{text(C.native_to(m)), ChannelType(m.channel_type)},
 		ClientMsgNo: text(m.client_msg_no), Topic: text(m.topic), Flags: uint8(m.flags),
-		Payload: C.GoBytes(unsafe.Pointer(m.payload.p), C.int(m.payload.n))}
+		Payload: copyOf(m.payload)}
 }
+
+func copyOf(s C.wkim_slice) []byte { return C.GoBytes(unsafe.Pointer(s.p), C.int(s.n)) }
 
 func text(s C.wkim_slice) string { return C.GoStringN((*C.char)(unsafe.Pointer(s.p)), C.int(s.n)) }
 

@@ -89,7 +89,7 @@ static inline wkim_error native_queue_new(wkim_queue **out)
 
 static inline wkim_error native_attach(wkim_node *n, int fd, const char *remote)
 {
-    return native_result(wkim_node_attach(n, fd, 0, remote, 0));
+    return native_result(wkim_node_attach(n, fd, 0, *remote ? remote : NULL, 0));
 }
 
 static inline wkim_error native_metrics(wkim_node *n, char **out)
@@ -217,6 +217,91 @@ static inline wkim_error native_token_set(wkim_node *n, _GoString_ uid, _GoStrin
 {
     return native_result(
         wkim_user_token_set(n, native_text(uid), native_text(token), device, level, q, tag));
+}
+
+static inline wkim_error native_listen(wkim_node *n, const char *address, const char *cert,
+                                       const char *key, uint16_t *port)
+{
+    const wkim_listen_options o = { .size = sizeof(o), .cert_file = cert, .key_file = key };
+
+    return native_result(wkim_node_listen(n, address, &o, port));
+}
+
+static inline wkim_error native_listen_reload(wkim_node *n)
+{
+    return native_result(wkim_node_listen_reload(n));
+}
+
+static inline wkim_error native_configure(wkim_node *n, const char *key, const char *value)
+{
+    return native_result(wkim_node_configure(n, key, value));
+}
+
+static inline wkim_error native_admit(wkim_node *n, wkim_queue *q, wkim_admit_options o)
+{
+    return native_result(wkim_node_admit(n, q, &o));
+}
+
+static inline wkim_error native_admit_accept(wkim_reply *r)
+{
+    return native_result(wkim_admit_accept(r));
+}
+
+static inline wkim_error native_admit_refuse(wkim_reply *r, int reason)
+{
+    return native_result(wkim_admit_refuse(r, reason));
+}
+
+static inline wkim_error native_admit_replace(wkim_reply *r, const uint8_t *payload, size_t n)
+{
+    return native_result(wkim_admit_replace(r, (wkim_slice){ payload, n }));
+}
+
+static inline wkim_error native_backup(wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag)
+{
+    return native_result(wkim_node_backup(n, dir, q, tag));
+}
+
+static inline wkim_error native_backup_check(const char *dir, wkim_backup *out)
+{
+    return native_result(wkim_backup_check(dir, out));
+}
+
+static inline wkim_error native_backup_restore(const char *dir, const char *data, wkim_backup *out)
+{
+    return native_result(wkim_backup_restore(dir, data, out));
+}
+
+static inline wkim_error native_channels(wkim_node *n, _GoString_ cursor, uint32_t limit,
+                                         wkim_queue *q, uint64_t tag)
+{
+    return native_result(wkim_channels(n, native_text(cursor), limit, q, tag));
+}
+
+static inline wkim_error native_users(wkim_node *n, _GoString_ cursor, uint32_t limit,
+                                      wkim_queue *q, uint64_t tag)
+{
+    return native_result(wkim_users(n, native_text(cursor), limit, q, tag));
+}
+
+static inline wkim_error native_is_member(wkim_node *n, int list, _GoString_ channel, uint8_t type,
+                                          _GoString_ uid, wkim_queue *q, uint64_t tag)
+{
+    return native_result(wkim_channel_list_has(n, list, native_text(channel), type,
+                                               native_text(uid), q, tag));
+}
+
+static inline wkim_error native_conversations(wkim_node *n, _GoString_ uid, wkim_queue *q,
+                                              uint64_t tag)
+{
+    const wkim_conversation_query c = { .size = sizeof(c), .uid = native_text(uid) };
+
+    return native_result(wkim_conversation_sync(n, &c, q, tag));
+}
+
+static inline wkim_error native_unread(wkim_node *n, _GoString_ uid, wkim_queue *q, uint64_t tag)
+{
+    return native_result(wkim_conversation_unread(n, native_text(uid), q, tag));
 }
 
 /* log.go */

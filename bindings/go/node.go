@@ -9,21 +9,38 @@ import "C"
 import (
 	"context"
 	"log"
-	"net"
 	"runtime/cgo"
+	"strings"
 	"sync"
-	"unsafe"
+	"time"
 )
 
 // Options of a node.  Only DataDir is needed.
 type Options struct {
+	// DataDir is the folder of all data; it is made if need be.
 	DataDir string
-	// Listen is where clients connect, as ":5100"; empty: nowhere, or where Serve is told.
-	Listen string
+	// Listen has the addresses at which clients connect, in the form that Node.Listen takes.
+	Listen []string
+	// CertFile and KeyFile are PEM files for tls:// and wss://; empty: tlsConfig and wssConfig of Config.
+	CertFile, KeyFile string
 	// Config has the keys of wk.yaml: {"tokenAuthOn": "true"}.
 	Config map[string]string
 	// Log gets warnings and errors; nil: the standard logger.
 	Log *log.Logger
+
+	// OnLogin and OnSend see each login and each message of a client before it counts.  They return nil
+	// to accept it, or a Reason (also one of your own, from 2 on) to refuse it.  The node's own rules
+	// still apply to what they accept.
+	//
+	// Each call has its own goroutine and may call the node.  Its context ends after AdmitTimeout or with
+	// the node; Close does not wait for it.  Any other error, a panic and a late answer are logged.
+	OnLogin func(context.Context, *Login) error
+	OnSend  func(context.Context, *Draft) error
+	// AdmitTimeout is how long OnLogin and OnSend may take; 0: 3 seconds.
+	AdmitTimeout time.Duration
+	// AdmitOnFailure accepts when a handler fails or is late.  Otherwise a message is then refused with
+	// ReasonSystemError, and a login is closed so that the client tries again.
+	AdmitOnFailure bool
 }
 
 // Node is a running node.  Its methods may be called by any goroutine.
@@ -33,6 +50,8 @@ type Node struct {
 	handle  cgo.Handle // of log, for the library
 	calls   calls
 	events  events
+	offers  *queue // nil without OnLogin and OnSend
+	ports   ports
 	tasks   sync.WaitGroup // goroutines that end before the node does
 	answers sync.WaitGroup
 
@@ -48,14 +67,17 @@ const stopMs, lookMs = 10000, 50
 
 // Start opens the data directory and returns when clients can be served.
 func Start(ctx context.Context, o Options) (*Node, error) {
-	n := &Node{log: o.Log, ended: make(chan struct{})}
+	if strings.TrimSpace(o.DataDir) == "" {
+		return nil, invalid(`Options.DataDir is empty: name a folder for the node's data, such as "data"`)
+	}
+	n := &Node{log: o.Log, ports: ports{certFile: o.CertFile, keyFile: o.KeyFile}, ended: make(chan struct{})}
 	if n.log == nil {
 		n.log = log.Default()
 	}
 	if err := n.create(o); err != nil {
 		return nil, err
 	}
-	if err := n.start(ctx, o.Listen); err != nil {
+	if err := n.start(ctx, o); err != nil {
 		n.Close()
 		return nil, err
 	}
@@ -68,13 +90,13 @@ func (n *Node) create(o Options) error {
 		return &Error{Code: Code(code), Text: Code(code).Error()}
 	}
 	defer C.wkim_config_free(config)
-	if err := set(config, "dataDir", o.DataDir); err != nil {
-		return err
-	}
 	for key, value := range o.Config {
 		if err := set(config, key, value); err != nil {
 			return err
 		}
+	}
+	if err := set(config, "dataDir", o.DataDir); err != nil {
+		return err
 	}
 	var err error
 	if n.calls.queue, err = newQueue(); err != nil {
@@ -101,13 +123,17 @@ func (n *Node) create(o Options) error {
 }
 
 func set(config *C.wkim_config, key, value string) error {
-	k, v := C.CString(key), C.CString(value)
-	defer C.free(unsafe.Pointer(k))
-	defer C.free(unsafe.Pointer(v))
-	return failure(C.native_config_set(config, k, v))
+	c, err := terminated(key, value)
+	if err != nil {
+		return err
+	}
+	return failure(C.native_config_set(config, c[0], c[1]))
 }
 
-func (n *Node) start(ctx context.Context, listen string) error {
+func (n *Node) start(ctx context.Context, o Options) error {
+	if err := n.admit(o); err != nil {
+		return err
+	}
 	if err := failure(C.native_node_start(n.c)); err != nil {
 		return err
 	}
@@ -120,21 +146,11 @@ func (n *Node) start(ctx context.Context, listen string) error {
 			return &Error{Code: Code(code), Text: "the node will not be ready: " + Code(code).Error()}
 		}
 	}
-	if listen == "" {
-		return nil
-	}
-	var config net.ListenConfig
-	l, err := config.Listen(ctx, "tcp", listen)
-	if err != nil {
-		return err
-	}
-	n.tasks.Add(1)
-	go func() {
-		defer n.tasks.Done()
-		if err := n.Serve(l); err != nil {
-			n.log.Printf("wkim: error: no more clients at %s: %v", listen, err)
+	for _, address := range o.Listen {
+		if _, err := n.Listen(ctx, address); err != nil {
+			return err
 		}
-	}()
+	}
 	return nil
 }
 
@@ -153,7 +169,8 @@ func (n *Node) enter(ctx context.Context) error {
 
 func (n *Node) leave() { n.life.RUnlock() }
 
-// Close ends the node and everything that waits for it.  What was acknowledged is on disk.
+// Close ends the node and everything that waits for it.  What was acknowledged is on disk.  Later
+// calls fail with ErrStopped; Close itself may be called again.
 func (n *Node) Close() error {
 	n.once.Do(func() {
 		n.life.Lock()
@@ -166,10 +183,16 @@ func (n *Node) Close() error {
 			n.err = &Error{Code: Code(code), Text: "the node did not stop in time"}
 		}
 		n.calls.queue.close()
+		if n.offers != nil {
+			n.offers.close() // only now, or AdmitOnFailure would accept for the handlers that this ends
+		}
 		n.answers.Wait()
 		n.calls.end()
 		n.calls.queue.free()
 		n.events.queue.free()
+		if n.offers != nil {
+			n.offers.free()
+		}
 		C.wkim_node_free(n.c)
 		n.handle.Delete()
 	})
@@ -188,4 +211,10 @@ func (n *Node) Metrics(ctx context.Context) (string, error) {
 	}
 	defer C.wkim_text_free(text)
 	return C.GoString(text), nil
+}
+
+// Configure changes a key while the node runs, such as limits.sendPerSecond; it is not saved.
+// ErrUnsupported: this key is read at the start only.
+func (n *Node) Configure(ctx context.Context, key, value string) error {
+	return n.direct(ctx, func(c []*C.char) C.wkim_error { return C.native_configure(n.c, c[0], c[1]) }, key, value)
 }

@@ -22,7 +22,7 @@ func TestClientsComeWriteAndGo(t *testing.T) {
 	ctx, node := start(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	go node.Serve(listener)
+	go node.Serve(ctx, listener)
 	events := node.Events(ctx)
 	client := exec.CommandContext(ctx, say, listener.Addr().String(), "alice", "bob", "hello")
 	must(t, client.Start())
@@ -42,13 +42,13 @@ func TestClientsComeWriteAndGo(t *testing.T) {
 	t.Error("alice did not go")
 }
 
-// The robot of README.md, made as the page says, talks with the published Go SDK (test/sdk/go/say).
+// The robot of README.md, made as the page says, talks with the published JavaScript and Go SDKs.
 func TestTheRobotOfTheReadmeAnswersAPublishedSDK(t *testing.T) {
 	say := os.Getenv("SAY")
 	if say == "" {
 		t.Skip("sh bindings/go/test.sh runs this one")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 90*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	page, err := os.ReadFile("README.md")
 	must(t, err)
@@ -58,12 +58,12 @@ func TestTheRobotOfTheReadmeAnswersAPublishedSDK(t *testing.T) {
 	}
 	clone, err := filepath.Abs("../..")
 	must(t, err)
-	edit := strings.Replace(regexp.MustCompile(`go mod edit .*`).FindString(string(page)), "CLONE", clone, 1)
+	commands := regexp.MustCompile("(?s)```sh\n(.*?)```").FindStringSubmatch(string(page))[1]
 
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "main.go"), program, 0o644))
-	build := exec.CommandContext(ctx, "sh", "-ec", "go mod init robot; "+edit+"; go build -o robot .")
-	build.Dir = dir
+	build := exec.CommandContext(ctx, "sh", "-ec", strings.Replace(commands, "CLONE", clone, 1))
+	build.Dir, build.Env = dir, append(os.Environ(), "GOEXPERIMENT=")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -73,7 +73,7 @@ func TestTheRobotOfTheReadmeAnswersAPublishedSDK(t *testing.T) {
 	defer robot.Wait()
 	defer robot.Process.Kill()
 	for {
-		conn, err := net.Dial("tcp", "127.0.0.1:5100")
+		conn, err := net.Dial("tcp", "127.0.0.1:5200")
 		if err == nil {
 			conn.Close()
 			break
@@ -81,7 +81,9 @@ func TestTheRobotOfTheReadmeAnswersAPublishedSDK(t *testing.T) {
 		must(t, ctx.Err())
 		time.Sleep(10 * time.Millisecond)
 	}
-	said, err := exec.CommandContext(ctx, say, "127.0.0.1:5100", "alice", "robot", "hello", "to the casino", "bye").CombinedOutput()
-	must(t, err)
-	same(t, string(said), "You said: hello\nWe do not talk about that here.\nYou said: bye\n")
+	said, err := exec.CommandContext(ctx, "node", "../../test/sdk/say.mjs", "ws://127.0.0.1:5200", "alice", "robot",
+		"hello", "to the casino", "bye").Output()
+	same(t, []any{string(said), err}, []any{"You said: hello\nrefused with reason 11\nYou said: bye\n", nil})
+	said, err = exec.CommandContext(ctx, say, "127.0.0.1:5100", "bob", "robot", "hello").CombinedOutput()
+	same(t, []any{string(said), err}, []any{"You said: hello\n", nil})
 }

@@ -50,19 +50,50 @@ func (m *Outgoing) row() C.native_row {
 
 // Send returns when the message is on disk.
 func (n *Node) Send(ctx context.Context, m Outgoing) (Sent, error) {
-	if err := m.check(); err != nil {
-		return Sent{}, err
+	var s Sending
+	s.begin(ctx, n, &m)
+	return s.Wait(ctx)
+}
+
+// Sending is a message under way.  One goroutine at a time uses it.
+type Sending struct {
+	node   *Node
+	p      *pending // nil: result is known
+	result Result
+}
+
+// SendAsync hands the message to the node and returns at once, so that one goroutine can have thousands
+// under way.  Messages of one channel are stored in the order of the calls.  Wait tells every error,
+// also ErrBusy when too many are under way.
+func (n *Node) SendAsync(ctx context.Context, m Outgoing) *Sending {
+	s := new(Sending)
+	s.begin(ctx, n, &m)
+	return s
+}
+
+func (s *Sending) begin(ctx context.Context, n *Node, m *Outgoing) {
+	if s.result.Err = m.check(); s.result.Err != nil {
+		return
 	}
 	p := newPending()
-	defer p.release()
 	p.results = p.one[:]
-	err := n.ask(ctx, p, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
+	s.result.Err = n.begin(ctx, p, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
 		return C.native_send(n.c, m.row(), m.From, m.To.ID, m.ClientMsgNo, m.Topic, first(m.Payload), q, tag)
 	})
-	if err != nil {
-		return Sent{}, err
+	if s.result.Err == nil {
+		s.node, s.p = n, p
 	}
-	return p.one[0].Sent, p.one[0].Err
+}
+
+// Wait returns when the message is on disk, has failed, or ctx has ended.  Later calls return the same.
+func (s *Sending) Wait(ctx context.Context) (Sent, error) {
+	if s.p != nil {
+		failRest(s.p.results, s.node.calls.wait(ctx, s.p))
+		s.result = s.p.one[0]
+		s.p.release()
+		s.p = nil
+	}
+	return s.result.Sent, s.result.Err
 }
 
 // SendMany has this many chunks under way; a chunk ends early when it has chunkBytes.

@@ -8,9 +8,13 @@ build=$root/build/go
 . ./env.sh
 export SAY="$build/say"
 (cd "$root/test/sdk/go" && go build -mod=readonly -o "$SAY" ./say)
-go vet .
+sh "$root/test/sdk/npm.sh"
+go vet . && (cd "$root/test/perf/overhead" && go vet sends.go) || exit 1
+# The full check of pointers that cross to C; before Go 1.21 it had another name.
+pointers=GOEXPERIMENT=cgocheck2
+case $(go env GOVERSION) in go1.19* | go1.20*) pointers=GODEBUG=cgocheck=2 ;; esac
 rc=0
-sh "$root/test/network.sh" go test -race -count=1 -timeout 120s -v "$@" . >"$build/log" 2>&1 || rc=$?
+sh "$root/test/network.sh" env "$pointers" go test -race -count=1 -timeout 300s -v "$@" . >"$build/log" 2>&1 || rc=$?
 grep -v '^=== RUN' "$build/log"
 if grep -q '^0 passed, 0 failed' "$build/log"; then exit 0; fi
 failed=$(grep -c '^--- FAIL' "$build/log" || true)

@@ -17,11 +17,16 @@ import (
 	"wkim"
 )
 
-func start(t *testing.T) (context.Context, *wkim.Node) {
+var anyPort = []string{"tcp://127.0.0.1:0"}
+
+func start(t *testing.T) (context.Context, *wkim.Node) { return startWith(t, wkim.Options{}) }
+
+func startWith(t *testing.T, o wkim.Options) (context.Context, *wkim.Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	t.Cleanup(cancel)
-	node, err := wkim.Start(ctx, wkim.Options{DataDir: t.TempDir()})
+	o.DataDir = t.TempDir()
+	node, err := wkim.Start(ctx, o)
 	must(t, err)
 	t.Cleanup(func() { must(t, node.Close()) })
 	return ctx, node
@@ -229,14 +234,16 @@ func TestMembersComeInPages(t *testing.T) {
 
 func TestCloseEndsEverything(t *testing.T) {
 	before := runtime.NumGoroutine()
-	ctx, node := start(t)
+	ctx, node := startWith(t, wkim.Options{OnLogin: func(context.Context, *wkim.Login) error { return nil }})
+	relayed, _ := net.Pipe()
+	must(t, node.Attach(ctx, relayed))
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	served := make(chan error, 1)
-	go func() { served <- node.Serve(listener) }()
-	client, err := net.Dial("tcp", listener.Addr().String())
-	must(t, err)
-	defer client.Close()
+	go func() { served <- node.Serve(ctx, listener) }()
+	carol := newClient(net.Dial("tcp", listener.Addr().String()))
+	defer carol.Close()
+	carol.login("carol", "")
 	events, unread := node.Events(ctx), node.Events(ctx)
 	ended := make(chan error, 20)
 	for i := 0; i < cap(ended); i++ {
@@ -269,15 +276,102 @@ func TestCloseEndsEverything(t *testing.T) {
 	}
 }
 
-func TestOnlySocketsAreAttached(t *testing.T) {
-	_, node := start(t)
-	ours, theirs := net.Pipe()
-	if err := node.Attach(ours); !errors.Is(err, wkim.ErrUnsupported) {
-		t.Error(err)
+func errorOf[T any](_ T, err error) error { return err }
+
+func TestCallsAfterCloseFail(t *testing.T) {
+	ctx, node := start(t)
+	hello := wkim.Outgoing{From: "alice", To: wkim.Person("bob")}
+	first := node.SendAsync(ctx, hello)
+	must(t, errorOf(node.Send(ctx, hello)))
+	must(t, node.Close())
+	for i := 0; i < 2; i++ {
+		sent, err := first.Wait(ctx)
+		same(t, []any{sent.Seq, err}, []any{1, nil})
 	}
-	if _, err := theirs.Write([]byte("x")); err == nil {
-		t.Error("the connection is still open")
+	conn, _ := net.Pipe()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	for _, err := range []error{errorOf(node.Send(ctx, hello)), errorOf(node.SendAsync(ctx, hello).Wait(ctx)),
+		errorOf(node.SendMany(ctx, []wkim.Outgoing{hello})), errorOf(node.Metrics(ctx)),
+		errorOf(node.Listen(ctx, anyPort[0])), errorOf(node.Backup(ctx, t.TempDir())), errorOf(node.Unread(ctx, "bob")),
+		node.Configure(ctx, "connIdleTime", "1m"), node.ReloadCertificates(ctx), node.Attach(ctx, conn),
+		node.Serve(ctx, listener)} {
+		is(t, err, wkim.ErrStopped)
 	}
+}
+
+func TestValuesThatCWouldMisreadAreRefused(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	ctx, node := start(t)
+	for word, err := range map[string]error{
+		"DataDir":      errorOf(wkim.Start(ctx, wkim.Options{})),
+		"NUL":          errorOf(wkim.Start(ctx, wkim.Options{DataDir: "\x00data"})),
+		"AdmitTimeout": errorOf(wkim.Start(ctx, wkim.Options{DataDir: t.TempDir(), AdmitTimeout: -1})),
+		"Expire":       errorOf(node.Send(ctx, wkim.Outgoing{To: wkim.Person("bob"), Expire: -time.Hour})),
+		"limit":        errorOf(node.History(ctx, wkim.Group("g"), wkim.Range{Limit: -1})),
+	} {
+		if !errors.Is(err, wkim.ErrInvalid) || !strings.Contains(err.Error(), word) {
+			t.Errorf("%s: %v", word, err)
+		}
+	}
+}
+
+func allPages[T any](ctx context.Context, t *testing.T, list func(context.Context, string, int) ([]T, string, error)) map[string]int {
+	seen := map[string]int{}
+	for cursor, more := "", true; more; more = cursor != "" {
+		page, next, err := list(ctx, cursor, 2)
+		must(t, err)
+		for _, one := range page {
+			seen[fmt.Sprint(one)]++
+		}
+		cursor = next
+	}
+	return seen
+}
+
+func TestChannelsUsersMembershipAndUnread(t *testing.T) {
+	ctx, node := start(t)
+	for _, name := range []string{"a", "b", "c"} {
+		must(t, node.SetChannel(ctx, wkim.Group(name), 0))
+		must(t, node.SetToken(ctx, name, "secret", 0))
+	}
+	same(t, allPages(ctx, t, node.Channels), "map[{a 2}:1 {b 2}:1 {c 2}:1]")
+	same(t, allPages(ctx, t, node.Users), "map[a:1 b:1 c:1]")
+	group := wkim.Group("a")
+	must(t, node.Add(ctx, group, wkim.Subscribers, "alice", "bob"))
+	for uid, want := range map[string]bool{"bob": true, "eve": false} {
+		got, err := node.IsMember(ctx, group, wkim.Subscribers, uid)
+		same(t, []any{got, err}, []any{want, nil})
+	}
+	hello := wkim.Outgoing{From: "alice", To: group, Flags: wkim.FlagRedDot}
+	must(t, errorOf(node.SendMany(ctx, []wkim.Outgoing{hello, hello})))
+	unread, err := node.Unread(ctx, "bob")
+	same(t, []any{unread, err}, []any{wkim.Unread{Messages: 2, Conversations: 1}, nil})
+	chats, err := node.Conversations(ctx, "bob")
+	must(t, err)
+	same(t, []any{len(chats), chats[0].Channel, chats[0].Unread, chats[0].LastSeq}, []any{1, group, 2, 2})
+}
+
+func TestLimitsChangeWhileTheNodeRuns(t *testing.T) {
+	ctx, node := start(t)
+	large := wkim.Outgoing{From: "alice", To: wkim.Person("bob"), Payload: make([]byte, 5000)}
+	must(t, errorOf(node.Send(ctx, large)))
+	must(t, node.Configure(ctx, "limits.maxPayload", "4096"))
+	is(t, errorOf(node.Send(ctx, large)), wkim.ErrTooBig)
+	is(t, node.Configure(ctx, "dataDir", "other"), wkim.ErrUnsupported)
+}
+
+func TestABackupIsCheckedAndOverwritesNothing(t *testing.T) {
+	ctx, node := start(t)
+	dir, data := t.TempDir(), t.TempDir()+"/data"
+	is(t, errorOf(wkim.CheckBackup(ctx, dir)), wkim.ErrNotFound)
+	made, err := node.Backup(ctx, dir)
+	must(t, err)
+	checked, err := wkim.CheckBackup(ctx, dir)
+	same(t, []any{checked, err, made.Slots > 0}, []any{made, nil, true})
+	is(t, errorOf(node.Backup(ctx, dir)), wkim.ErrExists)
+	must(t, errorOf(wkim.Restore(ctx, dir, data)))
+	is(t, errorOf(wkim.Restore(ctx, dir, data)), wkim.ErrExists)
 }
 
 func TestAStartEndsWithItsContext(t *testing.T) {
@@ -299,6 +393,17 @@ func (l lines) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+func (l lines) await(ctx context.Context, t *testing.T, pattern string) {
+	t.Helper()
+	for line := ""; !regexp.MustCompile(pattern).MatchString(line); {
+		select {
+		case line = <-l:
+		case <-ctx.Done():
+			t.Fatalf("the log lacks %s", pattern)
+		}
+	}
+}
+
 func TestTheLogGetsWarningsOfTheNode(t *testing.T) {
 	logged := make(lines, 100)
 	node, err := wkim.Start(context.Background(), wkim.Options{DataDir: t.TempDir(), Log: log.New(logged, "", 0),
@@ -307,7 +412,7 @@ func TestTheLogGetsWarningsOfTheNode(t *testing.T) {
 	defer node.Close()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
-	go node.Serve(listener)
+	go node.Serve(context.Background(), listener)
 	for i := 0; i < 2; i++ {
 		client, err := net.Dial("tcp", listener.Addr().String())
 		must(t, err)

@@ -15,7 +15,7 @@ NUMBERS = {"int": "c_int", "uint8_t": "c_uint8", "uint16_t": "c_uint16", "uint32
 # Bytes that need not be text.
 BYTES = {"payload", "json", "events"}
 # Dataclasses with methods written by hand in _extras.py.
-EXTRAS = {"Message"}
+EXTRAS = {"Message", "Offer"}
 
 HEAD = '''"""The C interface of libwkim, made from its headers by generate.py."""
 from __future__ import annotations

@@ -7,9 +7,7 @@ root=$(cd ../.. && pwd)
 SDK_BUILD="$root/build/test/sdk"
 export SDK_BUILD
 mkdir -p "$SDK_BUILD"
-if [ ! -d node_modules/easyjssdk ] || [ package-lock.json -nt node_modules/.package-lock.json ]; then
-    npm ci --loglevel=error
-fi
+sh npm.sh
 if [ ! -d "$SDK_BUILD/python/grpc" ] || [ requirements.txt -nt "$SDK_BUILD/python" ]; then
     rm -rf "$SDK_BUILD/python"
     python3 -m pip install --quiet --disable-pip-version-check --no-deps --target "$SDK_BUILD/python" \

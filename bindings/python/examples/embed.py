@@ -1,11 +1,12 @@
 """A node inside a program, without asyncio.  Ctrl-C ends it."""
-import signal
+import time
 
 import wkim.sync
 
 with wkim.sync.Node("data", {"tokenAuthOn": False}, listen="tcp://127.0.0.1:5100") as node:
     try:
         print("clients connect to", *node.addresses, flush=True)
-        signal.pause()
+        while True:
+            time.sleep(1)  # the rest of your program
     except KeyboardInterrupt:
         print("ending")

@@ -1,15 +1,19 @@
 """The package against a node in this process; ends with "N passed, N failed"."""
 import asyncio
+import faulthandler
 import gc
-import glob
+import logging.handlers
 import os
+import queue
 import re
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
 
 import wkim
@@ -17,11 +21,48 @@ import wkim.sync
 from wkim import codec
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+TESTS = os.path.join(HERE, "..", "..", "..", "test")
+EXAMPLES = os.path.join(HERE, "..", "examples")
 LIMIT = 60
+ANY_PORT, USUAL_PORT = "tcp://127.0.0.1:0", "tcp://127.0.0.1:5100"
+SUCCESS = wkim.Reason.SUCCESS
 
 
 def threads_of_process():
     return len(os.listdir("/proc/self/task"))
+
+
+class Client:
+    """An app, made of wkim.codec.  Its calls give the reason of the answer; None: the connection ended."""
+
+    def __init__(self, address, trust=None):
+        self.socket = socket.create_connection(("127.0.0.1", int(address.rpartition(":")[2])), LIMIT)
+        if trust:
+            self.socket = ssl.create_default_context(cafile=trust).wrap_socket(self.socket, server_hostname="127.0.0.1")
+        self.cipher, self.data, self.count = codec.Cipher(), b"", 0
+
+    def exchange(self, **fields):
+        self.socket.sendall(codec.encode(codec.Packet(**fields)))
+        while (found := codec.decode(self.data)) is None:
+            if not (more := self.socket.recv(65536)):
+                return None
+            self.data += more
+        self.data = self.data[found[1]:]
+        return found[0]
+
+    def login(self, uid, token=""):
+        answer = self.exchange(type=codec.PacketType.CONNECT, version=5, uid=uid, token=token, device_id="phone",
+                               key=self.cipher.client_key)
+        if answer and answer.reason == SUCCESS:
+            self.cipher.derive(answer.key, answer.salt)
+        return answer and answer.reason
+
+    def say(self, to, text):
+        self.count += 1
+        fields = dict(type=codec.PacketType.SEND, client_seq=self.count, client_msg_no=str(self.count), channel_id=to,
+                      channel_type=1, payload=self.cipher.seal(b'{"type":1,"content":"%s"}' % text.encode()))
+        answer = self.exchange(key=self.cipher.sign(codec.Packet(**fields)), **fields)
+        return answer and answer.reason
 
 
 class Folder(unittest.TestCase):
@@ -29,6 +70,16 @@ class Folder(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         self.addCleanup(folder.cleanup)
         self.data = folder.name
+
+    def client(self, *where):
+        client = Client(*where)
+        self.addCleanup(client.socket.close)
+        return client
+
+    def alice(self, *where):
+        client = self.client(*where)
+        self.assertEqual(client.login("alice"), SUCCESS)
+        return client
 
 
 class Asyncio(Folder):
@@ -115,35 +166,182 @@ class Asyncio(Folder):
             self.assertEqual(met.exception.code, wkim.ErrorCode.ESTOPPED)
         asyncio.run(main())
 
-    def test_a_client_speaks_the_protocol_with_encryption(self):
+    def test_events_can_be_read_again_after_a_loop_was_left(self):
         async def body(node):
-            host, port = node.addresses[0][len("tcp://"):].split(":")
-            reader, writer = await asyncio.open_connection(host, int(port))
-            data = b""
+            for text in "one", "two":
+                sending = asyncio.ensure_future(node.send("bob", text, from_uid="alice"))
+                async for event in node.events():
+                    break
+                self.assertEqual(event.message_id, (await sending).message_id)
+        self.run_on_node(body)
 
-            async def exchange(packet):
-                nonlocal data
-                writer.write(codec.encode(packet))
-                while (found := codec.decode(data)) is None:
-                    data += await reader.read(65536)
-                data = data[found[1]:]
-                return found[0]
-            cipher = codec.Cipher()
-            answer = await exchange(codec.Packet(type=codec.PacketType.CONNECT, version=5, uid="alice", device_id="d",
-                                                 key=cipher.client_key))
-            self.assertEqual((answer.type, answer.reason), (codec.PacketType.CONNACK, wkim.Reason.SUCCESS))
-            cipher.derive(answer.key, answer.salt)
-            fields = dict(type=codec.PacketType.SEND, client_seq=1, client_msg_no="1", channel_id="bob", channel_type=1,
-                          payload=cipher.seal(b"secret"))
-            answer = await exchange(codec.Packet(key=cipher.sign(codec.Packet(**fields)), **fields))
-            self.assertEqual((answer.type, answer.reason), (codec.PacketType.SENDACK, wkim.Reason.SUCCESS))
-            self.assertEqual([d.uid for d in await node.online(["alice", "bob"])], ["alice"])
-            self.assertEqual((await node.history("bob", login_uid="alice"))[0].payload, b"secret")
-            writer.close()
-        self.run_on_node(body, {"tokenAuthOn": False}, listen="tcp://127.0.0.1:0")
+    def test_a_batch_tells_what_was_stored_before_the_end(self):
+        async def body(node):
+            batch = asyncio.ensure_future(node.send_many([wkim.Outgoing("bob", b"x", "alice")] * 20000))
+            await asyncio.sleep(0)
+            await node.send("bob", b"behind the first of the batch", from_uid="alice")
+            await node.close()
+            results = await batch
+            self.assertEqual((results[0].message_seq, results[-1].code), (1, wkim.ErrorCode.ESTOPPED))
+        self.run_on_node(body)
+
+    def test_a_start_that_is_cancelled_or_fails_leaves_the_folder_free(self):
+        async def main():
+            starting = asyncio.ensure_future(wkim.Node(self.data).__aenter__())
+            await asyncio.sleep(0)
+            starting.cancel()
+            await asyncio.wait([starting])
+            for _ in range(2):
+                with self.assertRaisesRegex(wkim.Error, "EINVAL.*ftp"):
+                    await wkim.Node(self.data, listen="ftp://:1").__aenter__()
+        asyncio.run(main())
+
+    def test_channels_users_membership_and_unread(self):
+        async def body(node):
+            names = list("abcde")
+            for name in names:
+                await node.channel_set(name)
+                await node.token_set(name, "secret")
+            self.assertEqual(sorted([c.stored_id async for c in node.channels(page_size=2)]), names)
+            self.assertEqual(sorted([uid async for uid in node.users(page_size=2)]), names)
+            await node.members_change("a", wkim.ListOp.ADD, ["alice", "bob"])
+            self.assertEqual([await node.is_member("a", uid) for uid in ("bob", "eve")], [True, False])
+            await node.send_many([wkim.Outgoing("a", "hello", "alice", wkim.ChannelType.GROUP, wkim.Flag.RED_DOT)] * 2)
+            self.assertEqual(await node.unread("bob"), wkim.Unread(messages=2, conversations=1))
+        self.run_on_node(body)
+
+
+class Admission(Folder):
+    VERDICTS = {"": True, "yes": True, "no": False, "own": 200, "change": wkim.Replace("changed"), "none": None,
+                "huge": 2**32 + 2}
+
+    def setUp(self):
+        super().setUp()
+        self.log = queue.Queue()
+        handler = logging.handlers.QueueHandler(self.log)
+        logging.getLogger("wkim").addHandler(handler)
+        self.addCleanup(logging.getLogger("wkim").removeHandler, handler)
+
+    def logged(self, pattern):
+        while not re.search(pattern, self.log.get(timeout=LIMIT).message, flags=re.S):
+            pass
+
+    def on_asyncio(self, clients, **options):
+        async def main():
+            async with wkim.Node(self.data + "/asyncio", listen=ANY_PORT, **options) as self.node:
+                await asyncio.to_thread(clients, self.node.addresses[0])
+        asyncio.run(main())
+
+    def on_threads(self, clients, **options):
+        with wkim.sync.Node(self.data + "/threads", listen=ANY_PORT, **options) as self.node:
+            clients(self.node.addresses[0])
+
+    def on_both(self, clients, **options):
+        """The token or the text says what the handler answers, which also calls the node."""
+        async def waiting(offer):
+            await self.node.online([offer.uid])
+            return self.VERDICTS[offer.token or offer.text]
+
+        def plain(offer):
+            self.node.online([offer.uid])
+            return self.VERDICTS[offer.token or offer.text]
+        self.on_asyncio(clients, on_login=waiting, on_send=waiting, admit_timeout=LIMIT, **options)
+        self.on_threads(clients, on_login=plain, on_send=plain, admit_timeout=LIMIT, **options)
+
+    def test_only_what_handlers_accept_counts_and_their_failures_are_logged(self):
+        def clients(address):
+            self.assertEqual([self.client(address).login("eve", token) for token in ("no", "own", "raise")],
+                             [wkim.Reason.AUTH_FAIL, 200, None])
+            self.logged("on_login failed for uid 'eve'.*Traceback.*KeyError")
+            alice = self.alice(address)
+            for text, words in ("raise", "KeyError"), ("none", "returned a NoneType"), ("huge", "reason is 4294967298"):
+                self.assertEqual(alice.say("bob", text), wkim.Reason.SYSTEM_ERROR)
+                self.logged("on_send failed for uid 'alice'.*" + words)
+            self.assertEqual([alice.say("bob", text) for text in ("no", "own", "change", "yes")],
+                             [wkim.Reason.NOT_ALLOW_SEND, 200, SUCCESS, SUCCESS])
+        self.on_both(clients)
+        for kind in "/asyncio", "/threads":
+            with wkim.sync.Node(self.data + kind) as node:
+                self.assertEqual([m.text for m in node.history("bob", login_uid="alice")], ["changed", "yes"])
+
+    def test_a_failure_accepts_when_that_is_asked_for(self):
+        def clients(address):
+            self.assertEqual(self.alice(address).say("bob", "raise"), SUCCESS)
+            self.logged("KeyError")
+        self.on_both(clients, admit_on_failure=True)
+
+    def test_a_late_handler_does_not_count(self):
+        refused = threading.Event()
+
+        def clients(address):
+            self.assertEqual(self.alice(address).say("bob", "slow"), wkim.Reason.SYSTEM_ERROR)
+            refused.set()
+            self.logged("on_send failed.*(TimeoutError|ETIMEOUT)")
+        self.on_threads(clients, on_send=lambda _: refused.wait(LIMIT), admit_timeout=0.05)
+        self.on_asyncio(clients, on_send=lambda _: asyncio.sleep(2 * LIMIT), admit_timeout=0.05)
+
+    def test_a_handler_may_close_the_node(self):
+        for run in self.on_asyncio, self.on_threads:
+            run(lambda address: self.assertIsNone(self.client(address).login("alice")),
+                on_login=lambda _: self.node.close() or True, admit_timeout=LIMIT)
+        self.logged("on_login failed.*ETIMEOUT")
 
 
 class Threads(Folder):
+    def test_a_client_comes_by_tls_with_a_renewed_certificate(self):
+        cert, key = self.data + "/cert", self.data + "/key"
+
+        def certify():
+            subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test".split()
+                           + ["-addext", "subjectAltName=IP:127.0.0.1", "-out", cert, "-keyout", key],
+                           check=True, capture_output=True)
+        certify()
+        with wkim.sync.Node(self.data + "/data", listen="tls://127.0.0.1:0", cert_file=cert, key_file=key) as node:
+            certify()
+            node.reload_certificates()
+            self.assertEqual(self.alice(node.addresses[0], cert).say("bob", "secret"), SUCCESS)
+            self.assertEqual([d.uid for d in node.online(["alice", "bob"])], ["alice"])
+            self.assertEqual(node.history("bob", login_uid="alice")[0].text, "secret")
+
+    def test_a_robot_survives_what_strangers_write(self):
+        with wkim.sync.Node(self.data) as node:
+            messages = node.messages(to="robot")
+            node.send("robot", "would be answered for ever", from_uid="robot")
+            for payload, text in ((b"[" * 20000, ""), (b'{"type":1,"content":"\\ud800"}', "\ud800"),
+                                  (b'{"type":1,"content":"casino\xff","n":%s}' % (b"9" * 5000), "casino\ufffd")):
+                node.send("robot", payload, from_uid="eve")
+                message = next(messages)
+                node.reply(message, message.text)
+                self.assertEqual(node.history("robot", login_uid="eve")[-1].text, text)
+
+    def test_limits_change_while_the_node_runs(self):
+        with wkim.sync.Node(self.data) as node:
+            node.send("bob", bytes(5000))
+            node.configure("limits.maxPayload", 4096)
+            self.assertRaisesRegex(wkim.Error, "ETOOBIG", node.send, "bob", bytes(5000))
+            self.assertRaisesRegex(wkim.Error, "EUNSUPPORTED", node.configure, "dataDir", "other")
+
+    def test_a_backup_is_checked_and_overwrites_nothing(self):
+        saved, data = self.data + "/saved", self.data + "/data"
+        with wkim.sync.Node(data) as node:
+            self.assertEqual(node.backup(saved), wkim.check_backup(saved))
+            self.assertRaisesRegex(wkim.Error, "EEXIST", node.backup, saved)
+        self.assertRaisesRegex(wkim.Error, "EEXIST", wkim.restore, saved, data)
+
+    def test_calls_after_the_end_raise(self):
+        with wkim.sync.Node(self.data) as node:
+            node.close()
+        for late, *arguments in ([node.send, "bob", "x"], [node.send_many, []], [node.metrics], [node.events],
+                                 [node.listen, ANY_PORT], [node.configure, "connIdleTime", "1m"],
+                                 [node.backup, self.data], [list, node.users()], [node.reload_certificates]):
+            self.assertRaisesRegex(wkim.Error, "ESTOPPED", late, *arguments)
+
+    def test_arguments_that_would_be_misread_raise(self):
+        self.assertRaisesRegex(wkim.Error, "data_dir is empty", wkim.sync.Node, "")
+        self.assertRaisesRegex(wkim.Error, "NUL", wkim.sync.Node(self.data + "\0x").__enter__)
+        self.assertRaisesRegex(TypeError, "async def", wkim.sync.Node, self.data, on_send=asyncio.sleep)
+        self.assertRaisesRegex(TypeError, "give a list", wkim.sync.Node(self.data).online, "alice")
+
     def test_threads_share_a_node(self):
         with wkim.sync.Node(self.data) as node:
             def work(name):
@@ -217,55 +415,85 @@ class Pages(Folder):
     """What README.md and examples/ show.  They use the port that everybody uses."""
 
     def start(self, *program):
-        environment = dict(os.environ, PYTHONUNBUFFERED="1")
+        environment = dict(os.environ, PYTHONUNBUFFERED="1", HOME=self.data)
         process = subprocess.Popen([sys.executable, *program], cwd=self.data, env=environment, text=True,
                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
         def end():
             process.kill()
-            process.communicate()
+            process.wait()
+            process.stdout.close()
         self.addCleanup(end)
         return process
 
-    def test_the_robot_answers_a_published_sdk(self):
+    def wait_for_port(self, process, port):
+        while process.poll() is None:
+            try:
+                return socket.create_connection(("127.0.0.1", port)).close()
+            except ConnectionRefusedError:
+                time.sleep(0.02)
+        self.fail(process.stdout.read())
+
+    def output(self, *command):
+        return subprocess.check_output(command, text=True, timeout=2 * LIMIT)
+
+    def serving(self, example):
+        process = self.start(os.path.join(EXAMPLES, example))
+        self.assertEqual(process.stdout.readline(), "clients connect to %s\n" % USUAL_PORT)
+        return process
+
+    def test_the_robot_of_the_readme_answers_published_sdks(self):
         with open(os.path.join(HERE, "..", "README.md"), encoding="utf-8") as f:
             program = re.search(r"```python\n(.*?)```", f.read(), flags=re.S)[1]
-        self.assertLessEqual(program.strip().count("\n") + 1, 15)
-        robot = self.start("-c", program)
-        while True:
-            self.assertIsNone(robot.poll(), "the robot ended")
-            try:
-                socket.create_connection(("127.0.0.1", 5100)).close()
-                break
-            except ConnectionRefusedError:
-                pass
-        said = subprocess.run([os.environ["SAY"], "127.0.0.1:5100", "alice", "robot", "hello", "to the casino", "bye"],
-                              capture_output=True, text=True, timeout=LIMIT)
-        self.assertEqual((said.stdout.splitlines(), said.stderr),
-                         (["You said: hello", "We do not talk about that here.", "You said: bye"], ""))
+        with open(os.path.join(EXAMPLES, "bot.py"), encoding="utf-8") as f:
+            self.assertEqual(f.read(), program)
+        self.assertLessEqual(program.count("\n"), 15)
+        self.wait_for_port(self.start("-c", program), 5200)
+        said = self.output("node", TESTS + "/sdk/say.mjs", "ws://127.0.0.1:5200", "alice", "robot", "hello",
+                           "to the casino", "bye")
+        self.assertEqual(said, "You said: hello\nrefused with reason 11\nYou said: bye\n")
+        self.assertEqual(self.output(os.environ["SAY"], "127.0.0.1:5100", "bob", "robot", "hello"), "You said: hello\n")
 
-    def test_examples(self):
+    def test_examples_that_end_by_themselves(self):
         shown = {"send": "stored as number 1\n", "receive": "alice to bob: hello\n",
                  "history": "message 3, message 4\nmessage 1, message 2\nmessage 0\n",
-                 "group": "alice bob\nclimbers\n"}
-        for path in sorted(glob.glob(os.path.join(HERE, "..", "examples", "*.py"))):
-            name = os.path.basename(path)[:-3]
+                 "group": "alice bob\nclimbers\n", "metrics": "# HELP ", "backup": "['before the backup']\n"}
+        self.assertEqual({name[:-3] for name in os.listdir(EXAMPLES) if name.endswith(".py")},
+                         {*shown, "embed", "authentication", "moderation", "bot"})
+        for name, text in shown.items():
             with self.subTest(name), tempfile.TemporaryDirectory() as self.data:
-                process = self.start(os.path.abspath(path))
-                if name == "embed":
-                    self.assertEqual(process.stdout.readline(), "clients connect to tcp://127.0.0.1:5100\n")
-                    process.send_signal(signal.SIGINT)
+                process = self.start(os.path.join(EXAMPLES, name + ".py"))
                 output, _ = process.communicate(timeout=LIMIT)
                 self.assertEqual(process.returncode, 0, output)
-                self.assertIn(shown.get(name, ""), output)
+                self.assertIn(text, output)
 
-    def test_python_m_wkim_is_the_server(self):
-        output, _ = self.start("-m", "wkim", "version").communicate(timeout=LIMIT)
-        self.assertIn(wkim.__version__, output)
+    def test_example_embed(self):
+        process = self.serving("embed.py")
+        self.alice(USUAL_PORT)
+        process.send_signal(signal.SIGINT)
+        self.assertEqual((process.communicate(timeout=LIMIT)[0], process.returncode), ("ending\n", 0))
+
+    def test_example_authentication(self):
+        process = self.serving("authentication.py")
+        self.assertEqual([self.client(USUAL_PORT).login("alice", token) for token in ("guess", "secret")],
+                         [wkim.Reason.AUTH_FAIL, SUCCESS])
+        self.assertIn("alice is in\n", process.stdout)
+
+    def test_example_moderation(self):
+        process = self.serving("moderation.py")
+        alice = self.alice(USUAL_PORT)
+        self.assertEqual([alice.say("bob", text) for text in ("to the casino", "darn rain")],
+                         [wkim.Reason.NOT_ALLOW_SEND, SUCCESS])
+        self.assertEqual(next(line for line in process.stdout if "stored:" in line), "stored: '**** rain'\n")
+
+    def test_the_javascript_sdk_chats_through_python_m_wkim(self):
+        self.wait_for_port(self.start("-m", "wkim"), 5200)
+        self.output("node", TESTS + "/bare/chat.mjs", "ws://127.0.0.1:5200")
 
 
 if __name__ == "__main__":
     signal.signal(signal.SIGINT, signal.default_int_handler)    # a shell's background jobs ignore it, examples too then
+    faulthandler.dump_traceback_later(10 * LIMIT, exit=True)
     result = unittest.main(exit=False, verbosity=2).result
     failed = len(result.failures) + len(result.errors)
     print("%d passed, %d failed" % (result.testsRun - failed, failed))

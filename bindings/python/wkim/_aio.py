@@ -2,15 +2,18 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any, Callable, Iterable, Mapping, Optional, Sequence, TypeVar, Union
+import inspect
+from typing import Any, Awaitable, Callable, Mapping, Optional, Sequence, TypeVar, Union
 
 from . import _native
-from ._abi import Err, Sent
+from ._abi import Err, Offer, Sent
+from ._admit import Admission, Decision, Verdict
 from ._batch import Batch, Outgoing
 from ._library import LIB, Error, call, check
 from ._native import Event, Native, Queue, Value
 
 T = TypeVar("T")
+Handler = Callable[[Offer], Union[Awaitable[Verdict], Verdict]]
 # Answers or events in a row before other tasks get their turn.
 TURN = 256
 
@@ -18,32 +21,40 @@ TURN = 256
 class Caller:
     """Starts a node, and gives each call its answer.  Used by one event loop."""
 
-    def __init__(self, values: Mapping[str, Value]) -> None:
-        self._values = values
+    def __init__(self, values: Mapping[str, Value], admission: Admission) -> None:
+        self._values, self._admission = values, admission
         self._native: Optional[Native] = None
         self._waiting: dict[int, tuple[asyncio.Future[Any], Callable[[int], Any]]] = {}
         self._streams: list[Events] = []
+        self._deciding: set[asyncio.Task[None]] = set()
+        self._ending: Optional[asyncio.Task[None]] = None
 
-    async def _start(self, listen: Iterable[str], timeout: float) -> list[str]:
+    async def _start(self, timeout: float) -> None:
+        """After a failure the caller stops the node."""
         native = Native(self._values)
-        await asyncio.to_thread(native.start, timeout)
-        self._native = native
-        self._queue = Queue()
+        self._queue, self._offers = Queue(), Queue()
         self._loop = asyncio.get_running_loop()
+        self._native = native
         self._loop.add_reader(self._queue.fd, self._answers)
-        try:
-            return [native.listen(address) for address in listen]
-        except BaseException:
-            await self._stop()
-            raise
+        self._loop.add_reader(self._offers.fd, self._take_offers)
+        self._admission.register(native, self._offers)
+        await asyncio.to_thread(native.start, timeout)
 
     async def _stop(self) -> None:
         native, self._native = self._native, None
-        if native is None:
-            return
-        for stream in list(self._streams):
-            stream._end(native)
+        if native is not None:
+            for stream in list(self._streams):
+                stream._end(native)
+            self._ending = self._loop.create_task(self._end(native))
+        if self._ending is not None:
+            await asyncio.shield(self._ending)  # a cancelled caller leaves no half of a node
+
+    async def _end(self, native: Native) -> None:
+        self._loop.remove_reader(self._offers.fd)
         await asyncio.to_thread(native.stop)
+        for task in self._deciding:
+            task.cancel()
+        self._offers.free()
         while self._waiting and self._answers():
             pass
         for future, _ in self._waiting.values():
@@ -54,9 +65,33 @@ class Caller:
         self._queue.free()
         native.free()
 
+    def _take_offers(self) -> None:
+        for _ in range(TURN):
+            reply = self._offers.take()
+            if reply is None:
+                return
+            decision = Decision(self._admission, reply)
+            task = self._loop.create_task(self._decide(decision))
+            self._deciding.add(task)
+            task.add_done_callback(self._deciding.discard)
+            task.add_done_callback(decision.drop)
+
+    async def _decide(self, decision: Decision) -> None:
+        try:
+            verdict = decision.handler(decision.offer)
+            if inspect.isawaitable(verdict):
+                verdict = await asyncio.wait_for(verdict, self._admission.timeout)
+            decision.answer(verdict)
+        except Exception:
+            decision.report()
+
+    async def _slow_call(self, function: Any, *arguments: Any) -> None:
+        """A call without a queue that may wait for the disk."""
+        await asyncio.to_thread(self._running().call, function, *arguments)
+
     def _running(self) -> Native:
         if self._native is None:
-            raise Error(Err.ESTOPPED, "the node does not run: use it inside `with`")
+            raise _native.stopped()
         return self._native
 
     async def _call(self, read: Callable[[int], T], function: Any, *arguments: Any) -> T:
@@ -75,7 +110,11 @@ class Caller:
             batch = Batch(node, queue, messages)
             while not batch.done:
                 if self._native is not node:
-                    raise Error(Err.ESTOPPED, "the node stopped while messages were under way")
+                    assert self._ending is not None
+                    await asyncio.shield(self._ending)
+                    while batch.take():
+                        pass
+                    break
                 ready.clear()
                 if batch.step():
                     await ready.wait()
@@ -120,13 +159,14 @@ class Events:
     async def _next(self) -> Optional[Event]:
         """None: there are no more."""
         while self in self._caller._streams:
+            self._taken += 1
+            if self._taken % TURN == 0:
+                await asyncio.sleep(0)  # with no event in hand, so that a cancellation loses none
+                continue
             reply = self._queue.take()
             if reply is None:
                 await self._readable()
                 continue
-            self._taken += 1
-            if self._taken % TURN == 0:
-                await asyncio.sleep(0)
             found = _native.event(reply)
             if self._keep(found):
                 return found

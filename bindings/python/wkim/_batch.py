@@ -39,8 +39,8 @@ def _pack(messages: Sequence[Outgoing]) -> tuple[bytes, bytes]:
     """The structures, and the bytes that they point to."""
     texts: list[bytes] = []
     for to, payload, sender, _, _, number, _, topic in messages:
-        texts += (sender.encode(), to.encode(), number.encode(), topic.encode(),
-                  payload if isinstance(payload, bytes) else encode(payload))
+        texts += (sender.encode("utf-8", "surrogateescape"), to.encode("utf-8", "surrogateescape"),
+                  number.encode(), topic.encode(), payload if isinstance(payload, bytes) else encode(payload))
     blob = b"".join(texts)
     n = map(len, texts)
     at = itertools.accumulate(map(len, texts), initial=address_of(blob))

@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 import json
-from typing import Any, Optional, Union
+from typing import Any, Union
 
 Payload = Union[str, bytes, dict[str, Any]]
 PERSON = 1
@@ -12,29 +12,42 @@ def encode(payload: Payload) -> bytes:
     """Text becomes what client SDKs show as text; a dict becomes JSON; bytes stay as they are."""
     if isinstance(payload, str):
         payload = {"type": 1, "content": payload}
-    return payload if isinstance(payload, bytes) else json.dumps(payload, ensure_ascii=False).encode()
+    if isinstance(payload, bytes):
+        return payload
+    if not isinstance(payload, dict):
+        raise TypeError("the payload is a %s: give a str, a dict or bytes" % type(payload).__name__)
+    # Half of a surrogate pair, which clients can send, stays an escape of JSON.
+    return json.dumps(payload, ensure_ascii=False).encode("utf-8", "backslashreplace")
 
 
-class Message:
+class Content:
     payload: bytes
+
+    @property
+    def text(self) -> str:
+        """The text that a person typed; "" for pictures, commands and everything else."""
+        try:
+            content = json.loads(self.payload.decode("utf-8", "replace"), parse_int=float)
+        except (ValueError, RecursionError):
+            return ""
+        text = content.get("content") if isinstance(content, dict) and content.get("type") == 1 else ""
+        return text if isinstance(text, str) else ""
+
+
+class Offer(Content):
+    """A login, or a client's message that is neither stored nor delivered yet."""
+
+
+class Message(Content):
     channel_id: str
     channel_type: int
     from_uid: str
 
     @property
-    def text(self) -> Optional[str]:
-        """The text that a person typed; None for pictures, commands and everything else."""
-        try:
-            content = json.loads(self.payload)
-        except ValueError:
-            return None
-        text = content.get("content") if isinstance(content, dict) and content.get("type") == 1 else None
-        return text if isinstance(text, str) else None
-
-    @property
     def to(self) -> str:
         """Who was written to: the other person, or the id of the channel."""
+        base = self.channel_id.removesuffix("____cmd")
         if self.channel_type != PERSON:
-            return self.channel_id
-        first, _, second = self.channel_id.partition("@")
+            return base
+        first, _, second = base.partition("@")
         return second if first == self.from_uid else first

@@ -5,10 +5,12 @@ import ctypes
 import functools
 import operator
 import os
-from typing import Any, Optional
+from typing import Any, Optional, Union
 
 from . import _abi
 from ._abi import Err, Slice
+
+Path = Union[str, "os.PathLike[str]"]
 
 
 def _load(how: Any) -> Any:
@@ -77,6 +79,14 @@ def reply_error(reply: int) -> Optional[Error]:
 def put(text: str) -> Slice:
     """The bytes of a text; they live as long as the slice."""
     return put_bytes(text.encode("utf-8", "surrogateescape"))
+
+
+def terminated(text: Path) -> bytes:
+    """A path or a text as a string of C."""
+    data = os.fsencode(text)
+    if b"\0" in data:
+        raise Error(Err.EINVAL, "%r holds a NUL character: remove it" % text)
+    return data
 
 
 def address_of(data: bytes) -> int:

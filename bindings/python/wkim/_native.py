@@ -1,12 +1,10 @@
-"""What the asyncio node and the synchronous one share: the C node, its queues and its listeners."""
+"""What the asyncio node and the synchronous one share: the C node and its queues."""
 from __future__ import annotations
 
 import contextlib
 import ctypes
 import logging
-import os
 import select
-import socket
 import threading
 import time
 import weakref
@@ -14,12 +12,14 @@ from typing import Any, Callable, Iterable, Iterator, Mapping, Optional, TypeVar
 
 from . import _abi
 from ._abi import Err, ReplyKind
-from ._library import LIB, Error, check, last_error, reply_error
+from ._library import LIB, Error, call, check, reply_error, terminated
 
 T = TypeVar("T")
 Value = Union[str, int, bool, Iterable[str]]
 Event = Union[_abi.Message, _abi.Presence]
 STOP_MS = 10000
+# A start waits this long before it looks for signals and for a stop again.
+LOOK_MS = 50
 LOGGER = logging.getLogger("wkim")
 LEVELS = {_abi.LogLevel.DEBUG: logging.DEBUG, _abi.LogLevel.INFO: logging.INFO,
           _abi.LogLevel.WARN: logging.WARNING, _abi.LogLevel.ERROR: logging.ERROR}
@@ -57,11 +57,8 @@ class Queue:
 
     def wait(self) -> Optional[int]:
         """As take, but waits; None when somebody woke the queue."""
-        reply = self.take()
-        if reply is None:
-            self.ready()
-            reply = self.take()
-        return reply
+        self.ready()
+        return self.take()
 
     def free(self) -> None:
         LIB.wkim_queue_free(self.address)
@@ -87,21 +84,21 @@ def event(reply: int) -> Event:
         LIB.wkim_reply_free(reply)
 
 
-def _text(value: Union[str, int, bool]) -> bytes:
-    return (str(value).lower() if isinstance(value, bool) else str(value)).encode()
+def value_text(value: Union[str, int, bool]) -> bytes:
+    return terminated(str(value).lower() if isinstance(value, bool) else str(value))
 
 
 @contextlib.contextmanager
 def _configuration(values: Mapping[str, Value]) -> Iterator[Any]:
-    config = ctypes.c_void_p()
+    config, source = ctypes.c_void_p(), _abi.ConfigSource.FLAG
     check(LIB.wkim_config_new(ctypes.byref(config)))
     try:
         for key, value in values.items():
             if isinstance(value, (str, int)):
-                check(LIB.wkim_config_set(config, key.encode(), _text(value), _abi.ConfigSource.FLAG, None))
+                check(LIB.wkim_config_set(config, terminated(key), value_text(value), source, None))
             else:
                 for item in value:
-                    check(LIB.wkim_config_add(config, key.encode(), _text(item), _abi.ConfigSource.FLAG, None))
+                    check(LIB.wkim_config_add(config, terminated(key), value_text(item), source, None))
         yield config
     finally:
         LIB.wkim_config_free(config)
@@ -123,79 +120,42 @@ class Native:
         assert node.value is not None
         self.address: int = node.value
         self._end = weakref.finalize(self, _free, self.address)
-        self._listeners: list[Listener] = []
+        self._lock = threading.RLock()
+        self._stopping = False
         level = LOGGER.getEffectiveLevel()
         LIB.wkim_node_set_log(self.address, max(1, min(4, level // 10)), _LOG, None)
 
     def start(self, timeout: float) -> None:
         """Blocks until clients can be served."""
-        try:
-            check(LIB.wkim_node_start(self.address))
-            code = LIB.wkim_node_wait_ready(self.address, int(timeout * 1000))
-            if code != 0:
+        self.call(LIB.wkim_node_start)
+        deadline = time.monotonic() + timeout
+        while True:
+            with self._lock:
+                code = Err.ESTOPPED if self._stopping else LIB.wkim_node_wait_ready(self.address, LOOK_MS)
+            if code == 0:
+                return
+            if code != Err.ETIMEOUT:
+                raise Error(code, "the node will not be ready: " + LIB.wkim_strerror(code).decode())
+            if time.monotonic() > deadline:
                 raise Error(code, "the node is not ready after %g s" % timeout)
-        except BaseException:
-            self._end()
-            raise
 
-    def listen(self, address: str) -> str:
-        listener = Listener(self.address, address)
-        self._listeners.append(listener)
-        return listener.address
+    def call(self, function: Any, *arguments: Any) -> None:
+        """A call that needs no queue.  Any thread: the node does not stop meanwhile."""
+        with self._lock:
+            if self._stopping:
+                raise stopped()
+            call(function, self.address, *arguments)
 
     def stop(self) -> None:
         """Calls under way are answered; new ones fail.  The memory stays until free."""
-        for listener in self._listeners:
-            listener.close()
-        LIB.wkim_node_stop(self.address, STOP_MS)
+        self._stopping = True
+        with self._lock:
+            LIB.wkim_node_stop(self.address, STOP_MS)
 
     def free(self) -> None:
         self._end.detach()
         LIB.wkim_node_free(self.address)
 
 
-class Listener:
-    """Accepts clients on a thread of its own and hands their sockets to the node."""
-
-    def __init__(self, node: int, address: str) -> None:
-        scheme, _, place = address.rpartition("://")
-        host, _, port = place.rpartition(":")
-        if scheme not in ("", "tcp") or not port.isdigit():
-            raise Error(Err.EINVAL, "listen %r: write tcp://HOST:PORT; for WebSocket run python -m wkim" % address)
-        self._node = node
-        host = host.strip("[]") or "0.0.0.0"
-        family = socket.AF_INET6 if ":" in host else socket.AF_INET
-        self._socket = socket.create_server((host, int(port)), family=family, backlog=1024)
-        self._socket.setblocking(False)
-        self.address = "tcp://%s:%d" % (place.rpartition(":")[0], self._socket.getsockname()[1])
-        self._ended, self._end = os.pipe()
-        self._thread = threading.Thread(target=self._run, name="wkim-listen", daemon=True)
-        self._thread.start()
-
-    def _run(self) -> None:
-        poll = select.poll()
-        poll.register(self._socket, select.POLLIN)
-        poll.register(self._ended, select.POLLIN)
-        while not any(fd == self._ended for fd, _ in poll.poll()):
-            try:
-                client, remote = self._socket.accept()
-            except (BlockingIOError, ConnectionAbortedError):
-                continue
-            except OSError as error:
-                LOGGER.warning("listen: %s; going on in a tenth of a second", error)
-                time.sleep(0.1)
-                continue
-            self._attach(client, "%s:%d" % remote[:2])
-
-    def _attach(self, client: socket.socket, remote: str) -> None:
-        fd = client.detach()
-        if LIB.wkim_node_attach(self._node, fd, 0, remote.encode(), 0) != 0:
-            LOGGER.warning("client %s is turned away: %s", remote, last_error())
-            os.close(fd)
-
-    def close(self) -> None:
-        os.write(self._end, b"x")
-        self._thread.join()
-        self._socket.close()
-        os.close(self._end)
-        os.close(self._ended)
+def stopped() -> Error:
+    return Error(Err.ESTOPPED, "the node does not run: use it inside `with`")

@@ -2,19 +2,21 @@
 from __future__ import annotations
 
 import ctypes
+import os
+import weakref
 from typing import Any, AsyncIterator, Callable, Generic, Iterable, Mapping, Optional, Sequence, TypeVar, Union
 
 from . import _abi
-from ._abi import (ChannelInfo, ChannelType, Conversation, Deleted, Device, History, List, ListOp, Member, Message,
-                   Newest, Page, Presence, Reason, ReplyKind, Sent, Slice)
-from ._aio import Caller, Events
+from ._abi import (AdmitKind, Backup, ChannelInfo, ChannelName, ChannelType, Conversation, Deleted, Device, Err, List,
+                   ListOp, Member, Message, Newest, Page, Presence, ReplyKind, Sent, Slice, Unread)
+from ._admit import Admission
+from ._aio import Caller, Events, Handler
 from ._batch import Outgoing, read_sent
 from ._extras import Payload, encode
-from ._library import LIB, Error, check, put, put_bytes, struct
-from ._native import Event, Value
+from ._library import LIB, Error, Path, fit, put, put_bytes, struct, terminated
+from ._native import Event, Value, value_text
 
 E = TypeVar("E")
-Reader = Callable[[int], Any]
 
 
 def _nothing(reply: int) -> None:
@@ -26,7 +28,13 @@ def _each(get: Any, read: Callable[[int], E]) -> Callable[[int], list[E]]:
     return lambda reply: [read(get(reply, i)) for i in range(LIB.wkim_reply_count(reply))]
 
 
+def _page(read: Callable[[int], list[E]]) -> Callable[[int], tuple[list[E], Page]]:
+    return lambda reply: (read(reply), _abi.read_page(LIB.wkim_reply_page(reply)))
+
+
 def _slices(texts: Sequence[str]) -> Any:
+    if isinstance(texts, str):
+        raise TypeError("uids is the str %r: give a list" % texts)
     rows = [put(text) for text in texts]
     out: Any = (Slice * len(rows))(*rows)
     out.kept = rows
@@ -36,14 +44,20 @@ def _slices(texts: Sequence[str]) -> Any:
 _messages = _each(LIB.wkim_reply_message, _abi.read_message)
 
 
-class Stream(Events, Generic[E]):
+class Stream(Generic[E]):
     """Events as they come.  Close it, or end the node, to end a loop over it."""
+
+    def __init__(self, events: Events) -> None:
+        self._events = events
+
+    def close(self) -> None:
+        self._events.close()
 
     def __aiter__(self) -> AsyncIterator[E]:
         return self
 
     async def __anext__(self) -> E:
-        found: Any = await self._next()
+        found: Any = await self._events._next()
         if found is None:
             raise StopAsyncIteration
         return found  # type: ignore[no-any-return]
@@ -57,25 +71,73 @@ class Node(Caller):
 
     config has the keys of wk.yaml, as {"tokenAuthOn": True}.  A channel is named as a client names
     it: a person's by the uid of the other one, with login_uid to say whose view that is.
+
+    listen has addresses as the method `listen` takes them; cert_file and key_file are their PEM files.
+
+    on_login and on_send get each login and each message of a client as an Offer before it counts.  They
+    return True, False, a Reason to refuse with, or Replace(payload).  An exception, any other value, and
+    no answer within admit_timeout seconds are logged and refuse, or accept with admit_on_failure.
     """
 
-    def __init__(self, data_dir: str, config: Optional[Mapping[str, Value]] = None, *,
-                 listen: Union[str, Iterable[str]] = (), ready_timeout: float = 60) -> None:
-        super().__init__({**(config or {}), "dataDir": str(data_dir)})
+    def __init__(self, data_dir: Path, config: Optional[Mapping[str, Value]] = None, *,
+                 listen: Union[str, Iterable[str]] = (), cert_file: Path = "", key_file: Path = "",
+                 on_login: Optional[Handler] = None, on_send: Optional[Handler] = None, admit_timeout: float = 3,
+                 admit_on_failure: bool = False, ready_timeout: float = 60) -> None:
+        if not os.fsdecode(data_dir).strip():
+            raise Error(Err.EINVAL, 'data_dir is empty: name a folder for the data of the node, such as "data"')
+        handlers = {AdmitKind.LOGIN: on_login, AdmitKind.SEND: on_send}
+        super().__init__({**(config or {}), "dataDir": os.fsdecode(data_dir)},
+                         Admission({kind: handler for kind, handler in handlers.items() if handler is not None},
+                                   admit_timeout, admit_on_failure))
         self._listen = (listen,) if isinstance(listen, str) else tuple(listen)
+        self._tls = struct(_abi.ListenOptionsC, cert_file=terminated(cert_file), key_file=terminated(key_file))
         self._ready_timeout = ready_timeout
+        self._reader: Optional[tuple[weakref.ref[Any], Events]] = None
         self.addresses: list[str] = []
 
     async def __aenter__(self) -> Node:
-        self.addresses = await self._start(self._listen, self._ready_timeout)
+        if self._native is not None:
+            raise Error(Err.EEXIST, "the node runs already")
+        await self._stop()  # an earlier run may still be ending
+        self.addresses = []
+        try:
+            await self._start(self._ready_timeout)
+            for address in self._listen:
+                await self.listen(address)
+        except BaseException:
+            await self._stop()
+            raise
         return self
 
     async def __aexit__(self, *_: Any) -> None:
         await self.close()
 
     async def close(self) -> None:
-        """Ends the node; what was acknowledged is on disk."""
+        """Ends the node; what was acknowledged is on disk.  Later calls raise Error with ESTOPPED."""
         await self._stop()
+
+    async def listen(self, address: str) -> str:
+        """Serves clients at tcp://, tls://, ws:// or wss://HOST:PORT; an empty host means all IPv4 addresses.
+        Returns the address with the port that was chosen for 0, and adds it to `addresses`."""
+        port = ctypes.c_uint16()
+        await self._slow_call(LIB.wkim_node_listen, terminated(address), ctypes.byref(self._tls), ctypes.byref(port))
+        address = "%s:%d" % (address.rpartition(":")[0], port.value)
+        self.addresses.append(address)
+        return address
+
+    async def reload_certificates(self) -> None:
+        """Reads certificates and keys again; connections keep theirs."""
+        await self._slow_call(LIB.wkim_node_listen_reload)
+
+    def configure(self, key: str, value: Union[str, int, bool]) -> None:
+        """Changes a key while the node runs, such as limits.sendPerSecond; it is not saved.
+        EUNSUPPORTED: this key is read at the start only."""
+        self._running().call(LIB.wkim_node_configure, terminated(key), value_text(value))
+
+    async def backup(self, folder: Path) -> Backup:
+        """Saves the data into a folder while the node goes on serving; wkim.restore brings them back."""
+        return await self._call(lambda r: _abi.read_backup(LIB.wkim_reply_backup(r)), LIB.wkim_node_backup,
+                                terminated(folder))
 
     # ---- messages ----
 
@@ -96,7 +158,7 @@ class Node(Caller):
         """Answers where the message was written; to a person by default as the one it was written to."""
         if message.channel_type == ChannelType.PERSON:
             return await self.send(message.from_uid, payload, from_uid=from_uid or message.to)
-        return await self.send(message.channel_id, payload, from_uid=from_uid, channel_type=message.channel_type)
+        return await self.send(message.to, payload, from_uid=from_uid, channel_type=message.channel_type)
 
     async def history(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
                       start_seq: int = 0, end_seq: int = 0, limit: int = 100, forward: bool = False) -> list[Message]:
@@ -108,6 +170,7 @@ class Node(Caller):
 
     async def delete(self, message: Message) -> Deleted:
         """Removes one message from the history.  Clients that have it already keep it."""
+        fit("message_id", message.message_id, ctypes.c_int64)
         ids = (ctypes.c_int64 * 1)(message.message_id)
         person = message.channel_type == ChannelType.PERSON
         request = struct(_abi.MessageFindC, login_uid=put(message.from_uid if person else ""),
@@ -144,11 +207,30 @@ class Node(Caller):
     async def members(self, channel_id: str, *, of: List = List.SUBSCRIBER, channel_type: int = ChannelType.GROUP,
                       after: str = "", limit: int = 0) -> tuple[list[Member], Page]:
         """One page by rising uid; its cursor is `after` of the next one."""
-        read = _each(LIB.wkim_reply_member, _abi.read_member)
-        return await self._call(lambda r: (read(r), _abi.read_page(LIB.wkim_reply_page(r))),
+        return await self._call(_page(_each(LIB.wkim_reply_member, _abi.read_member)),
                                 LIB.wkim_channel_list_get, of, put(channel_id), channel_type, put(after), limit)
 
+    async def is_member(self, channel_id: str, uid: str, *, of: List = List.SUBSCRIBER,
+                        channel_type: int = ChannelType.GROUP) -> bool:
+        return await self._call(lambda r: bool(LIB.wkim_reply_count(r)), LIB.wkim_channel_list_has, of,
+                                put(channel_id), channel_type, put(uid))
+
+    def channels(self, *, page_size: int = 100) -> AsyncIterator[ChannelName]:
+        """All channels that were made, in no order; they are read page by page."""
+        return self._all(LIB.wkim_channels, _each(LIB.wkim_reply_channel, _abi.read_channel_name), page_size)
+
+    async def _all(self, function: Any, read: Callable[[int], list[E]], page_size: int) -> AsyncIterator[E]:
+        page = Page(cursor="", more=1)
+        while page.more:
+            found, page = await self._call(_page(read), function, put(page.cursor), page_size)
+            for one in found:
+                yield one
+
     # ---- users ----
+
+    def users(self, *, page_size: int = 100) -> AsyncIterator[str]:
+        """All uids that were ever given a token, in no order; they are read page by page."""
+        return self._all(LIB.wkim_users, _each(LIB.wkim_reply_name, _abi._text), page_size)
 
     async def token_set(self, uid: str, token: str, *, device_flag: int = 0, device_level: int = 0) -> None:
         """With the configuration tokenAuthOn only clients with this token are let in as uid."""
@@ -169,23 +251,36 @@ class Node(Caller):
         return await self._call(_each(LIB.wkim_reply_conversation, _abi.read_conversation),
                                 LIB.wkim_conversation_sync, ctypes.byref(request))
 
+    async def unread(self, uid: str) -> Unread:
+        """The total over all conversations of uid."""
+        return await self._call(lambda r: _abi.read_unread(LIB.wkim_reply_unread(r)), LIB.wkim_conversation_unread,
+                                put(uid))
+
     # ---- events and figures ----
 
+    def _stream(self, mask: int, limit: int, keep: Callable[[Event], bool]) -> Stream[Any]:
+        fit("limit", limit, ctypes.c_size_t)
+        if self._reader is not None and self._reader[0]() is None:
+            self._reader[1].close()  # nobody has it any more, as after `break`
+        stream: Stream[Any] = Stream(Events(self, mask, limit, keep))
+        self._reader = weakref.ref(stream), stream._events
+        return stream
+
     def messages(self, *, to: str = "", limit: int = 100000) -> Stream[Message]:
-        """Messages from now on, as they are stored; `to`: only those written to this uid or channel.
+        """Messages from now on, as they are stored; `to`: only those that others write to this uid or channel.
         A reader that is more than `limit` behind loses the oldest, which the log tells."""
         def keep(event: Event) -> bool:
-            return isinstance(event, Message) and (not to or event.to == to)
-        return Stream(self, 1 << ReplyKind.EVENT_MESSAGE, limit, keep)
+            return isinstance(event, Message) and (not to or event.to == to != event.from_uid)
+        return self._stream(1 << ReplyKind.EVENT_MESSAGE, limit, keep)
 
     def events(self, *, limit: int = 100000) -> Stream[Union[Message, Presence]]:
         """Messages, and clients that come and go."""
-        return Stream(self, 1 << ReplyKind.EVENT_MESSAGE | 1 << ReplyKind.EVENT_ONLINE, limit, lambda _: True)
+        return self._stream(1 << ReplyKind.EVENT_MESSAGE | 1 << ReplyKind.EVENT_ONLINE, limit, lambda _: True)
 
     def metrics(self) -> str:
         """All figures in the text form of Prometheus."""
         text = ctypes.c_void_p()
-        check(LIB.wkim_node_metrics(self._running().address, ctypes.byref(text)))
+        self._running().call(LIB.wkim_node_metrics, ctypes.byref(text))
         try:
             return ctypes.string_at(text.value or 0).decode()
         finally:

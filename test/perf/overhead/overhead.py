@@ -15,6 +15,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.abspath(os.path.join(HERE, "..", "..", ".."))
 OUT = os.path.join(ROOT, "build", "overhead")
 WAYS = ("single", "batch")
+# Ways that only one binding has, by the way of C that they are compared with.
+MORE_WAYS = {("Go", "single"): ["blocking"]}
 FLAT_CALLS, CACHES_MB, SLACK_MB = 5000000, 192, 32
 NATIVE = ' -O2 -g -Wall -Wextra -Werror -I"$root/include" -L"$root/build" -lwkim -pthread'
 
@@ -63,9 +65,9 @@ def growth(result):
 def measure(bindings, calls):
     """Prints the table; yields (passed, words) for each goal."""
     print("%d sends each\n%-14s %9s %6s %12s   MB in each quarter" % (calls, "", "sends/s", "of C", "CPU us/send"))
-    for way in WAYS:
+    for c_way in WAYS:
         c = None
-        for binding in bindings:
+        for binding, way in [(b, w) for b in bindings for w in [c_way, *MORE_WAYS.get((b.name, c_way), [])]]:
             result = run(binding, way, calls, "build")
             c = c or result
             name, ratio = "%s %s" % (binding.name, way), result.rate / c.rate

@@ -32,6 +32,18 @@ func stored(sent wkim.Sent, err error) {
 }
 
 func single(ctx context.Context, node *wkim.Node, messages []wkim.Outgoing, total int) {
+	var open [window]*wkim.Sending
+	for i := 0; i < total+window; i++ {
+		if i >= window {
+			stored(open[i%window].Wait(ctx))
+		}
+		if i < total {
+			open[i%window] = node.SendAsync(ctx, messages[i%people])
+		}
+	}
+}
+
+func blocking(ctx context.Context, node *wkim.Node, messages []wkim.Outgoing, total int) {
 	var begun atomic.Int64
 	var all sync.WaitGroup
 	for i := 0; i < window; i++ {
@@ -60,7 +72,7 @@ func batch(ctx context.Context, node *wkim.Node, messages []wkim.Outgoing, total
 
 func main() {
 	if len(os.Args) != 4 {
-		log.Fatal("usage: sends DATA_DIR single|batch CALLS")
+		log.Fatal("usage: sends DATA_DIR single|blocking|batch CALLS")
 	}
 	total, err := strconv.Atoi(os.Args[3])
 	check(err)
@@ -72,10 +84,13 @@ func main() {
 		messages[i] = wkim.Outgoing{From: "alice", To: wkim.Person(fmt.Sprint("bob", i%people)), Payload: hello}
 	}
 	begin := time.Now()
-	if os.Args[2] == "batch" {
+	switch os.Args[2] {
+	case "batch":
 		batch(ctx, node, messages, total)
-	} else {
-		single(ctx, node, messages, total)
+	case "blocking":
+		blocking(ctx, node, messages, total)
+	default:
+		single(ctx, node, messages[:people], total)
 	}
 	fmt.Println(time.Since(begin).Seconds())
 	check(node.Close())

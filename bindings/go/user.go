@@ -1,0 +1,59 @@
+package wkim
+
+// #include "native.h"
+import "C"
+
+import (
+	"context"
+	"time"
+)
+
+// SetToken gives uid the token with which its devices of this flag (0: app, 1: web, 2: pc) log in.
+// The configuration tokenAuthOn makes tokens needed.
+func (n *Node) SetToken(ctx context.Context, uid, token string, device uint8) error {
+	_, err := call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
+		return C.native_token_set(n.c, uid, token, C.uint8_t(device), C.WKIM_DEVICE_SLAVE, q, tag)
+	}, nothing)
+	return err
+}
+
+// Users gives one page of the uids that were ever given a token.  Pages: as Channels.
+func (n *Node) Users(ctx context.Context, cursor string, limit int) (uids []string, next string, err error) {
+	return paged(ctx, n, limit, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
+		return C.native_users(n.c, cursor, C.uint32_t(limit), q, tag)
+	}, func(r *C.wkim_reply, i C.size_t) string { return text(C.wkim_reply_name(r, i)) })
+}
+
+// Conversation is one line of a user's list of chats.
+type Conversation struct {
+	Channel Channel
+	Unread  int64
+	LastSeq uint64    // of the newest message
+	Time    time.Time // of the newest message
+}
+
+// Conversations is the list of chats as uid's client shows it, newest first.
+func (n *Node) Conversations(ctx context.Context, uid string) ([]Conversation, error) {
+	return call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
+		return C.native_conversations(n.c, uid, q, tag)
+	}, each(func(r *C.wkim_reply, i C.size_t) Conversation {
+		c := C.wkim_reply_conversation(r, i)
+		return Conversation{Channel{text(c.channel_id), ChannelType(c.channel_type)}, int64(c.unread),
+			uint64(c.last_msg_seq), time.UnixMilli(int64(c.timestamp_ms))}
+	}))
+}
+
+// Unread counts unread messages, and the conversations that have some.
+type Unread struct {
+	Messages, Conversations uint64
+}
+
+// Unread is the total over all conversations of uid.
+func (n *Node) Unread(ctx context.Context, uid string) (Unread, error) {
+	return call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
+		return C.native_unread(n.c, uid, q, tag)
+	}, func(r *C.wkim_reply) Unread {
+		u := C.wkim_reply_unread(r)
+		return Unread{uint64(u.messages), uint64(u.conversations)}
+	})
+}

@@ -8,10 +8,11 @@ import (
 	"math"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 )
 
-// A tag is the number of a pending call times chunkMessages, plus the place of a message in it.
+// A tag is an index of calls.open times chunkMessages, plus the place of a message in its chunk.
 const chunkMessages = 512
 
 // pending is a call that waits for its answer, or a chunk of sends that waits for all of theirs.
@@ -22,7 +23,9 @@ type pending struct {
 	results []Result      // of sends
 	one     [1]Result     // room for the results of Send
 	reply   *C.wkim_reply // of any other call
-	done    chan struct{} // gets one value when all is answered or the node has stopped
+	ended   atomic.Bool   // all is answered, or the node has stopped; written last
+	waits   bool          // somebody sleeps on done
+	done    chan struct{} // nil in the stand-in of an abandoned call
 }
 
 var spare = sync.Pool{New: func() any { return &pending{done: make(chan struct{}, 1)} }}
@@ -30,7 +33,8 @@ var spare = sync.Pool{New: func() any { return &pending{done: make(chan struct{}
 func newPending() *pending { return spare.Get().(*pending) }
 
 func (p *pending) release() {
-	*p = pending{done: p.done}
+	p.results, p.one[0], p.reply, p.waits = nil, Result{}, nil, false
+	p.ended.Store(false)
 	spare.Put(p)
 }
 
@@ -38,33 +42,34 @@ func (p *pending) release() {
 type calls struct {
 	queue *queue
 	mu    sync.Mutex
-	tag   C.uint64_t
-	open  map[C.uint64_t]*pending
+	open  []*pending
+	free  []C.uint64_t // tags of the empty places in open
 }
 
 func (c *calls) add(p *pending, answers int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.tag += chunkMessages
-	p.tag, p.left = c.tag, answers
-	c.open[p.tag] = p
-}
-
-// remove takes p out, so that no later answer reaches it.
-func (c *calls) remove(p *pending) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.open[p.tag] == nil {
-		<-p.done
+	if last := len(c.free) - 1; last >= 0 {
+		p.tag, c.free = c.free[last], c.free[:last]
+	} else {
+		p.tag, c.open = C.uint64_t(len(c.open))*chunkMessages, append(c.open, nil)
 	}
-	delete(c.open, p.tag)
+	p.left, c.open[p.tag/chunkMessages] = answers, p
 }
 
-// answered counts one answer; the caller holds c.mu.
+// finish gives p back to its caller, who may use it again at once; c.mu is held.
+func (c *calls) finish(p *pending) {
+	c.open[p.tag/chunkMessages], c.free = nil, append(c.free, p.tag)
+	waits := p.waits
+	if p.ended.Store(true); waits {
+		p.done <- struct{}{}
+	}
+}
+
+// answered counts one answer; c.mu is held.
 func (c *calls) answered(p *pending) {
 	if p.left--; p.left == 0 {
-		delete(c.open, p.tag)
-		p.done <- struct{}{}
+		c.finish(p)
 	}
 }
 
@@ -78,17 +83,38 @@ func (c *calls) refuse(p *pending, i int, err error) {
 
 // wait returns nil when p has all its answers.  In any case p is not open afterwards.
 func (c *calls) wait(ctx context.Context, p *pending) error {
-	select {
-	case <-p.done:
-		if p.left > 0 {
-			return stopped()
-		}
-	case <-ctx.Done():
-		if c.remove(p); p.left > 0 {
-			return ctx.Err()
+	if !p.ended.Load() && c.mustSleep(p) {
+		select {
+		case <-p.done:
+		case <-ctx.Done():
+			if c.abandon(p) {
+				return ctx.Err()
+			}
+			<-p.done
 		}
 	}
+	if p.left > 0 {
+		return stopped()
+	}
 	return nil
+}
+
+func (c *calls) mustSleep(p *pending) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p.waits = !p.ended.Load()
+	return p.waits
+}
+
+// abandon takes p out unless it has ended.  A stand-in keeps its tag until the late answers have come.
+func (c *calls) abandon(p *pending) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p.ended.Load() {
+		return false
+	}
+	c.open[p.tag/chunkMessages] = &pending{tag: p.tag, left: p.left}
+	return true
 }
 
 func (c *calls) settle(replies []C.native_reply) {
@@ -96,14 +122,11 @@ func (c *calls) settle(replies []C.native_reply) {
 	defer c.mu.Unlock()
 	for i := range replies {
 		r := &replies[i]
-		place := r.tag % chunkMessages
-		p := c.open[r.tag-place]
-		if p == nil {
+		p := c.open[r.tag/chunkMessages]
+		if p.done == nil {
 			C.wkim_reply_free(r.reply)
-			continue
-		}
-		if p.results != nil {
-			p.results[place] = takeResult(r)
+		} else if p.results != nil {
+			p.results[r.tag%chunkMessages] = takeResult(r)
 		} else {
 			p.reply = r.reply
 		}
@@ -125,9 +148,10 @@ func (c *calls) end() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for tag, p := range c.open {
-		delete(c.open, tag)
-		p.done <- struct{}{}
+	for _, p := range c.open {
+		if p != nil {
+			c.finish(p)
+		}
 	}
 }
 
@@ -143,7 +167,9 @@ func (n *Node) begin(ctx context.Context, p *pending, start starter) error {
 	n.calls.add(p, 1)
 	err := failure(start(n.calls.queue.c, p.tag))
 	if err != nil {
-		n.calls.remove(p)
+		n.calls.mu.Lock()
+		n.calls.finish(p)
+		n.calls.mu.Unlock()
 	}
 	return err
 }

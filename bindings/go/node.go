@@ -111,7 +111,6 @@ func (n *Node) create(o Options) error {
 		n.events.queue.free()
 		return err
 	}
-	n.calls.open = map[C.uint64_t]*pending{}
 	n.events.readers = map[*reader]bool{}
 	n.handle = cgo.NewHandle(n.log)
 	C.native_log_to_go(n.c, C.uintptr_t(n.handle))

@@ -219,6 +219,21 @@ func TestAContextEndsCallsAndEventsAndDisturbsNoOthers(t *testing.T) {
 	same(t, err, context.Canceled)
 }
 
+func TestALateAnswerReachesNoOtherCall(t *testing.T) {
+	ctx, node := start(t)
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	all := make([]*wkim.Sending, 500)
+	for i := range all {
+		node.SendAsync(ctx, wkim.Outgoing{To: wkim.Person("bob")}).Wait(ended)
+		all[i] = node.SendAsync(ctx, wkim.Outgoing{To: wkim.Person("bob"), ClientMsgNo: fmt.Sprint(i)})
+	}
+	for i, sending := range all {
+		sent, err := sending.Wait(ctx)
+		same(t, []any{sent.ClientMsgNo, sent.Seq, err}, []any{i, 2*i + 2, nil})
+	}
+}
+
 func TestMembersComeInPages(t *testing.T) {
 	ctx, node := start(t)
 	group := wkim.Group("climbers")

@@ -1,4 +1,5 @@
 #include "base/buf.h"
+#include <endian.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include "base/error.h"
@@ -37,11 +38,11 @@ int wk_buf_reserve(struct wk_buf *b, size_t extra)
 
 /* Room for n bytes at the end, or NULL.  Once one append has failed all later ones are dropped, so
  * that the buffer always holds a prefix of the intended output. */
-static uint8_t *buf_grow(struct wk_buf *b, size_t n)
+static inline uint8_t *buf_grow(struct wk_buf *b, size_t n)
 {
     if (b->oom)
         return NULL;
-    if (wk_buf_reserve(b, n) != WKIM_OK) {
+    if (b->cap - b->n < n && wk_buf_reserve(b, n) != WKIM_OK) {
         b->oom = true;
         return NULL;
     }
@@ -95,20 +96,16 @@ void wk_buf_u32(struct wk_buf *b, uint32_t v)
 {
     uint8_t *at = buf_grow(b, 4);
 
-    if (!at)
-        return;
-    for (int i = 0; i < 4; i++)
-        at[i] = (uint8_t)(v >> (24 - 8 * i));
+    if (at)
+        memcpy(at, &(uint32_t){ htobe32(v) }, 4);
 }
 
 void wk_buf_u64(struct wk_buf *b, uint64_t v)
 {
     uint8_t *at = buf_grow(b, 8);
 
-    if (!at)
-        return;
-    for (int i = 0; i < 8; i++)
-        at[i] = (uint8_t)(v >> (56 - 8 * i));
+    if (at)
+        memcpy(at, &(uint64_t){ htobe64(v) }, 8);
 }
 
 /* Written to out (10 bytes); returns how many were used. */

@@ -30,7 +30,7 @@ size_t wk_head_end(const uint8_t *p, size_t n, size_t *seen)
 
 int wk_head_same(wkim_slice s, const char *word)
 {
-    return strlen(word) == s.n && strncasecmp((const char *)s.p, word, s.n) == 0;
+    return strlen(word) == s.n && (s.n == 0 || strncasecmp((const char *)s.p, word, s.n) == 0);
 }
 
 static wkim_slice head_trim(wkim_slice s)

@@ -45,6 +45,13 @@ class Cluster(srv.Running, unittest.TestCase):
                 self.assertEqual(server.call("GET", path, headers={field: "127.0.0.1"})[0], 403, field)
         self.assertEqual(server.call("POST", "/slot/skip", {}, {"X-Forwarded-For": "::1"})[0], 403)
 
+    def test_a_foreign_page_in_a_browser_on_this_host_is_no_operator(self):
+        server = self.serve()
+        self.assertEqual(server.call("GET", "/cluster/status", headers={"Origin": server.base})[0], 200)
+        for origin in ("https://evil.example", "null"):
+            self.assertEqual(server.call("GET", "/cluster/status", headers={"Origin": origin})[0], 403)
+            self.assertEqual(server.call("POST", "/slot/skip", {}, {"Origin": origin})[0], 403)
+
     def test_status_tells_the_same_on_the_command_line(self):
         server = self.serve({"cluster": {"slotCount": 8}, "managerToken": "secret"}, token="secret")
 

@@ -1,6 +1,7 @@
 #include "http/auth/auth.h"
 
 #include "http/answer.h"
+#include "http/auth/origin.h"
 #include "http/route.h"
 #include "http/text.h"
 
@@ -26,8 +27,9 @@ int wk_auth_operator(const struct wk_req *r)
         is_one |= strncmp(r->route->path, paths[i], strlen(paths[i])) == 0;
     if (r->route->side != WK_SIDE_API || !is_one)
         return 1;
-    /* If managerToken is set, wk_auth_allows has already checked it. */
-    return *wk_req_options(r)->token || wk_req_is_local(r);
+    /* If managerToken is set, wk_auth_allows has already checked it.  A browser on this host
+     * connects from here for every site that it shows. */
+    return *wk_req_options(r)->token || (wk_req_is_local(r) && !wk_origin_is_foreign(&r->head));
 }
 
 const char *wk_auth_user(struct wk_req *r)

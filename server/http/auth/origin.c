@@ -31,15 +31,16 @@ static int origin_is_same(wkim_slice origin, wkim_slice host)
     return 0;
 }
 
+int wk_origin_is_foreign(const struct wk_head *h)
+{
+    wkim_slice origin = wk_head_field(h, "Origin"), host = wk_head_field(h, "Host");
+
+    return origin.p && !(host.n && origin_is_same(origin, host));
+}
+
 int wk_origin_allows(const struct wk_head *h)
 {
-    wkim_slice origin = wk_head_field(h, "Origin");
-
-    if (!origin.p || wk_text_equal(h->method, "GET") || wk_text_equal(h->method, "HEAD") ||
-        wk_text_equal(h->method, "OPTIONS"))
-        return 1;
-    wkim_slice host = wk_head_field(h, "Host");
-
-    return (host.n && origin_is_same(origin, host)) ||
+    return wk_text_equal(h->method, "GET") || wk_text_equal(h->method, "HEAD") ||
+           wk_text_equal(h->method, "OPTIONS") || !wk_origin_is_foreign(h) ||
            !origin_is_simple(wk_head_field(h, "Content-Type"));
 }

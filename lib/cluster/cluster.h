@@ -107,6 +107,9 @@ struct wk_slot_machine {
     const char *(*name)(uint16_t op);
     /* Whether the node may speak in the group of the slot.  NULL: who is linked may. */
     bool (*admits)(void *user, const struct wk_slot *slot, uint16_t node);
+    /* The leader is asked whether the next one can do without having applied the commands up to
+     * this mark (wk_slot_mark) itself; if not, it works towards that.  NULL: it always can. */
+    bool (*settle)(void *user, struct wk_slot *slot, uint64_t mark);
     void *user;
 };
 
@@ -327,6 +330,11 @@ int wk_slot_change(struct wk_slot *s, const struct wk_raft_conf *to);
  * WKIM_ENOTLEADER, WKIM_EBUSY (one is asked already), WKIM_EAGAIN (no such voter answers).  @shard
  * of the slot */
 int wk_slot_hand_over(struct wk_slot *s, uint16_t node);
+/* Before a planned hand-over; ask again at least once a second until it is true.  True: what was
+ * applied before the first question is settled (machine.settle), or wait_ms have passed.  @shard */
+bool wk_slot_settle(struct wk_slot *s, uint64_t wait_ms);
+/* If calls reach no leader of the slot, asks these nodes whether one of them leads it.  @shard */
+void wk_slot_find_leader(struct wk_slot *s, const uint16_t *nodes, uint32_t n);
 
 uint32_t wk_slot_id(const struct wk_slot *s);
 /* A number of the machine that is stored with the applied index.  Set in apply(); undo() finds the

@@ -13,6 +13,8 @@
 #define QUICK_TICKS 5  /* the log is slow when it lacks for so long what another voter has */
 #define SLOW_TICKS 20  /* without being quick once: the leadership goes */
 #define AGAIN_MS 60000 /* others may have the same trouble */
+#define SETTLE_STOP_MS 600 /* a node that stops serves on for so long, until its slots settle */
+#define SETTLE_GAP_MS 1500 /* without a question of wk_slot_settle: the next one begins anew */
 
 /* ---- one at a time --------------------------------------------------------------------------- */
 
@@ -112,8 +114,25 @@ int wk_slot_hand_over(struct wk_slot *s, uint16_t node)
     return handover_begin(s, node, false);
 }
 
+bool wk_slot_settle(struct wk_slot *s, uint64_t wait_ms)
+{
+    struct wk_handover *h = &s->handover;
+    const uint64_t now_ms = s->shard->now_ms;
+
+    if (!s->led || !s->machine->settle)
+        return true;
+    if (!h->settle_last_ms || now_ms > h->settle_last_ms + SETTLE_GAP_MS) {
+        h->settle_first_ms = now_ms;
+        h->settle_mark = wk_slot_mark(s);
+    }
+    h->settle_last_ms = now_ms;
+    return now_ms >= h->settle_first_ms + wait_ms ||
+           s->machine->settle(s->machine->user, s, h->settle_mark);
+}
+
 void wk_handover_over(struct wk_slot *s, struct wk_list *parked)
 {
+    s->handover.settle_last_ms = 0;
     s->handover.heir = 0;
     s->handover.asked = s->handover.parks = false;
     wk_list_move(&s->handover.parked, parked);
@@ -188,7 +207,8 @@ static void handover_tick_slot(struct wk_slot *s)
 
     if (s->handover.heir)
         handover_look(s);
-    else if (atomic_load_explicit(&c->leaving, memory_order_relaxed))
+    else if (atomic_load_explicit(&c->leaving, memory_order_relaxed) &&
+             wk_slot_settle(s, SETTLE_STOP_MS))
         (void)handover_begin(s, 0, true);
     else if (s->led && s->shard->now_ms >= s->handover.again_ms &&
              (wk_cluster_refusal(c, WK_SLOT_SKIP) != WKIM_OK || handover_log_is_slow(s)))

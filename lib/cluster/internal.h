@@ -49,6 +49,8 @@ struct wk_handover {
     uint64_t late_index;        /* another voter has it on disk, this node not yet, for so long */
     uint32_t late_ticks, slow_ticks;
     uint64_t again_ms;
+    uint64_t settle_mark;       /* wk_slot_settle: what it waits for */
+    uint64_t settle_first_ms, settle_last_ms; /* its first and its latest question; 0: none */
 };
 
 struct wk_slot {

@@ -188,6 +188,26 @@ void wk_peers_tell(struct wk_slot *s, bool leads)
     }
 }
 
+/* A leader announces itself once.  A node whose document was too old to know it dropped that. */
+void wk_slot_find_leader(struct wk_slot *s, const uint16_t *nodes, uint32_t n)
+{
+    struct wk_wire *w = s->cluster->wire;
+
+    for (uint32_t i = 0; w && i < n && !wk_dispatch_reaches(s); i++) {
+        (void)wk_wire_begin(w, s->shard, nodes[i], WK_LINK_RAFT, WK_WIRE_WHO, s->id);
+        wk_wire_end(w, s->shard);
+    }
+}
+
+static void peers_receive_who(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
+{
+    struct wk_slot *s = wk_slot_at(c, slot);
+    (void)bytes;
+
+    if (s->serving)
+        peers_send_led(s, node, s->lead_term, true);
+}
+
 /* A node that lost its data is there twice while the member that it was is replaced. */
 static void peers_unreachable(struct wk_slot *s, const uint64_t *members, uint8_t n, uint16_t node)
 {
@@ -235,4 +255,5 @@ void wk_peers_listen(struct wk_cluster *c)
 {
     wk_wire_take(c->wire, WK_WIRE_RAFT, peers_receive);
     wk_wire_take(c->wire, WK_WIRE_LED, peers_receive_led);
+    wk_wire_take(c->wire, WK_WIRE_WHO, peers_receive_who);
 }

@@ -157,6 +157,8 @@ void wk_founding_beat(struct wk_control *k);
 
 /* leader.c: what the controller's leader does */
 void wk_control_lead_beat(struct wk_control *k);
+/* wk_members_permit with what this leader sees; also WKIM_ENOMEM. */
+int wk_control_permit(struct wk_control *k, wkim_slice command, struct wkim_error *err);
 
 /* slots.c: the slots of a shard follow the document.  @shard */
 void wk_control_slots_init(struct wk_control_shard *p);

@@ -100,6 +100,10 @@ static int leader_view(struct wk_control *k, struct view *out)
     for (uint32_t i = 0; i < m->n_slots; i++)
         out->slots[i] = leader_view_slot(k, i, m->slots[i].changed);
     out->v.control = leader_view_slot(k, m->n_slots, m->control.changed);
+    for (uint32_t i = 0; i <= m->n_slots; i++) {
+        const struct wk_plan_slot *s = i < m->n_slots ? &out->slots[i] : &out->v.control;
+        out->v.changing += s->busy || !s->leads;
+    }
     return WKIM_OK;
 }
 
@@ -120,8 +124,23 @@ static void leader_note(struct wk_control *k, const struct wk_members *m, struct
         v->slots[i].leads |=
             leader && (leader == k->own.id || wk_cluster_linked(k->cluster, leader));
     }
+    v->v.changing += k->planning;
     wk_members_waits(m, &v->v, &list);
     wk_control_note(k, &list);
+}
+
+int wk_control_permit(struct wk_control *k, wkim_slice command, struct wkim_error *err)
+{
+    struct view v;
+
+    if (!wk_control_m(k))
+        return WKIM_OK;
+    int rc = leader_view(k, &v);
+    v.v.changing += k->planning; /* a plan in the log is applied before this command */
+    if (rc == WKIM_OK)
+        rc = wk_members_permit(wk_control_m(k), &v.v, command, err);
+    leader_view_fini(&v);
+    return rc;
 }
 
 void wk_control_lead_beat(struct wk_control *k)

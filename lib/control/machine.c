@@ -57,10 +57,14 @@ static void machine_unlead(void *user, struct wk_slot *slot)
 /* Commands come as calls to the node (ask.c), and from the leader itself. */
 static enum wk_call_result machine_handle(void *user, struct wk_slot *slot, struct wk_call *c)
 {
-    (void)user, (void)slot;
-    if (c->op == WK_CONTROL_CHANGE)
+    struct wkim_error err = { 0 };
+    (void)slot;
+
+    c->code = c->op == WK_CONTROL_CHANGE ? wk_control_permit(user, wk_blob_slice(c->in), &err)
+                                         : WKIM_EUNSUPPORTED;
+    if (c->code == WKIM_OK)
         return WK_CALL_PROPOSE;
-    c->code = WKIM_EUNSUPPORTED;
+    wk_buf_bytes(&c->out, err.text, strlen(err.text));
     return WK_CALL_DONE;
 }
 

@@ -5,6 +5,7 @@
 
 #define SLOTS_LOOK_MS 1000u
 #define SLOTS_SOON_MS 100u /* while something is under way */
+#define SLOTS_SETTLE_MS 20000u /* longer than deliveries wait for a silent node */
 
 uint64_t wk_control_slots_version(const struct wk_control *k)
 {
@@ -84,7 +85,7 @@ static bool slots_step(struct wk_control_shard *p, struct wk_slot *s, uint32_t s
         return true;
     if (step.kind == WK_STEP_CONF)
         (void)wk_slot_change(s, &step.conf); /* refused: it is asked again */
-    else if (step.kind == WK_STEP_TRANSFER)
+    else if (step.kind == WK_STEP_TRANSFER && wk_slot_settle(s, SLOTS_SETTLE_MS))
         (void)wk_slot_hand_over(s, (uint16_t)step.member);
     return step.kind != WK_STEP_NONE;
 }
@@ -94,6 +95,7 @@ static bool slots_look_at(struct wk_control_shard *p, uint32_t slot, _Atomic uin
     const struct wk_members_slot *ms = wk_members_slot(&p->doc->m, slot);
     struct wk_slot *s = wk_cluster_slot(p->k->cluster, slot);
 
+    wk_slot_find_leader(s, ms->place.wanted, ms->place.n_wanted);
     if (wk_slot_is_open(s))
         return slots_step(p, s, slot, ms, told);
     slots_open(p, s, slot, ms);

@@ -266,6 +266,14 @@ static int apply_state(struct apply *a)
     return WKIM_OK;
 }
 
+int wk_members_still_holds(uint16_t node, uint32_t slots, struct wkim_error *err)
+{
+    return wk_fail(err, WKIM_EDENIED,
+                   "node %u still has replicas of %u slots: let it leave first, or use force if it "
+                   "is lost for good",
+                   node, slots);
+}
+
 static int apply_remove(struct apply *a)
 {
     uint32_t wanted = 0;
@@ -281,10 +289,7 @@ static int apply_remove(struct apply *a)
         wanted += wk_members_place_has(&a->m->slots[i].place, n->id);
     wanted += wk_members_place_has(&a->m->control.place, n->id);
     if (wanted > 0 && !a->c->force)
-        return wk_fail(a->err, WKIM_EDENIED,
-                       "node %u still has replicas of %u slots: let it leave first, or use force "
-                       "if it is lost for good",
-                       n->id, wanted);
+        return wk_members_still_holds(n->id, wanted, a->err);
     n->state = WK_MEMBERS_REMOVED;
     apply_node_changed(a, n);
     return WKIM_OK;

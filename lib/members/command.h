@@ -30,4 +30,6 @@ struct wk_command {
 bool wk_command_decode(struct wk_command *out, wkim_slice in); /* false: damaged */
 /* The next record under the tag. */
 bool wk_command_next(struct wk_cursor *fields, uint64_t tag, wkim_slice *record);
+/* Refuses to remove the node. */
+int wk_members_still_holds(uint16_t node, uint32_t slots, struct wkim_error *err);
 #endif

@@ -18,6 +18,7 @@ static void plan_nodes(struct wk_planner *p, const struct wk_plan_view *v)
         to->awaited = n->state == WK_MEMBERS_AWAITED;
         to->goes = !(stays || to->awaited) || n->weight == 0;
         to->lost = v->nodes[i].lost;
+        to->joins = n->state == WK_MEMBERS_JOINING && n->weight > 0 && !to->lost;
         to->holds = n->state == WK_MEMBERS_ACTIVE && n->weight > 0;
         to->takes = to->holds && !to->lost && v->nodes[i].answers;
         to->weight = n->weight ? n->weight : 1;
@@ -66,7 +67,7 @@ static void plan_slots(struct wk_planner *p, const struct wk_plan_view *v)
     plan_slot(p, &p->m->control, &v->control, &p->control);
     for (uint32_t i = 0; i < p->n_nodes; i++) {
         const struct wk_planner_node *n = &p->nodes[i];
-        p->members += n->holds || n->awaited || (!n->goes && n->copies > 0);
+        p->members += n->holds || n->awaited || n->joins || (!n->goes && n->copies > 0);
     }
 }
 

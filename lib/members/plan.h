@@ -32,7 +32,15 @@ struct wk_plan_view {
     const struct wk_plan_node *nodes; /* as in the document */
     const struct wk_plan_slot *slots;
     struct wk_plan_slot control;
+    /* Groups, the controller's too, of which no leader has said that they are as the document
+     * wants.  A node that the document no longer names may still vote in them. */
+    uint32_t changing;
 };
+
+/* Whether a command may enter the log now: what wk_members_apply cannot see in the document.
+ * WKIM_OK, or WKIM_EDENIED with the reason. */
+int wk_members_permit(const struct wk_members *m, const struct wk_plan_view *v, wkim_slice command,
+                      struct wkim_error *err);
 
 /* Appends a command when something should change.  WKIM_OK or WKIM_ENOMEM (nothing appended).  The
  * same document and view give the same command. */

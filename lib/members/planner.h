@@ -12,6 +12,7 @@ struct wk_planner_node {
     bool holds;   /* may have replicas */
     bool goes;    /* leaves or is gone */
     bool awaited; /* gets replicas of new slots, as the last */
+    bool joins;   /* will hold replicas soon: no slot shrinks meanwhile */
     bool lost;
     uint16_t zone;
     uint32_t weight; /* at least 1 */

@@ -45,7 +45,7 @@ static uint16_t replace_candidate(const struct wk_planner *p, const struct wk_pl
     *some = false;
     for (uint16_t i = 0; i < p->n_nodes; i++) {
         const struct wk_planner_node *n = &p->nodes[i];
-        if (!n->holds || n->lost || wk_planner_has(s, i))
+        if (!(n->holds || n->joins) || n->lost || wk_planner_has(s, i))
             continue;
         *some = true;
         if (!n->takes || (!s->fresh && s != &p->control && n->arriving >= WK_PLAN_ARRIVALS_MAX))

@@ -1,5 +1,6 @@
 /* What nodes and slots wait for, as the leader of the controller sees it. */
 #include "members/plan.h"
+#include "members/command.h"
 
 static struct wk_note *waits_node_add(struct wk_notes *out, enum wk_note_kind kind, uint16_t node)
 {
@@ -20,8 +21,25 @@ static uint32_t waits_copies(const struct wk_members *m, uint16_t node)
     return copies;
 }
 
+int wk_members_permit(const struct wk_members *m, const struct wk_plan_view *v, wkim_slice command,
+                      struct wkim_error *err)
+{
+    struct wk_command in;
+
+    if (!v->changing || !wk_command_decode(&in, command) || in.c.op != WK_MEMBERS_REMOVE ||
+        in.c.force || !wk_members_node(m, in.c.node))
+        return WKIM_OK;
+    const uint32_t copies = waits_copies(m, in.c.node);
+    if (copies)
+        return wk_members_still_holds(in.c.node, copies, err);
+    return wk_fail(err, WKIM_EDENIED,
+                   "node %u may still vote in %u slots whose replicas are changing: try again when "
+                   "the status says that it has left, or use force if it is lost for good",
+                   in.c.node, v->changing);
+}
+
 static void waits_node(const struct wk_members *m, const struct wk_members_node *n,
-                       const struct wk_plan_node *v, struct wk_notes *out)
+                       const struct wk_plan_node *v, uint32_t changing, struct wk_notes *out)
 {
     if (n->state == WK_MEMBERS_REMOVED)
         return;
@@ -34,7 +52,7 @@ static void waits_node(const struct wk_members *m, const struct wk_members_node 
     if (n->state == WK_MEMBERS_JOINING)
         waits_node_add(out, WK_NOTE_NODE_JOINING, n->id);
     if (n->state == WK_MEMBERS_LEAVING) {
-        const uint32_t copies = waits_copies(m, n->id);
+        const uint32_t wanted = waits_copies(m, n->id), copies = wanted ? wanted : changing;
         struct wk_note *note =
             waits_node_add(out, copies ? WK_NOTE_NODE_LEAVING : WK_NOTE_NODE_LEFT, n->id);
         if (note)
@@ -66,7 +84,7 @@ void wk_members_waits(const struct wk_members *m, const struct wk_plan_view *v,
     uint32_t more = 0;
 
     for (uint32_t i = 0; i < m->n_nodes; i++)
-        waits_node(m, &m->nodes[i], &v->nodes[i], out);
+        waits_node(m, &m->nodes[i], &v->nodes[i], v->changing, out);
     for (uint32_t i = 0; i < m->n_slots; i++) {
         struct wk_note n = { .slot = i };
         if (!waits_slot(&m->slots[i], &v->slots[i], &n))

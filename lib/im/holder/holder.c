@@ -63,7 +63,7 @@ bool im_holder_applied(struct im_slot *is, const struct im_command *cmd)
 {
     struct change c;
 
-    if (holder_decode(&c, cmd->in) != WKIM_OK || !is->leads)
+    if (holder_decode(&c, cmd->in) != WKIM_OK || !is->leads || is->im->alone)
         return true;
     struct im_holder *h = im_holder_find(is, c.node);
     if (c.what == IM_HOLDER_ENTER && !h && holder_add(is, &c) == WKIM_OK) {

@@ -270,6 +270,13 @@ static void machine_undo(void *user, struct wk_slot *slot)
     im_channel_drop_all(is);
 }
 
+/* A replica that has just started cannot deliver older messages again: it would close clients. */
+static bool machine_settle(void *user, struct wk_slot *slot, uint64_t mark)
+{
+    (void)user;
+    return im_window_settle(im_slot_of(slot), mark);
+}
+
 struct wk_slot_machine im_machine(struct im *im)
 {
     return (struct wk_slot_machine){ .open = machine_slot_open,
@@ -283,6 +290,7 @@ struct wk_slot_machine im_machine(struct im *im)
                                      .batch_end = machine_batch_end,
                                      .round_end = machine_round_end,
                                      .undo = machine_undo,
+                                     .settle = machine_settle,
                                      .frees = machine_frees,
                                      .kind = machine_kind,
                                      .name = im_op_name,

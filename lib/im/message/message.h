@@ -38,6 +38,8 @@ void im_kept_lead(struct im_slot *is);
 /* window.c: what nodes were asked to deliver */
 enum wk_call_result im_settled_handle(struct im *im, struct wk_call *c);
 void im_window_lead(struct im_slot *is); /* before im_kept_lead */
+/* Whether the log says that messages up to `id` are settled; if not, it will once they are. */
+bool im_window_settle(struct im_slot *is, uint64_t id);
 void im_window_unlead(struct im_slot *is);
 int im_windows_new(struct im *im);
 void im_windows_free(struct im *im);

@@ -4,51 +4,11 @@
  * Two things stop the way to a slot: its leadership ended (the node refuses), or a call to the node
  * failed.  When the way is there again, all that the slot is owed goes in its old order before
  * anything new.  Who gets a message twice knows it (im/had.h). */
-#include "im/line.h"
-#include "im/message/internal.h"
+#include "im/message/window.h"
 
-#define LOOK_MS 100
 #define DELIVERED_MS 1000 /* between two commands that say what is settled */
 #define REFUSED_MS 1000 /* a node that does not lead is asked again */
 #define REQUEST_KEPT_BYTES 65536 /* of the scratch memory for requests */
-
-/* To one node. */
-struct way {
-    struct im_line line;
-    struct wk_list parts;   /* struct part of this row, in order */
-    uint64_t again_ms;      /* 0: it works; else when it is tried again */
-};
-
-/* To one slot. */
-struct reach {
-    uint64_t route;         /* the leadership that has what was sent */
-    uint64_t refused_ms;    /* 0: it takes messages; else when it said that it is over */
-    uint32_t owed;          /* messages that it may lack */
-    uint16_t node;          /* 0: nobody leads */
-    bool due;               /* all that it is owed goes again */
-    /* Its clients lack messages that nobody can deliver: they are closed, and sync, before anything
-     * newer goes to the slot.  again: so they did once more while the leader was asked for it. */
-    bool missed, asked, again;
-};
-
-/* Of a shard. */
-struct im_window {
-    struct im *im;
-    struct wk_shard *shard;
-    struct wk_list slots;   /* struct im_slot with messages */
-    struct wk_list ended;   /* struct part */
-    struct wk_deferred sweep;
-    struct wk_timer look;
-    struct reach *reach;    /* by slot */
-    bool *mark;             /* by slot; scratch, all false */
-    uint32_t *found;        /* slots; scratch */
-    uint32_t n_found;
-    struct wk_buf request, request_slots; /* of the call that is made; scratch */
-    uint32_t n_missed;      /* slots */
-    struct wk_list age;     /* struct im_sent that are kept, of all slots, oldest first */
-    size_t bytes;           /* of their messages */
-    struct way ways[WK_NODES_MAX];
-};
 
 /* What a message owes to a slot. */
 enum owed {
@@ -183,22 +143,16 @@ static void window_end_part(struct im_window *w, struct part *p)
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
-static void window_arm(struct im_window *w)
-{
-    if (!w->look.pos)
-        (void)wk_timer_arm(&w->shard->timers, &w->look, w->shard->now_ms + LOOK_MS);
-}
-
 /* Everything that the node has, or that was on its way there, goes again. */
 static void window_way_fails(struct im_window *w, uint16_t node)
 {
     struct way *way = &w->ways[node];
 
     im_line_break(&way->line);
-    way->again_ms = w->shard->now_ms + LOOK_MS;
+    way->again_ms = w->shard->now_ms + IM_WINDOW_LOOK_MS;
     while (!wk_list_empty(&way->parts))
         window_end_part(w, WK_CONTAINER(way->parts.next, struct part, link));
-    window_arm(w);
+    im_window_arm(w);
 }
 
 static void window_refused(struct im_window *w, struct part *p, wkim_slice slots)
@@ -379,6 +333,8 @@ static void window_send_part(struct im_window *w, struct im_sent *s, uint16_t no
     p->call.slot = w->shard->index;
     p->call.origin = w->shard;
     s->parts++;
+    if (wk_list_empty(&way->parts))
+        way->link = wk_cluster_member_link(w->im->opt.cluster, node);
     wk_list_push(&way->parts, &p->link);
     wk_call_send_node(w->im->opt.cluster, &p->call, node);
 }
@@ -434,6 +390,17 @@ static bool window_can_try(const struct im_window *w, uint16_t node)
            (node == w->im->opt.node_id || wk_cluster_linked(w->im->opt.cluster, node));
 }
 
+/* A node that answered and went will never say that its parts are settled. */
+static void window_look_at_links(struct im_window *w)
+{
+    for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
+        const struct way *way = &w->ways[node];
+        if (!wk_list_empty(&way->parts) &&
+            way->link != wk_cluster_member_link(w->im->opt.cluster, node))
+            window_way_fails(w, node);
+    }
+}
+
 static bool window_look_at_ways(struct im_window *w)
 {
     const uint64_t now_ms = w->shard->now_ms;
@@ -460,65 +427,6 @@ static bool window_look_at_ways(struct im_window *w)
 
 /* ---- messages that nobody can deliver -------------------------------------------------------- */
 
-static void window_slot_missed(struct im_window *w, uint32_t slot)
-{
-    struct reach *r = &w->reach[slot];
-
-    w->n_missed += !r->missed;
-    r->missed = true;
-    r->again = r->asked;
-    window_arm(w);
-}
-
-void im_window_missed(struct im_slot *is)
-{
-    struct im_window *w = is->im->shards[wk_slot_shard(is->slot)->index].window;
-
-    for (uint32_t i = 0; w && i < is->im->n_owners; i++)
-        window_slot_missed(w, i);
-}
-
-static void window_missed_told(struct wk_call *c)
-{
-    struct im_window *w = c->mark;
-    struct reach *r = &w->reach[c->slot];
-
-    r->asked = false;
-    if (c->code == WKIM_OK && !r->again) {
-        r->missed = false;
-        r->due = true;
-        w->n_missed--;
-    }
-    r->again = false;
-    wk_call_fini(c);
-    wk_free(c);
-}
-
-static void window_tell_missed(struct im_window *w, uint32_t slot)
-{
-    struct wk_call *c = wk_calloc(1, sizeof(*c));
-    struct wk_blob *in = c ? wk_blob_new(0) : NULL;
-
-    if (!in) {
-        wk_free(c);
-        return; /* at the next look */
-    }
-    wk_call_init(c, IM_MISSED, in, window_missed_told);
-    c->slot = slot;
-    c->origin = w->shard;
-    c->mark = w;
-    w->reach[slot].asked = true;
-    wk_call_send(w->im->opt.cluster, c);
-}
-
-static void window_tell_all_missed(struct im_window *w)
-{
-    for (uint32_t i = 0; w->n_missed && i < w->im->n_owners; i++) {
-        if (w->reach[i].missed && !w->reach[i].asked)
-            window_tell_missed(w, i);
-    }
-}
-
 /* Memory has a bound: what has waited for the longest time is given up. */
 static void window_trim(struct im_window *w)
 {
@@ -526,7 +434,7 @@ static void window_trim(struct im_window *w)
         struct im_sent *s = WK_CONTAINER(w->age.next, struct im_sent, age);
         for (uint32_t i = 0; i < s->n; i++) {
             if (s->owed[i].what != OWED_NOTHING)
-                window_slot_missed(w, s->owed[i].slot);
+                im_missed_note(w, s->owed[i].slot);
         }
         window_forget(s);
         window_tell_away(s);
@@ -586,25 +494,43 @@ static void window_look(struct wk_timer *t)
     struct im_window *w = WK_CONTAINER(t, struct im_window, look);
     struct wk_list *it, *tmp;
 
+    window_look_at_links(w);
     if (window_look_at_ways(w))
         window_send_due(w);
     WK_LIST_EACH(it, tmp, &w->slots) {
         if (window_progress(w, WK_CONTAINER(it, struct im_slot, window_link)))
             wk_list_remove(it);
     }
-    window_tell_all_missed(w);
+    im_missed_tell_all(w);
     if (!wk_list_empty(&w->slots) || w->n_missed)
-        window_arm(w);
+        im_window_arm(w);
+}
+
+/* The slot is looked at until the log says that all its messages are settled. */
+static void window_watch(struct im_window *w, struct im_slot *is)
+{
+    if (wk_list_empty(&is->window_link))
+        wk_list_push(&w->slots, &is->window_link);
+    im_window_arm(w);
+}
+
+bool im_window_settle(struct im_slot *is, uint64_t id)
+{
+    struct im_window *w = is->im->shards[wk_slot_shard(is->slot)->index].window;
+
+    if (!w || is->delivered >= id)
+        return true;
+    is->delivered_ms = 0;
+    window_watch(w, is);
+    return false;
 }
 
 void im_window_lead(struct im_slot *is)
 {
     struct im_window *w = is->im->shards[wk_slot_shard(is->slot)->index].window;
 
-    if (!w)
-        return;
-    wk_list_push(&w->slots, &is->window_link);
-    window_arm(w);
+    if (w)
+        window_watch(w, is);
 }
 
 /* ---- a new message --------------------------------------------------------------------------- */
@@ -667,20 +593,20 @@ static struct im_sent *window_new_sent(struct im_window *w, struct im_slot *is,
 
 static void window_keep(struct im_window *w, struct im_slot *is, struct im_sent *s)
 {
-    if (wk_list_empty(&is->window_link))
-        wk_list_push(&w->slots, &is->window_link);
     wk_list_push(&is->window, &s->link);
     wk_list_push(&w->age, &s->age);
     w->bytes += window_bytes(s);
-    window_arm(w);
+    window_watch(w, is);
 }
 
 void im_window_send(struct im_slot *is, struct im_parcel *p, const struct im_offline_row *row,
                     bool asks)
 {
     struct im_window *w = is->im->shards[wk_slot_shard(is->slot)->index].window;
-    bool due = false;
+    /* While nothing was owed nobody looked whether ways that had failed are back. */
+    bool due = !w->look.pos && window_look_at_ways(w);
 
+    im_window_arm(w);
     window_find_slots(w, p);
     struct im_sent *s = w->n_found ? window_new_sent(w, is, p) : NULL;
     if (!s) {

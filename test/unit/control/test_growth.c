@@ -20,16 +20,20 @@ static void write_all(void)
     }
 }
 
-static void command(const struct wk_members_command *what)
+static int try_command(const struct wk_members_command *what)
 {
     struct wk_buf b = WK_BUF_INIT;
 
     wk_members_command(&b, what);
     struct cl_answer a = nodes_do(&n, (unsigned)nodes_wait_leader(&n, WK_SLOT_CONTROL),
                                   WK_CONTROL_CHANGE, WK_SLOT_CONTROL, &b);
-    if (a.code != WKIM_OK)
-        fail_msg("%.*s", (int)a.out.n, a.out.p);
     cl_answer_fini(&a);
+    return a.code;
+}
+
+static void command(const struct wk_members_command *what)
+{
+    assert_int_equal(try_command(what), WKIM_OK);
 }
 
 static void all_have(uint8_t replicas)
@@ -67,12 +71,70 @@ static void a_cluster_grows_and_shrinks_under_writes(void **state)
     write_all();
 }
 
+static void found(unsigned count)
+{
+    memset(sums, 0, sizeof(sums));
+    world_new(5, SLOTS);
+    world_list(count);
+    for (unsigned i = 0; i < count; i++)
+        nodes_start(&n, i);
+    world_settle();
+    world_list(0);
+}
+
+/* The document says where replicas are meant to be; the groups follow later. */
+static void a_node_is_not_removed_while_it_has_a_vote(void **state)
+{
+    const struct wk_members_command remove = { .op = WK_MEMBERS_REMOVE, .node = 3 };
+    (void)state;
+
+    found(3);
+    n.delay_ms = 50;
+    command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 3 });
+    for (unsigned ms = 0; try_command(&remove) != WKIM_OK; ms += 10) {
+        assert_true(ms < 60000);
+        nodes_pass(&n, 10);
+    }
+    for (uint32_t i = 0; i < SLOTS; i++) {
+        const struct wk_slot *s = wk_cluster_slot(n.node[nodes_wait_leader(&n, i)].cluster, i);
+        for (uint8_t k = 0; k < s->conf.n_voters; k++)
+            assert_int_not_equal(wk_member_node(s->conf.voters[k]), 3);
+    }
+}
+
+static void slots_keep_three_replicas_while_a_replacement_joins(void **state)
+{
+    const struct wk_members_node comes = { .id = 4, .weight = 1, .level = 1, .uuid = { 4 } };
+    (void)state;
+
+    found(3);
+    command(&(struct wk_members_command){ .op = WK_MEMBERS_JOIN, .nodes = &comes, .n_nodes = 1 });
+    command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 3 });
+    nodes_pass(&n, 10000);
+    all_have(3);
+}
+
+/* As one that had an old document, and took the new leader for a stranger. */
+static void a_node_that_missed_who_leads_asks_for_it(void **state)
+{
+    (void)state;
+    found(3);
+    const unsigned leader = (unsigned)nodes_leader(&n, 0), deaf = (leader + 1) % 3;
+
+    atomic_store(&wk_cluster_slot(n.node[deaf].cluster, 0)->route, 0);
+    nodes_pass(&n, 3000);
+    assert_int_equal(wk_cluster_leader(n.node[deaf].cluster, 0), leader + 1);
+}
+
 #define W(f) cmocka_unit_test_teardown(f, gone)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         W(a_cluster_grows_and_shrinks_under_writes),
+        W(a_node_is_not_removed_while_it_has_a_vote),
+        W(slots_keep_three_replicas_while_a_replacement_joins),
+        W(a_node_that_missed_who_leads_asks_for_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -102,6 +102,65 @@ static void who_missed_a_message_is_closed_before_it_gets_another(void **state)
     cl_logout(&conns[0]);
 }
 
+/* Finds a name whose chat with "u" has another leader than "u" has; returns the chat's slot. */
+static uint32_t chat_elsewhere(char from[2])
+{
+    for (from[0] = 'a', from[1] = 0; from[0] < 'u'; from[0]++) {
+        uint64_t before[8];
+        for (uint32_t i = 0; i < 8; i++)
+            before[i] = wk_slot_mark(wk_cluster_slot(n.node[0].cluster, i));
+        assert_true(say(0, from, PERSON, "u", "hello"));
+        nodes_pass(&n, 3000);
+        for (uint32_t i = 0; i < 8; i++)
+            if (before[i] != wk_slot_mark(wk_cluster_slot(n.node[0].cluster, i)) &&
+                nodes_leader(&n, i) != nodes_leader(&n, slot_of("u")))
+                return i;
+    }
+    fail();
+    return 0;
+}
+
+static void a_node_that_took_a_message_and_died_holds_nothing_back(void **state)
+{
+    char from[2];
+    const uint32_t slot = chat_elsewhere(from);
+    const unsigned leader = (unsigned)nodes_leader(&n, slot);
+    struct wk_slot *s = wk_cluster_slot(n.node[leader].cluster, slot);
+
+    (void)state;
+    assert_true(say(leader, from, PERSON, "u", "one"));
+    nodes_pass(&n, 30);
+    nodes_kill(&n, (unsigned)nodes_leader(&n, slot_of("u")), false);
+    nodes_pass(&n, 20000);
+    assert_true(im_slot_of(s)->delivered >= wk_slot_mark(s));
+}
+
+/* The heir has just started: of older messages it has only the rows. */
+static void a_planned_change_of_the_leader_closes_nobody(void **state)
+{
+    char from[2];
+    const uint32_t slot = chat_elsewhere(from);
+    const unsigned leader = (unsigned)nodes_leader(&n, slot);
+    struct wk_slot *s = wk_cluster_slot(n.node[leader].cluster, slot);
+
+    (void)state;
+    assert_int_equal(log_in(leader, &conns[0], "u"), OK);
+    assert_true(say(leader, from, PERSON, "u", "one"));
+    for (unsigned i = 0; i < 3; i++)
+        if (i != leader)
+            im_slot_of(wk_cluster_slot(n.node[i].cluster, slot))->kept_from = wk_slot_mark(s);
+    for (unsigned ms = 0; nodes_leader(&n, slot) == (int)leader; ms += 100) {
+        assert_true(ms < 3000);
+        (void)cl_poll(&n.node[leader], wk_slot_shard(s)->index); /* its shard is this thread */
+        if (wk_slot_settle(s, 20000))
+            (void)wk_slot_hand_over(s, 0);
+        nodes_pass(&n, 100);
+    }
+    nodes_pass(&n, 3000);
+    assert_false(conns[0].closed);
+    cl_logout(&conns[0]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -109,6 +168,8 @@ int main(void)
         THREE(a_ban_reaches_a_client_whose_leader_was_lost),
         THREE(a_sender_whose_node_was_cut_off_is_not_given_its_own_message),
         THREE(who_missed_a_message_is_closed_before_it_gets_another),
+        THREE(a_node_that_took_a_message_and_died_holds_nothing_back),
+        THREE(a_planned_change_of_the_leader_closes_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

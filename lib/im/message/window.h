@@ -1,0 +1,57 @@
+/* What window.c and missed.c know of the ways to other nodes and slots.  @shard */
+#ifndef WK_IM_MESSAGE_WINDOW_H
+#define WK_IM_MESSAGE_WINDOW_H
+#include "im/line.h"
+#include "im/message/internal.h"
+
+#define IM_WINDOW_LOOK_MS 100
+
+/* To one node. */
+struct way {
+    struct im_line line;
+    struct wk_list parts;   /* struct part of this row, in order */
+    uint64_t again_ms;      /* 0: it works; else when it is tried again */
+    uint32_t link;          /* by which the oldest part went */
+};
+
+/* To one slot. */
+struct reach {
+    uint64_t route;         /* the leadership that has what was sent */
+    uint64_t refused_ms;    /* 0: it takes messages; else when it said that it is over */
+    uint32_t owed;          /* messages that it may lack */
+    uint16_t node;          /* 0: nobody leads */
+    bool due;               /* all that it is owed goes again */
+    /* Its clients lack messages that nobody can deliver: they are closed, and sync, before anything
+     * newer goes to the slot.  again: so they did once more while the leader was asked for it. */
+    bool missed, asked, again;
+};
+
+/* Of a shard. */
+struct im_window {
+    struct im *im;
+    struct wk_shard *shard;
+    struct wk_list slots;   /* struct im_slot with messages */
+    struct wk_list ended;   /* struct part */
+    struct wk_deferred sweep;
+    struct wk_timer look;
+    struct reach *reach;    /* by slot */
+    bool *mark;             /* by slot; scratch, all false */
+    uint32_t *found;        /* slots; scratch */
+    uint32_t n_found;
+    struct wk_buf request, request_slots; /* of the call that is made; scratch */
+    uint32_t n_missed;      /* slots */
+    struct wk_list age;     /* struct im_sent that are kept, of all slots, oldest first */
+    size_t bytes;           /* of their messages */
+    struct way ways[WK_NODES_MAX];
+};
+
+static inline void im_window_arm(struct im_window *w)
+{
+    if (!w->look.pos)
+        (void)wk_timer_arm(&w->shard->timers, &w->look, w->shard->now_ms + IM_WINDOW_LOOK_MS);
+}
+
+/* missed.c */
+void im_missed_note(struct im_window *w, uint32_t slot); /* its clients lack a message */
+void im_missed_tell_all(struct im_window *w);            /* at each look */
+#endif

@@ -4,6 +4,7 @@
 #include "crypto/crypto.h"
 #include "crypto/internal.h"
 #include <openssl/sha.h>
+#include "base/hex.h"
 
 void wk_md5_init(MD5_CTX *c)
 {
@@ -14,16 +15,6 @@ void wk_md5_update(MD5_CTX *c, const void *p, size_t n)
 {
     if (n > 0)
         WK_ASSERT(MD5_Update(c, p, n) == 1);
-}
-
-void wk_hex_lower(char *out, const uint8_t *p, size_t n)
-{
-    static const char hex[] = "0123456789abcdef";
-
-    for (size_t i = 0; i < n; i++) {
-        out[2 * i] = hex[p[i] >> 4];
-        out[2 * i + 1] = hex[p[i] & 15];
-    }
 }
 
 void wk_md5_final_hex(MD5_CTX *c, char out[32])

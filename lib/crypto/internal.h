@@ -14,7 +14,6 @@
 void wk_md5_init(MD5_CTX *c);
 void wk_md5_update(MD5_CTX *c, const void *p, size_t n);
 void wk_md5_final_hex(MD5_CTX *c, char out[32]);
-void wk_hex_lower(char *out, const uint8_t *p, size_t n); /* 2n characters, no NUL */
 
 /* The portable halves of base64.c, for comparison. */
 void wk_base64_encode_scalar(char *out, const uint8_t *in, size_t n);

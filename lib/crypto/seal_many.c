@@ -1,5 +1,6 @@
 #include "crypto/crypto.h"
 #include "crypto/internal.h"
+#include "base/hex.h"
 
 /* With fewer jobs than this the lanes are not worth their cost. */
 #define LANES_WORTH_IT 3

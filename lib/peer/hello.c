@@ -2,6 +2,7 @@
 #include "peer/internal.h"
 #include <stdio.h>
 #include "base/cursor.h"
+#include "base/hex.h"
 #include "crypto/crypto.h"
 
 #define HELLO_MAGIC 0x574b4c4bu /* "WKLK" */
@@ -109,12 +110,7 @@ void wk_peer_prove(const struct wk_peer *p, bool dials, uint64_t voids, uint8_t 
 
 static void hello_id_text(char out[33], const uint8_t id[16])
 {
-    static const char digits[] = "0123456789abcdef";
-
-    for (unsigned i = 0; i < 16; i++) {
-        out[2 * i] = digits[id[i] >> 4];
-        out[2 * i + 1] = digits[id[i] & 15];
-    }
+    wk_hex_lower(out, id, 16);
     out[32] = 0;
 }
 

@@ -1,6 +1,7 @@
 #include "node/reply.h"
 #include <stdio.h>
 #include "base/hash.h"
+#include "base/hex.h"
 #include "base/limits.h"
 #include "base/map.h"
 #include "im/answer.h"
@@ -31,8 +32,7 @@ static int message_make_msg_no(char out[34])
 
     if (wk_random_bytes(b, sizeof(b)) != WKIM_OK)
         return WKIM_EIO;
-    for (int i = 0; i < 16; i++)
-        snprintf(out + 2 * i, 3, "%02x", b[i]);
+    wk_hex_lower(out, b, sizeof(b));
     out[32] = '0'; /* version 2's form: 32 hex digits and a node digit */
     out[33] = 0;
     return WKIM_OK;

@@ -1,10 +1,12 @@
 """What happens to the nodes.  Each fault is a generator: it begins, yields while it lasts, and ends what it
 began.  `field`: nodes, network and random numbers of the run."""
+import errno
 import pathlib
 import signal
 import time
 
 FAULTS = {}
+CHANGE_MEMBERS = ("damage", "grow", "new_address", "new_addresses")     # by themselves
 
 
 def fault(f):
@@ -65,8 +67,8 @@ def freeze(field):
 
 @fault
 def kill_majority(field):
-    """kill -9 of two nodes at once"""
-    nodes = field.rng.sample(field.nodes, 2)
+    """kill -9 of most nodes at once"""
+    nodes = field.rng.sample(field.nodes, len(field.nodes) // 2 + 1)
     for node in nodes:
         node.kill()
     yield
@@ -105,6 +107,35 @@ def rolling(field):
         field.cluster.wait()
 
 
+@fault
+def slow_disk(field):
+    """Every sync of one node's log takes a second."""
+    node = field.any()
+    node.faults.set("log", "sync", delay_ms=1000)
+    yield
+    node.faults.end()
+
+
+@fault
+def full_disk(field):
+    """One node can write nothing."""
+    node = field.any()
+    for area in node.faults.AREAS:
+        for operation in ("write", "allocate"):
+            node.faults.set(area, operation, errno.ENOSPC)
+    yield
+    node.faults.end()
+
+
+@fault
+def clock_step(field):
+    """The clock of one node jumps by an hour, and back."""
+    node = field.any()
+    node.faults.step_clock(field.rng.choice((-3600, 3600)))
+    yield
+    node.faults.step_clock(0)
+
+
 def move(field, nodes):
     for node in nodes:
         stop_in_order(node)
@@ -131,7 +162,7 @@ def new_addresses(field):
 
 @fault
 def grow(field):
-    """Two nodes join; then two of all five leave."""
+    """Two nodes join; then two of all leave."""
     for _ in range(2):
         field.join()
     yield
@@ -147,7 +178,7 @@ def both_ways(a, b):
 
 @fault
 def cut_off(field):
-    """One node loses both others."""
+    """One node loses all others."""
     one, *others = field.network.shuffled(field.rng)
     for other in others:
         both_ways(one, other)

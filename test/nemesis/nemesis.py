@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """People chat over a cluster of real servers while its nodes and cables fail; after each fault every message
-has to be where it belongs.  usage: nemesis.py [--rounds N] [--seed S] [--keep] [FAULT...]"""
+has to be where it belongs.  usage: nemesis.py [--rounds N] [--seed S] [--nodes 5] [--replace] [--keep] [FAULT...]"""
 import argparse
+import collections
 import itertools
 import os
 import pathlib
@@ -10,12 +11,13 @@ import sys
 import time
 
 HERE = pathlib.Path(__file__).resolve().parent
-for room in ("api", "cluster"):
+for room in ("api", "cluster", "fault"):
     sys.path.insert(0, str(HERE.parent / room))
 import three  # noqa: E402
 from three import srv  # noqa: E402
 import check  # noqa: E402
 import faults  # noqa: E402
+import load  # noqa: E402
 import network  # noqa: E402
 import people  # noqa: E402
 
@@ -35,7 +37,15 @@ class Field:
         self.rng, self.network = random.Random(seed), network.Network(count)
         self.cluster = three.Cluster(OPTIONS, each=[self.place(h) for h in self.network.hosts])
         self.nodes = self.cluster.nodes
-        self.numbers = itertools.count(three.FIRST_ID + count)
+        self.numbers = itertools.count(1)
+        for node in self.nodes:
+            self.preload(node)
+
+    @staticmethod
+    def preload(node):
+        """node.faults steers its disk and its clock."""
+        node.faults = load.Faults(node.root)
+        node.environment = node.faults.environment
 
     @staticmethod
     def place(host):
@@ -62,13 +72,24 @@ class Field:
         node.write_config()
 
     # ---- more and fewer nodes ----------------------------------------------------------------------------
-    def join(self):
-        seed = self.any()
+    def newcomer(self):
+        """A server that joins when it is started."""
         node = srv.Server(OPTIONS, **self.place(self.network.add()))
-        node.options["cluster"].update(nodeId=next(self.numbers), seed=["%s:%d" % (seed.host, seed.ports["cluster"])])
+        node.options["cluster"].update(nodeId=next(self.numbers),
+                                       seed=["%s:%d" % (n.host, n.ports["cluster"]) for n in self.nodes])
         node.write_config()
-        node.start(three.READY_S)
-        self.nodes.append(node)
+        self.preload(node)
+        return node
+
+    def join(self):
+        self.nodes.append(self.newcomer().start(three.READY_S))
+
+    def begin_to_replace(self):
+        """One node joins and another is told to leave; `leave` ends it."""
+        goes = self.any()
+        self.join()
+        self.change(goes, "leave")
+        return goes
 
     def replicas(self):
         """How many slots each node holds; no node may answer before it can."""
@@ -127,8 +148,9 @@ def longest_answer(chat):
     return max((m.acked - m.first for of in chat.book.values() for m in of if m.tries == 1), default=0)
 
 
-def play(field, chat, checker, name):
-    """One round: the lines of what is wrong."""
+def play(field, chat, checker, name, replace):
+    """One round: the lines of what is wrong.  replace: replicas move to a new node meanwhile."""
+    goes = field.begin_to_replace() if replace and name not in faults.CHANGE_MEMBERS else None
     lasts, began = field.rng.choice((0.5, 2, 5, 8)), time.monotonic()
     happens = faults.FAULTS[name](field)
     next(happens)
@@ -136,33 +158,39 @@ def play(field, chat, checker, name):
     for _ in happens:
         pass
     field.cluster.wait()
+    if goes:
+        field.leave(goes)
     time.sleep(1)
     pause, answer = longest_pause(chat, began, time.monotonic()), longest_answer(chat)
     before = checker.messages
+    chat.closed[:] = [process for process in chat.closed if process.poll() is None]
     wrong = checker.look()
-    print("%-13s %3.1f s: %4d messages, no answer for %.2f s, none in a group for %.2f s, refused %s" % (
-        name, lasts, checker.messages - before, answer, pause, dict(chat.refused) or "none"), flush=True)
+    print("%-13s %3.1f s: %4d messages, no answer for %.2f s, none in a group for %.2f s, %d closed, refused %s" % (
+        name, lasts, checker.messages - before, answer, pause, len(chat.closed), dict(chat.refused) or "none"), flush=True)
     chat.refused.clear()
     return wrong
 
 
-def rounds(field, seed, count, chosen):
+def rounds(field, seed, count, chosen, replace):
     """True: nothing was wrong in any round."""
     field.cluster.start()
     chat = people.Chat(field.nodes, seed)
     chat.start()
-    checker = check.Checker(chat)
+    checker, closed = check.Checker(chat), collections.Counter()
     try:
         for done in range(count):
-            wrong = play(field, chat, checker, field.rng.choice(chosen))
+            name = field.rng.choice(chosen)
+            wrong = play(field, chat, checker, name, replace)
+            closed[name] += len(chat.closed)
+            chat.closed.clear()
             if wrong:
                 print("\n".join(wrong[:40]))
                 print("%d passed, 1 failed" % done)
                 return False
     finally:
         chat.stop()
-    print("%d messages, %d came to a client twice, %d connections were closed by servers that run" % (
-        checker.messages, checker.repeated, chat.closed))
+    print("%d messages, %d came to a client twice; connections closed by servers that went on: %s" % (
+        checker.messages, checker.repeated, dict(+closed) or "none"))
     print("%d passed, 0 failed" % count)
     return True
 
@@ -171,13 +199,15 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=20)
     parser.add_argument("--seed", type=int, default=int.from_bytes(os.urandom(3), "big"))
+    parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--replace", action="store_true", help="a node is replaced during each fault")
     parser.add_argument("--keep", action="store_true", help="leave data and logs where they are")
     parser.add_argument("faults", nargs="*", metavar="FAULT", help="of these: " + " ".join(faults.FAULTS))
     opt = parser.parse_args()
     print("seed %d" % opt.seed, flush=True)
-    field, fine = Field(opt.seed), False
+    field, fine = Field(opt.seed, opt.nodes), False
     try:
-        fine = rounds(field, opt.seed, opt.rounds, opt.faults or list(faults.FAULTS))
+        fine = rounds(field, opt.seed, opt.rounds, opt.faults or list(faults.FAULTS), opt.replace)
     finally:
         if opt.keep or not fine:
             field.keep()

@@ -49,6 +49,7 @@ class Connection(wkproto.Client):
     def __init__(self, person, node):
         self.person, self.node, self.since, self.left, self.refused = person, node, None, False, 0
         self.got, self.asked, self.ended = collections.defaultdict(list), {}, None
+        self.process = node.process
         super().__init__(node.tcp, person.uid)
 
     def read(self):
@@ -109,7 +110,8 @@ class Person(threading.Thread):
             if not self.chat.ending.is_set():
                 connection.leave()
                 self.doubt(connection)
-                self.chat.closed += not connection.left and node.alive()
+                if not connection.left:
+                    self.chat.closed.append(connection.process)
 
     def login(self, node):
         if not node.alive():
@@ -234,7 +236,8 @@ class Chat:
     """Everybody, and the book of what was acknowledged."""
 
     def __init__(self, nodes, seed, people=6, groups=6, pause=0.1):
-        self.nodes, self.pause, self.closed = nodes, pause, 0
+        self.nodes, self.pause = nodes, pause
+        self.closed = []                            # for each connection that a server ended, its process
         self.ending, self.silence, self.lock = threading.Event(), threading.Event(), threading.Lock()
         talkers = ["p%d" % i for i in range(people)]
         listeners = ["reader%d" % i for i in range(len(nodes))]

@@ -78,13 +78,25 @@ static int reload_node(struct server *s, const wkim_config *fresh)
     return rc;
 }
 
+/* A file that is half written, or lacks the line by mistake, must not open the API to everybody. */
+static int reload_drops_token(struct server *s, const wkim_config *fresh)
+{
+    if (*wkim_config_get(fresh, "managerToken") ||
+        !*wkim_config_get(s->reloaded ? s->reloaded : s->config, "managerToken"))
+        return 0;
+    wk_log_file_say(s->log, WKIM_LOG_ERROR, "config_not_reloaded",
+                    "text=\"managerToken is gone: set it again, or restart to run without one\"");
+    return 1;
+}
+
 static void reload_config(struct server *s)
 {
     struct wk_problems problems = {NULL, 0, 0, 0};
     wkim_config *fresh = NULL;
 
     wk_config_load(&fresh, s->options, &problems);
-    if (!fresh || problems.errors || (problems.warnings && s->options->strict)) {
+    if (!fresh || problems.errors || (problems.warnings && s->options->strict) ||
+        reload_drops_token(s, fresh)) {
         reload_say_problems(s, &problems);
         wkim_config_free(fresh);
         wk_problems_fini(&problems);

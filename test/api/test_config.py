@@ -361,6 +361,13 @@ class Config(unittest.TestCase):
         self.hangup(server, '"config_changed","room":"server","key":"connIdleTime"', connIdleTime="1m")
         self.assertEqual(server.post("/message/send", message)[0], 200)
 
+    def test_a_hangup_does_not_take_the_token_away(self):
+        server = srv.Server({"managerToken": "old"}, token="old")
+        self.addCleanup(server.close)
+        self.hangup(server.start(), "managerToken is gone", managerToken="")
+        server.headers = {}
+        self.assertEqual(server.call("GET", "/varz")[0], 401)
+
     def login(self, server, name, password):
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.ports["manager"], timeout=20)) as c:
             c.request("POST", "/manager/login", json.dumps({"username": name, "password": password}),

@@ -52,7 +52,7 @@ EXAMPLES := $(sort $(wildcard examples/*.c))
 
 # What a bare Debian 12, Debian 13 or Ubuntu 24.04 needs; `make deps` installs only what is missing.
 DEPS_BUILD := gcc g++ make pkg-config libc6-dev libevent-dev libnghttp2-dev libwebsockets-dev librocksdb-dev libsnappy-dev \
-	libprotobuf-c-dev protobuf-c-compiler libjansson-dev libssl-dev libcurl4-openssl-dev libyaml-dev zlib1g-dev
+	libprotobuf-c-dev protobuf-c-compiler libjansson-dev libssl-dev libcurl4-openssl-dev libyaml-dev zlib1g-dev libjemalloc-dev
 DEPS_TEST := libcmocka-dev python3 openssl
 DEPS_WEB := $(if $(shell command -v npm),,nodejs npm) ca-certificates
 DEPS_SDK := $(if $(shell command -v go),,golang-go) python3-pip
@@ -120,6 +120,12 @@ $(B)/libwkim.a: $(LIB_OBJ)
 	$(Q)ar rcs $@ $(B)/wkim-all.o
 $(B)/wkim-server: $(SERVER_OBJ) $(B)/libwkim.a
 	$(Q)$(CC) -o $@ $(SERVER_OBJ) $(B)/libwkim.a $(LDFLAGS_ALL) $(SERVER_LIBS) $(LIB_LIBS)
+
+# The server's allocator; the library uses that of its program, and sanitizers bring their own.
+ifeq ($(SAN),)
+$(B)/server/heap.o: CFLAGS_ALL += -DWKIM_JEMALLOC
+SERVER_LIBS += -ljemalloc
+endif
 
 # The example file says every default.
 $(B)/defaults: $(B)/wkim-server server/defaults.sh
@@ -331,7 +337,7 @@ fault: all $(B)/test/fault/shim.so ## full disk, failing storage, damaged files,
 
 ROUNDS ?= 100
 FAULTS ?=
-nemesis: all ## people chat over three servers while nodes and cables fail (root; ROUNDS, SEED, FAULTS="kill ...")
+nemesis: all $(B)/test/fault/shim.so ## people chat over three servers while nodes and cables fail (root; ROUNDS, SEED, FAULTS="kill ...")
 	@sh test/suites.sh "python3 test/nemesis/orders.py" "python3 test/nemesis/orders.py --pause 70" \
 	  "sh test/network.sh python3 test/nemesis/nemesis.py --rounds $(ROUNDS) $(if $(filter fresh,$(SEED)),,--seed $(SEED)) $(FAULTS)"
 

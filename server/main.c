@@ -126,7 +126,6 @@ int main(int argc, char **argv)
     struct server s = {.options = &options};
     int rc;
 
-    wk_heap_tune();
     rc = wk_options_parse(&options, argc, argv);
     if (rc)
         return rc;

@@ -162,8 +162,7 @@ static int serve_start_node(struct server *s, wkim_error *err)
     wk_http_set_out(s->http, s->out);
     wk_http_set_log(s->http, s->log);
     s->ready_timer = event_new(s->base, -1, EV_PERSIST, serve_on_ready_timer, s);
-    if (!s->ready_timer || event_add(s->ready_timer, &tick) != 0 ||
-        wk_heap_start(&s->heap, s->node) != 0 || wk_signals_start(s) != 0) {
+    if (!s->ready_timer || event_add(s->ready_timer, &tick) != 0 || wk_signals_start(s) != 0) {
         err->code = WKIM_ENOMEM;
         (void)snprintf(err->text, sizeof(err->text), "out of memory");
         return WKIM_ENOMEM;
@@ -204,7 +203,6 @@ static void serve_stop(struct server *s)
         (void)wkim_node_stop(s->node, STOP_MS);
     wk_out_stop(s->out);
     wk_out_source_stop(s->out_source);
-    wk_heap_stop(s->heap);
     if (s->node)
         wkim_node_free(s->node);
     if (s->ready_timer)

@@ -10,7 +10,6 @@
 
 #include "config/load.h"
 #include "files.h"
-#include "heap.h"
 #include "http/http.h"
 #include "log_file.h"
 #include "net/net.h"
@@ -31,7 +30,6 @@ struct server {
     struct wk_out *out; /* NULL: no webhooks */
     struct wk_out_source *out_source; /* NULL: no data source */
     struct event *ready_timer;
-    struct wk_heap *heap;
     struct event *signals[4];
     uint64_t started_ms; /* monotonic */
     int waited_s;        /* seconds of waiting that were logged */

@@ -171,7 +171,7 @@ class Server:
         if self.alive():
             self.process.terminate()
             try:
-                self.process.wait(wait)
+                self.process.wait(wait * PATIENCE)
             except subprocess.TimeoutExpired:
                 self.kill()
         return self.process.returncode if self.process else 0

@@ -2,7 +2,6 @@
 #include "http/metrics/metrics.h"
 
 #include <dirent.h>
-#include <malloc.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "heap.h"
 #include "tls.h"
 
 #define CPU_PERIOD_S 2.0
@@ -102,9 +102,7 @@ static void process_look(struct wk_process_view *v, struct wk_http *h)
     v->open_fds = process_open_descriptors();
     process_read_stat(v);
     v->start_s = (double)h->start_ms / 1e3;
-    struct mallinfo2 heap = mallinfo2();
-
-    v->heap = (double)(heap.uordblks + heap.hblkhd);
+    v->heap = (double)wk_heap_bytes();
     v->cpu_percent = process_cpu_percent(h, v->cpu_s);
     if (wkim_node_stats_get(h->node, &s) == WKIM_OK) {
         v->bytes_in = (double)s.in_bytes;

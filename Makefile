@@ -1,7 +1,7 @@
 # One non-recursive Makefile.  Rooms and layers come from lib/rooms.mk; everything made is in build/.
 #   make            library, server and command line      make run      install what is missing, build, start
 #   make check      install what is missing, build, test  make help     the other targets
-# SAN=address|undefined|thread builds and tests a sanitized tree in build/<SAN>.  V=1 shows commands.
+# SAN=address (with undefined behaviour) or thread builds a sanitized tree in build/<SAN>.  V=1 shows commands.
 
 include lib/rooms.mk
 
@@ -21,13 +21,15 @@ SUDO ?= sudo
 MAKEFLAGS += --no-builtin-rules
 
 WARN := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Werror
-OPT ?= $(if $(SAN),-O1 -g -fno-omit-frame-pointer -fsanitize=$(SAN) -Wno-format-truncation $(if $(filter undefined,$(SAN)),-fno-sanitize-recover=all),-O2 -g)
+SANITIZE_address := -fsanitize=address,undefined -fno-sanitize-recover=all
+SANITIZE_thread := -fsanitize=thread
+OPT ?= $(if $(SAN),-O1 -g1 -fno-omit-frame-pointer $(SANITIZE_$(SAN)) -Wno-format-truncation,-O2 -g)
 CFLAGS_ALL := -std=gnu11 $(OPT) $(WARN) -fPIC -fvisibility=hidden -fno-strict-aliasing -pthread \
 	-D_GNU_SOURCE -Iinclude -Ilib -MMD -MP $(CFLAGS)
 # lib/store/rocks_heal.cc, the one file that needs RocksDB's C++ API.
 CXXFLAGS_ALL := -std=c++17 $(OPT) -Wall -Wextra -Werror -fPIC -fvisibility=hidden -fno-rtti -fno-exceptions \
 	-pthread -Ilib -MMD -MP $(CXXFLAGS)
-LDFLAGS_ALL := -pthread $(if $(SAN),-fsanitize=$(SAN)) $(LDFLAGS)
+LDFLAGS_ALL := -pthread $(SANITIZE_$(SAN)) $(LDFLAGS)
 
 LIB_LIBS := -lwebsockets -levent_core -levent_pthreads -lrocksdb -lstdc++ -lsnappy -ljansson -lssl -lcrypto -lz
 SERVER_LIBS := -levent_core -levent_extra -levent_openssl -levent_pthreads -lyaml -lcurl -lnghttp2 -lprotobuf-c -ljansson -lssl -lcrypto -lz
@@ -312,9 +314,9 @@ fuzz: ## every decoder for FUZZ_SECONDS each (clang, libFuzzer, AddressSanitizer
 	$(call install_deps,$(DEPS_BUILD) $(DEPS_FUZZ))
 	@sh test/fuzz/run.sh $(FUZZ_SECONDS)
 
-asan ubsan tsan: lib $(B)/test/flood/strangers ## every suite but the browser under a sanitizer
+asan ubsan tsan: lib $(B)/test/flood/strangers ## every suite but the browser under a sanitizer (asan and ubsan are one run)
 	$(call install_deps,$(DEPS_BUILD) $(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK))
-	@$(MAKE) -j$(JOBS) --no-print-directory SAN=$(if $(filter asan,$@),address,$(if $(filter ubsan,$@),undefined,thread)) sanitized
+	@$(MAKE) -j$(JOBS) --no-print-directory SAN=$(if $(filter tsan,$@),thread,address) sanitized
 sanitized: $(TEST_BIN) $(SIMS) $(B)/wkim-server
 	@JOBS=$(JOBS) sh test/sanitized.sh $(B) $(TEST_BIN)
 

@@ -89,6 +89,7 @@ static int cluster_hear_nodes(struct wk_cluster *c)
     if (rc != WKIM_OK)
         return rc;
     wk_peers_listen(c);
+    wk_handover_listen(c);
     wk_retire_listen(c);
     wk_seed_listen(c);
     return WKIM_OK;

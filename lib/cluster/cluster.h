@@ -231,8 +231,9 @@ int wk_cluster_new(struct wk_cluster **out, const struct wk_cluster_options *opt
 /* After the shard threads run: opens every slot on its shard. */
 void wk_cluster_start(struct wk_cluster *c);
 /* Gives away what this node leads and others could lead, now and later.  Returns how many slots are
- * left; ask again until there are none, or the time is over.  Any thread */
-uint32_t wk_cluster_leave(struct wk_cluster *c);
+ * left; ask again until there are none, or the time is over.  Each slot serves on until it has
+ * settled (wk_slot_settle), for the first call's settle_ms at most.  One thread at a time */
+uint32_t wk_cluster_leave(struct wk_cluster *c, uint64_t settle_ms);
 /* Before the shard threads stop: refuse calls; then wait until nothing is under way. */
 void wk_cluster_refuse(struct wk_cluster *c);
 uint64_t wk_cluster_calls(const struct wk_cluster *c); /* under way */

@@ -8,15 +8,32 @@
  * the leader itself when its disk keeps others waiting. */
 #include "cluster/internal.h"
 #include "cluster/cluster.h"
+#include "cluster/wire.h"
 
 #define REST_MS 1000   /* for what is under way */
 #define QUICK_TICKS 5  /* the log is slow when it lacks for so long what another voter has */
 #define SLOW_TICKS 20  /* without being quick once: the leadership goes */
 #define AGAIN_MS 60000 /* others may have the same trouble */
-#define SETTLE_STOP_MS 600 /* a node that stops serves on for so long, until its slots settle */
 #define SETTLE_GAP_MS 1500 /* without a question of wk_slot_settle: the next one begins anew */
 
 /* ---- one at a time --------------------------------------------------------------------------- */
+
+/* An heir that does not take over keeps calls parked for a whole election time. */
+static bool handover_node_stays(const struct wk_slot *s, uint64_t member)
+{
+    const uint16_t node = wk_member_node(member);
+    const uint32_t link = node < WK_NODES_MAX ? wk_cluster_member_link(s->cluster, node) : 0;
+
+    return link && link != atomic_load(&s->cluster->stops[node]);
+}
+
+static bool handover_any_voter_stays(const struct wk_slot *s)
+{
+    for (uint8_t i = 0; i < s->conf.n_voters; i++)
+        if (handover_node_stays(s, s->conf.voters[i]))
+            return true;
+    return false;
+}
 
 /* The voter on the node, or, with node 0, the one that has most of the log.  0: none answers. */
 static uint64_t handover_find(const struct wk_slot *s, uint16_t node)
@@ -28,7 +45,7 @@ static uint64_t handover_find(const struct wk_slot *s, uint16_t node)
     for (uint8_t i = 0; i < st.n_peers; i++) {
         if (st.peers[i].id == st.id || st.peers[i].learner || !st.peers[i].recent_active ||
             (node && wk_member_node(st.peers[i].id) != node) ||
-            (found && st.peers[i].match <= match))
+            !handover_node_stays(s, st.peers[i].id) || (found && st.peers[i].match <= match))
             continue;
         found = st.peers[i].id;
         match = st.peers[i].match;
@@ -207,8 +224,7 @@ static void handover_tick_slot(struct wk_slot *s)
 
     if (s->handover.heir)
         handover_look(s);
-    else if (atomic_load_explicit(&c->leaving, memory_order_relaxed) &&
-             wk_slot_settle(s, SETTLE_STOP_MS))
+    else if (atomic_load(&c->leaving) && wk_slot_settle(s, c->leave_settle_ms))
         (void)handover_begin(s, 0, true);
     else if (s->led && s->shard->now_ms >= s->handover.again_ms &&
              (wk_cluster_refusal(c, WK_SLOT_SKIP) != WKIM_OK || handover_log_is_slow(s)))
@@ -225,25 +241,48 @@ void wk_handover_tick(struct wk_slot_runner *r)
         if (!s->leading || wk_replica_sole(s))
             continue;
         handover_tick_slot(s);
-        leads += s->leading;
+        leads += s->leading && handover_any_voter_stays(s);
     }
     atomic_store(&r->shared_leads, leads);
 }
 
 static void handover_leave(struct wk_shard *sh, struct wk_post *p)
 {
-    (void)sh;
-    wk_handover_tick(WK_CONTAINER(p, struct wk_slot_runner, leave));
+    struct wk_slot_runner *r = WK_CONTAINER(p, struct wk_slot_runner, leave);
+    struct wk_wire *w = r->cluster->wire;
+
+    for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
+        if (!wk_wire_link(w, sh, node))
+            continue;
+        (void)wk_wire_begin(w, sh, node, WK_LINK_RAFT, WK_WIRE_STOPS, 0);
+        wk_wire_end(w, sh);
+    }
+    wk_handover_tick(r);
 }
 
-uint32_t wk_cluster_leave(struct wk_cluster *c)
+static void handover_on_stops(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
+{
+    (void)bytes;
+    atomic_store(&c->stops[node], wk_wire_link(c->wire, wk_slot_at(c, slot)->shard, node));
+}
+
+void wk_handover_listen(struct wk_cluster *c)
+{
+    wk_wire_take(c->wire, WK_WIRE_STOPS, handover_on_stops);
+}
+
+uint32_t wk_cluster_leave(struct wk_cluster *c, uint64_t settle_ms)
 {
     uint32_t left = 0;
 
     if (!c->wire)
         return 0;
-    const bool first = !atomic_exchange(&c->leaving, true);
+    const bool first = !atomic_load(&c->leaving);
 
+    if (first) {
+        c->leave_settle_ms = settle_ms;
+        atomic_store(&c->leaving, true);
+    }
     for (uint32_t i = 0; i < c->opt.n_shards; i++) {
         struct wk_slot_runner *r = &c->runners[i];
         if (first) {

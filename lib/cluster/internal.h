@@ -176,6 +176,8 @@ struct wk_cluster {
     _Atomic bool refusing;
     _Atomic bool belongs;       /* wk_cluster_belong */
     _Atomic bool leaving;       /* it gives its leaderships away */
+    uint64_t leave_settle_ms;   /* set before `leaving` */
+    _Atomic uint32_t stops[WK_NODES_MAX]; /* the link over which the node said that it stops */
     _Atomic bool log_is_busy;   /* copies of slots go slower */
     _Atomic int seeds, cuts;    /* copies under way, in and out */
     _Atomic bool scarce;        /* less than the reserve is free on the disk */
@@ -250,6 +252,7 @@ void wk_confirm_heard(struct wk_slot *s, const struct wk_raft_read_state *reads,
 void wk_confirm_end(struct wk_slot *s);            /* nobody will confirm what waits */
 
 /* handover.c: the leadership goes to another voter without a failed call.  @shard */
+void wk_handover_listen(struct wk_cluster *c);
 void wk_handover_tick(struct wk_slot_runner *r);
 void wk_handover_go_on(struct wk_slot *s);         /* something that was under way has ended */
 void wk_handover_over(struct wk_slot *s, struct wk_list *parked); /* takes the calls that wait */

@@ -19,6 +19,7 @@ enum wk_wire_kind {
     WK_WIRE_SEED = 7,   /* a question for the rows of the slot (seed.h) */
     WK_WIRE_PART = 8,
     WK_WIRE_WHO = 9,    /* empty: if the receiver leads the slot, it answers with LED */
+    WK_WIRE_STOPS = 10, /* empty: the sender stops, and wants no leadership while this link lasts */
     WK_WIRE_KINDS
 };
 

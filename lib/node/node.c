@@ -487,7 +487,7 @@ static int node_events_saved(const wkim_node *n)
 
 static int node_leads_nothing(const wkim_node *n)
 {
-    return wk_cluster_leave(n->cluster) == 0;
+    return wk_cluster_leave(n->cluster, 0) == 0;
 }
 
 int wkim_node_stop(wkim_node *n, int timeout_ms)
@@ -511,6 +511,7 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
         rc = WKIM_ETIMEOUT;
     (void)node_wait_until(n, node_idle, timeout_ms / 5); /* the rows of the closed connections */
     (void)node_wait_until(n, wk_node_hook_idle, timeout_ms / 5); /* later ones stay in the store */
+    (void)wk_cluster_leave(n->cluster, timeout_ms > 0 ? (uint64_t)timeout_ms / 8 : 0);
     (void)node_wait_until(n, node_leads_nothing, timeout_ms / 5); /* others lead our slots now */
     wk_cluster_refuse(n->cluster);
     if (node_wait_until(n, node_idle, timeout_ms / 4) != WKIM_OK)

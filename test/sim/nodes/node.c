@@ -208,7 +208,7 @@ static bool stop_waits(struct node *n)
     case 2:
         return wk_cluster_calls(n->cluster) != 0;
     case 1:
-        return wk_cluster_leave(n->cluster) != 0;
+        return wk_cluster_leave(n->cluster, 0) != 0;
     default:
         return false;
     }

@@ -104,7 +104,7 @@ static void only_voters_that_answer_are_asked(void **state)
 
 static bool has_left(struct nodes *all, void *arg)
 {
-    return wk_cluster_leave(all->node[*(unsigned *)arg].cluster) == 0;
+    return wk_cluster_leave(all->node[*(unsigned *)arg].cluster, 0) == 0;
 }
 
 static void who_stops_leads_nothing_any_more(void **state)
@@ -122,6 +122,22 @@ static void who_stops_leads_nothing_any_more(void **state)
         nodes_start(&n, i);
         nodes_even(&n);
     }
+}
+
+static void who_stops_or_has_just_gone_is_no_heir(void **state)
+{
+    (void)state;
+    const unsigned leader = (unsigned)nodes_leader(&n, 0);
+    unsigned other = (leader + 1) % 3;
+
+    nodes_until(&n, has_left, &other);
+    assert_int_equal(add(0, 1), 1);
+    assert_int_equal(wk_slot_hand_over(slot_of(leader), (uint16_t)(other + 1)), WKIM_EAGAIN);
+    nodes_kill(&n, other, false);
+    assert_int_equal(wk_slot_hand_over(slot_of(leader), (uint16_t)(other + 1)), WKIM_EAGAIN);
+    nodes_start(&n, other);
+    nodes_pass(&n, 1500);
+    assert_int_equal(wk_slot_hand_over(slot_of(leader), (uint16_t)(other + 1)), WKIM_OK);
 }
 
 static void a_leader_whose_disk_stands_still_gives_way(void **state)
@@ -179,6 +195,7 @@ int main(void)
         THREE(calls_go_on_when_nothing_comes_of_it),
         THREE(only_voters_that_answer_are_asked),
         THREE(who_stops_leads_nothing_any_more),
+        THREE(who_stops_or_has_just_gone_is_no_heir),
         THREE(a_leader_whose_disk_stands_still_gives_way),
         THREE(a_leader_with_a_quick_disk_stays),
         THREE(a_leader_that_cannot_write_gives_way),

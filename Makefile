@@ -45,7 +45,7 @@ SUPPORT_OBJ := $(SUPPORT_SRC:%.c=$(B)/%.o)
 TEST_SRC := $(sort $(wildcard test/unit/*/test_*.c test/unit/*/*/test_*.c test/prop/test_*.c test/oom/test_*.c test/scenario/test_*.c test/abi/test_*.c))
 TEST_BIN := $(TEST_SRC:%.c=$(B)/%)
 SIM_SRC := $(sort $(wildcard test/sim/*.c))
-NODES_SRC := $(sort $(wildcard test/sim/nodes/*.c)) test/sim/sim_disk.c
+NODES_SRC := $(sort $(wildcard test/sim/nodes/*.c))
 SIMS := $(B)/test/sim/sim $(B)/test/sim/nodes/nodes
 FUZZ_SRC := $(sort $(wildcard test/fuzz/fuzz_*.c))
 FUZZ_BIN := $(FUZZ_SRC:%.c=$(B)/%)
@@ -214,8 +214,9 @@ install: deps ## install what is missing, build, install all of it (PREFIX, SYSC
 	@$(MAKE) --no-print-directory install-lib install-server
 
 install-lib: lib
-	install -d $(AT)/include/wkim $(AT)/lib/pkgconfig
+	install -d $(AT)/include/wkim/sys $(AT)/lib/pkgconfig
 	install -m 644 include/wkim/*.h $(AT)/include/wkim/
+	install -m 644 include/wkim/sys/*.h $(AT)/include/wkim/sys/
 	install -m 644 $(B)/libwkim.a $(AT)/lib/
 	install -m 755 $(B)/libwkim.so.$(VERSION) $(AT)/lib/
 	ln -sf libwkim.so.$(VERSION) $(AT)/lib/libwkim.so.$(SOVERSION)

@@ -3,7 +3,7 @@
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
 	im im/channel im/owner im/user im/conversation im/command im/message im/event im/history im/holder im/import im/machine \
-	hook node node/conn node/api net listen
+	hook node node/conn node/api net listen sim sim/api
 
 LAYER_base    := 0
 LAYER_net     := 0
@@ -40,6 +40,8 @@ LAYER_im/machine      := 11
 LAYER_node    := 12
 LAYER_node/conn := 13
 LAYER_node/api  := 13
+LAYER_sim       := 4
+LAYER_sim/api   := 14
 LAYER_listen    := 14
 
 USES_base    :=
@@ -79,6 +81,8 @@ USES_node    := base crypto raft wal shard peer proto store loop session cluster
 USES_listen  := base net node
 USES_node/conn := base crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base crypto shard proto cluster im im/event im/import bundle foreign node
+USES_sim       := base shard wal store cluster
+USES_sim/api   := base config node sim
 
 # Third-party headers a room may include, beside libc and pthread (shell patterns).
 # Intrinsics stand behind a run-time check of the processor.

@@ -4,7 +4,7 @@
 set -u
 build=$1
 passed=0 failed=0
-for e in embed_node feed_session moderate; do
+for e in embed_node feed_session simulate moderate; do
     dir=$(mktemp -d)
     if LD_LIBRARY_PATH="$build/stage/usr/lib" timeout 60 "$build/examples/$e" "$dir/data"; then
         echo "ok     examples/$e"

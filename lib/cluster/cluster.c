@@ -189,6 +189,11 @@ void wk_cluster_refuse(struct wk_cluster *c)
     wk_maintain_stop(c);
 }
 
+struct wk_wal_writer *wk_cluster_writer(const struct wk_cluster *c)
+{
+    return c->writer;
+}
+
 uint64_t wk_cluster_calls(const struct wk_cluster *c)
 {
     const uint64_t unasked = atomic_load(&c->stand_ins), all = atomic_load(&c->calls);

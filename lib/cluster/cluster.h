@@ -202,7 +202,7 @@ struct wk_cluster_options {
     int (*space)(const char *dir, uint64_t *free_bytes, uint64_t *total_bytes);
     bool sync;
     /* For simulations: there are no threads, who made the cluster calls wk_wal_writer_run and
-     * wk_maintain_run (internal.h). */
+     * wk_maintain_run (driven.h). */
     bool driven;
     const struct wk_clock *clock; /* borrowed; NULL: the system's */
 };

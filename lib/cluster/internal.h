@@ -3,6 +3,7 @@
 #define WK_CLUSTER_INTERNAL_H
 #include <pthread.h>
 #include "cluster/cluster.h"
+#include "cluster/driven.h"
 #include "cluster/wire.h"
 
 #define WK_CONF_ROW "raft_conf" /* name of the value that holds a slot's members */
@@ -274,9 +275,6 @@ void wk_slot_apply_round(struct wk_slot_runner *r);
 int wk_maintain_start(struct wk_cluster *c, struct wkim_error *err);
 void wk_maintain_stop(struct wk_cluster *c);
 void wk_maintain_free(struct wk_cluster *c);
-/* One look, every WK_MAINTAIN_MS.  By the thread; by who made the cluster with options.driven. */
-#define WK_MAINTAIN_MS 1000
-void wk_maintain_run(struct wk_cluster *c, uint64_t now_ms);
 
 /* fault.c: what keeps a slot from writing, and its end.  @shard of the slot */
 void wk_slot_trouble(struct wk_slot *s, enum wk_cure cure, const struct wk_slot_trouble *t);

@@ -204,6 +204,8 @@ int wkim_node_listen(wkim_node *n, const char *address, const wkim_listen_option
 
     if (rc != WKIM_OK)
         return rc;
+    if (n && n->world)
+        return wk_node_refuse_simulated("sockets");
     if (!listen_given(opt.name))
         opt.name = "address";
     if (!scheme)

@@ -121,7 +121,7 @@ static bool admit_fall_back(struct wk_offer *o)
 static void admit_warn(struct wk_admit *a, struct wk_node_shard *ns, const char *key,
                        uint64_t value)
 {
-    const uint64_t now = wk_now_ms(), last = atomic_load(&a->logged_ms);
+    const uint64_t now = wk_node_now_ms(ns->node), last = atomic_load(&a->logged_ms);
 
     if (last && now < last + 60000)
         return;
@@ -198,8 +198,8 @@ enum im_refusal wk_offer_make(struct wk_offer **out, struct wk_admit *a, struct 
     o->post.run = admit_on_verdict;
     o->timer.fire = admit_on_timer;
     struct wkim_reply *r = wk_reply_new(WKIM_EVENT_ADMIT, a->opt.tag);
-    if (!r ||
-        wk_timer_arm(&o->shard->timers, &o->timer, wk_now_ms() + a->opt.timeout_ms) != WKIM_OK) {
+    if (!r || wk_timer_arm(&o->shard->timers, &o->timer,
+                           wk_node_now_ms(ns->node) + a->opt.timeout_ms) != WKIM_OK) {
         wkim_reply_free(r);
         wk_offer_unref(o);
         return IM_REFUSED_MEMORY;

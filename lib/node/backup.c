@@ -173,6 +173,8 @@ int wkim_node_backup(wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag)
 {
     if (!n || !dir || !*dir)
         return wk_refuse(WKIM_EINVAL, "node is NULL, or dir is empty");
+    if (n->world)
+        return wk_node_refuse_simulated("backup");
     pthread_mutex_lock(&n->api_lock);
     const int rc = backup_start(n, dir, q, tag);
     pthread_mutex_unlock(&n->api_lock);

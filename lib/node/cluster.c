@@ -88,6 +88,8 @@ int wkim_node_cluster(wkim_node *n, char **out)
     const int rc = out ? wk_api_started(n) : wk_refuse(WKIM_EINVAL, "out is NULL");
     if (rc != WKIM_OK)
         return rc;
+    if (n->world)
+        return wk_node_refuse_simulated("controller");
     if ((n->control ? wk_control_document(n->control, &m) : cluster_of_one(n, &m)) != WKIM_OK)
         return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
     wk_buf_u8(&b, '{');
@@ -154,6 +156,8 @@ int wkim_node_cluster_change(wkim_node *n, int what, uint32_t node, uint32_t slo
     if (!cluster_command(&c, what, node, slot, to))
         return wk_refuse(WKIM_EINVAL, "change %d of node %u, slot %u, to %u makes no sense", what,
                          node, slot, to);
+    if (n->world)
+        return wk_node_refuse_simulated("controller");
     if (!n->control)
         return wk_refuse(WKIM_EUNSUPPORTED, "the node is alone, without a cluster");
     wk_members_command(&in, &c);

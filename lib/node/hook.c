@@ -224,7 +224,7 @@ static uint64_t hook_number(const struct wkim_node *n, const char *key)
 static struct wk_webhook_options hook_options(struct wkim_node *n)
 {
     uint64_t per_push = hook_number(n, "webhook.msgNotifyEventCountPerPush");
-    uint64_t queue = hook_number(n, "webhook.queueMaxBytes"), now_ms = wk_now_ms();
+    uint64_t queue = hook_number(n, "webhook.queueMaxBytes"), now_ms = wk_node_now_ms(n);
 
     return (struct wk_webhook_options){
         .ops = { .read = wk_node_hook_rows_read,
@@ -240,7 +240,7 @@ static struct wk_webhook_options hook_options(struct wkim_node *n)
         .notify_max = per_push ? (uint32_t)per_push : 20,
         .tries_max = (uint32_t)hook_number(n, "webhook.msgNotifyEventRetryMaxCount"),
         .age_max_ms = hook_number(n, "webhook.maxAge"),
-        .wall_ms = wk_wall_ms() - now_ms,
+        .wall_ms = wk_clock_wall_ms(n->clock) - now_ms,
         .compress_above = (uint32_t)hook_number(n, "channel.subscriberCompressOfCount"),
         .uids_max = (uint32_t)hook_number(n, "webhook.offlineUidBatchSize"),
         .in_flight_max = (uint32_t)hook_number(n, "webhook.workers"),
@@ -398,7 +398,7 @@ static const struct wk_metric duration_family = {
 void wk_node_hook_metrics(const struct wkim_node *n, struct wk_buf *b)
 {
     struct totals t = {0};
-    uint64_t now = wk_now_ms();
+    uint64_t now = wk_node_now_ms(n);
 
     hook_add_up(n, &t);
     hook_head(b, "wkim_webhook_queue_depth", "gauge",

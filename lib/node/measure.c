@@ -9,7 +9,7 @@ static struct wk_histogram *measure_histogram(struct wk_node_shard *ns, uint32_t
 static void measure_settle(struct wk_node_shard *ns)
 {
     struct wk_measures *m = &ns->measures;
-    const uint32_t now = (uint32_t)wk_now_us();
+    const uint32_t now = (uint32_t)wk_clock_now_us(ns->node->clock);
 
     for (uint32_t i = 0; i < m->n; i++) {
         uint32_t us = now - m->at[i].from_us;

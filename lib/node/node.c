@@ -223,6 +223,15 @@ static int node_open_storage(struct wkim_node *n, wkim_error *err)
     return rc;
 }
 
+static int node_open_simulated(struct wkim_node *n, wkim_error *err)
+{
+    n->store = n->world->store;
+    if (wk_readers_new(&n->readers, 0, 4096) != WKIM_OK ||
+        wk_readers_new(&n->background, 0, 1024) != WKIM_OK)
+        return wk_fail(err, WKIM_ENOMEM, "readers: out of memory");
+    return WKIM_OK;
+}
+
 /* 0 means no limit. */
 static uint64_t node_limit_of(const wkim_config *cfg, const char *key)
 {
@@ -262,6 +271,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .n_shards = n->n_shards,
         .node_id = n->set.node_id,
         .log = &n->log,
+        .clock = n->clock,
         .token_auth = n->set.token_auth,
         .allowlist_off_of_person = wkim_config_int(n->cfg, "whitelistOffOfPerson"),
         .idempotent = wkim_config_int(n->cfg, "message.idempotent"),
@@ -314,6 +324,7 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .log_fs = &n->fs,
                                     .readers = n->readers,
                                     .log = &n->log,
+                                    .clock = n->clock,
                                     .machine = im_machine(n->im),
                                     .log_segment_bytes = node_number(n->cfg, "storage.segmentSize"),
                                     .log_bytes_max = node_number(n->cfg, "storage.logSize"),
@@ -321,8 +332,10 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .reserve_bytes = node_number(n->cfg, "storage.reserve"),
                                     .data_dir = n->data_dir,
                                     .sync = wkim_config_int(n->cfg, "storage.sync") };
-    int rc = wk_node_links_new(n, &o, err);
+    int rc = n->world ? WKIM_OK : wk_node_links_new(n, &o, err);
 
+    if (n->world)
+        n->world->configure(n->world->user, &o);
     if (rc == WKIM_OK)
         rc = wk_cluster_new(&n->cluster, &o, err);
     if (rc == WKIM_OK && im_set_cluster(n->im, n->cluster) != WKIM_OK)
@@ -364,10 +377,10 @@ static int node_start(wkim_node *n, wkim_error *err)
 {
     if (!n || n->started)
         return wk_fail(err, WKIM_EINVAL, "the node is started already");
-    n->start_unix_ms = wk_wall_ms();
+    n->start_unix_ms = wk_clock_wall_ms(n->clock);
     for (uint32_t i = 0; i < n->n_shards; i++)
         n->per[i].next_conn = node_first_conn(n);
-    int rc = node_open_storage(n, err);
+    int rc = n->world ? node_open_simulated(n, err) : node_open_storage(n, err);
     if (rc == WKIM_OK)
         rc = wk_node_id_read(n, err);
     if (rc == WKIM_OK)
@@ -382,10 +395,12 @@ static int node_start(wkim_node *n, wkim_error *err)
         rc = wk_node_source_start(n, err);
     for (uint32_t i = 0; rc == WKIM_OK && i < n->n_shards; i++)
         rc = wk_conn_fence_start(&n->per[i]);
-    for (uint32_t i = 0; rc == WKIM_OK && i < n->n_shards; i++)
+    for (uint32_t i = 0; rc == WKIM_OK && !n->world && i < n->n_shards; i++)
         rc = wk_loop_start(n->per[i].loop, err);
     if (rc != WKIM_OK)
         return rc;
+    if (n->world)
+        n->world->started(n->world->user);
     n->started = true;
     wk_cluster_start(n->cluster);
     return wk_node_links_start(n, err);
@@ -410,13 +425,16 @@ int wkim_node_ready(const wkim_node *n)
 
 static int node_wait_until(const wkim_node *n, int (*cond)(const wkim_node *n), int timeout_ms)
 {
-    uint64_t until = wk_now_ms() + (uint64_t)(timeout_ms > 0 ? timeout_ms : 0);
+    uint64_t until = wk_node_now_ms(n) + (uint64_t)(timeout_ms > 0 ? timeout_ms : 0);
     struct timespec pause = { 0, 2000000 };
 
     while (!cond(n)) {
-        if (timeout_ms >= 0 && wk_now_ms() >= until)
+        if (timeout_ms >= 0 && wk_node_now_ms(n) >= until)
             return WKIM_ETIMEOUT;
-        nanosleep(&pause, NULL);
+        if (n->world)
+            n->world->sleep(n->world->user, 2);
+        else
+            nanosleep(&pause, NULL);
     }
     return WKIM_OK;
 }
@@ -517,6 +535,8 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
     if (node_wait_until(n, node_idle, timeout_ms / 4) != WKIM_OK)
         rc = WKIM_ETIMEOUT;
     wk_node_links_stop(n);
+    if (n->world)
+        n->world->stopped(n->world->user);
     for (uint32_t i = 0; i < n->n_shards; i++)
         wk_loop_stop(n->per[i].loop);
     wk_readers_free(n->readers);
@@ -562,7 +582,10 @@ void wkim_node_free(wkim_node *n)
     wk_readers_free(n->background);
     if (n->fs_open)
         wk_fs_posix_free(&n->fs);
-    wk_store_close(n->store);
+    if (n->world)
+        n->world->freed(n->world->user);
+    else
+        wk_store_close(n->store);
     if (n->lock_fd >= 0)
         close(n->lock_fd);
     wk_admit_unref(n->admit_login);

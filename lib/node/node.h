@@ -171,7 +171,20 @@ struct wk_events_target {
     size_t max;
 };
 
+/* What a simulation (lib/sim/api) gives a node in place of folder, links and threads. */
+struct wk_node_world {
+    struct wk_store *store; /* borrowed */
+    void (*configure)(void *user, struct wk_cluster_options *o);
+    void (*started)(void *user); /* where the threads would begin */
+    void (*sleep)(void *user, uint32_t ms);
+    void (*stopped)(void *user); /* where they would end */
+    void (*freed)(void *user);
+    void *user;
+};
+
 struct wkim_node {
+    const struct wk_node_world *world; /* NULL: the real one */
+    const struct wk_clock *clock;      /* NULL: the system's */
     struct wk_node_settings set;
     struct wk_limits limits;
     struct wkim_config *cfg;       /* our copy of what im borrows from */
@@ -214,6 +227,17 @@ struct wkim_node {
     bool lacks_id;                 /* id.c: it does nothing but ask for one ... */
     _Atomic bool has_new_id;       /* ... and counts when the node starts again */
 };
+
+static inline uint64_t wk_node_now_ms(const struct wkim_node *n)
+{
+    return wk_clock_now_us(n->clock) / 1000;
+}
+
+/* For calls that need sockets, files or threads. */
+static inline int wk_node_refuse_simulated(const char *what)
+{
+    return wk_refuse(WKIM_EUNSUPPORTED, "a simulated node has no %s (wkim/sys/sim.h)", what);
+}
 
 static inline struct wk_node_shard *wk_node_shard(struct wkim_node *n, const struct wk_shard *s)
 {

@@ -18,7 +18,7 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 
 # A list of faults, the most seeds, and the programs that look for them: their objects.
 CORE = "mutants.txt", 300, {"sim": ("test/sim/*.o",), "scenario": ("test/scenario/test_*.o",)}
-NODES = "nodes/mutants.txt", 6000, {"nodes": ("test/sim/nodes/*.o", "test/sim/sim_disk.o")}
+NODES = "nodes/mutants.txt", 6000, {"nodes": ("test/sim/nodes/*.o",)}
 
 DELIVERIES = "deliveries.txt", 2000, {"delivery": ("test/unit/im/holder/test_delivery.o",)}
 

@@ -7,7 +7,7 @@
 #include "wal/wal.h"
 #include "raft/raft.h"
 #include "sim_clock.h"
-#include "sim_disk.h"
+#include "sim/disk.h"
 #include "sim_net.h"
 
 #define SIM_GROUPS_MAX 64
@@ -100,7 +100,7 @@ struct sim_node {
     uint64_t id; /* 1.. */
     bool up, may_be_damaged;
     uint32_t epoch;
-    struct sim_disk *disk;
+    struct wk_sim_disk *disk;
     struct wk_fs fs;
     struct wk_wal *log;
     struct sim_clock clock;
@@ -187,7 +187,7 @@ bool sim_finish(struct sim *s);
 
 /* sim_node.c */
 void sim_node_start(struct sim_node *n);
-void sim_node_stop(struct sim_node *n, bool power, enum sim_cut cut);
+void sim_node_stop(struct sim_node *n, bool power, enum wk_sim_cut cut);
 void sim_node_event(struct sim_node *n, struct sim_event *e);
 int sim_node_step(struct sim_node *n, uint32_t group, const struct wk_raft_event *ev);
 bool sim_propose(struct sim *s, uint32_t group, unsigned payload); /* at the leader, if any */

@@ -224,8 +224,8 @@ struct sim *sim_new(const struct sim_options *opt, const struct sim_mix *mix)
         struct sim_node *n = &s->nodes[i];
         n->sim = s;
         n->id = i + 1;
-        n->disk = sim_disk_new(opt->seed * 31 + i);
-        n->fs = sim_disk_fs(n->disk);
+        n->disk = wk_sim_disk_new(opt->seed * 31 + i);
+        n->fs = wk_sim_disk_fs(n->disk);
         n->sync_us = 100 + sim_rand(s, 5000);
         n->queue_end = &n->queue;
         n->groups = sim_must(calloc(opt->groups, sizeof(*n->groups)));
@@ -326,7 +326,7 @@ static void retire(struct sim *s)
             group_trace(s, g);
     }
     for (unsigned i = 0; i < s->opt.nodes; i++) {
-        sim_node_stop(&s->nodes[i], true, SIM_CUT_LOSE);
+        sim_node_stop(&s->nodes[i], true, WK_SIM_CUT_LOSE);
         sim_node_start(&s->nodes[i]);
     }
 }

@@ -45,7 +45,7 @@ static void restart_later(struct sim *s, struct sim_node *n)
 
 static void power(struct sim *s, struct sim_node *n)
 {
-    sim_node_stop(n, true, (enum sim_cut)sim_rand(s, 3));
+    sim_node_stop(n, true, (enum wk_sim_cut)sim_rand(s, 3));
     restart_later(s, n);
 }
 
@@ -62,11 +62,11 @@ static void flip(struct sim *s, struct sim_node *n)
     }
     if (s->mix.voters < 3)
         return;
-    for (size_t i = 0; (name = sim_disk_name(n->disk, i, &size)) != NULL; i++) {
+    for (size_t i = 0; (name = wk_sim_disk_name(n->disk, i, &size)) != NULL; i++) {
         if (strstr(name, ".seg") && (!newest || strcmp(name, newest) > 0))
             newest = name;
     }
-    for (size_t i = 0; (name = sim_disk_name(n->disk, i, &size)) != NULL; i++) {
+    for (size_t i = 0; (name = wk_sim_disk_name(n->disk, i, &size)) != NULL; i++) {
         if (strstr(name, ".seg") && strcmp(name, newest) < 0 && (!pick || sim_rand(s, 2))) {
             pick = name;
             pick_size = size;
@@ -74,10 +74,10 @@ static void flip(struct sim *s, struct sim_node *n)
     }
     if (!pick)
         return;
-    sim_node_stop(n, true, SIM_CUT_LOSE);
+    sim_node_stop(n, true, WK_SIM_CUT_LOSE);
     restart_later(s, n);
     n->may_be_damaged =
-        sim_disk_flip(n->disk, pick, sim_rand(s, pick_size), (unsigned)sim_rand(s, 8)) ||
+        wk_sim_disk_flip(n->disk, pick, sim_rand(s, pick_size), (unsigned)sim_rand(s, 8)) ||
         n->may_be_damaged;
 }
 
@@ -153,7 +153,7 @@ static void fault_node(struct sim *s, enum fault_kind kind, struct sim_node *n)
     if (!n->up)
         return;
     if (kind == FAULT_KILL) {
-        sim_node_stop(n, false, SIM_CUT_KEEP);
+        sim_node_stop(n, false, WK_SIM_CUT_KEEP);
         restart_later(s, n);
     } else if (kind == FAULT_POWER) {
         power(s, n);
@@ -166,9 +166,9 @@ static void fault_node(struct sim *s, enum fault_kind kind, struct sim_node *n)
     } else if (kind == FAULT_SLOW_DISK) {
         n->sync_us = 100 + sim_rand(s, sim_rand(s, 4) ? 10 * SIM_MS : 300 * SIM_MS);
     } else if (kind == FAULT_SYNC) {
-        sim_disk_fail_syncs(n->disk, 1);
+        wk_sim_disk_fail_syncs(n->disk, 1);
     } else if (kind == FAULT_SPACE) {
-        sim_disk_space(n->disk, sim_rand(s, 20000));
+        wk_sim_disk_space(n->disk, sim_rand(s, 20000));
     } else if (kind == FAULT_FLIP) {
         flip(s, n);
     }
@@ -227,8 +227,8 @@ void sim_heal(struct sim *s)
     s->net.delay_us = s->net.jitter_us = 500;
     for (unsigned i = 0; i < s->opt.nodes; i++) {
         struct sim_node *n = &s->nodes[i];
-        sim_disk_fail_syncs(n->disk, 0);
-        sim_disk_space(n->disk, UINT64_MAX);
+        wk_sim_disk_fail_syncs(n->disk, 0);
+        wk_sim_disk_space(n->disk, UINT64_MAX);
         sim_clock_init(&n->clock);
         n->sync_us = 500;
         if (!n->up)

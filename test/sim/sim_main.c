@@ -28,7 +28,7 @@ static uint64_t state_hash(const struct sim *s)
     uint64_t h = s->hash;
 
     for (unsigned i = 0; i < s->opt.nodes; i++) {
-        h = h * 31 + sim_disk_hash(s->nodes[i].disk);
+        h = h * 31 + wk_sim_disk_hash(s->nodes[i].disk);
         for (uint32_t g = 0; g < s->opt.groups; g++)
             h = h * 31 + s->nodes[i].groups[g].now.hash;
     }

@@ -103,8 +103,8 @@ static void disk_broken(struct sim_node *n, const char *what)
     struct sim *s = n->sim;
 
     sim_trace(s, "n%llu disk failed: %s", U(n->id), what);
-    sim_node_stop(n, sim_rand(s, 2), (enum sim_cut)sim_rand(s, 3));
-    sim_disk_space(n->disk, UINT64_MAX);
+    sim_node_stop(n, sim_rand(s, 2), (enum wk_sim_cut)sim_rand(s, 3));
+    wk_sim_disk_space(n->disk, UINT64_MAX);
     sim_post(s, sim_rand(s, 3 * SIM_S) + 1, SIM_RESTART, (unsigned)n->id - 1, 0, NULL);
 }
 
@@ -444,8 +444,8 @@ void sim_node_start(struct sim_node *n)
     s->restarts++;
     const int rc = wk_wal_open(&n->log, &n->fs, &opt, &err);
     if (rc == WKIM_ENOSPC || (rc == WKIM_EIO && !s->quiet)) { /* the disk fails now as well */
-        sim_disk_cut(n->disk, (enum sim_cut)sim_rand(s, 3));
-        sim_disk_space(n->disk, UINT64_MAX);
+        wk_sim_disk_cut(n->disk, (enum wk_sim_cut)sim_rand(s, 3));
+        wk_sim_disk_space(n->disk, UINT64_MAX);
         sim_post(s, sim_rand(s, 2 * SIM_S) + 1, SIM_RESTART, (unsigned)n->id - 1, 0, NULL);
         return;
     }
@@ -468,7 +468,7 @@ void sim_node_start(struct sim_node *n)
         sim_node_step(n, g, &tick);
 }
 
-void sim_node_stop(struct sim_node *n, bool power, enum sim_cut cut)
+void sim_node_stop(struct sim_node *n, bool power, enum wk_sim_cut cut)
 {
     if (!n->up)
         return;
@@ -477,9 +477,9 @@ void sim_node_stop(struct sim_node *n, bool power, enum sim_cut cut)
     n->up = false;
     n->epoch++;
     if (power)
-        sim_disk_cut(n->disk, cut);
+        wk_sim_disk_cut(n->disk, cut);
     else
-        sim_disk_kill(n->disk);
+        wk_sim_disk_kill(n->disk);
     wk_wal_close(n->log);
     n->log = NULL;
     items_free(n->round);
@@ -499,13 +499,13 @@ void sim_node_stop(struct sim_node *n, bool power, enum sim_cut cut)
 
 void sim_node_free(struct sim_node *n)
 {
-    sim_node_stop(n, false, SIM_CUT_KEEP);
+    sim_node_stop(n, false, WK_SIM_CUT_KEEP);
     for (uint32_t g = 0; g < n->sim->opt.groups; g++) {
         free(n->groups[g].terms);
         free(n->groups[g].reader);
     }
     free(n->groups);
-    sim_disk_free(n->disk);
+    wk_sim_disk_free(n->disk);
 }
 
 /* ---- clients ---- */

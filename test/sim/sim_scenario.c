@@ -37,7 +37,7 @@ static bool sixty_four_groups_restart_on_slow_disk(struct sim *s)
     if (led(s) != 64)
         sim_fail(s, "only %u of 64 groups have a leader at first", led(s));
     for (unsigned i = 0; i < 3; i++)
-        sim_node_stop(&s->nodes[i], true, SIM_CUT_LOSE);
+        sim_node_stop(&s->nodes[i], true, WK_SIM_CUT_LOSE);
     for (unsigned i = 0; i < 3; i++) {
         s->nodes[i].sync_us = 5 * SIM_MS;
         sim_node_start(&s->nodes[i]);
@@ -68,7 +68,7 @@ static bool reseed_with_log_growth(struct sim *s)
     if (!l)
         return false;
     struct sim_node *down = &s->nodes[l->id % 3];
-    sim_node_stop(down, true, SIM_CUT_TEAR);
+    sim_node_stop(down, true, WK_SIM_CUT_TEAR);
     grow(s, 600);
     sim_node_flush(l, 0, true);
     const uint64_t installs = s->installs;
@@ -94,7 +94,7 @@ static bool restart_mid_reseed(struct sim *s)
     if (!l)
         return false;
     struct sim_node *down = &s->nodes[l->id % 3];
-    sim_node_stop(down, true, SIM_CUT_LOSE);
+    sim_node_stop(down, true, WK_SIM_CUT_LOSE);
     grow(s, 600);
     sim_node_flush(l, 0, true);
     unsigned interrupted = 0;
@@ -104,7 +104,7 @@ static bool restart_mid_reseed(struct sim *s)
             sim_run_for(s, 5 * SIM_MS);
         sim_run_for(s, i * 10 * SIM_MS);
         interrupted += down->groups[0].pull.active;
-        sim_node_stop(down, i % 2, i % 4 == 1 ? SIM_CUT_TEAR : SIM_CUT_LOSE);
+        sim_node_stop(down, i % 2, i % 4 == 1 ? WK_SIM_CUT_TEAR : WK_SIM_CUT_LOSE);
         grow(s, 20);
     }
     if (interrupted == 0)

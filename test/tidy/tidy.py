@@ -233,6 +233,7 @@ def banned_calls():
                     yield f, n, "%s(): use %s" % (name, BANNED[name])
                 # What jansson returns was allocated by libc and is freed there.
                 own = f == "lib/base/mem.c" or (name == "free" and "<jansson.h>" in read(f))
+                own = own or os.path.dirname(f) == "lib/sim"  # its README says why
                 if name in BANNED_LIB and f.startswith("lib/") and not own:
                     yield f, n, "%s(): use base/mem.h" % name
             if re.search(r"#\s*include\s*<assert.h>", text):

@@ -31,7 +31,7 @@ int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, 
     if (rc != WKIM_OK)
         return rc;
     wk_buf_u32(&in, flags);
-    wk_buf_u64(&in, wk_wall_ms());
+    wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     return wk_api_send(n, IM_CHANNEL_SET, slot, &in, WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q,
                        tag);
 }
@@ -66,7 +66,7 @@ int wkim_channel_delete(wkim_node *n, wkim_slice channel_id, uint8_t channel_typ
     if (rc != WKIM_OK)
         return rc;
     wk_buf_u8(&in, purge != 0);
-    wk_buf_u64(&in, wk_wall_ms());
+    wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     return wk_api_send(n, IM_CHANNEL_DELETE, slot, &in, WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q,
                        tag);
 }
@@ -97,7 +97,7 @@ int wkim_channel_list_change(wkim_node *n, int list, int op, wkim_slice channel_
         return rc;
     wk_buf_u8(&in, (uint8_t)list);
     wk_buf_u8(&in, (uint8_t)op);
-    wk_buf_u64(&in, wk_wall_ms());
+    wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     for (size_t i = 0; i < n_uids; i++)
         wk_buf_str(&in, uids[i]);
     return wk_api_send(n, IM_LIST_CHANGE, slot, &in, WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q,

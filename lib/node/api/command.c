@@ -25,7 +25,7 @@ int wkim_command_ack(wkim_node *n, wkim_slice uid, uint64_t last_message_seq, wk
         return rc;
     wk_buf_str(&in, uid);
     wk_buf_u64(&in, last_message_seq);
-    wk_buf_u64(&in, wk_wall_ms());
+    wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     return wk_api_send(n, IM_CMD_ACK, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
                        wk_slice(NULL, 0), q, tag);
 }

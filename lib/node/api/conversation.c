@@ -158,7 +158,7 @@ static int conversation_move(wkim_node *n, wkim_slice uid, wkim_slice id, uint8_
     }
     wk_buf_u8(&in, kind);
     wk_buf_u64(&in, count);
-    wk_buf_u64(&in, wk_wall_ms());
+    wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     return wk_api_send(n, IM_CONV_MOVE, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
                        wk_slice(NULL, 0), q, tag);
 }
@@ -211,7 +211,7 @@ int wkim_command_bind(wkim_node *n, wkim_slice uid, wkim_slice channel_id, uint8
     im_channel_key_encode(&in, channel_type, wk_buf_slice(&sid));
     wk_buf_u8(&in, bind ? IM_CONV_SHOW : IM_CONV_DROP);
     wk_buf_u64(&in, 0);
-    wk_buf_u64(&in, wk_wall_ms());
+    wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     wk_buf_fini(&sid);
     return wk_api_send(n, IM_CONV_MOVE, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
                        wk_slice(NULL, 0), q, tag);
@@ -347,7 +347,7 @@ int wkim_conversation_list(wkim_node *n, const wkim_conversation_page *given, wk
     if (rc == WKIM_OK)
         rc = conversation_read_cursor(&cursor, p->cursor, p->uid, &memory);
     if (rc == WKIM_OK && p->cursor.n == 0) { /* later pages have it in their cursor */
-        const bool ours = p->coverage_ms <= wk_wall_ms();
+        const bool ours = p->coverage_ms <= wk_clock_wall_ms(n->clock);
         cursor.since_ms = ours ? p->coverage_ms : 1; /* a cursor of another server */
     }
     if (rc == WKIM_OK)

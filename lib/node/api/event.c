@@ -60,7 +60,7 @@ static int event_lower(struct wk_arena *arena, wkim_slice *s)
 }
 
 static void event_encode(struct wk_buf *in, const wkim_event *e, wkim_slice type,
-                         const struct wk_event_payload *p, wkim_slice stored_id)
+                         const struct wk_event_payload *p, wkim_slice stored_id, uint64_t now_ms)
 {
     wkim_slice key = event_trimmed(e->event_key);
     const struct im_event ev = { .bits = (uint8_t)((p->text ? IM_EVENT_TEXT : 0) |
@@ -70,7 +70,7 @@ static void event_encode(struct wk_buf *in, const wkim_event *e, wkim_slice type
                                  .channel_type = e->channel_type,
                                  .message_id = e->message_id,
                                  .occurred_ms = e->occurred_ms,
-                                 .now_ms = wk_wall_ms(),
+                                 .now_ms = now_ms,
                                  .stored_id = stored_id,
                                  .channel_id = e->channel_id,
                                  .from_uid = event_trimmed(e->from_uid),
@@ -139,7 +139,7 @@ int wkim_event_put(wkim_node *n, const wkim_event *given, wkim_queue *q, uint64_
         rc = wk_api_check_uid("channel_id", e->channel_id);
     }
     if (rc == WKIM_OK)
-        event_encode(&in, e, type, &p, wk_buf_slice(&sid));
+        event_encode(&in, e, type, &p, wk_buf_slice(&sid), wk_clock_wall_ms(n->clock));
     wk_buf_fini(&sid);
     wk_arena_fini(&arena);
     if (rc != WKIM_OK) {

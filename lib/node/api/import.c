@@ -431,6 +431,8 @@ int wkim_import_v2(wkim_node *n, const wkim_import_options *given, wkim_import_c
 
     if (rc != WKIM_OK)
         return rc;
+    if (n && n->world)
+        return wk_node_refuse_simulated("import");
     rc = (int)wk_error_end(import_all(n, &opt, &counts, wk_error_begin()));
     if (!out)
         return rc;

@@ -26,11 +26,11 @@ static void message_fill_send(struct wk_api_call *a, struct wkim_reply *r)
         .message_seq = a->call.number[1], .client_msg_no = wk_slice(c.p, wk_cursor_left(&c)));
 }
 
-static int message_make_msg_no(char out[34])
+static int message_make_msg_no(const struct wkim_node *n, char out[34])
 {
     uint8_t b[16];
 
-    if (wk_random_bytes(b, sizeof(b)) != WKIM_OK)
+    if (wk_clock_random(n->clock, b, sizeof(b)) != WKIM_OK)
         return WKIM_EIO;
     wk_hex_lower(out, b, sizeof(b));
     out[32] = '0'; /* version 2's form: 32 hex digits and a node digit */
@@ -41,7 +41,7 @@ static int message_make_msg_no(char out[34])
 static int64_t message_next_id(struct wkim_node *n)
 {
     pthread_mutex_lock(&n->api_lock);
-    int64_t id = wk_snowflake_next(&n->api_ids, wk_wall_ms());
+    int64_t id = wk_snowflake_next(&n->api_ids, wk_clock_wall_ms(n->clock));
     pthread_mutex_unlock(&n->api_lock);
     return id;
 }
@@ -169,7 +169,7 @@ static int message_start_send(struct wkim_node *n, wkim_send s, wkim_queue *q, u
 
     int rc = message_check_send(&s, n);
     if (rc == WKIM_OK && s.client_msg_no.n == 0) {
-        rc = message_make_msg_no(no);
+        rc = message_make_msg_no(n, no);
         s.client_msg_no = wk_slice(no, 33);
     }
     if (rc != WKIM_OK)

@@ -20,7 +20,7 @@ int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token, uint8_t 
     wk_buf_u8(&in, device_flag);
     wk_buf_u8(&in, device_level);
     wk_buf_str(&in, token);
-    wk_buf_u64(&in, wk_wall_ms());
+    wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     return wk_api_send(n, IM_TOKEN_SET, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
                        wk_slice(NULL, 0), q, tag);
 }
@@ -35,7 +35,7 @@ int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag, wkim_qu
         return rc;
     wk_buf_str(&in, uid);
     wk_buf_u32(&in, (uint32_t)device_flag);
-    wk_buf_u64(&in, wk_wall_ms());
+    wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     return wk_api_send(n, IM_DEVICE_QUIT, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
                        wk_slice(NULL, 0), q, tag);
 }
@@ -206,7 +206,7 @@ int wkim_user_plugin_bind(wkim_node *n, wkim_slice uid, wkim_slice plugin_no, in
     wk_buf_str(&in, uid);
     wk_buf_u8(&in, (uint8_t)op);
     wk_buf_str(&in, plugin_no);
-    wk_buf_u64(&in, wk_wall_ms());
+    wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
     return wk_api_send(n, IM_PLUGIN_BIND, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
                        wk_slice(NULL, 0), q, tag);
 }

@@ -240,7 +240,7 @@ void wk_conn_input(struct wk_conn *c, wkim_slice in)
 {
     if (c->closed)
         return;
-    c->last_in_us = wk_now_us();
+    c->last_in_us = wk_clock_now_us(c->node->clock);
     c->last_in_ms = c->last_in_us / 1000;
     c->in_bytes += in.n;
     wk_count(&wk_conn_per(c)->count.in_bytes, in.n);

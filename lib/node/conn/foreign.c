@@ -154,7 +154,7 @@ static void foreign_on_post(struct wk_shard *sh, struct wk_post *p)
         if (start)
             wk_conn_start(c);
         if (alive && c->counted)
-            c->last_in_ms = wk_now_ms();
+            c->last_in_ms = wk_node_now_ms(c->node);
         if (c->session && !c->closed && (closing || (c->want_in && !wk_conn_waits(c))))
             foreign_read(c);
         if (closing && !c->closed)

@@ -69,7 +69,7 @@ static bool limit_fits(uint64_t *due_us, uint64_t now_us, uint64_t per_s)
 static bool limit_connect_fits(struct wkim_node *n)
 {
     pthread_mutex_lock(&n->limits.lock);
-    bool ok = limit_fits(&n->limits.connect_due_us, wk_now_us(), n->set.connect_rate);
+    bool ok = limit_fits(&n->limits.connect_due_us, wk_clock_now_us(n->clock), n->set.connect_rate);
     pthread_mutex_unlock(&n->limits.lock);
     return ok;
 }

@@ -170,6 +170,8 @@ int wkim_node_attach(wkim_node *n, int fd, int proxy, const char *remote, uint64
     int rc = wk_conn_room(n);
     if (rc != WKIM_OK)
         return rc;
+    if (n->world)
+        return wk_node_refuse_simulated("sockets");
     int flags = fcntl(fd, F_GETFL, 0);
     if (flags < 0 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) < 0)
         return wk_refuse(fd < 0 ? WKIM_EINVAL : WKIM_EIO, "descriptor %d: %s", fd, strerror(errno));

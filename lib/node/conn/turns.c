@@ -9,7 +9,8 @@
 
 static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
 {
-    const uint64_t now = wk_now_us();
+    const struct wk_node_shard *ns = s->user;
+    const uint64_t now = wk_clock_now_us(ns->node->clock);
 
     if (t->round_us != s->now_us) {
         const uint64_t paid = t->owed_us < TURNS_US ? t->owed_us : TURNS_US;

@@ -21,7 +21,7 @@ struct book {
 
 struct book *book_new(struct world *w)
 {
-    struct book *b = must(calloc(1, sizeof(*b)));
+    struct book *b = wk_sim_must(calloc(1, sizeof(*b)));
 
     b->world = w;
     return b;
@@ -72,10 +72,10 @@ uint64_t book_floor(const struct book *b, uint32_t channel)
 
 struct message *book_message(struct book *b, uint32_t client, uint32_t channel)
 {
-    struct message *m = must(calloc(1, sizeof(*m)));
+    struct message *m = wk_sim_must(calloc(1, sizeof(*m)));
 
     if ((b->n & (b->n - 1)) == 0)
-        b->messages = must(realloc(b->messages, (2 * b->n + 1) * sizeof(*b->messages)));
+        b->messages = wk_sim_must(realloc(b->messages, (2 * b->n + 1) * sizeof(*b->messages)));
     *m = (struct message){ .client = client, .channel = channel, .number = b->n };
     b->messages[b->n++] = m;
     return m;
@@ -85,7 +85,7 @@ static struct message **history_at(struct history *h, uint64_t seq)
 {
     if (seq >= h->cap) {
         const uint64_t cap = 2 * (seq + 1);
-        h->at = must(realloc(h->at, cap * sizeof(*h->at)));
+        h->at = wk_sim_must(realloc(h->at, cap * sizeof(*h->at)));
         memset(h->at + h->cap, 0, (cap - h->cap) * sizeof(*h->at));
         h->cap = cap;
     }
@@ -223,8 +223,9 @@ static void book_compare_conversations(struct book *b, const struct node *n, uin
 
     for (unsigned i = 0; i < 2; i++) {
         book_uid(channel, i, uid);
-        const uint32_t slot = wk_cluster_slot_of(n->cluster, wk_str(uid));
-        if (wk_conversation_get(sim_store_of(n->store), slot, wk_str(uid), key, &row) != WKIM_OK)
+        const uint32_t slot = wk_cluster_slot_of(n->host.cluster, wk_str(uid));
+        if (wk_conversation_get(wk_sim_store_of(n->host.store), slot, wk_str(uid), key, &row) !=
+            WKIM_OK)
             world_fail(b->world, "conversations", "channel %u: %s does not have it on n%u", channel,
                        uid, n->id);
     }
@@ -238,9 +239,9 @@ static void book_compare_channel(struct book *b, const struct node *n, uint32_t 
 
     book_channel_id(channel, &id);
     const struct wk_channel_key key = { book_channel_type(channel), wk_buf_slice(&id) };
-    const uint32_t slot = im_channel_slot(n->cluster, key.type, key.id);
-    if (wk_message_scan(sim_store_of(n->store), slot, &key, 1, UINT64_MAX, false, scan_record, &s) <
-        0)
+    const uint32_t slot = im_channel_slot(n->host.cluster, key.type, key.id);
+    if (wk_message_scan(wk_sim_store_of(n->host.store), slot, &key, 1, UINT64_MAX, false,
+                        scan_record, &s) < 0)
         world_fail(b->world, "lost", "channel %u: its rows cannot be read", channel);
     if (s.last < b->channels[channel].n)
         world_fail(b->world, "lost", "channel %u ends at %llu on n%u, but %llu was told", channel,

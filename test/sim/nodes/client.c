@@ -5,7 +5,7 @@
 #include "node.h"
 
 #define QUESTIONS_MAX 8
-#define PATIENCE_US (6 * WORLD_S) /* then a question is given up: its outcome is unknown */
+#define PATIENCE_US (6 * WK_SIM_S) /* then a question is given up: its outcome is unknown */
 
 /* One after the other; those of a client are under way side by side. */
 struct question {
@@ -38,7 +38,7 @@ struct ask {
 
 static void question_soon(struct question *q, uint64_t mean_us)
 {
-    world_arm(q->client->world, &q->timer, draw_delay(&q->client->rng, mean_us));
+    wk_sim_arm(&q->client->world->time, &q->timer, wk_sim_delay(&q->client->rng, mean_us));
 }
 
 /* ---- answers --------------------------------------------------------------------------------- */
@@ -75,11 +75,12 @@ static void question_goes_on(struct question *q, const struct ask *a, int code)
         q->message = NULL;
     }
     if (code == WKIM_ENOLEADER) {
-        const uint16_t leader = a->node->up ? wk_cluster_leader(a->node->cluster, a->call.slot) : 0;
+        const uint16_t leader =
+            a->node->host.up ? wk_cluster_leader(a->node->host.cluster, a->call.slot) : 0;
         q->node = leader && draw(&c->rng, 4) ? leader - 1u : (unsigned)draw(&c->rng,
                                                                              c->world->plan.nodes);
     }
-    question_soon(q, code == WKIM_OK ? c->pause_us : 200 * WORLD_MS);
+    question_soon(q, code == WKIM_OK ? c->pause_us : 200 * WK_SIM_MS);
 }
 
 static void ask_done(struct wk_call *call)
@@ -121,8 +122,8 @@ static uint32_t draw_channel(struct client *c)
 static void ask_begin(struct question *q, struct node *n, uint16_t op, uint32_t slot,
                       struct wk_buf *in_take, const struct ask *what)
 {
-    struct ask *a = must(malloc(sizeof(*a)));
-    struct wk_blob *in = must(wk_blob_copy(in_take->p, in_take->n));
+    struct ask *a = wk_sim_must(malloc(sizeof(*a)));
+    struct wk_blob *in = wk_sim_must(wk_blob_copy(in_take->p, in_take->n));
 
     *a = *what;
     a->world = q->client->world;
@@ -132,8 +133,8 @@ static void ask_begin(struct question *q, struct node *n, uint16_t op, uint32_t 
     wk_buf_fini(in_take);
     wk_call_init(&a->call, op, in, ask_done);
     a->call.slot = slot;
-    world_arm(a->world, &q->timer, PATIENCE_US);
-    wk_call_send(n->cluster, &a->call);
+    wk_sim_arm(&a->world->time, &q->timer, PATIENCE_US);
+    wk_call_send(n->host.cluster, &a->call);
 }
 
 static void ask_send(struct question *q, struct node *n)
@@ -164,8 +165,8 @@ static void ask_send(struct question *q, struct node *n)
                                  .client_msg_no = wk_str(text),
                                  .payload = wk_str(text) };
     im_send_encode(&b, &(struct im_send_head){ .bits = person ? 0 : IM_SEND_API }, &r);
-    const uint32_t slot = person ? wk_cluster_slot_of(n->cluster, wk_str(to))
-                                 : im_channel_slot(n->cluster, type, wk_buf_slice(&id));
+    const uint32_t slot = person ? wk_cluster_slot_of(n->host.cluster, wk_str(to))
+                                 : im_channel_slot(n->host.cluster, type, wk_buf_slice(&id));
     wk_buf_fini(&id);
     ask_begin(q, n, person ? IM_SEND_PEER : IM_SEND, slot, &b, &(struct ask){ .message = m });
 }
@@ -188,7 +189,7 @@ static void ask_read(struct question *q, struct node *n)
     wk_buf_u32(&b, (uint32_t)r.limit);
     wk_buf_u8(&b, r.start != 0);
     const uint32_t slot =
-        im_channel_slot(n->cluster, book_channel_type(r.channel), wk_buf_slice(&id));
+        im_channel_slot(n->host.cluster, book_channel_type(r.channel), wk_buf_slice(&id));
     wk_buf_fini(&id);
     ask_begin(q, n, IM_MESSAGE_SYNC, slot, &b, &(struct ask){ .reading = r });
 }
@@ -212,7 +213,7 @@ static void question_turn(struct wk_timer *t)
     struct node *n = w->nodes[reads && draw(&c->rng, 2) ? draw(&c->rng, w->plan.nodes) : q->node];
     if (!n->takes_calls) {
         q->node = (unsigned)draw(&c->rng, w->plan.nodes);
-        question_soon(q, 50 * WORLD_MS);
+        question_soon(q, 50 * WK_SIM_MS);
         return;
     }
     if (reads) {
@@ -228,13 +229,13 @@ static void question_turn(struct wk_timer *t)
 
 struct client *client_new(struct world *w, uint32_t number)
 {
-    struct client *c = must(calloc(1, sizeof(*c)));
+    struct client *c = wk_sim_must(calloc(1, sizeof(*c)));
 
     c->world = w;
     c->number = number;
     world_rng(w, &c->rng, 'c', number);
     c->node = (unsigned)draw(&c->rng, w->plan.nodes);
-    c->pause_us = w->plan.length * WORLD_MS / (5u << draw(&c->rng, 6));
+    c->pause_us = w->plan.length * WK_SIM_MS / (5u << draw(&c->rng, 6));
     c->n_questions = 1 + (uint32_t)draw(&c->rng, QUESTIONS_MAX);
     c->reads_of_ten = (uint32_t)draw(&c->rng, 8);
     for (uint32_t i = 0; i < c->n_questions; i++) {
@@ -242,7 +243,7 @@ struct client *client_new(struct world *w, uint32_t number)
         q->client = c;
         q->node = c->node;
         q->timer.fire = question_turn;
-        question_soon(q, 100 * WORLD_MS);
+        question_soon(q, 100 * WK_SIM_MS);
     }
     return c;
 }
@@ -250,7 +251,7 @@ struct client *client_new(struct world *w, uint32_t number)
 void client_free(struct client *c)
 {
     for (uint32_t i = 0; i < c->n_questions; i++)
-        world_disarm(c->world, &c->questions[i].timer);
+        wk_sim_disarm(&c->world->time, &c->questions[i].timer);
     free(c);
 }
 

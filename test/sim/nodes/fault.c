@@ -1,6 +1,5 @@
 #include "fault.h"
 #include <stdlib.h>
-#include "net.h"
 #include "node.h"
 #include "places.h"
 
@@ -20,18 +19,18 @@ struct fault {
 
 static void kill_node(struct fault *f)
 {
-    node_end(f->node, NODE_IS_KILLED, SIM_CUT_KEEP);
+    node_end(f->node, NODE_IS_KILLED, WK_SIM_CUT_KEEP);
 }
 
 static void cut_power(struct fault *f)
 {
-    node_end(f->node, NODE_LOSES_POWER, (enum sim_cut)(f->amount % 3));
+    node_end(f->node, NODE_LOSES_POWER, (enum wk_sim_cut)(f->amount % 3));
 }
 
 static void cut_all_power(struct fault *f)
 {
     for (unsigned i = 0; i < f->world->plan.nodes; i++) {
-        node_end(f->world->nodes[i], NODE_LOSES_POWER, (enum sim_cut)(f->amount % 3));
+        node_end(f->world->nodes[i], NODE_LOSES_POWER, (enum wk_sim_cut)(f->amount % 3));
         node_start_later(f->world->nodes[i], f->length_us);
     }
 }
@@ -41,7 +40,7 @@ static void lose_disk(struct fault *f)
 {
     if (!places_move(f->world) || !places_full(f->world))
         return;
-    node_end(f->node, NODE_LOSES_POWER, SIM_CUT_KEEP);
+    node_end(f->node, NODE_LOSES_POWER, WK_SIM_CUT_KEEP);
     node_renew(f->node);
 }
 
@@ -59,7 +58,7 @@ static void enter_slot(struct fault *f)
 
 static void start_node(struct fault *f)
 {
-    if (!f->node->up)
+    if (!f->node->host.up)
         node_start_later(f->node, 1);
 }
 
@@ -73,7 +72,7 @@ static void run_hand_over(struct wk_shard *sh, struct wk_post *p)
     const struct fault *f = WK_CONTAINER(p, struct fault, post);
     (void)sh;
 
-    (void)wk_slot_hand_over(wk_cluster_slot(f->node->cluster, f->slot),
+    (void)wk_slot_hand_over(wk_cluster_slot(f->node->host.cluster, f->slot),
                             f->other == f->node ? 0 : f->other->id);
 }
 
@@ -83,12 +82,12 @@ static void hand_over(struct fault *f)
     const struct node *n = f->node;
     const uint32_t slots = (uint32_t)f->world->plan.slots;
 
-    for (uint32_t i = 0; n->up && i < slots; i++) {
+    for (uint32_t i = 0; n->host.up && i < slots; i++) {
         f->slot = (uint32_t)(f->amount + i) % slots;
-        if (wk_cluster_leader(n->cluster, f->slot) != n->id)
+        if (wk_cluster_leader(n->host.cluster, f->slot) != n->id)
             continue;
         f->post.run = run_hand_over;
-        wk_shard_post(wk_cluster_shard_of(n->cluster, f->slot), &f->post);
+        wk_shard_post(wk_cluster_shard_of(n->host.cluster, f->slot), &f->post);
         return;
     }
 }
@@ -96,14 +95,14 @@ static void hand_over(struct fault *f)
 /* Often so long that the others choose another leader. */
 static void pause_node(struct fault *f)
 {
-    const uint64_t us = f->length_us + f->amount % 3 * WORLD_S;
+    const uint64_t us = f->length_us + f->amount % 3 * WK_SIM_S;
 
-    f->node->paused_until = f->world->now_us + us;
+    f->node->host.paused_until = f->world->time.now_us + us;
 }
 
 static void step_wall_clock(struct fault *f)
 {
-    f->node->wall_ms += (int64_t)(f->amount % 7200000) - 3600000;
+    f->node->host.wall_ms += (int64_t)(f->amount % 7200000) - 3600000;
 }
 
 /* ---- disks ----------------------------------------------------------------------------------- */
@@ -111,9 +110,10 @@ static void step_wall_clock(struct fault *f)
 /* In the middle of what the node writes next. */
 static void die_at_write(struct fault *f)
 {
-    if (f->node->up)
-        sim_disk_stop_at(f->node->disk, sim_disk_ops(f->node->disk) + 1 + f->amount % 30,
-                         f->amount / 30 % 2);
+    if (f->node->host.up)
+        wk_sim_disk_stop_at(f->node->host.disk,
+                            wk_sim_disk_ops(f->node->host.disk) + 1 + f->amount % 30,
+                            f->amount / 30 % 2);
 }
 
 static void die_in_flush(struct fault *f)
@@ -123,28 +123,29 @@ static void die_in_flush(struct fault *f)
 
 static void fail_writes(struct fault *f)
 {
-    sim_disk_fail_ops(f->node->disk, sim_disk_ops(f->node->disk) + 1 + f->amount % 5,
-                      1 + f->amount / 5 % 20);
+    wk_sim_disk_fail_ops(f->node->host.disk,
+                         wk_sim_disk_ops(f->node->host.disk) + 1 + f->amount % 5,
+                         1 + f->amount / 5 % 20);
 }
 
 static void fail_syncs(struct fault *f)
 {
-    sim_disk_fail_syncs(f->node->disk, 1 + f->amount % 4);
+    wk_sim_disk_fail_syncs(f->node->host.disk, 1 + f->amount % 4);
 }
 
 static void fail_reads(struct fault *f)
 {
-    sim_disk_fail_reads(f->node->disk, 1 + f->amount % 4);
+    wk_sim_disk_fail_reads(f->node->host.disk, 1 + f->amount % 4);
 }
 
 static void fill_disk(struct fault *f)
 {
-    sim_disk_space(f->node->disk, f->amount % 20000);
+    wk_sim_disk_space(f->node->host.disk, f->amount % 20000);
 }
 
 static void empty_disk(struct fault *f)
 {
-    sim_disk_space(f->node->disk, UINT64_MAX);
+    wk_sim_disk_space(f->node->host.disk, UINT64_MAX);
 }
 
 static void slow_disk(struct fault *f)
@@ -165,37 +166,37 @@ static int store_code(const struct fault *f)
 
 static void refuse_commits(struct fault *f)
 {
-    sim_store_refuse_commits(f->node->store, store_code(f));
+    wk_sim_store_refuse_commits(f->node->host.store, store_code(f));
 }
 
 static void take_commits(struct fault *f)
 {
-    sim_store_refuse_commits(f->node->store, WKIM_OK);
+    wk_sim_store_refuse_commits(f->node->host.store, WKIM_OK);
 }
 
 static void refuse_flushes(struct fault *f)
 {
-    sim_store_refuse_flushes(f->node->store, store_code(f));
+    wk_sim_store_refuse_flushes(f->node->host.store, store_code(f));
 }
 
 static void take_flushes(struct fault *f)
 {
-    sim_store_refuse_flushes(f->node->store, WKIM_OK);
+    wk_sim_store_refuse_flushes(f->node->host.store, WKIM_OK);
 }
 
 static void fail_rows(struct fault *f)
 {
-    sim_store_fail_reads(f->node->store, 1 + f->amount % 20);
+    wk_sim_store_fail_reads(f->node->host.store, 1 + f->amount % 20);
 }
 
 static void make_scarce(struct fault *f)
 {
-    f->node->scarce = true;
+    f->node->host.scarce = true;
 }
 
 static void end_scarcity(struct fault *f)
 {
-    f->node->scarce = false;
+    f->node->host.scarce = false;
 }
 
 /* ---- net ------------------------------------------------------------------------------------- */
@@ -203,20 +204,20 @@ static void end_scarcity(struct fault *f)
 static void cut_link(struct fault *f)
 {
     if (f->other != f->node)
-        net_cut(f->world->net, f->node->id - 1u, f->other->id - 1u, true);
+        wk_sim_net_cut(f->world->net, f->node->id - 1u, f->other->id - 1u, true);
 }
 
 static void join_link(struct fault *f)
 {
     if (f->other != f->node)
-        net_cut(f->world->net, f->node->id - 1u, f->other->id - 1u, false);
+        wk_sim_net_cut(f->world->net, f->node->id - 1u, f->other->id - 1u, false);
 }
 
 static void cut_off(struct fault *f, bool cut)
 {
     for (unsigned i = 0; i < f->world->plan.nodes; i++) {
         if (i != f->node->id - 1u)
-            net_cut(f->world->net, f->node->id - 1u, i, cut);
+            wk_sim_net_cut(f->world->net, f->node->id - 1u, i, cut);
     }
 }
 
@@ -237,9 +238,9 @@ static void mute(struct fault *f, bool on)
         if (i == f->node->id - 1u)
             continue;
         if (f->amount % 3 != 1)
-            net_mute(f->world->net, f->node->id - 1u, i, on);
+            wk_sim_net_mute(f->world->net, f->node->id - 1u, i, on);
         if (f->amount % 3 != 2)
-            net_mute(f->world->net, i, f->node->id - 1u, on);
+            wk_sim_net_mute(f->world->net, i, f->node->id - 1u, on);
     }
 }
 
@@ -255,22 +256,22 @@ static void unmute_node(struct fault *f)
 
 static void slow_net(struct fault *f)
 {
-    net_slow(f->world->net, 1000 + f->amount % 200000);
+    wk_sim_net_slow(f->world->net, 1000 + f->amount % 200000);
 }
 
 static void fast_net(struct fault *f)
 {
-    net_slow(f->world->net, 0);
+    wk_sim_net_slow(f->world->net, 0);
 }
 
 static void lose_frames(struct fault *f)
 {
-    net_lossy(f->world->net, 1 + f->amount % 20);
+    wk_sim_net_lossy(f->world->net, 1 + f->amount % 20);
 }
 
 static void keep_frames(struct fault *f)
 {
-    net_lossy(f->world->net, 0);
+    wk_sim_net_lossy(f->world->net, 0);
 }
 
 /* ---- all of them ----------------------------------------------------------------------------- */
@@ -316,10 +317,10 @@ static void aim(struct fault *f)
 {
     const struct node *n = f->node;
 
-    if (draw(&f->rng, 2) || !n->up)
+    if (draw(&f->rng, 2) || !n->host.up)
         return;
     const uint32_t slot = (uint32_t)draw(&f->rng, f->world->plan.slots);
-    const uint16_t leader = wk_cluster_leader(n->cluster, slot);
+    const uint16_t leader = wk_cluster_leader(n->host.cluster, slot);
     if (leader)
         f->node = f->world->nodes[leader - 1];
 }
@@ -332,11 +333,11 @@ static void fault_begin(struct wk_timer *t)
 
     world_trace(f->world, "fault %u: %s, n%u n%u, %llu ms", (unsigned)(f - f->world->faults),
                 f->kind->name, f->node->id, f->other->id,
-                (unsigned long long)(f->length_us / WORLD_MS));
+                (unsigned long long)(f->length_us / WK_SIM_MS));
     f->world->count.faults++;
     f->kind->begin(f);
     if (f->kind->end)
-        world_arm(f->world, &f->end, f->length_us);
+        wk_sim_arm(&f->world->time, &f->end, f->length_us);
 }
 
 static void fault_end(struct wk_timer *t)
@@ -364,7 +365,7 @@ static const struct kind *draw_kind(const struct world *w, struct wk_rng *r)
 
 struct fault *faults_new(struct world *w)
 {
-    struct fault *all = must(calloc(FAULTS_MAX, sizeof(*all)));
+    struct fault *all = wk_sim_must(calloc(FAULTS_MAX, sizeof(*all)));
 
     for (uint64_t i = 0; i < w->plan.faults; i++) {
         struct fault *f = &all[i];
@@ -376,10 +377,10 @@ struct fault *faults_new(struct world *w)
         f->node = w->nodes[draw(&f->rng, w->plan.nodes)];
         f->other = w->nodes[draw(&f->rng, w->plan.nodes)];
         f->amount = draw(&f->rng, 1u << 30);
-        f->length_us = draw_delay(&f->rng, (10u << draw(&f->rng, 10)) * WORLD_MS);
-        const uint64_t at = draw(&f->rng, w->plan.length * WORLD_MS);
+        f->length_us = wk_sim_delay(&f->rng, (10u << draw(&f->rng, 10)) * WK_SIM_MS);
+        const uint64_t at = draw(&f->rng, w->plan.length * WK_SIM_MS);
         if (!(w->plan.without >> i & 1))
-            world_arm(w, &f->begin, at);
+            wk_sim_arm(&w->time, &f->begin, at);
     }
     return all;
 }
@@ -393,20 +394,20 @@ void faults_heal(struct world *w)
 {
     for (uint64_t i = 0; i < w->plan.faults; i++) {
         struct fault *f = &w->faults[i];
-        world_disarm(w, &f->begin);
+        wk_sim_disarm(&w->time, &f->begin);
         if (f->end.pos)
             f->kind->end(f);
-        world_disarm(w, &f->end);
+        wk_sim_disarm(&w->time, &f->end);
     }
     for (unsigned i = 0; i < w->plan.nodes; i++) {
         struct node *n = w->nodes[i];
-        n->paused_until = 0;
+        n->host.paused_until = 0;
         n->dies_in_flush = false;
-        sim_disk_fail_ops(n->disk, 0, 0);
-        sim_disk_fail_syncs(n->disk, 0);
-        sim_disk_fail_reads(n->disk, 0);
-        sim_store_fail_reads(n->store, 0);
-        if (!n->up)
-            node_start_later(n, WORLD_S);
+        wk_sim_disk_fail_ops(n->host.disk, 0, 0);
+        wk_sim_disk_fail_syncs(n->host.disk, 0);
+        wk_sim_disk_fail_reads(n->host.disk, 0);
+        wk_sim_store_fail_reads(n->host.store, 0);
+        if (!n->host.up)
+            node_start_later(n, WK_SIM_S);
     }
 }

@@ -35,7 +35,8 @@ static void places_open(struct node *n, struct wk_slot *s, bool starts)
 
     /* One that is not wanted here may still have a vote. */
     if (!places_want(n->world, s->id, n->id) &&
-        !(starts && (founds || wk_applied_get(sim_store_of(n->store), s->id, &row) == WKIM_OK)))
+        !(starts &&
+          (founds || wk_applied_get(wk_sim_store_of(n->host.store), s->id, &row) == WKIM_OK)))
         return;
     for (uint16_t i = 1; i <= n->world->plan.nodes && founds; i++)
         first.voters[first.n_voters++] = i;
@@ -79,7 +80,7 @@ void places_look(struct wk_timer *t)
     const struct wk_shard *sh = turns->shard;
 
     for (uint32_t i = sh->index; i < n->world->plan.slots; i += sh->count) {
-        struct wk_slot *s = wk_cluster_slot(n->cluster, i);
+        struct wk_slot *s = wk_cluster_slot(n->host.cluster, i);
         if (wk_slot_is_open(s))
             places_step(n, s);
         else
@@ -93,7 +94,7 @@ void places_start(struct node *n)
 {
     if (!places_move(n->world))
         return;
-    wk_cluster_belong(n->cluster);
+    wk_cluster_belong(n->host.cluster);
     for (uint32_t i = 0; i < n->world->plan.shards; i++) {
         n->turns[i].looked = false;
         places_arm(&n->turns[i], 0);
@@ -118,7 +119,7 @@ bool places_full(const struct world *w)
             return false;
         for (unsigned i = 0; i < w->plan.nodes; i++) {
             const struct node *n = w->nodes[i];
-            const struct wk_slot *s = n->up ? wk_cluster_slot(n->cluster, slot) : NULL;
+            const struct wk_slot *s = n->host.up ? wk_cluster_slot(n->host.cluster, slot) : NULL;
             if (!s || !s->raft)
                 return false;
             wk_raft_status(s->raft, &st);

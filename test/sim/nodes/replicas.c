@@ -19,7 +19,7 @@ struct replicas {
 static void *list_at(struct list *l, size_t i, size_t bytes)
 {
     if (i >= l->n) {
-        l->p = must(realloc(l->p, 2 * (i + 1) * bytes));
+        l->p = wk_sim_must(realloc(l->p, 2 * (i + 1) * bytes));
         memset((char *)l->p + l->n * bytes, 0, (2 * (i + 1) - l->n) * bytes);
         l->n = 2 * (i + 1);
     }
@@ -28,7 +28,7 @@ static void *list_at(struct list *l, size_t i, size_t bytes)
 
 struct replicas *replicas_new(struct world *w)
 {
-    struct replicas *r = must(calloc(1, sizeof(*r)));
+    struct replicas *r = wk_sim_must(calloc(1, sizeof(*r)));
 
     r->world = w;
     return r;
@@ -58,7 +58,7 @@ void replicas_applied(struct node *n, uint32_t slot, uint64_t index, uint64_t ha
 void replicas_look(struct node *n, const struct wk_shard *sh)
 {
     for (uint32_t i = sh->index; i < n->world->plan.slots; i += sh->count) {
-        const struct wk_slot *s = wk_cluster_slot(n->cluster, i);
+        const struct wk_slot *s = wk_cluster_slot(n->host.cluster, i);
         if (!s->leading)
             continue;
         uint16_t *leader =
@@ -84,9 +84,9 @@ static const char *slot_misses(const struct node *n, uint32_t slot, uint64_t *ap
 {
     struct wk_raft_status st;
 
-    if (!n->up)
+    if (!n->host.up)
         return "the node is down";
-    const struct wk_slot *s = wk_cluster_slot(n->cluster, slot);
+    const struct wk_slot *s = wk_cluster_slot(n->host.cluster, slot);
     if (!s->raft || s->trouble.code != WKIM_OK)
         return "the slot is in trouble";
     wk_raft_status(s->raft, &st);
@@ -96,7 +96,7 @@ static const char *slot_misses(const struct node *n, uint32_t slot, uint64_t *ap
     *applied = st.applied;
     if (places_missing(n->world, &st))
         return places_missing(n->world, &st);
-    if (wk_outbox_scan(sim_store_of(n->store), slot, 0, found_effect, NULL) != WKIM_OK)
+    if (wk_outbox_scan(wk_sim_store_of(n->host.store), slot, 0, found_effect, NULL) != WKIM_OK)
         return "effects in other slots are owed";
     return NULL;
 }

@@ -19,7 +19,7 @@ void trial_run(const struct plan *p, bool trace, struct trial *out)
         snprintf(out->why, sizeof(out->why), "%s", w->why);
     }
     out->hash = w->hash;
-    out->ended_us = w->now_us;
+    out->ended_us = w->time.now_us;
     out->count = w->count;
     world_free(w);
 }

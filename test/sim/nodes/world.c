@@ -6,17 +6,9 @@
 #include "book.h"
 #include "client.h"
 #include "fault.h"
-#include "net.h"
 #include "replicas.h"
 
 #define HEAL_S 120 /* by then everybody is served again and all replicas are equal */
-
-void *must(void *p)
-{
-    if (!p)
-        abort();
-    return p;
-}
 
 /* ---- chance ---------------------------------------------------------------------------------- */
 
@@ -30,15 +22,6 @@ void world_rng(const struct world *w, struct wk_rng *r, char kind, uint64_t numb
 uint64_t draw(struct wk_rng *r, uint64_t n)
 {
     return wk_rng_below(r, n);
-}
-
-uint64_t draw_delay(struct wk_rng *r, uint64_t mean_us)
-{
-    uint64_t us = 1 + draw(r, 2 * mean_us);
-
-    for (int i = 0; i < 4 && draw(r, 8) == 0; i++)
-        us *= 3;
-    return us;
 }
 
 static void plan_number(uint64_t *p, uint64_t drawn)
@@ -65,37 +48,14 @@ void plan_draw(struct plan *p)
 
 /* ---- time ------------------------------------------------------------------------------------ */
 
-void world_arm(struct world *w, struct wk_timer *t, uint64_t after_us)
-{
-    if (wk_timer_arm(&w->timers, t, w->now_us + after_us) != WKIM_OK)
-        abort();
-}
-
-void world_arm_sooner(struct world *w, struct wk_timer *t, uint64_t after_us)
-{
-    if (!t->pos || t->at_ms > w->now_us + after_us)
-        world_arm(w, t, after_us);
-}
-
-void world_disarm(struct world *w, struct wk_timer *t)
-{
-    wk_timer_disarm(&w->timers, t);
-}
-
 /* Until cond holds, for at most so long; false: it does not. */
 static bool world_run(struct world *w, uint64_t us, bool (*cond)(struct world *w))
 {
-    const uint64_t until = w->now_us + us;
+    const uint64_t until = w->time.now_us + us;
 
     while (!w->rule && !(cond && cond(w))) {
-        const uint64_t next = wk_timers_next_ms(&w->timers);
-        if (next > until) {
-            w->now_us = until;
+        if (!wk_sim_step(&w->time, until))
             return !cond;
-        }
-        if (next > w->now_us)
-            w->now_us = next;
-        (void)wk_timers_run(&w->timers, w->now_us);
     }
     return !w->rule;
 }
@@ -104,7 +64,7 @@ static bool world_run(struct world *w, uint64_t us, bool (*cond)(struct world *w
 
 void world_note(struct world *w, uint64_t a, uint64_t b, uint64_t c)
 {
-    const uint64_t v[] = { w->now_us, a, b, c };
+    const uint64_t v[] = { w->time.now_us, a, b, c };
 
     w->hash = wk_hash64(v, sizeof(v), w->hash);
 }
@@ -115,7 +75,7 @@ void world_trace(const struct world *w, const char *fmt, ...)
 
     if (!w->trace)
         return;
-    printf("%10.3f ", (double)w->now_us / 1000);
+    printf("%10.3f ", (double)w->time.now_us / 1000);
     va_start(ap, fmt);
     vprintf(fmt, ap);
     va_end(ap);
@@ -137,35 +97,62 @@ void world_fail(struct world *w, const char *rule, const char *fmt, ...)
 
 /* ---- the run --------------------------------------------------------------------------------- */
 
+static void world_linked(void *user, uint16_t from, uint16_t to, uint32_t link)
+{
+    struct world *w = user;
+
+    if (link > w->count.links)
+        w->count.links = link;
+    world_trace(w, "n%u hears of link %u to n%u", from, link, to);
+}
+
+static void world_refused(void *user, uint16_t from, uint16_t to, int code)
+{
+    world_fail(user, "frames", "n%u cannot take a frame of n%u: %s", to, from, wkim_err_name(code));
+}
+
+static struct wk_sim_net *world_net(struct world *w)
+{
+    struct wk_sim_net_options o = { .linked = world_linked, .refused = world_refused, .user = w };
+
+    for (; o.count < w->plan.nodes; o.count++)
+        o.hosts[o.count] = &w->nodes[o.count]->host;
+    world_rng(w, &o.rng, 'l', 0);
+    return wk_sim_net_new(&w->time, &o);
+}
+
 struct world *world_new(const struct plan *p, bool trace)
 {
-    struct world *w = must(calloc(1, sizeof(*w)));
+    struct world *w = wk_sim_must(calloc(1, sizeof(*w)));
 
     w->plan = *p;
     w->trace = trace;
-    wk_timers_init(&w->timers);
+    wk_timers_init(&w->time.timers);
     w->book = book_new(w);
     w->replicas = replicas_new(w);
     for (unsigned i = 0; i < p->nodes; i++)
         w->nodes[i] = node_new(w, (uint16_t)(i + 1));
-    w->net = net_new(w);
+    w->net = world_net(w);
     for (unsigned i = 0; i < p->clients; i++)
         w->clients[i] = client_new(w, i);
     w->faults = faults_new(w);
     return w;
 }
 
+/* The end of a node looks at the others and arms timers, so nothing is freed before all ended. */
 void world_free(struct world *w)
 {
+    for (unsigned i = 0; i < w->plan.nodes; i++)
+        node_end(w->nodes[i], NODE_IS_KILLED, WK_SIM_CUT_KEEP);
+    wk_timers_fini(&w->time.timers);
     for (unsigned i = 0; i < w->plan.nodes; i++)
         node_free(w->nodes[i]);
     for (unsigned i = 0; i < w->plan.clients; i++)
         client_free(w->clients[i]);
     faults_free(w->faults);
-    net_free(w->net);
+    wk_sim_net_free(w->net);
     replicas_free(w->replicas);
     book_free(w->book);
-    wk_timers_fini(&w->timers);
     free(w);
 }
 
@@ -189,11 +176,11 @@ bool world_play(struct world *w)
 {
     for (unsigned i = 0; i < w->plan.nodes; i++)
         node_start(w->nodes[i]);
-    (void)world_run(w, w->plan.length * WORLD_MS, NULL);
+    (void)world_run(w, w->plan.length * WK_SIM_MS, NULL);
     w->calm = true;
     world_trace(w, "all is healed");
     faults_heal(w);
-    if (!world_run(w, HEAL_S * WORLD_S, world_rests))
+    if (!world_run(w, HEAL_S * WK_SIM_S, world_rests))
         world_tell_unrest(w);
     for (unsigned i = 0; i < w->plan.nodes && !w->rule; i++)
         book_compare(w->book, w->nodes[i]);

@@ -2,13 +2,10 @@
 #ifndef NODES_WORLD_H
 #define NODES_WORLD_H
 #include <stdbool.h>
-#include "base/clock.h"
-#include "base/timer.h"
+#include "sim/net.h"
 
-#define WORLD_MS 1000ull /* virtual time is in microseconds */
-#define WORLD_S 1000000ull
-#define NODES_MAX 5
-#define SHARDS_MAX 4
+#define NODES_MAX WK_SIM_HOSTS_MAX
+#define SHARDS_MAX WK_SIM_SHARDS_MAX
 #define SLOTS_MAX 16
 #define CHANNELS_MAX 8
 #define CLIENTS_MAX 16
@@ -29,19 +26,17 @@ void plan_draw(struct plan *p);
 struct node;
 struct client;
 struct book;
-struct net;
 struct fault;
 struct replicas;
 struct world {
     struct plan plan;
     bool trace;
-    uint64_t now_us;
-    struct wk_timers timers; /* their ms are us */
+    struct wk_sim_time time;
     struct node *nodes[NODES_MAX];
     struct client *clients[CLIENTS_MAX];
     struct book *book;
     struct replicas *replicas;
-    struct net *net;
+    struct wk_sim_net *net;
     struct fault *faults;
     uint32_t leaves[SLOTS_MAX]; /* bit k: node k + 1 is to have no replica (places.h) */
     bool calm;          /* the faults are over, clients only end what they began */
@@ -58,17 +53,11 @@ struct world {
 /* Of an actor: kind is any letter. */
 void world_rng(const struct world *w, struct wk_rng *r, char kind, uint64_t number);
 uint64_t draw(struct wk_rng *r, uint64_t n); /* 0 .. n-1 */
-/* At least 1; mostly near the mean, now and then many times as long. */
-uint64_t draw_delay(struct wk_rng *r, uint64_t mean_us);
-void world_arm(struct world *w, struct wk_timer *t, uint64_t after_us);
-void world_arm_sooner(struct world *w, struct wk_timer *t, uint64_t after_us);
-void world_disarm(struct world *w, struct wk_timer *t);
 void world_note(struct world *w, uint64_t a, uint64_t b, uint64_t c); /* into the hash */
 void world_trace(const struct world *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* rule: a few words that name the broken rule; the first counts. */
 void world_fail(struct world *w, const char *rule, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-void *must(void *p); /* memory that the simulator itself needs */
 
 /* The whole run; true: nothing is broken. */
 struct world *world_new(const struct plan *p, bool trace);

@@ -1,7 +1,9 @@
 /* Fail-stop before and after every changing disk operation of a workload, with what was not synced
  * lost, kept or torn; after each the reopened log equals the model at some step between the last
  * acknowledged and the last issued one, goes on working, and survives a second cut. */
-#include "sim_disk.c" /* the simulator's disk; unit tests link the library only */
+#include <stdio.h>
+#include <stdlib.h>
+#include "sim/disk.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>
@@ -103,13 +105,13 @@ static void reopen(struct run *r)
 
 static uint64_t count_ops(void)
 {
-    struct sim_disk *d = sim_disk_new(1);
-    struct run r = {.fs = sim_disk_fs(d), .prepares = true};
+    struct wk_sim_disk *d = wk_sim_disk_new(1);
+    struct run r = {.fs = wk_sim_disk_fs(d), .prepares = true};
 
     assert_int_equal(do_steps(&r, MODEL_STEPS), WKIM_OK);
     wk_wal_close(r.log);
-    const uint64_t n = sim_disk_ops(d);
-    sim_disk_free(d);
+    const uint64_t n = wk_sim_disk_ops(d);
+    wk_sim_disk_free(d);
     return n;
 }
 
@@ -120,33 +122,33 @@ static uint64_t scripts(void)
     return n ? strtoull(n, NULL, 10) : 1;
 }
 
-static void crash_once(uint64_t op, bool after, enum sim_cut cut, uint64_t seed)
+static void crash_once(uint64_t op, bool after, enum wk_sim_cut cut, uint64_t seed)
 {
-    struct sim_disk *d = sim_disk_new(seed);
-    struct run r = {.fs = sim_disk_fs(d), .prepares = true};
+    struct wk_sim_disk *d = wk_sim_disk_new(seed);
+    struct run r = {.fs = wk_sim_disk_fs(d), .prepares = true};
 
-    sim_disk_stop_at(d, op, after);
+    wk_sim_disk_stop_at(d, op, after);
     (void)do_steps(&r, MODEL_STEPS);
     wk_wal_close(r.log);
     r.log = NULL;
-    sim_disk_cut(d, cut);
+    wk_sim_disk_cut(d, cut);
     if (seed % 3 == 0) { /* the power goes again while the log is being opened */
-        sim_disk_stop_at(d, sim_disk_ops(d) + 1 + seed % 7, after);
+        wk_sim_disk_stop_at(d, wk_sim_disk_ops(d) + 1 + seed % 7, after);
         (void)wk_wal_open(&r.log, &r.fs, &options, NULL);
         wk_wal_close(r.log);
         r.log = NULL;
-        sim_disk_cut(d, SIM_CUT_TEAR);
+        wk_sim_disk_cut(d, WK_SIM_CUT_TEAR);
     }
     reopen(&r);
     const int end = r.next + 12 < MODEL_STEPS ? r.next + 12 : MODEL_STEPS;
     assert_int_equal(do_steps(&r, end), WKIM_OK);
-    sim_disk_cut(d, SIM_CUT_TEAR);
+    wk_sim_disk_cut(d, WK_SIM_CUT_TEAR);
     reopen(&r);
     wk_wal_close(r.log);
-    sim_disk_free(d);
+    wk_sim_disk_free(d);
 }
 
-static void crash_everywhere(enum sim_cut cut, unsigned variants)
+static void crash_everywhere(enum wk_sim_cut cut, unsigned variants)
 {
     for (uint64_t script = 1; script <= scripts(); script++) {
         model_make(&model, script);
@@ -201,15 +203,15 @@ static bool heal(struct run *r)
 
 /* The disk fails for `n` operations and works again, without a restart; `stop` operations later the
  * power goes (0: at the end). */
-static unsigned fail_once(uint64_t op, uint64_t n, uint64_t stop, enum sim_cut cut)
+static unsigned fail_once(uint64_t op, uint64_t n, uint64_t stop, enum wk_sim_cut cut)
 {
-    struct sim_disk *d = sim_disk_new(op * 7 + n);
-    struct run r = {.fs = sim_disk_fs(d), .prepares = true};
+    struct wk_sim_disk *d = wk_sim_disk_new(op * 7 + n);
+    struct run r = {.fs = wk_sim_disk_fs(d), .prepares = true};
     unsigned healed = 0;
 
-    sim_disk_fail_ops(d, op, n);
+    wk_sim_disk_fail_ops(d, op, n);
     if (stop)
-        sim_disk_stop_at(d, op + n + stop, op % 2);
+        wk_sim_disk_stop_at(d, op + n + stop, op % 2);
     for (int tries = 0; do_steps(&r, MODEL_STEPS) != WKIM_OK && tries < 20; tries++) {
         if (r.log && !heal(&r))
             break;
@@ -217,14 +219,14 @@ static unsigned fail_once(uint64_t op, uint64_t n, uint64_t stop, enum sim_cut c
     }
     assert_true(stop || r.next == MODEL_STEPS);
     if (op % 2) /* the power goes before or after the log was closed */
-        sim_disk_cut(d, cut);
+        wk_sim_disk_cut(d, cut);
     wk_wal_close(r.log);
     r.log = NULL;
-    sim_disk_cut(d, cut);
-    sim_disk_fail_ops(d, 0, 0);
+    wk_sim_disk_cut(d, cut);
+    wk_sim_disk_fail_ops(d, 0, 0);
     reopen(&r);
     wk_wal_close(r.log);
-    sim_disk_free(d);
+    wk_sim_disk_free(d);
     return healed;
 }
 
@@ -241,9 +243,9 @@ static void every_passing_failure_heals_without_a_restart(void **state)
         for (uint64_t op = 1; op <= ops; op++) {
             for (uint64_t n = 1; n <= 9; n += 4) {
                 model = whole;
-                healed += fail_once(op, n, 0, (enum sim_cut)(op % 3));
+                healed += fail_once(op, n, 0, (enum wk_sim_cut)(op % 3));
                 model = whole;
-                healed += fail_once(op, n, op % 11 + 1, (enum sim_cut)(op / 3 % 3));
+                healed += fail_once(op, n, op % 11 + 1, (enum wk_sim_cut)(op / 3 % 3));
             }
         }
     }
@@ -253,19 +255,19 @@ static void every_passing_failure_heals_without_a_restart(void **state)
 static void every_stop_with_lost_writes_recovers_what_was_acknowledged(void **state)
 {
     (void)state;
-    crash_everywhere(SIM_CUT_LOSE, 1);
+    crash_everywhere(WK_SIM_CUT_LOSE, 1);
 }
 
 static void every_stop_with_kept_writes_recovers_in_order(void **state)
 {
     (void)state;
-    crash_everywhere(SIM_CUT_KEEP, 1);
+    crash_everywhere(WK_SIM_CUT_KEEP, 1);
 }
 
 static void every_stop_with_torn_writes_recovers_a_prefix(void **state)
 {
     (void)state;
-    crash_everywhere(SIM_CUT_TEAR, 4);
+    crash_everywhere(WK_SIM_CUT_TEAR, 4);
 }
 
 /* A failed sync loses its data for good although reads still show it: only what a later open wrote
@@ -275,10 +277,10 @@ static void failed_sync_stops_the_log_until_it_was_read_back(void **state)
     (void)state;
     model_make(&model, 9);
     for (int at = 1; at < 60; at++) {
-        struct sim_disk *d = sim_disk_new((uint64_t)at);
-        struct run r = {.fs = sim_disk_fs(d)};
+        struct wk_sim_disk *d = wk_sim_disk_new((uint64_t)at);
+        struct run r = {.fs = wk_sim_disk_fs(d)};
         assert_int_equal(do_steps(&r, at), WKIM_OK);
-        sim_disk_fail_syncs(d, 1);
+        wk_sim_disk_fail_syncs(d, 1);
         if (do_steps(&r, MODEL_STEPS) == WKIM_OK)
             fail_msg("the failed sync went unnoticed");
         if (r.log) {
@@ -287,10 +289,10 @@ static void failed_sync_stops_the_log_until_it_was_read_back(void **state)
             assert_int_equal(wk_wal_sync(r.log, NULL), WKIM_EIO);
         }
         reopen(&r); /* same system: the cache still shows the lost pages */
-        sim_disk_cut(d, SIM_CUT_LOSE);
+        wk_sim_disk_cut(d, WK_SIM_CUT_LOSE);
         reopen(&r);
         wk_wal_close(r.log);
-        sim_disk_free(d);
+        wk_sim_disk_free(d);
     }
 }
 
@@ -299,16 +301,16 @@ static void full_disk_stops_the_log_and_loses_nothing_acknowledged(void **state)
     (void)state;
     model_make(&model, 10);
     for (uint64_t space = 0; space < 60000; space += 1500) {
-        struct sim_disk *d = sim_disk_new(space);
-        struct run r = {.fs = sim_disk_fs(d)};
-        sim_disk_space(d, space);
+        struct wk_sim_disk *d = wk_sim_disk_new(space);
+        struct run r = {.fs = wk_sim_disk_fs(d)};
+        wk_sim_disk_space(d, space);
         assert_int_equal(do_steps(&r, MODEL_STEPS), WKIM_ENOSPC);
-        sim_disk_space(d, UINT64_MAX);
-        sim_disk_cut(d, space % 2 ? SIM_CUT_LOSE : SIM_CUT_TEAR);
+        wk_sim_disk_space(d, UINT64_MAX);
+        wk_sim_disk_cut(d, space % 2 ? WK_SIM_CUT_LOSE : WK_SIM_CUT_TEAR);
         reopen(&r);
         assert_int_equal(do_steps(&r, MODEL_STEPS), WKIM_OK);
         wk_wal_close(r.log);
-        sim_disk_free(d);
+        wk_sim_disk_free(d);
     }
 }
 
@@ -320,8 +322,8 @@ static void flipped_bits_are_never_taken_for_data(void **state)
 
     (void)state;
     for (uint64_t seed = 1; seed <= 1500; seed++) {
-        struct sim_disk *d = sim_disk_new(seed);
-        struct run r = {.fs = sim_disk_fs(d)};
+        struct wk_sim_disk *d = wk_sim_disk_new(seed);
+        struct run r = {.fs = wk_sim_disk_fs(d)};
         struct wk_rng rng;
         uint64_t size = 0;
         size_t files = 0;
@@ -330,11 +332,11 @@ static void flipped_bits_are_never_taken_for_data(void **state)
         wk_rng_seed(&rng, seed);
         assert_int_equal(do_steps(&r, 40 + (int)wk_rng_below(&rng, MODEL_STEPS - 40)), WKIM_OK);
         wk_wal_close(r.log); /* writes the record that tells how far it was synced */
-        while (sim_disk_name(d, files, &size))
+        while (wk_sim_disk_name(d, files, &size))
             files++;
-        const char *name = sim_disk_name(d, wk_rng_below(&rng, files), &size);
+        const char *name = wk_sim_disk_name(d, wk_rng_below(&rng, files), &size);
         /* The closing record itself is the one thing nothing vouches for. */
-        sim_disk_flip(d, name, wk_rng_below(&rng, size - 256), (unsigned)wk_rng_below(&rng, 8));
+        wk_sim_disk_flip(d, name, wk_rng_below(&rng, size - 256), (unsigned)wk_rng_below(&rng, 8));
         assert_int_equal(wk_wal_open(&r.log, &r.fs, &options, NULL), WKIM_OK);
         for (uint32_t g = 0; g < MODEL_GROUPS; g++) {
             struct wk_wal_group_state s;
@@ -346,7 +348,7 @@ static void flipped_bits_are_never_taken_for_data(void **state)
             spared += !told;
         }
         wk_wal_close(r.log);
-        sim_disk_free(d);
+        wk_sim_disk_free(d);
     }
     assert_true(seen > 100 && spared > 100);
 }
@@ -354,8 +356,8 @@ static void flipped_bits_are_never_taken_for_data(void **state)
 /* Damage stays known over restarts and new segments until the group is reset. */
 static void damaged_group_stays_damaged_until_reset(void **state)
 {
-    struct sim_disk *d = sim_disk_new(3);
-    struct run r = {.fs = sim_disk_fs(d)};
+    struct wk_sim_disk *d = wk_sim_disk_new(3);
+    struct run r = {.fs = wk_sim_disk_fs(d)};
     struct wk_wal_group_state s;
     const struct wk_wal_batch b = {.group = 0, .has_hard = true, .hard_term = 900};
     uint64_t size;
@@ -365,13 +367,13 @@ static void damaged_group_stays_damaged_until_reset(void **state)
     assert_int_equal(do_steps(&r, 60), WKIM_OK);
     wk_wal_close(r.log);
     const char *oldest = NULL, *name;
-    for (size_t i = 0; (name = sim_disk_name(d, i, &size)) != NULL; i++) {
+    for (size_t i = 0; (name = wk_sim_disk_name(d, i, &size)) != NULL; i++) {
         if (strstr(name, ".seg") && (!oldest || strcmp(name, oldest) < 0))
             oldest = name;
     }
     assert_non_null(oldest);
     for (uint64_t off = 4096; off < 12288; off += 8)
-        assert_true(sim_disk_flip(d, oldest, off, 1));
+        assert_true(wk_sim_disk_flip(d, oldest, off, 1));
     for (int i = 0; i < 3; i++) {
         assert_int_equal(wk_wal_open(&r.log, &r.fs, &options, NULL), WKIM_OK);
         for (uint32_t g = 0; g < MODEL_GROUPS; g++) {
@@ -392,7 +394,7 @@ static void damaged_group_stays_damaged_until_reset(void **state)
     assert_int_equal(s.base_term, 7);
     assert_int_equal(s.hard_term, 900);
     wk_wal_close(r.log);
-    sim_disk_free(d);
+    wk_sim_disk_free(d);
 }
 
 int main(void)

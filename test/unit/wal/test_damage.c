@@ -1,5 +1,7 @@
 /* Folders that were damaged or written by an earlier version, on the simulated disk. */
-#include "sim_disk.c"
+#include <stdio.h>
+#include <stdlib.h>
+#include "sim/disk.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -8,7 +10,7 @@
 
 #define ENTRIES 60
 
-static struct sim_disk *disk;
+static struct wk_sim_disk *disk;
 static struct wk_fs fs;
 static struct wk_wal *log_;
 static unsigned told;
@@ -40,8 +42,8 @@ static void close_log(void)
 static int setup(void **state)
 {
     (void)state;
-    disk = sim_disk_new(3);
-    fs = sim_disk_fs(disk);
+    disk = wk_sim_disk_new(3);
+    fs = wk_sim_disk_fs(disk);
     return 0;
 }
 
@@ -49,7 +51,7 @@ static int teardown(void **state)
 {
     (void)state;
     close_log();
-    sim_disk_free(disk);
+    wk_sim_disk_free(disk);
     return 0;
 }
 
@@ -162,7 +164,7 @@ static void a_vanished_newest_segment_is_noticed(void **state)
     (void)state;
     write_log(&seq);
     const uint32_t newest = wk_wal_current(log_)->seq;
-    sim_disk_kill(disk);
+    wk_sim_disk_kill(disk);
     close_log();
     seg_name(name, newest);
     assert_int_equal(fs.rename(fs.user, name, "elsewhere"), WKIM_OK);
@@ -199,7 +201,7 @@ static void segments_of_a_damaged_group_are_set_aside(void **state)
     assert_int_equal(wk_wal_compact(log_, 2, 98), WKIM_OK);
     assert_true(wk_wal_purge(log_, NULL) > 0);
     const char *n;
-    for (size_t i = 0; (n = sim_disk_name(disk, i, &size)) != NULL; i++)
+    for (size_t i = 0; (n = wk_sim_disk_name(disk, i, &size)) != NULL; i++)
         aside += strstr(n, ".aside") != NULL;
     assert_in_range(aside, before - 1, before);
 }

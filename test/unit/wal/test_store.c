@@ -1,5 +1,7 @@
 /* What a log gives back, its limits and refusals, on the simulated disk. */
-#include "sim_disk.c"
+#include <stdio.h>
+#include <stdlib.h>
+#include "sim/disk.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <cmocka.h>
@@ -7,7 +9,7 @@
 #include "log_model.h"
 
 struct fixture {
-    struct sim_disk *disk;
+    struct wk_sim_disk *disk;
     struct wk_fs fs;
     struct wk_wal_options opt;
     struct wk_wal *log;
@@ -31,8 +33,8 @@ static int setup(void **state)
 {
     struct fixture *f = calloc(1, sizeof(*f));
 
-    f->disk = sim_disk_new(5);
-    f->fs = sim_disk_fs(f->disk);
+    f->disk = wk_sim_disk_new(5);
+    f->fs = wk_sim_disk_fs(f->disk);
     f->opt = (struct wk_wal_options){ .segment_bytes = 65536, .cache_bytes = 1 << 20, .salt = 5 };
     open_log(f);
     *state = f;
@@ -44,7 +46,7 @@ static int teardown(void **state)
     struct fixture *f = *state;
 
     wk_wal_close(f->log);
-    sim_disk_free(f->disk);
+    wk_sim_disk_free(f->disk);
     free(f);
     return 0;
 }
@@ -227,7 +229,7 @@ static void segments_all_groups_have_passed_are_deleted_and_reused(void **state)
         reopen_log(f);
     }
     size_t files = 0;
-    while (sim_disk_name(f->disk, files, &size))
+    while (wk_sim_disk_name(f->disk, files, &size))
         files++;
     assert_int_equal(files, 2 + (size_t)(st.segments - 1 < WK_WAL_SPARES_MAX ? st.segments - 1
                                                                           : WK_WAL_SPARES_MAX));
@@ -294,7 +296,7 @@ static void cache_queue_stays_small_behind_an_idle_group(void **state)
 static void newer_format_is_refused(void **state)
 {
     struct fixture *f = *state;
-    uint8_t head[WK_WAL_HEAD_BYTES];
+    uint8_t head[WK_WAL_HEAD_BYTES] = { 0 };
     const struct wk_wal_seg_head h = { .version = WK_WAL_VERSION + 1, .seq = 1 };
     const wkim_slice part = wk_slice(head, sizeof(head));
     struct wkim_error err;
@@ -316,9 +318,9 @@ static void damage_found_while_reading_is_told(void **state)
 
     assert_int_equal(put(f, 1, 1, 1, 1, 3000), WKIM_OK);
     reopen_log(f);
-    assert_true(sim_disk_flip(f->disk, "0000000001.seg", 6000, 3));
+    assert_true(wk_sim_disk_flip(f->disk, "0000000001.seg", 6000, 3));
     assert_int_equal(wk_wal_entries(f->log, 1, 1, 2, 9999, &out, 1), WKIM_ECORRUPT);
-    sim_disk_fail_reads(f->disk, 1);
+    wk_sim_disk_fail_reads(f->disk, 1);
     assert_int_equal(wk_wal_entries(f->log, 1, 1, 2, 9999, &out, 1), WKIM_EIO);
 }
 
@@ -335,16 +337,16 @@ static void discarded_records_never_come_back(void **state)
     wk_wal_stats(f->log, &st);
     assert_int_equal(put(f, 1, 2, 1, 1, 1000), WKIM_OK);
     assert_int_equal(put(f, 1, 3, 1, 1, 1000), WKIM_OK);
-    sim_disk_cut(f->disk, SIM_CUT_KEEP);
+    wk_sim_disk_cut(f->disk, WK_SIM_CUT_KEEP);
     wk_wal_close(f->log);
-    assert_true(sim_disk_flip(f->disk, "0000000001.seg", st.live_bytes + 500, 2));
+    assert_true(wk_sim_disk_flip(f->disk, "0000000001.seg", st.live_bytes + 500, 2));
     open_log(f);
     assert_int_equal(wk_wal_group_find(f->log, 1, &s), WKIM_OK);
     assert_int_equal(s.code, WKIM_OK);
     assert_int_equal(s.last_index, 1);
     assert_int_equal(put(f, 1, 2, 2, 1, 1000), WKIM_OK);
     assert_int_equal(wk_wal_sync(f->log, NULL), WKIM_OK);
-    sim_disk_cut(f->disk, SIM_CUT_LOSE);
+    wk_sim_disk_cut(f->disk, WK_SIM_CUT_LOSE);
     wk_wal_close(f->log);
     open_log(f);
     assert_int_equal(wk_wal_group_find(f->log, 1, &s), WKIM_OK);
@@ -432,9 +434,9 @@ static void failing_allocations_leave_a_consistent_log(void **state)
     for (oom_at = 1;; oom_at++) {
         struct wk_wal_group_state s = { 0 };
         bool refused = false;
-        sim_disk_free(f->disk);
-        f->disk = sim_disk_new(oom_at);
-        f->fs = sim_disk_fs(f->disk);
+        wk_sim_disk_free(f->disk);
+        f->disk = wk_sim_disk_new(oom_at);
+        f->fs = wk_sim_disk_fs(f->disk);
         oom_count = 0;
         const int rc = oom_workload(f, &refused);
         const bool over = oom_count < oom_at;

@@ -13,7 +13,7 @@ struct wk_link_tls_files {
     const struct wk_log *log;
     char *ca, *cert, *key;
     SSL_CTX *now;
-    int64_t stamp; /* of the files that were read last */
+    uint64_t stamp; /* of the files that were read last */
     uint64_t looked_ms;
     pthread_mutex_t lock;
 };
@@ -63,15 +63,16 @@ static int tls_context(SSL_CTX **out, const struct wk_link_tls_files *f, struct 
 }
 
 /* Changes when one of the files does. */
-static int64_t tls_stamp(const struct wk_link_tls_files *f)
+static uint64_t tls_stamp(const struct wk_link_tls_files *f)
 {
     const char *const files[] = { f->ca, f->cert, f->key };
-    int64_t sum = 0;
+    uint64_t sum = 0; /* wraps */
     struct stat st;
 
     for (unsigned i = 0; i < 3; i++) {
         if (stat(files[i], &st) == 0)
-            sum = sum * 31 + st.st_mtim.tv_sec * 1000000000 + st.st_mtim.tv_nsec;
+            sum = sum * 31 + (uint64_t)st.st_mtim.tv_sec * 1000000000 +
+                  (uint64_t)st.st_mtim.tv_nsec;
     }
     return sum;
 }
@@ -85,7 +86,7 @@ static void tls_look(struct wk_link_tls_files *f, uint64_t now_ms)
     if (now_ms < f->looked_ms + TLS_LOOK_MS)
         return;
     f->looked_ms = now_ms;
-    const int64_t stamp = tls_stamp(f);
+    const uint64_t stamp = tls_stamp(f);
     if (stamp == f->stamp)
         return;
     f->stamp = stamp;

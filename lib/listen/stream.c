@@ -58,6 +58,7 @@ static void *stream_run(void *arg)
     (void)sigemptyset(&broken_pipe);
     (void)sigaddset(&broken_pipe, SIGPIPE);
     (void)pthread_sigmask(SIG_BLOCK, &broken_pipe, NULL);
+    (void)pthread_setname_np(pthread_self(), "wk-stream");
     if (t == &t->owner->handshakes)
         wk_accept_step_back();
     (void)event_base_dispatch(t->base);

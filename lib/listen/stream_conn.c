@@ -259,14 +259,24 @@ static int conn_on_control(struct wk_stream *c, unsigned opcode)
     return conn_put_control(c, WK_WS_PONG, c->frames.control, n);
 }
 
-/* Payload for the session.  0: it takes nothing at present. */
+/* Payload for the session.  0: it is not taken, see conn_not_fed. */
 static int conn_feed(struct wk_stream *c, const uint8_t *p, size_t n)
 {
     if (n == 0 || c->at != WK_STREAM_OPEN)
         return 1;
-    /* If the session ends, drain reports it. */
-    c->blocked = wkim_session_feed(c->session, p, n) == WKIM_EBUSY;
-    return !c->blocked;
+    const int rc = wkim_session_feed(c->session, p, n);
+    c->blocked = rc == WKIM_EBUSY;
+    return rc == WKIM_OK || rc == WKIM_ESTOPPED; /* if the session ends, drain reports it */
+}
+
+/* The bytes wait for a session that is busy.  After any other failure no on_ready will come, and
+ * what follows cannot be understood without them. */
+static int conn_not_fed(struct wk_stream *c, const uint8_t *p, size_t n, size_t plain)
+{
+    if (!c->blocked)
+        return conn_finish(c, CLOSE_OUR_FAULT, WK_STREAM_END_SHUT);
+    c->in_plain = plain;
+    return conn_append(&c->in, p, n);
 }
 
 /* Handles bytes of an open or leaving connection, of which the first `plain` are unmasked payload
@@ -276,19 +286,15 @@ static int conn_take(struct wk_stream *c, uint8_t *p, size_t n, size_t plain)
     size_t used = c->ws ? plain : n;
     unsigned code;
 
-    if (!conn_feed(c, p, used)) {
-        c->in_plain = plain;
-        return conn_append(&c->in, p, n);
-    }
+    if (!conn_feed(c, p, used))
+        return conn_not_fed(c, p, n, plain);
     for (p += used, n -= used; n; p += used, n -= used) {
         switch (wk_ws_read(&c->frames, p, n, &used, &code)) {
         case WK_WS_GOT_NOTHING:
             break;
         case WK_WS_GOT_DATA:
-            if (!conn_feed(c, p, used)) {
-                c->in_plain = used;
-                return conn_append(&c->in, p, n);
-            }
+            if (!conn_feed(c, p, used))
+                return conn_not_fed(c, p, n, used);
             break;
         case WK_WS_GOT_CONTROL:
             if (conn_on_control(c, code) != 0)
@@ -313,17 +319,20 @@ static int conn_open_session(struct wk_stream *c, const struct wk_ws_request *r)
 {
     char remote[WK_ADDR_TEXT];
     const struct wk_streams *s = c->thread->owner;
-    int trusted = wk_stream_remote(s->trust, c->fd, r, remote);
+    /* A PROXY header inside a WebSocket is written by the client, not by its proxy: it is taken,
+     * as in version 2, only where everybody is trusted. */
     wkim_session_options opt = { .size = sizeof(opt),
                                  .on_ready = conn_on_session_ready,
                                  .user = c,
                                  .remote = remote,
-                                 .proxy = r && trusted,
+                                 .proxy = r && s->trust->n == 0,
                                  .listener = c->listener,
                                  .waited_ms = wk_now_ms() - c->accepted_ms,
                                  .transport_bytes =
                                      c->ssl ? CONN_BYTES + WK_TLS_BYTES : CONN_BYTES };
 
+    wk_stream_remote(s->trust, c->fd, r, remote);
+    conn_clear(&c->in); /* it may hold the request */
     (void)event_del(&c->timer);
     if (wkim_session_open(&c->session, s->node, &opt) != WKIM_OK)
         return conn_finish(c, CLOSE_GOING_AWAY, WK_STREAM_END_NOW);
@@ -351,7 +360,6 @@ static int conn_take_request(struct wk_stream *c, uint8_t *p, size_t n)
     if (before && conn_append(&c->in, p, size - before) != 0)
         return -1;
     upgraded = wk_ws_upgrade(&r, before ? (char *)c->in.p : (char *)p, size, answer);
-    conn_clear(&c->in);
     if (conn_put(c, answer, strlen(answer)) != 0)
         return -1;
     if (!upgraded)

@@ -118,8 +118,8 @@ ssize_t wk_stream_write(struct wk_stream *c, const void *p, size_t n);
 int wk_stream_handshake(struct wk_stream *c); /* 1: done */
 void wk_stream_shut(struct wk_stream *c);     /* nothing more is written */
 /* "ip:port" of the client, forwarding headers of trusted proxies honoured; r may be NULL; out has
- * WK_ADDR_TEXT.  1: the peer is trusted. */
-int wk_stream_remote(const struct wk_trust *trust, int fd, const struct wk_ws_request *r,
-                     char *out);
+ * WK_ADDR_TEXT. */
+void wk_stream_remote(const struct wk_trust *trust, int fd, const struct wk_ws_request *r,
+                      char *out);
 
 #endif

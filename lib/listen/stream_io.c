@@ -64,20 +64,17 @@ void wk_stream_shut(struct wk_stream *c)
     (void)shutdown(c->fd, SHUT_WR);
 }
 
-int wk_stream_remote(const struct wk_trust *trust, int fd, const struct wk_ws_request *r, char *out)
+void wk_stream_remote(const struct wk_trust *trust, int fd, const struct wk_ws_request *r,
+                      char *out)
 {
     char text[WK_ADDR_TEXT], ip[INET6_ADDRSTRLEN], *end;
     const char *port = r ? r->real_port : "";
     const int trusted = wk_trust_peer(trust, fd, text);
 
     memcpy(out, text, WK_ADDR_TEXT);
-    if (!trusted)
-        return 0;
-    if (!r || (!wk_trust_forwarded(trust, r->forwarded_for, ip, sizeof(ip)) &&
-               !wk_trust_forwarded(trust, r->real_ip, ip, sizeof(ip))))
-        return 1;
+    if (!trusted || !r || !wk_trust_forwarded(trust, r->head, ip))
+        return;
     if (strtoul(port, &end, 10) > 65535 || *end || end == port)
         port = strrchr(text, ':') ? strrchr(text, ':') + 1 : "0";
     (void)snprintf(out, WK_ADDR_TEXT, strchr(ip, ':') ? "[%s]:%.6s" : "%s:%.6s", ip, port);
-    return 1;
 }

@@ -206,9 +206,7 @@ int wk_ws_upgrade(struct wk_ws_request *r, const char *head, size_t n, char *ans
     if (!request_take_protocol(r, request_header(head, n, "Sec-WebSocket-Protocol")))
         return request_refuse(answer, "400 Bad Request", "",
                               "Sec-WebSocket-Protocol is no short name.\n");
-    (void)request_copy_header(head, n, "X-Forwarded-For", r->forwarded_for,
-                              sizeof(r->forwarded_for));
-    (void)request_copy_header(head, n, "X-Real-IP", r->real_ip, sizeof(r->real_ip));
+    r->head = (wkim_slice){(const uint8_t *)head, n};
     (void)request_copy_header(head, n, "X-Real-Port", r->real_port, sizeof(r->real_port));
     request_accept_upgrade(r, answer);
     return 1;

@@ -4,6 +4,7 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <wkim/types.h>
 
 #define WK_WS_REQUEST_BYTES_MAX 16384 /* request line and headers */
 #define WK_WS_METHOD_MAX 7            /* letters of a request's method */
@@ -28,7 +29,8 @@ enum wk_ws_verdict wk_ws_look(struct wk_ws_look *l, const uint8_t *p, size_t n);
 
 struct wk_ws_request {
     char key[32], protocol[64]; /* protocol: the first that the client offers, "" none */
-    char forwarded_for[256], real_ip[64], real_port[8];
+    char real_port[8];
+    wkim_slice head; /* all of it; borrowed */
 };
 
 /* Reads a whole request and writes the answer, which fits WK_WS_ANSWER_BYTES_MAX.  1: upgraded,

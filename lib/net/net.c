@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -189,37 +190,59 @@ int wk_trust_peer(const struct wk_trust *t, int fd, char *out)
     return known && wk_trust_sockaddr(t, (struct sockaddr *)&peer);
 }
 
-int wk_trust_forwarded(const struct wk_trust *t, const char *list, char *out, size_t cap)
+/* Takes what stands before the first `separator` out of *text, without blanks at its ends. */
+static wkim_slice net_next_part(wkim_slice *text, char separator)
 {
-    size_t end = strlen(list);
-    int found = 0;
+    const uint8_t *at = text->n ? memchr(text->p, separator, text->n) : NULL;
+    wkim_slice part = { text->p, at ? (size_t)(at - text->p) : text->n };
 
-    while (end > 0) {
-        size_t start = end, n;
-        unsigned char address[16];
-        char one[INET6_ADDRSTRLEN];
-        int v4;
+    *text = at ? (wkim_slice){ at + 1, text->n - part.n - 1 } : (wkim_slice){ text->p, 0 };
+    while (part.n && part.p[0] <= ' ')
+        part = (wkim_slice){ part.p + 1, part.n - 1 };
+    while (part.n && part.p[part.n - 1] <= ' ')
+        part.n--;
+    return part;
+}
 
-        while (start > 0 && list[start - 1] != ',')
-            start--;
-        while (list[start] == ' ' || list[start] == '\t')
-            start++;
-        n = strcspn(list + start, ", \t\r\n");
-        if (n < sizeof(one) && n < cap) {
-            memcpy(one, list + start, n);
-            one[n] = '\0';
-            if (net_address_bytes(one, address, &v4) != 0)
-                return found;
-            memcpy(out, one, n + 1);
-            found = 1;
-            if (t->n && !net_trusted(t, address))
-                return 1;
-        }
-        while (start > 0 && list[start - 1] != ',')
-            start--;
-        end = start > 0 ? start - 1 : 0;
+/* The next item of a list, from the left.  Only a trusted proxy vouches for what is before it. */
+static void net_follow_hop(const struct wk_trust *t, wkim_slice item, char *client)
+{
+    char text[INET6_ADDRSTRLEN] = "";
+    unsigned char address[16];
+    int v4;
+
+    if (item.n < sizeof(text))
+        memcpy(text, item.p, item.n);
+    if (net_address_bytes(text, address, &v4) != 0)
+        client[0] = '\0';
+    else if (!client[0] || !net_trusted(t, address))
+        memcpy(client, text, sizeof(text));
+}
+
+/* All headers of that name are one list: some proxies add a line of their own.  0: none. */
+static int net_follow_header(const struct wk_trust *t, wkim_slice headers, const char *name,
+                             char *client)
+{
+    int seen = 0;
+
+    while (headers.n) {
+        wkim_slice list = net_next_part(&headers, '\n');
+        const wkim_slice field = net_next_part(&list, ':');
+
+        if (field.n != strlen(name) || strncasecmp((const char *)field.p, name, field.n) != 0)
+            continue;
+        for (seen = 1; list.n;)
+            net_follow_hop(t, net_next_part(&list, ','), client);
     }
-    return found;
+    return seen;
+}
+
+int wk_trust_forwarded(const struct wk_trust *t, wkim_slice headers, char *out)
+{
+    out[0] = '\0';
+    if (!net_follow_header(t, headers, "X-Forwarded-For", out))
+        (void)net_follow_header(t, headers, "X-Real-IP", out);
+    return out[0] != '\0';
 }
 
 /* The address from which this machine reaches other networks.  No packet is sent.  0 or -1. */

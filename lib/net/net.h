@@ -37,9 +37,10 @@ void wk_trust_fini(struct wk_trust *t, void (*free_fn)(void *));
 int wk_trust_sockaddr(const struct wk_trust *t, const struct sockaddr *sa); /* 1 or 0 */
 /* The same for the peer of a socket; out (WK_ADDR_TEXT) gets its "ip:port". */
 int wk_trust_peer(const struct wk_trust *t, int fd, char *out);
-/* The client of an X-Forwarded-For list: the last address that is no trusted proxy, the first one
- * when everybody is trusted.  1 and the address in out (cap bytes), or 0. */
-int wk_trust_forwarded(const struct wk_trust *t, const char *list, char *out, size_t cap);
+/* The client by the header lines of a request from a trusted peer: the last address of
+ * X-Forwarded-For (without it: X-Real-IP) that is no trusted proxy, the first one when all are
+ * trusted.  1 and the address in out (INET6_ADDRSTRLEN), or 0. */
+int wk_trust_forwarded(const struct wk_trust *t, wkim_slice headers, char *out);
 
 #define WK_FILES_RESERVED 1024 /* for everything but clients; a quarter where there are few */
 int wk_net_client_files(void); /* the limit of open files without the reserved ones */

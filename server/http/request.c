@@ -10,6 +10,7 @@
 #include "http/route.h"
 #include "http/text.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -315,6 +316,15 @@ uint8_t wk_req_query_u8(struct wk_req *r, const char *key)
     uint64_t v = wk_req_query_u64(r, key);
 
     return v > 255 ? 255 : (uint8_t)v;
+}
+
+void wk_req_client(const struct wk_req *r, char *out)
+{
+    const struct wk_trust *proxies = &wk_req_options(r)->advertise.proxies;
+
+    if (!r->conn || !proxies->n || !wk_trust_sockaddr(proxies, wk_conn_peer(r->conn)) ||
+        !wk_trust_forwarded(proxies, r->head.fields, out))
+        (void)snprintf(out, WK_ADDR_TEXT, "%s", r->conn ? wk_conn_address(r->conn) : "");
 }
 
 int wk_req_is_local(const struct wk_req *r)

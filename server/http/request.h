@@ -104,5 +104,8 @@ uint8_t wk_req_query_u8(struct wk_req *r, const char *key);
 void wk_req_free_body(struct wk_req *r);
 /* 1: the request comes from this host, and no proxy here passed it on for somebody else. */
 int wk_req_is_local(const struct wk_req *r);
+/* The caller's IP address: that of the socket, or what a proxy named in proxyProtocol.trusted says.
+ * out has WK_ADDR_TEXT. */
+void wk_req_client(const struct wk_req *r, char *out);
 
 #endif

@@ -383,10 +383,10 @@ class Work(Strangers):
                               capture_output=True, check=True)
         return done.stdout.strip()
 
-    def login(self, server, password, source):
+    def login(self, server, password, source, *fields):
         with opened(server, "manager", source) as sock:
             body = json.dumps({"username": "admin", "password": password}).encode()
-            sock.sendall(head("/manager/login", len(body)) + body)
+            sock.sendall(head("/manager/login", len(body), *fields) + body)
             return status(sock)
 
     def test_guessed_passwords_hold_up_nobody_and_lock_out_nobody(self):
@@ -399,6 +399,20 @@ class Work(Strangers):
             found = [g.result() for g in guesses]
         self.assertEqual(set(found), {400, 429})
         self.assertGreater(found.count(429), 200)
+
+    def test_guesses_behind_a_trusted_proxy_count_for_the_address_that_it_names(self):
+        s = self.serve({"auth": {"users": ["admin:right:*"]}, "proxyProtocol": {"trusted": ["127.0.0.1"]}})
+
+        def guess(source, *names):
+            return self.login(s, "wrong", source, *("X-Forwarded-For: " + name for name in names))
+
+        self.assertIn(429, [guess("127.0.0.1", "6.6.6.%d" % i, "1.2.3.4") for i in range(12)])
+        # Several, because addresses may share a counter.
+        self.assertIn(400, [guess("127.0.0.1", "1.2.3.4, 5.5.5.%d" % i) for i in range(3)])
+
+    def test_guesses_count_for_the_socket_when_no_proxy_is_trusted(self):
+        s = self.serve({"auth": {"users": ["admin:right:*"]}})
+        self.assertIn(429, [self.login(s, "wrong", "127.0.0.1", "X-Forwarded-For: 6.6.6.%d" % i) for i in range(12)])
 
     def test_long_bodies_are_parsed_beside_the_others(self):
         s = self.serve()

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/error.h"
+#include "net/net.h"
 
 struct outcome {
     uint32_t sum, controls; /* of payload, in its order; of control frames */
@@ -55,12 +56,13 @@ static size_t read_request(const uint8_t *data, size_t size)
 {
     struct wk_ws_look whole = { 0 }, cut = { 0 };
     struct wk_ws_request r;
-    char answer[WK_WS_ANSWER_BYTES_MAX];
+    char answer[WK_WS_ANSWER_BYTES_MAX], client[INET6_ADDRSTRLEN];
     enum wk_ws_verdict v = wk_ws_look(&whole, data, size), w = WK_WS_PART;
 
     for (size_t i = 0; i < size && w == WK_WS_PART; i++)
         w = wk_ws_look(&cut, data + i, 1);
     WK_ASSERT(v == w && whole.bytes == cut.bytes && whole.bytes <= size);
+    (void)wk_trust_forwarded(&(struct wk_trust){ NULL, 0 }, (wkim_slice){ data, size }, client);
     if (v != WK_WS_WHOLE)
         return 0;
     if (wk_ws_upgrade(&r, (const char *)data, whole.bytes, answer))

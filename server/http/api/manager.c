@@ -51,7 +51,7 @@ struct login {
     struct wk_req *r;
     const struct wk_accounts *accounts;
     struct login_body body;
-    char address[64];
+    char address[WK_ADDR_TEXT];
     int right;
 };
 
@@ -91,7 +91,7 @@ void wk_api_manager_login(struct wk_req *r)
         .r = r,
         .accounts = h->accounts
     };
-    (void)snprintf(l->address, sizeof(l->address), "%s", r->conn ? wk_conn_address(r->conn) : "");
+    wk_req_client(r, l->address);
     if (wk_decode_object(r, &wk_body_login, &l->body) != WKIM_OK)
         return;
     if (wk_text_blank(l->body.password))

@@ -2,6 +2,7 @@
 #include "../node/node_test.h"
 #include <arpa/inet.h>
 #include <openssl/ssl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <unistd.h>
@@ -9,6 +10,7 @@
 
 static struct test_node t;
 static wkim_queue *logins;
+static atomic_bool no_memory; /* on the threads of WebSockets */
 static char cert[600], key[600];
 
 struct peer {
@@ -43,6 +45,7 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     (void)state;
+    no_memory = false;
     node_stop(&t);
     wkim_queue_free(logins);
     tmpdir_remove(&t.dir);
@@ -256,6 +259,115 @@ static void a_reload_takes_a_new_certificate_only_if_it_is_usable(void **state)
         assert_certificate(port, "/CN=second");
 }
 
+static void a_client_behind_a_proxy_cannot_choose_its_address(void **state)
+{
+#define XFF "X-Forwarded-For: "
+    const uint16_t port = LISTEN("ws", 0);
+    char padded[700];
+
+    (void)state;
+    snprintf(padded, sizeof(padded), "X-Real-IP: 6.6.6.6\r\n" XFF "%0600d, 1.2.3.4\r\n", 0);
+    const char *const rows[][2] = {
+        { XFF "6.6.6.6, 1.2.3.4, 10.0.0.1\r\n", "1.2.3.4" },
+        { XFF "6.6.6.6\r\nx-forwarded-for:1.2.3.4\r\n" XFF "10.0.0.1\r\n", "1.2.3.4" },
+        { padded, "1.2.3.4" },
+        { "X-Real-IP: 6.6.6.6\r\n" XFF "6.6.6.6, unknown\r\n", "127.0.0.1" },
+        { XFF "6.6.6.6, a-name-that-is-longer-than-any-address.example.com\r\n", "127.0.0.1" },
+        { XFF "10.0.0.2, 10.0.0.1\r\n", "10.0.0.2" },
+        { XFF "2001:db8::1\r\n", "[2001:db8::1]" },
+        { "X-Real-IP: 6.6.6.6\r\nX-Real-IP: 1.2.3.4\r\n", "1.2.3.4" },
+    };
+    for (size_t i = 0; i < sizeof(rows) / sizeof(*rows); i++) {
+        struct peer p = peer_open(port, false, rows[i][0]);
+        peer_login(&p, WKIM_LISTENER_WS, rows[i][1]);
+        peer_close(&p);
+    }
+}
+
+/* A proxy passes WebSocket messages on as the client wrote them. */
+static void a_proxy_header_inside_a_websocket_is_not_believed(void **state)
+{
+    static const char forged[] = "PROXY TCP4 6.6.6.6 5.6.7.8 1 2\r\n";
+    struct peer p = peer_open(LISTEN("ws", 0), false, XFF "1.2.3.4\r\n");
+
+    (void)state;
+    peer_message(&p, forged, strlen(forged));
+    peer_message(&p, (uint8_t[100]){ WKIM_PACKET_CONNECT << 4, 120 }, 100); /* a part of it */
+    peer_is_closed_with(&p, 1000);
+    peer_close(&p);
+}
+
+/* An allocator that watches the buffers which the threads of WebSockets grow. */
+static atomic_size_t largest;
+
+static void *watch_realloc(void *p, size_t n, void *user)
+{
+    char name[16] = "";
+
+    (void)user;
+    pthread_getname_np(pthread_self(), name, sizeof(name));
+    if (strcmp(name, "wk-stream") != 0)
+        return realloc(p, n);
+    if (n > largest)
+        largest = n;
+    return no_memory ? NULL : realloc(p, n);
+}
+
+static void *watch_malloc(size_t n, void *user)
+{
+    return watch_realloc(NULL, n, user);
+}
+
+static void *watch_calloc(size_t count, size_t n, void *user)
+{
+    (void)user;
+    return calloc(count, n);
+}
+
+static void watch_free(void *p, void *user)
+{
+    (void)user;
+    free(p);
+}
+
+static void input_without_memory_ends_the_connection(void **state)
+{
+    struct peer p = peer_open(LISTEN("ws", 0), false, "");
+
+    (void)state;
+    peer_write(&p, "\x89\x80\0\0\0", 6); /* with the PONG its session is open */
+    assert_int_equal(peer_frame(&p), 0x8a);
+    no_memory = true;
+    peer_message(&p, &(uint8_t){ WKIM_PACKET_CONNECT << 4 }, 1);
+    peer_is_closed_with(&p, 1011);
+    peer_close(&p);
+}
+
+static void pongs_that_nobody_reads_do_not_pile_up(void **state)
+{
+    static uint8_t pings[500][6 + 125];
+    struct peer p = peer_open(LISTEN("ws", 0), false, "");
+    wkim_node_stats s = WKIM_INIT(wkim_node_stats);
+
+    (void)state;
+    for (int i = 0; i < 500; i++)
+        memcpy(pings[i], "\x89\xfd", 2);
+    peer_login(&p, WKIM_LISTENER_WS, "127.0.0.1");
+    largest = 0;
+    for (int i = 0, full = 0; full < 32; i++) { /* 2 MB more than the sockets hold */
+        assert_true(i < 10000);
+        peer_write(&p, pings, sizeof(pings));
+        full += largest > 16384;
+    }
+    peer_write(&p, "\x88\x80\0\0\0", 6); /* its close tells that all was read */
+    for (int i = 0; wkim_node_stats_get(t.n, &s) != WKIM_OK || s.connections; i++) {
+        assert_true(i < 60000);
+        usleep(1000);
+    }
+    peer_close(&p);
+    assert_in_range(largest, 1, 131072);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -264,8 +376,13 @@ int main(void)
         TEST(ports_open_late_and_close_without_their_clients),
         TEST(errors_name_what_is_wrong),
         TEST(a_reload_takes_a_new_certificate_only_if_it_is_usable),
+        TEST(a_client_behind_a_proxy_cannot_choose_its_address),
+        TEST(a_proxy_header_inside_a_websocket_is_not_believed),
+        TEST(input_without_memory_ends_the_connection),
+        TEST(pongs_that_nobody_reads_do_not_pile_up),
     };
 
+    wkim_mem_set(&(wkim_mem){ watch_malloc, watch_calloc, watch_realloc, watch_free, NULL });
     signal(SIGPIPE, SIG_DFL);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -85,8 +85,6 @@ static void an_upgrade_is_answered_with_the_digest_of_its_key(void **state)
     assert_non_null(strstr(answer, "\r\nSec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n"));
     assert_non_null(strstr(answer, "\r\nSec-WebSocket-Protocol: wk.v1+json\r\n\r\n"));
     assert_string_equal(r.real_port, "77");
-    assert_string_equal(r.forwarded_for, "1.2.3.4, ::1");
-    assert_string_equal(r.real_ip, "");
     assert_null(strstr(ask(HEAD UPGRADE KEY REST, &r), "Protocol:"));
 }
 

@@ -1,5 +1,6 @@
 /* Logins and SENDs that are offered to the embedding program. */
 #include "node_test.h"
+#include "oom.h"
 
 static struct test_node t;
 static wkim_queue *offers;
@@ -38,6 +39,7 @@ static int teardown(void **state)
         node_stop(&t);
     wkim_queue_free(offers);
     tmpdir_remove(&t.dir);
+    assert_int_equal(oom_live(), 0);
     return 0;
 }
 
@@ -243,5 +245,7 @@ int main(void)
         TEST(offers_outlive_the_node, NULL),
         TEST(a_callback_may_answer_at_once, NULL),
     };
+
+    oom_install();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

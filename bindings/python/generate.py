@@ -53,7 +53,7 @@ def _copy(kind: Any, address: int) -> Any:
 
 def read_headers(folder):
     text = ""
-    for name in sorted(os.listdir(folder)):
+    for name in sorted(n for n in os.listdir(folder) if n.endswith(".h")):
         with open(os.path.join(folder, name), encoding="utf-8") as f:
             text += f.read()
     text = re.sub(r"/\*.*?\*/", "", text, flags=re.S)

@@ -16,6 +16,10 @@ void im_window_missed(struct im_slot *is)
 {
     struct im_window *w = is->im->shards[wk_slot_shard(is->slot)->index].window;
 
+    if (w && !w->n_missed)
+        wk_log(is->im->opt.log, WK_LOG_WARN, "im", "clients_have_to_sync",
+               "slot=%u text=\"its leader cannot deliver again what clients may lack: they are "
+               "closed, and fetch it when they are back\"", wk_slot_id(is->slot));
     for (uint32_t i = 0; w && i < is->im->n_owners; i++)
         im_missed_note(w, i);
 }

@@ -331,9 +331,10 @@ int wk_slot_change(struct wk_slot *s, const struct wk_raft_conf *to);
  * WKIM_ENOTLEADER, WKIM_EBUSY (one is asked already), WKIM_EAGAIN (no such voter answers).  @shard
  * of the slot */
 int wk_slot_hand_over(struct wk_slot *s, uint16_t node);
-/* Before a planned hand-over; ask again at least once a second until it is true.  True: what was
- * applied before the first question is settled (machine.settle), or wait_ms have passed.  @shard */
-bool wk_slot_settle(struct wk_slot *s, uint64_t wait_ms);
+/* Before a planned hand-over to `node`; ask again at least once a second until it is true.  True:
+ * what was applied before the first question at which the heir was there is settled
+ * (machine.settle), or wait_ms have passed since.  @shard */
+bool wk_slot_settle(struct wk_slot *s, uint16_t node, uint64_t wait_ms);
 /* If calls reach no leader of the slot, asks these nodes whether one of them leads it.  @shard */
 void wk_slot_find_leader(struct wk_slot *s, const uint16_t *nodes, uint32_t n);
 

@@ -131,13 +131,17 @@ int wk_slot_hand_over(struct wk_slot *s, uint16_t node)
     return handover_begin(s, node, false);
 }
 
-bool wk_slot_settle(struct wk_slot *s, uint64_t wait_ms)
+bool wk_slot_settle(struct wk_slot *s, uint16_t node, uint64_t wait_ms)
 {
     struct wk_handover *h = &s->handover;
     const uint64_t now_ms = s->shard->now_ms;
 
     if (!s->led || !s->machine->settle)
         return true;
+    if (!handover_find(s, node)) {
+        h->settle_last_ms = 0;
+        return false;
+    }
     if (!h->settle_last_ms || now_ms > h->settle_last_ms + SETTLE_GAP_MS) {
         h->settle_first_ms = now_ms;
         h->settle_mark = wk_slot_mark(s);
@@ -224,7 +228,7 @@ static void handover_tick_slot(struct wk_slot *s)
 
     if (s->handover.heir)
         handover_look(s);
-    else if (atomic_load(&c->leaving) && wk_slot_settle(s, c->leave_settle_ms))
+    else if (atomic_load(&c->leaving) && wk_slot_settle(s, 0, c->leave_settle_ms))
         (void)handover_begin(s, 0, true);
     else if (s->led && s->shard->now_ms >= s->handover.again_ms &&
              (wk_cluster_refusal(c, WK_SLOT_SKIP) != WKIM_OK || handover_log_is_slow(s)))

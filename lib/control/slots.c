@@ -85,7 +85,8 @@ static bool slots_step(struct wk_control_shard *p, struct wk_slot *s, uint32_t s
         return true;
     if (step.kind == WK_STEP_CONF)
         (void)wk_slot_change(s, &step.conf); /* refused: it is asked again */
-    else if (step.kind == WK_STEP_TRANSFER && wk_slot_settle(s, SLOTS_SETTLE_MS))
+    else if (step.kind == WK_STEP_TRANSFER &&
+             wk_slot_settle(s, (uint16_t)step.member, SLOTS_SETTLE_MS))
         (void)wk_slot_hand_over(s, (uint16_t)step.member);
     return step.kind != WK_STEP_NONE;
 }

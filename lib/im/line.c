@@ -48,7 +48,7 @@ struct im_line *im_line_take(struct im *im, const struct wk_call *c, struct wk_c
 
     if (!l)
         return NULL;
-    if (row > l->row && number == 0)
+    if (row != l->row && number == 0)
         *l = (struct im_line){ .row = row };
     if (row != l->row || number != l->next)
         return NULL;

@@ -9,7 +9,7 @@
 struct im_line {
     uint64_t row, next; /* the next call of the row */
 };
-/* Rows of a node that starts anew are above all that it had before. */
+/* Rows of a node that starts anew differ from those before; they may be lower, as its clock may. */
 void im_line_begin(struct im_line *l, uint64_t wall_ms);
 void im_line_put(struct wk_buf *request, struct im_line *l); /* at its beginning; 16 bytes */
 static inline void im_line_break(struct im_line *l)

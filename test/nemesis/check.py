@@ -4,7 +4,7 @@ import time
 
 from people import page
 
-SETTLE_S = 40
+SETTLE_S, PUSH_S = 40, 3
 
 
 def wait_for(check, seconds):
@@ -47,7 +47,9 @@ def unbroken(connection, pushed, expected, person):
         last = expected[-1].seq
     lacks = [m.seq for m in owed.values() if m.seq <= last and m.seq not in seen and m.sender != person.uid]
     if lacks:
-        yield "went on without %r" % (lacks,)
+        sent = owed[lacks[0]].first
+        yield "went on without %r, sent at 0 (Unix time %.3f)\n    %s" % (
+            lacks, time.time() - time.monotonic() + sent, connection.tell(owed[lacks[0]].channel, sent))
 
 
 def difference(history, expected):
@@ -118,7 +120,10 @@ class Checker:
             yield "never got %r, sent at 0, acknowledged at %.2f\n    %s" % (
                 gone, sent[gone[0]].acked - began, "\n    ".join(c.tell(channel, began) for c in person.connections))
         for connection in list(person.connections):
-            pushed = [seq for seq, _ in list(connection.got[channel]) if seq > self.base[channel]]
-            self.repeated += len(pushed) - len(set(pushed))
-            for text in unbroken(connection, pushed, expected, person):
+            def pushed():
+                return [seq for seq, _ in list(connection.got[channel]) if seq > self.base[channel]]
+            # A sync may have brought the last messages before their push; a gap stays one.
+            for text in wait_for(lambda: list(unbroken(connection, pushed(), expected, person)), PUSH_S):
                 yield "at node %s %s" % (connection.node.host, text)
+            numbers = pushed()
+            self.repeated += len(numbers) - len(set(numbers))

@@ -404,23 +404,23 @@ static void window_look_at_links(struct im_window *w)
 static bool window_look_at_ways(struct im_window *w)
 {
     const uint64_t now_ms = w->shard->now_ms;
-    bool due = false;
+    bool due = false, back[WK_NODES_MAX];
 
+    for (uint16_t node = 0; node < WK_NODES_MAX; node++) { /* links change on other threads */
+        back[node] = w->ways[node].again_ms && window_can_try(w, node);
+        if (back[node])
+            w->ways[node].again_ms = 0;
+    }
     for (uint32_t i = 0; i < w->im->n_owners; i++) {
         struct reach *r = &w->reach[i];
         if (!r->owed)
             continue;
         due |= window_turn(w, i);
         const bool refused = r->refused_ms && now_ms >= r->refused_ms + REFUSED_MS;
-        const bool way = r->node && w->ways[r->node].again_ms && window_can_try(w, r->node);
         if (refused)
             r->refused_ms = 0;
-        r->due |= refused || way;
+        r->due |= refused || back[r->node];
         due |= r->due;
-    }
-    for (uint32_t i = 0; i < WK_NODES_MAX; i++) {
-        if (w->ways[i].again_ms && window_can_try(w, (uint16_t)i))
-            w->ways[i].again_ms = 0;
     }
     return due;
 }

@@ -140,6 +140,21 @@ static void who_stops_or_has_just_gone_is_no_heir(void **state)
     assert_int_equal(wk_slot_hand_over(slot_of(leader), (uint16_t)(other + 1)), WKIM_OK);
 }
 
+/* It has heard no heartbeat yet. */
+static void an_heir_that_has_just_started_takes_over_at_once(void **state)
+{
+    (void)state;
+    const unsigned leader = (unsigned)nodes_leader(&n, 0), other = (leader + 1) % 3;
+
+    nodes_pass(&n, 500);
+    nodes_kill(&n, other, false);
+    nodes_start(&n, other);
+    nodes_rest(&n);
+    assert_int_equal(wk_slot_hand_over(slot_of(leader), (uint16_t)(other + 1)), WKIM_OK);
+    nodes_pass(&n, 300);
+    assert_int_equal(nodes_leader(&n, 0), other);
+}
+
 static void a_leader_whose_disk_stands_still_gives_way(void **state)
 {
     (void)state;
@@ -196,6 +211,7 @@ int main(void)
         THREE(only_voters_that_answer_are_asked),
         THREE(who_stops_leads_nothing_any_more),
         THREE(who_stops_or_has_just_gone_is_no_heir),
+        THREE(an_heir_that_has_just_started_takes_over_at_once),
         THREE(a_leader_whose_disk_stands_still_gives_way),
         THREE(a_leader_with_a_quick_disk_stays),
         THREE(a_leader_that_cannot_write_gives_way),

@@ -1,6 +1,7 @@
 /* Clients on any node, whoever leads their slots. */
 #include "im/user/user.h"
 #include "../im_nodes.h"
+#include "im/line.h"
 
 static struct cl_conn conns[6];
 
@@ -152,13 +153,29 @@ static void a_planned_change_of_the_leader_closes_nobody(void **state)
     for (unsigned ms = 0; nodes_leader(&n, slot) == (int)leader; ms += 100) {
         assert_true(ms < 3000);
         (void)cl_poll(&n.node[leader], wk_slot_shard(s)->index); /* its shard is this thread */
-        if (wk_slot_settle(s, 20000))
+        if (wk_slot_settle(s, 0, 20000))
             (void)wk_slot_hand_over(s, 0);
         nodes_pass(&n, 100);
     }
     nodes_pass(&n, 3000);
     assert_false(conns[0].closed);
     cl_logout(&conns[0]);
+}
+
+static void a_node_that_starts_with_its_clock_set_back_is_heard(void **state)
+{
+    const struct wk_call call = { .node = 2, .op = IM_PUSH };
+    struct im_line line;
+
+    (void)state;
+    for (uint64_t wall_ms = 2000; wall_ms; wall_ms -= 1000) {
+        struct wk_buf request = WK_BUF_INIT;
+        im_line_begin(&line, wall_ms);
+        im_line_put(&request, &line);
+        struct wk_cursor cur = wk_cursor(wk_buf_slice(&request));
+        assert_non_null(im_line_take(n.node[0].im, &call, &cur));
+        wk_buf_fini(&request);
+    }
 }
 
 int main(void)
@@ -170,6 +187,7 @@ int main(void)
         THREE(who_missed_a_message_is_closed_before_it_gets_another),
         THREE(a_node_that_took_a_message_and_died_holds_nothing_back),
         THREE(a_planned_change_of_the_leader_closes_nobody),
+        THREE(a_node_that_starts_with_its_clock_set_back_is_heard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 package wkim
 
-// #include "native.h"
+// /* Not native.h: older Go lacks its string functions in a file that exports. */
+// #include <wkim/node.h>
 import "C"
 
 import (

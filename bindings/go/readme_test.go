@@ -81,8 +81,9 @@ func TestTheRobotOfTheReadmeAnswersAPublishedSDK(t *testing.T) {
 		must(t, ctx.Err())
 		time.Sleep(10 * time.Millisecond)
 	}
+	t.Setenv("GODEBUG", "") // say.mjs runs esbuild, a program of a newer Go that refuses cgocheck=2
 	said, err := exec.CommandContext(ctx, "node", "../../test/sdk/say.mjs", "ws://127.0.0.1:5200", "alice", "robot",
-		"hello", "to the casino", "bye").Output()
+		"hello", "to the casino", "bye").CombinedOutput()
 	same(t, []any{string(said), err}, []any{"You said: hello\nrefused with reason 11\nYou said: bye\n", nil})
 	said, err = exec.CommandContext(ctx, say, "127.0.0.1:5100", "bob", "robot", "hello").CombinedOutput()
 	same(t, []any{string(said), err}, []any{"You said: hello\n", nil})

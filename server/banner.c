@@ -9,7 +9,9 @@
 void wk_banner_start(struct server *s)
 {
     const int takes_one = !wkim_config_is_set(s->config, "cluster.nodeId") &&
-                          wkim_config_list(s->config, "cluster.seed", 0, NULL) > 0;
+                          wkim_config_list(s->config, "cluster.initNodes", 0, NULL) == 0 &&
+                          (wkim_config_list(s->config, "cluster.seed", 0, NULL) > 0 ||
+                           wkim_config_list(s->config, "cluster.discovery.dns", 0, NULL) > 0);
     char path[512], text[1024];
 
     wk_log_file_say(s->log, WKIM_LOG_INFO, "starting",

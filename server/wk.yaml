@@ -192,6 +192,9 @@ cluster:
   # For several nodes, each of which then serves clients and calls:
   #initNodes: [1001@10.0.0.1, 1002@10.0.0.2, 1003@10.0.0.3]   # the same list on every node
   #seed: [10.0.0.1]               # instead, to join a running cluster: some of its nodes (--join)
+  #discovery:                     # needs joinToken; who has no initNodes joins the nodes that it finds
+  #  dns: [wkim.example.com]      # names with an address for each node, such as a headless service
+  #  refresh: 10s                 # so often they are looked up; a failure removes no node
   #slotReplicaCount: 3            # copies of everything, as far as there are nodes
   #role: replica                  # proxy: serves clients and holds no data
   #apiUrl: http://10.0.0.1:5001   # where tools reach the HTTP API of this node

@@ -135,6 +135,15 @@ typedef struct wkim_node_stats {
     uint64_t log_bytes, log_syncs, store_bytes_written;
 } wkim_node_stats;
 WKIM_API int wkim_node_stats_get(wkim_node *n, wkim_node_stats *out);
+/* What the program around a node tells other nodes of itself (the server: its /varz).  Writes JSON
+ * text of at most `cap` bytes (16 KiB) and returns their number, or an error.  Called on a thread
+ * of the node: it must not block, and may call nothing of the node but wkim_node_stats_get. */
+typedef int (*wkim_report_fn)(void *user, char *out, size_t cap);
+/* Any thread, any time; NULL: none.  At return the one before is not called any more. */
+WKIM_API void wkim_node_set_report(wkim_node *n, wkim_report_fn fn, void *user);
+/* Asks a node (0: this one) for it: wkim_reply_json.  WKIM_EUNSUPPORTED: it has none.  WKIM_EAGAIN,
+ * WKIM_EUNKNOWN: the node does not answer. */
+WKIM_API int wkim_node_report(wkim_node *n, uint64_t node_id, wkim_queue *q, uint64_t tag);
 /* The cluster as this node sees it, as JSON text; a node alone is a cluster of one.  Owned:
  * wkim_text_free.  `nodes` and `slots` tell who is where, `waits` what something waits for: each
  * with a `key` for programs and a `text` for people. */

@@ -161,6 +161,7 @@ static void check_founders(struct report *r)
 static void check_cluster(struct report *r)
 {
     const bool joins = check_filled(r, "cluster.seed");
+    const bool by_dns = check_filled(r, "cluster.discovery.dns");
 
     check_founders(r);
     if (joins && check_filled(r, "cluster.initNodes"))
@@ -169,7 +170,10 @@ static void check_cluster(struct report *r)
                   "leave out one of them");
     if (joins && !check_filled(r, "cluster.joinToken"))
         check_say(r, 1, "cluster.seed", "needs cluster.joinToken, the same on every node");
-    if (!joins && strcmp(wkim_config_get(r->c, "cluster.role"), "proxy") == 0)
+    if (by_dns && !check_filled(r, "cluster.joinToken"))
+        check_say(r, 1, "cluster.discovery.dns", "needs cluster.joinToken, the same on every node");
+    if (!joins && (!by_dns || check_filled(r, "cluster.initNodes")) &&
+        strcmp(wkim_config_get(r->c, "cluster.role"), "proxy") == 0)
         check_say(r, 1, "cluster.role", "a proxy holds no data: it joins others with cluster.seed");
 }
 

@@ -139,6 +139,8 @@ struct im_options {
     /* The shard's part of a message's delivery is in the output queues of its connections;
      * stored_us: the clock of the round in which it was stored.  @shard; may be NULL. */
     void (*on_delivered)(void *user, const struct wk_shard *s, uint64_t stored_us);
+    /* Answers IM_REPORT; may be NULL.  @shard of slot 0 */
+    int (*on_report)(void *user, struct wk_buf *out);
     struct im_source_options source;
     void *user;
 };
@@ -155,6 +157,7 @@ struct im_counters {
     uint64_t api_in_bytes;            /* payload */
     uint64_t lists[2];                /* member lists found in memory, read from the store */
     uint64_t members_added;
+    uint64_t reregistered;            /* lists of clients that nodes gave to leaders here */
     uint64_t effects;                 /* of other slots, under way */
     uint64_t deliveries;              /* long ones under way and those behind them */
     uint64_t removed[IM_REMOVED];     /* messages, by why */

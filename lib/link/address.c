@@ -38,6 +38,17 @@ int wk_link_name_next(wkim_slice *list, struct wk_link_name *out)
     return 1;
 }
 
+bool wk_link_is_name(wkim_slice text)
+{
+    struct wk_link_name name;
+
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] <= ' ' || text.p[i] > '~' || strchr("\"\\/@", text.p[i]))
+            return false;
+    }
+    return wk_link_name_next(&text, &name) == 1;
+}
+
 /* Nothing but family, port and address is copied: equal addresses have equal bytes. */
 static void address_put_v4(struct wk_peer_address *out, const void *address, in_port_t port)
 {

@@ -113,8 +113,10 @@ struct wk_links {
     struct wk_timer rest; /* there was no descriptor for a connection */
     struct wk_list strangers;
     uint32_t n_strangers;
-    struct wk_link_node *seeks[WK_LINK_SEEKS_MAX]; /* seek.c */
-    uint32_t n_seeks;
+    struct wk_link_node *seeks[WK_LINK_SEEKS_MAX + WK_LINK_DISCOVERED_MAX]; /* seek.c */
+    uint32_t n_seeks, n_fixed; /* changed under the lock; the first ones are of wk_links_seek */
+    char *discovered;          /* under the lock; not NULL: `discover` is on its way */
+    struct wk_post discover;
     uint64_t round_us, until_us; /* of shard 0; strangers are read in it until then */
 };
 

@@ -303,6 +303,7 @@ void wk_links_free(struct wk_links *l)
     }
     for (uint32_t k = 0; k < l->n_seeks; k++)
         wk_link_node_free(l->seeks[k]);
+    wk_free(l->discovered);
     wk_free(l->shards);
     wk_link_tls_files_free(l->tls);
     wk_buf_fini(&l->token);

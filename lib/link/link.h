@@ -68,12 +68,20 @@ int wk_links_say(struct wk_links *l, const struct wk_peer_hello *hello);
  * dialled, but may dial.  WKIM_OK, WKIM_EINVAL or WKIM_ENOMEM */
 int wk_links_peer(struct wk_links *l, uint16_t node, wkim_slice addresses);
 
-/* Somebody can be dialled there: "host:port".  Before wk_links_start.  WKIM_OK, WKIM_EINVAL,
- * WKIM_ENOMEM or WKIM_ETOOBIG: there are too many */
+#define WK_LINK_NAME_BYTES 272
+bool wk_link_is_name(wkim_slice text); /* one "host:port", fit to be shown in logs and JSON */
+
+/* Somebody can be dialled at each of these, separated by blanks.  Before wk_links_start.
+ * WKIM_OK, WKIM_EINVAL, WKIM_ENOMEM or WKIM_ETOOBIG: there are too many */
 #define WK_LINK_SEEKS_MAX 16u
-int wk_links_seek(struct wk_links *l, wkim_slice address);
+int wk_links_seek(struct wk_links *l, wkim_slice addresses);
+/* The same at any time, in place of those that it told before.  Where a node was found that has no
+ * link now it is asked anew: the address may be another's.  WKIM_OK or WKIM_ENOMEM */
+#define WK_LINK_DISCOVERED_MAX 1280u
+int wk_links_discover(struct wk_links *l, wkim_slice addresses);
 struct wk_link_sought {
-    const char *address;   /* as it was told; lives as long as the links */
+    char address[WK_LINK_NAME_BYTES]; /* as it was told; empty: it is sought no more */
+    bool discovered;       /* by wk_links_discover */
     uint16_t node;         /* who is there; 0: it is not known */
     bool foreign;          /* a node of another cluster */
     struct wkim_error why; /* it is not known; WKIM_OK: it was not tried yet */
@@ -91,6 +99,7 @@ struct wk_link_status {
     /* Since the start: */
     uint64_t in_bytes, out_bytes;
     uint64_t failures;     /* dials and links that ended */
+    uint32_t dial_failures[WK_CLUSTER_ERRORS]; /* by -code */
 };
 /* False: nothing is known of the node. */
 bool wk_links_status(struct wk_links *l, uint16_t node, struct wk_link_status *out);

@@ -15,6 +15,7 @@ static void node_note(struct wk_link_node *n, const struct wk_peer_address *a,
     struct wk_links *l = n->at->links;
 
     pthread_mutex_lock(&l->lock);
+    const bool was_up = n->status.up;
     if (n->status.up != (n->link != 0)) {
         n->status.up = n->link != 0;
         n->status.since_ms = n->at->shard->now_ms;
@@ -23,6 +24,8 @@ static void node_note(struct wk_link_node *n, const struct wk_peer_address *a,
     if (n->link)
         n->linked_from = *a;
     wk_link_address_text(a, n->status.address);
+    if (why && !was_up)
+        n->status.dial_failures[(unsigned)-why->code % WK_CLUSTER_ERRORS]++;
     n->status.why = why ? *why : (struct wkim_error){ 0 };
     pthread_mutex_unlock(&l->lock);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "control/control.h"
 #include "link/link.h"
+#include "node/discovery.h"
 #include "node/reply.h"
 
 /* As if it had founded a cluster with all slots. */
@@ -66,16 +67,32 @@ static void cluster_seeds(const struct wkim_node *n, const struct wk_members *m,
     struct wk_link_sought s;
 
     for (uint32_t i = 0; wk_links_sought(n->links, i, &s); i++) {
-        if (s.node || s.why.code == WKIM_OK ||
-            (!s.foreign && wk_members_node(m, (uint16_t)n->set.node_id)))
+        if (s.node || s.why.code == WKIM_OK || !*s.address ||
+            ((!s.foreign || s.discovered) && wk_members_node(m, (uint16_t)n->set.node_id)))
             continue;
         if (out->p[out->n - 1] != '[')
             wk_buf_u8(out, ',');
         wk_buf_printf(out, "{\"key\":\"seed_unreachable\",\"address\":\"%s\",\"reason\":\"",
                       s.address);
         cluster_quote(out, s.why.text);
-        wk_buf_printf(out, "\",\"text\":\"cluster.seed %s: ", s.address);
+        wk_buf_printf(out, "\",\"text\":\"%s %s: ", s.discovered ? "discovered" : "cluster.seed",
+                      s.address);
         cluster_quote(out, s.why.text);
+        wk_buf_printf(out, "\"}");
+    }
+}
+
+/* A member only warns of these (wkim_node_discovery_info). */
+static void cluster_providers(struct wkim_node *n, const struct wk_members *m, struct wk_buf *out)
+{
+    wkim_discovery_info p = { .size = sizeof(p) };
+
+    for (uint32_t i = 0; wkim_node_discovery_info(n, i, &p) == WKIM_OK; i++) {
+        if (!p.stale || wk_members_founded(m))
+            continue;
+        wk_buf_printf(out, "%s{\"key\":\"discovery_stale\",\"text\":\"",
+                      out->p[out->n - 1] == '[' ? "" : ",");
+        cluster_quote(out, p.warning);
         wk_buf_printf(out, "\"}");
     }
 }
@@ -98,11 +115,15 @@ int wkim_node_cluster(wkim_node *n, char **out)
                                                  .self = (uint16_t)n->set.node_id,
                                                  .control = n->control ? WK_SLOT_CONTROL : 0 },
                       &b);
-    wk_buf_printf(&b, ",\"waits\":[");
+    wk_buf_printf(&b, ",\"cluster_id\":\"");
+    for (size_t i = 0; n->control && wk_members_founded(&m) && i < sizeof(m.cluster); i++)
+        wk_buf_printf(&b, "%02x", m.cluster[i]);
+    wk_buf_printf(&b, "\",\"waits\":[");
     if (n->control && !b.oom) {
         wk_control_waits(n->control, &b);
         cluster_unreachable(n, &m, &b);
         cluster_seeds(n, &m, &b);
+        cluster_providers(n, &m, &b);
     }
     wk_buf_printf(&b, "]}");
     wk_buf_u8(&b, 0);

@@ -3,6 +3,7 @@
 #include "node/links.h"
 #include "base/clock.h"
 #include "control/control.h"
+#include "node/discovery.h"
 
 int wk_node_id_read(struct wkim_node *n, struct wkim_error *err)
 {
@@ -12,7 +13,7 @@ int wk_node_id_read(struct wkim_node *n, struct wkim_error *err)
     if (wkim_config_is_set(n->cfg, "cluster.nodeId"))
         return WKIM_OK;
     int rc = wk_control_kept_id(n->store, &id, err);
-    if (rc == WKIM_OK && !id && wkim_config_list(n->cfg, "cluster.seed", 0, NULL) > 0)
+    if (rc == WKIM_OK && !id && wk_providers_join(n))
         rc = wk_control_belonged(n->store, &belonged, err);
     if (id)
         n->set.node_id = id;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include "control/control.h"
 #include "link/link.h"
+#include "node/discovery.h"
 
 #define LINKS_SHARDS_MAX 256 /* of limits.shards */
 #define LINKS_SEEDS_MS 3000  /* a start waits so long to hear who they are */
@@ -10,44 +11,17 @@
 
 /* ---- addresses ------------------------------------------------------------------------------- */
 
-struct links_item {
-    uint16_t id; /* 0: it is not named */
-    char address[300];
-};
-
-/* Item i of a list of nodes, "[id@]host[:port]"; without a port it has that of cluster.addr.  The
- * form was checked when the key was set.  False: there are no more. */
-static bool links_item(const wkim_config *cfg, const char *key, size_t i, struct links_item *out)
-{
-    const char *item = NULL, *port = strrchr(wkim_config_get(cfg, "cluster.addr"), ':');
-
-    if (i >= wkim_config_list(cfg, key, i, &item))
-        return false;
-    const char *at = strchr(item, '@'), *host = at ? at + 1 : item;
-    const char *behind = strrchr(host, ']'); /* an IPv6 address has colons, too */
-    snprintf(out->address, sizeof(out->address), "%s%s", host,
-             strchr(behind ? behind : host, ':') ? "" : port);
-    out->id = at ? (uint16_t)strtoul(item, NULL, 10) : 0;
-    return true;
-}
-
-/* The address in the document comes first, the one in the configuration is tried, too. */
+/* The address in the document comes first, those of the providers are tried, too. */
 static void links_name(struct wkim_node *n, uint16_t id, const char *known)
 {
-    static const char *const keys[] = { "cluster.initNodes", "cluster.seed" };
     struct wk_buf names = WK_BUF_INIT;
-    struct links_item item;
     struct wk_link_sought s;
 
     if (id == n->set.node_id)
         return;
     wk_buf_bytes(&names, known, strlen(known));
-    for (unsigned k = 0; k < 2; k++) {
-        for (size_t i = 0; links_item(n->cfg, keys[k], i, &item); i++) {
-            if (item.id == id)
-                wk_buf_printf(&names, " %s", item.address);
-        }
-    }
+    wk_discovery_addresses(n, id, true, &names);
+    wk_discovery_addresses(n, id, false, &names);
     for (uint32_t i = 0; wk_links_sought(n->links, i, &s); i++) {
         if (s.node == id)
             wk_buf_printf(&names, " %s", s.address);
@@ -59,20 +33,57 @@ static void links_name(struct wkim_node *n, uint16_t id, const char *known)
     wk_buf_fini(&names);
 }
 
-static int links_name_configured(struct wkim_node *n, const char *key, struct wkim_error *err)
+/* m NULL: the document is not read yet. */
+static void links_name_listed(struct wkim_node *n, const struct wk_members *m)
 {
-    struct links_item item;
-    int rc = WKIM_OK;
+    bool listed[WK_NODES_MAX] = { false };
 
-    for (size_t i = 0; rc == WKIM_OK && links_item(n->cfg, key, i, &item); i++) {
-        if (item.id)
-            links_name(n, item.id, "");
-        else if ((rc = wk_links_seek(n->links, wk_str(item.address))) != WKIM_OK)
-            return wk_fail(err, rc == WKIM_ENOMEM ? rc : WKIM_ECONFIG, "%s: \"%.100s\": %s", key,
-                           item.address,
-                           rc == WKIM_ETOOBIG ? "16 addresses are enough" : wkim_strerror(rc));
+    wk_discovery_ids(n, listed);
+    for (uint16_t id = 1; id < WK_NODES_MAX; id++) {
+        const struct wk_members_node *known = m && listed[id] ? wk_members_node(m, id) : NULL;
+        if (listed[id] && (!known || known->state != WK_MEMBERS_REMOVED))
+            links_name(n, id, known ? known->addresses : "");
     }
+}
+
+/* A node without an id gets one where it seeks, so it seeks everywhere. */
+static int links_seek(struct wkim_node *n, bool fixed)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    for (uint16_t id = 0; id < (n->lacks_id ? WK_NODES_MAX : 1); id++)
+        wk_discovery_addresses(n, id, fixed, &b);
+    const int rc =
+        b.oom ? WKIM_ENOMEM
+              : (fixed ? wk_links_seek : wk_links_discover)(n->links, wk_buf_slice(&b));
+    wk_buf_fini(&b);
     return rc;
+}
+
+static int links_name_configured(struct wkim_node *n, struct wkim_error *err)
+{
+    const int rc = links_seek(n, true);
+
+    if (rc != WKIM_OK)
+        return wk_fail(err, rc == WKIM_ENOMEM ? rc : WKIM_ECONFIG, "cluster.seed: %s",
+                       rc == WKIM_ETOOBIG ? "16 addresses are enough" : wkim_strerror(rc));
+    if (!n->lacks_id)
+        links_name_listed(n, NULL);
+    return rc;
+}
+
+/* After every answer of a provider: what is not kept now is kept the next time. */
+static void links_discovered(struct wkim_node *n)
+{
+    struct wk_members m;
+
+    if (links_seek(n, false) != WKIM_OK || wk_control_document(n->control, &m) != WKIM_OK) {
+        wk_log(&n->log, WK_LOG_ERROR, "node", "address_not_kept", "code=ENOMEM");
+        return;
+    }
+    if (!n->lacks_id)
+        links_name_listed(n, &m);
+    wk_members_fini(&m);
 }
 
 /* ---- links ----------------------------------------------------------------------------------- */
@@ -236,9 +247,8 @@ void wk_node_links_self(const struct wkim_node *n, struct wk_members_node *out)
 
 static int links_control(struct wkim_node *n, struct wkim_error *err)
 {
-    const char *seed = NULL;
+    const char *item = NULL, *seed = NULL;
     uint16_t list[WK_MEMBERS_NODES_MAX];
-    struct links_item item;
     struct wk_control_options o = {
         .list = list,
         .replicas = (uint32_t)wkim_config_int(n->cfg, "cluster.slotReplicaCount"),
@@ -251,15 +261,16 @@ static int links_control(struct wkim_node *n, struct wkim_error *err)
     };
 
     wk_node_links_self(n, &o.self);
-    while (links_item(n->cfg, "cluster.initNodes", o.n_list, &item)) {
-        list[o.n_list] = item.id;
+    while (o.n_list < wkim_config_list(n->cfg, "cluster.initNodes", o.n_list, &item)) {
+        list[o.n_list] = (uint16_t)strtoul(item, NULL, 10);
         if (++o.n_list == WK_MEMBERS_NODES_MAX)
             return wk_fail(err, WKIM_ECONFIG,
                            "cluster.initNodes: found the cluster with less than %u nodes, the "
                            "others join by cluster.seed",
                            WK_MEMBERS_NODES_MAX);
     }
-    if (o.n_list == 0 && wkim_config_list(n->cfg, "cluster.seed", 0, &seed) == 0)
+    if (o.n_list == 0 && wkim_config_list(n->cfg, "cluster.seed", 0, &seed) == 0 &&
+        !wk_providers_join(n))
         list[o.n_list++] = o.self.id; /* others may join it */
     const int rc = wk_control_new(&n->control, &o, err);
     if (rc == WKIM_OK && seed && wk_control_holds(n->control))
@@ -268,6 +279,12 @@ static int links_control(struct wkim_node *n, struct wkim_error *err)
                        "%.100s: begin with an empty dataDir, or start without cluster.seed and let "
                        "the others join this one",
                        n->data_dir, seed);
+    if (rc == WKIM_OK && o.n_list == 0 && wk_control_holds(n->control))
+        return wk_fail(err, WKIM_EDENIED,
+                       "%.100s has data of a server of its own, which cannot join the nodes that "
+                       "discovery finds: begin with an empty dataDir, or put this node alone into "
+                       "cluster.initNodes",
+                       n->data_dir);
     return rc;
 }
 
@@ -290,6 +307,48 @@ void wk_node_links_look(const struct wkim_node *n, struct wk_peer_metrics *out)
     }
 }
 
+/* A node that was removed is not missed. */
+static void links_put_states(struct wkim_node *n, struct wk_buf *out)
+{
+    struct wk_link_status s;
+    struct wk_members m;
+
+    if (wk_control_document(n->control, &m) != WKIM_OK) {
+        out->oom = true;
+        return;
+    }
+    wk_buf_printf(out, "# HELP wkim_peer_links 1: the link to the node is in this state.\n"
+                       "# TYPE wkim_peer_links gauge\n");
+    for (uint16_t id = 1; id < WK_NODES_MAX; id++) {
+        const struct wk_members_node *known = wk_members_node(&m, id);
+        if (wk_links_status(n->links, id, &s) && (!known || known->state != WK_MEMBERS_REMOVED))
+            wk_buf_printf(out, "wkim_peer_links{peer=\"%u\",state=\"up\"} %d\n"
+                               "wkim_peer_links{peer=\"%u\",state=\"down\"} %d\n",
+                          id, s.up, id, !s.up);
+    }
+    wk_members_fini(&m);
+}
+
+void wk_node_links_metrics(struct wkim_node *n, struct wk_buf *out)
+{
+    struct wk_link_status s;
+
+    if (!n->links || !n->started)
+        return;
+    wk_discovery_metrics(n, out);
+    links_put_states(n, out);
+    wk_buf_printf(out, "# HELP wkim_peer_dial_failures_total Dials that gave no link.\n"
+                       "# TYPE wkim_peer_dial_failures_total counter\n");
+    for (uint16_t id = 1; id < WK_NODES_MAX; id++) {
+        const bool known = wk_links_status(n->links, id, &s);
+        for (int code = 0; known && code < WK_CLUSTER_ERRORS; code++) {
+            if (s.dial_failures[code])
+                wk_buf_printf(out, "wkim_peer_dial_failures_total{peer=\"%u\",reason=\"%s\"} %u\n",
+                              id, wkim_err_name(-code), s.dial_failures[code]);
+        }
+    }
+}
+
 /* ---- life ------------------------------------------------------------------------------------ */
 
 /* Who once belonged to a cluster does so whatever the configuration says now: alone it would wait
@@ -297,7 +356,7 @@ void wk_node_links_look(const struct wkim_node *n, struct wk_peer_metrics *out)
 static int links_wanted(const struct wkim_node *n, bool *out, struct wkim_error *err)
 {
     *out = wkim_config_list(n->cfg, "cluster.initNodes", 0, NULL) > 1 ||
-           wkim_config_list(n->cfg, "cluster.seed", 0, NULL) > 0 ||
+           wkim_config_list(n->cfg, "cluster.seed", 0, NULL) > 0 || wk_discovery_is_dynamic(n) ||
            *wkim_config_get(n->cfg, "cluster.joinToken");
     return *out ? WKIM_OK : wk_control_belonged(n->store, out, err);
 }
@@ -309,14 +368,14 @@ int wk_node_links_new(struct wkim_node *n, struct wk_cluster_options *o, struct 
 
     if (rc != WKIM_OK || !wanted)
         return rc;
-    rc = links_control(n, err);
+    rc = wk_providers_add(n, err);
+    if (rc == WKIM_OK)
+        rc = links_control(n, err);
     if (rc == WKIM_OK)
         rc = links_make(n, err);
     if (rc != WKIM_OK)
         return rc;
-    rc = links_name_configured(n, "cluster.initNodes", err);
-    if (rc == WKIM_OK)
-        rc = links_name_configured(n, "cluster.seed", err);
+    rc = links_name_configured(n, err);
     o->transport = wk_links_transport(n->links);
     o->control = wk_control_machine(n->control);
     return rc;
@@ -344,9 +403,10 @@ int wk_node_links_start(struct wkim_node *n, struct wkim_error *err)
     int rc = links_say_position(n);
     rc = rc == WKIM_OK ? wk_control_start(n->control, n->cluster, err)
                        : wk_fail(err, rc, "links: out of memory");
-    if (rc == WKIM_OK)
-        wk_links_start(n->links);
-    return rc;
+    if (rc != WKIM_OK)
+        return rc;
+    wk_links_start(n->links);
+    return wk_discovery_start(n, links_discovered, err);
 }
 
 bool wk_node_links_want_restart(const struct wkim_node *n)
@@ -360,7 +420,7 @@ int wk_node_links_seeds(const struct wkim_node *n)
     struct wk_link_sought s;
     int rc = WKIM_OK;
 
-    for (uint32_t i = 0; n->links && wk_links_sought(n->links, i, &s); i++) {
+    for (uint32_t i = 0; n->links && wk_links_sought(n->links, i, &s) && !s.discovered; i++) {
         if (s.foreign)
             return WKIM_EDENIED;
         if (!s.node && s.why.code == WKIM_OK && young)
@@ -371,6 +431,7 @@ int wk_node_links_seeds(const struct wkim_node *n)
 
 void wk_node_links_stop(struct wkim_node *n)
 {
+    wk_discovery_stop(n);
     wk_links_stop(n->links);
 }
 
@@ -384,4 +445,5 @@ void wk_node_links_free(struct wkim_node *n)
 {
     wk_links_free(n->links);
     wk_control_free(n->control);
+    wk_discovery_free(n);
 }

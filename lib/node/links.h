@@ -38,4 +38,5 @@ struct wk_peer_metrics {
     uint64_t in_bytes[WK_NODES_MAX], out_bytes[WK_NODES_MAX], failures[WK_NODES_MAX];
 };
 void wk_node_links_look(const struct wkim_node *n, struct wk_peer_metrics *out);
+void wk_node_links_metrics(struct wkim_node *n, struct wk_buf *out); /* with labels of their own */
 #endif

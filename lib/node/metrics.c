@@ -301,6 +301,7 @@ int wkim_node_metrics(wkim_node *n, char **out)
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
         wk_metric_put(&b, &table[i], v);
     wk_free(v);
+    wk_node_links_metrics(n, &b);
     wk_node_hook_metrics(n, &b);
     wk_node_source_metrics(n, &b);
     wk_buf_u8(&b, 0);

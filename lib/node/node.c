@@ -92,6 +92,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     n->lock_fd = -1;
     pthread_mutex_init(&n->api_lock, NULL);
     int limits_rc = wk_limits_init(&n->limits);
+    pthread_mutex_init(&n->report_lock, NULL);
     pthread_mutex_init(&n->metrics_lock, NULL);
     node_read_settings(n, cfg);
     n->n_shards = (uint32_t)node_number(cfg, "limits.shards");
@@ -300,6 +301,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .background = n->background,
         .on_stored = wk_node_event_message,
         .on_online = wk_node_event_online,
+        .on_report = wk_node_report,
         .on_delivered = node_delivered,
         .user = n
     };
@@ -602,6 +604,7 @@ void wkim_node_free(wkim_node *n)
     wk_free(n->per);
     wk_limits_fini(&n->limits);
     pthread_mutex_destroy(&n->api_lock);
+    pthread_mutex_destroy(&n->report_lock);
     pthread_mutex_destroy(&n->metrics_lock);
     wk_free(n);
 }

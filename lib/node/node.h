@@ -204,6 +204,10 @@ struct wkim_node {
     uint32_t n_shards;
     struct im *im;
     struct wk_links *links;        /* NULL: there are no other nodes */
+    struct wk_discovery *discovery; /* NULL: no provider of addresses */
+    pthread_mutex_t report_lock;   /* of the next two; held while it is called */
+    wkim_report_fn report;
+    void *report_user;
     struct wk_control *control;    /* as links */
     struct wk_cluster *cluster;
     _Atomic uint32_t next_shard;   /* of new connections */
@@ -245,6 +249,8 @@ static inline struct wk_node_shard *wk_node_shard(struct wkim_node *n, const str
 }
 
 void wk_node_count(const struct wkim_node *n, struct wk_node_counters *out); /* adds; any thread */
+
+int wk_node_report(void *user, struct wk_buf *out); /* status.c: on_report of im */
 
 /* measure.c: at the end of the round note the time since from_us. @shard */
 void wk_node_measure_init(struct wk_node_shard *ns);

@@ -1,6 +1,8 @@
 /* Counters of a node, summed over its shards. */
 #include "node/node.h"
 
+#define REPORT_BYTES 16384
+
 void wk_node_count(const struct wkim_node *n, struct wk_node_counters *out)
 {
     for (uint32_t i = 0; i < n->n_shards; i++)
@@ -38,6 +40,30 @@ int wkim_node_stats_get(wkim_node *n, wkim_node_stats *out)
         s.store_bytes_written = st.bytes_written;
     }
     return WK_SIZED_OUT(out, &s, "wkim_node_stats");
+}
+
+void wkim_node_set_report(wkim_node *n, wkim_report_fn fn, void *user)
+{
+    if (!n)
+        return;
+    pthread_mutex_lock(&n->report_lock);
+    n->report = fn;
+    n->report_user = user;
+    pthread_mutex_unlock(&n->report_lock);
+}
+
+int wk_node_report(void *user, struct wk_buf *out)
+{
+    struct wkim_node *n = user;
+    char text[REPORT_BYTES];
+
+    pthread_mutex_lock(&n->report_lock);
+    const int bytes = n->report ? n->report(n->report_user, text, sizeof(text)) : WKIM_EUNSUPPORTED;
+    pthread_mutex_unlock(&n->report_lock);
+    if (bytes < 0 || bytes > REPORT_BYTES)
+        return bytes < 0 ? bytes : WKIM_ETOOBIG;
+    wk_buf_bytes(out, text, (size_t)bytes);
+    return out->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
 static int status_check_slot(const wkim_node *n, uint32_t slot)

@@ -117,8 +117,8 @@ static void advertise_find_host(struct wk_req *r, int is_page, char *out)
 }
 
 /* scheme://host:port of a listener, as clients connect to it.  host "": the address it is bound to,
- * or `found` when it has all of them. */
-static const char *advertise_make(struct wk_req *r, const char *scheme, const char *listener,
+ * or `found` when it has all of them.  text: WK_ADVERTISED_BYTES, or NULL without memory. */
+static const char *advertise_make(char *text, const char *scheme, const char *listener,
                                   const char *host, const char *found)
 {
     char bound[HOST_MAX];
@@ -128,20 +128,31 @@ static const char *advertise_make(struct wk_req *r, const char *scheme, const ch
         return "";
     if (!*host)
         host = strcmp(bound, "0.0.0.0") == 0 || strcmp(bound, "::") == 0 ? found : bound;
-    size_t cap = strlen(scheme) + strlen(host) + sizeof("[]:65535");
-    char *text = wk_req_alloc(r, cap);
     int is_ip6 = strchr(host, ':') != NULL;
 
     if (!text)
         return "";
-    (void)snprintf(text, cap, "%s%s%s%s:%u", scheme, is_ip6 ? "[" : "", host, is_ip6 ? "]" : "",
-                   port);
+    (void)snprintf(text, WK_ADVERTISED_BYTES, "%.8s%s%.255s%s:%u", scheme, is_ip6 ? "[" : "", host,
+                   is_ip6 ? "]" : "", port);
     return text;
+}
+
+static const char *const schemes[WK_ADVERTISED] = {"", "ws://", "wss://", "", "http://"};
+
+void wk_advertise_own(const struct wk_advertise_options *o,
+                      char room[WK_ADVERTISED][WK_ADVERTISED_BYTES], const char *out[WK_ADVERTISED])
+{
+    char found[HOST_MAX];
+
+    wk_net_own_ip(found, sizeof(found));
+    for (size_t i = 0; i < WK_ADVERTISED; i++)
+        out[i] = *o->set[i] || !*o->listener[i]
+                     ? o->set[i]
+                     : advertise_make(room[i], schemes[i], o->listener[i], o->host, found);
 }
 
 void wk_advertise(struct wk_req *r, int is_page, const char *out[WK_ADVERTISED])
 {
-    static const char *const schemes[WK_ADVERTISED] = {"", "ws://", "wss://", "", "http://"};
     const struct wk_advertise_options *o = &wk_req_options(r)->advertise;
     char found[HOST_MAX] = "";
 
@@ -151,7 +162,8 @@ void wk_advertise(struct wk_req *r, int is_page, const char *out[WK_ADVERTISED])
             continue;
         if (!*o->host && !*found)
             advertise_find_host(r, is_page, found);
-        out[i] = advertise_make(r, schemes[i], o->listener[i], o->host, found);
+        out[i] = advertise_make(wk_req_alloc(r, WK_ADVERTISED_BYTES), schemes[i], o->listener[i],
+                                o->host, found);
     }
 }
 
@@ -163,7 +175,8 @@ const char *wk_advertise_intranet(struct wk_req *r)
     if (*o->intranet)
         return o->intranet;
     wk_net_own_ip(found, sizeof(found));
-    return advertise_make(r, "", o->listener[WK_ADVERTISED_TCP], "", found);
+    return advertise_make(wk_req_alloc(r, WK_ADVERTISED_BYTES), "", o->listener[WK_ADVERTISED_TCP],
+                          "", found);
 }
 
 /* A copy of what the operator set, or "" when nobody can connect to that address. */

@@ -34,6 +34,11 @@ void wk_advertise_fini(struct wk_advertise_options *o);
  * only the browser that asks will use them, so a host name that no other machine can resolve is
  * good enough. */
 void wk_advertise(struct wk_req *r, int is_page, const char *out[WK_ADVERTISED]);
+/* The same without a caller; they live in `room` or in o. */
+#define WK_ADVERTISED_BYTES 300
+void wk_advertise_own(const struct wk_advertise_options *o,
+                      char room[WK_ADVERTISED][WK_ADVERTISED_BYTES],
+                      const char *out[WK_ADVERTISED]);
 /* The TCP address for load generators and others beside this machine; it lives as the above. */
 const char *wk_advertise_intranet(struct wk_req *r);
 

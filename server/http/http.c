@@ -1,9 +1,11 @@
 #include "http/http.h"
 
+#include "http/api/status.h"
 #include "http/metrics/charts.h"
 #include "http/conn.h"
 #include "http/listen.h"
 #include "http/memory.h"
+#include "http/probe.h"
 #include "http/robot.h"
 #include "http/route.h"
 
@@ -305,6 +307,8 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
         rc = http_fail(err, WKIM_ENOMEM, "workers");
     for (int i = 0; rc == WKIM_OK && i < h->opt.threads; i++)
         rc = http_thread_init(&h->threads[i], h, i == 0, err);
+    if (rc == WKIM_OK)
+        rc = wk_probe_start(h, cfg, err);
     for (int i = 0; rc == WKIM_OK && i < h->opt.threads; i++) {
         struct wk_http_thread *t = &h->threads[i];
 
@@ -317,6 +321,7 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
         wk_http_stop(h);
         return rc;
     }
+    wkim_node_set_report(node, wk_status_report, h);
     *out = h;
     return WKIM_OK;
 }
@@ -393,6 +398,8 @@ void wk_http_stop(struct wk_http *h)
         if (h->threads[i].running)
             pthread_join(h->threads[i].id, NULL);
     }
+    wkim_node_set_report(h->node, NULL, NULL);
+    wk_probe_stop(h->probe);
     /* The workers use memory of requests, so they end first. */
     wk_workers_stop(&h->workers);
     wk_charts_free(h->charts); /* before the base of its timer */

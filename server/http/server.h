@@ -127,6 +127,7 @@ struct wk_http {
     struct wk_workers workers;
     struct wk_http_retired *retired;      /* old values, freed at the end */
     struct wk_charts *charts;     /* owned; of the first thread */
+    struct wk_probe *probe;       /* owned; NULL: there are no other nodes */
     struct wk_robot *robot;       /* as charts; NULL: nobody asked for it */
     struct wk_out *_Atomic out;   /* NULL: no webhooks */
     struct wk_log_file *_Atomic log; /* NULL: none yet */

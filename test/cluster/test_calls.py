@@ -110,12 +110,25 @@ class Clients(three.Running, unittest.TestCase):
     def test_a_node_that_cannot_be_asked_for_its_connections_is_named(self):
         nodes = self.serve().nodes
         self.assertEqual(nodes[0].call("GET", "/connz?node_id=1009")[0], 400)
-        status, body = nodes[0].call("GET", "/varz?node_id=1003")
-        self.assertEqual(status, 400, body)
-        self.assertIn("node 1003 tells its figures itself", body["msg"])
+        self.assertEqual(nodes[0].call("GET", "/varz?node_id=1009")[0], 400)
         nodes[2].kill()
-        status, body = nodes[0].call("GET", "/connz?node_id=1003")
-        self.assertEqual((status, body["msg"]), (503, "node 1003 does not answer"))
+        for path in ("/connz", "/varz"):
+            status, body = nodes[0].call("GET", path + "?node_id=1003")
+            self.assertEqual((status, body["msg"]), (503, "node 1003 does not answer"))
+
+    def test_the_figures_of_each_node_are_told_by_all(self):
+        nodes = self.serve({"cluster": {"slotCount": 4}}).nodes
+        self.addCleanup(wkproto.login(nodes[2].tcp, "ann").close)
+        own = nodes[2].call("GET", "/varz?show=conn")[1]
+
+        def check():
+            status, told = nodes[0].call("GET", "/varz?node_id=1003&show=conn")
+            self.assertEqual((status, list(told)), (200, list(own)))
+            for name in ("server_id", "tcp_addr", "ws_addr", "api_url"):
+                self.assertEqual(told[name], own[name])
+            self.assertEqual((told["connections"], [c["uid"] for c in told["conns"]]), (1, ["ann"]))
+        three.srv.eventually(check)
+        self.assertEqual(nodes[0].call("GET", "/plugins?node_id=1003"), (200, []))
 
 
 if __name__ == "__main__":

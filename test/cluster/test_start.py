@@ -1,11 +1,19 @@
 """Servers with one list of nodes become one cluster, in whatever order they start."""
 import itertools
+import os
 import random
+import signal
 import socket
+import sys
+import threading
+import time
 import unittest
 
 import three
 from three import srv
+
+sys.path.append(str(three.ROOT / "test" / "fault"))
+import load  # noqa: E402
 
 
 class Start(three.Running, unittest.TestCase):
@@ -75,6 +83,34 @@ class Start(three.Running, unittest.TestCase):
             for path in ("/cluster/nodes", "/cluster/simpleNodes"):
                 status, body = node.call("GET", path)
                 self.assertEqual((status, [n["id"] for n in body["data"]]), (200, [1001, 1002, 1003]))
+
+    @unittest.skipIf(srv.SANITIZED, "nothing can be preloaded before a sanitizer")
+    def test_a_tenth_of_one_processor_and_a_slow_disk_are_enough(self):
+        """All three share 10 ms of every 100, as under the quota of a control group; signals need no rights."""
+        cluster = self.serve(start=False, prefix=["taskset", "-c", str(max(os.sched_getaffinity(0)))])
+        disk, over = load.Faults(cluster.nodes[0].root), threading.Event()
+        for area in disk.AREAS:
+            disk.set(area, "sync", delay_ms=50)
+
+        def throttle():
+            while not over.is_set():
+                for what, seconds in ((signal.SIGSTOP, 0.09), (signal.SIGCONT, 0.01)):
+                    for node in cluster.nodes:
+                        node.process.send_signal(what)
+                    time.sleep(seconds)
+        for node in cluster.nodes:
+            node.environment = disk.environment
+            node.launch()
+        thread = threading.Thread(target=throttle)
+        thread.start()
+        try:
+            srv.eventually(lambda: self.assertTrue(all(node.ready() for node in cluster.nodes)), 300)
+            srv.eventually(lambda: self.assertEqual(cluster.post("/user/token", {"uid": "u", "token": "t"})[0], 200), 120)
+            self.assertGreater(disk.met("log", "sync"), 0)
+        finally:
+            over.set()
+            thread.join()
+            disk.end()
 
     def test_all_stop_and_start_again(self):
         cluster = self.serve({"cluster": {"slotCount": 16}})

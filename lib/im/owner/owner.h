@@ -77,6 +77,7 @@ enum im_tell { IM_TELL_KICK = 1, IM_TELL_KICK_SILENT, IM_TELL_BAN, IM_TELL_NO_BA
 enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c);
 enum wk_call_result im_push_handle(struct im *im, struct wk_call *c);
 enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c);
+enum wk_call_result im_report_handle(struct im *im, struct wk_call *c);
 /* Clients here whose uid contains the filter. */
 enum wk_call_result im_conn_list_handle(struct im *im, struct wk_call *c);
 

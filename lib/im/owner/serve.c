@@ -257,3 +257,9 @@ enum wk_call_result im_conn_list_handle(struct im *im, struct wk_call *c)
     c->code = cur.bad ? WKIM_EPROTO : c->out.oom ? WKIM_ENOMEM : WKIM_OK;
     return WK_CALL_DONE;
 }
+
+enum wk_call_result im_report_handle(struct im *im, struct wk_call *c)
+{
+    c->code = im->opt.on_report ? im->opt.on_report(im->opt.user, &c->out) : WKIM_EUNSUPPORTED;
+    return WK_CALL_DONE;
+}

@@ -533,6 +533,7 @@ int im_logins_heard(struct im_slot *is, struct im_holder *h, uint64_t login_no, 
     struct comer who;
     int rc = WKIM_OK;
 
+    wk_count(&is->count->reregistered, 1);
     while (rc == WKIM_OK && presence_next_row(&c, &who))
         rc = im_conn_node(who.conn) == h->node ? presence_hear(is, h, &who) : WKIM_EPROTO;
     if (rc == WKIM_OK && wk_cursor_left(&c))

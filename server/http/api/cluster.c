@@ -2,6 +2,7 @@
 #include "http/answer.h"
 #include "http/decode.h"
 #include "http/metrics/figures.h"
+#include "http/probe.h"
 #include "http/route.h"
 #include "http/text.h"
 
@@ -117,7 +118,7 @@ static json_t *cluster_node(struct wk_req *r, const json_t *all, const json_t *n
     const int replica = cluster_number(node, "weight") > 0;
     json_t *o = json_pack("{s:I, s:i, s:i}", "id", id, "role", !replica, "allow_vote", replica);
     struct wk_figures f;
-    char uptime[32];
+    char uptime[32], warning[WK_PROBE_TEXT];
 
     cluster_put(o, "is_leader", id == cluster_number(all, "controller"));
     cluster_put_addresses(o, node, "cluster_addr", "api_server_addr");
@@ -128,6 +129,8 @@ static json_t *cluster_node(struct wk_req *r, const json_t *all, const json_t *n
     json_object_set_new(o, "status_format", json_string(cluster_joins(node) ? "加入中" : "已加入"));
     if (simple)
         return o;
+    if (wk_probe_verdict(r->thread->http->probe, (uint64_t)id, warning) == 1)
+        json_object_set_new(o, "warnings", json_pack("[s]", warning));
     cluster_put(o, "term", cluster_number(all, "term"));
     cluster_put(o, "config_version", cluster_number(all, "version"));
     if (id == cluster_number(all, "node")) {

@@ -162,7 +162,7 @@ int wk_connz_is_self(struct wk_req *r, uint64_t node_id)
     return wkim_node_stats_get(wk_req_node(r), &s) == WKIM_OK && node_id == s.node_id;
 }
 
-json_t *wk_connz_member(struct wk_req *r, uint64_t node_id)
+static json_t *connz_member(struct wk_req *r, uint64_t node_id)
 {
     char *text = NULL;
     json_t *all, *node, *found = NULL;
@@ -179,16 +179,16 @@ json_t *wk_connz_member(struct wk_req *r, uint64_t node_id)
     return found;
 }
 
-static int connz_is_member(struct wk_req *r, uint64_t node_id)
+int wk_connz_is_member(struct wk_req *r, uint64_t node_id)
 {
-    json_t *node = wk_connz_is_self(r, node_id) ? NULL : wk_connz_member(r, node_id);
+    json_t *node = wk_connz_is_self(r, node_id) ? NULL : connz_member(r, node_id);
     const int is = node || wk_connz_is_self(r, node_id);
 
     json_decref(node);
     return is;
 }
 
-static void connz_answer_none(struct wk_req *r, const wkim_reply *reply)
+void wk_connz_answer_none(struct wk_req *r, const wkim_reply *reply)
 {
     const uint64_t node = wk_req_query_u64(r, "node_id");
     const int code = wkim_reply_code(reply);
@@ -211,7 +211,7 @@ static void connz_on(struct wk_http_call *c, const wkim_reply *reply)
     char text[40];
 
     if (!rows) {
-        connz_answer_none(r, reply);
+        wk_connz_answer_none(r, reply);
         return;
     }
     offset = offset < 0 ? 0 : offset;
@@ -239,7 +239,7 @@ void wk_api_connz(struct wk_req *r)
     uint64_t node = wk_req_query_u64(r, "node_id");
     wkim_slice uid = wk_req_query(r, "uid");
 
-    if (node && !connz_is_member(r, node)) {
+    if (node && !wk_connz_is_member(r, node)) {
         wk_answer_error(r, "节点不存在！");
         return;
     }
@@ -271,7 +271,7 @@ static void connz_drop_connection(struct wk_req *r, int silent)
 
     if (wk_decode_object(r, &wk_body_conn, &b) != WKIM_OK)
         return;
-    if (b.op_node_id && !connz_is_member(r, b.op_node_id))
+    if (b.op_node_id && !wk_connz_is_member(r, b.op_node_id))
         wk_answer_error(r, "node not found");
     else if (b.conn_id == 0)
         wk_answer_error(r, "conn_id is 0");

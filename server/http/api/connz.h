@@ -16,7 +16,8 @@ void wk_connz_cut(json_t *rows, size_t offset, size_t limit);
 void wk_connz_strip(json_t *rows);
 void wk_connz_put(struct wk_jsonbuf *b, const json_t *rows);
 int wk_connz_is_self(struct wk_req *r, uint64_t node_id);
-/* As wkim_node_cluster tells it; owned.  NULL: no such node, or no memory. */
-json_t *wk_connz_member(struct wk_req *r, uint64_t node_id);
+int wk_connz_is_member(struct wk_req *r, uint64_t node_id); /* this node, or one of its cluster */
+/* Answers why the node in the query's node_id gave nothing. */
+void wk_connz_answer_none(struct wk_req *r, const wkim_reply *reply);
 
 #endif

@@ -36,12 +36,12 @@ static void plugin_not_found(struct wk_req *r)
     wk_answer_buf(r, 400, WK_JSON_TYPE, &b);
 }
 
-/* 1: answered, this is about a node that is not here. */
-static int plugin_is_other_node(struct wk_req *r)
+/* 1: answered, this is about a node that is not in the cluster. */
+static int plugin_node_unknown(struct wk_req *r)
 {
     uint64_t node = wk_req_query_u64(r, "node_id");
 
-    if (!node || wk_connz_is_self(r, node))
+    if (!node || wk_connz_is_member(r, node))
         return 0;
     wk_answer_error(r, NODE_UNKNOWN);
     return 1;
@@ -49,7 +49,7 @@ static int plugin_is_other_node(struct wk_req *r)
 
 void wk_api_plugins(struct wk_req *r)
 {
-    if (!plugin_is_other_node(r))
+    if (!plugin_node_unknown(r))
         wk_answer_text(r, 200, WK_JSON_TYPE, "[]");
 }
 
@@ -110,7 +110,7 @@ static void plugin_on_bindings(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_plugin_bindings(struct wk_req *r)
 {
-    if (!plugin_is_other_node(r))
+    if (!plugin_node_unknown(r))
         wk_req_call(&r->call, plugin_on_bindings,
                     wkim_user_plugins(wk_req_node(r), wk_req_query(r, "uid"),
                                       wk_req_query(r, "plugin_no"), wk_req_queue(r),
@@ -159,7 +159,7 @@ static void plugin_change(struct wk_req *r)
         return;
     if (b.node_id == 0)
         wk_answer_error(r, "node_id is required");
-    else if (!wk_connz_is_self(r, b.node_id))
+    else if (!wk_connz_is_member(r, b.node_id))
         wk_answer_error(r, NODE_UNKNOWN);
     else
         plugin_not_found(r);

@@ -1,13 +1,17 @@
 /* Health, addresses, variables and the small fixed answers. */
+#include "http/api/status.h"
+
 #include "http/answer.h"
 #include "http/api/connz.h"
 #include "http/decode.h"
 #include "http/metrics/figures.h"
+#include "http/probe.h"
 #include "http/route.h"
 #include "http/text.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <wkim/discovery.h>
 
 #define FAULTS_MAX 100 /* told at once */
 
@@ -45,6 +49,11 @@ void wk_api_health(struct wk_req *r)
 
 void wk_api_healthz(struct wk_req *r)
 {
+    char identity[WK_PROBE_TEXT];
+
+    wk_probe_identity(r->thread->http->probe, identity);
+    if (*identity)
+        wk_answer_field(r, WK_PROBE_FIELD, identity);
     wk_answer_text(r, 200, WK_JSON_TYPE, "{\"status\":\"ok\"}");
 }
 
@@ -98,6 +107,22 @@ static void status_put_faults(struct wk_jsonbuf *b, const wkim_node *n, uint32_t
         wk_jsonbuf_char(b, ']');
 }
 
+/* ,"warnings":[...] when there are any. */
+static void status_put_warnings(struct wk_jsonbuf *b, wkim_node *n)
+{
+    wkim_discovery_info p = {.size = sizeof(p)};
+    int rows = 0;
+
+    for (uint32_t i = 0; wkim_node_discovery_info(n, i, &p) == WKIM_OK; i++) {
+        if (!p.stale)
+            continue;
+        wk_jsonbuf_lit(b, rows++ ? "," : ",\"warnings\":[");
+        wk_jsonbuf_cstr(b, p.warning);
+    }
+    if (rows)
+        wk_jsonbuf_char(b, ']');
+}
+
 void wk_api_readyz(struct wk_req *r)
 {
     uint32_t total = 0, ready = wkim_node_slots_ready(wk_req_node(r), &total);
@@ -110,6 +135,7 @@ void wk_api_readyz(struct wk_req *r)
     wk_jsonbuf_member_u64(&b, "total", total);
     wk_jsonbuf_char(&b, '}');
     status_put_faults(&b, wk_req_node(r), total);
+    status_put_warnings(&b, wk_req_node(r));
     wk_jsonbuf_char(&b, '}');
     wk_answer_buf(r, ok ? 200 : 503, WK_JSON_TYPE, &b);
 }
@@ -228,34 +254,65 @@ static void status_put_counters(struct wk_jsonbuf *b, const wkim_node_stats *s)
     wk_jsonbuf_member_u64(b, "retry_queue", s->retry_queue);
 }
 
-/* conns: rows for show=conn, NULL or empty: left out. */
-static void status_answer_varz(struct wk_req *r, json_t *conns)
+/* Without its closing brace. */
+static void status_put_varz(struct wk_jsonbuf *b, struct wk_http *h, const char *at[WK_ADVERTISED])
 {
-    const struct wk_http_options *o = wk_req_options(r);
+    const struct wk_http_options *o = &h->opt;
     wkim_node_stats s = {.size = sizeof(s)};
+
+    wkim_node_stats_get(h->node, &s);
+    wk_jsonbuf_lit(b, "{\"server_id\":\"");
+    wk_jsonbuf_u64(b, s.node_id);
+    wk_jsonbuf_lit(b, "\",\"server_name\":\"WuKongIM\"");
+    wk_jsonbuf_member_cstr(b, "version", wkim_version());
+    status_put_counters(b, &s);
+    wk_jsonbuf_member_cstr(b, "tcp_addr", at[WK_ADVERTISED_TCP]);
+    wk_jsonbuf_member_cstr(b, "ws_addr", at[WK_ADVERTISED_WS]);
+    wk_jsonbuf_member_cstr(b, "wss_addr", at[WK_ADVERTISED_WSS]);
+    wk_jsonbuf_member_cstr(b, "manager_addr", at[WK_ADVERTISED_MANAGER]);
+    wk_jsonbuf_member_u64(b, "manager_on", (uint64_t)o->manager_on);
+    wk_jsonbuf_member_cstr(b, "commit", "");
+    wk_jsonbuf_member_cstr(b, "commit_date", "");
+    wk_jsonbuf_member_cstr(b, "tree_state", "");
+    wk_jsonbuf_member_cstr(b, "api_url", at[WK_ADVERTISED_API]);
+    wk_jsonbuf_member_cstr(b, "manager_uid", o->manager_uid);
+    wk_jsonbuf_member_u64(b, "manager_token_on", *o->token != 0);
+    wk_jsonbuf_member_u64(b, "conversation_cache_count", 0);
+}
+
+int wk_status_report(void *user, char *out, size_t cap)
+{
+    struct wk_http *h = user;
+    char room[WK_ADVERTISED][WK_ADVERTISED_BYTES];
     const char *at[WK_ADVERTISED];
     struct wk_jsonbuf b;
 
-    wk_advertise(r, 0, at);
-    wkim_node_stats_get(wk_req_node(r), &s);
+    wk_advertise_own(&h->opt.advertise, room, at);
     wk_jsonbuf_init(&b);
-    wk_jsonbuf_lit(&b, "{\"server_id\":\"");
-    wk_jsonbuf_u64(&b, s.node_id);
-    wk_jsonbuf_lit(&b, "\",\"server_name\":\"WuKongIM\"");
-    wk_jsonbuf_member_cstr(&b, "version", wkim_version());
-    status_put_counters(&b, &s);
-    wk_jsonbuf_member_cstr(&b, "tcp_addr", at[WK_ADVERTISED_TCP]);
-    wk_jsonbuf_member_cstr(&b, "ws_addr", at[WK_ADVERTISED_WS]);
-    wk_jsonbuf_member_cstr(&b, "wss_addr", at[WK_ADVERTISED_WSS]);
-    wk_jsonbuf_member_cstr(&b, "manager_addr", at[WK_ADVERTISED_MANAGER]);
-    wk_jsonbuf_member_u64(&b, "manager_on", (uint64_t)o->manager_on);
-    wk_jsonbuf_member_cstr(&b, "commit", "");
-    wk_jsonbuf_member_cstr(&b, "commit_date", "");
-    wk_jsonbuf_member_cstr(&b, "tree_state", "");
-    wk_jsonbuf_member_cstr(&b, "api_url", at[WK_ADVERTISED_API]);
-    wk_jsonbuf_member_cstr(&b, "manager_uid", o->manager_uid);
-    wk_jsonbuf_member_u64(&b, "manager_token_on", *o->token != 0);
-    wk_jsonbuf_member_u64(&b, "conversation_cache_count", 0);
+    status_put_varz(&b, h, at);
+    wk_jsonbuf_char(&b, '}');
+    const int rc = b.failed ? WKIM_ENOMEM : b.n > cap ? WKIM_ETOOBIG : (int)b.n;
+
+    if (rc > 0)
+        memcpy(out, b.p, b.n);
+    wk_jsonbuf_fini(&b);
+    return rc;
+}
+
+/* r->state: the report of another node without its closing brace; NULL: it is about this one.
+ * conns: rows for show=conn, NULL or empty: left out. */
+static void status_answer_varz(struct wk_req *r, json_t *conns)
+{
+    const char *at[WK_ADVERTISED];
+    struct wk_jsonbuf b;
+
+    wk_jsonbuf_init(&b);
+    if (r->state) {
+        wk_jsonbuf_lit(&b, r->state);
+    } else {
+        wk_advertise(r, 0, at);
+        status_put_varz(&b, r->thread->http, at);
+    }
     if (conns && json_array_size(conns)) {
         wk_jsonbuf_lit(&b, ",\"conns\":");
         wk_connz_put(&b, conns);
@@ -278,37 +335,47 @@ static void status_on_varz_conns(struct wk_http_call *c, const wkim_reply *reply
     json_decref(rows);
 }
 
-/* The figures of a process are only there. */
-static void status_name_node(struct wk_req *r, uint64_t id)
+static void status_finish_varz(struct wk_req *r)
 {
-    json_t *node = wk_connz_member(r, id);
-    const char *api = json_string_value(json_object_get(node, "api"));
-    char text[400];
-
-    if (!node)
-        snprintf(text, sizeof(text), "node not found");
-    else if (api && *api)
-        snprintf(text, sizeof(text), "node %llu tells its figures itself: GET %s/varz",
-                 (unsigned long long)id, api);
+    if (wk_text_equal(wk_req_query(r, "show"), "conn"))
+        wk_req_call(&r->call, status_on_varz_conns,
+                    wkim_node_connections(wk_req_node(r), wk_req_query_u64(r, "node_id"),
+                                          (wkim_slice){ NULL, 0 }, wk_req_queue(r),
+                                          WKIM_TAG(&r->call)));
     else
-        snprintf(text, sizeof(text),
-                 "node %llu tells its figures itself: GET /varz there (its cluster.apiUrl is not "
-                 "set)",
-                 (unsigned long long)id);
-    json_decref(node);
-    wk_answer_error(r, text);
+        status_answer_varz(r, NULL);
+}
+
+/* The other node may live in any program, whose report may be any text. */
+static void status_on_report(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_req *r = c->req;
+    const wkim_slice report = wkim_reply_json(reply);
+    json_t *j = report.n ? json_loadb((const char *)report.p, report.n, 0, NULL) : NULL;
+    const size_t n = json_object_size(j) ? json_dumpb(j, NULL, 0, JSON_COMPACT) : 0;
+    char *text = n ? wk_req_alloc(r, n) : NULL;
+
+    if (text && json_dumpb(j, text, n, JSON_COMPACT) == n) {
+        text[n - 1] = 0;
+        r->state = text;
+        status_finish_varz(r);
+    } else if (!n && wkim_reply_code(reply) == WKIM_OK) {
+        wk_answer_error(r, "the report of that node is no JSON object with members");
+    } else {
+        wk_connz_answer_none(r, reply);
+    }
+    json_decref(j);
 }
 
 void wk_api_varz(struct wk_req *r)
 {
     uint64_t node = wk_req_query_u64(r, "node_id");
 
-    if (node && !wk_connz_is_self(r, node))
-        status_name_node(r, node);
-    else if (wk_text_equal(wk_req_query(r, "show"), "conn"))
-        wk_req_call(&r->call, status_on_varz_conns,
-                    wkim_node_connections(wk_req_node(r), 0, (wkim_slice){ NULL, 0 },
-                                          wk_req_queue(r), WKIM_TAG(&r->call)));
+    if (!node || wk_connz_is_self(r, node))
+        status_finish_varz(r);
+    else if (!wk_connz_is_member(r, node))
+        wk_answer_error(r, "node not found");
     else
-        status_answer_varz(r, NULL);
+        wk_req_call(&r->call, status_on_report,
+                    wkim_node_report(wk_req_node(r), node, wk_req_queue(r), WKIM_TAG(&r->call)));
 }

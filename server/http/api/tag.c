@@ -181,9 +181,9 @@ static void tag_on_tags(struct wk_http_call *c, const wkim_reply *reply)
     json_decref(rows);
 }
 
-static int tag_is_other_node(struct wk_req *r, uint64_t node)
+static int tag_node_unknown(struct wk_req *r, uint64_t node)
 {
-    if (!node || wk_connz_is_self(r, node))
+    if (!node || wk_connz_is_member(r, node))
         return 0;
     wk_answer_error(r, NODE_UNKNOWN);
     return 1;
@@ -219,7 +219,7 @@ void wk_api_tags(struct wk_req *r)
     wkim_slice key = wk_req_query(r, "tag_key"), channel_id = wk_req_query(r, "channel_id");
     int whole = channel_id.n && wk_req_query_u8(r, "channel_type");
 
-    if (!tag_is_other_node(r, wk_req_query_u64(r, "node_id")))
+    if (!tag_node_unknown(r, wk_req_query_u64(r, "node_id")))
         tag_ask(r, tag_on_tags, whole ? any : key, whole ? channel_id : any);
 }
 
@@ -227,7 +227,7 @@ void wk_api_tag_remove(struct wk_req *r)
 {
     struct tag_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_tag, &b) != WKIM_OK || tag_is_other_node(r, b.node_id))
+    if (wk_decode_object(r, &wk_body_tag, &b) != WKIM_OK || tag_node_unknown(r, b.node_id))
         return;
     int by_key = !wk_text_blank(b.tag_key);
 

@@ -2,6 +2,7 @@
 #include "http/metrics/metrics.h"
 
 #include "http/answer.h"
+#include "http/probe.h"
 #include "http/route.h"
 
 #include <string.h>
@@ -120,6 +121,22 @@ static void metric_put_routes(struct wk_jsonbuf *b, const struct wk_http *h,
     put(b, &h->counts[wk_routes_count], "ANY", "unknown");
 }
 
+static void metric_put_probes(struct wk_jsonbuf *b, struct wk_probe *probe)
+{
+    char warning[WK_PROBE_TEXT];
+
+    wk_metric_head(b, "wkim_peer_api_url_wrong", "gauge",
+                   "1: the cluster.apiUrl of the node does not lead to it.");
+    for (uint64_t id = 1; id < WK_PROBE_NODES; id++) {
+        const int verdict = wk_probe_verdict(probe, id, warning);
+
+        if (verdict < 0)
+            continue;
+        wk_jsonbuf_lit_u64(b, "wkim_peer_api_url_wrong{peer=\"", id);
+        wk_jsonbuf_lit(b, verdict ? "\"} 1\n" : "\"} 0\n");
+    }
+}
+
 int wk_metrics_text(struct wk_http *h, struct wk_jsonbuf *b)
 {
     char *text = NULL;
@@ -133,6 +150,8 @@ int wk_metrics_text(struct wk_http *h, struct wk_jsonbuf *b)
         wk_jsonbuf_char(b, '\n');
     wk_metrics_process(b, h);
     wk_metrics_webhook(b, h);
+    if (h->probe)
+        metric_put_probes(b, h->probe);
     wk_metric_head(b, "wkim_http_requests_total", "counter",
                    "Answers by route and class of status.");
     metric_put_routes(b, h, metric_put_classes);

@@ -55,7 +55,7 @@ EXAMPLES := $(sort $(wildcard examples/*.c))
 # What a bare Debian 12, Debian 13 or Ubuntu 24.04 needs; `make deps` installs only what is missing.
 DEPS_BUILD := gcc g++ make pkg-config libc6-dev libevent-dev libnghttp2-dev libwebsockets-dev librocksdb-dev libsnappy-dev \
 	libprotobuf-c-dev protobuf-c-compiler libjansson-dev libssl-dev libcurl4-openssl-dev libyaml-dev zlib1g-dev libjemalloc-dev
-DEPS_TEST := libcmocka-dev python3 openssl
+DEPS_TEST := abigail-tools libcmocka-dev python3 openssl
 DEPS_WEB := $(if $(shell command -v npm),,nodejs npm) ca-certificates
 DEPS_SDK := $(if $(shell command -v go),,golang-go) python3-pip
 DEPS_GUIDES := systemd-container
@@ -192,10 +192,16 @@ check: deps ## install what is missing, build, pass the tests
 	$(call install_deps,$(DEPS_TEST))
 	@$(MAKE) -j$(JOBS) --no-print-directory all examples $(TEST_BIN) $(SIMS)
 	@sh test/suites.sh "python3 test/tidy/tidy.py" "JOBS=$(JOBS) sh test/run.sh $(TEST_BIN)" \
-	  "sh test/examples.sh $(B)" "sh test/abi/run.sh $(B)" "sh test/sim/run.sh $(B) 1 200 200" "python3 test/api/run.py --quick"
+	  "sh test/examples.sh $(B)" "sh test/abi/run.sh $(B)" "python3 test/abi/frozen.py $(B)" "sh test/sim/run.sh $(B) 1 200 200" "python3 test/api/run.py --quick"
 
-abi: lib ## exported names, struct layouts, headers alone
-	@sh test/abi/run.sh $(B)
+abi: lib ## exported names, headers alone, abidiff against frozen versions, old programs
+	$(call install_deps,$(DEPS_TEST))
+	@sh test/suites.sh "sh test/abi/run.sh $(B)" "python3 test/abi/frozen.py $(B)"
+
+.PHONY: abi-freeze
+abi-freeze: ## record the interface of this version in test/abi
+	$(call install_deps,$(DEPS_TEST))
+	@sh test/abi/run.sh --update && python3 test/abi/frozen.py --freeze
 
 tidy: ## layers, sizes, banned calls, the feature table
 	@python3 test/tidy/tidy.py

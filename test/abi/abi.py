@@ -1,9 +1,7 @@
-"""Compares what libwkim.so exports and how its public structs lie in memory with what is on record.
+"""Compares what libwkim.so exports with its headers and its map.  Older versions: frozen.py.
 
-Names may be added between releases; one that goes away or a field that moves breaks programs that
-are already built, so both are compared as they are and changed only on purpose (--update).  The names stand in
-lib/libwkim.map below the version that brought them; --update adds new ones to the version of
-include/wkim/version.h and takes away none of an older version."""
+The names stand in lib/libwkim.map below the version that brought them; --update adds new ones to the
+version of include/wkim/version.h and takes away none of an older version."""
 import glob
 import os
 import re
@@ -11,7 +9,6 @@ import subprocess
 import sys
 import tempfile
 
-HERE = os.path.dirname(os.path.abspath(__file__))
 INCLUDE = "include"
 MAP = "lib/libwkim.map"
 
@@ -143,21 +140,6 @@ def stand_alone():
     return bad
 
 
-def compare(name, now, update):
-    path = os.path.join(HERE, name)
-    if update:
-        with open(path, "w", encoding="utf-8") as f:
-            f.write("\n".join(now) + "\n")
-        return []
-    with open(path, encoding="utf-8") as f:
-        was = f.read().splitlines()
-    if was == now:
-        return []
-    gone = ["  gone: " + x for x in was if x not in now]
-    new = ["  new:  " + x for x in now if x not in was]
-    return ["%s differs\n%s" % (name, "\n".join(gone + new or ["  another order"]))]
-
-
 def main(argv):
     update = "--update" in argv
     rest = [a for a in argv if a != "--update"]
@@ -166,7 +148,7 @@ def main(argv):
         write_map(versions())
     listed = sorted(n + " " + v for v, names in versions() for n in names)
     names = [n.split()[0] for n in listed]
-    problems = compare("layout.txt", layout(), update)
+    problems = []
     if not update: # the library is linked anew with the new map
         symbols = exported(build)
         problems += ["in %s but not exported: %s" % (MAP, n) for n in listed if n not in symbols]

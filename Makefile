@@ -221,7 +221,7 @@ install: deps ## install what is missing, build, install all of it (PREFIX, SYSC
 
 install-lib: lib
 	install -d $(AT)/include/wkim/sys $(AT)/lib/pkgconfig
-	install -m 644 include/wkim/*.h $(AT)/include/wkim/
+	install -m 644 include/wkim/*.h bindings/cpp/wkim.hpp $(AT)/include/wkim/
 	install -m 644 include/wkim/sys/*.h $(AT)/include/wkim/sys/
 	install -m 644 $(B)/libwkim.a $(AT)/lib/
 	install -m 755 $(B)/libwkim.so.$(VERSION) $(AT)/lib/
@@ -269,11 +269,11 @@ dist: ## source archive
 	git archive --prefix=libwkim-$(VERSION)/ -o build/libwkim-$(VERSION).tar.gz HEAD
 
 # ---- longer suites -------------------------------------------------------------------------------------
-integration: all web $(B)/test/flood/strangers $(B)/test/fault/shim.so ## real processes, real SDKs, kill -9
+integration: all examples web $(B)/test/flood/strangers $(B)/test/fault/shim.so ## real processes, real SDKs, kill -9
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) $(DEPS_GUIDES))
 	@sh test/suites.sh "python3 test/api/run.py" "sh test/sdk/run.sh" "sh test/sdk/run.sh defaults" "python3 test/flood/flood.py --short" \
 	  "python3 test/fault/fault.py --short" "python3 test/cluster/cluster.py" "sh test/network.sh python3 test/nemesis/nemesis.py --rounds 5 kill stop freeze cut_off mute bridge" "sh test/guides/run.sh" \
-	  "sh bindings/python/test/run.sh" "sh bindings/go/test.sh"
+	  "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" "sh test/network.sh python3 bindings/cpp/test/run.py"
 
 .PHONY: nodes
 nodes: all ## clients and calls spread over three nodes, of which some are killed: SDKs, recorded calls, scenarios

@@ -13,7 +13,7 @@ ROOT = os.path.abspath(sys.argv[1] if len(sys.argv) > 1 else
                        os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
 FILE_LINES, FUNCTION_LINES, COLUMNS, README_LINES = 800, 70, 100, 60
 SKIP_DIRS = {".git", "build", "node_modules", "__pycache__", ".pytest_cache"}
-TEXT_ENDINGS = (".c", ".h", ".def", ".py", ".sh", ".js", ".mjs", ".css", ".html", ".md", ".mk", ".go",
+TEXT_ENDINGS = (".c", ".h", ".cpp", ".hpp", ".def", ".py", ".sh", ".js", ".mjs", ".css", ".html", ".md", ".mk", ".go",
                 ".yaml", ".yml", ".in", ".map", ".txt", ".json", ".mod", ".svg")
 TEXT_NAMES = {"README", "Makefile", "LICENSE", "Dockerfile", ".editorconfig", ".clang-format", ".gitignore"}
 GENERATED = {"test/vectors", "server/web/package-lock.json"}

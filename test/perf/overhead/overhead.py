@@ -25,6 +25,8 @@ NATIVE = ' -O2 -g -Wall -Wextra -Werror -I"$root/include" -L"$root/build" -lwkim
 Binding = collections.namedtuple("Binding", "name build command goals ours")
 BINDINGS = [
     Binding("C", '${CC:-cc} -o "$out/c" sends.c' + NATIVE, [OUT + "/c"], {}, ""),
+    Binding("C++", '${CXX:-c++} -std=c++20 -o "$out/cpp" sends.cpp' + NATIVE, [OUT + "/cpp"],
+            {"single": 0.8, "batch": 0.8}, ""),
     Binding("Go", '. "$root/bindings/go/env.sh"; go build -o "$out/go" sends.go', [OUT + "/go"],
             {"single": 0.8, "batch": 0.8}, "libwkim|librocksdb|_Cfunc_|native_"),
     Binding("Python", 'sh "$root/bindings/python/stage.sh" "$root/build"', [sys.executable, HERE + "/sends.py"],

@@ -81,6 +81,9 @@ typedef struct wkim_node_stats {
     uint64_t log_bytes, log_syncs, store_bytes_written;
 } wkim_node_stats;
 WKIM_API int wkim_node_stats_get(wkim_node *n, wkim_node_stats *out);
+typedef int (*wkim_report_fn)(void *user, char *out, size_t cap);
+WKIM_API void wkim_node_set_report(wkim_node *n, wkim_report_fn fn, void *user);
+WKIM_API int wkim_node_report(wkim_node *n, uint64_t node_id, wkim_queue *q, uint64_t tag);
 WKIM_API int wkim_node_cluster(wkim_node *n, char **out);
 enum wkim_cluster_change {
     WKIM_CLUSTER_LEAVE = 1,

@@ -9,6 +9,7 @@
 #include <wkim/node.h>
 #include <wkim/data.h>
 #include <wkim/import.h>
+#include <wkim/discovery.h>
 #include <wkim/hook.h>
 #include <wkim/admit.h>
 #include <wkim/session.h>

@@ -312,6 +312,37 @@ static void nodes_hold_and_lead_by_their_weight(void **state)
     wk_members_fini(&r.m);
 }
 
+static size_t bytes_since(const struct wk_members *m, uint64_t version)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    wk_members_encode(m, version, &b);
+    const size_t n = b.n;
+    wk_buf_fini(&b);
+    return n;
+}
+
+/* The figures of lib/cluster/SCALE.md. */
+static void a_hundred_nodes_with_4096_slots_move_one_share(void **state)
+{
+    static struct run r;
+    (void)state;
+    run_new(&r, 99, 4096, 3, NULL);
+    const uint64_t version = r.m.version;
+    run_join(&r, 100);
+    run_check(&r);
+    printf("join: %u replicas, %u leaders, %u plans; %zu of %zu bytes changed\n", r.moved, r.led,
+           r.rounds, bytes_since(&r.m, version), bytes_since(&r.m, 0));
+    assert_in_range(r.moved, 122, 123);
+    assert_true(bytes_since(&r.m, version) < bytes_since(&r.m, 0) / 10);
+    assert_int_equal(node_op(&r.m, WK_MEMBERS_LEAVE, 50), WKIM_OK);
+    run_settle(&r);
+    run_check(&r);
+    printf("leave: %u replicas, %u leaders, %u plans\n", r.moved, r.led, r.rounds);
+    assert_in_range(r.moved, 122, 123 * 5 / 4);
+    wk_members_fini(&r.m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -321,6 +352,7 @@ int main(void)
         cmocka_unit_test(who_is_lost_is_replaced_only_if_another_can_take_over),
         cmocka_unit_test(zones_of_the_same_size_share_every_slot),
         cmocka_unit_test(nodes_hold_and_lead_by_their_weight),
+        cmocka_unit_test(a_hundred_nodes_with_4096_slots_move_one_share),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,7 +7,7 @@
  * as usual.  Time passes only inside wkim_sim_run, wkim_sim_next, wkim_sim_node_new,
  * wkim_node_wait_ready, wkim_node_stop and wkim_node_free.  Never block on a queue: nothing comes.
  *
- * Not simulated, and refused with WKIM_EUNSUPPORTED: sockets, import, export, backup, and
+ * Not simulated, and refused with WKIM_EUNSUPPORTED: sockets, import, backup, and
  * wkim_node_cluster with its changes.  The members are fixed, and each has every slot.
  *
  * Threads: one thread uses a simulation and all its nodes; callbacks run on it, inside those calls.

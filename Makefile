@@ -363,7 +363,7 @@ large-group: all ## a group of 100,000 members beside small channels
 
 .PHONY: move-in
 MESSAGES ?= 10000000
-move-in: all $(B)/test/perf/old_data ## import of 10 million messages of version 2 (MESSAGES): rate, memory, kills, pause
+move-in: all $(B)/test/perf/old_data $(B)/test/perf/data_sum ## import of 10 million messages of version 2 (MESSAGES): rate, memory, kills, pause
 	@python3 test/perf/move_in.py --messages $(MESSAGES)
 
 MINUTES ?= 20

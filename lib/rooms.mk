@@ -35,7 +35,7 @@ LAYER_im/message      := 8
 LAYER_im/event        := 9
 LAYER_im/history      := 10
 LAYER_im/holder       := 9
-LAYER_im/import       := 9
+LAYER_im/import       := 10
 LAYER_im/machine      := 11
 LAYER_node    := 12
 LAYER_node/conn := 13
@@ -73,14 +73,14 @@ USES_im/message      := base shard proto store cluster im im/channel im/owner im
 USES_im/event        := base shard proto store cluster im im/channel im/message
 USES_im/history      := base shard proto store cluster im im/channel im/message im/event
 USES_im/holder       := base shard proto store cluster im im/channel im/owner im/user im/message
-USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/message
+USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/message \
 	im/event im/history im/holder im/import
 USES_hook    := base shard proto store
 USES_node    := base crypto raft wal shard peer proto store loop session cluster link control members config im hook backup
 USES_listen  := base net node
 USES_node/conn := base crypto shard proto loop session cluster im im/owner node
-USES_node/api  := base crypto shard proto cluster im im/event im/import bundle foreign node
+USES_node/api  := base crypto shard proto store cluster im im/event im/import bundle foreign node
 USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim
 

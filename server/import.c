@@ -2,7 +2,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <time.h>
@@ -11,15 +13,15 @@
 
 #include "process.h"
 
-#define READY_MS 600000
 #define STOP_MS 60000
 #define LINE_MS 5000 /* between lines about the progress when nobody sits at a terminal */
 #define SHOWN 20     /* records that are left out, on the terminal */
 
 struct import {
     const struct wk_options *options;
-    FILE *report;
-    char report_path[4200];
+    const char *name;       /* of the command */
+    int report;             /* -1: not open */
+    char report_path[4200]; /* empty: there is no file */
     uint64_t began_ms, line_ms;
     uint64_t left_out, passes;
     int terminal;
@@ -44,16 +46,36 @@ static void import_clear_line(const struct import *i)
         fprintf(stderr, "\r\033[K");
 }
 
+/* Appended, since an import that goes on does not meet again what it replaced before. */
+static void import_write_report(struct import *i, const char *why, const char *record)
+{
+    json_t *text = json_string(why);
+    char *quoted = json_dumps(text, JSON_ENCODE_ANY);
+
+    if (i->report < 0)
+        i->report = open(i->report_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+    if (i->report < 0 ||
+        dprintf(i->report, "{\"why\":%s,\"record\":%s}\n", quoted ? quoted : "null", record) < 0) {
+        fprintf(stderr, "import: %s: %s\n", i->report_path, strerror(errno));
+        i->report_path[0] = 0;
+    }
+    free(quoted);
+    json_decref(text);
+}
+
+/* Without a file for the report, all of it is printed. */
 static void import_on_left_out(void *user, const char *why, const char *record)
 {
     struct import *i = user;
+    const int has_record = strcmp(record, "{}") != 0;
 
-    if (i->left_out++ < SHOWN) {
+    if (i->report_path[0])
+        import_write_report(i, why, record);
+    if (i->left_out++ < SHOWN || !i->report_path[0]) {
         import_clear_line(i);
-        fprintf(stderr, "left out: %s: %.300s\n", why, record);
+        fprintf(stderr, "%s: %s%s%.300s\n", i->name, why, has_record ? ": " : "",
+                has_record ? record : "");
     }
-    if (i->report)
-        fprintf(i->report, "{\"why\":\"%s\",\"record\":%s}\n", why, record);
 }
 
 /* The old server runs, and everything it had is here. */
@@ -85,7 +107,7 @@ static void import_on_progress(void *user, const wkim_import_counts *c)
         (void)snprintf(left, sizeof(left), ", %llu s left",
                        import_ull(ms * (1000 - c->permille) / c->permille / 1000));
     import_clear_line(i);
-    fprintf(stderr, "import: %llu %%, %llu messages, %llu a second%s%s",
+    fprintf(stderr, "%s: %llu %%, %llu messages, %llu a second%s%s", i->name,
             import_ull(c->permille / 10), import_ull(c->messages),
             import_ull(c->messages * 1000 / (ms ? ms : 1)), left, i->terminal ? "" : "\n");
 }
@@ -106,52 +128,13 @@ static void import_print_counts(const struct import *i, const wkim_import_counts
     if (c->expired)
         printf("%llu messages were left out because their time is over\n", import_ull(c->expired));
     if (c->left_out)
-        printf("%llu records were left out%s%s\n", import_ull(c->left_out),
-               i->report ? "; all of them, and why: " : "", i->report ? i->report_path : "");
-}
-
-/* ---- the data folder ------------------------------------------------------------------------- */
-
-static int import_fail(const char *what)
-{
-    fprintf(stderr, "import: %s: %s\n", what, strerror(errno));
-    return 2;
-}
-
-static const char *import_path(char *out, size_t cap, const wkim_config *cfg, const char *name)
-{
-    (void)snprintf(out, cap, "%s/%s", wkim_config_get(cfg, "dataDir"), name);
-    return out;
-}
-
-/* Says whether the node is empty, and marks it, so that no server starts on half of the data. */
-static int import_mark(const wkim_config *cfg, const struct wk_options *o, int *fresh)
-{
-    char mark[4200], state[4200];
-    const int begun = access(import_path(mark, sizeof(mark), cfg, WK_IMPORT_MARK), F_OK) == 0;
-
-    *fresh = access(import_path(state, sizeof(state), cfg, "state"), F_OK) != 0;
-    if (!*fresh && !begun && !o->merge) {
-        fprintf(stderr,
-                "import: \"%s\" has data already: name an empty folder with --set rootDir=..., or "
-                "give --merge, which adds what is missing and puts the imported flags, tokens and "
-                "positions in the place of those that are there\n",
-                wkim_config_get(cfg, "dataDir"));
-        return 2;
-    }
-    const int fd = open(mark, O_WRONLY | O_CREAT | O_CLOEXEC, 0640);
-    if (fd < 0 || fsync(fd) != 0)
-        return import_fail(mark);
-    (void)close(fd);
-    return 0;
-}
-
-static int import_unmark(const wkim_config *cfg)
-{
-    char mark[4200];
-
-    return unlink(import_path(mark, sizeof(mark), cfg, WK_IMPORT_MARK)) == 0 ? 0
-                                                                            : import_fail(mark);
+        printf("%llu records were left out or are missing\n", import_ull(c->left_out));
+    if (c->replaced)
+        printf("%llu records replaced other values\n", import_ull(c->replaced));
+    if (i->left_out && i->report_path[0])
+        printf("all of them, and why: %s\n", i->report_path);
+    if (i->options->dry_run)
+        printf("nothing was written: this was a dry run\n");
 }
 
 /* A store of many gigabytes has thousands of tables, which are all open. */
@@ -175,91 +158,126 @@ static void import_on_log(void *user, int level, const char *room, const char *e
         fprintf(stderr, "import: %s.%s %s\n", room, event, fields);
 }
 
-static int import_read(struct import *i, wkim_node *n, int fresh, wkim_import_counts *c)
+static int import_read(struct import *i, wkim_node *n, wkim_import_counts *c)
 {
     const struct wk_options *o = i->options;
     const wkim_import_options opt = {.size = sizeof(opt),
-                                     .dirs = o->from_v2,
-                                     .n_dirs = o->n_from_v2,
+                                     .dirs = o->n_bundles ? o->bundles : o->from_v2,
+                                     .n_dirs = o->n_bundles + o->n_from_v2,
                                      .lossy = o->lossy,
                                      .follow = o->follow,
-                                     .fresh = fresh,
+                                     .fresh = !o->merge,
                                      .left_out = import_on_left_out,
                                      .progress = import_on_progress,
                                      .user = i};
+    const int rc = (o->n_bundles ? wkim_import_bundle : wkim_import_v2)(n, &opt, c);
 
-    i->began_ms = i->line_ms = import_now_ms();
-    if (wkim_import_v2(n, &opt, c) == WKIM_OK)
+    if (rc == WKIM_OK)
         return 0;
     import_clear_line(i);
     fprintf(stderr, "import: %s\n", wkim_last_error()->text);
+    if (rc == WKIM_EEXIST)
+        fprintf(stderr, "import: name an empty folder with --set rootDir=..., or give --merge, "
+                        "which adds what is missing, replaces flags, tokens and positions, and "
+                        "reports every conflict\n");
+    else if (n && rc != WKIM_EUNSUPPORTED && rc != WKIM_EINVAL)
+        fprintf(stderr, "import: not finished; the same command goes on with it\n");
     return 2;
-}
-
-static int import_into(struct import *i, const wkim_config *cfg, int fresh, wkim_import_counts *c)
-{
-    wkim_node *n = NULL;
-    int rc = wkim_node_new(&n, cfg);
-
-    if (rc == WKIM_OK) {
-        wkim_node_set_log(n, WKIM_LOG_ERROR, import_on_log, NULL);
-        rc = wkim_node_start(n);
-    }
-    if (rc != WKIM_OK)
-        fprintf(stderr, "import: %s\n", wkim_last_error()->text);
-    else if ((rc = wkim_node_wait_ready(n, READY_MS)) != WKIM_OK)
-        fprintf(stderr, "import: the node does not get ready: %s\n", wkim_last_error()->text);
-    rc = rc == WKIM_OK ? import_read(i, n, fresh, c) : 2;
-    if (n)
-        (void)wkim_node_stop(n, STOP_MS);
-    wkim_node_free(n);
-    return rc;
 }
 
 static int import_write(struct import *i, const wkim_config *cfg, wkim_import_counts *c)
 {
     wkim_error err = {0};
-    int lock = -1, fresh = 0, rc = 0;
+    wkim_node *n = NULL;
+    int lock = -1, rc = 2;
 
     if (wk_process_folders(cfg, &err) != WKIM_OK || wk_process_lock(cfg, &lock, &err) != WKIM_OK) {
         fprintf(stderr, "import: %s\n", err.text);
         return 2;
     }
-    rc = import_mark(cfg, i->options, &fresh);
-    if (rc == 0) {
-        (void)snprintf(i->report_path, sizeof(i->report_path), "%s/import-left-out.jsonl",
-                       wkim_config_get(cfg, "rootDir"));
-        i->report = fopen(i->report_path, "we");
-        rc = i->report ? import_into(i, cfg, fresh, c) : import_fail(i->report_path);
+    (void)snprintf(i->report_path, sizeof(i->report_path), "%s/import-left-out.jsonl",
+                   wkim_config_get(cfg, "rootDir"));
+    if (wkim_node_new(&n, cfg) == WKIM_OK) {
+        wkim_node_set_log(n, WKIM_LOG_ERROR, import_on_log, NULL);
+        rc = import_read(i, n, c);
+        (void)wkim_node_stop(n, STOP_MS);
+        wkim_node_free(n);
+    } else {
+        fprintf(stderr, "import: %s\n", wkim_last_error()->text);
     }
-    if (rc == 0)
-        rc = import_unmark(cfg);
+    if (i->report >= 0)
+        (void)close(i->report);
     (void)close(lock);
     return rc;
 }
 
+static void import_init(struct import *i, const char *name, const struct wk_options *o)
+{
+    *i = (struct import){.options = o, .name = name, .report = -1,
+                         .terminal = isatty(STDERR_FILENO)};
+    i->began_ms = i->line_ms = import_now_ms();
+    import_raise_files();
+}
+
 int wk_import(const wkim_config *cfg, const struct wk_options *o)
 {
-    struct import i = {.options = o, .terminal = isatty(STDERR_FILENO)};
     wkim_import_counts c = {.size = sizeof(c)};
+    struct import i;
 
-    if (o->n_from_v2 == 0) {
-        fprintf(stderr, "import: name the old data with --from-v2 DIR, once for each node of the "
-                        "old cluster\n");
+    if (!o->n_from_v2 == !o->n_bundles) {
+        fprintf(stderr, "import: name either bundles, or the old data with --from-v2 DIR, once for "
+                        "each node of the old cluster\n");
         return 64;
     }
-    import_raise_files();
-    int rc = o->dry_run ? import_read(&i, NULL, 1, &c) : import_write(&i, cfg, &c);
+    import_init(&i, "import", o);
+    if (o->dry_run ? import_read(&i, NULL, &c) : import_write(&i, cfg, &c))
+        return 2;
+    import_print_counts(&i, &c);
+    if (!o->dry_run)
+        printf("everything%s is stored: start the server\n", c.left_out ? " else" : "");
+    return i.left_out ? 1 : 0;
+}
 
-    if (rc == 0) {
-        import_print_counts(&i, &c);
-        printf(o->dry_run ? "nothing was written: this was a dry run\n"
-                          : "everything is stored: start the server\n");
-        rc = c.left_out ? 1 : 0;
-    } else if (!o->dry_run) {
-        fprintf(stderr, "import: not finished; the same command goes on with it\n");
+/* ---- the export ------------------------------------------------------------------------------ */
+
+static int import_parse_since(const char *text, wkim_export_options *opt)
+{
+    char *end;
+    const unsigned long long s = strtoull(text, &end, 10);
+
+    opt->since_import = strcmp(text, "import") == 0;
+    opt->since_ms = s * 1000;
+    return opt->since_import || (!*end && s > 0 && s <= UINT32_MAX) ? 0 : -1;
+}
+
+int wk_export(const char *data_dir, const struct wk_options *o)
+{
+    wkim_import_counts c = {.size = sizeof(c)};
+    struct import i;
+    wkim_export_options opt = {.size = sizeof(opt),
+                               .data_dir = data_dir,
+                               .dir = o->dry_run ? NULL : o->out,
+                               .left_out = import_on_left_out,
+                               .progress = import_on_progress,
+                               .user = &i};
+
+    if (o->n_from_v2 || (!o->out && !o->dry_run)) {
+        fprintf(stderr, "export: %s\n", o->n_from_v2 ? "import the data of version 2 first"
+                                                     : "name a new folder with --out DIR");
+        return 64;
     }
-    if (i.report)
-        (void)fclose(i.report);
-    return rc;
+    if (o->since && import_parse_since(o->since, &opt) != 0) {
+        fprintf(stderr, "export: --since needs \"import\" or Unix seconds, not \"%s\"\n", o->since);
+        return 64;
+    }
+    import_init(&i, "export", o);
+    if (wkim_export_bundle(&opt, &c) != WKIM_OK) {
+        import_clear_line(&i);
+        fprintf(stderr, "export: %s\n", wkim_last_error()->text);
+        return 2;
+    }
+    import_print_counts(&i, &c);
+    if (!o->dry_run)
+        printf("everything%s is in %s\n", c.left_out ? " else" : "", o->out);
+    return c.left_out ? 1 : 0;
 }

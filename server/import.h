@@ -1,4 +1,4 @@
-/* Moving in: the command "import". */
+/* Moving data: the commands "import" and "export". */
 #ifndef WK_SERVER_IMPORT_H
 #define WK_SERVER_IMPORT_H
 
@@ -6,11 +6,12 @@
 
 #include "options.h"
 
-/* In dataDir as long as an import into it is not finished. */
+/* The library keeps it in dataDir as long as an import into it is not finished. */
 #define WK_IMPORT_MARK "IMPORT"
 
-/* The exit code: 0 all is there, 1 some records were left out (they are listed), 2 it failed; then
+/* The exit code: 0 all is there, 1 records were left out or replaced (listed), 2 it failed; then
  * the same command goes on with it. */
 int wk_import(const wkim_config *cfg, const struct wk_options *o);
+int wk_export(const char *data_dir, const struct wk_options *o); /* the same codes */
 
 #endif

@@ -90,6 +90,9 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_IMPORT:
         rc = main_judge(s);
         return rc ? rc : wk_import(s->config, s->options);
+    case WK_COMMAND_EXPORT:
+        rc = main_judge(s);
+        return rc ? rc : wk_export(wkim_config_get(s->config, "dataDir"), s->options);
     case WK_COMMAND_STOP:
         return wk_process_stop(s->config, s->options->stop_timeout_s);
     default:
@@ -142,6 +145,8 @@ int main(int argc, char **argv)
     if (options.data &&
         (options.command == WK_COMMAND_CHECK_DATA || options.command == WK_COMMAND_REPAIR_DATA))
         return main_data_command(&options, options.data);
+    if (options.data && options.command == WK_COMMAND_EXPORT)
+        return wk_export(options.data, &options);
     if (options.command == WK_COMMAND_VERSION) {
         printf("wkim-server %s\n", wkim_version());
         return 0;

@@ -17,6 +17,8 @@ enum option_id {
     O_TIMEOUT,
     O_DATA,
     O_FROM_V2,
+    O_OUT,
+    O_SINCE,
     O_DRY_RUN,
     O_FOLLOW,
     O_LOSSY,
@@ -51,13 +53,15 @@ static const struct {
     {"strict-config", 0, 0, O_STRICT, "           configuration warnings are errors"},
     {"verbose", 'v', 0, O_VERBOSE, "           check-config: print every value"},
     {"timeout", 0, 1, O_TIMEOUT, "SECONDS    stop: wait this long before killing (30)"},
-    {"data", 0, 1, O_DATA, "DIR        check-data, repair-data, restore: instead of dataDir"},
+    {"data", 0, 1, O_DATA, "DIR        check-data, repair-data, restore, export: the dataDir"},
     {"from-v2", 0, 1, O_FROM_V2, "DIR        import: data of a WuKongIM 2 node; once for each"},
-    {"dry-run", 0, 0, O_DRY_RUN, "           import: read and count, write nothing"},
+    {"out", 0, 1, O_OUT, "DIR        export: the folder of the new bundle"},
+    {"since", 0, 1, O_SINCE, "WHEN       export: only messages since \"import\" or a Unix second"},
+    {"dry-run", 0, 0, O_DRY_RUN, "           import, export: read and count, write nothing"},
     {"follow", 0, 0, O_FOLLOW,
      "           import: copy while the old server runs, the rest once it has stopped"},
     {"merge", 0, 0, O_MERGE, "           import: into a node that has data already"},
-    {"lossy", 0, 0, O_LOSSY, "           import: go on behind damage in a log of the old data"},
+    {"lossy", 0, 0, O_LOSSY, "           import: report missing parts of the old data, and go on"},
     {"help", 'h', 0, O_HELP, "           this text"},
     {"version", 0, 0, O_VERSION, "           print the version"},
 };
@@ -88,7 +92,9 @@ static const struct {
     {"repair-data", WK_COMMAND_REPAIR_DATA,
      "mend what check-data lists, keep what is replaced; 1 when something is lost"},
     {"import", WK_COMMAND_IMPORT,
-     "move in with the data of WuKongIM 2 (--from-v2); 1 when something was left out"},
+     "read BUNDLE... or the data of WuKongIM 2 (--from-v2); 1 when there is a report"},
+    {"export", WK_COMMAND_EXPORT,
+     "write the data of a stopped node as a bundle (--out); 1 when something was left out"},
     {"version", WK_COMMAND_VERSION, "print the version"},
     {"help", WK_COMMAND_HELP, "this text"},
 };
@@ -138,11 +144,11 @@ static int options_take_set(struct wk_options *o, const char *value)
     return 0;
 }
 
-static int options_take_folder(struct wk_options *o, const char *value)
+static int options_take_folder(const char **folders, size_t *n, const char *value)
 {
-    if (o->n_from_v2 == WK_OPTION_FOLDERS_MAX)
-        return options_bad("too many --from-v2 folders at", value);
-    o->from_v2[o->n_from_v2++] = value;
+    if (*n == WK_OPTION_FOLDERS_MAX)
+        return options_bad("too many folders at", value);
+    folders[(*n)++] = value;
     return 0;
 }
 
@@ -168,7 +174,13 @@ static int options_take_value(struct wk_options *o, enum option_id id, const cha
         o->data = value;
         return 0;
     case O_SET: return options_take_set(o, value);
-    case O_FROM_V2: return options_take_folder(o, value);
+    case O_FROM_V2: return options_take_folder(o->from_v2, &o->n_from_v2, value);
+    case O_OUT:
+        o->out = value;
+        return 0;
+    case O_SINCE:
+        o->since = value;
+        return 0;
     case O_TIMEOUT:
         seconds = strtol(value, &end, 10);
         if (end == value || (*end && strcmp(end, "s") != 0) || seconds < 0 || seconds > 86400)
@@ -263,6 +275,8 @@ static int options_take_numbers(struct wk_options *o, const char *name, int *a, 
 
 static int options_take_command(struct wk_options *o, int *a, int argc, char **argv)
 {
+    if (o->command == WK_COMMAND_IMPORT)
+        return options_take_folder(o->bundles, &o->n_bundles, argv[*a]);
     for (size_t i = 0; i < N_COMMANDS; i++) {
         const size_t n = strcspn(commands[i].name, " ");
 

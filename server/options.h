@@ -22,6 +22,7 @@ enum wk_command {
     WK_COMMAND_CHECK_DATA,
     WK_COMMAND_REPAIR_DATA,
     WK_COMMAND_IMPORT,
+    WK_COMMAND_EXPORT,
     WK_COMMAND_VERSION,
     WK_COMMAND_HELP
 };
@@ -42,6 +43,9 @@ struct wk_options {
     size_t n_sets;
     const char *from_v2[WK_OPTION_FOLDERS_MAX]; /* import: data of old nodes */
     size_t n_from_v2;
+    const char *bundles[WK_OPTION_FOLDERS_MAX]; /* import */
+    size_t n_bundles;
+    const char *out, *since;                      /* export; NULL: not given */
     int dry_run, follow, lossy, merge;            /* import */
     int ignore_missing, daemon, no_stdout, strict, verbose;
     int stop_timeout_s;

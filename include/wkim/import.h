@@ -1,5 +1,9 @@
-/* Moving in: the data of a WuKongIM version 2 node or cluster goes into a node of this library,
- * with numbers, ids, times, tokens and read positions as they are. */
+/* Moving data: from a WuKongIM version 2 node or cluster into a node of this library, and out of
+ * one and into another as a bundle (a folder of compressed JSON lines with a manifest).  Numbers,
+ * ids, times, tokens and read positions stay as they are.
+ *
+ * The calls block and must not be made from a callback of a node.  Their own callbacks run on the
+ * calling thread; what these get is borrowed until they return.  `out` may be NULL. */
 #ifndef WKIM_IMPORT_H
 #define WKIM_IMPORT_H
 
@@ -21,29 +25,59 @@ typedef struct wkim_import_counts {
     uint64_t passes;   /* that ended while the old server ran */
     uint64_t fresh;    /* messages that the last of them brought */
     uint64_t pass_ms;  /* what the last pass took */
+    uint64_t replaced; /* rows that the node had with other values; told by left_out(), too */
 } wkim_import_counts;
 
 typedef struct wkim_import_options {
     size_t size;
-    const char *const *dirs;  /* data folders, one for each node of the old cluster */
+    const char *const *dirs;  /* data folders, one for each node of the old cluster; or bundles */
     size_t n_dirs;
-    int lossy;                /* go on behind damage in a log of the source, without what it held */
+    int lossy;                /* version 2: signs of missing data are reported, not an error */
     /* The old server runs: its messages are copied again and again, and when it has stopped, the
      * rest.  0: it must not run. */
     int follow;
-    int fresh;                /* the node has no messages: its channels are not asked for theirs */
+    int fresh;                /* the node must be empty, or hold a part of the same import */
     int reserved;
-    /* Any may be NULL.  record: one JSON object. */
+    /* Any may be NULL.  record: one JSON object, "{}" when it is about no single record. */
     void (*left_out)(void *user, const char *why, const char *record);
     void (*progress)(void *user, const wkim_import_counts *so_far); /* some times a second */
     void *user;
 } wkim_import_options;
 
-/* Blocks until everything is stored.  Meanwhile the node serves nobody.  It may be repeated: what
- * is there stays, or is replaced by the same.  n NULL: everything is read and counted, nothing is
- * written.  WKIM_EBUSY: the old server runs; WKIM_ENOTFOUND: a folder has no such data;
+/* Returns when everything is stored.  The node must be alone (others join it afterwards) and serve
+ * nobody meanwhile.  One that is not started is started here, and keeps running.  After a failure
+ * or a kill wkim_node_start refuses the data (WKIM_EDENIED) until the call was repeated, which goes
+ * on where it was.  n NULL: everything is read and counted, nothing is written or compared.
+ *
+ * Conflicts with data of the node are reported.  Its messages always stay: from the first one that
+ * differs, the history of that channel is left out.  Tokens, flags and positions are replaced.
+ *
+ * WKIM_OK also when records were left out.  WKIM_EBUSY: the old server runs; WKIM_ENOTFOUND: a
+ * folder has no such data; WKIM_EEXIST: see `fresh`; WKIM_EUNSUPPORTED: the node is not alone;
  * WKIM_EVERSION, WKIM_ECORRUPT, WKIM_EIO, WKIM_ENOMEM. */
 WKIM_API int wkim_import_v2(wkim_node *n, const wkim_import_options *opt, wkim_import_counts *out);
+/* The same for bundles, in their order; all checksums are verified before anything is written. */
+WKIM_API int wkim_import_bundle(wkim_node *n, const wkim_import_options *opt,
+                                wkim_import_counts *out);
+
+typedef struct wkim_export_options {
+    size_t size;
+    const char *data_dir; /* dataDir of a node that does not run; nothing in it is changed */
+    const char *dir;      /* new, empty, or of an unfinished export.  NULL: only count */
+    uint64_t since_ms;    /* not 0: only the messages from this Unix time on */
+    int since_import;     /* not 0: only the messages since wkim_import_v2 first finished here */
+    int reserved;
+    /* As for an import.  Left out are: slots of a cluster that this node does not have, what a
+     * killed node has only in its log, webhooks that are not delivered. */
+    void (*left_out)(void *user, const char *why, const char *record);
+    void (*progress)(void *user, const wkim_import_counts *so_far);
+    void *user;
+} wkim_export_options;
+
+/* Writes a bundle; out->bytes is its size.  WKIM_OK also when something was left out.  WKIM_EBUSY:
+ * the node runs; WKIM_ENOTFOUND: data_dir has no data; WKIM_EDENIED: it has half of an import;
+ * WKIM_EEXIST: dir is not empty; WKIM_EVERSION, WKIM_ECORRUPT, WKIM_EIO, WKIM_ENOSPC. */
+WKIM_API int wkim_export_bundle(const wkim_export_options *opt, wkim_import_counts *out);
 
 #ifdef __cplusplus
 }

@@ -8,13 +8,13 @@
 
 enum wk_bundle_scope {
     WK_BUNDLE_FULL,
-    WK_BUNDLE_NODE, /* some slots of a cluster are missing */
+    WK_BUNDLE_NODE, /* some slots are missing, or their newest changes */
     WK_BUNDLE_DELTA /* only the messages since some time */
 };
 struct wk_bundle_source {
     enum wk_bundle_scope scope;
     const char *version;
-    uint64_t node_id, created_ms;
+    uint64_t created_ms;
     uint32_t slot_count;
 };
 

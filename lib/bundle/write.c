@@ -135,11 +135,10 @@ int wk_bundle_finish(struct wk_bundle_writer *w, const struct wk_bundle_source *
     if (rc != WKIM_OK)
         return rc;
     json_t *manifest = json_pack(
-        "{ss si ss s{ss ss sI sI} sI sO}", "format", WK_BUNDLE_FORMAT, "version", WK_BUNDLE_VERSION,
+        "{ss si ss s{ss ss sI} sI sO}", "format", WK_BUNDLE_FORMAT, "version", WK_BUNDLE_VERSION,
         "scope", wk_bundle_scope_name(source->scope), "source", "product", "libwkim", "version",
-        source->version, "node_id", (json_int_t)source->node_id, "slot_count",
-        (json_int_t)source->slot_count, "created_ms", (json_int_t)source->created_ms, "files",
-        w->files);
+        source->version, "slot_count", (json_int_t)source->slot_count, "created_ms",
+        (json_int_t)source->created_ms, "files", w->files);
     if (!manifest)
         return wk_fail(err, WKIM_ENOMEM, "out of memory");
     snprintf(w->name, sizeof(w->name), MANIFEST_NEW);

@@ -4,6 +4,7 @@
 #include "control/control.h"
 #include "link/link.h"
 #include "node/discovery.h"
+#include "node/data.h"
 #include "node/reply.h"
 
 /* As if it had founded a cluster with all slots. */
@@ -134,6 +135,22 @@ int wkim_node_cluster(wkim_node *n, char **out)
     }
     *out = (char *)b.p;
     return WKIM_OK;
+}
+
+bool wk_node_has_peers(const struct wkim_node *n)
+{
+    bool has = wkim_config_list(n->cfg, "cluster.initNodes", 0, NULL) > 1 ||
+               wkim_config_list(n->cfg, "cluster.seed", 0, NULL) > 0;
+    struct wk_members m;
+
+    if (!n->control)
+        return has;
+    if (wk_control_document(n->control, &m) != WKIM_OK)
+        return true;
+    for (uint32_t i = 0; i < m.n_nodes; i++)
+        has |= m.nodes[i].id != n->set.node_id && m.nodes[i].state != WK_MEMBERS_REMOVED;
+    wk_members_fini(&m);
+    return has;
 }
 
 /* ---- changes --------------------------------------------------------------------------------- */

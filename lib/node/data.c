@@ -1,5 +1,5 @@
 /* The data directory of a node that does not run: check and repair (include/wkim/data.h). */
-#include "node/node.h"
+#include "node/data.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -16,6 +16,7 @@
 #include "base/cursor.h"
 #include "base/limits.h"
 #include "cluster/cluster.h"
+#include "control/control.h"
 #include "wal/wal.h"
 #include "store/store.h"
 
@@ -280,6 +281,69 @@ static int data_check(const char *data_dir, wkim_data_fn tell, void *user, wkim_
         bad = data_look_at_slots(&d);
     data_end(&d);
     return rc ? rc : (int)bad;
+}
+
+/* Its log has commands that are not in its rows.  What cannot be read counts as such. */
+static bool data_is_behind(const struct data *d, uint32_t slot, uint64_t applied)
+{
+    struct wk_wal_group_state g;
+    struct wk_wal_entry e;
+    bool behind = false;
+
+    if (!d->log || wk_wal_group_find(d->log, slot, &g) != WKIM_OK)
+        return false;
+    if (g.first_index > applied + 1 || (g.code && g.lost_to > applied))
+        return true;
+    for (uint64_t i = applied + 1; !behind && i <= g.last_index; i++) {
+        if (wk_wal_entries(d->log, slot, i, i + 1, 1, &e, 1) != 1)
+            return true;
+        behind = e.type == WK_RAFT_ENTRY_NORMAL && e.data;
+        wk_blob_unref(e.data);
+    }
+    return behind;
+}
+
+static int data_find_slots(const struct data *d, bool *here, wkim_error *err)
+{
+    bool clustered = false;
+    unsigned behind = 0;
+    int rc = wk_control_belonged(d->look, &clustered, err);
+
+    for (uint32_t i = 0; rc == WKIM_OK && i < d->slots; i++) {
+        struct wk_row_applied at;
+        rc = wk_slot_stored(d->look, i, &at);
+        here[i] = rc == WKIM_OK;
+        rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+        if (!here[i] && clustered)
+            data_say(d, "slot %u is not on this node: export a node that has it, too", i);
+        else
+            behind += data_is_behind(d, i, here[i] ? at.index : 0);
+    }
+    if (behind)
+        data_say(d, "the newest changes of %u slots are only in the log: start the node, and stop "
+                 "it in order while nobody writes", behind);
+    return rc;
+}
+
+int wk_data_read(const char *data_dir, wkim_data_fn tell,
+                 int (*read)(void *user, const struct wk_data_rows *rows), void *user,
+                 wkim_error *err)
+{
+    bool here[WK_SLOT_COUNT_MAX];
+    struct data d;
+    int rc = data_begin(&d, data_dir, false, tell, user, err);
+
+    if (rc == WKIM_OK)
+        rc = wk_mark_check_import(data_dir, err);
+    if (rc == WKIM_OK && (!d.look || d.slots == 0 || d.slots > WK_SLOT_COUNT_MAX))
+        rc = wk_fail(err, WKIM_ECORRUPT, "%.150s has no state that can be read; see \"check-data\"",
+                     data_dir);
+    if (rc == WKIM_OK)
+        rc = data_find_slots(&d, here, err);
+    if (rc == WKIM_OK)
+        rc = read(user, &(const struct wk_data_rows){ d.look, d.slots, here });
+    data_end(&d);
+    return rc;
 }
 
 /* What an earlier repair did not finish. */

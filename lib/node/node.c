@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "config/config.h"
 #include "node/admit.h"
+#include "node/data.h"
 #include "node/hook.h"
 #include "node/links.h"
 #include "node/reply.h"
@@ -616,7 +617,15 @@ int wkim_node_new(wkim_node **out, const wkim_config *cfg)
 
 int wkim_node_start(wkim_node *n)
 {
-    return (int)wk_error_end(node_start(n, wk_error_begin()));
+    wkim_error *err = wk_error_begin();
+    const int rc = n && !n->world ? wk_mark_check_import(n->data_dir, err) : WKIM_OK;
+
+    return (int)wk_error_end(rc == WKIM_OK ? node_start(n, err) : rc);
+}
+
+int wk_node_start_for_import(struct wkim_node *n, wkim_error *err)
+{
+    return node_start(n, err);
 }
 
 #define VERSION_TEXT(major, minor, patch) #major "." #minor "." #patch

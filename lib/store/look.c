@@ -46,7 +46,17 @@ static int look_get(void *self, enum wk_column c, wkim_slice key, wk_backend_val
     return rc;
 }
 
-static const struct wk_backend_ops look_ops = { .close = look_close, .get = look_get };
+static int look_scan(void *self, enum wk_column c, const struct wk_range *range, wk_backend_each fn,
+                     void *arg)
+{
+    const struct look *l = self;
+
+    return wk_rocks_scan(l->db, l->family[c], range, fn, arg);
+}
+
+static const struct wk_backend_ops look_ops = { .close = look_close,
+                                                .get = look_get,
+                                                .scan = look_scan };
 
 static int look_open(struct wk_store **out, const char *dir, bool doubles, struct wkim_error *err)
 {
@@ -67,7 +77,6 @@ static int look_open(struct wk_store **out, const char *dir, bool doubles, struc
         wk_rocks_options_allow_doubles(&l->options);
     l->read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(l->read, 1);
-    rocksdb_readoptions_set_fill_cache(l->read, 0);
     rocksdb_readoptions_set_total_order_seek(l->read, 1);
     l->db = rocksdb_open_for_read_only_column_families(
         l->options.db, path, WK_ROCKS_FAMILIES, l->options.name,

@@ -109,20 +109,27 @@ static int rock_walk(rocksdb_iterator_t *it, bool descending, wk_backend_each fn
     return rc == WKIM_OK ? failed : rc;
 }
 
-static int rocks_scan(void *self, enum wk_column c, const struct wk_range *range,
-                      wk_backend_each fn, void *arg)
+int wk_rocks_scan(rocksdb_t *db, rocksdb_column_family_handle_t *family,
+                  const struct wk_range *range, wk_backend_each fn, void *arg)
 {
-    struct rocks *r = self;
     rocksdb_readoptions_t *o = rocksdb_readoptions_create();
 
     rocksdb_readoptions_set_iterate_lower_bound(o, (const char *)range->lo.p, range->lo.n);
     rocksdb_readoptions_set_iterate_upper_bound(o, (const char *)range->hi.p, range->hi.n);
     rocksdb_readoptions_set_total_order_seek(o, !range->one_prefix);
-    rocksdb_iterator_t *it = rocksdb_create_iterator_cf(r->db, o, r->family[c]);
+    rocksdb_iterator_t *it = rocksdb_create_iterator_cf(db, o, family);
     int rc = rock_walk(it, range->descending, fn, arg);
     rocksdb_iter_destroy(it);
     rocksdb_readoptions_destroy(o);
     return rc;
+}
+
+static int rocks_scan(void *self, enum wk_column c, const struct wk_range *range,
+                      wk_backend_each fn, void *arg)
+{
+    struct rocks *r = self;
+
+    return wk_rocks_scan(r->db, r->family[c], range, fn, arg);
 }
 
 /* ---- a cut ----------------------------------------------------------------------------------- */

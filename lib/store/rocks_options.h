@@ -25,4 +25,7 @@ void wk_rocks_options_fini(struct wk_rocks_options *o);
 
 /* Over a whole column of a store from wk_store_look; the caller destroys it. */
 rocksdb_iterator_t *wk_look_iterator(struct wk_store *s, enum wk_column c);
+/* rocks.c: scan() of a back end, for the store that is open and the one that is looked at. */
+int wk_rocks_scan(rocksdb_t *db, rocksdb_column_family_handle_t *family,
+                  const struct wk_range *range, wk_backend_each fn, void *arg);
 #endif

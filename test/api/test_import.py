@@ -88,6 +88,15 @@ class Import(srv.Running, unittest.TestCase):
         self.move(server, "--from-v2", old)
         server.start()
 
+    def test_a_cut_log_ends_the_import_or_is_reported(self):
+        server = self.serve(start=False)
+        old = self.unpack(server, "single")
+        (old / "db" / "wukongimdb" / "shard003" / "000005.log").write_bytes(b"")
+        self.assertIn("shard003: 000005.log is cut", self.move(server, "--from-v2", old, code=2))
+        self.move(server, "--from-v2", old, "--lossy", code=1)
+        report = (server.root / "data" / "import-left-out.jsonl").read_text().splitlines()
+        self.assertIn("000005.log is cut", json.loads(report[0])["why"])
+
     def test_a_cluster_becomes_one_node(self):
         server = self.serve(start=False)
         old = self.unpack(server, "cluster")

@@ -1,18 +1,20 @@
 #!/usr/bin/env python3
 """Moving in with a large data folder of version 2: rate, memory, kills on the way, the pause of a cut-over.
 
-usage: test/perf/move_in.py [--messages 10000000] [--kills 10] [--keep DIR]
+usage: test/perf/move_in.py [--messages 10000000] [--kills 10]
 
-The folder is made by old_data.c.  It is imported once without a disturbance, once with kill -9 at random
-moments, and once while its "server" (a lock on its files) still runs and writes: what clients would wait is
-the time from the end of that server to the new one's first answer.  All three must hold the same.
+The folder is made by old_data.c.  It is imported once while its "server" (a lock on its files) still runs and
+writes: what clients would wait is the time from the end of that server to the new one's first answer.  Then once
+more, with kill -9 at random moments.  Both must end with the same rows (data_sum.c).  Needs 1 kB of disk a message.
 """
 import argparse
+import contextlib
 import fcntl
-import hashlib
+import os
 import pathlib
 import random
 import re
+import signal
 import subprocess
 import sys
 import tempfile
@@ -23,6 +25,8 @@ sys.path.insert(0, str(ROOT / "test" / "api"))
 import server as srv  # noqa: E402
 
 GROUP = 1000                                    # messages in each
+MORE = GROUP // 100                             # come while it is followed
+MEMORY, MEMORY_A_MESSAGE = 768 << 20, 16        # the bound that examples/move-in/README.md states
 
 
 def make(folder, groups, *more):
@@ -30,106 +34,114 @@ def make(folder, groups, *more):
                    check=True)
 
 
-def command(server, old, *args):
-    return [srv.PROGRAM, "import", "--config", str(server.config), "--from-v2", str(old), *args]
+class Import:
+    """One run of the command; it is killed at the end of `with`."""
+    most = 0                                    # resident bytes, of all runs
+
+    def __init__(self, server, old, *args):
+        self.log, self.code = server.root / "import.log", None
+        with open(self.log, "wb") as log:
+            self.process = subprocess.Popen([srv.PROGRAM, "import", "--config", server.config, "--from-v2", old, *args],
+                                            stdout=log, stderr=log)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *error):
+        if self.code is None:
+            os.kill(self.process.pid, signal.SIGKILL)
+            self.reap(0)
+
+    def reap(self, flags):
+        pid, status, usage = os.wait4(self.process.pid, flags)
+        if pid:
+            self.code = self.process.returncode = os.waitstatus_to_exitcode(status)
+            Import.most = max(Import.most, usage.ru_maxrss * 1024)
+        return pid
+
+    def written(self):
+        """Bytes, which tell how far it is however busy the machine."""
+        with contextlib.suppress(OSError):
+            return int(re.search(r"wchar: (\d+)", pathlib.Path("/proc/%d/io" % self.process.pid).read_text())[1])
+        return 0
+
+    def wait(self, condition=None):
+        """For the condition, or without one for a good end."""
+        end = time.monotonic() + 1800
+        while time.monotonic() < end and not self.reap(os.WNOHANG):
+            if condition and condition():
+                return
+            time.sleep(0.01)
+        if condition or self.code != 0:
+            sys.exit("import: exit code %s\n%s\n0 passed, 1 failed" % (self.code, self.log.read_text()[-2000:]))
 
 
-def imported(server, old):
-    """(seconds, most resident bytes) of one that nobody disturbs."""
-    began, most = time.monotonic(), 0
-    with open(server.root / "import.log", "ab") as log:
-        process = subprocess.Popen(command(server, old), stdout=log, stderr=log)
-    while process.poll() is None:
-        text = pathlib.Path("/proc/%d/status" % process.pid).read_text()
-        most = max([most, *(int(n) * 1024 for n in re.findall(r"VmRSS:\s+(\d+)", text))])
-        time.sleep(0.05)
-    if process.returncode:
-        sys.exit("import ended with %d\n%s" % (process.returncode, (server.root / "import.log").read_text()[-2000:]))
-    return time.monotonic() - began, most
+def rows(server):
+    """[messages, checksum]"""
+    return subprocess.check_output([ROOT / "build" / "test" / "perf" / "data_sum", server.root / "data" / "data"],
+                                   text=True).split()
 
 
-def killed(server, old, kills, seconds):
-    """Runs it again and again; each is killed after a part of the time that a whole one takes."""
-    for _ in range(kills):
-        process = subprocess.Popen(command(server, old), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        try:
-            process.wait(random.uniform(0.05, 0.3) * seconds)
-        except subprocess.TimeoutExpired:
-            process.kill()
-            process.wait()
-    imported(server, old)
-
-
-def contents(server, groups):
-    """Digest of what clients read: all of some groups, the last message of many."""
-    digest = hashlib.sha256()
-    for g in range(0, groups, max(1, groups // 2000)):
-        whole = g % (max(1, groups // 50)) == 0
-        _, got = server.post("/channel/messagesync", {"login_uid": "u%d-0" % g, "channel_id": "g%d" % g, "channel_type": 2,
-                                                      "limit": 10000 if whole else 1})
-        digest.update(repr(got).encode())
-        if not got["messages"]:
-            sys.exit("g%d is empty" % g)
-    return digest.hexdigest()
-
-
-def followed(server, old, groups, more):
-    """Seconds from the old server's end to the new one's first answer."""
+def followed(server, old, groups):
+    """The newest number that clients get after the cut-over."""
     with open(old / "db" / "wukongimdb" / "shard000" / "LOCK", "r+b") as lock:
         fcntl.lockf(lock, fcntl.LOCK_EX)
-        process = subprocess.Popen(command(server, old, "--follow"), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
-                                   text=True)
-        for line in process.stderr:
-            if "in step" in line:
-                break
-        make(old, groups, more)                 # written since, and not yet copied when it stops
         began = time.monotonic()
-    process.stderr.read()
-    if process.wait():
-        sys.exit("import --follow ended with %d" % process.returncode)
-    copied = time.monotonic()
-    server.start(wait=120)
-    return copied - began, time.monotonic() - began
+        with Import(server, old, "--follow") as run:
+            run.wait(lambda: "in step" in run.log.read_text())
+            seconds = time.monotonic() - began
+            print("import: %.1f s, %d messages a second" % (seconds, groups * GROUP / seconds), flush=True)
+            run.process.send_signal(signal.SIGSTOP)     # none of these is copied before the old server ends
+            make(old, groups, MORE)
+            lock.close()
+            run.process.send_signal(signal.SIGCONT)
+            began = time.monotonic()
+            run.wait()
+    copied = time.monotonic() - began
+    _, got = server.start(wait=120).post("/channel/messagesync", {"login_uid": "u0-0", "channel_id": "g0",
+                                                                  "channel_type": 2, "limit": 1})
+    print("cut-over with 1 %% new messages: %.1f s for the rest, clients are served after %.1f s" % (
+        copied, time.monotonic() - began), flush=True)
+    server.stop()
+    return got["messages"][0]["message_seq"]
+
+
+def killed(server, old, kills, messages):
+    """A message is more than 250 bytes in the log alone, so all runs together leave something to do."""
+    for n in range(kills):
+        share = random.uniform(0.6, 1) * 250 * messages / kills
+        with Import(server, old) as run:
+            run.wait(lambda: run.written() > share)
+        print("killed: %d" % (n + 1), end="\r" if sys.stdout.isatty() else "\n", flush=True)
+    with Import(server, old) as run:
+        run.wait()
+    print("the last run:", *re.findall(r"\d+ messages were here already", run.log.read_text()), flush=True)
 
 
 def main():
     p = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     p.add_argument("--messages", type=int, default=10000000)
     p.add_argument("--kills", type=int, default=10)
-    p.add_argument("--old", type=pathlib.Path, help="a folder that old_data made, with so many messages")
     args = p.parse_args()
     groups = max(1, args.messages // GROUP)
     with tempfile.TemporaryDirectory(prefix="wkim-move-in-") as folder:
-        old = args.old or pathlib.Path(folder) / "old"
-        if not args.old:
-            make(old, groups)
+        old = pathlib.Path(folder) / "old"
+        make(old, groups)
         size = sum(f.stat().st_size for f in old.rglob("*") if f.is_file())
         print("%d messages in %d groups, %d MB" % (groups * GROUP, groups, size >> 20), flush=True)
-        found = []
-        whole = srv.Server()
-        seconds, most = imported(whole, old)
-        print("import: %.1f s, %d messages a second, %d MB of memory" % (seconds, groups * GROUP / seconds, most >> 20),
-              flush=True)
-        found.append(contents(whole.start(wait=120), groups))
-        whole.close()
-        if args.kills:
-            again = srv.Server()
-            killed(again, old, args.kills, seconds)
-            found.append(contents(again.start(wait=120), groups))
-            again.close()
-            print("killed %d times on the way: %s" % (args.kills, "equal" if found[0] == found[1] else "DIFFERENT"),
-                  flush=True)
-        cut = srv.Server()
-        copied, ready = followed(cut, old, groups, GROUP // 100)
-        print("cut-over with 1 %% new messages: %.1f s for the rest, clients are served after %.1f s" % (copied, ready))
-        _, got = cut.post("/channel/messagesync", {"login_uid": "u0-0", "channel_id": "g0", "channel_type": 2, "limit": 1})
-        cut.close()
-        newest = got["messages"][0]["message_seq"]
-        for log in old.rglob("900000.log"):
-            log.unlink()
-    if len(set(found)) != 1 or newest != GROUP + GROUP // 100:
-        sys.exit("1 failed")
-    print("1 passed, 0 failed")
+        with contextlib.closing(srv.Server()) as server:
+            newest, whole = followed(server, old, groups), rows(server)
+        with contextlib.closing(srv.Server()) as server:
+            killed(server, old, args.kills, groups * GROUP)
+            again = rows(server)
+    bound = MEMORY + MEMORY_A_MESSAGE * groups * GROUP
+    checks = {"%s messages arrived" % whole[0]: int(whole[0]) == groups * (GROUP + MORE) and newest == GROUP + MORE,
+              "the same rows after %d kills: %s, %s" % (args.kills, whole[1], again[1]): whole == again,
+              "%d MiB of memory, the bound is %d" % (Import.most >> 20, bound >> 20): Import.most <= bound}
+    for text, good in checks.items():
+        print("ok    " if good else "FAILED", text)
+    print("%d passed, %d failed" % (sum(checks.values()), len(checks) - sum(checks.values())))
+    sys.exit(not all(checks.values()))
 
 
 if __name__ == "__main__":

@@ -73,12 +73,14 @@ static void add_plain(struct wk_buf *b, wkim_slice key, wkim_slice value)
 
 static void add_entry(struct wk_buf *b, wkim_slice key, uint64_t tag, wkim_slice value)
 {
-    struct wk_buf whole = WK_BUF_INIT;
+    const uint64_t tag_little = htole64(tag);
 
-    wk_buf_bytes(&whole, key.p, key.n);
-    little(&whole, tag, 8);
-    add_plain(b, wk_buf_slice(&whole), value);
-    wk_buf_fini(&whole);
+    wk_buf_varint(b, 0);
+    wk_buf_varint(b, key.n + 8);
+    wk_buf_varint(b, value.n);
+    wk_buf_bytes(b, key.p, key.n);
+    wk_buf_bytes(b, &tag_little, 8);
+    wk_buf_bytes(b, value.p, value.n);
 }
 
 /* Its handle is appended to `handle`. */

@@ -495,15 +495,17 @@ static void op_holder(struct commands *c, struct wk_buf *out)
 
 static void import_row(struct commands *c, uint8_t what, struct wk_buf *out)
 {
-    if (what == IM_IMPORT_DEVICE || what == IM_IMPORT_CONVERSATION)
+    if (what == IM_IMPORT_DEVICE || what == IM_IMPORT_CONVERSATION || what >= IM_IMPORT_EVENT)
         put_uid(c, out);
     if (what != IM_IMPORT_DEVICE)
         put_key(c, out);
-    if (what == IM_IMPORT_MEMBER) {
+    if (what == IM_IMPORT_SENT)
+        put_uid(c, out);
+    if (what == IM_IMPORT_MEMBER || what == IM_IMPORT_MEMBER_ID) {
         wk_buf_u8(out, (uint8_t)(1 + roll(3)));
         put_uid(c, out);
     }
-    if (what == IM_IMPORT_DEVICE || what == IM_IMPORT_CONVERSATION)
+    if (what == IM_IMPORT_DEVICE || what == IM_IMPORT_CONVERSATION || what == IM_IMPORT_STATE)
         wk_buf_u16(out, (uint16_t)(roll(3) << 8 | roll(4)));
     if (what == IM_IMPORT_DEVICE)
         put_word(c, out, "token", 3);
@@ -517,7 +519,7 @@ static void op_import(struct commands *c, struct wk_buf *out)
     struct im_send_head h;
 
     for (uint64_t n = roll(4); n; n--) {
-        const uint8_t what = (uint8_t)(one_of(c, 30) ? roll(9) : 1 + roll(6));
+        const uint8_t what = (uint8_t)(roll(3) ? 1 + roll(6) : roll(IM_IMPORT_LEFT + 2));
         wk_buf_clear(&row);
         if (what != IM_IMPORT_MESSAGE) {
             import_row(c, what, &row);

@@ -304,6 +304,15 @@ static int msgno_scan_tail(void *arg, uint64_t seq, wkim_slice record)
     return l->take_first;
 }
 
+static int msgno_look_in_tail(struct lookup *l, uint64_t from, uint64_t last, bool oldest)
+{
+    l->take_first = oldest;
+    int rc = from > last ? WKIM_OK
+                         : wk_message_scan(wk_slot_store(l->is->slot), wk_slot_id(l->is->slot),
+                                           l->key, from, last, false, msgno_scan_tail, l);
+    return rc >= 0 && l->newest ? msgno_take_if_same(l, l->newest) : rc < 0 ? rc : WKIM_OK;
+}
+
 static int msgno_look_in_block(struct lookup *l, uint64_t block, bool oldest)
 {
     struct wk_buf k = WK_BUF_INIT, row = WK_BUF_INIT;
@@ -312,6 +321,9 @@ static int msgno_look_in_block(struct lookup *l, uint64_t block, bool oldest)
     int rc = k.oom ? WKIM_ENOMEM
                    : wk_row_get(wk_slot_store(l->is->slot), wk_slot_id(l->is->slot), IM_TABLE_MSGNO,
                                 wk_buf_slice(&k), &row);
+    if (rc == WKIM_ENOTFOUND) /* an import left out the block's last number */
+        rc = msgno_look_in_tail(l, block * BLOCK < l->first ? l->first : block * BLOCK + 1,
+                                (block + 1) * BLOCK, oldest);
     for (uint32_t n = 0; rc == WKIM_OK && !l->found && n < row.n / 4; n++) {
         uint32_t i = oldest ? n : (uint32_t)(row.n / 4) - 1 - n;
         struct wk_cursor c = wk_cursor(wk_slice(row.p + i * 4, 4));
@@ -321,15 +333,6 @@ static int msgno_look_in_block(struct lookup *l, uint64_t block, bool oldest)
     wk_buf_fini(&k);
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
-}
-
-static int msgno_look_in_tail(struct lookup *l, uint64_t from, uint64_t last, bool oldest)
-{
-    l->take_first = oldest;
-    int rc = from > last ? WKIM_OK
-                         : wk_message_scan(wk_slot_store(l->is->slot), wk_slot_id(l->is->slot),
-                                           l->key, from, last, false, msgno_scan_tail, l);
-    return rc >= 0 && l->newest ? msgno_take_if_same(l, l->newest) : rc < 0 ? rc : WKIM_OK;
 }
 
 int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_slice client_msg_no,

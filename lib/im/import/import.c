@@ -1,14 +1,18 @@
 /* Rows that come from elsewhere: messages keep their numbers, ids and times, positions stay. */
 #include "im/import/import.h"
 #include <wkim/channel.h>
+#include "im/channel/bounds.h"
 #include "im/channel/channel.h"
+#include "im/command/command.h"
 #include "im/conversation/conversation.h"
+#include "im/event/event.h"
 #include "im/message/message.h"
 #include "im/user/user.h"
 
 struct import {
     struct im_slot *is;
     struct wk_txn *txn;
+    uint8_t what;
     struct wk_cursor row;
 };
 
@@ -56,7 +60,7 @@ static int import_log(struct import *i)
         ch->row.retained_from = first;
         ch->row.erased_to = first - 1;
     }
-    ch->row.conversations |= id.n_uids && !id.command;
+    ch->row.conversations |= i->what == IM_IMPORT_LOG && id.n_uids && !id.command;
     im_channel_save(i->is, i->txn, ch);
     return WKIM_OK;
 }
@@ -75,7 +79,7 @@ static int import_channel(struct import *i)
     ch->row.send_ban = flags & WKIM_CHANNEL_FLAG_SEND_BAN;
     ch->row.large = flags & WKIM_CHANNEL_FLAG_LARGE;
     ch->row.allow_stranger = flags & WKIM_CHANNEL_FLAG_ALLOW_STRANGER;
-    ch->row.exists = true;
+    ch->row.exists |= i->what == IM_IMPORT_CHANNEL;
     ch->row.created_ms = created_ms;
     ch->row.updated_ms = updated_ms;
     im_channel_save(i->is, i->txn, ch);
@@ -93,8 +97,10 @@ static int import_member(struct import *i)
 
     row.updated_ms = wk_cursor_u64(&i->row);
     row.join_seq = wk_cursor_u64(&i->row);
-    if (rc != WKIM_OK || i->row.bad || list < WK_LIST_SUBSCRIBER || list > WK_LIST_DENY ||
-        !wk_uid_fits(uid))
+    const bool has_id = i->what == IM_IMPORT_MEMBER_ID;
+    row.id = has_id ? wk_cursor_u64(&i->row) : wk_hash64(uid.p, uid.n, list) >> 1;
+    if (rc != WKIM_OK || i->row.bad || list < WK_LIST_SUBSCRIBER ||
+        list > (has_id ? WK_LIST_SOURCE : WK_LIST_DENY) || !wk_uid_fits(uid))
         return rc != WKIM_OK ? rc : WKIM_EPROTO;
     rc = im_channel_list(i->is, ch, list, &m);
     if (rc == WKIM_OK)
@@ -102,7 +108,6 @@ static int import_member(struct import *i)
     if (rc < 0)
         return rc;
     const struct wk_channel_key key = im_channel_key(ch);
-    row.id = wk_hash64(uid.p, uid.n, list) >> 1;
     wk_member_put(i->txn, wk_slot_id(i->is->slot), &key, list, uid, &row);
     if (rc == 0) /* it was there: its times are new */
         return WKIM_OK;
@@ -147,6 +152,86 @@ static int import_conversation(struct import *i)
     return im_conv_put(i->is, i->txn, uid, &key, &row);
 }
 
+static int import_state(struct import *i)
+{
+    struct im_channel *ch;
+    const int rc = import_channel_of(i, &ch);
+    const bool conversations = wk_cursor_u8(&i->row);
+    struct wk_keep keep = { .set = wk_cursor_u8(&i->row) };
+
+    keep.age_s = wk_cursor_u64(&i->row);
+    keep.messages = wk_cursor_u64(&i->row);
+    keep.bytes = wk_cursor_u64(&i->row);
+    const uint64_t version = wk_cursor_u64(&i->row), subscribers = wk_cursor_u64(&i->row);
+    if (rc != WKIM_OK || i->row.bad)
+        return rc != WKIM_OK ? rc : WKIM_EPROTO;
+    ch->row.conversations |= conversations;
+    if (keep.set)
+        ch->row.keep = keep;
+    /* With subscribers of its own the list is another one than its command channel has seen. */
+    ch->row.members_version = version + (ch->row.n_subscribers != subscribers);
+    im_channel_save(i->is, i->txn, ch);
+    return WKIM_OK;
+}
+
+static int import_hole(struct import *i)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    struct im_channel *ch;
+    const int rc = import_channel_of(i, &ch);
+    const uint64_t seq = wk_cursor_u64(&i->row);
+
+    if (rc != WKIM_OK || i->row.bad)
+        return rc != WKIM_OK ? rc : WKIM_EPROTO;
+    if (seq == 0 || seq < ch->row.retained_from || seq > ch->last_seq)
+        return WKIM_OK;
+    const struct wk_channel_key key = im_channel_key(ch);
+    im_hole_key(&b, &key, seq);
+    const bool oom = b.oom;
+    if (!oom)
+        wk_row_put(i->txn, wk_slot_id(i->is->slot), IM_TABLE_HOLE, wk_buf_slice(&b),
+                   wk_slice(NULL, 0));
+    wk_buf_fini(&b);
+    if (seq > ch->row.holed_to)
+        ch->row.holed_to = seq;
+    im_channel_save(i->is, i->txn, ch);
+    return oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
+static int import_sent(struct import *i)
+{
+    struct wk_channel_key key;
+
+    im_channel_key_decode(&i->row, &key);
+    const wkim_slice uid = wk_cursor_str(&i->row);
+    const uint64_t seq = wk_cursor_u64(&i->row);
+    if (i->row.bad || !wk_uid_fits(uid))
+        return WKIM_EPROTO;
+    im_sent_write(i->is, i->txn); /* or an earlier message would overwrite it at the batch's end */
+    wk_sent_put(i->txn, wk_slot_id(i->is->slot), &key, uid, seq);
+    return WKIM_OK;
+}
+
+/* The request of another command, here so that many share one entry of the log. */
+static int import_request(struct import *i)
+{
+    const struct im_command cmd = { .in = wk_cursor_rest(&i->row) };
+
+    return i->what == IM_IMPORT_EVENT    ? im_event_put_apply(i->is, i->txn, &cmd)
+           : i->what == IM_IMPORT_CHUNKS ? im_event_chunks_apply(i->is, i->txn, &cmd)
+                                         : im_cmd_handed_apply(i->is, i->txn, &cmd);
+}
+
+static int import_left(struct import *i)
+{
+    const wkim_slice uid = wk_cursor_str(&i->row), row = wk_cursor_rest(&i->row);
+
+    if (i->row.bad || !wk_uid_fits(uid) || row.n == 0)
+        return WKIM_EPROTO;
+    wk_row_put(i->txn, wk_slot_id(i->is->slot), IM_TABLE_LEFT, uid, row);
+    return im_round_put(i->is, IM_ROUND_LEFT, uid, row);
+}
+
 /* What follows a row that makes no sense is left out, too. */
 int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
@@ -157,13 +242,23 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_MEMBER] = import_member,
         [IM_IMPORT_DEVICE] = import_device,
         [IM_IMPORT_CONVERSATION] = import_conversation,
+        [IM_IMPORT_RANGE] = import_log,
+        [IM_IMPORT_FLAGS] = import_channel,
+        [IM_IMPORT_MEMBER_ID] = import_member,
+        [IM_IMPORT_STATE] = import_state,
+        [IM_IMPORT_HOLE] = import_hole,
+        [IM_IMPORT_SENT] = import_sent,
+        [IM_IMPORT_EVENT] = import_request,
+        [IM_IMPORT_CHUNKS] = import_request,
+        [IM_IMPORT_HANDED] = import_request,
+        [IM_IMPORT_LEFT] = import_left,
     };
     struct wk_cursor c = wk_cursor(cmd->in);
     int rc = WKIM_OK;
 
     while (rc == WKIM_OK && wk_cursor_left(&c)) {
         const uint8_t what = wk_cursor_u8(&c);
-        struct import i = { .is = is, .txn = txn, .row = wk_cursor(wk_cursor_str(&c)) };
+        struct import i = { is, txn, what, wk_cursor(wk_cursor_str(&c)) };
         if (c.bad || what == 0 || what >= sizeof(rows) / sizeof(rows[0]))
             return WKIM_EPROTO;
         rc = rows[what](&i);

@@ -11,8 +11,19 @@ enum im_import {
     IM_IMPORT_CHANNEL = 3,  /* key, flags (WKIM_CHANNEL_...), created_ms, updated_ms */
     IM_IMPORT_MEMBER = 4,   /* key, u8 list, str uid, created_ms, updated_ms, join_seq */
     IM_IMPORT_DEVICE = 5,   /* str uid, u8 flag, u8 level, str token, created_ms, updated_ms */
-    IM_IMPORT_CONVERSATION = 6 /* str uid, key, u8 kind, u8 bits, read_seq, deleted_seq, join_seq,
-                                * forced, created_ms, updated_ms; bits: 1 deleted, 2 activated */
+    IM_IMPORT_CONVERSATION = 6, /* str uid, key, u8 kind, u8 bits, read_seq, deleted_seq, join_seq,
+                                 * forced, created_ms, updated_ms; bits: 1 deleted, 2 activated */
+    IM_IMPORT_RANGE = 7,     /* as LOG, but the conversations of a pair do not count as made */
+    IM_IMPORT_FLAGS = 8,     /* as CHANNEL, but the channel does not come to exist */
+    IM_IMPORT_MEMBER_ID = 9, /* as MEMBER, then its id; also the list of the data source */
+    IM_IMPORT_STATE = 10,    /* key, u8 conversations, u8 enum wk_keep_bits, age_s, messages, bytes,
+                              * members_version, subscribers; behind the members */
+    IM_IMPORT_HOLE = 11,     /* key, number of a deleted message; behind the log */
+    IM_IMPORT_SENT = 12,     /* key, str uid, number of its last message; behind the log */
+    IM_IMPORT_EVENT = 13,    /* request of IM_EVENT_PUT */
+    IM_IMPORT_CHUNKS = 14,   /* request of IM_EVENT_CHUNKS */
+    IM_IMPORT_HANDED = 15,   /* request of IM_CMD_HANDED */
+    IM_IMPORT_LEFT = 16      /* str uid, its row of IM_TABLE_LEFT */
 };
 int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 #endif

@@ -2,6 +2,7 @@
 #ifndef WK_NODE_API_IMPORT_H
 #define WK_NODE_API_IMPORT_H
 #include <pthread.h>
+#include <wkim/import.h>
 #include "bundle/item.h"
 #include "im/import/import.h"
 #include "node/node.h"
@@ -32,9 +33,6 @@ int import_lane_put(struct import_lanes *l, uint32_t slot, enum im_import what, 
 /* A command of its own, behind the rows before it. */
 int import_lane_send(struct import_lanes *l, uint32_t slot, enum im_op op, wkim_slice request);
 int import_lanes_flush(struct import_lanes *l); /* all rows are stored */
-/* The last number that the channel has given out. */
-int import_lane_last(struct import_lanes *l, uint32_t slot, const struct wk_channel_key *key,
-                     uint64_t *last);
 
 /* ---- import_seen.c --------------------------------------------------------------------------- */
 /* By the hash of a channel: the last number of its log that was read. */
@@ -51,4 +49,40 @@ void import_seen_fini(struct import_seen *s);
 /* ---- import_event.c -------------------------------------------------------------------------- */
 /* The state of a lane of events as IM_EVENT_PUT takes it; WKIM_EPROTO: the document is no such. */
 int import_event_encode(struct wk_buf *out, const struct wk_item *item);
+
+/* ---- import_compare.c: what the node has already.  Rows under way are not seen --------------- */
+int import_has_data(const struct wkim_node *n); /* 1, 0, or why it is not known */
+/* The last number that the channel of the record has given out. */
+int import_stored_last(const struct wkim_node *n, const struct wk_item *item, uint64_t *last);
+enum import_stored { IMPORT_ABSENT, IMPORT_SAME, IMPORT_OTHER };
+/* What stands in the place of the record, or an error.  ABSENT for kinds that cannot conflict. */
+int import_compare(const struct wkim_node *n, const struct wk_item *item);
+uint32_t import_slot(const struct wkim_node *n, const struct wk_item *item); /* 0 without a node */
+void import_event_key(struct wk_buf *out, const struct wk_item *item); /* of a state or a delta */
+
+/* ---- import_rows.c: records -> rows ---------------------------------------------------------- */
+struct importing {
+    struct wkim_node *node; /* NULL: nothing is written */
+    const wkim_import_options *opt;
+    bool bundles;
+    bool fresh;             /* the node was empty: nothing has to be compared */
+    struct wk_foreign *source;
+    struct wk_bundle *bundle;
+    struct import_lanes lanes;
+    wkim_import_counts counts;
+    struct wk_buf row, text;
+    uint64_t now_ms, told_ms, records;
+    /* The log whose messages come now; its end is told behind them. */
+    bool in_log;
+    struct wk_buf log_id;
+    uint8_t log_type;
+    uint64_t log_last, log_have; /* log_have: the node has given out the numbers up to here */
+    int rc;                      /* of have() */
+    struct import_seen seen;
+    struct import_seen forked;   /* channels that have another history here */
+};
+int import_item(struct importing *i, const struct wk_item *item);
+int import_end_log(struct importing *i);
+const char *import_judge(const struct wk_item *item); /* NULL, or why no row has room for it */
+void import_count(wkim_import_counts *c, uint8_t kind);
 #endif

@@ -137,50 +137,6 @@ int import_lanes_flush(struct import_lanes *l)
     return rc;
 }
 
-/* ---- a question ------------------------------------------------------------------------------ */
-
-struct lane_question {
-    struct wk_call call;
-    struct import_lanes *all;
-    bool answered;
-};
-
-static void lane_answered(struct wk_call *c)
-{
-    struct lane_question *q = WK_CONTAINER(c, struct lane_question, call);
-
-    pthread_mutex_lock(&q->all->lock);
-    q->answered = true;
-    pthread_cond_broadcast(&q->all->done);
-    pthread_mutex_unlock(&q->all->lock);
-}
-
-int import_lane_last(struct import_lanes *l, uint32_t slot, const struct wk_channel_key *key,
-                     uint64_t *last)
-{
-    struct lane_question q = { .all = l };
-    struct wk_buf in = WK_BUF_INIT;
-
-    *last = 0;
-    im_channel_key_encode(&in, key->type, key->id);
-    wk_buf_u8(&in, 0);
-    struct wk_blob *blob = in.oom ? NULL : wk_blob_copy(in.p, in.n);
-    wk_buf_fini(&in);
-    if (!blob)
-        return WKIM_ENOMEM;
-    wk_call_init(&q.call, IM_MESSAGE_LAST, blob, lane_answered);
-    q.call.slot = slot;
-    wk_call_send(l->cluster, &q.call);
-    pthread_mutex_lock(&l->lock);
-    while (!q.answered)
-        pthread_cond_wait(&l->done, &l->lock);
-    pthread_mutex_unlock(&l->lock);
-    const int rc = q.call.code == WKIM_ENOTFOUND ? WKIM_OK : q.call.code;
-    *last = rc == WKIM_OK ? q.call.number[0] : 0;
-    wk_call_fini(&q.call);
-    return rc;
-}
-
 void import_lanes_fini(struct import_lanes *l)
 {
     for (uint32_t i = 0; l->lanes && i < l->n; i++) {

@@ -1,0 +1,394 @@
+/* Rows of a node that does not run -> records of a bundle.
+ *
+ * Not exported is what an import makes anew (indexes of client_msg_nos and time limits, sizes) and
+ * what only counts in this cluster (who is connected, what was delivered). */
+#include "node/api/import.h"
+#include <stdio.h>
+#include "bundle/bundle.h"
+#include "node/data.h"
+#include "store/walk.h"
+
+#define FILE_BYTES (256u << 20)
+#define PROGRESS_MS 250
+#define N(array) (sizeof(array) / sizeof((array)[0]))
+
+struct exporting {
+    wkim_export_options opt;
+    wkim_import_counts counts;
+    wkim_error *err;
+    struct wk_bundle_writer *writer; /* NULL: only count */
+    struct wk_store *store;
+    uint32_t slot;
+    uint8_t kind;       /* of the generic rows that are scanned */
+    struct wk_item log; /* it is written in front of its first message ... */
+    bool log_due;       /* ... which has not come yet */
+    struct wk_buf bytes, uid;
+    uint64_t records, told_ms, waiting;
+};
+
+static void export_tell(void *user, const char *text)
+{
+    struct exporting *e = user;
+
+    e->counts.left_out++;
+    if (e->opt.left_out)
+        e->opt.left_out(e->opt.user, text, "{}");
+}
+
+static int export_put(struct exporting *e, const struct wk_item *item)
+{
+    import_count(&e->counts, item->kind);
+    if (++e->records % 1024 == 0 && e->opt.progress && wk_now_ms() - e->told_ms >= PROGRESS_MS) {
+        e->told_ms = wk_now_ms();
+        e->opt.progress(e->opt.user, &e->counts);
+    }
+    return e->writer ? wk_bundle_put(e->writer, item, e->err) : WKIM_OK;
+}
+
+static struct wk_item export_item(uint8_t kind, const struct wk_walked *k)
+{
+    return (struct wk_item){ .kind = kind, .channel_type = k->channel.type,
+                             .channel_id = k->channel.id, .uid = k->uid };
+}
+
+/* Zeros where the channel has no row. */
+static int export_channel_row(const struct exporting *e, const struct wk_channel_key *key,
+                              struct wk_row_channel *row)
+{
+    *row = (struct wk_row_channel){ .exists = false };
+    const int rc = wk_channel_get(e->store, e->slot, key, row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+/* ---- messages -------------------------------------------------------------------------------- */
+
+static int export_message(void *arg, uint64_t seq, wkim_slice record)
+{
+    struct exporting *e = arg;
+    struct wk_record r;
+
+    if (wk_record_decode(&r, record) != WKIM_OK)
+        return WKIM_ECORRUPT;
+    if (r.timestamp_ms < e->opt.since_ms && e->log_due)
+        return WKIM_OK;
+    const struct wk_item item = {
+        .kind = WK_ITEM_MESSAGE, .channel_type = r.channel_type, .channel_id = r.channel_id,
+        .seq = seq, .message_id = r.message_id, .from_uid = r.from_uid, .flags = r.flags,
+        .setting = r.setting, .timestamp_ms = r.timestamp_ms, .expire_s = r.expire_s,
+        .client_seq = r.client_seq, .client_msg_no = r.client_msg_no, .topic = r.topic,
+        .stream_no = r.stream_no, .payload = r.payload
+    };
+    const int rc = e->log_due ? export_put(e, &e->log) : WKIM_OK;
+    e->log_due = false;
+    return rc == WKIM_OK ? export_put(e, &item) : rc;
+}
+
+/* Only if the channel has messages that readers see, or with `empty` only if it has none. */
+static int export_log(struct exporting *e, const struct wk_walked *k, bool empty)
+{
+    struct wk_row_channel row;
+    uint64_t last = 0;
+    int rc = export_channel_row(e, &k->channel, &row);
+
+    if (rc != WKIM_OK || (empty && row.last_seq_floor == 0))
+        return rc;
+    rc = wk_message_last_seq(e->store, e->slot, &k->channel, row.retained_from, &last);
+    e->log = export_item(WK_ITEM_LOG, k);
+    e->log.first_seq = row.retained_from;
+    e->log.last_seq = last > row.last_seq_floor ? last : row.last_seq_floor;
+    e->log_due = true;
+    if (rc == WKIM_ENOTFOUND)
+        return empty ? export_put(e, &e->log) : WKIM_OK;
+    return rc != WKIM_OK || empty ? rc
+                                  : wk_message_scan(e->store, e->slot, &k->channel,
+                                                    row.retained_from, last, false, export_message,
+                                                    e);
+}
+
+static int export_logs(struct exporting *e)
+{
+    struct wk_buf ids[2] = { WK_BUF_INIT, WK_BUF_INIT };
+    struct wk_walked k = { .which = 0 };
+    int rc = WKIM_OK;
+
+    for (size_t n = 0; rc == WKIM_OK; n++) {
+        const struct wk_channel_key before = k.channel;
+        rc = wk_message_channel_before(e->store, e->slot, n ? &before : NULL, &k.channel,
+                                       &ids[n % 2]);
+        if (rc == WKIM_OK)
+            rc = export_log(e, &k, false);
+    }
+    wk_buf_fini(&ids[0]);
+    wk_buf_fini(&ids[1]);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+/* ---- typed rows ------------------------------------------------------------------------------ */
+
+static int export_channel(void *arg, const struct wk_walked *k)
+{
+    struct exporting *e = arg;
+    struct wk_row_channel r;
+    int rc = export_channel_row(e, &k->channel, &r);
+    struct wk_item item = {
+        .kind = WK_ITEM_CHANNEL, .channel_type = k->channel.type, .channel_id = k->channel.id,
+        .ban = r.ban, .large = r.large, .disband = r.disband, .send_ban = r.send_ban,
+        .allow_stranger = r.allow_stranger, .implicit = !r.exists, .created_ms = r.created_ms,
+        .updated_ms = r.updated_ms, .conversations = r.conversations,
+        .members_version = r.members_version, .subscribers = r.n_subscribers,
+        .keep_set = r.keep.set, .keep_age_s = r.keep.age_s, .keep_messages = r.keep.messages,
+        .keep_bytes = r.keep.bytes
+    };
+
+    if (rc == WKIM_OK && (r.exists || r.ban || r.large || r.disband || r.send_ban ||
+                          r.allow_stranger || r.created_ms || r.updated_ms))
+        rc = export_put(e, &item);
+    item.kind = WK_ITEM_CHANNEL_STATE;
+    if (rc == WKIM_OK && (r.conversations || r.members_version || r.keep.set || r.n_subscribers ||
+                          r.n_allow || r.n_deny))
+        rc = export_put(e, &item);
+    return rc == WKIM_OK ? export_log(e, k, true) : rc;
+}
+
+static int export_member(void *arg, const struct wk_walked *k)
+{
+    struct exporting *e = arg;
+    struct wk_item item = export_item(WK_ITEM_MEMBER, k);
+    struct wk_row_member r = { 0 };
+    const int rc = wk_member_get(e->store, e->slot, &k->channel, k->which, k->uid, &r);
+
+    item.list = k->which;
+    item.member_id = r.id;
+    item.join_seq = r.join_seq;
+    item.created_ms = r.created_ms;
+    item.updated_ms = r.updated_ms;
+    return rc == WKIM_OK ? export_put(e, &item) : rc;
+}
+
+/* A user is who has a device. */
+static int export_device(void *arg, const struct wk_walked *k)
+{
+    struct exporting *e = arg;
+    struct wk_row_device r = { 0 };
+    int rc = wk_device_get(e->store, e->slot, k->uid, k->which, &r, &e->bytes);
+    struct wk_item item = { .kind = WK_ITEM_USER, .uid = k->uid, .device_flag = r.flag,
+                            .level = r.level, .token = r.token, .created_ms = r.created_ms,
+                            .updated_ms = r.updated_ms };
+
+    if (rc == WKIM_OK && !wk_slice_eq(k->uid, wk_buf_slice(&e->uid)))
+        rc = export_put(e, &item);
+    wk_buf_clear(&e->uid);
+    wk_buf_bytes(&e->uid, k->uid.p, k->uid.n);
+    item.kind = WK_ITEM_DEVICE;
+    return rc == WKIM_OK ? export_put(e, &item) : rc;
+}
+
+static int export_system_uid(void *arg, const struct wk_walked *k)
+{
+    const struct wk_item item = export_item(WK_ITEM_SYSTEM_UID, k);
+
+    return export_put(arg, &item);
+}
+
+static int export_conversation(void *arg, const struct wk_walked *k)
+{
+    struct exporting *e = arg;
+    struct wk_row_conversation r = { 0 };
+    const int rc = wk_conversation_get(e->store, e->slot, k->uid, &k->channel, &r);
+    const struct wk_item item = {
+        .kind = WK_ITEM_CONVERSATION, .uid = k->uid, .channel_type = k->channel.type,
+        .channel_id = k->channel.id, .command = r.kind, .hidden = r.deleted && !r.deleted_seq,
+        .shown = !r.deleted && r.deleted_seq, .activated = r.activated, .read_seq = r.read_seq,
+        .deleted_seq = r.deleted_seq, .join_seq = r.join_seq,
+        .unread_shift = (uint64_t)r.unread_shift, .created_ms = r.created_ms,
+        .updated_ms = r.updated_ms
+    };
+
+    return rc == WKIM_OK ? export_put(e, &item) : rc;
+}
+
+/* Where the message is exported, it makes this row by itself. */
+static int export_sent(void *arg, const struct wk_walked *k)
+{
+    struct exporting *e = arg;
+    struct wk_item item = export_item(WK_ITEM_SENT, k);
+    struct wk_row_channel row;
+    int rc = export_channel_row(e, &k->channel, &row);
+
+    if (rc == WKIM_OK)
+        rc = wk_sent_get(e->store, e->slot, &k->channel, k->uid, &item.seq);
+    wk_buf_clear(&e->bytes);
+    if (rc == WKIM_OK && item.seq < row.retained_from)
+        rc = WKIM_ENOTFOUND;
+    else if (rc == WKIM_OK && item.seq <= row.holed_to)
+        rc = wk_message_get(e->store, e->slot, &k->channel, item.seq, &e->bytes);
+    return rc == WKIM_ENOTFOUND ? export_put(e, &item) : rc;
+}
+
+/* ---- generic rows ---------------------------------------------------------------------------- */
+
+static int export_user_row(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct exporting *e = arg;
+    const struct wk_item item = { .kind = e->kind, .uid = key, .value = value };
+
+    return export_put(e, &item);
+}
+
+static int export_event_row(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct exporting *e = arg;
+    struct wk_cursor c = wk_cursor(key);
+    struct wk_walked k = { .which = 0 };
+
+    im_channel_key_decode(&c, &k.channel);
+    struct wk_item item = export_item(e->kind, &k);
+    item.key = wk_cursor_rest(&c);
+    item.value = value;
+    return c.bad ? WKIM_ECORRUPT : export_put(e, &item);
+}
+
+static int export_hole(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct exporting *e = arg;
+    struct wk_cursor c = wk_cursor(key);
+    struct wk_walked k = { .which = 0 };
+    struct wk_row_channel row = { 0 };
+    (void)value;
+
+    im_channel_key_decode(&c, &k.channel);
+    struct wk_item item = export_item(e->kind, &k);
+    item.seq = wk_cursor_u64(&c);
+    const int rc = c.bad ? WKIM_ECORRUPT : export_channel_row(e, &k.channel, &row);
+    return rc == WKIM_OK && item.seq >= row.retained_from ? export_put(e, &item) : rc;
+}
+
+static int export_binding(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct exporting *e = arg;
+    struct wk_cursor k = wk_cursor(key), v = wk_cursor(value);
+    struct wk_item item = { .kind = e->kind, .uid = wk_cursor_str16(&k) };
+    const uint8_t format = wk_cursor_u8(&v);
+
+    item.plugin_no = wk_cursor_rest(&k);
+    item.created_ms = item.updated_ms = wk_cursor_u64(&v);
+    return k.bad || v.bad || format != 1 ? WKIM_ECORRUPT : export_put(e, &item);
+}
+
+static int export_count_effect(void *arg, uint64_t id, wkim_slice body)
+{
+    (void)id;
+    (void)body;
+    ((struct exporting *)arg)->waiting++;
+    return WKIM_OK;
+}
+
+static int export_count_webhook(void *arg, wkim_slice key, wkim_slice value)
+{
+    (void)key;
+    return export_count_effect(arg, 0, value);
+}
+
+/* A table with data of users needs a row in one of these two lists. */
+static int export_rows(struct exporting *e)
+{
+    static const struct {
+        enum wk_table table;
+        int (*each)(void *arg, const struct wk_walked *key);
+    } typed[] = { { WK_TABLE_DEVICE, export_device }, { WK_TABLE_SYSTEM_UID, export_system_uid },
+                  { WK_TABLE_MEMBER, export_member }, { WK_TABLE_CHANNEL, export_channel },
+                  { WK_TABLE_SENT, export_sent }, { WK_TABLE_CONVERSATION, export_conversation } };
+    static const struct {
+        uint8_t table, kind;
+        int (*each)(void *arg, wkim_slice key, wkim_slice value);
+    } generic[] = { { IM_TABLE_HOLE, WK_ITEM_DELETED, export_hole },
+                    { IM_TABLE_LANE, WK_ITEM_EVENT_STATE, export_event_row },
+                    { IM_TABLE_CHUNK, WK_ITEM_EVENT_DELTA, export_event_row },
+                    { IM_TABLE_HANDED, WK_ITEM_COMMANDS_HANDED, export_user_row },
+                    { IM_TABLE_LEFT, WK_ITEM_CONVERSATIONS_LEFT, export_user_row },
+                    { IM_TABLE_PLUGIN, WK_ITEM_PLUGIN_USER, export_binding },
+                    { IM_TABLE_NOTIFY, 0, export_count_webhook },
+                    { IM_TABLE_OFFLINE, 0, export_count_webhook },
+                    { IM_TABLE_STATUS, 0, export_count_webhook } };
+    const wkim_slice all = wk_slice(NULL, 0);
+    int rc = wk_outbox_scan(e->store, e->slot, 0, export_count_effect, e);
+
+    for (size_t i = 0; rc == WKIM_OK && i < N(typed); i++)
+        rc = wk_store_walk(e->store, e->slot, typed[i].table, typed[i].each, e);
+    for (size_t i = 0; rc == WKIM_OK && i < N(generic); i++) {
+        e->kind = generic[i].kind;
+        rc = wk_row_scan(e->store, e->slot, generic[i].table, all, all, generic[i].each, e);
+    }
+    for (uint8_t table = IM_TABLE_PENDING; rc == WKIM_OK && table < UINT8_MAX; table++)
+        rc = wk_row_scan(e->store, e->slot, table, all, all, export_count_webhook, e);
+    return rc;
+}
+
+/* ---- the call -------------------------------------------------------------------------------- */
+
+/* All messages come first: an import then knows which histories conflict before it meets the
+ * positions in them. */
+static int export_slots(struct exporting *e, const struct wk_data_rows *d)
+{
+    const uint32_t steps = d->slots * (e->opt.since_ms ? 1 : 2);
+    int rc = WKIM_OK;
+
+    e->store = d->store;
+    for (uint32_t i = 0; rc == WKIM_OK && i < steps; i++) {
+        e->slot = i % d->slots;
+        if (d->here[e->slot])
+            rc = i < d->slots ? export_logs(e) : export_rows(e);
+        e->counts.permille = i + 1 < d->slots ? (i + 1) * 1000ull / d->slots : 1000;
+    }
+    if (rc != WKIM_OK && !e->err->code)
+        wk_fail(e->err, rc, "slot %u: %s; see \"check-data\"", e->slot, wkim_strerror(rc));
+    return rc;
+}
+
+static int export_all(void *user, const struct wk_data_rows *d)
+{
+    struct exporting *e = user;
+    const struct wk_bundle_source source = { .scope = e->counts.left_out ? WK_BUNDLE_NODE
+                                                      : e->opt.since_ms  ? WK_BUNDLE_DELTA
+                                                                         : WK_BUNDLE_FULL,
+                                             .version = wkim_version(),
+                                             .created_ms = wk_wall_ms(),
+                                             .slot_count = d->slots };
+    char text[200];
+    int rc = e->opt.dir ? wk_bundle_create(&e->writer, e->opt.dir, FILE_BYTES, e->err) : WKIM_OK;
+
+    if (rc == WKIM_OK)
+        rc = export_slots(e, d);
+    if (rc == WKIM_OK && e->records == 0 && source.scope == WK_BUNDLE_FULL)
+        rc = wk_fail(e->err, WKIM_ENOTFOUND, "%.150s has no users, channels or messages: is it the "
+                     "right folder?", e->opt.data_dir);
+    if (rc == WKIM_OK && e->waiting) {
+        snprintf(text, sizeof(text), "%llu webhooks or changes of conversations are under way: run "
+                 "the node without clients until they are done", (unsigned long long)e->waiting);
+        export_tell(e, text);
+    }
+    if (rc == WKIM_OK && e->writer)
+        rc = wk_bundle_finish(e->writer, &source, &e->counts.bytes, e->err);
+    wk_bundle_writer_free(e->writer);
+    wk_buf_fini(&e->bytes);
+    wk_buf_fini(&e->uid);
+    return rc;
+}
+
+int wkim_export_bundle(const wkim_export_options *opt, wkim_import_counts *out)
+{
+    struct exporting e = { .counts.size = sizeof(e.counts) };
+    int rc = WK_SIZED_IN(&e.opt, opt, "wkim_export_options");
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (!e.opt.data_dir)
+        return wk_refuse(WKIM_EINVAL, "data_dir is NULL");
+    if (e.opt.since_import && !wk_mark_read(e.opt.data_dir, WK_MARK_MOVED_IN, &e.opt.since_ms))
+        return wk_refuse(WKIM_ENOTFOUND, "no import of version 2 has finished in %.150s: name a "
+                         "time instead", e.opt.data_dir);
+    e.err = wk_error_begin();
+    rc = (int)wk_error_end(wk_data_read(e.opt.data_dir, export_tell, export_all, &e, e.err));
+    const int filled = out ? WK_SIZED_OUT(out, &e.counts, "wkim_import_counts") : WKIM_OK;
+    return rc == WKIM_OK ? filled : rc;
+}

@@ -1,0 +1,170 @@
+/* What the node has in the place of a record.  It is alone, so its store has every slot. */
+#include "node/api/import.h"
+#include "store/walk.h"
+
+uint32_t import_slot(const struct wkim_node *n, const struct wk_item *item)
+{
+    if (!n || item->kind == WK_ITEM_SYSTEM_UID)
+        return 0;
+    if (wk_item_has_uid(item->kind) && item->kind != WK_ITEM_MEMBER && item->kind != WK_ITEM_SENT)
+        return wk_cluster_slot_of(n->cluster, item->uid);
+    return im_channel_slot(n->cluster, item->channel_type, item->channel_id);
+}
+
+void import_event_key(struct wk_buf *out, const struct wk_item *item)
+{
+    im_channel_key_encode(out, item->channel_type, item->channel_id);
+    wk_buf_bytes(out, item->key.p, item->key.n);
+}
+
+static int compare_found(void *arg, const struct wk_walked *key)
+{
+    (void)arg;
+    (void)key;
+    return 1;
+}
+
+int import_has_data(const struct wkim_node *n)
+{
+    static const enum wk_table tables[] = { WK_TABLE_CHANNEL, WK_TABLE_DEVICE, WK_TABLE_SYSTEM_UID,
+                                            WK_TABLE_CONVERSATION };
+    struct wk_buf id = WK_BUF_INIT;
+    struct wk_channel_key key;
+    int rc = 0;
+
+    for (uint32_t slot = 0; rc == 0 && slot < wk_cluster_slot_count(n->cluster); slot++) {
+        rc = wk_message_channel_before(n->store, slot, NULL, &key, &id);
+        rc = rc == WKIM_OK ? 1 : rc == WKIM_ENOTFOUND ? 0 : rc;
+        for (size_t i = 0; rc == 0 && i < sizeof(tables) / sizeof(tables[0]); i++)
+            rc = wk_store_walk(n->store, slot, tables[i], compare_found, NULL);
+    }
+    wk_buf_fini(&id);
+    return rc;
+}
+
+int import_stored_last(const struct wkim_node *n, const struct wk_item *item, uint64_t *last)
+{
+    const struct wk_channel_key key = { item->channel_type, item->channel_id };
+    const uint32_t slot = im_channel_slot(n->cluster, key.type, key.id);
+    struct wk_row_channel row = { 0 };
+    uint64_t seq = 0;
+    int rc = wk_channel_get(n->store, slot, &key, &row);
+
+    if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
+        rc = wk_message_last_seq(n->store, slot, &key, row.last_seq_floor + 1, &seq);
+    *last = rc == WKIM_OK ? seq : row.last_seq_floor;
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+/* ---- one function for each kind: it sets `same`, and returns what the store said ------------- */
+
+struct place {
+    struct wk_store *store;
+    uint32_t slot;
+    struct wk_channel_key key;
+    struct wk_buf bytes;
+    bool same;
+};
+
+static int compare_message(struct place *p, const struct wk_item *item)
+{
+    struct wk_record r;
+    const int rc = wk_message_get(p->store, p->slot, &p->key, item->seq, &p->bytes);
+
+    p->same = rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&p->bytes)) == WKIM_OK &&
+              r.message_id == item->message_id && wk_slice_eq(r.payload, item->payload);
+    return rc;
+}
+
+static int compare_device(struct place *p, const struct wk_item *item)
+{
+    struct wk_row_device r;
+    const int rc = wk_device_get(p->store, p->slot, item->uid, (uint8_t)item->device_flag, &r,
+                                 &p->bytes);
+
+    p->same = rc == WKIM_OK && r.level == item->level && wk_slice_eq(r.token, item->token);
+    return rc;
+}
+
+static int compare_channel(struct place *p, const struct wk_item *item)
+{
+    struct wk_row_channel r = { 0 };
+    const int rc = wk_channel_get(p->store, p->slot, &p->key, &r);
+    const bool set = r.exists || r.ban || r.large || r.disband || r.send_ban || r.allow_stranger;
+
+    p->same = !set || (r.ban == item->ban && r.large == item->large && r.disband == item->disband &&
+                       r.send_ban == item->send_ban && r.allow_stranger == item->allow_stranger);
+    return rc;
+}
+
+static int compare_limits(struct place *p, const struct wk_item *item)
+{
+    struct wk_row_channel r = { 0 };
+    const int rc = wk_channel_get(p->store, p->slot, &p->key, &r);
+
+    p->same = !r.keep.set || !item->keep_set ||
+              (r.keep.set == item->keep_set && r.keep.age_s == item->keep_age_s &&
+               r.keep.messages == item->keep_messages && r.keep.bytes == item->keep_bytes);
+    return rc;
+}
+
+static int compare_conversation(struct place *p, const struct wk_item *item)
+{
+    struct wk_row_conversation r = { 0 };
+    const int rc = wk_conversation_get(p->store, p->slot, item->uid, &p->key, &r);
+
+    p->same = (r.read_seq == item->read_seq || item->read_seq > INT64_MAX) &&
+              (r.deleted_seq == item->deleted_seq || item->deleted_seq > INT64_MAX);
+    return rc;
+}
+
+/* A lower number is no conflict: it is that of the sender's last message that is still there. */
+static int compare_sent(struct place *p, const struct wk_item *item)
+{
+    uint64_t seq = 0;
+    const int rc = wk_sent_get(p->store, p->slot, &p->key, item->uid, &seq);
+
+    p->same = seq <= item->seq;
+    return rc;
+}
+
+static int compare_row(struct place *p, const struct wk_item *item)
+{
+    const uint8_t table = item->kind == WK_ITEM_EVENT_STATE       ? IM_TABLE_LANE
+                          : item->kind == WK_ITEM_EVENT_DELTA     ? IM_TABLE_CHUNK
+                          : item->kind == WK_ITEM_COMMANDS_HANDED ? IM_TABLE_HANDED
+                                                                  : IM_TABLE_LEFT;
+    struct wk_buf event = WK_BUF_INIT;
+
+    import_event_key(&event, item);
+    const wkim_slice key = item->uid.n ? item->uid : wk_buf_slice(&event);
+    const int rc = event.oom ? WKIM_ENOMEM : wk_row_get(p->store, p->slot, table, key, &p->bytes);
+    p->same = wk_slice_eq(wk_buf_slice(&p->bytes), item->value);
+    wk_buf_fini(&event);
+    return rc;
+}
+
+int import_compare(const struct wkim_node *n, const struct wk_item *item)
+{
+    static int (*const kinds[WK_ITEM_KINDS])(struct place *p, const struct wk_item *item) = {
+        [WK_ITEM_DEVICE] = compare_device,
+        [WK_ITEM_CHANNEL] = compare_channel,
+        [WK_ITEM_MESSAGE] = compare_message,
+        [WK_ITEM_CONVERSATION] = compare_conversation,
+        [WK_ITEM_CHANNEL_STATE] = compare_limits,
+        [WK_ITEM_DELETED] = compare_message,
+        [WK_ITEM_SENT] = compare_sent,
+        [WK_ITEM_EVENT_STATE] = compare_row,
+        [WK_ITEM_EVENT_DELTA] = compare_row,
+        [WK_ITEM_COMMANDS_HANDED] = compare_row,
+        [WK_ITEM_CONVERSATIONS_LEFT] = compare_row,
+    };
+    struct place p = { .store = n->store, .slot = import_slot(n, item),
+                       .key = { item->channel_type, item->channel_id } };
+    const int rc = kinds[item->kind] ? kinds[item->kind](&p, item) : WKIM_ENOTFOUND;
+
+    wk_buf_fini(&p.bytes);
+    if (rc != WKIM_OK)
+        return rc == WKIM_ENOTFOUND ? IMPORT_ABSENT : rc;
+    return p.same ? IMPORT_SAME : IMPORT_OTHER;
+}

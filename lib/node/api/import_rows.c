@@ -1,0 +1,411 @@
+/* Records -> rows of the slots, and which records are left out. */
+#include "node/api/import.h"
+#include <wkim/channel.h>
+#include "base/hash.h"
+#include "base/limits.h"
+#include "im/answer.h"
+
+#define ROW_BYTES_MAX (WK_WAL_RECORD_BYTES_MAX / 2)
+#define K(kind) (1u << WK_ITEM_##kind)
+#define WITH_VALUE (K(EVENT_STATE) | K(EVENT_DELTA) | K(COMMANDS_HANDED) | K(CONVERSATIONS_LEFT))
+/* They make sense only with the messages that they came with. */
+#define OF_HISTORY \
+    (K(MESSAGE) | K(CONVERSATION) | K(EVENT) | K(CHANNEL_STATE) | K(DELETED) | K(SENT) | \
+     K(EVENT_STATE) | K(EVENT_DELTA))
+
+/* ---- what is left out ------------------------------------------------------------------------ */
+
+static int import_report(struct importing *i, const struct wk_item *item, const char *why)
+{
+    struct wk_item shown = *item;
+
+    shown.token = wk_slice(NULL, 0); /* reports end up in terminals and logs */
+    if (!i->opt->left_out)
+        return WKIM_OK;
+    wk_buf_clear(&i->text);
+    wk_item_encode(&i->text, &shown);
+    wk_buf_u8(&i->text, 0);
+    if (i->text.oom)
+        return WKIM_ENOMEM;
+    i->opt->left_out(i->opt->user, why, (const char *)i->text.p);
+    return WKIM_OK;
+}
+
+static int import_leave_out(struct importing *i, const struct wk_item *item, const char *why)
+{
+    i->counts.left_out++;
+    return import_report(i, item, why);
+}
+
+static uint64_t import_hash(const struct wk_item *item)
+{
+    return wk_hash64(item->channel_id.p, item->channel_id.n, item->channel_type);
+}
+
+static bool import_is_forked(const struct importing *i, const struct wk_item *item)
+{
+    return i->forked.count && import_seen_last(&i->forked, import_hash(item));
+}
+
+const char *import_judge(const struct wk_item *item)
+{
+    wkim_channel_id id;
+
+    if (item->nameless)
+        return "nothing in the old data tells which channel this is";
+    wkim_channel_id_read(&id, item->channel_type, item->channel_id);
+    if (!wk_channel_id_fits(&id))
+        return "the id of the channel is too long";
+    if (item->uid.n > WK_UID_BYTES_MAX || item->from_uid.n > WK_UID_BYTES_MAX)
+        return "the uid is too long";
+    if (item->uid.n == 0 && wk_item_has_uid(item->kind))
+        return "it belongs to nobody: the uid is empty";
+    if (item->device_flag > UINT8_MAX)
+        return "there is no such device flag";
+    if (item->kind == WK_ITEM_MEMBER && item->list == 0)
+        return "it names no list";
+    if (item->token.n + item->value.n + item->document.n > WK_WAL_RECORD_BYTES_MAX / 4 * 3)
+        return "it is too long";
+    /* Type and length stand in front of the id, the number of a delta behind the key of a state. */
+    const size_t key_n = (item->channel_id.n < 128 ? 2 : 3) + item->channel_id.n + item->key.n +
+                         (item->kind == WK_ITEM_EVENT_STATE ? 8 : 0);
+    if (WITH_VALUE & 1u << item->kind && (item->value.n == 0 || key_n > WK_ROW_KEY_BYTES_MAX))
+        return "its value is empty or its key too long";
+    if (item->kind != WK_ITEM_MESSAGE)
+        return NULL;
+    if (item->client_msg_no.n > UINT16_MAX || item->topic.n > UINT16_MAX ||
+        item->stream_no.n > UINT16_MAX)
+        return "client_msg_no, stream_no or topic is too long";
+    return item->payload.n > ROW_BYTES_MAX - 4 * UINT16_MAX ? "the payload is too long" : NULL;
+}
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+static int import_put(struct importing *i, const struct wk_item *item, enum im_import what)
+{
+    return i->row.oom ? WKIM_ENOMEM
+                      : import_lane_put(&i->lanes, import_slot(i->node, item), what,
+                                        wk_buf_slice(&i->row));
+}
+
+static void import_times(struct importing *i, const struct wk_item *item)
+{
+    wk_buf_u64(&i->row, item->created_ms);
+    wk_buf_u64(&i->row, item->updated_ms);
+}
+
+static int import_device(struct importing *i, const struct wk_item *item)
+{
+    wk_buf_str(&i->row, item->uid);
+    wk_buf_u8(&i->row, (uint8_t)item->device_flag);
+    wk_buf_u8(&i->row, item->level);
+    wk_buf_str(&i->row, item->token);
+    import_times(i, item);
+    return import_put(i, item, IM_IMPORT_DEVICE);
+}
+
+static int import_channel(struct importing *i, const struct wk_item *item)
+{
+    im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
+    wk_buf_u64(&i->row, (item->ban ? WKIM_CHANNEL_FLAG_BAN : 0u) |
+                            (item->disband ? WKIM_CHANNEL_FLAG_DISBAND : 0u) |
+                            (item->send_ban ? WKIM_CHANNEL_FLAG_SEND_BAN : 0u) |
+                            (item->large ? WKIM_CHANNEL_FLAG_LARGE : 0u) |
+                            (item->allow_stranger ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u));
+    import_times(i, item);
+    return import_put(i, item, item->implicit ? IM_IMPORT_FLAGS : IM_IMPORT_CHANNEL);
+}
+
+static int import_member(struct importing *i, const struct wk_item *item)
+{
+    im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
+    wk_buf_u8(&i->row, item->list);
+    wk_buf_str(&i->row, item->uid);
+    import_times(i, item);
+    wk_buf_u64(&i->row, item->join_seq);
+    if (!item->member_id && item->list != WK_LIST_SOURCE)
+        return import_put(i, item, IM_IMPORT_MEMBER);
+    wk_buf_u64(&i->row, item->member_id);
+    return import_put(i, item, IM_IMPORT_MEMBER_ID);
+}
+
+/* The node has given out the number of this message. */
+static int import_message_again(struct importing *i, const struct wk_item *item, bool expired)
+{
+    const int stored = import_compare(i->node, item);
+
+    i->counts.present += stored == IMPORT_SAME;
+    i->counts.expired += stored == IMPORT_ABSENT && expired;
+    if (stored == IMPORT_ABSENT && !expired)
+        return import_leave_out(i, item, "conflict: its number is deleted or skipped here");
+    if (stored != IMPORT_OTHER)
+        return stored < 0 ? stored : WKIM_OK;
+    const int rc = import_seen_put(&i->forked, import_hash(item), 1);
+    return rc != WKIM_OK ? rc
+                         : import_leave_out(i, item, "conflict: another message has its number");
+}
+
+static int import_message(struct importing *i, const struct wk_item *item)
+{
+    const struct wk_record r = { .flags = item->flags,
+                                 .setting = item->setting,
+                                 .channel_type = item->channel_type,
+                                 .message_id = item->message_id,
+                                 .message_seq = item->seq,
+                                 .timestamp_ms = item->timestamp_ms,
+                                 .expire_s = item->expire_s,
+                                 .client_seq = item->client_seq,
+                                 .stream_no = item->stream_no,
+                                 .channel_id = item->channel_id,
+                                 .from_uid = item->from_uid,
+                                 .client_msg_no = item->client_msg_no,
+                                 .topic = item->topic,
+                                 .payload = item->payload };
+
+    if (item->seq <= i->log_have && i->node)
+        return import_message_again(i, item, im_expired(&r, i->now_ms));
+    /* Those of a bundle are deleted here as they would have been there, events included. */
+    if (!i->bundles && im_expired(&r, i->now_ms)) {
+        i->counts.expired++;
+        return WKIM_OK;
+    }
+    wk_record_encode(&i->row, &r);
+    return import_put(i, item, IM_IMPORT_MESSAGE);
+}
+
+static int import_range(struct importing *i, const struct wk_item *log, uint64_t last,
+                        uint64_t first)
+{
+    wk_buf_clear(&i->row);
+    im_channel_key_encode(&i->row, log->channel_type, log->channel_id);
+    wk_buf_u64(&i->row, last);
+    wk_buf_u64(&i->row, first);
+    return import_put(i, log, i->bundles ? IM_IMPORT_RANGE : IM_IMPORT_LOG);
+}
+
+/* Numbers up to the last one stay taken, whatever became of their messages. */
+int import_end_log(struct importing *i)
+{
+    const struct wk_item log = { .kind = WK_ITEM_LOG, .channel_type = i->log_type,
+                                 .channel_id = wk_buf_slice(&i->log_id) };
+
+    if (!i->in_log)
+        return WKIM_OK;
+    i->in_log = false;
+    return import_is_forked(i, &log) ? WKIM_OK : import_range(i, &log, i->log_last, 0);
+}
+
+/* A bundle that somebody has put together may have a log twice. */
+static int import_note_log(struct importing *i, const struct wk_item *item)
+{
+    if (!import_seen_last(&i->seen, import_hash(item)))
+        return import_seen_put(&i->seen, import_hash(item), 1);
+    i->fresh = false;
+    return import_lanes_flush(&i->lanes);
+}
+
+static int import_log(struct importing *i, const struct wk_item *item)
+{
+    int rc = i->bundles ? import_note_log(i, item) : WKIM_OK;
+
+    i->in_log = true;
+    i->log_type = item->channel_type;
+    i->log_last = item->last_seq;
+    i->log_have = 0;
+    wk_buf_clear(&i->log_id);
+    wk_buf_bytes(&i->log_id, item->channel_id.p, item->channel_id.n);
+    if (rc == WKIM_OK && i->node && !i->fresh)
+        rc = import_stored_last(i->node, item, &i->log_have);
+    /* A floor would hide the messages that the node has. */
+    if (rc == WKIM_OK && item->first_seq > 1 && i->log_have == 0)
+        rc = import_range(i, item, item->first_seq - 1, item->first_seq);
+    return i->log_id.oom ? WKIM_ENOMEM : rc;
+}
+
+/* Version 2 notes as read to 2^64 - 1 what was never written to. */
+static int import_cut_position(struct importing *i, const struct wk_item *item, uint64_t *seq)
+{
+    if (*seq <= INT64_MAX)
+        return WKIM_OK;
+    *seq = 0;
+    int rc = i->node ? import_lanes_flush(&i->lanes) : WKIM_OK;
+    if (rc == WKIM_OK && i->node)
+        rc = import_stored_last(i->node, item, seq);
+    return rc;
+}
+
+static int import_conversation(struct importing *i, const struct wk_item *item)
+{
+    uint64_t read = item->read_seq, deleted = item->deleted_seq;
+
+    int rc = import_cut_position(i, item, &read);
+    if (rc == WKIM_OK)
+        rc = import_cut_position(i, item, &deleted);
+    if (rc != WKIM_OK)
+        return rc;
+    wk_buf_str(&i->row, item->uid);
+    im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
+    wk_buf_u8(&i->row, item->command);
+    const bool hidden = item->hidden || (deleted > 0 && !item->shown);
+    wk_buf_u8(&i->row, (uint8_t)((hidden ? 1 : 0) | (item->activated ? 2 : 0)));
+    wk_buf_u64(&i->row, read);
+    wk_buf_u64(&i->row, deleted);
+    wk_buf_u64(&i->row, item->join_seq);
+    wk_buf_u64(&i->row, item->unread_shift);
+    import_times(i, item);
+    return import_put(i, item, IM_IMPORT_CONVERSATION);
+}
+
+static int import_system_uid(struct importing *i, const struct wk_item *item)
+{
+    wk_buf_u8(&i->row, 1);
+    wk_buf_str(&i->row, item->uid);
+    return i->row.oom ? WKIM_ENOMEM
+                      : import_lane_send(&i->lanes, 0, IM_SYSTEM_CHANGE, wk_buf_slice(&i->row));
+}
+
+static int import_plugin_user(struct importing *i, const struct wk_item *item)
+{
+    if (item->plugin_no.n > WK_PLUGIN_NO_BYTES_MAX)
+        return import_leave_out(i, item, "the name of the plugin is too long");
+    wk_buf_str(&i->row, item->uid);
+    wk_buf_u8(&i->row, IM_PLUGIN_ADD);
+    wk_buf_str(&i->row, item->plugin_no);
+    wk_buf_u64(&i->row, item->created_ms);
+    return i->row.oom ? WKIM_ENOMEM
+                      : import_lane_send(&i->lanes, import_slot(i->node, item),
+                                         IM_PLUGIN_BIND, wk_buf_slice(&i->row));
+}
+
+static int import_event(struct importing *i, const struct wk_item *item)
+{
+    const int rc = import_event_encode(&i->row, item);
+    if (rc == WKIM_EPROTO)
+        return import_leave_out(i, item, "the event makes no sense");
+    return rc != WKIM_OK ? rc : import_put(i, item, IM_IMPORT_EVENT);
+}
+
+static int import_user(struct importing *i, const struct wk_item *item)
+{
+    (void)i;
+    (void)item; /* who has no device and no conversation leaves no trace here */
+    return WKIM_OK;
+}
+
+static int import_orphan(struct importing *i, const struct wk_item *item)
+{
+    return import_leave_out(i, item, "another message has its place: the node that had this one "
+                                     "was cut off from the others");
+}
+
+static int import_plugin(struct importing *i, const struct wk_item *item)
+{
+    return import_leave_out(i, item, "plugins are configured anew");
+}
+
+static int import_state(struct importing *i, const struct wk_item *item)
+{
+    im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
+    wk_buf_u8(&i->row, item->conversations);
+    wk_buf_u8(&i->row, item->keep_set);
+    wk_buf_u64(&i->row, item->keep_age_s);
+    wk_buf_u64(&i->row, item->keep_messages);
+    wk_buf_u64(&i->row, item->keep_bytes);
+    wk_buf_u64(&i->row, item->members_version);
+    wk_buf_u64(&i->row, item->subscribers);
+    return import_put(i, item, IM_IMPORT_STATE);
+}
+
+static int import_number(struct importing *i, const struct wk_item *item)
+{
+    im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
+    if (item->kind == WK_ITEM_SENT)
+        wk_buf_str(&i->row, item->uid);
+    wk_buf_u64(&i->row, item->seq);
+    return import_put(i, item, item->kind == WK_ITEM_SENT ? IM_IMPORT_SENT : IM_IMPORT_HOLE);
+}
+
+static int import_event_row(struct importing *i, const struct wk_item *item)
+{
+    wk_buf_clear(&i->text);
+    import_event_key(&i->text, item);
+    wk_buf_str(&i->row, wk_buf_slice(&i->text));
+    wk_buf_str(&i->row, item->value);
+    i->row.oom |= i->text.oom;
+    if (item->kind == WK_ITEM_EVENT_DELTA)
+        return import_put(i, item, IM_IMPORT_CHUNKS);
+    wk_buf_u64(&i->row, 0); /* no deltas are deleted */
+    wk_buf_u64(&i->row, 0);
+    return import_put(i, item, IM_IMPORT_EVENT);
+}
+
+static int import_user_row(struct importing *i, const struct wk_item *item)
+{
+    wk_buf_str(&i->row, item->uid);
+    wk_buf_bytes(&i->row, item->value.p, item->value.n);
+    return import_put(i, item,
+                      item->kind == WK_ITEM_COMMANDS_HANDED ? IM_IMPORT_HANDED : IM_IMPORT_LEFT);
+}
+
+/* ---- any record ------------------------------------------------------------------------------ */
+
+void import_count(wkim_import_counts *c, uint8_t kind)
+{
+    switch (kind) {
+    case WK_ITEM_USER: c->users++; break;
+    case WK_ITEM_DEVICE: c->devices++; break;
+    case WK_ITEM_CHANNEL: c->channels++; break;
+    case WK_ITEM_MEMBER: c->members++; break;
+    case WK_ITEM_LOG: c->logs++; break;
+    case WK_ITEM_MESSAGE: c->messages++; break;
+    case WK_ITEM_CONVERSATION: c->conversations++; break;
+    case WK_ITEM_EVENT:
+    case WK_ITEM_EVENT_STATE: c->events++; break;
+    default: c->others++; break;
+    }
+}
+
+int import_item(struct importing *i, const struct wk_item *item)
+{
+    static int (*const kinds[WK_ITEM_KINDS])(struct importing *i, const struct wk_item *item) = {
+        [WK_ITEM_USER] = import_user,
+        [WK_ITEM_DEVICE] = import_device,
+        [WK_ITEM_CHANNEL] = import_channel,
+        [WK_ITEM_MEMBER] = import_member,
+        [WK_ITEM_LOG] = import_log,
+        [WK_ITEM_MESSAGE] = import_message,
+        [WK_ITEM_ORPHAN] = import_orphan,
+        [WK_ITEM_CONVERSATION] = import_conversation,
+        [WK_ITEM_SYSTEM_UID] = import_system_uid,
+        [WK_ITEM_PLUGIN] = import_plugin,
+        [WK_ITEM_PLUGIN_USER] = import_plugin_user,
+        [WK_ITEM_EVENT] = import_event,
+        [WK_ITEM_CHANNEL_STATE] = import_state,
+        [WK_ITEM_DELETED] = import_number,
+        [WK_ITEM_SENT] = import_number,
+        [WK_ITEM_EVENT_STATE] = import_event_row,
+        [WK_ITEM_EVENT_DELTA] = import_event_row,
+        [WK_ITEM_COMMANDS_HANDED] = import_user_row,
+        [WK_ITEM_CONVERSATIONS_LEFT] = import_user_row,
+    };
+    const char *why = import_judge(item);
+    int rc = item->kind == WK_ITEM_MESSAGE ? WKIM_OK : import_end_log(i);
+
+    import_count(&i->counts, item->kind);
+    if (!why && OF_HISTORY & 1u << item->kind && import_is_forked(i, item))
+        why = "conflict: its channel has another history here";
+    if (rc != WKIM_OK || why)
+        return rc != WKIM_OK ? rc : import_leave_out(i, item, why);
+    if (i->node && !i->fresh && item->kind != WK_ITEM_MESSAGE)
+        rc = import_compare(i->node, item);
+    if (rc == IMPORT_OTHER && item->kind == WK_ITEM_SENT) /* a later message of the sender */
+        return WKIM_OK;
+    if (rc > IMPORT_ABSENT && item->kind == WK_ITEM_DELETED)
+        return import_leave_out(i, item, "conflict: the message with this number stays here");
+    if (rc == IMPORT_OTHER) {
+        i->counts.replaced++;
+        rc = import_report(i, item, "conflict: it replaced other values");
+    }
+    wk_buf_clear(&i->row);
+    return rc < 0 ? rc : kinds[item->kind](i, item);
+}

@@ -1,0 +1,33 @@
+/* What import and export need of the data directory. */
+#ifndef WK_NODE_DATA_H
+#define WK_NODE_DATA_H
+#include <wkim/data.h>
+#include "node/node.h"
+
+/* ---- mark.c: files that hold one number ------------------------------------------------------ */
+#define WK_MARK_IMPORT "IMPORT"     /* an import is not finished; a hash of its sources' paths */
+#define WK_MARK_MOVED_IN "MOVED_IN" /* Unix ms at which the import of version 2 ended */
+bool wk_mark_read(const char *data_dir, const char *name, uint64_t *number); /* false: not there */
+/* Durable at the return.  number NULL: the file is deleted. */
+int wk_mark_write(const char *data_dir, const char *name, const uint64_t *number, wkim_error *err);
+/* WKIM_EDENIED while an import is not finished: half of the data would look like all of it. */
+int wk_mark_check_import(const char *data_dir, wkim_error *err);
+
+/* ---- node.c ---------------------------------------------------------------------------------- */
+int wk_node_start_for_import(struct wkim_node *n, wkim_error *err); /* also on half of the data */
+
+/* ---- cluster.c ------------------------------------------------------------------------------- */
+bool wk_node_has_peers(const struct wkim_node *n); /* by its configuration, or its cluster */
+
+/* ---- data.c ---------------------------------------------------------------------------------- */
+struct wk_data_rows {
+    struct wk_store *store; /* for gets and scans */
+    uint32_t slots;
+    const bool *here; /* by slot: the folder has a replica of it */
+};
+/* Calls read() while the folder is locked, and changes nothing.  Before that tell() gets a sentence
+ * for everything that the rows lack.  What read() returned, or as wkim_data_check. */
+int wk_data_read(const char *data_dir, wkim_data_fn tell,
+                 int (*read)(void *user, const struct wk_data_rows *rows), void *user,
+                 wkim_error *err);
+#endif

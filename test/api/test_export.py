@@ -1,0 +1,211 @@
+#!/usr/bin/env python3
+"""Bundles: what one node exports, another one answers.
+
+usage: python3 test/api/test_export.py [-v]
+"""
+import gzip
+import hashlib
+import json
+import pathlib
+import shutil
+import subprocess
+import tarfile
+import tempfile
+import unittest
+
+import server as srv
+import test_http_v2
+import test_import
+import test_kill_routes
+from test_kill_routes import Calls, b64
+
+
+def run(server, *words, code=0):
+    done = subprocess.run([srv.PROGRAM, *words, "--config", server.config], timeout=120 * srv.PATIENCE, text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+    assert done.returncode == code and not srv.REPORT.search(done.stdout), (words, done.returncode, done.stdout)
+    return done.stdout
+
+
+def export(server, *words, code=0):
+    out = pathlib.Path(tempfile.mkdtemp(dir=server.root))
+    assert server.stop() == 0
+    run(server, "export", "--out", out, *words, code=code)
+    return out
+
+
+def records(bundle):
+    return [json.loads(line) for f in sorted(bundle.glob("*.gz")) for line in gzip.decompress(f.read_bytes()).splitlines()]
+
+
+def same_records(a, b):
+    a, b = (sorted(map(json.dumps, records(x))) for x in (a, b))
+    assert a == b, sorted(set(a) ^ set(b))[:10]
+
+
+def write(folder, lines):
+    text = "".join(json.dumps(r) + "\n" for r in lines).encode()
+    folder.mkdir(exist_ok=True)
+    (folder / "all.jsonl").write_bytes(text)
+    (folder / "manifest.json").write_text(json.dumps({"format": "wkim-bundle", "version": 1, "scope": "full", "files": [
+        {"path": "all.jsonl", "rows": len(lines), "bytes": len(text), "sha256": hashlib.sha256(text).hexdigest()}]}))
+    return folder
+
+
+def move(server):
+    """Nothing but a bundle is left of its data."""
+    bundle = export(server)
+    shutil.rmtree(server.root / "data")
+    run(server, "import", bundle)
+    same_records(bundle, export(server))
+    return bundle
+
+
+class Moving(test_http_v2.Transcript):
+    def step(self, step, patient):
+        if step["step"] % 180 == 0 and not self.clients:
+            move(self.server)
+            self.server.start()
+        return super().step(step, patient)
+
+
+class Export(srv.Running, unittest.TestCase):
+    transcript = Moving
+
+    def test_the_recorded_calls_are_answered_across_moves(self):
+        test_http_v2.Recorded.play(self, "http-v2", test_http_v2.OPTIONS)
+
+    def test_what_any_route_stored_arrives_in_other_slots(self):
+        server = self.serve(test_kill_routes.OPTIONS)
+        calls, long = Calls(self, server), {"channel_id": "long", "channel_type": 2}
+        checks = [case("k%d" % i) for i, case in enumerate(calls.all().values())]
+        calls.group("long", "ann", "bob")
+        for seq in range(1, 130):               # 128 would complete a block of the index of client_msg_nos
+            calls.send("x", "long", client_msg_no="n%d" % seq, from_uid="ann" if seq == 128 else "boss",
+                       is_stream=int(seq == 129))
+        calls.ok("/message/delete", dict(long, message_seqs=[128]))
+        calls.ok("/message/event", dict(long, client_msg_no="n129", event_id="e", event_type="stream.delta",
+                                        payload={"kind": "text", "delta": "Hel"}))
+
+        def answers():
+            return [calls.ok("/messages", dict(long, login_uid="ann", client_msg_nos=["n5"]))["messages"][0],
+                    calls.conversation("ann", "long"), calls.conversation("bob", "long"), calls.history("long")]
+        before = answers()
+        server.options["cluster"]["slotCount"] = 5
+        server.write_config()
+        bundle = move(server)
+        self.assertEqual({r["t"] for r in records(bundle)}, set(
+            "user device channel member log message conversation system_uid plugin_user channel_state deleted sent "
+            "event_state event_delta commands_handed conversations_left".split()))
+        self.assertIn("were here already", run(server, "import", bundle, "--merge"))
+        same_records(bundle, export(server))
+        server.start()
+        self.assertEqual(answers(), before)
+        for check in checks:
+            check()
+
+    def chat(self, server, word, count):
+        calls = Calls(self, server)
+        calls.ok("/user/token", {"uid": "ann", "token": "secret-" + word})
+        calls.group("g", "ann")
+        for channel in ["g"] * count + [word]:
+            calls.send(word, channel)
+        return calls
+
+    def test_conflicts_are_reported_and_histories_not_mixed(self):
+        theirs, ours = self.serve(), self.serve()
+        self.chat(theirs, "theirs", 3)
+        calls, bundle = self.chat(ours, "ours", 1), export(theirs)
+        ours.stop()
+        self.assertIn("has data already", run(ours, "import", bundle, code=2))
+        self.assertNotIn("secret-", run(ours, "import", bundle, "--merge", code=1))
+        report = [json.loads(x) for x in (ours.root / "data" / "import-left-out.jsonl").read_text().splitlines()]
+        self.assertEqual([r["record"]["seq"] for r in report if r["record"]["t"] == "message"], [1, 2, 3])
+        self.assertEqual([r["record"]["t"] for r in report if "replaced" in r["why"]], ["device"])
+        self.assertIn("no bundle", run(ours, "import", ours.root, "--merge", code=2))     # and it still starts
+        ours.start()
+        self.assertEqual([m["payload"] for c in ("g", "theirs") for m in calls.history(c)], [b64("ours"), b64("theirs")])
+        self.assertEqual(calls.send("next", "g", wait=1)["message_seq"], 2)
+
+    def test_an_import_that_failed_goes_on(self):
+        server, g = self.serve(start=False), {"channel_id": "g", "channel_type": 2}
+        lines = [dict(g, t="log", last_seq=9)] + [dict(g, t="message", seq=n, message_id=str(n), payload=b64("x" * 100000))
+                                                  for n in range(1, 10)]
+        bundle = write(server.root / "bundle", lines + [7])
+        self.assertIn("line 11", run(server, "import", bundle, "--dry-run", code=2))
+        self.assertFalse((server.root / "data").exists())
+        run(server, "import", bundle, code=2)
+        self.assertIn("is not finished", run(server, code=78))
+        self.assertIn("is not finished", run(server, "export", "--dry-run", code=2))
+        self.assertIn("from other folders", run(server, "import", write(server.root / "other", []), code=2))
+        said = run(server, "import", write(bundle, lines + [{"t": "poem"}]), code=1)
+        self.assertRegex(said, "(?s)does not know its kind.*were here already")
+        self.assertEqual([r.get("seq", 0) for r in records(export(server))], list(range(10)))
+
+    def test_an_export_says_what_is_wrong_with_the_folder(self):
+        server = self.serve()
+        out = server.root / "out"
+        self.assertIn("stop it first", run(server, "export", "--out", out, code=2))
+        self.assertIn("no data directory", run(server, "export", "--out", out, "--data", server.root, code=2))
+        server.stop()
+        self.assertIn("has no users", run(server, "export", "--out", out, code=2))
+        self.assertFalse((out / "manifest.json").exists())
+        self.chat(server.start(), "lost", 1)
+        server.kill()
+        before = test_import.digest(server.root / "data")
+        self.assertIn("only in the log", run(server, "export", "--out", out, code=1))
+        self.assertIn("name an empty folder", run(server, "export", "--out", out, code=2))
+        self.assertEqual(test_import.digest(server.root / "data"), before)
+
+    def old_data(self, server):
+        with tarfile.open(test_import.RECORDED / "single.tar.gz") as archive:
+            archive.extractall(server.root)
+        return server.root / "single"
+
+    def test_the_way_back_has_the_messages_since_the_move(self):
+        server, again = self.serve(start=False), self.serve(start=False)
+        old = self.old_data(server)
+        before = test_import.digest(old)
+        run(server, "import", "--from-v2", old)
+        sent = Calls(self, server.start()).send("new", "team", from_uid="", wait=1)
+        since = export(server, "--since", "import")
+        self.assertEqual([(r["seq"], r["payload"]) for r in records(since) if r["t"] != "log"],
+                         [(sent["message_seq"], b64("new"))])
+        self.assertEqual(test_import.digest(old), before)
+        run(again, "import", "--from-v2", old)
+        run(again, "import", since, "--merge")
+        same_records(export(server), export(again))
+
+    def member(self, number, **more):
+        server = self.serve({"cluster": {"nodeId": number, "joinToken": "secret", "slotCount": 4,
+                                         "slotReplicaCount": 1, **more}}, start=False)
+        server.options["cluster"]["serverAddr"] = "127.0.0.1:%d" % server.ports["cluster"]
+        server.write_config()
+        return server
+
+    def test_others_join_after_an_import_and_each_exports_its_slots(self):
+        first = self.member(1)
+        second = self.member(2, seed=[first.options["cluster"]["serverAddr"]])
+        old = self.old_data(first)
+        self.assertIn("let the others join", run(second, "import", "--from-v2", old, code=2))
+        run(first, "import", "--from-v2", old)
+        whole = export(first)
+        history = Calls(self, first.start(60)).history("team")
+        second.start(60)
+        srv.eventually(lambda: self.assertEqual(
+            [n.get("slot_count") for n in first.call("GET", "/cluster/nodes")[1]["data"]], [2, 2]), 120)
+        srv.eventually(lambda: run(first, "status"), 120)
+        srv.eventually(lambda: self.assertEqual(Calls(self, second).history("team"), history))
+        part = export(second, code=1)
+        self.assertEqual(run(second, "export", "--dry-run", code=1).count("is not on this node"), 2)
+        first.stop()                            # it may still have the slots that it gave away
+        subprocess.run([srv.PROGRAM, "export", "--config", first.config, "--out", first.root / "part"],
+                       capture_output=True, check=False)
+        self.assertIn("one of several", run(first, "import", whole, "--merge", code=2))
+        alone = self.serve(start=False)
+        self.assertIn("only a part", run(alone, "import", part, first.root / "part", code=1))
+        same_records(whole, export(alone))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=1)

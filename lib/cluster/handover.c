@@ -35,7 +35,8 @@ static bool handover_any_voter_stays(const struct wk_slot *s)
     return false;
 }
 
-/* The voter on the node, or, with node 0, the one that has most of the log.  0: none answers. */
+/* The voter on the node, or, with node 0, the one that has most of the log.  0: none answers.
+ * One that is still probed may have started anew, and obeys no leader that it has not heard. */
 static uint64_t handover_find(const struct wk_slot *s, uint16_t node)
 {
     struct wk_raft_status st;
@@ -44,6 +45,7 @@ static uint64_t handover_find(const struct wk_slot *s, uint16_t node)
     wk_raft_status(s->raft, &st);
     for (uint8_t i = 0; i < st.n_peers; i++) {
         if (st.peers[i].id == st.id || st.peers[i].learner || !st.peers[i].recent_active ||
+            st.peers[i].state != WK_RAFT_REPLICATE ||
             (node && wk_member_node(st.peers[i].id) != node) ||
             !handover_node_stays(s, st.peers[i].id) || (found && st.peers[i].match <= match))
             continue;

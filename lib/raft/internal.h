@@ -23,7 +23,6 @@ struct wk_raft;
 int wk_raft_guarded(struct wk_raft *r, int (*call)(struct wk_raft *, const void *, void *),
                     const void *in, void *out);
 
-enum { WK_RAFT_PROBE, WK_RAFT_REPLICATE, WK_RAFT_SNAPSHOT_STATE };
 enum wk_raft_vote { WK_RAFT_VOTE_PENDING, WK_RAFT_VOTE_WON, WK_RAFT_VOTE_LOST };
 
 /* ---- quorum.c: arithmetic over voters, no state ---- */

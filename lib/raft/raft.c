@@ -254,9 +254,8 @@ static void raft_dispatch(struct wk_raft *r, const struct wk_raft_msg *m)
         if (raft_leader_heard(r, m))
             wk_raft_snapshot_receive(r, m);
         return;
-    case WK_RAFT_MSG_TIMEOUT_NOW: /* one that has just started knows no leader yet */
-        if (r->role == WK_RAFT_FOLLOWER && (!r->leader || r->leader == m->from) &&
-            wk_raft_promotable(r))
+    case WK_RAFT_MSG_TIMEOUT_NOW:
+        if (r->role == WK_RAFT_FOLLOWER && r->leader == m->from && wk_raft_promotable(r))
             wk_raft_campaign(r, true);
         return;
     case WK_RAFT_MSG_READ_INDEX_RESP:

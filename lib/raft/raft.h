@@ -229,6 +229,8 @@ const char *wk_raft_fault(const struct wk_raft *r); /* NULL: healthy */
  * 1. */
 uint64_t wk_raft_last_index(const struct wk_raft *r);
 
+enum wk_raft_peer_state { WK_RAFT_PROBE, WK_RAFT_REPLICATE, WK_RAFT_SNAPSHOT_STATE };
+
 struct wk_raft_status {
     uint64_t id, term, vote, leader, commit, applied, first_index, last_index, durable_index;
     uint8_t role;
@@ -237,7 +239,7 @@ struct wk_raft_status {
     struct wk_raft_conf conf;
     struct {
         uint64_t id, match, next;
-        uint8_t state; /* 0 probe, 1 replicate, 2 snapshot */
+        uint8_t state; /* enum wk_raft_peer_state */
         bool recent_active, learner;
         uint32_t inflight;
     } peers[WK_RAFT_PEERS_MAX];

@@ -147,7 +147,7 @@ static void ask_send(struct question *q, struct node *n)
     if (m->sends == 0) /* what was refused never happened */
         m->floor = book_floor(w->book, m->channel);
     if (m->tries == 0) {
-        m->route = (uint64_t)n->life << 32 | n->id << 1 | m->number % 2;
+        m->route = (uint64_t)n->life << 32 | (uint64_t)n->id << 1 | m->number % 2;
         m->order = ++w->orders;
     }
     m->sends++;

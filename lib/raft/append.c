@@ -109,6 +109,14 @@ static bool append_committed_differs(const struct wk_raft *r, const struct wk_ra
     return false;
 }
 
+/* The leader contradicts what is committed.  A pre-vote may have told of a commit in a later term
+ * than this node is in: then the leader is only deposed, and its message counts as lost. */
+static void append_contradicts(struct wk_raft *r, const char *how)
+{
+    if (r->term >= r->learned_term)
+        wk_raft_fault_set(r, how);
+}
+
 void wk_raft_append_receive(struct wk_raft *r, const struct wk_raft_msg *m)
 {
     WK_RAFT_HOLDS(r->role == WK_RAFT_FOLLOWER && m->term == r->term);
@@ -118,7 +126,7 @@ void wk_raft_append_receive(struct wk_raft *r, const struct wk_raft_msg *m)
     }
     if (m->index < r->commit_known) {
         if (append_committed_differs(r, m))
-            wk_raft_fault_set(r, "truncation below the commit index");
+            append_contradicts(r, "truncation below the commit index");
         else
             wk_raft_acknowledge(r, m->from, r->commit_known);
         return;
@@ -130,7 +138,7 @@ void wk_raft_append_receive(struct wk_raft *r, const struct wk_raft_msg *m)
         return; /* counts as lost; the leader asks again with its next heartbeat */
     if (rc != WKIM_OK || term != m->log_term) {
         if (m->index == r->commit_known)
-            wk_raft_fault_set(r, "the leader disagrees with a committed entry");
+            append_contradicts(r, "the leader disagrees with a committed entry");
         else
             append_refuse(r, m);
         return;

@@ -96,8 +96,11 @@ void wk_raft_vote_learn(struct wk_raft *r, const struct wk_raft_msg *m)
 {
     uint64_t term;
     if (!r->installing && m->commit > r->commit_known && m->commit <= r->log.last &&
-        wk_raft_log_term(&r->log, m->commit, &term) == WKIM_OK && term == m->hint_term)
+        wk_raft_log_term(&r->log, m->commit, &term) == WKIM_OK && term == m->hint_term) {
         wk_raft_commit_to(r, m->commit);
+        if (r->learned_term < m->term)
+            r->learned_term = m->term;
+    }
 }
 
 static void election_votes_ask(struct wk_raft *r, uint8_t type, uint64_t term, bool force)

@@ -160,6 +160,7 @@ struct wk_raft {
     uint64_t rng, now /* ticks */, number /* of the last ready */;
     uint64_t term, vote, applied;
     uint64_t commit_known; /* highest index that this node knows to be committed */
+    uint64_t learned_term; /* highest term of a vote that raised commit_known */
     uint64_t commit;       /* highest index that it acts on: <= commit_known, see R9 */
     uint64_t apply_handed;
     struct wk_raft_hard_state handed_hard, durable_hard;

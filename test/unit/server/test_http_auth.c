@@ -1,5 +1,6 @@
 /* Which routes of the API need managerToken or a caller on this host. */
 #include "../../../server/http/auth/auth.c"
+#include "../../../server/http/auth/origin.c"
 #include "../../../server/http/head.c"
 #include "../../../server/http/jsonbuf.c"
 #include "../../../server/http/text.c"

@@ -51,6 +51,8 @@ class Cluster(srv.Running, unittest.TestCase):
         for origin in ("https://evil.example", "null"):
             self.assertEqual(server.call("GET", "/cluster/status", headers={"Origin": origin})[0], 403)
             self.assertEqual(server.call("POST", "/slot/skip", {}, {"Origin": origin})[0], 403)
+        for host in ("evil.example:5001", "localhost.evil.example"):        # a name that was rebound to 127.0.0.1
+            self.assertEqual(server.call("POST", "/slot/skip", {}, {"Host": host, "Origin": "http://" + host})[0], 403)
 
     def test_status_tells_the_same_on_the_command_line(self):
         server = self.serve({"cluster": {"slotCount": 8}, "managerToken": "secret"}, token="secret")

@@ -29,7 +29,7 @@ int wk_auth_operator(const struct wk_req *r)
         return 1;
     /* If managerToken is set, wk_auth_allows has already checked it.  A browser on this host
      * connects from here for every site that it shows. */
-    return *wk_req_options(r)->token || (wk_req_is_local(r) && !wk_origin_is_foreign(&r->head));
+    return *wk_req_options(r)->token || (wk_req_is_local(r) && wk_origin_is_local(&r->head));
 }
 
 const char *wk_auth_user(struct wk_req *r)

@@ -31,16 +31,30 @@ static int origin_is_same(wkim_slice origin, wkim_slice host)
     return 0;
 }
 
-int wk_origin_is_foreign(const struct wk_head *h)
+static int origin_is_foreign(const struct wk_head *h)
 {
     wkim_slice origin = wk_head_field(h, "Origin"), host = wk_head_field(h, "Host");
 
     return origin.p && !(host.n && origin_is_same(origin, host));
 }
 
+int wk_origin_is_local(const struct wk_head *h)
+{
+    static const char *const names[] = {"localhost", "127.0.0.1", "[::1]"};
+    wkim_slice host = wk_head_field(h, "Host");
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        const size_t n = strlen(names[i]);
+
+        if (host.n >= n && !memcmp(host.p, names[i], n) && (host.n == n || host.p[n] == ':'))
+            return !origin_is_foreign(h);
+    }
+    return !wk_head_field(h, "Origin").p;
+}
+
 int wk_origin_allows(const struct wk_head *h)
 {
     return wk_text_equal(h->method, "GET") || wk_text_equal(h->method, "HEAD") ||
-           wk_text_equal(h->method, "OPTIONS") || !wk_origin_is_foreign(h) ||
+           wk_text_equal(h->method, "OPTIONS") || !origin_is_foreign(h) ||
            !origin_is_simple(wk_head_field(h, "Content-Type"));
 }

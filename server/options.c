@@ -292,6 +292,31 @@ static int options_take_command(struct wk_options *o, int *a, int argc, char **a
     return options_bad("unknown command", argv[*a]);
 }
 
+/* An option that is ignored does harm: a "dry run" would write, or in another folder. */
+static int options_check_command(const struct wk_options *o)
+{
+    const int imports = o->command == WK_COMMAND_IMPORT, exports = o->command == WK_COMMAND_EXPORT;
+    const int on_folder = exports || o->command == WK_COMMAND_RESTORE ||
+                          o->command == WK_COMMAND_CHECK_DATA ||
+                          o->command == WK_COMMAND_REPAIR_DATA;
+    const struct {
+        const char *name;
+        int given, taken;
+    } all[] = {{"--dry-run", o->dry_run, imports || exports},
+               {"--data", o->data != NULL, on_folder},
+               {"--from-v2", o->n_from_v2 > 0, imports},
+               {"--follow", o->follow, imports},
+               {"--lossy", o->lossy, imports},
+               {"--merge", o->merge, imports},
+               {"--out", o->out != NULL, exports},
+               {"--since", o->since != NULL, exports}};
+
+    for (size_t i = 0; o->command != WK_COMMAND_HELP && i < sizeof(all) / sizeof(all[0]); i++)
+        if (all[i].given && !all[i].taken)
+            return options_bad("this command does not take", all[i].name);
+    return 0;
+}
+
 int wk_options_parse(struct wk_options *o, int argc, char **argv)
 {
     memset(o, 0, sizeof(*o));
@@ -320,5 +345,5 @@ int wk_options_parse(struct wk_options *o, int argc, char **argv)
         if (rc)
             return rc;
     }
-    return 0;
+    return options_check_command(o);
 }

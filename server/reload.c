@@ -5,8 +5,8 @@
 #include "log_line.h"
 
 /* Keys that take effect at once, beside those of the node. */
-static const char *const live[] = {"logger.level", "managerToken", "auth.users",
-                                   "jwt.secret",   "jwt.expire",   "jwt.issuer"};
+static const char *const live[] = {"logger.level", "auth.users", "jwt.secret", "jwt.expire",
+                                   "jwt.issuer"};
 
 static int reload_is_live(const char *key)
 {

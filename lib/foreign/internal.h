@@ -73,6 +73,7 @@ struct foreign_table {
     struct foreign_file file;
     uint64_t number;
     bool indexed;
+    bool damaged; /* a checksum was wrong */
     struct wk_buf places; /* struct foreign_place */
     struct wk_buf keys;
 };

@@ -197,6 +197,26 @@ static int read_all_events(struct foreign_reading *g)
     return rc;
 }
 
+static void read_name_damage(const struct foreign_store *s, int rc, wkim_error *err)
+{
+    for (size_t l = 0; s && l < s->n_levels; l++)
+        for (size_t t = 0; t < s->levels[l].n; t++)
+            if (s->levels[l].tables[t].damaged)
+                wk_fail(err, rc, "%.300s/%06llu.sst: %s", s->path,
+                        (unsigned long long)s->levels[l].tables[t].number, wkim_strerror(rc));
+}
+
+/* Names the file, where it is known. */
+static int read_fails(const struct wk_foreign *f, int rc, wkim_error *err)
+{
+    wk_fail(err, rc, "%.300s%s: %s", f->nodes[0].path, f->n_nodes > 1 ? " or another folder" : "",
+            wkim_strerror(rc));
+    for (size_t n = 0; n < f->n_nodes; n++)
+        for (size_t i = 0; i < f->nodes[n].n_shards; i++)
+            read_name_damage(f->nodes[n].shards[i].store, rc, err);
+    return rc;
+}
+
 int wk_foreign_read(struct wk_foreign *f, const struct wk_foreign_reader *r, wkim_error *err)
 {
     struct foreign_reading g = { .f = f, .r = r };
@@ -210,6 +230,5 @@ int wk_foreign_read(struct wk_foreign *f, const struct wk_foreign_reader *r, wki
     if (rc == WKIM_OK && all)
         rc = read_all_events(&g);
     wk_buf_fini(&g.nameless);
-    return rc == WKIM_OK ? rc
-                         : wk_fail(err, rc, "%.300s: %s", f->nodes[0].path, wkim_strerror(rc));
+    return rc == WKIM_OK ? rc : read_fails(f, rc, err);
 }

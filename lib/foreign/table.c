@@ -56,7 +56,7 @@ static int table_unpack(struct foreign_block *b, size_t n)
     return WKIM_OK;
 }
 
-static int table_block(const struct foreign_table *t, struct handle h, struct foreign_block *b)
+static int table_block(struct foreign_table *t, struct handle h, struct foreign_block *b)
 {
     if (h.n > FOREIGN_BLOCK_BYTES_MAX || h.at > t->file.size || h.n + 5 > t->file.size - h.at)
         return WKIM_ECORRUPT;
@@ -69,8 +69,10 @@ static int table_block(const struct foreign_table *t, struct handle h, struct fo
     if (rc != WKIM_OK)
         return rc;
     const uint32_t sum = wk_crc32c(0, b->packed.p, n + 1);
-    if ((sum >> 15 | sum << 17) + 0xa282ead8u != table_u32(b->packed.p + n + 1))
+    if ((sum >> 15 | sum << 17) + 0xa282ead8u != table_u32(b->packed.p + n + 1)) {
+        t->damaged = true;
         return WKIM_ECORRUPT;
+    }
     if (b->packed.p[n] > 1)
         return WKIM_EVERSION;
     if (b->packed.p[n] == 1) {
@@ -116,7 +118,7 @@ bool foreign_block_next(struct foreign_block *b, int *rc)
 
 /* ---- the index ------------------------------------------------------------------------------- */
 
-static int table_footer(const struct foreign_table *t, struct handle *meta, struct handle *index)
+static int table_footer(struct foreign_table *t, struct handle *meta, struct handle *index)
 {
     static const uint8_t magic[8] = { 0xf0, 0x9f, 0xaa, 0xb3, 0xf0, 0x9f, 0xaa, 0xb3 };
     uint8_t p[FOOTER];
@@ -138,7 +140,7 @@ static int table_footer(const struct foreign_table *t, struct handle *meta, stru
 }
 
 /* The handle that stands under `name`; *n 0: there is none. */
-static int table_find_meta(const struct foreign_table *t, struct handle meta, const char *name,
+static int table_find_meta(struct foreign_table *t, struct handle meta, const char *name,
                            struct handle *out)
 {
     struct foreign_block b = { .at = 0 };
@@ -157,7 +159,7 @@ static int table_find_meta(const struct foreign_table *t, struct handle meta, co
 }
 
 /* Whether the index leads to more indexes. */
-static int table_has_two_levels(const struct foreign_table *t, struct handle meta, bool *two)
+static int table_has_two_levels(struct foreign_table *t, struct handle meta, bool *two)
 {
     struct foreign_block b = { .at = 0 };
     struct handle h;

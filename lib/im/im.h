@@ -5,6 +5,7 @@
  * their requests and answers. */
 #ifndef WK_IM_IM_H
 #define WK_IM_IM_H
+#include <pthread.h>
 #include <wkim/hook.h>
 #include "base/cursor.h"
 #include "base/metric.h"
@@ -83,6 +84,12 @@ struct im_offline_list {
     wkim_slice uids;                /* repeated str; with a row also empty */
 };
 
+/* A text that any thread may replace while shards compare with it. */
+struct im_secret {
+    pthread_mutex_t lock;
+    char *text; /* "": none is asked for */
+};
+
 struct im;
 struct im_options {
     struct wk_cluster *cluster; /* set by im_set_cluster when it exists */
@@ -102,7 +109,8 @@ struct im_options {
     bool conversations_off;     /* none are kept, none are shown */
     uint64_t conversations_max; /* rows of a user a sync looks at */
     uint64_t tag_expire_ms;     /* a receiver list that was not sent to for this long is freed */
-    wkim_slice manager_uid, manager_token, visitor_suffix; /* borrowed for the life of im */
+    wkim_slice manager_uid, visitor_suffix; /* borrowed for the life of im */
+    struct im_secret *manager_token;        /* likewise; NULL: there is none */
     wkim_slice online_cmd_channel_id;
     /* Events on messages: what the node holds in memory, deltas per message, when idle ones
      * leave. */

@@ -14,6 +14,7 @@ int wk_mark_write(const char *data_dir, const char *name, const uint64_t *number
 int wk_mark_check_import(const char *data_dir, wkim_error *err);
 
 /* ---- node.c ---------------------------------------------------------------------------------- */
+int wk_node_make_dirs(const char *data_dir, wkim_error *err);       /* with its parents */
 int wk_node_start_for_import(struct wkim_node *n, wkim_error *err); /* also on half of the data */
 
 /* ---- cluster.c ------------------------------------------------------------------------------- */

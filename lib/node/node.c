@@ -102,13 +102,14 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     n->set.client_memory = node_client_memory(cfg) / n->n_shards;
     n->data_dir = node_copy_text(cfg, "dataDir");
     n->manager_uid = node_copy_text(cfg, "managerUID");
-    n->manager_token = node_copy_text(cfg, "managerToken");
+    n->manager_token =
+        (struct im_secret){ PTHREAD_MUTEX_INITIALIZER, node_copy_text(cfg, "managerToken") };
     n->visitor_suffix = node_copy_text(cfg, "customerService.visitorsSuffix");
     n->online_cmd = node_copy_text(cfg, "channel.onlineCmdChannelId");
     n->shards = wk_calloc(n->n_shards, sizeof(*n->shards));
     n->per = wk_calloc(n->n_shards, sizeof(*n->per));
     if (limits_rc != WKIM_OK || wk_config_clone(&n->cfg, cfg) != WKIM_OK || !n->data_dir ||
-        !n->manager_uid || !n->manager_token || !n->visitor_suffix || !n->online_cmd ||
+        !n->manager_uid || !n->manager_token.text || !n->visitor_suffix || !n->online_cmd ||
         !n->shards || !n->per || wk_listen_new(n) != WKIM_OK) {
         wkim_node_free(n);
         return wk_fail(err, WKIM_ENOMEM, "node: out of memory");
@@ -142,7 +143,7 @@ void wkim_node_set_log_level(wkim_node *n, int level)
 
 /* ---- start ----------------------------------------------------------------------------------- */
 
-static int node_make_dirs(const char *path, wkim_error *err)
+int wk_node_make_dirs(const char *path, wkim_error *err)
 {
     char buf[4096];
     size_t n = strlen(path);
@@ -203,7 +204,7 @@ static int node_open_storage(struct wkim_node *n, wkim_error *err)
                                    .compression = node_compression(n->cfg) };
     char path[4200];
 
-    int rc = node_make_dirs(n->data_dir, err);
+    int rc = wk_node_make_dirs(n->data_dir, err);
     if (rc == WKIM_OK)
         rc = node_lock_dir(n, err);
     if (rc == WKIM_OK)
@@ -285,7 +286,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .tag_expire_ms = (uint64_t)wkim_config_int(n->cfg, "tag.expire"),
         .conversations_max = node_number(n->cfg, "conversation.userMaxCount"),
         .manager_uid = wk_str(n->manager_uid),
-        .manager_token = wk_str(n->manager_token),
+        .manager_token = &n->manager_token,
         .visitor_suffix = wkim_config_int(n->cfg, "customerService.visitorsOn")
                               ? wk_str(n->visitor_suffix)
                               : wk_slice(NULL, 0),
@@ -598,7 +599,7 @@ void wkim_node_free(wkim_node *n)
     wkim_config_free(n->cfg);
     wk_free(n->data_dir);
     wk_free(n->manager_uid);
-    wk_free(n->manager_token);
+    wk_free(n->manager_token.text);
     wk_free(n->visitor_suffix);
     wk_free(n->online_cmd);
     wk_free(n->shards);

@@ -189,7 +189,8 @@ struct wkim_node {
     struct wk_limits limits;
     struct wkim_config *cfg;       /* our copy of what im borrows from */
     char *data_dir;
-    char *manager_uid, *manager_token, *visitor_suffix, *online_cmd;
+    struct im_secret manager_token;
+    char *manager_uid, *visitor_suffix, *online_cmd;
     struct wk_log log;
     struct wk_events_target log_lines; /* of wkim_node_set_log_queue */
     _Atomic uint64_t log_dropped;

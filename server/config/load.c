@@ -109,7 +109,11 @@ static void load_check_version_2(const wkim_config *cfg, const struct wk_options
 {
     const char *data = wkim_config_get(cfg, "dataDir");
 
-    if (load_holds(data, "db/wukongimdb") && !load_holds(data, "state"))
+    if (load_holds(data, "state"))
+        return;
+    if (!load_holds(data, "db/wukongimdb"))
+        data = wkim_config_get(cfg, "rootDir"); /* the old dataDir, named by mistake */
+    if (load_holds(data, "db/wukongimdb"))
         wk_problems_add(p, 1,
                         "config: dataDir: \"%s\" holds the data of a WuKongIM version 2 server. "
                         "Stop that server and move in with them, into a new folder: wkim-server "

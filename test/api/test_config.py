@@ -13,6 +13,7 @@ import unittest
 import unittest.mock
 
 import server as srv
+import wkproto
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SERVER = os.environ.get("WKIM_SERVER", str(ROOT / "build" / "wkim-server"))
@@ -367,6 +368,13 @@ class Config(unittest.TestCase):
         self.hangup(server.start(), "managerToken is gone", managerToken="")
         server.headers = {}
         self.assertEqual(server.call("GET", "/varz")[0], 401)
+
+    def test_a_new_token_counts_for_the_managers_login_too(self):
+        server = srv.Server({"managerToken": "old", "logger": {"level": "info"}}, token="old")
+        self.addCleanup(server.close)
+        self.hangup(server.start(), '"config_changed","room":"server","key":"managerToken"', managerToken="new")
+        wkproto.login(server.tcp, "____manager", token="new").close()
+        self.assertRaises(RuntimeError, wkproto.login, server.tcp, "____manager", token="old")
 
     def login(self, server, name, password):
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", server.ports["manager"], timeout=20)) as c:

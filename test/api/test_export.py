@@ -176,6 +176,42 @@ class Export(srv.Running, unittest.TestCase):
         run(again, "import", since, "--merge")
         same_records(export(server), export(again))
 
+    def test_newer_messages_named_first_do_not_shut_out_older_ones(self):
+        server, again = self.serve(start=False), self.serve(start=False)
+        run(server, "import", "--from-v2", self.old_data(server))
+        full = export(server)
+        Calls(self, server.start()).send("new", "team", from_uid="", wait=1)
+        run(again, "import", export(server, "--since", "import"), full)
+        same_records(export(server), export(again))
+
+    def test_a_failed_import_names_the_file_and_no_other_one_finishes_it(self):
+        server = self.serve(start=False)
+        old = self.old_data(server)
+        run(server, "import", "--from-v2", old)
+        bundle = export(server)
+        with open(old / "db/wukongimdb/shard005/000004.sst", "r+b") as f:
+            f.seek(300)
+            f.write(b"XXXX")
+        self.assertIn("shard005/000004.sst", run(server, "import", "--merge", "--from-v2", old, code=2))
+        self.assertIn("unfinished import", run(server, "import", "--merge", bundle, code=2))
+
+    def test_an_import_that_cannot_start_its_node_leaves_no_empty_server(self):
+        server = self.serve(start=False)
+        data = server.root / "data" / "data"
+        data.mkdir(parents=True)
+        (data / "log").touch()
+        run(server, "import", "--from-v2", self.old_data(server), code=2)
+        self.assertTrue((data / "IMPORT").exists())
+
+    def test_options_of_other_commands_are_refused(self):
+        server = self.serve(start=False)
+        for words in (("repair-data", "--dry-run"), ("restore", "x", "--dry-run"), ("import", "x", "--data", "y")):
+            self.assertIn("does not take", run(server, *words, code=64))
+
+    def test_old_data_right_in_rootdir_stop_the_start(self):
+        server = self.serve(start=False)
+        self.assertIn("--from-v2", run(server, "check-config", "--set", "rootDir=%s" % self.old_data(server), code=78))
+
     def member(self, number, **more):
         server = self.serve({"cluster": {"nodeId": number, "joinToken": "secret", "slotCount": 4,
                                          "slotReplicaCount": 1, **more}}, start=False)

@@ -226,6 +226,16 @@ void im_user_gate(struct im_slot *is, wkim_slice in)
 
 /* ---- logins ---------------------------------------------------------------------------------- */
 
+static bool presence_knows(struct im_secret *secret, wkim_slice token)
+{
+    if (!secret)
+        return true;
+    pthread_mutex_lock(&secret->lock);
+    const bool knows = !*secret->text || wk_slice_eq_ct(token, wk_str(secret->text));
+    pthread_mutex_unlock(&secret->lock);
+    return knows;
+}
+
 /* *level: from the stored token. */
 static enum im_refusal presence_authenticate(struct im_slot *is, uint8_t flag, wkim_slice uid,
                                              wkim_slice token, uint8_t *level)
@@ -236,9 +246,7 @@ static enum im_refusal presence_authenticate(struct im_slot *is, uint8_t flag, w
 
     *level = WKIM_DEVICE_SLAVE;
     if (wk_slice_eq(uid, o->manager_uid))
-        return o->manager_token.n && !wk_slice_eq_ct(token, o->manager_token)
-                   ? IM_REFUSED_MANAGER_TOKEN
-                   : IM_PERMITTED;
+        return presence_knows(o->manager_token, token) ? IM_PERMITTED : IM_REFUSED_MANAGER_TOKEN;
     if (!o->token_auth || (o->visitor_suffix.n && wk_slice_ends_with(uid, o->visitor_suffix)))
         return IM_PERMITTED;
     int rc = wk_device_get(wk_slot_store(is->slot), wk_slot_id(is->slot), uid, flag, &row, &text);

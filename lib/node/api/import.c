@@ -1,8 +1,10 @@
 /* An import from its start to its end: the node, its mark, and the two kinds of source. */
 #include "node/api/import.h"
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 #include "base/hash.h"
 #include "bundle/bundle.h"
 #include "foreign/foreign.h"
@@ -34,6 +36,18 @@ static int import_mark(const struct importing *i, wkim_error *err)
     return i->node ? wk_mark_write(i->node->data_dir, WK_MARK_IMPORT, &sources, err) : WKIM_OK;
 }
 
+/* A new folder is marked before it has a store: no kill leaves one that starts empty. */
+static int import_mark_new(const struct importing *i, wkim_error *err)
+{
+    char state[PATH_MAX];
+
+    (void)snprintf(state, sizeof(state), "%s/state", i->node->data_dir);
+    if (i->node->started || wk_node_has_peers(i->node) || access(state, F_OK) == 0)
+        return WKIM_OK;
+    const int rc = wk_node_make_dirs(i->node->data_dir, err);
+    return rc == WKIM_OK ? import_mark(i, err) : rc;
+}
+
 static int import_start_node(struct wkim_node *n, wkim_error *err)
 {
     int rc = n->started || wk_node_has_peers(n) ? WKIM_OK : wk_node_start_for_import(n, err);
@@ -55,18 +69,23 @@ static int import_begin(struct importing *i, wkim_error *err)
 {
     const char *dir = i->node->data_dir;
     uint64_t sources;
-    int rc = import_start_node(i->node, err);
+    int rc = import_mark_new(i, err);
 
+    if (rc == WKIM_OK)
+        rc = import_start_node(i->node, err);
     if (rc != WKIM_OK || (rc = import_has_data(i->node)) < 0)
         return rc;
     i->fresh = rc == 0;
     if (i->fresh)
         return import_mark(i, err);
     const bool begun = wk_mark_read(dir, WK_MARK_IMPORT, &sources);
-    if (!i->opt->fresh || (begun && sources == import_sources(i->opt)))
-        return WKIM_OK;
-    return wk_fail(err, WKIM_EEXIST, "\"%.150s\" has data already%s", dir,
-                   begun ? ", of an unfinished import from other folders" : "");
+    if (begun && sources != import_sources(i->opt))
+        return wk_fail(err, WKIM_EDENIED,
+                       "\"%.100s\" has data already, of an unfinished import from other folders: "
+                       "finish that, or delete the file " WK_MARK_IMPORT " there to give it up",
+                       dir);
+    return begun || !i->opt->fresh ? WKIM_OK
+                                   : wk_fail(err, WKIM_EEXIST, "\"%.150s\" has data already", dir);
 }
 
 static int import_finish(const struct importing *i, wkim_error *err)
@@ -132,6 +151,18 @@ static int import_on_unknown(void *user, wkim_slice line)
     return WKIM_OK;
 }
 
+/* Messages can only be appended, so bundles with just the newer ones go last, in their order. */
+static void import_sort_bundles(struct wk_bundle **all, size_t n)
+{
+    for (size_t k = 0, to = 0; k < n; k++) {
+        struct wk_bundle *b = all[k];
+        if (wk_bundle_scope(b) == WK_BUNDLE_DELTA)
+            continue;
+        memmove(all + to + 1, all + to, (k - to) * sizeof(*all));
+        all[to++] = b;
+    }
+}
+
 static int import_bundles(struct importing *i, wkim_error *err)
 {
     const struct wk_bundle_reader reader = { import_take, import_on_unknown, i };
@@ -141,8 +172,10 @@ static int import_bundles(struct importing *i, wkim_error *err)
 
     for (size_t k = 0; rc == WKIM_OK && k < n; k++)
         rc = wk_bundle_open(&all[k], i->opt->dirs[k], err);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK) {
+        import_sort_bundles(all, n);
         rc = import_mark(i, err);
+    }
     for (size_t k = 0; rc == WKIM_OK && k < n; k++) {
         i->bundle = all[k];
         i->counts.bytes += wk_bundle_bytes(all[k]);

@@ -69,7 +69,7 @@ def hunt(folder, programs, seeds):
     """What finds the fault, or None."""
     simulator = os.path.join(folder, next(iter(programs)))
     out = run(simulator, "--seed", "1", "--seeds", str(seeds), "--first")
-    found = re.search(r"FAILED (seed .*)", out)
+    found = re.search(r"FAILED (seed .*|scenario .*)", out)
     if found or "scenario" not in programs:
         return found and found.group(1)
     found = re.search(r"\[  FAILED  \] \S*?(raft_\w+)", run(os.path.join(folder, "scenario")))

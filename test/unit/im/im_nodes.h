@@ -82,5 +82,23 @@ static inline const char *got(const struct cl_conn *c)
     return text;
 }
 
+/* Finds a name whose chat with "u" has another leader than "u" has; returns the chat's slot. */
+static inline uint32_t chat_elsewhere(char from[2])
+{
+    for (from[0] = 'a', from[1] = 0; from[0] < 'u'; from[0]++) {
+        uint64_t before[8];
+        for (uint32_t i = 0; i < 8; i++)
+            before[i] = wk_slot_mark(wk_cluster_slot(n.node[0].cluster, i));
+        assert_true(say(0, from, PERSON, "u", "hello"));
+        nodes_pass(&n, 3000);
+        for (uint32_t i = 0; i < 8; i++)
+            if (before[i] != wk_slot_mark(wk_cluster_slot(n.node[0].cluster, i)) &&
+                nodes_leader(&n, i) != nodes_leader(&n, slot_of("u")))
+                return i;
+    }
+    fail();
+    return 0;
+}
+
 #define THREE(f) cmocka_unit_test_setup_teardown(f, three, gone)
 #endif

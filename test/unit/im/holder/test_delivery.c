@@ -1,5 +1,6 @@
 /* Whatever fails: a connected client gets every message that was stored after its login, in order,
  * or its connection is closed. */
+#include "im/internal.h"
 #include "../im_nodes.h"
 #include <stdlib.h>
 
@@ -281,6 +282,25 @@ static void run(uint64_t number)
     nodes_free(&n);
 }
 
+/* Another leader may have let clients in meanwhile.  Hardly one seed in thousands meets this. */
+static void a_leader_that_no_majority_confirms_settles_nothing(void **state)
+{
+    char from[2];
+    const uint32_t slot = chat_elsewhere(from);
+    const unsigned leader = (unsigned)nodes_leader(&n, slot);
+    const unsigned unsure = (unsigned)nodes_leader(&n, slot_of("u"));
+    const struct im_slot *is = im_slot_of(wk_cluster_slot(n.node[leader].cluster, slot));
+
+    (void)state;
+    n.mute[unsure] = true;
+    assert_true(say(leader, from, PERSON, "u", "one"));
+    nodes_pass(&n, 500);
+    assert_false(wk_list_empty(&is->window));
+    n.mute[unsure] = false;
+    nodes_pass(&n, 5000);
+    assert_true(wk_list_empty(&is->window));
+}
+
 static uint64_t seed = 1, seeds = 5;
 
 static void no_fault_makes_a_client_miss_a_message(void **state)
@@ -301,6 +321,13 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_fault_makes_a_client_miss_a_message),
     };
+    const struct CMUnitTest scenarios[] = {
+        THREE(a_leader_that_no_majority_confirms_settles_nothing),
+    };
+    if (cmocka_run_group_tests(scenarios, NULL, NULL)) {
+        printf("FAILED scenario before the seeds\n");
+        return 1;
+    }
     for (int i = 1; i + 1 < argc; i++) {
         if (strcmp(argv[i], "--seed") == 0)
             seed = strtoull(argv[i + 1], NULL, 10);

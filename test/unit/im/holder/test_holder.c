@@ -103,24 +103,6 @@ static void who_missed_a_message_is_closed_before_it_gets_another(void **state)
     cl_logout(&conns[0]);
 }
 
-/* Finds a name whose chat with "u" has another leader than "u" has; returns the chat's slot. */
-static uint32_t chat_elsewhere(char from[2])
-{
-    for (from[0] = 'a', from[1] = 0; from[0] < 'u'; from[0]++) {
-        uint64_t before[8];
-        for (uint32_t i = 0; i < 8; i++)
-            before[i] = wk_slot_mark(wk_cluster_slot(n.node[0].cluster, i));
-        assert_true(say(0, from, PERSON, "u", "hello"));
-        nodes_pass(&n, 3000);
-        for (uint32_t i = 0; i < 8; i++)
-            if (before[i] != wk_slot_mark(wk_cluster_slot(n.node[0].cluster, i)) &&
-                nodes_leader(&n, i) != nodes_leader(&n, slot_of("u")))
-                return i;
-    }
-    fail();
-    return 0;
-}
-
 static void a_node_that_took_a_message_and_died_holds_nothing_back(void **state)
 {
     char from[2];

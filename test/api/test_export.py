@@ -181,8 +181,18 @@ class Export(srv.Running, unittest.TestCase):
         run(server, "import", "--from-v2", self.old_data(server))
         full = export(server)
         Calls(self, server.start()).send("new", "team", from_uid="", wait=1)
-        run(again, "import", export(server, "--since", "import"), full)
+        since = export(server, "--since", "import")
+        self.assertIn("import those first", run(again, "import", since, code=2))
+        run(again, "import", since, full)
         same_records(export(server), export(again))
+
+    def test_a_merge_neither_cuts_nor_locks_what_the_node_has(self):
+        server = self.serve(start=False)
+        run(server, "import", "--from-v2", self.old_data(server))
+        limits = {"t": "channel_state", "channel_id": "team", "channel_type": 2, "keep_set": 7, "keep_messages": 1}
+        self.assertIn("retention", run(server, "import", "--merge", write(server.root / "cuts", [limits]), code=1))
+        run(server, "import", "--merge", write(server.root / "bad", [7]), code=2)
+        self.assertEqual([r for r in records(export(server)) if r.get("keep_set")], [])
 
     def test_a_failed_import_names_the_file_and_no_other_one_finishes_it(self):
         server = self.serve(start=False)

@@ -163,6 +163,33 @@ static void import_sort_bundles(struct wk_bundle **all, size_t n)
     }
 }
 
+static int import_ignore_item(void *user, const struct wk_item *item)
+{
+    (void)user, (void)item;
+    return WKIM_OK;
+}
+
+static int import_ignore_line(void *user, wkim_slice line)
+{
+    (void)user, (void)line;
+    return WKIM_OK;
+}
+
+/* Before anything is written: a node in use is not locked by a bundle that can never be finished,
+ * and the newest messages do not shut out all earlier ones by mistake. */
+static int import_check_bundles(const struct importing *i, struct wk_bundle **all, wkim_error *err)
+{
+    const struct wk_bundle_reader reader = { import_ignore_item, import_ignore_line, NULL };
+    int rc = WKIM_OK;
+
+    if (i->fresh && i->opt->fresh && wk_bundle_scope(all[0]) == WK_BUNDLE_DELTA)
+        return wk_fail(err, WKIM_EINVAL, "the bundle has only messages since some time, and older "
+                       "ones cannot be added later: import those first, or merge to do without");
+    for (size_t k = 0; i->node && !i->fresh && rc == WKIM_OK && k < i->opt->n_dirs; k++)
+        rc = wk_bundle_read(all[k], &reader, err);
+    return rc;
+}
+
 static int import_bundles(struct importing *i, wkim_error *err)
 {
     const struct wk_bundle_reader reader = { import_take, import_on_unknown, i };
@@ -174,8 +201,10 @@ static int import_bundles(struct importing *i, wkim_error *err)
         rc = wk_bundle_open(&all[k], i->opt->dirs[k], err);
     if (rc == WKIM_OK) {
         import_sort_bundles(all, n);
-        rc = import_mark(i, err);
+        rc = import_check_bundles(i, all, err);
     }
+    if (rc == WKIM_OK)
+        rc = import_mark(i, err);
     for (size_t k = 0; rc == WKIM_OK && k < n; k++) {
         i->bundle = all[k];
         i->counts.bytes += wk_bundle_bytes(all[k]);

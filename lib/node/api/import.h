@@ -54,6 +54,8 @@ int import_event_encode(struct wk_buf *out, const struct wk_item *item);
 int import_has_data(const struct wkim_node *n); /* 1, 0, or why it is not known */
 /* The last number that the channel of the record has given out. */
 int import_stored_last(const struct wkim_node *n, const struct wk_item *item, uint64_t *last);
+/* 1: the item has other limits of retention for a channel with messages or limits; 0; an error. */
+int import_limits_cut(const struct wkim_node *n, const struct wk_item *item);
 enum import_stored { IMPORT_ABSENT, IMPORT_SAME, IMPORT_OTHER };
 /* What stands in the place of the record, or an error.  ABSENT for kinds that cannot conflict. */
 int import_compare(const struct wkim_node *n, const struct wk_item *item);

@@ -56,6 +56,20 @@ int import_stored_last(const struct wkim_node *n, const struct wk_item *item, ui
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
+int import_limits_cut(const struct wkim_node *n, const struct wk_item *item)
+{
+    const struct wk_channel_key key = { item->channel_type, item->channel_id };
+    struct wk_row_channel r = { 0 };
+    uint64_t last = 0;
+    int rc = wk_channel_get(n->store, import_slot(n, item), &key, &r);
+
+    if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
+        rc = import_stored_last(n, item, &last);
+    const bool same = r.keep.set == item->keep_set && r.keep.age_s == item->keep_age_s &&
+                      r.keep.messages == item->keep_messages && r.keep.bytes == item->keep_bytes;
+    return rc != WKIM_OK ? rc : item->keep_set && !same && (last || r.keep.set);
+}
+
 /* ---- one function for each kind: it sets `same`, and returns what the store said ------------- */
 
 struct place {
@@ -94,17 +108,6 @@ static int compare_channel(struct place *p, const struct wk_item *item)
 
     p->same = !set || (r.ban == item->ban && r.large == item->large && r.disband == item->disband &&
                        r.send_ban == item->send_ban && r.allow_stranger == item->allow_stranger);
-    return rc;
-}
-
-static int compare_limits(struct place *p, const struct wk_item *item)
-{
-    struct wk_row_channel r = { 0 };
-    const int rc = wk_channel_get(p->store, p->slot, &p->key, &r);
-
-    p->same = !r.keep.set || !item->keep_set ||
-              (r.keep.set == item->keep_set && r.keep.age_s == item->keep_age_s &&
-               r.keep.messages == item->keep_messages && r.keep.bytes == item->keep_bytes);
     return rc;
 }
 
@@ -151,7 +154,6 @@ int import_compare(const struct wkim_node *n, const struct wk_item *item)
         [WK_ITEM_CHANNEL] = compare_channel,
         [WK_ITEM_MESSAGE] = compare_message,
         [WK_ITEM_CONVERSATION] = compare_conversation,
-        [WK_ITEM_CHANNEL_STATE] = compare_limits,
         [WK_ITEM_DELETED] = compare_message,
         [WK_ITEM_SENT] = compare_sent,
         [WK_ITEM_EVENT_STATE] = compare_row,

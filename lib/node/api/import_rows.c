@@ -303,11 +303,20 @@ static int import_plugin(struct importing *i, const struct wk_item *item)
     return import_leave_out(i, item, "plugins are configured anew");
 }
 
+/* Limits of retention from elsewhere would remove messages that the node has. */
 static int import_state(struct importing *i, const struct wk_item *item)
 {
+    const int risk = i->node && !i->fresh && !i->opt->fresh ? import_limits_cut(i->node, item) : 0;
+    const int rc = risk > 0 ? import_leave_out(i, item, "conflict: the channel is in use here, "
+                                                        "and keeps its own limits of retention")
+                            : risk;
+
+    if (rc != WKIM_OK)
+        return rc;
+    wk_buf_clear(&i->row);
     im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
     wk_buf_u8(&i->row, item->conversations);
-    wk_buf_u8(&i->row, item->keep_set);
+    wk_buf_u8(&i->row, risk ? 0 : item->keep_set);
     wk_buf_u64(&i->row, item->keep_age_s);
     wk_buf_u64(&i->row, item->keep_messages);
     wk_buf_u64(&i->row, item->keep_bytes);

@@ -233,6 +233,8 @@ int wk_import(const wkim_config *cfg, const struct wk_options *o)
     if (o->dry_run ? import_read(&i, NULL, &c) : import_write(&i, cfg, &c))
         return 2;
     import_print_counts(&i, &c);
+    if (!i.left_out && i.report_path[0] && access(i.report_path, F_OK) == 0)
+        printf("an earlier run has left a report: %s\n", i.report_path);
     if (!o->dry_run)
         printf("everything%s is stored: start the server\n", c.left_out ? " else" : "");
     return i.left_out ? 1 : 0;

@@ -81,6 +81,7 @@ static const struct field {
     OPTIONAL(member_id, K(MEMBER), U64),
     OPTIONAL(join_seq, K(MEMBER) | K(CONVERSATION), U64),
     OPTIONAL(first_seq, K(LOG), U64),
+    OPTIONAL(after_seq, K(LOG), U64),
     OPTIONAL(client_seq, MESSAGES, U32),
     OPTIONAL(stream_no, MESSAGES, TEXT),
     OPTIONAL(hidden, K(CONVERSATION), BOOL),

@@ -47,6 +47,7 @@ struct wk_item {
     uint8_t keep_set;      /* enum wk_keep_bits of the store */
     uint32_t expire_s, client_seq;
     uint64_t first_seq, join_seq, unread_shift, member_id, members_version, subscribers;
+    uint64_t after_seq;    /* of a log: the last message that was too old for this export */
     uint64_t keep_age_s, keep_messages, keep_bytes;
     int64_t message_id;
     uint64_t channel_hash, device_flag;

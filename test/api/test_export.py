@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import tarfile
 import tempfile
+import time
 import unittest
 
 import server as srv
@@ -184,6 +185,19 @@ class Export(srv.Running, unittest.TestCase):
         since = export(server, "--since", "import")
         self.assertIn("import those first", run(again, "import", since, code=2))
         run(again, "import", since, full)
+        same_records(export(server), export(again))
+
+    def test_a_bundle_that_was_skipped_leaves_no_gap(self):
+        server, again = self.serve(start=False), self.serve(start=False)
+        run(server, "import", "--from-v2", self.old_data(server))
+        full = export(server)
+        Calls(self, server.start()).send("middle", "team", from_uid="", wait=1)
+        middle, then = export(server, "--since", "import"), int(time.time()) + 1
+        time.sleep(1.1)
+        Calls(self, server.start()).send("late", "team", from_uid="", wait=1)
+        late = export(server, "--since", str(then))
+        self.assertIn("messages before these are missing", run(again, "import", full, late, code=1))
+        self.assertIn("an earlier run has left a report", run(again, "import", middle, late, "--merge"))
         same_records(export(server), export(again))
 
     def test_a_merge_neither_cuts_nor_locks_what_the_node_has(self):

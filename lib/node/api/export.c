@@ -69,8 +69,10 @@ static int export_message(void *arg, uint64_t seq, wkim_slice record)
 
     if (wk_record_decode(&r, record) != WKIM_OK)
         return WKIM_ECORRUPT;
-    if (r.timestamp_ms < e->opt.since_ms && e->log_due)
+    if (r.timestamp_ms < e->opt.since_ms && e->log_due) {
+        e->log.after_seq = seq;
         return WKIM_OK;
+    }
     const struct wk_item item = {
         .kind = WK_ITEM_MESSAGE, .channel_type = r.channel_type, .channel_id = r.channel_id,
         .seq = seq, .message_id = r.message_id, .from_uid = r.from_uid, .flags = r.flags,

@@ -216,6 +216,14 @@ static int import_log(struct importing *i, const struct wk_item *item)
     wk_buf_bytes(&i->log_id, item->channel_id.p, item->channel_id.n);
     if (rc == WKIM_OK && i->node && !i->fresh)
         rc = import_stored_last(i->node, item, &i->log_have);
+    /* Messages can only be appended: a gap could never be filled. */
+    if (rc == WKIM_OK && i->node && !i->fresh && item->after_seq > i->log_have) {
+        rc = import_seen_put(&i->forked, import_hash(item), 1);
+        i->in_log = false;
+        return rc != WKIM_OK ? rc
+                             : import_leave_out(i, item, "messages before these are missing here: "
+                                                         "import them, then this bundle again");
+    }
     /* A floor would hide the messages that the node has. */
     if (rc == WKIM_OK && item->first_seq > 1 && i->log_have == 0)
         rc = import_range(i, item, item->first_seq - 1, item->first_seq);

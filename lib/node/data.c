@@ -288,11 +288,12 @@ static bool data_is_behind(const struct data *d, uint32_t slot, uint64_t applied
 {
     struct wk_wal_group_state g;
     struct wk_wal_entry e;
+    uint64_t from, to;
     bool behind = false;
 
     if (!d->log || wk_wal_group_find(d->log, slot, &g) != WKIM_OK)
-        return false;
-    if (g.first_index > applied + 1 || (g.code && g.lost_to > applied))
+        return wk_slot_lost(NULL, applied, &from, &to);
+    if (g.first_index > applied + 1 || wk_slot_lost(&g, applied, &from, &to))
         return true;
     for (uint64_t i = applied + 1; !behind && i <= g.last_index; i++) {
         if (wk_wal_entries(d->log, slot, i, i + 1, 1, &e, 1) != 1)
@@ -320,8 +321,8 @@ static int data_find_slots(const struct data *d, bool *here, wkim_error *err)
             behind += data_is_behind(d, i, here[i] ? at.index : 0);
     }
     if (behind)
-        data_say(d, "the newest changes of %u slots are only in the log: start the node, and stop "
-                 "it in order while nobody writes", behind);
+        data_say(d, "the newest changes of %u slots are only in the log, or lost with it (see "
+                 "check-data): start the node, and stop it in order while nobody writes", behind);
     return rc;
 }
 

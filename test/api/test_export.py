@@ -200,6 +200,15 @@ class Export(srv.Running, unittest.TestCase):
         self.assertIn("an earlier run has left a report", run(again, "import", middle, late, "--merge"))
         same_records(export(server), export(again))
 
+    def test_an_export_without_the_log_says_so(self):
+        server = self.serve(start=False)
+        run(server, "import", "--from-v2", self.old_data(server))
+        for path in (server.root / "data" / "data" / "log").iterdir():
+            path.unlink()
+        self.assertIn("lost with it", run(server, "export", "--dry-run", code=1))
+        since = export(server, "--since", "1", code=1)
+        self.assertEqual(json.loads((since / "manifest.json").read_text())["scope"], "delta")
+
     def test_a_merge_neither_cuts_nor_locks_what_the_node_has(self):
         server = self.serve(start=False)
         run(server, "import", "--from-v2", self.old_data(server))

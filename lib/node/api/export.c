@@ -350,9 +350,9 @@ static int export_slots(struct exporting *e, const struct wk_data_rows *d)
 static int export_all(void *user, const struct wk_data_rows *d)
 {
     struct exporting *e = user;
-    const struct wk_bundle_source source = { .scope = e->counts.left_out ? WK_BUNDLE_NODE
-                                                      : e->opt.since_ms  ? WK_BUNDLE_DELTA
-                                                                         : WK_BUNDLE_FULL,
+    const struct wk_bundle_source source = { .scope = e->opt.since_ms      ? WK_BUNDLE_DELTA
+                                                      : e->counts.left_out ? WK_BUNDLE_NODE
+                                                                           : WK_BUNDLE_FULL,
                                              .version = wkim_version(),
                                              .created_ms = wk_wall_ms(),
                                              .slot_count = d->slots };

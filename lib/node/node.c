@@ -543,9 +543,8 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
         n->world->stopped(n->world->user);
     for (uint32_t i = 0; i < n->n_shards; i++)
         wk_loop_stop(n->per[i].loop);
-    wk_readers_free(n->readers);
-    wk_readers_free(n->background);
-    n->readers = n->background = NULL;
+    wk_readers_stop(n->readers); /* not freed yet: what is drained below may still ask them */
+    wk_readers_stop(n->background);
     wk_listen_stop(n);
     node_drain_shards(n);
     n->started = false;

@@ -111,18 +111,24 @@ int wk_readers_new(struct wk_readers **out, int threads, size_t queue_max)
     return WKIM_OK;
 }
 
-void wk_readers_free(struct wk_readers *r)
+void wk_readers_stop(struct wk_readers *r)
 {
-    if (!r)
-        return;
     pthread_mutex_lock(&r->lock);
     r->stopping = true;
     pthread_cond_broadcast(&r->work);
     pthread_mutex_unlock(&r->lock);
     for (int i = 0; i < r->n_threads; i++)
         pthread_join(r->threads[i], NULL);
+    r->n_threads = 0;
     while (wk_readers_run(r))
         ;
+}
+
+void wk_readers_free(struct wk_readers *r)
+{
+    if (!r)
+        return;
+    wk_readers_stop(r);
     pthread_cond_destroy(&r->work);
     pthread_mutex_destroy(&r->lock);
     wk_free(r);

@@ -14,7 +14,8 @@ struct wk_readers;
 /* 0 threads: who made it calls wk_readers_run. */
 int wk_readers_new(struct wk_readers **out, int threads, size_t queue_max);
 bool wk_readers_run(struct wk_readers *r); /* does the next job here; false: none waits */
-void wk_readers_free(struct wk_readers *r); /* finishes what was accepted, joins */
+void wk_readers_stop(struct wk_readers *r); /* finishes what was accepted, joins, refuses more */
+void wk_readers_free(struct wk_readers *r); /* stops first */
 int wk_readers_submit(struct wk_readers *r, struct wk_read_job *j); /* WKIM_OK or WKIM_EBUSY */
 size_t wk_readers_queued(struct wk_readers *r);
 struct wk_readers_stats {

@@ -114,11 +114,12 @@ $(B)/libwkim.so: $(LIB_OBJ) lib/libwkim.map
 	$(Q)$(CC) -shared -Wl,-soname,libwkim.so.$(SOVERSION) -Wl,--version-script=lib/libwkim.map -o $@.$(VERSION) $(LIB_OBJ) $(LDFLAGS_ALL) $(LIB_LIBS)
 	@ln -sf libwkim.so.$(VERSION) $(B)/libwkim.so.$(SOVERSION)
 	@ln -sf libwkim.so.$(SOVERSION) $@
-# Partial link, then localise what is not public.
+# Partial link, then localise what is not public.  C++ names stay: the linker merges them with those of
+# the program and of RocksDB.
 $(B)/libwkim.a: $(LIB_OBJ)
 	@rm -f $@
 	$(Q)ld -r -o $(B)/wkim-all.o $(LIB_OBJ)
-	$(Q)objcopy --wildcard --keep-global-symbol='wkim_*' $(B)/wkim-all.o
+	$(Q)objcopy --wildcard --keep-global-symbol='wkim_*' --keep-global-symbol='_Z*' $(B)/wkim-all.o
 	$(Q)ar rcs $@ $(B)/wkim-all.o
 $(B)/wkim-server: $(SERVER_OBJ) $(B)/libwkim.a
 	$(Q)$(CC) -o $@ $(SERVER_OBJ) $(B)/libwkim.a $(LDFLAGS_ALL) $(SERVER_LIBS) $(LIB_LIBS)

@@ -1,5 +1,6 @@
 #include "server.h"
 
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -75,6 +76,30 @@ static void banner_say_external(struct server *s)
         ip, alone ? ", which other machines cannot reach" : "");
 }
 
+/* Who asks for tokens does not expect these ways past them, which version 2 has, too. */
+static void banner_say_unprotected(struct server *s)
+{
+    const wkim_config *c = s->config;
+    const bool tokens = wkim_config_int(c, "tokenAuthOn");
+    const bool manager = *wkim_config_get(c, "managerToken");
+    const struct {
+        bool open;
+        const char *text;
+    } ways[] = {
+        {tokens && wkim_config_int(c, "customerService.visitorsOn"),
+         "visitors sign in without a token and may write to users: set customerService.visitorsOn: "
+         "false if you have none"},
+        {tokens && !manager, "managerUID signs in without a token: set managerToken"},
+        {(tokens || manager) && wkim_config_list(c, "cluster.initNodes", 0, NULL) > 1 &&
+             !*wkim_config_get(c, "cluster.joinToken") &&
+             !*wkim_config_get(c, "cluster.tls.caFile"),
+         "any program at the address of a node may speak as that node: set cluster.joinToken"}};
+
+    for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++)
+        if (ways[i].open)
+            wk_log_file_say(s->log, WKIM_LOG_WARN, "unprotected", "text=\"%s\"", ways[i].text);
+}
+
 void wk_banner_ready(struct server *s)
 {
     static const struct {
@@ -93,6 +118,7 @@ void wk_banner_ready(struct server *s)
                             address);
     }
     banner_say_external(s);
+    banner_say_unprotected(s);
     wk_log_file_say(s->log, WKIM_LOG_INFO, "ready", "version=%s slots=%u/%u", wkim_version(), ready,
                     total);
     banner_say_pages(s);

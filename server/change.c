@@ -51,8 +51,10 @@ static const json_t *change_find_wait(const struct change *c, const json_t *all)
 
     for (size_t i = 0; i < json_array_size(waits); i++) {
         const json_t *wait = json_array_get(waits, i), *slot = json_object_get(wait, "slot");
+        const char *key = json_string_value(json_object_get(wait, "key"));
+        const int leaves = key && (!strcmp(key, "node_leaving") || !strcmp(key, "node_left"));
 
-        if (of_node ? !slot && change_number(wait, "node") == c->node
+        if (of_node ? leaves && change_number(wait, "node") == c->node
                     : slot && json_integer_value(slot) == c->slot)
             return wait;
     }

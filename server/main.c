@@ -42,7 +42,9 @@ static void main_print_line(void *user, const char *text)
 static int main_data_command(const struct wk_options *o, const char *dir)
 {
     const int repair = o->command == WK_COMMAND_REPAIR_DATA;
-    int bad = (repair ? wkim_data_repair : wkim_data_check)(dir, main_print_line, NULL);
+    const int bad = !repair    ? wkim_data_check(dir, main_print_line, NULL)
+                    : o->lossy ? wkim_data_repair_lossy(dir, main_print_line, NULL)
+                               : wkim_data_repair(dir, main_print_line, NULL);
 
     if (bad < 0) {
         fprintf(stderr, "%s: %s\n", repair ? "repair-data" : "check-data", wkim_last_error()->text);

@@ -61,7 +61,8 @@ static const struct {
     {"follow", 0, 0, O_FOLLOW,
      "           import: copy while the old server runs, the rest once it has stopped"},
     {"merge", 0, 0, O_MERGE, "           import: into a node that has data already"},
-    {"lossy", 0, 0, O_LOSSY, "           import: report missing parts of the old data, and go on"},
+    {"lossy", 0, 0, O_LOSSY,
+     "           import: go on without missing parts; repair-data: also of a member"},
     {"help", 'h', 0, O_HELP, "           this text"},
     {"version", 0, 0, O_VERSION, "           print the version"},
 };
@@ -306,7 +307,7 @@ static int options_check_command(const struct wk_options *o)
                {"--data", o->data != NULL, on_folder},
                {"--from-v2", o->n_from_v2 > 0, imports},
                {"--follow", o->follow, imports},
-               {"--lossy", o->lossy, imports},
+               {"--lossy", o->lossy, imports || o->command == WK_COMMAND_REPAIR_DATA},
                {"--merge", o->merge, imports},
                {"--out", o->out != NULL, exports},
                {"--since", o->since != NULL, exports}};

@@ -1,10 +1,15 @@
 #!/bin/sh
-# Runs the examples that were built against the installed tree (make examples).
+# Runs the examples that were built against the installed tree (make examples), and one that is linked
+# statically by what wkim.pc says.
 # usage: test/examples.sh BUILD_DIR
 set -u
 build=$1
 passed=0 failed=0
-for e in embed_node feed_session simulate moderate; do
+static=$(PKG_CONFIG_PATH=$build/stage/usr/lib/pkgconfig PKG_CONFIG_SYSROOT_DIR=$build/stage \
+    pkg-config --static --cflags --libs wkim)
+rm -f "$build/examples/static"
+${CC:-cc} -static -s examples/embed_node.c $static -o "$build/examples/static" 2>&1 | grep -v 'warning\|in function'
+for e in embed_node static feed_session simulate moderate; do
     dir=$(mktemp -d)
     if LD_LIBRARY_PATH="$build/stage/usr/lib" timeout 60 "$build/examples/$e" "$dir/data"; then
         echo "ok     examples/$e"

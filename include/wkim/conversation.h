@@ -27,7 +27,7 @@ typedef struct wkim_conversation {
     uint64_t readed_to_msg_seq;
     uint64_t version;      /* grows with every change; in ns */
     uint64_t updated_ms;
-    uint64_t n_recents;    /* newest first: wkim_reply_recent */
+    uint64_t n_recents;    /* newest first: wkim_reply_recent; fewer or none where too heavy */
     uint64_t deleted_to_seq;
     uint64_t active_ms;    /* of the newest message, else of the last change */
 } wkim_conversation;

@@ -17,8 +17,12 @@ typedef void (*wkim_data_fn)(void *user, const char *text);
 WKIM_API int wkim_data_check(const char *data_dir, wkim_data_fn tell, void *user);
 /* Mends what wkim_data_check names, so that every slot serves again, and tells what is lost.
  * What it replaces stays in the directory under a name with ".aside-" and the time.  Number of
- * slots that lost something for good. */
+ * slots that lost something for good.  WKIM_EDENIED: it is of a member of a cluster, which loses
+ * nothing if it begins with an empty directory instead. */
 WKIM_API int wkim_data_repair(const char *data_dir, wkim_data_fn tell, void *user);
+/* The same also for a member, when the others have no majority or no copy without it.  What it has
+ * lost may then be lost on all nodes.  Stop them all first. */
+WKIM_API int wkim_data_repair_lossy(const char *data_dir, wkim_data_fn tell, void *user);
 
 #ifdef __cplusplus
 }

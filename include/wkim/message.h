@@ -67,13 +67,15 @@ WKIM_API int wkim_message_send(wkim_node *n, const wkim_send *s, wkim_queue *q, 
 typedef struct wkim_message_range {
     size_t size;
     wkim_slice login_uid, channel_id;
-    uint64_t start_seq, end_seq; /* both 0: the newest messages */
+    uint64_t start_seq, end_seq; /* both 0: the newest, also with pull_up; the first seq is 1 */
     int32_t limit;            /* <= 0: WKIM_SYNC_LIMIT_DEFAULT */
     int32_t pull_up;          /* 0: the newest of end_seq < seq <= start_seq; 1: the oldest of
                                * start_seq <= seq < end_seq (0: no end) */
     uint8_t channel_type;
     uint8_t events_basic;     /* 1: no snapshots in the events of messages */
     uint8_t reserved[6];
+    uint64_t max_bytes;       /* of the page, which has one message at least; events may add half as
+                               * much.  0, and at most: 32 MiB */
 } wkim_message_range;
 /* Messages ascending by message_seq, and a page without a cursor. */
 WKIM_API int wkim_message_sync(wkim_node *n, const wkim_message_range *r, wkim_queue *q,

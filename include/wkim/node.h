@@ -5,7 +5,16 @@
  * (queue NULL: the answer is dropped).  They return WKIM_OK when the answer will come, or at once
  * WKIM_EINVAL, WKIM_ETOOBIG, WKIM_EUNSUPPORTED, WKIM_EBUSY (too many calls under way),
  * WKIM_ESTOPPED, WKIM_ENOMEM without an answer; wkim_last_error then names argument and limit.
- * `tag` comes back with the answer (wkim_reply_tag); the library does not look at it. */
+ * `tag` comes back with the answer (wkim_reply_tag); the library does not look at it.
+ *
+ * exit: exit handlers and destructors of globals may use, stop and free a node, but not start one.
+ * This needs a shared RocksDB.  Loading the library initialises it and OpenSSL (no thread, no
+ * openssl.cnf): main is too late for CRYPTO_set_mem_functions and OPENSSL_INIT_NO_ATEXIT.
+ *
+ * fork: a started node and its queues belong to the process that started it.  In a child
+ * wkim_node_stop and wkim_node_free do nothing, and no other call on them is allowed.  A child that
+ * lives on keeps neither the data directory nor the ports of a node that its parent has freed.
+ * It ends with _exit or exec: in exit, RocksDB would wait for threads that the child lacks. */
 #ifndef WKIM_NODE_H
 #define WKIM_NODE_H
 
@@ -112,7 +121,8 @@ typedef struct wkim_presence {
 } wkim_presence;
 WKIM_API const wkim_presence *wkim_reply_presence(const wkim_reply *r);
 /* Events of the node (WKIM_EVENT_*) into a queue; mask bits 1 << kind; NULL stops.  Bounded: when
- * the reader lags by more than `max` the oldest events are dropped and counted. */
+ * the reader lags by more than `max` the oldest events are dropped and counted.  In a cluster each
+ * node gets the events of the slots that it leads, so a bot runs on every node. */
 WKIM_API int wkim_node_events(wkim_node *n, wkim_queue *q, uint32_t mask, size_t max);
 
 /* Hand over a connected stream socket (TCP or Unix): the node reads, writes and closes it.  WKIM_OK

@@ -16,6 +16,11 @@ WKIM_API int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token,
 /* device_flag -1: app, web and pc.  A flag without a stored token is left alone: WKIM_OK. */
 WKIM_API int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q,
                                    uint64_t tag);
+/* As wkim_user_device_quit, and also ends the connections that have no stored token, on all nodes;
+ * with -1 those of any flag.  They get DISCONNECT 12, may send no more, and close within 2 s.
+ * A login that still waits in admission (wkim_node_admit) is not reached. */
+WKIM_API int wkim_user_kick(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q,
+                            uint64_t tag);
 
 typedef struct wkim_device {
     size_t size;

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/cursor.h"
+#include "base/folder.h"
 #include "base/hash.h"
 
 #define MAGIC WK_LIT("wkim backup 1")
@@ -31,27 +32,12 @@ int wk_backup_path(char out[PATH_MAX], const char *dir, const char *name, wkim_e
 
 int wk_backup_folder_sync(const char *dir, wkim_error *err)
 {
-    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const int rc = fd >= 0 && fsync(fd) == 0 ? WKIM_OK : wk_backup_errno(err, dir);
-
-    if (fd >= 0)
-        close(fd);
-    return rc;
+    return wk_folder_sync(dir) ? WKIM_OK : wk_backup_errno(err, dir);
 }
 
 int wk_backup_folder_make(const char *dir, wkim_error *err)
 {
-    char path[PATH_MAX], parent[PATH_MAX];
-    int rc = wk_backup_path(path, dir, "", err);
-
-    for (char *p = path; rc == WKIM_OK && (p = strchr(p + 1, '/')); *p = '/') {
-        *p = 0;
-        if (mkdir(path, 0750) != 0)
-            rc = errno == EEXIST ? WKIM_OK : wk_backup_errno(err, path);
-        else if ((rc = wk_backup_path(parent, path, "..", err)) == WKIM_OK)
-            rc = wk_backup_folder_sync(parent, err);
-    }
-    return rc;
+    return wk_folder_make(dir) ? WKIM_OK : wk_backup_errno(err, dir);
 }
 
 static int file_begin(struct wk_backup_file *f, const char *dir, const char *name, int flags,

@@ -238,6 +238,7 @@ static int restore_into(struct restore *r, const char *data_dir)
              ? restore_locked(r, data_dir)
              : wk_fail(r->err, WKIM_EEXIST,
                        "a restore needs a directory without data; %s is in use", data_dir);
+    (void)flock(fd, LOCK_UN); /* or a forked child would keep it */
     close(fd);
     return rc;
 }

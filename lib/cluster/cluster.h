@@ -51,6 +51,7 @@ struct wk_call {
     uint16_t node;            /* of wk_call_send_node; its handler reads which node asks */
     /* The answer rests on no state that a later leader may have changed.  Handlers set it. */
     bool confirmed;
+    bool saves; /* of machine.save: it is handled while others wait for a hand-over */
     const _Atomic size_t *waiting; /* bytes of answers that the same caller has yet to take; NULL:
                                     * nobody counts */
 };
@@ -110,6 +111,9 @@ struct wk_slot_machine {
     /* The leader is asked whether the next one can do without having applied the commands up to
      * this mark (wk_slot_mark) itself; if not, it works towards that.  NULL: it always can. */
     bool (*settle)(void *user, struct wk_slot *slot, uint64_t mark);
+    /* Calls wait for a hand-over.  True: the log has all that the leader acknowledged; else it
+     * sends calls that put it there.  NULL: it acknowledges nothing else. */
+    bool (*save)(void *user, struct wk_slot *slot);
     void *user;
 };
 
@@ -252,6 +256,11 @@ void wk_cluster_stranger(struct wk_cluster *c, uint16_t node, bool is);
  * but WK_SLOT_CONTROL before: who it is linked with may be of another cluster.  Links begin anew,
  * so that both sides hear who the other one is.  Any thread */
 void wk_cluster_belong(struct wk_cluster *c);
+/* This node's data is an old copy, which has forgotten what it voted for and acknowledged.  From
+ * now on it hears no other node and refuses writes; its links end.  False: it knew.  Any thread */
+bool wk_cluster_outdate(struct wk_cluster *c);
+bool wk_cluster_is_outdated(const struct wk_cluster *c);
+#define WK_CLUSTER_OUTDATED "an old copy of the data was restored: begin with an empty dataDir"
 bool wk_cluster_linked(const struct wk_cluster *c, uint16_t node); /* any thread */
 /* The number of the link; 0: there is none, or the node is a stranger.  Any thread */
 uint32_t wk_cluster_member_link(const struct wk_cluster *c, uint16_t node);
@@ -331,6 +340,10 @@ int wk_slot_change(struct wk_slot *s, const struct wk_raft_conf *to);
  * WKIM_ENOTLEADER, WKIM_EBUSY (one is asked already), WKIM_EAGAIN (no such voter answers).  @shard
  * of the slot */
 int wk_slot_hand_over(struct wk_slot *s, uint16_t node);
+/* The other node has just said that its storage fails.  It declines to lead also when that is slow.
+ * now_ms: monotonic.  Any thread */
+bool wk_cluster_is_sick(const struct wk_cluster *c, uint16_t node, uint64_t now_ms);
+bool wk_cluster_declines_lead(const struct wk_cluster *c, uint16_t node, uint64_t now_ms);
 /* Before a planned hand-over to `node`; ask again at least once a second until it is true.  True:
  * what was applied before the first question at which the heir was there is settled
  * (machine.settle), or wait_ms have passed since.  @shard */

@@ -238,7 +238,9 @@ static void fault_reach_reason(const struct wk_slot *s, char *out, size_t cap)
     char missing[100];
 
     fault_reach_missing(s, missing, sizeof(missing));
-    if (!atomic_load(&s->cluster->belongs))
+    if (wk_cluster_is_outdated(s->cluster))
+        snprintf(out, cap, WK_CLUSTER_OUTDATED);
+    else if (!atomic_load(&s->cluster->belongs))
         snprintf(out, cap, "this node belongs to no cluster yet");
     else if (leader && leader != s->cluster->opt.node_id)
         snprintf(out, cap, "node %u leads it, and there is no link to that node", leader);
@@ -408,7 +410,7 @@ void wk_slot_look(struct wk_timer *t)
 
 int wk_cluster_refusal(const struct wk_cluster *c, uint16_t op)
 {
-    int rc = wk_wal_writer_fault(c->writer);
+    int rc = wk_cluster_is_outdated(c) ? WKIM_ECORRUPT : wk_wal_writer_fault(c->writer);
 
     if (rc == WKIM_OK)
         rc = wk_store_fault(c->opt.store);
@@ -420,7 +422,8 @@ int wk_cluster_refusal(const struct wk_cluster *c, uint16_t op)
 
 const char *wk_cluster_refusal_reason(const struct wk_cluster *c)
 {
-    return wk_wal_writer_fault(c->writer)     ? "the log cannot be written"
+    return wk_cluster_is_outdated(c)          ? WK_CLUSTER_OUTDATED
+           : wk_wal_writer_fault(c->writer)   ? "the log cannot be written"
            : wk_store_fault(c->opt.store)     ? "the state cannot be written"
            : atomic_load(&c->scarce)          ? "less than storage.reserve is free on the disk"
                                               : "";
@@ -436,7 +439,7 @@ enum wk_slot_phase wk_cluster_trouble(struct wk_cluster *c, uint32_t slot,
     *out = s->trouble.code ? s->trouble : s->unreached;
     const enum wk_slot_phase phase = s->counted;
     pthread_mutex_unlock(&c->lock);
-    if (phase != WK_SLOT_SERVING || refusal == WKIM_OK)
+    if ((phase != WK_SLOT_SERVING && phase != WK_SLOT_FOLLOWING) || refusal == WKIM_OK)
         return phase;
     out->code = refusal;
     snprintf(out->reason, sizeof(out->reason), "%s", wk_cluster_refusal_reason(c));

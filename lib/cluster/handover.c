@@ -5,7 +5,8 @@
  * follow the leadership.  When nothing comes of it, they are handled here.
  *
  * Who asks is a planner (wk_slot_hand_over), a node that is about to stop (wk_cluster_leave), or
- * the leader itself when its disk keeps others waiting. */
+ * the leader itself when its disk keeps others waiting.  Such a node tells the others, or they
+ * would hand the leadership back at once. */
 #include "cluster/internal.h"
 #include "cluster/cluster.h"
 #include "cluster/wire.h"
@@ -14,7 +15,55 @@
 #define QUICK_TICKS 5  /* the log is slow when it lacks for so long what another voter has */
 #define SLOW_TICKS 20  /* without being quick once: the leadership goes */
 #define AGAIN_MS 60000 /* others may have the same trouble */
+#define SICK_TELL_MS 1000
+#define SICK_MS 3000   /* a node counts as sick after it said so; between its tries to give way */
 #define SETTLE_GAP_MS 1500 /* without a question of wk_slot_settle: the next one begins anew */
+
+/* ---- nodes whose storage fails --------------------------------------------------------------- */
+
+bool wk_cluster_is_sick(const struct wk_cluster *c, uint16_t node, uint64_t now_ms)
+{
+    return now_ms < atomic_load(&c->sick_ms[node]);
+}
+
+bool wk_cluster_declines_lead(const struct wk_cluster *c, uint16_t node, uint64_t now_ms)
+{
+    return wk_cluster_is_sick(c, node, now_ms) || now_ms < atomic_load(&c->slow_ms[node]);
+}
+
+/* An entry that cannot be applied parks every replica: another leader would not help. */
+static bool handover_is_sick(const struct wk_slot *s)
+{
+    return s->trouble.code != WKIM_OK && !s->trouble.parked && !s->unfit;
+}
+
+static void handover_tell_all(struct wk_slot_runner *r, enum wk_wire_kind kind, wkim_slice bytes)
+{
+    struct wk_wire *w = r->cluster->wire;
+
+    for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
+        if (!wk_wire_link(w, r->shard, node))
+            continue;
+        wk_buf_bytes(wk_wire_begin(w, r->shard, node, WK_LINK_RAFT, kind, 0), bytes.p, bytes.n);
+        wk_wire_end(w, r->shard);
+    }
+}
+
+static void handover_tell_sick(struct wk_slot_runner *r, uint8_t sick)
+{
+    const uint64_t now_ms = r->shard->now_ms;
+
+    if ((!sick && now_ms >= r->slow_ms) || now_ms < r->sick_told_ms + SICK_TELL_MS)
+        return;
+    r->sick_told_ms = now_ms;
+    handover_tell_all(r, WK_WIRE_SICK, wk_slice(&sick, 1));
+}
+
+static void handover_on_sick(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
+{
+    atomic_store(bytes.n && bytes.p[0] ? &c->sick_ms[node] : &c->slow_ms[node],
+                 wk_slot_at(c, slot)->shard->now_ms + SICK_MS);
+}
 
 /* ---- one at a time --------------------------------------------------------------------------- */
 
@@ -24,7 +73,8 @@ static bool handover_node_stays(const struct wk_slot *s, uint64_t member)
     const uint16_t node = wk_member_node(member);
     const uint32_t link = node < WK_NODES_MAX ? wk_cluster_member_link(s->cluster, node) : 0;
 
-    return link && link != atomic_load(&s->cluster->stops[node]);
+    return link && link != atomic_load(&s->cluster->stops[node]) &&
+           !wk_cluster_is_sick(s->cluster, node, s->shard->now_ms);
 }
 
 static bool handover_any_voter_stays(const struct wk_slot *s)
@@ -103,7 +153,8 @@ static void handover_ask(struct wk_slot *s)
 
 void wk_handover_go_on(struct wk_slot *s)
 {
-    if (s->handover.heir && !s->handover.asked && handover_rests(s))
+    if (s->handover.heir && !s->handover.asked && handover_rests(s) &&
+        (!s->machine->save || s->machine->save(s->machine->user, s)))
         handover_ask(s);
 }
 
@@ -209,13 +260,24 @@ static bool handover_log_is_slow(struct wk_slot *s)
     return false;
 }
 
-static void handover_flee(struct wk_slot *s)
+/* It was elected and cannot apply the first entry of its term: it has taken no call yet. */
+static int handover_unled(struct wk_slot *s)
+{
+    struct wk_raft_event ev = { .type = WK_RAFT_TRANSFER };
+
+    ev.u.transfer = handover_find(s, 0);
+    return ev.u.transfer ? wk_replica_try(s, &ev) : WKIM_EAGAIN;
+}
+
+static void handover_flee(struct wk_slot *s, bool sick)
 {
     struct wk_slot_runner *r = wk_slot_runner(s);
 
-    if (handover_begin(s, 0, true) != WKIM_OK)
+    if ((s->led ? handover_begin(s, 0, true) : handover_unled(s)) != WKIM_OK)
         return;
-    s->handover.again_ms = r->shard->now_ms + AGAIN_MS;
+    s->handover.fled_ms = r->shard->now_ms;
+    if (!sick)
+        r->slow_ms = r->shard->now_ms + AGAIN_MS;
     if (r->shard->now_ms < r->fled_ms)
         return;
     r->fled_ms = r->shard->now_ms + AGAIN_MS;
@@ -224,45 +286,46 @@ static void handover_flee(struct wk_slot *s)
            "are not told\"", s->id);
 }
 
-static void handover_tick_slot(struct wk_slot *s)
+static void handover_tick_slot(struct wk_slot *s, bool sick)
 {
     const struct wk_cluster *c = s->cluster;
+    const uint64_t since_ms =
+        s->handover.fled_ms ? s->shard->now_ms - s->handover.fled_ms : AGAIN_MS;
 
     if (s->handover.heir)
         handover_look(s);
     else if (atomic_load(&c->leaving) && wk_slot_settle(s, 0, c->leave_settle_ms))
         (void)handover_begin(s, 0, true);
-    else if (s->led && s->shard->now_ms >= s->handover.again_ms &&
-             (wk_cluster_refusal(c, WK_SLOT_SKIP) != WKIM_OK || handover_log_is_slow(s)))
-        handover_flee(s);
+    else if (sick ? since_ms >= SICK_MS : s->led && since_ms >= AGAIN_MS && handover_log_is_slow(s))
+        handover_flee(s, sick);
 }
 
 void wk_handover_tick(struct wk_slot_runner *r)
 {
     const struct wk_cluster *c = r->cluster;
+    const bool all_sick =
+        wk_cluster_refusal(c, WK_SLOT_SKIP) != WKIM_OK || wk_store_damaged(c->opt.store);
+    bool sick = all_sick;
     uint32_t leads = 0;
 
     for (uint32_t i = r->shard->index; i < c->n_groups; i += c->opt.n_shards) {
         struct wk_slot *s = &c->slots[i];
+        sick |= handover_is_sick(s);
         if (!s->leading || wk_replica_sole(s))
             continue;
-        handover_tick_slot(s);
+        handover_tick_slot(s, all_sick || handover_is_sick(s));
         leads += s->leading && handover_any_voter_stays(s);
     }
     atomic_store(&r->shared_leads, leads);
+    handover_tell_sick(r, sick);
 }
 
 static void handover_leave(struct wk_shard *sh, struct wk_post *p)
 {
     struct wk_slot_runner *r = WK_CONTAINER(p, struct wk_slot_runner, leave);
-    struct wk_wire *w = r->cluster->wire;
+    (void)sh;
 
-    for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
-        if (!wk_wire_link(w, sh, node))
-            continue;
-        (void)wk_wire_begin(w, sh, node, WK_LINK_RAFT, WK_WIRE_STOPS, 0);
-        wk_wire_end(w, sh);
-    }
+    handover_tell_all(r, WK_WIRE_STOPS, wk_slice(NULL, 0));
     wk_handover_tick(r);
 }
 
@@ -275,6 +338,7 @@ static void handover_on_stops(struct wk_cluster *c, uint32_t slot, uint16_t node
 void wk_handover_listen(struct wk_cluster *c)
 {
     wk_wire_take(c->wire, WK_WIRE_STOPS, handover_on_stops);
+    wk_wire_take(c->wire, WK_WIRE_SICK, handover_on_sick);
 }
 
 uint32_t wk_cluster_leave(struct wk_cluster *c, uint64_t settle_ms)

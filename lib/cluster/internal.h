@@ -49,7 +49,7 @@ struct wk_handover {
     uint64_t until_ms;          /* for what is under way */
     uint64_t late_index;        /* another voter has it on disk, this node not yet, for so long */
     uint32_t late_ticks, slow_ticks;
-    uint64_t again_ms;
+    uint64_t fled_ms;           /* when it last gave way because of its disk; 0: never */
     uint64_t settle_mark;       /* wk_slot_settle: what it waits for */
     uint64_t settle_first_ms, settle_last_ms; /* its first and its latest question; 0: none */
 };
@@ -136,6 +136,7 @@ struct wk_slot_runner {
     struct wk_list seeds, cuts; /* seed.c, cut.c */
     uint64_t said_ms;           /* when a message was last refused aloud */
     uint64_t fled_ms;           /* a leadership that leaves this disk is told again by then */
+    uint64_t slow_ms, sick_told_ms; /* the disk counts as slow until; WK_WIRE_SICK was sent at */
     _Atomic uint32_t shared_leads; /* slots it leads and others could, as of the last tick */
     struct wk_post leave;
     struct wk_cluster_counters count;
@@ -176,9 +177,11 @@ struct wk_cluster {
     _Atomic uint32_t phases[WK_SLOT_PHASES]; /* slots in each */
     _Atomic bool refusing;
     _Atomic bool belongs;       /* wk_cluster_belong */
+    _Atomic bool outdated;      /* wk_cluster_outdate */
     _Atomic bool leaving;       /* it gives its leaderships away */
     uint64_t leave_settle_ms;   /* set before `leaving` */
     _Atomic uint32_t stops[WK_NODES_MAX]; /* the link over which the node said that it stops */
+    _Atomic uint64_t sick_ms[WK_NODES_MAX], slow_ms[WK_NODES_MAX]; /* WK_WIRE_SICK holds until */
     _Atomic bool log_is_busy;   /* copies of slots go slower */
     _Atomic int seeds, cuts;    /* copies under way, in and out */
     _Atomic bool scarce;        /* less than the reserve is free on the disk */

@@ -189,7 +189,7 @@ static void maintain_tell_damage(struct wk_cluster *c, uint64_t now_ms)
         return;
     *told_ms = now_ms;
     wk_log(c->opt.log, WK_LOG_ERROR, "cluster", "state_damaged",
-           "text=\"a table cannot be merged, some of its rows cannot be read: stop the server, "
+           "text=\"a table is damaged, some of its rows cannot be read: stop the server, "
            "wkim-server check-data names them, repair-data keeps the others\"");
 }
 

@@ -194,7 +194,7 @@ void wk_slot_propose(struct wk_slot *s, struct wk_call *c)
 void wk_slot_handle(struct wk_slot *s, struct wk_call *c)
 {
     WK_ASSERT_SHARD(s->shard);
-    if (s->handover.parks)
+    if (s->handover.parks && !c->saves)
         wk_list_push(&s->handover.parked, &c->link);
     else
         wk_slot_run(s, c);

@@ -186,17 +186,34 @@ void wk_cluster_stranger(struct wk_cluster *cl, uint16_t node, bool is)
     atomic_store(&cl->wire->strangers[node], is);
 }
 
-void wk_cluster_belong(struct wk_cluster *cl)
+static void wire_end_links(struct wk_cluster *cl)
 {
     const struct wk_transport *t = cl->opt.transport;
 
-    if (atomic_exchange(&cl->belongs, true) || !cl->wire)
-        return;
     for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
         const uint32_t link = atomic_load(&cl->wire->links[node]);
         if (link)
             t->lost(t->user, node, link, WK_LINK_CALL);
     }
+}
+
+void wk_cluster_belong(struct wk_cluster *cl)
+{
+    if (!atomic_exchange(&cl->belongs, true) && cl->wire)
+        wire_end_links(cl);
+}
+
+bool wk_cluster_outdate(struct wk_cluster *cl)
+{
+    if (atomic_exchange(&cl->outdated, true))
+        return false;
+    wire_end_links(cl);
+    return true;
+}
+
+bool wk_cluster_is_outdated(const struct wk_cluster *cl)
+{
+    return atomic_load_explicit(&cl->outdated, memory_order_relaxed);
 }
 
 bool wk_cluster_linked(const struct wk_cluster *cl, uint16_t node)
@@ -234,6 +251,8 @@ static bool wire_next(struct wk_cursor *c, uint8_t *kind, uint32_t *slot, wkim_s
 /* A node that belongs to no cluster yet hears nothing of slots. */
 static bool wire_concerns(const struct wk_cluster *cl, uint16_t node, uint8_t kind, uint32_t slot)
 {
+    if (wk_cluster_is_outdated(cl))
+        return false;
     if (kind == WK_WIRE_CALL || kind == WK_WIRE_ANSWER)
         return true;
     return !atomic_load_explicit(&cl->wire->strangers[node], memory_order_relaxed) &&

@@ -116,6 +116,7 @@ static void control_begin(struct wk_shard *sh, struct wk_post *p)
     struct wk_control *k = WK_CONTAINER(p, struct wk_control, start);
     (void)sh;
 
+    k->started_ms = k->home->now_ms;
     if (k->belongs)
         wk_cluster_belong(k->cluster);
     if (k->newest)

@@ -25,6 +25,7 @@ struct wk_control_options {
     struct wk_members_node self;   /* uuid, generation and state do not count */
     const uint16_t *list;          /* ids of cluster.initNodes, borrowed during wk_control_new */
     uint32_t n_list;               /* 0: this node only joins */
+    uint32_t listens_ms;           /* an empty node waits so long to be dialled before it founds */
     uint32_t replicas;             /* of a slot, in a cluster that is founded */
     struct wk_shard *shards;
     uint32_t n_shards;
@@ -61,9 +62,11 @@ void wk_control_free(struct wk_control *k); /* behind wk_cluster_free and what i
 bool wk_control_wants_restart(const struct wk_control *k);
 
 /* A node that wants a link says who it is: KNOWN, NEW and REPLACES may have one; the others are
- * told why not.  Before each wk_cluster_link.  Any thread */
+ * told why not.  Only a proved claim is remembered: one before each wk_cluster_link.  Any thread */
 enum wk_members_verdict wk_control_meet(struct wk_control *k, const struct wk_members_claim *c,
-                                        struct wkim_error *err);
+                                        bool proved, struct wkim_error *err);
+/* The claim that an earlier start of this node had met last.  Before wk_control_start */
+void wk_control_met_before(struct wk_control *k, const struct wk_members_claim *c);
 /* Others reach this node there, as one of them has shown.  Any thread */
 void wk_control_reached(struct wk_control *k, const char *address);
 /* What this node says of itself to others.  Any thread */

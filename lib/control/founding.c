@@ -126,11 +126,25 @@ static void founding_note(struct wk_control *k)
     wk_control_note(k, &list);
 }
 
+/* The first node of a cluster that others joined names nobody in its configuration.  When it has
+ * lost its data, only their dials tell it that it must not found a second cluster. */
+static bool founding_listens(struct wk_control *k)
+{
+    struct wk_note note = { .kind = WK_NOTE_FOUNDING_LISTENS };
+
+    if (k->holds || k->home->now_ms >= k->started_ms + k->opt.listens_ms)
+        return false;
+    wk_control_note(k, &(struct wk_notes){ .p = &note, .n = 1, .max = 1 });
+    return true;
+}
+
 void wk_founding_beat(struct wk_control *k)
 {
     const struct wk_raft_conf alone = { .voters = { k->own.id }, .n_voters = 1 };
     struct wk_found_next next = { .runs = true, .conf = alone };
 
+    if (founding_listens(k))
+        return;
     if (!k->holds)
         wk_found_next(k->found, &next);
     k->joins = next.join;

@@ -67,6 +67,7 @@ struct wk_control {
     uint16_t asked; /* last of those that were asked without a leader */
     uint16_t joins; /* node whose cluster it is to join; 0: none */
 
+    uint64_t started_ms;
     struct wk_found *found;
     struct wk_buf stored; /* of the founding */
 

@@ -44,6 +44,11 @@ void wk_control_meet_told(struct wk_control *k, const struct wk_members_claim *c
     pthread_mutex_unlock(&k->lock);
 }
 
+void wk_control_met_before(struct wk_control *k, const struct wk_members_claim *c)
+{
+    k->met[c->id] = *c;
+}
+
 void wk_control_position(struct wk_control *k)
 {
     struct wk_wal_stats log = { 0 };
@@ -55,7 +60,7 @@ void wk_control_position(struct wk_control *k)
 }
 
 enum wk_members_verdict wk_control_meet(struct wk_control *k, const struct wk_members_claim *c,
-                                        struct wkim_error *err)
+                                        bool proved, struct wkim_error *err)
 {
     static const struct wk_members none;
     enum wk_members_verdict v;
@@ -67,7 +72,7 @@ enum wk_members_verdict wk_control_meet(struct wk_control *k, const struct wk_me
                                                        wk_cluster_linked(k->cluster, c->id),
                                             .last = k->met[c->id] };
     v = wk_members_identify(m, c, &known, err);
-    if (v <= WK_MEMBERS_REPLACES) {
+    if (proved && v <= WK_MEMBERS_REPLACES) {
         meet_note(&k->met[c->id], c);
         wk_cluster_stranger(k->cluster, c->id, k->belongs && meet_is_stranger(m, c));
     }

@@ -1,4 +1,4 @@
-/* Rows that belong to this node alone: who it is, how often it has started, its copy of the
+/* Rows that belong to this node alone: who it is, when it has started, its copy of the
  * document, what it promised while a cluster was being founded. */
 #include "control/internal.h"
 #include "base/cursor.h"
@@ -65,7 +65,8 @@ int wk_control_keep_id(struct wk_store *store, uint16_t id, struct wkim_error *e
 }
 
 /* A new id comes with new data.  The number of the start is on disk before anybody hears it: data
- * that was restored from a copy shows by it. */
+ * that was restored from a copy shows by it.  It comes from the clock, so that a copy does not take
+ * the same one again. */
 int wk_control_own_read(struct wk_control *k, struct wkim_error *err)
 {
     struct wk_members_claim *own = &k->own;
@@ -75,7 +76,8 @@ int wk_control_own_read(struct wk_control *k, struct wkim_error *err)
     if (rc == WKIM_OK && b.n > 0) {
         struct wk_cursor c = wk_cursor(wk_buf_slice(&b));
         const wkim_slice uuid = wk_cursor_bytes(&c, sizeof(own->uuid));
-        own->boot = wk_cursor_u64(&c);
+        for (size_t i = 0; i < WK_MEMBERS_EARLIER_BOOTS && (i == 0 || wk_cursor_left(&c)); i++)
+            own->earlier[i] = wk_cursor_u64(&c);
         if (c.bad)
             rc = wk_fail(err, WKIM_ECORRUPT, "the row with the node's identity is damaged");
         else
@@ -84,10 +86,13 @@ int wk_control_own_read(struct wk_control *k, struct wkim_error *err)
                wk_clock_random(k->opt.clock, own->uuid, sizeof(own->uuid)) != WKIM_OK) {
         rc = wk_fail(err, WKIM_EIO, "no randomness");
     }
-    own->boot++;
+    const uint64_t now_ms = wk_clock_wall_ms(k->opt.clock);
+    own->boot = now_ms > own->earlier[0] ? now_ms : own->earlier[0] + 1;
     wk_buf_clear(&b);
     wk_buf_bytes(&b, own->uuid, sizeof(own->uuid));
     wk_buf_u64(&b, own->boot);
+    for (size_t i = 0; i < WK_MEMBERS_EARLIER_BOOTS; i++)
+        wk_buf_u64(&b, own->earlier[i]);
     if (rc == WKIM_OK)
         rc = b.oom ? wk_fail(err, WKIM_ENOMEM, "control: out of memory")
                    : wk_control_own_put(k, "identity", wk_buf_slice(&b), true, err);

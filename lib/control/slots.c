@@ -75,6 +75,8 @@ static bool slots_step(struct wk_control_shard *p, struct wk_slot *s, uint32_t s
         return false;
     }
     slots_count_out(m, &st);
+    if (leader && wk_cluster_declines_lead(p->k->cluster, leader->id, p->shard->now_ms))
+        leader = NULL;
     wk_members_conf(m, &ms->place, &wanted);
     wk_members_step(&st, &wanted, leader ? wk_members_id(leader) : 0, slot, &step);
     atomic_store_explicit(told,

@@ -73,6 +73,12 @@ static void status_text(struct wk_buf *out, const char *name, const char *text)
     wk_buf_u8(out, '"');
 }
 
+/* Who led when it was heard last may be gone, or back without its data. */
+static uint16_t status_leader(const struct wk_control_view *v, uint16_t heard)
+{
+    return heard == v->self || wk_cluster_member_link(v->cluster, heard) ? heard : 0;
+}
+
 static void status_node(const struct wk_control_view *v, const struct wk_members_node *n,
                         struct wk_buf *out)
 {
@@ -80,7 +86,7 @@ static void status_node(const struct wk_control_view *v, const struct wk_members
 
     for (uint32_t i = 0; i < v->m->n_slots; i++) {
         replicas += wk_members_place_has(&v->m->slots[i].place, n->id);
-        leads += wk_cluster_leader(v->cluster, i) == n->id;
+        leads += status_leader(v, wk_cluster_leader(v->cluster, i)) == n->id;
     }
     wk_buf_printf(out, "{\"id\":%u,\"state\":\"%s\",\"linked\":%s,\"weight\":%u", n->id,
                   status_state(n->state),
@@ -99,8 +105,8 @@ static void status_slot(const struct wk_control_view *v, uint32_t slot, struct w
     struct wk_slot_look s;
 
     wk_cluster_look(v->cluster, slot, &s);
-    wk_buf_printf(out, "{\"id\":%u,\"leader\":%u,\"term\":%llu,\"replicas\":[", slot, s.leader,
-                  (unsigned long long)s.term);
+    wk_buf_printf(out, "{\"id\":%u,\"leader\":%u,\"term\":%llu,\"replicas\":[", slot,
+                  status_leader(v, s.leader), (unsigned long long)s.term);
     for (uint32_t i = 0; i < p->n_wanted; i++)
         wk_buf_printf(out, "%s%u", i ? "," : "", p->wanted[i]);
     wk_buf_printf(out, "]");
@@ -117,7 +123,7 @@ void wk_control_status(const struct wk_control_view *v, struct wk_buf *out)
 
     wk_cluster_look(v->cluster, v->control, &control);
     wk_buf_printf(out, "\"node\":%u,\"controller\":%u,\"term\":%llu,\"version\":%llu", v->self,
-                  control.leader, (unsigned long long)control.term,
+                  status_leader(v, control.leader), (unsigned long long)control.term,
                   (unsigned long long)v->m->version);
     wk_buf_printf(out, ",\"slot_count\":%u,\"slot_replicas\":%u,\"level\":%u,\"nodes\":[",
                   wk_cluster_slot_count(v->cluster), v->m->replicas, v->m->level);

@@ -5,6 +5,13 @@
 #include <openssl/params.h>
 #include "base/clock.h"
 
+/* OpenSSL registers its cleanup for exit() at its first use.  That has to come before the globals
+ * and exit handlers of the program, which may stop a node.  No configuration is read yet. */
+__attribute__((constructor(101))) static void keys_init_openssl(void)
+{
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_LOAD_CRYPTO_STRINGS, NULL);
+}
+
 int wk_keypair_from_private(struct wk_keypair *out, const uint8_t priv[32])
 {
     size_t n = sizeof(out->pub);

@@ -38,4 +38,17 @@ struct im_conv_row {
 void im_conv_row_encode(struct wk_buf *out, const struct im_conv_row *r);
 int im_conv_row_decode(struct im_conv_row *out, struct wk_cursor *c); /* borrowed; WKIM_EPROTO */
 void im_row_a(struct wk_buf *out, wkim_slice s, uint64_t a, uint64_t b, uint64_t c);
+
+/* One channel in the answer of IM_HEADS; the slices are borrowed from it. */
+struct im_head {
+    uint64_t last, own, floor;
+    uint64_t holes;                 /* deleted ones above what is read, hidden or below the floor */
+    uint64_t newest_seq, newest_ms; /* of those asked for, also if it had no room; 0: none */
+    wkim_slice newest_no;
+    bool cut;                       /* something had no room */
+    uint64_t n_recents;
+    wkim_slice recents;             /* records, newest first */
+};
+void im_head_encode(struct wk_buf *out, const struct im_head *h);
+void im_head_decode(struct im_head *out, struct wk_cursor *c);
 #endif

@@ -97,6 +97,34 @@ void im_row_a(struct wk_buf *out, wkim_slice s, uint64_t a, uint64_t b, uint64_t
     wk_buf_u64(out, c);
 }
 
+void im_head_encode(struct wk_buf *out, const struct im_head *h)
+{
+    wk_buf_u64(out, h->last);
+    wk_buf_u64(out, h->own);
+    wk_buf_u64(out, h->floor);
+    wk_buf_u64(out, h->holes);
+    wk_buf_u64(out, h->newest_seq);
+    wk_buf_u64(out, h->newest_ms);
+    wk_buf_str(out, h->newest_no);
+    wk_buf_u8(out, h->cut);
+    wk_buf_varint(out, h->n_recents);
+    wk_buf_str(out, h->recents);
+}
+
+void im_head_decode(struct im_head *out, struct wk_cursor *c)
+{
+    out->last = wk_cursor_u64(c);
+    out->own = wk_cursor_u64(c);
+    out->floor = wk_cursor_u64(c);
+    out->holes = wk_cursor_u64(c);
+    out->newest_seq = wk_cursor_u64(c);
+    out->newest_ms = wk_cursor_u64(c);
+    out->newest_no = wk_cursor_str(c);
+    out->cut = wk_cursor_u8(c);
+    out->n_recents = wk_cursor_varint(c);
+    out->recents = wk_cursor_str(c);
+}
+
 void im_conv_row_encode(struct wk_buf *out, const struct im_conv_row *r)
 {
     wk_buf_u8(out, r->type);

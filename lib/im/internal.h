@@ -115,6 +115,7 @@ static inline void im_holder_fails(struct im_holder *h, uint64_t now_ms)
     if (h->whole)
         h->silent_ms = now_ms;
     h->whole = false;
+    h->next_ms = 0; /* its clients wait until it is asked */
 }
 
 /* A connection that is logged in, as the leader of its uid's slot knows it. */
@@ -338,8 +339,11 @@ int im_round_put(struct im_slot *is, enum im_round_kind kind, wkim_slice key, wk
 void im_round_clear(struct im_slot *is);
 /* steps.c: bytes that the answer of a read may have.  Less while the caller has others to take, or
  * many small questions at once could fill the memory. */
-#define IM_ANSWER_BYTES_MAX (64u << 20)
+#define IM_ANSWER_BYTES_MAX (48u << 20)
 size_t im_answer_room(const struct wk_call *c);
+/* Of the messages in an answer that can be cut; the rest is for what stands around them. */
+#define IM_PAGE_BYTES_MAX (32u << 20)
+size_t im_page_room(const struct wk_call *c);
 /* Calls of more than one step.  Run a read on a reader thread, then finish the call. */
 /* reader thread: store and c only */
 typedef void (*im_read_fn)(struct im_slot *is, struct wk_call *c);

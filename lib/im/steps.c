@@ -1,6 +1,9 @@
 /* Calls of more than one step: a read that may touch the disk runs on a reader thread and its
  * answer comes back to the slot; what was found goes on as a command. */
 #include "im/internal.h"
+#include "cluster/wire.h"
+
+_Static_assert(IM_ANSWER_BYTES_MAX < WK_WIRE_ITEM_BYTES_MAX, "every node gives the same answer");
 
 #define ANSWER_BYTES_ALWAYS (1u << 20)
 #define QUESTION_BYTES_QUICK 16384 /* a longer one names hundreds of things to look for */
@@ -11,6 +14,13 @@ size_t im_answer_room(const struct wk_call *c)
     const size_t room = waiting < most ? (most - waiting) / 2 : 0;
 
     return room > ANSWER_BYTES_ALWAYS ? room : ANSWER_BYTES_ALWAYS;
+}
+
+size_t im_page_room(const struct wk_call *c)
+{
+    const size_t room = im_answer_room(c);
+
+    return room < IM_PAGE_BYTES_MAX ? room : IM_PAGE_BYTES_MAX;
 }
 
 struct read {

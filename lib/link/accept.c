@@ -162,8 +162,10 @@ void wk_link_accept_stop(struct wk_links *l)
     if (l->shards)
         wk_timer_disarm(&l->shards[0].shard->timers, &l->rest);
     wk_io_close(&l->gate);
-    if (l->fd >= 0)
+    if (l->fd >= 0) {
+        (void)shutdown(l->fd, SHUT_RDWR); /* or a forked child would keep the port */
         close(l->fd);
+    }
     l->fd = -1;
 }
 
@@ -208,5 +210,9 @@ int wk_link_listen(struct wk_links *l, const char *address, struct wkim_error *e
         return wk_fail(err, WKIM_EIO, "cluster.addr: %s", strerror(errno));
     l->port = ntohs(at.ss_family == AF_INET ? ((struct sockaddr_in *)&at)->sin_port
                                             : ((struct sockaddr_in6 *)&at)->sin6_port);
+    if (at.ss_family == AF_INET
+            ? ((struct sockaddr_in *)&at)->sin_addr.s_addr != INADDR_ANY
+            : !IN6_IS_ADDR_UNSPECIFIED(&((struct sockaddr_in6 *)&at)->sin6_addr))
+        (void)wk_link_address_take(&l->bound, (const struct sockaddr *)&at);
     return WKIM_OK;
 }

@@ -33,7 +33,8 @@ static void conn_on_open(void *user)
 
     c->opened = true;
     conn_arm(c, c->at->shard->now_us + WK_PEER_PING_US);
-    wk_link_node_opened(c);
+    if (c->node)
+        wk_link_node_opened(c);
 }
 
 static int conn_on_frame(void *user, unsigned class, uint16_t kind, struct wk_blob *frame)
@@ -295,6 +296,12 @@ static bool conn_asked(struct wk_link_conn *c)
     }
     wk_peer_theirs(c->peer, &h);
     wk_link_known(c);
+    if (h.joins == WK_PEER_SEEKS) {
+        wk_peer_accept(c->peer, 0);
+        conn_write(c);
+        wk_peer_close(c->peer, WKIM_ESTOPPED, "the other side knows which node is here");
+        return true;
+    }
     if (h.node == 0 || h.node >= WK_NODES_MAX) {
         wk_peer_refuse(c->peer, WK_PEER_STRANGER);
         return true;
@@ -313,6 +320,19 @@ static bool conn_asked(struct wk_link_conn *c)
 
 /* ---- what happens ---------------------------------------------------------------------------- */
 
+/* Without a token everybody has a proof: then only a member that this node has dialled counts. */
+static void conn_tell_outdated(const struct wk_link_conn *c)
+{
+    const struct wk_links *l = c->at->links;
+    struct wk_peer_hello h;
+
+    if (!l->events->outdated || !c->peer || !wk_peer_is_outdated(c->peer))
+        return;
+    wk_peer_theirs(c->peer, &h);
+    if (h.token || c->dials)
+        l->events->outdated(l->user, h.node);
+}
+
 /* Follows every event of a connection. */
 static void conn_after(struct wk_link_conn *c)
 {
@@ -325,6 +345,7 @@ static void conn_after(struct wk_link_conn *c)
     if (wk_link_conn_why(c)->code == WKIM_OK)
         return;
     wk_link_conn_end(c);
+    conn_tell_outdated(c);
     if (c->node)
         wk_link_node_ended(c);
     else

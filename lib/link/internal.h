@@ -110,6 +110,7 @@ struct wk_links {
     struct wk_io gate;
     int fd;
     uint16_t port;
+    struct wk_peer_address bound; /* empty: it listens on all addresses */
     struct wk_timer rest; /* there was no descriptor for a connection */
     struct wk_list strangers;
     uint32_t n_strangers;

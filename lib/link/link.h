@@ -15,14 +15,18 @@ struct wk_links;
 
 /* Called on the shard of the link. */
 struct wk_link_events {
-    /* A node that proved the join token wants to speak: WKIM_OK, or *why not, in words for both
-     * sides.  NULL: those that wk_links_peer has named. */
-    int (*meet)(void *user, const struct wk_peer_hello *hello, struct wkim_error *why);
-    /* There is a link over this address of this machine, with the port that it listens on.  Before
-     * `link`; NULL: nobody cares. */
+    /* A node wants to speak: WKIM_OK, or *why not, in words for both sides.  A node that is dialled
+     * is asked about twice; before it has proved the join token nothing of its hello may be kept.
+     * WKIM_ECORRUPT: its data is an old copy, which it hears by `outdated`.
+     * NULL: those that wk_links_peer has named. */
+    int (*meet)(void *user, const struct wk_peer_hello *hello, bool proved, struct wkim_error *why);
+    /* A proved node says that this one's data is an old copy.  Any shard; may be NULL */
+    void (*outdated)(void *user, uint16_t by);
+    /* Others reach this node here: the address that it listens on or, if it listens on all, that of
+     * a link.  Before `link`; NULL: nobody cares. */
     void (*here)(void *user, const char *address);
-    /* With wk_links_seek: the node that says this is at the address.  It is not dialled before
-     * wk_links_peer names it.  False: ask again later. */
+    /* With wk_links_seek: the node that says this is at the address and has proved the join token.
+     * It is not dialled before wk_links_peer names it.  False: ask again later. */
     bool (*found)(void *user, const char *address, const struct wk_peer_hello *hello);
     /* As wk_cluster_link and wk_cluster_receive. */
     void (*link)(void *user, uint16_t node, uint32_t link);

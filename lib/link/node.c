@@ -127,7 +127,7 @@ static bool node_connect(struct wk_link_node *n)
     const struct wk_peer_address to = *wk_dial_address(&n->dial);
     struct wkim_error why = { 0 };
 
-    n->trial = wk_link_conn_dial(n, &to, wk_pair_dial(&n->pair), 0, &why);
+    n->trial = wk_link_conn_dial(n, &to, wk_pair_dial(&n->pair), n->id ? 0 : WK_PEER_SEEKS, &why);
     if (n->trial)
         return true;
     wk_pair_fail(&n->pair);
@@ -270,7 +270,7 @@ static void node_tell_here(const struct wk_link_node *n)
         !wk_link_address_take(&here, (const struct sockaddr *)&sa))
         return;
     wk_link_address_set_port(&here, l->port);
-    wk_link_address_text(&here, text);
+    wk_link_address_text(l->bound.n ? &l->bound : &here, text);
     l->events->here(l->user, text);
 }
 
@@ -317,13 +317,17 @@ static bool node_meets(struct wk_link_node *n, const struct wk_link_conn *c,
                        const struct wk_peer_hello *h)
 {
     const struct wk_links *l = n->at->links;
+    const bool proved = !c->dials || c->opened;
     struct wkim_error why;
+    int rc = WKIM_OK;
 
     if (!h->token && !node_at_home(n, c))
         wk_peer_refuse(c->peer, WK_PEER_STRANGER);
     else if (node_is_another(n, h))
         wk_peer_refuse(c->peer, WK_PEER_TWICE);
-    else if (l->events->meet && l->events->meet(l->user, h, &why) != WKIM_OK)
+    else if (l->events->meet && (rc = l->events->meet(l->user, h, proved, &why)) == WKIM_ECORRUPT)
+        wk_peer_refuse_outdated(c->peer, why.text);
+    else if (rc != WKIM_OK)
         wk_peer_refuse_data(c->peer, why.text);
     else if (!l->events->meet && node_names(n) < 0)
         wk_peer_refuse(c->peer, WK_PEER_STRANGER);
@@ -371,7 +375,7 @@ static void node_note_found(struct wk_link_node *n, uint16_t found, bool foreign
     pthread_mutex_unlock(&l->lock);
 }
 
-static void node_seek_asked(struct wk_link_node *n, struct wk_link_conn *c)
+static void node_seek_proved(struct wk_link_node *n, struct wk_link_conn *c)
 {
     const struct wk_links *l = n->at->links;
     struct wk_peer_hello h;
@@ -409,12 +413,8 @@ void wk_link_node_asked(struct wk_link_node *n, struct wk_link_conn *c)
 {
     struct wk_peer_hello h;
 
-    if (!n->id) {
-        node_seek_asked(n, c);
-        return;
-    }
     wk_peer_theirs(c->peer, &h);
-    if (!node_meets(n, c, &h))
+    if (n->id && !node_meets(n, c, &h))
         return;
     if (c->dials) {
         if (!c->joins)
@@ -430,12 +430,18 @@ void wk_link_node_opened(struct wk_link_conn *c)
     struct wk_link_node *n = c->node;
     struct wk_peer_hello h;
 
+    if (!n->id) {
+        node_seek_proved(n, c);
+        return;
+    }
     if (c == n->bulk) {
         node_seeds_opened(n);
         return;
     }
     if (c->dials) {
         wk_peer_theirs(c->peer, &h);
+        if (!node_meets(n, c, &h))
+            return;
         wk_pair_open(&n->pair, h.boot, wk_peer_voids(c->peer));
         wk_dial_work(&n->dial);
         n->trial = NULL;

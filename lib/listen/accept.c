@@ -155,7 +155,10 @@ void wk_accept_free(struct wk_accept *a)
 {
     if (!a)
         return;
+    const int listens = a->readable != NULL;
     accept_free_events(a);
+    if (listens)
+        (void)shutdown(a->fd, SHUT_RDWR); /* or a forked child would keep the port */
     if (a->fd >= 0)
         (void)close(a->fd);
     wk_free(a);

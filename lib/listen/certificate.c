@@ -4,6 +4,30 @@
 
 #include "base/error.h"
 
+#define READS_A_TURN 64
+
+/* Around every operation of a BIO; its argument counts the reads. */
+static long certificate_on_io(BIO *b, int what, const char *p, size_t n, int argi, long argl,
+                              int rc, size_t *done)
+{
+    const uintptr_t reads = (uintptr_t)BIO_get_callback_arg(b) + 1;
+
+    (void)p, (void)n, (void)argi, (void)argl, (void)done;
+    if (what != BIO_CB_READ)
+        return rc;
+    BIO_set_callback_arg(b, (char *)reads);
+    if (reads % READS_A_TURN)
+        return rc;
+    BIO_clear_retry_flags(b);
+    BIO_set_retry_read(b);
+    return -1;
+}
+
+void wk_certificate_take_turns(SSL *ssl)
+{
+    BIO_set_callback_ex(SSL_get_rbio(ssl), certificate_on_io);
+}
+
 SSL_CTX *wk_certificate_load(const char *name, const char *cert_file, const char *key_file,
                              wkim_error *err)
 {
@@ -16,6 +40,8 @@ SSL_CTX *wk_certificate_load(const char *name, const char *cert_file, const char
     SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
     SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
                               SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    /* A read must return after a record without data, such as a key update: they may never end. */
+    SSL_CTX_clear_mode(ctx, SSL_MODE_AUTO_RETRY);
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     if (SSL_CTX_use_certificate_chain_file(ctx, cert_file) != 1 ||

@@ -10,5 +10,8 @@
 /* Owned: SSL_CTX_free.  NULL: the text of *err (may be NULL) begins with `name`. */
 SSL_CTX *wk_certificate_load(const char *name, const char *cert_file, const char *key_file,
                              wkim_error *err);
+/* Limits the reads of one call of OpenSSL, which goes on for as long as a stranger sends records
+ * that it skips.  The call ends with SSL_ERROR_WANT_READ while the socket is still readable. */
+void wk_certificate_take_turns(SSL *ssl);
 
 #endif

@@ -4,6 +4,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/folder.h"
 #include "listen/accept_loop.h"
 #include "listen/certificate.h"
 #include "listen/stream.h"
@@ -105,8 +106,8 @@ static int listen_set_certificate(struct port *p, const wkim_listen_options *opt
         return wk_refuse(WKIM_ECONFIG, "%s needs cert_file and key_file, or %s and %s", s->prefix,
                          s->cert, s->key);
     p->cert_name = own_cert ? "cert_file" : s->cert;
-    p->cert = wk_strdup_n(cert, strlen(cert));
-    p->key = wk_strdup_n(key, strlen(key));
+    p->cert = wk_folder_absolute(cert);
+    p->key = wk_folder_absolute(key);
     return p->cert && p->key ? listen_load_certificate(p, wk_error_last()) : listen_no_memory();
 }
 

@@ -17,8 +17,10 @@
 #define CONN_BYTES 1024    /* what one costs here */
 #define STRANGERS_US 1000  /* of each round */
 #define STRANGER_READ 4096 /* bytes at a time, until the node has said something */
+#define STRANGER_TURNS 4   /* a login needs no more */
+#define STRANGER_CONTROLS 16
 
-enum { CLOSE_NORMAL = 1000, CLOSE_GOING_AWAY = 1001, CLOSE_OUR_FAULT = 1011 };
+enum { CLOSE_NORMAL = 1000, CLOSE_GOING_AWAY = 1001, CLOSE_POLICY = 1008, CLOSE_OUR_FAULT = 1011 };
 
 /* Functions that return int: -1 means that the connection is to be freed, by whoever was called by
  * the loop. */
@@ -253,6 +255,8 @@ static int conn_on_control(struct wk_stream *c, unsigned opcode)
     }
     if (c->at != WK_STREAM_OPEN)
         return 0;
+    if (!c->told && ++c->controls > STRANGER_CONTROLS)
+        return conn_finish(c, CLOSE_POLICY, WK_STREAM_END_SHUT);
     (void)wkim_session_feed(c->session, NULL, 0);
     if (opcode != WK_WS_PING || c->out.n > CONTROLS_MAX)
         return 0;
@@ -432,8 +436,22 @@ int wk_stream_has_time(struct wk_stream_thread *t)
     return now < t->strangers_until_us;
 }
 
+/* Sockets that stay readable are reported in the same order each round, so the first ones would get
+ * all the time of strangers.  One that is watched anew stands behind the others. */
+static void conn_count_turn(struct wk_stream *c)
+{
+    if (c->turns < STRANGER_TURNS) {
+        c->turns++;
+        return;
+    }
+    (void)event_del(&c->io);
+    c->want = 0;
+}
+
 static void conn_serve(struct wk_stream *c, short what)
 {
+    if (!c->told)
+        conn_count_turn(c);
     if (conn_step(c, what) != 0 || conn_wait_for(c) != 0)
         wk_stream_free(c);
     else if (c->stranger || c->held)
@@ -470,6 +488,7 @@ static void conn_begin_tls(struct wk_stream *c)
         wk_stream_free(c);
         return;
     }
+    wk_certificate_take_turns(c->ssl);
     conn_count(c);
     conn_shake_hands(c);
 }

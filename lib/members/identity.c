@@ -6,6 +6,16 @@ static bool identity_same(const uint8_t *a, const uint8_t *b)
     return memcmp(a, b, WK_MEMBERS_UUID_BYTES) == 0;
 }
 
+/* Its data goes from one start to the next without the one that others have seen in between. */
+static bool identity_skips(const struct wk_members_claim *c, uint64_t seen)
+{
+    uint64_t later = c->boot;
+
+    for (size_t i = 0; i < WK_MEMBERS_EARLIER_BOOTS && c->earlier[i] && later > seen; i++)
+        later = c->earlier[i];
+    return later < seen;
+}
+
 /* Its data is older than what others have heard of it: it may have voted, or kept an entry, that it
  * does not know of any more.  How far its log was is compared over a restart only: what a running
  * node says in its next hello may be older than what its last pulse said. */
@@ -13,7 +23,8 @@ static bool identity_rolled_back(const struct wk_members_claim *c,
                                  const struct wk_members_claim *last)
 {
     return last->id == c->id && identity_same(last->uuid, c->uuid) &&
-           (c->boot < last->boot || (c->boot > last->boot && c->log_position < last->log_position));
+           (identity_skips(c, last->boot) ||
+            (c->boot > last->boot && c->log_position < last->log_position));
 }
 
 /* The id has no member with this data. */
@@ -79,10 +90,9 @@ enum wk_members_verdict wk_members_identify(const struct wk_members *m,
     }
     if (identity_rolled_back(c, last)) {
         wk_fail(err, WKIM_EDENIED,
-                "the data of node %u is older than what the node has told before (log position "
-                "%llu, now %llu): a copy was restored; it has to begin with empty data and gets "
-                "all of it from the others",
-                c->id, (unsigned long long)last->log_position, (unsigned long long)c->log_position);
+                "the data of node %u is older than what the node has told before: a copy was "
+                "restored; it has to begin with empty data and gets all of it from the others",
+                c->id);
         return WK_MEMBERS_ROLLED_BACK;
     }
     return WK_MEMBERS_KNOWN;

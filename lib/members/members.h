@@ -171,11 +171,13 @@ void wk_members_command(struct wk_buf *out, const struct wk_members_command *c);
 int wk_members_apply(struct wk_members *m, wkim_slice command, struct wkim_error *err);
 
 /* Who is it that presents himself under a node id? */
+#define WK_MEMBERS_EARLIER_BOOTS 32
 struct wk_members_claim {
     uint16_t id;
     uint8_t uuid[WK_MEMBERS_UUID_BYTES];
     uint8_t cluster[WK_MEMBERS_UUID_BYTES]; /* zeros: none yet */
-    uint64_t boot;                          /* grows with each start */
+    uint64_t boot;                          /* grows with each start; as a rule its Unix time, ms */
+    uint64_t earlier[WK_MEMBERS_EARLIER_BOOTS]; /* boots in its data, newest first; then 0 */
     uint64_t log_position; /* what is durable of its log; grows while the data lives */
     uint32_t level;
 };

@@ -166,7 +166,7 @@ void wk_planner_repair(struct wk_planner *p)
         if (!p->slots[i].fixed)
             replace_slot(p, &p->slots[i], size);
     if (!p->control.fixed)
-        replace_slot(p, &p->control, wk_members_control_size(p->members));
+        replace_slot(p, &p->control, wk_members_control_size(p->members, p->m->replicas));
     if (!wk_planner_has(&p->control, p->control.leader))
         p->control.leader = WK_PLANNER_NONE;
 }

@@ -36,7 +36,14 @@ static int cluster_of_one(const struct wkim_node *n, struct wk_members *out)
 static void cluster_quote(struct wk_buf *out, const char *text)
 {
     for (; *text; text++)
-        wk_buf_u8(out, *text == '"' || *text == '\\' ? '\'' : (uint8_t)*text);
+        wk_buf_u8(out,
+                  *text == '"' || *text == '\\' || (uint8_t)*text < ' ' ? '\'' : (uint8_t)*text);
+}
+
+/* In front of the next element of the list that `out` ends with. */
+static const char *cluster_comma(const struct wk_buf *out)
+{
+    return out->p[out->n - 1] == '[' ? "" : ",";
 }
 
 /* Whom this node cannot reach, where and why. */
@@ -50,8 +57,7 @@ static void cluster_unreachable(const struct wkim_node *n, const struct wk_membe
         if (id == n->set.node_id || (node && node->state == WK_MEMBERS_REMOVED) ||
             !wk_links_status(n->links, id, &s) || s.up || s.why.code == WKIM_OK)
             continue;
-        if (out->p[out->n - 1] != '[')
-            wk_buf_u8(out, ',');
+        wk_buf_printf(out, "%s", cluster_comma(out));
         wk_buf_printf(out, "{\"key\":\"node_unreachable\",\"node\":%u,\"address\":\"%s\"", id,
                       s.address);
         wk_buf_printf(out, ",\"reason\":\"");
@@ -60,6 +66,15 @@ static void cluster_unreachable(const struct wkim_node *n, const struct wk_membe
         cluster_quote(out, s.why.text);
         wk_buf_printf(out, "\"}");
     }
+}
+
+static void cluster_sick(const struct wkim_node *n, const struct wk_members *m, struct wk_buf *out)
+{
+    for (uint32_t i = 0; i < m->n_nodes; i++)
+        if (wk_cluster_is_sick(n->cluster, m->nodes[i].id, wk_node_now_ms(n)))
+            wk_buf_printf(out, "%s{\"key\":\"node_sick\",\"node\":%u,\"text\":\"the storage of "
+                               "node %u fails: its own status says how\"}",
+                          cluster_comma(out), m->nodes[i].id, m->nodes[i].id);
 }
 
 /* Until it belongs to a cluster the node needs them; a seed of another cluster is always wrong. */
@@ -71,8 +86,7 @@ static void cluster_seeds(const struct wkim_node *n, const struct wk_members *m,
         if (s.node || s.why.code == WKIM_OK || !*s.address ||
             ((!s.foreign || s.discovered) && wk_members_node(m, (uint16_t)n->set.node_id)))
             continue;
-        if (out->p[out->n - 1] != '[')
-            wk_buf_u8(out, ',');
+        wk_buf_printf(out, "%s", cluster_comma(out));
         wk_buf_printf(out, "{\"key\":\"seed_unreachable\",\"address\":\"%s\",\"reason\":\"",
                       s.address);
         cluster_quote(out, s.why.text);
@@ -91,11 +105,48 @@ static void cluster_providers(struct wkim_node *n, const struct wk_members *m, s
     for (uint32_t i = 0; wkim_node_discovery_info(n, i, &p) == WKIM_OK; i++) {
         if (!p.stale || wk_members_founded(m))
             continue;
-        wk_buf_printf(out, "%s{\"key\":\"discovery_stale\",\"text\":\"",
-                      out->p[out->n - 1] == '[' ? "" : ",");
+        wk_buf_printf(out, "%s{\"key\":\"discovery_stale\",\"text\":\"", cluster_comma(out));
         cluster_quote(out, p.warning);
         wk_buf_printf(out, "\"}");
     }
+}
+
+/* Not a node with new data that is about to join under the id of a removed one. */
+static bool cluster_is_self(const struct wkim_node *n, const struct wk_members_node *node)
+{
+    struct wk_members_claim own;
+
+    wk_control_self(n->control, &own);
+    return memcmp(own.uuid, node->uuid, sizeof(own.uuid)) == 0;
+}
+
+/* What only this node knows: the controller hears of leaders, and of members. */
+static void cluster_own(struct wkim_node *n, const struct wk_members *m, struct wk_buf *out)
+{
+    const struct wk_members_node *self = wk_members_node(m, (uint16_t)n->set.node_id);
+    struct wk_slot_trouble first = { .reason = WK_CLUSTER_OUTDATED }, t;
+    const bool outdated = wk_cluster_is_outdated(n->cluster);
+    uint32_t count = outdated ? m->n_slots : 0;
+
+    if (self && self->state == WK_MEMBERS_REMOVED && cluster_is_self(n, self))
+        wk_buf_printf(out, "%s{\"key\":\"node_removed\",\"text\":\"this node was removed from its "
+                           "cluster: stop it\"}", cluster_comma(out));
+    if (wk_store_damaged(n->store))
+        wk_buf_printf(out, "%s{\"key\":\"state_damaged\",\"text\":\"a table of this node is "
+                           "damaged: see wkim-server check-data\"}", cluster_comma(out));
+    for (uint32_t i = 0; !outdated && i < wk_cluster_slot_count(n->cluster); i++) {
+        (void)wk_cluster_trouble(n->cluster, i, &t);
+        if (t.code != WKIM_OK && t.code != WKIM_ENOLEADER && count++ == 0)
+            first = t;
+    }
+    if (!count)
+        return;
+    wk_buf_printf(out, "%s{\"key\":\"replicas_in_trouble\",\"n\":%u,\"reason\":\"",
+                  cluster_comma(out), count);
+    cluster_quote(out, first.reason);
+    wk_buf_printf(out, "\",\"text\":\"%u slots are in trouble on this node: ", count);
+    cluster_quote(out, first.reason);
+    wk_buf_printf(out, "\"}");
 }
 
 int wkim_node_cluster(wkim_node *n, char **out)
@@ -123,9 +174,12 @@ int wkim_node_cluster(wkim_node *n, char **out)
     if (n->control && !b.oom) {
         wk_control_waits(n->control, &b);
         cluster_unreachable(n, &m, &b);
+        cluster_sick(n, &m, &b);
         cluster_seeds(n, &m, &b);
         cluster_providers(n, &m, &b);
     }
+    if (!b.oom)
+        cluster_own(n, &m, &b);
     wk_buf_printf(&b, "]}");
     wk_buf_u8(&b, 0);
     wk_members_fini(&m);

@@ -14,6 +14,7 @@
 #include <wkim/data.h>
 #include "base/buf.h"
 #include "base/cursor.h"
+#include "base/folder.h"
 #include "base/limits.h"
 #include "cluster/cluster.h"
 #include "control/control.h"
@@ -201,7 +202,7 @@ static bool data_lost(const struct data *d, uint32_t slot, uint64_t *from, uint6
     if (d->look)
         (void)wk_applied_get(d->look, slot, &a);
     *applied = a.index;
-    const bool missing = wk_slot_lost(known ? &g : NULL, a.index, from, to);
+    const bool missing = wk_slot_lost(known ? &g : NULL, a.index, from, to) || !d->log;
     if (g.code && !missing)
         data_say(d, "slot %u: entries %llu to %llu are missing in the log, its state has them",
                  slot, (unsigned long long)g.lost_from, (unsigned long long)g.lost_to);
@@ -376,11 +377,7 @@ static int data_swap_folders(struct data *d, const char *name, wkim_error *err)
     if (renameat2(AT_FDCWD, fresh, AT_FDCWD, now, RENAME_EXCHANGE) != 0 ||
         rename(fresh, aside) != 0)
         return wk_fail(err, WKIM_EIO, "%.150s cannot be replaced: %s", now, strerror(errno));
-    const int fd = open(d->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd >= 0) {
-        (void)fsync(fd);
-        close(fd);
-    }
+    (void)wk_folder_sync(d->dir);
     data_say(d, "%s: written anew; the old one is kept as %s", name, word);
     return WKIM_OK;
 }
@@ -449,9 +446,11 @@ static int data_follow(const struct data *d, struct wk_store *s, wkim_error *err
     if (rc != WKIM_OK)
         return rc;
     rc = wk_wal_open(&log, &fs, &o, err);
-    for (uint32_t i = 0; rc == WKIM_OK && i < d->slots; i++) {
-        if (wk_wal_group_find(log, i, &g) == WKIM_ENOTFOUND && wk_applied_get(s, i, &a) == WKIM_OK)
-            rc = wk_wal_reset(log, i, a.index, a.term, err);
+    for (uint32_t i = 0; rc == WKIM_OK && i <= d->slots; i++) {
+        const uint32_t group = i < d->slots ? i : WK_SLOT_CONTROL;
+        if (wk_wal_group_find(log, group, &g) == WKIM_ENOTFOUND &&
+            wk_applied_get(s, group, &a) == WKIM_OK)
+            rc = wk_wal_reset(log, group, a.index, a.term, err);
     }
     wk_wal_close(log);
     wk_fs_posix_free(&fs);
@@ -524,7 +523,17 @@ static int data_repair_all(struct data *d, wkim_error *err)
     return rc;
 }
 
-static int data_repair(const char *data_dir, wkim_data_fn tell, void *user, wkim_error *err)
+/* A repaired replica no longer knows what it lacks, and would vote and lead without it. */
+static int data_refuse_member(wkim_error *err)
+{
+    return wk_fail(err, WKIM_EDENIED,
+                   "this is a member of a cluster: put its dataDir aside and start it with an "
+                   "empty one, it gets everything from the others.  Only if they have no majority "
+                   "or no copy without it, repair with --lossy");
+}
+
+static int data_repair(const char *data_dir, bool lossy, wkim_data_fn tell, void *user,
+                       wkim_error *err)
 {
     struct data d;
     unsigned bad = 0;
@@ -533,7 +542,8 @@ static int data_repair(const char *data_dir, wkim_data_fn tell, void *user, wkim
     if (rc == WKIM_OK)
         bad = data_look_at_slots(&d);
     if (rc == WKIM_OK && (bad || d.files || d.format_lost || d.state_damaged))
-        rc = data_repair_all(&d, err);
+        rc = !lossy && wk_node_met_any(data_dir) ? data_refuse_member(err)
+                                                 : data_repair_all(&d, err);
     data_end(&d);
     return rc ? rc : (int)bad;
 }
@@ -545,5 +555,10 @@ int wkim_data_check(const char *data_dir, wkim_data_fn tell, void *user)
 
 int wkim_data_repair(const char *data_dir, wkim_data_fn tell, void *user)
 {
-    return (int)wk_error_end(data_repair(data_dir, tell, user, wk_error_begin()));
+    return (int)wk_error_end(data_repair(data_dir, false, tell, user, wk_error_begin()));
+}
+
+int wkim_data_repair_lossy(const char *data_dir, wkim_data_fn tell, void *user)
+{
+    return (int)wk_error_end(data_repair(data_dir, true, tell, user, wk_error_begin()));
 }

@@ -17,6 +17,11 @@ int wk_mark_check_import(const char *data_dir, wkim_error *err);
 int wk_node_make_dirs(const char *data_dir, wkim_error *err);       /* with its parents */
 int wk_node_start_for_import(struct wkim_node *n, wkim_error *err); /* also on half of the data */
 
+/* ---- met.c ----------------------------------------------------------------------------------- */
+bool wk_node_met_any(const char *data_dir); /* the data was ever linked with another node */
+/* Before the log is opened.  WKIM_ECORRUPT: the node is a member, and its whole log is gone. */
+int wk_node_met_check_log(const struct wkim_node *n, wkim_error *err);
+
 /* ---- cluster.c ------------------------------------------------------------------------------- */
 bool wk_node_has_peers(const struct wkim_node *n); /* by its configuration, or its cluster */
 

@@ -6,6 +6,7 @@
 #include "node/discovery.h"
 
 #define LINKS_SHARDS_MAX 256 /* of limits.shards */
+#define LINKS_LISTENS_MS 6000u /* longer than the longest pause between two dials */
 #define LINKS_SEEDS_MS 3000  /* a start waits so long to hear who they are */
 #define LINKS_LEVEL 1        /* newest feature level that this release can write */
 
@@ -102,7 +103,8 @@ static int links_frame(void *user, uint16_t node, struct wk_blob *frame)
     return wk_cluster_receive(n->cluster, node, frame);
 }
 
-static int links_meet(void *user, const struct wk_peer_hello *h, struct wkim_error *why)
+static int links_meet(void *user, const struct wk_peer_hello *h, bool proved,
+                      struct wkim_error *why)
 {
     const struct wkim_node *n = user;
     struct wk_members_claim claim = {
@@ -111,11 +113,29 @@ static int links_meet(void *user, const struct wk_peer_hello *h, struct wkim_err
 
     if (n->lacks_id)
         return wk_fail(why, WKIM_EAGAIN, "the node has no id yet");
+    if (wk_cluster_is_outdated(n->cluster))
+        return wk_fail(why, WKIM_EDENIED, "on node %u " WK_CLUSTER_OUTDATED,
+                       (unsigned)n->set.node_id);
+    _Static_assert(sizeof(claim.earlier) == sizeof(h->earlier), "a hello carries a claim");
+    memcpy(claim.earlier, h->earlier, sizeof(claim.earlier));
     memcpy(claim.uuid, h->uuid, sizeof(claim.uuid));
     memcpy(claim.cluster, h->cluster, sizeof(claim.cluster));
-    const enum wk_members_verdict v = wk_control_meet(n->control, &claim, why);
-    return v == WK_MEMBERS_KNOWN || v == WK_MEMBERS_NEW || v == WK_MEMBERS_REPLACES ? WKIM_OK
-                                                                                    : WKIM_EDENIED;
+    const enum wk_members_verdict v = wk_control_meet(n->control, &claim, proved, why);
+    if (v != WK_MEMBERS_KNOWN && v != WK_MEMBERS_NEW && v != WK_MEMBERS_REPLACES)
+        return v == WK_MEMBERS_ROLLED_BACK ? WKIM_ECORRUPT : WKIM_EDENIED;
+    if (proved)
+        wk_node_met_write(n, &claim);
+    return WKIM_OK;
+}
+
+/* One node that knows is enough: with the others this one could elect a leader who lacks data. */
+static void links_outdated(void *user, uint16_t by)
+{
+    const struct wkim_node *n = user;
+
+    if (wk_cluster_outdate(n->cluster))
+        wk_log(&n->log, WK_LOG_ERROR, "node", "data_outdated",
+               "by=%u text=\"" WK_CLUSTER_OUTDATED "\"", by);
 }
 
 static void links_here(void *user, const char *address)
@@ -145,6 +165,7 @@ static bool links_found(void *user, const char *address, const struct wk_peer_he
 }
 
 static const struct wk_link_events links_events = { .meet = links_meet,
+                                                    .outdated = links_outdated,
                                                     .here = links_here,
                                                     .found = links_found,
                                                     .link = links_link,
@@ -164,6 +185,7 @@ static struct wk_peer_hello links_hello(const struct wkim_node *n, const struct 
 
     wk_control_self(n->control, &self);
     h.boot = self.boot;
+    memcpy(h.earlier, self.earlier, sizeof(h.earlier));
     if (n->cluster)
         wk_cluster_log_stats(n->cluster, &log);
     h.log_position = log.position;
@@ -272,6 +294,7 @@ static int links_control(struct wkim_node *n, struct wkim_error *err)
     if (o.n_list == 0 && wkim_config_list(n->cfg, "cluster.seed", 0, &seed) == 0 &&
         !wk_providers_join(n))
         list[o.n_list++] = o.self.id; /* others may join it */
+    o.listens_ms = o.n_list == 1 ? LINKS_LISTENS_MS : 0;
     const int rc = wk_control_new(&n->control, &o, err);
     if (rc == WKIM_OK && seed && wk_control_holds(n->control))
         return wk_fail(err, WKIM_EDENIED,
@@ -400,6 +423,7 @@ int wk_node_links_start(struct wkim_node *n, struct wkim_error *err)
 {
     if (!n->links)
         return WKIM_OK;
+    wk_node_met_read(n);
     int rc = links_say_position(n);
     rc = rc == WKIM_OK ? wk_control_start(n->control, n->cluster, err)
                        : wk_fail(err, rc, "links: out of memory");

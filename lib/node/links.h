@@ -31,6 +31,10 @@ void wk_node_id_tell(const struct wk_members *m, uint8_t used[WK_NODE_IDS_BYTES]
 /* False: try again later. */
 bool wk_node_id_take(struct wkim_node *n, wkim_slice used);
 
+/* met.c: what this node remembers of the starts of others.  Read before the links start. */
+void wk_node_met_read(const struct wkim_node *n);
+void wk_node_met_write(const struct wkim_node *n, const struct wk_members_claim *claim);
+
 /* By node id; WK_PEER_UNKNOWN: nothing is known of the node. */
 #define WK_PEER_UNKNOWN UINT64_MAX
 struct wk_peer_metrics {

@@ -7,6 +7,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/folder.h"
 #include "base/limits.h"
 #include "config/config.h"
 #include "node/admit.h"
@@ -100,7 +101,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     if (n->n_shards == 0) /* one core is left to the log, the merging of tables and the listeners */
         n->n_shards = cores > 2 ? (uint32_t)cores - 1 : 1;
     n->set.client_memory = node_client_memory(cfg) / n->n_shards;
-    n->data_dir = node_copy_text(cfg, "dataDir");
+    n->data_dir = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
     n->manager_uid = node_copy_text(cfg, "managerUID");
     n->manager_token =
         (struct im_secret){ PTHREAD_MUTEX_INITIALIZER, node_copy_text(cfg, "managerToken") };
@@ -145,23 +146,9 @@ void wkim_node_set_log_level(wkim_node *n, int level)
 
 int wk_node_make_dirs(const char *path, wkim_error *err)
 {
-    char buf[4096];
-    size_t n = strlen(path);
-
-    if (n == 0 || n >= sizeof(buf))
-        return wk_fail(err, WKIM_ECONFIG, "dataDir: \"%.100s\" is not a usable path", path);
-    memcpy(buf, path, n + 1);
-    for (char *p = buf + 1; *p; p++) {
-        if (*p != '/')
-            continue;
-        *p = 0;
-        (void)mkdir(buf, 0750);
-        *p = '/';
-    }
-    if (mkdir(buf, 0750) != 0 && errno != EEXIST)
-        return wk_fail(err, WKIM_EIO, "dataDir: cannot create \"%.150s\": %s", path,
-                       strerror(errno));
-    return WKIM_OK;
+    if (wk_folder_make(path))
+        return WKIM_OK;
+    return wk_fail(err, WKIM_EIO, "dataDir: cannot create \"%.150s\": %s", path, strerror(errno));
 }
 
 static int node_lock_dir(struct wkim_node *n, wkim_error *err)
@@ -170,6 +157,7 @@ static int node_lock_dir(struct wkim_node *n, wkim_error *err)
     char pid[32] = "";
 
     snprintf(path, sizeof(path), "%s/LOCK", n->data_dir);
+    n->owner = getpid();
     n->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
     if (n->lock_fd < 0)
         return wk_fail(err, WKIM_EIO, "dataDir: cannot write \"%.150s\": %s", path,
@@ -180,7 +168,7 @@ static int node_lock_dir(struct wkim_node *n, wkim_error *err)
         return wk_fail(err, WKIM_EBUSY, "dataDir \"%.150s\" is in use by pid %s", n->data_dir,
                        pid[0] ? pid : "(unknown)");
     }
-    int len = snprintf(pid, sizeof(pid), "%ld", (long)getpid());
+    int len = snprintf(pid, sizeof(pid), "%ld", n->owner);
     if (ftruncate(n->lock_fd, 0) != 0 || pwrite(n->lock_fd, pid, (size_t)len, 0) != len)
         return wk_fail(err, WKIM_EIO, "dataDir: cannot write \"%.150s\": %s", path,
                        strerror(errno));
@@ -213,6 +201,8 @@ static int node_open_storage(struct wkim_node *n, wkim_error *err)
         snprintf(path, sizeof(path), "%s/state", n->data_dir);
         rc = wk_store_open(&n->store, path, &so, err);
     }
+    if (rc == WKIM_OK)
+        rc = wk_node_met_check_log(n, err);
     if (rc == WKIM_OK) {
         snprintf(path, sizeof(path), "%s/log", n->data_dir);
         rc = wk_fs_posix_new(&n->fs, path, err);
@@ -512,11 +502,17 @@ static int node_leads_nothing(const wkim_node *n)
     return wk_cluster_leave(n->cluster, 0) == 0;
 }
 
+/* A forked child has none of the threads, and shares the descriptors with its parent. */
+static bool node_inherited(const wkim_node *n)
+{
+    return n->lock_fd >= 0 && n->owner != getpid();
+}
+
 int wkim_node_stop(wkim_node *n, int timeout_ms)
 {
     wkim_error err = { 0 };
 
-    if (!n || !n->started)
+    if (!n || !n->started || node_inherited(n))
         return WKIM_OK;
     atomic_store(&n->stopping, true);
     wk_listen_stopping(n);
@@ -555,7 +551,7 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
 
 void wkim_node_free(wkim_node *n)
 {
-    if (!n)
+    if (!n || node_inherited(n))
         return;
     if (n->started)
         (void)wkim_node_stop(n, 10000);
@@ -589,8 +585,10 @@ void wkim_node_free(wkim_node *n)
         n->world->freed(n->world->user);
     else
         wk_store_close(n->store);
-    if (n->lock_fd >= 0)
+    if (n->lock_fd >= 0) {
+        (void)flock(n->lock_fd, LOCK_UN); /* or a forked child would keep it */
         close(n->lock_fd);
+    }
     wk_admit_unref(n->admit_login);
     wk_admit_unref(n->admit_send);
     wk_queue_unref(n->events.queue);

@@ -200,6 +200,7 @@ struct wkim_node {
     struct wk_fs fs;
     bool fs_open;
     int lock_fd;
+    long owner; /* the process that opened lock_fd */
     struct wk_shard *shards;
     struct wk_node_shard *per;
     uint32_t n_shards;
@@ -280,6 +281,9 @@ void wk_reply_result(struct wkim_reply *r, int code, int32_t reason);
 struct wkim_queue *wk_queue_ref(struct wkim_queue *q);       /* NULL allowed */
 void wk_queue_unref(struct wkim_queue *q);
 void wk_queue_put(struct wkim_queue *q, struct wkim_reply *r); /* q NULL: freed */
+/* Wakes nobody.  True: it is the first in the queue, and the caller owes a wk_queue_signal. */
+bool wk_queue_put_quietly(struct wkim_queue *q, struct wkim_reply *r);
+void wk_queue_signal(struct wkim_queue *q);
 size_t wk_queue_length(struct wkim_queue *q);
 /* Bytes of the answers that were not taken yet; NULL without a queue. */
 const _Atomic size_t *wk_queue_waiting(const struct wkim_queue *q);
@@ -297,6 +301,7 @@ struct wk_api_call {
     /* Makes the struct of the answer, or its page; may be NULL. */
     void (*fill)(struct wk_api_call *a, struct wkim_reply *r);
     struct wk_buf text;   /* scratch of fill: client_msg_no of a send */
+    struct wk_deferred signal;
 };
 /* Take *in and send.  WKIM_OK, or an error without an answer. */
 int wk_api_send(struct wkim_node *n, uint16_t op, uint32_t slot, struct wk_buf *in_take,

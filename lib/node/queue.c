@@ -12,7 +12,7 @@ struct wkim_queue {
     size_t n, dropped;
     _Atomic size_t bytes; /* of the answers in the list */
     int fd;
-    bool closed, woken;
+    bool closed, woken, signalled;
     _Atomic uint32_t refs;
 };
 
@@ -90,11 +90,11 @@ int wkim_queue_fd(const wkim_queue *q)
     return q->fd;
 }
 
-static void queue_signal_fd(const struct wkim_queue *q)
+static void queue_signal_fd(struct wkim_queue *q)
 {
-    uint64_t one = 1;
-    ssize_t rc = write(q->fd, &one, sizeof(one));
-    (void)rc; /* a full eventfd counter is readable, too */
+    if (!q->signalled)
+        (void)eventfd_write(q->fd, 1);
+    q->signalled = true;
 }
 
 void wkim_queue_wake(wkim_queue *q)
@@ -123,15 +123,17 @@ static struct wkim_reply *queue_take_oldest_event(struct wkim_queue *q)
     return NULL;
 }
 
-static size_t queue_put(struct wkim_queue *q, struct wkim_reply *r, size_t max)
+/* With `first` the descriptor is not signalled, and *first says whether the list was empty. */
+static size_t queue_put(struct wkim_queue *q, struct wkim_reply *r, size_t max, bool *first)
 {
     struct wkim_reply *old = NULL;
-    bool closed, was_empty;
+    bool closed;
 
     r->next = NULL;
     pthread_mutex_lock(&q->lock);
     closed = q->closed;
-    was_empty = q->head == NULL;
+    if (first)
+        *first = q->head == NULL;
     if (!closed) {
         if (max && q->n >= max)
             old = queue_take_oldest_event(q);
@@ -139,7 +141,7 @@ static size_t queue_put(struct wkim_queue *q, struct wkim_reply *r, size_t max)
         q->tail = &r->next;
         q->n++;
         atomic_fetch_add(&q->bytes, r->bytes.n);
-        if (was_empty)
+        if (!first)
             queue_signal_fd(q);
     }
     pthread_mutex_unlock(&q->lock);
@@ -155,76 +157,80 @@ void wk_queue_put(struct wkim_queue *q, struct wkim_reply *r)
     if (!q)
         wkim_reply_free(r);
     else
-        (void)queue_put(q, r, 0);
+        (void)queue_put(q, r, 0, NULL);
+}
+
+bool wk_queue_put_quietly(struct wkim_queue *q, struct wkim_reply *r)
+{
+    bool first;
+
+    (void)queue_put(q, r, 0, &first);
+    return first;
+}
+
+void wk_queue_signal(struct wkim_queue *q)
+{
+    pthread_mutex_lock(&q->lock);
+    if (q->head)
+        queue_signal_fd(q);
+    pthread_mutex_unlock(&q->lock);
 }
 
 size_t wk_queue_put_event(struct wkim_queue *q, struct wkim_reply *r, size_t max)
 {
-    return queue_put(q, r, max);
+    return queue_put(q, r, max, NULL);
 }
 
 /* woken: somebody ended the wait, and there is no answer. */
-static struct wkim_reply *queue_take(struct wkim_queue *q, bool *woken)
+static size_t queue_take(struct wkim_queue *q, struct wkim_reply **out, size_t max, bool *woken)
 {
-    struct wkim_reply *r;
-    uint64_t n;
+    eventfd_t signals;
+    size_t n = 0;
 
     pthread_mutex_lock(&q->lock);
-    r = q->head;
-    *woken = !r && q->woken;
-    if (r) {
-        q->head = r->next;
-        q->n--;
-        atomic_fetch_sub(&q->bytes, r->bytes.n);
-        if (!q->head)
-            q->tail = &q->head;
-    } else {
-        q->woken = false;
+    for (*out = NULL; n < max && q->head; q->head = out[n++]->next) {
+        out[n] = q->head;
+        atomic_fetch_sub(&q->bytes, q->head->bytes.n);
     }
-    if (!q->head && !q->woken && (r || *woken)) {
-        ssize_t rc = read(q->fd, &n, sizeof(n));
-        (void)rc;
+    q->n -= n;
+    *woken = !n && q->woken;
+    if (!n)
+        q->woken = false;
+    if (!q->head)
+        q->tail = &q->head;
+    if (!q->head && !q->woken && q->signalled) {
+        (void)eventfd_read(q->fd, &signals);
+        q->signalled = false;
     }
     pthread_mutex_unlock(&q->lock);
-    return r;
+    return n;
 }
 
 wkim_ssize wkim_queue_take(wkim_queue *q, wkim_reply **out, size_t max, int timeout_ms)
 {
-    size_t n = 0;
-    bool woken;
+    const uint64_t until = timeout_ms > 0 ? wk_now_ms() + (uint64_t)timeout_ms : 0;
 
     if (max == 0)
         return 0;
-    const int rc = wkim_queue_next(q, out, timeout_ms);
-    if (rc != WKIM_OK)
-        return rc;
-    for (n = 1; n < max && wk_queue_length(q); n++) {
-        out[n] = queue_take(q, &woken);
-        if (!out[n])
-            break;
-    }
-    return (wkim_ssize)n;
-}
-
-int wkim_queue_next(wkim_queue *q, wkim_reply **out, int timeout_ms)
-{
-    uint64_t until = wk_now_ms() + (uint64_t)(timeout_ms > 0 ? timeout_ms : 0);
-
     if (!q || !out)
         return wk_refuse(WKIM_EINVAL, "queue or out is NULL");
     for (;;) {
         bool woken;
-        *out = queue_take(q, &woken);
-        if (*out)
-            return WKIM_OK;
-        uint64_t now = wk_now_ms();
-        if (woken)
-            return WKIM_EAGAIN;
-        if (timeout_ms >= 0 && now >= until)
+        const size_t n = queue_take(q, out, max, &woken);
+        if (n)
+            return (wkim_ssize)n;
+        const uint64_t now = wk_now_ms();
+        if (woken || (timeout_ms >= 0 && now >= until))
             return WKIM_EAGAIN;
         struct pollfd p = { .fd = q->fd, .events = POLLIN };
         if (poll(&p, 1, timeout_ms < 0 ? -1 : (int)(until - now)) < 0 && errno != EINTR)
             return wk_refuse(WKIM_EIO, "poll: %s", strerror(errno));
     }
+}
+
+int wkim_queue_next(wkim_queue *q, wkim_reply **out, int timeout_ms)
+{
+    const wkim_ssize n = wkim_queue_take(q, out, 1, timeout_ms);
+
+    return n < 0 ? (int)n : WKIM_OK;
 }

@@ -1,5 +1,6 @@
 /* HELLO: what nodes say of themselves, what they prove, and why they part. */
 #include "peer/internal.h"
+#include <endian.h>
 #include <stdio.h>
 #include "base/cursor.h"
 #include "base/hex.h"
@@ -28,6 +29,8 @@ int wk_peer_hello_encode(struct wk_buf *out, const struct wk_peer_hello *h, cons
     wk_buf_bytes(out, nonce, 16);
     wk_buf_str16(out, h->addresses);
     wk_buf_str16(out, h->notes);
+    for (size_t i = 0; i < WK_PEER_EARLIER_BOOTS; i++)
+        wk_buf_u64(out, h->earlier[i]);
     if (out->oom)
         return WKIM_ENOMEM;
     return out->n <= WK_PEER_HELLO_BYTES_MAX ? WKIM_OK : WKIM_ETOOBIG;
@@ -59,6 +62,8 @@ int wk_peer_hello_decode(struct wk_peer_hello *out, wkim_slice in)
     wk_cursor_bytes(&c, 16); /* the nonce counts as a part of the whole */
     out->addresses = wk_cursor_str16(&c);
     out->notes = wk_cursor_str16(&c);
+    for (size_t i = 0; i < WK_PEER_EARLIER_BOOTS && wk_cursor_left(&c) >= 8; i++)
+        out->earlier[i] = wk_cursor_u64(&c);
     if (c.bad)
         return WKIM_EPROTO;
     memcpy(out->cluster, cluster.p, sizeof(out->cluster));
@@ -96,14 +101,14 @@ enum wk_peer_refusal wk_peer_hello_check(const struct wk_peer *p)
 
 void wk_peer_prove(const struct wk_peer *p, bool dials, uint64_t voids, uint8_t out[32])
 {
-    uint8_t bytes[9] = { dials };
-
-    for (unsigned i = 0; i < 8; i++)
-        bytes[1 + i] = (uint8_t)(voids >> (56 - 8 * i));
-    const wkim_slice parts[] = { wk_slice(bytes, sizeof(bytes)),
-                                 wk_buf_slice(p->dials ? &p->own : &p->theirs),
+    const wkim_slice first = wk_buf_slice(p->dials ? &p->own : &p->theirs);
+    const uint8_t side = dials;
+    /* With the length no byte of one hello can pass for one of the other. */
+    const uint64_t numbers[] = { htobe64(voids), htobe64(first.n) };
+    const wkim_slice parts[] = { wk_slice(&side, 1), wk_slice(numbers, sizeof(numbers)), first,
                                  wk_buf_slice(p->dials ? &p->theirs : &p->own) };
-    wk_hmac_sha256(out, wk_buf_slice(&p->token), parts, 3);
+
+    wk_hmac_sha256(out, wk_buf_slice(&p->token), parts, 4);
 }
 
 /* ---- words ----------------------------------------------------------------------------------- */
@@ -175,6 +180,7 @@ void wk_peer_explain(const struct wk_peer *p, enum wk_peer_refusal why, bool by_
         wk_fail(out, WKIM_EEXIST, "both nodes are linked already");
         return;
     case WK_PEER_DATA:
+    case WK_PEER_OUTDATED:
         wk_fail(out, WKIM_EDENIED, "%s%s", p->words, by);
         return;
     default: wk_fail(out, WKIM_EDENIED, "refused with the unknown reason %u%s", (unsigned)why, by);

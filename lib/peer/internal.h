@@ -77,7 +77,9 @@ struct wk_peer {
     uint64_t doubted_us;        /* when it was silent for too long; it is looked at once more */
     enum wk_peer_refusal refusal;
     struct wkim_error why;
-    char words[200]; /* of a refusal as WK_PEER_DATA */
+    char words[200]; /* of a refusal as WK_PEER_DATA or WK_PEER_OUTDATED */
+    bool proved;     /* by the other side */
+    bool outdated;   /* wk_peer_is_outdated */
 };
 
 /* hello.c */

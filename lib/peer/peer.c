@@ -156,6 +156,14 @@ static void peer_send_proof(struct wk_peer *p, uint64_t voids)
     peer_say(p, WK_PEER_KIND_PROOF, bytes, sizeof(bytes));
 }
 
+void wk_peer_refuse_outdated(struct wk_peer *p, const char *text)
+{
+    if (p->state == WK_PEER_ASKED)
+        peer_send_proof(p, 0);
+    peer_words(p, wk_str(text));
+    wk_peer_refuse(p, WK_PEER_OUTDATED);
+}
+
 static void peer_open(struct wk_peer *p)
 {
     if (p->state == WK_PEER_CLOSED)
@@ -190,6 +198,7 @@ static int peer_proof(struct wk_peer *p, const struct wk_blob *frame)
         wk_peer_refuse(p, WK_PEER_TOKEN);
         return p->why.code;
     }
+    p->proved = true;
     if (p->dials) {
         memcpy(&p->id, right, sizeof(p->id));
         peer_open(p);
@@ -218,6 +227,7 @@ static int peer_take(struct wk_peer *p, unsigned class, uint16_t kind, struct wk
     if (kind == WK_PEER_KIND_REFUSE && frame->n > 0) {
         peer_words(p, wk_slice(frame->p + 1, frame->n - 1));
         peer_refused(p, (enum wk_peer_refusal)frame->p[0], true);
+        p->outdated = p->proved && p->refusal == WK_PEER_OUTDATED;
         return p->why.code;
     }
     if (p->state != WK_PEER_OPEN) {
@@ -367,4 +377,8 @@ const struct wkim_error *wk_peer_why(const struct wk_peer *p)
 enum wk_peer_refusal wk_peer_refusal(const struct wk_peer *p)
 {
     return p->refusal;
+}
+bool wk_peer_is_outdated(const struct wk_peer *p)
+{
+    return p->outdated;
 }

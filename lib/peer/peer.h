@@ -6,6 +6,7 @@
  * Life of the side that answers:  HELLO -> PROOF -> ASKED -> OPEN -> CLOSED
  * In ASKED the caller looks at the hello of the other side (wk_peer_theirs) and accepts or refuses.
  * The side that dials proves the join token first: who does not know it gets no proof to guess on.
+ * So what the dialler sees in ASKED may come from anybody.
  *
  * Frames of a class arrive whole and in order, or the connection ends and both sides are told. */
 #ifndef WK_PEER_PEER_H
@@ -22,10 +23,12 @@
 #define WK_PEER_HELLO_BYTES_MAX 16384u
 #define WK_PEER_SILENCE_US 3000000u /* without a byte; also the time to open */
 #define WK_PEER_PING_US 1000000u
+#define WK_PEER_EARLIER_BOOTS 32
 #define WK_PEER_KINDS_OWN 16u /* kinds of frames below it belong to this room */
+#define WK_PEER_SEEKS UINT64_MAX /* as `joins`: the dialler only wants to know who is there */
 
-#define WK_PEER_VERSION_MIN 1u
-#define WK_PEER_VERSION_MAX 1u
+#define WK_PEER_VERSION_MIN 2u /* the proofs of 1 could be passed from node to node */
+#define WK_PEER_VERSION_MAX 2u
 
 /* Why a node does not want the connection.  Numbers are part of the protocol: never reuse one. */
 enum wk_peer_refusal {
@@ -40,6 +43,7 @@ enum wk_peer_refusal {
     WK_PEER_REMOVED,  /* the node was removed from the cluster */
     WK_PEER_SPARE,    /* both nodes are linked already, or about to be (pair.h) */
     WK_PEER_DATA,     /* what its data says of the node does not fit: the refusal has the words */
+    WK_PEER_OUTDATED, /* its data is an old copy: it must take part in nothing */
     WK_PEER_REFUSALS
 };
 
@@ -59,6 +63,7 @@ struct wk_peer_hello {
     bool token;            /* cluster.joinToken is set; set by the room */
     wkim_slice addresses;  /* where it can be dialled: host:port, separated by blanks */
     wkim_slice notes;      /* ids that are taken in its cluster, a bit each (node/id.c) */
+    uint64_t earlier[WK_PEER_EARLIER_BOOTS]; /* boots before this one, newest first; then 0 */
 };
 
 enum wk_peer_state { WK_PEER_HELLO, WK_PEER_ASKED, WK_PEER_PROOF, WK_PEER_OPEN, WK_PEER_CLOSED };
@@ -95,6 +100,8 @@ void wk_peer_accept(struct wk_peer *p, uint64_t voids);
 void wk_peer_refuse(struct wk_peer *p, enum wk_peer_refusal why);
 /* The same as WK_PEER_DATA, with these words for both sides. */
 void wk_peer_refuse_data(struct wk_peer *p, const char *text);
+/* The same as WK_PEER_OUTDATED, behind this side's proof, so that the other side can believe it. */
+void wk_peer_refuse_outdated(struct wk_peer *p, const char *text);
 /* Ends it without a word to the other side. */
 void wk_peer_close(struct wk_peer *p, int code, const char *text);
 
@@ -123,4 +130,6 @@ uint64_t wk_peer_dropped(const struct wk_peer *p); /* frames of class 0 */
 const struct wkim_error *wk_peer_why(const struct wk_peer *p);
 /* WK_PEER_REFUSALS: a reason that only the other side knows. */
 enum wk_peer_refusal wk_peer_refusal(const struct wk_peer *p);
+/* The other side has proved the token and then refused this node as WK_PEER_OUTDATED. */
+bool wk_peer_is_outdated(const struct wk_peer *p);
 #endif

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/folder.h"
 
 #define FORMAT_HEAD "wkim store "
 
@@ -24,17 +25,6 @@ static int format_join(char *out, size_t cap, const char *dir, const char *name,
     if (n < 0 || (size_t)n >= cap)
         return wk_fail(err, WKIM_ETOOBIG, "path of store %.100s... is too long", dir);
     return WKIM_OK;
-}
-
-static int format_sync_dir(const char *dir, struct wkim_error *err)
-{
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-    if (fd < 0)
-        return format_io_fail(err, "open", dir);
-    int rc = fsync(fd) == 0 ? WKIM_OK : format_io_fail(err, "sync", dir);
-    close(fd);
-    return rc;
 }
 
 static int format_write_synced(const char *path, struct wkim_error *err)
@@ -63,7 +53,7 @@ int wk_format_write(const char *dir, struct wkim_error *err)
         rc = format_write_synced(fresh, err);
     if (rc == WKIM_OK && rename(fresh, path) != 0)
         rc = format_io_fail(err, "rename", fresh);
-    return rc == WKIM_OK ? format_sync_dir(dir, err) : rc;
+    return rc == WKIM_OK && !wk_folder_sync(dir) ? format_io_fail(err, "sync", dir) : rc;
 }
 
 static int format_check(const char *path, char *text, unsigned long *version,
@@ -90,7 +80,7 @@ static int format_create(const char *dir, struct wkim_error *err)
     char rows[PATH_MAX];
     struct stat st;
 
-    if (mkdir(dir, 0750) != 0 && errno != EEXIST)
+    if (!wk_folder_make(dir))
         return format_io_fail(err, "create", dir);
     int rc = format_join(rows, sizeof(rows), dir, "rows", err);
     if (rc == WKIM_OK && stat(rows, &st) == 0)
@@ -138,7 +128,7 @@ int wk_store_format(const char *dir, bool mend, struct wkim_error *err)
         rc = wk_fail(err, WKIM_ECORRUPT, "%s/FORMAT is missing", dir);
     if (rc != WKIM_ECORRUPT || !mend)
         return rc;
-    if (mkdir(dir, 0750) != 0 && errno != EEXIST)
+    if (!wk_folder_make(dir))
         return format_io_fail(err, "create", dir);
     return wk_format_write(dir, err);
 }

@@ -64,6 +64,13 @@ static int rocks_fail(struct wkim_error *err, char *text, const char *what)
     return code;
 }
 
+static int rocks_note_damage(const struct rocks *r, int rc)
+{
+    if (rc == WKIM_ECORRUPT)
+        atomic_store(r->damaged, true);
+    return rc;
+}
+
 static int rocks_get(void *self, enum wk_column c, wkim_slice key, wk_backend_value fn, void *arg)
 {
     struct rocks *r = self;
@@ -72,7 +79,7 @@ static int rocks_get(void *self, enum wk_column c, wkim_slice key, wk_backend_va
     rocksdb_pinnableslice_t *pin = rocksdb_get_pinned_cf(r->db, r->read, r->family[c],
                                                          (const char *)key.p, key.n, &text);
     if (text)
-        return rocks_fail(NULL, text, "get");
+        return rocks_note_damage(r, rocks_fail(NULL, text, "get"));
     if (!pin)
         return WKIM_ENOTFOUND;
     const char *p = rocksdb_pinnableslice_value(pin, &n);
@@ -129,7 +136,7 @@ static int rocks_scan(void *self, enum wk_column c, const struct wk_range *range
 {
     struct rocks *r = self;
 
-    return wk_rocks_scan(r->db, r->family[c], range, fn, arg);
+    return rocks_note_damage(r, wk_rocks_scan(r->db, r->family[c], range, fn, arg));
 }
 
 /* ---- a cut ----------------------------------------------------------------------------------- */

@@ -7,8 +7,16 @@
 #include <vector>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
+#include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
+#include <rocksdb/sst_file_reader.h>
+#include <rocksdb/sst_file_writer.h>
+#include <rocksdb/table.h>
+
+// PeriodicTaskScheduler::Default(), which no header has and only an open would call.
+extern "C" void *rocks_timer() __asm__("_ZN7rocksdb21PeriodicTaskScheduler7DefaultEv")
+    __attribute__((weak, visibility("default")));
 
 namespace {
 
@@ -59,6 +67,28 @@ class Silence : public rocksdb::Logger {
     using rocksdb::Logger::Logv;
     void Logv(const char *, va_list) override {}
 };
+
+// RocksDB makes its statics at their first use, and exit() destroys the youngest first.  A global or
+// an exit handler of the program may stop a node, so what a flush and a close need must be older:
+// one table is written and read, in memory.  An open would start threads, which a fork loses.
+__attribute__((constructor(101))) void make_statics()
+{
+    if (rocksdb::kDefaultColumnFamilyName.empty())
+        return; // RocksDB is linked statically, and its own globals are not made yet
+    const std::unique_ptr<rocksdb::Env> memory(rocksdb::NewMemEnv(rocksdb::Env::Default()));
+    rocksdb::BlockBasedTableOptions table;
+    rocksdb::Options options;
+
+    table.no_block_cache = true;
+    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+    options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+    options.env = memory.get();
+    rocksdb::SstFileWriter writer(rocksdb::EnvOptions(), options);
+    if (writer.Open("/table").ok() && writer.Put("key", "value").ok() && writer.Finish().ok())
+        (void)rocksdb::SstFileReader(options).Open("/table");
+    if (rocks_timer)
+        rocks_timer();
+}
 
 } // namespace
 

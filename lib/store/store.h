@@ -56,8 +56,7 @@ bool wk_store_stalled(struct wk_store *s);
 /* WKIM_OK, or why nothing can be written at present: the disk refused a flush.  The store tries by
  * itself until it can; what was committed is kept and can be read.  Any thread. */
 int wk_store_fault(const struct wk_store *s);
-/* A table that was to be merged is damaged: some of its rows answer WKIM_ECORRUPT, the others go
- * on. */
+/* A read or a merge has met a damaged table: some rows answer WKIM_ECORRUPT, the others go on. */
 bool wk_store_damaged(const struct wk_store *s);
 struct wk_store_stats {
     uint64_t memtable_bytes, disk_bytes, cache_bytes, bytes_written /* flush + compaction */;

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
+#include "base/folder.h"
 
 #define IOV_AT_ONCE 1024 /* IOV_MAX of Linux */
 
@@ -177,8 +178,7 @@ int wk_fs_posix_new(struct wk_fs *out, const char *dir, struct wkim_error *err)
 
     if (!p)
         return wk_fail(err, WKIM_ENOMEM, "log: no memory");
-    if ((mkdir(dir, 0750) < 0 && errno != EEXIST) ||
-        (p->dir = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
+    if (!wk_folder_make(dir) || (p->dir = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
         const int rc = posix_code_of(errno);
         wk_free(p);
         return wk_fail(err, rc, "log: cannot use folder %s", dir);

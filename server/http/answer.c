@@ -275,7 +275,7 @@ void wk_answer_not_found(struct wk_req *r)
 /* The library does not say which limit was exceeded, so the answer names none. */
 #define LIMITS_TEXT                                                                                \
     "limits: ids of channels 4089 bytes, of users 2044, others 4096, tokens 32767 bytes, lists "   \
-    "100000 entries, answers 64 MiB, events of a message 32 MiB, payload limits.maxPayload, and "  \
+    "100000 entries, answers 48 MiB, events of a message 32 MiB, payload limits.maxPayload, and "  \
     "1 MiB with everything around it as clients are sent it"
 
 void wk_answer_code(struct wk_req *r, int code, const char *detail)

@@ -49,6 +49,7 @@ struct wk_http_conn {
     int fd;
     uint8_t phase;
     uint8_t busy; /* conn_process() runs: it frees what broke meanwhile */
+    uint8_t had_turn; /* and has answered a request: the next answer waits for the next round */
     uint8_t broken;
     uint8_t ends;   /* the connection ends after this answer */
     uint8_t linger; /* before it is closed, it is read for a while */
@@ -296,8 +297,10 @@ void wk_conn_answer(struct wk_http_conn *c, const struct wk_jsonbuf *head, struc
 {
     struct iovec iov[2] = {{head->p, head->n}, {body->p, body->n}};
     struct msghdr m = {.msg_iov = iov, .msg_iovlen = body->n ? 2 : 1};
-    ssize_t n = head->failed ? -1 : sendmsg(c->fd, &m, MSG_NOSIGNAL);
+    const int yields = c->had_turn && !c->ends;
+    ssize_t n = head->failed ? -1 : yields ? 0 : sendmsg(c->fd, &m, MSG_NOSIGNAL);
 
+    c->had_turn = c->busy;
     c->req = NULL;
     if (n < 0 && !head->failed && (errno == EAGAIN || errno == EINTR))
         n = 0;
@@ -509,7 +512,7 @@ static void conn_set_wait(struct wk_http_conn *c)
     wk_waiting_set(&conn_thread_of(c)->waiting, &c->wait, what, conn_thread_of(c)->now_s);
 }
 
-/* Handles all requests that are complete in the bytes kept earlier and these. */
+/* Handles the requests that are complete in the bytes kept earlier and these. */
 static void conn_process(struct wk_http_conn *c, const uint8_t *p, size_t n)
 {
     wkim_slice in = {p, n};
@@ -529,7 +532,7 @@ static void conn_process(struct wk_http_conn *c, const uint8_t *p, size_t n)
     }
     if (!c->broken && !conn_keep(c, in))
         conn_close(c);
-    c->busy = 0;
+    c->busy = c->had_turn = 0;
     if (c->broken)
         conn_free(c);
     else
@@ -542,9 +545,13 @@ static void conn_on_readable(evutil_socket_t fd, short what, void *arg)
     struct wk_http_thread *t = conn_thread_of(c);
     int ahead = c->phase == HANDLING || c->phase == WRITING;
     size_t most = ahead ? AHEAD_READ : c->phase == HEAD ? HEAD_READ : sizeof(t->bytes);
-    ssize_t n = recv(fd, t->bytes, most, 0);
 
     (void)what;
+    if (ahead && c->in.n >= HEAD_READ) { /* enough requests wait */
+        conn_listen(c, 0);
+        return;
+    }
+    ssize_t n = recv(fd, t->bytes, most, 0);
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return;
     /* A client may close its sending side and still wait for the answer. */

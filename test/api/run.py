@@ -61,7 +61,7 @@ def counts(text, code):
 def run(place, suite, quick, slow):
     name, fast, full, limit = suite
     if slow:
-        limit, full = limit * PATIENCE, fast if name == "test_kill" else full
+        limit, full = limit * PATIENCE, fast if name.startswith("test_kill") else full
     first = FIRST_PORT + place * PORTS
     ports = "%d-%d" % (first, first + PORTS - 1)
     env, server = dict(os.environ, WKIM_TEST_PORTS=ports), None

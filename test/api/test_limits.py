@@ -178,6 +178,8 @@ class Limits(srv.Running, unittest.TestCase):
         for on, want in ((True, 1), (False, AUTH_FAIL)):
             server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsOn": on}})
             self.assertEqual(self.connack(server, "guest1___vstr")[1], want)
+            server.stop()
+            self.assertEqual("set customerService.visitorsOn: false" in server.tail(1000), on)
 
     def test_a_lane_nobody_writes_to_is_closed_when_asked_for(self):
         for timeout, status in (("1500ms", "closed"), (None, "open")):

@@ -9,10 +9,12 @@ import concurrent.futures
 import contextlib
 import http.client
 import json
+import os
 import pathlib
 import random
 import resource
 import select
+import signal
 import socket
 import subprocess
 import time
@@ -191,6 +193,22 @@ class Bytes(Strangers):
 
 
 class Doors(Strangers):
+    def test_who_sends_many_requests_at_once_takes_turns_with_others(self):
+        server, request = self.serve(), head("/metrics", method="HEAD")
+        with opened(server, "manager") as many, opened(server, "manager") as one:
+            for sock in (many, one):
+                sock.sendall(request)
+                sock.recv(4096)
+            server.process.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, server.process.pid, os.WSTOPPED)
+            many.sendall(request * 300 + head("/no/such", None, "Connection: close", method="GET"))
+            one.sendall(head("/metrics", None, "Connection: close", method="GET"))
+            server.process.send_signal(signal.SIGCONT)
+            told, answers = (b"".join(iter(lambda: sock.recv(65536), b"")) for sock in (one, many))
+        self.assertEqual(answers.count(b"HTTP/1.1 "), 301)
+        before = sum(float(line.split()[-1]) for line in told.splitlines() if line.startswith(b"wkim_http_requests_total"))
+        self.assertTrue(2 <= before < 300, before)
+
     def test_a_body_is_read_only_from_who_may_send_it(self):
         s = self.serve({"managerToken": "right", "auth": {"users": ["eve:pwd:[webhook:r]"]}}, token="right")
         before = s.memory()
@@ -338,16 +356,16 @@ class Answers(Strangers):
     def test_a_channel_named_often_is_not_repeated_without_end(self):
         channel = {"channel_id": "g", "channel_type": 2, "limit": 100}
         status, answer = self.ask("/channel/messagesyncbatch", {"login_uid": "ann", "items": [channel] * 100})
-        whole = [i for i in answer["items"] if len(i["messages"]) == 20]
+        cut = [i for i in answer["items"] if i["messages"] and i["more"]]
         left_out = [i["error"] for i in answer["items"] if "error" in i]
-        self.assertEqual((status, len(whole) + len(left_out)), (200, 100))
-        self.assertIn(len(whole), range(2, 5))
+        self.assertEqual((status, len(cut) + len(left_out)), (200, 100))
+        self.assertIn(len(cut), range(16, 50))
         status, answer = self.ask("/conversation/syncMessages", {"uid": "ann", "msg_count": 100,
                                                                  "channels": [channel] * 100})
-        self.assertEqual(status, 413, answer)
+        self.assertEqual((status, [i["more"] for i in answer]), (200, [1] * 100))
         status, answer = self.ask("/conversation/syncByChannels", {"uid": "ann", "msg_count": 100,
                                                                    "channels": [channel] * 100})
-        self.assertEqual(status, 413, str(answer)[:200])
+        self.assertEqual((status, [i["last_msg_seq"] for i in answer]), (200, [20] * 100))
         self.assertLess(self.most - self.before, 900 * MEGABYTE)
 
     def test_many_long_answers_at_once_hold_up_nobody(self):

@@ -5,6 +5,7 @@ import pathlib
 import socket
 import ssl
 import struct
+import time
 import unittest
 
 import server as srv
@@ -118,6 +119,11 @@ class WebSocket(srv.Running, unittest.TestCase):
                 self.assertEqual(client.status()[0], 101, port)
                 self.assertEqual(client.frame(), (PONG, b"one"), port)
 
+    def test_pings_without_a_login_have_an_end(self):
+        for port, client in self.clients(UPGRADE, frame(PING, b"") * 100):
+            self.assertEqual(client.status()[0], 101, port)
+            self.assertEqual([opcode for opcode, _ in iter(client.frame, None)], [PONG] * 16 + [CLOSE], port)
+
     def test_a_frame_without_mask_ends_the_connection_with_1002(self):
         bare = frame(PING, b"", masked=False)       # nothing is on its way when the server closes
         for name, pieces in (
@@ -127,7 +133,7 @@ class WebSocket(srv.Running, unittest.TestCase):
                 ("a close", [UPGRADE, frame(CLOSE, b"", masked=False)]),
                 ("in a fragmented message", [UPGRADE, frame(BINARY, b"", fin=0),
                                              frame(0, b"", masked=False)]),
-                ("behind a long one", [UPGRADE, frame(PONG, b"x" * 125) * 40 + bare]),
+                ("behind a long one", [UPGRADE, frame(BINARY, b"\x10\xff\x7f" + b"x" * 5000) + bare]),
                 ("behind the first byte", [UPGRADE, frame(PONG, b"x") + bare[:1], bare[1:]])):
             for port, client in self.clients(*pieces):
                 self.assertEqual(client.status()[0], 101, (port, name))
@@ -164,6 +170,23 @@ class WebSocket(srv.Running, unittest.TestCase):
         def gone():
             self.assertEqual([self.served(port, client.sock) for port, client in slow], [False, False])
         srv.eventually(gone, 30)
+
+    def test_a_handshake_that_skips_records_without_end_is_ended_in_time(self):
+        """OpenSSL skips early data up to a number of bytes, which empty records never reach."""
+        def sized(data):
+            return len(data).to_bytes(2, "big") + data
+        extensions = {43: b"\2\3\4", 10: sized(b"\0\x1d"), 13: sized(b"\4\3"), 51: sized(b"\0\x1d" + sized(b"k" * 32)),
+                      42: b""}                      # TLS 1.3, X25519, ECDSA, a key; early data
+        hello = b"\3\3" + bytes(33) + sized(b"\x13\1") + b"\1\0" + sized(
+            b"".join(bytes([0, kind]) + sized(data) for kind, data in extensions.items()))
+        server = self.serve({"limits": {"loginTimeout": "2s"}}, wss=srv.certificate(self.server.root))
+        with socket.create_connection(("127.0.0.1", server.ports["wss"]), timeout=20) as sock:
+            sock.sendall(b"\x16\3\1" + sized(b"\1\0" + sized(hello)))
+            self.assertEqual(sock.recv(1), b"\x16")
+            end = time.monotonic() + 15 * srv.PATIENCE
+            with self.assertRaises(ConnectionError):
+                while time.monotonic() < end:
+                    sock.sendall(b"\x17\3\3\0\0" * 10000)
 
     def test_tls_handshakes_count_towards_the_memory_of_logins(self):
         """Each is taken for 41 KiB: half of 4 MiB is enough for 49, the oldest make way for others."""

@@ -22,8 +22,11 @@ first_minutes() {
         until_true "grep -q ' open page=demo url=' '$log'" || return 1
     link=$(sed -n 's/.* open page=demo url=//p' "$log")
     echo "        $(($(date +%s) - from)) s after the packages: the server runs and names $link"
+    runs=$(date +%s)
+    until_true "tail -1 '$root/var/log/apt/history.log' | grep -q ^End-Date && [ -e '$root/usr/bin/npm' ]" || return 1
+    node_s=$(($(date +%s) - runs))
     until_true "curl -fsL '$link'" || return 1
-    echo "        $(($(date +%s) - from)) s after the packages: the demo page is there"
+    echo "        $(($(date +%s) - from)) s after the packages: the demo page is there; $node_s s of them installed Node.js"
     sh test/browser/run.sh first.mjs "$link" | tee -a "$log" | grep -q '^1 passed'
     rc=$?
     kill -KILL "$run" # unshare blocks the other signals; all it started ends with it

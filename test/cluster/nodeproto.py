@@ -24,7 +24,7 @@ def frame(kind, body, cls=0, cut=0, length=None):
 
 def hello(node, **more):
     """What a node says of itself; `more` replaces fields."""
-    h = {"magic": 0x574b4c4b, "min": 1, "max": 1, "generation": 0, "level": 1, "cluster": bytes(16),
+    h = {"magic": 0x574b4c4b, "min": 2, "max": 2, "generation": 0, "level": 1, "cluster": bytes(16),
          "uuid": os.urandom(16), "boot": 1, "position": 0, "clock": 0, "dial": 1, "joins": 0, "token": 1, "notes": b"",
          **more}
     return struct.pack(">IHHHII16s16sQQQQQB16s", h["magic"], h["min"], h["max"], node, h["generation"], h["level"],
@@ -33,5 +33,5 @@ def hello(node, **more):
 
 
 def proof(token, own, theirs, voids=0):
-    text = struct.pack(">BQ", 1, voids)
-    return text[1:] + hmac.new(token, text + own + theirs, hashlib.sha256).digest()
+    text = struct.pack(">BQQ", 1, voids, len(own))
+    return text[1:9] + hmac.new(token, text + own + theirs, hashlib.sha256).digest()

@@ -54,6 +54,12 @@ class Grown(three.Running, unittest.TestCase):
         self.assertEqual(third.stop(), 0)
         third.start(three.READY_S)              # with the same seed
 
+    def test_who_listens_on_one_address_names_that_one(self):
+        first = self.server(7).start()
+        address = "127.0.0.8:%d" % srv.free_ports(1)[0]
+        self.server(8, seed=[self.address(first)], addr="tcp://" + address).start(three.READY_S)
+        srv.eventually(lambda: self.assertEqual(self.nodes(first)[8]["addresses"], address))
+
     def test_who_is_given_no_id_takes_a_free_one(self):
         first = self.server(1001).start()
         second = self.server(slotCount=64)
@@ -79,6 +85,13 @@ class Grown(three.Running, unittest.TestCase):
     def done(self, server, *words):
         code, said = self.command(server, *words)
         self.assertEqual((code, said.splitlines()[-1]), (0, "done"), said)
+
+    def test_a_dead_node_is_replaced(self):
+        dead, stays, _ = self.serve({"cluster": {"joinToken": "secret", "slotCount": SLOTS}}).nodes
+        dead.kill()
+        self.server(4, seed=[self.address(stays)]).start(three.READY_S)
+        self.done(stays, "leave", three.FIRST_ID)
+        self.done(stays, "remove", three.FIRST_ID)
 
     def test_from_one_node_to_five_and_back_to_three(self):
         servers = {1: self.server(1).start()}

@@ -34,14 +34,15 @@ HOSTILE = {
     "entries without a proof": (frame(HELLO, hello(OTHER)) + frame(SLOTS, bytes(9)), [HELLO]),
     "a ping without a proof": (frame(HELLO, hello(OTHER)) + frame(PING, bytes(8)), [HELLO]),
     "a refusal with words": (frame(HELLO, hello(OTHER)) + frame(REFUSE, b"\x0a" + b'"\n' * 5000), [HELLO]),
+    "your data is outdated": (frame(HELLO, hello(OTHER)) + frame(REFUSE, b"\x0b"), [HELLO]),
 }
 
 
 class Peer:
-    """Somebody who dials a node."""
+    """Somebody who dials a node, or whom a node has dialled."""
 
-    def __init__(self, node):
-        self.sock = socket.create_connection(("127.0.0.1", node.ports["cluster"]), 20 * three.srv.PATIENCE)
+    def __init__(self, node=None, sock=None):
+        self.sock = sock or socket.create_connection(("127.0.0.1", node.ports["cluster"]), 20 * three.srv.PATIENCE)
 
     def send(self, data):
         with contextlib.suppress(ConnectionError):
@@ -103,6 +104,42 @@ class Strangers(three.Running, unittest.TestCase):
         kind, told = self.opens(node, own)
         self.assertEqual(kind, PROOF)
         self.assertEqual(self.opens(node, own, told)[0], REFUSE)
+
+    def squat(self, port, said, until):
+        """Answers those who dial with a hello and no proof, until the ids that they told are enough."""
+        seen = []
+        with socket.create_server(("127.0.0.1", port)) as door:
+            door.settimeout(20 * three.srv.PATIENCE)
+            while not until(seen):
+                peer = Peer(sock=door.accept()[0])
+                with peer.sock:
+                    seen.append(peer.read()[1][8:10])
+                    peer.send(frame(HELLO, said))
+                    peer.read()
+        return seen
+
+    def test_who_answers_in_the_place_of_a_node_does_not_keep_it_out(self):
+        cluster = self.cluster()
+        node = cluster.nodes[1]
+        peer = Peer(node)
+        with peer.sock:
+            peer.send(frame(HELLO, hello(900)))
+            told = peer.read()[1]
+        node.kill()
+        self.squat(node.ports["cluster"], hello(OTHER, cluster=told[18:34], uuid=told[34:50], position=1 << 62),
+                   lambda seen: len(set(seen)) == 2)
+        node.launch()
+        cluster.wait()
+
+    def test_who_answers_at_a_seed_gives_a_new_node_no_id(self):
+        port, = three.srv.free_ports(1)
+        node = three.srv.Server({"cluster": {"seed": ["127.0.0.1:%d" % port], "joinToken": SECRET.decode()}})
+        self.addCleanup(node.close)
+        node.options["cluster"].pop("nodeId", None)
+        node.write_config()
+        node.launch()
+        seen = self.squat(port, hello(OTHER, cluster=b"x" * 16, notes=bytes(128)), lambda seen: len(seen) == 3)
+        self.assertEqual(seen, [bytes(2)] * 3)
 
     def test_a_crowd_at_every_port_keeps_no_node_out(self):
         cluster = self.cluster()

@@ -93,7 +93,7 @@ def apply():
 
 def peer():
     """A hello and frames, as the harness packs them, to either side before and after the opening."""
-    hello = b"WKLK" + bytes([0, 1, 0, 1, 0, 3]) + bytes(80) + b"\1" + bytes(16) + b"\0\2ab\0\0"
+    hello = b"WKLK" + bytes([0, 2, 0, 2, 0, 3]) + bytes(80) + b"\1" + bytes(16) + b"\0\2ab\0\0"
     frames = [(0, 1, hello), (0, 2, bytes(40)), (0, 4, bytes(8)), (0, 5, bytes(8)), (0, 3, b"\2"), (5, 99, b"x" * 100),
               (9, 99, b"y" * 155), (2, 99, b"")]
     packed = [bytes([how, kind, len(body)]) + body for how, kind, body in frames]

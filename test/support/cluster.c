@@ -9,7 +9,6 @@
 #include <unistd.h>
 #include "base/hash.h"
 #include "base/mem.h"
-#include "store/backend.h"
 #include "store/key.h"
 
 #define WAIT_S 20
@@ -156,6 +155,9 @@ static void open_store(struct cl *c)
 {
     if (wk_store_open(&c->store, NULL, NULL, NULL) != WKIM_OK)
         give_up("no store");
+    c->store_ops = c->store->ops;
+    c->own_ops = *c->store_ops;
+    c->store->ops = &c->own_ops;
 }
 
 int cl_try_up(struct cl *c)
@@ -588,15 +590,10 @@ static int write_enomem(void *self, void *batch, wkim_slice ops, struct wkim_err
 
 void cl_store_fails(struct cl *c, int code)
 {
-    static struct wk_backend_ops failing;
-
-    if (!c->store_ops)
-        c->store_ops = c->store->ops;
-    failing = *c->store_ops;
-    failing.write = code == WKIM_ENOSPC   ? write_enospc
-                    : code == WKIM_ENOMEM ? write_enomem
-                                          : write_eio;
-    c->store->ops = code == WKIM_OK ? c->store_ops : &failing;
+    c->own_ops.write = code == WKIM_OK       ? c->store_ops->write
+                       : code == WKIM_ENOSPC ? write_enospc
+                       : code == WKIM_ENOMEM ? write_enomem
+                                             : write_eio;
 }
 
 static int hash_row(void *arg, wkim_slice key, wkim_slice value)

@@ -9,6 +9,7 @@
 #include "im/answer.h"
 #include "im/im.h"
 #include "im/owner/owner.h"
+#include "store/backend.h"
 #include "tmpdir.h"
 
 #define CL_SHARDS_MAX 4
@@ -41,7 +42,8 @@ struct cl {
     struct tmpdir dir;
     struct wk_shard shards[CL_SHARDS_MAX];
     struct wk_store *store;
-    const struct wk_backend_ops *store_ops; /* while its commits fail: the real ones */
+    const struct wk_backend_ops *store_ops; /* the real ones */
+    struct wk_backend_ops own_ops;          /* that the store uses: `write` may be one that fails */
     struct wk_readers *readers;
     struct wk_fs posix, fs;
     struct im *im;

@@ -13,6 +13,7 @@
 #define GENERATIONS 4             /* answers of sync that an acknowledgement can still mean */
 #define HANDED_BYTES_MAX (1u << 20)
 #define HANDED_FORMAT 1
+#define AGAIN_SLOTS_MAX 16        /* so that the share of each holds the longest command */
 
 /* ---- rows of the receivers ------------------------------------------------------------------- */
 
@@ -87,6 +88,7 @@ struct item {
     uint32_t off, len; /* stored id in text */
     uint32_t slot;
     uint8_t type;
+    bool ask;          /* in this round; after it: some had no room */
     uint64_t from;
     uint64_t n;
     wkim_slice records; /* borrowed from the answers of the channels' slots */
@@ -101,12 +103,13 @@ struct sync {
     struct item *items;
     size_t n, cap;
     int rc;
-    struct wk_scatter *heads; /* the records are borrowed from it */
+    struct wk_scatter *heads, *again; /* the records are borrowed from them */
 };
 
 static void command_free_sync(struct sync *s)
 {
     wk_scatter_free(s->heads);
+    wk_scatter_free(s->again);
     wk_buf_fini(&s->text);
     wk_buf_fini(&s->handed);
     wk_free(s->items);
@@ -180,13 +183,15 @@ static void command_collect(struct sync *s, struct wk_buf *gen)
     struct wk_buf *out = &s->call->out;
     uint64_t left = s->limit, last = 0, max = 0;
 
-    for (size_t i = 0; i < s->n && left && out->n < IM_ANSWER_BYTES_MAX; i++) {
+    for (size_t i = 0; i < s->n && left; i++) {
         const struct item *it = &s->items[i];
         struct wk_cursor cur = wk_cursor(it->records);
         bool any = false;
         for (; left && wk_cursor_left(&cur) && !cur.bad; left--) {
             wkim_slice bytes = wk_cursor_str(&cur);
             struct wk_record r;
+            if (out->n + bytes.n > IM_PAGE_BYTES_MAX)
+                break;
             if (wk_record_decode(&r, bytes) != WKIM_OK)
                 continue;
             wk_buf_str(out, bytes);
@@ -263,41 +268,74 @@ static void command_answer(struct sync *s)
     wk_call_finish(c);
 }
 
-static void command_heads_done(struct wk_scatter *heads)
-{
-    struct sync *s = wk_scatter_user(heads);
+static void command_heads_done(struct wk_scatter *heads);
 
-    s->rc = wk_scatter_code(heads);
-    for (size_t i = 0; s->rc == WKIM_OK && i < s->n; i++) {
-        struct wk_cursor *cur = wk_scatter_answer(heads, s->items[i].slot);
-        s->items[i].records = wk_cursor_str(cur);
-        if (cur->bad)
-            s->rc = WKIM_EPROTO;
-    }
-    command_answer(s);
-}
-
-static void command_rows_read(struct im_slot *is, struct wk_call *c)
+/* Asks up to slots_max slots, which share the room of one answer. */
+static void command_ask(struct sync *s, struct wk_scatter **to, uint32_t slots_max)
 {
-    struct wk_cluster *cl = wk_slot_cluster(is->slot);
-    struct sync *s = c->mark;
+    uint32_t slots = 0;
 
     if (s->rc == WKIM_OK)
-        s->rc = wk_scatter_new(&s->heads, cl, wk_slot_shard(is->slot));
+        s->rc = wk_scatter_new(to, wk_slot_cluster(s->is->slot), wk_slot_shard(s->is->slot));
     if (s->rc != WKIM_OK) {
         command_answer(s);
         return;
     }
-    for (size_t i = 0; i < s->n; i++) {
+    for (size_t i = 0; i < s->n && slots < slots_max; i++) {
+        if (s->items[i].ask && !wk_scatter_answer(*to, s->items[i].slot)) {
+            (void)wk_scatter_request(*to, s->items[i].slot);
+            slots++;
+        }
+    }
+    for (size_t i = 0; slots && i < s->n; i++) {
         struct item *it = &s->items[i];
-        it->slot = im_channel_slot(cl, it->type, command_item_id(s, it));
-        struct wk_buf *b = wk_scatter_request(s->heads, it->slot);
-        if (!b->n)
+        it->ask = it->ask && wk_scatter_answer(*to, it->slot);
+        if (!it->ask)
+            continue;
+        struct wk_buf *b = wk_scatter_request(*to, it->slot);
+        if (!b->n) {
             wk_buf_u32(b, s->limit);
+            wk_buf_u32(b, IM_PAGE_BYTES_MAX / slots);
+        }
         im_channel_key_encode(b, it->type, command_item_id(s, it));
         wk_buf_u64(b, it->from);
     }
-    wk_scatter_send(s->heads, IM_CMD_HEADS, command_heads_done, s);
+    wk_scatter_send(*to, IM_CMD_HEADS, command_heads_done, s);
+}
+
+static void command_heads_done(struct wk_scatter *heads)
+{
+    struct sync *s = wk_scatter_user(heads);
+    bool cut = false;
+
+    s->rc = wk_scatter_code(heads);
+    for (size_t i = 0; s->rc == WKIM_OK && i < s->n; i++) {
+        struct item *it = &s->items[i];
+        if (!it->ask)
+            continue;
+        struct wk_cursor *cur = wk_scatter_answer(heads, it->slot);
+        it->records = wk_cursor_str(cur);
+        it->ask = wk_cursor_u8(cur);
+        cut |= it->ask;
+        if (cur->bad)
+            s->rc = WKIM_EPROTO;
+    }
+    if (cut && !s->again)
+        command_ask(s, &s->again, AGAIN_SLOTS_MAX);
+    else
+        command_answer(s);
+}
+
+static void command_rows_read(struct im_slot *is, struct wk_call *c)
+{
+    struct sync *s = c->mark;
+
+    for (size_t i = 0; i < s->n; i++) {
+        struct item *it = &s->items[i];
+        it->slot = im_channel_slot(wk_slot_cluster(is->slot), it->type, command_item_id(s, it));
+        it->ask = true;
+    }
+    command_ask(s, &s->heads, UINT32_MAX);
 }
 
 enum wk_call_result im_cmd_sync_handle(struct im_slot *is, struct wk_call *c)
@@ -330,6 +368,7 @@ struct oldest {
     struct wk_buf *out;
     uint64_t n, limit, now_ms;
     size_t room;
+    bool cut;
 };
 
 static int command_take(void *arg, uint64_t seq, wkim_slice record)
@@ -338,10 +377,13 @@ static int command_take(void *arg, uint64_t seq, wkim_slice record)
     struct wk_record r;
     (void)seq;
 
-    if (o->n == o->limit || o->out->n + record.n > o->room)
+    if (o->n == o->limit)
         return 1;
     if (wk_record_decode(&r, record) != WKIM_OK || im_expired(&r, o->now_ms))
         return 0;
+    o->cut = o->out->n + record.n > o->room;
+    if (o->cut)
+        return 1;
     o->n++;
     wk_buf_str(o->out, record);
     return 0;
@@ -350,7 +392,8 @@ static int command_take(void *arg, uint64_t seq, wkim_slice record)
 static void command_heads_read(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    uint32_t limit = wk_cursor_u32(&cur);
+    const uint32_t limit = wk_cursor_u32(&cur), asked = wk_cursor_u32(&cur);
+    const size_t room = asked < IM_PAGE_BYTES_MAX ? asked : IM_PAGE_BYTES_MAX;
     struct wk_buf rows = WK_BUF_INIT;
     int rc = WKIM_OK;
 
@@ -366,7 +409,6 @@ static void command_heads_read(struct im_slot *is, struct wk_call *c)
             break;
         wk_buf_clear(&rows);
         struct oldest o = { .out = &rows, .limit = limit, .now_ms = im_wall_ms(is->im) };
-        const size_t room = im_answer_room(c);
         o.room = c->out.n < room ? room - c->out.n : 0;
         if (from < bounds.first)
             from = bounds.first;
@@ -374,6 +416,7 @@ static void command_heads_read(struct im_slot *is, struct wk_call *c)
                              false, command_take, &o);
         rc = rc > 0 ? WKIM_OK : rc == WKIM_OK && rows.oom ? WKIM_ENOMEM : rc;
         wk_buf_str(&c->out, wk_buf_slice(&rows));
+        wk_buf_u8(&c->out, o.cut);
     }
     wk_buf_fini(&rows);
     c->code = cur.bad ? WKIM_EPROTO : rc;

@@ -112,9 +112,9 @@ static void list_choose(struct im_conv_item *it, const struct im_conv_view *v)
 /* What the item is in the answer; 0: nothing. */
 static uint8_t list_state_of(const struct list *l, const struct im_conv_item *it)
 {
-    bool visible = it->n_recents || (it->row.activated && !it->row.deleted);
+    bool visible = it->head.newest_seq || (it->row.activated && !it->row.deleted);
     bool changed =
-        !l->since_ms || it->row.updated_ms >= l->since_ms || it->newest_ms >= l->since_ms;
+        !l->since_ms || it->row.updated_ms >= l->since_ms || it->head.newest_ms >= l->since_ms;
 
     if (it->omit)
         return 0;
@@ -188,6 +188,11 @@ static void list_answer(struct im_conv_view *v)
     wk_call_finish(c);
 }
 
+static void list_asked(struct im_conv_view *v)
+{
+    im_conv_view_fill(v, list_answer);
+}
+
 static void list_rows_read(struct im_slot *is, struct wk_call *c)
 {
     struct list *l = c->mark;
@@ -195,7 +200,7 @@ static void list_rows_read(struct im_slot *is, struct wk_call *c)
 
     for (size_t i = 0; i < l->view.n; i++)
         list_choose(&l->view.items[i], &l->view);
-    im_conv_view_ask(&l->view, list_answer);
+    im_conv_view_ask(&l->view, list_asked);
 }
 
 static int list_decode(struct list *l, wkim_slice in)

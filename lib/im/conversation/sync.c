@@ -16,6 +16,7 @@ struct sync {
     wkim_slice excluded;
     wkim_slice listed; /* repeated (key, u64) */
     uint64_t n_listed;
+    size_t total;      /* of all pages */
     uint64_t began_us; /* of the round */
 };
 
@@ -104,8 +105,8 @@ static int sync_newest_first(const void *a, const void *b)
 {
     const struct im_conv_item *x = a, *y = b;
 
-    if (x->newest_ms != y->newest_ms)
-        return x->newest_ms < y->newest_ms ? 1 : -1;
+    if (x->head.newest_ms != y->head.newest_ms)
+        return x->head.newest_ms < y->head.newest_ms ? 1 : -1;
     if (x->type != y->type)
         return x->type < y->type ? -1 : 1;
     return x->key_off < y->key_off ? -1 : 1;
@@ -116,12 +117,27 @@ static void sync_answer(struct im_conv_view *v)
     struct sync *s = WK_CONTAINER(v, struct sync, view);
     struct wk_call *c = s->call;
     const uint64_t now_us = wk_slot_shard(v->is->slot)->now_us;
-    size_t kept = 0, first = 0, end;
 
     wk_histogram_add(&v->is->count->conv_sync, WK_BOUNDS_SECONDS, now_us - s->began_us);
     for (size_t i = 0; i < v->n; i++) {
+        struct im_conv_row row;
+        im_conv_view_row(v, &v->items[i], &row);
+        im_conv_row_encode(&c->out, &row);
+    }
+    c->number[0] = s->total;
+    c->code = v->rc != WKIM_OK ? v->rc : c->out.oom ? WKIM_ENOMEM : WKIM_OK;
+    sync_free(s);
+    wk_call_finish(c);
+}
+
+static void sync_choose_page(struct im_conv_view *v)
+{
+    struct sync *s = WK_CONTAINER(v, struct sync, view);
+    size_t kept = 0, first = 0, end;
+
+    for (size_t i = 0; i < v->n; i++) {
         const struct im_conv_item *it = &v->items[i];
-        if (!s->by_channels && (it->omit || it->n_recents == 0 || im_conv_view_hidden(v, it)))
+        if (!s->by_channels && (it->omit || !it->head.newest_seq || im_conv_view_hidden(v, it)))
             continue;
         v->items[kept++] = *it;
     }
@@ -139,15 +155,11 @@ static void sync_answer(struct im_conv_view *v)
             end = first + size < end ? first + (size_t)size : end;
         }
     }
-    for (size_t i = first; i < end; i++) {
-        struct im_conv_row row;
-        im_conv_view_row(v, &v->items[i], &row);
-        im_conv_row_encode(&c->out, &row);
-    }
-    c->number[0] = v->n;
-    c->code = v->rc != WKIM_OK ? v->rc : c->out.oom ? WKIM_ENOMEM : WKIM_OK;
-    sync_free(s);
-    wk_call_finish(c);
+    s->total = kept;
+    v->n = end - first;
+    if (first)
+        memmove(v->items, v->items + first, v->n * sizeof(*v->items));
+    im_conv_view_fill(v, sync_answer);
 }
 
 static void sync_rows_read(struct im_slot *is, struct wk_call *c)
@@ -157,7 +169,7 @@ static void sync_rows_read(struct im_slot *is, struct wk_call *c)
 
     for (size_t i = 0; i < s->view.n; i++)
         sync_choose_range(s, &s->view.items[i]);
-    im_conv_view_ask(&s->view, sync_answer);
+    im_conv_view_ask(&s->view, sync_choose_page);
 }
 
 static int sync_decode(struct sync *s, wkim_slice in)

@@ -4,6 +4,7 @@
 void im_conv_view_fini(struct im_conv_view *v)
 {
     wk_scatter_free(v->heads);
+    wk_scatter_free(v->again);
     wk_buf_fini(&v->text);
     wk_free(v->items);
 }
@@ -51,21 +52,27 @@ bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item
            wk_slice_eq(im_conv_shown_id(v, &key), WK_LIT(WKIM_SYSTEM_UID));
 }
 
-static void view_parse_newest(struct im_conv_item *it)
-{
-    struct wk_cursor c = wk_cursor(it->recents);
-    struct wk_record r;
-
-    if (it->n_recents && wk_record_decode(&r, wk_cursor_str(&c)) == WKIM_OK) {
-        it->newest_seq = r.message_seq;
-        it->newest_ms = r.timestamp_ms;
-        it->newest_no = r.client_msg_no;
-    }
-}
-
 static uint64_t view_forced_of(const struct im_conv_item *it)
 {
     return it->row.unread_shift > 0 ? (uint64_t)it->row.unread_shift : 0;
+}
+
+static void view_request(const struct im_conv_view *v, const struct im_conv_item *it,
+                         struct wk_scatter *to, size_t spare, size_t share)
+{
+    struct wk_buf *b = wk_scatter_request(to, it->slot);
+
+    if (!b->n) {
+        wk_buf_str(b, v->uid);
+        wk_buf_u32(b, (uint32_t)spare);
+    }
+    im_channel_key_encode(b, it->type, im_conv_view_id(v, it));
+    wk_buf_u64(b, it->from);
+    wk_buf_u32(b, v->count);
+    wk_buf_u64(b, it->row.read_seq);
+    wk_buf_u64(b, view_forced_of(it));
+    wk_buf_u64(b, it->row.deleted_seq);
+    wk_buf_u32(b, (uint32_t)share);
 }
 
 static void view_asked(struct wk_scatter *heads)
@@ -79,15 +86,9 @@ static void view_asked(struct wk_scatter *heads)
         if (it->omit || it->unresolved)
             continue;
         struct wk_cursor *cur = wk_scatter_answer(heads, it->slot);
-        it->last = wk_cursor_u64(cur);
-        it->own = wk_cursor_u64(cur);
-        it->floor = wk_cursor_u64(cur);
-        it->holes = wk_cursor_u64(cur);
-        it->n_recents = wk_cursor_varint(cur);
-        it->recents = wk_cursor_str(cur);
+        im_head_decode(&it->head, cur);
         if (cur->bad)
             v->rc = WKIM_EPROTO;
-        view_parse_newest(it);
     }
     v->done(v);
 }
@@ -95,6 +96,7 @@ static void view_asked(struct wk_scatter *heads)
 void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
 {
     struct wk_cluster *cl = wk_slot_cluster(v->is->slot);
+    const size_t half = IM_PAGE_BYTES_MAX / 2; /* one is for the slots, one for the items */
 
     v->done = done;
     if (v->rc == WKIM_OK)
@@ -108,42 +110,80 @@ void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *
         if (it->omit)
             continue;
         it->slot = im_channel_slot(cl, it->type, im_conv_view_id(v, it));
-        struct wk_buf *b = wk_scatter_request(v->heads, it->slot);
-        if (!b->n)
-            wk_buf_str(b, v->uid);
-        im_channel_key_encode(b, it->type, im_conv_view_id(v, it));
-        wk_buf_u64(b, it->from);
-        wk_buf_u32(b, v->count);
-        wk_buf_u64(b, it->row.read_seq);
-        wk_buf_u64(b, view_forced_of(it));
-        wk_buf_u64(b, it->row.deleted_seq);
+        view_request(v, it, v->heads, half / wk_cluster_slot_count(cl), half / v->n);
     }
     wk_scatter_send(v->heads, IM_HEADS, view_asked, v);
+}
+
+/* Where the second answer fails or has nothing any more, the first one stands. */
+static void view_filled(struct wk_scatter *again)
+{
+    struct im_conv_view *v = wk_scatter_user(again);
+
+    for (size_t i = 0; i < v->n; i++) {
+        struct im_conv_item *it = &v->items[i];
+        struct im_head head;
+        if (!it->head.cut || wk_scatter_code_of(again, it->slot) != WKIM_OK)
+            continue;
+        struct wk_cursor *cur = wk_scatter_answer(again, it->slot);
+        im_head_decode(&head, cur);
+        if (!cur->bad && head.newest_seq)
+            it->head = head;
+    }
+    v->done(v);
+}
+
+static size_t view_bytes_of(const struct im_conv_item *it)
+{
+    return it->head.recents.n + it->head.newest_no.n;
+}
+
+void im_conv_view_fill(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
+{
+    size_t used = 0, cut = 0;
+
+    for (size_t i = 0; i < v->n; i++) {
+        used += view_bytes_of(&v->items[i]);
+        cut += v->items[i].head.cut;
+    }
+    if (v->rc == WKIM_OK && cut && used < IM_PAGE_BYTES_MAX)
+        v->rc = wk_scatter_new(&v->again, wk_slot_cluster(v->is->slot), wk_slot_shard(v->is->slot));
+    if (!cut || !v->again) {
+        done(v);
+        return;
+    }
+    v->done = done;
+    for (size_t i = 0; i < v->n; i++) {
+        const struct im_conv_item *it = &v->items[i];
+        if (it->head.cut)
+            view_request(v, it, v->again, 0, view_bytes_of(it) + (IM_PAGE_BYTES_MAX - used) / cut);
+    }
+    wk_scatter_send(v->again, IM_HEADS, view_filled, v);
 }
 
 void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *it,
                       struct im_conv_row *out)
 {
     wkim_slice id = im_conv_view_id(v, it);
-    uint64_t read = im_read_to(it->row.read_seq, view_forced_of(it), it->own);
+    uint64_t read = im_read_to(it->row.read_seq, view_forced_of(it), it->head.own);
 
-    if (read > it->last)
-        read = it->last;
+    if (read > it->head.last)
+        read = it->head.last;
     /* hidden or deleted is not unread */
     uint64_t floor = it->row.deleted_seq > read ? it->row.deleted_seq : read;
-    floor = (it->floor > floor ? it->floor : floor) + it->holes;
+    floor = (it->head.floor > floor ? it->head.floor : floor) + it->head.holes;
     const struct wk_channel_key key = { it->type, id };
     *out = (struct im_conv_row){ .type = it->type, .stored_id = id };
     out->channel_id = im_conv_shown_id(v, &key);
-    out->unread = it->last > floor ? it->last - floor : 0;
+    out->unread = it->head.last > floor ? it->head.last - floor : 0;
     out->read_seq = read;
     out->deleted_seq = it->row.deleted_seq;
-    out->timestamp_ms = it->newest_ms;
-    out->last_seq = it->newest_seq;
-    out->last_client_msg_no = it->newest_no;
+    out->timestamp_ms = it->head.newest_ms;
+    out->last_seq = it->head.newest_seq;
+    out->last_client_msg_no = it->head.newest_no;
     out->updated_ms = it->row.updated_ms;
     out->version =
-        (it->newest_ms ? it->newest_ms / 1000 : it->row.updated_ms / 1000) * 1000000000u;
-    out->n_recents = it->n_recents;
-    out->recents = it->recents;
+        (it->head.newest_ms ? it->head.newest_ms / 1000 : it->row.updated_ms / 1000) * 1000000000u;
+    out->n_recents = it->head.n_recents;
+    out->recents = it->head.recents;
 }

@@ -13,11 +13,7 @@ struct im_conv_item {
     bool unresolved;           /* the channel's slot did not answer (partial views) */
     struct wk_row_conversation row;
     uint64_t from;             /* messages from this number on */
-    uint64_t last, own, floor, holes; /* of IM_HEADS */
-    uint64_t n_recents;
-    wkim_slice recents;        /* borrowed from im_conv_view.heads */
-    uint64_t newest_seq, newest_ms;
-    wkim_slice newest_no;
+    struct im_head head;       /* borrows from im_conv_view.heads or .again */
 };
 
 struct im_conv_view {
@@ -30,7 +26,7 @@ struct im_conv_view {
     struct im_conv_item *items;
     size_t n, cap;
     int rc;
-    struct wk_scatter *heads;
+    struct wk_scatter *heads, *again;
     void (*done)(struct im_conv_view *v);
 };
 
@@ -45,6 +41,9 @@ wkim_slice im_conv_shown_id(const struct im_conv_view *v, const struct wk_channe
 bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it);
 /* Ask the channels' slots; done() with rc set, at the earliest before this returns.  @shard */
 void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
+/* When the items are those of the answer: ask once more for the ones that were cut, which share the
+ * room that is left.  done() as above, at once if there are none.  @shard */
+void im_conv_view_fill(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
 /* Positions and newest messages as clients see them. */
 void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *it,
                       struct im_conv_row *out);

@@ -1,17 +1,32 @@
 /* Messages that are read show what came of their events. */
 #include "im/event/internal.h"
 
+struct room {
+    size_t left;
+    bool cut;
+};
+
+/* Takes the room for a block that replaces one of `before` bytes. */
+static bool annotate_fits(struct room *room, size_t block, size_t before)
+{
+    if (block > room->left + before) {
+        room->cut = true;
+        return false;
+    }
+    room->left = room->left + before - block;
+    return true;
+}
+
 /* Behind a record: its events, as an entry of its own that no record can be taken for.  Where the
  * answer has no room they come without their snapshots, then not at all. */
 static int annotate_put_block(struct im_slot *is, const struct wk_record *r, bool basic,
-                              bool memory, wkim_slice before, struct wk_buf *out)
+                              bool memory, wkim_slice before, struct room *room, struct wk_buf *out)
 {
     struct wk_buf key = WK_BUF_INIT, block = WK_BUF_INIT;
     struct im_stream *st = NULL, *read = NULL;
+    bool fits = false;
     int rc = WKIM_OK;
 
-    if (out->n > 2 * IM_ANSWER_BYTES_MAX)
-        return WKIM_OK;
     im_stream_key(&key, r->channel_type, r->channel_id, r->client_msg_no);
     if (memory)
         st = key.oom ? NULL : im_stream_find(is, wk_buf_slice(&key));
@@ -21,15 +36,16 @@ static int annotate_put_block(struct im_slot *is, const struct wk_record *r, boo
     if (shown && shown->n_lanes) {
         wk_buf_u8(&block, IM_EVENTS_ENTRY);
         im_view_message(&block, shown, r->client_msg_no, basic);
-        if (out->n + block.n > IM_ANSWER_BYTES_MAX) { /* /message/eventsync has the rest */
+        fits = annotate_fits(room, block.n, before.n);
+        if (!fits) { /* /message/eventsync has the rest */
             wk_buf_clear(&block);
             wk_buf_u8(&block, IM_EVENTS_ENTRY);
             im_view_message(&block, shown, r->client_msg_no, true);
+            fits = annotate_fits(room, block.n, before.n);
         }
-        wk_buf_str(out, wk_buf_slice(&block));
-    } else if (before.n) {
-        wk_buf_str(out, before);
     }
+    if (fits || before.n)
+        wk_buf_str(out, fits ? wk_buf_slice(&block) : before);
     if (rc == WKIM_OK && (key.oom || block.oom || out->oom))
         rc = WKIM_ENOMEM;
     if (read)
@@ -39,8 +55,10 @@ static int annotate_put_block(struct im_slot *is, const struct wk_record *r, boo
     return rc;
 }
 
-int im_events_annotate(struct im_slot *is, struct wk_buf *records, bool basic, bool memory)
+int im_events_annotate(struct im_slot *is, struct wk_buf *records, bool basic, bool memory,
+                       size_t room)
 {
+    struct room rest = { .left = room > records->n ? room - records->n : 0 };
     struct wk_cursor c = wk_cursor(wk_buf_slice(records));
     struct wk_buf out = WK_BUF_INIT;
     bool any = false;
@@ -67,7 +85,7 @@ int im_events_annotate(struct im_slot *is, struct wk_buf *records, bool basic, b
         }
         if (wk_record_decode(&r, e) == WKIM_OK && r.setting & WKIM_SETTING_STREAM &&
             r.client_msg_no.n)
-            rc = annotate_put_block(is, &r, basic, memory, before, &out);
+            rc = annotate_put_block(is, &r, basic, memory, before, &rest, &out);
     }
     if (rc == WKIM_OK && out.oom)
         rc = WKIM_ENOMEM;
@@ -77,35 +95,10 @@ int im_events_annotate(struct im_slot *is, struct wk_buf *records, bool basic, b
     } else {
         wk_buf_fini(&out);
     }
-    return rc;
+    return rc == WKIM_OK ? rest.cut : rc;
 }
 
-int im_events_annotate_heads(struct im_slot *is, struct wk_buf *answer)
+bool im_events_in_memory(const struct im_slot *is)
 {
-    struct wk_cursor c = wk_cursor(wk_buf_slice(answer));
-    struct wk_buf out = WK_BUF_INIT, rows = WK_BUF_INIT;
-    int rc = WKIM_OK;
-
-    if (!is->events || is->events->streams.count == 0)
-        return WKIM_OK;
-    while (rc == WKIM_OK && wk_cursor_left(&c) && !c.bad) {
-        for (int i = 0; i < 4; i++)
-            wk_buf_u64(&out, wk_cursor_u64(&c));
-        wk_buf_varint(&out, wk_cursor_varint(&c));
-        wkim_slice recents = wk_cursor_str(&c);
-        wk_buf_clear(&rows);
-        wk_buf_bytes(&rows, recents.p, recents.n);
-        rc = rows.oom ? WKIM_ENOMEM : im_events_annotate(is, &rows, false, true);
-        wk_buf_str(&out, wk_buf_slice(&rows));
-    }
-    wk_buf_fini(&rows);
-    if (rc == WKIM_OK && (out.oom || c.bad))
-        rc = out.oom ? WKIM_ENOMEM : WKIM_EPROTO;
-    if (rc == WKIM_OK) {
-        wk_buf_fini(answer);
-        *answer = out;
-    } else {
-        wk_buf_fini(&out);
-    }
-    return rc;
+    return is->events && is->events->streams.count;
 }

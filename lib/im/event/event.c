@@ -373,7 +373,7 @@ enum wk_call_result im_event_sync_handle(struct im_slot *is, struct wk_call *c)
     q.from = wk_cursor_u64(&cur);
     q.limit = wk_cursor_u32(&cur);
     q.include_private = wk_cursor_u8(&cur);
-    q.room = im_answer_room(c);
+    q.room = im_page_room(c);
     q.limit = q.limit == 0 ? SYNC_LIMIT : q.limit > SYNC_LIMIT_MAX ? SYNC_LIMIT_MAX : q.limit;
     if (cur.bad)
         return event_refuse(c, WKIM_EPROTO);

@@ -9,6 +9,7 @@ void im_events_close(struct im_slot *is);
 /* The slot loses its leadership: drops the streams in memory.  Calls under way are answered
  * later. */
 void im_events_drop_all(struct im_slot *is);
+bool im_events_save(struct im_slot *is); /* deltas go to the log now; true: all are there */
 enum wk_call_result im_event_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_event_sync_handle(struct im_slot *is, struct wk_call *c);
 /* peer.c: events on messages of a person channel whose sender is not named */
@@ -25,8 +26,8 @@ void im_events_purge_channel(struct im_slot *is, struct wk_txn *txn,
 void im_events_round_end(struct im_slot *is);
 /* annotate.c: put what came of events behind the stream messages of an answer.  memory: false on a
  * reader thread, which reads the store; then true on the slot's shard, which alone knows the newest
- * deltas. */
-int im_events_annotate(struct im_slot *is, struct wk_buf *records, bool basic, bool memory);
-/* The same for an answer of IM_HEADS, from memory. */
-int im_events_annotate_heads(struct im_slot *is, struct wk_buf *answer);
+ * deltas.  The records grow to `room` bytes at most.  1: something had no room; < 0: an error. */
+int im_events_annotate(struct im_slot *is, struct wk_buf *records, bool basic, bool memory,
+                       size_t room);
+bool im_events_in_memory(const struct im_slot *is);
 #endif

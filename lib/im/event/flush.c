@@ -108,6 +108,7 @@ static void flush_run(struct im_events *ev)
     }
     wk_call_init(&f->call, IM_EVENT_CHUNKS, in, flush_done);
     f->ev = ev;
+    f->call.saves = true;
     f->call.origin = wk_slot_shard(ev->is->slot);
     ev->flush_call = f;
     wk_slot_send(ev->is->slot, &f->call);
@@ -127,6 +128,15 @@ void im_flush_want(struct im_events *ev)
     else if (!ev->flush.pos && !ev->flush_call)
         (void)wk_timer_arm(&s->timers, &ev->flush, s->now_ms + FLUSH_MS);
     im_cache_unsaved(ev);
+}
+
+bool im_events_save(struct im_slot *is)
+{
+    struct im_events *ev = is->events;
+
+    if (!wk_list_empty(&ev->dirty))
+        flush_run(ev);
+    return !ev->flush_call && wk_list_empty(&ev->dirty);
 }
 
 bool im_events_saved(const struct im *im)

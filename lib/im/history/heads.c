@@ -4,25 +4,48 @@
 #include "im/channel/bounds.h"
 #include "im/event/event.h"
 
-struct head {
-    struct wk_buf *out;
-    uint64_t n, limit, now_ms;
-    size_t room;
+struct scan {
+    struct im_head head;
+    struct wk_buf rows, no;
+    uint64_t limit, now_ms;
+    size_t room; /* for rows */
 };
 
 static int head_take(void *arg, uint64_t seq, wkim_slice record)
 {
-    struct head *h = arg;
+    struct scan *s = arg;
     struct wk_record r;
     (void)seq;
 
-    if (h->n == h->limit || h->out->n > h->room)
-        return 1;
-    if (wk_record_decode(&r, record) != WKIM_OK || im_expired(&r, h->now_ms))
+    if (wk_record_decode(&r, record) != WKIM_OK || im_expired(&r, s->now_ms))
         return 0;
-    h->n++;
-    wk_buf_str(h->out, record);
-    return 0;
+    if (!s->head.newest_seq) {
+        s->head.newest_seq = r.message_seq;
+        s->head.newest_ms = r.timestamp_ms;
+        if (r.client_msg_no.n <= s->room) /* its sender chose how long it is */
+            wk_buf_bytes(&s->no, r.client_msg_no.p, r.client_msg_no.n);
+        s->room -= s->no.n;
+    }
+    s->head.cut = s->rows.n + record.n > s->room;
+    if (s->head.cut)
+        return 1;
+    wk_buf_str(&s->rows, record);
+    return ++s->head.n_recents == s->limit;
+}
+
+/* Writes the head with rows and their events as its recents, and takes these from *room. */
+static int head_put(struct im_slot *is, struct im_head *h, struct wk_buf *rows, bool memory,
+                    size_t *room, struct wk_buf *out)
+{
+    const int rc = rows->oom ? WKIM_ENOMEM : im_events_annotate(is, rows, false, memory, *room);
+
+    if (rc < 0)
+        return rc;
+    h->cut |= rc > 0;
+    h->recents = wk_buf_slice(rows);
+    *room -= rows->n < *room ? rows->n : *room;
+    im_head_encode(out, h);
+    return out->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
 /* One line of the request. */
@@ -33,14 +56,11 @@ struct wanted {
     uint64_t read, forced, hidden;
 };
 
-static int head_one(struct im_slot *is, wkim_slice uid, const struct wanted *w, struct wk_buf *rows,
-                    struct wk_call *c)
+static int head_one(struct im_slot *is, wkim_slice uid, const struct wanted *w, struct scan *s,
+                    struct wk_buf *out)
 {
     struct wk_store *st = wk_slot_store(is->slot);
     uint32_t slot = wk_slot_id(is->slot);
-    struct head h = { .out = rows, .limit = w->limit, .now_ms = im_wall_ms(is->im),
-                      .room = im_answer_room(c) };
-    struct wk_buf *out = &c->out;
     struct im_bounds b;
     uint64_t own = 0, holes = 0;
 
@@ -54,28 +74,24 @@ static int head_one(struct im_slot *is, wkim_slice uid, const struct wanted *w, 
     rc = im_holes_count(is, &w->key, &b, seen > w->hidden ? seen : w->hidden, &holes);
     if (rc != WKIM_OK)
         return rc;
-    wk_buf_clear(rows);
+    s->head = (struct im_head){ .last = b.last, .own = own, .floor = b.first - 1, .holes = holes };
+    s->limit = w->limit;
+    wk_buf_clear(&s->rows);
+    wk_buf_clear(&s->no);
     uint64_t from = w->from > b.first ? w->from : b.first;
     if (w->limit && from <= b.last)
-        rc = wk_message_scan(st, slot, &w->key, from, b.last, true, head_take, &h);
-    if (rc >= 0)
-        rc = rows->oom ? WKIM_ENOMEM : im_events_annotate(is, rows, false, false);
+        rc = wk_message_scan(st, slot, &w->key, from, b.last, true, head_take, s);
     if (rc < 0)
         return rc;
-    wk_buf_u64(out, b.last);
-    wk_buf_u64(out, own);
-    wk_buf_u64(out, b.first - 1);
-    wk_buf_u64(out, holes);
-    wk_buf_varint(out, h.n);
-    wk_buf_str(out, wk_buf_slice(rows));
-    return out->n > h.room ? WKIM_ETOOBIG : WKIM_OK;
+    s->head.newest_no = wk_buf_slice(&s->no);
+    return s->no.oom ? WKIM_ENOMEM : head_put(is, &s->head, &s->rows, false, &s->room, out);
 }
 
 static void heads_read(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
     wkim_slice uid = wk_cursor_str(&cur);
-    struct wk_buf rows = WK_BUF_INIT;
+    struct scan s = { .now_ms = im_wall_ms(is->im), .room = wk_cursor_u32(&cur) };
     int rc = WKIM_OK;
 
     while (rc == WKIM_OK && wk_cursor_left(&cur) && !cur.bad) {
@@ -86,17 +102,43 @@ static void heads_read(struct im_slot *is, struct wk_call *c)
         w.read = wk_cursor_u64(&cur);
         w.forced = wk_cursor_u64(&cur);
         w.hidden = wk_cursor_u64(&cur);
-        if (!cur.bad)
-            rc = head_one(is, uid, &w, &rows, c);
+        s.room += wk_cursor_u32(&cur);
+        if (c->out.n + s.room > IM_ANSWER_BYTES_MAX) /* no node of ours asks for that */
+            rc = WKIM_ETOOBIG;
+        else if (!cur.bad)
+            rc = head_one(is, uid, &w, &s, &c->out);
+    }
+    wk_buf_fini(&s.rows);
+    wk_buf_fini(&s.no);
+    c->number[0] = s.room;
+    c->code = cur.bad ? WKIM_EPROTO : rc;
+}
+
+/* What only the shard knows of the events gets the room that is left. */
+static void heads_annotate(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_cursor cur = wk_cursor(wk_buf_slice(&c->out));
+    struct wk_buf out = WK_BUF_INIT, rows = WK_BUF_INIT;
+    size_t room = (size_t)c->number[0];
+
+    while (c->code == WKIM_OK && wk_cursor_left(&cur) && !cur.bad) {
+        struct im_head h;
+        im_head_decode(&h, &cur);
+        wk_buf_clear(&rows);
+        wk_buf_bytes(&rows, h.recents.p, h.recents.n);
+        room += rows.n;
+        c->code = head_put(is, &h, &rows, true, &room, &out);
     }
     wk_buf_fini(&rows);
-    c->code = cur.bad ? WKIM_EPROTO : rc;
+    wk_buf_fini(&c->out);
+    c->out = out;
+    c->number[0] = room;
 }
 
 static void heads_done(struct im_slot *is, struct wk_call *c)
 {
-    if (c->code == WKIM_OK)
-        c->code = im_events_annotate_heads(is, &c->out);
+    if (c->code == WKIM_OK && im_events_in_memory(is))
+        heads_annotate(is, c);
     wk_call_finish(c);
 }
 

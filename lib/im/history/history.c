@@ -125,12 +125,16 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
     uint32_t limit = wk_cursor_u32(&cur);
     bool up = wk_cursor_u8(&cur);
     bool basic = wk_cursor_left(&cur) && wk_cursor_u8(&cur);
+    const uint64_t asked = wk_cursor_left(&cur) ? wk_cursor_u64(&cur) : 0;
+    const size_t most = asked && asked < IM_PAGE_BYTES_MAX ? (size_t)asked : IM_PAGE_BYTES_MAX;
+    const size_t room = im_page_room(c), with_events = most + most / 2;
     c->stage = basic;
+    c->mark = (void *)(uintptr_t)with_events;
     c->code = cur.bad ? WKIM_EPROTO : im_bounds_get(is, &key, &b);
     if (c->code != WKIM_OK)
         return;
     struct collect col = { .out = &c->out, .limit = limit, .now_ms = im_wall_ms(is->im),
-                           .room = im_answer_room(c) };
+                           .room = room < most ? room : most };
     int rc = WKIM_OK;
     if (limit == 0)
         rc = WKIM_OK; /* none */
@@ -143,7 +147,7 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
     else if (end <= start)
         rc = history_scan_down(is, &key, &b, start, end, &col);
     if (rc >= 0)
-        rc = im_events_annotate(is, &c->out, basic, false);
+        rc = im_events_annotate(is, &c->out, basic, false, with_events);
     c->code = rc < 0 ? rc : WKIM_OK;
     bool more = col.n >= limit || col.cut;
     if (more && col.n && !col.cut && (!up ? col.first == end : col.last == end))
@@ -323,8 +327,10 @@ static void history_last_read(struct im_slot *is, struct wk_call *c)
 /* What only the shard knows of the events. */
 static void history_sync_done(struct im_slot *is, struct wk_call *c)
 {
-    if (c->code == WKIM_OK && is->events)
-        c->code = im_events_annotate(is, &c->out, c->stage, true);
+    if (c->code == WKIM_OK && im_events_in_memory(is)) {
+        const int rc = im_events_annotate(is, &c->out, c->stage, true, (uintptr_t)c->mark);
+        c->code = rc < 0 ? rc : WKIM_OK;
+    }
     wk_call_finish(c);
 }
 

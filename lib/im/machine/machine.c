@@ -277,6 +277,12 @@ static bool machine_settle(void *user, struct wk_slot *slot, uint64_t mark)
     return im_window_settle(im_slot_of(slot), mark);
 }
 
+static bool machine_save(void *user, struct wk_slot *slot)
+{
+    (void)user;
+    return im_events_save(im_slot_of(slot));
+}
+
 struct wk_slot_machine im_machine(struct im *im)
 {
     return (struct wk_slot_machine){ .open = machine_slot_open,
@@ -291,6 +297,7 @@ struct wk_slot_machine im_machine(struct im *im)
                                      .round_end = machine_round_end,
                                      .undo = machine_undo,
                                      .settle = machine_settle,
+                                     .save = machine_save,
                                      .frees = machine_frees,
                                      .kind = machine_kind,
                                      .name = im_op_name,

@@ -76,6 +76,9 @@ void im_report_note(struct im_report *r, uint32_t shard, wkim_slice uid, const s
 void im_report_done(struct im_report *r);
 void im_report_skipped(struct im_report *r, uint32_t shard); /* the shard had no memory to look */
 
+/* False: of this receiver nobody wants to know whether he is away. */
+bool im_report_concerns(const struct im_parcel *p, wkim_slice uid);
+
 /* offline.c: the report becomes a list for msg.offline. */
 struct im_report *im_offline_ask(struct im_slot *is, struct im_parcel *p,
                                  const struct im_offline_row *row); /* NULL: oom */
@@ -84,6 +87,9 @@ void im_offline_tell(const struct im *im, uint32_t slot, const struct im_parcel 
                      const struct im_offline_row *row, struct wk_buf *away);
 /* There is no list: the message has no receivers, or (lost) there was no memory for it. */
 void im_offline_none(struct im_slot *is, const struct im_offline_row *row, bool lost);
+/* Appends receivers of the marked slots, whose leaders could not be asked: they count as away. */
+void im_offline_unreached(const struct im *im, const struct im_parcel *p, const bool *slots,
+                          struct wk_buf *away);
 
 /* delivery.c: with other nodes, a parcel that came by IM_DELIVER.  Shared by the shards; each
  * writes only of its own slots. */

@@ -20,6 +20,29 @@ void im_offline_none(struct im_slot *is, const struct im_offline_row *row, bool 
                      &(struct im_offline_list){ .row = *row, .lost = lost });
 }
 
+static void offline_add_marked(const struct im *im, const struct im_parcel *p, const bool *slots,
+                               wkim_slice uid, struct wk_buf *away)
+{
+    if (slots[wk_cluster_slot_of(im->opt.cluster, uid)] && im_report_concerns(p, uid))
+        wk_buf_str(away, uid);
+}
+
+void im_offline_unreached(const struct im *im, const struct im_parcel *p, const bool *slots,
+                          struct wk_buf *away)
+{
+    struct wk_cursor c = wk_cursor(p->uids);
+    struct im_members_at at = { 0 };
+    wkim_slice uid;
+
+    for (uint8_t i = 0; i < p->channel.n_uids; i++)
+        if (!p->members || !im_members_has(p->members, p->channel.uids[i]))
+            offline_add_marked(im, p, slots, p->channel.uids[i], away);
+    while (wk_cursor_left(&c) && !c.bad)
+        offline_add_marked(im, p, slots, wk_cursor_str(&c), away);
+    while (p->members && im_members_next(p->members, &at, &uid))
+        offline_add_marked(im, p, slots, uid, away);
+}
+
 static int offline_compare(const void *a, const void *b)
 {
     const wkim_slice *x = a, *y = b;

@@ -32,6 +32,7 @@ struct im_posts {
     struct wk_timer look;
     struct wk_buf request, request_slots; /* of the call that is made; scratch */
     struct im_line lines[WK_NODES_MAX];
+    uint32_t links[WK_NODES_MAX]; /* of the last push */
 };
 
 struct push {
@@ -101,6 +102,21 @@ static void post_put_slots(struct im_posts *ps, const struct im_walk *w, uint16_
     ps->request.oom |= slots->oom;
 }
 
+/* Behind a new link the node may have started anew, and would refuse the middle of a row.  A push
+ * without an answer is going to fail, which begins a new one, too. */
+static void post_follow_link(struct im_posts *ps, uint16_t node)
+{
+    const uint32_t link = wk_cluster_member_link(ps->im->opt.cluster, node);
+
+    if (link == ps->links[node])
+        return;
+    ps->links[node] = link;
+    for (const struct wk_list *n = ps->pushes.next; n != &ps->pushes; n = n->next)
+        if (WK_CONTAINER(n, struct push, link)->call.node == node)
+            return;
+    im_line_break(&ps->lines[node]);
+}
+
 /* The call goes by the first slot of the shard, so that all of them keep their order. */
 static void post_send(struct im_posts *ps, const struct im_walk *w, uint16_t node,
                       const struct wk_buf *conns)
@@ -108,6 +124,7 @@ static void post_send(struct im_posts *ps, const struct im_walk *w, uint16_t nod
     struct push *p = wk_calloc(1, sizeof(*p));
     struct wk_buf *b = &ps->request;
 
+    post_follow_link(ps, node);
     const uint64_t row = ps->lines[node].row;
     wk_buf_clear(b);
     im_line_put(b, &ps->lines[node]);

@@ -27,11 +27,16 @@ void im_report_free(struct im_report *r)
     wk_free(r);
 }
 
+bool im_report_concerns(const struct im_parcel *p, wkim_slice uid)
+{
+    return !wk_slice_eq(uid, p->record.from_uid) && !wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID));
+}
+
 void im_report_note(struct im_report *r, uint32_t shard, wkim_slice uid, const struct im_user *u)
 {
     struct wk_list *it, *tmp;
 
-    if (wk_slice_eq(uid, r->parcel->record.from_uid) || wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID)))
+    if (!im_report_concerns(r->parcel, uid))
         return;
     if (u) {
         WK_LIST_EACH(it, tmp, &u->logins) {

@@ -112,6 +112,24 @@ static void window_tell_away(struct im_sent *s)
         im_offline_tell(s->window->im, s->slot, s->parcel, &s->row, &s->away);
 }
 
+/* It is not sent again, whatever it still owes. */
+static void window_end_sent(struct im_sent *s)
+{
+    struct im_window *w = s->window;
+
+    if (s->asks && !s->told) {
+        for (uint32_t i = 0; i < s->n; i++)
+            w->mark[s->owed[i].slot] = s->owed[i].what == OWED_ALL;
+        im_offline_unreached(w->im, s->parcel, w->mark, &s->away);
+        for (uint32_t i = 0; i < s->n; i++)
+            w->mark[s->owed[i].slot] = false;
+    }
+    window_forget(s);
+    window_tell_away(s);
+    if (!s->parts)
+        window_free_sent(s);
+}
+
 /* Nothing is freed while messages are gone through. */
 static void window_sweep(struct wk_shard *sh, struct wk_deferred *h)
 {
@@ -125,9 +143,10 @@ static void window_sweep(struct wk_shard *sh, struct wk_deferred *h)
         wk_call_fini(&p->call);
         wk_free(p);
         s->parts--;
+        s->told |= w->im->ending; /* the row stays */
         window_tell_away(s);
-        if (!s->parts && !window_owes(s, OWED_ALL) && !window_owes(s, OWED_WORD))
-            window_free_sent(s);
+        if (!s->parts && (!s->is || (!window_owes(s, OWED_ALL) && !window_owes(s, OWED_WORD))))
+            window_end_sent(s);
     }
 }
 
@@ -199,8 +218,6 @@ static void window_answered(struct wk_call *c)
         if (!s->told)
             wk_buf_bytes(&s->away, away.p, away.n);
         window_tell_away(s);
-        if (!s->is)
-            window_owe_all(s, OWED_NOTHING);
     } else if (!p->over && !w->im->ending) {
         window_way_fails(w, c->node);
     }
@@ -320,6 +337,11 @@ static void window_send_part(struct im_window *w, struct im_sent *s, uint16_t no
         const uint32_t slot = s->owed[i].slot;
         p->slots[p->n++] = (struct part_slot){ slot, i, w->reach[slot].route };
     }
+    const uint32_t link = wk_cluster_member_link(w->im->opt.cluster, node);
+    if (wk_list_empty(&way->parts) && way->link != link) {
+        way->link = link;
+        im_line_break(&way->line); /* a node that started anew refuses the middle of a row */
+    }
     p->call.node = node;
     p->row = way->line.row;
     p->number = way->line.next;
@@ -333,8 +355,6 @@ static void window_send_part(struct im_window *w, struct im_sent *s, uint16_t no
     p->call.slot = w->shard->index;
     p->call.origin = w->shard;
     s->parts++;
-    if (wk_list_empty(&way->parts))
-        way->link = wk_cluster_member_link(w->im->opt.cluster, node);
     wk_list_push(&way->parts, &p->link);
     wk_call_send_node(w->im->opt.cluster, &p->call, node);
 }
@@ -436,10 +456,7 @@ static void window_trim(struct im_window *w)
             if (s->owed[i].what != OWED_NOTHING)
                 im_missed_note(w, s->owed[i].slot);
         }
-        window_forget(s);
-        window_tell_away(s);
-        if (!s->parts)
-            window_free_sent(s);
+        window_end_sent(s);
     }
 }
 
@@ -628,11 +645,8 @@ void im_window_send(struct im_slot *is, struct im_parcel *p, const struct im_off
     s->parts++; /* it stays while it is sent */
     window_send(w, s, false);
     s->parts--;
-    if (!s->is && !s->parts) { /* nobody could be reached, and it is sent once */
-        window_forget(s);
-        window_tell_away(s);
-        window_free_sent(s);
-    }
+    if (!s->is && !s->parts) /* nobody could be reached, and it is sent once */
+        window_end_sent(s);
     window_trim(w);
 }
 

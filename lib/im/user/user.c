@@ -190,6 +190,23 @@ bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd)
     return true;
 }
 
+/* Who comes back with a token before the command is applied is kicked by the command. */
+enum wk_call_result im_user_kick_handle(struct im_slot *is, struct wk_call *c)
+{
+    wkim_slice uid;
+    int flag;
+    uint64_t now;
+
+    c->code = user_decode_quit(wk_blob_slice(c->in), &uid, &flag, &now);
+    if (c->code != WKIM_OK)
+        return WK_CALL_DONE;
+    /* A client that needs no token may name any flag. */
+    for (int f = user_first_flag(flag); f <= (flag == -1 ? UINT8_MAX : flag); f++)
+        im_user_kick(is, uid, (uint8_t)f, &im_quit_kick);
+    c->op = IM_DEVICE_QUIT;
+    return WK_CALL_PROPOSE;
+}
+
 /* Those that a client can be; a flag beside them is a back-end's own. */
 enum wk_call_result im_devices_handle(struct im_slot *is, struct wk_call *c)
 {

@@ -125,10 +125,40 @@ int wk_api_put_channel(struct wkim_node *n, struct wk_buf *in, uint8_t type, wki
     return rc;
 }
 
+static void api_free(struct wk_api_call *a)
+{
+    wk_queue_unref(a->queue);
+    wk_free(a);
+}
+
+static void api_signal(struct wk_shard *s, struct wk_deferred *d)
+{
+    struct wk_api_call *a = WK_CONTAINER(d, struct wk_api_call, signal);
+    (void)s;
+
+    wk_queue_signal(a->queue);
+    api_free(a);
+}
+
+/* The caller is woken once for all answers of a round, not for each of them. */
+static void api_signal_soon(struct wk_api_call *a)
+{
+    struct wk_shard *s = atomic_load(&a->node->stopping)
+                             ? NULL
+                             : wk_cluster_shard_of(a->node->cluster, a->call.slot);
+
+    a->signal.run = api_signal;
+    if (s && wk_shard_is_owner(s))
+        wk_shard_defer(s, WK_STAGE_END, &a->signal);
+    else
+        api_signal(s, &a->signal);
+}
+
 static void api_done(struct wk_call *c)
 {
     struct wk_api_call *a = WK_CONTAINER(c, struct wk_api_call, call);
     struct wkim_reply *r = a->queue ? wk_reply_new(WKIM_REPLY_CALL, a->tag) : NULL;
+    bool first = false;
 
     if (r) {
         wk_reply_result(r, c->code, c->reason);
@@ -136,15 +166,17 @@ static void api_done(struct wk_call *c)
             wk_reply_fill(r, &c->out, a->layout);
         if (a->fill)
             a->fill(a, r);
-        wk_queue_put(a->queue, r);
+        first = wk_queue_put_quietly(a->queue, r);
     } else if (a->queue) {
         wk_log(&a->node->log, WK_LOG_ERROR, "node", "answer_lost", "reason=\"out of memory\"");
     }
-    wk_queue_unref(a->queue);
     wk_buf_fini(&a->text);
     wk_call_fini(c);
     wk_api_leave(a->node);
-    wk_free(a);
+    if (first)
+        api_signal_soon(a);
+    else
+        api_free(a);
 }
 
 int wk_api_send(struct wkim_node *n, uint16_t op, uint32_t slot, struct wk_buf *in, uint8_t layout,

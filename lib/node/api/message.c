@@ -283,6 +283,7 @@ int wkim_message_sync(wkim_node *n, const wkim_message_range *given, wkim_queue 
     wk_buf_u32(&in, r->limit > 0 ? (uint32_t)r->limit : WKIM_SYNC_LIMIT_DEFAULT);
     wk_buf_u8(&in, r->pull_up == 1);
     wk_buf_u8(&in, r->events_basic == 1);
+    wk_buf_u64(&in, r->max_bytes);
     return wk_api_send(n, IM_MESSAGE_SYNC, slot, &in, WK_REPLY_RECORDS, message_fill_more,
                        wk_slice(NULL, 0), q, tag);
 }
@@ -425,6 +426,7 @@ int wkim_message_own(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
     if (rc != WKIM_OK)
         return rc;
     wk_buf_str(&in, login_uid);
+    wk_buf_u32(&in, 0); /* no messages, so no room for them */
     rc = wk_api_put_channel(n, &in, channel_type, channel_id, login_uid, &slot);
     if (rc != WKIM_OK) {
         wk_buf_fini(&in);
@@ -434,6 +436,7 @@ int wkim_message_own(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
     wk_buf_u32(&in, 0);
     for (int i = 0; i < 3; i++) /* the caller did not ask for unread counts */
         wk_buf_u64(&in, UINT64_MAX);
+    wk_buf_u32(&in, 0);
     return wk_api_send(n, IM_HEADS, slot, &in, WK_REPLY_NONE, message_fill_own, wk_slice(NULL, 0),
                        q, tag);
 }

@@ -25,8 +25,8 @@ int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token, uint8_t 
                        wk_slice(NULL, 0), q, tag);
 }
 
-int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q,
-                          uint64_t tag)
+static int user_quit(wkim_node *n, enum im_op op, wkim_slice uid, int device_flag, wkim_queue *q,
+                     uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT;
     int rc = wk_api_ready_uid(n, uid);
@@ -36,8 +36,19 @@ int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag, wkim_qu
     wk_buf_str(&in, uid);
     wk_buf_u32(&in, (uint32_t)device_flag);
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
-    return wk_api_send(n, IM_DEVICE_QUIT, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
-                       wk_slice(NULL, 0), q, tag);
+    return wk_api_send(n, op, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q,
+                       tag);
+}
+
+int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q,
+                          uint64_t tag)
+{
+    return user_quit(n, IM_DEVICE_QUIT, uid, device_flag, q, tag);
+}
+
+int wkim_user_kick(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q, uint64_t tag)
+{
+    return user_quit(n, IM_USER_KICK, uid, device_flag, q, tag);
 }
 
 int wkim_user_devices(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)

@@ -136,8 +136,10 @@ static int socket_attach(struct wk_conn *c)
 static void socket_close(struct wk_conn *c)
 {
     wk_io_close(&c->io);
-    if (c->io.fd >= 0)
+    if (c->io.fd >= 0) {
+        (void)shutdown(c->io.fd, SHUT_WR); /* the client sees the end though a child has a copy */
         close(c->io.fd);
+    }
     c->io.fd = -1;
 }
 

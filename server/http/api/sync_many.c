@@ -21,6 +21,8 @@
 #define LIMIT_MAX 10000
 /* Of one answer.  The same long channel may be named a thousand times. */
 #define BYTES_MAX ((size_t)64 << 20)
+/* Of the pages under way: they may all come over one link between nodes. */
+#define WINDOW_BYTES ((size_t)32 << 20)
 
 /* One channel of either request; unused members stay 0. */
 struct item {
@@ -39,7 +41,7 @@ struct many {
     struct item *list;
     size_t n;
     struct wk_jsonbuf *out; /* one per channel, freed with the request */
-    size_t bytes;           /* of out */
+    size_t bytes;           /* that were written to out */
     uint64_t *own;          /* syncMessages: newest message of the user, by channel */
 };
 
@@ -77,6 +79,15 @@ static void many_free(void *state)
         wk_jsonbuf_fini(&m->out[i]);
 }
 
+static int32_t many_limit(const struct many *m, const struct item *it)
+{
+    const int64_t limit = m->own ? m->msg_count : it->limit;
+
+    if (limit <= 0)
+        return m->own ? COUNT_DEFAULT : LIMIT_DEFAULT;
+    return (int32_t)(limit > LIMIT_MAX ? LIMIT_MAX : limit);
+}
+
 static void many_put_key(struct wk_jsonbuf *b, const struct item *it)
 {
     wk_jsonbuf_lit(b, "{\"channel_id\":");
@@ -103,7 +114,16 @@ static void many_put_backwards(struct wk_jsonbuf *b, const struct item *it, cons
     wk_jsonbuf_char(b, ']');
 }
 
-static void many_put_synced(struct many *m, size_t i, const wkim_reply *reply)
+/* Whether messages that were asked for had no room in the page. */
+static int many_cut(const struct many *m, const struct item *it, const wkim_reply *reply)
+{
+    const size_t n = reply ? wkim_reply_count(reply) : 0;
+
+    return n && n < (size_t)many_limit(m, it) && wkim_reply_page(reply)->more &&
+           (m->order_by_last != 1 || wkim_reply_message(reply, 0)->message_seq > it->last_msg_seq);
+}
+
+static void many_put_synced(struct many *m, size_t i, const wkim_reply *reply, int cut)
 {
     struct wk_jsonbuf *b = &m->out[i];
 
@@ -117,7 +137,20 @@ static void many_put_synced(struct many *m, size_t i, const wkim_reply *reply)
         wk_reply_json_messages(b, reply);
     wk_jsonbuf_lit(b, ",\"user_last_msg_seq\":");
     wk_jsonbuf_u64(b, m->own[i]);
-    wk_jsonbuf_char(b, '}');
+    wk_jsonbuf_lit(b, cut ? ",\"more\":1}" : "}");
+}
+
+/* All channels above an equal share lose their messages, so that it does not matter which of them
+ * answered first. */
+static void many_drop_heavy(struct many *m)
+{
+    for (size_t i = 0; i < m->n; i++) {
+        if (m->out[i].n <= BYTES_MAX / m->n)
+            continue;
+        wk_jsonbuf_fini(&m->out[i]);
+        wk_jsonbuf_init(&m->out[i]);
+        many_put_synced(m, i, NULL, 1);
+    }
 }
 
 /* ---- messagesyncbatch ------------------------------------------------------------------------ */
@@ -152,10 +185,12 @@ static void many_put_ranged(struct many *m, size_t i, const wkim_reply *reply, c
 static void many_put_item(struct many *m, size_t i, const wkim_reply *reply, const char *error)
 {
     if (m->own)
-        many_put_synced(m, i, reply);
+        many_put_synced(m, i, reply, many_cut(m, &m->list[i], reply));
     else
         many_put_ranged(m, i, reply, error);
     m->bytes += m->out[i].n;
+    if (m->own && m->bytes > BYTES_MAX)
+        many_drop_heavy(m);
 }
 
 static void many_answer(struct wk_req *r)
@@ -181,7 +216,7 @@ static void many_on_range(struct wk_http_call *c, const wkim_reply *reply)
     struct many *m = r->state;
     int code = wkim_reply_code(reply);
 
-    if (code == WKIM_OK && m->bytes > BYTES_MAX)
+    if (code == WKIM_OK && !m->own && m->bytes > BYTES_MAX)
         code = WKIM_ETOOBIG;
     if (code == WKIM_OK)
         many_put_item(m, c->index, reply, NULL);
@@ -190,7 +225,7 @@ static void many_on_range(struct wk_http_call *c, const wkim_reply *reply)
     else if (!m->own)
         many_put_item(m, c->index, NULL, wkim_strerror(code));
     else if (!r->answered)
-        wk_answer_code(r, code, code == WKIM_ETOOBIG ? NULL : wkim_reply_error(reply));
+        wk_answer_code(r, code, wkim_reply_error(reply));
     wk_many_next(&m->many, c);
 }
 
@@ -198,7 +233,6 @@ static int many_start_range(struct wk_req *r, struct wk_http_call *c)
 {
     const struct many *m = r->state;
     const struct item *it = &m->list[c->index];
-    int64_t limit = m->own ? m->msg_count : it->limit;
     wkim_message_range range = {.size = sizeof(range),
                                 .login_uid = m->own         ? m->uid
                                              : it->login_uid.n ? it->login_uid
@@ -207,11 +241,10 @@ static int many_start_range(struct wk_req *r, struct wk_http_call *c)
                                 .channel_type = it->channel_type,
                                 .start_seq = it->start_message_seq,
                                 .end_seq = it->end_message_seq,
+                                .limit = many_limit(m, it),
+                                .max_bytes = WINDOW_BYTES / (m->n < WINDOW ? m->n : WINDOW),
                                 .pull_up = it->pull_mode == 1};
 
-    if (limit <= 0)
-        limit = m->own ? COUNT_DEFAULT : LIMIT_DEFAULT;
-    range.limit = (int32_t)(limit > LIMIT_MAX ? LIMIT_MAX : limit);
     /* Start and end 0 mean the newest messages, which is what order_by_last asks for. */
     if (m->own && m->order_by_last != 1) {
         range.start_seq = it->last_msg_seq ? it->last_msg_seq : 1;
@@ -242,7 +275,7 @@ static int many_start_item(struct wk_req *r, struct wk_http_call *c, size_t i)
     const struct many *m = r->state;
     const struct item *it = &m->list[i];
 
-    if (m->bytes > BYTES_MAX)
+    if (!m->own && m->bytes > BYTES_MAX)
         return WKIM_ETOOBIG;
     if (!m->own || wk_text_blank(m->uid))
         return many_start_range(r, c);

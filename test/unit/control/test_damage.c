@@ -1,4 +1,4 @@
-/* A node comes back with a damaged log: the others have all that it lost. */
+/* The storage of one node is damaged or fails: the others have all, and go on. */
 #include "world.h"
 #include <dirent.h>
 #include <fcntl.h>
@@ -86,12 +86,77 @@ static void a_replica_whose_log_is_damaged_is_made_anew(void **state)
     assert_true(cl_hash(&n.node[0]) == cl_hash(&n.node[2]));
 }
 
+static unsigned led_by(unsigned node)
+{
+    unsigned found = 0;
+
+    for (uint32_t i = 0; i < SLOTS; i++)
+        found += wk_cluster_slot(n.node[node].cluster, i)->leading;
+    return found;
+}
+
+static void three_settled(void)
+{
+    world_new(3, SLOTS);
+    world_list(3);
+    for (unsigned i = 0; i < 3; i++)
+        nodes_start(&n, i);
+    world_settle();
+    nodes_pass(&n, 5000);
+    assert_true(led_by(2) > 0);
+}
+
+/* The document still names it as their leader, and its log keeps up. */
+static void a_node_that_cannot_apply_is_given_no_leadership(void **state)
+{
+    (void)state;
+
+    three_settled();
+    cl_store_fails(&n.node[2], WKIM_ENOSPC);
+    for (uint32_t i = 0; i < SLOTS; i++) {
+        struct wk_buf b = number(1);
+        struct cl_answer a = nodes_do(&n, (unsigned)nodes_leader(&n, i), OP_ADD, i, &b);
+        cl_answer_fini(&a); /* committed, whatever the answer */
+    }
+    nodes_pass(&n, 3000);
+    for (unsigned i = 0; i < 20; i++) {
+        assert_int_equal(led_by(2), 0);
+        write_all(2 + i);
+        nodes_pass(&n, 500);
+    }
+    assert_true(wk_cluster_is_sick(n.node[0].cluster, 3, n.now_ms));
+    cl_store_fails(&n.node[2], WKIM_OK);
+    nodes_pass(&n, 15000);
+    assert_true(led_by(2) > 0);
+}
+
+static void a_node_that_wins_an_election_and_cannot_apply_gives_way(void **state)
+{
+    uint32_t slot = 0;
+    (void)state;
+
+    three_settled();
+    while (nodes_leader(&n, slot) == 2)
+        slot++;
+    cl_store_fails(&n.node[2], WKIM_ENOSPC);
+    struct cl *leader = &n.node[nodes_leader(&n, slot)];
+    struct wk_slot *s = wk_cluster_slot(leader->cluster, slot);
+    (void)cl_poll(leader, s->shard->index); /* this thread becomes its shard */
+    assert_int_equal(wk_slot_hand_over(s, 3), WKIM_OK);
+    nodes_pass(&n, 3000);
+    assert_false(wk_cluster_slot(n.node[2].cluster, slot)->leading);
+    assert_int_equal(world_add(slot, 1), 1);
+    cl_store_fails(&n.node[2], WKIM_OK);
+}
+
 #define W(f) cmocka_unit_test_teardown(f, gone)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         W(a_replica_whose_log_is_damaged_is_made_anew),
+        W(a_node_that_cannot_apply_is_given_no_leadership),
+        W(a_node_that_wins_an_election_and_cannot_apply_gives_way),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

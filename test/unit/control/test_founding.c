@@ -173,11 +173,25 @@ static void an_old_copy_of_the_data_is_refused(void **state)
     nodes_pass(&n, 3000);
     nodes_kill(&n, 1, false);
     copy.boot++;
-    assert_int_equal(wk_control_meet(n.node[0].beside, &copy, &err), WK_MEMBERS_ROLLED_BACK);
+    assert_int_equal(wk_control_meet(n.node[0].beside, &copy, true, &err), WK_MEMBERS_ROLLED_BACK);
     nodes_start(&n, 1);
     wk_control_self(n.node[1].beside, &now);
     assert_true(now.log_position > copy.log_position);
     world_settle();
+}
+
+/* Else two lost nodes, which every slot outlasts, could never be replaced. */
+static void five_replicas_have_five_controllers(void **state)
+{
+    (void)state;
+    world_new(5, 2);
+    world_list(5);
+    world_replicas = 5;
+    for (unsigned i = 0; i < 5; i++)
+        nodes_start(&n, i);
+    world_settle();
+    nodes_pass(&n, 10000);
+    assert_int_equal(wk_cluster_slot(n.node[0].cluster, WK_SLOT_CONTROL)->conf.n_voters, 5);
 }
 
 #define W(f) cmocka_unit_test_teardown(f, gone)
@@ -187,6 +201,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         W(one_node_is_a_cluster),
         W(three_nodes_with_one_list_are_one_cluster),
+        W(five_replicas_have_five_controllers),
         W(who_comes_late_joins),
         W(who_comes_late_takes_the_place_of_who_went),
         W(who_joins_takes_over_the_number_of_slots),

@@ -8,7 +8,7 @@
 
 static struct nodes n;
 static uint16_t list[NODES_MAX]; /* cluster.initNodes of the nodes that start next */
-static uint32_t n_list;
+static uint32_t n_list, world_replicas;
 
 /* As the hellos of two nodes are taken. */
 static bool world_meet(unsigned a, unsigned b)
@@ -16,7 +16,7 @@ static bool world_meet(unsigned a, unsigned b)
     struct wk_members_claim claim;
 
     wk_control_self(n.node[b].beside, &claim);
-    return wk_control_meet(n.node[a].beside, &claim, NULL) <= WK_MEMBERS_REPLACES;
+    return wk_control_meet(n.node[a].beside, &claim, true, NULL) <= WK_MEMBERS_REPLACES;
 }
 
 static void world_control(struct cl *cl, struct wk_cluster_options *o)
@@ -25,7 +25,7 @@ static void world_control(struct cl *cl, struct wk_cluster_options *o)
         .self = { .id = cl->opt.node_id, .weight = 1, .level = 1 },
         .list = list,
         .n_list = n_list,
-        .replicas = 3,
+        .replicas = world_replicas,
         .shards = cl->shards,
         .n_shards = cl->opt.shards,
         .store = cl->store,
@@ -52,6 +52,7 @@ static void world_gone(struct cl *cl)
 static inline void world_new(unsigned nodes, uint32_t slots)
 {
     leads = unleads = closes = undos = apply_fails = 0;
+    world_replicas = 3;
     nodes_prepare(&n, nodes,
                   &(struct cl_options){ .shards = 2,
                                         .slots = slots,

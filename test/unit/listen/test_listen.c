@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 #include "certificate.h"
+#include "listen/certificate.h"
 
 static struct test_node t;
 static wkim_queue *logins;
@@ -166,6 +167,37 @@ static void peer_is_closed_with(struct peer *p, int code)
 {
     assert_int_equal(peer_frame(p), 0x88);
     assert_int_equal(p->in[0] << 8 | p->in[1], code);
+}
+
+/* Else one stranger keeps the thread for as long as he sends them. */
+static void a_read_returns_between_records_without_data(void **state)
+{
+    SSL_CTX *ours = wk_certificate_load("", cert, key, NULL), *theirs = SSL_CTX_new(TLS_method());
+    SSL *server = SSL_new(ours), *client = SSL_new(theirs);
+    BIO *near, *far;
+    int reads = 0;
+    char byte;
+    (void)state;
+
+    assert_int_equal(BIO_new_bio_pair(&near, 0, &far, 0), 1);
+    SSL_set_bio(server, near, near);
+    SSL_set_bio(client, far, far);
+    for (int i = 0; i < 2; i++) {
+        (void)SSL_connect(client);
+        (void)SSL_accept(server);
+    }
+    for (int i = 0; i < 10; i++) {
+        assert_int_equal(SSL_key_update(client, SSL_KEY_UPDATE_NOT_REQUESTED), 1);
+        assert_int_equal(SSL_do_handshake(client), 1);
+    }
+    assert_int_equal(SSL_write(client, "x", 1), 1);
+    while (reads < 20 && SSL_read(server, &byte, 1) != 1)
+        reads++;
+    assert_int_equal(reads, 10);
+    SSL_free(server);
+    SSL_free(client);
+    SSL_CTX_free(ours);
+    SSL_CTX_free(theirs);
 }
 
 static void each_scheme_serves_clients_until_the_stop(void **state)
@@ -373,6 +405,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(each_scheme_serves_clients_until_the_stop),
+        TEST(a_read_returns_between_records_without_data),
         TEST(ports_open_late_and_close_without_their_clients),
         TEST(errors_name_what_is_wrong),
         TEST(a_reload_takes_a_new_certificate_only_if_it_is_usable),

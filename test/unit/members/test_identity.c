@@ -92,6 +92,21 @@ static void restored_data_is_told_from_the_latest(void **state)
     says(WK_MEMBERS_ROLLED_BACK, "begin with empty data", &c, &known);
 }
 
+/* Also when the copy has been started again and again, and its log has grown. */
+static void restored_data_lacks_a_start(void **state)
+{
+    struct wk_members_claim c = claim_of(2, 1);
+    struct wk_members_known known = { .last = c };
+    (void)state;
+
+    c.boot = 40;
+    memcpy(c.earlier, (uint64_t[]){ 30, 20, 10 }, 3 * sizeof(uint64_t));
+    for (known.last.boot = 5; known.last.boot < 50; known.last.boot += 5) {
+        const bool lacks = known.last.boot > 10 && known.last.boot % 10;
+        says(lacks ? WK_MEMBERS_ROLLED_BACK : WK_MEMBERS_KNOWN, "", &c, &known);
+    }
+}
+
 static void strangers_are_told_why(void **state)
 {
     struct wk_members_claim c = claim_of(2, 1);
@@ -121,6 +136,7 @@ int main(void)
         T(lost_data_is_replaced_unless_the_old_one_answers),
         T(a_copy_of_the_data_never_runs_beside_the_original),
         T(restored_data_is_told_from_the_latest),
+        T(restored_data_lacks_a_start),
         T(strangers_are_told_why),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -121,6 +121,10 @@ static void the_program_decides_on_logins(void **state)
     ann_gets(WKIM_PACKET_SENDACK, WKIM_REASON_SUCCESS);
     assert_int_equal(wkim_node_conn_kick(t.n, 0, text("ann"), conn_id, 0, NULL, 0), WKIM_OK);
     ann_gets(WKIM_PACKET_DISCONNECT, WKIM_REASON_KICK);
+    assert_int_equal(wkim_admit_accept(offered_login(&ann, "ann")), WKIM_OK);
+    ann_gets(WKIM_PACKET_CONNACK, WKIM_REASON_SUCCESS);
+    assert_int_equal(wkim_user_kick(t.n, text("ann"), -1, NULL, 0), WKIM_OK);
+    ann_gets(WKIM_PACKET_DISCONNECT, WKIM_REASON_KICK);
     assert_int_equal(wkim_node_admit(t.n, offers, NULL), WKIM_EINVAL);
 }
 

@@ -1,6 +1,7 @@
 /* A connection between two nodes: who may open it, what arrives, what waits, when it ends. */
 #include "peer_test.h"
 #include "base/hash.h"
+#include "peer/internal.h"
 
 static struct end a, b;
 
@@ -177,6 +178,23 @@ static void words_of_the_refusing_side_reach_the_other_one_on_one_line(void **st
     assert_why(&a, WKIM_EDENIED, "node 1 has old data:?begin ?anew? (it refuses this node)");
     assert_int_equal(wk_peer_refusal(a.p), WK_PEER_DATA);
     assert_why(&b, WKIM_EDENIED, "node 1 has old data:?begin ?anew?");
+}
+
+/* Bytes behind a hello are ignored: a stranger could hide another node's hello there, and pass the
+ * proofs of two nodes from one to the other. */
+static void a_proof_covers_where_each_hello_ends(void **state)
+{
+    uint8_t hellos[] = "ACB", one[32], other[32];
+    const struct wk_peer dials = { .dials = true,
+                                   .own = { .p = hellos, .n = 1 },
+                                   .theirs = { .p = hellos + 1, .n = 2 } };
+    const struct wk_peer answers = { .theirs = { .p = hellos, .n = 2 },
+                                     .own = { .p = hellos + 2, .n = 1 } };
+    (void)state;
+
+    wk_peer_prove(&dials, true, 0, one);
+    wk_peer_prove(&answers, true, 0, other);
+    assert_memory_not_equal(one, other, sizeof(one));
 }
 
 /* The first fields of a hello stay where they are in every version. */
@@ -439,6 +457,7 @@ int main(void)
         T(hellos_that_do_not_fit_are_explained_on_both_sides),
         T(the_caller_may_refuse_and_both_sides_have_words),
         T(words_of_the_refusing_side_reach_the_other_one_on_one_line),
+        cmocka_unit_test(a_proof_covers_where_each_hello_ends),
         T(versions_that_do_not_meet_are_named),
         T(a_proof_cannot_be_sent_back_to_its_maker),
         T(strangers_are_ended_before_they_cost_anything),

@@ -49,6 +49,24 @@ static void accepted_jobs_are_finished_before_free_returns(void **state)
         assert_int_equal(jobs[i].done, 1);
 }
 
+/* A node that stops drains its shards after its readers, and they may still ask. */
+static void stopped_readers_refuse_jobs(void **state)
+{
+    struct wk_readers *r;
+    atomic_int total = 0;
+    struct job early = { .job = { .run = run, .done = done }, .total = &total };
+    struct job late = { .job = early.job, .total = &total };
+
+    (void)state;
+    assert_int_equal(wk_readers_new(&r, 1, 2), WKIM_OK);
+    assert_int_equal(wk_readers_submit(r, &early.job), WKIM_OK);
+    wk_readers_stop(r);
+    assert_int_equal(early.done, 1);
+    assert_int_equal(wk_readers_submit(r, &late.job), WKIM_EBUSY);
+    wk_readers_free(r);
+    assert_int_equal(late.ran, 0);
+}
+
 static void full_queue_answers_busy(void **state)
 {
     pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
@@ -144,6 +162,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(accepted_jobs_are_finished_before_free_returns),
+        cmocka_unit_test(stopped_readers_refuse_jobs),
         cmocka_unit_test(full_queue_answers_busy),
         cmocka_unit_test(slow_jobs_leave_a_thread_to_the_others),
         cmocka_unit_test(without_threads_jobs_wait_until_they_are_run),

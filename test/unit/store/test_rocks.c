@@ -286,7 +286,7 @@ static void second_opener_and_bad_paths_are_refused(void **state)
     char path[320];
 
     assert_int_equal(wk_store_open(&s, f->path, NULL, &err), WKIM_EIO);
-    snprintf(path, sizeof(path), "%s/no/such", f->dir);
+    snprintf(path, sizeof(path), "%s/FORMAT/below", f->path);
     assert_int_equal(wk_store_open(&s, path, NULL, &err), WKIM_EIO);
     assert_non_null(strstr(err.text, path));
     snprintf(path, sizeof(path), "%s/FORMAT", f->path);

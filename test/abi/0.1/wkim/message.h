@@ -58,6 +58,7 @@ typedef struct wkim_message_range {
     uint8_t channel_type;
     uint8_t events_basic;
     uint8_t reserved[6];
+    uint64_t max_bytes;
 } wkim_message_range;
 WKIM_API int wkim_message_sync(wkim_node *n, const wkim_message_range *r, wkim_queue *q,
                                uint64_t tag);

@@ -9,6 +9,8 @@ WKIM_API int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token,
                                  uint64_t tag);
 WKIM_API int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q,
                                    uint64_t tag);
+WKIM_API int wkim_user_kick(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q,
+                            uint64_t tag);
 typedef struct wkim_device {
     size_t size;
     wkim_slice uid;

@@ -1,0 +1,64 @@
+"""Orderly restarts of one node after the other, and what is not in the log at once, or never."""
+import base64
+import itertools
+import threading
+import time
+import unittest
+
+import three
+import wkproto
+
+ROOMS = [{"channel_id": "room%d" % i, "channel_type": 2} for i in range(8)]
+
+
+class Restart(three.Running, unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.serve({"cluster": {"slotCount": 8}})
+        self.stays = self.cluster.nodes[0]
+
+    def post(self, path, **body):
+        status, answer = self.stays.post(path, body)
+        self.assertEqual(status, 200, answer)
+        return answer
+
+    def lead_all(self, index):
+        for slot in range(8):
+            self.post("/cluster/slots/%d/leader" % slot, node_id=three.FIRST_ID + index)
+        three.srv.eventually(lambda: self.assertEqual(self.stays.call("GET", "/cluster/status")[1]["nodes"][index]["leads"], 8), 60)
+
+    def test_streams_keep_every_piece_that_was_acknowledged(self):
+        for room in ROOMS:
+            self.post("/message/send", **room, from_uid="bot", is_stream=1, client_msg_no="s", payload="eA==", wait=1)
+        acknowledged, count = set(), itertools.count()
+        stops = threading.Thread(target=lambda: (self.lead_all(1), self.cluster.nodes[1].stop()))
+        while not stops.ident or stops.is_alive():
+            for room in ROOMS:
+                piece = str(next(count))
+                if self.stays.post("/message/event", dict(room, client_msg_no="s", event_type="stream.delta", event_id=piece,
+                                                          payload={"kind": "text", "delta": piece + " "}))[0] == 200:
+                    acknowledged.add(piece.encode())
+            if not stops.ident:
+                stops.start()
+        self.assertGreater(len(acknowledged), len(ROOMS))
+        for room in ROOMS:
+            message, = self.post("/channel/messagesync", **room, login_uid="bot", limit=1)["messages"]
+            acknowledged -= set(base64.b64decode(message.get("stream_data", "")).split())
+        self.assertEqual(acknowledged, set())
+
+    def test_the_first_push_to_a_restarted_node_arrives(self):
+        node, people = self.cluster.nodes[1], ["user%d" % i for i in range(8)]
+        self.post("/channel", **ROOMS[0], subscribers=people)
+        self.lead_all(0)                            # no leader changes, which may cost such a message
+        for _ in range(2):
+            clients = [wkproto.login(node.tcp, uid) for uid in people]
+            time.sleep(three.srv.PATIENCE)          # the leader has asked the node for its clients
+            self.post("/message/send", **ROOMS[0], from_uid="bot", payload="eA==", header={"no_persist": 1})
+            for client in clients:
+                self.assertTrue(client.wait("RECV", 10))
+                client.close()
+            node.stop()
+            node.start(three.READY_S)
+
+
+if __name__ == "__main__":
+    unittest.main()

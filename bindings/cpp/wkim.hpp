@@ -329,6 +329,12 @@ struct Pending {
     }
 };
 
+// How the Callers of a Node hear that it has stopped.
+struct End {
+    std::atomic<bool> came{false};
+    Queue bell; // woken once and never read
+};
+
 // Answers and events have a queue each, so that waiting for an answer leaves events where the
 // library bounds them.
 struct Loop {
@@ -337,7 +343,9 @@ struct Loop {
     std::shared_ptr<wkim_node> node;    // null: closed
     bool stops_node = false;
     Queue answers, events;
-    int fd = -1;                        // epoll of both
+    std::shared_ptr<End> end = std::make_shared<End>();
+    const pid_t owner = getpid();
+    int fd = -1;                        // epoll of the three queues
     std::atomic<bool> quit{false};
     uint64_t next_tag = 0;
     std::unordered_map<uint64_t, std::shared_ptr<Pending>> waiting;
@@ -352,12 +360,14 @@ struct Loop {
     Result<> open()
     {
         fd = epoll_create1(EPOLL_CLOEXEC);
-        for (Queue *queue : {&answers, &events}) {
-            wkim_queue *q;
+        for (Queue *queue : {&answers, &events, &end->bell}) {
+            wkim_queue *q = queue->get();
             epoll_event readable{EPOLLIN, {}};
-            if (const int code = wkim_queue_new(&q))
-                return Error::last(code);
-            queue->reset(q);
+            if (!q) {
+                if (const int code = wkim_queue_new(&q))
+                    return Error::last(code);
+                queue->reset(q);
+            }
             if (epoll_ctl(fd, EPOLL_CTL_ADD, wkim_queue_fd(q), &readable) != 0)
                 return Error{WKIM_EIO, 0, "epoll: no descriptor or no memory is left"};
         }
@@ -398,9 +408,13 @@ struct Loop {
         epoll_event ready;
         wkim_reply *r;
         if (!node)
-            return 0;
+            return run_due(); // those behind one that threw in close()
         if (timeout_ms != 0)
             epoll_wait(fd, &ready, 1, timeout_ms);
+        if (end->came) {
+            (void)stop();
+            return run_due();
+        }
         take_answers(0);
         size_t ran = run_due();
         for (size_t n = turn; n && node && wkim_queue_next(events.get(), &r, 0) == WKIM_OK; n--) {
@@ -413,17 +427,33 @@ struct Loop {
             wkim_queue_wake(events.get());
         return ran;
     }
-    Result<> close()
+    Result<> stop()
     {
         const std::shared_ptr<wkim_node> last = std::move(node);
         if (!last)
             return Done{};
         Result<> stopped = check(stops_node ? wkim_node_stop(last.get(), 10000) : WKIM_OK);
+        epoll_ctl(fd, EPOLL_CTL_DEL, wkim_queue_fd(end->bell.get()), nullptr);
+        if (stops_node) {
+            end->came = true;
+            wkim_queue_wake(end->bell.get());
+        }
         while (answers && take_answers(0)) {}
         for (auto &[tag, p] : std::exchange(waiting, {})) {
             p->error = {WKIM_EUNKNOWN, 0, "closed before the answer came"};
             due.push_back(p);
         }
+        return stopped;
+    }
+    Result<> close()
+    {
+        if (owner != getpid()) { // a forked child must not touch the queues
+            for (Queue *queue : {&answers, &events, &end->bell})
+                (void)queue->release();
+            node.reset();
+            due.clear();
+        }
+        Result<> stopped = stop();
         run_due();
         handlers.clear();
         return stopped;
@@ -522,9 +552,24 @@ public:
         loop_.swap(old.loop_);
         return *this;
     }
-    ~Caller() { (void)close(); }
+    ~Caller() // as close(), but what callbacks throw is only written to stderr
+    {
+#ifdef __cpp_exceptions
+        do {
+            try {
+                (void)close();
+            } catch (const std::exception &e) {
+                std::fprintf(stderr, "wkim: a callback threw in a destructor: %s\n", e.what());
+            } catch (...) {
+                std::fprintf(stderr, "wkim: a callback threw in a destructor\n");
+            }
+        } while (loop_ && !loop_->due.empty());
+#endif
+        (void)close();
+    }
     // Stops the node if this is a Node.  Calls under way get their answer, or WKIM_EUNKNOWN; later
-    // ones WKIM_ESTOPPED.  The data directory is free when all Callers are closed, too.
+    // ones WKIM_ESTOPPED.  The data directory is free when all Callers are closed, too, which
+    // their next poll() does.
     Result<> close() { return loop_ ? std::shared_ptr(loop_)->close() : Done{}; }
 
     // Waits until there is something to do, at most `timeout`, and runs callbacks and coroutines.
@@ -534,7 +579,7 @@ public:
         return std::shared_ptr(loop_)->poll(detail::milliseconds(timeout));
     }
     int fd() const { return loop_->fd; } // for a loop of your own: call poll() while it is readable
-    void run()                           // polls until quit() or close()
+    void run()                           // polls until quit(), or close() of this or the Node
     {
         for (const auto loop = loop_; loop->node && !loop->quit.exchange(false);)
             loop->poll(-1);
@@ -622,6 +667,11 @@ public:
                      uint8_t level = WKIM_DEVICE_SLAVE)
     {
         return call<Done>(wkim_user_token_set, uid, token, device, level);
+    }
+    // Ends the connections of a user, however they were let in, and takes the tokens away.
+    Call<> kick(std::string_view uid, int device = -1)
+    {
+        return call<Done>(wkim_user_kick, uid, device);
     }
     Call<Page<std::string>> users(std::string_view cursor = {}, uint32_t limit = 0)
     {
@@ -718,6 +768,7 @@ public:
     {
         Caller other;
         other.loop_->node = loop_->node;
+        other.loop_->end = loop_->end;
         const Result<> r = native() ? other.loop_->open() : detail::closed();
         return r ? Result<Caller>(std::move(other)) : r.error();
     }

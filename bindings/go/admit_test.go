@@ -79,6 +79,27 @@ func TestALateAnswerDoesNotCount(t *testing.T) {
 	logged.await(ctx, t, "OnSend failed")
 }
 
+func TestKickEndsAUserWithoutAToken(t *testing.T) {
+	ctx, node := startWith(t, wkim.Options{Listen: anyPort})
+	events, alice := node.Events(ctx), dial(node)
+	defer alice.Close()
+	same(t, []any{alice.login("alice", ""), (<-events).(*wkim.Presence).Online}, []any{1, true})
+	must(t, node.Kick(ctx, "alice"))
+	same(t, (<-events).(*wkim.Presence).Online, false)
+}
+
+func TestALoggerThatWaitsDoesNotHoldUpTheNode(t *testing.T) {
+	logged := make(lines)
+	ctx, node := startWith(t, wkim.Options{Listen: anyPort, Log: log.New(logged, "", 0), AdmitTimeout: 50 * time.Millisecond,
+		OnLogin: func(ctx context.Context, _ *wkim.Login) error { <-ctx.Done(); time.Sleep(time.Second); return nil }})
+	alice := dial(node)
+	defer alice.Close()
+	same(t, alice.login("alice", ""), closed)
+	_, err := node.Send(ctx, wkim.Outgoing{From: "log", To: wkim.Person("admin")})
+	must(t, err)
+	logged.await(ctx, t, "OnLogin failed")
+}
+
 func TestAHandlerMayCloseTheNode(t *testing.T) {
 	ended := make(chan error)
 	_, node := startWith(t, wkim.Options{Listen: anyPort, AdmitTimeout: time.Minute,

@@ -11,7 +11,7 @@ type Code int
 const (
 	ErrNoMemory    Code = C.WKIM_ENOMEM
 	ErrInvalid     Code = C.WKIM_EINVAL // an argument makes no sense
-	ErrAgain       Code = C.WKIM_EAGAIN // of Start: the cluster gave the node an id, start it again
+	ErrAgain       Code = C.WKIM_EAGAIN
 	ErrProtocol    Code = C.WKIM_EPROTO // malformed data
 	ErrTooBig      Code = C.WKIM_ETOOBIG
 	ErrUnsupported Code = C.WKIM_EUNSUPPORTED

@@ -98,11 +98,19 @@ func (n *Node) Events(ctx context.Context) <-chan any {
 }
 
 // Messages are those of Events that others write to this uid or channel; to "": all messages.
+// In a channel the system account, as which Reply speaks there, is not one of the others.
 func (n *Node) Messages(ctx context.Context, to string) <-chan *Message {
 	return read(ctx, n, func(event any) (*Message, bool) {
 		m, ok := event.(*Message)
-		return m, ok && (to == "" || m.To.ID == to && m.From != to)
+		return m, ok && (to == "" || m.asks(to))
 	})
+}
+
+func (m *Message) asks(to string) bool {
+	if m.To.ID != to || m.From == to || m.To.Type == 0 { // a reply takes 0 for PersonType
+		return false
+	}
+	return m.To.Type == PersonType || m.From != C.WKIM_SYSTEM_UID
 }
 
 func read[T any](ctx context.Context, n *Node, keep func(any) (T, bool)) <-chan T {

@@ -26,9 +26,13 @@ type ports struct {
 // An empty host means all IPv4 addresses.  It returns the address with the port that was chosen for 0.
 func (n *Node) Listen(ctx context.Context, address string) (string, error) {
 	var port C.uint16_t
+	var cert, key string
+	if strings.HasPrefix(address, "tls://") || strings.HasPrefix(address, "wss://") {
+		cert, key = n.ports.certFile, n.ports.keyFile
+	}
 	err := n.direct(ctx, func(c []*C.char) C.wkim_error {
 		return C.native_listen(n.c, c[0], c[1], c[2], &port)
-	}, address, n.ports.certFile, n.ports.keyFile)
+	}, address, cert, key)
 	if err != nil {
 		return "", err
 	}

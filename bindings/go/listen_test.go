@@ -50,6 +50,17 @@ func TestClientsComeByTLSOfTheLibraryAndOfGo(t *testing.T) {
 	same(t, []any{alice.say("bob", long), bob.hear(), bob.say("alice", long), alice.hear()}, []any{1, long, 1, long})
 }
 
+func TestAddressesWithAndWithoutTLSAreMixed(t *testing.T) {
+	cert, key := t.TempDir()+"/cert", t.TempDir()+"/key"
+	trust := certify(t, cert, key)
+	_, node := startWith(t, wkim.Options{CertFile: cert, KeyFile: key,
+		Listen: []string{"tcp://127.0.0.1:0", "ws://127.0.0.1:0", "wss://127.0.0.1:0"}})
+	newClient(tls.Dial("tcp", strings.TrimPrefix(node.Addresses()[2], "wss://"), trust)).Close()
+	alice := dial(node)
+	defer alice.Close()
+	same(t, alice.login("alice", ""), 1)
+}
+
 func TestAClientOfAnyConnectionGoesOfflineWithIt(t *testing.T) {
 	ctx, node := start(t)
 	events := node.Events(ctx)

@@ -54,12 +54,12 @@ static inline void native_read(native_reply *out, wkim_reply *r)
 /* Takes what is there, at most max; does not wait. */
 static inline int native_take(wkim_queue *q, native_reply *out, int max)
 {
-    wkim_reply *r;
-    int n = 0;
+    wkim_reply *taken[256];
+    const int n = (int)wkim_queue_take(q, taken, max < 256 ? (size_t)max : 256, 0);
 
-    while (n < max && wkim_queue_next(q, &r, 0) == WKIM_OK)
-        native_read(&out[n++], r);
-    return n;
+    for (int i = 0; i < n; i++)
+        native_read(&out[i], taken[i]);
+    return n < 0 ? 0 : n;
 }
 
 static inline int native_dup(int fd)
@@ -116,7 +116,8 @@ static inline int native_send_row(wkim_node *n, const native_row *r, const void 
                           .payload = { payload, r->payload_n },
                           .expire_s = r->expire_s,
                           .channel_type = r->channel_type,
-                          .flags = r->flags };
+                          .flags = r->flags,
+                          .setting = r->topic_n ? WKIM_SETTING_TOPIC : 0 };
 
     return wkim_message_send(n, &s, q, tag);
 }
@@ -219,6 +220,11 @@ static inline wkim_error native_token_set(wkim_node *n, _GoString_ uid, _GoStrin
         wkim_user_token_set(n, native_text(uid), native_text(token), device, level, q, tag));
 }
 
+static inline wkim_error native_kick(wkim_node *n, _GoString_ uid, wkim_queue *q, uint64_t tag)
+{
+    return native_result(wkim_user_kick(n, native_text(uid), -1, q, tag));
+}
+
 static inline wkim_error native_listen(wkim_node *n, const char *address, const char *cert,
                                        const char *key, uint16_t *port)
 {
@@ -302,19 +308,6 @@ static inline wkim_error native_conversations(wkim_node *n, _GoString_ uid, wkim
 static inline wkim_error native_unread(wkim_node *n, _GoString_ uid, wkim_queue *q, uint64_t tag)
 {
     return native_result(wkim_conversation_unread(n, native_text(uid), q, tag));
-}
-
-/* log.go */
-void wkimLog(uintptr_t user, int level, char *room, char *event, char *fields);
-static inline void native_log(void *user, int level, const char *room, const char *event,
-                              const char *fields)
-{
-    wkimLog((uintptr_t)user, level, (char *)room, (char *)event, (char *)fields);
-}
-
-static inline void native_log_to_go(wkim_node *n, uintptr_t user)
-{
-    wkim_node_set_log(n, WKIM_LOG_WARN, native_log, (void *)user);
 }
 
 #endif

@@ -8,8 +8,8 @@ import "C"
 
 import (
 	"context"
+	"errors"
 	"log"
-	"runtime/cgo"
 	"strings"
 	"sync"
 	"time"
@@ -25,7 +25,7 @@ type Options struct {
 	CertFile, KeyFile string
 	// Config has the keys of wk.yaml: {"tokenAuthOn": "true"}.
 	Config map[string]string
-	// Log gets warnings and errors; nil: the standard logger.
+	// Log gets warnings and errors; nil: the standard logger.  Its writer may call the node.
 	Log *log.Logger
 
 	// OnLogin and OnSend see each login and each message of a client before it counts.  They return nil
@@ -47,7 +47,7 @@ type Options struct {
 type Node struct {
 	c       *C.wkim_node
 	log     *log.Logger
-	handle  cgo.Handle // of log, for the library
+	lines   *logLines
 	calls   calls
 	events  events
 	offers  *queue // nil without OnLogin and OnSend
@@ -70,6 +70,14 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 	if strings.TrimSpace(o.DataDir) == "" {
 		return nil, invalid(`Options.DataDir is empty: name a folder for the node's data, such as "data"`)
 	}
+	for tries := 1; ; tries++ { // who joins a cluster is told to begin anew: wkim/node.h
+		if n, err := startOnce(ctx, o); !errors.Is(err, ErrAgain) || tries == 3 {
+			return n, err
+		}
+	}
+}
+
+func startOnce(ctx context.Context, o Options) (*Node, error) {
 	n := &Node{log: o.Log, ports: ports{certFile: o.CertFile, keyFile: o.KeyFile}, ended: make(chan struct{})}
 	if n.log == nil {
 		n.log = log.Default()
@@ -112,8 +120,6 @@ func (n *Node) create(o Options) error {
 		return err
 	}
 	n.events.readers = map[*reader]bool{}
-	n.handle = cgo.NewHandle(n.log)
-	C.native_log_to_go(n.c, C.uintptr_t(n.handle))
 	n.answers.Add(1)
 	go func() { defer n.answers.Done(); n.calls.run() }()
 	n.tasks.Add(1)
@@ -130,6 +136,9 @@ func set(config *C.wkim_config, key, value string) error {
 }
 
 func (n *Node) start(ctx context.Context, o Options) error {
+	if err := n.startLog(); err != nil {
+		return err
+	}
 	if err := n.admit(o); err != nil {
 		return err
 	}
@@ -193,7 +202,9 @@ func (n *Node) Close() error {
 			n.offers.free()
 		}
 		C.wkim_node_free(n.c)
-		n.handle.Delete()
+		if n.lines != nil {
+			n.lines.close()
+		}
 	})
 	return n.err
 }

@@ -17,6 +17,14 @@ func (n *Node) SetToken(ctx context.Context, uid, token string, device uint8) er
 	return err
 }
 
+// Kick ends all connections of uid, however they were let in, and takes its tokens away.
+func (n *Node) Kick(ctx context.Context, uid string) error {
+	_, err := call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
+		return C.native_kick(n.c, uid, q, tag)
+	}, nothing)
+	return err
+}
+
 // Users gives one page of the uids that were ever given a token.  Pages: as Channels.
 func (n *Node) Users(ctx context.Context, cursor string, limit int) (uids []string, next string, err error) {
 	return paged(ctx, n, limit, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {

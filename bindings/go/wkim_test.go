@@ -87,6 +87,48 @@ func TestAMessageIsStoredSeenAnsweredAndDeleted(t *testing.T) {
 	same(t, texts(history), []string{"bob: good day"})
 }
 
+func TestABotDoesNotHearItsReplies(t *testing.T) {
+	ctx, node := start(t)
+	messages := node.Messages(ctx, "robot")
+	for _, kind := range []wkim.ChannelType{1, 1, 3, 3, 6, 6} {
+		sent, err := node.Send(ctx, wkim.Outgoing{From: "eve", To: wkim.Channel{ID: "robot", Type: kind},
+			Payload: wkim.Text("hi")})
+		must(t, err)
+		m := <-messages
+		same(t, m.ID, sent.ID)
+		_, err = node.Reply(ctx, m, wkim.Text("hello"))
+		must(t, err)
+	}
+}
+
+func TestANodeWithoutAnIDJoinsAtItsFirstStart(t *testing.T) {
+	options := func(port, key, value string) wkim.Options {
+		return wkim.Options{Config: map[string]string{"cluster.addr": "tcp://127.0.0.1:" + port,
+			"cluster.joinToken": strings.Repeat("s", 20), "cluster.slotCount": "4", key: value}}
+	}
+	startWith(t, options("11111", "cluster.nodeId", "1"))
+	ctx, node := startWith(t, options("11112", "cluster.seed", "127.0.0.1:11111"))
+	_, err := node.Send(ctx, wkim.Outgoing{To: wkim.Person("bob"), Payload: wkim.Text("hi")})
+	must(t, err)
+}
+
+func TestATopicReachesTheClient(t *testing.T) {
+	ctx, node := startWith(t, wkim.Options{Listen: anyPort})
+	bob := dial(node)
+	defer bob.Close()
+	same(t, bob.login("bob", ""), 1)
+	_, err := node.Send(ctx, wkim.Outgoing{To: wkim.Person("bob"), Payload: wkim.Text("hi"), Topic: "news"})
+	must(t, err)
+	var frame struct {
+		Params struct {
+			Topic   string
+			Setting struct{ Topic bool }
+		}
+	}
+	must(t, bob.in.Decode(&frame))
+	same(t, frame.Params, "{news {true}}")
+}
+
 func TestCallsAtOnceGetTheirOwnAnswers(t *testing.T) {
 	ctx, node := start(t)
 	var all sync.WaitGroup

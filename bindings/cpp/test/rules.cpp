@@ -62,6 +62,7 @@ static void results_have_what_was_given(Node &node)
     CHECK(node.users().get().at(0) == "eve");
     const Reply devices = node.call(wkim_user_devices, "eve").get();
     CHECK(wkim_reply_device(devices.get(), 0)->device_flag == WKIM_DEVICE_PC);
+    CHECK(node.kick("eve").result() && node.kick("").result().error().code == WKIM_EINVAL);
 }
 
 static void callbacks_run_in_poll_only_and_survive_each_other(Caller caller)
@@ -138,6 +139,27 @@ static void calls_and_callers_outlive_the_node(Node &node)
     CHECK(Node::start({.data_dir = "data"})->send(hello).get().seq == seq + 1);
 }
 
+static void callbacks_may_throw_in_a_destructor(Node &node)
+{
+    int ran = 0;
+    {
+        Caller caller = node.caller().value();
+        for (int i = 0; i < 2; i++)
+            caller.call(never_answers).then([&](Result<Reply> r) { ran++, r.value(); });
+    }
+    CHECK(ran == 2);
+}
+
+static void the_end_of_the_node_ends_the_run_of_its_callers(Node &node)
+{
+    Caller one = node.caller().value(), two = node.caller().value();
+    std::thread other([&] { one.run(); });
+    CHECK(node.close());
+    other.join();
+    CHECK(readable(two) && two.poll(forever) == 0 && !readable(two));
+    CHECK(Node::start({.data_dir = "other"}));
+}
+
 int main()
 {
     bool logged = false;
@@ -151,4 +173,6 @@ int main()
     coroutines_may_be_destroyed_and_are_ended_by_close(node.caller().value());
     other_threads_call_and_quit(node);
     calls_and_callers_outlive_the_node(node);
+    callbacks_may_throw_in_a_destructor(node);
+    the_end_of_the_node_ends_the_run_of_its_callers(node);
 }

@@ -1,4 +1,4 @@
-"""The C++ header as it is installed (make examples): its examples, with real clients, and rules.cpp.
+"""The C++ header as it is installed (make examples): its examples, with real clients, rules.cpp and exit.cpp.
 
 usage: sh test/network.sh python3 bindings/cpp/test/run.py [NAME...]      ends with "N passed, N failed"
 """
@@ -33,7 +33,7 @@ def setUpModule():
     (OUT / "all.hpp").write_text("#include <wkim/wkim.hpp>\n#include <iostream>\n")
     subprocess.check_call([*COMPILE, "-x", "c++-header", OUT / "all.hpp", "-o", OUT / "all.hpp.gch"])
     with concurrent.futures.ThreadPoolExecutor(int(os.environ.get("JOBS", os.cpu_count()))) as pool:
-        list(pool.map(build, [CPP / "test/rules.cpp", *CPP.glob("examples/*.cpp")]))
+        list(pool.map(build, [*CPP.glob("test/*.cpp"), *CPP.glob("examples/*.cpp")]))
 
 
 class Cpp(unittest.TestCase):
@@ -67,6 +67,13 @@ class Cpp(unittest.TestCase):
 
     def test_rules(self):
         self.output(CPP / "test/rules.cpp")
+
+    def test_a_global_node_serves_and_stops_during_exit(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        subprocess.run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test "
+                       "-keyout key.pem -out cert.pem".split(), cwd=folder, check=True, capture_output=True)
+        for _ in range(2):  # the second one has read tables before it exits
+            subprocess.run(OUT / "exit", cwd=folder, check=True, timeout=120, env={"MALLOC_PERTURB_": "165"})
 
     def test_embed_without_exceptions(self):
         self.prints_what_it_says("embed.cpp")

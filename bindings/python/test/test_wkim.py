@@ -12,6 +12,7 @@ import ssl
 import subprocess
 import sys
 import tempfile
+import textwrap
 import threading
 import time
 import unittest
@@ -50,9 +51,9 @@ class Client:
         self.data = self.data[found[1]:]
         return found[0]
 
-    def login(self, uid, token=""):
+    def login(self, uid, token="", device_flag=0):
         answer = self.exchange(type=codec.PacketType.CONNECT, version=5, uid=uid, token=token, device_id="phone",
-                               key=self.cipher.client_key)
+                               key=self.cipher.client_key, device_flag=device_flag)
         if answer and answer.reason == SUCCESS:
             self.cipher.derive(answer.key, answer.salt)
         return answer and answer.reason
@@ -102,6 +103,35 @@ class Asyncio(Folder):
             self.assertEqual([m.from_uid for m in await node.history("alice", login_uid="bob")], ["bob"])
         self.run_on_node(body)
 
+    def test_a_bot_does_not_hear_its_replies(self):
+        async def body(node):
+            await node.members_change("robot", wkim.ListOp.ADD, ["eve", "voice"])
+            messages = node.messages(to="robot")
+            for kind in (1, 2, 3, 6):
+                for voice in ("", "voice", ""):
+                    sent = await node.send("robot", "hi", from_uid="eve", channel_type=kind)
+                    message = await messages.__anext__()
+                    self.assertEqual(message.message_id, sent.message_id)
+                    await node.reply(message, "hello", from_uid=voice)
+        self.run_on_node(body)
+
+    def test_a_node_without_an_id_joins_at_its_first_start(self):
+        def config(port, more):
+            return {"cluster.addr": "tcp://127.0.0.1:%d" % port, "cluster.joinToken": "s" * 20,
+                    "cluster.slotCount": 4, **more}
+        seed = {"cluster.seed": ["127.0.0.1:11111"]}
+        with tempfile.TemporaryDirectory() as a, tempfile.TemporaryDirectory() as b, \
+                wkim.sync.Node(a, config(11111, {"cluster.nodeId": 1})), wkim.sync.Node(b, config(11112, seed)):
+            self.run_on_node(lambda node: node.send("bob", "hi"), config(11113, seed))
+
+    def test_a_topic_has_the_setting_without_which_clients_do_not_get_it(self):
+        async def body(node):
+            for topic in ("news", ""):
+                await node.send("bob", "hi", from_uid="alice", topic=topic)
+            await node.send_many([wkim.Outgoing("bob", "hi", "alice", topic=topic) for topic in ("news", "")])
+            self.assertEqual([m.setting for m in await node.history("bob", login_uid="alice")], [8, 0, 8, 0])
+        self.run_on_node(body)
+
     def test_calls_at_once_get_their_own_answers(self):
         async def body(node):
             sent = await asyncio.gather(*(node.send("bob", b"%d" % i, from_uid="alice") for i in range(500)))
@@ -134,6 +164,27 @@ class Asyncio(Folder):
             self.assertTrue(all(isinstance(r, asyncio.CancelledError) for r in results[::2]))
             self.assertTrue(all(isinstance(r, wkim.Sent) for r in results[1::2]))
         self.run_on_node(body)
+
+    def test_a_stream_is_read_right_after_a_cancelled_read(self):
+        async def body(node):
+            stream = node.messages()
+            first = asyncio.ensure_future(stream.__anext__())
+            await asyncio.sleep(0)
+            first.cancel()
+            sending = asyncio.ensure_future(node.send("bob", "hello", from_uid="alice"))
+            self.assertEqual((await stream.__anext__()).message_id, (await sending).message_id)
+        self.run_on_node(body)
+
+    def test_a_relative_folder_stays_where_it_is_when_the_program_moves(self):
+        async def body(node):
+            os.chdir("/")
+            await node.send("team", "hello", channel_type=2)
+            self.assertEqual((await node.newest("team", channel_type=2)).message_seq, 1)
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(self.data)
+        self.data = "relative"
+        with self.assertNoLogs("wkim", logging.WARNING):        # of the flush at its end
+            self.run_on_node(body)
 
     def test_errors_have_code_text_and_reason(self):
         async def body(node):
@@ -288,7 +339,7 @@ class Admission(Folder):
 
 
 class Threads(Folder):
-    def test_a_client_comes_by_tls_with_a_renewed_certificate(self):
+    def test_a_client_comes_by_tls_with_a_renewed_certificate_beside_plain_ports(self):
         cert, key = self.data + "/cert", self.data + "/key"
 
         def certify():
@@ -296,12 +347,32 @@ class Threads(Folder):
                            + ["-addext", "subjectAltName=IP:127.0.0.1", "-out", cert, "-keyout", key],
                            check=True, capture_output=True)
         certify()
-        with wkim.sync.Node(self.data + "/data", listen="tls://127.0.0.1:0", cert_file=cert, key_file=key) as node:
+        mixed = [scheme + "://127.0.0.1:0" for scheme in ("tls", "wss", "tcp", "ws")]
+        with wkim.sync.Node(self.data + "/data", listen=mixed, cert_file=cert, key_file=key) as node:
             certify()
             node.reload_certificates()
             self.assertEqual(self.alice(node.addresses[0], cert).say("bob", "secret"), SUCCESS)
             self.assertEqual([d.uid for d in node.online(["alice", "bob"])], ["alice"])
             self.assertEqual(node.history("bob", login_uid="alice")[0].text, "secret")
+            self.alice(node.addresses[2])
+            for web in self.client(node.addresses[1], cert), self.client(node.addresses[3]):
+                web.socket.sendall(b"GET / HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+                                   b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n")
+                self.assertIn(b" 101 ", web.socket.recv(1000))
+                web.socket.close()
+
+    def test_a_kick_ends_users_with_and_without_a_token(self):
+        with wkim.sync.Node(self.data, listen=ANY_PORT, on_login=lambda _: True) as node:
+            for flag in 0, 1, 77:
+                self.assertEqual(self.client(node.addresses[0]).login("alice", device_flag=flag), SUCCESS)
+            for flag, left in (1, {0, 77}), (-1, set()):
+                node.kick("alice", device_flag=flag)
+                self.assertEqual({d.device_flag for d in node.online(["alice"])}, left)
+        with wkim.sync.Node(self.data, {"tokenAuthOn": True}, listen=ANY_PORT) as node:
+            node.token_set("bob", "secret")
+            for reason in SUCCESS, wkim.Reason.AUTH_FAIL:
+                self.assertEqual(self.client(node.addresses[0]).login("bob", "secret"), reason)
+                node.kick("bob")
 
     def test_a_robot_survives_what_strangers_write(self):
         with wkim.sync.Node(self.data) as node:
@@ -382,12 +453,18 @@ class Threads(Folder):
 
     def test_nothing_is_left_of_a_node(self):
         def once():
-            with tempfile.TemporaryDirectory() as data, wkim.sync.Node(data, listen="tcp://127.0.0.1:0") as node:
+            with tempfile.TemporaryDirectory() as data, wkim.sync.Node(data, listen=ANY_PORT, on_send=bool) as node:
                 node.send("bob", "hello", from_uid="alice")
+
+        def held():
             gc.collect()
             return threads_of_process(), len(os.listdir("/proc/self/fd"))
         once()
-        self.assertEqual(once(), once())
+        before, deadline = held(), time.monotonic() + LIMIT
+        once()
+        while any(now > then for now, then in zip(held(), before)):
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.01)
 
     def test_a_number_that_c_cannot_hold_is_refused(self):
         with wkim.sync.Node(self.data) as node:
@@ -409,6 +486,126 @@ class Threads(Folder):
         with self.assertRaises(wkim.Error) as met:
             wkim.sync.Node(self.data, {"tokenAuthOm": True}).__enter__()
         self.assertIn("tokenAuthO", met.exception.text)
+
+
+class Process(Folder):
+    """Signals, forks and the end of a program: each runs in a process of its own, and must print no error."""
+
+    def prints(self, expected, program):
+        head = "import atexit, contextlib; from test_wkim import *; from wkim.sync import Node\n"
+        environment = dict(os.environ, PYTHONPATH=os.pathsep.join(sys.path))
+        done = subprocess.run([sys.executable, "-Bu", "-Wignore", "-c", head + textwrap.dedent(program)],
+                              cwd=self.data, env=environment, text=True, capture_output=True, timeout=LIMIT)
+        self.assertEqual((done.returncode, done.stdout, "Traceback" in done.stderr), (0, expected, False), done.stderr)
+
+    def test_a_signal_handler_closes_what_its_thread_is_using(self):
+        self.prints("", """
+            def soon(close):
+                signal.signal(signal.SIGALRM, lambda *_: close())
+                signal.setitimer(signal.ITIMER_REAL, 0.05)
+            for use in (lambda: list(node.messages()), lambda: node.send("bob", "x"), lambda: node.metrics(),
+                        lambda: node.send_many([wkim.Outgoing("bob", b"x")] * 5000)):
+                node = Node("data").__enter__()
+                stream = node.messages()
+                soon(stream.close)
+                list(stream)
+                soon(node.close)
+                with contextlib.suppress(wkim.Error):
+                    while True:
+                        use()
+            Node("data").__enter__()""")
+
+    def test_nodes_serve_after_the_main_thread_has_returned(self):
+        self.prints("1 2\n1 2\n", """
+            options, started = dict(listen=ANY_PORT, on_login=lambda o: o.token == "good"), threading.Event()
+            async def run():
+                with Node("one", **options) as one:
+                    async with wkim.Node("two", **options) as two:
+                        addresses.extend(one.addresses + two.addresses)
+                        started.set()
+                        while clients.is_alive():
+                            await asyncio.sleep(0.01)
+            def log_in():
+                threading.main_thread().join()
+                for address in addresses:
+                    print(*(int(Client(address).login("alice", token)) for token in ("good", "bad")))
+            addresses, clients = [], threading.Thread(target=log_in)
+            clients.start()
+            threading.Thread(target=asyncio.run, args=(run(),)).start()
+            started.wait()""")
+
+    def test_atexit_and_daemon_threads_find_the_node_stopped(self):
+        self.prints("ESTOPPED\n", """
+            def send():
+                try:
+                    while True:
+                        node.send("bob", "x")
+                except wkim.Error as error:
+                    print(error.code.name)
+            node, daemon = Node("data"), threading.Thread(target=send, daemon=True)
+            atexit.register(node.close)
+            atexit.register(daemon.join)
+            node.__enter__()
+            daemon.start()""")
+
+    def test_a_forked_child_leaves_the_node_alone(self):
+        self.prints("0 True\n", """
+            with Node("data", listen=ANY_PORT, on_login=bool) as node:
+                messages = node.messages()
+                if not os.fork():
+                    signal.alarm(LIMIT)
+                    unittest.TestCase().assertRaisesRegex(wkim.Error, "ESTOPPED", node.send, "bob", "x")
+                    sys.exit(len(list(messages)))
+                print(os.wait()[1], Client(node.addresses[0]).login("alice") == SUCCESS)""")
+
+    def test_the_library_does_not_end_a_node_in_a_forked_child(self):
+        self.prints("0 True\n", """
+            with Node("data", listen=ANY_PORT) as node:
+                address = node._native.address
+                if not os.fork():
+                    signal.alarm(LIMIT)
+                    wkim.LIB.wkim_node_stop(address, 1000)
+                    wkim.LIB.wkim_node_free(address)
+                    os._exit(0)
+                print(os.wait()[1], Client(node.addresses[0]).login("alice") == SUCCESS)""")
+
+    def test_a_forked_worker_keeps_no_folder_port_or_client(self):
+        self.prints("", """
+            import multiprocessing
+            with Node("data", listen=ANY_PORT) as node:
+                alice = Client(node.addresses[0])
+                alice.login("alice")
+                pool = multiprocessing.get_context("fork").Pool(1)
+            with pool, Node("data", listen=node.addresses):
+                while alice.socket.recv(1000):
+                    pass""")
+
+    def test_a_handler_of_the_log_may_call_the_node(self):
+        self.prints("", """
+            class Tell(logging.Handler):
+                def emit(self, record):
+                    if "admit" in record.getMessage():
+                        told.put(node.send("admin", record.getMessage()))
+            told = queue.Queue()
+            logging.getLogger().addHandler(Tell())
+            with Node("data", listen=ANY_PORT, on_login=lambda _: time.sleep(LIMIT), admit_timeout=0.05) as node:
+                Client(node.addresses[0]).login("alice")
+                told.get()""")
+
+    def test_a_task_that_is_cancelled_at_the_end_of_the_loop_leaves_the_folder_free(self):
+        self.prints("", """
+            node = wkim.Node("data")
+            async def serve(started):
+                async with node:
+                    started.set()
+                    await asyncio.sleep(LIMIT)
+            async def main():
+                started = asyncio.Event()
+                task = asyncio.create_task(serve(started))
+                await started.wait()
+                task.cancel()
+            asyncio.run(main())
+            Node("data").__enter__()""")
 
 
 class Pages(Folder):

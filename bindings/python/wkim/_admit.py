@@ -10,7 +10,7 @@ from typing import Any, Callable, Optional, Union
 from . import _abi
 from ._abi import AdmitFallback, AdmitKind, Err, Offer
 from ._extras import Payload, encode
-from ._library import LIB, Error, call, check, fit, put_bytes, struct
+from ._library import LIB, Error, check, fit, put_bytes, struct
 from ._native import LOGGER, Native, Queue
 
 # Each offer has a task or waits for a thread, so this limit of the library bounds their number, too.
@@ -43,13 +43,14 @@ class Admission:
                          fallback=AdmitFallback.ACCEPT if self.on_failure else AdmitFallback.REFUSE,
                          max_bytes=MAX_BYTES)
         if self.handlers:
-            call(LIB.wkim_node_admit, node.address, queue.address, ctypes.byref(options))
+            node.call(LIB.wkim_node_admit, queue.address, ctypes.byref(options))
 
 
 class Decision:
     """Owns one offer until it is answered or dropped; both are allowed after the node's end."""
 
-    def __init__(self, admission: Admission, reply: int) -> None:
+    def __init__(self, admission: Admission, source: Queue, reply: int) -> None:
+        self._source = source
         self._reply: Optional[int] = reply
         self.offer = _abi.read_offer(LIB.wkim_reply_offer(reply))
         self.handler = admission.handlers[self.offer.kind]
@@ -57,7 +58,7 @@ class Decision:
 
     def _take(self) -> Optional[int]:
         reply, self._reply = self._reply, None
-        return reply
+        return reply if self._source.address else None  # not in a forked child
 
     def answer(self, verdict: object) -> None:
         if verdict is True:

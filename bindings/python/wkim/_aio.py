@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 from typing import Any, Awaitable, Callable, Mapping, Optional, Sequence, TypeVar, Union
 
@@ -27,31 +28,45 @@ class Caller:
         self._waiting: dict[int, tuple[asyncio.Future[Any], Callable[[int], Any]]] = {}
         self._streams: list[Events] = []
         self._deciding: set[asyncio.Task[None]] = set()
-        self._ending: Optional[asyncio.Task[None]] = None
+        self._ending: Optional[asyncio.Future[None]] = None
+        _native.OF_PROCESS.add(self)
+
+    def _disown(self) -> None:
+        self._native, self._ending, self._streams = None, None, []
+
+    def _aside(self, function: Callable[..., None], *arguments: Any) -> asyncio.Future[None]:
+        """Runs what blocks.  It is no task, so the end of asyncio.run waits for it instead of cancelling it."""
+        try:
+            return self._loop.run_in_executor(None, function, *arguments)
+        except RuntimeError:  # executors take no work once the main thread has returned
+            done = self._loop.create_future()
+        function(*arguments)
+        done.set_result(None)
+        return done
 
     async def _start(self, timeout: float) -> None:
         """After a failure the caller stops the node."""
-        native = Native(self._values)
+        native = Native(self, self._values)
         self._queue, self._offers = Queue(), Queue()
         self._loop = asyncio.get_running_loop()
         self._native = native
         self._loop.add_reader(self._queue.fd, self._answers)
         self._loop.add_reader(self._offers.fd, self._take_offers)
         self._admission.register(native, self._offers)
-        await asyncio.to_thread(native.start, timeout)
+        await self._aside(native.start, timeout)
 
     async def _stop(self) -> None:
         native, self._native = self._native, None
         if native is not None:
             for stream in list(self._streams):
                 stream._end(native)
-            self._ending = self._loop.create_task(self._end(native))
+            self._loop.remove_reader(self._offers.fd)
+            self._ending = ending = self._loop.create_future()
+            self._aside(native.close).add_done_callback(lambda _: self._end(ending))
         if self._ending is not None:
             await asyncio.shield(self._ending)  # a cancelled caller leaves no half of a node
 
-    async def _end(self, native: Native) -> None:
-        self._loop.remove_reader(self._offers.fd)
-        await asyncio.to_thread(native.stop)
+    def _end(self, ending: asyncio.Future[None]) -> None:
         for task in self._deciding:
             task.cancel()
         self._offers.free()
@@ -63,14 +78,14 @@ class Caller:
         self._waiting.clear()
         self._loop.remove_reader(self._queue.fd)
         self._queue.free()
-        native.free()
+        ending.set_result(None)
 
     def _take_offers(self) -> None:
         for _ in range(TURN):
             reply = self._offers.take()
             if reply is None:
                 return
-            decision = Decision(self._admission, reply)
+            decision = Decision(self._admission, self._offers, reply)
             task = self._loop.create_task(self._decide(decision))
             self._deciding.add(task)
             task.add_done_callback(self._deciding.discard)
@@ -87,7 +102,7 @@ class Caller:
 
     async def _slow_call(self, function: Any, *arguments: Any) -> None:
         """A call without a queue that may wait for the disk."""
-        await asyncio.to_thread(self._running().call, function, *arguments)
+        await self._aside(self._running().call, function, *arguments)
 
     def _running(self) -> Native:
         if self._native is None:
@@ -97,7 +112,8 @@ class Caller:
     async def _call(self, read: Callable[[int], T], function: Any, *arguments: Any) -> T:
         node = self._running()
         self._queue.tag = tag = self._queue.tag + 1
-        call(function, node.address, *arguments, self._queue.address, tag)
+        with node:
+            call(function, node.address, *arguments, self._queue.address, tag)
         future: asyncio.Future[T] = self._loop.create_future()
         self._waiting[tag] = future, read
         return await future
@@ -116,13 +132,16 @@ class Caller:
                         pass
                     break
                 ready.clear()
-                if batch.step():
+                with node:
+                    idle = batch.step()
+                if idle:
                     await ready.wait()
                 else:
                     await asyncio.sleep(0)
             return batch.results
         finally:
-            self._loop.remove_reader(queue.fd)
+            if queue.address:  # a forked child shares the selector
+                self._loop.remove_reader(queue.fd)
             queue.free()
 
     def _answers(self) -> int:
@@ -153,7 +172,8 @@ class Events:
         self._queue = Queue()
         self._taken = 0
         self._ready: Optional[asyncio.Future[None]] = None
-        check(LIB.wkim_node_events(node.address, self._queue.address, mask, limit))
+        with node:
+            check(LIB.wkim_node_events(node.address, self._queue.address, mask, limit))
         caller._streams.append(self)
 
     async def _next(self) -> Optional[Event]:
@@ -174,12 +194,12 @@ class Events:
 
     async def _readable(self) -> None:
         loop = self._caller._loop
-        self._ready = loop.create_future()
+        self._ready = ready = loop.create_future()
         loop.add_reader(self._queue.fd, self._wake)
         try:
-            await self._ready
+            await ready
         finally:
-            if self in self._caller._streams:
+            if self._ready is ready and self in self._caller._streams:  # a cancelled read may end late
                 loop.remove_reader(self._queue.fd)
 
     def _wake(self) -> None:
@@ -190,7 +210,8 @@ class Events:
         self._caller._streams.remove(self)
         self._caller._loop.remove_reader(self._queue.fd)
         self._wake()
-        LIB.wkim_node_events(node.address, None, 0, 0)
+        with contextlib.suppress(Error), node:
+            LIB.wkim_node_events(node.address, None, 0, 0)
         self._queue.free()
 
     def close(self) -> None:

@@ -6,7 +6,7 @@ import itertools
 import struct
 from typing import Any, NamedTuple, Sequence, Union
 
-from ._abi import ChannelType, Err, SendC, Sent
+from ._abi import ChannelType, Err, SendC, Sent, Setting
 from ._extras import Payload, encode
 from ._library import LIB, QUICK, Error, address_of, fit, last_error, reply_error
 from ._native import Native, Queue
@@ -15,8 +15,8 @@ from ._native import Native, Queue
 WINDOW = 4096
 # Sent or answered in a row before others get their turn.
 TURN = 512
-# The members of wkim_send in their order, up to the flags; the rest is zero.
-FORM = struct.Struct("@N" + "PN" * 6 + "I2B%dx" % (ctypes.sizeof(SendC) - SendC.setting.offset))
+# The members of wkim_send in their order, up to the setting; the rest is zero.
+FORM = struct.Struct("@N" + "PN" * 6 + "I3B%dx" % (ctypes.sizeof(SendC) - SendC.keep_type_zero.offset))
 assert FORM.size == ctypes.sizeof(SendC)
 # The members of wkim_sent that every version has.
 SENT = struct.Struct("@NqQPN")
@@ -44,14 +44,15 @@ def _pack(messages: Sequence[Outgoing]) -> tuple[bytes, bytes]:
     blob = b"".join(texts)
     n = map(len, texts)
     at = itertools.accumulate(map(len, texts), initial=address_of(blob))
-    _, _, _, kinds, flags, _, expiries, _ = zip(*messages)
+    _, _, _, kinds, flags, _, expiries, topics = zip(*messages)
     for name, values, kind in (("channel_type", kinds, ctypes.c_uint8), ("flags", flags, ctypes.c_uint8),
                                ("expire_s", expiries, ctypes.c_uint32)):
         for value in set(values):
             fit(name, value, kind)
     zero = itertools.repeat(0)
+    settings = [Setting.TOPIC if topic else 0 for topic in topics] if any(topics) else zero
     return b"".join(map(FORM.pack, itertools.repeat(FORM.size), *(at, n) * 5, zero, zero,
-                        expiries, kinds, flags)), blob
+                        expiries, kinds, flags, settings)), blob
 
 
 class Batch:

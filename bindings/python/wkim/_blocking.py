@@ -1,11 +1,11 @@
 """Calls and events for threads: each call waits for its answer on a queue that it has for itself."""
 from __future__ import annotations
 
+import contextlib
 import inspect
 import queue
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Callable, Mapping, Optional, Sequence, TypeVar, Union
 
 from . import _native
@@ -13,7 +13,7 @@ from ._abi import Err, Offer, Sent
 from ._admit import Admission, Decision, Verdict
 from ._batch import Batch, Outgoing
 from ._library import LIB, Error, call, check
-from ._native import Event, Native, Queue, Value
+from ._native import Event, Native, Pump, Queue, Value
 
 T = TypeVar("T")
 Handler = Callable[[Offer], Verdict]
@@ -27,49 +27,33 @@ class Caller:
     def __init__(self, values: Mapping[str, Value], admission: Admission) -> None:
         self._values, self._admission = values, admission
         self._native: Optional[Native] = None
-        self._free: queue.SimpleQueue[Queue] = queue.SimpleQueue()
-        self._made = 0
-        self._lock = threading.Lock()
+        self._last: Optional[Native] = None  # also while it ends
+        self._idle: list[Queue] = []
         self._streams: list[Events] = []
-        self._ending = threading.RLock()
+        _native.OF_PROCESS.add(self)
         if any(map(inspect.iscoroutinefunction, admission.handlers.values())):
             raise TypeError("wkim.sync.Node takes plain functions as handlers; `async def` is for wkim.Node")
 
     def _start(self, timeout: float) -> None:
         """After a failure the caller stops the node."""
-        native = Native(self._values)
-        self._offers = Offers(self._admission)
-        self._native = native
-        self._admission.register(native, self._offers.queue)
+        self._streams = []
+        self._native = self._last = native = Native(self, self._values)
+        if self._admission.handlers:
+            _serve_offers(native, self._admission)
         native.start(timeout)
 
     def _stop(self) -> None:
-        with self._ending:
-            with self._lock:
-                native, self._native = self._native, None
-            if native is not None:
-                self._end(native)
-
-    def _end(self, native: Native) -> None:
-        native.stop()
-        self._offers.close()
-        for stream in list(self._streams):
+        native, streams = self._last, self._streams
+        self._native, self._idle = None, []
+        if native is not None:
+            native.close()
+        for stream in list(streams):
             stream.close()
-        # Who is inside a call has its queue, and gives it back before the node is freed.
-        for _ in range(self._made):
-            self._free.get().free()
-        self._made = 0
-        native.free()
 
-    def _borrow(self) -> Queue:
-        try:
-            return self._free.get_nowait()
-        except queue.Empty:
-            with self._lock:
-                self._running()
-                made = Queue()
-                self._made += 1
-                return made
+    def _disown(self) -> None:
+        for stream in self._streams:
+            stream._queue = None
+        self._native, self._last, self._idle, self._streams = None, None, [], []
 
     def _slow_call(self, function: Any, *arguments: Any) -> None:
         self._running().call(function, *arguments)
@@ -81,11 +65,12 @@ class Caller:
         return native
 
     def _call(self, read: Callable[[int], T], function: Any, *arguments: Any) -> T:
-        answers = self._borrow()
+        idle, node = self._idle, self._running()
+        answers = _borrow(idle)
         try:
-            node = self._running()
             answers.tag += 1
-            call(function, node.address, *arguments, answers.address, answers.tag)
+            with node:
+                call(function, node.address, *arguments, answers.address, answers.tag)
             while True:
                 reply = answers.wait()
                 if reply is None:
@@ -94,92 +79,98 @@ class Caller:
                     return _native.answer(reply, read)
                 LIB.wkim_reply_free(reply)  # of a call that an exception ended
         finally:
-            self._free.put(answers)
+            idle.append(answers)
 
     def _send_many(self, messages: Sequence[Outgoing]) -> list[Union[Sent, Error]]:
-        answers = self._borrow()
+        idle, node = self._idle, self._running()
+        answers = _borrow(idle)
         try:
-            batch = Batch(self._running(), answers, messages)
-            while not batch.done:
-                if batch.step():
-                    answers.ready()
+            with node:
+                batch = Batch(node, answers, messages)
+                while not batch.done:
+                    if batch.step():
+                        answers.ready()
             return batch.results
         finally:
-            self._free.put(answers)
+            idle.append(answers)
 
 
-class Offers:
-    """Hands offers to the threads that run the handlers."""
+def _borrow(idle: list[Queue]) -> Queue:
+    try:
+        return idle.pop()
+    except IndexError:
+        return Queue()
 
-    def __init__(self, admission: Admission) -> None:
-        self._admission = admission
-        self.queue = Queue()
-        self._closed = False
-        self._thread = threading.Thread(target=self._run, name="wkim-offers", daemon=True)
-        if admission.handlers:
-            self._thread.start()
 
-    def _run(self) -> None:
-        pools = {kind: ThreadPoolExecutor(WORKERS, "wkim-handler") for kind in self._admission.handlers}
-        while not self._closed:
-            reply = self.queue.wait()
-            if reply is not None:
-                decision = Decision(self._admission, reply)
-                pools[decision.offer.kind].submit(self._decide, decision).add_done_callback(decision.drop)
-        for pool in pools.values():
-            pool.shutdown(wait=False, cancel_futures=True)  # it may be a handler that closes the node
+def _serve_offers(node: Native, admission: Admission) -> None:
+    """Runs the handlers on threads of our own: an executor takes no work once the main thread has returned.
+    Nobody waits for their end, since a handler may close the node."""
+    lines: dict[int, queue.SimpleQueue[Optional[Decision]]] = {kind: queue.SimpleQueue() for kind in admission.handlers}
 
-    @staticmethod
-    def _decide(decision: Decision) -> None:
+    def hand_over(reply: int) -> None:
+        decision = Decision(admission, offers, reply)
+        lines[decision.offer.kind].put(decision)
+
+    def end() -> None:
+        for line in [*lines.values()] * WORKERS:
+            line.put(None)
+
+    pump = Pump("wkim-offers", hand_over, end)
+    offers = pump.queue
+    admission.register(node, offers)
+    node.run(pump)
+    for line in [*lines.values()] * WORKERS:
+        threading.Thread(target=_decide, args=(node, line), name="wkim-handler", daemon=True).start()
+
+
+def _decide(node: Native, line: queue.SimpleQueue[Optional[Decision]]) -> None:
+    while (decision := line.get()) is not None:
         try:
+            if node.address is None:
+                continue
             if time.monotonic() > decision.deadline:
                 raise TimeoutError("all %d threads of the handler were busy for admit_timeout" % WORKERS)
             decision.answer(decision.handler(decision.offer))
         except BaseException:
             decision.report()
-
-    def close(self) -> None:
-        self._closed = True
-        LIB.wkim_queue_wake(self.queue.address)
-        if self._admission.handlers:
-            self._thread.join()
-        self.queue.free()
+        finally:
+            decision.drop()
 
 
 class Events:
     """Events of a node since this object was made.  One thread reads; it ends when the node stops."""
 
     def __init__(self, caller: Caller, mask: int, limit: int, keep: Callable[[Event], bool]) -> None:
-        self._caller, self._keep = caller, keep
+        self._caller, self._keep = caller, keep  # a node runs while somebody has its events
+        self._node, self._streams = caller._running(), caller._streams
         self._reading = threading.Lock()
-        self._closed = False
-        with caller._lock:
-            self._node = caller._running()
-            if caller._streams:
+        events = Queue()
+        self._queue: Optional[Queue] = events  # None: closed
+        with self._node, self._node.lock:
+            if self._streams:
                 raise Error(Err.EEXIST, "events of this node are being read already: close() the first reader")
-            self._queue = Queue()
-            check(LIB.wkim_node_events(self._node.address, self._queue.address, mask, limit))
-            caller._streams.append(self)
+            check(LIB.wkim_node_events(self._node.address, events.address, mask, limit))
+            self._streams.append(self)
+        if self._node.closed:
+            self.close()
 
     def _next(self) -> Optional[Event]:
         """None: there are no more."""
-        with self._reading:
-            while not self._closed:
-                reply = self._queue.wait()
-                if reply is not None:
-                    found = _native.event(reply)
-                    if self._keep(found):
-                        return found
+        while self._queue is not None:
+            with self._reading:
+                events = self._queue
+                reply = events.wait() if events else None
+            if reply is not None:
+                found = _native.event(reply)
+                if self._keep(found):
+                    return found
         return None
 
     def close(self) -> None:
-        """Stops reading; a loop over these events ends.  Any thread."""
-        with self._caller._lock:
-            if self._closed:
-                return
-            self._closed = True
-            LIB.wkim_node_events(self._node.address, None, 0, 0)
-            self._caller._streams.remove(self)
-        LIB.wkim_queue_wake(self._queue.address)
-        with self._reading:
-            self._queue.free()
+        """Stops reading; a loop over these events ends.  Any thread, or a signal handler."""
+        events, self._queue = self._queue, None
+        if events is not None:
+            with contextlib.suppress(Error, ValueError), self._node, self._node.lock:
+                self._streams.remove(self)
+                LIB.wkim_node_events(self._node.address, None, 0, 0)
+            events.wake()

@@ -4,9 +4,11 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import logging
+import os
 import select
 import threading
 import time
+import traceback
 import weakref
 from typing import Any, Callable, Iterable, Iterator, Mapping, Optional, TypeVar, Union
 
@@ -20,21 +22,29 @@ Event = Union[_abi.Message, _abi.Presence]
 STOP_MS = 10000
 # A start waits this long before it looks for signals and for a stop again.
 LOOK_MS = 50
+# The end of a node waits this long for its last lines: a handler may wait for who ends it.
+LAST_LINES_S = 1
+LIBC = ctypes.CDLL(None)
 LOGGER = logging.getLogger("wkim")
 LEVELS = {_abi.LogLevel.DEBUG: logging.DEBUG, _abi.LogLevel.INFO: logging.INFO,
           _abi.LogLevel.WARN: logging.WARNING, _abi.LogLevel.ERROR: logging.ERROR}
+# What holds something of the library.  A forked child shares the descriptors, and must touch nothing.
+OF_PROCESS: weakref.WeakSet[Any] = weakref.WeakSet()
 
 
-def _log(_: Any, level: int, room: bytes, event: bytes, fields: bytes) -> None:
-    LOGGER.log(LEVELS[_abi.LogLevel(level)], "%s %s %s", room.decode(), event.decode(),
-               fields.decode("utf-8", "replace"))
+def _forked() -> None:
+    for inherited in list(OF_PROCESS):
+        inherited._disown()
+    if Native.ever and hasattr(LIBC, "on_exit"):
+        # RocksDB's destructors would wait for threads that a child lacks: it ends once Python has cleaned up.
+        LIBC.on_exit(LIBC._exit, None)
 
 
-_LOG = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_int, ctypes.c_char_p, ctypes.c_char_p, ctypes.c_char_p)(_log)
+os.register_at_fork(after_in_child=_forked)
 
 
 class Queue:
-    """Answers or events of a node.  One thread at a time takes them."""
+    """Answers or events of a node.  One thread at a time takes them.  Freed at the latest when nobody has it."""
 
     def __init__(self) -> None:
         address = ctypes.c_void_p()
@@ -44,10 +54,17 @@ class Queue:
         self.tag = 0
         self._reply = ctypes.c_void_p()
         self._out = ctypes.byref(self._reply)
+        self.free = weakref.finalize(self, LIB.wkim_queue_free, self.address)
+        self.free.atexit = False  # daemon threads may still wait here
+        OF_PROCESS.add(self)
+
+    def _disown(self) -> None:
+        self.free.detach()
+        self.address = None
 
     def take(self) -> Optional[int]:
         """The oldest reply, to be freed by the caller, or None."""
-        return self._reply.value if LIB.wkim_queue_next(self.address, self._out, 0) == 0 else None
+        return self._reply.value if self.address and LIB.wkim_queue_next(self.address, self._out, 0) == 0 else None
 
     def ready(self) -> None:
         """Waits until there is something to take.  Python handles signals meanwhile."""
@@ -60,8 +77,41 @@ class Queue:
         self.ready()
         return self.take()
 
-    def free(self) -> None:
-        LIB.wkim_queue_free(self.address)
+    def wake(self) -> None:
+        LIB.wkim_queue_wake(self.address)
+
+
+class Pump(threading.Thread):
+    """A thread that gives the replies of its queue to `each`, which frees them."""
+
+    def __init__(self, name: str, each: Callable[[int], None], then: Callable[[], None] = lambda: None) -> None:
+        super().__init__(name=name, daemon=True)
+        self.queue, self._each, self._then = Queue(), each, then
+
+    def run(self) -> None:
+        """Ends when the queue was woken and is empty."""
+        while (reply := self.queue.wait()) is not None:
+            self._each(reply)
+        self._then()
+
+
+class Log:
+    """Lines go to `logging` on a thread that is not the node's, so that handlers may wait and call the node."""
+
+    def __init__(self) -> None:
+        self._dropped = 0
+
+    def write(self, reply: int) -> None:
+        line = _abi.read_log_line(LIB.wkim_reply_log(reply))
+        LIB.wkim_reply_free(reply)
+        lost, self._dropped = line.dropped - self._dropped, max(line.dropped, self._dropped)
+        try:
+            if lost > 0:
+                LOGGER.warning("%d lines were dropped: the handlers of the log are too slow", lost)
+            LOGGER.log(LEVELS[_abi.LogLevel(line.level)], "%s %s %s", line.room, line.event,
+                       line.fields.encode("utf-8", "surrogateescape").decode("utf-8", "replace"))
+        except Exception:
+            traceback.print_exc()
 
 
 def answer(reply: int, read: Callable[[int], T]) -> T:
@@ -104,34 +154,59 @@ def _configuration(values: Mapping[str, Value]) -> Iterator[Any]:
         LIB.wkim_config_free(config)
 
 
-def _free(address: int) -> None:
-    """At the end of the program, or of a node that nobody closed."""
-    LIB.wkim_node_stop(address, STOP_MS)
-    LIB.wkim_node_free(address)
-
-
 class Native:
-    """A C node between its start and its end."""
+    """A C node.  `address` is valid inside `with`: whoever leaves last after close frees the node.
 
-    def __init__(self, values: Mapping[str, Value]) -> None:
-        node = ctypes.c_void_p()
+    A signal handler may close it between any two lines, so no thread ever waits for itself."""
+    ever = False  # this process has made one
+
+    def __init__(self, owner: object, values: Mapping[str, Value]) -> None:
+        node, log = ctypes.c_void_p(), Pump("wkim-log", Log().write)
         with _configuration(values) as config:
             check(LIB.wkim_node_new(ctypes.byref(node), config))
-        assert node.value is not None
-        self.address: int = node.value
-        self._end = weakref.finalize(self, _free, self.address)
-        self._lock = threading.RLock()
-        self._stopping = False
-        level = LOGGER.getEffectiveLevel()
-        LIB.wkim_node_set_log(self.address, max(1, min(4, level // 10)), _LOG, None)
+        Native.ever = True
+        self.address = node.value
+        self.lock = threading.RLock()
+        self.closed = False
+        self._inside: list[int] = []  # threads, once for each `with`
+        self._unfreed = [log]  # who takes it out frees the node
+        self._pumps = [log]
+        self._end = weakref.finalize(owner, self.close)  # also at the end of the program
+        OF_PROCESS.add(self)
+        LIB.wkim_node_set_log_queue(self.address, max(1, min(4, LOGGER.getEffectiveLevel() // 10)),
+                                    log.queue.address, 0)
+        log.start()
+
+    def _disown(self) -> None:
+        self.address, self.closed, self.lock = None, True, threading.RLock()
+        self._inside = [thread for thread in self._inside if thread == threading.get_ident()]
+        self._unfreed.clear()
+
+    def __enter__(self) -> Native:
+        self._inside.append(threading.get_ident())
+        if self.closed:
+            self.__exit__()
+            raise stopped()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._inside.remove(threading.get_ident())
+        if self.closed and not self._inside:
+            self._free()
+
+    def run(self, pump: Pump) -> None:
+        """Starts a thread that ends with the node."""
+        with self:
+            self._pumps.append(pump)
+            pump.start()
 
     def start(self, timeout: float) -> None:
         """Blocks until clients can be served."""
         self.call(LIB.wkim_node_start)
         deadline = time.monotonic() + timeout
         while True:
-            with self._lock:
-                code = Err.ESTOPPED if self._stopping else LIB.wkim_node_wait_ready(self.address, LOOK_MS)
+            with self, self.lock:
+                code = LIB.wkim_node_wait_ready(self.address, LOOK_MS)
             if code == 0:
                 return
             if code != Err.ETIMEOUT:
@@ -141,20 +216,37 @@ class Native:
 
     def call(self, function: Any, *arguments: Any) -> None:
         """A call that needs no queue.  Any thread: the node does not stop meanwhile."""
-        with self._lock:
-            if self._stopping:
+        with self, self.lock:
+            if self.closed:
                 raise stopped()
             call(function, self.address, *arguments)
 
-    def stop(self) -> None:
-        """Calls under way are answered; new ones fail.  The memory stays until free."""
-        self._stopping = True
-        with self._lock:
-            LIB.wkim_node_stop(self.address, STOP_MS)
+    def close(self) -> None:
+        """Calls under way are answered; new ones fail.  Any thread, any number of times."""
+        with contextlib.suppress(Error), self:
+            self.closed = True
+            with self.lock:
+                LIB.wkim_node_stop(self.address, STOP_MS)
+        if threading.get_ident() not in self._inside:
+            while self._inside and self.address:
+                time.sleep(0.001)
+            self._free()
 
-    def free(self) -> None:
-        self._end.detach()
-        LIB.wkim_node_free(self.address)
+    def _free(self) -> None:
+        with self.lock:
+            try:
+                log = self._unfreed.pop()
+            except IndexError:
+                return
+            address, self.address = self.address, None
+            try:
+                LIB.wkim_node_free(address)
+            finally:
+                self._end.detach()
+                while self._pumps:
+                    self._pumps.pop().queue.wake()
+        if log.is_alive() and log is not threading.current_thread():
+            log.join(LAST_LINES_S)
 
 
 def stopped() -> Error:

@@ -17,6 +17,7 @@ from ._library import LIB, Error, Path, fit, put, put_bytes, struct, terminated
 from ._native import Event, Value, value_text
 
 E = TypeVar("E")
+SYSTEM_UID = "____system"
 
 
 def _nothing(reply: int) -> None:
@@ -72,7 +73,7 @@ class Node(Caller):
     config has the keys of wk.yaml, as {"tokenAuthOn": True}.  A channel is named as a client names
     it: a person's by the uid of the other one, with login_uid to say whose view that is.
 
-    listen has addresses as the method `listen` takes them; cert_file and key_file are their PEM files.
+    listen has addresses as the method `listen` takes them; cert_file and key_file are PEM files for those with TLS.
 
     on_login and on_send get each login and each message of a client as an Offer before it counts.  They
     return True, False, a Reason to refuse with, or Replace(payload).  An exception, any other value, and
@@ -93,6 +94,7 @@ class Node(Caller):
         self._tls = struct(_abi.ListenOptionsC, cert_file=terminated(cert_file), key_file=terminated(key_file))
         self._ready_timeout = ready_timeout
         self._reader: Optional[tuple[weakref.ref[Any], Events]] = None
+        self._voices = {SYSTEM_UID}  # as whom `reply` has spoken in channels
         self.addresses: list[str] = []
 
     async def __aenter__(self) -> Node:
@@ -101,7 +103,7 @@ class Node(Caller):
         await self._stop()  # an earlier run may still be ending
         self.addresses = []
         try:
-            await self._start(self._ready_timeout)
+            await self._join()
             for address in self._listen:
                 await self.listen(address)
         except BaseException:
@@ -109,18 +111,31 @@ class Node(Caller):
             raise
         return self
 
+    async def _join(self) -> None:
+        """Who joins a cluster is told to begin anew (wkim/node.h), unless it is closed meanwhile."""
+        self._closed = False
+        for tries_left in (2, 1, 0):
+            try:
+                return await self._start(self._ready_timeout)
+            except Error as error:
+                await self._stop()
+                if error.code != Err.EAGAIN or not tries_left or self._closed:
+                    raise
+
     async def __aexit__(self, *_: Any) -> None:
         await self.close()
 
     async def close(self) -> None:
         """Ends the node; what was acknowledged is on disk.  Later calls raise Error with ESTOPPED."""
+        self._closed = True
         await self._stop()
 
     async def listen(self, address: str) -> str:
         """Serves clients at tcp://, tls://, ws:// or wss://HOST:PORT; an empty host means all IPv4 addresses.
         Returns the address with the port that was chosen for 0, and adds it to `addresses`."""
         port = ctypes.c_uint16()
-        await self._slow_call(LIB.wkim_node_listen, terminated(address), ctypes.byref(self._tls), ctypes.byref(port))
+        tls = ctypes.byref(self._tls) if address.startswith(("tls://", "wss://")) else None
+        await self._slow_call(LIB.wkim_node_listen, terminated(address), tls, ctypes.byref(port))
         address = "%s:%d" % (address.rpartition(":")[0], port.value)
         self.addresses.append(address)
         return address
@@ -148,6 +163,8 @@ class Node(Caller):
         request = struct(_abi.SendC, from_uid=put(from_uid), channel_id=put(channel_id),
                          payload=put_bytes(encode(payload)), client_msg_no=put(client_msg_no), topic=put(topic),
                          channel_type=channel_type, flags=flags, expire_s=expire_s)
+        if topic:
+            request.setting = _abi.Setting.TOPIC
         return await self._call(read_sent, LIB.wkim_message_send, ctypes.byref(request))
 
     async def send_many(self, messages: Sequence[Outgoing]) -> list[Union[Sent, Error]]:
@@ -158,6 +175,7 @@ class Node(Caller):
         """Answers where the message was written; to a person by default as the one it was written to."""
         if message.channel_type == ChannelType.PERSON:
             return await self.send(message.from_uid, payload, from_uid=from_uid or message.to)
+        self._voices.add(from_uid)
         return await self.send(message.to, payload, from_uid=from_uid, channel_type=message.channel_type)
 
     async def history(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
@@ -180,8 +198,10 @@ class Node(Caller):
 
     async def newest(self, channel_id: str, *, login_uid: str = "",
                      channel_type: int = ChannelType.PERSON) -> Newest:
-        return await self._call(lambda r: _abi.read_newest(LIB.wkim_reply_newest(r)), LIB.wkim_message_own,
-                                put(login_uid), put(channel_id), channel_type)
+        own = login_uid or channel_type == ChannelType.PERSON
+        return await self._call(lambda r: _abi.read_newest(LIB.wkim_reply_newest(r)),
+                                LIB.wkim_message_own if own else LIB.wkim_message_last,
+                                put(login_uid), put(channel_id), channel_type, *(() if own else (0,)))
 
     # ---- channels ----
 
@@ -242,8 +262,8 @@ class Node(Caller):
                                 len(uids))
 
     async def kick(self, uid: str, *, device_flag: int = -1) -> None:
-        """Ends the connections of a user, and takes the tokens away."""
-        await self._call(_nothing, LIB.wkim_user_device_quit, put(uid), device_flag)
+        """Ends the connections of a user, however they were let in, and takes the tokens away."""
+        await self._call(_nothing, LIB.wkim_user_kick, put(uid), device_flag)
 
     async def conversations(self, uid: str, *, only_unread: bool = False) -> list[Conversation]:
         """The list of chats as uid's client shows it, newest first."""
@@ -266,11 +286,17 @@ class Node(Caller):
         self._reader = weakref.ref(stream), stream._events
         return stream
 
+    def _asks(self, message: Message, to: str) -> bool:
+        if message.to != to or message.from_uid == to or not message.channel_type:  # a reply takes 0 for PERSON
+            return False
+        return message.channel_type == ChannelType.PERSON or message.from_uid not in self._voices
+
     def messages(self, *, to: str = "", limit: int = 100000) -> Stream[Message]:
         """Messages from now on, as they are stored; `to`: only those that others write to this uid or channel.
+        In a channel the system account, and any from_uid that `reply` has had in one, are not others.
         A reader that is more than `limit` behind loses the oldest, which the log tells."""
         def keep(event: Event) -> bool:
-            return isinstance(event, Message) and (not to or event.to == to != event.from_uid)
+            return isinstance(event, Message) and (not to or self._asks(event, to))
         return self._stream(1 << ReplyKind.EVENT_MESSAGE, limit, keep)
 
     def events(self, *, limit: int = 100000) -> Stream[Union[Message, Presence]]:

@@ -5,6 +5,7 @@ usage: overhead.py CALLS ASAN_CALLS [BINDING]...      0 leaves a part out; ends 
 import collections
 import os
 import re
+import signal
 import statistics
 import subprocess
 import sys
@@ -18,6 +19,7 @@ WAYS = ("single", "batch")
 # Ways that only one binding has, by the way of C that they are compared with.
 MORE_WAYS = {("Go", "single"): ["blocking"]}
 FLAT_CALLS, CACHES_MB, SLACK_MB = 5000000, 192, 32
+TURN_SAMPLES = 20       # 1 s; a program has started its node within the first turn
 NATIVE = ' -O2 -g -Wall -Wextra -Werror -I"$root/include" -L"$root/build" -lwkim -pthread'
 
 # build: a shell line, run in this folder.  goals: the least share of C's rate, by way.
@@ -40,24 +42,43 @@ def memory_mb(pid):
         return [int(kb) / 1024 for kb in re.findall(r"RssAnon:\s*(\d+)", f.read())]
 
 
-def run(binding, way, calls, build, **more):
+def turns(binding, way, calls, build, pausing=True, **more):
+    """Runs a program.  Yields None after each turn, while the program stands still, and at last its Run."""
     library = os.path.join(ROOT, build)
     environment = dict(os.environ, LD_LIBRARY_PATH=library, WKIM_LIBRARY=library + "/libwkim.so.0",
                        PYTHONPATH=ROOT + "/build/python", **more)
-    before, samples = sum(os.times()[2:4]), []
+    began, samples, pauses, cpu = time.monotonic(), [], [], sum(os.times()[2:4])
     with tempfile.TemporaryDirectory(dir=OUT) as data, tempfile.TemporaryFile("w+", errors="replace") as log:
         with subprocess.Popen([*binding.command, data, way, str(calls)], env=environment, stdout=subprocess.PIPE,
                               stderr=log) as process:
             while process.poll() is None:
                 samples += memory_mb(process.pid)
                 time.sleep(0.05)
-            seconds = process.stdout.read()
+                if pausing and len(samples) % TURN_SAMPLES == 0:
+                    os.kill(process.pid, signal.SIGSTOP)
+                    stopped = time.monotonic()
+                    try:
+                        yield None
+                    finally:
+                        os.kill(process.pid, signal.SIGCONT)
+                    pauses.append((stopped - began, time.monotonic() - stopped))
+                    cpu = sum(os.times()[2:4])      # others may have ended
+            told = process.stdout.read()
         log.seek(0)
         errors = log.read()
-    if process.returncode or not seconds:
+    if process.returncode or not told:
         sys.exit("%s%s, %s: failed with exit code %d" % (errors, binding.name, way, process.returncode))
+    seconds = float(told) - sum(length for at, length in pauses if at < float(told))
     quarters = [statistics.mean(samples[len(samples) * i // 4:len(samples) * (i + 1) // 4 + 1]) for i in range(4)]
-    return Run(calls / float(seconds), (sum(os.times()[2:4]) - before) / calls * 1e6, quarters, errors)
+    yield Run(calls / seconds, (sum(os.times()[2:4]) - cpu) / calls * 1e6, quarters, errors)
+
+
+def in_turns(programs):
+    """Their Runs.  A machine that is slower for a while is so for all of them."""
+    results = [None] * len(programs)
+    while not all(results):
+        results = [result or next(program) for result, program in zip(results, programs)]
+    return results
 
 
 def growth(result):
@@ -69,8 +90,8 @@ def measure(bindings, calls):
     print("%d sends each\n%-14s %9s %6s %12s   MB in each quarter" % (calls, "", "sends/s", "of C", "CPU us/send"))
     for c_way in WAYS:
         c = None
-        for binding, way in [(b, w) for b in bindings for w in [c_way, *MORE_WAYS.get((b.name, c_way), [])]]:
-            result = run(binding, way, calls, "build")
+        ways = [(b, w) for b in bindings for w in [c_way, *MORE_WAYS.get((b.name, c_way), [])]]
+        for (binding, way), result in zip(ways, in_turns([turns(*one, calls, "build") for one in ways])):
             c = c or result
             name, ratio = "%s %s" % (binding.name, way), result.rate / c.rate
             print("%-14s %9.0f %6.2f %12.1f  " % (name, result.rate, ratio, result.cpu_us),
@@ -90,9 +111,10 @@ def leaks(bindings, calls):
     preload = subprocess.check_output("${CC:-cc} -print-file-name=libasan.so", shell=True, text=True).strip()
     for binding in bindings:
         for way in WAYS:
-            errors = run(binding, way, calls // 2, "build/address", LD_PRELOAD=preload + " libstdc++.so.6",
-                         ASAN_OPTIONS="detect_leaks=1:stack_trace_format='  %f %S %m'",
-                         LSAN_OPTIONS="exitcode=0:log_threads=1").errors.replace(ROOT, "")
+            result, = turns(binding, way, calls // 2, "build/address", pausing=False,
+                            LD_PRELOAD=preload + " libstdc++.so.6", LSAN_OPTIONS="exitcode=0:log_threads=1",
+                            ASAN_OPTIONS="detect_leaks=1:stack_trace_format='  %f %S %m'")
+            errors = result.errors.replace(ROOT, "")
             found = [block for block in errors.split("\n\n") if "ERROR: AddressSanitizer" in block
                      or "irect leak of" in block and re.search(binding.ours, block)]
             if "Processing thread" not in errors:

@@ -114,6 +114,8 @@ struct wk_slot {
     struct wk_buf skips;           /* (u64 index, u16 operation) to be left out (skip.c) */
     _Atomic uint64_t applied;   /* in the store; read by maintenance */
     _Atomic uint64_t committed; /* read by metrics */
+    _Atomic uint64_t all_have;  /* every member has the log up to here; read by maintenance */
+    _Atomic bool went_back;     /* `applied` did; maintenance takes note and clears it */
     _Atomic bool shared;        /* with other members; read by maintenance */
     /* Somebody copies the rows as of this index, and will need the log behind it; last heard. */
     _Atomic uint64_t pin, pin_ms;
@@ -135,6 +137,7 @@ struct wk_slot_runner {
     struct wk_timer seeding;    /* while there is one of these: */
     struct wk_list seeds, cuts; /* seed.c, cut.c */
     uint64_t said_ms;           /* when a message was last refused aloud */
+    uint32_t ticks;
     uint64_t fled_ms;           /* a leadership that leaves this disk is told again by then */
     uint64_t slow_ms, sick_told_ms; /* the disk counts as slow until; WK_WIRE_SICK was sent at */
     _Atomic uint32_t shared_leads; /* slots it leads and others could, as of the last tick */
@@ -150,7 +153,8 @@ struct wk_flush {
     uint64_t *applied;          /* per slot: what it covered */
 };
 struct wk_upkeep {
-    uint64_t *applied;          /* per slot: what a flush covers */
+    uint64_t *applied;          /* per slot: what the flush under way is to cover */
+    uint64_t *flushed;          /* what the last one that succeeded covers */
     uint64_t *forgot;           /* what the log was told before: idle slots cost nothing */
     uint64_t *kept_from;        /* what it may forget of slots with other members */
     struct wk_flush flushes[WK_FLUSHES_MAX]; /* those of the last minutes, oldest first */
@@ -276,6 +280,8 @@ void wk_slot_apply_round(struct wk_slot_runner *r);
 
 /* maintain.c */
 int wk_maintain_start(struct wk_cluster *c, struct wkim_error *err);
+/* A replica begins with rows as of this index, which may be fewer than it had.  @shard */
+void wk_maintain_begin_at(struct wk_slot *s, uint64_t applied);
 void wk_maintain_stop(struct wk_cluster *c);
 void wk_maintain_free(struct wk_cluster *c);
 

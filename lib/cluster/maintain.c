@@ -32,17 +32,36 @@ static void maintain_tell_core(struct wk_shard *sh, struct wk_post *p)
 }
 
 /* Other members may lack what this one has in its state: they get it from the log, which is much
- * less than a copy of the slot, for a while. */
+ * less than a copy of the slot, until all have it or for a while. */
 static uint64_t maintain_forget_to(const struct wk_cluster *c, uint32_t i, uint64_t now_ms)
 {
     const struct wk_slot *s = &c->slots[i];
+    const struct wk_upkeep *u = &c->upkeep;
     const uint64_t pin = atomic_load_explicit(&s->pin, memory_order_relaxed);
+    const uint64_t all_have = atomic_load_explicit(&s->all_have, memory_order_relaxed);
 
     if (!atomic_load_explicit(&s->shared, memory_order_relaxed))
-        return c->upkeep.applied[i];
-    const bool pinned = pin && pin < c->upkeep.kept_from[i] && c->upkeep.room &&
-                        now_ms < atomic_load(&s->pin_ms) + c->opt.log_keep_ms;
-    return pinned ? pin : c->upkeep.kept_from[i];
+        return u->flushed[i];
+    uint64_t to = all_have < u->flushed[i] ? all_have : u->flushed[i];
+    if (to < u->kept_from[i])
+        to = u->kept_from[i];
+    const bool pinned =
+        pin && pin < to && u->room && now_ms < atomic_load(&s->pin_ms) + c->opt.log_keep_ms;
+    return pinned ? pin : to;
+}
+
+void wk_maintain_begin_at(struct wk_slot *s, uint64_t applied)
+{
+    if (applied < atomic_exchange(&s->applied, applied))
+        atomic_store(&s->went_back, true);
+}
+
+/* The slot's replica was made anew: what earlier flushes covered is gone. */
+static void maintain_void_flushes(struct wk_upkeep *u, uint32_t i)
+{
+    u->flushed[i] = u->forgot[i] = u->kept_from[i] = 0;
+    for (uint32_t f = 0; f < u->n_flushes; f++)
+        u->flushes[f].applied[i] = 0;
 }
 
 static void maintain_forget(struct wk_cluster *c, uint64_t now_ms)
@@ -50,6 +69,8 @@ static void maintain_forget(struct wk_cluster *c, uint64_t now_ms)
     uint64_t *forgot = c->upkeep.forgot;
 
     for (uint32_t i = 0; i < c->n_groups; i++) {
+        if (atomic_exchange(&c->slots[i].went_back, false))
+            maintain_void_flushes(&c->upkeep, i);
         const uint64_t to = maintain_forget_to(c, i, now_ms);
         if (to <= forgot[i])
             continue;
@@ -99,18 +120,16 @@ static void maintain_flush(struct wk_cluster *c, uint64_t now_ms)
                wkim_err_name(rc), err.text);
         return;
     }
+    memcpy(c->upkeep.flushed, c->upkeep.applied, c->n_groups * sizeof(*c->upkeep.flushed));
     maintain_remember(c, now_ms);
-    maintain_forget(c, now_ms);
 }
 
 static void maintain_keep(struct wk_cluster *c, uint64_t now_ms)
 {
     struct wk_upkeep *u = &c->upkeep;
 
-    if (!u->n_flushes || (u->room && now_ms < u->flushes[0].at_ms + c->opt.log_keep_ms))
-        return;
-    maintain_let_go(u, c->n_groups);
-    maintain_forget(c, now_ms);
+    if (u->n_flushes && (!u->room || now_ms >= u->flushes[0].at_ms + c->opt.log_keep_ms))
+        maintain_let_go(u, c->n_groups);
 }
 
 /* Room for the segment that is written stays below the limit.  A log that does not get shorter (a
@@ -222,6 +241,7 @@ void wk_maintain_run(struct wk_cluster *c, uint64_t now_ms)
         c->upkeep.flushed_at = st.bytes_written;
     }
     maintain_keep(c, now_ms);
+    maintain_forget(c, now_ms);
     maintain_look_at_syncs(c);
     int rc = wk_wal_writer_prepare(c->writer);
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
@@ -253,10 +273,11 @@ int wk_maintain_start(struct wk_cluster *c, struct wkim_error *err)
 {
     struct wk_upkeep *u = &c->upkeep;
 
-    u->applied = wk_calloc(c->n_groups, 3 * sizeof(*u->applied));
+    u->applied = wk_calloc(c->n_groups, 4 * sizeof(*u->applied));
     if (!u->applied)
         return wk_fail(err, WKIM_ENOMEM, "maintenance: out of memory");
-    u->forgot = u->applied + c->n_groups;
+    u->flushed = u->applied + c->n_groups;
+    u->forgot = u->flushed + c->n_groups;
     u->kept_from = u->forgot + c->n_groups;
     if (c->opt.driven)
         return WKIM_OK;

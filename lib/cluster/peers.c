@@ -8,6 +8,7 @@
 #include "cluster/wire.h"
 
 #define TICK_MS 100
+#define ALL_HAVE_TICKS 10
 #define SAY_MS 60000 /* between two lines about messages that make no sense */
 
 /* ---- out ------------------------------------------------------------------------------------- */
@@ -118,6 +119,48 @@ static void peers_receive_led(struct wk_cluster *c, uint32_t slot, uint16_t node
     (void)wk_route_learn(s, term, node, leads);
 }
 
+/* ---- what all members have: no log has to keep it for another one (maintain.c) ---------------- */
+
+static void peers_send_all_have(struct wk_slot *s, uint16_t node)
+{
+    struct wk_wire *w = s->cluster->wire;
+
+    wk_buf_u64(wk_wire_begin(w, s->shard, node, WK_LINK_RAFT, WK_WIRE_ALL_HAVE, s->id),
+               atomic_load(&s->all_have));
+    wk_wire_end(w, s->shard);
+}
+
+static void peers_tell_all_have(struct wk_slot *s)
+{
+    uint64_t index = atomic_load(&s->applied);
+    struct wk_raft_status st;
+
+    if (!s->led || index == atomic_load(&s->all_have) || !wk_slot_status(s, &st))
+        return;
+    for (uint8_t i = 0; i < st.n_peers; i++)
+        if (st.peers[i].match < index)
+            index = st.peers[i].match;
+    if (index == atomic_exchange(&s->all_have, index))
+        return;
+    for (uint8_t i = 0; i < st.n_peers; i++)
+        if (st.peers[i].id != st.id && wk_member_node(st.peers[i].id) < WK_NODES_MAX)
+            peers_send_all_have(s, wk_member_node(st.peers[i].id));
+}
+
+/* A wrong one costs a copy of the slot at worst. */
+static void peers_receive_all_have(struct wk_cluster *c, uint32_t slot, uint16_t node,
+                                   wkim_slice bytes)
+{
+    struct wk_slot *s = wk_slot_at(c, slot);
+    struct wk_cursor cur = wk_cursor(bytes);
+    const uint64_t index = wk_cursor_u64(&cur);
+
+    if (cur.bad)
+        peers_refuse(s, node, WKIM_EPROTO);
+    else if (!s->leading)
+        atomic_store(&s->all_have, index);
+}
+
 /* ---- ticks ----------------------------------------------------------------------------------- */
 
 static bool peers_any(const struct wk_slot *s)
@@ -132,6 +175,7 @@ void wk_peers_tick(struct wk_timer *t)
     struct wk_slot_runner *r = WK_CONTAINER(t, struct wk_slot_runner, tick);
     const struct wk_raft_event ev = { .type = WK_RAFT_TICK };
     const struct wk_cluster *c = r->cluster;
+    const bool tell = ++r->ticks % ALL_HAVE_TICKS == 0;
     bool again = false;
 
     for (uint32_t i = r->shard->index; i < c->n_groups; i += c->opt.n_shards) {
@@ -144,6 +188,8 @@ void wk_peers_tick(struct wk_timer *t)
         wk_replica_step(s, &ev, "the consensus core refused a tick");
         if (s->read_rc != WKIM_OK)
             wk_slot_watch(s);
+        if (tell)
+            peers_tell_all_have(s);
     }
     wk_handover_tick(r);
     if (again)
@@ -235,10 +281,12 @@ static void peers_link_came(struct wk_slot *s, uint16_t node)
 
     wk_dispatch_wake(s);
     wk_slot_count(s);
-    if (s->serving)
+    if (s->serving) {
         peers_send_led(s, node, s->lead_term, true);
-    else if (!s->leader && s->raft && s->cure != WK_CURE_OPEN && wk_replica_begins(s))
+        peers_send_all_have(s, node);
+    } else if (!s->leader && s->raft && s->cure != WK_CURE_OPEN && wk_replica_begins(s)) {
         (void)wk_replica_try(s, &ev);
+    }
 }
 
 void wk_peers_link(struct wk_cluster *c, struct wk_shard *sh, uint16_t node, bool went, bool came)
@@ -256,4 +304,5 @@ void wk_peers_listen(struct wk_cluster *c)
     wk_wire_take(c->wire, WK_WIRE_RAFT, peers_receive);
     wk_wire_take(c->wire, WK_WIRE_LED, peers_receive_led);
     wk_wire_take(c->wire, WK_WIRE_WHO, peers_receive_who);
+    wk_wire_take(c->wire, WK_WIRE_ALL_HAVE, peers_receive_all_have);
 }

@@ -312,6 +312,83 @@ static void a_slot_that_leaves_a_node_leaves_nothing(void **state)
     assert_equal_rows();
 }
 
+static uint64_t log_begins(unsigned node)
+{
+    struct wk_wal_group_state g;
+
+    assert_int_equal(wk_wal_writer_group_find(n.node[node].cluster->writer, 0, &g), WKIM_OK);
+    return g.first_index;
+}
+
+static bool logs_begin_behind(struct nodes *all, void *arg)
+{
+    (void)all;
+    return log_begins(0) > *(uint64_t *)arg && log_begins(1) > *(uint64_t *)arg &&
+           log_begins(2) > *(uint64_t *)arg;
+}
+
+static void what_all_members_have_is_not_kept(void **state)
+{
+    uint64_t written = 20;
+
+    (void)state;
+    write_some(written);
+    nodes_even(&n);
+    nodes_pass(&n, 2000);
+    forget_log(0);
+    nodes_until(&n, logs_begin_behind, &written);
+}
+
+/* It gets the log from its beginning again, of which no flush covers anything yet. */
+static void flushes_of_an_earlier_replica_do_not_count(void **state)
+{
+    const struct wk_raft_conf none = { 0 };
+    unsigned away = follower();
+    struct wk_cluster *cl = n.node[away].cluster;
+
+    (void)state;
+    write_some(20);
+    nodes_even(&n);
+    wk_maintain_stop(cl);
+    cl->opt.log_bytes_max = 0;
+    wk_maintain_run(cl, 1000);
+    cl->opt.log_bytes_max = UINT64_MAX;
+    become(away, false);
+    assert_int_equal(wk_slot_forget(slot_of(away), 0), WKIM_OK);
+    nodes_until(&n, is_closed, &away);
+    wk_slot_open(slot_of(away), away + 1, &none, 0);
+    become(away, true);
+    assert_equal_rows();
+    wk_maintain_run(cl, 3600000);
+    write_some(3);
+    nodes_even(&n);
+    assert_int_equal(log_begins(away), 1);
+}
+
+static int flush_fails(void *self, struct wkim_error *err)
+{
+    (void)self;
+    return wk_fail(err, WKIM_ENOSPC, "the disk is full");
+}
+
+/* A slot of one member on a node that others may join. */
+static void a_flush_that_failed_frees_no_log(void **state)
+{
+    (void)state;
+    nodes_new(&n, 1, &(struct cl_options){ .shards = 2, .slots = 4, .machine = &machine }, 1);
+    struct wk_cluster *cl = n.node[0].cluster;
+    write_some(5);
+    wk_maintain_stop(cl);
+    cl->opt.log_bytes_max = 0;
+    wk_maintain_run(cl, 1000);
+    const uint64_t flushed = atomic_load(&wk_cluster_slot(cl, 0)->applied);
+    write_some(5);
+    n.node[0].own_ops.flush = flush_fails;
+    wk_maintain_run(cl, 3600000);
+    write_some(2);
+    assert_int_equal(log_begins(0), flushed + 1);
+}
+
 #define ROWS(f) cmocka_unit_test_setup_teardown(f, three_with_rows, gone)
 
 int main(void)
@@ -324,6 +401,9 @@ int main(void)
         ROWS(a_slot_that_is_copied_needs_no_second_copy),
         ROWS(the_log_does_not_grow_for_who_is_away),
         ROWS(a_slot_that_leaves_a_node_leaves_nothing),
+        ROWS(what_all_members_have_is_not_kept),
+        ROWS(flushes_of_an_earlier_replica_do_not_count),
+        cmocka_unit_test_teardown(a_flush_that_failed_frees_no_log, gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

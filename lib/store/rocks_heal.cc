@@ -5,6 +5,8 @@
 #include <string.h>
 #include <memory>
 #include <vector>
+#include <sys/resource.h>
+#include <unistd.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/filter_policy.h>
@@ -52,7 +54,18 @@ class Listener : public rocksdb::EventListener {
         *automatic = false;
     }
 
+    // A flush computes for a second.  On busy cores those who wait for answers go first, but not
+    // always: writers stop when flushes fall behind.
+    void OnFlushBegin(rocksdb::DB *, const rocksdb::FlushJobInfo &) override
+    {
+        const int usual = getpriority(PRIO_PROCESS, static_cast<id_t>(getpid()));
+
+        (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), usual + FLUSH_NICE);
+    }
+
   private:
+    static constexpr int FLUSH_NICE = 5; // a third of the share of other threads
+
     void (*failed_)(void *, const char *);
     void (*damaged_)(void *);
     void *user_;

@@ -1,16 +1,18 @@
 """Three nodes beside one: rates, latencies, and what a cluster takes that nobody uses.
 
 Both run at the same time and are loaded in turns.  In the cluster sender and receiver of a pair are
-on different nodes.  All of them share the cores with each other and with the load client."""
+on different nodes.  All of them share the cores with each other and with the load client.
+
+If WKIM_REFERENCE names a program of WuKongIM 2, three nodes of that take their turns, too."""
+import os
 import statistics
 import time
 
-from programs import Wkim, cores
+from programs import NodeOfVersion2, Wkim, cores
 
 ROUNDS, PAIRS, SIZE, WINDOWS, IDLE_S = 3, 20, 256, (1, 16), 20
 STEPS = 2 * len(WINDOWS) * ROUNDS + 8  # as perf.py counts time: the start and the idle time are some
-# Of version 2.2.5 with three nodes: 3,400 messages/s, p99 334 ms at window 16.
-RATE_MIN, P99_MAX_MS = 34000, 33
+REFERENCE = os.environ.get("WKIM_REFERENCE")
 
 
 def figures(got):
@@ -22,19 +24,20 @@ def median(rounds, side, key):
     return statistics.median(r[side][key] for r in rounds)
 
 
-def load_in_turns(report, one, three):
-    rounds = report.data["cluster_rounds"] = []
+def load_in_turns(report, sides, windows):
+    rounds = []
     for number in range(ROUNDS):
-        for window in WINDOWS:
+        for window in windows:
             row = {"round": number + 1, "window": window}
-            for side, nodes in (("one", one), ("three", three)):
+            for side, nodes in sides.items():
                 report.calm.wait()
                 got = nodes.load("pairs", 3, "--pairs", PAIRS, "--window", window, "--size", SIZE)
                 row[side] = figures(got)
-                print("round %d window %2d %6s node%s %7.0f/s p50 %6.2f p99 %6.2f ms (%s)" % (
-                    number + 1, window, side, " s"[side == "three"], row[side]["per_s"],
+                print("round %d window %2d %-9s %7.0f/s p50 %6.2f p99 %6.2f ms (%s)" % (
+                    number + 1, window, side, row[side]["per_s"],
                     row[side]["p50_ms"], row[side]["p99_ms"], cores(got)), flush=True)
             rounds.append(row)
+    report.data.setdefault("cluster_rounds", []).extend(rounds)
     return rounds
 
 
@@ -46,20 +49,32 @@ def idle(report, three):
     report.goal("three idle nodes, 64 slots", 100 * took, 3, "% of a core", False)
 
 
+def beside_reference(report, folder, three):
+    theirs = Wkim(folder, "reference", 3, REFERENCE, NodeOfVersion2)
+    time.sleep(5)  # it is healthy before its nodes know the addresses of each other
+    rounds = load_in_turns(report, {"three": three, "reference": theirs}, [16])
+    for key, name, goal, unit in (("per_s", "rate", 10, "/s"), ("p99_ms", "p99", 0.1, " ms")):
+        ours, other = median(rounds, "three", key), median(rounds, "reference", key)
+        report.goal("window 16, beside WuKongIM 2", ours / other, goal, "of its " + name, goal > 1,
+                    "%.1f%s and %.1f%s" % (ours, unit, other, unit))
+    for node in theirs.nodes:
+        node.stop()
+
+
 def beside_one_node(report, folder):
     three, one = Wkim(folder, "three", 3), Wkim(folder, "one")
     for nodes in (three, one):  # a young log writes a file ahead when it is first used
         nodes.load("pairs", 2, "--pairs", PAIRS, "--window", 16, "--size", SIZE)
     time.sleep(3)
     idle(report, three)
-    rounds = load_in_turns(report, one, three)
+    rounds = load_in_turns(report, {"one": one, "three": three}, WINDOWS)
     for window in WINDOWS:
         some = [r for r in rounds if r["window"] == window]
         ours, single = median(some, "three", "per_s"), median(some, "one", "per_s")
         note = "%.0f/s and %.0f/s; p50 %.2f and %.2f ms" % (
             ours, single, median(some, "three", "p50_ms"), median(some, "one", "p50_ms"))
         report.goal("window %d, three nodes beside one" % window, ours / single, 0.3, "of its rate", True, note)
-    report.goal("window 16, three nodes", ours, RATE_MIN, "/s", True)
-    report.goal("window 16, three nodes, p99", median(some, "three", "p99_ms"), P99_MAX_MS, "ms", False)
-    three.stop()
     one.stop()
+    if REFERENCE:
+        beside_reference(report, folder, three)
+    three.stop()

@@ -123,6 +123,13 @@ struct wk_slot {
     uint64_t mark, round_mark;  /* wk_slot_set_mark; before the round under way */
 };
 
+/* The replica begins with rows as of this index, which may be less than it had.  @shard */
+static inline void wk_slot_begin_at(struct wk_slot *s, uint64_t applied)
+{
+    if (applied < atomic_exchange(&s->applied, applied))
+        atomic_store(&s->went_back, true);
+}
+
 /* Per shard. */
 struct wk_slot_runner {
     struct wk_cluster *cluster;
@@ -280,8 +287,6 @@ void wk_slot_apply_round(struct wk_slot_runner *r);
 
 /* maintain.c */
 int wk_maintain_start(struct wk_cluster *c, struct wkim_error *err);
-/* A replica begins with rows as of this index, which may be fewer than it had.  @shard */
-void wk_maintain_begin_at(struct wk_slot *s, uint64_t applied);
 void wk_maintain_stop(struct wk_cluster *c);
 void wk_maintain_free(struct wk_cluster *c);
 

@@ -50,12 +50,6 @@ static uint64_t maintain_forget_to(const struct wk_cluster *c, uint32_t i, uint6
     return pinned ? pin : to;
 }
 
-void wk_maintain_begin_at(struct wk_slot *s, uint64_t applied)
-{
-    if (applied < atomic_exchange(&s->applied, applied))
-        atomic_store(&s->went_back, true);
-}
-
 /* The slot's replica was made anew: what earlier flushes covered is gone. */
 static void maintain_void_flushes(struct wk_upkeep *u, uint32_t i)
 {

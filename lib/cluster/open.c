@@ -176,7 +176,7 @@ static int open_core(struct wk_slot *s, const struct wk_wal_group_state *g,
         .installing = m->what == WK_MARK_PULLS ? &m->req : NULL
     };
     s->hard_term = g->hard_term;
-    wk_maintain_begin_at(s, a->index);
+    wk_slot_begin_at(s, a->index);
     s->applied_term = a->term;
     s->mark = a->mark;
     return wk_raft_new(&s->raft, &ro, err);

@@ -119,7 +119,7 @@ static void peers_receive_led(struct wk_cluster *c, uint32_t slot, uint16_t node
     (void)wk_route_learn(s, term, node, leads);
 }
 
-/* ---- what all members have: no log has to keep it for another one (maintain.c) ---------------- */
+/* ---- what all members have: no log has to keep it for another one (maintain.c) --------------- */
 
 static void peers_send_all_have(struct wk_slot *s, uint16_t node)
 {

@@ -166,7 +166,7 @@ static void seed_take_over(struct wk_seed *x)
     struct wk_slot *s = x->slot;
 
     s->bad.index = 0;
-    wk_maintain_begin_at(s, x->at.index);
+    wk_slot_begin_at(s, x->at.index);
     atomic_store(&s->committed, x->at.index);
     s->applied_term = x->at.term;
     s->mark = x->at.mark;

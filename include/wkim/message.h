@@ -106,7 +106,7 @@ typedef struct wkim_trace {
     uint64_t since_unix_ms;  /* deliveries and refusals are remembered since; limits.traceMemory */
 } wkim_trace;
 WKIM_API const wkim_trace *wkim_reply_trace(const wkim_reply *r);
-/* What this node knows of one message, named by one id or one client_msg_no: wkim_trace with a JSON
+/* What the cluster knows of one message, named by one id or client_msg_no: wkim_trace with a JSON
  * object of where it is stored, who refused it, its receivers by state and its webhooks (members:
  * GET /message/trace in the server's /docs).  Without a channel_id it is looked for among recent
  * ones only.  WKIM_ENOTFOUND: nothing is known. */

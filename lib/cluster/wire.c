@@ -33,6 +33,7 @@ struct wk_wire {
     struct wk_cluster *cluster;
     wk_wire_taker takers[WK_WIRE_KINDS];
     _Atomic uint32_t links[WK_NODES_MAX]; /* their numbers; 0: there is none */
+    _Atomic uint64_t lost_ms[WK_NODES_MAX];
     _Atomic bool strangers[WK_NODES_MAX];
     uint32_t n_shards;
     struct wire_shard per[];
@@ -148,10 +149,11 @@ static void wire_link_changed(struct wk_shard *s, struct wire_shard *p, uint16_t
     p->links[node] = link;
     for (unsigned i = 0; p->to[node] && i < WK_LINK_CLASSES; i++)
         wk_buf_clear(&p->to[node]->frame[i]);
-    if (old)
+    if (old) {
+        atomic_store(&p->wire->lost_ms[node], s->wall_ms);
         wk_remote_lost(p->wire->cluster, s, node);
-    if (old)
         wk_cut_lost(p->wire->cluster, s, node);
+    }
     wk_peers_link(p->wire->cluster, s, node, old != 0, link != 0);
 }
 
@@ -214,6 +216,11 @@ bool wk_cluster_outdate(struct wk_cluster *cl)
 bool wk_cluster_is_outdated(const struct wk_cluster *cl)
 {
     return atomic_load_explicit(&cl->outdated, memory_order_relaxed);
+}
+
+uint64_t wk_cluster_link_lost_ms(const struct wk_cluster *cl, uint16_t node)
+{
+    return cl->wire ? atomic_load(&cl->wire->lost_ms[node]) : 0;
 }
 
 bool wk_cluster_linked(const struct wk_cluster *cl, uint16_t node)

@@ -351,6 +351,9 @@ enum wk_call_result im_read(struct im_slot *is, struct wk_call *c, im_read_fn ru
 /* Same, but after() runs on the slot's shard instead of finishing. */
 enum wk_call_result im_read_then(struct im_slot *is, struct wk_call *c, im_read_fn run,
                                  void (*after)(struct im_slot *is, struct wk_call *c));
+/* As im_read, for a call to the node: it may have no replica of the call's slot. */
+enum wk_call_result im_read_for_node(struct im *im, struct wk_call *c,
+                                     void (*run)(struct im *im, struct wk_call *c));
 /* Before the log: the command goes there as it is. */
 enum wk_call_result im_propose_handle(struct im_slot *is, struct wk_call *c);
 /* The call goes on as command `op` with these bytes; without memory it ends with WKIM_ENOMEM.  It

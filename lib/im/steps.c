@@ -26,16 +26,23 @@ size_t im_page_room(const struct wk_call *c)
 struct read {
     struct wk_read_job job;
     struct wk_post post;
-    struct im_slot *is;
+    struct im *im;
+    struct im_slot *is; /* NULL: run_for_node */
+    struct wk_shard *shard;
     struct wk_call *call;
     im_read_fn run;
+    void (*run_for_node)(struct im *im, struct wk_call *c);
     void (*after)(struct im_slot *is, struct wk_call *c);
 };
 
 static void step_run_job(struct wk_read_job *j)
 {
     struct read *r = WK_CONTAINER(j, struct read, job);
-    r->run(r->is, r->call);
+
+    if (r->is)
+        r->run(r->is, r->call);
+    else
+        r->run_for_node(r->im, r->call);
     if (r->call->out.oom)
         r->call->code = WKIM_ENOMEM;
 }
@@ -57,27 +64,41 @@ static void step_job_done(struct wk_read_job *j)
 {
     struct read *r = WK_CONTAINER(j, struct read, job);
     r->post.run = step_back;
-    wk_shard_post(wk_slot_shard(r->is->slot), &r->post);
+    wk_shard_post(r->shard, &r->post);
 }
 
-enum wk_call_result im_read_then(struct im_slot *is, struct wk_call *c, im_read_fn run,
-                                 void (*after)(struct im_slot *is, struct wk_call *c))
+static enum wk_call_result step_submit(struct wk_cluster *cl, struct wk_call *c, struct read what)
 {
     struct read *r = wk_calloc(1, sizeof(*r));
     int rc = WKIM_ENOMEM;
 
     if (r) {
-        *r = (struct read){ .is = is, .call = c, .run = run, .after = after };
+        *r = what;
+        r->call = c;
+        r->shard = r->is ? wk_slot_shard(r->is->slot) : wk_cluster_shard_of(cl, c->slot);
         r->job.run = step_run_job;
         r->job.done = step_job_done;
         r->job.slow = wk_blob_slice(c->in).n > QUESTION_BYTES_QUICK;
-        rc = wk_readers_submit(wk_cluster_readers(wk_slot_cluster(is->slot)), &r->job);
+        rc = wk_readers_submit(wk_cluster_readers(cl), &r->job);
     }
     if (rc == WKIM_OK)
         return WK_CALL_PENDING;
     wk_free(r);
     c->code = rc;
     return WK_CALL_DONE;
+}
+
+enum wk_call_result im_read_then(struct im_slot *is, struct wk_call *c, im_read_fn run,
+                                 void (*after)(struct im_slot *is, struct wk_call *c))
+{
+    return step_submit(wk_slot_cluster(is->slot), c,
+                       (struct read){ .is = is, .run = run, .after = after });
+}
+
+enum wk_call_result im_read_for_node(struct im *im, struct wk_call *c,
+                                     void (*run)(struct im *im, struct wk_call *c))
+{
+    return step_submit(c->cluster, c, (struct read){ .im = im, .run_for_node = run });
 }
 
 enum wk_call_result im_read(struct im_slot *is, struct wk_call *c, im_read_fn run)

@@ -7,6 +7,7 @@
 enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_heads_handle(struct im_slot *is, struct wk_call *c); /* heads.c */
 enum wk_call_result im_trace_handle(struct im_slot *is, struct wk_call *c); /* trace.c */
+enum wk_call_result im_recall_handle(struct im *im, struct wk_call *c);      /* recall.c */
 /* purge.c */
 int im_channel_delete_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 /* keeper.c: the leader's work on histories in the background */

@@ -2,11 +2,27 @@
 #ifndef WK_IM_HISTORY_INTERNAL_H
 #define WK_IM_HISTORY_INTERNAL_H
 #include "im/history/history.h"
+#include "im/recent.h"
 
 /* each() for every message that a request of IM_MESSAGE_GET names; `over`: also those
  * whose time is over. */
 int im_history_each(struct im_slot *is, wkim_slice in, bool over,
                     int (*each)(void *arg, wkim_slice record), void *arg);
+/* recall.c: what all nodes remember of a message.  An item is u8 kind (enum im_recent_kind), varint
+ * wall_ms and a str.  The str of SENT is u64 message_id, u64 seq, u64 row, key; of REFUSED: JSON;
+ * of the others, which are found by message_id only: u32 what. */
+#define IM_REFUSALS_TOLD 10u /* the newest */
+struct im_recall {
+    struct im_slot *is;
+    void (*done)(struct im_recall *r); /* on the slot's shard, perhaps before ask returns */
+    int64_t message_id;                /* that was asked for */
+    struct wk_buf items;               /* the caller frees it */
+    uint64_t since_ms;                 /* wall clock: nothing later is missing */
+    uint32_t waiting;
+    int code;
+};
+/* By message_id or, if that is 0, by im_recent_no. */
+void im_recall_ask(struct im_recall *r, int64_t message_id, uint64_t no_hash);
 /* keeper_look.c: one look at the store, on a reader thread: what is to be proposed. */
 struct im_look {
     struct wk_store *store;

@@ -1,17 +1,13 @@
-/* What this node knows of one message: where it is stored, who refused it, whom it reached.  Rows
- * tell the first, im/recent.h the rest; both are read on a reader thread. */
+/* What the cluster knows of one message: where it is stored, who refused it, whom it reached.  Rows
+ * tell the first, recall.c the rest; both are put together on a reader thread. */
 #include "im/history/internal.h"
 #include <stdlib.h>
 #include "base/limits.h"
 #include "im/channel/channel.h"
 #include "im/members.h"
 #include "im/message/message.h"
-#include "im/recent.h"
-#include "im/refusal.h"
-#include "proto/codec.h"
 #include "proto/jsonrpc.h"
 
-#define REFUSALS_MAX 10u    /* the newest */
 #define PENDING_LOOKS 20000 /* rows of a webhook looked at for one message */
 
 /* A receiver as its connections tell; the higher one counts. */
@@ -24,38 +20,40 @@ struct seen {
     uint64_t wall_ms;
 };
 
+struct refusal {
+    uint64_t wall_ms;
+    wkim_slice json; /* borrowed from the items */
+};
+
 struct story {
+    struct im_recall recall;
     struct im_slot *is;
-    struct wk_channel_key key; /* id.n 0: not named */
-    int64_t message_id;      /* 0: not known */
-    uint64_t no_hash;        /* 0: no client_msg_no */
-    uint64_t since_ms;       /* everything later is in the rings */
-    struct wk_buf row;       /* the stored record */
+    struct wk_call *call;
+    struct im_members *members; /* counted; NULL: the channel has none, or is not named */
+    struct wk_channel_key key;  /* id.n 0: not named */
+    int64_t message_id;         /* 0: not known */
+    uint64_t no_hash;           /* 0: no client_msg_no */
+    struct wk_buf row;          /* the stored record */
     struct wk_record record;
     bool stored;
-    struct im_recent_sent sent; /* id.n 0: not known */
-    struct wk_buf sent_id;
-    struct wk_buf refusals;  /* JSON, between them "," */
-    uint32_t n_refusals;     /* not looked at yet */
+    struct im_recent_sent sent; /* id.n 0: not known; borrowed from the items */
+    struct refusal refusals[IM_REFUSALS_TOLD]; /* oldest first */
+    uint32_t n_refusals;
     struct seen *seen;
     uint32_t n_seen, cap_seen;
     bool given_up[IM_PENDINGS], oom;
 };
 
-static void trace_story_fini(struct story *s)
+static void trace_story_free(struct story *s)
 {
+    wk_buf_fini(&s->recall.items);
     wk_buf_fini(&s->row);
-    wk_buf_fini(&s->sent_id);
-    wk_buf_fini(&s->refusals);
+    im_members_unref(s->members);
     wk_free(s->seen);
+    wk_free(s);
 }
 
-/* ---- from the rings -------------------------------------------------------------------------- */
-
-static bool trace_is_it(const struct story *s, int64_t message_id, uint64_t no_hash)
-{
-    return s->message_id ? message_id == s->message_id : no_hash == s->no_hash;
-}
+/* ---- what the nodes remember ----------------------------------------------------------------- */
 
 /* A channel and its commands are one to who asks. */
 static wkim_slice trace_base_of(uint8_t type, wkim_slice stored_id)
@@ -63,27 +61,26 @@ static wkim_slice trace_base_of(uint8_t type, wkim_slice stored_id)
     return im_key_id(&(struct wk_channel_key){ type, stored_id }).base;
 }
 
-static void trace_find_sent(void *arg, const struct im_recent_item *it)
+static void trace_take_sent(struct story *s, uint64_t wall_ms, struct wk_cursor *c)
 {
-    struct story *s = arg;
-    struct im_recent_sent sent;
+    struct im_recent_sent sent = { .wall_ms = wall_ms, .message_id = (int64_t)wk_cursor_u64(c) };
+    struct wk_channel_key key;
 
-    if (it->kind != IM_RECENT_SENT)
-        return;
-    im_recent_sent_read(&sent, it);
-    if (!trace_is_it(s, it->message_id, sent.no_hash) || sent.wall_ms < s->sent.wall_ms)
+    sent.seq = wk_cursor_u64(c);
+    sent.row = wk_cursor_u64(c);
+    im_channel_key_decode(c, &key);
+    if (c->bad || wall_ms < s->sent.wall_ms)
         return;
     if (s->key.id.n &&
-        (sent.channel_type != s->key.type || !wk_slice_eq(trace_base_of(sent.channel_type, sent.id),
-                                                          trace_base_of(s->key.type, s->key.id))))
+        (key.type != s->key.type ||
+         !wk_slice_eq(trace_base_of(key.type, key.id), trace_base_of(s->key.type, s->key.id))))
         return; /* a client_msg_no may be there in several channels */
-    wk_buf_clear(&s->sent_id);
-    wk_buf_bytes(&s->sent_id, sent.id.p, sent.id.n);
+    sent.channel_type = key.type;
+    sent.id = key.id;
     s->sent = sent;
-    s->sent.id = wk_buf_slice(&s->sent_id);
 }
 
-static void trace_add_seen(struct story *s, const struct im_recent_item *it, enum state state)
+static void trace_add_seen(struct story *s, uint32_t who, uint64_t wall_ms, enum state state)
 {
     if (s->n_seen == s->cap_seen) {
         const uint32_t cap = s->cap_seen ? s->cap_seen * 2 : 64;
@@ -95,72 +92,42 @@ static void trace_add_seen(struct story *s, const struct im_recent_item *it, enu
         s->seen = v;
         s->cap_seen = cap;
     }
-    s->seen[s->n_seen++] =
-        (struct seen){ .who = (uint32_t)it->more[0], .state = state, .wall_ms = it->wall_ms };
+    s->seen[s->n_seen++] = (struct seen){ .who = who, .state = state, .wall_ms = wall_ms };
 }
 
-static void trace_take_delivery(void *arg, const struct im_recent_item *it)
+static void trace_add_refusal(struct story *s, struct refusal r)
 {
-    struct story *s = arg;
-
-    if (it->message_id != s->message_id)
-        return;
-    switch (it->kind) {
-    case IM_RECENT_PUSHED: trace_add_seen(s, it, PUSHED); break;
-    case IM_RECENT_ACKED: trace_add_seen(s, it, ACKED); break;
-    case IM_RECENT_UNREAD: trace_add_seen(s, it, UNREAD); break;
-    case IM_RECENT_GIVEN_UP: s->given_up[it->more[0] % IM_PENDINGS] = true; break;
-    default: break;
+    if (s->n_refusals == IM_REFUSALS_TOLD) {
+        if (r.wall_ms < s->refusals[0].wall_ms)
+            return;
+        memmove(s->refusals, s->refusals + 1, --s->n_refusals * sizeof(r));
     }
+    uint32_t at = s->n_refusals++;
+    for (; at && s->refusals[at - 1].wall_ms > r.wall_ms; at--)
+        s->refusals[at] = s->refusals[at - 1];
+    s->refusals[at] = r;
 }
 
-/* A SEND that is tried again has another id. */
-static bool trace_read_refusal(const struct story *s, struct im_refused *r,
-                               const struct im_recent_item *it)
+static void trace_take_items(struct story *s)
 {
-    uint64_t no_hash;
+    struct wk_cursor all = wk_cursor(wk_buf_slice(&s->recall.items));
 
-    im_refused_read(r, &no_hash, it);
-    return trace_is_it(s, it->message_id, no_hash) || (s->no_hash && no_hash == s->no_hash);
-}
-
-static void trace_count_refusal(void *arg, const struct im_recent_item *it)
-{
-    struct story *s = arg;
-    struct im_refused r;
-
-    s->n_refusals += trace_read_refusal(s, &r, it);
-}
-
-static void trace_take_refusal(void *arg, const struct im_recent_item *it)
-{
-    struct story *s = arg;
-    struct im_refused r;
-
-    if (!trace_read_refusal(s, &r, it) || s->n_refusals-- > REFUSALS_MAX)
-        return;
-    wk_buf_printf(&s->refusals, "%s{\"at_ms\":%llu,\"message_id\":%lld,\"uid\":",
-                  s->refusals.n ? "," : "", (unsigned long long)it->wall_ms,
-                  (long long)it->message_id);
-    wk_json_string(&s->refusals, r.uid);
-    wk_buf_printf(&s->refusals, ",\"channel_id\":");
-    wk_json_string(&s->refusals, r.channel_id);
-    const uint8_t reason = im_refused_reason(&r);
-    wk_buf_printf(&s->refusals, ",\"channel_type\":%u,\"reason\":%u,\"reason_name\":\"%s\"",
-                  r.channel_type, reason, wk_reason_name(reason));
-    wk_buf_printf(&s->refusals, ",\"cause\":");
-    wk_json_string(&s->refusals, wk_str(im_refused_cause(&r)));
-    wk_buf_u8(&s->refusals, '}');
-}
-
-static void trace_each_shard(struct story *s,
-                             void (*each)(void *arg, const struct im_recent_item *it))
-{
-    const struct im *im = s->is->im;
-
-    for (uint32_t i = 0; i < im->opt.n_shards; i++) {
-        const uint64_t since_ms = im_recent_each(&im->shards[i].recent, each, s);
-        s->since_ms = since_ms > s->since_ms ? since_ms : s->since_ms;
+    s->sent = (struct im_recent_sent){ 0 };
+    s->n_refusals = s->n_seen = 0;
+    while (wk_cursor_left(&all) && !all.bad) {
+        const uint8_t kind = wk_cursor_u8(&all);
+        const uint64_t wall_ms = wk_cursor_varint(&all);
+        const wkim_slice rest = wk_cursor_str(&all);
+        struct wk_cursor c = wk_cursor(rest);
+        switch (all.bad ? 0 : kind) {
+        case IM_RECENT_SENT: trace_take_sent(s, wall_ms, &c); break;
+        case IM_RECENT_REFUSED: trace_add_refusal(s, (struct refusal){ wall_ms, rest }); break;
+        case IM_RECENT_PUSHED: trace_add_seen(s, wk_cursor_u32(&c), wall_ms, PUSHED); break;
+        case IM_RECENT_ACKED: trace_add_seen(s, wk_cursor_u32(&c), wall_ms, ACKED); break;
+        case IM_RECENT_UNREAD: trace_add_seen(s, wk_cursor_u32(&c), wall_ms, UNREAD); break;
+        case IM_RECENT_GIVEN_UP: s->given_up[wk_cursor_u32(&c) % IM_PENDINGS] = true; break;
+        default: break;
+        }
     }
 }
 
@@ -220,7 +187,7 @@ static void trace_look_at(struct receivers *r, wkim_slice uid, uint32_t who, boo
     const struct story *s = r->story;
     const struct seen *v =
         s->n_seen ? bsearch(&who, s->seen, s->n_seen, sizeof(*v), trace_find_who) : NULL;
-    const bool known = s->since_ms <= r->sent_ms;
+    const bool known = s->recall.since_ms <= r->sent_ms;
     const enum state state = v ? v->state : known ? OFFLINE : UNKNOWN;
 
     if (!v && wk_slice_eq(uid, r->from))
@@ -310,7 +277,7 @@ static void trace_put_stored(struct story *s, struct wk_buf *out)
 }
 
 /* Where it went; nothing when nobody let it in. */
-static void trace_put_way(struct story *s, struct wk_buf *out, const struct im_members *members)
+static void trace_put_way(struct story *s, struct wk_buf *out)
 {
     const wkim_slice stored_id = s->stored ? s->record.channel_id : s->sent.id;
     const uint8_t type = s->stored ? s->record.channel_type : s->sent.channel_type;
@@ -330,85 +297,37 @@ static void trace_put_way(struct story *s, struct wk_buf *out, const struct im_m
         wk_json_string(out, s->record.client_msg_no);
     }
     trace_put_stored(s, out);
-    trace_put_receivers(s, out, &id, members, s->stored ? s->record.from_uid : wk_slice(NULL, 0),
+    trace_put_receivers(s, out, &id, s->members,
+                        s->stored ? s->record.from_uid : wk_slice(NULL, 0),
                         s->stored ? s->record.timestamp_ms : s->sent.wall_ms);
     wk_buf_u8(out, ',');
 }
 
-static void trace_tell(struct story *s, struct wk_call *c, const struct im_members *members)
+static void trace_tell(struct story *s, struct wk_call *c)
 {
-    if (s->message_id)
-        trace_each_shard(s, trace_take_delivery);
     trace_sort_seen(s);
-    (void)im_recent_each(&s->is->im->refused, trace_count_refusal, s);
-    const uint64_t since_ms = im_recent_each(&s->is->im->refused, trace_take_refusal, s);
-    c->number[0] = since_ms > s->since_ms ? since_ms : s->since_ms;
-    if (!s->stored && !s->sent.id.n && !s->refusals.n) {
+    c->number[0] = s->recall.since_ms;
+    if (!s->stored && !s->sent.id.n && !s->n_refusals) {
         c->code = WKIM_ENOTFOUND;
         return;
     }
     wk_buf_u8(&c->out, '{');
-    trace_put_way(s, &c->out, members);
+    trace_put_way(s, &c->out);
     wk_buf_printf(&c->out, "\"refused\":[");
-    wk_buf_bytes(&c->out, s->refusals.p, s->refusals.n);
+    for (uint32_t i = 0; i < s->n_refusals; i++) {
+        if (i)
+            wk_buf_u8(&c->out, ',');
+        wk_buf_bytes(&c->out, s->refusals[i].json.p, s->refusals[i].json.n);
+    }
     wk_buf_printf(&c->out, "],\"known_since_ms\":%llu}", (unsigned long long)c->number[0]);
-    if (s->oom || s->refusals.oom || s->sent_id.oom)
+    if (s->oom)
         c->code = WKIM_ENOMEM;
 }
 
 /* ---- the steps ------------------------------------------------------------------------------- */
 
-static int trace_story_begin(struct story *s, struct im_slot *is, const struct wk_call *c)
-{
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-
-    *s = (struct story){ .is = is };
-    im_channel_key_decode(&cur, &s->key);
-    (void)wk_cursor_u8(&cur);
-    (void)wk_cursor_varint(&cur);
-    if (wk_cursor_varint(&cur))
-        s->message_id = (int64_t)wk_cursor_u64(&cur);
-    if (wk_cursor_varint(&cur))
-        s->no_hash = im_recent_no(wk_cursor_str(&cur));
-    return cur.bad || (!s->message_id && !s->no_hash) ? WKIM_EINVAL : WKIM_OK;
-}
-
-/* Nobody named the channel: reader thread. */
-static void trace_find_channel(struct im_slot *is, struct wk_call *c)
-{
-    struct story s;
-
-    c->code = trace_story_begin(&s, is, c);
-    if (c->code == WKIM_OK)
-        trace_each_shard(&s, trace_find_sent);
-    if (s.sent.id.n)
-        im_channel_key_encode(&c->out, s.sent.channel_type, s.sent.id);
-    else if (c->code == WKIM_OK)
-        trace_tell(&s, c, NULL);
-    c->stage = s.sent.id.n != 0;
-    trace_story_fini(&s);
-}
-
-/* On to the slot of the channel that was found, with its key in front of the request. */
-static void trace_go_there(struct im_slot *is, struct wk_call *c)
-{
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    struct wk_channel_key none, key;
-
-    if (c->code != WKIM_OK || !c->stage) {
-        wk_call_finish(c);
-        return;
-    }
-    im_channel_key_decode(&cur, &none);
-    const wkim_slice rest = wk_cursor_rest(&cur);
-    struct wk_buf in = c->out; /* the key */
-    c->out = (struct wk_buf)WK_BUF_INIT;
-    cur = wk_cursor(wk_buf_slice(&in));
-    im_channel_key_decode(&cur, &key);
-    const uint32_t slot = im_channel_slot(wk_slot_cluster(is->slot), key.type, key.id);
-    wk_buf_bytes(&in, rest.p, rest.n);
-    im_ask_for(is, c, slot, IM_TRACE, &in);
-}
+/* What follows a read, in the call's stage. */
+enum next { ANSWER, GO_TO_CHANNEL, RECALL_BY_ID };
 
 static int trace_take_record(void *arg, wkim_slice record)
 {
@@ -425,7 +344,6 @@ static int trace_find_record(struct story *s, const struct wk_call *c)
     struct im_slot *is = s->is;
     int rc;
 
-    trace_each_shard(s, trace_find_sent);
     if (s->sent.seq)
         rc = wk_message_get(wk_slot_store(is->slot), wk_slot_id(is->slot),
                             &(struct wk_channel_key){ s->sent.channel_type, s->sent.id },
@@ -439,37 +357,94 @@ static int trace_find_record(struct story *s, const struct wk_call *c)
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
-/* Reader thread; c->mark: the members, counted. */
+/* Reader thread. */
 static void trace_read(struct im_slot *is, struct wk_call *c)
 {
-    struct im_members *members = c->mark;
-    struct story s;
+    struct story *s = c->mark;
+    (void)is;
 
-    c->code = trace_story_begin(&s, is, c);
-    if (c->code == WKIM_OK)
-        c->code = trace_find_record(&s, c);
-    if (c->code == WKIM_OK)
-        trace_tell(&s, c, members);
-    trace_story_fini(&s);
-    im_members_unref(members);
+    trace_take_items(s);
+    if (s->key.id.n && c->stage != RECALL_BY_ID)
+        c->code = trace_find_record(s, c);
+    c->stage = !s->key.id.n && s->sent.id.n            ? GO_TO_CHANNEL
+               : s->message_id != s->recall.message_id ? RECALL_BY_ID
+                                                       : ANSWER;
+    if (c->code == WKIM_OK && c->stage == ANSWER)
+        trace_tell(s, c);
+}
+
+/* To the slot of the channel that was found, with its key in front of the request. */
+static void trace_go_to_channel(struct story *s, struct wk_call *c)
+{
+    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
+    struct im_slot *is = s->is;
+    struct wk_buf in = WK_BUF_INIT;
+    struct wk_channel_key none;
+
+    im_channel_key_decode(&cur, &none);
+    const wkim_slice rest = wk_cursor_rest(&cur);
+    const uint32_t slot = im_channel_slot(c->cluster, s->sent.channel_type, s->sent.id);
+    im_channel_key_encode(&in, s->sent.channel_type, s->sent.id);
+    wk_buf_bytes(&in, rest.p, rest.n);
+    trace_story_free(s);
+    im_ask_for(is, c, slot, IM_TRACE, &in);
+}
+
+static void trace_go_on(struct im_slot *is, struct wk_call *c)
+{
+    struct story *s = c->mark;
+    (void)is;
+
+    if (c->code != WKIM_OK || c->stage == ANSWER) {
+        trace_story_free(s);
+        wk_call_finish(c);
+    } else if (c->stage == GO_TO_CHANNEL) {
+        trace_go_to_channel(s, c);
+    } else {
+        im_recall_ask(&s->recall, s->message_id, s->no_hash);
+    }
+}
+
+static void trace_recalled(struct im_recall *r)
+{
+    struct story *s = WK_CONTAINER(r, struct story, recall);
+    struct wk_call *c = s->call;
+
+    c->code = r->items.oom ? WKIM_ENOMEM : r->code;
+    if (c->code != WKIM_OK || im_read_then(s->is, c, trace_read, trace_go_on) == WK_CALL_DONE)
+        trace_go_on(s->is, c);
+}
+
+static int trace_story_begin(struct story *s, struct im_slot *is, struct wk_call *c)
+{
+    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
+
+    *s = (struct story){ .recall = { .is = is, .done = trace_recalled }, .is = is, .call = c };
+    im_channel_key_decode(&cur, &s->key);
+    if (cur.bad)
+        return WKIM_EPROTO;
+    (void)wk_cursor_u8(&cur);
+    (void)wk_cursor_varint(&cur);
+    if (wk_cursor_varint(&cur))
+        s->message_id = (int64_t)wk_cursor_u64(&cur);
+    if (wk_cursor_varint(&cur))
+        s->no_hash = im_recent_no(wk_cursor_str(&cur));
+    if (cur.bad || (!s->message_id && !s->no_hash))
+        return WKIM_EINVAL;
+    return s->key.id.n ? im_receivers(is, &s->key, &s->members) : WKIM_OK;
 }
 
 enum wk_call_result im_trace_handle(struct im_slot *is, struct wk_call *c)
 {
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    struct wk_channel_key key;
+    struct story *s = wk_malloc(sizeof(*s));
 
-    im_channel_key_decode(&cur, &key);
-    if (cur.bad || !key.id.n) {
-        c->code = cur.bad ? WKIM_EPROTO : WKIM_OK;
-        return cur.bad ? WK_CALL_DONE : im_read_then(is, c, trace_find_channel, trace_go_there);
-    }
-    c->code = im_receivers(is, &key, (struct im_members **)&c->mark);
-    if (c->code != WKIM_OK)
+    c->code = s ? trace_story_begin(s, is, c) : WKIM_ENOMEM;
+    if (c->code != WKIM_OK) {
+        wk_free(s);
         return WK_CALL_DONE;
-    struct im_members *members = c->mark;
-    const enum wk_call_result res = im_read(is, c, trace_read);
-    if (res == WK_CALL_DONE)
-        im_members_unref(members);
-    return res;
+    }
+    c->mark = s;
+    c->stage = ANSWER;
+    im_recall_ask(&s->recall, s->message_id, s->no_hash);
+    return WK_CALL_PENDING;
 }

@@ -7,9 +7,8 @@
 
 bool im_channel_set_applied(struct im_slot *is, const struct im_command *cmd)
 {
-    im_user_gate(is, cmd->in);
     im_source_forget(is, cmd->in);
-    return true;
+    return im_user_gate(is, cmd);
 }
 
 bool im_list_change_applied(struct im_slot *is, const struct im_command *cmd)

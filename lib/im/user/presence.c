@@ -205,9 +205,9 @@ void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const struct
     }
 }
 
-void im_user_gate(struct im_slot *is, wkim_slice in)
+bool im_user_gate(struct im_slot *is, const struct im_command *cmd)
 {
-    struct wk_cursor c = wk_cursor(in);
+    struct wk_cursor c = wk_cursor(cmd->in);
     struct wk_channel_key key;
     struct wk_list *it, *tmp;
 
@@ -216,12 +216,14 @@ void im_user_gate(struct im_slot *is, wkim_slice in)
     struct im_user *u =
         c.bad || key.type != WKIM_CHANNEL_PERSON ? NULL : im_user_find(is, key.id);
     if (!u)
-        return;
+        return true;
+    cmd->call->number[1]++; /* so that answers that come at once do not end it */
     WK_LIST_EACH(it, tmp, &u->logins) {
         struct im_login *l = presence_login_at(it);
         presence_set(l, l->coming, l->kicked, flags & WKIM_CHANNEL_FLAG_SEND_BAN);
-        im_login_ban(is, l);
+        im_login_ban(is, l, cmd->call);
     }
+    return --cmd->call->number[1] == 0;
 }
 
 /* ---- logins ---------------------------------------------------------------------------------- */
@@ -445,7 +447,7 @@ static void presence_tell_again(struct im_slot *is, struct im_login *l, const st
     if (l->kicked && !who->kicked)
         im_login_kick(is, l, "", 0, true);
     if (l->send_ban != who->send_ban)
-        im_login_ban(is, l);
+        im_login_ban(is, l, NULL);
 }
 
 /* A new leader decides again who pushes out whom: an earlier one may not have known all of them. */

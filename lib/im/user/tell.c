@@ -7,15 +7,18 @@ static void tell_done(struct wk_call *c)
 {
     struct im_slot *is = im_slot_of(wk_cluster_slot(c->cluster, c->slot));
     struct im_holder *h = is && is->leads ? im_holder_find(is, c->node) : NULL;
+    struct wk_call *waiting = c->mark;
 
     if (h && c->code != WKIM_OK)
         im_holder_fails(h, wk_slot_shard(is->slot)->now_ms);
+    if (waiting && --waiting->number[1] == 0)
+        wk_call_finish(waiting);
     wk_call_fini(c);
     wk_free(c);
 }
 
 static void tell_node(struct im_slot *is, const struct im_login *l, enum im_tell what,
-                      wkim_slice text, uint32_t delay_ms)
+                      wkim_slice text, uint32_t delay_ms, struct wk_call *waiting)
 {
     struct wk_call *c = wk_calloc(1, sizeof(*c));
     struct wk_buf b = WK_BUF_INIT;
@@ -35,6 +38,9 @@ static void tell_node(struct im_slot *is, const struct im_login *l, enum im_tell
     wk_call_init(c, IM_TELL, in, tell_done);
     c->slot = wk_slot_id(is->slot);
     c->origin = wk_slot_shard(is->slot);
+    c->mark = waiting;
+    if (waiting)
+        waiting->number[1]++;
     wk_call_send_node(is->im->opt.cluster, c, l->holder->node);
 }
 
@@ -49,15 +55,15 @@ void im_login_kick(struct im_slot *is, const struct im_login *l, const char *tex
     if (tell_is_here(l))
         im_owner_kick(is->im, wk_slot_id(is->slot), l->conn, wk_str(text), delay_ms, silent);
     else
-        tell_node(is, l, silent ? IM_TELL_KICK_SILENT : IM_TELL_KICK, wk_str(text), delay_ms);
+        tell_node(is, l, silent ? IM_TELL_KICK_SILENT : IM_TELL_KICK, wk_str(text), delay_ms, NULL);
 }
 
-void im_login_ban(struct im_slot *is, const struct im_login *l)
+void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *waiting)
 {
     if (tell_is_here(l))
         im_owner_ban(is->im, wk_slot_id(is->slot), l->conn, l->send_ban);
     else
-        tell_node(is, l, l->send_ban ? IM_TELL_BAN : IM_TELL_NO_BAN, wk_slice(NULL, 0), 0);
+        tell_node(is, l, l->send_ban ? IM_TELL_BAN : IM_TELL_NO_BAN, wk_slice(NULL, 0), 0, waiting);
 }
 
 void im_login_close(struct im_slot *is, const struct im_login *l)
@@ -65,5 +71,5 @@ void im_login_close(struct im_slot *is, const struct im_login *l)
     if (tell_is_here(l))
         im_owner_close(is->im, wk_slot_id(is->slot), l->conn);
     else
-        tell_node(is, l, IM_TELL_CLOSE, wk_slice(NULL, 0), 0);
+        tell_node(is, l, IM_TELL_CLOSE, wk_slice(NULL, 0), 0, NULL);
 }

@@ -17,8 +17,9 @@ struct im_kick {
     uint32_t delay_ms;
 };
 void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const struct im_kick *kick);
-/* Flags of a channel were set (in: IM_CHANNEL_SET): a person's say whether that user may send. */
-void im_user_gate(struct im_slot *is, wkim_slice in);
+/* Flags of a channel were set (in: IM_CHANNEL_SET): a person's say whether that user may send.
+ * False: the call is answered when the nodes of that user's clients have heard of it. */
+bool im_user_gate(struct im_slot *is, const struct im_command *cmd);
 void im_users_drop_all(struct im_slot *is);
 /* What a node says of its clients: rows as in ops.def at GATHER.  Logins behind login_no are not
  * among them.  WKIM_EPROTO, WKIM_ENOMEM: ask again. */
@@ -55,7 +56,9 @@ void im_system_free(struct im *im);
 /* tell.c: to the connection of the login, whichever node has it */
 void im_login_kick(struct im_slot *is, const struct im_login *l, const char *text,
                    uint32_t delay_ms, bool silent);
-void im_login_ban(struct im_slot *is, const struct im_login *l); /* as l->send_ban says */
+/* As l->send_ban says.  A call that is given counts in number[1] the nodes that have yet to
+ * hear of it; the last one answers the call. */
+void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *waiting);
 void im_login_close(struct im_slot *is, const struct im_login *l); /* it missed something */
 /* status.c */
 /* Writes the rows of a login that is registered already, and answers the call when they are

@@ -199,10 +199,12 @@ int im_msgno_find(struct im_slot *is, struct im_channel *ch, wkim_slice client_m
         if (m->fp[i - 1] != want)
             continue;
         rc = each(arg, m->first_seq + i - 1);
-        if (rc == WKIM_ENOTFOUND)
-            rc = WKIM_OK; /* deleted: one replica may still know its number, another not */
-        else
+        if (rc == WKIM_ENOTFOUND) { /* deleted: one replica may still know it, another not */
+            m->fp[i - 1] = 0;
+            rc = WKIM_OK;
+        } else {
             tries++;
+        }
     }
     return rc;
 }

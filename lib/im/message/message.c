@@ -9,6 +9,10 @@
 #include "store/txn.h"
 
 #define IM_SEND_ANSWERED 0x80 /* stage of a call whose message is not stored (again) */
+/* The search for a repeat ends behind so many bytes of other messages with its client_msg_no.  What
+ * is not found is stored, so a long message is read in vain a few times at most. */
+#define COMPARED_BYTES 65536u
+#define COMPARED_PAYLOADS 16u /* and so many times its own payload */
 
 /* ---- messages of the round under way: the store does not show them yet ----------------------- */
 
@@ -44,6 +48,7 @@ struct known {
     const struct wk_txn *txn;
     const struct im_channel *ch;
     const struct wk_record *r;
+    size_t compared; /* bytes */
     bool duplicate;
     uint64_t seq;
     int64_t message_id;
@@ -63,6 +68,7 @@ static bool message_is_same(struct known *k, wkim_slice record)
 {
     struct wk_record old;
 
+    k->compared += record.n;
     if (wk_record_decode(&old, record) != WKIM_OK ||
         !wk_slice_eq(old.client_msg_no, k->r->client_msg_no) ||
         !wk_slice_eq(old.from_uid, k->r->from_uid) || !wk_slice_eq(old.payload, k->r->payload))
@@ -89,7 +95,9 @@ static int message_compare(void *arg, uint64_t seq)
     }
     wk_buf_fini(&row);
     k->seq = seq;
-    return rc != WKIM_OK ? rc : k->duplicate;
+    if (rc != WKIM_OK)
+        return rc;
+    return k->duplicate || k->compared > COMPARED_BYTES + COMPARED_PAYLOADS * k->r->payload.n;
 }
 
 /* ---- last numbers per sender: one row per sender and batch ----------------------------------- */

@@ -32,7 +32,8 @@ static enum im_refusal login_check_connect(struct wk_conn *c, const struct wk_co
         return IM_REFUSED_UID_SILENT;
     if (p->device_id.n > WK_ID_BYTES_MAX)
         return IM_REFUSED_DEVICE_ID;
-    if (name != WKIM_ID_FINE)
+    /* A back-end that keeps uids as C strings would take "ann\0___vstr" for ann. */
+    if (name != WKIM_ID_FINE || memchr(p->uid.p, 0, p->uid.n))
         return IM_REFUSED_UID;
     switch (wk_session_key_check(c->session, p)) {
     case WKIM_REASON_SUCCESS: return IM_PERMITTED;

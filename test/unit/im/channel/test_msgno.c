@@ -103,6 +103,24 @@ static void two_texts_of_one_hash_are_two_messages_also_within_a_round(void **st
     assert_int_equal(send("n", wk_slice(two, sizeof(two))), 2);
 }
 
+/* Or 21 bytes, sent again and again, make every replica read megabytes each time. */
+static void a_short_repeat_is_not_looked_for_behind_long_messages(void **state)
+{
+    static uint8_t heavy[200000];
+    (void)state;
+
+    assert_int_equal(send("n", WK_LIT("short")), 1);
+    for (uint8_t i = 0; i < 3; i++) {
+        heavy[0] = i;
+        assert_int_equal(send("n", wk_slice(heavy, sizeof(heavy))), i + 2);
+    }
+    assert_int_equal(send("n", WK_LIT("short")), 5);
+    assert_int_equal(rp_commit(&r), WKIM_OK);
+    assert_int_equal(send("n", WK_LIT("short")), 5);
+    heavy[0] = 0;
+    assert_int_equal(send("n", wk_slice(heavy, sizeof(heavy))), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest all[] = {
@@ -110,6 +128,8 @@ int main(void)
                                         fresh, gone),
         cmocka_unit_test_setup_teardown(the_window_is_the_same_after_a_restart, fresh, gone),
         cmocka_unit_test_setup_teardown(two_texts_of_one_hash_are_two_messages_also_within_a_round,
+                                        fresh, gone),
+        cmocka_unit_test_setup_teardown(a_short_repeat_is_not_looked_for_behind_long_messages,
                                         fresh, gone),
     };
     return cmocka_run_group_tests(all, NULL, NULL);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "http/auth/accounts.h"
 #include "log_line.h"
 
 void wk_banner_start(struct server *s)
@@ -44,6 +45,19 @@ static void banner_say_page(struct server *s, const char *what, const char *key,
                     is_ip6 ? "[" : "", host, is_ip6 ? "]" : "", port, path);
 }
 
+static void banner_say_console(struct server *s)
+{
+    char path[4200], quoted[4300];
+
+    banner_say_page(s, "console", "manager.addr", "/web/");
+    if (wkim_config_list(s->config, "auth.users", 0, NULL))
+        return;
+    (void)snprintf(path, sizeof(path), "%s/" WK_ADMIN_PASSWORD_FILE,
+                   wkim_config_get(s->config, "rootDir"));
+    wk_log_file_say(s->log, WKIM_LOG_INFO, "console_account", "name=admin password_file=%s",
+                    wk_log_line_quote(path, quoted, sizeof(quoted)));
+}
+
 static void banner_say_pages(struct server *s)
 {
     const wkim_config *c = s->config;
@@ -51,8 +65,10 @@ static void banner_say_pages(struct server *s)
     banner_say_page(s, "health", "httpAddr", "/health");
     if (strcmp(wkim_config_get(c, "mode"), "release") != 0)
         banner_say_page(s, "api", "httpAddr", "/docs");
-    if (wkim_config_int(c, "manager.on"))
+    if (wkim_config_int(c, "manager.on")) {
         banner_say_page(s, "metrics", "manager.addr", "/metrics");
+        banner_say_console(s);
+    }
     if (wkim_config_int(c, "demo.on"))
         banner_say_page(s, "demo", "demo.addr", "/");
 }

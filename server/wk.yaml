@@ -58,6 +58,7 @@ demo:
 auth:
   # Console accounts: name:password:* or name:password:[resource:actions,...]
   # Instead of a password its hash may stand here: wkim-server hash-password
+  # Without any, admin may look at the nodes, with the password in <rootDir>/admin.password.
   #users:
   #  - "admin:change-me:*"
   #  - "viewer:change-me:[*:r]"
@@ -160,6 +161,7 @@ webhook:
   #msgNotifyEventRetryMaxCount: 5 # tries per request; default 0: see maxAge
   #maxAge: 72h                    # requests that still fail then go to <dataDir>/webhook-dead
   #focusEvents: [msg.offline, msg.notify, user.onlinestatus]   # default: all
+  # A message that is deleted before its msg.notify has left is not told.
   #secret: change-me              # adds X-WK-Signature (HMAC-SHA256 of the body) and X-WK-Delivery
   #requestTimeout: 30s
   #workers: 16                    # requests under way per event and shard

@@ -21,7 +21,7 @@ import server as srv
 
 CLONE_NEWUSER, CLONE_NEWNET = 0x10000000, 0x40000000
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
-API, DEMO = ("127.0.0.1", 5001), ("127.0.0.1", 5172)
+API, DEMO, CONSOLE = ("127.0.0.1", 5001), ("127.0.0.1", 5172), ("127.0.0.1", 5300)
 
 
 def own_network():
@@ -131,6 +131,19 @@ class Defaults(Start):
         for link in links:
             port, path = link.split(":")[2].split("/", 1)
             self.assertIn(self.get("/" + path, at=("127.0.0.1", int(port)))[0], (200, 302), link)
+
+    def test_the_console_can_be_entered_with_what_the_log_names(self):
+        self.assertIn(" open page=console ", self.log.read_text())
+        file = pathlib.Path(self.home.name, self.log.read_text().split("password_file=")[1].split()[0].strip('"'))
+        self.assertEqual(file.stat().st_mode & 0o777, 0o600)
+        answers = []
+        for password in ("", file.read_text()):
+            conn = http.client.HTTPConnection(*CONSOLE, timeout=20)
+            self.addCleanup(conn.close)
+            conn.request("POST", "/manager/login", json.dumps({"username": "admin", "password": password}))
+            answers.append(json.load(conn.getresponse()).get("token"))
+        self.assertIsNone(answers[0])
+        self.assertEqual(self.get("/manager/v1/cluster", at=CONSOLE, Authorization="Bearer " + answers[1])[0], 200)
 
     def test_the_log_says_which_address_is_missing(self):
         self.assertIn("external.ip is not set", self.log.read_text())

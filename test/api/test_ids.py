@@ -87,6 +87,9 @@ class Names(srv.Running, unittest.TestCase):
         status, answer = server.post(path, body)
         self.assertEqual((status, text in answer["msg"]), (400, True), (path, answer))
 
+    def test_a_visitor_cannot_pass_for_a_user_where_a_nul_ends_names(self):
+        self.assertEqual(self.connack(self.serve(), "ann\0___vstr"), 2)
+
     def test_who_is_denied_finds_no_other_way(self):
         server = self.serve()
         self.assertEqual(server.post("/channel/blacklist_add", {"channel_id": "bob", "channel_type": PERSON,

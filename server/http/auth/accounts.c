@@ -111,15 +111,14 @@ static char *account_make_secret(void)
     return text;
 }
 
-static char *account_find_secret(const wkim_config *cfg)
+/* That of a file in rootDir, which is made when there is none. */
+static char *account_find_secret(const wkim_config *cfg, const char *file)
 {
-    const char *set = wkim_config_get(cfg, "jwt.secret"), *root = wkim_config_get(cfg, "rootDir");
+    const char *root = wkim_config_get(cfg, "rootDir");
     char path[4096];
 
-    if (set && *set)
-        return strdup(set);
     if (!root || !*root ||
-        (size_t)snprintf(path, sizeof(path), "%s/jwt.secret", root) >= sizeof(path))
+        (size_t)snprintf(path, sizeof(path), "%s/%s", root, file) >= sizeof(path))
         return account_make_secret();
     char *secret = account_read_secret(path);
 
@@ -131,17 +130,31 @@ static char *account_find_secret(const wkim_config *cfg)
     return secret;
 }
 
+/* So that the console can be opened with nothing configured. */
+static int account_add_default(struct wk_accounts *a, const wkim_config *cfg)
+{
+    struct account *u = &a->users[0];
+
+    a->n = a->cap = 1;
+    u->name = strdup("admin");
+    u->password = account_find_secret(cfg, WK_ADMIN_PASSWORD_FILE);
+    u->permissions = strdup("node:r");
+    return u->name && u->password && u->permissions ? WKIM_OK : WKIM_ENOMEM;
+}
+
 int wk_accounts_new(struct wk_accounts **out, const wkim_config *cfg)
 {
     struct wk_accounts *a = calloc(1, sizeof(*a));
     const char *issuer = wkim_config_get(cfg, "jwt.issuer");
+    const char *secret = wkim_config_get(cfg, "jwt.secret");
 
     if (!a)
         return WKIM_ENOMEM;
-    a->secret = account_find_secret(cfg);
+    a->secret = secret && *secret ? strdup(secret) : account_find_secret(cfg, "jwt.secret");
     a->issuer = strdup(issuer ? issuer : "");
     a->expire_s = wkim_config_int(cfg, "jwt.expire") / 1000;
-    if (!a->secret || !a->issuer || account_read_accounts(a, cfg) != WKIM_OK) {
+    if (!a->secret || !a->issuer || account_read_accounts(a, cfg) != WKIM_OK ||
+        (a->cap == 0 && account_add_default(a, cfg) != WKIM_OK)) {
         wk_accounts_free(a);
         return WKIM_ENOMEM;
     }

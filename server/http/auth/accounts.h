@@ -7,6 +7,10 @@
 
 struct wk_accounts;
 
+/* Without auth.users there is the account admin, which may look at nodes.  Its password is kept in
+ * this file of rootDir, as the secret below. */
+#define WK_ADMIN_PASSWORD_FILE "admin.password"
+
 /* Reads auth.users and the jwt.* keys.  Without jwt.secret the secret is taken from
  * <rootDir>/jwt.secret, which is made (0600) when there is none; where that cannot be written the
  * secret lasts until the process ends.  WKIM_OK or WKIM_ENOMEM. */

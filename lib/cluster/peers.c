@@ -121,18 +121,10 @@ static void peers_receive_led(struct wk_cluster *c, uint32_t slot, uint16_t node
 
 /* ---- what all members have: no log has to keep it for another one (maintain.c) --------------- */
 
-static void peers_send_all_have(struct wk_slot *s, uint16_t node)
-{
-    struct wk_wire *w = s->cluster->wire;
-
-    wk_buf_u64(wk_wire_begin(w, s->shard, node, WK_LINK_RAFT, WK_WIRE_ALL_HAVE, s->id),
-               atomic_load(&s->all_have));
-    wk_wire_end(w, s->shard);
-}
-
 static void peers_tell_all_have(struct wk_slot *s)
 {
     uint64_t index = atomic_load(&s->applied);
+    struct wk_wire *w = s->cluster->wire;
     struct wk_raft_status st;
 
     if (!s->led || index == atomic_load(&s->all_have) || !wk_slot_status(s, &st))
@@ -142,9 +134,13 @@ static void peers_tell_all_have(struct wk_slot *s)
             index = st.peers[i].match;
     if (index == atomic_exchange(&s->all_have, index))
         return;
-    for (uint8_t i = 0; i < st.n_peers; i++)
-        if (st.peers[i].id != st.id && wk_member_node(st.peers[i].id) < WK_NODES_MAX)
-            peers_send_all_have(s, wk_member_node(st.peers[i].id));
+    for (uint8_t i = 0; i < st.n_peers; i++) {
+        const uint16_t node = wk_member_node(st.peers[i].id);
+        if (st.peers[i].id == st.id || node >= WK_NODES_MAX)
+            continue;
+        wk_buf_u64(wk_wire_begin(w, s->shard, node, WK_LINK_RAFT, WK_WIRE_ALL_HAVE, s->id), index);
+        wk_wire_end(w, s->shard);
+    }
 }
 
 /* A wrong one costs a copy of the slot at worst. */
@@ -281,12 +277,12 @@ static void peers_link_came(struct wk_slot *s, uint16_t node)
 
     wk_dispatch_wake(s);
     wk_slot_count(s);
-    if (s->serving) {
+    if (s->leading)
+        atomic_store(&s->all_have, 0); /* it is told again: the node may have started anew */
+    if (s->serving)
         peers_send_led(s, node, s->lead_term, true);
-        peers_send_all_have(s, node);
-    } else if (!s->leader && s->raft && s->cure != WK_CURE_OPEN && wk_replica_begins(s)) {
+    else if (!s->leader && s->raft && s->cure != WK_CURE_OPEN && wk_replica_begins(s))
         (void)wk_replica_try(s, &ev);
-    }
 }
 
 void wk_peers_link(struct wk_cluster *c, struct wk_shard *sh, uint16_t node, bool went, bool came)

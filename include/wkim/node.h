@@ -121,8 +121,11 @@ typedef struct wkim_presence {
 } wkim_presence;
 WKIM_API const wkim_presence *wkim_reply_presence(const wkim_reply *r);
 /* Events of the node (WKIM_EVENT_*) into a queue; mask bits 1 << kind; NULL stops.  Bounded: when
- * the reader lags by more than `max` the oldest events are dropped and counted.  In a cluster each
- * node gets the events of the slots that it leads, so a bot runs on every node. */
+ * the reader lags by more than `max` events (0: any number) or 256 MiB, the oldest are dropped and
+ * counted: the log says event_dropped with a total, at most every 10 s and at the stop.  Events
+ * come until wkim_node_stop returns and stay in the queue: who wants all reads it empty then.
+ * In a cluster each node gets the events of the slots that it leads, so a bot runs on every
+ * node. */
 WKIM_API int wkim_node_events(wkim_node *n, wkim_queue *q, uint32_t mask, size_t max);
 
 /* Hand over a connected stream socket (TCP or Unix): the node reads, writes and closes it.  WKIM_OK

@@ -3,6 +3,7 @@
 #include "node/reply.h"
 
 #define LOG_LINES_DEFAULT 10000
+#define DROPS_PAUSE_MS 10000 /* between two warnings of dropped events */
 
 int wkim_node_events(wkim_node *n, wkim_queue *q, uint32_t mask, size_t max)
 {
@@ -14,6 +15,31 @@ int wkim_node_events(wkim_node *n, wkim_queue *q, uint32_t mask, size_t max)
     atomic_store(&n->event_mask, n->events.mask);
     pthread_mutex_unlock(&n->api_lock);
     return WKIM_OK;
+}
+
+static void event_count_drops(struct wkim_node *n, size_t dropped, bool last)
+{
+    const uint64_t now = wk_node_now_ms(n);
+    uint64_t count = 0;
+
+    pthread_mutex_lock(&n->api_lock);
+    const uint64_t total = n->event_drops.total += dropped;
+    const size_t max = n->events.max;
+    if (last || now >= n->event_drops.next_ms) {
+        count = total - n->event_drops.told;
+        n->event_drops.told = total;
+        n->event_drops.next_ms = now + DROPS_PAUSE_MS;
+    }
+    pthread_mutex_unlock(&n->api_lock);
+    if (count)
+        wk_log(&n->log, WK_LOG_WARN, "node", "event_dropped",
+               "count=%llu total=%llu limit=%zu limit_bytes=%zu", (unsigned long long)count,
+               (unsigned long long)total, max, WK_EVENT_BYTES_MAX);
+}
+
+void wk_node_events_stop(struct wkim_node *n)
+{
+    event_count_drops(n, 0, true);
 }
 
 static void event_emit(struct wkim_node *n, struct wkim_reply *r)
@@ -31,7 +57,7 @@ static void event_emit(struct wkim_node *n, struct wkim_reply *r)
     }
     size_t dropped = wk_queue_put_event(q, r, max);
     if (dropped)
-        wk_log(&n->log, WK_LOG_WARN, "node", "event_dropped", "count=%zu limit=%zu", dropped, max);
+        event_count_drops(n, dropped, false);
     wk_queue_unref(q);
 }
 

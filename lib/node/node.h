@@ -165,6 +165,8 @@ void wk_node_live_read(struct wkim_node *n, const wkim_config *cfg);
 /* Whether r fits into a RECV frame for clients that see its channel as `channel`. */
 bool wk_node_recv_fits(const struct wkim_node *n, const struct wk_record *r, wkim_slice channel);
 
+#define WK_EVENT_BYTES_MAX ((size_t)256 << 20) /* of the events that wait in one queue */
+
 struct wk_events_target {
     struct wkim_queue *queue;
     uint32_t mask;
@@ -219,6 +221,7 @@ struct wkim_node {
     pthread_mutex_t api_lock;      /* ids of API messages, event target */
     struct wk_snowflake api_ids;
     struct wk_events_target events;
+    struct { uint64_t total, told, next_ms; } event_drops; /* under api_lock */
     struct wkim_queue *hook_queue; /* counted; NULL: nobody carries webhooks */
     struct wk_node_hooks *hook;    /* NULL: no webhooks */
     struct wkim_queue *source_queue; /* counted; NULL: nobody carries questions */
@@ -342,6 +345,7 @@ void wk_listen_free(struct wkim_node *n);
 void wk_node_event_message(void *user, const struct wk_record *r);
 void wk_node_event_online(void *user, wkim_slice uid, uint8_t device_flag, bool online,
                           uint64_t conn_id, uint64_t device_count, uint64_t user_count);
+void wk_node_events_stop(struct wkim_node *n); /* logs the drops that were not told yet */
 /* backup.c: waits for its thread, which ends soon once `stopping` is set. */
 void wk_node_backup_stop(struct wkim_node *n);
 /* data.c: WKIM_EIO names the first file of state and log that may not be used (R_OK, W_OK). */

@@ -9,7 +9,7 @@
 struct wkim_queue {
     pthread_mutex_t lock;
     struct wkim_reply *head, **tail;
-    size_t n, dropped;
+    size_t n, event_bytes;
     _Atomic size_t bytes; /* of the answers in the list */
     int fd;
     bool closed, woken, signalled;
@@ -107,20 +107,47 @@ void wkim_queue_wake(wkim_queue *q)
     pthread_mutex_unlock(&q->lock);
 }
 
+static bool queue_may_drop(const struct wkim_reply *r)
+{
+    return r->kind == WKIM_EVENT_MESSAGE || r->kind == WKIM_EVENT_ONLINE;
+}
+
+static size_t queue_event_bytes(const struct wkim_reply *r)
+{
+    return queue_may_drop(r) ? r->bytes.n : 0;
+}
+
 static struct wkim_reply *queue_take_oldest_event(struct wkim_queue *q)
 {
     for (struct wkim_reply **at = &q->head; *at; at = &(*at)->next) {
         struct wkim_reply *r = *at;
-        if (r->kind != WKIM_EVENT_MESSAGE && r->kind != WKIM_EVENT_ONLINE)
+        if (!queue_may_drop(r))
             continue;
         *at = r->next;
         if (q->tail == &r->next)
             q->tail = at;
         q->n--;
+        q->event_bytes -= r->bytes.n;
         atomic_fetch_sub(&q->bytes, r->bytes.n);
         return r;
     }
     return NULL;
+}
+
+/* Takes out the events that have to go for r, and returns them as a list. */
+static struct wkim_reply *queue_make_room(struct wkim_queue *q, const struct wkim_reply *r,
+                                          size_t max)
+{
+    struct wkim_reply *list = NULL, *old;
+    bool too_many = max && q->n >= max;
+
+    while ((too_many || q->event_bytes + queue_event_bytes(r) > WK_EVENT_BYTES_MAX) &&
+           (old = queue_take_oldest_event(q))) {
+        old->next = list;
+        list = old;
+        too_many = false;
+    }
+    return list;
 }
 
 /* With `first` the descriptor is not signalled, and *first says whether the list was empty. */
@@ -135,11 +162,11 @@ static size_t queue_put(struct wkim_queue *q, struct wkim_reply *r, size_t max, 
     if (first)
         *first = q->head == NULL;
     if (!closed) {
-        if (max && q->n >= max)
-            old = queue_take_oldest_event(q);
+        old = queue_make_room(q, r, max);
         *q->tail = r;
         q->tail = &r->next;
         q->n++;
+        q->event_bytes += queue_event_bytes(r);
         atomic_fetch_add(&q->bytes, r->bytes.n);
         if (!first)
             queue_signal_fd(q);
@@ -147,8 +174,12 @@ static size_t queue_put(struct wkim_queue *q, struct wkim_reply *r, size_t max, 
     pthread_mutex_unlock(&q->lock);
     if (closed)
         wkim_reply_free(r);
-    size_t dropped = old != NULL;
-    wkim_reply_free(old);
+    size_t dropped = 0;
+    for (; old; dropped++) {
+        struct wkim_reply *next = old->next;
+        wkim_reply_free(old);
+        old = next;
+    }
     return dropped;
 }
 
@@ -190,6 +221,7 @@ static size_t queue_take(struct wkim_queue *q, struct wkim_reply **out, size_t m
     pthread_mutex_lock(&q->lock);
     for (*out = NULL; n < max && q->head; q->head = out[n++]->next) {
         out[n] = q->head;
+        q->event_bytes -= queue_event_bytes(q->head);
         atomic_fetch_sub(&q->bytes, q->head->bytes.n);
     }
     q->n -= n;

@@ -232,6 +232,42 @@ static void lines_of_the_log_come_through_a_queue_and_drops_are_counted(void **s
     wkim_config_free(cfg);
 }
 
+static void log_into_the_queue(wkim_node *n)
+{
+    assert_int_equal(wkim_node_set_log_queue(n, WKIM_LOG_WARN, t.q, 0), WKIM_OK);
+}
+
+static void events_are_bounded_by_bytes_and_drops_are_summed_up(void **state)
+{
+    static const uint8_t large[1 << 20];
+    const struct wk_record rec = { .channel_id = text("g"), .payload = { large, sizeof(large) } };
+    struct test_node own = { .before_start = log_into_the_queue };
+    wkim_queue *events;
+    wkim_reply *r;
+    size_t lines = 0;
+    bool total = false;
+    (void)state;
+
+    tmpdir_new(&own.dir);
+    node_start(&own, NULL);
+    assert_int_equal(wkim_queue_new(&events), WKIM_OK);
+    assert_int_equal(wkim_node_events(own.n, events, 1u << WKIM_EVENT_MESSAGE, 1000), WKIM_OK);
+    for (int i = 0; i < 300; i++)
+        wk_node_event_message(own.n, &rec);
+    assert_int_equal(wk_queue_length(events), 255);
+    wkim_reply_free(take_reply(events));
+    wk_node_event_message(own.n, &rec); /* who reads makes room */
+    node_stop(&own);
+    for (; wkim_queue_next(t.q, &r, 0) == WKIM_OK; wkim_reply_free(r)) {
+        const wkim_log_line *l = wkim_reply_log(r);
+        lines += wk_slice_eq(l->event, text("event_dropped"));
+        total |= memmem(l->fields.p, l->fields.n, "total=45 ", 9) != NULL;
+    }
+    assert_true(total && lines < 10);
+    wkim_queue_free(events);
+    tmpdir_remove(&own.dir);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -242,6 +278,7 @@ int main(void)
         cmocka_unit_test(a_session_tells_a_queue_that_it_is_ready),
         cmocka_unit_test(a_notice_is_neither_lost_nor_piled_up),
         cmocka_unit_test(lines_of_the_log_come_through_a_queue_and_drops_are_counted),
+        cmocka_unit_test(events_are_bounded_by_bytes_and_drops_are_summed_up),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }

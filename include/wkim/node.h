@@ -64,7 +64,8 @@ WKIM_API int wkim_node_configure(wkim_node *n, const char *key, const char *valu
  * while it was 0). */
 WKIM_API int wkim_config_is_live(const char *key);
 /* Opens the data directory, recovers, starts the threads.  Returns once they run; slots become
- * ready on their own. */
+ * ready on their own.  A node starts once: after wkim_node_stop this and wkim_node_wait_ready are
+ * WKIM_ESTOPPED. */
 WKIM_API int wkim_node_start(wkim_node *n);
 /* 1: clients can be served.  Every slot serves or has told why it does not (wkim_node_slot), and at
  * least one answers reads. */

@@ -371,6 +371,8 @@ static int node_start(wkim_node *n, wkim_error *err)
 {
     if (!n || n->started)
         return wk_fail(err, WKIM_EINVAL, "the node is started already");
+    if (atomic_load(&n->stopping))
+        return wk_fail(err, WKIM_ESTOPPED, "the node was stopped: free it and make a new one");
     n->start_unix_ms = wk_clock_wall_ms(n->clock);
     for (uint32_t i = 0; i < n->n_shards; i++)
         n->per[i].next_conn = node_first_conn(n);
@@ -438,7 +440,7 @@ static int node_is_settled(const wkim_node *n)
 {
     const int seeds = wk_node_links_seeds(n);
 
-    return wk_node_links_want_restart(n) || seeds == WKIM_EDENIED ||
+    return atomic_load(&n->stopping) || wk_node_links_want_restart(n) || seeds == WKIM_EDENIED ||
            (seeds == WKIM_OK && wkim_node_ready(n));
 }
 
@@ -446,6 +448,8 @@ int wkim_node_wait_ready(wkim_node *n, int timeout_ms)
 {
     const int rc = node_wait_until(n, node_is_settled, timeout_ms);
 
+    if (atomic_load(&n->stopping))
+        return wk_refuse(WKIM_ESTOPPED, "the node was stopped: free it and make a new one");
     if (rc != WKIM_OK)
         return wk_refuse(rc, "after %d ms %u slots serve; wkim_node_slot says what the others lack",
                          timeout_ms, wkim_node_slots_ready(n, NULL));

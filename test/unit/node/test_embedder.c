@@ -268,6 +268,21 @@ static void events_are_bounded_by_bytes_and_drops_are_summed_up(void **state)
     tmpdir_remove(&own.dir);
 }
 
+static void a_stopped_node_says_so(void **state)
+{
+    struct test_node own = { 0 };
+    (void)state;
+
+    tmpdir_new(&own.dir);
+    node_start(&own, NULL);
+    assert_int_equal(wkim_node_stop(own.n, 10000), WKIM_OK);
+    assert_int_equal(wkim_node_wait_ready(own.n, -1), WKIM_ESTOPPED);
+    assert_int_equal(wkim_node_start(own.n), WKIM_ESTOPPED);
+    assert_non_null(strstr(wkim_last_error()->text, "was stopped"));
+    node_stop(&own);
+    tmpdir_remove(&own.dir);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -279,6 +294,7 @@ int main(void)
         cmocka_unit_test(a_notice_is_neither_lost_nor_piled_up),
         cmocka_unit_test(lines_of_the_log_come_through_a_queue_and_drops_are_counted),
         cmocka_unit_test(events_are_bounded_by_bytes_and_drops_are_summed_up),
+        cmocka_unit_test(a_stopped_node_says_so),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }

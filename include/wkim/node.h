@@ -194,7 +194,7 @@ WKIM_API int wkim_node_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid,
                                  int silent, wkim_queue *q, uint64_t tag);
 /* For threads that make many calls in a row: calls between the two reach their slots at release at
  * the latest, and cost one wake-up together.  Per thread; may be nested; release before the node is
- * freed. */
+ * freed.  Each release needs its hold on the same thread: one without ends the program. */
 WKIM_API void wkim_calls_hold(void);
 WKIM_API void wkim_calls_release(void);
 WKIM_API const char *wkim_version(void); /* of the library, as "0.1.0" */

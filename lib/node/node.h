@@ -315,6 +315,7 @@ void wk_api_leave(struct wkim_node *n);
 uint32_t wk_api_slot(struct wkim_node *n, wkim_slice key);
 /* What follows checks arguments.  WKIM_OK, or the error with its text for wkim_last_error. */
 int wk_api_started(const struct wkim_node *n);
+int wk_api_check_given(const char *name, const void *p, size_t n); /* NULL only with n 0 */
 int wk_api_check_bytes(const char *name, size_t bytes, size_t max);
 int wk_api_check_count(const char *name, size_t count, size_t max);
 int wk_api_check_id(const char *name, wkim_slice id); /* neither empty nor too long */

@@ -39,6 +39,11 @@ uint32_t wk_api_slot(struct wkim_node *n, wkim_slice key)
 
 /* ---- arguments ------------------------------------------------------------------------------- */
 
+int wk_api_check_given(const char *name, const void *p, size_t n)
+{
+    return p || !n ? WKIM_OK : wk_refuse(WKIM_EINVAL, "%s is NULL, but its length is %zu", name, n);
+}
+
 int wk_api_check_bytes(const char *name, size_t bytes, size_t max)
 {
     return bytes <= max ? WKIM_OK
@@ -55,6 +60,8 @@ int wk_api_check_count(const char *name, size_t count, size_t max)
 
 static int api_check_name(const char *name, wkim_slice id, size_t max)
 {
+    if (wk_api_check_given(name, id.p, id.n) != WKIM_OK)
+        return WKIM_EINVAL;
     return id.n ? wk_api_check_bytes(name, id.n, max) : wk_refuse(WKIM_EINVAL, "%s is empty", name);
 }
 
@@ -75,7 +82,7 @@ int wk_api_check_uids(const char *name, const wkim_slice *uids, size_t n)
     if (!uids && n)
         return wk_refuse(WKIM_EINVAL, "%s is NULL", name);
     for (size_t i = 0; rc == WKIM_OK && i < n; i++) {
-        if (wk_slice_blank(uids[i]))
+        if (!uids[i].p || wk_slice_blank(uids[i]))
             return wk_refuse(WKIM_EINVAL, "%s[%zu] is blank", name, i);
         rc = wk_api_check_uid(name, uids[i]);
     }
@@ -117,6 +124,8 @@ int wk_api_put_channel(struct wkim_node *n, struct wk_buf *in, uint8_t type, wki
 {
     struct wk_buf sid = WK_BUF_INIT;
 
+    if (wk_api_check_given("login_uid", login_uid.p, login_uid.n) != WKIM_OK)
+        return WKIM_EINVAL;
     wk_channel_id_put(&sid, type, channel_id, login_uid, false);
     const int rc = wk_api_channel_slot(n, type, &sid, slot);
     if (rc == WKIM_OK)

@@ -119,6 +119,22 @@ static int message_check_names(const wkim_send *s)
                            "from_uid is no name that a user may have (wkim_uid_check)");
 }
 
+/* Before all else: the record of a refusal reads them, too. */
+static int message_check_given(const wkim_send *s)
+{
+    const struct {
+        const char *name;
+        wkim_slice text;
+    } texts[] = { { "channel_id", s->channel_id },       { "from_uid", s->from_uid },
+                  { "client_msg_no", s->client_msg_no }, { "topic", s->topic },
+                  { "device_id", s->device_id },         { "payload", s->payload } };
+    int rc = WKIM_OK;
+
+    for (size_t i = 0; rc == WKIM_OK && i < sizeof(texts) / sizeof(texts[0]); i++)
+        rc = wk_api_check_given(texts[i].name, texts[i].text.p, texts[i].text.n);
+    return rc;
+}
+
 static int message_check_send(const wkim_send *s, struct wkim_node *n)
 {
     bool list = s->n_subscribers != 0;
@@ -162,6 +178,26 @@ static void message_stored_channel(struct wkim_node *n, const wkim_send *s, wkim
                       (s->flags & WKIM_FLAG_SYNC_ONCE) && !online);
 }
 
+/* The limit depends on the other texts and on encryption, so it is searched for. */
+static int message_check_frame(const struct wkim_node *n, const struct wk_record *r,
+                               wkim_slice channel)
+{
+    if (wk_node_recv_fits(n, r, channel))
+        return WKIM_OK;
+    struct wk_record cut = *r;
+    size_t fits = 0, too_big = r->payload.n;
+    while (too_big - fits > 1) {
+        cut.payload.n = fits + (too_big - fits) / 2;
+        if (wk_node_recv_fits(n, &cut, channel))
+            fits = cut.payload.n;
+        else
+            too_big = cut.payload.n;
+    }
+    return wk_refuse(WKIM_ETOOBIG,
+                     "payload has %zu bytes, at most %zu fit into a frame for its receivers",
+                     r->payload.n, fits);
+}
+
 static int message_start_send(struct wkim_node *n, wkim_send s, wkim_queue *q, uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT, sid = WK_BUF_INIT, uids = WK_BUF_INIT, text = WK_BUF_INIT;
@@ -193,8 +229,8 @@ static int message_start_send(struct wkim_node *n, wkim_send s, wkim_queue *q, u
     uint32_t slot;
     if (rc == WKIM_OK)
         rc = wk_api_channel_slot(n, type, &sid, &slot);
-    if (rc == WKIM_OK && !wk_node_recv_fits(n, &r, s.n_subscribers ? r.channel_id : s.channel_id))
-        rc = wk_refuse(WKIM_ETOOBIG, "the message does not fit into a frame for its receivers");
+    if (rc == WKIM_OK)
+        rc = message_check_frame(n, &r, s.n_subscribers ? r.channel_id : s.channel_id);
     if (rc != WKIM_OK) {
         wk_buf_fini(&sid);
         wk_buf_fini(&uids);
@@ -224,6 +260,8 @@ int wkim_message_send(wkim_node *n, const wkim_send *given, wkim_queue *q, uint6
 
     if (rc == WKIM_OK)
         rc = WK_SIZED_IN(&s, given, "wkim_send");
+    if (rc == WKIM_OK)
+        rc = message_check_given(&s);
     if (rc != WKIM_OK)
         return rc;
     if (s.channel_type == 0 && !s.keep_type_zero)
@@ -302,6 +340,19 @@ static void message_put_names(const wkim_message_find *f, struct wk_buf *in)
         wk_buf_str(in, f->client_msg_nos[i]);
 }
 
+static int message_check_lists(const wkim_message_find *f)
+{
+    int rc = wk_api_check_given("seqs", f->seqs, f->n_seqs);
+
+    if (rc == WKIM_OK)
+        rc = wk_api_check_given("ids", f->ids, f->n_ids);
+    if (rc == WKIM_OK)
+        rc = wk_api_check_given("client_msg_nos", f->client_msg_nos, f->n_client_msg_nos);
+    for (size_t i = 0; rc == WKIM_OK && i < f->n_client_msg_nos; i++)
+        rc = wk_api_check_given("client_msg_no", f->client_msg_nos[i].p, f->client_msg_nos[i].n);
+    return rc;
+}
+
 /* The request of IM_MESSAGE_GET and IM_DELETE; WKIM_OK or why not. */
 static int message_put_find(struct wkim_node *n, const wkim_message_find *f, size_t max,
                             struct wk_buf *in, uint32_t *slot)
@@ -314,6 +365,8 @@ static int message_put_find(struct wkim_node *n, const wkim_message_find *f, siz
         rc = wk_api_check_count("ids", f->n_ids, max - f->n_seqs);
     if (rc == WKIM_OK)
         rc = wk_api_check_count("client_msg_nos", f->n_client_msg_nos, max - f->n_seqs - f->n_ids);
+    if (rc == WKIM_OK)
+        rc = message_check_lists(f);
     if (rc == WKIM_OK)
         rc = wk_api_put_channel(n, in, f->channel_type, f->channel_id, f->login_uid, slot);
     if (rc != WKIM_OK)

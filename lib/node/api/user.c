@@ -33,6 +33,8 @@ static int user_quit(wkim_node *n, enum im_op op, wkim_slice uid, int device_fla
 
     if (rc != WKIM_OK)
         return rc;
+    if (device_flag < -1 || device_flag > UINT8_MAX)
+        return wk_refuse(WKIM_EINVAL, "device_flag is %d: it must be from -1 to 255", device_flag);
     wk_buf_str(&in, uid);
     wk_buf_u32(&in, (uint32_t)device_flag);
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
@@ -134,6 +136,8 @@ int wkim_user_online(wkim_node *n, const wkim_slice *uids, size_t n_uids, wkim_q
 
     int rc = !uids && n_uids ? wk_refuse(WKIM_EINVAL, "uids is NULL")
                              : wk_api_check_count("uids", n_uids, WK_LIST_UIDS_MAX);
+    for (size_t i = 0; rc == WKIM_OK && i < n_uids; i++)
+        rc = wk_api_check_given("a uid", uids[i].p, uids[i].n);
     if (rc == WKIM_OK)
         rc = user_gather_new(&g, n, WK_REPLY_ONLINE, q, tag);
     if (rc != WKIM_OK)

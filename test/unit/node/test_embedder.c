@@ -283,6 +283,42 @@ static void a_stopped_node_says_so(void **state)
     tmpdir_remove(&own.dir);
 }
 
+static void wrong_arguments_are_refused_with_their_limit(void **state)
+{
+    static const uint8_t large[1 << 20];
+    const wkim_slice null = { NULL, 1 }, g = text("g");
+    const wkim_send sends[] = { { .size = sizeof(wkim_send), .channel_id = g, .payload = null },
+                                { .size = sizeof(wkim_send), .channel_id = g, .from_uid = null },
+                                { .size = sizeof(wkim_send), .channel_id = null } };
+    const size_t size = sizeof(wkim_message_find);
+    const wkim_message_find finds[] = {
+        { .size = size, .channel_id = g, .n_ids = 3 },
+        { .size = size, .channel_id = g, .n_seqs = 3 },
+        { .size = size, .channel_id = g, .n_client_msg_nos = 3 },
+        { .size = size, .channel_id = g, .client_msg_nos = &null, .n_client_msg_nos = 1 },
+        { .size = size, .channel_id = g, .login_uid = null },
+        { .size = size, .channel_id = null }
+    };
+    wkim_send s = { .size = sizeof(s), .channel_id = g, .payload = { large, sizeof(large) } };
+    (void)state;
+
+    assert_int_equal(wkim_user_kick(t.n, g, 256, t.q, 0), WKIM_EINVAL);
+    assert_int_equal(wkim_user_kick(t.n, g, -2, t.q, 0), WKIM_EINVAL);
+    assert_int_equal(wkim_user_online(t.n, &null, 1, t.q, 0), WKIM_EINVAL);
+    for (size_t i = 0; i < sizeof(sends) / sizeof(sends[0]); i++)
+        assert_int_equal(wkim_message_send(t.n, &sends[i], t.q, 0), WKIM_EINVAL);
+    for (size_t i = 0; i < sizeof(finds) / sizeof(finds[0]); i++)
+        assert_int_equal(wkim_message_get(t.n, &finds[i], t.q, 0), WKIM_EINVAL);
+    assert_int_equal(wkim_message_send(t.n, &s, t.q, 0), WKIM_ETOOBIG);
+    const char *limit = strstr(wkim_last_error()->text, "at most ");
+    assert_non_null(limit);
+    s.payload.n = strtoul(limit + 8, NULL, 10) + 1;
+    assert_int_equal(wkim_message_send(t.n, &s, t.q, 0), WKIM_ETOOBIG);
+    s.payload.n--;
+    assert_int_equal(wkim_message_send(t.n, &s, t.q, 0), WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -295,6 +331,7 @@ int main(void)
         cmocka_unit_test(lines_of_the_log_come_through_a_queue_and_drops_are_counted),
         cmocka_unit_test(events_are_bounded_by_bytes_and_drops_are_summed_up),
         cmocka_unit_test(a_stopped_node_says_so),
+        cmocka_unit_test(wrong_arguments_are_refused_with_their_limit),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }

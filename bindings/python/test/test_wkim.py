@@ -247,6 +247,28 @@ class Asyncio(Folder):
                     await wkim.Node(self.data, listen="ftp://:1").__aenter__()
         asyncio.run(main())
 
+    def test_events_outlive_the_node_and_unread_ones_are_counted(self):
+        async def read(messages):
+            return [m.message_seq async for m in messages]
+
+        async def body(node):
+            messages = node.messages()
+            await node.send_many([wkim.Outgoing("bob", b"x")] * 2000)
+            early = await messages.__anext__()
+            await node.close()
+            self.assertEqual([early.message_seq] + await read(messages), list(range(1, 2001)))
+            async with node:
+                reader = asyncio.ensure_future(read(node.messages()))
+                batch = asyncio.ensure_future(node.send_many([wkim.Outgoing("bob", b"x")] * 20000))
+                await asyncio.sleep(0)
+            self.assertEqual(await reader, [r.message_seq for r in await batch if isinstance(r, wkim.Sent)])
+            with self.assertLogs("wkim") as logs:
+                async with node:
+                    node.messages()
+                    await node.send_many([wkim.Outgoing("bob", b"x")] * 3)
+            self.assertIn("3 events", logs.output[0])
+        self.run_on_node(body)
+
     def test_channels_users_membership_and_unread(self):
         async def body(node):
             names = list("abcde")
@@ -481,6 +503,19 @@ class Threads(Folder):
             self.assertEqual([(m.message_id, m.client_msg_no, m.topic, m.expire_s, m.text)
                               for m in node.history("bob", login_uid="alice")],
                              [(sent.message_id, "one", "weather", 900, "x")])
+
+    def test_events_outlive_the_node_and_unread_ones_are_counted(self):
+        with wkim.sync.Node(self.data) as node:
+            messages = node.messages()
+            node.send_many([wkim.Outgoing("bob", b"x")] * 2000)
+        self.assertEqual([m.message_seq for m in messages], list(range(1, 2001)))
+        for give_up in list.clear, lambda streams: streams[0].close():
+            with node:
+                streams = [node.messages(to="bob")]
+                node.send_many([wkim.Outgoing("bob", b"x"), wkim.Outgoing("eve", b"x")] * 3)
+            with self.assertLogs("wkim") as logs:
+                give_up(streams)
+            self.assertIn("3 events", logs.output[0])
 
     def test_a_bad_configuration_names_the_key(self):
         with self.assertRaises(wkim.Error) as met:

@@ -11,7 +11,7 @@ from ._abi import Err, Offer, Sent
 from ._admit import Admission, Decision, Verdict
 from ._batch import Batch, Outgoing
 from ._library import LIB, Error, call, check
-from ._native import Event, Native, Queue, Value
+from ._native import Backlog, Event, Native, Queue, Value
 
 T = TypeVar("T")
 Handler = Callable[[Offer], Union[Awaitable[Verdict], Verdict]]
@@ -58,8 +58,6 @@ class Caller:
     async def _stop(self) -> None:
         native, self._native = self._native, None
         if native is not None:
-            for stream in list(self._streams):
-                stream._end(native)
             self._loop.remove_reader(self._offers.fd)
             self._ending = ending = self._loop.create_future()
             self._aside(native.close).add_done_callback(lambda _: self._end(ending))
@@ -69,6 +67,8 @@ class Caller:
     def _end(self, ending: asyncio.Future[None]) -> None:
         for task in self._deciding:
             task.cancel()
+        while self._streams:
+            self._streams.pop()._node_stopped()
         self._offers.free()
         while self._waiting and self._answers():
             pass
@@ -161,60 +161,68 @@ class Caller:
         return TURN
 
 
-class Events:
-    """Events of a node since this object was made.  Ends when the node stops."""
+class Events(Backlog):
+    """Events of a node since this object was made.  Ends when the node has stopped and all are read."""
 
     def __init__(self, caller: Caller, mask: int, limit: int, keep: Callable[[Event], bool]) -> None:
-        node = caller._running()
+        super().__init__(keep)
+        self._caller, self._node = caller, caller._running()
         if caller._streams:
             raise Error(Err.EEXIST, "events of this node are being read already: close() the first reader")
-        self._caller, self._keep = caller, keep
-        self._queue = Queue()
+        self._queue = events = Queue()
         self._taken = 0
         self._ready: Optional[asyncio.Future[None]] = None
-        with node:
-            check(LIB.wkim_node_events(node.address, self._queue.address, mask, limit))
+        with self._node:
+            check(LIB.wkim_node_events(self._node.address, events.address, mask, limit))
         caller._streams.append(self)
 
     async def _next(self) -> Optional[Event]:
         """None: there are no more."""
-        while self in self._caller._streams:
+        while (events := self._queue) is not None and events.address:
             self._taken += 1
             if self._taken % TURN == 0:
                 await asyncio.sleep(0)  # with no event in hand, so that a cancellation loses none
                 continue
-            reply = self._queue.take()
-            if reply is None:
-                await self._readable()
-                continue
-            found = _native.event(reply)
-            if self._keep(found):
-                return found
+            reply = events.take()
+            if reply is not None:
+                found = _native.event(reply)
+                if self._keep(found):
+                    return found
+            elif self._complete:
+                self._queue = None
+            else:
+                await self._readable(events)
         return None
 
-    async def _readable(self) -> None:
+    async def _readable(self, events: Queue) -> None:
         loop = self._caller._loop
         self._ready = ready = loop.create_future()
-        loop.add_reader(self._queue.fd, self._wake)
+        loop.add_reader(events.fd, self._wake)
         try:
             await ready
         finally:
             if self._ready is ready and self in self._caller._streams:  # a cancelled read may end late
-                loop.remove_reader(self._queue.fd)
+                loop.remove_reader(events.fd)
 
     def _wake(self) -> None:
         if self._ready is not None and not self._ready.done():
             self._ready.set_result(None)
 
-    def _end(self, node: Native) -> None:
-        self._caller._streams.remove(self)
-        self._caller._loop.remove_reader(self._queue.fd)
+    def _unwatch(self) -> None:
+        if self._queue is not None:
+            self._caller._loop.remove_reader(self._queue.fd)
         self._wake()
-        with contextlib.suppress(Error), node:
-            LIB.wkim_node_events(node.address, None, 0, 0)
-        self._queue.free()
+
+    def _node_stopped(self) -> None:
+        self._unwatch()
+        super()._node_stopped()
 
     def close(self) -> None:
         """Stops reading; a loop over these events ends."""
         if self in self._caller._streams:
-            self._end(self._caller._running())
+            self._caller._streams.remove(self)
+            self._unwatch()
+            with contextlib.suppress(Error), self._node:
+                LIB.wkim_node_events(self._node.address, None, 0, 0)
+            self._queue = None
+        self._discard()

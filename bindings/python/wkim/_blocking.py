@@ -13,7 +13,7 @@ from ._abi import Err, Offer, Sent
 from ._admit import Admission, Decision, Verdict
 from ._batch import Batch, Outgoing
 from ._library import LIB, Error, call, check
-from ._native import Event, Native, Pump, Queue, Value
+from ._native import Backlog, Event, Native, Pump, Queue, Value
 
 T = TypeVar("T")
 Handler = Callable[[Offer], Verdict]
@@ -47,8 +47,9 @@ class Caller:
         self._native, self._idle = None, []
         if native is not None:
             native.close()
-        for stream in list(streams):
-            stream.close()
+            if native.quiet:  # else this has interrupted another close, which goes on
+                for stream in list(streams):
+                    stream._node_stopped()
 
     def _disown(self) -> None:
         for stream in self._streams:
@@ -137,15 +138,15 @@ def _decide(node: Native, line: queue.SimpleQueue[Optional[Decision]]) -> None:
             decision.drop()
 
 
-class Events:
-    """Events of a node since this object was made.  One thread reads; it ends when the node stops."""
+class Events(Backlog):
+    """Events of a node since this object was made.  One thread reads, until the node has stopped and none is left."""
 
     def __init__(self, caller: Caller, mask: int, limit: int, keep: Callable[[Event], bool]) -> None:
-        self._caller, self._keep = caller, keep  # a node runs while somebody has its events
+        super().__init__(keep)
+        self._caller = caller  # a node runs while somebody has its events
         self._node, self._streams = caller._running(), caller._streams
         self._reading = threading.Lock()
-        events = Queue()
-        self._queue: Optional[Queue] = events  # None: closed
+        self._queue = events = Queue()
         with self._node, self._node.lock:
             if self._streams:
                 raise Error(Err.EEXIST, "events of this node are being read already: close() the first reader")
@@ -158,16 +159,25 @@ class Events:
         """None: there are no more."""
         while self._queue is not None:
             with self._reading:
-                events = self._queue
-                reply = events.wait() if events else None
+                events, complete = self._queue, self._complete
+                reply = None if events is None else events.take() if complete else events.wait()
             if reply is not None:
                 found = _native.event(reply)
                 if self._keep(found):
                     return found
+            elif complete:
+                self._queue = None
         return None
+
+    def _node_stopped(self) -> None:
+        events = self._queue
+        super()._node_stopped()
+        if events is not None:
+            events.wake()
 
     def close(self) -> None:
         """Stops reading; a loop over these events ends.  Any thread, or a signal handler."""
+        self._discard()
         events, self._queue = self._queue, None
         if events is not None:
             with contextlib.suppress(Error, ValueError), self._node, self._node.lock:

@@ -66,6 +66,12 @@ class Queue:
         """The oldest reply, to be freed by the caller, or None."""
         return self._reply.value if self.address and LIB.wkim_queue_next(self.address, self._out, 0) == 0 else None
 
+    def rest(self) -> Iterator[int]:
+        """As take until there is none, also while another thread takes."""
+        reply = ctypes.c_void_p()
+        while self.address and LIB.wkim_queue_next(self.address, ctypes.byref(reply), 0) == 0:
+            yield reply.value or 0
+
     def ready(self) -> None:
         """Waits until there is something to take.  Python handles signals meanwhile."""
         poll = select.poll()
@@ -134,6 +140,37 @@ def event(reply: int) -> Event:
         LIB.wkim_reply_free(reply)
 
 
+class Backlog:
+    """The queue of a reader of events.  It outlives the node until it is read or given up."""
+
+    def __init__(self, keep: Callable[[Event], bool]) -> None:
+        self._keep = keep
+        self._queue: Optional[Queue] = None  # None: closed, or read to its end
+        self._complete = False  # the node has stopped, so no more come
+        self._forsaken = False
+
+    def _read_by(self, reader: object) -> None:
+        weakref.finalize(reader, self._forsake).atexit = False  # an exit handler may close the node and read
+        weakref.finalize(reader, self._discard)
+
+    def _forsake(self) -> None:
+        self._forsaken = True
+        self._discard()
+
+    def _node_stopped(self) -> None:
+        self._complete = True
+        if self._forsaken:
+            self._discard()
+
+    def _discard(self) -> None:
+        """Gives up what the node has left behind."""
+        if not self._complete:
+            return
+        events, self._queue = self._queue, None
+        if events is not None and (lost := sum(self._keep(event(reply)) for reply in events.rest())):
+            LOGGER.warning("%d events were dropped: the node has ended and their reader did not take them", lost)
+
+
 def value_text(value: Union[str, int, bool]) -> bytes:
     return terminated(str(value).lower() if isinstance(value, bool) else str(value))
 
@@ -168,6 +205,7 @@ class Native:
         self.address = node.value
         self.lock = threading.RLock()
         self.closed = False
+        self.quiet = False  # it has stopped: no more events come
         self._inside: list[int] = []  # threads, once for each `with`
         self._unfreed = [log]  # who takes it out frees the node
         self._pumps = [log]
@@ -227,6 +265,7 @@ class Native:
             self.closed = True
             with self.lock:
                 LIB.wkim_node_stop(self.address, STOP_MS)
+                self.quiet = True
         if threading.get_ident() not in self._inside:
             while self._inside and self.address:
                 time.sleep(0.001)

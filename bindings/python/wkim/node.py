@@ -46,10 +46,11 @@ _messages = _each(LIB.wkim_reply_message, _abi.read_message)
 
 
 class Stream(Generic[E]):
-    """Events as they come.  Close it, or end the node, to end a loop over it."""
+    """Events as they come.  A loop over it ends with its close(), or when the node has ended and all are read."""
 
     def __init__(self, events: Events) -> None:
         self._events = events
+        events._read_by(self)
 
     def close(self) -> None:
         self._events.close()
@@ -294,7 +295,7 @@ class Node(Caller):
     def messages(self, *, to: str = "", limit: int = 100000) -> Stream[Message]:
         """Messages from now on, as they are stored; `to`: only those that others write to this uid or channel.
         In a channel the system account, and any from_uid that `reply` has had in one, are not others.
-        A reader that is more than `limit` behind loses the oldest, which the log tells."""
+        A reader that is more than `limit` events or 256 MiB behind loses the oldest, which the log tells."""
         def keep(event: Event) -> bool:
             return isinstance(event, Message) and (not to or self._asks(event, to))
         return self._stream(1 << ReplyKind.EVENT_MESSAGE, limit, keep)

@@ -6,6 +6,7 @@ import "C"
 import (
 	"context"
 	"sync"
+	"time"
 )
 
 // Presence is a client that logged in or went.
@@ -19,16 +20,22 @@ type Presence struct {
 // Readers may lag by this many events together; then the oldest are dropped, and the log tells.
 const eventLimit = 100000
 
+// After the end of the node a reader is given up when it takes no event for so long.
+const patience = 10 * time.Second
+
 // events are read once and given to all readers.
 type events struct {
 	queue   *queue
 	mu      sync.Mutex
 	readers map[*reader]bool
+	quiet   chan struct{} // closed when the node has stopped: no more come
+	done    chan struct{} // closed when the queue is empty, too
 }
 
 type reader struct {
 	in   chan any
 	gone <-chan struct{}
+	rest []any // what it had not taken when the node stopped; its own after events.done
 }
 
 func (e *events) current() []*reader {
@@ -51,7 +58,6 @@ func (e *events) change(n *Node, r *reader, add bool) bool {
 	defer e.mu.Unlock()
 	had := len(e.readers) > 0
 	if add {
-		n.tasks.Add(1)
 		e.readers[r] = true
 	} else {
 		delete(e.readers, r)
@@ -64,21 +70,38 @@ func (e *events) change(n *Node, r *reader, add bool) bool {
 	return true
 }
 
-func (e *events) run(ended <-chan struct{}) {
-	for replies := e.queue.next(); replies != nil; replies = e.queue.next() {
-		readers := e.current()
-		for _, r := range replies {
-			event := readEvent(r)
-			C.wkim_reply_free(r.reply)
-			for _, to := range readers {
+func (e *events) run() {
+	defer close(e.done)
+	for e.give(e.queue.next()) || e.give(e.queue.take()) {
+	}
+}
+
+func (e *events) give(replies []C.native_reply) (some bool) {
+	readers := e.current()
+	for _, r := range replies {
+		event := readEvent(r)
+		C.wkim_reply_free(r.reply)
+		for _, to := range readers {
+			if to.rest == nil {
 				select {
 				case to.in <- event:
+					continue
 				case <-to.gone:
-				case <-ended:
+					continue
+				case <-e.quiet:
 				}
 			}
+			to.rest = append(to.rest, event)
 		}
 	}
+	return len(replies) > 0
+}
+
+// end leaves the queue of a stopped node to the readers, and waits for none of them.
+func (e *events) end() {
+	close(e.quiet)
+	e.queue.close()
+	<-e.done
 }
 
 func readEvent(r C.native_reply) any {
@@ -90,7 +113,9 @@ func readEvent(r C.native_reply) any {
 }
 
 // Events gives every *Message that is stored and every *Presence from now on, and perhaps some from
-// before that other readers have not taken yet.  The channel is closed when ctx or the node ends.
+// before that other readers have not taken yet.  The channel is closed when ctx ends, or when the node
+// has ended and all its events are taken.  If then none is taken for 10 seconds, or ctx ends, the log says
+// how many were left.
 //
 // The slowest reader sets the pace of all: who stops reading ends ctx.
 func (n *Node) Events(ctx context.Context) <-chan any {
@@ -116,34 +141,69 @@ func (m *Message) asks(to string) bool {
 func read[T any](ctx context.Context, n *Node, keep func(any) (T, bool)) <-chan T {
 	out := make(chan T)
 	gone := make(chan struct{})
-	r := &reader{make(chan any), gone}
+	r := &reader{in: make(chan any), gone: gone}
 	if !n.events.change(n, r, true) {
 		close(out)
 		return out
 	}
 	go func() {
-		defer n.tasks.Done()
-		defer close(out)
-		defer n.events.change(n, r, false)
-		defer close(gone)
-		for {
-			select {
-			case event := <-r.in:
-				if found, ok := keep(event); ok {
-					select {
-					case out <- found:
-					case <-ctx.Done():
-						return
-					case <-n.ended:
-						return
-					}
-				}
-			case <-ctx.Done():
-				return
-			case <-n.ended:
-				return
+		rest := pass(ctx, r.in, n.events.done, out, keep)
+		if n.events.change(n, r, false) { // ctx has ended, and the node goes on
+			close(gone)
+			close(out)
+			return
+		}
+		<-n.events.done
+		for _, event := range r.rest {
+			if found, ok := keep(event); ok {
+				rest = append(rest, found)
 			}
+		}
+		r.rest = nil
+		lost := passRest(ctx, rest, out)
+		close(out)
+		if lost > 0 {
+			n.log.Printf("wkim: warning: %d events were dropped: the node has ended and their reader did not take them",
+				lost)
 		}
 	}()
 	return out
+}
+
+// pass hands events on until ctx or done ends it, and returns the one that it then holds.
+func pass[T any](ctx context.Context, in <-chan any, done <-chan struct{}, out chan<- T, keep func(any) (T, bool)) []T {
+	for {
+		select {
+		case event := <-in:
+			if found, ok := keep(event); ok {
+				select {
+				case out <- found:
+				case <-ctx.Done():
+					return []T{found}
+				case <-done:
+					return []T{found}
+				}
+			}
+		case <-ctx.Done():
+			return nil
+		case <-done:
+			return nil
+		}
+	}
+}
+
+// passRest returns how many were not taken.
+func passRest[T any](ctx context.Context, rest []T, out chan<- T) int {
+	for taken := true; taken && len(rest) > 0 && ctx.Err() == nil; {
+		late := time.NewTimer(patience)
+		select {
+		case out <- rest[0]:
+			rest = rest[1:]
+		case <-ctx.Done():
+		case <-late.C:
+			taken = false
+		}
+		late.Stop()
+	}
+	return len(rest)
 }

@@ -120,10 +120,10 @@ func (n *Node) create(o Options) error {
 		return err
 	}
 	n.events.readers = map[*reader]bool{}
+	n.events.quiet, n.events.done = make(chan struct{}), make(chan struct{})
 	n.answers.Add(1)
 	go func() { defer n.answers.Done(); n.calls.run() }()
-	n.tasks.Add(1)
-	go func() { defer n.tasks.Done(); n.events.run(n.ended) }()
+	go n.events.run()
 	return nil
 }
 
@@ -178,18 +178,19 @@ func (n *Node) enter(ctx context.Context) error {
 func (n *Node) leave() { n.life.RUnlock() }
 
 // Close ends the node and everything that waits for it.  What was acknowledged is on disk.  Later
-// calls fail with ErrStopped; Close itself may be called again.
+// calls fail with ErrStopped; Close itself may be called again.  It waits for no reader of events: their
+// channels still give what is left.
 func (n *Node) Close() error {
 	n.once.Do(func() {
 		n.life.Lock()
 		n.closed = true
 		close(n.ended)
 		n.life.Unlock()
-		n.events.queue.close()
 		n.tasks.Wait()
 		if code := C.wkim_node_stop(n.c, stopMs); code < 0 {
 			n.err = &Error{Code: Code(code), Text: "the node did not stop in time"}
 		}
+		n.events.end()
 		n.calls.queue.close()
 		if n.offers != nil {
 			n.offers.close() // only now, or AdmitOnFailure would accept for the handlers that this ends

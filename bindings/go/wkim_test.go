@@ -480,6 +480,31 @@ func TestTheLogGetsWarningsOfTheNode(t *testing.T) {
 	}
 }
 
+func TestEventsOutliveTheNodeAndUnreadOnesAreCounted(t *testing.T) {
+	logged := make(lines, 100)
+	ctx, node := startWith(t, wkim.Options{Log: log.New(logged, "", 0)})
+	short, cancel := context.WithCancel(ctx)
+	defer cancel()
+	first, second := node.Messages(ctx, ""), node.Messages(ctx, "bob")
+	node.Events(short)
+	batch := make([]wkim.Outgoing, 2000)
+	for i := range batch {
+		batch[i].To = wkim.Person("bob")
+	}
+	must(t, errorOf(node.SendMany(ctx, batch)))
+	must(t, node.Close())
+	for _, messages := range []<-chan *wkim.Message{first, second} {
+		seq := 0
+		for m := range messages {
+			seq++
+			same(t, m.Seq, seq)
+		}
+		same(t, seq, len(batch))
+	}
+	cancel()
+	logged.await(ctx, t, "2000 events were dropped")
+}
+
 func TestErrorsAreThoseOfTheLibrary(t *testing.T) {
 	source, err := os.ReadFile("errors.go")
 	must(t, err)

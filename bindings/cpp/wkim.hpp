@@ -342,6 +342,7 @@ struct Loop {
 
     std::shared_ptr<wkim_node> node;    // null: closed
     bool stops_node = false;
+    bool in_handler = false;
     Queue answers, events;
     std::shared_ptr<End> end = std::make_shared<End>();
     const pid_t owner = getpid();
@@ -403,12 +404,46 @@ struct Loop {
         }
         return ran;
     }
+    bool handle_next(const Queue &queue)
+    {
+        wkim_reply *r;
+        if (!queue || wkim_queue_next(queue.get(), &r, 0) != WKIM_OK)
+            return false;
+        Reply event(r);
+        struct Restore {
+            bool &flag, before;
+            ~Restore() { flag = before; }
+        } restore{in_handler, std::exchange(in_handler, true)};
+        if (const auto handler = handlers[wkim_reply_kind(r)]) // a copy: it may replace itself
+            (*handler)(std::move(event));
+        return true;
+    }
+    // What a stopped node has left.  A handler that closes it returns before it is called again.
+    size_t run_rest()
+    {
+        size_t ran = run_due();
+        if (in_handler)
+            return ran;
+        while (handle_next(events))
+            ran++;
+        handlers.clear();
+        return ran;
+    }
+    void drop_events()
+    {
+        size_t lost = 0;
+        for (wkim_reply *r; events && wkim_queue_next(events.get(), &r, 0) == WKIM_OK;) {
+            lost += wkim_reply_kind(r) != WKIM_EVENT_LOG;
+            wkim_reply_free(r);
+        }
+        if (lost)
+            std::fprintf(stderr, "wkim: %zu events were dropped: call close() to get them\n", lost);
+    }
     size_t poll(int timeout_ms)
     {
         epoll_event ready;
-        wkim_reply *r;
         if (!node)
-            return run_due(); // those behind one that threw in close()
+            return run_rest(); // those behind one that threw in close()
         if (timeout_ms != 0)
             epoll_wait(fd, &ready, 1, timeout_ms);
         if (end->came) {
@@ -417,12 +452,10 @@ struct Loop {
         }
         take_answers(0);
         size_t ran = run_due();
-        for (size_t n = turn; n && node && wkim_queue_next(events.get(), &r, 0) == WKIM_OK; n--) {
-            Reply event(r);
+        for (size_t n = turn; n && node && handle_next(events); n--)
             ran++;
-            if (const auto handler = handlers[wkim_reply_kind(r)]) // a copy: it may replace itself
-                (*handler)(std::move(event));
-        }
+        if (!node)
+            return ran + run_rest();
         if (!due.empty())
             wkim_queue_wake(events.get());
         return ran;
@@ -445,7 +478,7 @@ struct Loop {
         }
         return stopped;
     }
-    Result<> close()
+    Result<> close(bool with_events)
     {
         if (owner != getpid()) { // a forked child must not touch the queues
             for (Queue *queue : {&answers, &events, &end->bell})
@@ -454,8 +487,9 @@ struct Loop {
             due.clear();
         }
         Result<> stopped = stop();
-        run_due();
-        handlers.clear();
+        if (!with_events)
+            drop_events();
+        run_rest();
         return stopped;
     }
 };
@@ -552,12 +586,14 @@ public:
         loop_.swap(old.loop_);
         return *this;
     }
-    ~Caller() // as close(), but what callbacks throw is only written to stderr
+    // As close(), but what callbacks throw is only written to stderr, and so is the number of the
+    // events that wait: what their handlers use may be gone.
+    ~Caller()
     {
 #ifdef __cpp_exceptions
         do {
             try {
-                (void)close();
+                (void)finish(false);
             } catch (const std::exception &e) {
                 std::fprintf(stderr, "wkim: a callback threw in a destructor: %s\n", e.what());
             } catch (...) {
@@ -565,12 +601,13 @@ public:
             }
         } while (loop_ && !loop_->due.empty());
 #endif
-        (void)close();
+        (void)finish(false);
     }
     // Stops the node if this is a Node.  Calls under way get their answer, or WKIM_EUNKNOWN; later
     // ones WKIM_ESTOPPED.  The data directory is free when all Callers are closed, too, which
-    // their next poll() does.
-    Result<> close() { return loop_ ? std::shared_ptr(loop_)->close() : Done{}; }
+    // their next poll() does.  Handlers get all events that wait; if one of them is who closes,
+    // after it has returned.
+    Result<> close() { return finish(true); }
 
     // Waits until there is something to do, at most `timeout`, and runs callbacks and coroutines.
     // Returns how many.  What a callback throws comes out here; the others run next time.
@@ -717,6 +754,10 @@ public:
 protected:
     friend class Node;
     Caller() : loop_(std::make_shared<detail::Loop>()) {}
+    Result<> finish(bool with_events)
+    {
+        return loop_ ? std::shared_ptr(loop_)->close(with_events) : Done{};
+    }
     template <class F, class... A> Result<> now(F function, A... arguments) const
     {
         return native() ? check(function(native(), arguments...)) : detail::closed();
@@ -748,7 +789,7 @@ struct Options {
 
 class Node : public Caller {
 public:
-    // Beyond so many events that wait for poll() the oldest are dropped, and the log says so.
+    // Beyond so many events (or 256 MiB) that wait for poll() the oldest are dropped and logged.
     static constexpr size_t events_max = 100000;
 
     // Returns when the node serves.

@@ -160,6 +160,32 @@ static void the_end_of_the_node_ends_the_run_of_its_callers(Node &node)
     CHECK(Node::start({.data_dir = "other"}));
 }
 
+static void close_delivers_the_events_that_wait()
+{
+    const std::vector<Outgoing> many(2000, hello);
+    for (const std::string how : {"close", "handler", "throw", "destructor"}) {
+        uint64_t seen = 0;
+        bool inside = false;
+        Node node = Node::start({.data_dir = how}).value();
+        node.on_message([&](const Message &m) {
+            CHECK(m.seq == ++seen && how != "destructor" && !std::exchange(inside, true));
+            CHECK(how != "handler" || node.close());
+            inside = false;
+            if (how == "throw" && seen == 5)
+                throw 5;
+        });
+        node.send_many(many).back().get();
+        if (how == "destructor")
+            continue; // run.py reads its line
+        try {
+            how == "handler" ? node.run() : (void)node.close();
+        } catch (int) {
+            CHECK(seen == 5 && node.close());
+        }
+        CHECK(seen == many.size());
+    }
+}
+
 int main()
 {
     bool logged = false;
@@ -167,6 +193,7 @@ int main()
     Node node = Node::start({.data_dir = "data", .on_log = log}).value();
 
     CHECK(!node.backup("data/LOCK/x").result() && !logged && node.poll() && logged);
+    close_delivers_the_events_that_wait();
     errors_are_values_or_exceptions(node);
     results_have_what_was_given(node);
     callbacks_run_in_poll_only_and_survive_each_other(node.caller().value());

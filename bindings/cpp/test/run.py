@@ -66,7 +66,10 @@ class Cpp(unittest.TestCase):
         return client
 
     def test_rules(self):
-        self.output(CPP / "test/rules.cpp")
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        done = subprocess.run(OUT / "rules", cwd=folder, timeout=120, text=True, stderr=subprocess.PIPE)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("2000 events were dropped", done.stderr)
 
     def test_a_global_node_serves_and_stops_during_exit(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())

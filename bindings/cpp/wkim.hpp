@@ -344,9 +344,10 @@ struct Loop {
     bool stops_node = false;
     bool in_handler = false;
     Queue answers, events;
+    Queue offers;                       // null without handlers; they wait behind no event
     std::shared_ptr<End> end = std::make_shared<End>();
     const pid_t owner = getpid();
-    int fd = -1;                        // epoll of the three queues
+    int fd = -1;                        // epoll of all queues
     std::atomic<bool> quit{false};
     uint64_t next_tag = 0;
     std::unordered_map<uint64_t, std::shared_ptr<Pending>> waiting;
@@ -362,16 +363,22 @@ struct Loop {
     {
         fd = epoll_create1(EPOLL_CLOEXEC);
         for (Queue *queue : {&answers, &events, &end->bell}) {
-            wkim_queue *q = queue->get();
-            epoll_event readable{EPOLLIN, {}};
-            if (!q) {
-                if (const int code = wkim_queue_new(&q))
-                    return Error::last(code);
-                queue->reset(q);
-            }
-            if (epoll_ctl(fd, EPOLL_CTL_ADD, wkim_queue_fd(q), &readable) != 0)
-                return Error{WKIM_EIO, 0, "epoll: no descriptor or no memory is left"};
+            if (Result<> r = watch(*queue); !r)
+                return r;
         }
+        return Done{};
+    }
+    Result<> watch(Queue &queue)
+    {
+        wkim_queue *q = queue.get();
+        epoll_event readable{EPOLLIN, {}};
+        if (!q) {
+            if (const int code = wkim_queue_new(&q))
+                return Error::last(code);
+            queue.reset(q);
+        }
+        if (epoll_ctl(fd, EPOLL_CTL_ADD, wkim_queue_fd(q), &readable) != 0)
+            return Error{WKIM_EIO, 0, "epoll: no descriptor or no memory is left"};
         return Done{};
     }
     bool take_answers(int timeout_ms)
@@ -452,8 +459,13 @@ struct Loop {
         }
         take_answers(0);
         size_t ran = run_due();
-        for (size_t n = turn; n && node && handle_next(events); n--)
-            ran++;
+        // Offers go first.  A flood of them gets one turn, and then alternates with events.
+        for (size_t n = turn, credit = turn; n; n--, credit++, ran++) {
+            for (; credit && node && handle_next(offers); credit--)
+                ran++;
+            if (!node || !handle_next(events))
+                break;
+        }
         if (!node)
             return ran + run_rest();
         if (!due.empty())
@@ -471,6 +483,8 @@ struct Loop {
             end->came = true;
             wkim_queue_wake(end->bell.get());
         }
+        if (offers) // nobody takes those that are left
+            epoll_ctl(fd, EPOLL_CTL_DEL, wkim_queue_fd(offers.get()), nullptr);
         while (answers && take_answers(0)) {}
         for (auto &[tag, p] : std::exchange(waiting, {})) {
             p->error = {WKIM_EUNKNOWN, 0, "closed before the answer came"};
@@ -481,7 +495,7 @@ struct Loop {
     Result<> close(bool with_events)
     {
         if (owner != getpid()) { // a forked child must not touch the queues
-            for (Queue *queue : {&answers, &events, &end->bell})
+            for (Queue *queue : {&answers, &events, &offers, &end->bell})
                 (void)queue->release();
             node.reset();
             due.clear();
@@ -896,13 +910,15 @@ private:
             const bool login = wkim_reply_offer(r.get())->kind == WKIM_ADMIT_LOGIN;
             (login ? on_login : on_send)(Offer(std::move(r)));
         });
-        return a.kinds ? wkim_node_admit(native(), loop_->events.get(), &a) : WKIM_OK;
+        return a.kinds ? wkim_node_admit(native(), loop_->offers.get(), &a) : WKIM_OK;
     }
     Result<> open(const Options &o)
     {
         if (o.data_dir.empty())
             return Error{WKIM_EINVAL, 0, "Options::data_dir is empty: name a folder"};
         if (Result<> r = loop_->open(); !r)
+            return r;
+        if (Result<> r = o.on_login || o.on_send ? loop_->watch(loop_->offers) : Done{}; !r)
             return r;
         int code = make(o);
         code = code ? code : set_log(o);

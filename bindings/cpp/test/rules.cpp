@@ -186,6 +186,37 @@ static void close_delivers_the_events_that_wait()
     }
 }
 
+static void offers_go_before_events()
+{
+    int seen = 0, seen_at_login = -1;
+    const auto on_login = [&](Offer offer) { seen_at_login = seen, offer.accept(); };
+    Node node = Node::start({.data_dir = "offers", .on_login = on_login, .admit_timeout = 60s}).value();
+    wkim_session *session;
+    const auto log_in = [&] {
+        wkim_session_options options = WKIM_INIT(wkim_session_options);
+        wkim_packet p = WKIM_INIT(wkim_packet);
+        uint8_t frame[256];
+        options.on_ready = [](void *) {};
+        p.type = WKIM_PACKET_CONNECT, p.version = 5, p.uid = slice("cay");
+        p.key = slice("CQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=");
+        const auto n = static_cast<size_t>(wkim_packet_encode(&p, 5, frame, sizeof(frame)));
+        CHECK(wkim_session_open(&session, node.native(), &options) == WKIM_OK);
+        CHECK(wkim_session_feed(session, frame, n) == WKIM_OK);
+    };
+    node.on_message([&](const Message &) {
+        if (seen++ == 0)
+            log_in();
+        if (seen_at_login < 0)
+            std::this_thread::sleep_for(10ms);
+    });
+    node.send_many(std::vector<Outgoing>(500, hello)).back().get();
+    while (seen_at_login < 0)
+        node.poll(forever);
+    CHECK(seen_at_login < 500);
+    wkim_session_close(session);
+    CHECK(node.close());
+}
+
 int main()
 {
     bool logged = false;
@@ -194,6 +225,7 @@ int main()
 
     CHECK(!node.backup("data/LOCK/x").result() && !logged && node.poll() && logged);
     close_delivers_the_events_that_wait();
+    offers_go_before_events();
     errors_are_values_or_exceptions(node);
     results_have_what_was_given(node);
     callbacks_run_in_poll_only_and_survive_each_other(node.caller().value());

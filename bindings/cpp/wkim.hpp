@@ -127,7 +127,8 @@ struct Uids {
 
 struct Channel {
     std::string_view id{};
-    uint8_t type = WKIM_CHANNEL_PERSON;
+    uint8_t type = WKIM_CHANNEL_PERSON; // 0 means the same
+    uint8_t kind() const { return type ? type : uint8_t{WKIM_CHANNEL_PERSON}; }
     bool operator==(const Channel &) const = default;
 };
 inline Channel person(std::string_view uid) { return {uid, WKIM_CHANNEL_PERSON}; }
@@ -677,7 +678,7 @@ public:
         wkim_message_range r = WKIM_INIT(wkim_message_range);
         r.login_uid = slice(range.as);
         r.channel_id = slice(c.id);
-        r.channel_type = c.type;
+        r.channel_type = c.kind();
         r.start_seq = range.from_seq;
         r.pull_up = range.from_seq != 0;
         r.limit = range.limit;
@@ -686,11 +687,11 @@ public:
 
     Call<> set_channel(Channel c, uint32_t flags = 0) // enum wkim_channel_flag
     {
-        return call<Done>(wkim_channel_set, c.id, c.type, flags);
+        return call<Done>(wkim_channel_set, c.id, c.kind(), flags);
     }
     Call<wkim_channel_info> channel(Channel c)
     {
-        return call<wkim_channel_info>(wkim_channel_get, c.id, c.type);
+        return call<wkim_channel_info>(wkim_channel_get, c.id, c.kind());
     }
     Call<Page<ChannelName>> channels(std::string_view cursor = {}, uint32_t limit = 0)
     {
@@ -706,12 +707,12 @@ public:
     }
     Call<bool> is_member(Channel c, std::string_view uid, wkim_list list = WKIM_LIST_SUBSCRIBER)
     {
-        return call<bool>(wkim_channel_list_has, list, c.id, c.type, uid);
+        return call<bool>(wkim_channel_list_has, list, c.id, c.kind(), uid);
     }
     Call<Page<std::string>> members(Channel c, std::string_view cursor = {}, uint32_t limit = 0,
                                     wkim_list list = WKIM_LIST_SUBSCRIBER)
     {
-        return call<Page<std::string>>(wkim_channel_list_get, list, c.id, c.type, cursor, limit);
+        return call<Page<std::string>>(wkim_channel_list_get, list, c.id, c.kind(), cursor, limit);
     }
 
     Call<> set_token(std::string_view uid, std::string_view token, uint8_t device = WKIM_DEVICE_APP,
@@ -744,7 +745,7 @@ public:
     }
     Call<> mark_read(std::string_view uid, Channel c)
     {
-        return call<Done>(wkim_conversation_clear_unread, uid, c.id, c.type);
+        return call<Done>(wkim_conversation_clear_unread, uid, c.id, c.kind());
     }
 
     Call<wkim_backup> backup(const std::string &dir)
@@ -778,7 +779,7 @@ protected:
     }
     Call<> change_list(Channel c, const Uids &uids, wkim_list list, wkim_list_op op)
     {
-        return call<Done>(wkim_channel_list_change, list, op, c.id, c.type, uids.slices.data(),
+        return call<Done>(wkim_channel_list_change, list, op, c.id, c.kind(), uids.slices.data(),
                           uids.slices.size());
     }
     std::shared_ptr<detail::Loop> loop_;

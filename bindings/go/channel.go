@@ -20,7 +20,14 @@ const (
 // Channel is named as clients name it: that of a person by the uid of the other one.
 type Channel struct {
 	ID   string
-	Type ChannelType
+	Type ChannelType // 0: PersonType
+}
+
+func (c Channel) kind() C.uint8_t {
+	if c.Type == 0 {
+		return C.WKIM_CHANNEL_PERSON
+	}
+	return C.uint8_t(c.Type)
 }
 
 // Person is the conversation with uid.
@@ -41,7 +48,7 @@ const (
 // SetChannel makes a channel, or overwrites its flags.
 func (n *Node) SetChannel(ctx context.Context, c Channel, flags uint32) error {
 	_, err := call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
-		return C.native_channel_set(n.c, c.ID, C.uint8_t(c.Type), C.uint32_t(flags), q, tag)
+		return C.native_channel_set(n.c, c.ID, c.kind(), C.uint32_t(flags), q, tag)
 	}, nothing)
 	return err
 }
@@ -75,7 +82,7 @@ func (n *Node) changeList(ctx context.Context, c Channel, list List, op C.int, u
 	}
 	joined := strings.Join(uids, "")
 	_, err := call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
-		return C.native_members_change(n.c, C.int(list), op, c.ID, C.uint8_t(c.Type), joined, &lengths[0],
+		return C.native_members_change(n.c, C.int(list), op, c.ID, c.kind(), joined, &lengths[0],
 			C.size_t(len(uids)), q, tag)
 	}, nothing)
 	return err
@@ -91,7 +98,7 @@ type Member struct {
 // end.  limit 0: as many as fit into an answer.
 func (n *Node) Members(ctx context.Context, c Channel, of List, after string, limit int) (page []Member, next string, err error) {
 	return paged(ctx, n, limit, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
-		return C.native_members(n.c, C.int(of), c.ID, C.uint8_t(c.Type), after, C.uint32_t(limit), q, tag)
+		return C.native_members(n.c, C.int(of), c.ID, c.kind(), after, C.uint32_t(limit), q, tag)
 	}, func(r *C.wkim_reply, i C.size_t) Member {
 		m := C.wkim_reply_member(r, i)
 		return Member{text(m.uid), time.UnixMilli(int64(m.created_ms))}
@@ -101,7 +108,7 @@ func (n *Node) Members(ctx context.Context, c Channel, of List, after string, li
 // IsMember says whether uid is on a list of the channel.
 func (n *Node) IsMember(ctx context.Context, c Channel, of List, uid string) (bool, error) {
 	return call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
-		return C.native_is_member(n.c, C.int(of), c.ID, C.uint8_t(c.Type), uid, q, tag)
+		return C.native_is_member(n.c, C.int(of), c.ID, c.kind(), uid, q, tag)
 	}, func(r *C.wkim_reply) bool { return C.wkim_reply_count(r) > 0 })
 }
 

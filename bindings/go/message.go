@@ -88,7 +88,7 @@ type Range struct {
 
 // History gives messages of a channel by rising number.
 func (n *Node) History(ctx context.Context, c Channel, r Range) ([]*Message, error) {
-	q := C.wkim_message_range{channel_type: C.uint8_t(c.Type), start_seq: C.uint64_t(r.Start),
+	q := C.wkim_message_range{channel_type: c.kind(), start_seq: C.uint64_t(r.Start),
 		end_seq: C.uint64_t(r.End), limit: C.int32_t(r.Limit)}
 	if r.Forward {
 		q.pull_up = 1

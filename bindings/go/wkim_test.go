@@ -505,6 +505,14 @@ func TestEventsOutliveTheNodeAndUnreadOnesAreCounted(t *testing.T) {
 	logged.await(ctx, t, "2000 events were dropped")
 }
 
+func TestTypeZeroIsAPersonInAllCalls(t *testing.T) {
+	ctx, node := start(t)
+	bob := wkim.Channel{ID: "bob"}
+	must(t, errorOf(node.Send(ctx, wkim.Outgoing{From: "alice", To: bob})))
+	history, err := node.History(ctx, bob, wkim.Range{As: "alice"})
+	same(t, []any{len(history), err}, []any{1, nil})
+}
+
 func TestErrorsAreThoseOfTheLibrary(t *testing.T) {
 	source, err := os.ReadFile("errors.go")
 	must(t, err)

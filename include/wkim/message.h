@@ -1,7 +1,10 @@
 /* Sending, reading and deleting messages.  Call rules: node.h.
  *
  * Channels are named as clients name them.  `login_uid` says whose view that is: a person channel
- * is named by the other person's uid, and needs it; other channels do without. */
+ * is named by the other person's uid, and needs it; other channels do without.
+ *
+ * channel_type 0 means a person in wkim_send only.  In all other calls it is a type of its own, as
+ * in the HTTP API: read with WKIM_CHANNEL_PERSON what was sent with 0. */
 #ifndef WKIM_MESSAGE_H
 #define WKIM_MESSAGE_H
 

@@ -217,6 +217,15 @@ static void offers_go_before_events()
     CHECK(node.close());
 }
 
+static void type_zero_is_a_person_in_all_calls()
+{
+    Node node = Node::start({.data_dir = "zero"}).value();
+    node.send({.from = "ann", .to = {"ben", 0}}).get();
+    CHECK(node.history({"ben", 0}, {.as = "ann"}).get().size() == 1);
+    node.add_members({"ben", 0}, {"eve"}, WKIM_LIST_DENY).get();
+    CHECK(node.is_member(person("ben"), "eve", WKIM_LIST_DENY).get());
+}
+
 int main()
 {
     bool logged = false;
@@ -226,6 +235,7 @@ int main()
     CHECK(!node.backup("data/LOCK/x").result() && !logged && node.poll() && logged);
     close_delivers_the_events_that_wait();
     offers_go_before_events();
+    type_zero_is_a_person_in_all_calls();
     errors_are_values_or_exceptions(node);
     results_have_what_was_given(node);
     callbacks_run_in_poll_only_and_survive_each_other(node.caller().value());

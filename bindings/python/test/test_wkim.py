@@ -517,6 +517,15 @@ class Threads(Folder):
                 give_up(streams)
             self.assertIn("3 events", logs.output[0])
 
+    def test_type_zero_is_a_person_in_all_calls(self):
+        with wkim.sync.Node(self.data) as node:
+            node.send("bob", "hi", from_uid="alice", channel_type=0)
+            self.assertEqual(len(node.history("bob", login_uid="alice", channel_type=0)), 1)
+            self.assertEqual(node.newest("bob", login_uid="alice", channel_type=0).message_seq, 1)
+            node.members_change("bob", wkim.ListOp.ADD, ["eve"], of=wkim.List.DENY, channel_type=0)
+            for kind in 0, 1:
+                self.assertTrue(node.is_member("bob", "eve", of=wkim.List.DENY, channel_type=kind))
+
     def test_a_bad_configuration_names_the_key(self):
         with self.assertRaises(wkim.Error) as met:
             wkim.sync.Node(self.data, {"tokenAuthOm": True}).__enter__()

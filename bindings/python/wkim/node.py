@@ -33,6 +33,11 @@ def _page(read: Callable[[int], list[E]]) -> Callable[[int], tuple[list[E], Page
     return lambda reply: (read(reply), _abi.read_page(LIB.wkim_reply_page(reply)))
 
 
+def _kind(channel_type: int) -> int:
+    """0 is a person in every call, as in a send."""
+    return channel_type or ChannelType.PERSON
+
+
 def _slices(texts: Sequence[str]) -> Any:
     if isinstance(texts, str):
         raise TypeError("uids is the str %r: give a list" % texts)
@@ -184,7 +189,7 @@ class Node(Caller):
         """Messages by rising number: the newest ones; with start_seq those up to it, or forward from it."""
         request = struct(_abi.MessageRangeC, login_uid=put(login_uid), channel_id=put(channel_id),
                          start_seq=start_seq, end_seq=end_seq, limit=limit, pull_up=int(forward),
-                         channel_type=channel_type)
+                         channel_type=_kind(channel_type))
         return await self._call(_messages, LIB.wkim_message_sync, ctypes.byref(request))
 
     async def delete(self, message: Message) -> Deleted:
@@ -199,6 +204,7 @@ class Node(Caller):
 
     async def newest(self, channel_id: str, *, login_uid: str = "",
                      channel_type: int = ChannelType.PERSON) -> Newest:
+        channel_type = _kind(channel_type)
         own = login_uid or channel_type == ChannelType.PERSON
         return await self._call(lambda r: _abi.read_newest(LIB.wkim_reply_newest(r)),
                                 LIB.wkim_message_own if own else LIB.wkim_message_last,
@@ -208,33 +214,34 @@ class Node(Caller):
 
     async def channel_set(self, channel_id: str, *, channel_type: int = ChannelType.GROUP, flags: int = 0) -> None:
         """Makes a channel, or overwrites its flags (ChannelFlag)."""
-        await self._call(_nothing, LIB.wkim_channel_set, put(channel_id), channel_type, flags)
+        await self._call(_nothing, LIB.wkim_channel_set, put(channel_id), _kind(channel_type), flags)
 
     async def channel_get(self, channel_id: str, *, channel_type: int = ChannelType.GROUP) -> ChannelInfo:
         return await self._call(lambda r: _abi.read_channel_info(LIB.wkim_reply_channel_info(r)),
-                                LIB.wkim_channel_get, put(channel_id), channel_type)
+                                LIB.wkim_channel_get, put(channel_id), _kind(channel_type))
 
     async def channel_delete(self, channel_id: str, *, channel_type: int = ChannelType.GROUP,
                              purge: bool = False) -> None:
         """Ends a channel; purge also removes its members and messages."""
-        await self._call(_nothing, LIB.wkim_channel_delete, put(channel_id), channel_type, int(purge))
+        await self._call(_nothing, LIB.wkim_channel_delete, put(channel_id), _kind(channel_type), int(purge))
 
     async def members_change(self, channel_id: str, op: ListOp, uids: Sequence[str] = (), *,
                              of: List = List.SUBSCRIBER, channel_type: int = ChannelType.GROUP) -> None:
         """Adds, removes, sets or clears subscribers, or who is allowed or denied."""
-        await self._call(_nothing, LIB.wkim_channel_list_change, of, op, put(channel_id), channel_type,
+        await self._call(_nothing, LIB.wkim_channel_list_change, of, op, put(channel_id), _kind(channel_type),
                          _slices(uids), len(uids))
 
     async def members(self, channel_id: str, *, of: List = List.SUBSCRIBER, channel_type: int = ChannelType.GROUP,
                       after: str = "", limit: int = 0) -> tuple[list[Member], Page]:
         """One page by rising uid; its cursor is `after` of the next one."""
         return await self._call(_page(_each(LIB.wkim_reply_member, _abi.read_member)),
-                                LIB.wkim_channel_list_get, of, put(channel_id), channel_type, put(after), limit)
+                                LIB.wkim_channel_list_get, of, put(channel_id), _kind(channel_type), put(after),
+                                limit)
 
     async def is_member(self, channel_id: str, uid: str, *, of: List = List.SUBSCRIBER,
                         channel_type: int = ChannelType.GROUP) -> bool:
         return await self._call(lambda r: bool(LIB.wkim_reply_count(r)), LIB.wkim_channel_list_has, of,
-                                put(channel_id), channel_type, put(uid))
+                                put(channel_id), _kind(channel_type), put(uid))
 
     def channels(self, *, page_size: int = 100) -> AsyncIterator[ChannelName]:
         """All channels that were made, in no order; they are read page by page."""

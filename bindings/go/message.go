@@ -88,15 +88,41 @@ type Range struct {
 
 // History gives messages of a channel by rising number.
 func (n *Node) History(ctx context.Context, c Channel, r Range) ([]*Message, error) {
+	r.Forward = r.Forward && (r.Start != 0 || r.End != 0)
+	if r.Limit == 0 {
+		r.Limit = C.WKIM_SYNC_LIMIT_DEFAULT
+	}
+	for all := []*Message{}; ; { // the library cuts a page at 32 MiB
+		page, more, err := n.historyPage(ctx, c, r)
+		if err != nil {
+			return nil, err
+		} else if len(page) == 0 {
+			return all, nil
+		}
+		if r.Forward {
+			all, r.Start = append(all, page...), page[len(page)-1].Seq+1
+		} else {
+			all, r.Start = append(page, all...), page[0].Seq-1
+		}
+		if r.Limit -= len(page); !more || r.Limit <= 0 || r.Start == r.End {
+			return all, nil
+		}
+	}
+}
+
+func (n *Node) historyPage(ctx context.Context, c Channel, r Range) (page []*Message, more bool, err error) {
 	q := C.wkim_message_range{channel_type: c.kind(), start_seq: C.uint64_t(r.Start),
 		end_seq: C.uint64_t(r.End), limit: C.int32_t(r.Limit)}
 	if r.Forward {
 		q.pull_up = 1
 	}
-	page, _, err := paged(ctx, n, r.Limit, func(queue *C.wkim_queue, tag C.uint64_t) C.wkim_error {
+	page, _, err = paged(ctx, n, r.Limit, func(queue *C.wkim_queue, tag C.uint64_t) C.wkim_error {
 		return C.native_history(n.c, q, r.As, c.ID, queue, tag)
-	}, func(reply *C.wkim_reply, i C.size_t) *Message { return readMessage(C.wkim_reply_message(reply, i)) })
-	return page, err
+	}, func(reply *C.wkim_reply, i C.size_t) *Message {
+		more = more || i == 0 && C.wkim_reply_page(reply).more != 0
+		return readMessage(C.wkim_reply_message(reply, i))
+	})
+	return page, more, err
 }
 
 func readMessage(m *C.wkim_message) *Message {

@@ -513,6 +513,21 @@ func TestTypeZeroIsAPersonInAllCalls(t *testing.T) {
 	same(t, []any{len(history), err}, []any{1, nil})
 }
 
+func TestHistoryIsNotCutByTheSizeOfAPage(t *testing.T) {
+	ctx, node := start(t)
+	for i := 0; i < 60; i++ {
+		must(t, errorOf(node.Send(ctx, wkim.Outgoing{To: wkim.Group("g"), Payload: make([]byte, 700000)})))
+	}
+	for r, want := range map[wkim.Range][2]int{{}: {1, 60}, {Limit: 55, Forward: true}: {6, 55},
+		{Start: 2, Limit: 55, Forward: true}: {2, 55}, {Start: 58, End: 3}: {4, 55}} {
+		history, err := node.History(ctx, wkim.Group("g"), r)
+		same(t, []any{len(history), err}, []any{want[1], nil})
+		for i, m := range history {
+			same(t, m.Seq, want[0]+i)
+		}
+	}
+}
+
 func TestErrorsAreThoseOfTheLibrary(t *testing.T) {
 	source, err := os.ReadFile("errors.go")
 	must(t, err)

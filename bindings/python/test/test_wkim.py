@@ -526,6 +526,17 @@ class Threads(Folder):
             for kind in 0, 1:
                 self.assertTrue(node.is_member("bob", "eve", of=wkim.List.DENY, channel_type=kind))
 
+    def test_history_is_not_cut_by_the_size_of_a_page(self):
+        with wkim.sync.Node(self.data) as node:
+            for _ in range(60):
+                node.send("g", bytes(700000), channel_type=2)
+            for first, last, where in ((1, 60, {}), (6, 60, dict(limit=55, forward=True)),
+                                       (2, 56, dict(start_seq=2, limit=55, forward=True)),
+                                       (2, 57, dict(start_seq=2, end_seq=58, forward=True)),
+                                       (4, 58, dict(start_seq=58, end_seq=3))):
+                self.assertEqual([m.message_seq for m in node.history("g", channel_type=2, **where)],
+                                 list(range(first, last + 1)))
+
     def test_a_bad_configuration_names_the_key(self):
         with self.assertRaises(wkim.Error) as met:
             wkim.sync.Node(self.data, {"tokenAuthOm": True}).__enter__()

@@ -187,10 +187,20 @@ class Node(Caller):
     async def history(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
                       start_seq: int = 0, end_seq: int = 0, limit: int = 100, forward: bool = False) -> list[Message]:
         """Messages by rising number: the newest ones; with start_seq those up to it, or forward from it."""
-        request = struct(_abi.MessageRangeC, login_uid=put(login_uid), channel_id=put(channel_id),
-                         start_seq=start_seq, end_seq=end_seq, limit=limit, pull_up=int(forward),
-                         channel_type=_kind(channel_type))
-        return await self._call(_messages, LIB.wkim_message_sync, ctypes.byref(request))
+        forward = forward and bool(start_seq or end_seq)
+        limit = limit if limit > 0 else _abi.SYNC_LIMIT_DEFAULT
+        found: list[Message] = []
+        while True:  # the library cuts a page at 32 MiB
+            request = struct(_abi.MessageRangeC, login_uid=put(login_uid), channel_id=put(channel_id),
+                             start_seq=start_seq, end_seq=end_seq, limit=limit - len(found), pull_up=int(forward),
+                             channel_type=_kind(channel_type))
+            part, page = await self._call(_page(_messages), LIB.wkim_message_sync, ctypes.byref(request))
+            found = found + part if forward else part + found
+            if not page.more or not part or len(found) >= limit:
+                return found
+            start_seq = part[-1].message_seq + 1 if forward else part[0].message_seq - 1
+            if start_seq == end_seq:
+                return found
 
     async def delete(self, message: Message) -> Deleted:
         """Removes one message from the history.  Clients that have it already keep it."""

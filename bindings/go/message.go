@@ -29,6 +29,8 @@ type Message struct {
 	Topic       string
 	Flags       uint8
 	Payload     []byte
+
+	stored string // id of the channel of a command, which lies beside To
 }
 
 type content struct {
@@ -68,8 +70,12 @@ func (n *Node) Reply(ctx context.Context, m *Message, payload []byte) (Sent, err
 // Delete removes a message from the history.  Clients that have it already keep it.  ErrNotFound: it
 // was not there.
 func (n *Node) Delete(ctx context.Context, m *Message) error {
+	channel := m.To.ID
+	if m.stored != "" {
+		channel = m.stored
+	}
 	count, err := call(ctx, n, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
-		return C.native_delete(n.c, m.From, m.To.ID, C.uint8_t(m.To.Type), C.int64_t(m.ID), q, tag)
+		return C.native_delete(n.c, m.From, channel, C.uint8_t(m.To.Type), C.int64_t(m.ID), q, tag)
 	}, func(r *C.wkim_reply) uint64 { return uint64(C.wkim_reply_deleted(r).count) })
 	if err == nil && count == 0 {
 		return &Error{Code: ErrNotFound, Text: fmt.Sprintf("there is no message %d in channel %s", m.ID, m.To.ID)}
@@ -126,10 +132,14 @@ func (n *Node) historyPage(ctx context.Context, c Channel, r Range) (page []*Mes
 }
 
 func readMessage(m *C.wkim_message) *Message {
+	stored := ""
+	if m.flags&FlagSyncOnce != 0 {
+		stored = text(m.channel_id)
+	}
 	return &Message{ID: int64(m.message_id), Seq: uint64(m.message_seq), Time: time.UnixMilli(int64(m.timestamp_ms)),
 		From: text(m.from_uid), To: Channel{text(C.native_to(m)), ChannelType(m.channel_type)},
 		ClientMsgNo: text(m.client_msg_no), Topic: text(m.topic), Flags: uint8(m.flags),
-		Payload: copyOf(m.payload)}
+		Payload: copyOf(m.payload), stored: stored}
 }
 
 func copyOf(s C.wkim_slice) []byte { return C.GoBytes(unsafe.Pointer(s.p), C.int(s.n)) }

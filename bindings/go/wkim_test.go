@@ -528,6 +528,15 @@ func TestHistoryIsNotCutByTheSizeOfAPage(t *testing.T) {
 	}
 }
 
+func TestACommandIsDeleted(t *testing.T) {
+	ctx, node := start(t)
+	messages := node.Messages(ctx, "")
+	for _, to := range []wkim.Channel{wkim.Person("bob"), wkim.Group("g")} {
+		must(t, errorOf(node.Send(ctx, wkim.Outgoing{From: "alice", To: to, Flags: wkim.FlagSyncOnce})))
+		must(t, node.Delete(ctx, <-messages))
+	}
+}
+
 func TestErrorsAreThoseOfTheLibrary(t *testing.T) {
 	source, err := os.ReadFile("errors.go")
 	must(t, err)

@@ -537,6 +537,13 @@ class Threads(Folder):
                 self.assertEqual([m.message_seq for m in node.history("g", channel_type=2, **where)],
                                  list(range(first, last + 1)))
 
+    def test_a_command_is_deleted(self):
+        with wkim.sync.Node(self.data) as node:
+            messages = node.messages()
+            for kind in 1, 2:
+                node.send("bob", "do", from_uid="alice", channel_type=kind, flags=wkim.Flag.SYNC_ONCE)
+                self.assertEqual(node.delete(next(messages)).count, 1)
+
     def test_a_bad_configuration_names_the_key(self):
         with self.assertRaises(wkim.Error) as met:
             wkim.sync.Node(self.data, {"tokenAuthOm": True}).__enter__()

@@ -206,9 +206,8 @@ class Node(Caller):
         """Removes one message from the history.  Clients that have it already keep it."""
         fit("message_id", message.message_id, ctypes.c_int64)
         ids = (ctypes.c_int64 * 1)(message.message_id)
-        person = message.channel_type == ChannelType.PERSON
-        request = struct(_abi.MessageFindC, login_uid=put(message.from_uid if person else ""),
-                         channel_id=put(message.to), ids=ids, n_ids=1, channel_type=message.channel_type)
+        request = struct(_abi.MessageFindC, channel_id=put(message.channel_id), ids=ids, n_ids=1,
+                         channel_type=message.channel_type)
         return await self._call(lambda r: _abi.read_deleted(LIB.wkim_reply_deleted(r)), LIB.wkim_message_delete,
                                 ctypes.byref(request))
 

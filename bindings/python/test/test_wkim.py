@@ -269,6 +269,20 @@ class Asyncio(Folder):
             self.assertIn("3 events", logs.output[0])
         self.run_on_node(body)
 
+    def test_a_cancelled_close_leaves_the_folder_free(self):
+        async def body(node):
+            native, closing = node._native, asyncio.ensure_future(node.close())
+            with native.lock:  # holds the stop up
+                for _ in range(5):
+                    await asyncio.sleep(0)
+                    closing.cancel()
+                self.assertFalse(closing.done())
+            await asyncio.wait([closing])
+            self.assertTrue(closing.cancelled())
+            with wkim.sync.Node(self.data):
+                pass
+        self.run_on_node(body)
+
     def test_channels_users_membership_and_unread(self):
         async def body(node):
             names = list("abcde")
@@ -352,6 +366,13 @@ class Admission(Folder):
             self.logged("on_send failed.*(TimeoutError|ETIMEOUT)")
         self.on_threads(clients, on_send=lambda _: refused.wait(LIMIT), admit_timeout=0.05)
         self.on_asyncio(clients, on_send=lambda _: asyncio.sleep(2 * LIMIT), admit_timeout=0.05)
+
+    def test_a_cancelled_handler_is_logged(self):
+        async def cancelled(_):
+            raise asyncio.CancelledError
+        with self.assertLogs("wkim") as logs:
+            self.on_asyncio(lambda address: self.client(address).login("alice"), on_login=cancelled)
+        self.assertIn("on_login failed", "".join(logs.output))
 
     def test_a_handler_may_close_the_node(self):
         for run in self.on_asyncio, self.on_threads:

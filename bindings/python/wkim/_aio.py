@@ -61,8 +61,14 @@ class Caller:
             self._loop.remove_reader(self._offers.fd)
             self._ending = ending = self._loop.create_future()
             self._aside(native.close).add_done_callback(lambda _: self._end(ending))
-        if self._ending is not None:
-            await asyncio.shield(self._ending)  # a cancelled caller leaves no half of a node
+        end, cancelled = self._ending, None
+        while end is not None and not end.done():
+            try:
+                await asyncio.shield(end)
+            except asyncio.CancelledError as error:  # it counts once the folder is free
+                cancelled = error
+        if cancelled is not None:
+            raise cancelled
 
     def _end(self, ending: asyncio.Future[None]) -> None:
         for task in self._deciding:
@@ -99,6 +105,10 @@ class Caller:
             decision.answer(verdict)
         except Exception:
             decision.report()
+        except asyncio.CancelledError:
+            if self._native is not None:  # else the end of the node did it
+                decision.report()
+            raise
 
     async def _slow_call(self, function: Any, *arguments: Any) -> None:
         """A call without a queue that may wait for the disk."""

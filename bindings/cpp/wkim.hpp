@@ -228,6 +228,8 @@ inline int milliseconds(Milliseconds t)
     return t.count() < 0 ? -1 : t.count() > INT_MAX ? INT_MAX : static_cast<int>(t.count());
 }
 inline Error closed() { return {WKIM_ESTOPPED, 0, "the node or caller is closed"}; }
+inline bool has_nul(const std::string &path) { return path.find('\0') != path.npos; }
+inline Error nul() { return {WKIM_EINVAL, 0, "the path holds a NUL character: remove it"}; }
 
 template <class A> auto argument(const A &a)
 {
@@ -750,6 +752,8 @@ public:
 
     Call<wkim_backup> backup(const std::string &dir)
     {
+        if (detail::has_nul(dir))
+            return {loop_, detail::nul()};
         return call<wkim_backup>([&](wkim_node *n, wkim_queue *q, uint64_t tag) {
             return wkim_node_backup(n, dir.c_str(), q, tag);
         });
@@ -917,6 +921,8 @@ private:
     {
         if (o.data_dir.empty())
             return Error{WKIM_EINVAL, 0, "Options::data_dir is empty: name a folder"};
+        if (detail::has_nul(o.data_dir))
+            return detail::nul();
         if (Result<> r = loop_->open(); !r)
             return r;
         if (Result<> r = o.on_login || o.on_send ? loop_->watch(loop_->offers) : Done{}; !r)
@@ -934,6 +940,8 @@ private:
 // Makes data_dir, which has no data yet, from a backup (wkim/backup.h).  Blocks.
 inline Result<wkim_backup> restore(const std::string &dir, const std::string &data_dir)
 {
+    if (detail::has_nul(dir) || detail::has_nul(data_dir))
+        return detail::nul();
     wkim_backup found = WKIM_INIT(wkim_backup);
     const Result<> r = check(wkim_backup_restore(dir.c_str(), data_dir.c_str(), &found));
     return r ? Result<wkim_backup>(found) : r.error();

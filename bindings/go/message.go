@@ -4,6 +4,7 @@ package wkim
 import "C"
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -40,8 +41,11 @@ type content struct {
 
 // Text makes the payload that client SDKs show as text.
 func Text(s string) []byte {
-	payload, _ := json.Marshal(content{1, s}) // cannot fail for a string
-	return payload
+	var payload bytes.Buffer
+	encoder := json.NewEncoder(&payload)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(content{1, s}) // cannot fail for a string
+	return bytes.TrimSuffix(payload.Bytes(), []byte("\n"))
 }
 
 // Text is what a person typed; "" for pictures, commands and everything else.

@@ -537,6 +537,10 @@ func TestACommandIsDeleted(t *testing.T) {
 	}
 }
 
+func TestTextIsNotEscapedForHTML(t *testing.T) {
+	same(t, string(wkim.Text("a<b&\n")), `{"type":1,"content":"a<b&\n"}`)
+}
+
 func TestErrorsAreThoseOfTheLibrary(t *testing.T) {
 	source, err := os.ReadFile("errors.go")
 	must(t, err)

@@ -30,6 +30,10 @@ static void errors_are_values_or_exceptions(Node &node)
     CHECK(says(Node::start({"x", {{"connIdleTime", "soon"}}}).error(), WKIM_ECONFIG, "soon"));
     CHECK(node.listen("gopher://x").error().code == WKIM_EINVAL);
     CHECK(restore("nothing", "x").error().code == WKIM_ENOTFOUND);
+    const std::string cut("a\0b", 3);
+    CHECK(says(node.backup(cut).result().error(), WKIM_EINVAL, "NUL"));
+    CHECK(says(restore("x", cut).error(), WKIM_EINVAL, "NUL"));
+    CHECK(says(Node::start({.data_dir = cut}).error(), WKIM_EINVAL, "NUL"));
     CHECK(!Offer(nullptr).accept() && Offer(nullptr).uid().empty()); // as after its answer
     node.set_channel(group("banned"), WKIM_CHANNEL_FLAG_BAN).get();
     try {

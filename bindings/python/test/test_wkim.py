@@ -565,6 +565,11 @@ class Threads(Folder):
                 node.send("bob", "do", from_uid="alice", channel_type=kind, flags=wkim.Flag.SYNC_ONCE)
                 self.assertEqual(node.delete(next(messages)).count, 1)
 
+    def test_a_batch_takes_what_a_send_takes(self):
+        with wkim.sync.Node(self.data) as node:
+            node.send_many(wkim.Outgoing("g", "x", channel_type=2, client_msg_no=t, topic=t) for t in ["\udcff"])
+            self.assertEqual([(m.client_msg_no, m.topic) for m in node.history("g", channel_type=2)], [("\udcff",) * 2])
+
     def test_a_bad_configuration_names_the_key(self):
         with self.assertRaises(wkim.Error) as met:
             wkim.sync.Node(self.data, {"tokenAuthOm": True}).__enter__()

@@ -40,7 +40,9 @@ def _pack(messages: Sequence[Outgoing]) -> tuple[bytes, bytes]:
     texts: list[bytes] = []
     for to, payload, sender, _, _, number, _, topic in messages:
         texts += (sender.encode("utf-8", "surrogateescape"), to.encode("utf-8", "surrogateescape"),
-                  number.encode(), topic.encode(), payload if isinstance(payload, bytes) else encode(payload))
+                  number.encode("utf-8", "surrogateescape") if number else b"",
+                  topic.encode("utf-8", "surrogateescape") if topic else b"",
+                  payload if isinstance(payload, bytes) else encode(payload))
     blob = b"".join(texts)
     n = map(len, texts)
     at = itertools.accumulate(map(len, texts), initial=address_of(blob))

@@ -173,9 +173,9 @@ class Node(Caller):
             request.setting = _abi.Setting.TOPIC
         return await self._call(read_sent, LIB.wkim_message_send, ctypes.byref(request))
 
-    async def send_many(self, messages: Sequence[Outgoing]) -> list[Union[Sent, Error]]:
+    async def send_many(self, messages: Iterable[Outgoing]) -> list[Union[Sent, Error]]:
         """Some times faster than one by one; each has its own result, in the order given."""
-        return await self._send_many(messages)
+        return await self._send_many(list(messages))
 
     async def reply(self, message: Message, payload: Payload, *, from_uid: str = "") -> Sent:
         """Answers where the message was written; to a person by default as the one it was written to."""

@@ -405,6 +405,8 @@ int wkim_message_trace(wkim_node *n, const wkim_message_find *given, wkim_queue 
         rc = WK_SIZED_IN(&find, given, "wkim_message_find");
     if (rc == WKIM_OK && (f->n_seqs || f->n_ids + f->n_client_msg_nos != 1))
         rc = wk_refuse(WKIM_EINVAL, "one message is traced, by one of ids or client_msg_nos");
+    if (rc == WKIM_OK)
+        rc = message_check_lists(f);
     if (rc != WKIM_OK)
         return rc;
     if (message_names_channel(f)) {

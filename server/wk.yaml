@@ -97,6 +97,7 @@ limits:
                                   # these is closed.
   # Against abuse; 0: no limit.  wkim_rate_limited_total counts the refusals.
   maxConnectionsPerUser: 0        # of one uid; one more is answered CONNACK 22
+                                  # A visitor without a token has 8 at most.
   maxConnectionsPerIp: 0          # of one address; one more is closed
   connectRate: 0                  # new connections per second; one more is closed
   sendPerSecond: 0                # SENDs of one connection; one more is answered SENDACK 22

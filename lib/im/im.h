@@ -183,6 +183,8 @@ static inline unsigned im_type_index(uint8_t type)
 int im_new(struct im **out, const struct im_options *opt);
 int im_set_cluster(struct im *im, struct wk_cluster *c); /* once; WKIM_ENOMEM, WKIM_EIO */
 void im_free(struct im *im);
+/* Whether the uid logs in without a token while others need one.  Any thread */
+bool im_is_visitor(const struct im *im, wkim_slice uid);
 struct wk_slot_machine im_machine(struct im *im);
 
 /* No more background work is started; any thread. */

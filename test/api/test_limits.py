@@ -181,6 +181,17 @@ class Limits(srv.Running, unittest.TestCase):
             server.stop()
             self.assertEqual("set customerService.visitorsOn: false" in server.tail(1000), on)
 
+    def test_a_visitor_has_few_connections(self):
+        server = self.serve({"tokenAuthOn": True})
+        many = [self.connack(server, "eve___vstr", device="d%d" % i) for i in range(9)]
+        self.assertEqual([reason for _, reason in many], [1] * 8 + [RATE_LIMIT])
+        # one that is pushed out gets messages for a while, so it makes no room at once
+        self.assertEqual(self.connack(server, "eve___vstr", device="d0")[1], RATE_LIMIT)
+        many[0][0].close()
+        srv.eventually(lambda: self.assertEqual(self.connack(server, "eve___vstr", device="d0")[1], 1))
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        self.assertEqual([self.connack(server, "ann", token="t", device="d%d" % i)[1] for i in range(9)], [1] * 9)
+
     def test_a_lane_nobody_writes_to_is_closed_when_asked_for(self):
         for timeout, status in (("1500ms", "closed"), (None, "open")):
             server = self.serve({"streamCache": {"chunkInactivityTimeout": timeout}} if timeout else {})

@@ -2,6 +2,7 @@
  * record of each; im/owner reaches the connection by its number. */
 #include "im/user/user.h"
 #include <wkim/channel.h>
+#include "base/limits.h"
 #include "im/channel/channel.h"
 #include "im/owner/owner.h"
 #include "im/refusal.h"
@@ -238,6 +239,13 @@ static bool presence_knows(struct im_secret *secret, wkim_slice token)
     return knows;
 }
 
+bool im_is_visitor(const struct im *im, wkim_slice uid)
+{
+    const struct im_options *o = &im->opt;
+
+    return o->token_auth && o->visitor_suffix.n && wk_slice_ends_with(uid, o->visitor_suffix);
+}
+
 /* *level: from the stored token. */
 static enum im_refusal presence_authenticate(struct im_slot *is, uint8_t flag, wkim_slice uid,
                                              wkim_slice token, uint8_t *level)
@@ -249,7 +257,7 @@ static enum im_refusal presence_authenticate(struct im_slot *is, uint8_t flag, w
     *level = WKIM_DEVICE_SLAVE;
     if (wk_slice_eq(uid, o->manager_uid))
         return presence_knows(o->manager_token, token) ? IM_PERMITTED : IM_REFUSED_MANAGER_TOKEN;
-    if (!o->token_auth || (o->visitor_suffix.n && wk_slice_ends_with(uid, o->visitor_suffix)))
+    if (!o->token_auth || im_is_visitor(is->im, uid))
         return IM_PERMITTED;
     int rc = wk_device_get(wk_slot_store(is->slot), wk_slot_id(is->slot), uid, flag, &row, &text);
     enum im_refusal why = IM_PERMITTED;
@@ -307,6 +315,14 @@ static bool presence_too_many(struct im_slot *is, const struct comer *who)
     return n >= max;
 }
 
+/* Each connection multiplies what a message to the uid costs, also a kicked one until it ends. */
+static bool presence_too_many_of_visitor(struct im_slot *is, wkim_slice uid)
+{
+    const struct im_user *u = im_is_visitor(is->im, uid) ? im_user_find(is, uid) : NULL;
+
+    return u && u->n_logins >= WK_VISITOR_CONNECTIONS_MAX;
+}
+
 static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
 {
     struct im_channel *person;
@@ -328,7 +344,9 @@ static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
         return IM_REFUSED_CHANNEL_UNREADABLE;
     if (ban)
         return IM_REFUSED_USER_BAN;
-    return presence_too_many(is, who) ? IM_REFUSED_USER_CONNECTIONS : IM_PERMITTED;
+    if (presence_too_many(is, who) || presence_too_many_of_visitor(is, who->uid))
+        return IM_REFUSED_USER_CONNECTIONS;
+    return IM_PERMITTED;
 }
 
 static struct im_login *presence_enter(struct im_slot *is, const struct comer *who)

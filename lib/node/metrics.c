@@ -57,7 +57,7 @@ static const char *metric_fixed(unsigned i, const char *const *texts)
     }
 FIXED(SOURCE, "source=\"client\"", "source=\"api\"")
 FIXED(SCOPE, "scope=\"connect\"", "scope=\"ip\"", "scope=\"user\"", "scope=\"send\"",
-      "scope=\"memory\"", "scope=\"places\"", "scope=\"clients\"")
+      "scope=\"memory\"", "scope=\"places\"", "scope=\"clients\"", "scope=\"visitors\"")
 FIXED(OUT_KIND, "kind=\"first\"", "kind=\"retry\"")
 FIXED(CHANNEL_KIND, "channel_type=\"person\"", "channel_type=\"group\"",
       "channel_type=\"other\"")

@@ -77,6 +77,8 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
         s->unacked_max = node_number(cfg, "userMsgQueueMaxSize");
     s->connections_max = node_number(cfg, "limits.maxConnections");
     s->login_memory = node_number(cfg, "limits.loginMemory");
+    s->visitor_sends = node_number(cfg, "customerService.visitorsSendPerSecond");
+    s->visitor_bytes = node_number(cfg, "customerService.visitorsBytesPerSecond");
     s->outbound_max = WK_OUTBOUND_BYTES_MAX;
     s->node_id = node_number(cfg, "cluster.nodeId");
 }

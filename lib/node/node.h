@@ -54,6 +54,7 @@ enum wk_limit_scope {
     WK_LIMIT_MEMORY,
     WK_LIMIT_PLACES,
     WK_LIMIT_CLIENTS, /* limits.clientMemory */
+    WK_LIMIT_VISITORS,
     WK_LIMIT_SCOPES
 };
 
@@ -62,6 +63,7 @@ struct wk_limits {
     pthread_mutex_t lock;
     struct wk_map addresses;   /* struct wk_address, those with connections */
     uint64_t connect_due_us;
+    uint64_t visitors_due_us;  /* until when the budget of visitors is spent */
     _Atomic uint64_t held;     /* bytes of connections that are not logged in */
     _Atomic uint64_t strangers; /* these connections */
     _Atomic uint64_t logged_s[WK_LIMIT_SCOPES];
@@ -155,6 +157,7 @@ struct wk_node_settings {
     uint64_t fence_ms;             /* 0: never */
     uint64_t connections_max, outbound_max, login_memory;
     uint64_t client_memory;        /* of each shard */
+    uint64_t visitor_sends, visitor_bytes; /* per second, of all together; 0: no limit */
     uint64_t node_id;
     /* live.c: these may change at any time. */
     _Atomic uint64_t idle_ms, retry_ms, retry_scan_ms, retry_max, payload_max;

@@ -192,6 +192,25 @@ class Limits(srv.Running, unittest.TestCase):
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         self.assertEqual([self.connack(server, "ann", token="t", device="d%d" % i)[1] for i in range(9)], [1] * 9)
 
+    def test_visitors_share_a_budget(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
+                             "customerService": {"visitorsBytesPerSecond": "64KiB"}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann, eve, mal = (self.connack(server, uid, token="t")[0] for uid in ("ann", "eve___vstr", "mal___vstr"))
+        self.assertEqual(eve.say("bob", 1, "x" * 1000000)["reasonCode"], 1)     # that of 15 seconds
+        self.assertEqual(mal.say("bob", 1, "x")["reasonCode"], RATE_LIMIT)
+        self.assertEqual(ann.say("bob", 1, "x" * 1000000)["reasonCode"], 1)
+        self.assertEqual(self.limited(server, "visitors"), 2)
+
+    def test_a_visitor_beyond_the_budget_waits_and_loses_nothing(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
+                             "customerService": {"visitorsSendPerSecond": 100}})
+        eve = self.connack(server, "eve___vstr")[0]
+        sent = [eve.send("bob", 1, "x") for _ in range(250)]       # at once
+        acks = [eve.wait("SENDACK", clientSeq=n) for n in sent]
+        self.assertEqual([(a["reasonCode"], a["messageSeq"]) for a in acks], [(1, n + 1) for n in range(250)])
+        self.assertGreater(self.limited(server, "visitors"), 0)
+
     def test_a_lane_nobody_writes_to_is_closed_when_asked_for(self):
         for timeout, status in (("1500ms", "closed"), (None, "open")):
             server = self.serve({"streamCache": {"chunkInactivityTimeout": timeout}} if timeout else {})

@@ -127,6 +127,7 @@ void wk_conn_destroy(struct wk_conn *c)
     wk_timer_disarm(&c->shard->timers, &c->retry);
     wk_timer_disarm(&c->shard->timers, &c->pace);
     wk_timer_disarm(&c->shard->timers, &c->order);
+    wk_timer_disarm(&c->shard->timers, &c->rest);
     wk_list_remove(&c->link);
     wk_list_remove(&c->turn);
     wk_conn_untrack_all(c);
@@ -321,6 +322,7 @@ int wk_conn_new(struct wk_conn **out, struct wkim_node *n, const struct wk_trans
     c->timer.fire = conn_on_timer;
     c->retry.fire = wk_conn_retry;
     c->order.fire = wk_conn_order;
+    c->rest.fire = wk_conn_rested;
     c->pace.fire = wk_conn_pace;
     c->im.ops = &wk_conn_im_ops;
     c->fixed_bytes = CONN_BYTES;

@@ -49,6 +49,7 @@ struct wk_conn {
     struct wk_timer retry;
     struct wk_timer order;          /* SENDACKs that wait for one before them */
     struct wk_timer pace;           /* the next frame of a client that wants them one by one */
+    struct wk_timer rest;           /* a visitor is not read until the budget has room */
     struct wk_post post;            /* adopt, move */
     struct wk_unacked *unacked;     /* ring */
     uint32_t unacked_head, unacked_n, unacked_cap; /* cap: a power of two, or 0 */
@@ -74,6 +75,7 @@ struct wk_conn {
     uint32_t fixed_bytes;           /* of these, whatever it sends */
     uint8_t listener, why;          /* enum wkim_listener, enum wk_close_reason */
     bool counted;                   /* among those logged in */
+    bool visitor;                   /* logged in without the token that others need */
     char *text;                     /* uid, device id, token: one allocation */
     char *remote;
     wkim_slice token;
@@ -114,6 +116,8 @@ wkim_offer wk_conn_offer(const struct wk_conn *c, enum wkim_admit_kind kind); /*
 bool wk_limit_enter(struct wk_conn *c);     /* false: one connection too many, close it */
 void wk_limit_leave(struct wk_conn *c);
 bool wk_limit_send(struct wk_conn *c);      /* only when set.send_rate is not 0 */
+/* A SEND of a visitor; false: it is refused.  *rest_ms: for so long c is not to be read. */
+bool wk_limit_visitor(struct wk_conn *c, size_t bytes, uint64_t *rest_ms);
 void wk_limit_reached(struct wk_conn *c, enum wk_limit_scope scope);
 /* Counts what c costs before its login, and makes room where all together cost too much. @shard */
 void wk_limit_hold(struct wk_conn *c);
@@ -142,6 +146,7 @@ void wk_conn_move(struct wk_conn *c); /* to the shard of its uid's slot; login g
 void wk_conn_on_send(void *conn, const struct wk_send *s, uint8_t flags, wkim_slice plain,
                      uint64_t ack);
 void wk_conn_on_send_refused(void *conn, const struct wk_send *s, uint64_t ack);
+void wk_conn_rested(struct wk_timer *t);
 /* push.c */
 extern const struct im_conn_ops wk_conn_im_ops;
 

@@ -1,8 +1,11 @@
 /* Limits against abuse that an operator may set: new connections per second, connections per
- * address, SENDs per second of a connection.  A limit that is not set costs one comparison. */
+ * address, SENDs per second of a connection and of all visitors.  A limit that is not set costs one
+ * comparison. */
 #include "node/conn/conn.h"
 
 #define STRANGERS_ALWAYS 16
+#define VISITORS_BURST_US 1000000 /* so much of their budget may be spent at once */
+#define VISITORS_WAIT_US 1000000  /* and so much more by those who then wait for it */
 
 /* Connections of one address; shared by all shards. */
 struct wk_address {
@@ -13,7 +16,7 @@ struct wk_address {
 };
 
 static const char *const scopes[WK_LIMIT_SCOPES] = { "connect", "ip", "user", "send", "memory",
-                                                    "places", "clients" };
+                                                    "places", "clients", "visitors" };
 
 int wk_limits_init(struct wk_limits *l)
 {
@@ -199,4 +202,35 @@ bool wk_limit_send(struct wk_conn *c)
         return true;
     wk_limit_reached(c, WK_LIMIT_SEND);
     return false;
+}
+
+/* The time that the budget needs for a SEND. */
+static uint64_t limit_visitor_cost_us(const struct wk_node_settings *set, uint64_t bytes)
+{
+    const uint64_t one = set->visitor_sends ? 1000000 / set->visitor_sends : 0;
+    const uint64_t all = set->visitor_bytes ? bytes * 1000000 / set->visitor_bytes : 0;
+
+    return one > all ? one : all;
+}
+
+/* A SEND goes at once and its sender waits afterwards: who writes now and then notices nothing of
+ * a flood, and those who flood take turns. */
+bool wk_limit_visitor(struct wk_conn *c, size_t bytes, uint64_t *rest_ms)
+{
+    struct wk_limits *l = &c->node->limits;
+    const uint64_t now_us = wk_clock_now_us(c->node->clock);
+    const uint64_t cost_us = limit_visitor_cost_us(&c->node->set, bytes);
+
+    pthread_mutex_lock(&l->lock);
+    uint64_t ahead_us = l->visitors_due_us > now_us ? l->visitors_due_us - now_us : 0;
+    const bool fits = ahead_us <= VISITORS_BURST_US + VISITORS_WAIT_US;
+    if (fits) {
+        ahead_us += cost_us;
+        l->visitors_due_us = now_us + ahead_us;
+    }
+    pthread_mutex_unlock(&l->lock);
+    *rest_ms = ahead_us > VISITORS_BURST_US ? (ahead_us - VISITORS_BURST_US) / 1000 + 1 : 0;
+    if (*rest_ms)
+        wk_limit_reached(c, WK_LIMIT_VISITORS);
+    return fits;
 }

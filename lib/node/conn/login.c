@@ -106,6 +106,7 @@ void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cau
         wk_count(&wk_conn_per(c)->count.logins, 1);
         login_count_verdict(c, WKIM_REASON_SUCCESS);
         wk_conn_count_login(c);
+        c->visitor = im_is_visitor(c->node->im, c->im.uid);
         if (wk_session_accept(c->session, c->shard->wall_ms) == WKIM_OK) {
             c->out_packets++;
             (void)wk_session_resume(c->session, c->last_in_ms, c->shard->wall_ms);

@@ -102,7 +102,7 @@ static void send_go_on(struct wk_conn *c)
 {
     if (c->closed)
         return;
-    if (c->paused && c->inflight_bytes < send_bytes_max(c) / 2) {
+    if (c->paused && !c->rest.pos && c->inflight_bytes < send_bytes_max(c) / 2) {
         c->paused = false;
         wk_session_pause(c->session, false);
         (void)wk_session_resume(c->session, c->last_in_ms, c->shard->wall_ms);
@@ -110,6 +110,15 @@ static void send_go_on(struct wk_conn *c)
     if (!c->want_in || c->paused)
         c->tr->want_input(c, !wk_session_blocked(c->session) && !c->paused);
     wk_conn_wake(c);
+}
+
+void wk_conn_rested(struct wk_timer *t)
+{
+    struct wk_conn *c = WK_CONTAINER(t, struct wk_conn, rest);
+
+    c->refs++;
+    send_go_on(c);
+    wk_conn_unref(c);
 }
 
 /* A result is known while that of an earlier SEND is not: starts the timer that limits the wait. */
@@ -198,10 +207,27 @@ static enum im_refusal send_check_sender(const struct wk_conn *c)
     return c->im.send_ban ? IM_REFUSED_SENDER_SEND_BAN : IM_PERMITTED;
 }
 
+/* Anybody can make visitors, so all of them have one budget. */
+static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, size_t payload)
+{
+    const size_t names = s->channel_id.n + s->client_msg_no.n + s->stream_no.n + s->topic.n;
+    uint64_t rest_ms;
+    const bool fits = wk_limit_visitor(c, names + payload, &rest_ms);
+
+    if (rest_ms && !c->closed &&
+        wk_timer_arm(&c->shard->timers, &c->rest, c->shard->now_ms + rest_ms) == WKIM_OK) {
+        c->paused = true;
+        wk_session_pause(c->session, true);
+    }
+    return fits;
+}
+
 static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wkim_slice plain)
 {
     const enum im_refusal gate = send_check_sender(c);
 
+    if (c->visitor && !send_visitor_fits(c, s, plain.n))
+        return IM_REFUSED_VISITORS_RATE;
     if (gate != IM_PERMITTED)
         return gate;
     if (wkim_channel_name_check(s->channel_id) != WKIM_ID_FINE)
@@ -438,6 +464,8 @@ void wk_conn_on_send_refused(void *user, const struct wk_send *s, uint64_t ack)
     c->in_msgs++;
     c->in_packets++;
     wk_count(&ns->count.in_type[im_type_index(s->channel_type)], 1);
+    if (c->visitor)
+        (void)send_visitor_fits(c, s, s->payload.n);
     send_refuse(c, s, ack, wk_snowflake_next(&ns->ids, c->shard->wall_ms),
                 gate == IM_PERMITTED ? IM_REFUSED_PAYLOAD_KEY : gate);
 }

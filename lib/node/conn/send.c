@@ -107,8 +107,10 @@ static void send_go_on(struct wk_conn *c)
         wk_session_pause(c->session, false);
         (void)wk_session_resume(c->session, c->last_in_ms, c->shard->wall_ms);
     }
-    if (!c->want_in || c->paused)
-        c->tr->want_input(c, !wk_session_blocked(c->session) && !c->paused);
+    /* Also off again: a SEND that was answered at once may have switched it on in between. */
+    const bool reads = !wk_session_blocked(c->session) && !c->paused;
+    if (reads != c->want_in)
+        c->tr->want_input(c, reads);
     wk_conn_wake(c);
 }
 

@@ -310,6 +310,8 @@ void wk_slot_send(struct wk_slot *s, struct wk_call *call);
  * WKIM_EBUSY: it has 64 MiB of requests to answer.  Neither was sent.  WKIM_EUNKNOWN: the link
  * went. */
 void wk_call_send_node(struct wk_cluster *c, struct wk_call *call, uint16_t node);
+/* Half of what this shard may have asked of the node is without an answer.  @shard s */
+bool wk_cluster_is_crowded(const struct wk_cluster *c, const struct wk_shard *s, uint16_t node);
 /* Answer a call that a handler kept.  With other voters it leaves when a majority has confirmed
  * that this node still leads (confirm.c).  @shard of the slot */
 void wk_call_finish(struct wk_call *c);

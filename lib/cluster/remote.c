@@ -66,6 +66,12 @@ int wk_remote_send(struct wk_remote_call *r, uint16_t node, uint64_t term)
     return WKIM_OK;
 }
 
+bool wk_cluster_is_crowded(const struct wk_cluster *c, const struct wk_shard *s, uint16_t node)
+{
+    return c->remote &&
+           c->remote[s->index].to[node].bytes > WK_REMOTE_BYTES_MAX / 2 / c->opt.n_shards;
+}
+
 /* ---- back ------------------------------------------------------------------------------------ */
 
 void wk_remote_cancel(struct wk_remote_call *r)

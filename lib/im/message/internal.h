@@ -155,11 +155,19 @@ void im_post_begin(struct wk_shard *s, struct im_walk *w);
 void im_post_add(struct wk_shard *s, struct im_walk *w, uint32_t slot, const struct im_login *l);
 void im_post_end(struct wk_shard *s, struct im_walk *w); /* takes the walk */
 bool im_posts_full(const struct im *im); /* nothing more is taken for clients of other nodes */
+/* Whether the walk keeps its report for im_post_end, so that the sender is slowed down. */
+bool im_post_slows(const struct wk_shard *s, const struct im_walk *w);
+/* Whether a parcel is left out for the node: it is sent once, and too much waits for the node. */
+bool im_post_leaves_out(struct im *im, const struct wk_shard *s, const struct im_parcel *p,
+                        uint16_t node);
 
 /* window.c: with other nodes, a parcel to the nodes that lead its receivers' slots.  row: of
  * msg.offline; asks: who is away is wanted. */
 void im_window_send(struct im_slot *is, struct im_parcel *p, const struct im_offline_row *row,
                     bool asks);
+/* c: a SEND that is not stored and has just gone out.  True: deliveries are behind, and it is
+ * answered when its own are. */
+bool im_window_holds(struct im_slot *is, struct wk_call *c);
 /* Clients anywhere may lack messages of the slot that nobody can deliver: they are closed before
  * they get anything newer. */
 void im_window_missed(struct im_slot *is);

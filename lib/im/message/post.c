@@ -10,6 +10,8 @@
 #include "im/user/user.h"
 
 #define LOOK_MS 100
+#define BEHIND_BYTES 262144 /* of pushes without an answer: what is sent once waits for its own */
+#define LOG_MS 1000
 #define REQUEST_KEPT_BYTES 65536 /* of the scratch memory for requests */
 
 /* What a walk has for the clients of another node. */
@@ -25,6 +27,8 @@ struct im_posts {
     struct wk_list open;     /* struct im_walk, in the order in which they began */
     struct wk_list settling; /* earlier ones, all walked */
     struct wk_list pushes;   /* struct push without an answer, oldest first */
+    size_t bytes;            /* of their requests */
+    uint64_t log_ms;         /* no line about what is left out before */
     uint64_t pushed;         /* number of the last one */
     uint64_t settle_to;      /* of the last one that carries something of `settling` */
     uint32_t confirming;     /* questions whether this node still leads */
@@ -39,6 +43,7 @@ struct push {
     struct wk_call call;
     struct wk_list link;
     struct im_posts *posts;
+    struct im_report *report; /* waits for the answer; NULL: none */
     uint64_t number;
     uint64_t row;
 };
@@ -70,6 +75,9 @@ static void post_answered(struct wk_call *c)
     struct im_posts *ps = p->posts;
 
     wk_list_remove(&p->link);
+    ps->bytes -= c->in->n;
+    if (p->report)
+        im_report_done(p->report);
     if (c->code != WKIM_OK && p->row == ps->lines[c->node].row && !ps->im->ending)
         post_node_fails(ps, c->node);
     wk_call_fini(c);
@@ -148,6 +156,10 @@ static void post_send(struct im_posts *ps, const struct im_walk *w, uint16_t nod
     p->posts = ps;
     p->number = ++ps->pushed;
     p->row = row;
+    p->report = w->parcel->id ? NULL : w->report;
+    if (p->report)
+        atomic_fetch_add_explicit(&p->report->left, 1, memory_order_relaxed);
+    ps->bytes += in->n;
     wk_list_push(&ps->pushes, &p->link);
     wk_call_send_node(ps->im->opt.cluster, &p->call, node);
 }
@@ -249,18 +261,44 @@ static void post_settle(const struct im_posts *ps, struct im_walk *w)
     im_walk_free(w);
 }
 
+bool im_post_slows(const struct wk_shard *s, const struct im_walk *w)
+{
+    return !w->parcel->id && w->n_outs && post_of(w->im, s)->bytes > BEHIND_BYTES;
+}
+
+/* The other half of the room is for stored messages, and for the questions without which a node
+ * closes its clients. */
+bool im_post_leaves_out(struct im *im, const struct wk_shard *s, const struct im_parcel *p,
+                        uint16_t node)
+{
+    if (p->id || p->quiet || !wk_cluster_is_crowded(im->opt.cluster, s, node))
+        return false;
+    struct im_posts *ps = post_of(im, s);
+    if (s->now_ms >= ps->log_ms) {
+        ps->log_ms = s->now_ms + LOG_MS;
+        wk_log(im->opt.log, WK_LOG_WARN, "im", "delivery_skipped",
+               "node=%u reason=\"too much waits for it: events and messages that are not stored "
+               "are left out\"", node);
+    }
+    return true;
+}
+
 void im_post_end(struct wk_shard *s, struct im_walk *w)
 {
     struct im_posts *ps = post_of(w->im, s);
 
     for (uint32_t i = 0; i < w->n_outs; i++) {
-        post_send(ps, w, w->outs[i].node, &w->outs[i].conns);
+        if (!im_post_leaves_out(w->im, s, w->parcel, w->outs[i].node))
+            post_send(ps, w, w->outs[i].node, &w->outs[i].conns);
         wk_buf_fini(&w->outs[i].conns);
     }
     wk_free(w->outs);
     w->outs = NULL;
     w->n_outs = 0;
     w->walked = true;
+    if (w->report)
+        im_report_done(w->report);
+    w->report = NULL;
     if (w->parcel->id)
         post_arm(ps);
     else

@@ -321,6 +321,17 @@ static bool source_gather(struct im_slot *is, struct wants *w, uint64_t since, s
     return all;
 }
 
+/* A SEND that is done and not refused was not stored, and is on its way. */
+static enum wk_call_result source_send(struct im_slot *is, struct wk_call *c,
+                                       const struct im_known *known)
+{
+    const enum wk_call_result res = im_send_admit(is, c, known);
+
+    if (res == WK_CALL_DONE && c->code == WKIM_OK && im_window_holds(is, c))
+        return WK_CALL_PENDING;
+    return res;
+}
+
 static enum wk_call_result source_attempt(struct im_slot *is, struct wk_call *c,
                                           struct im_source *src, uint64_t since)
 {
@@ -329,7 +340,7 @@ static enum wk_call_result source_attempt(struct im_slot *is, struct wk_call *c,
     struct wants w;
 
     if (!source_want(is, c, &w) || source_gather(is, &w, since, &k))
-        res = c->op == IM_SEND_PEER ? im_send_peer_admit(is, c, &k) : im_send_admit(is, c, &k);
+        res = c->op == IM_SEND_PEER ? im_send_peer_admit(is, c, &k) : source_send(is, c, &k);
     source_forget_known(&k);
     return res;
 }
@@ -444,7 +455,7 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
     struct wants w;
 
     if (!source_want(is, c, &w))
-        return c->op == IM_SEND_PEER ? im_send_peer_admit(is, c, NULL) : im_send_admit(is, c, NULL);
+        return c->op == IM_SEND_PEER ? im_send_peer_admit(is, c, NULL) : source_send(is, c, NULL);
     struct im_source *src = source_find(is, w.type, w.id);
     if (!src) {
         enum wk_call_result res = source_attempt(is, c, NULL, since);
@@ -473,7 +484,7 @@ enum wk_call_result im_send_peer_handle(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_send_handle(struct im_slot *is, struct wk_call *c)
 {
-    return is->im->opt.source.system ? source_admit(is, c) : im_send_admit(is, c, NULL);
+    return is->im->opt.source.system ? source_admit(is, c) : source_send(is, c, NULL);
 }
 
 void im_source_answered(struct im *im, uint32_t slot, uint8_t type, wkim_slice id)

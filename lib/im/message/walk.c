@@ -86,11 +86,14 @@ static size_t walk_held_bytes(const struct im_walk *w)
 /* Takes the walk. */
 static void walk_end(struct wk_shard *s, struct im_walk *w)
 {
+    const bool posts = w->delivery && !w->im->ending;
+
     wk_list_remove(&w->link);
-    if (w->report)
+    if (w->report && !(posts && im_post_slows(s, w))) {
         im_report_done(w->report);
-    w->report = NULL;
-    if (w->delivery && !w->im->ending)
+        w->report = NULL;
+    }
+    if (posts)
         im_post_end(s, w);
     else
         im_walk_free(w);

@@ -8,6 +8,7 @@
 
 #define DELIVERED_MS 1000 /* between two commands that say what is settled */
 #define REFUSED_MS 1000 /* a node that does not lead is asked again */
+#define BEHIND_BYTES 262144 /* sent once and not answered: the SENDs of more wait */
 #define REQUEST_KEPT_BYTES 65536 /* of the scratch memory for requests */
 
 /* What a message owes to a slot. */
@@ -18,11 +19,12 @@ enum owed {
 };
 
 struct im_sent {
-    struct wk_list link;       /* im_slot.window */
+    struct wk_list link;       /* im_slot.window or im_window.once */
     struct wk_list age;        /* im_window.age */
     struct im_window *window;
     struct im_slot *is;        /* NULL: the leadership is over, or it is sent once */
     struct im_parcel *parcel;  /* counted */
+    struct wk_call *held;      /* its SEND, which is answered at the end; NULL: it was */
     struct im_offline_row row;
     uint32_t slot;
     bool asks, told;           /* somebody wants to know who is away; was told */
@@ -89,6 +91,8 @@ static void window_forget(struct im_sent *s)
 {
     if (!wk_list_empty(&s->age))
         s->window->bytes -= window_bytes(s);
+    if (!s->parcel->id && !wk_list_empty(&s->link))
+        s->window->once_bytes -= window_bytes(s);
     wk_list_remove(&s->age);
     wk_list_remove(&s->link);
     window_owe_all(s, OWED_NOTHING);
@@ -145,8 +149,11 @@ static void window_sweep(struct wk_shard *sh, struct wk_deferred *h)
         s->parts--;
         s->told |= w->im->ending; /* the row stays */
         window_tell_away(s);
+        struct wk_call *held = s->parts ? NULL : s->held;
         if (!s->parts && (!s->is || (!window_owes(s, OWED_ALL) && !window_owes(s, OWED_WORD))))
             window_end_sent(s);
+        if (held)
+            wk_call_finish(held); /* last: the next SEND may come at once */
     }
 }
 
@@ -370,7 +377,7 @@ static void window_send(struct im_window *w, struct im_sent *s, bool due_only)
             first = s->owed[k].what == OWED_NOTHING || (due_only && !e->due) ||
                     !window_reaches(w, e) || e->node != r->node;
         }
-        if (first)
+        if (first && !im_post_leaves_out(w->im, w->shard, s->parcel, r->node))
             window_send_part(w, s, r->node, due_only);
     }
 }
@@ -645,12 +652,47 @@ void im_window_send(struct im_slot *is, struct im_parcel *p, const struct im_off
     s->parts++; /* it stays while it is sent */
     window_send(w, s, false);
     s->parts--;
-    if (!s->is && !s->parts) /* nobody could be reached, and it is sent once */
+    if (!s->is && !s->parts) { /* nobody could be reached, and it is sent once */
         window_end_sent(s);
+    } else if (!p->id) {
+        wk_list_push(&w->once, &s->link);
+        w->once_bytes += window_bytes(s);
+    }
     window_trim(w);
 }
 
+/* No log slows its sender down, and a connection has only so many SENDs under way. */
+bool im_window_holds(struct im_slot *is, struct wk_call *c)
+{
+    struct im_window *w = is->im->shards[wk_slot_shard(is->slot)->index].window;
+
+    if (!w || w->once_bytes <= BEHIND_BYTES)
+        return false;
+    struct im_sent *s = WK_CONTAINER(w->once.prev, struct im_sent, link);
+    if (s->parcel->blob != c->in || s->held)
+        return false; /* it went to nobody */
+    s->held = c;
+    return true;
+}
+
 /* ---- life ------------------------------------------------------------------------------------ */
+
+/* The next leader gets no calls of a node before this one has answered. */
+static void window_let_go(struct im_window *w, uint32_t slot)
+{
+    struct wk_list all, *n;
+
+    wk_list_init(&all);
+    for (n = w->once.next; n != &w->once; n = n->next) {
+        struct im_sent *s = WK_CONTAINER(n, struct im_sent, link);
+        if (s->held && s->slot == slot) {
+            wk_list_push(&all, &s->held->link);
+            s->held = NULL;
+        }
+    }
+    while ((n = wk_list_pop(&all)))
+        wk_call_finish(WK_CONTAINER(n, struct wk_call, link));
+}
 
 void im_window_unlead(struct im_slot *is)
 {
@@ -664,6 +706,7 @@ void im_window_unlead(struct im_slot *is)
             window_free_sent(s);
     }
     wk_list_remove(&is->window_link);
+    window_let_go(is->im->shards[wk_slot_shard(is->slot)->index].window, wk_slot_id(is->slot));
 }
 
 int im_windows_new(struct im *im)
@@ -679,6 +722,7 @@ int im_windows_new(struct im *im)
         w->sweep.run = window_sweep;
         wk_list_init(&w->slots);
         wk_list_init(&w->age);
+        wk_list_init(&w->once);
         wk_list_init(&w->ended);
         for (uint32_t node = 0; node < WK_NODES_MAX; node++) {
             wk_list_init(&w->ways[node].parts);

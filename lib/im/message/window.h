@@ -42,6 +42,8 @@ struct im_window {
     uint32_t n_missed;      /* slots */
     struct wk_list age;     /* struct im_sent that are kept, of all slots, oldest first */
     size_t bytes;           /* of their messages */
+    struct wk_list once;    /* struct im_sent that are sent once and lack answers, oldest first */
+    size_t once_bytes;
     struct way ways[WK_NODES_MAX];
 };
 

@@ -301,6 +301,85 @@ static void a_leader_that_no_majority_confirms_settles_nothing(void **state)
     assert_true(wk_list_empty(&is->window));
 }
 
+#define FLOOD 200
+
+/* Messages that are not stored: channel, receiver's slot and receiver are on three nodes, and that
+ * of the receiver takes nothing. */
+static struct flood {
+    struct cl_call calls[FLOOD];
+    struct cl_conn u;
+    char from[2];
+    unsigned count, sender, leader, holder;
+} flood;
+
+static void flood_begin(unsigned count)
+{
+    static char text[250000];
+
+    flood = (struct flood){ .count = count };
+    flood.sender = (unsigned)nodes_leader(&n, chat_elsewhere(flood.from));
+    flood.leader = (unsigned)nodes_leader(&n, slot_of("u"));
+    flood.holder = 3 - flood.sender - flood.leader;
+    assert_int_equal(log_in(flood.holder, &flood.u, "u"), OK);
+    nodes_pass(&n, 1000);
+    nodes_hold(&n, flood.holder, true);
+    memset(text, 'x', sizeof(text) - 1);
+    for (unsigned i = 0; i < count; i++) {
+        cl_send_begin(&n.node[flood.sender], &flood.calls[i],
+                      &(struct cl_send){ .from = flood.from, .type = PERSON, .to = "u", .api = true,
+                                         .flags = WKIM_FLAG_NO_PERSIST, .payload = text });
+        nodes_pass(&n, 1);
+    }
+}
+
+static void flood_end(void)
+{
+    nodes_hold(&n, flood.holder, false);
+    nodes_pass(&n, 1000);
+    for (unsigned i = 0; i < flood.count; i++) {
+        assert_true(flood.calls[i].done);
+        assert_int_equal(flood.calls[i].call.code, WKIM_OK);
+        wk_call_fini(&flood.calls[i].call);
+    }
+    assert_false(flood.u.closed);
+}
+
+static void a_sender_of_what_is_not_stored_waits_when_deliveries_are_behind(void **state)
+{
+    (void)state;
+    flood_begin(10);
+    assert_true(flood.calls[0].done);
+    assert_false(flood.calls[9].done);
+    flood_end();
+    assert_int_equal(flood.u.n_pushes, 10);
+    cl_logout(&flood.u);
+}
+
+static void what_is_not_stored_leaves_room_for_what_is(void **state)
+{
+    (void)state;
+    flood_begin(FLOOD);
+    struct wk_slot *slot = wk_cluster_slot(n.node[flood.leader].cluster, slot_of("u"));
+    assert_true(say(flood.sender, flood.from, PERSON, "u", "stored"));
+    nodes_pass(&n, 10);
+    assert_true(im_holder_find(im_slot_of(slot), (uint16_t)(flood.holder + 1))->whole);
+    flood_end();
+    assert_string_equal(flood.u.pushes[flood.u.n_pushes - 1].payload, "stored");
+    cl_logout(&flood.u);
+}
+
+static void senders_that_wait_are_answered_when_a_node_stays_silent(void **state)
+{
+    (void)state;
+    flood_begin(10);
+    nodes_hold(&n, flood.leader, true);
+    nodes_pass(&n, 8000);
+    assert_true(flood.calls[9].done);
+    nodes_hold(&n, flood.leader, false);
+    flood_end();
+    cl_logout(&flood.u);
+}
+
 static uint64_t seed = 1, seeds = 5;
 
 static void no_fault_makes_a_client_miss_a_message(void **state)
@@ -323,6 +402,9 @@ int main(int argc, char **argv)
     };
     const struct CMUnitTest scenarios[] = {
         THREE(a_leader_that_no_majority_confirms_settles_nothing),
+        THREE(a_sender_of_what_is_not_stored_waits_when_deliveries_are_behind),
+        THREE(what_is_not_stored_leaves_room_for_what_is),
+        THREE(senders_that_wait_are_answered_when_a_node_stays_silent),
     };
     if (cmocka_run_group_tests(scenarios, NULL, NULL)) {
         printf("FAILED scenario before the seeds\n");

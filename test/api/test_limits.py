@@ -211,6 +211,14 @@ class Limits(srv.Running, unittest.TestCase):
         self.assertEqual([(a["reasonCode"], a["messageSeq"]) for a in acks], [(1, n + 1) for n in range(250)])
         self.assertGreater(self.limited(server, "visitors"), 0)
 
+    def test_pings_of_visitors_count_for_their_budget(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
+                             "customerService": {"visitorsSendPerSecond": 50}})
+        eve = self.connack(server, "eve___vstr")[0]
+        eve.raw(b"\x70" * 6400)
+        self.assertTrue(all(eve.wait("PONG") for _ in range(6400)))
+        self.assertGreater(self.limited(server, "visitors"), 0)
+
     def test_a_lane_nobody_writes_to_is_closed_when_asked_for(self):
         for timeout, status in (("1500ms", "closed"), (None, "open")):
             server = self.serve({"streamCache": {"chunkInactivityTimeout": timeout}} if timeout else {})

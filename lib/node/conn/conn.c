@@ -3,6 +3,7 @@
 #include "proto/proxy.h"
 
 #define CONN_BYTES 2048 /* a connection that has sent nothing, with its session and its event */
+#define SMALL_PER_SEND 64 /* so many PINGs or RECVACKs of a visitor count as a SEND */
 
 struct wk_node_shard *wk_conn_per(const struct wk_conn *c)
 {
@@ -263,21 +264,26 @@ void wk_conn_input(struct wk_conn *c, wkim_slice in)
     wk_conn_after_input(c);
 }
 
+static void conn_count_small(struct wk_conn *c)
+{
+    c->in_packets++;
+    wk_count(&wk_conn_per(c)->count.in_packets, 1);
+    if (c->visitor && c->in_packets % SMALL_PER_SEND == 0)
+        (void)wk_conn_visitor_pays(c, 0);
+}
+
 static void conn_on_recvack(void *user, const struct wk_recvack *r, uint8_t flags)
 {
     struct wk_conn *c = user;
 
-    c->in_packets++;
-    wk_count(&wk_conn_per(c)->count.in_packets, 1);
+    conn_count_small(c);
     if (!(flags & WKIM_FLAG_NO_PERSIST))
         wk_conn_acked(c, r->message_id, flags & WKIM_FLAG_SYNC_ONCE && c->im.level);
 }
 
 static void conn_on_ping(void *user)
 {
-    struct wk_conn *c = user;
-    c->in_packets++;
-    wk_count(&wk_conn_per(c)->count.in_packets, 1);
+    conn_count_small(user);
 }
 
 static void conn_on_close(void *user, int code, const char *text)

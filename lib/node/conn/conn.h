@@ -146,6 +146,8 @@ void wk_conn_move(struct wk_conn *c); /* to the shard of its uid's slot; login g
 void wk_conn_on_send(void *conn, const struct wk_send *s, uint8_t flags, wkim_slice plain,
                      uint64_t ack);
 void wk_conn_on_send_refused(void *conn, const struct wk_send *s, uint64_t ack);
+/* As wk_limit_visitor, and c rests as long as it says. */
+bool wk_conn_visitor_pays(struct wk_conn *c, size_t bytes);
 void wk_conn_rested(struct wk_timer *t);
 /* push.c */
 extern const struct im_conn_ops wk_conn_im_ops;

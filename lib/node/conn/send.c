@@ -210,11 +210,10 @@ static enum im_refusal send_check_sender(const struct wk_conn *c)
 }
 
 /* Anybody can make visitors, so all of them have one budget. */
-static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, size_t payload)
+bool wk_conn_visitor_pays(struct wk_conn *c, size_t bytes)
 {
-    const size_t names = s->channel_id.n + s->client_msg_no.n + s->stream_no.n + s->topic.n;
     uint64_t rest_ms;
-    const bool fits = wk_limit_visitor(c, names + payload, &rest_ms);
+    const bool fits = wk_limit_visitor(c, bytes, &rest_ms);
 
     if (rest_ms && !c->closed &&
         wk_timer_arm(&c->shard->timers, &c->rest, c->shard->now_ms + rest_ms) == WKIM_OK) {
@@ -222,6 +221,12 @@ static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, size_t
         wk_session_pause(c->session, true);
     }
     return fits;
+}
+
+static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, size_t payload)
+{
+    return wk_conn_visitor_pays(c, s->channel_id.n + s->client_msg_no.n + s->stream_no.n +
+                                       s->topic.n + payload);
 }
 
 static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wkim_slice plain)

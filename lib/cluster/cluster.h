@@ -327,6 +327,9 @@ bool wk_slot_is_open(const struct wk_slot *s); /* @shard */
 /* The replica is not wanted here any more: once the leader says that its group has given it up, its
  * rows and its log leave this node.  Ask again until it is not open.  @shard */
 void wk_slot_retire(struct wk_slot *s);
+/* The same without asking, for a group that came to nothing; it need not be open.  True: nothing
+ * of it is left; else ask again.  @shard */
+bool wk_slot_drop(struct wk_slot *s);
 /* The replica cannot begin from its own log, and others have votes: retire it and open it again.
  * Until it has left, its leader gives it up: then members are not to be added.  @shard */
 bool wk_slot_is_unfit(const struct wk_slot *s);

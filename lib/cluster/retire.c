@@ -119,6 +119,20 @@ void wk_slot_retire(struct wk_slot *s)
     wk_wire_end(s->cluster->wire, s->shard);
 }
 
+bool wk_slot_drop(struct wk_slot *s)
+{
+    WK_ASSERT_SHARD(s->shard);
+    if (!s->open && wk_slot_retired(s))
+        return true;
+    if (wk_slot_forgets(s) || s->newest_persist || s->log_moves)
+        return false;
+    const bool open = s->open;
+    s->open = true;
+    if (wk_slot_forget(s, 0) != WKIM_OK)
+        s->open = open;
+    return false;
+}
+
 bool wk_slot_is_unfit(const struct wk_slot *s)
 {
     return s->unfit;

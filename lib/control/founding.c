@@ -9,6 +9,8 @@ int wk_founding_new(struct wk_control *k, struct wkim_error *err)
     const int rc = wk_control_own_get(k, "founding", &k->stored, err);
 
     o.stored = wk_buf_slice(&k->stored);
+    if (k->holds) /* its group is not that of the list, which empty nodes may run meanwhile */
+        o = (struct wk_found_options){ .id = k->own.id, .list = &k->own.id, .n_list = 1 };
     return rc == WKIM_OK ? wk_found_new(&k->found, &o, err) : rc;
 }
 
@@ -21,6 +23,17 @@ static void founding_run(struct wk_control *k, const struct wk_raft_conf *conf)
 
     if (!wk_slot_is_open(s))
         wk_slot_open(s, k->own.id, conf, k->home->wall_ms / 1000);
+}
+
+/* A replica that cannot tell counts as one that has entries. */
+static void founding_give_up(struct wk_control *k)
+{
+    const struct wk_slot *s = wk_cluster_slot(k->cluster, WK_SLOT_CONTROL);
+    struct wk_raft_status st;
+
+    if (wk_found_give_up(k->found, !wk_slot_status(s, &st) || st.last_index > 0))
+        wk_log(k->opt.log, WK_LOG_INFO, "control", "founding_given_up",
+               "text=\"a node of cluster.initNodes has a cluster already: this one joins it\"");
 }
 
 /* What the others count on is on disk before they hear it. */
@@ -145,12 +158,17 @@ void wk_founding_beat(struct wk_control *k)
 
     if (founding_listens(k))
         return;
-    if (!k->holds)
+    if (!k->holds) {
+        founding_give_up(k);
         wk_found_next(k->found, &next);
-    k->joins = next.join;
+    }
+    k->joins = next.drops ? 0 : next.join;
     founding_note(k);
     if (next.store && !founding_store(k))
         return;
+    if (next.drops && !wk_slot_drop(wk_cluster_slot(k->cluster, WK_SLOT_CONTROL)))
+        return;
+    k->joins = next.join;
     if (next.runs)
         founding_run(k, &next.conf);
     if (k->joins)

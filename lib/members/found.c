@@ -22,8 +22,8 @@ struct found_peer {
 
 struct wk_found {
     uint16_t id;
-    uint8_t stage; /* EMPTY or FOUNDING; only forward */
-    bool store, tell;
+    uint8_t stage; /* EMPTY or FOUNDING; back only without a list */
+    bool store, tell, gave_up;
     uint32_t n_list, n_peers;
     uint64_t origin;
     uint16_t list[WK_MEMBERS_NODES_MAX]; /* sorted */
@@ -212,8 +212,9 @@ static int found_restore(struct wk_found *f, wkim_slice stored)
         memcpy(p->uuid, uuid.p, uuid.n);
         p->pinned = true;
     }
-    f->stage = FOUND_FOUNDING;
-    return c.bad || f->n_list == 0 ? WKIM_ECORRUPT : WKIM_OK;
+    f->gave_up = f->n_list == 0;
+    f->stage = f->gave_up ? FOUND_EMPTY : FOUND_FOUNDING;
+    return c.bad ? WKIM_ECORRUPT : WKIM_OK;
 }
 
 int wk_found_new(struct wk_found **out, const struct wk_found_options *opt, struct wkim_error *err)
@@ -260,7 +261,7 @@ static const struct found_peer *found_cluster(const struct wk_found *f, bool *di
         const struct found_peer *p = &f->peers[i];
         if (!p->linked || p->stage != FOUND_MEMBER)
             continue;
-        /* Who takes part in a founding has a vote there: it leaves that only with its data. */
+        /* Who takes part in a founding has a vote there: it leaves by wk_found_give_up. */
         if (f->stage == FOUND_FOUNDING && p->origin != f->origin)
             continue;
         if (to && memcmp(to->cluster, p->cluster, sizeof(p->cluster)) != 0)
@@ -287,6 +288,28 @@ bool wk_found_come(struct wk_found *f)
     return true;
 }
 
+bool wk_found_give_up(struct wk_found *f, bool followed)
+{
+    uint32_t elsewhere = 0;
+    bool differ;
+
+    if (f->stage != FOUND_FOUNDING || found_cluster(f, &differ) || differ)
+        return false;
+    for (uint32_t i = 0; i < f->n_peers; i++) {
+        const struct found_peer *p = &f->peers[i];
+        elsewhere += p->linked && p->stage == FOUND_MEMBER && found_elects(f, p->id);
+    }
+    if (!elsewhere || (followed && found_electors(f) - elsewhere > found_electors(f) / 2))
+        return false;
+    for (uint32_t i = 0; i < f->n_peers; i++)
+        f->peers[i].pinned = false;
+    f->stage = FOUND_EMPTY;
+    f->n_list = 0;
+    f->gave_up = f->store = f->tell = true;
+    found_origin_set(f);
+    return true;
+}
+
 void wk_found_next(struct wk_found *f, struct wk_found_next *out)
 {
     bool differ;
@@ -296,6 +319,7 @@ void wk_found_next(struct wk_found *f, struct wk_found_next *out)
         found_agreeing(f) > found_electors(f) / 2)
         found_begin(f);
     *out = (struct wk_found_next){ .runs = f->stage == FOUND_FOUNDING,
+                                   .drops = f->gave_up,
                                    .store = f->store,
                                    .tell = f->tell,
                                    .join = to ? to->id : 0 };

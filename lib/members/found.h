@@ -40,6 +40,7 @@ struct wk_found_next {
      * begins at a term made of the clock (Unix time in s): if this node has lost its data, it gave
      * its votes in lower ones. */
     bool runs;
+    bool drops;    /* it gave up: what it has of that group goes before it asks to join */
     bool store;    /* before that: make wk_found_store durable; set until it is called */
     bool tell;     /* the notes have changed */
     uint16_t join; /* ask this node for WK_MEMBERS_JOIN; 0: nobody */
@@ -49,7 +50,12 @@ struct wk_found_next {
  * takes the vote that it has by the list, which may be the one that the others lack.  True: it
  * does from now on, and wk_found_next says how. */
 bool wk_found_come(struct wk_found *f);
-/* What to do now; once it runs, it runs until the document is there. */
+/* A node of the list belongs to another cluster, and this one had begun to found before it heard
+ * so.  It gives up if it has `followed` no leader of the group, or if too few are left for one.
+ * True: it has no list any more and only joins, also after a restart.  To the group that is a node
+ * which stopped for ever. */
+bool wk_found_give_up(struct wk_found *f, bool followed);
+/* What to do now; once it runs, it runs until the document is there or it gives up. */
 void wk_found_next(struct wk_found *f, struct wk_found_next *out);
 void wk_found_store(struct wk_found *f, struct wk_buf *out);
 

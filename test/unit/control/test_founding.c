@@ -78,6 +78,62 @@ static void who_comes_late_takes_the_place_of_who_went(void **state)
         assert_int_equal(world_add(i, 1), 2);
 }
 
+/* Node 1 has data; 2 and 3 are empty and have heard each other before they hear of it. */
+static void begin_beside_a_cluster(bool both)
+{
+    world_new(3, 4);
+    world_list(1);
+    nodes_start(&n, 0);
+    world_settle();
+    assert_int_equal(world_add(2, 7), 7);
+    nodes_kill(&n, 0, false);
+    world_list(3);
+    nodes_start(&n, 1);
+    nodes_start(&n, 2);
+    nodes_pass(&n, 500);
+    for (unsigned i = 1; i < 3; i++) {
+        assert_true(((struct wk_control *)n.node[i].beside)->stored.n > 0);
+        assert_null(world_document(i));
+    }
+    nodes_kill(&n, 1, !both);
+    nodes_kill(&n, 2, false);
+    nodes_start(&n, 0);
+    nodes_cut(&n, 1, 2);
+    nodes_start(&n, 1);
+    nodes_start(&n, 2);
+}
+
+static void all_are_with_the_data(void)
+{
+    nodes_pass(&n, 3000);
+    nodes_join(&n, 1, 2);
+    world_settle();
+    assert_int_equal(world_document(0)->n_nodes, 3);
+    nodes_kill(&n, 0, false);
+    assert_int_equal(world_add(2, 7), 14);
+    nodes_until(&n, world_settled, NULL); /* the controller, too, does without node 1 */
+}
+
+static void who_began_to_found_joins_a_cluster_of_its_list(void **state)
+{
+    (void)state;
+    begin_beside_a_cluster(false);
+    all_are_with_the_data();
+}
+
+static void a_founding_is_given_up_whenever_a_node_stops(void **state)
+{
+    for (unsigned ms = 0; ms < 900; ms += 100) {
+        begin_beside_a_cluster(true);
+        nodes_pass(&n, ms);
+        nodes_kill(&n, 2, false);
+        nodes_start(&n, 2);
+        all_are_with_the_data();
+        if (ms < 800)
+            gone(state);
+    }
+}
+
 /* It can join once its tables fit the cluster's slots. */
 static void takes_over_slots(unsigned node, uint32_t slots)
 {
@@ -204,6 +260,8 @@ int main(void)
         W(five_replicas_have_five_controllers),
         W(who_comes_late_joins),
         W(who_comes_late_takes_the_place_of_who_went),
+        W(who_began_to_found_joins_a_cluster_of_its_list),
+        W(a_founding_is_given_up_whenever_a_node_stops),
         W(who_joins_takes_over_the_number_of_slots),
         W(founders_get_one_number_of_slots),
         W(an_old_copy_of_the_data_is_refused),

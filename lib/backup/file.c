@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <snappy-c.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/cursor.h"
@@ -69,10 +70,41 @@ void wk_backup_file_close(struct wk_backup_file *f)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
+static bool file_is_at(int fd, const char *path)
+{
+    struct stat own, named;
+
+    return fstat(fd, &own) == 0 && lstat(path, &named) == 0 && own.st_dev == named.st_dev &&
+           own.st_ino == named.st_ino;
+}
+
+/* Who writes a file holds its lock: one without is of a process that was killed. */
+void wk_backup_file_clear(const char *dir, const char *name)
+{
+    char path[PATH_MAX];
+    const int fd = wk_backup_path(path, dir, name, NULL) == WKIM_OK
+                       ? open(path, O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+                       : -1;
+
+    if (fd < 0)
+        return;
+    if (flock(fd, LOCK_EX | LOCK_NB) == 0 && file_is_at(fd, path))
+        (void)unlink(path);
+    close(fd);
+}
+
 int wk_backup_file_create(struct wk_backup_file *f, const char *dir, const char *name,
                           wkim_error *err)
 {
-    return file_begin(f, dir, name, O_WRONLY | O_CREAT | O_EXCL, err);
+    const int rc = file_begin(f, dir, name, O_WRONLY | O_CREAT | O_EXCL, err);
+
+    if (rc != WKIM_OK)
+        return rc;
+    const int fd = fileno(f->stream);
+    /* Where there are no locks, nobody clears it. */
+    if ((flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) || !file_is_at(fd, f->path))
+        return wk_fail(err, WKIM_EEXIST, "another backup writes %s", f->path);
+    return WKIM_OK;
 }
 
 int wk_backup_file_write(struct wk_backup_file *f, wkim_error *err)

@@ -23,6 +23,8 @@ struct wk_backup_file {
     struct wk_buf frame, packed;
     struct wk_backup_head head;
 };
+/* Deletes the file unless somebody still writes it. */
+void wk_backup_file_clear(const char *dir, const char *name);
 /* A new file, for its owner alone, or one to read, whose head is read.  Close it also on errors. */
 int wk_backup_file_create(struct wk_backup_file *f, const char *dir, const char *name,
                           wkim_error *err);

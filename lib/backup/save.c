@@ -111,8 +111,10 @@ int wk_backup_save(const struct wk_backup_source *from, const char *dir, wkim_ba
     int rc = wk_backup_path(path, dir, name, err);
     if (rc == WKIM_OK)
         rc = wk_backup_folder_make(dir, err);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK) {
+        wk_backup_file_clear(dir, unfinished);
         rc = wk_backup_file_create(&s->file, dir, unfinished, err);
+    }
     if (rc == WKIM_OK)
         rc = save_as(s, dir, path, err);
     *out = (wkim_backup){ sizeof(*out), from->unix_ms, s->file.bytes, s->slots, from->slot_count };

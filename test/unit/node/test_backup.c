@@ -1,6 +1,8 @@
 /* Backup of a node that runs, and what a restore takes and refuses.  Clusters: test/cluster. */
 #include "node_test.h"
+#include <fcntl.h>
 #include <signal.h>
+#include <sys/file.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -166,6 +168,22 @@ static void damaged_unfinished_and_mixed_backups_are_refused_before_a_write(void
     assert_int_equal(restore_of(file, p, n), WKIM_OK);
 }
 
+static void what_a_killed_backup_left_is_written_over(void **state)
+{
+    char part[700];
+    (void)state;
+
+    assert_int_equal(backup(), WKIM_OK);
+    snprintf(part, sizeof(part), "%s.part", file);
+    assert_int_equal(rename(file, part), 0);
+    const int fd = open(part, O_WRONLY);
+    assert_int_equal(flock(fd, LOCK_EX), 0); /* somebody still writes it */
+    assert_int_equal(backup(), WKIM_EEXIST);
+    close(fd);
+    assert_int_equal(backup(), WKIM_OK);
+    assert_int_equal(wkim_backup_check(dir, NULL), WKIM_OK);
+}
+
 /* Checksums are right, so that it shows only when the rows are written. */
 static void no_node_starts_on_a_restore_that_failed_half_way(void **state)
 {
@@ -234,6 +252,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(what_was_acknowledged_is_restored_while_more_is_written),
         TEST(damaged_unfinished_and_mixed_backups_are_refused_before_a_write),
+        TEST(what_a_killed_backup_left_is_written_over),
         TEST(no_node_starts_on_a_restore_that_failed_half_way),
         TEST(a_stop_or_a_failing_disk_leaves_no_file),
     };

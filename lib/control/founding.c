@@ -151,12 +151,22 @@ static bool founding_listens(struct wk_control *k)
     return true;
 }
 
+/* A node that was removed belongs to no cluster when it starts again, but it is not empty. */
+static bool founding_is_over(const struct wk_control *k)
+{
+    const struct wk_members *m = wk_control_m(k);
+    const struct wk_members_node *n = m ? wk_members_node(m, k->own.id) : NULL;
+
+    return n && n->state == WK_MEMBERS_REMOVED &&
+           memcmp(n->uuid, k->own.uuid, sizeof(n->uuid)) == 0;
+}
+
 void wk_founding_beat(struct wk_control *k)
 {
     const struct wk_raft_conf alone = { .voters = { k->own.id }, .n_voters = 1 };
     struct wk_found_next next = { .runs = true, .conf = alone };
 
-    if (founding_listens(k))
+    if (founding_is_over(k) || founding_listens(k))
         return;
     if (!k->holds) {
         founding_give_up(k);

@@ -102,6 +102,27 @@ static void a_node_is_not_removed_while_it_has_a_vote(void **state)
     }
 }
 
+static void a_removed_node_founds_nothing_when_it_starts_again(void **state)
+{
+    struct wk_buf waits = WK_BUF_INIT;
+    (void)state;
+
+    found(3);
+    command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 1 });
+    nodes_pass(&n, 30000);
+    command(&(struct wk_members_command){ .op = WK_MEMBERS_REMOVE, .node = 1 });
+    nodes_pass(&n, 3000);
+    assert_int_equal(wk_members_node(world_document(0), 1)->state, WK_MEMBERS_REMOVED);
+    assert_int_equal(wk_store_flush(n.node[0].store, NULL), WKIM_OK);
+    nodes_kill(&n, 0, false);
+    world_list(1);
+    nodes_start(&n, 0);
+    nodes_pass(&n, 10000);
+    wk_control_waits(n.node[0].beside, &waits);
+    assert_int_equal(waits.n, 0);
+    assert_false(wk_cluster_slot(n.node[0].cluster, WK_SLOT_CONTROL)->open);
+}
+
 static void slots_keep_three_replicas_while_a_replacement_joins(void **state)
 {
     const struct wk_members_node comes = { .id = 4, .weight = 1, .level = 1, .uuid = { 4 } };
@@ -133,6 +154,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         W(a_cluster_grows_and_shrinks_under_writes),
         W(a_node_is_not_removed_while_it_has_a_vote),
+        W(a_removed_node_founds_nothing_when_it_starts_again),
         W(slots_keep_three_replicas_while_a_replacement_joins),
         W(a_node_that_missed_who_leads_asks_for_it),
     };

@@ -201,7 +201,12 @@ static void act(struct world *w, uint32_t i)
 
     if (!h->on || wk_members_founded(&h->doc))
         return;
+    wk_found_give_up(h->f, n->d.last > 0);
     wk_found_next(h->f, &next);
+    if (next.drops && n->exists) {
+        node_crash(n);
+        n->exists = false;
+    }
     if (next.store) {
         wk_buf_clear(&h->stored);
         wk_found_store(h->f, &h->stored);
@@ -371,11 +376,41 @@ static void lists_that_differ_are_told(void **state)
     }
 }
 
+/* Node 1 has a cluster of its own, the others list it: nobody is left without one. */
+static void beside_a_cluster_nobody_waits_for_ever(void **state)
+{
+    static struct world w;
+    const uint64_t first = number("WK_SEED", 1), seeds = number("WK_SEEDS", 100);
+    (void)state;
+    for (uint64_t s = first; s < first + seeds; s++) {
+        printf("seed %" PRIu64 "\n", s);
+        world_new(&w, s + 2000000);
+        w.lists = true;
+        w.host[1].list[0] = 1;
+        w.host[1].n_list = 1;
+        start(&w, 1);
+        go(&w, 500, 0);
+        stop(&w, 1);
+        go(&w, (uint32_t)below(&w, 300), 5);
+        memset(w.c->cut, 0, sizeof(w.c->cut));
+        for (uint32_t i = 1; i <= w.n; i++)
+            start(&w, i);
+        go(&w, 4000, 0);
+        bool one = true; /* who meets two clusters waits for a person */
+        for (uint32_t i = 2; i <= w.n; i++)
+            one &= !wk_members_founded(&w.host[i].doc) ||
+                   w.host[i].doc.origin == w.host[1].doc.origin;
+        assert_true(!one || members(&w) == w.n);
+        world_free(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_list_makes_one_cluster),
         cmocka_unit_test(lists_that_differ_are_told),
+        cmocka_unit_test(beside_a_cluster_nobody_waits_for_ever),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

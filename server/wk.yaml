@@ -198,6 +198,7 @@ cluster:
   slotCount: 64                   # fixed when the cluster is created
   # For several nodes, each of which then serves clients and calls:
   #initNodes: [1001@10.0.0.1, 1002@10.0.0.2, 1003@10.0.0.3]   # the same list on every node
+  #                               # a node that has data is started first, or the others use --join
   #seed: [10.0.0.1]               # instead, to join a running cluster: some of its nodes (--join)
   #discovery:                     # needs joinToken; who has no initNodes joins the nodes that it finds
   #  dns: [wkim.example.com]      # names with an address for each node, such as a headless service

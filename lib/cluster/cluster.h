@@ -261,6 +261,10 @@ void wk_cluster_belong(struct wk_cluster *c);
 bool wk_cluster_outdate(struct wk_cluster *c);
 bool wk_cluster_is_outdated(const struct wk_cluster *c);
 #define WK_CLUSTER_OUTDATED "an old copy of the data was restored: begin with an empty dataDir"
+/* While most of the nodes that this one is meant to be with are another cluster, the slots that it
+ * leads refuse writes: the two histories could never be put together.  Any thread */
+void wk_cluster_set_apart(struct wk_cluster *c, bool is);
+bool wk_cluster_is_apart(const struct wk_cluster *c);
 bool wk_cluster_linked(const struct wk_cluster *c, uint16_t node); /* any thread */
 /* When a link to the node last went, by the wall clock; 0: never.  Any thread */
 uint64_t wk_cluster_link_lost_ms(const struct wk_cluster *c, uint16_t node);

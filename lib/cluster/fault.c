@@ -408,6 +408,16 @@ void wk_slot_look(struct wk_timer *t)
 
 /* ---- the node -------------------------------------------------------------------------------- */
 
+void wk_cluster_set_apart(struct wk_cluster *c, bool is)
+{
+    atomic_store(&c->apart, is);
+}
+
+bool wk_cluster_is_apart(const struct wk_cluster *c)
+{
+    return atomic_load_explicit(&c->apart, memory_order_relaxed);
+}
+
 int wk_cluster_refusal(const struct wk_cluster *c, uint16_t op)
 {
     int rc = wk_cluster_is_outdated(c) ? WKIM_ECORRUPT : wk_wal_writer_fault(c->writer);
@@ -417,7 +427,7 @@ int wk_cluster_refusal(const struct wk_cluster *c, uint16_t op)
     if (rc == WKIM_OK && atomic_load_explicit(&c->scarce, memory_order_relaxed) &&
         !c->opt.machine.frees(op))
         return WKIM_ENOSPC;
-    return rc;
+    return rc == WKIM_OK && wk_cluster_is_apart(c) ? WKIM_EBUSY : rc;
 }
 
 const char *wk_cluster_refusal_reason(const struct wk_cluster *c)
@@ -426,6 +436,7 @@ const char *wk_cluster_refusal_reason(const struct wk_cluster *c)
            : wk_wal_writer_fault(c->writer)   ? "the log cannot be written"
            : wk_store_fault(c->opt.store)     ? "the state cannot be written"
            : atomic_load(&c->scarce)          ? "less than storage.reserve is free on the disk"
+           : wk_cluster_is_apart(c)           ? "most of cluster.initNodes are another cluster"
                                               : "";
 }
 

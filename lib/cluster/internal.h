@@ -188,6 +188,7 @@ struct wk_cluster {
     _Atomic uint32_t phases[WK_SLOT_PHASES]; /* slots in each */
     _Atomic bool refusing;
     _Atomic bool belongs;       /* wk_cluster_belong */
+    _Atomic bool apart;         /* wk_cluster_set_apart */
     _Atomic bool outdated;      /* wk_cluster_outdate */
     _Atomic bool leaving;       /* it gives its leaderships away */
     uint64_t leave_settle_ms;   /* set before `leaving` */

@@ -159,12 +159,12 @@ static int slot_absent(const struct wk_slot *s)
     return s->trouble.code != WKIM_OK ? s->trouble.code : WKIM_ENOTLEADER;
 }
 
-/* A full disk refuses what takes room. */
+/* A full disk refuses what takes room.  Members can be changed then, and by a node set apart. */
 static int slot_refusal(const struct wk_slot *s, uint16_t op)
 {
     const int rc = wk_cluster_refusal(s->cluster, op);
 
-    return rc == WKIM_ENOSPC && s->id == WK_SLOT_CONTROL ? WKIM_OK : rc;
+    return (rc == WKIM_ENOSPC || rc == WKIM_EBUSY) && s->id == WK_SLOT_CONTROL ? WKIM_OK : rc;
 }
 
 void wk_slot_propose(struct wk_slot *s, struct wk_call *c)

@@ -61,7 +61,7 @@ struct wk_control {
     struct wk_txn *txn; /* for own rows */
     struct wk_members_claim own;
     bool belongs;   /* to a cluster, which its data tells */
-    bool holds;     /* it has data, and belongs to none yet */
+    _Atomic bool holds; /* it has data, and belongs to none yet */
     bool wishing;   /* a command about itself is under way */
     _Atomic bool wants_restart; /* wk_control_wants_restart */
     uint16_t asked; /* last of those that were asked without a leader */

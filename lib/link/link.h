@@ -22,6 +22,8 @@ struct wk_link_events {
     int (*meet)(void *user, const struct wk_peer_hello *hello, bool proved, struct wkim_error *why);
     /* A proved node says that this one's data is an old copy.  Any shard; may be NULL */
     void (*outdated)(void *user, uint16_t by);
+    /* wk_link_status.foreign of a node is set, again or anew, or is so no more.  May be NULL */
+    void (*foreign)(void *user);
     /* Others reach this node here: the address that it listens on or, if it listens on all, that of
      * a link.  Before `link`; NULL: nobody cares. */
     void (*here)(void *user, const char *address);
@@ -94,6 +96,7 @@ bool wk_links_sought(struct wk_links *l, uint32_t i, struct wk_link_sought *out)
 
 struct wk_link_status {
     bool up;
+    bool foreign;          /* dialled last, it answered as a node of another cluster */
     uint64_t since_ms;     /* monotonic: when it came or went; 0: it never was up */
     char address[64];      /* of the other side; last tried while it is down */
     struct wkim_error why; /* why it is down; WKIM_OK: it was not tried yet */

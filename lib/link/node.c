@@ -30,6 +30,20 @@ static void node_note(struct wk_link_node *n, const struct wk_peer_address *a,
     pthread_mutex_unlock(&l->lock);
 }
 
+/* Only by dials of this node: who dials it has proved nothing when the clusters are compared. */
+static void node_note_foreign(struct wk_link_node *n, bool foreign)
+{
+    struct wk_links *l = n->at->links;
+
+    if (!n->id || (!foreign && !n->foreign))
+        return;
+    pthread_mutex_lock(&l->lock);
+    n->foreign = foreign;
+    pthread_mutex_unlock(&l->lock);
+    if (l->events->foreign)
+        l->events->foreign(l->user);
+}
+
 void wk_link_node_measure(struct wk_link_node *n)
 {
     struct wk_links *l = n->at->links;
@@ -133,6 +147,7 @@ static bool node_connect(struct wk_link_node *n)
     wk_pair_fail(&n->pair);
     wk_dial_fail(&n->dial, n->at->shard->now_us);
     node_explain(n, &to, &why, "unreachable");
+    node_note_foreign(n, false);
     return false;
 }
 
@@ -283,6 +298,7 @@ static void node_up(struct wk_link_node *n)
     n->up_us = n->at->shard->now_us;
     n->said_ms = n->said = 0;
     node_note(n, &n->main->address, NULL);
+    node_note_foreign(n, false);
     wk_link_address_text(&n->main->address, address);
     wk_log(l->log, WK_LOG_INFO, "link", "up", "node=%u address=%s dialled=%d", n->id, address,
            n->main->dials);
@@ -460,6 +476,16 @@ static void node_link_ended(struct wk_link_node *n, const struct wk_link_conn *c
     node_explain(n, &c->address, wk_link_conn_why(c), "down");
 }
 
+static bool node_is_foreign(const struct wk_link_node *n, const struct wk_link_conn *c)
+{
+    struct wk_peer_hello h;
+
+    if (!c->peer || wk_peer_refusal(c->peer) != WK_PEER_CLUSTER)
+        return false;
+    wk_peer_theirs(c->peer, &h);
+    return h.node == n->id;
+}
+
 static void node_trial_ended(struct wk_link_node *n, const struct wk_link_conn *c)
 {
     const uint64_t now_us = n->at->shard->now_us;
@@ -468,6 +494,7 @@ static void node_trial_ended(struct wk_link_node *n, const struct wk_link_conn *
     wk_pair_fail(&n->pair);
     if (!n->id && node_seek_ended(n, c))
         return;
+    node_note_foreign(n, node_is_foreign(n, c));
     if (c->peer && wk_peer_refusal(c->peer) == WK_PEER_SPARE) {
         wk_dial_down(&n->dial, 0, now_us, &n->at->rng); /* the other side is about to open one */
         return;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "control/control.h"
 #include "link/link.h"
+#include "members/note.h"
 #include "node/discovery.h"
 #include "node/data.h"
 #include "node/reply.h"
@@ -66,6 +67,51 @@ static void cluster_unreachable(const struct wkim_node *n, const struct wk_membe
         cluster_quote(out, s.why.text);
         wk_buf_printf(out, "\"}");
     }
+}
+
+static void cluster_note(const struct wk_note *note, struct wk_buf *out)
+{
+    if (out->oom)
+        return;
+    wk_buf_printf(out, "%s", cluster_comma(out));
+    wk_note_json(out, note);
+}
+
+/* A measure of how much there is to lose; a restore keeps it. */
+static uint32_t cluster_entries(const struct wkim_node *n)
+{
+    struct wk_slot_look s;
+    uint64_t sum = 0;
+
+    for (uint32_t i = 0; i < wk_cluster_slot_count(n->cluster); i++) {
+        wk_cluster_look(n->cluster, i, &s);
+        sum += s.applied;
+    }
+    return sum < UINT32_MAX ? (uint32_t)sum : UINT32_MAX;
+}
+
+/* Nodes of cluster.initNodes that answer and are no members.  Only a cluster that began empty
+ * awaits nodes. */
+static void cluster_listed(const struct wkim_node *n, const struct wk_members *m,
+                           struct wk_buf *out)
+{
+    struct wk_note apart = { .kind = WK_NOTE_CLUSTER_APART, .n = cluster_entries(n) };
+    uint16_t id;
+
+    for (uint32_t i = 0; wk_members_founded(m) && (id = wk_node_listed(n, i)); i++) {
+        const struct wk_members_node *node = wk_members_node(m, id);
+        struct wk_note note = { .kind = WK_NOTE_NODE_HAS_OTHER_DATA, .node = id, .n = apart.n };
+        const bool foreign = wk_node_is_foreign(n, m, id);
+        if (foreign && apart.n_nodes < WK_NOTE_NODES_MAX)
+            apart.nodes[apart.n_nodes++] = id;
+        if (foreign && node && node->state == WK_MEMBERS_AWAITED)
+            cluster_note(&note, out);
+        note.kind = WK_NOTE_NODE_AWAITED;
+        if (!node && id < WK_NODES_MAX && wk_cluster_linked(n->cluster, id))
+            cluster_note(&note, out);
+    }
+    if (wk_cluster_is_apart(n->cluster))
+        cluster_note(&apart, out);
 }
 
 static void cluster_sick(const struct wkim_node *n, const struct wk_members *m, struct wk_buf *out)
@@ -173,6 +219,7 @@ int wkim_node_cluster(wkim_node *n, char **out)
     wk_buf_printf(&b, "\",\"waits\":[");
     if (n->control && !b.oom) {
         wk_control_waits(n->control, &b);
+        cluster_listed(n, &m, &b);
         cluster_unreachable(n, &m, &b);
         cluster_sick(n, &m, &b);
         cluster_seeds(n, &m, &b);

@@ -113,6 +113,10 @@ static int links_meet(void *user, const struct wk_peer_hello *h, bool proved,
 
     if (n->lacks_id)
         return wk_fail(why, WKIM_EAGAIN, "the node has no id yet");
+    /* Without a cluster in its hello others would take its controller's group for theirs. */
+    if (wk_control_holds(n->control))
+        return wk_fail(why, WKIM_EAGAIN, "node %u has data and founds its cluster first",
+                       (unsigned)n->set.node_id);
     if (wk_cluster_is_outdated(n->cluster))
         return wk_fail(why, WKIM_EDENIED, "on node %u " WK_CLUSTER_OUTDATED,
                        (unsigned)n->set.node_id);
@@ -136,6 +140,43 @@ static void links_outdated(void *user, uint16_t by)
     if (wk_cluster_outdate(n->cluster))
         wk_log(&n->log, WK_LOG_ERROR, "node", "data_outdated",
                "by=%u text=\"" WK_CLUSTER_OUTDATED "\"", by);
+}
+
+uint16_t wk_node_listed(const struct wkim_node *n, uint32_t i)
+{
+    const char *item = NULL;
+
+    return i < wkim_config_list(n->cfg, "cluster.initNodes", i, &item)
+               ? (uint16_t)strtoul(item, NULL, 10)
+               : 0;
+}
+
+bool wk_node_is_foreign(const struct wkim_node *n, const struct wk_members *m, uint16_t id)
+{
+    const struct wk_members_node *known = wk_members_node(m, id);
+    struct wk_link_status s;
+
+    return (!known || known->state != WK_MEMBERS_REMOVED) && wk_links_status(n->links, id, &s) &&
+           s.foreign;
+}
+
+/* Shards may cross here, and memory may lack: every dial of a foreign node asks again. */
+static void links_foreign(void *user)
+{
+    const struct wkim_node *n = user;
+    bool seen[WK_NODES_MAX] = { false };
+    uint32_t listed = 0, foreign = 0;
+    struct wk_members m;
+    const bool known = wk_control_document(n->control, &m) == WKIM_OK;
+    uint16_t id;
+
+    for (uint32_t i = 0; known && (id = wk_node_listed(n, i)) && id < WK_NODES_MAX; i++) {
+        listed += !seen[id];
+        foreign += !seen[id] && wk_node_is_foreign(n, &m, id);
+        seen[id] = true;
+    }
+    wk_cluster_set_apart(n->cluster, foreign > listed / 2);
+    wk_members_fini(&m);
 }
 
 static void links_here(void *user, const char *address)
@@ -166,6 +207,7 @@ static bool links_found(void *user, const char *address, const struct wk_peer_he
 
 static const struct wk_link_events links_events = { .meet = links_meet,
                                                     .outdated = links_outdated,
+                                                    .foreign = links_foreign,
                                                     .here = links_here,
                                                     .found = links_found,
                                                     .link = links_link,

@@ -20,6 +20,10 @@ void wk_node_links_stop(struct wkim_node *n); /* before the shards' threads end 
 void wk_node_links_end(struct wkim_node *n);  /* the threads have ended, the slots exist */
 void wk_node_links_free(struct wkim_node *n); /* after the slots, before the loops */
 
+uint16_t wk_node_listed(const struct wkim_node *n, uint32_t i); /* in cluster.initNodes; 0: no i */
+/* It answers as a node of another cluster, which one that was removed may.  Any thread */
+bool wk_node_is_foreign(const struct wkim_node *n, const struct wk_members *m, uint16_t id);
+
 /* What the node says of itself, but for uuid, generation and state. */
 void wk_node_links_self(const struct wkim_node *n, struct wk_members_node *out);
 

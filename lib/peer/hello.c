@@ -142,8 +142,8 @@ void wk_peer_explain(const struct wk_peer *p, enum wk_peer_refusal why, bool by_
         return;
     case WK_PEER_CLUSTER:
         wk_fail(out, WKIM_EDENIED,
-                "node %u belongs to cluster %s, this node to %s: correct the address, or start one "
-                "of them with an empty dataDir%s",
+                "node %u belongs to cluster %s, this node to %s: correct the address; before "
+                "one is wiped, compare wkim-server status of both%s",
                 node, other, ours, by);
         return;
     case WK_PEER_TOKEN:

@@ -169,7 +169,7 @@ enum wkim_cluster_change {
     WKIM_CLUSTER_LEAVE = 1,   /* node: its replicas move elsewhere, then it can be removed */
     WKIM_CLUSTER_STAY = 2,    /* node: it does not leave after all */
     WKIM_CLUSTER_REMOVE = 3,  /* node that has left: it comes back with empty data only */
-    WKIM_CLUSTER_DISCARD = 4, /* node that is lost for good: the same, with what is on it */
+    WKIM_CLUSTER_DISCARD = 4, /* the same for a silent node that every slot can do without */
     WKIM_CLUSTER_LEAD = 5,    /* node leads the slot from now on; 0: the cluster chooses */
     WKIM_CLUSTER_MOVE = 6     /* the replica of the slot on node moves to another one, `to` */
 };

@@ -270,8 +270,8 @@ static int apply_state(struct apply *a)
 int wk_members_still_holds(uint16_t node, uint32_t slots, struct wkim_error *err)
 {
     return wk_fail(err, WKIM_EDENIED,
-                   "node %u still has replicas of %u slots: let it leave first, or use force if it "
-                   "is lost for good",
+                   "node %u still has replicas of %u slots: let it leave first, or discard it "
+                   "if it is lost for good",
                    node, slots);
 }
 
@@ -288,9 +288,13 @@ static int apply_remove(struct apply *a)
                        "node %u cannot be removed: there is no other one to hold the data", n->id);
     for (uint32_t i = 0; i < a->m->n_slots; i++)
         wanted += wk_members_place_has(&a->m->slots[i].place, n->id);
-    wanted += wk_members_place_has(&a->m->control.place, n->id);
     if (wanted > 0 && !a->c->force)
         return wk_members_still_holds(n->id, wanted, a->err);
+    if (wk_members_place_has(&a->m->control.place, n->id) && !a->c->force)
+        return wk_fail(a->err, WKIM_EDENIED,
+                       "node %u is still part of the controller: let it leave first, or discard it "
+                       "if it is lost for good",
+                       n->id);
     n->state = WK_MEMBERS_REMOVED;
     apply_node_changed(a, n);
     return WKIM_OK;

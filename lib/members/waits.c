@@ -21,20 +21,59 @@ static uint32_t waits_copies(const struct wk_members *m, uint16_t node)
     return copies;
 }
 
+static bool waits_most_answer(const struct wk_members *m, const struct wk_plan_view *v,
+                              const struct wk_members_place *p)
+{
+    const uint32_t voters = wk_members_voters(p->n_wanted);
+    uint32_t answer = 0;
+
+    for (uint32_t i = 0; i < voters; i++)
+        answer += v->nodes[wk_members_node(m, p->wanted[i]) - m->nodes].answers;
+    return answer > voters / 2;
+}
+
+/* A discarded node never votes again, so every slot has to do without it already.  Of a slot that
+ * nobody leads the document does not tell whose vote it needs. */
+static int waits_discard(const struct wk_members *m, const struct wk_plan_view *v,
+                         const struct wk_members_node *n, struct wkim_error *err)
+{
+    uint32_t stuck = 0;
+
+    if (n->state == WK_MEMBERS_REMOVED)
+        return WKIM_OK;
+    if (v->nodes[n - m->nodes].answers)
+        return wk_fail(err, WKIM_EDENIED,
+                       "node %u answers, or did a moment ago: let it leave, then remove it; "
+                       "discard is for a node that is lost for good",
+                       n->id);
+    for (uint32_t i = 0; i < m->n_slots; i++)
+        stuck += !v->slots[i].leads || !waits_most_answer(m, v, &m->slots[i].place);
+    if (!stuck)
+        return WKIM_OK;
+    return wk_fail(err, WKIM_EDENIED,
+                   "%u slots have no majority without node %u now: start the nodes that are away; "
+                   "if they are lost, see TROUBLE.md",
+                   stuck, n->id);
+}
+
 int wk_members_permit(const struct wk_members *m, const struct wk_plan_view *v, wkim_slice command,
                       struct wkim_error *err)
 {
     struct wk_command in;
 
-    if (!v->changing || !wk_command_decode(&in, command) || in.c.op != WK_MEMBERS_REMOVE ||
-        in.c.force || !wk_members_node(m, in.c.node))
+    if (!wk_command_decode(&in, command) || in.c.op != WK_MEMBERS_REMOVE ||
+        !wk_members_node(m, in.c.node))
+        return WKIM_OK;
+    if (in.c.force)
+        return waits_discard(m, v, wk_members_node(m, in.c.node), err);
+    if (!v->changing)
         return WKIM_OK;
     const uint32_t copies = waits_copies(m, in.c.node);
     if (copies)
         return wk_members_still_holds(in.c.node, copies, err);
     return wk_fail(err, WKIM_EDENIED,
-                   "node %u may still vote in %u slots whose replicas are changing: try again when "
-                   "the status says that it has left, or use force if it is lost for good",
+                   "node %u may still vote in %u slots that are changing: wait until the status "
+                   "says it has left, or discard it if it is lost",
                    in.c.node, v->changing);
 }
 

@@ -134,7 +134,7 @@ static void a_node_leaves_before_it_is_removed(void **state)
     struct wk_members_command force = remove;
     (void)state;
 
-    refused(&remove, WKIM_EDENIED, "replicas of 13 slots"); /* the controller's is one */
+    refused(&remove, WKIM_EDENIED, "replicas of 12 slots: let it leave first, or discard it");
     refused(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 44 }, WKIM_ENOTFOUND,
             "no node 44");
     assert_int_equal(node_op(&m, WK_MEMBERS_LEAVE, 3), WKIM_OK);
@@ -146,6 +146,39 @@ static void a_node_leaves_before_it_is_removed(void **state)
     refused(&force, WKIM_ENOTFOUND, "no node 3");
     assert_int_equal(join(&m, 3, 1, 0), WKIM_EDENIED); /* with its old data */
     assert_int_equal(join(&m, 3, 2, 0), WKIM_OK);
+}
+
+/* words NULL: it may enter the log. */
+static void discard_says(const struct view *v, uint16_t node, const char *words)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    struct wkim_error err = { 0 };
+
+    wk_members_command(
+        &b, &(struct wk_members_command){ .op = WK_MEMBERS_REMOVE, .node = node, .force = true });
+    assert_int_equal(wk_members_permit(&m, &v->v, wk_buf_slice(&b), &err),
+                     words ? WKIM_EDENIED : WKIM_OK);
+    if (words && !strstr(err.text, words))
+        fail_msg("\"%s\" does not say \"%s\"", err.text, words);
+    assert_true(strlen(err.text) < 120); /* a reply has 128 bytes, and numbers may be longer */
+    wk_buf_fini(&b);
+}
+
+static void only_a_silent_node_that_no_slot_needs_is_discarded(void **state)
+{
+    static struct view v;
+    (void)state;
+
+    view_settled(&v, &m);
+    discard_says(&v, 2, "node 2 answers");
+    v.nodes[2].answers = false;
+    discard_says(&v, 2, "node 2 answers");
+    discard_says(&v, 3, NULL);
+    v.slots[5].leads = false; /* it may still vote where the document no longer wants it */
+    discard_says(&v, 3, "1 slots have no majority without node 3");
+    v.nodes[1].answers = false;
+    discard_says(&v, 3, "12 slots have no majority without node 3");
+    discard_says(&v, 44, NULL); /* wk_members_apply says that there is none */
 }
 
 static void the_last_node_stays(void **state)
@@ -250,6 +283,7 @@ int main(void)
         T(a_known_node_tells_where_it_is_now),
         T(copied_data_joins_under_no_other_id),
         T(a_node_leaves_before_it_is_removed),
+        T(only_a_silent_node_that_no_slot_needs_is_discarded),
         T(the_last_node_stays),
         T(a_plan_for_an_older_document_is_refused),
         T(a_slot_keeps_the_members_that_it_began_with),

@@ -68,7 +68,8 @@ WKIM_API int wkim_config_is_live(const char *key);
  * WKIM_ESTOPPED. */
 WKIM_API int wkim_node_start(wkim_node *n);
 /* 1: clients can be served.  Every slot serves or has told why it does not (wkim_node_slot), and at
- * least one answers reads.  0 while most nodes of cluster.initNodes are another cluster. */
+ * least one answers reads.  Never a node that was removed or whose data is outdated, nor while most
+ * nodes of cluster.initNodes are another cluster. */
 WKIM_API int wkim_node_ready(const wkim_node *n);
 /* WKIM_OK or WKIM_ETIMEOUT.  WKIM_EAGAIN: this node will not be ready, free it and start a new one
  * from the same configuration.  Its folder was empty and it found its cluster, which gave it an id

@@ -119,6 +119,7 @@ static void control_begin(struct wk_shard *sh, struct wk_post *p)
     k->started_ms = k->home->now_ms;
     if (k->belongs)
         wk_cluster_belong(k->cluster);
+    wk_control_stand_aside(k);
     if (k->newest)
         wk_control_document_tell(k);
     control_beat(&k->beat);

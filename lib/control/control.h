@@ -60,6 +60,8 @@ void wk_control_free(struct wk_control *k); /* behind wk_cluster_free and what i
 /* The node's folder was empty and its cluster has another number of slots, which is stored now: it
  * can join when it starts the next time, and does nothing until then.  Any thread */
 bool wk_control_wants_restart(const struct wk_control *k);
+/* It was removed, or other data has taken its id: it never serves again.  Any thread */
+bool wk_control_is_out(const struct wk_control *k);
 
 /* A node that wants a link says who it is: KNOWN, NEW and REPLACES may have one; the others are
  * told why not.  Only a proved claim is remembered: one before each wk_cluster_link.  Any thread */

@@ -34,6 +34,31 @@ static uint64_t document_member(const struct wk_control *k, const struct wk_memb
                : 0;
 }
 
+/* Only the node itself can tell: to others it looks like a member that their copy lacks yet. */
+void wk_control_stand_aside(struct wk_control *k)
+{
+    if (!k->belongs || wk_control_member(k))
+        return;
+    const struct wk_members_node *n = wk_members_node(wk_control_m(k), k->own.id);
+
+    if (atomic_exchange(&k->is_out, true))
+        return;
+    wk_control_note(k, &(struct wk_notes){ 0 }); /* nobody tells it any more */
+    if (n && memcmp(n->uuid, k->own.uuid, sizeof(n->uuid)) == 0)
+        wk_log(k->opt.log, WK_LOG_ERROR, "control", "node_removed",
+               "text=\"this node was removed from its cluster: to join again it has to begin with "
+               "empty data\"");
+    else if (wk_cluster_outdate(k->cluster))
+        wk_log(k->opt.log, WK_LOG_ERROR, "control", "data_outdated",
+               "text=\"node %u has run with another folder since; " WK_CLUSTER_OUTDATED "\"",
+               k->own.id);
+}
+
+bool wk_control_is_out(const struct wk_control *k)
+{
+    return atomic_load_explicit(&k->is_out, memory_order_relaxed);
+}
+
 void wk_control_document_tell(struct wk_control *k)
 {
     for (uint32_t i = 0; i < k->opt.n_shards; i++) {
@@ -102,11 +127,12 @@ static struct wk_control_document *document_new(struct wk_control *k, struct wk_
     return d;
 }
 
-/* A member's data is that of the cluster from now on.  Returns whether it has just become one. */
+/* A member's data is that of the cluster from now on.  Returns whether it has just become one.
+ * What is read at a start only a member has stored: who is none any more must not look new. */
 static bool document_take(struct wk_control *k, struct wk_control_document *d)
 {
     struct wk_control_document *old = k->newest;
-    const bool joins = d->member && !k->belongs;
+    const bool joins = (d->member || !k->cluster) && !k->belongs;
 
     pthread_mutex_lock(&k->lock);
     k->newest = d;
@@ -123,7 +149,6 @@ static bool document_take(struct wk_control *k, struct wk_control_document *d)
 void wk_control_adopt(struct wk_control *k, struct wk_members *m_take)
 {
     struct wkim_error err = { 0 };
-    const uint64_t member = wk_control_member(k);
 
     if (wk_control_wants_restart(k) || (k->newest && m_take->version <= k->newest->m.version)) {
         wk_members_fini(m_take);
@@ -137,15 +162,12 @@ void wk_control_adopt(struct wk_control *k, struct wk_members *m_take)
         return;
     }
     const bool joins = document_take(k, d);
-    if (joins)
+    if (joins && d->member)
         wk_log(k->opt.log, WK_LOG_INFO, "control", "member", "node=%u nodes=%u slots=%u",
                k->own.id, d->m.n_nodes, d->m.n_slots);
-    if (member && !wk_control_member(k))
-        wk_log(k->opt.log, WK_LOG_ERROR, "control", "node_removed",
-               "text=\"this node was removed from its cluster: to join again it has to begin with "
-               "empty data\"");
     if (!k->cluster)
         return;
+    wk_control_stand_aside(k);
     wk_control_meet_again(k);
     wk_control_document_tell(k);
     if (joins)

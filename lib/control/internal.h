@@ -64,6 +64,7 @@ struct wk_control {
     _Atomic bool holds; /* it has data, and belongs to none yet */
     bool wishing;   /* a command about itself is under way */
     _Atomic bool wants_restart; /* wk_control_wants_restart */
+    _Atomic bool is_out;        /* wk_control_is_out */
     uint16_t asked; /* last of those that were asked without a leader */
     uint16_t joins; /* node whose cluster it is to join; 0: none */
 
@@ -128,6 +129,7 @@ static inline uint64_t wk_control_member(const struct wk_control *k)
 void wk_control_adopt(struct wk_control *k, struct wk_members *m_take);
 
 void wk_control_document_tell(struct wk_control *k); /* shards and node */
+void wk_control_stand_aside(struct wk_control *k);   /* if it was a member and is none any more */
 
 /* meet.c */
 void wk_control_meet_again(struct wk_control *k);

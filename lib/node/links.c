@@ -475,6 +475,11 @@ int wk_node_links_start(struct wkim_node *n, struct wkim_error *err)
     return wk_discovery_start(n, links_discovered, err);
 }
 
+bool wk_node_links_is_out(const struct wkim_node *n)
+{
+    return n->control && (wk_control_is_out(n->control) || wk_cluster_is_outdated(n->cluster));
+}
+
 bool wk_node_links_want_restart(const struct wkim_node *n)
 {
     return n->control && (wk_control_wants_restart(n->control) || atomic_load(&n->has_new_id));

@@ -415,7 +415,8 @@ int wkim_node_ready(const wkim_node *n)
 {
     const struct wk_cluster *c = n->cluster;
 
-    return c && !wk_cluster_is_apart(c) && wk_cluster_in_phase(c, WK_SLOT_STARTING) == 0 &&
+    return c && !wk_node_links_is_out(n) && !wk_cluster_is_apart(c) &&
+           wk_cluster_in_phase(c, WK_SLOT_STARTING) == 0 &&
            wk_cluster_in_phase(c, WK_SLOT_SERVING) + wk_cluster_in_phase(c, WK_SLOT_FOLLOWING) +
                    wk_cluster_in_phase(c, WK_SLOT_READ_ONLY) !=
                0;

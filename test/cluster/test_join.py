@@ -119,6 +119,7 @@ class Grown(three.Running, unittest.TestCase):
         for gone in (1, 2):
             self.done(servers[3], "leave", gone)
             self.done(servers[3], "remove", gone)
+            srv.eventually(lambda: self.assertFalse(servers[gone].ready()))
             self.assertEqual(servers[gone].stop(), 0)
         srv.eventually(lambda: self.assert_replicas(servers[3], {3: SLOTS, 4: SLOTS, 5: SLOTS}), 60)
         writer.ending.set()

@@ -97,6 +97,24 @@ class Restored(three.Running, unittest.TestCase):
         first.launch()
         self.stands_aside(first)
 
+    def test_a_folder_that_was_replaced_stands_aside(self):
+        other, node, _ = self.serve(OPTIONS).nodes
+        self.writes(other, "ann")
+        self.settled(other)
+        node.kill()
+        os.rename(node.options["rootDir"], node.root / "copy")      # its disk is not mounted
+        self.has(node.start(three.READY_S), "ann")
+        self.settled(other)
+        restore(node)
+        for _ in range(2):                                          # a restart does not make it a new node
+            node.launch()
+            srv.eventually(lambda: self.assertIn("empty dataDir", str(other.call("GET", "/cluster/status")[1]["waits"])), 30)
+            self.stands_aside(node)
+            node.stop()
+            srv.eventually(lambda: self.assertIn("refused", str(other.call("GET", "/cluster/status")[1]["waits"])), 30)
+        shutil.rmtree(node.options["rootDir"])
+        self.has(node.start(three.READY_S), "ann")
+
     def test_the_first_node_without_its_data_joins_instead_of_founding(self):
         first = self.server(1)
         self.writes(first, "ann")

@@ -12,14 +12,14 @@ void wk_control_document_unref(struct wk_control_document *d)
 
 /* The first one is on disk before any slot follows it: without it the node would found a cluster
  * anew.  Later ones may be lost, the controller has them. */
-static int document_store(struct wk_control *k, const struct wk_members *m, bool first,
+static int document_store(struct wk_control *k, const struct wk_members *m, bool flush,
                           struct wkim_error *err)
 {
     struct wk_buf b = WK_BUF_INIT;
 
     wk_members_encode(m, 0, &b);
     const int rc = b.oom ? wk_fail(err, WKIM_ENOMEM, "out of memory")
-                         : wk_control_own_put(k, "document", wk_buf_slice(&b), first, err);
+                         : wk_control_own_put(k, "document", wk_buf_slice(&b), flush, err);
     wk_buf_fini(&b);
     return rc;
 }
@@ -102,6 +102,16 @@ static int document_fits(struct wk_control *k, const struct wk_members *m, struc
                    own, m->n_slots);
 }
 
+/* Slots begin with it.  Were it lost, only a majority of the controller could make this node open
+ * them again, and what their logs hold could not be exported. */
+static bool document_begins_slots(const struct wk_members *old, const struct wk_members *m)
+{
+    for (uint32_t i = 0; i < m->n_slots && i < old->n_slots; i++)
+        if (m->slots[i].n_first > old->slots[i].n_first)
+            return true;
+    return false;
+}
+
 /* Owned by the caller, like *m when it fails. */
 static struct wk_control_document *document_new(struct wk_control *k, struct wk_members *m,
                                                 struct wkim_error *err)
@@ -117,7 +127,8 @@ static struct wk_control_document *document_new(struct wk_control *k, struct wk_
     }
     d->member = document_member(k, m);
     if (k->cluster && (d->member || k->belongs) &&
-        document_store(k, m, !k->belongs, err) != WKIM_OK) {
+        document_store(k, m, !k->belongs || document_begins_slots(wk_control_m(k), m), err) !=
+            WKIM_OK) {
         wk_free(d);
         return NULL;
     }

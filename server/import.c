@@ -154,7 +154,8 @@ static void import_on_log(void *user, int level, const char *room, const char *e
                           const char *fields)
 {
     (void)user;
-    if (level >= WKIM_LOG_ERROR)
+    /* A node that others may join listens for some seconds before it leads its slots. */
+    if (level >= WKIM_LOG_ERROR && strcmp(event, "leader_unreachable") != 0)
         fprintf(stderr, "import: %s.%s %s\n", room, event, fields);
 }
 

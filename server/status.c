@@ -27,6 +27,20 @@ static void status_print_nodes(const json_t *nodes)
                json_string_value(json_object_get(node, "addresses")));
 }
 
+static int status_lacks_majority(const json_t *waits)
+{
+    json_t *wait;
+    size_t i;
+
+    json_array_foreach (waits, i, wait) {
+        const char *key = json_string_value(json_object_get(wait, "key"));
+
+        if (key && (!strcmp(key, "slot_leaderless") || !strcmp(key, "controller_leaderless")))
+            return 1;
+    }
+    return 0;
+}
+
 int wk_status_print(const wkim_config *cfg)
 {
     json_t *all, *item;
@@ -49,6 +63,9 @@ int wk_status_print(const wkim_config *cfg)
     status_print_nodes(json_object_get(all, "nodes"));
     json_array_foreach (waits, i, item)
         printf("- %s\n", json_string_value(json_object_get(item, "text")));
+    if (status_lacks_majority(waits))
+        printf("if those nodes or their data are lost for good, wipe nothing and see TROUBLE.md: "
+               "\"When a majority is lost for good\"\n");
     json_decref(all);
     return fine ? 0 : 1;
 }

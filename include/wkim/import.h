@@ -68,7 +68,8 @@ typedef struct wkim_export_options {
     int since_import;     /* not 0: only the messages since wkim_import_v2 first finished here */
     int reserved;
     /* As for an import.  Left out are: slots of a cluster that this node does not have, what a
-     * killed node has only in its log, webhooks that are not delivered. */
+     * killed node has only in its log, webhooks that are not delivered.  Told and not counted: that
+     * a member of a cluster may lack what was acknowledged last. */
     void (*left_out)(void *user, const char *why, const char *record);
     void (*progress)(void *user, const wkim_import_counts *so_far);
     void *user;

@@ -284,8 +284,9 @@ static int data_check(const char *data_dir, wkim_data_fn tell, void *user, wkim_
     return rc ? rc : (int)bad;
 }
 
-/* Its log has commands that are not in its rows.  What cannot be read counts as such. */
-static bool data_is_behind(const struct data *d, uint32_t slot, uint64_t applied)
+/* Its log has commands that are not in its rows.  What cannot be read counts as such.  `committed`:
+ * only those that are known to be; without a majority no start applies the others. */
+static bool data_is_behind(const struct data *d, uint32_t slot, uint64_t applied, bool committed)
 {
     struct wk_wal_group_state g;
     struct wk_wal_entry e;
@@ -296,7 +297,8 @@ static bool data_is_behind(const struct data *d, uint32_t slot, uint64_t applied
         return wk_slot_lost(NULL, applied, &from, &to);
     if (g.first_index > applied + 1 || wk_slot_lost(&g, applied, &from, &to))
         return true;
-    for (uint64_t i = applied + 1; !behind && i <= g.last_index; i++) {
+    const uint64_t last = committed && g.hard_commit < g.last_index ? g.hard_commit : g.last_index;
+    for (uint64_t i = applied + 1; !behind && i <= last; i++) {
         if (wk_wal_entries(d->log, slot, i, i + 1, 1, &e, 1) != 1)
             return true;
         behind = e.type == WK_RAFT_ENTRY_NORMAL && e.data;
@@ -305,12 +307,14 @@ static bool data_is_behind(const struct data *d, uint32_t slot, uint64_t applied
     return behind;
 }
 
-static int data_find_slots(const struct data *d, bool *here, wkim_error *err)
+static int data_find_slots(const struct data *d, bool *here, struct wk_data_rows *rows,
+                           wkim_error *err)
 {
     bool clustered = false;
     unsigned behind = 0;
     int rc = wk_control_belonged(d->look, &clustered, err);
 
+    rows->member = clustered && wk_node_met_any(d->dir);
     for (uint32_t i = 0; rc == WKIM_OK && i < d->slots; i++) {
         struct wk_row_applied at;
         rc = wk_slot_stored(d->look, i, &at);
@@ -318,8 +322,10 @@ static int data_find_slots(const struct data *d, bool *here, wkim_error *err)
         rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
         if (!here[i] && clustered)
             data_say(d, "slot %u is not on this node: export a node that has it, too", i);
-        else
-            behind += data_is_behind(d, i, here[i] ? at.index : 0);
+        else if (data_is_behind(d, i, here[i] ? at.index : 0, rows->member))
+            behind++;
+        else if (rows->member)
+            rows->unconfirmed += data_is_behind(d, i, at.index, false);
     }
     if (behind)
         data_say(d, "the newest changes of %u slots are only in the log, or lost with it (see "
@@ -340,10 +346,11 @@ int wk_data_read(const char *data_dir, wkim_data_fn tell,
     if (rc == WKIM_OK && (!d.look || d.slots == 0 || d.slots > WK_SLOT_COUNT_MAX))
         rc = wk_fail(err, WKIM_ECORRUPT, "%.150s has no state that can be read; see \"check-data\"",
                      data_dir);
+    struct wk_data_rows rows = { .store = d.look, .slots = d.slots, .here = here };
     if (rc == WKIM_OK)
-        rc = data_find_slots(&d, here, err);
+        rc = data_find_slots(&d, here, &rows, err);
     if (rc == WKIM_OK)
-        rc = read(user, &(const struct wk_data_rows){ d.look, d.slots, here });
+        rc = read(user, &rows);
     data_end(&d);
     return rc;
 }

@@ -30,6 +30,8 @@ struct wk_data_rows {
     struct wk_store *store; /* for gets and scans */
     uint32_t slots;
     const bool *here; /* by slot: the folder has a replica of it */
+    bool member;      /* of a cluster with other nodes, which may have more */
+    uint32_t unconfirmed; /* its slots whose log goes on behind what it knows as committed */
 };
 /* Calls read() while the folder is locked, and changes nothing.  Before that tell() gets a sentence
  * for everything that the rows lack.  What read() returned, or as wkim_data_check. */

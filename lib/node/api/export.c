@@ -347,6 +347,18 @@ static int export_slots(struct exporting *e, const struct wk_data_rows *d)
     return rc;
 }
 
+/* Not counted: no export of a replica can know what the others have acknowledged without it. */
+static void export_warn_member(const struct exporting *e, const struct wk_data_rows *d)
+{
+    char text[200];
+
+    snprintf(text, sizeof(text), "warning: this is one member of a cluster, what was acknowledged "
+             "last may be missing (%u slots end with entries that it does not know as committed)",
+             d->unconfirmed);
+    if (d->member && e->opt.left_out)
+        e->opt.left_out(e->opt.user, text, "{}");
+}
+
 static int export_all(void *user, const struct wk_data_rows *d)
 {
     struct exporting *e = user;
@@ -369,6 +381,8 @@ static int export_all(void *user, const struct wk_data_rows *d)
                  "the node without clients until they are done", (unsigned long long)e->waiting);
         export_tell(e, text);
     }
+    if (rc == WKIM_OK)
+        export_warn_member(e, d);
     if (rc == WKIM_OK && e->writer)
         rc = wk_bundle_finish(e->writer, &source, &e->counts.bytes, e->err);
     wk_bundle_writer_free(e->writer);

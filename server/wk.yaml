@@ -102,7 +102,8 @@ limits:
   connectRate: 0                  # new connections per second; one more is closed
   sendPerSecond: 0                # SENDs of one connection; one more is answered SENDACK 22
   maxPayload: 1MiB                # largest frame of a client
-  maxUnacked: 1000                # messages awaiting RECVACK per connection; then it is closed
+  #maxUnacked: 1000               # messages awaiting RECVACK per connection; then it is closed.
+                                  # Not set: eight times as many while none is older than 2 s.
   loginTimeout: 10s               # from connection to login, TLS and WebSocket handshakes included
   loginMemory: 64MiB              # of all connections before login; beyond: the oldest is closed
   #clientMemory: 1GiB             # output and messages that wait for clients which do not read or

@@ -16,6 +16,7 @@
 #define WK_CONN_INFLIGHT_SENDS_MAX 512    /* SENDs of one connection not yet acknowledged */
 #define WK_VISITOR_CONNECTIONS_MAX 8      /* of one visitor, who needs no token */
 #define WK_CONN_UNACKED_MAX 1000          /* RECVs awaiting RECVACK per connection */
+#define WK_CONN_UNACKED_BURST 8000        /* for a moment; above what visitors may send at once */
 #define WK_CONN_UNACKED_BYTES_MAX 16777216 /* of these messages, which stay in memory */
 #define WK_KEPT_BYTES_MAX 67108864u /* of a shard: messages that clients may lack */
 #define WK_FANOUT_BACKLOG_BYTES_MAX 67108864 /* messages that wait behind long deliveries */

@@ -70,11 +70,11 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->connect_ms = node_number(cfg, "limits.loginTimeout");
     s->auth_ms = 2 * s->connect_ms;
     s->fence_ms = node_number(cfg, "cluster.fenceTimeout");
-    s->unacked_max = node_number(cfg, "limits.maxUnacked");
-    if (!s->unacked_max)
-        s->unacked_max = WK_CONN_UNACKED_MAX;
-    if (!wkim_config_is_set(cfg, "limits.maxUnacked") && node_number(cfg, "userMsgQueueMaxSize"))
-        s->unacked_max = node_number(cfg, "userMsgQueueMaxSize");
+    const uint64_t unacked = node_number(
+        cfg, wkim_config_is_set(cfg, "limits.maxUnacked") ? "limits.maxUnacked"
+                                                          : "userMsgQueueMaxSize");
+    s->unacked_max = unacked ? unacked : WK_CONN_UNACKED_MAX;
+    s->unacked_burst = unacked ? unacked : WK_CONN_UNACKED_BURST;
     s->connections_max = node_number(cfg, "limits.maxConnections");
     s->login_memory = node_number(cfg, "limits.loginMemory");
     s->visitor_sends = node_number(cfg, "customerService.visitorsSendPerSecond");

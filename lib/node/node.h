@@ -154,6 +154,7 @@ struct wk_node_settings {
     bool encrypt, allow_json, token_auth;
     uint8_t version_max;
     uint64_t connect_ms, auth_ms, unacked_max;
+    uint64_t unacked_burst;        /* in place of unacked_max while all of them are young */
     uint64_t fence_ms;             /* 0: never */
     uint64_t connections_max, outbound_max, login_memory;
     uint64_t client_memory;        /* of each shard */

@@ -211,6 +211,32 @@ class Limits(srv.Running, unittest.TestCase):
         self.assertEqual([(a["reasonCode"], a["messageSeq"]) for a in acks], [(1, n + 1) for n in range(250)])
         self.assertGreater(self.limited(server, "visitors"), 0)
 
+    def test_a_burst_closes_only_who_is_late_with_its_oldest_message(self):
+        server = self.serve()
+        ann, bob = wkproto.login(server.tcp, "ann"), wkproto.login(server.tcp, "bob", ack=False)
+        self.addCleanup(ann.close)
+        self.addCleanup(bob.close)
+        began = time.monotonic()
+        for _ in range(1500):
+            ann.send("bob", 1, "x")
+        whole = all(bob.wait("RECV") for _ in range(1500))
+        if time.monotonic() - began < 2:            # else it was no burst on this machine
+            self.assertTrue(whole)
+        time.sleep(2)
+        ann.say("bob", 1, "x")
+        self.assertTrue(bob.closed.wait(20))
+
+    def test_visitors_go_first_when_memory_is_used_up(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
+                             "limits": {"clientMemory": "32MiB", "shards": 1}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann, begun = self.connack(server, "ann", token="t")[0], b"\x30\xff\xff\x3f"      # a SEND of 1 MiB
+        ann.raw(begun + bytes(900000))
+        for i in range(400):
+            self.connack(server, "v%d___vstr" % i)[0].raw(begun + bytes(120000))
+        srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0))
+        self.assertFalse(ann.closed.wait(0.5))
+
     def test_pings_of_visitors_count_for_their_budget(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
                              "customerService": {"visitorsSendPerSecond": 50}})

@@ -134,6 +134,10 @@ void wk_memory_release(struct wk_conn *c);  /* what its buffers hold is not coun
 struct wk_kept *wk_memory_keep(struct wk_node_shard *ns, struct wk_blob *b); /* NULL: no memory */
 void wk_memory_unkeep(struct wk_node_shard *ns, struct wk_kept *k);
 
+static inline bool wk_conn_is_known(const struct wk_conn *c) /* no stranger, and no visitor */
+{
+    return c->counted && !c->visitor;
+}
 /* turns.c.  Whether c may not begin or be read now; wk_conn_begin, or its transport's read(), is
  * called when it may. @shard */
 bool wk_conn_waits(struct wk_conn *c);

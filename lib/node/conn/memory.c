@@ -81,7 +81,7 @@ static void memory_write_all(struct wk_node_shard *ns)
 }
 
 /* Spares the client whose output has just grown: it had no time to read. */
-static void memory_close_above(struct wk_node_shard *ns, uint64_t most,
+static void memory_close_above(struct wk_node_shard *ns, uint64_t most, bool visitors_only,
                                const struct wk_conn *spared)
 {
     const uint64_t max = ns->node->set.client_memory;
@@ -92,9 +92,19 @@ static void memory_close_above(struct wk_node_shard *ns, uint64_t most,
         struct wk_conn *c = WK_CONTAINER(it, struct wk_conn, link);
         if (ns->memory.bytes <= max)
             return;
-        if (c != spared && (uint64_t)c->waiting + c->unacked_bytes > most)
+        if (c != spared && (c->visitor || !visitors_only) &&
+            (uint64_t)c->waiting + c->unacked_bytes > most)
             ns->memory.close(c);
     }
+}
+
+static void memory_make_room(struct wk_node_shard *ns, bool visitors_only,
+                             const struct wk_conn *spared)
+{
+    const uint64_t max = ns->node->set.client_memory;
+
+    for (uint64_t most = MEMORY_MOST; ns->memory.bytes > max && most >= MEMORY_LITTLE; most /= 2)
+        memory_close_above(ns, most, visitors_only, spared);
 }
 
 /* A look goes over all connections, so that an eighth of the limit must come between two. */
@@ -108,7 +118,6 @@ static uint64_t memory_next_look(const struct wk_node_shard *ns)
 void wk_memory_look(struct wk_conn *c)
 {
     struct wk_node_shard *ns = wk_node_shard(c->node, c->shard);
-    const uint64_t max = c->node->set.client_memory;
 
     if (!c->counted)
         return;
@@ -119,7 +128,7 @@ void wk_memory_look(struct wk_conn *c)
         return;
     }
     memory_write_all(ns);
-    for (uint64_t most = MEMORY_MOST; ns->memory.bytes > max && most >= MEMORY_LITTLE; most /= 2)
-        memory_close_above(ns, most, c);
+    memory_make_room(ns, true, c);
+    memory_make_room(ns, false, c);
     ns->memory.look_at = memory_next_look(ns);
 }

@@ -2,6 +2,8 @@
 #include "node/conn/conn.h"
 #include "im/recent.h"
 
+#define BURST_MS 2000 /* a client has so long for the oldest RECV while it is beyond unacked_max */
+
 static struct wk_unacked *retry_at(const struct wk_conn *c, uint32_t i)
 {
     return &c->unacked[(c->unacked_head + i) & (c->unacked_cap - 1)];
@@ -34,10 +36,21 @@ static void retry_arm(struct wk_conn *c)
                            c->shard->now_ms + c->node->set.retry_scan_ms);
 }
 
+static bool retry_is_burst(const struct wk_conn *c)
+{
+    const struct wk_unacked *oldest = retry_at(c, 0);
+    const uint32_t pushed_ms = oldest->due_ms - (uint32_t)c->node->set.retry_ms;
+
+    return oldest->count == 0 && (int32_t)((uint32_t)c->shard->now_ms - pushed_ms) < BURST_MS;
+}
+
 /* The messages stay in memory to be sent again, so that their bytes are limited, too. */
 static bool retry_has_room(const struct wk_conn *c, const struct wk_blob *b)
 {
-    return c->unacked_n < c->node->set.unacked_max &&
+    const struct wk_node_settings *set = &c->node->set;
+
+    return (c->unacked_n < set->unacked_max ||
+            (c->unacked_n < set->unacked_burst && retry_is_burst(c))) &&
            (c->unacked_n == 0 || (uint64_t)c->unacked_bytes + b->n <= WK_CONN_UNACKED_BYTES_MAX);
 }
 

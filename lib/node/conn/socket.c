@@ -39,7 +39,7 @@ static void socket_ready(struct wk_io *io, int what)
 
     if (what & WK_IO_WRITE)
         wk_conn_wake(c);
-    else if (c->counted || !wk_conn_waits(c))
+    else if (wk_conn_is_known(c) || !wk_conn_waits(c))
         socket_read_input(c);
     else if (wk_io_want(io, io->want & ~WK_IO_READ) != WKIM_OK)
         wk_conn_destroy(c);

@@ -1,7 +1,7 @@
-/* Strangers, those that come and those that send, have TURNS_US of each round of their shard all
- * together, so that they cannot delay the others.  Strangers for whom a round has no time left wait
- * in a queue, and their bytes wait in their transports.  One step of a stranger may take longer
- * than a round allows; the excess is subtracted from the next rounds. */
+/* Strangers, those that come, those that send and visitors, have TURNS_US of each round of their
+ * shard all together, so that they cannot delay the others.  Those for whom a round has no time
+ * left wait in a queue, and their bytes wait in their transports.  One step of a stranger may take
+ * longer than a round allows; the excess is subtracted from the next rounds. */
 #include "node/conn/conn.h"
 
 #define TURNS_US 1000
@@ -34,7 +34,7 @@ bool wk_conn_waits(struct wk_conn *c)
 
     if (!wk_list_empty(&c->turn))
         return true;
-    if (c->counted || (wk_list_empty(&t->waiting) && turn_has_time(t, s)))
+    if (wk_conn_is_known(c) || (wk_list_empty(&t->waiting) && turn_has_time(t, s)))
         return false;
     if (!t->timer.pos && wk_timer_arm(&s->timers, &t->timer, s->now_ms + 1) != WKIM_OK)
         return false;

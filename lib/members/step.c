@@ -202,6 +202,16 @@ static void step_wait(struct step *s)
     step_say(s, WK_STEP_WAIT, WK_NOTE_SLOT_CHANGES, 0);
 }
 
+/* The node votes as what it was before it lost its data.  That vote goes before the node gets a new
+ * one, or the loss of this one machine would take two. */
+static bool step_has_old_vote(const struct step *s, uint64_t id)
+{
+    for (uint32_t i = 0; i < s->now->conf.n_voters; i++)
+        if ((uint16_t)s->now->conf.voters[i] == (uint16_t)id)
+            return true;
+    return false;
+}
+
 static bool step_voters(struct step *s)
 {
     const struct wk_raft_conf *c = &s->now->conf;
@@ -224,9 +234,10 @@ static bool step_voters(struct step *s)
     if (surplus == 0 && missing == 0)
         return false;
     const bool even = c->n_voters % 2 == 0;
-    if (surplus > 0 && (even || missing == 0 || silent > 1) && step_drop(s))
+    const bool twice = next && step_has_old_vote(s, next);
+    if (surplus > 0 && (even || twice || missing == 0 || silent > 1) && step_drop(s))
         return true;
-    if ((even || surplus > 0 || ready > 1) && step_promote(s, next))
+    if (!twice && (even || surplus > 0 || ready > 1) && step_promote(s, next))
         return true;
     step_wait(s);
     return true;

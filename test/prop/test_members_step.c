@@ -218,11 +218,37 @@ static void an_even_number_of_voters_does_not_last(void **state)
     }
 }
 
+/* With both, one machine would have two of four votes, and its next loss would stop the group. */
+static void a_wiped_node_loses_its_old_vote_before_it_gets_a_new_one(void **state)
+{
+    const uint64_t anew = 1u << 16 | 3;
+    const struct wk_raft_conf wanted = { .voters = { 1, 2, anew }, .n_voters = 3 };
+    struct wk_raft_status st = {
+        .id = 1, .role = WK_RAFT_LEADER, .last_index = ENTRIES, .n_peers = 4,
+        .conf = { .voters = { 1, 2, 3 }, .n_voters = 3, .learners = { anew }, .n_learners = 1 },
+        .peers = { { .id = 1, .match = ENTRIES, .recent_active = true },
+                   { .id = 2, .match = ENTRIES, .recent_active = true },
+                   { .id = 3 },
+                   { .id = anew, .match = ENTRIES, .recent_active = true } }
+    };
+    struct wk_step s;
+    (void)state;
+
+    wk_members_step(&st, &wanted, 0, 3, &s);
+    assert_int_equal(s.kind, WK_STEP_CONF);
+    assert_false(in(s.conf.voters, s.conf.n_voters, 3));
+    st.conf = s.conf;
+    wk_members_step(&st, &wanted, 0, 3, &s);
+    assert_int_equal(s.conf.n_voters, 3);
+    assert_true(in(s.conf.voters, 3, anew));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_configuration_is_reached_without_losing_the_majority),
         cmocka_unit_test(an_even_number_of_voters_does_not_last),
+        cmocka_unit_test(a_wiped_node_loses_its_old_vote_before_it_gets_a_new_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #define LOOK_US 500000
+#define STAYS_LOOKS 20 /* the node that is asked may hear late of a leave */
 
 struct change {
     enum wk_command command;
@@ -72,6 +73,20 @@ static int change_is_done(const struct change *c, const json_t *all, const json_
     return !wait;
 }
 
+static int change_is_active(const struct change *c, const json_t *all)
+{
+    const json_t *node;
+    size_t i;
+
+    json_array_foreach (json_object_get(all, "nodes"), i, node) {
+        const char *state = json_string_value(json_object_get(node, "state"));
+
+        if (change_number(node, "id") == c->node)
+            return state && strcmp(state, "active") == 0;
+    }
+    return 0;
+}
+
 static void change_say(struct change *c, const json_t *wait)
 {
     const char *text = json_string_value(json_object_get(wait, "text"));
@@ -87,7 +102,7 @@ static void change_say(struct change *c, const json_t *wait)
 static int change_follow(struct change *c, const wkim_config *cfg)
 {
     json_t *all;
-    int done = 0, looks = 0;
+    int done = 0, looks = 0, stays = 0;
 
     while (!done) {
         (void)usleep(LOOK_US);
@@ -98,7 +113,13 @@ static int change_follow(struct change *c, const wkim_config *cfg)
         /* The first looks may still show what was before. */
         done = ++looks > 3 && change_is_done(c, all, wait);
         change_say(c, wait);
+        stays = c->command == WK_COMMAND_LEAVE && change_is_active(c, all) ? stays + 1 : 0;
         json_decref(all);
+        if (stays == STAYS_LOOKS) {
+            fprintf(stderr, "wkim-server: node %u is not leaving any more: it was told to stay, or "
+                            "came back with an empty folder\n", (unsigned)c->node);
+            return 1;
+        }
     }
     return 0;
 }

@@ -128,8 +128,8 @@ WKIM_API const wkim_presence *wkim_reply_presence(const wkim_reply *r);
  * come until wkim_node_stop returns and stay in the queue: who wants all reads it empty then.
  * In a cluster each node gets the events of the slots that it leads, so a bot runs on every
  * node.  An event comes at most once: none comes for a message that is committed while its leader
- * is lost (not in a planned stop), or before this call.  A gap in message_seq shows that; msg.notify
- * (hook.h) comes at least once. */
+ * is lost (not in a planned stop), or before this call.  A gap in message_seq shows that;
+ * msg.notify (hook.h) comes at least once. */
 WKIM_API int wkim_node_events(wkim_node *n, wkim_queue *q, uint32_t mask, size_t max);
 
 /* Hand over a connected stream socket (TCP or Unix): the node reads, writes and closes it.  WKIM_OK

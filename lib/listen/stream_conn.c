@@ -19,6 +19,7 @@
 #define STRANGER_READ 4096 /* bytes at a time, until the node has said something */
 #define STRANGER_TURNS 4   /* a login needs no more */
 #define STRANGER_CONTROLS 16
+#define CONTROLS_A_SECOND 32 /* of a client; more are ignored: each costs a lock and a write */
 
 enum { CLOSE_NORMAL = 1000, CLOSE_GOING_AWAY = 1001, CLOSE_POLICY = 1008, CLOSE_OUR_FAULT = 1011 };
 
@@ -241,6 +242,19 @@ static int conn_write_rest(struct wk_stream *c)
 
 /* ---- in -------------------------------------------------------------------------------------- */
 
+static int conn_has_many_controls(struct wk_stream *c)
+{
+    const uint8_t second = (uint8_t)(wk_now_ms() / 1000);
+
+    if (second != c->second)
+        c->controls = 0;
+    c->second = second;
+    if (c->controls == CONTROLS_A_SECOND)
+        return 1;
+    c->controls++;
+    return 0;
+}
+
 static int conn_on_control(struct wk_stream *c, unsigned opcode)
 {
     size_t n = c->frames.n_control;
@@ -257,6 +271,8 @@ static int conn_on_control(struct wk_stream *c, unsigned opcode)
         return 0;
     if (!c->told && ++c->controls > STRANGER_CONTROLS)
         return conn_finish(c, CLOSE_POLICY, WK_STREAM_END_SHUT);
+    if (c->told && conn_has_many_controls(c))
+        return 0;
     (void)wkim_session_feed(c->session, NULL, 0);
     if (opcode != WK_WS_PING || c->out.n > CONTROLS_MAX)
         return 0;

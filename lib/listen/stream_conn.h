@@ -47,7 +47,8 @@ struct wk_stream {
     uint8_t ws;       /* 1: frames of WebSocket around the protocol */
     uint8_t stranger; /* never had a session */
     uint8_t told;     /* a frame of the node was sent */
-    uint8_t turns, controls; /* until then: times it was served, control frames it sent */
+    uint8_t turns;    /* until then: times it was served */
+    uint8_t controls, second; /* control frames it sent until then; afterwards in this second */
     uint8_t blocked;  /* the session takes nothing at present */
     uint8_t end;      /* enum wk_stream_end, while it leaves */
     uint8_t ssl_writes; /* OpenSSL can only go on when the socket takes bytes */

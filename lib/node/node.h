@@ -103,6 +103,7 @@ struct wk_measures {
 
 /* conn/turns.c: strangers that wait for their turn. */
 struct wk_turns {
+    struct wk_shard *shard;
     struct wk_list waiting;        /* struct wk_conn */
     struct wk_timer timer;         /* runs while anybody waits */
     uint64_t round_us, until_us;
@@ -135,7 +136,7 @@ struct wk_node_shard {
     struct wk_list conns;          /* struct wk_conn of this shard */
     struct wk_list strangers;      /* of these, not logged in; the oldest first */
     struct wk_list offers;         /* struct wk_offer without a verdict */
-    struct wk_turns turns;
+    struct wk_turns turns[2];      /* of those not logged in; of visitors */
     struct wk_client_memory memory;
     struct wk_fence fence;
     uint64_t next_conn;
@@ -149,6 +150,7 @@ struct wk_node_shard {
     struct wk_post close_all;
 };
 #define WK_READ_BYTES 65536
+#define WK_VISITOR_READ_BYTES 2048 /* in one turn: it may be 1000 requests */
 
 struct wk_node_settings {
     bool encrypt, allow_json, token_auth;
@@ -338,7 +340,7 @@ int wk_api_put_channel(struct wkim_node *n, struct wk_buf *in, uint8_t type, wki
 /* conn.c */
 void wk_conn_close_all(struct wk_node_shard *ns);
 void wk_conn_free_pool(struct wk_node_shard *ns);
-void wk_conn_turns(struct wk_timer *t); /* fire of wk_turns.timer */
+void wk_turns_init(struct wk_turns *t, struct wk_shard *s);
 int wk_conn_fence_start(struct wk_node_shard *ns); /* before the threads run; WKIM_OK or ENOMEM */
 void wk_conn_make_way(struct wk_conn *c); /* close of wk_client_memory */
 /* lib/listen */

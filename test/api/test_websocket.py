@@ -124,6 +124,36 @@ class WebSocket(srv.Running, unittest.TestCase):
             self.assertEqual(client.status()[0], 101, port)
             self.assertEqual([opcode for opcode, _ in iter(client.frame, None)], [PONG] * 16 + [CLOSE], port)
 
+    def visitor(self, server, uid):
+        client = Client(server.ports["ws"], False)
+        self.addCleanup(client.sock.close)
+        client.send(UPGRADE, frame(BINARY, wkproto.connect_frame(uid + "___vstr")))
+        self.assertEqual((client.status()[0], client.frame()[0]), (101, BINARY))
+        return client
+
+    def test_a_visitor_is_read_in_turns_and_its_pings_are_not_all_answered(self):
+        client = self.visitor(self.serve({"tokenAuthOn": True}), "eve")
+        body = bytes(5) + wkproto.text("") + wkproto.text("bob") + b"\1" + bytes(4) + wkproto.text("") + bytes(60000)
+        client.send(frame(PING, b"") * 10000, frame(BINARY, wkproto.frame(wkproto.SEND, 0, body)) * 5)
+        pongs = acks = 0
+        while acks < 5:
+            opcode = client.frame()[0]
+            pongs, acks = pongs + (opcode == PONG), acks + (opcode == BINARY)
+        self.assertIn(pongs, range(1, 1000))
+
+    def test_what_waits_of_visitors_counts_towards_the_memory_of_clients(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "2MiB", "shards": 1},
+                             "customerService": {"visitorsBytesPerSecond": "64KiB"}})
+        eve, more = wkproto.login(server.tcp, "eve___vstr"), frame(BINARY, b"\x70" * 60000) * 2
+        self.addCleanup(eve.close)
+        eve.say("bob", 1, "x" * 1000000)            # the budget of 15 seconds
+        for i in range(60):
+            client = self.visitor(server, "v%d" % i)
+            client.send(frame(BINARY, b"\x70" * 64))    # as much as a SEND: it is read no more
+            client.frame()
+            client.send(more)
+        srv.eventually(lambda: self.assertIn('"scope":"clients"', server.tail(100)), 5)
+
     def test_a_frame_without_mask_ends_the_connection_with_1002(self):
         bare = frame(PING, b"", masked=False)       # nothing is on its way when the server closes
         for name, pieces in (

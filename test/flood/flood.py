@@ -39,7 +39,7 @@ STRANGERS = pathlib.Path(srv.ROOT / "build" / "test" / "flood" / "strangers")
 UNFINISHED = bytes([0x10, 0xe0, 0xd4, 0x03]) + bytes(58000)     # a CONNECT of 60,000 bytes
 DEEP = b'{"method":"connect","id":"1","params":{"uid":' + b'{"a":[' * 14 + b'"' + b"x" * 60000 + b'"' + \
     b"]}" * 14 + b"}}"
-JSON_LOGIN = b'{"method":"connect","id":"1","params":{"uid":"stranger","deviceId":"%d"}}'
+JSON_LOGIN = b'{"method":"connect","id":"1","params":{"uid":"v%d___vstr"}}'
 LARGE = b'{"method":"recvack","params":{"messageId":"1","messageSeq":1,"x":"' + b"x" * 1300000 + b'"}}'
 GET = b"GET /health HTTP/1.1\r\nHost: h\r\n\r\n"
 HELLO = nodeproto.frame(nodeproto.HELLO, nodeproto.hello(7))
@@ -73,6 +73,8 @@ KINDS = {
         "half a PROXY header": {"opening": b"PROXY TCP4 10.0.0.1 "},
         "coming and going": {"hold": 500},
         "deep JSON": {"opening": DEEP, "share": 0.1},
+        "visitors' nonsense": {"opening": JSON_LOGIN % 2, "drip": b"{}" * 30000, "piece": 60000, "every": 10,
+                               "share": 0.001},
         "JSON of a megabyte": {"opening": JSON_LOGIN % 1, "drip": LARGE, "piece": 65536, "every": 100, "share": 0.001},
     },
     "ws": {
@@ -82,6 +84,10 @@ KINDS = {
         "half a frame": {"opening": UPGRADE + ws_frame(UNFINISHED), "share": 0.3},
         "coming and going": {"opening": UPGRADE, "hold": 500},
         "deep JSON": {"opening": UPGRADE + ws_frame(DEEP, 1), "share": 0.1},
+        "visitors' nonsense": {"opening": UPGRADE + ws_frame(JSON_LOGIN % 2, 1), "drip": ws_frame(b"{}" * 30000, 1),
+                               "piece": 60008, "every": 10, "share": 0.001},
+        "visitors' pings": {"opening": UPGRADE + ws_frame(JSON_LOGIN % 3, 1), "drip": ws_frame(b"", 9) * 10000,
+                            "piece": 60000, "every": 10, "share": 0.001},
     },
     "wss": {
         "silent": {},
@@ -183,9 +189,9 @@ def main():
     with tempfile.TemporaryDirectory(prefix="wkim-flood-") as folder:
         certificate = srv.certificate(pathlib.Path(folder))
         for port in args.ports or KINDS:
-            server = srv.Server({"cluster": {"joinToken": "secret"}}, wss=certificate).start()
+            server = srv.Server({"tokenAuthOn": True, "cluster": {"joinToken": "secret"}}, wss=certificate).start()
             try:
-                pairs = [Pair("tcp", server.tcp), Pair("ws", server.ws, ws=True)]
+                pairs = [Pair("tcp", server), Pair("ws", server, ws=True)]
                 kinds = KINDS[port]
                 phases = [] if args.short else [(name, [kind]) for name, kind in kinds.items()]
                 for name, chosen in phases + [("all of these at once", list(kinds.values()))]:

@@ -12,6 +12,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "api"))
 import server as srv  # noqa: E402
 import wkproto  # noqa: E402
 
+TOKEN = "t"
 PAUSE_S = 0.005                             # from one message to the next
 PATIENCE_S = 60.0                           # a message that takes longer is lost
 UPGRADE = ("GET / HTTP/1.1\r\nHost: h\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
@@ -63,7 +64,7 @@ class Line:
 class Client:
     def __init__(self, address, uid, ws):
         self.line, self.split, self.seq = Line(address, ws), wkproto.Splitter(), 0
-        self.line.write(wkproto.connect_frame(uid, 5, 0, "d", ""))
+        self.line.write(wkproto.connect_frame(uid, 5, 0, "d", TOKEN))
         if self.wait("CONNACK")["reasonCode"] != 1:
             raise RuntimeError("the pair cannot log in")
 
@@ -86,11 +87,13 @@ class Client:
 class Pair:
     """Chats on a thread of its own from the first to the last moment; `since` cuts out a part."""
 
-    def __init__(self, name, address, ws=False):
+    def __init__(self, name, server, ws=False):
         self.name, self.delays, self.failed = name, [], None
         mark = os.urandom(4).hex()
         self.names = ["%s-%s-%s" % (name, who, mark) for who in "ab"]
-        self.clients = [Client(address, uid, ws) for uid in self.names]
+        for uid in self.names:
+            server.post("/user/token", {"uid": uid, "token": TOKEN, "device_flag": 0, "device_level": 0})
+        self.clients = [Client(server.ws if ws else server.tcp, uid, ws) for uid in self.names]
         self.going = True
         self.thread = threading.Thread(target=self.run, daemon=True)
         self.thread.start()

@@ -69,7 +69,7 @@ struct wk_conn {
     uint64_t send_due_us;           /* when the next SEND would come evenly, limits.c */
     struct wk_address *address;     /* counted in; NULL: not */
     uint32_t out_left;              /* bytes that the transport did not take */
-    uint32_t passed_on;             /* bytes that the caller's transport has not taken */
+    uint32_t passed_on;             /* bytes to the caller's transport, and a visitor's from it */
     uint32_t waiting;               /* bytes of its buffers, as counted in wk_client_memory */
     uint32_t held;                  /* bytes it costs, counted until it is logged in */
     uint32_t fixed_bytes;           /* of these, whatever it sends */

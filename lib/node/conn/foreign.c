@@ -9,6 +9,7 @@
 
 #define IN_BYTES_MAX (1048576u + 65536u)
 #define IN_BYTES_BEFORE_LOGIN_MAX 4096u /* what waits for the shard */
+#define IN_BYTES_OF_VISITOR_MAX 131072u /* two reads: its transport holds less than is counted */
 #define OUT_BYTES_MAX 4194304u
 #define TRANSPORT_BYTES_MAX 1048576u
 
@@ -47,7 +48,7 @@ static void foreign_unref(struct wkim_session *s)
 /* Call under the lock.  Bytes of strangers are counted as soon as they arrive. */
 static void foreign_hold_in(struct wkim_session *s)
 {
-    const uint32_t n = s->in_max == IN_BYTES_MAX ? 0 : (uint32_t)s->in.n;
+    const uint32_t n = s->in_max == IN_BYTES_BEFORE_LOGIN_MAX ? (uint32_t)s->in.n : 0;
 
     if (n != s->in_held)
         atomic_fetch_add(&s->node->limits.held, (uint64_t)n - s->in_held);
@@ -73,7 +74,6 @@ static void foreign_tell_transport(struct wkim_session *s)
 
 /* ---- shard side ------------------------------------------------------------------------------ */
 
-/* Passes the bytes that the transport has fed to the session. */
 /* What the client may not go on with yet comes before what was fed meanwhile.  Under the lock. */
 static void foreign_put_back(struct wkim_session *s, struct wk_buf *rest)
 {
@@ -84,26 +84,30 @@ static void foreign_put_back(struct wkim_session *s, struct wk_buf *rest)
     foreign_hold_in(s);
 }
 
-/* In pieces that the session can keep when it stops within one. */
+/* In pieces that the session can keep when it stops within one.  A visitor's turn is one piece. */
 static void foreign_input(struct wk_conn *c, struct wk_buf *in)
 {
     struct wkim_session *s = c->foreign;
 
     do {
-        const size_t n = in->n < WK_FRAME_BYTES_MAX ? in->n : WK_FRAME_BYTES_MAX;
+        const size_t most = c->visitor ? WK_VISITOR_READ_BYTES : WK_FRAME_BYTES_MAX;
+        const size_t n = in->n < most ? in->n : most;
         wk_conn_input(c, wk_slice(in->p, n));
         wk_buf_consume(in, n);
-    } while (in->n && c->want_in && !c->closed);
+    } while (in->n && c->want_in && !c->closed && !c->visitor);
     if (!in->n || c->closed)
         return;
     pthread_mutex_lock(&s->lock);
     foreign_put_back(s, in);
+    if (c->want_in)
+        foreign_notify_shard(s);
     const bool lost = s->in.oom;
     pthread_mutex_unlock(&s->lock);
     if (lost)
         wk_conn_destroy(c);
 }
 
+/* Passes the bytes that the transport has fed to the session. */
 static void foreign_read(struct wk_conn *c)
 {
     struct wkim_session *s = c->foreign;
@@ -187,7 +191,7 @@ static int foreign_flush(struct wk_conn *c)
         s->out_full = true; /* drain asks for more */
         rc = WKIM_EAGAIN;
     }
-    c->passed_on = (uint32_t)(s->out.cap + s->draining);
+    c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->visitor ? s->in.n : 0));
     if (any)
         foreign_tell_transport(s);
     pthread_mutex_unlock(&s->lock);
@@ -205,7 +209,7 @@ static void foreign_want_input(struct wk_conn *c, bool on)
         return;
     pthread_mutex_lock(&s->lock);
     if (c->counted) {
-        s->in_max = IN_BYTES_MAX;
+        s->in_max = c->visitor ? IN_BYTES_OF_VISITOR_MAX : IN_BYTES_MAX;
         foreign_hold_in(s);
     }
     if (s->in.n || s->starved)

@@ -1,7 +1,9 @@
-/* Strangers, those that come, those that send and visitors, have TURNS_US of each round of their
- * shard all together, so that they cannot delay the others.  Those for whom a round has no time
- * left wait in a queue, and their bytes wait in their transports.  One step of a stranger may take
- * longer than a round allows; the excess is subtracted from the next rounds. */
+/* Strangers, those that come and those that send, have TURNS_US of each round of their shard all
+ * together, so that they cannot delay the others.  Strangers for whom a round has no time left wait
+ * in a queue, and their bytes wait in their transports.  One step of a stranger may take longer
+ * than a round allows; the excess is subtracted from the next rounds.
+ *
+ * Visitors have as much again and a queue of their own, so that no login waits behind them. */
 #include "node/conn/conn.h"
 
 #define TURNS_US 1000
@@ -29,7 +31,7 @@ static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
 
 bool wk_conn_waits(struct wk_conn *c)
 {
-    struct wk_turns *t = &wk_conn_per(c)->turns;
+    struct wk_turns *t = &wk_conn_per(c)->turns[c->visitor];
     struct wk_shard *s = c->shard;
 
     if (!wk_list_empty(&c->turn))
@@ -42,10 +44,10 @@ bool wk_conn_waits(struct wk_conn *c)
     return true;
 }
 
-void wk_conn_turns(struct wk_timer *timer)
+static void turn_on_timer(struct wk_timer *timer)
 {
     struct wk_turns *t = WK_CONTAINER(timer, struct wk_turns, timer);
-    struct wk_shard *s = WK_CONTAINER(t, struct wk_node_shard, turns)->shard;
+    struct wk_shard *s = t->shard;
 
     while (!wk_list_empty(&t->waiting) && turn_has_time(t, s)) {
         struct wk_conn *c = WK_CONTAINER(wk_list_pop(&t->waiting), struct wk_conn, turn);
@@ -57,4 +59,10 @@ void wk_conn_turns(struct wk_timer *timer)
     if (!wk_list_empty(&t->waiting) && wk_timer_arm(&s->timers, timer, s->now_ms + 1) != WKIM_OK)
         while (!wk_list_empty(&t->waiting))
             wk_conn_destroy(WK_CONTAINER(t->waiting.next, struct wk_conn, turn));
+}
+
+void wk_turns_init(struct wk_turns *t, struct wk_shard *s)
+{
+    *t = (struct wk_turns){ .shard = s, .timer.fire = turn_on_timer };
+    wk_list_init(&t->waiting);
 }

@@ -188,6 +188,11 @@ void wk_cluster_stranger(struct wk_cluster *cl, uint16_t node, bool is)
     atomic_store(&cl->wire->strangers[node], is);
 }
 
+bool wk_cluster_is_stranger(const struct wk_cluster *cl, uint16_t node)
+{
+    return cl->wire && atomic_load(&cl->wire->strangers[node]);
+}
+
 static void wire_end_links(struct wk_cluster *cl)
 {
     const struct wk_transport *t = cl->opt.transport;

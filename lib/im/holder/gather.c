@@ -129,9 +129,13 @@ static void gather_ask(struct im_slot *is, struct im_holder *h)
     wk_call_send_node(is->im->opt.cluster, &q->call, h->node);
 }
 
+/* A node that was removed does not come back.  While it is waited for nothing is settled, and
+ * restarts of the others would close their clients. */
 static void gather_look_at(struct im_slot *is, struct im_holder *h, uint64_t now_ms)
 {
-    if (!h->off && !h->whole && now_ms >= h->silent_ms + SILENT_MS) {
+    const bool removed = wk_cluster_is_stranger(is->im->opt.cluster, h->node);
+
+    if (!h->off && !h->whole && now_ms >= h->silent_ms + (removed ? LOOK_MS : SILENT_MS)) {
         h->silent_ms = now_ms; /* the row may take a while */
         im_holder_propose(is, h->node, IM_HOLDER_OFF);
     }

@@ -118,6 +118,26 @@ static void a_node_that_took_a_message_and_died_holds_nothing_back(void **state)
     assert_true(im_slot_of(s)->delivered >= wk_slot_mark(s));
 }
 
+static void a_node_that_was_removed_is_not_waited_for(void **state)
+{
+    char from[2];
+    const uint32_t slot = chat_elsewhere(from);
+    const unsigned leader = (unsigned)nodes_leader(&n, slot);
+    const unsigned other = (unsigned)nodes_leader(&n, slot_of("u")), removed = 3 - leader - other;
+    struct wk_slot *s = wk_cluster_slot(n.node[leader].cluster, slot);
+
+    (void)state;
+    assert_int_equal(log_in(removed, &conns[0], "u"), OK);
+    cl_logout(&conns[0]);
+    nodes_kill(&n, removed, false);
+    wk_cluster_stranger(n.node[other].cluster, (uint16_t)(removed + 1), true);
+    wk_cluster_stranger(n.node[leader].cluster, (uint16_t)(removed + 1), true);
+    nodes_pass(&n, 6000); /* it was asked for its clients meanwhile */
+    assert_true(say(leader, from, PERSON, "u", "one"));
+    nodes_pass(&n, 4000);
+    assert_true(im_slot_of(s)->delivered >= wk_slot_mark(s));
+}
+
 /* The heir has just started: of older messages it has only the rows. */
 static void a_planned_change_of_the_leader_closes_nobody(void **state)
 {
@@ -168,6 +188,7 @@ int main(void)
         THREE(a_sender_whose_node_was_cut_off_is_not_given_its_own_message),
         THREE(who_missed_a_message_is_closed_before_it_gets_another),
         THREE(a_node_that_took_a_message_and_died_holds_nothing_back),
+        THREE(a_node_that_was_removed_is_not_waited_for),
         THREE(a_planned_change_of_the_leader_closes_nobody),
         THREE(a_node_that_starts_with_its_clock_set_back_is_heard),
     };

@@ -331,7 +331,9 @@ class Kill(srv.Running, unittest.TestCase):
             for m in left:
                 if m.sender == uid:
                     ack = client.say(m.channel, m.kind, m.number + PADDING, number=m.number)
-                    self.assertIsNotNone(ack, m.number)
+                    if ack is None:
+                        self.fail("no SENDACK for %s; closed: %s, PONG: %s\n%s" % (
+                            m.number, client.closed.is_set(), client.ping(2), self.server.tail(60)))
                     self.assertEqual(ack["reasonCode"], 1)
                     m.seq, m.id = ack["messageSeq"], ack["messageId"]
             client.close()

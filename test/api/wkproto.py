@@ -271,7 +271,8 @@ class Client:
         self.sock = socket.create_connection(addr, timeout=10)
         self.sock.settimeout(None)
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        threading.Thread(target=self.read, daemon=True).start()
+        self.reader = threading.Thread(target=self.read, daemon=True)
+        self.reader.start()
         if login:
             key = base64.b64encode(public_key(self.private)).decode() if encrypt else ""
             self.raw(connect_frame(uid, version, flag, device or "d-%s-%d" % (uid, flag), token, key=key))
@@ -361,6 +362,8 @@ class Client:
             self.sock.shutdown(socket.SHUT_RDWR)
         except OSError:
             pass
+        if self.reader is not threading.current_thread():
+            self.reader.join(5)                 # or it may read from the next socket with this descriptor
         self.sock.close()
 
 

@@ -111,6 +111,16 @@ static void call_come_back(struct wk_shard *s, struct wk_post *p)
     c->done(c);
 }
 
+size_t wk_call_waiting(const struct wk_call *c)
+{
+    if (!c->cluster || !c->cluster->wire) /* nobody gives such a call up */
+        return c->waiting ? atomic_load(c->waiting) : 0;
+    pthread_mutex_lock(&c->cluster->lock);
+    const size_t bytes = c->waiting ? atomic_load(c->waiting) : 0;
+    pthread_mutex_unlock(&c->cluster->lock);
+    return bytes;
+}
+
 void wk_call_finish(struct wk_call *c)
 {
     if (!c->cluster->wire || c->confirmed || !c->term || !wk_confirm_first(c))

@@ -317,6 +317,8 @@ void wk_slot_send(struct wk_slot *s, struct wk_call *call);
 void wk_call_send_node(struct wk_cluster *c, struct wk_call *call, uint16_t node);
 /* Half of what this shard may have asked of the node is without an answer.  @shard s */
 bool wk_cluster_is_crowded(const struct wk_cluster *c, const struct wk_shard *s, uint16_t node);
+/* What *c->waiting says, or 0.  Any thread that holds the call: its caller may go meanwhile. */
+size_t wk_call_waiting(const struct wk_call *c);
 /* Answer a call that a handler kept.  With other voters it leaves when a majority has confirmed
  * that this node still leads (confirm.c).  @shard of the slot */
 void wk_call_finish(struct wk_call *c);

@@ -164,7 +164,9 @@ int wk_serve_here(struct wk_remote_call *r, uint64_t term)
 void wk_serve_forget(struct wk_served *sv)
 {
     sv->asked = NULL;
+    pthread_mutex_lock(&sv->call.cluster->lock); /* wk_call_waiting */
     sv->call.waiting = NULL;
+    pthread_mutex_unlock(&sv->call.cluster->lock);
 }
 
 /* What makes no sense has no answer: it comes from no node of ours. */

@@ -10,7 +10,7 @@ _Static_assert(IM_ANSWER_BYTES_MAX < WK_WIRE_ITEM_BYTES_MAX, "every node gives t
 
 size_t im_answer_room(const struct wk_call *c)
 {
-    const size_t waiting = c->waiting ? atomic_load(c->waiting) : 0, most = 2 * IM_ANSWER_BYTES_MAX;
+    const size_t waiting = wk_call_waiting(c), most = 2 * IM_ANSWER_BYTES_MAX;
     const size_t room = waiting < most ? (most - waiting) / 2 : 0;
 
     return room > ANSWER_BYTES_ALWAYS ? room : ANSWER_BYTES_ALWAYS;
@@ -135,6 +135,7 @@ void im_propose_next(struct im_slot *is, struct wk_call *c, enum im_op op, struc
 struct asked {
     struct wk_call call;
     struct wk_call *waiting;
+    _Atomic size_t bytes; /* a copy of its counter: with other nodes its caller may give it up */
 };
 
 static void step_answered(struct wk_call *c)
@@ -172,6 +173,7 @@ void im_ask_for(struct im_slot *is, struct wk_call *c, uint32_t slot, enum im_op
     wk_call_init(&a->call, (uint16_t)op, in, step_answered);
     a->call.slot = slot;
     a->call.origin = wk_slot_shard(is->slot);
-    a->call.waiting = c->waiting;
+    atomic_init(&a->bytes, wk_call_waiting(c));
+    a->call.waiting = is->im->alone ? c->waiting : &a->bytes;
     wk_call_send(wk_slot_cluster(is->slot), &a->call);
 }

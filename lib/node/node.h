@@ -150,7 +150,7 @@ struct wk_node_shard {
     struct wk_post close_all;
 };
 #define WK_READ_BYTES 65536
-#define WK_VISITOR_READ_BYTES 2048 /* in one turn: it may be 1000 requests */
+#define WK_TURN_BYTES 2048 /* of a stranger or a visitor at a time: it may be 1000 requests */
 
 struct wk_node_settings {
     bool encrypt, allow_json, token_auth;

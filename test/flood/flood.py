@@ -75,6 +75,7 @@ KINDS = {
         "deep JSON": {"opening": DEEP, "share": 0.1},
         "visitors' nonsense": {"opening": JSON_LOGIN % 2, "drip": b"{}" * 30000, "piece": 60000, "every": 10,
                                "share": 0.001},
+        "nonsense with CONNECT": {"opening": JSON_LOGIN % 4 + b"{}" * 32000, "hold": 100, "share": 0.001},
         "JSON of a megabyte": {"opening": JSON_LOGIN % 1, "drip": LARGE, "piece": 65536, "every": 100, "share": 0.001},
     },
     "ws": {

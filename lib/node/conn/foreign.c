@@ -84,17 +84,17 @@ static void foreign_put_back(struct wkim_session *s, struct wk_buf *rest)
     foreign_hold_in(s);
 }
 
-/* In pieces that the session can keep when it stops within one.  A visitor's turn is one piece. */
+/* In pieces that the session can keep when it stops within one.  A turn is one piece. */
 static void foreign_input(struct wk_conn *c, struct wk_buf *in)
 {
     struct wkim_session *s = c->foreign;
 
     do {
-        const size_t most = c->visitor ? WK_VISITOR_READ_BYTES : WK_FRAME_BYTES_MAX;
+        const size_t most = wk_conn_is_known(c) ? WK_FRAME_BYTES_MAX : WK_TURN_BYTES;
         const size_t n = in->n < most ? in->n : most;
         wk_conn_input(c, wk_slice(in->p, n));
         wk_buf_consume(in, n);
-    } while (in->n && c->want_in && !c->closed && !c->visitor);
+    } while (in->n && c->want_in && !c->closed && wk_conn_is_known(c));
     if (!in->n || c->closed)
         return;
     pthread_mutex_lock(&s->lock);

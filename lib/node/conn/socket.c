@@ -16,7 +16,7 @@
 static void socket_read_input(struct wk_conn *c)
 {
     uint8_t *buf = wk_conn_per(c)->read_buf;
-    ssize_t n = read(c->io.fd, buf, c->visitor ? WK_VISITOR_READ_BYTES : WK_READ_BYTES);
+    ssize_t n = read(c->io.fd, buf, wk_conn_is_known(c) ? WK_READ_BYTES : WK_TURN_BYTES);
 
     if (n > 0)
         wk_conn_input(c, wk_slice(buf, (size_t)n));

@@ -40,9 +40,11 @@ static void json_make_client_msg_no(char out[33])
     out[32] = (char)('0' + (unsigned char)salts[0] % 10);
 }
 
-static int json_next_object(struct wk_session *s, struct wk_json_in *in)
+static int json_next_object(struct wk_session *s, struct wk_json_in *in, size_t bytes)
 {
     if (in->kind == WK_JSON_ERROR) {
+        if (s->ev.on_useless)
+            s->ev.on_useless(s->user, bytes);
         const int rc = json_answer_error(s, in);
         if (rc || !in->fatal)
             return rc;
@@ -91,7 +93,7 @@ wkim_ssize wk_session_json_step(struct wk_session *s, wkim_slice in, struct wk_a
         (s->state == WK_SESSION_OPEN || object.packet.type == WK_PACKET_CONNECT))
         wk_session_count_in(s, object.packet.type, (size_t)n);
     if (s->state == WK_SESSION_OPEN)
-        (void)json_next_object(s, &object);
+        (void)json_next_object(s, &object, (size_t)n);
     else
         (void)json_first_object(s, &object);
     return n;

@@ -34,6 +34,8 @@ int wk_session_dispatch(struct wk_session *s, const struct wk_packet *p, bool ha
     case WK_PACKET_PING: return packet_on_ping(s, has_id, id);
     case WK_PACKET_DISCONNECT: return packet_on_disconnect(s, p, has_id, id);
     default: /* A second CONNECT and packets that only servers send have no effect. */
+        if (s->ev.on_useless)
+            s->ev.on_useless(s->user, 0);
         return WKIM_OK;
     }
 }

@@ -33,6 +33,8 @@ struct wk_session_events {
     void (*on_ping)(void *user);
     /* The client disconnected or broke the protocol.  Called once; output may still be pending. */
     void (*on_close)(void *user, int code, const char *text);
+    /* A frame or JSON object of an open session that had no effect, or got an error. */
+    void (*on_useless)(void *user, size_t bytes);
 };
 
 enum wk_session_state {

@@ -5,6 +5,7 @@ usage: python3 test/api/test_limits.py
 """
 import base64
 import re
+import socket
 import time
 import unittest
 
@@ -243,6 +244,17 @@ class Limits(srv.Running, unittest.TestCase):
         eve = self.connack(server, "eve___vstr")[0]
         eve.raw(b"\x70" * 6400)
         self.assertTrue(all(eve.wait("PONG") for _ in range(6400)))
+        self.assertGreater(self.limited(server, "visitors"), 0)
+
+    def test_useless_frames_of_visitors_count_for_their_budget(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
+                             "customerService": {"visitorsSendPerSecond": 50}})
+        login = b'{"method":"connect","id":"c","params":{"uid":"eve___vstr"}}'
+        with socket.create_connection(server.tcp, 20) as eve:
+            eve.sendall(login + b"{}" * 60)
+            heard = b""
+            while heard.count(b'"error"') < 60:
+                heard += eve.recv(65536) or self.fail("it was closed after %r" % heard)
         self.assertGreater(self.limited(server, "visitors"), 0)
 
     def test_a_lane_nobody_writes_to_is_closed_when_asked_for(self):

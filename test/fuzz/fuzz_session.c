@@ -89,8 +89,12 @@ static void play(struct user *u, wkim_slice in, size_t step)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct wk_session_events events = { on_connect,      on_send, on_send_refused,
-                                                     NULL,            NULL,    on_close };
+    static const struct wk_session_events events = {
+        .on_connect = on_connect,
+        .on_send = on_send,
+        .on_send_refused = on_send_refused,
+        .on_close = on_close,
+    };
     static struct wk_crypto *crypto;
     if (size < 2 || (!crypto && wk_crypto_new(&crypto)))
         return 0;

@@ -286,6 +286,14 @@ static void conn_on_ping(void *user)
     conn_count_small(user);
 }
 
+static void conn_on_useless(void *user, size_t bytes)
+{
+    struct wk_conn *c = user;
+
+    if (c->visitor)
+        (void)wk_conn_visitor_pays(c, bytes);
+}
+
 static void conn_on_close(void *user, int code, const char *text)
 {
     struct wk_conn *c = user;
@@ -311,6 +319,7 @@ static const struct wk_session_events session_events = {
     .on_recvack = conn_on_recvack,
     .on_ping = conn_on_ping,
     .on_close = conn_on_close,
+    .on_useless = conn_on_useless,
 };
 
 int wk_conn_new(struct wk_conn **out, struct wkim_node *n, const struct wk_transport_ops *tr,

@@ -114,9 +114,14 @@ TEST_FN void client_on_close(void *user, int code, const char *text)
     wk_buf_printf(&c->trace, "close %d %s\n", code, text);
 }
 
-static const struct wk_session_events client_events = { client_on_connect,      client_on_send,
-                                                        client_on_send_refused, client_on_recvack,
-                                                        client_on_ping,         client_on_close };
+static const struct wk_session_events client_events = {
+    .on_connect = client_on_connect,
+    .on_send = client_on_send,
+    .on_send_refused = client_on_send_refused,
+    .on_recvack = client_on_recvack,
+    .on_ping = client_on_ping,
+    .on_close = client_on_close,
+};
 
 /* `encrypt` and the highest version are the usual knobs; the rest has the server's defaults. */
 TEST_FN void client_init(struct client *c, bool encrypt, uint8_t version)

@@ -96,8 +96,12 @@ static void on_close(void *u, int code, const char *text)
     ((struct user *)u)->closes++;
 }
 
-static const struct wk_session_events events = { on_connect, on_send, on_send_refused,
-                                                 NULL,       NULL,    on_close };
+static const struct wk_session_events events = {
+    .on_connect = on_connect,
+    .on_send = on_send,
+    .on_send_refused = on_send_refused,
+    .on_close = on_close,
+};
 
 /* Whole conversation; true when it went to its end without running out of memory. */
 static bool conversation(struct wk_session_options *opt, const wkim_slice *inputs, size_t n)

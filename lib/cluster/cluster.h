@@ -249,10 +249,15 @@ void wk_cluster_free(struct wk_cluster *c);
  * lost with it.  0: there is none.  Nothing of an old link arrives once a new one is told.  Any
  * thread */
 void wk_cluster_link(struct wk_cluster *c, uint16_t node, uint32_t link);
-/* A stranger is no member of the cluster, whatever its id says: it may ask, and nothing else that
- * it says counts.  Told before its link is; nobody is one until then.  Any thread */
-void wk_cluster_stranger(struct wk_cluster *c, uint16_t node, bool is);
-bool wk_cluster_is_stranger(const struct wk_cluster *c, uint16_t node);
+/* Who is no member of the cluster, whatever its id says, may ask; nothing else that it says counts.
+ * Told before its link is; everybody is a member until then.  Any thread */
+enum wk_standing {
+    WK_STANDING_MEMBER,
+    WK_STANDING_STRANGER, /* or a new member of which this node has not heard yet */
+    WK_STANDING_REMOVED
+};
+void wk_cluster_set_standing(struct wk_cluster *c, uint16_t node, enum wk_standing standing);
+enum wk_standing wk_cluster_standing(const struct wk_cluster *c, uint16_t node);
 /* This node is a member of the cluster from now on.  With options.control it takes part in nothing
  * but WK_SLOT_CONTROL before: who it is linked with may be of another cluster.  Links begin anew,
  * so that both sides hear who the other one is.  Any thread */

@@ -34,7 +34,7 @@ struct wk_wire {
     wk_wire_taker takers[WK_WIRE_KINDS];
     _Atomic uint32_t links[WK_NODES_MAX]; /* their numbers; 0: there is none */
     _Atomic uint64_t lost_ms[WK_NODES_MAX];
-    _Atomic bool strangers[WK_NODES_MAX];
+    _Atomic uint8_t standing[WK_NODES_MAX]; /* enum wk_standing */
     uint32_t n_shards;
     struct wire_shard per[];
 };
@@ -183,14 +183,14 @@ void wk_cluster_link(struct wk_cluster *cl, uint16_t node, uint32_t link)
     }
 }
 
-void wk_cluster_stranger(struct wk_cluster *cl, uint16_t node, bool is)
+void wk_cluster_set_standing(struct wk_cluster *cl, uint16_t node, enum wk_standing standing)
 {
-    atomic_store(&cl->wire->strangers[node], is);
+    atomic_store(&cl->wire->standing[node], (uint8_t)standing);
 }
 
-bool wk_cluster_is_stranger(const struct wk_cluster *cl, uint16_t node)
+enum wk_standing wk_cluster_standing(const struct wk_cluster *cl, uint16_t node)
 {
-    return cl->wire && atomic_load(&cl->wire->strangers[node]);
+    return cl->wire ? atomic_load(&cl->wire->standing[node]) : WK_STANDING_MEMBER;
 }
 
 static void wire_end_links(struct wk_cluster *cl)
@@ -235,7 +235,7 @@ bool wk_cluster_linked(const struct wk_cluster *cl, uint16_t node)
 
 uint32_t wk_cluster_member_link(const struct wk_cluster *cl, uint16_t node)
 {
-    const bool member = cl->wire && !atomic_load(&cl->wire->strangers[node]);
+    const bool member = cl->wire && wk_cluster_standing(cl, node) == WK_STANDING_MEMBER;
 
     return member ? atomic_load(&cl->wire->links[node]) : 0;
 }
@@ -267,7 +267,7 @@ static bool wire_concerns(const struct wk_cluster *cl, uint16_t node, uint8_t ki
         return false;
     if (kind == WK_WIRE_CALL || kind == WK_WIRE_ANSWER)
         return true;
-    return !atomic_load_explicit(&cl->wire->strangers[node], memory_order_relaxed) &&
+    return wk_cluster_standing(cl, node) == WK_STANDING_MEMBER &&
            (slot == WK_SLOT_CONTROL || atomic_load_explicit(&cl->belongs, memory_order_relaxed));
 }
 

@@ -1,13 +1,17 @@
 /* Who may have a link to this node, and what counts of what it says. */
 #include "control/internal.h"
 
-static bool meet_is_stranger(const struct wk_members *m, const struct wk_members_claim *c)
+static enum wk_standing meet_standing(const struct wk_members *m, const struct wk_members_claim *c)
 {
     const struct wk_members_node *n = wk_members_node(m, c->id);
 
-    if (n && n->state == WK_MEMBERS_AWAITED)
-        return false; /* it votes for the controller before it joins */
-    return !n || n->state == WK_MEMBERS_REMOVED || memcmp(n->uuid, c->uuid, sizeof(n->uuid)) != 0;
+    if (!n)
+        return WK_STANDING_STRANGER;
+    if (n->state == WK_MEMBERS_REMOVED)
+        return WK_STANDING_REMOVED;
+    if (n->state == WK_MEMBERS_AWAITED)
+        return WK_STANDING_MEMBER; /* it votes for the controller before it joins */
+    return memcmp(n->uuid, c->uuid, sizeof(n->uuid)) ? WK_STANDING_STRANGER : WK_STANDING_MEMBER;
 }
 
 /* The document says it, and the copy of this node may be the older one: it is asked again with
@@ -19,7 +23,7 @@ void wk_control_meet_again(struct wk_control *k)
     pthread_mutex_lock(&k->lock);
     for (uint16_t i = 1; k->belongs && i < WK_NODES_MAX; i++)
         if (k->met[i].id)
-            wk_cluster_stranger(k->cluster, i, meet_is_stranger(m, &k->met[i]));
+            wk_cluster_set_standing(k->cluster, i, meet_standing(m, &k->met[i]));
     pthread_mutex_unlock(&k->lock);
 }
 
@@ -74,7 +78,8 @@ enum wk_members_verdict wk_control_meet(struct wk_control *k, const struct wk_me
     v = wk_members_identify(m, c, &known, err);
     if (proved && v <= WK_MEMBERS_REPLACES) {
         meet_note(&k->met[c->id], c);
-        wk_cluster_stranger(k->cluster, c->id, k->belongs && meet_is_stranger(m, c));
+        wk_cluster_set_standing(k->cluster, c->id,
+                                k->belongs ? meet_standing(m, c) : WK_STANDING_MEMBER);
     }
     pthread_mutex_unlock(&k->lock);
     return v;

@@ -133,7 +133,7 @@ static void gather_ask(struct im_slot *is, struct im_holder *h)
  * restarts of the others would close their clients. */
 static void gather_look_at(struct im_slot *is, struct im_holder *h, uint64_t now_ms)
 {
-    const bool removed = wk_cluster_is_stranger(is->im->opt.cluster, h->node);
+    const bool removed = wk_cluster_standing(is->im->opt.cluster, h->node) == WK_STANDING_REMOVED;
 
     if (!h->off && !h->whole && now_ms >= h->silent_ms + (removed ? LOOK_MS : SILENT_MS)) {
         h->silent_ms = now_ms; /* the row may take a while */

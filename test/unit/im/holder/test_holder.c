@@ -118,7 +118,8 @@ static void a_node_that_took_a_message_and_died_holds_nothing_back(void **state)
     assert_true(im_slot_of(s)->delivered >= wk_slot_mark(s));
 }
 
-static void a_node_that_was_removed_is_not_waited_for(void **state)
+/* Whether a message settles within seconds, though a node that had a client is silent. */
+static bool settles_without(enum wk_standing standing)
 {
     char from[2];
     const uint32_t slot = chat_elsewhere(from);
@@ -126,16 +127,27 @@ static void a_node_that_was_removed_is_not_waited_for(void **state)
     const unsigned other = (unsigned)nodes_leader(&n, slot_of("u")), removed = 3 - leader - other;
     struct wk_slot *s = wk_cluster_slot(n.node[leader].cluster, slot);
 
-    (void)state;
     assert_int_equal(log_in(removed, &conns[0], "u"), OK);
     cl_logout(&conns[0]);
     nodes_kill(&n, removed, false);
-    wk_cluster_stranger(n.node[other].cluster, (uint16_t)(removed + 1), true);
-    wk_cluster_stranger(n.node[leader].cluster, (uint16_t)(removed + 1), true);
+    wk_cluster_set_standing(n.node[other].cluster, (uint16_t)(removed + 1), standing);
+    wk_cluster_set_standing(n.node[leader].cluster, (uint16_t)(removed + 1), standing);
     nodes_pass(&n, 6000); /* it was asked for its clients meanwhile */
     assert_true(say(leader, from, PERSON, "u", "one"));
     nodes_pass(&n, 4000);
-    assert_true(im_slot_of(s)->delivered >= wk_slot_mark(s));
+    return im_slot_of(s)->delivered >= wk_slot_mark(s);
+}
+
+static void a_node_that_was_removed_is_not_waited_for(void **state)
+{
+    (void)state;
+    assert_true(settles_without(WK_STANDING_REMOVED));
+}
+
+static void a_node_that_may_be_a_new_member_is_waited_for(void **state)
+{
+    (void)state;
+    assert_false(settles_without(WK_STANDING_STRANGER));
 }
 
 /* The heir has just started: of older messages it has only the rows. */
@@ -189,6 +201,7 @@ int main(void)
         THREE(who_missed_a_message_is_closed_before_it_gets_another),
         THREE(a_node_that_took_a_message_and_died_holds_nothing_back),
         THREE(a_node_that_was_removed_is_not_waited_for),
+        THREE(a_node_that_may_be_a_new_member_is_waited_for),
         THREE(a_planned_change_of_the_leader_closes_nobody),
         THREE(a_node_that_starts_with_its_clock_set_back_is_heard),
     };

@@ -149,6 +149,7 @@ static int serve_start_node(struct server *s, wkim_error *err)
         return rc;
     }
     wkim_node_set_log(s->node, wk_log_file_level(s->log), wk_log_file_event, s->log);
+    (void)wkim_node_events(s->node, NULL, 0, 0); /* none are to be kept for a later reader */
     rc = wk_out_start(&s->out, s->node, s->config, s->log, err);
     if (rc == WKIM_OK)
         rc = wk_out_source_start(&s->out_source, s->node, s->config, err);

@@ -127,8 +127,9 @@ struct im_options {
         struct wk_keep keep;
     } retention;
     struct wk_readers *background; /* for jobs that may take long; NULL: those of the cluster */
-    /* A message was stored / a user's connections changed.  @shard of the slot; may be NULL. */
-    void (*on_stored)(void *user, const struct wk_record *r);
+    /* A message was stored (false: nobody listens; a new leader may repeat the last ones) / a
+     * user's connections changed.  @shard of the slot; may be NULL. */
+    bool (*on_stored)(void *user, const struct wk_record *r);
     void (*on_online)(void *user, wkim_slice uid, uint8_t device_flag, bool online,
                       uint64_t conn_id, uint64_t device_count, uint64_t user_count);
     /* Webhooks.  pending: bits 1 << enum im_pending of the queues that somebody empties; the others

@@ -179,6 +179,8 @@ struct im_slot {
     uint64_t kept_from;        /* those up to this command are not remembered */
     uint64_t kept_to;          /* the newest: wk_slot_mark, unless the rows came from elsewhere */
     uint64_t delivered;        /* those up to this command every client has for sure */
+    uint64_t announced;        /* on_stored was called up to this command, says the log */
+    uint64_t heard;            /* the last command for which on_stored had a listener here */
     uint64_t delivered_ms;     /* when that was last put into the log */
     struct wk_list window;     /* messages of the slot that not all receivers have for sure */
     struct wk_list window_link; /* while there are any (window.c) */

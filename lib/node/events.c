@@ -2,8 +2,71 @@
  * wants them. */
 #include "node/reply.h"
 
+#define MESSAGES (1u << WKIM_EVENT_MESSAGE)
+#define EARLY_MS 10000
+#define EARLY_BYTES_MAX ((size_t)32 << 20)
 #define LOG_LINES_DEFAULT 10000
 #define DROPS_PAUSE_MS 10000 /* between two warnings of dropped events */
+
+/* ---- before the program asks: other nodes give this one messages as soon as it runs ---------- */
+
+/* Under api_lock, like all of these. */
+static void event_set_mask(struct wkim_node *n)
+{
+    atomic_store(&n->event_mask, n->events.mask | (n->early.open ? MESSAGES : 0));
+}
+
+/* They go into the queue if it wants them and they are not too old. */
+static void event_end_early(struct wkim_node *n)
+{
+    const bool wanted = n->events.mask & MESSAGES && wk_node_now_ms(n) < n->early.until_ms;
+
+    for (struct wkim_reply *r = n->early.first, *next; r; r = next) {
+        next = r->next;
+        if (wanted)
+            n->event_drops.total += wk_queue_put_event(n->events.queue, r, n->events.max);
+        else
+            wkim_reply_free(r);
+    }
+    n->early = (struct wk_early_events){ .over = true };
+    event_set_mask(n);
+}
+
+/* Takes r. */
+static void event_keep_early(struct wkim_node *n, struct wkim_reply *r)
+{
+    struct wk_early_events *e = &n->early;
+    const uint64_t now = wk_node_now_ms(n);
+
+    if (!e->first)
+        e->until_ms = now + EARLY_MS;
+    r->next = NULL;
+    *e->end = r;
+    e->end = &r->next;
+    e->bytes += sizeof(*r) + r->bytes.n;
+    if (now >= e->until_ms || e->bytes > EARLY_BYTES_MAX)
+        event_end_early(n);
+}
+
+void wk_node_events_start(struct wkim_node *n)
+{
+    pthread_mutex_lock(&n->api_lock);
+    n->early.open = !n->early.over && !wk_cluster_is_alone(n->cluster);
+    n->early.end = &n->early.first;
+    event_set_mask(n);
+    pthread_mutex_unlock(&n->api_lock);
+}
+
+void wk_node_events_free(struct wkim_node *n)
+{
+    for (struct wkim_reply *r = n->early.first, *next; r; r = next) {
+        next = r->next;
+        wkim_reply_free(r);
+    }
+    wk_queue_unref(n->events.queue);
+}
+
+/* ---- into the queue -------------------------------------------------------------------------- */
 
 int wkim_node_events(wkim_node *n, wkim_queue *q, uint32_t mask, size_t max)
 {
@@ -12,7 +75,9 @@ int wkim_node_events(wkim_node *n, wkim_queue *q, uint32_t mask, size_t max)
     pthread_mutex_lock(&n->api_lock);
     wk_queue_unref(n->events.queue);
     n->events = (struct wk_events_target){ wk_queue_ref(q), q ? mask : 0, max };
-    atomic_store(&n->event_mask, n->events.mask);
+    if (!q || mask & MESSAGES)
+        event_end_early(n);
+    event_set_mask(n);
     pthread_mutex_unlock(&n->api_lock);
     return WKIM_OK;
 }
@@ -48,6 +113,11 @@ static void event_emit(struct wkim_node *n, struct wkim_reply *r)
     size_t max;
 
     pthread_mutex_lock(&n->api_lock);
+    if (n->early.open && r->kind == WKIM_EVENT_MESSAGE) {
+        event_keep_early(n, r);
+        pthread_mutex_unlock(&n->api_lock);
+        return;
+    }
     q = n->events.mask & 1u << r->kind ? wk_queue_ref(n->events.queue) : NULL;
     max = n->events.max;
     pthread_mutex_unlock(&n->api_lock);
@@ -61,13 +131,13 @@ static void event_emit(struct wkim_node *n, struct wkim_reply *r)
     wk_queue_unref(q);
 }
 
-void wk_node_event_message(void *user, const struct wk_record *rec)
+bool wk_node_event_message(void *user, const struct wk_record *rec)
 {
     struct wkim_node *n = user;
     struct wk_buf row = WK_BUF_INIT, b = WK_BUF_INIT;
 
-    if (!(atomic_load_explicit(&n->event_mask, memory_order_relaxed) & 1u << WKIM_EVENT_MESSAGE))
-        return;
+    if (!(atomic_load_explicit(&n->event_mask, memory_order_relaxed) & MESSAGES))
+        return false;
     struct wkim_reply *r = wk_reply_new(WKIM_EVENT_MESSAGE, 0);
     wk_record_encode(&row, rec);
     wk_buf_str(&b, wk_buf_slice(&row));
@@ -80,6 +150,7 @@ void wk_node_event_message(void *user, const struct wk_record *rec)
         wk_buf_fini(&b);
         wkim_reply_free(r);
     }
+    return true;
 }
 
 void wk_node_event_online(void *user, wkim_slice uid, uint8_t device_flag, bool online,

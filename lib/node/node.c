@@ -387,8 +387,10 @@ static int node_start(wkim_node *n, wkim_error *err)
         rc = node_make_shards(n, err);
     if (rc == WKIM_OK)
         rc = node_make_cluster(n, err);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK) {
+        wk_node_events_start(n);
         rc = wk_node_hook_start(n, err);
+    }
     if (rc == WKIM_OK)
         rc = wk_node_source_start(n, err);
     for (uint32_t i = 0; rc == WKIM_OK && i < n->n_shards; i++)
@@ -599,7 +601,7 @@ void wkim_node_free(wkim_node *n)
     }
     wk_admit_unref(n->admit_login);
     wk_admit_unref(n->admit_send);
-    wk_queue_unref(n->events.queue);
+    wk_node_events_free(n);
     wk_queue_unref(n->log_lines.queue);
     wkim_config_free(n->cfg);
     wk_free(n->data_dir);

@@ -179,6 +179,14 @@ struct wk_events_target {
     size_t max;
 };
 
+/* Events of messages from the start of a cluster's node until somebody asks for them. */
+struct wk_early_events {
+    bool open, over;
+    struct wkim_reply *first, **end;
+    size_t bytes;
+    uint64_t until_ms; /* once there is a first one */
+};
+
 /* What a simulation (lib/sim/api) gives a node in place of folder, links and threads. */
 struct wk_node_world {
     struct wk_store *store; /* borrowed */
@@ -227,6 +235,7 @@ struct wkim_node {
     pthread_mutex_t api_lock;      /* ids of API messages, event target */
     struct wk_snowflake api_ids;
     struct wk_events_target events;
+    struct wk_early_events early; /* under api_lock */
     struct { uint64_t total, told, next_ms; } event_drops; /* under api_lock */
     struct wkim_queue *hook_queue; /* counted; NULL: nobody carries webhooks */
     struct wk_node_hooks *hook;    /* NULL: no webhooks */
@@ -349,9 +358,11 @@ void wk_listen_stopping(struct wkim_node *n); /* ports close; WebSockets will cl
 void wk_listen_stop(struct wkim_node *n);     /* its threads end, within two seconds */
 void wk_listen_free(struct wkim_node *n);
 /* events.c: on_stored and on_online of im */
-void wk_node_event_message(void *user, const struct wk_record *r);
+bool wk_node_event_message(void *user, const struct wk_record *r);
 void wk_node_event_online(void *user, wkim_slice uid, uint8_t device_flag, bool online,
                           uint64_t conn_id, uint64_t device_count, uint64_t user_count);
+void wk_node_events_start(struct wkim_node *n);
+void wk_node_events_free(struct wkim_node *n);
 void wk_node_events_stop(struct wkim_node *n); /* logs the drops that were not told yet */
 /* backup.c: waits for its thread, which ends soon once `stopping` is set. */
 void wk_node_backup_stop(struct wkim_node *n);

@@ -279,8 +279,10 @@ static bool machine_settle(void *user, struct wk_slot *slot, uint64_t mark)
 
 static bool machine_save(void *user, struct wk_slot *slot)
 {
+    const bool events = im_events_save(im_slot_of(slot));
     (void)user;
-    return im_events_save(im_slot_of(slot));
+
+    return im_window_save(im_slot_of(slot)) && events;
 }
 
 struct wk_slot_machine im_machine(struct im *im)

@@ -1,9 +1,9 @@
 /* With other nodes every replica remembers the messages of its slot that clients may lack: whoever
- * leads next delivers them once more.
+ * leads next delivers them once more, and announces them to the embedding program.
  *
- * The leader puts into the log, once a second, up to which command all messages are settled.  What
- * a replica does not remember, because it has just started or there were too many, cannot be
- * delivered again: then all clients are closed, and sync (im_window_missed). */
+ * The leader puts into the log, once a second, up to which command all messages are settled and
+ * announced.  What a replica does not remember, because it has just started or there were too many,
+ * cannot be delivered again: then all clients are closed, and sync (im_window_missed). */
 #include "im/message/internal.h"
 #include "im/channel/channel.h"
 
@@ -93,6 +93,9 @@ int im_delivered_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
 
     if (c.bad)
         return WKIM_OK;
+    const uint64_t announced = wk_cursor_left(&c) >= 8 ? wk_cursor_u64(&c) : id;
+    if (announced > is->announced)
+        is->announced = announced;
     wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_DELIVERED, wk_slice(NULL, 0),
                wk_slice(cmd->in.p, 8));
     if (id > is->delivered)
@@ -115,6 +118,16 @@ static int kept_read_delivered(struct im_slot *is)
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
+/* ---- a new leader ---------------------------------------------------------------------------- */
+
+void im_kept_announce(struct im_slot *is, uint64_t id, const struct wk_record *r)
+{
+    const struct im_options *opt = &is->im->opt;
+
+    if (id > is->announced && opt->on_stored && opt->on_stored(opt->user, r))
+        is->heard = id;
+}
+
 static void kept_deliver(struct im_slot *is, const struct kept *k)
 {
     struct im_send_head h;
@@ -122,8 +135,10 @@ static void kept_deliver(struct im_slot *is, const struct kept *k)
     wkim_channel_id id;
     struct im_channel *ch;
 
-    if (im_send_read(&h, &r, &id, wk_blob_slice(k->blob)) == WKIM_OK &&
-        im_channel_get(is, r.channel_type, id.base, &ch) == WKIM_OK)
+    const int rc = im_send_read(&h, &r, &id, wk_blob_slice(k->blob));
+    if (rc == WKIM_OK)
+        im_kept_announce(is, k->id, &r);
+    if (rc == WKIM_OK && im_channel_get(is, r.channel_type, id.base, &ch) == WKIM_OK)
         im_fanout(is, ch, k->blob, &h, &id, &(struct im_offline_row){ .id = k->id }, false);
     else
         im_window_missed(is);

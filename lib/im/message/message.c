@@ -407,8 +407,7 @@ bool im_send_applied(struct im_slot *is, const struct im_command *cmd)
     if (im_send_read(&h, &r, &channel, wk_blob_slice(c->in)) == WKIM_OK &&
         im_channel_get(is, r.channel_type, channel.base, &ch) == WKIM_OK) {
         message_note_sent(is, &r, h.bits & (IM_SEND_NOTIFY | IM_SEND_OFFLINE) ? cmd->id : 0);
-        if (is->im->opt.on_stored)
-            is->im->opt.on_stored(is->im->opt.user, &r);
+        im_kept_announce(is, cmd->id, &r);
         if (h.bits & IM_SEND_NOTIFY)
             im_pending_tell(is, IM_PENDING_NOTIFY);
         struct im_offline_row row = { .id = cmd->id };

@@ -31,6 +31,7 @@ void im_deliveries_free(struct im *im);
 enum wk_call_result im_deliver_handle(struct im *im, struct wk_call *c);
 /* kept.c: with other nodes, what the next leader has to deliver again */
 void im_kept_add(struct im_slot *is, uint64_t id, struct wk_blob *blob); /* in apply */
+void im_kept_announce(struct im_slot *is, uint64_t id, const struct wk_record *r); /* on_stored */
 int im_delivered_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 void im_kept_undo(struct im_slot *is);
 void im_kept_drop_all(struct im_slot *is);
@@ -40,6 +41,8 @@ enum wk_call_result im_settled_handle(struct im *im, struct wk_call *c);
 void im_window_lead(struct im_slot *is); /* before im_kept_lead */
 /* Whether the log says that messages up to `id` are settled; if not, it will once they are. */
 bool im_window_settle(struct im_slot *is, uint64_t id);
+/* Whether the next leader would announce no message again; if not, that is put into the log. */
+bool im_window_save(struct im_slot *is);
 void im_window_unlead(struct im_slot *is);
 int im_windows_new(struct im *im);
 void im_windows_free(struct im *im);

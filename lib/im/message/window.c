@@ -476,12 +476,13 @@ static void window_put_done(struct wk_call *c)
 }
 
 /* In the log, for the next leader. */
-static void window_put_delivered(const struct im_window *w, const struct im_slot *is, uint64_t id)
+static void window_put_delivered(const struct im_slot *is, uint64_t id)
 {
     struct wk_call *c = wk_calloc(1, sizeof(*c));
     struct wk_buf b = WK_BUF_INIT;
 
     wk_buf_u64(&b, id);
+    wk_buf_u64(&b, wk_slot_mark(is->slot));
     struct wk_blob *in = c && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
     wk_buf_fini(&b);
     if (!in) {
@@ -489,8 +490,17 @@ static void window_put_delivered(const struct im_window *w, const struct im_slot
         return; /* at the next look */
     }
     wk_call_init(c, IM_DELIVERED, in, window_put_done);
-    c->origin = w->shard;
+    c->origin = wk_slot_shard(is->slot);
+    c->saves = true;
     wk_slot_send(is->slot, c);
+}
+
+bool im_window_save(struct im_slot *is)
+{
+    if (is->announced >= is->heard)
+        return true;
+    window_put_delivered(is, is->delivered);
+    return false;
 }
 
 /* Once a second; true: the slot has nothing left to settle or to put. */
@@ -509,7 +519,7 @@ static bool window_progress(const struct im_window *w, struct im_slot *is)
         return false;
     is->delivered_ms = w->shard->now_ms;
     if (id > is->delivered)
-        window_put_delivered(w, is, id);
+        window_put_delivered(is, id);
     return false;
 }
 

@@ -23,6 +23,11 @@ static void boot(uint32_t host)
     OK(wkim_node_start(nodes[host]));
 }
 
+static void subscribe(uint32_t host, wkim_queue *events)
+{
+    OK(wkim_node_events(nodes[host], events, 1u << WKIM_EVENT_MESSAGE, 0));
+}
+
 static void begin(uint64_t seed, uint32_t hosts, const char *sync)
 {
     OK(wkim_sim_new(&sim, seed, hosts));
@@ -80,9 +85,9 @@ static wkim_sent store(uint32_t host, unsigned number)
     }
 }
 
-static wkim_session *login(uint32_t host)
+static wkim_session *login(uint32_t host, void (*on_ready)(void *user))
 {
-    const wkim_session_options opt = WKIM_INIT(wkim_session_options);
+    const wkim_session_options opt = { .size = sizeof(opt), .on_ready = on_ready };
     wkim_packet p = WKIM_INIT(wkim_packet);
     wkim_session *s;
     uint8_t frame[256];
@@ -104,7 +109,7 @@ static uint64_t play(uint64_t seed)
     for (unsigned i = 1; i <= ROUNDS; i++) {
         const uint32_t host = 1 + wkim_sim_random(sim, 3);
         const int kind = (int)wkim_sim_random(sim, WKIM_SIM_CLOCK_STEP + 1); /* 0: a clean stop */
-        wkim_session *ben = login(host);
+        wkim_session *ben = login(host, NULL);
         post(1 + wkim_sim_random(sim, 3), i);
         wkim_sim_run(sim, wkim_sim_random(sim, 6));
         if (kind)
@@ -141,6 +146,112 @@ static void a_seed_repeats_its_run(void **state)
     (void)state;
     assert_int_not_equal(play(4), first);
     assert_int_equal(play(2), first);
+}
+
+/* Frees the queue.  Each message up to `last` had from 1 to `most` events. */
+static void check_events(wkim_queue *events, unsigned last, unsigned most)
+{
+    unsigned *had = calloc(last + 1, sizeof(*had));
+    wkim_reply *r;
+
+    while (wkim_sim_next(sim, events, &r, 5000) == WKIM_OK) {
+        const uint64_t seq = wkim_reply_message(r, 0)->message_seq;
+        assert_in_range(seq, 1, last);
+        had[seq]++;
+        wkim_reply_free(r);
+    }
+    for (unsigned seq = 1; seq <= last; seq++)
+        if (had[seq] == 0 || had[seq] > most)
+            fail_msg("message %u had %u events", seq, had[seq]);
+    free(had);
+    wkim_queue_free(events);
+}
+
+static wkim_queue *subscribe_all(uint32_t hosts)
+{
+    wkim_queue *events;
+
+    OK(wkim_queue_new(&events));
+    for (uint32_t host = 1; host <= hosts; host++)
+        subscribe(host, events);
+    return events;
+}
+
+static void come_again(uint32_t host, wkim_queue *events)
+{
+    wkim_node_free(nodes[host]);
+    boot(host);
+    subscribe(host, events);
+    wkim_sim_run(sim, 6000);
+}
+
+static void a_lost_leader_swallows_no_event(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        begin(seed, 3, "true");
+        wkim_queue *events = subscribe_all(3);
+        for (unsigned i = 1; i <= ROUNDS; i++) {
+            const uint32_t host = 1 + i % 3, other = 1 + host % 3;
+            post(other, i);
+            wkim_sim_run(sim, wkim_sim_random(sim, 6));
+            OK(wkim_sim_fault(sim, host, WKIM_SIM_KILL, 0));
+            (void)answer();
+            store(other, i);
+            come_again(host, events);
+        }
+        check_events(events, ROUNDS, 2);
+        end();
+    }
+}
+
+static struct { uint32_t host; unsigned last; } chat;
+
+/* Whatever a client gets makes the next message: that goes on inside of wkim_node_stop. */
+static void chat_on(void *user)
+{
+    (void)user;
+    if (chat.host)
+        post(chat.host, ++chat.last);
+}
+
+static void a_planned_stop_repeats_no_event(void **state)
+{
+    (void)state;
+    begin(1, 3, "true");
+    wkim_queue *events = subscribe_all(3);
+    for (uint32_t host = 1; host <= 3; host++) {
+        chat.host = 1 + host % 3;
+        wkim_session *ben = login(chat.host, chat_on);
+        wkim_sim_run(sim, 300);
+        OK(wkim_node_stop(nodes[host], 10000));
+        chat.host = 0;
+        wkim_session_close(ben);
+        come_again(host, events);
+    }
+    assert_true(chat.last > 30);
+    check_events(events, chat.last, 1);
+    end();
+}
+
+/* Returns the queue of a program that subscribes so long after a message. */
+static wkim_queue *subscribe_after(uint32_t hosts, uint32_t ms)
+{
+    begin(1, hosts, "true");
+    store(1, 1);
+    wkim_sim_run(sim, ms);
+    return subscribe_all(hosts);
+}
+
+static void events_of_a_cluster_wait_a_while_for_their_reader(void **state)
+{
+    (void)state;
+    check_events(subscribe_after(3, 9000), 1, 1);
+    end();
+    check_events(subscribe_after(3, 11000), 0, 0);
+    end();
+    check_events(subscribe_after(1, 0), 0, 0);
+    end();
 }
 
 static unsigned losses(int kind, const char *sync)
@@ -195,7 +306,7 @@ static void a_client_receives_and_idles_out_in_virtual_time(void **state)
     begin(1, 3, "true");
     for (uint32_t host = 1; host <= 3; host++)
         OK(wkim_sim_fault(sim, host, WKIM_SIM_CLOCK_STEP, -1000000));
-    wkim_session *ben = login(2);
+    wkim_session *ben = login(2, NULL);
     wkim_sim_run(sim, 5000);
     store(1, 1);
     wkim_sim_run(sim, 1000);
@@ -238,6 +349,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_is_lost_or_doubled_under_faults),
         cmocka_unit_test(a_seed_repeats_its_run),
+        cmocka_unit_test(a_lost_leader_swallows_no_event),
+        cmocka_unit_test(a_planned_stop_repeats_no_event),
+        cmocka_unit_test(events_of_a_cluster_wait_a_while_for_their_reader),
         cmocka_unit_test(only_a_power_cut_without_sync_loses_messages),
         cmocka_unit_test(each_fault_of_a_majority_holds_up_sends),
         cmocka_unit_test(a_client_receives_and_idles_out_in_virtual_time),

@@ -24,20 +24,21 @@ def median(rounds, side, key):
     return statistics.median(r[side][key] for r in rounds)
 
 
-def load_in_turns(report, sides, windows):
-    rounds = []
-    for number in range(ROUNDS):
-        for window in windows:
-            row = {"round": number + 1, "window": window}
-            for side, nodes in sides.items():
-                report.calm.wait()
-                got = nodes.load("pairs", 3, "--pairs", PAIRS, "--window", window, "--size", SIZE)
-                row[side] = figures(got)
-                print("round %d window %2d %-9s %7.0f/s p50 %6.2f p99 %6.2f ms (%s)" % (
-                    number + 1, window, side, row[side]["per_s"],
-                    row[side]["p50_ms"], row[side]["p99_ms"], cores(got)), flush=True)
-            rounds.append(row)
-    report.data.setdefault("cluster_rounds", []).extend(rounds)
+def load(row, side, nodes):
+    got = nodes.load("pairs", 3, "--pairs", PAIRS, "--window", row["window"], "--size", SIZE)
+    row[side] = figures(got)
+    print("round %d window %2d %-9s %7.0f/s p50 %6.2f p99 %6.2f ms (%s)" % (
+        row["round"], row["window"], side, row[side]["per_s"],
+        row[side]["p50_ms"], row[side]["p99_ms"], cores(got)), flush=True)
+
+
+def load_in_turns(report, sides):
+    rounds = [{"round": number + 1, "window": window} for number in range(ROUNDS) for window in WINDOWS]
+    for row in rounds:
+        for side, nodes in sides.items():
+            report.calm.wait()
+            load(row, side, nodes)
+    report.data["cluster_rounds"] = rounds
     return rounds
 
 
@@ -50,15 +51,25 @@ def idle(report, three):
 
 
 def beside_reference(report, folder, three):
-    theirs = Wkim(folder, "reference", 3, REFERENCE, NodeOfVersion2)
-    time.sleep(5)  # it is healthy before its nodes know the addresses of each other
-    rounds = load_in_turns(report, {"three": three, "reference": theirs}, [16])
+    """It runs only for its own turns: without load it still takes much of the processors."""
+    rounds = [{"round": number + 1, "window": 16} for number in range(ROUNDS)]
+    for row in rounds:
+        report.calm.wait()
+        load(row, "three", three)
+        theirs = Wkim(folder, "reference-%d" % row["round"], 3, REFERENCE, NodeOfVersion2)
+        time.sleep(5)  # it is healthy before its nodes know the addresses of each other
+        theirs.load("pairs", 2, "--pairs", PAIRS, "--window", 16, "--size", SIZE)
+        load(row, "reference", theirs)
+        before = theirs.cpu_s()
+        time.sleep(2)
+        print("%26s afterwards, without load: %.2f cores" % ("", (theirs.cpu_s() - before) / 2))
+        for node in theirs.nodes:
+            node.stop()
+    report.data["reference_rounds"] = rounds
     for key, name, goal, unit in (("per_s", "rate", 10, "/s"), ("p99_ms", "p99", 0.1, " ms")):
         ours, other = median(rounds, "three", key), median(rounds, "reference", key)
         report.goal("window 16, beside WuKongIM 2", ours / other, goal, "of its " + name, goal > 1,
                     "%.1f%s and %.1f%s" % (ours, unit, other, unit))
-    for node in theirs.nodes:
-        node.stop()
 
 
 def beside_one_node(report, folder):
@@ -67,7 +78,7 @@ def beside_one_node(report, folder):
         nodes.load("pairs", 2, "--pairs", PAIRS, "--window", 16, "--size", SIZE)
     time.sleep(3)
     idle(report, three)
-    rounds = load_in_turns(report, {"one": one, "three": three}, WINDOWS)
+    rounds = load_in_turns(report, {"one": one, "three": three})
     for window in WINDOWS:
         some = [r for r in rounds if r["window"] == window]
         ours, single = median(some, "three", "per_s"), median(some, "one", "per_s")

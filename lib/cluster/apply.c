@@ -291,6 +291,7 @@ void wk_slot_apply_round(struct wk_slot_runner *r)
     wk_list_init(&done);
     while ((n = wk_list_pop(&r->to_apply))) {
         struct wk_slot *s = WK_CONTAINER(n, struct wk_slot, apply_link);
+        s->follows = false;
         if (s->resting || s->apply_to == 0)
             continue; /* it comes again */
         s->round_rc = apply_slot(s, r->txn);

@@ -28,6 +28,36 @@ static void cluster_commit_stage(struct wk_shard *s, struct wk_deferred *h)
     wk_slot_apply_round(WK_CONTAINER(h, struct wk_slot_runner, commit));
 }
 
+static void cluster_log_stage(struct wk_shard *s, struct wk_deferred *h)
+{
+    const struct wk_cluster *c = WK_CONTAINER(h, struct wk_slot_runner, wake_log)->cluster;
+    (void)s;
+
+    if (c->writer)
+        wk_wal_writer_wake(c->writer);
+}
+
+static void cluster_follow(struct wk_timer *t)
+{
+    struct wk_slot_runner *r = WK_CONTAINER(t, struct wk_slot_runner, follow);
+
+    wk_list_move(&r->to_follow, &r->to_apply);
+    wk_shard_defer(r->shard, WK_STAGE_COMMIT, &r->commit);
+}
+
+/* A shard is woken when all that a sync has for it is in its inbox. */
+static void cluster_reports_begin(void *user)
+{
+    (void)user;
+    wk_shard_hold();
+}
+
+static void cluster_reports_end(void *user)
+{
+    (void)user;
+    wk_shard_release();
+}
+
 static int cluster_init_runners(struct wk_cluster *c)
 {
     for (uint32_t i = 0; i < c->opt.n_shards; i++) {
@@ -35,6 +65,8 @@ static int cluster_init_runners(struct wk_cluster *c)
         r->cluster = c;
         r->shard = &c->opt.shards[i];
         r->commit.run = cluster_commit_stage;
+        r->wake_log.run = cluster_log_stage;
+        r->follow.fire = cluster_follow;
         r->start.run = cluster_runner_start;
         r->look.fire = wk_slot_look;
         r->tick.fire = wk_peers_tick;
@@ -42,6 +74,7 @@ static int cluster_init_runners(struct wk_cluster *c)
         wk_list_init(&r->seeds);
         wk_list_init(&r->cuts);
         wk_list_init(&r->to_apply);
+        wk_list_init(&r->to_follow);
         if (wk_txn_new(&r->txn, c->opt.store) != WKIM_OK ||
             wk_timers_reserve(&r->shard->timers, TIMERS_MIN) != WKIM_OK ||
             wk_timer_arm(&r->shard->timers, &r->look, 0) != WKIM_OK)
@@ -143,7 +176,9 @@ int wk_cluster_new(struct wk_cluster **out, const struct wk_cluster_options *opt
                                                  .tell = cluster_log_file_told,
                                                  .user = c },
                                         .sync = opt->sync,
-                                        .driven = opt->driven };
+                                        .driven = opt->driven,
+                                        .reports_begin = cluster_reports_begin,
+                                        .reports_end = cluster_reports_end };
 
     if (!c)
         return wk_fail(err, WKIM_ENOMEM, "cluster: out of memory");
@@ -240,6 +275,7 @@ void wk_cluster_free(struct wk_cluster *c)
         wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].look);
         wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].tick);
         wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].seeding);
+        wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].follow);
     }
     if (c->slots)
         cluster_come_to_rest(c);

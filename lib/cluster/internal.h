@@ -105,6 +105,7 @@ struct wk_slot {
     struct wk_seed *seed;       /* its rows become those of another replica; NULL */
     uint64_t apply_from, apply_to; /* committed, to be applied at this round's commit stage */
     struct wk_list apply_link;
+    bool follows;               /* apply_link was put into to_follow, and it is not applied yet */
     /* The round under way. */
     struct wk_list *apply_pending; /* next of pending */
     uint64_t round_to;             /* 0: nothing can be applied */
@@ -135,8 +136,10 @@ struct wk_slot_runner {
     struct wk_cluster *cluster;
     struct wk_shard *shard;
     struct wk_txn *txn;
-    struct wk_deferred commit;
+    struct wk_deferred commit, wake_log;
     struct wk_list to_apply;    /* slots with committed entries */
+    struct wk_list to_follow;   /* the same, but others lead them: they wait for the timer */
+    struct wk_timer follow;
     struct wk_persist *free_persists;
     struct wk_post start;
     struct wk_timer look;       /* at slots that wait for something (fault.c) */

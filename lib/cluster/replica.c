@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "cluster/cluster.h"
 
+#define FOLLOW_MS 30 /* committed entries wait to be applied where another node leads */
+
 /* ---- batches for the log --------------------------------------------------------------------- */
 
 /* Of the waiting proposals that this write made durable. */
@@ -133,7 +135,8 @@ static int replica_persist(struct wk_slot *s, const struct wk_raft_ready *rd)
                                              .n_entries = rd->n_entries };
     s->hard_term = rd->hard.term;
     s->newest_persist = p;
-    wk_wal_writer_submit(s->cluster->writer, &p->submit);
+    wk_wal_writer_queue(s->cluster->writer, &p->submit);
+    wk_shard_defer(s->shard, WK_STAGE_LOG, &wk_slot_runner(s)->wake_log);
     return WKIM_OK;
 }
 
@@ -143,9 +146,28 @@ void wk_replica_requeue(struct wk_slot *s)
 {
     struct wk_slot_runner *r = wk_slot_runner(s);
 
+    if (s->follows)
+        wk_list_remove(&s->apply_link);
     if (wk_list_empty(&s->apply_link))
         wk_list_push(&r->to_apply, &s->apply_link);
     wk_shard_defer(s->shard, WK_STAGE_COMMIT, &r->commit);
+}
+
+/* No call waits for a follower's rows, and many entries at once cost less each.  Not so with a
+ * change of members: until it is applied the follower cannot be elected. */
+static void replica_apply_soon(struct wk_slot *s)
+{
+    struct wk_slot_runner *r = wk_slot_runner(s);
+    const bool waits = !s->leading && s->state && s->id != WK_SLOT_CONTROL &&
+                       !s->cluster->ending && !wk_raft_conf_unapplied(s->raft);
+
+    if (!waits || (!r->follow.pos && wk_timer_arm(&s->shard->timers, &r->follow,
+                                                  s->shard->now_ms + FOLLOW_MS) != WKIM_OK)) {
+        wk_replica_requeue(s);
+    } else if (wk_list_empty(&s->apply_link)) {
+        wk_list_push(&r->to_follow, &s->apply_link);
+        s->follows = true;
+    }
 }
 
 static void replica_role_changed(struct wk_slot *s, const struct wk_raft_ready *rd)
@@ -181,7 +203,7 @@ static int replica_take(struct wk_slot *s, const struct wk_raft_ready *rd)
             s->apply_from = rd->apply_from;
         s->apply_to = rd->apply_to;
         atomic_store_explicit(&s->committed, rd->apply_to, memory_order_relaxed);
-        wk_replica_requeue(s);
+        replica_apply_soon(s);
     }
     if (rd->soft_changed)
         replica_role_changed(s, rd);

@@ -56,11 +56,12 @@ static bool had_grow(struct im_had_set *s)
     return true;
 }
 
+/* Commands of an entry follow each other: eight of them have their places in one cache line. */
 static uint64_t had_fingerprint(uint32_t from, uint64_t id, uint32_t slot)
 {
-    const uint64_t key[] = { id, (uint64_t)from << 32 | slot };
+    const uint64_t key[] = { id >> 3, (uint64_t)from << 32 | slot };
 
-    return wk_hash64(key, sizeof(key), 0x686164u) | 1;
+    return (wk_hash64(key, sizeof(key), 0x686164u) ^ (id & 7) << 8) | 1;
 }
 
 void im_had_forget(struct im_had *h, uint32_t from, uint64_t id, uint32_t slot)

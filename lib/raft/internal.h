@@ -253,7 +253,6 @@ bool wk_raft_conf_has(const struct wk_raft_conf *c, uint64_t id, bool *learner);
 int wk_raft_propose_conf(struct wk_raft *r, const struct wk_raft_conf *conf);
 void wk_raft_conf_switch(struct wk_raft *r, const struct wk_raft_conf *conf);
 void wk_raft_confs_applied(struct wk_raft *r);
-bool wk_raft_conf_unapplied(const struct wk_raft *r);
 /* Limit of `commit` by R9. */
 uint64_t wk_raft_conf_commit_max(const struct wk_raft *r);
 /* Limit of what a leader may apply by R9. */

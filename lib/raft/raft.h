@@ -228,6 +228,8 @@ const char *wk_raft_fault(const struct wk_raft *r); /* NULL: healthy */
 /* Index of the last entry in the log, durable or not.  A leader gives the next proposal this plus
  * 1. */
 uint64_t wk_raft_last_index(const struct wk_raft *r);
+/* Whether a committed configuration may still wait to be applied: no election begins then. */
+bool wk_raft_conf_unapplied(const struct wk_raft *r);
 
 enum wk_raft_peer_state { WK_RAFT_PROBE, WK_RAFT_REPLICATE, WK_RAFT_SNAPSHOT_STATE };
 

@@ -29,7 +29,14 @@ struct wk_deferred {
 
 /* Order of the deferred work within a round.  Each stage may defer work to a later one.  At END the
  * sockets have been written. */
-enum wk_stage { WK_STAGE_COMMIT, WK_STAGE_PROPOSE, WK_STAGE_FLUSH, WK_STAGE_END, WK_STAGES };
+enum wk_stage {
+    WK_STAGE_COMMIT,
+    WK_STAGE_PROPOSE,
+    WK_STAGE_LOG,
+    WK_STAGE_FLUSH,
+    WK_STAGE_END,
+    WK_STAGES
+};
 
 struct wk_shard {
     uint32_t index, count;

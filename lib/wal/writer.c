@@ -26,7 +26,7 @@ struct wk_wal_writer {
 
 /* The sleeper sets `asleep`, then looks for work; the caller made work, then looks at `asleep`:
  * with sequentially consistent order one of them sees the other. */
-static void writer_wake(struct wk_wal_writer *w)
+void wk_wal_writer_wake(struct wk_wal_writer *w)
 {
     if (!atomic_load(&w->asleep))
         return;
@@ -152,6 +152,10 @@ static uint64_t writer_report(struct wk_wal_writer *w, uint64_t begun_us)
 {
     uint64_t n = 0;
 
+    if (!w->held || w->held->end > w->log->kept)
+        return 0;
+    if (w->opt.reports_begin)
+        w->opt.reports_begin(w->opt.user);
     while (w->held && w->held->end <= w->log->kept) {
         struct wk_wal_submit *s = w->held;
         w->held = s->next; /* done() may give the memory back */
@@ -161,6 +165,8 @@ static uint64_t writer_report(struct wk_wal_writer *w, uint64_t begun_us)
         s->done(s);
         n++;
     }
+    if (w->opt.reports_end)
+        w->opt.reports_end(w->opt.user);
     return n;
 }
 
@@ -182,10 +188,7 @@ static int writer_round_run(struct wk_wal_writer *w)
         wk_wal_trust(w->log);
     if (rc == WKIM_OK && w->log->failed == WKIM_OK) /* who hears of it may write on at once */
         atomic_store_explicit(&w->fault, WKIM_OK, memory_order_relaxed);
-    const uint64_t n = writer_report(w, begun);
-    writer_count_round(w, n, begun, written);
-    if (n > 0 && w->opt.round_end)
-        w->opt.round_end(w->opt.user);
+    writer_count_round(w, writer_report(w, begun), begun, written);
     return rc;
 }
 
@@ -199,8 +202,6 @@ static void writer_give_up(struct wk_wal_writer *w)
         s->done(s);
     }
     w->held_end = &w->held;
-    if (w->opt.round_end)
-        w->opt.round_end(w->opt.user);
 }
 
 static void writer_marks_run(struct wk_wal_writer *w)
@@ -295,7 +296,7 @@ void wk_wal_writer_free(struct wk_wal_writer *w)
         return;
     atomic_store(&w->stop, true);
     if (!w->opt.driven) {
-        writer_wake(w);
+        wk_wal_writer_wake(w);
         pthread_join(w->thread, NULL);
     }
     writer_finish(w);
@@ -318,14 +319,18 @@ static void writer_push(struct wk_wal_writer *w, struct wk_wal_submit *s)
     do {
         s->next = head;
     } while (!atomic_compare_exchange_weak(&w->head, &head, s));
-    if (!head)
-        writer_wake(w); /* whoever found the stack empty wakes; the others' work is taken along */
+}
+
+void wk_wal_writer_queue(struct wk_wal_writer *w, struct wk_wal_submit *s)
+{
+    s->reset = false;
+    writer_push(w, s);
 }
 
 void wk_wal_writer_submit(struct wk_wal_writer *w, struct wk_wal_submit *s)
 {
-    s->reset = false;
-    writer_push(w, s);
+    wk_wal_writer_queue(w, s);
+    wk_wal_writer_wake(w);
 }
 
 void wk_wal_writer_reset(struct wk_wal_writer *w, struct wk_wal_submit *s, uint64_t index,
@@ -336,6 +341,7 @@ void wk_wal_writer_reset(struct wk_wal_writer *w, struct wk_wal_submit *s, uint6
     s->reset_index = index;
     s->reset_term = term;
     writer_push(w, s);
+    wk_wal_writer_wake(w);
 }
 
 void wk_wal_writer_mend(struct wk_wal_writer *w, struct wk_wal_submit *s, uint64_t index,
@@ -345,6 +351,7 @@ void wk_wal_writer_mend(struct wk_wal_writer *w, struct wk_wal_submit *s, uint64
     s->reset_index = index;
     s->reset_term = term;
     writer_push(w, s);
+    wk_wal_writer_wake(w);
 }
 
 int wk_wal_writer_term(struct wk_wal_writer *w, uint32_t group, uint64_t index, uint64_t *term)
@@ -374,7 +381,7 @@ void wk_wal_writer_compact(struct wk_wal_writer *w, uint32_t group, uint64_t ind
         g->want = index;
     pthread_mutex_unlock(&l->mu);
     if (g && !atomic_exchange(&w->marks, true))
-        writer_wake(w);
+        wk_wal_writer_wake(w);
 }
 
 int wk_wal_writer_prepare(struct wk_wal_writer *w)

@@ -38,8 +38,9 @@ struct wk_wal_writer_options {
     struct wk_wal_options log;
     bool sync;             /* false only for measurements: report without fdatasync */
     bool driven;           /* without a thread: who made it calls wk_wal_writer_run */
-    /* Called on the writer thread after all done() of one sync round (wake shards once). */
-    void (*round_end)(void *user);
+    /* Called on the writer thread before and after all done() of one sync; may be NULL. */
+    void (*reports_begin)(void *user);
+    void (*reports_end)(void *user);
     void *user;
 };
 int wk_wal_writer_new(struct wk_wal_writer **out, const struct wk_fs *fs,
@@ -56,6 +57,9 @@ void wk_wal_writer_free(struct wk_wal_writer *w);
 int wk_wal_writer_fault(const struct wk_wal_writer *w);
 /* Never fails and never blocks on I/O; order of calls per thread is the order in the log. */
 void wk_wal_writer_submit(struct wk_wal_writer *w, struct wk_wal_submit *s);
+/* The same, but a sleeping writer begins only at wk_wal_writer_wake: many then share its sync. */
+void wk_wal_writer_queue(struct wk_wal_writer *w, struct wk_wal_submit *s);
+void wk_wal_writer_wake(struct wk_wal_writer *w);
 /* wk_wal_reset of s->batch.group in the order of submissions; done() when durable. */
 void wk_wal_writer_reset(struct wk_wal_writer *w, struct wk_wal_submit *s, uint64_t index,
                          uint64_t term);

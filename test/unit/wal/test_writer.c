@@ -106,7 +106,7 @@ static int setup(void **state)
                            NULL};
     f->opt = (struct wk_wal_writer_options){.log = {.segment_bytes = 65536, .cache_bytes = 20000},
                                             .sync = true,
-                                            .round_end = on_round,
+                                            .reports_end = on_round,
                                             .user = f};
     *state = f;
     return wk_wal_writer_new(&f->writer, &f->fs, &f->opt, NULL);

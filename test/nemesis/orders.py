@@ -12,7 +12,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 import three  # noqa: E402
 from three import srv  # noqa: E402
 
-READY_S = 60
+APART_S = 5     # between the beginnings of runs with pauses
 
 
 def reason(node):
@@ -69,8 +69,7 @@ def main():
             for order in itertools.permutations(range(3))]
     for run in runs:
         run.start()
-        if not pause:
-            run.join()                          # they would take the processor from each other
+        run.join(APART_S if pause else None)    # they would take the processor from each other
     for run in runs:
         run.join()
     for order, took, wrong in told:

@@ -15,6 +15,7 @@
 #define QUICK_TICKS 5  /* the log is slow when it lacks for so long what another voter has */
 #define SLOW_TICKS 20  /* without being quick once: the leadership goes */
 #define AGAIN_MS 60000 /* others may have the same trouble */
+#define STEADY_MS 60000 /* since a link to the node was last lost */
 #define SICK_TELL_MS 1000
 #define SICK_MS 3000   /* a node counts as sick after it said so; between its tries to give way */
 #define SETTLE_GAP_MS 1500 /* without a question of wk_slot_settle: the next one begins anew */
@@ -85,22 +86,35 @@ static bool handover_any_voter_stays(const struct wk_slot *s)
     return false;
 }
 
-/* The voter on the node, or, with node 0, the one that has most of the log.  0: none answers.
- * One that is still probed may have started anew, and obeys no leader that it has not heard. */
+/* A node that has just come back may lack in memory what the next leader needs (machine.settle),
+ * and one that stops cannot wait long for that to mend. */
+static uint64_t handover_rank(const struct wk_slot *s, uint64_t member, uint64_t match)
+{
+    const uint64_t lost_ms = wk_cluster_link_lost_ms(s->cluster, wk_member_node(member));
+    const bool steady = !lost_ms || s->shard->wall_ms >= lost_ms + STEADY_MS;
+
+    return (uint64_t)steady << 63 | match;
+}
+
+/* The voter on the node, or, with node 0, the best one.  0: none answers.  One that is still probed
+ * may have started anew, and obeys no leader that it has not heard. */
 static uint64_t handover_find(const struct wk_slot *s, uint16_t node)
 {
     struct wk_raft_status st;
-    uint64_t found = 0, match = 0;
+    uint64_t found = 0, best = 0;
 
     wk_raft_status(s->raft, &st);
     for (uint8_t i = 0; i < st.n_peers; i++) {
         if (st.peers[i].id == st.id || st.peers[i].learner || !st.peers[i].recent_active ||
             st.peers[i].state != WK_RAFT_REPLICATE ||
             (node && wk_member_node(st.peers[i].id) != node) ||
-            !handover_node_stays(s, st.peers[i].id) || (found && st.peers[i].match <= match))
+            !handover_node_stays(s, st.peers[i].id))
+            continue;
+        const uint64_t rank = handover_rank(s, st.peers[i].id, st.peers[i].match);
+        if (found && rank <= best)
             continue;
         found = st.peers[i].id;
-        match = st.peers[i].match;
+        best = rank;
     }
     return found;
 }

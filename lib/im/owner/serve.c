@@ -21,6 +21,15 @@ static void serve_list(const struct im_owner *o, struct wk_buf *out)
     }
 }
 
+static void serve_close_all(struct im_owner *o)
+{
+    if (o->conns.count)
+        wk_log(o->im->opt.log, WK_LOG_WARN, "im", "clients_closed",
+               "slot=%u clients=%zu reason=\"they may lack messages, and sync when they are back\"",
+               o->slot, (size_t)o->conns.count);
+    im_owner_close_all(o);
+}
+
 /* Whether a later leader has asked for the clients of the slot. */
 static bool serve_is_over(const struct im_owner *o, uint64_t login_no)
 {
@@ -43,7 +52,7 @@ enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c)
     o->asked_ms = o->shard->now_ms;
     c->number[0] = how;
     if (how == IM_GATHER_CLOSE)
-        im_owner_close_all(o);
+        serve_close_all(o);
     else if (how == IM_GATHER_LIST)
         serve_list(o, &c->out);
     else

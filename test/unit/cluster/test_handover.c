@@ -157,6 +157,23 @@ static void an_heir_that_has_just_started_takes_over_at_once(void **state)
     assert_int_equal(nodes_leader(&n, 0), other);
 }
 
+static void who_stops_prefers_an_heir_that_has_not_just_come_back(void **state)
+{
+    (void)state;
+    for (unsigned away = 1; away <= 2; away++) {
+        nodes_pass(&n, 61000);
+        unsigned leader = (unsigned)nodes_leader(&n, 0);
+        const unsigned back = (leader + away) % 3;
+        nodes_kill(&n, back, false);
+        nodes_start(&n, back);
+        nodes_pass(&n, 3000);
+        nodes_until(&n, has_left, &leader);
+        assert_int_equal(nodes_wait_leader(&n, 0), 3 - leader - back);
+        nodes_kill(&n, leader, false);
+        nodes_start(&n, leader);
+    }
+}
+
 static void a_leader_whose_disk_stands_still_gives_way(void **state)
 {
     (void)state;
@@ -214,6 +231,7 @@ int main(void)
         THREE(who_stops_leads_nothing_any_more),
         THREE(who_stops_or_has_just_gone_is_no_heir),
         THREE(an_heir_that_has_just_started_takes_over_at_once),
+        THREE(who_stops_prefers_an_heir_that_has_not_just_come_back),
         THREE(a_leader_whose_disk_stands_still_gives_way),
         THREE(a_leader_with_a_quick_disk_stays),
         THREE(a_leader_that_cannot_write_gives_way),

@@ -6,6 +6,7 @@ import "C"
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -30,6 +31,7 @@ type events struct {
 	readers map[*reader]bool
 	quiet   chan struct{} // closed when the node has stopped: no more come
 	done    chan struct{} // closed when the queue is empty, too
+	unread  atomic.Int64  // made for readers whose context then ended
 }
 
 type reader struct {
@@ -81,20 +83,34 @@ func (e *events) give(replies []C.native_reply) (some bool) {
 	for _, r := range replies {
 		event := readEvent(r)
 		C.wkim_reply_free(r.reply)
+		taken := false
 		for _, to := range readers {
-			if to.rest == nil {
-				select {
-				case to.in <- event:
-					continue
-				case <-to.gone:
-					continue
-				case <-e.quiet:
-				}
-			}
-			to.rest = append(to.rest, event)
+			taken = e.offer(to, event) || taken
+		}
+		if !taken {
+			e.unread.Add(1)
 		}
 	}
 	return len(replies) > 0
+}
+
+// offer is false when the reader has gone.
+func (e *events) offer(to *reader, event any) bool {
+	if to.rest == nil {
+		select {
+		case to.in <- event:
+			return true
+		case <-to.gone:
+		case <-e.quiet:
+		}
+	}
+	select {
+	case <-to.gone:
+		return false
+	default:
+		to.rest = append(to.rest, event)
+		return true
+	}
 }
 
 // end leaves the queue of a stopped node to the readers, and waits for none of them.
@@ -149,6 +165,7 @@ func read[T any](ctx context.Context, n *Node, keep func(any) (T, bool)) <-chan 
 	go func() {
 		rest := pass(ctx, r.in, n.events.done, out, keep)
 		if n.events.change(n, r, false) { // ctx has ended, and the node goes on
+			n.events.unread.Add(int64(len(rest)))
 			close(gone)
 			close(out)
 			return

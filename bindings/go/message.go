@@ -98,6 +98,9 @@ type Range struct {
 
 // History gives messages of a channel by rising number.
 func (n *Node) History(ctx context.Context, c Channel, r Range) ([]*Message, error) {
+	if r.As == "" && (c.Type == 0 || c.Type == PersonType) {
+		return nil, invalid("Range.As is empty: say who has this chat with the person")
+	}
 	r.Forward = r.Forward && (r.Start != 0 || r.End != 0)
 	if r.Limit == 0 {
 		r.Limit = C.WKIM_SYNC_LIMIT_DEFAULT

@@ -191,6 +191,9 @@ func (n *Node) Close() error {
 			n.err = &Error{Code: Code(code), Text: "the node did not stop in time"}
 		}
 		n.events.end()
+		if unread := n.events.unread.Load(); unread > 0 {
+			n.log.Printf("wkim: warning: %d events were dropped: the context of their reader had ended", unread)
+		}
 		n.calls.queue.close()
 		if n.offers != nil {
 			n.offers.close() // only now, or AdmitOnFailure would accept for the handlers that this ends

@@ -365,6 +365,7 @@ func TestValuesThatCWouldMisreadAreRefused(t *testing.T) {
 		"NUL":          errorOf(wkim.Start(ctx, wkim.Options{DataDir: "\x00data"})),
 		"AdmitTimeout": errorOf(wkim.Start(ctx, wkim.Options{DataDir: t.TempDir(), AdmitTimeout: -1})),
 		"Expire":       errorOf(node.Send(ctx, wkim.Outgoing{To: wkim.Person("bob"), Expire: -time.Hour})),
+		"Range.As":     errorOf(node.History(ctx, wkim.Person("bob"), wkim.Range{})),
 		"limit":        errorOf(node.History(ctx, wkim.Group("g"), wkim.Range{Limit: -1})),
 	} {
 		if !errors.Is(err, wkim.ErrInvalid) || !strings.Contains(err.Error(), word) {
@@ -478,6 +479,26 @@ func TestTheLogGetsWarningsOfTheNode(t *testing.T) {
 	if line := <-logged; !strings.HasPrefix(line, "wkim: warning: node limit_reached scope=ip remote=127.0.0.1:") {
 		t.Error(line)
 	}
+}
+
+func TestEventsOfAReaderThatGaveUpAreCounted(t *testing.T) {
+	logged := make(lines, 100)
+	ctx, node := startWith(t, wkim.Options{Log: log.New(logged, "", 0)})
+	short, cancel := context.WithCancel(ctx)
+	defer cancel()
+	messages := node.Messages(short, "")
+	batch := make([]wkim.Outgoing, 200)
+	for i := range batch {
+		batch[i].To = wkim.Person("bob")
+	}
+	must(t, errorOf(node.SendMany(ctx, batch)))
+	cancel()
+	left := len(batch)
+	for range messages {
+		left--
+	}
+	must(t, node.Close())
+	logged.await(ctx, t, fmt.Sprintf(" %d events were dropped", left))
 }
 
 func TestEventsOutliveTheNodeAndUnreadOnesAreCounted(t *testing.T) {

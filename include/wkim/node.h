@@ -128,11 +128,11 @@ WKIM_API const wkim_presence *wkim_reply_presence(const wkim_reply *r);
  * come until wkim_node_stop returns and stay in the queue: who wants all reads it empty then.
  *
  * In a cluster each node gets the events of the slots that it leads, so a bot runs on every node.
- * A message has one event, also in planned stops and moves.  When a leader is lost, the next one
- * repeats those of about the last second: message_id tells them.  A node takes messages as soon as
- * it runs; their events are kept for the first call that wants them (10 s from the first one, 32
- * MiB), or not at all after a call with NULL.  What is in the queue of a process that dies is
- * lost with it: msg.notify (hook.h) survives that, too. */
+ * A message has one event, also in planned stops and moves.  When a leader or its majority is lost,
+ * the next one repeats those of about the last second: message_id tells them.  A node takes
+ * messages as soon as it runs; their events are kept for the first call that wants them (10 s from
+ * the first one, 32 MiB), or not at all after a call with NULL.  What is in the queue of a process
+ * that dies is lost with it: msg.notify (hook.h) survives that, too. */
 WKIM_API int wkim_node_events(wkim_node *n, wkim_queue *q, uint32_t mask, size_t max);
 
 /* Hand over a connected stream socket (TCP or Unix): the node reads, writes and closes it.  WKIM_OK

@@ -192,6 +192,8 @@ class Asyncio(Folder):
                 await node.send("", "nobody", from_uid="alice", channel_type=wkim.ChannelType.GROUP)
             self.assertEqual(met.exception.code, wkim.ErrorCode.EINVAL)
             self.assertIn("channel_id", met.exception.text)
+            with self.assertRaisesRegex(wkim.Error, "login_uid"):
+                await node.history("bob")
             self.assertFalse(met.exception.retryable)
             await node.channel_set("closed", flags=wkim.ChannelFlag.BAN)
             with self.assertRaises(wkim.Refused) as met:

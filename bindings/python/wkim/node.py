@@ -187,6 +187,8 @@ class Node(Caller):
     async def history(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
                       start_seq: int = 0, end_seq: int = 0, limit: int = 100, forward: bool = False) -> list[Message]:
         """Messages by rising number: the newest ones; with start_seq those up to it, or forward from it."""
+        if not login_uid and _kind(channel_type) == ChannelType.PERSON:
+            raise Error(Err.EINVAL, "login_uid is empty: say who has this chat with %r" % channel_id)
         forward = forward and bool(start_seq or end_seq)
         limit = limit if limit > 0 else _abi.SYNC_LIMIT_DEFAULT
         found: list[Message] = []

@@ -124,7 +124,7 @@ void im_kept_announce(struct im_slot *is, uint64_t id, const struct wk_record *r
 {
     const struct im_options *opt = &is->im->opt;
 
-    if (id > is->announced && opt->on_stored && opt->on_stored(opt->user, r))
+    if (id > is->announced && id > is->heard && opt->on_stored && opt->on_stored(opt->user, r))
         is->heard = id;
 }
 

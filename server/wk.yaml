@@ -94,7 +94,7 @@ limits:
   httpRequestTimeout: 10s         # to receive a request, plus 1s for each 16 KiB; beyond: 408
   #maxConnections: 100000         # default: the limit of open files, less 1024 for everything else
                                   # At most a quarter may be waiting for login; beyond: the oldest of
-                                  # these is closed.
+                                  # these is closed.  At most half may be visitors without a token.
   # Against abuse; 0: no limit.  wkim_rate_limited_total counts the refusals.
   maxConnectionsPerUser: 0        # of one uid; one more is answered CONNACK 22
                                   # A visitor without a token has 8 at most.

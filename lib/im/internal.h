@@ -160,6 +160,7 @@ struct im_slot {
     struct wk_slot *slot;
     struct wk_map channels, users;
     struct wk_list lru;        /* channels, oldest first */
+    uint64_t lru_weight;       /* their number, where one with a long id counts as several */
     /* Of the round under way; empty between rounds. */
     struct im_fresh *fresh;
     size_t n_fresh, cap_fresh;

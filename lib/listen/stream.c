@@ -37,7 +37,7 @@ static void stream_on_wake(evutil_socket_t fd, short what, void *user)
         c = wk_stream_take_accepted(t);
         if (c)
             wk_stream_begin(c);
-    } while (c && wk_stream_has_time(t));
+    } while (c && wk_stream_has_time(t, 0));
     if (c)
         wk_stream_wake(t); /* there may be more */
     if (atomic_load(&t->stopping) == 1) {

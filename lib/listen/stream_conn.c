@@ -16,7 +16,7 @@
 #define CONTROLS_MAX 65536 /* bytes that wait for the socket: no more PONGs then */
 #define CONN_BYTES 1024    /* what one costs here */
 #define STRANGERS_US 1000  /* of each round */
-#define STRANGER_READ 4096 /* bytes at a time, until the node has said something */
+#define STRANGER_READ 4096 /* bytes at a time, also of a visitor */
 #define STRANGER_TURNS 4   /* a login needs no more */
 #define STRANGER_CONTROLS 16
 #define CONTROLS_A_SECOND 32 /* of a client; more are ignored: each costs a lock and a write */
@@ -181,6 +181,8 @@ static int conn_gather(struct wk_stream *c, int *gone)
     int text, rc;
 
     while ((rc = wkim_session_drain(c->session, &frame, &text)) == 1) {
+        if (!c->told)
+            c->visitor = wk_foreign_is_visitor(c->session);
         c->told = 1;
         if (c->ws)
             h = wk_ws_head(head, text ? WK_WS_TEXT : WK_WS_BINARY, frame.n);
@@ -392,10 +394,15 @@ static int conn_take_request(struct wk_stream *c, uint8_t *p, size_t n)
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
+static int conn_is_known(const struct wk_stream *c) /* no stranger, and no visitor */
+{
+    return c->told && !c->visitor;
+}
+
 static int conn_read_once(struct wk_stream *c)
 {
     uint8_t *buf = c->thread->buf;
-    size_t cap = c->at == WK_STREAM_OPEN && !c->told ? STRANGER_READ : WK_STREAM_BUF_BYTES;
+    size_t cap = c->at >= WK_STREAM_OPEN && !conn_is_known(c) ? STRANGER_READ : WK_STREAM_BUF_BYTES;
     ssize_t n = wk_stream_read(c, buf, cap);
 
     if (n <= 0)
@@ -438,18 +445,19 @@ static int conn_step(struct wk_stream *c, short what)
     return (what & EV_READ || c->ssl) && !c->blocked ? conn_read_once(c) : 0;
 }
 
-int wk_stream_has_time(struct wk_stream_thread *t)
+int wk_stream_has_time(struct wk_stream_thread *t, int visitors)
 {
+    struct wk_stream_turns *turns = &t->turns[visitors];
     uint64_t now = wk_now_us();
     struct timeval round;
 
     /* The loop reads this clock once per round, so an equal time means the same round. */
     (void)event_base_gettimeofday_cached(t->base, &round);
-    if (evutil_timercmp(&round, &t->round, !=)) {
-        t->round = round;
-        t->strangers_until_us = now + STRANGERS_US;
+    if (evutil_timercmp(&round, &turns->round, !=)) {
+        turns->round = round;
+        turns->until_us = now + STRANGERS_US;
     }
-    return now < t->strangers_until_us;
+    return now < turns->until_us;
 }
 
 /* Sockets that stay readable are reported in the same order each round, so the first ones would get
@@ -466,7 +474,7 @@ static void conn_count_turn(struct wk_stream *c)
 
 static void conn_serve(struct wk_stream *c, short what)
 {
-    if (!c->told)
+    if (!conn_is_known(c))
         conn_count_turn(c);
     if (conn_step(c, what) != 0 || conn_wait_for(c) != 0)
         wk_stream_free(c);
@@ -509,8 +517,8 @@ static void conn_begin_tls(struct wk_stream *c)
     conn_shake_hands(c);
 }
 
-/* When no time is left for a stranger, nothing is done: its socket stays ready and is reported
- * again in the next round.  That does not hold for bytes that OpenSSL has read already. */
+/* When no time is left for a stranger or visitor, nothing is done: its socket stays ready and is
+ * reported again in the next round.  That does not hold for bytes that OpenSSL has read already. */
 static void conn_on_io(evutil_socket_t fd, short what, void *user)
 {
     struct wk_stream *c = user;
@@ -518,7 +526,8 @@ static void conn_on_io(evutil_socket_t fd, short what, void *user)
     (void)fd;
     if (c->at == WK_STREAM_HANDSHAKE)
         conn_shake_hands(c);
-    else if (c->told || (c->ssl && SSL_pending(c->ssl) > 0) || wk_stream_has_time(c->thread))
+    else if (conn_is_known(c) || (c->ssl && SSL_pending(c->ssl) > 0) ||
+             wk_stream_has_time(c->thread, c->visitor))
         conn_serve(c, what);
 }
 

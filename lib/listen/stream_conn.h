@@ -47,7 +47,8 @@ struct wk_stream {
     uint8_t ws;       /* 1: frames of WebSocket around the protocol */
     uint8_t stranger; /* never had a session */
     uint8_t told;     /* a frame of the node was sent */
-    uint8_t turns;    /* until then: times it was served */
+    uint8_t visitor;  /* known then */
+    uint8_t turns;    /* times it was served as a stranger or visitor */
     uint8_t controls, second; /* control frames it sent until then; afterwards in this second */
     uint8_t blocked;  /* the session takes nothing at present */
     uint8_t end;      /* enum wk_stream_end, while it leaves */
@@ -74,8 +75,10 @@ struct wk_stream_thread {
     struct wk_stream conns, strangers; /* circular, the oldest first */
     int n_strangers;
     size_t held;           /* sum of theirs */
-    struct timeval round;  /* of the loop, in which strangers have time until strangers_until_us */
-    uint64_t strangers_until_us;
+    struct wk_stream_turns {
+        struct timeval round; /* of the loop, in which they have time until until_us */
+        uint64_t until_us;
+    } turns[2];            /* of strangers; of visitors */
     uint8_t *buf;          /* WK_STREAM_BUF_BYTES: what is read, what is written */
     pthread_mutex_t lock;  /* of accepted */
     struct wk_stream accepted; /* circular */
@@ -98,9 +101,9 @@ struct wk_streams {
     atomic_int closing;
 };
 
-/* Whether this round of the loop has time left for strangers: clients that the node has sent
- * nothing yet. */
-int wk_stream_has_time(struct wk_stream_thread *t);
+/* Whether this round of the loop has time left for strangers, clients that the node has sent
+ * nothing yet; or for visitors, which have as much again. */
+int wk_stream_has_time(struct wk_stream_thread *t, int visitors);
 void wk_stream_begin(struct wk_stream *c); /* the first call, on the thread of the connection */
 void wk_stream_ready(struct wk_stream *c); /* the session has output, or takes input again */
 void wk_stream_goodbye(struct wk_stream *c);

@@ -66,6 +66,7 @@ struct wk_limits {
     uint64_t visitors_due_us;  /* until when the budget of visitors is spent */
     _Atomic uint64_t held;     /* bytes of connections that are not logged in */
     _Atomic uint64_t strangers; /* these connections */
+    _Atomic uint64_t visitors;  /* connections that are logged in as such */
     _Atomic uint64_t logged_s[WK_LIMIT_SCOPES];
     bool made;
 };
@@ -357,6 +358,8 @@ int wk_listen_new(struct wkim_node *n);       /* WKIM_OK or WKIM_ENOMEM */
 void wk_listen_stopping(struct wkim_node *n); /* ports close; WebSockets will close with 1001 */
 void wk_listen_stop(struct wkim_node *n);     /* its threads end, within two seconds */
 void wk_listen_free(struct wkim_node *n);
+/* conn/foreign.c: known once the session has given its first frame.  Any thread */
+bool wk_foreign_is_visitor(wkim_session *s);
 /* events.c: on_stored and on_online of im */
 bool wk_node_event_message(void *user, const struct wk_record *r);
 void wk_node_event_online(void *user, wkim_slice uid, uint8_t device_flag, bool online,

@@ -40,6 +40,13 @@ static void http_on_round_end(evutil_socket_t fd, short what, void *arg)
     wk_http_thread_release(arg);
 }
 
+static void http_on_page(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd;
+    (void)what;
+    wk_req_next_page(arg);
+}
+
 static int64_t http_now_ns(void)
 {
     struct timespec ts;
@@ -198,6 +205,7 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
 {
     t->http = h;
     TAILQ_INIT(&t->conns);
+    STAILQ_INIT(&t->pages);
     wk_waiting_init(&t->waiting);
     t->conns_max = (size_t)(h->opt.conns_max / h->opt.threads) + 1;
     t->waiting_max = (size_t)(h->opt.memory_max / 2 / h->opt.threads);
@@ -216,10 +224,11 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
         event_new(t->base, wkim_queue_fd(t->queue), EV_READ | EV_PERSIST, http_on_answers, t);
     t->stop_event = event_new(t->base, t->stop_fd, EV_READ, http_on_stop, t);
     t->round_event = event_new(t->base, -1, 0, http_on_round_end, t);
+    t->page_event = evtimer_new(t->base, http_on_page, t);
     t->second = event_new(t->base, -1, EV_PERSIST, http_on_second, t);
     t->done_event = event_new(t->base, t->done.fd, EV_READ | EV_PERSIST, http_on_work_done, t);
     if (!t->queue_event || !t->stop_event || !t->round_event || !t->second || !t->done_event ||
-        event_add(t->done_event, NULL) != 0 ||
+        !t->page_event || event_add(t->done_event, NULL) != 0 ||
         event_add(t->queue_event, NULL) != 0 || event_add(t->stop_event, NULL) != 0 ||
         event_add(t->second, &second) != 0)
         return http_fail(err, WKIM_ENOMEM, "events");
@@ -255,6 +264,8 @@ static void http_thread_fini(struct wk_http_thread *t)
         event_free(t->stop_event);
     if (t->round_event)
         event_free(t->round_event);
+    if (t->page_event)
+        event_free(t->page_event);
     if (t->second)
         event_free(t->second);
     if (t->done_event)

@@ -15,6 +15,9 @@
 #include <string.h>
 
 #define TEXT_SHORT 2048 /* a longer head has its own memory, which counts for the connection */
+#define PAGES_PART 8    /* of limits.maxHttpRequests may be pages that wait */
+
+static const struct timeval next_round = {0, 0};
 
 static void request_enter(struct wk_req *r)
 {
@@ -171,13 +174,28 @@ struct wk_req *wk_req_new(struct wk_http_conn *c, struct wk_http_listener *l, wk
     return r;
 }
 
+/* What anybody may ask for and what may take milliseconds: metrics, charts, console, demo, docs.
+ * Probes of health take no time, and must not wait behind these. */
+static int request_is_page(const struct wk_req *r)
+{
+    static const char *const probes[] = {"/health", "/healthz", "/livez", "/readyz"};
+
+    if (!wk_route_is_open(r->route) || r->route->decode != WK_DECODE_NONE)
+        return 0;
+    for (size_t i = 0; i < sizeof(probes) / sizeof(*probes); i++)
+        if (strcmp(r->route->path, probes[i]) == 0)
+            return 0;
+    return 1;
+}
+
 /* 1: the request has been answered. */
 static int request_answer_by_head(struct wk_req *r)
 {
     struct wk_http_thread *t = r->thread;
     int options = wk_text_equal(r->head.method, "OPTIONS");
 
-    if (t->n_reqs >= t->http->opt.requests_max || t->stopping) {
+    if (t->n_reqs >= t->http->opt.requests_max || t->stopping ||
+        (t->n_pages > t->http->opt.requests_max / PAGES_PART && request_is_page(r))) {
         atomic_fetch_add_explicit(&t->http->refused, 1, memory_order_relaxed);
         wk_answer_text(r, 503, WK_TEXT_TYPE, "too many requests under way, try again\n");
     } else if (r->listener->side == WK_SIDE_API && !options && !wk_route_is_open(r->route) &&
@@ -222,11 +240,39 @@ void wk_req_refuse(struct wk_req *r, int status, const char *text)
     request_free(r);
 }
 
+void wk_req_next_page(struct wk_http_thread *t)
+{
+    struct wk_req *r = STAILQ_FIRST(&t->pages);
+
+    STAILQ_REMOVE_HEAD(&t->pages, turn);
+    if (--t->n_pages)
+        (void)event_add(t->page_event, &next_round);
+    if (r->conn)
+        r->route->handler(r);
+    else
+        r->answered = 1; /* nobody is there */
+    wk_req_settle(r);
+}
+
+static int request_wait_for_turn(struct wk_req *r)
+{
+    struct wk_http_thread *t = r->thread;
+
+    if (!event_pending(t->page_event, EV_TIMEOUT, NULL) &&
+        event_add(t->page_event, &next_round) != 0)
+        return 0;
+    STAILQ_INSERT_TAIL(&t->pages, r, turn);
+    t->n_pages++;
+    return 1;
+}
+
 void wk_req_handle(struct wk_req *r)
 {
     atomic_fetch_add_explicit(&r->thread->http->bytes_in, r->body.n, memory_order_relaxed);
     r->began_us = wk_http_clock_us(r->thread);
     request_enter(r);
+    if (request_is_page(r) && request_wait_for_turn(r))
+        return;
     wk_http_thread_hold(r->thread);
     if (r->route->decode != WK_DECODE_NONE && wk_decode_ahead(r))
         return;

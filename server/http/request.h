@@ -40,6 +40,7 @@ struct wk_req {
     struct wk_jsonbuf fields; /* of the answer, beside those that every answer has */
     const struct wk_route *route;
     struct wk_req *prev, *next;
+    STAILQ_ENTRY(wk_req) turn; /* in pages of its thread */
     json_t *root;            /* in memory of wk_req_alloc: read it, never change or release it;
                               * decoded slices point into it */
     struct wk_parse *parse;  /* the result when another thread parsed the body, decode.c */
@@ -67,6 +68,7 @@ int wk_req_admit(struct wk_req *r);
 int wk_req_reads_body(const struct wk_req *r);
 /* Call when the request is complete: runs its handler. */
 void wk_req_handle(struct wk_req *r);
+void wk_req_next_page(struct wk_http_thread *t); /* on page_event */
 /* Answers a request whose body will not be complete. */
 void wk_req_refuse(struct wk_req *r, int status, const char *text);
 void wk_req_client_gone(struct wk_req *r);

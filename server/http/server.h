@@ -88,6 +88,9 @@ struct wk_http_thread {
     int n_spare;
     struct wk_req *reqs; /* under way, doubly linked */
     int64_t n_reqs;
+    STAILQ_HEAD(, wk_req) pages; /* of these, those that wait for their turn: one in a round */
+    int64_t n_pages;
+    struct event *page_event;
     TAILQ_HEAD(, wk_http_conn) conns;
     size_t n_conns, conns_max;
     struct wk_waiting waiting; /* of conns */

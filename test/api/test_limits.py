@@ -193,6 +193,15 @@ class Limits(srv.Running, unittest.TestCase):
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         self.assertEqual([self.connack(server, "ann", token="t", device="d%d" % i)[1] for i in range(9)], [1] * 9)
 
+    def test_visitors_leave_half_of_the_places_to_users(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"maxConnections": 20}})
+        many = [self.connack(server, "v%d___vstr" % i) for i in range(12)]
+        self.assertEqual([reason for _, reason in many], [1] * 10 + [RATE_LIMIT] * 2)
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        self.assertEqual(self.connack(server, "ann", token="t")[1], 1)
+        many[0][0].close()
+        srv.eventually(lambda: self.assertEqual(self.connack(server, "eve___vstr")[1], 1))
+
     def test_visitors_share_a_budget(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
                              "customerService": {"visitorsBytesPerSecond": "64KiB"}})

@@ -432,6 +432,20 @@ class Work(Strangers):
         s = self.serve({"auth": {"users": ["admin:right:*"]}})
         self.assertIn(429, [self.login(s, "wrong", "127.0.0.1", "X-Forwarded-For: 6.6.6.%d" % i) for i in range(12)])
 
+    def test_pages_wait_for_their_turn_and_probes_do_not(self):
+        s = self.serve({"limits": {"maxHttpRequests": 64}})
+        pages, probe = self.crowd(s, 40, port="manager"), self.crowd(s, 1, port="manager")[0]
+        for sock in pages + [probe]:
+            sock.sendall(b"GET /health HTTP/1.1\r\nHost: h\r\n\r\n")
+            self.assertEqual(status(sock), 200)
+        s.process.send_signal(signal.SIGSTOP)   # so that all come in one round
+        os.waitid(os.P_PID, s.process.pid, os.WSTOPPED)
+        for sock, path in [*((sock, b"/metrics") for sock in pages), (probe, b"/health")]:
+            sock.sendall(b"GET %s HTTP/1.1\r\nHost: h\r\n\r\n" % path)
+        s.process.send_signal(signal.SIGCONT)
+        self.assertEqual(status(probe), 200)
+        self.assertEqual({status(sock) for sock in pages}, {200, 503})
+
     def test_long_bodies_are_parsed_beside_the_others(self):
         s = self.serve()
         body = b"[" + b"[]," * (3 * MEGABYTE) + b"[]]"

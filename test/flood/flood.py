@@ -40,8 +40,11 @@ UNFINISHED = bytes([0x10, 0xe0, 0xd4, 0x03]) + bytes(58000)     # a CONNECT of 6
 DEEP = b'{"method":"connect","id":"1","params":{"uid":' + b'{"a":[' * 14 + b'"' + b"x" * 60000 + b'"' + \
     b"]}" * 14 + b"}}"
 JSON_LOGIN = b'{"method":"connect","id":"1","params":{"uid":"v%d___vstr"}}'
+EACH_ITS_OWN = b'{"method":"connect","id":"1","params":{"uid":"v?????___vstr"}}'    # strangers.c numbers them
+OLD_LOGIN = wkproto.connect_frame("o?????___vstr", version=3)
 LARGE = b'{"method":"recvack","params":{"messageId":"1","messageSeq":1,"x":"' + b"x" * 1300000 + b'"}}'
 GET = b"GET /health HTTP/1.1\r\nHost: h\r\n\r\n"
+METRICS = GET.replace(b"health", b"metrics")
 HELLO = nodeproto.frame(nodeproto.HELLO, nodeproto.hello(7))
 POST = b"POST /message/send HTTP/1.1\r\nHost: h\r\nContent-Type: application/json\r\nContent-Length: 10000000\r\n\r\n"
 
@@ -76,6 +79,7 @@ KINDS = {
         "visitors' nonsense": {"opening": JSON_LOGIN % 2, "drip": b"{}" * 30000, "piece": 60000, "every": 10,
                                "share": 0.001},
         "nonsense with CONNECT": {"opening": JSON_LOGIN % 4 + b"{}" * 32000, "hold": 100, "share": 0.001},
+        "pings of old visitors": {"opening": OLD_LOGIN + b"\x70" * 2048},
         "JSON of a megabyte": {"opening": JSON_LOGIN % 1, "drip": LARGE, "piece": 65536, "every": 100, "share": 0.001},
     },
     "ws": {
@@ -87,15 +91,17 @@ KINDS = {
         "deep JSON": {"opening": UPGRADE + ws_frame(DEEP, 1), "share": 0.1},
         "visitors' nonsense": {"opening": UPGRADE + ws_frame(JSON_LOGIN % 2, 1), "drip": ws_frame(b"{}" * 30000, 1),
                                "piece": 60008, "every": 10, "share": 0.001},
-        "visitors' pings": {"opening": UPGRADE + ws_frame(JSON_LOGIN % 3, 1), "drip": ws_frame(b"", 9) * 10000,
-                            "piece": 60000, "every": 10, "share": 0.001},
+        "visitors' pings": {"opening": UPGRADE + ws_frame(EACH_ITS_OWN, 1), "drip": ws_frame(b"", 9) * 10000,
+                            "piece": 60000, "every": 200, "share": 0.06},
+        "visitors' empty frames": {"opening": UPGRADE + ws_frame(EACH_ITS_OWN, 1), "drip": ws_frame(b"") * 10000,
+                                   "piece": 60000, "every": 200, "share": 0.06},
     },
     "wss": {
         "silent": {},
         "the same hello again": {"opening": client_hello(), "hold": 200},
     },
     "http": http_kinds(),
-    "manager": http_kinds(),
+    "manager": {**http_kinds(), "metrics": {"drip": METRICS, "piece": len(METRICS), "every": 10, "share": 0.03}},
     "cluster": {
         "silent": {},
         "half a hello": {"opening": HELLO[:-1]},

@@ -5,9 +5,9 @@
  *   strangers PORT COUNT SECONDS [--opening FILE] [--drip FILE --piece BYTES --every MS]
  *             [--rate PER_S] [--hold MS] [--deaf]
  *
- * opening is sent at once, drip in pieces, again from its start when it is used up.  A connection
- * that ends is replaced.  --hold: they hang up themselves; --deaf: they do not read.  Prints one
- * JSON object at the end. */
+ * opening is sent at once, each stranger's number in place of its first "?????"; drip in pieces,
+ * again from its start when it is used up.  A connection that ends is replaced.  --hold: they hang
+ * up themselves; --deaf: they do not read.  Prints one JSON object at the end. */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -43,6 +43,7 @@ static struct {
     size_t count, piece;
     uint64_t seconds, every_ms, hold_ms, rate;
     struct bytes opening, drip;
+    char *number; /* in opening; NULL: none */
 } opt = { .piece = 1, .every_ms = 100, .rate = 20000 };
 
 static struct {
@@ -155,6 +156,8 @@ static void stranger_event(struct stranger *s, uint32_t events)
     if (!(events & EPOLLOUT))
         return;
     s->connected = 1;
+    for (size_t i = 0, number = (size_t)(s - all); opt.number && i < 5; i++, number /= 10)
+        opt.number[i] = (char)('0' + number % 10);
     if (s->sent < opt.opening.n)
         s->sent += stranger_write(s, opt.opening.p + s->sent, opt.opening.n - s->sent);
     if (s->fd >= 0 && s->sent == opt.opening.n)
@@ -228,6 +231,7 @@ static void options(int argc, char **argv)
     }
     if (opt.count == 0 || opt.piece == 0 || opt.every_ms == 0)
         exit(2);
+    opt.number = opt.opening.n ? memmem(opt.opening.p, opt.opening.n, "?????", 5) : NULL;
 }
 
 int main(int argc, char **argv)

@@ -3,6 +3,13 @@
 #include <wkim/channel.h>
 #include "im/channel/msgno.h"
 
+#define ID_BYTES_PER_WEIGHT 512 /* about what a channel with a short id costs */
+
+static uint64_t channel_weight(const struct im_channel *ch)
+{
+    return 1u + ch->id_len / ID_BYTES_PER_WEIGHT;
+}
+
 static void channel_free(struct im_channel *ch)
 {
     for (int i = 0; i < WK_LIST_KINDS; i++)
@@ -23,13 +30,15 @@ void im_channel_drop_all(struct im_slot *is)
         wk_count(&is->count->channels, (uint64_t)-1);
         channel_free(ch);
     }
+    is->lru_weight = 0;
 }
 
 void im_channel_trim(struct im_slot *is)
 {
     WK_ASSERT(is->n_fresh == 0 && wk_list_empty(&is->sent)); /* what is dropped is in the store */
-    while (is->channels.count > is->im->opt.idle_channels_max) {
+    while (is->lru_weight > is->im->opt.idle_channels_max) {
         struct im_channel *ch = WK_CONTAINER(is->lru.next, struct im_channel, lru);
+        is->lru_weight -= channel_weight(ch);
         wk_list_remove(&ch->lru);
         wk_map_remove(&is->channels, &ch->entry);
         wk_count(&is->count->channels, (uint64_t)-1);
@@ -84,10 +93,12 @@ int im_channel_get(struct im_slot *is, uint8_t type, wkim_slice id, struct im_ch
             rc = channel_load(is, ch);
             if (rc == WKIM_OK)
                 rc = wk_map_put(&is->channels, &ch->entry, wk_slice(ch->key, id.n + 1));
-            if (rc != WKIM_OK)
+            if (rc != WKIM_OK) {
                 channel_free(ch);
-            else
+            } else {
                 wk_count(&is->count->channels, 1);
+                is->lru_weight += channel_weight(ch);
+            }
         } else {
             rc = WKIM_ENOMEM;
         }

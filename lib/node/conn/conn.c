@@ -91,6 +91,8 @@ static unsigned conn_kind_of(const struct wk_conn *c)
 void wk_conn_count_login(struct wk_conn *c)
 {
     c->counted = true;
+    if (c->visitor)
+        atomic_fetch_add(&c->node->limits.visitors, 1);
     wk_count(&wk_conn_per(c)->count.came[conn_kind_of(c)], 1);
 }
 
@@ -110,6 +112,8 @@ static void conn_count_end(struct wk_conn *c)
     wk_count(&n->closed[c->listener * WK_CLOSE_REASONS + c->why], 1);
     if (c->counted)
         wk_count(&n->gone[conn_kind_of(c)], 1);
+    if (c->visitor)
+        atomic_fetch_sub(&c->node->limits.visitors, 1);
     conn_count_left(c, 0);
 }
 

@@ -30,6 +30,7 @@ struct wkim_session {
     uint32_t in_held;            /* bytes of in, counted while it is no client yet */
     bool posted;                 /* notification under way */
     bool started, ended, closing, starved, out_full;
+    bool visitor;
     bool alive;                  /* only notes that the client is alive: no bytes were fed */
     struct wk_post post;
 };
@@ -191,6 +192,7 @@ static int foreign_flush(struct wk_conn *c)
         s->out_full = true; /* drain asks for more */
         rc = WKIM_EAGAIN;
     }
+    s->visitor = c->visitor;
     c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->visitor ? s->in.n : 0));
     if (any)
         foreign_tell_transport(s);
@@ -376,6 +378,14 @@ int wkim_session_drain(wkim_session *s, wkim_slice *out, int *text)
     if (text)
         *text = is_text;
     return 1;
+}
+
+bool wk_foreign_is_visitor(wkim_session *s)
+{
+    pthread_mutex_lock(&s->lock);
+    const bool visitor = s->visitor;
+    pthread_mutex_unlock(&s->lock);
+    return visitor;
 }
 
 int wkim_session_ended(wkim_session *s)

@@ -166,6 +166,19 @@ bool wk_limit_full(struct wkim_node *n)
            atomic_load(&n->limits.strangers) == 0;
 }
 
+/* Anybody can make visitors, and they stay: half of the places are kept from them.  Those that log
+ * in at this moment are strangers still. */
+bool wk_limit_visitor_has_place(struct wk_conn *c, wkim_slice uid)
+{
+    const uint64_t max = c->node->set.connections_max;
+
+    if (!max || atomic_load(&c->node->limits.visitors) < (max + 1) / 2 ||
+        !im_is_visitor(c->node->im, uid))
+        return true;
+    wk_limit_reached(c, WK_LIMIT_VISITORS);
+    return false;
+}
+
 /* Logged-in clients may have all places, strangers a quarter and a few more. */
 static bool limit_crowded(struct wkim_node *n)
 {

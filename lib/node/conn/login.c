@@ -35,6 +35,8 @@ static enum im_refusal login_check_connect(struct wk_conn *c, const struct wk_co
     /* A back-end that keeps uids as C strings would take "ann\0___vstr" for ann. */
     if (name != WKIM_ID_FINE || memchr(p->uid.p, 0, p->uid.n))
         return IM_REFUSED_UID;
+    if (!wk_limit_visitor_has_place(c, p->uid))
+        return IM_REFUSED_VISITORS_PLACES;
     switch (wk_session_key_check(c->session, p)) {
     case WKIM_REASON_SUCCESS: return IM_PERMITTED;
     case WKIM_REASON_CLIENT_KEY_EMPTY: return IM_REFUSED_KEY_EMPTY;
@@ -105,8 +107,8 @@ void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cau
     } else {
         wk_count(&wk_conn_per(c)->count.logins, 1);
         login_count_verdict(c, WKIM_REASON_SUCCESS);
-        wk_conn_count_login(c);
         c->visitor = im_is_visitor(c->node->im, c->im.uid);
+        wk_conn_count_login(c);
         if (wk_session_accept(c->session, c->shard->wall_ms) == WKIM_OK) {
             c->out_packets++;
             (void)wk_session_resume(c->session, c->last_in_ms, c->shard->wall_ms);

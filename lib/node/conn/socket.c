@@ -47,10 +47,12 @@ static void socket_ready(struct wk_io *io, int what)
 
 /* The Go SDK 1.0.0, the client that speaks such a version over TCP, takes one frame from each of
  * its reads: an answer that comes with another frame waits for the next bytes.  So its frames leave
- * one by one, PACE_MS apart, as long as no more than PACED_BYTES_MAX wait. */
+ * one by one, PACE_MS apart, as long as no more than PACED_BYTES_MAX wait.  Not those of
+ * visitors: each byte that they send could cost a write. */
 static bool socket_paced(const struct wk_conn *c)
 {
-    return wk_session_version(c->session) <= PACED_VERSION_MAX && !wk_session_is_json(c->session);
+    return wk_session_version(c->session) <= PACED_VERSION_MAX && !wk_session_is_json(c->session) &&
+           !c->visitor;
 }
 
 void wk_conn_pace(struct wk_timer *t)

@@ -245,11 +245,28 @@ static void channels_beyond_the_cache_are_read_again(void **state)
     }
 }
 
+static void long_ids_take_more_room_in_the_cache(void **state)
+{
+    (void)state;
+    char group[2048];
+    struct im_counters count = { 0 };
+
+    cl_free(&c);
+    cl_new(&c, &(struct cl_options){ .slots = 1, .shards = 1, .idle_channels_max = 20 });
+    for (int i = 0; i < 20; i++) {
+        snprintf(group, sizeof(group), "%02000d", i);
+        assert_int_not_equal(cl_text(&c, "u1", GROUP, group, "x", NULL), OK);
+    }
+    im_count(c.im, &count);
+    assert_in_range(count.channels, 1, 5);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, fresh, gone)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        T(long_ids_take_more_room_in_the_cache),
         T(add_and_remove_are_idempotent),
         T(set_replaces_and_clear_empties),
         T(blank_uids_never_enter_a_list),

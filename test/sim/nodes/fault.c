@@ -93,11 +93,13 @@ static void hand_over(struct fault *f)
 }
 
 /* Often so long that the others choose another leader. */
+#define PAUSE_MAX_US (60 * WK_SIM_S) /* healing does not end a pause */
+
 static void pause_node(struct fault *f)
 {
     const uint64_t us = f->length_us + f->amount % 3 * WK_SIM_S;
 
-    f->node->host.paused_until = f->world->time.now_us + us;
+    f->node->host.paused_until = f->world->time.now_us + (us < PAUSE_MAX_US ? us : PAUSE_MAX_US);
 }
 
 static void step_wall_clock(struct fault *f)

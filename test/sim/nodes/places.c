@@ -1,6 +1,7 @@
 #include "places.h"
 #include <stdlib.h>
 #include "members/step.h"
+#include "raft/internal.h"
 
 #define LOOK_MS 100
 
@@ -123,8 +124,8 @@ bool places_full(const struct world *w)
             if (!s || !s->raft)
                 return false;
             wk_raft_status(s->raft, &st);
-            if (places_missing(w, &st))
-                return false;
+            if (places_missing(w, &st) || s->raft->log.confs.n > 0)
+                return false; /* a change to fewer voters may be in the logs */
         }
     }
     return true;

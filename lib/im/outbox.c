@@ -24,6 +24,7 @@ struct im_outbox {
     struct wk_map queues;   /* by target slot */
     struct wk_list ready;   /* queues with parts and without a call */
     struct wk_list resting; /* the same after a failure, until the timer */
+    struct wk_buf stale;    /* repeated u64: rows that could not be removed, until the timer */
 };
 
 /* A row in memory. */
@@ -146,6 +147,7 @@ static void outbox_unref(struct im_outbox *o)
     outbox_free_runs(o, &o->runs);
     wk_map_fini(&o->queues);
     wk_map_fini(&o->by_id);
+    wk_buf_fini(&o->stale);
     wk_free(o);
 }
 
@@ -307,12 +309,19 @@ static void outbox_postpone(struct im_slot *is)
 
 static void outbox_forget_done(struct wk_call *c)
 {
+    struct im_outbox *o = c->mark;
+
+    if (o->is && c->code != WKIM_OK) {
+        wk_buf_bytes(&o->stale, c->in->p, c->in->n);
+        outbox_postpone(o->is);
+    }
+    outbox_unref(o);
     wk_call_fini(c);
     wk_free(c);
 }
 
 /* The row is no longer needed; losing this proposal only means that the next leader sends it. */
-static void outbox_forget(struct im_slot *is, uint64_t id)
+static void outbox_forget(struct im_outbox *o, uint64_t id)
 {
     struct wk_buf b = WK_BUF_INIT;
     struct wk_call *c = wk_calloc(1, sizeof(*c));
@@ -325,8 +334,22 @@ static void outbox_forget(struct im_slot *is, uint64_t id)
         return;
     }
     wk_call_init(c, IM_OUTBOX_DONE, in, outbox_forget_done);
-    c->origin = wk_slot_shard(is->slot);
-    wk_slot_send(is->slot, c);
+    c->origin = wk_slot_shard(o->is->slot);
+    c->mark = o;
+    o->refs++;
+    wk_slot_send(o->is->slot, c);
+}
+
+static void outbox_forget_stale(struct im_outbox *o)
+{
+    struct wk_buf ids = o->stale;
+
+    o->stale = (struct wk_buf)WK_BUF_INIT;
+    o->refs++;
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&ids)); o->is && wk_cursor_left(&c);)
+        outbox_forget(o, wk_cursor_u64(&c));
+    outbox_unref(o);
+    wk_buf_fini(&ids);
 }
 
 /* The last run of a command answers it.  Callers may come back at once, so calls are gathered in
@@ -358,7 +381,7 @@ static void outbox_end_runs(struct im_outbox *o, struct wk_list *done)
         if (!o->is)
             continue;
         wk_count(&o->is->count->effects, (uint64_t)-1);
-        outbox_forget(o->is, id);
+        outbox_forget(o, id);
     }
     outbox_answer(&home);
 }
@@ -540,6 +563,8 @@ void im_outbox_recover(struct im_slot *is)
     if (is->outbox)
         wk_list_move(&is->outbox->resting, &is->outbox->ready);
     outbox_read(is);
+    if (is->outbox)
+        outbox_forget_stale(is->outbox);
 }
 
 /* Commands that wait are stored; their rows tell the next leader what is owed. */

@@ -20,6 +20,7 @@ run() {
 }
 run "$sim" --scenario all
 for seed in $(sed -e 's/#.*//' -e 's/ .*//' "$here/regressions.txt"); do run "$sim" --seed "$seed"; done
+for seed in $(sed -e 's/#.*//' -e 's/ .*//' "$here/nodes/regressions.txt"); do run "$nodes" --seed "$seed"; done
 echo "seeds from $first on: $3, of whole nodes $4"
 run "$sim" --seed "$first" --seeds "$3"
 run "$nodes" --seed "$first" --seeds "$4"

@@ -156,7 +156,7 @@ customerService:
   # With tokenAuthOn, what all visitors of a node may send together; 0: no limit.  Beyond it they are
   # read more slowly; who would have to wait more than a second is answered SENDACK 22.
   visitorsSendPerSecond: 1000     # 64 PINGs or RECVACKs count as one
-  visitorsBytesPerSecond: 4MiB
+  visitorsBytesPerSecond: 512KiB  # above 1MiB a burst of theirs can overflow the output of a user
 
 # ---- webhook ----------------------------------------------------------------------------------
 webhook:

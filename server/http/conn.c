@@ -3,6 +3,7 @@
 #include "http/answer.h"
 #include "http/memory.h"
 #include "http/request.h"
+#include "http/route.h"
 
 #include <errno.h>
 #include <event2/buffer.h>
@@ -20,6 +21,7 @@
 #define AHEAD_READ 4096
 #define BODY_FIRST 4096     /* a body begins with this much room and doubles */
 #define SPARED_AT_ONCE 16   /* most connections that are closed at once when descriptors run out */
+#define TURNS_NS 1000000    /* of each round, for all strangers together */
 
 static const char no_memory[] = "memory for unfinished requests is short, try again";
 static const char too_slow[] = "the request came too slowly";
@@ -35,7 +37,7 @@ enum phase {
 
 struct wk_http_conn {
     struct wk_wait wait; /* the first member, so that a pointer to it is one to its connection */
-    TAILQ_ENTRY(wk_http_conn) link;
+    TAILQ_ENTRY(wk_http_conn) link, turn;
     struct wk_http_listener *listener;
     struct wk_req *req;
     struct event *readable, *writable;
@@ -55,6 +57,8 @@ struct wk_http_conn {
     uint8_t linger; /* before it is closed, it is read for a while */
     uint8_t deaf;   /* it is not read from */
     uint8_t asked;  /* it has brought a request */
+    uint8_t stranger; /* its first head is slow, or its last showed no credentials */
+    uint8_t queued;   /* in the turns of its thread: its socket is not watched */
 };
 
 static struct wk_http_thread *conn_thread_of(const struct wk_http_conn *c)
@@ -74,6 +78,8 @@ static void conn_free(struct wk_http_conn *c)
     wk_waiting_set(&t->waiting, &c->wait, WK_WAIT_NOBODY, t->now_s);
     wk_waiting_hold(&t->waiting, &c->wait, 0);
     TAILQ_REMOVE(&t->conns, c, link);
+    if (c->queued)
+        TAILQ_REMOVE(&t->turns, c, turn);
     t->n_conns--;
     atomic_fetch_sub_explicit(&t->http->connections, 1, memory_order_relaxed);
     if (c->readable)
@@ -147,15 +153,17 @@ void wk_conn_body_freed(struct wk_http_conn *c)
 }
 
 /* Makes room for one more connection.  Connections without a complete request may take half of all
- * places; when they have less, an idle connection is closed first. */
+ * places; when they have less, an idle connection is closed first.  Before all of them goes a
+ * stranger that waits for its turn: one whose first request is not read yet may be a back-end. */
 static int conn_make_place(struct wk_http_thread *t)
 {
-    struct wk_wait *x = NULL;
+    struct wk_wait *x = (struct wk_wait *)TAILQ_FIRST(&t->turns);
+    const int crowded = t->waiting.n >= t->conns_max / 2;
 
-    if (t->waiting.n >= t->conns_max / 2)
-        x = wk_waiting_stranger(&t->waiting);
-    else if (t->n_conns < t->conns_max)
+    if (!crowded && t->n_conns < t->conns_max)
         return 1;
+    if (!x && crowded)
+        x = wk_waiting_stranger(&t->waiting);
     if (!x)
         x = wk_waiting_idlest(&t->waiting);
     if (!x)
@@ -241,12 +249,26 @@ static void conn_answered(struct wk_http_conn *c)
         conn_process(c, NULL, 0);
 }
 
-static void conn_on_writable(evutil_socket_t fd, short what, void *arg)
+/* 1: it is served when its turn comes. */
+static int conn_waits_for_turn(struct wk_http_conn *c)
 {
-    struct wk_http_conn *c = arg;
-    int n = evbuffer_write(c->out, fd);
+    struct wk_http_thread *t = conn_thread_of(c);
 
-    (void)what;
+    if (!c->stranger || !wk_http_next_round(t->turn_event))
+        return 0;
+    (void)event_del(c->readable);
+    if (c->writable)
+        (void)event_del(c->writable);
+    if (!c->queued)
+        TAILQ_INSERT_TAIL(&t->turns, c, turn);
+    c->queued = 1;
+    return 1;
+}
+
+static void conn_write(struct wk_http_conn *c)
+{
+    int n = evbuffer_write(c->out, c->fd);
+
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return;
     if (n <= 0) {
@@ -258,6 +280,14 @@ static void conn_on_writable(evutil_socket_t fd, short what, void *arg)
         (void)event_del(c->writable);
         conn_answered(c);
     }
+}
+
+static void conn_on_writable(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd;
+    (void)what;
+    if (!conn_waits_for_turn(arg))
+        conn_write(arg);
 }
 
 static void conn_free_bytes(const void *data, size_t n, void *arg)
@@ -406,14 +436,17 @@ static int conn_take_head(struct wk_http_conn *c, wkim_slice *in)
     if (n && n <= WK_HTTP_HEADERS_MAX)
         c->req = wk_req_new(c, c->listener, (wkim_slice){in->p, n}, &status);
     conn_drop(in, n);
+    c->stranger = 1;
     if (!c->req) {
         conn_refuse_head(c, status);
         return 1;
     }
     c->phase = BODY;
     c->chunked = (struct wk_chunked){0};
-    if (wk_req_admit(c->req))
+    if (wk_req_admit(c->req)) {
+        c->stranger = wk_route_is_open(c->req->route) != 0;
         conn_begin_body(c, in->n > 0);
+    }
     return 1;
 }
 
@@ -533,25 +566,24 @@ static void conn_process(struct wk_http_conn *c, const uint8_t *p, size_t n)
     if (!c->broken && !conn_keep(c, in))
         conn_close(c);
     c->busy = c->had_turn = 0;
+    c->stranger |= !c->asked;
     if (c->broken)
         conn_free(c);
     else
         conn_set_wait(c);
 }
 
-static void conn_on_readable(evutil_socket_t fd, short what, void *arg)
+static void conn_read(struct wk_http_conn *c)
 {
-    struct wk_http_conn *c = arg;
     struct wk_http_thread *t = conn_thread_of(c);
     int ahead = c->phase == HANDLING || c->phase == WRITING;
     size_t most = ahead ? AHEAD_READ : c->phase == HEAD ? HEAD_READ : sizeof(t->bytes);
 
-    (void)what;
     if (ahead && c->in.n >= HEAD_READ) { /* enough requests wait */
         conn_listen(c, 0);
         return;
     }
-    ssize_t n = recv(fd, t->bytes, most, 0);
+    ssize_t n = recv(c->fd, t->bytes, most, 0);
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return;
     /* A client may close its sending side and still wait for the answer. */
@@ -567,6 +599,42 @@ static void conn_on_readable(evutil_socket_t fd, short what, void *arg)
         c->wait.moved += (uint64_t)n;
     if (n)
         conn_process(c, t->bytes, (size_t)n);
+}
+
+static void conn_on_readable(evutil_socket_t fd, short what, void *arg)
+{
+    (void)fd;
+    (void)what;
+    if (!conn_waits_for_turn(arg))
+        conn_read(arg);
+}
+
+static void conn_take_turn(struct wk_http_conn *c)
+{
+    const int writes = c->out && evbuffer_get_length(c->out) > 0;
+
+    TAILQ_REMOVE(&conn_thread_of(c)->turns, c, turn);
+    c->queued = 0;
+    if ((!c->deaf && event_add(c->readable, NULL) != 0) ||
+        (writes && event_add(c->writable, NULL) != 0)) {
+        conn_close(c);
+    } else if (writes) {
+        conn_listen(c, 0); /* or it would be called for its input while the socket takes nothing */
+        conn_write(c);
+    } else if (!c->deaf) {
+        conn_read(c);
+    }
+}
+
+void wk_conn_take_turns(struct wk_http_thread *t)
+{
+    const int64_t end = wk_http_now_ns() + TURNS_NS;
+
+    while (!TAILQ_EMPTY(&t->turns)) {
+        conn_take_turn(TAILQ_FIRST(&t->turns));
+        if (wk_http_now_ns() >= end && wk_http_next_round(t->turn_event))
+            return;
+    }
 }
 
 /* ---- beginning and end ----------------------------------------------------------------------- */

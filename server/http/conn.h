@@ -20,6 +20,7 @@ void wk_conn_free_all(struct wk_http_thread *t);
 /* Call when the process runs out of descriptors.  Closes some connections that wait for their
  * client and returns how many. */
 int wk_conn_spare(struct wk_http_thread *t);
+void wk_conn_take_turns(struct wk_http_thread *t); /* on turn_event */
 /* Once a second. */
 void wk_conn_sweep(struct wk_http_thread *t);
 

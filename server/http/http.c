@@ -47,22 +47,21 @@ static void http_on_page(evutil_socket_t fd, short what, void *arg)
     wk_req_next_page(arg);
 }
 
-static int64_t http_now_ns(void)
+static void http_on_turn(evutil_socket_t fd, short what, void *arg)
 {
-    struct timespec ts;
-
-    clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (int64_t)ts.tv_sec * 1000000000 + ts.tv_nsec;
+    (void)fd;
+    (void)what;
+    wk_conn_take_turns(arg);
 }
 
 static void http_on_answers(evutil_socket_t fd, short what, void *arg)
 {
     struct wk_http_thread *t = arg;
-    const int64_t end = http_now_ns() + ANSWERS_TURN_NS;
+    const int64_t end = wk_http_now_ns() + ANSWERS_TURN_NS;
 
     (void)fd;
     (void)what;
-    for (int i = 0; i < ANSWERS_PER_TURN && (i == 0 || http_now_ns() < end); i++) {
+    for (int i = 0; i < ANSWERS_PER_TURN && (i == 0 || wk_http_now_ns() < end); i++) {
         wkim_reply *reply;
 
         if (wkim_queue_next(t->queue, &reply, 0) != WKIM_OK)
@@ -205,6 +204,7 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
 {
     t->http = h;
     TAILQ_INIT(&t->conns);
+    TAILQ_INIT(&t->turns);
     STAILQ_INIT(&t->pages);
     wk_waiting_init(&t->waiting);
     t->conns_max = (size_t)(h->opt.conns_max / h->opt.threads) + 1;
@@ -225,10 +225,11 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
     t->stop_event = event_new(t->base, t->stop_fd, EV_READ, http_on_stop, t);
     t->round_event = event_new(t->base, -1, 0, http_on_round_end, t);
     t->page_event = evtimer_new(t->base, http_on_page, t);
+    t->turn_event = evtimer_new(t->base, http_on_turn, t);
     t->second = event_new(t->base, -1, EV_PERSIST, http_on_second, t);
     t->done_event = event_new(t->base, t->done.fd, EV_READ | EV_PERSIST, http_on_work_done, t);
     if (!t->queue_event || !t->stop_event || !t->round_event || !t->second || !t->done_event ||
-        !t->page_event || event_add(t->done_event, NULL) != 0 ||
+        !t->page_event || !t->turn_event || event_add(t->done_event, NULL) != 0 ||
         event_add(t->queue_event, NULL) != 0 || event_add(t->stop_event, NULL) != 0 ||
         event_add(t->second, &second) != 0)
         return http_fail(err, WKIM_ENOMEM, "events");
@@ -266,6 +267,8 @@ static void http_thread_fini(struct wk_http_thread *t)
         event_free(t->round_event);
     if (t->page_event)
         event_free(t->page_event);
+    if (t->turn_event)
+        event_free(t->turn_event);
     if (t->second)
         event_free(t->second);
     if (t->done_event)

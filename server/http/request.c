@@ -17,8 +17,6 @@
 #define TEXT_SHORT 2048 /* a longer head has its own memory, which counts for the connection */
 #define PAGES_PART 8    /* of limits.maxHttpRequests may be pages that wait */
 
-static const struct timeval next_round = {0, 0};
-
 static void request_enter(struct wk_req *r)
 {
     struct wk_http_thread *t = r->thread;
@@ -174,13 +172,13 @@ struct wk_req *wk_req_new(struct wk_http_conn *c, struct wk_http_listener *l, wk
     return r;
 }
 
-/* What anybody may ask for and what may take milliseconds: metrics, charts, console, demo, docs.
+/* What anybody may ask for and what may take milliseconds: metrics, charts, console, login, demo.
  * Probes of health take no time, and must not wait behind these. */
 static int request_is_page(const struct wk_req *r)
 {
     static const char *const probes[] = {"/health", "/healthz", "/livez", "/readyz"};
 
-    if (!wk_route_is_open(r->route) || r->route->decode != WK_DECODE_NONE)
+    if (!wk_route_is_open(r->route))
         return 0;
     for (size_t i = 0; i < sizeof(probes) / sizeof(*probes); i++)
         if (strcmp(r->route->path, probes[i]) == 0)
@@ -246,7 +244,7 @@ void wk_req_next_page(struct wk_http_thread *t)
 
     STAILQ_REMOVE_HEAD(&t->pages, turn);
     if (--t->n_pages)
-        (void)event_add(t->page_event, &next_round);
+        (void)wk_http_next_round(t->page_event);
     if (r->conn)
         r->route->handler(r);
     else
@@ -258,8 +256,7 @@ static int request_wait_for_turn(struct wk_req *r)
 {
     struct wk_http_thread *t = r->thread;
 
-    if (!event_pending(t->page_event, EV_TIMEOUT, NULL) &&
-        event_add(t->page_event, &next_round) != 0)
+    if (!wk_http_next_round(t->page_event))
         return 0;
     STAILQ_INSERT_TAIL(&t->pages, r, turn);
     t->n_pages++;

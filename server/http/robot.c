@@ -16,6 +16,7 @@
 #define ANSWERS_MAX 32 /* answers at once; further messages wait */
 #define CHECK_S 20     /* well below connIdleTime */
 #define TEXT_MAX 4000  /* bytes repeated of a message */
+#define PAYLOAD_MAX 16384 /* a longer one is not parsed: this thread serves the API, too */
 
 /* One answer: a message, then events on it: stream.delta for each piece, stream.close,
  * stream.finish. */
@@ -142,6 +143,8 @@ static int robot_answer_send(struct wk_robot *r, struct answer *a)
 /* The answer to the message in `payload`, owned; NULL: it is no text message. */
 static char *robot_answer_to(wkim_slice payload)
 {
+    if (payload.n > PAYLOAD_MAX)
+        return strdup("echo: …");
     json_t *o = json_loadb((const char *)payload.p, payload.n, 0, NULL);
     json_t *said = json_object_get(o, "content");
     size_t n = json_string_length(said);

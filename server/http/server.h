@@ -92,6 +92,8 @@ struct wk_http_thread {
     int64_t n_pages;
     struct event *page_event;
     TAILQ_HEAD(, wk_http_conn) conns;
+    TAILQ_HEAD(, wk_http_conn) turns; /* of these, strangers whose sockets are ready */
+    struct event *turn_event;
     size_t n_conns, conns_max;
     struct wk_waiting waiting; /* of conns */
     size_t waiting_max;        /* bytes that they may hold */
@@ -156,5 +158,8 @@ void wk_http_thread_hold(struct wk_http_thread *t);
 void wk_http_thread_release(struct wk_http_thread *t);
 /* The last request of a stopping thread was answered. */
 void wk_http_thread_idle(struct wk_http_thread *t);
+int64_t wk_http_now_ns(void); /* monotonic */
+/* The timer fires when the sockets have been looked at once more.  0: no memory. */
+int wk_http_next_round(struct event *e);
 
 #endif

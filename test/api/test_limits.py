@@ -202,6 +202,14 @@ class Limits(srv.Running, unittest.TestCase):
         many[0][0].close()
         srv.eventually(lambda: self.assertEqual(self.connack(server, "eve___vstr")[1], 1))
 
+    def test_a_burst_of_visitors_is_less_than_the_output_of_a_user_holds(self):
+        server = self.serve({"tokenAuthOn": True})
+        many = [self.connack(server, "v%d___vstr" % i)[0] for i in range(8)]
+        for visitor in many:
+            visitor.send("ann", 1, "x" * 700000, "no")
+        taken = sum(visitor.wait("SENDACK")["reasonCode"] == 1 for visitor in many)
+        self.assertIn(taken, range(1, 5))
+
     def test_visitors_share_a_budget(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
                              "customerService": {"visitorsBytesPerSecond": "64KiB"}})

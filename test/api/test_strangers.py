@@ -446,6 +446,25 @@ class Work(Strangers):
         self.assertEqual(status(probe), 200)
         self.assertEqual({status(sock) for sock in pages}, {200, 503})
 
+    def test_a_back_end_goes_before_strangers_that_came_earlier(self):
+        s = self.serve({"managerToken": "boss"})
+        strangers, known = self.crowd(s, 20), self.crowd(s, 1)[0]
+        token = json.dumps({"uid": "ann", "token": "t"}).encode()
+        for sock in strangers:
+            sock.sendall(head("/user/token", len(token)) + token)
+            self.assertEqual(status(sock), 401)
+        known.sendall(head("/user/token", len(token), "token: boss") + token)
+        self.assertEqual(status(known), 200)
+        s.process.send_signal(signal.SIGSTOP)   # so that all come in one round
+        os.waitid(os.P_PID, s.process.pid, os.WSTOPPED)
+        with select.epoll() as order:
+            for sock in strangers + [known]:
+                order.register(sock, select.EPOLLIN | select.EPOLLONESHOT)
+                sock.sendall(head("/nothing", None, "token: boss" if sock is known else "X: y", method="GET"))
+            s.process.send_signal(signal.SIGCONT)
+            self.assertEqual(order.poll(20, 1)[0][0], known.fileno())
+        self.assertEqual({status(sock) for sock in strangers}, {401})
+
     def test_long_bodies_are_parsed_beside_the_others(self):
         s = self.serve()
         body = b"[" + b"[]," * (3 * MEGABYTE) + b"[]]"

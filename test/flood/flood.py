@@ -63,6 +63,7 @@ def http_kinds():
         "silent": {},
         "slow": {"drip": b"GET /health HTTP/1.1\r\nX: " + b"x" * 4000, "every": 200},
         "dribbled body": {"opening": POST + b"[" + b"1," * 30000, "drip": b"1," * 2000, "piece": 400, "every": 200},
+        "many requests at once": {"drip": GET * 100, "piece": len(GET) * 100, "every": 200, "share": 0.4},
         "coming and going": {"opening": GET, "hold": 500},
     }
 

@@ -1,6 +1,7 @@
 #include "http/conn.h"
 
 #include "http/answer.h"
+#include "http/auth/auth.h"
 #include "http/memory.h"
 #include "http/request.h"
 #include "http/route.h"
@@ -19,6 +20,7 @@
  * does not delay others, more while a request is under way. */
 #define HEAD_READ 16384
 #define AHEAD_READ 4096
+#define FIRST_READ 1024     /* holds a usual head, and is too short to be costly */
 #define BODY_FIRST 4096     /* a body begins with this much room and doubles */
 #define SPARED_AT_ONCE 16   /* most connections that are closed at once when descriptors run out */
 #define TURNS_NS 1000000    /* of each round, for all strangers together */
@@ -57,13 +59,19 @@ struct wk_http_conn {
     uint8_t linger; /* before it is closed, it is read for a while */
     uint8_t deaf;   /* it is not read from */
     uint8_t asked;  /* it has brought a request */
-    uint8_t stranger; /* its first head is slow, or its last showed no credentials */
-    uint8_t queued;   /* in the turns of its thread: its socket is not watched */
+    uint8_t known;  /* it has shown credentials, or the API needs none; else it is a stranger */
+    uint8_t heard;  /* it was read once: from then on a stranger waits for its turns */
+    uint8_t queued; /* in the turns of its thread: its socket is not watched */
 };
 
 static struct wk_http_thread *conn_thread_of(const struct wk_http_conn *c)
 {
     return c->listener->thread;
+}
+
+static struct wk_waiting *conn_waiting(const struct wk_http_conn *c)
+{
+    return &conn_thread_of(c)->waiting[c->known];
 }
 
 static void conn_count(_Atomic uint64_t *v)
@@ -75,8 +83,8 @@ static void conn_free(struct wk_http_conn *c)
 {
     struct wk_http_thread *t = conn_thread_of(c);
 
-    wk_waiting_set(&t->waiting, &c->wait, WK_WAIT_NOBODY, t->now_s);
-    wk_waiting_hold(&t->waiting, &c->wait, 0);
+    wk_waiting_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, t->now_s);
+    wk_waiting_hold(conn_waiting(c), &c->wait, 0);
     TAILQ_REMOVE(&t->conns, c, link);
     if (c->queued)
         TAILQ_REMOVE(&t->turns, c, turn);
@@ -131,10 +139,11 @@ static size_t conn_bytes(const struct wk_http_conn *c, size_t body)
 static int conn_hold(struct wk_http_conn *c, size_t body)
 {
     struct wk_http_thread *t = conn_thread_of(c);
+    struct wk_waiting *w = conn_waiting(c);
     size_t bytes = conn_bytes(c, body);
 
-    while (bytes > c->wait.bytes && t->waiting.bytes + bytes - c->wait.bytes > t->waiting_max) {
-        struct wk_wait *x = wk_waiting_heaviest(&t->waiting);
+    while (bytes > c->wait.bytes && w->bytes + bytes - c->wait.bytes > t->waiting_max[c->known]) {
+        struct wk_wait *x = wk_waiting_heaviest(w);
 
         if (!x || x == &c->wait || ((struct wk_http_conn *)x)->busy || t->evicting)
             return 0;
@@ -143,7 +152,7 @@ static int conn_hold(struct wk_http_conn *c, size_t body)
         conn_evict((struct wk_http_conn *)x, 503, no_memory);
         t->evicting = 0;
     }
-    wk_waiting_hold(&t->waiting, &c->wait, bytes);
+    wk_waiting_hold(conn_waiting(c), &c->wait, bytes);
     return 1;
 }
 
@@ -152,26 +161,38 @@ void wk_conn_body_freed(struct wk_http_conn *c)
     (void)conn_hold(c, 0);
 }
 
+/* Strangers go before those that have shown credentials. */
+static struct wk_wait *conn_pick(struct wk_http_thread *t,
+                                 struct wk_wait *(*first)(struct wk_waiting *w))
+{
+    struct wk_wait *x = first(&t->waiting[0]);
+
+    return x ? x : first(&t->waiting[1]);
+}
+
 /* Makes room for one more connection.  Connections without a complete request may take half of all
- * places; when they have less, an idle connection is closed first.  Before all of them goes a
- * stranger that waits for its turn: one whose first request is not read yet may be a back-end. */
+ * places; when they have less, an idle connection is closed first. */
 static int conn_make_place(struct wk_http_thread *t)
 {
-    struct wk_wait *x = (struct wk_wait *)TAILQ_FIRST(&t->turns);
-    const int crowded = t->waiting.n >= t->conns_max / 2;
+    struct wk_wait *x = NULL;
 
-    if (!crowded && t->n_conns < t->conns_max)
+    if (t->waiting[0].n + t->waiting[1].n >= t->conns_max / 2)
+        x = conn_pick(t, wk_waiting_stranger);
+    else if (t->n_conns < t->conns_max)
         return 1;
-    if (!x && crowded)
-        x = wk_waiting_stranger(&t->waiting);
     if (!x)
-        x = wk_waiting_idlest(&t->waiting);
+        x = conn_pick(t, wk_waiting_idlest);
     if (!x)
-        x = wk_waiting_stranger(&t->waiting);
+        x = conn_pick(t, wk_waiting_stranger);
     conn_count(&t->http->evicted);
     if (x)
         conn_close((struct wk_http_conn *)x);
     return x != NULL;
+}
+
+static struct wk_wait *conn_of_the_most(struct wk_waiting *w)
+{
+    return w->n > w->n_idle ? wk_waiting_stranger(w) : wk_waiting_idlest(w);
 }
 
 int wk_conn_spare(struct wk_http_thread *t)
@@ -179,8 +200,7 @@ int wk_conn_spare(struct wk_http_thread *t)
     int n = 0;
 
     for (; n < SPARED_AT_ONCE; n++) {
-        struct wk_wait *x = t->waiting.n > t->waiting.n_idle ? wk_waiting_stranger(&t->waiting)
-                                                             : wk_waiting_idlest(&t->waiting);
+        struct wk_wait *x = conn_pick(t, conn_of_the_most);
 
         if (!x)
             break;
@@ -202,10 +222,12 @@ static void conn_on_late(struct wk_wait *x, void *arg)
 void wk_conn_sweep(struct wk_http_thread *t)
 {
     t->now_s++;
-    atomic_store_explicit(&t->waiting_bytes, t->waiting.bytes, memory_order_relaxed);
+    atomic_store_explicit(&t->waiting_bytes, t->waiting[0].bytes + t->waiting[1].bytes,
+                          memory_order_relaxed);
     t->evicting = 1;
-    wk_waiting_sweep(&t->waiting, t->now_s, WK_HTTP_IDLE_S, t->http->opt.request_s, conn_on_late,
-                     t);
+    for (size_t known = 0; known < 2; known++)
+        wk_waiting_sweep(&t->waiting[known], t->now_s, WK_HTTP_IDLE_S, t->http->opt.request_s,
+                         conn_on_late, t);
     t->evicting = 0;
 }
 
@@ -227,8 +249,8 @@ static void conn_wait_for_client(struct wk_http_conn *c, enum phase phase)
     struct wk_http_thread *t = conn_thread_of(c);
 
     c->phase = (uint8_t)phase;
-    wk_waiting_set(&t->waiting, &c->wait, WK_WAIT_NOBODY, t->now_s);
-    wk_waiting_set(&t->waiting, &c->wait, WK_WAIT_CLIENT, t->now_s);
+    wk_waiting_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, t->now_s);
+    wk_waiting_set(conn_waiting(c), &c->wait, WK_WAIT_CLIENT, t->now_s);
 }
 
 /* The socket has taken the whole answer. */
@@ -254,7 +276,7 @@ static int conn_waits_for_turn(struct wk_http_conn *c)
 {
     struct wk_http_thread *t = conn_thread_of(c);
 
-    if (!c->stranger || !wk_http_next_round(t->turn_event))
+    if (c->known || !c->heard || !wk_http_next_round(t->turn_event))
         return 0;
     (void)event_del(c->readable);
     if (c->writable)
@@ -319,7 +341,7 @@ static int conn_queue(struct wk_http_conn *c, const struct wk_jsonbuf *head,
         wk_jsonbuf_init(body);
     }
     if (!conn_hold(c, 0))
-        wk_waiting_hold(&conn_thread_of(c)->waiting, &c->wait, conn_bytes(c, 0));
+        wk_waiting_hold(conn_waiting(c), &c->wait, conn_bytes(c, 0));
     return event_add(c->writable, NULL) == 0;
 }
 
@@ -413,6 +435,16 @@ static void conn_begin_body(struct wk_http_conn *c, int comes)
         h->wants_continue = 0; /* the body comes */
 }
 
+/* Its request was admitted.  It waits for nobody at this moment. */
+static void conn_recognize(struct wk_http_conn *c)
+{
+    if (c->known || (wk_route_is_open(c->req->route) &&
+                     (c->listener->side != WK_SIDE_API || !wk_auth_allows(c->req))))
+        return;
+    wk_waiting_hold(conn_waiting(c), &c->wait, 0);
+    c->known = 1;
+}
+
 /* 1: go on with what is left of *in. */
 static int conn_take_head(struct wk_http_conn *c, wkim_slice *in)
 {
@@ -432,11 +464,10 @@ static int conn_take_head(struct wk_http_conn *c, wkim_slice *in)
     c->ends = c->linger = 0;
     /* The time limit begins anew with each request, so that a client that sends many in a row is
      * not late. */
-    wk_waiting_set(&conn_thread_of(c)->waiting, &c->wait, WK_WAIT_NOBODY, conn_thread_of(c)->now_s);
+    wk_waiting_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, conn_thread_of(c)->now_s);
     if (n && n <= WK_HTTP_HEADERS_MAX)
         c->req = wk_req_new(c, c->listener, (wkim_slice){in->p, n}, &status);
     conn_drop(in, n);
-    c->stranger = 1;
     if (!c->req) {
         conn_refuse_head(c, status);
         return 1;
@@ -444,7 +475,7 @@ static int conn_take_head(struct wk_http_conn *c, wkim_slice *in)
     c->phase = BODY;
     c->chunked = (struct wk_chunked){0};
     if (wk_req_admit(c->req)) {
-        c->stranger = wk_route_is_open(c->req->route) != 0;
+        conn_recognize(c);
         conn_begin_body(c, in->n > 0);
     }
     return 1;
@@ -542,7 +573,7 @@ static void conn_set_wait(struct wk_http_conn *c)
                             : idles              ? WK_WAIT_IDLE
                                                  : WK_WAIT_CLIENT;
 
-    wk_waiting_set(&conn_thread_of(c)->waiting, &c->wait, what, conn_thread_of(c)->now_s);
+    wk_waiting_set(conn_waiting(c), &c->wait, what, conn_thread_of(c)->now_s);
 }
 
 /* Handles the requests that are complete in the bytes kept earlier and these. */
@@ -566,7 +597,6 @@ static void conn_process(struct wk_http_conn *c, const uint8_t *p, size_t n)
     if (!c->broken && !conn_keep(c, in))
         conn_close(c);
     c->busy = c->had_turn = 0;
-    c->stranger |= !c->asked;
     if (c->broken)
         conn_free(c);
     else
@@ -583,7 +613,8 @@ static void conn_read(struct wk_http_conn *c)
         conn_listen(c, 0);
         return;
     }
-    ssize_t n = recv(c->fd, t->bytes, most, 0);
+    ssize_t n = recv(c->fd, t->bytes, c->heard ? most : FIRST_READ, 0);
+    c->heard = 1;
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return;
     /* A client may close its sending side and still wait for the answer. */

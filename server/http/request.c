@@ -16,6 +16,7 @@
 
 #define TEXT_SHORT 2048 /* a longer head has its own memory, which counts for the connection */
 #define PAGES_PART 8    /* of limits.maxHttpRequests may be pages that wait */
+#define PAGE_PAUSE_US_MAX 50000
 
 static void request_enter(struct wk_req *r)
 {
@@ -238,18 +239,25 @@ void wk_req_refuse(struct wk_req *r, int status, const char *text)
     request_free(r);
 }
 
+/* Pages take a third of the time at most: a long body of a back-end needs many rounds. */
 void wk_req_next_page(struct wk_http_thread *t)
 {
     struct wk_req *r = STAILQ_FIRST(&t->pages);
+    const int64_t began_ns = wk_http_now_ns();
 
+    if (!r)
+        return;
     STAILQ_REMOVE_HEAD(&t->pages, turn);
-    if (--t->n_pages)
-        (void)wk_http_next_round(t->page_event);
+    t->n_pages--;
     if (r->conn)
         r->route->handler(r);
     else
         r->answered = 1; /* nobody is there */
     wk_req_settle(r);
+    const int64_t us = (wk_http_now_ns() - began_ns) * 2 / 1000;
+    const struct timeval pause = {0, us < PAGE_PAUSE_US_MAX ? us : PAGE_PAUSE_US_MAX};
+    (void)event_base_update_cache_time(t->base);
+    (void)event_add(t->page_event, &pause);
 }
 
 static int request_wait_for_turn(struct wk_req *r)

@@ -88,16 +88,16 @@ struct wk_http_thread {
     int n_spare;
     struct wk_req *reqs; /* under way, doubly linked */
     int64_t n_reqs;
-    STAILQ_HEAD(, wk_req) pages; /* of these, those that wait for their turn: one in a round */
+    STAILQ_HEAD(, wk_req) pages; /* of these, those that wait for their turn */
     int64_t n_pages;
     struct event *page_event;
     TAILQ_HEAD(, wk_http_conn) conns;
     TAILQ_HEAD(, wk_http_conn) turns; /* of these, strangers whose sockets are ready */
     struct event *turn_event;
     size_t n_conns, conns_max;
-    struct wk_waiting waiting; /* of conns */
-    size_t waiting_max;        /* bytes that they may hold */
-    _Atomic uint64_t waiting_bytes; /* copy of waiting.bytes for other threads */
+    struct wk_waiting waiting[2]; /* of conns: strangers, and those that have shown credentials */
+    size_t waiting_max[2];        /* bytes that they may hold */
+    _Atomic uint64_t waiting_bytes; /* that both hold, for other threads */
     struct event *second;
     uint32_t now_s;         /* seconds that the thread runs */
     int evicting;           /* wk_conn_sweep walks through the connections */

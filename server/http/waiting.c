@@ -95,7 +95,7 @@ struct wk_wait *wk_waiting_stranger(struct wk_waiting *w)
     }
     struct wk_wait *light = TAILQ_FIRST(&most->light), *heavy = TAILQ_FIRST(&most->heavy);
 
-    return !light || (heavy && heavy->since_s < light->since_s) ? heavy : light;
+    return !light || (heavy && heavy->since_s <= light->since_s) ? heavy : light;
 }
 
 struct wk_wait *wk_waiting_idlest(struct wk_waiting *w)

@@ -446,6 +446,18 @@ class Work(Strangers):
         self.assertEqual(status(probe), 200)
         self.assertEqual({status(sock) for sock in pages}, {200, 503})
 
+    def test_bodies_of_strangers_do_not_push_out_that_of_a_back_end(self):
+        s = self.serve({"managerToken": "boss", "limits": {"maxHttpMemory": "16MiB", "maxHttpBody": "1MiB"}})
+        body = json.dumps({"uid": "ann", "token": "t", "x": "x" * 900000}).encode()
+        known = self.crowd(s, 1)[0]
+        known.sendall(head("/user/token", len(body), "token: boss") + body[:-1])
+        strangers = [self.crowd(s, 1, port="manager", source="127.0.1.%d" % (i + 1))[0] for i in range(200)]
+        for sock in strangers:
+            send_some(sock, head("/manager/login", 65000) + b" " * 64000)
+        srv.eventually(lambda: self.assertGreater(sum(map(answered, strangers)), 60))
+        known.sendall(body[-1:])
+        self.assertEqual(status(known), 200)
+
     def test_a_back_end_goes_before_strangers_that_came_earlier(self):
         s = self.serve({"managerToken": "boss"})
         strangers, known = self.crowd(s, 20), self.crowd(s, 1)[0]

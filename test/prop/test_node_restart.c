@@ -70,6 +70,7 @@ static void send_again(struct group *g)
 /* The disk refuses one write: it is tried again, and the sender does not notice. */
 static void send_refused(struct group *g, unsigned step)
 {
+    cl_settle(&c); /* or an earlier write fails, and this one is refused before the log */
     atomic_store(&c.dead_for, 1);
     send_new(g, step);
     atomic_store(&c.dead_for, 0);

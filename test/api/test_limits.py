@@ -210,6 +210,16 @@ class Limits(srv.Running, unittest.TestCase):
         taken = sum(visitor.wait("SENDACK")["reasonCode"] == 1 for visitor in many)
         self.assertIn(taken, range(1, 5))
 
+    def test_the_name_of_a_visitor_counts_as_json_would_have_it(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
+                             "customerService": {"visitorsBytesPerSecond": "64KiB"}})
+        for name, waits in (("eve", False), ("\x01" * 2000, True)):
+            eve = self.connack(server, name + "___vstr")[0]
+            for i in range(4):
+                eve.send("ann", 1, "x", "no%d" % i)
+            self.assertEqual([eve.wait("SENDACK")["reasonCode"] for _ in range(4)], [1] * 4)
+            self.assertEqual(self.limited(server, "visitors") > 0, waits)
+
     def test_visitors_share_a_budget(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
                              "customerService": {"visitorsBytesPerSecond": "64KiB"}})

@@ -98,6 +98,8 @@ class Robot(srv.Running, unittest.TestCase):
         ann.say(ROBOT, 1, said("long " * 3000))
         text = json.loads(ann.wait("RECV", fromUid=ROBOT)["plain"])["content"]
         self.assertEqual(text, "echo: " + "long " * 800 + "…")
+        ann.say(ROBOT, 1, said("long " * 4000))     # too long to be parsed
+        self.assertEqual(json.loads(ann.wait("RECV", fromUid=ROBOT)["plain"])["content"], "echo: …")
 
     def test_it_can_be_switched_off(self):
         server = self.demo(**{"demo.robot": False})

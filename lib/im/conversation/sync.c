@@ -11,6 +11,7 @@ struct sync {
     struct im_conv_view view;
     struct wk_call *call;
     bool by_channels;
+    uint8_t rank;      /* enum rank, of the rows that are looked for */
     uint64_t version;
     uint32_t only_unread, page, page_size;
     wkim_slice excluded;
@@ -26,11 +27,40 @@ static void sync_free(struct sync *s)
     wk_free(s);
 }
 
+/* When a user has too many rows, those that others can make at will give way. */
+enum rank { RANK_ANY, RANK_MEMBER, RANK_PERSON, RANK_VISITOR, RANKS };
+
+static enum rank sync_rank(const struct sync *s, const struct wk_channel_key *key)
+{
+    if (key->type == WKIM_CHANNEL_PERSON)
+        return im_is_visitor(s->view.is->im, im_conv_shown_id(&s->view, key)) ? RANK_VISITOR
+                                                                              : RANK_PERSON;
+    return key->type == WKIM_CHANNEL_CUSTOMER_SERVICE || key->type == WKIM_CHANNEL_AGENT
+               ? RANK_VISITOR
+               : RANK_MEMBER;
+}
+
 static int sync_row_found(void *arg, const struct wk_channel_key *key,
                           const struct wk_row_conversation *row)
 {
     struct sync *s = arg;
-    return row->kind == 0 ? im_conv_view_add(&s->view, key, row) : 0;
+
+    if (row->kind != 0 || (s->rank != RANK_ANY && sync_rank(s, key) != s->rank))
+        return 0;
+    return im_conv_view_add(&s->view, key, row);
+}
+
+static int sync_scan_rows(struct sync *s, struct wk_store *st, uint32_t slot)
+{
+    int rc = wk_conversation_scan(st, slot, s->view.uid, sync_row_found, s);
+
+    if (rc < 0 || s->view.n < s->view.max)
+        return rc;
+    s->view.n = 0;
+    wk_buf_clear(&s->view.text);
+    for (s->rank = RANK_MEMBER; rc >= 0 && s->rank < RANKS && s->view.n < s->view.max; s->rank++)
+        rc = wk_conversation_scan(st, slot, s->view.uid, sync_row_found, s);
+    return rc;
 }
 
 /* Reader thread: the rows. */
@@ -42,7 +72,7 @@ static void sync_read_rows(struct im_slot *is, struct wk_call *c)
     int rc = WKIM_OK;
 
     if (!s->by_channels) {
-        rc = wk_conversation_scan(st, slot, s->view.uid, sync_row_found, s);
+        rc = sync_scan_rows(s, st, slot);
         s->view.rc = rc < 0 ? rc : WKIM_OK;
         return;
     }
@@ -62,22 +92,33 @@ static void sync_read_rows(struct im_slot *is, struct wk_call *c)
     s->view.rc = cur.bad ? WKIM_EPROTO : rc < 0 ? rc : WKIM_OK;
 }
 
-static uint64_t sync_listed_seq(const struct sync *s, const struct im_conv_item *it, bool *listed)
+/* A position that the client names. */
+struct position {
+    struct wk_map_entry entry; /* by its encoded key */
+    uint64_t seq;
+};
+
+/* Of a channel that is named twice the first position counts.  The caller frees *all. */
+static int sync_index_listed(const struct sync *s, struct wk_map *map, struct position **all)
 {
     struct wk_cursor cur = wk_cursor(s->listed);
-    wkim_slice id = im_conv_view_id(&s->view, it);
+    const size_t most = s->n_listed < s->listed.n ? (size_t)s->n_listed : s->listed.n;
+    struct position *p = *all = wk_calloc(most, sizeof(*p));
+    int rc = p ? WKIM_OK : WKIM_ENOMEM;
 
-    *listed = false;
-    while (wk_cursor_left(&cur) && !cur.bad) {
+    for (size_t i = 0; rc == WKIM_OK && i < most && wk_cursor_left(&cur); i++) {
+        const size_t from = s->listed.n - wk_cursor_left(&cur);
         struct wk_channel_key key;
         im_channel_key_decode(&cur, &key);
-        uint64_t seq = wk_cursor_u64(&cur);
-        if (!cur.bad && key.type == it->type && wk_slice_eq(key.id, id)) {
-            *listed = true;
-            return seq;
-        }
+        const wkim_slice name =
+            wk_slice(s->listed.p + from, s->listed.n - wk_cursor_left(&cur) - from);
+        p[i].seq = wk_cursor_u64(&cur);
+        if (cur.bad)
+            break;
+        if (!wk_map_get(map, name))
+            rc = wk_map_put(map, &p[i].entry, name);
     }
-    return 0;
+    return rc;
 }
 
 static bool sync_excluded(const struct sync *s, uint8_t type)
@@ -85,10 +126,13 @@ static bool sync_excluded(const struct sync *s, uint8_t type)
     return s->excluded.n && memchr(s->excluded.p, type, s->excluded.n);
 }
 
-static void sync_choose_range(const struct sync *s, struct im_conv_item *it)
+/* named: NULL when the client names no position. */
+static void sync_choose_range(const struct sync *s, struct im_conv_item *it,
+                              const struct wk_map_entry *named)
 {
-    uint64_t seq = s->by_channels ? 0 : sync_listed_seq(s, it, &it->listed);
+    const uint64_t seq = named ? WK_CONTAINER(named, struct position, entry)->seq : 0;
 
+    it->listed = named != NULL;
     it->from = 1;
     if (seq)
         it->from = seq + 1;
@@ -97,6 +141,28 @@ static void sync_choose_range(const struct sync *s, struct im_conv_item *it)
     if (it->row.deleted_seq + 1 > it->from)
         it->from = it->row.deleted_seq + 1;
     it->omit = !s->by_channels && sync_excluded(s, it->type) && !it->listed;
+}
+
+static int sync_choose_ranges(struct sync *s)
+{
+    struct wk_buf name = WK_BUF_INIT;
+    struct position *all = NULL;
+    struct wk_map listed;
+
+    wk_map_init(&listed, s->view.is->channels.seed);
+    int rc = s->by_channels ? WKIM_OK : sync_index_listed(s, &listed, &all);
+    for (size_t i = 0; rc == WKIM_OK && i < s->view.n; i++) {
+        struct im_conv_item *it = &s->view.items[i];
+        wk_buf_clear(&name);
+        if (listed.count)
+            im_channel_key_encode(&name, it->type, im_conv_view_id(&s->view, it));
+        sync_choose_range(s, it, name.n ? wk_map_get(&listed, wk_buf_slice(&name)) : NULL);
+        rc = name.oom ? WKIM_ENOMEM : WKIM_OK;
+    }
+    wk_buf_fini(&name);
+    wk_map_fini(&listed);
+    wk_free(all);
+    return rc;
 }
 
 /* ---- answer ---------------------------------------------------------------------------------- */
@@ -167,8 +233,8 @@ static void sync_rows_read(struct im_slot *is, struct wk_call *c)
     struct sync *s = c->mark;
     (void)is;
 
-    for (size_t i = 0; i < s->view.n; i++)
-        sync_choose_range(s, &s->view.items[i]);
+    if (s->view.rc == WKIM_OK)
+        s->view.rc = sync_choose_ranges(s);
     im_conv_view_ask(&s->view, sync_choose_page);
 }
 

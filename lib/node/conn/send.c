@@ -223,10 +223,27 @@ bool wk_conn_visitor_pays(struct wk_conn *c, size_t bytes)
     return fits;
 }
 
+/* What a name may take in JSON. */
+static size_t send_escaped_bytes(wkim_slice name)
+{
+    size_t n = name.n;
+
+    for (size_t i = 0; i < name.n; i++)
+        if (name.p[i] < ' ' || name.p[i] > '~' || strchr("\"\\<>&", name.p[i]))
+            n += 5;
+    return n;
+}
+
+/* It costs what a receiver may be sent, which names the sender twice. */
 static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, size_t payload)
 {
-    return wk_conn_visitor_pays(c, s->channel_id.n + s->client_msg_no.n + s->stream_no.n +
-                                       s->topic.n + payload);
+    const wkim_slice names[] = { c->im.uid,        c->im.uid,    s->channel_id,
+                                 s->client_msg_no, s->stream_no, s->topic };
+    size_t bytes = payload;
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+        bytes += send_escaped_bytes(names[i]);
+    return wk_conn_visitor_pays(c, bytes);
 }
 
 static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wkim_slice plain)

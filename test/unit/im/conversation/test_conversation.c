@@ -198,6 +198,26 @@ static void a_visitor_gets_a_conversation_too(void **state)
     assert_int_equal(cl_conversations(&c, "v1"), 1);
 }
 
+static void a_group_is_not_hidden_by_too_many_other_rows(void **state)
+{
+    (void)state;
+    struct wk_buf peers = WK_BUF_INIT;
+
+    for (unsigned i = 0; i < 20000; i++) { /* who is on the allowlist has a conversation */
+        wk_buf_printf(&peers, "p%u%c", i, (i + 1) % 500 ? ' ' : 0);
+        if ((i + 1) % 500)
+            continue;
+        assert_int_equal(cl_list(&c, PERSON, "u", WK_LIST_ALLOW, WKIM_LIST_OP_ADD, (char *)peers.p),
+                         WKIM_OK);
+        wk_buf_clear(&peers);
+    }
+    wk_buf_fini(&peers);
+    assert_int_equal(cl_list(&c, GROUP, "g", WK_LIST_SUBSCRIBER, WKIM_LIST_OP_ADD, "u v"), WKIM_OK);
+    say_group("v", "g");
+    assert_int_equal(cl_conversations(&c, "u"), 20001);
+    expect_unread("u", GROUP, "g", 1);
+}
+
 static void positions_survive_a_restart(void **state)
 {
     (void)state;
@@ -229,6 +249,7 @@ int main(void)
         T(adding_a_member_again_keeps_its_positions),
         T(live_channels_make_no_conversations),
         T(a_visitor_gets_a_conversation_too),
+        T(a_group_is_not_hidden_by_too_many_other_rows),
         T(positions_survive_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

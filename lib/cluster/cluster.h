@@ -52,6 +52,7 @@ struct wk_call {
     /* The answer rests on no state that a later leader may have changed.  Handlers set it. */
     bool confirmed;
     bool saves; /* of machine.save: it is handled while others wait for a hand-over */
+    bool settles; /* of machine.settle: it is handled while a node that stops refuses others */
     const _Atomic size_t *waiting; /* bytes of answers that the same caller has yet to take; NULL:
                                     * nobody counts */
 };
@@ -240,6 +241,9 @@ void wk_cluster_start(struct wk_cluster *c);
 uint32_t wk_cluster_leave(struct wk_cluster *c, uint64_t settle_ms);
 /* Before the shard threads stop: refuse calls; then wait until nothing is under way. */
 void wk_cluster_refuse(struct wk_cluster *c);
+/* After that: whether the slots that have no other voter are settled, as for a next leader, which
+ * is this node again.  Ask until it is true, or the time is over.  One thread at a time */
+bool wk_cluster_is_settled(struct wk_cluster *c);
 uint64_t wk_cluster_calls(const struct wk_cluster *c); /* under way */
 /* After the shard threads stopped. */
 void wk_cluster_free(struct wk_cluster *c);

@@ -378,3 +378,35 @@ uint32_t wk_cluster_leave(struct wk_cluster *c, uint64_t settle_ms)
     }
     return left;
 }
+
+static void handover_settle_sole(struct wk_shard *sh, struct wk_post *p)
+{
+    struct wk_slot_runner *r = WK_CONTAINER(p, struct wk_slot_runner, settle);
+    const struct wk_cluster *c = r->cluster;
+    bool all = true;
+
+    for (uint32_t i = sh->index; i < c->n_groups && !c->ending; i += c->opt.n_shards) {
+        struct wk_slot *s = &c->slots[i];
+        if (s->led && wk_replica_sole(s) && s->machine->settle)
+            all &= s->machine->settle(s->machine->user, s, wk_slot_mark(s));
+    }
+    atomic_store(&r->settled, all);
+    atomic_store(&r->settle_asked, false);
+}
+
+bool wk_cluster_is_settled(struct wk_cluster *c)
+{
+    bool all = true;
+
+    for (uint32_t i = 0; c->wire && i < c->opt.n_shards; i++) {
+        struct wk_slot_runner *r = &c->runners[i];
+        if (atomic_load(&r->settled))
+            continue;
+        all = false;
+        if (!atomic_exchange(&r->settle_asked, true)) {
+            r->settle.run = handover_settle_sole;
+            wk_shard_post(r->shard, &r->settle);
+        }
+    }
+    return all;
+}

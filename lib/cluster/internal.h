@@ -151,7 +151,8 @@ struct wk_slot_runner {
     uint64_t fled_ms;           /* a leadership that leaves this disk is told again by then */
     uint64_t slow_ms, sick_told_ms; /* the disk counts as slow until; WK_WIRE_SICK was sent at */
     _Atomic uint32_t shared_leads; /* slots it leads and others could, as of the last tick */
-    struct wk_post leave;
+    struct wk_post leave, settle;
+    _Atomic bool settle_asked, settled; /* wk_cluster_is_settled: it asks; the answer */
     struct wk_cluster_counters count;
     uint64_t committed_us;      /* when the rows of this round were in the store */
 };

@@ -204,7 +204,8 @@ void wk_slot_run(struct wk_slot *s, struct wk_call *c)
 {
     const struct wk_slot_machine *m = s->machine;
 
-    if (!s->serving || atomic_load_explicit(&s->cluster->refusing, memory_order_relaxed)) {
+    if (!s->serving ||
+        (atomic_load_explicit(&s->cluster->refusing, memory_order_relaxed) && !c->settles)) {
         c->code = s->serving || s->cluster->ending ? WKIM_ESTOPPED : slot_absent(s);
         wk_call_answer(c);
         return;

@@ -6,11 +6,23 @@
 #define FORGOTTEN 2u      /* fingerprints are odd */
 #define CAP_MIN 1024u
 #define CAP_MAX 1048576u  /* 8 MiB each */
+#define NEWEST_N 16384u
+
+struct im_had_newest {
+    uint64_t key, id, at_ms; /* key: of channel and slot */
+};
+
+struct im_had_message im_had_message(uint32_t from, uint64_t id, const struct wk_record *r)
+{
+    return (struct im_had_message){ from, id,
+                                    wk_hash64(r->channel_id.p, r->channel_id.n, r->channel_type) };
+}
 
 void im_had_free(struct im_had *h)
 {
     wk_free(h->young.v);
     wk_free(h->old.v);
+    wk_free(h->newest);
     *h = (struct im_had){ 0 };
 }
 
@@ -64,23 +76,40 @@ static uint64_t had_fingerprint(uint32_t from, uint64_t id, uint32_t slot)
     return (wk_hash64(key, sizeof(key), 0x686164u) ^ (id & 7) << 8) | 1;
 }
 
-void im_had_forget(struct im_had *h, uint32_t from, uint64_t id, uint32_t slot)
+/* Whether a later one of its channel came; if not, it is the newest. */
+static bool had_later(struct im_had *h, const struct im_had_message *m, uint32_t slot,
+                      uint64_t now_ms)
 {
-    const uint64_t v = had_fingerprint(from, id, slot);
+    const uint64_t key = m->channel + slot;
 
+    if (!h->newest && !(h->newest = wk_calloc(NEWEST_N, sizeof(*h->newest))))
+        return false;
+    struct im_had_newest *n = &h->newest[key % NEWEST_N];
+    if (n->key == key && n->id > m->id && now_ms < n->at_ms + HAD_MS)
+        return true;
+    *n = (struct im_had_newest){ key, m->id, now_ms };
+    return false;
+}
+
+void im_had_forget(struct im_had *h, const struct im_had_message *m, uint32_t slot)
+{
+    const uint64_t v = had_fingerprint(m->from, m->id, slot);
+
+    if (h->newest)
+        h->newest[(m->channel + slot) % NEWEST_N].id = 0;
     if (had_has(&h->young, v))
         *had_place(&h->young, v) = FORGOTTEN;
     if (had_has(&h->old, v))
         *had_place(&h->old, v) = FORGOTTEN;
 }
 
-bool im_had(struct im_had *h, uint32_t from, uint64_t id, uint32_t slot, uint64_t now_ms)
+bool im_had(struct im_had *h, const struct im_had_message *m, uint32_t slot, uint64_t now_ms)
 {
-    const uint64_t v = had_fingerprint(from, id, slot);
+    const uint64_t v = had_fingerprint(m->from, m->id, slot);
 
     if (now_ms >= h->since_ms + HAD_MS)
         had_turn(h, now_ms);
-    if (had_has(&h->young, v) || had_has(&h->old, v))
+    if (had_has(&h->young, v) || had_has(&h->old, v) || had_later(h, m, slot, now_ms))
         return true;
     if (!had_grow(&h->young)) {
         had_turn(h, now_ms);

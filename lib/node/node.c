@@ -511,6 +511,11 @@ static int node_leads_nothing(const wkim_node *n)
     return wk_cluster_leave(n->cluster, 0) == 0;
 }
 
+static int node_slots_settled(const wkim_node *n)
+{
+    return wk_cluster_is_settled(n->cluster);
+}
+
 /* A forked child has none of the threads, and shares the descriptors with its parent. */
 static bool node_inherited(const wkim_node *n)
 {
@@ -543,6 +548,7 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
     wk_cluster_refuse(n->cluster);
     if (node_wait_until(n, node_idle, timeout_ms / 4) != WKIM_OK)
         rc = WKIM_ETIMEOUT;
+    (void)node_wait_until(n, node_slots_settled, timeout_ms / 8); /* or the start closes clients */
     wk_node_links_stop(n);
     if (n->world)
         n->world->stopped(n->world->user);

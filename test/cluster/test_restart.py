@@ -60,5 +60,25 @@ class Restart(three.Running, unittest.TestCase):
             node.start(three.READY_S)
 
 
+class Sole(three.Running, unittest.TestCase):
+    def test_the_restart_of_a_node_whose_slots_nobody_can_take_closes_no_client_elsewhere(self):
+        stays, goes = self.serve({"cluster": {"slotCount": 8, "slotReplicaCount": 1}}, count=2).nodes
+        ann = wkproto.login(stays.tcp, "ann")
+        self.addCleanup(ann.close)
+        for room in ROOMS:
+            self.assertEqual(stays.post("/channel", dict(room, subscribers=["ann"]))[0], 200)
+
+        def say_everywhere():
+            for room in ROOMS:
+                three.srv.eventually(lambda: self.assertEqual(
+                    stays.post("/message/send", dict(room, from_uid="bot", payload="eA==", wait=1))[0], 200))
+                self.assertTrue(ann.wait("RECV", 10, channelId=room["channel_id"]))
+        say_everywhere()
+        goes.stop()
+        goes.start(three.READY_S)
+        say_everywhere()
+        self.assertFalse(ann.closed.is_set())
+
+
 if __name__ == "__main__":
     unittest.main()

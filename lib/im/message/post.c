@@ -200,6 +200,7 @@ void im_post_begin(struct wk_shard *s, struct im_walk *w)
     struct wk_cursor at = wk_cursor(d->slots_asked);
     struct im_had *had = &w->im->shards[s->index].had;
     const struct im_parcel *p = w->parcel;
+    const struct im_had_message m = im_had_message(p->from, p->id, &p->record);
     uint32_t slot;
     uint64_t route;
 
@@ -208,8 +209,7 @@ void im_post_begin(struct wk_shard *s, struct im_walk *w)
             d->part[slot] = IM_SLOT_REFUSED;
             continue;
         }
-        d->part[slot] = p->id && im_had(had, p->from, p->id, slot, s->now_ms) ? IM_SLOT_HAD
-                                                                              : IM_SLOT_OURS;
+        d->part[slot] = p->id && im_had(had, &m, slot, s->now_ms) ? IM_SLOT_HAD : IM_SLOT_OURS;
         im_slot_of(wk_cluster_slot(w->im->opt.cluster, slot))->unsettled++;
     }
     wk_list_push(&ps->open, &w->posted);
@@ -438,6 +438,7 @@ static void post_confirm(struct im_posts *ps, struct im_slot *is)
     wk_call_init(c, IM_CONFIRM, in, post_confirmed);
     c->origin = ps->shard;
     c->mark = ps;
+    c->settles = true;
     ps->confirming++;
     wk_slot_send(is->slot, c);
 }
@@ -491,9 +492,11 @@ static void post_refuse_slot(struct im_posts *ps, struct wk_list *list, uint32_t
     for (struct wk_list *n = list->next; n != list; n = n->next) {
         const struct im_walk *w = WK_CONTAINER(n, struct im_walk, posted);
         uint8_t *part = &w->delivery->part[slot];
-        if (*part == IM_SLOT_OURS && !w->walked)
-            im_had_forget(&ps->im->shards[ps->shard->index].had, w->parcel->from, w->parcel->id,
-                          slot);
+        if (*part == IM_SLOT_OURS && !w->walked) {
+            const struct im_parcel *p = w->parcel;
+            const struct im_had_message m = im_had_message(p->from, p->id, &p->record);
+            im_had_forget(&ps->im->shards[ps->shard->index].had, &m, slot);
+        }
         if (*part != IM_SLOT_OTHERS)
             *part = IM_SLOT_REFUSED;
     }

@@ -491,7 +491,7 @@ static void window_put_delivered(const struct im_slot *is, uint64_t id)
     }
     wk_call_init(c, IM_DELIVERED, in, window_put_done);
     c->origin = wk_slot_shard(is->slot);
-    c->saves = true;
+    c->saves = c->settles = true;
     wk_slot_send(is->slot, c);
 }
 

@@ -116,8 +116,9 @@ static void serve_give(const struct serve_push *p, const struct serve_what *w, s
 
 /* Slots of this shard whose clients did not have it.  What an earlier leader sends is left to the
  * later one. */
-static void serve_choose_slots(struct wk_shard *s, struct serve_push *p)
+static void serve_choose_slots(struct wk_shard *s, struct serve_push *p, const struct wk_record *r)
 {
+    const struct im_had_message m = im_had_message(p->r.from, p->r.id, r);
     struct im_had *had = &p->im->shards[s->index].had;
     struct wk_cursor c = wk_cursor(p->r.slots);
 
@@ -126,19 +127,19 @@ static void serve_choose_slots(struct wk_shard *s, struct serve_push *p)
         const uint64_t login_no = wk_cursor_u64(&c);
         if (!c.bad && slot < p->im->n_owners && p->im->owners[slot].shard == s &&
             !serve_is_over(&p->im->owners[slot], login_no))
-            p->take[slot] = !p->r.id || !im_had(had, p->r.from, p->r.id, slot, s->now_ms);
+            p->take[slot] = !p->r.id || !im_had(had, &m, slot, s->now_ms);
     }
 }
 
 static void serve_push_here(struct wk_shard *s, struct serve_push *p)
 {
     struct wk_cursor c = wk_cursor(p->r.conns);
-    struct serve_what w;
+    struct serve_what w = { 0 };
     const int rc = p->r.is_event
                        ? im_event_push_decode(&w.event, wk_blob_slice(p->blob))
                        : im_send_read(&w.head, &w.record, &w.channel, wk_blob_slice(p->blob));
 
-    serve_choose_slots(s, p);
+    serve_choose_slots(s, p, &w.record);
     while (rc == WKIM_OK && wk_cursor_left(&c) && !c.bad) {
         const uint32_t slot = wk_cursor_u32(&c);
         const uint64_t conn = wk_cursor_u64(&c);

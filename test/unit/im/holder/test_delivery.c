@@ -42,6 +42,10 @@ static uint64_t check(const struct client *c)
 
     for (size_t i = 0; i < c->conn.n_pushes; i++) {
         const uint64_t seq = c->conn.pushes[i].seq;
+        if (i > 0 && seq < c->conn.pushes[i - 1].seq) {
+            show(c);
+            fail_msg("%s got %llu out of order", c->uid, (unsigned long long)seq);
+        }
         if (seq <= c->since)
             continue; /* stored before the login: it is found by syncing, too */
         if (seq != next)
@@ -380,7 +384,7 @@ static void senders_that_wait_are_answered_when_a_node_stays_silent(void **state
     cl_logout(&flood.u);
 }
 
-static uint64_t seed = 1, seeds = 5;
+static uint64_t seed = 1, seeds = 8;
 
 static void no_fault_makes_a_client_miss_a_message(void **state)
 {

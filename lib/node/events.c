@@ -59,11 +59,9 @@ void wk_node_events_start(struct wkim_node *n)
 
 void wk_node_events_free(struct wkim_node *n)
 {
-    for (struct wkim_reply *r = n->early.first, *next; r; r = next) {
-        next = r->next;
-        wkim_reply_free(r);
-    }
     wk_queue_unref(n->events.queue);
+    n->events = (struct wk_events_target){ 0 };
+    event_end_early(n);
 }
 
 /* ---- into the queue -------------------------------------------------------------------------- */

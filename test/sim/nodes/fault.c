@@ -92,9 +92,9 @@ static void hand_over(struct fault *f)
     }
 }
 
-/* Often so long that the others choose another leader. */
 #define PAUSE_MAX_US (60 * WK_SIM_S) /* healing does not end a pause */
 
+/* Often so long that the others choose another leader. */
 static void pause_node(struct fault *f)
 {
     const uint64_t us = f->length_us + f->amount % 3 * WK_SIM_S;

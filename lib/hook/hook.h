@@ -36,6 +36,7 @@ enum wk_webhook_target { WK_WEBHOOK_MAIN, WK_WEBHOOK_AGENT, WK_WEBHOOK_TARGETS }
 #define WK_WEBHOOK_DEAD_MAX 256                /* rows given up at once */
 #define WK_WEBHOOK_ROW_BYTES 128               /* what a waiting row counts against queueMaxBytes */
 #define WK_WEBHOOK_REFUSALS_MAX 12             /* of one request, while others arrive */
+#define WK_WEBHOOK_REFUSED_MS 360000           /* and for as long as their pauses add up to */
 #define WK_WEBHOOK_DELIVERY_LEN 32
 
 const char *wk_webhook_event_name(int event);

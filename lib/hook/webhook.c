@@ -42,7 +42,8 @@ static bool webhook_is_durable(const struct wk_webhook_request *r)
 
 /* Why a failed request is given up, or WK_WEBHOOK_GOES_ON.  A receiver that is away is tried
  * without limit.  But a request that is refused while others are accepted would block its slots, so
- * it is given up after some refusals. */
+ * it is given up after some minutes of refusals.  Their number alone says little: a receiver that
+ * works by halves hurries a request through many tries in a second. */
 static enum wk_webhook_why webhook_ends(const struct wk_webhook *w,
                                         const struct wk_webhook_request *r, uint64_t now_ms)
 {
@@ -53,6 +54,7 @@ static enum wk_webhook_why webhook_ends(const struct wk_webhook *w,
     if (w->opt.tries_max && r->attempt >= w->opt.tries_max)
         return WK_WEBHOOK_TRIES;
     if (!w->opt.tries_max && r->attempt >= WK_WEBHOOK_REFUSALS_MAX &&
+        now_ms >= r->born_ms + WK_WEBHOOK_REFUSED_MS &&
         w->accepted[r->target] - r->accepted >= WK_WEBHOOK_REFUSALS_MAX)
         return WK_WEBHOOK_REFUSED;
     return w->opt.age_max_ms && r->event_ms + w->opt.age_max_ms <= wall_ms ? WK_WEBHOOK_AGE

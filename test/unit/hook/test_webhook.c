@@ -213,6 +213,39 @@ static void what_is_refused_while_others_arrive_holds_its_slot_up_for_minutes_on
     world_free(w);
 }
 
+/* A receiver that restarts gracefully, or one of two behind a balancer: each success hurries the
+ * others, so a request may fail many times in a few seconds. */
+static void a_receiver_that_works_by_halves_for_seconds_costs_no_event(void **state)
+{
+    struct world *w = world_new();
+    uint32_t tries = 0;
+    (void)state;
+
+    w->opt.tries_max = 0;
+    started(w);
+    store(w, 0);
+    pass(w, 500);
+    for (int i = 0; i < 100; i++) {
+        store(w, 1);
+        pass(w, 1000);
+        while (w->n_out) {
+            const bool unlucky = w->out[0]->rows[0].slot == 0;
+            assert_false(w->out[0]->dead);
+            tries += unlucky;
+            answer(w, 0, !unlucky && w->out[0]->attempt > 1);
+        }
+    }
+    assert_true(tries > 2 * WK_WEBHOOK_REFUSALS_MAX);
+    for (int i = 0; i < 200 && left(w); i++) {
+        pass(w, 1000);
+        while (w->n_out)
+            answer(w, 0, true);
+    }
+    assert_int_equal(left(w), 0);
+    assert_int_equal(wk_webhook_counts(w->hook, WK_WEBHOOK_NOTIFY)->retry_dropped, 0);
+    world_free(w);
+}
+
 static void too_many_rows_give_up_the_oldest_and_keep_the_rest(void **state)
 {
     struct world *w = world_new();
@@ -484,6 +517,7 @@ int main(void)
         cmocka_unit_test(when_the_receiver_is_back_nothing_waits_for_its_pause),
         cmocka_unit_test(what_is_too_old_is_given_up_when_a_try_fails),
         cmocka_unit_test(what_is_refused_while_others_arrive_holds_its_slot_up_for_minutes_only),
+        cmocka_unit_test(a_receiver_that_works_by_halves_for_seconds_costs_no_event),
         cmocka_unit_test(too_many_rows_give_up_the_oldest_and_keep_the_rest),
         cmocka_unit_test(too_many_rows_cost_msg_offline_first_and_msg_notify_last),
         cmocka_unit_test(rows_found_at_start_are_sent_even_when_they_were_not_counted),

@@ -320,10 +320,10 @@ static int data_find_slots(const struct data *d, bool *here, struct wk_data_rows
         rc = wk_slot_stored(d->look, i, &at);
         here[i] = rc == WKIM_OK;
         rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
-        if (!here[i] && clustered)
-            data_say(d, "slot %u is not on this node: export a node that has it, too", i);
-        else if (data_is_behind(d, i, here[i] ? at.index : 0, rows->member))
+        if (data_is_behind(d, i, here[i] ? at.index : 0, rows->member))
             behind++;
+        else if (!here[i] && clustered)
+            data_say(d, "slot %u is not on this node: export a node that has it, too", i);
         else if (rows->member)
             rows->unconfirmed += data_is_behind(d, i, at.index, false);
     }

@@ -17,8 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-/* How long answers are taken from the queue before other events of the thread get their turn.  A
- * small answer takes microseconds, one of many megabytes a tenth of a second. */
+/* How long answers are taken from the queue before other events of the thread get their turn. */
 #define ANSWERS_PER_TURN 256
 #define ANSWERS_TURN_NS 2000000
 
@@ -62,21 +61,20 @@ static void http_on_answers(evutil_socket_t fd, short what, void *arg)
     (void)fd;
     (void)what;
     for (int i = 0; i < ANSWERS_PER_TURN && (i == 0 || wk_http_now_ns() < end); i++) {
-        wkim_reply *reply;
-
-        if (wkim_queue_next(t->queue, &reply, 0) != WKIM_OK)
+        if (wkim_queue_next(t->queue, &t->reply, 0) != WKIM_OK)
             return;
-        struct wk_http_call *c = wkim_reply_user(reply);
+        struct wk_http_call *c = wkim_reply_user(t->reply);
 
         if (c) {
             struct wk_req *r = c->req;
 
             wk_http_thread_hold(t);
             r->calls--;
-            c->then(c, reply);
+            c->then(c, t->reply);
             wk_req_settle(r);
         }
-        wkim_reply_free(reply);
+        wkim_reply_free(t->reply);
+        t->reply = NULL;
     }
 }
 
@@ -251,6 +249,7 @@ static void http_thread_fini(struct wk_http_thread *t)
     if (!t->http)
         return; /* it has not been begun */
     wkim_queue_free(t->queue);
+    wk_work_drop(&t->done.list);
     wk_conn_free_all(t);
     while (t->reqs)
         wk_req_drop(t->reqs);

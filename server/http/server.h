@@ -78,6 +78,8 @@ struct wk_http_thread {
     struct event *queue_event;
     int stop_fd; /* eventfd, written by wk_http_stop */
     struct event *stop_event;
+    wkim_reply *reply;      /* owned while its continuation runs, unless render.c takes it */
+    size_t rendering_bytes; /* of replies that the worker has, render.c */
     struct wk_work_done done;
     struct event *done_event;
     /* runs after the events that became due together with the first call */

@@ -57,6 +57,14 @@ int wk_workers_start(struct wk_workers *w)
     return WKIM_OK;
 }
 
+void wk_work_drop(struct wk_work_list *list)
+{
+    for (struct wk_work *w = STAILQ_FIRST(list); w; w = STAILQ_NEXT(w, link))
+        if (w->drop)
+            w->drop(w);
+    STAILQ_INIT(list);
+}
+
 void wk_workers_stop(struct wk_workers *w)
 {
     for (int i = 0; i < WK_WORK_KINDS; i++) {
@@ -69,6 +77,7 @@ void wk_workers_stop(struct wk_workers *w)
         pthread_cond_signal(&k->wake);
         pthread_mutex_unlock(&k->lock);
         pthread_join(k->id, NULL);
+        wk_work_drop(&k->waiting);
         pthread_cond_destroy(&k->wake);
         pthread_mutex_destroy(&k->lock);
         k->running = 0;

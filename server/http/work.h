@@ -9,8 +9,8 @@
 
 struct wk_http_thread;
 
-enum wk_work_kind { WK_WORK_PASSWORD, WK_WORK_BODY };
-#define WK_WORK_KINDS 2
+enum wk_work_kind { WK_WORK_PASSWORD, WK_WORK_BODY, WK_WORK_ANSWER };
+#define WK_WORK_KINDS 3
 #define WK_WORK_WAITING_MAX 256 /* of one kind */
 
 struct wk_work { /* memory of the caller, until done() runs */
@@ -18,6 +18,7 @@ struct wk_work { /* memory of the caller, until done() runs */
     struct wk_http_thread *thread;    /* where done runs */
     void (*run)(struct wk_work *w);   /* on the thread of the kind */
     void (*done)(struct wk_work *w);
+    void (*drop)(struct wk_work *w);  /* instead of done when the server ends; may be NULL */
 };
 
 STAILQ_HEAD(wk_work_list, wk_work);
@@ -46,5 +47,7 @@ void wk_workers_stop(struct wk_workers *w);
 int wk_work_add(struct wk_workers *w, enum wk_work_kind kind, struct wk_work *work);
 /* Runs done() of all finished work.  @thread of the connection */
 void wk_work_finish(struct wk_work_done *d);
+/* Drops work that nobody will finish.  Call when the workers and its thread have ended. */
+void wk_work_drop(struct wk_work_list *list);
 
 #endif

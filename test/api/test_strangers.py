@@ -395,6 +395,61 @@ class Answers(Strangers):
         self.assertLess(sum(map(answered, crowd)), 6)
 
 
+class Inbox(Strangers):
+    """Whoever writes to bob decides how long his answers are: each of these bytes takes six as JSON."""
+
+    CHANNEL = {"channel_id": "ann", "channel_type": 1, "limit": 10000}
+    QUESTIONS = {"/conversation/sync": {"uid": "bob", "msg_count": 10000},
+                 "/channel/messagesync": {"login_uid": "bob", **CHANNEL},
+                 "/channel/messagesyncbatch": {"login_uid": "bob", "items": [CHANNEL]}}
+
+    def setUp(self):
+        self.server = self.serve()
+        for i in range(600):
+            self.assertEqual(self.server.post("/message/send", {
+                "from_uid": "ann", "channel_id": "bob", "channel_type": 1, "payload": "eA==",
+                "client_msg_no": "%d" % i + "\1" * 2000, "topic": "\1" * 2000})[0], 200)
+
+    def busy(self, during):
+        """Nanoseconds that each thread of the server ran meanwhile."""
+        def ran():
+            return {t.name: int((t / "schedstat").read_text().split()[0])
+                    for t in pathlib.Path("/proc/%d/task" % self.server.process.pid).iterdir()}
+        before = ran()
+        during()
+        return {thread: ns - before.get(thread, 0) for thread, ns in ran().items()}
+
+    def ask(self, sock, path):
+        body = json.dumps(self.QUESTIONS[path]).encode()
+        sock.sendall(head(path, len(body)) + body)
+
+    def test_a_long_answer_is_not_rendered_by_the_thread_that_serves_all(self):
+        probes = self.busy(lambda: [self.server.call("GET", "/health") for _ in range(1000)])
+        serving = max(probes, key=probes.get)
+        for path in ("/conversation/sync", "/channel/messagesync"):
+            with self.subTest(path), opened(self.server) as sock:
+                ran = self.busy(lambda: (self.ask(sock, path), self.assertEqual(status(sock), 200)))
+                self.assertLess(ran[serving], sum(ran.values()) / 4)
+
+    def test_long_answers_are_whole(self):
+        for path, messages in (("/conversation/sync", lambda a: a[0]["recents"]),
+                               ("/channel/messagesync", lambda a: a["messages"]),
+                               ("/channel/messagesyncbatch", lambda a: a["items"][0]["messages"])):
+            code, answer = self.server.post(path, self.QUESTIONS[path], 120)
+            self.assertEqual((code, sorted(m["message_seq"] for m in messages(answer))),
+                             (200, list(range(1, 601))))
+
+    def test_clients_and_the_server_may_go_while_answers_are_rendered(self):
+        crowd = self.crowd(self.server, 30)
+        for sock, path in zip(crowd, list(self.QUESTIONS) * 10):
+            self.ask(sock, path)
+        while not any(map(answered, crowd)):
+            time.sleep(0.01)
+        for sock in crowd[::2]:
+            sock.close()
+        self.assertEqual(self.server.stop(), 0)
+
+
 class Work(Strangers):
     def hashed(self, password):
         done = subprocess.run([srv.PROGRAM, "hash-password"], input=password + "\n", text=True,

@@ -2,6 +2,7 @@
 #include "http/answer.h"
 #include "http/decode.h"
 #include "http/message_json.h"
+#include "http/render.h"
 #include "http/route.h"
 #include "http/text.h"
 
@@ -51,27 +52,29 @@ static wkim_slice command_plain_channel(const wkim_message *m, wkim_slice uid)
     return m->channel_type == WKIM_CHANNEL_PERSON && peer.n ? peer : id.base;
 }
 
-static void command_on_commands(struct wk_http_call *c, const wkim_reply *reply)
+static void command_render(struct wk_jsonbuf *b, const struct wk_http_call *c,
+                           const wkim_reply *reply)
 {
     const struct cmd_body *body = c->req->state;
     size_t n = wkim_reply_count(reply);
-    struct wk_jsonbuf b;
 
-    if (wk_answer_failed(c, reply))
-        return;
-    wk_jsonbuf_init(&b);
-    wk_jsonbuf_char(&b, '[');
+    wk_jsonbuf_char(b, '[');
     for (size_t i = 0; i < n; i++) {
         wkim_message m = *wkim_reply_message(reply, i);
 
         if (!wk_req_options(c->req)->cmd_legacy_id)
             m.channel_id = command_plain_channel(&m, body->uid);
-        wk_message_json(&b, &m);
-        wk_jsonbuf_char(&b, ',');
+        wk_message_json(b, &m);
+        wk_jsonbuf_char(b, ',');
     }
-    wk_jsonbuf_chop(&b, ',');
-    wk_jsonbuf_char(&b, ']');
-    wk_answer_json(c->req, &b);
+    wk_jsonbuf_chop(b, ',');
+    wk_jsonbuf_char(b, ']');
+}
+
+static void command_on_commands(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (!wk_answer_failed(c, reply))
+        wk_render_answer(c, reply, command_render);
 }
 
 void wk_api_cmd_sync(struct wk_req *r)

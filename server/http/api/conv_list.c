@@ -2,6 +2,7 @@
 #include "http/answer.h"
 #include "http/api/channel_body.h"
 #include "http/message_json.h"
+#include "http/render.h"
 #include "http/route.h"
 #include "http/text.h"
 
@@ -98,27 +99,28 @@ static void conv_put_states(struct wk_jsonbuf *b, const wkim_reply *reply)
     conv_put_state(b, reply, ",\"unresolved\":[", WKIM_CONVERSATION_UNRESOLVED);
 }
 
-static void conv_on_list(struct wk_http_call *c, const wkim_reply *reply)
+static void conv_render_list(struct wk_jsonbuf *b, const struct wk_http_call *c,
+                             const wkim_reply *reply)
 {
     const wkim_coverage *coverage = wkim_reply_coverage(reply);
-    struct wk_jsonbuf b;
-
-    if (wk_answer_failed(c, reply))
-        return;
     const wkim_slice cursor = wkim_reply_page(reply)->cursor;
 
-    wk_jsonbuf_init(&b);
-    conv_put_states(&b, reply);
+    (void)c;
+    conv_put_states(b, reply);
     if (cursor.n) {
-        wk_jsonbuf_lit(&b, ",\"next_cursor\":");
-        wk_jsonbuf_str(&b, cursor);
+        wk_jsonbuf_lit(b, ",\"next_cursor\":");
+        wk_jsonbuf_str(b, cursor);
     }
-    wk_jsonbuf_lit(&b, cursor.n ? ",\"done\":false" : ",\"done\":true");
-    wk_jsonbuf_lit_u64(&b, ",\"coverage\":", coverage->coverage_ms);
-    wk_jsonbuf_lit_u64(&b, ",\"tombstones_retained_since\":", coverage->deleted_since_ms);
-    wk_jsonbuf_lit(&b,
-                   coverage->reset ? ",\"reset_required\":true}" : ",\"reset_required\":false}");
-    wk_answer_json(c->req, &b);
+    wk_jsonbuf_lit(b, cursor.n ? ",\"done\":false" : ",\"done\":true");
+    wk_jsonbuf_lit_u64(b, ",\"coverage\":", coverage->coverage_ms);
+    wk_jsonbuf_lit_u64(b, ",\"tombstones_retained_since\":", coverage->deleted_since_ms);
+    wk_jsonbuf_lit(b, coverage->reset ? ",\"reset_required\":true}" : ",\"reset_required\":false}");
+}
+
+static void conv_on_list(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (!wk_answer_failed(c, reply))
+        wk_render_answer(c, reply, conv_render_list);
 }
 
 void wk_api_conversation_list(struct wk_req *r)
@@ -152,16 +154,18 @@ void wk_api_conversation_list(struct wk_req *r)
         wk_req_call(&r->call, conv_on_list, rc);
 }
 
+static void conv_render_retry(struct wk_jsonbuf *b, const struct wk_http_call *c,
+                              const wkim_reply *reply)
+{
+    (void)c;
+    conv_put_states(b, reply);
+    wk_jsonbuf_char(b, '}');
+}
+
 static void conv_on_retry(struct wk_http_call *c, const wkim_reply *reply)
 {
-    struct wk_jsonbuf b;
-
-    if (wk_answer_failed(c, reply))
-        return;
-    wk_jsonbuf_init(&b);
-    conv_put_states(&b, reply);
-    wk_jsonbuf_char(&b, '}');
-    wk_answer_json(c->req, &b);
+    if (!wk_answer_failed(c, reply))
+        wk_render_answer(c, reply, conv_render_retry);
 }
 
 void wk_api_conversation_retry(struct wk_req *r)

@@ -1,6 +1,7 @@
 /* Conversations: sync, syncByChannels, channels, unread positions, delete. */
 #include "http/answer.h"
 #include "http/api/channel_body.h"
+#include "http/render.h"
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -69,15 +70,17 @@ WK_BODY(conversation_name, "conversationReq", channel_fields);
 WK_BODY(clear_unread, "clearConversationUnreadReq", clear_fields);
 WK_BODY(set_unread, "setUnreadReq", unread_fields);
 
+static void conversation_render(struct wk_jsonbuf *b, const struct wk_http_call *c,
+                                const wkim_reply *reply)
+{
+    (void)c;
+    wk_reply_json_conversations(b, reply);
+}
+
 static void conversation_on_conversations(struct wk_http_call *c, const wkim_reply *reply)
 {
-    struct wk_jsonbuf b;
-
-    if (wk_answer_failed(c, reply))
-        return;
-    wk_jsonbuf_init(&b);
-    wk_reply_json_conversations(&b, reply);
-    wk_answer_json(c->req, &b);
+    if (!wk_answer_failed(c, reply))
+        wk_render_answer(c, reply, conversation_render);
 }
 
 /* The ":number" at the end of *text, which is cut off; 0: there is none. */

@@ -3,6 +3,7 @@
 #include "http/api/channel_body.h"
 #include "http/decode.h"
 #include "http/message_json.h"
+#include "http/render.h"
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -36,25 +37,33 @@ struct range_state {
     uint64_t start, end;
 };
 
-static void read_answer_range(struct wk_req *r, const struct range_state *s,
+/* reply NULL: there are no messages. */
+static void read_render_range(struct wk_jsonbuf *b, const struct wk_http_call *c,
                               const wkim_reply *reply)
 {
+    const struct range_state *s = c->req->state;
     const wkim_page *page = reply ? wkim_reply_page(reply) : NULL;
+
+    wk_jsonbuf_lit(b, "{\"start_message_seq\":");
+    wk_jsonbuf_u64(b, s->start);
+    wk_jsonbuf_lit(b, ",\"end_message_seq\":");
+    wk_jsonbuf_u64(b, s->end);
+    wk_jsonbuf_lit(b, ",\"more\":");
+    wk_jsonbuf_char(b, page && page->more ? '1' : '0');
+    wk_jsonbuf_lit(b, ",\"messages\":");
+    if (reply)
+        wk_reply_json_messages(b, reply);
+    else
+        wk_jsonbuf_lit(b, "[]");
+    wk_jsonbuf_char(b, '}');
+}
+
+static void read_answer_empty_range(struct wk_req *r)
+{
     struct wk_jsonbuf b;
 
     wk_jsonbuf_init(&b);
-    wk_jsonbuf_lit(&b, "{\"start_message_seq\":");
-    wk_jsonbuf_u64(&b, s->start);
-    wk_jsonbuf_lit(&b, ",\"end_message_seq\":");
-    wk_jsonbuf_u64(&b, s->end);
-    wk_jsonbuf_lit(&b, ",\"more\":");
-    wk_jsonbuf_char(&b, page && page->more ? '1' : '0');
-    wk_jsonbuf_lit(&b, ",\"messages\":");
-    if (reply)
-        wk_reply_json_messages(&b, reply);
-    else
-        wk_jsonbuf_lit(&b, "[]");
-    wk_jsonbuf_char(&b, '}');
+    read_render_range(&b, &r->call, NULL);
     wk_answer_json(r, &b);
 }
 
@@ -63,9 +72,9 @@ static void read_on_range(struct wk_http_call *c, const wkim_reply *reply)
     int code = wkim_reply_code(reply);
 
     if (code == WKIM_OK)
-        read_answer_range(c->req, c->req->state, reply);
+        wk_render_answer(c, reply, read_render_range);
     else if (code == WKIM_ENOTFOUND)
-        read_answer_range(c->req, c->req->state, NULL);
+        read_answer_empty_range(c->req);
     else
         wk_answer_code(c->req, code, wkim_reply_error(reply));
 }
@@ -117,7 +126,7 @@ void wk_api_messagesync(struct wk_req *r)
 
     if ((b.channel_type == WKIM_CHANNEL_PERSON && stored) ||
         (b.channel_type == WKIM_CHANNEL_AGENT && !stored)) {
-        read_answer_range(r, s, NULL);
+        read_answer_empty_range(r);
         return;
     }
     if (b.limit <= 0)
@@ -230,7 +239,7 @@ void wk_api_messages(struct wk_req *r)
         return;
     if ((b.channel_type == WKIM_CHANNEL_PERSON && wk_text_blank(b.login_uid)) ||
         wk_find_body_names(&b) == 0) {
-        read_answer_range(r, s, NULL);
+        read_answer_empty_range(r);
         return;
     }
     const wkim_message_find find = wk_find_body_of(&b);

@@ -5,6 +5,7 @@
 #include "http/decode.h"
 #include "http/api/many.h"
 #include "http/message_json.h"
+#include "http/render.h"
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -117,16 +118,15 @@ static void many_put_backwards(struct wk_jsonbuf *b, const struct item *it, cons
 /* Whether messages that were asked for had no room in the page. */
 static int many_cut(const struct many *m, const struct item *it, const wkim_reply *reply)
 {
-    const size_t n = reply ? wkim_reply_count(reply) : 0;
+    const size_t n = wkim_reply_count(reply);
 
     return n && n < (size_t)many_limit(m, it) && wkim_reply_page(reply)->more &&
            (m->order_by_last != 1 || wkim_reply_message(reply, 0)->message_seq > it->last_msg_seq);
 }
 
-static void many_put_synced(struct many *m, size_t i, const wkim_reply *reply, int cut)
+static void many_put_synced(struct wk_jsonbuf *b, const struct many *m, size_t i,
+                            const wkim_reply *reply, int cut)
 {
-    struct wk_jsonbuf *b = &m->out[i];
-
     many_put_key(b, &m->list[i]);
     wk_jsonbuf_lit(b, ",\"messages\":");
     if (!reply)
@@ -149,16 +149,15 @@ static void many_drop_heavy(struct many *m)
             continue;
         wk_jsonbuf_fini(&m->out[i]);
         wk_jsonbuf_init(&m->out[i]);
-        many_put_synced(m, i, NULL, 1);
+        many_put_synced(&m->out[i], m, i, NULL, 1);
     }
 }
 
 /* ---- messagesyncbatch ------------------------------------------------------------------------ */
 
-static void many_put_ranged(struct many *m, size_t i, const wkim_reply *reply, const char *error)
+static void many_put_ranged(struct wk_jsonbuf *b, const struct item *it, const wkim_reply *reply,
+                            const char *error)
 {
-    struct wk_jsonbuf *b = &m->out[i];
-    const struct item *it = &m->list[i];
     const wkim_page *page = reply ? wkim_reply_page(reply) : NULL;
 
     many_put_key(b, it);
@@ -182,15 +181,41 @@ static void many_put_ranged(struct many *m, size_t i, const wkim_reply *reply, c
 
 /* ---- both ------------------------------------------------------------------------------------ */
 
-static void many_put_item(struct many *m, size_t i, const wkim_reply *reply, const char *error)
+/* out[i] has been written. */
+static void many_count(struct many *m, size_t i)
 {
-    if (m->own)
-        many_put_synced(m, i, reply, many_cut(m, &m->list[i], reply));
-    else
-        many_put_ranged(m, i, reply, error);
     m->bytes += m->out[i].n;
     if (m->own && m->bytes > BYTES_MAX)
         many_drop_heavy(m);
+}
+
+static void many_put_empty(struct many *m, size_t i, const char *error)
+{
+    if (m->own)
+        many_put_synced(&m->out[i], m, i, NULL, 0);
+    else
+        many_put_ranged(&m->out[i], &m->list[i], NULL, error);
+    many_count(m, i);
+}
+
+static void many_render(struct wk_jsonbuf *b, const struct wk_http_call *c, const wkim_reply *reply)
+{
+    const struct many *m = c->req->state;
+    const struct item *it = &m->list[c->index];
+
+    if (m->own)
+        many_put_synced(b, m, c->index, reply, many_cut(m, it, reply));
+    else
+        many_put_ranged(b, it, reply, NULL);
+}
+
+static void many_on_rendered(struct wk_http_call *c, struct wk_jsonbuf *b)
+{
+    struct many *m = c->req->state;
+
+    m->out[c->index] = *b;
+    many_count(m, c->index);
+    wk_many_next(&m->many, c);
 }
 
 static void many_answer(struct wk_req *r)
@@ -218,12 +243,14 @@ static void many_on_range(struct wk_http_call *c, const wkim_reply *reply)
 
     if (code == WKIM_OK && !m->own && m->bytes > BYTES_MAX)
         code = WKIM_ETOOBIG;
-    if (code == WKIM_OK)
-        many_put_item(m, c->index, reply, NULL);
-    else if (code == WKIM_ENOTFOUND)
-        many_put_item(m, c->index, NULL, NULL);
+    if (code == WKIM_OK) {
+        wk_render(c, reply, many_render, many_on_rendered);
+        return;
+    }
+    if (code == WKIM_ENOTFOUND)
+        many_put_empty(m, c->index, NULL);
     else if (!m->own)
-        many_put_item(m, c->index, NULL, wkim_strerror(code));
+        many_put_empty(m, c->index, wkim_strerror(code));
     else if (!r->answered)
         wk_answer_code(r, code, wkim_reply_error(reply));
     wk_many_next(&m->many, c);
@@ -291,7 +318,7 @@ static void many_not_started(struct wk_req *r, size_t i, int code)
     if (m->own) /* the answer has no member for the reason */
         wk_answer_code(r, code, NULL);
     else
-        many_put_item(r->state, i, NULL, wkim_strerror(code));
+        many_put_empty(r->state, i, wkim_strerror(code));
 }
 
 static void many_start(struct wk_req *r, struct many *m, const struct wk_objects *list, int own)

@@ -9,7 +9,6 @@
 
 struct list {
     struct im_conv_view view;
-    struct wk_call *call;
     uint32_t limit;
     uint64_t since_ms, wall_ms, kept_since_ms;
     struct wk_channel_key after; /* borrowed from call->in; empty id: from the first */
@@ -164,33 +163,35 @@ static size_t list_put_items(struct list *l, struct wk_buf *out)
     return i;
 }
 
-static void list_answer(struct im_conv_view *v)
+static void list_encode(struct im_conv_view *v)
 {
     struct list *l = WK_CONTAINER(v, struct list, view);
-    struct wk_call *c = l->call;
+    struct wk_call *c = v->call;
     struct wk_buf rows = WK_BUF_INIT, next = WK_BUF_INIT;
 
-    if (v->rc == WKIM_OK) {
-        list_put_gone(l, &rows);
-        size_t looked = list_put_items(l, &rows);
-        if (looked && (l->more || looked < v->n))
-            im_channel_key_encode(&next, v->items[looked - 1].type,
-                                  im_conv_view_id(v, &v->items[looked - 1]));
-        wk_buf_str(&c->out, wk_buf_slice(&next));
-        wk_buf_bytes(&c->out, rows.p, rows.n);
-    }
+    list_put_gone(l, &rows);
+    size_t looked = list_put_items(l, &rows);
+    if (looked && (l->more || looked < v->n))
+        im_channel_key_encode(&next, v->items[looked - 1].type,
+                              im_conv_view_id(v, &v->items[looked - 1]));
+    wk_buf_str(&c->out, wk_buf_slice(&next));
+    wk_buf_bytes(&c->out, rows.p, rows.n);
     c->number[0] = l->wall_ms;
     c->number[1] = l->kept_since_ms;
-    c->code = v->rc != WKIM_OK ? v->rc : rows.oom || next.oom || c->out.oom ? WKIM_ENOMEM : WKIM_OK;
+    if (rows.oom || next.oom)
+        v->rc = WKIM_ENOMEM;
     wk_buf_fini(&rows);
     wk_buf_fini(&next);
-    list_free(l);
-    wk_call_finish(c);
+}
+
+static void list_done(struct im_conv_view *v)
+{
+    list_free(WK_CONTAINER(v, struct list, view));
 }
 
 static void list_asked(struct im_conv_view *v)
 {
-    im_conv_view_fill(v, list_answer);
+    im_conv_view_answer(v, list_encode, list_done);
 }
 
 static void list_rows_read(struct im_slot *is, struct wk_call *c)
@@ -231,7 +232,7 @@ enum wk_call_result im_conv_list_handle(struct im_slot *is, struct wk_call *c)
     l->view.is = is;
     l->view.count = 1;
     l->view.partial = true;
-    l->call = c;
+    l->view.call = c;
     l->wall_ms = wk_slot_shard(is->slot)->wall_ms;
     c->mark = l;
     c->code = list_decode(l, wk_blob_slice(c->in));

@@ -9,7 +9,6 @@
 
 struct sync {
     struct im_conv_view view;
-    struct wk_call *call;
     bool by_channels;
     uint8_t rank;      /* enum rank, of the rows that are looked for */
     uint64_t version;
@@ -17,7 +16,6 @@ struct sync {
     wkim_slice excluded;
     wkim_slice listed; /* repeated (key, u64) */
     uint64_t n_listed;
-    size_t total;      /* of all pages */
     uint64_t began_us; /* of the round */
 };
 
@@ -178,22 +176,22 @@ static int sync_newest_first(const void *a, const void *b)
     return x->key_off < y->key_off ? -1 : 1;
 }
 
-static void sync_answer(struct im_conv_view *v)
+static void sync_encode(struct im_conv_view *v)
 {
-    struct sync *s = WK_CONTAINER(v, struct sync, view);
-    struct wk_call *c = s->call;
-    const uint64_t now_us = wk_slot_shard(v->is->slot)->now_us;
-
-    wk_histogram_add(&v->is->count->conv_sync, WK_BOUNDS_SECONDS, now_us - s->began_us);
     for (size_t i = 0; i < v->n; i++) {
         struct im_conv_row row;
         im_conv_view_row(v, &v->items[i], &row);
-        im_conv_row_encode(&c->out, &row);
+        im_conv_row_encode(&v->call->out, &row);
     }
-    c->number[0] = s->total;
-    c->code = v->rc != WKIM_OK ? v->rc : c->out.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
+static void sync_done(struct im_conv_view *v)
+{
+    struct sync *s = WK_CONTAINER(v, struct sync, view);
+    const uint64_t now_us = wk_slot_shard(v->is->slot)->now_us;
+
+    wk_histogram_add(&v->is->count->conv_sync, WK_BOUNDS_SECONDS, now_us - s->began_us);
     sync_free(s);
-    wk_call_finish(c);
 }
 
 static void sync_choose_page(struct im_conv_view *v)
@@ -221,11 +219,11 @@ static void sync_choose_page(struct im_conv_view *v)
             end = first + size < end ? first + (size_t)size : end;
         }
     }
-    s->total = kept;
+    v->call->number[0] = kept; /* of all pages */
     v->n = end - first;
     if (first)
         memmove(v->items, v->items + first, v->n * sizeof(*v->items));
-    im_conv_view_fill(v, sync_answer);
+    im_conv_view_answer(v, sync_encode, sync_done);
 }
 
 static void sync_rows_read(struct im_slot *is, struct wk_call *c)
@@ -271,7 +269,7 @@ enum wk_call_result im_conv_sync_handle(struct im_slot *is, struct wk_call *c)
     }
     s->view.is = is;
     s->view.max = ROWS_MAX;
-    s->call = c;
+    s->view.call = c;
     s->began_us = wk_slot_shard(is->slot)->now_us;
     s->by_channels = c->op == IM_CONV_SYNC_CHANNELS;
     c->code = sync_decode(s, wk_blob_slice(c->in));

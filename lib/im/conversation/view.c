@@ -1,6 +1,8 @@
 #include "im/conversation/view.h"
 #include "im/channel/bounds.h"
 
+#define LONG_BYTES (1u << 20) /* encoding more would hold up the slots of the shard */
+
 void im_conv_view_fini(struct im_conv_view *v)
 {
     wk_scatter_free(v->heads);
@@ -115,6 +117,46 @@ void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *
     wk_scatter_send(v->heads, IM_HEADS, view_asked, v);
 }
 
+static size_t view_bytes_of(const struct im_conv_item *it)
+{
+    return it->head.recents.n + it->head.newest_no.n;
+}
+
+static void view_encode(struct im_slot *is, struct wk_call *c)
+{
+    struct im_conv_view *v = c->mark;
+    (void)is;
+
+    v->encode(v);
+}
+
+static void view_finish(struct im_slot *is, struct wk_call *c)
+{
+    struct im_conv_view *v = c->mark;
+    (void)is;
+
+    c->code = v->rc != WKIM_OK ? v->rc : c->out.oom ? WKIM_ENOMEM : WKIM_OK;
+    v->done(v);
+    wk_call_finish(c);
+}
+
+static void view_answer(struct im_conv_view *v)
+{
+    struct wk_call *c = v->call;
+    size_t bytes = 0;
+
+    for (size_t i = 0; i < v->n; i++)
+        bytes += view_bytes_of(&v->items[i]) + 2 * (size_t)v->items[i].key_len;
+    c->mark = v;
+    if (v->rc == WKIM_OK) {
+        if (bytes > LONG_BYTES &&
+            im_read_then(v->is, c, view_encode, view_finish) == WK_CALL_PENDING)
+            return;
+        v->encode(v);
+    }
+    view_finish(v->is, c);
+}
+
 /* Where the second answer fails or has nothing any more, the first one stands. */
 static void view_filled(struct wk_scatter *again)
 {
@@ -130,18 +172,16 @@ static void view_filled(struct wk_scatter *again)
         if (!cur->bad && head.newest_seq)
             it->head = head;
     }
-    v->done(v);
+    view_answer(v);
 }
 
-static size_t view_bytes_of(const struct im_conv_item *it)
-{
-    return it->head.recents.n + it->head.newest_no.n;
-}
-
-void im_conv_view_fill(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
+void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_view *v),
+                         void (*done)(struct im_conv_view *v))
 {
     size_t used = 0, cut = 0;
 
+    v->encode = encode;
+    v->done = done;
     for (size_t i = 0; i < v->n; i++) {
         used += view_bytes_of(&v->items[i]);
         cut += v->items[i].head.cut;
@@ -149,10 +189,9 @@ void im_conv_view_fill(struct im_conv_view *v, void (*done)(struct im_conv_view 
     if (v->rc == WKIM_OK && cut && used < IM_PAGE_BYTES_MAX)
         v->rc = wk_scatter_new(&v->again, wk_slot_cluster(v->is->slot), wk_slot_shard(v->is->slot));
     if (!cut || !v->again) {
-        done(v);
+        view_answer(v);
         return;
     }
-    v->done = done;
     for (size_t i = 0; i < v->n; i++) {
         const struct im_conv_item *it = &v->items[i];
         if (it->head.cut)

@@ -18,6 +18,7 @@ struct im_conv_item {
 
 struct im_conv_view {
     struct im_slot *is;
+    struct wk_call *call;
     wkim_slice uid;            /* borrowed */
     uint32_t count;            /* messages per channel */
     size_t max;                /* rows */
@@ -28,6 +29,7 @@ struct im_conv_view {
     int rc;
     struct wk_scatter *heads, *again;
     void (*done)(struct im_conv_view *v);
+    void (*encode)(struct im_conv_view *v); /* of im_conv_view_answer */
 };
 
 void im_conv_view_fini(struct im_conv_view *v);
@@ -42,8 +44,10 @@ bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item
 /* Ask the channels' slots; done() with rc set, at the earliest before this returns.  @shard */
 void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
 /* When the items are those of the answer: ask once more for the ones that were cut, which share the
- * room that is left.  done() as above, at once if there are none.  @shard */
-void im_conv_view_fill(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
+ * room that is left.  Then encode() writes the answer, a long one on a reader thread; done() frees
+ * v, and the call is finished.  @shard */
+void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_view *v),
+                         void (*done)(struct im_conv_view *v));
 /* Positions and newest messages as clients see them. */
 void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *it,
                       struct im_conv_row *out);

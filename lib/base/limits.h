@@ -7,6 +7,8 @@
 #define WK_INBOUND_BYTES_MAX (WK_FRAME_BYTES_MAX + 5) /* unparsed bytes kept per connection */
 #define WK_INBOUND_BYTES_BEFORE_LOGIN_MAX 65536
 #define WK_JSON_BYTES_MAX (WK_FRAME_BYTES_MAX / 3 * 4 + 65536) /* one JSON-RPC object */
+/* One that is sent: in the four names of a message each byte may take six. */
+#define WK_JSON_OUT_BYTES_MAX (WK_JSON_BYTES_MAX + 4 * 6 * WK_PROTO_STRING_BYTES_MAX)
 #define WK_JSON_PARSED_BYTES_MAX 65536    /* the same object without its base64 payload */
 #define WK_JSON_DEPTH_MAX 32
 #define WK_PROTO_STRING_BYTES_MAX 32767

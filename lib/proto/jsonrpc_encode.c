@@ -250,9 +250,9 @@ static void encode_body(struct wk_buf *out, const struct wk_packet *p, bool answ
 /* Removes the message again when it failed or is too long. */
 static int encode_finish(struct wk_buf *out, size_t start)
 {
-    const int rc = out->oom                               ? WKIM_ENOMEM
-                   : out->n - start > WK_JSON_BYTES_MAX ? WKIM_ETOOBIG
-                                                          : WKIM_OK;
+    const int rc = out->oom                                 ? WKIM_ENOMEM
+                   : out->n - start > WK_JSON_OUT_BYTES_MAX ? WKIM_ETOOBIG
+                                                            : WKIM_OK;
     if (rc) {
         out->n = start;
         out->oom = false;

@@ -345,7 +345,7 @@ static void answers_have_a_result_and_an_id_only_when_there_is_one(void **state)
 static void a_message_over_the_limit_is_taken_back(void **state)
 {
     (void)state;
-    const size_t n = WK_JSON_BYTES_MAX;
+    const size_t n = WK_JSON_OUT_BYTES_MAX;
     uint8_t *p = wk_calloc(1, n);
     const struct wk_packet recv = { .type = WK_PACKET_RECV, .u.recv = { .payload = { p, n } } };
     struct wk_buf out = WK_BUF_INIT;
@@ -354,6 +354,24 @@ static void a_message_over_the_limit_is_taken_back(void **state)
     assert_int_equal(out.n, 1);
     wk_buf_fini(&out);
     wk_free(p);
+}
+
+static void a_message_that_fits_a_frame_fits_an_object_whatever_its_names(void **state)
+{
+    (void)state;
+    uint8_t *zeros = wk_calloc(1, WK_FRAME_BYTES_MAX);
+    const wkim_slice name = wk_slice(zeros, WK_PROTO_STRING_BYTES_MAX);
+    const struct wk_packet recv = {
+        .type = WK_PACKET_RECV,
+        .u.recv = { .setting = WKIM_SETTING_TOPIC, .from_uid = name, .channel_id = name,
+                    .client_msg_no = name, .topic = name,
+                    .payload = wk_slice(zeros, WK_FRAME_BYTES_MAX - 4 * name.n - 64) }
+    };
+    struct wk_buf out = WK_BUF_INIT;
+    assert_true(wk_packet_size(&recv, 5) > 0);
+    assert_int_equal(wk_json_encode(&out, &recv, false, wk_slice(NULL, 0)), WKIM_OK);
+    wk_buf_fini(&out);
+    wk_free(zeros);
 }
 
 static void random_texts_survive_writing_and_parsing(void **state)
@@ -399,6 +417,7 @@ int main(void)
         T(syntax_errors_are_fatal_and_others_are_not),
         T(answers_have_a_result_and_an_id_only_when_there_is_one),
         T(a_message_over_the_limit_is_taken_back),
+        T(a_message_that_fits_a_frame_fits_an_object_whatever_its_names),
         T(random_texts_survive_writing_and_parsing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

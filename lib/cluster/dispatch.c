@@ -100,10 +100,24 @@ static void dispatch_return(struct wk_dispatch *d, struct dispatched *e)
     d->next = &e->link;
 }
 
+/* A node that is back with an empty folder is no member yet, so its word that it leads no more is
+ * not heard.  Its refusal says the same. */
+static void dispatch_hear_refusal(struct wk_dispatch *d, uint64_t route)
+{
+    const struct wk_cluster *cl = d->slot->cluster;
+    const uint16_t node = wk_route_node(route);
+
+    if (node != cl->opt.node_id && wk_cluster_standing(cl, node) != WK_STANDING_MEMBER)
+        (void)wk_route_learn(d->slot, wk_route_term(route), node, false);
+}
+
 /* Whoever was given it is done with it. */
 static void dispatch_settle(struct wk_dispatch *d, struct dispatched *e, struct wk_list *home)
 {
     const int code = e->remote.call->code;
+
+    if (code == WKIM_ENOTLEADER && !e->remote.lost)
+        dispatch_hear_refusal(d, e->route);
     const bool over = e->remote.lost || wk_route(d->slot) != e->route;
     const bool again = code == WKIM_ENOTLEADER ||
                        (code == WKIM_EUNKNOWN && e->kind != WK_CALL_CHANGES);

@@ -1,6 +1,7 @@
 """kill -9 of each node in turn, while back-ends send through the others."""
 import base64
 import http.client
+import shutil
 import threading
 import time
 import unittest
@@ -78,6 +79,33 @@ class Lost(three.Running, unittest.TestCase):
             self.assertEqual([seq for seq, _ in sender.acked], list(range(1, len(sender.acked) + 1)))
             for node in cluster.nodes:
                 self.assertEqual(self.history(node, sender.room, len(sender.acked)), sender.acked)
+
+    def test_calls_wait_for_the_next_leader_when_the_last_is_back_at_once_with_an_empty_folder(self):
+        cluster = self.serve({"cluster": {"slotCount": 16}})
+        asked, wiped, _ = cluster.nodes
+        ending, hasty = threading.Event(), []
+
+        def send(uid):
+            while not ending.wait(PAUSE_S):
+                began = time.monotonic()
+                status, answer = asked.post("/message/send", {"from_uid": "boss", "channel_id": uid,
+                                                              "channel_type": 1, "payload": "aGk="})
+                if "no node leads" in str(answer) and time.monotonic() - began < 1:
+                    hasty.append(status)
+        three.srv.eventually(lambda: self.assertFalse(asked.call("GET", "/cluster/status")[1]["waits"]), 30)
+        senders = [threading.Thread(target=send, args=("u%d" % i,)) for i in range(12)]
+        for sender in senders:
+            sender.start()
+        try:
+            wiped.kill()
+            shutil.rmtree(wiped.options["rootDir"])
+            wiped.launch()
+            cluster.wait()
+        finally:
+            ending.set()
+            for sender in senders:
+                sender.join()
+        self.assertEqual(hasty, [])
 
     def test_a_node_that_is_cut_off_lets_its_clients_go(self):
         cluster = self.serve({"cluster": {"slotCount": 16, "fenceTimeout": "1s"}})

@@ -35,7 +35,7 @@ enum wk_close_reason {
     WK_CLOSE_UNACKED,  /* too many RECVs without RECVACK */
     WK_CLOSE_MEMORY,   /* it held much when limits.clientMemory was used up */
     WK_CLOSE_MISSED,   /* messages passed it by: it syncs when it comes back */
-    WK_CLOSE_CUT_OFF,  /* this node reaches no other, so clients had better go there */
+    WK_CLOSE_CUT_OFF,  /* this node reaches no other or was removed: clients go elsewhere */
     WK_CLOSE_STOP,     /* the node stops */
     WK_CLOSE_ERROR,    /* ours: no memory, no descriptor */
     WK_CLOSE_REASONS

@@ -4,6 +4,7 @@ import unittest
 
 import test_lost
 import three
+import wkproto
 from three import srv
 
 SLOTS = 16
@@ -31,6 +32,12 @@ class Grown(three.Running, unittest.TestCase):
 
     def assert_replicas(self, server, wanted):
         self.assertEqual({i: n["replicas"] for i, n in self.nodes(server).items()}, wanted)
+
+    def login(self, server):
+        try:
+            return wkproto.login(server.tcp, "ann")
+        except RuntimeError as e:
+            return self.fail(str(e))                # her slot changes its leader
 
     def refused(self, server, *words):
         """It ends by itself, and says why."""
@@ -118,7 +125,9 @@ class Grown(three.Running, unittest.TestCase):
         self.assertIn("node 2 still has replicas of", said)
         for gone in (1, 2):
             self.done(servers[3], "leave", gone)
+            client = srv.eventually(lambda: self.login(servers[gone]))
             self.done(servers[3], "remove", gone)
+            self.assertTrue(client.closed.wait(8), "it would hear nothing there")
             srv.eventually(lambda: self.assertFalse(servers[gone].ready()))
             self.assertEqual(servers[gone].stop(), 0)
         srv.eventually(lambda: self.assert_replicas(servers[3], {3: SLOTS, 4: SLOTS, 5: SLOTS}), 60)

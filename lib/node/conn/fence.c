@@ -1,7 +1,8 @@
 /* A node that is cut off from the others can neither take nor deliver messages, while its clients
  * still see a good connection.  After cluster.fenceTimeout they are closed: SDKs connect again, and
- * reach a node that works by /route or a balancer. */
+ * reach a node that works by /route or a balancer.  One that was removed does not wait for that. */
 #include "node/conn/conn.h"
+#include "node/links.h"
 
 #define FENCE_LOOK_MS 1000u
 
@@ -27,7 +28,7 @@ static void fence_close_clients(struct wk_node_shard *ns)
     }
     if (n > 0)
         wk_log(&ns->node->log, WK_LOG_WARN, "node", "clients_let_go",
-               "clients=%u text=\"this node reaches no other: they can connect to those\"", n);
+               "clients=%u text=\"this node is cut off or removed: others serve them\"", n);
 }
 
 static void fence_look(struct wk_timer *t)
@@ -39,7 +40,9 @@ static void fence_look(struct wk_timer *t)
 
     if (atomic_load(&n->stopping) || !n->cluster)
         return;
-    if (!fence_cut_off(n))
+    if (wk_node_links_is_out(n))
+        fence_close_clients(ns);
+    else if (!fence_cut_off(n))
         f->since_ms = 0;
     else if (f->since_ms == 0)
         f->since_ms = now_ms;

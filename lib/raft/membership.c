@@ -229,8 +229,9 @@ uint64_t wk_raft_conf_apply_max(const struct wk_raft *r)
         const struct wk_raft_pending_conf *p =
             WK_RAFT_FIFO_AT(&r->log.confs, struct wk_raft_pending_conf, i);
         uint64_t kept[WK_RAFT_PEERS_MAX] = { 0 };
-        if (p->index <= r->apply_handed || p->index < r->own_first)
-            continue; /* only those of this term: voters of older ones may be switched off */
+        const bool newest = i + 1 == r->log.confs.n && r->log.scanned_to >= r->log.unknown_to;
+        if (p->index <= r->apply_handed || (p->index < r->own_first && !newest))
+            continue; /* a later one may have had its voters switched off */
         for (uint8_t k = 0; k < r->n_peers; k++)
             for (uint8_t v = 0; v < p->conf.n_voters; v++)
                 if (p->conf.voters[v] == r->peers[k].id)

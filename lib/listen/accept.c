@@ -1,6 +1,7 @@
 #include "listen/accept.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -15,7 +16,7 @@
 
 #define BACKLOG 4096
 #define ACCEPT_AT_ONCE 16 /* sockets accepted in a row; then earlier clients get their turn */
-#define SILENT_SHARE 8    /* of the places: with four ports strangers have half of them */
+#define SILENT_SHARE 16   /* of the places, for each port */
 #define SILENT_MAX 262144 /* where open files have next to no limit */
 #define SAY_MS 60000
 
@@ -75,6 +76,19 @@ uint16_t wk_accept_port(const struct wk_accept *a)
     return a->port;
 }
 
+/* A socket with a reserved number takes that of the oldest silent one, if there is any. */
+static int accept_lower(struct wk_accept *a, int fd)
+{
+    if (fd < a->clients_below || !wk_filter_spare(a->filter))
+        return fd;
+    const int lower = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+
+    if (lower < 0)
+        return fd;
+    (void)close(fd);
+    return lower;
+}
+
 /* Whether an accepted socket may stay.  If not, the log says so once a minute. */
 static int accept_fits(struct wk_accept *a, int fd)
 {
@@ -106,6 +120,7 @@ static void accept_on_readable(evutil_socket_t fd, short what, void *user)
     for (int i = 0; i < ACCEPT_AT_ONCE; i++) {
         int client = accept4(fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
+        client = accept_lower(a, client);
         if (client >= 0 && accept_fits(a, client)) {
             wk_filter_add(a->filter, client);
         } else if (client >= 0) {

@@ -180,6 +180,14 @@ void wk_filter_add(struct wk_filter *f, int fd)
     filter_arm(f);
 }
 
+int wk_filter_spare(struct wk_filter *f)
+{
+    if (f->n == 0)
+        return 0;
+    (void)close(filter_release(f->head.next));
+    return 1;
+}
+
 struct wk_filter *wk_filter_new(struct event_base *base, enum wk_filter_kind kind,
                                 uint64_t timeout_ms, size_t most, wk_filter_fn fn, void *user)
 {

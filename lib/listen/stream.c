@@ -8,8 +8,11 @@
 
 #include "listen/accept_loop.h"
 #include "listen/stream_conn.h"
+#include "net/net.h"
 
 #define GOODBYE_MS 2000  /* closing handshakes at the stop */
+#define STRANGERS_MAX 1024 /* per thread */
+#define STRANGERS_SHARE 16 /* of the descriptors, for all threads */
 
 static void stream_say_goodbye(struct wk_stream *list)
 {
@@ -132,6 +135,7 @@ int wk_streams_start(struct wk_streams **out, wkim_node *node, const wkim_config
 {
     size_t n = (size_t)wkim_config_int(cfg, "limits.wsThreads");
     struct wk_streams *s = wk_calloc(1, sizeof(*s));
+    const size_t share = (size_t)wk_net_client_files() / STRANGERS_SHARE / n + 1;
 
     if (s)
         s->threads = wk_calloc(n, sizeof(*s->threads));
@@ -139,6 +143,7 @@ int wk_streams_start(struct wk_streams **out, wkim_node *node, const wkim_config
         s->node = node;
         s->trust = trust;
         s->login_ms = (uint64_t)wkim_config_int(cfg, "limits.loginTimeout");
+        s->strangers_max = share < STRANGERS_MAX ? (int)share : STRANGERS_MAX;
         s->n_threads = i + 1;
         if ((i > 0 || stream_thread_start(&s->handshakes, s) == 0) &&
             stream_thread_start(&s->threads[i], s) == 0)

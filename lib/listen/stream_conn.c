@@ -8,7 +8,6 @@
 
 #include "listen/certificate.h"
 
-#define STRANGERS_MAX 1024 /* per thread */
 #define STRANGERS_ALWAYS 16 /* per thread, whatever others hold of limits.loginMemory */
 #define LEAVE_MS 2000      /* for the other side to take its last words and go */
 #define REST_MS 10000      /* for a client to take what its session left when it ended */
@@ -57,6 +56,7 @@ void wk_stream_free(struct wk_stream *c)
 {
     conn_session_close(c);
     conn_leave_list(c);
+    c->thread->n_leaving -= c->at == WK_STREAM_LEAVING;
     (void)wkim_session_reserve(c->thread->owner->node, -(int64_t)c->held);
     (void)event_del(&c->io);
     (void)event_del(&c->timer);
@@ -136,12 +136,23 @@ static int conn_put_control(struct wk_stream *c, unsigned opcode, const uint8_t 
     return conn_put(c, frame, head + n);
 }
 
-/* Ends the output: the last bytes are in `out` or have been written. */
+static int conn_all_leave(struct wk_stream_thread *t)
+{
+    return atomic_load(&t->stopping) || atomic_load(&t->owner->closing);
+}
+
+/* Ends the output: the last bytes are in `out` or have been written.  Anybody can be refused and
+ * never answer the goodbye, so only some are waited for. */
 static int conn_leave(struct wk_stream *c, enum wk_stream_end end)
 {
+    struct wk_stream_thread *t = c->thread;
+
     conn_session_close(c);
     conn_clear(&c->in);
+    t->n_leaving += c->at != WK_STREAM_LEAVING;
     c->at = WK_STREAM_LEAVING;
+    if (t->n_leaving > t->owner->strangers_max && !conn_all_leave(t))
+        return -1;
     c->end = (uint8_t)end;
     c->blocked = 0;
     conn_set_timer(c, LEAVE_MS);
@@ -165,9 +176,7 @@ static int conn_finish(struct wk_stream *c, unsigned code, enum wk_stream_end en
 
 static unsigned conn_goodbye_code(const struct wk_stream *c)
 {
-    return atomic_load(&c->thread->stopping) || atomic_load(&c->thread->owner->closing)
-               ? CLOSE_GOING_AWAY
-               : CLOSE_NORMAL;
+    return conn_all_leave(c->thread) ? CLOSE_GOING_AWAY : CLOSE_NORMAL;
 }
 
 /* Each protocol frame becomes one WebSocket message, because some clients cannot split merged ones.
@@ -554,7 +563,7 @@ void wk_stream_begin(struct wk_stream *c)
     conn_set_timer(c, waited < limit ? limit - waited : 0);
     /* A handshake or upgrade takes a moment, so in a flood the oldest connections belong to the
      * flood. */
-    if (++t->n_strangers > STRANGERS_MAX)
+    if (++t->n_strangers > t->owner->strangers_max)
         wk_stream_free(t->strangers.next);
     if (c->at == WK_STREAM_HANDSHAKE)
         conn_begin_tls(c);

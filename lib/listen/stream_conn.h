@@ -74,6 +74,7 @@ struct wk_stream_thread {
     struct wk_ready ready;
     struct wk_stream conns, strangers; /* circular, the oldest first */
     int n_strangers;
+    int n_leaving;         /* in WK_STREAM_LEAVING */
     size_t held;           /* sum of theirs */
     struct wk_stream_turns {
         struct timeval round; /* of the loop, in which they have time until until_us */
@@ -94,6 +95,7 @@ struct wk_streams {
     wkim_node *node;
     const struct wk_trust *trust;
     uint64_t login_ms;
+    int strangers_max; /* of a thread; as many may be leaving */
     struct wk_stream_thread *threads; /* owned */
     size_t n_threads;
     atomic_size_t next_thread;

@@ -138,6 +138,7 @@ struct wk_node_shard {
     struct wk_list strangers;      /* of these, not logged in; the oldest first */
     struct wk_list offers;         /* struct wk_offer without a verdict */
     struct wk_turns turns[2];      /* of those not logged in; of visitors */
+    uint64_t resends_due_us;       /* the budget of resends to visitors, conn/limits.c */
     struct wk_client_memory memory;
     struct wk_fence fence;
     uint64_t next_conn;

@@ -170,14 +170,21 @@ static struct wk_wait *conn_pick(struct wk_http_thread *t,
     return x ? x : first(&t->waiting[1]);
 }
 
+static struct wk_wait *conn_of_the_most(struct wk_waiting *w)
+{
+    return w->n > w->n_idle ? wk_waiting_stranger(w) : wk_waiting_idlest(w);
+}
+
 /* Makes room for one more connection.  Connections without a complete request may take half of all
- * places; when they have less, an idle connection is closed first. */
+ * places, and so may strangers; when they have less, an idle connection is closed first. */
 static int conn_make_place(struct wk_http_thread *t)
 {
     struct wk_wait *x = NULL;
 
     if (t->waiting[0].n + t->waiting[1].n >= t->conns_max / 2)
         x = conn_pick(t, wk_waiting_stranger);
+    else if (t->waiting[0].n + t->waiting[0].n_idle >= t->conns_max / 2)
+        x = conn_of_the_most(&t->waiting[0]);
     else if (t->n_conns < t->conns_max)
         return 1;
     if (!x)
@@ -188,11 +195,6 @@ static int conn_make_place(struct wk_http_thread *t)
     if (x)
         conn_close((struct wk_http_conn *)x);
     return x != NULL;
-}
-
-static struct wk_wait *conn_of_the_most(struct wk_waiting *w)
-{
-    return w->n > w->n_idle ? wk_waiting_stranger(w) : wk_waiting_idlest(w);
 }
 
 int wk_conn_spare(struct wk_http_thread *t)

@@ -4,7 +4,10 @@
 usage: python3 test/api/test_limits.py
 """
 import base64
+import contextlib
+import json
 import re
+import select
 import socket
 import time
 import unittest
@@ -13,6 +16,20 @@ import server as srv
 import wkproto
 
 RATE_LIMIT, NOT_EXIST, AUTH_FAIL = 22, 5, 2
+
+
+UPGRADE = (b"GET / HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+           b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n")
+WS_CLOSE = b"\x88\x80" + bytes(4)
+
+
+def ws_text(data):
+    size = bytes([0x80 | len(data)]) if len(data) < 126 else b"\xfe" + len(data).to_bytes(2, "big")
+    return b"\x81" + size + bytes(4) + data
+
+
+def request(method, **params):
+    return json.dumps({"method": method, "id": "1", "params": params}).encode()
 
 
 def b64(text):
@@ -193,14 +210,76 @@ class Limits(srv.Running, unittest.TestCase):
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         self.assertEqual([self.connack(server, "ann", token="t", device="d%d" % i)[1] for i in range(9)], [1] * 9)
 
-    def test_visitors_leave_half_of_the_places_to_users(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"maxConnections": 20}})
+    def test_visitors_leave_most_places_to_users(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"maxConnections": 40}})
         many = [self.connack(server, "v%d___vstr" % i) for i in range(12)]
         self.assertEqual([reason for _, reason in many], [1] * 10 + [RATE_LIMIT] * 2)
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         self.assertEqual(self.connack(server, "ann", token="t")[1], 1)
         many[0][0].close()
         srv.eventually(lambda: self.assertEqual(self.connack(server, "eve___vstr")[1], 1))
+
+    def opened(self, address, data=b"", answered=False):
+        """A socket that has sent this, and what it was answered."""
+        sock = socket.create_connection(address, 20)
+        self.addCleanup(sock.close)
+        with contextlib.suppress(ConnectionError):
+            sock.sendall(data)
+            return sock, sock.recv(4096) if answered else b""
+        return sock, b""
+
+    def test_strangers_of_all_kinds_together_leave_descriptors_to_users(self):
+        server = self.serve({"tokenAuthOn": True, "managerToken": "m", "limits": {"loginTimeout": "60s"}},
+                            token="m", files=800)
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        for i in range(300):
+            self.opened(server.tcp, request("connect", uid="v%d___vstr" % i), True)
+        for _ in range(200):
+            self.opened(("127.0.0.1", server.ports["http"]), b"GET /health HTTP/1.1\r\nHost: h\r\n\r\n", True)
+        for _ in range(200):
+            self.opened(server.tcp)
+            self.opened(server.ws)
+            self.opened(server.tcp, b'{"a":{}')
+        for _ in range(200):                        # refused, and deaf to the goodbye
+            self.opened(server.ws, UPGRADE + ws_text(request("connect", uid="nobody", token="x")), True)
+        for i in range(120):
+            login = request("connect", uid="ann", token="t", deviceFlag=0, deviceId="d%d" % i)
+            self.assertIn(b'"reasonCode":1', self.opened(server.tcp, login, True)[1], i)
+
+    def test_a_login_does_not_wait_behind_strangers_that_sent_much(self):
+        server = self.serve({"limits": {"loginTimeout": "60s", "shards": 1}})
+        heavy = b'{"method":"connect","id":"1","params":{"a":[' + b"{}," * 20000 + b"{}]}"
+        crowd = [self.opened(server.tcp, heavy)[0] for _ in range(200)]
+        srv.eventually(lambda: self.assertGreaterEqual(server.call("GET", "/varz")[1]["in_bytes"], 200 * len(heavy)), 60)
+        for sock in crowd:
+            sock.sendall(b"}")
+        self.assertIn(b'"reasonCode":1', self.opened(server.tcp, request("connect", uid="ann"), True)[1])
+        self.assertLess(len(select.select(crowd, [], [], 0)[0]), 150)
+
+    def test_what_a_visitor_sends_before_its_goodbye_is_stored(self):
+        server = self.serve({"tokenAuthOn": True})
+        sock, heard = self.opened(server.ws, UPGRADE + ws_text(request("connect", uid="eve___vstr")), True)
+        while b"reasonCode" not in heard:
+            heard += sock.recv(4096) or self.fail("it was closed after %r" % heard)
+        sock.sendall(ws_text(request("send", channelId="ann", channelType=1, payload=b64("x" * 30000))) + WS_CLOSE)
+        srv.eventually(lambda: self.assertEqual(
+            [c["channel_id"] for c in self.ok(server, "/conversation/sync", {"uid": "ann", "msg_count": 1})], ["eve___vstr"]))
+        srv.eventually(lambda: self.assertFalse(server.call("GET", "/connz")[1]["connections"]))
+
+    def test_visitors_that_acknowledge_nothing_are_sent_little_again(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
+                             "customerService": {"visitorsBytesPerSecond": "64KiB"},
+                             "messageRetry": {"interval": "200ms", "scanInterval": "100ms", "maxCount": 3}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        got = {}
+        for uid in ("ann", "eve___vstr"):
+            client = self.connack(server, uid, token="t", ack=False)[0]
+            for _ in range(10):
+                self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1,
+                                                  "payload": b64("x" * 200000)})
+            got[uid] = sum(1 for _ in iter(lambda: client.wait("RECV", 2), None))
+        self.assertEqual(got["ann"], 40)
+        self.assertIn(got["eve___vstr"], range(11, 25))
 
     def test_a_burst_of_visitors_is_less_than_the_output_of_a_user_holds(self):
         server = self.serve({"tokenAuthOn": True})

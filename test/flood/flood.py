@@ -39,6 +39,7 @@ STRANGERS = pathlib.Path(srv.ROOT / "build" / "test" / "flood" / "strangers")
 UNFINISHED = bytes([0x10, 0xe0, 0xd4, 0x03]) + bytes(58000)     # a CONNECT of 60,000 bytes
 DEEP = b'{"method":"connect","id":"1","params":{"uid":' + b'{"a":[' * 14 + b'"' + b"x" * 60000 + b'"' + \
     b"]}" * 14 + b"}}"
+MANY = b'{"method":"connect","id":"1","params":{"a":[' + b"{}," * 20000 + b"{}]}}"
 JSON_LOGIN = b'{"method":"connect","id":"1","params":{"uid":"v%d___vstr"}}'
 EACH_ITS_OWN = b'{"method":"connect","id":"1","params":{"uid":"v?????___vstr"}}'    # strangers.c numbers them
 OLD_LOGIN = wkproto.connect_frame("o?????___vstr", version=3)
@@ -92,6 +93,8 @@ KINDS = {
         "deep JSON": {"opening": UPGRADE + ws_frame(DEEP, 1), "share": 0.1},
         "visitors' nonsense": {"opening": UPGRADE + ws_frame(JSON_LOGIN % 2, 1), "drip": ws_frame(b"{}" * 30000, 1),
                                "piece": 60008, "every": 10, "share": 0.001},
+        "JSON with a goodbye": {"opening": UPGRADE + ws_frame(MANY[:-1], 1), "drip": ws_frame(b"}", 1) + ws_frame(b"", 8),
+                                "piece": 13, "every": 2000, "share": 0.05},
         "visitors' pings": {"opening": UPGRADE + ws_frame(EACH_ITS_OWN, 1), "drip": ws_frame(b"", 9) * 10000,
                             "piece": 60000, "every": 200, "share": 0.06},
         "visitors' empty frames": {"opening": UPGRADE + ws_frame(EACH_ITS_OWN, 1), "drip": ws_frame(b"") * 10000,

@@ -118,6 +118,8 @@ static void foreign_read(struct wk_conn *c)
     const bool starved = s->starved;
     s->in = (struct wk_buf)WK_BUF_INIT;
     s->starved = false;
+    if (s->closing && c->visitor)
+        foreign_notify_shard(s); /* foreign_end looks again */
     foreign_hold_in(s);
     atomic_fetch_add(&s->refs, 1); /* this may end c */
     pthread_mutex_unlock(&s->lock);
@@ -130,6 +132,21 @@ static void foreign_read(struct wk_conn *c)
         pthread_mutex_unlock(&s->lock);
     }
     foreign_unref(s);
+}
+
+/* The transport is gone.  A user's last bytes are read at once, a visitor's in its turns, and a
+ * stranger's not at all: no login would come of them. */
+static void foreign_end(struct wk_conn *c, bool has_input)
+{
+    if (c->visitor && has_input && c->want_in) {
+        if (!wk_conn_waits(c))
+            foreign_read(c);
+        return;
+    }
+    if (wk_conn_is_known(c))
+        foreign_read(c);
+    if (!c->closed)
+        wk_conn_destroy(c);
 }
 
 static void foreign_on_post(struct wk_shard *sh, struct wk_post *p)
@@ -152,7 +169,7 @@ static void foreign_on_post(struct wk_shard *sh, struct wk_post *p)
     struct wk_conn *c = s->conn;
     bool start = c && !s->started;
     s->started = true;
-    bool closing = s->closing, alive = s->alive;
+    const bool closing = s->closing, alive = s->alive, has_input = s->in.n != 0;
     s->alive = false;
     pthread_mutex_unlock(&s->lock);
     if (c) {
@@ -160,11 +177,11 @@ static void foreign_on_post(struct wk_shard *sh, struct wk_post *p)
             wk_conn_start(c);
         if (alive && c->counted)
             c->last_in_ms = wk_node_now_ms(c->node);
-        if (c->session && !c->closed && (closing || (c->want_in && !wk_conn_waits(c))))
-            foreign_read(c);
         if (closing && !c->closed)
-            wk_conn_destroy(c);
-        else if (!c->closed)
+            foreign_end(c, has_input);
+        else if (c->session && !c->closed && c->want_in && !wk_conn_waits(c))
+            foreign_read(c);
+        if (!closing && !c->closed)
             wk_conn_wake(c);
     }
     foreign_unref(s);

@@ -4,6 +4,8 @@
 #include "node/conn/conn.h"
 
 #define STRANGERS_ALWAYS 16
+#define STRANGERS_SHARE 8 /* of the places; all shares: lib/listen/README */
+#define VISITORS_SHARE 4
 #define VISITORS_BURST_US 1000000 /* so much of their budget may be spent at once */
 #define VISITORS_WAIT_US 1000000  /* and so much more by those who then wait for it */
 
@@ -166,27 +168,27 @@ bool wk_limit_full(struct wkim_node *n)
            atomic_load(&n->limits.strangers) == 0;
 }
 
-/* Anybody can make visitors, and they stay: half of the places are kept from them.  Those that log
+/* Anybody can make visitors, and they stay: most places are kept from them.  Those that log
  * in at this moment are strangers still. */
 bool wk_limit_visitor_has_place(struct wk_conn *c, wkim_slice uid)
 {
     const uint64_t max = c->node->set.connections_max;
 
-    if (!max || atomic_load(&c->node->limits.visitors) < (max + 1) / 2 ||
+    if (!max || atomic_load(&c->node->limits.visitors) * VISITORS_SHARE < max ||
         !im_is_visitor(c->node->im, uid))
         return true;
     wk_limit_reached(c, WK_LIMIT_VISITORS);
     return false;
 }
 
-/* Logged-in clients may have all places, strangers a quarter and a few more. */
+/* Logged-in clients may have all places, strangers their share and a few more. */
 static bool limit_crowded(struct wkim_node *n)
 {
     const uint64_t max = n->set.connections_max;
 
     return atomic_load(&n->limits.held) > n->set.login_memory ||
            (max && (atomic_load(&n->connections) > max ||
-                    atomic_load(&n->limits.strangers) > max / 4 + STRANGERS_ALWAYS));
+                    atomic_load(&n->limits.strangers) > max / STRANGERS_SHARE + STRANGERS_ALWAYS));
 }
 
 /* The oldest stranger is closed first.  A login takes only a moment, so a flood pushes out its own
@@ -224,6 +226,21 @@ static uint64_t limit_visitor_cost_us(const struct wk_node_settings *set, uint64
     const uint64_t all = set->visitor_bytes ? bytes * 1000000 / set->visitor_bytes : 0;
 
     return one > all ? one : all;
+}
+
+/* Visitors that acknowledge nothing would get each message many times on each connection.  So a
+ * shard sends them no more again than all of them may send. */
+bool wk_limit_resend(struct wk_conn *c, size_t bytes)
+{
+    uint64_t *due_us = &wk_conn_per(c)->resends_due_us;
+    const uint64_t now_us = c->shard->now_us, at = *due_us > now_us ? *due_us : now_us;
+
+    if (at - now_us > VISITORS_BURST_US) {
+        wk_limit_reached(c, WK_LIMIT_VISITORS);
+        return false;
+    }
+    *due_us = at + limit_visitor_cost_us(&c->node->set, bytes);
+    return true;
 }
 
 /* A SEND goes at once and its sender waits afterwards: who writes now and then notices nothing of

@@ -131,6 +131,13 @@ static void retry_resend(struct wk_conn *c, struct wk_unacked *u)
     wk_count(&wk_node_shard(c->node, c->shard)->count.resends, 1);
 }
 
+/* Whether a message that is due has no further try. */
+static bool retry_is_exhausted(struct wk_conn *c, const struct wk_unacked *u)
+{
+    return u->count >= c->node->set.retry_max ||
+           (c->visitor && !wk_limit_resend(c, u->kept->blob->n));
+}
+
 static bool retry_over(const struct wk_conn *c, const struct wk_unacked *u)
 {
     struct im_send_head h;
@@ -151,7 +158,7 @@ void wk_conn_retry(struct wk_timer *t)
             i++;
         } else if (retry_over(c, u)) {
             retry_drop(c, i);
-        } else if (u->count >= c->node->set.retry_max) {
+        } else if (retry_is_exhausted(c, u)) {
             wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
             retry_drop(c, i);
         } else {

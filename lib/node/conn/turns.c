@@ -3,10 +3,12 @@
  * in a queue, and their bytes wait in their transports.  One step of a stranger may take longer
  * than a round allows; the excess is subtracted from the next rounds.
  *
- * Visitors have as much again and a queue of their own, so that no login waits behind them. */
+ * Visitors have as much again and a queue of their own, so that no login waits behind them.
+ * Strangers that have sent more than a login needs share that one. */
 #include "node/conn/conn.h"
 
 #define TURNS_US 1000
+#define LOGIN_BYTES 4096
 #define OWED_US_MAX 10000 /* the thread may have been stopped meanwhile: that is nobody's fault */
 
 static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
@@ -31,7 +33,7 @@ static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
 
 bool wk_conn_waits(struct wk_conn *c)
 {
-    struct wk_turns *t = &wk_conn_per(c)->turns[c->visitor];
+    struct wk_turns *t = &wk_conn_per(c)->turns[c->visitor || c->in_bytes >= LOGIN_BYTES];
     struct wk_shard *s = c->shard;
 
     if (!wk_list_empty(&c->turn))

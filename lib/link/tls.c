@@ -44,6 +44,7 @@ static int tls_context(SSL_CTX **out, const struct wk_link_tls_files *f, struct 
     if (!ctx)
         return tls_fail(err, WKIM_ENOMEM, "TLS between nodes", "no memory");
     (void)SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION);
+    (void)SSL_CTX_set1_groups_list(ctx, "X25519:P-256"); /* a stranger would choose a costly one */
     SSL_CTX_set_mode(ctx, SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_ENABLE_PARTIAL_WRITE |
                               SSL_MODE_RELEASE_BUFFERS);
     (void)SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);

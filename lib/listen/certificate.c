@@ -5,6 +5,10 @@
 #include "base/error.h"
 
 #define READS_A_TURN 64
+/* The client chooses the key exchange, so only cheap ones are offered: ffdhe8192 costs the server
+ * a thousand times as much as X25519.  Every client knows P-256. */
+#define GROUPS "X25519:P-256"
+#define GROUPS_NEWER "X25519MLKEM768:" GROUPS /* from OpenSSL 3.5 on */
 
 /* Around every operation of a BIO; its argument counts the reads. */
 static long certificate_on_io(BIO *b, int what, const char *p, size_t n, int argi, long argl,
@@ -38,6 +42,9 @@ SSL_CTX *wk_certificate_load(const char *name, const char *cert_file, const char
         return NULL;
     }
     SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
+    if (SSL_CTX_set1_groups_list(ctx, GROUPS_NEWER) != 1)
+        (void)SSL_CTX_set1_groups_list(ctx, GROUPS);
+    ERR_clear_error();
     SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
                               SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     /* A read must return after a record without data, such as a key update: they may never end. */

@@ -16,7 +16,7 @@
 #define CONN_BYTES 1024    /* what one costs here */
 #define STRANGERS_US 1000  /* of each round */
 #define STRANGER_READ 4096 /* bytes at a time, also of a visitor */
-#define STRANGER_TURNS 4   /* a login needs no more */
+#define STRANGER_TURNS 4   /* a login needs no more; who does, shares the time of visitors */
 #define STRANGER_CONTROLS 16
 #define CONTROLS_A_SECOND 32 /* of a client; more are ignored: each costs a lock and a write */
 
@@ -266,6 +266,12 @@ static int conn_has_many_controls(struct wk_stream *c)
     return 0;
 }
 
+/* Counts a frame that brings no login nearer; whether a stranger has sent too many of them. */
+static int conn_wastes_frames(struct wk_stream *c)
+{
+    return c->at == WK_STREAM_OPEN && !c->told && ++c->controls > STRANGER_CONTROLS;
+}
+
 static int conn_on_control(struct wk_stream *c, unsigned opcode)
 {
     size_t n = c->frames.n_control;
@@ -280,7 +286,7 @@ static int conn_on_control(struct wk_stream *c, unsigned opcode)
     }
     if (c->at != WK_STREAM_OPEN)
         return 0;
-    if (!c->told && ++c->controls > STRANGER_CONTROLS)
+    if (conn_wastes_frames(c))
         return conn_finish(c, CLOSE_POLICY, WK_STREAM_END_SHUT);
     if (c->told && conn_has_many_controls(c))
         return 0;
@@ -321,7 +327,9 @@ static int conn_take(struct wk_stream *c, uint8_t *p, size_t n, size_t plain)
         return conn_not_fed(c, p, n, plain);
     for (p += used, n -= used; n; p += used, n -= used) {
         switch (wk_ws_read(&c->frames, p, n, &used, &code)) {
-        case WK_WS_GOT_NOTHING:
+        case WK_WS_GOT_NOTHING: /* without a head under way: an empty frame */
+            if (c->frames.n_head == 0 && conn_wastes_frames(c))
+                return conn_finish(c, CLOSE_POLICY, WK_STREAM_END_SHUT);
             break;
         case WK_WS_GOT_DATA:
             if (!conn_feed(c, p, used))
@@ -403,9 +411,10 @@ static int conn_take_request(struct wk_stream *c, uint8_t *p, size_t n)
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-static int conn_is_known(const struct wk_stream *c) /* no stranger, and no visitor */
+/* No stranger and no visitor.  One that leaves may have been refused. */
+static int conn_is_known(const struct wk_stream *c)
 {
-    return c->told && !c->visitor;
+    return c->told && !c->visitor && c->at != WK_STREAM_LEAVING;
 }
 
 static int conn_read_once(struct wk_stream *c)
@@ -536,7 +545,7 @@ static void conn_on_io(evutil_socket_t fd, short what, void *user)
     if (c->at == WK_STREAM_HANDSHAKE)
         conn_shake_hands(c);
     else if (conn_is_known(c) || (c->ssl && SSL_pending(c->ssl) > 0) ||
-             wk_stream_has_time(c->thread, c->visitor))
+             wk_stream_has_time(c->thread, c->visitor || c->turns >= STRANGER_TURNS))
         conn_serve(c, what);
 }
 

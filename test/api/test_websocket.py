@@ -124,6 +124,11 @@ class WebSocket(srv.Running, unittest.TestCase):
             self.assertEqual(client.status()[0], 101, port)
             self.assertEqual([opcode for opcode, _ in iter(client.frame, None)], [PONG] * 16 + [CLOSE], port)
 
+    def test_empty_frames_without_a_login_have_an_end(self):
+        for port, client in self.clients(UPGRADE, frame(BINARY, b"") * 100):
+            self.assertEqual(client.status()[0], 101, port)
+            self.assertEqual(client.frame(), (CLOSE, struct.pack(">H", 1008)), port)
+
     def visitor(self, server, uid):
         client = Client(server.ports["ws"], False)
         self.addCleanup(client.sock.close)
@@ -217,6 +222,16 @@ class WebSocket(srv.Running, unittest.TestCase):
             with self.assertRaises(ConnectionError):
                 while time.monotonic() < end:
                     sock.sendall(b"\x17\3\3\0\0" * 10000)
+
+    def test_a_client_cannot_choose_a_costly_key_exchange(self):
+        def works(curve):
+            context = ssl._create_unverified_context()
+            context.set_ecdh_curve(curve)
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.server.ports["wss"]), 20) as sock:
+                with context.wrap_socket(sock) as tls:
+                    return bool(tls.cipher())
+            return False
+        self.assertEqual([works(c) for c in ("prime256v1", "secp384r1", "secp521r1")], [True, False, False])
 
     def test_tls_handshakes_count_towards_the_memory_of_logins(self):
         """Each is taken for 41 KiB: half of 4 MiB is enough for 49, the oldest make way for others."""

@@ -95,6 +95,7 @@ KINDS = {
                                "piece": 60008, "every": 10, "share": 0.001},
         "JSON with a goodbye": {"opening": UPGRADE + ws_frame(MANY[:-1], 1), "drip": ws_frame(b"}", 1) + ws_frame(b"", 8),
                                 "piece": 13, "every": 2000, "share": 0.05},
+        "empty frames": {"opening": UPGRADE, "drip": ws_frame(b"") * 10000, "piece": 60000, "every": 200, "share": 0.06},
         "visitors' pings": {"opening": UPGRADE + ws_frame(EACH_ITS_OWN, 1), "drip": ws_frame(b"", 9) * 10000,
                             "piece": 60000, "every": 200, "share": 0.06},
         "visitors' empty frames": {"opening": UPGRADE + ws_frame(EACH_ITS_OWN, 1), "drip": ws_frame(b"") * 10000,

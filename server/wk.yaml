@@ -93,8 +93,8 @@ limits:
   maxHttpConnections: 10000       # at most a quarter of the descriptors; beyond: idle ones are closed
   httpRequestTimeout: 10s         # to receive a request, plus 1s for each 16 KiB; beyond: 408
   #maxConnections: 100000         # default: the limit of open files, less 1024 for everything else
-                                  # At most a quarter may be waiting for login; beyond: the oldest of
-                                  # these is closed.  At most half may be visitors without a token.
+                                  # At most an eighth may be waiting for login; beyond: the oldest of
+                                  # these is closed.  At most a quarter may be visitors without a token.
   # Against abuse; 0: no limit.  wkim_rate_limited_total counts the refusals.
   maxConnectionsPerUser: 0        # of one uid; one more is answered CONNACK 22
                                   # A visitor without a token has 8 at most.
@@ -156,7 +156,7 @@ customerService:
   # With tokenAuthOn, what all visitors of a node may send together; 0: no limit.  Beyond it they are
   # read more slowly; who would have to wait more than a second is answered SENDACK 22.
   visitorsSendPerSecond: 1000     # 64 PINGs or RECVACKs count as one
-  visitorsBytesPerSecond: 512KiB  # above 1MiB a burst of theirs can overflow the output of a user
+  visitorsBytesPerSecond: 512KiB  # one user or channel gets an eighth of it, 64KiB at least
 
 # ---- webhook ----------------------------------------------------------------------------------
 webhook:

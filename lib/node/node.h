@@ -59,11 +59,13 @@ enum wk_limit_scope {
 };
 
 /* limits.c */
+#define WK_LIMIT_RECEIVERS 1024
 struct wk_limits {
     pthread_mutex_t lock;
     struct wk_map addresses;   /* struct wk_address, those with connections */
     uint64_t connect_due_us;
     uint64_t visitors_due_us;  /* until when the budget of visitors is spent */
+    uint64_t receivers_due_us[WK_LIMIT_RECEIVERS]; /* and the share of a receiver, by its hash */
     _Atomic uint64_t held;     /* bytes of connections that are not logged in */
     _Atomic uint64_t strangers; /* these connections */
     _Atomic uint64_t visitors;  /* connections that are logged in as such */

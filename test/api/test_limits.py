@@ -256,6 +256,26 @@ class Limits(srv.Running, unittest.TestCase):
         self.assertIn(b'"reasonCode":1', self.opened(server.tcp, request("connect", uid="ann"), True)[1])
         self.assertLess(len(select.select(crowd, [], [], 0)[0]), 150)
 
+    def test_visitors_that_end_their_rest_together_go_on_in_turns(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
+                             "customerService": {"visitorsBytesPerSecond": "64KiB"}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann = self.opened(server.tcp, request("connect", uid="ann", token="t", deviceFlag=0), True)[0]
+        crowd = [self.opened(server.tcp, request("connect", uid="v%d___vstr" % i), True)[0] for i in range(600)]
+        self.connack(server, "eve___vstr")[0].say("bob", 1, "x" * 400000)      # all rest for seconds
+        for sock in crowd:
+            sock.sendall(b'{}{"method":"ping","id":"late","x":[' + b"{}," * 600 + b"0]}")
+        poll = select.poll()
+        for sock in crowd:
+            self.assertIn(b'"error"', sock.recv(4096))
+            poll.register(sock, select.POLLIN)
+        poll.poll(30000)
+        ann.sendall(request("ping"))
+        ann.recv(4096)
+        self.assertLess(len(poll.poll(0)), len(crowd))
+        for sock in crowd:
+            self.assertIn(b'"late"', sock.recv(4096))
+
     def test_what_a_visitor_sends_before_its_goodbye_is_stored(self):
         server = self.serve({"tokenAuthOn": True})
         sock, heard = self.opened(server.ws, UPGRADE + ws_text(request("connect", uid="eve___vstr")), True)
@@ -298,6 +318,15 @@ class Limits(srv.Running, unittest.TestCase):
                 eve.send("ann", 1, "x", "no%d" % i)
             self.assertEqual([eve.wait("SENDACK")["reasonCode"] for _ in range(4)], [1] * 4)
             self.assertEqual(self.limited(server, "visitors") > 0, waits)
+
+    def test_one_receiver_gets_a_share_of_the_budget_of_visitors(self):
+        server = self.serve({"tokenAuthOn": True})
+        many = [self.connack(server, "v%d___vstr" % i)[0] for i in range(4)]
+        self.assertEqual(many[0].say("ann", 1, "x" * 700000)["reasonCode"], 1)      # hers of ten seconds
+        self.assertEqual(many[1].say("ann", 1, "x")["reasonCode"], RATE_LIMIT)
+        self.assertEqual(many[2].say("ann|7", 3, "x")["reasonCode"], RATE_LIMIT)
+        # Receivers are told apart by a hash, so one in a thousand shares hers.
+        self.assertTrue(any(many[3].say(uid, 1, "x")["reasonCode"] == 1 for uid in ("bob", "cy")))
 
     def test_visitors_share_a_budget(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},

@@ -273,7 +273,7 @@ static void conn_count_small(struct wk_conn *c)
     c->in_packets++;
     wk_count(&wk_conn_per(c)->count.in_packets, 1);
     if (c->visitor && c->in_packets % SMALL_PER_SEND == 0)
-        (void)wk_conn_visitor_pays(c, 0);
+        (void)wk_conn_visitor_pays(c, wk_slice(NULL, 0), 0);
 }
 
 static void conn_on_recvack(void *user, const struct wk_recvack *r, uint8_t flags)
@@ -295,7 +295,7 @@ static void conn_on_useless(void *user, size_t bytes)
     struct wk_conn *c = user;
 
     if (c->visitor)
-        (void)wk_conn_visitor_pays(c, bytes);
+        (void)wk_conn_visitor_pays(c, wk_slice(NULL, 0), bytes);
 }
 
 static void conn_on_close(void *user, int code, const char *text)

@@ -88,7 +88,7 @@ struct wk_conn {
     bool want_in;                   /* the transport reads */
     bool proxy;                     /* a PROXY header may come first */
     bool json;                      /* it speaks JSON-RPC */
-    bool paused;                    /* too many SENDs are under way: no more are read */
+    bool paused;                    /* not read: too many SENDs under way, or a visitor waits */
     uint32_t target_slot;
     uint32_t frame_left;            /* what is to be written of the frame begun */
     struct wk_buf head;             /* bytes of an incomplete PROXY header */
@@ -116,8 +116,9 @@ wkim_offer wk_conn_offer(const struct wk_conn *c, enum wkim_admit_kind kind); /*
 bool wk_limit_enter(struct wk_conn *c);     /* false: one connection too many, close it */
 void wk_limit_leave(struct wk_conn *c);
 bool wk_limit_send(struct wk_conn *c);      /* only when set.send_rate is not 0 */
-/* A SEND of a visitor; false: it is refused.  *rest_ms: for so long c is not to be read. */
-bool wk_limit_visitor(struct wk_conn *c, size_t bytes, uint64_t *rest_ms);
+/* A SEND of a visitor to a user or channel, or another frame (`to` is empty); false: it is refused.
+ * *rest_ms: for so long c is not to be read. */
+bool wk_limit_visitor(struct wk_conn *c, wkim_slice to, size_t bytes, uint64_t *rest_ms);
 bool wk_limit_resend(struct wk_conn *c, size_t bytes); /* to a visitor; false: give it up */
 void wk_limit_reached(struct wk_conn *c, enum wk_limit_scope scope);
 /* Counts what c costs before its login, and makes room where all together cost too much. @shard */
@@ -140,8 +141,8 @@ static inline bool wk_conn_is_known(const struct wk_conn *c) /* no stranger, and
 {
     return c->counted && !c->visitor;
 }
-/* turns.c.  Whether c may not begin or be read now; wk_conn_begin, or its transport's read(), is
- * called when it may. @shard */
+/* turns.c.  Whether c may not begin or be read now; wk_conn_begin, wk_conn_resume or its
+ * transport's read() is called when it may. @shard */
 bool wk_conn_waits(struct wk_conn *c);
 
 /* login.c */
@@ -153,8 +154,9 @@ void wk_conn_on_send(void *conn, const struct wk_send *s, uint8_t flags, wkim_sl
                      uint64_t ack);
 void wk_conn_on_send_refused(void *conn, const struct wk_send *s, uint64_t ack);
 /* As wk_limit_visitor, and c rests as long as it says. */
-bool wk_conn_visitor_pays(struct wk_conn *c, size_t bytes);
+bool wk_conn_visitor_pays(struct wk_conn *c, wkim_slice to, size_t bytes);
 void wk_conn_rested(struct wk_timer *t);
+void wk_conn_resume(struct wk_conn *c); /* it is paused, and its turn has come */
 /* push.c */
 extern const struct im_conn_ops wk_conn_im_ops;
 

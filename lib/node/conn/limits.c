@@ -2,10 +2,14 @@
  * address, SENDs per second of a connection and of all visitors.  A limit that is not set costs one
  * comparison. */
 #include "node/conn/conn.h"
+#include "base/hash.h"
 
 #define STRANGERS_ALWAYS 16
 #define STRANGERS_SHARE 8 /* of the places; all shares: lib/listen/README */
 #define VISITORS_SHARE 4
+#define RECEIVER_SHARE 8  /* of the visitors' bytes: a slow link takes as much */
+#define RECEIVER_BYTES_MIN 65536 /* a second */
+#define RECV_BYTES 128    /* beside names and payload */
 #define VISITORS_BURST_US 1000000 /* so much of their budget may be spent at once */
 #define VISITORS_WAIT_US 1000000  /* and so much more by those who then wait for it */
 
@@ -228,12 +232,26 @@ static uint64_t limit_visitor_cost_us(const struct wk_node_settings *set, uint64
     return one > all ? one : all;
 }
 
+static uint64_t limit_receiver_cost_us(const struct wk_node_settings *set, uint64_t bytes)
+{
+    const uint64_t all = set->visitor_bytes, share = all / RECEIVER_SHARE;
+
+    return all ? (bytes + RECV_BYTES) * 1000000 /
+                     (share > RECEIVER_BYTES_MIN ? share : RECEIVER_BYTES_MIN)
+               : 0;
+}
+
+static uint64_t limit_later(uint64_t a_us, uint64_t b_us)
+{
+    return a_us > b_us ? a_us : b_us;
+}
+
 /* Visitors that acknowledge nothing would get each message many times on each connection.  So a
  * shard sends them no more again than all of them may send. */
 bool wk_limit_resend(struct wk_conn *c, size_t bytes)
 {
     uint64_t *due_us = &wk_conn_per(c)->resends_due_us;
-    const uint64_t now_us = c->shard->now_us, at = *due_us > now_us ? *due_us : now_us;
+    const uint64_t now_us = c->shard->now_us, at = limit_later(*due_us, now_us);
 
     if (at - now_us > VISITORS_BURST_US) {
         wk_limit_reached(c, WK_LIMIT_VISITORS);
@@ -245,19 +263,24 @@ bool wk_limit_resend(struct wk_conn *c, size_t bytes)
 
 /* A SEND goes at once and its sender waits afterwards: who writes now and then notices nothing of
  * a flood, and those who flood take turns. */
-bool wk_limit_visitor(struct wk_conn *c, size_t bytes, uint64_t *rest_ms)
+bool wk_limit_visitor(struct wk_conn *c, wkim_slice to, size_t bytes, uint64_t *rest_ms)
 {
     struct wk_limits *l = &c->node->limits;
     const uint64_t now_us = wk_clock_now_us(c->node->clock);
     const uint64_t cost_us = limit_visitor_cost_us(&c->node->set, bytes);
+    const uint64_t share_us = to.n ? limit_receiver_cost_us(&c->node->set, bytes) : 0;
+    uint64_t nobody_us = 0, *to_us = &nobody_us;
 
+    if (to.n)
+        to_us = &l->receivers_due_us[wk_hash64(to.p, to.n, l->addresses.seed) % WK_LIMIT_RECEIVERS];
     pthread_mutex_lock(&l->lock);
-    uint64_t ahead_us = l->visitors_due_us > now_us ? l->visitors_due_us - now_us : 0;
-    const bool fits = ahead_us <= VISITORS_BURST_US + VISITORS_WAIT_US;
+    const bool fits =
+        limit_later(l->visitors_due_us, *to_us) <= now_us + VISITORS_BURST_US + VISITORS_WAIT_US;
     if (fits) {
-        ahead_us += cost_us;
-        l->visitors_due_us = now_us + ahead_us;
+        l->visitors_due_us = limit_later(l->visitors_due_us, now_us) + cost_us;
+        *to_us = limit_later(*to_us, now_us) + share_us;
     }
+    const uint64_t ahead_us = limit_later(limit_later(l->visitors_due_us, *to_us), now_us) - now_us;
     pthread_mutex_unlock(&l->lock);
     *rest_ms = ahead_us > VISITORS_BURST_US ? (ahead_us - VISITORS_BURST_US) / 1000 + 1 : 0;
     if (*rest_ms)

@@ -111,6 +111,8 @@ void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cau
         wk_conn_count_login(c);
         if (wk_session_accept(c->session, c->shard->wall_ms) == WKIM_OK) {
             c->out_packets++;
+            c->paused = c->visitor && wk_conn_waits(c); /* with what came behind its CONNECT */
+            wk_session_pause(c->session, c->paused);
             (void)wk_session_resume(c->session, c->last_in_ms, c->shard->wall_ms);
         }
     }

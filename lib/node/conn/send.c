@@ -97,12 +97,14 @@ static uint32_t send_bytes_max(const struct wk_conn *c)
                                                                : INFLIGHT_BYTES_MAX;
 }
 
-/* Fewer SENDs are under way: the client is read again if it was paused. */
-static void send_go_on(struct wk_conn *c)
+/* Fewer SENDs are under way: the client is read again if it was paused.  A visitor waits for its
+ * turn, since thousands may end their rest in the same round. */
+static void send_go_on(struct wk_conn *c, bool its_turn)
 {
     if (c->closed)
         return;
-    if (c->paused && !c->rest.pos && c->inflight_bytes < send_bytes_max(c) / 2) {
+    if (c->paused && !c->rest.pos && c->inflight_bytes < send_bytes_max(c) / 2 &&
+        (its_turn || !wk_conn_waits(c))) {
         c->paused = false;
         wk_session_pause(c->session, false);
         (void)wk_session_resume(c->session, c->last_in_ms, c->shard->wall_ms);
@@ -114,12 +116,19 @@ static void send_go_on(struct wk_conn *c)
     wk_conn_wake(c);
 }
 
+void wk_conn_resume(struct wk_conn *c)
+{
+    c->refs++;
+    send_go_on(c, true);
+    wk_conn_unref(c);
+}
+
 void wk_conn_rested(struct wk_timer *t)
 {
     struct wk_conn *c = WK_CONTAINER(t, struct wk_conn, rest);
 
     c->refs++;
-    send_go_on(c);
+    send_go_on(c, false);
     wk_conn_unref(c);
 }
 
@@ -147,7 +156,7 @@ void wk_conn_order(struct wk_timer *t)
     }
     if (c->sends != c->sends_end)
         send_wait_in_order(c);
-    send_go_on(c);
+    send_go_on(c, false);
     wk_conn_unref(c);
 }
 
@@ -161,7 +170,7 @@ static void send_op_known(struct wk_conn *c, struct send_op *op)
         send_answer_known(c);
     else
         send_wait_in_order(c);
-    send_go_on(c);
+    send_go_on(c, false);
     wk_conn_unref(c);
 }
 
@@ -210,10 +219,10 @@ static enum im_refusal send_check_sender(const struct wk_conn *c)
 }
 
 /* Anybody can make visitors, so all of them have one budget. */
-bool wk_conn_visitor_pays(struct wk_conn *c, size_t bytes)
+bool wk_conn_visitor_pays(struct wk_conn *c, wkim_slice to, size_t bytes)
 {
     uint64_t rest_ms;
-    const bool fits = wk_limit_visitor(c, bytes, &rest_ms);
+    const bool fits = wk_limit_visitor(c, to, bytes, &rest_ms);
 
     if (rest_ms && !c->closed &&
         wk_timer_arm(&c->shard->timers, &c->rest, c->shard->now_ms + rest_ms) == WKIM_OK) {
@@ -240,10 +249,12 @@ static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, size_t
     const wkim_slice names[] = { c->im.uid,        c->im.uid,    s->channel_id,
                                  s->client_msg_no, s->stream_no, s->topic };
     size_t bytes = payload;
+    wkim_channel_id to;
 
     for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
         bytes += send_escaped_bytes(names[i]);
-    return wk_conn_visitor_pays(c, bytes);
+    wkim_channel_id_read(&to, s->channel_type, s->channel_id);
+    return wk_conn_visitor_pays(c, to.n_uids ? to.uids[0] : to.base, bytes);
 }
 
 static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wkim_slice plain)

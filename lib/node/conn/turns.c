@@ -53,10 +53,12 @@ static void turn_on_timer(struct wk_timer *timer)
 
     while (!wk_list_empty(&t->waiting) && turn_has_time(t, s)) {
         struct wk_conn *c = WK_CONTAINER(wk_list_pop(&t->waiting), struct wk_conn, turn);
-        if (c->session)
-            c->tr->read(c);
-        else
+        if (!c->session)
             wk_conn_begin(c);
+        else if (c->paused)
+            wk_conn_resume(c);
+        else
+            c->tr->read(c);
     }
     if (!wk_list_empty(&t->waiting) && wk_timer_arm(&s->timers, timer, s->now_ms + 1) != WKIM_OK)
         while (!wk_list_empty(&t->waiting))

@@ -182,7 +182,7 @@ static void a_read_returns_between_records_without_data(void **state)
     assert_int_equal(BIO_new_bio_pair(&near, 0, &far, 0), 1);
     SSL_set_bio(server, near, near);
     SSL_set_bio(client, far, far);
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < 3; i++) { /* the server may ask for another key exchange */
         (void)SSL_connect(client);
         (void)SSL_accept(server);
     }

@@ -23,7 +23,8 @@
 #define FIRST_READ 1024     /* holds a usual head, and is too short to be costly */
 #define BODY_FIRST 4096     /* a body begins with this much room and doubles */
 #define SPARED_AT_ONCE 16   /* most connections that are closed at once when descriptors run out */
-#define TURNS_NS 1000000    /* of each round, for all strangers together */
+#define TURNS_NS 1000000    /* of each round, for all strangers of a queue together */
+#define FIRST_READS 64      /* in one round without waiting */
 
 static const char no_memory[] = "memory for unfinished requests is short, try again";
 static const char too_slow[] = "the request came too slowly";
@@ -60,8 +61,8 @@ struct wk_http_conn {
     uint8_t deaf;   /* it is not read from */
     uint8_t asked;  /* it has brought a request */
     uint8_t known;  /* it has shown credentials, or the API needs none; else it is a stranger */
-    uint8_t heard;  /* it was read once: from then on a stranger waits for its turns */
-    uint8_t queued; /* in the turns of its thread: its socket is not watched */
+    uint8_t heard;  /* it was read once: a new back-end does not wait behind such strangers */
+    uint8_t queued; /* not 0: in turns[queued - 1]; its socket is not watched */
 };
 
 static struct wk_http_thread *conn_thread_of(const struct wk_http_conn *c)
@@ -87,7 +88,7 @@ static void conn_free(struct wk_http_conn *c)
     wk_waiting_hold(conn_waiting(c), &c->wait, 0);
     TAILQ_REMOVE(&t->conns, c, link);
     if (c->queued)
-        TAILQ_REMOVE(&t->turns, c, turn);
+        TAILQ_REMOVE(&t->turns[c->queued - 1], c, turn);
     t->n_conns--;
     atomic_fetch_sub_explicit(&t->http->connections, 1, memory_order_relaxed);
     if (c->readable)
@@ -278,14 +279,17 @@ static int conn_waits_for_turn(struct wk_http_conn *c)
 {
     struct wk_http_thread *t = conn_thread_of(c);
 
-    if (c->known || !c->heard || !wk_http_next_round(t->turn_event))
+    if (c->known || !wk_http_next_round(t->turn_event))
+        return 0;
+    if (!c->heard && !c->queued && TAILQ_EMPTY(&t->turns[0]) && t->first_reads++ < FIRST_READS)
         return 0;
     (void)event_del(c->readable);
     if (c->writable)
         (void)event_del(c->writable);
-    if (!c->queued)
-        TAILQ_INSERT_TAIL(&t->turns, c, turn);
-    c->queued = 1;
+    if (!c->queued) {
+        TAILQ_INSERT_TAIL(&t->turns[c->heard], c, turn);
+        c->queued = (uint8_t)(1 + c->heard);
+    }
     return 1;
 }
 
@@ -646,7 +650,7 @@ static void conn_take_turn(struct wk_http_conn *c)
 {
     const int writes = c->out && evbuffer_get_length(c->out) > 0;
 
-    TAILQ_REMOVE(&conn_thread_of(c)->turns, c, turn);
+    TAILQ_REMOVE(&conn_thread_of(c)->turns[c->queued - 1], c, turn);
     c->queued = 0;
     if ((!c->deaf && event_add(c->readable, NULL) != 0) ||
         (writes && event_add(c->writable, NULL) != 0)) {
@@ -661,12 +665,15 @@ static void conn_take_turn(struct wk_http_conn *c)
 
 void wk_conn_take_turns(struct wk_http_thread *t)
 {
-    const int64_t end = wk_http_now_ns() + TURNS_NS;
+    t->first_reads = 0;
+    for (size_t heard = 0; heard < 2; heard++) {
+        const int64_t end = wk_http_now_ns() + TURNS_NS;
 
-    while (!TAILQ_EMPTY(&t->turns)) {
-        conn_take_turn(TAILQ_FIRST(&t->turns));
-        if (wk_http_now_ns() >= end && wk_http_next_round(t->turn_event))
-            return;
+        while (!TAILQ_EMPTY(&t->turns[heard])) {
+            conn_take_turn(TAILQ_FIRST(&t->turns[heard]));
+            if (wk_http_now_ns() >= end && wk_http_next_round(t->turn_event))
+                break;
+        }
     }
 }
 

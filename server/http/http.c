@@ -20,6 +20,7 @@
 /* How long answers are taken from the queue before other events of the thread get their turn. */
 #define ANSWERS_PER_TURN 256
 #define ANSWERS_TURN_NS 2000000
+#define ACCEPTS_AT_ONCE 64 /* libevent would take the whole backlog in one round */
 
 static const struct timeval stop_limit = {2, 0};        /* for requests under way */
 static const struct timeval second = {1, 0};
@@ -122,9 +123,14 @@ static void http_on_accept_retry(evutil_socket_t fd, short what, void *arg)
 static void http_on_accept(struct evconnlistener *listener, evutil_socket_t fd, struct sockaddr *sa,
                            int n, void *arg)
 {
-    (void)listener;
+    struct wk_http_listener *l = arg;
+
     (void)n;
-    wk_conn_open(arg, fd, sa);
+    wk_conn_open(l, fd, sa);
+    if (++l->accepted >= ACCEPTS_AT_ONCE && wk_http_next_round(l->retry)) {
+        l->accepted = 0;
+        evconnlistener_disable(listener);
+    }
 }
 
 /* The process ran out of descriptors: close waiting connections to make room.  If there are none,
@@ -202,7 +208,8 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
 {
     t->http = h;
     TAILQ_INIT(&t->conns);
-    TAILQ_INIT(&t->turns);
+    TAILQ_INIT(&t->turns[0]);
+    TAILQ_INIT(&t->turns[1]);
     STAILQ_INIT(&t->pages);
     wk_waiting_init(&t->waiting[0]);
     wk_waiting_init(&t->waiting[1]);

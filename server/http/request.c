@@ -187,16 +187,27 @@ static int request_is_page(const struct wk_req *r)
     return 1;
 }
 
+static int request_is_page_too_many(const struct wk_req *r)
+{
+    const struct wk_http_thread *t = r->thread;
+
+    return t->n_pages > t->http->opt.requests_max / PAGES_PART && request_is_page(r);
+}
+
+static void request_answer_busy(struct wk_req *r)
+{
+    atomic_fetch_add_explicit(&r->thread->http->refused, 1, memory_order_relaxed);
+    wk_answer_text(r, 503, WK_TEXT_TYPE, "too many requests under way, try again\n");
+}
+
 /* 1: the request has been answered. */
 static int request_answer_by_head(struct wk_req *r)
 {
     struct wk_http_thread *t = r->thread;
     int options = wk_text_equal(r->head.method, "OPTIONS");
 
-    if (t->n_reqs >= t->http->opt.requests_max || t->stopping ||
-        (t->n_pages > t->http->opt.requests_max / PAGES_PART && request_is_page(r))) {
-        atomic_fetch_add_explicit(&t->http->refused, 1, memory_order_relaxed);
-        wk_answer_text(r, 503, WK_TEXT_TYPE, "too many requests under way, try again\n");
+    if (t->n_reqs >= t->http->opt.requests_max || t->stopping || request_is_page_too_many(r)) {
+        request_answer_busy(r);
     } else if (r->listener->side == WK_SIDE_API && !options && !wk_route_is_open(r->route) &&
                !wk_auth_allows(r)) {
         wk_answer_unauthorized(r);
@@ -276,6 +287,11 @@ void wk_req_handle(struct wk_req *r)
     atomic_fetch_add_explicit(&r->thread->http->bytes_in, r->body.n, memory_order_relaxed);
     r->began_us = wk_http_clock_us(r->thread);
     request_enter(r);
+    if (request_is_page_too_many(r)) { /* any number may have been admitted before their bodies */
+        request_answer_busy(r);
+        wk_req_settle(r);
+        return;
+    }
     if (request_is_page(r) && request_wait_for_turn(r))
         return;
     wk_http_thread_hold(r->thread);

@@ -65,7 +65,8 @@ struct wk_http_listener {
     enum wk_http_side side;
     int64_t body_max; /* bytes */
     struct evconnlistener *socket;
-    struct event *retry; /* accepts again after the process ran out of descriptors */
+    struct event *retry; /* accepts again after a pause */
+    int accepted;        /* since the last one */
 };
 
 struct wk_http_thread {
@@ -94,7 +95,9 @@ struct wk_http_thread {
     int64_t n_pages;
     struct event *page_event;
     TAILQ_HEAD(, wk_http_conn) conns;
-    TAILQ_HEAD(, wk_http_conn) turns; /* of these, strangers whose sockets are ready */
+    /* Of these, strangers whose sockets are ready: before their first read, and behind it. */
+    TAILQ_HEAD(, wk_http_conn) turns[2];
+    int first_reads; /* that did not wait, in this round */
     struct event *turn_event;
     size_t n_conns, conns_max;
     struct wk_waiting waiting[2]; /* of conns: strangers, and those that have shown credentials */

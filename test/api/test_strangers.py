@@ -501,6 +501,20 @@ class Work(Strangers):
         self.assertEqual(status(probe), 200)
         self.assertEqual({status(sock) for sock in pages}, {200, 503})
 
+    def test_pages_whose_bodies_end_together_leave_room_for_back_ends(self):
+        s = self.serve({"limits": {"maxHttpRequests": 64}, "managerToken": "m"}, token="m")
+        pages = self.crowd(s, 300, port="manager")
+        for sock in pages:
+            sock.sendall(head("/manager/login", 2, "Expect: 100-continue"))
+            self.assertEqual(status(sock), 100)
+        s.process.send_signal(signal.SIGSTOP)   # so that all come in one round
+        os.waitid(os.P_PID, s.process.pid, os.WSTOPPED)
+        for sock in pages:
+            sock.sendall(b"{}")
+        s.process.send_signal(signal.SIGCONT)
+        self.honest(s, 20)
+        self.assertIn(503, [status(sock) for sock in pages])
+
     def test_bodies_of_strangers_do_not_push_out_that_of_a_back_end(self):
         s = self.serve({"managerToken": "boss", "limits": {"maxHttpMemory": "16MiB", "maxHttpBody": "1MiB"}})
         body = json.dumps({"uid": "ann", "token": "t", "x": "x" * 900000}).encode()

@@ -250,6 +250,7 @@ struct im_shard {
     struct wk_list told;       /* message/delivery.c */
     size_t kept_bytes;         /* of im_slot.kept */
     struct im_had had;         /* messages that clients of this node were given of late */
+    struct im_members_cache arrived; /* message/arrive.c: long lists of receivers */
     struct wk_map lines;       /* line.c */
     struct im_counters count;
     struct im_keeper *keeper;

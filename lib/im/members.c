@@ -389,6 +389,38 @@ int im_members_build(struct im_members **out, struct wk_cluster *c, wkim_slice u
     return WKIM_OK;
 }
 
+static void member_uncache(struct im_members_cached *e)
+{
+    wk_blob_unref(e->uids);
+    im_members_unref(e->members);
+    *e = (struct im_members_cached){ 0 };
+}
+
+int im_members_cached(struct im_members_cache *cache, struct im_members **out, struct wk_cluster *c,
+                      wkim_slice uids)
+{
+    for (uint32_t i = 0; i < IM_MEMBERS_CACHED; i++) {
+        if (cache->v[i].uids && wk_slice_eq(wk_blob_slice(cache->v[i].uids), uids)) {
+            *out = im_members_ref(cache->v[i].members);
+            return WKIM_OK;
+        }
+    }
+    const int rc = im_members_build(out, c, uids);
+    struct wk_blob *copy = rc == WKIM_OK ? wk_blob_copy(uids.p, uids.n) : NULL;
+    if (copy) {
+        struct im_members_cached *e = &cache->v[cache->next++ % IM_MEMBERS_CACHED];
+        member_uncache(e);
+        *e = (struct im_members_cached){ copy, im_members_ref(*out) };
+    }
+    return rc;
+}
+
+void im_members_cache_fini(struct im_members_cache *cache)
+{
+    for (uint32_t i = 0; i < IM_MEMBERS_CACHED; i++)
+        member_uncache(&cache->v[i]);
+}
+
 size_t im_members_text_bytes(const struct im_members *m)
 {
     size_t n = 0;

@@ -382,6 +382,7 @@ void im_free(struct im *im)
     for (uint32_t i = 0; im->shards && i < im->opt.n_shards; i++) {
         wk_map_fini(&im->shards[i].walks);
         im_had_free(&im->shards[i].had);
+        im_members_cache_fini(&im->shards[i].arrived);
         wk_free(im->shards[i].presence);
         im_recent_fini(&im->shards[i].recent);
     }

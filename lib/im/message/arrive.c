@@ -51,21 +51,24 @@ static size_t arrive_count(wkim_slice uids)
     return n;
 }
 
-/* A long list is walked in pieces, and so it has to be one. */
-static int arrive_set_members(struct im *im, struct im_parcel *p, struct wk_blob *in,
+/* A long list is walked in pieces, and so it has to be one; the same one for the messages of a
+ * channel, which then walk together. */
+static int arrive_set_members(struct im *im, struct im_parcel *p, const struct wk_call *c,
                               wkim_slice uids)
 {
+    struct im_shard *sh = &im->shards[wk_cluster_shard_of(im->opt.cluster, c->slot)->index];
+
     if (!uids.n)
         return WKIM_OK;
     if (arrive_count(uids) > IM_LONG_MEMBERS)
-        return im_members_build(&p->members, im->opt.cluster, uids);
+        return im_members_cached(&sh->arrived, &p->members, im->opt.cluster, uids);
     p->uids = uids;
-    p->also = wk_blob_ref(in);
+    p->also = wk_blob_ref(c->in);
     return WKIM_OK;
 }
 
 static int arrive_make_parcel(struct im *im, struct im_parcel **out, const struct arrived *a,
-                              struct wk_blob *in)
+                              const struct wk_call *c)
 {
     struct wk_blob *blob = wk_blob_copy(a->bytes.p, a->bytes.n);
     struct im_parcel *p = blob ? im_parcel_new(blob) : NULL;
@@ -75,7 +78,7 @@ static int arrive_make_parcel(struct im *im, struct im_parcel **out, const struc
     if (p)
         rc = a->bits & IM_DELIVER_EVENT ? im_parcel_read_event(p) : im_parcel_read_message(p);
     if (rc == WKIM_OK)
-        rc = arrive_set_members(im, p, in, a->uids);
+        rc = arrive_set_members(im, p, c, a->uids);
     if (rc != WKIM_OK) {
         im_parcel_unref(p);
         return rc;
@@ -110,7 +113,7 @@ static int arrive_start(struct im *im, struct wk_call *c, const struct arrived *
 {
     struct im_delivery *d = arrive_new_delivery(im, c, a);
     struct im_parcel *p = NULL;
-    int rc = d ? arrive_make_parcel(im, &p, a, c->in) : WKIM_ENOMEM;
+    int rc = d ? arrive_make_parcel(im, &p, a, c) : WKIM_ENOMEM;
     const uint32_t walks = rc == WKIM_OK ? im_walks(im, p, d) : 0;
     struct im_report *r = rc == WKIM_OK ? im_report_new(im, d->home, p, arrive_answer) : NULL;
 

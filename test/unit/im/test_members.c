@@ -124,6 +124,37 @@ static void a_change_of_a_held_list_copies_little(void **state)
     im_members_unref(m);
 }
 
+/* The list of the uids 0 to n - 1. */
+static struct im_members *cached(struct im_members_cache *cache, unsigned n)
+{
+    struct wk_buf uids = WK_BUF_INIT;
+    struct im_members *m = NULL;
+
+    for (unsigned i = 0; i < n; i++)
+        wk_buf_str(&uids, name(i));
+    assert_int_equal(im_members_cached(cache, &m, c.cluster, wk_buf_slice(&uids)), WKIM_OK);
+    assert_int_equal(m->n, n);
+    wk_buf_fini(&uids);
+    return m;
+}
+
+static void the_same_bytes_give_the_same_list_until_others_push_it_out(void **state)
+{
+    struct im_members_cache cache = { 0 };
+    struct im_members *first = cached(&cache, 300);
+    (void)state;
+
+    for (unsigned i = 1; i <= IM_MEMBERS_CACHED; i++) {
+        im_members_unref(cached(&cache, 300 + i));
+        struct im_members *again = cached(&cache, 300);
+        assert_int_equal(again == first, i < IM_MEMBERS_CACHED);
+        im_members_unref(again);
+    }
+    im_members_cache_fini(&cache);
+    assert_true(im_members_has(first, name(299)));
+    im_members_unref(first);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -131,6 +162,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(uids_in_order_fill_their_chunks, fresh, gone),
         cmocka_unit_test_setup_teardown(a_walk_goes_on_behind_any_uid, fresh, gone),
         cmocka_unit_test_setup_teardown(a_change_of_a_held_list_copies_little, fresh, gone),
+        cmocka_unit_test_setup_teardown(the_same_bytes_give_the_same_list_until_others_push_it_out,
+                                        fresh, gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

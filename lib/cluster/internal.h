@@ -75,6 +75,7 @@ struct wk_slot {
     _Atomic uint64_t route;     /* who leads it and takes calls (route.c) */
     struct wk_dispatch *dispatch; /* calls of this node (dispatch.c); NULL without a transport */
     uint64_t leader;            /* member that the core takes for the leader; 0: none */
+    uint8_t unled_ticks;        /* since it last looked whether to stand in (peers.c) */
     bool leading;
     bool reached;               /* calls reach its leader, or did so a moment ago (fault.c) */
     uint64_t unreached_ms;      /* since when they do not; 0: they do */

@@ -9,6 +9,7 @@
 
 #define TICK_MS 100
 #define ALL_HAVE_TICKS 10
+#define STAND_IN_TICKS 3 /* a new group waits for the voter that is to begin */
 #define SAY_MS 60000 /* between two lines about messages that make no sense */
 
 /* ---- out ------------------------------------------------------------------------------------- */
@@ -164,6 +165,33 @@ static bool peers_any(const struct wk_slot *s)
     return s->open && s->cluster->wire && (!wk_replica_sole(s) || s->conf.n_learners > 0);
 }
 
+/* Whether no voter that has a link comes before this one, from the one that is to begin. */
+static bool peers_is_next(const struct wk_slot *s)
+{
+    for (uint8_t i = 0; i < s->conf.n_voters; i++) {
+        const uint64_t member = s->conf.voters[(s->id % s->conf.n_voters + i) % s->conf.n_voters];
+        if (member == s->member)
+            return true;
+        if (wk_wire_link(s->cluster->wire, s->shard, wk_member_node(member)))
+            return false;
+    }
+    return false;
+}
+
+/* A group without entries has never had a leader, so there is none to wait for: the voter that
+ * was to begin may not have come, or have asked before the others had the group. */
+static void peers_stand_in(struct wk_slot *s)
+{
+    const struct wk_raft_event ev = { .type = WK_RAFT_CAMPAIGN };
+    struct wk_raft_status st;
+
+    if (++s->unled_ticks < STAND_IN_TICKS)
+        return;
+    s->unled_ticks = 0;
+    if (!s->unfit && wk_slot_status(s, &st) && st.last_index == 0 && !st.vote && peers_is_next(s))
+        (void)wk_replica_try(s, &ev);
+}
+
 /* Behind the posts of a round, once in it: a thread that stood still hears what waited for it
  * before it believes that others are silent, and the time it missed is not made up. */
 void wk_peers_tick(struct wk_timer *t)
@@ -182,6 +210,8 @@ void wk_peers_tick(struct wk_timer *t)
         if (!s->raft || s->cure == WK_CURE_OPEN)
             continue;
         wk_replica_step(s, &ev, "the consensus core refused a tick");
+        if (!s->leader)
+            peers_stand_in(s);
         if (s->read_rc != WKIM_OK)
             wk_slot_watch(s);
         if (tell)

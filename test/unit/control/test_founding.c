@@ -61,6 +61,21 @@ static void who_comes_late_joins(void **state)
 }
 
 /* Two of three are enough, whichever they are and whenever the third came. */
+/* Whichever node is missing: its share of the groups does not wait for an election timeout. */
+static void two_of_three_serve_within_two_seconds(void **state)
+{
+    (void)state;
+    world_new(3, 8);
+    world_list(3);
+    nodes_start(&n, 2);
+    nodes_pass(&n, 5000);
+    nodes_start(&n, 1);
+    nodes_pass(&n, 2000);
+    assert_non_null(world_document(1));
+    for (uint32_t i = 0; i < 8; i++)
+        assert_int_not_equal(wk_cluster_leader(n.node[1].cluster, i), 0);
+}
+
 static void who_comes_late_takes_the_place_of_who_went(void **state)
 {
     (void)state;
@@ -259,6 +274,7 @@ int main(void)
         W(three_nodes_with_one_list_are_one_cluster),
         W(five_replicas_have_five_controllers),
         W(who_comes_late_joins),
+        W(two_of_three_serve_within_two_seconds),
         W(who_comes_late_takes_the_place_of_who_went),
         W(who_began_to_found_joins_a_cluster_of_its_list),
         W(a_founding_is_given_up_whenever_a_node_stops),

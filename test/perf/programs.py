@@ -154,6 +154,8 @@ class Wkim:
         if out.returncode and (self.nodes[0].IN_ORDER or not report.exists()):
             raise Failed("%s\n%s%s" % (" ".join(command), out.stdout[-3000:], out.stderr[-1000:]))
         got = json.loads(report.read_text())
+        if not got["window_s"]:
+            raise Failed("nothing was measured: %s\n%s%s" % (" ".join(command), out.stdout[-3000:], out.stderr[-1000:]))
         cpu = sum(got["server_window_end"][k] - got["server_window_start"][k] for k in
                   ("user_s", "system_s"))
         got["server_cores"] = cpu / got["window_s"]

@@ -5,8 +5,8 @@
 #include "base/error.h"
 
 #define READS_A_TURN 64
-/* The client chooses the key exchange, so only cheap ones are offered: ffdhe8192 costs the server
- * a thousand times as much as X25519.  Every client knows P-256. */
+/* The client chooses the key exchange, so only cheap ones are offered: P-521 or ffdhe8192 cost
+ * the server many times as much as X25519.  Every client knows P-256. */
 #define GROUPS "X25519:P-256"
 #define GROUPS_NEWER "X25519MLKEM768:" GROUPS /* from OpenSSL 3.5 on */
 

@@ -20,6 +20,20 @@ void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r)
     wk_jsonbuf_char(b, ']');
 }
 
+void wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end, const wkim_reply *r)
+{
+    const wkim_page *page = r ? wkim_reply_page(r) : NULL;
+
+    wk_jsonbuf_lit_u64(b, "\"start_message_seq\":", start);
+    wk_jsonbuf_lit_u64(b, ",\"end_message_seq\":", end);
+    wk_jsonbuf_lit_u64(b, ",\"more\":", page && page->more);
+    wk_jsonbuf_lit(b, ",\"messages\":");
+    if (r)
+        wk_reply_json_messages(b, r);
+    else
+        wk_jsonbuf_lit(b, "[]");
+}
+
 void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, const char *more)
 {
     wk_jsonbuf_char(b, '[');

@@ -9,6 +9,8 @@
 
 /* All messages of the answer as an array. */
 void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r);
+/* The members of an object that tell of a range: its ends, `more`, the messages.  r NULL: none. */
+void wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end, const wkim_reply *r);
 /* All conversations of the answer as an array, each with its recent messages. */
 void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r);
 /* All devices of the answer as an array of objects; `more` is the text of further members. */

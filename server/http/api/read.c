@@ -42,19 +42,9 @@ static void read_render_range(struct wk_jsonbuf *b, const struct wk_http_call *c
                               const wkim_reply *reply)
 {
     const struct range_state *s = c->req->state;
-    const wkim_page *page = reply ? wkim_reply_page(reply) : NULL;
 
-    wk_jsonbuf_lit(b, "{\"start_message_seq\":");
-    wk_jsonbuf_u64(b, s->start);
-    wk_jsonbuf_lit(b, ",\"end_message_seq\":");
-    wk_jsonbuf_u64(b, s->end);
-    wk_jsonbuf_lit(b, ",\"more\":");
-    wk_jsonbuf_char(b, page && page->more ? '1' : '0');
-    wk_jsonbuf_lit(b, ",\"messages\":");
-    if (reply)
-        wk_reply_json_messages(b, reply);
-    else
-        wk_jsonbuf_lit(b, "[]");
+    wk_jsonbuf_char(b, '{');
+    wk_reply_json_range(b, s->start, s->end, reply);
     wk_jsonbuf_char(b, '}');
 }
 

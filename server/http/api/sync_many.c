@@ -158,20 +158,9 @@ static void many_drop_heavy(struct many *m)
 static void many_put_ranged(struct wk_jsonbuf *b, const struct item *it, const wkim_reply *reply,
                             const char *error)
 {
-    const wkim_page *page = reply ? wkim_reply_page(reply) : NULL;
-
     many_put_key(b, it);
-    wk_jsonbuf_lit(b, ",\"start_message_seq\":");
-    wk_jsonbuf_u64(b, it->start_message_seq);
-    wk_jsonbuf_lit(b, ",\"end_message_seq\":");
-    wk_jsonbuf_u64(b, it->end_message_seq);
-    wk_jsonbuf_lit(b, ",\"more\":");
-    wk_jsonbuf_char(b, page && page->more ? '1' : '0');
-    wk_jsonbuf_lit(b, ",\"messages\":");
-    if (reply)
-        wk_reply_json_messages(b, reply);
-    else
-        wk_jsonbuf_lit(b, "[]");
+    wk_jsonbuf_char(b, ',');
+    wk_reply_json_range(b, it->start_message_seq, it->end_message_seq, reply);
     if (error) {
         wk_jsonbuf_lit(b, ",\"error\":");
         wk_jsonbuf_cstr(b, error);

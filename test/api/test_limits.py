@@ -14,18 +14,10 @@ import unittest
 
 import server as srv
 import wkproto
+from test_websocket import CLOSE, UPGRADE, frame
 
 RATE_LIMIT, NOT_EXIST, AUTH_FAIL = 22, 5, 2
-
-
-UPGRADE = (b"GET / HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
-           b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n")
-WS_CLOSE = b"\x88\x80" + bytes(4)
-
-
-def ws_text(data):
-    size = bytes([0x80 | len(data)]) if len(data) < 126 else b"\xfe" + len(data).to_bytes(2, "big")
-    return b"\x81" + size + bytes(4) + data
+TEXT, WS_CLOSE = 1, frame(CLOSE, b"")
 
 
 def request(method, **params):
@@ -241,7 +233,7 @@ class Limits(srv.Running, unittest.TestCase):
             self.opened(server.ws)
             self.opened(server.tcp, b'{"a":{}')
         for _ in range(200):                        # refused, and deaf to the goodbye
-            self.opened(server.ws, UPGRADE + ws_text(request("connect", uid="nobody", token="x")), True)
+            self.opened(server.ws, UPGRADE + frame(TEXT, request("connect", uid="nobody", token="x")), True)
         for i in range(120):
             login = request("connect", uid="ann", token="t", deviceFlag=0, deviceId="d%d" % i)
             self.assertIn(b'"reasonCode":1', self.opened(server.tcp, login, True)[1], i)
@@ -278,10 +270,10 @@ class Limits(srv.Running, unittest.TestCase):
 
     def test_what_a_visitor_sends_before_its_goodbye_is_stored(self):
         server = self.serve({"tokenAuthOn": True})
-        sock, heard = self.opened(server.ws, UPGRADE + ws_text(request("connect", uid="eve___vstr")), True)
+        sock, heard = self.opened(server.ws, UPGRADE + frame(TEXT, request("connect", uid="eve___vstr")), True)
         while b"reasonCode" not in heard:
             heard += sock.recv(4096) or self.fail("it was closed after %r" % heard)
-        sock.sendall(ws_text(request("send", channelId="ann", channelType=1, payload=b64("x" * 30000))) + WS_CLOSE)
+        sock.sendall(frame(TEXT, request("send", channelId="ann", channelType=1, payload=b64("x" * 30000))) + WS_CLOSE)
         srv.eventually(lambda: self.assertEqual(
             [c["channel_id"] for c in self.ok(server, "/conversation/sync", {"uid": "ann", "msg_count": 1})], ["eve___vstr"]))
         srv.eventually(lambda: self.assertFalse(server.call("GET", "/connz")[1]["connections"]))

@@ -61,7 +61,7 @@ static void who_comes_late_joins(void **state)
 }
 
 /* Two of three are enough, whichever they are and whenever the third came. */
-/* Whichever node is missing: its share of the groups does not wait for an election timeout. */
+/* The groups that the missing node was to begin do not wait for an election timeout. */
 static void two_of_three_serve_within_two_seconds(void **state)
 {
     (void)state;

@@ -47,8 +47,10 @@ enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c)
     c->code = cur.bad ? WKIM_EPROTO : serve_is_over(o, login_no) ? WKIM_ENOTLEADER : WKIM_OK;
     if (c->code != WKIM_OK)
         return WK_CALL_DONE;
-    if (login_no > o->asked_no)
-        o->asked_no = login_no;
+    /* A comparison ends no login: answers of this leader that it has overtaken still count. */
+    const uint64_t void_to = how == IM_GATHER_COMPARE ? login_no >> 32 << 32 : login_no;
+    if (void_to > o->asked_no)
+        o->asked_no = void_to;
     o->asked_ms = o->shard->now_ms;
     c->number[0] = how;
     if (how == IM_GATHER_CLOSE)

@@ -152,10 +152,36 @@ static void strings_come_in_pairs_whoever_leads(void **state)
         everybody_is_told_of(first + i);
 }
 
+/* Questions of the leader overtake its answer to the login. */
+static void a_login_that_is_answered_late_is_told_of_once(void **state)
+{
+    char text[16];
+    (void)state;
+
+    nodes_new(&n, 3, &(struct cl_options){ .shards = 2, .slots = 8, .tune = tune }, 1);
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("a")), node = (leader + 1) % 3;
+    assert_int_equal(log_in(node, &clients[0], "a"), OK);
+    for (unsigned i = 0; i < 30; i++) {
+        n.late_ms[leader] = 200;
+        cl_login_begin(&n.node[node], &clients[1], "a", "other", 1, "");
+        nodes_until(&n, is_answered, &clients[1]);
+        n.late_ms[leader] = 0;
+        const uint64_t id = clients[1].im.id;
+        cl_logout(&clients[1]);
+        nodes_pass(&n, 30);
+        nodes_even(&n);
+        strings_of("a", id, text, sizeof(text));
+        assert_string_equal(text, "10");
+    }
+    cl_logout(&clients[0]);
+    nodes_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(strings_come_in_pairs_whoever_leads),
+        cmocka_unit_test(a_login_that_is_answered_late_is_told_of_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -155,7 +155,7 @@ customerService:
   #visitorsOn: true               # false: visitors need a token like other users
   # With tokenAuthOn, what all visitors of a node may send together; 0: no limit.  Beyond it they are
   # read more slowly; who would have to wait more than a second is answered SENDACK 22.
-  visitorsSendPerSecond: 1000     # 64 PINGs or RECVACKs count as one
+  visitorsSendPerSecond: 1000     # 64 PINGs or RECVACKs count as one; a large channel takes 256 receivers for each
   visitorsBytesPerSecond: 512KiB  # one user or channel gets an eighth of it, 64KiB at least
 
 # ---- webhook ----------------------------------------------------------------------------------

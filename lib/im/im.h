@@ -103,6 +103,7 @@ struct im_options {
     bool idempotent;
     uint64_t idle_channels_max; /* cached channel objects per slot */
     uint64_t fanout_bytes_max;  /* waiting for long lists; 0: WK_FANOUT_BACKLOG_BYTES_MAX */
+    uint64_t visitor_sends;     /* per second, of all together; 0: no limit */
     uint64_t recent_bytes;      /* of deliveries and refusals that IM_TRACE can tell of; 0: none */
     uint64_t user_connections_max; /* 0: no limit */
     bool channels_must_exist;   /* SENDs to groups that were not created are refused */

@@ -69,6 +69,7 @@ struct im_channel {
     uint64_t tag_uses, tag_made_ms, tag_used_ms; /* tag.c; uses 0: no tag */
     struct im_members *lists[WK_LIST_KINDS]; /* by enum wk_list_kind; NULL: not loaded */
     uint64_t source_serial;      /* answer of the data source that WK_LIST_SOURCE agrees with */
+    uint64_t visitors_due_us;    /* its share of im_shard.visitors_due_us */
     struct im_msgnos msgnos;
     struct wk_buf sent_uid;      /* sender of the newest numbers whose row is not written yet */
     uint64_t sent_seq;
@@ -250,7 +251,8 @@ struct im_shard {
     struct wk_list told;       /* message/delivery.c */
     size_t kept_bytes;         /* of im_slot.kept */
     struct im_had had;         /* messages that clients of this node were given of late */
-    struct im_members_cache arrived; /* message/arrive.c: long lists of receivers */
+    struct wk_list mirrors;    /* message/mirror.c */
+    uint64_t visitors_due_us;  /* message/fanout.c: their budget of receivers in long lists */
     struct wk_map lines;       /* line.c */
     struct im_counters count;
     struct im_keeper *keeper;

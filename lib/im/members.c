@@ -340,7 +340,7 @@ int im_members_remove(struct im_members **mp, wkim_slice uid)
     return 1;
 }
 
-/* ---- a whole list at once -------------------------------------------------------------------- */
+/* ---- whole lists ----------------------------------------------------------------------------- */
 
 static int member_by_bytes(const void *a, const void *b)
 {
@@ -389,36 +389,38 @@ int im_members_build(struct im_members **out, struct wk_cluster *c, wkim_slice u
     return WKIM_OK;
 }
 
-static void member_uncache(struct im_members_cached *e)
+/* The chunk in which the walk goes on; NULL at the end. */
+static const struct im_member_chunk *member_chunk_at(const struct im_members *m,
+                                                     struct im_members_at *at)
 {
-    wk_blob_unref(e->uids);
-    im_members_unref(e->members);
-    *e = (struct im_members_cached){ 0 };
+    if (m && at->chunk < m->n_chunks && at->i == m->chunks[at->chunk]->n)
+        *at = (struct im_members_at){ at->chunk + 1, 0 };
+    return m && at->chunk < m->n_chunks ? m->chunks[at->chunk] : NULL;
 }
 
-int im_members_cached(struct im_members_cache *cache, struct im_members **out, struct wk_cluster *c,
-                      wkim_slice uids)
+void im_members_diff(const struct im_members *from, const struct im_members *to,
+                     void (*each)(void *arg, const struct im_member *m, wkim_slice uid, bool added),
+                     void *arg)
 {
-    for (uint32_t i = 0; i < IM_MEMBERS_CACHED; i++) {
-        if (cache->v[i].uids && wk_slice_eq(wk_blob_slice(cache->v[i].uids), uids)) {
-            *out = im_members_ref(cache->v[i].members);
-            return WKIM_OK;
+    struct im_members_at x = { 0 }, y = { 0 };
+
+    while (from != to) {
+        const struct im_member_chunk *a = member_chunk_at(from, &x), *b = member_chunk_at(to, &y);
+        if (!a && !b)
+            return;
+        if (a == b && x.i == y.i) {
+            x.i = y.i = a->n;
+            continue;
         }
+        const int d =
+            !a ? 1 : !b ? -1 : member_compare(member_uid_of(a, x.i), member_uid_of(b, y.i));
+        if (d < 0)
+            each(arg, &a->v[x.i], member_uid_of(a, x.i), false);
+        if (d > 0)
+            each(arg, &b->v[y.i], member_uid_of(b, y.i), true);
+        x.i += d <= 0;
+        y.i += d >= 0;
     }
-    const int rc = im_members_build(out, c, uids);
-    struct wk_blob *copy = rc == WKIM_OK ? wk_blob_copy(uids.p, uids.n) : NULL;
-    if (copy) {
-        struct im_members_cached *e = &cache->v[cache->next++ % IM_MEMBERS_CACHED];
-        member_uncache(e);
-        *e = (struct im_members_cached){ copy, im_members_ref(*out) };
-    }
-    return rc;
-}
-
-void im_members_cache_fini(struct im_members_cache *cache)
-{
-    for (uint32_t i = 0; i < IM_MEMBERS_CACHED; i++)
-        member_uncache(&cache->v[i]);
 }
 
 size_t im_members_text_bytes(const struct im_members *m)

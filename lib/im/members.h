@@ -53,18 +53,9 @@ static inline const struct im_member *im_members_next(const struct im_members *m
 /* The position of the first uid behind `uid`. */
 struct im_members_at im_members_after(const struct im_members *m, wkim_slice uid);
 
-/* The lists that were built last, with their bytes.  Zeroed: empty.  One thread. */
-#define IM_MEMBERS_CACHED 4
-struct im_members_cache {
-    struct im_members_cached {
-        struct wk_blob *uids;
-        struct im_members *members;
-    } v[IM_MEMBERS_CACHED];
-    uint32_t next; /* to be replaced */
-};
-/* As im_members_build, but the same bytes give the same list again: comparing them costs far
- * less than building it.  *out is counted. */
-int im_members_cached(struct im_members_cache *cache, struct im_members **out, struct wk_cluster *c,
-                      wkim_slice uids);
-void im_members_cache_fini(struct im_members_cache *cache);
+/* Tells each member that only one of the lists has, in order; `from` NULL: it is empty.  Chunks
+ * that both share cost nothing. */
+void im_members_diff(const struct im_members *from, const struct im_members *to,
+                     void (*each)(void *arg, const struct im_member *m, wkim_slice uid, bool added),
+                     void *arg);
 #endif

@@ -323,6 +323,7 @@ int im_new(struct im **out, const struct im_options *opt)
         wk_map_init(&sh->walks, seed + i);
         wk_list_init(&sh->walks_ready);
         wk_list_init(&sh->told);
+        wk_list_init(&sh->mirrors);
         wk_list_init(&sh->system_waiters);
         sh->system_news.im = im;
         sh->presence = wk_calloc(IM_PRESENCE_CELLS, 1);
@@ -374,6 +375,7 @@ void im_free(struct im *im)
         im_windows_free(im);
         im_posts_free(im);
         im_deliveries_free(im);
+        im_mirrors_free(im);
     }
     im_owners_free(im);
     im_lines_free(im);
@@ -382,7 +384,6 @@ void im_free(struct im *im)
     for (uint32_t i = 0; im->shards && i < im->opt.n_shards; i++) {
         wk_map_fini(&im->shards[i].walks);
         im_had_free(&im->shards[i].had);
-        im_members_cache_fini(&im->shards[i].arrived);
         wk_free(im->shards[i].presence);
         im_recent_fini(&im->shards[i].recent);
     }

@@ -1,6 +1,6 @@
 /* IM_DELIVER: another node, or this one, has a parcel for clients of slots that this node leads. */
 #include "im/line.h"
-#include "im/message/internal.h"
+#include "im/message/mirror.h"
 
 /* Who is away, and which slots this node does not lead. */
 static void arrive_answer(struct im_report *r)
@@ -27,7 +27,7 @@ struct arrived {
     uint8_t bits;
     uint32_t from;
     uint64_t id;
-    wkim_slice slots, uids, bytes;
+    wkim_slice slots, members, bytes;
 };
 
 static bool arrive_decode(struct arrived *a, struct wk_cursor *c)
@@ -36,34 +36,20 @@ static bool arrive_decode(struct arrived *a, struct wk_cursor *c)
     a->from = wk_cursor_u32(c);
     a->id = wk_cursor_u64(c);
     a->slots = wk_cursor_str(c);
-    a->uids = wk_cursor_str(c);
+    a->members = wk_cursor_str(c);
     a->bytes = wk_cursor_rest(c);
     return !c->bad;
 }
 
-static size_t arrive_count(wkim_slice uids)
-{
-    struct wk_cursor c = wk_cursor(uids);
-    size_t n = 0;
-
-    for (; wk_cursor_left(&c) && !c.bad; n++)
-        (void)wk_cursor_str(&c);
-    return n;
-}
-
-/* A long list is walked in pieces, and so it has to be one; the same one for the messages of a
- * channel, which then walk together. */
 static int arrive_set_members(struct im *im, struct im_parcel *p, const struct wk_call *c,
-                              wkim_slice uids)
+                              const struct arrived *a)
 {
-    struct im_shard *sh = &im->shards[wk_cluster_shard_of(im->opt.cluster, c->slot)->index];
-
-    if (!uids.n)
-        return WKIM_OK;
-    if (arrive_count(uids) > IM_LONG_MEMBERS)
-        return im_members_cached(&sh->arrived, &p->members, im->opt.cluster, uids);
-    p->uids = uids;
-    p->also = wk_blob_ref(c->in);
+    if (a->bits & IM_DELIVER_LONG)
+        return im_mirror_take(im, c, a->members, &p->members);
+    if (a->members.n) {
+        p->uids = a->members;
+        p->also = wk_blob_ref(c->in);
+    }
     return WKIM_OK;
 }
 
@@ -78,7 +64,7 @@ static int arrive_make_parcel(struct im *im, struct im_parcel **out, const struc
     if (p)
         rc = a->bits & IM_DELIVER_EVENT ? im_parcel_read_event(p) : im_parcel_read_message(p);
     if (rc == WKIM_OK)
-        rc = arrive_set_members(im, p, c, a->uids);
+        rc = arrive_set_members(im, p, c, a);
     if (rc != WKIM_OK) {
         im_parcel_unref(p);
         return rc;
@@ -142,11 +128,14 @@ enum wk_call_result im_deliver_handle(struct im *im, struct wk_call *c)
     struct im_line *line = im_line_take(im, c, &cur);
     struct arrived a;
 
-    if (!line || !arrive_decode(&a, &cur)) {
+    if (!line) {
         c->code = cur.bad ? WKIM_EPROTO : WKIM_EAGAIN;
         return WK_CALL_DONE;
     }
-    c->code = im_posts_full(im) ? WKIM_EBUSY : arrive_start(im, c, &a, line);
+    if (!arrive_decode(&a, &cur))
+        c->code = WKIM_EPROTO;
+    else
+        c->code = im_posts_full(im) ? WKIM_EBUSY : arrive_start(im, c, &a, line);
     if (c->code == WKIM_OK)
         return WK_CALL_PENDING;
     im_line_refuse(line);

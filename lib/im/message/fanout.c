@@ -2,17 +2,51 @@
 #include "im/message/internal.h"
 #include "im/channel/channel.h"
 
+/* Of the visitors' budget, one SEND pays for so many receivers, in each shard. */
+#define VISITOR_RECEIVERS 1024
+#define VISITOR_CHANNEL_SHARE 4
+#define VISITOR_BURST_US 1000000
+
+/* How many get a message, as far as is known before the list is read. */
+static uint64_t fanout_size(const struct im_channel *ch, const struct im_members *told)
+{
+    const struct im_members *on_record = ch->lists[WK_LIST_SOURCE];
+    const uint64_t n = told ? told->n : ch->row.n_subscribers;
+
+    return n || !on_record ? n : on_record->n;
+}
+
 bool im_fanout_full(const struct im *im, const struct im_channel *ch,
                     const struct im_members *told)
 {
-    const struct im_members *m = told ? told : ch->lists[WK_LIST_SUBSCRIBER];
     const uint64_t max =
         im->opt.fanout_bytes_max ? im->opt.fanout_bytes_max : WK_FANOUT_BACKLOG_BYTES_MAX;
 
-    if (!m || m->n == 0)
-        m = ch->lists[WK_LIST_SOURCE];
-    return m && m->n > IM_LONG_MEMBERS &&
+    return fanout_size(ch, told) > IM_LONG_MEMBERS &&
            atomic_load_explicit(&im->backlog_bytes, memory_order_relaxed) > max;
+}
+
+static void fanout_spend(uint64_t *due_us, uint64_t now_us, uint64_t cost_us)
+{
+    *due_us = (*due_us > now_us ? *due_us : now_us) + cost_us;
+}
+
+bool im_fanout_visitor_pays(struct im_slot *is, struct im_channel *ch,
+                            const struct im_members *told)
+{
+    const struct wk_shard *s = wk_slot_shard(is->slot);
+    const uint64_t n = fanout_size(ch, told), per_s = is->im->opt.visitor_sends;
+    uint64_t *all_due_us = &is->im->shards[s->index].visitors_due_us;
+
+    if (n <= IM_LONG_MEMBERS || !per_s)
+        return true;
+    if (*all_due_us > s->now_us + VISITOR_BURST_US ||
+        ch->visitors_due_us > s->now_us + VISITOR_BURST_US)
+        return false;
+    const uint64_t cost_us = n * 1000000 / (per_s * VISITOR_RECEIVERS);
+    fanout_spend(all_due_us, s->now_us, cost_us);
+    fanout_spend(&ch->visitors_due_us, s->now_us, cost_us * VISITOR_CHANNEL_SHARE);
+    return true;
 }
 
 /* Receivers beside those whom the parcel names, unless it names all of them. */

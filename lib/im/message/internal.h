@@ -141,6 +141,10 @@ struct im_walk {                /* on one shard */
     uint32_t n_outs;
     bool walked;
 };
+static inline bool im_parcel_is_long(const struct im_parcel *p)
+{
+    return p->members && p->members->n > IM_LONG_MEMBERS;
+}
 uint32_t im_walks(const struct im *im, const struct im_parcel *p,
                   const struct im_delivery *d); /* how many shards have a walk */
 /* Without other nodes; report NULL: nobody asks. */
@@ -174,7 +178,8 @@ void im_window_missed(struct im_slot *is);
 enum im_deliver_bits {
     IM_DELIVER_EVENT = 1, /* the bytes are of im_event_push_encode */
     IM_DELIVER_QUIET = 2, /* nothing is pushed */
-    IM_DELIVER_AWAY = 4   /* who is away is wanted */
+    IM_DELIVER_AWAY = 4,  /* who is away is wanted */
+    IM_DELIVER_LONG = 8   /* the members come as mirror.h says */
 };
 
 /* fanout.c */
@@ -182,6 +187,10 @@ enum im_deliver_bits {
  * told: its members as the data source says; NULL: those that are stored. */
 bool im_fanout_full(const struct im *im, const struct im_channel *ch,
                     const struct im_members *told);
+/* Anybody can make visitors, and a long list makes much of one SEND: they have a budget of
+ * receivers.  False: it is used up. */
+bool im_fanout_visitor_pays(struct im_slot *is, struct im_channel *ch,
+                            const struct im_members *told);
 /* row: of msg.offline; ticket 0 none.  quiet: nothing is pushed, only the list of those who are
  * away is made. */
 void im_fanout(struct im_slot *is, struct im_channel *ch, struct wk_blob *blob,

@@ -255,14 +255,17 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     const struct im_members *told = known ? known->lists[WK_LIST_SUBSCRIBER] : NULL;
     if (why == IM_PERMITTED && im_fanout_full(is->im, ch, told))
         why = IM_REFUSED_FANOUT_BEHIND; /* memory has a bound */
+    if (why == IM_PERMITTED && known && !(r.flags & WKIM_FLAG_NO_PERSIST) &&
+        !known->settled(is, ch, known))
+        return IM_SEND_WAITS;
+    if (why == IM_PERMITTED && !(h.bits & IM_SEND_API) && im_is_visitor(is->im, r.from_uid) &&
+        !im_fanout_visitor_pays(is, ch, told))
+        why = IM_REFUSED_VISITORS_RECEIVERS;
+    message_count_api(is, &h, &r);
     if (why != IM_PERMITTED) {
-        message_count_api(is, &h, &r);
         im_channel_trim(is);
         return message_refuse(c, why, r.message_id);
     }
-    if (known && !(r.flags & WKIM_FLAG_NO_PERSIST) && !known->settled(is, ch, known))
-        return IM_SEND_WAITS;
-    message_count_api(is, &h, &r);
     c->reason = WKIM_REASON_SUCCESS;
     wk_record_patch(c->in->p + (h.record.p - c->in->p), 0, wk_slot_shard(is->slot)->wall_ms);
     if (r.flags & WKIM_FLAG_NO_PERSIST) {

@@ -27,6 +27,7 @@ void im_posts_unlead(struct im_slot *is);
 int im_posts_new(struct im *im);
 void im_posts_free(struct im *im);
 void im_deliveries_free(struct im *im);
+void im_mirrors_free(struct im *im);
 /* arrive.c: from another node, or from this one */
 enum wk_call_result im_deliver_handle(struct im *im, struct wk_call *c);
 /* kept.c: with other nodes, what the next leader has to deliver again */

@@ -330,7 +330,7 @@ static void walk_pump(struct wk_shard *s, struct wk_post *p)
  * memory for a queue: late is better than lost. */
 static struct walk_queue *walk_waits_in(struct im_shard *sh, const struct im_parcel *p)
 {
-    const bool is_long = p->members && p->members->n > IM_LONG_MEMBERS;
+    const bool is_long = im_parcel_is_long(p);
 
     return is_long || sh->walks.count ? walk_queue_of(sh, p, is_long) : NULL;
 }

@@ -9,49 +9,6 @@
 #define DELIVERED_MS 1000 /* between two commands that say what is settled */
 #define REFUSED_MS 1000 /* a node that does not lead is asked again */
 #define BEHIND_BYTES 262144 /* sent once and not answered: the SENDs of more wait */
-#define REQUEST_KEPT_BYTES 65536 /* of the scratch memory for requests */
-
-/* What a message owes to a slot. */
-enum owed {
-    OWED_NOTHING,
-    OWED_ALL,
-    OWED_WORD /* its clients were sent it, as far as they are known */
-};
-
-struct im_sent {
-    struct wk_list link;       /* im_slot.window or im_window.once */
-    struct wk_list age;        /* im_window.age */
-    struct im_window *window;
-    struct im_slot *is;        /* NULL: the leadership is over, or it is sent once */
-    struct im_parcel *parcel;  /* counted */
-    struct wk_call *held;      /* its SEND, which is answered at the end; NULL: it was */
-    struct im_offline_row row;
-    uint32_t slot;
-    bool asks, told;           /* somebody wants to know who is away; was told */
-    struct wk_buf away;        /* repeated str */
-    uint32_t parts;
-    uint32_t n;
-    struct owed_slot {
-        uint32_t slot;
-        uint8_t what; /* enum owed */
-    } owed[];
-};
-
-/* A call to a node, until it is settled. */
-struct part {
-    struct wk_call call;
-    struct wk_list link;       /* way.parts or im_window.ended */
-    struct im_sent *sent;
-    uint64_t row, number;
-    bool answered;
-    bool over;                 /* it is in `ended`, or goes there when it is answered */
-    uint32_t n;
-    struct part_slot {
-        uint32_t slot;
-        uint32_t at;           /* in im_sent.owed */
-        uint64_t route;        /* 0: the node does not lead it */
-    } slots[];
-};
 
 /* ---- a message comes to its end -------------------------------------------------------------- */
 
@@ -84,6 +41,13 @@ static bool window_owes(const struct im_sent *s, enum owed what)
 static size_t window_bytes(const struct im_sent *s)
 {
     return sizeof(*s) + s->n * sizeof(s->owed[0]) + sizeof(*s->parcel) + s->parcel->blob->n;
+}
+
+/* A long list that another node has not walked yet counts as one that waits here: senders are
+ * refused (im_fanout_full) before the window is full and closes clients. */
+static size_t window_backlog_bytes(const struct part *p)
+{
+    return im_parcel_is_long(p->sent->parcel) ? window_bytes(p->sent) + p->call.in->n : 0;
 }
 
 /* Nobody waits for it any more. */
@@ -219,6 +183,7 @@ static void window_answered(struct wk_call *c)
     const wkim_slice refused = wk_cursor_str(&out), away = wk_cursor_str(&out);
 
     p->answered = true;
+    atomic_fetch_sub_explicit(&w->im->backlog_bytes, window_backlog_bytes(p), memory_order_relaxed);
     if (c->code == WKIM_OK) {
         window_refused(w, p, refused);
         window_move_owed(p, OWED_ALL, OWED_WORD);
@@ -257,54 +222,6 @@ enum wk_call_result im_settled_handle(struct im *im, struct wk_call *c)
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
-
-/* Members in the marked slots: whom else the parcel names, the node reads from its bytes. */
-static void window_put_members(const struct im_window *w, const struct im_parcel *p,
-                               struct wk_buf *b)
-{
-    struct wk_buf uids = WK_BUF_INIT;
-    struct im_members_at at = { 0 };
-    const struct im_member *m;
-    wkim_slice uid;
-
-    while (p->members && (m = im_members_next(p->members, &at, &uid))) {
-        if (w->mark[m->slot])
-            wk_buf_str(&uids, uid);
-    }
-    wk_buf_str(b, wk_buf_slice(&uids));
-    b->oom |= uids.oom;
-    wk_buf_fini(&uids);
-}
-
-static struct wk_blob *window_encode(struct im_window *w, struct part *p)
-{
-    const struct im_sent *s = p->sent;
-    const struct im_parcel *parcel = s->parcel;
-    struct wk_buf *b = &w->request, *slots = &w->request_slots;
-
-    wk_buf_clear(b);
-    wk_buf_clear(slots);
-    im_line_put(b, &w->ways[p->call.node].line);
-    wk_buf_u8(b, (uint8_t)((parcel->is_event ? IM_DELIVER_EVENT : 0) |
-                           (parcel->quiet ? IM_DELIVER_QUIET : 0) |
-                           (s->asks && !s->told ? IM_DELIVER_AWAY : 0)));
-    wk_buf_u32(b, s->slot);
-    wk_buf_u64(b, s->is ? parcel->id : 0);
-    for (uint32_t i = 0; i < p->n; i++) {
-        wk_buf_u32(slots, p->slots[i].slot);
-        wk_buf_u64(slots, p->slots[i].route);
-        w->mark[p->slots[i].slot] = true;
-    }
-    wk_buf_str(b, wk_buf_slice(slots));
-    window_put_members(w, parcel, b);
-    for (uint32_t i = 0; i < p->n; i++)
-        w->mark[p->slots[i].slot] = false;
-    wk_buf_bytes(b, parcel->blob->p, parcel->blob->n);
-    struct wk_blob *in = b->oom || slots->oom ? NULL : wk_blob_copy(b->p, b->n);
-    if (b->cap > REQUEST_KEPT_BYTES)
-        wk_buf_fini(b);
-    return in;
-}
 
 static bool window_reaches(const struct im_window *w, const struct reach *r)
 {
@@ -352,7 +269,7 @@ static void window_send_part(struct im_window *w, struct im_sent *s, uint16_t no
     p->call.node = node;
     p->row = way->line.row;
     p->number = way->line.next;
-    struct wk_blob *in = window_encode(w, p);
+    struct wk_blob *in = im_depart_encode(w, p);
     if (!in) {
         wk_free(p);
         window_way_fails(w, node);
@@ -363,6 +280,7 @@ static void window_send_part(struct im_window *w, struct im_sent *s, uint16_t no
     p->call.origin = w->shard;
     s->parts++;
     wk_list_push(&way->parts, &p->link);
+    atomic_fetch_add_explicit(&w->im->backlog_bytes, window_backlog_bytes(p), memory_order_relaxed);
     wk_call_send_node(w->im->opt.cluster, &p->call, node);
 }
 
@@ -595,7 +513,7 @@ static void window_find_slots(struct im_window *w, const struct im_parcel *p)
         window_note_uid(w, p->channel.uids[i]);
     while (wk_cursor_left(&c) && !c.bad && w->n_found < w->im->n_owners)
         window_note_uid(w, wk_cursor_str(&c));
-    if (p->members && p->members->n > IM_LONG_MEMBERS) {
+    if (im_parcel_is_long(p)) {
         for (uint32_t i = 0; i < w->im->n_owners; i++)
             window_note_slot(w, i);
     } else {
@@ -757,6 +675,7 @@ void im_windows_free(struct im *im)
         for (uint32_t node = 0; node < WK_NODES_MAX; node++) {
             while (!wk_list_empty(&w->ways[node].parts))
                 window_end_part(w, WK_CONTAINER(w->ways[node].parts.next, struct part, link));
+            im_mirror_out_free(w->ways[node].mirror);
         }
         window_sweep(w->shard, &w->sweep);
         wk_buf_fini(&w->request);

@@ -1,15 +1,58 @@
-/* What window.c and missed.c know of the ways to other nodes and slots.  @shard */
+/* What window.c, depart.c and missed.c know of the ways to other nodes and slots.  @shard */
 #ifndef WK_IM_MESSAGE_WINDOW_H
 #define WK_IM_MESSAGE_WINDOW_H
 #include "im/line.h"
-#include "im/message/internal.h"
+#include "im/message/mirror.h"
 
 #define IM_WINDOW_LOOK_MS 100
+
+/* What a message owes to a slot. */
+enum owed {
+    OWED_NOTHING,
+    OWED_ALL,
+    OWED_WORD /* its clients were sent it, as far as they are known */
+};
+
+struct im_sent {
+    struct wk_list link;       /* im_slot.window or im_window.once */
+    struct wk_list age;        /* im_window.age */
+    struct im_window *window;
+    struct im_slot *is;        /* NULL: the leadership is over, or it is sent once */
+    struct im_parcel *parcel;  /* counted */
+    struct wk_call *held;      /* its SEND, which is answered at the end; NULL: it was */
+    struct im_offline_row row;
+    uint32_t slot;
+    bool asks, told;           /* somebody wants to know who is away; was told */
+    struct wk_buf away;        /* repeated str */
+    uint32_t parts;
+    uint32_t n;
+    struct owed_slot {
+        uint32_t slot;
+        uint8_t what; /* enum owed */
+    } owed[];
+};
+
+/* A call to a node, until it is settled. */
+struct part {
+    struct wk_call call;
+    struct wk_list link;       /* way.parts or im_window.ended */
+    struct im_sent *sent;
+    uint64_t row, number;
+    bool answered;
+    bool over;                 /* it is in `ended`, or goes there when it is answered */
+    uint32_t n;
+    struct part_slot {
+        uint32_t slot;
+        uint32_t at;           /* in im_sent.owed */
+        uint64_t route;        /* 0: the node does not lead it */
+    } slots[];
+};
 
 /* To one node. */
 struct way {
     struct im_line line;
     struct wk_list parts;   /* struct part of this row, in order */
+    struct im_mirror_out *mirror; /* NULL: no long list went there yet */
     uint64_t again_ms;      /* 0: it works; else when it is tried again */
     uint32_t link;          /* by which the oldest part went */
 };
@@ -52,6 +95,10 @@ static inline void im_window_arm(struct im_window *w)
     if (!w->look.pos)
         (void)wk_timer_arm(&w->shard->timers, &w->look, w->shard->now_ms + IM_WINDOW_LOOK_MS);
 }
+
+/* depart.c: the request of the call, which takes its place in the line; NULL: no memory, and the
+ * row must end. */
+struct wk_blob *im_depart_encode(struct im_window *w, const struct part *p);
 
 /* missed.c */
 void im_missed_note(struct im_window *w, uint32_t slot); /* its clients lack a message */

@@ -124,35 +124,41 @@ static void a_change_of_a_held_list_copies_little(void **state)
     im_members_unref(m);
 }
 
-/* The list of the uids 0 to n - 1. */
-static struct im_members *cached(struct im_members_cache *cache, unsigned n)
+static void replay(void *arg, const struct im_member *m, wkim_slice uid, bool added)
 {
-    struct wk_buf uids = WK_BUF_INIT;
-    struct im_members *m = NULL;
+    bool *in = arg;
+    unsigned i = 0;
 
-    for (unsigned i = 0; i < n; i++)
-        wk_buf_str(&uids, name(i));
-    assert_int_equal(im_members_cached(cache, &m, c.cluster, wk_buf_slice(&uids)), WKIM_OK);
-    assert_int_equal(m->n, n);
-    wk_buf_fini(&uids);
-    return m;
+    for (size_t k = 1; k < uid.n; k++)
+        i = i * 10 + (unsigned)(uid.p[k] - '0');
+    assert_int_equal(m->hash, im_presence_hash(uid));
+    assert_true(in[i] != added);
+    in[i] = added;
 }
 
-static void the_same_bytes_give_the_same_list_until_others_push_it_out(void **state)
+static void the_difference_leads_from_one_list_to_the_next(void **state)
 {
-    struct im_members_cache cache = { 0 };
-    struct im_members *first = cached(&cache, 300);
+    static bool in[UIDS];
+    struct im_members *m, *before = NULL;
+    struct wk_rng r;
     (void)state;
 
-    for (unsigned i = 1; i <= IM_MEMBERS_CACHED; i++) {
-        im_members_unref(cached(&cache, 300 + i));
-        struct im_members *again = cached(&cache, 300);
-        assert_int_equal(again == first, i < IM_MEMBERS_CACHED);
-        im_members_unref(again);
+    wk_rng_seed(&r, 7);
+    assert_int_equal(im_members_new(&m), WKIM_OK);
+    for (unsigned round = 0; round < 200; round++) {
+        const bool grows = round % 40 < 25;
+        for (uint64_t k = wk_rng_below(&r, round % 3 ? 3 : 3000); k; k--) {
+            const wkim_slice uid = name((unsigned)wk_rng_below(&r, UIDS));
+            assert_true((grows ? im_members_add(&m, c.cluster, uid)
+                               : im_members_remove(&m, uid)) >= 0);
+        }
+        im_members_diff(before, m, replay, in);
+        expect(m, in);
+        im_members_unref(before);
+        before = im_members_ref(m);
     }
-    im_members_cache_fini(&cache);
-    assert_true(im_members_has(first, name(299)));
-    im_members_unref(first);
+    im_members_unref(before);
+    im_members_unref(m);
 }
 
 int main(void)
@@ -162,8 +168,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(uids_in_order_fill_their_chunks, fresh, gone),
         cmocka_unit_test_setup_teardown(a_walk_goes_on_behind_any_uid, fresh, gone),
         cmocka_unit_test_setup_teardown(a_change_of_a_held_list_copies_little, fresh, gone),
-        cmocka_unit_test_setup_teardown(the_same_bytes_give_the_same_list_until_others_push_it_out,
-                                        fresh, gone),
+        cmocka_unit_test_setup_teardown(the_difference_leads_from_one_list_to_the_next, fresh,
+                                        gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

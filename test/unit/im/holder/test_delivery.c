@@ -256,6 +256,10 @@ static void run(uint64_t number)
     wk_buf_u64(&b, 1);
     for (char *at = strtok(uids, " "); at; at = strtok(NULL, " "))
         wk_buf_str(&b, wk_str(at));
+    for (unsigned i = 0; number % 3 == 0 && i < 1000; i++) { /* long, also in a part of the slots */
+        snprintf(uids, sizeof(uids), "away%u", i);
+        wk_buf_str(&b, wk_str(uids));
+    }
     struct cl_answer a = nodes_do(&n, 0, IM_LIST_CHANGE, slot_of("g"), &b);
     assert_int_equal(a.code, WKIM_OK);
     cl_answer_fini(&a);

@@ -1,0 +1,138 @@
+/* Long lists of receivers between nodes: they cross a link once, and then only their changes do. */
+#include "im/message/mirror.h"
+#include "../im_nodes.h"
+
+#define MANY 5000
+#define LONG 300
+#define GROUPS (IM_MIRROR_LISTS + 2u)
+
+static void change(const char *group, uint8_t type, uint8_t op, const char *uid, unsigned others)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    char name[16];
+
+    im_channel_key_encode(&b, type, wk_str(group));
+    wk_buf_u8(&b, WK_LIST_SUBSCRIBER);
+    wk_buf_u8(&b, op);
+    wk_buf_u64(&b, 1);
+    wk_buf_str(&b, wk_str(uid));
+    for (unsigned i = 0; i < others; i++) {
+        snprintf(name, sizeof(name), "member%05u", i);
+        wk_buf_str(&b, wk_str(name));
+    }
+    struct cl_answer a = nodes_do(&n, 0, IM_LIST_CHANGE, slot_of(group), &b);
+    assert_int_equal(a.code, WKIM_OK);
+    cl_answer_fini(&a);
+}
+
+/* What crosses the links for one message to "g". */
+static uint64_t bytes_of(const char *text)
+{
+    nodes_pass(&n, 500);
+    const uint64_t before = n.sent[WK_LINK_PUSH];
+    assert_true(say(0, "x", GROUP, "g", text));
+    nodes_pass(&n, 300);
+    return n.sent[WK_LINK_PUSH] - before;
+}
+
+static void a_list_is_sent_once_and_then_what_changes(void **state)
+{
+    struct cl_conn ann, bob;
+    (void)state;
+
+    change("g", GROUP, WKIM_LIST_OP_ADD, "ann", MANY);
+    assert_int_equal(log_in(1, &ann, "ann"), OK);
+    assert_int_equal(log_in(2, &bob, "bob"), OK);
+    const uint64_t first = bytes_of("one");
+    assert_true(first > MANY);
+    assert_true(bytes_of("two") < first / 10);
+    change("g", GROUP, WKIM_LIST_OP_ADD, "bob", 0);
+    assert_true(bytes_of("three") < first / 10);
+    change("g", GROUP, WKIM_LIST_OP_REMOVE, "ann", 0);
+    assert_true(bytes_of("four") < first / 10);
+    assert_string_equal(got(&ann), "one two three");
+    assert_string_equal(got(&bob), "three four");
+    cl_logout(&ann);
+    cl_logout(&bob);
+}
+
+static void a_list_in_the_place_of_another_has_none_of_its_members(void **state)
+{
+    static char groups[GROUPS][16];
+    struct cl_conn ann, bob;
+    (void)state;
+
+    for (unsigned i = 0, k = 0; i < GROUPS; i++) {
+        do
+            snprintf(groups[i], sizeof(groups[i]), "g%u", k++);
+        while (slot_of(groups[i]) != 0);
+        change(groups[i], GROUP, WKIM_LIST_OP_ADD, i % 3 ? "bob" : "ann", LONG);
+    }
+    assert_int_equal(log_in(1, &ann, "ann"), OK);
+    assert_int_equal(log_in(2, &bob, "bob"), OK);
+    for (unsigned i = 0; i < 2 * GROUPS; i++) {
+        const unsigned g = i % GROUPS;
+        const size_t had_ann = ann.n_pushes, had_bob = bob.n_pushes;
+        assert_true(say(0, "x", GROUP, groups[g], "m"));
+        nodes_pass(&n, 50);
+        assert_int_equal(ann.n_pushes - had_ann, g % 3 == 0);
+        assert_int_equal(bob.n_pushes - had_bob, g % 3 != 0);
+    }
+    cl_logout(&ann);
+    cl_logout(&bob);
+}
+
+static void a_subscriber_whom_the_channel_names_gets_a_message_once(void **state)
+{
+    struct cl_conn ann;
+    (void)state;
+
+    assert_int_equal(log_in(1, &ann, "ann"), OK);
+    change("ann|help", WKIM_CHANNEL_CUSTOMER_SERVICE, WKIM_LIST_OP_ADD, "ann", 3);
+    assert_true(say(0, "x", WKIM_CHANNEL_CUSTOMER_SERVICE, "ann|help", "short"));
+    change("ann|help", WKIM_CHANNEL_CUSTOMER_SERVICE, WKIM_LIST_OP_ADD, "ann", LONG);
+    assert_true(say(0, "x", WKIM_CHANNEL_CUSTOMER_SERVICE, "ann|help", "long"));
+    nodes_pass(&n, 500);
+    assert_string_equal(got(&ann), "short long");
+    cl_logout(&ann);
+}
+
+static uint32_t slot_elsewhere(unsigned node)
+{
+    uint32_t slot = 0;
+
+    while (nodes_leader(&n, slot) == (int)node)
+        slot++;
+    return slot;
+}
+
+/* Else they would fill the window, which then closes the clients of that node's slots. */
+static void messages_to_long_lists_are_refused_while_another_node_is_behind(void **state)
+{
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("g"));
+    const unsigned slow = (unsigned)nodes_leader(&n, slot_elsewhere(leader));
+    unsigned taken = 0;
+    (void)state;
+
+    change("g", GROUP, WKIM_LIST_OP_ADD, "ann", LONG);
+    n.node[leader].im->opt.fanout_bytes_max = 10000;
+    nodes_hold(&n, slow, true);
+    while (taken < 100 && say(leader, "x", GROUP, "g", "m"))
+        taken++;
+    assert_in_range(taken, 1, 99);
+    nodes_hold(&n, slow, false);
+    nodes_pass(&n, 6000);
+    assert_int_equal(n.node[leader].im->backlog_bytes, 0);
+    assert_true(say(leader, "x", GROUP, "g", "m"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        THREE(a_list_is_sent_once_and_then_what_changes),
+        THREE(a_list_in_the_place_of_another_has_none_of_its_members),
+        THREE(a_subscriber_whom_the_channel_names_gets_a_message_once),
+        THREE(messages_to_long_lists_are_refused_while_another_node_is_behind),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -320,6 +320,31 @@ class Limits(srv.Running, unittest.TestCase):
         # Receivers are told apart by a hash, so one in a thousand shares hers.
         self.assertTrue(any(many[3].say(uid, 1, "x")["reasonCode"] == 1 for uid in ("bob", "cy")))
 
+    def test_visitors_pay_for_the_receivers_of_large_channels(self):
+        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsSendPerSecond": 10}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        for channel, size in (("hall", 20000), ("room", 300)):
+            self.ok(server, "/channel", {"channel_id": channel, "channel_type": 6,
+                                         "subscribers": ["u%d" % i for i in range(size)]})
+        ann, eve = (self.connack(server, uid, token="t")[0] for uid in ("ann", "eve___vstr"))
+        sent = [eve.send("hall", 6, "x") for _ in range(2)]         # each is its share of 8 seconds
+        self.assertEqual([eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent], [1, RATE_LIMIT])
+        self.assertEqual(ann.say("hall", 6, "x")["reasonCode"], 1)
+        self.assertEqual(eve.say("nobody", 6, "x")["reasonCode"], 1)
+        srv.eventually(lambda: self.assertEqual(eve.say("room", 6, "x")["reasonCode"], 1))
+
+    def test_long_names_of_visitors_count_as_their_memory(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
+                             "limits": {"clientMemory": "32MiB", "shards": 1}})
+        begun = [self.connack(server, "v%d___vstr" % i)[0] for i in range(200)]
+        for visitor in begun:
+            visitor.raw(b"\x30\xff\xff\x3f" + bytes(120000))        # 25 MiB of buffers at most
+        self.assertEqual(self.limited(server, "clients"), 0)
+        for i in range(700):
+            self.opened(server.tcp, request("connect", uid=("%d" % i).ljust(2000, "u") + "___vstr",
+                                            deviceId="d" * 4000), True)
+        srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0))
+
     def test_visitors_share_a_budget(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
                              "customerService": {"visitorsBytesPerSecond": "64KiB"}})

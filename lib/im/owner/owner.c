@@ -101,9 +101,14 @@ static void owner_forget(struct im_conn *c)
 static void owner_cut_request(struct owner_word *w)
 {
     struct wk_blob *in = w->call.in;
+    struct wk_blob *less = wk_blob_copy(in->p, w->name_bytes);
 
     explicit_bzero(in->p + w->name_bytes, in->n - w->name_bytes);
     in->n = w->name_bytes;
+    if (less) {
+        wk_blob_unref(in);
+        w->call.in = less;
+    }
 }
 
 /* Clients come back one by one: what they end is taken out before the next is looked for. */

@@ -20,7 +20,7 @@ wkim_offer wk_conn_offer(const struct wk_conn *c, enum wkim_admit_kind kind)
                          .device_id = c->im.device_id,
                          .device_flag = c->im.device_flag,
                          .remote = wk_str(c->remote ? c->remote : ""),
-                         .token = c->token };
+                         .token = wk_blob_slice(c->token) };
 }
 
 void wk_conn_wake(struct wk_conn *c)
@@ -71,6 +71,7 @@ void wk_conn_unref(struct wk_conn *c)
         wk_session_free(c->session);
     wk_free(c->unacked);
     wk_buf_fini(&c->head);
+    wk_conn_forget_token(c);
     wk_free(c->text);
     wk_free(c->remote);
     wk_free(c);

@@ -76,9 +76,9 @@ struct wk_conn {
     uint8_t listener, why;          /* enum wkim_listener, enum wk_close_reason */
     bool counted;                   /* among those logged in */
     bool visitor;                   /* logged in without the token that others need */
-    char *text;                     /* uid, device id, token: one allocation */
+    char *text;                     /* uid and device id: one allocation */
     char *remote;
-    wkim_slice token;
+    struct wk_blob *token;          /* until the leader is asked */
     uint64_t connected_ms;
     uint32_t in_msgs, out_msgs, in_packets, out_packets;
     uint64_t in_bytes, out_bytes;
@@ -148,6 +148,7 @@ bool wk_conn_waits(struct wk_conn *c);
 /* login.c */
 void wk_conn_on_connect(void *conn, const struct wk_connect *p, bool json);
 void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cause);
+void wk_conn_forget_token(struct wk_conn *c);
 void wk_conn_move(struct wk_conn *c); /* to the shard of its uid's slot; login goes on there */
 /* send.c */
 void wk_conn_on_send(void *conn, const struct wk_send *s, uint8_t flags, wkim_slice plain,

@@ -199,7 +199,9 @@ static bool limit_crowded(struct wkim_node *n)
  * connections. */
 void wk_limit_hold(struct wk_conn *c)
 {
-    const size_t n = c->counted ? 0 : c->fixed_bytes + wk_session_buffers(c->session) + c->head.cap;
+    const size_t login = c->im.uid.n + c->im.device_id.n + wk_blob_slice(c->token).n;
+    const size_t n =
+        c->counted ? 0 : c->fixed_bytes + wk_session_buffers(c->session) + c->head.cap + login;
     const struct wk_list *strangers = &wk_conn_per(c)->strangers;
 
     if (n != c->held)

@@ -45,10 +45,32 @@ static enum im_refusal login_check_connect(struct wk_conn *c, const struct wk_co
     }
 }
 
+/* The token is apart, so that it takes no memory after the login. */
+static int login_keep_names(struct wk_conn *c, const struct wk_connect *p)
+{
+    c->text = wk_malloc(p->uid.n + p->device_id.n);
+    c->token = p->token.n ? wk_blob_copy(p->token.p, p->token.n) : NULL;
+    if (!c->text || (p->token.n && !c->token))
+        return WKIM_ENOMEM;
+    memcpy(c->text, p->uid.p, p->uid.n);
+    if (p->device_id.n)
+        memcpy(c->text + p->uid.n, p->device_id.p, p->device_id.n);
+    c->im.uid = wk_slice(c->text, p->uid.n);
+    c->im.device_id = wk_slice(c->text + p->uid.n, p->device_id.n);
+    return WKIM_OK;
+}
+
+void wk_conn_forget_token(struct wk_conn *c)
+{
+    if (c->token)
+        explicit_bzero(c->token->p, c->token->n);
+    wk_blob_unref(c->token);
+    c->token = NULL;
+}
+
 void wk_conn_on_connect(void *user, const struct wk_connect *p, bool json)
 {
     struct wk_conn *c = user;
-    size_t n = p->uid.n + p->device_id.n + p->token.n;
 
     c->json = json;
     c->connect_us = c->last_in_us;
@@ -67,21 +89,11 @@ void wk_conn_on_connect(void *user, const struct wk_connect *p, bool json)
         wk_session_refuse(c->session, im_refusal_reason(why));
         return;
     }
-    c->text = wk_malloc(n + 1);
-    if (!c->text) {
+    if (login_keep_names(c, p) != WKIM_OK) {
         login_tell_refused(c, p->uid, p->device_flag, IM_REFUSED_MEMORY, WKIM_OK);
         wk_conn_why(c, WK_CLOSE_ERROR);
         wk_session_close(c->session);
         return;
-    }
-    uint8_t *at = (uint8_t *)c->text;
-    wkim_slice *to[3] = { &c->im.uid, &c->im.device_id, &c->token };
-    const wkim_slice from[3] = { p->uid, p->device_id, p->token };
-    for (int i = 0; i < 3; i++) {
-        if (from[i].n)
-            memcpy(at, from[i].p, from[i].n);
-        *to[i] = wk_slice(at, from[i].n);
-        at += from[i].n;
     }
     c->im.device_flag = p->device_flag;
     c->target_slot = wk_cluster_slot_of(c->node->cluster, c->im.uid);
@@ -139,16 +151,13 @@ static void login_refuse_offered(struct wk_conn *c, enum im_refusal why, uint8_t
 /* With the verdict of the embedding program. */
 static void login_go_on(struct wk_conn *c, enum im_refusal why, uint8_t reason)
 {
-    const wkim_slice token = c->token;
-
-    c->token = wk_slice(NULL, 0);
+    c->refs++;
     if (why == IM_PERMITTED)
-        im_owner_login(c->node->im, &c->im, token);
+        im_owner_login(c->node->im, &c->im, wk_blob_slice(c->token));
     else
         login_refuse_offered(c, why, reason);
-    /* The token is not needed any more. */
-    if (token.n)
-        explicit_bzero(c->text + c->im.uid.n + c->im.device_id.n, token.n);
+    wk_conn_forget_token(c);
+    wk_conn_unref(c);
 }
 
 static void login_on_verdict(struct wk_offer *o)

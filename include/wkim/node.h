@@ -194,6 +194,34 @@ WKIM_API const wkim_connections *wkim_reply_connections(const wkim_reply *r);
  * be empty.  WKIM_EAGAIN, WKIM_EUNKNOWN: the node does not answer. */
 WKIM_API int wkim_node_connections(wkim_node *n, uint64_t node_id, wkim_slice uid, wkim_queue *q,
                                    uint64_t tag);
+/* By which member of its row a connection has its place; equal ones go by id. */
+enum wkim_conn_order {
+    WKIM_CONN_ORDER_ID,
+    WKIM_CONN_ORDER_IN_MSGS,
+    WKIM_CONN_ORDER_OUT_MSGS,
+    WKIM_CONN_ORDER_IN_MSG_BYTES,
+    WKIM_CONN_ORDER_OUT_MSG_BYTES,
+    WKIM_CONN_ORDER_IN_PACKETS,
+    WKIM_CONN_ORDER_OUT_PACKETS,
+    WKIM_CONN_ORDER_IN_PACKET_BYTES,
+    WKIM_CONN_ORDER_OUT_PACKET_BYTES,
+    WKIM_CONN_ORDER_UPTIME,
+    WKIM_CONN_ORDER_IDLE,
+    WKIM_CONN_ORDER_VERSION
+};
+typedef struct wkim_conn_page {
+    size_t size;
+    uint64_t node_id;    /* 0: this one */
+    wkim_slice uid;      /* substring filter, may be empty; copied */
+    uint32_t offset;     /* so many are left out at the beginning */
+    uint32_t limit;      /* of connections; 0: all */
+    uint32_t order;      /* enum wkim_conn_order; others: WKIM_EINVAL */
+    uint32_t descending; /* not 0: the greatest first */
+} wkim_conn_page;
+/* As wkim_node_connections, but in order, and only those of the page are described, which is what
+ * takes time.  A connection that ends during the call is missing in its page. */
+WKIM_API int wkim_node_connections_page(wkim_node *n, const wkim_conn_page *page, wkim_queue *q,
+                                        uint64_t tag);
 /* Kick (DISCONNECT 12 "server kick") or drop without a word one connection of uid.  node_id: only
  * if it is on that node; 0: on any.  Unknown: OK. */
 WKIM_API int wkim_node_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid, int64_t conn_id,

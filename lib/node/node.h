@@ -337,6 +337,7 @@ int wk_api_started(const struct wkim_node *n);
 int wk_api_check_given(const char *name, const void *p, size_t n); /* NULL only with n 0 */
 int wk_api_check_bytes(const char *name, size_t bytes, size_t max);
 int wk_api_check_count(const char *name, size_t count, size_t max);
+int wk_api_check_node(uint64_t node_id); /* WKIM_ENOTFOUND: no node can have this id */
 int wk_api_check_id(const char *name, wkim_slice id); /* neither empty nor too long */
 int wk_api_check_uid(const char *name, wkim_slice uid);
 int wk_api_check_uids(const char *name, const wkim_slice *uids, size_t n); /* none blank */

@@ -4,8 +4,10 @@
 
 #include <wkim/conversation.h>
 #include <wkim/message.h>
+#include <wkim/node.h>
 
 #define ITEM_BYTES 256        /* names of members and numbers */
+#define PARSED_FACTOR 8       /* JSON that is parsed first takes so much more time and memory */
 #define LONG_BYTES (256 << 10) /* about a millisecond */
 /* Of one thread's replies at the worker.  Beyond, the thread renders them itself: further replies
  * then stay in its queue, and the library cuts pages shorter while they wait there. */
@@ -32,7 +34,8 @@ static size_t render_reply_bytes(const wkim_reply *reply)
 {
     const wkim_conversation *c;
     const wkim_message *m;
-    size_t bytes = 0;
+    const wkim_connections *rows = wkim_reply_connections(reply);
+    size_t bytes = rows ? rows->json.n * PARSED_FACTOR : 0;
 
     for (size_t i = 0; (m = wkim_reply_message(reply, i)); i++)
         bytes += render_message_bytes(m);

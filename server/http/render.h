@@ -1,5 +1,5 @@
-/* Makes JSON of a reply with messages or conversations.  Whoever writes to a user decides how long
- * that user's answers are, so a long one is rendered on a worker while the thread goes on. */
+/* Makes JSON of a reply with messages, conversations or connections.  Clients decide how long these
+ * are, so a long one is rendered on a worker while the thread goes on. */
 #ifndef WK_HTTP_RENDER_H
 #define WK_HTTP_RENDER_H
 

@@ -4,6 +4,7 @@
 usage: python3 test/api/test_answers.py        (build/wkim-server; WKIM_SERVER: another one)
 """
 import base64
+import time
 import unittest
 
 import server as srv
@@ -74,6 +75,27 @@ class Answers(srv.Running, unittest.TestCase):
             self.assertGreater(one["out_packet_bytes"], one["out_msg_bytes"])
         by_bytes = server.call("GET", "/connz?sort=inMsgBytesDesc")[1]["connections"]
         self.assertEqual([c["uid"] for c in by_bytes], ["ann", "bob"])
+
+    def test_pages_of_connections_are_cut_from_one_order(self):
+        server = self.serve({"cluster": {"slotCount": 4}})
+        clients = [self.connect(server, "u%d" % i) for i in range(60)]
+        for i, client in enumerate(clients):
+            for _ in range(i * 7 % 5):
+                client.say("nobody", 1, "x" * (i % 11 + 1))
+        rows = server.call("GET", "/connz?limit=100")[1]["connections"]
+        self.assertEqual(len(rows), 60)
+        for sort, member, sign in (("", "id", 1), ("idDesc", "id", -1), ("nonsenseDesc", "id", 1), ("inMsg", "in_msgs", 1),
+                                   ("inMsgBytesDesc", "in_msg_bytes", -1), ("outPacket", "out_packets", 1)):
+            order = [c["uid"] for c in sorted(rows, key=lambda c: (sign * c[member], c["id"]))]
+            for offset, limit in ((0, 1), (0, 3), (2, 3), (55, 20), (60, 5)):
+                page = server.call("GET", "/connz?sort=%s&offset=%d&limit=%d" % (sort, offset, limit))[1]
+                self.assertEqual(([c["uid"] for c in page["connections"]], page["total"]),
+                                 (order[offset:offset + limit], 60), (sort, offset, limit))
+        time.sleep(0.05)
+        clients[0].ping()
+        self.connect(server, "last")
+        for query, uid in (("sort=uptime", "last"), ("sort=idle&uid=u", "u0"), ("uid=u59", "u59")):
+            self.assertEqual(server.call("GET", "/connz?limit=1&" + query)[1]["connections"][0]["uid"], uid)
 
     def test_an_id_of_blanks_is_an_id_where_version_2_takes_it(self):
         server = self.serve()

@@ -32,6 +32,8 @@ struct im_conn_ops {
     void (*close)(struct im_conn *c);
     /* One row of /connz as JSON, appended. */
     void (*describe)(struct im_conn *c, struct wk_buf *out);
+    /* A number of that row; order: enum wkim_conn_order. */
+    uint64_t (*weigh)(const struct im_conn *c, uint8_t order);
 };
 /* A connection with a uid; node embeds this in its own object. */
 struct im_conn {
@@ -78,8 +80,10 @@ enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c);
 enum wk_call_result im_push_handle(struct im *im, struct wk_call *c);
 enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c);
 enum wk_call_result im_report_handle(struct im *im, struct wk_call *c);
-/* Clients here whose uid contains the filter. */
-enum wk_call_result im_conn_list_handle(struct im *im, struct wk_call *c);
+
+/* page.c: clients here, for pages of /connz */
+enum wk_call_result im_conn_rank_handle(struct im *im, struct wk_call *c);
+enum wk_call_result im_conn_rows_handle(struct im *im, struct wk_call *c);
 
 /* im_set_cluster and im_free: when the slots are known, and when their shards have stopped. */
 int im_owners_new(struct im *im);

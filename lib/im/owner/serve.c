@@ -244,32 +244,6 @@ enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c)
     return WK_CALL_DONE;
 }
 
-static bool serve_contains(wkim_slice text, wkim_slice part)
-{
-    return part.n == 0 || (text.n >= part.n && memmem(text.p, text.n, part.p, part.n));
-}
-
-enum wk_call_result im_conn_list_handle(struct im *im, struct wk_call *c)
-{
-    const struct wk_map *conns = &im->owners[c->slot].conns;
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    const wkim_slice filter = wk_cursor_str(&cur);
-
-    for (struct wk_map_entry *e = NULL; (e = wk_map_next(conns, e));) {
-        struct im_conn *conn = WK_CONTAINER(e, struct im_conn, entry);
-        if (!conn->online || conn->kicked)
-            continue;
-        c->number[0]++;
-        if (!serve_contains(conn->uid, filter))
-            continue;
-        if (c->out.n)
-            wk_buf_u8(&c->out, ',');
-        conn->ops->describe(conn, &c->out);
-    }
-    c->code = cur.bad ? WKIM_EPROTO : c->out.oom ? WKIM_ENOMEM : WKIM_OK;
-    return WK_CALL_DONE;
-}
-
 enum wk_call_result im_report_handle(struct im *im, struct wk_call *c)
 {
     c->code = im->opt.on_report ? im->opt.on_report(im->opt.user, &c->out) : WKIM_EUNSUPPORTED;

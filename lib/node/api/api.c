@@ -51,6 +51,14 @@ int wk_api_check_bytes(const char *name, size_t bytes, size_t max)
                                     bytes, max);
 }
 
+int wk_api_check_node(uint64_t node_id)
+{
+    if (node_id >= WK_NODES_MAX)
+        return wk_refuse(WKIM_ENOTFOUND, "node_id is %llu, the highest is %d",
+                         (unsigned long long)node_id, WK_NODES_MAX - 1);
+    return WKIM_OK;
+}
+
 int wk_api_check_count(const char *name, size_t count, size_t max)
 {
     return count <= max ? WKIM_OK

@@ -73,7 +73,6 @@ struct gather {
     uint64_t tag;
     struct wk_scatter *slots;
     uint8_t layout;
-    bool counts; /* the answers have numbers, whose sum is the total */
 };
 
 static void user_gather_end(struct gather *g, int code)
@@ -89,9 +88,6 @@ static void user_gather_end(struct gather *g, int code)
         wk_reply_result(r, code, 0);
         if (code == WKIM_OK)
             wk_reply_fill(r, &out, g->layout);
-        if (g->counts && code == WKIM_OK)
-            WK_REPLY_ANSWER(r, CONNECTIONS, connections, .json = wkim_reply_json(r),
-                            .total = wk_scatter_sum(g->slots));
         wk_queue_put(g->queue, r);
     } else if (g->queue) {
         wk_log(&g->node->log, WK_LOG_ERROR, "node", "answer_lost", "reason=\"out of memory\"");
@@ -153,44 +149,18 @@ int wkim_user_online(wkim_node *n, const wkim_slice *uids, size_t n_uids, wkim_q
     return WKIM_OK;
 }
 
-static int user_gather_of_node(struct gather **out, wkim_node *n, uint64_t node_id, wkim_queue *q,
-                               uint64_t tag)
-{
-    if (node_id >= WK_NODES_MAX)
-        return wk_refuse(WKIM_ENOTFOUND, "node_id is %llu, the highest is %d",
-                         (unsigned long long)node_id, WK_NODES_MAX - 1);
-    const int rc = user_gather_new(out, n, WK_REPLY_JSON, q, tag);
-    if (rc == WKIM_OK)
-        wk_scatter_ask_node((*out)->slots, (uint16_t)(node_id ? node_id : n->set.node_id));
-    return rc;
-}
-
 int wkim_node_report(wkim_node *n, uint64_t node_id, wkim_queue *q, uint64_t tag)
 {
     struct gather *g = NULL;
-    const int rc = user_gather_of_node(&g, n, node_id, q, tag);
-
-    if (rc != WKIM_OK)
-        return rc;
-    (void)wk_scatter_request(g->slots, 0);
-    wk_scatter_send(g->slots, IM_REPORT, user_gathered, g);
-    return WKIM_OK;
-}
-
-int wkim_node_connections(wkim_node *n, uint64_t node_id, wkim_slice uid, wkim_queue *q,
-                          uint64_t tag)
-{
-    struct gather *g = NULL;
-    int rc = wk_api_check_bytes("uid", uid.n, WK_UID_BYTES_MAX);
+    int rc = wk_api_check_node(node_id);
 
     if (rc == WKIM_OK)
-        rc = user_gather_of_node(&g, n, node_id, q, tag);
+        rc = user_gather_new(&g, n, WK_REPLY_JSON, q, tag);
     if (rc != WKIM_OK)
         return rc;
-    for (uint32_t i = 0; i < wk_cluster_slot_count(n->cluster); i++)
-        wk_buf_str(wk_scatter_request(g->slots, i), uid);
-    g->counts = true;
-    wk_scatter_send(g->slots, IM_CONN_LIST, user_gathered, g);
+    wk_scatter_ask_node(g->slots, (uint16_t)(node_id ? node_id : n->set.node_id));
+    (void)wk_scatter_request(g->slots, 0);
+    wk_scatter_send(g->slots, IM_REPORT, user_gathered, g);
     return WKIM_OK;
 }
 

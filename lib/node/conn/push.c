@@ -114,9 +114,31 @@ static void push_describe(struct im_conn *ic, struct wk_buf *out)
                   (unsigned long long)c->node->set.node_id);
 }
 
+static uint64_t push_weigh(const struct im_conn *ic, uint8_t order)
+{
+    const struct wk_conn *c = WK_CONTAINER(ic, struct wk_conn, im);
+
+    /* Times go by their beginning: shards are asked at different moments. */
+    switch (order) {
+    case WKIM_CONN_ORDER_IN_MSGS: return c->in_msgs;
+    case WKIM_CONN_ORDER_OUT_MSGS: return c->out_msgs;
+    case WKIM_CONN_ORDER_IN_MSG_BYTES: return c->in_msg_bytes;
+    case WKIM_CONN_ORDER_OUT_MSG_BYTES: return c->out_msg_bytes;
+    case WKIM_CONN_ORDER_IN_PACKETS: return c->in_packets;
+    case WKIM_CONN_ORDER_OUT_PACKETS: return c->out_packets;
+    case WKIM_CONN_ORDER_IN_PACKET_BYTES: return c->in_bytes;
+    case WKIM_CONN_ORDER_OUT_PACKET_BYTES: return c->out_bytes;
+    case WKIM_CONN_ORDER_UPTIME: return ~c->connected_ms;
+    case WKIM_CONN_ORDER_IDLE: return ~c->last_in_ms;
+    case WKIM_CONN_ORDER_VERSION: return wk_session_version(c->session);
+    default: return ic->id;
+    }
+}
+
 const struct im_conn_ops wk_conn_im_ops = { .login = wk_conn_on_login,
                                             .push = push_one,
                                             .event = push_event,
                                             .kick = push_kick,
                                             .close = push_close,
-                                            .describe = push_describe };
+                                            .describe = push_describe,
+                                            .weigh = push_weigh };

@@ -3,6 +3,7 @@
 
 #include "http/answer.h"
 #include "http/decode.h"
+#include "http/render.h"
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -13,67 +14,57 @@
 #include <string.h>
 #include <time.h>
 
-/* Sort key of the query -> member of a row. */
-static const struct sort_key {
-    const char *name, *member;
-} sort_keys[] = {
-    {"id", "id"},
-    {"inMsg", "in_msgs"},
-    {"outMsg", "out_msgs"},
-    {"inMsgBytes", "in_msg_bytes"},
-    {"outMsgBytes", "out_msg_bytes"},
-    {"outPacket", "out_packets"},
-    {"inPacket", "in_packets"},
-    {"inPacketBytes", "in_packet_bytes"},
-    {"outPacketBytes", "out_packet_bytes"},
-    {"uptime", "uptime_ms"},
-    {"idle", "idle_ms"},
-    {"protoVersion", "version"},
+#define DEFAULT_LIMIT 20
+
+/* What the answer repeats. */
+struct connz_asked {
+    int64_t offset, limit;
 };
 
-struct row {
-    json_t *object;
-    double weight;
-    size_t place; /* keeps the sort stable */
+/* `sort` of the query, by enum wkim_conn_order. */
+static const char *const sort_keys[] = {
+    [WKIM_CONN_ORDER_ID] = "id",
+    [WKIM_CONN_ORDER_IN_MSGS] = "inMsg",
+    [WKIM_CONN_ORDER_OUT_MSGS] = "outMsg",
+    [WKIM_CONN_ORDER_IN_MSG_BYTES] = "inMsgBytes",
+    [WKIM_CONN_ORDER_OUT_MSG_BYTES] = "outMsgBytes",
+    [WKIM_CONN_ORDER_IN_PACKETS] = "inPacket",
+    [WKIM_CONN_ORDER_OUT_PACKETS] = "outPacket",
+    [WKIM_CONN_ORDER_IN_PACKET_BYTES] = "inPacketBytes",
+    [WKIM_CONN_ORDER_OUT_PACKET_BYTES] = "outPacketBytes",
+    [WKIM_CONN_ORDER_UPTIME] = "uptime",
+    [WKIM_CONN_ORDER_IDLE] = "idle",
+    [WKIM_CONN_ORDER_VERSION] = "protoVersion",
 };
 
-static int connz_by_weight(const void *a, const void *b)
+/* A number of the query; `otherwise` unless it is above 0. */
+static int64_t connz_number(struct wk_req *r, const char *name, int64_t otherwise)
 {
-    const struct row *x = a, *y = b;
+    const int64_t n = wk_req_query_i64(r, name);
 
-    if (x->weight != y->weight)
-        return x->weight < y->weight ? -1 : 1;
-    return x->place < y->place ? -1 : x->place > y->place;
+    return n > 0 ? n : otherwise;
 }
 
-static void connz_sort_rows(json_t *rows, wkim_slice sort)
+static uint32_t connz_u32(int64_t n)
 {
-    const struct sort_key *key = &sort_keys[0];
-    int descending = wk_text_ends(sort, "Desc");
-    size_t n = json_array_size(rows);
-    struct row *table = n ? calloc(n, sizeof(*table)) : NULL;
+    return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
+}
 
-    if (!table)
-        return;
-    if (descending)
-        sort.n -= 4;
-    for (size_t i = 0; i < WK_COUNT(sort_keys); i++) {
-        if (wk_text_equal(sort, sort_keys[i].name))
-            key = &sort_keys[i];
+wkim_conn_page wk_connz_page(struct wk_req *r, const char *limit_name, wkim_slice sort)
+{
+    wkim_conn_page page = WKIM_INIT(wkim_conn_page);
+    const int descending = wk_text_ends(sort, "Desc");
+
+    page.node_id = wk_req_query_u64(r, "node_id");
+    page.limit = connz_u32(connz_number(r, limit_name, DEFAULT_LIMIT));
+    sort.n -= descending ? 4 : 0;
+    for (uint32_t i = 0; i < WK_COUNT(sort_keys); i++) {
+        if (wk_text_equal(sort, sort_keys[i])) {
+            page.order = i;
+            page.descending = descending != 0;
+        }
     }
-    if (!wk_text_equal(sort, key->name))
-        descending = 0;
-    for (size_t i = 0; i < n; i++) {
-        table[i].object = json_incref(json_array_get(rows, i));
-        table[i].weight = json_number_value(json_object_get(table[i].object, key->member));
-        if (descending)
-            table[i].weight = -table[i].weight;
-        table[i].place = i;
-    }
-    qsort(table, n, sizeof(*table), connz_by_weight);
-    for (size_t i = 0; i < n; i++)
-        json_array_set_new(rows, i, table[i].object);
-    free(table);
+    return page;
 }
 
 static uint64_t connz_now_ns(void)
@@ -106,53 +97,25 @@ static void connz_show_row(json_t *row)
         json_object_set_new(row, "proxy_type_format", json_string("本地连接"));
 }
 
-json_t *wk_connz_rows(const wkim_reply *reply, wkim_slice sort)
+void wk_connz_put(struct wk_jsonbuf *b, const wkim_reply *reply, int with_nodes)
 {
+    static const char *const of_nodes[] = {"proxy_type_format", "leader_id", "node_id"};
     json_t *rows = wk_reply_json_rows(reply), *row;
     size_t i;
 
-    if (!rows)
-        return NULL;
-    connz_sort_rows(rows, sort);
     json_array_foreach(rows, i, row)
     {
         connz_show_row(row);
+        for (size_t m = 0; !with_nodes && m < WK_COUNT(of_nodes); m++)
+            json_object_del(row, of_nodes[m]);
     }
-    return rows;
-}
-
-void wk_connz_cut(json_t *rows, size_t offset, size_t limit)
-{
-    while (offset && json_array_size(rows)) {
-        json_array_remove(rows, 0);
-        offset--;
-    }
-    while (json_array_size(rows) > limit)
-        json_array_remove(rows, json_array_size(rows) - 1);
-}
-
-void wk_connz_strip(json_t *rows)
-{
-    static const char *const members[] = {"proxy_type_format", "leader_id", "node_id"};
-    json_t *row;
-    size_t i;
-
-    json_array_foreach(rows, i, row)
-    {
-        for (size_t m = 0; m < WK_COUNT(members); m++)
-            json_object_del(row, members[m]);
-    }
-}
-
-void wk_connz_put(struct wk_jsonbuf *b, const json_t *rows)
-{
-    char *text = json_dumps(rows, JSON_COMPACT);
-
+    char *text = rows ? json_dumps(rows, JSON_COMPACT) : NULL;
     if (text)
         wk_jsonbuf_lit(b, text);
     else
         b->failed = 1;
     free(text);
+    json_decref(rows);
 }
 
 int wk_connz_is_self(struct wk_req *r, uint64_t node_id)
@@ -202,51 +165,57 @@ void wk_connz_answer_none(struct wk_req *r, const wkim_reply *reply)
     }
 }
 
-static void connz_on(struct wk_http_call *c, const wkim_reply *reply)
+static void connz_render(struct wk_jsonbuf *b, const struct wk_http_call *c,
+                         const wkim_reply *reply)
 {
-    struct wk_req *r = c->req;
-    json_t *rows = wk_connz_rows(reply, wk_req_query(r, "sort"));
-    int64_t offset = wk_req_query_i64(r, "offset"), limit = wk_req_query_i64(r, "limit");
-    struct wk_jsonbuf b;
+    const struct connz_asked *asked = c->req->state;
     char text[40];
 
-    if (!rows) {
-        wk_connz_answer_none(r, reply);
-        return;
-    }
-    offset = offset < 0 ? 0 : offset;
-    limit = limit <= 0 ? WK_CONNZ_LIMIT : limit;
-    wk_connz_cut(rows, (size_t)offset, (size_t)limit);
     wk_text_time(connz_now_ns(), text);
-    wk_jsonbuf_init(&b);
-    wk_jsonbuf_lit(&b, "{\"connections\":");
-    wk_connz_put(&b, rows);
-    wk_jsonbuf_lit(&b, ",\"now\":");
-    wk_jsonbuf_cstr(&b, text);
-    wk_jsonbuf_lit(&b, ",\"total\":");
-    wk_jsonbuf_u64(&b, wkim_reply_connections(reply)->total);
-    wk_jsonbuf_lit(&b, ",\"offset\":");
-    wk_jsonbuf_i64(&b, offset);
-    wk_jsonbuf_lit(&b, ",\"limit\":");
-    wk_jsonbuf_i64(&b, limit);
-    wk_jsonbuf_char(&b, '}');
-    json_decref(rows);
-    wk_answer_json(r, &b);
+    wk_jsonbuf_lit(b, "{\"connections\":");
+    wk_connz_put(b, reply, 1);
+    wk_jsonbuf_lit(b, ",\"now\":");
+    wk_jsonbuf_cstr(b, text);
+    wk_jsonbuf_lit(b, ",\"total\":");
+    wk_jsonbuf_u64(b, wkim_reply_connections(reply)->total);
+    wk_jsonbuf_lit(b, ",\"offset\":");
+    wk_jsonbuf_i64(b, asked->offset);
+    wk_jsonbuf_lit(b, ",\"limit\":");
+    wk_jsonbuf_i64(b, asked->limit);
+    wk_jsonbuf_char(b, '}');
+}
+
+static void connz_on(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (wkim_reply_code(reply) == WKIM_OK)
+        wk_render_answer(c, reply, connz_render);
+    else
+        wk_connz_answer_none(c->req, reply);
 }
 
 void wk_api_connz(struct wk_req *r)
 {
-    uint64_t node = wk_req_query_u64(r, "node_id");
-    wkim_slice uid = wk_req_query(r, "uid");
+    wkim_conn_page page = wk_connz_page(r, "limit", wk_req_query(r, "sort"));
+    const wkim_slice uid = wk_req_query(r, "uid");
+    struct connz_asked *asked = wk_req_alloc(r, sizeof(*asked));
 
-    if (node && !wk_connz_is_member(r, node)) {
+    if (!asked) {
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+        return;
+    }
+    if (page.node_id && !wk_connz_is_member(r, page.node_id)) {
         wk_answer_error(r, "节点不存在！");
         return;
     }
+    asked->offset = connz_number(r, "offset", 0);
+    asked->limit = connz_number(r, "limit", DEFAULT_LIMIT);
+    r->state = asked;
+    page.offset = connz_u32(asked->offset);
+    if (!wk_text_blank(uid))
+        page.uid = uid;
     wk_req_call(&r->call, connz_on,
-                wkim_node_connections(wk_req_node(r), node,
-                                      wk_text_blank(uid) ? (wkim_slice){ NULL, 0 } : uid,
-                                      wk_req_queue(r), WKIM_TAG(&r->call)));
+                wkim_node_connections_page(wk_req_node(r), &page, wk_req_queue(r),
+                                           WKIM_TAG(&r->call)));
 }
 
 struct conn_body {

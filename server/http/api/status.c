@@ -6,6 +6,7 @@
 #include "http/decode.h"
 #include "http/metrics/figures.h"
 #include "http/probe.h"
+#include "http/render.h"
 #include "http/route.h"
 #include "http/text.h"
 
@@ -300,8 +301,8 @@ int wk_status_report(void *user, char *out, size_t cap)
 }
 
 /* r->state: the report of another node without its closing brace; NULL: it is about this one.
- * conns: rows for show=conn, NULL or empty: left out. */
-static void status_answer_varz(struct wk_req *r, json_t *conns)
+ * conns: the member for show=conn, with its comma; may be NULL. */
+static void status_answer_varz(struct wk_req *r, const struct wk_jsonbuf *conns)
 {
     const char *at[WK_ADVERTISED];
     struct wk_jsonbuf b;
@@ -313,35 +314,42 @@ static void status_answer_varz(struct wk_req *r, json_t *conns)
         wk_advertise(r, 0, at);
         status_put_varz(&b, r->thread->http, at);
     }
-    if (conns && json_array_size(conns)) {
-        wk_jsonbuf_lit(&b, ",\"conns\":");
-        wk_connz_put(&b, conns);
-    }
+    if (conns && conns->n)
+        wk_jsonbuf_raw(&b, conns->p, conns->n);
+    b.failed |= conns && conns->failed;
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(r, &b);
 }
 
+static void status_render_conns(struct wk_jsonbuf *b, const struct wk_http_call *c,
+                                const wkim_reply *reply)
+{
+    (void)c;
+    if (wkim_reply_code(reply) == WKIM_OK && wkim_reply_connections(reply)->total) {
+        wk_jsonbuf_lit(b, ",\"conns\":");
+        wk_connz_put(b, reply, 0);
+    }
+}
+
+static void status_on_conns_rendered(struct wk_http_call *c, struct wk_jsonbuf *conns)
+{
+    status_answer_varz(c->req, conns);
+    wk_jsonbuf_fini(conns);
+}
+
 static void status_on_varz_conns(struct wk_http_call *c, const wkim_reply *reply)
 {
-    struct wk_req *r = c->req;
-    json_t *rows = wk_connz_rows(reply, wk_text_slice("inMsgDesc"));
-    int64_t limit = wk_req_query_i64(r, "conn_limit");
-
-    if (rows) {
-        wk_connz_cut(rows, 0, limit > 0 ? (size_t)limit : WK_CONNZ_LIMIT);
-        wk_connz_strip(rows);
-    }
-    status_answer_varz(r, rows);
-    json_decref(rows);
+    wk_render(c, reply, status_render_conns, status_on_conns_rendered);
 }
 
 static void status_finish_varz(struct wk_req *r)
 {
+    const wkim_conn_page page = wk_connz_page(r, "conn_limit", wk_text_slice("inMsgDesc"));
+
     if (wk_text_equal(wk_req_query(r, "show"), "conn"))
         wk_req_call(&r->call, status_on_varz_conns,
-                    wkim_node_connections(wk_req_node(r), wk_req_query_u64(r, "node_id"),
-                                          (wkim_slice){ NULL, 0 }, wk_req_queue(r),
-                                          WKIM_TAG(&r->call)));
+                    wkim_node_connections_page(wk_req_node(r), &page, wk_req_queue(r),
+                                               WKIM_TAG(&r->call)));
     else
         status_answer_varz(r, NULL);
 }

@@ -103,7 +103,7 @@ struct im_options {
     bool idempotent;
     uint64_t idle_channels_max; /* cached channel objects per slot */
     uint64_t fanout_bytes_max;  /* waiting for long lists; 0: WK_FANOUT_BACKLOG_BYTES_MAX */
-    uint64_t visitor_sends;     /* per second, of all together; 0: no limit */
+    uint64_t visitor_sends, visitor_bytes; /* per second, of all together; 0: no limit */
     uint64_t recent_bytes;      /* of deliveries and refusals that IM_TRACE can tell of; 0: none */
     uint64_t user_connections_max; /* 0: no limit */
     bool channels_must_exist;   /* SENDs to groups that were not created are refused */
@@ -187,6 +187,10 @@ int im_set_cluster(struct im *im, struct wk_cluster *c); /* once; WKIM_ENOMEM, W
 void im_free(struct im *im);
 /* Whether the uid logs in without a token while others need one.  Any thread */
 bool im_is_visitor(const struct im *im, wkim_slice uid);
+/* What a receiver may be sent of a visitor's message, which names the sender twice.  Any thread */
+size_t im_visitor_bytes(const struct wk_record *r);
+/* The time that one receiver's share of visitor_bytes needs for as many.  Any thread */
+uint64_t im_visitor_share_us(const struct im *im, size_t bytes);
 struct wk_slot_machine im_machine(struct im *im);
 
 /* No more background work is started; any thread. */

@@ -252,13 +252,14 @@ struct im_shard {
     size_t kept_bytes;         /* of im_slot.kept */
     struct im_had had;         /* messages that clients of this node were given of late */
     struct wk_list mirrors;    /* message/mirror.c */
-    uint64_t visitors_due_us;  /* message/fanout.c: their budget of receivers in long lists */
+    uint64_t visitors_due_us;  /* message/visitors.c: their budget of copies */
     struct wk_map lines;       /* line.c */
     struct im_counters count;
     struct im_keeper *keeper;
     struct im_recent recent;
 };
 
+#define IM_MEMBER_CELLS 4096
 struct im {
     struct im_options opt;
     bool ending; /* the shards have stopped: nothing is handed over any more */
@@ -266,8 +267,9 @@ struct im {
     _Atomic uint64_t event_streams, event_bytes; /* in memory */
     _Atomic uint64_t event_unsaved; /* slots with deltas that are not in the log yet */
     _Atomic uint64_t source_waiting, source_refused, source_lost;
-    _Atomic uint64_t backlog_bytes; /* of messages in long deliveries */
+    _Atomic uint64_t backlog_bytes; /* of messages in heavy deliveries */
     _Atomic uint64_t held_bytes; /* of those that clients elsewhere may lack (post.c) */
+    _Atomic uint64_t members_due_us[IM_MEMBER_CELLS]; /* message/visitors.c, by a hash of the uid */
     _Atomic bool keep_stopped;
     _Atomic uint64_t keep_epoch, keep_unflushed; /* erased since the store was flushed for it */
     struct im_system *system;     /* user/system.c; NULL without other nodes */

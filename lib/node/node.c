@@ -271,6 +271,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .allowlist_off_of_person = wkim_config_int(n->cfg, "whitelistOffOfPerson"),
         .idempotent = wkim_config_int(n->cfg, "message.idempotent"),
         .visitor_sends = n->set.visitor_sends,
+        .visitor_bytes = n->set.visitor_bytes,
         .recent_bytes = node_number(n->cfg, "limits.traceMemory"),
         .idle_channels_max = node_idle_channels(n->cfg),
         .user_connections_max = node_number(n->cfg, "limits.maxConnectionsPerUser"),

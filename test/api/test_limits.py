@@ -333,6 +333,27 @@ class Limits(srv.Running, unittest.TestCase):
         self.assertEqual(eve.say("nobody", 6, "x")["reasonCode"], 1)
         srv.eventually(lambda: self.assertEqual(eve.say("room", 6, "x")["reasonCode"], 1))
 
+    def channels(self, server, count, size):
+        for i in range(count):
+            self.ok(server, "/channel", {"channel_id": "c%d" % i, "channel_type": 6,
+                                         "subscribers": ["u%d" % k for k in range(size)]})
+
+    def test_a_message_of_a_visitor_may_be_too_long_for_so_many(self):
+        server = self.serve({"tokenAuthOn": True})
+        self.channels(server, 1, 190)
+        eve = self.connack(server, "eve___vstr")[0]
+        self.assertEqual(eve.say("c0", 6, "x" * 50000)["reasonCode"], RATE_LIMIT)
+        self.assertEqual(eve.say("c0", 6, "x" * 5000)["reasonCode"], 1)
+
+    def test_a_member_has_one_share_for_all_its_channels(self):
+        server = self.serve({"tokenAuthOn": True})
+        self.channels(server, 2, 3)
+        self.ok(server, "/channel", {"channel_id": "other", "channel_type": 6, "subscribers": ["ann"]})
+        many = [self.connack(server, "v%d___vstr" % i)[0] for i in range(3)]
+        self.assertEqual(many[0].say("c0", 6, "x" * 700000)["reasonCode"], 1)       # theirs of ten seconds
+        self.assertEqual(many[1].say("c1", 6, "x")["reasonCode"], RATE_LIMIT)
+        self.assertEqual(many[2].say("other", 6, "x")["reasonCode"], 1)
+
     def test_long_names_of_visitors_count_as_their_memory(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
                              "limits": {"clientMemory": "32MiB", "shards": 1}})

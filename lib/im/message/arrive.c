@@ -1,6 +1,8 @@
-/* IM_DELIVER: another node, or this one, has a parcel for clients of slots that this node leads. */
+/* A parcel comes from another node, or from this one. */
 #include "im/line.h"
 #include "im/message/mirror.h"
+
+/* ---- IM_DELIVER: for clients of slots that this node leads ----------------------------------- */
 
 /* Who is away, and which slots this node does not lead. */
 static void arrive_answer(struct im_report *r)
@@ -41,11 +43,24 @@ static bool arrive_decode(struct arrived *a, struct wk_cursor *c)
     return !c->bad;
 }
 
+static size_t arrive_count(wkim_slice uids)
+{
+    struct wk_cursor c = wk_cursor(uids);
+    size_t n = 0;
+
+    for (; wk_cursor_left(&c) && !c.bad; n++)
+        (void)wk_cursor_str(&c);
+    return n;
+}
+
+/* Only a list that is built can be walked in pieces. */
 static int arrive_set_members(struct im *im, struct im_parcel *p, const struct wk_call *c,
                               const struct arrived *a)
 {
     if (a->bits & IM_DELIVER_LONG)
         return im_mirror_take(im, c, a->members, &p->members);
+    if (im_walk_is_heavy(arrive_count(a->members), p->blob->n))
+        return im_members_build(&p->members, im->opt.cluster, a->members);
     if (a->members.n) {
         p->uids = a->members;
         p->also = wk_blob_ref(c->in);
@@ -56,13 +71,9 @@ static int arrive_set_members(struct im *im, struct im_parcel *p, const struct w
 static int arrive_make_parcel(struct im *im, struct im_parcel **out, const struct arrived *a,
                               const struct wk_call *c)
 {
-    struct wk_blob *blob = wk_blob_copy(a->bytes.p, a->bytes.n);
-    struct im_parcel *p = blob ? im_parcel_new(blob) : NULL;
-    int rc = WKIM_ENOMEM;
+    struct im_parcel *p = NULL;
+    int rc = im_parcel_from_bytes(&p, a->bytes, a->bits & IM_DELIVER_EVENT);
 
-    wk_blob_unref(blob);
-    if (p)
-        rc = a->bits & IM_DELIVER_EVENT ? im_parcel_read_event(p) : im_parcel_read_message(p);
     if (rc == WKIM_OK)
         rc = arrive_set_members(im, p, c, a);
     if (rc != WKIM_OK) {
@@ -140,4 +151,80 @@ enum wk_call_result im_deliver_handle(struct im *im, struct wk_call *c)
         return WK_CALL_PENDING;
     im_line_refuse(line);
     return WK_CALL_DONE;
+}
+
+/* ---- IM_PUSH: for clients of this node that the leader of their slots names ------------------ */
+
+static int arrive_make_pushed(struct im_parcel **out, const struct wk_call *c,
+                              struct wk_cursor *cur)
+{
+    const uint32_t from = wk_cursor_u32(cur);
+    const uint64_t id = wk_cursor_u64(cur);
+    const bool is_event = wk_cursor_u8(cur);
+    const wkim_slice slots = wk_cursor_str(cur), conns = wk_cursor_str(cur);
+    const wkim_slice bytes = wk_cursor_rest(cur);
+    const int rc = cur->bad || conns.n % IM_PUSHED_CONN_BYTES
+                       ? WKIM_EPROTO
+                       : im_parcel_from_bytes(out, bytes, is_event);
+
+    if (rc != WKIM_OK)
+        return rc;
+    struct im_parcel *p = *out;
+    p->from = from;
+    p->id = id;
+    p->is_pushed = true;
+    p->slots = slots;
+    p->conns = conns;
+    p->also = wk_blob_ref(c->in);
+    return WKIM_OK;
+}
+
+static void arrive_answer_push(struct im_report *r)
+{
+    struct wk_call *c = r->call;
+
+    im_report_free(r);
+    wk_call_finish(c);
+}
+
+/* A heavy parcel is answered when it was walked, so that its sender is slowed down.  *waits: that
+ * is later. */
+static int arrive_start_push(struct im *im, struct wk_call *c, struct im_parcel *p, bool *waits)
+{
+    const uint32_t walks = im_parcel_is_heavy(p) ? im_walks(im, p, NULL) : 0;
+    struct wk_shard *home = wk_cluster_shard_of(im->opt.cluster, c->slot);
+    struct im_report *r = walks ? im_report_new(im, home, p, arrive_answer_push) : NULL;
+
+    if (walks && !r)
+        return WKIM_ENOMEM;
+    if (r) {
+        atomic_init(&r->left, walks);
+        r->wanted = true;
+        r->call = c;
+    }
+    const int rc = im_walk_asked(im, p, r, NULL);
+    if (rc != WKIM_OK && r)
+        im_report_free(r);
+    *waits = rc == WKIM_OK && walks;
+    return rc;
+}
+
+enum wk_call_result im_push_handle(struct im *im, struct wk_call *c)
+{
+    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
+    struct im_line *line = im_line_take(im, c, &cur);
+    struct im_parcel *p = NULL;
+    bool waits = false;
+
+    if (!line) {
+        c->code = cur.bad ? WKIM_EPROTO : WKIM_EAGAIN;
+        return WK_CALL_DONE;
+    }
+    c->code = arrive_make_pushed(&p, c, &cur);
+    if (c->code == WKIM_OK)
+        c->code = arrive_start_push(im, c, p, &waits);
+    im_parcel_unref(p);
+    if (c->code != WKIM_OK)
+        im_line_refuse(line);
+    return waits ? WK_CALL_PENDING : WK_CALL_DONE;
 }

@@ -2,13 +2,9 @@
 #include "im/message/internal.h"
 #include "im/channel/channel.h"
 
-/* Of the visitors' budget, one SEND pays for so many receivers, in each shard. */
-#define VISITOR_RECEIVERS 1024
-#define VISITOR_CHANNEL_SHARE 4
-#define VISITOR_BURST_US 1000000
+#define VISITORS_SHARE 32 /* of the backlog: they never make it refuse others */
 
-/* How many get a message, as far as is known before the list is read. */
-static uint64_t fanout_size(const struct im_channel *ch, const struct im_members *told)
+uint64_t im_fanout_size(const struct im_channel *ch, const struct im_members *told)
 {
     const struct im_members *on_record = ch->lists[WK_LIST_SOURCE];
     const uint64_t n = told ? told->n : ch->row.n_subscribers;
@@ -16,37 +12,14 @@ static uint64_t fanout_size(const struct im_channel *ch, const struct im_members
     return n || !on_record ? n : on_record->n;
 }
 
-bool im_fanout_full(const struct im *im, const struct im_channel *ch,
-                    const struct im_members *told)
+bool im_fanout_full(const struct im *im, uint64_t receivers, size_t bytes, bool visitor)
 {
     const uint64_t max =
         im->opt.fanout_bytes_max ? im->opt.fanout_bytes_max : WK_FANOUT_BACKLOG_BYTES_MAX;
 
-    return fanout_size(ch, told) > IM_LONG_MEMBERS &&
-           atomic_load_explicit(&im->backlog_bytes, memory_order_relaxed) > max;
-}
-
-static void fanout_spend(uint64_t *due_us, uint64_t now_us, uint64_t cost_us)
-{
-    *due_us = (*due_us > now_us ? *due_us : now_us) + cost_us;
-}
-
-bool im_fanout_visitor_pays(struct im_slot *is, struct im_channel *ch,
-                            const struct im_members *told)
-{
-    const struct wk_shard *s = wk_slot_shard(is->slot);
-    const uint64_t n = fanout_size(ch, told), per_s = is->im->opt.visitor_sends;
-    uint64_t *all_due_us = &is->im->shards[s->index].visitors_due_us;
-
-    if (n <= IM_LONG_MEMBERS || !per_s)
-        return true;
-    if (*all_due_us > s->now_us + VISITOR_BURST_US ||
-        ch->visitors_due_us > s->now_us + VISITOR_BURST_US)
-        return false;
-    const uint64_t cost_us = n * 1000000 / (per_s * VISITOR_RECEIVERS);
-    fanout_spend(all_due_us, s->now_us, cost_us);
-    fanout_spend(&ch->visitors_due_us, s->now_us, cost_us * VISITOR_CHANNEL_SHARE);
-    return true;
+    return im_walk_is_heavy(receivers, bytes) &&
+           atomic_load_explicit(&im->backlog_bytes, memory_order_relaxed) >
+               (visitor ? max / VISITORS_SHARE : max);
 }
 
 /* Receivers beside those whom the parcel names, unless it names all of them. */
@@ -158,7 +131,7 @@ void im_fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wki
         rc = im_channel_get(is, type, p->channel.base, &ch);
     if (rc == WKIM_OK)
         rc = fanout_find_members(is, ch, p);
-    if (rc == WKIM_OK && p->members && im_fanout_full(is->im, ch, p->members)) {
+    if (rc == WKIM_OK && p->members && im_fanout_full(is->im, p->members->n, p->blob->n, false)) {
         wk_log(is->im->opt.log, WK_LOG_WARN, "im", "event_skipped",
                "reason=\"too much waits for large groups\" members=%u", p->members->n);
         rc = WKIM_EBUSY; /* readers find the state */

@@ -39,15 +39,17 @@ struct im_parcel {
     struct wk_blob *also;       /* counted; holds uids that are not in blob */
     uint32_t from;              /* with other nodes: slot of the channel, */
     uint64_t id;                /* and the message there, 0: it is sent once */
+    bool is_pushed;             /* it came by IM_PUSH, and only these get it; held by `also`: */
+    wkim_slice slots, conns;    /* repeated u32 slot, u64 login_no; repeated u32 slot, u64 conn */
 };
 struct im_parcel *im_parcel_new(struct wk_blob *blob); /* refers to it; NULL: oom */
 struct im_parcel *im_parcel_ref(struct im_parcel *p);
 void im_parcel_unref(struct im_parcel *p); /* NULL allowed */
 /* Everything but the members comes from the blob.  WKIM_EPROTO, WKIM_ETOOBIG. */
-int im_parcel_read_message(struct im_parcel *p);
 int im_parcel_read_event(struct im_parcel *p);
+int im_parcel_from_bytes(struct im_parcel **out, wkim_slice bytes, bool is_event); /* copies them */
 /* It is the sender that is logged in there. */
-bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, const struct im_login *l);
+bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, uint64_t conn, wkim_slice device);
 /* Receivers in one slot. */
 void im_parcel_each(const struct im_parcel *p, const struct wk_cluster *cl, uint32_t slot,
                     void (*each)(void *arg, wkim_slice uid), void *arg);
@@ -66,6 +68,7 @@ struct im_report {
     uint32_t slot;              /* of the row */
     struct im_offline_row row;  /* offline.c */
     struct im_delivery *delivery; /* delivery.c; NULL without other nodes */
+    struct wk_call *call;       /* an IM_PUSH that is answered at the end */
     struct wk_buf away[];       /* by shard: repeated str */
 };
 struct im_report *im_report_new(struct im *im, struct wk_shard *home, struct im_parcel *p,
@@ -140,7 +143,11 @@ struct im_walk {                /* on one shard */
     struct im_out *outs;        /* what is for clients of other nodes */
     uint32_t n_outs;
     bool walked;
+    bool takes[];               /* of a pushed parcel, by slot: its clients get it */
 };
+/* Whether so many copies of so many bytes take too long to be made at once. */
+bool im_walk_is_heavy(uint64_t receivers, size_t bytes);
+bool im_parcel_is_heavy(const struct im_parcel *p);
 static inline bool im_parcel_is_long(const struct im_parcel *p)
 {
     return p->members && p->members->n > IM_LONG_MEMBERS;
@@ -149,10 +156,16 @@ uint32_t im_walks(const struct im *im, const struct im_parcel *p,
                   const struct im_delivery *d); /* how many shards have a walk */
 /* Without other nodes; report NULL: nobody asks. */
 void im_walk(struct im *im, struct im_parcel *p, struct im_report *report);
-/* WKIM_ENOMEM: nobody got it, report and d are as they were. */
+/* d NULL: it was pushed.  WKIM_ENOMEM: nobody got it, report and d are as they were. */
 int im_walk_asked(struct im *im, struct im_parcel *p, struct im_report *report,
                   struct im_delivery *d);
 void im_walk_free(struct im_walk *w); /* in delivery.c */
+
+/* pushed.c: a parcel for the connections that another node names.  @shard of the walk */
+#define IM_PUSHED_CONN_BYTES 12
+bool im_pushed_concerns(const struct im *im, const struct im_parcel *p, const struct wk_shard *s);
+void im_pushed_choose(struct wk_shard *s, struct im_walk *w); /* sets takes, when it arrives */
+bool im_pushed_give(const struct im_walk *w, size_t i); /* to the i-th; false: not here, or gone */
 
 /* post.c: clients of other nodes.  @shard of the walk */
 void im_post_begin(struct wk_shard *s, struct im_walk *w);
@@ -183,19 +196,20 @@ enum im_deliver_bits {
 };
 
 /* fanout.c */
-/* The channel has a long list, and so many messages for long lists wait that this one is refused.
- * told: its members as the data source says; NULL: those that are stored. */
-bool im_fanout_full(const struct im *im, const struct im_channel *ch,
-                    const struct im_members *told);
-/* Anybody can make visitors, and a long list makes much of one SEND: they have a budget of
- * receivers.  False: it is used up. */
-bool im_fanout_visitor_pays(struct im_slot *is, struct im_channel *ch,
-                            const struct im_members *told);
+/* How many get a message, as far as is known before the list is read.  told: the members as the
+ * data source says; NULL: those that are stored. */
+uint64_t im_fanout_size(const struct im_channel *ch, const struct im_members *told);
+/* The message is heavy, and so many heavy ones wait that it is refused. */
+bool im_fanout_full(const struct im *im, uint64_t receivers, size_t bytes, bool visitor);
 /* row: of msg.offline; ticket 0 none.  quiet: nothing is pushed, only the list of those who are
  * away is made. */
 void im_fanout(struct im_slot *is, struct im_channel *ch, struct wk_blob *blob,
                const struct im_send_head *h, const wkim_channel_id *id,
                const struct im_offline_row *row, bool quiet);
+
+/* visitors.c: a SEND of a visitor; told as above.  IM_PERMITTED: it has paid. */
+enum im_refusal im_visitor_pays(struct im_slot *is, struct im_channel *ch,
+                                const struct im_members *told, const struct wk_record *r);
 
 /* receivers.c */
 bool im_source_owns(const struct im *im, uint8_t type); /* its members come from the data source */

@@ -253,14 +253,14 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     if (why == IM_PERMITTED && known && known->failed & 1u << IM_SOURCE_SUBSCRIBERS)
         why = IM_REFUSED_SOURCE_SILENT; /* nobody could be told of the message */
     const struct im_members *told = known ? known->lists[WK_LIST_SUBSCRIBER] : NULL;
-    if (why == IM_PERMITTED && im_fanout_full(is->im, ch, told))
+    const bool visitor = !(h.bits & IM_SEND_API) && im_is_visitor(is->im, r.from_uid);
+    if (why == IM_PERMITTED && im_fanout_full(is->im, im_fanout_size(ch, told), c->in->n, visitor))
         why = IM_REFUSED_FANOUT_BEHIND; /* memory has a bound */
     if (why == IM_PERMITTED && known && !(r.flags & WKIM_FLAG_NO_PERSIST) &&
         !known->settled(is, ch, known))
         return IM_SEND_WAITS;
-    if (why == IM_PERMITTED && !(h.bits & IM_SEND_API) && im_is_visitor(is->im, r.from_uid) &&
-        !im_fanout_visitor_pays(is, ch, told))
-        why = IM_REFUSED_VISITORS_RECEIVERS;
+    if (why == IM_PERMITTED && visitor)
+        why = im_visitor_pays(is, ch, told, &r);
     message_count_api(is, &h, &r);
     if (why != IM_PERMITTED) {
         im_channel_trim(is);

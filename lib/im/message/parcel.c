@@ -46,7 +46,7 @@ int im_parcel_read_event(struct im_parcel *p)
     return WKIM_OK;
 }
 
-int im_parcel_read_message(struct im_parcel *p)
+static int parcel_read_message(struct im_parcel *p)
 {
     struct im_send_head h;
     const int rc = im_send_read(&h, &p->record, &p->channel, wk_blob_slice(p->blob));
@@ -60,10 +60,24 @@ int im_parcel_read_message(struct im_parcel *p)
     return WKIM_OK;
 }
 
-bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, const struct im_login *l)
+int im_parcel_from_bytes(struct im_parcel **out, wkim_slice bytes, bool is_event)
 {
-    return l->conn == p->skip_conn ||
-           (p->skip_device.n && wk_slice_eq(im_login_device(l), p->skip_device) &&
+    struct wk_blob *blob = wk_blob_copy(bytes.p, bytes.n);
+    struct im_parcel *p = blob ? im_parcel_new(blob) : NULL;
+    const int rc = !p ? WKIM_ENOMEM : is_event ? im_parcel_read_event(p) : parcel_read_message(p);
+
+    wk_blob_unref(blob);
+    if (rc == WKIM_OK)
+        *out = p;
+    else
+        im_parcel_unref(p);
+    return rc;
+}
+
+bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, uint64_t conn, wkim_slice device)
+{
+    return conn == p->skip_conn ||
+           (p->skip_device.n && wk_slice_eq(device, p->skip_device) &&
             wk_slice_eq(uid, p->record.from_uid));
 }
 

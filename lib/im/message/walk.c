@@ -1,26 +1,57 @@
-/* A parcel to its receivers on this node: each shard walks its own users.  A long list is walked in
- * pieces, one piece per round and shard whatever the number of channels, so that large groups do
- * not hold up others.  Parcels of a channel that wait meanwhile walk together then: a connection
- * gets their messages in one write. */
+/* A parcel to its receivers on this node: each shard walks its own users, or the connections that
+ * another node names.  A heavy parcel is walked in pieces, one piece per round and shard whatever
+ * the number of channels, so that large groups and long messages do not hold up others.  Parcels of
+ * a channel that wait meanwhile walk together then: a connection gets their messages in one
+ * write. */
 #include "im/message/internal.h"
 #include "im/channel/bounds.h"
 #include "im/owner/owner.h"
 #include "im/user/user.h"
 
-#define PIECE_LOOKS 8192 /* members looked at per piece */
-#define PIECE_WORK 1024  /* per piece: of each member online one, and one per message */
+/* Work is counted in looks at a member. */
+#define PIECE_WORK 8192
+#define WRITE_WORK 64    /* for a receiver who is online, */
+#define COPY_WORK 8      /* for each message to that one, */
+#define WORK_BYTES 64    /* and one more for so many of its bytes */
+#define PARCEL_WORK 16   /* its beginning and its end */
+#define SLOT_MARKS 4096  /* as many as there can be slots */
 #define CONVOY_MAX 32    /* walks that go together */
 
-/* Walks of one channel on one shard while one of them is long: in order. */
+/* Walks of one channel on one shard while one of them is heavy: in order. */
 struct walk_queue {
     struct wk_map_entry entry; /* im_shard.walks */
     struct wk_list ready;      /* im_shard.walks_ready */
     struct wk_list all;        /* struct im_walk */
     uint32_t convoy;           /* of them go together, 0: the next have not begun */
-    struct im_members_at at;   /* where they are */
+    uint64_t copies_work;      /* of these, for one receiver */
+    struct im_members_at at;   /* where they are: among the members, */
+    size_t conn;               /* or among the connections of a pushed parcel */
+    uint64_t owed;             /* work that light parcels have added to the next piece */
     size_t key_n;
     uint8_t key[];             /* type, stored id */
 };
+
+static uint64_t walk_copy_work(size_t bytes)
+{
+    return COPY_WORK + bytes / WORK_BYTES;
+}
+
+static uint64_t walk_receivers(const struct im_parcel *p)
+{
+    return p->is_pushed ? p->conns.n / IM_PUSHED_CONN_BYTES : p->members ? p->members->n : 0;
+}
+
+/* One copy cannot be divided. */
+bool im_walk_is_heavy(uint64_t receivers, size_t bytes)
+{
+    return receivers > IM_LONG_MEMBERS ||
+           (receivers > 1 && (receivers - 1) * walk_copy_work(bytes) > PIECE_WORK);
+}
+
+bool im_parcel_is_heavy(const struct im_parcel *p)
+{
+    return im_walk_is_heavy(walk_receivers(p), p->blob->n);
+}
 
 static bool walk_is_remote(const struct im_login *l)
 {
@@ -50,11 +81,12 @@ static void walk_push_message(struct wk_shard *s, struct im_walk *w, uint32_t sl
     im_push_for(&push, p->blob, r, &p->channel, uid);
     for (const struct wk_list *n = u->logins.next; n != &u->logins; n = n->next) {
         const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        if (im_parcel_skips(p, uid, l))
-            continue;
+        const bool skips = im_parcel_skips(p, uid, l->conn, im_login_device(l));
         if (walk_is_remote(l)) {
-            im_post_add(s, w, slot, l);
-        } else if (!had) {
+            /* Its node skips the sender, too.  With equal lists parcels walk together there. */
+            if (!skips || im_parcel_is_heavy(p))
+                im_post_add(s, w, slot, l);
+        } else if (!had && !skips) {
             im_owner_push(w->im, slot, l->conn, &push);
             w->pushed++;
         }
@@ -80,7 +112,7 @@ static void walk_to_user(struct wk_shard *s, struct im_walk *w, wkim_slice uid)
 
 static size_t walk_held_bytes(const struct im_walk *w)
 {
-    return sizeof(*w) + sizeof(*w->parcel) + w->parcel->blob->n;
+    return sizeof(*w) + sizeof(*w->parcel) + w->parcel->blob->n + w->parcel->conns.n;
 }
 
 /* Takes the walk. */
@@ -169,6 +201,8 @@ static void walk_begin(struct wk_shard *s, struct im_walk *w)
 {
     const struct im_parcel *p = w->parcel;
 
+    if (p->is_pushed)
+        return;
     if (w->delivery)
         im_post_begin(s, w);
     if (p->record.setting & WKIM_SETTING_STREAM && p->record.channel_type == WKIM_CHANNEL_PERSON &&
@@ -210,6 +244,8 @@ static void walk_all(struct wk_shard *s, struct im_walk *w)
         if (walk_is_here(w, s, m->slot))
             walk_to_member(s, w, uid, presence[m->hash % IM_PRESENCE_CELLS]);
     }
+    for (size_t i = 0; w->parcel->is_pushed && i < walk_receivers(w->parcel); i++)
+        (void)im_pushed_give(w, i);
     walk_finish(s, w);
 }
 
@@ -249,48 +285,105 @@ static struct im_walk *walk_head_of(const struct walk_queue *q)
     return WK_CONTAINER(q->all.next, struct im_walk, link);
 }
 
-/* Those at the head that go to the very same members. */
+static bool walk_same_receivers(const struct im_parcel *a, const struct im_parcel *b)
+{
+    return a->is_pushed ? b->is_pushed && wk_slice_eq(a->conns, b->conns)
+                        : a->members && a->members == b->members;
+}
+
+/* Repeated u32 slot and a u64: all its receivers are in these.  Empty: in any. */
+static wkim_slice walk_slots(const struct im_walk *w)
+{
+    return w->delivery ? w->delivery->slots_asked : w->parcel->slots;
+}
+
+static uint32_t walk_next_slot(struct wk_cursor *c)
+{
+    const uint32_t slot = wk_cursor_u32(c);
+
+    (void)wk_cursor_u64(c);
+    return slot % SLOT_MARKS;
+}
+
+/* Whether each of its slots is marked, or (mark false) none. */
+static bool walk_slots_are(const struct im_walk *w, const bool *marked, bool mark)
+{
+    struct wk_cursor c = wk_cursor(walk_slots(w));
+    bool all = true;
+
+    while (all && wk_cursor_left(&c) && !c.bad)
+        all = marked[walk_next_slot(&c)] == mark;
+    return all;
+}
+
+static bool walk_can_join(const struct walk_queue *q, const struct im_walk *w, const bool *marked)
+{
+    return q->convoy < CONVOY_MAX &&
+           q->copies_work + walk_copy_work(w->parcel->blob->n) <= PIECE_WORK &&
+           walk_same_receivers(walk_head_of(q)->parcel, w->parcel) &&
+           walk_slots_are(w, marked, true);
+}
+
+/* The head and those that go to the very same receivers, as far as one of these can take them.
+ * They pass walks for other slots: each leader of receivers sends its own. */
 static void walk_form_convoy(struct wk_shard *s, struct walk_queue *q)
 {
-    const struct im_members *members = walk_head_of(q)->parcel->members;
-    struct wk_list *it, *tmp;
+    struct wk_list *it, *tmp, *behind = q->all.next;
+    bool marked[SLOT_MARKS] = { false };
+    struct wk_cursor c = wk_cursor(walk_slots(walk_head_of(q)));
 
+    while (wk_cursor_left(&c) && !c.bad)
+        marked[walk_next_slot(&c)] = true;
     q->convoy = 0;
+    q->copies_work = 0;
     q->at = (struct im_members_at){ 0 };
+    q->conn = 0;
     WK_LIST_EACH(it, tmp, &q->all) {
         struct im_walk *w = WK_CONTAINER(it, struct im_walk, link);
-        if (q->convoy == CONVOY_MAX || (q->convoy && (!members || w->parcel->members != members)))
+        if (q->convoy && walk_slots(w).n && walk_slots_are(w, marked, false))
+            continue;
+        if (q->convoy && !walk_can_join(q, w, marked))
             return;
+        if (it == behind) {
+            behind = tmp;
+        } else {
+            wk_list_remove(it);
+            wk_list_push(behind, it);
+        }
         walk_begin(s, w);
         q->convoy++;
+        q->copies_work += walk_copy_work(w->parcel->blob->n);
     }
 }
 
-/* One piece of the convoy; true when it was the last. */
-static bool walk_step(struct wk_shard *s, struct walk_queue *q)
+/* The convoy to its next receiver.  The work that it took; 0: there is none left. */
+static uint64_t walk_next_member(struct wk_shard *s, struct walk_queue *q)
 {
     const struct im_walk *head = walk_head_of(q);
-    const uint8_t *presence = head->im->shards[s->index].presence;
     const struct im_members *members = head->parcel->members;
-    uint32_t work = 0;
+    wkim_slice uid;
+    const struct im_member *m = members ? im_members_next(members, &q->at, &uid) : NULL;
 
-    for (uint32_t looks = 0; members; looks++) {
-        wkim_slice uid;
-        if (looks == PIECE_LOOKS || work >= PIECE_WORK)
-            return false;
-        const struct im_member *m = im_members_next(members, &q->at, &uid);
-        if (!m)
-            break;
-        if (!walk_is_here(head, s, m->slot))
-            continue;
-        const bool online = presence[m->hash % IM_PRESENCE_CELLS];
-        struct wk_list *it = q->all.next;
-        for (uint32_t i = 0; i < q->convoy; i++, it = it->next)
-            walk_to_member(s, WK_CONTAINER(it, struct im_walk, link), uid, online);
-        if (online)
-            work += 1 + q->convoy;
-    }
-    return true;
+    if (!m || !walk_is_here(head, s, m->slot))
+        return m != NULL;
+    const bool online = head->im->shards[s->index].presence[m->hash % IM_PRESENCE_CELLS];
+    struct wk_list *it = q->all.next;
+    for (uint32_t i = 0; i < q->convoy; i++, it = it->next)
+        walk_to_member(s, WK_CONTAINER(it, struct im_walk, link), uid, online);
+    return online ? WRITE_WORK + q->copies_work : 1;
+}
+
+static uint64_t walk_next_conn(struct walk_queue *q)
+{
+    struct wk_list *it = q->all.next;
+    bool any = false;
+
+    if (q->conn == walk_receivers(walk_head_of(q)->parcel))
+        return 0;
+    for (uint32_t i = 0; i < q->convoy; i++, it = it->next)
+        any |= im_pushed_give(WK_CONTAINER(it, struct im_walk, link), q->conn);
+    q->conn++;
+    return any ? WRITE_WORK + q->copies_work : 1;
 }
 
 static void walk_finish_convoy(struct wk_shard *s, struct im_shard *sh, struct walk_queue *q)
@@ -303,6 +396,22 @@ static void walk_finish_convoy(struct wk_shard *s, struct im_shard *sh, struct w
     }
 }
 
+static void walk_piece(struct wk_shard *s, struct im_shard *sh, struct walk_queue *q)
+{
+    const uint64_t most = PIECE_WORK + q->owed;
+
+    q->owed = 0;
+    for (uint64_t work = 0; work < most && !wk_list_empty(&q->all);) {
+        if (!q->convoy)
+            walk_form_convoy(s, q);
+        const uint64_t step =
+            walk_head_of(q)->parcel->is_pushed ? walk_next_conn(q) : walk_next_member(s, q);
+        work += step ? step : PARCEL_WORK * q->convoy;
+        if (!step)
+            walk_finish_convoy(s, sh, q);
+    }
+}
+
 static void walk_pump(struct wk_shard *s, struct wk_post *p)
 {
     struct im_shard *sh = WK_CONTAINER(p, struct im_shard, walk_post);
@@ -312,10 +421,7 @@ static void walk_pump(struct wk_shard *s, struct wk_post *p)
     if (!n)
         return;
     struct walk_queue *q = WK_CONTAINER(n, struct walk_queue, ready);
-    if (!q->convoy)
-        walk_form_convoy(s, q);
-    if (walk_step(s, q))
-        walk_finish_convoy(s, sh, q);
+    walk_piece(s, sh, q);
     if (wk_list_empty(&q->all))
         walk_drop_queue(sh, q);
     else
@@ -330,9 +436,9 @@ static void walk_pump(struct wk_shard *s, struct wk_post *p)
  * memory for a queue: late is better than lost. */
 static struct walk_queue *walk_waits_in(struct im_shard *sh, const struct im_parcel *p)
 {
-    const bool is_long = im_parcel_is_long(p);
+    const bool heavy = im_parcel_is_heavy(p);
 
-    return is_long || sh->walks.count ? walk_queue_of(sh, p, is_long) : NULL;
+    return heavy || sh->walks.count ? walk_queue_of(sh, p, heavy) : NULL;
 }
 
 static void walk_enqueue(struct wk_shard *s, struct walk_queue *q, struct im_walk *w)
@@ -342,6 +448,10 @@ static void walk_enqueue(struct wk_shard *s, struct walk_queue *q, struct im_wal
     if (wk_list_empty(&q->all))
         wk_list_push(&sh->walks_ready, &q->ready);
     wk_list_push(&q->all, &w->link);
+    /* Nothing refuses light parcels, so they must not come faster than the queue is walked. */
+    if (!im_parcel_is_heavy(w->parcel))
+        q->owed += PARCEL_WORK +
+                   walk_receivers(w->parcel) * (WRITE_WORK + walk_copy_work(w->parcel->blob->n));
     wk_count(&sh->count.deliveries, 1);
     atomic_fetch_add_explicit(&w->im->backlog_bytes, walk_held_bytes(w), memory_order_relaxed);
     if (!sh->walk_posted) {
@@ -356,6 +466,8 @@ static void walk_arrive(struct wk_shard *s, struct wk_post *post)
     struct im_walk *w = WK_CONTAINER(post, struct im_walk, post);
     struct walk_queue *q = walk_waits_in(&w->im->shards[s->index], w->parcel);
 
+    if (w->parcel->is_pushed)
+        im_pushed_choose(s, w);
     if (q) {
         walk_enqueue(s, q, w);
         return;
@@ -372,6 +484,8 @@ static bool walk_concerns(const struct im *im, const struct im_parcel *p,
     const struct wk_cluster *cl = im->opt.cluster;
     bool any = p->members || p->uids.n;
 
+    if (p->is_pushed)
+        return im_pushed_concerns(im, p, s);
     if (d) {
         struct wk_cursor at = wk_cursor(d->slots_asked);
         uint32_t slot;
@@ -392,10 +506,13 @@ uint32_t im_walks(const struct im *im, const struct im_parcel *p, const struct i
     return n;
 }
 
+/* *w is zeroed. */
 static void walk_init(struct im_walk *w, struct im *im, struct im_parcel *p,
                       struct im_report *report)
 {
-    *w = (struct im_walk){ .im = im, .parcel = im_parcel_ref(p), .report = report };
+    w->im = im;
+    w->parcel = im_parcel_ref(p);
+    w->report = report;
     w->post.run = walk_arrive;
     wk_list_init(&w->link);
     wk_list_init(&w->posted);
@@ -404,7 +521,7 @@ static void walk_init(struct im_walk *w, struct im *im, struct im_parcel *p,
 static struct im_walk *walk_new(struct im *im, struct im_parcel *p, struct im_report *report,
                                 struct im_delivery *d)
 {
-    struct im_walk *w = wk_malloc(sizeof(*w));
+    struct im_walk *w = wk_calloc(1, sizeof(*w) + (p->is_pushed ? im->n_owners : 0));
 
     if (!w)
         return NULL;
@@ -417,10 +534,9 @@ static struct im_walk *walk_new(struct im *im, struct im_parcel *p, struct im_re
 static void walk_at_once(struct wk_shard *s, struct im *im, struct im_parcel *p,
                          struct im_report *report)
 {
-    struct im_walk w;
+    struct im_walk w = { .lent = true };
 
     walk_init(&w, im, p, report);
-    w.lent = true;
     walk_all(s, &w);
 }
 

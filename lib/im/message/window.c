@@ -43,11 +43,11 @@ static size_t window_bytes(const struct im_sent *s)
     return sizeof(*s) + s->n * sizeof(s->owed[0]) + sizeof(*s->parcel) + s->parcel->blob->n;
 }
 
-/* A long list that another node has not walked yet counts as one that waits here: senders are
- * refused (im_fanout_full) before the window is full and closes clients. */
+/* A heavy parcel that is not settled counts as one that waits here: senders are refused
+ * (im_fanout_full) before the window is full and closes clients. */
 static size_t window_backlog_bytes(const struct part *p)
 {
-    return im_parcel_is_long(p->sent->parcel) ? window_bytes(p->sent) + p->call.in->n : 0;
+    return im_parcel_is_heavy(p->sent->parcel) ? window_bytes(p->sent) + p->call.in->n : 0;
 }
 
 /* Nobody waits for it any more. */
@@ -108,6 +108,8 @@ static void window_sweep(struct wk_shard *sh, struct wk_deferred *h)
     while ((n = wk_list_pop(&w->ended))) {
         struct part *p = WK_CONTAINER(n, struct part, link);
         struct im_sent *s = p->sent;
+        atomic_fetch_sub_explicit(&w->im->backlog_bytes, window_backlog_bytes(p),
+                                  memory_order_relaxed);
         wk_call_fini(&p->call);
         wk_free(p);
         s->parts--;
@@ -183,7 +185,6 @@ static void window_answered(struct wk_call *c)
     const wkim_slice refused = wk_cursor_str(&out), away = wk_cursor_str(&out);
 
     p->answered = true;
-    atomic_fetch_sub_explicit(&w->im->backlog_bytes, window_backlog_bytes(p), memory_order_relaxed);
     if (c->code == WKIM_OK) {
         window_refused(w, p, refused);
         window_move_owed(p, OWED_ALL, OWED_WORD);

@@ -20,6 +20,5 @@ struct im_owner {
 };
 
 /* owner.c */
-struct im_conn *im_owner_find(const struct im *im, uint32_t slot, uint64_t conn); /* NULL: gone */
 void im_owner_close_all(struct im_owner *o);
 #endif

@@ -59,6 +59,7 @@ struct im_conn {
 void im_owner_login(struct im *im, struct im_conn *c, wkim_slice token);
 /* The connection ends.  Harmless for one that never asked. */
 void im_owner_gone(struct im *im, struct im_conn *c);
+struct im_conn *im_owner_find(const struct im *im, uint32_t slot, uint64_t conn); /* NULL: gone */
 
 /* What the leader of the slot has for a connection of this node.  One that went meanwhile hears
  * nothing. */
@@ -77,7 +78,8 @@ enum im_gather {
 };
 enum im_tell { IM_TELL_KICK = 1, IM_TELL_KICK_SILENT, IM_TELL_BAN, IM_TELL_NO_BAN, IM_TELL_CLOSE };
 enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c);
-enum wk_call_result im_push_handle(struct im *im, struct wk_call *c);
+/* Whether a later leader than that of login_no has asked for the clients of the slot. */
+bool im_owner_is_over(const struct im *im, uint32_t slot, uint64_t login_no);
 enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c);
 enum wk_call_result im_report_handle(struct im *im, struct wk_call *c);
 

@@ -1,5 +1,4 @@
 /* What the leaders of slots ask of the node that has the clients. */
-#include "im/line.h"
 #include "im/owner/internal.h"
 
 /* ---- who is here ----------------------------------------------------------------------------- */
@@ -30,10 +29,9 @@ static void serve_close_all(struct im_owner *o)
     im_owner_close_all(o);
 }
 
-/* Whether a later leader has asked for the clients of the slot. */
-static bool serve_is_over(const struct im_owner *o, uint64_t login_no)
+bool im_owner_is_over(const struct im *im, uint32_t slot, uint64_t login_no)
 {
-    return login_no >> 32 < o->asked_no >> 32;
+    return login_no >> 32 < im->owners[slot].asked_no >> 32;
 }
 
 enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c)
@@ -44,7 +42,9 @@ enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c)
     const enum im_gather how = wk_cursor_u8(&cur);
     const uint64_t digest = wk_cursor_u64(&cur);
 
-    c->code = cur.bad ? WKIM_EPROTO : serve_is_over(o, login_no) ? WKIM_ENOTLEADER : WKIM_OK;
+    c->code = cur.bad                                   ? WKIM_EPROTO
+              : im_owner_is_over(im, c->slot, login_no) ? WKIM_ENOTLEADER
+                                                        : WKIM_OK;
     if (c->code != WKIM_OK)
         return WK_CALL_DONE;
     /* A comparison ends no login: answers of this leader that it has overtaken still count. */
@@ -64,157 +64,6 @@ enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c)
     return WK_CALL_DONE;
 }
 
-/* ---- messages and events --------------------------------------------------------------------- */
-
-/* A request of IM_PUSH. */
-struct serve_request {
-    uint32_t from;      /* slot of the channel */
-    uint64_t id;        /* of the message there; 0: it is sent once */
-    bool is_event;
-    wkim_slice slots;   /* repeated u32 slot, u64 login_no of its leader */
-    wkim_slice conns;   /* repeated u32 slot, u64 conn */
-    wkim_slice bytes;
-};
-
-static bool serve_decode(struct serve_request *r, struct wk_cursor *c)
-{
-    *r = (struct serve_request){ .from = wk_cursor_u32(c) };
-    r->id = wk_cursor_u64(c);
-    r->is_event = wk_cursor_u8(c);
-    r->slots = wk_cursor_str(c);
-    r->conns = wk_cursor_str(c);
-    r->bytes = wk_cursor_rest(c);
-    return !c->bad;
-}
-
-/* The part of one shard. */
-struct serve_push {
-    struct wk_post post;
-    struct im *im;
-    struct wk_blob *in;     /* of the call: r points there */
-    struct serve_request r;
-    struct wk_blob *blob;   /* r.bytes alone, which connections may keep */
-    uint8_t take[];         /* by slot: its clients get it */
-};
-
-struct serve_what {
-    struct im_event_push event;
-    struct im_send_head head;
-    struct wk_record record;
-    wkim_channel_id channel;
-};
-
-static void serve_give(const struct serve_push *p, const struct serve_what *w, struct im_conn *to)
-{
-    struct im_push push;
-
-    if (p->r.is_event) {
-        to->ops->event(to, &w->event.event);
-        return;
-    }
-    im_push_for(&push, p->blob, &w->record, &w->channel, to->uid);
-    to->ops->push(to, &push);
-}
-
-/* Slots of this shard whose clients did not have it.  What an earlier leader sends is left to the
- * later one. */
-static void serve_choose_slots(struct wk_shard *s, struct serve_push *p, const struct wk_record *r)
-{
-    const struct im_had_message m = im_had_message(p->r.from, p->r.id, r);
-    struct im_had *had = &p->im->shards[s->index].had;
-    struct wk_cursor c = wk_cursor(p->r.slots);
-
-    while (wk_cursor_left(&c) && !c.bad) {
-        const uint32_t slot = wk_cursor_u32(&c);
-        const uint64_t login_no = wk_cursor_u64(&c);
-        if (!c.bad && slot < p->im->n_owners && p->im->owners[slot].shard == s &&
-            !serve_is_over(&p->im->owners[slot], login_no))
-            p->take[slot] = !p->r.id || !im_had(had, &m, slot, s->now_ms);
-    }
-}
-
-static void serve_push_here(struct wk_shard *s, struct serve_push *p)
-{
-    struct wk_cursor c = wk_cursor(p->r.conns);
-    struct serve_what w = { 0 };
-    const int rc = p->r.is_event
-                       ? im_event_push_decode(&w.event, wk_blob_slice(p->blob))
-                       : im_send_read(&w.head, &w.record, &w.channel, wk_blob_slice(p->blob));
-
-    serve_choose_slots(s, p, &w.record);
-    while (rc == WKIM_OK && wk_cursor_left(&c) && !c.bad) {
-        const uint32_t slot = wk_cursor_u32(&c);
-        const uint64_t conn = wk_cursor_u64(&c);
-        struct im_conn *to =
-            !c.bad && slot < p->im->n_owners && p->take[slot] ? im_owner_find(p->im, slot, conn)
-                                                              : NULL;
-        if (to)
-            serve_give(p, &w, to);
-    }
-    wk_blob_unref(p->in);
-    wk_blob_unref(p->blob);
-    wk_free(p);
-}
-
-static void serve_push_arrives(struct wk_shard *s, struct wk_post *post)
-{
-    serve_push_here(s, WK_CONTAINER(post, struct serve_push, post));
-}
-
-static bool serve_concerns(const struct im *im, const struct wk_shard *s, wkim_slice slots)
-{
-    struct wk_cursor c = wk_cursor(slots);
-
-    while (wk_cursor_left(&c) && !c.bad) {
-        const uint32_t slot = wk_cursor_u32(&c);
-        (void)wk_cursor_u64(&c);
-        if (slot < im->n_owners && im->owners[slot].shard == s)
-            return true;
-    }
-    return false;
-}
-
-static int serve_push_on(struct im *im, const struct wk_call *c, const struct serve_request *r,
-                         struct wk_blob *blob, struct wk_shard *to)
-{
-    struct serve_push *p = wk_calloc(1, sizeof(*p) + im->n_owners);
-
-    if (!p)
-        return WKIM_ENOMEM;
-    p->im = im;
-    p->r = *r;
-    p->in = wk_blob_ref(c->in);
-    p->blob = wk_blob_ref(blob);
-    p->post.run = serve_push_arrives;
-    if (wk_shard_is_owner(to))
-        serve_push_here(to, p);
-    else
-        wk_shard_post(to, &p->post);
-    return WKIM_OK;
-}
-
-enum wk_call_result im_push_handle(struct im *im, struct wk_call *c)
-{
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    struct im_line *line = im_line_take(im, c, &cur);
-    struct serve_request r;
-
-    if (!line || !serve_decode(&r, &cur)) {
-        c->code = cur.bad ? WKIM_EPROTO : WKIM_EAGAIN;
-        return WK_CALL_DONE;
-    }
-    struct wk_blob *blob = wk_blob_copy(r.bytes.p, r.bytes.n);
-    c->code = blob ? WKIM_OK : WKIM_ENOMEM;
-    for (uint32_t i = 0; c->code == WKIM_OK && i < im->opt.n_shards; i++) {
-        if (serve_concerns(im, &im->opt.shards[i], r.slots))
-            c->code = serve_push_on(im, c, &r, blob, &im->opt.shards[i]);
-    }
-    wk_blob_unref(blob);
-    if (c->code != WKIM_OK)
-        im_line_refuse(line);
-    return WK_CALL_DONE;
-}
-
 /* ---- single connections ---------------------------------------------------------------------- */
 
 enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c)
@@ -226,7 +75,7 @@ enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c)
     const wkim_slice text = wk_cursor_str(&cur);
 
     c->code = cur.bad ? WKIM_EPROTO : WKIM_OK;
-    if (cur.bad || serve_is_over(&im->owners[c->slot], login_no))
+    if (cur.bad || im_owner_is_over(im, c->slot, login_no))
         return WK_CALL_DONE;
     switch (what) {
     case IM_TELL_KICK:

@@ -7,9 +7,6 @@
 #define STRANGERS_ALWAYS 16
 #define STRANGERS_SHARE 8 /* of the places; all shares: lib/listen/README */
 #define VISITORS_SHARE 4
-#define RECEIVER_SHARE 8  /* of the visitors' bytes: a slow link takes as much */
-#define RECEIVER_BYTES_MIN 65536 /* a second */
-#define RECV_BYTES 128    /* beside names and payload */
 #define VISITORS_BURST_US 1000000 /* so much of their budget may be spent at once */
 #define VISITORS_WAIT_US 1000000  /* and so much more by those who then wait for it */
 
@@ -234,15 +231,6 @@ static uint64_t limit_visitor_cost_us(const struct wk_node_settings *set, uint64
     return one > all ? one : all;
 }
 
-static uint64_t limit_receiver_cost_us(const struct wk_node_settings *set, uint64_t bytes)
-{
-    const uint64_t all = set->visitor_bytes, share = all / RECEIVER_SHARE;
-
-    return all ? (bytes + RECV_BYTES) * 1000000 /
-                     (share > RECEIVER_BYTES_MIN ? share : RECEIVER_BYTES_MIN)
-               : 0;
-}
-
 static uint64_t limit_later(uint64_t a_us, uint64_t b_us)
 {
     return a_us > b_us ? a_us : b_us;
@@ -270,7 +258,7 @@ bool wk_limit_visitor(struct wk_conn *c, wkim_slice to, size_t bytes, uint64_t *
     struct wk_limits *l = &c->node->limits;
     const uint64_t now_us = wk_clock_now_us(c->node->clock);
     const uint64_t cost_us = limit_visitor_cost_us(&c->node->set, bytes);
-    const uint64_t share_us = to.n ? limit_receiver_cost_us(&c->node->set, bytes) : 0;
+    const uint64_t share_us = to.n ? im_visitor_share_us(c->node->im, bytes) : 0;
     uint64_t nobody_us = 0, *to_us = &nobody_us;
 
     if (to.n)

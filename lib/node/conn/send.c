@@ -232,36 +232,25 @@ bool wk_conn_visitor_pays(struct wk_conn *c, wkim_slice to, size_t bytes)
     return fits;
 }
 
-/* What a name may take in JSON. */
-static size_t send_escaped_bytes(wkim_slice name)
+static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, wkim_slice payload)
 {
-    size_t n = name.n;
-
-    for (size_t i = 0; i < name.n; i++)
-        if (name.p[i] < ' ' || name.p[i] > '~' || strchr("\"\\<>&", name.p[i]))
-            n += 5;
-    return n;
-}
-
-/* It costs what a receiver may be sent, which names the sender twice. */
-static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, size_t payload)
-{
-    const wkim_slice names[] = { c->im.uid,        c->im.uid,    s->channel_id,
-                                 s->client_msg_no, s->stream_no, s->topic };
-    size_t bytes = payload;
+    const struct wk_record r = { .from_uid = c->im.uid,
+                                 .channel_id = s->channel_id,
+                                 .client_msg_no = s->client_msg_no,
+                                 .stream_no = s->stream_no,
+                                 .topic = s->topic,
+                                 .payload = payload };
     wkim_channel_id to;
 
-    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
-        bytes += send_escaped_bytes(names[i]);
     wkim_channel_id_read(&to, s->channel_type, s->channel_id);
-    return wk_conn_visitor_pays(c, to.n_uids ? to.uids[0] : to.base, bytes);
+    return wk_conn_visitor_pays(c, to.n_uids ? to.uids[0] : to.base, im_visitor_bytes(&r));
 }
 
 static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wkim_slice plain)
 {
     const enum im_refusal gate = send_check_sender(c);
 
-    if (c->visitor && !send_visitor_fits(c, s, plain.n))
+    if (c->visitor && !send_visitor_fits(c, s, plain))
         return IM_REFUSED_VISITORS_RATE;
     if (gate != IM_PERMITTED)
         return gate;
@@ -500,7 +489,7 @@ void wk_conn_on_send_refused(void *user, const struct wk_send *s, uint64_t ack)
     c->in_packets++;
     wk_count(&ns->count.in_type[im_type_index(s->channel_type)], 1);
     if (c->visitor)
-        (void)send_visitor_fits(c, s, s->payload.n);
+        (void)send_visitor_fits(c, s, s->payload);
     send_refuse(c, s, ack, wk_snowflake_next(&ns->ids, c->shard->wall_ms),
                 gate == IM_PERMITTED ? IM_REFUSED_PAYLOAD_KEY : gate);
 }

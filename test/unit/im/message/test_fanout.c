@@ -78,6 +78,44 @@ static void a_large_group_is_delivered_in_pieces(void **state)
     cl_logout(&last);
 }
 
+static size_t pushes_of(const struct cl_conn *conns, unsigned n)
+{
+    size_t all = 0;
+
+    for (unsigned i = 0; i < n; i++)
+        all += conns[i].n_pushes;
+    return all;
+}
+
+/* A short message behind it keeps its place. */
+static void a_long_message_to_few_is_delivered_in_pieces(void **state)
+{
+    static struct cl_conn conns[40];
+    static char text[300000];
+    struct cl_call calls[2];
+    (void)state;
+
+    cl_free(&c);
+    cl_new(&c, NULL);
+    join(0, 40);
+    for (unsigned i = 0; i < 40; i++)
+        enter(&conns[i], i);
+    memset(text, 'x', sizeof(text) - 1);
+    begin_send(&calls[0], text);
+    begin_send(&calls[1], "y");
+    for (uint32_t s = 0; pushes_of(conns, 40) < 80; s = (s + 1) % c.opt.shards) {
+        const size_t before = pushes_of(conns, 40);
+        (void)cl_poll(&c, s);
+        assert_in_range(pushes_of(conns, 40) - before, 0, 8);
+    }
+    for (unsigned i = 0; i < 2; i++)
+        finish_send(&calls[i]);
+    for (unsigned i = 0; i < 40; i++) {
+        assert_string_equal(conns[i].pushes[1].payload, "y");
+        cl_logout(&conns[i]);
+    }
+}
+
 static void everybody_gets_every_message_once_and_in_order(void **state)
 {
     (void)state;
@@ -293,6 +331,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(a_large_group_is_delivered_in_pieces),
+        T(a_long_message_to_few_is_delivered_in_pieces),
         T(everybody_gets_every_message_once_and_in_order),
         T(members_may_change_during_a_delivery),
         T(a_member_may_go_away_during_a_delivery),

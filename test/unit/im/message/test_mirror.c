@@ -1,4 +1,5 @@
-/* Long lists of receivers between nodes: they cross a link once, and then only their changes do. */
+/* Many receivers and several nodes: a long list crosses a link once, and then only its changes do;
+ * nobody makes all copies at once. */
 #include "im/message/mirror.h"
 #include "../im_nodes.h"
 
@@ -126,10 +127,85 @@ static void messages_to_long_lists_are_refused_while_another_node_is_behind(void
     assert_true(say(leader, "x", GROUP, "g", "m"));
 }
 
+static void visitors_leave_most_of_the_backlog_to_others(void **state)
+{
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("g"));
+    struct im_options *opt = &n.node[leader].im->opt;
+    struct cl_call call;
+    int reason = OK;
+    (void)state;
+
+    change("g", GROUP, WKIM_LIST_OP_ADD, "eve___vstr", LONG);
+    opt->fanout_bytes_max = 320000;
+    opt->token_auth = true;
+    opt->visitor_suffix = WK_LIT("___vstr");
+    nodes_hold(&n, (unsigned)nodes_leader(&n, slot_elsewhere(leader)), true);
+    for (unsigned i = 0; i < 100 && reason == OK; i++) {
+        cl_send_begin(&n.node[leader], &call,
+                      &(struct cl_send){ .from = "eve___vstr", .type = GROUP, .to = "g" });
+        nodes_until(&n, is_sent, &call);
+        reason = call.call.reason;
+        wk_call_fini(&call.call);
+    }
+    assert_int_equal(reason, WKIM_REASON_RATE_LIMIT);
+    assert_true(say(leader, "x", GROUP, "g", "m"));
+}
+
+#define ONLINE 60
+
+static size_t pushes_of(const struct cl_conn *conns)
+{
+    size_t all = 0;
+
+    for (unsigned i = 0; i < ONLINE; i++)
+        all += conns[i].n_pushes;
+    return all;
+}
+
+/* All clients are on one node, so that it has walks of its own and pushes of both others. */
+static void heavy_parcels_go_in_pieces_and_in_order(void **state)
+{
+    static struct cl_conn conns[ONLINE];
+    static struct cl_call calls[6];
+    static char text[150000];
+    char uid[16];
+
+    change("g", GROUP, WKIM_LIST_OP_ADD, "ann", *state ? LONG : ONLINE);
+    for (unsigned i = 0; i < ONLINE; i++) {
+        snprintf(uid, sizeof(uid), "member%05u", i);
+        assert_int_equal(log_in(0, &conns[i], uid), OK);
+    }
+    memset(text, 'x', sizeof(text) - 1);
+    for (unsigned i = 0; i < 6; i++) {
+        cl_send_begin(&n.node[0], &calls[i],
+                      &(struct cl_send){ .from = conns[i].uid, .conn = conns[i].im.conn,
+                                         .type = GROUP, .to = "g", .payload = text });
+    }
+    for (unsigned steps = 0; pushes_of(conns) < 6 * (ONLINE - 1); steps++) {
+        const size_t before = pushes_of(conns);
+        assert_true(steps < 10000000);
+        nodes_step(&n);
+        assert_in_range(pushes_of(conns) - before, 0, 12);
+    }
+    nodes_pass(&n, 1000);
+    for (unsigned i = 0; i < ONLINE; i++) {
+        assert_int_equal(conns[i].n_pushes, i < 6 ? 5 : 6); /* a sender gets no copy */
+        for (unsigned k = 0; k < conns[i].n_pushes; k++)
+            assert_int_equal(conns[i].pushes[k].seq, k + 1 + (i < 6 && k >= i));
+        cl_logout(&conns[i]);
+    }
+    for (unsigned i = 0; i < 6; i++)
+        wk_call_fini(&calls[i].call);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         THREE(a_list_is_sent_once_and_then_what_changes),
+        THREE(visitors_leave_most_of_the_backlog_to_others),
+        THREE(heavy_parcels_go_in_pieces_and_in_order),
+        cmocka_unit_test_prestate_setup_teardown(heavy_parcels_go_in_pieces_and_in_order, three,
+                                                 gone, &n), /* to a long list */
         THREE(a_list_in_the_place_of_another_has_none_of_its_members),
         THREE(a_subscriber_whom_the_channel_names_gets_a_message_once),
         THREE(messages_to_long_lists_are_refused_while_another_node_is_behind),

@@ -1,0 +1,63 @@
+/* The steps of a walk whose parcel came by IM_PUSH, with the connections that get it. */
+#include "im/message/internal.h"
+#include "im/owner/owner.h"
+
+/* The next slot of the shard that the parcel is for. */
+static bool pushed_next_slot(const struct im *im, const struct wk_shard *s, struct wk_cursor *at,
+                             uint32_t *slot, uint64_t *login_no)
+{
+    while (wk_cursor_left(at) && !at->bad) {
+        *slot = wk_cursor_u32(at);
+        *login_no = wk_cursor_u64(at);
+        if (!at->bad && *slot < im->n_owners && wk_cluster_shard_of(im->opt.cluster, *slot) == s)
+            return true;
+    }
+    return false;
+}
+
+bool im_pushed_concerns(const struct im *im, const struct im_parcel *p, const struct wk_shard *s)
+{
+    struct wk_cursor at = wk_cursor(p->slots);
+    uint32_t slot;
+    uint64_t login_no;
+
+    return pushed_next_slot(im, s, &at, &slot, &login_no);
+}
+
+/* What an earlier leader sends is left to the later one. */
+void im_pushed_choose(struct wk_shard *s, struct im_walk *w)
+{
+    const struct im_parcel *p = w->parcel;
+    const struct im_had_message m = im_had_message(p->from, p->id, &p->record);
+    struct im_had *had = &w->im->shards[s->index].had;
+    struct wk_cursor at = wk_cursor(p->slots);
+    uint32_t slot;
+    uint64_t login_no;
+
+    while (pushed_next_slot(w->im, s, &at, &slot, &login_no)) {
+        if (!im_owner_is_over(w->im, slot, login_no))
+            w->takes[slot] = !p->id || !im_had(had, &m, slot, s->now_ms);
+    }
+}
+
+bool im_pushed_give(const struct im_walk *w, size_t i)
+{
+    const struct im_parcel *p = w->parcel;
+    struct wk_cursor at =
+        wk_cursor(wk_slice(p->conns.p + i * IM_PUSHED_CONN_BYTES, IM_PUSHED_CONN_BYTES));
+    const uint32_t slot = wk_cursor_u32(&at);
+    const uint64_t conn = wk_cursor_u64(&at);
+    struct im_conn *to =
+        slot < w->im->n_owners && w->takes[slot] ? im_owner_find(w->im, slot, conn) : NULL;
+    struct im_push push;
+
+    if (!to)
+        return false;
+    if (p->is_event) {
+        to->ops->event(to, &p->event);
+    } else if (!im_parcel_skips(p, to->uid, conn, to->device_id)) {
+        im_push_for(&push, p->blob, &p->record, &p->channel, to->uid);
+        to->ops->push(to, &push);
+    }
+    return true;
+}

@@ -1,0 +1,149 @@
+/* Anybody can make visitors, and a channel multiplies what they send by its members.  So their
+ * SENDs pay for the copies, too, beside what they pay where they are read (node/conn/limits.c).
+ *
+ * A budget is the time up to which it is spent.  One that is spent too far ahead refuses. */
+#include "im/message/internal.h"
+#include "im/channel/channel.h"
+
+#define AHEAD_US 1000000
+#define COPIES_PER_SEND 1024 /* of customerService.visitorsSendPerSecond, in each shard */
+#define COPY_BYTES 512       /* come with each of these copies */
+#define BYTES_FACTOR 16      /* of visitorsBytesPerSecond: the rest of all copies, in each shard */
+#define CHANNEL_SHARE 4      /* of both */
+#define MEMBER_SHARE 8       /* of visitorsBytesPerSecond: a slow link takes as much */
+#define MEMBER_BYTES_MIN 65536 /* a second */
+#define RECV_BYTES 128       /* beside names and payload */
+
+/* What a name may take in JSON. */
+static size_t visitors_escaped_bytes(wkim_slice name)
+{
+    size_t n = name.n;
+
+    for (size_t i = 0; i < name.n; i++)
+        if (name.p[i] < ' ' || name.p[i] > '~' || strchr("\"\\<>&", name.p[i]))
+            n += 5;
+    return n;
+}
+
+size_t im_visitor_bytes(const struct wk_record *r)
+{
+    const wkim_slice names[] = { r->from_uid,      r->from_uid,  r->channel_id,
+                                 r->client_msg_no, r->stream_no, r->topic };
+    size_t bytes = r->payload.n;
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+        bytes += visitors_escaped_bytes(names[i]);
+    return bytes;
+}
+
+uint64_t im_visitor_share_us(const struct im *im, size_t bytes)
+{
+    const uint64_t all = im->opt.visitor_bytes, share = all / MEMBER_SHARE;
+
+    return all ? (bytes + RECV_BYTES) * 1000000 /
+                     (share > MEMBER_BYTES_MIN ? share : MEMBER_BYTES_MIN)
+               : 0;
+}
+
+static uint64_t visitors_spent(uint64_t due_us, uint64_t now_us, uint64_t cost_us)
+{
+    return (due_us > now_us ? due_us : now_us) + cost_us;
+}
+
+/* ---- what the node has to do ----------------------------------------------------------------- */
+
+static uint64_t visitors_copies_us(const struct im *im, uint64_t n)
+{
+    const uint64_t per_s = im->opt.visitor_sends * COPIES_PER_SEND;
+
+    return per_s && n > IM_LONG_MEMBERS ? n * 1000000 / per_s : 0;
+}
+
+static uint64_t visitors_bytes_us(const struct im *im, uint64_t n, size_t bytes)
+{
+    const double per_us = (double)im->opt.visitor_bytes * BYTES_FACTOR / 1e6;
+
+    if (!im->opt.visitor_bytes || bytes <= COPY_BYTES)
+        return 0;
+    return (uint64_t)((double)(n * (bytes - COPY_BYTES)) / per_us);
+}
+
+/* ---- what a member has to take --------------------------------------------------------------- */
+
+/* Cells of im.members_due_us: those of the members, or all for a long list (NULL). */
+struct cells {
+    const struct im_members *list;
+    struct im_members_at at;
+    uint32_t next;
+};
+
+static _Atomic uint64_t *visitors_next_cell(struct im *im, struct cells *c)
+{
+    wkim_slice uid;
+
+    if (!c->list)
+        return c->next < IM_MEMBER_CELLS ? &im->members_due_us[c->next++] : NULL;
+    const struct im_member *m = im_members_next(c->list, &c->at, &uid);
+    return m ? &im->members_due_us[m->hash % IM_MEMBER_CELLS] : NULL;
+}
+
+/* A member of many channels has one share for all of them.  It may be spent twice as far ahead:
+ * who waits where it is read, as it is told to, is not refused here.  Shards that write at the
+ * same moment lose a payment, which does no harm. */
+static bool visitors_members_take(struct im *im, const struct im_members *list, uint64_t now_us,
+                                  uint64_t cost_us)
+{
+    struct cells c = { .list = list };
+    _Atomic uint64_t *cell;
+
+    while ((cell = visitors_next_cell(im, &c))) {
+        if (atomic_load_explicit(cell, memory_order_relaxed) > now_us + 2 * AHEAD_US)
+            return false;
+    }
+    c = (struct cells){ .list = list };
+    while ((cell = visitors_next_cell(im, &c))) {
+        const uint64_t due_us = atomic_load_explicit(cell, memory_order_relaxed);
+        atomic_store_explicit(cell, visitors_spent(due_us, now_us, cost_us), memory_order_relaxed);
+    }
+    return true;
+}
+
+/* The list that im_fanout_size has counted, if it is short; NULL: all members count. */
+static const struct im_members *visitors_short_list(struct im_slot *is, struct im_channel *ch,
+                                                    const struct im_members *told)
+{
+    struct im_members *stored = NULL;
+
+    if (im_fanout_size(ch, told) > IM_LONG_MEMBERS)
+        return NULL;
+    if (told && told->n)
+        return told;
+    if (told || !ch->row.n_subscribers)
+        return ch->lists[WK_LIST_SOURCE];
+    return im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &stored) == WKIM_OK ? stored : NULL;
+}
+
+enum im_refusal im_visitor_pays(struct im_slot *is, struct im_channel *ch,
+                                const struct im_members *told, const struct wk_record *r)
+{
+    const struct wk_shard *s = wk_slot_shard(is->slot);
+    const uint64_t n = r->channel_type == WKIM_CHANNEL_PERSON ? 0 : im_fanout_size(ch, told);
+    uint64_t *all_due_us = &is->im->shards[s->index].visitors_due_us;
+
+    if (!n)
+        return IM_PERMITTED;
+    const size_t bytes = im_visitor_bytes(r);
+    const uint64_t bytes_us = visitors_bytes_us(is->im, n, bytes);
+    const uint64_t cost_us = visitors_copies_us(is->im, n) + bytes_us;
+    if (bytes_us > AHEAD_US)
+        return IM_REFUSED_VISITOR_HEAVY;
+    if (cost_us &&
+        (*all_due_us > s->now_us + AHEAD_US || ch->visitors_due_us > s->now_us + AHEAD_US))
+        return IM_REFUSED_VISITORS_COPIES;
+    if (!visitors_members_take(is->im, visitors_short_list(is, ch, told), s->now_us,
+                               im_visitor_share_us(is->im, bytes)))
+        return IM_REFUSED_VISITORS_MEMBER;
+    *all_due_us = visitors_spent(*all_due_us, s->now_us, cost_us);
+    ch->visitors_due_us = visitors_spent(ch->visitors_due_us, s->now_us, cost_us * CHANNEL_SHARE);
+    return IM_PERMITTED;
+}

@@ -30,7 +30,7 @@ class Cluster:
         """What stands in `options` holds for all nodes, but for what each has alone."""
         listed = self.listed()
         for i, node in enumerate(self.nodes):
-            own = {k: v for k, v in node.defaults(None).items() if k != "cluster"}
+            own = {k: v for k, v in node.defaults(None).items() if k not in ("cluster", "disableEncryption")}
             node.options = srv.merged(srv.merged(self.options, own), {"cluster": {
                 "nodeId": FIRST_ID + i, "addr": "tcp://%s:%d" % (node.host, node.ports["cluster"]), "initNodes": listed}})
             node.write_config()

@@ -297,8 +297,6 @@ static void a_crowd_pushes_out_nobody_from_where_a_node_is(void **state)
 static void who_does_not_read_loses_the_link(void **state)
 {
     (void)state;
-    struct wk_link_status s;
-
     host_up(&a, 1, "secret", 0);
     assert_int_equal(wk_links_peer(a.links, 2, wk_str("")), WKIM_OK);
     const int fd = stranger_dials(wk_links_port(a.links));
@@ -307,8 +305,7 @@ static void who_does_not_read_loses_the_link(void **state)
     for (uint32_t i = 0; i < 80; i++)
         host_send(&a, 2, WK_LINK_CALL, i, 1 << 20);
     HOST_WAIT(&a, link[2], 0);
-    assert_true(wk_links_status(a.links, 2, &s));
-    assert_non_null(strstr(s.why.text, "the other side does not read"));
+    host_wait_why(&a, 2, "the other side does not read");
     close(fd);
 }
 

@@ -36,6 +36,7 @@ static void stream_on_wake(evutil_socket_t fd, short what, void *user)
         return;
     while ((l = wk_ready_take(&t->ready)) != NULL)
         wk_stream_ready((struct wk_stream *)l);
+    wk_stream_give_turns(t);
     do {
         c = wk_stream_take_accepted(t);
         if (c)
@@ -80,6 +81,8 @@ static int stream_thread_start(struct wk_stream_thread *t, struct wk_streams *s)
     t->conns.prev = t->conns.next = &t->conns;
     t->strangers.prev = t->strangers.next = &t->strangers;
     t->accepted.prev = t->accepted.next = &t->accepted;
+    wk_list_init(&t->turns[0].waiting);
+    wk_list_init(&t->turns[1].waiting);
     (void)pthread_mutex_init(&t->lock, NULL);
     wk_ready_init(&t->ready, wk_stream_wake, t);
     t->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);

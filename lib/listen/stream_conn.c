@@ -56,6 +56,7 @@ void wk_stream_free(struct wk_stream *c)
 {
     conn_session_close(c);
     conn_leave_list(c);
+    wk_list_remove(&c->turn);
     c->thread->n_leaving -= c->at == WK_STREAM_LEAVING;
     (void)wkim_session_reserve(c->thread->owner->node, -(int64_t)c->held);
     (void)event_del(&c->io);
@@ -439,6 +440,8 @@ static int conn_wait_for(struct wk_stream *c)
 {
     short want = (short)((c->blocked ? 0 : EV_READ) | (c->out.n || c->ssl_writes ? EV_WRITE : 0));
 
+    if (!wk_list_empty(&c->turn))
+        return 0;
     if (want != c->want) {
         (void)event_del(&c->io);
         c->want = want;
@@ -478,22 +481,29 @@ int wk_stream_has_time(struct wk_stream_thread *t, int visitors)
     return now < turns->until_us;
 }
 
-/* Sockets that stay readable are reported in the same order each round, so the first ones would get
- * all the time of strangers.  One that is watched anew stands behind the others. */
-static void conn_count_turn(struct wk_stream *c)
+/* Whether a stranger or visitor has to wait for its turn.  It costs nothing then: thousands of
+ * sockets that stay readable would be reported in each round. */
+static int conn_waits(struct wk_stream *c)
 {
-    if (c->turns < STRANGER_TURNS) {
-        c->turns++;
-        return;
-    }
+    const int visitors = c->visitor || c->turns >= STRANGER_TURNS;
+    struct wk_list *waiting = &c->thread->turns[visitors].waiting;
+
+    if (!wk_list_empty(&c->turn))
+        return 1;
+    if (conn_is_known(c) || (wk_list_empty(waiting) && wk_stream_has_time(c->thread, visitors)))
+        return 0;
+    if (wk_list_empty(waiting))
+        wk_stream_wake(c->thread);
+    wk_list_push(waiting, &c->turn);
     (void)event_del(&c->io);
     c->want = 0;
+    return 1;
 }
 
 static void conn_serve(struct wk_stream *c, short what)
 {
-    if (!conn_is_known(c))
-        conn_count_turn(c);
+    if (c->turns < STRANGER_TURNS)
+        c->turns++;
     if (conn_step(c, what) != 0 || conn_wait_for(c) != 0)
         wk_stream_free(c);
     else if (c->stranger || c->held)
@@ -535,8 +545,6 @@ static void conn_begin_tls(struct wk_stream *c)
     conn_shake_hands(c);
 }
 
-/* When no time is left for a stranger or visitor, nothing is done: its socket stays ready and is
- * reported again in the next round.  That does not hold for bytes that OpenSSL has read already. */
 static void conn_on_io(evutil_socket_t fd, short what, void *user)
 {
     struct wk_stream *c = user;
@@ -544,8 +552,7 @@ static void conn_on_io(evutil_socket_t fd, short what, void *user)
     (void)fd;
     if (c->at == WK_STREAM_HANDSHAKE)
         conn_shake_hands(c);
-    else if (conn_is_known(c) || (c->ssl && SSL_pending(c->ssl) > 0) ||
-             wk_stream_has_time(c->thread, c->visitor || c->turns >= STRANGER_TURNS))
+    else if (!conn_waits(c))
         conn_serve(c, what);
 }
 
@@ -562,6 +569,7 @@ void wk_stream_begin(struct wk_stream *c)
     uint64_t waited = wk_now_ms() - c->accepted_ms, limit = t->owner->login_ms;
 
     conn_link(&t->strangers, c);
+    wk_list_init(&c->turn);
     c->stranger = 1;
     t->held += c->held;
     atomic_fetch_add(&t->n_conns, 1);
@@ -580,13 +588,14 @@ void wk_stream_begin(struct wk_stream *c)
         conn_serve(c, EV_READ);
 }
 
-void wk_stream_ready(struct wk_stream *c)
+/* What its session has for it, or takes of it. */
+static int conn_follow_session(struct wk_stream *c)
 {
     struct wk_stream_bytes in = c->in;
     int rc = 0;
 
     if (!c->session)
-        return;
+        return 0;
     if (c->blocked) {
         size_t plain = c->in_plain;
 
@@ -599,10 +608,36 @@ void wk_stream_ready(struct wk_stream *c)
     if (rc == 0 && c->at == WK_STREAM_OPEN && c->out.n == 0)
         rc = conn_pump_out(c);
     /* Who reads nothing would keep its descriptor and its output for ever. */
-    if (rc == 0 && c->at == WK_STREAM_OPEN && c->out.n && wkim_session_ended(c->session))
+    if (rc == 0 && c->at == WK_STREAM_OPEN && c->out.n && !evtimer_pending(&c->timer, NULL) &&
+        wkim_session_ended(c->session))
         conn_set_timer(c, REST_MS);
-    if (rc != 0 || conn_wait_for(c) != 0)
+    return rc;
+}
+
+void wk_stream_ready(struct wk_stream *c)
+{
+    if (c->session && !conn_waits(c) && (conn_follow_session(c) != 0 || conn_wait_for(c) != 0))
         wk_stream_free(c);
+}
+
+/* It is not noted what it waited for, so everything is tried. */
+static void conn_take_turn(struct wk_stream *c)
+{
+    if (conn_follow_session(c) != 0)
+        wk_stream_free(c);
+    else
+        conn_serve(c, EV_READ | EV_WRITE);
+}
+
+void wk_stream_give_turns(struct wk_stream_thread *t)
+{
+    for (int visitors = 0; visitors < 2; visitors++) {
+        struct wk_list *waiting = &t->turns[visitors].waiting;
+        while (!wk_list_empty(waiting) && wk_stream_has_time(t, visitors))
+            conn_take_turn(WK_CONTAINER(wk_list_pop(waiting), struct wk_stream, turn));
+        if (!wk_list_empty(waiting))
+            wk_stream_wake(t);
+    }
 }
 
 void wk_stream_goodbye(struct wk_stream *c)

@@ -10,6 +10,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/list.h"
 #include "listen/ready.h"
 #include "listen/stream.h"
 #include "listen/ws_frame.h"
@@ -32,6 +33,7 @@ enum wk_stream_end {   /* what happens when the last bytes are written */
 struct wk_stream {
     struct wk_ready_link link; /* first: a link is its connection */
     struct wk_stream *prev, *next;
+    struct wk_list turn; /* in wk_stream_turns.waiting; its socket is not watched meanwhile */
     struct wk_stream_thread *thread;
     struct event io;    /* waits for `want` */
     struct event timer; /* of the way to the session, and of leaving */
@@ -79,6 +81,7 @@ struct wk_stream_thread {
     struct wk_stream_turns {
         struct timeval round; /* of the loop, in which they have time until until_us */
         uint64_t until_us;
+        struct wk_list waiting; /* struct wk_stream for which a round had no time, in order */
     } turns[2];            /* of strangers; of visitors */
     uint8_t *buf;          /* WK_STREAM_BUF_BYTES: what is read, what is written */
     pthread_mutex_t lock;  /* of accepted */
@@ -106,6 +109,7 @@ struct wk_streams {
 /* Whether this round of the loop has time left for strangers, clients that the node has sent
  * nothing yet; or for visitors, which have as much again. */
 int wk_stream_has_time(struct wk_stream_thread *t, int visitors);
+void wk_stream_give_turns(struct wk_stream_thread *t); /* once a round, to those that wait */
 void wk_stream_begin(struct wk_stream *c); /* the first call, on the thread of the connection */
 void wk_stream_ready(struct wk_stream *c); /* the session has output, or takes input again */
 void wk_stream_goodbye(struct wk_stream *c);

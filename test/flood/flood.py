@@ -98,6 +98,8 @@ KINDS = {
         "empty frames": {"opening": UPGRADE, "drip": ws_frame(b"") * 10000, "piece": 60000, "every": 200, "share": 0.06},
         "visitors' pings": {"opening": UPGRADE + ws_frame(EACH_ITS_OWN, 1), "drip": ws_frame(b"", 9) * 10000,
                             "piece": 60000, "every": 200, "share": 0.06},
+        "visitors' tiny frames": {"opening": UPGRADE + ws_frame(wkproto.connect_frame("t?????___vstr")),
+                                  "drip": ws_frame(b"\x70") * 1000, "piece": 7000, "every": 1000},
         "visitors' empty frames": {"opening": UPGRADE + ws_frame(EACH_ITS_OWN, 1), "drip": ws_frame(b"") * 10000,
                                    "piece": 60000, "every": 200, "share": 0.06},
     },

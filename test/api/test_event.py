@@ -44,6 +44,31 @@ class Events(srv.Running, unittest.TestCase):
                                                          "channel_type": 2, "limit": 5, **more})
         return answer["messages"][0]
 
+    def sender_found(self, server, number):
+        status, answer = server.post("/message/event", {
+            "channel_id": "alice", "channel_type": 1, "client_msg_no": number, "event_id": "e",
+            "event_type": "stream.delta", "payload": {"kind": "text", "delta": "secret"}})
+        return answer["data"]["from_uid"] if status == 200 else status
+
+    def test_no_client_takes_the_place_of_the_sender_of_a_stream(self):
+        server, stream, no_persist = self.serve({"tokenAuthOn": True}), 2, 1
+        clients = {}
+        for uid in ("bot", "mal", "eve___vstr"):
+            server.post("/user/token", {"uid": uid, "token": "t", "device_flag": 0, "device_level": 0})
+            clients[uid] = wkproto.login(server.tcp, uid, token="t")
+            self.addCleanup(clients[uid].close)
+        bot, mal, eve = clients.values()
+        for first, second, number in ((bot, mal, "a"), (bot, eve, "b"), (eve, bot, "c")):
+            for client in (first, second):
+                client.say("alice", 1, "x", number=number, setting=stream)
+            self.assertEqual(self.sender_found(server, number), "bot", number)
+        eve.say("alice", 1, "x", number="hers", setting=stream)
+        self.assertEqual(self.sender_found(server, "hers"), 404)
+        bot.say("alice", 1, "x", number="passing", setting=stream, flags=no_persist)
+        for i in range(300):
+            eve.say("alice", 1, "", number="n%d" % i, setting=stream, flags=no_persist)
+        self.assertEqual(self.sender_found(server, "passing"), "bot")
+
     def test_text_survives_kill(self):
         server = self.ready()
         self.delta(server, "e1", "Hel")

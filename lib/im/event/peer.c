@@ -1,5 +1,6 @@
 /* An event on a message of a person channel that names the receiver only.  The receiver's slot
- * knows the sender of young messages; of others it asks the channels that the receiver talks in. */
+ * knows the sender of young messages; of others it asks the channels that the receiver talks in,
+ * but not those with visitors: anybody could make one that is found first. */
 #include "im/event/event.h"
 #include "cluster/scatter.h"
 #include "im/channel/msgno.h"
@@ -85,7 +86,7 @@ static void peer_asked(struct wk_scatter *s)
     }
     const int rc = from.n ? WKIM_OK : wk_scatter_code(s); /* one that failed may have it */
     if (from.n)
-        im_anchor_sent(p->is, p->uid, p->client_msg_no, from);
+        im_anchor_found(p->is, p->uid, p->client_msg_no, from);
     wk_buf_bytes(&copy, from.p, from.n);
     wk_scatter_free(s);
     peer_end(p, copy.oom ? WKIM_ENOMEM : rc, wk_buf_slice(&copy));
@@ -96,9 +97,11 @@ static int peer_take(void *arg, const struct wk_channel_key *key,
                      const struct wk_row_conversation *row)
 {
     struct peer *p = arg;
+    const wkim_channel_id id = im_key_id(key);
     (void)row;
 
-    if (key->type != WKIM_CHANNEL_PERSON || im_key_id(key).command)
+    if (key->type != WKIM_CHANNEL_PERSON || id.command ||
+        im_is_visitor(p->is->im, wkim_channel_id_peer(&id, p->uid)))
         return 0;
     wk_buf_str(&p->keys, key->id);
     return ++p->n == PEERS_MAX;

@@ -1,5 +1,8 @@
 /* Who sent a stream message, while it is young: events on it may come before the store can tell, or
- * without the sender, who is half of a person channel's id.  A cache: bounded, of this leader. */
+ * without the sender, who is half of a person channel's id.  A cache: bounded, of this leader.
+ *
+ * Whoever is noted here is sent the events.  So a client does not take the place of another sender,
+ * and a visitor, who could push out all others, is not noted. */
 #include "im/message/message.h"
 
 #define ANCHORS_MAX 256       /* of a slot; the oldest gives way */
@@ -94,10 +97,21 @@ static bool anchor_find_under(struct im_slot *is, uint8_t type, wkim_slice id,
     return found;
 }
 
-void im_anchor_passed(struct im_slot *is, const struct wk_record *r)
+static void anchor_note_message(struct im_slot *is, uint8_t type, wkim_slice id,
+                                const struct wk_record *r, bool api)
 {
-    anchor_note_under(is, r->channel_type, r->channel_id, r->client_msg_no, r->from_uid,
-                      r->message_id);
+    struct im_anchor old;
+
+    if (!api && (im_is_visitor(is->im, r->from_uid) ||
+                 (anchor_find_under(is, type, id, r->client_msg_no, &old) &&
+                  !wk_slice_eq(old.from_uid, r->from_uid))))
+        return;
+    anchor_note_under(is, type, id, r->client_msg_no, r->from_uid, r->message_id);
+}
+
+void im_anchor_passed(struct im_slot *is, const struct wk_record *r, bool api)
+{
+    anchor_note_message(is, r->channel_type, r->channel_id, r, api);
 }
 
 bool im_anchor_find(struct im_slot *is, const struct wk_channel_key *channel,
@@ -106,8 +120,13 @@ bool im_anchor_find(struct im_slot *is, const struct wk_channel_key *channel,
     return anchor_find_under(is, channel->type, channel->id, client_msg_no, out);
 }
 
-void im_anchor_sent(struct im_slot *is, wkim_slice uid, wkim_slice client_msg_no,
-                    wkim_slice from_uid)
+void im_anchor_sent(struct im_slot *is, wkim_slice uid, const struct wk_record *r, bool api)
+{
+    anchor_note_message(is, 0, uid, r, api);
+}
+
+void im_anchor_found(struct im_slot *is, wkim_slice uid, wkim_slice client_msg_no,
+                     wkim_slice from_uid)
 {
     anchor_note_under(is, 0, uid, client_msg_no, from_uid, 0);
 }

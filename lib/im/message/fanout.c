@@ -92,6 +92,7 @@ void im_fanout(struct im_slot *is, struct im_channel *ch, struct wk_blob *blob,
     }
     p->channel = *id;
     p->named = h->bits & IM_SEND_LIST;
+    p->api = h->bits & IM_SEND_API;
     p->uids = h->uids;
     p->skip_conn = h->conn;
     p->skip_device = h->device_id;

@@ -30,6 +30,7 @@ struct im_parcel {
     struct im_members *members; /* counted; NULL: nobody */
     wkim_slice uids;            /* repeated str */
     bool named;                 /* the sender named the receivers: there are no members */
+    bool api;                   /* a back-end sent it */
     bool quiet;                 /* nothing is pushed: it only looks who is away */
     bool is_event;
     struct wk_event event;

@@ -273,7 +273,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         c->number[1] = 0;
         c->confirmed = true; /* it was sent, whoever leads */
         if (r.setting & WKIM_SETTING_STREAM)
-            im_anchor_passed(is, &r);
+            im_anchor_passed(is, &r, h.bits & IM_SEND_API);
         message_note_sent(is, &r, 0);
         im_fanout(is, ch, c->in, &h, &channel, &(struct im_offline_row){ 0 }, false);
         im_channel_trim(is);

@@ -49,16 +49,17 @@ void im_window_unlead(struct im_slot *is);
 int im_windows_new(struct im *im);
 void im_windows_free(struct im *im);
 /* anchor.c: stream messages of late.  Those that are not stored, in the slot of the channel; and
- * who sent one of a person channel, in the slots of both. */
+ * who sent one of a person channel, in the slots of both.  api: a back-end sent it. */
 struct im_anchor {
     wkim_slice from_uid; /* borrowed until the next note */
     int64_t message_id;
 };
-void im_anchor_passed(struct im_slot *is, const struct wk_record *r);
+void im_anchor_passed(struct im_slot *is, const struct wk_record *r, bool api);
 bool im_anchor_find(struct im_slot *is, const struct wk_channel_key *channel,
                     wkim_slice client_msg_no, struct im_anchor *out);
-void im_anchor_sent(struct im_slot *is, wkim_slice uid, wkim_slice client_msg_no,
-                    wkim_slice from_uid);
+void im_anchor_sent(struct im_slot *is, wkim_slice uid, const struct wk_record *r, bool api);
+void im_anchor_found(struct im_slot *is, wkim_slice uid, wkim_slice client_msg_no,
+                     wkim_slice from_uid); /* in the store */
 bool im_anchor_sender(struct im_slot *is, wkim_slice uid, wkim_slice client_msg_no,
                       struct im_anchor *out);
 void im_anchors_close(struct im_slot *is);

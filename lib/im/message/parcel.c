@@ -54,6 +54,7 @@ static int parcel_read_message(struct im_parcel *p)
     if (rc != WKIM_OK)
         return rc;
     p->named = h.bits & IM_SEND_LIST;
+    p->api = h.bits & IM_SEND_API;
     p->uids = h.uids;
     p->skip_conn = h.conn;
     p->skip_device = h.device_id;

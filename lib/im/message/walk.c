@@ -193,7 +193,7 @@ static void walk_note_sender(const struct im_walk *w, const struct wk_shard *s)
         struct im_slot *is =
             walk_is_here(w, s, slot) ? im_slot_of(wk_cluster_slot(cl, slot)) : NULL;
         if (is)
-            im_anchor_sent(is, p->channel.uids[i], p->record.client_msg_no, p->record.from_uid);
+            im_anchor_sent(is, p->channel.uids[i], &p->record, p->api);
     }
 }
 
@@ -285,10 +285,15 @@ static struct im_walk *walk_head_of(const struct walk_queue *q)
     return WK_CONTAINER(q->all.next, struct im_walk, link);
 }
 
-static bool walk_same_receivers(const struct im_parcel *a, const struct im_parcel *b)
+/* Members count only in slots that this node leads as the sender meant, so that must be equal. */
+static bool walk_same_receivers(const struct im_walk *a, const struct im_walk *b)
 {
-    return a->is_pushed ? b->is_pushed && wk_slice_eq(a->conns, b->conns)
-                        : a->members && a->members == b->members;
+    const struct im_parcel *p = a->parcel, *q = b->parcel;
+
+    if (p->is_pushed)
+        return q->is_pushed && wk_slice_eq(p->conns, q->conns);
+    return p->members && p->members == q->members &&
+           (!a->delivery || wk_slice_eq(a->delivery->slots_asked, b->delivery->slots_asked));
 }
 
 /* Repeated u32 slot and a u64: all its receivers are in these.  Empty: in any. */
@@ -320,8 +325,7 @@ static bool walk_can_join(const struct walk_queue *q, const struct im_walk *w, c
 {
     return q->convoy < CONVOY_MAX &&
            q->copies_work + walk_copy_work(w->parcel->blob->n) <= PIECE_WORK &&
-           walk_same_receivers(walk_head_of(q)->parcel, w->parcel) &&
-           walk_slots_are(w, marked, true);
+           walk_same_receivers(walk_head_of(q), w) && walk_slots_are(w, marked, true);
 }
 
 /* The head and those that go to the very same receivers, as far as one of these can take them.

@@ -239,9 +239,19 @@ static int apply_slot(struct wk_slot *s, struct wk_txn *txn)
     return WKIM_OK;
 }
 
+/* The machine hears what became of the transaction; nobody else does yet. */
+static void apply_end_round(struct wk_slot *s, int commit_rc)
+{
+    if (s->round_rc != WKIM_OK)
+        return; /* it is undone */
+    if (commit_rc != WKIM_OK)
+        apply_undo(s);
+    else if (s->round_to >= s->apply_from)
+        s->machine->round_end(s->machine->user, s);
+}
+
 static void apply_finish_slot(struct wk_slot *s, int rc, const char *reason)
 {
-    const struct wk_slot_machine *m = s->machine;
     struct wk_raft_event ev = { .type = WK_RAFT_APPLIED };
 
     if (rc != WKIM_OK) {
@@ -249,7 +259,6 @@ static void apply_finish_slot(struct wk_slot *s, int rc, const char *reason)
         return;
     }
     if (s->round_to >= s->apply_from) {
-        m->round_end(m->user, s);
         if (s->conf_changes || s->conf_unstored)
             apply_conf_taken(s);
         atomic_store_explicit(&s->applied, s->round_to, memory_order_release);
@@ -299,14 +308,14 @@ void wk_slot_apply_round(struct wk_slot_runner *r)
     }
     int rc = wk_txn_commit(r->txn, &err);
     r->committed_us = wk_clock_now_us(r->cluster->opt.clock);
+    /* All before the first answer: who gets one may call any slot of the shard at once. */
+    for (n = done.next; n != &done; n = n->next)
+        apply_end_round(WK_CONTAINER(n, struct wk_slot, apply_link), rc);
     while ((n = wk_list_pop(&done))) {
         struct wk_slot *s = WK_CONTAINER(n, struct wk_slot, apply_link);
-        if (s->round_rc != WKIM_OK) {
+        if (s->round_rc != WKIM_OK)
             apply_finish_slot(s, s->round_rc, "committed entries cannot be applied");
-            continue;
-        }
-        if (rc != WKIM_OK)
-            apply_undo(s);
-        apply_finish_slot(s, rc, err.text);
+        else
+            apply_finish_slot(s, rc, err.text);
     }
 }

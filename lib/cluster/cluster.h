@@ -96,7 +96,9 @@ struct wk_slot_machine {
                     struct wk_call *call);
     /* Every entry of the round is applied: last chance to add rows to its transaction. */
     void (*batch_end)(void *user, struct wk_slot *slot, struct wk_txn *txn);
-    /* The transaction with everything applied since the last call is in the store. */
+    /* The transaction with everything applied since the last call is in the store.  This and
+     * undo() come for all slots of the shard before any of them is called again; they answer
+     * nothing. */
     void (*round_end)(void *user, struct wk_slot *slot);
     /* It is not, nor will it be: every state in memory that those commands may have changed is
      * dropped and read again from the store.  Who is connected stays. */

@@ -16,7 +16,7 @@ import server as srv
 import wkproto
 from test_websocket import CLOSE, UPGRADE, frame
 
-RATE_LIMIT, NOT_EXIST, AUTH_FAIL = 22, 5, 2
+RATE_LIMIT, NOT_EXIST, AUTH_FAIL, NOT_ALLOW_SEND = 22, 5, 2, 11
 TEXT, WS_CLOSE = 1, frame(CLOSE, b"")
 
 
@@ -365,6 +365,27 @@ class Limits(srv.Running, unittest.TestCase):
             self.opened(server.tcp, request("connect", uid=("%d" % i).ljust(2000, "u") + "___vstr",
                                             deviceId="d" * 4000), True)
         srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0))
+
+    def test_a_visitor_may_not_use_the_number_of_another_sender(self):
+        server = self.serve({"tokenAuthOn": True})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann, eve, mal = (self.connack(server, uid, token="t")[0] for uid in ("ann", "eve___vstr", "mal___vstr"))
+        self.assertEqual(ann.say("hall", 6, "x", number="hers")["messageSeq"], 1)
+        self.assertEqual(eve.say("hall", 6, "y", number="hers")["reasonCode"], NOT_ALLOW_SEND)
+        self.assertEqual([who.say("hall", 6, "y", number="1")["messageSeq"] for who in (eve, mal, eve, ann)], [2, 3, 2, 4])
+
+    def test_sends_behind_a_connect_may_go_to_slots_that_are_applied_with_the_login(self):
+        """With this webhook each login goes through the log."""
+        server = self.serve({"limits": {"shards": 1}, "webhook": {"httpAddr": "http://127.0.0.1:1/"}})
+        for first in range(0, 600, 20):
+            crowd = [self.opened(server.tcp, request("connect", uid="u%d" % i) + b"".join(
+                request("send", channelId="c%d" % k, channelType=6, clientMsgNo="%d" % i, payload="eA==") for k in range(4)))[0]
+                for i in range(first, first + 20)]
+            for sock in crowd:
+                heard = b""
+                while heard.count(b'"reasonCode":1') < 5:
+                    heard += sock.recv(4096) or self.fail("it was closed after %r" % heard)
+                sock.close()
 
     def test_visitors_share_a_budget(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},

@@ -37,6 +37,7 @@ enum wk_webhook_target { WK_WEBHOOK_MAIN, WK_WEBHOOK_AGENT, WK_WEBHOOK_TARGETS }
 #define WK_WEBHOOK_ROW_BYTES 128               /* what a waiting row counts against queueMaxBytes */
 #define WK_WEBHOOK_REFUSALS_MAX 12             /* of one request, while others arrive */
 #define WK_WEBHOOK_REFUSED_MS 360000           /* and for as long as their pauses add up to */
+#define WK_WEBHOOK_LARGE_BYTES 65536           /* a shorter body is not given up for a 413 */
 #define WK_WEBHOOK_DELIVERY_LEN 32
 
 const char *wk_webhook_event_name(int event);
@@ -60,6 +61,7 @@ struct wk_webhook_request {
     bool out;
     bool dead;        /* given up: the sender stores it and does not send it */
     bool ok;          /* the answer, set by the sender */
+    bool too_large;   /* the same: HTTP 413 */
     uint32_t attempt; /* 1: the first */
     uint32_t n_items;
     uint64_t due_ms, born_ms, sent_ms;
@@ -78,6 +80,7 @@ struct wk_webhook_request {
     size_t bytes;
     struct wk_webhook_row *rows; /* not of OFFLINE */
     uint32_t n_rows;
+    struct wk_webhook_request *rest; /* owned: what was split off, and goes when this has ended */
 };
 void wk_webhook_request_unref(struct wk_webhook_request *r);
 /* The JSON text, built on first use.  Borrowed until the answer.  WKIM_OK or WKIM_ENOMEM. */

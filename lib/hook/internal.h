@@ -102,7 +102,7 @@ struct wk_webhook {
 struct wk_webhook_request *wk_webhook_request_new(struct wk_webhook *w, int event, uint64_t now_ms);
 void wk_webhook_send(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms);
 enum wk_webhook_why { WK_WEBHOOK_GOES_ON, WK_WEBHOOK_FULL, WK_WEBHOOK_TRIES, WK_WEBHOOK_AGE,
-                      WK_WEBHOOK_REFUSED };
+                      WK_WEBHOOK_REFUSED, WK_WEBHOOK_TOO_LARGE };
 /* Passes the request to the sender once more, marked `dead`, to be stored. */
 void wk_webhook_give_up(struct wk_webhook *w, struct wk_webhook_request *r, enum wk_webhook_why why,
                         uint64_t now_ms);
@@ -125,6 +125,8 @@ void wk_webhook_queue_pump(struct wk_webhook *w, struct wk_webhook_queue *q, uin
 uint64_t wk_webhook_queue_retry(struct wk_webhook *w, struct wk_webhook_queue *q, uint64_t now_ms);
 uint64_t wk_webhook_queue_next(const struct wk_webhook *w, const struct wk_webhook_queue *q,
                                uint64_t now_ms);
+/* Its later half becomes a request of its own, which follows it.  False: no memory. */
+bool wk_webhook_queue_split(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms);
 void wk_webhook_queue_finish(struct wk_webhook *w, struct wk_webhook_request *r, bool remove);
 bool wk_webhook_queue_idle(const struct wk_webhook_queue *q); /* of a machine that is drained */
 

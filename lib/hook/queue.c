@@ -448,6 +448,54 @@ void wk_webhook_queue_read(struct wk_webhook *w, struct wk_webhook_batch *b, uin
     wk_free(b);
 }
 
+bool wk_webhook_queue_split(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms)
+{
+    struct wk_webhook_queue *q = &w->queues[r->event];
+    struct wk_webhook_request *rest = wk_webhook_request_new(w, r->event, now_ms);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&r->items));
+    const uint32_t half = r->n_rows / 2;
+    int rc = rest ? WKIM_OK : WKIM_ENOMEM;
+
+    for (uint32_t i = 0; i < half; i++)
+        (void)wk_cursor_str(&c);
+    const size_t half_bytes = r->items.n - wk_cursor_left(&c);
+    for (uint32_t i = half; rc == WKIM_OK && i < r->n_rows; i++) {
+        wk_buf_str(&rest->items, wk_cursor_str(&c));
+        rc = queue_add_row(rest, r->rows[i].slot, r->rows[i].epoch, r->rows[i].id);
+    }
+    if (rc != WKIM_OK) {
+        wk_webhook_request_unref(rest);
+        return false;
+    }
+    rest->target = r->target;
+    rest->event_ms = r->event_ms;
+    rest->rest = r->rest;
+    queue_set_delivery(rest);
+    queue_each_slot(q, rest, queue_hold);
+    queue_each_slot(q, r, queue_release);
+    r->n_rows = r->n_items = half;
+    r->items.n = half_bytes;
+    r->rest = rest;
+    r->attempt = 0;
+    wk_buf_fini(&r->body);
+    queue_set_delivery(r);
+    queue_each_slot(q, r, queue_hold);
+    return true;
+}
+
+/* What was split off is due now; or its rows stay, as those before them do. */
+static void queue_follow(struct wk_webhook *w, struct wk_webhook_request *rest, bool goes)
+{
+    struct wk_webhook_queue *q = &w->queues[rest->event];
+
+    q->out++;
+    wk_list_push(&q->requests, &rest->link);
+    if (goes)
+        return;
+    wk_webhook_queue_finish(w, rest, false);
+    wk_webhook_request_unref(rest);
+}
+
 void wk_webhook_queue_finish(struct wk_webhook *w, struct wk_webhook_request *r, bool remove)
 {
     struct wk_webhook_queue *q = &w->queues[r->event];
@@ -467,4 +515,7 @@ void wk_webhook_queue_finish(struct wk_webhook *w, struct wk_webhook_request *r,
     WK_ASSERT(q->out > 0);
     q->out--;
     wk_list_remove(&r->link);
+    if (r->rest)
+        queue_follow(w, r->rest, remove && !w->draining);
+    r->rest = NULL;
 }

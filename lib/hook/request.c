@@ -100,6 +100,7 @@ void wk_webhook_request_unref(struct wk_webhook_request *r)
     wk_buf_fini(&r->items);
     wk_blob_unref(r->message);
     wk_free(r->rows);
+    wk_webhook_request_unref(r->rest);
     wk_free(r);
 }
 
@@ -112,7 +113,7 @@ void wk_webhook_set_delivery(struct wk_webhook_request *r, uint64_t a, uint64_t 
 void wk_webhook_send(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms)
 {
     r->out = true;
-    r->ok = false;
+    r->ok = r->too_large = false;
     r->sent_ms = now_ms;
     if (r->attempt == 0)
         r->accepted = w->accepted[r->target];
@@ -153,7 +154,8 @@ static void request_count_dead(struct wk_webhook *w, const struct wk_webhook_req
 void wk_webhook_give_up(struct wk_webhook *w, struct wk_webhook_request *r, enum wk_webhook_why why,
                         uint64_t now_ms)
 {
-    static const char *const reasons[] = { "", "queue_full", "attempts", "age", "refused" };
+    static const char *const reasons[] = { "",    "queue_full", "attempts",
+                                           "age", "refused",    "too_large" };
     struct wk_webhook_counts *c = &w->counts[r->event];
 
     *(why == WK_WEBHOOK_FULL ? &c->overflow_dropped : &c->retry_dropped) += r->n_items;

@@ -51,6 +51,8 @@ static enum wk_webhook_why webhook_ends(const struct wk_webhook *w,
 
     if (webhook_is_durable(r) && wk_webhook_rows_over(w, r->event))
         return WK_WEBHOOK_FULL;
+    if (r->too_large && r->n_rows <= 1 && r->body.n > WK_WEBHOOK_LARGE_BYTES)
+        return WK_WEBHOOK_TOO_LARGE;
     if (w->opt.tries_max && r->attempt >= w->opt.tries_max)
         return WK_WEBHOOK_TRIES;
     if (!w->opt.tries_max && r->attempt >= WK_WEBHOOK_REFUSALS_MAX &&
@@ -101,6 +103,8 @@ void wk_webhook_answer(struct wk_webhook *w, struct wk_webhook_request *r, uint6
         webhook_finish(w, r, false); /* rows stay where they are */
     } else if (r->dead) {
         r->due_ms = now_ms + DEAD_AGAIN_MS;
+    } else if (r->too_large && r->n_rows > 1 && wk_webhook_queue_split(w, r, now_ms)) {
+        r->due_ms = now_ms;
     } else if ((why = webhook_ends(w, r, now_ms)) != WK_WEBHOOK_GOES_ON) {
         wk_webhook_give_up(w, r, why, now_ms);
     } else {

@@ -51,8 +51,11 @@ static int hook_describe(void *request, wkim_hook_request *out)
 
 static void hook_answer(void *request, int status, wkim_slice body)
 {
+    struct wk_webhook_request *r = request;
+
     (void)body;
-    ((struct wk_webhook_request *)request)->ok = status == 200;
+    r->ok = status == 200;
+    r->too_large = status == 413;
 }
 
 static void hook_release(void *request)

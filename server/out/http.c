@@ -262,6 +262,7 @@ static void http_read_results(struct wk_out_http *o)
         if (rc == CURLE_OK && !t->whole)
             rc = CURLE_PARTIAL_FILE;
         (void)snprintf(why, sizeof(why), "the receiver answered HTTP status %ld", status);
+        t->job->status = t->whole ? (int)status : 0;
         http_finish(t, t->whole && status == 200, t->whole ? why : http_error_text(t, rc));
     }
 }

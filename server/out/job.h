@@ -10,6 +10,7 @@
 struct wk_out_job {
     struct wk_out_job *next; /* of the transport */
     wkim_hook_request request;
+    int status; /* of HTTP, set before done; 0: none */
     /* why: of a failure, a printable text without quotes. */
     void (*done)(struct wk_out_job *job, int ok, const char *why);
 };

@@ -74,7 +74,10 @@ static void out_sent_done(struct wk_out_job *job, int ok, const char *why)
 
     if (!ok)
         out_tell_failure(s->out, &job->request, why);
-    wkim_hook_answer(s->reply, ok);
+    if (!ok && job->status == 413)
+        wkim_hook_answer_body(s->reply, job->status, (wkim_slice){ NULL, 0 });
+    else
+        wkim_hook_answer(s->reply, ok);
     free(s);
 }
 

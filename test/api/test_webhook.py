@@ -43,7 +43,7 @@ class Receiver:
 
     def __init__(self):
         self.status, self.requests, self.lock = 200, [], threading.Lock()
-        receiver = self
+        self.bytes_max, receiver = 1 << 40, self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
@@ -54,7 +54,7 @@ class Receiver:
             def do_POST(self):
                 body = self.rfile.read(int(self.headers["Content-Length"]))
                 with receiver.lock:
-                    status = receiver.status
+                    status = 413 if len(body) > receiver.bytes_max else receiver.status
                     receiver.requests.append((self.path, dict(self.headers), body, status))
                 self.send_response(status)
                 self.send_header("Content-Length", "2")

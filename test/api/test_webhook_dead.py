@@ -64,6 +64,17 @@ class Dead(srv.Running, unittest.TestCase):
         self.assertEqual(status, expected, got)
         return got
 
+    def test_an_event_that_is_too_large_for_the_receiver_holds_up_no_other(self):
+        self.begin(msgNotifyEventRetryMaxCount=0, msgNotifyEventCountPerPush=100, msgNotifyEventPushInterval="1s")
+        self.hook.bytes_max = 100000
+        texts = ["%d" % i + "x" * {5: 200000, 11: 60000, 12: 60000}.get(i, 0) for i in range(20)]
+        for text in texts:
+            self.send("ann", text)
+        del texts[5]
+        self.assertTrue(wait_for(lambda: len(self.hook.messages()) >= len(texts)))
+        self.assertEqual([base64.b64decode(m["payload"]).decode() for m in self.hook.messages()], texts)
+        self.assertEqual([one["items"] for one in self.items()], [1])
+
     def test_letters_are_listed_shown_and_leave_when_answered(self):
         self.begin()
         items = self.die(3)

@@ -386,6 +386,13 @@ bool wk_source_peek(struct wk_source *s, const struct wk_source_question *q,
     return true;
 }
 
+bool wk_source_knows(const struct wk_source *s, const struct wk_source_question *q, uint64_t now_ms)
+{
+    const struct wk_source_entry *e = datasource_find(s, q);
+
+    return e && (e->request || (e->have && now_ms < e->fresh_until_ms));
+}
+
 void wk_source_forget(struct wk_source *s, uint8_t type, wkim_slice id)
 {
     for (uint8_t cmd = WK_SOURCE_SUBSCRIBERS; cmd < WK_SOURCE_CMDS; cmd++) {

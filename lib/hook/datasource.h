@@ -122,6 +122,9 @@ int wk_source_get(struct wk_source *s, const struct wk_source_question *q, uint6
 /* The last answer, however old.  Sends no request. */
 bool wk_source_peek(struct wk_source *s, const struct wk_source_question *q,
                     struct wk_source_known *out);
+/* Whether wk_source_get would send no request now. */
+bool wk_source_knows(const struct wk_source *s, const struct wk_source_question *q,
+                     uint64_t now_ms);
 /* Call when the channel was changed: its answers are no longer fresh. */
 void wk_source_forget(struct wk_source *s, uint8_t type, wkim_slice id);
 void wk_source_drop_slot(struct wk_source *s, uint32_t slot);

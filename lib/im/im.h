@@ -60,6 +60,9 @@ struct im_source_options {
                  struct im_source_known *out); /* what was last said, however old */
     void (*forget)(void *user, uint32_t slot, uint8_t type, wkim_slice id);
     void (*drop)(void *user, uint32_t slot);
+    /* Whether get would ask no new question. */
+    bool (*knows)(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id);
+    uint32_t questions_max; /* under way, of a shard; visitors have half of them */
 };
 
 /* Queues of rows that the webhooks wait for (pending.c), one for each event: IM_PENDING_NOTIFY,

@@ -241,6 +241,7 @@ struct im_shard {
     struct wk_list system_waiters;    /* struct im_source.system_link */
     uint32_t waiting;                 /* SENDs that wait for the data source */
     size_t waiting_bytes;
+    uint32_t visitor_questions;       /* that the SENDs of visitors among them have asked */
     uint64_t source_log_ms;           /* no line about receivers before */
     struct wk_map walks;       /* walk.c: channels with a long one under way */
     struct wk_list walks_ready;  /* in turn */

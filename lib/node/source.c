@@ -176,6 +176,15 @@ static bool source_peek(void *user, uint32_t slot, int cmd, uint8_t type, wkim_s
     return any;
 }
 
+static bool source_knows(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id)
+{
+    const struct wk_node_source_shard *h = source_of_slot(user, slot);
+    const struct wk_source_question q = { .cmd = (uint8_t)cmd, .type = type, .slot = slot,
+                                          .id = id };
+
+    return wk_source_knows(h->machine, &q, h->shard->now_ms);
+}
+
 static void source_forget(void *user, uint32_t slot, uint8_t type, wkim_slice id)
 {
     wk_source_forget(source_of_slot(user, slot)->machine, type, id);
@@ -281,6 +290,12 @@ static uint64_t source_number(const struct wkim_node *n, const char *key)
     return v > 0 ? (uint64_t)v : 0;
 }
 
+/* Under way, of one shard. */
+static uint32_t source_requests_max(const struct wkim_node *n)
+{
+    return (uint32_t)((source_number(n, "datasource.maxRequests") + n->n_shards - 1) / n->n_shards);
+}
+
 int wk_node_source_setup(struct wkim_node *n, struct im_options *o, struct wkim_error *err)
 {
     const char *url = wkim_config_get(n->cfg, "datasource.addr");
@@ -306,6 +321,8 @@ int wk_node_source_setup(struct wkim_node *n, struct im_options *o, struct wkim_
         .mark = source_mark,
         .get = source_get,
         .peek = source_peek,
+        .knows = source_knows,
+        .questions_max = source_requests_max(n),
         .forget = source_forget,
         .drop = source_drop,
     };
@@ -328,14 +345,13 @@ int wk_node_source_start(struct wkim_node *n, struct wkim_error *err)
 
     if (!src)
         return WKIM_OK;
-    uint64_t requests = source_number(n, "datasource.maxRequests");
     struct wk_source_options o = {
         .ops = { source_send, source_answered, source_wake, source_value_ref, source_value_unref },
         .log = &n->log,
         .address = src->address,
         .expire_ms = source_number(n, "datasource.cacheExpire"),
         .timeout_ms = src->timeout_ms,
-        .out_max = (uint32_t)((requests + n->n_shards - 1) / n->n_shards),
+        .out_max = source_requests_max(n),
         .bytes_max = source_number(n, "datasource.cacheMaxBytes"),
         .bytes = &src->bytes,
     };

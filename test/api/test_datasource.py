@@ -141,6 +141,19 @@ class Base(srv.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(self.metric(server, "wkim_datasource_waiting"), count))
 
 
+class Visitors(Base):
+    def test_visitors_leave_half_of_the_requests_to_others(self):
+        self.source.say("getSubscribers", hang(3))
+        self.source.group("g", ["ann"])
+        server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})
+        eve = self.connect(server, "eve___vstr")
+        sent = [eve.send("c%d" % i, 6, "x") for i in range(20)]
+        self.waiting(server, 4)
+        self.assertEqual(self.api_send(server, "g")[0], 200)
+        self.assertEqual([eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent], [SUCCESS] * 4 + [22] * 16)
+        self.assertEqual(self.reason(eve, "other", 6), SUCCESS)
+
+
 class SystemAccounts(Base):
     def test_asked_once_at_the_first_check_and_kept(self):
         self.source.say("getSystemUIDs", ["robot"])

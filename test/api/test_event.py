@@ -50,6 +50,16 @@ class Events(srv.Running, unittest.TestCase):
             "event_type": "stream.delta", "payload": {"kind": "text", "delta": "secret"}})
         return answer["data"]["from_uid"] if status == 200 else status
 
+    def test_a_message_of_a_visitor_takes_no_events_with_it(self):
+        server = self.serve({"tokenAuthOn": True})
+        eve, hall = self.connect(server, "eve___vstr"), {"channel_id": "g", "channel_type": 6}
+        hers = eve.say("g", 6, "x", number="m1", setting=2)["messageSeq"]
+        server.post("/message/send", {**hall, "from_uid": "ann", "is_stream": 1, "client_msg_no": "m1", "payload": "eA=="})
+        self.delta(server, "e1", "answer", **hall)
+        self.assertEqual(self.event(server, "e2", "stream.close", **hall)[0], 200)
+        self.assertEqual(server.post("/message/delete", {**hall, "message_seqs": [hers]})[0], 200)
+        self.assertIn("answer", str(server.post("/message/eventsync", {**hall, "client_msg_no": "m1"})))
+
     def test_no_client_takes_the_place_of_the_sender_of_a_stream(self):
         server, stream, no_persist = self.serve({"tokenAuthOn": True}), 2, 1
         clients = {}

@@ -37,5 +37,8 @@ enum wk_call_result im_delete_handle(struct im_slot *is, struct wk_call *c);
 struct wk_keep im_limits_of(const struct im_options *o, const struct wk_keep *own);
 /* The part of IM_DROP and IM_OVER that comes from the record: size, client_msg_no if it may have
  * events. */
-void im_drop_encode(struct wk_buf *out, const struct wk_record *r, size_t bytes);
+void im_drop_encode(const struct im *im, struct wk_buf *out, const struct wk_record *r,
+                    size_t bytes);
+/* The client_msg_no whose events go with the message; empty: none do.  Any thread */
+wkim_slice im_drop_events(const struct im *im, const struct wk_record *r);
 #endif

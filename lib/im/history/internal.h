@@ -27,7 +27,7 @@ void im_recall_ask(struct im_recall *r, int64_t message_id, uint64_t no_hash);
 struct im_look {
     struct wk_store *store;
     uint32_t slot;
-    const struct im_options *opt;
+    const struct im *im;
     uint64_t now_ms;        /* wall clock */
     bool behind;            /* this channel, else from the start; afterwards where it stopped */
     uint8_t cursor_type;

@@ -250,7 +250,7 @@ static int keeper_start(struct im_keeper *k, enum step_kind kind, struct im_slot
     if (!st)
         return WKIM_ENOMEM;
     *st = (struct step){ .k = k, .kind = kind, .began_ms = k->shard->now_ms };
-    st->look = (struct im_look){ .store = wk_cluster_store(cl), .opt = &k->im->opt,
+    st->look = (struct im_look){ .store = wk_cluster_store(cl), .im = k->im,
                                  .now_ms = k->shard->wall_ms };
     if (is) {
         is->keep.woken = false;

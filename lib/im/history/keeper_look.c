@@ -35,6 +35,7 @@ static int look_channel_get(const struct im_look *l, const struct wk_channel_key
 /* ---- rows below floors ----------------------------------------------------------------------- */
 
 struct piece {
+    const struct im *im;
     const struct wk_channel_key *key;
     uint64_t to, sized_to, bytes, read;
     uint32_t rows, streams;
@@ -56,8 +57,7 @@ static int look_add_row(void *arg, uint64_t seq, wkim_slice record)
     p->read += record.n;
     if (seq <= p->sized_to)
         p->bytes += record.n;
-    if (wk_record_decode(&r, record) == WKIM_OK && r.setting & WKIM_SETTING_STREAM &&
-        r.client_msg_no.n) {
+    if (wk_record_decode(&r, record) == WKIM_OK && im_drop_events(p->im, &r).n) {
         p->streams++;
         wk_buf_str(&p->nos, r.client_msg_no);
     }
@@ -117,7 +117,7 @@ static void look_emit_piece(struct im_look *l, struct piece *p, uint64_t from)
 static void look_erase_channel(struct im_look *l, const struct wk_channel_key *key, uint64_t *left)
 {
     struct wk_row_channel row;
-    struct piece p = { .key = key };
+    struct piece p = { .im = l->im, .key = key };
     bool events = false;
 
     int rc = look_channel_get(l, key, &row);
@@ -164,7 +164,7 @@ static int look_add_channel(void *arg, wkim_slice key, wkim_slice value)
 void im_look_erase(struct im_look *l)
 {
     struct channels ch = { .n = 0 };
-    uint32_t trim = l->opt->retention.trim;
+    uint32_t trim = l->im->opt.retention.trim;
     uint64_t left = trim && trim < IM_ERASE_MAX ? trim : IM_ERASE_MAX;
     int rc = wk_row_scan(l->store, l->slot, IM_TABLE_ERASE, wk_slice(NULL, 0), wk_slice(NULL, 0),
                          look_add_channel, &ch);
@@ -224,10 +224,10 @@ static void look_over_one(struct im_look *l, struct wk_cursor *c, struct wk_buf 
         wk_buf_u64(b, seq);
         if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK &&
             im_expired(&r, l->now_ms)) {
-            im_drop_encode(b, &r, row.n);
+            im_drop_encode(l->im, b, &r, row.n);
             l->over++;
         } else { /* deleted before: only the row goes */
-            im_drop_encode(b, &(struct wk_record){ .setting = 0 }, 0);
+            im_drop_encode(l->im, b, &(struct wk_record){ .setting = 0 }, 0);
         }
         rc = WKIM_OK;
     }
@@ -385,7 +385,7 @@ static int look_limits_of(const struct im_look *l, struct history *h)
 
     if (id.command)
         rc = look_channel_get(l, &base, &row);
-    h->keep = im_limits_of(l->opt, &row.keep);
+    h->keep = im_limits_of(&l->im->opt, &row.keep);
     return rc;
 }
 
@@ -424,7 +424,7 @@ void im_look_pass(struct im_look *l)
 {
     struct wk_buf id = WK_BUF_INIT;
     struct wk_channel_key key;
-    uint32_t batch = l->opt->retention.batch;
+    uint32_t batch = l->im->opt.retention.batch;
 
     l->more = false;
     if (!l->behind)

@@ -324,15 +324,25 @@ enum wk_call_result im_limits_get_handle(struct im_slot *is, struct wk_call *c)
 /* ---- single messages: find them, then delete them -------------------------------------------- */
 
 struct found {
+    const struct im *im;
     struct wk_buf out;  /* of IM_DROP */
     uint64_t *seqs;
     uint32_t n;
 };
 
-void im_drop_encode(struct wk_buf *out, const struct wk_record *r, size_t bytes)
+/* A visitor could choose the number of another sender's message. */
+wkim_slice im_drop_events(const struct im *im, const struct wk_record *r)
+{
+    const bool own = r->setting & WKIM_SETTING_STREAM && !im_is_visitor(im, r->from_uid);
+
+    return own ? r->client_msg_no : wk_slice(NULL, 0);
+}
+
+void im_drop_encode(const struct im *im, struct wk_buf *out, const struct wk_record *r,
+                    size_t bytes)
 {
     wk_buf_u32(out, bytes < UINT32_MAX ? (uint32_t)bytes : UINT32_MAX);
-    wk_buf_str(out, r->setting & WKIM_SETTING_STREAM ? r->client_msg_no : wk_slice(NULL, 0));
+    wk_buf_str(out, im_drop_events(im, r));
 }
 
 static int retention_add_found(void *arg, wkim_slice record)
@@ -350,14 +360,14 @@ static int retention_add_found(void *arg, wkim_slice record)
         return WKIM_ETOOBIG;
     f->seqs[f->n++] = r.message_seq;
     wk_buf_u64(&f->out, r.message_seq);
-    im_drop_encode(&f->out, &r, record.n);
+    im_drop_encode(f->im, &f->out, &r, record.n);
     return f->out.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
 static void retention_delete_read(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    struct found f = { .seqs = wk_calloc(IM_DELETE_MAX, sizeof(*f.seqs)) };
+    struct found f = { .im = is->im, .seqs = wk_calloc(IM_DELETE_MAX, sizeof(*f.seqs)) };
     struct wk_channel_key key;
 
     im_channel_key_decode(&cur, &key);

@@ -209,8 +209,8 @@ void im_fanout(struct im_slot *is, struct im_channel *ch, struct wk_blob *blob,
                const struct im_offline_row *row, bool quiet);
 
 /* visitors.c: a SEND of a visitor; told as above.  IM_PERMITTED: it has paid. */
-enum im_refusal im_visitor_pays(struct im_slot *is, struct im_channel *ch,
-                                const struct im_members *told, const struct wk_record *r);
+enum im_refusal im_visitor_admit(struct im_slot *is, struct im_channel *ch,
+                                 const struct im_members *told, const struct wk_record *r);
 
 /* receivers.c */
 bool im_source_owns(const struct im *im, uint8_t type); /* its members come from the data source */

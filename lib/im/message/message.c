@@ -260,7 +260,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         !known->settled(is, ch, known))
         return IM_SEND_WAITS;
     if (why == IM_PERMITTED && visitor)
-        why = im_visitor_pays(is, ch, told, &r);
+        why = im_visitor_admit(is, ch, told, &r);
     message_count_api(is, &h, &r);
     if (why != IM_PERMITTED) {
         im_channel_trim(is);

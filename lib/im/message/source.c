@@ -21,6 +21,7 @@ struct im_source {
     bool again;                 /* ... and goes on once more when it ends */
     bool settling;              /* IM_SOURCE_SET is under way; the SENDs wait for it */
     bool unsettled;             /* it failed: the SENDs that wait go without the rows */
+    uint32_t visitor_questions; /* its part of im_shard.visitor_questions */
     uint8_t settles;            /* at most SETTLE_MAX */
     uint8_t type;
     uint16_t id_len;
@@ -350,6 +351,7 @@ static void source_free(struct im_source *src)
     WK_ASSERT(wk_list_empty(&src->calls));
     wk_map_remove(&src->is->sources, &src->entry);
     wk_list_remove(&src->system_link);
+    source_shard_of(src->is)->visitor_questions -= src->visitor_questions;
     wk_free(src);
 }
 
@@ -438,37 +440,57 @@ static struct im_source *source_new(struct im_slot *is, uint8_t type, wkim_slice
 }
 
 static enum wk_call_result source_refuse(struct im_slot *is, struct wk_call *c,
-                                         const struct wants *w)
+                                         const struct wants *w, enum im_refusal why)
 {
     atomic_fetch_add_explicit(&is->im->source_refused, 1, memory_order_relaxed);
     c->code = WKIM_EDENIED;
-    im_refuse(c, IM_REFUSED_SOURCE_BEHIND);
+    im_refuse(c, why);
     c->number[0] = (uint64_t)w->record.message_id;
     c->number[1] = 0;
     return WK_CALL_DONE;
 }
 
+/* The new questions that a SEND of a visitor needs, who may name any channel; 0 for others. */
+static uint32_t source_visitor_questions(const struct im_slot *is, const struct wants *w)
+{
+    const struct im_options *o = &is->im->opt;
+    uint32_t n = 0;
+
+    if (w->head.bits & IM_SEND_API || !im_is_visitor(is->im, w->record.from_uid))
+        return 0;
+    for (int cmd = IM_SOURCE_SUBSCRIBERS; cmd <= IM_SOURCE_INFO; cmd++)
+        n += w->lists & 1u << cmd &&
+             !o->source.knows(o->user, wk_slot_id(is->slot), cmd, w->type, w->id);
+    return n;
+}
+
 static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
 {
-    const struct im_shard *sh = source_shard_of(is);
+    struct im_shard *sh = source_shard_of(is);
     uint64_t since = source_mark(is->im, wk_slot_shard(is->slot)->index);
     struct wants w;
 
     if (!source_want(is, c, &w))
         return c->op == IM_SEND_PEER ? im_send_peer_admit(is, c, NULL) : source_send(is, c, NULL);
     struct im_source *src = source_find(is, w.type, w.id);
+    const uint32_t questions = src ? 0 : source_visitor_questions(is, &w);
+    if (questions && sh->visitor_questions &&
+        sh->visitor_questions + questions > is->im->opt.source.questions_max / 2)
+        return source_refuse(is, c, &w, IM_REFUSED_VISITORS_SOURCE);
     if (!src) {
         enum wk_call_result res = source_attempt(is, c, NULL, since);
         if (res != IM_SEND_WAITS)
             return res;
     }
     if (sh->waiting >= WAITING_MAX || sh->waiting_bytes + c->in->n > WAITING_BYTES_MAX)
-        return source_refuse(is, c, &w);
+        return source_refuse(is, c, &w, IM_REFUSED_SOURCE_BEHIND);
     bool first = !src;
     if (first)
         src = source_new(is, w.type, w.id);
     if (!src)
-        return source_refuse(is, c, &w);
+        return source_refuse(is, c, &w, IM_REFUSED_SOURCE_BEHIND);
+    src->visitor_questions += questions;
+    sh->visitor_questions += questions;
     c->number[1] = since;
     source_count_waiting(is, c, true);
     wk_list_push(&src->calls, &c->link);

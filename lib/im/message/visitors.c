@@ -4,6 +4,7 @@
  * A budget is the time up to which it is spent.  One that is spent too far ahead refuses. */
 #include "im/message/internal.h"
 #include "im/channel/channel.h"
+#include "im/channel/msgno.h"
 
 #define AHEAD_US 1000000
 #define COPIES_PER_SEND 1024 /* of customerService.visitorsSendPerSecond, in each shard */
@@ -123,8 +124,8 @@ static const struct im_members *visitors_short_list(struct im_slot *is, struct i
     return im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &stored) == WKIM_OK ? stored : NULL;
 }
 
-enum im_refusal im_visitor_pays(struct im_slot *is, struct im_channel *ch,
-                                const struct im_members *told, const struct wk_record *r)
+static enum im_refusal visitors_pay(struct im_slot *is, struct im_channel *ch,
+                                    const struct im_members *told, const struct wk_record *r)
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
     const uint64_t n = r->channel_type == WKIM_CHANNEL_PERSON ? 0 : im_fanout_size(ch, told);
@@ -146,4 +147,51 @@ enum im_refusal im_visitor_pays(struct im_slot *is, struct im_channel *ch,
     *all_due_us = visitors_spent(*all_due_us, s->now_us, cost_us);
     ch->visitors_due_us = visitors_spent(ch->visitors_due_us, s->now_us, cost_us * CHANNEL_SHARE);
     return IM_PERMITTED;
+}
+
+/* ---- the number of another sender ------------------------------------------------------------ */
+
+struct number {
+    struct im_slot *is;
+    const struct im_channel *ch;
+    wkim_slice no;
+    bool taken;
+};
+
+static int visitors_look_at(void *arg, uint64_t seq)
+{
+    struct number *n = arg;
+    const struct wk_channel_key key = im_channel_key(n->ch);
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_record old;
+    int rc = wk_message_get(wk_slot_store(n->is->slot), wk_slot_id(n->is->slot), &key, seq, &row);
+
+    if (rc == WKIM_OK && wk_record_decode(&old, wk_buf_slice(&row)) == WKIM_OK &&
+        wk_slice_eq(old.client_msg_no, n->no)) {
+        n->taken = !im_is_visitor(n->is->im, old.from_uid);
+        rc = 1;
+    }
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc; /* only apply() may forget it */
+}
+
+/* Events and repeats find a message by channel and client_msg_no, the newest first. */
+static enum im_refusal visitors_check_number(struct im_slot *is, struct im_channel *ch,
+                                             const struct wk_record *r)
+{
+    struct number n = { is, ch, r->client_msg_no, false };
+
+    if (r->flags & WKIM_FLAG_NO_PERSIST || !n.no.n)
+        return IM_PERMITTED;
+    if (im_msgno_find(is, ch, n.no, visitors_look_at, &n) < 0)
+        return IM_REFUSED_CHANNEL_UNREADABLE;
+    return n.taken ? IM_REFUSED_VISITOR_NUMBER : IM_PERMITTED;
+}
+
+enum im_refusal im_visitor_admit(struct im_slot *is, struct im_channel *ch,
+                                 const struct im_members *told, const struct wk_record *r)
+{
+    const enum im_refusal why = visitors_check_number(is, ch, r);
+
+    return why == IM_PERMITTED ? visitors_pay(is, ch, told, r) : why;
 }

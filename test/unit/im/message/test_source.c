@@ -88,8 +88,10 @@ static void drop(void *user, uint32_t slot)
     (void)user, (void)slot;
 }
 
-static const struct im_source_options options = { true, true, true, ask_system, mark,
-                                                  get,  peek, forget, drop };
+static const struct im_source_options options = { .system = true, .members = true, .info = true,
+                                                  .ask_system = ask_system, .mark = mark,
+                                                  .get = get, .peek = peek, .forget = forget,
+                                                  .drop = drop };
 
 static struct im_members *members(const char *uids)
 {

@@ -363,33 +363,44 @@ static bool status_may_be_here(struct im_slot *is, const struct entry *e)
 static int status_note_row(void *arg, wkim_slice key, wkim_slice value)
 {
     struct noted *n = arg;
-    size_t before = n->rows.n;
-    struct entry e;
 
     wk_buf_u8(&n->rows, value.n ? value.p[0] : 0);
     wk_buf_str(&n->rows, key);
-    if (n->rows.oom)
-        return WKIM_ENOMEM;
-    struct wk_cursor c = wk_cursor(wk_slice(n->rows.p + before, n->rows.n - before));
-    if (!status_next_noted(&c, &e) || status_may_be_here(n->is, &e))
-        n->rows.n = before;
-    return 0;
+    return n->rows.oom ? WKIM_ENOMEM : 0;
 }
 
-/* Rows of one uid stand together: each string says how many of them are left. */
+/* Logins of the uid whose rows are on their way. */
+static uint64_t status_count_coming(struct im_slot *is, wkim_slice uid, uint64_t by_flag[256])
+{
+    struct wk_map_entry *at = wk_map_get(&is->users, uid);
+    const struct im_user *u = at ? WK_CONTAINER(at, struct im_user, entry) : NULL;
+    uint64_t all = 0;
+
+    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
+        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
+        by_flag[l->flag] += l->coming;
+        all += l->coming;
+    }
+    return all;
+}
+
+/* The n rows of one uid: each that is gone gets a string, which says how many are left. */
 static int status_tell_group(struct im_slot *is, struct wk_cursor from, size_t n)
 {
     uint64_t by_flag[256] = { 0 };
     struct wk_cursor c = from;
-    struct entry e;
+    struct entry e = { 0 };
 
     for (size_t i = 0; i < n && status_next_noted(&c, &e); i++)
         by_flag[e.flag]++;
+    uint64_t left = n + status_count_coming(is, e.uid, by_flag);
     c = from;
     for (size_t i = 0; i < n && status_next_noted(&c, &e); i++) {
+        if (status_may_be_here(is, &e))
+            continue;
         e.now_ms = wk_slot_shard(is->slot)->wall_ms;
         e.device_count = --by_flag[e.flag];
-        e.user_count = n - 1 - i;
+        e.user_count = --left;
         struct im_status *st = status_new(is, &e);
         if (!st)
             return WKIM_ENOMEM;

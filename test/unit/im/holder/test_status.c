@@ -60,6 +60,8 @@ static void harm(void)
     }
 }
 
+static char newest[128]; /* string that strings_of has read last */
+
 /* Strings of the connection, in order: "10" when it came and went. */
 static void strings_of(const char *uid, uint64_t conn, char *out, size_t room)
 {
@@ -82,6 +84,7 @@ static void strings_of(const char *uid, uint64_t conn, char *out, size_t room)
         const wkim_slice s = wk_cursor_rest(&value);
         snprintf(text, sizeof(text), "%.*s", (int)s.n, (const char *)s.p);
         assert_int_equal(sscanf(text, "%63[^-]-%u-%u-%llu-", name, &flag, &on, &id), 4);
+        strcpy(newest, text);
         if (id == conn && strcmp(name, uid) == 0 && at_end + 1 < room)
             out[at_end++] = (char)('0' + on);
     }
@@ -177,11 +180,37 @@ static void a_login_that_is_answered_late_is_told_of_once(void **state)
     nodes_free(&n);
 }
 
+static void the_end_of_a_lost_connection_counts_those_that_are_left(void **state)
+{
+    char text[16], wanted[64];
+    (void)state;
+
+    nodes_new(&n, 3, &(struct cl_options){ .shards = 2, .slots = 8, .tune = tune }, 1);
+    const unsigned lost = (unsigned)nodes_leader(&n, slot_of("a"));
+    assert_int_equal(log_in(lost, &clients[0], "a"), OK);
+    const uint64_t id = clients[0].im.id;
+    nodes_hold(&n, lost, true);
+    cl_logout(&clients[0]);
+    nodes_kill(&n, lost, false);
+    nodes_pass(&n, 5000);
+    assert_int_equal(log_in((lost + 1) % 3, &clients[1], "a"), OK);
+    nodes_pass(&n, 30000);
+    nodes_hold(&n, lost, false);
+    nodes_start(&n, lost);
+    nodes_even(&n);
+    strings_of("a", id, text, sizeof(text));
+    snprintf(wanted, sizeof(wanted), "a-0-0-%llu-1-1", (unsigned long long)id);
+    assert_string_equal(newest, wanted);
+    cl_logout(&clients[1]);
+    nodes_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(strings_come_in_pairs_whoever_leads),
         cmocka_unit_test(a_login_that_is_answered_late_is_told_of_once),
+        cmocka_unit_test(the_end_of_a_lost_connection_counts_those_that_are_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,7 +3,6 @@
 #include "base/mem.h"
 
 #define HAD_MS 30000      /* of a set: a message is remembered for at least as long */
-#define FORGOTTEN 2u      /* fingerprints are odd */
 #define CAP_MIN 1024u
 #define CAP_MAX 1048576u  /* 8 MiB each */
 #define NEWEST_N 16384u
@@ -60,7 +59,7 @@ static bool had_grow(struct im_had_set *s)
     if (!more.v)
         return false;
     for (uint32_t i = 0; i < s->cap; i++) {
-        if (s->v[i] & 1)
+        if (s->v[i])
             *had_place(&more, s->v[i]) = s->v[i];
     }
     wk_free(s->v);
@@ -89,18 +88,6 @@ static bool had_later(struct im_had *h, const struct im_had_message *m, uint32_t
         return true;
     *n = (struct im_had_newest){ key, m->id, now_ms };
     return false;
-}
-
-void im_had_forget(struct im_had *h, const struct im_had_message *m, uint32_t slot)
-{
-    const uint64_t v = had_fingerprint(m->from, m->id, slot);
-
-    if (h->newest)
-        h->newest[(m->channel + slot) % NEWEST_N].id = 0;
-    if (had_has(&h->young, v))
-        *had_place(&h->young, v) = FORGOTTEN;
-    if (had_has(&h->old, v))
-        *had_place(&h->old, v) = FORGOTTEN;
 }
 
 bool im_had(struct im_had *h, const struct im_had_message *m, uint32_t slot, uint64_t now_ms)

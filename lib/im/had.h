@@ -25,5 +25,4 @@ void im_had_free(struct im_had *h);
  * everything is new.  One that is older than another of its channel is not: who is here logged in
  * after it, finds it by syncing, and would get it out of order. */
 bool im_had(struct im_had *h, const struct im_had_message *m, uint32_t slot, uint64_t now_ms);
-void im_had_forget(struct im_had *h, const struct im_had_message *m, uint32_t slot);
 #endif

@@ -71,6 +71,7 @@ static void machine_slot_unlead(void *user, struct wk_slot *slot)
         return; /* whoever is online stays */
     if (wk_slot_id(slot) == 0)
         im_system_unlead(is);
+    im_walks_unlead(is);
     im_status_drop_all(is);
     im_window_unlead(is);
     im_posts_unlead(is);

@@ -20,6 +20,7 @@ void im_fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wki
                      const struct wk_event *e);
 /* When the shards have stopped: deliveries that did not come to their end. */
 void im_walks_drop_all(struct im *im);
+void im_walks_unlead(struct im_slot *is); /* while its users are known, before im_posts_unlead */
 /* post.c: with other nodes, clients of slots that this node leads */
 enum wk_call_result im_confirm_handle(struct im_slot *is, struct wk_call *c);
 void im_post_again(struct im_slot *is, struct im_holder *h); /* it is whole: all it may lack */

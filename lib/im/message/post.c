@@ -486,17 +486,10 @@ static void post_look(struct wk_timer *t)
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
-/* Clients here may lack what was only half walked. */
-static void post_refuse_slot(struct im_posts *ps, struct wk_list *list, uint32_t slot)
+static void post_refuse_slot(struct wk_list *list, uint32_t slot)
 {
     for (struct wk_list *n = list->next; n != list; n = n->next) {
-        const struct im_walk *w = WK_CONTAINER(n, struct im_walk, posted);
-        uint8_t *part = &w->delivery->part[slot];
-        if (*part == IM_SLOT_OURS && !w->walked) {
-            const struct im_parcel *p = w->parcel;
-            const struct im_had_message m = im_had_message(p->from, p->id, &p->record);
-            im_had_forget(&ps->im->shards[ps->shard->index].had, &m, slot);
-        }
+        uint8_t *part = &WK_CONTAINER(n, struct im_walk, posted)->delivery->part[slot];
         if (*part != IM_SLOT_OTHERS)
             *part = IM_SLOT_REFUSED;
     }
@@ -509,8 +502,8 @@ void im_posts_unlead(struct im_slot *is)
 
     if (!ps)
         return;
-    post_refuse_slot(ps, &ps->open, wk_slot_id(is->slot));
-    post_refuse_slot(ps, &ps->settling, wk_slot_id(is->slot));
+    post_refuse_slot(&ps->open, wk_slot_id(is->slot));
+    post_refuse_slot(&ps->settling, wk_slot_id(is->slot));
     is->unsettled = 0;
 }
 

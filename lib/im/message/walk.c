@@ -93,6 +93,18 @@ static void walk_push_message(struct wk_shard *s, struct im_walk *w, uint32_t sl
     }
 }
 
+/* u NULL: it is not online. */
+static void walk_give(struct wk_shard *s, struct im_walk *w, uint32_t slot, wkim_slice uid,
+                      const struct im_user *u)
+{
+    if (!u || w->parcel->quiet)
+        return;
+    if (w->parcel->is_event)
+        walk_push_event(s, w, slot, u);
+    else
+        walk_push_message(s, w, slot, uid, u);
+}
+
 static void walk_to_user(struct wk_shard *s, struct im_walk *w, wkim_slice uid)
 {
     struct wk_cluster *cl = w->im->opt.cluster;
@@ -102,12 +114,7 @@ static void walk_to_user(struct wk_shard *s, struct im_walk *w, wkim_slice uid)
 
     if (w->report) /* a slot that is not open yet has nobody */
         im_report_note(w->report, s->index, uid, u);
-    if (!u || w->parcel->quiet)
-        return;
-    if (w->parcel->is_event)
-        walk_push_event(s, w, wk_slot_id(slot), u);
-    else
-        walk_push_message(s, w, wk_slot_id(slot), uid, u);
+    walk_give(s, w, wk_slot_id(slot), uid, u);
 }
 
 static size_t walk_held_bytes(const struct im_walk *w)
@@ -433,6 +440,39 @@ static void walk_pump(struct wk_shard *s, struct wk_post *p)
     if (!wk_list_empty(&sh->walks_ready)) {
         sh->walk_posted = true;
         wk_shard_post(s, &sh->walk_post);
+    }
+}
+
+/* The rest of a convoy that has begun, for one slot. */
+static void walk_hurry(struct wk_shard *s, const struct walk_queue *q, struct im_slot *is)
+{
+    const struct im_members *members = walk_head_of(q)->parcel->members;
+    const uint32_t slot = wk_slot_id(is->slot);
+    struct im_members_at at = q->at;
+    const struct im_member *m;
+    wkim_slice uid;
+
+    while (members && (m = im_members_next(members, &at, &uid))) {
+        struct wk_list *it = q->all.next;
+        for (uint32_t i = 0; m->slot == slot && i < q->convoy; i++, it = it->next) {
+            struct im_walk *w = WK_CONTAINER(it, struct im_walk, link);
+            if (!w->over && walk_is_here(w, s, slot))
+                walk_give(s, w, slot, uid, im_user_find(is, uid));
+        }
+    }
+}
+
+/* When a walk begins it is noted that the clients of this node have it (im/had.h), and what the
+ * next leader sends is left out for them.  So all of them get it now. */
+void im_walks_unlead(struct im_slot *is)
+{
+    struct wk_shard *s = wk_slot_shard(is->slot);
+    const struct wk_map *walks = &is->im->shards[s->index].walks;
+
+    for (struct wk_map_entry *e = NULL; (e = wk_map_next(walks, e));) {
+        const struct walk_queue *q = WK_CONTAINER(e, struct walk_queue, entry);
+        if (q->convoy)
+            walk_hurry(s, q, is);
     }
 }
 

@@ -151,6 +151,41 @@ static void visitors_leave_most_of_the_backlog_to_others(void **state)
     assert_true(say(leader, "x", GROUP, "g", "m"));
 }
 
+/* The node has noted that its clients of the slot have the message, and leaves out what the next
+ * leader sends; that may have come already. */
+static void a_walk_that_has_begun_reaches_all_clients_before_its_slot_is_lost(void **state)
+{
+    struct cl_conn first, last;
+    struct cl_call call;
+    char uid[16];
+    (void)state;
+
+    change("g", GROUP, WKIM_LIST_OP_ADD, "a", 60000);
+    for (unsigned i = 59999; snprintf(uid, sizeof(uid), "member%05u", i); i--)
+        if (slot_of(uid) == slot_of("a"))
+            break;
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("a"));
+    struct wk_slot *slot = wk_cluster_slot(n.node[leader].cluster, slot_of("a"));
+    assert_int_equal(log_in(leader, &first, "a"), OK);
+    assert_int_equal(log_in(leader, &last, uid), OK);
+    cl_send_begin(&n.node[0], &call,
+                  &(struct cl_send){ .from = "x", .type = GROUP, .to = "g", .payload = "m",
+                                     .api = true });
+    while (!first.n_pushes)
+        nodes_step(&n);
+    assert_int_equal(last.n_pushes, 0);
+    wk_shard_own(wk_slot_shard(slot));
+    slot->machine->unlead(slot->machine->user, slot);
+    assert_int_equal(last.n_pushes, 1);
+    slot->machine->lead(slot->machine->user, slot);
+    nodes_pass(&n, 5000);
+    assert_string_equal(got(&first), "m");
+    assert_string_equal(got(&last), "m");
+    wk_call_fini(&call.call);
+    cl_logout(&first);
+    cl_logout(&last);
+}
+
 #define ONLINE 60
 
 static size_t pushes_of(const struct cl_conn *conns)
@@ -203,6 +238,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         THREE(a_list_is_sent_once_and_then_what_changes),
         THREE(visitors_leave_most_of_the_backlog_to_others),
+        THREE(a_walk_that_has_begun_reaches_all_clients_before_its_slot_is_lost),
         THREE(heavy_parcels_go_in_pieces_and_in_order),
         cmocka_unit_test_prestate_setup_teardown(heavy_parcels_go_in_pieces_and_in_order, three,
                                                  gone, &n), /* to a long list */

@@ -149,8 +149,10 @@ static void drop(void *user, uint32_t slot)
     (void)user, (void)slot;
 }
 
-static const struct im_source_options options = { true, true, false, ask_system, mark,
-                                                  get,  peek, forget, drop };
+static const struct im_source_options options = {
+    .system = true, .members = true, .info = false, .ask_system = ask_system,
+    .mark = mark, .get = get, .peek = peek, .forget = forget, .drop = drop
+};
 
 static void tell(const char *group)
 {

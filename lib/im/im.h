@@ -106,6 +106,9 @@ struct im_options {
     bool idempotent;
     uint64_t idle_channels_max; /* cached channel objects per slot */
     uint64_t fanout_bytes_max;  /* waiting for long lists; 0: WK_FANOUT_BACKLOG_BYTES_MAX */
+    /* For simulations, in which work takes no time: pieces of heavy deliveries are tiny and so far
+     * apart, so that faults come in the middle of them.  0: they are not. */
+    uint32_t piece_pause_ms;
     uint64_t visitor_sends, visitor_bytes; /* per second, of all together; 0: no limit */
     uint64_t recent_bytes;      /* of deliveries and refusals that IM_TRACE can tell of; 0: none */
     uint64_t user_connections_max; /* 0: no limit */

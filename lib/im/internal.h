@@ -246,6 +246,8 @@ struct im_shard {
     struct wk_map walks;       /* walk.c: channels with a long one under way */
     struct wk_list walks_ready;  /* in turn */
     struct wk_post walk_post;
+    struct wk_timer walk_pause; /* instead of the post, with piece_pause_ms */
+    struct wk_shard *walk_shard;
     bool walk_posted;
     struct im_posts *posts;    /* message/post.c; NULL without other nodes, as the next one */
     struct im_window *window;  /* message/window.c */

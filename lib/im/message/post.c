@@ -84,9 +84,11 @@ static void post_answered(struct wk_call *c)
     wk_free(p);
 }
 
-/* The slots of the walk on this shard, each with the leadership that sends.  The node takes it that
- * all its clients of these slots have the parcel now: where it is not whole, some get it later. */
-static void post_put_slots(struct im_posts *ps, const struct im_walk *w, uint16_t node)
+/* The slots of the walk on this shard, or only one, each with the leadership that sends.  The node
+ * takes it that all its clients of these slots have the parcel now: where it is not whole, or the
+ * walk is not over, some get it later. */
+static void post_put_slots(struct im_posts *ps, const struct im_walk *w, uint16_t node,
+                           const struct im_slot *only)
 {
     struct wk_cursor at = wk_cursor(w->delivery->slots_asked);
     struct wk_cluster *cl = w->im->opt.cluster;
@@ -101,6 +103,8 @@ static void post_put_slots(struct im_posts *ps, const struct im_walk *w, uint16_
             continue;
         const struct im_slot *is = im_slot_of(wk_cluster_slot(cl, slot));
         const struct im_holder *h = im_holder_find(is, node);
+        if (only && only != is)
+            continue;
         if (!h || !h->whole || h->off)
             continue;
         wk_buf_u32(slots, slot);
@@ -127,7 +131,7 @@ static void post_follow_link(struct im_posts *ps, uint16_t node)
 
 /* The call goes by the first slot of the shard, so that all of them keep their order. */
 static void post_send(struct im_posts *ps, const struct im_walk *w, uint16_t node,
-                      const struct wk_buf *conns)
+                      const struct im_slot *only, const struct wk_buf *conns)
 {
     struct push *p = wk_calloc(1, sizeof(*p));
     struct wk_buf *b = &ps->request;
@@ -139,7 +143,7 @@ static void post_send(struct im_posts *ps, const struct im_walk *w, uint16_t nod
     wk_buf_u32(b, w->parcel->from);
     wk_buf_u64(b, w->parcel->id);
     wk_buf_u8(b, w->parcel->is_event);
-    post_put_slots(ps, w, node);
+    post_put_slots(ps, w, node, only);
     wk_buf_str(b, wk_buf_slice(conns));
     wk_buf_bytes(b, w->parcel->blob->p, w->parcel->blob->n);
     struct wk_blob *in = p && !b->oom && !conns->oom ? wk_blob_copy(b->p, b->n) : NULL;
@@ -289,7 +293,7 @@ void im_post_end(struct wk_shard *s, struct im_walk *w)
 
     for (uint32_t i = 0; i < w->n_outs; i++) {
         if (!im_post_leaves_out(w->im, s, w->parcel, w->outs[i].node))
-            post_send(ps, w, w->outs[i].node, &w->outs[i].conns);
+            post_send(ps, w, w->outs[i].node, NULL, &w->outs[i].conns);
         wk_buf_fini(&w->outs[i].conns);
     }
     wk_free(w->outs);
@@ -342,7 +346,7 @@ static void post_list_again(struct im_posts *ps, struct wk_list *list, struct ag
         a->parcel = w->parcel;
         im_parcel_each(w->parcel, ps->im->opt.cluster, slot, post_collect, a);
         if (a->conns.n || a->conns.oom)
-            post_send(ps, w, a->holder->node, &a->conns);
+            post_send(ps, w, a->holder->node, a->is, &a->conns);
         if (!a->holder->whole)
             return; /* it failed at once */
     }

@@ -150,6 +150,7 @@ void im_walks_drop_all(struct im *im)
     for (uint32_t i = 0; i < im->opt.n_shards; i++) {
         struct im_shard *sh = &im->shards[i];
         struct wk_list *n, *it;
+        wk_timer_disarm(&im->opt.shards[i].timers, &sh->walk_pause);
         while ((n = wk_list_pop(&sh->walks_ready))) {
             struct walk_queue *q = WK_CONTAINER(n, struct walk_queue, ready);
             while ((it = wk_list_pop(&q->all)))
@@ -409,7 +410,8 @@ static void walk_finish_convoy(struct wk_shard *s, struct im_shard *sh, struct w
 
 static void walk_piece(struct wk_shard *s, struct im_shard *sh, struct walk_queue *q)
 {
-    const uint64_t most = PIECE_WORK + q->owed;
+    const bool tiny = walk_head_of(q)->im->opt.piece_pause_ms;
+    const uint64_t most = (tiny ? WRITE_WORK : PIECE_WORK) + q->owed;
 
     q->owed = 0;
     for (uint64_t work = 0; work < most && !wk_list_empty(&q->all);) {
@@ -423,6 +425,31 @@ static void walk_piece(struct wk_shard *s, struct im_shard *sh, struct walk_queu
     }
 }
 
+static void walk_pump(struct wk_shard *s, struct wk_post *p);
+
+static void walk_end_pause(struct wk_timer *t)
+{
+    struct im_shard *sh = WK_CONTAINER(t, struct im_shard, walk_pause);
+
+    walk_pump(sh->walk_shard, &sh->walk_post);
+}
+
+/* The next piece comes in the next round. */
+static void walk_go_on(const struct im *im, struct wk_shard *s)
+{
+    struct im_shard *sh = &im->shards[s->index];
+    const uint32_t pause_ms = im->opt.piece_pause_ms;
+
+    if (sh->walk_posted || wk_list_empty(&sh->walks_ready))
+        return;
+    sh->walk_posted = true;
+    sh->walk_post.run = walk_pump;
+    sh->walk_pause.fire = walk_end_pause;
+    sh->walk_shard = s;
+    if (!pause_ms || wk_timer_arm(&s->timers, &sh->walk_pause, s->now_ms + pause_ms) != WKIM_OK)
+        wk_shard_post(s, &sh->walk_post);
+}
+
 static void walk_pump(struct wk_shard *s, struct wk_post *p)
 {
     struct im_shard *sh = WK_CONTAINER(p, struct im_shard, walk_post);
@@ -432,15 +459,13 @@ static void walk_pump(struct wk_shard *s, struct wk_post *p)
     if (!n)
         return;
     struct walk_queue *q = WK_CONTAINER(n, struct walk_queue, ready);
+    const struct im *im = walk_head_of(q)->im;
     walk_piece(s, sh, q);
     if (wk_list_empty(&q->all))
         walk_drop_queue(sh, q);
     else
         wk_list_push(&sh->walks_ready, &q->ready);
-    if (!wk_list_empty(&sh->walks_ready)) {
-        sh->walk_posted = true;
-        wk_shard_post(s, &sh->walk_post);
-    }
+    walk_go_on(im, s);
 }
 
 /* The rest of a convoy that has begun, for one slot. */
@@ -498,11 +523,7 @@ static void walk_enqueue(struct wk_shard *s, struct walk_queue *q, struct im_wal
                    walk_receivers(w->parcel) * (WRITE_WORK + walk_copy_work(w->parcel->blob->n));
     wk_count(&sh->count.deliveries, 1);
     atomic_fetch_add_explicit(&w->im->backlog_bytes, walk_held_bytes(w), memory_order_relaxed);
-    if (!sh->walk_posted) {
-        sh->walk_posted = true;
-        sh->walk_post.run = walk_pump;
-        wk_shard_post(s, &sh->walk_post);
-    }
+    walk_go_on(w->im, s);
 }
 
 static void walk_arrive(struct wk_shard *s, struct wk_post *post)

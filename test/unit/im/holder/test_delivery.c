@@ -237,13 +237,22 @@ static void harm(void)
     }
 }
 
+static void slow_walks(struct cl *cl, struct im_options *o)
+{
+    (void)cl;
+    o->piece_pause_ms = 40;
+}
+
 static void run(uint64_t number)
 {
+    const bool is_long = number % 3 == 0;
     char uids[CLIENTS * 8] = "x";
 
     memset(clients, 0, sizeof(clients));
     stored = 0;
-    nodes_new(&n, 3, &(struct cl_options){ .shards = 2, .slots = 8 }, number);
+    nodes_new(&n, 3,
+              &(struct cl_options){ .shards = 2, .slots = 8, .tune = is_long ? slow_walks : NULL },
+              number);
     n.delay_ms = pick(2) ? 20 : 300;
     for (unsigned i = 0; i < CLIENTS; i++) {
         snprintf(clients[i].uid, sizeof(clients[i].uid), "u%u", i);
@@ -256,8 +265,8 @@ static void run(uint64_t number)
     wk_buf_u64(&b, 1);
     for (char *at = strtok(uids, " "); at; at = strtok(NULL, " "))
         wk_buf_str(&b, wk_str(at));
-    for (unsigned i = 0; number % 3 == 0 && i < 1000; i++) { /* long, also in a part of the slots */
-        snprintf(uids, sizeof(uids), "away%u", i);
+    for (unsigned i = 0; is_long && i < 1000; i++) { /* also a part of the slots has many */
+        snprintf(uids, sizeof(uids), "u%u-%u", i % CLIENTS, i);
         wk_buf_str(&b, wk_str(uids));
     }
     struct cl_answer a = nodes_do(&n, 0, IM_LIST_CHANGE, slot_of("g"), &b);

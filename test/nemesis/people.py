@@ -161,7 +161,7 @@ class Person(threading.Thread):
                     self.repeat(connection)
                 if self.overdue(connection) or self.rng.random() < self.chat.pause / STAY_S:
                     return
-                if self.channels and len(self.open) < WINDOW and not self.chat.silence.is_set():
+                if self.channels and len(self.open) < WINDOW:
                     self.burst(connection)
             except OSError:
                 return
@@ -188,7 +188,9 @@ class Person(threading.Thread):
         for _ in range(self.rng.randint(1, BURST)):
             self.n += 1
             message = Message("%s-%d" % (self.uid, self.n), channel, self.uid)
-            with self.lock:
+            with self.lock:                         # who looks after the silence began sees it
+                if self.chat.silence.is_set():
+                    return
                 self.open[message.number] = message
             self.send(connection, message)
 
@@ -216,7 +218,7 @@ class Person(threading.Thread):
                 return
             message.acked, message.seq = time.monotonic(), one["messageSeq"]
             self.open.pop(message.number, None)
-        self.chat.acknowledged(message)
+            self.chat.acknowledged(message)
 
     def knows(self, channel):
         """Numbers of the messages that were read or pushed since the last `forget`."""

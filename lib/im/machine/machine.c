@@ -183,6 +183,8 @@ static int machine_apply(void *user, struct wk_slot *slot, struct wk_txn *txn, u
         return WKIM_EVERSION; /* written by a newer version: applying the rest would diverge */
     if (c)
         c->stage = 0;
+    if (op == IM_LIST_CHANGE)
+        im_kept_before_change(im_slot_of(slot), in);
     const int rc = ops[op].apply(im_slot_of(slot), txn, &cmd);
     if (rc != WKIM_EPROTO)
         return rc;

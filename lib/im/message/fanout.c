@@ -23,17 +23,18 @@ bool im_fanout_full(const struct im *im, uint64_t receivers, size_t bytes, bool 
 }
 
 /* Receivers beside those whom the parcel names, unless it names all of them. */
-static int fanout_find_members(struct im_slot *is, struct im_channel *ch, struct im_parcel *p)
+static int fanout_find_members(struct im_slot *is, struct im_channel *ch,
+                               struct im_members *subscribers, struct im_parcel *p)
 {
     const uint8_t type = p->record.channel_type;
-    struct im_members *m = NULL;
+    struct im_members *m = subscribers;
     int rc = WKIM_OK;
 
     if (p->named || type == WKIM_CHANNEL_PERSON || type == WKIM_CHANNEL_AGENT)
         return WKIM_OK;
     if (im_source_owns(is->im, type))
         m = im_source_receivers(is, ch);
-    else if ((rc = im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &m)) == WKIM_OK)
+    else if (m || (rc = im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &m)) == WKIM_OK)
         (void)im_members_ref(m);
     if (m && m->n)
         p->members = m;
@@ -79,8 +80,8 @@ static void fanout_send(struct im_slot *is, struct im_parcel *p, const struct im
         im_walk(is->im, p, report);
 }
 
-void im_fanout(struct im_slot *is, struct im_channel *ch, struct wk_blob *blob,
-               const struct im_send_head *h, const wkim_channel_id *id,
+void im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members *subscribers,
+               struct wk_blob *blob, const struct im_send_head *h, const wkim_channel_id *id,
                const struct im_offline_row *row, bool quiet)
 {
     struct im_parcel *p = im_parcel_new(blob);
@@ -99,7 +100,7 @@ void im_fanout(struct im_slot *is, struct im_channel *ch, struct wk_blob *blob,
     p->stored_us = wk_slot_shard(is->slot)->now_us;
     p->quiet = quiet;
     p->id = quiet ? 0 : row->id;
-    if (fanout_find_members(is, ch, p) != WKIM_OK) {
+    if (fanout_find_members(is, ch, subscribers, p) != WKIM_OK) {
         im_offline_none(is, row, true);
     } else {
         if (!quiet && !p->named)
@@ -131,7 +132,7 @@ void im_fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wki
     if (rc == WKIM_OK)
         rc = im_channel_get(is, type, p->channel.base, &ch);
     if (rc == WKIM_OK)
-        rc = fanout_find_members(is, ch, p);
+        rc = fanout_find_members(is, ch, NULL, p);
     if (rc == WKIM_OK && p->members && im_fanout_full(is->im, p->members->n, p->blob->n, false)) {
         wk_log(is->im->opt.log, WK_LOG_WARN, "im", "event_skipped",
                "reason=\"too much waits for large groups\" members=%u", p->members->n);
@@ -159,7 +160,7 @@ int im_offline_again(struct im *im, uint32_t slot, const struct im_offline_row *
     if (rc == WKIM_OK)
         rc = im_channel_get(is, r.channel_type, id.base, &ch);
     if (rc == WKIM_OK) {
-        im_fanout(is, ch, blob, &h, &id, row, true);
+        im_fanout(is, ch, NULL, blob, &h, &id, row, true);
         im_channel_trim(is);
     } else if (rc == WKIM_ECORRUPT) { /* it must not hold up those behind it */
         wk_log(im->opt.log, WK_LOG_ERROR, "im", "offline_message_damaged", "slot=%u row=%llu", slot,

@@ -1,21 +1,26 @@
 /* With other nodes every replica remembers the messages of its slot that clients may lack: whoever
- * leads next delivers them once more, and announces them to the embedding program.
+ * leads next delivers them once more, to the members of their time, and announces them to the
+ * embedding program.
  *
  * The leader puts into the log, once a second, up to which command all messages are settled and
  * announced.  What a replica does not remember, because it has just started or there were too many,
  * cannot be delivered again: then all clients are closed, and sync (im_window_missed). */
 #include "im/message/internal.h"
+#include "base/hash.h"
 #include "im/channel/channel.h"
 
 struct kept {
     struct wk_list link;   /* im_slot.kept */
     uint64_t id;
     struct wk_blob *blob;  /* of im_send_encode, with the number of the message */
+    uint64_t channel;      /* kept_channel_sum; 0: nobody has asked yet */
+    struct im_members *members; /* counted: the subscribers at its time; NULL: they are the same */
+    size_t members_bytes;  /* what holding them costs, with one of the messages that share them */
 };
 
 static size_t kept_size(const struct kept *k)
 {
-    return sizeof(*k) + k->blob->n;
+    return sizeof(*k) + k->blob->n + k->members_bytes;
 }
 
 static void kept_free(struct im_slot *is, struct kept *k)
@@ -23,6 +28,7 @@ static void kept_free(struct im_slot *is, struct kept *k)
     is->im->shards[wk_slot_shard(is->slot)->index].kept_bytes -= kept_size(k);
     wk_list_remove(&k->link);
     wk_blob_unref(k->blob);
+    im_members_unref(k->members);
     wk_free(k);
 }
 
@@ -84,6 +90,61 @@ void im_kept_add(struct im_slot *is, uint64_t id, struct wk_blob *blob)
     }
 }
 
+/* ---- the members at the time of a message ---------------------------------------------------- */
+
+static uint64_t kept_channel_sum(uint8_t type, wkim_slice id)
+{
+    return wk_hash64(id.p, id.n, type) | 1;
+}
+
+static bool kept_is_of(struct kept *k, const struct wk_channel_key *key, uint64_t sum)
+{
+    struct im_send_head h;
+    struct wk_record r;
+    wkim_channel_id id;
+
+    if ((k->channel && k->channel != sum) ||
+        im_send_read(&h, &r, &id, wk_blob_slice(k->blob)) != WKIM_OK)
+        return false;
+    k->channel = kept_channel_sum(r.channel_type, id.base);
+    return r.channel_type == key->type && wk_slice_eq(id.base, key->id);
+}
+
+/* The list that comes of a change shares all chunks with this one but those that it touches. */
+static size_t kept_members_bytes(const struct im_members *m)
+{
+    return m->n_chunks ? im_members_bytes(m) / m->n_chunks + m->n_chunks * sizeof(*m->chunks) : 0;
+}
+
+/* What cannot be read here fails the change itself, which comes again. */
+void im_kept_before_change(struct im_slot *is, wkim_slice change)
+{
+    struct wk_cursor c = wk_cursor(change);
+    struct im_members *members = NULL;
+    struct wk_channel_key key;
+    struct im_channel *ch;
+
+    im_channel_key_decode(&c, &key);
+    if (wk_cursor_u8(&c) != WK_LIST_SUBSCRIBER || c.bad)
+        return;
+    const uint64_t sum = kept_channel_sum(key.type, key.id);
+    for (struct wk_list *n = is->kept.prev; n != &is->kept; n = n->prev) {
+        struct kept *k = WK_CONTAINER(n, struct kept, link);
+        if (!kept_is_of(k, &key, sum))
+            continue;
+        if (k->members)
+            return; /* and so have all older ones */
+        if (!members) {
+            if (im_channel_get(is, key.type, key.id, &ch) != WKIM_OK ||
+                im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &members) != WKIM_OK)
+                return;
+            k->members_bytes = kept_members_bytes(members);
+            is->im->shards[wk_slot_shard(is->slot)->index].kept_bytes += k->members_bytes;
+        }
+        k->members = im_members_ref(members);
+    }
+}
+
 /* ---- what is settled ------------------------------------------------------------------------- */
 
 int im_delivered_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
@@ -139,7 +200,8 @@ static void kept_deliver(struct im_slot *is, const struct kept *k)
     if (rc == WKIM_OK)
         im_kept_announce(is, k->id, &r);
     if (rc == WKIM_OK && im_channel_get(is, r.channel_type, id.base, &ch) == WKIM_OK)
-        im_fanout(is, ch, k->blob, &h, &id, &(struct im_offline_row){ .id = k->id }, false);
+        im_fanout(is, ch, k->members, k->blob, &h, &id, &(struct im_offline_row){ .id = k->id },
+                  false);
     else
         im_window_missed(is);
 }

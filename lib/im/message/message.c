@@ -275,7 +275,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         if (r.setting & WKIM_SETTING_STREAM)
             im_anchor_passed(is, &r, h.bits & IM_SEND_API);
         message_note_sent(is, &r, 0);
-        im_fanout(is, ch, c->in, &h, &channel, &(struct im_offline_row){ 0 }, false);
+        im_fanout(is, ch, NULL, c->in, &h, &channel, &(struct im_offline_row){ 0 }, false);
         im_channel_trim(is);
         return WK_CALL_DONE;
     }
@@ -417,7 +417,7 @@ bool im_send_applied(struct im_slot *is, const struct im_command *cmd)
         if (h.bits & IM_SEND_OFFLINE && is->im->opt.on_offline_row)
             row.ticket =
                 is->im->opt.on_offline_row(is->im->opt.user, wk_slot_id(is->slot), cmd->id);
-        im_fanout(is, ch, c->in, &h, &channel, &row, false);
+        im_fanout(is, ch, NULL, c->in, &h, &channel, &row, false);
     }
     return im_outbox_applied(is, cmd);
 }

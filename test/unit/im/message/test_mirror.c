@@ -186,6 +186,33 @@ static void a_walk_that_has_begun_reaches_all_clients_before_its_slot_is_lost(vo
     cl_logout(&last);
 }
 
+/* Their node is out of reach while the message is sent and the members change. */
+static void a_new_leader_delivers_to_the_members_at_the_time_of_the_message(void **state)
+{
+    const unsigned lost = (unsigned)nodes_leader(&n, slot_of("g"));
+    const unsigned away = lost == 1 ? 2 : 1; /* node 0 is asked */
+    struct cl_conn ann, bob;
+    (void)state;
+
+    change("g", GROUP, WKIM_LIST_OP_ADD, "ann", 0);
+    assert_int_equal(log_in(away, &ann, "ann"), OK);
+    assert_int_equal(log_in(away, &bob, "bob"), OK);
+    for (unsigned i = 0; i < 3; i++)
+        if (i != away)
+            nodes_cut(&n, away, i);
+    nodes_pass(&n, 3000);
+    assert_true(say(0, "x", GROUP, "g", "hers"));
+    change("g", GROUP, WKIM_LIST_OP_SET, "bob", 0);
+    assert_true(say(0, "x", GROUP, "g", "his"));
+    nodes_kill(&n, lost, false);
+    nodes_join(&n, away, 3 - away - lost);
+    nodes_pass(&n, 8000);
+    assert_string_equal(got(&ann), "hers");
+    assert_string_equal(got(&bob), "his");
+    cl_logout(&ann);
+    cl_logout(&bob);
+}
+
 #define ONLINE 60
 
 static size_t pushes_of(const struct cl_conn *conns)
@@ -239,6 +266,7 @@ int main(void)
         THREE(a_list_is_sent_once_and_then_what_changes),
         THREE(visitors_leave_most_of_the_backlog_to_others),
         THREE(a_walk_that_has_begun_reaches_all_clients_before_its_slot_is_lost),
+        THREE(a_new_leader_delivers_to_the_members_at_the_time_of_the_message),
         THREE(heavy_parcels_go_in_pieces_and_in_order),
         cmocka_unit_test_prestate_setup_teardown(heavy_parcels_go_in_pieces_and_in_order, three,
                                                  gone, &n), /* to a long list */

@@ -196,18 +196,18 @@ WKIM_API int wkim_node_connections(wkim_node *n, uint64_t node_id, wkim_slice ui
                                    uint64_t tag);
 /* By which member of its row a connection has its place; equal ones go by id. */
 enum wkim_conn_order {
-    WKIM_CONN_ORDER_ID,
-    WKIM_CONN_ORDER_IN_MSGS,
-    WKIM_CONN_ORDER_OUT_MSGS,
-    WKIM_CONN_ORDER_IN_MSG_BYTES,
-    WKIM_CONN_ORDER_OUT_MSG_BYTES,
-    WKIM_CONN_ORDER_IN_PACKETS,
-    WKIM_CONN_ORDER_OUT_PACKETS,
-    WKIM_CONN_ORDER_IN_PACKET_BYTES,
-    WKIM_CONN_ORDER_OUT_PACKET_BYTES,
-    WKIM_CONN_ORDER_UPTIME,
-    WKIM_CONN_ORDER_IDLE,
-    WKIM_CONN_ORDER_VERSION
+    WKIM_CONN_ORDER_ID = 0,
+    WKIM_CONN_ORDER_IN_MSGS = 1,
+    WKIM_CONN_ORDER_OUT_MSGS = 2,
+    WKIM_CONN_ORDER_IN_MSG_BYTES = 3,
+    WKIM_CONN_ORDER_OUT_MSG_BYTES = 4,
+    WKIM_CONN_ORDER_IN_PACKETS = 5,
+    WKIM_CONN_ORDER_OUT_PACKETS = 6,
+    WKIM_CONN_ORDER_IN_PACKET_BYTES = 7,
+    WKIM_CONN_ORDER_OUT_PACKET_BYTES = 8,
+    WKIM_CONN_ORDER_UPTIME = 9,
+    WKIM_CONN_ORDER_IDLE = 10,
+    WKIM_CONN_ORDER_VERSION = 11
 };
 typedef struct wkim_conn_page {
     size_t size;

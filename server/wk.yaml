@@ -172,6 +172,9 @@ webhook:
   #requestTimeout: 30s
   #workers: 16                    # requests under way per event and shard
   #queueMaxBytes: 1GB             # waiting records; beyond: <dataDir>/webhook-dead
+  # With tokenAuthOn, events of visitors and of channels that are open to them (chats with a visitor,
+  # types 3, 6, 10, 11) wait apart and delay no others.  They have half as many workers and as many
+  # queueMaxBytes again.  A visitor whom you add to a group counts as a user there.
   #deadMaxBytes: 256MB            # size of webhook-dead; beyond: the oldest requests are dropped
                                   # (see GET /manager/v1/webhooks/dead)
   #offlineUidBatchSize: 0         # receivers per msg.offline; 0: all in one request

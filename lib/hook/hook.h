@@ -111,8 +111,9 @@ struct wk_webhook_ops {
     /* The row has been dealt with and can be removed. */
     void (*remove)(void *user, int event, uint32_t slot, uint64_t id);
     /* Find out who is offline now and answer with wk_webhook_offline or wk_webhook_offline_lost.
-     * An error: there will be no answer. */
-    int (*receivers)(void *user, uint32_t slot, uint32_t epoch, uint64_t id, wkim_slice value);
+     * *members: how many are looked up.  An error: there will be no answer. */
+    int (*receivers)(void *user, uint32_t slot, uint32_t epoch, uint64_t id, wkim_slice value,
+                     uint64_t *members);
     /* Asks for a call of wk_webhook_run at that time.  The earliest time counts; a later call may
      * change it. */
     void (*wake)(void *user, uint64_t at_ms);
@@ -136,6 +137,7 @@ struct wk_webhook_options {
     uint32_t in_flight_max;  /* requests per event */
     uint64_t rows_max;       /* waiting rows of all events before the oldest are given up */
     size_t offline_bytes_max;
+    uint64_t *accepted; /* borrowed: requests that arrived by target, of all machines of a shard */
     bool agent; /* messages of agent channels have a receiver of their own */
 };
 

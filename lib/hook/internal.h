@@ -92,7 +92,6 @@ struct wk_webhook {
     struct wk_webhook_queue queues[WK_WEBHOOK_EVENTS]; /* not of msg.offline */
     struct wk_webhook_offline_state offline;
     struct wk_webhook_backlog backlog[WK_WEBHOOK_EVENTS];
-    uint64_t accepted[WK_WEBHOOK_TARGETS]; /* requests that arrived */
     struct wk_webhook_counts counts[WK_WEBHOOK_EVENTS];
     bool draining;
     bool running; /* wk_webhook_run, or something that ends with it */

@@ -7,6 +7,7 @@
 #include "hook/internal.h"
 
 #define ROWS_PER_READ 128
+#define MEMBERS_PER_READ 16384 /* beyond the first message: their lists are not counted yet */
 #define READS_MAX 2
 #define COMPUTING_MAX 512 /* messages whose receivers are being looked up */
 #define AGAIN_MS 1000
@@ -175,13 +176,16 @@ static void offline_slots_pump(struct wk_webhook *w, uint64_t now_ms)
     }
 }
 
-/* False: the receivers of a row could not be looked up, the slot starts there again. */
+/* False: not all were taken; the slot goes on at next_id. */
 static bool offline_take_rows(struct wk_webhook *w, struct wk_webhook_offline_slot *s,
                               const struct wk_webhook_part *p, uint64_t now_ms)
 {
     struct wk_cursor c = wk_cursor(wk_buf_slice(&p->out));
+    uint64_t all = 0, members = 0;
 
     while (wk_cursor_left(&c) && !c.bad) {
+        if (all >= MEMBERS_PER_READ)
+            return false;
         uint64_t id = wk_cursor_u64(&c);
         wkim_slice message = wk_cursor_str(&c);
         if (c.bad)
@@ -193,10 +197,11 @@ static bool offline_take_rows(struct wk_webhook *w, struct wk_webhook_offline_sl
             continue;
         }
         offline_take(w, s);
-        if (w->opt.ops.receivers(w->opt.user, p->slot, p->epoch, id, message) != WKIM_OK)
+        if (w->opt.ops.receivers(w->opt.user, p->slot, p->epoch, id, message, &members) != WKIM_OK)
             (void)wk_webhook_lanes_postpone(w, p->slot, p->epoch, id, now_ms);
         if (s->next_id <= id)
             return false;
+        all += members;
     }
     return true;
 }

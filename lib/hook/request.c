@@ -116,7 +116,7 @@ void wk_webhook_send(struct wk_webhook *w, struct wk_webhook_request *r, uint64_
     r->ok = r->too_large = false;
     r->sent_ms = now_ms;
     if (r->attempt == 0)
-        r->accepted = w->accepted[r->target];
+        r->accepted = w->opt.accepted[r->target];
     if (!r->dead)
         r->attempt++;
     atomic_fetch_add_explicit(&r->refs, 1, memory_order_relaxed);

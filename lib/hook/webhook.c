@@ -57,7 +57,7 @@ static enum wk_webhook_why webhook_ends(const struct wk_webhook *w,
         return WK_WEBHOOK_TRIES;
     if (!w->opt.tries_max && r->attempt >= WK_WEBHOOK_REFUSALS_MAX &&
         now_ms >= r->born_ms + WK_WEBHOOK_REFUSED_MS &&
-        w->accepted[r->target] - r->accepted >= WK_WEBHOOK_REFUSALS_MAX)
+        w->opt.accepted[r->target] - r->accepted >= WK_WEBHOOK_REFUSALS_MAX)
         return WK_WEBHOOK_REFUSED;
     return w->opt.age_max_ms && r->event_ms + w->opt.age_max_ms <= wall_ms ? WK_WEBHOOK_AGE
                                                                            : WK_WEBHOOK_GOES_ON;
@@ -91,7 +91,7 @@ void wk_webhook_answer(struct wk_webhook *w, struct wk_webhook_request *r, uint6
     if (!r->dead) {
         wk_histogram_add(&c->duration, WK_BOUNDS_SECONDS, (now_ms - r->sent_ms) * 1000);
         *(r->ok ? &c->ok : &c->failed) += 1;
-        w->accepted[r->target] += r->ok;
+        w->opt.accepted[r->target] += r->ok;
     }
     if (r->ok) {
         if (r->attempt > 1 && !r->dead)

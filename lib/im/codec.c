@@ -1,4 +1,5 @@
-/* Bytes that requests and answers share: the prefix of a SEND, the key of a channel, rows. */
+/* What an id tells, and bytes that requests and answers share: the prefix of a SEND, the key of a
+ * channel, rows. */
 #include "im/internal.h"
 
 uint32_t im_channel_slot(const struct wk_cluster *c, uint8_t type, wkim_slice stored_id)
@@ -7,6 +8,22 @@ uint32_t im_channel_slot(const struct wk_cluster *c, uint8_t type, wkim_slice st
 
     wkim_channel_id_read(&id, type, stored_id);
     return wk_cluster_slot_of(c, id.base);
+}
+
+bool im_has_visitors(const struct im *im)
+{
+    return im->opt.token_auth && im->opt.visitor_suffix.n;
+}
+
+bool im_is_visitor(const struct im *im, wkim_slice uid)
+{
+    return im_has_visitors(im) && wk_slice_ends_with(uid, im->opt.visitor_suffix);
+}
+
+bool im_open_type(uint8_t type)
+{
+    return type == WKIM_CHANNEL_CUSTOMER_SERVICE || type == WKIM_CHANNEL_INFO ||
+           type == WKIM_CHANNEL_VISITORS || type == WKIM_CHANNEL_AGENT;
 }
 
 void im_send_encode(struct wk_buf *out, const struct im_send_head *h, const struct wk_record *r)

@@ -318,6 +318,8 @@ struct im_event_push {
 void im_event_push_encode(struct wk_buf *out, const struct im_event_push *e);
 int im_event_push_decode(struct im_event_push *e, wkim_slice in); /* borrowed; WKIM_EPROTO */
 
+/* codec.c: channels that need no membership, and whose ban and disband flags are ignored */
+bool im_open_type(uint8_t type);
 /* ops.c: of any number */
 bool im_op_in_log(uint16_t op); /* as a command, under its own number */
 uint8_t im_op_bits(uint16_t op); /* enum im_op_bits */
@@ -332,7 +334,9 @@ static inline bool im_pending_wanted(const struct im *im, enum im_pending what)
 void im_pending_put(struct im_slot *is, struct wk_txn *txn, enum im_pending what, uint64_t id,
                     wkim_slice value);
 /* In applied(), after a command that has put a row. */
-void im_pending_tell(struct im_slot *is, enum im_pending what);
+void im_pending_tell(struct im_slot *is, enum im_pending what, enum im_class cls);
+enum im_class im_class_of_user(const struct im *im, wkim_slice uid);
+enum im_class im_class_of_channel(const struct im *im, uint8_t type, const wkim_channel_id *id);
 /* The rows that h->bits ask for. */
 int im_pending_message(struct im_slot *is, struct wk_txn *txn, uint64_t id,
                        const struct im_send_head *h, const struct wk_channel_key *key,

@@ -35,10 +35,10 @@ void im_pending_put(struct im_slot *is, struct wk_txn *txn, enum im_pending what
     wk_row_put(txn, wk_slot_id(is->slot), pending_table(what), pending_row_key(k, id), value);
 }
 
-void im_pending_tell(struct im_slot *is, enum im_pending what)
+void im_pending_tell(struct im_slot *is, enum im_pending what, enum im_class cls)
 {
     if (is->im->opt.on_pending)
-        is->im->opt.on_pending(is->im->opt.user, wk_slot_id(is->slot), what);
+        is->im->opt.on_pending(is->im->opt.user, wk_slot_id(is->slot), what, cls);
 }
 
 int im_pending_message(struct im_slot *is, struct wk_txn *txn, uint64_t id,
@@ -91,11 +91,57 @@ int im_pending_old_done_apply(struct im_slot *is, struct wk_txn *txn, const stru
     return WKIM_OK;
 }
 
+/* ---- classes --------------------------------------------------------------------------------- */
+
+enum im_class im_class_of_user(const struct im *im, wkim_slice uid)
+{
+    return im_is_visitor(im, uid) ? IM_CLASS_VISITORS : IM_CLASS_USERS;
+}
+
+enum im_class im_class_of_channel(const struct im *im, uint8_t type, const wkim_channel_id *id)
+{
+    bool open = im_has_visitors(im) && im_open_type(type);
+
+    for (uint8_t i = 0; i < id->n_uids; i++)
+        open |= im_is_visitor(im, id->uids[i]);
+    return open ? IM_CLASS_VISITORS : IM_CLASS_USERS;
+}
+
+/* The text of user.onlinestatus is the uid and five numbers, a dash before each. */
+static wkim_slice pending_status_uid(wkim_slice text)
+{
+    for (int dashes = 0; text.n && dashes < 5; text.n--)
+        dashes += text.p[text.n - 1] == '-';
+    return text;
+}
+
+static enum im_class pending_class(const struct im *im, enum im_pending what, wkim_slice value)
+{
+    struct wk_cursor c = wk_cursor(value);
+    struct wk_channel_key key;
+    wkim_channel_id id;
+
+    if (!im_has_visitors(im))
+        return IM_CLASS_USERS;
+    if (what == IM_PENDING_ONLINESTATUS) {
+        (void)wk_cursor_u64(&c);
+        return im_class_of_user(im, pending_status_uid(wk_cursor_rest(&c)));
+    }
+    if (what != IM_PENDING_NOTIFY && what != IM_PENDING_OFFLINE)
+        return IM_CLASS_USERS;
+    im_channel_key_decode(&c, &key);
+    wkim_channel_id_read(&id, key.type, key.id);
+    return im_class_of_channel(im, key.type, &id);
+}
+
 /* ---- reader threads -------------------------------------------------------------------------- */
 
 struct rows {
+    const struct im *im;
+    enum im_pending what;
+    enum im_class cls;
     struct wk_buf out; /* repeated (u64 id, str value) */
-    uint32_t n, max;
+    uint64_t n, max;
     size_t bytes_max;
 };
 
@@ -103,6 +149,8 @@ static int pending_take_row(void *arg, wkim_slice key, wkim_slice value)
 {
     struct rows *r = arg;
 
+    if (pending_class(r->im, r->what, value) != r->cls)
+        return 0;
     if (r->n == r->max || r->out.n >= r->bytes_max)
         return 1; /* one more is there */
     r->n++;
@@ -143,11 +191,12 @@ static int pending_add_message(struct wk_store *st, uint32_t slot, enum im_pendi
     return rc;
 }
 
-int im_pending_read(struct im *im, enum im_pending what, uint32_t slot, uint64_t from_id,
-                    uint32_t max, size_t bytes_max, struct wk_buf *out, bool *more)
+int im_pending_read(struct im *im, enum im_pending what, enum im_class cls, uint32_t slot,
+                    uint64_t from_id, uint32_t max, size_t bytes_max, struct wk_buf *out,
+                    bool *more)
 {
     struct wk_store *st = wk_cluster_store(im->opt.cluster);
-    struct rows r = {.max = max, .bytes_max = bytes_max};
+    struct rows r = { .im = im, .what = what, .cls = cls, .max = max, .bytes_max = bytes_max };
     uint8_t k[8];
     int rc = wk_row_scan(st, slot, pending_table(what), wk_slice(NULL, 0),
                          pending_row_key(k, from_id), pending_take_row, &r);
@@ -214,19 +263,20 @@ int im_pending_find(struct im *im, enum im_pending what, uint32_t slot, uint64_t
 
 static int pending_count_row(void *arg, wkim_slice key, wkim_slice value)
 {
+    struct rows *r = arg;
     (void)key;
-    (void)value;
-    ++*(uint64_t *)arg;
+
+    r->n += pending_class(r->im, r->what, value) == r->cls;
     return 0;
 }
 
-uint64_t im_pending_count(struct im *im, enum im_pending what, uint32_t slot)
+uint64_t im_pending_count(struct im *im, enum im_pending what, enum im_class cls, uint32_t slot)
 {
-    uint64_t n = 0;
+    struct rows r = { .im = im, .what = what, .cls = cls };
     int rc = wk_row_scan(wk_cluster_store(im->opt.cluster), slot, pending_table(what),
-                         wk_slice(NULL, 0), wk_slice(NULL, 0), pending_count_row, &n);
+                         wk_slice(NULL, 0), wk_slice(NULL, 0), pending_count_row, &r);
     /* After a failed count one row is assumed: reading finds what is really there. */
-    return rc < 0 && n == 0 ? 1 : n;
+    return rc < 0 && r.n == 0 ? 1 : r.n;
 }
 
 void im_pending_given_up(struct im *im, uint32_t shard, enum im_pending what, int64_t message_id,

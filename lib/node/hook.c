@@ -6,15 +6,24 @@
 #include "node/hook_rows.h"
 
 #define FOCUS_MAX 64
+#define VISITORS_WORKERS_SHARE 2 /* they leave connections to the receiver for the users */
+#define VISITORS_MEMORY_SHARE 4
 
 struct wk_node_hooks {
     uint32_t focus; /* bits 1 << event */
-    struct wk_node_hook_shard *per;
+    uint32_t n_classes, n_machines;
+    struct wk_node_hook_machine *machines; /* by class, then shard */
 };
 
-static struct wk_node_hook_shard *hook_of_slot(const struct wkim_node *n, uint32_t slot)
+static struct wk_node_hook_machine *hook_of_slot(const struct wkim_node *n, uint32_t slot,
+                                                 enum im_class cls)
 {
-    return &n->hook->per[wk_cluster_shard_of(n->cluster, slot)->index];
+    return &n->hook->machines[cls * n->n_shards + wk_cluster_shard_of(n->cluster, slot)->index];
+}
+
+static uint32_t hook_machines(const struct wkim_node *n)
+{
+    return n->hook ? n->hook->n_machines : 0;
 }
 
 /* ---- to the embedder and back ---------------------------------------------------------------- */
@@ -22,7 +31,7 @@ static struct wk_node_hook_shard *hook_of_slot(const struct wkim_node *n, uint32
 static void hook_returned(struct wk_shard *s, struct wk_post *p)
 {
     struct wk_webhook_request *r = WK_CONTAINER(p, struct wk_webhook_request, post);
-    struct wk_node_hook_shard *h = r->owner;
+    struct wk_node_hook_machine *h = r->owner;
 
     if (!h->node->started) {
         wk_webhook_request_unref(r); /* too late: it stays among what waits */
@@ -61,7 +70,7 @@ static void hook_answer(void *request, int status, wkim_slice body)
 static void hook_release(void *request)
 {
     struct wk_webhook_request *r = request;
-    struct wk_node_hook_shard *h = r->owner;
+    struct wk_node_hook_machine *h = r->owner;
 
     r->post.run = hook_returned;
     wk_shard_post(h->shard, &r->post);
@@ -70,7 +79,7 @@ static void hook_release(void *request)
 static void hook_send(void *user, struct wk_webhook_request *r)
 {
     static const struct wk_hook_request_ops ops = { hook_describe, hook_answer, hook_release };
-    struct wk_node_hook_shard *h = user;
+    struct wk_node_hook_machine *h = user;
 
     r->owner = h;
     if (wk_hook_request_put(h->node->hook_queue, &ops, r) != WKIM_OK)
@@ -90,13 +99,13 @@ int wkim_node_hooks(wkim_node *n, wkim_queue *q)
 
 static void hook_on_timer(struct wk_timer *t)
 {
-    struct wk_node_hook_shard *h = WK_CONTAINER(t, struct wk_node_hook_shard, timer);
+    struct wk_node_hook_machine *h = WK_CONTAINER(t, struct wk_node_hook_machine, timer);
     wk_webhook_run(h->hook, h->shard->now_ms);
 }
 
 static void hook_wake(void *user, uint64_t at_ms)
 {
-    struct wk_node_hook_shard *h = user;
+    struct wk_node_hook_machine *h = user;
 
     if (wk_timer_arm(&h->shard->timers, &h->timer, at_ms) != WKIM_OK)
         wk_log(&h->node->log, WK_LOG_ERROR, "node", "webhook_timer_lost",
@@ -107,9 +116,9 @@ static void hook_wake(void *user, uint64_t at_ms)
 
 _Static_assert((int)IM_PENDINGS == (int)WK_WEBHOOK_EVENTS, "im has a queue for each event");
 
-static void hook_on_pending(void *user, uint32_t slot, enum im_pending what)
+static void hook_on_pending(void *user, uint32_t slot, enum im_pending what, enum im_class cls)
 {
-    struct wk_node_hook_shard *h = hook_of_slot(user, slot);
+    struct wk_node_hook_machine *h = hook_of_slot(user, slot, cls);
 
     wk_webhook_stored(h->hook, (int)what, slot, h->shard->now_ms);
     wk_node_hook_settle(h);
@@ -118,32 +127,35 @@ static void hook_on_pending(void *user, uint32_t slot, enum im_pending what)
 static void hook_on_lead(void *user, uint32_t slot)
 {
     struct wkim_node *n = user;
-    struct wk_node_hook_shard *h = hook_of_slot(n, slot);
 
-    wk_webhook_lead(h->hook, slot);
-    for (int e = 0; e < WK_WEBHOOK_EVENTS; e++) {
-        if (n->hook->focus & 1u << e)
-            wk_node_hook_rows_count(h, e, slot);
+    for (enum im_class cls = 0; cls < n->hook->n_classes; cls++) {
+        struct wk_node_hook_machine *h = hook_of_slot(n, slot, cls);
+        wk_webhook_lead(h->hook, slot);
+        for (int e = 0; e < WK_WEBHOOK_EVENTS; e++) {
+            if (n->hook->focus & 1u << e)
+                wk_node_hook_rows_count(h, e, slot);
+        }
     }
 }
 
 static void hook_on_close(void *user, uint32_t slot)
 {
-    struct wk_node_hook_shard *h = hook_of_slot(user, slot);
+    struct wkim_node *n = user;
 
-    wk_webhook_lost(h->hook, slot);
+    for (enum im_class cls = 0; cls < n->hook->n_classes; cls++)
+        wk_webhook_lost(hook_of_slot(n, slot, cls)->hook, slot);
 }
 
-static uint32_t hook_on_offline_row(void *user, uint32_t slot, uint64_t id)
+static uint32_t hook_on_offline_row(void *user, uint32_t slot, enum im_class cls, uint64_t id)
 {
-    struct wk_node_hook_shard *h = hook_of_slot(user, slot);
+    struct wk_node_hook_machine *h = hook_of_slot(user, slot, cls);
 
     return wk_webhook_offline_stored(h->hook, slot, id, h->shard->now_ms);
 }
 
 static void hook_on_offline(void *user, uint32_t slot, const struct im_offline_list *l)
 {
-    struct wk_node_hook_shard *h = hook_of_slot(user, slot);
+    struct wk_node_hook_machine *h = hook_of_slot(user, slot, l->row.cls);
     struct wk_webhook_offline o = {.slot = slot,
                                    .epoch = l->row.ticket,
                                    .id = l->row.id,
@@ -158,16 +170,18 @@ static void hook_on_offline(void *user, uint32_t slot, const struct im_offline_l
     wk_node_hook_settle(h);
 }
 
-static int hook_receivers(void *user, uint32_t slot, uint32_t epoch, uint64_t id, wkim_slice value)
+static int hook_receivers(void *user, uint32_t slot, uint32_t epoch, uint64_t id, wkim_slice value,
+                          uint64_t *members)
 {
-    struct wk_node_hook_shard *h = user;
+    struct wk_node_hook_machine *h = user;
+    const struct im_offline_row row = { .ticket = epoch, .cls = h->cls, .id = id };
 
-    return im_offline_again(h->node->im, slot, &(struct im_offline_row){epoch, id}, value);
+    return im_offline_again(h->node->im, slot, &row, value, members);
 }
 
 static void hook_given_up(void *user, int event, int64_t message_id)
 {
-    const struct wk_node_hook_shard *h = user;
+    const struct wk_node_hook_machine *h = user;
 
     im_pending_given_up(h->node->im, h->shard->index, (enum im_pending)event, message_id,
                         h->shard->wall_ms);
@@ -224,8 +238,11 @@ static uint64_t hook_number(const struct wkim_node *n, const char *key)
     return v > 0 ? (uint64_t)v : 0;
 }
 
-static struct wk_webhook_options hook_options(struct wkim_node *n)
+static struct wk_webhook_options hook_options(struct wk_node_hook_machine *h)
 {
+    struct wkim_node *n = h->node;
+    const bool visitors = h->cls == IM_CLASS_VISITORS;
+    uint32_t workers = (uint32_t)hook_number(n, "webhook.workers");
     uint64_t per_push = hook_number(n, "webhook.msgNotifyEventCountPerPush");
     uint64_t queue = hook_number(n, "webhook.queueMaxBytes"), now_ms = wk_node_now_ms(n);
 
@@ -236,6 +253,7 @@ static struct wk_webhook_options hook_options(struct wkim_node *n)
                  .given_up = hook_given_up,
                  .receivers = hook_receivers,
                  .wake = hook_wake },
+        .user = h,
         .log = &n->log,
         .n_slots = wk_cluster_slot_count(n->cluster),
         .node_id = n->set.node_id,
@@ -246,35 +264,48 @@ static struct wk_webhook_options hook_options(struct wkim_node *n)
         .wall_ms = wk_clock_wall_ms(n->clock) - now_ms,
         .compress_above = (uint32_t)hook_number(n, "channel.subscriberCompressOfCount"),
         .uids_max = (uint32_t)hook_number(n, "webhook.offlineUidBatchSize"),
-        .in_flight_max = (uint32_t)hook_number(n, "webhook.workers"),
+        .in_flight_max = visitors ? (workers - 1) / VISITORS_WORKERS_SHARE + 1 : workers,
         .rows_max = queue / WK_WEBHOOK_ROW_BYTES / n->n_shards + 1,
-        .offline_bytes_max = WK_WEBHOOK_OFFLINE_BYTES_MAX / n->n_shards,
+        .offline_bytes_max =
+            WK_WEBHOOK_OFFLINE_BYTES_MAX / n->n_shards / (visitors ? VISITORS_MEMORY_SHARE : 1),
+        .accepted = n->hook->machines[h->shard->index].accepted,
         .agent = hook_filled(n, "agent.webhook.httpAddr"),
     };
+}
+
+static int hook_add_machine(struct wkim_node *n)
+{
+    const uint32_t i = n->hook->n_machines;
+    struct wk_node_hook_machine *h = &n->hook->machines[i];
+
+    h->node = n;
+    h->shard = &n->shards[i % n->n_shards];
+    h->cls = (enum im_class)(i / n->n_shards);
+    h->timer.fire = hook_on_timer;
+    const struct wk_webhook_options o = hook_options(h);
+    if (wk_node_hook_rows_init(h, o.n_slots) == WKIM_OK && wk_webhook_new(&h->hook, &o) == WKIM_OK)
+        return WKIM_OK;
+    wk_node_hook_rows_fini(h);
+    return WKIM_ENOMEM;
 }
 
 int wk_node_hook_start(struct wkim_node *n, struct wkim_error *err)
 {
     if (!n->hook)
         return WKIM_OK;
-    struct wk_webhook_options o = hook_options(n);
-    n->hook->per = wk_calloc(n->n_shards, sizeof(*n->hook->per));
-    for (uint32_t i = 0; n->hook->per && i < n->n_shards; i++) {
-        struct wk_node_hook_shard *h = &n->hook->per[i];
-        h->node = n;
-        h->shard = &n->shards[i];
-        h->timer.fire = hook_on_timer;
-        o.user = h;
-        if (wk_node_hook_rows_init(h, o.n_slots) != WKIM_OK ||
-            wk_webhook_new(&h->hook, &o) != WKIM_OK)
-            return wk_fail(err, WKIM_ENOMEM, "webhook: out of memory");
-    }
-    return n->hook->per ? WKIM_OK : wk_fail(err, WKIM_ENOMEM, "webhook: out of memory");
+    struct wk_node_hooks *all = n->hook;
+    all->n_classes = im_has_visitors(n->im) ? 2 : 1;
+    const uint32_t wanted = all->n_classes * n->n_shards;
+    all->machines = wk_calloc(wanted, sizeof(*all->machines));
+    while (all->machines && all->n_machines < wanted && hook_add_machine(n) == WKIM_OK)
+        all->n_machines++;
+    return all->n_machines == wanted ? WKIM_OK
+                                     : wk_fail(err, WKIM_ENOMEM, "webhook: out of memory");
 }
 
 static void hook_drain(struct wk_shard *s, struct wk_post *p)
 {
-    struct wk_node_hook_shard *h = WK_CONTAINER(p, struct wk_node_hook_shard, drain);
+    struct wk_node_hook_machine *h = WK_CONTAINER(p, struct wk_node_hook_machine, drain);
 
     h->draining = true;
     wk_webhook_drain(h->hook, s->now_ms);
@@ -284,8 +315,8 @@ static void hook_drain(struct wk_shard *s, struct wk_post *p)
 
 void wk_node_hook_drain(struct wkim_node *n)
 {
-    for (uint32_t i = 0; n->hook && n->hook->per && i < n->n_shards; i++) {
-        struct wk_node_hook_shard *h = &n->hook->per[i];
+    for (uint32_t i = 0; i < hook_machines(n); i++) {
+        struct wk_node_hook_machine *h = &n->hook->machines[i];
         atomic_store(&h->idle, false);
         h->drain.run = hook_drain;
         wk_shard_post(h->shard, &h->drain);
@@ -294,8 +325,8 @@ void wk_node_hook_drain(struct wkim_node *n)
 
 int wk_node_hook_idle(const struct wkim_node *n)
 {
-    for (uint32_t i = 0; n->hook && n->hook->per && i < n->n_shards; i++) {
-        if (!atomic_load(&n->hook->per[i].idle))
+    for (uint32_t i = 0; i < hook_machines(n); i++) {
+        if (!atomic_load(&n->hook->machines[i].idle))
             return 0;
     }
     return 1;
@@ -306,10 +337,8 @@ static void hook_say_lost(const struct wkim_node *n)
 {
     uint64_t lost = 0;
 
-    for (uint32_t i = 0; n->hook && n->hook->per && i < n->n_shards; i++)
-        lost += n->hook->per[i].hook
-                    ? wk_webhook_counts(n->hook->per[i].hook, WK_WEBHOOK_OFFLINE)->unsaved
-                    : 0;
+    for (uint32_t i = 0; i < hook_machines(n); i++)
+        lost += wk_webhook_counts(n->hook->machines[i].hook, WK_WEBHOOK_OFFLINE)->unsaved;
     if (lost)
         wk_log(&n->log, WK_LOG_WARN, "node", "webhook_lost_at_stop", "event=msg.offline items=%llu",
                (unsigned long long)lost);
@@ -318,16 +347,14 @@ static void hook_say_lost(const struct wkim_node *n)
 void wk_node_hook_free(struct wkim_node *n)
 {
     hook_say_lost(n);
-    for (uint32_t i = 0; n->hook && n->hook->per && i < n->n_shards; i++) {
-        struct wk_node_hook_shard *h = &n->hook->per[i];
-        if (!h->shard)
-            break; /* the start failed half-way */
+    for (uint32_t i = 0; i < hook_machines(n); i++) {
+        struct wk_node_hook_machine *h = &n->hook->machines[i];
         wk_timer_disarm(&h->shard->timers, &h->timer);
         wk_webhook_free(h->hook);
         wk_node_hook_rows_fini(h);
     }
     if (n->hook)
-        wk_free(n->hook->per);
+        wk_free(n->hook->machines);
     wk_free(n->hook);
     n->hook = NULL;
     wk_queue_unref(n->hook_queue);
@@ -349,11 +376,9 @@ static uint64_t hook_look(const _Atomic uint64_t *v)
 
 static void hook_add_up(const struct wkim_node *n, struct totals *t)
 {
-    for (int e = 0; n->hook && e < WK_WEBHOOK_EVENTS; e++) {
-        for (uint32_t i = 0; n->hook->per && i < n->n_shards; i++) {
-            if (!n->hook->per[i].hook)
-                continue; /* the start failed half-way */
-            const struct wk_webhook_counts *c = wk_webhook_counts(n->hook->per[i].hook, e);
+    for (int e = 0; e < WK_WEBHOOK_EVENTS; e++) {
+        for (uint32_t i = 0; i < hook_machines(n); i++) {
+            const struct wk_webhook_counts *c = wk_webhook_counts(n->hook->machines[i].hook, e);
             uint64_t oldest = hook_look(&c->oldest_ms);
             t->c[e].ok += hook_look(&c->ok);
             t->c[e].failed += hook_look(&c->failed);

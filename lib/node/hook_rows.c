@@ -4,7 +4,7 @@
 #define REMOVE_IDS_MAX 512
 #define RETRY_MS 500
 
-void wk_node_hook_settle(struct wk_node_hook_shard *h)
+void wk_node_hook_settle(struct wk_node_hook_machine *h)
 {
     if (h->draining)
         atomic_store(&h->idle, wk_webhook_idle(h->hook) && !h->removing);
@@ -15,7 +15,7 @@ void wk_node_hook_settle(struct wk_node_hook_shard *h)
 struct read {
     struct wk_read_job job;
     struct wk_post post;
-    struct wk_node_hook_shard *h;
+    struct wk_node_hook_machine *h;
     struct wk_webhook_batch *batch; /* NULL: count the rows of the slot */
     int event;
     uint32_t slot;
@@ -29,13 +29,13 @@ static void rows_read_run(struct wk_read_job *j)
     size_t left = WK_WEBHOOK_BATCH_BYTES_MAX;
 
     if (!r->batch) {
-        r->rows = im_pending_count(r->h->node->im, what, r->slot);
+        r->rows = im_pending_count(r->h->node->im, what, r->h->cls, r->slot);
         return;
     }
     for (uint32_t i = 0; i < r->batch->n_parts; i++) {
         struct wk_webhook_part *p = &r->batch->parts[i];
-        p->rc = im_pending_read(r->h->node->im, what, p->slot, p->from_id, p->want, left, &p->out,
-                                &p->more);
+        p->rc = im_pending_read(r->h->node->im, what, r->h->cls, p->slot, p->from_id, p->want, left,
+                                &p->out, &p->more);
         left = left > p->out.n ? left - p->out.n : 0;
     }
 }
@@ -60,7 +60,7 @@ static void rows_read_done(struct wk_read_job *j)
     wk_shard_post(r->h->shard, &r->post);
 }
 
-static int rows_submit(struct wk_node_hook_shard *h, struct wk_webhook_batch *b, int event,
+static int rows_submit(struct wk_node_hook_machine *h, struct wk_webhook_batch *b, int event,
                        uint32_t slot)
 {
     struct read *r = wk_calloc(1, sizeof(*r));
@@ -84,7 +84,7 @@ int wk_node_hook_rows_read(void *user, struct wk_webhook_batch *b)
     return rows_submit(user, b, b->event, 0);
 }
 
-void wk_node_hook_rows_count(struct wk_node_hook_shard *h, int event, uint32_t slot)
+void wk_node_hook_rows_count(struct wk_node_hook_machine *h, int event, uint32_t slot)
 {
     /* When the readers have no room one row is assumed; reading it finds the others. */
     if (rows_submit(h, NULL, event, slot) != WKIM_OK)
@@ -95,11 +95,11 @@ void wk_node_hook_rows_count(struct wk_node_hook_shard *h, int event, uint32_t s
 
 struct remove_call {
     struct wk_call call;
-    struct wk_node_hook_shard *h;
+    struct wk_node_hook_machine *h;
     struct wk_node_hook_removal *removal;
 };
 
-static void rows_remove_later(struct wk_node_hook_shard *h, uint64_t delay_ms)
+static void rows_remove_later(struct wk_node_hook_machine *h, uint64_t delay_ms)
 {
     if (h->draining && delay_ms == REMOVE_DELAY_MS)
         delay_ms = 0;
@@ -110,7 +110,7 @@ static void rows_remove_later(struct wk_node_hook_shard *h, uint64_t delay_ms)
 static void rows_removed(struct wk_call *c)
 {
     struct remove_call *rc = WK_CONTAINER(c, struct remove_call, call);
-    struct wk_node_hook_shard *h = rc->h;
+    struct wk_node_hook_machine *h = rc->h;
     struct wk_node_hook_removal *m = rc->removal;
 
     m->under_way = false;
@@ -129,7 +129,7 @@ static void rows_removed(struct wk_call *c)
     wk_node_hook_settle(h);
 }
 
-static void rows_remove_flush(struct wk_node_hook_shard *h, int event, uint32_t slot)
+static void rows_remove_flush(struct wk_node_hook_machine *h, int event, uint32_t slot)
 {
     struct wk_node_hook_removal *m = &h->removals[(uint32_t)event * h->n_slots + slot];
 
@@ -153,7 +153,7 @@ static void rows_remove_flush(struct wk_node_hook_shard *h, int event, uint32_t 
     wk_slot_send(wk_cluster_slot(h->node->cluster, slot), &rc->call);
 }
 
-void wk_node_hook_rows_flush(struct wk_node_hook_shard *h)
+void wk_node_hook_rows_flush(struct wk_node_hook_machine *h)
 {
     for (int e = 0; e < WK_WEBHOOK_EVENTS; e++) {
         for (uint32_t i = 0; h->removing && i < h->n_slots; i++)
@@ -163,13 +163,13 @@ void wk_node_hook_rows_flush(struct wk_node_hook_shard *h)
 
 static void rows_on_remove_timer(struct wk_timer *t)
 {
-    wk_node_hook_rows_flush(WK_CONTAINER(t, struct wk_node_hook_shard, remove_timer));
+    wk_node_hook_rows_flush(WK_CONTAINER(t, struct wk_node_hook_machine, remove_timer));
 }
 
 /* Without memory the row is not removed: it is sent again after a restart. */
 void wk_node_hook_rows_remove(void *user, int event, uint32_t slot, uint64_t id)
 {
-    struct wk_node_hook_shard *h = user;
+    struct wk_node_hook_machine *h = user;
     struct wk_node_hook_removal *m = &h->removals[(uint32_t)event * h->n_slots + slot];
 
     if (m->ids.n == 0)
@@ -186,7 +186,7 @@ void wk_node_hook_rows_remove(void *user, int event, uint32_t slot, uint64_t id)
 
 /* ---- life ------------------------------------------------------------------------------------ */
 
-int wk_node_hook_rows_init(struct wk_node_hook_shard *h, uint32_t n_slots)
+int wk_node_hook_rows_init(struct wk_node_hook_machine *h, uint32_t n_slots)
 {
     h->n_slots = n_slots;
     h->remove_timer.fire = rows_on_remove_timer;
@@ -194,7 +194,7 @@ int wk_node_hook_rows_init(struct wk_node_hook_shard *h, uint32_t n_slots)
     return h->removals ? WKIM_OK : WKIM_ENOMEM;
 }
 
-void wk_node_hook_rows_fini(struct wk_node_hook_shard *h)
+void wk_node_hook_rows_fini(struct wk_node_hook_machine *h)
 {
     wk_timer_disarm(&h->shard->timers, &h->remove_timer);
     for (uint32_t i = 0; h->removals && i < WK_WEBHOOK_EVENTS * h->n_slots; i++)

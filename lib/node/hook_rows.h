@@ -1,4 +1,4 @@
-/* Webhooks of a shard: its machine, and reading and removing the rows it works on. */
+/* Webhooks of one class in one shard: the machine, and reading and removing its rows. */
 #ifndef WK_NODE_HOOK_ROWS_H
 #define WK_NODE_HOOK_ROWS_H
 #include "hook/hook.h"
@@ -10,10 +10,12 @@ struct wk_node_hook_removal {
     bool under_way;
 };
 
-struct wk_node_hook_shard {
+struct wk_node_hook_machine {
     struct wkim_node *node;
     struct wk_shard *shard;
+    enum im_class cls;
     struct wk_webhook *hook;
+    uint64_t accepted[WK_WEBHOOK_TARGETS]; /* of the shard; only that of the users is used */
     struct wk_timer timer, remove_timer;
     struct wk_node_hook_removal *removals; /* by event and slot */
     uint32_t removing;                     /* commands under way and ids waiting */
@@ -23,14 +25,14 @@ struct wk_node_hook_shard {
     _Atomic bool idle; /* while draining: no work is left */
 };
 
-int wk_node_hook_rows_init(struct wk_node_hook_shard *h, uint32_t n_slots);
-void wk_node_hook_rows_fini(struct wk_node_hook_shard *h);
-/* Of wk_webhook_ops; user is the shard. */
+int wk_node_hook_rows_init(struct wk_node_hook_machine *h, uint32_t n_slots);
+void wk_node_hook_rows_fini(struct wk_node_hook_machine *h);
+/* Of wk_webhook_ops; user is the machine. */
 int wk_node_hook_rows_read(void *user, struct wk_webhook_batch *b);
 void wk_node_hook_rows_remove(void *user, int event, uint32_t slot, uint64_t id);
 /* Counts the rows of a slot that wait and tells the machine.  If they cannot be counted, it assumes
  * one. */
-void wk_node_hook_rows_count(struct wk_node_hook_shard *h, int event, uint32_t slot);
-void wk_node_hook_rows_flush(struct wk_node_hook_shard *h); /* delayed removals happen now */
-void wk_node_hook_settle(struct wk_node_hook_shard *h);     /* updates `idle` */
+void wk_node_hook_rows_count(struct wk_node_hook_machine *h, int event, uint32_t slot);
+void wk_node_hook_rows_flush(struct wk_node_hook_machine *h); /* delayed removals happen now */
+void wk_node_hook_settle(struct wk_node_hook_machine *h);     /* updates `idle` */
 #endif

@@ -39,11 +39,11 @@ def read(path):
 
 
 class Receiver:
-    """Keeps every request; answers `status`."""
+    """Keeps every request; answers `status`, but 500 to a body that holds `refuses`."""
 
     def __init__(self):
         self.status, self.requests, self.lock = 200, [], threading.Lock()
-        self.bytes_max, receiver = 1 << 40, self
+        self.bytes_max, self.refuses, receiver = 1 << 40, None, self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"
@@ -55,6 +55,7 @@ class Receiver:
                 body = self.rfile.read(int(self.headers["Content-Length"]))
                 with receiver.lock:
                     status = 413 if len(body) > receiver.bytes_max else receiver.status
+                    status = 500 if receiver.refuses and receiver.refuses in body else status
                     receiver.requests.append((self.path, dict(self.headers), body, status))
                 self.send_response(status)
                 self.send_header("Content-Length", "2")

@@ -145,7 +145,7 @@ void im_fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wki
 }
 
 int im_offline_again(struct im *im, uint32_t slot, const struct im_offline_row *row,
-                     wkim_slice value)
+                     wkim_slice value, uint64_t *members)
 {
     struct im_slot *is = im_slot_of(wk_cluster_slot(im->opt.cluster, slot));
     struct wk_blob *blob = wk_blob_copy(value.p, value.n);
@@ -155,11 +155,13 @@ int im_offline_again(struct im *im, uint32_t slot, const struct im_offline_row *
     struct im_channel *ch;
     int rc = blob ? WKIM_OK : WKIM_ENOMEM;
 
+    *members = 0;
     if (rc == WKIM_OK && im_send_read(&h, &r, &id, wk_blob_slice(blob)) != WKIM_OK)
         rc = WKIM_ECORRUPT;
     if (rc == WKIM_OK)
         rc = im_channel_get(is, r.channel_type, id.base, &ch);
     if (rc == WKIM_OK) {
+        *members = im_fanout_size(ch, NULL);
         im_fanout(is, ch, NULL, blob, &h, &id, row, true);
         im_channel_trim(is);
     } else if (rc == WKIM_ECORRUPT) { /* it must not hold up those behind it */

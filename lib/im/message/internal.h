@@ -11,8 +11,6 @@ enum im_refusal im_permit_channel(struct im_slot *is, struct im_channel *ch,
                                   const struct im_known *known);
 enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice to,
                                const struct im_known *known);
-/* Types whose ban and disband flags are ignored: 3, 6, 10, 11. */
-bool im_open_type(uint8_t type);
 
 /* message.c: the check of a SEND when everything about it is known.  im_send_admit may also return
  * IM_SEND_WAITS. */

@@ -275,7 +275,8 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         if (r.setting & WKIM_SETTING_STREAM)
             im_anchor_passed(is, &r, h.bits & IM_SEND_API);
         message_note_sent(is, &r, 0);
-        im_fanout(is, ch, NULL, c->in, &h, &channel, &(struct im_offline_row){ 0 }, false);
+        const enum im_class cls = im_class_of_channel(is->im, r.channel_type, &channel);
+        im_fanout(is, ch, NULL, c->in, &h, &channel, &(struct im_offline_row){ .cls = cls }, false);
         im_channel_trim(is);
         return WK_CALL_DONE;
     }
@@ -411,12 +412,13 @@ bool im_send_applied(struct im_slot *is, const struct im_command *cmd)
         im_channel_get(is, r.channel_type, channel.base, &ch) == WKIM_OK) {
         message_note_sent(is, &r, h.bits & (IM_SEND_NOTIFY | IM_SEND_OFFLINE) ? cmd->id : 0);
         im_kept_announce(is, cmd->id, &r);
+        const struct im_options *o = &is->im->opt;
+        struct im_offline_row row = { .cls = im_class_of_channel(is->im, r.channel_type, &channel),
+                                      .id = cmd->id };
         if (h.bits & IM_SEND_NOTIFY)
-            im_pending_tell(is, IM_PENDING_NOTIFY);
-        struct im_offline_row row = { .id = cmd->id };
-        if (h.bits & IM_SEND_OFFLINE && is->im->opt.on_offline_row)
-            row.ticket =
-                is->im->opt.on_offline_row(is->im->opt.user, wk_slot_id(is->slot), cmd->id);
+            im_pending_tell(is, IM_PENDING_NOTIFY, row.cls);
+        if (h.bits & IM_SEND_OFFLINE && o->on_offline_row)
+            row.ticket = o->on_offline_row(o->user, wk_slot_id(is->slot), row.cls, row.id);
         im_fanout(is, ch, NULL, c->in, &h, &channel, &row, false);
     }
     return im_outbox_applied(is, cmd);

@@ -38,12 +38,6 @@ static enum im_refusal permission_check_lists(struct im_slot *is, struct im_chan
     return m && m->n && !im_members_has(m, uid) ? IM_REFUSED_NOT_ALLOWED : IM_PERMITTED;
 }
 
-bool im_open_type(uint8_t type)
-{
-    return type == WKIM_CHANNEL_CUSTOMER_SERVICE || type == WKIM_CHANNEL_INFO ||
-           type == WKIM_CHANNEL_VISITORS || type == WKIM_CHANNEL_AGENT;
-}
-
 /* Who is stopped here is stopped by either: the operator's flag or the data source's. */
 static enum im_refusal permission_check_flags(const struct im_channel *ch, const struct im_known *k)
 {

@@ -239,13 +239,6 @@ static bool presence_knows(struct im_secret *secret, wkim_slice token)
     return knows;
 }
 
-bool im_is_visitor(const struct im *im, wkim_slice uid)
-{
-    const struct im_options *o = &im->opt;
-
-    return o->token_auth && o->visitor_suffix.n && wk_slice_ends_with(uid, o->visitor_suffix);
-}
-
 /* *level: from the stored token. */
 static enum im_refusal presence_authenticate(struct im_slot *is, uint8_t flag, wkim_slice uid,
                                              wkim_slice token, uint8_t *level)

@@ -148,8 +148,10 @@ int im_status_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
 
 bool im_status_applied(struct im_slot *is, const struct im_command *cmd)
 {
-    (void)cmd;
-    im_pending_tell(is, IM_PENDING_ONLINESTATUS);
+    struct entry e;
+
+    if (status_decode(&e, cmd->in) == WKIM_OK)
+        im_pending_tell(is, IM_PENDING_ONLINESTATUS, im_class_of_user(is->im, e.uid));
     return true;
 }
 

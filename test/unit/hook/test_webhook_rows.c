@@ -150,6 +150,27 @@ static void lists_left_by_an_earlier_leader_are_computed_again(void **state)
     world_free(w);
 }
 
+static void long_lists_are_computed_again_one_at_a_time(void **state)
+{
+    struct world *w = offline_world();
+    (void)state;
+
+    w->members = 100000;
+    for (int i = 0; i < 5; i++)
+        put_row(w, 1, WKIM_CHANNEL_GROUP, false);
+    assert_int_equal(wk_webhook_new(&w->hook, &w->opt), WKIM_OK);
+    lead(w, 1);
+    serve_reads(w);
+    assert_int_equal(w->n_asked, 1);
+    compute(w, 1);
+    for (int64_t i = 1; i <= 5; i++) {
+        assert_int_equal(w->out[0]->record.message_id, i);
+        answer(w, 0, true);
+    }
+    assert_int_equal(left(w), 0);
+    world_free(w);
+}
+
 static void a_list_that_could_not_be_computed_is_asked_for_again(void **state)
 {
     struct world *w = started(offline_world());
@@ -404,6 +425,7 @@ int main(void)
         cmocka_unit_test(a_message_that_nobody_misses_needs_no_request),
         cmocka_unit_test(lists_beyond_the_memory_come_again_from_their_rows_in_order),
         cmocka_unit_test(lists_left_by_an_earlier_leader_are_computed_again),
+        cmocka_unit_test(long_lists_are_computed_again_one_at_a_time),
         cmocka_unit_test(a_list_that_could_not_be_computed_is_asked_for_again),
         cmocka_unit_test(offline_rows_give_way_before_the_others),
         cmocka_unit_test(a_dead_letter_that_nobody_kept_comes_again),

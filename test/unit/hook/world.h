@@ -29,6 +29,8 @@ struct row {
 };
 
 struct world {
+    uint64_t members; /* of each channel */
+    uint64_t accepted[WK_WEBHOOK_TARGETS];
     struct wk_webhook *hook;
     struct wk_webhook_options opt;
     uint64_t now_ms, wake_ms;
@@ -86,7 +88,7 @@ static inline void op_remove(void *user, int event, uint32_t slot, uint64_t id)
 }
 
 static inline int op_receivers(void *user, uint32_t slot, uint32_t epoch, uint64_t id,
-                               wkim_slice value)
+                               wkim_slice value, uint64_t *members)
 {
     struct world *w = user;
     struct wk_blob *message = wk_blob_copy(value.p, value.n);
@@ -94,6 +96,7 @@ static inline int op_receivers(void *user, uint32_t slot, uint32_t epoch, uint64
     if (!message)
         return WKIM_ENOMEM;
     assert_true(w->n_asked < ASKED_MAX);
+    *members = w->members;
     w->asked[w->n_asked++] = (struct asked){slot, epoch, id, message};
     return WKIM_OK;
 }
@@ -128,7 +131,8 @@ static inline struct world *world_new(void)
                                          .tries_max = 5,
                                          .in_flight_max = 3,
                                          .rows_max = 1000,
-                                         .offline_bytes_max = 1048576};
+                                         .offline_bytes_max = 1048576,
+                                         .accepted = w->accepted};
     return w;
 }
 
@@ -304,9 +308,11 @@ static inline bool store_offline(struct world *w, uint32_t slot, uint32_t n)
     struct wk_blob *blob = b.oom ? NULL : wk_blob_copy(b.p, b.n);
     wk_buf_fini(&b);
     bool behind = w->n_asked != 0; /* it follows those that are being looked up */
+    uint64_t members;
     if (blob && !behind)
         list(w, slot, epoch, row->id, blob, n);
-    else if (!blob || op_receivers(w, slot, epoch, row->id, wk_blob_slice(blob)) != WKIM_OK)
+    else if (!blob ||
+             op_receivers(w, slot, epoch, row->id, wk_blob_slice(blob), &members) != WKIM_OK)
         wk_webhook_offline_lost(w->hook, slot, epoch, row->id, w->now_ms);
     wk_blob_unref(blob);
     return true;

@@ -69,8 +69,8 @@ static void strings_of(const char *uid, uint64_t conn, char *out, size_t room)
     bool more;
     size_t at_end = 0;
 
-    assert_int_equal(im_pending_read(n.node[0].im, IM_PENDING_ONLINESTATUS, slot_of(uid), 0, 1000,
-                                     1 << 20, &rows, &more),
+    assert_int_equal(im_pending_read(n.node[0].im, IM_PENDING_ONLINESTATUS, IM_CLASS_USERS,
+                                     slot_of(uid), 0, 1000, 1 << 20, &rows, &more),
                      WKIM_OK);
     assert_false(more);
     struct wk_cursor cur = wk_cursor(wk_buf_slice(&rows));

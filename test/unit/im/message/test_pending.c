@@ -10,9 +10,9 @@ static uint64_t last_id;
 static unsigned led; /* slots, so far */
 static uint32_t last_slot;
 
-static void on_pending(void *user, uint32_t slot, enum im_pending what)
+static void on_pending(void *user, uint32_t slot, enum im_pending what, enum im_class cls)
 {
-    (void)user, (void)slot;
+    (void)user, (void)slot, (void)cls;
     told[what]++;
 }
 
@@ -22,9 +22,9 @@ static void on_lead(void *user, uint32_t slot)
     led++;
 }
 
-static uint32_t on_offline_row(void *user, uint32_t slot, uint64_t id)
+static uint32_t on_offline_row(void *user, uint32_t slot, enum im_class cls, uint64_t id)
 {
-    (void)user;
+    (void)user, (void)cls;
     last_slot = slot;
     last_id = id;
     return later ? 0 : 7;
@@ -89,7 +89,7 @@ static uint64_t count(enum im_pending what)
 {
     uint64_t n = 0;
     for (uint32_t s = 0; s < c.opt.slots; s++)
-        n += im_pending_count(c.im, what, s);
+        n += im_pending_count(c.im, what, IM_CLASS_USERS, s);
     return n;
 }
 
@@ -112,8 +112,8 @@ static const char *statuses(const char *uid)
     bool more;
 
     text[0] = 0;
-    assert_int_equal(im_pending_read(c.im, IM_PENDING_ONLINESTATUS, cl_slot(&c, uid), 0, 100,
-                                     1 << 20, &out, &more),
+    assert_int_equal(im_pending_read(c.im, IM_PENDING_ONLINESTATUS, IM_CLASS_USERS,
+                                     cl_slot(&c, uid), 0, 100, 1 << 20, &out, &more),
                      WKIM_OK);
     struct wk_cursor cur = wk_cursor(wk_buf_slice(&out));
     while (wk_cursor_left(&cur)) {
@@ -209,8 +209,9 @@ static unsigned ask_again(uint32_t slot)
     unsigned n = 0;
     bool more;
 
-    assert_int_equal(
-        im_pending_read(c.im, IM_PENDING_OFFLINE, slot, 0, 100, 1 << 20, &out, &more), WKIM_OK);
+    assert_int_equal(im_pending_read(c.im, IM_PENDING_OFFLINE, IM_CLASS_USERS, slot, 0, 100,
+                                     1 << 20, &out, &more),
+                     WKIM_OK);
     struct wk_cursor cur = wk_cursor(wk_buf_slice(&out));
     for (; wk_cursor_left(&cur); n++) {
         struct im_offline_row row = { .ticket = 9, .id = wk_cursor_u64(&cur) };
@@ -218,7 +219,7 @@ static unsigned ask_again(uint32_t slot)
         if (!value.n)
             continue;
         wk_shard_own(wk_cluster_shard_of(c.cluster, slot));
-        assert_int_equal(im_offline_again(c.im, slot, &row, value), WKIM_OK);
+        assert_int_equal(im_offline_again(c.im, slot, &row, value, &(uint64_t){ 0 }), WKIM_OK);
     }
     wk_buf_fini(&out);
     cl_settle(&c);
@@ -307,8 +308,9 @@ static void a_damaged_row_has_nobody_to_tell(void **state)
 {
     (void)state;
     wk_shard_own(wk_cluster_shard_of(c.cluster, 0));
-    assert_int_equal(
-        im_offline_again(c.im, 0, &(struct im_offline_row){ 1, 2 }, wk_str("\1nonsense")), WKIM_OK);
+    assert_int_equal(im_offline_again(c.im, 0, &(struct im_offline_row){ .ticket = 1, .id = 2 },
+                                      wk_str("\1nonsense"), &(uint64_t){ 0 }),
+                     WKIM_OK);
     assert_string_equal(lists, "0: ");
 }
 

@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Anybody can be a visitor: what the receiver does not take of them holds up no event of users.
+
+usage: python3 test/api/test_webhook_visitors.py        (build/wkim-server; WKIM_SERVER: another one)
+"""
+import unittest
+
+import server as srv
+import wkproto
+from test_webhook import Receiver
+
+PERSON, SERVICE, INFO = 1, 3, 6
+
+
+class Visitors(srv.Running, unittest.TestCase):
+    def setUp(self):
+        self.hook = Receiver()
+        self.addCleanup(self.hook.close)
+        self.hook.refuses = b"poison"
+        self.server = self.serve({"tokenAuthOn": True, "cluster": {"slotCount": 2}, "webhook": {
+            "httpAddr": "http://127.0.0.1:%d/hook" % self.hook.port, "workers": 1,
+            "msgNotifyEventPushInterval": "20ms"}})
+
+    def login(self, uid):
+        if not uid.endswith("___vstr"):
+            self.server.post("/user/token", {"uid": uid, "token": "t", "device_flag": 0, "device_level": 1})
+        client = wkproto.login(self.server.tcp, uid, token="t")
+        self.addCleanup(client.close)
+        return client
+
+    def say(self, client, channel, kind, number, **more):
+        self.assertEqual(client.say(channel, kind, "x", number=number, **more)["reasonCode"], 1)
+
+    def poison(self):
+        """Of each event and in each slot; the numbers of the stored messages."""
+        numbers = []
+        for i in range(8):
+            visitor = self.login("poison-%d-___vstr" % i)
+            self.server.post("/channel", {"channel_id": "news-%d" % i, "channel_type": INFO, "subscribers": ["away"]})
+            for channel, kind in (("away-%d" % i, PERSON), ("news-%d" % i, INFO)):
+                numbers.append("poison-%s" % channel)
+                self.say(visitor, channel, kind, numbers[-1])
+            self.say(visitor, "away-%d" % i, PERSON, "poison-unstored", flags=1)
+        return numbers
+
+    def offline(self):
+        return [body["client_msg_no"] for _, body in self.hook.all("msg.offline")]
+
+    def notified(self):
+        return [m["client_msg_no"] for m in self.hook.messages()]
+
+    def user_is_told_of(self, uid):
+        user = self.login(uid)
+        self.say(user, "away", PERSON, uid)
+        self.say(user, "away", PERSON, uid + "-unstored", flags=1)
+        srv.eventually(lambda: self.assertIn(uid, self.notified()))
+        srv.eventually(lambda: self.assertLessEqual({uid, uid + "-unstored"}, set(self.offline())))
+        srv.eventually(lambda: self.assertIn(uid, [e.split("-")[0] for e in self.hook.entries()]))
+
+    def test_users_go_on_and_nothing_of_visitors_is_lost(self):
+        numbers = self.poison()
+        self.user_is_told_of("ann")
+        self.server.kill()
+        self.server.start()
+        self.user_is_told_of("bob")
+        self.hook.refuses = None
+        srv.eventually(lambda: self.assertLessEqual(set(numbers), set(self.notified())), 70)
+        srv.eventually(lambda: self.assertLessEqual(set(numbers), set(self.offline())), 70)
+        srv.eventually(lambda: self.assertEqual(len([e for e in self.hook.entries() if "poison" in e]), 16), 70)
+        self.assertEqual(sorted(n for n in self.notified() if "poison" in n), sorted(numbers))
+
+    def test_a_channel_of_visitors_and_users_keeps_its_order(self):
+        visitor, agent = self.login("guest___vstr"), self.login("agent")
+        for channel, kind, answered in (("desk", SERVICE, "desk"), ("agent", PERSON, "guest___vstr")):
+            self.say(visitor, channel, kind, "poison-%d" % kind)
+            self.say(agent, answered, kind, "answer-%d" % kind)
+        self.user_is_told_of("ann")
+        self.hook.refuses = None
+        srv.eventually(lambda: self.assertEqual(len(self.notified()), 5), 70)
+        for kind in (SERVICE, PERSON):
+            self.assertEqual([n for n in self.notified() if n.endswith("-%d" % kind)],
+                             ["poison-%d" % kind, "answer-%d" % kind])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -33,14 +33,12 @@ void im_delivery_unref(struct im_delivery *d)
     wk_free(d);
 }
 
-bool im_delivery_next(const struct im_delivery *d, const struct wk_shard *s, struct wk_cursor *at,
-                      uint32_t *slot, uint64_t *route)
+bool im_next_slot_of(const struct im *im, const struct wk_shard *s, struct wk_cursor *at,
+                     uint32_t *slot, uint64_t *number)
 {
-    const struct im *im = d->im;
-
     while (wk_cursor_left(at) && !at->bad) {
         *slot = wk_cursor_u32(at);
-        *route = wk_cursor_u64(at);
+        *number = wk_cursor_u64(at);
         if (!at->bad && *slot < im->n_owners && wk_cluster_shard_of(im->opt.cluster, *slot) == s)
             return true;
     }

@@ -121,12 +121,14 @@ void im_delivery_unref(struct im_delivery *d);
 void im_delivery_put_refused(const struct im_delivery *d, struct wk_buf *out);
 /* A walk is over and every client has the parcel for sure, or its slot is refused.  Any shard */
 void im_delivery_settled(struct im_delivery *d);
-/* The next slot of a shard that the parcel is for.  *at starts as slots_asked. */
-bool im_delivery_next(const struct im_delivery *d, const struct wk_shard *s, struct wk_cursor *at,
-                      uint32_t *slot, uint64_t *route);
+/* The next slot of a shard in repeated (u32 slot, u64 number): slots_asked, or a parcel's slots. */
+bool im_next_slot_of(const struct im *im, const struct wk_shard *s, struct wk_cursor *at,
+                     uint32_t *slot, uint64_t *number);
 
 /* walk.c: a parcel to its receivers on this node */
-#define IM_LONG_MEMBERS 192 /* lists beyond this are walked in pieces */
+/* A list beyond this is long.  A walk is heavy, and goes in pieces, when its list is long or its
+ * copies are large (im_walk_is_heavy). */
+#define IM_LONG_MEMBERS 192
 struct im_walk {                /* on one shard */
     struct wk_post post;
     struct wk_list link;        /* walk_queue.all */
@@ -206,7 +208,10 @@ void im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members *sub
                struct wk_blob *blob, const struct im_send_head *h, const wkim_channel_id *id,
                const struct im_offline_row *row, bool quiet);
 
-/* visitors.c: a SEND of a visitor; told as above.  IM_PERMITTED: it has paid. */
+/* visitors.c.  What the back-end sends in a visitor's name is not the visitor's. */
+bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
+                        const struct wk_record *r);
+/* A SEND of a visitor; told as above.  IM_PERMITTED: it has paid. */
 enum im_refusal im_visitor_admit(struct im_slot *is, struct im_channel *ch,
                                  const struct im_members *told, const struct wk_record *r);
 

@@ -253,7 +253,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     if (why == IM_PERMITTED && known && known->failed & 1u << IM_SOURCE_SUBSCRIBERS)
         why = IM_REFUSED_SOURCE_SILENT; /* nobody could be told of the message */
     const struct im_members *told = known ? known->lists[WK_LIST_SUBSCRIBER] : NULL;
-    const bool visitor = !(h.bits & IM_SEND_API) && im_is_visitor(is->im, r.from_uid);
+    const bool visitor = im_sent_by_visitor(is->im, &h, &r);
     if (why == IM_PERMITTED && im_fanout_full(is->im, im_fanout_size(ch, told), c->in->n, visitor))
         why = IM_REFUSED_FANOUT_BEHIND; /* memory has a bound */
     if (why == IM_PERMITTED && known && !(r.flags & WKIM_FLAG_NO_PERSIST) &&

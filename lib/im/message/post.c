@@ -97,7 +97,7 @@ static void post_put_slots(struct im_posts *ps, const struct im_walk *w, uint16_
     uint64_t route;
 
     wk_buf_clear(slots);
-    while (im_delivery_next(w->delivery, ps->shard, &at, &slot, &route)) {
+    while (im_next_slot_of(w->im, ps->shard, &at, &slot, &route)) {
         const uint8_t part = w->delivery->part[slot];
         if (part != IM_SLOT_OURS && part != IM_SLOT_HAD)
             continue;
@@ -208,7 +208,7 @@ void im_post_begin(struct wk_shard *s, struct im_walk *w)
     uint32_t slot;
     uint64_t route;
 
-    while (im_delivery_next(d, s, &at, &slot, &route)) {
+    while (im_next_slot_of(d->im, s, &at, &slot, &route)) {
         if (!post_leads(w->im, slot, route)) {
             d->part[slot] = IM_SLOT_REFUSED;
             continue;
@@ -250,7 +250,7 @@ static void post_count_off(const struct im_posts *ps, const struct im_walk *w)
     uint32_t slot;
     uint64_t route;
 
-    while (im_delivery_next(w->delivery, ps->shard, &at, &slot, &route)) {
+    while (im_next_slot_of(w->im, ps->shard, &at, &slot, &route)) {
         const uint8_t part = w->delivery->part[slot];
         if (part == IM_SLOT_OURS || part == IM_SLOT_HAD)
             im_slot_of(wk_cluster_slot(ps->im->opt.cluster, slot))->unsettled--;

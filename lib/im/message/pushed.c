@@ -2,26 +2,13 @@
 #include "im/message/internal.h"
 #include "im/owner/owner.h"
 
-/* The next slot of the shard that the parcel is for. */
-static bool pushed_next_slot(const struct im *im, const struct wk_shard *s, struct wk_cursor *at,
-                             uint32_t *slot, uint64_t *login_no)
-{
-    while (wk_cursor_left(at) && !at->bad) {
-        *slot = wk_cursor_u32(at);
-        *login_no = wk_cursor_u64(at);
-        if (!at->bad && *slot < im->n_owners && wk_cluster_shard_of(im->opt.cluster, *slot) == s)
-            return true;
-    }
-    return false;
-}
-
 bool im_pushed_concerns(const struct im *im, const struct im_parcel *p, const struct wk_shard *s)
 {
     struct wk_cursor at = wk_cursor(p->slots);
     uint32_t slot;
     uint64_t login_no;
 
-    return pushed_next_slot(im, s, &at, &slot, &login_no);
+    return im_next_slot_of(im, s, &at, &slot, &login_no);
 }
 
 /* What an earlier leader sends is left to the later one. */
@@ -34,7 +21,7 @@ void im_pushed_choose(struct wk_shard *s, struct im_walk *w)
     uint32_t slot;
     uint64_t login_no;
 
-    while (pushed_next_slot(w->im, s, &at, &slot, &login_no)) {
+    while (im_next_slot_of(w->im, s, &at, &slot, &login_no)) {
         if (!im_owner_is_over(w->im, slot, login_no))
             w->takes[slot] = !p->id || !im_had(had, &m, slot, s->now_ms);
     }

@@ -456,7 +456,7 @@ static uint32_t source_visitor_questions(const struct im_slot *is, const struct 
     const struct im_options *o = &is->im->opt;
     uint32_t n = 0;
 
-    if (w->head.bits & IM_SEND_API || !im_is_visitor(is->im, w->record.from_uid))
+    if (!im_sent_by_visitor(is->im, &w->head, &w->record))
         return 0;
     for (int cmd = IM_SOURCE_SUBSCRIBERS; cmd <= IM_SOURCE_INFO; cmd++)
         n += w->lists & 1u << cmd &&

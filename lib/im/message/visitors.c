@@ -15,6 +15,12 @@
 #define MEMBER_BYTES_MIN 65536 /* a second */
 #define RECV_BYTES 128       /* beside names and payload */
 
+bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
+                        const struct wk_record *r)
+{
+    return !(h->bits & IM_SEND_API) && im_is_visitor(im, r->from_uid);
+}
+
 /* What a name may take in JSON. */
 static size_t visitors_escaped_bytes(wkim_slice name)
 {

@@ -555,7 +555,7 @@ static bool walk_concerns(const struct im *im, const struct im_parcel *p,
         struct wk_cursor at = wk_cursor(d->slots_asked);
         uint32_t slot;
         uint64_t route;
-        return im_delivery_next(d, s, &at, &slot, &route);
+        return im_next_slot_of(d->im, s, &at, &slot, &route);
     }
     for (uint8_t i = 0; i < p->channel.n_uids && !any; i++)
         any = wk_cluster_shard_of(cl, wk_cluster_slot_of(cl, p->channel.uids[i])) == s;

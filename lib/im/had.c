@@ -11,10 +11,11 @@ struct im_had_newest {
     uint64_t key, id, at_ms; /* key: of channel and slot */
 };
 
-struct im_had_message im_had_message(uint32_t from, uint64_t id, const struct wk_record *r)
+struct im_had_message im_had_message(const struct im_had *h, uint32_t from, uint64_t id,
+                                     const struct wk_record *r)
 {
-    return (struct im_had_message){ from, id,
-                                    wk_hash64(r->channel_id.p, r->channel_id.n, r->channel_type) };
+    return (struct im_had_message){
+        from, id, wk_hash64(r->channel_id.p, r->channel_id.n, h->seed + r->channel_type) };
 }
 
 void im_had_free(struct im_had *h)

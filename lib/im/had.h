@@ -12,6 +12,7 @@ struct im_had {
         uint32_t n, cap;  /* cap: a power of two */
     } young, old;
     uint64_t since_ms;
+    uint64_t seed; /* random: who could name a channel with the hash of another would silence it */
     struct im_had_newest *newest; /* of channels; one may push out another.  NULL: none yet */
 };
 struct im_had_message {
@@ -19,7 +20,8 @@ struct im_had_message {
     uint64_t id;      /* of its command there */
     uint64_t channel; /* a hash */
 };
-struct im_had_message im_had_message(uint32_t from, uint64_t id, const struct wk_record *r);
+struct im_had_message im_had_message(const struct im_had *h, uint32_t from, uint64_t id,
+                                     const struct wk_record *r);
 void im_had_free(struct im_had *h);
 /* For the clients whose uids are in `slot`.  False: it is new, and noted.  Without memory
  * everything is new.  One that is older than another of its channel is not: who is here logged in

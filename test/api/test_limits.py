@@ -374,6 +374,26 @@ class Limits(srv.Running, unittest.TestCase):
         self.assertEqual(eve.say("hall", 6, "y", number="hers")["reasonCode"], NOT_ALLOW_SEND)
         self.assertEqual([who.say("hall", 6, "y", number="1")["messageSeq"] for who in (eve, mal, eve, ann)], [2, 3, 2, 4])
 
+    def test_a_visitor_cannot_hide_a_number_in_order_to_take_it(self):
+        hers, twin = "no-347690", "no-34198"                    # of one fingerprint
+        server = self.serve({"tokenAuthOn": True,
+                             "customerService": {"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": 0}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann, eve = (self.connack(server, uid, token="t")[0] for uid in ("ann", "eve___vstr"))
+        ann.say("hall", 6, "x", number=hers)
+        for i in range(16):
+            eve.say("hall", 6, "%d" % i, number=twin)
+        self.assertEqual(eve.say("hall", 6, "y", number=hers)["reasonCode"], NOT_ALLOW_SEND)
+        for first in range(0, 10240, 128):                      # until it is no repeat any more
+            for i in range(first, first + 128):
+                eve.send("hall", 6, "y", number="own-%d" % i)
+            for _ in range(128):
+                eve.wait("SENDACK")
+        self.assertEqual(eve.say("hall", 6, "y", number=hers)["reasonCode"], 1)
+        for number, sender in ((hers, "ann"), ("own-7", "eve___vstr"), ("own-10239", "eve___vstr")):
+            found = server.post("/message", {"channel_id": "hall", "channel_type": 6, "client_msg_no": number})[1]
+            self.assertEqual(found["from_uid"], sender)
+
     def test_sends_behind_a_connect_may_go_to_slots_that_are_applied_with_the_login(self):
         """With this webhook each login goes through the log."""
         server = self.serve({"limits": {"shards": 1}, "webhook": {"httpAddr": "http://127.0.0.1:1/"}})

@@ -16,7 +16,6 @@
 #define WINDOW 10240u /* a repeat is looked for among exactly so many numbers of a channel */
 #define SLACK 2048u   /* beyond them in memory, dropped from the front at once */
 #define FILTER_BITS 16u /* per entry: a new number is nearly always known to be new at once */
-#define TRIES_MAX 16  /* candidates compared per look-up: a repeated number must stay cheap */
 
 static uint32_t msgno_fingerprint(wkim_slice client_msg_no)
 {
@@ -195,7 +194,7 @@ int im_msgno_find(struct im_slot *is, struct im_channel *ch, wkim_slice client_m
         return WKIM_OK;
     /* How much lies in memory depends on when the channel came there: that must decide nothing. */
     const uint32_t end = m->n > WINDOW ? m->n - WINDOW : 0;
-    for (uint32_t i = m->n; rc == WKIM_OK && want && i > end && tries < TRIES_MAX; i--) {
+    for (uint32_t i = m->n; rc == WKIM_OK && want && i > end && tries < IM_MSGNO_TRIES; i--) {
         if (m->fp[i - 1] != want)
             continue;
         rc = each(arg, m->first_seq + i - 1);
@@ -275,18 +274,30 @@ struct lookup {
     uint64_t now_ms, first;
     uint64_t newest; /* of the unfinished block: the last match so far */
     bool take_first;
+    bool users_only, passed_visitor;
 };
+
+static bool msgno_is_wanted(struct lookup *l, wkim_slice record)
+{
+    struct wk_record r;
+
+    if (wk_record_decode(&r, record) != WKIM_OK || !wk_slice_eq(r.client_msg_no, l->no) ||
+        im_expired(&r, l->now_ms))
+        return false;
+    if (!l->users_only || !im_is_visitor(l->is->im, r.from_uid))
+        return true;
+    l->passed_visitor = true;
+    return false;
+}
 
 static int msgno_take_if_same(struct lookup *l, uint64_t seq)
 {
     struct wk_buf row = WK_BUF_INIT;
-    struct wk_record r;
 
     if (seq < l->first)
         return WKIM_OK;
     int rc = wk_message_get(wk_slot_store(l->is->slot), wk_slot_id(l->is->slot), l->key, seq, &row);
-    if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK &&
-        wk_slice_eq(r.client_msg_no, l->no) && !im_expired(&r, l->now_ms)) {
+    if (rc == WKIM_OK && msgno_is_wanted(l, wk_buf_slice(&row))) {
         wk_buf_str(l->out, wk_buf_slice(&row));
         l->found = true;
     }
@@ -297,10 +308,8 @@ static int msgno_take_if_same(struct lookup *l, uint64_t seq)
 static int msgno_scan_tail(void *arg, uint64_t seq, wkim_slice record)
 {
     struct lookup *l = arg;
-    struct wk_record r;
 
-    if (wk_record_decode(&r, record) != WKIM_OK || !wk_slice_eq(r.client_msg_no, l->no) ||
-        im_expired(&r, l->now_ms))
+    if (!msgno_is_wanted(l, record))
         return 0;
     l->newest = seq;
     return l->take_first;
@@ -337,6 +346,19 @@ static int msgno_look_in_block(struct lookup *l, uint64_t block, bool oldest)
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
+static int msgno_look_in_all(struct lookup *l, uint64_t last, bool oldest)
+{
+    const uint64_t full = last / BLOCK, low = (l->first - 1) / BLOCK;
+    const uint64_t tail = full * BLOCK + 1 > l->first ? full * BLOCK + 1 : l->first;
+    int rc = oldest ? WKIM_OK : msgno_look_in_tail(l, tail, last, false);
+
+    for (uint64_t n = low; rc == WKIM_OK && !l->found && n < full; n++)
+        rc = msgno_look_in_block(l, oldest ? n : full - 1 - (n - low), oldest);
+    if (oldest && rc == WKIM_OK && !l->found)
+        rc = msgno_look_in_tail(l, tail, last, true);
+    return rc;
+}
+
 int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_slice client_msg_no,
                     bool oldest, uint64_t now_ms, struct wk_buf *out)
 {
@@ -345,20 +367,16 @@ int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_s
                         .no = client_msg_no,
                         .out = out,
                         .want = msgno_fingerprint(client_msg_no),
-                        .now_ms = now_ms };
+                        .now_ms = now_ms,
+                        .users_only = true };
     struct im_bounds b;
     int rc = l.want ? im_bounds_get(is, key, &b) : WKIM_OK;
 
     if (rc != WKIM_OK || !l.want)
         return rc;
     l.first = b.first;
-    uint64_t full = b.last / BLOCK, low = (b.first - 1) / BLOCK;
-    uint64_t tail = full * BLOCK + 1 > b.first ? full * BLOCK + 1 : b.first;
-    if (!oldest)
-        rc = msgno_look_in_tail(&l, tail, b.last, false);
-    for (uint64_t n = low; rc == WKIM_OK && !l.found && n < full; n++)
-        rc = msgno_look_in_block(&l, oldest ? n : full - 1 - (n - low), oldest);
-    if (oldest && rc == WKIM_OK && !l.found)
-        rc = msgno_look_in_tail(&l, tail, b.last, true);
-    return rc;
+    rc = msgno_look_in_all(&l, b.last, oldest);
+    l.users_only = false;
+    return rc == WKIM_OK && !l.found && l.passed_visitor ? msgno_look_in_all(&l, b.last, oldest)
+                                                         : rc;
 }

@@ -3,6 +3,7 @@
 #define WK_IM_CHANNEL_MSGNO_H
 #include "im/internal.h"
 
+#define IM_MSGNO_TRIES 16 /* candidates at most: a repeated number must stay cheap */
 /* Calls each() for candidates in the window, newest first, until it returns non-zero;
  * WKIM_ENOTFOUND: that message is gone, go on.  The same ones on every replica. */
 int im_msgno_find(struct im_slot *is, struct im_channel *ch, wkim_slice client_msg_no,
@@ -15,7 +16,8 @@ int im_msgno_forget(struct im_slot *is, struct im_channel *ch, uint64_t seq);
 void im_msgno_erase(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t from,
                     uint64_t to);
 void im_msgnos_fini(struct im_msgnos *m);
-/* Append the record (str) with this client_msg_no, from the store only; any thread. */
+/* Append the record (str) with this client_msg_no, from the store only; any thread.  That of a
+ * visitor only when no user has one: else a visitor could take over a message and its events. */
 int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_slice client_msg_no,
                     bool oldest, uint64_t now_ms, struct wk_buf *out);
 #endif

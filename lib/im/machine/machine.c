@@ -324,6 +324,7 @@ int im_new(struct im **out, const struct im_options *opt)
         struct im_shard *sh = &im->shards[i];
         wk_map_init(&sh->system_uids, seed + i);
         wk_map_init(&sh->walks, seed + i);
+        sh->had.seed = seed;
         wk_list_init(&sh->walks_ready);
         wk_list_init(&sh->told);
         wk_list_init(&sh->mirrors);

@@ -204,7 +204,7 @@ void im_post_begin(struct wk_shard *s, struct im_walk *w)
     struct wk_cursor at = wk_cursor(d->slots_asked);
     struct im_had *had = &w->im->shards[s->index].had;
     const struct im_parcel *p = w->parcel;
-    const struct im_had_message m = im_had_message(p->from, p->id, &p->record);
+    const struct im_had_message m = im_had_message(had, p->from, p->id, &p->record);
     uint32_t slot;
     uint64_t route;
 

@@ -15,8 +15,8 @@ bool im_pushed_concerns(const struct im *im, const struct im_parcel *p, const st
 void im_pushed_choose(struct wk_shard *s, struct im_walk *w)
 {
     const struct im_parcel *p = w->parcel;
-    const struct im_had_message m = im_had_message(p->from, p->id, &p->record);
     struct im_had *had = &w->im->shards[s->index].had;
+    const struct im_had_message m = im_had_message(had, p->from, p->id, &p->record);
     struct wk_cursor at = wk_cursor(p->slots);
     uint32_t slot;
     uint64_t login_no;

@@ -162,6 +162,7 @@ struct number {
     const struct im_channel *ch;
     wkim_slice no;
     bool taken;
+    uint32_t twins; /* other numbers with its fingerprint */
 };
 
 static int visitors_look_at(void *arg, uint64_t seq)
@@ -177,6 +178,7 @@ static int visitors_look_at(void *arg, uint64_t seq)
         n->taken = !im_is_visitor(n->is->im, old.from_uid);
         rc = 1;
     }
+    n->twins += rc == WKIM_OK;
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc; /* only apply() may forget it */
 }
@@ -185,13 +187,14 @@ static int visitors_look_at(void *arg, uint64_t seq)
 static enum im_refusal visitors_check_number(struct im_slot *is, struct im_channel *ch,
                                              const struct wk_record *r)
 {
-    struct number n = { is, ch, r->client_msg_no, false };
+    struct number n = { .is = is, .ch = ch, .no = r->client_msg_no };
 
     if (r->flags & WKIM_FLAG_NO_PERSIST || !n.no.n)
         return IM_PERMITTED;
     if (im_msgno_find(is, ch, n.no, visitors_look_at, &n) < 0)
         return IM_REFUSED_CHANNEL_UNREADABLE;
-    return n.taken ? IM_REFUSED_VISITOR_NUMBER : IM_PERMITTED;
+    /* So many twins are no chance: they were made to hide the message behind them. */
+    return n.taken || n.twins == IM_MSGNO_TRIES ? IM_REFUSED_VISITOR_NUMBER : IM_PERMITTED;
 }
 
 enum im_refusal im_visitor_admit(struct im_slot *is, struct im_channel *ch,

@@ -146,12 +146,13 @@ conversation:
   #on: true                       # false: none are created, none are shown
   userMaxCount: 1000
 channel:
-  #cacheCount: 262144             # channels kept in memory, at least 16 per slot
+  #cacheCount: 262144             # channels kept in memory, at least 16 per slot; one with a long history
+                                  # counts as up to 24
   #createIfNoExist: true          # false: a SEND to a group nobody created gets reason 5
   #subscriberCompressOfCount: 0   # gzip the receivers of msg.offline above this; 0: never
   #onlineCmdChannelId: systemcmdonline   # channel of commands to all online users
 customerService:
-  visitorsSuffix: ___vstr
+  visitorsSuffix: ___vstr         # such a uid, and the ids it sends to, may have 255 bytes
   #visitorsOn: true               # false: visitors need a token like other users
   # With tokenAuthOn, what all visitors of a node may send together; 0: no limit.  Beyond it they are
   # read more slowly; who would have to wait more than a second is answered SENDACK 22.
@@ -173,8 +174,9 @@ webhook:
   #workers: 16                    # requests under way per event and shard
   #queueMaxBytes: 1GB             # waiting records; beyond: <dataDir>/webhook-dead
   # With tokenAuthOn, events of visitors and of channels that are open to them (chats with a visitor,
-  # types 3, 6, 10, 11) wait apart and delay no others.  They have half as many workers and as many
-  # queueMaxBytes again.  A visitor whom you add to a group counts as a user there.
+  # types 3, 6, 10, 11) wait apart and delay no others.  They have the workers of one shard and an
+  # eighth of queueMaxBytes for themselves, but share webhook-dead.  A visitor whom you add to a group
+  # counts as a user there.
   #deadMaxBytes: 256MB            # size of webhook-dead; beyond: the oldest requests are dropped
                                   # (see GET /manager/v1/webhooks/dead)
   #offlineUidBatchSize: 0         # receivers per msg.offline; 0: all in one request

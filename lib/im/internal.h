@@ -56,6 +56,7 @@ struct im_msgnos {
     uint64_t *filter;   /* two bits per fingerprint; FILTER_BITS per entry of cap */
     uint32_t n, cap;
     uint64_t first_seq; /* of fp[0] */
+    size_t *slot_bytes; /* im_slot.msgno_bytes, from the first load on */
     bool loaded;
 };
 
@@ -161,6 +162,7 @@ struct im_slot {
     struct wk_slot *slot;
     struct wk_map channels, users;
     struct wk_list lru;        /* channels, oldest first */
+    size_t msgno_bytes;        /* of their im_msgnos */
     uint64_t lru_weight;       /* their number, where one with a long id counts as several */
     /* Of the round under way; empty between rounds. */
     struct im_fresh *fresh;

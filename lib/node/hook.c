@@ -6,8 +6,8 @@
 #include "node/hook_rows.h"
 
 #define FOCUS_MAX 64
-#define VISITORS_WORKERS_SHARE 2 /* they leave connections to the receiver for the users */
 #define VISITORS_MEMORY_SHARE 4
+#define VISITORS_ROWS_SHARE 8 /* a read for the users passes over their rows */
 
 struct wk_node_hooks {
     uint32_t focus; /* bits 1 << event */
@@ -242,7 +242,8 @@ static struct wk_webhook_options hook_options(struct wk_node_hook_machine *h)
 {
     struct wkim_node *n = h->node;
     const bool visitors = h->cls == IM_CLASS_VISITORS;
-    uint32_t workers = (uint32_t)hook_number(n, "webhook.workers");
+    /* Visitors have those of one shard in all: connections to the receiver are left for users. */
+    const uint64_t workers = hook_number(n, "webhook.workers") / (visitors ? n->n_shards : 1);
     uint64_t per_push = hook_number(n, "webhook.msgNotifyEventCountPerPush");
     uint64_t queue = hook_number(n, "webhook.queueMaxBytes"), now_ms = wk_node_now_ms(n);
 
@@ -264,8 +265,9 @@ static struct wk_webhook_options hook_options(struct wk_node_hook_machine *h)
         .wall_ms = wk_clock_wall_ms(n->clock) - now_ms,
         .compress_above = (uint32_t)hook_number(n, "channel.subscriberCompressOfCount"),
         .uids_max = (uint32_t)hook_number(n, "webhook.offlineUidBatchSize"),
-        .in_flight_max = visitors ? (workers - 1) / VISITORS_WORKERS_SHARE + 1 : workers,
-        .rows_max = queue / WK_WEBHOOK_ROW_BYTES / n->n_shards + 1,
+        .in_flight_max = workers ? (uint32_t)workers : 1,
+        .rows_max =
+            queue / WK_WEBHOOK_ROW_BYTES / n->n_shards / (visitors ? VISITORS_ROWS_SHARE : 1) + 1,
         .offline_bytes_max =
             WK_WEBHOOK_OFFLINE_BYTES_MAX / n->n_shards / (visitors ? VISITORS_MEMORY_SHARE : 1),
         .accepted = n->hook->machines[h->shard->index].accepted,

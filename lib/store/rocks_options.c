@@ -13,6 +13,11 @@
 #define ZSTD_LEVEL (-1)
 #define ZSTD_WINDOW_BITS (-14)
 
+/* The index of a table file holds a key for each block, and keys hold ids of any length.  So it is
+ * in parts that live in the cache; only the list of the parts stays in memory. */
+#define TABLE_INDEX_PART_BYTES 16384
+#define TABLE_INDEX_RESTART 8 /* keys that share their beginning */
+
 /* A file of messages in which so many of so many neighbours are deletions is merged at once with
  * what it deletes, and again until both are gone: tiers alone would leave the space taken until
  * enough of them have come together. */
@@ -27,6 +32,10 @@ static rocksdb_block_based_table_options_t *rocks_table_options(struct wk_rocks_
     rocksdb_block_based_options_set_block_cache(t, o->cache);
     rocksdb_block_based_options_set_block_size(t, block_bytes);
     rocksdb_block_based_options_set_format_version(t, 5);
+    rocksdb_block_based_options_set_index_type(
+        t, rocksdb_block_based_table_index_type_two_level_index_search);
+    rocksdb_block_based_options_set_metadata_block_size(t, TABLE_INDEX_PART_BYTES);
+    rocksdb_block_based_options_set_index_block_restart_interval(t, TABLE_INDEX_RESTART);
     rocksdb_block_based_options_set_filter_policy(t, rocksdb_filterpolicy_create_bloom_full(10));
     return t;
 }

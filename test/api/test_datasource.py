@@ -153,6 +153,15 @@ class Visitors(Base):
         self.assertEqual([eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent], [SUCCESS] * 4 + [22] * 16)
         self.assertEqual(self.reason(eve, "other", 6), SUCCESS)
 
+    def test_questions_of_a_visitor_count_behind_another_send_too(self):
+        self.source.say("getSubscribers", hang(3))
+        server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})
+        owners = [self.connect(server, "v%d___vstr" % i) for i in range(4)]
+        for owner in owners:
+            owner.send(owner.uid, 10, "x")                      # needs no list but the subscribers
+        self.waiting(server, 4)
+        self.assertEqual(self.reason(self.connect(server, "eve___vstr"), owners[0].uid, 10), 22)
+
 
 class SystemAccounts(Base):
     def test_asked_once_at_the_first_check_and_kept(self):

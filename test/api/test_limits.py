@@ -361,10 +361,18 @@ class Limits(srv.Running, unittest.TestCase):
         for visitor in begun:
             visitor.raw(b"\x30\xff\xff\x3f" + bytes(120000))        # 25 MiB of buffers at most
         self.assertEqual(self.limited(server, "clients"), 0)
-        for i in range(700):
-            self.opened(server.tcp, request("connect", uid=("%d" % i).ljust(2000, "u") + "___vstr",
+        for i in range(1000):
+            self.opened(server.tcp, request("connect", uid=("%d" % i).ljust(248, "u") + "___vstr",
                                             deviceId="d" * 4000), True)
         srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0))
+
+    def test_ids_of_visitors_are_short(self):
+        server = self.serve({"tokenAuthOn": True})
+        self.assertEqual([self.connack(server, "v" * n + "___vstr")[1] for n in (248, 249)], [1, 2])
+        self.ok(server, "/user/token", {"uid": "a" * 256, "token": "t", "device_flag": 0, "device_level": 0})
+        ann, eve = (self.connack(server, uid, token="t")[0] for uid in ("a" * 256, "eve___vstr"))
+        self.assertEqual([who.say("c" * n, 6, "x")["reasonCode"] for who, n in ((eve, 255), (eve, 256), (ann, 256))],
+                         [1, 16, 1])
 
     def test_a_visitor_may_not_use_the_number_of_another_sender(self):
         server = self.serve({"tokenAuthOn": True})

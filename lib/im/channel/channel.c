@@ -4,6 +4,9 @@
 #include "im/channel/msgno.h"
 
 #define ID_BYTES_PER_WEIGHT 512 /* about what a channel with a short id costs */
+/* Fingerprints of client_msg_nos, up to 96 KiB a channel, have a bound of their own. */
+#define MSGNO_BYTES_PER_WEIGHT 4096
+#define MSGNO_BYTES_ALWAYS 16777216 /* of a slot: a small cache must still hold busy channels */
 
 static uint64_t channel_weight(const struct im_channel *ch)
 {
@@ -30,15 +33,24 @@ void im_channel_drop_all(struct im_slot *is)
         wk_count(&is->count->channels, (uint64_t)-1);
         channel_free(ch);
     }
-    is->lru_weight = 0;
+    is->lru_weight = is->msgno_bytes = 0;
+}
+
+static bool channel_too_many(const struct im_slot *is)
+{
+    const uint64_t max = is->im->opt.idle_channels_max;
+
+    return is->lru_weight > max ||
+           (is->msgno_bytes > MSGNO_BYTES_ALWAYS && is->msgno_bytes / MSGNO_BYTES_PER_WEIGHT > max);
 }
 
 void im_channel_trim(struct im_slot *is)
 {
     WK_ASSERT(is->n_fresh == 0 && wk_list_empty(&is->sent)); /* what is dropped is in the store */
-    while (is->lru_weight > is->im->opt.idle_channels_max) {
+    while (channel_too_many(is)) {
         struct im_channel *ch = WK_CONTAINER(is->lru.next, struct im_channel, lru);
         is->lru_weight -= channel_weight(ch);
+        is->msgno_bytes -= im_msgnos_bytes(&ch->msgnos);
         wk_list_remove(&ch->lru);
         wk_map_remove(&is->channels, &ch->entry);
         wk_count(&is->count->channels, (uint64_t)-1);

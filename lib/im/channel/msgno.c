@@ -63,6 +63,11 @@ static void msgno_filter_rebuild(struct im_msgnos *m)
         msgno_filter_add(m, m->fp[i]);
 }
 
+size_t im_msgnos_bytes(const struct im_msgnos *m)
+{
+    return m->cap * (sizeof(*m->fp) + FILTER_BITS / 8);
+}
+
 static int msgno_grow(struct im_msgnos *m)
 {
     uint32_t cap = m->cap ? m->cap * 2 : 16; /* a power of two: the filter's mask needs it */
@@ -76,7 +81,9 @@ static int msgno_grow(struct im_msgnos *m)
     wk_free(m->filter);
     m->fp = v;
     m->filter = filter;
+    *m->slot_bytes -= im_msgnos_bytes(m);
     m->cap = cap;
+    *m->slot_bytes += im_msgnos_bytes(m);
     msgno_filter_rebuild(m);
     return WKIM_OK;
 }
@@ -145,6 +152,7 @@ static int msgno_load(struct im_slot *is, struct im_channel *ch)
     uint64_t block = ch->last_seq > WINDOW ? (ch->last_seq - WINDOW) / BLOCK : 0;
     int rc = WKIM_OK;
 
+    m->slot_bytes = &is->msgno_bytes;
     m->first_seq = block * BLOCK + 1;
     m->n = 0;
     for (; rc == WKIM_OK && block < full; block++) {

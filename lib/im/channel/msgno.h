@@ -15,6 +15,7 @@ int im_msgno_forget(struct im_slot *is, struct im_channel *ch, uint64_t seq);
 /* The messages from..to, all below the floor, leave the store. */
 void im_msgno_erase(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t from,
                     uint64_t to);
+size_t im_msgnos_bytes(const struct im_msgnos *m);
 void im_msgnos_fini(struct im_msgnos *m);
 /* Append the record (str) with this client_msg_no, from the store only; any thread.  That of a
  * visitor only when no user has one: else a visitor could take over a message and its events. */

@@ -21,7 +21,7 @@ struct im_source {
     bool again;                 /* ... and goes on once more when it ends */
     bool settling;              /* IM_SOURCE_SET is under way; the SENDs wait for it */
     bool unsettled;             /* it failed: the SENDs that wait go without the rows */
-    uint32_t visitor_questions; /* its part of im_shard.visitor_questions */
+    uint32_t visitor_lists; /* bits as in wants.lists: its part of im_shard.visitor_questions */
     uint8_t settles;            /* at most SETTLE_MAX */
     uint8_t type;
     uint16_t id_len;
@@ -346,12 +346,17 @@ static enum wk_call_result source_attempt(struct im_slot *is, struct wk_call *c,
     return res;
 }
 
+static uint32_t source_questions(uint32_t lists)
+{
+    return (uint32_t)__builtin_popcount(lists);
+}
+
 static void source_free(struct im_source *src)
 {
     WK_ASSERT(wk_list_empty(&src->calls));
     wk_map_remove(&src->is->sources, &src->entry);
     wk_list_remove(&src->system_link);
-    source_shard_of(src->is)->visitor_questions -= src->visitor_questions;
+    source_shard_of(src->is)->visitor_questions -= source_questions(src->visitor_lists);
     wk_free(src);
 }
 
@@ -450,18 +455,19 @@ static enum wk_call_result source_refuse(struct im_slot *is, struct wk_call *c,
     return WK_CALL_DONE;
 }
 
-/* The new questions that a SEND of a visitor needs, who may name any channel; 0 for others. */
-static uint32_t source_visitor_questions(const struct im_slot *is, const struct wants *w)
+/* What a SEND needs that is not known, not asked for, and not counted in src (may be NULL). */
+static uint32_t source_new_lists(const struct im_slot *is, const struct im_source *src,
+                                 const struct wants *w)
 {
     const struct im_options *o = &is->im->opt;
-    uint32_t n = 0;
+    uint32_t lists = w->lists & ~(src ? src->visitor_lists : 0);
 
-    if (!im_sent_by_visitor(is->im, &w->head, &w->record))
-        return 0;
-    for (int cmd = IM_SOURCE_SUBSCRIBERS; cmd <= IM_SOURCE_INFO; cmd++)
-        n += w->lists & 1u << cmd &&
-             !o->source.knows(o->user, wk_slot_id(is->slot), cmd, w->type, w->id);
-    return n;
+    for (int cmd = IM_SOURCE_SUBSCRIBERS; cmd <= IM_SOURCE_INFO; cmd++) {
+        if (lists & 1u << cmd &&
+            o->source.knows(o->user, wk_slot_id(is->slot), cmd, w->type, w->id))
+            lists &= ~(1u << cmd);
+    }
+    return lists;
 }
 
 static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
@@ -473,7 +479,10 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
     if (!source_want(is, c, &w))
         return c->op == IM_SEND_PEER ? im_send_peer_admit(is, c, NULL) : source_send(is, c, NULL);
     struct im_source *src = source_find(is, w.type, w.id);
-    const uint32_t questions = src ? 0 : source_visitor_questions(is, &w);
+    /* Visitors may name any channel, so they get half of the questions and of the room to wait. */
+    const bool visitor = im_sent_by_visitor(is->im, &w.head, &w.record);
+    const uint32_t lists = visitor ? source_new_lists(is, src, &w) : 0;
+    const uint32_t questions = source_questions(lists), share = visitor ? 2 : 1;
     if (questions && sh->visitor_questions &&
         sh->visitor_questions + questions > is->im->opt.source.questions_max / 2)
         return source_refuse(is, c, &w, IM_REFUSED_VISITORS_SOURCE);
@@ -482,14 +491,15 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
         if (res != IM_SEND_WAITS)
             return res;
     }
-    if (sh->waiting >= WAITING_MAX || sh->waiting_bytes + c->in->n > WAITING_BYTES_MAX)
+    if (sh->waiting >= WAITING_MAX / share ||
+        sh->waiting_bytes + c->in->n > WAITING_BYTES_MAX / share)
         return source_refuse(is, c, &w, IM_REFUSED_SOURCE_BEHIND);
     bool first = !src;
     if (first)
         src = source_new(is, w.type, w.id);
     if (!src)
         return source_refuse(is, c, &w, IM_REFUSED_SOURCE_BEHIND);
-    src->visitor_questions += questions;
+    src->visitor_lists |= lists;
     sh->visitor_questions += questions;
     c->number[1] = since;
     source_count_waiting(is, c, true);

@@ -256,6 +256,8 @@ static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wk
         return gate;
     if (wkim_channel_name_check(s->channel_id) != WKIM_ID_FINE)
         return IM_REFUSED_CHANNEL_NAME;
+    if (c->visitor && s->channel_id.n > WK_VISITOR_ID_BYTES_MAX)
+        return IM_REFUSED_VISITOR_CHANNEL_LONG;
     if (plain.n > c->node->set.payload_max)
         return IM_REFUSED_PAYLOAD_LONG;
     if (c->node->set.send_rate && !wk_limit_send(c))

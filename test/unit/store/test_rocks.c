@@ -1,6 +1,7 @@
 /* The store on disk: what survives, what is refused, what a checkpoint holds. */
 #include "store/store.h"
 #include <fcntl.h>
+#include <malloc.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <sys/wait.h>
@@ -433,6 +434,29 @@ static void flushes_at_once_all_succeed(void **state)
     }
 }
 
+static size_t heap_bytes(void)
+{
+    const struct mallinfo2 m = mallinfo2();
+    return m.uordblks + m.hblkhd;
+}
+
+/* Each block has a key in the index of its file: these would be 32 MiB, with a cache of 8. */
+static void long_ids_take_no_memory_once_they_are_in_files(void **state)
+{
+    static const uint8_t id[4000], body[16384];
+    const struct wk_channel_key channel = { 6, { id, sizeof(id) } };
+    struct fixture *f = *state;
+    const size_t before = heap_bytes();
+
+    for (uint64_t i = 1; i <= 8192; i++) {
+        wk_message_put(f->txn, 5, &channel, i, wk_slice(body, sizeof(body)));
+        assert_int_equal(wk_txn_commit(f->txn, NULL), WKIM_OK);
+    }
+    fixture_close(f);
+    fixture_open(f);
+    assert_in_range(heap_bytes(), 0, before + (24u << 20));
+}
+
 static void statistics_grow_with_what_is_stored(void **state)
 {
     struct fixture *f = *state;
@@ -484,6 +508,7 @@ int main(int argc, char **argv)
         DISK(what_still_reads_is_written_anew),
         DISK(deleted_messages_give_their_space_back),
         DISK(flushes_at_once_all_succeed),
+        DISK(long_ids_take_no_memory_once_they_are_in_files),
         DISK(statistics_grow_with_what_is_stored),
     };
     return cmocka_run_group_tests_name("rocks", tests, NULL, NULL);

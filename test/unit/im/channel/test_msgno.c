@@ -6,6 +6,8 @@
 #include <cmocka.h>
 #include <wkim/channel.h>
 #include "base/hash.h"
+#include "im/channel/channel.h"
+#include "im/channel/msgno.h"
 #include "replica.h"
 
 #define WINDOW 10240
@@ -121,6 +123,24 @@ static void a_short_repeat_is_not_looked_for_behind_long_messages(void **state)
     assert_int_equal(send("n", wk_slice(heavy, sizeof(heavy))), 2);
 }
 
+static void long_histories_do_not_all_stay_in_memory(void **state)
+{
+    struct im_slot *is = im_slot_of(&r.slot);
+    struct im_channel *ch;
+    (void)state;
+
+    is->im->opt.idle_channels_max = 4096;
+    for (uint32_t i = 0; i < 400; i++) {
+        assert_int_equal(im_channel_get(is, WKIM_CHANNEL_INFO, wk_slice(&i, sizeof(i)), &ch), 0);
+        ch->last_seq = WINDOW;
+        assert_int_equal(im_msgno_forget(is, ch, 1), WKIM_OK);
+        assert_true(im_msgnos_bytes(&ch->msgnos) > 4 * WINDOW);
+        im_channel_trim(is);
+    }
+    assert_in_range(is->channels.count, 100, 200);
+    assert_int_equal(is->msgno_bytes, is->channels.count * im_msgnos_bytes(&ch->msgnos));
+}
+
 int main(void)
 {
     const struct CMUnitTest all[] = {
@@ -131,6 +151,7 @@ int main(void)
                                         fresh, gone),
         cmocka_unit_test_setup_teardown(a_short_repeat_is_not_looked_for_behind_long_messages,
                                         fresh, gone),
+        cmocka_unit_test_setup_teardown(long_histories_do_not_all_stay_in_memory, fresh, gone),
     };
     return cmocka_run_group_tests(all, NULL, NULL);
 }

@@ -158,6 +158,7 @@ customerService:
   # read more slowly; who would have to wait more than a second is answered SENDACK 22.
   visitorsSendPerSecond: 1000     # 64 PINGs or RECVACKs count as one; a large channel takes 256 receivers for each
   visitorsBytesPerSecond: 512KiB  # one user or channel gets an eighth of it, 64KiB at least
+  visitorsMaxPayload: 64KiB       # of one message; beyond: SENDACK 11
 
 # ---- webhook ----------------------------------------------------------------------------------
 webhook:
@@ -235,6 +236,7 @@ storage:
   cacheSize: 128MiB               # block cache
 retention:                        # removal of old messages; numbers are never given out again
   on: false                       # true: enforce these limits, those of channels and of messages
+                                  # (false: expired messages are only hidden, but not those of visitors)
   #maxAge: 8760h                  # older messages are removed; 0: no limit
   #maxMessages: 100000            # number of newest messages that a channel keeps; 0: no limit
   #maxBytes: 1GB                  # per channel, before compression; 0: no limit

@@ -56,7 +56,7 @@ struct im_msgnos {
     uint64_t *filter;   /* two bits per fingerprint; FILTER_BITS per entry of cap */
     uint32_t n, cap;
     uint64_t first_seq; /* of fp[0] */
-    size_t *slot_bytes; /* im_slot.msgno_bytes, from the first load on */
+    struct im_slot *is; /* counts its memory and its reads; from the first load on */
     bool loaded;
 };
 
@@ -162,6 +162,7 @@ struct im_slot {
     struct wk_slot *slot;
     struct wk_map channels, users;
     struct wk_list lru;        /* channels, oldest first */
+    uint64_t read_bytes;       /* by the shard itself, for channels: see im_count_read */
     size_t msgno_bytes;        /* of their im_msgnos */
     uint64_t lru_weight;       /* their number, where one with a long id counts as several */
     /* Of the round under way; empty between rounds. */
@@ -258,6 +259,7 @@ struct im_shard {
     struct im_had had;         /* messages that clients of this node were given of late */
     struct wk_list mirrors;    /* message/mirror.c */
     uint64_t visitors_due_us;  /* message/visitors.c: their budget of copies */
+    uint64_t visitor_reads_due_us; /* the same of what their SENDs make the shard read */
     struct wk_map lines;       /* line.c */
     struct im_counters count;
     struct im_keeper *keeper;
@@ -322,6 +324,11 @@ int im_event_push_decode(struct im_event_push *e, wkim_slice in); /* borrowed; W
 
 /* codec.c: channels that need no membership, and whose ban and disband flags are ignored */
 bool im_open_type(uint8_t type);
+/* A row that the shard's thread has read, which keeps all its slots waiting. */
+static inline void im_count_read(struct im_slot *is, size_t bytes)
+{
+    is->read_bytes += bytes + 512; /* finding it takes as long */
+}
 /* ops.c: of any number */
 bool im_op_in_log(uint16_t op); /* as a command, under its own number */
 uint8_t im_op_bits(uint16_t op); /* enum im_op_bits */

@@ -79,6 +79,7 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->login_memory = node_number(cfg, "limits.loginMemory");
     s->visitor_sends = node_number(cfg, "customerService.visitorsSendPerSecond");
     s->visitor_bytes = node_number(cfg, "customerService.visitorsBytesPerSecond");
+    s->visitor_payload_max = node_number(cfg, "customerService.visitorsMaxPayload");
     s->outbound_max = WK_OUTBOUND_BYTES_MAX;
     s->node_id = node_number(cfg, "cluster.nodeId");
 }

@@ -165,6 +165,7 @@ struct wk_node_settings {
     uint64_t connections_max, outbound_max, login_memory;
     uint64_t client_memory;        /* of each shard */
     uint64_t visitor_sends, visitor_bytes; /* per second, of all together; 0: no limit */
+    uint64_t visitor_payload_max;
     uint64_t node_id;
     /* live.c: these may change at any time. */
     _Atomic uint64_t idle_ms, retry_ms, retry_scan_ms, retry_max, payload_max;

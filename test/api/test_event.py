@@ -60,6 +60,16 @@ class Events(srv.Running, unittest.TestCase):
         self.assertEqual(server.post("/message/delete", {**hall, "message_seqs": [hers]})[0], 200)
         self.assertIn("answer", str(server.post("/message/eventsync", {**hall, "client_msg_no": "m1"})))
 
+    def test_a_visitor_takes_no_events_of_a_message_that_is_not_stored(self):
+        server = self.serve({"tokenAuthOn": True})
+        eve, hall = self.connect(server, "eve___vstr"), {"channel_id": "g", "channel_type": 6}
+        self.assertEqual(eve.say("g", 6, "x", number="m1", setting=2)["reasonCode"], 1)
+        for number in ("m1", "m2"):
+            server.post("/message/send", {**hall, "header": {"no_persist": 1}, "from_uid": "ann", "is_stream": 1,
+                                          "client_msg_no": number, "payload": "eA=="})
+        self.assertEqual(eve.say("g", 6, "x", number="m2", setting=2)["reasonCode"], 11)
+        self.assertEqual(self.delta(server, "e1", "answer", **hall)["from_uid"], "ann")
+
     def test_no_client_takes_the_place_of_the_sender_of_a_stream(self):
         server, stream, no_persist = self.serve({"tokenAuthOn": True}), 2, 1
         clients = {}

@@ -18,6 +18,7 @@ from test_websocket import CLOSE, UPGRADE, frame
 
 RATE_LIMIT, NOT_EXIST, AUTH_FAIL, NOT_ALLOW_SEND = 22, 5, 2, 11
 TEXT, WS_CLOSE = 1, frame(CLOSE, b"")
+LONG = {"visitorsMaxPayload": "1MiB"}       # one message spends the budget of many seconds
 
 
 def request(method, **params):
@@ -250,7 +251,7 @@ class Limits(srv.Running, unittest.TestCase):
 
     def test_visitors_that_end_their_rest_together_go_on_in_turns(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
-                             "customerService": {"visitorsBytesPerSecond": "64KiB"}})
+                             "customerService": {"visitorsBytesPerSecond": "64KiB", **LONG}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann = self.opened(server.tcp, request("connect", uid="ann", token="t", deviceFlag=0), True)[0]
         crowd = [self.opened(server.tcp, request("connect", uid="v%d___vstr" % i), True)[0] for i in range(600)]
@@ -294,7 +295,7 @@ class Limits(srv.Running, unittest.TestCase):
         self.assertIn(got["eve___vstr"], range(11, 25))
 
     def test_a_burst_of_visitors_is_less_than_the_output_of_a_user_holds(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.serve({"tokenAuthOn": True, "customerService": LONG})
         many = [self.connack(server, "v%d___vstr" % i)[0] for i in range(8)]
         for visitor in many:
             visitor.send("ann", 1, "x" * 700000, "no")
@@ -304,15 +305,15 @@ class Limits(srv.Running, unittest.TestCase):
     def test_the_name_of_a_visitor_counts_as_json_would_have_it(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
                              "customerService": {"visitorsBytesPerSecond": "64KiB"}})
-        for name, waits in (("eve", False), ("\x01" * 2000, True)):
+        for name, waits in (("eve", False), ("\x01" * 248, True)):
             eve = self.connack(server, name + "___vstr")[0]
-            for i in range(4):
+            for i in range(32):
                 eve.send("ann", 1, "x", "no%d" % i)
-            self.assertEqual([eve.wait("SENDACK")["reasonCode"] for _ in range(4)], [1] * 4)
+            self.assertEqual([eve.wait("SENDACK")["reasonCode"] for _ in range(32)], [1] * 32)
             self.assertEqual(self.limited(server, "visitors") > 0, waits)
 
     def test_one_receiver_gets_a_share_of_the_budget_of_visitors(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.serve({"tokenAuthOn": True, "customerService": LONG})
         many = [self.connack(server, "v%d___vstr" % i)[0] for i in range(4)]
         self.assertEqual(many[0].say("ann", 1, "x" * 700000)["reasonCode"], 1)      # hers of ten seconds
         self.assertEqual(many[1].say("ann", 1, "x")["reasonCode"], RATE_LIMIT)
@@ -346,7 +347,7 @@ class Limits(srv.Running, unittest.TestCase):
         self.assertEqual(eve.say("c0", 6, "x" * 5000)["reasonCode"], 1)
 
     def test_a_member_has_one_share_for_all_its_channels(self):
-        server = self.serve({"tokenAuthOn": True})
+        server = self.serve({"tokenAuthOn": True, "customerService": LONG})
         self.channels(server, 2, 3)
         self.ok(server, "/channel", {"channel_id": "other", "channel_type": 6, "subscribers": ["ann"]})
         many = [self.connack(server, "v%d___vstr" % i)[0] for i in range(3)]
@@ -366,13 +367,35 @@ class Limits(srv.Running, unittest.TestCase):
                                             deviceId="d" * 4000), True)
         srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0))
 
-    def test_ids_of_visitors_are_short(self):
+    def test_ids_and_payloads_of_visitors_are_short(self):
         server = self.serve({"tokenAuthOn": True})
         self.assertEqual([self.connack(server, "v" * n + "___vstr")[1] for n in (248, 249)], [1, 2])
         self.ok(server, "/user/token", {"uid": "a" * 256, "token": "t", "device_flag": 0, "device_level": 0})
         ann, eve = (self.connack(server, uid, token="t")[0] for uid in ("a" * 256, "eve___vstr"))
         self.assertEqual([who.say("c" * n, 6, "x")["reasonCode"] for who, n in ((eve, 255), (eve, 256), (ann, 256))],
                          [1, 16, 1])
+        self.assertEqual([who.say("c%d" % n, 6, "x" * n)["reasonCode"]
+                          for who, n in ((eve, 65536), (eve, 65537), (ann, 65537))], [1, NOT_ALLOW_SEND, 1])
+
+    def test_visitors_pay_for_what_their_short_sends_make_the_node_read(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1}})
+        self.ok(server, "/message/send", {"from_uid": "ann", "channel_id": "hall", "channel_type": 6,
+                                          "client_msg_no": "hers", "payload": b64("x" * 700000)})
+        eve = self.connack(server, "eve___vstr")[0]
+        sent = [eve.send("hall", 6, "x", "hers") for _ in range(400)]
+        reasons = [eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent]
+        self.assertEqual(set(reasons), {NOT_ALLOW_SEND, RATE_LIMIT})
+        srv.eventually(lambda: self.assertEqual(eve.say("hall", 6, "x")["reasonCode"], 1))
+
+    def test_expired_messages_of_visitors_are_passed_over_only_where_they_are_erased(self):
+        for retention, shown in ((False, ["eve___vstr"]), (True, [])):
+            server = self.serve({"tokenAuthOn": True, "retention": {"on": retention}})
+            self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+            for uid in ("eve___vstr", "ann"):
+                self.connack(server, uid, token="t")[0].say("hall", 6, "x", expire=1)
+            ask = {"login_uid": "ann", "channel_id": "hall", "channel_type": 6, "limit": 10}
+            srv.eventually(lambda: self.assertEqual(
+                [m["from_uid"] for m in self.ok(server, "/channel/messagesync", ask)["messages"]], shown))
 
     def test_a_visitor_may_not_use_the_number_of_another_sender(self):
         server = self.serve({"tokenAuthOn": True})
@@ -401,6 +424,10 @@ class Limits(srv.Running, unittest.TestCase):
         for number, sender in ((hers, "ann"), ("own-7", "eve___vstr"), ("own-10239", "eve___vstr")):
             found = server.post("/message", {"channel_id": "hall", "channel_type": 6, "client_msg_no": number})[1]
             self.assertEqual(found["from_uid"], sender)
+        for i in range(200):                                    # a look-up does not read them all
+            eve.say("hall", 6, "%d" % i, number=hers)
+        found = server.post("/message", {"channel_id": "hall", "channel_type": 6, "client_msg_no": hers})[1]
+        self.assertNotIn("from_uid", found)
 
     def test_sends_behind_a_connect_may_go_to_slots_that_are_applied_with_the_login(self):
         """With this webhook each login goes through the log."""
@@ -417,7 +444,7 @@ class Limits(srv.Running, unittest.TestCase):
 
     def test_visitors_share_a_budget(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
-                             "customerService": {"visitorsBytesPerSecond": "64KiB"}})
+                             "customerService": {"visitorsBytesPerSecond": "64KiB", **LONG}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann, eve, mal = (self.connack(server, uid, token="t")[0] for uid in ("ann", "eve___vstr", "mal___vstr"))
         self.assertEqual(eve.say("bob", 1, "x" * 1000000)["reasonCode"], 1)     # that of 15 seconds

@@ -25,6 +25,11 @@ bool im_expired(const struct wk_record *r, uint64_t now_ms)
     return r->expire_s && r->timestamp_ms + (uint64_t)r->expire_s * 1000 <= now_ms;
 }
 
+bool im_hidden(const struct im *im, const struct wk_record *r, uint64_t now_ms)
+{
+    return im_expired(r, now_ms) && (im->opt.retention.on || !im_is_visitor(im, r->from_uid));
+}
+
 uint64_t im_read_to(uint64_t read, uint64_t forced, uint64_t own)
 {
     return own > read && own > forced ? own : read;

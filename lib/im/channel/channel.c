@@ -126,21 +126,22 @@ int im_channel_get(struct im_slot *is, uint8_t type, wkim_slice id, struct im_ch
 
 struct load_list {
     struct im_members *m;
-    struct wk_cluster *c;
+    struct im_slot *is;
 };
 
 static int channel_load_member(void *arg, wkim_slice uid, const struct wk_row_member *row)
 {
     struct load_list *l = arg;
     (void)row;
-    int rc = im_members_add(&l->m, l->c, uid);
+    im_count_read(l->is, uid.n);
+    int rc = im_members_add(&l->m, wk_slot_cluster(l->is->slot), uid);
     return rc < 0 ? rc : 0;
 }
 
 int im_channel_list(struct im_slot *is, struct im_channel *ch, uint8_t list,
                     struct im_members **out)
 {
-    struct load_list l = { .c = wk_slot_cluster(is->slot) };
+    struct load_list l = { .is = is };
     struct wk_channel_key key = im_channel_key(ch);
 
     wk_count(&is->count->lists[ch->lists[list] == NULL], 1);

@@ -15,6 +15,8 @@
 #define BLOCK 128u
 #define WINDOW 10240u /* a repeat is looked for among exactly so many numbers of a channel */
 #define SLACK 2048u   /* beyond them in memory, dropped from the front at once */
+#define BLOCK_COST 8u /* taking in a block costs as much as reading so many times its bytes */
+#define IN_VAIN_MAX 64 /* messages of visitors that a look-up reads in vain; then it has none */
 #define FILTER_BITS 16u /* per entry: a new number is nearly always known to be new at once */
 
 static uint32_t msgno_fingerprint(wkim_slice client_msg_no)
@@ -81,9 +83,9 @@ static int msgno_grow(struct im_msgnos *m)
     wk_free(m->filter);
     m->fp = v;
     m->filter = filter;
-    *m->slot_bytes -= im_msgnos_bytes(m);
+    m->is->msgno_bytes -= im_msgnos_bytes(m);
     m->cap = cap;
-    *m->slot_bytes += im_msgnos_bytes(m);
+    m->is->msgno_bytes += im_msgnos_bytes(m);
     msgno_filter_rebuild(m);
     return WKIM_OK;
 }
@@ -126,6 +128,7 @@ static int msgno_take_message(void *arg, uint64_t seq, wkim_slice record)
     struct wk_record r;
     int rc = msgno_fill(m, seq);
 
+    im_count_read(m->is, record.n);
     if (rc == WKIM_OK && m->first_seq + m->n == seq)
         rc = msgno_append(
             m, wk_record_decode(&r, record) == WKIM_OK ? msgno_fingerprint(r.client_msg_no) : 0);
@@ -137,6 +140,7 @@ static int msgno_take_block(struct im_msgnos *m, uint64_t block, wkim_slice row)
     struct wk_cursor c = wk_cursor(row);
     int rc = msgno_fill(m, block * BLOCK + 1);
 
+    im_count_read(m->is, row.n * BLOCK_COST);
     while (rc == WKIM_OK && wk_cursor_left(&c) >= 4)
         rc = msgno_append(m, wk_cursor_u32(&c));
     return rc;
@@ -152,7 +156,7 @@ static int msgno_load(struct im_slot *is, struct im_channel *ch)
     uint64_t block = ch->last_seq > WINDOW ? (ch->last_seq - WINDOW) / BLOCK : 0;
     int rc = WKIM_OK;
 
-    m->slot_bytes = &is->msgno_bytes;
+    m->is = is;
     m->first_seq = block * BLOCK + 1;
     m->n = 0;
     for (; rc == WKIM_OK && block < full; block++) {
@@ -283,6 +287,7 @@ struct lookup {
     uint64_t newest; /* of the unfinished block: the last match so far */
     bool take_first;
     bool users_only, passed_visitor;
+    uint32_t in_vain; /* of IN_VAIN_MAX */
 };
 
 static bool msgno_is_wanted(struct lookup *l, wkim_slice record)
@@ -290,7 +295,7 @@ static bool msgno_is_wanted(struct lookup *l, wkim_slice record)
     struct wk_record r;
 
     if (wk_record_decode(&r, record) != WKIM_OK || !wk_slice_eq(r.client_msg_no, l->no) ||
-        im_expired(&r, l->now_ms))
+        im_hidden(l->is->im, &r, l->now_ms))
         return false;
     if (!l->users_only || !im_is_visitor(l->is->im, r.from_uid))
         return true;
@@ -301,13 +306,16 @@ static bool msgno_is_wanted(struct lookup *l, wkim_slice record)
 static int msgno_take_if_same(struct lookup *l, uint64_t seq)
 {
     struct wk_buf row = WK_BUF_INIT;
+    struct wk_record r;
 
-    if (seq < l->first)
+    if (seq < l->first || l->in_vain == IN_VAIN_MAX)
         return WKIM_OK;
     int rc = wk_message_get(wk_slot_store(l->is->slot), wk_slot_id(l->is->slot), l->key, seq, &row);
     if (rc == WKIM_OK && msgno_is_wanted(l, wk_buf_slice(&row))) {
         wk_buf_str(l->out, wk_buf_slice(&row));
         l->found = true;
+    } else if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK) {
+        l->in_vain += im_is_visitor(l->is->im, r.from_uid);
     }
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;

@@ -115,7 +115,8 @@ static int cache_find_anchor(struct im_slot *is, struct im_stream *st,
     }
     wk_buf_fini(&row);
     struct im_anchor a;
-    if ((rc == WKIM_OK || rc == WKIM_ENOTFOUND) && !st->anchored &&
+    if ((rc == WKIM_OK || rc == WKIM_ENOTFOUND) &&
+        (!st->anchored || im_is_visitor(is->im, wk_buf_slice(&st->from_uid))) &&
         im_anchor_find(is, key, no, &a)) {
         st->anchored = st->passing = true;
         st->message_id = a.message_id;

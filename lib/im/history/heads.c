@@ -5,6 +5,7 @@
 #include "im/event/event.h"
 
 struct scan {
+    const struct im *im;
     struct im_head head;
     struct wk_buf rows, no;
     uint64_t limit, now_ms;
@@ -17,7 +18,7 @@ static int head_take(void *arg, uint64_t seq, wkim_slice record)
     struct wk_record r;
     (void)seq;
 
-    if (wk_record_decode(&r, record) != WKIM_OK || im_expired(&r, s->now_ms))
+    if (wk_record_decode(&r, record) != WKIM_OK || im_hidden(s->im, &r, s->now_ms))
         return 0;
     if (!s->head.newest_seq) {
         s->head.newest_seq = r.message_seq;
@@ -91,7 +92,7 @@ static void heads_read(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
     wkim_slice uid = wk_cursor_str(&cur);
-    struct scan s = { .now_ms = im_wall_ms(is->im), .room = wk_cursor_u32(&cur) };
+    struct scan s = { .im = is->im, .now_ms = im_wall_ms(is->im), .room = wk_cursor_u32(&cur) };
     int rc = WKIM_OK;
 
     while (rc == WKIM_OK && wk_cursor_left(&cur) && !cur.bad) {

@@ -6,6 +6,7 @@
 #include "im/history/internal.h"
 
 struct collect {
+    const struct im *im;
     struct wk_buf *out;
     uint64_t n, limit, first, last;
     uint64_t now_ms;
@@ -13,11 +14,10 @@ struct collect {
     bool cut;
 };
 
-/* Expired messages are not shown. */
-static bool history_shown(wkim_slice record, uint64_t now_ms)
+static bool history_shown(const struct im *im, wkim_slice record, uint64_t now_ms)
 {
     struct wk_record r;
-    return wk_record_decode(&r, record) == WKIM_OK && !im_expired(&r, now_ms);
+    return wk_record_decode(&r, record) == WKIM_OK && !im_hidden(im, &r, now_ms);
 }
 
 static int history_take(void *arg, uint64_t seq, wkim_slice record)
@@ -30,7 +30,7 @@ static int history_take(void *arg, uint64_t seq, wkim_slice record)
         c->cut = true;
         return 1;
     }
-    if (!history_shown(record, c->now_ms))
+    if (!history_shown(c->im, record, c->now_ms))
         return 0;
     if (c->n == 0)
         c->first = seq;
@@ -133,7 +133,8 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
     c->code = cur.bad ? WKIM_EPROTO : im_bounds_get(is, &key, &b);
     if (c->code != WKIM_OK)
         return;
-    struct collect col = { .out = &c->out, .limit = limit, .now_ms = im_wall_ms(is->im),
+    struct collect col = { .im = is->im, .out = &c->out, .limit = limit,
+                           .now_ms = im_wall_ms(is->im),
                            .room = room < most ? room : most };
     int rc = WKIM_OK;
     if (limit == 0)
@@ -173,7 +174,7 @@ static int history_append_seq(const struct find *f, uint64_t seq)
     if (seq < f->b.first)
         return WKIM_OK;
     int rc = wk_message_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &f->key, seq, &row);
-    if (rc == WKIM_OK && history_shown(wk_buf_slice(&row), f->now_ms))
+    if (rc == WKIM_OK && history_shown(f->is->im, wk_buf_slice(&row), f->now_ms))
         wk_buf_str(f->out, wk_buf_slice(&row));
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
@@ -184,6 +185,7 @@ static int history_append_seq(const struct find *f, uint64_t seq)
 #define ID_WINDOW 2048
 
 struct by_id {
+    const struct im *im;
     int64_t id;
     int64_t seen;
     uint64_t seq, now_ms;
@@ -212,7 +214,7 @@ static int history_match_id(void *arg, uint64_t seq, wkim_slice record)
 
     if (wk_record_decode(&r, record) != WKIM_OK || r.message_id != b->id)
         return 0;
-    if (!im_expired(&r, b->now_ms))
+    if (!im_hidden(b->im, &r, b->now_ms))
         wk_buf_str(b->out, record);
     return 1;
 }
@@ -235,7 +237,7 @@ static int history_append_id(const struct find *f, int64_t id)
         else
             lo = b.seq + 1;
     }
-    struct by_id b = { .id = id, .out = f->out, .now_ms = f->now_ms };
+    struct by_id b = { .im = f->is->im, .id = id, .out = f->out, .now_ms = f->now_ms };
     uint64_t low = lo > ID_WINDOW ? lo - ID_WINDOW : 1;
     rc = wk_message_scan(st, slot, &f->key, low > f->b.first ? low : f->b.first, lo + ID_WINDOW,
                          false, history_match_id, &b);
@@ -315,7 +317,7 @@ static void history_last_read(struct im_slot *is, struct wk_call *c)
     int rc = history_find_start(&f, is, &cur, &c->out);
 
     bool with_message = wk_cursor_u8(&cur);
-    struct collect col = { .out = &c->out, .limit = 1, .now_ms = f.now_ms };
+    struct collect col = { .im = is->im, .out = &c->out, .limit = 1, .now_ms = f.now_ms };
     if (cur.bad)
         rc = WKIM_EPROTO;
     if (rc == WKIM_OK && with_message)

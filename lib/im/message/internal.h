@@ -211,6 +211,9 @@ void im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members *sub
 /* visitors.c.  What the back-end sends in a visitor's name is not the visitor's. */
 bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
                         const struct wk_record *r);
+/* A short SEND may need long reads: cold channels, lists, messages of the same fingerprint. */
+bool im_visitor_may_read(struct im_slot *is);
+void im_visitor_has_read(struct im_slot *is, uint64_t bytes);
 /* A SEND of a visitor; told as above.  IM_PERMITTED: it has paid. */
 enum im_refusal im_visitor_admit(struct im_slot *is, struct im_channel *ch,
                                  const struct im_members *told, const struct wk_record *r);

@@ -246,6 +246,10 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     int rc = im_send_read(&h, &r, &channel, wk_blob_slice(c->in));
     if (rc != WKIM_OK)
         return message_refuse_unread(c, rc, &r);
+    const bool visitor = im_sent_by_visitor(is->im, &h, &r);
+    const uint64_t read_before = is->read_bytes;
+    if (visitor && !im_visitor_may_read(is))
+        return message_refuse(c, IM_REFUSED_VISITORS_READS, r.message_id);
     /* Commands obey the flags and lists of the channel they belong to. */
     if (im_channel_get(is, r.channel_type, channel.base, &ch) != WKIM_OK)
         return message_refuse(c, IM_REFUSED_CHANNEL_UNREADABLE, r.message_id);
@@ -253,7 +257,6 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     if (why == IM_PERMITTED && known && known->failed & 1u << IM_SOURCE_SUBSCRIBERS)
         why = IM_REFUSED_SOURCE_SILENT; /* nobody could be told of the message */
     const struct im_members *told = known ? known->lists[WK_LIST_SUBSCRIBER] : NULL;
-    const bool visitor = im_sent_by_visitor(is->im, &h, &r);
     if (why == IM_PERMITTED && im_fanout_full(is->im, im_fanout_size(ch, told), c->in->n, visitor))
         why = IM_REFUSED_FANOUT_BEHIND; /* memory has a bound */
     if (why == IM_PERMITTED && known && !(r.flags & WKIM_FLAG_NO_PERSIST) &&
@@ -261,6 +264,8 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         return IM_SEND_WAITS;
     if (why == IM_PERMITTED && visitor)
         why = im_visitor_admit(is, ch, told, &r);
+    if (visitor)
+        im_visitor_has_read(is, is->read_bytes - read_before);
     message_count_api(is, &h, &r);
     if (why != IM_PERMITTED) {
         im_channel_trim(is);

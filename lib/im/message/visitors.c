@@ -13,6 +13,8 @@
 #define CHANNEL_SHARE 4      /* of both */
 #define MEMBER_SHARE 8       /* of visitorsBytesPerSecond: a slow link takes as much */
 #define MEMBER_BYTES_MIN 65536 /* a second */
+#define READ_BYTES_PER_US 64 /* that a shard reads for them: about a tenth of its time */
+#define READS_AHEAD_US 250000
 #define RECV_BYTES 128       /* beside names and payload */
 
 bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
@@ -73,6 +75,22 @@ static uint64_t visitors_bytes_us(const struct im *im, uint64_t n, size_t bytes)
     if (!im->opt.visitor_bytes || bytes <= COPY_BYTES)
         return 0;
     return (uint64_t)((double)(n * (bytes - COPY_BYTES)) / per_us);
+}
+
+bool im_visitor_may_read(struct im_slot *is)
+{
+    const struct wk_shard *s = wk_slot_shard(is->slot);
+
+    return is->im->shards[s->index].visitor_reads_due_us <= s->now_us + READS_AHEAD_US;
+}
+
+void im_visitor_has_read(struct im_slot *is, uint64_t bytes)
+{
+    const struct wk_shard *s = wk_slot_shard(is->slot);
+    uint64_t *due_us = &is->im->shards[s->index].visitor_reads_due_us;
+
+    if (is->im->opt.visitor_bytes)
+        *due_us = visitors_spent(*due_us, s->now_us, bytes / READ_BYTES_PER_US);
 }
 
 /* ---- what a member has to take --------------------------------------------------------------- */
@@ -173,6 +191,7 @@ static int visitors_look_at(void *arg, uint64_t seq)
     struct wk_record old;
     int rc = wk_message_get(wk_slot_store(n->is->slot), wk_slot_id(n->is->slot), &key, seq, &row);
 
+    im_count_read(n->is, row.n);
     if (rc == WKIM_OK && wk_record_decode(&old, wk_buf_slice(&row)) == WKIM_OK &&
         wk_slice_eq(old.client_msg_no, n->no)) {
         n->taken = !im_is_visitor(n->is->im, old.from_uid);
@@ -188,9 +207,15 @@ static enum im_refusal visitors_check_number(struct im_slot *is, struct im_chann
                                              const struct wk_record *r)
 {
     struct number n = { .is = is, .ch = ch, .no = r->client_msg_no };
+    const struct wk_channel_key key = im_channel_key(ch);
+    struct im_anchor passed;
 
-    if (r->flags & WKIM_FLAG_NO_PERSIST || !n.no.n)
+    if (r->flags & WKIM_FLAG_NO_PERSIST)
         return IM_PERMITTED;
+    if (n.no.n && im_anchor_find(is, &key, n.no, &passed) &&
+        !im_is_visitor(is->im, passed.from_uid))
+        return IM_REFUSED_VISITOR_NUMBER;
+    /* Also without a number: what apply() would have to load is loaded here, and paid for. */
     if (im_msgno_find(is, ch, n.no, visitors_look_at, &n) < 0)
         return IM_REFUSED_CHANNEL_UNREADABLE;
     /* So many twins are no chance: they were made to hide the message behind them. */

@@ -4,6 +4,7 @@
 #include "base/hex.h"
 #include "base/limits.h"
 #include "base/map.h"
+#include "crypto/crypto.h"
 #include "im/answer.h"
 #include "im/refusal.h"
 #include "node/node.h"
@@ -51,24 +52,46 @@ int64_t wkim_message_id_make(wkim_node *n)
     return n ? message_next_id(n) : 0;
 }
 
+/* The name that version 2 gives a list is a hash for which anybody can find a second list, whose
+ * receivers would then sync the commands of the first. */
+static bool message_list_is_plain(const struct wkim_node *n, const wkim_send *s)
+{
+    for (size_t i = 0; i < s->n_subscribers; i++) {
+        const wkim_slice uid = s->subscribers[i];
+        if (im_is_visitor(n->im, uid) || (uid.n && memchr(uid.p, ',', uid.n)))
+            return false;
+    }
+    return true;
+}
+
 /* The stored channel for a list of receivers.  Commands for online users share one channel, others
  * get one per list. */
 static void message_list_channel(struct wkim_node *n, const wkim_send *s, struct wk_buf *sid)
 {
     struct wk_buf joined = WK_BUF_INIT;
+    uint8_t digest[32];
+    char name[33] = "";
 
     if (s->flags & WKIM_FLAG_NO_PERSIST) {
         wk_buf_bytes(sid, n->online_cmd, strlen(n->online_cmd));
         return;
     }
+    const bool plain = message_list_is_plain(n, s);
     for (size_t i = 0; i < s->n_subscribers; i++) {
-        if (i)
+        if (!plain)
+            wk_buf_varint(&joined, s->subscribers[i].n);
+        else if (i)
             wk_buf_u8(&joined, ',');
         wk_buf_bytes(&joined, s->subscribers[i].p, s->subscribers[i].n);
     }
-    char hash[24];
-    snprintf(hash, sizeof(hash), "%llu", (unsigned long long)wk_fnv1a64(wk_buf_slice(&joined)));
-    wk_channel_id_put(sid, WKIM_CHANNEL_TEMP, wk_str(hash), wk_slice(NULL, 0), true);
+    const wkim_slice list = wk_buf_slice(&joined);
+    if (plain) {
+        snprintf(name, sizeof(name), "%llu", (unsigned long long)wk_fnv1a64(list));
+    } else {
+        wk_hmac_sha256(digest, WK_LIT("subscribers"), &list, 1);
+        wk_hex_lower(name, digest, sizeof(name) / 2);
+    }
+    wk_channel_id_put(sid, WKIM_CHANNEL_TEMP, wk_str(name), wk_slice(NULL, 0), true);
     if (joined.oom)
         sid->oom = true;
     wk_buf_fini(&joined);

@@ -260,6 +260,8 @@ static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wk
         return IM_REFUSED_VISITOR_CHANNEL_LONG;
     if (plain.n > c->node->set.payload_max)
         return IM_REFUSED_PAYLOAD_LONG;
+    if (c->visitor && plain.n > c->node->set.visitor_payload_max)
+        return IM_REFUSED_VISITOR_PAYLOAD_LONG;
     if (c->node->set.send_rate && !wk_limit_send(c))
         return IM_REFUSED_SEND_RATE;
     return IM_PERMITTED;

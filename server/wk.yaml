@@ -152,7 +152,7 @@ channel:
   #subscriberCompressOfCount: 0   # gzip the receivers of msg.offline above this; 0: never
   #onlineCmdChannelId: systemcmdonline   # channel of commands to all online users
 customerService:
-  visitorsSuffix: ___vstr         # such a uid, and the ids it sends to, may have 255 bytes
+  visitorsSuffix: ___vstr         # such a uid, and each id and name in its SENDs, may have 255 bytes
   #visitorsOn: true               # false: visitors need a token like other users
   # With tokenAuthOn, what all visitors of a node may send together; 0: no limit.  Beyond it they are
   # read more slowly; who would have to wait more than a second is answered SENDACK 22.
@@ -236,7 +236,7 @@ storage:
   cacheSize: 128MiB               # block cache
 retention:                        # removal of old messages; numbers are never given out again
   on: false                       # true: enforce these limits, those of channels and of messages
-                                  # (false: expired messages are only hidden, but not those of visitors)
+                                  # (expired messages are hidden either way; those of visitors stay)
   #maxAge: 8760h                  # older messages are removed; 0: no limit
   #maxMessages: 100000            # number of newest messages that a channel keeps; 0: no limit
   #maxBytes: 1GB                  # per channel, before compression; 0: no limit

@@ -376,6 +376,8 @@ class Limits(srv.Running, unittest.TestCase):
                          [1, 16, 1])
         self.assertEqual([who.say("c%d" % n, 6, "x" * n)["reasonCode"]
                           for who, n in ((eve, 65536), (eve, 65537), (ann, 65537))], [1, NOT_ALLOW_SEND, 1])
+        self.assertEqual([eve.say("c", 6, "x", setting=wkproto.TOPIC, **{name: "n" * n})["reasonCode"]
+                          for name in ("number", "topic") for n in (255, 256)], [1, NOT_ALLOW_SEND] * 2)
 
     def test_visitors_pay_for_what_their_short_sends_make_the_node_read(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1}})
@@ -387,15 +389,24 @@ class Limits(srv.Running, unittest.TestCase):
         self.assertEqual(set(reasons), {NOT_ALLOW_SEND, RATE_LIMIT})
         srv.eventually(lambda: self.assertEqual(eve.say("hall", 6, "x")["reasonCode"], 1))
 
-    def test_expired_messages_of_visitors_are_passed_over_only_where_they_are_erased(self):
-        for retention, shown in ((False, ["eve___vstr"]), (True, [])):
-            server = self.serve({"tokenAuthOn": True, "retention": {"on": retention}})
+    def test_visitors_pay_for_all_messages_that_their_repeats_are_compared_with(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1}})
+        eve = self.connack(server, "eve___vstr")[0]
+        for i in range(16):
+            eve.say("hall", 6, "%d" % i, number="no")
+        sent = [eve.send("hall", 6, "0", "no") for _ in range(400)]
+        self.assertEqual({eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent}, {1, RATE_LIMIT})
+
+    def test_expired_messages_of_visitors_leave_nothing_to_pass_over(self):
+        for retention in (False, True):
+            server = self.serve({"tokenAuthOn": True, "retention": {"on": retention, "scanInterval": "1s"}})
             self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
             for uid in ("eve___vstr", "ann"):
                 self.connack(server, uid, token="t")[0].say("hall", 6, "x", expire=1)
             ask = {"login_uid": "ann", "channel_id": "hall", "channel_type": 6, "limit": 10}
-            srv.eventually(lambda: self.assertEqual(
-                [m["from_uid"] for m in self.ok(server, "/channel/messagesync", ask)["messages"]], shown))
+            time.sleep(3 if retention else 1.1)                 # for a pass that must leave hers
+            self.assertEqual([m["from_uid"] for m in self.ok(server, "/channel/messagesync", ask)["messages"]],
+                             ["eve___vstr"])
 
     def test_a_visitor_may_not_use_the_number_of_another_sender(self):
         server = self.serve({"tokenAuthOn": True})

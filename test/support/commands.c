@@ -212,6 +212,9 @@ static void op_send(struct commands *c, struct wk_buf *out)
                            .from_uid = wk_buf_slice(&from),
                            .client_msg_no = wk_buf_slice(&no),
                            .payload = wk_str(plain || !one_of(c, 3) ? "text" : "other") };
+    static const uint8_t long_payload[2100]; /* writes a row of fingerprints */
+    if (r.message_id % 16 == 0)
+        r.payload = wk_slice(long_payload, sizeof(long_payload));
     if (one_of(c, 5))
         put_uids(c, &uids);
     struct im_send_head h = { .bits = plain ? IM_SEND_ONCE : (uint8_t)(roll(256) | IM_SEND_ONCE),

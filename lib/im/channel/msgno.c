@@ -6,6 +6,9 @@
  * message can be found by reading 4 bytes per message. A fingerprint that matches is a candidate:
  * the stored message decides.
  *
+ * What a row lacks is read from the messages themselves, on the shard of every replica. So a long
+ * message writes the row as far as it goes: only short ones are left to read.
+ *
  * Measured: a row per message under a random key cost a fifth of the server's CPU, most of it
  * sorting at flush. */
 #include "im/channel/msgno.h"
@@ -15,6 +18,7 @@
 #define BLOCK 128u
 #define WINDOW 10240u /* a repeat is looked for among exactly so many numbers of a channel */
 #define SLACK 2048u   /* beyond them in memory, dropped from the front at once */
+#define LONG_RECORD_BYTES 2048 /* decides which rows there are: the same on all replicas */
 #define BLOCK_COST 8u /* taking in a block costs as much as reading so many times its bytes */
 #define IN_VAIN_MAX 64 /* messages of visitors that a look-up reads in vain; then it has none */
 #define FILTER_BITS 16u /* per entry: a new number is nearly always known to be new at once */
@@ -31,6 +35,25 @@ static void msgno_block_key(struct wk_buf *out, const struct wk_channel_key *key
 {
     im_channel_key_encode(out, key->type, key->id);
     wk_buf_u64(out, block);
+}
+
+/* Fingerprints from the block's first message on: all, some or none. */
+static int msgno_block_get(struct im_slot *is, const struct wk_channel_key *key, uint64_t block,
+                           struct wk_buf *row)
+{
+    struct wk_buf k = WK_BUF_INIT;
+
+    msgno_block_key(&k, key, block);
+    const int rc = k.oom ? WKIM_ENOMEM
+                         : wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_MSGNO,
+                                      wk_buf_slice(&k), row);
+    wk_buf_fini(&k);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+static uint64_t msgno_block_end(uint64_t block, uint64_t last)
+{
+    return last / BLOCK > block ? (block + 1) * BLOCK : last;
 }
 
 /* ---- the window in memory -------------------------------------------------------------------- */
@@ -135,47 +158,40 @@ static int msgno_take_message(void *arg, uint64_t seq, wkim_slice record)
     return rc;
 }
 
-static int msgno_take_block(struct im_msgnos *m, uint64_t block, wkim_slice row)
+/* Its row, and the messages up to `last` that the row lacks. */
+static int msgno_load_block(struct im_msgnos *m, const struct wk_channel_key *key, uint64_t block,
+                            uint64_t last)
 {
-    struct wk_cursor c = wk_cursor(row);
-    int rc = msgno_fill(m, block * BLOCK + 1);
+    struct wk_buf row = WK_BUF_INIT;
+    int rc = msgno_block_get(m->is, key, block, &row);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
+    const uint64_t rest = block * BLOCK + 1 + row.n / 4;
 
     im_count_read(m->is, row.n * BLOCK_COST);
+    if (rc == WKIM_OK)
+        rc = msgno_fill(m, block * BLOCK + 1);
     while (rc == WKIM_OK && wk_cursor_left(&c) >= 4)
         rc = msgno_append(m, wk_cursor_u32(&c));
+    wk_buf_fini(&row);
+    if (rc == WKIM_OK)
+        rc = wk_message_scan(wk_slot_store(m->is->slot), wk_slot_id(m->is->slot), key, rest,
+                             msgno_block_end(block, last), false, msgno_take_message, m);
     return rc;
 }
 
 static int msgno_load(struct im_slot *is, struct im_channel *ch)
 {
     struct im_msgnos *m = &ch->msgnos;
-    struct wk_channel_key key = im_channel_key(ch);
-    struct wk_store *st = wk_slot_store(is->slot);
-    uint32_t slot = wk_slot_id(is->slot);
-    uint64_t full = ch->last_seq / BLOCK;
+    const struct wk_channel_key key = im_channel_key(ch);
     uint64_t block = ch->last_seq > WINDOW ? (ch->last_seq - WINDOW) / BLOCK : 0;
     int rc = WKIM_OK;
 
     m->is = is;
     m->first_seq = block * BLOCK + 1;
     m->n = 0;
-    for (; rc == WKIM_OK && block < full; block++) {
-        struct wk_buf k = WK_BUF_INIT, row = WK_BUF_INIT;
-        msgno_block_key(&k, &key, block);
-        rc = k.oom ? WKIM_ENOMEM : wk_row_get(st, slot, IM_TABLE_MSGNO, wk_buf_slice(&k), &row);
-        if (rc == WKIM_OK)
-            rc = msgno_take_block(m, block, wk_buf_slice(&row));
-        else if (rc == WKIM_ENOTFOUND) /* its last number was left out: import went on behind it */
-            rc = wk_message_scan(st, slot, &key, block * BLOCK + 1, (block + 1) * BLOCK, false,
-                                 msgno_take_message, m);
-        rc = rc > 0 ? WKIM_OK : rc;
-        wk_buf_fini(&k);
-        wk_buf_fini(&row);
-    }
-    if (rc == WKIM_OK && ch->last_seq > full * BLOCK)
-        rc = wk_message_scan(st, slot, &key, full * BLOCK + 1, ch->last_seq, false,
-                             msgno_take_message, m);
-    if (rc >= 0)
+    for (; rc == WKIM_OK && block * BLOCK < ch->last_seq; block++)
+        rc = msgno_load_block(m, &key, block, ch->last_seq);
+    if (rc == WKIM_OK)
         rc = msgno_fill(m, ch->last_seq + 1);
     m->loaded = rc == WKIM_OK;
     return rc;
@@ -220,8 +236,27 @@ int im_msgno_find(struct im_slot *is, struct im_channel *ch, wkim_slice client_m
     return rc;
 }
 
+/* The row of the newest block, as far as it goes. */
+static int msgno_block_put(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch)
+{
+    const struct im_msgnos *m = &ch->msgnos;
+    const struct wk_channel_key key = im_channel_key(ch);
+    const uint64_t last = m->first_seq + m->n - 1, block = (last - 1) / BLOCK;
+    struct wk_buf k = WK_BUF_INIT, row = WK_BUF_INIT;
+
+    msgno_block_key(&k, &key, block);
+    for (uint64_t seq = block * BLOCK + 1; seq <= last; seq++) /* whoever knows erased ones still */
+        wk_buf_u32(&row, seq < ch->row.retained_from ? 0 : m->fp[seq - m->first_seq]);
+    const int rc = k.oom || row.oom ? WKIM_ENOMEM : WKIM_OK;
+    if (rc == WKIM_OK)
+        wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_MSGNO, wk_buf_slice(&k), wk_buf_slice(&row));
+    wk_buf_fini(&k);
+    wk_buf_fini(&row);
+    return rc;
+}
+
 int im_msgno_add(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t seq,
-                 wkim_slice client_msg_no)
+                 wkim_slice client_msg_no, size_t record_bytes)
 {
     struct im_msgnos *m = &ch->msgnos;
     int rc = msgno_ensure(is, ch);
@@ -230,30 +265,23 @@ int im_msgno_add(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, 
         rc = msgno_fill(m, seq);
     if (rc == WKIM_OK)
         rc = msgno_append(m, msgno_fingerprint(client_msg_no));
-    if (rc != WKIM_OK || seq % BLOCK || m->n < BLOCK)
-        return rc;
-    struct wk_buf k = WK_BUF_INIT, row = WK_BUF_INIT;
-    struct wk_channel_key key = im_channel_key(ch);
-    msgno_block_key(&k, &key, seq / BLOCK - 1);
-    for (uint32_t i = m->n - BLOCK; i < m->n; i++) /* the same row whoever knows them still */
-        wk_buf_u32(&row, m->first_seq + i < ch->row.retained_from ? 0 : m->fp[i]);
-    if (k.oom || row.oom)
-        rc = WKIM_ENOMEM;
-    else
-        wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_MSGNO, wk_buf_slice(&k), wk_buf_slice(&row));
-    wk_buf_fini(&k);
-    wk_buf_fini(&row);
+    if (rc == WKIM_OK && (seq % BLOCK == 0 || record_bytes > LONG_RECORD_BYTES))
+        rc = msgno_block_put(is, txn, ch);
     return rc;
 }
 
-int im_msgno_forget(struct im_slot *is, struct im_channel *ch, uint64_t seq)
+int im_msgno_forget(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t seq)
 {
     struct im_msgnos *m = &ch->msgnos;
     int rc = msgno_ensure(is, ch);
 
-    if (rc == WKIM_OK && seq >= m->first_seq && seq - m->first_seq < m->n)
-        m->fp[seq - m->first_seq] = 0;
-    return rc;
+    if (rc == WKIM_OK)
+        rc = msgno_fill(m, ch->last_seq + 1);
+    if (rc != WKIM_OK || seq < m->first_seq || seq > ch->last_seq)
+        return rc;
+    m->fp[seq - m->first_seq] = 0;
+    /* This row will be written again, also by a replica that has loaded it meanwhile. */
+    return seq > ch->last_seq / BLOCK * BLOCK ? msgno_block_put(is, txn, ch) : WKIM_OK;
 }
 
 void im_msgno_erase(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t from,
@@ -284,8 +312,8 @@ struct lookup {
     struct wk_buf *out;
     bool found;
     uint64_t now_ms, first;
-    uint64_t newest; /* of the unfinished block: the last match so far */
-    bool take_first;
+    uint64_t match; /* among messages that no row has: the last so far */
+    bool oldest;
     bool users_only, passed_visitor;
     uint32_t in_vain; /* of IN_VAIN_MAX */
 };
@@ -327,51 +355,47 @@ static int msgno_scan_tail(void *arg, uint64_t seq, wkim_slice record)
 
     if (!msgno_is_wanted(l, record))
         return 0;
-    l->newest = seq;
-    return l->take_first;
+    l->match = seq;
+    return l->oldest;
 }
 
-static int msgno_look_in_tail(struct lookup *l, uint64_t from, uint64_t last, bool oldest)
+static int msgno_look_in_tail(struct lookup *l, uint64_t from, uint64_t last)
 {
-    l->take_first = oldest;
-    int rc = from > last ? WKIM_OK
-                         : wk_message_scan(wk_slot_store(l->is->slot), wk_slot_id(l->is->slot),
-                                           l->key, from, last, false, msgno_scan_tail, l);
-    return rc >= 0 && l->newest ? msgno_take_if_same(l, l->newest) : rc < 0 ? rc : WKIM_OK;
+    l->match = 0;
+    int rc = wk_message_scan(wk_slot_store(l->is->slot), wk_slot_id(l->is->slot), l->key,
+                             from > l->first ? from : l->first, last, false, msgno_scan_tail, l);
+    return rc >= 0 && l->match ? msgno_take_if_same(l, l->match) : rc < 0 ? rc : WKIM_OK;
 }
 
-static int msgno_look_in_block(struct lookup *l, uint64_t block, bool oldest)
+static int msgno_look_in_block(struct lookup *l, uint64_t block, uint64_t last)
 {
-    struct wk_buf k = WK_BUF_INIT, row = WK_BUF_INIT;
+    struct wk_buf row = WK_BUF_INIT;
+    int rc = msgno_block_get(l->is, l->key, block, &row);
+    const uint64_t known = row.n / 4, first = block * BLOCK + 1;
 
-    msgno_block_key(&k, l->key, block);
-    int rc = k.oom ? WKIM_ENOMEM
-                   : wk_row_get(wk_slot_store(l->is->slot), wk_slot_id(l->is->slot), IM_TABLE_MSGNO,
-                                wk_buf_slice(&k), &row);
-    if (rc == WKIM_ENOTFOUND) /* an import left out the block's last number */
-        rc = msgno_look_in_tail(l, block * BLOCK < l->first ? l->first : block * BLOCK + 1,
-                                (block + 1) * BLOCK, oldest);
-    for (uint32_t n = 0; rc == WKIM_OK && !l->found && n < row.n / 4; n++) {
-        uint32_t i = oldest ? n : (uint32_t)(row.n / 4) - 1 - n;
+    if (rc == WKIM_OK && !l->oldest)
+        rc = msgno_look_in_tail(l, first + known, last);
+    for (uint64_t n = 0; rc == WKIM_OK && !l->found && n < known; n++) {
+        const uint64_t i = l->oldest ? n : known - 1 - n;
         struct wk_cursor c = wk_cursor(wk_slice(row.p + i * 4, 4));
         if (wk_cursor_u32(&c) == l->want)
-            rc = msgno_take_if_same(l, block * BLOCK + 1 + i);
+            rc = msgno_take_if_same(l, first + i);
     }
-    wk_buf_fini(&k);
+    if (rc == WKIM_OK && l->oldest && !l->found)
+        rc = msgno_look_in_tail(l, first + known, last);
     wk_buf_fini(&row);
-    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+    return rc;
 }
 
-static int msgno_look_in_all(struct lookup *l, uint64_t last, bool oldest)
+static int msgno_look_in_all(struct lookup *l, uint64_t last)
 {
-    const uint64_t full = last / BLOCK, low = (l->first - 1) / BLOCK;
-    const uint64_t tail = full * BLOCK + 1 > l->first ? full * BLOCK + 1 : l->first;
-    int rc = oldest ? WKIM_OK : msgno_look_in_tail(l, tail, last, false);
+    const uint64_t low = (l->first - 1) / BLOCK, end = (last + BLOCK - 1) / BLOCK;
+    int rc = WKIM_OK;
 
-    for (uint64_t n = low; rc == WKIM_OK && !l->found && n < full; n++)
-        rc = msgno_look_in_block(l, oldest ? n : full - 1 - (n - low), oldest);
-    if (oldest && rc == WKIM_OK && !l->found)
-        rc = msgno_look_in_tail(l, tail, last, true);
+    for (uint64_t n = low; rc == WKIM_OK && !l->found && n < end; n++) {
+        const uint64_t block = l->oldest ? n : end - 1 - (n - low);
+        rc = msgno_look_in_block(l, block, msgno_block_end(block, last));
+    }
     return rc;
 }
 
@@ -384,6 +408,7 @@ int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_s
                         .out = out,
                         .want = msgno_fingerprint(client_msg_no),
                         .now_ms = now_ms,
+                        .oldest = oldest,
                         .users_only = true };
     struct im_bounds b;
     int rc = l.want ? im_bounds_get(is, key, &b) : WKIM_OK;
@@ -391,8 +416,7 @@ int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_s
     if (rc != WKIM_OK || !l.want)
         return rc;
     l.first = b.first;
-    rc = msgno_look_in_all(&l, b.last, oldest);
+    rc = msgno_look_in_all(&l, b.last);
     l.users_only = false;
-    return rc == WKIM_OK && !l.found && l.passed_visitor ? msgno_look_in_all(&l, b.last, oldest)
-                                                         : rc;
+    return rc == WKIM_OK && !l.found && l.passed_visitor ? msgno_look_in_all(&l, b.last) : rc;
 }

@@ -9,9 +9,9 @@
 int im_msgno_find(struct im_slot *is, struct im_channel *ch, wkim_slice client_msg_no,
                   int (*each)(void *arg, uint64_t seq), void *arg);
 int im_msgno_add(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t seq,
-                 wkim_slice client_msg_no);
+                 wkim_slice client_msg_no, size_t record_bytes);
 /* The message is deleted in this round: the store may still show it. */
-int im_msgno_forget(struct im_slot *is, struct im_channel *ch, uint64_t seq);
+int im_msgno_forget(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t seq);
 /* The messages from..to, all below the floor, leave the store. */
 void im_msgno_erase(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t from,
                     uint64_t to);

@@ -223,10 +223,10 @@ static void look_over_one(struct im_look *l, struct wk_cursor *c, struct wk_buf 
         im_channel_key_encode(b, key.type, key.id);
         wk_buf_u64(b, seq);
         if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK &&
-            im_expired(&r, l->now_ms)) {
+            im_hidden(l->im, &r, l->now_ms)) {
             im_drop_encode(l->im, b, &r, row.n);
             l->over++;
-        } else { /* deleted before: only the row goes */
+        } else { /* deleted before, or it stays: only the row goes */
             im_drop_encode(l->im, b, &(struct wk_record){ .setting = 0 }, 0);
         }
         rc = WKIM_OK;

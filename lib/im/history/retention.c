@@ -172,7 +172,7 @@ static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_chan
     if (seq > ch->row.erased_to && seq <= ch->row.sized_to)
         retention_less_bytes(&ch->row, bytes);
     ch->row.last_seq_floor = ch->last_seq;
-    int rc = im_msgno_forget(is, ch, seq);
+    int rc = im_msgno_forget(is, txn, ch, seq);
     if (rc == WKIM_OK && event_no.n)
         rc = im_events_purge(is, txn, &key, event_no);
     return rc;

@@ -15,6 +15,7 @@
 #define MEMBER_BYTES_MIN 65536 /* a second */
 #define READ_BYTES_PER_US 64 /* that a shard reads for them: about a tenth of its time */
 #define READS_AHEAD_US 250000
+#define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
 #define RECV_BYTES 128       /* beside names and payload */
 
 bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
@@ -183,6 +184,7 @@ struct number {
     uint32_t twins; /* other numbers with its fingerprint */
 };
 
+/* At every candidate: apply() may have to read them all, on each replica. */
 static int visitors_look_at(void *arg, uint64_t seq)
 {
     struct number *n = arg;
@@ -191,13 +193,13 @@ static int visitors_look_at(void *arg, uint64_t seq)
     struct wk_record old;
     int rc = wk_message_get(wk_slot_store(n->is->slot), wk_slot_id(n->is->slot), &key, seq, &row);
 
-    im_count_read(n->is, row.n);
-    if (rc == WKIM_OK && wk_record_decode(&old, wk_buf_slice(&row)) == WKIM_OK &&
-        wk_slice_eq(old.client_msg_no, n->no)) {
-        n->taken = !im_is_visitor(n->is->im, old.from_uid);
-        rc = 1;
+    im_count_read(n->is, row.n + NEIGHBOURS_BYTES);
+    if (rc == WKIM_OK && wk_record_decode(&old, wk_buf_slice(&row)) == WKIM_OK) {
+        const bool same = wk_slice_eq(old.client_msg_no, n->no);
+        n->twins += !same;
+        n->taken = same && !im_is_visitor(n->is->im, old.from_uid);
+        rc = n->taken;
     }
-    n->twins += rc == WKIM_OK;
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc; /* only apply() may forget it */
 }

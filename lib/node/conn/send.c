@@ -246,6 +246,19 @@ static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, wkim_s
     return wk_conn_visitor_pays(c, to.n_uids ? to.uids[0] : to.base, im_visitor_bytes(&r));
 }
 
+/* What is stored is read again, by shards and readers that serve everybody. */
+static enum im_refusal send_check_visitor(const struct wk_conn *c, const struct wk_send *s,
+                                          wkim_slice plain)
+{
+    if (s->channel_id.n > WK_VISITOR_ID_BYTES_MAX)
+        return IM_REFUSED_VISITOR_CHANNEL_LONG;
+    if (s->client_msg_no.n > WK_VISITOR_ID_BYTES_MAX || s->topic.n > WK_VISITOR_ID_BYTES_MAX ||
+        s->stream_no.n > WK_VISITOR_ID_BYTES_MAX)
+        return IM_REFUSED_VISITOR_NAME_LONG;
+    return plain.n > c->node->set.visitor_payload_max ? IM_REFUSED_VISITOR_PAYLOAD_LONG
+                                                      : IM_PERMITTED;
+}
+
 static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wkim_slice plain)
 {
     const enum im_refusal gate = send_check_sender(c);
@@ -256,15 +269,11 @@ static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wk
         return gate;
     if (wkim_channel_name_check(s->channel_id) != WKIM_ID_FINE)
         return IM_REFUSED_CHANNEL_NAME;
-    if (c->visitor && s->channel_id.n > WK_VISITOR_ID_BYTES_MAX)
-        return IM_REFUSED_VISITOR_CHANNEL_LONG;
     if (plain.n > c->node->set.payload_max)
         return IM_REFUSED_PAYLOAD_LONG;
-    if (c->visitor && plain.n > c->node->set.visitor_payload_max)
-        return IM_REFUSED_VISITOR_PAYLOAD_LONG;
     if (c->node->set.send_rate && !wk_limit_send(c))
         return IM_REFUSED_SEND_RATE;
-    return IM_PERMITTED;
+    return c->visitor ? send_check_visitor(c, s, plain) : IM_PERMITTED;
 }
 
 /* From now on op waits for its SENDACK.  When too many wait, the client is not read. */

@@ -123,6 +123,23 @@ static void a_short_repeat_is_not_looked_for_behind_long_messages(void **state)
     assert_int_equal(send("n", wk_slice(heavy, sizeof(heavy))), 2);
 }
 
+static void a_cold_channel_is_loaded_without_its_long_messages(void **state)
+{
+    static const uint8_t heavy[60000];
+    char no[8];
+    (void)state;
+
+    for (uint64_t i = 1; i < 128; i++) {
+        snprintf(no, sizeof(no), "n%d", (int)i);
+        assert_int_equal(send(no, wk_slice(heavy, i < 120 ? sizeof(heavy) : 1)), i);
+    }
+    assert_int_equal(rp_commit(&r), WKIM_OK);
+    rp_restart(&r);
+    assert_int_equal(send("n7", wk_slice(heavy, sizeof(heavy))), 7);
+    assert_int_equal(send("n125", wk_slice(heavy, 1)), 125);
+    assert_in_range(im_slot_of(&r.slot)->read_bytes, 1, sizeof(heavy));
+}
+
 static void long_histories_do_not_all_stay_in_memory(void **state)
 {
     struct im_slot *is = im_slot_of(&r.slot);
@@ -133,7 +150,7 @@ static void long_histories_do_not_all_stay_in_memory(void **state)
     for (uint32_t i = 0; i < 400; i++) {
         assert_int_equal(im_channel_get(is, WKIM_CHANNEL_INFO, wk_slice(&i, sizeof(i)), &ch), 0);
         ch->last_seq = WINDOW;
-        assert_int_equal(im_msgno_forget(is, ch, 1), WKIM_OK);
+        assert_int_equal(im_msgno_forget(is, r.txn, ch, 1), WKIM_OK);
         assert_true(im_msgnos_bytes(&ch->msgnos) > 4 * WINDOW);
         im_channel_trim(is);
     }
@@ -151,6 +168,8 @@ int main(void)
                                         fresh, gone),
         cmocka_unit_test_setup_teardown(a_short_repeat_is_not_looked_for_behind_long_messages,
                                         fresh, gone),
+        cmocka_unit_test_setup_teardown(a_cold_channel_is_loaded_without_its_long_messages, fresh,
+                                        gone),
         cmocka_unit_test_setup_teardown(long_histories_do_not_all_stay_in_memory, fresh, gone),
     };
     return cmocka_run_group_tests(all, NULL, NULL);

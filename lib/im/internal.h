@@ -375,6 +375,11 @@ enum wk_call_result im_read(struct im_slot *is, struct wk_call *c, im_read_fn ru
 /* Same, but after() runs on the slot's shard instead of finishing. */
 enum wk_call_result im_read_then(struct im_slot *is, struct wk_call *c, im_read_fn run,
                                  void (*after)(struct im_slot *is, struct wk_call *c));
+/* Same, for a read that scans the conversations of a uid (borrowed until then).  Strangers can make
+ * any number of them; with many it is a slow job, which leaves a reader to the others. */
+enum wk_call_result im_scan_conversations(struct im_slot *is, struct wk_call *c, wkim_slice uid,
+                                          im_read_fn run,
+                                          void (*after)(struct im_slot *is, struct wk_call *c));
 /* As im_read, for a call to the node: it may have no replica of the call's slot. */
 enum wk_call_result im_read_for_node(struct im *im, struct wk_call *c,
                                      void (*run)(struct im *im, struct wk_call *c));

@@ -7,6 +7,7 @@ _Static_assert(IM_ANSWER_BYTES_MAX < WK_WIRE_ITEM_BYTES_MAX, "every node gives t
 
 #define ANSWER_BYTES_ALWAYS (1u << 20)
 #define QUESTION_BYTES_QUICK 16384 /* a longer one names hundreds of things to look for */
+#define CONVERSATIONS_QUICK 4096
 
 size_t im_answer_room(const struct wk_call *c)
 {
@@ -31,14 +32,30 @@ struct read {
     struct wk_shard *shard;
     struct wk_call *call;
     im_read_fn run;
+    wkim_slice scanned; /* uid whose conversations it scans; empty: none */
+    bool postponed;     /* they are many: nothing was read */
     void (*run_for_node)(struct im *im, struct wk_call *c);
     void (*after)(struct im_slot *is, struct wk_call *c);
 };
 
+static int step_count_row(void *arg, const struct wk_channel_key *key,
+                          const struct wk_row_conversation *row)
+{
+    (void)key;
+    (void)row;
+    return ++*(uint32_t *)arg > CONVERSATIONS_QUICK;
+}
+
 static void step_run_job(struct wk_read_job *j)
 {
     struct read *r = WK_CONTAINER(j, struct read, job);
+    uint32_t n = 0;
 
+    r->postponed = r->scanned.n && !j->slow &&
+                   wk_conversation_scan(wk_slot_store(r->is->slot), wk_slot_id(r->is->slot),
+                                        r->scanned, step_count_row, &n) > 0;
+    if (r->postponed)
+        return;
     if (r->is)
         r->run(r->is, r->call);
     else
@@ -63,6 +80,13 @@ static void step_back(struct wk_shard *s, struct wk_post *p)
 static void step_job_done(struct wk_read_job *j)
 {
     struct read *r = WK_CONTAINER(j, struct read, job);
+
+    if (r->postponed) {
+        j->slow = true;
+        if (wk_readers_submit(wk_cluster_readers(wk_slot_cluster(r->is->slot)), j) == WKIM_OK)
+            return;
+        step_run_job(j); /* there is no room, or the node stops */
+    }
     r->post.run = step_back;
     wk_shard_post(r->shard, &r->post);
 }
@@ -93,6 +117,14 @@ enum wk_call_result im_read_then(struct im_slot *is, struct wk_call *c, im_read_
 {
     return step_submit(wk_slot_cluster(is->slot), c,
                        (struct read){ .is = is, .run = run, .after = after });
+}
+
+enum wk_call_result im_scan_conversations(struct im_slot *is, struct wk_call *c, wkim_slice uid,
+                                          im_read_fn run,
+                                          void (*after)(struct im_slot *is, struct wk_call *c))
+{
+    return step_submit(wk_slot_cluster(is->slot), c,
+                       (struct read){ .is = is, .run = run, .scanned = uid, .after = after });
 }
 
 enum wk_call_result im_read_for_node(struct im *im, struct wk_call *c,

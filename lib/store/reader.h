@@ -7,7 +7,7 @@
 struct wk_read_job {
     struct wk_read_job *next;
     void (*run)(struct wk_read_job *j);  /* reader thread: does the reading */
-    void (*done)(struct wk_read_job *j); /* reader thread: must only post */
+    void (*done)(struct wk_read_job *j); /* reader thread: must only post, or submit again */
     bool slow; /* may take seconds: one thread is left to the others, and half of the queue */
 };
 struct wk_readers;

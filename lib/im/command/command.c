@@ -354,9 +354,9 @@ enum wk_call_result im_cmd_sync_handle(struct im_slot *is, struct wk_call *c)
     s->limit = s->limit == 0 ? LIMIT_DEFAULT : s->limit > LIMIT_MAX ? LIMIT_MAX : s->limit;
     c->mark = s;
     c->code = cur.bad || s->uid.n == 0 ? WKIM_EINVAL : WKIM_OK;
-    enum wk_call_result res = c->code == WKIM_OK
-                                  ? im_read_then(is, c, command_read_rows, command_rows_read)
-                                  : WK_CALL_DONE;
+    enum wk_call_result res = WK_CALL_DONE;
+    if (c->code == WKIM_OK)
+        res = im_scan_conversations(is, c, s->uid, command_read_rows, command_rows_read);
     if (res == WK_CALL_DONE)
         command_free_sync(s);
     return res;

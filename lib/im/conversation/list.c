@@ -236,8 +236,11 @@ enum wk_call_result im_conv_list_handle(struct im_slot *is, struct wk_call *c)
     l->wall_ms = wk_slot_shard(is->slot)->wall_ms;
     c->mark = l;
     c->code = list_decode(l, wk_blob_slice(c->in));
-    enum wk_call_result res =
-        c->code == WKIM_OK ? im_read_then(is, c, list_read_rows, list_rows_read) : WK_CALL_DONE;
+    enum wk_call_result res = WK_CALL_DONE;
+    if (c->code == WKIM_OK && l->n_named)
+        res = im_read_then(is, c, list_read_rows, list_rows_read);
+    else if (c->code == WKIM_OK)
+        res = im_scan_conversations(is, c, l->view.uid, list_read_rows, list_rows_read);
     if (res == WK_CALL_DONE)
         list_free(l);
     return res;

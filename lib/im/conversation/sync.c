@@ -279,8 +279,11 @@ enum wk_call_result im_conv_sync_handle(struct im_slot *is, struct wk_call *c)
         return WK_CALL_DONE;
     }
     c->mark = s;
-    enum wk_call_result res =
-        c->code == WKIM_OK ? im_read_then(is, c, sync_read_rows, sync_rows_read) : WK_CALL_DONE;
+    enum wk_call_result res = WK_CALL_DONE;
+    if (c->code == WKIM_OK && s->by_channels)
+        res = im_read_then(is, c, sync_read_rows, sync_rows_read);
+    else if (c->code == WKIM_OK)
+        res = im_scan_conversations(is, c, s->view.uid, sync_read_rows, sync_rows_read);
     if (res == WK_CALL_DONE)
         sync_free(s);
     return res;
@@ -306,7 +309,9 @@ static void sync_channels_read(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_conv_channels_handle(struct im_slot *is, struct wk_call *c)
 {
+    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
+
     if (is->im->opt.conversations_off)
         return WK_CALL_DONE;
-    return im_read(is, c, sync_channels_read);
+    return im_scan_conversations(is, c, wk_cursor_str(&cur), sync_channels_read, NULL);
 }

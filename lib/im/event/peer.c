@@ -167,7 +167,7 @@ enum wk_call_result im_event_peer_handle(struct im_slot *is, struct wk_call *c)
     }
     *p = one;
     c->mark = p;
-    const enum wk_call_result res = im_read_then(is, c, peer_read_peers, peer_ask);
+    const enum wk_call_result res = im_scan_conversations(is, c, p->uid, peer_read_peers, peer_ask);
     if (res == WK_CALL_DONE)
         wk_free(p);
     return res;

@@ -233,6 +233,50 @@ static void positions_survive_a_restart(void **state)
 
 #define T(f) cmocka_unit_test_setup_teardown(f, fresh, gone)
 
+static sem_t slow_job_may_end;
+
+static void slow_job(struct wk_read_job *j)
+{
+    (void)j;
+    sem_wait(&slow_job_may_end);
+}
+
+static void slow_job_done(struct wk_read_job *j)
+{
+    (void)j;
+}
+
+static void who_has_thousands_of_conversations_waits_among_the_slow_reads(void **state)
+{
+    struct wk_read_job job = { .run = slow_job, .done = slow_job_done, .slow = true };
+    struct wk_buf b = WK_BUF_INIT;
+    struct cl_call crowded;
+    struct wk_txn *txn;
+    (void)state;
+
+    cl_prepare(&c, NULL);
+    assert_int_equal(wk_readers_new(&c.readers, 2, 256), WKIM_OK);
+    cl_up(&c);
+    assert_int_equal(wk_txn_new(&txn, c.store), WKIM_OK);
+    for (uint32_t i = 0; i < 5000; i++)
+        wk_conversation_put(txn, cl_slot(&c, "eve"), WK_LIT("eve"),
+                            &(struct wk_channel_key){ GROUP, wk_slice(&i, sizeof(i)) },
+                            &(struct wk_row_conversation){ .kind = 0 });
+    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
+    wk_txn_free(txn);
+    sem_init(&slow_job_may_end, 0, 0);
+    assert_int_equal(wk_readers_submit(c.readers, &job), WKIM_OK);
+    wk_buf_str(&b, WK_LIT("eve"));
+    cl_begin(&c, &crowded, IM_CONV_CHANNELS, cl_slot(&c, "eve"), &b);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(cl_conversations(&c, "ann"), 0);
+    const bool waited = !crowded.done;
+    sem_post(&slow_job_may_end);
+    struct cl_answer a = cl_take(&c, &crowded);
+    assert_true(waited && a.code == WKIM_OK && a.out.n > 5000);
+    cl_answer_fini(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -251,6 +295,8 @@ int main(void)
         T(a_visitor_gets_a_conversation_too),
         T(a_group_is_not_hidden_by_too_many_other_rows),
         T(positions_survive_a_restart),
+        cmocka_unit_test_teardown(who_has_thousands_of_conversations_waits_among_the_slow_reads,
+                                  gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -80,7 +80,7 @@ typedef struct wkim_channel_name {
     uint8_t reserved[7];
 } wkim_channel_name;
 WKIM_API const wkim_channel_name *wkim_reply_channel(const wkim_reply *r, size_t i);
-/* Channels that uid has a conversation of. */
+/* Channels that uid has a conversation of.  100,000 at most: groups first then, visitors last. */
 WKIM_API int wkim_conversation_channels(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag);
 WKIM_API int wkim_conversation_clear_unread(wkim_node *n, wkim_slice uid, wkim_slice channel_id,
                                             uint8_t channel_type, wkim_queue *q, uint64_t tag);

@@ -102,7 +102,7 @@ static enum wk_call_result step_submit(struct wk_cluster *cl, struct wk_call *c,
         r->shard = r->is ? wk_slot_shard(r->is->slot) : wk_cluster_shard_of(cl, c->slot);
         r->job.run = step_run_job;
         r->job.done = step_job_done;
-        r->job.slow = wk_blob_slice(c->in).n > QUESTION_BYTES_QUICK;
+        r->job.slow |= wk_blob_slice(c->in).n > QUESTION_BYTES_QUICK;
         rc = wk_readers_submit(wk_cluster_readers(cl), &r->job);
     }
     if (rc == WKIM_OK)
@@ -117,6 +117,13 @@ enum wk_call_result im_read_then(struct im_slot *is, struct wk_call *c, im_read_
 {
     return step_submit(wk_slot_cluster(is->slot), c,
                        (struct read){ .is = is, .run = run, .after = after });
+}
+
+enum wk_call_result im_read_slowly(struct im_slot *is, struct wk_call *c, im_read_fn run,
+                                   void (*after)(struct im_slot *is, struct wk_call *c))
+{
+    return step_submit(wk_slot_cluster(is->slot), c,
+                       (struct read){ .job.slow = true, .is = is, .run = run, .after = after });
 }
 
 enum wk_call_result im_scan_conversations(struct im_slot *is, struct wk_call *c, wkim_slice uid,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #define ROWS_MAX 20000 /* conversations of one user that are looked at */
+#define CHANNELS_MAX 100000 /* that /conversation/channels names */
 #define PAGE_DEFAULT 100
 #define PAGE_MAX 500
 
@@ -38,26 +39,33 @@ static enum rank sync_rank(const struct sync *s, const struct wk_channel_key *ke
                : RANK_MEMBER;
 }
 
+static bool sync_wants(const struct sync *s, const struct wk_channel_key *key,
+                       const struct wk_row_conversation *row)
+{
+    return row->kind == 0 && (s->rank == RANK_ANY || sync_rank(s, key) == s->rank);
+}
+
 static int sync_row_found(void *arg, const struct wk_channel_key *key,
                           const struct wk_row_conversation *row)
 {
     struct sync *s = arg;
 
-    if (row->kind != 0 || (s->rank != RANK_ANY && sync_rank(s, key) != s->rank))
-        return 0;
-    return im_conv_view_add(&s->view, key, row);
+    return sync_wants(s, key, row) ? im_conv_view_add(&s->view, key, row) : 0;
 }
 
-static int sync_scan_rows(struct sync *s, struct wk_store *st, uint32_t slot)
+/* each() counts in view.n, up to view.max, what it writes into `taken`. */
+static int sync_scan_rows(struct sync *s, wk_conversation_each each, struct wk_buf *taken)
 {
-    int rc = wk_conversation_scan(st, slot, s->view.uid, sync_row_found, s);
+    struct wk_store *st = wk_slot_store(s->view.is->slot);
+    const uint32_t slot = wk_slot_id(s->view.is->slot);
+    int rc = wk_conversation_scan(st, slot, s->view.uid, each, s);
 
     if (rc < 0 || s->view.n < s->view.max)
         return rc;
     s->view.n = 0;
-    wk_buf_clear(&s->view.text);
+    wk_buf_clear(taken);
     for (s->rank = RANK_MEMBER; rc >= 0 && s->rank < RANKS && s->view.n < s->view.max; s->rank++)
-        rc = wk_conversation_scan(st, slot, s->view.uid, sync_row_found, s);
+        rc = wk_conversation_scan(st, slot, s->view.uid, each, s);
     return rc;
 }
 
@@ -70,7 +78,7 @@ static void sync_read_rows(struct im_slot *is, struct wk_call *c)
     int rc = WKIM_OK;
 
     if (!s->by_channels) {
-        rc = sync_scan_rows(s, st, slot);
+        rc = sync_scan_rows(s, sync_row_found, &s->view.text);
         s->view.rc = rc < 0 ? rc : WKIM_OK;
         return;
     }
@@ -292,18 +300,21 @@ enum wk_call_result im_conv_sync_handle(struct im_slot *is, struct wk_call *c)
 static int sync_channel_row(void *arg, const struct wk_channel_key *key,
                             const struct wk_row_conversation *row)
 {
-    if (row->kind == 0)
-        im_row_a(arg, key->id, key->type, 0, 0);
-    return 0;
+    struct sync *s = arg;
+
+    if (!sync_wants(s, key, row))
+        return 0;
+    im_row_a(&s->view.call->out, key->id, key->type, 0, 0);
+    return ++s->view.n == s->view.max;
 }
 
 static void sync_channels_read(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    wkim_slice uid = wk_cursor_str(&cur);
-    int rc = cur.bad ? WKIM_EPROTO
-                     : wk_conversation_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), uid,
-                                            sync_channel_row, &c->out);
+    struct sync s = { .view = { .is = is, .call = c, .max = CHANNELS_MAX } };
+
+    s.view.uid = wk_cursor_str(&cur);
+    const int rc = cur.bad ? WKIM_EPROTO : sync_scan_rows(&s, sync_channel_row, &c->out);
     c->code = rc < 0 ? rc : WKIM_OK;
 }
 

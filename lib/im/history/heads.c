@@ -4,6 +4,10 @@
 #include "im/channel/bounds.h"
 #include "im/event/event.h"
 
+/* A sync asks all slots at once.  One that is longer than these for each is a slow job. */
+#define CHANNELS_QUICK 32
+#define MESSAGES_QUICK 512
+
 struct scan {
     const struct im *im;
     struct im_head head;
@@ -55,7 +59,19 @@ struct wanted {
     uint64_t from;
     uint32_t limit;
     uint64_t read, forced, hidden;
+    uint32_t room; /* bytes that it adds to the answer's */
 };
+
+static void head_decode_wanted(struct wk_cursor *cur, struct wanted *w)
+{
+    im_channel_key_decode(cur, &w->key);
+    w->from = wk_cursor_u64(cur);
+    w->limit = wk_cursor_u32(cur);
+    w->read = wk_cursor_u64(cur);
+    w->forced = wk_cursor_u64(cur);
+    w->hidden = wk_cursor_u64(cur);
+    w->room = wk_cursor_u32(cur);
+}
 
 static int head_one(struct im_slot *is, wkim_slice uid, const struct wanted *w, struct scan *s,
                     struct wk_buf *out)
@@ -97,13 +113,8 @@ static void heads_read(struct im_slot *is, struct wk_call *c)
 
     while (rc == WKIM_OK && wk_cursor_left(&cur) && !cur.bad) {
         struct wanted w;
-        im_channel_key_decode(&cur, &w.key);
-        w.from = wk_cursor_u64(&cur);
-        w.limit = wk_cursor_u32(&cur);
-        w.read = wk_cursor_u64(&cur);
-        w.forced = wk_cursor_u64(&cur);
-        w.hidden = wk_cursor_u64(&cur);
-        s.room += wk_cursor_u32(&cur);
+        head_decode_wanted(&cur, &w);
+        s.room += w.room;
         if (c->out.n + s.room > IM_ANSWER_BYTES_MAX) /* no node of ours asks for that */
             rc = WKIM_ETOOBIG;
         else if (!cur.bad)
@@ -143,7 +154,26 @@ static void heads_done(struct im_slot *is, struct wk_call *c)
     wk_call_finish(c);
 }
 
+static bool heads_are_many(wkim_slice in)
+{
+    struct wk_cursor cur = wk_cursor(in);
+    uint64_t channels = 0, messages = 0;
+    struct wanted w;
+
+    (void)wk_cursor_str(&cur);
+    (void)wk_cursor_u32(&cur);
+    while (wk_cursor_left(&cur) && !cur.bad) {
+        head_decode_wanted(&cur, &w);
+        messages += w.limit;
+        if (++channels > CHANNELS_QUICK || messages > MESSAGES_QUICK)
+            return true;
+    }
+    return false;
+}
+
 enum wk_call_result im_heads_handle(struct im_slot *is, struct wk_call *c)
 {
+    if (heads_are_many(wk_blob_slice(c->in)))
+        return im_read_slowly(is, c, heads_read, heads_done);
     return im_read_then(is, c, heads_read, heads_done);
 }

@@ -183,12 +183,15 @@ static int history_append_seq(const struct find *f, uint64_t seq)
 /* message_ids carry their time and grow with message_seq up to the clock skew of their makers: find
  * the neighbourhood by halving, then look around. */
 #define ID_WINDOW 2048
+#define ID_VISITORS_BYTES (2u << 20) /* of that, on each side: they could make it 128 MiB */
+#define SEARCHES_QUICK 16           /* by id or client_msg_no, in one call */
 
 struct by_id {
     const struct im *im;
     int64_t id;
     int64_t seen;
     uint64_t seq, now_ms;
+    size_t visitors_bytes;
     bool any;
     struct wk_buf *out;
 };
@@ -212,8 +215,13 @@ static int history_match_id(void *arg, uint64_t seq, wkim_slice record)
     struct wk_record r;
     (void)seq;
 
-    if (wk_record_decode(&r, record) != WKIM_OK || r.message_id != b->id)
+    if (wk_record_decode(&r, record) != WKIM_OK)
         return 0;
+    b->any = r.message_id == b->id;
+    if (!b->any) {
+        b->visitors_bytes += im_is_visitor(b->im, r.from_uid) ? record.n : 0;
+        return b->visitors_bytes > ID_VISITORS_BYTES;
+    }
     if (!im_hidden(b->im, &r, b->now_ms))
         wk_buf_str(b->out, record);
     return 1;
@@ -239,8 +247,11 @@ static int history_append_id(const struct find *f, int64_t id)
     }
     struct by_id b = { .im = f->is->im, .id = id, .out = f->out, .now_ms = f->now_ms };
     uint64_t low = lo > ID_WINDOW ? lo - ID_WINDOW : 1;
-    rc = wk_message_scan(st, slot, &f->key, low > f->b.first ? low : f->b.first, lo + ID_WINDOW,
-                         false, history_match_id, &b);
+    rc = wk_message_scan(st, slot, &f->key, lo, lo + ID_WINDOW, false, history_match_id, &b);
+    b.visitors_bytes = 0;
+    if (rc >= 0 && !b.any && lo > f->b.first)
+        rc = wk_message_scan(st, slot, &f->key, low > f->b.first ? low : f->b.first, lo - 1, true,
+                             history_match_id, &b);
     return rc < 0 ? rc : WKIM_OK;
 }
 
@@ -336,8 +347,24 @@ static void history_sync_done(struct im_slot *is, struct wk_call *c)
     wk_call_finish(c);
 }
 
+/* How many messages a request of IM_MESSAGE_GET names by id or client_msg_no. */
+static uint64_t history_searches(wkim_slice in)
+{
+    struct wk_cursor cur = wk_cursor(in);
+    struct wk_channel_key key;
+
+    im_channel_key_decode(&cur, &key);
+    (void)wk_cursor_u8(&cur);
+    (void)wk_cursor_bytes(&cur, (size_t)wk_cursor_varint(&cur) * 8);
+    const uint64_t ids = wk_cursor_varint(&cur);
+    (void)wk_cursor_bytes(&cur, (size_t)ids * 8);
+    return ids + wk_cursor_varint(&cur);
+}
+
 enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c)
 {
+    if (c->op == IM_MESSAGE_GET && history_searches(wk_blob_slice(c->in)) > SEARCHES_QUICK)
+        return im_read_slowly(is, c, history_get_read, NULL);
     if (c->op == IM_MESSAGE_SYNC)
         return im_read_then(is, c, history_sync_read, history_sync_done);
     return im_read(is, c, c->op == IM_MESSAGE_GET ? history_get_read : history_last_read);

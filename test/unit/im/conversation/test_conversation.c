@@ -246,34 +246,101 @@ static void slow_job_done(struct wk_read_job *j)
     (void)j;
 }
 
-static void who_has_thousands_of_conversations_waits_among_the_slow_reads(void **state)
+static void give_conversations(const char *uid, uint8_t type, uint32_t n)
+{
+    struct wk_txn *txn;
+
+    assert_int_equal(wk_txn_new(&txn, c.store), WKIM_OK);
+    for (uint32_t i = 0; i < n; i++)
+        wk_conversation_put(txn, cl_slot(&c, uid), wk_str(uid),
+                            &(struct wk_channel_key){ type, wk_slice(&i, sizeof(i)) },
+                            &(struct wk_row_conversation){ .kind = 0 });
+    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
+    wk_txn_free(txn);
+}
+
+/* Whether the call waits for a slow job, while reads of others go on. */
+static bool is_slow(uint16_t op, struct wk_buf *in_take)
 {
     struct wk_read_job job = { .run = slow_job, .done = slow_job_done, .slow = true };
+    struct wk_readers_stats stats;
+    struct cl_call call;
+
+    assert_int_equal(wk_readers_submit(c.readers, &job), WKIM_OK);
+    cl_begin(&c, &call, op, cl_slot(&c, "eve"), in_take);
+    for (int i = 0; i < 4; i++)
+        assert_int_equal(cl_conversations(&c, "ann"), 0);
+    const bool waited = !call.done;
+    sem_post(&slow_job_may_end);
+    struct cl_answer a = cl_take(&c, &call);
+    do
+        wk_readers_stats(c.readers, &stats);
+    while (stats.running || stats.queued);
+    assert_int_equal(a.code, WKIM_OK);
+    cl_answer_fini(&a);
+    return waited;
+}
+
+static bool heads_are_slow(uint32_t channels, uint32_t messages)
+{
+    static const uint8_t positions[3 * 8];
     struct wk_buf b = WK_BUF_INIT;
-    struct cl_call crowded;
-    struct wk_txn *txn;
+
+    wk_buf_str(&b, WK_LIT("eve"));
+    wk_buf_u32(&b, 1000);
+    for (uint32_t i = 0; i < channels; i++) {
+        im_channel_key_encode(&b, GROUP, WK_LIT("g"));
+        wk_buf_u64(&b, 1);
+        wk_buf_u32(&b, messages);
+        wk_buf_bytes(&b, positions, sizeof(positions));
+        wk_buf_u32(&b, 0);
+    }
+    return is_slow(IM_HEADS, &b);
+}
+
+static bool searches_are_slow(uint32_t ids)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    im_channel_key_encode(&b, GROUP, WK_LIT("g"));
+    wk_buf_u8(&b, 0);
+    wk_buf_varint(&b, 0);
+    wk_buf_varint(&b, ids);
+    for (uint32_t i = 0; i < ids; i++)
+        wk_buf_u64(&b, i + 1);
+    wk_buf_varint(&b, 0);
+    return is_slow(IM_MESSAGE_GET, &b);
+}
+
+static void reads_that_strangers_can_make_long_leave_a_reader_to_others(void **state)
+{
+    struct wk_buf b = WK_BUF_INIT;
     (void)state;
 
     cl_prepare(&c, NULL);
     assert_int_equal(wk_readers_new(&c.readers, 2, 256), WKIM_OK);
     cl_up(&c);
-    assert_int_equal(wk_txn_new(&txn, c.store), WKIM_OK);
-    for (uint32_t i = 0; i < 5000; i++)
-        wk_conversation_put(txn, cl_slot(&c, "eve"), WK_LIT("eve"),
-                            &(struct wk_channel_key){ GROUP, wk_slice(&i, sizeof(i)) },
-                            &(struct wk_row_conversation){ .kind = 0 });
-    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
-    wk_txn_free(txn);
     sem_init(&slow_job_may_end, 0, 0);
-    assert_int_equal(wk_readers_submit(c.readers, &job), WKIM_OK);
+    give_conversations("eve", GROUP, 5000);
     wk_buf_str(&b, WK_LIT("eve"));
-    cl_begin(&c, &crowded, IM_CONV_CHANNELS, cl_slot(&c, "eve"), &b);
-    for (int i = 0; i < 3; i++)
-        assert_int_equal(cl_conversations(&c, "ann"), 0);
-    const bool waited = !crowded.done;
-    sem_post(&slow_job_may_end);
-    struct cl_answer a = cl_take(&c, &crowded);
-    assert_true(waited && a.code == WKIM_OK && a.out.n > 5000);
+    assert_true(is_slow(IM_CONV_CHANNELS, &b));
+    assert_true(heads_are_slow(33, 1) && heads_are_slow(30, 20) && !heads_are_slow(25, 20));
+    assert_true(searches_are_slow(17) && !searches_are_slow(16));
+}
+
+static void the_channels_of_a_user_are_bounded_and_its_groups_among_them(void **state)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    (void)state;
+
+    give_conversations("eve", WKIM_CHANNEL_CUSTOMER_SERVICE, 100100);
+    give_conversations("eve", WKIM_CHANNEL_INFO, 1);
+    assert_int_equal(cl_conversations(&c, "eve"), 100000);
+    wk_buf_str(&b, WK_LIT("eve"));
+    struct cl_answer a = cl_do(&c, IM_CONV_CHANNELS, cl_slot(&c, "eve"), &b);
+    struct wk_cursor cur = wk_cursor(wk_buf_slice(&a.out));
+    (void)wk_cursor_str(&cur);
+    assert_int_equal(wk_cursor_u64(&cur), WKIM_CHANNEL_INFO);
     cl_answer_fini(&a);
 }
 
@@ -295,7 +362,8 @@ int main(void)
         T(a_visitor_gets_a_conversation_too),
         T(a_group_is_not_hidden_by_too_many_other_rows),
         T(positions_survive_a_restart),
-        cmocka_unit_test_teardown(who_has_thousands_of_conversations_waits_among_the_slow_reads,
+        T(the_channels_of_a_user_are_bounded_and_its_groups_among_them),
+        cmocka_unit_test_teardown(reads_that_strangers_can_make_long_leave_a_reader_to_others,
                                   gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
 /* Reading one channel: its windows, lookups, expiry, purge. */
+#include <stdlib.h>
 #include "../im_test.h"
 
 static int setup_ten(void **state)
@@ -141,6 +142,21 @@ static void messages_are_found_by_seq_id_and_number_in_this_order(void **state)
     assert_string_equal(lookup(0, 99, 999, "none"), "");
 }
 
+static void ids_are_found_in_whatever_order_they_were_stored(void **state)
+{
+    static const char *const ids[] = { "90", "20", "70", "30", "95", "11", "50" };
+    (void)state;
+
+    for (size_t i = 0; i < 7; i++) {
+        c.next_id = atoi(ids[i]);
+        const struct cl_send s = { .from = "u1", .type = GROUP, .to = "g", .payload = ids[i],
+                                   .api = true };
+        assert_int_equal(cl_send(&c, &s).reason, OK);
+    }
+    for (size_t i = 0; i < 7; i++)
+        assert_string_equal(lookup(0, 0, atoi(ids[i]), NULL), ids[i]);
+}
+
 static void a_repeated_number_means_the_newest_or_the_oldest(void **state)
 {
     (void)state;
@@ -253,6 +269,7 @@ int main(void)
         TEN(without_limit_nothing_comes_but_more_is_told),
         T(an_unknown_channel_is_empty),
         TEN(messages_are_found_by_seq_id_and_number_in_this_order),
+        TEN(ids_are_found_in_whatever_order_they_were_stored),
         TEN(a_repeated_number_means_the_newest_or_the_oldest),
         T(the_last_number_is_zero_for_an_unknown_channel),
         T(expired_messages_are_not_shown),

@@ -392,7 +392,7 @@ static int msgno_look_in_all(struct lookup *l, uint64_t last)
     const uint64_t low = (l->first - 1) / BLOCK, end = (last + BLOCK - 1) / BLOCK;
     int rc = WKIM_OK;
 
-    for (uint64_t n = low; rc == WKIM_OK && !l->found && n < end; n++) {
+    for (uint64_t n = low; rc == WKIM_OK && !l->found && l->in_vain < IN_VAIN_MAX && n < end; n++) {
         const uint64_t block = l->oldest ? n : end - 1 - (n - low);
         rc = msgno_look_in_block(l, block, msgno_block_end(block, last));
     }
@@ -400,7 +400,7 @@ static int msgno_look_in_all(struct lookup *l, uint64_t last)
 }
 
 int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_slice client_msg_no,
-                    bool oldest, uint64_t now_ms, struct wk_buf *out)
+                    enum im_msgno_which which, uint64_t now_ms, struct wk_buf *out)
 {
     struct lookup l = { .is = is,
                         .key = key,
@@ -408,15 +408,18 @@ int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_s
                         .out = out,
                         .want = msgno_fingerprint(client_msg_no),
                         .now_ms = now_ms,
-                        .oldest = oldest,
+                        .oldest = which == IM_MSGNO_OLDEST,
                         .users_only = true };
     struct im_bounds b;
     int rc = l.want ? im_bounds_get(is, key, &b) : WKIM_OK;
 
     if (rc != WKIM_OK || !l.want)
         return rc;
-    l.first = b.first;
+    const bool cut = which == IM_MSGNO_RECENT && b.last >= b.first + IM_MSGNO_RECENT_MAX;
+    l.first = cut ? b.last - IM_MSGNO_RECENT_MAX + 1 : b.first;
     rc = msgno_look_in_all(&l, b.last);
+    if (rc == WKIM_OK && cut && !l.found)
+        return WKIM_EAGAIN;
     l.users_only = false;
     return rc == WKIM_OK && !l.found && l.passed_visitor ? msgno_look_in_all(&l, b.last) : rc;
 }

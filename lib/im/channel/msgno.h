@@ -17,8 +17,14 @@ void im_msgno_erase(struct im_slot *is, struct wk_txn *txn, struct im_channel *c
                     uint64_t to);
 size_t im_msgnos_bytes(const struct im_msgnos *m);
 void im_msgnos_fini(struct im_msgnos *m);
+enum im_msgno_which {
+    IM_MSGNO_NEWEST,
+    IM_MSGNO_OLDEST,
+    IM_MSGNO_RECENT /* the newest, if it is among IM_MSGNO_RECENT_MAX; else WKIM_EAGAIN */
+};
+#define IM_MSGNO_RECENT_MAX 16384 /* for a shard: a million messages take 30 ms */
 /* Append the record (str) with this client_msg_no, from the store only; any thread.  That of a
  * visitor only when no user has one: else a visitor could take over a message and its events. */
 int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_slice client_msg_no,
-                    bool oldest, uint64_t now_ms, struct wk_buf *out);
+                    enum im_msgno_which which, uint64_t now_ms, struct wk_buf *out);
 #endif

@@ -98,15 +98,20 @@ void im_cache_gone(struct im_slot *is, struct im_stream *st)
 }
 
 /* Looks for the message of the stream: in the store, then among those that are never stored. */
-static int cache_find_anchor(struct im_slot *is, struct im_stream *st,
-                             const struct wk_channel_key *key, wkim_slice no)
+static int cache_find_anchor(struct im_slot *is, struct im_stream *st, const struct im_event *e)
 {
+    const struct wk_channel_key key = { e->channel_type, e->stored_id };
     struct wk_buf row = WK_BUF_INIT;
     struct wk_record r;
-    int rc = im_msgno_lookup(is, key, no, false, im_wall_ms(is->im), &row);
-
+    int rc = im_msgno_lookup(is, &key, e->client_msg_no, IM_MSGNO_RECENT, im_wall_ms(is->im), &row);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
-    if (rc == WKIM_OK && row.n && wk_record_decode(&r, wk_cursor_str(&c)) == WKIM_OK) {
+    wkim_slice record = wk_cursor_str(&c);
+
+    if (rc == WKIM_EAGAIN && e->bits & IM_EVENT_SEARCHED) {
+        rc = wk_message_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, e->old_seq, &row);
+        record = wk_buf_slice(&row);
+    }
+    if (rc == WKIM_OK && row.n && wk_record_decode(&r, record) == WKIM_OK) {
         st->anchored = true;
         st->message_id = r.message_id;
         wk_buf_clear(&st->from_uid);
@@ -115,9 +120,9 @@ static int cache_find_anchor(struct im_slot *is, struct im_stream *st,
     }
     wk_buf_fini(&row);
     struct im_anchor a;
-    if ((rc == WKIM_OK || rc == WKIM_ENOTFOUND) &&
+    if ((rc == WKIM_OK || rc == WKIM_ENOTFOUND || rc == WKIM_EAGAIN) &&
         (!st->anchored || im_is_visitor(is->im, wk_buf_slice(&st->from_uid))) &&
-        im_anchor_find(is, key, no, &a)) {
+        im_anchor_find(is, &key, e->client_msg_no, &a)) {
         st->anchored = st->passing = true;
         st->message_id = a.message_id;
         wk_buf_clear(&st->from_uid);
@@ -133,7 +138,6 @@ int im_cache_open(struct im_slot *is, const struct im_event *e, struct im_stream
     struct wk_shard *s = wk_slot_shard(is->slot);
     struct wk_buf key = WK_BUF_INIT;
     struct im_stream *st = NULL;
-    const struct wk_channel_key channel = { e->channel_type, e->stored_id };
     int rc = WKIM_OK;
 
     im_stream_key(&key, e->channel_type, e->stored_id, e->client_msg_no);
@@ -154,7 +158,7 @@ int im_cache_open(struct im_slot *is, const struct im_event *e, struct im_stream
         if (rc == WKIM_OK)
             rc = im_stream_load(is, wk_buf_slice(&key), &st);
         if (rc == WKIM_OK)
-            rc = cache_find_anchor(is, st, &channel, e->client_msg_no);
+            rc = cache_find_anchor(is, st, e);
         if (rc == WKIM_OK && !st->anchored && st->n_lanes == 0 && !is->im->opt.event_allow_orphan)
             rc = WKIM_ENOTFOUND;
         if (rc == WKIM_OK)
@@ -168,7 +172,8 @@ int im_cache_open(struct im_slot *is, const struct im_event *e, struct im_stream
     } else if (rc == WKIM_OK) {
         wk_list_remove(&st->lru);
         if (!st->anchored)
-            rc = cache_find_anchor(is, st, &channel, e->client_msg_no);
+            rc = cache_find_anchor(is, st, e);
+        rc = rc == WKIM_EAGAIN ? WKIM_OK : rc; /* older ones were searched when it was opened */
     }
     wk_buf_fini(&key);
     if (rc != WKIM_OK)

@@ -3,6 +3,7 @@
  * answered. */
 #include "im/event/event.h"
 #include "im/event/internal.h"
+#include "im/channel/msgno.h"
 #include "im/message/message.h"
 
 #define LANES_MAX 1000 /* of one message */
@@ -302,6 +303,37 @@ static bool event_fits(const struct im_event *e)
            1 + 3 + e->stored_id.n + 3 + e->client_msg_no.n + 3 + lane + 8 <= WK_ROW_KEY_BYTES_MAX;
 }
 
+/* Reader thread: the record of the event's message, wherever it is in the history. */
+static void event_search(struct im_slot *is, struct wk_call *c)
+{
+    struct im_event e;
+
+    c->code = im_event_decode(&e, wk_blob_slice(c->in));
+    if (c->code == WKIM_OK)
+        c->code = im_msgno_lookup(is, &(struct wk_channel_key){ e.channel_type, e.stored_id },
+                                  e.client_msg_no, IM_MSGNO_NEWEST, im_wall_ms(is->im), &c->out);
+}
+
+/* The event goes to the slot once more, whoever leads it by now. */
+static void event_searched(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_cursor found = wk_cursor(wk_buf_slice(&c->out));
+    struct wk_buf in = WK_BUF_INIT;
+    struct im_event e;
+    struct wk_record r;
+
+    const uint64_t seq = wk_record_decode(&r, wk_cursor_str(&found)) == WKIM_OK ? r.message_seq : 0;
+    wk_buf_fini(&c->out);
+    if (c->code != WKIM_OK || im_event_decode(&e, wk_blob_slice(c->in)) != WKIM_OK) {
+        wk_call_finish(c);
+        return;
+    }
+    e.bits |= IM_EVENT_SEARCHED;
+    e.old_seq = seq;
+    im_event_encode(&in, &e);
+    im_ask_for(is, c, wk_slot_id(is->slot), IM_EVENT, &in);
+}
+
 enum wk_call_result im_event_handle(struct im_slot *is, struct wk_call *c)
 {
     struct im_event e;
@@ -312,6 +344,8 @@ enum wk_call_result im_event_handle(struct im_slot *is, struct wk_call *c)
         rc = WKIM_ETOOBIG;
     if (rc == WKIM_OK)
         rc = im_cache_open(is, &e, &st);
+    if (rc == WKIM_EAGAIN)
+        return im_read_slowly(is, c, event_search, event_searched);
     if (rc == WKIM_OK && st->stale)
         rc = WKIM_EBUSY;
     if (rc != WKIM_OK)

@@ -21,6 +21,8 @@ void im_event_encode(struct wk_buf *out, const struct im_event *e)
     wk_buf_u64(out, e->now_ms);
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
         wk_buf_str(out, texts[i]);
+    if (e->bits & IM_EVENT_SEARCHED)
+        wk_buf_u64(out, e->old_seq);
 }
 
 int im_event_decode(struct im_event *e, wkim_slice in)
@@ -39,6 +41,7 @@ int im_event_decode(struct im_event *e, wkim_slice in)
     e->now_ms = wk_cursor_u64(&c);
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
         *texts[i] = wk_cursor_str(&c);
+    e->old_seq = e->bits & IM_EVENT_SEARCHED ? wk_cursor_u64(&c) : 0;
     return c.bad || wk_cursor_left(&c) ? WKIM_EPROTO : WKIM_OK;
 }
 

@@ -29,7 +29,8 @@ enum im_event_kind {
 enum im_event_bits {
     IM_EVENT_TEXT = 1,         /* delta is text to append */
     IM_EVENT_TEXT_WHOLE = 2,   /* payload is a text snapshot; delta is its text */
-    IM_EVENT_SNAPSHOT_TEXT = 4 /* snapshot is text, not JSON */
+    IM_EVENT_SNAPSHOT_TEXT = 4, /* snapshot is text, not JSON */
+    IM_EVENT_SEARCHED = 8      /* the whole history was searched for its message: old_seq */
 };
 
 /* One event as it arrives.  Slices borrowed. */
@@ -38,6 +39,7 @@ struct im_event {
     uint8_t channel_type;
     int64_t message_id;
     uint64_t occurred_ms, now_ms;
+    uint64_t old_seq;                  /* with IM_EVENT_SEARCHED; 0: there is no such message */
     wkim_slice stored_id;              /* of the channel */
     wkim_slice channel_id, from_uid, client_msg_no, event_id, type, key, visibility;
     wkim_slice given_type;             /* as the caller wrote it, for clients; empty: type */

@@ -186,7 +186,8 @@ static void peer_find(struct im_slot *is, struct wk_call *c)
     while (rc == WKIM_OK && !row.n && wk_cursor_left(&cur)) {
         struct wk_channel_key key;
         im_channel_key_decode(&cur, &key);
-        rc = cur.bad ? WKIM_EPROTO : im_msgno_lookup(is, &key, no, false, im_wall_ms(is->im), &row);
+        rc = cur.bad ? WKIM_EPROTO
+                     : im_msgno_lookup(is, &key, no, IM_MSGNO_NEWEST, im_wall_ms(is->im), &row);
         rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
     }
     struct wk_cursor found = wk_cursor(wk_buf_slice(&row));

@@ -1,6 +1,7 @@
 /* Reading messages of one channel.  Runs on reader threads. */
 #include "im/history/history.h"
 #include "im/channel/bounds.h"
+#include "im/channel/channel.h"
 #include "im/channel/msgno.h"
 #include "im/event/event.h"
 #include "im/history/internal.h"
@@ -185,6 +186,7 @@ static int history_append_seq(const struct find *f, uint64_t seq)
 #define ID_WINDOW 2048
 #define ID_VISITORS_BYTES (2u << 20) /* of that, on each side: they could make it 128 MiB */
 #define SEARCHES_QUICK 16           /* by id or client_msg_no, in one call */
+#define FINGERPRINTS_QUICK 262144   /* that those by client_msg_no may have to read */
 
 struct by_id {
     const struct im *im;
@@ -291,14 +293,14 @@ int im_history_each(struct im_slot *is, wkim_slice in, bool over,
 
     if (over)
         f.now_ms = 0;
-    bool oldest = wk_cursor_u8(&cur);
+    const enum im_msgno_which which = wk_cursor_u8(&cur) ? IM_MSGNO_OLDEST : IM_MSGNO_NEWEST;
     for (uint64_t n = wk_cursor_varint(&cur); n && !cur.bad && rc == WKIM_OK; n--)
         rc = history_give(&g, history_append_seq(&f, wk_cursor_u64(&cur)));
     for (uint64_t n = wk_cursor_varint(&cur); n && !cur.bad && rc == WKIM_OK; n--)
         rc = history_give(&g, history_append_id(&f, (int64_t)wk_cursor_u64(&cur)));
     for (uint64_t n = wk_cursor_varint(&cur); n && !cur.bad && rc == WKIM_OK; n--)
         rc = history_give(
-            &g, im_msgno_lookup(is, &f.key, wk_cursor_str(&cur), oldest, f.now_ms, &g.found));
+            &g, im_msgno_lookup(is, &f.key, wk_cursor_str(&cur), which, f.now_ms, &g.found));
     wk_buf_fini(&g.found);
     return cur.bad ? WKIM_EPROTO : rc;
 }
@@ -347,23 +349,30 @@ static void history_sync_done(struct im_slot *is, struct wk_call *c)
     wk_call_finish(c);
 }
 
-/* How many messages a request of IM_MESSAGE_GET names by id or client_msg_no. */
-static uint64_t history_searches(wkim_slice in)
+bool im_history_each_is_slow(struct im_slot *is, wkim_slice in)
 {
     struct wk_cursor cur = wk_cursor(in);
     struct wk_channel_key key;
+    struct im_channel *ch;
 
     im_channel_key_decode(&cur, &key);
     (void)wk_cursor_u8(&cur);
     (void)wk_cursor_bytes(&cur, (size_t)wk_cursor_varint(&cur) * 8);
     const uint64_t ids = wk_cursor_varint(&cur);
     (void)wk_cursor_bytes(&cur, (size_t)ids * 8);
-    return ids + wk_cursor_varint(&cur);
+    const uint64_t numbers = wk_cursor_varint(&cur);
+    if (ids + numbers > SEARCHES_QUICK)
+        return true;
+    if (!numbers || cur.bad || im_channel_get(is, key.type, key.id, &ch) != WKIM_OK)
+        return false;
+    const bool slow = ch->last_seq - ch->row.retained_from + 1 > FINGERPRINTS_QUICK / numbers;
+    im_channel_trim(is);
+    return slow;
 }
 
 enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c)
 {
-    if (c->op == IM_MESSAGE_GET && history_searches(wk_blob_slice(c->in)) > SEARCHES_QUICK)
+    if (c->op == IM_MESSAGE_GET && im_history_each_is_slow(is, wk_blob_slice(c->in)))
         return im_read_slowly(is, c, history_get_read, NULL);
     if (c->op == IM_MESSAGE_SYNC)
         return im_read_then(is, c, history_sync_read, history_sync_done);

@@ -399,6 +399,8 @@ static void retention_delete_found(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_delete_handle(struct im_slot *is, struct wk_call *c)
 {
+    if (im_history_each_is_slow(is, wk_blob_slice(c->in)))
+        return im_read_slowly(is, c, retention_delete_read, retention_delete_found);
     return im_read_then(is, c, retention_delete_read, retention_delete_found);
 }
 

@@ -1,5 +1,6 @@
 /* Conversation rows, unread counts and the outbox that makes rows in other slots. */
 #include "../im_test.h"
+#include "im/channel/channel.h"
 
 static void say(const char *from, const char *to)
 {
@@ -298,7 +299,7 @@ static bool heads_are_slow(uint32_t channels, uint32_t messages)
     return is_slow(IM_HEADS, &b);
 }
 
-static bool searches_are_slow(uint32_t ids)
+static bool searches_are_slow(uint16_t op, uint32_t ids, uint32_t numbers)
 {
     struct wk_buf b = WK_BUF_INIT;
 
@@ -308,13 +309,16 @@ static bool searches_are_slow(uint32_t ids)
     wk_buf_varint(&b, ids);
     for (uint32_t i = 0; i < ids; i++)
         wk_buf_u64(&b, i + 1);
-    wk_buf_varint(&b, 0);
-    return is_slow(IM_MESSAGE_GET, &b);
+    wk_buf_varint(&b, numbers);
+    for (uint32_t i = 0; i < numbers; i++)
+        wk_buf_str(&b, WK_LIT("no"));
+    return is_slow(op, &b);
 }
 
 static void reads_that_strangers_can_make_long_leave_a_reader_to_others(void **state)
 {
     struct wk_buf b = WK_BUF_INIT;
+    struct im_channel *ch;
     (void)state;
 
     cl_prepare(&c, NULL);
@@ -325,7 +329,13 @@ static void reads_that_strangers_can_make_long_leave_a_reader_to_others(void **s
     wk_buf_str(&b, WK_LIT("eve"));
     assert_true(is_slow(IM_CONV_CHANNELS, &b));
     assert_true(heads_are_slow(33, 1) && heads_are_slow(30, 20) && !heads_are_slow(25, 20));
-    assert_true(searches_are_slow(17) && !searches_are_slow(16));
+    assert_true(searches_are_slow(IM_MESSAGE_GET, 17, 0) && searches_are_slow(IM_DELETE, 0, 17));
+    assert_false(searches_are_slow(IM_MESSAGE_GET, 8, 8));
+    assert_int_equal(im_channel_get(im_slot_of(wk_cluster_slot(c.cluster, cl_slot(&c, "eve"))),
+                                    GROUP, WK_LIT("g"), &ch),
+                     WKIM_OK);
+    ch->last_seq = 300000;
+    assert_true(searches_are_slow(IM_MESSAGE_GET, 0, 1));
 }
 
 static void the_channels_of_a_user_are_bounded_and_its_groups_among_them(void **state)

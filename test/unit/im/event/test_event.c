@@ -1,5 +1,6 @@
 /* Events on messages in their slot: what is pushed, what reaches the log when, what survives. */
 #include "../im_test.h"
+#include "im/channel/msgno.h"
 #include "im/event/lane.h"
 
 static struct cl_conn bob;
@@ -432,6 +433,32 @@ static void any_number_of_pieces_is_dropped_at_once(void **state)
     assert_int_equal(cl_hash(&c), without);
 }
 
+static void an_old_message_is_searched_for_on_a_reader(void **state)
+{
+    struct cl_call calls[128];
+    struct wk_buf row = WK_BUF_INIT;
+    const struct wk_channel_key key = { GROUP, WK_LIT("g") };
+    (void)state;
+
+    cl_logout(&bob);
+    for (uint32_t n = 0; n < IM_MSGNO_RECENT_MAX; n += 128) {
+        for (size_t i = 0; i < 128; i++)
+            cl_send_begin(&c, &calls[i], &(struct cl_send){ .to = "g", .type = GROUP, .from = "bob",
+                                                            .payload = "x", .api = true });
+        for (size_t i = 0; i < 128; i++)
+            assert_int_equal(cl_take(&c, &calls[i]).reason, OK);
+    }
+    assert_int_equal(cl_login(&c, &bob, "bob", "d", 0, ""), OK);
+    assert_int_equal(im_msgno_lookup(im_slot_of(wk_cluster_slot(c.cluster, cl_slot(&c, "g"))), &key,
+                                     WK_LIT("m1"), IM_MSGNO_RECENT, 0, &row),
+                     WKIM_EAGAIN);
+    assert_int_equal(event_on("none", "e1", "stream.delta", "main", "a"), WKIM_ENOTFOUND);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(event_on("m1", "e1", "stream.delta", "main", "a"), WKIM_OK);
+        assert_non_null(strstr(text, "\"from_uid\":\"ann\""));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -451,6 +478,7 @@ int main(void)
         T(more_streams_than_the_limit_push_out_the_oldest),
         T(the_events_of_a_message_have_a_bound),
         T(any_number_of_pieces_is_dropped_at_once),
+        T(an_old_message_is_searched_for_on_a_reader),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -148,7 +148,7 @@ static void ids_are_found_in_whatever_order_they_were_stored(void **state)
     (void)state;
 
     for (size_t i = 0; i < 7; i++) {
-        c.next_id = atoi(ids[i]);
+        c.next_id = atoi(ids[i]) - 1;
         const struct cl_send s = { .from = "u1", .type = GROUP, .to = "g", .payload = ids[i],
                                    .api = true };
         assert_int_equal(cl_send(&c, &s).reason, OK);

@@ -302,7 +302,7 @@ void im_msgno_erase(struct im_slot *is, struct wk_txn *txn, struct im_channel *c
     wk_buf_fini(&k);
 }
 
-/* ---- the whole history, from the store only (reader threads) --------------------------------- */
+/* ---- look-ups in the history, from the store only -------------------------------------------- */
 
 struct lookup {
     struct im_slot *is;

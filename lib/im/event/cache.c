@@ -10,6 +10,7 @@ static void cache_account(struct im_slot *is, struct im_stream *st, size_t bytes
 {
     atomic_fetch_add(&is->im->event_bytes, bytes);
     atomic_fetch_sub(&is->im->event_bytes, st->bytes);
+    is->events->bytes += bytes - st->bytes;
     st->bytes = bytes;
 }
 
@@ -36,24 +37,31 @@ bool im_cache_clean(const struct im_stream *st)
     return !st->in_flight && wk_list_empty(&st->dirty) && wk_list_empty(&st->flushing);
 }
 
-void im_cache_evict(struct im_slot *is, uint64_t idle_ms, bool (*enough)(const struct im *im))
+void im_cache_evict(struct im_slot *is, uint64_t idle_ms, bool (*enough)(const struct im_slot *is))
 {
     uint64_t now = wk_slot_shard(is->slot)->now_ms;
     struct wk_list *n, *tmp;
 
     WK_LIST_EACH(n, tmp, &is->events->lru) {
         struct im_stream *st = WK_CONTAINER(n, struct im_stream, lru);
-        if (enough ? enough(is->im) : now - st->used_ms < idle_ms)
+        if (enough ? enough(is) : now - st->used_ms < idle_ms)
             return;
         if (im_cache_clean(st))
             im_cache_drop(is, st);
     }
 }
 
-bool im_cache_room(const struct im *im)
+/* A slot can only evict its own streams.  So its even part is its own whatever the others hold;
+ * those that have more give way at their next sweep. */
+bool im_cache_room(const struct im_slot *is)
 {
-    return atomic_load(&im->event_streams) < im->opt.event_streams_max &&
-           atomic_load(&im->event_bytes) < im->opt.event_bytes_max;
+    const struct im *im = is->im;
+    const uint32_t slots = wk_cluster_slot_count(im->opt.cluster);
+
+    return (atomic_load(&im->event_streams) < im->opt.event_streams_max &&
+            atomic_load(&im->event_bytes) < im->opt.event_bytes_max) ||
+           (is->events->streams.count < im->opt.event_streams_max / slots &&
+            is->events->bytes < im->opt.event_bytes_max / slots);
 }
 
 static void cache_arm_sweep(struct im_events *ev)
@@ -153,7 +161,7 @@ int im_cache_open(struct im_slot *is, const struct im_event *e, struct im_stream
         rc = WKIM_ENOTFOUND; /* its message is deleted; it waits for what is still under way */
     if (rc == WKIM_OK && !st) {
         im_cache_evict(is, 0, im_cache_room);
-        if (!im_cache_room(is->im) && ev->streams.count >= IM_STREAMS_ALWAYS)
+        if (!im_cache_room(is) && ev->streams.count >= IM_STREAMS_ALWAYS)
             rc = WKIM_EBUSY;
         if (rc == WKIM_OK)
             rc = im_stream_load(is, wk_buf_slice(&key), &st);

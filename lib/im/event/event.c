@@ -96,13 +96,13 @@ static int event_make_room(struct im_slot *is, struct im_stream *st, const struc
 
     if ((!l && st->n_lanes == LANES_MAX) || (more && st->bytes + more > IM_STREAM_BYTES_MAX))
         return WKIM_ETOOBIG;
-    if (!more || im_cache_room(is->im))
+    if (!more || im_cache_room(is))
         return WKIM_OK;
     st->in_flight++; /* so that st itself is not evicted */
     im_cache_evict(is, 0, im_cache_room);
     st->in_flight--;
-    return im_cache_room(is->im) || is->events->streams.count <= IM_STREAMS_ALWAYS ? WKIM_OK
-                                                                                   : WKIM_EBUSY;
+    return im_cache_room(is) || is->events->streams.count <= IM_STREAMS_ALWAYS ? WKIM_OK
+                                                                               : WKIM_EBUSY;
 }
 
 static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, struct im_stream *st,

@@ -36,6 +36,7 @@ struct im_events {
     struct wk_list puts;      /* stored events on their way (event.c) */
     struct wk_timer flush, sweep, quiet;
     struct im_flush *flush_call; /* under way: one at a time */
+    size_t bytes;             /* of the streams: its part of im.event_bytes */
     size_t unsaved_bytes;     /* of deltas since the last flush began */
     bool unsaved;             /* flush_call or dirty: then it is counted in im.event_unsaved */
     struct wk_buf round_keys; /* rows.c: written in this round, repeated (u8 table, str key) */
@@ -62,10 +63,10 @@ void im_cache_recount(struct im_slot *is, struct im_stream *st); /* after each c
 bool im_cache_clean(const struct im_stream *st); /* nothing of it is under way or unsaved */
 void im_cache_drop(struct im_slot *is, struct im_stream *st);
 void im_cache_gone(struct im_slot *is, struct im_stream *st); /* its message is deleted; frees it */
-bool im_cache_room(const struct im *im);
+bool im_cache_room(const struct im_slot *is);
 /* Drops clean streams, longest unused first: until enough(), or those idle for idle_ms when it is
  * NULL. */
-void im_cache_evict(struct im_slot *is, uint64_t idle_ms, bool (*enough)(const struct im *im));
+void im_cache_evict(struct im_slot *is, uint64_t idle_ms, bool (*enough)(const struct im_slot *is));
 void im_cache_unsaved(struct im_events *ev); /* after each change of dirty and flush_call */
 void im_cache_sweep(struct wk_timer *t);
 

@@ -198,7 +198,16 @@ static void peer_find(struct im_slot *is, struct wk_call *c)
     c->code = rc;
 }
 
+/* The chats of a visitor are as many and as long as it likes.  All of a request are of one uid. */
 enum wk_call_result im_event_find_handle(struct im_slot *is, struct wk_call *c)
 {
+    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
+    struct wk_channel_key key;
+
+    (void)wk_cursor_str(&cur);
+    im_channel_key_decode(&cur, &key);
+    const wkim_channel_id id = im_key_id(&key);
+    if (im_class_of_channel(is->im, key.type, &id) == IM_CLASS_VISITORS)
+        return im_read_slowly(is, c, peer_find, NULL);
     return im_read(is, c, peer_find);
 }

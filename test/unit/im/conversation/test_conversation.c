@@ -315,6 +315,15 @@ static bool searches_are_slow(uint16_t op, uint32_t ids, uint32_t numbers)
     return is_slow(op, &b);
 }
 
+static bool finding_is_slow(const char *chat)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    wk_buf_str(&b, WK_LIT("no"));
+    im_channel_key_encode(&b, PERSON, wk_str(chat));
+    return is_slow(IM_EVENT_FIND, &b);
+}
+
 static void reads_that_strangers_can_make_long_leave_a_reader_to_others(void **state)
 {
     struct wk_buf b = WK_BUF_INIT;
@@ -336,6 +345,9 @@ static void reads_that_strangers_can_make_long_leave_a_reader_to_others(void **s
                      WKIM_OK);
     ch->last_seq = 300000;
     assert_true(searches_are_slow(IM_MESSAGE_GET, 0, 1));
+    c.im->opt.token_auth = true;
+    c.im->opt.visitor_suffix = WK_LIT("___vstr");
+    assert_true(finding_is_slow("ann@eve___vstr") && !finding_is_slow("ann@bob"));
 }
 
 static void the_channels_of_a_user_are_bounded_and_its_groups_among_them(void **state)

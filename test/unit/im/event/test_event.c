@@ -2,6 +2,7 @@
 #include "../im_test.h"
 #include "im/channel/msgno.h"
 #include "im/event/lane.h"
+#include "im/internal.h"
 
 static struct cl_conn bob;
 
@@ -374,6 +375,23 @@ static void more_streams_than_the_limit_push_out_the_oldest(void **state)
     has("\"text\":\"n0\"");
 }
 
+static void a_slot_has_its_part_of_the_streams_whatever_another_holds(void **state)
+{
+    const uint64_t max = c.im->opt.event_streams_max, part = max / c.opt.slots;
+    char no[16];
+    (void)state;
+
+    assert_true(part > 8);
+    c.im->opt.event_allow_orphan = true;
+    atomic_fetch_add(&c.im->event_streams, max);
+    for (uint64_t i = 1; i < part; i++) {
+        snprintf(no, sizeof(no), "n%d", (int)i);
+        assert_int_equal(event_on(no, "e1", "stream.delta", "main", "x"), WKIM_OK);
+    }
+    assert_int_equal(event_on("beyond", "e1", "stream.delta", "main", "x"), WKIM_EBUSY);
+    atomic_fetch_sub(&c.im->event_streams, max);
+}
+
 /* Who may write events could fill the memory of the node with those of one message. */
 static void the_events_of_a_message_have_a_bound(void **state)
 {
@@ -476,6 +494,7 @@ int main(void)
         T(readers_see_memory_and_what_was_stored),
         T(an_idle_stream_leaves_memory_and_goes_on_from_the_store),
         T(more_streams_than_the_limit_push_out_the_oldest),
+        T(a_slot_has_its_part_of_the_streams_whatever_another_holds),
         T(the_events_of_a_message_have_a_bound),
         T(any_number_of_pieces_is_dropped_at_once),
         T(an_old_message_is_searched_for_on_a_reader),

@@ -70,6 +70,18 @@ class Events(srv.Running, unittest.TestCase):
         self.assertEqual(eve.say("g", 6, "x", number="m2", setting=2)["reasonCode"], 11)
         self.assertEqual(self.delta(server, "e1", "answer", **hall)["from_uid"], "ann")
 
+    def test_messages_of_a_visitor_do_not_multiply_a_stream(self):
+        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0}})
+        eve, hall = self.connect(server, "eve___vstr"), {"channel_id": "g", "channel_type": 6}
+        for i in range(50):
+            self.assertEqual(eve.say("g", 6, "%d" % i, number="m1", setting=2)["reasonCode"], 1)
+        server.post("/message/send", {**hall, "from_uid": "ann", "is_stream": 1, "client_msg_no": "m1", "payload": "eA=="})
+        self.delta(server, "e1", "x" * 100000, **hall)
+        page = server.post("/channel/messagesync", {**hall, "login_uid": "ann", "limit": 100})[1]["messages"]
+        shown = [m["from_uid"] for m in page if "event_meta" in m]
+        self.assertEqual((len(page), shown[-1]), (51, "ann"))
+        self.assertLess(len(shown), 15)
+
     def test_no_client_takes_the_place_of_the_sender_of_a_stream(self):
         server, stream, no_persist = self.serve({"tokenAuthOn": True}), 2, 1
         clients = {}

@@ -1,10 +1,35 @@
 /* Messages that are read show what came of their events. */
 #include "im/event/internal.h"
 
+#define SAVED_MS 10000 /* a clean stream that is idle so long was in the store when that was read */
+/* Of events on messages of visitors in one answer: any number of them may name one long stream. */
+#define VISITORS_BYTES (1u << 20)
+#define LOAD_BYTES 1024 /* looking for a stream counts as so many */
+
 struct room {
     size_t left;
+    size_t visitors_bytes;
     bool cut;
 };
+
+static size_t annotate_cost(const struct im_stream *st)
+{
+    size_t bytes = LOAD_BYTES;
+
+    for (size_t i = 0; st && i < st->n_lanes; i++)
+        bytes += st->lanes[i]->snapshot.n + st->lanes[i]->kept.n;
+    return bytes;
+}
+
+/* The stream if the store may know less of it; rendering all again would hold up the shard. */
+static const struct im_stream *annotate_find_newer(struct im_slot *is, wkim_slice key)
+{
+    const struct im_stream *st = im_stream_find(is, key);
+
+    return st && im_cache_clean(st) && wk_slot_shard(is->slot)->now_ms - st->used_ms > SAVED_MS
+               ? NULL
+               : st;
+}
 
 /* Takes the room for a block that replaces one of `before` bytes. */
 static bool annotate_fits(struct room *room, size_t block, size_t before)
@@ -23,16 +48,20 @@ static int annotate_put_block(struct im_slot *is, const struct wk_record *r, boo
                               bool memory, wkim_slice before, struct room *room, struct wk_buf *out)
 {
     struct wk_buf key = WK_BUF_INIT, block = WK_BUF_INIT;
-    struct im_stream *st = NULL, *read = NULL;
+    const bool visitor = im_is_visitor(is->im, r->from_uid);
+    const bool wanted = !visitor || room->visitors_bytes < VISITORS_BYTES;
+    const struct im_stream *st = NULL;
+    struct im_stream *read = NULL;
     bool fits = false;
     int rc = WKIM_OK;
 
     im_stream_key(&key, r->channel_type, r->channel_id, r->client_msg_no);
-    if (memory)
-        st = key.oom ? NULL : im_stream_find(is, wk_buf_slice(&key));
-    else if (!key.oom)
+    if (wanted && !key.oom && memory)
+        st = annotate_find_newer(is, wk_buf_slice(&key));
+    else if (wanted && !key.oom)
         rc = im_stream_load(is, wk_buf_slice(&key), &read);
     const struct im_stream *shown = st ? st : read;
+    room->visitors_bytes += visitor ? annotate_cost(shown) : 0;
     if (shown && shown->n_lanes) {
         wk_buf_u8(&block, IM_EVENTS_ENTRY);
         im_view_message(&block, shown, r->client_msg_no, basic);

@@ -6,6 +6,8 @@
 #include "im/event/event.h"
 #include "im/history/internal.h"
 
+#define PAGE_QUICK 1000 /* messages; a longer page is a slow job */
+
 struct collect {
     const struct im *im;
     struct wk_buf *out;
@@ -370,8 +372,21 @@ bool im_history_each_is_slow(struct im_slot *is, wkim_slice in)
     return slow;
 }
 
+/* Of a request of IM_MESSAGE_SYNC. */
+static uint32_t history_limit_of(wkim_slice in)
+{
+    struct wk_cursor cur = wk_cursor(in);
+    struct wk_channel_key key;
+
+    im_channel_key_decode(&cur, &key);
+    (void)wk_cursor_bytes(&cur, 2 * sizeof(uint64_t));
+    return wk_cursor_u32(&cur);
+}
+
 enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c)
 {
+    if (c->op == IM_MESSAGE_SYNC && history_limit_of(wk_blob_slice(c->in)) > PAGE_QUICK)
+        return im_read_slowly(is, c, history_sync_read, history_sync_done);
     if (c->op == IM_MESSAGE_GET && im_history_each_is_slow(is, wk_blob_slice(c->in)))
         return im_read_slowly(is, c, history_get_read, NULL);
     if (c->op == IM_MESSAGE_SYNC)

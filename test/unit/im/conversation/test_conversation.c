@@ -315,6 +315,18 @@ static bool searches_are_slow(uint16_t op, uint32_t ids, uint32_t numbers)
     return is_slow(op, &b);
 }
 
+static bool page_is_slow(uint32_t limit)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    im_channel_key_encode(&b, GROUP, WK_LIT("g"));
+    wk_buf_u64(&b, 0);
+    wk_buf_u64(&b, 0);
+    wk_buf_u32(&b, limit);
+    wk_buf_u8(&b, 0);
+    return is_slow(IM_MESSAGE_SYNC, &b);
+}
+
 static bool finding_is_slow(const char *chat)
 {
     struct wk_buf b = WK_BUF_INIT;
@@ -339,6 +351,7 @@ static void reads_that_strangers_can_make_long_leave_a_reader_to_others(void **s
     assert_true(is_slow(IM_CONV_CHANNELS, &b));
     assert_true(heads_are_slow(33, 1) && heads_are_slow(30, 20) && !heads_are_slow(25, 20));
     assert_true(searches_are_slow(IM_MESSAGE_GET, 17, 0) && searches_are_slow(IM_DELETE, 0, 17));
+    assert_true(page_is_slow(1001) && !page_is_slow(1000));
     assert_false(searches_are_slow(IM_MESSAGE_GET, 8, 8));
     assert_int_equal(im_channel_get(im_slot_of(wk_cluster_slot(c.cluster, cl_slot(&c, "eve"))),
                                     GROUP, WK_LIT("g"), &ch),

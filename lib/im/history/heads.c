@@ -154,13 +154,14 @@ static void heads_done(struct im_slot *is, struct wk_call *c)
     wk_call_finish(c);
 }
 
-static bool heads_are_many(wkim_slice in)
+static bool heads_are_slow(const struct im *im, wkim_slice in)
 {
     struct wk_cursor cur = wk_cursor(in);
     uint64_t channels = 0, messages = 0;
     struct wanted w;
 
-    (void)wk_cursor_str(&cur);
+    if (im_is_visitor(im, wk_cursor_str(&cur)))
+        return true; /* any number of them may stay just below the bounds */
     (void)wk_cursor_u32(&cur);
     while (wk_cursor_left(&cur) && !cur.bad) {
         head_decode_wanted(&cur, &w);
@@ -173,7 +174,7 @@ static bool heads_are_many(wkim_slice in)
 
 enum wk_call_result im_heads_handle(struct im_slot *is, struct wk_call *c)
 {
-    if (heads_are_many(wk_blob_slice(c->in)))
+    if (heads_are_slow(is->im, wk_blob_slice(c->in)))
         return im_read_slowly(is, c, heads_read, heads_done);
     return im_read_then(is, c, heads_read, heads_done);
 }

@@ -361,6 +361,8 @@ static void reads_that_strangers_can_make_long_leave_a_reader_to_others(void **s
     c.im->opt.token_auth = true;
     c.im->opt.visitor_suffix = WK_LIT("___vstr");
     assert_true(finding_is_slow("ann@eve___vstr") && !finding_is_slow("ann@bob"));
+    c.im->opt.visitor_suffix = WK_LIT("ve");
+    assert_true(heads_are_slow(1, 1));
 }
 
 static void the_channels_of_a_user_are_bounded_and_its_groups_among_them(void **state)

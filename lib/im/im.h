@@ -208,6 +208,10 @@ struct wk_slot_machine im_machine(struct im *im);
 /* No more background work is started; any thread. */
 void im_keep_stop(struct im *im);
 
+/* When the shards' threads are gone: long deliveries are given up, so that the calls that asked for
+ * them end.  Poll the shards after it, before the cluster is freed. */
+void im_deliveries_stop(struct im *im);
+
 /* Every delta of an event is in the log; any thread. */
 bool im_events_saved(const struct im *im);
 

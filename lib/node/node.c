@@ -561,6 +561,8 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
     wk_readers_stop(n->background);
     wk_listen_stop(n);
     node_drain_shards(n);
+    im_deliveries_stop(n->im);
+    node_drain_shards(n);
     wk_node_events_stop(n);
     n->started = false;
     if (wk_store_flush(n->store, &err) != WKIM_OK)

@@ -293,6 +293,8 @@ static void down(struct cl *c)
     wk_readers_free(c->readers);
     c->readers = NULL;
     drain(c);
+    im_deliveries_stop(c->im);
+    drain(c);
     wk_cluster_free(c->cluster);
     c->cluster = NULL;
     drain(c);

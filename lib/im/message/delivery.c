@@ -65,6 +65,9 @@ void im_walk_free(struct im_walk *w)
 {
     wk_list_remove(&w->link);
     wk_list_remove(&w->posted);
+    for (uint32_t i = 0; i < w->n_outs; i++) /* of one that was given up half-way */
+        wk_buf_fini(&w->outs[i].conns);
+    wk_free(w->outs);
     im_parcel_unref(w->parcel);
     im_delivery_unref(w->delivery);
     if (!w->lent)

@@ -129,6 +129,11 @@ bool im_next_slot_of(const struct im *im, const struct wk_shard *s, struct wk_cu
 /* A list beyond this is long.  A walk is heavy, and goes in pieces, when its list is long or its
  * copies are large (im_walk_is_heavy). */
 #define IM_LONG_MEMBERS 192
+/* What a walk has for the clients of another node. */
+struct im_out {
+    uint16_t node;
+    struct wk_buf conns; /* repeated u32 slot, u64 conn */
+};
 struct im_walk {                /* on one shard */
     struct wk_post post;
     struct wk_list link;        /* walk_queue.all */

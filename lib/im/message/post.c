@@ -14,12 +14,6 @@
 #define LOG_MS 1000
 #define REQUEST_KEPT_BYTES 65536 /* of the scratch memory for requests */
 
-/* What a walk has for the clients of another node. */
-struct im_out {
-    uint16_t node;
-    struct wk_buf conns; /* repeated u32 slot, u64 conn */
-};
-
 /* Of a shard. */
 struct im_posts {
     struct im *im;

@@ -153,8 +153,12 @@ void im_walks_drop_all(struct im *im)
         wk_timer_disarm(&im->opt.shards[i].timers, &sh->walk_pause);
         while ((n = wk_list_pop(&sh->walks_ready))) {
             struct walk_queue *q = WK_CONTAINER(n, struct walk_queue, ready);
-            while ((it = wk_list_pop(&q->all)))
-                walk_end(NULL, WK_CONTAINER(it, struct im_walk, link));
+            while ((it = wk_list_pop(&q->all))) {
+                struct im_walk *w = WK_CONTAINER(it, struct im_walk, link);
+                if (w->report)
+                    im_report_skipped(w->report, i);
+                im_walk_free(w);
+            }
             walk_drop_queue(sh, q);
         }
     }
@@ -652,4 +656,10 @@ int im_walk_asked(struct im *im, struct im_parcel *p, struct im_report *report,
     while ((n = wk_list_pop(&all)))
         im_walk_free(WK_CONTAINER(n, struct im_walk, link));
     return missing ? WKIM_ENOMEM : WKIM_OK;
+}
+
+void im_deliveries_stop(struct im *im)
+{
+    if (!im->alone)
+        im_walks_drop_all(im);
 }

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 
 #define AGAIN_MAX 3 /* tries for a channel that changes while its question is under way */
+#define RETRIES_SHARE 4 /* of the requests: tries that nobody waits for, and so nobody limits */
 #define LOG_PAUSE_MS 10000
 
 struct wk_source_entry {
@@ -21,6 +22,7 @@ struct wk_source_entry {
     size_t bytes;        /* of the entry with its value */
     uint32_t slot, flags;
     bool have, failed;
+    bool retry;          /* its request counts in wk_source.retries */
     bool changed;        /* the channel was changed while it was asked about */
     uint8_t again;
     uint64_t fresh_until_ms, failed_ms;
@@ -34,7 +36,8 @@ struct wk_source {
     struct wk_map entries;
     struct wk_list lru, asked;
     struct wk_list line; /* requests not sent yet */
-    uint32_t out;
+    uint32_t out, retries;
+    size_t bytes; /* its part of *opt.bytes */
     uint64_t moment;
     struct wk_source_counts counts;
     uint64_t log_after_ms, unlogged;
@@ -82,6 +85,7 @@ static void datasource_count_bytes(struct wk_source *s, struct wk_source_entry *
 {
     atomic_fetch_add_explicit(s->opt.bytes, bytes, memory_order_relaxed);
     atomic_fetch_sub_explicit(s->opt.bytes, e->bytes, memory_order_relaxed);
+    s->bytes += bytes - e->bytes;
     e->bytes = bytes;
 }
 
@@ -94,6 +98,7 @@ static void datasource_remove_entry(struct wk_source *s, struct wk_source_entry 
 {
     if (e->request)
         e->request->entry = NULL;
+    s->retries -= e->retry;
     datasource_count_bytes(s, e, 0);
     wk_map_remove(&s->entries, &e->entry);
     wk_list_remove(&e->lru);
@@ -103,7 +108,12 @@ static void datasource_remove_entry(struct wk_source *s, struct wk_source_entry 
     datasource_put_count(&s->counts.entries, s->entries.count);
 }
 
-/* The entry that was used last stays, whatever its size: its caller is about to read it. */
+static wkim_slice datasource_channel_of(const struct wk_source_entry *e)
+{
+    return wk_slice(e->key + 1, (size_t)e->key_n - 1);
+}
+
+/* The entries of the channel that was used last stay, whatever their size: its SEND needs all. */
 static void datasource_trim(struct wk_source *s, const struct wk_source_entry *keep)
 {
     struct wk_list *it, *tmp;
@@ -111,9 +121,10 @@ static void datasource_trim(struct wk_source *s, const struct wk_source_entry *k
     WK_LIST_EACH(it, tmp, &s->lru)
     {
         struct wk_source_entry *e = WK_CONTAINER(it, struct wk_source_entry, lru);
-        if (atomic_load_explicit(s->opt.bytes, memory_order_relaxed) <= s->opt.bytes_max)
+        if (atomic_load_explicit(s->opt.bytes, memory_order_relaxed) <= s->opt.bytes_max ||
+            s->bytes <= s->opt.bytes_always)
             return;
-        if (e == keep || e->request)
+        if (e->request || wk_slice_eq(datasource_channel_of(e), datasource_channel_of(keep)))
             continue;
         datasource_remove_entry(s, e);
         wk_count(&s->counts.evicted, 1);
@@ -237,8 +248,10 @@ static void datasource_say(struct wk_source *s, const struct wk_source_question 
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
-static void datasource_release_request(struct wk_source_entry *e)
+static void datasource_release_request(struct wk_source *s, struct wk_source_entry *e)
 {
+    s->retries -= e->retry;
+    e->retry = false;
     e->request = NULL;
     wk_list_remove(&e->asked);
 }
@@ -248,7 +261,7 @@ static void datasource_fail(struct wk_source *s, struct wk_source_entry *e, int 
 {
     struct wk_source_question q = datasource_question_of(e);
 
-    datasource_release_request(e);
+    datasource_release_request(s, e);
     e->failed = true;
     e->failed_ms = now_ms;
     e->failed_at = wk_source_mark(s);
@@ -263,7 +276,7 @@ static void datasource_keep(struct wk_source *s, struct wk_source_entry *e,
     struct wk_source_question q = datasource_question_of(e);
     bool nobody = q.cmd == WK_SOURCE_SUBSCRIBERS && r->n == 0;
 
-    datasource_release_request(e);
+    datasource_release_request(s, e);
     s->opt.ops.unref(e->value);
     e->value = r->value;
     r->value = NULL;
@@ -296,7 +309,7 @@ void wk_source_answer(struct wk_source *s, struct wk_source_request *r, uint64_t
     if (e) /* one that came too late was counted when its time was over */
         wk_count(&s->counts.results[r->code == WKIM_OK ? ANSWERED : FAILED], 1);
     if (e && e->changed && e->again < AGAIN_MAX) {
-        datasource_release_request(e);
+        datasource_release_request(s, e);
         e->again++;
         if (datasource_ask(s, e, now_ms) != WKIM_OK)
             datasource_fail(s, e, 0, "out of memory", now_ms);
@@ -360,13 +373,17 @@ int wk_source_get(struct wk_source *s, const struct wk_source_question *q, uint6
     }
     uint64_t hold = q->cmd == WK_SOURCE_SYSTEM ? 0 : s->opt.negative_ms;
     bool pause = e->failed && (now_ms < e->failed_ms + hold || e->failed_at > since);
+    const bool retry = e->failed && e->have;
+    pause |= retry && s->retries * RETRIES_SHARE >= s->opt.out_max;
     if (!e->request && !pause) {
         wk_count(&s->counts.found[MISS], 1);
         if (datasource_ask(s, e, now_ms) != WKIM_OK)
             return WKIM_ENOMEM;
+        e->retry = retry;
+        s->retries += retry;
     }
     /* After a failure an older answer is used at once, while the next try is under way. */
-    if (e->failed && e->have) {
+    if (retry) {
         wk_count(&s->counts.found[STALE], 1);
         datasource_give(s, e, out);
         return WKIM_OK;

@@ -94,6 +94,7 @@ struct wk_source_options {
     uint64_t timeout_ms;    /* from the question to its failure */
     uint32_t out_max;       /* requests under way; others wait in line */
     size_t bytes_max;       /* of what is kept, of all machines that share `bytes` */
+    size_t bytes_always;    /* this machine may keep so many, whatever the others do */
     _Atomic size_t *bytes;
 };
 

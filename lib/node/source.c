@@ -353,6 +353,7 @@ int wk_node_source_start(struct wkim_node *n, struct wkim_error *err)
         .timeout_ms = src->timeout_ms,
         .out_max = source_requests_max(n),
         .bytes_max = source_number(n, "datasource.cacheMaxBytes"),
+        .bytes_always = source_number(n, "datasource.cacheMaxBytes") / n->n_shards,
         .bytes = &src->bytes,
     };
     o.negative_ms = o.expire_ms < NEGATIVE_MS ? o.expire_ms : NEGATIVE_MS;

@@ -93,6 +93,7 @@ static int setup(void **state)
                                         .timeout_ms = TIMEOUT,
                                         .out_max = 4,
                                         .bytes_max = 1 << 20,
+                                        .bytes_always = 1 << 16,
                                         .bytes = &w.bytes };
     return wk_source_new(&w.s, &w.opt) == WKIM_OK ? 0 : -1;
 }
@@ -487,6 +488,53 @@ static void a_hanging_source_is_given_up_and_its_late_answers_are_nobodys(void *
     assert_int_equal(wk_source_counts(w.s)->results[2], 6);
 }
 
+static void a_machine_has_its_part_whatever_the_others_keep(void **state)
+{
+    (void)state;
+
+    w.bytes += w.opt.bytes_max;
+    (void)get("g0");
+    answer("ann", 1000);
+    (void)get("g1");
+    answer("bob", 1000);
+    assert_string_equal(get("g0"), "ann");
+    w.bytes -= w.opt.bytes_max;
+}
+
+/* A SEND needs them all at once, and would ask again for ever. */
+static void answers_about_one_channel_do_not_push_each_other_out(void **state)
+{
+    (void)state;
+
+    (void)get("g");
+    (void)get_since(WK_SOURCE_DENY, "g", UINT64_MAX);
+    answer("ann", 700000);
+    answer("eve", 700000);
+    assert_string_equal(get("g"), "ann");
+    assert_string_equal(get_since(WK_SOURCE_DENY, "g", UINT64_MAX), "eve");
+}
+
+static void tries_that_nobody_waits_for_leave_the_requests_to_others(void **state)
+{
+    static const char *const ids[] = { "g0", "g1", "g2", "g3" };
+    (void)state;
+
+    for (int i = 0; i < 4; i++) {
+        (void)get(ids[i]);
+        answer("old", 1);
+        w.now += EXPIRE;
+        (void)get(ids[i]);
+        refuse(503);
+    }
+    w.now += NEGATIVE;
+    for (int left = 4; left; left--) {
+        for (int i = 0; i < 4; i++)
+            assert_string_equal(get(ids[i]), i < 4 - left ? "new" : "old");
+        assert_int_equal(w.n_out, 1);
+        answer("new", 1);
+    }
+}
+
 static void answers_make_room_oldest_first(void **state)
 {
     (void)state;
@@ -564,6 +612,9 @@ int main(void)
         T(no_more_requests_than_allowed_are_under_way),
         T(a_hanging_source_is_given_up_and_its_late_answers_are_nobodys),
         T(answers_make_room_oldest_first),
+        T(a_machine_has_its_part_whatever_the_others_keep),
+        T(answers_about_one_channel_do_not_push_each_other_out),
+        T(tries_that_nobody_waits_for_leave_the_requests_to_others),
         T(failures_are_said_once_in_a_while),
         T(a_channel_id_beyond_the_limit_is_not_asked),
     };

@@ -5,9 +5,9 @@
 #include <stdint.h>
 
 /* Read by jemalloc at its start; MALLOC_CONF overrides it.  A thread of its own gives free memory
- * back to the system within two seconds, also when the node is idle after a flood. */
+ * back to the system within a second, also when the node is idle after a flood. */
 __attribute__((visibility("default"))) const char *malloc_conf =
-    "background_thread:true,max_background_threads:1,dirty_decay_ms:2000,muzzy_decay_ms:0";
+    "background_thread:true,max_background_threads:1,dirty_decay_ms:1000,muzzy_decay_ms:0";
 
 size_t wk_heap_bytes(void)
 {

@@ -79,16 +79,21 @@ static void conn_set_timer(struct wk_stream *c, uint64_t ms)
 }
 
 /* Strangers pay for what they hold, also while they leave: the oldest end when it is too much.
- * What a session holds is counted by the node. */
+ * What a session holds is counted by the node, which also ends strangers that have one. */
 static void conn_count(struct wk_stream *c)
 {
     struct wk_stream_thread *t = c->thread;
-    size_t tls = c->ssl ? WK_TLS_BYTES : 0, n = c->stranger ? CONN_BYTES + tls + c->in.n : 0;
+    const size_t own = c->stranger ? CONN_BYTES + (c->ssl ? WK_TLS_BYTES : 0) : 0;
+    const size_t n = own + (c->told ? 0 : c->in.n);
     int64_t more = (int64_t)n - (int64_t)c->held;
 
-    if (c->stranger)
-        t->held += n - c->held;
     c->held = n;
+    if (!c->stranger) {
+        if (more)
+            (void)wkim_session_reserve(t->owner->node, more);
+        return;
+    }
+    t->held += (size_t)more;
     while ((wkim_session_reserve(t->owner->node, more) == WKIM_EBUSY ||
             t->held > t->owner->node->set.login_memory / 2) && /* half is left to others */
            more >= 0 && t->n_strangers > STRANGERS_ALWAYS && t->strangers.next != c) {
@@ -506,7 +511,7 @@ static void conn_serve(struct wk_stream *c, short what)
         c->turns++;
     if (conn_step(c, what) != 0 || conn_wait_for(c) != 0)
         wk_stream_free(c);
-    else if (c->stranger || c->held)
+    else
         conn_count(c);
 }
 
@@ -616,8 +621,12 @@ static int conn_follow_session(struct wk_stream *c)
 
 void wk_stream_ready(struct wk_stream *c)
 {
-    if (c->session && !conn_waits(c) && (conn_follow_session(c) != 0 || conn_wait_for(c) != 0))
+    if (!c->session || conn_waits(c))
+        return;
+    if (conn_follow_session(c) != 0 || conn_wait_for(c) != 0)
         wk_stream_free(c);
+    else
+        conn_count(c);
 }
 
 /* It is not noted what it waited for, so everything is tried. */

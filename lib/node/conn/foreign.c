@@ -27,7 +27,7 @@ struct wkim_session {
     struct wk_buf current;       /* transport side: frames being drained */
     size_t current_at;
     size_t draining;             /* bytes of current, under the lock */
-    uint32_t in_held;            /* bytes of in, counted while it is no client yet */
+    uint32_t in_held;            /* memory of in, counted while it is no client yet */
     bool posted;                 /* notification under way */
     bool started, ended, closing, starved, out_full;
     bool visitor;
@@ -49,7 +49,7 @@ static void foreign_unref(struct wkim_session *s)
 /* Call under the lock.  Bytes of strangers are counted as soon as they arrive. */
 static void foreign_hold_in(struct wkim_session *s)
 {
-    const uint32_t n = s->in_max == IN_BYTES_BEFORE_LOGIN_MAX ? (uint32_t)s->in.n : 0;
+    const uint32_t n = s->in_max == IN_BYTES_BEFORE_LOGIN_MAX ? (uint32_t)s->in.cap : 0;
 
     if (n != s->in_held)
         atomic_fetch_add(&s->node->limits.held, (uint64_t)n - s->in_held);

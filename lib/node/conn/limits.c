@@ -193,12 +193,13 @@ static bool limit_crowded(struct wkim_node *n)
 }
 
 /* The oldest stranger is closed first.  A login takes only a moment, so a flood pushes out its own
- * connections. */
+ * connections.  Buffers count twice: one that grew by doubling has left as much with the allocator,
+ * which keeps it for a while. */
 void wk_limit_hold(struct wk_conn *c)
 {
     const size_t login = c->im.uid.n + c->im.device_id.n + wk_blob_slice(c->token).n;
     const size_t n =
-        c->counted ? 0 : c->fixed_bytes + wk_session_buffers(c->session) + c->head.cap + login;
+        c->counted ? 0 : c->fixed_bytes + 2 * wk_session_buffers(c->session) + c->head.cap + login;
     const struct wk_list *strangers = &wk_conn_per(c)->strangers;
 
     if (n != c->held)

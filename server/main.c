@@ -1,5 +1,6 @@
 #include "server.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -36,6 +37,7 @@ static void main_print_line(void *user, const char *text)
 {
     (void)user;
     printf("%s\n", text);
+    (void)fflush(stdout); /* a repair that is killed has told what is lost */
 }
 
 /* Exit code: 0 nothing is lost, 1 something is lost, 2 the data could not be checked. */
@@ -131,6 +133,9 @@ int main(int argc, char **argv)
     struct server s = {.options = &options};
     int rc;
 
+    /* The write fails instead, and is handled like one to a full disk. */
+    (void)signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGXFSZ, SIG_IGN);
     rc = wk_options_parse(&options, argc, argv);
     if (rc)
         return rc;

@@ -40,7 +40,6 @@ int wk_signals_start(struct server *s)
     const event_callback_fn calls[4] = { signal_on_stop, signal_on_stop, signal_on_reload,
                                          signal_on_stats };
 
-    (void)signal(SIGPIPE, SIG_IGN);
     for (int i = 0; i < 4; i++) {
         s->signals[i] = evsignal_new(s->base, numbers[i], calls[i], s);
         if (!s->signals[i] || event_add(s->signals[i], NULL) != 0)

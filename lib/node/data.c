@@ -35,7 +35,8 @@ struct data {
     bool fs_open;
     uint32_t slots;
     unsigned files; /* sentences about files of the log */
-    bool state_damaged, format_lost, tables_dropped;
+    bool repairs, state_damaged, format_lost, tables_dropped;
+    bool rows_damaged[WK_SLOT_COUNT_MAX];
 };
 
 static void data_say(const struct data *d, const char *fmt, ...)
@@ -133,7 +134,7 @@ static uint32_t data_slots_stored(struct wk_store *s)
 {
     uint32_t n = 0;
 
-    return s && wk_slot_count_get(s, &n) == WKIM_OK ? n : 0;
+    return s && wk_slot_count_get(s, &n) == WKIM_OK && n <= WK_SLOT_COUNT_MAX ? n : 0;
 }
 
 static int data_open_log(struct data *d, wkim_error *err)
@@ -184,7 +185,7 @@ static int data_open_all(struct data *d, wkim_error *err)
     if (d->format_lost)
         data_say(d, "state: %.300s; repair-data writes it anew", why.text);
     if (wk_store_look(&d->look, data_path_of(d, path, "state"), &why) != WKIM_OK) {
-        data_say(d, "state: cannot be opened: %s", why.text);
+        data_say(d, "state: cannot be opened: %s; repair-data writes it anew", why.text);
         d->state_damaged = true;
     }
     d->slots = data_slots_stored(d->look);
@@ -227,8 +228,12 @@ static unsigned data_look_at_slots(struct data *d)
     for (uint32_t i = 0; i < d->slots; i++) {
         bool ill = false;
         if (d->look && wk_store_look_slot(d->look, i, &why) != WKIM_OK) {
-            data_say(d, "slot %u: its state is damaged: %s", i, why.text);
-            d->state_damaged = ill = true;
+            d->state_damaged = d->rows_damaged[i] = true;
+            ill = !d->repairs || !data_log_has_all(d, i);
+            if (ill)
+                data_say(d, "slot %u: its state is damaged: %s", i, why.text);
+            else
+                data_say(d, "slot %u: its log has all that its damaged state held", i);
         } else if (!d->look && !data_log_has_all(d, i)) {
             data_say(d,
                      "slot %u: its state is damaged: what a damaged or missing table held is lost",
@@ -256,7 +261,7 @@ static int data_begin(struct data *d, const char *dir, bool writes, wkim_data_fn
     const time_t now = time(NULL);
     struct tm tm;
 
-    *d = (struct data){ .dir = dir, .tell = tell, .user = user, .lock = -1 };
+    *d = (struct data){ .dir = dir, .tell = tell, .user = user, .lock = -1, .repairs = writes };
     gmtime_r(&now, &tm);
     strftime(d->stamp, sizeof(d->stamp), "%Y%m%dT%H%M%SZ", &tm);
     int rc = data_lock(d, writes, err);
@@ -343,7 +348,7 @@ int wk_data_read(const char *data_dir, wkim_data_fn tell,
 
     if (rc == WKIM_OK)
         rc = wk_mark_check_import(data_dir, err);
-    if (rc == WKIM_OK && (!d.look || d.slots == 0 || d.slots > WK_SLOT_COUNT_MAX))
+    if (rc == WKIM_OK && (!d.look || d.slots == 0))
         rc = wk_fail(err, WKIM_ECORRUPT, "%.150s has no state that can be read; see \"check-data\"",
                      data_dir);
     struct wk_data_rows rows = { .store = d.look, .slots = d.slots, .here = here };
@@ -371,7 +376,8 @@ static void data_clear_folder(const char *path)
     (void)rmdir(path);
 }
 
-/* <name>.new takes the place of <name> in one step; the old one is kept. */
+/* <name>.new takes the place of <name> in one step; the old one is kept.  It never has the name
+ * .new, which the next repair would delete. */
 static int data_swap_folders(struct data *d, const char *name, wkim_error *err)
 {
     char now[PATH_BYTES], fresh[PATH_BYTES], aside[PATH_BYTES], word[64];
@@ -380,9 +386,10 @@ static int data_swap_folders(struct data *d, const char *name, wkim_error *err)
     snprintf(word, sizeof(word), "%s.new", name);
     data_path_of(d, fresh, word);
     snprintf(word, sizeof(word), "%s.aside-%s", name, d->stamp);
-    data_path_of(d, aside, word);
-    if (renameat2(AT_FDCWD, fresh, AT_FDCWD, now, RENAME_EXCHANGE) != 0 ||
-        rename(fresh, aside) != 0)
+    for (unsigned i = 2; access(data_path_of(d, aside, word), F_OK) == 0; i++)
+        snprintf(word, sizeof(word), "%s.aside-%s-%u", name, d->stamp, i);
+    if (rename(fresh, aside) != 0 || !wk_folder_sync(d->dir) ||
+        renameat2(AT_FDCWD, aside, AT_FDCWD, now, RENAME_EXCHANGE) != 0)
         return wk_fail(err, WKIM_EIO, "%.150s cannot be replaced: %s", now, strerror(errno));
     (void)wk_folder_sync(d->dir);
     data_say(d, "%s: written anew; the old one is kept as %s", name, word);
@@ -409,17 +416,14 @@ static int data_drop_tables(struct data *d, wkim_error *err)
                            data_path_of(d, scratch, "state.scratch"), err);
 }
 
-/* All rows but those in damaged blocks. */
+/* All rows but those in damaged blocks, into state.new. */
 static int data_salvage_state(struct data *d, wkim_error *err)
 {
     char path[PATH_BYTES];
 
     data_clear_folder(data_path_of(d, path, "state.new/rows"));
     data_clear_folder(data_path_of(d, path, "state.new"));
-    int rc = wk_store_salvage(d->look, path, err);
-    wk_store_close(d->look);
-    d->look = NULL;
-    return rc == WKIM_OK ? data_swap_folders(d, "state", err) : rc;
+    return wk_store_salvage(d->look, path, err);
 }
 
 static int data_repair_log(struct data *d, wkim_error *err)
@@ -464,15 +468,16 @@ static int data_follow(const struct data *d, struct wk_store *s, wkim_error *err
     return rc;
 }
 
-/* Where the state ends in front of the log, it moves up to it: what is between them is gone.  Of a
- * state that lost tables nobody knows which rows were in them: it begins anew where it can. */
+/* Where the state ends in front of the log, it moves up to it: what is between them is gone.  A
+ * slot that may have lost rows begins anew where it can. */
 static void data_join_slot(const struct data *d, struct wk_store *s, struct wk_txn *t,
                            const struct wk_wal_group_state *g)
 {
     struct wk_row_applied a = { 0 };
     uint64_t term = 0;
 
-    if (d->tables_dropped && g->group < d->slots && data_log_has_all(d, g->group)) {
+    if (g->group < d->slots && (d->tables_dropped || d->rows_damaged[g->group]) &&
+        data_log_has_all(d, g->group)) {
         wk_slot_rows_delete(t, g->group);
         return;
     }
@@ -485,14 +490,14 @@ static void data_join_slot(const struct data *d, struct wk_store *s, struct wk_t
     wk_applied_put(t, g->group, &a);
 }
 
-static int data_join(struct data *d, wkim_error *err)
+static int data_join(struct data *d, const char *state, wkim_error *err)
 {
     struct wk_wal_group_state g;
     struct wk_store *s = NULL;
     struct wk_txn *t = NULL;
     char path[PATH_BYTES];
 
-    int rc = wk_store_open(&s, data_path_of(d, path, "state"), NULL, err);
+    int rc = wk_store_open(&s, data_path_of(d, path, state), NULL, err);
     if (rc == WKIM_OK && (rc = wk_txn_new(&t, s)) != WKIM_OK)
         wk_fail(err, rc, "out of memory");
     if (rc == WKIM_OK && d->slots > 0 && data_slots_stored(s) == 0)
@@ -510,6 +515,7 @@ static int data_join(struct data *d, wkim_error *err)
     return rc;
 }
 
+/* A new state is complete before it takes its place: there it looks whole, whatever it lacks. */
 static int data_repair_all(struct data *d, wkim_error *err)
 {
     char state[PATH_BYTES];
@@ -521,13 +527,13 @@ static int data_repair_all(struct data *d, wkim_error *err)
         rc = data_salvage_state(d, err);
     data_close_all(d);
     data_clear_scratch(d);
-    if (rc == WKIM_OK && d->format_lost)
+    if (rc == WKIM_OK && d->format_lost && !d->state_damaged)
         rc = wk_store_format(data_path_of(d, state, "state"), true, err);
     if (rc == WKIM_OK)
         rc = data_open_log(d, err);
     if (rc == WKIM_OK)
-        rc = data_join(d, err);
-    return rc;
+        rc = data_join(d, d->state_damaged ? "state.new" : "state", err);
+    return rc == WKIM_OK && d->state_damaged ? data_swap_folders(d, "state", err) : rc;
 }
 
 /* A repaired replica no longer knows what it lacks, and would vote and lead without it. */

@@ -60,6 +60,8 @@ struct wk_store {
     _Atomic bool damaged; /* likewise: wk_store_damaged */
 };
 
+/* Fails if opening the store for writing would delete tables that it needs. */
+int wk_look_before_open(const char *dir, struct wkim_error *err);
 int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_options *opt,
                   struct wkim_error *err);
 int wk_memory_open(struct wk_store *s, struct wkim_error *err);

@@ -7,7 +7,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/mem.h"
+#include "store/rocks_heal.h"
 #include "store/rocks_options.h"
+
+#define FEW_TABLES_OPEN 20
+
+enum look_for { LOOK_ROWS, LOOK_REPAIRED_ROWS, LOOK_MARKER };
 
 struct look {
     rocksdb_t *db;
@@ -28,6 +33,13 @@ static void look_close(void *self)
         rocksdb_readoptions_destroy(l->read);
     wk_rocks_options_fini(&l->options);
     wk_free(l);
+}
+
+static void look_free(struct wk_store *s)
+{
+    if (s)
+        look_close(s->self);
+    wk_free(s);
 }
 
 static int look_get(void *self, enum wk_column c, wkim_slice key, wk_backend_value fn, void *arg)
@@ -58,7 +70,8 @@ static const struct wk_backend_ops look_ops = { .close = look_close,
                                                 .get = look_get,
                                                 .scan = look_scan };
 
-static int look_open(struct wk_store **out, const char *dir, bool doubles, struct wkim_error *err)
+static int look_open(struct wk_store **out, const char *dir, enum look_for what,
+                     struct wkim_error *err)
 {
     char path[PATH_MAX], *text = NULL;
     struct look *l = wk_calloc(1, sizeof(*l));
@@ -73,8 +86,12 @@ static int look_open(struct wk_store **out, const char *dir, bool doubles, struc
     }
     path[n - (int)strlen("/CURRENT")] = '\0'; /* RocksDB would make a folder that is missing */
     wk_rocks_options_init(&l->options, NULL, rocksdb_no_compression);
-    if (doubles)
+    if (what == LOOK_REPAIRED_ROWS)
         wk_rocks_options_allow_doubles(&l->options);
+    if (what == LOOK_MARKER) {
+        rocksdb_options_set_max_open_files(l->options.db, FEW_TABLES_OPEN);
+        rocksdb_options_set_skip_stats_update_on_db_open(l->options.db, 1);
+    }
     l->read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(l->read, 1);
     rocksdb_readoptions_set_total_order_seek(l->read, 1);
@@ -87,22 +104,73 @@ static int look_open(struct wk_store **out, const char *dir, bool doubles, struc
         *out = s;
         return WKIM_OK;
     }
-    const int rc = wk_fail(err, WKIM_ECORRUPT, "%s", text);
+    /* Of a MANIFEST that has lost its families it says "Invalid argument". */
+    const int code = strncmp(text, "IO error", 8) == 0 ? wk_rocks_code_of(text) : WKIM_ECORRUPT;
+    const int rc = wk_fail(err, code, "%s", text);
     rocksdb_free(text);
-    wk_store_close(s);
+    look_free(s);
     return rc;
+}
+
+/* A marker that cannot be read is in a damaged table, which tells nothing about the MANIFEST. */
+static int look_open_whole(struct wk_store **out, const char *dir, enum look_for what,
+                           struct wkim_error *err)
+{
+    const uint64_t flushed = wk_flushed_read(dir);
+    struct wk_store *s = NULL;
+    uint64_t found = 0;
+    char *text = NULL;
+    size_t n = 0;
+
+    const int rc = look_open(&s, dir, what, err);
+    if (rc != WKIM_OK)
+        return rc;
+    const struct look *l = s->self;
+    char *p = rocksdb_get_cf(l->db, l->read, l->family[WK_ROCKS_DEFAULT], WK_ROCKS_MARKER,
+                             sizeof(WK_ROCKS_MARKER) - 1, &n, &text);
+    if (p && n == sizeof(found))
+        memcpy(&found, p, n);
+    const bool behind = !text && found < flushed;
+    rocksdb_free(p);
+    rocksdb_free(text);
+    if (!behind) {
+        *out = s;
+        return WKIM_OK;
+    }
+    look_free(s);
+    return wk_fail(err, WKIM_ECORRUPT,
+                   "%.150s/rows: the MANIFEST has lost its end: it knows %llu flushes of %llu", dir,
+                   (unsigned long long)found, (unsigned long long)flushed);
 }
 
 int wk_store_look(struct wk_store **out, const char *dir, struct wkim_error *err)
 {
-    return look_open(out, dir, false, err);
+    return look_open_whole(out, dir, LOOK_ROWS, err);
 }
 
-rocksdb_iterator_t *wk_look_iterator(struct wk_store *s, enum wk_column c)
+int wk_look_before_open(const char *dir, struct wkim_error *err)
+{
+    struct wk_store *s = NULL;
+    const int rc = wk_flushed_read(dir) ? look_open_whole(&s, dir, LOOK_MARKER, err) : WKIM_OK;
+
+    look_free(s);
+    return rc;
+}
+
+rocksdb_iterator_t *wk_look_iterator(struct wk_store *s, enum wk_column c,
+                                     bool (*reads)(void *user, uint64_t table), void *user)
 {
     const struct look *l = s->self;
 
-    return rocksdb_create_iterator_cf(l->db, l->read, l->family[c]);
+    return wk_rocks_iterator_in(l->db, l->family[c], l->read, reads, user);
+}
+
+int wk_look_tables(struct wk_store *s, enum wk_column c, int (*each)(void *user, uint64_t table),
+                   void *user)
+{
+    const struct look *l = s->self;
+
+    return wk_rocks_tables(l->db, l->family[c], each, user, WKIM_EIO);
 }
 
 int wk_store_look_slot(struct wk_store *s, uint32_t slot, struct wkim_error *err)
@@ -111,7 +179,7 @@ int wk_store_look_slot(struct wk_store *s, uint32_t slot, struct wkim_error *err
     int rc = WKIM_OK;
 
     for (int c = 0; rc == WKIM_OK && c < WK_COLUMN_COUNT; c++) {
-        rocksdb_iterator_t *it = wk_look_iterator(s, (enum wk_column)c);
+        rocksdb_iterator_t *it = wk_look_iterator(s, (enum wk_column)c, NULL, NULL);
         char *text = NULL;
         size_t n;
         rocksdb_iter_seek(it, from, sizeof(from));
@@ -173,5 +241,5 @@ int wk_store_repair(struct wk_store **out, const char *dir, const char *scratch,
     if (text)
         rc = wk_fail(err, WKIM_ECORRUPT, "%s", text);
     rocksdb_free(text);
-    return rc ? rc : look_open(out, scratch, true, err);
+    return rc ? rc : look_open(out, scratch, LOOK_REPAIRED_ROWS, err);
 }

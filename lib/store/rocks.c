@@ -12,8 +12,6 @@
 #include "store/rocks_options.h"
 
 #define STALL_CHECK_MS 20
-/* Behind the rows of every slot; as long as the prefixes that filters and hints look at. */
-#define MARKER "\xff\xff\xff" "last flush"
 #define ROW_OVERHEAD_BYTES 96 /* of a row in a memtable, beside key and value */
 #define UNFLUSHED_MEMTABLES_MAX 3
 #define READ_TIER_PERSISTED 2
@@ -23,6 +21,7 @@
 #define FLUSH_MAX_MS 60000  /* for the tables to appear after a flush that said it was done */
 
 struct rocks {
+    char dir[PATH_MAX];
     rocksdb_t *db;
     rocksdb_column_family_handle_t *family[WK_ROCKS_FAMILIES];
     struct wk_rocks_options options;
@@ -45,19 +44,10 @@ struct rocks {
     _Atomic bool stalled;
 };
 
-static int rock_code_of(const char *text)
-{
-    if (strstr(text, "No space left"))
-        return WKIM_ENOSPC;
-    /* Its own files are never missing for another reason. */
-    return strncmp(text, "Corruption", 10) == 0 || strstr(text, "No such file") ? WKIM_ECORRUPT
-                                                                                 : WKIM_EIO;
-}
-
 /* Takes RocksDB's message and turns it into a code. */
 static int rocks_fail(struct wkim_error *err, char *text, const char *what)
 {
-    const int code = rock_code_of(text);
+    const int code = wk_rocks_code_of(text);
 
     wk_fail(err, code, "%s: %s", what, text);
     rocksdb_free(text);
@@ -342,7 +332,7 @@ static void rock_on_background_error(void *user, const char *text)
     struct rocks *r = user;
 
     atomic_fetch_add(&r->failures, 1);
-    rock_fault_begin(r, rock_code_of(text));
+    rock_fault_begin(r, wk_rocks_code_of(text));
 }
 
 static void rock_on_damage(void *user)
@@ -396,8 +386,8 @@ static int rock_flushed_no(struct rocks *r, int family, uint64_t *no, struct wki
 {
     char *text = NULL;
     size_t n = 0;
-    char *v = rocksdb_get_cf(r->db, r->read_persisted, r->family[family], MARKER,
-                             sizeof(MARKER) - 1, &n, &text);
+    char *v = rocksdb_get_cf(r->db, r->read_persisted, r->family[family], WK_ROCKS_MARKER,
+                             sizeof(WK_ROCKS_MARKER) - 1, &n, &text);
 
     if (text)
         return rocks_fail(err, text, "flush");
@@ -414,8 +404,8 @@ static int rock_put_markers(struct rocks *r, uint64_t no, struct wkim_error *err
     char *text = NULL;
 
     for (int i = 0; i < WK_ROCKS_FAMILIES; i++)
-        rocksdb_writebatch_put_cf(b, r->family[i], MARKER, sizeof(MARKER) - 1, (const char *)&no,
-                                  sizeof(no));
+        rocksdb_writebatch_put_cf(b, r->family[i], WK_ROCKS_MARKER, sizeof(WK_ROCKS_MARKER) - 1,
+                                  (const char *)&no, sizeof(no));
     rocksdb_write(r->db, r->write, b, &text);
     rocksdb_writebatch_destroy(b);
     return text ? rocks_fail(err, text, "flush") : WKIM_OK;
@@ -455,6 +445,8 @@ static int rock_flush_locked(struct rocks *r, struct wkim_error *err)
         return rocks_fail(err, text, "flush");
     for (int i = 0; rc == WKIM_OK && i < WK_ROCKS_FAMILIES; i++)
         rc = rock_await_flushed(r, i, no, failures, err);
+    if (rc == WKIM_OK)
+        (void)wk_flushed_write(r->dir, no);
     return rc;
 }
 
@@ -681,13 +673,11 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
 int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_options *opt,
                   struct wkim_error *err)
 {
-    int rc = wk_format_open(dir, err);
-
-    if (rc != WKIM_OK)
-        return rc;
     struct rocks *r = wk_calloc(1, sizeof(*r));
+
     if (!r)
         return wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir);
+    snprintf(r->dir, sizeof(r->dir), "%s", dir);
     r->fault = &s->fault;
     r->damaged = &s->damaged;
     pthread_mutex_init(&r->flush_lock, NULL);
@@ -698,7 +688,7 @@ int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_opt
     r->read = rocksdb_readoptions_create();
     r->read_persisted = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(r->read_persisted, READ_TIER_PERSISTED);
-    rc = rock_open_db(r, dir, opt, err);
+    int rc = rock_open_db(r, dir, opt, err);
     r->memtable_bytes = r->options.memtable_bytes;
     if (rc == WKIM_OK && pthread_create(&r->flusher, NULL, rock_flusher_main, r) != 0)
         rc = wk_fail(err, WKIM_EAGAIN, "store %s: cannot start a thread", dir);

@@ -130,3 +130,33 @@ char *wk_rocks_resume(rocksdb_t *db)
     const Status s = (*reinterpret_cast<rocksdb::DB **>(db))->Resume();
     return s.ok() ? nullptr : strdup(s.ToString().c_str());
 }
+
+rocksdb_iterator_t *wk_rocks_iterator_in(rocksdb_t *db, rocksdb_column_family_handle_t *family,
+                                         const rocksdb_readoptions_t *read,
+                                         bool (*reads)(void *user, uint64_t table), void *user)
+{
+    rocksdb_readoptions_t *some = rocksdb_readoptions_create();
+    auto *options = reinterpret_cast<rocksdb::ReadOptions *>(some);
+
+    *options = *reinterpret_cast<const rocksdb::ReadOptions *>(read);
+    if (reads)
+        options->table_filter = [reads, user](const rocksdb::TableProperties &table) {
+            return reads(user, table.orig_file_number);
+        };
+    rocksdb_iterator_t *it = rocksdb_create_iterator_cf(db, some, family); // with a copy of them
+    rocksdb_readoptions_destroy(some);
+    return it;
+}
+
+int wk_rocks_tables(rocksdb_t *db, rocksdb_column_family_handle_t *family,
+                    int (*each)(void *user, uint64_t table), void *user, int failed)
+{
+    auto *handle = *reinterpret_cast<rocksdb::ColumnFamilyHandle **>(family);
+    rocksdb::TablePropertiesCollection tables;
+    auto *rep = *reinterpret_cast<rocksdb::DB **>(db);
+    int rc = rep->GetPropertiesOfAllTables(handle, &tables).ok() ? 0 : failed;
+
+    for (auto it = tables.begin(); rc == 0 && it != tables.end(); ++it)
+        rc = each(user, it->second->orig_file_number);
+    return rc;
+}

@@ -1,5 +1,6 @@
 #include "store/rocks_options.h"
 #include <stdio.h>
+#include <string.h>
 #include "store/key.h"
 
 #define MB (1024ull * 1024)
@@ -205,4 +206,13 @@ void wk_rocks_options_fini(struct wk_rocks_options *o)
     rocksdb_env_destroy(o->env);
     rocksdb_cache_destroy(o->cache);
     o->db = NULL;
+}
+
+int wk_rocks_code_of(const char *text)
+{
+    if (strstr(text, "No space left"))
+        return WKIM_ENOSPC;
+    /* Its own files are never missing for another reason. */
+    return strncmp(text, "Corruption", 10) == 0 || strstr(text, "No such file") ? WKIM_ECORRUPT
+                                                                                 : WKIM_EIO;
 }

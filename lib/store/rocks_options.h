@@ -23,8 +23,22 @@ void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_opt
 void wk_rocks_options_allow_doubles(struct wk_rocks_options *o);
 void wk_rocks_options_fini(struct wk_rocks_options *o);
 
-/* Over a whole column of a store from wk_store_look; the caller destroys it. */
-rocksdb_iterator_t *wk_look_iterator(struct wk_store *s, enum wk_column c);
+/* The row of each family with the number of the last flush.  Behind the rows of every slot; as long
+ * as the prefixes that filters and hints look at. */
+#define WK_ROCKS_MARKER "\xff\xff\xff" "last flush"
+int wk_rocks_code_of(const char *text); /* of an error of RocksDB */
+
+/* flushed.c; dir: of the store. */
+bool wk_flushed_write(const char *dir, uint64_t no);
+uint64_t wk_flushed_read(const char *dir); /* 0: not known */
+
+/* For a store from wk_store_look.  Over a column, in the tables for whose number `reads` is true
+ * (NULL: all); the caller destroys it. */
+rocksdb_iterator_t *wk_look_iterator(struct wk_store *s, enum wk_column c,
+                                     bool (*reads)(void *user, uint64_t table), void *user);
+/* Calls `each` with the number of every table, until it fails. */
+int wk_look_tables(struct wk_store *s, enum wk_column c, int (*each)(void *user, uint64_t table),
+                   void *user);
 /* rocks.c: scan() of a back end, for the store that is open and the one that is looked at. */
 int wk_rocks_scan(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                   const struct wk_range *range, wk_backend_each fn, void *arg);

@@ -1,31 +1,63 @@
 /* A new store from all rows of a damaged one that can still be read.
  *
- * An iterator ends at a damaged block and does not tell where the next one begins.  Keys are taken
- * for large numbers: the distance is doubled until reading works again, then halved. */
+ * An iterator ends at a damaged block of any table, though the others have rows in the range of its
+ * keys.  So each table is read alone first, to find its gaps; then the rows are copied from all
+ * tables but those that have a gap there.
+ *
+ * RocksDB does not tell where the block behind a damaged one begins.  Keys are taken for large
+ * numbers: the distance is doubled until the error is another or none, then halved. */
 #include "store/backend.h"
+#include <stdio.h>
+#include "base/mem.h"
+#include "store/rocks_heal.h"
 #include "store/rocks_options.h"
 #include "store/txn.h"
 
-#define PLACE_BYTES 64 /* what keys have in common behind it is skipped together */
-#define PLACE_BITS (PLACE_BYTES * 8)
+#define PLACE_STEP_BYTES 16 /* that a search looks further into the keys at a time */
+#define PLACE_BYTES_MAX (WK_KEY_BYTES_MAX + PLACE_STEP_BYTES)
 #define COMMIT_BYTES 1048576
 
+/* ---- places in the order of keys ------------------------------------------------------------- */
+
 struct place {
-    uint8_t p[PLACE_BYTES];
+    size_t n;
+    uint8_t p[PLACE_BYTES_MAX];
 };
 
-static struct place salvage_place_of(const char *key, size_t n)
+static int salvage_compare(const struct place *x, const void *key, size_t n)
 {
-    struct place x = { 0 };
+    const int order = memcmp(x->p, key, x->n < n ? x->n : n);
 
-    memcpy(x.p, key, n < PLACE_BYTES ? n : PLACE_BYTES);
-    return x;
+    return order ? order : (x->n > n) - (x->n < n);
+}
+
+static bool salvage_before(const struct place *x, const struct place *y)
+{
+    return salvage_compare(x, y->p, y->n) < 0;
+}
+
+static void salvage_widen(struct place *x, size_t more, uint8_t with)
+{
+    const size_t n = more < PLACE_BYTES_MAX - x->n ? more : PLACE_BYTES_MAX - x->n;
+
+    memset(x->p + x->n, with, n);
+    x->n += n;
+}
+
+/* The first place behind the key at which the iterator stands. */
+static void salvage_place_behind(struct place *x, const rocksdb_iterator_t *it)
+{
+    const char *key = rocksdb_iter_key(it, &x->n);
+
+    x->n = x->n < WK_KEY_BYTES_MAX ? x->n : WK_KEY_BYTES_MAX;
+    memcpy(x->p, key, x->n);
+    salvage_widen(x, 1, 0);
 }
 
 /* x + 2^bit; false beyond the last place. */
-static bool salvage_place_add(struct place *x, unsigned bit)
+static bool salvage_place_add(struct place *x, size_t bit)
 {
-    size_t i = PLACE_BYTES - 1 - bit / 8;
+    size_t i = x->n - 1 - bit / 8;
     unsigned sum = x->p[i] + (1u << bit % 8);
 
     x->p[i] = (uint8_t)sum;
@@ -36,83 +68,205 @@ static bool salvage_place_add(struct place *x, unsigned bit)
     return sum <= 255;
 }
 
+/* ---- reading some of the tables -------------------------------------------------------------- */
+
+/* The keys from `from` up to `to`, without it, cannot be read in that table. */
+struct gap {
+    uint64_t table;
+    struct place from, to;
+    bool endless;
+};
+
 struct column {
     struct wk_store *store;
     enum wk_column id;
     rocksdb_iterator_t *it;
+    char error[256];    /* the end of the iterator's, which names the block; empty: none */
+    uint64_t only;      /* the table that is read; 0: all without a gap at `at` */
+    struct place at;
+    struct gap *gaps;
+    size_t n_gaps;
 };
+
+static bool salvage_reads_table(void *user, uint64_t table)
+{
+    const struct column *c = user;
+
+    if (c->only)
+        return table == c->only;
+    for (size_t i = 0; i < c->n_gaps; i++) {
+        const struct gap *g = &c->gaps[i];
+        if (g->table == table && !salvage_before(&c->at, &g->from) &&
+            (g->endless || salvage_before(&c->at, &g->to)))
+            return false;
+    }
+    return true;
+}
+
+static bool salvage_is_well(struct column *c)
+{
+    char *text = NULL;
+
+    rocksdb_iter_get_error(c->it, &text);
+    const size_t n = text ? strlen(text) : 0, most = sizeof(c->error) - 1;
+    snprintf(c->error, sizeof(c->error), "%s", text ? text + (n > most ? n - most : 0) : "");
+    rocksdb_free(text);
+    return n == 0;
+}
 
 /* An iterator that met damage may go on reporting it: each try has a new one. */
 static bool salvage_reads_at(struct column *c, const struct place *x)
 {
-    char *text = NULL;
-
     if (c->it)
         rocksdb_iter_destroy(c->it);
-    c->it = wk_look_iterator(c->store, c->id);
-    rocksdb_iter_seek(c->it, (const char *)x->p, sizeof(x->p));
-    rocksdb_iter_get_error(c->it, &text);
-    const bool ok = text == NULL;
-    rocksdb_free(text);
-    return ok;
+    c->it = wk_look_iterator(c->store, c->id, salvage_reads_table, c);
+    rocksdb_iter_seek(c->it, (const char *)x->p, x->n);
+    return salvage_is_well(c);
 }
 
-/* The iterator stands behind the damage at `from`; false: nothing behind it can be read. */
-static bool salvage_pass_damage(struct column *c, struct place from)
-{
-    struct place x = from;
-    unsigned bit = 0;
+/* ---- the gaps of a table --------------------------------------------------------------------- */
 
-    while (!salvage_reads_at(c, &x)) {
-        from = x;
-        if (bit == PLACE_BITS || !salvage_place_add(&x, bit++))
-            return false;
-    }
-    if (bit == 0)
-        return true;
-    /* Damaged at `from`, whole at most 2^(bit-1) behind it. */
-    for (unsigned b = bit; b-- > 0;) {
-        x = from;
-        if (salvage_place_add(&x, b) && !salvage_reads_at(c, &x))
-            from = x;
-    }
-    return salvage_place_add(&from, 0) && salvage_reads_at(c, &from);
+static bool salvage_fails_alike(struct column *c, const struct place *x, const char *error)
+{
+    return !salvage_reads_at(c, x) && strcmp(c->error, error) == 0;
 }
 
-static int salvage_put(struct wk_txn *t, const struct column *c, struct wk_key *k,
-                       struct wkim_error *err)
+/* Moves x to the last place of its length that has this error. */
+static void salvage_find_last(struct column *c, struct place *x, const char *error)
 {
+    size_t bit = 0;
+
+    for (struct place y = *x; bit < x->n * 8; bit++) {
+        if (!salvage_place_add(&y, bit) || !salvage_fails_alike(c, &y, error))
+            break;
+        *x = y;
+    }
+    while (bit-- > 0) {
+        struct place y = *x;
+        if (salvage_place_add(&y, bit) && salvage_fails_alike(c, &y, error))
+            *x = y;
+    }
+}
+
+/* Moves x behind the block at which reading has just failed; false: there is nothing behind it. */
+static bool salvage_pass_block(struct column *c, struct place *x)
+{
+    char error[sizeof(c->error)];
+    struct place last;
+
+    memcpy(error, c->error, sizeof(error));
+    do { /* as long as the block ends among the keys that begin with x */
+        salvage_widen(x, PLACE_STEP_BYTES, 0);
+        if (!salvage_fails_alike(c, x, error))
+            return true;
+        salvage_find_last(c, x, error);
+        last = *x;
+        salvage_widen(&last, PLACE_BYTES_MAX, 0xff);
+    } while (x->n < PLACE_BYTES_MAX && !salvage_fails_alike(c, &last, error));
+    return salvage_place_add(x, 0);
+}
+
+static int salvage_find_gaps(void *user, uint64_t table)
+{
+    struct column *c = user;
+    struct place x = { 0 };
+
+    c->only = table;
+    for (;;) {
+        (void)salvage_reads_at(c, &x);
+        for (; rocksdb_iter_valid(c->it); rocksdb_iter_next(c->it))
+            salvage_place_behind(&x, c->it);
+        if (salvage_is_well(c))
+            return WKIM_OK;
+        struct gap *gaps = wk_realloc(c->gaps, (c->n_gaps + 1) * sizeof(*gaps));
+        if (!gaps)
+            return WKIM_ENOMEM;
+        c->gaps = gaps;
+        struct gap *g = &gaps[c->n_gaps++];
+        *g = (struct gap){ .table = table, .from = x };
+        while (!g->endless && !salvage_reads_at(c, &x))
+            g->endless = !salvage_pass_block(c, &x);
+        if (g->endless)
+            return WKIM_OK;
+        g->to = x;
+    }
+}
+
+/* ---- copying --------------------------------------------------------------------------------- */
+
+/* Where the next gap begins or ends; NULL: nowhere. */
+static const struct place *salvage_next_edge(const struct column *c)
+{
+    const struct place *next = NULL;
+
+    for (size_t i = 0; i < c->n_gaps; i++) {
+        const struct gap *g = &c->gaps[i];
+        const bool ahead = salvage_before(&c->at, &g->from);
+        const struct place *edge = ahead || g->endless ? &g->from : &g->to;
+        if (salvage_before(&c->at, edge) && (!next || salvage_before(edge, next)))
+            next = edge;
+    }
+    return next;
+}
+
+static int salvage_put(struct wk_txn *t, const struct column *c, struct wkim_error *err)
+{
+    struct wk_key k;
     size_t n;
-    const char *key = rocksdb_iter_key(c->it, &k->n);
+    const char *key = rocksdb_iter_key(c->it, &k.n);
 
-    if (k->n > sizeof(k->p))
+    if (k.n > sizeof(k.p))
         return WKIM_OK; /* not one of ours */
-    memcpy(k->p, key, k->n);
+    k.rc = WKIM_OK;
+    memcpy(k.p, key, k.n);
     const char *value = rocksdb_iter_value(c->it, &n);
-    wk_buf_bytes(wk_txn_put_begin(t, c->id, k, n), value, n);
+    wk_buf_bytes(wk_txn_put_begin(t, c->id, &k, n), value, n);
     wk_txn_put_end(t);
     return wk_txn_bytes(t) < COMMIT_BYTES ? wk_txn_rc(t) : wk_txn_commit(t, err);
 }
 
+/* The rows from c->at up to `edge`.  Reading fails where a gap begins, so an error ends them if it
+ * comes twice at one place.  Behind the last gap none is expected. */
+static int salvage_copy_rows(struct wk_txn *t, struct column *c, const struct place *edge,
+                             struct wkim_error *err)
+{
+    for (int errors = 0; errors < 2; errors++) {
+        (void)salvage_reads_at(c, &c->at);
+        for (; rocksdb_iter_valid(c->it); rocksdb_iter_next(c->it)) {
+            size_t n;
+            const char *key = rocksdb_iter_key(c->it, &n);
+            if (edge && salvage_compare(edge, key, n) <= 0)
+                return WKIM_OK;
+            const int rc = salvage_put(t, c, err);
+            if (rc != WKIM_OK)
+                return rc;
+            salvage_place_behind(&c->at, c->it);
+            if (edge && !salvage_before(&c->at, edge))
+                return WKIM_OK;
+            errors = 0;
+        }
+        if (salvage_is_well(c))
+            return WKIM_OK;
+    }
+    return edge ? WKIM_OK : wk_fail(err, WKIM_EIO, "a table that was whole fails: %s", c->error);
+}
+
 static int salvage_copy_column(struct wk_txn *t, struct column *c, struct wkim_error *err)
 {
-    struct wk_key k = { 0 };
-    struct place from = { 0 };
-    char *text = NULL;
-    int rc = WKIM_OK;
+    int rc = wk_look_tables(c->store, c->id, salvage_find_gaps, c);
 
-    bool more = salvage_reads_at(c, &from) || salvage_pass_damage(c, from);
-    while (more) {
-        for (; rc == WKIM_OK && rocksdb_iter_valid(c->it); rocksdb_iter_next(c->it)) {
-            rc = salvage_put(t, c, &k, err);
-            from = salvage_place_of((const char *)k.p, k.n < sizeof(k.p) ? k.n : sizeof(k.p));
-        }
-        rocksdb_iter_get_error(c->it, &text);
-        more = rc == WKIM_OK && text && salvage_place_add(&from, 0) && salvage_pass_damage(c, from);
-        rocksdb_free(text);
-        text = NULL;
+    if (rc != WKIM_OK)
+        wk_fail(err, rc, "the tables cannot be searched for damage: %s", wkim_strerror(rc));
+    c->only = 0;
+    for (bool more = true; rc == WKIM_OK && more;) {
+        const struct place *edge = salvage_next_edge(c);
+        rc = salvage_copy_rows(t, c, edge, err);
+        if ((more = edge != NULL))
+            c->at = *edge;
     }
-    rocksdb_iter_destroy(c->it);
+    if (c->it)
+        rocksdb_iter_destroy(c->it);
+    wk_free(c->gaps);
     return rc;
 }
 
@@ -125,7 +279,7 @@ int wk_store_salvage(struct wk_store *look, const char *dir, struct wkim_error *
     if (rc == WKIM_OK && (rc = wk_txn_new(&t, to)) != WKIM_OK)
         wk_fail(err, rc, "out of memory");
     for (int c = 0; rc == WKIM_OK && c < WK_COLUMN_COUNT; c++) {
-        struct column column = { look, (enum wk_column)c, NULL };
+        struct column column = { .store = look, .id = (enum wk_column)c };
         rc = salvage_copy_column(t, &column, err);
     }
     if (rc == WKIM_OK)

@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 
 import load
@@ -32,6 +33,11 @@ def halve(path):
     """Half of what was written: files of the log are longer than that."""
     with open(path, "r+b") as f:
         f.truncate(len(f.read().rstrip(b"\0")) // 2)
+
+
+def nip(path):
+    """The last byte."""
+    os.truncate(path, max(0, path.stat().st_size - 1))
 
 
 def empty(path):
@@ -175,9 +181,11 @@ class Damage(srv.Running, unittest.TestCase):
             self.whole(server, [r for r in load.ROOMS if load.slot_of(r) not in lost])
             self.assertEqual(server.stop(), 0)
             self.assertLessEqual(told, set(lost), said + out)
+        if "MANIFEST" in name and server is not None:
+            self.assertEqual(lost, {}, "it began with an older state, which deletes the newer tables")
         verdict = "start refused" if server is None else "slots %s are damaged" % sorted(lost) if lost else "whole"
         if server is None or lost:
-            verdict += ", repaired: " + self.repaired(root, data, lost, files)
+            verdict += ", repaired: " + self.repaired(root, data, lost, files, server is not None)
         return verdict
 
     def whole(self, server, rooms):
@@ -186,9 +194,9 @@ class Damage(srv.Running, unittest.TestCase):
             status, answer = load.post_message(server, room)
             self.assertEqual(status, 200, answer)
 
-    def repaired(self, root, data, lost, files):
+    def repaired(self, root, data, lost, files, started):
         """What is missing afterwards lies within what was told, and the damaged files are still there."""
-        tables = {i: name for i, name in tree(data).items() if name.endswith(".sst")}
+        tables = {i: name for i, name in (tree(data) if started else files).items() if name.endswith(".sst")}
         code, said = command("repair-data", data)
         self.assertIn(code, (0, 1), said)
         kept = tree(data)
@@ -225,7 +233,7 @@ class Damage(srv.Running, unittest.TestCase):
                 continue
             if load.SHORT and not name.endswith((".seg", "FORMAT", ".sst")):
                 continue
-            for change in (remove, flip) if load.SHORT else (remove, halve, empty, flip, wound, lock):
+            for change in (remove, flip) if load.SHORT else (remove, halve, nip, empty, flip, wound, lock):
                 yield name, change
         for folder in ("log",) if load.SHORT else ("log", "state", "state/rows"):
             yield folder, remove
@@ -249,6 +257,28 @@ class Damage(srv.Running, unittest.TestCase):
         self.assertTrue(whole, lost)
         srv.eventually(told, 60)
         self.whole(server, whole)
+
+    def test_a_repair_that_is_killed_is_finished_by_the_next(self):
+        """A table is gone and the log has all.  The kill comes when the old state is put aside."""
+        server = self.serve({"cluster": load.OPTIONS["cluster"], "whitelistOffOfPerson": True})
+        with load.Load(server) as senders:
+            senders.flows()
+        server.stop()
+        data = server.root / "data" / "data"
+        table = max(data.rglob("*.sst"), key=lambda p: p.stat().st_size)
+        with load.Load(server.start(), senders.acked) as senders:   # a newer table has the applied indexes
+            senders.flows()
+        server.stop()
+        table.unlink()
+        slow = load.Faults(server.root)
+        slow.set("state", "open", delay_ms=20)
+        with subprocess.Popen([srv.PROGRAM, "repair-data", "--data", data], stdout=subprocess.DEVNULL,
+                              env={**os.environ, **slow.environment}) as repair:
+            while repair.poll() is None and not list(data.glob("state.aside-*")):
+                time.sleep(0.001)
+            repair.kill()
+        self.assertEqual(command("repair-data", data)[0], 0)
+        self.assertEqual(load.missing(server.start(), senders.acked), {})
 
     def test_each_file_in_turn(self):
         for name, change in self.cases():

@@ -114,13 +114,8 @@ static int64_t last_seq(const char *from, const char *to)
     return seq;
 }
 
-static void rows_of_a_missing_table_come_back_from_a_log_that_is_whole(void **state)
+static void has_all_messages(void)
 {
-    (void)state;
-    change("rm $(ls -S state/rows/*.sst | head -1)");
-    assert_int_equal(check(), 0);
-    assert_non_null(strstr(said, "cannot be opened"));
-    assert_int_equal(repair(), 0);
     node_start(&t, NULL);
     for (int i = 0; i < 40; i++) {
         char name[8];
@@ -128,6 +123,26 @@ static void rows_of_a_missing_table_come_back_from_a_log_that_is_whole(void **st
         assert_int_equal(last_seq(name, "u1"), 1);
     }
     node_stop(&t);
+}
+
+static void rows_of_a_damaged_block_come_back_from_a_log_that_is_whole(void **state)
+{
+    (void)state;
+    change("for f in $(ls -S state/rows/*.sst | head -2); do "
+           "printf xx | dd of=$f bs=1 seek=100 conv=notrunc 2>/dev/null; done");
+    assert_true(check() > 0);
+    assert_int_equal(repair(), 0);
+    has_all_messages();
+}
+
+static void rows_of_a_missing_table_come_back_from_a_log_that_is_whole(void **state)
+{
+    (void)state;
+    change("rm $(ls -S state/rows/*.sst | head -1)");
+    assert_int_equal(check(), 0);
+    assert_non_null(strstr(said, "cannot be opened"));
+    assert_int_equal(repair(), 0);
+    has_all_messages();
 }
 
 static void a_lost_lock_file_is_no_loss(void **state)
@@ -156,6 +171,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_log_that_vanished_is_told_for_every_slot_that_had_entries,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(rows_of_a_damaged_block_come_back_from_a_log_that_is_whole,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_lost_mark_of_the_state_is_written_again, setup, teardown),
         cmocka_unit_test_setup_teardown(rows_of_a_missing_table_come_back_from_a_log_that_is_whole,

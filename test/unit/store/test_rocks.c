@@ -378,6 +378,101 @@ static void what_still_reads_is_written_anew(void **state)
     fixture_open(f);
 }
 
+static void shell_in_rows(const struct fixture *f, const char *command)
+{
+    char line[900];
+
+    snprintf(line, sizeof(line), "cd %s/rows && %s", f->path, command);
+    assert_int_equal(system(line), 0);
+}
+
+static void put_random(struct fixture *f, const struct wk_channel_key *key, uint64_t from,
+                       uint64_t to)
+{
+    uint64_t text[120];
+    struct wk_rng r;
+
+    wk_rng_seed(&r, from);
+    for (uint64_t seq = from; seq <= to; seq++) {
+        for (size_t i = 0; i < 120; i++)
+            text[i] = wk_rng_next(&r);
+        wk_message_put(f->txn, 1, key, seq, wk_slice(text, sizeof(text)));
+    }
+    assert_int_equal(wk_txn_commit(f->txn, NULL), WKIM_OK);
+}
+
+/* The fixture goes on with what is saved of its closed store. */
+static void go_on_salvaged(struct fixture *f)
+{
+    struct wk_store *look;
+    char path[320];
+
+    snprintf(path, sizeof(path), "%s/fresh", f->dir);
+    assert_int_equal(wk_store_look(&look, f->path, NULL), WKIM_OK);
+    assert_int_equal(wk_store_look_slot(look, 1, NULL), WKIM_ECORRUPT);
+    assert_int_equal(wk_store_salvage(look, path, NULL), WKIM_OK);
+    wk_store_close(look);
+    shell_in_rows(f, "s=$(dirname $PWD); cd ../..; rm -r $s; mv fresh $s");
+    fixture_open(f);
+}
+
+static uint64_t messages_of(struct fixture *f, const struct wk_channel_key *key)
+{
+    uint64_t n = 0;
+
+    assert_int_equal(wk_message_scan(f->store, 1, key, 0, UINT64_MAX, false, count, &n), 0);
+    return n;
+}
+
+/* Blocks hold 17 of these messages.  The first and last are damaged, and one between them. */
+static void a_long_id_costs_no_more_than_the_damaged_blocks(void **state)
+{
+    struct fixture *f = *state;
+    char id[300];
+    const struct wk_channel_key key = { 2, wk_slice(memset(id, 'x', sizeof(id)), sizeof(id)) };
+
+    put_random(f, &key, 1, 1000);
+    fixture_close(f);
+    shell_in_rows(f, "f=$(ls -S *.sst | head -1); for n in 2000 300000 965000; do "
+                     "printf xx | dd of=$f bs=1 seek=$n conv=notrunc 2>/dev/null; done");
+    go_on_salvaged(f);
+    assert_in_range(messages_of(f, &key), 1000 - 3 * 18, 1000 - 18);
+}
+
+/* The one block of the newer table spans all keys of the older one. */
+static void a_damaged_block_costs_nothing_of_other_tables(void **state)
+{
+    struct fixture *f = *state;
+
+    put_random(f, &g1, 2, 999);
+    assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+    put_random(f, &g1, 1, 1);
+    put_random(f, &g1, 1000, 1005);
+    fixture_close(f);
+    shell_in_rows(f, "f=$(ls -S *.sst | sed -n 2p); "
+                     "printf xx | dd of=$f bs=1 seek=2000 conv=notrunc 2>/dev/null");
+    go_on_salvaged(f);
+    assert_int_equal(messages_of(f, &g1), 998);
+}
+
+static void a_manifest_without_its_end_is_refused_and_no_table_deleted(void **state)
+{
+    struct fixture *f = *state;
+    struct wk_store *s;
+    wkim_error err;
+
+    put_random(f, &g1, 1, 10);
+    assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+    fixture_close(f);
+    shell_in_rows(f, "cp MANIFEST* ../whole; ls *.sst > ../tables; truncate -s -1 MANIFEST*");
+    assert_int_equal(wk_store_open(&s, f->path, NULL, &err), WKIM_ECORRUPT);
+    assert_non_null(strstr(err.text, "MANIFEST"));
+    assert_int_equal(wk_store_look(&s, f->path, NULL), WKIM_ECORRUPT);
+    shell_in_rows(f, "ls *.sst | cmp - ../tables && cp ../whole MANIFEST*");
+    fixture_open(f);
+    assert_int_equal(messages_of(f, &g1), 10);
+}
+
 /* Half of the rows belong to another channel, so that no file may go as a whole. */
 static void deleted_messages_give_their_space_back(void **state)
 {
@@ -506,6 +601,9 @@ int main(int argc, char **argv)
         DISK(second_opener_and_bad_paths_are_refused),
         DISK(damaged_table_files_are_reported),
         DISK(what_still_reads_is_written_anew),
+        DISK(a_long_id_costs_no_more_than_the_damaged_blocks),
+        DISK(a_damaged_block_costs_nothing_of_other_tables),
+        DISK(a_manifest_without_its_end_is_refused_and_no_table_deleted),
         DISK(deleted_messages_give_their_space_back),
         DISK(flushes_at_once_all_succeed),
         DISK(long_ids_take_no_memory_once_they_are_in_files),

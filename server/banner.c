@@ -105,6 +105,7 @@ static void banner_say_unprotected(struct server *s)
         {tokens && wkim_config_int(c, "customerService.visitorsOn"),
          "visitors sign in without a token and may write to users: set customerService.visitorsOn: "
          "false if you have none"},
+        {manager && !tokens, "clients sign in under any name without a token: set tokenAuthOn"},
         {tokens && !manager, "managerUID signs in without a token: set managerToken"},
         {(tokens || manager) && wkim_config_list(c, "cluster.initNodes", 0, NULL) > 1 &&
              !*wkim_config_get(c, "cluster.joinToken") &&

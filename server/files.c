@@ -6,6 +6,7 @@
 #include "net/net.h"
 
 #define RESERVED WK_FILES_RESERVED
+#define TOO_FEW 256
 #define DEFAULT 131072   /* not more than needed: kernel tables grow with the limit */
 
 static int64_t file_raise_limit(int64_t wanted)
@@ -33,6 +34,10 @@ void wk_files_share(wkim_config *cfg, struct wk_log_file *log)
             "text=\"limits.maxConnections: %lld do not fit into %lld open files, raise the "
             "hard limit (ulimit -Hn, LimitNOFILE=) to %lld\"",
             (long long)asked, (long long)limit, (long long)asked + RESERVED);
+    else if (limit < TOO_FEW)
+        wk_log_file_say(log, WKIM_LOG_WARN, "too_few_files",
+                        "text=\"%lld open files leave hardly any to clients, raise the hard limit "
+                        "(ulimit -Hn, LimitNOFILE=)\"", (long long)limit);
     wk_log_file_say(log, WKIM_LOG_INFO, "open_files",
                     "limit=%lld reserved=%lld maxConnections=%lld", (long long)limit,
                     (long long)reserved, (long long)(asked && asked < fit ? asked : fit));

@@ -17,30 +17,40 @@
 
 #define LINE_BYTES_MAX 8192
 #define BUFFER_BYTES_MAX (1u << 20) /* per output; errors may use twice as much */
-#define OUTPUTS 4                   /* info, warn, error, standard output */
+#define LAST_LINES_S 2              /* for an output to take what is left at the end */
 
-struct output {
-    char *pending; /* under the lock */
+enum { INFO, WARN, ERROR, STDOUT, OUTPUTS };
+
+struct lines {
+    char *p;
     size_t n, cap;
-    int fd; /* owned by the writer thread */
+};
+
+/* Each has a writer thread, so that one that takes nothing holds up no other. */
+struct output {
+    struct wk_log_file *log;
+    int which, runs;
+    pthread_t writer;
+    pthread_cond_t more;
+    struct lines pending; /* under the lock, like the next three */
+    uint64_t dropped;
+    int stop, reopen;
+    struct lines taken; /* the writer's own, like the next two */
+    int fd;
     int64_t size;
 };
 
 struct wk_log_file {
     pthread_mutex_t lock;
-    pthread_cond_t more;
-    pthread_t writer;
     struct output out[OUTPUTS];
     char *dir;
     _Atomic int level;
-    int json_stdout;
-    int stop, reopen;
-    uint64_t dropped;
+    int has_stdout, json_stdout;
     int64_t max_size, max_age_s;
     int max_backups;
 };
 
-static const char *const names[] = {"info.log", "warn.log", "error.log"};
+static const char *const names[OUTPUTS] = {"info.log", "warn.log", "error.log", "stdout"};
 
 static int file_path_of(const struct wk_log_file *l, int which, int backup, char *out, size_t cap)
 {
@@ -82,12 +92,16 @@ static void file_rotate(struct wk_log_file *l, int which)
     (void)file_open_output(l, which);
 }
 
+/* The only place where a writer can be cancelled. */
 static void file_write_all(int fd, const char *p, size_t n)
 {
     while (n > 0) {
-        ssize_t w = write(fd, p, n);
+        (void)pthread_setcancelstate(PTHREAD_CANCEL_ENABLE, NULL);
+        const ssize_t w = write(fd, p, n);
+        const int why = errno;
+        (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
 
-        if (w < 0 && errno == EINTR)
+        if (w < 0 && why == EINTR)
             continue;
         if (w <= 0)
             return; /* a full disk must not stop the server, so the lines are lost */
@@ -96,94 +110,107 @@ static void file_write_all(int fd, const char *p, size_t n)
     }
 }
 
-static void file_write_output(struct wk_log_file *l, int which, const char *p, size_t n)
+static void file_write_taken(struct output *o, int reopen)
 {
-    struct output *o = &l->out[which];
-
-    if (which < 3 && o->size > 0 && o->size + (int64_t)n > l->max_size)
-        file_rotate(l, which);
+    if (reopen) {
+        (void)close(o->fd);
+        (void)file_open_output(o->log, o->which);
+    }
+    if (o->taken.n == 0)
+        return;
+    if (o->which != STDOUT && o->size > 0 && o->size + (int64_t)o->taken.n > o->log->max_size)
+        file_rotate(o->log, o->which);
     if (o->fd >= 0)
-        file_write_all(o->fd, p, n);
-    o->size += (int64_t)n;
+        file_write_all(o->fd, o->taken.p, o->taken.n);
+    o->size += (int64_t)o->taken.n;
+    o->taken.n = 0;
 }
 
-static int file_anything(const struct wk_log_file *l)
+static void file_say_dropped(struct output *o, uint64_t lines)
 {
-    for (int i = 0; i < OUTPUTS; i++)
-        if (l->out[i].n)
-            return 1;
-    return l->stop || l->reopen;
+    if (lines)
+        wk_log_file_say(o->log, WKIM_LOG_WARN, "log_lines_dropped", "output=%s lines=%llu",
+                        names[o->which], (unsigned long long)lines);
 }
 
-/* Writes what was collected.  The lock is held at entry and exit.  Buffers are swapped, so that
- * callers wait only while lines are copied. */
-static void file_write_round(struct wk_log_file *l, struct output spare[OUTPUTS])
-{
-    int reopen = l->reopen;
-
-    l->reopen = 0;
-    for (int i = 0; i < OUTPUTS; i++) {
-        struct output t = l->out[i];
-
-        l->out[i].pending = spare[i].pending;
-        l->out[i].cap = spare[i].cap;
-        l->out[i].n = 0;
-        spare[i].pending = t.pending;
-        spare[i].cap = t.cap;
-        spare[i].n = t.n;
-    }
-    (void)pthread_mutex_unlock(&l->lock);
-    for (int i = 0; i < 3 && reopen; i++) {
-        (void)close(l->out[i].fd);
-        (void)file_open_output(l, i);
-    }
-    for (int i = 0; i < OUTPUTS; i++)
-        if (spare[i].n)
-            file_write_output(l, i, spare[i].pending, spare[i].n);
-    (void)pthread_mutex_lock(&l->lock);
-}
-
+/* Buffers are swapped, so that callers wait only while lines are copied. */
 static void *file_writer_main(void *arg)
 {
-    struct wk_log_file *l = arg;
-    struct output spare[OUTPUTS] = {0};
+    struct output *o = arg;
+    struct wk_log_file *l = o->log;
 
+    (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
     (void)pthread_mutex_lock(&l->lock);
-    for (;;) {
-        while (!file_anything(l))
-            (void)pthread_cond_wait(&l->more, &l->lock);
-        file_write_round(l, spare);
-        if (l->stop && !l->reopen && !l->out[0].n && !l->out[1].n && !l->out[2].n && !l->out[3].n)
-            break;
+    while (o->pending.n || !o->stop) {
+        if (!o->pending.n && !o->reopen) {
+            (void)pthread_cond_wait(&o->more, &l->lock);
+            continue;
+        }
+        const struct lines spare = o->taken;
+        const int reopen = o->reopen;
+        const uint64_t dropped = o->dropped;
+        o->taken = o->pending;
+        o->pending = spare;
+        o->reopen = 0;
+        o->dropped = 0;
+        (void)pthread_mutex_unlock(&l->lock);
+        file_say_dropped(o, dropped);
+        file_write_taken(o, reopen);
+        (void)pthread_mutex_lock(&l->lock);
     }
     (void)pthread_mutex_unlock(&l->lock);
-    for (int i = 0; i < OUTPUTS; i++)
-        free(spare[i].pending);
     return NULL;
 }
 
-static int file_append_locked(struct wk_log_file *l, int which, int level, const char *p, size_t n)
+/* What is left is written, unless the output takes nothing: a pipe that nobody reads. */
+static void file_end_writer(struct output *o)
 {
-    struct output *o = &l->out[which];
-    size_t most = level >= WKIM_LOG_ERROR ? 2 * BUFFER_BYTES_MAX : BUFFER_BYTES_MAX;
+    struct timespec until;
 
-    if (o->n + n > most)
+    if (!o->runs)
+        return;
+    (void)pthread_mutex_lock(&o->log->lock);
+    o->stop = 1;
+    (void)pthread_cond_signal(&o->more);
+    (void)pthread_mutex_unlock(&o->log->lock);
+    (void)clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += LAST_LINES_S;
+    if (pthread_timedjoin_np(o->writer, NULL, &until) == 0)
+        return;
+    (void)pthread_cancel(o->writer);
+    (void)pthread_join(o->writer, NULL);
+}
+
+static int file_append(struct lines *to, size_t most, const char *p, size_t n)
+{
+    if (to->n + n > most)
         return 0;
-    if (o->n + n > o->cap) {
-        size_t cap = o->cap ? o->cap : 4096;
+    if (to->n + n > to->cap) {
+        size_t cap = to->cap ? to->cap : 4096;
         char *grown;
 
-        while (cap < o->n + n)
+        while (cap < to->n + n)
             cap *= 2;
-        grown = realloc(o->pending, cap);
+        grown = realloc(to->p, cap);
         if (!grown)
             return 0;
-        o->pending = grown;
-        o->cap = cap;
+        to->p = grown;
+        to->cap = cap;
     }
-    memcpy(o->pending + o->n, p, n);
-    o->n += n;
+    memcpy(to->p + to->n, p, n);
+    to->n += n;
     return 1;
+}
+
+/* Under the lock.  n 0: the line could not be made. */
+static void file_put(struct output *o, int level, const char *p, size_t n)
+{
+    const size_t most = level >= WKIM_LOG_ERROR ? 2 * BUFFER_BYTES_MAX : BUFFER_BYTES_MAX;
+
+    if (n && file_append(&o->pending, most, p, n))
+        (void)pthread_cond_signal(&o->more);
+    else
+        o->dropped++;
 }
 
 static void file_time_text(char out[40])
@@ -205,21 +232,18 @@ void wk_log_file_event(void *user, int level, const char *room, const char *even
     char when[40], json[LINE_BYTES_MAX], text[LINE_BYTES_MAX];
     struct wk_log_line line = {level, when, room, event, fields ? fields : ""};
     size_t nj, nt = 0;
-    int which = level >= WKIM_LOG_ERROR ? 2 : level == WKIM_LOG_WARN ? 1 : 0;
-    int kept;
+    int which = level >= WKIM_LOG_ERROR ? ERROR : level == WKIM_LOG_WARN ? WARN : INFO;
 
     if (level < l->level)
         return;
     file_time_text(when);
     nj = wk_log_line_json(&line, json, sizeof(json));
-    if (l->out[3].fd >= 0)
+    if (l->has_stdout)
         nt = l->json_stdout ? nj : wk_log_line_text(&line, text, sizeof(text));
     (void)pthread_mutex_lock(&l->lock);
-    kept = nj > 0 && file_append_locked(l, which, level, json, nj);
-    if (nt)
-        kept = file_append_locked(l, 3, level, l->json_stdout ? json : text, nt) && kept;
-    l->dropped += !kept;
-    (void)pthread_cond_signal(&l->more);
+    file_put(&l->out[which], level, json, nj);
+    if (l->has_stdout)
+        file_put(&l->out[STDOUT], level, l->json_stdout ? json : text, nt);
     (void)pthread_mutex_unlock(&l->lock);
 }
 
@@ -236,12 +260,24 @@ void wk_log_file_say(struct wk_log_file *l, int level, const char *event, const 
 
 static void log_free(struct wk_log_file *l)
 {
+    static const int order[OUTPUTS] = {INFO, ERROR, STDOUT, WARN}; /* the last tells of drops */
+
     for (int i = 0; i < OUTPUTS; i++) {
-        free(l->out[i].pending);
-        if (i < 3 && l->out[i].fd >= 0)
-            (void)close(l->out[i].fd);
+        struct output *o = &l->out[order[i]];
+
+        file_end_writer(o);
+        (void)pthread_mutex_lock(&l->lock);
+        const uint64_t dropped = o->dropped;
+        (void)pthread_mutex_unlock(&l->lock);
+        file_say_dropped(o, dropped);
     }
-    (void)pthread_cond_destroy(&l->more);
+    for (int i = 0; i < OUTPUTS; i++) {
+        free(l->out[i].pending.p);
+        free(l->out[i].taken.p);
+        if (i != STDOUT && l->out[i].fd >= 0)
+            (void)close(l->out[i].fd);
+        (void)pthread_cond_destroy(&l->out[i].more);
+    }
     (void)pthread_mutex_destroy(&l->lock);
     free(l->dir);
     free(l);
@@ -275,7 +311,8 @@ static int file_read_options(struct wk_log_file *l, const wkim_config *cfg, int 
     l->max_size = wkim_config_int(cfg, "log.maxSize");
     l->max_age_s = wkim_config_int(cfg, "log.maxAge") / 1000;
     l->max_backups = (int)wkim_config_int(cfg, "log.maxBackups");
-    l->out[3].fd = no_stdout ? -1 : STDOUT_FILENO;
+    l->has_stdout = !no_stdout;
+    l->out[STDOUT].fd = STDOUT_FILENO;
     return WKIM_OK;
 }
 
@@ -299,18 +336,24 @@ int wk_log_file_open(struct wk_log_file **out, const wkim_config *cfg, int no_st
         return WKIM_ENOMEM;
     }
     (void)pthread_mutex_init(&l->lock, NULL);
-    (void)pthread_cond_init(&l->more, NULL);
-    for (int i = 0; i < OUTPUTS; i++)
-        l->out[i].fd = -1;
+    for (int i = 0; i < OUTPUTS; i++) {
+        l->out[i] = (struct output){.log = l, .which = i, .fd = -1};
+        (void)pthread_cond_init(&l->out[i].more, NULL);
+    }
     if (file_read_options(l, cfg, no_stdout) != WKIM_OK)
         return file_fail(l, err, WKIM_ENOMEM, "");
     if (wk_process_make_folder(l->dir, 0750) != 0)
         return file_fail(l, err, WKIM_EIO, l->dir);
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < STDOUT; i++)
         if (file_open_output(l, i) != 0)
             return file_fail(l, err, WKIM_EIO, l->dir);
-    if (pthread_create(&l->writer, NULL, file_writer_main, l) != 0)
-        return file_fail(l, err, WKIM_ENOMEM, l->dir);
+    for (int i = 0; i < (no_stdout ? STDOUT : OUTPUTS); i++) {
+        struct output *o = &l->out[i];
+
+        o->runs = pthread_create(&o->writer, NULL, file_writer_main, o) == 0;
+        if (!o->runs)
+            return file_fail(l, err, WKIM_ENOMEM, l->dir);
+    }
     *out = l;
     return WKIM_OK;
 }
@@ -318,8 +361,10 @@ int wk_log_file_open(struct wk_log_file **out, const wkim_config *cfg, int no_st
 void wk_log_file_reopen(struct wk_log_file *l)
 {
     (void)pthread_mutex_lock(&l->lock);
-    l->reopen = 1;
-    (void)pthread_cond_signal(&l->more);
+    for (int i = 0; i < STDOUT; i++) {
+        l->out[i].reopen = 1;
+        (void)pthread_cond_signal(&l->out[i].more);
+    }
     (void)pthread_mutex_unlock(&l->lock);
 }
 
@@ -335,15 +380,6 @@ void wk_log_file_set_level(struct wk_log_file *l, const wkim_config *cfg)
 
 void wk_log_file_close(struct wk_log_file *l)
 {
-    if (!l)
-        return;
-    if (l->dropped)
-        wk_log_file_say(l, WKIM_LOG_WARN, "log_lines_dropped", "lines=%llu",
-                        (unsigned long long)l->dropped);
-    (void)pthread_mutex_lock(&l->lock);
-    l->stop = 1;
-    (void)pthread_cond_signal(&l->more);
-    (void)pthread_mutex_unlock(&l->lock);
-    (void)pthread_join(l->writer, NULL);
-    log_free(l);
+    if (l)
+        log_free(l);
 }

@@ -171,6 +171,9 @@ class Config(unittest.TestCase):
         self.assertEqual(code, 78)
         self.assertIn("warning: " + line, err.splitlines())
         self.assert_bad('config: unknown key "httpAdr" at flag --set (did you mean "httpAddr"?)', "--set", "httpAdr=127.0.0.1:1")
+        code, err, _ = self.check("--strict-config", env={"WK_TOKEN_AUTH_ON": "true"})
+        self.assertEqual(code, 78)
+        self.assertIn("WK_TOKEN_AUTH_ON (did you mean WK_TOKENAUTHON?)", err)
         _, err, _ = self.check(env={"WK_NO_SUCH_KEY": "1"})
         self.assertIn("info: config: unknown environment variables: WK_NO_SUCH_KEY", err.splitlines())
 
@@ -302,6 +305,21 @@ class Config(unittest.TestCase):
         for path in folder.glob("info.log.*"):
             for line in path.read_text().splitlines():
                 json.loads(line)
+
+    def test_an_output_that_nobody_reads_holds_up_neither_files_nor_stop(self):
+        server = srv.Server({"mode": "debug"}, prefix=["sh", "-c", 'mkfifo pipe; exec "$@" 1<>pipe', "sh"])
+        self.addCleanup(server.close)
+        server.start()
+        info = server.root / "logs" / "info.log"
+
+        def more_than_the_pipe_holds():
+            for _ in range(100):
+                server.call("GET", "/health")
+                os.kill(server.process.pid, signal.SIGUSR1)
+            self.assertGreater(info.stat().st_size, 300000)
+        srv.eventually(more_than_the_pipe_holds, 60)
+        self.assertEqual(server.stop(20), 0)
+        self.assertIn('"stopped"', info.read_text())
 
     def test_the_slot_count_of_the_data_stays(self):
         server = srv.Server({"cluster": {"slotCount": 4}})

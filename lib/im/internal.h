@@ -245,6 +245,8 @@ struct im_shard {
     uint32_t waiting;                 /* SENDs that wait for the data source */
     size_t waiting_bytes;
     uint32_t visitor_questions;       /* that the SENDs of visitors among them have asked */
+    struct wk_list visitor_sources;   /* struct im_source.turn_link: they may not ask yet */
+    struct wk_timer visitor_turn;     /* looks at these */
     uint64_t source_log_ms;           /* no line about receivers before */
     struct wk_map walks;       /* walk.c: channels with a long one under way */
     struct wk_list walks_ready;  /* in turn */

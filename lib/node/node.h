@@ -69,6 +69,7 @@ struct wk_limits {
     _Atomic uint64_t held;     /* bytes of connections that are not logged in */
     _Atomic uint64_t strangers; /* these connections */
     _Atomic uint64_t visitors;  /* connections that are logged in as such */
+    _Atomic uint32_t slot_visitors[WK_SLOT_COUNT_MAX]; /* and by the slot of their uid */
     _Atomic uint64_t logged_s[WK_LIMIT_SCOPES];
     bool made;
 };
@@ -141,6 +142,7 @@ struct wk_node_shard {
     struct wk_list offers;         /* struct wk_offer without a verdict */
     struct wk_turns turns[2];      /* of those not logged in; of visitors */
     uint64_t resends_due_us;       /* the budget of resends to visitors, conn/limits.c */
+    uint64_t paced_due_us;         /* and that of their paced frames */
     struct wk_client_memory memory;
     struct wk_fence fence;
     uint64_t next_conn;

@@ -143,15 +143,36 @@ class Base(srv.Running, unittest.TestCase):
 
 class Visitors(Base):
     def test_visitors_leave_half_of_the_requests_to_others(self):
-        self.source.say("getSubscribers", hang(3))
+        self.source.say("getSubscribers", hang(4))              # longer than they wait for their turn
         self.source.group("g", ["ann"])
         server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})
         eve = self.connect(server, "eve___vstr")
         sent = [eve.send("c%d" % i, 6, "x") for i in range(20)]
-        self.waiting(server, 4)
+        self.waiting(server, 20)
         self.assertEqual(self.api_send(server, "g")[0], 200)
+        self.waiting(server, 20)
         self.assertEqual([eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent], [SUCCESS] * 4 + [22] * 16)
         self.assertEqual(self.reason(eve, "other", 6), SUCCESS)
+
+    def test_visitors_wait_for_their_turn_and_keep_their_order(self):
+        self.source.say("getSubscribers", hang(0.1))
+        server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})
+        eve = self.connect(server, "eve___vstr")
+        sent = [eve.send("c%d" % i, 6, "x") for _ in range(2) for i in range(20)]
+        self.assertEqual([eve.wait("SENDACK", clientSeq=n)["messageSeq"] for n in sent], [1] * 20 + [2] * 20)
+
+    def test_a_user_does_not_wait_for_the_turn_of_a_visitor(self):
+        self.source.say("getSubscribers", hang(4))
+        self.source.group("g", ["ann", "eve___vstr"])
+        server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})
+        eve = self.connect(server, "eve___vstr")
+        for i in range(4):
+            eve.send("c%d" % i, 6, "x")
+        self.waiting(server, 4)
+        hers = eve.send("g", 2, "x")
+        self.waiting(server, 5)
+        self.assertEqual(self.api_send(server, "g")[0], 200)
+        self.assertEqual(eve.wait("SENDACK", clientSeq=hers)["messageSeq"], 1)
 
     def test_questions_of_a_visitor_count_behind_another_send_too(self):
         self.source.say("getSubscribers", hang(3))

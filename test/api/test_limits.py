@@ -274,10 +274,21 @@ class Limits(srv.Running, unittest.TestCase):
         sock, heard = self.opened(server.ws, UPGRADE + frame(TEXT, request("connect", uid="eve___vstr")), True)
         while b"reasonCode" not in heard:
             heard += sock.recv(4096) or self.fail("it was closed after %r" % heard)
-        sock.sendall(frame(TEXT, request("send", channelId="ann", channelType=1, payload=b64("x" * 30000))) + WS_CLOSE)
+        sock.sendall(b"".join(frame(TEXT, request("send", channelId="ann", channelType=1, payload=b64("x" * n)))
+                              for n in (45000, 45000, 1, 1)) + WS_CLOSE)        # it has to rest after the second
         srv.eventually(lambda: self.assertEqual(
-            [c["channel_id"] for c in self.ok(server, "/conversation/sync", {"uid": "ann", "msg_count": 1})], ["eve___vstr"]))
+            [(c["channel_id"], c["last_msg_seq"]) for c in self.ok(server, "/conversation/sync", {"uid": "ann", "msg_count": 1})],
+            [("eve___vstr", 4)]))
         srv.eventually(lambda: self.assertFalse(server.call("GET", "/connz")[1]["connections"]))
+
+    def test_frames_for_an_old_visitor_leave_one_by_one(self):
+        server = self.serve({"tokenAuthOn": True})
+        sock = self.opened(server.tcp, wkproto.connect_frame("eve___vstr", version=3), True)[0]
+        sock.sendall(b"\x70" * 20)
+        reads = []
+        while sum(reads) < 20:
+            reads.append(len(sock.recv(100)) or self.fail("it was closed"))
+        self.assertGreater(len(reads), 1)
 
     def test_visitors_that_acknowledge_nothing_are_sent_little_again(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
@@ -306,7 +317,7 @@ class Limits(srv.Running, unittest.TestCase):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
                              "customerService": {"visitorsBytesPerSecond": "64KiB"}})
         for name, waits in (("eve", False), ("\x01" * 248, True)):
-            eve = self.connack(server, name + "___vstr")[0]
+            eve = self.connack(server, name + "___vstr", device="d")[0]
             for i in range(32):
                 eve.send("ann", 1, "x", "no%d" % i)
             self.assertEqual([eve.wait("SENDACK")["reasonCode"] for _ in range(32)], [1] * 32)
@@ -355,21 +366,10 @@ class Limits(srv.Running, unittest.TestCase):
         self.assertEqual(many[1].say("c1", 6, "x")["reasonCode"], RATE_LIMIT)
         self.assertEqual(many[2].say("other", 6, "x")["reasonCode"], 1)
 
-    def test_long_names_of_visitors_count_as_their_memory(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
-                             "limits": {"clientMemory": "32MiB", "shards": 1}})
-        begun = [self.connack(server, "v%d___vstr" % i)[0] for i in range(200)]
-        for visitor in begun:
-            visitor.raw(b"\x30\xff\xff\x3f" + bytes(120000))        # 25 MiB of buffers at most
-        self.assertEqual(self.limited(server, "clients"), 0)
-        for i in range(1000):
-            self.opened(server.tcp, request("connect", uid=("%d" % i).ljust(248, "u") + "___vstr",
-                                            deviceId="d" * 4000), True)
-        srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0))
-
     def test_ids_and_payloads_of_visitors_are_short(self):
         server = self.serve({"tokenAuthOn": True})
-        self.assertEqual([self.connack(server, "v" * n + "___vstr")[1] for n in (248, 249)], [1, 2])
+        self.assertEqual([self.connack(server, "v" * n + "___vstr", device="d")[1] for n in (248, 249)], [1, 2])
+        self.assertEqual([self.connack(server, "v___vstr", device="d" * n)[1] for n in (255, 256)], [1, 2])
         self.ok(server, "/user/token", {"uid": "a" * 256, "token": "t", "device_flag": 0, "device_level": 0})
         ann, eve = (self.connack(server, uid, token="t")[0] for uid in ("a" * 256, "eve___vstr"))
         self.assertEqual([who.say("c" * n, 6, "x")["reasonCode"] for who, n in ((eve, 255), (eve, 256), (ann, 256))],
@@ -380,21 +380,23 @@ class Limits(srv.Running, unittest.TestCase):
                           for name in ("number", "topic") for n in (255, 256)], [1, NOT_ALLOW_SEND] * 2)
 
     def test_visitors_pay_for_what_their_short_sends_make_the_node_read(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1}})
+        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
+                             "customerService": {"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": "1GiB"}})
         self.ok(server, "/message/send", {"from_uid": "ann", "channel_id": "hall", "channel_type": 6,
                                           "client_msg_no": "hers", "payload": b64("x" * 700000)})
         eve = self.connack(server, "eve___vstr")[0]
-        sent = [eve.send("hall", 6, "x", "hers") for _ in range(400)]
+        sent = [eve.send("hall", 6, "x", "hers") for _ in range(2000)]
         reasons = [eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent]
         self.assertEqual(set(reasons), {NOT_ALLOW_SEND, RATE_LIMIT})
         srv.eventually(lambda: self.assertEqual(eve.say("hall", 6, "x")["reasonCode"], 1))
 
     def test_visitors_pay_for_all_messages_that_their_repeats_are_compared_with(self):
-        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1}})
+        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
+                             "customerService": {"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": "1GiB"}})
         eve = self.connack(server, "eve___vstr")[0]
         for i in range(16):
-            eve.say("hall", 6, "%d" % i, number="no")
-        sent = [eve.send("hall", 6, "0", "no") for _ in range(400)]
+            eve.say("hall", 6, "%d" % i * (30000 if i else 1), number="no")
+        sent = [eve.send("hall", 6, "0", "no") for _ in range(2000)]
         self.assertEqual({eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent}, {1, RATE_LIMIT})
 
     def test_expired_messages_of_visitors_leave_nothing_to_pass_over(self):

@@ -329,6 +329,7 @@ int im_new(struct im **out, const struct im_options *opt)
         wk_list_init(&sh->told);
         wk_list_init(&sh->mirrors);
         wk_list_init(&sh->system_waiters);
+        wk_list_init(&sh->visitor_sources);
         sh->system_news.im = im;
         sh->presence = wk_calloc(IM_PRESENCE_CELLS, 1);
         if (!sh->presence ||
@@ -366,6 +367,12 @@ int im_set_cluster(struct im *im, struct wk_cluster *c)
     if (rc == WKIM_OK)
         rc = im_posts_new(im);
     return rc == WKIM_OK ? im_windows_new(im) : rc;
+}
+
+void im_deliveries_stop(struct im *im)
+{
+    if (!im->alone)
+        im_walks_drop_all(im);
 }
 
 void im_free(struct im *im)

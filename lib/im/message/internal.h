@@ -218,7 +218,7 @@ bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
                         const struct wk_record *r);
 /* A short SEND may need long reads: cold channels, lists, messages of the same fingerprint. */
 bool im_visitor_may_read(struct im_slot *is);
-void im_visitor_has_read(struct im_slot *is, uint64_t bytes);
+void im_visitor_has_read(struct im_slot *is, uint64_t bytes, uint64_t took_us);
 /* A SEND of a visitor; told as above.  IM_PERMITTED: it has paid. */
 enum im_refusal im_visitor_admit(struct im_slot *is, struct im_channel *ch,
                                  const struct im_members *told, const struct wk_record *r);

@@ -248,6 +248,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         return message_refuse_unread(c, rc, &r);
     const bool visitor = im_sent_by_visitor(is->im, &h, &r);
     const uint64_t read_before = is->read_bytes;
+    const uint64_t began_us = visitor ? wk_clock_now_us(is->im->opt.clock) : 0;
     if (visitor && !im_visitor_may_read(is))
         return message_refuse(c, IM_REFUSED_VISITORS_READS, r.message_id);
     /* Commands obey the flags and lists of the channel they belong to. */
@@ -259,13 +260,15 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     const struct im_members *told = known ? known->lists[WK_LIST_SUBSCRIBER] : NULL;
     if (why == IM_PERMITTED && im_fanout_full(is->im, im_fanout_size(ch, told), c->in->n, visitor))
         why = IM_REFUSED_FANOUT_BEHIND; /* memory has a bound */
-    if (why == IM_PERMITTED && known && !(r.flags & WKIM_FLAG_NO_PERSIST) &&
-        !known->settled(is, ch, known))
-        return IM_SEND_WAITS;
-    if (why == IM_PERMITTED && visitor)
+    const bool waits = why == IM_PERMITTED && known && !(r.flags & WKIM_FLAG_NO_PERSIST) &&
+                       !known->settled(is, ch, known);
+    if (why == IM_PERMITTED && visitor && !waits)
         why = im_visitor_admit(is, ch, told, &r);
     if (visitor)
-        im_visitor_has_read(is, is->read_bytes - read_before);
+        im_visitor_has_read(is, is->read_bytes - read_before,
+                            wk_clock_now_us(is->im->opt.clock) - began_us);
+    if (waits)
+        return IM_SEND_WAITS;
     message_count_api(is, &h, &r);
     if (why != IM_PERMITTED) {
         im_channel_trim(is);

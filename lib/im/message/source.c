@@ -10,18 +10,21 @@
 #define WAITING_BYTES_MAX 67108864   /* of them */
 #define SETTLE_BYTES_MAX 4194304     /* uids of one command */
 #define SETTLE_MAX 3                 /* times for one queue: the list changes while it is written */
+#define TURN_MS 3000                 /* that visitors wait at most before their questions are put */
 
 /* A channel, or a person as receiver, with SENDs that wait. */
 struct im_source {
     struct wk_map_entry entry;
     struct wk_list calls;       /* struct wk_call.link, in order of arrival */
     struct wk_list system_link; /* im_shard.system_waiters */
+    struct wk_list turn_link;   /* im_shard.visitor_sources: nothing is asked for it meanwhile */
+    uint64_t turn_until_ms;
     struct im_slot *is;
     bool running;               /* source_run_calls is on the stack: it must not begin twice */
     bool again;                 /* ... and goes on once more when it ends */
     bool settling;              /* IM_SOURCE_SET is under way; the SENDs wait for it */
     bool unsettled;             /* it failed: the SENDs that wait go without the rows */
-    uint32_t visitor_lists; /* bits as in wants.lists: its part of im_shard.visitor_questions */
+    uint32_t visitor_lists;     /* as wants.lists; in visitor_questions once it has its turn */
     uint8_t settles;            /* at most SETTLE_MAX */
     uint8_t type;
     uint16_t id_len;
@@ -351,12 +354,34 @@ static uint32_t source_questions(uint32_t lists)
     return (uint32_t)__builtin_popcount(lists);
 }
 
+static bool source_has_turn(const struct im_source *src)
+{
+    return wk_list_empty(&src->turn_link);
+}
+
+static void source_give_turns(struct wk_timer *t);
+
+/* False: there is no memory for the timer.  Moving an armed one needs none. */
+static bool source_give_turns_at(struct im_slot *is, uint64_t at_ms)
+{
+    struct wk_timer *t = &source_shard_of(is)->visitor_turn;
+
+    t->fire = source_give_turns;
+    return wk_timer_arm(&wk_slot_shard(is->slot)->timers, t, at_ms) == WKIM_OK;
+}
+
 static void source_free(struct im_source *src)
 {
+    struct im_shard *sh = source_shard_of(src->is);
+
     WK_ASSERT(wk_list_empty(&src->calls));
     wk_map_remove(&src->is->sources, &src->entry);
     wk_list_remove(&src->system_link);
-    source_shard_of(src->is)->visitor_questions -= source_questions(src->visitor_lists);
+    if (source_has_turn(src))
+        sh->visitor_questions -= source_questions(src->visitor_lists);
+    wk_list_remove(&src->turn_link);
+    if (src->visitor_lists && sh->visitor_turn.pos)
+        (void)source_give_turns_at(src->is, wk_slot_shard(src->is->slot)->now_ms);
     wk_free(src);
 }
 
@@ -402,6 +427,8 @@ static void source_run_calls(struct im_source *src)
 
 static void source_run(struct im_source *src)
 {
+    if (!source_has_turn(src))
+        return;
     if (src->running) {
         src->again = true;
         return;
@@ -437,6 +464,7 @@ static struct im_source *source_new(struct im_slot *is, uint8_t type, wkim_slice
         memcpy(src->key + 1, id.p, id.n);
     wk_list_init(&src->calls);
     wk_list_init(&src->system_link);
+    wk_list_init(&src->turn_link);
     if (wk_map_put(&is->sources, &src->entry, wk_slice(src->key, id.n + 1)) != WKIM_OK) {
         wk_free(src);
         return NULL;
@@ -470,6 +498,67 @@ static uint32_t source_new_lists(const struct im_slot *is, const struct im_sourc
     return lists;
 }
 
+/* Visitors may name any channel, so they get half of the questions. */
+static bool source_visitors_may_ask(const struct im_slot *is, uint32_t lists)
+{
+    const uint32_t asked = source_shard_of(is)->visitor_questions;
+
+    return !lists || !asked ||
+           asked + source_questions(lists) <= is->im->opt.source.questions_max / 2;
+}
+
+static void source_take_turn(struct im_source *src)
+{
+    wk_list_remove(&src->turn_link);
+    source_shard_of(src->is)->visitor_questions += source_questions(src->visitor_lists);
+    source_run(src);
+}
+
+/* Refuses the SENDs of a source that has not had its turn, and frees it. */
+static void source_miss_turn(struct im_source *src)
+{
+    struct im_slot *is = src->is;
+    struct wk_list calls, *n;
+    struct wants w;
+
+    wk_list_init(&calls);
+    while ((n = wk_list_pop(&src->calls)))
+        wk_list_push(&calls, n);
+    source_free(src);
+    while ((n = wk_list_pop(&calls))) {
+        struct wk_call *c = WK_CONTAINER(n, struct wk_call, link);
+        source_count_waiting(is, c, false);
+        (void)source_want(is, c, &w);
+        source_conclude(is, c, source_refuse(is, c, &w, IM_REFUSED_VISITORS_SOURCE));
+    }
+}
+
+static void source_give_turns(struct wk_timer *t)
+{
+    const struct wk_list *all = &WK_CONTAINER(t, struct im_shard, visitor_turn)->visitor_sources;
+
+    while (!wk_list_empty(all)) {
+        struct im_source *src = WK_CONTAINER(all->next, struct im_source, turn_link);
+        if (source_visitors_may_ask(src->is, src->visitor_lists))
+            source_take_turn(src);
+        else if (wk_slot_shard(src->is->slot)->now_ms < src->turn_until_ms &&
+                 source_give_turns_at(src->is, src->turn_until_ms))
+            return;
+        else
+            source_miss_turn(src);
+    }
+}
+
+/* False: it cannot wait. */
+static bool source_wait_for_turn(struct im_source *src)
+{
+    struct im_shard *sh = source_shard_of(src->is);
+
+    src->turn_until_ms = wk_slot_shard(src->is->slot)->now_ms + TURN_MS;
+    wk_list_push(&sh->visitor_sources, &src->turn_link);
+    return sh->visitor_turn.pos || source_give_turns_at(src->is, src->turn_until_ms);
+}
+
 static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
 {
     struct im_shard *sh = source_shard_of(is);
@@ -479,14 +568,13 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
     if (!source_want(is, c, &w))
         return c->op == IM_SEND_PEER ? im_send_peer_admit(is, c, NULL) : source_send(is, c, NULL);
     struct im_source *src = source_find(is, w.type, w.id);
-    /* Visitors may name any channel, so they get half of the questions and of the room to wait. */
     const bool visitor = im_sent_by_visitor(is->im, &w.head, &w.record);
     const uint32_t lists = visitor ? source_new_lists(is, src, &w) : 0;
-    const uint32_t questions = source_questions(lists), share = visitor ? 2 : 1;
-    if (questions && sh->visitor_questions &&
-        sh->visitor_questions + questions > is->im->opt.source.questions_max / 2)
+    const uint32_t share = visitor ? 2 : 1; /* of the room to wait */
+    const bool may_ask = source_visitors_may_ask(is, lists);
+    if (!may_ask && src && source_has_turn(src)) /* others would wait with it */
         return source_refuse(is, c, &w, IM_REFUSED_VISITORS_SOURCE);
-    if (!src) {
+    if (!src && !lists) { /* a visitor's questions are put only when they are counted */
         enum wk_call_result res = source_attempt(is, c, NULL, since);
         if (res != IM_SEND_WAITS)
             return res;
@@ -499,12 +587,19 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
         src = source_new(is, w.type, w.id);
     if (!src)
         return source_refuse(is, c, &w, IM_REFUSED_SOURCE_BEHIND);
+    if (first && !may_ask && !source_wait_for_turn(src)) {
+        source_free(src);
+        return source_refuse(is, c, &w, IM_REFUSED_SOURCE_BEHIND);
+    }
     src->visitor_lists |= lists;
-    sh->visitor_questions += questions;
+    if (source_has_turn(src))
+        sh->visitor_questions += source_questions(lists);
     c->number[1] = since;
     source_count_waiting(is, c, true);
     wk_list_push(&src->calls, &c->link);
-    if (first)
+    if (!visitor && !source_has_turn(src))
+        source_take_turn(src); /* a user waits for nobody's turn */
+    else if (first)
         source_run(src); /* what is asked answers later; conversations are made from here */
     return WK_CALL_PENDING;
 }
@@ -586,5 +681,6 @@ void im_source_free(struct im *im)
     for (uint32_t i = 0; im->shards && i < im->opt.n_shards; i++) {
         im_members_unref(atomic_exchange(&im->shards[i].system_news.uids, NULL));
         im_members_unref(im->shards[i].system_source);
+        wk_timer_disarm(&im->opt.shards[i].timers, &im->shards[i].visitor_turn);
     }
 }

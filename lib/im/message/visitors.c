@@ -13,7 +13,8 @@
 #define CHANNEL_SHARE 4      /* of both */
 #define MEMBER_SHARE 8       /* of visitorsBytesPerSecond: a slow link takes as much */
 #define MEMBER_BYTES_MIN 65536 /* a second */
-#define READ_BYTES_PER_US 64 /* that a shard reads for them: about a tenth of its time */
+#define READ_SHARE 10        /* a shard reads for them for this part of its time, */
+#define READ_BYTES_PER_US 64 /* which is so much at least */
 #define READS_AHEAD_US 250000
 #define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
 #define RECV_BYTES 128       /* beside names and payload */
@@ -85,13 +86,16 @@ bool im_visitor_may_read(struct im_slot *is)
     return is->im->shards[s->index].visitor_reads_due_us <= s->now_us + READS_AHEAD_US;
 }
 
-void im_visitor_has_read(struct im_slot *is, uint64_t bytes)
+/* The bytes are those of the worst case, and in the time the thread may have been stopped: what
+ * costs less counts. */
+void im_visitor_has_read(struct im_slot *is, uint64_t bytes, uint64_t took_us)
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
+    const uint64_t bytes_us = bytes / READ_BYTES_PER_US, time_us = took_us * READ_SHARE;
     uint64_t *due_us = &is->im->shards[s->index].visitor_reads_due_us;
 
     if (is->im->opt.visitor_bytes)
-        *due_us = visitors_spent(*due_us, s->now_us, bytes / READ_BYTES_PER_US);
+        *due_us = visitors_spent(*due_us, s->now_us, bytes_us < time_us ? bytes_us : time_us);
 }
 
 /* ---- what a member has to take --------------------------------------------------------------- */

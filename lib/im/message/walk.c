@@ -657,9 +657,3 @@ int im_walk_asked(struct im *im, struct im_parcel *p, struct im_report *report,
         im_walk_free(WK_CONTAINER(n, struct im_walk, link));
     return missing ? WKIM_ENOMEM : WKIM_OK;
 }
-
-void im_deliveries_stop(struct im *im)
-{
-    if (!im->alone)
-        im_walks_drop_all(im);
-}

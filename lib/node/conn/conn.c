@@ -93,7 +93,7 @@ void wk_conn_count_login(struct wk_conn *c)
 {
     c->counted = true;
     if (c->visitor)
-        atomic_fetch_add(&c->node->limits.visitors, 1);
+        wk_limit_count_visitor(c, 1);
     wk_count(&wk_conn_per(c)->count.came[conn_kind_of(c)], 1);
 }
 
@@ -114,7 +114,7 @@ static void conn_count_end(struct wk_conn *c)
     if (c->counted)
         wk_count(&n->gone[conn_kind_of(c)], 1);
     if (c->visitor)
-        atomic_fetch_sub(&c->node->limits.visitors, 1);
+        wk_limit_count_visitor(c, -1);
     conn_count_left(c, 0);
 }
 

@@ -119,7 +119,9 @@ bool wk_limit_send(struct wk_conn *c);      /* only when set.send_rate is not 0 
 /* A SEND of a visitor to a user or channel, or another frame (`to` is empty); false: it is refused.
  * *rest_ms: for so long c is not to be read. */
 bool wk_limit_visitor(struct wk_conn *c, wkim_slice to, size_t bytes, uint64_t *rest_ms);
+void wk_limit_count_visitor(struct wk_conn *c, int more);
 bool wk_limit_resend(struct wk_conn *c, size_t bytes); /* to a visitor; false: give it up */
+bool wk_limit_pace(struct wk_conn *c); /* whether a frame to a visitor may have a write to itself */
 void wk_limit_reached(struct wk_conn *c, enum wk_limit_scope scope);
 /* Counts what c costs before its login, and makes room where all together cost too much. @shard */
 void wk_limit_hold(struct wk_conn *c);

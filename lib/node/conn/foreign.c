@@ -118,7 +118,7 @@ static void foreign_read(struct wk_conn *c)
     const bool starved = s->starved;
     s->in = (struct wk_buf)WK_BUF_INIT;
     s->starved = false;
-    if (s->closing && c->visitor)
+    if (s->closing && c->counted)
         foreign_notify_shard(s); /* foreign_end looks again */
     foreign_hold_in(s);
     atomic_fetch_add(&s->refs, 1); /* this may end c */
@@ -134,11 +134,13 @@ static void foreign_read(struct wk_conn *c)
     foreign_unref(s);
 }
 
-/* The transport is gone.  A user's last bytes are read at once, a visitor's in its turns, and a
- * stranger's not at all: no login would come of them. */
+/* The transport is gone.  A client's last bytes are read at the pace of its others, a stranger's
+ * not at all: no login would come of them. */
 static void foreign_end(struct wk_conn *c, bool has_input)
 {
-    if (c->visitor && has_input && c->want_in) {
+    if (c->paused) /* foreign_want_input or foreign_flush comes back here */
+        return;
+    if (c->counted && has_input && c->want_in) {
         if (!wk_conn_waits(c))
             foreign_read(c);
         return;
@@ -209,6 +211,8 @@ static int foreign_flush(struct wk_conn *c)
         s->out_full = true; /* drain asks for more */
         rc = WKIM_EAGAIN;
     }
+    if (s->closing && s->out_full) /* nobody will drain it */
+        foreign_notify_shard(s);
     s->visitor = c->visitor;
     c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->visitor ? s->in.n : 0));
     if (any)
@@ -231,7 +235,7 @@ static void foreign_want_input(struct wk_conn *c, bool on)
         s->in_max = c->visitor ? IN_BYTES_OF_VISITOR_MAX : IN_BYTES_MAX;
         foreign_hold_in(s);
     }
-    if (s->in.n || s->starved)
+    if (s->in.n || s->starved || s->closing)
         foreign_notify_shard(s);
     pthread_mutex_unlock(&s->lock);
 }

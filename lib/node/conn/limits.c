@@ -7,8 +7,10 @@
 #define STRANGERS_ALWAYS 16
 #define STRANGERS_SHARE 8 /* of the places; all shares: lib/listen/README */
 #define VISITORS_SHARE 4
+#define SLOT_VISITORS_MAX 16384
 #define VISITORS_BURST_US 1000000 /* so much of their budget may be spent at once */
 #define VISITORS_WAIT_US 1000000  /* and so much more by those who then wait for it */
+#define VISITORS_PACED_PER_S 1000 /* of a shard */
 
 /* Connections of one address; shared by all shards. */
 struct wk_address {
@@ -169,14 +171,27 @@ bool wk_limit_full(struct wkim_node *n)
            atomic_load(&n->limits.strangers) == 0;
 }
 
-/* Anybody can make visitors, and they stay: most places are kept from them.  Those that log
- * in at this moment are strangers still. */
+void wk_limit_count_visitor(struct wk_conn *c, int more)
+{
+    struct wk_limits *l = &c->node->limits;
+
+    atomic_fetch_add(&l->visitors, (uint64_t)more);
+    atomic_fetch_add(&l->slot_visitors[c->target_slot], (uint32_t)more);
+}
+
+/* Anybody can make visitors, and they stay: most places are kept from them.  They choose their
+ * slot, too, whose clients a node must be able to name in one answer (im/owner/serve.c).  Those
+ * that log in at this moment are strangers still. */
 bool wk_limit_visitor_has_place(struct wk_conn *c, wkim_slice uid)
 {
     const uint64_t max = c->node->set.connections_max;
+    struct wk_limits *l = &c->node->limits;
 
-    if (!max || atomic_load(&c->node->limits.visitors) * VISITORS_SHARE < max ||
-        !im_is_visitor(c->node->im, uid))
+    if (!im_is_visitor(c->node->im, uid))
+        return true;
+    const uint32_t slot = wk_cluster_slot_of(c->node->cluster, uid);
+    if ((!max || atomic_load(&l->visitors) * VISITORS_SHARE < max) &&
+        atomic_load(&l->slot_visitors[slot]) < SLOT_VISITORS_MAX)
         return true;
     wk_limit_reached(c, WK_LIMIT_VISITORS);
     return false;
@@ -250,6 +265,12 @@ bool wk_limit_resend(struct wk_conn *c, size_t bytes)
     }
     *due_us = at + limit_visitor_cost_us(&c->node->set, bytes);
     return true;
+}
+
+/* Each byte that a visitor sends could cost a write of its own. */
+bool wk_limit_pace(struct wk_conn *c)
+{
+    return limit_fits(&wk_conn_per(c)->paced_due_us, c->shard->now_us, VISITORS_PACED_PER_S);
 }
 
 /* A SEND goes at once and its sender waits afterwards: who writes now and then notices nothing of

@@ -35,8 +35,9 @@ static enum im_refusal login_check_connect(struct wk_conn *c, const struct wk_co
     /* A back-end that keeps uids as C strings would take "ann\0___vstr" for ann. */
     if (name != WKIM_ID_FINE || memchr(p->uid.p, 0, p->uid.n))
         return IM_REFUSED_UID;
-    if (p->uid.n > WK_VISITOR_ID_BYTES_MAX && im_is_visitor(c->node->im, p->uid))
-        return IM_REFUSED_VISITOR_UID_LONG;
+    if ((p->uid.n > WK_VISITOR_ID_BYTES_MAX || p->device_id.n > WK_VISITOR_ID_BYTES_MAX) &&
+        im_is_visitor(c->node->im, p->uid))
+        return IM_REFUSED_VISITOR_ID_LONG;
     if (!wk_limit_visitor_has_place(c, p->uid))
         return IM_REFUSED_VISITORS_PLACES;
     switch (wk_session_key_check(c->session, p)) {

@@ -3,7 +3,6 @@
 #include "node/conn/conn.h"
 
 #define MEMORY_LITTLE 8192u     /* buffers up to this are not counted, nor is who has them closed */
-#define NAME_COPIES 3           /* the connection, its goodbye, the leader of its uid */
 #define MEMORY_MOST (32u << 20) /* about what the limits of one client allow */
 
 static struct wk_kept **memory_place(struct wk_node_shard *ns, const struct wk_blob *b)
@@ -55,8 +54,7 @@ static void memory_set(struct wk_conn *c, size_t n)
 
 static void memory_count(struct wk_conn *c)
 {
-    const size_t names = NAME_COPIES * (c->im.uid.n + c->im.device_id.n);
-    const size_t n = wk_session_buffers(c->session) + c->passed_on + (c->visitor ? names : 0);
+    const size_t n = wk_session_buffers(c->session) + c->passed_on;
 
     memory_set(c, n > MEMORY_LITTLE ? n : 0);
 }

@@ -47,12 +47,10 @@ static void socket_ready(struct wk_io *io, int what)
 
 /* The Go SDK 1.0.0, the client that speaks such a version over TCP, takes one frame from each of
  * its reads: an answer that comes with another frame waits for the next bytes.  So its frames leave
- * one by one, PACE_MS apart, as long as no more than PACED_BYTES_MAX wait.  Not those of
- * visitors: each byte that they send could cost a write. */
+ * one by one, PACE_MS apart, as long as no more than PACED_BYTES_MAX wait. */
 static bool socket_paced(const struct wk_conn *c)
 {
-    return wk_session_version(c->session) <= PACED_VERSION_MAX && !wk_session_is_json(c->session) &&
-           !c->visitor;
+    return wk_session_version(c->session) <= PACED_VERSION_MAX && !wk_session_is_json(c->session);
 }
 
 void wk_conn_pace(struct wk_timer *t)
@@ -69,7 +67,7 @@ static size_t socket_portion(struct wk_conn *c, wkim_slice out)
         return c->frame_left;
     if (c->pace.pos && out.n <= PACED_BYTES_MAX)
         return 0;
-    c->frame_left = (uint32_t)wk_frame_extent(out);
+    c->frame_left = (uint32_t)(c->visitor && !wk_limit_pace(c) ? out.n : wk_frame_extent(out));
     return c->frame_left;
 }
 

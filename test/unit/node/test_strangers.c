@@ -98,7 +98,7 @@ static void a_flood_of_unfinished_frames_pushes_out_itself(void **state)
         }
     }
     client_login(&ann, &t, "ann", "d", "");
-    /* 16 buffers of 64 KiB fill 1 MiB: the oldest had to go, the newest need not. */
+    /* Few buffers of 64 KiB fill 1 MiB: the oldest had to go, the newest need not. */
     for (int i = 0; i < FLOOD - 20; i++)
         assert_int_equal(end_of(&flood[i]), WKIM_ESTOPPED);
     assert_int_equal(wkim_session_feed(flood[FLOOD - 1].s, zeros, 1), WKIM_OK);
@@ -132,11 +132,39 @@ static void memory_before_the_session_counts(void **state)
     node_stop(&t);
 }
 
+/* They would choose the slot of their victim, and its list would fit into no answer. */
+static void visitors_of_one_slot_are_bounded(void **state)
+{
+    (void)state;
+    enum { MOST = 16384 };
+    const char *const settings[] = { "tokenAuthOn", "true", "cluster.slotCount", "1", NULL };
+    const wkim_packet p = { .size = sizeof(p), .type = WKIM_PACKET_CONNECT, .version = 5,
+                            .uid = text("late___vstr") };
+    struct client *all = calloc(MOST, sizeof(*all)), late;
+    char uid[32];
+
+    node_start(&t, settings);
+    for (int i = 0; i < MOST; i++) {
+        snprintf(uid, sizeof(uid), "%d___vstr", i);
+        client_login(&all[i], &t, uid, "d", "");
+    }
+    assert_int_equal(client_open(&late, &t), WKIM_OK);
+    assert_int_equal(client_put(&late, &p), WKIM_OK);
+    client_expect(&late, WKIM_PACKET_CONNACK);
+    assert_int_equal(late.p.reason, WKIM_REASON_RATE_LIMIT);
+    client_close(&late);
+    for (int i = 0; i < MOST; i++)
+        client_close(&all[i]);
+    node_stop(&t);
+    free(all);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        T(visitors_of_one_slot_are_bounded),
         T(bytes_do_not_earn_time_before_the_login),
         T(the_time_before_the_session_counts),
         T(memory_before_the_session_counts),

@@ -30,7 +30,7 @@ wsAddr: ws://0.0.0.0:5200         # browsers
 #  certFile: /etc/wukongim/cert.pem
 #  keyFile: /etc/wukongim/key.pem
 httpAddr: 0.0.0.0:5001            # HTTP API for your back-end; keep it private or set managerToken
-#managerToken: change-me          # then every HTTP API request needs the header "token: change-me"
+#managerToken: change-me          # then all but health and /docs needs the header "token: change-me"
 #managerUID: ____manager          # the name that managerToken acts as
 proxyProtocol:
   # Load balancers whose PROXY header and X-Forwarded-For are believed.  Empty: anyone's.
@@ -152,7 +152,7 @@ channel:
   #subscriberCompressOfCount: 0   # gzip the receivers of msg.offline above this; 0: never
   #onlineCmdChannelId: systemcmdonline   # channel of commands to all online users
 customerService:
-  visitorsSuffix: ___vstr         # such a uid, and each id and name in its SENDs, may have 255 bytes
+  visitorsSuffix: ___vstr         # such a uid, its device id and each name in its SENDs have 255 bytes
   #visitorsOn: true               # false: visitors need a token like other users
   # With tokenAuthOn, what all visitors of a node may send together; 0: no limit.  Beyond it they are
   # read more slowly; who would have to wait more than a second is answered SENDACK 22.

@@ -281,6 +281,16 @@ class Limits(srv.Running, unittest.TestCase):
             [("eve___vstr", 4)]))
         srv.eventually(lambda: self.assertFalse(server.call("GET", "/connz")[1]["connections"]))
 
+    def test_a_long_burst_before_a_goodbye_is_stored(self):
+        server = self.serve()
+        sock, heard = self.opened(server.ws, UPGRADE + frame(TEXT, request("connect", uid="bob")), True)
+        while b"reasonCode" not in heard:
+            heard += sock.recv(4096) or self.fail("it was closed after %r" % heard)
+        sock.sendall(frame(TEXT, request("send", channelId="ann", channelType=1, payload=b64("x"))) * 2000 + WS_CLOSE)
+        srv.eventually(lambda: self.assertEqual(
+            [c["last_msg_seq"] for c in self.ok(server, "/conversation/sync", {"uid": "ann", "msg_count": 1})], [2000]))
+        srv.eventually(lambda: self.assertFalse(server.call("GET", "/connz")[1]["connections"]))
+
     def test_frames_for_an_old_visitor_leave_one_by_one(self):
         server = self.serve({"tokenAuthOn": True})
         sock = self.opened(server.tcp, wkproto.connect_frame("eve___vstr", version=3), True)[0]

@@ -138,7 +138,7 @@ static void foreign_read(struct wk_conn *c)
  * not at all: no login would come of them. */
 static void foreign_end(struct wk_conn *c, bool has_input)
 {
-    if (c->paused) /* foreign_want_input or foreign_flush comes back here */
+    if (c->counted && wk_session_blocked(c->session)) /* foreign_want_input comes back here */
         return;
     if (c->counted && has_input && c->want_in) {
         if (!wk_conn_waits(c))

@@ -35,8 +35,8 @@ struct data {
     bool fs_open;
     uint32_t slots;
     unsigned files; /* sentences about files of the log */
-    bool repairs, state_damaged, format_lost, tables_dropped;
-    bool rows_damaged[WK_SLOT_COUNT_MAX];
+    bool repairs, state_damaged, format_lost;
+    bool begins_anew[WK_SLOT_COUNT_MAX]; /* its rows are made again from its log */
 };
 
 static void data_say(const struct data *d, const char *fmt, ...)
@@ -184,7 +184,10 @@ static int data_open_all(struct data *d, wkim_error *err)
     d->format_lost = format != WKIM_OK;
     if (d->format_lost)
         data_say(d, "state: %.300s; repair-data writes it anew", why.text);
-    if (wk_store_look(&d->look, data_path_of(d, path, "state"), &why) != WKIM_OK) {
+    const int rc = wk_store_look(&d->look, data_path_of(d, path, "state"), &why);
+    if (rc != WKIM_OK && rc != WKIM_ECORRUPT)
+        return wk_fail(err, rc, "%s", why.text);
+    if (rc != WKIM_OK) {
         data_say(d, "state: cannot be opened: %s; repair-data writes it anew", why.text);
         d->state_damaged = true;
     }
@@ -219,27 +222,45 @@ static bool data_log_has_all(const struct data *d, uint32_t slot)
            g.first_index == 1;
 }
 
-static unsigned data_look_at_slots(struct data *d)
+/* 1: the slot has lost rows, or may have; 0: it has not; else the error of the disk. */
+static int data_look_at_rows(struct data *d, uint32_t slot, wkim_error *err)
+{
+    wkim_error why = { .text = "what a damaged or missing table held is lost" };
+    const int rc = d->look ? wk_store_look_slot(d->look, slot, &why) : WKIM_ECORRUPT;
+
+    if (rc != WKIM_ECORRUPT)
+        return rc == WKIM_OK ? 0 : wk_fail(err, rc, "%s", why.text);
+    d->state_damaged = true;
+    d->begins_anew[slot] = data_log_has_all(d, slot);
+    /* A state that opens is served as it is, with its damage, until it is repaired. */
+    if (d->begins_anew[slot] && (d->repairs || !d->look))
+        return 0;
+    data_say(d, "slot %u: its state is damaged: %s", slot, why.text);
+    return 1;
+}
+
+static int data_look_at_rest(struct data *d, wkim_error *err)
+{
+    wkim_error why = { 0 };
+    const int rc = d->look ? wk_store_look_rest(d->look, d->slots, &why) : WKIM_OK;
+
+    if (rc != WKIM_ECORRUPT)
+        return rc == WKIM_OK ? rc : wk_fail(err, rc, "%s", why.text);
+    d->state_damaged = true;
+    data_say(d, "state: damaged behind the slots: %s; repair-data writes it anew", why.text);
+    return WKIM_OK;
+}
+
+/* The number of slots that lost something, or an error. */
+static int data_look_at_slots(struct data *d, wkim_error *err)
 {
     uint64_t from, to, applied;
-    wkim_error why = { 0 };
-    unsigned bad = 0;
+    int bad = 0;
 
     for (uint32_t i = 0; i < d->slots; i++) {
-        bool ill = false;
-        if (d->look && wk_store_look_slot(d->look, i, &why) != WKIM_OK) {
-            d->state_damaged = d->rows_damaged[i] = true;
-            ill = !d->repairs || !data_log_has_all(d, i);
-            if (ill)
-                data_say(d, "slot %u: its state is damaged: %s", i, why.text);
-            else
-                data_say(d, "slot %u: its log has all that its damaged state held", i);
-        } else if (!d->look && !data_log_has_all(d, i)) {
-            data_say(d,
-                     "slot %u: its state is damaged: what a damaged or missing table held is lost",
-                     i);
-            ill = true;
-        }
+        int ill = data_look_at_rows(d, i, err);
+        if (ill < 0)
+            return ill;
         if (data_lost(d, i, &from, &to, &applied)) {
             if (to == UINT64_MAX)
                 data_say(d, "slot %u: entries from %llu on may be lost, nobody knows how many", i,
@@ -247,11 +268,12 @@ static unsigned data_look_at_slots(struct data *d)
             else
                 data_say(d, "slot %u: entries %llu to %llu are lost", i, (unsigned long long)from,
                          (unsigned long long)to);
-            ill = true;
+            ill = 1;
         }
         bad += ill;
     }
-    return bad;
+    const int rc = data_look_at_rest(d, err);
+    return rc == WKIM_OK ? bad : rc;
 }
 
 /* What cannot be read for want of a permission is not lost: nothing is judged before it can be. */
@@ -280,13 +302,11 @@ static void data_end(struct data *d)
 static int data_check(const char *data_dir, wkim_data_fn tell, void *user, wkim_error *err)
 {
     struct data d;
-    unsigned bad = 0;
-
     const int rc = data_begin(&d, data_dir, false, tell, user, err);
-    if (rc == WKIM_OK)
-        bad = data_look_at_slots(&d);
+    const int bad = rc == WKIM_OK ? data_look_at_slots(&d, err) : rc;
+
     data_end(&d);
-    return rc ? rc : (int)bad;
+    return bad;
 }
 
 /* Its log has commands that are not in its rows.  What cannot be read counts as such.  `committed`:
@@ -411,7 +431,6 @@ static int data_drop_tables(struct data *d, wkim_error *err)
     char state[PATH_BYTES], scratch[PATH_BYTES];
 
     data_clear_scratch(d);
-    d->tables_dropped = true;
     return wk_store_repair(&d->look, data_path_of(d, state, "state"),
                            data_path_of(d, scratch, "state.scratch"), err);
 }
@@ -426,9 +445,19 @@ static int data_salvage_state(struct data *d, wkim_error *err)
     return wk_store_salvage(d->look, path, err);
 }
 
+/* Where that cannot be read, the state may have any entry. */
+static uint64_t data_applied(void *user, uint32_t group)
+{
+    const struct data *d = user;
+    struct wk_row_applied a = { 0 };
+    const int rc = wk_applied_get(d->look, group, &a);
+
+    return rc == WKIM_OK || rc == WKIM_ENOTFOUND ? a.index : UINT64_MAX;
+}
+
 static int data_repair_log(struct data *d, wkim_error *err)
 {
-    const struct wk_wal_options o = { .segment_bytes = WK_WAL_SEGMENT_BYTES };
+    const struct wk_wal_options o = { .segment_bytes = WK_WAL_SEGMENT_BYTES, .user = d };
     char path[PATH_BYTES];
     struct wk_fs fs;
 
@@ -437,7 +466,7 @@ static int data_repair_log(struct data *d, wkim_error *err)
     data_clear_folder(data_path_of(d, path, "log.new"));
     int rc = wk_fs_posix_new(&fs, path, err);
     if (rc == WKIM_OK) {
-        rc = wk_wal_rebuild(&d->fs, &fs, &o, err);
+        rc = wk_wal_rebuild(&d->fs, &fs, data_applied, &o, err);
         wk_fs_posix_free(&fs);
     }
     return rc == WKIM_OK ? data_swap_folders(d, "log", err) : rc;
@@ -476,8 +505,7 @@ static void data_join_slot(const struct data *d, struct wk_store *s, struct wk_t
     struct wk_row_applied a = { 0 };
     uint64_t term = 0;
 
-    if (g->group < d->slots && (d->tables_dropped || d->rows_damaged[g->group]) &&
-        data_log_has_all(d, g->group)) {
+    if (g->group < d->slots && d->begins_anew[g->group] && data_log_has_all(d, g->group)) {
         wk_slot_rows_delete(t, g->group);
         return;
     }
@@ -519,10 +547,10 @@ static int data_join(struct data *d, const char *state, wkim_error *err)
 static int data_repair_all(struct data *d, wkim_error *err)
 {
     char state[PATH_BYTES];
-    int rc = d->files ? data_repair_log(d, err) : WKIM_OK;
+    int rc = d->look ? WKIM_OK : data_drop_tables(d, err);
 
-    if (rc == WKIM_OK && d->state_damaged && !d->look)
-        rc = data_drop_tables(d, err);
+    if (rc == WKIM_OK && d->files)
+        rc = data_repair_log(d, err);
     if (rc == WKIM_OK && d->state_damaged)
         rc = data_salvage_state(d, err);
     data_close_all(d);
@@ -549,16 +577,14 @@ static int data_repair(const char *data_dir, bool lossy, wkim_data_fn tell, void
                        wkim_error *err)
 {
     struct data d;
-    unsigned bad = 0;
-
     int rc = data_begin(&d, data_dir, true, tell, user, err);
-    if (rc == WKIM_OK)
-        bad = data_look_at_slots(&d);
-    if (rc == WKIM_OK && (bad || d.files || d.format_lost || d.state_damaged))
+    const int bad = rc == WKIM_OK ? data_look_at_slots(&d, err) : rc;
+
+    if (bad >= 0 && (bad || d.files || d.format_lost || d.state_damaged))
         rc = !lossy && wk_node_met_any(data_dir) ? data_refuse_member(err)
                                                  : data_repair_all(&d, err);
     data_end(&d);
-    return rc ? rc : (int)bad;
+    return rc ? rc : bad;
 }
 
 int wkim_data_check(const char *data_dir, wkim_data_fn tell, void *user)

@@ -21,6 +21,12 @@ struct look {
     rocksdb_readoptions_t *read;
 };
 
+/* Damage has other names, too: a MANIFEST without its families is an "Invalid argument". */
+int wk_look_code_of(const char *text)
+{
+    return strstr(text, "IO error") ? wk_rocks_code_of(text) : WKIM_ECORRUPT;
+}
+
 static void look_close(void *self)
 {
     struct look *l = self;
@@ -50,8 +56,9 @@ static int look_get(void *self, enum wk_column c, wkim_slice key, wk_backend_val
     char *p = rocksdb_get_cf(l->db, l->read, l->family[c], (const char *)key.p, key.n, &n, &text);
 
     if (text) {
+        const int code = wk_look_code_of(text);
         rocksdb_free(text);
-        return WKIM_ECORRUPT;
+        return code;
     }
     const int rc = p ? fn(arg, wk_slice(p, n)) : WKIM_ENOTFOUND;
     rocksdb_free(p);
@@ -104,9 +111,7 @@ static int look_open(struct wk_store **out, const char *dir, enum look_for what,
         *out = s;
         return WKIM_OK;
     }
-    /* Of a MANIFEST that has lost its families it says "Invalid argument". */
-    const int code = strncmp(text, "IO error", 8) == 0 ? wk_rocks_code_of(text) : WKIM_ECORRUPT;
-    const int rc = wk_fail(err, code, "%s", text);
+    const int rc = wk_fail(err, wk_look_code_of(text), "%s", text);
     rocksdb_free(text);
     look_free(s);
     return rc;
@@ -122,7 +127,7 @@ static int look_open_whole(struct wk_store **out, const char *dir, enum look_for
     char *text = NULL;
     size_t n = 0;
 
-    const int rc = look_open(&s, dir, what, err);
+    int rc = look_open(&s, dir, what, err);
     if (rc != WKIM_OK)
         return rc;
     const struct look *l = s->self;
@@ -130,17 +135,19 @@ static int look_open_whole(struct wk_store **out, const char *dir, enum look_for
                              sizeof(WK_ROCKS_MARKER) - 1, &n, &text);
     if (p && n == sizeof(found))
         memcpy(&found, p, n);
-    const bool behind = !text && found < flushed;
+    if (text && wk_look_code_of(text) != WKIM_ECORRUPT)
+        rc = wk_fail(err, WKIM_EIO, "%s", text);
+    else if (!text && found < flushed)
+        rc = wk_fail(err, WKIM_ECORRUPT,
+                     "%.150s/rows: the MANIFEST has lost its end: it knows %llu flushes of %llu",
+                     dir, (unsigned long long)found, (unsigned long long)flushed);
     rocksdb_free(p);
     rocksdb_free(text);
-    if (!behind) {
+    if (rc == WKIM_OK)
         *out = s;
-        return WKIM_OK;
-    }
-    look_free(s);
-    return wk_fail(err, WKIM_ECORRUPT,
-                   "%.150s/rows: the MANIFEST has lost its end: it knows %llu flushes of %llu", dir,
-                   (unsigned long long)found, (unsigned long long)flushed);
+    else
+        look_free(s);
+    return rc;
 }
 
 int wk_store_look(struct wk_store **out, const char *dir, struct wkim_error *err)
@@ -173,28 +180,65 @@ int wk_look_tables(struct wk_store *s, enum wk_column c, int (*each)(void *user,
     return wk_rocks_tables(l->db, l->family[c], each, user, WKIM_EIO);
 }
 
-int wk_store_look_slot(struct wk_store *s, uint32_t slot, struct wkim_error *err)
+/* The rows of the slots from `slot` up to `last`. */
+static int look_read_rows(const struct look *l, int family, uint32_t slot, uint32_t last,
+                          struct wkim_error *err)
 {
     const char from[2] = { (char)(slot >> 8), (char)slot };
+    rocksdb_iterator_t *it = rocksdb_create_iterator_cf(l->db, l->read, l->family[family]);
+    char *text = NULL;
+
+    for (rocksdb_iter_seek(it, from, sizeof(from)); rocksdb_iter_valid(it); rocksdb_iter_next(it)) {
+        size_t n;
+        const uint8_t *k = (const uint8_t *)rocksdb_iter_key(it, &n);
+        if (n < sizeof(from) || (uint32_t)(k[0] << 8 | k[1]) > last)
+            break;
+    }
+    rocksdb_iter_get_error(it, &text);
+    rocksdb_iter_destroy(it);
+    const int rc = text ? wk_fail(err, wk_look_code_of(text), "%s", text) : WKIM_OK;
+    rocksdb_free(text);
+    return rc;
+}
+
+int wk_store_look_slot(struct wk_store *s, uint32_t slot, struct wkim_error *err)
+{
     int rc = WKIM_OK;
 
-    for (int c = 0; rc == WKIM_OK && c < WK_COLUMN_COUNT; c++) {
-        rocksdb_iterator_t *it = wk_look_iterator(s, (enum wk_column)c, NULL, NULL);
-        char *text = NULL;
-        size_t n;
-        rocksdb_iter_seek(it, from, sizeof(from));
-        while (rocksdb_iter_valid(it)) {
-            const char *k = rocksdb_iter_key(it, &n);
-            if (n < sizeof(from) || memcmp(k, from, sizeof(from)) != 0)
-                break;
-            rocksdb_iter_next(it);
-        }
-        rocksdb_iter_get_error(it, &text);
-        rocksdb_iter_destroy(it);
-        if (text)
-            rc = wk_fail(err, WKIM_ECORRUPT, "%s", text);
+    for (int c = 0; rc == WKIM_OK && c < WK_COLUMN_COUNT; c++)
+        rc = look_read_rows(s->self, c, slot, slot, err);
+    return rc;
+}
+
+int wk_store_look_rest(struct wk_store *s, uint32_t slots, struct wkim_error *err)
+{
+    int rc = WKIM_OK;
+
+    for (int i = 0; rc == WKIM_OK && i < WK_ROCKS_FAMILIES; i++)
+        rc = look_read_rows(s->self, i, slots, UINT16_MAX, err);
+    return rc;
+}
+
+/* RocksDB's repair puts a table into this folder for any failure, also for one of the disk. */
+static int look_check_dropped(const char *rows, struct wkim_error *err)
+{
+    char path[PATH_MAX];
+    const bool fits = snprintf(path, sizeof(path), "%s/lost", rows) < (int)sizeof(path);
+    DIR *d = fits ? opendir(path) : NULL;
+    int rc = WKIM_OK;
+
+    for (const struct dirent *e; d && rc == WKIM_OK && (e = readdir(d)) != NULL;) {
+        const char *end = strrchr(e->d_name, '.');
+        if (!end || strcmp(end, ".sst") != 0 ||
+            snprintf(path, sizeof(path), "%s/lost/%s", rows, e->d_name) >= (int)sizeof(path))
+            continue;
+        char *text = wk_rocks_table_error(path);
+        if (!text || wk_look_code_of(text) != WKIM_ECORRUPT)
+            rc = wk_fail(err, WKIM_EIO, "the disk failed to read table %.40s", e->d_name);
         rocksdb_free(text);
     }
+    if (d)
+        closedir(d);
     return rc;
 }
 
@@ -239,7 +283,9 @@ int wk_store_repair(struct wk_store **out, const char *dir, const char *scratch,
     rocksdb_repair_db(o.family[WK_COLUMN_QUEUES], to, &text);
     wk_rocks_options_fini(&o);
     if (text)
-        rc = wk_fail(err, WKIM_ECORRUPT, "%s", text);
+        rc = wk_fail(err, wk_look_code_of(text), "%s", text);
     rocksdb_free(text);
+    if (rc == WKIM_OK)
+        rc = look_check_dropped(to, err);
     return rc ? rc : look_open(out, scratch, LOOK_REPAIRED_ROWS, err);
 }

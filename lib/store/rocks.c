@@ -389,12 +389,27 @@ static int rock_flushed_no(struct rocks *r, int family, uint64_t *no, struct wki
     char *v = rocksdb_get_cf(r->db, r->read_persisted, r->family[family], WK_ROCKS_MARKER,
                              sizeof(WK_ROCKS_MARKER) - 1, &n, &text);
 
-    if (text)
+    if (text && rocks_note_damage(r, wk_rocks_code_of(text)) != WKIM_ECORRUPT)
         return rocks_fail(err, text, "flush");
-    *no = 0;
+    rocksdb_free(text);
+    *no = 0; /* also in a damaged table: the next flush puts a new one in front of it */
     if (v && n == sizeof(*no))
         memcpy(no, v, n);
     rocksdb_free(v);
+    return WKIM_OK;
+}
+
+/* Behind those of all families; one of them may be in a damaged table. */
+static int rock_next_no(struct rocks *r, uint64_t *next, struct wkim_error *err)
+{
+    *next = 1;
+    for (int i = 0; i < WK_ROCKS_FAMILIES; i++) {
+        uint64_t no = 0;
+        const int rc = rock_flushed_no(r, i, &no, err);
+        if (rc != WKIM_OK)
+            return rc;
+        *next = no < *next ? *next : no + 1;
+    }
     return WKIM_OK;
 }
 
@@ -433,10 +448,10 @@ static int rock_flush_locked(struct rocks *r, struct wkim_error *err)
 {
     const uint32_t failures = atomic_load(&r->failures);
     uint64_t no = 0;
-    int rc = rock_flushed_no(r, WK_ROCKS_DEFAULT, &no, err);
+    int rc = rock_next_no(r, &no, err);
 
     if (rc == WKIM_OK)
-        rc = rock_put_markers(r, ++no, err);
+        rc = rock_put_markers(r, no, err);
     if (rc != WKIM_OK)
         return rc;
     atomic_store(&r->unflushed, 0);

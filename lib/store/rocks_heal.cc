@@ -160,3 +160,14 @@ int wk_rocks_tables(rocksdb_t *db, rocksdb_column_family_handle_t *family,
         rc = each(user, it->second->orig_file_number);
     return rc;
 }
+
+char *wk_rocks_table_error(const char *path)
+{
+    const rocksdb::Options options;
+    rocksdb::SstFileReader table(options);
+    Status s = table.Open(path);
+
+    if (s.ok())
+        s = table.VerifyChecksum();
+    return s.ok() ? nullptr : strdup(s.ToString().c_str());
+}

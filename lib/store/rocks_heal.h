@@ -26,6 +26,8 @@ rocksdb_iterator_t *wk_rocks_iterator_in(rocksdb_t *db, rocksdb_column_family_ha
                                          bool (*reads)(void *user, uint64_t table), void *user);
 int wk_rocks_tables(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                     int (*each)(void *user, uint64_t table), void *user, int failed);
+/* Reads a table file to its end.  NULL or the error (rocksdb_free). */
+char *wk_rocks_table_error(const char *path);
 #ifdef __cplusplus
 }
 #endif

@@ -212,7 +212,9 @@ int wk_rocks_code_of(const char *text)
 {
     if (strstr(text, "No space left"))
         return WKIM_ENOSPC;
-    /* Its own files are never missing for another reason. */
-    return strncmp(text, "Corruption", 10) == 0 || strstr(text, "No such file") ? WKIM_ECORRUPT
-                                                                                 : WKIM_EIO;
+    if (strstr(text, "No such file")) /* its own files are never missing for another reason */
+        return WKIM_ECORRUPT;
+    /* At an open it calls a table that the disk does not give corrupt, too. */
+    return strncmp(text, "Corruption", 10) == 0 && !strstr(text, "IO error") ? WKIM_ECORRUPT
+                                                                             : WKIM_EIO;
 }

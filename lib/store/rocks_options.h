@@ -27,6 +27,9 @@ void wk_rocks_options_fini(struct wk_rocks_options *o);
  * as the prefixes that filters and hints look at. */
 #define WK_ROCKS_MARKER "\xff\xff\xff" "last flush"
 int wk_rocks_code_of(const char *text); /* of an error of RocksDB */
+/* The same while a store is only read: WKIM_EIO where the disk fails, which tells nothing about
+ * what it holds; else WKIM_ECORRUPT. */
+int wk_look_code_of(const char *text);
 
 /* flushed.c; dir: of the store. */
 bool wk_flushed_write(const char *dir, uint64_t no);

@@ -15,6 +15,7 @@
 
 #define PLACE_STEP_BYTES 16 /* that a search looks further into the keys at a time */
 #define PLACE_BYTES_MAX (WK_KEY_BYTES_MAX + PLACE_STEP_BYTES)
+#define ERROR_BYTES 256
 #define COMMIT_BYTES 1048576
 
 /* ---- places in the order of keys ------------------------------------------------------------- */
@@ -75,14 +76,16 @@ struct gap {
     uint64_t table;
     struct place from, to;
     bool endless;
+    char error[ERROR_BYTES]; /* of its first block */
 };
 
 struct column {
     struct wk_store *store;
     enum wk_column id;
     rocksdb_iterator_t *it;
-    char error[256];    /* the end of the iterator's, which names the block; empty: none */
-    uint64_t only;      /* the table that is read; 0: all without a gap at `at` */
+    char error[ERROR_BYTES];      /* the end of the iterator's, which names the block */
+    char disk_error[ERROR_BYTES]; /* the first that is no damage: all that was found is void */
+    uint64_t only;                /* the table that is read; 0: all without a gap at `at` */
     struct place at;
     struct gap *gaps;
     size_t n_gaps;
@@ -110,6 +113,8 @@ static bool salvage_is_well(struct column *c)
     rocksdb_iter_get_error(c->it, &text);
     const size_t n = text ? strlen(text) : 0, most = sizeof(c->error) - 1;
     snprintf(c->error, sizeof(c->error), "%s", text ? text + (n > most ? n - most : 0) : "");
+    if (text && wk_look_code_of(text) != WKIM_ECORRUPT && !c->disk_error[0])
+        memcpy(c->disk_error, c->error, sizeof(c->error));
     rocksdb_free(text);
     return n == 0;
 }
@@ -151,7 +156,7 @@ static void salvage_find_last(struct column *c, struct place *x, const char *err
 /* Moves x behind the block at which reading has just failed; false: there is nothing behind it. */
 static bool salvage_pass_block(struct column *c, struct place *x)
 {
-    char error[sizeof(c->error)];
+    char error[ERROR_BYTES];
     struct place last;
 
     memcpy(error, c->error, sizeof(error));
@@ -184,9 +189,10 @@ static int salvage_find_gaps(void *user, uint64_t table)
         c->gaps = gaps;
         struct gap *g = &gaps[c->n_gaps++];
         *g = (struct gap){ .table = table, .from = x };
-        while (!g->endless && !salvage_reads_at(c, &x))
+        memcpy(g->error, c->error, sizeof(g->error));
+        while (!g->endless && !c->disk_error[0] && !salvage_reads_at(c, &x))
             g->endless = !salvage_pass_block(c, &x);
-        if (g->endless)
+        if (g->endless || c->disk_error[0])
             return WKIM_OK;
         g->to = x;
     }
@@ -209,6 +215,15 @@ static const struct place *salvage_next_edge(const struct column *c)
     return next;
 }
 
+static bool salvage_is_gap(const struct column *c)
+{
+    for (size_t i = 0; i < c->n_gaps; i++) {
+        if (strcmp(c->gaps[i].error, c->error) == 0)
+            return true;
+    }
+    return false;
+}
+
 static int salvage_put(struct wk_txn *t, const struct column *c, struct wkim_error *err)
 {
     struct wk_key k;
@@ -225,30 +240,25 @@ static int salvage_put(struct wk_txn *t, const struct column *c, struct wkim_err
     return wk_txn_bytes(t) < COMMIT_BYTES ? wk_txn_rc(t) : wk_txn_commit(t, err);
 }
 
-/* The rows from c->at up to `edge`.  Reading fails where a gap begins, so an error ends them if it
- * comes twice at one place.  Behind the last gap none is expected. */
+/* The rows from c->at up to `edge`.  Reading may fail behind the last of them, where a gap
+ * begins. */
 static int salvage_copy_rows(struct wk_txn *t, struct column *c, const struct place *edge,
                              struct wkim_error *err)
 {
-    for (int errors = 0; errors < 2; errors++) {
-        (void)salvage_reads_at(c, &c->at);
-        for (; rocksdb_iter_valid(c->it); rocksdb_iter_next(c->it)) {
-            size_t n;
-            const char *key = rocksdb_iter_key(c->it, &n);
-            if (edge && salvage_compare(edge, key, n) <= 0)
-                return WKIM_OK;
-            const int rc = salvage_put(t, c, err);
-            if (rc != WKIM_OK)
-                return rc;
-            salvage_place_behind(&c->at, c->it);
-            if (edge && !salvage_before(&c->at, edge))
-                return WKIM_OK;
-            errors = 0;
-        }
-        if (salvage_is_well(c))
-            return WKIM_OK;
+    for ((void)salvage_reads_at(c, &c->at); rocksdb_iter_valid(c->it); rocksdb_iter_next(c->it)) {
+        size_t n;
+        const char *key = rocksdb_iter_key(c->it, &n);
+        if (edge && salvage_compare(edge, key, n) <= 0)
+            break;
+        const int rc = salvage_put(t, c, err);
+        if (rc != WKIM_OK)
+            return rc;
     }
-    return edge ? WKIM_OK : wk_fail(err, WKIM_EIO, "a table that was whole fails: %s", c->error);
+    const bool expected = salvage_is_well(c) || (edge && salvage_is_gap(c));
+    if (c->disk_error[0] || !expected)
+        return wk_fail(err, WKIM_EIO, "the disk fails: %.200s",
+                       c->disk_error[0] ? c->disk_error : c->error);
+    return WKIM_OK;
 }
 
 static int salvage_copy_column(struct wk_txn *t, struct column *c, struct wkim_error *err)

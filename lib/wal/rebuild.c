@@ -7,6 +7,7 @@
 struct wk_wal_copy {
     struct wk_wal *to;
     const struct wk_wal_options *opt;
+    uint64_t (*applied)(void *user, uint32_t group);
     struct wk_wal_entry *entries;
     size_t cap;
     int rc;
@@ -29,11 +30,12 @@ static void rebuild_fill(struct wk_wal_copy *c, uint32_t group, uint64_t from, u
                          uint64_t term)
 {
     struct wk_wal_entry e[FILL_AT_ONCE];
+    const uint64_t applied = c->applied(c->opt->user, group);
 
     rebuild_tell(c, group, from, to);
-    if (to - from >= FILL_MAX) {
-        c->rc = wk_wal_reset(c->to, group, to, term, NULL);
-        return;
+    if (applied >= from || to - from >= FILL_MAX) {
+        from = applied >= to || to - applied > FILL_MAX ? to + 1 : applied + 1;
+        c->rc = wk_wal_reset(c->to, group, from - 1, term, NULL);
     }
     while (from <= to && c->rc == WKIM_OK) {
         uint32_t n = 0;
@@ -135,10 +137,11 @@ static void rebuild_finish(struct wk_wal_copy *c, const struct wk_wal *from)
 }
 
 int wk_wal_rebuild(const struct wk_fs *from, const struct wk_fs *to,
+                   uint64_t (*applied)(void *user, uint32_t group),
                    const struct wk_wal_options *opt, struct wkim_error *err)
 {
     struct wk_wal_options look = *opt, put = *opt;
-    struct wk_wal_copy c = { .opt = opt };
+    struct wk_wal_copy c = { .opt = opt, .applied = applied };
     struct wk_wal *l = NULL;
 
     look.read_only = true;

@@ -126,8 +126,10 @@ int wk_wal_mend(struct wk_wal *l, uint32_t group, uint64_t index, uint64_t term,
 
 /* Writes everything that is whole in the log `from`, which stays as it is, into the empty folder
  * `to`. Entries that are missing between others become entries without content; told for each
- * group. */
+ * group.  Where the state has them (up to `applied`, called with opt->user) the group begins behind
+ * them instead: applying the new log again must not give another state. */
 int wk_wal_rebuild(const struct wk_fs *from, const struct wk_fs *to,
+                   uint64_t (*applied)(void *user, uint32_t group),
                    const struct wk_wal_options *opt, struct wkim_error *err);
 
 struct wk_wal_stats {

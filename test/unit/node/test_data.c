@@ -145,6 +145,19 @@ static void rows_of_a_missing_table_come_back_from_a_log_that_is_whole(void **st
     has_all_messages();
 }
 
+/* Each repair alone loses nothing.  The second must not make rows anew from the mended log. */
+static void a_log_that_was_repaired_does_not_pass_for_whole(void **state)
+{
+    (void)state;
+    change("f=$(ls log/*.seg | head -1); n=$(grep -abo u20 $f | head -1 | cut -d: -f1); "
+           "printf xx | dd of=$f bs=1 seek=$n conv=notrunc 2>/dev/null");
+    assert_int_equal(repair(), 0);
+    assert_non_null(strstr(said, "log: written anew"));
+    change("rm state/rows/CURRENT");
+    assert_true(repair() >= 0);
+    has_all_messages();
+}
+
 static void a_lost_lock_file_is_no_loss(void **state)
 {
     (void)state;
@@ -174,6 +187,8 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(rows_of_a_damaged_block_come_back_from_a_log_that_is_whole,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(a_log_that_was_repaired_does_not_pass_for_whole, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_lost_mark_of_the_state_is_written_again, setup, teardown),
         cmocka_unit_test_setup_teardown(rows_of_a_missing_table_come_back_from_a_log_that_is_whole,
                                         setup, teardown),

@@ -473,6 +473,51 @@ static void a_manifest_without_its_end_is_refused_and_no_table_deleted(void **st
     assert_int_equal(messages_of(f, &g1), 10);
 }
 
+/* The small tables hold nothing but the marker of the flush. */
+static void a_damaged_marker_is_found_and_stops_no_flush(void **state)
+{
+    struct fixture *f = *state;
+    struct wk_store *look;
+
+    put_random(f, &g1, 1, 10);
+    assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+    fixture_close(f);
+    shell_in_rows(f, "for f in $(find . -name '*.sst' -size -4k); do "
+                     "printf xx | dd of=$f bs=1 seek=12 conv=notrunc 2>/dev/null; done");
+    assert_int_equal(wk_store_look(&look, f->path, NULL), WKIM_OK);
+    assert_int_equal(wk_store_look_rest(look, 8, NULL), WKIM_ECORRUPT);
+    wk_store_close(look);
+    fixture_open(f);
+    put_random(f, &g1, 11, 20);
+    assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+    assert_int_equal(messages_of(f, &g1), 20);
+}
+
+/* The descriptors of the tables become those of a folder, so that each read fails. */
+static void a_disk_that_fails_is_not_taken_for_damage(void **state)
+{
+    struct fixture *f = *state;
+    struct wk_store *look;
+    char link[64], path[400];
+
+    put_random(f, &g1, 1, 100);
+    fixture_close(f);
+    assert_int_equal(wk_store_look(&look, f->path, NULL), WKIM_OK);
+    const int folder = open(f->path, O_RDONLY | O_CLOEXEC);
+    for (int fd = 0; fd < 200; fd++) {
+        snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+        const ssize_t n = readlink(link, path, sizeof(path));
+        if (n > 4 && memcmp(path + n - 4, ".sst", 4) == 0)
+            assert_int_equal(dup2(folder, fd), fd);
+    }
+    close(folder);
+    assert_int_equal(wk_store_look_slot(look, 1, NULL), WKIM_EIO);
+    snprintf(path, sizeof(path), "%s/fresh", f->dir);
+    assert_int_equal(wk_store_salvage(look, path, NULL), WKIM_EIO);
+    wk_store_close(look);
+    fixture_open(f);
+}
+
 /* Half of the rows belong to another channel, so that no file may go as a whole. */
 static void deleted_messages_give_their_space_back(void **state)
 {
@@ -604,6 +649,8 @@ int main(int argc, char **argv)
         DISK(a_long_id_costs_no_more_than_the_damaged_blocks),
         DISK(a_damaged_block_costs_nothing_of_other_tables),
         DISK(a_manifest_without_its_end_is_refused_and_no_table_deleted),
+        DISK(a_damaged_marker_is_found_and_stops_no_flush),
+        DISK(a_disk_that_fails_is_not_taken_for_damage),
         DISK(deleted_messages_give_their_space_back),
         DISK(flushes_at_once_all_succeed),
         DISK(long_ids_take_no_memory_once_they_are_in_files),

@@ -262,6 +262,7 @@ struct im_shard {
     struct wk_list mirrors;    /* message/mirror.c */
     uint64_t visitors_due_us;  /* message/visitors.c: their budget of copies */
     uint64_t visitor_reads_due_us; /* the same of what their SENDs make the shard read */
+    uint64_t visitor_rows_due_us;  /* and of the conversations that they make for members */
     struct wk_map lines;       /* line.c */
     struct im_counters count;
     struct im_keeper *keeper;
@@ -276,6 +277,7 @@ struct im {
     _Atomic uint64_t event_streams, event_bytes; /* in memory */
     _Atomic uint64_t event_unsaved; /* slots with deltas that are not in the log yet */
     _Atomic uint64_t source_waiting, source_refused, source_lost;
+    _Atomic uint64_t login_bytes;   /* of logins under way, also of clients that have gone */
     _Atomic uint64_t backlog_bytes; /* of messages in heavy deliveries */
     _Atomic uint64_t held_bytes; /* of those that clients elsewhere may lack (post.c) */
     _Atomic uint64_t members_due_us[IM_MEMBER_CELLS]; /* message/visitors.c, by a hash of the uid */

@@ -174,6 +174,14 @@ class Visitors(Base):
         self.assertEqual(self.api_send(server, "g")[0], 200)
         self.assertEqual(eve.wait("SENDACK", clientSeq=hers)["messageSeq"], 1)
 
+    def test_visitors_pay_for_the_conversations_of_members(self):
+        for i in range(3):
+            self.source.group("c%d" % i, ["m%d" % n for n in range(200)])
+        server = self.node(tokenAuthOn=True, limits={"shards": 1}, customerService={"visitorsSendPerSecond": 1})
+        eve = self.connect(server, "eve___vstr")
+        self.assertEqual([self.reason(eve, channel, 3) for channel in ("c0", "c1")], [SUCCESS, 22])
+        self.assertEqual(self.api_send(server, "c2")[0], 200)
+
     def test_questions_of_a_visitor_count_behind_another_send_too(self):
         self.source.say("getSubscribers", hang(3))
         server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})

@@ -1,8 +1,10 @@
-"""Clients that send faster than the nodes deliver."""
+"""Clients that send faster than the nodes deliver, or than they reach each other."""
 import concurrent.futures
+import signal
 import struct
 import unittest
 
+import server as srv
 import three
 import wkproto
 from wkproto import frame, text
@@ -28,3 +30,16 @@ class Floods(three.Running, unittest.TestCase):
         with concurrent.futures.ThreadPoolExecutor(6) as pool:
             for reasons in pool.map(self.flood, clients, ["sink|%d" % i for i in range(6)]):
                 self.assertEqual((len(reasons), set(reasons)), (COUNT, {1}))
+
+    def test_long_logins_that_wait_for_other_nodes_are_bounded(self):
+        cluster = self.serve()
+        for node in cluster.nodes[1:]:
+            node.process.send_signal(signal.SIGSTOP)
+        try:
+            for i in range(200):
+                self.addCleanup(wkproto.Client(cluster.nodes[0].tcp, "u%d" % i, token="t" * 32000).close)
+            srv.eventually(lambda: self.assertIn("limit_reached scope=connect", cluster.nodes[0].tail(200)))
+        finally:
+            for node in cluster.nodes[1:]:
+                node.process.send_signal(signal.SIGCONT)
+        srv.eventually(lambda: wkproto.login(cluster.nodes[0].tcp, "ann", token="t" * 32000).close())

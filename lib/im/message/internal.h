@@ -218,6 +218,7 @@ bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
                         const struct wk_record *r);
 /* A short SEND may need long reads: cold channels, lists, messages of the same fingerprint. */
 bool im_visitor_may_read(struct im_slot *is);
+bool im_visitor_takes_rows(struct im_slot *is, uint32_t rows); /* of conversations */
 void im_visitor_has_read(struct im_slot *is, uint64_t bytes, uint64_t took_us);
 /* A SEND of a visitor; told as above.  IM_PERMITTED: it has paid. */
 enum im_refusal im_visitor_admit(struct im_slot *is, struct im_channel *ch,
@@ -230,14 +231,19 @@ struct im_members *im_source_receivers(struct im_slot *is, struct im_channel *ch
 
 /* source.c: what the data source says about one SEND */
 #define IM_SEND_WAITS ((enum wk_call_result)-1) /* a result of im_send_admit: try it again later */
+enum im_rows {
+    IM_ROWS_THERE,
+    IM_ROWS_COMING, /* the SEND waits for them */
+    IM_ROWS_REFUSED /* visitors have made too many */
+};
 struct im_known {
     struct im_source *source;      /* NULL: the first attempt, nothing waits yet */
     struct im_members *lists[WK_LIST_KINDS];
     bool members;                  /* these lists count instead of the stored ones */
     uint32_t failed;               /* bits 1 << im_source_cmd: there was no answer */
     uint32_t flags;                /* enum im_source_flag */
-    /* Whether the members have their conversation rows.  False: they are being written, and the
-     * SEND waits for them. */
-    bool (*settled)(struct im_slot *is, struct im_channel *ch, const struct im_known *k);
+    /* Sees to it that the members have their conversation rows. */
+    enum im_rows (*settle)(struct im_slot *is, struct im_channel *ch, const struct im_known *k,
+                           bool visitor);
 };
 #endif

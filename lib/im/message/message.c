@@ -260,14 +260,17 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     const struct im_members *told = known ? known->lists[WK_LIST_SUBSCRIBER] : NULL;
     if (why == IM_PERMITTED && im_fanout_full(is->im, im_fanout_size(ch, told), c->in->n, visitor))
         why = IM_REFUSED_FANOUT_BEHIND; /* memory has a bound */
-    const bool waits = why == IM_PERMITTED && known && !(r.flags & WKIM_FLAG_NO_PERSIST) &&
-                       !known->settled(is, ch, known);
-    if (why == IM_PERMITTED && visitor && !waits)
+    const enum im_rows rows = why == IM_PERMITTED && known && !(r.flags & WKIM_FLAG_NO_PERSIST)
+                                  ? known->settle(is, ch, known, visitor)
+                                  : IM_ROWS_THERE;
+    if (rows == IM_ROWS_REFUSED)
+        why = IM_REFUSED_VISITORS_ROWS;
+    if (why == IM_PERMITTED && visitor && rows == IM_ROWS_THERE)
         why = im_visitor_admit(is, ch, told, &r);
     if (visitor)
         im_visitor_has_read(is, is->read_bytes - read_before,
                             wk_clock_now_us(is->im->opt.clock) - began_us);
-    if (waits)
+    if (rows == IM_ROWS_COMING)
         return IM_SEND_WAITS;
     message_count_api(is, &h, &r);
     if (why != IM_PERMITTED) {

@@ -262,25 +262,26 @@ static bool source_keeps_rows(struct im_slot *is, struct im_channel *ch, const s
     return false;
 }
 
-static bool source_is_settled(struct im_slot *is, struct im_channel *ch, const struct im_known *k)
+static enum im_rows source_see_to_rows(struct im_slot *is, struct im_channel *ch,
+                                       const struct im_known *k, bool visitor)
 {
     struct im_members *stored, *m = k->lists[WK_LIST_SUBSCRIBER];
     struct im_source *src = k->source;
 
     if (!k->members || !source_keeps_rows(is, ch, k))
-        return true;
+        return IM_ROWS_THERE;
     if (im_channel_list(is, ch, WK_LIST_SOURCE, &stored) == WKIM_OK && im_members_same(stored, m)) {
         ch->source_serial = m->serial;
-        return true;
+        return IM_ROWS_THERE;
     }
-    if (!src)
-        return false; /* the call is put in line first */
-    if (src->settling || src->unsettled || src->settles == SETTLE_MAX)
-        return !src->settling;
-    if (source_settle(is, src, m) == WKIM_OK)
-        return false;
-    src->unsettled = true;
-    return true;
+    if (!src || src->settling) /* without src the call is put in line first */
+        return IM_ROWS_COMING;
+    if (src->unsettled || src->settles == SETTLE_MAX)
+        return IM_ROWS_THERE;
+    if (visitor && !im_visitor_takes_rows(is, m->n))
+        return IM_ROWS_REFUSED;
+    src->unsettled = source_settle(is, src, m) != WKIM_OK;
+    return src->unsettled ? IM_ROWS_THERE : IM_ROWS_COMING;
 }
 
 /* ---- one SEND -------------------------------------------------------------------------------- */
@@ -339,7 +340,7 @@ static enum wk_call_result source_send(struct im_slot *is, struct wk_call *c,
 static enum wk_call_result source_attempt(struct im_slot *is, struct wk_call *c,
                                           struct im_source *src, uint64_t since)
 {
-    struct im_known k = { .source = src, .settled = source_is_settled };
+    struct im_known k = { .source = src, .settle = source_see_to_rows };
     enum wk_call_result res = IM_SEND_WAITS;
     struct wants w;
 

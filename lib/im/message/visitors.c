@@ -8,6 +8,7 @@
 
 #define AHEAD_US 1000000
 #define COPIES_PER_SEND 1024 /* of customerService.visitorsSendPerSecond, in each shard */
+#define ROWS_PER_SEND 16     /* of it, too: conversations for members that a data source names */
 #define COPY_BYTES 512       /* come with each of these copies */
 #define BYTES_FACTOR 16      /* of visitorsBytesPerSecond: the rest of all copies, in each shard */
 #define CHANNEL_SHARE 4      /* of both */
@@ -96,6 +97,19 @@ void im_visitor_has_read(struct im_slot *is, uint64_t bytes, uint64_t took_us)
 
     if (is->im->opt.visitor_bytes)
         *due_us = visitors_spent(*due_us, s->now_us, bytes_us < time_us ? bytes_us : time_us);
+}
+
+bool im_visitor_takes_rows(struct im_slot *is, uint32_t rows)
+{
+    const struct wk_shard *s = wk_slot_shard(is->slot);
+    const uint64_t per_s = is->im->opt.visitor_sends * ROWS_PER_SEND;
+    uint64_t *due_us = &is->im->shards[s->index].visitor_rows_due_us;
+
+    if (per_s && *due_us > s->now_us + AHEAD_US)
+        return false;
+    if (per_s)
+        *due_us = visitors_spent(*due_us, s->now_us, (uint64_t)rows * 1000000 / per_s);
+    return true;
 }
 
 /* ---- what a member has to take --------------------------------------------------------------- */

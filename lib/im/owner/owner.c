@@ -4,6 +4,8 @@
 #define RETRY_MS 500
 /* A leader asks every 5 s whether it knows all clients, and writes this node off when it was not
  * heard for 15 s: messages then pass the clients by.  They go where they are reached. */
+#define LOGIN_BYTES_USUAL 2048
+#define LOGINS_BYTES_MAX (2u << 20) /* under way in a cluster */
 #define CUT_OFF_MS 12000
 
 /* What the leader hears of a connection: first that it comes, in the end that it went.  Made at the
@@ -161,6 +163,7 @@ static void owner_login_answered(struct owner_word *w)
         owner_ask(w); /* the leader believes that this client never came */
         return;
     }
+    atomic_fetch_sub(&o->im->login_bytes, w->call.in->n);
     owner_cut_request(w);
     if (c && in) {
         c->level = (uint8_t)w->call.number[0];
@@ -222,11 +225,23 @@ static struct owner_word *owner_new_word(struct im_owner *o, struct im_conn *c, 
     return w;
 }
 
+/* Anybody can send logins faster than a link to another node takes them, and calls of users would
+ * wait behind them.  Long ones have less room, so that they push out no usual ones. */
+static bool owner_has_room(const struct im *im, size_t bytes)
+{
+    return im->alone || atomic_load(&im->login_bytes) <
+                            (bytes > LOGIN_BYTES_USUAL ? LOGINS_BYTES_MAX / 4 : LOGINS_BYTES_MAX);
+}
+
 void im_owner_login(struct im *im, struct im_conn *c, wkim_slice token)
 {
     struct im_owner *o = owner_of(im, c->uid);
 
     WK_ASSERT_SHARD(o->shard);
+    if (!owner_has_room(im, c->uid.n + c->device_id.n + token.n)) {
+        c->ops->login(c, WKIM_EBUSY, 0, 0);
+        return;
+    }
     c->conn = im_conn_of(im->opt.node_id, c->id);
     struct owner_word *w = owner_new_word(o, c, token);
     if (!w || wk_map_put(&o->conns, &c->entry, wk_slice(&c->conn, sizeof(c->conn))) != WKIM_OK) {
@@ -238,6 +253,7 @@ void im_owner_login(struct im *im, struct im_conn *c, wkim_slice token)
     c->word = w;
     c->recent = &im->shards[o->shard->index].recent;
     c->who = im_presence_hash(c->uid);
+    atomic_fetch_add(&im->login_bytes, w->call.in->n);
     owner_ask(w);
 }
 

@@ -134,10 +134,16 @@ static void foreign_read(struct wk_conn *c)
     foreign_unref(s);
 }
 
-/* The transport is gone.  A client's last bytes are read at the pace of its others, a stranger's
- * not at all: no login would come of them. */
+/* The transport is gone.  A client's last bytes are read at the pace of its others, for as long as
+ * a login may take; a stranger's not at all: no login would come of them. */
 static void foreign_end(struct wk_conn *c, bool has_input)
 {
+    if (c->counted && !c->close_at_ms) {
+        c->close_at_ms = c->shard->now_ms + c->node->set.auth_ms;
+        wk_conn_arm(c, c->close_at_ms);
+        if (c->closed)
+            return;
+    }
     if (c->counted && wk_session_blocked(c->session)) /* foreign_want_input comes back here */
         return;
     if (c->counted && has_input && c->want_in) {

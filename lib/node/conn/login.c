@@ -110,6 +110,8 @@ void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cau
 
     if (code != WKIM_OK || reason != WKIM_REASON_SUCCESS)
         login_tell_refused(c, c->im.uid, c->im.device_flag, cause, code);
+    if (code == WKIM_EBUSY) /* too many logins are under way */
+        wk_limit_reached(c, WK_LIMIT_CONNECT);
     if (code != WKIM_OK) {
         wk_conn_why(c, WK_CLOSE_ERROR);
         wk_session_close(c->session); /* not ready: after such a close the SDK tries again */

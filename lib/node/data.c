@@ -22,6 +22,7 @@
 #include "store/store.h"
 
 #define PATH_BYTES 4200
+#define APPLIED_UNKNOWN UINT64_MAX
 
 struct data {
     const char *dir;
@@ -37,6 +38,7 @@ struct data {
     unsigned files; /* sentences about files of the log */
     bool repairs, state_damaged, format_lost;
     bool begins_anew[WK_SLOT_COUNT_MAX]; /* its rows are made again from its log */
+    bool applied_lost[WK_SLOT_COUNT_MAX]; /* that row is in a damaged block */
 };
 
 static void data_say(const struct data *d, const char *fmt, ...)
@@ -195,18 +197,29 @@ static int data_open_all(struct data *d, wkim_error *err)
     return data_open_log(d, err);
 }
 
+/* Up to which entry the rows are.  APPLIED_UNKNOWN: they may have any. */
+static uint64_t data_applied(const struct data *d, uint32_t group)
+{
+    struct wk_row_applied a = { 0 };
+    char path[PATH_BYTES];
+    const int rc = d->look ? wk_applied_get(d->look, group, &a) : WKIM_ENOTFOUND;
+
+    if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
+        return a.index;
+    const uint64_t flushed = wk_store_flushed_index(data_path_of(d, path, "state"), group);
+    return flushed ? flushed : APPLIED_UNKNOWN;
+}
+
 /* Entries that neither the log nor the state has: false when there are none. */
-static bool data_lost(const struct data *d, uint32_t slot, uint64_t *from, uint64_t *to,
-                      uint64_t *applied)
+static bool data_lost(const struct data *d, uint32_t slot, uint64_t *from, uint64_t *to)
 {
     struct wk_wal_group_state g = { 0 };
-    struct wk_row_applied a = { 0 };
+    const uint64_t applied = data_applied(d, slot);
     const bool known = d->log && wk_wal_group_find(d->log, slot, &g) == WKIM_OK;
+    const bool missing =
+        wk_slot_lost(known ? &g : NULL, applied == APPLIED_UNKNOWN ? 0 : applied, from, to) ||
+        !d->log;
 
-    if (d->look)
-        (void)wk_applied_get(d->look, slot, &a);
-    *applied = a.index;
-    const bool missing = wk_slot_lost(known ? &g : NULL, a.index, from, to) || !d->log;
     if (g.code && !missing)
         data_say(d, "slot %u: entries %llu to %llu are missing in the log, its state has them",
                  slot, (unsigned long long)g.lost_from, (unsigned long long)g.lost_to);
@@ -216,26 +229,33 @@ static bool data_lost(const struct data *d, uint32_t slot, uint64_t *from, uint6
 /* The log has every entry that the slot ever had: its rows can be made from them. */
 static bool data_log_has_all(const struct data *d, uint32_t slot)
 {
+    const uint64_t applied = data_applied(d, slot);
     struct wk_wal_group_state g;
+    char path[PATH_BYTES];
 
     return d->log && wk_wal_group_find(d->log, slot, &g) == WKIM_OK && g.code == WKIM_OK &&
-           g.first_index == 1;
+           g.first_index == 1 && (g.last_index >= applied || applied == APPLIED_UNKNOWN) &&
+           g.last_index >= wk_store_flushed_index(data_path_of(d, path, "state"), slot);
 }
 
 /* 1: the slot has lost rows, or may have; 0: it has not; else the error of the disk. */
 static int data_look_at_rows(struct data *d, uint32_t slot, wkim_error *err)
 {
     wkim_error why = { .text = "what a damaged or missing table held is lost" };
+    struct wk_row_applied a;
     const int rc = d->look ? wk_store_look_slot(d->look, slot, &why) : WKIM_ECORRUPT;
 
     if (rc != WKIM_ECORRUPT)
         return rc == WKIM_OK ? 0 : wk_fail(err, rc, "%s", why.text);
     d->state_damaged = true;
     d->begins_anew[slot] = data_log_has_all(d, slot);
+    d->applied_lost[slot] = d->look && wk_applied_get(d->look, slot, &a) == WKIM_ECORRUPT;
     /* A state that opens is served as it is, with its damage, until it is repaired. */
     if (d->begins_anew[slot] && (d->repairs || !d->look))
         return 0;
     data_say(d, "slot %u: its state is damaged: %s", slot, why.text);
+    if (!d->begins_anew[slot] && data_applied(d, slot) == APPLIED_UNKNOWN)
+        data_say(d, "slot %u: its applied index is lost: messages may be stored twice", slot);
     return 1;
 }
 
@@ -254,14 +274,14 @@ static int data_look_at_rest(struct data *d, wkim_error *err)
 /* The number of slots that lost something, or an error. */
 static int data_look_at_slots(struct data *d, wkim_error *err)
 {
-    uint64_t from, to, applied;
+    uint64_t from, to;
     int bad = 0;
 
     for (uint32_t i = 0; i < d->slots; i++) {
         int ill = data_look_at_rows(d, i, err);
         if (ill < 0)
             return ill;
-        if (data_lost(d, i, &from, &to, &applied)) {
+        if (data_lost(d, i, &from, &to)) {
             if (to == UINT64_MAX)
                 data_say(d, "slot %u: entries from %llu on may be lost, nobody knows how many", i,
                          (unsigned long long)from);
@@ -430,6 +450,8 @@ static int data_drop_tables(struct data *d, wkim_error *err)
 {
     char state[PATH_BYTES], scratch[PATH_BYTES];
 
+    if (!wk_folder_make(data_path_of(d, state, "state/rows")))
+        return wk_fail(err, WKIM_EIO, "%.200s: %s", state, strerror(errno));
     data_clear_scratch(d);
     return wk_store_repair(&d->look, data_path_of(d, state, "state"),
                            data_path_of(d, scratch, "state.scratch"), err);
@@ -445,14 +467,9 @@ static int data_salvage_state(struct data *d, wkim_error *err)
     return wk_store_salvage(d->look, path, err);
 }
 
-/* Where that cannot be read, the state may have any entry. */
-static uint64_t data_applied(void *user, uint32_t group)
+static uint64_t data_applied_of(void *user, uint32_t group)
 {
-    const struct data *d = user;
-    struct wk_row_applied a = { 0 };
-    const int rc = wk_applied_get(d->look, group, &a);
-
-    return rc == WKIM_OK || rc == WKIM_ENOTFOUND ? a.index : UINT64_MAX;
+    return data_applied(user, group);
 }
 
 static int data_repair_log(struct data *d, wkim_error *err)
@@ -466,7 +483,7 @@ static int data_repair_log(struct data *d, wkim_error *err)
     data_clear_folder(data_path_of(d, path, "log.new"));
     int rc = wk_fs_posix_new(&fs, path, err);
     if (rc == WKIM_OK) {
-        rc = wk_wal_rebuild(&d->fs, &fs, data_applied, &o, err);
+        rc = wk_wal_rebuild(&d->fs, &fs, data_applied_of, &o, err);
         wk_fs_posix_free(&fs);
     }
     return rc == WKIM_OK ? data_swap_folders(d, "log", err) : rc;
@@ -503,18 +520,22 @@ static void data_join_slot(const struct data *d, struct wk_store *s, struct wk_t
                            const struct wk_wal_group_state *g)
 {
     struct wk_row_applied a = { 0 };
-    uint64_t term = 0;
+    uint64_t term = 0, flushed = 0;
+    char path[PATH_BYTES];
 
     if (g->group < d->slots && d->begins_anew[g->group] && data_log_has_all(d, g->group)) {
         wk_slot_rows_delete(t, g->group);
         return;
     }
+    if (g->group < d->slots && d->applied_lost[g->group]) /* an older one shows instead */
+        flushed = wk_store_flushed_index(data_path_of(d, path, "state"), g->group);
+    const uint64_t index = flushed >= g->first_index ? flushed : g->first_index - 1;
     (void)wk_applied_get(s, g->group, &a);
-    if (a.index + 1 >= g->first_index)
+    if (a.index >= index)
         return;
-    (void)wk_wal_term(d->log, g->group, g->first_index - 1, &term);
-    a = (struct wk_row_applied){ .index = g->first_index - 1, .term = term,
-                                 .mark = (g->first_index << 16) - 1 }; /* of the last command */
+    (void)wk_wal_term(d->log, g->group, index < g->last_index ? index : g->last_index, &term);
+    a = (struct wk_row_applied){ .index = index, .term = term,
+                                 .mark = ((index + 1) << 16) - 1 }; /* of the last command */
     wk_applied_put(t, g->group, &a);
 }
 

@@ -219,6 +219,13 @@ int wk_store_look_rest(struct wk_store *s, uint32_t slots, struct wkim_error *er
     return rc;
 }
 
+static bool look_is_table(const char *name)
+{
+    const char *end = strrchr(name, '.');
+
+    return end && strcmp(end, ".sst") == 0;
+}
+
 /* RocksDB's repair puts a table into this folder for any failure, also for one of the disk. */
 static int look_check_dropped(const char *rows, struct wkim_error *err)
 {
@@ -228,8 +235,7 @@ static int look_check_dropped(const char *rows, struct wkim_error *err)
     int rc = WKIM_OK;
 
     for (const struct dirent *e; d && rc == WKIM_OK && (e = readdir(d)) != NULL;) {
-        const char *end = strrchr(e->d_name, '.');
-        if (!end || strcmp(end, ".sst") != 0 ||
+        if (!look_is_table(e->d_name) ||
             snprintf(path, sizeof(path), "%s/lost/%s", rows, e->d_name) >= (int)sizeof(path))
             continue;
         char *text = wk_rocks_table_error(path);
@@ -242,15 +248,16 @@ static int look_check_dropped(const char *rows, struct wkim_error *err)
     return rc;
 }
 
-static int look_link_all(const char *from, const char *to, struct wkim_error *err)
+static int look_link_tables(const char *from, const char *to, unsigned *n, struct wkim_error *err)
 {
     char a[PATH_MAX], b[PATH_MAX];
     DIR *d = opendir(from);
     int rc = d && mkdir(to, 0750) == 0 ? WKIM_OK : WKIM_EIO;
 
     for (const struct dirent *e; rc == WKIM_OK && (e = readdir(d)) != NULL;) {
-        if (e->d_name[0] == '.')
+        if (!look_is_table(e->d_name))
             continue;
+        ++*n;
         if (snprintf(a, sizeof(a), "%s/%s", from, e->d_name) >= (int)sizeof(a) ||
             snprintf(b, sizeof(b), "%s/%s", to, e->d_name) >= (int)sizeof(b) || link(a, b) != 0)
             rc = WKIM_EIO;
@@ -262,8 +269,23 @@ static int look_link_all(const char *from, const char *to, struct wkim_error *er
     return rc;
 }
 
-/* Table files never change, so links to them will do.  Other files are written anew under new
- * names. */
+/* RocksDB's repair knows only the families of which a table is left. */
+static void look_add_families(struct wk_rocks_options *o, const char *rows, char **text)
+{
+    rocksdb_column_family_handle_t *family[WK_ROCKS_FAMILIES];
+
+    for (int i = 0; i < WK_ROCKS_FAMILIES; i++)
+        rocksdb_options_set_disable_auto_compactions(o->family[i], 1);
+    rocksdb_t *db = rocksdb_open_column_families(o->db, rows, WK_ROCKS_FAMILIES, o->name,
+                                                 (const rocksdb_options_t *const *)o->family,
+                                                 family, text);
+    for (int i = 0; db && i < WK_ROCKS_FAMILIES; i++)
+        rocksdb_column_family_handle_destroy(family[i]);
+    if (db)
+        rocksdb_close(db);
+}
+
+/* Table files never change, so links to them will do. */
 int wk_store_repair(struct wk_store **out, const char *dir, const char *scratch,
                     struct wkim_error *err)
 {
@@ -275,12 +297,16 @@ int wk_store_repair(struct wk_store **out, const char *dir, const char *scratch,
         return wk_fail(err, WKIM_ETOOBIG, "the path of store %.100s... is too long", dir);
     if (mkdir(scratch, 0750) != 0)
         return wk_fail(err, WKIM_EIO, "%.200s: %s", scratch, strerror(errno));
-    int rc = look_link_all(from, to, err);
+    unsigned tables = 0;
+    int rc = look_link_tables(from, to, &tables, err);
     if (rc)
         return rc;
     wk_rocks_options_init(&o, NULL, rocksdb_no_compression);
     wk_rocks_options_allow_doubles(&o);
-    rocksdb_repair_db(o.family[WK_COLUMN_QUEUES], to, &text);
+    if (tables)
+        rocksdb_repair_db(o.family[WK_COLUMN_QUEUES], to, &text);
+    if (!text)
+        look_add_families(&o, to, &text);
     wk_rocks_options_fini(&o);
     if (text)
         rc = wk_fail(err, wk_look_code_of(text), "%s", text);

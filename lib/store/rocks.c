@@ -61,12 +61,12 @@ static int rocks_note_damage(const struct rocks *r, int rc)
     return rc;
 }
 
-static int rocks_get(void *self, enum wk_column c, wkim_slice key, wk_backend_value fn, void *arg)
+static int rock_get_by(struct rocks *r, const rocksdb_readoptions_t *read, enum wk_column c,
+                       wkim_slice key, wk_backend_value fn, void *arg)
 {
-    struct rocks *r = self;
     char *text = NULL;
     size_t n = 0;
-    rocksdb_pinnableslice_t *pin = rocksdb_get_pinned_cf(r->db, r->read, r->family[c],
+    rocksdb_pinnableslice_t *pin = rocksdb_get_pinned_cf(r->db, read, r->family[c],
                                                          (const char *)key.p, key.n, &text);
     if (text)
         return rocks_note_damage(r, rocks_fail(NULL, text, "get"));
@@ -76,6 +76,21 @@ static int rocks_get(void *self, enum wk_column c, wkim_slice key, wk_backend_va
     int rc = fn(arg, wk_slice(p, n));
     rocksdb_pinnableslice_destroy(pin);
     return rc;
+}
+
+static int rocks_get(void *self, enum wk_column c, wkim_slice key, wk_backend_value fn, void *arg)
+{
+    struct rocks *r = self;
+
+    return rock_get_by(r, r->read, c, key, fn, arg);
+}
+
+static int rocks_get_on_disk(void *self, enum wk_column c, wkim_slice key, wk_backend_value fn,
+                             void *arg)
+{
+    struct rocks *r = self;
+
+    return rock_get_by(r, r->read_persisted, c, key, fn, arg);
 }
 
 static int rock_walk(rocksdb_iterator_t *it, bool descending, wk_backend_each fn, void *arg)
@@ -446,6 +461,7 @@ static int rock_await_flushed(struct rocks *r, int family, uint64_t no, uint32_t
 
 static int rock_flush_locked(struct rocks *r, struct wkim_error *err)
 {
+    static const struct wk_backend_ops on_disk = { .get = rocks_get_on_disk };
     const uint32_t failures = atomic_load(&r->failures);
     uint64_t no = 0;
     int rc = rock_next_no(r, &no, err);
@@ -461,7 +477,7 @@ static int rock_flush_locked(struct rocks *r, struct wkim_error *err)
     for (int i = 0; rc == WKIM_OK && i < WK_ROCKS_FAMILIES; i++)
         rc = rock_await_flushed(r, i, no, failures, err);
     if (rc == WKIM_OK)
-        (void)wk_flushed_write(r->dir, no);
+        (void)wk_flushed_write(r->dir, no, &(struct wk_store){ .ops = &on_disk, .self = r });
     return rc;
 }
 

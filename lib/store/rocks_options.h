@@ -31,8 +31,8 @@ int wk_rocks_code_of(const char *text); /* of an error of RocksDB */
  * what it holds; else WKIM_ECORRUPT. */
 int wk_look_code_of(const char *text);
 
-/* flushed.c; dir: of the store. */
-bool wk_flushed_write(const char *dir, uint64_t no);
+/* flushed.c; dir: of the store; on_disk: gets the rows as they are there. */
+bool wk_flushed_write(const char *dir, uint64_t no, struct wk_store *on_disk);
 uint64_t wk_flushed_read(const char *dir); /* 0: not known */
 
 /* For a store from wk_store_look.  Over a column, in the tables for whose number `reads` is true

@@ -115,6 +115,17 @@ void wk_wal_copy_batch(struct wk_wal_copy *c, const struct wk_wal_record *r,
         wk_blob_unref(c->entries[i].data);
 }
 
+/* A group that ends in front of the state could not make its rows again: it keeps no entry. */
+static void rebuild_drop_if_behind(struct wk_wal_copy *c, const struct wk_wal_group_state *g)
+{
+    uint64_t term;
+
+    if (c->rc == WKIM_OK && g->last_index < c->applied(c->opt->user, g->group) &&
+        g->last_index >= g->first_index &&
+        wk_wal_term(c->to, g->group, g->last_index, &term) == WKIM_OK)
+        c->rc = wk_wal_reset(c->to, g->group, g->last_index, term, NULL);
+}
+
 /* Hard states that came last, and what is missing at the ends. */
 static void rebuild_finish(struct wk_wal_copy *c, const struct wk_wal *from)
 {
@@ -125,6 +136,8 @@ static void rebuild_finish(struct wk_wal_copy *c, const struct wk_wal *from)
                                      .hard_vote = s.hard_vote, .hard_commit = s.hard_commit };
         g = (struct wk_wal_group_state){ .first_index = 1 };
         (void)wk_wal_group_find(c->to, s.group, &g);
+        if (s.code)
+            rebuild_drop_if_behind(c, &g);
         if (hard.hard_commit > g.last_index)
             hard.hard_commit = g.last_index;
         if (s.code && s.lost_to == UINT64_MAX)

@@ -280,6 +280,25 @@ class Damage(srv.Running, unittest.TestCase):
         self.assertEqual(command("repair-data", data)[0], 0)
         self.assertEqual(load.missing(server.start(), senders.acked), {})
 
+    def test_a_lost_applied_index_has_nothing_applied_twice(self):
+        """It is in the last block of the newest table of messages.  The log has those, but not all."""
+        options = {**load.OPTIONS, "cluster": {"slotCount": 1}, "message": {"idempotent": False},
+                   "storage": {**load.OPTIONS["storage"], "logSize": "4MiB"}}
+        server, room = self.serve(options), load.ROOMS[0]
+        server.post("/channel", {"channel_id": room, "channel_type": 2, "subscribers": ["reader"]})
+        for _ in range(700):
+            self.assertEqual(load.post_message(server, room, random.randbytes(8000))[0], 200)
+        data = server.root / "data" / "data"
+        srv.eventually(lambda: self.assertFalse((data / "log" / "0000000001.seg").exists()))
+        server.stop()
+        table = max(p for p in data.rglob("*.sst") if p.stat().st_size > 16000)
+        with open(table, "r+b") as f:
+            for at in (100, table.stat().st_size - 9000):
+                f.seek(at)
+                f.write(b"wrong")
+        self.assertEqual(command("repair-data", data)[0], 1)
+        self.assertIn(len(load.stored(server.start(), room)), range(690, 700))
+
     def test_each_file_in_turn(self):
         for name, change in self.cases():
             if ONLY not in "%s %s" % (change.__name__, name):

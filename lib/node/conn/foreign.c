@@ -220,7 +220,7 @@ static int foreign_flush(struct wk_conn *c)
     if (s->closing && s->out_full) /* nobody will drain it */
         foreign_notify_shard(s);
     s->visitor = c->visitor;
-    c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->visitor ? s->in.n : 0));
+    c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->visitor ? s->in.cap : 0));
     if (any)
         foreign_tell_transport(s);
     pthread_mutex_unlock(&s->lock);

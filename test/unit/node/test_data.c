@@ -158,6 +158,25 @@ static void a_log_that_was_repaired_does_not_pass_for_whole(void **state)
     has_all_messages();
 }
 
+static void a_log_that_lost_its_end_does_not_pass_for_whole(void **state)
+{
+    (void)state;
+    change("f=$(ls log/*.seg | head -1); "
+           "truncate -s $(grep -abo u20 $f | head -1 | cut -d: -f1) $f");
+    assert_int_equal(repair(), 0);
+    change("rm state/rows/CURRENT");
+    assert_true(repair() >= 0);
+    has_all_messages();
+}
+
+static void a_state_that_vanished_comes_back_from_a_log_that_is_whole(void **state)
+{
+    (void)state;
+    change("rm -r state");
+    assert_int_equal(repair(), 0);
+    has_all_messages();
+}
+
 static void a_lost_lock_file_is_no_loss(void **state)
 {
     (void)state;
@@ -189,6 +208,10 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_log_that_was_repaired_does_not_pass_for_whole, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_log_that_lost_its_end_does_not_pass_for_whole, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_state_that_vanished_comes_back_from_a_log_that_is_whole,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_lost_mark_of_the_state_is_written_again, setup, teardown),
         cmocka_unit_test_setup_teardown(rows_of_a_missing_table_come_back_from_a_log_that_is_whole,
                                         setup, teardown),

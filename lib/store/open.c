@@ -1,0 +1,28 @@
+/* A store gets its back end. */
+#include "store/backend.h"
+#include "base/mem.h"
+
+static int open_folder(struct wk_store *s, const char *dir, const struct wk_store_options *opt,
+                       struct wkim_error *err)
+{
+    int rc = wk_format_open(dir, err);
+
+    if (rc == WKIM_OK)
+        rc = wk_look_before_open(dir, err);
+    return rc == WKIM_OK ? wk_rocks_open(s, dir, opt, err) : rc;
+}
+
+int wk_store_open(struct wk_store **out, const char *dir, const struct wk_store_options *opt,
+                  struct wkim_error *err)
+{
+    struct wk_store *s = wk_calloc(1, sizeof(*s));
+    if (!s)
+        return wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir ? dir : "in memory");
+    int rc = dir ? open_folder(s, dir, opt, err) : wk_memory_open(s, err);
+    if (rc != WKIM_OK) {
+        wk_free(s);
+        return rc;
+    }
+    *out = s;
+    return WKIM_OK;
+}

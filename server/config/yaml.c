@@ -13,6 +13,7 @@
 #define FILE_BYTES_MAX (4L << 20)
 
 struct loader {
+    int was_read; /* the first document, which is the only one that counts */
     wkim_config *cfg;
     const char *file;
     struct wk_problems *problems;
@@ -148,6 +149,13 @@ static void yaml_on_list(struct loader *l, const yaml_event_t *ev)
 
 static void yaml_on_event(struct loader *l, const yaml_event_t *ev)
 {
+    if (l->was_read && ev->type == YAML_MAPPING_START_EVENT)
+        wk_problems_add(l->problems, 0, "config: %s:%zu: what follows \"---\" is not read", l->file,
+                        ev->start_mark.line + 1);
+    if (l->was_read) {
+        l->stop = ev->type != YAML_DOCUMENT_START_EVENT;
+        return;
+    }
     switch (ev->type) {
     case YAML_SCALAR_EVENT: yaml_on_scalar(l, ev); break;
     case YAML_MAPPING_START_EVENT: yaml_on_mapping(l, ev); break;
@@ -164,7 +172,7 @@ static void yaml_on_event(struct loader *l, const yaml_event_t *ev)
     case YAML_ALIAS_EVENT:
         yaml_problem(l, &ev->start_mark, "aliases (*name) are not supported");
         break;
-    case YAML_DOCUMENT_END_EVENT:
+    case YAML_DOCUMENT_END_EVENT: l->was_read = 1; break;
     case YAML_STREAM_END_EVENT:
         l->stop = 1;
         break;

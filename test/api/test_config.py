@@ -129,6 +129,10 @@ class Config(unittest.TestCase):
         self.assertRegex(err, r"(?m)^config: wk\.yaml:3:\d+: ")
         self.assertRegex(self.check(text="tag:\n\texpire: 7m\n")[1], r"(?m)^config: wk\.yaml:2:1: .*indent by blanks, not tabs")
 
+    def test_a_second_document_is_warned_of(self):
+        self.assertIn('wk.yaml:3: what follows "---" is not read', self.check(text="mode: debug\n---\ntokenAuthOn: true\n")[1])
+        self.assertNotIn("not read", self.check(text="---\nmode: debug\n---\n")[1])
+
     def test_a_file_that_is_not_utf8_is_told_with_the_line(self):
         code, err, _ = self.check(text=b"mode: debug\n# \xc4\xe3\xba\xc3\naddr: tcp://0.0.0.0:5100\n")
         self.assertEqual(code, 78)

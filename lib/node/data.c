@@ -136,7 +136,7 @@ static uint32_t data_slots_stored(struct wk_store *s)
 {
     uint32_t n = 0;
 
-    return s && wk_slot_count_get(s, &n) == WKIM_OK && n <= WK_SLOT_COUNT_MAX ? n : 0;
+    return s && wk_slot_count_get(s, &n) == WKIM_OK ? n : 0;
 }
 
 static int data_open_log(struct data *d, wkim_error *err)
@@ -277,6 +277,11 @@ static int data_look_at_slots(struct data *d, wkim_error *err)
     uint64_t from, to;
     int bad = 0;
 
+    if (!d->look && d->slots == 0) {
+        data_say(d, "no slot is known to the log: what a damaged or missing table held is lost, "
+                    "and nobody knows how many entries");
+        return 1;
+    }
     for (uint32_t i = 0; i < d->slots; i++) {
         int ill = data_look_at_rows(d, i, err);
         if (ill < 0)
@@ -570,6 +575,8 @@ static int data_repair_all(struct data *d, wkim_error *err)
     char state[PATH_BYTES];
     int rc = d->look ? WKIM_OK : data_drop_tables(d, err);
 
+    if (rc == WKIM_OK && data_slots_stored(d->look) > d->slots)
+        d->slots = data_slots_stored(d->look);
     if (rc == WKIM_OK && d->files)
         rc = data_repair_log(d, err);
     if (rc == WKIM_OK && d->state_damaged)

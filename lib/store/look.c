@@ -219,11 +219,21 @@ int wk_store_look_rest(struct wk_store *s, uint32_t slots, struct wkim_error *er
     return rc;
 }
 
-static bool look_is_table(const char *name)
+/* NULL at the end, and once *rc is an error. */
+static const char *look_next_table(DIR *d, int *rc)
 {
-    const char *end = strrchr(name, '.');
-
-    return end && strcmp(end, ".sst") == 0;
+    while (*rc == WKIM_OK) {
+        errno = 0;
+        const struct dirent *e = readdir(d);
+        const char *end = e ? strrchr(e->d_name, '.') : NULL;
+        if (end && strcmp(end, ".sst") == 0)
+            return e->d_name;
+        if (!e && errno == 0)
+            break;
+        if (!e)
+            *rc = WKIM_EIO;
+    }
+    return NULL;
 }
 
 /* RocksDB's repair puts a table into this folder for any failure, also for one of the disk. */
@@ -234,18 +244,19 @@ static int look_check_dropped(const char *rows, struct wkim_error *err)
     DIR *d = fits ? opendir(path) : NULL;
     int rc = WKIM_OK;
 
-    for (const struct dirent *e; d && rc == WKIM_OK && (e = readdir(d)) != NULL;) {
-        if (!look_is_table(e->d_name) ||
-            snprintf(path, sizeof(path), "%s/lost/%s", rows, e->d_name) >= (int)sizeof(path))
+    if (!d && errno != ENOENT)
+        rc = WKIM_EIO;
+    for (const char *name; d && (name = look_next_table(d, &rc)) != NULL;) {
+        if (snprintf(path, sizeof(path), "%s/lost/%s", rows, name) >= (int)sizeof(path))
             continue;
         char *text = wk_rocks_table_error(path);
         if (!text || wk_look_code_of(text) != WKIM_ECORRUPT)
-            rc = wk_fail(err, WKIM_EIO, "the disk failed to read table %.40s", e->d_name);
+            rc = WKIM_EIO;
         rocksdb_free(text);
     }
     if (d)
         closedir(d);
-    return rc;
+    return rc ? wk_fail(err, rc, "the disk failed to read a table of %.200s", rows) : rc;
 }
 
 static int look_link_tables(const char *from, const char *to, unsigned *n, struct wkim_error *err)
@@ -254,12 +265,10 @@ static int look_link_tables(const char *from, const char *to, unsigned *n, struc
     DIR *d = opendir(from);
     int rc = d && mkdir(to, 0750) == 0 ? WKIM_OK : WKIM_EIO;
 
-    for (const struct dirent *e; rc == WKIM_OK && (e = readdir(d)) != NULL;) {
-        if (!look_is_table(e->d_name))
-            continue;
+    for (const char *name; (name = look_next_table(d, &rc)) != NULL;) {
         ++*n;
-        if (snprintf(a, sizeof(a), "%s/%s", from, e->d_name) >= (int)sizeof(a) ||
-            snprintf(b, sizeof(b), "%s/%s", to, e->d_name) >= (int)sizeof(b) || link(a, b) != 0)
+        if (snprintf(a, sizeof(a), "%s/%s", from, name) >= (int)sizeof(a) ||
+            snprintf(b, sizeof(b), "%s/%s", to, name) >= (int)sizeof(b) || link(a, b) != 0)
             rc = WKIM_EIO;
     }
     if (rc)

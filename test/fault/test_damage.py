@@ -210,7 +210,7 @@ class Damage(srv.Running, unittest.TestCase):
         self.assertEqual(faults, [], said)
         gone = {}
         for room, acked in self.acked.items():
-            # Numbers are given when an entry is applied: behind a lost one they are others.
+            # Numbers are given when an entry is applied: right behind a lost one they may be others.
             count = len(set(acked) - set(load.stored(server, room)))
             if count:
                 gone[load.slot_of(room)] = count
@@ -298,6 +298,22 @@ class Damage(srv.Running, unittest.TestCase):
                 f.write(b"wrong")
         self.assertEqual(command("repair-data", data)[0], 1)
         self.assertIn(len(load.stored(server.start(), room)), range(690, 700))
+
+    def test_messages_behind_a_lost_entry_keep_their_numbers(self):
+        """Else the deletion that follows them in the log would take another one."""
+        server, room = self.serve({"cluster": {"slotCount": 1}}), load.ROOMS[0]
+        channel = {"channel_id": room, "channel_type": 2}
+        server.post("/channel", {**channel, "subscribers": ["reader"]})
+        for seq in range(1, 10):
+            server.post("/message/send", {**channel, "from_uid": "reader", "payload": "eA==", "client_msg_no": "no-%d" % seq})
+        self.assertEqual(server.post("/message/delete", {**channel, "message_seqs": [7]})[0], 200)
+        server.kill()
+        data = server.root / "data" / "data"
+        with open(data / "log" / "0000000001.seg", "r+b") as f:
+            f.seek(f.read(1 << 20).index(b"no-3"))
+            f.write(b"!")
+        self.assertEqual(command("repair-data", data)[0], 1)
+        self.assertEqual(load.stored(server.start(), room), {"no-%d" % seq: seq for seq in (1, 2, 4, 5, 6, 8, 9)})
 
     def test_each_file_in_turn(self):
         for name, change in self.cases():

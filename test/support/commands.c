@@ -215,6 +215,8 @@ static void op_send(struct commands *c, struct wk_buf *out)
     static const uint8_t long_payload[2100]; /* writes a row of fingerprints */
     if (r.message_id % 16 == 0)
         r.payload = wk_slice(long_payload, sizeof(long_payload));
+    if (!plain && one_of(c, 100)) /* as behind entries that a repair has left out */
+        r.message_seq = roll(3000);
     if (one_of(c, 5))
         put_uids(c, &uids);
     struct im_send_head h = { .bits = plain ? IM_SEND_ONCE : (uint8_t)(roll(256) | IM_SEND_ONCE),

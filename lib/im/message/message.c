@@ -278,7 +278,9 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         return message_refuse(c, why, r.message_id);
     }
     c->reason = WKIM_REASON_SUCCESS;
-    wk_record_patch(c->in->p + (h.record.p - c->in->p), 0, wk_slot_shard(is->slot)->wall_ms);
+    const bool numbered = !channel.command && !(r.flags & WKIM_FLAG_NO_PERSIST);
+    wk_record_patch(c->in->p + (h.record.p - c->in->p), numbered ? ch->last_seq + 1 : 0,
+                    wk_slot_shard(is->slot)->wall_ms);
     if (r.flags & WKIM_FLAG_NO_PERSIST) {
         c->number[0] = (uint64_t)r.message_id;
         c->number[1] = 0;
@@ -344,10 +346,14 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
     return WKIM_OK;
 }
 
+/* The command holds the least number that it can get, or the one that it got in a round that
+ * failed.  That is ahead only where a repair has left entries out: those behind them keep the
+ * numbers that clients and later commands know. */
 static int message_store(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
                          struct wk_record *r, uint8_t *bytes, size_t n)
 {
-    r->message_seq = ch->last_seq + 1;
+    if (r->message_seq <= ch->last_seq || r->message_seq > INT64_MAX)
+        r->message_seq = ch->last_seq + 1;
     wk_record_patch(bytes, r->message_seq, r->timestamp_ms);
     return im_message_put(is, txn, ch, r, wk_slice(bytes, n));
 }

@@ -177,6 +177,15 @@ static void a_state_that_vanished_comes_back_from_a_log_that_is_whole(void **sta
     has_all_messages();
 }
 
+static void a_log_that_vanished_is_told_also_when_the_state_does_not_open(void **state)
+{
+    (void)state;
+    change("rm -r log state/rows/CURRENT");
+    assert_true(check() > 0);
+    assert_true(repair() > 0);
+    has_all_messages();
+}
+
 static void a_lost_lock_file_is_no_loss(void **state)
 {
     (void)state;
@@ -212,6 +221,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_state_that_vanished_comes_back_from_a_log_that_is_whole,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_log_that_vanished_is_told_also_when_the_state_does_not_open, setup, teardown),
         cmocka_unit_test_setup_teardown(a_lost_mark_of_the_state_is_written_again, setup, teardown),
         cmocka_unit_test_setup_teardown(rows_of_a_missing_table_come_back_from_a_log_that_is_whole,
                                         setup, teardown),

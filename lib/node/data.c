@@ -544,6 +544,26 @@ static void data_join_slot(const struct data *d, struct wk_store *s, struct wk_t
     wk_applied_put(t, g->group, &a);
 }
 
+/* Not in a slot that applies entries again: their messages must get the numbers that they had. */
+static int data_keep_numbers(const struct data *d, struct wk_store *s, struct wk_txn *t,
+                             wkim_error *err)
+{
+    bool lost[WK_SLOT_COUNT_MAX];
+    char path[PATH_BYTES];
+
+    data_path_of(d, path, "state");
+    for (uint32_t i = 0; i < d->slots; i++) {
+        struct wk_wal_group_state g = { 0 };
+        struct wk_row_applied a = { 0 };
+        (void)wk_applied_get(s, i, &a);
+        if (d->log)
+            (void)wk_wal_group_find(d->log, i, &g);
+        const uint64_t flushed = wk_store_flushed_index(path, i);
+        lost[i] = a.index >= g.last_index || (flushed && a.index >= flushed);
+    }
+    return wk_numbers_keep(s, t, lost, d->slots, err);
+}
+
 static int data_join(struct data *d, const char *state, wkim_error *err)
 {
     struct wk_wal_group_state g;
@@ -560,6 +580,8 @@ static int data_join(struct data *d, const char *state, wkim_error *err)
         data_join_slot(d, s, t, &g);
     if (rc == WKIM_OK)
         rc = wk_txn_commit(t, err);
+    if (rc == WKIM_OK && d->state_damaged)
+        rc = data_keep_numbers(d, s, t, err);
     if (rc == WKIM_OK)
         rc = wk_store_flush(s, err);
     if (rc == WKIM_OK)

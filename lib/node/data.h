@@ -4,6 +4,12 @@
 #include <wkim/data.h>
 #include "node/node.h"
 
+/* ---- numbers.c ------------------------------------------------------------------------------- */
+/* In the slots that are `lost`, raises the last number of each channel to the highest that a row of
+ * any slot names.  Commits by `t`. */
+int wk_numbers_keep(struct wk_store *s, struct wk_txn *t, const bool *lost, uint32_t slots,
+                    wkim_error *err);
+
 /* ---- mark.c: files that hold one number ------------------------------------------------------ */
 #define WK_MARK_IMPORT "IMPORT"     /* an import is not finished; a hash of its sources' paths */
 #define WK_MARK_MOVED_IN "MOVED_IN" /* Unix ms at which the import of version 2 ended */

@@ -476,6 +476,8 @@ static int rock_flush_locked(struct rocks *r, struct wkim_error *err)
         return rocks_fail(err, text, "flush");
     for (int i = 0; rc == WKIM_OK && i < WK_ROCKS_FAMILIES; i++)
         rc = rock_await_flushed(r, i, no, failures, err);
+    if (rc == WKIM_OK && atomic_load(&r->failures) != failures)
+        rc = wk_fail(err, WKIM_EIO, "flush: the disk failed meanwhile");
     if (rc == WKIM_OK)
         (void)wk_flushed_write(r->dir, no, &(struct wk_store){ .ops = &on_disk, .self = r });
     return rc;

@@ -4,11 +4,13 @@
 #include "store/rocks_heal.h"
 #include <string.h>
 #include <memory>
+#include <utility>
 #include <vector>
 #include <sys/resource.h>
 #include <unistd.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
@@ -23,12 +25,66 @@ extern "C" void *rocks_timer() __asm__("_ZN7rocksdb21PeriodicTaskScheduler7Defau
 namespace {
 
 using rocksdb::BackgroundErrorReason;
+using rocksdb::IOStatus;
 using rocksdb::Status;
+
+using Failed = void (*)(void *, const char *);
+
+thread_local bool flushes; // this thread writes the tables of a flush, and then syncs their folder
+
+// When that sync fails RocksDB 7.8 leaves the memtables marked as being flushed, and every later
+// flush waits for them.  So it hears of no failure; we do, and take the flush for failed.
+class Folder : public rocksdb::FSDirectoryWrapper {
+  public:
+    Folder(std::unique_ptr<rocksdb::FSDirectory> &&folder, Failed failed, void *user)
+        : FSDirectoryWrapper(std::move(folder)), failed_(failed), user_(user) {}
+
+    IOStatus FsyncWithDirOptions(const rocksdb::IOOptions &options, rocksdb::IODebugContext *debug,
+                                 const rocksdb::DirFsyncOptions &why) override
+    {
+        IOStatus s = FSDirectoryWrapper::FsyncWithDirOptions(options, debug, why);
+
+        if (!std::exchange(flushes, false) || s.ok())
+            return s;
+        failed_(user_, s.ToString().c_str());
+        return IOStatus::OK();
+    }
+
+  private:
+    Failed failed_;
+    void *user_;
+};
+
+class Files : public rocksdb::FileSystemWrapper {
+  public:
+    Files(Failed failed, void *user)
+        : FileSystemWrapper(rocksdb::FileSystem::Default()), failed_(failed), user_(user) {}
+
+    const char *Name() const override { return "wkim"; }
+
+    IOStatus NewDirectory(const std::string &name, const rocksdb::IOOptions &options,
+                          std::unique_ptr<rocksdb::FSDirectory> *out,
+                          rocksdb::IODebugContext *debug) override
+    {
+        IOStatus s = FileSystemWrapper::NewDirectory(name, options, out, debug);
+
+        if (s.ok())
+            *out = std::make_unique<Folder>(std::move(*out), failed_, user_);
+        return s;
+    }
+
+  private:
+    Failed failed_;
+    void *user_;
+};
 
 class Listener : public rocksdb::EventListener {
   public:
-    Listener(void (*failed)(void *, const char *), void (*damaged)(void *), void *user)
-        : failed_(failed), damaged_(damaged), user_(user) {}
+    Listener(Failed failed, void (*damaged)(void *), void *user)
+        : env(rocksdb::NewCompositeEnv(std::make_shared<Files>(failed, user))), failed_(failed),
+          damaged_(damaged), user_(user) {}
+
+    const std::unique_ptr<rocksdb::Env> env; // options do not own theirs, but own a listener
 
     const char *Name() const override { return "wkim"; }
 
@@ -61,12 +117,13 @@ class Listener : public rocksdb::EventListener {
         const int usual = getpriority(PRIO_PROCESS, static_cast<id_t>(getpid()));
 
         (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), usual + FLUSH_NICE);
+        flushes = true;
     }
 
   private:
     static constexpr int FLUSH_NICE = 5; // a third of the share of other threads
 
-    void (*failed_)(void *, const char *);
+    Failed failed_;
     void (*damaged_)(void *);
     void *user_;
 };
@@ -109,7 +166,10 @@ void wk_rocks_watch(rocksdb_options_t *db, void (*failed)(void *user, const char
                     void (*damaged)(void *user), void *user)
 {
     auto *options = reinterpret_cast<rocksdb::Options *>(db);
-    options->listeners.push_back(std::make_shared<Listener>(failed, damaged, user));
+    const auto listener = std::make_shared<Listener>(failed, damaged, user);
+
+    options->listeners.push_back(listener);
+    options->env = listener->env.get();
     options->info_log = std::make_shared<Silence>();
     options->max_bgerror_resume_count = 0; // nor any other recovery of its own
 }

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/time.h>
 #include <sys/uio.h>
 #include <time.h>
@@ -21,7 +22,7 @@
 #define WALL_S 1000000000 /* seconds: since 1970, not since the boot */
 #define SLICE_NS 100000000
 
-enum operation { WRITE, SYNC, OPEN, RENAME, ALLOCATE, READ, OPERATIONS };
+enum operation { WRITE, SYNC, OPEN, RENAME, ALLOCATE, READ, SYNC_FOLDER, OPERATIONS };
 enum area { LOG, STATE, AREAS };
 
 struct fault {
@@ -105,9 +106,18 @@ OF_FD(WRITE, ssize_t, pwritev64, (int fd, const struct iovec *p, int n, off64_t 
 OF_FD(READ, ssize_t, pread, (int fd, void *p, size_t n, off_t at), (fd, p, n, at))
 OF_FD(READ, ssize_t, pread64, (int fd, void *p, size_t n, off64_t at), (fd, p, n, at))
 OF_FD(SYNC, int, fdatasync, (int fd), (fd))
-OF_FD(SYNC, int, fsync, (int fd), (fd))
 OF_FD(ALLOCATE, int, fallocate, (int fd, int mode, off_t at, off_t n), (fd, mode, at, n))
 OF_FD(ALLOCATE, int, fallocate64, (int fd, int mode, off64_t at, off64_t n), (fd, mode, at, n))
+
+int fsync(int fd)
+{
+    struct stat st;
+
+    REAL(fsync);
+    if (fd_met(SYNC, fd) || (fstat(fd, &st) == 0 && S_ISDIR(st.st_mode) && fd_met(SYNC_FOLDER, fd)))
+        return -1;
+    return real(fd);
+}
 
 int posix_fallocate(int fd, off_t at, off_t n)
 {

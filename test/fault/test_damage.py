@@ -298,6 +298,8 @@ class Damage(srv.Running, unittest.TestCase):
                 f.write(b"wrong")
         self.assertEqual(command("repair-data", data)[0], 1)
         self.assertIn(len(load.stored(server.start(), room)), range(690, 700))
+        load.post_message(server, room)
+        self.assertEqual(max(load.stored(server, room).values()), 701, "the numbers of the lost are not used again")
 
     def test_messages_behind_a_lost_entry_keep_their_numbers(self):
         """Else the deletion that follows them in the log would take another one."""
@@ -306,14 +308,19 @@ class Damage(srv.Running, unittest.TestCase):
         server.post("/channel", {**channel, "subscribers": ["reader"]})
         for seq in range(1, 10):
             server.post("/message/send", {**channel, "from_uid": "reader", "payload": "eA==", "client_msg_no": "no-%d" % seq})
+            server.post("/message/send", {**channel, "from_uid": "ann", "payload": "eA==", "client_msg_no": "do-%d" % seq,
+                                          "header": {"sync_once": 1}})
         self.assertEqual(server.post("/message/delete", {**channel, "message_seqs": [7]})[0], 200)
         server.kill()
         data = server.root / "data" / "data"
         with open(data / "log" / "0000000001.seg", "r+b") as f:
-            f.seek(f.read(1 << 20).index(b"no-3"))
-            f.write(b"!")
+            log = f.read(1 << 20)
+            for number in (b"no-3", b"do-3"):
+                f.seek(log.index(number))
+                f.write(b"!")
         self.assertEqual(command("repair-data", data)[0], 1)
         self.assertEqual(load.stored(server.start(), room), {"no-%d" % seq: seq for seq in (1, 2, 4, 5, 6, 8, 9)})
+        self.assertEqual(server.post("/message/sync", {"uid": "reader", "limit": 20})[1][-1]["message_seq"], 9)
 
     def test_each_file_in_turn(self):
         for name, change in self.cases():

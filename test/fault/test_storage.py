@@ -9,8 +9,9 @@ from load import srv
 
 ROUNDS = 5 if load.LONG else 1
 KINDS = [("log", "write"), ("log", "sync"), ("log", "open"), ("log", "rename"), ("log", "allocate"),
-         ("state", "write"), ("state", "sync"), ("state", "open"), ("state", "rename"), ("state", "allocate")]
-SHORT_KINDS = [("log", "write"), ("log", "sync"), ("state", "write"), ("state", "open")]
+         ("state", "write"), ("state", "sync"), ("state", "open"), ("state", "rename"), ("state", "allocate"),
+         ("log", "folder sync"), ("state", "folder sync")]
+SHORT_KINDS = [("log", "write"), ("log", "sync"), ("state", "write"), ("state", "open"), ("state", "folder sync")]
 SEEN = 3                                    # failed calls until the fault ends
 ENOUGH = 500                                # acknowledged messages after which a fault that nobody meets ends
 

@@ -235,6 +235,16 @@ static void message_count_api(struct im_slot *is, const struct im_send_head *h,
     wk_count(&is->count->api_in_bytes, r->payload.n);
 }
 
+/* 0: none is known.  ch: of the id without the command suffix. */
+static uint64_t message_least_seq(struct im_slot *is, struct im_channel *ch,
+                                  const wkim_channel_id *id, const struct wk_record *r)
+{
+    if (r->flags & WKIM_FLAG_NO_PERSIST ||
+        (id->command && im_channel_get(is, r->channel_type, r->channel_id, &ch) != WKIM_OK))
+        return 0;
+    return ch->last_seq + 1;
+}
+
 enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
                                   const struct im_known *known)
 {
@@ -278,8 +288,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         return message_refuse(c, why, r.message_id);
     }
     c->reason = WKIM_REASON_SUCCESS;
-    const bool numbered = !channel.command && !(r.flags & WKIM_FLAG_NO_PERSIST);
-    wk_record_patch(c->in->p + (h.record.p - c->in->p), numbered ? ch->last_seq + 1 : 0,
+    wk_record_patch(c->in->p + (h.record.p - c->in->p), message_least_seq(is, ch, &channel, &r),
                     wk_slot_shard(is->slot)->wall_ms);
     if (r.flags & WKIM_FLAG_NO_PERSIST) {
         c->number[0] = (uint64_t)r.message_id;

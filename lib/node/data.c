@@ -37,7 +37,8 @@ struct data {
     uint32_t slots;
     unsigned files; /* sentences about files of the log */
     bool repairs, state_damaged, format_lost;
-    bool begins_anew[WK_SLOT_COUNT_MAX]; /* its rows are made again from its log */
+    bool rows_lost[WK_SLOT_COUNT_MAX];    /* for good, or may be */
+    bool begins_anew[WK_SLOT_COUNT_MAX];  /* its rows are made again from its log */
     bool applied_lost[WK_SLOT_COUNT_MAX]; /* that row is in a damaged block */
 };
 
@@ -249,6 +250,7 @@ static int data_look_at_rows(struct data *d, uint32_t slot, wkim_error *err)
         return rc == WKIM_OK ? 0 : wk_fail(err, rc, "%s", why.text);
     d->state_damaged = true;
     d->begins_anew[slot] = data_log_has_all(d, slot);
+    d->rows_lost[slot] = !d->begins_anew[slot];
     d->applied_lost[slot] = d->look && wk_applied_get(d->look, slot, &a) == WKIM_ECORRUPT;
     /* A state that opens is served as it is, with its damage, until it is repaired. */
     if (d->begins_anew[slot] && (d->repairs || !d->look))
@@ -544,7 +546,8 @@ static void data_join_slot(const struct data *d, struct wk_store *s, struct wk_t
     wk_applied_put(t, g->group, &a);
 }
 
-/* Not in a slot that applies entries again: their messages must get the numbers that they had. */
+/* In slots that lost rows, but not in one that applies entries again which a flush had stored:
+ * their messages must get the numbers that they had. */
 static int data_keep_numbers(const struct data *d, struct wk_store *s, struct wk_txn *t,
                              wkim_error *err)
 {
@@ -559,7 +562,7 @@ static int data_keep_numbers(const struct data *d, struct wk_store *s, struct wk
         if (d->log)
             (void)wk_wal_group_find(d->log, i, &g);
         const uint64_t flushed = wk_store_flushed_index(path, i);
-        lost[i] = a.index >= g.last_index || (flushed && a.index >= flushed);
+        lost[i] = d->rows_lost[i] && (a.index >= g.last_index || (flushed && a.index >= flushed));
     }
     return wk_numbers_keep(s, t, lost, d->slots, err);
 }

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <sys/stat.h>
 #include <wkim/data.h>
+#include "store/store.h"
 
 static struct test_node t;
 static char said[8192];
@@ -186,6 +187,34 @@ static void a_log_that_vanished_is_told_also_when_the_state_does_not_open(void *
     has_all_messages();
 }
 
+/* An import can bring a position that is ahead.  The damaged table holds no row of a slot. */
+static void numbers_of_a_slot_that_lost_nothing_stay(void **state)
+{
+    (void)state;
+    const struct wk_channel_key key = { WKIM_CHANNEL_GROUP, WK_LIT("g") };
+    struct wk_row_channel row;
+    struct wk_store *s;
+    struct wk_txn *txn;
+    char path[700];
+
+    snprintf(path, sizeof(path), "%s/state", data());
+    assert_int_equal(wk_store_open(&s, path, NULL, NULL), WKIM_OK);
+    assert_int_equal(wk_txn_new(&txn, s), WKIM_OK);
+    wk_conversation_put(txn, 0, WK_LIT("u1"), &key, &(struct wk_row_conversation){ .read_seq = 9 });
+    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
+    assert_int_equal(wk_store_flush(s, NULL), WKIM_OK);
+    wk_txn_free(txn);
+    wk_store_close(s);
+    change("f=$(grep -l namedefault state/rows/*.sst | tail -1); "
+           "printf xx | dd of=$f bs=1 seek=12 conv=notrunc 2>/dev/null");
+    assert_int_equal(repair(), 0);
+    assert_non_null(strstr(said, "state: written anew"));
+    assert_int_equal(wk_store_look(&s, path, NULL), WKIM_OK);
+    for (uint32_t slot = 0; slot < 8; slot++)
+        assert_int_equal(wk_channel_get(s, slot, &key, &row), WKIM_ENOTFOUND);
+    wk_store_close(s);
+}
+
 static void a_lost_lock_file_is_no_loss(void **state)
 {
     (void)state;
@@ -223,6 +252,7 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             a_log_that_vanished_is_told_also_when_the_state_does_not_open, setup, teardown),
+        cmocka_unit_test_setup_teardown(numbers_of_a_slot_that_lost_nothing_stay, setup, teardown),
         cmocka_unit_test_setup_teardown(a_lost_mark_of_the_state_is_written_again, setup, teardown),
         cmocka_unit_test_setup_teardown(rows_of_a_missing_table_come_back_from_a_log_that_is_whole,
                                         setup, teardown),

@@ -294,6 +294,23 @@ static void look_add_families(struct wk_rocks_options *o, const char *rows, char
         rocksdb_close(db);
 }
 
+/* A merge that was killed may leave a table with the same range of writes as its source, which
+ * Debian's RocksDB refuses whatever the options.  Whether that is the error, and the newer gone. */
+static bool look_drop_double(const char *rows, const char *text)
+{
+    const char *at = text ? strstr(text, "L0 file #") : NULL;
+    unsigned long long a[3], b[3];
+    char path[PATH_MAX];
+
+    if (!at ||
+        sscanf(at, "L0 file #%llu with seqno %llu %llu vs. file #%llu with seqno %llu %llu", &a[0],
+               &a[1], &a[2], &b[0], &b[1], &b[2]) != 6 ||
+        a[1] != b[1] || a[2] != b[2])
+        return false;
+    const int n = snprintf(path, sizeof(path), "%s/%06llu.sst", rows, a[0] > b[0] ? a[0] : b[0]);
+    return n < (int)sizeof(path) && unlink(path) == 0;
+}
+
 /* Table files never change, so links to them will do. */
 int wk_store_repair(struct wk_store **out, const char *dir, const char *scratch,
                     struct wkim_error *err)
@@ -312,10 +329,14 @@ int wk_store_repair(struct wk_store **out, const char *dir, const char *scratch,
         return rc;
     wk_rocks_options_init(&o, NULL, rocksdb_no_compression);
     wk_rocks_options_allow_doubles(&o);
-    if (tables)
-        rocksdb_repair_db(o.family[WK_COLUMN_QUEUES], to, &text);
-    if (!text)
-        look_add_families(&o, to, &text);
+    do {
+        rocksdb_free(text);
+        text = NULL;
+        if (tables)
+            rocksdb_repair_db(o.family[WK_COLUMN_QUEUES], to, &text);
+        if (!text)
+            look_add_families(&o, to, &text);
+    } while (look_drop_double(to, text));
     wk_rocks_options_fini(&o);
     if (text)
         rc = wk_fail(err, wk_look_code_of(text), "%s", text);

@@ -215,6 +215,14 @@ static void numbers_of_a_slot_that_lost_nothing_stay(void **state)
     wk_store_close(s);
 }
 
+static void a_table_that_a_killed_merge_left_twice_stops_no_repair(void **state)
+{
+    (void)state;
+    change("cd state/rows; cp $(ls -S *.sst | head -1) 009999.sst; rm CURRENT");
+    assert_int_equal(repair(), 0);
+    has_all_messages();
+}
+
 static void a_lost_lock_file_is_no_loss(void **state)
 {
     (void)state;
@@ -253,6 +261,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             a_log_that_vanished_is_told_also_when_the_state_does_not_open, setup, teardown),
         cmocka_unit_test_setup_teardown(numbers_of_a_slot_that_lost_nothing_stay, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_table_that_a_killed_merge_left_twice_stops_no_repair,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_lost_mark_of_the_state_is_written_again, setup, teardown),
         cmocka_unit_test_setup_teardown(rows_of_a_missing_table_come_back_from_a_log_that_is_whole,
                                         setup, teardown),

@@ -2,10 +2,10 @@
 #include "im/owner/internal.h"
 
 #define RETRY_MS 500
-/* A leader asks every 5 s whether it knows all clients, and writes this node off when it was not
- * heard for 15 s: messages then pass the clients by.  They go where they are reached. */
 #define LOGIN_BYTES_USUAL 2048
 #define LOGINS_BYTES_MAX (2u << 20) /* under way in a cluster */
+/* A leader asks every 5 s whether it knows all clients, and writes this node off when it was not
+ * heard for 15 s: messages then pass the clients by.  They go where they are reached. */
 #define CUT_OFF_MS 12000
 
 /* What the leader hears of a connection: first that it comes, in the end that it went.  Made at the

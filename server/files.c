@@ -45,3 +45,8 @@ void wk_files_share(wkim_config *cfg, struct wk_log_file *log)
     (void)snprintf(text, sizeof(text), "%lld", (long long)fit);
     (void)wkim_config_set(cfg, "limits.maxConnections", text, WKIM_SOURCE_DEFAULT, NULL);
 }
+
+void wk_files_for_store(void)
+{
+    (void)file_raise_limit(DEFAULT);
+}

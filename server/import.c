@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 #include <wkim/wkim.h>
@@ -137,17 +136,6 @@ static void import_print_counts(const struct import *i, const wkim_import_counts
         printf("nothing was written: this was a dry run\n");
 }
 
-/* A store of many gigabytes has thousands of tables, which are all open. */
-static void import_raise_files(void)
-{
-    struct rlimit r;
-
-    if (getrlimit(RLIMIT_NOFILE, &r) == 0) {
-        r.rlim_cur = r.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &r);
-    }
-}
-
 /* ---- the import ------------------------------------------------------------------------------ */
 
 static void import_on_log(void *user, int level, const char *room, const char *event,
@@ -217,7 +205,6 @@ static void import_init(struct import *i, const char *name, const struct wk_opti
     *i = (struct import){.options = o, .name = name, .report = -1,
                          .terminal = isatty(STDERR_FILENO)};
     i->began_ms = i->line_ms = import_now_ms();
-    import_raise_files();
 }
 
 int wk_import(const wkim_config *cfg, const struct wk_options *o)

@@ -143,6 +143,8 @@ int main(int argc, char **argv)
         wk_options_help();
         return 0;
     }
+    if (options.command != WK_COMMAND_SERVE)
+        wk_files_for_store();
     if (options.command == WK_COMMAND_HASH)
         return main_hash_password();
     if (options.command == WK_COMMAND_CHECK_BACKUP)

@@ -18,6 +18,14 @@ static inline bool wk_slice_eq(wkim_slice a, wkim_slice b)
 {
     return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
 }
+/* By unsigned bytes; the shorter comes first where one begins the other. */
+static inline int wk_slice_cmp(wkim_slice a, wkim_slice b)
+{
+    const size_t n = a.n < b.n ? a.n : b.n;
+    const int order = n ? memcmp(a.p, b.p, n) : 0;
+
+    return order ? order : (a.n > b.n) - (a.n < b.n);
+}
 static inline bool wk_slice_ends_with(wkim_slice a, wkim_slice tail)
 {
     return a.n >= tail.n && (tail.n == 0 || memcmp(a.p + a.n - tail.n, tail.p, tail.n) == 0);

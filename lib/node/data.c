@@ -443,35 +443,18 @@ static int data_swap_folders(struct data *d, const char *name, wkim_error *err)
     return WKIM_OK;
 }
 
-static void data_clear_scratch(const struct data *d)
+/* All rows but those in damaged blocks, into state.new.  That stands in for a state that cannot be
+ * opened. */
+static int data_salvage_state(struct data *d, wkim_error *err)
 {
-    static const char *const folders[] = { "state.scratch/rows/lost", "state.scratch/rows",
-                                           "state.scratch" };
-    char path[PATH_BYTES];
-
-    for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++)
-        data_clear_folder(data_path_of(d, path, folders[i]));
-}
-
-static int data_drop_tables(struct data *d, wkim_error *err)
-{
-    char state[PATH_BYTES], scratch[PATH_BYTES];
+    char state[PATH_BYTES], fresh[PATH_BYTES];
 
     if (!wk_folder_make(data_path_of(d, state, "state/rows")))
         return wk_fail(err, WKIM_EIO, "%.200s: %s", state, strerror(errno));
-    data_clear_scratch(d);
-    return wk_store_repair(&d->look, data_path_of(d, state, "state"),
-                           data_path_of(d, scratch, "state.scratch"), err);
-}
-
-/* All rows but those in damaged blocks, into state.new. */
-static int data_salvage_state(struct data *d, wkim_error *err)
-{
-    char path[PATH_BYTES];
-
-    data_clear_folder(data_path_of(d, path, "state.new/rows"));
-    data_clear_folder(data_path_of(d, path, "state.new"));
-    return wk_store_salvage(d->look, path, err);
+    data_clear_folder(data_path_of(d, fresh, "state.new/rows"));
+    data_clear_folder(data_path_of(d, fresh, "state.new"));
+    const int rc = wk_store_salvage(data_path_of(d, state, "state"), d->look, fresh, err);
+    return rc == WKIM_OK && !d->look ? wk_store_look(&d->look, fresh, err) : rc;
 }
 
 static uint64_t data_applied_of(void *user, uint32_t group)
@@ -598,16 +581,13 @@ static int data_join(struct data *d, const char *state, wkim_error *err)
 static int data_repair_all(struct data *d, wkim_error *err)
 {
     char state[PATH_BYTES];
-    int rc = d->look ? WKIM_OK : data_drop_tables(d, err);
+    int rc = d->state_damaged ? data_salvage_state(d, err) : WKIM_OK;
 
     if (rc == WKIM_OK && data_slots_stored(d->look) > d->slots)
         d->slots = data_slots_stored(d->look);
     if (rc == WKIM_OK && d->files)
         rc = data_repair_log(d, err);
-    if (rc == WKIM_OK && d->state_damaged)
-        rc = data_salvage_state(d, err);
     data_close_all(d);
-    data_clear_scratch(d);
     if (rc == WKIM_OK && d->format_lost && !d->state_damaged)
         rc = wk_store_format(data_path_of(d, state, "state"), true, err);
     if (rc == WKIM_OK)

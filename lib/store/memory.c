@@ -48,14 +48,6 @@ static size_t memory_node_size(const struct node *n)
     return sizeof(*n) + sizeof(n->next[0]) * (size_t)n->height + n->key_bytes + n->value_bytes;
 }
 
-static int memory_compare(wkim_slice a, wkim_slice b)
-{
-    size_t n = a.n < b.n ? a.n : b.n;
-    int order = n ? memcmp(a.p, b.p, n) : 0;
-
-    return order ? order : (a.n > b.n) - (a.n < b.n);
-}
-
 /* The first node with a key >= key.  links, when given, takes on each level the pointer that leads
  * over the place of key; *before the last node below key. */
 static struct node *memory_find(struct column *c, wkim_slice key, struct node **links[HEIGHT_MAX],
@@ -65,7 +57,7 @@ static struct node *memory_find(struct column *c, wkim_slice key, struct node **
 
     for (int level = HEIGHT_MAX - 1; level >= 0; level--) {
         struct node **link = at ? &at->next[level] : &c->head[level];
-        while (*link && memory_compare(memory_node_key(*link), key) < 0) {
+        while (*link && wk_slice_cmp(memory_node_key(*link), key) < 0) {
             at = *link;
             link = &at->next[level];
         }
@@ -94,7 +86,7 @@ static void memory_apply_put(struct memory *m, struct column *c, struct node *fr
     struct node **links[HEIGHT_MAX], *before;
     struct node *n = memory_find(c, memory_node_key(fresh), links, &before);
 
-    if (n && memory_compare(memory_node_key(n), memory_node_key(fresh)) == 0)
+    if (n && wk_slice_cmp(memory_node_key(n), memory_node_key(fresh)) == 0)
         memory_unlink_node(m, n, links);
     for (int level = 0; level < fresh->height; level++) {
         fresh->next[level] = *links[level];
@@ -111,7 +103,7 @@ static void memory_apply_delete(struct memory *m, struct column *c, wkim_slice l
     struct node **links[HEIGHT_MAX];
     struct node *n = memory_find(c, lo, links, NULL);
 
-    while (n && memory_compare(memory_node_key(n), hi) < 0) {
+    while (n && wk_slice_cmp(memory_node_key(n), hi) < 0) {
         struct node *next = n->next[0];
         memory_unlink_node(m, n, links);
         n = next;
@@ -123,7 +115,7 @@ static void memory_apply_delete_one(struct memory *m, struct column *c, wkim_sli
     struct node **links[HEIGHT_MAX];
     struct node *n = memory_find(c, key, links, NULL);
 
-    if (n && memory_compare(memory_node_key(n), key) == 0)
+    if (n && wk_slice_cmp(memory_node_key(n), key) == 0)
         memory_unlink_node(m, n, links);
 }
 
@@ -224,7 +216,7 @@ static int memory_get(void *self, enum wk_column c, wkim_slice key, wk_backend_v
 
     pthread_rwlock_rdlock(&m->lock);
     struct node *n = memory_find(&m->columns[c], key, NULL, NULL);
-    if (n && memory_compare(memory_node_key(n), key) == 0)
+    if (n && wk_slice_cmp(memory_node_key(n), key) == 0)
         rc = fn(arg, memory_node_value(n));
     pthread_rwlock_unlock(&m->lock);
     return rc;
@@ -258,8 +250,8 @@ static int memory_chunk_fill(struct memory *m, enum wk_column c, const struct wk
     if (r->descending)
         n = before;
     while (n && ch->n < CHUNK_ROWS && ch->rows.n < CHUNK_BYTES && !ch->rows.oom) {
-        if (r->descending ? memory_compare(memory_node_key(n), r->lo) < 0
-                          : memory_compare(memory_node_key(n), r->hi) >= 0)
+        if (r->descending ? wk_slice_cmp(memory_node_key(n), r->lo) < 0
+                          : wk_slice_cmp(memory_node_key(n), r->hi) >= 0)
             break;
         memory_chunk_add(ch, n);
         n = r->descending ? n->prev : n->next[0];
@@ -318,7 +310,7 @@ static int memory_copy_range(struct memory *from, enum wk_column c, wkim_slice l
                              struct memory *to)
 {
     for (struct node *n = memory_find(&from->columns[c], lo, NULL, NULL);
-         n && memory_compare(memory_node_key(n), hi) < 0; n = n->next[0]) {
+         n && wk_slice_cmp(memory_node_key(n), hi) < 0; n = n->next[0]) {
         struct node *copy = memory_node_new(to, memory_node_key(n), memory_node_value(n));
         if (!copy)
             return WKIM_ENOMEM;

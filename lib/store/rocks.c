@@ -182,9 +182,7 @@ static int rock_cut_scan(void *self, enum wk_column c, const struct wk_range *ra
     for (rocksdb_iter_seek(it, (const char *)range->lo.p, range->lo.n);
          rc == WKIM_OK && rocksdb_iter_valid(it); rocksdb_iter_next(it)) {
         const char *k = rocksdb_iter_key(it, &kn);
-        const size_t n = kn < range->hi.n ? kn : range->hi.n;
-        const int order = memcmp(k, range->hi.p, n);
-        if (order > 0 || (order == 0 && kn >= range->hi.n))
+        if (wk_slice_cmp(wk_slice(k, kn), range->hi) >= 0)
             break;
         const char *v = rocksdb_iter_value(it, &vn);
         rc = fn(arg, wk_slice(k, kn), wk_slice(v, vn));
@@ -274,12 +272,7 @@ static int rock_add_delete(void *arg, wkim_slice key, wkim_slice value)
 
 static bool rock_in_range(wkim_slice key, const struct wk_range *range)
 {
-    size_t lo = key.n < range->lo.n ? key.n : range->lo.n;
-    size_t hi = key.n < range->hi.n ? key.n : range->hi.n;
-    int from = memcmp(key.p, range->lo.p, lo), to = memcmp(key.p, range->hi.p, hi);
-
-    return (from > 0 || (from == 0 && key.n >= range->lo.n)) &&
-           (to < 0 || (to == 0 && key.n < range->hi.n));
+    return wk_slice_cmp(key, range->lo) >= 0 && wk_slice_cmp(key, range->hi) < 0;
 }
 
 /* A range is deleted row by row: those in the store and those put earlier in this batch.  Range

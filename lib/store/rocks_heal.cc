@@ -191,43 +191,40 @@ char *wk_rocks_resume(rocksdb_t *db)
     return s.ok() ? nullptr : strdup(s.ToString().c_str());
 }
 
-rocksdb_iterator_t *wk_rocks_iterator_in(rocksdb_t *db, rocksdb_column_family_handle_t *family,
-                                         const rocksdb_readoptions_t *read,
-                                         bool (*reads)(void *user, uint64_t table), void *user)
+char *wk_rocks_table_open(wk_rocks_table *t, const char *path)
 {
-    rocksdb_readoptions_t *some = rocksdb_readoptions_create();
-    auto *options = reinterpret_cast<rocksdb::ReadOptions *>(some);
+    rocksdb::BlockBasedTableOptions table;
+    rocksdb::Options options;
 
-    *options = *reinterpret_cast<const rocksdb::ReadOptions *>(read);
-    if (reads)
-        options->table_filter = [reads, user](const rocksdb::TableProperties &table) {
-            return reads(user, table.orig_file_number);
-        };
-    rocksdb_iterator_t *it = rocksdb_create_iterator_cf(db, some, family); // with a copy of them
-    rocksdb_readoptions_destroy(some);
-    return it;
+    table.no_block_cache = true;
+    options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+    auto reader = std::make_unique<rocksdb::SstFileReader>(options);
+    const Status s = reader->Open(path);
+    if (!s.ok())
+        return strdup(s.ToString().c_str());
+    t->family = reader->GetTableProperties()->column_family_name.c_str();
+    t->ranges = reader->GetTableProperties()->num_range_deletions;
+    t->reader = reader.release();
+    return nullptr;
 }
 
-int wk_rocks_tables(rocksdb_t *db, rocksdb_column_family_handle_t *family,
-                    int (*each)(void *user, uint64_t table), void *user, int failed)
+void wk_rocks_table_close(wk_rocks_table *t)
 {
-    auto *handle = *reinterpret_cast<rocksdb::ColumnFamilyHandle **>(family);
-    rocksdb::TablePropertiesCollection tables;
-    auto *rep = *reinterpret_cast<rocksdb::DB **>(db);
-    int rc = rep->GetPropertiesOfAllTables(handle, &tables).ok() ? 0 : failed;
-
-    for (auto it = tables.begin(); rc == 0 && it != tables.end(); ++it)
-        rc = each(user, it->second->orig_file_number);
-    return rc;
+    delete static_cast<rocksdb::SstFileReader *>(t->reader);
 }
 
-char *wk_rocks_table_error(const char *path)
-{
-    const rocksdb::Options options;
-    rocksdb::SstFileReader table(options);
-    Status s = table.Open(path);
+// As in db/c.cc, which destroys it.
+struct rocksdb_iterator_t {
+    rocksdb::Iterator *rep;
+};
 
-    if (s.ok())
-        s = table.VerifyChecksum();
-    return s.ok() ? nullptr : strdup(s.ToString().c_str());
+// Who names a first timestamp gets deletions and internal keys, also where keys have no timestamps.
+rocksdb_iterator_t *wk_rocks_table_iterator(const wk_rocks_table *t)
+{
+    static const rocksdb::Slice earliest;
+    rocksdb::ReadOptions options;
+
+    options.iter_start_ts = &earliest;
+    return new rocksdb_iterator_t{
+        static_cast<rocksdb::SstFileReader *>(t->reader)->NewIterator(options) };
 }

@@ -1,5 +1,5 @@
-/* What RocksDB's C API up to 9 lacks: hearing of background errors, ending them, and reading around
- * a damaged table. */
+/* What RocksDB's C API up to 9 lacks: hearing of background errors, ending them, and reading one
+ * table file alone. */
 #ifndef WK_STORE_ROCKS_HEAL_H
 #define WK_STORE_ROCKS_HEAL_H
 #include <rocksdb/c.h>
@@ -20,14 +20,18 @@ void wk_rocks_watch(rocksdb_options_t *db, void (*failed)(void *user, const char
 char *wk_rocks_resume(rocksdb_t *db);
 /* Of all these families at once, as atomic_flush promises.  NULL or the error (rocksdb_free). */
 char *wk_rocks_flush(rocksdb_t *db, rocksdb_column_family_handle_t *const *family, int n);
-/* As wk_look_iterator and wk_look_tables (rocks_options.h).  failed: the result without a list. */
-rocksdb_iterator_t *wk_rocks_iterator_in(rocksdb_t *db, rocksdb_column_family_handle_t *family,
-                                         const rocksdb_readoptions_t *read,
-                                         bool (*reads)(void *user, uint64_t table), void *user);
-int wk_rocks_tables(rocksdb_t *db, rocksdb_column_family_handle_t *family,
-                    int (*each)(void *user, uint64_t table), void *user, int failed);
-/* Reads a table file to its end.  NULL or the error (rocksdb_free). */
-char *wk_rocks_table_error(const char *path);
+
+/* A table file alone. */
+struct wk_rocks_table {
+    void *reader;
+    const char *family; /* lives until the close */
+    uint64_t ranges;    /* that it deletes */
+};
+/* NULL or the error (rocksdb_free). */
+char *wk_rocks_table_open(struct wk_rocks_table *t, const char *path);
+void wk_rocks_table_close(struct wk_rocks_table *t);
+/* Over rows and deletions.  The keys that it gives end with their tag (sst.c). */
+rocksdb_iterator_t *wk_rocks_table_iterator(const struct wk_rocks_table *t);
 #ifdef __cplusplus
 }
 #endif

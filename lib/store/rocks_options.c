@@ -25,6 +25,21 @@
 #define DELETED_WINDOW 4096
 #define DELETED_TRIGGER 2048
 
+static const char *const family_names[WK_ROCKS_FAMILIES] = {
+    [WK_COLUMN_MESSAGES] = "messages", [WK_COLUMN_METADATA] = "metadata",
+    [WK_COLUMN_INDEX] = "index",       [WK_COLUMN_QUEUES] = "queues",
+    [WK_ROCKS_DEFAULT] = "default",
+};
+
+int wk_rocks_family_of(const char *name)
+{
+    int family = WK_ROCKS_FAMILIES - 1;
+
+    while (family >= 0 && strcmp(name, family_names[family]) != 0)
+        family--;
+    return family;
+}
+
 static rocksdb_block_based_table_options_t *rocks_table_options(struct wk_rocks_options *o,
                                                                 size_t block_bytes)
 {
@@ -158,12 +173,6 @@ static void rocks_set_insert_hints(rocksdb_options_t **family)
     rocks_set_by_name(family, text);
 }
 
-void wk_rocks_options_allow_doubles(struct wk_rocks_options *o)
-{
-    for (int i = 0; i < WK_ROCKS_FAMILIES; i++)
-        rocks_set_by_name(&o->family[i], "force_consistency_checks=false");
-}
-
 void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_options *opt,
                            int compression)
 {
@@ -184,11 +193,7 @@ void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_opt
             rocksdb_options_set_compression_options(o->family[i], ZSTD_WINDOW_BITS, ZSTD_LEVEL, 0,
                                                     0);
     }
-    o->name[WK_COLUMN_MESSAGES] = "messages";
-    o->name[WK_COLUMN_METADATA] = "metadata";
-    o->name[WK_COLUMN_INDEX] = "index";
-    o->name[WK_COLUMN_QUEUES] = "queues";
-    o->name[WK_ROCKS_DEFAULT] = "default";
+    memcpy(o->name, family_names, sizeof(o->name));
     rocks_family_messages(o, o->family[WK_COLUMN_MESSAGES]);
     rocks_family_plain(o, o->family[WK_COLUMN_METADATA]);
     rocks_family_index(o, o->family[WK_COLUMN_INDEX], memtable);

@@ -19,9 +19,8 @@ struct wk_rocks_options {
 /* RocksDB ends the process when it finds no memory, so there is no failure to report. */
 void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_options *opt,
                            int compression);
-/* For a store put together from tables that were left over: some are there merged and unmerged. */
-void wk_rocks_options_allow_doubles(struct wk_rocks_options *o);
 void wk_rocks_options_fini(struct wk_rocks_options *o);
+int wk_rocks_family_of(const char *name); /* -1: none of ours */
 
 /* The row of each family with the number of the last flush.  Behind the rows of every slot; as long
  * as the prefixes that filters and hints look at. */
@@ -35,13 +34,8 @@ int wk_look_code_of(const char *text);
 bool wk_flushed_write(const char *dir, uint64_t no, struct wk_store *on_disk);
 uint64_t wk_flushed_read(const char *dir); /* 0: not known */
 
-/* For a store from wk_store_look.  Over a column, in the tables for whose number `reads` is true
- * (NULL: all); the caller destroys it. */
-rocksdb_iterator_t *wk_look_iterator(struct wk_store *s, enum wk_column c,
-                                     bool (*reads)(void *user, uint64_t table), void *user);
-/* Calls `each` with the number of every table, until it fails. */
-int wk_look_tables(struct wk_store *s, enum wk_column c, int (*each)(void *user, uint64_t table),
-                   void *user);
+/* The table files that a store from wk_store_look consists of; the caller destroys the list. */
+const rocksdb_livefiles_t *wk_look_files(struct wk_store *s);
 /* rocks.c: scan() of a back end, for the store that is open and the one that is looked at. */
 int wk_rocks_scan(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                   const struct wk_range *range, wk_backend_each fn, void *arg);

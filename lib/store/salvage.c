@@ -1,302 +1,265 @@
 /* A new store from all rows of a damaged one that can still be read.
  *
- * An iterator ends at a damaged block of any table, though the others have rows in the range of its
- * keys.  So each table is read alone first, to find its gaps; then the rows are copied from all
- * tables but those that have a gap there.
- *
- * RocksDB does not tell where the block behind a damaged one begins.  Keys are taken for large
- * numbers: the distance is doubled until the error is another or none, then halved. */
+ * The table files of a family are read side by side, and of each key the last write counts.  That
+ * needs no MANIFEST, and a merge that was killed does no harm by leaving rows twice.  RocksDB's own
+ * repair is not used: Debian's build refuses or aborts on what it makes of such files. */
 #include "store/backend.h"
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include "base/mem.h"
-#include "store/rocks_heal.h"
 #include "store/rocks_options.h"
+#include "store/sst.h"
 #include "store/txn.h"
 
-#define PLACE_STEP_BYTES 16 /* that a search looks further into the keys at a time */
-#define PLACE_BYTES_MAX (WK_KEY_BYTES_MAX + PLACE_STEP_BYTES)
-#define ERROR_BYTES 256
 #define COMMIT_BYTES 1048576
 
-/* ---- places in the order of keys ------------------------------------------------------------- */
+struct file {
+    unsigned long long number;
+    uint64_t flush_no;
+    int family;
+    struct wk_sst *sst;    /* while its family is copied */
+    struct wk_sst_row row; /* the next of it */
+};
 
-struct place {
+struct salvage {
+    const char *from;
+    struct wk_buf list; /* holds `files` */
+    struct file *files;
     size_t n;
-    uint8_t p[PLACE_BYTES_MAX];
+    uint64_t unfinished; /* the number of a flush that does not count; 0: none */
 };
 
-static int salvage_compare(const struct place *x, const void *key, size_t n)
-{
-    const int order = memcmp(x->p, key, x->n < n ? x->n : n);
+/* ---- which files count ----------------------------------------------------------------------- */
 
-    return order ? order : (x->n > n) - (x->n < n);
+static int salvage_open(const struct salvage *s, struct file *f, struct wkim_error *err)
+{
+    char path[PATH_MAX];
+
+    if (snprintf(path, sizeof(path), "%s/rows/%06llu.sst", s->from, f->number) >= PATH_MAX)
+        return wk_fail(err, WKIM_ETOOBIG, "the path of store %.100s... is too long", s->from);
+    return wk_sst_open(&f->sst, path, err);
 }
 
-static bool salvage_before(const struct place *x, const struct place *y)
+static int salvage_add_file(struct salvage *s, unsigned long long number, struct wkim_error *err)
 {
-    return salvage_compare(x, y->p, y->n) < 0;
+    struct file f = { .number = number };
+    struct wkim_error why = { 0 };
+
+    int rc = salvage_open(s, &f, &why);
+    if (rc != WKIM_OK)
+        return rc == WKIM_ECORRUPT ? WKIM_OK : wk_fail(err, rc, "%s", why.text);
+    f.family = wk_rocks_family_of(wk_sst_family(f.sst));
+    rc = wk_sst_flush_no(f.sst, &f.flush_no, err);
+    wk_sst_close(f.sst);
+    f.sst = NULL;
+    if (f.family >= 0)
+        wk_buf_bytes(&s->list, &f, sizeof(f));
+    s->files = (void *)s->list.p;
+    s->n = s->list.n / sizeof(f);
+    return s->list.oom ? wk_fail(err, WKIM_ENOMEM, "out of memory") : rc;
 }
 
-static void salvage_widen(struct place *x, size_t more, uint8_t with)
+/* Whether that is the name of a table file; a copy that somebody made beside it has another. */
+static bool salvage_number_of(const char *name, unsigned long long *number)
 {
-    const size_t n = more < PLACE_BYTES_MAX - x->n ? more : PLACE_BYTES_MAX - x->n;
+    char expected[32];
 
-    memset(x->p + x->n, with, n);
-    x->n += n;
+    *number = strtoull(name, NULL, 10);
+    snprintf(expected, sizeof(expected), "%06llu.sst", *number);
+    return strcmp(name, expected) == 0;
 }
 
-/* The first place behind the key at which the iterator stands. */
-static void salvage_place_behind(struct place *x, const rocksdb_iterator_t *it)
+static int salvage_add_folder(struct salvage *s, struct wkim_error *err)
 {
-    const char *key = rocksdb_iter_key(it, &x->n);
+    char path[PATH_MAX];
+    unsigned long long number;
+    int rc = WKIM_OK;
 
-    x->n = x->n < WK_KEY_BYTES_MAX ? x->n : WK_KEY_BYTES_MAX;
-    memcpy(x->p, key, x->n);
-    salvage_widen(x, 1, 0);
-}
-
-/* x + 2^bit; false beyond the last place. */
-static bool salvage_place_add(struct place *x, size_t bit)
-{
-    size_t i = x->n - 1 - bit / 8;
-    unsigned sum = x->p[i] + (1u << bit % 8);
-
-    x->p[i] = (uint8_t)sum;
-    while (sum > 255 && i > 0) {
-        sum = x->p[--i] + 1u;
-        x->p[i] = (uint8_t)sum;
+    snprintf(path, sizeof(path), "%s/rows", s->from);
+    DIR *d = opendir(path);
+    for (const struct dirent *e; d && rc == WKIM_OK && (errno = 0, e = readdir(d)) != NULL;) {
+        if (salvage_number_of(e->d_name, &number))
+            rc = salvage_add_file(s, number, err);
     }
-    return sum <= 255;
+    if (rc == WKIM_OK && errno != 0)
+        rc = wk_fail(err, WKIM_EIO, "%.200s: %s", path, strerror(errno));
+    if (d)
+        closedir(d);
+    return rc;
 }
 
-/* ---- reading some of the tables -------------------------------------------------------------- */
-
-/* The keys from `from` up to `to`, without it, cannot be read in that table. */
-struct gap {
-    uint64_t table;
-    struct place from, to;
-    bool endless;
-    char error[ERROR_BYTES]; /* of its first block */
-};
-
-struct column {
-    struct wk_store *store;
-    enum wk_column id;
-    rocksdb_iterator_t *it;
-    char error[ERROR_BYTES];      /* the end of the iterator's, which names the block */
-    char disk_error[ERROR_BYTES]; /* the first that is no damage: all that was found is void */
-    uint64_t only;                /* the table that is read; 0: all without a gap at `at` */
-    struct place at;
-    struct gap *gaps;
-    size_t n_gaps;
-};
-
-static bool salvage_reads_table(void *user, uint64_t table)
+static int salvage_add_listed(struct salvage *s, struct wk_store *look, struct wkim_error *err)
 {
-    const struct column *c = user;
+    const rocksdb_livefiles_t *listed = wk_look_files(look);
+    unsigned long long number;
+    int rc = WKIM_OK;
 
-    if (c->only)
-        return table == c->only;
-    for (size_t i = 0; i < c->n_gaps; i++) {
-        const struct gap *g = &c->gaps[i];
-        if (g->table == table && !salvage_before(&c->at, &g->from) &&
-            (g->endless || salvage_before(&c->at, &g->to)))
-            return false;
+    for (int i = 0; rc == WKIM_OK && i < rocksdb_livefiles_count(listed); i++) {
+        if (salvage_number_of(rocksdb_livefiles_name(listed, i) + 1, &number)) /* behind a slash */
+            rc = salvage_add_file(s, number, err);
     }
-    return true;
+    rocksdb_livefiles_destroy(listed);
+    return rc;
 }
 
-static bool salvage_is_well(struct column *c)
+static bool salvage_has_flush(const struct salvage *s, int family, uint64_t no)
 {
-    char *text = NULL;
-
-    rocksdb_iter_get_error(c->it, &text);
-    const size_t n = text ? strlen(text) : 0, most = sizeof(c->error) - 1;
-    snprintf(c->error, sizeof(c->error), "%s", text ? text + (n > most ? n - most : 0) : "");
-    if (text && wk_look_code_of(text) != WKIM_ECORRUPT && !c->disk_error[0])
-        memcpy(c->disk_error, c->error, sizeof(c->error));
-    rocksdb_free(text);
-    return n == 0;
-}
-
-/* An iterator that met damage may go on reporting it: each try has a new one. */
-static bool salvage_reads_at(struct column *c, const struct place *x)
-{
-    if (c->it)
-        rocksdb_iter_destroy(c->it);
-    c->it = wk_look_iterator(c->store, c->id, salvage_reads_table, c);
-    rocksdb_iter_seek(c->it, (const char *)x->p, x->n);
-    return salvage_is_well(c);
-}
-
-/* ---- the gaps of a table --------------------------------------------------------------------- */
-
-static bool salvage_fails_alike(struct column *c, const struct place *x, const char *error)
-{
-    return !salvage_reads_at(c, x) && strcmp(c->error, error) == 0;
-}
-
-/* Moves x to the last place of its length that has this error. */
-static void salvage_find_last(struct column *c, struct place *x, const char *error)
-{
-    size_t bit = 0;
-
-    for (struct place y = *x; bit < x->n * 8; bit++) {
-        if (!salvage_place_add(&y, bit) || !salvage_fails_alike(c, &y, error))
-            break;
-        *x = y;
-    }
-    while (bit-- > 0) {
-        struct place y = *x;
-        if (salvage_place_add(&y, bit) && salvage_fails_alike(c, &y, error))
-            *x = y;
-    }
-}
-
-/* Moves x behind the block at which reading has just failed; false: there is nothing behind it. */
-static bool salvage_pass_block(struct column *c, struct place *x)
-{
-    char error[ERROR_BYTES];
-    struct place last;
-
-    memcpy(error, c->error, sizeof(error));
-    do { /* as long as the block ends among the keys that begin with x */
-        salvage_widen(x, PLACE_STEP_BYTES, 0);
-        if (!salvage_fails_alike(c, x, error))
-            return true;
-        salvage_find_last(c, x, error);
-        last = *x;
-        salvage_widen(&last, PLACE_BYTES_MAX, 0xff);
-    } while (x->n < PLACE_BYTES_MAX && !salvage_fails_alike(c, &last, error));
-    return salvage_place_add(x, 0);
-}
-
-static int salvage_find_gaps(void *user, uint64_t table)
-{
-    struct column *c = user;
-    struct place x = { 0 };
-
-    c->only = table;
-    for (;;) {
-        (void)salvage_reads_at(c, &x);
-        for (; rocksdb_iter_valid(c->it); rocksdb_iter_next(c->it))
-            salvage_place_behind(&x, c->it);
-        if (salvage_is_well(c))
-            return WKIM_OK;
-        struct gap *gaps = wk_realloc(c->gaps, (c->n_gaps + 1) * sizeof(*gaps));
-        if (!gaps)
-            return WKIM_ENOMEM;
-        c->gaps = gaps;
-        struct gap *g = &gaps[c->n_gaps++];
-        *g = (struct gap){ .table = table, .from = x };
-        memcpy(g->error, c->error, sizeof(g->error));
-        while (!g->endless && !c->disk_error[0] && !salvage_reads_at(c, &x))
-            g->endless = !salvage_pass_block(c, &x);
-        if (g->endless || c->disk_error[0])
-            return WKIM_OK;
-        g->to = x;
-    }
-}
-
-/* ---- copying --------------------------------------------------------------------------------- */
-
-/* Where the next gap begins or ends; NULL: nowhere. */
-static const struct place *salvage_next_edge(const struct column *c)
-{
-    const struct place *next = NULL;
-
-    for (size_t i = 0; i < c->n_gaps; i++) {
-        const struct gap *g = &c->gaps[i];
-        const bool ahead = salvage_before(&c->at, &g->from);
-        const struct place *edge = ahead || g->endless ? &g->from : &g->to;
-        if (salvage_before(&c->at, edge) && (!next || salvage_before(edge, next)))
-            next = edge;
-    }
-    return next;
-}
-
-static bool salvage_is_gap(const struct column *c)
-{
-    for (size_t i = 0; i < c->n_gaps; i++) {
-        if (strcmp(c->gaps[i].error, c->error) == 0)
+    for (size_t i = 0; i < s->n; i++) {
+        if (s->files[i].family == family && s->files[i].flush_no == no)
             return true;
     }
     return false;
 }
 
-static int salvage_put(struct wk_txn *t, const struct column *c, struct wkim_error *err)
+/* A flush that was killed between its files has applied indexes without all their rows.  The log
+ * still has its entries. */
+static uint64_t salvage_unfinished_flush(const struct salvage *s)
 {
-    struct wk_key k;
-    size_t n;
-    const char *key = rocksdb_iter_key(c->it, &k.n);
+    const uint64_t next = wk_flushed_read(s->from) + 1;
+    bool whole = true;
 
-    if (k.n > sizeof(k.p))
-        return WKIM_OK; /* not one of ours */
-    k.rc = WKIM_OK;
-    memcpy(k.p, key, k.n);
-    const char *value = rocksdb_iter_value(c->it, &n);
-    wk_buf_bytes(wk_txn_put_begin(t, c->id, &k, n), value, n);
-    wk_txn_put_end(t);
-    return wk_txn_bytes(t) < COMMIT_BYTES ? wk_txn_rc(t) : wk_txn_commit(t, err);
+    for (size_t i = 0; i < s->n; i++) {
+        if (s->files[i].flush_no > next)
+            return 0; /* FLUSHED is old and tells nothing */
+    }
+    for (int family = 0; family < WK_COLUMN_COUNT; family++)
+        whole = whole && salvage_has_flush(s, family, next);
+    return whole || next == 1 ? 0 : next;
 }
 
-/* The rows from c->at up to `edge`.  Reading may fail behind the last of them, where a gap
- * begins. */
-static int salvage_copy_rows(struct wk_txn *t, struct column *c, const struct place *edge,
-                             struct wkim_error *err)
+/* A file that stands without the flush before it was merged with that: it counts. */
+static bool salvage_counts(const struct salvage *s, const struct file *f)
 {
-    for ((void)salvage_reads_at(c, &c->at); rocksdb_iter_valid(c->it); rocksdb_iter_next(c->it)) {
-        size_t n;
-        const char *key = rocksdb_iter_key(c->it, &n);
-        if (edge && salvage_compare(edge, key, n) <= 0)
-            break;
-        const int rc = salvage_put(t, c, err);
-        if (rc != WKIM_OK)
-            return rc;
-    }
-    const bool expected = salvage_is_well(c) || (edge && salvage_is_gap(c));
-    if (c->disk_error[0] || !expected)
-        return wk_fail(err, WKIM_EIO, "the disk fails: %.200s",
-                       c->disk_error[0] ? c->disk_error : c->error);
+    return !s->unfinished || f->flush_no != s->unfinished ||
+           !salvage_has_flush(s, f->family, s->unfinished - 1);
+}
+
+/* ---- copying a family ------------------------------------------------------------------------ */
+
+struct merge {
+    struct file **queue; /* files that have a row; the one that comes next is the last */
+    size_t n;
+    struct wk_buf ranges; /* of struct wk_sst_range, ordered by `from` */
+    size_t passed;        /* so many of them end in front of the present key */
+    struct wk_key last;
+};
+
+static bool salvage_comes_before(const struct file *a, const struct file *b)
+{
+    const int order = wk_slice_cmp(a->row.key, b->row.key);
+
+    if (order != 0)
+        return order < 0;
+    return a->row.write != b->row.write ? a->row.write > b->row.write : a->number > b->number;
+}
+
+static int salvage_queue_next(struct merge *m, struct file *f, struct wkim_error *err)
+{
+    const int rc = wk_sst_next(f->sst, &f->row, err);
+
+    if (rc <= 0)
+        return rc;
+    size_t i = m->n++;
+    for (; i > 0 && salvage_comes_before(m->queue[i - 1], f); i--)
+        m->queue[i] = m->queue[i - 1];
+    m->queue[i] = f;
     return WKIM_OK;
 }
 
-static int salvage_copy_column(struct wk_txn *t, struct column *c, struct wkim_error *err)
+static int salvage_compare_ranges(const void *a, const void *b)
 {
-    int rc = wk_look_tables(c->store, c->id, salvage_find_gaps, c);
+    const struct wk_sst_range *x = a, *y = b;
 
-    if (rc != WKIM_OK)
-        wk_fail(err, rc, "the tables cannot be searched for damage: %s", wkim_strerror(rc));
-    c->only = 0;
-    for (bool more = true; rc == WKIM_OK && more;) {
-        const struct place *edge = salvage_next_edge(c);
-        rc = salvage_copy_rows(t, c, edge, err);
-        if ((more = edge != NULL))
-            c->at = *edge;
-    }
-    if (c->it)
-        rocksdb_iter_destroy(c->it);
-    wk_free(c->gaps);
-    return rc;
+    return wk_slice_cmp(x->from, y->from);
 }
 
-int wk_store_salvage(struct wk_store *look, const char *dir, struct wkim_error *err)
+static bool salvage_in_deleted_range(struct merge *m, const struct wk_sst_row *row)
 {
+    struct wk_sst_range *r = (void *)m->ranges.p;
+    const size_t n = m->ranges.n / sizeof(*r);
+
+    for (size_t i = m->passed; i < n && wk_slice_cmp(r[i].from, row->key) <= 0; i++) {
+        if (wk_slice_cmp(r[i].to, row->key) <= 0)
+            r[i] = r[m->passed++];
+        else if (r[i].write > row->write)
+            return true;
+    }
+    return false;
+}
+
+static int salvage_copy_row(struct merge *m, const struct file *f, struct wk_txn *t,
+                            struct wkim_error *err)
+{
+    const struct wk_sst_row *row = &f->row;
+
+    if (row->key.n > sizeof(m->last.p) || wk_slice_eq(row->key, wk_slice(m->last.p, m->last.n)))
+        return WKIM_OK; /* not one of ours, or an earlier write */
+    memcpy(m->last.p, row->key.p, row->key.n);
+    m->last.n = row->key.n;
+    if (row->deleted || salvage_in_deleted_range(m, row))
+        return WKIM_OK;
+    wk_buf_bytes(wk_txn_put_begin(t, (enum wk_column)f->family, &m->last, row->value.n),
+                 row->value.p, row->value.n);
+    wk_txn_put_end(t);
+    return wk_txn_bytes(t) < COMMIT_BYTES ? WKIM_OK : wk_txn_commit(t, err);
+}
+
+static int salvage_copy_family(struct salvage *s, int family, struct wk_txn *t,
+                               struct wkim_error *err)
+{
+    struct merge m = { .queue = wk_calloc(s->n + 1, sizeof(*m.queue)) };
+    int rc = m.queue ? WKIM_OK : wk_fail(err, WKIM_ENOMEM, "out of memory");
+
+    for (size_t i = 0; rc == WKIM_OK && i < s->n; i++) {
+        struct file *f = &s->files[i];
+        if (f->family != family || !salvage_counts(s, f))
+            continue;
+        rc = salvage_open(s, f, err);
+        if (rc == WKIM_OK)
+            rc = wk_sst_ranges(f->sst, &m.ranges, err);
+        if (rc == WKIM_OK)
+            rc = salvage_queue_next(&m, f, err);
+    }
+    if (m.ranges.n)
+        qsort(m.ranges.p, m.ranges.n / sizeof(struct wk_sst_range), sizeof(struct wk_sst_range),
+              salvage_compare_ranges);
+    while (rc == WKIM_OK && m.n > 0) {
+        struct file *f = m.queue[--m.n];
+        rc = salvage_copy_row(&m, f, t, err);
+        if (rc == WKIM_OK)
+            rc = salvage_queue_next(&m, f, err);
+    }
+    for (size_t i = 0; i < s->n; i++) {
+        wk_sst_close(s->files[i].sst);
+        s->files[i].sst = NULL;
+    }
+    wk_buf_fini(&m.ranges);
+    wk_free(m.queue);
+    return rc == WKIM_OK ? wk_txn_commit(t, err) : rc;
+}
+
+int wk_store_salvage(const char *from, struct wk_store *look, const char *dir,
+                     struct wkim_error *err)
+{
+    struct salvage s = { .from = from };
     struct wk_store *to = NULL;
     struct wk_txn *t = NULL;
 
-    int rc = wk_store_open(&to, dir, NULL, err);
+    int rc = look ? salvage_add_listed(&s, look, err) : salvage_add_folder(&s, err);
+    s.unfinished = look ? 0 : salvage_unfinished_flush(&s);
+    if (rc == WKIM_OK)
+        rc = wk_store_open(&to, dir, NULL, err);
     if (rc == WKIM_OK && (rc = wk_txn_new(&t, to)) != WKIM_OK)
         wk_fail(err, rc, "out of memory");
-    for (int c = 0; rc == WKIM_OK && c < WK_COLUMN_COUNT; c++) {
-        struct column column = { .store = look, .id = (enum wk_column)c };
-        rc = salvage_copy_column(t, &column, err);
-    }
-    if (rc == WKIM_OK)
-        rc = wk_txn_commit(t, err);
+    for (int family = 0; rc == WKIM_OK && family < WK_COLUMN_COUNT; family++)
+        rc = salvage_copy_family(&s, family, t, err);
     if (rc == WKIM_OK)
         rc = wk_store_flush(to, err);
     wk_txn_free(t);
     wk_store_close(to);
+    wk_buf_fini(&s.list);
     return rc;
 }

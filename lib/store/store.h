@@ -37,19 +37,17 @@ int wk_store_format(const char *dir, bool mend, struct wkim_error *err);
 /* A store that nobody has open, for wk_applied_get, wk_value_get and wk_store_look_slot alone;
  * nothing in it is changed. */
 int wk_store_look(struct wk_store **out, const char *dir, struct wkim_error *err);
-/* Reads every row of the slot; WKIM_ECORRUPT with what is damaged.  WKIM_EIO, here and in a salvage
- * or repair: the disk fails, and nothing is known. */
+/* Reads every row of the slot; WKIM_ECORRUPT with what is damaged.  WKIM_EIO, here and in a
+ * salvage: the disk fails, and nothing is known. */
 int wk_store_look_slot(struct wk_store *s, uint32_t slot, struct wkim_error *err);
 /* The same for the rows behind those of all slots: the node's and the store's own. */
 int wk_store_look_rest(struct wk_store *s, uint32_t slots, struct wkim_error *err);
 /* The applied index that the last flush left, from outside of the tables; 0: not known. */
 uint64_t wk_store_flushed_index(const char *dir, uint32_t slot);
-/* Writes every row that can be read into a new store in the folder `dir`. */
-int wk_store_salvage(struct wk_store *look, const char *dir, struct wkim_error *err);
-/* For a store that cannot even be looked at: the rows of its whole tables, as wk_store_look gives
- * them.  They stand in the new folder `scratch`, which the caller deletes after the close. */
-int wk_store_repair(struct wk_store **out, const char *dir, const char *scratch,
-                    struct wkim_error *err);
+/* Writes every row that can be read of the store in `from` into a new one in `dir`.  look: that
+ * store; NULL if it cannot even be looked at, then all table files in its folder are read. */
+int wk_store_salvage(const char *from, struct wk_store *look, const char *dir,
+                     struct wkim_error *err);
 /* Make everything committed before the call durable (all tables atomically).  Blocks: maintenance
  * thread only. */
 int wk_store_flush(struct wk_store *s, struct wkim_error *err);

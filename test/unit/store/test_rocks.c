@@ -361,7 +361,7 @@ static void what_still_reads_is_written_anew(void **state)
     for (uint32_t slot = 1; slot <= 8; slot++)
         bad[slot] = wk_store_look_slot(look, slot, NULL) != WKIM_OK;
     snprintf(path, sizeof(path), "%s/fresh", f->dir);
-    assert_int_equal(wk_store_salvage(look, path, NULL), WKIM_OK);
+    assert_int_equal(wk_store_salvage(f->path, look, path, NULL), WKIM_OK);
     wk_store_close(look);
     assert_int_equal(wk_store_open(&fresh, path, NULL, NULL), WKIM_OK);
     for (uint32_t slot = 1; slot <= 8; slot++) {
@@ -401,16 +401,17 @@ static void put_random(struct fixture *f, const struct wk_channel_key *key, uint
     assert_int_equal(wk_txn_commit(f->txn, NULL), WKIM_OK);
 }
 
-/* The fixture goes on with what is saved of its closed store. */
+/* The fixture goes on with what is saved of its closed store, which has damage in slot 1 or does
+ * not open. */
 static void go_on_salvaged(struct fixture *f)
 {
-    struct wk_store *look;
+    struct wk_store *look = NULL;
     char path[320];
 
     snprintf(path, sizeof(path), "%s/fresh", f->dir);
-    assert_int_equal(wk_store_look(&look, f->path, NULL), WKIM_OK);
-    assert_int_equal(wk_store_look_slot(look, 1, NULL), WKIM_ECORRUPT);
-    assert_int_equal(wk_store_salvage(look, path, NULL), WKIM_OK);
+    const int rc = wk_store_look(&look, f->path, NULL);
+    assert_int_equal(look ? wk_store_look_slot(look, 1, NULL) : rc, WKIM_ECORRUPT);
+    assert_int_equal(wk_store_salvage(f->path, look, path, NULL), WKIM_OK);
     wk_store_close(look);
     shell_in_rows(f, "s=$(dirname $PWD); cd ../..; rm -r $s; mv fresh $s");
     fixture_open(f);
@@ -453,6 +454,105 @@ static void a_damaged_block_costs_nothing_of_other_tables(void **state)
                      "printf xx | dd of=$f bs=1 seek=2000 conv=notrunc 2>/dev/null");
     go_on_salvaged(f);
     assert_int_equal(messages_of(f, &g1), 998);
+}
+
+static void a_damaged_block_costs_no_more_without_a_manifest(void **state)
+{
+    struct fixture *f = *state;
+
+    put_random(f, &g1, 1, 1000);
+    fixture_close(f);
+    shell_in_rows(f, "rm MANIFEST*; f=$(ls -S *.sst | head -1); "
+                     "printf xx | dd of=$f bs=1 seek=300000 conv=notrunc 2>/dev/null");
+    go_on_salvaged(f);
+    assert_in_range(messages_of(f, &g1), 1000 - 18, 999);
+}
+
+#define MODEL_TABLE 64
+#define MODEL_ROWS 20000
+
+/* Random writes, to the store and to a model of it.  The range is long enough to be one write. */
+static void change_rows(struct fixture *f, uint8_t *model, uint8_t round, struct wk_rng *r)
+{
+    const uint32_t from = (uint32_t)(wk_rng_next(r) % (MODEL_ROWS / 2)), to = from + MODEL_ROWS / 2;
+    char key[16], end[16];
+
+    for (int i = 0; i < 2 * MODEL_ROWS; i++) {
+        const uint32_t at = (uint32_t)(wk_rng_next(r) % MODEL_ROWS);
+        snprintf(key, sizeof(key), "%08u", at);
+        model[at] = i % 8 ? round : 0;
+        if (model[at])
+            wk_row_put(f->txn, 1, MODEL_TABLE, wk_str(key), wk_slice(&round, 1));
+        else
+            wk_row_delete(f->txn, 1, MODEL_TABLE, wk_str(key));
+        if (i != 2 * MODEL_ROWS - 500)
+            continue;
+        commit(f);
+        snprintf(key, sizeof(key), "%08u", from);
+        snprintf(end, sizeof(end), "%08u", to);
+        wk_row_delete_range(f->txn, 1, MODEL_TABLE, wk_str(key), wk_str(end));
+        memset(model + from, 0, to - from);
+    }
+    commit(f);
+}
+
+static int note_row(void *arg, wkim_slice key, wkim_slice value)
+{
+    char number[9] = "";
+
+    ((uint8_t *)arg)[atoi(memcpy(number, key.p, 8))] = value.p[0];
+    return 0;
+}
+
+/* As if merges were killed at their end: what they read lies beside what they wrote.  The fourth
+ * flush begins one. */
+static void tables_that_merges_left_give_the_last_write_of_each_row(void **state)
+{
+    struct fixture *f = *state;
+    uint8_t model[MODEL_ROWS] = { 0 }, found[MODEL_ROWS] = { 0 };
+    struct wk_rng r;
+
+    wk_txn_free(f->txn);
+    wk_store_close(f->store); /* for memtables so large that only this test flushes */
+    assert_int_equal(wk_store_open(&f->store, f->path, NULL, NULL), WKIM_OK);
+    assert_int_equal(wk_txn_new(&f->txn, f->store), WKIM_OK);
+    wk_rng_seed(&r, 1);
+    for (uint8_t round = 1; round <= 10; round++) {
+        if (round % 4 == 0)
+            shell_in_rows(f, "mkdir -p ../left; ln -f *.sst ../left; "
+                             "ls -S *.sst | head -1 > ../one");
+        else
+            change_rows(f, model, round, &r);
+        assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+        if (round % 4 == 0)
+            shell_in_rows(f, "timeout 60 sh -c 'while [ -e $(cat ../one) ]; do sleep 0.01; done'");
+    }
+    shell_in_rows(f, "ln -f *.sst ../left");
+    fixture_close(f);
+    shell_in_rows(f, "rm MANIFEST* *.sst; mv ../left/* .");
+    go_on_salvaged(f);
+    assert_int_equal(wk_row_scan(f->store, 1, MODEL_TABLE, WK_LIT(""), WK_LIT(""), note_row, found),
+                     WKIM_OK);
+    assert_memory_equal(found, model, sizeof(model));
+}
+
+/* Else the applied index would stand in front of rows that are not there. */
+static void a_flush_that_was_killed_between_its_tables_does_not_count(void **state)
+{
+    struct fixture *f = *state;
+
+    for (uint64_t i = 1; i <= 200; i++) {
+        assert_int_equal(commit_entry(f->txn, i), WKIM_OK);
+        if (i % 100 == 0)
+            assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+        if (i == 100)
+            shell_in_rows(f, "cp FLUSHED ..");
+    }
+    fixture_close(f);
+    shell_in_rows(f, "rm MANIFEST*; mv ../FLUSHED .; "
+                     "truncate -s 500 $(grep -l metadata *.sst | tail -1)");
+    go_on_salvaged(f);
+    assert_int_equal(check_entries(f->store), 100);
 }
 
 static void a_manifest_without_its_end_is_refused_and_no_table_deleted(void **state)
@@ -512,9 +612,12 @@ static void a_disk_that_fails_is_not_taken_for_damage(void **state)
     }
     close(folder);
     assert_int_equal(wk_store_look_slot(look, 1, NULL), WKIM_EIO);
+    shell_in_rows(f, "f=$(ls -S *.sst | head -1); mv $f ..; mkdir $f; touch $f/$(seq -s '' 100)");
     snprintf(path, sizeof(path), "%s/fresh", f->dir);
-    assert_int_equal(wk_store_salvage(look, path, NULL), WKIM_EIO);
+    assert_int_equal(wk_store_salvage(f->path, look, path, NULL), WKIM_EIO);
+    assert_int_equal(wk_store_salvage(f->path, NULL, path, NULL), WKIM_EIO);
     wk_store_close(look);
+    shell_in_rows(f, "rm -r *.sst/; mv ../*.sst .");
     fixture_open(f);
 }
 
@@ -648,6 +751,9 @@ int main(int argc, char **argv)
         DISK(what_still_reads_is_written_anew),
         DISK(a_long_id_costs_no_more_than_the_damaged_blocks),
         DISK(a_damaged_block_costs_nothing_of_other_tables),
+        DISK(a_damaged_block_costs_no_more_without_a_manifest),
+        DISK(tables_that_merges_left_give_the_last_write_of_each_row),
+        DISK(a_flush_that_was_killed_between_its_tables_does_not_count),
         DISK(a_manifest_without_its_end_is_refused_and_no_table_deleted),
         DISK(a_damaged_marker_is_found_and_stops_no_flush),
         DISK(a_disk_that_fails_is_not_taken_for_damage),

@@ -55,7 +55,8 @@ WKIM_API int wkim_session_drain(wkim_session *s, wkim_slice *out, int *text);
  * waits for its client does not drain, so it asks here after on_ready and sets a time limit. */
 WKIM_API int wkim_session_ended(wkim_session *s);
 /* The transport is gone or is being closed.  on_ready is not called once this has returned. Frees
- * s. */
+ * s.  What a logged-in client has fed is still read, for limits.loginTimeout at most (a visitor's
+ * for 5 s); the answers are dropped. */
 WKIM_API void wkim_session_close(wkim_session *s);
 
 #ifdef __cplusplus

@@ -12,6 +12,7 @@
 #define IN_BYTES_OF_VISITOR_MAX 131072u /* two reads: its transport holds less than is counted */
 #define OUT_BYTES_MAX 4194304u
 #define TRANSPORT_BYTES_MAX 1048576u
+#define VISITOR_LINGER_MS 5000u /* without a socket, holding a place costs a visitor nothing */
 
 struct wkim_session {
     pthread_mutex_t lock;
@@ -139,7 +140,9 @@ static void foreign_read(struct wk_conn *c)
 static void foreign_end(struct wk_conn *c, bool has_input)
 {
     if (c->counted && !c->close_at_ms) {
-        c->close_at_ms = c->shard->now_ms + c->node->set.auth_ms;
+        const uint64_t ms = c->node->set.auth_ms;
+        c->close_at_ms =
+            c->shard->now_ms + (c->visitor && ms > VISITOR_LINGER_MS ? VISITOR_LINGER_MS : ms);
         wk_conn_arm(c, c->close_at_ms);
         if (c->closed)
             return;
@@ -189,7 +192,7 @@ static void foreign_on_post(struct wk_shard *sh, struct wk_post *p)
             foreign_end(c, has_input);
         else if (c->session && !c->closed && c->want_in && !wk_conn_waits(c))
             foreign_read(c);
-        if (!closing && !c->closed)
+        if (!c->closed)
             wk_conn_wake(c);
     }
     foreign_unref(s);
@@ -203,7 +206,11 @@ static int foreign_flush(struct wk_conn *c)
     int rc = WKIM_OK;
 
     pthread_mutex_lock(&s->lock);
+    if (s->closing) /* nobody will drain it */
+        wk_buf_fini(&s->out);
     while (s->out.n < OUT_BYTES_MAX && wk_session_next_frame(c->session, &frame) == 1) {
+        if (s->closing)
+            continue;
         wk_buf_u32(&s->out, (uint32_t)frame.n);
         wk_buf_u8(&s->out, wk_session_is_json(c->session));
         wk_buf_bytes(&s->out, frame.p, frame.n);
@@ -217,8 +224,6 @@ static int foreign_flush(struct wk_conn *c)
         s->out_full = true; /* drain asks for more */
         rc = WKIM_EAGAIN;
     }
-    if (s->closing && s->out_full) /* nobody will drain it */
-        foreign_notify_shard(s);
     s->visitor = c->visitor;
     c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->visitor ? s->in.cap : 0));
     if (any)

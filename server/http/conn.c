@@ -623,8 +623,9 @@ static void conn_read(struct wk_http_conn *c)
     c->heard = 1;
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return;
-    /* A client may close its sending side and still wait for the answer. */
-    if (n == 0 && ahead)
+    /* A client may close its sending side and still wait for the answers.  While requests wait,
+     * the end is read again behind them. */
+    if (n == 0 && ahead && !c->in.n)
         c->ends = 1;
     if (ahead)
         conn_listen(c, 0);

@@ -178,6 +178,13 @@ class Bytes(Strangers):
             while sock.recv(100000):
                 pass
 
+    def test_requests_in_front_of_a_half_close_are_all_answered(self):
+        body = b'{"from_uid":"ann","channel_id":"bob","channel_type":1,"payload":"eA=="}'
+        with opened(self.serve()) as sock:
+            sock.sendall((head("/message/send", len(body)) + body) * 10)
+            sock.shutdown(socket.SHUT_WR)
+            self.assertEqual(sock.makefile("rb").read().count(b"HTTP/1.1 200"), 10)
+
     def test_any_order_of_pieces_is_survived(self):
         s = self.serve({"limits": {"maxHttpMemory": "1MiB", "maxHttpBody": "64KiB", "httpRequestTimeout": "1s"}})
         seed = random.randrange(1 << 32)

@@ -24,6 +24,18 @@
 #define PATH_BYTES 4200
 #define APPLIED_UNKNOWN UINT64_MAX
 
+/* What the look at a slot has found, and so what a repair does with it. */
+enum rows {
+    ROWS_WHOLE,
+    ROWS_FROM_LOG, /* damaged, and made again: its log has every entry */
+    ROWS_LOST      /* some, for good, or may be */
+};
+
+struct finding {
+    enum rows rows;
+    bool applied_lost; /* that row is in a damaged block */
+};
+
 struct data {
     const char *dir;
     wkim_data_fn tell;
@@ -37,9 +49,7 @@ struct data {
     uint32_t slots;
     unsigned files; /* sentences about files of the log */
     bool repairs, state_damaged, format_lost;
-    bool rows_lost[WK_SLOT_COUNT_MAX];    /* for good, or may be */
-    bool begins_anew[WK_SLOT_COUNT_MAX];  /* its rows are made again from its log */
-    bool applied_lost[WK_SLOT_COUNT_MAX]; /* that row is in a damaged block */
+    struct finding found[WK_SLOT_COUNT_MAX];
 };
 
 static void data_say(const struct data *d, const char *fmt, ...)
@@ -198,16 +208,23 @@ static int data_open_all(struct data *d, wkim_error *err)
     return data_open_log(d, err);
 }
 
+/* Up to which entry the last flush has stored the rows; 0: not known. */
+static uint64_t data_flushed(const struct data *d, uint32_t group)
+{
+    char path[PATH_BYTES];
+
+    return wk_store_flushed_index(data_path_of(d, path, "state"), group);
+}
+
 /* Up to which entry the rows are.  APPLIED_UNKNOWN: they may have any. */
 static uint64_t data_applied(const struct data *d, uint32_t group)
 {
     struct wk_row_applied a = { 0 };
-    char path[PATH_BYTES];
     const int rc = d->look ? wk_applied_get(d->look, group, &a) : WKIM_ENOTFOUND;
 
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
         return a.index;
-    const uint64_t flushed = wk_store_flushed_index(data_path_of(d, path, "state"), group);
+    const uint64_t flushed = data_flushed(d, group);
     return flushed ? flushed : APPLIED_UNKNOWN;
 }
 
@@ -232,11 +249,10 @@ static bool data_log_has_all(const struct data *d, uint32_t slot)
 {
     const uint64_t applied = data_applied(d, slot);
     struct wk_wal_group_state g;
-    char path[PATH_BYTES];
 
     return d->log && wk_wal_group_find(d->log, slot, &g) == WKIM_OK && g.code == WKIM_OK &&
            g.first_index == 1 && (g.last_index >= applied || applied == APPLIED_UNKNOWN) &&
-           g.last_index >= wk_store_flushed_index(data_path_of(d, path, "state"), slot);
+           g.last_index >= data_flushed(d, slot);
 }
 
 /* 1: the slot has lost rows, or may have; 0: it has not; else the error of the disk. */
@@ -249,14 +265,14 @@ static int data_look_at_rows(struct data *d, uint32_t slot, wkim_error *err)
     if (rc != WKIM_ECORRUPT)
         return rc == WKIM_OK ? 0 : wk_fail(err, rc, "%s", why.text);
     d->state_damaged = true;
-    d->begins_anew[slot] = data_log_has_all(d, slot);
-    d->rows_lost[slot] = !d->begins_anew[slot];
-    d->applied_lost[slot] = d->look && wk_applied_get(d->look, slot, &a) == WKIM_ECORRUPT;
+    struct finding *f = &d->found[slot];
+    f->rows = data_log_has_all(d, slot) ? ROWS_FROM_LOG : ROWS_LOST;
+    f->applied_lost = d->look && wk_applied_get(d->look, slot, &a) == WKIM_ECORRUPT;
     /* A state that opens is served as it is, with its damage, until it is repaired. */
-    if (d->begins_anew[slot] && (d->repairs || !d->look))
+    if (f->rows == ROWS_FROM_LOG && (d->repairs || !d->look))
         return 0;
     data_say(d, "slot %u: its state is damaged: %s", slot, why.text);
-    if (!d->begins_anew[slot] && data_applied(d, slot) == APPLIED_UNKNOWN)
+    if (f->rows == ROWS_LOST && data_applied(d, slot) == APPLIED_UNKNOWN)
         data_say(d, "slot %u: its applied index is lost: messages may be stored twice", slot);
     return 1;
 }
@@ -509,16 +525,16 @@ static int data_follow(const struct data *d, struct wk_store *s, wkim_error *err
 static void data_join_slot(const struct data *d, struct wk_store *s, struct wk_txn *t,
                            const struct wk_wal_group_state *g)
 {
+    const struct finding f = g->group < d->slots ? d->found[g->group] : (struct finding){ 0 };
     struct wk_row_applied a = { 0 };
     uint64_t term = 0, flushed = 0;
-    char path[PATH_BYTES];
 
-    if (g->group < d->slots && d->begins_anew[g->group] && data_log_has_all(d, g->group)) {
+    if (f.rows == ROWS_FROM_LOG && data_log_has_all(d, g->group)) {
         wk_slot_rows_delete(t, g->group);
         return;
     }
-    if (g->group < d->slots && d->applied_lost[g->group]) /* an older one shows instead */
-        flushed = wk_store_flushed_index(data_path_of(d, path, "state"), g->group);
+    if (f.applied_lost) /* an older one shows instead */
+        flushed = data_flushed(d, g->group);
     const uint64_t index = flushed >= g->first_index ? flushed : g->first_index - 1;
     (void)wk_applied_get(s, g->group, &a);
     if (a.index >= index)
@@ -534,20 +550,20 @@ static void data_join_slot(const struct data *d, struct wk_store *s, struct wk_t
 static int data_keep_numbers(const struct data *d, struct wk_store *s, struct wk_txn *t,
                              wkim_error *err)
 {
-    bool lost[WK_SLOT_COUNT_MAX];
-    char path[PATH_BYTES];
+    bool lost[WK_SLOT_COUNT_MAX], any = false;
 
-    data_path_of(d, path, "state");
     for (uint32_t i = 0; i < d->slots; i++) {
         struct wk_wal_group_state g = { 0 };
         struct wk_row_applied a = { 0 };
         (void)wk_applied_get(s, i, &a);
         if (d->log)
             (void)wk_wal_group_find(d->log, i, &g);
-        const uint64_t flushed = wk_store_flushed_index(path, i);
-        lost[i] = d->rows_lost[i] && (a.index >= g.last_index || (flushed && a.index >= flushed));
+        const uint64_t flushed = data_flushed(d, i);
+        lost[i] = d->found[i].rows == ROWS_LOST &&
+                  (a.index >= g.last_index || (flushed && a.index >= flushed));
+        any |= lost[i];
     }
-    return wk_numbers_keep(s, t, lost, d->slots, err);
+    return any ? wk_numbers_keep(s, t, lost, d->slots, err) : WKIM_OK;
 }
 
 static int data_join(struct data *d, const char *state, wkim_error *err)

@@ -515,6 +515,18 @@ static void source_take_turn(struct im_source *src)
     source_run(src);
 }
 
+/* Frees the source.  The calls that waited for it are in `calls`, and wait no longer. */
+static void source_end(struct im_source *src, struct wk_list *calls)
+{
+    struct im_slot *is = src->is;
+
+    wk_list_init(calls);
+    wk_list_move(&src->calls, calls);
+    source_free(src);
+    for (struct wk_list *n = calls->next; n != calls; n = n->next)
+        source_count_waiting(is, WK_CONTAINER(n, struct wk_call, link), false);
+}
+
 /* Refuses the SENDs of a source that has not had its turn, and frees it. */
 static void source_miss_turn(struct im_source *src)
 {
@@ -522,13 +534,9 @@ static void source_miss_turn(struct im_source *src)
     struct wk_list calls, *n;
     struct wants w;
 
-    wk_list_init(&calls);
-    while ((n = wk_list_pop(&src->calls)))
-        wk_list_push(&calls, n);
-    source_free(src);
+    source_end(src, &calls);
     while ((n = wk_list_pop(&calls))) {
         struct wk_call *c = WK_CONTAINER(n, struct wk_call, link);
-        source_count_waiting(is, c, false);
         (void)source_want(is, c, &w);
         source_conclude(is, c, source_refuse(is, c, &w, IM_REFUSED_VISITORS_SOURCE));
     }
@@ -658,15 +666,10 @@ void im_source_close(struct im_slot *is)
     struct wk_list *n;
 
     while ((e = wk_map_next(&is->sources, NULL))) {
-        struct im_source *src = WK_CONTAINER(e, struct im_source, entry);
         struct wk_list calls;
-        wk_list_init(&calls);
-        while ((n = wk_list_pop(&src->calls)))
-            wk_list_push(&calls, n);
-        source_free(src);
+        source_end(WK_CONTAINER(e, struct im_source, entry), &calls);
         while ((n = wk_list_pop(&calls))) {
             struct wk_call *c = WK_CONTAINER(n, struct wk_call, link);
-            source_count_waiting(is, c, false);
             c->number[1] = 0;
             c->code = WKIM_ENOTLEADER;
             wk_call_finish(c);

@@ -21,16 +21,53 @@ char *wk_folder_absolute(const char *path)
     return out;
 }
 
-bool wk_folder_sync(const char *path)
+static bool folder_join(char out[PATH_MAX], const char *path, const char *name, const char *end)
 {
-    const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool synced = fd >= 0 && fsync(fd) == 0;
+    errno = ENAMETOOLONG;
+    return snprintf(out, PATH_MAX, "%s/%s%s", path, name, end) < PATH_MAX;
+}
+
+/* Returns `done`, with the errno of what was done. */
+static bool folder_close(int fd, bool done)
+{
     const int cause = errno;
 
     if (fd >= 0)
         close(fd);
     errno = cause;
-    return synced;
+    return done;
+}
+
+bool wk_folder_sync(const char *path)
+{
+    const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    return folder_close(fd, fd >= 0 && fsync(fd) == 0);
+}
+
+bool wk_folder_put(const char *path, const char *name, wkim_slice bytes)
+{
+    char file[PATH_MAX], fresh[PATH_MAX];
+
+    if (!folder_join(file, path, name, "") || !folder_join(fresh, path, name, ".new"))
+        return false;
+    const int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
+    if (fd < 0)
+        return false;
+    errno = ENOSPC; /* of a short write */
+    return folder_close(fd, write(fd, bytes.p, bytes.n) == (ssize_t)bytes.n && fsync(fd) == 0) &&
+           rename(fresh, file) == 0 && wk_folder_sync(path);
+}
+
+bool wk_folder_get(const char *path, const char *name, struct wk_buf *out)
+{
+    char file[PATH_MAX], piece[4096];
+    const int fd = folder_join(file, path, name, "") ? open(file, O_RDONLY | O_CLOEXEC) : -1;
+    ssize_t n = -1;
+
+    while (fd >= 0 && (n = read(fd, piece, sizeof(piece))) > 0)
+        wk_buf_bytes(out, piece, (size_t)n);
+    return folder_close(fd, n == 0 && !out->oom);
 }
 
 bool wk_folder_make(const char *path)

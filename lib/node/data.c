@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,7 @@
 
 #define PATH_BYTES 4200
 #define APPLIED_UNKNOWN UINT64_MAX
+#define REPAIRING "REPAIRING" /* what a repair found, until it is done */
 
 /* What the look at a slot has found, and so what a repair does with it. */
 enum rows {
@@ -50,6 +52,7 @@ struct data {
     unsigned files; /* sentences about files of the log */
     bool repairs, state_damaged, format_lost;
     struct finding found[WK_SLOT_COUNT_MAX];
+    struct wk_buf *said; /* gets each sentence as a line; may be NULL */
 };
 
 static void data_say(const struct data *d, const char *fmt, ...)
@@ -64,6 +67,10 @@ static void data_say(const struct data *d, const char *fmt, ...)
     va_end(ap);
     if (d->tell)
         d->tell(d->user, text);
+    if (d->said) {
+        wk_buf_bytes(d->said, text, strlen(text));
+        wk_buf_u8(d->said, '\n');
+    }
 }
 
 static void data_on_file(void *user, const char *text)
@@ -622,18 +629,76 @@ static int data_refuse_member(wkim_error *err)
                    "or no copy without it, repair with --lossy");
 }
 
+/* A repair that was interrupted has accepted losses that the files no longer show.  Tells them
+ * again, and returns the number of its slots that lost something. */
+static int data_recall(const struct data *d, wkim_error *err)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    char *rest = NULL;
+    int bad = 0;
+
+    if (!wk_folder_get(d->dir, REPAIRING, &b) && errno != ENOENT)
+        bad = wk_fail(err, WKIM_EIO, "%.200s/" REPAIRING ": %s", d->dir, strerror(errno));
+    wk_buf_u8(&b, 0);
+    if (bad == 0 && !b.oom && (bad = (int)(strtoul((char *)b.p, &rest, 10) & INT_MAX)) > 0) {
+        data_say(d, "a repair that was interrupted had found:");
+        for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
+            if (*line)
+                data_say(d, "%s", line);
+        }
+    }
+    wk_buf_fini(&b);
+    return bad;
+}
+
+static int data_remember(const struct data *d, int bad, wkim_error *err)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    char count[16];
+
+    wk_buf_bytes(&b, count, (size_t)snprintf(count, sizeof(count), "%d\n", bad));
+    wk_buf_bytes(&b, d->said->p, d->said->n);
+    const bool kept = !b.oom && wk_folder_put(d->dir, REPAIRING, wk_buf_slice(&b));
+    const int rc = kept ? WKIM_OK : wk_fail(err, WKIM_EIO, "%.200s: %s", d->dir, strerror(errno));
+    wk_buf_fini(&b);
+    return rc;
+}
+
+/* The number of slots that lost something, or an error. */
+static int data_look_and_repair(struct data *d, bool lossy, wkim_error *err)
+{
+    char path[PATH_BYTES];
+    const int found = data_look_at_slots(d, err);
+    const int earlier = found < 0 ? found : data_recall(d, err);
+    const int bad = earlier < 0 || earlier > found ? earlier : found;
+    int rc = bad < 0 ? bad : WKIM_OK;
+
+    if (rc == WKIM_OK && (found || d->files || d->format_lost || d->state_damaged)) {
+        if (!lossy && wk_node_met_any(d->dir))
+            return data_refuse_member(err);
+        rc = bad ? data_remember(d, bad, err) : WKIM_OK;
+        if (rc == WKIM_OK)
+            rc = data_repair_all(d, err);
+    }
+    if (rc != WKIM_OK)
+        return rc;
+    (void)unlink(data_path_of(d, path, REPAIRING));
+    return bad;
+}
+
 static int data_repair(const char *data_dir, bool lossy, wkim_data_fn tell, void *user,
                        wkim_error *err)
 {
+    struct wk_buf said = WK_BUF_INIT;
     struct data d;
     int rc = data_begin(&d, data_dir, true, tell, user, err);
-    const int bad = rc == WKIM_OK ? data_look_at_slots(&d, err) : rc;
 
-    if (bad >= 0 && (bad || d.files || d.format_lost || d.state_damaged))
-        rc = !lossy && wk_node_met_any(data_dir) ? data_refuse_member(err)
-                                                 : data_repair_all(&d, err);
+    d.said = &said;
+    if (rc == WKIM_OK)
+        rc = data_look_and_repair(&d, lossy, err);
     data_end(&d);
-    return rc ? rc : bad;
+    wk_buf_fini(&said);
+    return rc;
 }
 
 int wkim_data_check(const char *data_dir, wkim_data_fn tell, void *user)

@@ -27,33 +27,15 @@ static int format_join(char *out, size_t cap, const char *dir, const char *name,
     return WKIM_OK;
 }
 
-static int format_write_synced(const char *path, struct wkim_error *err)
-{
-    char text[64];
-    int n = snprintf(text, sizeof(text), FORMAT_HEAD "%u\n", WK_STORE_FORMAT);
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
-
-    if (fd < 0)
-        return format_io_fail(err, "create", path);
-    int rc = WKIM_OK;
-    if (write(fd, text, (size_t)n) != n || fsync(fd) != 0)
-        rc = format_io_fail(err, "write", path);
-    close(fd);
-    return rc;
-}
-
 int wk_format_write(const char *dir, struct wkim_error *err)
 {
-    char path[PATH_MAX], fresh[PATH_MAX];
-    int rc = format_join(path, sizeof(path), dir, "FORMAT", err);
+    char path[PATH_MAX], text[64];
+    const int rc = format_join(path, sizeof(path), dir, "FORMAT", err);
 
-    if (rc == WKIM_OK)
-        rc = format_join(fresh, sizeof(fresh), dir, "FORMAT.new", err);
-    if (rc == WKIM_OK)
-        rc = format_write_synced(fresh, err);
-    if (rc == WKIM_OK && rename(fresh, path) != 0)
-        rc = format_io_fail(err, "rename", fresh);
-    return rc == WKIM_OK && !wk_folder_sync(dir) ? format_io_fail(err, "sync", dir) : rc;
+    snprintf(text, sizeof(text), FORMAT_HEAD "%u\n", WK_STORE_FORMAT);
+    if (rc == WKIM_OK && !wk_folder_put(dir, "FORMAT", wk_str(text)))
+        return format_io_fail(err, "write", path);
+    return rc;
 }
 
 static int format_check(const char *path, char *text, unsigned long *version,

@@ -350,6 +350,13 @@ static void rock_on_damage(void *user)
     atomic_store(r->damaged, true);
 }
 
+static void rock_on_merged(void *user, const uint64_t *tables, size_t n)
+{
+    const struct rocks *r = user;
+
+    wk_merged_add(r->dir, tables, n);
+}
+
 /* Wakes the flusher; who is far ahead of it waits for the end of a flush. */
 static void rock_count_unflushed(struct rocks *r, uint64_t bytes)
 {
@@ -686,14 +693,18 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
         text = NULL;
         wk_rocks_options_fini(o);
         wk_rocks_options_init(o, opt, compressions[i]);
-        wk_rocks_watch(o->db, rock_on_background_error, rock_on_damage, r);
+        wk_rocks_watch(o->db, &(struct wk_rocks_watcher){ rock_on_background_error, rock_on_damage,
+                                                          rock_on_merged, r });
         r->db = rocksdb_open_column_families(o->db, path, WK_ROCKS_FAMILIES, o->name,
                                              (const rocksdb_options_t *const *)o->family,
                                              r->family, &text);
         if (text && !strstr(text, "not linked"))
             break;
     }
-    return r->db ? WKIM_OK : rocks_fail(err, text, path);
+    if (!r->db)
+        return rocks_fail(err, text, path);
+    wk_merged_clear(dir); /* they are gone, and files that were put back may have their numbers */
+    return WKIM_OK;
 }
 
 int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_options *opt,

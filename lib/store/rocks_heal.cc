@@ -3,7 +3,9 @@
 // version at hand.
 #include "store/rocks_heal.h"
 #include <string.h>
+#include <algorithm>
 #include <memory>
+#include <mutex>
 #include <utility>
 #include <vector>
 #include <sys/resource.h>
@@ -80,9 +82,8 @@ class Files : public rocksdb::FileSystemWrapper {
 
 class Listener : public rocksdb::EventListener {
   public:
-    Listener(Failed failed, void (*damaged)(void *), void *user)
-        : env(rocksdb::NewCompositeEnv(std::make_shared<Files>(failed, user))), failed_(failed),
-          damaged_(damaged), user_(user) {}
+    explicit Listener(const wk_rocks_watcher &w)
+        : env(rocksdb::NewCompositeEnv(std::make_shared<Files>(w.failed, w.user))), watcher_(w) {}
 
     const std::unique_ptr<rocksdb::Env> env; // options do not own theirs, but own a listener
 
@@ -95,19 +96,33 @@ class Listener : public rocksdb::EventListener {
     void OnBackgroundError(BackgroundErrorReason reason, Status *error) override
     {
         if (reason == BackgroundErrorReason::kCompaction && error->IsCorruption()) {
-            damaged_(user_);
+            watcher_.damaged(watcher_.user);
             *error = Status::OK();
             return;
         }
         if (error->IsIOError() && error->severity() > Status::Severity::kHardError)
             *error = Status(*error, Status::Severity::kHardError);
-        failed_(user_, error->ToString().c_str());
+        watcher_.failed(watcher_.user, error->ToString().c_str());
     }
 
     // Its own recovery would flush at a moment that we do not know of (see rocks_flush).
     void OnErrorRecoveryBegin(BackgroundErrorReason, Status, bool *automatic) override
     {
         *automatic = false;
+    }
+
+    // A table that only moves to another level is among both inputs and outputs.
+    void OnCompactionCompleted(rocksdb::DB *, const rocksdb::CompactionJobInfo &job) override
+    {
+        const std::lock_guard<std::mutex> alone(merges_);
+        std::vector<uint64_t> gone;
+
+        for (const auto &file : job.input_file_infos)
+            gone.push_back(file.file_number);
+        for (const auto &file : job.output_file_infos)
+            gone.erase(std::remove(gone.begin(), gone.end(), file.file_number), gone.end());
+        if (job.status.ok() && !gone.empty())
+            watcher_.merged(watcher_.user, gone.data(), gone.size());
     }
 
     // A flush computes for a second.  On busy cores those who wait for answers go first, but not
@@ -123,9 +138,8 @@ class Listener : public rocksdb::EventListener {
   private:
     static constexpr int FLUSH_NICE = 5; // a third of the share of other threads
 
-    Failed failed_;
-    void (*damaged_)(void *);
-    void *user_;
+    const wk_rocks_watcher watcher_;
+    std::mutex merges_;
 };
 
 // Its own log file is a danger: after a line that a full disk refused, the next one ends the
@@ -162,11 +176,10 @@ __attribute__((constructor(101))) void make_statics()
 
 } // namespace
 
-void wk_rocks_watch(rocksdb_options_t *db, void (*failed)(void *user, const char *text),
-                    void (*damaged)(void *user), void *user)
+void wk_rocks_watch(rocksdb_options_t *db, const wk_rocks_watcher *w)
 {
     auto *options = reinterpret_cast<rocksdb::Options *>(db);
-    const auto listener = std::make_shared<Listener>(failed, damaged, user);
+    const auto listener = std::make_shared<Listener>(*w);
 
     options->listeners.push_back(listener);
     options->env = listener->env.get();

@@ -10,12 +10,19 @@
 #ifdef __cplusplus
 extern "C" {
 #endif
-/* Before open: failed(user, text) is called, on any thread, when the disk refuses a flush, a merge
- * or the manifest.  From then on writes are refused until wk_rocks_resume() has worked; reads and
- * what is in memtables stay.  Nothing tries again by itself.  damaged(user): a merge met a damaged
- * table; that stops nobody.  RocksDB writes no log file. */
-void wk_rocks_watch(rocksdb_options_t *db, void (*failed)(void *user, const char *text),
-                    void (*damaged)(void *user), void *user);
+/* What RocksDB does in the background; called on any thread. */
+struct wk_rocks_watcher {
+    /* The disk refuses a flush, a merge or the manifest.  From then on writes are refused until
+     * wk_rocks_resume() has worked; reads and what is in memtables stay.  Nothing tries again by
+     * itself. */
+    void (*failed)(void *user, const char *text);
+    void (*damaged)(void *user); /* a merge met a damaged table; that stops nobody */
+    /* A merge is complete, and these tables are about to be deleted.  One call at a time. */
+    void (*merged)(void *user, const uint64_t *tables, size_t n);
+    void *user;
+};
+/* Before open; w is copied.  RocksDB then writes no log file. */
+void wk_rocks_watch(rocksdb_options_t *db, const struct wk_rocks_watcher *w);
 /* Writes the memtables and takes writes again.  NULL, or what is still wrong (rocksdb_free). */
 char *wk_rocks_resume(rocksdb_t *db);
 /* Of all these families at once, as atomic_flush promises.  NULL or the error (rocksdb_free). */

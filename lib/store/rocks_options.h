@@ -33,6 +33,9 @@ int wk_look_code_of(const char *text);
 /* flushed.c; dir: of the store; on_disk: gets the rows as they are there. */
 bool wk_flushed_write(const char *dir, uint64_t no, struct wk_store *on_disk);
 uint64_t wk_flushed_read(const char *dir); /* 0: not known */
+void wk_merged_add(const char *dir, const uint64_t *tables, size_t n); /* one caller at a time */
+void wk_merged_clear(const char *dir);
+int wk_merged_has(const char *dir, uint64_t table); /* 1, 0 or WKIM_EIO */
 
 /* The table files that a store from wk_store_look consists of; the caller destroys the list. */
 const rocksdb_livefiles_t *wk_look_files(struct wk_store *s);

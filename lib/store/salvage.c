@@ -1,8 +1,9 @@
 /* A new store from all rows of a damaged one that can still be read.
  *
  * The table files of a family are read side by side, and of each key the last write counts.  That
- * needs no MANIFEST, and a merge that was killed does no harm by leaving rows twice.  RocksDB's own
- * repair is not used: Debian's build refuses or aborts on what it makes of such files. */
+ * needs no MANIFEST: a merge that was killed only leaves rows twice, and the sources of one that
+ * was complete are in MERGED (flushed.c).  RocksDB's own repair is not used: Debian's build refuses
+ * or aborts on what it makes of such files. */
 #include "store/backend.h"
 #include <dirent.h>
 #include <errno.h>
@@ -81,7 +82,10 @@ static int salvage_add_folder(struct salvage *s, struct wkim_error *err)
     snprintf(path, sizeof(path), "%s/rows", s->from);
     DIR *d = opendir(path);
     for (const struct dirent *e; d && rc == WKIM_OK && (errno = 0, e = readdir(d)) != NULL;) {
-        if (salvage_number_of(e->d_name, &number))
+        const int out = salvage_number_of(e->d_name, &number) ? wk_merged_has(s->from, number) : 1;
+        if (out < 0)
+            rc = wk_fail(err, out, "%.200s/MERGED cannot be read", path);
+        else if (!out)
             rc = salvage_add_file(s, number, err);
     }
     if (rc == WKIM_OK && errno != 0)

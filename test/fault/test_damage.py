@@ -280,6 +280,23 @@ class Damage(srv.Running, unittest.TestCase):
         self.assertEqual(command("repair-data", data)[0], 0)
         self.assertEqual(load.missing(server.start(), senders.acked), {})
 
+    def test_a_repair_that_is_killed_has_its_losses_told_by_the_next(self):
+        """The kill comes when the new log, which shows no loss, is in its place."""
+        root, data = self.copy()
+        for path in (data / "log").glob("*.seg"):
+            wound(path)
+        lost, log = losses(command("check-data", data)[1]), (data / "log").stat().st_ino
+        slow = load.Faults(root)
+        slow.set("state", "open", delay_ms=5)
+        with subprocess.Popen([srv.PROGRAM, "repair-data", "--data", data], stdout=subprocess.DEVNULL,
+                              env={**os.environ, **slow.environment}) as repair:
+            while repair.poll() is None and (data / "log").stat().st_ino == log:
+                time.sleep(0.001)
+            repair.kill()
+        code, said = command("repair-data", data)
+        self.assertEqual((code, set(losses(said))), (1, set(lost)), said)
+        self.assertEqual(command("repair-data", data)[0], 0)
+
     def test_a_lost_applied_index_has_nothing_applied_twice(self):
         """It is in the last block of the newest table of messages.  The log has those, but not all."""
         options = {**load.OPTIONS, "cluster": {"slotCount": 1}, "message": {"idempotent": False},

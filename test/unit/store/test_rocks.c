@@ -504,36 +504,59 @@ static int note_row(void *arg, wkim_slice key, wkim_slice value)
     return 0;
 }
 
-/* As if merges were killed at their end: what they read lies beside what they wrote.  The fourth
- * flush begins one. */
-static void tables_that_merges_left_give_the_last_write_of_each_row(void **state)
+static void scan_rows(struct wk_store *s, uint8_t *found)
 {
-    struct fixture *f = *state;
-    uint8_t model[MODEL_ROWS] = { 0 }, found[MODEL_ROWS] = { 0 };
+    memset(found, 0, MODEL_ROWS);
+    assert_int_equal(wk_row_scan(s, 1, MODEL_TABLE, WK_LIT(""), WK_LIT(""), note_row, found), 0);
+}
+
+/* Every fourth flush begins a merge.  A reader keeps what the second one reads from being deleted,
+ * and links to that are in the folder "sources".  Then the MANIFEST is lost, and `kill` makes the
+ * files what a kill would have left. */
+static void check_salvage_after_merges(struct fixture *f, const char *kill)
+{
+    uint8_t model[MODEL_ROWS] = { 0 }, found[MODEL_ROWS];
+    struct wk_store *reader = NULL;
     struct wk_rng r;
 
-    wk_txn_free(f->txn);
-    wk_store_close(f->store); /* for memtables so large that only this test flushes */
+    fixture_close(f); /* for memtables so large that only this test flushes */
     assert_int_equal(wk_store_open(&f->store, f->path, NULL, NULL), WKIM_OK);
     assert_int_equal(wk_txn_new(&f->txn, f->store), WKIM_OK);
     wk_rng_seed(&r, 1);
     for (uint8_t round = 1; round <= 10; round++) {
-        if (round % 4 == 0)
-            shell_in_rows(f, "mkdir -p ../left; ln -f *.sst ../left; "
-                             "ls -S *.sst | head -1 > ../one");
-        else
+        if (round % 4 != 0)
             change_rows(f, model, round, &r);
+        if (round == 8) {
+            shell_in_rows(f, "mkdir ../sources; ln $(grep -ls queues *.sst) ../sources");
+            assert_int_equal(wk_store_cut(&reader, f->store, 1), WKIM_OK);
+            scan_rows(reader, found);
+        }
         assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
-        if (round % 4 == 0)
-            shell_in_rows(f, "timeout 60 sh -c 'while [ -e $(cat ../one) ]; do sleep 0.01; done'");
+        if (round == 4)
+            shell_in_rows(f, "timeout 60 sh -c 'until [ $(grep -ls queues *.sst | wc -l) = 1 ]; "
+                             "do sleep 0.01; done'");
+        if (round == 8)
+            shell_in_rows(f, "n=$(ls ../sources | head -1); "
+                             "timeout 60 sh -c \"until grep -q ${n%.sst} MERGED; do :; done\"");
     }
-    shell_in_rows(f, "ln -f *.sst ../left");
+    shell_in_rows(f, "cp MERGED ..");
+    wk_store_close(reader);
     fixture_close(f);
-    shell_in_rows(f, "rm MANIFEST* *.sst; mv ../left/* .");
+    shell_in_rows(f, "rm MANIFEST* MERGED");
+    shell_in_rows(f, kill);
     go_on_salvaged(f);
-    assert_int_equal(wk_row_scan(f->store, 1, MODEL_TABLE, WK_LIT(""), WK_LIT(""), note_row, found),
-                     WKIM_OK);
+    scan_rows(f->store, found);
     assert_memory_equal(found, model, sizeof(model));
+}
+
+static void a_merge_that_was_killed_at_its_end_changes_no_row(void **state)
+{
+    check_salvage_after_merges(*state, "ln -f ../sources/* .");
+}
+
+static void a_merge_that_was_killed_while_it_deleted_changes_no_row(void **state)
+{
+    check_salvage_after_merges(*state, "mv ../MERGED $(ls ../sources/* | head -2) .");
 }
 
 /* Else the applied index would stand in front of rows that are not there. */
@@ -752,7 +775,8 @@ int main(int argc, char **argv)
         DISK(a_long_id_costs_no_more_than_the_damaged_blocks),
         DISK(a_damaged_block_costs_nothing_of_other_tables),
         DISK(a_damaged_block_costs_no_more_without_a_manifest),
-        DISK(tables_that_merges_left_give_the_last_write_of_each_row),
+        DISK(a_merge_that_was_killed_at_its_end_changes_no_row),
+        DISK(a_merge_that_was_killed_while_it_deleted_changes_no_row),
         DISK(a_flush_that_was_killed_between_its_tables_does_not_count),
         DISK(a_manifest_without_its_end_is_refused_and_no_table_deleted),
         DISK(a_damaged_marker_is_found_and_stops_no_flush),

@@ -16,6 +16,7 @@
 #define CONN_BYTES 1024    /* what one costs here */
 #define STRANGERS_US 1000  /* of each round */
 #define STRANGER_READ 4096 /* bytes at a time, also of a visitor */
+#define VISITOR_WRITE 4096 /* bytes at a time: what the socket leaves of them is in no budget */
 #define STRANGER_TURNS 4   /* a login needs no more; who does, shares the time of visitors */
 #define STRANGER_CONTROLS 16
 #define CONTROLS_A_SECOND 32 /* of a client; more are ignored: each costs a lock and a write */
@@ -157,6 +158,8 @@ static int conn_leave(struct wk_stream *c, enum wk_stream_end end)
     conn_clear(&c->in);
     t->n_leaving += c->at != WK_STREAM_LEAVING;
     c->at = WK_STREAM_LEAVING;
+    if (c->visitor && c->out.n > VISITOR_WRITE)
+        return -1;
     if (t->n_leaving > t->owner->strangers_max && !conn_all_leave(t))
         return -1;
     c->end = (uint8_t)end;
@@ -214,7 +217,7 @@ static int conn_gather(struct wk_stream *c, int *gone)
         memcpy(buf + n, head, h);
         memcpy(buf + n + h, frame.p, frame.n);
         n += h + frame.n;
-        if (n > WK_STREAM_BUF_BYTES / 2)
+        if (n > (c->visitor ? VISITOR_WRITE : WK_STREAM_BUF_BYTES / 2))
             break;
     }
     if (n)
@@ -612,10 +615,11 @@ static int conn_follow_session(struct wk_stream *c)
     }
     if (rc == 0 && c->at == WK_STREAM_OPEN && c->out.n == 0)
         rc = conn_pump_out(c);
-    /* Who reads nothing would keep its descriptor and its output for ever. */
+    /* Who reads nothing would keep its descriptor and its output for ever.  No budget counts that
+     * any more, so a visitor is not waited for. */
     if (rc == 0 && c->at == WK_STREAM_OPEN && c->out.n && !evtimer_pending(&c->timer, NULL) &&
         wkim_session_ended(c->session))
-        conn_set_timer(c, REST_MS);
+        conn_set_timer(c, c->visitor ? 0 : REST_MS);
     return rc;
 }
 

@@ -510,6 +510,27 @@ class Limits(srv.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0))
         self.assertFalse(ann.closed.wait(0.5))
 
+    def test_nothing_is_kept_for_a_visitor_that_ended_and_does_not_read(self):
+        server = self.serve({"tokenAuthOn": True})
+        sock = socket.socket()
+        self.addCleanup(sock.close)
+        sock.settimeout(20)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 256)     # the node's socket takes little, too
+        sock.connect(server.ws)
+        sock.sendall(UPGRADE + frame(TEXT, request("connect", uid="eve___vstr")))
+        heard = b""
+        while b"reasonCode" not in heard:
+            heard += sock.recv(4096) or self.fail("it was closed after %r" % heard)
+        ping = json.dumps({"method": "ping", "id": "<" * 4096}).encode()
+        sock.sendall(frame(TEXT, ping) * 100 + frame(TEXT, request("disconnect")))
+        srv.eventually(lambda: self.assertFalse(server.call("GET", "/connz")[1]["connections"]))
+        time.sleep(1)
+        with contextlib.suppress(ConnectionError):
+            while more := sock.recv(1 << 20):
+                heard += more
+        self.assertLess(heard.count(b'"result"'), 50)
+
     def test_pings_of_visitors_count_for_their_budget(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
                              "customerService": {"visitorsSendPerSecond": 50}})

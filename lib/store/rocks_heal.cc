@@ -4,8 +4,11 @@
 #include "store/rocks_heal.h"
 #include <string.h>
 #include <algorithm>
+#include <atomic>
+#include <condition_variable>
 #include <memory>
 #include <mutex>
+#include <thread>
 #include <utility>
 #include <vector>
 #include <sys/resource.h>
@@ -27,64 +30,144 @@ extern "C" void *rocks_timer() __asm__("_ZN7rocksdb21PeriodicTaskScheduler7Defau
 namespace {
 
 using rocksdb::BackgroundErrorReason;
+using rocksdb::IODebugContext;
+using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 using rocksdb::Status;
 
-using Failed = void (*)(void *, const char *);
-
-thread_local bool flushes; // this thread writes the tables of a flush, and then syncs their folder
-
-// When that sync fails RocksDB 7.8 leaves the memtables marked as being flushed, and every later
-// flush waits for them.  So it hears of no failure; we do, and take the flush for failed.
-class Folder : public rocksdb::FSDirectoryWrapper {
+// A flush of RocksDB 7.8 may fail while it writes its tables, or while it writes the MANIFEST.  If it
+// hears of an error between the two, its memtables stay marked as being flushed, and every later
+// flush waits for them.  The classes below keep errors out of that gap.
+class Guard {
   public:
-    Folder(std::unique_ptr<rocksdb::FSDirectory> &&folder, Failed failed, void *user)
-        : FSDirectoryWrapper(std::move(folder)), failed_(failed), user_(user) {}
+    explicit Guard(const wk_rocks_watcher &w) : watcher(w) {}
 
-    IOStatus FsyncWithDirOptions(const rocksdb::IOOptions &options, rocksdb::IODebugContext *debug,
-                                 const rocksdb::DirFsyncOptions &why) override
+    const wk_rocks_watcher watcher;
+    std::atomic<bool> stopped{ false }; // RocksDB has an error that only a resume ends
+
+    // Whether this thread writes the tables of a flush, after which it syncs their folder.
+    bool flushes()
     {
-        IOStatus s = FSDirectoryWrapper::FsyncWithDirOptions(options, debug, why);
-
-        if (!std::exchange(flushes, false) || s.ok())
-            return s;
-        failed_(user_, s.ToString().c_str());
-        return IOStatus::OK();
+        const std::lock_guard<std::mutex> hold(lock_);
+        return flusher_ == std::this_thread::get_id();
     }
 
-  private:
-    Failed failed_;
-    void *user_;
-};
-
-class Files : public rocksdb::FileSystemWrapper {
-  public:
-    Files(Failed failed, void *user)
-        : FileSystemWrapper(rocksdb::FileSystem::Default()), failed_(failed), user_(user) {}
-
-    const char *Name() const override { return "wkim"; }
-
-    IOStatus NewDirectory(const std::string &name, const rocksdb::IOOptions &options,
-                          std::unique_ptr<rocksdb::FSDirectory> *out,
-                          rocksdb::IODebugContext *debug) override
+    void begin_flush()
     {
-        IOStatus s = FileSystemWrapper::NewDirectory(name, options, out, debug);
+        const std::lock_guard<std::mutex> hold(lock_);
+        flusher_ = std::this_thread::get_id();
+    }
 
+    // Returns flushes() as it was.
+    bool end_flush()
+    {
+        const std::lock_guard<std::mutex> hold(lock_);
+
+        if (flusher_ != std::this_thread::get_id())
+            return false;
+        flusher_ = {};
+        ended_.notify_all();
+        return true;
+    }
+
+    // A merge hears that the MANIFEST failed only when no flush writes tables; later ones cannot.
+    IOStatus delay(IOStatus s)
+    {
         if (s.ok())
-            *out = std::make_unique<Folder>(std::move(*out), failed_, user_);
+            return s;
+        stopped = true;
+        std::unique_lock<std::mutex> hold(lock_);
+        ended_.wait(hold, [this] { return flusher_ == std::thread::id(); });
         return s;
     }
 
   private:
-    Failed failed_;
-    void *user_;
+    std::mutex lock_;
+    std::condition_variable ended_;
+    std::thread::id flusher_;
+};
+
+// RocksDB hears of no failure of a flush's sync; we do, and take the flush for failed.
+class Folder : public rocksdb::FSDirectoryWrapper {
+  public:
+    Folder(std::unique_ptr<rocksdb::FSDirectory> &&folder, Guard &guard)
+        : FSDirectoryWrapper(std::move(folder)), guard_(guard) {}
+
+    IOStatus FsyncWithDirOptions(const IOOptions &options, IODebugContext *debug,
+                                 const rocksdb::DirFsyncOptions &why) override
+    {
+        IOStatus s = FSDirectoryWrapper::FsyncWithDirOptions(options, debug, why);
+
+        if (!guard_.end_flush() || s.ok())
+            return s;
+        guard_.watcher.failed(guard_.watcher.user, s.ToString().c_str());
+        return IOStatus::OK();
+    }
+
+  private:
+    Guard &guard_;
+};
+
+class Manifest : public rocksdb::FSWritableFileOwnerWrapper {
+  public:
+    Manifest(std::unique_ptr<rocksdb::FSWritableFile> &&file, Guard &guard)
+        : FSWritableFileOwnerWrapper(std::move(file)), guard_(guard) {}
+
+    using FSWritableFileOwnerWrapper::Append;
+    IOStatus Append(const rocksdb::Slice &data, const IOOptions &o, IODebugContext *debug) override
+    {
+        return guard_.delay(FSWritableFileOwnerWrapper::Append(data, o, debug));
+    }
+
+    IOStatus Sync(const IOOptions &o, IODebugContext *debug) override
+    {
+        return guard_.delay(FSWritableFileOwnerWrapper::Sync(o, debug));
+    }
+
+  private:
+    Guard &guard_;
+};
+
+class Files : public rocksdb::FileSystemWrapper {
+  public:
+    explicit Files(Guard &guard)
+        : FileSystemWrapper(rocksdb::FileSystem::Default()), guard_(guard) {}
+
+    const char *Name() const override { return "wkim"; }
+
+    IOStatus NewDirectory(const std::string &name, const IOOptions &options,
+                          std::unique_ptr<rocksdb::FSDirectory> *out,
+                          IODebugContext *debug) override
+    {
+        IOStatus s = FileSystemWrapper::NewDirectory(name, options, out, debug);
+
+        if (s.ok())
+            *out = std::make_unique<Folder>(std::move(*out), guard_);
+        return s;
+    }
+
+    IOStatus NewWritableFile(const std::string &name, const rocksdb::FileOptions &options,
+                             std::unique_ptr<rocksdb::FSWritableFile> *out,
+                             IODebugContext *debug) override
+    {
+        if (guard_.stopped && guard_.flushes())
+            return IOStatus::IOError("an earlier write has failed", name);
+        IOStatus s = FileSystemWrapper::NewWritableFile(name, options, out, debug);
+        if (s.ok() && name.find("/MANIFEST-", name.rfind('/')) != std::string::npos)
+            *out = std::make_unique<Manifest>(std::move(*out), guard_);
+        return s;
+    }
+
+  private:
+    Guard &guard_;
 };
 
 class Listener : public rocksdb::EventListener {
   public:
     explicit Listener(const wk_rocks_watcher &w)
-        : env(rocksdb::NewCompositeEnv(std::make_shared<Files>(w.failed, w.user))), watcher_(w) {}
+        : guard(w), env(rocksdb::NewCompositeEnv(std::make_shared<Files>(guard))) {}
 
+    Guard guard;
     const std::unique_ptr<rocksdb::Env> env; // options do not own theirs, but own a listener
 
     const char *Name() const override { return "wkim"; }
@@ -96,13 +179,15 @@ class Listener : public rocksdb::EventListener {
     void OnBackgroundError(BackgroundErrorReason reason, Status *error) override
     {
         if (reason == BackgroundErrorReason::kCompaction && error->IsCorruption()) {
-            watcher_.damaged(watcher_.user);
+            guard.watcher.damaged(guard.watcher.user);
             *error = Status::OK();
             return;
         }
-        if (error->IsIOError() && error->severity() > Status::Severity::kHardError)
+        if (error->IsIOError()) // a soft one would reach a flush that is under way
             *error = Status(*error, Status::Severity::kHardError);
-        watcher_.failed(watcher_.user, error->ToString().c_str());
+        guard.stopped = true;
+        guard.end_flush();
+        guard.watcher.failed(guard.watcher.user, error->ToString().c_str());
     }
 
     // Its own recovery would flush at a moment that we do not know of (see rocks_flush).
@@ -122,7 +207,7 @@ class Listener : public rocksdb::EventListener {
         for (const auto &file : job.output_file_infos)
             gone.erase(std::remove(gone.begin(), gone.end(), file.file_number), gone.end());
         if (job.status.ok() && !gone.empty())
-            watcher_.merged(watcher_.user, gone.data(), gone.size());
+            guard.watcher.merged(guard.watcher.user, gone.data(), gone.size());
     }
 
     // A flush computes for a second.  On busy cores those who wait for answers go first, but not
@@ -132,13 +217,12 @@ class Listener : public rocksdb::EventListener {
         const int usual = getpriority(PRIO_PROCESS, static_cast<id_t>(getpid()));
 
         (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), usual + FLUSH_NICE);
-        flushes = true;
+        guard.begin_flush();
     }
 
   private:
     static constexpr int FLUSH_NICE = 5; // a third of the share of other threads
 
-    const wk_rocks_watcher watcher_;
     std::mutex merges_;
 };
 
@@ -198,10 +282,23 @@ char *wk_rocks_flush(rocksdb_t *db, rocksdb_column_family_handle_t *const *famil
     return s.ok() ? nullptr : strdup(s.ToString().c_str());
 }
 
+// The failure of a merge would reach the flush of the resume.  So those under way end first; no new
+// one begins while RocksDB has an error.
 char *wk_rocks_resume(rocksdb_t *db)
 {
-    const Status s = (*reinterpret_cast<rocksdb::DB **>(db))->Resume();
-    return s.ok() ? nullptr : strdup(s.ToString().c_str());
+    auto *rep = *reinterpret_cast<rocksdb::DB **>(db);
+    Guard &guard = static_cast<Listener &>(*rep->GetDBOptions().listeners.front()).guard;
+
+    if (!guard.stopped)
+        return nullptr;
+    if (rep->PauseBackgroundWork().ok())
+        (void)rep->ContinueBackgroundWork();
+    guard.stopped = false;
+    const Status s = rep->Resume();
+    if (s.ok())
+        return nullptr;
+    guard.stopped = true;
+    return strdup(s.ToString().c_str());
 }
 
 char *wk_rocks_table_open(wk_rocks_table *t, const char *path)

@@ -2,6 +2,8 @@
 """Storage that is slow, and storage that answers with errors for a while, call by call, for the log and for
 the state (shim.c).  Nothing acknowledged is lost, reads go on, and the server serves again by itself."""
 import errno
+import random
+import time
 import unittest
 
 import load
@@ -12,6 +14,7 @@ KINDS = [("log", "write"), ("log", "sync"), ("log", "open"), ("log", "rename"), 
          ("state", "write"), ("state", "sync"), ("state", "open"), ("state", "rename"), ("state", "allocate"),
          ("log", "folder sync"), ("state", "folder sync")]
 SHORT_KINDS = [("log", "write"), ("log", "sync"), ("state", "write"), ("state", "open"), ("state", "folder sync")]
+FLICKER_S = 10 if load.SHORT else 300 if load.LONG else 60
 SEEN = 3                                    # failed calls until the fault ends
 ENOUGH = 500                                # acknowledged messages after which a fault that nobody meets ends
 
@@ -53,6 +56,18 @@ class Storage(srv.Running, unittest.TestCase):
                     with self.subTest(area=area, operation=operation):
                         self.fails_for_a_while(senders, area, operation, errno.EIO)
         self.assertEqual(senders.silent, [])
+        self.after_a_kill(senders.acked)
+
+    def test_a_disk_that_flickers_leaves_no_flush_hanging(self):
+        """So a merge fails while a flush beside it works."""
+        end = time.monotonic() + FLICKER_S
+        with load.Load(self.server, pause=0.0) as senders:
+            while time.monotonic() < end:
+                operation = random.choice(("folder sync", "folder sync", "sync", "write", "open"))
+                self.faults.set("state", operation, error=random.choice((errno.EIO, errno.ENOSPC)))
+                time.sleep(random.random() * random.choice((0.02, 0.1, 1)))
+                self.faults.end()
+                senders.flows()
         self.after_a_kill(senders.acked)
 
     def test_a_second_for_each_call(self):

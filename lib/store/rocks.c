@@ -28,6 +28,8 @@ struct rocks {
     rocksdb_writeoptions_t *write;
     rocksdb_readoptions_t *read;           /* point reads */
     rocksdb_readoptions_t *read_persisted; /* what would survive a crash */
+    pthread_mutex_t open_lock;
+    bool open; /* RocksDB's threads may use db and family */
     pthread_mutex_t flush_lock;
     uint64_t memtable_bytes;
     _Atomic uint64_t unflushed; /* estimated bytes in memtables since the last flush began */
@@ -343,11 +345,28 @@ static void rock_on_background_error(void *user, const char *text)
     rock_fault_begin(r, wk_rocks_code_of(text));
 }
 
-static void rock_on_damage(void *user)
+/* Its family is merged no more, for every merge would meet it again.  Then RocksDB also stops
+ * counting the tables, of which too many would make flushes and writers wait for ever. */
+static void rock_on_damage(void *user, const char *name)
 {
-    const struct rocks *r = user;
+    static const char *const key[] = { "disable_auto_compactions" }, *const value[] = { "true" };
+    const int family = wk_rocks_family_of(name);
+    struct rocks *r = user;
+    char *text = NULL; /* only the OPTIONS file may fail, which nobody reads */
 
     atomic_store(r->damaged, true);
+    pthread_mutex_lock(&r->open_lock);
+    if (r->open && family >= 0)
+        rocksdb_set_options_cf(r->db, r->family[family], 1, key, value, &text);
+    pthread_mutex_unlock(&r->open_lock);
+    rocksdb_free(text);
+}
+
+static void rock_set_open(struct rocks *r, bool open)
+{
+    pthread_mutex_lock(&r->open_lock);
+    r->open = open;
+    pthread_mutex_unlock(&r->open_lock);
 }
 
 static void rock_on_merged(void *user, const uint64_t *tables, size_t n)
@@ -646,6 +665,7 @@ static void rocks_close(void *self)
     struct rocks *r = self;
 
     rock_flusher_stop(r);
+    rock_set_open(r, false);
     for (int i = 0; i < WK_ROCKS_FAMILIES; i++)
         if (r->family[i])
             rocksdb_column_family_handle_destroy(r->family[i]);
@@ -655,6 +675,7 @@ static void rocks_close(void *self)
     rocksdb_readoptions_destroy(r->read);
     rocksdb_writeoptions_destroy(r->write);
     wk_rocks_options_fini(&r->options);
+    pthread_mutex_destroy(&r->open_lock);
     pthread_mutex_destroy(&r->flush_lock);
     pthread_mutex_destroy(&r->turn_lock);
     pthread_cond_destroy(&r->turn);
@@ -703,6 +724,7 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
     }
     if (!r->db)
         return rocks_fail(err, text, path);
+    rock_set_open(r, true);
     wk_merged_clear(dir); /* they are gone, and files that were put back may have their numbers */
     return WKIM_OK;
 }
@@ -717,6 +739,7 @@ int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_opt
     snprintf(r->dir, sizeof(r->dir), "%s", dir);
     r->fault = &s->fault;
     r->damaged = &s->damaged;
+    pthread_mutex_init(&r->open_lock, NULL);
     pthread_mutex_init(&r->flush_lock, NULL);
     pthread_mutex_init(&r->turn_lock, NULL);
     wk_cond_init(&r->turn);

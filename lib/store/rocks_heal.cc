@@ -35,7 +35,9 @@ using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 using rocksdb::Status;
 
-// A flush of RocksDB 7.8 may fail while it writes its tables, or while it writes the MANIFEST.  If it
+thread_local bool flushes; // this thread is RocksDB's for flushes
+
+// A flush (7.8 to 9.10) may fail while it writes its tables, or while it writes the MANIFEST.  If it
 // hears of an error between the two, its memtables stay marked as being flushed, and every later
 // flush waits for them.  The classes below keep errors out of that gap.
 class Guard {
@@ -45,20 +47,16 @@ class Guard {
     const wk_rocks_watcher watcher;
     std::atomic<bool> stopped{ false }; // RocksDB has an error that only a resume ends
 
-    // Whether this thread writes the tables of a flush, after which it syncs their folder.
-    bool flushes()
+    // In front of each table of a flush; false: it is to fail now.
+    bool begin_table()
     {
         const std::lock_guard<std::mutex> hold(lock_);
-        return flusher_ == std::this_thread::get_id();
-    }
 
-    void begin_flush()
-    {
-        const std::lock_guard<std::mutex> hold(lock_);
         flusher_ = std::this_thread::get_id();
+        return !stopped;
     }
 
-    // Returns flushes() as it was.
+    // At a sync of the folder, or an error.  Whether this thread was writing the tables of a flush.
     bool end_flush()
     {
         const std::lock_guard<std::mutex> hold(lock_);
@@ -150,10 +148,10 @@ class Files : public rocksdb::FileSystemWrapper {
                              std::unique_ptr<rocksdb::FSWritableFile> *out,
                              IODebugContext *debug) override
     {
-        if (guard_.stopped && guard_.flushes())
+        if (flushes && name.find(".sst", name.rfind('/')) != name.npos && !guard_.begin_table())
             return IOStatus::IOError("an earlier write has failed", name);
         IOStatus s = FileSystemWrapper::NewWritableFile(name, options, out, debug);
-        if (s.ok() && name.find("/MANIFEST-", name.rfind('/')) != std::string::npos)
+        if (s.ok() && name.find("/MANIFEST-", name.rfind('/')) != name.npos)
             *out = std::make_unique<Manifest>(std::move(*out), guard_);
         return s;
     }
@@ -174,12 +172,11 @@ class Listener : public rocksdb::EventListener {
 
     // RocksDB takes every error of the disk but a full one for fatal: only another open would end
     // it.  With the log of our own nothing is lost by trying the same memtables again.
-    // A merge that meets a damaged table changes nothing and is tried again a second later; all else
-    // goes on, for rows in whole blocks are read and written as before.
+    // A merge that meets a damaged table changes nothing; all else goes on, for rows in whole blocks
+    // are read and written as before.
     void OnBackgroundError(BackgroundErrorReason reason, Status *error) override
     {
         if (reason == BackgroundErrorReason::kCompaction && error->IsCorruption()) {
-            guard.watcher.damaged(guard.watcher.user);
             *error = Status::OK();
             return;
         }
@@ -206,6 +203,8 @@ class Listener : public rocksdb::EventListener {
             gone.push_back(file.file_number);
         for (const auto &file : job.output_file_infos)
             gone.erase(std::remove(gone.begin(), gone.end(), file.file_number), gone.end());
+        if (job.status.IsCorruption())
+            guard.watcher.damaged(guard.watcher.user, job.cf_name.c_str());
         if (job.status.ok() && !gone.empty())
             guard.watcher.merged(guard.watcher.user, gone.data(), gone.size());
     }
@@ -217,7 +216,7 @@ class Listener : public rocksdb::EventListener {
         const int usual = getpriority(PRIO_PROCESS, static_cast<id_t>(getpid()));
 
         (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), usual + FLUSH_NICE);
-        guard.begin_flush();
+        flushes = true;
     }
 
   private:

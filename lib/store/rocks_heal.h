@@ -16,7 +16,8 @@ struct wk_rocks_watcher {
      * wk_rocks_resume() has worked; reads and what is in memtables stay.  Nothing tries again by
      * itself. */
     void (*failed)(void *user, const char *text);
-    void (*damaged)(void *user); /* a merge met a damaged table; that stops nobody */
+    /* A merge met a damaged table.  That stops nobody, and it is tried again a second later. */
+    void (*damaged)(void *user, const char *family);
     /* A merge is complete, and these tables are about to be deleted.  One call at a time. */
     void (*merged)(void *user, const uint64_t *tables, size_t n);
     void *user;

@@ -1,4 +1,5 @@
 #include "store/rocks_options.h"
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include "store/key.h"
@@ -77,8 +78,10 @@ static void rocks_family_common(rocksdb_options_t *f, uint64_t memtable_bytes)
 {
     rocksdb_options_set_write_buffer_size(f, memtable_bytes * MEMTABLE_ROOM);
     rocksdb_options_set_max_write_buffer_number(f, 4);
+    /* From there on flushes wait for merges.  Writers are never stopped: a stopped one would keep
+     * rock_on_damage (rocks.c) from letting it go on. */
     rocksdb_options_set_level0_slowdown_writes_trigger(f, 200);
-    rocksdb_options_set_level0_stop_writes_trigger(f, 400);
+    rocksdb_options_set_level0_stop_writes_trigger(f, INT_MAX);
     rocksdb_options_set_soft_pending_compaction_bytes_limit(f, 1ull << 40);
     rocksdb_options_set_hard_pending_compaction_bytes_limit(f, 1ull << 41);
 }

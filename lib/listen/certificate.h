@@ -6,6 +6,8 @@
 #include <wkim/error.h>
 
 #define WK_TLS_BYTES 40960 /* of a connection in OpenSSL */
+#define WK_TLS_HELLO_BYTES 135168 /* more within a ClientHello: it takes what that announces */
+#define WK_TLS_HANDSHAKE_BYTES_MAX 12288 /* from a client: it keeps parts of them */
 
 /* Owned: SSL_CTX_free.  NULL: the text of *err (may be NULL) begins with `name`. */
 SSL_CTX *wk_certificate_load(const char *name, const char *cert_file, const char *key_file,

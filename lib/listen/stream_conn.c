@@ -79,12 +79,19 @@ static void conn_set_timer(struct wk_stream *c, uint64_t ms)
     (void)evtimer_add(&c->timer, &tv);
 }
 
+static size_t conn_tls_bytes(const struct wk_stream *c)
+{
+    if (!c->ssl)
+        return 0;
+    return WK_TLS_BYTES + (c->long_hello ? WK_TLS_HELLO_BYTES : 0);
+}
+
 /* Strangers pay for what they hold, also while they leave: the oldest end when it is too much.
  * What a session holds is counted by the node, which also ends strangers that have one. */
 static void conn_count(struct wk_stream *c)
 {
     struct wk_stream_thread *t = c->thread;
-    const size_t own = c->stranger ? CONN_BYTES + (c->ssl ? WK_TLS_BYTES : 0) : 0;
+    const size_t own = c->stranger ? CONN_BYTES + conn_tls_bytes(c) : 0;
     const size_t n = own + (c->told ? 0 : c->in.n);
     int64_t more = (int64_t)n - (int64_t)c->held;
 
@@ -533,10 +540,14 @@ static void conn_shake_hands(struct wk_stream *c)
 {
     int rc = wk_stream_handshake(c);
 
+    /* What was taken for a hello that did not come in one piece stays until the handshake ends. */
+    c->long_hello = rc == 0 && (c->long_hello || SSL_get_state(c->ssl) == TLS_ST_SR_CLNT_HELLO);
     if (rc == 1)
         conn_pass_on(c);
     else if (rc < 0 || conn_wait_for(c) != 0)
         wk_stream_free(c);
+    else
+        conn_count(c);
 }
 
 static void conn_begin_tls(struct wk_stream *c)

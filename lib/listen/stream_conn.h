@@ -55,6 +55,7 @@ struct wk_stream {
     uint8_t blocked;  /* the session takes nothing at present */
     uint8_t end;      /* enum wk_stream_end, while it leaves */
     uint8_t ssl_writes; /* OpenSSL can only go on when the socket takes bytes */
+    uint8_t long_hello; /* its handshake may hold WK_TLS_HELLO_BYTES */
     struct wk_stream_bytes {
         uint8_t *p; /* owned */
         size_t n, at;

@@ -8,6 +8,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "listen/certificate.h"
+
 /* Translates an error of OpenSSL: 0 to try again later, -1 when the connection is gone. */
 static int io_ssl_failed(struct wk_stream *c, int rc)
 {
@@ -24,7 +26,8 @@ int wk_stream_handshake(struct wk_stream *c)
 
     c->ssl_writes = 0;
     rc = SSL_accept(c->ssl);
-    return rc == 1 ? 1 : io_ssl_failed(c, rc);
+    rc = rc == 1 ? 1 : io_ssl_failed(c, rc);
+    return BIO_number_read(SSL_get_rbio(c->ssl)) > WK_TLS_HANDSHAKE_BYTES_MAX ? -1 : rc;
 }
 
 static ssize_t io_outcome(ssize_t n)

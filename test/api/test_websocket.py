@@ -2,6 +2,7 @@
 """The WebSocket ports below the protocol: what is no upgrade, and frames without a mask (RFC 6455)."""
 import contextlib
 import pathlib
+import select
 import socket
 import ssl
 import struct
@@ -232,6 +233,19 @@ class WebSocket(srv.Running, unittest.TestCase):
                     return bool(tls.cipher())
             return False
         self.assertEqual([works(c) for c in ("prime256v1", "secp384r1", "secp521r1")], [True, False, False])
+
+    def test_a_hello_counts_with_what_it_announces_and_may_not_be_long(self):
+        """Half of 4 MiB is enough for 11, which is less than the 16 that may always stay."""
+        server = self.serve({"limits": {"loginMemory": "4MiB", "loginTimeout": "60s"}}, wss=srv.certificate(self.server.root))
+        waiting = [self.enterContext(socket.create_connection(("127.0.0.1", server.ports["wss"]), timeout=20))
+                   for _ in range(40)]
+        for one in waiting:
+            one.sendall(bytes.fromhex("16030100040101ffb8"))
+        srv.eventually(lambda: self.assertEqual(len(select.select(waiting, [], [], 0)[0]), 40 - 16))    # closed
+        context = ssl._create_unverified_context()
+        context.set_alpn_protocols(["%0200d" % i for i in range(100)])
+        with self.assertRaises(OSError), socket.create_connection(("127.0.0.1", server.ports["wss"]), timeout=20) as sock:
+            context.wrap_socket(sock).close()
 
     def test_tls_handshakes_count_towards_the_memory_of_logins(self):
         """Each is taken for 41 KiB: half of 4 MiB is enough for 49, the oldest make way for others."""

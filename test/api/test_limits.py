@@ -376,6 +376,12 @@ class Limits(srv.Running, unittest.TestCase):
         self.assertEqual(many[1].say("c1", 6, "x")["reasonCode"], RATE_LIMIT)
         self.assertEqual(many[2].say("other", 6, "x")["reasonCode"], 1)
 
+    def test_a_payload_that_is_too_long_takes_nothing_from_other_visitors_of_its_receiver(self):
+        server = self.serve({"tokenAuthOn": True})
+        eve, joe = (self.connack(server, name + "___vstr")[0] for name in ("eve", "joe"))
+        self.assertEqual(eve.say("ann", 1, "x" * 600000)["reasonCode"], NOT_ALLOW_SEND)
+        self.assertEqual(joe.say("ann", 1, "x")["reasonCode"], 1)
+
     def test_ids_and_payloads_of_visitors_are_short(self):
         server = self.serve({"tokenAuthOn": True})
         self.assertEqual([self.connack(server, "v" * n + "___vstr", device="d")[1] for n in (248, 249)], [1, 2])

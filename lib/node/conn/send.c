@@ -232,7 +232,9 @@ bool wk_conn_visitor_pays(struct wk_conn *c, wkim_slice to, size_t bytes)
     return fits;
 }
 
-static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, wkim_slice payload)
+/* A SEND that is refused anyway takes nothing from its receiver's share. */
+static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, wkim_slice payload,
+                              bool refused)
 {
     const struct wk_record r = { .from_uid = c->im.uid,
                                  .channel_id = s->channel_id,
@@ -243,7 +245,8 @@ static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, wkim_s
     wkim_channel_id to;
 
     wkim_channel_id_read(&to, s->channel_type, s->channel_id);
-    return wk_conn_visitor_pays(c, to.n_uids ? to.uids[0] : to.base, im_visitor_bytes(&r));
+    const wkim_slice receiver = refused ? WK_LIT("") : to.n_uids ? to.uids[0] : to.base;
+    return wk_conn_visitor_pays(c, receiver, im_visitor_bytes(&r));
 }
 
 /* What is stored is read again, by shards and readers that serve everybody. */
@@ -259,12 +262,11 @@ static enum im_refusal send_check_visitor(const struct wk_conn *c, const struct 
                                                       : IM_PERMITTED;
 }
 
-static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wkim_slice plain)
+static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send *s,
+                                        wkim_slice plain)
 {
     const enum im_refusal gate = send_check_sender(c);
 
-    if (c->visitor && !send_visitor_fits(c, s, plain))
-        return IM_REFUSED_VISITORS_RATE;
     if (gate != IM_PERMITTED)
         return gate;
     if (wkim_channel_name_check(s->channel_id) != WKIM_ID_FINE)
@@ -274,6 +276,14 @@ static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wk
     if (c->node->set.send_rate && !wk_limit_send(c))
         return IM_REFUSED_SEND_RATE;
     return c->visitor ? send_check_visitor(c, s, plain) : IM_PERMITTED;
+}
+
+static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wkim_slice plain)
+{
+    const enum im_refusal why = send_check_rules(c, s, plain);
+    const bool fits = !c->visitor || send_visitor_fits(c, s, plain, why != IM_PERMITTED);
+
+    return fits || why != IM_PERMITTED ? why : IM_REFUSED_VISITORS_RATE;
 }
 
 /* From now on op waits for its SENDACK.  When too many wait, the client is not read. */
@@ -502,7 +512,7 @@ void wk_conn_on_send_refused(void *user, const struct wk_send *s, uint64_t ack)
     c->in_packets++;
     wk_count(&ns->count.in_type[im_type_index(s->channel_type)], 1);
     if (c->visitor)
-        (void)send_visitor_fits(c, s, s->payload);
+        (void)send_visitor_fits(c, s, s->payload, true);
     send_refuse(c, s, ack, wk_snowflake_next(&ns->ids, c->shard->wall_ms),
                 gate == IM_PERMITTED ? IM_REFUSED_PAYLOAD_KEY : gate);
 }

@@ -56,6 +56,7 @@ struct wk_stream {
     uint8_t end;      /* enum wk_stream_end, while it leaves */
     uint8_t ssl_writes; /* OpenSSL can only go on when the socket takes bytes */
     uint8_t long_hello; /* its handshake may hold WK_TLS_HELLO_BYTES */
+    uint8_t second_hello; /* it has begun another handshake */
     struct wk_stream_bytes {
         uint8_t *p; /* owned */
         size_t n, at;

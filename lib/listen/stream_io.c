@@ -20,12 +20,28 @@ static int io_ssl_failed(struct wk_stream *c, int rc)
     return why == SSL_ERROR_WANT_READ || why == SSL_ERROR_WANT_WRITE ? 0 : -1;
 }
 
+/* OpenSSL refuses a second hello, but keeps the memory that it took for it.  Later messages of TLS
+ * 1.3 look like data here, and are short. */
+static void io_on_message(int sent, int version, int what, const void *p, size_t n, SSL *ssl,
+                          void *user)
+{
+    struct wk_stream *c = user;
+
+    (void)version, (void)ssl;
+    if (!sent && what == SSL3_RT_HEADER && n > 0 && *(const uint8_t *)p == SSL3_RT_HANDSHAKE)
+        c->second_hello = 1;
+}
+
 int wk_stream_handshake(struct wk_stream *c)
 {
     int rc;
 
     c->ssl_writes = 0;
     rc = SSL_accept(c->ssl);
+    if (rc == 1) {
+        SSL_set_msg_callback(c->ssl, io_on_message);
+        SSL_set_msg_callback_arg(c->ssl, c);
+    }
     rc = rc == 1 ? 1 : io_ssl_failed(c, rc);
     return BIO_number_read(SSL_get_rbio(c->ssl)) > WK_TLS_HANDSHAKE_BYTES_MAX ? -1 : rc;
 }
@@ -45,7 +61,8 @@ ssize_t wk_stream_read(struct wk_stream *c, void *buf, size_t cap)
         return io_outcome(recv(c->fd, buf, cap, 0));
     c->ssl_writes = 0;
     n = SSL_read(c->ssl, buf, cap < INT_MAX ? (int)cap : INT_MAX);
-    return n > 0 ? n : io_ssl_failed(c, n);
+    n = n > 0 ? n : io_ssl_failed(c, n);
+    return c->second_hello ? -1 : n;
 }
 
 ssize_t wk_stream_write(struct wk_stream *c, const void *p, size_t n)

@@ -1,6 +1,7 @@
 /* wkim_node_listen, with clients on real sockets. */
 #include "../node/node_test.h"
 #include <arpa/inet.h>
+#include <errno.h>
 #include <openssl/ssl.h>
 #include <pthread.h>
 #include <signal.h>
@@ -198,6 +199,30 @@ static void a_read_returns_between_records_without_data(void **state)
     SSL_free(client);
     SSL_CTX_free(ours);
     SSL_CTX_free(theirs);
+}
+
+/* OpenSSL would refuse it and go on, with the memory that it took for the hello. */
+static void a_second_handshake_ends_the_connection(void **state)
+{
+    SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
+    SSL *ssl = SSL_new(ctx);
+    const int fd = dial(LISTEN("tls", .cert_file = cert, .key_file = key));
+    char rest[256];
+    ssize_t n;
+    (void)state;
+
+    SSL_set_max_proto_version(ssl, TLS1_2_VERSION);
+    SSL_set_fd(ssl, fd);
+    assert_int_equal(SSL_connect(ssl), 1);
+    SSL_set0_rbio(ssl, BIO_new(BIO_s_mem())); /* so that it does not end the connection itself */
+    assert_int_equal(SSL_renegotiate(ssl), 1);
+    (void)SSL_do_handshake(ssl);
+    while ((n = read(fd, rest, sizeof(rest))) > 0)
+        ;
+    assert_true(n == 0 || errno == ECONNRESET);
+    SSL_free(ssl);
+    SSL_CTX_free(ctx);
+    close(fd);
 }
 
 static void each_scheme_serves_clients_until_the_stop(void **state)
@@ -403,6 +428,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(each_scheme_serves_clients_until_the_stop),
         TEST(a_read_returns_between_records_without_data),
+        TEST(a_second_handshake_ends_the_connection),
         TEST(ports_open_late_and_close_without_their_clients),
         TEST(errors_name_what_is_wrong),
         TEST(a_reload_takes_a_new_certificate_only_if_it_is_usable),

@@ -21,8 +21,6 @@ static int posix_code_of(int e)
     case ENOSPC:
     case EDQUOT:
         return WKIM_ENOSPC;
-    case ENOENT:
-        return WKIM_ENOTFOUND;
     case ENOMEM:
         return WKIM_ENOMEM;
     default:
@@ -35,6 +33,13 @@ static int posix_result(int rc)
     return rc < 0 ? posix_code_of(errno) : WKIM_OK;
 }
 
+/* Of a call that names a file which may be missing.  For others that is a fault of the disk: as
+ * WKIM_ENOTFOUND it would tell who waits for a write that there was nothing to change. */
+static int posix_result_of_name(int rc)
+{
+    return rc < 0 && errno == ENOENT ? WKIM_ENOTFOUND : posix_result(rc);
+}
+
 static int posix_dir_of(void *user)
 {
     return ((struct posix_fs *)user)->dir;
@@ -44,7 +49,7 @@ static int fs_open(void *user, const char *name, bool create, int *fd)
 {
     *fd = openat(posix_dir_of(user), name, O_RDWR | O_CLOEXEC | (create ? O_CREAT | O_TRUNC : 0),
                  0640);
-    return posix_result(*fd);
+    return create ? posix_result(*fd) : posix_result_of_name(*fd);
 }
 
 static int fs_close(void *user, int fd)
@@ -139,12 +144,12 @@ static void fs_forget(void *user, int fd)
 
 static int fs_rename(void *user, const char *from, const char *to)
 {
-    return posix_result(renameat(posix_dir_of(user), from, posix_dir_of(user), to));
+    return posix_result_of_name(renameat(posix_dir_of(user), from, posix_dir_of(user), to));
 }
 
 static int fs_unlink(void *user, const char *name)
 {
-    return posix_result(unlinkat(posix_dir_of(user), name, 0));
+    return posix_result_of_name(unlinkat(posix_dir_of(user), name, 0));
 }
 
 static int fs_sync_dir(void *user)

@@ -58,6 +58,17 @@ class Storage(srv.Running, unittest.TestCase):
         self.assertEqual(senders.silent, [])
         self.after_a_kill(senders.acked)
 
+    def test_no_error_of_the_disk_is_taken_for_a_row_that_is_not_there(self):
+        change = {"channel_id": load.ROOMS[0], "channel_type": 2, "uids": ["eve"]}
+        with load.Load(self.server, pause=0.0) as senders:
+            senders.flows()
+            for area, operation in (("log", "open"), ("log", "write")):
+                self.faults.set(area, operation, error=errno.ENOENT)
+            srv.eventually(lambda: self.assertIn(load.slot_of(load.ROOMS[0]), load.slots_in(load.readyz(self.server)[1])), 60)
+            self.assertNotEqual(self.server.post("/channel/blacklist_add", change)[0], 200)
+            self.faults.end()
+            senders.flows()
+
     def test_a_disk_that_flickers_leaves_no_flush_hanging(self):
         """So a merge fails while a flush beside it works."""
         end = time.monotonic() + FLICKER_S

@@ -162,7 +162,6 @@ struct wk_wal {
     uint64_t retry_at;            /* no new segment before the current one has this length */
     uint32_t purged_to;           /* segments below are gone or leftovers */
     uint32_t next_seq;            /* lowest number of the next segment */
-    uint32_t keep_to;             /* damaged groups may need segments up to here: set aside */
     uint32_t named;               /* newest segment whose name is on stable storage */
     bool tally_open;
     int tally_fd;
@@ -340,7 +339,6 @@ struct wk_wal_replay {
     uint64_t damage;  /* damaged places so far whose owner is unknown */
     uint64_t durable; /* highest position some record tells to be synced */
     bool oldest;      /* nothing was replayed yet: a full state record starts from it */
-    uint32_t damage_seq; /* newest segment with damage */
     struct wk_wal_tally tally;
     struct wk_wal_copy *copy; /* rebuild.c; NULL: an ordinary start */
     int rc;           /* no memory */
@@ -348,8 +346,8 @@ struct wk_wal_replay {
 void wk_wal_replay_record(struct wk_wal_replay *y, const struct wk_wal_record *r, uint64_t pos,
                           const uint8_t *p);
 /* A record whose header survived and whose body did not. */
-void wk_wal_replay_lost(struct wk_wal_replay *y, const struct wk_wal_record *r, uint32_t seq);
-/* Bytes of the segment that nobody can be told to own. */
-void wk_wal_replay_damage(struct wk_wal_replay *y, uint32_t seq);
+void wk_wal_replay_lost(struct wk_wal_replay *y, const struct wk_wal_record *r);
+/* Bytes that nobody can be told to own. */
+void wk_wal_replay_damage(struct wk_wal_replay *y);
 void wk_wal_replay_end(struct wk_wal_replay *y);
 #endif

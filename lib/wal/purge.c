@@ -23,7 +23,8 @@ int wk_wal_compact(struct wk_wal *l, uint32_t group, uint64_t index)
     return rc;
 }
 
-/* Oldest segment that holds an entry somebody may still ask for. */
+/* Oldest segment that holds an entry somebody may still ask for.  While a group is damaged that is
+ * the first: a repair needs what is whole of it, in a log without further gaps. */
 static uint32_t purge_oldest_needed(struct wk_wal *l)
 {
     uint32_t seq;
@@ -32,21 +33,13 @@ static uint32_t purge_oldest_needed(struct wk_wal *l)
     seq = wk_wal_current(l)->seq;
     for (size_t i = 0; i < l->n_groups; i++) {
         const struct wk_wal_group *g = l->groups[i];
-        if (g->code == WKIM_OK && g->n_nodes > 0 &&
-            wk_wal_pos_seq(g->nodes[g->node_head].pos) < seq)
+        if (g->code)
+            seq = l->segs[0]->seq;
+        else if (g->n_nodes > 0 && wk_wal_pos_seq(g->nodes[g->node_head].pos) < seq)
             seq = wk_wal_pos_seq(g->nodes[g->node_head].pos);
     }
     pthread_mutex_unlock(&l->mu);
     return seq;
-}
-
-static bool purge_any_damaged(const struct wk_wal *l)
-{
-    for (size_t i = 0; i < l->n_groups; i++) {
-        if (l->groups[i]->code)
-            return true;
-    }
-    return false;
 }
 
 /* A purged file is kept for reuse when no reader holds it and it has the common size. */
@@ -54,9 +47,6 @@ static int purge_remove_file(struct wk_wal *l, const struct wk_wal_seg *s, bool 
 {
     char name[WK_WAL_NAME_BYTES], spare[WK_WAL_NAME_BYTES];
 
-    if (s->seq <= l->keep_to &&
-        purge_any_damaged(l)) /* the last copy of what may still be mended */
-        return wk_wal_set_aside(l, s->seq);
     wk_wal_seg_name(name, s->seq);
     pthread_mutex_lock(&l->mu);
     if (l->n_spares == WK_WAL_SPARES_MAX || s->end < l->opt.segment_bytes ||

@@ -220,7 +220,7 @@ static uint64_t recover_damage_at(struct wk_wal_replay *y, struct wk_wal_scan *s
     if (head && off + head->len <= limit) {
         wk_wal_tell(y->l, "%010u.seg is damaged at byte %llu, in a record of group %u",
                     s->seg->seq, (unsigned long long)off, head->group);
-        wk_wal_replay_lost(y, head, s->seg->seq);
+        wk_wal_replay_lost(y, head);
         return off + wk_wal_align(head->len);
     }
     if (off + WK_WAL_HEAD_BYTES > s->size)
@@ -229,7 +229,7 @@ static uint64_t recover_damage_at(struct wk_wal_replay *y, struct wk_wal_scan *s
     else
         wk_wal_tell(y->l, "%010u.seg is damaged at byte %llu", s->seg->seq,
                     (unsigned long long)off);
-    wk_wal_replay_damage(y, s->seg->seq);
+    wk_wal_replay_damage(y);
     off += 8;
     return wk_wal_scan_next(s, &off, &r) == WK_WAL_WHOLE && off < limit ? off : limit;
 }
@@ -263,7 +263,7 @@ static int recover_replay_segment(struct wk_wal_replay *y, struct wk_wal_seg *se
     wk_wal_scan_init(&s, y->l, seg, f->size);
     if (!f->salted) {
         wk_wal_tell(y->l, "%010u.seg cannot be read: its header is damaged", seg->seq);
-        wk_wal_replay_damage(y, seg->seq);
+        wk_wal_replay_damage(y);
         off = limit;
     }
     while (off < limit && y->rc == WKIM_OK && s.rc == WKIM_OK) {
@@ -275,7 +275,7 @@ static int recover_replay_segment(struct wk_wal_replay *y, struct wk_wal_seg *se
         }
         if (!end_known && !recover_synced_at(&s, &y->tally, off, dirty)) {
             if (next) /* its end was to be told by a header that is damaged */
-                wk_wal_replay_damage(y, seg->seq);
+                wk_wal_replay_damage(y);
             break;
         }
         off = recover_damage_at(y, &s, off, limit, found == WK_WAL_HEAD_ONLY ? &r : NULL);
@@ -313,7 +313,7 @@ static int recover_replay_all(struct wk_wal_replay *y, const struct file *files,
         if (i > 0 && l->segs[i]->seq != l->segs[i - 1]->seq + 1) {
             wk_wal_tell(l, "%010u.seg to %010u.seg are missing", l->segs[i - 1]->seq + 1,
                         l->segs[i]->seq - 1);
-            wk_wal_replay_damage(y, l->segs[i]->seq - 1);
+            wk_wal_replay_damage(y);
         }
         rc = recover_replay_segment(y, l->segs[i], &files[i], i + 1 < n ? &files[i + 1] : NULL,
                                     dirty);
@@ -322,7 +322,7 @@ static int recover_replay_all(struct wk_wal_replay *y, const struct file *files,
         wk_wal_tell(l, "%010u.seg to %010u.seg are missing", l->purged_to, l->segs[0]->seq - 1);
     if (told > (n ? l->segs[n - 1]->seq : 0)) { /* the newest is gone; its number stays free */
         wk_wal_tell(l, "%010u.seg, the newest one, is missing", told);
-        wk_wal_replay_damage(y, told);
+        wk_wal_replay_damage(y);
         l->next_seq = told + 1;
         *dirty = true;
     }

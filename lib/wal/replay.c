@@ -206,14 +206,13 @@ static void replay_line(struct wk_wal_replay *y, const struct wk_wal_group_line 
     g->proven = y->damage;
 }
 
-static void replay_state(struct wk_wal_replay *y, const struct wk_wal_record *r, const uint8_t *p,
-                         uint32_t seq)
+static void replay_state(struct wk_wal_replay *y, const struct wk_wal_record *r, const uint8_t *p)
 {
     const bool full = r->flags & WK_WAL_FULL;
     struct wk_wal_group_line line;
 
     if ((uint64_t)r->n * WK_WAL_STATE_BYTES + WK_WAL_HEAD_BYTES != r->len) {
-        wk_wal_replay_damage(y, seq);
+        wk_wal_replay_damage(y);
         return;
     }
     for (uint32_t i = 0; i < r->n && y->rc == WKIM_OK; i++) {
@@ -234,19 +233,18 @@ void wk_wal_replay_record(struct wk_wal_replay *y, const struct wk_wal_record *r
     if (r->durable > y->durable)
         y->durable = r->durable;
     if (r->kind == WK_WAL_STATE)
-        replay_state(y, r, p, wk_wal_pos_seq(pos));
+        replay_state(y, r, p);
     else
         replay_batch(y, r, pos, p);
     y->oldest = false;
 }
 
-void wk_wal_replay_lost(struct wk_wal_replay *y, const struct wk_wal_record *r, uint32_t seq)
+void wk_wal_replay_lost(struct wk_wal_replay *y, const struct wk_wal_record *r)
 {
     struct wk_wal_group *g;
 
-    y->damage_seq = seq;
     if (r->kind == WK_WAL_STATE) {
-        wk_wal_replay_damage(y, seq);
+        wk_wal_replay_damage(y);
         return;
     }
     g = replay_group_of(y, r->group);
@@ -263,10 +261,9 @@ void wk_wal_replay_lost(struct wk_wal_replay *y, const struct wk_wal_record *r, 
         replay_gap_close(y, g, r->first + r->n - 1);
 }
 
-void wk_wal_replay_damage(struct wk_wal_replay *y, uint32_t seq)
+void wk_wal_replay_damage(struct wk_wal_replay *y)
 {
     y->damage++;
-    y->damage_seq = seq;
     y->l->damaged = true;
 }
 
@@ -329,14 +326,6 @@ static void replay_group_end(struct wk_wal_replay *y, struct wk_wal_group *g)
         g->base_term = 0;
         g->code = WKIM_ECORRUPT;
     }
-    if (g->code == WKIM_OK)
-        return;
-    if (g->n_nodes > 0) {
-        const uint32_t seq = wk_wal_pos_seq(g->nodes[g->node_head + g->n_nodes - 1].pos);
-        y->l->keep_to = seq > y->l->keep_to ? seq : y->l->keep_to;
-    }
-    if (y->damage_seq > y->l->keep_to)
-        y->l->keep_to = y->damage_seq;
 }
 
 void wk_wal_replay_end(struct wk_wal_replay *y)

@@ -109,7 +109,8 @@ wkim_ssize wk_wal_entries(struct wk_wal *l, uint32_t group, uint64_t lo, uint64_
 
 /* Everything of `group` up to `index` is in flushed state elsewhere; whole segments in which every
  * group has passed are deleted by wk_wal_purge.  The mark (and base term) is made durable with the
- * segment it allows to delete.  It does not pass what is synced. */
+ * segment it allows to delete.  It does not pass what is synced.  Nothing is deleted while a group
+ * is damaged. */
 int wk_wal_compact(struct wk_wal *l, uint32_t group, uint64_t index);
 wkim_ssize wk_wal_purge(struct wk_wal *l, struct wkim_error *err); /* segments deleted */
 /* Forget the group's entries and start at index+1 with base term (snapshot installed; 0, 0: as a

@@ -182,12 +182,10 @@ static void a_vanished_newest_segment_is_noticed(void **state)
     assert_int_equal(state_of(1).lost_to, s.lost_to);
 }
 
-static void segments_of_a_damaged_group_are_set_aside(void **state)
+static void nothing_is_purged_while_a_group_is_damaged(void **state)
 {
     uint32_t seq;
     char name[32];
-    uint64_t size;
-    unsigned aside = 0;
 
     (void)state;
     write_log(&seq);
@@ -195,15 +193,13 @@ static void segments_of_a_damaged_group_are_set_aside(void **state)
     seg_name(name, seq);
     assert_int_equal(fs.unlink(fs.user, name), WKIM_OK);
     open_log();
-    const size_t before = log_->n_segs;
     for (uint64_t i = 2; i < 100; i++)
         put(2, i, 700);
     assert_int_equal(wk_wal_compact(log_, 2, 98), WKIM_OK);
+    assert_int_equal(wk_wal_purge(log_, NULL), 0);
+    assert_int_equal(wk_wal_reset(log_, 1, 0, 0, NULL), WKIM_OK);
+    assert_int_equal(wk_wal_reset(log_, 3, 0, 0, NULL), WKIM_OK);
     assert_true(wk_wal_purge(log_, NULL) > 0);
-    const char *n;
-    for (size_t i = 0; (n = wk_sim_disk_name(disk, i, &size)) != NULL; i++)
-        aside += strstr(n, ".aside") != NULL;
-    assert_in_range(aside, before - 1, before);
 }
 
 /* Written by version 0.1.0 before there was a tally; runs of bytes that are not zero. */
@@ -279,7 +275,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(a_missing_segment_costs_only_what_was_in_it),
         T(a_vanished_newest_segment_is_noticed),
-        T(segments_of_a_damaged_group_are_set_aside),
+        T(nothing_is_purged_while_a_group_is_damaged),
         T(the_previous_format_is_read_and_continued),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -307,7 +307,7 @@ static int conn_on_control(struct wk_stream *c, unsigned opcode)
     if (c->told && conn_has_many_controls(c))
         return 0;
     (void)wkim_session_feed(c->session, NULL, 0);
-    if (opcode != WK_WS_PING || c->out.n > CONTROLS_MAX)
+    if (opcode != WK_WS_PING || c->out.n > (c->visitor ? VISITOR_WRITE / 2 : CONTROLS_MAX))
         return 0;
     return conn_put_control(c, WK_WS_PONG, c->frames.control, n);
 }

@@ -14,7 +14,7 @@ import unittest
 
 import server as srv
 import wkproto
-from test_websocket import CLOSE, UPGRADE, frame
+from test_websocket import CLOSE, PING, UPGRADE, frame
 
 RATE_LIMIT, NOT_EXIST, AUTH_FAIL, NOT_ALLOW_SEND = 22, 5, 2, 11
 TEXT, WS_CLOSE = 1, frame(CLOSE, b"")
@@ -516,8 +516,16 @@ class Limits(srv.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0))
         self.assertFalse(ann.closed.wait(0.5))
 
-    def test_nothing_is_kept_for_a_visitor_that_ended_and_does_not_read(self):
-        server = self.serve({"tokenAuthOn": True})
+    def test_visitors_go_first_also_when_each_holds_little(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "limits": {"clientMemory": "1MiB", "shards": 1}})
+        for uid in ("v%d___vstr" % i for i in range(300)):
+            client = self.connack(server, uid, ack=False)[0]
+            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1, "payload": b64("x" * 5000)})
+            self.assertTrue(client.wait("RECV"))
+        self.assertGreater(self.limited(server, "clients"), 0)
+
+    def stuffed_visitor(self, server):
+        """The socket of one on a WebSocket that has asked for 100 long answers, and reads none."""
         sock = socket.socket()
         self.addCleanup(sock.close)
         sock.settimeout(20)
@@ -529,7 +537,22 @@ class Limits(srv.Running, unittest.TestCase):
         while b"reasonCode" not in heard:
             heard += sock.recv(4096) or self.fail("it was closed after %r" % heard)
         ping = json.dumps({"method": "ping", "id": "<" * 4096}).encode()
-        sock.sendall(frame(TEXT, ping) * 100 + frame(TEXT, request("disconnect")))
+        sock.sendall(frame(TEXT, ping) * 100)
+        return sock
+
+    def test_pongs_do_not_pile_up_for_a_visitor(self):
+        sock, heard = self.stuffed_visitor(self.serve({"tokenAuthOn": True})), b""
+        time.sleep(1)
+        sock.sendall(frame(PING, b"#" * 125) * 32)
+        time.sleep(1)
+        while heard.count(b'"result"') < 20:
+            heard += sock.recv(1 << 20) or self.fail("it was closed")
+        self.assertLess(heard.count(b"#"), 32 * 125)
+
+    def test_nothing_is_kept_for_a_visitor_that_ended_and_does_not_read(self):
+        server = self.serve({"tokenAuthOn": True})
+        sock, heard = self.stuffed_visitor(server), b""
+        sock.sendall(frame(TEXT, request("disconnect")))
         srv.eventually(lambda: self.assertFalse(server.call("GET", "/connz")[1]["connections"]))
         time.sleep(1)
         with contextlib.suppress(ConnectionError):

@@ -2,7 +2,7 @@
  * and messages without RECVACK.  Only the shard counts, so that a message costs an addition. */
 #include "node/conn/conn.h"
 
-#define MEMORY_LITTLE 8192u     /* buffers up to this are not counted, nor is who has them closed */
+#define MEMORY_LITTLE 8192u     /* buffers up to this are not counted, nor a user closed for them */
 #define MEMORY_MOST (32u << 20) /* about what the limits of one client allow */
 
 static struct wk_kept **memory_place(struct wk_node_shard *ns, const struct wk_blob *b)
@@ -105,6 +105,8 @@ static void memory_make_room(struct wk_node_shard *ns, bool visitors_only,
 
     for (uint64_t most = MEMORY_MOST; ns->memory.bytes > max && most >= MEMORY_LITTLE; most /= 2)
         memory_close_above(ns, most, visitors_only, spared);
+    if (visitors_only) /* or many that hold little each would have users closed */
+        memory_close_above(ns, 0, true, spared);
 }
 
 /* A look goes over all connections, so that an eighth of the limit must come between two. */

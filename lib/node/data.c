@@ -51,6 +51,7 @@ struct data {
     uint32_t slots;
     unsigned files; /* sentences about files of the log */
     bool repairs, state_damaged, format_lost;
+    bool log_has_gaps; /* also where its files are whole: a start has noted them */
     struct finding found[WK_SLOT_COUNT_MAX];
     struct wk_buf *said; /* gets each sentence as a line; may be NULL */
 };
@@ -177,8 +178,10 @@ static int data_open_log(struct data *d, wkim_error *err)
     d->fs_open = rc == WKIM_OK;
     if (rc == WKIM_OK)
         rc = wk_wal_open(&d->log, &d->fs, &o, err);
-    for (size_t i = 0; rc == WKIM_OK && wk_wal_group(d->log, i, &g) == WKIM_OK; i++)
+    for (size_t i = 0; rc == WKIM_OK && wk_wal_group(d->log, i, &g) == WKIM_OK; i++) {
         d->slots = g.group < WK_SLOT_COUNT_MAX && g.group >= d->slots ? g.group + 1 : d->slots;
+        d->log_has_gaps |= g.code != WKIM_OK;
+    }
     return rc;
 }
 
@@ -608,7 +611,7 @@ static int data_repair_all(struct data *d, wkim_error *err)
 
     if (rc == WKIM_OK && data_slots_stored(d->look) > d->slots)
         d->slots = data_slots_stored(d->look);
-    if (rc == WKIM_OK && d->files)
+    if (rc == WKIM_OK && (d->files || d->log_has_gaps))
         rc = data_repair_log(d, err);
     data_close_all(d);
     if (rc == WKIM_OK && d->format_lost && !d->state_damaged)

@@ -274,7 +274,9 @@ static int recover_replay_segment(struct wk_wal_replay *y, struct wk_wal_seg *se
             continue;
         }
         if (!end_known && !recover_synced_at(&s, &y->tally, off, dirty)) {
-            if (next) /* its end was to be told by a header that is damaged */
+            /* Its end was to be told by the next header.  A whole one that does not was written
+             * while this file was away, or has a missing one in front of it, which is told. */
+            if (next && !next->head_ok)
                 wk_wal_replay_damage(y);
             break;
         }

@@ -155,7 +155,7 @@ static void a_missing_segment_costs_only_what_was_in_it(void **state)
     }
 }
 
-/* The tally knows what the newest segment held: others are not suspected. */
+/* The tally knows what the newest segment held: others are not suspected.  It may come back. */
 static void a_vanished_newest_segment_is_noticed(void **state)
 {
     uint32_t seq;
@@ -180,6 +180,20 @@ static void a_vanished_newest_segment_is_noticed(void **state)
     open_log();
     assert_int_equal(state_of(1).lost_from, s.lost_from);
     assert_int_equal(state_of(1).lost_to, s.lost_to);
+    put(2, 2, 10);
+    close_log();
+
+    assert_int_equal(fs.rename(fs.user, "elsewhere", name), WKIM_OK);
+    for (uint64_t last = ENTRIES; last < ENTRIES + 2; last++) {
+        open_log();
+        assert_int_equal(state_of(1).code, WKIM_OK);
+        for (uint64_t i = 1; i <= last; i++)
+            expect_entry(1, i, 700);
+        expect_entry(2, 2, 10);
+        put(1, last + 1, 700);
+        close_log();
+    }
+    open_log();
 }
 
 static void nothing_is_purged_while_a_group_is_damaged(void **state)

@@ -248,6 +248,13 @@ static uint64_t recover_limit_of(const struct wk_wal_replay *y, const struct wk_
     return f->size;
 }
 
+static bool recover_follows(struct wk_wal_scan *s, uint64_t off)
+{
+    struct wk_wal_record r;
+
+    return wk_wal_scan_next(s, &off, &r) == WK_WAL_WHOLE;
+}
+
 /* `next`: the file behind this one, NULL for the newest. `*dirty`: the newest must not be
  * continued. */
 static int recover_replay_segment(struct wk_wal_replay *y, struct wk_wal_seg *seg,
@@ -280,6 +287,10 @@ static int recover_replay_segment(struct wk_wal_replay *y, struct wk_wal_seg *se
                 wk_wal_replay_damage(y);
             break;
         }
+        /* A start that found the end damaged has named the size of the file instead, and has
+         * noted what each group lacks: that tells whether anything is missing here. */
+        if (end_known && limit == f->size && found == WK_WAL_NOTHING && !recover_follows(&s, off))
+            break;
         off = recover_damage_at(y, &s, off, limit, found == WK_WAL_HEAD_ONLY ? &r : NULL);
         *dirty = true;
     }

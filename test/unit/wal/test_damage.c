@@ -196,6 +196,33 @@ static void a_vanished_newest_segment_is_noticed(void **state)
     open_log();
 }
 
+/* The start in between could not see where its records end. */
+static void a_newest_segment_with_a_damaged_end_heals_when_it_is_put_back(void **state)
+{
+    uint32_t seq;
+    char name[32];
+
+    (void)state;
+    write_log(&seq);
+    const uint64_t last = wk_wal_current(log_)->end;
+    seq = wk_wal_current(log_)->seq;
+    put(1, ENTRIES + 1, 10);
+    assert_int_equal(wk_wal_current(log_)->seq, seq);
+    seg_name(name, seq);
+    wk_sim_disk_kill(disk);
+    close_log();
+    assert_true(wk_sim_disk_flip(disk, name, last, 0));
+    for (int i = 0; i < 2; i++) {
+        open_log();
+        assert_int_equal(state_of(1).lost_to, ENTRIES + 1);
+        close_log();
+    }
+    assert_true(wk_sim_disk_flip(disk, name, last, 0));
+    open_log();
+    assert_int_equal(state_of(1).code, WKIM_OK);
+    expect_entry(1, ENTRIES + 1, 10);
+}
+
 static void nothing_is_purged_while_a_group_is_damaged(void **state)
 {
     uint32_t seq;
@@ -289,6 +316,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(a_missing_segment_costs_only_what_was_in_it),
         T(a_vanished_newest_segment_is_noticed),
+        T(a_newest_segment_with_a_damaged_end_heals_when_it_is_put_back),
         T(nothing_is_purged_while_a_group_is_damaged),
         T(the_previous_format_is_read_and_continued),
     };

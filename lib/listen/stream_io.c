@@ -21,14 +21,13 @@ static int io_ssl_failed(struct wk_stream *c, int rc)
 }
 
 /* OpenSSL refuses a second hello, but keeps the memory that it took for it.  Later messages of TLS
- * 1.3 look like data here, and are short. */
-static void io_on_message(int sent, int version, int what, const void *p, size_t n, SSL *ssl,
-                          void *user)
+ * 1.3 are short, and begin no handshake. */
+static void io_on_state(const SSL *ssl, int where, int rc)
 {
-    struct wk_stream *c = user;
+    struct wk_stream *c = SSL_get_app_data(ssl);
 
-    (void)version, (void)ssl;
-    if (!sent && what == SSL3_RT_HEADER && n > 0 && *(const uint8_t *)p == SSL3_RT_HANDSHAKE)
+    (void)rc;
+    if (where & SSL_CB_HANDSHAKE_START)
         c->second_hello = 1;
 }
 
@@ -39,8 +38,9 @@ int wk_stream_handshake(struct wk_stream *c)
     c->ssl_writes = 0;
     rc = SSL_accept(c->ssl);
     if (rc == 1) {
-        SSL_set_msg_callback(c->ssl, io_on_message);
-        SSL_set_msg_callback_arg(c->ssl, c);
+        if (SSL_set_app_data(c->ssl, c) != 1)
+            return -1;
+        SSL_set_info_callback(c->ssl, io_on_state);
     }
     rc = rc == 1 ? 1 : io_ssl_failed(c, rc);
     return BIO_number_read(SSL_get_rbio(c->ssl)) > WK_TLS_HANDSHAKE_BYTES_MAX ? -1 : rc;

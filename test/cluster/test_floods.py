@@ -42,4 +42,9 @@ class Floods(three.Running, unittest.TestCase):
         finally:
             for node in cluster.nodes[1:]:
                 node.process.send_signal(signal.SIGCONT)
-        srv.eventually(lambda: wkproto.login(cluster.nodes[0].tcp, "ann", token="t" * 32000).close())
+
+        def admitted():
+            client = wkproto.Client(cluster.nodes[0].tcp, "ann", token="t" * 32000)
+            self.addCleanup(client.close)
+            self.assertEqual((client.wait("CONNACK") or {}).get("reasonCode"), 1)
+        srv.eventually(admitted)

@@ -242,8 +242,11 @@ class Damage(srv.Running, unittest.TestCase):
     def test_a_damaged_table_stops_nobody(self):
         """Merging meets it sooner or later."""
         root, data = self.copy()
-        for path in sorted(data.rglob("*.sst"), key=lambda p: p.stat().st_size)[-3:]:
-            flip(path)
+        tables = [p for p in data.rglob("*.sst") if b"messages" in p.read_bytes()]    # the name of their family
+        for path in sorted(tables, key=lambda p: p.stat().st_size)[-3:]:
+            with open(path, "r+b") as f:    # the first block: one in the middle may be an index of all slots
+                f.seek(20)
+                f.write(b"wrong")
         lost = losses(command("check-data", data)[1])
         server, _ = self.start(root)
         self.assertIsNotNone(server)

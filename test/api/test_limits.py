@@ -524,6 +524,15 @@ class Limits(srv.Running, unittest.TestCase):
             self.assertTrue(client.wait("RECV"))
         self.assertGreater(self.limited(server, "clients"), 0)
 
+    def test_no_user_is_closed_for_what_one_visitor_holds(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann = self.connack(server, "ann", token="t", ack=False)[0]
+        self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "ann", "channel_type": 1, "payload": b64("x" * 20000)})
+        self.assertTrue(ann.wait("RECV"))
+        self.stuffed_visitor(server)
+        self.assertFalse(ann.closed.wait(2))
+
     def stuffed_visitor(self, server):
         """The socket of one on a WebSocket that has asked for 100 long answers, and reads none."""
         sock = socket.socket()

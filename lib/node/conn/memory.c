@@ -80,11 +80,18 @@ static void memory_write_all(struct wk_node_shard *ns)
     }
 }
 
-/* Spares the client whose output has just grown: it had no time to read. */
+static uint64_t memory_held_by(const struct wk_conn *c)
+{
+    return (uint64_t)c->waiting + c->unacked_bytes;
+}
+
+/* Spares the client whose output has just grown: it had no time to read.  If that is a visitor, no
+ * user is closed for what it holds. */
 static void memory_close_above(struct wk_node_shard *ns, uint64_t most, bool visitors_only,
                                const struct wk_conn *spared)
 {
-    const uint64_t max = ns->node->set.client_memory;
+    const uint64_t max = ns->node->set.client_memory +
+                         (spared->visitor && !visitors_only ? memory_held_by(spared) : 0);
     struct wk_list *it, *tmp;
 
     WK_LIST_EACH(it, tmp, &ns->conns)
@@ -92,8 +99,7 @@ static void memory_close_above(struct wk_node_shard *ns, uint64_t most, bool vis
         struct wk_conn *c = WK_CONTAINER(it, struct wk_conn, link);
         if (ns->memory.bytes <= max)
             return;
-        if (c != spared && (c->visitor || !visitors_only) &&
-            (uint64_t)c->waiting + c->unacked_bytes > most)
+        if (c != spared && (c->visitor || !visitors_only) && memory_held_by(c) > most)
             ns->memory.close(c);
     }
 }

@@ -243,7 +243,8 @@ class Damage(srv.Running, unittest.TestCase):
         """Merging meets it sooner or later."""
         root, data = self.copy()
         tables = [p for p in data.rglob("*.sst") if b"messages" in p.read_bytes()]    # the name of their family
-        for path in sorted(tables, key=lambda p: p.stat().st_size)[-3:]:
+        largest = max(p.stat().st_size for p in tables)    # the only block of a small one has rows of all slots
+        for path in [p for p in tables if p.stat().st_size > largest * 0.7][-3:]:
             with open(path, "r+b") as f:    # the first block: one in the middle may be an index of all slots
                 f.seek(20)
                 f.write(b"wrong")

@@ -524,6 +524,17 @@ class Limits(srv.Running, unittest.TestCase):
             self.assertTrue(client.wait("RECV"))
         self.assertGreater(self.limited(server, "clients"), 0)
 
+    def test_messages_of_visitors_close_no_user_that_is_late_with_acknowledgements(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"maxUnacked": 20}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann, eve = self.connack(server, "ann", token="t", ack=False)[0], self.connack(server, "eve___vstr")[0]
+        for _ in range(50):
+            self.assertEqual(eve.say("ann", 1, "x")["reasonCode"], 1)
+            self.assertTrue(ann.wait("RECV"))
+        self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "ann", "channel_type": 1, "payload": b64("x")})
+        self.assertTrue(ann.wait("RECV"))
+        self.assertFalse(ann.closed.wait(0.5))
+
     def test_no_user_is_closed_for_what_one_visitor_holds(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})

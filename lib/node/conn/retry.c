@@ -54,8 +54,18 @@ static bool retry_has_room(const struct wk_conn *c, const struct wk_blob *b)
            (c->unacked_n == 0 || (uint64_t)c->unacked_bytes + b->n <= WK_CONN_UNACKED_BYTES_MAX);
 }
 
+/* Visitors have half of a user's places, or they could have it closed.  What they write beyond that
+ * is sent once; it is in the history. */
+static bool retry_is_beyond_visitors(const struct wk_conn *c, const struct im_push *p)
+{
+    return c->unacked_n >= c->node->set.unacked_max / 2 && !c->visitor &&
+           im_is_visitor(c->node->im, p->record->from_uid);
+}
+
 int wk_conn_track(struct wk_conn *c, const struct im_push *p)
 {
+    if (retry_is_beyond_visitors(c, p))
+        return WKIM_OK;
     if (!retry_has_room(c, p->blob))
         return WKIM_EBUSY;
     if (c->unacked_n == c->unacked_cap && retry_grow(c) != WKIM_OK)

@@ -80,7 +80,7 @@ class Events(srv.Running, unittest.TestCase):
         page = server.post("/channel/messagesync", {**hall, "login_uid": "ann", "limit": 100})[1]["messages"]
         shown = [m["from_uid"] for m in page if "event_meta" in m]
         self.assertEqual((len(page), shown[-1]), (51, "ann"))
-        self.assertLess(len(shown), 15)
+        self.assertLess(len(shown), 25)     # 1 MiB from the store, if it is saved by then, and 1 MiB from memory
 
     def test_no_client_takes_the_place_of_the_sender_of_a_stream(self):
         server, stream, no_persist = self.serve({"tokenAuthOn": True}), 2, 1

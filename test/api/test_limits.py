@@ -535,6 +535,14 @@ class Limits(srv.Running, unittest.TestCase):
         self.assertTrue(ann.wait("RECV"))
         self.assertFalse(ann.closed.wait(0.5))
 
+    def test_long_messages_of_visitors_close_no_user_that_acknowledges_nothing(self):
+        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann, eve = self.connack(server, "ann", token="t", ack=False)[0], self.connack(server, "eve___vstr")[0]
+        for _ in range(300):
+            self.assertEqual(eve.say("ann", 1, "x" * 65000)["reasonCode"], 1)
+            self.assertTrue(ann.wait("RECV"))
+
     def test_no_user_is_closed_for_what_one_visitor_holds(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})

@@ -3,6 +3,7 @@
 #include "im/recent.h"
 
 #define BURST_MS 2000 /* a client has so long for the oldest RECV while it is beyond unacked_max */
+#define VISITORS_BYTES 1048576u /* fit into a user's output when all are sent again at once */
 
 static struct wk_unacked *retry_at(const struct wk_conn *c, uint32_t i)
 {
@@ -58,8 +59,10 @@ static bool retry_has_room(const struct wk_conn *c, const struct wk_blob *b)
  * is sent once; it is in the history. */
 static bool retry_is_beyond_visitors(const struct wk_conn *c, const struct im_push *p)
 {
-    return c->unacked_n >= c->node->set.unacked_max / 2 && !c->visitor &&
-           im_is_visitor(c->node->im, p->record->from_uid);
+    const bool behind =
+        c->unacked_n >= c->node->set.unacked_max / 2 || c->unacked_bytes >= VISITORS_BYTES;
+
+    return behind && !c->visitor && im_is_visitor(c->node->im, p->record->from_uid);
 }
 
 int wk_conn_track(struct wk_conn *c, const struct im_push *p)

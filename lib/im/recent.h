@@ -11,7 +11,7 @@ enum im_recent_kind {
     IM_RECENT_SENT = 1, /* let in: stored, or only passed on */
     IM_RECENT_PUSHED,   /* to a connection; what: im_recent_who */
     IM_RECENT_ACKED,    /* its RECVACK came */
-    IM_RECENT_UNREAD,   /* the connection took no more and ends */
+    IM_RECENT_UNREAD,   /* the connection took no more */
     IM_RECENT_GIVEN_UP, /* a webhook; what: enum im_pending */
     IM_RECENT_REFUSED
 };

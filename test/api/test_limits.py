@@ -30,10 +30,13 @@ def b64(text):
 
 
 class Limits(srv.Running, unittest.TestCase):
-    def limited(self, server, scope):
+    def counted(self, server, series):
         status, text = server.call("GET", "/metrics")
         self.assertEqual(status, 200)
-        return int(re.search(r'^wkim_rate_limited_total\{scope="%s"\} (\d+)' % scope, text, re.M).group(1))
+        return int(re.search(r"^%s (\d+)" % re.escape(series), text, re.M).group(1))
+
+    def limited(self, server, scope):
+        return self.counted(server, 'wkim_rate_limited_total{scope="%s"}' % scope)
 
     def begin(self, **limits):
         return self.serve({"api": {"metrics": True}, "limits": limits})
@@ -542,6 +545,37 @@ class Limits(srv.Running, unittest.TestCase):
         for _ in range(300):
             self.assertEqual(eve.say("ann", 1, "x" * 65000)["reasonCode"], 1)
             self.assertTrue(ann.wait("RECV"))
+
+    def test_visitors_cannot_overflow_the_output_of_a_slow_user(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "customerService": {"visitorsBytesPerSecond": 0},
+                             "messageRetry": {"interval": "100ms", "scanInterval": "100ms"}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann, eve = socket.create_connection(server.tcp, 20), self.connack(server, "eve___vstr")[0]
+        self.addCleanup(ann.close)
+
+        def read_up_to(text):
+            heard = b""
+            while text.encode() not in heard:
+                heard = heard[-100:] + (ann.recv(1 << 20) or self.fail("she was closed"))
+
+        ann.sendall(request("connect", uid="ann", token="t"))
+        read_up_to("reasonCode")
+        for _ in range(300):
+            self.assertEqual(eve.say("ann", 1, "x" * 65000)["reasonCode"], 1)
+        time.sleep(1)       # for the repeats
+        self.assertGreater(self.counted(server, "wkim_retry_exhausted_total"), 100)
+        self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "ann", "channel_type": 1, "payload": b64("of bob")})
+        read_up_to(b64("of bob"))
+        self.assertEqual(eve.say("ann", 1, "caught up")["reasonCode"], 1)
+        read_up_to(b64("caught up"))
+
+    def test_tiny_messages_of_a_visitor_count_with_the_json_around_them(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}})
+        eve = self.connack(server, "e___vstr")[0]
+        for _ in range(400):      # as JSON more than the 64 KiB of a second
+            eve.send("ann", 1, "x", flags=wkproto.NO_PERSIST)
+        self.assertEqual([eve.wait("SENDACK")["reasonCode"] for _ in range(400)], [1] * 400)
+        self.assertGreater(self.limited(server, "visitors"), 0)
 
     def test_no_user_is_closed_for_what_one_visitor_holds(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})

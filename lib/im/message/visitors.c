@@ -18,7 +18,6 @@
 #define READ_BYTES_PER_US 64 /* which is so much at least */
 #define READS_AHEAD_US 250000
 #define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
-#define RECV_BYTES 128       /* beside names and payload */
 
 bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
                         const struct wk_record *r)
@@ -52,7 +51,7 @@ uint64_t im_visitor_share_us(const struct im *im, size_t bytes)
 {
     const uint64_t all = im->opt.visitor_bytes, share = all / MEMBER_SHARE;
 
-    return all ? (bytes + RECV_BYTES) * 1000000 /
+    return all ? (bytes + IM_RECV_BYTES) * 1000000 /
                      (share > MEMBER_BYTES_MIN ? share : MEMBER_BYTES_MIN)
                : 0;
 }

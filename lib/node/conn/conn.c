@@ -100,6 +100,8 @@ void wk_conn_count_login(struct wk_conn *c)
 /* Updates the number of bytes that wait for transports. */
 static void conn_count_left(struct wk_conn *c, size_t left)
 {
+    if (left < WK_CONN_BEHIND_BYTES)
+        c->of_visitors = 0;
     if (left == c->out_left)
         return;
     wk_count(&wk_conn_per(c)->count.outbound_queue, (uint64_t)left - c->out_left);

@@ -20,6 +20,9 @@ struct wk_transport_ops {
     void (*close)(struct wk_conn *c);
 };
 
+#define WK_CONN_BEHIND_BYTES 65536u     /* a client is behind while its transport leaves as many */
+#define WK_CONN_VISITORS_BYTES 1048576u /* of a user's output, and of what it has to acknowledge */
+
 /* A message without RECVACK, shared by the clients of a shard. */
 struct wk_kept {
     struct wk_blob *blob;
@@ -69,6 +72,7 @@ struct wk_conn {
     uint64_t send_due_us;           /* when the next SEND would come evenly, limits.c */
     struct wk_address *address;     /* counted in; NULL: not */
     uint32_t out_left;              /* bytes that the transport did not take */
+    uint32_t of_visitors;           /* bytes that they have added since it was last not behind */
     uint32_t passed_on;             /* bytes to the caller's transport, and a visitor's from it */
     uint32_t waiting;               /* bytes of its buffers, as counted in wk_client_memory */
     uint32_t held;                  /* bytes it costs, counted until it is logged in */
@@ -123,6 +127,8 @@ void wk_limit_count_visitor(struct wk_conn *c, int more);
 bool wk_limit_resend(struct wk_conn *c, size_t bytes); /* to a visitor; false: give it up */
 bool wk_limit_pace(struct wk_conn *c); /* whether a frame to a visitor may have a write to itself */
 void wk_limit_reached(struct wk_conn *c, enum wk_limit_scope scope);
+/* Counts r for the output of c.  false: r is a visitor's, and c a user who has enough of theirs. */
+bool wk_limit_output(struct wk_conn *c, const struct wk_record *r);
 /* Counts what c costs before its login, and makes room where all together cost too much. @shard */
 void wk_limit_hold(struct wk_conn *c);
 /* WKIM_OK: the node runs and may have one more connection. */

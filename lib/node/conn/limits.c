@@ -267,6 +267,19 @@ bool wk_limit_resend(struct wk_conn *c, size_t bytes)
     return true;
 }
 
+/* No rate is low enough for every link, and a user whose output overflows is closed. */
+bool wk_limit_output(struct wk_conn *c, const struct wk_record *r)
+{
+    if (c->visitor || !im_is_visitor(c->node->im, r->from_uid))
+        return true;
+    if (c->of_visitors >= WK_CONN_VISITORS_BYTES) {
+        wk_limit_reached(c, WK_LIMIT_VISITORS);
+        return false;
+    }
+    c->of_visitors += (uint32_t)(im_visitor_bytes(r) + IM_RECV_BYTES);
+    return true;
+}
+
 /* Each byte that a visitor sends could cost a write of its own. */
 bool wk_limit_pace(struct wk_conn *c)
 {

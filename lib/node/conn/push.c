@@ -6,24 +6,32 @@
 
 #define LARGE_BYTES 1024 /* smaller messages are counted when they are written, in the same round */
 
+static void push_note(const struct wk_conn *c, enum im_recent_kind kind, const struct im_push *p)
+{
+    im_recent_note(c->im.recent, kind, p->record->message_id, c->im.who, c->shard->wall_ms);
+}
+
 static void push_one(struct im_conn *ic, const struct im_push *p)
 {
     struct wk_conn *c = WK_CONTAINER(ic, struct wk_conn, im);
 
     if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
         return;
+    if (c->out_left >= WK_CONN_BEHIND_BYTES && !wk_limit_output(c, p->record)) {
+        push_note(c, IM_RECENT_UNREAD, p);
+        wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
+        return;
+    }
     wk_sealer_hold(wk_conn_per(c)->sealer, p->blob);
     int rc = wk_session_recv(c->session, p->record, p->from_uid, p->channel_id, p->flags);
     if (rc != WKIM_OK)
-        im_recent_note(ic->recent, IM_RECENT_UNREAD, p->record->message_id, ic->who,
-                       c->shard->wall_ms);
+        push_note(c, IM_RECENT_UNREAD, p);
     if (rc == WKIM_EBUSY) {
         wk_conn_why(c, WK_CLOSE_SLOW);
         wk_count(&wk_conn_per(c)->count.slow_clients, 1);
     }
     if (rc == WKIM_OK) {
-        im_recent_note(ic->recent, IM_RECENT_PUSHED, p->record->message_id, ic->who,
-                       c->shard->wall_ms);
+        push_note(c, IM_RECENT_PUSHED, p);
         c->out_msgs++;
         c->out_msg_bytes += p->record->payload.n;
         c->out_packets++;

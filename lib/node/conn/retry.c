@@ -3,7 +3,6 @@
 #include "im/recent.h"
 
 #define BURST_MS 2000 /* a client has so long for the oldest RECV while it is beyond unacked_max */
-#define VISITORS_BYTES 1048576u /* fit into a user's output when all are sent again at once */
 
 static struct wk_unacked *retry_at(const struct wk_conn *c, uint32_t i)
 {
@@ -59,10 +58,10 @@ static bool retry_has_room(const struct wk_conn *c, const struct wk_blob *b)
  * is sent once; it is in the history. */
 static bool retry_is_beyond_visitors(const struct wk_conn *c, const struct im_push *p)
 {
-    const bool behind =
-        c->unacked_n >= c->node->set.unacked_max / 2 || c->unacked_bytes >= VISITORS_BYTES;
+    const bool late =
+        c->unacked_n >= c->node->set.unacked_max / 2 || c->unacked_bytes >= WK_CONN_VISITORS_BYTES;
 
-    return behind && !c->visitor && im_is_visitor(c->node->im, p->record->from_uid);
+    return late && !c->visitor && im_is_visitor(c->node->im, p->record->from_uid);
 }
 
 int wk_conn_track(struct wk_conn *c, const struct im_push *p)
@@ -135,7 +134,7 @@ static void retry_resend(struct wk_conn *c, struct wk_unacked *u)
     struct wk_record r;
 
     if (im_send_decode(&h, wk_blob_slice(u->kept->blob)) != WKIM_OK ||
-        wk_record_decode(&r, h.record) != WKIM_OK)
+        wk_record_decode(&r, h.record) != WKIM_OK || !wk_limit_output(c, &r))
         return;
     wkim_slice from =
         wk_slice_eq(r.from_uid, WK_LIT(WKIM_SYSTEM_UID)) ? wk_slice(NULL, 0) : r.from_uid;

@@ -106,7 +106,7 @@ void wk_merged_add(const char *dir, const uint64_t *tables, size_t n)
     (void)wk_folder_get(rows, "MERGED", &old);
     for (size_t at = 0; at + LINE_BYTES <= old.n; at += LINE_BYTES) {
         const unsigned long long number = flushed_number(old.p + at);
-        snprintf(table, sizeof(table), "%s/%06llu.sst", rows, number);
+        snprintf(table, sizeof(table), "%s/" WK_ROCKS_TABLE_NAME, rows, number);
         if (access(table, F_OK) == 0) /* its merge still deletes, or a reader holds it */
             flushed_put(&b, number);
     }

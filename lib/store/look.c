@@ -117,25 +117,19 @@ static int look_open_whole(struct wk_store **out, const char *dir, enum look_for
 {
     const uint64_t flushed = wk_flushed_read(dir);
     struct wk_store *s = NULL;
-    uint64_t found = 0;
     char *text = NULL;
-    size_t n = 0;
 
     int rc = look_open(&s, dir, what, err);
     if (rc != WKIM_OK)
         return rc;
     const struct look *l = s->self;
-    char *p = rocksdb_get_cf(l->db, l->read, l->family[WK_ROCKS_DEFAULT], WK_ROCKS_MARKER,
-                             sizeof(WK_ROCKS_MARKER) - 1, &n, &text);
-    if (p && n == sizeof(found))
-        memcpy(&found, p, n);
+    const uint64_t found = wk_rocks_flush_no(l->db, l->read, l->family[WK_ROCKS_DEFAULT], &text);
     if (text && wk_look_code_of(text) != WKIM_ECORRUPT)
         rc = wk_fail(err, WKIM_EIO, "%s", text);
     else if (!text && found < flushed)
         rc = wk_fail(err, WKIM_ECORRUPT,
                      "%.150s/rows: the MANIFEST has lost its end: it knows %llu flushes of %llu",
                      dir, (unsigned long long)found, (unsigned long long)flushed);
-    rocksdb_free(p);
     rocksdb_free(text);
     if (rc == WKIM_OK)
         *out = s;

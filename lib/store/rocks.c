@@ -415,21 +415,16 @@ static int rocks_write(void *self, void *native, wkim_slice ops, struct wkim_err
     return rc;
 }
 
-/* The number of the last flush of a family that reached the disk; 0 when there was none. */
+/* The number of the last flush of a family that reached the disk; 0 when there was none.  Also when
+ * it is in a damaged table: the next flush puts a new one in front of it. */
 static int rock_flushed_no(struct rocks *r, int family, uint64_t *no, struct wkim_error *err)
 {
     char *text = NULL;
-    size_t n = 0;
-    char *v = rocksdb_get_cf(r->db, r->read_persisted, r->family[family], WK_ROCKS_MARKER,
-                             sizeof(WK_ROCKS_MARKER) - 1, &n, &text);
 
+    *no = wk_rocks_flush_no(r->db, r->read_persisted, r->family[family], &text);
     if (text && rocks_note_damage(r, wk_rocks_code_of(text)) != WKIM_ECORRUPT)
         return rocks_fail(err, text, "flush");
     rocksdb_free(text);
-    *no = 0; /* also in a damaged table: the next flush puts a new one in front of it */
-    if (v && n == sizeof(*no))
-        memcpy(no, v, n);
-    rocksdb_free(v);
     return WKIM_OK;
 }
 

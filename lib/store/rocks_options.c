@@ -226,3 +226,24 @@ int wk_rocks_code_of(const char *text)
     return strncmp(text, "Corruption", 10) == 0 && !strstr(text, "IO error") ? WKIM_ECORRUPT
                                                                              : WKIM_EIO;
 }
+
+uint64_t wk_rocks_marker_no(wkim_slice value)
+{
+    uint64_t no = 0;
+
+    if (value.n == sizeof(no))
+        memcpy(&no, value.p, sizeof(no));
+    return no;
+}
+
+uint64_t wk_rocks_flush_no(rocksdb_t *db, const rocksdb_readoptions_t *read,
+                           rocksdb_column_family_handle_t *family, char **error)
+{
+    size_t n = 0;
+    char *p =
+        rocksdb_get_cf(db, read, family, WK_ROCKS_MARKER, sizeof(WK_ROCKS_MARKER) - 1, &n, error);
+    const uint64_t no = wk_rocks_marker_no(wk_slice(p, p ? n : 0));
+
+    rocksdb_free(p);
+    return no;
+}

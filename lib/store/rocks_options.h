@@ -25,6 +25,11 @@ int wk_rocks_family_of(const char *name); /* -1: none of ours */
 /* The row of each family with the number of the last flush.  Behind the rows of every slot; as long
  * as the prefixes that filters and hints look at. */
 #define WK_ROCKS_MARKER "\xff\xff\xff" "last flush"
+uint64_t wk_rocks_marker_no(wkim_slice value); /* 0: it is none */
+/* Of a family, as `read` sees it; 0: it has none, or *error is set (for rocksdb_free). */
+uint64_t wk_rocks_flush_no(rocksdb_t *db, const rocksdb_readoptions_t *read,
+                           rocksdb_column_family_handle_t *family, char **error);
+#define WK_ROCKS_TABLE_NAME "%06llu.sst" /* from its number */
 int wk_rocks_code_of(const char *text); /* of an error of RocksDB */
 /* The same while a store is only read: WKIM_EIO where the disk fails, which tells nothing about
  * what it holds; else WKIM_ECORRUPT. */

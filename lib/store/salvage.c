@@ -39,7 +39,7 @@ static int salvage_open(const struct salvage *s, struct file *f, struct wkim_err
 {
     char path[PATH_MAX];
 
-    if (snprintf(path, sizeof(path), "%s/rows/%06llu.sst", s->from, f->number) >= PATH_MAX)
+    if (snprintf(path, PATH_MAX, "%s/rows/" WK_ROCKS_TABLE_NAME, s->from, f->number) >= PATH_MAX)
         return wk_fail(err, WKIM_ETOOBIG, "the path of store %.100s... is too long", s->from);
     return wk_sst_open(&f->sst, path, err);
 }
@@ -69,7 +69,7 @@ static bool salvage_number_of(const char *name, unsigned long long *number)
     char expected[32];
 
     *number = strtoull(name, NULL, 10);
-    snprintf(expected, sizeof(expected), "%06llu.sst", *number);
+    snprintf(expected, sizeof(expected), WK_ROCKS_TABLE_NAME, *number);
     return strcmp(name, expected) == 0;
 }
 

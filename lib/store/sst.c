@@ -223,8 +223,8 @@ int wk_sst_flush_no(struct wk_sst *t, uint64_t *no, struct wkim_error *err)
     *no = 0;
     (void)sst_reads_at(t, &marker);
     const int rc = sst_row_here(t, &row, err);
-    if (rc == 1 && wk_slice_eq(row.key, WK_LIT(WK_ROCKS_MARKER)) && row.value.n == sizeof(*no))
-        memcpy(no, row.value.p, sizeof(*no));
+    if (rc == 1 && wk_slice_eq(row.key, WK_LIT(WK_ROCKS_MARKER)))
+        *no = wk_rocks_marker_no(row.value);
     return rc < 0 ? rc : WKIM_OK;
 }
 

@@ -4,6 +4,26 @@
 #include "entries.h"
 #include "base/clock.h"
 
+static void shell_in_rows(const struct fixture *f, const char *command)
+{
+    char line[900];
+
+    snprintf(line, sizeof(line), "cd %s/rows && %s", f->path, command);
+    assert_int_equal(system(line), 0);
+}
+
+/* files: a shell command that lists them; at: offsets, as words of the shell. */
+static void damage(const struct fixture *f, const char *files, const char *at)
+{
+    char command[300];
+
+    snprintf(command, sizeof(command),
+             "for f in $(%s); do for n in %s; do "
+             "printf xx | dd of=$f bs=1 seek=$n conv=notrunc 2>/dev/null; done; done && [ $f ]",
+             files, at);
+    shell_in_rows(f, command);
+}
+
 static int count(void *arg, uint64_t seq, wkim_slice record)
 {
     (void)seq;
@@ -19,7 +39,7 @@ static void what_still_reads_is_written_anew(void **state)
     struct fixture *f = *state;
     struct wk_store *look, *fresh;
     struct wk_row_channel row = { 0 };
-    char command[1400], path[320];
+    char path[320];
     uint64_t text[30], lost = 0;
     bool bad[9] = { false };
     struct wk_rng r;
@@ -35,10 +55,7 @@ static void what_still_reads_is_written_anew(void **state)
         assert_int_equal(wk_txn_commit(f->txn, NULL), WKIM_OK);
     }
     fixture_close(f);
-    snprintf(command, sizeof(command),
-             "f=$(ls -S %s/rows/*.sst | head -1); n=$(($(stat -c %%s $f) / 2)); "
-             "printf x | dd of=$f bs=1 seek=$n conv=notrunc 2>/dev/null", f->path);
-    assert_int_equal(system(command), 0);
+    damage(f, "ls -S *.sst | head -1", "$(($(stat -c %s $f) / 2))");
     assert_int_equal(wk_store_look(&look, f->path, NULL), WKIM_OK);
     for (uint32_t slot = 1; slot <= 8; slot++)
         bad[slot] = wk_store_look_slot(look, slot, NULL) != WKIM_OK;
@@ -55,17 +72,8 @@ static void what_still_reads_is_written_anew(void **state)
     }
     assert_in_range(lost, 1, 200);
     wk_store_close(fresh);
-    snprintf(command, sizeof(command), "rm -rf %s", f->path);
-    assert_int_equal(system(command), 0);
+    shell_in_rows(f, "rm -r $(dirname $PWD)");
     fixture_open(f);
-}
-
-static void shell_in_rows(const struct fixture *f, const char *command)
-{
-    char line[900];
-
-    snprintf(line, sizeof(line), "cd %s/rows && %s", f->path, command);
-    assert_int_equal(system(line), 0);
 }
 
 static void put_random(struct fixture *f, const struct wk_channel_key *key, uint64_t from,
@@ -116,8 +124,7 @@ static void a_long_id_costs_no_more_than_the_damaged_blocks(void **state)
 
     put_random(f, &key, 1, 1000);
     fixture_close(f);
-    shell_in_rows(f, "f=$(ls -S *.sst | head -1); for n in 2000 300000 965000; do "
-                     "printf xx | dd of=$f bs=1 seek=$n conv=notrunc 2>/dev/null; done");
+    damage(f, "ls -S *.sst | head -1", "2000 300000 965000");
     go_on_salvaged(f);
     assert_in_range(messages_of(f, &key), 1000 - 3 * 18, 1000 - 18);
 }
@@ -132,8 +139,7 @@ static void a_damaged_block_costs_nothing_of_other_tables(void **state)
     put_random(f, &g1, 1, 1);
     put_random(f, &g1, 1000, 1005);
     fixture_close(f);
-    shell_in_rows(f, "f=$(ls -S *.sst | sed -n 2p); "
-                     "printf xx | dd of=$f bs=1 seek=2000 conv=notrunc 2>/dev/null");
+    damage(f, "ls -S *.sst | sed -n 2p", "2000");
     go_on_salvaged(f);
     assert_int_equal(messages_of(f, &g1), 998);
 }
@@ -144,8 +150,8 @@ static void a_damaged_block_costs_no_more_without_a_manifest(void **state)
 
     put_random(f, &g1, 1, 1000);
     fixture_close(f);
-    shell_in_rows(f, "rm MANIFEST*; f=$(ls -S *.sst | head -1); "
-                     "printf xx | dd of=$f bs=1 seek=300000 conv=notrunc 2>/dev/null");
+    shell_in_rows(f, "rm MANIFEST*");
+    damage(f, "ls -S *.sst | head -1", "300000");
     go_on_salvaged(f);
     assert_in_range(messages_of(f, &g1), 1000 - 18, 999);
 }
@@ -158,8 +164,7 @@ static void a_damaged_table_holds_up_no_flush_however_many_follow(void **state)
     assert_int_equal(commit_entry(f->txn, 1), WKIM_OK);
     assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
     fixture_close(f);
-    shell_in_rows(f, "f=$(grep -l metadata *.sst); "
-                     "printf xx | dd of=$f bs=1 seek=12 conv=notrunc 2>/dev/null");
+    damage(f, "grep -l metadata *.sst", "12");
     fixture_open(f);
     alarm(120);
     for (uint64_t i = 2; i <= 420; i++) {
@@ -311,8 +316,7 @@ static void a_damaged_marker_is_found_and_stops_no_flush(void **state)
     put_random(f, &g1, 1, 10);
     assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
     fixture_close(f);
-    shell_in_rows(f, "for f in $(find . -name '*.sst' -size -4k); do "
-                     "printf xx | dd of=$f bs=1 seek=12 conv=notrunc 2>/dev/null; done");
+    damage(f, "find . -name '*.sst' -size -4k", "12");
     assert_int_equal(wk_store_look(&look, f->path, NULL), WKIM_OK);
     assert_int_equal(wk_store_look_rest(look, 8, NULL), WKIM_ECORRUPT);
     wk_store_close(look);

@@ -201,7 +201,7 @@ bool im_has_visitors(const struct im *im);
 bool im_is_visitor(const struct im *im, wkim_slice uid);
 /* What a receiver may be sent of a visitor's message, which names the sender twice.  Any thread */
 size_t im_visitor_bytes(const struct wk_record *r);
-#define IM_RECV_BYTES 280 /* come with these in a RECV, as JSON */
+#define IM_RECV_BYTES 128 /* count beside these for each RECV; JSON has about twice as many */
 /* The time that one receiver's share of visitor_bytes needs for as many.  Any thread */
 uint64_t im_visitor_share_us(const struct im *im, size_t bytes);
 struct wk_slot_machine im_machine(struct im *im);

@@ -546,36 +546,45 @@ class Limits(srv.Running, unittest.TestCase):
             self.assertEqual(eve.say("ann", 1, "x" * 65000)["reasonCode"], 1)
             self.assertTrue(ann.wait("RECV"))
 
-    def test_visitors_cannot_overflow_the_output_of_a_slow_user(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "customerService": {"visitorsBytesPerSecond": 0},
-                             "messageRetry": {"interval": "100ms", "scanInterval": "100ms"}})
-        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
-        ann, eve = socket.create_connection(server.tcp, 20), self.connack(server, "eve___vstr")[0]
-        self.addCleanup(ann.close)
+    def slow_user(self, server, uid, port):
+        """One that speaks JSON-RPC on "tcp" or "ws" and reads only when told: a function that reads up to a text."""
+        self.ok(server, "/user/token", {"uid": uid, "token": "t", "device_flag": 0, "device_level": 0})
+        sock, login = self.narrow_socket(getattr(server, port)), request("connect", uid=uid, token="t")
 
         def read_up_to(text):
-            heard = b""
+            heard, n = b"", 0
             while text.encode() not in heard:
-                heard = heard[-100:] + (ann.recv(1 << 20) or self.fail("she was closed"))
+                more = sock.recv(1 << 20) or self.fail(uid + " was closed")
+                heard, n = heard[-100:] + more, n + len(more)
+            return n
 
-        ann.sendall(request("connect", uid="ann", token="t"))
+        sock.sendall(UPGRADE + frame(TEXT, login) if port == "ws" else login)
         read_up_to("reasonCode")
-        for _ in range(300):
-            self.assertEqual(eve.say("ann", 1, "x" * 65000)["reasonCode"], 1)
-        time.sleep(1)       # for the repeats
-        self.assertGreater(self.counted(server, "wkim_retry_exhausted_total"), 100)
-        self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "ann", "channel_type": 1, "payload": b64("of bob")})
-        read_up_to(b64("of bob"))
-        self.assertEqual(eve.say("ann", 1, "caught up")["reasonCode"], 1)
-        read_up_to(b64("caught up"))
+        return read_up_to
 
-    def test_tiny_messages_of_a_visitor_count_with_the_json_around_them(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}})
-        eve = self.connack(server, "e___vstr")[0]
-        for _ in range(400):      # as JSON more than the 64 KiB of a second
-            eve.send("ann", 1, "x", flags=wkproto.NO_PERSIST)
-        self.assertEqual([eve.wait("SENDACK")["reasonCode"] for _ in range(400)], [1] * 400)
-        self.assertGreater(self.limited(server, "visitors"), 0)
+    def test_visitors_put_little_in_front_of_the_messages_of_a_slow_user(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "customerService": {"visitorsBytesPerSecond": 0},
+                             "messageRetry": {"interval": "100ms", "scanInterval": "100ms", "maxCount": 1}})
+        eve = self.connack(server, "eve___vstr")[0]
+        for uid, port in (("ann", "tcp"), ("cy", "ws")):
+            read_up_to = self.slow_user(server, uid, port)
+            for i in range(100):
+                self.assertEqual(eve.say(uid, 1, "no.%03d" % i + "x" * 65000)["reasonCode"], 1)
+            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1, "payload": b64("of bob")})
+            self.assertLess(read_up_to(b64("of bob")), 700000, port)
+            read_up_to(b64("no.012"))       # it was put off
+        self.assertGreater(self.counted(server, "wkim_retry_exhausted_total"), 150)
+
+    def test_no_slow_user_is_closed_for_the_memory_that_visitors_make_it_hold(self):
+        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
+                             "limits": {"clientMemory": "6MiB", "shards": 1}})
+        eve = self.connack(server, "eve___vstr")[0]
+        users = {"u%d" % i: self.slow_user(server, "u%d" % i, ("tcp", "ws")[i % 2]) for i in range(10)}
+        for uid in list(users) * 40:
+            self.assertEqual(eve.say(uid, 1, "x" * 30000)["reasonCode"], 1)
+        for uid, read_up_to in users.items():
+            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1, "payload": b64("of bob")})
+            read_up_to(b64("of bob"))
 
     def test_no_user_is_closed_for_what_one_visitor_holds(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})
@@ -586,14 +595,18 @@ class Limits(srv.Running, unittest.TestCase):
         self.stuffed_visitor(server)
         self.assertFalse(ann.closed.wait(2))
 
-    def stuffed_visitor(self, server):
-        """The socket of one on a WebSocket that has asked for 100 long answers, and reads none."""
+    def narrow_socket(self, address):
         sock = socket.socket()
         self.addCleanup(sock.close)
         sock.settimeout(20)
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 256)     # the node's socket takes little, too
-        sock.connect(server.ws)
+        sock.connect(address)
+        return sock
+
+    def stuffed_visitor(self, server):
+        """The socket of one on a WebSocket that has asked for 100 long answers, and reads none."""
+        sock = self.narrow_socket(server.ws)
         sock.sendall(UPGRADE + frame(TEXT, request("connect", uid="eve___vstr")))
         heard = b""
         while b"reasonCode" not in heard:

@@ -100,8 +100,6 @@ void wk_conn_count_login(struct wk_conn *c)
 /* Updates the number of bytes that wait for transports. */
 static void conn_count_left(struct wk_conn *c, size_t left)
 {
-    if (left < WK_CONN_BEHIND_BYTES)
-        c->of_visitors = 0;
     if (left == c->out_left)
         return;
     wk_count(&wk_conn_per(c)->count.outbound_queue, (uint64_t)left - c->out_left);
@@ -176,6 +174,8 @@ static void conn_flush(struct wk_shard *s, struct wk_deferred *h)
     if (c->closed)
         return;
     conn_count_left(c, rc == WKIM_EAGAIN ? wk_session_out(c->session).n : 0);
+    if (!wk_conn_is_behind(c))
+        c->of_visitors = 0;
     bool done = wk_session_state(c->session) == WK_SESSION_CLOSING;
     if (rc == WKIM_EIO || (done && rc == WKIM_OK)) {
         wk_conn_destroy(c);

@@ -20,9 +20,6 @@ struct wk_transport_ops {
     void (*close)(struct wk_conn *c);
 };
 
-#define WK_CONN_BEHIND_BYTES 65536u     /* a client is behind while its transport leaves as many */
-#define WK_CONN_VISITORS_BYTES 1048576u /* of a user's output, and of what it has to acknowledge */
-
 /* A message without RECVACK, shared by the clients of a shard. */
 struct wk_kept {
     struct wk_blob *blob;
@@ -116,6 +113,12 @@ void wk_conn_after_input(struct wk_conn *c);
 struct wk_node_shard *wk_conn_per(const struct wk_conn *c); /* the shard it lives on now */
 wkim_offer wk_conn_offer(const struct wk_conn *c, enum wkim_admit_kind kind); /* who c is */
 
+/* Whether much of its output waited for the network at its last flush. */
+static inline bool wk_conn_is_behind(const struct wk_conn *c)
+{
+    return c->out_left + c->passed_on >= 65536;
+}
+
 /* limits.c */
 bool wk_limit_enter(struct wk_conn *c);     /* false: one connection too many, close it */
 void wk_limit_leave(struct wk_conn *c);
@@ -141,6 +144,7 @@ void wk_limit_release(struct wk_conn *c);   /* it ends, or leaves the shard: not
 /* Call when the output of c has changed.  Where all clients hold too much, others that hold most
  * get WK_SESSION_CLOSING; none is destroyed. */
 void wk_memory_look(struct wk_conn *c);
+bool wk_memory_is_short(const struct wk_conn *c); /* half of its shard's part is used */
 void wk_memory_release(struct wk_conn *c);  /* what its buffers hold is not counted any more */
 struct wk_kept *wk_memory_keep(struct wk_node_shard *ns, struct wk_blob *b); /* NULL: no memory */
 void wk_memory_unkeep(struct wk_node_shard *ns, struct wk_kept *k);
@@ -175,6 +179,7 @@ void wk_conn_order(struct wk_timer *t);
 
 /* retry.c */
 int wk_conn_track(struct wk_conn *c, const struct im_push *p);
+void wk_conn_put_off(struct wk_conn *c, const struct im_push *p); /* to the retry, or gives it up */
 void wk_conn_acked(struct wk_conn *c, int64_t message_id, bool command);
 void wk_conn_untrack_all(struct wk_conn *c);
 void wk_conn_retry(struct wk_timer *t);

@@ -11,6 +11,7 @@
 #define VISITORS_BURST_US 1000000 /* so much of their budget may be spent at once */
 #define VISITORS_WAIT_US 1000000  /* and so much more by those who then wait for it */
 #define VISITORS_PACED_PER_S 1000 /* of a shard */
+#define VISITORS_OUTPUT_BYTES 131072u /* to a user that is behind, or sent again at once */
 
 /* Connections of one address; shared by all shards. */
 struct wk_address {
@@ -267,12 +268,14 @@ bool wk_limit_resend(struct wk_conn *c, size_t bytes)
     return true;
 }
 
-/* No rate is low enough for every link, and a user whose output overflows is closed. */
+/* No rate is low enough for every link.  What waits for a user delays its other messages and takes
+ * memory, and it can be closed for both. */
 bool wk_limit_output(struct wk_conn *c, const struct wk_record *r)
 {
     if (c->visitor || !im_is_visitor(c->node->im, r->from_uid))
         return true;
-    if (c->of_visitors >= WK_CONN_VISITORS_BYTES) {
+    if (c->of_visitors >= VISITORS_OUTPUT_BYTES ||
+        (wk_conn_is_behind(c) && wk_memory_is_short(c))) {
         wk_limit_reached(c, WK_LIMIT_VISITORS);
         return false;
     }
@@ -286,8 +289,8 @@ bool wk_limit_pace(struct wk_conn *c)
     return limit_fits(&wk_conn_per(c)->paced_due_us, c->shard->now_us, VISITORS_PACED_PER_S);
 }
 
-/* A SEND goes at once and its sender waits afterwards: who writes now and then notices nothing of
- * a flood, and those who flood take turns. */
+/* A SEND goes at once and its sender waits afterwards, so that those who flood take turns.  When
+ * many do, the budget is spent too far ahead, and anybody's SEND is refused. */
 bool wk_limit_visitor(struct wk_conn *c, wkim_slice to, size_t bytes, uint64_t *rest_ms)
 {
     struct wk_limits *l = &c->node->limits;

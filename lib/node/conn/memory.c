@@ -59,6 +59,11 @@ static void memory_count(struct wk_conn *c)
     memory_set(c, n > MEMORY_LITTLE ? n : 0);
 }
 
+bool wk_memory_is_short(const struct wk_conn *c)
+{
+    return wk_node_shard(c->node, c->shard)->memory.bytes > c->node->set.client_memory / 2;
+}
+
 void wk_memory_release(struct wk_conn *c)
 {
     memory_set(c, 0);

@@ -17,9 +17,9 @@ static void push_one(struct im_conn *ic, const struct im_push *p)
 
     if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
         return;
-    if (c->out_left >= WK_CONN_BEHIND_BYTES && !wk_limit_output(c, p->record)) {
+    if (wk_conn_is_behind(c) && !wk_limit_output(c, p->record)) {
         push_note(c, IM_RECENT_UNREAD, p);
-        wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
+        wk_conn_put_off(c, p);
         return;
     }
     wk_sealer_hold(wk_conn_per(c)->sealer, p->blob);

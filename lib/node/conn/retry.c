@@ -3,6 +3,7 @@
 #include "im/recent.h"
 
 #define BURST_MS 2000 /* a client has so long for the oldest RECV while it is beyond unacked_max */
+#define VISITORS_BYTES 1048576u
 
 static struct wk_unacked *retry_at(const struct wk_conn *c, uint32_t i)
 {
@@ -54,14 +55,14 @@ static bool retry_has_room(const struct wk_conn *c, const struct wk_blob *b)
            (c->unacked_n == 0 || (uint64_t)c->unacked_bytes + b->n <= WK_CONN_UNACKED_BYTES_MAX);
 }
 
-/* Visitors have half of a user's places, or they could have it closed.  What they write beyond that
- * is sent once; it is in the history. */
+/* Visitors have half of a user's places and of the memory, or they could have it closed.  What they
+ * write beyond that is sent once; it is in the history. */
 static bool retry_is_beyond_visitors(const struct wk_conn *c, const struct im_push *p)
 {
-    const bool late =
-        c->unacked_n >= c->node->set.unacked_max / 2 || c->unacked_bytes >= WK_CONN_VISITORS_BYTES;
+    const bool full = c->unacked_n >= c->node->set.unacked_max / 2 ||
+                      c->unacked_bytes >= VISITORS_BYTES || wk_memory_is_short(c);
 
-    return late && !c->visitor && im_is_visitor(c->node->im, p->record->from_uid);
+    return full && !c->visitor && im_is_visitor(c->node->im, p->record->from_uid);
 }
 
 int wk_conn_track(struct wk_conn *c, const struct im_push *p)
@@ -86,6 +87,13 @@ int wk_conn_track(struct wk_conn *c, const struct im_push *p)
     wk_count(&wk_node_shard(c->node, c->shard)->count.retry_queue, 1);
     retry_arm(c);
     return WKIM_OK;
+}
+
+void wk_conn_put_off(struct wk_conn *c, const struct im_push *p)
+{
+    if (p->flags & WKIM_FLAG_NO_PERSIST || c->im.kicked || retry_is_beyond_visitors(c, p) ||
+        wk_conn_track(c, p) != WKIM_OK)
+        wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
 }
 
 static void retry_drop(struct wk_conn *c, uint32_t i)
@@ -128,19 +136,23 @@ void wk_conn_untrack_all(struct wk_conn *c)
         retry_drop(c, 0);
 }
 
-static void retry_resend(struct wk_conn *c, struct wk_unacked *u)
+/* false: not now, and that was no try. */
+static bool retry_resend(struct wk_conn *c, struct wk_unacked *u)
 {
     struct im_send_head h;
     struct wk_record r;
 
     if (im_send_decode(&h, wk_blob_slice(u->kept->blob)) != WKIM_OK ||
-        wk_record_decode(&r, h.record) != WKIM_OK || !wk_limit_output(c, &r))
-        return;
+        wk_record_decode(&r, h.record) != WKIM_OK)
+        return true;
+    if (!wk_limit_output(c, &r))
+        return false;
     wkim_slice from =
         wk_slice_eq(r.from_uid, WK_LIT(WKIM_SYSTEM_UID)) ? wk_slice(NULL, 0) : r.from_uid;
     wk_sealer_hold(wk_node_shard(c->node, c->shard)->sealer, u->kept->blob);
     (void)wk_session_recv(c->session, &r, from, u->channel_id, u->flags | WKIM_FLAG_DUP);
     wk_count(&wk_node_shard(c->node, c->shard)->count.resends, 1);
+    return true;
 }
 
 /* Whether a message that is due has no further try. */
@@ -174,9 +186,10 @@ void wk_conn_retry(struct wk_timer *t)
             wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
             retry_drop(c, i);
         } else {
-            retry_resend(c, u);
-            u->count++;
-            u->due_ms = now + (uint32_t)c->node->set.retry_ms;
+            if (retry_resend(c, u)) {
+                u->count++;
+                u->due_ms = now + (uint32_t)c->node->set.retry_ms;
+            }
             i++;
         }
     }

@@ -21,6 +21,24 @@
 static void seed_on_done(struct wk_read_job *j);
 static void seed_rest(struct wk_seed *x, uint64_t ms);
 
+static void seed_say(struct wk_seed *x, uint8_t column)
+{
+    const struct wk_slot *s = x->slot;
+    struct wk_wire *w = s->cluster->wire;
+    struct wk_buf *b = wk_wire_begin(w, s->shard, wk_member_node(x->req.from), WK_LINK_SEED,
+                                     WK_WIRE_SEED, s->id);
+
+    wk_buf_u64(b, x->number);
+    wk_buf_u32(b, x->step);
+    wk_buf_u64(b, x->req.index);
+    wk_buf_u8(b, column);
+    wk_buf_str(b, wk_buf_slice(&x->own.after));
+    wk_buf_str(b, wk_buf_slice(&x->own.to));
+    wk_buf_u64(b, x->hash);
+    wk_wire_end(w, s->shard);
+    x->due_ms = s->shard->now_ms + AGAIN_MS;
+}
+
 static void seed_read(struct wk_seed *x)
 {
     x->state = WK_SEED_READS;
@@ -45,13 +63,15 @@ static void seed_try(struct wk_seed *x)
         x->req = x->next;
     x->superseded = x->logged = false;
     x->fresh = true;
-    x->step = 0;
     if (wk_clock_random(c->opt.clock, &x->number, sizeof(x->number)) == WKIM_OK)
         seed_read(x);
 }
 
 static void seed_rest(struct wk_seed *x, uint64_t ms)
 {
+    if (x->step) /* the source has few cuts, and the next try needs a new one */
+        seed_say(x, WK_SEED_OVER);
+    x->step = 0;
     x->state = WK_SEED_RESTS;
     x->due_ms = x->slot->shard->now_ms + ms;
     if (x->counted)
@@ -59,24 +79,6 @@ static void seed_rest(struct wk_seed *x, uint64_t ms)
     x->counted = false;
     if (ms == 0)
         seed_try(x);
-}
-
-static void seed_say(struct wk_seed *x, uint8_t column)
-{
-    const struct wk_slot *s = x->slot;
-    struct wk_wire *w = s->cluster->wire;
-    struct wk_buf *b = wk_wire_begin(w, s->shard, wk_member_node(x->req.from), WK_LINK_SEED,
-                                     WK_WIRE_SEED, s->id);
-
-    wk_buf_u64(b, x->number);
-    wk_buf_u32(b, x->step);
-    wk_buf_u64(b, x->req.index);
-    wk_buf_u8(b, column);
-    wk_buf_str(b, wk_buf_slice(&x->own.after));
-    wk_buf_str(b, wk_buf_slice(&x->own.to));
-    wk_buf_u64(b, x->hash);
-    wk_wire_end(w, s->shard);
-    x->due_ms = s->shard->now_ms + AGAIN_MS;
 }
 
 static void seed_go_on(struct wk_seed *x)

@@ -157,6 +157,34 @@ static void the_source_may_go_while_it_is_read(void **state)
     }
 }
 
+static bool has_parts(struct nodes *all, void *arg)
+{
+    const struct wk_slot *s = wk_cluster_slot(all->node[*(unsigned *)arg].cluster, 0);
+
+    return s->seed && s->seed->parts > 0;
+}
+
+/* The source has few cuts: one that nobody reads would keep the next try waiting. */
+static void a_copy_that_fails_gives_its_cut_back(void **state)
+{
+    unsigned away = follower();
+
+    (void)state;
+    nodes_kill(&n, away, false);
+    write_some(500);
+    nodes_even(&n);
+    forget_log(3600000);
+    nodes_start(&n, away);
+    nodes_until(&n, has_parts, &away);
+    struct wk_cluster *source = n.node[nodes_leader(&n, 0)].cluster;
+    assert_int_equal(atomic_load(&source->cuts), 1);
+    cl_store_fails(&n.node[away], WKIM_EIO);
+    nodes_pass(&n, 2500);
+    assert_int_equal(atomic_load(&source->cuts), 0);
+    cl_store_fails(&n.node[away], WKIM_OK);
+    assert_equal_rows();
+}
+
 static unsigned copies;
 
 static void count_copies(void *user, int level, const char *room, const char *event,
@@ -398,6 +426,7 @@ int main(void)
         ROWS(who_was_away_a_little_goes_on_from_the_log),
         ROWS(a_copy_that_is_cut_off_is_no_state),
         ROWS(the_source_may_go_while_it_is_read),
+        ROWS(a_copy_that_fails_gives_its_cut_back),
         ROWS(a_slot_that_is_copied_needs_no_second_copy),
         ROWS(the_log_does_not_grow_for_who_is_away),
         ROWS(a_slot_that_leaves_a_node_leaves_nothing),

@@ -547,24 +547,23 @@ class Limits(srv.Running, unittest.TestCase):
             self.assertTrue(ann.wait("RECV"))
 
     def slow_user(self, server, uid, port):
-        """One that speaks JSON-RPC on "tcp" or "ws" and reads only when told: a function that reads up to a text."""
+        """One that speaks JSON-RPC on "tcp" or "ws" and reads only when told: a function that reads up to a text,
+        and tells how many bytes came before it."""
         self.ok(server, "/user/token", {"uid": uid, "token": "t", "device_flag": 0, "device_level": 0})
         sock, login = self.narrow_socket(getattr(server, port)), request("connect", uid=uid, token="t")
+        heard = bytearray()
 
         def read_up_to(text):
-            heard, n = b"", 0
             while text.encode() not in heard:
-                more = sock.recv(1 << 20) or self.fail(uid + " was closed")
-                heard, n = heard[-100:] + more, n + len(more)
-            return n
+                heard.extend(sock.recv(1 << 20) or self.fail(uid + " was closed"))
+            return heard.index(text.encode())
 
         sock.sendall(UPGRADE + frame(TEXT, login) if port == "ws" else login)
         read_up_to("reasonCode")
         return read_up_to
 
     def test_visitors_put_little_in_front_of_the_messages_of_a_slow_user(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "customerService": {"visitorsBytesPerSecond": 0},
-                             "messageRetry": {"interval": "100ms", "scanInterval": "100ms", "maxCount": 1}})
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "customerService": {"visitorsBytesPerSecond": 0}})
         eve = self.connack(server, "eve___vstr")[0]
         for uid, port in (("ann", "tcp"), ("cy", "ws")):
             read_up_to = self.slow_user(server, uid, port)
@@ -572,8 +571,17 @@ class Limits(srv.Running, unittest.TestCase):
                 self.assertEqual(eve.say(uid, 1, "no.%03d" % i + "x" * 65000)["reasonCode"], 1)
             self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1, "payload": b64("of bob")})
             self.assertLess(read_up_to(b64("of bob")), 700000, port)
-            read_up_to(b64("no.012"))       # it was put off
+            read_up_to(b64("no.012"))       # it was put off, but not until the retry in a minute
         self.assertGreater(self.counted(server, "wkim_retry_exhausted_total"), 150)
+
+    def test_repeats_of_visitors_do_not_pile_up_for_a_slow_user(self):
+        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
+                             "messageRetry": {"interval": "50ms", "scanInterval": "50ms", "maxCount": 100}})
+        eve, read_up_to = self.connack(server, "eve___vstr")[0], self.slow_user(server, "ann", "tcp")
+        self.assertEqual(eve.say("ann", 1, "x" * 65000)["reasonCode"], 1)
+        time.sleep(2)
+        self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "ann", "channel_type": 1, "payload": b64("of bob")})
+        self.assertLess(read_up_to(b64("of bob")), 700000)
 
     def test_no_slow_user_is_closed_for_the_memory_that_visitors_make_it_hold(self):
         server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},

@@ -174,8 +174,6 @@ static void conn_flush(struct wk_shard *s, struct wk_deferred *h)
     if (c->closed)
         return;
     conn_count_left(c, rc == WKIM_EAGAIN ? wk_session_out(c->session).n : 0);
-    if (!wk_conn_is_behind(c))
-        c->of_visitors = 0;
     bool done = wk_session_state(c->session) == WK_SESSION_CLOSING;
     if (rc == WKIM_EIO || (done && rc == WKIM_OK)) {
         wk_conn_destroy(c);
@@ -185,6 +183,8 @@ static void conn_flush(struct wk_shard *s, struct wk_deferred *h)
         c->close_at_ms = c->shard->now_ms + c->node->set.auth_ms;
         wk_conn_arm(c, c->close_at_ms);
     }
+    if ((c->of_visitors || c->put_off) && !done && !wk_conn_is_behind(c))
+        wk_conn_caught_up(c);
     if (c->held && !c->closed)
         wk_limit_hold(c);
     if (!c->closed)

@@ -92,8 +92,11 @@ int wk_conn_track(struct wk_conn *c, const struct im_push *p)
 void wk_conn_put_off(struct wk_conn *c, const struct im_push *p)
 {
     if (p->flags & WKIM_FLAG_NO_PERSIST || c->im.kicked || retry_is_beyond_visitors(c, p) ||
-        wk_conn_track(c, p) != WKIM_OK)
+        wk_conn_track(c, p) != WKIM_OK) {
         wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
+        return;
+    }
+    c->put_off = retry_at(c, c->unacked_n - 1)->put_off = true;
 }
 
 static void retry_drop(struct wk_conn *c, uint32_t i)
@@ -136,23 +139,46 @@ void wk_conn_untrack_all(struct wk_conn *c)
         retry_drop(c, 0);
 }
 
+static bool retry_record(const struct wk_unacked *u, struct wk_record *r)
+{
+    struct im_send_head h;
+
+    return im_send_decode(&h, wk_blob_slice(u->kept->blob)) == WKIM_OK &&
+           wk_record_decode(r, h.record) == WKIM_OK;
+}
+
 /* false: not now, and that was no try. */
 static bool retry_resend(struct wk_conn *c, struct wk_unacked *u)
 {
-    struct im_send_head h;
     struct wk_record r;
 
-    if (im_send_decode(&h, wk_blob_slice(u->kept->blob)) != WKIM_OK ||
-        wk_record_decode(&r, h.record) != WKIM_OK)
-        return true;
-    if (!wk_limit_output(c, &r))
+    if (!retry_record(u, &r) || !wk_limit_output(c, &r))
         return false;
     wkim_slice from =
         wk_slice_eq(r.from_uid, WK_LIT(WKIM_SYSTEM_UID)) ? wk_slice(NULL, 0) : r.from_uid;
     wk_sealer_hold(wk_node_shard(c->node, c->shard)->sealer, u->kept->blob);
-    (void)wk_session_recv(c->session, &r, from, u->channel_id, u->flags | WKIM_FLAG_DUP);
+    (void)wk_session_recv(c->session, &r, from, u->channel_id,
+                          u->put_off ? u->flags : u->flags | WKIM_FLAG_DUP);
     wk_count(&wk_node_shard(c->node, c->shard)->count.resends, 1);
+    u->count += !u->put_off;
+    u->put_off = false;
+    u->due_ms = (uint32_t)(c->shard->now_ms + c->node->set.retry_ms);
     return true;
+}
+
+/* At once: as the oldest without RECVACK, a message that is put off leaves the user no burst. */
+void wk_conn_caught_up(struct wk_conn *c)
+{
+    uint32_t i = 0;
+
+    c->of_visitors = 0;
+    if (!c->put_off)
+        return;
+    while (i < c->unacked_n && (!retry_at(c, i)->put_off || retry_resend(c, retry_at(c, i))))
+        i++;
+    c->put_off = i < c->unacked_n;
+    if (c->of_visitors)
+        wk_conn_wake(c);
 }
 
 /* Whether a message that is due has no further try. */
@@ -164,11 +190,9 @@ static bool retry_is_exhausted(struct wk_conn *c, const struct wk_unacked *u)
 
 static bool retry_over(const struct wk_conn *c, const struct wk_unacked *u)
 {
-    struct im_send_head h;
     struct wk_record r;
 
-    return im_send_decode(&h, wk_blob_slice(u->kept->blob)) == WKIM_OK &&
-           wk_record_decode(&r, h.record) == WKIM_OK && im_expired(&r, c->shard->wall_ms);
+    return !retry_record(u, &r) || im_expired(&r, c->shard->wall_ms);
 }
 
 void wk_conn_retry(struct wk_timer *t)
@@ -186,10 +210,7 @@ void wk_conn_retry(struct wk_timer *t)
             wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
             retry_drop(c, i);
         } else {
-            if (retry_resend(c, u)) {
-                u->count++;
-                u->due_ms = now + (uint32_t)c->node->set.retry_ms;
-            }
+            (void)retry_resend(c, u);
             i++;
         }
     }

@@ -574,6 +574,20 @@ class Limits(srv.Running, unittest.TestCase):
             read_up_to(b64("no.012"))       # it was put off, but not until the retry in a minute
         self.assertGreater(self.counted(server, "wkim_retry_exhausted_total"), 150)
 
+    def test_a_message_that_is_put_off_leaves_a_slow_user_its_burst(self):
+        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0}})
+        eve, read_up_to = self.connack(server, "eve___vstr")[0], self.slow_user(server, "ann", "tcp")
+        for flags in [wkproto.NO_PERSIST] * 10 + [0]:       # the last is the only one to acknowledge
+            eve.send("ann", 1, "x" * 65000, flags=flags)
+            self.assertEqual(eve.wait("SENDACK")["reasonCode"], 1)
+        self.ok(server, "/user/token", {"uid": "bob", "token": "t", "device_flag": 0, "device_level": 0})
+        bob = self.connack(server, "bob", token="t")[0]
+        time.sleep(2.1)
+        for text in ["x"] * 1050 + ["of bob"]:
+            bob.send("ann", 1, text)
+        self.assertEqual([bob.wait("SENDACK")["reasonCode"] for _ in range(1051)], [1] * 1051)
+        read_up_to(b64("of bob"))
+
     def test_repeats_of_visitors_do_not_pile_up_for_a_slow_user(self):
         server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
                              "messageRetry": {"interval": "50ms", "scanInterval": "50ms", "maxCount": 100}})

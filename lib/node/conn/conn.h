@@ -89,7 +89,7 @@ struct wk_conn {
     bool move;                      /* to the shard of its uid's slot, at the end of the round */
     bool want_in;                   /* the transport reads */
     bool proxy;                     /* a PROXY header may come first */
-    bool put_off;                   /* some of `unacked` may be */
+    bool put_off;                   /* some of `unacked` may be put off */
     bool json;                      /* it speaks JSON-RPC */
     bool paused;                    /* not read: too many SENDs under way, or a visitor waits */
     uint32_t target_slot;
@@ -183,7 +183,7 @@ void wk_conn_order(struct wk_timer *t);
 int wk_conn_track(struct wk_conn *c, const struct im_push *p);
 /* Keeps a visitor's message until the user has caught up, or gives it up. */
 void wk_conn_put_off(struct wk_conn *c, const struct im_push *p);
-void wk_conn_caught_up(struct wk_conn *c); /* it is not behind */
+void wk_conn_caught_up(struct wk_conn *c); /* it is not behind: what was put off goes */
 void wk_conn_acked(struct wk_conn *c, int64_t message_id, bool command);
 void wk_conn_untrack_all(struct wk_conn *c);
 void wk_conn_retry(struct wk_timer *t);

@@ -37,9 +37,14 @@ static void retry_arm(struct wk_conn *c)
                            c->shard->now_ms + c->node->set.retry_scan_ms);
 }
 
+/* By the oldest message that the client was sent. */
 static bool retry_is_burst(const struct wk_conn *c)
 {
-    const struct wk_unacked *oldest = retry_at(c, 0);
+    uint32_t i = 0;
+
+    while (i + 1 < c->unacked_n && retry_at(c, i)->put_off)
+        i++;
+    const struct wk_unacked *oldest = retry_at(c, i);
     const uint32_t pushed_ms = oldest->due_ms - (uint32_t)c->node->set.retry_ms;
 
     return oldest->count == 0 && (int32_t)((uint32_t)c->shard->now_ms - pushed_ms) < BURST_MS;
@@ -105,12 +110,9 @@ static void retry_drop(struct wk_conn *c, uint32_t i)
     c->unacked_bytes -= retry_at(c, i)->kept->blob->n;
     wk_memory_unkeep(wk_conn_per(c), retry_at(c, i)->kept);
     wk_count(&wk_node_shard(c->node, c->shard)->count.retry_queue, (uint64_t)-1);
-    if (i == 0) {
-        c->unacked_head = (c->unacked_head + 1) & (c->unacked_cap - 1);
-    } else {
-        for (; i + 1 < c->unacked_n; i++)
-            *retry_at(c, i) = *retry_at(c, i + 1);
-    }
+    for (; i > 0; i--) /* few are in front of it */
+        *retry_at(c, i) = *retry_at(c, i - 1);
+    c->unacked_head = (c->unacked_head + 1) & (c->unacked_cap - 1);
     if (--c->unacked_n == 0 && c->unacked_cap > 8) {
         wk_free(c->unacked); /* idle connections stay small */
         c->unacked = NULL;
@@ -166,7 +168,6 @@ static bool retry_resend(struct wk_conn *c, struct wk_unacked *u)
     return true;
 }
 
-/* At once: as the oldest without RECVACK, a message that is put off leaves the user no burst. */
 void wk_conn_caught_up(struct wk_conn *c)
 {
     uint32_t i = 0;

@@ -4,6 +4,7 @@
 usage: python3 test/api/test_limits.py
 """
 import base64
+import concurrent.futures
 import contextlib
 import json
 import re
@@ -607,6 +608,18 @@ class Limits(srv.Running, unittest.TestCase):
         for uid, read_up_to in users.items():
             self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1, "payload": b64("of bob")})
             read_up_to(b64("of bob"))
+
+    def test_copies_of_a_visitor_wait_for_memory_also_if_no_slow_user_is_behind_yet(self):
+        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
+                             "limits": {"clientMemory": "4MiB", "shards": 1}})
+        users = {"u%d" % i: self.slow_user(server, "u%d" % i, ("tcp", "ws")[i % 2]) for i in range(60)}
+        self.ok(server, "/channel", {"channel_id": "news", "channel_type": 6, "subscribers": list(users)})
+        eve = self.connack(server, "eve___vstr")[0]
+        for i in range(3):
+            self.assertEqual(eve.say("news", 6, "no.%03d" % i + "x" * 65000)["reasonCode"], 1)
+        time.sleep(0.5)
+        with concurrent.futures.ThreadPoolExecutor(len(users)) as pool:
+            list(pool.map(lambda read_up_to: read_up_to(b64("no.002")) + read_up_to(b64("no.000")), users.values()))
 
     def test_no_user_is_closed_for_what_one_visitor_holds(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})

@@ -17,7 +17,8 @@ static void push_one(struct im_conn *ic, const struct im_push *p)
 
     if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
         return;
-    if ((c->put_off || wk_conn_is_behind(c)) && !wk_limit_output(c, p->record)) {
+    if ((c->put_off || wk_conn_is_behind(c) || wk_memory_is_short(c)) &&
+        !wk_limit_output(c, p->record)) {
         push_note(c, IM_RECENT_UNREAD, p);
         wk_conn_put_off(c, p);
         return;

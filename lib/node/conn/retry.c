@@ -3,6 +3,7 @@
 #include "im/recent.h"
 
 #define BURST_MS 2000 /* a client has so long for the oldest RECV while it is beyond unacked_max */
+#define PUT_OFF_MS 200 /* nothing tells a connection that there is memory again */
 #define VISITORS_BYTES 1048576u
 
 static struct wk_unacked *retry_at(const struct wk_conn *c, uint32_t i)
@@ -34,7 +35,8 @@ static void retry_arm(struct wk_conn *c)
     }
     if (!c->retry.pos)
         (void)wk_timer_arm(&c->shard->timers, &c->retry,
-                           c->shard->now_ms + c->node->set.retry_scan_ms);
+                           c->shard->now_ms +
+                               (c->put_off ? PUT_OFF_MS : c->node->set.retry_scan_ms));
 }
 
 /* By the oldest message that the client was sent. */
@@ -60,12 +62,12 @@ static bool retry_has_room(const struct wk_conn *c, const struct wk_blob *b)
            (c->unacked_n == 0 || (uint64_t)c->unacked_bytes + b->n <= WK_CONN_UNACKED_BYTES_MAX);
 }
 
-/* Visitors have half of a user's places and of the memory, or they could have it closed.  What they
- * write beyond that is sent once; it is in the history. */
+/* Visitors have half of a user's places and not all memory, or they could have it closed.  What
+ * they write beyond that is sent once; it is in the history. */
 static bool retry_is_beyond_visitors(const struct wk_conn *c, const struct im_push *p)
 {
     const bool full = c->unacked_n >= c->node->set.unacked_max / 2 ||
-                      c->unacked_bytes >= VISITORS_BYTES || wk_memory_is_short(c);
+                      c->unacked_bytes >= VISITORS_BYTES || wk_memory_is_scarce(c);
 
     return full && !c->visitor && im_is_visitor(c->node->im, p->record->from_uid);
 }
@@ -101,7 +103,10 @@ void wk_conn_put_off(struct wk_conn *c, const struct im_push *p)
         wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
         return;
     }
+    if (!c->put_off)
+        wk_timer_disarm(&c->shard->timers, &c->retry);
     c->put_off = retry_at(c, c->unacked_n - 1)->put_off = true;
+    retry_arm(c);
 }
 
 static void retry_drop(struct wk_conn *c, uint32_t i)

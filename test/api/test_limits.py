@@ -4,7 +4,6 @@
 usage: python3 test/api/test_limits.py
 """
 import base64
-import concurrent.futures
 import contextlib
 import json
 import re
@@ -609,7 +608,7 @@ class Limits(srv.Running, unittest.TestCase):
             self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1, "payload": b64("of bob")})
             read_up_to(b64("of bob"))
 
-    def test_copies_of_a_visitor_wait_for_memory_also_if_no_slow_user_is_behind_yet(self):
+    def test_one_volley_of_copies_closes_no_slow_user_for_memory(self):
         server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
                              "limits": {"clientMemory": "4MiB", "shards": 1}})
         users = {"u%d" % i: self.slow_user(server, "u%d" % i, ("tcp", "ws")[i % 2]) for i in range(60)}
@@ -617,9 +616,24 @@ class Limits(srv.Running, unittest.TestCase):
         eve = self.connack(server, "eve___vstr")[0]
         for i in range(3):
             self.assertEqual(eve.say("news", 6, "no.%03d" % i + "x" * 65000)["reasonCode"], 1)
-        time.sleep(0.5)
-        with concurrent.futures.ThreadPoolExecutor(len(users)) as pool:
-            list(pool.map(lambda read_up_to: read_up_to(b64("no.002")) + read_up_to(b64("no.000")), users.values()))
+        self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "news", "channel_type": 6, "payload": b64("of bob")})
+        for read_up_to in users.values():
+            read_up_to(b64("of bob"))
+
+    def test_nothing_of_visitors_is_kept_for_users_while_memory_is_short(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "customerService": {"visitorsBytesPerSecond": 0},
+                             "limits": {"clientMemory": "4MiB", "shards": 1}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann, eve = self.connack(server, "ann", token="t")[0], self.connack(server, "eve___vstr")[0]
+        holder = self.connack(server, "bob___vstr", ack=False)[0]
+        for _ in range(5):
+            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": holder.uid, "channel_type": 1, "payload": b64("x" * 500000)})
+            self.assertTrue(holder.wait("RECV"))
+        for text in ("x" * 2000, "short"):
+            self.assertEqual(eve.say("ann", 1, text)["reasonCode"], 1)
+        self.assertEqual(ann.wait("RECV")["messageSeq"], 2)
+        self.assertEqual(self.counted(server, "wkim_retry_exhausted_total"), 1)
+        self.assertEqual(self.counted(server, "wkim_recvack_pending"), 5)
 
     def test_no_user_is_closed_for_what_one_visitor_holds(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})

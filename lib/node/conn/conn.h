@@ -146,8 +146,7 @@ void wk_limit_release(struct wk_conn *c);   /* it ends, or leaves the shard: not
 /* Call when the output of c has changed.  Where all clients hold too much, others that hold most
  * get WK_SESSION_CLOSING; none is destroyed. */
 void wk_memory_look(struct wk_conn *c);
-bool wk_memory_is_short(const struct wk_conn *c);  /* half of its shard's part is used */
-bool wk_memory_is_scarce(const struct wk_conn *c); /* three quarters are */
+bool wk_memory_is_short(const struct wk_conn *c); /* half of its shard's part is used */
 void wk_memory_release(struct wk_conn *c);  /* what its buffers hold is not counted any more */
 struct wk_kept *wk_memory_keep(struct wk_node_shard *ns, struct wk_blob *b); /* NULL: no memory */
 void wk_memory_unkeep(struct wk_node_shard *ns, struct wk_kept *k);

@@ -64,11 +64,6 @@ bool wk_memory_is_short(const struct wk_conn *c)
     return wk_node_shard(c->node, c->shard)->memory.bytes > c->node->set.client_memory / 2;
 }
 
-bool wk_memory_is_scarce(const struct wk_conn *c)
-{
-    return wk_node_shard(c->node, c->shard)->memory.bytes > c->node->set.client_memory / 4 * 3;
-}
-
 void wk_memory_release(struct wk_conn *c)
 {
     memory_set(c, 0);

@@ -3,7 +3,6 @@
 #include "im/recent.h"
 
 #define BURST_MS 2000 /* a client has so long for the oldest RECV while it is beyond unacked_max */
-#define PUT_OFF_MS 200 /* nothing tells a connection that there is memory again */
 #define VISITORS_BYTES 1048576u
 
 static struct wk_unacked *retry_at(const struct wk_conn *c, uint32_t i)
@@ -35,8 +34,7 @@ static void retry_arm(struct wk_conn *c)
     }
     if (!c->retry.pos)
         (void)wk_timer_arm(&c->shard->timers, &c->retry,
-                           c->shard->now_ms +
-                               (c->put_off ? PUT_OFF_MS : c->node->set.retry_scan_ms));
+                           c->shard->now_ms + c->node->set.retry_scan_ms);
 }
 
 /* By the oldest message that the client was sent. */
@@ -62,12 +60,12 @@ static bool retry_has_room(const struct wk_conn *c, const struct wk_blob *b)
            (c->unacked_n == 0 || (uint64_t)c->unacked_bytes + b->n <= WK_CONN_UNACKED_BYTES_MAX);
 }
 
-/* Visitors have half of a user's places and not all memory, or they could have it closed.  What
- * they write beyond that is sent once; it is in the history. */
+/* Visitors have half of a user's places and of the memory, or they could have it closed.  What they
+ * write beyond that is sent once; it is in the history. */
 static bool retry_is_beyond_visitors(const struct wk_conn *c, const struct im_push *p)
 {
     const bool full = c->unacked_n >= c->node->set.unacked_max / 2 ||
-                      c->unacked_bytes >= VISITORS_BYTES || wk_memory_is_scarce(c);
+                      c->unacked_bytes >= VISITORS_BYTES || wk_memory_is_short(c);
 
     return full && !c->visitor && im_is_visitor(c->node->im, p->record->from_uid);
 }
@@ -103,10 +101,7 @@ void wk_conn_put_off(struct wk_conn *c, const struct im_push *p)
         wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
         return;
     }
-    if (!c->put_off)
-        wk_timer_disarm(&c->shard->timers, &c->retry);
     c->put_off = retry_at(c, c->unacked_n - 1)->put_off = true;
-    retry_arm(c);
 }
 
 static void retry_drop(struct wk_conn *c, uint32_t i)
@@ -154,11 +149,12 @@ static bool retry_record(const struct wk_unacked *u, struct wk_record *r)
            wk_record_decode(r, h.record) == WKIM_OK;
 }
 
-/* false: not now, and that was no try. */
+/* false: it is a visitor's, and there is no room for it. */
 static bool retry_resend(struct wk_conn *c, struct wk_unacked *u)
 {
     struct wk_record r;
 
+    u->due_ms = (uint32_t)(c->shard->now_ms + c->node->set.retry_ms);
     if (!retry_record(u, &r) || !wk_limit_output(c, &r))
         return false;
     wkim_slice from =
@@ -167,12 +163,17 @@ static bool retry_resend(struct wk_conn *c, struct wk_unacked *u)
     (void)wk_session_recv(c->session, &r, from, u->channel_id,
                           u->put_off ? u->flags : u->flags | WKIM_FLAG_DUP);
     wk_count(&wk_node_shard(c->node, c->shard)->count.resends, 1);
-    u->count += !u->put_off;
     u->put_off = false;
-    u->due_ms = (uint32_t)(c->shard->now_ms + c->node->set.retry_ms);
     return true;
 }
 
+static void retry_give_up(struct wk_conn *c, uint32_t i)
+{
+    wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
+    retry_drop(c, i);
+}
+
+/* Nothing waits for memory: what waits holds some itself. */
 void wk_conn_caught_up(struct wk_conn *c)
 {
     uint32_t i = 0;
@@ -180,8 +181,14 @@ void wk_conn_caught_up(struct wk_conn *c)
     c->of_visitors = 0;
     if (!c->put_off)
         return;
-    while (i < c->unacked_n && (!retry_at(c, i)->put_off || retry_resend(c, retry_at(c, i))))
-        i++;
+    while (i < c->unacked_n) {
+        if (!retry_at(c, i)->put_off || retry_resend(c, retry_at(c, i)))
+            i++;
+        else if (wk_memory_is_short(c))
+            retry_give_up(c, i);
+        else
+            break;
+    }
     c->put_off = i < c->unacked_n;
     if (c->of_visitors)
         wk_conn_wake(c);
@@ -213,10 +220,10 @@ void wk_conn_retry(struct wk_timer *t)
         } else if (retry_over(c, u)) {
             retry_drop(c, i);
         } else if (retry_is_exhausted(c, u)) {
-            wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
-            retry_drop(c, i);
+            retry_give_up(c, i);
         } else {
             (void)retry_resend(c, u);
+            u->count++;
             i++;
         }
     }

@@ -527,6 +527,16 @@ class Limits(srv.Running, unittest.TestCase):
             self.assertTrue(client.wait("RECV"))
         self.assertGreater(self.limited(server, "clients"), 0)
 
+    def test_the_list_of_what_a_visitor_has_not_acknowledged_counts_as_its_memory(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "limits": {"clientMemory": "1MiB", "shards": 1}})
+        uids = ["v%d___vstr" % i for i in range(60)]
+        self.ok(server, "/channel", {"channel_id": "news", "channel_type": 6, "subscribers": uids})
+        for uid in uids:
+            self.connack(server, uid, ack=False)
+        for _ in range(300):        # a message counts once, but each of the lists has 20 KiB then
+            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "news", "channel_type": 6, "payload": b64("x")})
+        srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0), 5)
+
     def test_messages_of_visitors_close_no_user_that_is_late_with_acknowledgements(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"maxUnacked": 20}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})

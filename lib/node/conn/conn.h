@@ -72,7 +72,7 @@ struct wk_conn {
     uint32_t out_left;              /* bytes that the transport did not take */
     uint32_t of_visitors;           /* bytes that they have added since it was last not behind */
     uint32_t passed_on;             /* bytes to the caller's transport, and a visitor's from it */
-    uint32_t waiting;               /* bytes of its buffers, as counted in wk_client_memory */
+    uint32_t waiting;               /* bytes of its buffers and ring, as in wk_client_memory */
     uint32_t held;                  /* bytes it costs, counted until it is logged in */
     uint32_t fixed_bytes;           /* of these, whatever it sends */
     uint8_t listener, why;          /* enum wkim_listener, enum wk_close_reason */

@@ -54,7 +54,8 @@ static void memory_set(struct wk_conn *c, size_t n)
 
 static void memory_count(struct wk_conn *c)
 {
-    const size_t n = wk_session_buffers(c->session) + c->passed_on;
+    const size_t n =
+        wk_session_buffers(c->session) + c->passed_on + c->unacked_cap * sizeof(*c->unacked);
 
     memory_set(c, n > MEMORY_LITTLE ? n : 0);
 }

@@ -639,11 +639,23 @@ class Limits(srv.Running, unittest.TestCase):
         for _ in range(5):
             self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": holder.uid, "channel_type": 1, "payload": b64("x" * 500000)})
             self.assertTrue(holder.wait("RECV"))
-        for text in ("x" * 2000, "short"):
-            self.assertEqual(eve.say("ann", 1, text)["reasonCode"], 1)
-        self.assertEqual(ann.wait("RECV")["messageSeq"], 2)
-        self.assertEqual(self.counted(server, "wkim_retry_exhausted_total"), 1)
+        self.assertEqual(eve.say("ann", 1, "x")["reasonCode"], 1)
+        srv.eventually(lambda: self.assertEqual(self.counted(server, "wkim_retry_exhausted_total"), 1), 5)
         self.assertEqual(self.counted(server, "wkim_recvack_pending"), 5)
+        holder.close()
+        srv.eventually(lambda: self.assertEqual(self.counted(server, "wkim_recvack_pending"), 0))
+        self.assertEqual(eve.say("ann", 1, "x")["reasonCode"], 1)
+        self.assertEqual(ann.wait("RECV")["messageSeq"], 2)
+
+    def test_what_a_websocket_has_written_is_not_counted_as_memory(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})
+        users = {"u%d" % i: self.slow_user(server, "u%d" % i, "ws") for i in range(55)}
+        for uid, read_up_to in users.items():
+            self.ok(server, "/message/send", {"header": {"no_persist": 1}, "from_uid": "bob", "channel_id": uid, "channel_type": 1,
+                                              "payload": b64("x" * 9000 + "of bob")})
+            read_up_to(b64("of bob"))
+        self.assertEqual(self.connack(server, "eve___vstr")[0].say("u0", 1, "of eve")["reasonCode"], 1)
+        users["u0"](b64("of eve"))
 
     def test_no_user_is_closed_for_what_one_visitor_holds(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})

@@ -121,6 +121,11 @@ static inline bool wk_conn_is_behind(const struct wk_conn *c)
     return c->out_left + c->passed_on >= 65536;
 }
 
+static inline bool wk_conn_is_visitor_to_user(const struct wk_conn *c, const struct wk_record *r)
+{
+    return !c->visitor && im_is_visitor(c->node->im, r->from_uid);
+}
+
 /* limits.c */
 bool wk_limit_enter(struct wk_conn *c);     /* false: one connection too many, close it */
 void wk_limit_leave(struct wk_conn *c);
@@ -132,7 +137,7 @@ void wk_limit_count_visitor(struct wk_conn *c, int more);
 bool wk_limit_resend(struct wk_conn *c, size_t bytes); /* to a visitor; false: give it up */
 bool wk_limit_pace(struct wk_conn *c); /* whether a frame to a visitor may have a write to itself */
 void wk_limit_reached(struct wk_conn *c, enum wk_limit_scope scope);
-/* Counts r for the output of c.  false: r is a visitor's, and c a user who has enough of theirs. */
+/* Counts a visitor's message for the output of a user.  false: there is no room for it. */
 bool wk_limit_output(struct wk_conn *c, const struct wk_record *r);
 /* Counts what c costs before its login, and makes room where all together cost too much. @shard */
 void wk_limit_hold(struct wk_conn *c);
@@ -143,6 +148,7 @@ bool wk_limit_visitor_has_place(struct wk_conn *c, wkim_slice uid); /* true for 
 void wk_limit_release(struct wk_conn *c);   /* it ends, or leaves the shard: nothing is counted */
 
 /* memory.c.  @shard */
+#define WK_MEMORY_LITTLE 8192u /* buffers up to this are not counted, nor a user closed for them */
 /* Call when the output of c has changed.  Where all clients hold too much, others that hold most
  * get WK_SESSION_CLOSING; none is destroyed. */
 void wk_memory_look(struct wk_conn *c);

@@ -226,7 +226,7 @@ static int foreign_flush(struct wk_conn *c)
     }
     s->visitor = c->visitor;
     c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->visitor ? s->in.cap : 0));
-    s->out_full |= wk_conn_is_behind(c); /* or nothing would tell that it has caught up */
+    s->out_full |= c->passed_on > WK_MEMORY_LITTLE; /* or it would be counted when it is gone */
     if (any)
         foreign_tell_transport(s);
     pthread_mutex_unlock(&s->lock);

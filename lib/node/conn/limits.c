@@ -12,7 +12,6 @@
 #define VISITORS_WAIT_US 1000000  /* and so much more by those who then wait for it */
 #define VISITORS_PACED_PER_S 1000 /* of a shard */
 #define VISITORS_OUTPUT_BYTES 131072u /* to a user that is behind, or sent again at once */
-#define VISITORS_CHAT_BYTES 1024      /* to a user that holds nothing, however short memory is */
 
 /* Connections of one address; shared by all shards. */
 struct wk_address {
@@ -273,15 +272,11 @@ bool wk_limit_resend(struct wk_conn *c, size_t bytes)
  * memory, and it can be closed for both. */
 bool wk_limit_output(struct wk_conn *c, const struct wk_record *r)
 {
-    if (c->visitor || !im_is_visitor(c->node->im, r->from_uid))
-        return true;
-    const size_t bytes = im_visitor_bytes(r) + IM_RECV_BYTES;
-    if (c->of_visitors >= VISITORS_OUTPUT_BYTES ||
-        (wk_memory_is_short(c) && (c->waiting || bytes > VISITORS_CHAT_BYTES))) {
+    if (c->of_visitors >= VISITORS_OUTPUT_BYTES || wk_memory_is_short(c)) {
         wk_limit_reached(c, WK_LIMIT_VISITORS);
         return false;
     }
-    c->of_visitors += (uint32_t)bytes;
+    c->of_visitors += (uint32_t)(im_visitor_bytes(r) + IM_RECV_BYTES);
     return true;
 }
 

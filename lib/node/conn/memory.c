@@ -2,7 +2,6 @@
  * and messages without RECVACK.  Only the shard counts, so that a message costs an addition. */
 #include "node/conn/conn.h"
 
-#define MEMORY_LITTLE 8192u     /* buffers up to this are not counted, nor a user closed for them */
 #define MEMORY_MOST (32u << 20) /* about what the limits of one client allow */
 
 static struct wk_kept **memory_place(struct wk_node_shard *ns, const struct wk_blob *b)
@@ -57,7 +56,7 @@ static void memory_count(struct wk_conn *c)
     const size_t n =
         wk_session_buffers(c->session) + c->passed_on + c->unacked_cap * sizeof(*c->unacked);
 
-    memory_set(c, n > MEMORY_LITTLE ? n : 0);
+    memory_set(c, n > WK_MEMORY_LITTLE ? n : 0);
 }
 
 bool wk_memory_is_short(const struct wk_conn *c)
@@ -115,7 +114,7 @@ static void memory_make_room(struct wk_node_shard *ns, bool visitors_only,
 {
     const uint64_t max = ns->node->set.client_memory;
 
-    for (uint64_t most = MEMORY_MOST; ns->memory.bytes > max && most >= MEMORY_LITTLE; most /= 2)
+    for (uint64_t most = MEMORY_MOST; ns->memory.bytes > max && most >= WK_MEMORY_LITTLE; most /= 2)
         memory_close_above(ns, most, visitors_only, spared);
     if (visitors_only) /* or many that hold little each would have users closed */
         memory_close_above(ns, 0, true, spared);

@@ -4,7 +4,7 @@
 #include "im/recent.h"
 #include "proto/jsonrpc.h"
 
-#define LARGE_BYTES 1024 /* smaller messages are counted when they are written, in the same round */
+#define LARGE_BYTES 1024 /* smaller ones of users are counted when written, in the same round */
 
 static void push_note(const struct wk_conn *c, enum im_recent_kind kind, const struct im_push *p)
 {
@@ -17,7 +17,8 @@ static void push_one(struct im_conn *ic, const struct im_push *p)
 
     if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
         return;
-    if ((c->put_off || wk_conn_is_behind(c) || wk_memory_is_short(c)) &&
+    const bool of_visitor = wk_conn_is_visitor_to_user(c, p->record);
+    if (of_visitor && (c->put_off || wk_conn_is_behind(c) || wk_memory_is_short(c)) &&
         !wk_limit_output(c, p->record)) {
         push_note(c, IM_RECENT_UNREAD, p);
         wk_conn_put_off(c, p);
@@ -44,7 +45,7 @@ static void push_one(struct im_conn *ic, const struct im_push *p)
             wk_count(&wk_conn_per(c)->count.flood_closes, 1);
             wk_session_close(c->session); /* the client will sync after it connects again */
         }
-        if (p->blob->n > LARGE_BYTES)
+        if (p->blob->n > LARGE_BYTES || of_visitor)
             wk_memory_look(c);
     }
     wk_conn_wake(c);

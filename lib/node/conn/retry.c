@@ -67,7 +67,7 @@ static bool retry_is_beyond_visitors(const struct wk_conn *c, const struct im_pu
     const bool full = c->unacked_n >= c->node->set.unacked_max / 2 ||
                       c->unacked_bytes >= VISITORS_BYTES || wk_memory_is_short(c);
 
-    return full && !c->visitor && im_is_visitor(c->node->im, p->record->from_uid);
+    return full && wk_conn_is_visitor_to_user(c, p->record);
 }
 
 int wk_conn_track(struct wk_conn *c, const struct im_push *p)
@@ -155,7 +155,7 @@ static bool retry_resend(struct wk_conn *c, struct wk_unacked *u)
     struct wk_record r;
 
     u->due_ms = (uint32_t)(c->shard->now_ms + c->node->set.retry_ms);
-    if (!retry_record(u, &r) || !wk_limit_output(c, &r))
+    if (!retry_record(u, &r) || (wk_conn_is_visitor_to_user(c, &r) && !wk_limit_output(c, &r)))
         return false;
     wkim_slice from =
         wk_slice_eq(r.from_uid, WK_LIT(WKIM_SYSTEM_UID)) ? wk_slice(NULL, 0) : r.from_uid;

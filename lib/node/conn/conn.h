@@ -152,6 +152,8 @@ void wk_limit_release(struct wk_conn *c);   /* it ends, or leaves the shard: not
 /* Call when the output of c has changed.  Where all clients hold too much, others that hold most
  * get WK_SESSION_CLOSING; none is destroyed. */
 void wk_memory_look(struct wk_conn *c);
+/* However little it is, until the next look: many could pass WK_MEMORY_LITTLE in one flush. */
+void wk_memory_count_all(struct wk_conn *c);
 bool wk_memory_is_short(const struct wk_conn *c); /* half of its shard's part is used */
 void wk_memory_release(struct wk_conn *c);  /* what its buffers hold is not counted any more */
 struct wk_kept *wk_memory_keep(struct wk_node_shard *ns, struct wk_blob *b); /* NULL: no memory */

@@ -51,10 +51,19 @@ static void memory_set(struct wk_conn *c, size_t n)
     c->waiting = (uint32_t)n;
 }
 
+static size_t memory_buffers(const struct wk_conn *c)
+{
+    return wk_session_buffers(c->session) + c->passed_on + c->unacked_cap * sizeof(*c->unacked);
+}
+
+void wk_memory_count_all(struct wk_conn *c)
+{
+    memory_set(c, memory_buffers(c));
+}
+
 static void memory_count(struct wk_conn *c)
 {
-    const size_t n =
-        wk_session_buffers(c->session) + c->passed_on + c->unacked_cap * sizeof(*c->unacked);
+    const size_t n = memory_buffers(c);
 
     memory_set(c, n > WK_MEMORY_LITTLE ? n : 0);
 }

@@ -45,7 +45,9 @@ static void push_one(struct im_conn *ic, const struct im_push *p)
             wk_count(&wk_conn_per(c)->count.flood_closes, 1);
             wk_session_close(c->session); /* the client will sync after it connects again */
         }
-        if (p->blob->n > LARGE_BYTES || of_visitor)
+        if (of_visitor)
+            wk_memory_count_all(c);
+        else if (p->blob->n > LARGE_BYTES)
             wk_memory_look(c);
     }
     wk_conn_wake(c);

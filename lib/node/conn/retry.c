@@ -155,7 +155,10 @@ static bool retry_resend(struct wk_conn *c, struct wk_unacked *u)
     struct wk_record r;
 
     u->due_ms = (uint32_t)(c->shard->now_ms + c->node->set.retry_ms);
-    if (!retry_record(u, &r) || (wk_conn_is_visitor_to_user(c, &r) && !wk_limit_output(c, &r)))
+    if (!retry_record(u, &r))
+        return false;
+    const bool of_visitor = wk_conn_is_visitor_to_user(c, &r);
+    if (of_visitor && !wk_limit_output(c, &r))
         return false;
     wkim_slice from =
         wk_slice_eq(r.from_uid, WK_LIT(WKIM_SYSTEM_UID)) ? wk_slice(NULL, 0) : r.from_uid;
@@ -163,6 +166,8 @@ static bool retry_resend(struct wk_conn *c, struct wk_unacked *u)
     (void)wk_session_recv(c->session, &r, from, u->channel_id,
                           u->put_off ? u->flags : u->flags | WKIM_FLAG_DUP);
     wk_count(&wk_node_shard(c->node, c->shard)->count.resends, 1);
+    if (of_visitor)
+        wk_memory_count_all(c);
     u->put_off = false;
     return true;
 }

@@ -50,6 +50,15 @@ static void write_some(uint64_t count)
         assert_true(add(0, 1) > 0);
 }
 
+/* The node is killed and misses so many commands, which the logs of the others then forget. */
+static void outrun(unsigned away, uint64_t count)
+{
+    nodes_kill(&n, away, false);
+    write_some(count);
+    nodes_even(&n);
+    forget_log(3600000);
+}
+
 static bool pulls(struct nodes *all, void *arg)
 {
     const struct wk_slot *s = wk_cluster_slot(all->node[*(unsigned *)arg].cluster, 0);
@@ -70,10 +79,7 @@ static void who_was_away_too_long_gets_the_state(void **state)
     for (unsigned round = 0; round < 3; round++) {
         unsigned away = follower();
         n.sent[WK_LINK_SEED] = 0;
-        nodes_kill(&n, away, false);
-        write_some(round ? 10 : 500);
-        nodes_even(&n);
-        forget_log(3600000);
+        outrun(away, round ? 10 : 500);
         write_some(10);
         nodes_start(&n, away);
         nodes_until(&n, pulls, &away);
@@ -110,10 +116,7 @@ static void a_copy_that_is_cut_off_is_no_state(void **state)
 
     for (unsigned steps = 1; steps < 4000; steps = steps * 3 / 2 + 1) {
         unsigned away = follower();
-        nodes_kill(&n, away, false);
-        write_some(150);
-        nodes_even(&n);
-        forget_log(3600000);
+        outrun(away, 150);
         nodes_start(&n, away);
         nodes_until(&n, pulls, &away);
         for (unsigned i = 0; i < steps; i++)
@@ -141,10 +144,7 @@ static void the_source_may_go_while_it_is_read(void **state)
     (void)state;
     for (unsigned steps = 10; steps < 3000; steps *= 4) {
         unsigned away = follower();
-        nodes_kill(&n, away, false);
-        write_some(150);
-        nodes_even(&n);
-        forget_log(3600000);
+        outrun(away, 150);
         nodes_start(&n, away);
         nodes_until(&n, pulls, &away);
         const unsigned source = (unsigned)nodes_leader(&n, 0);
@@ -170,10 +170,7 @@ static void a_copy_that_fails_gives_its_cut_back(void **state)
     unsigned away = follower();
 
     (void)state;
-    nodes_kill(&n, away, false);
-    write_some(500);
-    nodes_even(&n);
-    forget_log(3600000);
+    outrun(away, 500);
     nodes_start(&n, away);
     nodes_until(&n, has_parts, &away);
     struct wk_cluster *source = n.node[nodes_leader(&n, 0)].cluster;
@@ -212,10 +209,7 @@ static void a_slot_that_is_copied_needs_no_second_copy(void **state)
 
     (void)state;
     copies = 0;
-    nodes_kill(&n, away, false);
-    write_some(500);
-    nodes_even(&n);
-    forget_log(3600000);
+    outrun(away, 500);
     n.node[away].log = (struct wk_log){ WK_LOG_INFO, count_copies, NULL };
     nodes_start(&n, away);
     nodes_until(&n, pulls, &away);

@@ -115,10 +115,10 @@ void wk_conn_after_input(struct wk_conn *c);
 struct wk_node_shard *wk_conn_per(const struct wk_conn *c); /* the shard it lives on now */
 wkim_offer wk_conn_offer(const struct wk_conn *c, enum wkim_admit_kind kind); /* who c is */
 
-/* Whether much of its output waited for the network at its last flush. */
+#define WK_CONN_BEHIND_BYTES 65536u /* of output that waited for the network at the last flush */
 static inline bool wk_conn_is_behind(const struct wk_conn *c)
 {
-    return c->out_left + c->passed_on >= 65536;
+    return c->out_left + c->passed_on >= WK_CONN_BEHIND_BYTES;
 }
 
 static inline bool wk_conn_is_visitor_to_user(const struct wk_conn *c, const struct wk_record *r)

@@ -30,7 +30,8 @@ struct wkim_session {
     size_t draining;             /* bytes of current, under the lock */
     uint32_t in_held;            /* memory of in, counted while it is no client yet */
     bool posted;                 /* notification under way */
-    bool started, ended, closing, starved, out_full;
+    bool started, ended, closing, starved;
+    bool tell_drained;           /* the shard is to flush again when `out` is taken */
     bool visitor;
     bool alive;                  /* only notes that the client is alive: no bytes were fed */
     struct wk_post post;
@@ -221,12 +222,12 @@ static int foreign_flush(struct wk_conn *c)
     if (s->out.oom)
         rc = WKIM_EIO;
     else if (wk_session_out(c->session).n) {
-        s->out_full = true; /* drain asks for more */
+        s->tell_drained = true; /* drain asks for more */
         rc = WKIM_EAGAIN;
     }
     s->visitor = c->visitor;
     c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->visitor ? s->in.cap : 0));
-    s->out_full |= c->passed_on > WK_MEMORY_LITTLE; /* or it would be counted when it is gone */
+    s->tell_drained |= c->passed_on > WK_MEMORY_LITTLE; /* or it stays counted when it is gone */
     if (any)
         foreign_tell_transport(s);
     pthread_mutex_unlock(&s->lock);
@@ -268,7 +269,7 @@ static int foreign_attach(struct wk_conn *c)
     c->want_in = true;
     pthread_mutex_lock(&s->lock);
     s->shard = c->shard;
-    if (s->in.n || s->closing || s->starved || s->out_full)
+    if (s->in.n || s->closing || s->starved || s->tell_drained)
         foreign_notify_shard(s);
     pthread_mutex_unlock(&s->lock);
     return WKIM_OK;
@@ -394,8 +395,8 @@ int wkim_session_drain(wkim_session *s, wkim_slice *out, int *text)
         s->out = (struct wk_buf)WK_BUF_INIT;
         s->draining = s->current.cap;
         bool ended = s->ended;
-        if (s->out_full) {
-            s->out_full = false;
+        if (s->tell_drained) {
+            s->tell_drained = false;
             foreign_notify_shard(s);
         }
         pthread_mutex_unlock(&s->lock);

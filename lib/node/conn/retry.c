@@ -3,7 +3,7 @@
 #include "im/recent.h"
 
 #define BURST_MS 2000 /* a client has so long for the oldest RECV while it is beyond unacked_max */
-#define VISITORS_BYTES 1048576u
+#define VISITORS_BYTES 1048576u /* a user with so much unacknowledged keeps no more of theirs */
 
 static struct wk_unacked *retry_at(const struct wk_conn *c, uint32_t i)
 {
@@ -61,7 +61,7 @@ static bool retry_has_room(const struct wk_conn *c, const struct wk_blob *b)
 }
 
 /* Visitors have half of a user's places and of the memory, or they could have it closed.  What they
- * write beyond that is sent once; it is in the history. */
+ * write beyond that is not kept: it is sent once or not at all. */
 static bool retry_is_beyond_visitors(const struct wk_conn *c, const struct im_push *p)
 {
     const bool full = c->unacked_n >= c->node->set.unacked_max / 2 ||

@@ -20,6 +20,12 @@ bool im_is_visitor(const struct im *im, wkim_slice uid)
     return im_has_visitors(im) && wk_slice_ends_with(uid, im->opt.visitor_suffix);
 }
 
+bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
+                        const struct wk_record *r)
+{
+    return !(h->bits & IM_SEND_API) && im_is_visitor(im, r->from_uid);
+}
+
 bool im_open_type(uint8_t type)
 {
     return type == WKIM_CHANNEL_CUSTOMER_SERVICE || type == WKIM_CHANNEL_INFO ||

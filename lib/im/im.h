@@ -286,6 +286,9 @@ struct im_send_head {
 };
 void im_send_encode(struct wk_buf *out, const struct im_send_head *h, const struct wk_record *r);
 int im_send_decode(struct im_send_head *h, wkim_slice in);
+/* What the back-end sends in a visitor's name is not the visitor's. */
+bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
+                        const struct wk_record *r);
 /* For done() of IM_SEND_PEER.  True: the receiver lets the sender through, and the same call is on
  * its way to the slot of the channel, as IM_SEND; done() comes again. */
 bool im_send_goes_on(struct wk_cluster *c, struct wk_call *call);

@@ -92,11 +92,7 @@ void im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members *sub
         return;
     }
     p->channel = *id;
-    p->named = h->bits & IM_SEND_LIST;
-    p->api = h->bits & IM_SEND_API;
-    p->uids = h->uids;
-    p->skip_conn = h->conn;
-    p->skip_device = h->device_id;
+    im_parcel_set_head(p, is->im, h);
     p->stored_us = wk_slot_shard(is->slot)->now_us;
     p->quiet = quiet;
     p->id = quiet ? 0 : row->id;

@@ -2,6 +2,7 @@
 #ifndef WK_IM_MESSAGE_INTERNAL_H
 #define WK_IM_MESSAGE_INTERNAL_H
 #include "im/message/message.h"
+#include "im/owner/owner.h"
 #include "im/refusal.h"
 
 /* permission.c: known is what the data source says, NULL: only what is stored counts */
@@ -29,6 +30,7 @@ struct im_parcel {
     wkim_slice uids;            /* repeated str */
     bool named;                 /* the sender named the receivers: there are no members */
     bool api;                   /* a back-end sent it */
+    bool by_visitor;            /* im_sent_by_visitor */
     bool quiet;                 /* nothing is pushed: it only looks who is away */
     bool is_event;
     struct wk_event event;
@@ -46,7 +48,11 @@ struct im_parcel *im_parcel_ref(struct im_parcel *p);
 void im_parcel_unref(struct im_parcel *p); /* NULL allowed */
 /* Everything but the members comes from the blob.  WKIM_EPROTO, WKIM_ETOOBIG. */
 int im_parcel_read_event(struct im_parcel *p);
-int im_parcel_from_bytes(struct im_parcel **out, wkim_slice bytes, bool is_event); /* copies them */
+/* Takes over what the head of a message says; p->record must be set. */
+void im_parcel_set_head(struct im_parcel *p, const struct im *im, const struct im_send_head *h);
+int im_parcel_from_bytes(struct im_parcel **out, const struct im *im, wkim_slice bytes,
+                         bool is_event); /* copies them */
+struct im_push im_parcel_push(const struct im_parcel *p, wkim_slice uid); /* as uid gets it */
 /* It is the sender that is logged in there. */
 bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, uint64_t conn, wkim_slice device);
 /* Receivers in one slot. */
@@ -213,9 +219,7 @@ void im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members *sub
                struct wk_blob *blob, const struct im_send_head *h, const wkim_channel_id *id,
                const struct im_offline_row *row, bool quiet);
 
-/* visitors.c.  What the back-end sends in a visitor's name is not the visitor's. */
-bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
-                        const struct wk_record *r);
+/* visitors.c */
 /* A short SEND may need long reads: cold channels, lists, messages of the same fingerprint. */
 bool im_visitor_may_read(struct im_slot *is);
 bool im_visitor_takes_rows(struct im_slot *is, uint32_t rows); /* of conversations */

@@ -46,26 +46,33 @@ int im_parcel_read_event(struct im_parcel *p)
     return WKIM_OK;
 }
 
-static int parcel_read_message(struct im_parcel *p)
+void im_parcel_set_head(struct im_parcel *p, const struct im *im, const struct im_send_head *h)
+{
+    p->named = h->bits & IM_SEND_LIST;
+    p->api = h->bits & IM_SEND_API;
+    p->by_visitor = im_sent_by_visitor(im, h, &p->record);
+    p->uids = h->uids;
+    p->skip_conn = h->conn;
+    p->skip_device = h->device_id;
+}
+
+static int parcel_read_message(struct im_parcel *p, const struct im *im)
 {
     struct im_send_head h;
     const int rc = im_send_read(&h, &p->record, &p->channel, wk_blob_slice(p->blob));
 
-    if (rc != WKIM_OK)
-        return rc;
-    p->named = h.bits & IM_SEND_LIST;
-    p->api = h.bits & IM_SEND_API;
-    p->uids = h.uids;
-    p->skip_conn = h.conn;
-    p->skip_device = h.device_id;
-    return WKIM_OK;
+    if (rc == WKIM_OK)
+        im_parcel_set_head(p, im, &h);
+    return rc;
 }
 
-int im_parcel_from_bytes(struct im_parcel **out, wkim_slice bytes, bool is_event)
+int im_parcel_from_bytes(struct im_parcel **out, const struct im *im, wkim_slice bytes,
+                         bool is_event)
 {
     struct wk_blob *blob = wk_blob_copy(bytes.p, bytes.n);
     struct im_parcel *p = blob ? im_parcel_new(blob) : NULL;
-    const int rc = !p ? WKIM_ENOMEM : is_event ? im_parcel_read_event(p) : parcel_read_message(p);
+    const int rc =
+        !p ? WKIM_ENOMEM : is_event ? im_parcel_read_event(p) : parcel_read_message(p, im);
 
     wk_blob_unref(blob);
     if (rc == WKIM_OK)
@@ -73,6 +80,35 @@ int im_parcel_from_bytes(struct im_parcel **out, wkim_slice bytes, bool is_event
     else
         im_parcel_unref(p);
     return rc;
+}
+
+/* What `uid` sees as the channel. */
+static wkim_slice parcel_seen_channel(const wkim_channel_id *id, wkim_slice uid)
+{
+    if (id->channel_type == WKIM_CHANNEL_TEMP)
+        return id->stored; /* temp command channels keep their name */
+    if (id->channel_type == WKIM_CHANNEL_AGENT && id->n_uids)
+        return id->uids[1]; /* as its sender named it */
+    if (id->channel_type != WKIM_CHANNEL_PERSON)
+        return id->base;
+    wkim_slice peer = wkim_channel_id_peer(id, uid);
+    return wk_slice_eq(peer, WK_LIT(WKIM_SYSTEM_UID)) ? wk_slice(NULL, 0) : peer;
+}
+
+struct im_push im_parcel_push(const struct im_parcel *p, wkim_slice uid)
+{
+    const struct wk_record *r = &p->record;
+    const bool system = wk_slice_eq(r->from_uid, WK_LIT(WKIM_SYSTEM_UID));
+    uint8_t flags = r->flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_RED_DOT | WKIM_FLAG_SYNC_ONCE);
+
+    if (wk_slice_eq(uid, r->from_uid))
+        flags &= (uint8_t)~WKIM_FLAG_RED_DOT;
+    return (struct im_push){ .blob = p->blob,
+                             .record = r,
+                             .from_uid = system ? wk_slice(NULL, 0) : r->from_uid,
+                             .channel_id = parcel_seen_channel(&p->channel, uid),
+                             .flags = flags,
+                             .by_visitor = p->by_visitor };
 }
 
 bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, uint64_t conn, wkim_slice device)

@@ -36,14 +36,13 @@ bool im_pushed_give(const struct im_walk *w, size_t i)
     const uint64_t conn = wk_cursor_u64(&at);
     struct im_conn *to =
         slot < w->im->n_owners && w->takes[slot] ? im_owner_find(w->im, slot, conn) : NULL;
-    struct im_push push;
 
     if (!to)
         return false;
     if (p->is_event) {
         to->ops->event(to, &p->event);
     } else if (!im_parcel_skips(p, to->uid, conn, to->device_id)) {
-        im_push_for(&push, p->blob, &p->record, &p->channel, to->uid);
+        const struct im_push push = im_parcel_push(p, to->uid);
         to->ops->push(to, &push);
     }
     return true;

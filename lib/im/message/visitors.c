@@ -19,12 +19,6 @@
 #define READS_AHEAD_US 250000
 #define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
 
-bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
-                        const struct wk_record *r)
-{
-    return !(h->bits & IM_SEND_API) && im_is_visitor(im, r->from_uid);
-}
-
 /* What a name may take in JSON. */
 static size_t visitors_escaped_bytes(wkim_slice name)
 {

@@ -74,11 +74,9 @@ static void walk_push_message(struct wk_shard *s, struct im_walk *w, uint32_t sl
                               const struct im_user *u)
 {
     const struct im_parcel *p = w->parcel;
-    const struct wk_record *r = &p->record;
     const bool had = w->delivery && w->delivery->part[slot] == IM_SLOT_HAD;
-    struct im_push push;
+    const struct im_push push = im_parcel_push(p, uid);
 
-    im_push_for(&push, p->blob, r, &p->channel, uid);
     for (const struct wk_list *n = u->logins.next; n != &u->logins; n = n->next) {
         const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
         const bool skips = im_parcel_skips(p, uid, l->conn, im_login_device(l));

@@ -273,31 +273,6 @@ void im_owner_gone(struct im *im, struct im_conn *c)
 
 /* ---- from the leader ------------------------------------------------------------------------- */
 
-/* What `uid` sees as the channel. */
-static wkim_slice owner_seen_channel(const wkim_channel_id *id, wkim_slice uid)
-{
-    if (id->channel_type == WKIM_CHANNEL_TEMP)
-        return id->stored; /* temp command channels keep their name */
-    if (id->channel_type == WKIM_CHANNEL_AGENT && id->n_uids)
-        return id->uids[1]; /* as its sender named it */
-    if (id->channel_type != WKIM_CHANNEL_PERSON)
-        return id->base;
-    wkim_slice peer = wkim_channel_id_peer(id, uid);
-    return wk_slice_eq(peer, WK_LIT(WKIM_SYSTEM_UID)) ? wk_slice(NULL, 0) : peer;
-}
-
-void im_push_for(struct im_push *out, struct wk_blob *blob, const struct wk_record *r,
-                 const wkim_channel_id *id, wkim_slice uid)
-{
-    const bool system = wk_slice_eq(r->from_uid, WK_LIT(WKIM_SYSTEM_UID));
-
-    *out = (struct im_push){ .blob = blob, .record = r, .channel_id = owner_seen_channel(id, uid) };
-    out->from_uid = system ? wk_slice(NULL, 0) : r->from_uid;
-    out->flags = r->flags & (WKIM_FLAG_NO_PERSIST | WKIM_FLAG_RED_DOT | WKIM_FLAG_SYNC_ONCE);
-    if (wk_slice_eq(uid, r->from_uid))
-        out->flags &= (uint8_t)~WKIM_FLAG_RED_DOT;
-}
-
 void im_owner_push(struct im *im, uint32_t slot, uint64_t conn, const struct im_push *p)
 {
     struct im_conn *c = im_owner_find(im, slot, conn);

@@ -13,9 +13,8 @@ struct im_push {
     const struct wk_record *record;
     wkim_slice from_uid, channel_id; /* as this receiver sees them */
     uint8_t flags;
+    bool by_visitor;              /* im_sent_by_visitor: not by a back-end in its name */
 };
-void im_push_for(struct im_push *out, struct wk_blob *blob, const struct wk_record *r,
-                 const wkim_channel_id *id, wkim_slice uid);
 
 struct im_conn;
 struct im_conn_ops {

@@ -1,5 +1,6 @@
 /* Life of a connection: limits, input, output, end. */
 #include "node/conn/conn.h"
+#include "im/recent.h"
 #include "proto/proxy.h"
 
 #define CONN_BYTES 2048 /* a connection that has sent nothing, with its session and its event */
@@ -95,6 +96,19 @@ void wk_conn_count_login(struct wk_conn *c)
     if (c->visitor)
         wk_limit_count_visitor(c, 1);
     wk_count(&wk_conn_per(c)->count.came[conn_kind_of(c)], 1);
+}
+
+void wk_conn_count_recv(struct wk_conn *c, const struct wk_record *r)
+{
+    struct wk_node_shard *ns = wk_conn_per(c);
+
+    im_recent_note(c->im.recent, IM_RECENT_PUSHED, r->message_id, c->im.who, c->shard->wall_ms);
+    c->out_msgs++;
+    c->out_msg_bytes += r->payload.n;
+    c->out_packets++;
+    wk_count(&ns->count.out_msgs, 1);
+    wk_count(&ns->count.out_packets, 1);
+    wk_count(&ns->count.out_payload, r->payload.n);
 }
 
 /* Updates the number of bytes that wait for transports. */

@@ -34,6 +34,7 @@ struct wk_unacked {
     uint32_t due_ms;       /* of the monotonic clock; wraps */
     uint8_t flags, count;
     bool put_off;          /* it was not sent yet */
+    bool of_visitor;       /* wk_conn_is_visitor_to_user */
 };
 
 struct wk_conn {
@@ -108,6 +109,8 @@ void wk_conn_unref(struct wk_conn *c);
 /* Why it will be closed; the first reason counts. */
 void wk_conn_why(struct wk_conn *c, enum wk_close_reason why);
 void wk_conn_count_login(struct wk_conn *c);
+/* Counts a message, and notes it for the trace, when it is first sent. @shard */
+void wk_conn_count_recv(struct wk_conn *c, const struct wk_record *r);
 /* Wake it at at_ms for its limits; closes it where that cannot be had. @shard */
 void wk_conn_arm(struct wk_conn *c, uint64_t at_ms);
 /* Call after any change of the session. @shard */
@@ -121,9 +124,9 @@ static inline bool wk_conn_is_behind(const struct wk_conn *c)
     return c->out_left + c->passed_on >= WK_CONN_BEHIND_BYTES;
 }
 
-static inline bool wk_conn_is_visitor_to_user(const struct wk_conn *c, const struct wk_record *r)
+static inline bool wk_conn_is_visitor_to_user(const struct wk_conn *c, const struct im_push *p)
 {
-    return !c->visitor && im_is_visitor(c->node->im, r->from_uid);
+    return p->by_visitor && !c->visitor;
 }
 
 /* limits.c */

@@ -6,9 +6,9 @@
 
 #define LARGE_BYTES 1024 /* smaller ones of users are counted when written, in the same round */
 
-static void push_note(const struct wk_conn *c, enum im_recent_kind kind, const struct im_push *p)
+static void push_note_unread(const struct wk_conn *c, const struct wk_record *r)
 {
-    im_recent_note(c->im.recent, kind, p->record->message_id, c->im.who, c->shard->wall_ms);
+    im_recent_note(c->im.recent, IM_RECENT_UNREAD, r->message_id, c->im.who, c->shard->wall_ms);
 }
 
 static void push_one(struct im_conn *ic, const struct im_push *p)
@@ -17,29 +17,23 @@ static void push_one(struct im_conn *ic, const struct im_push *p)
 
     if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
         return;
-    const bool of_visitor = wk_conn_is_visitor_to_user(c, p->record);
+    const bool of_visitor = wk_conn_is_visitor_to_user(c, p);
     if (of_visitor && (c->put_off || wk_conn_is_behind(c) || wk_memory_is_short(c)) &&
         !wk_limit_output(c, p->record)) {
-        push_note(c, IM_RECENT_UNREAD, p);
+        push_note_unread(c, p->record);
         wk_conn_put_off(c, p);
         return;
     }
     wk_sealer_hold(wk_conn_per(c)->sealer, p->blob);
     int rc = wk_session_recv(c->session, p->record, p->from_uid, p->channel_id, p->flags);
     if (rc != WKIM_OK)
-        push_note(c, IM_RECENT_UNREAD, p);
+        push_note_unread(c, p->record);
     if (rc == WKIM_EBUSY) {
         wk_conn_why(c, WK_CLOSE_SLOW);
         wk_count(&wk_conn_per(c)->count.slow_clients, 1);
     }
     if (rc == WKIM_OK) {
-        push_note(c, IM_RECENT_PUSHED, p);
-        c->out_msgs++;
-        c->out_msg_bytes += p->record->payload.n;
-        c->out_packets++;
-        wk_count(&wk_conn_per(c)->count.out_msgs, 1);
-        wk_count(&wk_conn_per(c)->count.out_packets, 1);
-        wk_count(&wk_conn_per(c)->count.out_payload, p->record->payload.n);
+        wk_conn_count_recv(c, p->record);
         if (!(p->flags & WKIM_FLAG_NO_PERSIST) && !ic->kicked && wk_conn_track(c, p) != WKIM_OK) {
             wk_conn_why(c, WK_CLOSE_UNACKED);
             wk_count(&wk_conn_per(c)->count.flood_closes, 1);

@@ -64,10 +64,9 @@ static bool retry_has_room(const struct wk_conn *c, const struct wk_blob *b)
  * write beyond that is not kept: it is sent once or not at all. */
 static bool retry_is_beyond_visitors(const struct wk_conn *c, const struct im_push *p)
 {
-    const bool full = c->unacked_n >= c->node->set.unacked_max / 2 ||
-                      c->unacked_bytes >= VISITORS_BYTES || wk_memory_is_short(c);
-
-    return full && wk_conn_is_visitor_to_user(c, p->record);
+    return wk_conn_is_visitor_to_user(c, p) &&
+           (c->unacked_n >= c->node->set.unacked_max / 2 || c->unacked_bytes >= VISITORS_BYTES ||
+            wk_memory_is_short(c));
 }
 
 int wk_conn_track(struct wk_conn *c, const struct im_push *p)
@@ -87,7 +86,8 @@ int wk_conn_track(struct wk_conn *c, const struct im_push *p)
                              .kept = kept,
                              .channel_id = p->channel_id,
                              .due_ms = (uint32_t)(c->shard->now_ms + c->node->set.retry_ms),
-                             .flags = p->flags };
+                             .flags = p->flags,
+                             .of_visitor = wk_conn_is_visitor_to_user(c, p) };
     c->unacked_bytes += p->blob->n;
     wk_count(&wk_node_shard(c->node, c->shard)->count.retry_queue, 1);
     retry_arm(c);
@@ -157,16 +157,18 @@ static bool retry_resend(struct wk_conn *c, struct wk_unacked *u)
     u->due_ms = (uint32_t)(c->shard->now_ms + c->node->set.retry_ms);
     if (!retry_record(u, &r))
         return false;
-    const bool of_visitor = wk_conn_is_visitor_to_user(c, &r);
-    if (of_visitor && !wk_limit_output(c, &r))
+    if (u->of_visitor && !wk_limit_output(c, &r))
         return false;
     wkim_slice from =
         wk_slice_eq(r.from_uid, WK_LIT(WKIM_SYSTEM_UID)) ? wk_slice(NULL, 0) : r.from_uid;
     wk_sealer_hold(wk_node_shard(c->node, c->shard)->sealer, u->kept->blob);
     (void)wk_session_recv(c->session, &r, from, u->channel_id,
                           u->put_off ? u->flags : u->flags | WKIM_FLAG_DUP);
-    wk_count(&wk_node_shard(c->node, c->shard)->count.resends, 1);
-    if (of_visitor)
+    if (u->put_off)
+        wk_conn_count_recv(c, &r);
+    else
+        wk_count(&wk_conn_per(c)->count.resends, 1);
+    if (u->of_visitor)
         wk_memory_count_all(c);
     u->put_off = false;
     return true;

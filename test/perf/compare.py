@@ -5,6 +5,7 @@ usage: python3 test/perf/compare.py [--rounds N] [--nodes N] OLD NEW [LOAD...]
        OLD, NEW: programs; LOAD: some of those below, else all
 
 Both run at the same time and are loaded in turns, so that whatever else the machine does hits both.
+Each round starts them anew: two processes of one program can differ by a tenth for as long as they live.
 Each line has medians, and the median of NEW / OLD of a round with its extremes.  CPU time for each
 message says more than the rate when others use the machine."""
 import argparse
@@ -46,14 +47,27 @@ def show(name, old, new):
                 statistics.median(ratios), min(ratios), max(ratios)), flush=True)
 
 
-def compare(old, new, names, rounds):
+def measure_round(programs, nodes, order, found):
+    """Adds to found[load][side]; order: of the sides, 0 is the old one."""
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="wkim-compare-"))
+    try:
+        sides = {side: Wkim(folder, ("old", "new")[side], nodes, programs[side]) for side in order}
+        for wkim in sides.values():  # a young log writes a file ahead when it is first used
+            figures(wkim, "window16")
+        for name in found:
+            for side, wkim in sides.items():
+                found[name][side].append(figures(wkim, name))
+        for wkim in sides.values():
+            wkim.stop()
+    finally:
+        stop_all()
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+def compare(programs, nodes, names, rounds):
     found = {name: ([], []) for name in names}
-    for side in (old, new):  # a young log writes a file ahead when it is first used
-        figures(side, "window16")
-    for number in range(rounds):
-        for name in names:
-            for side in (0, 1) if number % 2 == 0 else (1, 0):  # whoever begins has no advantage
-                found[name][side].append(figures((old, new)[side], name))
+    for number in range(rounds):  # whoever begins has no advantage
+        measure_round(programs, nodes, (0, 1) if number % 2 == 0 else (1, 0), found)
     print("%-9s %-12s %10s %10s   new / old" % ("load", "figure", "old", "new"))
     for name in names:
         show(name, *found[name])
@@ -69,16 +83,11 @@ def main():
     said = ask.parse_args()
     if not LOADS.keys() >= set(said.load):
         ask.error("the loads are " + ", ".join(LOADS))
-    folder = pathlib.Path(tempfile.mkdtemp(prefix="wkim-compare-"))
     try:
-        sides = [Wkim(folder, name, said.nodes, program) for name, program in (("old", said.old), ("new", said.new))]
-        compare(*sides, said.load or list(LOADS), said.rounds)
+        compare((said.old, said.new), said.nodes, said.load or list(LOADS), said.rounds)
     except Failed as e:
         print("FAILED      %s" % e)
         return 1
-    finally:
-        stop_all()
-        shutil.rmtree(folder, ignore_errors=True)
     return 0
 
 

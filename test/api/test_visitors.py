@@ -381,6 +381,38 @@ class Visitors(Limited, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(server.call("GET", trace)[1]["receivers"]["pushed"], 1), 5)
         self.assertEqual(self.counted(server, "wkim_retry_total"), 0)
 
+    def test_no_answer_passes_the_question_that_was_put_off(self):
+        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0}})
+        self.ok(server, "/channel", {"channel_id": "desk", "channel_type": 6, "subscribers": ["tcp", "ws"]})
+        eve = self.connack(server, "eve___vstr")[0]
+        for port in ("tcp", "ws"):
+            read_up_to = self.slow_user(server, port, port)
+            for i in range(10):
+                self.assertEqual(eve.say(port, 1, "no.%03d" % i + "x" * 65000)["reasonCode"], 1)
+            self.assertEqual(eve.say("desk", 6, "a question")["reasonCode"], 1)
+            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "desk", "channel_type": 6, "payload": b64("an answer")})
+            time.sleep(0.3)         # until the answer is delivered, nothing may be read
+            self.assertLess(read_up_to(b64("a question")), read_up_to(b64("an answer")), port)
+            self.assertLess(read_up_to(b64("an answer")), read_up_to(b64("no.009")), port)
+
+    def test_answers_take_no_more_of_visitors_along_than_a_slow_user_can_hold(self):
+        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0}})
+        eve, read_up_to = self.connack(server, "eve___vstr")[0], self.slow_user(server, "ann", "tcp")
+        self.ok(server, "/channel", {"channel_id": "desk", "channel_type": 6, "subscribers": ["ann"]})
+        for i in range(100):
+            self.assertEqual(eve.say("desk", 6, "x" * 65000)["reasonCode"], 1)
+            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "desk", "channel_type": 6, "payload": b64("no.%03d" % i)})
+        self.assertLess(read_up_to(b64("no.099")), 2000000)
+
+    def test_the_trace_knows_the_acknowledgement_of_a_message_that_is_not_repeated(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"maxUnacked": 20}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann, eve = self.connack(server, "ann", token="t", ack=False)[0], self.connack(server, "eve___vstr")[0]
+        last = [eve.say("ann", 1, "x") and ann.wait("RECV") for _ in range(15)][-1]
+        ann.recvack(last)
+        trace = "/message/trace?message_id=%d" % last["messageId"]
+        srv.eventually(lambda: self.assertEqual(server.call("GET", trace)[1]["receivers"]["acknowledged"], 1), 5)
+
     def test_repeats_of_visitors_do_not_pile_up_for_a_slow_user(self):
         server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
                              "messageRetry": {"interval": "50ms", "scanInterval": "50ms", "maxCount": 100}})

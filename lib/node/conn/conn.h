@@ -140,8 +140,10 @@ void wk_limit_count_visitor(struct wk_conn *c, int more);
 bool wk_limit_resend(struct wk_conn *c, size_t bytes); /* to a visitor; false: give it up */
 bool wk_limit_pace(struct wk_conn *c); /* whether a frame to a visitor may have a write to itself */
 void wk_limit_reached(struct wk_conn *c, enum wk_limit_scope scope);
-/* Counts a visitor's message for the output of a user.  false: there is no room for it. */
-bool wk_limit_output(struct wk_conn *c, const struct wk_record *r);
+/* Counts a visitor's message for the output of a user.  false: since the user was last not behind
+ * they have added `max` bytes, or memory is short. */
+bool wk_limit_output(struct wk_conn *c, const struct wk_record *r, uint32_t max);
+#define WK_VISITORS_OUTPUT_BYTES 131072u /* to a user that is behind, or sent again at once */
 /* Counts what c costs before its login, and makes room where all together cost too much. @shard */
 void wk_limit_hold(struct wk_conn *c);
 /* WKIM_OK: the node runs and may have one more connection. */
@@ -194,6 +196,8 @@ void wk_conn_order(struct wk_timer *t);
 int wk_conn_track(struct wk_conn *c, const struct im_push *p);
 /* Keeps a visitor's message until the user has caught up, or gives it up. */
 void wk_conn_put_off(struct wk_conn *c, const struct im_push *p);
+/* What was put off in the channel of p goes now, or is given up: p may not pass it. */
+void wk_conn_keep_order(struct wk_conn *c, const struct im_push *p);
 void wk_conn_caught_up(struct wk_conn *c); /* it is not behind: what was put off goes */
 void wk_conn_acked(struct wk_conn *c, int64_t message_id, bool command);
 void wk_conn_untrack_all(struct wk_conn *c);

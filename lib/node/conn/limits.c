@@ -11,7 +11,6 @@
 #define VISITORS_BURST_US 1000000 /* so much of their budget may be spent at once */
 #define VISITORS_WAIT_US 1000000  /* and so much more by those who then wait for it */
 #define VISITORS_PACED_PER_S 1000 /* of a shard */
-#define VISITORS_OUTPUT_BYTES 131072u /* to a user that is behind, or sent again at once */
 
 /* Connections of one address; shared by all shards. */
 struct wk_address {
@@ -270,9 +269,9 @@ bool wk_limit_resend(struct wk_conn *c, size_t bytes)
 
 /* No rate is low enough for every link.  What waits for a user delays its other messages and takes
  * memory, and it can be closed for both. */
-bool wk_limit_output(struct wk_conn *c, const struct wk_record *r)
+bool wk_limit_output(struct wk_conn *c, const struct wk_record *r, uint32_t max)
 {
-    if (c->of_visitors >= VISITORS_OUTPUT_BYTES || wk_memory_is_short(c)) {
+    if (c->of_visitors >= max || wk_memory_is_short(c)) {
         wk_limit_reached(c, WK_LIMIT_VISITORS);
         return false;
     }

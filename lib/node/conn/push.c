@@ -19,11 +19,13 @@ static void push_one(struct im_conn *ic, const struct im_push *p)
         return;
     const bool of_visitor = wk_conn_is_visitor_to_user(c, p);
     if (of_visitor && (c->put_off || wk_conn_is_behind(c) || wk_memory_is_short(c)) &&
-        !wk_limit_output(c, p->record)) {
+        !wk_limit_output(c, p->record, WK_VISITORS_OUTPUT_BYTES)) {
         push_note_unread(c, p->record);
         wk_conn_put_off(c, p);
         return;
     }
+    if (c->put_off && !(p->flags & WKIM_FLAG_NO_PERSIST))
+        wk_conn_keep_order(c, p);
     wk_sealer_hold(wk_conn_per(c)->sealer, p->blob);
     int rc = wk_session_recv(c->session, p->record, p->from_uid, p->channel_id, p->flags);
     if (rc != WKIM_OK)

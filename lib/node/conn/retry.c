@@ -122,17 +122,19 @@ static void retry_drop(struct wk_conn *c, uint32_t i)
 
 void wk_conn_acked(struct wk_conn *c, int64_t message_id, bool command)
 {
-    for (uint32_t i = 0; i < c->unacked_n; i++) { /* nearly always the oldest */
-        if (retry_at(c, i)->message_id == message_id) {
-            im_recent_note(c->im.recent, IM_RECENT_ACKED, message_id, c->im.who, c->shard->wall_ms);
-            struct wk_blob *b = command ? wk_blob_ref(retry_at(c, i)->kept->blob) : NULL;
-            retry_drop(c, i);
-            if (b)
-                wk_conn_command_read(c, b);
-            wk_blob_unref(b);
-            return;
-        }
-    }
+    uint32_t i = 0;
+
+    while (i < c->unacked_n && retry_at(c, i)->message_id != message_id) /* mostly the oldest */
+        i++;
+    if (i < c->unacked_n || !c->visitor) /* users are also sent messages that are not kept */
+        im_recent_note(c->im.recent, IM_RECENT_ACKED, message_id, c->im.who, c->shard->wall_ms);
+    if (i == c->unacked_n)
+        return;
+    struct wk_blob *b = command ? wk_blob_ref(retry_at(c, i)->kept->blob) : NULL;
+    retry_drop(c, i);
+    if (b)
+        wk_conn_command_read(c, b);
+    wk_blob_unref(b);
 }
 
 void wk_conn_untrack_all(struct wk_conn *c)
@@ -149,15 +151,15 @@ static bool retry_record(const struct wk_unacked *u, struct wk_record *r)
            wk_record_decode(r, h.record) == WKIM_OK;
 }
 
-/* false: it is a visitor's, and there is no room for it. */
-static bool retry_resend(struct wk_conn *c, struct wk_unacked *u)
+/* false: it is a visitor's, and there is no room for it within visitors_max. */
+static bool retry_resend(struct wk_conn *c, struct wk_unacked *u, uint32_t visitors_max)
 {
     struct wk_record r;
 
     u->due_ms = (uint32_t)(c->shard->now_ms + c->node->set.retry_ms);
     if (!retry_record(u, &r))
         return false;
-    if (u->of_visitor && !wk_limit_output(c, &r))
+    if (u->of_visitor && !wk_limit_output(c, &r, visitors_max))
         return false;
     wkim_slice from =
         wk_slice_eq(r.from_uid, WK_LIT(WKIM_SYSTEM_UID)) ? wk_slice(NULL, 0) : r.from_uid;
@@ -180,6 +182,20 @@ static void retry_give_up(struct wk_conn *c, uint32_t i)
     retry_drop(c, i);
 }
 
+/* Only the visitors' half of the places can hold what is put off.  Channels of different types and
+ * one id count as one: their messages only leave earlier. */
+void wk_conn_keep_order(struct wk_conn *c, const struct im_push *p)
+{
+    for (uint32_t i = 0; i < c->unacked_n && i < c->node->set.unacked_max / 2;) {
+        struct wk_unacked *u = retry_at(c, i);
+        if (!u->put_off || !wk_slice_eq(u->channel_id, p->channel_id) ||
+            retry_resend(c, u, VISITORS_BYTES))
+            i++;
+        else
+            retry_give_up(c, i);
+    }
+}
+
 /* Nothing waits for memory: what waits holds some itself. */
 void wk_conn_caught_up(struct wk_conn *c)
 {
@@ -189,7 +205,7 @@ void wk_conn_caught_up(struct wk_conn *c)
     if (!c->put_off)
         return;
     while (i < c->unacked_n) {
-        if (!retry_at(c, i)->put_off || retry_resend(c, retry_at(c, i)))
+        if (!retry_at(c, i)->put_off || retry_resend(c, retry_at(c, i), WK_VISITORS_OUTPUT_BYTES))
             i++;
         else if (wk_memory_is_short(c))
             retry_give_up(c, i);
@@ -229,7 +245,7 @@ void wk_conn_retry(struct wk_timer *t)
         } else if (retry_is_exhausted(c, u)) {
             retry_give_up(c, i);
         } else {
-            (void)retry_resend(c, u);
+            (void)retry_resend(c, u, WK_VISITORS_OUTPUT_BYTES);
             u->count++;
             i++;
         }

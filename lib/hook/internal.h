@@ -83,8 +83,10 @@ struct wk_webhook_offline_state {
     uint64_t in_memory; /* requests without a row */
     struct wk_webhook_lane *lanes;
     uint32_t n_lanes;
-    struct wk_list age; /* requests in lanes, oldest first */
-    size_t bytes[2];    /* of them: without a row, with one */
+    /* Requests in lanes, oldest first, and their bytes: [0] without a row, [1] with one.  Apart, so
+     * that who makes room among the ones need not pass all the others. */
+    struct wk_list age[2];
+    size_t bytes[2];
 };
 
 struct wk_webhook {
@@ -142,6 +144,9 @@ bool wk_webhook_lanes_add(struct wk_webhook *w, const struct wk_webhook_offline 
                           uint64_t now_ms);
 void wk_webhook_lanes_read(struct wk_webhook *w, struct wk_webhook_batch *b_take, uint64_t now_ms);
 void wk_webhook_lanes_hurry(struct wk_webhook *w, uint64_t now_ms);
+void wk_webhook_lanes_drain(struct wk_webhook *w, uint64_t now_ms); /* all are due now */
+bool wk_webhook_lanes_idle(const struct wk_webhook *w);
+uint64_t wk_webhook_lanes_oldest(const struct wk_webhook *w); /* born_ms; 0: none waits */
 void wk_webhook_lanes_pump(struct wk_webhook *w, uint64_t now_ms);
 void wk_webhook_lanes_finish(struct wk_webhook *w, struct wk_webhook_request *r, bool remove);
 uint64_t wk_webhook_lanes_next(const struct wk_webhook *w, uint64_t now_ms);

@@ -251,14 +251,12 @@ static void offline_make_room(struct wk_webhook *w)
     struct wk_webhook_counts *c = &w->counts[WK_WEBHOOK_OFFLINE];
     struct wk_list *it, *tmp;
 
-    if (w->offline.bytes[false] <= w->opt.offline_bytes_max)
-        return;
-    WK_LIST_EACH(it, tmp, &w->offline.age)
+    WK_LIST_EACH(it, tmp, &w->offline.age[false])
     {
         struct wk_webhook_request *r = WK_CONTAINER(it, struct wk_webhook_request, age);
         if (w->offline.bytes[false] <= w->opt.offline_bytes_max)
             return;
-        if (r->out || r->origin)
+        if (r->out)
             continue;
         if (c->overflow_dropped == 0)
             wk_log(w->opt.log, WK_LOG_WARN, "hook", "webhook_queue_full",
@@ -299,7 +297,7 @@ static int offline_one_list(struct wk_webhook *w, const struct wk_webhook_offlin
     if (origin)
         origin->left++;
     wk_list_push(&w->offline.lanes[r->lane].queue, &r->link);
-    wk_list_push(&w->offline.age, &r->age);
+    wk_list_push(&w->offline.age[origin != NULL], &r->age);
     return WKIM_OK;
 }
 
@@ -382,7 +380,8 @@ int wk_webhook_lanes_init(struct wk_webhook *w)
 {
     struct wk_webhook_offline_state *o = &w->offline;
 
-    wk_list_init(&o->age);
+    wk_list_init(&o->age[false]);
+    wk_list_init(&o->age[true]);
     o->slots = wk_calloc(w->opt.n_slots, sizeof(*o->slots));
     o->lanes = wk_calloc(w->opt.in_flight_max, sizeof(*o->lanes));
     if (!o->slots || !o->lanes)
@@ -401,10 +400,10 @@ static void offline_give_way(struct wk_webhook *w, uint64_t now_ms)
 
     if (w->draining || !wk_webhook_rows_over(w, WK_WEBHOOK_OFFLINE))
         return;
-    WK_LIST_EACH(it, tmp, &w->offline.age)
+    WK_LIST_EACH(it, tmp, &w->offline.age[true])
     {
         struct wk_webhook_request *r = WK_CONTAINER(it, struct wk_webhook_request, age);
-        if (r->out || r->dead || !r->origin)
+        if (r->out || r->dead)
             continue;
         if (!r->origin->dead && !wk_webhook_rows_over(w, WK_WEBHOOK_OFFLINE))
             return;
@@ -419,6 +418,36 @@ void wk_webhook_lanes_hurry(struct wk_webhook *w, uint64_t now_ms)
         if (r && !r->out && !r->dead)
             r->due_ms = now_ms;
     }
+}
+
+void wk_webhook_lanes_drain(struct wk_webhook *w, uint64_t now_ms)
+{
+    struct wk_list *it, *tmp;
+
+    for (uint32_t i = 0; i < w->offline.n_lanes; i++) {
+        WK_LIST_EACH(it, tmp, &w->offline.lanes[i].queue)
+            WK_CONTAINER(it, struct wk_webhook_request, link)->due_ms = now_ms;
+    }
+}
+
+bool wk_webhook_lanes_idle(const struct wk_webhook *w)
+{
+    return !w->offline.reads && wk_list_empty(&w->offline.age[false]) &&
+           wk_list_empty(&w->offline.age[true]);
+}
+
+uint64_t wk_webhook_lanes_oldest(const struct wk_webhook *w)
+{
+    uint64_t ms = 0;
+
+    for (int row = 0; row < 2; row++) {
+        const struct wk_list *l = &w->offline.age[row];
+        if (wk_list_empty(l))
+            continue;
+        const uint64_t born_ms = WK_CONTAINER(l->next, struct wk_webhook_request, age)->born_ms;
+        ms = !ms || born_ms < ms ? born_ms : ms;
+    }
+    return ms;
 }
 
 void wk_webhook_lanes_pump(struct wk_webhook *w, uint64_t now_ms)
@@ -489,10 +518,10 @@ void wk_webhook_lanes_lost(struct wk_webhook *w, uint32_t slot)
     struct wk_webhook_offline_slot *s = &w->offline.slots[slot];
     struct wk_list *it, *tmp;
 
-    WK_LIST_EACH(it, tmp, &w->offline.age)
+    WK_LIST_EACH(it, tmp, &w->offline.age[true])
     {
         struct wk_webhook_request *r = WK_CONTAINER(it, struct wk_webhook_request, age);
-        if (!r->origin || r->origin->slot != slot || r->out)
+        if (r->origin->slot != slot || r->out)
             continue;
         offline_leave_lane(w, r, false); /* the present leader of the slot has its row */
         wk_webhook_request_unref(r);

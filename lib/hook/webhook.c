@@ -193,18 +193,14 @@ void wk_webhook_read_done(struct wk_webhook *w, struct wk_webhook_batch *b, uint
 
 /* ---- the machine ----------------------------------------------------------------------------- */
 
-static uint64_t webhook_oldest(const struct wk_list *l, bool by_age)
+static uint64_t webhook_oldest(const struct wk_list *l)
 {
     uint64_t ms = 0;
 
     for (const struct wk_list *it = l->next; it != l; it = it->next) {
-        const struct wk_webhook_request *r =
-            by_age ? WK_CONTAINER(it, struct wk_webhook_request, age)
-                   : WK_CONTAINER(it, struct wk_webhook_request, link);
+        const struct wk_webhook_request *r = WK_CONTAINER(it, struct wk_webhook_request, link);
         if (!ms || r->born_ms < ms)
             ms = r->born_ms;
-        if (by_age)
-            break;
     }
     return ms;
 }
@@ -228,10 +224,10 @@ void wk_webhook_run(struct wk_webhook *w, uint64_t now_ms)
         wk_webhook_queue_pump(w, q, now_ms);
         next = webhook_min(next, wk_webhook_queue_next(w, q, now_ms));
         w->counts[q->event].waiting = q->backlog->rows;
-        w->counts[q->event].oldest_ms = webhook_oldest(&q->requests, false);
+        w->counts[q->event].oldest_ms = webhook_oldest(&q->requests);
     }
     next = webhook_min(next, wk_webhook_lanes_next(w, now_ms));
-    w->counts[WK_WEBHOOK_OFFLINE].oldest_ms = webhook_oldest(&w->offline.age, true);
+    w->counts[WK_WEBHOOK_OFFLINE].oldest_ms = wk_webhook_lanes_oldest(w);
     w->running = false;
     if (next != UINT64_MAX)
         w->opt.ops.wake(w->opt.user, next);
@@ -252,8 +248,7 @@ void wk_webhook_drain(struct wk_webhook *w, uint64_t now_ms)
                 webhook_finish(w, r, false);
         }
     }
-    WK_LIST_EACH(it, tmp, &w->offline.age)
-    WK_CONTAINER(it, struct wk_webhook_request, age)->due_ms = now_ms;
+    wk_webhook_lanes_drain(w, now_ms);
     wk_webhook_run(w, now_ms);
 }
 
@@ -262,7 +257,7 @@ bool wk_webhook_idle(const struct wk_webhook *w)
     for (int e = 0; e < WK_WEBHOOK_EVENTS; e++)
         if (e != WK_WEBHOOK_OFFLINE && !wk_webhook_queue_idle(&w->queues[e]))
             return false;
-    return !w->offline.reads && wk_list_empty(&w->offline.age);
+    return wk_webhook_lanes_idle(w);
 }
 
 const struct wk_webhook_counts *wk_webhook_counts(const struct wk_webhook *w, int event)

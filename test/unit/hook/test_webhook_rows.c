@@ -89,6 +89,32 @@ static void lists_without_a_row_make_room_for_newer_ones(void **state)
     world_free(w);
 }
 
+static void lists_with_a_row_stay_while_those_without_make_room(void **state)
+{
+    struct world *w = offline_world();
+    (void)state;
+
+    w->opt.offline_bytes_max = 20000;
+    w->opt.in_flight_max = 1;
+    started(w);
+    const struct wk_webhook_counts *c = wk_webhook_counts(w->hook, WK_WEBHOOK_OFFLINE);
+    const uint64_t stored_ms = w->now_ms;
+    for (int i = 0; i < 5; i++)
+        assert_true(store_offline(w, 0, 1));
+    w->now_ms += 10;
+    for (int64_t i = 1001; i <= 2000; i++)
+        offline(w, i, "g", 1);
+    assert_true(c->overflow_dropped > 0);
+    for (int64_t i = 1; i <= 5; i++) {
+        assert_int_equal(c->oldest_ms, stored_ms);
+        assert_int_equal(w->out[0]->record.message_id, i);
+        answer(w, 0, true);
+    }
+    assert_int_equal(c->oldest_ms, stored_ms + 10);
+    assert_false(wk_webhook_idle(w->hook));
+    world_free(w);
+}
+
 static void a_message_that_nobody_misses_needs_no_request(void **state)
 {
     struct world *w = started(offline_world());
@@ -422,6 +448,7 @@ int main(void)
         cmocka_unit_test(offline_lists_of_one_channel_go_one_after_the_other),
         cmocka_unit_test(long_offline_lists_are_split_and_keep_their_row_until_the_last),
         cmocka_unit_test(lists_without_a_row_make_room_for_newer_ones),
+        cmocka_unit_test(lists_with_a_row_stay_while_those_without_make_room),
         cmocka_unit_test(a_message_that_nobody_misses_needs_no_request),
         cmocka_unit_test(lists_beyond_the_memory_come_again_from_their_rows_in_order),
         cmocka_unit_test(lists_left_by_an_earlier_leader_are_computed_again),

@@ -81,6 +81,14 @@ static void seed_rest(struct wk_seed *x, uint64_t ms)
         seed_try(x);
 }
 
+static void seed_fail(struct wk_seed *x, int code, const char *text)
+{
+    wk_log(x->slot->cluster->opt.log, WK_LOG_WARN, "cluster", "seed_failed",
+           "slot=%u from=%u code=%s text=\"%sit is tried again\"", x->slot->id,
+           wk_member_node(x->req.from), wkim_err_name(code), text);
+    seed_rest(x, AGAIN_MS);
+}
+
 static void seed_go_on(struct wk_seed *x)
 {
     x->state = WK_SEED_WAITS;
@@ -109,13 +117,11 @@ static void seed_back(struct wk_shard *sh, struct wk_post *post)
     if (x->slot->cluster->ending)
         return;
     if (x->rc != WKIM_OK)
-        wk_log(x->slot->cluster->opt.log, WK_LOG_WARN, "cluster", "seed_failed",
-               "slot=%u from=%u code=%s text=\"it is tried again\"", x->slot->id,
-               wk_member_node(x->req.from), wkim_err_name(x->rc));
-    if (x->rc == WKIM_OK && x->logged)
+        seed_fail(x, x->rc, "");
+    else if (x->logged)
         seed_logged(x);
-    else if (x->rc != WKIM_OK || x->superseded)
-        seed_rest(x, x->rc == WKIM_OK ? 0 : AGAIN_MS);
+    else if (x->superseded)
+        seed_rest(x, 0);
     else if (x->whole)
         seed_log(x);
     else
@@ -275,6 +281,8 @@ static void seed_on_part(struct wk_cluster *c, uint32_t slot, uint16_t node, wki
         return;
     if (code == WKIM_ENOTFOUND || x->superseded)
         seed_rest(x, 0);
+    else if (code != WKIM_OK && code != WKIM_EBUSY && code != WKIM_EAGAIN && code != WKIM_EDENIED)
+        seed_fail(x, code, "that node cannot read it; "); /* meanwhile other slots are copied */
     if (code != WKIM_OK || x->state != WK_SEED_ASKS)
         return; /* it is asked again */
     x->answer = wk_blob_copy(answer.p, answer.n);

@@ -190,7 +190,7 @@ static int rock_cut_scan(void *self, enum wk_column c, const struct wk_range *ra
         rc = fn(arg, wk_slice(k, kn), wk_slice(v, vn));
     }
     rocksdb_iter_get_error(it, &text);
-    return text ? rocks_fail(NULL, text, "read a slot") : rc;
+    return text ? rocks_note_damage(cut->r, rocks_fail(NULL, text, "read a slot")) : rc;
 }
 
 static int rock_cut_get(void *self, enum wk_column c, wkim_slice key, wk_backend_value fn,
@@ -203,7 +203,7 @@ static int rock_cut_get(void *self, enum wk_column c, wkim_slice key, wk_backend
                              &n, &text);
 
     if (text)
-        return rocks_fail(NULL, text, "get");
+        return rocks_note_damage(cut->r, rocks_fail(NULL, text, "get"));
     const int rc = p ? fn(arg, wk_slice(p, n)) : WKIM_ENOTFOUND;
     rocksdb_free(p);
     return rc;

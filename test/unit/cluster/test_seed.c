@@ -182,13 +182,43 @@ static void a_copy_that_fails_gives_its_cut_back(void **state)
     assert_equal_rows();
 }
 
-static unsigned copies;
+static unsigned copies, failures;
 
 static void count_copies(void *user, int level, const char *room, const char *event,
                          const char *fields)
 {
     (void)user, (void)level, (void)room;
     copies += strcmp(event, "slot_seeded") == 0 && strncmp(fields, "slot=0 ", 7) == 0;
+    failures += strcmp(event, "seed_failed") == 0;
+}
+
+static int cut_fails(void *self, wkim_slice lo, wkim_slice hi, struct wk_store *out)
+{
+    (void)self, (void)lo, (void)hi, (void)out;
+    return WKIM_EIO;
+}
+
+static bool rests(struct nodes *all, void *arg)
+{
+    return failures > 0 && atomic_load(&all->node[*(unsigned *)arg].cluster->seeds) == 0;
+}
+
+/* A node copies few slots at once: others would wait for this one. */
+static void a_source_that_cannot_read_is_told_and_holds_no_place(void **state)
+{
+    unsigned away = follower();
+    const int source = nodes_leader(&n, 0);
+    const struct wk_backend_ops healthy = n.node[source].own_ops;
+
+    (void)state;
+    failures = 0;
+    outrun(away, 50);
+    n.node[source].own_ops.cut = cut_fails;
+    n.node[away].log = (struct wk_log){ WK_LOG_INFO, count_copies, NULL };
+    nodes_start(&n, away);
+    nodes_until(&n, rests, &away);
+    n.node[source].own_ops = healthy;
+    assert_equal_rows();
 }
 
 /* All but what the last flush does not cover, and what is pinned. */
@@ -421,6 +451,7 @@ int main(void)
         ROWS(a_copy_that_is_cut_off_is_no_state),
         ROWS(the_source_may_go_while_it_is_read),
         ROWS(a_copy_that_fails_gives_its_cut_back),
+        ROWS(a_source_that_cannot_read_is_told_and_holds_no_place),
         ROWS(a_slot_that_is_copied_needs_no_second_copy),
         ROWS(the_log_does_not_grow_for_who_is_away),
         ROWS(a_slot_that_leaves_a_node_leaves_nothing),

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include "entries.h"
 #include "base/clock.h"
+#include "store/backend.h"
 
 static void shell_in_rows(const struct fixture *f, const char *command)
 {
@@ -176,6 +177,31 @@ static void a_damaged_table_holds_up_no_flush_however_many_follow(void **state)
         }
     }
     alarm(0);
+    assert_true(wk_store_damaged(f->store));
+}
+
+static int pass_row(void *arg, wkim_slice key, wkim_slice value)
+{
+    (void)arg, (void)key, (void)value;
+    return WKIM_OK;
+}
+
+/* Old history may be read by nobody but who copies the slot. */
+static void damage_that_only_a_cut_meets_is_noticed(void **state)
+{
+    struct fixture *f = *state;
+    const struct wk_range all = { .lo = WK_LIT("\0"), .hi = WK_LIT("\377") };
+    struct wk_store *cut;
+
+    put_random(f, &g1, 1, 1000);
+    fixture_close(f);
+    damage(f, "ls -S *.sst | head -1", "300000");
+    fixture_open(f);
+    assert_false(wk_store_damaged(f->store));
+    assert_int_equal(wk_store_cut_all(&cut, f->store), WKIM_OK);
+    assert_int_equal(cut->ops->scan(cut->self, WK_COLUMN_MESSAGES, &all, pass_row, NULL),
+                     WKIM_ECORRUPT);
+    wk_store_close(cut);
     assert_true(wk_store_damaged(f->store));
 }
 
@@ -362,6 +388,7 @@ int main(void)
         DISK(a_damaged_block_costs_nothing_of_other_tables),
         DISK(a_damaged_block_costs_no_more_without_a_manifest),
         DISK(a_damaged_table_holds_up_no_flush_however_many_follow),
+        DISK(damage_that_only_a_cut_meets_is_noticed),
         DISK(a_merge_that_was_killed_at_its_end_changes_no_row),
         DISK(a_merge_that_was_killed_while_it_deleted_changes_no_row),
         DISK(a_flush_that_was_killed_between_its_tables_does_not_count),

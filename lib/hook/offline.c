@@ -394,20 +394,24 @@ int wk_webhook_lanes_init(struct wk_webhook *w)
     return WKIM_OK;
 }
 
+/* Few at once: every run passes those whose dead letters are not written yet. */
 static void offline_give_way(struct wk_webhook *w, uint64_t now_ms)
 {
     struct wk_list *it, *tmp;
+    uint32_t dead = 0;
 
     if (w->draining || !wk_webhook_rows_over(w, WK_WEBHOOK_OFFLINE))
         return;
     WK_LIST_EACH(it, tmp, &w->offline.age[true])
     {
         struct wk_webhook_request *r = WK_CONTAINER(it, struct wk_webhook_request, age);
-        if (r->out || r->dead)
-            continue;
-        if (!r->origin->dead && !wk_webhook_rows_over(w, WK_WEBHOOK_OFFLINE))
+        if (!r->out && !r->dead) {
+            if (!r->origin->dead && !wk_webhook_rows_over(w, WK_WEBHOOK_OFFLINE))
+                return;
+            wk_webhook_give_up(w, r, WK_WEBHOOK_FULL, now_ms);
+        }
+        if (r->dead && ++dead == WK_WEBHOOK_DEAD_MAX)
             return;
-        wk_webhook_give_up(w, r, WK_WEBHOOK_FULL, now_ms);
     }
 }
 

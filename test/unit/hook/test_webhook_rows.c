@@ -248,6 +248,28 @@ static void offline_rows_give_way_before_the_others(void **state)
     world_free(w);
 }
 
+/* Each run passes those that are given up and not written yet. */
+static void few_lists_are_given_up_at_once(void **state)
+{
+    struct world *w = offline_world();
+    uint32_t dead = 0;
+    (void)state;
+
+    w->readers_busy = true;
+    started(w);
+    for (int i = 0; i < 900; i++)
+        assert_true(store_offline(w, 0, 1));
+    wk_webhook_lead(w->hook, 1);
+    wk_webhook_recovered(w->hook, WK_WEBHOOK_OFFLINE, 1, 5000, w->now_ms);
+    for (; w->n_out > 1; dead++) { /* the first is with the receiver */
+        assert_in_range(w->n_out, 2, WK_WEBHOOK_DEAD_MAX + 1);
+        assert_true(w->out[1]->dead);
+        answer(w, 1, true);
+    }
+    assert_int_equal(dead, 899);
+    world_free(w);
+}
+
 static void a_dead_letter_that_nobody_kept_comes_again(void **state)
 {
     struct world *w = offline_world();
@@ -455,6 +477,7 @@ int main(void)
         cmocka_unit_test(long_lists_are_computed_again_one_at_a_time),
         cmocka_unit_test(a_list_that_could_not_be_computed_is_asked_for_again),
         cmocka_unit_test(offline_rows_give_way_before_the_others),
+        cmocka_unit_test(few_lists_are_given_up_at_once),
         cmocka_unit_test(a_dead_letter_that_nobody_kept_comes_again),
         cmocka_unit_test(the_end_leaves_the_rows_of_what_was_not_taken),
         cmocka_unit_test(at_the_end_nothing_overtakes_what_failed),

@@ -15,7 +15,7 @@
 
 #define SLOTS 4
 #define ROWS 4096
-#define OUT_MAX 64
+#define OUT_MAX 1024
 #define ASKED_MAX 1024
 #define EVENT_MS 1700000000000u /* wall clock, of all messages */
 

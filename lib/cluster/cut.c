@@ -120,6 +120,8 @@ static void cut_back(struct wk_shard *sh, struct wk_post *post)
     cut->heard_ms = sh->now_ms;
     if (cut->rows)
         cut_pin(cut);
+    if (cut->code == WKIM_ECORRUPT && cut->slot->leading)
+        cut->slot->handover.damaged = true;
     if (!cut->over && !cut->slot->cluster->ending)
         cut_answer(cut->slot, cut->node, cut->number, cut->step, cut->code, cut);
     wk_buf_clear(&cut->part.rows);

@@ -75,7 +75,7 @@ static bool handover_node_stays(const struct wk_slot *s, uint64_t member)
     const uint32_t link = node < WK_NODES_MAX ? wk_cluster_member_link(s->cluster, node) : 0;
 
     return link && link != atomic_load(&s->cluster->stops[node]) &&
-           !wk_cluster_is_sick(s->cluster, node, s->shard->now_ms);
+           (s->handover.damaged || !wk_cluster_is_sick(s->cluster, node, s->shard->now_ms));
 }
 
 static bool handover_any_voter_stays(const struct wk_slot *s)
@@ -92,8 +92,9 @@ static uint64_t handover_rank(const struct wk_slot *s, uint64_t member, uint64_t
 {
     const uint64_t lost_ms = wk_cluster_link_lost_ms(s->cluster, wk_member_node(member));
     const bool steady = !lost_ms || s->shard->wall_ms >= lost_ms + STEADY_MS;
+    const bool well = !wk_cluster_is_sick(s->cluster, wk_member_node(member), s->shard->now_ms);
 
-    return (uint64_t)steady << 63 | match;
+    return (uint64_t)well << 63 | (uint64_t)steady << 62 | match;
 }
 
 /* The voter on the node, or, with node 0, the best one.  0: none answers.  One that is still probed
@@ -222,7 +223,7 @@ void wk_handover_over(struct wk_slot *s, struct wk_list *parked)
 {
     s->handover.settle_last_ms = 0;
     s->handover.heir = 0;
-    s->handover.asked = s->handover.parks = false;
+    s->handover.asked = s->handover.parks = s->handover.damaged = false;
     wk_list_move(&s->handover.parked, parked);
 }
 

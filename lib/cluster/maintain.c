@@ -205,7 +205,7 @@ static void maintain_tell_damage(struct wk_cluster *c, uint64_t now_ms)
     wk_log(c->opt.log, WK_LOG_ERROR, "cluster", "state_damaged",
            "text=\"a table is damaged, some of its rows cannot be read: stop the server, "
            "wkim-server check-data names them, repair-data keeps the others; a member of a "
-           "cluster is started with an empty dataDir instead\"");
+           "cluster is started with an empty dataDir instead, one at a time; keep the old one\"");
 }
 
 /* Since the last look. */

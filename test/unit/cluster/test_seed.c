@@ -221,6 +221,36 @@ static void a_source_that_cannot_read_is_told_and_holds_no_place(void **state)
     assert_equal_rows();
 }
 
+static int cut_is_damaged(void *self, wkim_slice lo, wkim_slice hi, struct wk_store *out)
+{
+    (void)self, (void)lo, (void)hi, (void)out;
+    return WKIM_ECORRUPT;
+}
+
+static bool has_pulled(struct nodes *all, void *arg)
+{
+    return copies > 0 && !pulls(all, arg);
+}
+
+/* Else neither takes the lead from the other, and the only whole copy is never read. */
+static void a_slot_is_copied_from_a_node_whose_damage_is_elsewhere(void **state)
+{
+    unsigned away = follower();
+    const int source = nodes_leader(&n, 0);
+
+    (void)state;
+    copies = 0;
+    outrun(away, 50);
+    n.node[source].own_ops.cut = cut_is_damaged;
+    atomic_store(&n.node[3 - away - (unsigned)source].store->damaged, true);
+    nodes_pass(&n, 2000); /* until the source knows */
+    atomic_store(&n.node[source].store->damaged, true);
+    n.node[away].log = (struct wk_log){ WK_LOG_INFO, count_copies, NULL };
+    nodes_start(&n, away);
+    nodes_until(&n, has_pulled, &away);
+    assert_int_not_equal(nodes_leader(&n, 0), source);
+}
+
 /* All but what the last flush does not cover, and what is pinned. */
 static void forget_all_log(struct wk_cluster *cl)
 {
@@ -452,6 +482,7 @@ int main(void)
         ROWS(the_source_may_go_while_it_is_read),
         ROWS(a_copy_that_fails_gives_its_cut_back),
         ROWS(a_source_that_cannot_read_is_told_and_holds_no_place),
+        ROWS(a_slot_is_copied_from_a_node_whose_damage_is_elsewhere),
         ROWS(a_slot_that_is_copied_needs_no_second_copy),
         ROWS(the_log_does_not_grow_for_who_is_away),
         ROWS(a_slot_that_leaves_a_node_leaves_nothing),

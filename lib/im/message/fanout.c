@@ -43,14 +43,14 @@ static int fanout_find_members(struct im_slot *is, struct im_channel *ch,
     return rc;
 }
 
-static void fanout_count_receivers(struct im_slot *is, const struct im_parcel *p)
+static uint64_t fanout_receivers(const struct im_parcel *p)
 {
     struct wk_cursor c = wk_cursor(p->uids);
     uint64_t n = p->channel.n_uids + (p->members ? p->members->n : 0);
 
     for (; wk_cursor_left(&c) && !c.bad; n++)
         (void)wk_cursor_str(&c);
-    wk_histogram_add(&is->count->recipients, WK_BOUNDS_SIZES, n);
+    return n;
 }
 
 /* Whether somebody wants the list of those who are away. */
@@ -80,16 +80,17 @@ static void fanout_send(struct im_slot *is, struct im_parcel *p, const struct im
         im_walk(is->im, p, report);
 }
 
-void im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members *subscribers,
-               struct wk_blob *blob, const struct im_send_head *h, const wkim_channel_id *id,
-               const struct im_offline_row *row, bool quiet)
+uint64_t im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members *subscribers,
+                   struct wk_blob *blob, const struct im_send_head *h, const wkim_channel_id *id,
+                   const struct im_offline_row *row, bool quiet)
 {
     struct im_parcel *p = im_parcel_new(blob);
+    uint64_t receivers = 0;
 
     if (!p || wk_record_decode(&p->record, h->record) != WKIM_OK) {
         im_offline_none(is, row, !p);
         im_parcel_unref(p);
-        return;
+        return 0;
     }
     p->channel = *id;
     im_parcel_set_head(p, is->im, h);
@@ -99,13 +100,15 @@ void im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members *sub
     if (fanout_find_members(is, ch, subscribers, p) != WKIM_OK) {
         im_offline_none(is, row, true);
     } else {
+        receivers = fanout_receivers(p);
         if (!quiet && !p->named)
             im_tag_used(is, ch);
         if (!quiet)
-            fanout_count_receivers(is, p);
+            wk_histogram_add(&is->count->recipients, WK_BOUNDS_SIZES, receivers);
         fanout_send(is, p, row);
     }
     im_parcel_unref(p);
+    return receivers;
 }
 
 void im_fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wkim_slice only,
@@ -157,8 +160,7 @@ int im_offline_again(struct im *im, uint32_t slot, const struct im_offline_row *
     if (rc == WKIM_OK)
         rc = im_channel_get(is, r.channel_type, id.base, &ch);
     if (rc == WKIM_OK) {
-        *members = im_fanout_size(ch, NULL);
-        im_fanout(is, ch, NULL, blob, &h, &id, row, true);
+        *members = im_fanout(is, ch, NULL, blob, &h, &id, row, true);
         im_channel_trim(is);
     } else if (rc == WKIM_ECORRUPT) { /* it must not hold up those behind it */
         wk_log(im->opt.log, WK_LOG_ERROR, "im", "offline_message_damaged", "slot=%u row=%llu", slot,

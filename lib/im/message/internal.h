@@ -214,10 +214,11 @@ uint64_t im_fanout_size(const struct im_channel *ch, const struct im_members *to
 /* The message is heavy, and so many heavy ones wait that it is refused. */
 bool im_fanout_full(const struct im *im, uint64_t receivers, size_t bytes, bool visitor);
 /* row: of msg.offline; ticket 0 none.  quiet: nothing is pushed, only the list of those who are
- * away is made.  subscribers: at the time of the message; NULL: those of now. */
-void im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members *subscribers,
-               struct wk_blob *blob, const struct im_send_head *h, const wkim_channel_id *id,
-               const struct im_offline_row *row, bool quiet);
+ * away is made.  subscribers: at the time of the message; NULL: those of now.  Returns how many
+ * receivers it has. */
+uint64_t im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members *subscribers,
+                   struct wk_blob *blob, const struct im_send_head *h, const wkim_channel_id *id,
+                   const struct im_offline_row *row, bool quiet);
 
 /* visitors.c */
 /* A short SEND may need long reads: cold channels, lists, messages of the same fingerprint. */

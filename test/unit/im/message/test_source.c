@@ -509,6 +509,28 @@ static void receivers_on_record_serve_when_the_answer_is_gone(void **state)
     cl_logout(&bob);
 }
 
+/* The webhooks ask for no more lists at once than they have memory for. */
+static void a_list_that_is_made_again_counts_members_that_are_not_on_record(void **state)
+{
+    const struct wk_record r = { .channel_type = GROUP, .channel_id = wk_str("h"),
+                                 .from_uid = wk_str("ann") };
+    const uint32_t slot = cl_slot(&c, "h");
+    struct wk_buf value = WK_BUF_INIT;
+    uint64_t n = 0;
+
+    (void)state;
+    group("h", "ann bob cat", "", "", IM_SOURCE_LARGE);
+    assert_int_equal(send_to("ann", "h"), OK);
+    im_send_encode(&value, &(struct im_send_head){ 0 }, &r);
+    wk_shard_own(wk_cluster_shard_of(c.cluster, slot));
+    assert_int_equal(
+        im_offline_again(c.im, slot, &(struct im_offline_row){ 0 }, wk_buf_slice(&value), &n),
+        WKIM_OK);
+    assert_int_equal(n, 3);
+    wk_buf_fini(&value);
+    cl_settle(&c);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 #define TOLD(f) cmocka_unit_test_setup_teardown(f, setup_told, teardown)
 
@@ -531,6 +553,7 @@ int main(void)
         TOLD(large_channels_keep_no_conversations),
         TOLD(what_is_written_is_the_same_when_the_log_is_applied_again),
         TOLD(receivers_on_record_serve_when_the_answer_is_gone),
+        TOLD(a_list_that_is_made_again_counts_members_that_are_not_on_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -121,7 +121,7 @@ static void cut_back(struct wk_shard *sh, struct wk_post *post)
     if (cut->rows)
         cut_pin(cut);
     if (cut->code == WKIM_ECORRUPT && cut->slot->leading)
-        cut->slot->handover.damaged = true;
+        cut->slot->handover.copy_failed = true;
     if (!cut->over && !cut->slot->cluster->ending)
         cut_answer(cut->slot, cut->node, cut->number, cut->step, cut->code, cut);
     wk_buf_clear(&cut->part.rows);

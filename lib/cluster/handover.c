@@ -68,6 +68,12 @@ static void handover_on_sick(struct wk_cluster *c, uint32_t slot, uint16_t node,
 
 /* ---- one at a time --------------------------------------------------------------------------- */
 
+/* The rows of this very slot are damaged: a sick heir is better than none. */
+static bool handover_is_damaged(const struct wk_slot *s)
+{
+    return s->handover.copy_failed || (handover_is_sick(s) && s->trouble.code == WKIM_ECORRUPT);
+}
+
 /* An heir that does not take over keeps calls parked for a whole election time. */
 static bool handover_node_stays(const struct wk_slot *s, uint64_t member)
 {
@@ -75,7 +81,7 @@ static bool handover_node_stays(const struct wk_slot *s, uint64_t member)
     const uint32_t link = node < WK_NODES_MAX ? wk_cluster_member_link(s->cluster, node) : 0;
 
     return link && link != atomic_load(&s->cluster->stops[node]) &&
-           (s->handover.damaged || !wk_cluster_is_sick(s->cluster, node, s->shard->now_ms));
+           (handover_is_damaged(s) || !wk_cluster_is_sick(s->cluster, node, s->shard->now_ms));
 }
 
 static bool handover_any_voter_stays(const struct wk_slot *s)
@@ -223,7 +229,7 @@ void wk_handover_over(struct wk_slot *s, struct wk_list *parked)
 {
     s->handover.settle_last_ms = 0;
     s->handover.heir = 0;
-    s->handover.asked = s->handover.parks = s->handover.damaged = false;
+    s->handover.asked = s->handover.parks = s->handover.copy_failed = false;
     wk_list_move(&s->handover.parked, parked);
 }
 

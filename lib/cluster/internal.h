@@ -44,7 +44,7 @@ struct wk_handover {
     uint64_t heir;              /* member; 0: it stays */
     bool asked;                 /* the core is; commands wait in their batch */
     bool whatever, parks;       /* parks: calls are not handled but wait in `parked` */
-    bool damaged;               /* a copy met damage in it: a sick heir is better than none */
+    bool copy_failed;           /* for another replica, on damaged rows, in this leadership */
     struct wk_list parked;
     struct wk_deferred unpark;
     uint64_t until_ms;          /* for what is under way */

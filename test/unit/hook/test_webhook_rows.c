@@ -255,6 +255,7 @@ static void few_lists_are_given_up_at_once(void **state)
     uint32_t dead = 0;
     (void)state;
 
+    w->out_max = OUT_ROOM;
     w->readers_busy = true;
     started(w);
     for (int i = 0; i < 900; i++)

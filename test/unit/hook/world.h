@@ -15,7 +15,8 @@
 
 #define SLOTS 4
 #define ROWS 4096
-#define OUT_MAX 1024
+#define OUT_MAX 64
+#define OUT_ROOM 1024 /* for a test that raises out_max */
 #define ASKED_MAX 1024
 #define EVENT_MS 1700000000000u /* wall clock, of all messages */
 
@@ -46,8 +47,8 @@ struct world {
     uint64_t next_id;
     struct wk_webhook_batch *reads[OUT_MAX];
     uint32_t n_reads;
-    struct wk_webhook_request *out[OUT_MAX];
-    uint32_t n_out;
+    struct wk_webhook_request *out[OUT_ROOM];
+    uint32_t n_out, out_max;
     bool readers_busy;
     uint32_t given_up; /* messages */
     int64_t last_given_up;
@@ -68,7 +69,7 @@ static inline void op_send(void *user, struct wk_webhook_request *r)
 {
     struct world *w = user;
 
-    assert_true(w->n_out < OUT_MAX);
+    assert_true(w->n_out < w->out_max);
     w->out[w->n_out++] = r;
 }
 
@@ -120,6 +121,7 @@ static inline struct world *world_new(void)
     struct world *w = calloc(1, sizeof(*w));
 
     w->now_ms = 1000;
+    w->out_max = OUT_MAX;
     w->wake_ms = UINT64_MAX;
     w->opt = (struct wk_webhook_options){.ops = {op_read, op_send, op_remove, op_receivers,
                                                  op_wake, op_given_up},

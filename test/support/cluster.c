@@ -590,12 +590,19 @@ static int write_enomem(void *self, void *batch, wkim_slice ops, struct wkim_err
     return wk_fail(err, WKIM_ENOMEM, "write: the test says no memory");
 }
 
+static int write_ecorrupt(void *self, void *batch, wkim_slice ops, struct wkim_error *err)
+{
+    (void)self, (void)batch, (void)ops;
+    return wk_fail(err, WKIM_ECORRUPT, "write: the test says damaged");
+}
+
 void cl_store_fails(struct cl *c, int code)
 {
-    c->own_ops.write = code == WKIM_OK       ? c->store_ops->write
-                       : code == WKIM_ENOSPC ? write_enospc
-                       : code == WKIM_ENOMEM ? write_enomem
-                                             : write_eio;
+    c->own_ops.write = code == WKIM_OK         ? c->store_ops->write
+                       : code == WKIM_ENOSPC   ? write_enospc
+                       : code == WKIM_ENOMEM   ? write_enomem
+                       : code == WKIM_ECORRUPT ? write_ecorrupt
+                                               : write_eio;
 }
 
 static int hash_row(void *arg, wkim_slice key, wkim_slice value)

@@ -112,7 +112,7 @@ uint32_t cl_shard_index(const struct cl *c, const char *key);
 /* The n-th text prefix0, prefix1 ... whose slot lives on the shard; in out. */
 const char *cl_name_on(const struct cl *c, char *out, size_t cap, const char *prefix,
                        uint32_t shard, unsigned n);
-/* Commits of the store fail with EIO, ENOSPC or ENOMEM; WKIM_OK: they work again. */
+/* Commits of the store fail with EIO, ENOSPC, ENOMEM or ECORRUPT; WKIM_OK: they work again. */
 void cl_store_fails(struct cl *c, int code);
 /* The log refuses every write, and the node has noticed; with WKIM_OK it works again. */
 void cl_log_fails(struct cl *c, int code);

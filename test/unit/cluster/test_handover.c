@@ -222,12 +222,6 @@ static void a_leader_that_cannot_write_gives_way(void **state)
     assert_equal_rows();
 }
 
-static int write_is_damaged(void *self, void *batch, wkim_slice ops, struct wkim_error *err)
-{
-    (void)self, (void)batch, (void)ops;
-    return wk_fail(err, WKIM_ECORRUPT, "write: the test says damaged");
-}
-
 static void who_cannot_apply_for_damage_gives_way_to_damage_elsewhere(void **state)
 {
     (void)state;
@@ -237,7 +231,7 @@ static void who_cannot_apply_for_damage_gives_way_to_damage_elsewhere(void **sta
     nodes_kill(&n, (leader + 2) % 3, false);
     atomic_store(&n.node[other].store->damaged, true);
     nodes_pass(&n, 2000); /* until the leader knows */
-    n.node[leader].own_ops.write = write_is_damaged;
+    cl_store_fails(&n.node[leader], WKIM_ECORRUPT);
     (void)ask(leader, OP_ADD, 0, 0);
     nodes_until(&n, leads_zero, &other);
     assert_int_equal(add(0, 1), 1);

@@ -365,9 +365,16 @@ int wk_slot_change(struct wk_slot *s, const struct wk_raft_conf *to);
  * WKIM_ENOTLEADER, WKIM_EBUSY (one is asked already), WKIM_EAGAIN (no such voter answers).  @shard
  * of the slot */
 int wk_slot_hand_over(struct wk_slot *s, uint16_t node);
-/* The other node has just said that its storage fails.  It declines to lead also when that is slow.
- * now_ms: monotonic.  Any thread */
-bool wk_cluster_is_sick(const struct wk_cluster *c, uint16_t node, uint64_t now_ms);
+/* Of the storage of a node, the better first.  The numbers are on the wire. */
+enum wk_health {
+    WK_HEALTH_WELL,
+    WK_HEALTH_DAMAGED, /* some rows cannot be read; the slots that do not need them work */
+    WK_HEALTH_FAILING, /* it cannot write */
+    WK_HEALTHS
+};
+/* What the other node has just said.  Unless it is well it declines to lead, and also when its
+ * storage is slow.  now_ms: monotonic.  Any thread */
+enum wk_health wk_cluster_health(const struct wk_cluster *c, uint16_t node, uint64_t now_ms);
 bool wk_cluster_declines_lead(const struct wk_cluster *c, uint16_t node, uint64_t now_ms);
 /* Before a planned hand-over to `node`; ask again at least once a second until it is true.  True:
  * what was applied before the first question at which the heir was there is settled

@@ -22,20 +22,40 @@
 
 /* ---- nodes whose storage fails --------------------------------------------------------------- */
 
-bool wk_cluster_is_sick(const struct wk_cluster *c, uint16_t node, uint64_t now_ms)
+enum wk_health wk_cluster_health(const struct wk_cluster *c, uint16_t node, uint64_t now_ms)
 {
-    return now_ms < atomic_load(&c->sick_ms[node]);
+    enum wk_health h = WK_HEALTH_FAILING;
+
+    while (h != WK_HEALTH_WELL && now_ms >= atomic_load(&c->sick_ms[node][h]))
+        h--;
+    return h;
 }
 
 bool wk_cluster_declines_lead(const struct wk_cluster *c, uint16_t node, uint64_t now_ms)
 {
-    return wk_cluster_is_sick(c, node, now_ms) || now_ms < atomic_load(&c->slow_ms[node]);
+    return wk_cluster_health(c, node, now_ms) != WK_HEALTH_WELL ||
+           now_ms < atomic_load(&c->sick_ms[node][WK_HEALTH_WELL]);
 }
 
 /* An entry that cannot be applied parks every replica: another leader would not help. */
 static bool handover_is_sick(const struct wk_slot *s)
 {
     return s->trouble.code != WKIM_OK && !s->trouble.parked && !s->unfit;
+}
+
+/* Of this node, but for the trouble of single slots. */
+static enum wk_health handover_store_health(const struct wk_cluster *c)
+{
+    return wk_cluster_refusal(c, WK_SLOT_SKIP) != WKIM_OK ? WK_HEALTH_FAILING
+           : wk_store_damaged(c->opt.store)               ? WK_HEALTH_DAMAGED
+                                                          : WK_HEALTH_WELL;
+}
+
+/* Of this node as the leader of the slot: damage in the slot's own rows makes it fail. */
+static enum wk_health handover_slot_health(const struct wk_slot *s)
+{
+    return s->handover.copy_failed || handover_is_sick(s) ? WK_HEALTH_FAILING
+                                                          : handover_store_health(s->cluster);
 }
 
 static void handover_tell_all(struct wk_slot_runner *r, enum wk_wire_kind kind, wkim_slice bytes)
@@ -50,38 +70,36 @@ static void handover_tell_all(struct wk_slot_runner *r, enum wk_wire_kind kind, 
     }
 }
 
-static void handover_tell_sick(struct wk_slot_runner *r, uint8_t sick)
+static void handover_tell_sick(struct wk_slot_runner *r, uint8_t health)
 {
     const uint64_t now_ms = r->shard->now_ms;
 
-    if ((!sick && now_ms >= r->slow_ms) || now_ms < r->sick_told_ms + SICK_TELL_MS)
+    if ((health == WK_HEALTH_WELL && now_ms >= r->slow_ms) ||
+        now_ms < r->sick_told_ms + SICK_TELL_MS)
         return;
     r->sick_told_ms = now_ms;
-    handover_tell_all(r, WK_WIRE_SICK, wk_slice(&sick, 1));
+    handover_tell_all(r, WK_WIRE_SICK, wk_slice(&health, 1));
 }
 
 static void handover_on_sick(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
 {
-    atomic_store(bytes.n && bytes.p[0] ? &c->sick_ms[node] : &c->slow_ms[node],
-                 wk_slot_at(c, slot)->shard->now_ms + SICK_MS);
+    if (bytes.n && bytes.p[0] < WK_HEALTHS)
+        atomic_store(&c->sick_ms[node][bytes.p[0]], wk_slot_at(c, slot)->shard->now_ms + SICK_MS);
 }
 
 /* ---- one at a time --------------------------------------------------------------------------- */
 
-/* The rows of this very slot are damaged: a sick heir is better than none. */
-static bool handover_is_damaged(const struct wk_slot *s)
-{
-    return s->handover.copy_failed || (handover_is_sick(s) && s->trouble.code == WKIM_ECORRUPT);
-}
-
-/* An heir that does not take over keeps calls parked for a whole election time. */
+/* An heir that does not take over keeps calls parked for a whole election time.  One that is not
+ * well must be better off than this node. */
 static bool handover_node_stays(const struct wk_slot *s, uint64_t member)
 {
     const uint16_t node = wk_member_node(member);
     const uint32_t link = node < WK_NODES_MAX ? wk_cluster_member_link(s->cluster, node) : 0;
 
-    return link && link != atomic_load(&s->cluster->stops[node]) &&
-           (handover_is_damaged(s) || !wk_cluster_is_sick(s->cluster, node, s->shard->now_ms));
+    if (!link || link == atomic_load(&s->cluster->stops[node]))
+        return false;
+    const enum wk_health health = wk_cluster_health(s->cluster, node, s->shard->now_ms);
+    return health == WK_HEALTH_WELL || health < handover_slot_health(s);
 }
 
 static bool handover_any_voter_stays(const struct wk_slot *s)
@@ -98,7 +116,8 @@ static uint64_t handover_rank(const struct wk_slot *s, uint64_t member, uint64_t
 {
     const uint64_t lost_ms = wk_cluster_link_lost_ms(s->cluster, wk_member_node(member));
     const bool steady = !lost_ms || s->shard->wall_ms >= lost_ms + STEADY_MS;
-    const bool well = !wk_cluster_is_sick(s->cluster, wk_member_node(member), s->shard->now_ms);
+    const bool well =
+        wk_cluster_health(s->cluster, wk_member_node(member), s->shard->now_ms) == WK_HEALTH_WELL;
 
     return (uint64_t)well << 63 | (uint64_t)steady << 62 | match;
 }
@@ -324,21 +343,21 @@ static void handover_tick_slot(struct wk_slot *s, bool sick)
 void wk_handover_tick(struct wk_slot_runner *r)
 {
     const struct wk_cluster *c = r->cluster;
-    const bool all_sick =
-        wk_cluster_refusal(c, WK_SLOT_SKIP) != WKIM_OK || wk_store_damaged(c->opt.store);
-    bool sick = all_sick;
+    enum wk_health health = handover_store_health(c);
+    const bool all_sick = health != WK_HEALTH_WELL;
     uint32_t leads = 0;
 
     for (uint32_t i = r->shard->index; i < c->n_groups; i += c->opt.n_shards) {
         struct wk_slot *s = &c->slots[i];
-        sick |= handover_is_sick(s);
+        if (handover_is_sick(s) && health != WK_HEALTH_FAILING)
+            health = s->trouble.code == WKIM_ECORRUPT ? WK_HEALTH_DAMAGED : WK_HEALTH_FAILING;
         if (!s->leading || wk_replica_sole(s))
             continue;
         handover_tick_slot(s, all_sick || handover_is_sick(s));
         leads += s->leading && handover_any_voter_stays(s);
     }
     atomic_store(&r->shared_leads, leads);
-    handover_tell_sick(r, sick);
+    handover_tell_sick(r, (uint8_t)health);
 }
 
 static void handover_leave(struct wk_shard *sh, struct wk_post *p)

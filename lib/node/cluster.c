@@ -116,11 +116,15 @@ static void cluster_listed(const struct wkim_node *n, const struct wk_members *m
 
 static void cluster_sick(const struct wkim_node *n, const struct wk_members *m, struct wk_buf *out)
 {
-    for (uint32_t i = 0; i < m->n_nodes; i++)
-        if (wk_cluster_is_sick(n->cluster, m->nodes[i].id, wk_node_now_ms(n)))
+    for (uint32_t i = 0; i < m->n_nodes; i++) {
+        const enum wk_health health =
+            wk_cluster_health(n->cluster, m->nodes[i].id, wk_node_now_ms(n));
+        if (health != WK_HEALTH_WELL)
             wk_buf_printf(out, "%s{\"key\":\"node_sick\",\"node\":%u,\"text\":\"the storage of "
-                               "node %u fails: its own status says how\"}",
-                          cluster_comma(out), m->nodes[i].id, m->nodes[i].id);
+                               "node %u %s: its own status says how\"}",
+                          cluster_comma(out), m->nodes[i].id, m->nodes[i].id,
+                          health == WK_HEALTH_DAMAGED ? "is damaged" : "fails");
+    }
 }
 
 /* Until it belongs to a cluster the node needs them; a seed of another cluster is always wrong. */

@@ -238,6 +238,36 @@ static void who_cannot_apply_for_damage_gives_way_to_damage_elsewhere(void **sta
     cl_store_fails(&n.node[leader], WKIM_OK);
 }
 
+static void who_cannot_write_gives_way_to_a_damaged_node(void **state)
+{
+    (void)state;
+    const unsigned leader = (unsigned)nodes_leader(&n, 0);
+
+    atomic_store(&n.node[(leader + 1) % 3].store->damaged, true);
+    atomic_store(&n.node[(leader + 2) % 3].store->damaged, true);
+    nodes_pass(&n, 2000);
+    cl_log_fails(&n.node[leader], WKIM_ENOSPC);
+    nodes_pass(&n, 1500);
+    assert_true(nodes_leader(&n, 0) != (int)leader);
+    assert_int_equal(add(0, 1), 1);
+    cl_log_fails(&n.node[leader], WKIM_OK);
+}
+
+static void damaged_nodes_do_not_pass_a_slot_that_works_to_and_fro(void **state)
+{
+    (void)state;
+    const int leader = nodes_leader(&n, 0);
+
+    atomic_store(&n.node[(leader + 1) % 3].store->damaged, true);
+    atomic_store(&n.node[(leader + 2) % 3].store->damaged, true);
+    nodes_pass(&n, 2000);
+    atomic_store(&n.node[leader].store->damaged, true);
+    for (unsigned i = 0; i < 10; i++) {
+        nodes_pass(&n, 1000);
+        assert_int_equal(nodes_leader(&n, 0), leader);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -251,6 +281,8 @@ int main(void)
         THREE(a_leader_whose_disk_stands_still_gives_way),
         THREE(a_leader_with_a_quick_disk_stays),
         THREE(a_leader_that_cannot_write_gives_way),
+        THREE(who_cannot_write_gives_way_to_a_damaged_node),
+        THREE(damaged_nodes_do_not_pass_a_slot_that_works_to_and_fro),
         THREE(who_cannot_apply_for_damage_gives_way_to_damage_elsewhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -124,7 +124,7 @@ static void a_node_that_cannot_apply_is_given_no_leadership(void **state)
         write_all(2 + i);
         nodes_pass(&n, 500);
     }
-    assert_true(wk_cluster_is_sick(n.node[0].cluster, 3, n.now_ms));
+    assert_int_equal(wk_cluster_health(n.node[0].cluster, 3, n.now_ms), WK_HEALTH_FAILING);
     cl_store_fails(&n.node[2], WKIM_OK);
     nodes_pass(&n, 15000);
     assert_true(led_by(2) > 0);

@@ -75,6 +75,7 @@ struct im_channel {
     struct wk_buf sent_uid;      /* sender of the newest numbers whose row is not written yet */
     uint64_t sent_seq;
     struct wk_list sent_link;    /* im_slot.sent, exactly while sent_uid counts */
+    uint32_t spared;             /* times by im_channel_trim, since it was last used */
     uint8_t type;
     uint16_t id_len;
     uint8_t key[];               /* type, id */

@@ -167,6 +167,25 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual(eve.say("nobody", 6, "x")["reasonCode"], 1)
         srv.eventually(lambda: self.assertEqual(eve.say("room", 6, "x")["reasonCode"], 1))
 
+    def test_no_list_is_loaded_to_refuse_a_visitor(self):
+        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        self.ok(server, "/channel", {"channel_id": "g", "channel_type": 2,
+                                     "subscribers": ["ann", "denied___vstr", "member___vstr", "allowed___vstr"]})
+        for channel, kind, uids in (("g", 2, "blacklist"), ("ann", 1, "blacklist"), ("g", 2, "whitelist")):
+            self.ok(server, "/channel/%s_add" % uids, {"channel_id": channel, "channel_type": kind, "uids": [
+                "denied___vstr" if uids == "blacklist" else "allowed___vstr"]})
+        server.stop()
+        server.start()
+
+        def reason(name, channel, kind):
+            return self.connack(server, name + "___vstr")[0].say(channel, kind, "x")["reasonCode"]
+
+        self.assertEqual([reason(name, "g", 2) for name in ("eve", "denied", "member")], [3, 4, 13])
+        self.assertEqual(reason("denied", "ann", 1), 4)
+        self.assertEqual(self.counted(server, 'wkim_tag_cache_total{result="miss"}'), 0)
+        self.assertEqual(reason("allowed", "g", 2), 1)
+
     def channels(self, server, count, size):
         for i in range(count):
             self.ok(server, "/channel", {"channel_id": "c%d" % i, "channel_type": 6,

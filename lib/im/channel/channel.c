@@ -7,6 +7,7 @@
 /* Fingerprints of client_msg_nos, up to 96 KiB a channel, have a bound of their own. */
 #define MSGNO_BYTES_PER_WEIGHT 4096
 #define MSGNO_BYTES_ALWAYS 16777216 /* of a slot: a small cache must still hold busy channels */
+#define MEMBERS_PER_SPARING 4096
 
 static uint64_t channel_weight(const struct im_channel *ch)
 {
@@ -44,14 +45,28 @@ static bool channel_too_many(const struct im_slot *is)
            (is->msgno_bytes > MSGNO_BYTES_ALWAYS && is->msgno_bytes / MSGNO_BYTES_PER_WEIGHT > max);
 }
 
+/* Long lists take long to load again, so they outlast as many more of other channels. */
+static bool channel_is_spared(struct im_channel *ch)
+{
+    uint64_t members = 0;
+
+    for (int i = 0; i < WK_LIST_KINDS; i++)
+        members += ch->lists[i] ? ch->lists[i]->n : 0;
+    return ch->spared++ < members / MEMBERS_PER_SPARING;
+}
+
 void im_channel_trim(struct im_slot *is)
 {
     WK_ASSERT(is->n_fresh == 0 && wk_list_empty(&is->sent)); /* what is dropped is in the store */
     while (channel_too_many(is)) {
         struct im_channel *ch = WK_CONTAINER(is->lru.next, struct im_channel, lru);
+        wk_list_remove(&ch->lru);
+        if (channel_is_spared(ch)) {
+            wk_list_push(&is->lru, &ch->lru);
+            continue;
+        }
         is->lru_weight -= channel_weight(ch);
         is->msgno_bytes -= im_msgnos_bytes(&ch->msgnos);
-        wk_list_remove(&ch->lru);
         wk_map_remove(&is->channels, &ch->entry);
         wk_count(&is->count->channels, (uint64_t)-1);
         wk_count(&is->count->evicted, 1);
@@ -94,6 +109,7 @@ int im_channel_get(struct im_slot *is, uint8_t type, wkim_slice id, struct im_ch
     int rc = WKIM_OK;
     if (ch) {
         wk_list_remove(&ch->lru);
+        ch->spared = 0;
     } else {
         ch = wk_calloc(1, sizeof(*ch) + id.n + 1);
         if (ch) {
@@ -158,6 +174,19 @@ int im_channel_list(struct im_slot *is, struct im_channel *ch, uint8_t list,
     }
     *out = ch->lists[list];
     return WKIM_OK;
+}
+
+int im_channel_look_up(struct im_slot *is, struct im_channel *ch, uint8_t list, wkim_slice uid)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+    struct wk_row_member row;
+
+    if (ch->lists[list])
+        return im_members_has(ch->lists[list], uid);
+    im_count_read(is, uid.n);
+    const int rc = wk_member_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, list, uid,
+                                 &row);
+    return rc == WKIM_OK ? 1 : rc == WKIM_ENOTFOUND ? 0 : rc;
 }
 
 void im_channel_save(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch)

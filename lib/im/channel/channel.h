@@ -12,6 +12,8 @@ int im_channel_get(struct im_slot *is, uint8_t type, wkim_slice id, struct im_ch
  * im_members_ref what is kept. */
 int im_channel_list(struct im_slot *is, struct im_channel *ch, uint8_t list,
                     struct im_members **out);
+/* Whether uid is on a list; one that is not in memory is not loaded for it.  1, 0, or an error. */
+int im_channel_look_up(struct im_slot *is, struct im_channel *ch, uint8_t list, wkim_slice uid);
 void im_channel_trim(struct im_slot *is); /* frees the least used of too many */
 void im_channel_drop_all(struct im_slot *is);
 /* The row as it is in memory now. */

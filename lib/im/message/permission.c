@@ -2,40 +2,64 @@
 #include "im/message/internal.h"
 #include "im/channel/channel.h"
 
-/* The list as the data source said it, or as it is stored.  NULL: nobody is on it. */
-static enum im_refusal permission_list_of(struct im_slot *is, struct im_channel *ch, uint8_t list,
-                                          uint64_t stored, const struct im_known *k,
-                                          struct im_members **out)
+/* A sender and the channel whose lists decide about it. */
+struct sender {
+    struct im_slot *is;
+    struct im_channel *ch;
+    const struct im_known *k;
+    wkim_slice uid;
+};
+
+/* The members of a list as the data source said it, or as it is stored. */
+static uint64_t permission_members(const struct sender *s, uint8_t list)
 {
-    *out = NULL;
-    if (k && k->members) {
-        *out = k->lists[list];
-        return k->failed & 1u << list ? IM_REFUSED_SOURCE_SILENT : IM_PERMITTED;
-    }
-    if (!stored || im_channel_list(is, ch, list, out) == WKIM_OK)
-        return IM_PERMITTED;
-    return IM_REFUSED_LIST_UNREADABLE;
+    const struct wk_row_channel *row = &s->ch->row;
+
+    if (s->k && s->k->members)
+        return s->k->lists[list] ? s->k->lists[list]->n : 0;
+    return list == WK_LIST_DENY    ? row->n_deny
+           : list == WK_LIST_ALLOW ? row->n_allow
+                                   : row->n_subscribers;
 }
 
-static enum im_refusal permission_check_lists(struct im_slot *is, struct im_channel *ch,
-                                              wkim_slice uid, const struct im_known *k)
+/* 1: on the list, 0: not, or an error.  A visitor may name any channel, and has no list loaded. */
+static int permission_stored_has(const struct sender *s, uint8_t list)
 {
     struct im_members *m;
-    enum im_refusal why = permission_list_of(is, ch, WK_LIST_DENY, ch->row.n_deny, k, &m);
 
+    if (im_is_visitor(s->is->im, s->uid))
+        return im_channel_look_up(s->is, s->ch, list, s->uid);
+    const int rc = im_channel_list(s->is, s->ch, list, &m);
+    return rc == WKIM_OK ? im_members_has(m, s->uid) : rc;
+}
+
+/* `refusal` if the sender is on the deny list, or missing from another. */
+static enum im_refusal permission_check(const struct sender *s, uint8_t list,
+                                        enum im_refusal refusal)
+{
+    const bool told = s->k && s->k->members;
+
+    if (told && s->k->failed & 1u << list)
+        return IM_REFUSED_SOURCE_SILENT;
+    const int has = !permission_members(s, list) ? 0
+                    : told                       ? im_members_has(s->k->lists[list], s->uid)
+                                                 : permission_stored_has(s, list);
+    if (has < 0)
+        return IM_REFUSED_LIST_UNREADABLE;
+    return has == (list == WK_LIST_DENY) ? refusal : IM_PERMITTED;
+}
+
+static enum im_refusal permission_check_lists(const struct sender *s)
+{
+    enum im_refusal why = permission_check(s, WK_LIST_DENY, IM_REFUSED_DENIED);
+
+    if (why == IM_PERMITTED)
+        why = permission_check(s, WK_LIST_SUBSCRIBER, IM_REFUSED_NO_SUBSCRIBER);
     if (why != IM_PERMITTED)
         return why;
-    if (m && im_members_has(m, uid))
-        return IM_REFUSED_DENIED;
-    why = permission_list_of(is, ch, WK_LIST_SUBSCRIBER, 1, k, &m);
-    if (why != IM_PERMITTED)
-        return why;
-    if (!m || !im_members_has(m, uid))
-        return IM_REFUSED_NO_SUBSCRIBER;
-    why = permission_list_of(is, ch, WK_LIST_ALLOW, ch->row.n_allow, k, &m);
-    if (why != IM_PERMITTED)
-        return why;
-    return m && m->n && !im_members_has(m, uid) ? IM_REFUSED_NOT_ALLOWED : IM_PERMITTED;
+    return permission_check(s, WK_LIST_ALLOW, /* an empty one allows all */
+                            permission_members(s, WK_LIST_ALLOW) ? IM_REFUSED_NOT_ALLOWED
+                                                                 : IM_PERMITTED);
 }
 
 /* Who is stopped here is stopped by either: the operator's flag or the data source's. */
@@ -86,29 +110,21 @@ enum im_refusal im_permit_channel(struct im_slot *is, struct im_channel *ch,
         return IM_PERMITTED; /* the receiver's lists were checked in the receiver's slot */
     if (r->channel_type == 0)
         return IM_REFUSED_CHANNEL_TYPE;
-    return permission_check_lists(is, ch, r->from_uid, k);
+    return permission_check_lists(&(struct sender){ is, ch, k, r->from_uid });
 }
 
 enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice to,
                                const struct im_known *k)
 {
     uint32_t shard = wk_slot_shard(is->slot)->index;
-    struct im_channel *ch;
-    struct im_members *m;
+    struct sender s = { .is = is, .k = k, .uid = from };
 
     if (im_is_system(is->im, shard, from) || im_is_system(is->im, shard, to))
         return IM_PERMITTED;
-    if (im_channel_get(is, WKIM_CHANNEL_PERSON, to, &ch) != WKIM_OK)
+    if (im_channel_get(is, WKIM_CHANNEL_PERSON, to, &s.ch) != WKIM_OK)
         return IM_REFUSED_CHANNEL_UNREADABLE;
-    enum im_refusal why = permission_list_of(is, ch, WK_LIST_DENY, ch->row.n_deny, k, &m);
-    if (why != IM_PERMITTED)
+    const enum im_refusal why = permission_check(&s, WK_LIST_DENY, IM_REFUSED_DENIED_BY_PEER);
+    if (why != IM_PERMITTED || is->im->opt.allowlist_off_of_person || s.ch->row.allow_stranger)
         return why;
-    if (m && im_members_has(m, from))
-        return IM_REFUSED_DENIED_BY_PEER;
-    if (is->im->opt.allowlist_off_of_person || ch->row.allow_stranger)
-        return IM_PERMITTED;
-    why = permission_list_of(is, ch, WK_LIST_ALLOW, 1, k, &m);
-    if (why != IM_PERMITTED)
-        return why;
-    return m && im_members_has(m, from) ? IM_PERMITTED : IM_REFUSED_NOT_ALLOWED_BY_PEER;
+    return permission_check(&s, WK_LIST_ALLOW, IM_REFUSED_NOT_ALLOWED_BY_PEER);
 }

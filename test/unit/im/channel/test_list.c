@@ -261,12 +261,53 @@ static void long_ids_take_more_room_in_the_cache(void **state)
     assert_in_range(count.channels, 1, 5);
 }
 
+static void name_others(int from, int to)
+{
+    char group[16];
+
+    for (int i = from; i < to; i++) {
+        snprintf(group, sizeof(group), "g%d", i);
+        assert_int_equal(cl_text(&c, "u1", GROUP, group, "x", NULL), WKIM_REASON_NOT_SUBSCRIBER);
+    }
+}
+
+/* How many lists a SEND to the channel has read from the store. */
+static uint64_t lists_loaded_for(const char *group)
+{
+    struct im_counters before = { 0 }, after = { 0 };
+
+    im_count(c.im, &before);
+    assert_int_equal(cl_text(&c, "u1", GROUP, group, "x", NULL), OK);
+    im_count(c.im, &after);
+    return after.lists[1] - before.lists[1];
+}
+
+static void a_long_list_stays_longer_in_the_cache_but_not_for_ever(void **state)
+{
+    (void)state;
+    char uids[8 * 512];
+
+    cl_free(&c);
+    cl_new(&c, &(struct cl_options){ .slots = 1, .shards = 1, .idle_channels_max = 4 });
+    for (int piece = 0; piece < 17; piece++) {
+        for (int i = 0, n = 0; i < 500; i++)
+            n += sprintf(uids + n, "%su%d", i ? " " : "", 500 * piece + i);
+        add_members("hall", uids);
+    }
+    (void)lists_loaded_for("hall");
+    name_others(0, 8);
+    assert_int_equal(lists_loaded_for("hall"), 0);
+    name_others(8, 40);
+    assert_int_equal(lists_loaded_for("hall"), 1);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, fresh, gone)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(long_ids_take_more_room_in_the_cache),
+        T(a_long_list_stays_longer_in_the_cache_but_not_for_ever),
         T(add_and_remove_are_idempotent),
         T(set_replaces_and_clear_empties),
         T(blank_uids_never_enter_a_list),

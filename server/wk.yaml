@@ -194,7 +194,7 @@ datasource:
   membersOn: false                # true: subscribers, black and white lists come from there
   channelInfoOn: false            # true: also the flags ban, disband and large; needs membersOn
   cacheExpire: 60s                # how long an answer is kept; a failure is kept for 5s
-  cacheMaxBytes: 128MiB           # answers kept in memory; about 16 bytes and the uid per member
+  cacheMaxBytes: 128MiB           # answers kept (16 bytes and the uid per member); visitors have a quarter more
   requestTimeout: 3s              # then the last answer is used; without one a SEND gets reason 15
   maxRequests: 64                 # questions under way
   maxAnswer: 32MiB                # larger ones are refused

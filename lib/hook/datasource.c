@@ -11,16 +11,20 @@
 #define AGAIN_MAX 3 /* tries for a channel that changes while its question is under way */
 #define RETRIES_SHARE 4 /* of the requests: tries that nobody waits for, and so nobody limits */
 #define LOG_PAUSE_MS 10000
+#define VISITORS_SHARE 4       /* of the room of others, and beside it */
+#define VISITORS_AHEAD_MS 1000 /* their budget may be spent so far */
+#define SHORT_BYTES 65536      /* such an answer is read, whoever has asked */
 
 struct wk_source_entry {
     struct wk_map_entry entry;
-    struct wk_list lru;  /* wk_source.lru, oldest first */
+    struct wk_list lru;  /* pool.lru */
     struct wk_list asked; /* wk_source.asked while a request is under way, by deadline */
     struct wk_source_request *request;
     uint64_t deadline_ms;
     void *value;
     size_t bytes;        /* of the entry with its value */
     uint32_t slot, flags;
+    bool visitor;        /* nobody else has asked: the index of its pool */
     bool have, failed;
     bool retry;          /* its request counts in wk_source.retries */
     bool changed;        /* the channel was changed while it was asked about */
@@ -31,13 +35,19 @@ struct wk_source_entry {
     uint8_t key[];       /* cmd, type, id */
 };
 
+/* Entries that push each other out. */
+struct pool {
+    struct wk_list lru; /* oldest first */
+    size_t bytes;       /* its part of wk_source_shared.bytes */
+};
+
 struct wk_source {
     struct wk_source_options opt;
     struct wk_map entries;
-    struct wk_list lru, asked;
+    struct pool pools[2];
+    struct wk_list asked;
     struct wk_list line; /* requests not sent yet */
     uint32_t out, retries;
-    size_t bytes; /* its part of *opt.bytes */
     uint64_t moment;
     struct wk_source_counts counts;
     uint64_t log_after_ms, unlogged;
@@ -83,9 +93,9 @@ static struct wk_source_entry *datasource_find(const struct wk_source *s,
 
 static void datasource_count_bytes(struct wk_source *s, struct wk_source_entry *e, size_t bytes)
 {
-    atomic_fetch_add_explicit(s->opt.bytes, bytes, memory_order_relaxed);
-    atomic_fetch_sub_explicit(s->opt.bytes, e->bytes, memory_order_relaxed);
-    s->bytes += bytes - e->bytes;
+    atomic_fetch_add_explicit(&s->opt.shared->bytes[e->visitor], bytes - e->bytes,
+                              memory_order_relaxed);
+    s->pools[e->visitor].bytes += bytes - e->bytes;
     e->bytes = bytes;
 }
 
@@ -116,13 +126,16 @@ static wkim_slice datasource_channel_of(const struct wk_source_entry *e)
 /* The entries of the channel that was used last stay, whatever their size: its SEND needs all. */
 static void datasource_trim(struct wk_source *s, const struct wk_source_entry *keep)
 {
+    const size_t share = keep->visitor ? VISITORS_SHARE : 1;
+    const _Atomic size_t *all = &s->opt.shared->bytes[keep->visitor];
+    struct pool *pool = &s->pools[keep->visitor];
     struct wk_list *it, *tmp;
 
-    WK_LIST_EACH(it, tmp, &s->lru)
+    WK_LIST_EACH(it, tmp, &pool->lru)
     {
         struct wk_source_entry *e = WK_CONTAINER(it, struct wk_source_entry, lru);
-        if (atomic_load_explicit(s->opt.bytes, memory_order_relaxed) <= s->opt.bytes_max ||
-            s->bytes <= s->opt.bytes_always)
+        if (atomic_load_explicit(all, memory_order_relaxed) <= s->opt.bytes_max / share ||
+            pool->bytes <= s->opt.bytes_always / share)
             return;
         if (e->request || wk_slice_eq(datasource_channel_of(e), datasource_channel_of(keep)))
             continue;
@@ -131,20 +144,37 @@ static void datasource_trim(struct wk_source *s, const struct wk_source_entry *k
     }
 }
 
+/* A visitor does not keep the entry of a user young, and a user takes over that of visitors. */
+static void datasource_use(struct wk_source *s, struct wk_source_entry *e, bool visitor)
+{
+    const size_t bytes = e->bytes;
+
+    if (visitor && !e->visitor)
+        return;
+    wk_list_remove(&e->lru);
+    wk_list_push(&s->pools[visitor].lru, &e->lru);
+    if (visitor == e->visitor)
+        return;
+    datasource_count_bytes(s, e, 0);
+    e->visitor = false;
+    datasource_count_bytes(s, e, bytes);
+    datasource_trim(s, e);
+}
+
 static struct wk_source_entry *datasource_entry_get(struct wk_source *s,
                                                     const struct wk_source_question *q)
 {
     struct wk_source_entry *e = datasource_find(s, q);
 
     if (e) {
-        wk_list_remove(&e->lru);
-        wk_list_push(&s->lru, &e->lru);
+        datasource_use(s, e, q->visitor);
         return e;
     }
     e = wk_calloc(1, sizeof(*e) + q->id.n + 2);
     if (!e)
         return NULL;
     e->slot = q->slot;
+    e->visitor = q->visitor;
     e->key_n = (uint16_t)(q->id.n + 2);
     wk_list_init(&e->lru);
     wk_list_init(&e->asked);
@@ -152,11 +182,37 @@ static struct wk_source_entry *datasource_entry_get(struct wk_source *s,
         wk_free(e);
         return NULL;
     }
-    wk_list_push(&s->lru, &e->lru);
+    wk_list_push(&s->pools[e->visitor].lru, &e->lru);
     datasource_count_bytes(s, e, datasource_own_bytes(e));
     datasource_put_count(&s->counts.entries, s->entries.count);
     datasource_trim(s, e);
     return e;
+}
+
+/* ---- the budget of visitors ------------------------------------------------------------------ */
+
+uint64_t wk_source_visitors_from_ms(const struct wk_source *s)
+{
+    const uint64_t due_ms = atomic_load(&s->opt.shared->visitors_due_us) / 1000;
+
+    return due_ms > VISITORS_AHEAD_MS ? due_ms - VISITORS_AHEAD_MS : 0;
+}
+
+/* Nobody knows how long an answer is before it comes, so many long ones may be under way.  Those
+ * that stay unread are paid for, too: the data source had to make them. */
+bool wk_source_pay(const struct wk_source *s, const struct wk_source_request *r, size_t bytes,
+                   uint64_t now_ms)
+{
+    if (!r->visitor || !s->opt.visitor_bytes)
+        return true;
+    const bool read = bytes <= SHORT_BYTES || now_ms >= wk_source_visitors_from_ms(s);
+    const uint64_t now_us = now_ms * 1000, cost_us = bytes * 1000000ull / s->opt.visitor_bytes;
+    _Atomic uint64_t *due = &s->opt.shared->visitors_due_us;
+    uint64_t was = atomic_load(due);
+
+    while (!atomic_compare_exchange_weak(due, &was, (was > now_us ? was : now_us) + cost_us))
+        continue;
+    return read;
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -198,7 +254,8 @@ static void datasource_wake_next(struct wk_source *s)
                         WK_CONTAINER(s->asked.next, struct wk_source_entry, asked)->deadline_ms);
 }
 
-static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, uint64_t now_ms)
+static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, bool visitor,
+                          uint64_t now_ms)
 {
     struct wk_source_question q = datasource_question_of(e);
     struct wk_source_request *r = wk_calloc(1, sizeof(*r));
@@ -212,6 +269,7 @@ static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, uint64
     }
     wk_list_init(&r->link);
     r->cmd = q.cmd;
+    r->visitor = visitor;
     r->slot = q.slot;
     wk_source_fail(r, WKIM_EIO, "it was not answered");
     r->entry = e;
@@ -302,16 +360,21 @@ static void datasource_keep(struct wk_source *s, struct wk_source_entry *e,
 void wk_source_answer(struct wk_source *s, struct wk_source_request *r, uint64_t now_ms)
 {
     struct wk_source_entry *e = r->entry;
+    const bool unread = r->code == WKIM_EBUSY;
 
     s->out--;
     datasource_put_count(&s->counts.out, s->out);
     wk_histogram_add(&s->counts.time, WK_BOUNDS_SECONDS, (now_ms - r->sent_ms) * 1000);
     if (e) /* one that came too late was counted when its time was over */
-        wk_count(&s->counts.results[r->code == WKIM_OK ? ANSWERED : FAILED], 1);
-    if (e && e->changed && e->again < AGAIN_MAX) {
+        wk_count(&s->counts.results[r->code == WKIM_OK || unread ? ANSWERED : FAILED], 1);
+    if (e && unread) { /* no failure: a user who waits for it asks again at once */
+        const struct wk_source_question q = datasource_question_of(e);
+        datasource_release_request(s, e);
+        s->opt.ops.answered(s->opt.user, &q);
+    } else if (e && e->changed && e->again < AGAIN_MAX) {
         datasource_release_request(s, e);
         e->again++;
-        if (datasource_ask(s, e, now_ms) != WKIM_OK)
+        if (datasource_ask(s, e, r->visitor, now_ms) != WKIM_OK)
             datasource_fail(s, e, 0, "out of memory", now_ms);
     } else if (e && r->code == WKIM_OK) {
         datasource_keep(s, e, r, now_ms);
@@ -375,9 +438,10 @@ int wk_source_get(struct wk_source *s, const struct wk_source_question *q, uint6
     bool pause = e->failed && (now_ms < e->failed_ms + hold || e->failed_at > since);
     const bool retry = e->failed && e->have;
     pause |= retry && s->retries * RETRIES_SHARE >= s->opt.out_max;
-    if (!e->request && !pause) {
+    const bool spent = q->visitor && now_ms < wk_source_visitors_from_ms(s);
+    if (!e->request && !pause && !spent) {
         wk_count(&s->counts.found[MISS], 1);
-        if (datasource_ask(s, e, now_ms) != WKIM_OK)
+        if (datasource_ask(s, e, q->visitor, now_ms) != WKIM_OK)
             return WKIM_ENOMEM;
         e->retry = retry;
         s->retries += retry;
@@ -388,7 +452,7 @@ int wk_source_get(struct wk_source *s, const struct wk_source_question *q, uint6
         datasource_give(s, e, out);
         return WKIM_OK;
     }
-    return e->request ? WKIM_EAGAIN : WKIM_EIO;
+    return e->request ? WKIM_EAGAIN : pause ? WKIM_EIO : WKIM_EBUSY;
 }
 
 bool wk_source_peek(struct wk_source *s, const struct wk_source_question *q,
@@ -436,18 +500,19 @@ int wk_source_new(struct wk_source **out, const struct wk_source_options *opt)
     }
     s->opt = *opt;
     wk_map_init(&s->entries, seed);
-    wk_list_init(&s->lru);
+    wk_list_init(&s->pools[0].lru);
+    wk_list_init(&s->pools[1].lru);
     wk_list_init(&s->asked);
     wk_list_init(&s->line);
     *out = s;
     return WKIM_OK;
 }
 
-void wk_source_drop_slot(struct wk_source *s, uint32_t slot)
+static void datasource_drop_from(struct wk_source *s, struct pool *pool, uint32_t slot)
 {
     struct wk_list *it, *tmp;
 
-    WK_LIST_EACH(it, tmp, &s->lru)
+    WK_LIST_EACH(it, tmp, &pool->lru)
     {
         struct wk_source_entry *e = WK_CONTAINER(it, struct wk_source_entry, lru);
         if (e->slot != slot || e->key[0] == WK_SOURCE_SYSTEM)
@@ -462,14 +527,22 @@ void wk_source_drop_slot(struct wk_source *s, uint32_t slot)
     }
 }
 
+void wk_source_drop_slot(struct wk_source *s, uint32_t slot)
+{
+    datasource_drop_from(s, &s->pools[0], slot);
+    datasource_drop_from(s, &s->pools[1], slot);
+}
+
 void wk_source_free(struct wk_source *s)
 {
     struct wk_list *n;
 
     if (!s)
         return;
-    while (!wk_list_empty(&s->lru))
-        datasource_remove_entry(s, WK_CONTAINER(s->lru.next, struct wk_source_entry, lru));
+    for (struct pool *p = s->pools; p < s->pools + 2; p++) {
+        while (!wk_list_empty(&p->lru))
+            datasource_remove_entry(s, WK_CONTAINER(p->lru.next, struct wk_source_entry, lru));
+    }
     while ((n = wk_list_pop(&s->line)))
         datasource_request_free(s, WK_CONTAINER(n, struct wk_source_request, link));
     wk_map_fini(&s->entries);

@@ -4,7 +4,10 @@
  * The same question is under way only once, however many callers wait for it.  The last answer is
  * kept until its memory is needed, and is used when the data source fails.
  *
- * Threads: one.  Only wk_source_take may run elsewhere, on a request that was handed out. */
+ * Visitors may name any channel.  What only they have asked for is kept apart, in a quarter as much
+ * room, and they pay for the bytes of the answers.
+ *
+ * Threads: one, unless said. */
 #ifndef WK_HOOK_DATASOURCE_H
 #define WK_HOOK_DATASOURCE_H
 #include <stdatomic.h>
@@ -31,6 +34,7 @@ const char *wk_source_cmd_name(int cmd); /* "getSubscribers" */
 
 struct wk_source_question {
     uint8_t cmd, type;
+    bool visitor;  /* who asks */
     uint32_t slot; /* the slot it belongs to; its answers are dropped with it */
     wkim_slice id; /* borrowed */
 };
@@ -53,12 +57,13 @@ struct wk_source_request {
     struct wk_post post;  /* of the composition root, for the way back */
     void *owner;          /* of the composition root */
     uint8_t cmd;
+    bool visitor;
     uint32_t slot;
     uint64_t sent_ms;
     struct wk_buf body;
     struct wk_source_entry *entry; /* private; NULL: the answer is no longer wanted */
     /* The answer, set by its sender. */
-    int code;             /* WKIM_OK, or `why` says what happened */
+    int code;             /* WKIM_OK, WKIM_EBUSY (wk_source_pay), or `why` says what happened */
     int status;           /* of HTTP; 0: none */
     void *value;          /* of a list; counted through the ops */
     size_t bytes;         /* of the value in memory */
@@ -84,6 +89,12 @@ struct wk_source_ops {
     void (*unref)(void *value);   /* NULL allowed */
 };
 
+/* Of all machines of a node together; it begins zeroed. */
+struct wk_source_shared {
+    _Atomic size_t bytes[2];          /* kept; [1]: for visitors */
+    _Atomic uint64_t visitors_due_us; /* their budget is spent up to this time */
+};
+
 struct wk_source_options {
     struct wk_source_ops ops;
     void *user;
@@ -93,9 +104,10 @@ struct wk_source_options {
     uint64_t negative_ms;   /* the same for a failure and for an empty list of subscribers */
     uint64_t timeout_ms;    /* from the question to its failure */
     uint32_t out_max;       /* requests under way; others wait in line */
-    size_t bytes_max;       /* of what is kept, of all machines that share `bytes` */
+    size_t bytes_max;       /* of what is kept, of all machines together */
     size_t bytes_always;    /* this machine may keep so many, whatever the others do */
-    _Atomic size_t *bytes;
+    uint64_t visitor_bytes; /* of answers, per second, of all machines together; 0: no limit */
+    struct wk_source_shared *shared;
 };
 
 /* Written by the machine's thread, read by any; nothing but words (wk_metric_sum). */
@@ -115,9 +127,9 @@ const struct wk_source_counts *wk_source_counts(const struct wk_source *s);
 /* Returns a mark that is later than every earlier one, for `since` of wk_source_get. */
 uint64_t wk_source_mark(struct wk_source *s);
 /* WKIM_OK: *out is the answer.  WKIM_EAGAIN: a request is under way, ops.answered follows.
- * WKIM_EIO: there is no answer now.  WKIM_ENOMEM.  An answer that came after the mark `since`
- * counts as fresh, however old it is: a caller that needs several answers gets them all in the
- * end. */
+ * WKIM_EIO: there is no answer now.  WKIM_EBUSY: visitors have spent their budget.  WKIM_ENOMEM.
+ * An answer that came after the mark `since` counts as fresh, however old it is: a caller that
+ * needs several answers gets them all in the end. */
 int wk_source_get(struct wk_source *s, const struct wk_source_question *q, uint64_t since,
                   uint64_t now_ms, struct wk_source_known *out);
 /* The last answer, however old.  Sends no request. */
@@ -129,6 +141,12 @@ bool wk_source_knows(const struct wk_source *s, const struct wk_source_question 
 /* Call when the channel was changed: its answers are no longer fresh. */
 void wk_source_forget(struct wk_source *s, uint8_t type, wkim_slice id);
 void wk_source_drop_slot(struct wk_source *s, uint32_t slot);
+/* Before this time no question of a visitor is asked.  Any thread */
+uint64_t wk_source_visitors_from_ms(const struct wk_source *s);
+/* Before an answer of so many bytes is read.  False: it is long, and a visitor's that cannot pay;
+ * leave it unread, with the code WKIM_EBUSY.  Any thread */
+bool wk_source_pay(const struct wk_source *s, const struct wk_source_request *r, size_t bytes,
+                   uint64_t now_ms);
 void wk_source_answer(struct wk_source *s, struct wk_source_request *r_take, uint64_t now_ms);
 void wk_source_run(struct wk_source *s, uint64_t now_ms);
 #endif

@@ -45,6 +45,10 @@ struct im_source_known {
     struct im_members *members; /* counted for who asked; NULL for flags */
     uint32_t flags;
 };
+struct im_asker {
+    uint64_t since; /* a moment: what came after it is good enough */
+    bool visitor;
+};
 /* All @shard of the slot.  Answers come by im_source_answered and im_source_system. */
 struct im_source_options {
     bool system;  /* system accounts are asked for, stored ones are not loaded */
@@ -52,16 +56,17 @@ struct im_source_options {
     bool info;    /* flags too */
     void (*ask_system)(void *user, uint32_t shard); /* not answered from inside */
     uint64_t (*mark)(void *user, uint32_t shard); /* a moment, later than every earlier one */
-    /* WKIM_OK; WKIM_EAGAIN: it was asked; else there is no answer to be had.  What came after the
-     * moment `since` is good enough. */
-    int (*get)(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id, uint64_t since,
-               struct im_source_known *out);
+    /* WKIM_OK; WKIM_EAGAIN: it was asked; WKIM_EBUSY: visitors may not ask now; else there is no
+     * answer to be had. */
+    int (*get)(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id,
+               const struct im_asker *who, struct im_source_known *out);
     bool (*peek)(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id,
                  struct im_source_known *out); /* what was last said, however old */
     void (*forget)(void *user, uint32_t slot, uint8_t type, wkim_slice id);
     void (*drop)(void *user, uint32_t slot);
     /* Whether get would ask no new question. */
     bool (*knows)(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id);
+    uint64_t (*visitors_from_ms)(void *user, uint32_t slot); /* before it they may not ask */
     uint32_t questions_max; /* under way, of a shard; visitors have half of them */
 };
 

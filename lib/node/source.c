@@ -7,6 +7,7 @@
 
 #define NEGATIVE_MS 5000 /* a failure holds so long, or as long as an answer when that is less */
 #define SLOW_MS 500      /* if the system accounts take longer, no later call waits for them */
+#define VISITORS_FACTOR 16 /* of visitorsBytesPerSecond: the answers that they cause */
 
 _Static_assert((int)WK_SOURCE_SYSTEM == (int)IM_SOURCE_SYSTEM &&
                    (int)WK_SOURCE_SUBSCRIBERS == (int)IM_SOURCE_SUBSCRIBERS &&
@@ -31,7 +32,7 @@ struct wk_node_source {
     struct wk_post ask; /* from another shard */
     _Atomic bool asked;
     uint64_t asked_ms;
-    _Atomic size_t bytes;
+    struct wk_source_shared shared;
     size_t answer_max;
     uint64_t timeout_ms;
     char address[256]; /* for the log */
@@ -73,6 +74,10 @@ static void source_read_answer(struct wk_source_request *r, wkim_slice body)
 
     if (body.n > h->node->source->answer_max) {
         wk_source_fail(r, WKIM_ETOOBIG, "%zu bytes, more than datasource.maxAnswer", body.n);
+        return;
+    }
+    if (!wk_source_pay(h->machine, r, body.n, wk_node_now_ms(h->node))) {
+        r->code = WKIM_EBUSY;
         return;
     }
     if (r->cmd == WK_SOURCE_INFO) {
@@ -152,13 +157,13 @@ static uint64_t source_mark(void *user, uint32_t shard)
 }
 
 static int source_get(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id,
-                      uint64_t since, struct im_source_known *out)
+                      const struct im_asker *who, struct im_source_known *out)
 {
     struct wk_node_source_shard *h = source_of_slot(user, slot);
     const struct wk_source_question q = { .cmd = (uint8_t)cmd, .type = type, .slot = slot,
-                                          .id = id };
+                                          .id = id, .visitor = who->visitor };
     struct wk_source_known known;
-    int rc = wk_source_get(h->machine, &q, since, h->shard->now_ms, &known);
+    int rc = wk_source_get(h->machine, &q, who->since, h->shard->now_ms, &known);
 
     *out = (struct im_source_known){ known.value, known.flags };
     return rc;
@@ -183,6 +188,11 @@ static bool source_knows(void *user, uint32_t slot, int cmd, uint8_t type, wkim_
                                           .id = id };
 
     return wk_source_knows(h->machine, &q, h->shard->now_ms);
+}
+
+static uint64_t source_visitors_from_ms(void *user, uint32_t slot)
+{
+    return wk_source_visitors_from_ms(source_of_slot(user, slot)->machine);
 }
 
 static void source_forget(void *user, uint32_t slot, uint8_t type, wkim_slice id)
@@ -322,6 +332,7 @@ int wk_node_source_setup(struct wkim_node *n, struct im_options *o, struct wkim_
         .get = source_get,
         .peek = source_peek,
         .knows = source_knows,
+        .visitors_from_ms = source_visitors_from_ms,
         .questions_max = source_requests_max(n),
         .forget = source_forget,
         .drop = source_drop,
@@ -354,7 +365,8 @@ int wk_node_source_start(struct wkim_node *n, struct wkim_error *err)
         .out_max = source_requests_max(n),
         .bytes_max = source_number(n, "datasource.cacheMaxBytes"),
         .bytes_always = source_number(n, "datasource.cacheMaxBytes") / n->n_shards,
-        .bytes = &src->bytes,
+        .visitor_bytes = n->set.visitor_bytes * VISITORS_FACTOR,
+        .shared = &src->shared,
     };
     o.negative_ms = o.expire_ms < NEGATIVE_MS ? o.expire_ms : NEGATIVE_MS;
     src->per = wk_calloc(n->n_shards, sizeof(*src->per));
@@ -433,8 +445,8 @@ void wk_node_source_metrics(const struct wkim_node *n, struct wk_buf *b)
         { "wkim_datasource_inflight", "Questions under way.", AT(c.out), NULL, 1, WK_GAUGE, 0, 1 },
         { "wkim_datasource_waiting", "SENDs that wait for an answer.", AT(im.waiting), NULL, 1,
           WK_GAUGE, 0, 1 },
-        { "wkim_datasource_refused_total", "SENDs refused because too many wait.", AT(im.refused),
-          NULL, 1, WK_COUNTER, 0, 1 },
+        { "wkim_datasource_refused_total", "SENDs refused because too many wait, or visitors ask "
+          "too much.", AT(im.refused), NULL, 1, WK_COUNTER, 0, 1 },
         { "wkim_datasource_receivers_lost_total", "Deliveries whose receivers were gone.",
           AT(im.lost), NULL, 1, WK_COUNTER, 0, 1 },
     };
@@ -446,7 +458,7 @@ void wk_node_source_metrics(const struct wkim_node *n, struct wk_buf *b)
     for (uint32_t i = 0; i < n->n_shards && n->source->per[i].machine; i++)
         wk_metric_sum(&v.c, wk_source_counts(n->source->per[i].machine), sizeof(v.c));
     v.im = im_source_counts(n->im);
-    v.bytes = atomic_load_explicit(&n->source->bytes, memory_order_relaxed);
+    v.bytes = atomic_load(&n->source->shared.bytes[0]) + atomic_load(&n->source->shared.bytes[1]);
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
         wk_metric_put(b, &table[i], &v);
 }

@@ -182,6 +182,49 @@ class Visitors(Base):
         self.assertEqual([self.reason(eve, channel, 3) for channel in ("c0", "c1")], [SUCCESS, 22])
         self.assertEqual(self.api_send(server, "c2")[0], 200)
 
+    def test_visitors_push_no_answer_of_a_user_out(self):
+        self.source.say("getSubscribers", ["%036d" % n for n in range(10000)])
+        self.source.group("g", ["ann"])
+        server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"cacheMaxBytes": "1MiB"})
+        self.assertEqual(self.api_send(server, "g")[0], 200)
+        eve = self.connect(server, "eve___vstr")
+        self.assertEqual([self.reason(eve, "c%d" % i) for i in range(4)], [NOT_SUBSCRIBER] * 4)
+        self.assertEqual(self.api_send(server, "g")[0], 200)
+        self.assertEqual(self.source.count("getSubscribers", "g"), 1)
+
+    def long_lists(self, mebibytes):
+        """A node whose visitors may cause 1 MiB of answers a second, and a visitor."""
+        self.source.say("getSubscribers", json.dumps(["ann"]).encode() + b" " * (mebibytes << 20))
+        server = self.node(tokenAuthOn=True, limits={"shards": 1}, customerService={"visitorsBytesPerSecond": "64KiB"})
+        return server, self.connect(server, "eve___vstr")
+
+    def test_visitors_pay_for_the_answers_that_they_cause(self):
+        server, eve = self.long_lists(16)
+        self.assertEqual([self.reason(eve, channel) for channel in ("a", "b", "a")], [NOT_SUBSCRIBER, 22, NOT_SUBSCRIBER])
+        self.assertEqual(self.source.count("getSubscribers"), 1)
+        self.assertEqual(self.api_send(server, "b")[0], 200)
+
+    def test_a_visitor_waits_until_the_last_answer_is_paid_for(self):
+        _, eve = self.long_lists(2)
+        self.assertEqual([self.reason(eve, channel) for channel in ("a", "b")], [NOT_SUBSCRIBER] * 2)
+
+    def test_a_user_asks_again_for_a_list_that_a_visitor_could_not_pay_for(self):
+        server, eve = self.long_lists(16)
+        go = threading.Event()
+        self.source.say(("getSubscribers", "g"), lambda _: go.wait(20) and b'["ann"]' + b" " * 100000)
+        hers = eve.send("g", 2, "x")
+        self.assertEqual(self.reason(eve, "a"), NOT_SUBSCRIBER)
+        server.post("/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann = wkproto.Client(server.tcp, "ann", token="t")
+        self.addCleanup(ann.close)
+        ann.wait("CONNACK")
+        sent = ann.send("g", 2, "x")
+        self.waiting(server, 2)
+        go.set()
+        self.assertEqual(eve.wait("SENDACK", clientSeq=hers)["reasonCode"], 22)
+        self.assertEqual(ann.wait("SENDACK", clientSeq=sent)["reasonCode"], SUCCESS)
+        self.assertEqual(self.source.count("getSubscribers", "g"), 2)
+
     def test_questions_of_a_visitor_count_behind_another_send_too(self):
         self.source.say("getSubscribers", hang(3))
         server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})

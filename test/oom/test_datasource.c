@@ -68,7 +68,7 @@ static void a_question_and_its_answer(void **state)
     bool more = true;
 
     for (uint64_t n = 1; more && n < ALLOCATIONS_MAX; n++) {
-        _Atomic size_t bytes = 0;
+        struct wk_source_shared shared = { 0 };
         const struct wk_source_options o = { .ops = { send, answered, wake, ref, unref },
                                              .address = "http://h",
                                              .expire_ms = 1000,
@@ -76,7 +76,7 @@ static void a_question_and_its_answer(void **state)
                                              .timeout_ms = 100,
                                              .out_max = 4,
                                              .bytes_max = 1 << 20,
-                                             .bytes = &bytes };
+                                             .shared = &shared };
         struct wk_source_known known = { 0 };
         struct wk_source *s;
         oom_fail_at(n);
@@ -90,7 +90,7 @@ static void a_question_and_its_answer(void **state)
         more = oom_hit();
         oom_fail_at(0);
         assert_true(rc == WKIM_OK || rc == WKIM_ENOMEM || rc == WKIM_EIO);
-        assert_int_equal(bytes, 0);
+        assert_int_equal(shared.bytes[0], 0);
         assert_true(more || rc == WKIM_OK);
     }
     assert_false(more);
@@ -130,10 +130,10 @@ static bool peek(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id
     return rc == WKIM_OK;
 }
 
-static int get(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id, uint64_t since,
-               struct im_source_known *o)
+static int get(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id,
+               const struct im_asker *who, struct im_source_known *o)
 {
-    (void)since;
+    (void)who;
     if (peek(user, slot, cmd, type, id, o))
         return WKIM_OK;
     return known ? WKIM_ENOMEM : WKIM_EAGAIN;

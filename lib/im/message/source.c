@@ -300,11 +300,13 @@ static bool source_any_system(struct im_slot *is, const struct wants *w)
            (w->uid[1].p && im_is_system(is->im, shard, w->uid[1]));
 }
 
-/* Asks for everything at once.  False: an answer is missing. */
-static bool source_gather(struct im_slot *is, struct wants *w, uint64_t since, struct im_known *k)
+/* Asks for everything at once.  WKIM_OK; WKIM_EAGAIN: an answer is to come; WKIM_EBUSY: none is,
+ * and a visitor may not ask for what is missing. */
+static int source_gather(struct im_slot *is, struct wants *w, uint64_t since, struct im_known *k)
 {
     const struct im_source_options *o = &is->im->opt.source;
-    bool all = source_system_known(is, w, since);
+    const struct im_asker who = { since, im_sent_by_visitor(is->im, &w->head, &w->record) };
+    bool all = source_system_known(is, w, since), busy = false;
 
     k->members = w->lists != 0;
     if (all && source_any_system(is, w)) /* they are on no list */
@@ -313,9 +315,11 @@ static bool source_gather(struct im_slot *is, struct wants *w, uint64_t since, s
         struct im_source_known got = { 0 };
         if (!(w->lists & 1u << cmd))
             continue;
-        int rc = o->get(is->im->opt.user, wk_slot_id(is->slot), cmd, w->type, w->id, since, &got);
+        int rc = o->get(is->im->opt.user, wk_slot_id(is->slot), cmd, w->type, w->id, &who, &got);
         if (rc == WKIM_EAGAIN)
             all = false;
+        else if (rc == WKIM_EBUSY)
+            busy = true;
         else if (rc != WKIM_OK)
             k->failed |= 1u << cmd;
         else if (cmd == IM_SOURCE_INFO)
@@ -323,7 +327,18 @@ static bool source_gather(struct im_slot *is, struct wants *w, uint64_t since, s
         else
             k->lists[cmd] = got.members;
     }
-    return all;
+    return !all ? WKIM_EAGAIN : busy ? WKIM_EBUSY : WKIM_OK;
+}
+
+static enum wk_call_result source_refuse(struct im_slot *is, struct wk_call *c,
+                                         const struct wants *w, enum im_refusal why)
+{
+    atomic_fetch_add_explicit(&is->im->source_refused, 1, memory_order_relaxed);
+    c->code = WKIM_EDENIED;
+    im_refuse(c, why);
+    c->number[0] = (uint64_t)w->record.message_id;
+    c->number[1] = 0;
+    return WK_CALL_DONE;
 }
 
 /* A SEND that is done and not refused was not stored, and is on its way. */
@@ -343,8 +358,11 @@ static enum wk_call_result source_attempt(struct im_slot *is, struct wk_call *c,
     struct im_known k = { .source = src, .settle = source_see_to_rows };
     enum wk_call_result res = IM_SEND_WAITS;
     struct wants w;
+    const int rc = source_want(is, c, &w) ? source_gather(is, &w, since, &k) : WKIM_OK;
 
-    if (!source_want(is, c, &w) || source_gather(is, &w, since, &k))
+    if (rc == WKIM_EBUSY)
+        res = source_refuse(is, c, &w, IM_REFUSED_VISITORS_SOURCE);
+    else if (rc == WKIM_OK)
         res = c->op == IM_SEND_PEER ? im_send_peer_admit(is, c, &k) : source_send(is, c, &k);
     source_forget_known(&k);
     return res;
@@ -473,17 +491,6 @@ static struct im_source *source_new(struct im_slot *is, uint8_t type, wkim_slice
     return src;
 }
 
-static enum wk_call_result source_refuse(struct im_slot *is, struct wk_call *c,
-                                         const struct wants *w, enum im_refusal why)
-{
-    atomic_fetch_add_explicit(&is->im->source_refused, 1, memory_order_relaxed);
-    c->code = WKIM_EDENIED;
-    im_refuse(c, why);
-    c->number[0] = (uint64_t)w->record.message_id;
-    c->number[1] = 0;
-    return WK_CALL_DONE;
-}
-
 /* What a SEND needs that is not known, not asked for, and not counted in src (may be NULL). */
 static uint32_t source_new_lists(const struct im_slot *is, const struct im_source *src,
                                  const struct wants *w)
@@ -499,13 +506,18 @@ static uint32_t source_new_lists(const struct im_slot *is, const struct im_sourc
     return lists;
 }
 
-/* Visitors may name any channel, so they get half of the questions. */
-static bool source_visitors_may_ask(const struct im_slot *is, uint32_t lists)
+/* Visitors may name any channel, so they get half of the questions, and pay for the answers.
+ * The time from which they may ask for these lists; UINT64_MAX: when another has its answers. */
+static uint64_t source_visitors_from_ms(const struct im_slot *is, uint32_t lists)
 {
+    const struct im_options *o = &is->im->opt;
     const uint32_t asked = source_shard_of(is)->visitor_questions;
 
-    return !lists || !asked ||
-           asked + source_questions(lists) <= is->im->opt.source.questions_max / 2;
+    if (!lists)
+        return 0;
+    if (asked && asked + source_questions(lists) > o->source.questions_max / 2)
+        return UINT64_MAX;
+    return o->source.visitors_from_ms(o->user, wk_slot_id(is->slot));
 }
 
 static void source_take_turn(struct im_source *src)
@@ -548,10 +560,12 @@ static void source_give_turns(struct wk_timer *t)
 
     while (!wk_list_empty(all)) {
         struct im_source *src = WK_CONTAINER(all->next, struct im_source, turn_link);
-        if (source_visitors_may_ask(src->is, src->visitor_lists))
+        const uint64_t now_ms = wk_slot_shard(src->is->slot)->now_ms, until_ms = src->turn_until_ms;
+        const uint64_t from_ms = source_visitors_from_ms(src->is, src->visitor_lists);
+        if (now_ms >= from_ms)
             source_take_turn(src);
-        else if (wk_slot_shard(src->is->slot)->now_ms < src->turn_until_ms &&
-                 source_give_turns_at(src->is, src->turn_until_ms))
+        else if (now_ms < until_ms &&
+                 source_give_turns_at(src->is, from_ms < until_ms ? from_ms : until_ms))
             return;
         else
             source_miss_turn(src);
@@ -562,10 +576,11 @@ static void source_give_turns(struct wk_timer *t)
 static bool source_wait_for_turn(struct im_source *src)
 {
     struct im_shard *sh = source_shard_of(src->is);
+    const uint64_t now_ms = wk_slot_shard(src->is->slot)->now_ms;
 
-    src->turn_until_ms = wk_slot_shard(src->is->slot)->now_ms + TURN_MS;
+    src->turn_until_ms = now_ms + TURN_MS;
     wk_list_push(&sh->visitor_sources, &src->turn_link);
-    return sh->visitor_turn.pos || source_give_turns_at(src->is, src->turn_until_ms);
+    return sh->visitor_turn.pos || source_give_turns_at(src->is, now_ms);
 }
 
 static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
@@ -580,7 +595,7 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
     const bool visitor = im_sent_by_visitor(is->im, &w.head, &w.record);
     const uint32_t lists = visitor ? source_new_lists(is, src, &w) : 0;
     const uint32_t share = visitor ? 2 : 1; /* of the room to wait */
-    const bool may_ask = source_visitors_may_ask(is, lists);
+    const bool may_ask = wk_slot_shard(is->slot)->now_ms >= source_visitors_from_ms(is, lists);
     if (!may_ask && src && source_has_turn(src)) /* others would wait with it */
         return source_refuse(is, c, &w, IM_REFUSED_VISITORS_SOURCE);
     if (!src && !lists) { /* a visitor's questions are put only when they are counted */

@@ -25,7 +25,8 @@ static int live;
 struct world {
     struct wk_source *s;
     struct wk_source_options opt;
-    _Atomic size_t bytes;
+    struct wk_source_shared shared;
+    bool visitor; /* asks */
     uint64_t now, wake;
     struct wk_source_request *out[OUT_MAX];
     size_t n_out;
@@ -94,7 +95,8 @@ static int setup(void **state)
                                         .out_max = 4,
                                         .bytes_max = 1 << 20,
                                         .bytes_always = 1 << 16,
-                                        .bytes = &w.bytes };
+                                        .visitor_bytes = 1000000,
+                                        .shared = &w.shared };
     return wk_source_new(&w.s, &w.opt) == WKIM_OK ? 0 : -1;
 }
 
@@ -104,12 +106,13 @@ static int teardown(void **state)
     for (size_t i = 0; i < w.n_out; i++)
         wk_source_answer(w.s, w.out[i], w.now);
     wk_source_free(w.s);
-    return live == 0 && w.bytes == 0 ? 0 : -1;
+    return live == 0 && w.shared.bytes[0] == 0 && w.shared.bytes[1] == 0 ? 0 : -1;
 }
 
 static struct wk_source_question question(uint8_t cmd, const char *id)
 {
-    return (struct wk_source_question){ .cmd = cmd, .type = 2, .slot = 7, .id = wk_str(id) };
+    return (struct wk_source_question){ .cmd = cmd, .type = 2, .slot = 7, .id = wk_str(id),
+                                        .visitor = w.visitor };
 }
 
 static struct wk_source_request *take(void)
@@ -145,7 +148,7 @@ static void refuse(int status)
     wk_source_answer(w.s, r, w.now);
 }
 
-/* The answer, "?" when it was asked, "!" when there is none. */
+/* The answer, "?" when it was asked, "$" when it may not be, "!" when there is none. */
 static const char *get_since(uint8_t cmd, const char *id, uint64_t since)
 {
     static char text[32];
@@ -154,7 +157,7 @@ static const char *get_since(uint8_t cmd, const char *id, uint64_t since)
     int rc = wk_source_get(w.s, &q, since, w.now, &k);
 
     if (rc != WKIM_OK)
-        return rc == WKIM_EAGAIN ? "?" : "!";
+        return rc == WKIM_EAGAIN ? "?" : rc == WKIM_EBUSY ? "$" : "!";
     snprintf(text, sizeof(text), "%s", k.value ? ((struct value *)k.value)->text : "");
     unref(k.value);
     return text;
@@ -492,16 +495,79 @@ static void a_machine_has_its_part_whatever_the_others_keep(void **state)
 {
     (void)state;
 
-    w.bytes += w.opt.bytes_max;
+    w.shared.bytes[0] += w.opt.bytes_max;
     (void)get("g0");
     answer("ann", 1000);
     (void)get("g1");
     answer("bob", 1000);
     assert_string_equal(get("g0"), "ann");
-    w.bytes -= w.opt.bytes_max;
+    w.shared.bytes[0] -= w.opt.bytes_max;
 }
 
 /* A SEND needs them all at once, and would ask again for ever. */
+static void fetch(bool visitor, const char *id, size_t bytes)
+{
+    w.visitor = visitor;
+    assert_string_equal(get(id), "?");
+    answer("x", bytes);
+}
+
+static bool is_kept(const char *id)
+{
+    const struct wk_source_question q = question(WK_SOURCE_SUBSCRIBERS, id);
+
+    return wk_source_knows(w.s, &q, w.now);
+}
+
+static void visitors_push_out_only_what_nobody_else_has_asked_for(void **state)
+{
+    (void)state;
+
+    fetch(false, "user's", 800000);
+    fetch(true, "shared", 100000);
+    w.visitor = false;
+    assert_string_equal(get("shared"), "x");
+    fetch(true, "first", 200000);
+    fetch(true, "second", 200000);
+    assert_false(is_kept("first"));
+    fetch(true, "huge", 2000000);
+    assert_true(is_kept("user's") && is_kept("shared") && is_kept("huge"));
+    assert_string_equal(get("user's"), "x"); /* which makes it no younger */
+    fetch(false, "more", 200000);
+    assert_true(!is_kept("user's") && is_kept("shared"));
+    wk_source_drop_slot(w.s, 7);
+    assert_false(is_kept("huge"));
+}
+
+static void visitors_pay_for_answers_and_long_ones_beyond_that_stay_unread(void **state)
+{
+    (void)state;
+
+    w.visitor = true;
+    assert_string_equal(get("a"), "?");
+    assert_string_equal(get("b"), "?");
+    assert_string_equal(get("c"), "?");
+    assert_true(wk_source_pay(w.s, w.out[0], 3000000, w.now));
+    answer("x", 1);
+    assert_true(wk_source_pay(w.s, w.out[0], 1000, w.now));
+    answer("x", 1);
+    assert_false(wk_source_pay(w.s, w.out[0], 999000, w.now));
+    w.out[0]->code = WKIM_EBUSY;
+    wk_source_answer(w.s, take(), w.now);
+    assert_int_equal(w.answers, 3);
+    assert_int_equal(w.lines, 0);
+    assert_int_equal(wk_source_visitors_from_ms(w.s), w.now + 3000);
+    assert_string_equal(get("a"), "x");
+    assert_string_equal(get("c"), "$");
+    w.visitor = false;
+    assert_string_equal(get("c"), "?");
+    assert_true(wk_source_pay(w.s, w.out[0], 9000000, w.now));
+    answer("x", 1);
+    w.visitor = true;
+    w.now += 3000;
+    assert_string_equal(get("d"), "?");
+}
+
 static void answers_about_one_channel_do_not_push_each_other_out(void **state)
 {
     (void)state;
@@ -546,7 +612,7 @@ static void answers_make_room_oldest_first(void **state)
         answer("ann", 300000);
         (void)get("g0"); /* in use */
     }
-    assert_true(w.bytes <= w.opt.bytes_max);
+    assert_true(w.shared.bytes[0] <= w.opt.bytes_max);
     assert_string_equal(get("g0"), "ann");
     assert_string_equal(get("g3"), "ann");
     assert_string_equal(get("g1"), "?");
@@ -613,6 +679,8 @@ int main(void)
         T(a_hanging_source_is_given_up_and_its_late_answers_are_nobodys),
         T(answers_make_room_oldest_first),
         T(a_machine_has_its_part_whatever_the_others_keep),
+        T(visitors_push_out_only_what_nobody_else_has_asked_for),
+        T(visitors_pay_for_answers_and_long_ones_beyond_that_stay_unread),
         T(answers_about_one_channel_do_not_push_each_other_out),
         T(tries_that_nobody_waits_for_leave_the_requests_to_others),
         T(failures_are_said_once_in_a_while),

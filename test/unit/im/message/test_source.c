@@ -47,11 +47,11 @@ static uint64_t mark(void *user, uint32_t shard)
     return ++src.moment;
 }
 
-static int get(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id, uint64_t since,
-               struct im_source_known *out)
+static int get(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id,
+               const struct im_asker *who, struct im_source_known *out)
 {
     struct entry *e = entry(cmd, id);
-    (void)user, (void)slot, (void)type, (void)since;
+    (void)user, (void)slot, (void)type, (void)who;
 
     src.asked++;
     *out = (struct im_source_known){ e->m ? im_members_ref(e->m) : NULL, e->flags };

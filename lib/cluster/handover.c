@@ -111,15 +111,17 @@ static bool handover_any_voter_stays(const struct wk_slot *s)
 }
 
 /* A node that has just come back may lack in memory what the next leader needs (machine.settle),
- * and one that stops cannot wait long for that to mend. */
+ * and one that stops cannot wait long for that to mend.  Damaged nodes are tried in turn: nobody
+ * knows which of them can serve this slot. */
 static uint64_t handover_rank(const struct wk_slot *s, uint64_t member, uint64_t match)
 {
-    const uint64_t lost_ms = wk_cluster_link_lost_ms(s->cluster, wk_member_node(member));
+    const uint16_t node = wk_member_node(member);
+    const uint64_t lost_ms = wk_cluster_link_lost_ms(s->cluster, node);
     const bool steady = !lost_ms || s->shard->wall_ms >= lost_ms + STEADY_MS;
-    const bool well =
-        wk_cluster_health(s->cluster, wk_member_node(member), s->shard->now_ms) == WK_HEALTH_WELL;
 
-    return (uint64_t)well << 63 | (uint64_t)steady << 62 | match;
+    if (wk_cluster_health(s->cluster, node, s->shard->now_ms) != WK_HEALTH_WELL)
+        return (uint16_t)(s->handover.fled_to - node);
+    return 1ull << 63 | (uint64_t)steady << 62 | match;
 }
 
 /* The voter on the node, or, with node 0, the best one.  0: none answers.  One that is still probed
@@ -301,20 +303,22 @@ static bool handover_log_is_slow(struct wk_slot *s)
 }
 
 /* It was elected and cannot apply the first entry of its term: it has taken no call yet. */
-static int handover_unled(struct wk_slot *s)
+static int handover_unled(struct wk_slot *s, uint64_t heir)
 {
     struct wk_raft_event ev = { .type = WK_RAFT_TRANSFER };
 
-    ev.u.transfer = handover_find(s, 0);
-    return ev.u.transfer ? wk_replica_try(s, &ev) : WKIM_EAGAIN;
+    ev.u.transfer = heir;
+    return wk_replica_try(s, &ev);
 }
 
 static void handover_flee(struct wk_slot *s, bool sick)
 {
     struct wk_slot_runner *r = wk_slot_runner(s);
+    const uint64_t heir = handover_find(s, 0);
 
-    if ((s->led ? handover_begin(s, 0, true) : handover_unled(s)) != WKIM_OK)
+    if (!heir || (s->led ? handover_begin(s, 0, true) : handover_unled(s, heir)) != WKIM_OK)
         return;
+    s->handover.fled_to = wk_member_node(heir);
     s->handover.fled_ms = r->shard->now_ms;
     if (!sick)
         r->slow_ms = r->shard->now_ms + AGAIN_MS;
@@ -322,8 +326,8 @@ static void handover_flee(struct wk_slot *s, bool sick)
         return;
     r->fled_ms = r->shard->now_ms + AGAIN_MS;
     wk_log(s->cluster->opt.log, WK_LOG_WARN, "cluster", "leadership_given_away",
-           "slot=%u text=\"the disk of this node keeps its slots waiting; others of this minute "
-           "are not told\"", s->id);
+           "slot=%u text=\"the storage of this node %s; others of this minute are not told\"",
+           s->id, sick ? "fails or is damaged" : "keeps its slots waiting");
 }
 
 static void handover_tick_slot(struct wk_slot *s, bool sick)

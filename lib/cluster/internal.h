@@ -44,6 +44,7 @@ struct wk_handover {
     uint64_t heir;              /* member; 0: it stays */
     bool asked;                 /* the core is; commands wait in their batch */
     bool whatever, parks;       /* parks: calls are not handled but wait in `parked` */
+    uint16_t fled_to;           /* the node that it last gave way to; 0: none */
     bool copy_failed;           /* for another replica, on damaged rows, in this leadership */
     struct wk_list parked;
     struct wk_deferred unpark;

@@ -268,6 +268,29 @@ static void damaged_nodes_do_not_pass_a_slot_that_works_to_and_fro(void **state)
     }
 }
 
+static void of_three_damaged_nodes_the_one_that_can_apply_leads_in_the_end(void **state)
+{
+    (void)state;
+    int last = 2;
+
+    if (nodes_leader(&n, 0) == last) {
+        int first = 0;
+        assert_int_equal(wk_slot_hand_over(slot_of(2), 1), WKIM_OK);
+        nodes_until(&n, leads_zero, &first);
+    }
+    atomic_store(&n.node[last].store->damaged, true);
+    nodes_pass(&n, 2000);
+    for (int i = 0; i < last; i++) {
+        atomic_store(&n.node[i].store->damaged, true);
+        cl_store_fails(&n.node[i], WKIM_ECORRUPT);
+    }
+    (void)ask((unsigned)nodes_leader(&n, 0), OP_ADD, 0, 0);
+    nodes_until(&n, leads_zero, &last);
+    assert_int_equal(add(0, 1), 1);
+    for (int i = 0; i < last; i++)
+        cl_store_fails(&n.node[i], WKIM_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -283,6 +306,7 @@ int main(void)
         THREE(a_leader_that_cannot_write_gives_way),
         THREE(who_cannot_write_gives_way_to_a_damaged_node),
         THREE(damaged_nodes_do_not_pass_a_slot_that_works_to_and_fro),
+        THREE(of_three_damaged_nodes_the_one_that_can_apply_leads_in_the_end),
         THREE(who_cannot_apply_for_damage_gives_way_to_damage_elsewhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -62,9 +62,10 @@ WKIM_API void wkim_hook_answer(wkim_reply *r, int ok);
  * asked once. */
 WKIM_API int wkim_node_datasource(wkim_node *n, wkim_queue *q);
 /* Takes r.  status 200: body is the JSON answer, read on this thread; another HTTP status: body
- * does not matter; 0: there was no answer, and body says why, for the log.  The body is borrowed
- * for the call.  Of a webhook: 200 means that the receiver has it; after 413 it comes again in
- * halves, and a single long event is given up. */
+ * does not matter; 0: there was no answer, and body says why, for the log.  Say 413 if you stopped
+ * reading at answer_max: the question may come again with a higher one.  The body is borrowed for
+ * the call.  Of a webhook: 200 means that the receiver has it; after 413 it comes again in halves,
+ * and a single long event is given up. */
 WKIM_API void wkim_hook_answer_body(wkim_reply *r, int status, wkim_slice body);
 
 #ifdef __cplusplus

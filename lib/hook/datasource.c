@@ -13,7 +13,7 @@
 #define LOG_PAUSE_MS 10000
 #define VISITORS_SHARE 4       /* of the room of others, and beside it */
 #define VISITORS_AHEAD_MS 1000 /* their budget may be spent so far */
-#define SHORT_BYTES 65536      /* such an answer is read, whoever has asked */
+#define SHORT_BYTES 262144     /* of an answer */
 
 struct wk_source_entry {
     struct wk_map_entry entry;
@@ -26,6 +26,7 @@ struct wk_source_entry {
     uint32_t slot, flags;
     bool visitor;        /* nobody else has asked: the index of its pool */
     bool have, failed;
+    bool is_long;        /* the last answer had more than SHORT_BYTES */
     bool retry;          /* its request counts in wk_source.retries */
     bool changed;        /* the channel was changed while it was asked about */
     uint8_t again;
@@ -123,7 +124,20 @@ static wkim_slice datasource_channel_of(const struct wk_source_entry *e)
     return wk_slice(e->key + 1, (size_t)e->key_n - 1);
 }
 
-/* The entries of the channel that was used last stay, whatever their size: its SEND needs all. */
+static bool datasource_channel_waits(const struct wk_source *s, const struct wk_source_entry *e)
+{
+    struct wk_source_question q = datasource_question_of(e);
+
+    for (q.cmd = 0; q.cmd < WK_SOURCE_CMDS; q.cmd++) {
+        const struct wk_source_entry *other = datasource_find(s, &q);
+        if (other && other->request)
+            return true;
+    }
+    return false;
+}
+
+/* A SEND needs all answers about its channel at once.  So those of the channel that was used last
+ * stay, whatever their size, and those of one that waits for another. */
 static void datasource_trim(struct wk_source *s, const struct wk_source_entry *keep)
 {
     const size_t share = keep->visitor ? VISITORS_SHARE : 1;
@@ -137,7 +151,8 @@ static void datasource_trim(struct wk_source *s, const struct wk_source_entry *k
         if (atomic_load_explicit(all, memory_order_relaxed) <= s->opt.bytes_max / share ||
             pool->bytes <= s->opt.bytes_always / share)
             return;
-        if (e->request || wk_slice_eq(datasource_channel_of(e), datasource_channel_of(keep)))
+        if (e->request || wk_slice_eq(datasource_channel_of(e), datasource_channel_of(keep)) ||
+            datasource_channel_waits(s, e))
             continue;
         datasource_remove_entry(s, e);
         wk_count(&s->counts.evicted, 1);
@@ -198,27 +213,44 @@ uint64_t wk_source_visitors_from_ms(const struct wk_source *s)
     return due_ms > VISITORS_AHEAD_MS ? due_ms - VISITORS_AHEAD_MS : 0;
 }
 
-/* Nobody knows how long an answer is before it comes, so many long ones may be under way.  Those
- * that stay unread are paid for, too: the data source had to make them. */
-bool wk_source_pay(const struct wk_source *s, const struct wk_source_request *r, size_t bytes,
-                   uint64_t now_ms)
+static void datasource_pay(struct wk_source *s, const struct wk_source_request *r, uint64_t now_ms)
 {
-    if (!r->visitor || !s->opt.visitor_bytes)
-        return true;
-    const bool read = bytes <= SHORT_BYTES || now_ms >= wk_source_visitors_from_ms(s);
-    const uint64_t now_us = now_ms * 1000, cost_us = bytes * 1000000ull / s->opt.visitor_bytes;
+    const uint64_t bytes = r->code == WKIM_ETOOBIG ? r->answer_max : r->answer_bytes;
+    const uint64_t now_us = now_ms * 1000, cost_us = bytes * 1000000 / s->opt.visitor_bytes;
     _Atomic uint64_t *due = &s->opt.shared->visitors_due_us;
     uint64_t was = atomic_load(due);
 
     while (!atomic_compare_exchange_weak(due, &was, (was > now_us ? was : now_us) + cost_us))
         continue;
-    return read;
+}
+
+/* Makes r a visitor's request about e.  False: it may not be asked now.  A SEND that has begun to
+ * ask may go on a little beyond the budget. */
+static bool datasource_limit(struct wk_source *s, struct wk_source_request *r,
+                             const struct wk_source_entry *e, uint64_t now_ms)
+{
+    r->visitor = true;
+    if (now_ms + VISITORS_AHEAD_MS < wk_source_visitors_from_ms(s))
+        return false;
+    if (e->is_long)
+        return r->alone = !atomic_exchange(&s->opt.shared->visitors_long, true);
+    if (r->answer_max > SHORT_BYTES)
+        r->answer_max = SHORT_BYTES;
+    return true;
+}
+
+static void datasource_end_long(struct wk_source *s, struct wk_source_request *r)
+{
+    if (r->alone)
+        atomic_store(&s->opt.shared->visitors_long, false);
+    r->alone = false;
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
 static void datasource_request_free(struct wk_source *s, struct wk_source_request *r)
 {
+    datasource_end_long(s, r);
     wk_buf_fini(&r->body);
     s->opt.ops.unref(r->value);
     wk_free(r);
@@ -254,6 +286,7 @@ static void datasource_wake_next(struct wk_source *s)
                         WK_CONTAINER(s->asked.next, struct wk_source_entry, asked)->deadline_ms);
 }
 
+/* WKIM_OK, WKIM_ENOMEM, or for a visitor WKIM_EBUSY. */
 static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, bool visitor,
                           uint64_t now_ms)
 {
@@ -262,6 +295,11 @@ static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, bool v
 
     if (!r)
         return WKIM_ENOMEM;
+    r->answer_max = s->opt.answer_max;
+    if (visitor && s->opt.visitor_bytes && !datasource_limit(s, r, e, now_ms)) {
+        datasource_request_free(s, r);
+        return WKIM_EBUSY;
+    }
     wk_source_request_text(&r->body, &q);
     if (r->body.oom) {
         datasource_request_free(s, r);
@@ -269,7 +307,6 @@ static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, bool v
     }
     wk_list_init(&r->link);
     r->cmd = q.cmd;
-    r->visitor = visitor;
     r->slot = q.slot;
     wk_source_fail(r, WKIM_EIO, "it was not answered");
     r->entry = e;
@@ -357,30 +394,48 @@ static void datasource_keep(struct wk_source *s, struct wk_source_entry *e,
     s->opt.ops.answered(s->opt.user, &q);
 }
 
-void wk_source_answer(struct wk_source *s, struct wk_source_request *r, uint64_t now_ms)
+/* The data source works, but this answer is of no use: who waits for it has to ask again. */
+static void datasource_pass(struct wk_source *s, struct wk_source_entry *e)
 {
-    struct wk_source_entry *e = r->entry;
-    const bool unread = r->code == WKIM_EBUSY;
+    const struct wk_source_question q = datasource_question_of(e);
 
-    s->out--;
-    datasource_put_count(&s->counts.out, s->out);
-    wk_histogram_add(&s->counts.time, WK_BOUNDS_SECONDS, (now_ms - r->sent_ms) * 1000);
-    if (e) /* one that came too late was counted when its time was over */
-        wk_count(&s->counts.results[r->code == WKIM_OK || unread ? ANSWERED : FAILED], 1);
-    if (e && unread) { /* no failure: a user who waits for it asks again at once */
-        const struct wk_source_question q = datasource_question_of(e);
-        datasource_release_request(s, e);
-        s->opt.ops.answered(s->opt.user, &q);
-    } else if (e && e->changed && e->again < AGAIN_MAX) {
+    datasource_release_request(s, e);
+    e->failed = false;
+    s->opt.ops.answered(s->opt.user, &q);
+}
+
+static void datasource_take(struct wk_source *s, struct wk_source_entry *e,
+                            struct wk_source_request *r, uint64_t now_ms)
+{
+    const bool cut_short = r->code == WKIM_ETOOBIG && r->answer_max < s->opt.answer_max;
+
+    wk_count(&s->counts.results[r->code == WKIM_OK || cut_short ? ANSWERED : FAILED], 1);
+    if (r->code == WKIM_OK || r->code == WKIM_ETOOBIG)
+        e->is_long = r->code == WKIM_ETOOBIG || r->answer_bytes > SHORT_BYTES;
+    if (cut_short) {
+        datasource_pass(s, e);
+    } else if (e->changed && e->again < AGAIN_MAX) {
         datasource_release_request(s, e);
         e->again++;
         if (datasource_ask(s, e, r->visitor, now_ms) != WKIM_OK)
-            datasource_fail(s, e, 0, "out of memory", now_ms);
-    } else if (e && r->code == WKIM_OK) {
+            datasource_pass(s, e);
+    } else if (r->code == WKIM_OK) {
         datasource_keep(s, e, r, now_ms);
-    } else if (e) {
+    } else {
         datasource_fail(s, e, r->status, r->why, now_ms);
     }
+}
+
+void wk_source_answer(struct wk_source *s, struct wk_source_request *r, uint64_t now_ms)
+{
+    s->out--;
+    datasource_put_count(&s->counts.out, s->out);
+    wk_histogram_add(&s->counts.time, WK_BOUNDS_SECONDS, (now_ms - r->sent_ms) * 1000);
+    if (r->visitor)
+        datasource_pay(s, r, now_ms);
+    datasource_end_long(s, r);
+    if (r->entry) /* one that came too late was counted when its time was over */
+        datasource_take(s, r->entry, r, now_ms);
     datasource_request_free(s, r);
     datasource_pump(s, now_ms);
     datasource_wake_next(s);
@@ -438,11 +493,11 @@ int wk_source_get(struct wk_source *s, const struct wk_source_question *q, uint6
     bool pause = e->failed && (now_ms < e->failed_ms + hold || e->failed_at > since);
     const bool retry = e->failed && e->have;
     pause |= retry && s->retries * RETRIES_SHARE >= s->opt.out_max;
-    const bool spent = q->visitor && now_ms < wk_source_visitors_from_ms(s);
-    if (!e->request && !pause && !spent) {
+    if (!e->request && !pause) {
+        const int rc = datasource_ask(s, e, q->visitor, now_ms);
+        if (rc != WKIM_OK)
+            return rc;
         wk_count(&s->counts.found[MISS], 1);
-        if (datasource_ask(s, e, q->visitor, now_ms) != WKIM_OK)
-            return WKIM_ENOMEM;
         e->retry = retry;
         s->retries += retry;
     }
@@ -452,7 +507,7 @@ int wk_source_get(struct wk_source *s, const struct wk_source_question *q, uint6
         datasource_give(s, e, out);
         return WKIM_OK;
     }
-    return e->request ? WKIM_EAGAIN : pause ? WKIM_EIO : WKIM_EBUSY;
+    return e->request ? WKIM_EAGAIN : WKIM_EIO;
 }
 
 bool wk_source_peek(struct wk_source *s, const struct wk_source_question *q,

@@ -5,9 +5,10 @@
  * kept until its memory is needed, and is used when the data source fails.
  *
  * Visitors may name any channel.  What only they have asked for is kept apart, in a quarter as much
- * room, and they pay for the bytes of the answers.
+ * room, and they pay for the bytes of the answers.  Nobody knows these beforehand, so their
+ * requests take short answers only; a longer one is asked for again, one at a time in the node.
  *
- * Threads: one, unless said. */
+ * Threads: one. */
 #ifndef WK_HOOK_DATASOURCE_H
 #define WK_HOOK_DATASOURCE_H
 #include <stdatomic.h>
@@ -58,15 +59,18 @@ struct wk_source_request {
     void *owner;          /* of the composition root */
     uint8_t cmd;
     bool visitor;
+    bool alone;           /* private: it holds wk_source_shared.visitors_long */
     uint32_t slot;
+    size_t answer_max;    /* bytes; a longer answer is WKIM_ETOOBIG */
     uint64_t sent_ms;
     struct wk_buf body;
     struct wk_source_entry *entry; /* private; NULL: the answer is no longer wanted */
     /* The answer, set by its sender. */
-    int code;             /* WKIM_OK, WKIM_EBUSY (wk_source_pay), or `why` says what happened */
+    int code;             /* WKIM_OK, or `why` says what happened */
     int status;           /* of HTTP; 0: none */
     void *value;          /* of a list; counted through the ops */
     size_t bytes;         /* of the value in memory */
+    size_t answer_bytes;  /* as it came */
     uint32_t n, skipped, flags;
     char why[WK_SOURCE_WHY_BYTES];
 };
@@ -93,6 +97,7 @@ struct wk_source_ops {
 struct wk_source_shared {
     _Atomic size_t bytes[2];          /* kept; [1]: for visitors */
     _Atomic uint64_t visitors_due_us; /* their budget is spent up to this time */
+    _Atomic bool visitors_long;       /* a request of theirs may bring a long answer */
 };
 
 struct wk_source_options {
@@ -106,6 +111,7 @@ struct wk_source_options {
     uint32_t out_max;       /* requests under way; others wait in line */
     size_t bytes_max;       /* of what is kept, of all machines together */
     size_t bytes_always;    /* this machine may keep so many, whatever the others do */
+    size_t answer_max;      /* bytes */
     uint64_t visitor_bytes; /* of answers, per second, of all machines together; 0: no limit */
     struct wk_source_shared *shared;
 };
@@ -127,7 +133,7 @@ const struct wk_source_counts *wk_source_counts(const struct wk_source *s);
 /* Returns a mark that is later than every earlier one, for `since` of wk_source_get. */
 uint64_t wk_source_mark(struct wk_source *s);
 /* WKIM_OK: *out is the answer.  WKIM_EAGAIN: a request is under way, ops.answered follows.
- * WKIM_EIO: there is no answer now.  WKIM_EBUSY: visitors have spent their budget.  WKIM_ENOMEM.
+ * WKIM_EIO: there is no answer now.  WKIM_EBUSY: a visitor may not ask for it now.  WKIM_ENOMEM.
  * An answer that came after the mark `since` counts as fresh, however old it is: a caller that
  * needs several answers gets them all in the end. */
 int wk_source_get(struct wk_source *s, const struct wk_source_question *q, uint64_t since,
@@ -141,12 +147,8 @@ bool wk_source_knows(const struct wk_source *s, const struct wk_source_question 
 /* Call when the channel was changed: its answers are no longer fresh. */
 void wk_source_forget(struct wk_source *s, uint8_t type, wkim_slice id);
 void wk_source_drop_slot(struct wk_source *s, uint32_t slot);
-/* Before this time no question of a visitor is asked.  Any thread */
+/* Before this time no SEND of a visitor is to begin asking. */
 uint64_t wk_source_visitors_from_ms(const struct wk_source *s);
-/* Before an answer of so many bytes is read.  False: it is long, and a visitor's that cannot pay;
- * leave it unread, with the code WKIM_EBUSY.  Any thread */
-bool wk_source_pay(const struct wk_source *s, const struct wk_source_request *r, size_t bytes,
-                   uint64_t now_ms);
 void wk_source_answer(struct wk_source *s, struct wk_source_request *r_take, uint64_t now_ms);
 void wk_source_run(struct wk_source *s, uint64_t now_ms);
 #endif

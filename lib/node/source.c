@@ -33,7 +33,6 @@ struct wk_node_source {
     _Atomic bool asked;
     uint64_t asked_ms;
     struct wk_source_shared shared;
-    size_t answer_max;
     uint64_t timeout_ms;
     char address[256]; /* for the log */
 };
@@ -59,7 +58,7 @@ static int source_describe(void *request, wkim_hook_request *out)
                                 .content_type = WK_LIT("application/json"),
                                 .target = WKIM_HOOK_DATASOURCE,
                                 .attempt = 1,
-                                .answer_max = src->answer_max,
+                                .answer_max = r->answer_max,
                                 .timeout_ms = (uint32_t)src->timeout_ms };
     return WKIM_OK;
 }
@@ -72,14 +71,6 @@ static void source_read_answer(struct wk_source_request *r, wkim_slice body)
     struct wk_buf uids = WK_BUF_INIT;
     struct im_members *m = NULL;
 
-    if (body.n > h->node->source->answer_max) {
-        wk_source_fail(r, WKIM_ETOOBIG, "%zu bytes, more than datasource.maxAnswer", body.n);
-        return;
-    }
-    if (!wk_source_pay(h->machine, r, body.n, wk_node_now_ms(h->node))) {
-        r->code = WKIM_EBUSY;
-        return;
-    }
     if (r->cmd == WK_SOURCE_INFO) {
         r->code = wk_source_parse_info(&r->flags, body, r->why);
         return;
@@ -103,7 +94,10 @@ static void source_answer(void *request, int status, wkim_slice body)
     struct wk_source_request *r = request;
 
     r->status = status;
-    if (status == 200)
+    r->answer_bytes = status ? body.n : 0;
+    if (status == 413 || (status == 200 && body.n > r->answer_max))
+        wk_source_fail(r, WKIM_ETOOBIG, "the answer is larger than datasource.maxAnswer");
+    else if (status == 200)
         source_read_answer(r, body);
     else if (status)
         wk_source_fail(r, WKIM_EIO, "HTTP status %d", status);
@@ -320,7 +314,6 @@ int wk_node_source_setup(struct wkim_node *n, struct im_options *o, struct wkim_
     n->source = wk_calloc(1, sizeof(*n->source));
     if (!n->source)
         return wk_fail(err, WKIM_ENOMEM, "datasource: out of memory");
-    n->source->answer_max = source_number(n, "datasource.maxAnswer");
     n->source->timeout_ms = source_number(n, "datasource.requestTimeout");
     source_set_address(n->source, url);
     o->source = (struct im_source_options){
@@ -365,6 +358,7 @@ int wk_node_source_start(struct wkim_node *n, struct wkim_error *err)
         .out_max = source_requests_max(n),
         .bytes_max = source_number(n, "datasource.cacheMaxBytes"),
         .bytes_always = source_number(n, "datasource.cacheMaxBytes") / n->n_shards,
+        .answer_max = source_number(n, "datasource.maxAnswer"),
         .visitor_bytes = n->set.visitor_bytes * VISITORS_FACTOR,
         .shared = &src->shared,
     };

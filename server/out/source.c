@@ -139,7 +139,7 @@ static void source_read_results(struct wk_out_source *o)
         (void)curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &t);
         (void)curl_easy_getinfo(m->easy_handle, CURLINFO_RESPONSE_CODE, &status);
         if (t->too_big || rc == CURLE_FILESIZE_EXCEEDED)
-            source_give_up(t, "the answer is larger than datasource.maxAnswer");
+            source_finish(t, status == 200 ? 413 : (int)status, NULL, 0);
         else if (rc != CURLE_OK)
             source_give_up(t, *t->error ? t->error : curl_easy_strerror(rc));
         else

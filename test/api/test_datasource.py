@@ -201,17 +201,17 @@ class Visitors(Base):
     def test_visitors_pay_for_the_answers_that_they_cause(self):
         server, eve = self.long_lists(16)
         self.assertEqual([self.reason(eve, channel) for channel in ("a", "b", "a")], [NOT_SUBSCRIBER, 22, NOT_SUBSCRIBER])
-        self.assertEqual(self.source.count("getSubscribers"), 1)
+        self.assertEqual(self.source.count("getSubscribers"), 2)    # the first was broken off
         self.assertEqual(self.api_send(server, "b")[0], 200)
 
     def test_a_visitor_waits_until_the_last_answer_is_paid_for(self):
         _, eve = self.long_lists(2)
         self.assertEqual([self.reason(eve, channel) for channel in ("a", "b")], [NOT_SUBSCRIBER] * 2)
 
-    def test_a_user_asks_again_for_a_list_that_a_visitor_could_not_pay_for(self):
+    def test_a_user_behind_a_visitor_does_not_depend_on_its_budget(self):
         server, eve = self.long_lists(16)
         go = threading.Event()
-        self.source.say(("getSubscribers", "g"), lambda _: go.wait(20) and b'["ann"]' + b" " * 100000)
+        self.source.say(("getSubscribers", "g"), lambda _: go.wait(20) and b'["ann"]' + b" " * 300000)
         hers = eve.send("g", 2, "x")
         self.assertEqual(self.reason(eve, "a"), NOT_SUBSCRIBER)
         server.post("/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
@@ -221,7 +221,7 @@ class Visitors(Base):
         sent = ann.send("g", 2, "x")
         self.waiting(server, 2)
         go.set()
-        self.assertEqual(eve.wait("SENDACK", clientSeq=hers)["reasonCode"], 22)
+        self.assertEqual(eve.wait("SENDACK", clientSeq=hers)["reasonCode"], NOT_SUBSCRIBER)
         self.assertEqual(ann.wait("SENDACK", clientSeq=sent)["reasonCode"], SUCCESS)
         self.assertEqual(self.source.count("getSubscribers", "g"), 2)
 

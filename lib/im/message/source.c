@@ -20,6 +20,7 @@ struct im_source {
     struct wk_list turn_link;   /* im_shard.visitor_sources: nothing is asked for it meanwhile */
     uint64_t turn_until_ms;
     struct im_slot *is;
+    const struct wk_call *user; /* the last of the calls that is no visitor's, or NULL */
     bool running;               /* source_run_calls is on the stack: it must not begin twice */
     bool again;                 /* ... and goes on once more when it ends */
     bool settling;              /* IM_SOURCE_SET is under way; the SENDs wait for it */
@@ -305,7 +306,9 @@ static bool source_any_system(struct im_slot *is, const struct wants *w)
 static int source_gather(struct im_slot *is, struct wants *w, uint64_t since, struct im_known *k)
 {
     const struct im_source_options *o = &is->im->opt.source;
-    const struct im_asker who = { since, im_sent_by_visitor(is->im, &w->head, &w->record) };
+    const bool for_user = k->source && k->source->user; /* who does not wait for their budget */
+    const struct im_asker who = { since,
+                                  !for_user && im_sent_by_visitor(is->im, &w->head, &w->record) };
     bool all = source_system_known(is, w, since), busy = false;
 
     k->members = w->lists != 0;
@@ -440,6 +443,8 @@ static void source_run_calls(struct im_source *src)
             wk_list_push(src->calls.next, &c->link); /* to the head */
             break;
         }
+        if (src->user == c)
+            src->user = NULL;
         source_conclude(is, c, res);
     }
 }
@@ -621,6 +626,8 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
     c->number[1] = since;
     source_count_waiting(is, c, true);
     wk_list_push(&src->calls, &c->link);
+    if (!visitor)
+        src->user = c;
     if (!visitor && !source_has_turn(src))
         source_take_turn(src); /* a user waits for nobody's turn */
     else if (first)

@@ -95,6 +95,7 @@ static int setup(void **state)
                                         .out_max = 4,
                                         .bytes_max = 1 << 20,
                                         .bytes_always = 1 << 16,
+                                        .answer_max = 8000000,
                                         .visitor_bytes = 1000000,
                                         .shared = &w.shared };
     return wk_source_new(&w.s, &w.opt) == WKIM_OK ? 0 : -1;
@@ -539,33 +540,71 @@ static void visitors_push_out_only_what_nobody_else_has_asked_for(void **state)
     assert_false(is_kept("huge"));
 }
 
-static void visitors_pay_for_answers_and_long_ones_beyond_that_stay_unread(void **state)
+static void answer_is_too_long(void)
+{
+    w.out[0]->code = WKIM_ETOOBIG;
+    wk_source_answer(w.s, take(), w.now);
+}
+
+static void visitors_get_long_answers_one_at_a_time_and_pay_for_them(void **state)
 {
     (void)state;
 
     w.visitor = true;
     assert_string_equal(get("a"), "?");
     assert_string_equal(get("b"), "?");
-    assert_string_equal(get("c"), "?");
-    assert_true(wk_source_pay(w.s, w.out[0], 3000000, w.now));
-    answer("x", 1);
-    assert_true(wk_source_pay(w.s, w.out[0], 1000, w.now));
-    answer("x", 1);
-    assert_false(wk_source_pay(w.s, w.out[0], 999000, w.now));
-    w.out[0]->code = WKIM_EBUSY;
-    wk_source_answer(w.s, take(), w.now);
-    assert_int_equal(w.answers, 3);
+    assert_int_equal(w.out[0]->answer_max, 262144);
+    answer_is_too_long();
+    answer_is_too_long();
+    assert_int_equal(w.answers, 2);
     assert_int_equal(w.lines, 0);
-    assert_int_equal(wk_source_visitors_from_ms(w.s), w.now + 3000);
+    assert_string_equal(get("a"), "?");
+    assert_string_equal(get("b"), "$");
+    assert_int_equal(w.out[0]->answer_max, w.opt.answer_max);
+    w.out[0]->answer_bytes = 3000000;
+    answer("x", 1);
     assert_string_equal(get("a"), "x");
     assert_string_equal(get("c"), "$");
-    w.visitor = false;
-    assert_string_equal(get("c"), "?");
-    assert_true(wk_source_pay(w.s, w.out[0], 9000000, w.now));
-    answer("x", 1);
+    fetch(false, "c", 1);
     w.visitor = true;
-    w.now += 3000;
-    assert_string_equal(get("d"), "?");
+    w.now += 2524;
+    assert_int_equal(wk_source_visitors_from_ms(w.s), w.now);
+    assert_string_equal(get("b"), "?");
+    answer_is_too_long(); /* for anybody */
+    assert_string_equal(get("b"), "!");
+    assert_int_equal(wk_source_visitors_from_ms(w.s), w.now + 8000);
+}
+
+static void a_visitor_gets_an_old_answer_only_while_the_source_fails(void **state)
+{
+    (void)state;
+
+    fetch(true, "g", 1);
+    w.now += EXPIRE;
+    assert_string_equal(get("g"), "?");
+    refuse(500);
+    w.now += NEGATIVE;
+    w.shared.visitors_due_us = (w.now + 3000) * 1000;
+    assert_string_equal(get("g"), "$");
+    w.now += 1000;
+    assert_string_equal(get("g"), "x");
+    answer_is_too_long();
+    w.now += 1000;
+    assert_string_equal(get("g"), "?");
+}
+
+static void an_answer_stays_while_another_about_its_channel_is_awaited(void **state)
+{
+    (void)state;
+
+    fetch(false, "g", 600000);
+    assert_string_equal(get_since(WK_SOURCE_DENY, "g", 0), "?");
+    struct wk_source_request *slow = take();
+    fetch(false, "other", 600000);
+    assert_true(is_kept("g"));
+    wk_source_answer(w.s, slow, w.now);
+    fetch(false, "more", 1);
+    assert_false(is_kept("g"));
 }
 
 static void answers_about_one_channel_do_not_push_each_other_out(void **state)
@@ -680,7 +719,9 @@ int main(void)
         T(answers_make_room_oldest_first),
         T(a_machine_has_its_part_whatever_the_others_keep),
         T(visitors_push_out_only_what_nobody_else_has_asked_for),
-        T(visitors_pay_for_answers_and_long_ones_beyond_that_stay_unread),
+        T(visitors_get_long_answers_one_at_a_time_and_pay_for_them),
+        T(a_visitor_gets_an_old_answer_only_while_the_source_fails),
+        T(an_answer_stays_while_another_about_its_channel_is_awaited),
         T(answers_about_one_channel_do_not_push_each_other_out),
         T(tries_that_nobody_waits_for_leave_the_requests_to_others),
         T(failures_are_said_once_in_a_while),

@@ -54,8 +54,11 @@ static void ask_say_refused(const char *url, long status, const char *text, size
 {
     json_t *j = json_loadb(text, n, 0, NULL);
     const char *msg = json_string_value(json_object_get(j, "msg"));
+    const char *detail = json_string_value(json_object_get(j, "detail"));
 
-    if (msg)
+    if (msg && detail)
+        fprintf(stderr, "wkim-server: %s: %s\n", msg, detail);
+    else if (msg)
         fprintf(stderr, "wkim-server: %s\n", msg);
     else
         fprintf(stderr, "wkim-server: %s answers HTTP %ld: %.*s\n", url, status, (int)n, text);

@@ -1,4 +1,5 @@
 """An operator saves a cluster while it runs, and brings it back."""
+import http.server
 import shutil
 import signal
 import subprocess
@@ -64,6 +65,18 @@ class Backup(three.Running, unittest.TestCase):
         self.expect(0, "nothing is lost", copy, "check-data")
         self.expect(1, "without data", copy, "restore", late.root / "data/backups/one")
         self.assert_all_is_there_and_goes_on(copy.start())
+
+    def test_the_command_tells_the_detail_of_a_refusal(self):
+        class Late(http.server.BaseHTTPRequestHandler):     # a real node takes 30 s to say so
+            def do_POST(self):
+                self.rfile.read(int(self.headers["Content-Length"]))
+                self.wfile.write(b'HTTP/1.0 408 X\r\n\r\n{"detail":"slot 3 lags","msg":"request timeout"}')
+
+        node = self.server().start()
+        node.stop()
+        with http.server.HTTPServer(("127.0.0.1", node.ports["http"]), Late) as late:
+            threading.Thread(target=late.handle_request, daemon=True).start()
+            self.expect(1, "request timeout: slot 3 lags", node, "backup", "one")
 
     def test_files_of_several_nodes_make_one_node_that_others_join(self):
         cluster = self.serve({"cluster": {"slotCount": SLOTS, "slotReplicaCount": 3}}, count=4)

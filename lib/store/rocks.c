@@ -18,7 +18,7 @@
 #define RANGE_ROWS_MAX 4096 /* rows of a range that are deleted one by one */
 #define HEAL_MS 250         /* before the first try to end a fault; doubles */
 #define HEAL_MAX_MS 4000
-#define FLUSH_MAX_MS 60000  /* for the tables to appear after a flush that said it was done */
+#define FLUSH_IDLE_MS 1000  /* for a flush to begin that RocksDB has said was done */
 
 struct rocks {
     char dir[PATH_MAX];
@@ -455,8 +455,17 @@ static int rock_put_markers(struct rocks *r, uint64_t no, struct wkim_error *err
     return text ? rocks_fail(err, text, "flush") : WKIM_OK;
 }
 
+static uint64_t rock_property(struct rocks *r, int family, const char *name)
+{
+    uint64_t v = 0;
+
+    if (rocksdb_property_int_cf(r->db, r->family[family], name, &v) != 0)
+        return 0;
+    return v;
+}
+
 /* The family holds flush `no` on disk.  After a fault RocksDB 7.8 returns from a flush before it is
- * done, until it is opened again. */
+ * done, until it is opened again; now and then it never begins that one. */
 static int rock_await_flushed(struct rocks *r, int family, uint64_t no, uint32_t failures,
                               struct wkim_error *err)
 {
@@ -464,8 +473,10 @@ static int rock_await_flushed(struct rocks *r, int family, uint64_t no, uint32_t
     uint64_t found = 0;
     int rc = rock_flushed_no(r, family, &found, err);
 
-    for (int ms = 0; rc == WKIM_OK && found != no; ms++) {
-        if (ms == FLUSH_MAX_MS || atomic_load(&r->failures) != failures)
+    for (int idle_ms = 0; rc == WKIM_OK && found != no; idle_ms++) {
+        if (rock_property(r, family, "rocksdb.num-running-flushes"))
+            idle_ms = 0;
+        if (idle_ms == FLUSH_IDLE_MS || atomic_load(&r->failures) != failures)
             return wk_fail(err, WKIM_EIO, "flush: the back end did not write its tables");
         nanosleep(&pause, NULL);
         rc = rock_flushed_no(r, family, &found, err);
@@ -595,15 +606,6 @@ static int rocks_checkpoint(void *self, const char *dir, struct wkim_error *err)
     rocksdb_checkpoint_create(c, path, UINT64_MAX, &text); /* without a flush of its own */
     rocksdb_checkpoint_object_destroy(c);
     return text ? rocks_fail(err, text, "checkpoint") : wk_format_write(dir, err);
-}
-
-static uint64_t rock_property(struct rocks *r, int family, const char *name)
-{
-    uint64_t v = 0;
-
-    if (rocksdb_property_int_cf(r->db, r->family[family], name, &v) != 0)
-        return 0;
-    return v;
 }
 
 static bool rocks_stalled(void *self)

@@ -286,7 +286,7 @@ void wk_answer_code(struct wk_req *r, int code, const char *detail)
         wk_answer_problem(r, 408, WK_JSON_TYPE, "request timeout", detail);
     else if (code == WKIM_EUNKNOWN)
         wk_answer_problem(r, 503, WK_JSON_TYPE, "unknown", text);
-    else if (wkim_err_retryable(code) || code == WKIM_ESTOPPED)
+    else if (wkim_err_retryable(code) || code == WKIM_ESTOPPED || code == WKIM_EIO)
         wk_answer_problem(r, 503, WK_JSON_TYPE, text, NULL);
     else if (code == WKIM_ETOOBIG)
         wk_answer_problem(r, 413, WK_JSON_TYPE, text, LIMITS_TEXT);

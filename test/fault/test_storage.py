@@ -65,7 +65,7 @@ class Storage(srv.Running, unittest.TestCase):
             for area, operation in (("log", "open"), ("log", "write")):
                 self.faults.set(area, operation, error=errno.ENOENT)
             srv.eventually(lambda: self.assertIn(load.slot_of(load.ROOMS[0]), load.slots_in(load.readyz(self.server)[1])), 60)
-            self.assertNotEqual(self.server.post("/channel/blacklist_add", change)[0], 200)
+            self.assertEqual(self.server.post("/channel/blacklist_add", change)[0], 503)
             self.faults.end()
             senders.flows()
 

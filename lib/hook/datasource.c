@@ -14,6 +14,7 @@
 #define VISITORS_SHARE 4       /* of the room of others, and beside it */
 #define VISITORS_AHEAD_MS 1000 /* their budget may be spent so far */
 #define SHORT_BYTES 262144     /* of an answer */
+#define UID_BYTES 32           /* are paid for each uid beside its text: short ones take as long */
 
 struct wk_source_entry {
     struct wk_map_entry entry;
@@ -215,7 +216,8 @@ uint64_t wk_source_visitors_from_ms(const struct wk_source *s)
 
 static void datasource_pay(struct wk_source *s, const struct wk_source_request *r, uint64_t now_ms)
 {
-    const uint64_t bytes = r->code == WKIM_ETOOBIG ? r->answer_max : r->answer_bytes;
+    const uint64_t bytes =
+        r->code == WKIM_ETOOBIG ? r->answer_max : r->answer_bytes + (uint64_t)r->n * UID_BYTES;
     const uint64_t now_us = now_ms * 1000, cost_us = bytes * 1000000 / s->opt.visitor_bytes;
     _Atomic uint64_t *due = &s->opt.shared->visitors_due_us;
     uint64_t was = atomic_load(due);
@@ -401,6 +403,7 @@ static void datasource_pass(struct wk_source *s, struct wk_source_entry *e)
 
     datasource_release_request(s, e);
     e->failed = false;
+    e->again = 0;
     s->opt.ops.answered(s->opt.user, &q);
 }
 

@@ -1,5 +1,6 @@
 #include "out/source.h"
 #include "out/curl_loop.h"
+#include "out/source_readers.h"
 
 #include <poll.h>
 #include <stdatomic.h>
@@ -9,10 +10,12 @@
 
 #define GRACE_MS 250
 #define BODY_FIRST_BYTES 4096
+#define BODY_SHORT_BYTES 16384 /* is read in about a millisecond */
 
 struct wk_out_source {
     wkim_queue *queue;
     struct wk_curl_loop loop;
+    struct wk_source_readers *readers;
     struct curl_slist *headers;
     char *url;
     struct transfer *transfers; /* doubly linked */
@@ -30,7 +33,7 @@ struct transfer {
     char error[CURL_ERROR_SIZE];
 };
 
-static void source_finish(struct transfer *t, int status, const void *p, size_t n)
+static void source_free_transfer(struct transfer *t)
 {
     if (t->easy) {
         (void)curl_multi_remove_handle(t->out->loop.multi, t->easy);
@@ -39,9 +42,25 @@ static void source_finish(struct transfer *t, int status, const void *p, size_t 
     *t->at = t->next;
     if (t->next)
         t->next->at = t->at;
-    wkim_hook_answer_body(t->reply, status, (wkim_slice){p, n});
     free(t->body);
     free(t);
+}
+
+static void source_finish(struct transfer *t, int status, const void *p, size_t n)
+{
+    wkim_hook_answer_body(t->reply, status, (wkim_slice){p, n});
+    source_free_transfer(t);
+}
+
+static void source_read_body(struct transfer *t, int status)
+{
+    if (status == 200 && t->n > BODY_SHORT_BYTES &&
+        wk_source_readers_put(t->out->readers, t->reply, t->body, t->n) == 0) {
+        t->body = NULL;
+        source_free_transfer(t);
+    } else {
+        source_finish(t, status, t->body, t->n);
+    }
 }
 
 static void source_give_up(struct transfer *t, const char *why)
@@ -143,7 +162,7 @@ static void source_read_results(struct wk_out_source *o)
         else if (rc != CURLE_OK)
             source_give_up(t, *t->error ? t->error : curl_easy_strerror(rc));
         else
-            source_finish(t, (int)status, t->body, t->n);
+            source_read_body(t, (int)status);
     }
 }
 
@@ -205,6 +224,8 @@ int wk_out_source_start(struct wk_out_source **out, wkim_node *node, const wkim_
         (void)snprintf(err->text, sizeof(err->text), "datasource: out of memory");
         return WKIM_ENOMEM;
     }
+    if (wk_source_readers_start(&o->readers, err) != WKIM_OK)
+        return err->code;
     return wk_curl_loop_start(&o->loop, source_run, o, "datasource", err);
 }
 
@@ -213,6 +234,7 @@ void wk_out_source_stop(struct wk_out_source *o)
     if (!o)
         return;
     wk_curl_loop_stop(&o->loop);
+    wk_source_readers_stop(o->readers);
     wkim_queue_free(o->queue);
     wk_curl_loop_fini(&o->loop);
     curl_slist_free_all(o->headers);

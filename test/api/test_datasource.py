@@ -225,6 +225,24 @@ class Visitors(Base):
         self.assertEqual(ann.wait("SENDACK", clientSeq=sent)["reasonCode"], SUCCESS)
         self.assertEqual(self.source.count("getSubscribers", "g"), 2)
 
+    def test_no_answer_waits_while_a_long_one_is_read(self):
+        sent, text = threading.Event(), json.dumps(["%x" % (n * 7919 % 1500007) for n in range(1500000)]).encode()
+
+        def long_list(handler):
+            handler.answer(text)
+            sent.set()
+
+        self.source.say(("getSubscribers", "hall"), long_list)
+        self.source.group("g", ["ann"])
+        server = self.node(limits={"shards": 1})
+        bob, ann = self.connect(server, "bob"), self.connect(server, "ann")
+        bob.send("hall", 2, "x")
+        self.assertTrue(sent.wait(20))
+        time.sleep(0.05)                                        # it has left the socket
+        self.assertEqual(self.reason(ann, "g"), SUCCESS)
+        self.assertEqual(self.metric(server, "wkim_datasource_waiting"), 1)
+        self.assertEqual(bob.wait("SENDACK", 30)["reasonCode"], NOT_SUBSCRIBER)
+
     def test_questions_of_a_visitor_count_behind_another_send_too(self):
         self.source.say("getSubscribers", hang(3))
         server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})

@@ -353,6 +353,21 @@ static void datasource_release_request(struct wk_source *s, struct wk_source_ent
     wk_list_remove(&e->asked);
 }
 
+/* Nobody takes the answer of e's request any more.  Whether that was sent. */
+static bool datasource_abandon(struct wk_source *s, struct wk_source_entry *e)
+{
+    struct wk_source_request *r = e->request;
+    const bool sent = wk_list_empty(&r->link);
+
+    datasource_release_request(s, e);
+    r->entry = NULL;
+    if (!sent) {
+        wk_list_remove(&r->link);
+        datasource_request_free(s, r);
+    }
+    return sent;
+}
+
 static void datasource_fail(struct wk_source *s, struct wk_source_entry *e, int status,
                             const char *why, uint64_t now_ms)
 {
@@ -437,7 +452,7 @@ void wk_source_answer(struct wk_source *s, struct wk_source_request *r, uint64_t
     if (r->visitor)
         datasource_pay(s, r, now_ms);
     datasource_end_long(s, r);
-    if (r->entry) /* one that came too late was counted when its time was over */
+    if (r->entry) /* else it was abandoned */
         datasource_take(s, r->entry, r, now_ms);
     datasource_request_free(s, r);
     datasource_pump(s, now_ms);
@@ -448,15 +463,9 @@ void wk_source_run(struct wk_source *s, uint64_t now_ms)
 {
     while (!wk_list_empty(&s->asked)) {
         struct wk_source_entry *e = WK_CONTAINER(s->asked.next, struct wk_source_entry, asked);
-        struct wk_source_request *r = e->request;
         if (e->deadline_ms > now_ms)
             break;
-        bool sent = wk_list_empty(&r->link);
-        r->entry = NULL;
-        if (!sent) {
-            wk_list_remove(&r->link);
-            datasource_request_free(s, r);
-        }
+        const bool sent = datasource_abandon(s, e);
         wk_count(&s->counts.results[TIMED_OUT], 1);
         datasource_fail(s, e, 0, sent ? "no answer in time" : "too many requests are under way",
                         now_ms);
@@ -496,6 +505,8 @@ int wk_source_get(struct wk_source *s, const struct wk_source_question *q, uint6
     bool pause = e->failed && (now_ms < e->failed_ms + hold || e->failed_at > since);
     const bool retry = e->failed && e->have;
     pause |= retry && s->retries * RETRIES_SHARE >= s->opt.out_max;
+    if (!q->visitor && !pause && e->request && e->request->answer_max < s->opt.answer_max)
+        (void)datasource_abandon(s, e); /* a user does not wait to see whether it is broken off */
     if (!e->request && !pause) {
         const int rc = datasource_ask(s, e, q->visitor, now_ms);
         if (rc != WKIM_OK)
@@ -575,13 +586,9 @@ static void datasource_drop_from(struct wk_source *s, struct pool *pool, uint32_
         struct wk_source_entry *e = WK_CONTAINER(it, struct wk_source_entry, lru);
         if (e->slot != slot || e->key[0] == WK_SOURCE_SYSTEM)
             continue;
-        struct wk_source_request *r = e->request;
-        bool waits = r && !wk_list_empty(&r->link);
+        if (e->request)
+            (void)datasource_abandon(s, e);
         datasource_remove_entry(s, e);
-        if (waits) {
-            wk_list_remove(&r->link);
-            datasource_request_free(s, r);
-        }
     }
 }
 

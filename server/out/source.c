@@ -18,6 +18,7 @@ struct wk_out_source {
     struct wk_source_readers *readers;
     struct curl_slist *headers;
     char *url;
+    size_t answer_max; /* datasource.maxAnswer */
     struct transfer *transfers; /* doubly linked */
 };
 
@@ -54,8 +55,10 @@ static void source_finish(struct transfer *t, int status, const void *p, size_t 
 
 static void source_read_body(struct transfer *t, int status)
 {
+    const int of_visitor = t->max < t->out->answer_max; /* only theirs have a lower limit */
+
     if (status == 200 && t->n > BODY_SHORT_BYTES &&
-        wk_source_readers_put(t->out->readers, t->reply, t->body, t->n) == 0) {
+        wk_source_readers_put(t->out->readers, t->reply, t->body, t->n, of_visitor) == 0) {
         t->body = NULL;
         source_free_transfer(t);
     } else {
@@ -200,6 +203,7 @@ static int source_prepare(struct wk_out_source *o, const wkim_config *cfg)
     char agent[96];
 
     (void)snprintf(agent, sizeof(agent), "User-Agent: libwkim/%s", wkim_version());
+    o->answer_max = (size_t)wkim_config_int(cfg, "datasource.maxAnswer");
     o->url = strdup(wkim_config_get(cfg, "datasource.addr"));
     if (!o->url ||
         wk_curl_loop_init(&o->loop, (long)wkim_config_int(cfg, "datasource.maxRequests")) != 0 ||

@@ -18,7 +18,7 @@ struct answer {
 struct wk_source_readers {
     pthread_mutex_t lock;
     pthread_cond_t more;
-    STAILQ_HEAD(, answer) waiting;
+    STAILQ_HEAD(answers, answer) waiting, minor;
     int stop, running;
     pthread_t threads[THREADS];
 };
@@ -27,11 +27,12 @@ struct wk_source_readers {
 static struct answer *source_readers_next(struct wk_source_readers *r, int *stop)
 {
     pthread_mutex_lock(&r->lock);
-    while (STAILQ_EMPTY(&r->waiting) && !r->stop)
+    while (STAILQ_EMPTY(&r->waiting) && STAILQ_EMPTY(&r->minor) && !r->stop)
         pthread_cond_wait(&r->more, &r->lock);
-    struct answer *a = STAILQ_FIRST(&r->waiting);
+    struct answers *list = STAILQ_EMPTY(&r->waiting) ? &r->minor : &r->waiting;
+    struct answer *a = STAILQ_FIRST(list);
     if (a)
-        STAILQ_REMOVE_HEAD(&r->waiting, link);
+        STAILQ_REMOVE_HEAD(list, link);
     *stop = r->stop;
     pthread_mutex_unlock(&r->lock);
     return a;
@@ -65,6 +66,7 @@ int wk_source_readers_start(struct wk_source_readers **out, wkim_error *err)
     pthread_mutex_init(&r->lock, NULL);
     pthread_cond_init(&r->more, NULL);
     STAILQ_INIT(&r->waiting);
+    STAILQ_INIT(&r->minor);
     for (; r->running < THREADS; r->running++) {
         const int rc = pthread_create(&r->threads[r->running], NULL, source_readers_run, r);
         if (rc != 0) {
@@ -75,15 +77,17 @@ int wk_source_readers_start(struct wk_source_readers **out, wkim_error *err)
     return WKIM_OK;
 }
 
-int wk_source_readers_put(struct wk_source_readers *r, wkim_reply *reply, char *body, size_t n)
+int wk_source_readers_put(struct wk_source_readers *r, wkim_reply *reply, char *body, size_t n,
+                          int minor)
 {
+    struct answers *list = minor ? &r->minor : &r->waiting;
     struct answer *a = malloc(sizeof(*a));
 
     if (!a)
         return -1;
     *a = (struct answer){.reply = reply, .body = body, .n = n};
     pthread_mutex_lock(&r->lock);
-    STAILQ_INSERT_TAIL(&r->waiting, a, link);
+    STAILQ_INSERT_TAIL(list, a, link);
     pthread_cond_signal(&r->more);
     pthread_mutex_unlock(&r->lock);
     return 0;

@@ -208,7 +208,7 @@ class Visitors(Base):
         _, eve = self.long_lists(2)
         self.assertEqual([self.reason(eve, channel) for channel in ("a", "b")], [NOT_SUBSCRIBER] * 2)
 
-    def test_a_user_behind_a_visitor_does_not_depend_on_its_budget(self):
+    def test_a_user_behind_a_visitor_depends_neither_on_its_budget_nor_on_its_request(self):
         server, eve = self.long_lists(16)
         go = threading.Event()
         self.source.say(("getSubscribers", "g"), lambda _: go.wait(20) and b'["ann"]' + b" " * 300000)
@@ -219,7 +219,7 @@ class Visitors(Base):
         self.addCleanup(ann.close)
         ann.wait("CONNACK")
         sent = ann.send("g", 2, "x")
-        self.waiting(server, 2)
+        srv.eventually(lambda: self.assertEqual(self.source.count("getSubscribers", "g"), 2))   # hers is too short
         go.set()
         self.assertEqual(eve.wait("SENDACK", clientSeq=hers)["reasonCode"], NOT_SUBSCRIBER)
         self.assertEqual(ann.wait("SENDACK", clientSeq=sent)["reasonCode"], SUCCESS)

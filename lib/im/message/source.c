@@ -626,11 +626,12 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
     c->number[1] = since;
     source_count_waiting(is, c, true);
     wk_list_push(&src->calls, &c->link);
+    const bool first_user = !visitor && !src->user;
     if (!visitor)
         src->user = c;
     if (!visitor && !source_has_turn(src))
         source_take_turn(src); /* a user waits for nobody's turn */
-    else if (first)
+    else if (first || first_user)
         source_run(src); /* what is asked answers later; conversations are made from here */
     return WK_CALL_PENDING;
 }

@@ -58,8 +58,8 @@ WKIM_API void wkim_hook_answer(wkim_reply *r, int ok);
 
 /* Questions to the data source (target WKIM_HOOK_DATASOURCE) go into q, which may be the queue of
  * wkim_node_hooks.  Before wkim_node_start, which fails with WKIM_ECONFIG when datasource.addr is
- * set and nobody carries the questions.  At most datasource.maxRequests are under way; each is
- * asked once. */
+ * set and nobody carries the questions.  datasource.maxRequests are under way, with many shards
+ * up to twice as many; each is asked once. */
 WKIM_API int wkim_node_datasource(wkim_node *n, wkim_queue *q);
 /* Takes r.  status 200: body is the JSON answer, read on this thread; another HTTP status: body
  * does not matter; 0: there was no answer, and body says why, for the log.  Say 413 if you stopped

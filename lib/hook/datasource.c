@@ -49,7 +49,7 @@ struct wk_source {
     struct pool pools[2];
     struct wk_list asked;
     struct wk_list line; /* requests not sent yet */
-    uint32_t out, retries;
+    uint32_t out, visitors_out, retries;
     uint64_t moment;
     struct wk_source_counts counts;
     uint64_t log_after_ms, unlogged;
@@ -231,7 +231,6 @@ static void datasource_pay(struct wk_source *s, const struct wk_source_request *
 static bool datasource_limit(struct wk_source *s, struct wk_source_request *r,
                              const struct wk_source_entry *e, uint64_t now_ms)
 {
-    r->visitor = true;
     if (now_ms + VISITORS_AHEAD_MS < wk_source_visitors_from_ms(s))
         return false;
     if (e->is_long)
@@ -268,17 +267,27 @@ void wk_source_fail(struct wk_source_request *r, int code, const char *fmt, ...)
     r->code = code;
 }
 
+static void datasource_send(struct wk_source *s, struct wk_source_request *r, uint64_t now_ms)
+{
+    s->out++;
+    s->visitors_out += r->visitor;
+    datasource_put_count(&s->counts.out, s->out);
+    r->sent_ms = now_ms;
+    s->opt.ops.send(s->opt.user, r);
+}
+
+/* Half of the places are the users', however many requests visitors have. */
+static bool datasource_has_place(const struct wk_source *s)
+{
+    return s->out < s->opt.out_max || 2 * (s->out - s->visitors_out) < s->opt.out_max;
+}
+
 static void datasource_pump(struct wk_source *s, uint64_t now_ms)
 {
     struct wk_list *n;
 
-    while (s->out < s->opt.out_max && (n = wk_list_pop(&s->line))) {
-        struct wk_source_request *r = WK_CONTAINER(n, struct wk_source_request, link);
-        s->out++;
-        datasource_put_count(&s->counts.out, s->out);
-        r->sent_ms = now_ms;
-        s->opt.ops.send(s->opt.user, r);
-    }
+    while (datasource_has_place(s) && (n = wk_list_pop(&s->line)))
+        datasource_send(s, WK_CONTAINER(n, struct wk_source_request, link), now_ms);
 }
 
 static void datasource_wake_next(struct wk_source *s)
@@ -297,6 +306,7 @@ static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, bool v
 
     if (!r)
         return WKIM_ENOMEM;
+    r->visitor = visitor;
     r->answer_max = s->opt.answer_max;
     if (visitor && s->opt.visitor_bytes && !datasource_limit(s, r, e, now_ms)) {
         datasource_request_free(s, r);
@@ -316,7 +326,10 @@ static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, bool v
     e->changed = false;
     e->deadline_ms = now_ms + s->opt.timeout_ms;
     wk_list_push(&s->asked, &e->asked);
-    wk_list_push(&s->line, &r->link);
+    if (visitor)
+        datasource_send(s, r, now_ms);
+    else
+        wk_list_push(&s->line, &r->link);
     datasource_pump(s, now_ms);
     datasource_wake_next(s);
     return WKIM_OK;
@@ -447,9 +460,10 @@ static void datasource_take(struct wk_source *s, struct wk_source_entry *e,
 void wk_source_answer(struct wk_source *s, struct wk_source_request *r, uint64_t now_ms)
 {
     s->out--;
+    s->visitors_out -= r->visitor;
     datasource_put_count(&s->counts.out, s->out);
     wk_histogram_add(&s->counts.time, WK_BOUNDS_SECONDS, (now_ms - r->sent_ms) * 1000);
-    if (r->visitor)
+    if (r->visitor && s->opt.visitor_bytes)
         datasource_pay(s, r, now_ms);
     datasource_end_long(s, r);
     if (r->entry) /* else it was abandoned */

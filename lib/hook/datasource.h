@@ -108,7 +108,8 @@ struct wk_source_options {
     uint64_t expire_ms;     /* an answer is fresh for so long */
     uint64_t negative_ms;   /* the same for a failure and for an empty list of subscribers */
     uint64_t timeout_ms;    /* from the question to its failure */
-    uint32_t out_max;       /* requests under way; others wait in line */
+    uint32_t out_max;       /* requests under way; others wait in line.  Not those of visitors:
+                             * the caller limits them */
     size_t bytes_max;       /* of what is kept, of all machines together */
     size_t bytes_always;    /* this machine may keep so many, whatever the others do */
     size_t answer_max;      /* bytes */

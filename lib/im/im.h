@@ -67,7 +67,7 @@ struct im_source_options {
     /* Whether get would ask no new question. */
     bool (*knows)(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id);
     uint64_t (*visitors_from_ms)(void *user, uint32_t slot); /* before it they may not ask */
-    uint32_t questions_max; /* under way, of a shard; visitors have half of them */
+    uint32_t questions_max; /* under way, of the node; visitors have half of them */
 };
 
 /* Queues of rows that the webhooks wait for (pending.c), one for each event: IM_PENDING_NOTIFY,

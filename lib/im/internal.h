@@ -245,7 +245,6 @@ struct im_shard {
     struct wk_list system_waiters;    /* struct im_source.system_link */
     uint32_t waiting;                 /* SENDs that wait for the data source */
     size_t waiting_bytes;
-    uint32_t visitor_questions;       /* that the SENDs of visitors among them have asked */
     struct wk_list visitor_sources;   /* struct im_source.turn_link: they may not ask yet */
     struct wk_timer visitor_turn;     /* looks at these */
     uint64_t source_log_ms;           /* no line about receivers before */
@@ -278,6 +277,8 @@ struct im {
     _Atomic uint64_t event_streams, event_bytes; /* in memory */
     _Atomic uint64_t event_unsaved; /* slots with deltas that are not in the log yet */
     _Atomic uint64_t source_waiting, source_refused, source_lost;
+    _Atomic uint32_t visitor_questions; /* that SENDs of visitors have put to the data source */
+    _Atomic uint32_t visitor_rows;      /* members that are being put on record for them */
     _Atomic uint64_t login_bytes;   /* of logins under way, also of clients that have gone */
     _Atomic uint64_t backlog_bytes; /* of messages in heavy deliveries */
     _Atomic uint64_t held_bytes; /* of those that clients elsewhere may lack (post.c) */

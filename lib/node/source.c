@@ -326,7 +326,7 @@ int wk_node_source_setup(struct wkim_node *n, struct im_options *o, struct wkim_
         .peek = source_peek,
         .knows = source_knows,
         .visitors_from_ms = source_visitors_from_ms,
-        .questions_max = source_requests_max(n),
+        .questions_max = (uint32_t)source_number(n, "datasource.maxRequests"),
         .forget = source_forget,
         .drop = source_drop,
     };

@@ -154,6 +154,32 @@ class Visitors(Base):
         self.assertEqual([eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent], [SUCCESS] * 4 + [22] * 16)
         self.assertEqual(self.reason(eve, "other", 6), SUCCESS)
 
+    def test_that_holds_with_few_requests_for_each_shard_too(self):
+        go = threading.Event()
+        self.addCleanup(go.set)
+        for cmd in (*LISTS, "getChannelInfo"):
+            self.source.say(cmd, lambda _: go.wait(20) and 500)
+        for i in range(8):
+            self.source.group("g%d" % i, ["ann"])
+        server = self.node(tokenAuthOn=True, limits={"shards": 4}, datasource={"maxRequests": 16})
+        eve = self.connect(server, "eve___vstr")
+        for i in range(40):
+            eve.send("c%d" % i, 2, "x")
+        self.waiting(server, 40)
+        self.assertEqual([self.api_send(server, "g%d" % i)[0] for i in range(8)], [200] * 8)
+        self.assertGreater(self.metric(server, "wkim_datasource_inflight"), 0)
+
+    def test_visitors_have_few_conversations_of_members_under_way(self):
+        self.source.say("getSubscribers", ["m%d" % n for n in range(70000)])
+        server = self.node(tokenAuthOn=True, limits={"shards": 1},
+                           customerService={"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": 0})
+        eve = self.connect(server, "eve___vstr")
+        for channel in ("a", "b"):                              # the answers are known, the rows not made
+            self.assertEqual(self.api_send(server, channel, 3, header={"no_persist": 1})[0], 200)
+        sent = [eve.send(channel, 3, "x") for channel in ("a", "b")]
+        self.assertEqual([eve.wait("SENDACK", 60, clientSeq=n)["reasonCode"] for n in sent], [SUCCESS, 22])
+        self.assertEqual(self.reason(eve, "b", 3, 60), SUCCESS)
+
     def test_visitors_wait_for_their_turn_and_keep_their_order(self):
         self.source.say("getSubscribers", hang(0.1))
         server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})

@@ -11,6 +11,8 @@
 #define SETTLE_BYTES_MAX 4194304     /* uids of one command */
 #define SETTLE_MAX 3                 /* times for one queue: the list changes while it is written */
 #define TURN_MS 3000                 /* that visitors wait at most before their questions are put */
+#define TURN_AGAIN_MS 20             /* other shards do not tell when they have their answers */
+#define VISITOR_ROWS_MAX 131072      /* under way in the node: a slow cluster piles up no more */
 
 /* A channel, or a person as receiver, with SENDs that wait. */
 struct im_source {
@@ -170,6 +172,7 @@ void im_source_system(struct im *im, struct im_members *uids, bool slow)
 struct settle {
     struct wk_call call;
     struct im *im;
+    uint32_t visitor_rows; /* its part of im.visitor_rows */
     uint8_t type;
     uint16_t id_len;
     uint8_t id[];
@@ -199,6 +202,7 @@ static void source_settled(struct wk_call *c)
     struct settle *st = WK_CONTAINER(c, struct settle, call);
     struct im_source *src = source_find_in(st->im, c->slot, st->type, wk_slice(st->id, st->id_len));
 
+    st->im->visitor_rows -= st->visitor_rows;
     if (c->code != WKIM_OK)
         wk_log(st->im->opt.log, WK_LOG_WARN, "im", "members_without_conversation",
                "type=%u reason=\"%s\"", st->type, wkim_strerror(c->code));
@@ -212,7 +216,8 @@ static void source_settled(struct wk_call *c)
         source_run(src);
 }
 
-static int source_settle(struct im_slot *is, struct im_source *src, const struct im_members *m)
+static int source_settle(struct im_slot *is, struct im_source *src, const struct im_members *m,
+                         bool visitor)
 {
     wkim_slice id = source_id(src);
     struct settle *st = wk_calloc(1, sizeof(*st) + id.n + 1);
@@ -233,6 +238,8 @@ static int source_settle(struct im_slot *is, struct im_source *src, const struct
         return WKIM_ENOMEM;
     }
     st->im = is->im;
+    st->visitor_rows = visitor ? m->n : 0;
+    is->im->visitor_rows += st->visitor_rows;
     st->type = src->type;
     st->id_len = src->id_len;
     memcpy(st->id, id.p, id.n);
@@ -279,9 +286,10 @@ static enum im_rows source_see_to_rows(struct im_slot *is, struct im_channel *ch
         return IM_ROWS_COMING;
     if (src->unsettled || src->settles == SETTLE_MAX)
         return IM_ROWS_THERE;
-    if (visitor && !im_visitor_takes_rows(is, m->n))
+    if (visitor &&
+        (is->im->visitor_rows + m->n > VISITOR_ROWS_MAX || !im_visitor_takes_rows(is, m->n)))
         return IM_ROWS_REFUSED;
-    src->unsettled = source_settle(is, src, m) != WKIM_OK;
+    src->unsettled = source_settle(is, src, m, visitor) != WKIM_OK;
     return src->unsettled ? IM_ROWS_THERE : IM_ROWS_COMING;
 }
 
@@ -400,7 +408,7 @@ static void source_free(struct im_source *src)
     wk_map_remove(&src->is->sources, &src->entry);
     wk_list_remove(&src->system_link);
     if (source_has_turn(src))
-        sh->visitor_questions -= source_questions(src->visitor_lists);
+        src->is->im->visitor_questions -= source_questions(src->visitor_lists);
     wk_list_remove(&src->turn_link);
     if (src->visitor_lists && sh->visitor_turn.pos)
         (void)source_give_turns_at(src->is, wk_slot_shard(src->is->slot)->now_ms);
@@ -512,23 +520,23 @@ static uint32_t source_new_lists(const struct im_slot *is, const struct im_sourc
 }
 
 /* Visitors may name any channel, so they get half of the questions, and pay for the answers.
- * The time from which they may ask for these lists; UINT64_MAX: when another has its answers. */
+ * The time from which they may ask for these lists, or should look again. */
 static uint64_t source_visitors_from_ms(const struct im_slot *is, uint32_t lists)
 {
     const struct im_options *o = &is->im->opt;
-    const uint32_t asked = source_shard_of(is)->visitor_questions;
+    const uint32_t asked = is->im->visitor_questions;
 
     if (!lists)
         return 0;
     if (asked && asked + source_questions(lists) > o->source.questions_max / 2)
-        return UINT64_MAX;
+        return wk_slot_shard(is->slot)->now_ms + TURN_AGAIN_MS;
     return o->source.visitors_from_ms(o->user, wk_slot_id(is->slot));
 }
 
 static void source_take_turn(struct im_source *src)
 {
     wk_list_remove(&src->turn_link);
-    source_shard_of(src->is)->visitor_questions += source_questions(src->visitor_lists);
+    src->is->im->visitor_questions += source_questions(src->visitor_lists);
     source_run(src);
 }
 
@@ -622,7 +630,7 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
     }
     src->visitor_lists |= lists;
     if (source_has_turn(src))
-        sh->visitor_questions += source_questions(lists);
+        is->im->visitor_questions += source_questions(lists);
     c->number[1] = since;
     source_count_waiting(is, c, true);
     wk_list_push(&src->calls, &c->link);

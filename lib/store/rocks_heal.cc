@@ -165,6 +165,9 @@ class Listener : public rocksdb::EventListener {
     explicit Listener(const wk_rocks_watcher &w)
         : guard(w), env(rocksdb::NewCompositeEnv(std::make_shared<Files>(guard))) {}
 
+    // The close has waited for all merges, but in RocksDB, where ThreadSanitizer does not see it.
+    ~Listener() override { const std::lock_guard<std::mutex> after(merges_); }
+
     Guard guard;
     const std::unique_ptr<rocksdb::Env> env; // options do not own theirs, but own a listener
 

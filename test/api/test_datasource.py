@@ -252,7 +252,8 @@ class Visitors(Base):
         self.assertEqual(self.source.count("getSubscribers", "g"), 2)
 
     def test_no_answer_waits_while_a_long_one_is_read(self):
-        sent, text = threading.Event(), json.dumps(["%x" % (n * 7919 % 1500007) for n in range(1500000)]).encode()
+        count = 300000 if srv.SANITIZED else 1500000
+        sent, text = threading.Event(), json.dumps(["%x" % (n * 7919 % 1500007) for n in range(count)]).encode()
 
         def long_list(handler):
             handler.answer(text)

@@ -94,50 +94,81 @@ static int channel_load(struct im_slot *is, struct im_channel *ch)
     return WKIM_OK;
 }
 
-int im_channel_get(struct im_slot *is, uint8_t type, wkim_slice id, struct im_channel **out)
+static void channel_make_key(uint8_t *key, uint8_t type, wkim_slice id)
+{
+    key[0] = type;
+    if (id.n)
+        memcpy(key + 1, id.p, id.n);
+}
+
+/* WKIM_OK, WKIM_ENOTFOUND (it is not in memory) or WKIM_ENOMEM. */
+static int channel_find(struct im_slot *is, uint8_t type, wkim_slice id, struct im_channel **out)
 {
     uint8_t stack[256];
     uint8_t *key = id.n + 1 <= sizeof(stack) ? stack : wk_malloc(id.n + 1);
 
     if (!key)
         return WKIM_ENOMEM;
-    key[0] = type;
-    if (id.n)
-        memcpy(key + 1, id.p, id.n);
+    channel_make_key(key, type, id);
     struct wk_map_entry *e = wk_map_get(&is->channels, wk_slice(key, id.n + 1));
-    struct im_channel *ch = e ? WK_CONTAINER(e, struct im_channel, entry) : NULL;
-    int rc = WKIM_OK;
-    if (ch) {
-        wk_list_remove(&ch->lru);
-        ch->spared = 0;
-    } else {
-        ch = wk_calloc(1, sizeof(*ch) + id.n + 1);
-        if (ch) {
-            ch->type = type;
-            ch->id_len = (uint16_t)id.n;
-            memcpy(ch->key, key, id.n + 1);
-            wk_list_init(&ch->lru);
-            wk_list_init(&ch->sent_link);
-            rc = channel_load(is, ch);
-            if (rc == WKIM_OK)
-                rc = wk_map_put(&is->channels, &ch->entry, wk_slice(ch->key, id.n + 1));
-            if (rc != WKIM_OK) {
-                channel_free(ch);
-            } else {
-                wk_count(&is->count->channels, 1);
-                is->lru_weight += channel_weight(ch);
-            }
-        } else {
-            rc = WKIM_ENOMEM;
-        }
-    }
     if (key != stack)
         wk_free(key);
+    if (!e)
+        return WKIM_ENOTFOUND;
+    *out = WK_CONTAINER(e, struct im_channel, entry);
+    return WKIM_OK;
+}
+
+static int channel_add(struct im_slot *is, uint8_t type, wkim_slice id, struct im_channel **out)
+{
+    struct im_channel *ch = wk_calloc(1, sizeof(*ch) + id.n + 1);
+
+    if (!ch)
+        return WKIM_ENOMEM;
+    ch->type = type;
+    ch->id_len = (uint16_t)id.n;
+    channel_make_key(ch->key, type, id);
+    wk_list_init(&ch->lru);
+    wk_list_init(&ch->sent_link);
+    int rc = channel_load(is, ch);
+    if (rc == WKIM_OK)
+        rc = wk_map_put(&is->channels, &ch->entry, wk_slice(ch->key, id.n + 1));
+    if (rc != WKIM_OK) {
+        channel_free(ch);
+        return rc;
+    }
+    wk_count(&is->count->channels, 1);
+    is->lru_weight += channel_weight(ch);
+    *out = ch;
+    return WKIM_OK;
+}
+
+int im_channel_get(struct im_slot *is, uint8_t type, wkim_slice id, struct im_channel **out)
+{
+    struct im_channel *ch = NULL;
+    int rc = channel_find(is, type, id, &ch);
+
+    if (rc == WKIM_ENOTFOUND)
+        rc = channel_add(is, type, id, &ch);
     if (rc != WKIM_OK)
         return rc;
+    ch->spared = 0;
+    wk_list_remove(&ch->lru);
     wk_list_push(&is->lru, &ch->lru);
     *out = ch;
     return WKIM_OK;
+}
+
+int im_channel_row(struct im_slot *is, uint8_t type, wkim_slice id, struct wk_row_channel *out)
+{
+    const struct wk_channel_key key = { .type = type, .id = id };
+    struct im_channel *ch = NULL;
+    int rc = channel_find(is, type, id, &ch);
+
+    *out = rc == WKIM_OK ? ch->row : (struct wk_row_channel){ 0 };
+    if (rc == WKIM_ENOTFOUND)
+        rc = wk_channel_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, out);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
 struct load_list {

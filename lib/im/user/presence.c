@@ -318,7 +318,7 @@ static bool presence_too_many_of_visitor(struct im_slot *is, wkim_slice uid)
 
 static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
 {
-    struct im_channel *person;
+    struct wk_row_channel person;
 
     if (wkim_uid_check(who->uid) != WKIM_ID_FINE)
         return IM_REFUSED_UID;
@@ -329,13 +329,10 @@ static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
         presence_authenticate(is, who->flag, who->uid, who->token, &who->level);
     if (why != IM_PERMITTED)
         return why;
-    const int rc = im_channel_get(is, WKIM_CHANNEL_PERSON, who->uid, &person);
-    const bool ban = rc == WKIM_OK && person->row.ban;
-    who->send_ban = rc == WKIM_OK && person->row.send_ban;
-    im_channel_trim(is);
-    if (rc != WKIM_OK)
+    if (im_channel_row(is, WKIM_CHANNEL_PERSON, who->uid, &person) != WKIM_OK)
         return IM_REFUSED_CHANNEL_UNREADABLE;
-    if (ban)
+    who->send_ban = person.send_ban;
+    if (person.ban)
         return IM_REFUSED_USER_BAN;
     if (presence_too_many(is, who) || presence_too_many_of_visitor(is, who->uid))
         return IM_REFUSED_USER_CONNECTIONS;

@@ -178,6 +178,25 @@ static void a_banned_user_cannot_log_in_or_get_a_token(void **state)
     assert_int_equal(cl_token(&c, "u", 0, 0, "t"), WKIM_EDENIED);
 }
 
+static void a_login_loads_no_channel_and_still_obeys_its_flags(void **state)
+{
+    struct im_counters before = { 0 }, after = { 0 };
+    (void)state;
+
+    token("banned", 0, 0);
+    token("mute", 0, 0);
+    assert_int_equal(cl_flags(&c, PERSON, "banned", WKIM_CHANNEL_FLAG_BAN), WKIM_OK);
+    assert_int_equal(cl_flags(&c, PERSON, "mute", WKIM_CHANNEL_FLAG_SEND_BAN), WKIM_OK);
+    cl_restart(&c, false);
+    im_count(c.im, &before);
+    assert_int_equal(before.channels, 0);
+    assert_int_equal(cl_login(&c, &conns[0], "banned", "d", 0, "t"), WKIM_REASON_BAN);
+    enter(1, "mute", "d", 0, "t");
+    assert_true(conns[1].im.send_ban);
+    im_count(c.im, &after);
+    assert_int_equal(after.channels, 0);
+}
+
 static void nobody_logs_in_as_the_system_or_its_device(void **state)
 {
     (void)state;
@@ -370,6 +389,7 @@ int main(void)
         T(tokens_are_checked_except_for_visitors),
         T(tokens_survive_a_restart),
         T(a_banned_user_cannot_log_in_or_get_a_token),
+        T(a_login_loads_no_channel_and_still_obeys_its_flags),
         T(nobody_logs_in_as_the_system_or_its_device),
         T(send_ban_reaches_open_connections),
         T(online_has_a_row_per_connection),

@@ -28,7 +28,7 @@ int wk_session_connect(struct wk_session *s, const struct wk_connect *c, bool ha
     s->handshake = h;
     s->version = wk_proto_negotiate(c->version, s->version_max);
     s->state = WK_SESSION_CONNECTING;
-    s->ev.on_connect(s->user, c, json);
+    s->ev->on_connect(s->user, c, json);
     return WKIM_OK;
 }
 

@@ -43,8 +43,8 @@ static void json_make_client_msg_no(char out[33])
 static int json_next_object(struct wk_session *s, struct wk_json_in *in, size_t bytes)
 {
     if (in->kind == WK_JSON_ERROR) {
-        if (s->ev.on_useless)
-            s->ev.on_useless(s->user, bytes);
+        if (s->ev->on_useless)
+            s->ev->on_useless(s->user, bytes);
         const int rc = json_answer_error(s, in);
         if (rc || !in->fatal)
             return rc;

@@ -14,11 +14,11 @@ void wk_session_out_make_room(struct wk_session *s)
     }
 }
 
-/* Called when the queue is empty.  Keeps a small buffer, so that answers cost no allocation.  Frees
- * a larger one, because most connections are idle most of the time. */
+/* Called when the queue is empty.  A client in a conversation keeps a small buffer, so that answers
+ * cost no allocation; most clients are idle most of the time, and keep none. */
 static void outbound_out_release(struct wk_session *s)
 {
-    if (s->out.cap > WK_SESSION_OUT_KEPT_MAX)
+    if (s->idle || s->out.cap > WK_SESSION_OUT_KEPT_MAX)
         wk_buf_fini(&s->out);
     wk_buf_clear(&s->out);
     s->out_head = 0;
@@ -51,6 +51,7 @@ int wk_session_queue(struct wk_session *s, const struct wk_packet *p, bool has_i
         outbound_out_release(s);
     if (rc)
         return rc;
+    s->idle = p->type == WK_PACKET_CONNACK || p->type == WK_PACKET_PONG;
     wk_session_count_out(s, p->type, s->out.n - start);
     return wk_session_queue_check(s);
 }
@@ -134,6 +135,7 @@ int wk_session_recv(struct wk_session *s, const struct wk_record *r, wkim_slice 
 {
     if (s->state != WK_SESSION_OPEN)
         return WKIM_ESTOPPED;
+    s->idle = false;
     const bool stream = (r->setting & WKIM_SETTING_STREAM) != 0;
     const bool json = s->wire == WK_WIRE_JSON, sealed = s->encrypt && !json;
     struct wk_packet p = {

@@ -4,8 +4,8 @@
 
 static int packet_on_ping(struct wk_session *s, bool has_id, wkim_slice id)
 {
-    if (s->ev.on_ping)
-        s->ev.on_ping(s->user);
+    if (s->ev->on_ping)
+        s->ev->on_ping(s->user);
     if (s->state != WK_SESSION_OPEN)
         return WKIM_OK;
     const struct wk_packet pong = { .type = WK_PACKET_PONG };
@@ -28,14 +28,14 @@ int wk_session_dispatch(struct wk_session *s, const struct wk_packet *p, bool ha
     case WK_PACKET_SEND:
         return wk_session_send(s, p, has_id, id);
     case WK_PACKET_RECVACK:
-        if (s->ev.on_recvack)
-            s->ev.on_recvack(s->user, &p->u.recvack, p->flags);
+        if (s->ev->on_recvack)
+            s->ev->on_recvack(s->user, &p->u.recvack, p->flags);
         return WKIM_OK;
     case WK_PACKET_PING: return packet_on_ping(s, has_id, id);
     case WK_PACKET_DISCONNECT: return packet_on_disconnect(s, p, has_id, id);
     default: /* A second CONNECT and packets that only servers send have no effect. */
-        if (s->ev.on_useless)
-            s->ev.on_useless(s->user, 0);
+        if (s->ev->on_useless)
+            s->ev->on_useless(s->user, 0);
         return WKIM_OK;
     }
 }

@@ -31,7 +31,7 @@ static int send_refuse(struct wk_session *s, const struct wk_packet *p)
     uint64_t ack;
     if (wk_acks_add(s, p, false, p->u.send.client_msg_no, &ack))
         return wk_session_die(s, WKIM_ENOMEM, "out of memory");
-    s->ev.on_send_refused(s->user, &p->u.send, ack);
+    s->ev->on_send_refused(s->user, &p->u.send, ack);
     return WKIM_OK;
 }
 
@@ -41,7 +41,7 @@ static int send_deliver(struct wk_session *s, const struct wk_packet *p, bool ha
     uint64_t ack;
     if (wk_acks_add(s, p, has_id, text, &ack))
         return wk_session_die(s, WKIM_ENOMEM, "out of memory");
-    s->ev.on_send(s->user, &p->u.send, p->flags, plain, ack);
+    s->ev->on_send(s->user, &p->u.send, p->flags, plain, ack);
     return WKIM_OK;
 }
 

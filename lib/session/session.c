@@ -8,7 +8,7 @@ int wk_session_new(struct wk_session **out, const struct wk_session_options *opt
     struct wk_session *s = wk_calloc(1, sizeof(*s));
     if (!s)
         return WKIM_ENOMEM;
-    s->ev = *ev;
+    s->ev = ev;
     s->user = user;
     s->crypto = opt->crypto;
     s->sealer = opt->sealer;
@@ -54,9 +54,9 @@ int wk_session_die(struct wk_session *s, int code, const char *text)
 {
     s->state = WK_SESSION_CLOSING;
     s->fed = code;
-    if (!s->told && s->ev.on_close) {
+    if (!s->told && s->ev->on_close) {
         s->told = true;
-        s->ev.on_close(s->user, code, text);
+        s->ev->on_close(s->user, code, text);
     }
     return code;
 }

@@ -62,7 +62,7 @@ struct wk_session_counts {
     uint64_t out[WK_SESSION_TYPES], out_bytes[WK_SESSION_TYPES];
 };
 
-/* *opt and *ev are copied. */
+/* *opt is copied; *ev is borrowed until wk_session_free. */
 int wk_session_new(struct wk_session **out, const struct wk_session_options *opt,
                    const struct wk_session_events *ev, void *user);
 void wk_session_free(struct wk_session *s);

@@ -43,7 +43,7 @@ struct wk_acks {
 };
 
 struct wk_session {
-    struct wk_session_events ev;
+    const struct wk_session_events *ev;
     void *user;
     struct wk_crypto *crypto;
     struct wk_sealer *sealer; /* NULL: RECVs are sealed at once */
@@ -63,6 +63,7 @@ struct wk_session {
     int fed; /* result of the feed in progress */
     uint8_t state, wire, version, version_max;
     bool encrypt, allow_json;
+    bool idle; /* the last frame in out was CONNACK or PONG */
     /* paused: by the caller.  full: too many SENDs are unanswered.  busy: inside feed or resume.
      * blanks: blanks came before the first byte.  told: on_close was called. */
     bool paused, full, busy, blanks, told;

@@ -267,6 +267,26 @@ static void a_client_that_does_not_read_is_closed_at_the_bound(void **state)
     client_fini(&c);
 }
 
+static void a_client_that_only_pings_has_no_buffer(void **state)
+{
+    (void)state;
+    const struct wk_record r = message(WK_LIT("x"));
+    struct client c;
+    client_init(&c, false, 5);
+    (void)login(&c);
+    expect_nothing(&c);
+    assert_int_equal(wk_session_buffers(c.s), 0);
+    assert_int_equal(wk_session_recv(c.s, &r, NONE, WK_LIT("c"), 0), WKIM_OK);
+    (void)expect_packet(&c, WK_PACKET_RECV);
+    expect_nothing(&c);
+    assert_in_range(wk_session_buffers(c.s), 1, 256);
+    assert_int_equal(feed(&c, WK_LIT("\x70")), WKIM_OK);
+    (void)expect_packet(&c, WK_PACKET_PONG);
+    expect_nothing(&c);
+    assert_int_equal(wk_session_buffers(c.s), 0);
+    client_fini(&c);
+}
+
 static void answers_to_pings_count_as_output_too(void **state)
 {
     (void)state;
@@ -408,6 +428,7 @@ int main(void)
         cmocka_unit_test(too_many_unanswered_sends_hold_the_input_until_half_are_answered),
         cmocka_unit_test(an_unknown_ack_is_refused),
         cmocka_unit_test(a_client_that_does_not_read_is_closed_at_the_bound),
+        cmocka_unit_test(a_client_that_only_pings_has_no_buffer),
         cmocka_unit_test(answers_to_pings_count_as_output_too),
         cmocka_unit_test(the_stream_view_and_the_frames_have_the_same_bytes),
         cmocka_unit_test(a_kick_is_flushed_and_nothing_follows_it),

@@ -348,7 +348,7 @@ void cl_logout(struct cl_conn *conn)
 {
     struct cl *c = conn->c;
 
-    if (conn->im.word) {
+    if (conn->im.name) {
         wk_shard_own(wk_cluster_shard_of(c->cluster, cl_slot(c, conn->uid)));
         im_owner_gone(c->im, &conn->im);
     }

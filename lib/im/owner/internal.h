@@ -14,7 +14,7 @@ struct im_owner {
     /* The leader asked for its clients at asked_ms, and knows what became of logins up to this
      * number: an older answer to a login is void (serve.c). */
     uint64_t asked_no, asked_ms;
-    struct wk_list owed;   /* struct owner_word: goodbyes that the leader did not take yet */
+    struct wk_list owed;   /* struct owner_name: goodbyes that the leader did not take yet */
     struct wk_timer again;
     struct wk_timer watch; /* with other nodes: whether this one is cut off */
 };

@@ -8,14 +8,20 @@
  * heard for 15 s: messages then pass the clients by.  They go where they are reached. */
 #define CUT_OFF_MS 12000
 
-/* What the leader hears of a connection: first that it comes, in the end that it went.  Made at the
- * login, so that no memory is needed when it goes. */
-struct owner_word {
-    struct wk_call call;
+/* How the leader knows a connection.  Made at the login, so that a goodbye can wait for memory.
+ * It belongs to the connection while that is online, else to a call or to im_owner.owed. */
+struct owner_name {
+    struct wk_list link;
     struct im_owner *owner;
-    struct im_conn *conn; /* NULL: it has gone */
-    bool under_way;
-    uint32_t name_bytes;  /* of the request: uid and number, all that a goodbye needs */
+    uint64_t conn;
+    uint16_t uid_len;
+    uint8_t uid[];
+};
+
+/* What the leader hears of a connection: first that it comes, in the end that it went. */
+struct owner_call {
+    struct wk_call call;
+    struct owner_name *name;
 };
 
 static struct im_owner *owner_of(const struct im *im, wkim_slice uid)
@@ -33,7 +39,7 @@ struct im_conn *im_owner_find(const struct im *im, uint32_t slot, uint64_t conn)
 /* Every change of what the leader compares goes through here. */
 static void owner_set(struct im_conn *c, bool online, bool kicked, bool send_ban)
 {
-    uint64_t *digest = &c->word->owner->digest;
+    uint64_t *digest = &c->name->owner->digest;
 
     if (c->online)
         *digest -= im_conn_mix(c->conn, c->kicked, c->send_ban);
@@ -44,26 +50,52 @@ static void owner_set(struct im_conn *c, bool online, bool kicked, bool send_ban
         *digest += im_conn_mix(c->conn, c->kicked, c->send_ban);
 }
 
+/* ---- calls ----------------------------------------------------------------------------------- */
+
+static void owner_put_name(struct wk_buf *b, const struct owner_name *name)
+{
+    wk_buf_str(b, wk_slice(name->uid, name->uid_len));
+    wk_buf_u64(b, name->conn);
+}
+
+/* Takes the request, and leaves no token in it.  NULL: no memory. */
+static struct owner_call *owner_new_call(struct owner_name *name, uint16_t op,
+                                         struct wk_buf *request, void (*done)(struct wk_call *))
+{
+    struct owner_call *oc = wk_calloc(1, sizeof(*oc));
+    struct wk_blob *in = oc && !request->oom ? wk_blob_copy(request->p, request->n) : NULL;
+
+    if (request->n)
+        explicit_bzero(request->p, request->n);
+    wk_buf_fini(request);
+    if (!in) {
+        wk_free(oc);
+        return NULL;
+    }
+    wk_call_init(&oc->call, op, in, done);
+    oc->call.slot = name->owner->slot;
+    oc->call.origin = name->owner->shard;
+    oc->name = name;
+    return oc;
+}
+
+static void owner_free_call(struct owner_call *oc)
+{
+    if (oc->call.op == IM_LOGIN) /* no token stays in memory */
+        explicit_bzero(oc->call.in->p, oc->call.in->n);
+    wk_call_fini(&oc->call);
+    wk_free(oc);
+}
+
+static void owner_ask(struct owner_call *oc)
+{
+    oc->call.code = WKIM_OK;
+    wk_call_send(oc->name->owner->im->opt.cluster, &oc->call);
+}
+
 /* ---- goodbyes -------------------------------------------------------------------------------- */
 
-static void owner_free_word(struct owner_word *w)
-{
-    wk_call_fini(&w->call);
-    wk_free(w);
-}
-
-static void owner_ask(struct owner_word *w)
-{
-    w->call.code = WKIM_OK;
-    w->under_way = true;
-    wk_call_send(w->owner->im->opt.cluster, &w->call);
-}
-
-static void owner_say_goodbye(struct owner_word *w)
-{
-    w->call.op = IM_GONE;
-    owner_ask(w);
-}
+static void owner_say_goodbye(struct owner_name *name);
 
 static void owner_say_again(struct wk_timer *t)
 {
@@ -74,20 +106,43 @@ static void owner_say_again(struct wk_timer *t)
     while ((n = wk_list_pop(&o->owed)))
         wk_list_push(&again, n);
     while ((n = wk_list_pop(&again)))
-        owner_say_goodbye(WK_CONTAINER(n, struct owner_word, call.link));
+        owner_say_goodbye(WK_CONTAINER(n, struct owner_name, link));
 }
 
 /* A slot in trouble takes no calls, and would count the connection as online for ever. */
-static void owner_owe_goodbye(struct owner_word *w)
+static void owner_owe_goodbye(struct owner_name *name)
 {
-    struct im_owner *o = w->owner;
+    struct im_owner *o = name->owner;
     struct wk_shard *s = o->shard;
 
-    wk_list_push(&o->owed, &w->call.link);
+    wk_list_push(&o->owed, &name->link);
     o->again.fire = owner_say_again;
     if (!o->again.pos &&
         wk_timer_arm(&s->timers, &o->again, s->now_ms + RETRY_MS) != WKIM_OK)
         wk_log(o->im->opt.log, WK_LOG_ERROR, "im", "goodbye_waits_for_next", "slot=%u", o->slot);
+}
+
+static void owner_goodbye_answered(struct wk_call *call)
+{
+    struct owner_call *oc = WK_CONTAINER(call, struct owner_call, call);
+
+    if (call->code == WKIM_OK || call->code == WKIM_ESTOPPED)
+        wk_free(oc->name);
+    else
+        owner_owe_goodbye(oc->name);
+    owner_free_call(oc);
+}
+
+static void owner_say_goodbye(struct owner_name *name)
+{
+    struct wk_buf request = WK_BUF_INIT;
+
+    owner_put_name(&request, name);
+    struct owner_call *oc = owner_new_call(name, IM_GONE, &request, owner_goodbye_answered);
+    if (oc)
+        owner_ask(oc);
+    else
+        owner_owe_goodbye(name);
 }
 
 /* ---- coming and going ------------------------------------------------------------------------ */
@@ -95,22 +150,8 @@ static void owner_owe_goodbye(struct owner_word *w)
 static void owner_forget(struct im_conn *c)
 {
     owner_set(c, false, c->kicked, c->send_ban);
-    wk_map_remove(&c->word->owner->conns, &c->entry);
-    c->word = NULL;
-}
-
-/* Only uid and number are left of the request: no token stays in memory. */
-static void owner_cut_request(struct owner_word *w)
-{
-    struct wk_blob *in = w->call.in;
-    struct wk_blob *less = wk_blob_copy(in->p, w->name_bytes);
-
-    explicit_bzero(in->p + w->name_bytes, in->n - w->name_bytes);
-    in->n = w->name_bytes;
-    if (less) {
-        wk_blob_unref(in);
-        w->call.in = less;
-    }
+    wk_map_remove(&c->name->owner->conns, &c->entry);
+    c->name = NULL;
 }
 
 /* Clients come back one by one: what they end is taken out before the next is looked for. */
@@ -150,79 +191,69 @@ static void owner_watch(struct im_owner *o)
     (void)wk_timer_arm(&o->shard->timers, &o->watch, o->asked_ms + CUT_OFF_MS);
 }
 
-static void owner_login_answered(struct owner_word *w)
+static void owner_let_in(struct im_owner *o, struct im_conn *c, const uint64_t answer[2])
 {
-    const int code = w->call.code;
-    const int32_t reason = w->call.reason;
-    const uint16_t cause = w->call.cause;
-    const bool in = code == WKIM_OK && reason == WKIM_REASON_SUCCESS;
-    struct im_owner *o = w->owner;
-    struct im_conn *c = w->conn;
+    c->level = (uint8_t)answer[0];
+    c->login_index = answer[0] >> 16;
+    c->login_no = answer[1];
+    if (c->login_no >> 32 > o->asked_no >> 32)
+        o->asked_no = c->login_no >> 32 << 32; /* an earlier leader does not know this client */
+    owner_set(c, true, c->kicked, answer[0] >> 8 & 1);
+    owner_watch(o);
+}
 
-    if (c && in && w->call.number[1] <= o->asked_no) {
-        owner_ask(w); /* the leader believes that this client never came */
+static void owner_login_answered(struct wk_call *call)
+{
+    struct owner_call *oc = WK_CONTAINER(call, struct owner_call, call);
+    const int code = call->code;
+    const int32_t reason = call->reason;
+    const uint16_t cause = call->cause;
+    const bool in = code == WKIM_OK && reason == WKIM_REASON_SUCCESS;
+    struct owner_name *name = oc->name;
+    struct im_owner *o = name->owner;
+    struct im_conn *c = im_owner_find(o->im, o->slot, name->conn);
+
+    if (c && in && call->number[1] <= o->asked_no) {
+        owner_ask(oc); /* the leader believes that this client never came */
         return;
     }
-    atomic_fetch_sub(&o->im->login_bytes, w->call.in->n);
-    owner_cut_request(w);
-    if (c && in) {
-        c->level = (uint8_t)w->call.number[0];
-        c->login_index = w->call.number[0] >> 16;
-        c->login_no = w->call.number[1];
-        if (c->login_no >> 32 > o->asked_no >> 32)
-            o->asked_no = c->login_no >> 32 << 32; /* an earlier leader does not know this client */
-        owner_set(c, true, c->kicked, w->call.number[0] >> 8 & 1);
-        owner_watch(o);
-    } else if (c) {
+    atomic_fetch_sub(&o->im->login_bytes, call->in->n);
+    if (c && in)
+        owner_let_in(o, c, call->number);
+    else if (c)
         owner_forget(c);
-    }
+    owner_free_call(oc);
     if (!in)
-        owner_free_word(w);
+        wk_free(name);
     else if (!c)
-        owner_say_goodbye(w);
+        owner_say_goodbye(name);
     if (c)
         c->ops->login(c, code, reason, cause);
 }
 
-static void owner_answered(struct wk_call *call)
+/* NULL: no memory. */
+static struct owner_call *owner_new_login(struct im_owner *o, const struct im_conn *c,
+                                          wkim_slice token)
 {
-    struct owner_word *w = WK_CONTAINER(call, struct owner_word, call);
+    struct owner_name *name = wk_calloc(1, sizeof(*name) + c->uid.n);
+    struct wk_buf request = WK_BUF_INIT;
 
-    w->under_way = false;
-    if (call->op == IM_LOGIN)
-        owner_login_answered(w);
-    else if (call->code == WKIM_OK || call->code == WKIM_ESTOPPED)
-        owner_free_word(w);
-    else
-        owner_owe_goodbye(w);
-}
-
-static struct owner_word *owner_new_word(struct im_owner *o, struct im_conn *c, wkim_slice token)
-{
-    struct owner_word *w = wk_calloc(1, sizeof(*w));
-    struct wk_buf b = WK_BUF_INIT;
-
-    wk_buf_str(&b, c->uid);
-    wk_buf_u64(&b, c->conn);
-    const size_t name_bytes = b.n;
-    wk_buf_u8(&b, c->device_flag);
-    wk_buf_str(&b, c->device_id);
-    wk_buf_str(&b, token);
-    struct wk_blob *in = w && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
-    if (b.n)
-        explicit_bzero(b.p, b.n);
-    wk_buf_fini(&b);
-    if (!in) {
-        wk_free(w);
+    if (!name)
         return NULL;
-    }
-    wk_call_init(&w->call, IM_LOGIN, in, owner_answered);
-    w->call.slot = o->slot;
-    w->call.origin = o->shard;
-    w->owner = o;
-    w->conn = c;
-    w->name_bytes = (uint32_t)name_bytes;
-    return w;
+    wk_list_init(&name->link);
+    name->owner = o;
+    name->conn = c->conn;
+    name->uid_len = (uint16_t)c->uid.n;
+    if (c->uid.n)
+        memcpy(name->uid, c->uid.p, c->uid.n);
+    owner_put_name(&request, name);
+    wk_buf_u8(&request, c->device_flag);
+    wk_buf_str(&request, c->device_id);
+    wk_buf_str(&request, token);
+    struct owner_call *oc = owner_new_call(name, IM_LOGIN, &request, owner_login_answered);
+    if (!oc)
+        wk_free(name);
+    return oc;
 }
 
 /* Anybody can send logins faster than a link to another node takes them, and calls of users would
@@ -243,32 +274,35 @@ void im_owner_login(struct im *im, struct im_conn *c, wkim_slice token)
         return;
     }
     c->conn = im_conn_of(im->opt.node_id, c->id);
-    struct owner_word *w = owner_new_word(o, c, token);
-    if (!w || wk_map_put(&o->conns, &c->entry, wk_slice(&c->conn, sizeof(c->conn))) != WKIM_OK) {
-        if (w)
-            owner_free_word(w);
+    struct owner_call *oc = owner_new_login(o, c, token);
+    if (oc && wk_map_put(&o->conns, &c->entry, wk_slice(&c->conn, sizeof(c->conn))) != WKIM_OK) {
+        wk_free(oc->name);
+        owner_free_call(oc);
+        oc = NULL;
+    }
+    if (!oc) {
         c->ops->login(c, WKIM_ENOMEM, 0, 0);
         return;
     }
-    c->word = w;
+    c->name = oc->name;
     c->recent = &im->shards[o->shard->index].recent;
     c->who = im_presence_hash(c->uid);
-    atomic_fetch_add(&im->login_bytes, w->call.in->n);
-    owner_ask(w);
+    atomic_fetch_add(&im->login_bytes, oc->call.in->n);
+    owner_ask(oc);
 }
 
 void im_owner_gone(struct im *im, struct im_conn *c)
 {
-    struct owner_word *w = c->word;
+    struct owner_name *name = c->name;
+    const bool online = c->online;
 
-    if (!w)
+    if (!name)
         return;
-    WK_ASSERT_SHARD(w->owner->shard);
+    WK_ASSERT_SHARD(name->owner->shard);
     (void)im;
     owner_forget(c);
-    w->conn = NULL;
-    if (!w->under_way) /* else when the login is answered */
-        owner_say_goodbye(w);
+    if (online) /* else when the login is answered */
+        owner_say_goodbye(name);
 }
 
 /* ---- from the leader ------------------------------------------------------------------------- */
@@ -349,12 +383,12 @@ static void owner_free(struct im_owner *o)
 
     while ((e = wk_map_next(&o->conns, NULL))) {
         struct im_conn *c = WK_CONTAINER(e, struct im_conn, entry);
-        struct owner_word *w = c->word;
+        struct owner_name *name = c->name;
         owner_forget(c);
-        owner_free_word(w);
+        wk_free(name);
     }
     while ((n = wk_list_pop(&o->owed)))
-        owner_free_word(WK_CONTAINER(n, struct owner_word, call.link));
+        wk_free(WK_CONTAINER(n, struct owner_name, link));
     wk_timer_disarm(&o->shard->timers, &o->again);
     wk_timer_disarm(&o->shard->timers, &o->watch);
     wk_map_fini(&o->conns);

@@ -47,7 +47,7 @@ struct im_conn {
     struct im_recent *recent;     /* of its shard */
     uint32_t who;                 /* stands for the uid there */
     struct wk_map_entry entry;    /* private, as those below */
-    struct owner_word *word;
+    struct owner_name *name;
     uint64_t login_no;
     uint64_t login_index;         /* of the slot's log, applied when it was let in */
 };

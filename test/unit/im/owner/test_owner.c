@@ -1,6 +1,7 @@
 /* Clients of a node and what the leader of their slot is told of them. */
 #include "cluster/internal.h"
 #include "../im_test.h"
+#include "oom.h"
 
 static struct cl_conn conn;
 
@@ -28,6 +29,20 @@ static void who_goes_is_not_online_even_if_the_slot_took_no_calls_then(void **st
     slot->serving = true;
     cl_advance(&c, 1000);
     assert_int_equal(online("u"), 0);
+}
+
+static void who_goes_is_not_online_even_if_there_was_no_memory_then(void **state)
+{
+    (void)state;
+    for (uint64_t n = 1; n <= 3; n++) {
+        assert_int_equal(cl_login(&c, &conn, "u", "d", 0, ""), OK);
+        oom_fail_at(n);
+        cl_logout(&conn);
+        assert_true(oom_hit());
+        oom_fail_at(0);
+        cl_advance(&c, 1000);
+        assert_int_equal(online("u"), 0);
+    }
 }
 
 static void what_is_for_a_connection_that_went_reaches_nobody(void **state)
@@ -65,8 +80,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(who_goes_is_not_online_even_if_the_slot_took_no_calls_then),
+        T(who_goes_is_not_online_even_if_there_was_no_memory_then),
         T(what_is_for_a_connection_that_went_reaches_nobody),
         T(connections_outlive_the_node),
     };
+    oom_install();
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -34,7 +34,7 @@ enum wk_health wk_cluster_health(const struct wk_cluster *c, uint16_t node, uint
 bool wk_cluster_declines_lead(const struct wk_cluster *c, uint16_t node, uint64_t now_ms)
 {
     return wk_cluster_health(c, node, now_ms) != WK_HEALTH_WELL ||
-           now_ms < atomic_load(&c->sick_ms[node][WK_HEALTH_WELL]);
+           now_ms < atomic_load(&c->slow_ms[node]);
 }
 
 /* An entry that cannot be applied parks every replica: another leader would not help. */
@@ -83,8 +83,11 @@ static void handover_tell_sick(struct wk_slot_runner *r, uint8_t health)
 
 static void handover_on_sick(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
 {
-    if (bytes.n && bytes.p[0] < WK_HEALTHS)
-        atomic_store(&c->sick_ms[node][bytes.p[0]], wk_slot_at(c, slot)->shard->now_ms + SICK_MS);
+    if (!bytes.n || bytes.p[0] >= WK_HEALTHS)
+        return;
+    const enum wk_health said = bytes.p[0];
+    atomic_store(said == WK_HEALTH_WELL ? &c->slow_ms[node] : &c->sick_ms[node][said],
+                 wk_slot_at(c, slot)->shard->now_ms + SICK_MS);
 }
 
 /* ---- one at a time --------------------------------------------------------------------------- */

@@ -200,7 +200,8 @@ struct wk_cluster {
     _Atomic bool leaving;       /* it gives its leaderships away */
     uint64_t leave_settle_ms;   /* set before `leaving` */
     _Atomic uint32_t stops[WK_NODES_MAX]; /* the link over which the node said that it stops */
-    _Atomic uint64_t sick_ms[WK_NODES_MAX][WK_HEALTHS]; /* each WK_WIRE_SICK holds until */
+    _Atomic uint64_t sick_ms[WK_NODES_MAX][WK_HEALTHS]; /* what a node said of itself holds until */
+    _Atomic uint64_t slow_ms[WK_NODES_MAX];             /* the same: it is well, but slow */
     _Atomic bool log_is_busy;   /* copies of slots go slower */
     _Atomic int seeds, cuts;    /* copies under way, in and out */
     _Atomic bool scarce;        /* less than the reserve is free on the disk */

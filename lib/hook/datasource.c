@@ -448,8 +448,11 @@ static void datasource_take(struct wk_source *s, struct wk_source_entry *e,
     } else if (e->changed && e->again < AGAIN_MAX) {
         datasource_release_request(s, e);
         e->again++;
-        if (datasource_ask(s, e, r->visitor, now_ms) != WKIM_OK)
+        const int rc = datasource_ask(s, e, r->visitor, now_ms);
+        if (rc == WKIM_EBUSY)
             datasource_pass(s, e);
+        else if (rc != WKIM_OK)
+            datasource_fail(s, e, 0, wkim_strerror(rc), now_ms);
     } else if (r->code == WKIM_OK) {
         datasource_keep(s, e, r, now_ms);
     } else {

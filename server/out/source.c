@@ -55,7 +55,8 @@ static void source_finish(struct transfer *t, int status, const void *p, size_t 
 
 static void source_read_body(struct transfer *t, int status)
 {
-    const int of_visitor = t->max < t->out->answer_max; /* only theirs have a lower limit */
+    /* Only visitors wait for a request with a lower limit: for a user it is asked again. */
+    const int of_visitor = t->max < t->out->answer_max;
 
     if (status == 200 && t->n > BODY_SHORT_BYTES &&
         wk_source_readers_put(t->out->readers, t->reply, t->body, t->n, of_visitor) == 0) {

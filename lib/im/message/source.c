@@ -12,7 +12,6 @@
 #define SETTLE_MAX 3                 /* times for one queue: the list changes while it is written */
 #define TURN_MS 3000                 /* that visitors wait at most before their questions are put */
 #define TURN_AGAIN_MS 20             /* other shards do not tell when they have their answers */
-#define VISITOR_ROWS_MAX 131072      /* under way in the node: a slow cluster piles up no more */
 
 /* A channel, or a person as receiver, with SENDs that wait. */
 struct im_source {
@@ -286,8 +285,7 @@ static enum im_rows source_see_to_rows(struct im_slot *is, struct im_channel *ch
         return IM_ROWS_COMING;
     if (src->unsettled || src->settles == SETTLE_MAX)
         return IM_ROWS_THERE;
-    if (visitor &&
-        (is->im->visitor_rows + m->n > VISITOR_ROWS_MAX || !im_visitor_takes_rows(is, m->n)))
+    if (visitor && !im_visitor_takes_rows(is, m->n))
         return IM_ROWS_REFUSED;
     src->unsettled = source_settle(is, src, m, visitor) != WKIM_OK;
     return src->unsettled ? IM_ROWS_THERE : IM_ROWS_COMING;

@@ -9,6 +9,7 @@
 #define AHEAD_US 1000000
 #define COPIES_PER_SEND 1024 /* of customerService.visitorsSendPerSecond, in each shard */
 #define ROWS_PER_SEND 16     /* of it, too: conversations for members that a data source names */
+#define ROWS_MAX 131072      /* of those under way in the node: a slow cluster piles up no more */
 #define COPY_BYTES 512       /* come with each of these copies */
 #define BYTES_FACTOR 16      /* of visitorsBytesPerSecond: the rest of all copies, in each shard */
 #define CHANNEL_SHARE 4      /* of both */
@@ -98,7 +99,7 @@ bool im_visitor_takes_rows(struct im_slot *is, uint32_t rows)
     const uint64_t per_s = is->im->opt.visitor_sends * ROWS_PER_SEND;
     uint64_t *due_us = &is->im->shards[s->index].visitor_rows_due_us;
 
-    if (per_s && *due_us > s->now_us + AHEAD_US)
+    if (is->im->visitor_rows + rows > ROWS_MAX || (per_s && *due_us > s->now_us + AHEAD_US))
         return false;
     if (per_s)
         *due_us = visitors_spent(*due_us, s->now_us, (uint64_t)rows * 1000000 / per_s);

@@ -505,7 +505,6 @@ static void a_machine_has_its_part_whatever_the_others_keep(void **state)
     w.shared.bytes[0] -= w.opt.bytes_max;
 }
 
-/* A SEND needs them all at once, and would ask again for ever. */
 static void fetch(bool visitor, const char *id, size_t bytes)
 {
     w.visitor = visitor;
@@ -607,6 +606,7 @@ static void an_answer_stays_while_another_about_its_channel_is_awaited(void **st
     assert_false(is_kept("g"));
 }
 
+/* A SEND needs them all at once, and would ask again for ever. */
 static void answers_about_one_channel_do_not_push_each_other_out(void **state)
 {
     (void)state;

@@ -186,6 +186,21 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual(self.counted(server, 'wkim_tag_cache_total{result="miss"}'), 0)
         self.assertEqual(reason("allowed", "g", 2), 1)
 
+    @unittest.skipIf(srv.SANITIZED, "reading is so slow that the budget is back before the next list")
+    def test_visitors_pay_for_the_long_lists_that_their_messages_load(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1}, "conversation": {"on": False}})
+        halls, members = ["hall%d" % i for i in range(24)], ["u%d" % i for i in range(20000)]
+        for hall in halls:
+            self.ok(server, "/channel", {"channel_id": hall, "channel_type": 3, "subscribers": members})
+        server.stop()
+        server.start()
+        visitors = [self.connack(server, hall + "___vstr")[0] for hall in halls]
+        for visitor, hall in zip(visitors, halls):
+            visitor.send(hall, 3, "x")
+        self.assertEqual({visitor.wait("SENDACK")["reasonCode"] for visitor in visitors}, {1, RATE_LIMIT})
+        for visitor, hall in zip(visitors, halls):
+            srv.eventually(lambda: self.assertEqual(visitor.say(hall, 3, "x")["reasonCode"], 1))
+
     def channels(self, server, count, size):
         for i in range(count):
             self.ok(server, "/channel", {"channel_id": "c%d" % i, "channel_type": 6,

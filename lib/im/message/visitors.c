@@ -161,6 +161,16 @@ static const struct im_members *visitors_short_list(struct im_slot *is, struct i
     return im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &stored) == WKIM_OK ? stored : NULL;
 }
 
+/* The delivery would load it unpaid, and a dozen long ones keep the shard for a second.  It is also
+ * the delivery that deals with a failure. */
+static void visitors_load_receivers(struct im_slot *is, struct im_channel *ch)
+{
+    struct im_members *m;
+
+    if (!ch->lists[WK_LIST_SUBSCRIBER] && !im_source_owns(is->im, ch->type))
+        (void)im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &m);
+}
+
 static enum im_refusal visitors_pay(struct im_slot *is, struct im_channel *ch,
                                     const struct im_members *told, const struct wk_record *r)
 {
@@ -183,6 +193,7 @@ static enum im_refusal visitors_pay(struct im_slot *is, struct im_channel *ch,
         return IM_REFUSED_VISITORS_MEMBER;
     *all_due_us = visitors_spent(*all_due_us, s->now_us, cost_us);
     ch->visitors_due_us = visitors_spent(ch->visitors_due_us, s->now_us, cost_us * CHANNEL_SHARE);
+    visitors_load_receivers(is, ch);
     return IM_PERMITTED;
 }
 

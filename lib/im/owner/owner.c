@@ -198,7 +198,8 @@ static void owner_let_in(struct im_owner *o, struct im_conn *c, const uint64_t a
     c->login_no = answer[1];
     if (c->login_no >> 32 > o->asked_no >> 32)
         o->asked_no = c->login_no >> 32 << 32; /* an earlier leader does not know this client */
-    owner_set(c, true, c->kicked, answer[0] >> 8 & 1);
+    /* A later change of the ban may have overtaken the answer. */
+    owner_set(c, true, c->kicked, c->ban_no >= c->login_no ? c->send_ban : answer[0] >> 8 & 1);
     owner_watch(o);
 }
 
@@ -336,12 +337,14 @@ void im_owner_kick(struct im *im, uint32_t slot, uint64_t conn, wkim_slice text,
     c->ops->kick(c, WKIM_REASON_KICK, text, delay_ms, silent);
 }
 
-void im_owner_ban(struct im *im, uint32_t slot, uint64_t conn, bool send_ban)
+void im_owner_ban(struct im *im, uint32_t slot, uint64_t conn, bool send_ban, uint64_t login_no)
 {
     struct im_conn *c = im_owner_find(im, slot, conn);
 
-    if (c)
-        owner_set(c, c->online, c->kicked, send_ban);
+    if (!c)
+        return;
+    c->ban_no = login_no;
+    owner_set(c, c->online, c->kicked, send_ban);
 }
 
 void im_owner_close(struct im *im, uint32_t slot, uint64_t conn)

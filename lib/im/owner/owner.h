@@ -49,6 +49,7 @@ struct im_conn {
     struct wk_map_entry entry;    /* private, as those below */
     struct owner_name *name;
     uint64_t login_no;
+    uint64_t ban_no;              /* login_no of the last im_owner_ban */
     uint64_t login_index;         /* of the slot's log, applied when it was let in */
 };
 
@@ -66,7 +67,8 @@ void im_owner_push(struct im *im, uint32_t slot, uint64_t conn, const struct im_
 void im_owner_event(struct im *im, uint32_t slot, uint64_t conn, const struct wk_event *e);
 void im_owner_kick(struct im *im, uint32_t slot, uint64_t conn, wkim_slice text, uint32_t delay_ms,
                    bool silent);
-void im_owner_ban(struct im *im, uint32_t slot, uint64_t conn, bool send_ban);
+/* login_no: of the last login that the leader had let in by then. */
+void im_owner_ban(struct im *im, uint32_t slot, uint64_t conn, bool send_ban, uint64_t login_no);
 void im_owner_close(struct im *im, uint32_t slot, uint64_t conn);
 
 /* serve.c: what leaders on other nodes ask; ops.def has the layouts */

@@ -84,7 +84,7 @@ enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c)
         break;
     case IM_TELL_BAN:
     case IM_TELL_NO_BAN:
-        im_owner_ban(im, c->slot, conn, what == IM_TELL_BAN);
+        im_owner_ban(im, c->slot, conn, what == IM_TELL_BAN, login_no);
         break;
     case IM_TELL_CLOSE:
         im_owner_close(im, c->slot, conn);

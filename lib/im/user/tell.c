@@ -61,7 +61,7 @@ void im_login_kick(struct im_slot *is, const struct im_login *l, const char *tex
 void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *waiting)
 {
     if (tell_is_here(l))
-        im_owner_ban(is->im, wk_slot_id(is->slot), l->conn, l->send_ban);
+        im_owner_ban(is->im, wk_slot_id(is->slot), l->conn, l->send_ban, is->login_no);
     else
         tell_node(is, l, l->send_ban ? IM_TELL_BAN : IM_TELL_NO_BAN, wk_slice(NULL, 0), 0, waiting);
 }

@@ -11,12 +11,6 @@
 
 /* ---- users ----------------------------------------------------------------------------------- */
 
-struct im_user *im_user_find(struct im_slot *is, wkim_slice uid)
-{
-    struct wk_map_entry *e = wk_map_get(&is->users, uid);
-    return e ? WK_CONTAINER(e, struct im_user, entry) : NULL;
-}
-
 static wkim_slice presence_uid(const struct im_user *u)
 {
     return wk_slice(u->uid, u->uid_len);
@@ -77,22 +71,13 @@ static struct im_login *presence_find_login(const struct im_user *u, uint64_t co
     return NULL;
 }
 
-static uint64_t presence_count_flag(const struct im_user *u, uint8_t flag)
-{
-    uint64_t n = 0;
-
-    for (const struct wk_list *it = u->logins.next; it != &u->logins; it = it->next)
-        n += presence_login_at(it)->flag == flag;
-    return n;
-}
-
 static void presence_tell_online(struct im *im, const struct im_user *u, const struct im_login *l,
                                  bool online)
 {
     if (im->opt.on_online)
         im->opt.on_online(im->opt.user, presence_uid(u), l->flag, online,
                           im_conn_id(l->conn),
-                          presence_count_flag(u, l->flag), u->n_logins);
+                          im_user_count_flag(u, l->flag), u->n_logins);
 }
 
 /* ---- logins that end ------------------------------------------------------------------------- */
@@ -151,7 +136,7 @@ static void presence_end(struct im_slot *is, struct im_login *l)
     if (!l->coming)
         presence_tell_online(is->im, u, l, false);
     if (l->status)
-        im_status_gone(l, presence_count_flag(u, l->flag), u->n_logins);
+        im_status_gone(l);
     presence_free_login(is, l);
 }
 
@@ -418,8 +403,7 @@ enum wk_call_result im_login_admit(struct im_slot *is, struct wk_call *c)
     c->number[0] = (uint64_t)(who.level | who.send_ban << 8) | slot.applied << 16;
     c->number[1] = who.number;
     if (im_pending_wanted(is->im, IM_PENDING_ONLINESTATUS))
-        return im_status_login(is, l, c, presence_count_flag(l->user, l->flag),
-                               l->user->n_logins, presence_end_login);
+        return im_status_login(is, l, c, presence_end_login);
     presence_end_login(is, l, true);
     return WK_CALL_DONE;
 }
@@ -466,30 +450,18 @@ static void presence_settle_kicks(struct im_slot *is, const struct im_user *u)
         presence_kick_older(is, presence_login_at(it));
 }
 
-/* The flag that counts now; the node may have missed the last change. */
-static int presence_read_ban(struct im_slot *is, wkim_slice uid, bool *send_ban)
-{
-    struct im_channel *person;
-    const int rc = im_channel_get(is, WKIM_CHANNEL_PERSON, uid, &person);
-
-    if (rc == WKIM_OK)
-        *send_ban = person->row.send_ban;
-    im_channel_trim(is);
-    return rc;
-}
-
 static int presence_hear(struct im_slot *is, struct im_holder *h, const struct comer *who)
 {
     const struct im_user *u = im_user_find(is, who->uid);
     struct im_login *l = u ? presence_find_login(u, who->conn) : NULL;
     const struct im_kick *kick = NULL;
-    bool send_ban = false;
+    struct wk_row_channel person; /* the node may have missed the last change of its flags */
 
     if (l) {
         presence_tell_again(is, l, who);
         return WKIM_OK;
     }
-    int rc = presence_read_ban(is, who->uid, &send_ban);
+    int rc = im_channel_row(is, WKIM_CHANNEL_PERSON, who->uid, &person);
     if (rc == WKIM_OK && !who->kicked)
         rc = im_kick_since(is, who->uid, who->flag, who->index, &kick);
     if (rc != WKIM_OK)
@@ -507,7 +479,7 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
      * again until it has closed it. */
     const bool missed = h->whole;
     l->missed = missed;
-    presence_set(l, false, who->kicked || missed, send_ban);
+    presence_set(l, false, who->kicked || missed, person.send_ban);
     presence_tell_again(is, l, who);
     if (!missed && kick)
         presence_kick(is, l, kick->text, kick->delay_ms, false);

@@ -5,10 +5,14 @@
  * IM_TABLE_PRESENT; one that changes nothing there writes none, so that strings come in pairs
  * whatever is asked twice.  The login is answered when its command is durable, so that a string is
  * never about a connection that nobody had.  Who is noted but not logged in is gone: the leader
- * looks for such when it begins, and when another node has named its clients or is written off. */
+ * looks for such when it begins, and when another node has named its clients or is written off.
+ *
+ * Back-ends believe the counts of the last string.  So they are taken when a command is proposed,
+ * each time: its place in the log is its place among the strings. */
 #include "im/user/user.h"
 #include "im/refusal.h"
 #include "store/txn.h"
+#include <stdlib.h>
 
 #define RETRY_MS 500
 
@@ -23,7 +27,7 @@ struct im_status {
     im_status_end *end;
     enum state state;
     bool under_way;         /* the call: this is not freed before it ends */
-    uint64_t gone_ms, device_count, user_count; /* of a -0- that waits for its -1- */
+    uint64_t gone_ms;       /* Unix time */
 };
 
 struct entry {
@@ -171,10 +175,22 @@ static void status_propose(struct im_status *st)
     wk_slot_send(st->is->slot, &st->call);
 }
 
-static void status_leave(struct im_status *st, uint64_t now_ms, uint64_t device_count,
-                         uint64_t user_count)
+static struct entry status_entry(const struct im_status *st)
 {
-    status_patch(st->call.in, now_ms, device_count, user_count);
+    struct entry e;
+
+    (void)status_decode(&e, wk_blob_slice(st->call.in)); /* status_encode has made it */
+    return e;
+}
+
+/* Proposes the -0-.  It counts the logins of the uid, and `more` that are only noted. */
+static void status_leave(struct im_status *st, uint64_t more_of_flag, uint64_t more)
+{
+    const struct entry e = status_entry(st);
+    const struct im_user *u = im_user_find(st->is, e.uid);
+
+    status_patch(st->call.in, st->gone_ms, more_of_flag + (u ? im_user_count_flag(u, e.flag) : 0),
+                 more + (u ? u->n_logins : 0));
     st->state = LEAVING;
     status_propose(st);
 }
@@ -211,13 +227,8 @@ static void status_left(struct im_status *st)
 /* The login has failed, but its -1- is in the log and will be told. */
 static void status_take_back(struct im_status *st)
 {
-    struct entry e;
-
-    if (status_decode(&e, wk_blob_slice(st->call.in)) == WKIM_OK)
-        status_leave(st, wk_slot_shard(st->is->slot)->wall_ms, e.device_count - 1,
-                     e.user_count - 1);
-    else
-        status_free(st);
+    st->gone_ms = wk_slot_shard(st->is->slot)->wall_ms;
+    status_leave(st, 0, 0);
 }
 
 /* Of a -1-: the login is answered. */
@@ -240,8 +251,7 @@ static void status_came(struct im_status *st)
     else if (!ok)
         status_free(st);
     else if (!login)
-        status_leave(st, st->gone_ms, st->device_count,
-                     st->user_count); /* it went before it had come */
+        status_leave(st, 0, 0); /* it went before it had come */
     wk_call_finish(asks);
 }
 
@@ -273,7 +283,6 @@ static struct im_status *status_new(struct im_slot *is, const struct entry *e)
 }
 
 enum wk_call_result im_status_login(struct im_slot *is, struct im_login *l, struct wk_call *c,
-                                    uint64_t device_count, uint64_t user_count,
                                     im_status_end *end)
 {
     struct entry e = { .online = 1,
@@ -281,8 +290,8 @@ enum wk_call_result im_status_login(struct im_slot *is, struct im_login *l, stru
                        .now_ms = wk_slot_shard(is->slot)->wall_ms,
                        .node = im_conn_node(l->conn),
                        .conn = im_conn_id(l->conn),
-                       .device_count = device_count,
-                       .user_count = user_count,
+                       .device_count = im_user_count_flag(l->user, l->flag),
+                       .user_count = l->user->n_logins,
                        .uid = wk_slice(l->user->uid, l->user->uid_len) };
     struct im_status *st = status_new(is, &e);
 
@@ -300,17 +309,15 @@ enum wk_call_result im_status_login(struct im_slot *is, struct im_login *l, stru
     return WK_CALL_PENDING;
 }
 
-void im_status_gone(struct im_login *l, uint64_t device_count, uint64_t user_count)
+void im_status_gone(struct im_login *l)
 {
     struct im_status *st = l->status;
 
     l->status = NULL;
     st->login = NULL;
     st->gone_ms = wk_slot_shard(st->is->slot)->wall_ms;
-    st->device_count = device_count;
-    st->user_count = user_count;
     if (st->state != COMING) /* else its command is under way */
-        status_leave(st, st->gone_ms, device_count, user_count);
+        status_leave(st, 0, 0);
 }
 
 int im_status_heard(struct im_slot *is, struct im_login *l)
@@ -331,82 +338,94 @@ int im_status_heard(struct im_slot *is, struct im_login *l)
 
 /* ---- connections that nobody has any more ---------------------------------------------------- */
 
+/* Rows of IM_TABLE_PRESENT of which the leader knows nothing. */
 struct noted {
     struct wk_buf rows; /* repeated (u8 flag, str key) */
-    struct im_slot *is;
+    uint64_t *known;    /* im_conn_of each status, sorted: it writes its own -0- */
+    size_t n_known;
 };
+
+static bool status_read_key(struct entry *e, wkim_slice key)
+{
+    struct wk_cursor c = wk_cursor(key);
+
+    e->uid = wk_cursor_str(&c);
+    e->node = wk_cursor_u64(&c);
+    e->conn = wk_cursor_u64(&c);
+    return !c.bad;
+}
 
 static bool status_next_noted(struct wk_cursor *c, struct entry *e)
 {
     *e = (struct entry){ .flag = wk_cursor_u8(c) };
-    struct wk_cursor key = wk_cursor(wk_cursor_str(c));
-    e->uid = wk_cursor_str(&key);
-    e->node = wk_cursor_u64(&key);
-    e->conn = wk_cursor_u64(&key);
-    return !c->bad && !key.bad;
+    return status_read_key(e, wk_cursor_str(c)) && !c->bad;
+}
+
+static int status_compare(const void *a, const void *b)
+{
+    const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+static int status_list_known(const struct im_slot *is, struct noted *n)
+{
+    size_t count = 1;
+
+    for (const struct wk_list *it = is->statuses.next; it != &is->statuses; it = it->next)
+        count++;
+    n->known = wk_calloc(count, sizeof(*n->known));
+    if (!n->known)
+        return WKIM_ENOMEM;
+    for (const struct wk_list *it = is->statuses.next; it != &is->statuses; it = it->next) {
+        const struct entry e = status_entry(WK_CONTAINER(it, struct im_status, link));
+        n->known[n->n_known++] = im_conn_of(e.node, e.conn);
+    }
+    qsort(n->known, n->n_known, sizeof(*n->known), status_compare);
+    return WKIM_OK;
+}
+
+static int status_note_row(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct noted *n = arg;
+    struct entry e;
+
+    if (!status_read_key(&e, key))
+        return 0;
+    const uint64_t conn = im_conn_of(e.node, e.conn);
+    if (bsearch(&conn, n->known, n->n_known, sizeof(conn), status_compare))
+        return 0;
+    wk_buf_u8(&n->rows, value.n ? value.p[0] : 0);
+    wk_buf_str(&n->rows, key);
+    return n->rows.oom ? WKIM_ENOMEM : 0;
 }
 
 /* A node that has still to name its clients may have it. */
 static bool status_may_be_here(struct im_slot *is, const struct entry *e)
 {
     const struct im_holder *h = im_holder_find(is, (uint16_t)e->node);
-    struct wk_map_entry *at = wk_map_get(&is->users, e->uid);
-    const struct im_user *u = at ? WK_CONTAINER(at, struct im_user, entry) : NULL;
 
-    if (h && h->unlisted && !h->off)
-        return true;
-    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
-        if (WK_CONTAINER(n, struct im_login, link)->conn == im_conn_of(e->node, e->conn))
-            return true;
-    }
-    return false;
-}
-
-static int status_note_row(void *arg, wkim_slice key, wkim_slice value)
-{
-    struct noted *n = arg;
-
-    wk_buf_u8(&n->rows, value.n ? value.p[0] : 0);
-    wk_buf_str(&n->rows, key);
-    return n->rows.oom ? WKIM_ENOMEM : 0;
-}
-
-/* Logins of the uid whose rows are on their way. */
-static uint64_t status_count_coming(struct im_slot *is, wkim_slice uid, uint64_t by_flag[256])
-{
-    struct wk_map_entry *at = wk_map_get(&is->users, uid);
-    const struct im_user *u = at ? WK_CONTAINER(at, struct im_user, entry) : NULL;
-    uint64_t all = 0;
-
-    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
-        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        by_flag[l->flag] += l->coming;
-        all += l->coming;
-    }
-    return all;
+    return h && h->unlisted && !h->off;
 }
 
 /* The n rows of one uid: each that is gone gets a string, which says how many are left. */
 static int status_tell_group(struct im_slot *is, struct wk_cursor from, size_t n)
 {
-    uint64_t by_flag[256] = { 0 };
+    uint64_t by_flag[256] = { 0 }, left = n;
     struct wk_cursor c = from;
     struct entry e = { 0 };
 
     for (size_t i = 0; i < n && status_next_noted(&c, &e); i++)
         by_flag[e.flag]++;
-    uint64_t left = n + status_count_coming(is, e.uid, by_flag);
     c = from;
     for (size_t i = 0; i < n && status_next_noted(&c, &e); i++) {
         if (status_may_be_here(is, &e))
             continue;
-        e.now_ms = wk_slot_shard(is->slot)->wall_ms;
-        e.device_count = --by_flag[e.flag];
-        e.user_count = --left;
         struct im_status *st = status_new(is, &e);
         if (!st)
             return WKIM_ENOMEM;
-        status_leave(st, e.now_ms, e.device_count, e.user_count);
+        st->gone_ms = wk_slot_shard(is->slot)->wall_ms;
+        status_leave(st, --by_flag[e.flag], --left);
     }
     return WKIM_OK;
 }
@@ -436,13 +455,16 @@ static int status_tell_all(struct im_slot *is, wkim_slice noted)
 
 void im_status_recover(struct im_slot *is)
 {
-    struct noted n = { .is = is };
-    int rc = wk_row_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_PRESENT,
-                         wk_slice(NULL, 0), wk_slice(NULL, 0), status_note_row, &n);
+    struct noted n = { 0 };
+    int rc = status_list_known(is, &n);
 
+    if (rc == WKIM_OK)
+        rc = wk_row_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_PRESENT,
+                         wk_slice(NULL, 0), wk_slice(NULL, 0), status_note_row, &n);
     if (rc == WKIM_OK)
         rc = status_tell_all(is, wk_buf_slice(&n.rows));
     wk_buf_fini(&n.rows);
+    wk_free(n.known);
     is->status_scan = rc != WKIM_OK;
     if (rc != WKIM_OK) {
         wk_log(is->im->opt.log, WK_LOG_ERROR, "im", "connections_not_recovered", "slot=%u code=%s",
@@ -463,7 +485,7 @@ static void status_try_again(struct wk_timer *t)
         struct im_status *st = WK_CONTAINER(n, struct im_status, link);
         wk_list_push(&is->statuses, n);
         if (st->state == LEAVING && !st->under_way)
-            status_propose(st); /* may free it */
+            status_leave(st, 0, 0); /* may free it */
     }
     if (is->status_scan)
         im_status_recover(is);

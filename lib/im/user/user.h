@@ -4,13 +4,29 @@
 #define WK_IM_USER_USER_H
 #include "im/internal.h"
 
+/* NULL: not connected. */
+static inline struct im_user *im_user_find(struct im_slot *is, wkim_slice uid)
+{
+    struct wk_map_entry *e = wk_map_get(&is->users, uid);
+    return e ? WK_CONTAINER(e, struct im_user, entry) : NULL;
+}
+
+/* Its logins with this device flag. */
+static inline uint64_t im_user_count_flag(const struct im_user *u, uint8_t flag)
+{
+    uint64_t n = 0;
+
+    for (const struct wk_list *it = u->logins.next; it != &u->logins; it = it->next)
+        n += WK_CONTAINER(it, struct im_login, link)->flag == flag;
+    return n;
+}
+
 /* presence.c */
 enum wk_call_result im_login_admit(struct im_slot *is, struct wk_call *c);
 uint16_t im_login_node(const struct wk_call *c); /* which asks; WK_NODES_MAX: nobody can tell */
 enum wk_call_result im_gone_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_online_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c);
-struct im_user *im_user_find(struct im_slot *is, wkim_slice uid); /* NULL: not connected */
 /* Connections of one device flag get DISCONNECT with text and close after delay_ms. */
 struct im_kick {
     const char *text;
@@ -65,9 +81,8 @@ void im_login_close(struct im_slot *is, const struct im_login *l); /* it missed 
  * durable.  Before that, `end` says whether the login counts: not when they cannot be written. */
 typedef void im_status_end(struct im_slot *is, struct im_login *l, bool counts);
 enum wk_call_result im_status_login(struct im_slot *is, struct im_login *l, struct wk_call *c,
-                                    uint64_t device_count, uint64_t user_count,
                                     im_status_end *end);
-void im_status_gone(struct im_login *l, uint64_t device_count, uint64_t user_count);
+void im_status_gone(struct im_login *l); /* it is among those of its user no more */
 int im_status_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 bool im_status_applied(struct im_slot *is, const struct im_command *cmd);
 int im_status_heard(struct im_slot *is, struct im_login *l); /* named by its node; WKIM_ENOMEM */

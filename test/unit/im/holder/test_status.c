@@ -29,7 +29,8 @@ static void enter(unsigned i)
     if (!n.up[node])
         return;
     cl_login_begin(&n.node[node], &clients[i], uid_of(i), uid_of(i / 3), (uint8_t)(i % 2), "");
-    for (unsigned ms = 0; !clients[i].answered && ms < 5000; ms += 10)
+    const unsigned patience_ms = wk_rng_below(&n.rng, 2) ? 5000 : 10;
+    for (unsigned ms = 0; !clients[i].answered && ms < patience_ms; ms += 10)
         nodes_pass(&n, 10);
     at[i] = node + 1;
 }
@@ -60,7 +61,7 @@ static void harm(void)
     }
 }
 
-static char newest[128]; /* string that strings_of has read last */
+static char newest[128]; /* the last string of the uid that strings_of has read */
 
 /* Strings of the connection, in order: "10" when it came and went. */
 static void strings_of(const char *uid, uint64_t conn, char *out, size_t room)
@@ -69,6 +70,7 @@ static void strings_of(const char *uid, uint64_t conn, char *out, size_t room)
     bool more;
     size_t at_end = 0;
 
+    newest[0] = 0;
     assert_int_equal(im_pending_read(n.node[0].im, IM_PENDING_ONLINESTATUS, IM_CLASS_USERS,
                                      slot_of(uid), 0, 1000, 1 << 20, &rows, &more),
                      WKIM_OK);
@@ -84,7 +86,8 @@ static void strings_of(const char *uid, uint64_t conn, char *out, size_t room)
         const wkim_slice s = wk_cursor_rest(&value);
         snprintf(text, sizeof(text), "%.*s", (int)s.n, (const char *)s.p);
         assert_int_equal(sscanf(text, "%63[^-]-%u-%u-%llu-", name, &flag, &on, &id), 4);
-        strcpy(newest, text);
+        if (strcmp(name, uid) == 0)
+            strcpy(newest, text);
         if (id == conn && strcmp(name, uid) == 0 && at_end + 1 < room)
             out[at_end++] = (char)('0' + on);
     }
@@ -100,6 +103,21 @@ static void assert_paired(const char *strings, char last)
             fail_msg("strings of a connection: %s", strings);
     }
     assert_int_equal(strings[strlen(strings) - 1], last);
+}
+
+/* Back-ends believe the last string: the user is online if it counts a connection. */
+static void assert_last_strings_are_true(uint64_t seed)
+{
+    char text[64];
+
+    for (unsigned u = 0; u < 3; u++) {
+        bool online = false;
+        for (unsigned i = u; i < CLIENTS; i += 3)
+            online |= at[i] && clients[i].im.online;
+        strings_of(uid_of(u), 0, text, sizeof(text));
+        if (newest[0] && (strcmp(strrchr(newest, '-'), "-0") != 0) != online)
+            fail_msg("seed %llu: the last string is %s", (unsigned long long)seed, newest);
+    }
 }
 
 static void everybody_is_told_of(uint64_t seed)
@@ -133,6 +151,7 @@ static void everybody_is_told_of(uint64_t seed)
         assert_true(text[0]);
         assert_paired(text, '1');
     }
+    assert_last_strings_are_true(seed);
     for (unsigned i = 0; i < CLIENTS; i++)
         leave(i);
     nodes_pass(&n, 40000);
@@ -142,6 +161,7 @@ static void everybody_is_told_of(uint64_t seed)
         if (text[0])
             assert_paired(text, '0');
     }
+    assert_last_strings_are_true(seed);
     nodes_free(&n);
 }
 

@@ -1,4 +1,6 @@
 /* Rows of what webhooks wait for: messages, their receivers, connections; over restarts. */
+#include "cluster/internal.h"
+#include "im/user/user.h"
 #include "../im_test.h"
 #include <stdlib.h>
 
@@ -386,6 +388,57 @@ static void a_login_that_cannot_be_written_is_refused(void **state)
         assert_string_equal(text, "u-0-1-#0-1-1 u-0-0-#0-0-0 ");
 }
 
+static void an_end_that_is_written_late_counts_who_has_come_since(void **state)
+{
+    (void)state;
+    enter(0, "u", 0, WKIM_DEVICE_SLAVE);
+    cl_log_fails(&c, WKIM_EIO);
+    cl_logout(&conns[0]);
+    cl_log_fails(&c, WKIM_OK);
+    assert_int_equal(cl_login(&c, &conns[1], "u", "e", 0, "t"), OK);
+    cl_advance(&c, 1000);
+    assert_string_equal(statuses("u"), "u-0-1-#0-1-1 u-0-1-#1-1-1 u-0-0-#0-1-1 ");
+}
+
+static void the_end_of_a_lost_connection_does_not_count_one_that_is_leaving(void **state)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    (void)state;
+
+    wk_buf_u8(&b, 1);
+    wk_buf_u8(&b, 0);
+    for (int i = 0; i < 5; i++) /* of node 0, so that its row comes first */
+        wk_buf_u64(&b, 0);
+    wk_buf_str(&b, wk_str("u"));
+    assert_int_equal(cl_do_code(&c, IM_STATUS, cl_slot(&c, "u"), &b), WKIM_OK);
+    enter(0, "u", 0, WKIM_DEVICE_SLAVE);
+    cl_logout(&conns[0]);
+    im_status_recover(im_slot_of(wk_cluster_slot(c.cluster, cl_slot(&c, "u"))));
+    cl_settle(&c);
+    const char *text = statuses("u");
+    assert_string_equal(text + strlen(text) - 5, "-0-0 ");
+}
+
+static void a_send_ban_holds_for_a_login_that_waits_for_its_row(void **state)
+{
+    (void)state;
+    assert_int_equal(cl_token(&c, "u", 0, WKIM_DEVICE_SLAVE, "t"), WKIM_OK);
+    for (int i = 0; i < 2; i++) {
+        const bool ban = i == 0;
+        struct wk_buf b = WK_BUF_INIT;
+        struct cl_call set;
+        im_channel_key_encode(&b, PERSON, wk_str("u"));
+        wk_buf_u32(&b, ban ? WKIM_CHANNEL_FLAG_SEND_BAN : 0);
+        wk_buf_u64(&b, c.wall_ms);
+        cl_begin(&c, &set, IM_CHANNEL_SET, cl_slot(&c, "u"), &b);
+        assert_int_equal(cl_login(&c, &conns[i], "u", "d", 0, "t"), OK);
+        struct cl_answer a = cl_take(&c, &set);
+        assert_int_equal(a.code, WKIM_OK);
+        cl_answer_fini(&a);
+        assert_int_equal(conns[i].im.send_ban, ban);
+    }
+}
+
 static void a_command_with_an_impossible_uid_changes_nothing(void **state)
 {
     struct wk_buf b = WK_BUF_INIT;
@@ -432,6 +485,9 @@ int main(void)
         T(a_login_after_a_crash_comes_behind_what_the_crash_ended),
         T(a_connection_that_goes_before_its_login_is_answered_has_both_texts),
         T(a_login_that_cannot_be_written_is_refused),
+        T(an_end_that_is_written_late_counts_who_has_come_since),
+        T(the_end_of_a_lost_connection_does_not_count_one_that_is_leaving),
+        T(a_send_ban_holds_for_a_login_that_waits_for_its_row),
         T(a_command_with_an_impossible_uid_changes_nothing),
         T(older_devices_are_kicked_when_the_login_counts),
     };

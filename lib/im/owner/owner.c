@@ -1,5 +1,6 @@
 #include "im/owner/owner.h"
 #include "im/owner/internal.h"
+#include "im/refusal.h"
 
 #define RETRY_MS 500
 #define LOGIN_BYTES_USUAL 2048
@@ -345,6 +346,16 @@ void im_owner_ban(struct im *im, uint32_t slot, uint64_t conn, bool send_ban, ui
         return;
     c->ban_no = login_no;
     owner_set(c, c->online, c->kicked, send_ban);
+}
+
+void im_owner_refuse(struct im *im, uint32_t slot, uint64_t conn)
+{
+    struct im_conn *c = im_owner_find(im, slot, conn);
+
+    if (!c || c->online)
+        return;
+    owner_forget(c); /* the goodbye follows when the login is answered */
+    c->ops->login(c, WKIM_OK, im_refusal_reason(IM_REFUSED_USER_BAN), IM_REFUSED_USER_BAN);
 }
 
 void im_owner_close(struct im *im, uint32_t slot, uint64_t conn)

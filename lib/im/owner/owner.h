@@ -69,6 +69,8 @@ void im_owner_kick(struct im *im, uint32_t slot, uint64_t conn, wkim_slice text,
                    bool silent);
 /* login_no: of the last login that the leader had let in by then. */
 void im_owner_ban(struct im *im, uint32_t slot, uint64_t conn, bool send_ban, uint64_t login_no);
+/* Its user is banned: a login that is not answered yet is refused.  Who is online stays. */
+void im_owner_refuse(struct im *im, uint32_t slot, uint64_t conn);
 void im_owner_close(struct im *im, uint32_t slot, uint64_t conn);
 
 /* serve.c: what leaders on other nodes ask; ops.def has the layouts */
@@ -77,7 +79,14 @@ enum im_gather {
     IM_GATHER_LIST,
     IM_GATHER_CLOSE        /* the node was written off: its clients have missed messages */
 };
-enum im_tell { IM_TELL_KICK = 1, IM_TELL_KICK_SILENT, IM_TELL_BAN, IM_TELL_NO_BAN, IM_TELL_CLOSE };
+enum im_tell {
+    IM_TELL_KICK = 1,
+    IM_TELL_KICK_SILENT,
+    IM_TELL_BAN,
+    IM_TELL_NO_BAN,
+    IM_TELL_CLOSE,
+    IM_TELL_REFUSE
+};
 enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c);
 /* Whether a later leader than that of login_no has asked for the clients of the slot. */
 bool im_owner_is_over(const struct im *im, uint32_t slot, uint64_t login_no);

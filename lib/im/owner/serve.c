@@ -86,6 +86,9 @@ enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c)
     case IM_TELL_NO_BAN:
         im_owner_ban(im, c->slot, conn, what == IM_TELL_BAN, login_no);
         break;
+    case IM_TELL_REFUSE:
+        im_owner_refuse(im, c->slot, conn);
+        break;
     case IM_TELL_CLOSE:
         im_owner_close(im, c->slot, conn);
         break;

@@ -208,6 +208,8 @@ bool im_user_gate(struct im_slot *is, const struct im_command *cmd)
         struct im_login *l = presence_login_at(it);
         presence_set(l, l->coming, l->kicked, flags & WKIM_CHANNEL_FLAG_SEND_BAN);
         im_login_ban(is, l, cmd->call);
+        if (flags & WKIM_CHANNEL_FLAG_BAN)
+            im_login_refuse(is, l, cmd->call);
     }
     return --cmd->call->number[1] == 0;
 }

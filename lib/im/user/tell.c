@@ -66,6 +66,14 @@ void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *
         tell_node(is, l, l->send_ban ? IM_TELL_BAN : IM_TELL_NO_BAN, wk_slice(NULL, 0), 0, waiting);
 }
 
+void im_login_refuse(struct im_slot *is, const struct im_login *l, struct wk_call *waiting)
+{
+    if (tell_is_here(l))
+        im_owner_refuse(is->im, wk_slot_id(is->slot), l->conn);
+    else
+        tell_node(is, l, IM_TELL_REFUSE, wk_slice(NULL, 0), 0, waiting);
+}
+
 void im_login_close(struct im_slot *is, const struct im_login *l)
 {
     if (tell_is_here(l))

@@ -33,7 +33,8 @@ struct im_kick {
     uint32_t delay_ms;
 };
 void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const struct im_kick *kick);
-/* Flags of a channel were set (in: IM_CHANNEL_SET): a person's say whether that user may send.
+/* Flags of a channel were set (in: IM_CHANNEL_SET): a person's say whether that user may send,
+ * and whether its logins under way may end well.
  * False: the call is answered when the nodes of that user's clients have heard of it. */
 bool im_user_gate(struct im_slot *is, const struct im_command *cmd);
 void im_users_drop_all(struct im_slot *is);
@@ -75,6 +76,8 @@ void im_login_kick(struct im_slot *is, const struct im_login *l, const char *tex
 /* As l->send_ban says.  A call that is given counts in number[1] the nodes that have yet to
  * hear of it; the last one answers the call. */
 void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *waiting);
+/* im_owner_refuse; waiting as above. */
+void im_login_refuse(struct im_slot *is, const struct im_login *l, struct wk_call *waiting);
 void im_login_close(struct im_slot *is, const struct im_login *l); /* it missed something */
 /* status.c */
 /* Writes the rows of a login that is registered already, and answers the call when they are

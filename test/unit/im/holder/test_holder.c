@@ -42,6 +42,35 @@ static void a_ban_reaches_a_client_whose_leader_was_lost(void **state)
     cl_logout(&conns[0]);
 }
 
+static void set_flags_of_u(unsigned node, uint32_t flags)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    im_channel_key_encode(&b, PERSON, wk_str("u"));
+    wk_buf_u32(&b, flags);
+    wk_buf_u64(&b, n.node[0].wall_ms);
+    struct cl_answer a = nodes_do(&n, node, IM_CHANNEL_SET, slot_of("u"), &b);
+    assert_int_equal(a.code, WKIM_OK);
+    cl_answer_fini(&a);
+}
+
+static void nobody_comes_in_after_its_ban_was_answered(void **state)
+{
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("u")), node = (leader + 1) % 3;
+
+    (void)state;
+    n.delay_ms = 20;
+    for (unsigned i = 0; i < 60; i++) {
+        cl_login_begin(&n.node[node], &conns[0], "u", "d", 0, "");
+        set_flags_of_u(leader, WKIM_CHANNEL_FLAG_BAN);
+        const bool was_in = conns[0].im.online;
+        nodes_until(&n, is_answered, &conns[0]);
+        assert_int_equal(conns[0].login, was_in ? OK : WKIM_REASON_BAN);
+        cl_logout(&conns[0]);
+        set_flags_of_u(leader, 0);
+    }
+}
+
 static void a_ban_that_overtakes_the_answer_to_a_login_holds(void **state)
 {
     const unsigned leader = (unsigned)nodes_leader(&n, slot_of("u")), node = (leader + 1) % 3;
@@ -50,14 +79,8 @@ static void a_ban_that_overtakes_the_answer_to_a_login_holds(void **state)
     n.delay_ms = 20;
     for (unsigned i = 0; i < 40; i++) {
         const bool ban = i % 2 == 0;
-        struct wk_buf b = WK_BUF_INIT;
         cl_login_begin(&n.node[node], &conns[0], "u", "d", 0, "");
-        im_channel_key_encode(&b, PERSON, wk_str("u"));
-        wk_buf_u32(&b, ban ? WKIM_CHANNEL_FLAG_SEND_BAN : 0);
-        wk_buf_u64(&b, n.node[0].wall_ms);
-        struct cl_answer a = nodes_do(&n, leader, IM_CHANNEL_SET, slot_of("u"), &b);
-        assert_int_equal(a.code, WKIM_OK);
-        cl_answer_fini(&a);
+        set_flags_of_u(leader, ban ? WKIM_CHANNEL_FLAG_SEND_BAN : 0);
         nodes_until(&n, is_answered, &conns[0]);
         assert_int_equal(conns[0].login, OK);
         assert_int_equal(conns[0].im.send_ban, ban);
@@ -220,6 +243,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         THREE(a_message_reaches_clients_on_every_node),
         THREE(a_ban_reaches_a_client_whose_leader_was_lost),
+        THREE(nobody_comes_in_after_its_ban_was_answered),
         THREE(a_ban_that_overtakes_the_answer_to_a_login_holds),
         THREE(a_sender_whose_node_was_cut_off_is_not_given_its_own_message),
         THREE(who_missed_a_message_is_closed_before_it_gets_another),

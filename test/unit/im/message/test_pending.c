@@ -439,6 +439,25 @@ static void a_send_ban_holds_for_a_login_that_waits_for_its_row(void **state)
     }
 }
 
+static void a_ban_refuses_a_login_that_waits_for_its_row_and_ends_no_other(void **state)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    struct cl_call set;
+    (void)state;
+
+    enter(0, "u", 0, WKIM_DEVICE_SLAVE);
+    im_channel_key_encode(&b, PERSON, wk_str("u"));
+    wk_buf_u32(&b, WKIM_CHANNEL_FLAG_BAN);
+    wk_buf_u64(&b, c.wall_ms);
+    cl_begin(&c, &set, IM_CHANNEL_SET, cl_slot(&c, "u"), &b);
+    assert_int_equal(cl_login(&c, &conns[1], "u", "e", 0, "t"), WKIM_REASON_BAN);
+    struct cl_answer a = cl_take(&c, &set);
+    cl_answer_fini(&a);
+    cl_settle(&c);
+    assert_true(conns[0].im.online && !conns[1].im.online);
+    assert_string_equal(statuses("u"), "u-0-1-#0-1-1 u-0-1-#1-2-2 u-0-0-#1-1-1 ");
+}
+
 static void a_command_with_an_impossible_uid_changes_nothing(void **state)
 {
     struct wk_buf b = WK_BUF_INIT;
@@ -488,6 +507,7 @@ int main(void)
         T(an_end_that_is_written_late_counts_who_has_come_since),
         T(the_end_of_a_lost_connection_does_not_count_one_that_is_leaving),
         T(a_send_ban_holds_for_a_login_that_waits_for_its_row),
+        T(a_ban_refuses_a_login_that_waits_for_its_row_and_ends_no_other),
         T(a_command_with_an_impossible_uid_changes_nothing),
         T(older_devices_are_kicked_when_the_login_counts),
     };

@@ -363,13 +363,14 @@ static int node_make_shards(struct wkim_node *n, wkim_error *err)
 }
 
 /* Numbers of connections do not come again after a restart: 2^17 of them for each 1/8 second since
- * 2024, below 2^53 for 270 years, since some readers keep numbers as doubles. */
+ * 2024, below 2^53 for 230 years, since some readers keep numbers as doubles.  Each node id moves
+ * them on by 12 days, so that nodes that start together have different ones. */
 static uint64_t node_first_conn(const struct wkim_node *n)
 {
     const uint64_t epoch_ms = 1704067200000;
     uint64_t ms = n->start_unix_ms > epoch_ms ? n->start_unix_ms - epoch_ms : 0;
 
-    return (ms / 125 << 17) / n->n_shards;
+    return ((ms / 125 << 17) + ((uint64_t)n->set.node_id << 40)) / n->n_shards;
 }
 
 static int node_start(wkim_node *n, wkim_error *err)

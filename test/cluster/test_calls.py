@@ -53,6 +53,16 @@ class Clients(three.Running, unittest.TestCase):
         self.assertEqual(status, 200, body)
         return [(m["message_seq"], base64.b64decode(m["payload"]).decode()) for m in body["messages"]]
 
+    def test_nodes_that_start_together_number_their_connections_apart(self):
+        cluster = self.serve({"cluster": {"slotCount": 16}})
+        numbers = []
+        for node in cluster.nodes:
+            self.addCleanup(wkproto.login(node.tcp, "ann", device=str(len(numbers))).close)
+            numbers.append(node.call("GET", "/connz")[1]["connections"][0]["id"])
+        numbers.sort()
+        self.assertGreater(min(b - a for a, b in zip(numbers, numbers[1:])), 10 ** 11)
+        self.assertLess(numbers[-1], 2 ** 53)
+
     def test_what_clients_send_on_one_node_is_pushed_and_read_on_all(self):
         cluster = self.serve({"cluster": {"slotCount": 16}, "whitelistOffOfPerson": True})
         for room in ROOMS:

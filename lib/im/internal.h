@@ -194,6 +194,7 @@ struct im_slot {
     struct wk_timer outbox_retry; /* looks at the outbox again */
     struct wk_list statuses;   /* rows of connections under way or owed (status.c) */
     struct wk_timer status_retry;
+    struct im_noted *noted;    /* connections of earlier leaders; NULL: none (user/noted.h) */
     bool status_scan;          /* connections of an earlier leader are still to be told of */
     struct im_events *events;
     struct im_keep {

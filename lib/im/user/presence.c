@@ -71,13 +71,22 @@ static struct im_login *presence_find_login(const struct im_user *u, uint64_t co
     return NULL;
 }
 
+static uint64_t presence_count_flag(const struct im_user *u, uint8_t flag)
+{
+    uint64_t n = 0;
+
+    for (const struct wk_list *it = u->logins.next; it != &u->logins; it = it->next)
+        n += presence_login_at(it)->flag == flag;
+    return n;
+}
+
 static void presence_tell_online(struct im *im, const struct im_user *u, const struct im_login *l,
                                  bool online)
 {
     if (im->opt.on_online)
         im->opt.on_online(im->opt.user, presence_uid(u), l->flag, online,
                           im_conn_id(l->conn),
-                          im_user_count_flag(u, l->flag), u->n_logins);
+                          presence_count_flag(u, l->flag), u->n_logins);
 }
 
 /* ---- logins that end ------------------------------------------------------------------------- */

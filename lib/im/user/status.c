@@ -11,8 +11,8 @@
  * each time: its place in the log is its place among the strings. */
 #include "im/user/user.h"
 #include "im/refusal.h"
+#include "im/user/noted.h"
 #include "store/txn.h"
-#include <stdlib.h>
 
 #define RETRY_MS 500
 
@@ -62,12 +62,15 @@ static struct wk_blob *status_encode(const struct entry *e)
     return blob;
 }
 
-/* What changes when the connection ends: no memory is needed then. */
-static void status_patch(struct wk_blob *b, uint64_t now_ms, uint64_t device_count,
-                         uint64_t user_count)
+/* These change a command in place: no memory is needed when a connection ends. */
+static void status_patch_end(struct wk_blob *b, uint64_t now_ms)
 {
     b->p[0] = 0;
     status_put_u64(b->p + 2, now_ms);
+}
+
+static void status_patch_counts(struct wk_blob *b, uint64_t device_count, uint64_t user_count)
+{
     status_put_u64(b->p + 26, device_count);
     status_put_u64(b->p + 34, user_count);
 }
@@ -88,13 +91,6 @@ static int status_decode(struct entry *e, wkim_slice in)
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */
-
-static void status_present_key(struct wk_buf *b, const struct entry *e)
-{
-    wk_buf_str(b, e->uid);
-    wk_buf_u64(b, e->node);
-    wk_buf_u64(b, e->conn);
-}
 
 static int status_is_noted(struct im_slot *is, wkim_slice key, bool *noted)
 {
@@ -132,7 +128,7 @@ int im_status_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
 
     if (status_decode(&e, cmd->in) != WKIM_OK)
         return WKIM_OK;
-    status_present_key(&key, &e);
+    im_noted_put_key(&key, e.uid, e.node, e.conn);
     int rc = key.oom ? WKIM_ENOMEM : status_is_noted(is, wk_buf_slice(&key), &noted);
     wk_buf_u64(&row, e.now_ms);
     wk_buf_bytes(&row, e.uid.p, e.uid.n);
@@ -168,13 +164,6 @@ static void status_free(struct im_status *st)
     wk_free(st);
 }
 
-static void status_propose(struct im_status *st)
-{
-    st->under_way = true;
-    st->call.code = WKIM_OK;
-    wk_slot_send(st->is->slot, &st->call);
-}
-
 static struct entry status_entry(const struct im_status *st)
 {
     struct entry e;
@@ -183,14 +172,33 @@ static struct entry status_entry(const struct im_status *st)
     return e;
 }
 
-/* Proposes the -0-.  It counts the logins of the uid, and `more` that are only noted. */
-static void status_leave(struct im_status *st, uint64_t more_of_flag, uint64_t more)
+/* Only connections count whose -0- is still to come. */
+static void status_count(struct im_status *st)
 {
     const struct entry e = status_entry(st);
     const struct im_user *u = im_user_find(st->is, e.uid);
+    uint64_t of_flag = 0, of_user = 0;
 
-    status_patch(st->call.in, st->gone_ms, more_of_flag + (u ? im_user_count_flag(u, e.flag) : 0),
-                 more + (u ? u->n_logins : 0));
+    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
+        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
+        of_user += l->status != NULL;
+        of_flag += l->status && l->flag == e.flag;
+    }
+    im_noted_count(st->is->noted, e.uid, e.flag, &of_flag, &of_user);
+    status_patch_counts(st->call.in, of_flag, of_user);
+}
+
+static void status_propose(struct im_status *st)
+{
+    status_count(st);
+    st->under_way = true;
+    st->call.code = WKIM_OK;
+    wk_slot_send(st->is->slot, &st->call);
+}
+
+static void status_leave(struct im_status *st)
+{
+    status_patch_end(st->call.in, st->gone_ms);
     st->state = LEAVING;
     status_propose(st);
 }
@@ -228,7 +236,7 @@ static void status_left(struct im_status *st)
 static void status_take_back(struct im_status *st)
 {
     st->gone_ms = wk_slot_shard(st->is->slot)->wall_ms;
-    status_leave(st, 0, 0);
+    status_leave(st);
 }
 
 /* Of a -1-: the login is answered. */
@@ -251,7 +259,7 @@ static void status_came(struct im_status *st)
     else if (!ok)
         status_free(st);
     else if (!login)
-        status_leave(st, 0, 0); /* it went before it had come */
+        status_leave(st); /* it went before it had come */
     wk_call_finish(asks);
 }
 
@@ -279,6 +287,7 @@ static struct im_status *status_new(struct im_slot *is, const struct entry *e)
     st->call.origin = wk_slot_shard(is->slot);
     st->is = is;
     wk_list_push(&is->statuses, &st->link);
+    im_noted_take(is->noted, e->uid, im_conn_of(e->node, e->conn));
     return st;
 }
 
@@ -290,8 +299,6 @@ enum wk_call_result im_status_login(struct im_slot *is, struct im_login *l, stru
                        .now_ms = wk_slot_shard(is->slot)->wall_ms,
                        .node = im_conn_node(l->conn),
                        .conn = im_conn_id(l->conn),
-                       .device_count = im_user_count_flag(l->user, l->flag),
-                       .user_count = l->user->n_logins,
                        .uid = wk_slice(l->user->uid, l->user->uid_len) };
     struct im_status *st = status_new(is, &e);
 
@@ -317,15 +324,18 @@ void im_status_gone(struct im_login *l)
     st->login = NULL;
     st->gone_ms = wk_slot_shard(st->is->slot)->wall_ms;
     if (st->state != COMING) /* else its command is under way */
-        status_leave(st, 0, 0);
+        status_leave(st);
 }
 
 int im_status_heard(struct im_slot *is, struct im_login *l)
 {
-    const struct entry e = { .flag = l->flag,
-                             .node = im_conn_node(l->conn),
-                             .conn = im_conn_id(l->conn),
-                             .uid = wk_slice(l->user->uid, l->user->uid_len) };
+    /* This leader let it in, so it has also told its end: the goodbye overtook the list. */
+    if (l->number >> 32 == is->login_no >> 32)
+        return WKIM_OK;
+    struct entry e = { .flag = l->flag,
+                       .node = im_conn_node(l->conn),
+                       .conn = im_conn_id(l->conn),
+                       .uid = wk_slice(l->user->uid, l->user->uid_len) };
     struct im_status *st = status_new(is, &e);
 
     if (!st)
@@ -338,133 +348,70 @@ int im_status_heard(struct im_slot *is, struct im_login *l)
 
 /* ---- connections that nobody has any more ---------------------------------------------------- */
 
-/* Rows of IM_TABLE_PRESENT of which the leader knows nothing. */
-struct noted {
-    struct wk_buf rows; /* repeated (u8 flag, str key) */
-    uint64_t *known;    /* im_conn_of each status, sorted: it writes its own -0- */
-    size_t n_known;
-};
-
-static bool status_read_key(struct entry *e, wkim_slice key)
+/* Rows that have a status are left out: that writes their -0-. */
+static int status_read_noted(struct im_slot *is)
 {
-    struct wk_cursor c = wk_cursor(key);
-
-    e->uid = wk_cursor_str(&c);
-    e->node = wk_cursor_u64(&c);
-    e->conn = wk_cursor_u64(&c);
-    return !c.bad;
-}
-
-static bool status_next_noted(struct wk_cursor *c, struct entry *e)
-{
-    *e = (struct entry){ .flag = wk_cursor_u8(c) };
-    return status_read_key(e, wk_cursor_str(c)) && !c->bad;
-}
-
-static int status_compare(const void *a, const void *b)
-{
-    const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-    return (x > y) - (x < y);
-}
-
-static int status_list_known(const struct im_slot *is, struct noted *n)
-{
-    size_t count = 1;
+    struct im_noted *noted;
+    size_t n = 0;
 
     for (const struct wk_list *it = is->statuses.next; it != &is->statuses; it = it->next)
-        count++;
-    n->known = wk_calloc(count, sizeof(*n->known));
-    if (!n->known)
+        n++;
+    uint64_t *known = wk_calloc(n + 1, sizeof(*known));
+    if (!known)
         return WKIM_ENOMEM;
+    n = 0;
     for (const struct wk_list *it = is->statuses.next; it != &is->statuses; it = it->next) {
         const struct entry e = status_entry(WK_CONTAINER(it, struct im_status, link));
-        n->known[n->n_known++] = im_conn_of(e.node, e.conn);
+        known[n++] = im_conn_of(e.node, e.conn);
     }
-    qsort(n->known, n->n_known, sizeof(*n->known), status_compare);
-    return WKIM_OK;
+    const int rc = im_noted_read(&noted, wk_slot_store(is->slot), wk_slot_id(is->slot), known, n);
+    wk_free(known);
+    if (rc == WKIM_OK) {
+        im_noted_free(is->noted);
+        is->noted = noted;
+    }
+    return rc;
 }
 
-static int status_note_row(void *arg, wkim_slice key, wkim_slice value)
+static void status_forget_noted(struct im_slot *is)
 {
-    struct noted *n = arg;
-    struct entry e;
-
-    if (!status_read_key(&e, key))
-        return 0;
-    const uint64_t conn = im_conn_of(e.node, e.conn);
-    if (bsearch(&conn, n->known, n->n_known, sizeof(conn), status_compare))
-        return 0;
-    wk_buf_u8(&n->rows, value.n ? value.p[0] : 0);
-    wk_buf_str(&n->rows, key);
-    return n->rows.oom ? WKIM_ENOMEM : 0;
+    im_noted_free(is->noted);
+    is->noted = NULL;
 }
 
-/* A node that has still to name its clients may have it. */
-static bool status_may_be_here(struct im_slot *is, const struct entry *e)
+/* They are gone, unless their node has still to name its clients. */
+static int status_end_noted(struct im_slot *is)
 {
-    const struct im_holder *h = im_holder_find(is, (uint16_t)e->node);
+    bool any_left = false;
 
-    return h && h->unlisted && !h->off;
-}
-
-/* The n rows of one uid: each that is gone gets a string, which says how many are left. */
-static int status_tell_group(struct im_slot *is, struct wk_cursor from, size_t n)
-{
-    uint64_t by_flag[256] = { 0 }, left = n;
-    struct wk_cursor c = from;
-    struct entry e = { 0 };
-
-    for (size_t i = 0; i < n && status_next_noted(&c, &e); i++)
-        by_flag[e.flag]++;
-    c = from;
-    for (size_t i = 0; i < n && status_next_noted(&c, &e); i++) {
-        if (status_may_be_here(is, &e))
+    for (size_t i = 0; is->noted && i < is->noted->n; i++) {
+        const struct im_noted_conn *c = &is->noted->conns[i];
+        const struct im_holder *h = im_holder_find(is, im_conn_node(c->conn));
+        if (h && h->unlisted && !h->off) {
+            any_left = true;
             continue;
+        }
+        struct entry e = { .flag = c->flag,
+                           .node = im_conn_node(c->conn),
+                           .conn = im_conn_id(c->conn),
+                           .uid = c->uid };
         struct im_status *st = status_new(is, &e);
         if (!st)
             return WKIM_ENOMEM;
         st->gone_ms = wk_slot_shard(is->slot)->wall_ms;
-        status_leave(st, --by_flag[e.flag], --left);
+        status_leave(st);
     }
+    if (!any_left)
+        status_forget_noted(is);
     return WKIM_OK;
-}
-
-static int status_tell_all(struct im_slot *is, wkim_slice noted)
-{
-    struct wk_cursor c = wk_cursor(noted), from = c;
-    struct entry e, first = { 0 };
-    size_t n = 0;
-    int rc = WKIM_OK;
-
-    while (rc == WKIM_OK && wk_cursor_left(&c)) {
-        struct wk_cursor here = c;
-        (void)status_next_noted(&c, &e);
-        bool same = n && wk_slice_eq(e.uid, first.uid);
-        if (!same && n)
-            rc = status_tell_group(is, from, n);
-        if (!same) {
-            from = here;
-            first = e;
-            n = 0;
-        }
-        n++;
-    }
-    return rc == WKIM_OK && n ? status_tell_group(is, from, n) : rc;
 }
 
 void im_status_recover(struct im_slot *is)
 {
-    struct noted n = { 0 };
-    int rc = status_list_known(is, &n);
+    int rc = status_read_noted(is);
 
     if (rc == WKIM_OK)
-        rc = wk_row_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_PRESENT,
-                         wk_slice(NULL, 0), wk_slice(NULL, 0), status_note_row, &n);
-    if (rc == WKIM_OK)
-        rc = status_tell_all(is, wk_buf_slice(&n.rows));
-    wk_buf_fini(&n.rows);
-    wk_free(n.known);
+        rc = status_end_noted(is);
     is->status_scan = rc != WKIM_OK;
     if (rc != WKIM_OK) {
         wk_log(is->im->opt.log, WK_LOG_ERROR, "im", "connections_not_recovered", "slot=%u code=%s",
@@ -485,7 +432,7 @@ static void status_try_again(struct wk_timer *t)
         struct im_status *st = WK_CONTAINER(n, struct im_status, link);
         wk_list_push(&is->statuses, n);
         if (st->state == LEAVING && !st->under_way)
-            status_leave(st, 0, 0); /* may free it */
+            status_propose(st); /* may free it */
     }
     if (is->status_scan)
         im_status_recover(is);
@@ -496,6 +443,7 @@ void im_status_drop_all(struct im_slot *is)
     struct wk_list *n;
 
     wk_timer_disarm(&wk_slot_shard(is->slot)->timers, &is->status_retry);
+    status_forget_noted(is);
     while ((n = wk_list_pop(&is->statuses))) {
         struct im_status *st = WK_CONTAINER(n, struct im_status, link);
         st->is = NULL;

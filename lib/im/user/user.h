@@ -11,16 +11,6 @@ static inline struct im_user *im_user_find(struct im_slot *is, wkim_slice uid)
     return e ? WK_CONTAINER(e, struct im_user, entry) : NULL;
 }
 
-/* Its logins with this device flag. */
-static inline uint64_t im_user_count_flag(const struct im_user *u, uint8_t flag)
-{
-    uint64_t n = 0;
-
-    for (const struct wk_list *it = u->logins.next; it != &u->logins; it = it->next)
-        n += WK_CONTAINER(it, struct im_login, link)->flag == flag;
-    return n;
-}
-
 /* presence.c */
 enum wk_call_result im_login_admit(struct im_slot *is, struct wk_call *c);
 uint16_t im_login_node(const struct wk_call *c); /* which asks; WK_NODES_MAX: nobody can tell */

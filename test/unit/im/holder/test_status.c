@@ -225,12 +225,44 @@ static void the_end_of_a_lost_connection_counts_those_that_are_left(void **state
     nodes_free(&n);
 }
 
+static void an_end_counts_the_connections_of_a_node_that_is_not_heard_yet(void **state)
+{
+    char text[16];
+    (void)state;
+
+    nodes_new(&n, 3, &(struct cl_options){ .shards = 2, .slots = 8, .tune = tune }, 1);
+    const unsigned lost = (unsigned)nodes_leader(&n, slot_of("a"));
+    for (unsigned i = 0; i < 3; i++) {
+        if (i == lost)
+            continue;
+        cl_login_begin(&n.node[i], &clients[i], "a", uid_of(i), 1, "");
+        nodes_until(&n, is_answered, &clients[i]);
+    }
+    for (unsigned i = 0; i < 3; i++)
+        n.late_ms[i] = 3000;
+    nodes_kill(&n, lost, false);
+    const unsigned leader = (unsigned)nodes_wait_leader(&n, slot_of("a"));
+    const uint64_t id = clients[leader].im.id;
+    nodes_pass(&n, 1000);
+    cl_logout(&clients[leader]);
+    memset(n.late_ms, 0, sizeof(n.late_ms));
+    nodes_pass(&n, 10000);
+    nodes_start(&n, lost);
+    nodes_even(&n);
+    strings_of("a", id, text, sizeof(text));
+    assert_string_equal(text, "10");
+    assert_string_equal(newest + strlen(newest) - 4, "-1-1");
+    cl_logout(&clients[3 - lost - leader]);
+    nodes_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(strings_come_in_pairs_whoever_leads),
         cmocka_unit_test(a_login_that_is_answered_late_is_told_of_once),
         cmocka_unit_test(the_end_of_a_lost_connection_counts_those_that_are_left),
+        cmocka_unit_test(an_end_counts_the_connections_of_a_node_that_is_not_heard_yet),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -499,7 +499,8 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
     return WKIM_OK;
 }
 
-/* Logins of the node up to a number that it did not name. */
+/* Logins of the node up to a number that it did not name.  It cannot name one that waits for its
+ * row; but none may outlive a holder that is written off. */
 static void presence_end_unheard(struct im_slot *is, struct im_user *u, const struct im_holder *h,
                                  uint64_t login_no)
 {
@@ -508,7 +509,8 @@ static void presence_end_unheard(struct im_slot *is, struct im_user *u, const st
     while (l) {
         struct im_login *next =
             l->link.next == &u->logins ? NULL : presence_login_at(l->link.next);
-        const bool goes = l->holder == h && !l->heard && !l->coming && l->number <= login_no;
+        const bool goes =
+            l->holder == h && (h->off || (!l->heard && !l->coming && l->number <= login_no));
         l->heard = false;
         if (goes)
             presence_end(is, l); /* the last one takes the user with it */

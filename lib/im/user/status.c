@@ -196,8 +196,26 @@ static void status_propose(struct im_status *st)
     wk_slot_send(st->is->slot, &st->call);
 }
 
+/* Whether the node has asked for the same login again, which now has the row. */
+static bool status_is_replaced(const struct im_status *st)
+{
+    const struct entry e = status_entry(st);
+    const struct im_user *u = im_user_find(st->is, e.uid);
+
+    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
+        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
+        if (l->status && l->conn == im_conn_of(e.node, e.conn))
+            return true;
+    }
+    return false;
+}
+
 static void status_leave(struct im_status *st)
 {
+    if (status_is_replaced(st)) {
+        status_free(st);
+        return;
+    }
     status_patch_end(st->call.in, st->gone_ms);
     st->state = LEAVING;
     status_propose(st);
@@ -432,7 +450,7 @@ static void status_try_again(struct wk_timer *t)
         struct im_status *st = WK_CONTAINER(n, struct im_status, link);
         wk_list_push(&is->statuses, n);
         if (st->state == LEAVING && !st->under_way)
-            status_propose(st); /* may free it */
+            status_leave(st); /* may free it */
     }
     if (is->status_scan)
         im_status_recover(is);

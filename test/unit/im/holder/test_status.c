@@ -1,5 +1,8 @@
 /* user.onlinestatus while leaders and nodes come and go: every -1- has its -0-, and nobody who is
  * connected stays told of as offline.  A login that was asked again may have two pairs. */
+#include "cluster/internal.h"
+#include "im/holder/holder.h"
+#include "im/user/user.h"
 #include "../im_nodes.h"
 #include <stdlib.h>
 
@@ -256,6 +259,65 @@ static void an_end_counts_the_connections_of_a_node_that_is_not_heard_yet(void *
     nodes_free(&n);
 }
 
+static bool has_no_holder(struct nodes *all, void *arg)
+{
+    const struct im_slot *is = arg;
+
+    (void)all;
+    return wk_list_empty(&is->holders);
+}
+
+/* Its login would point to a holder that is freed. */
+static void a_login_that_waits_for_its_row_ends_with_its_node(void **state)
+{
+    (void)state;
+
+    nodes_new(&n, 3, &(struct cl_options){ .shards = 2, .slots = 8, .tune = tune }, 1);
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("a"));
+    struct im_slot *is = im_slot_of(wk_cluster_slot(n.node[leader].cluster, slot_of("a")));
+    assert_int_equal(log_in(leader, &clients[0], "a"), OK);
+    wk_shard_own(wk_slot_shard(is->slot));
+    im_holder_propose(is, (uint16_t)is->im->opt.node_id, IM_HOLDER_OFF);
+    cl_login_begin(&n.node[leader], &clients[1], "a", "other", 1, "");
+    nodes_until(&n, is_answered, &clients[1]);
+    assert_null(im_user_find(is, wk_str("a")));
+    nodes_until(&n, has_no_holder, is);
+    assert_false(clients[1].im.online);
+    nodes_free(&n);
+}
+
+/* The first login is forgotten while its row is under way: its -0- would come last. */
+static void a_login_that_is_asked_twice_at_once_stays_told_of(void **state)
+{
+    struct cl_call calls[2];
+    char text[16];
+    (void)state;
+
+    nodes_new(&n, 3, &(struct cl_options){ .shards = 2, .slots = 8, .tune = tune }, 1);
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("a"));
+    struct cl *node = &n.node[leader];
+    assert_int_equal(log_in(leader, &clients[0], "a"), OK);
+    for (unsigned i = 0; i < 2; i++) {
+        struct wk_buf b = WK_BUF_INIT;
+        wk_buf_str(&b, wk_str("a"));
+        wk_buf_u64(&b, im_conn_of(node->im->opt.node_id, 1000000));
+        wk_buf_u8(&b, 1);
+        wk_buf_str(&b, wk_str("other"));
+        wk_buf_str(&b, wk_str(""));
+        cl_begin(node, &calls[i], IM_LOGIN, slot_of("a"), &b);
+    }
+    nodes_pass(&n, 100);
+    nodes_even(&n);
+    strings_of("a", 1000000, text, sizeof(text));
+    assert_string_equal(text, "1");
+    for (unsigned i = 0; i < 2; i++) {
+        struct cl_answer a = cl_take(node, &calls[i]);
+        cl_answer_fini(&a);
+    }
+    cl_logout(&clients[0]);
+    nodes_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -263,6 +325,8 @@ int main(void)
         cmocka_unit_test(a_login_that_is_answered_late_is_told_of_once),
         cmocka_unit_test(the_end_of_a_lost_connection_counts_those_that_are_left),
         cmocka_unit_test(an_end_counts_the_connections_of_a_node_that_is_not_heard_yet),
+        cmocka_unit_test(a_login_that_waits_for_its_row_ends_with_its_node),
+        cmocka_unit_test(a_login_that_is_asked_twice_at_once_stays_told_of),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -223,7 +223,8 @@ typedef struct wkim_conn_page {
 WKIM_API int wkim_node_connections_page(wkim_node *n, const wkim_conn_page *page, wkim_queue *q,
                                         uint64_t tag);
 /* Kick (DISCONNECT 12 "server kick") or drop without a word one connection of uid.  node_id: only
- * if it is on that node; 0: on any.  Unknown: OK. */
+ * if it is on that node; 0: on any.  One that nobody has: WKIM_OK.  WKIM_EUNKNOWN: a node that
+ * may have it was not reached; ask again. */
 WKIM_API int wkim_node_conn_kick(wkim_node *n, uint64_t node_id, wkim_slice uid, int64_t conn_id,
                                  int silent, wkim_queue *q, uint64_t tag);
 /* For threads that make many calls in a row: calls between the two reach their slots at release at

@@ -164,10 +164,10 @@ enum wk_call_result im_gone_handle(struct im_slot *is, struct wk_call *c)
 
 /* A kicked connection no longer counts as online. */
 static void presence_kick(struct im_slot *is, struct im_login *l, const char *text,
-                          uint32_t delay_ms, bool silent)
+                          uint32_t delay_ms, bool silent, struct wk_call *waiting)
 {
     presence_set(l, l->coming, true, l->send_ban);
-    im_login_kick(is, l, text, delay_ms, silent);
+    im_login_kick(is, l, text, delay_ms, silent, waiting);
 }
 
 /* Only connections of the same device flag are touched. */
@@ -180,9 +180,9 @@ static void presence_kick_older(struct im_slot *is, const struct im_login *fresh
         if (old->number >= fresh->number || old->kicked || old->coming || old->flag != fresh->flag)
             continue;
         if (wk_slice_eq(im_login_device(old), im_login_device(fresh)))
-            presence_kick(is, old, "", KICK_DELAY_MS, true);
+            presence_kick(is, old, "", KICK_DELAY_MS, true, NULL);
         else if (fresh->level == WKIM_DEVICE_MASTER)
-            presence_kick(is, old, "login in other device", KICK_DELAY_MS, false);
+            presence_kick(is, old, "login in other device", KICK_DELAY_MS, false, NULL);
     }
 }
 
@@ -196,7 +196,7 @@ void im_user_kick(struct im_slot *is, wkim_slice uid, uint8_t flag, const struct
     WK_LIST_EACH(it, tmp, &u->logins) {
         struct im_login *l = presence_login_at(it);
         if (!l->kicked && l->flag == flag)
-            presence_kick(is, l, kick->text, kick->delay_ms, false);
+            presence_kick(is, l, kick->text, kick->delay_ms, false, NULL);
     }
 }
 
@@ -448,7 +448,7 @@ static void presence_tell_again(struct im_slot *is, struct im_login *l, const st
         return;
     }
     if (l->kicked && !who->kicked)
-        im_login_kick(is, l, "", 0, true);
+        im_login_kick(is, l, "", 0, true, NULL);
     if (l->send_ban != who->send_ban)
         im_login_ban(is, l, NULL);
 }
@@ -493,7 +493,7 @@ static int presence_hear(struct im_slot *is, struct im_holder *h, const struct c
     presence_set(l, false, who->kicked || missed, person.send_ban);
     presence_tell_again(is, l, who);
     if (!missed && kick)
-        presence_kick(is, l, kick->text, kick->delay_ms, false);
+        presence_kick(is, l, kick->text, kick->delay_ms, false, NULL);
     if (!missed) /* else it is gone, perhaps */
         presence_settle_kicks(is, l->user);
     return WKIM_OK;
@@ -578,6 +578,21 @@ enum wk_call_result im_online_handle(struct im_slot *is, struct wk_call *c)
     return WK_CALL_DONE;
 }
 
+/* Whether the login's node may have missed what it was told; without a login, whether the node
+ * (0: any) may have clients that the leader does not know. */
+static bool presence_may_be_unheard(const struct im_slot *is, uint64_t node,
+                                    const struct im_login *l)
+{
+    for (const struct wk_list *n = is->holders.next; n != &is->holders; n = n->next) {
+        const struct im_holder *h = WK_CONTAINER(n, struct im_holder, link);
+        if (l ? l->holder == h && !h->whole && !h->here
+              : h->unlisted && !h->off && (!node || h->node == node))
+            return true;
+    }
+    return false;
+}
+
+/* It leaves no row for the next leader, so it succeeds only when the node has heard of it. */
 enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
@@ -586,12 +601,21 @@ enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c)
     bool silent = wk_cursor_u8(&cur);
     const uint64_t node = wk_cursor_u64(&cur);
     const struct im_user *u = cur.bad ? NULL : im_user_find(is, uid);
+    const struct im_login *found = NULL;
 
+    c->code = cur.bad ? WKIM_EPROTO : WKIM_OK;
+    if (cur.bad)
+        return WK_CALL_DONE;
+    c->number[1] = 1; /* so that answers that come at once do not end it */
     for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
         struct im_login *l = presence_login_at(n);
-        if (im_conn_id(l->conn) == conn && (!node || im_conn_node(l->conn) == node) && !l->kicked)
-            presence_kick(is, l, "server kick", silent ? 0 : KICK_DELAY_MS, silent);
+        if (im_conn_id(l->conn) != conn || (node && im_conn_node(l->conn) != node))
+            continue;
+        found = l;
+        if (!l->kicked)
+            presence_kick(is, l, "server kick", silent ? 0 : KICK_DELAY_MS, silent, c);
     }
-    c->code = cur.bad ? WKIM_EPROTO : WKIM_OK;
-    return WK_CALL_DONE;
+    if (presence_may_be_unheard(is, node, found))
+        c->code = WKIM_EUNKNOWN;
+    return --c->number[1] ? WK_CALL_PENDING : WK_CALL_DONE;
 }

@@ -11,6 +11,8 @@ static void tell_done(struct wk_call *c)
 
     if (h && c->code != WKIM_OK)
         im_holder_fails(h, wk_slot_shard(is->slot)->now_ms);
+    if (waiting && waiting->op == IM_CONN_KICK && c->code != WKIM_OK)
+        waiting->code = WKIM_EUNKNOWN; /* a ban is in the log, and will be told again */
     if (waiting && --waiting->number[1] == 0)
         wk_call_finish(waiting);
     wk_call_fini(c);
@@ -50,12 +52,13 @@ static bool tell_is_here(const struct im_login *l)
 }
 
 void im_login_kick(struct im_slot *is, const struct im_login *l, const char *text,
-                   uint32_t delay_ms, bool silent)
+                   uint32_t delay_ms, bool silent, struct wk_call *waiting)
 {
     if (tell_is_here(l))
         im_owner_kick(is->im, wk_slot_id(is->slot), l->conn, wk_str(text), delay_ms, silent);
     else
-        tell_node(is, l, silent ? IM_TELL_KICK_SILENT : IM_TELL_KICK, wk_str(text), delay_ms, NULL);
+        tell_node(is, l, silent ? IM_TELL_KICK_SILENT : IM_TELL_KICK, wk_str(text), delay_ms,
+                  waiting);
 }
 
 void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *waiting)

@@ -60,13 +60,13 @@ void im_system_lead(struct im_slot *is); /* slot 0 */
 void im_system_unlead(struct im_slot *is);
 int im_system_new(struct im *im); /* in im_set_cluster */
 void im_system_free(struct im *im);
-/* tell.c: to the connection of the login, whichever node has it */
+/* tell.c: to the connection of the login, whichever node has it.  `waiting`, unless NULL, counts in
+ * number[1] the nodes that have yet to hear of it; the last one answers that call. */
 void im_login_kick(struct im_slot *is, const struct im_login *l, const char *text,
-                   uint32_t delay_ms, bool silent);
-/* As l->send_ban says.  A call that is given counts in number[1] the nodes that have yet to
- * hear of it; the last one answers the call. */
+                   uint32_t delay_ms, bool silent, struct wk_call *waiting);
+/* As l->send_ban says. */
 void im_login_ban(struct im_slot *is, const struct im_login *l, struct wk_call *waiting);
-/* im_owner_refuse; waiting as above. */
+/* As im_owner_refuse. */
 void im_login_refuse(struct im_slot *is, const struct im_login *l, struct wk_call *waiting);
 void im_login_close(struct im_slot *is, const struct im_login *l); /* it missed something */
 /* status.c */

@@ -88,6 +88,44 @@ static void a_ban_that_overtakes_the_answer_to_a_login_holds(void **state)
     }
 }
 
+static int kick_u(unsigned node, uint64_t id)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    wk_buf_str(&b, wk_str("u"));
+    wk_buf_u64(&b, id);
+    wk_buf_u8(&b, 0);
+    wk_buf_u64(&b, 0);
+    struct cl_answer a = nodes_do(&n, node, IM_CONN_KICK, slot_of("u"), &b);
+    cl_answer_fini(&a);
+    return a.code;
+}
+
+static void a_kick_succeeds_only_when_the_node_of_the_client_has_heard_it(void **state)
+{
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("u"));
+    const unsigned near = (leader + 1) % 3, far = (leader + 2) % 3;
+
+    (void)state;
+    assert_int_equal(log_in(far, &conns[0], "u"), OK);
+    const uint64_t id = conns[0].im.id;
+    nodes_cut(&n, far, leader);
+    nodes_cut(&n, far, near);
+    assert_int_equal(kick_u(leader, id), WKIM_EUNKNOWN);
+    assert_int_equal(kick_u(leader, id), WKIM_EUNKNOWN);
+    nodes_kill(&n, leader, false);
+    nodes_start(&n, leader);
+    assert_int_equal(kick_u((unsigned)nodes_wait_leader(&n, slot_of("u")), id), WKIM_EUNKNOWN);
+    nodes_join(&n, far, leader);
+    nodes_join(&n, far, near);
+    nodes_pass(&n, 3000);
+    assert_int_equal(conns[0].kicks, 0);
+    assert_int_equal(kick_u(near, id), WKIM_OK);
+    assert_int_equal(conns[0].kicks, 1);
+    assert_int_equal(kick_u(near, id + 1), WKIM_OK); /* nobody has it */
+    cl_logout(&conns[0]);
+}
+
 /* What a node gets later leaves out whom it would have left out at once. */
 static void a_sender_whose_node_was_cut_off_is_not_given_its_own_message(void **state)
 {
@@ -243,6 +281,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         THREE(a_message_reaches_clients_on_every_node),
         THREE(a_ban_reaches_a_client_whose_leader_was_lost),
+        THREE(a_kick_succeeds_only_when_the_node_of_the_client_has_heard_it),
         THREE(nobody_comes_in_after_its_ban_was_answered),
         THREE(a_ban_that_overtakes_the_answer_to_a_login_holds),
         THREE(a_sender_whose_node_was_cut_off_is_not_given_its_own_message),

@@ -200,26 +200,6 @@ void wk_webhook_queue_pump(struct wk_webhook *w, struct wk_webhook_queue *q, uin
         q->due_ms = 0;
 }
 
-uint64_t wk_webhook_queue_retry(struct wk_webhook *w, struct wk_webhook_queue *q, uint64_t now_ms)
-{
-    uint64_t next = UINT64_MAX;
-    struct wk_list *it, *tmp;
-
-    WK_LIST_EACH(it, tmp, &q->requests)
-    {
-        struct wk_webhook_request *r = WK_CONTAINER(it, struct wk_webhook_request, link);
-        if (r->out)
-            continue;
-        if (!w->draining && !r->dead && wk_webhook_rows_over(w, q->event))
-            wk_webhook_give_up(w, r, WK_WEBHOOK_FULL, now_ms);
-        else if (r->due_ms <= now_ms && !w->draining)
-            wk_webhook_send(w, r, now_ms);
-        else if (r->due_ms < next)
-            next = r->due_ms;
-    }
-    return next;
-}
-
 uint64_t wk_webhook_queue_next(const struct wk_webhook *w, const struct wk_webhook_queue *q,
                                uint64_t now_ms)
 {
@@ -518,4 +498,68 @@ void wk_webhook_queue_finish(struct wk_webhook *w, struct wk_webhook_request *r,
     if (r->rest)
         queue_follow(w, r->rest, remove && !w->draining);
     r->rest = NULL;
+}
+
+/* ---- further tries --------------------------------------------------------------------------- */
+
+/* Rows of an earlier leadership are the next leader's.  From here they would come behind newer
+ * events, and a receiver would believe an old user.onlinestatus. */
+static void queue_drop_lost_rows(struct wk_webhook_queue *q, struct wk_webhook_request *r)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&r->items));
+    const size_t all_bytes = r->items.n;
+    uint32_t kept = 0;
+
+    queue_each_slot(q, r, queue_release);
+    r->items.n = 0;
+    for (uint32_t i = 0; i < r->n_rows; i++) {
+        const size_t from = all_bytes - wk_cursor_left(&c);
+        (void)wk_cursor_str(&c);
+        const size_t bytes = all_bytes - wk_cursor_left(&c) - from;
+        if (q->slots[r->rows[i].slot].epoch != r->rows[i].epoch)
+            continue;
+        memmove(r->items.p + r->items.n, r->items.p + from, bytes);
+        r->items.n += bytes;
+        r->rows[kept++] = r->rows[i];
+    }
+    if (kept < r->n_rows) {
+        r->n_rows = r->n_items = kept;
+        wk_buf_fini(&r->body);
+        queue_set_delivery(r);
+    }
+    queue_each_slot(q, r, queue_hold);
+}
+
+/* False: nothing was left of r and it has ended; what was split off from it is due now. */
+static bool queue_send_again(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms)
+{
+    if (!r->dead)
+        queue_drop_lost_rows(&w->queues[r->event], r);
+    if (r->n_rows) {
+        wk_webhook_send(w, r, now_ms);
+        return true;
+    }
+    wk_webhook_queue_finish(w, r, true);
+    wk_webhook_request_unref(r);
+    return false;
+}
+
+uint64_t wk_webhook_queue_retry(struct wk_webhook *w, struct wk_webhook_queue *q, uint64_t now_ms)
+{
+    uint64_t next = UINT64_MAX;
+    struct wk_list *it, *tmp;
+
+    WK_LIST_EACH(it, tmp, &q->requests)
+    {
+        struct wk_webhook_request *r = WK_CONTAINER(it, struct wk_webhook_request, link);
+        if (r->out)
+            continue;
+        if (!w->draining && !r->dead && wk_webhook_rows_over(w, q->event))
+            wk_webhook_give_up(w, r, WK_WEBHOOK_FULL, now_ms);
+        else if (r->due_ms <= now_ms && !w->draining)
+            next = queue_send_again(w, r, now_ms) ? next : now_ms;
+        else if (r->due_ms < next)
+            next = r->due_ms;
+    }
+    return next;
 }

@@ -385,6 +385,33 @@ static void a_lost_slot_removes_nothing(void **state)
     world_free(w);
 }
 
+/* The next leader sends them, and newer ones, which they would follow. */
+static void rows_of_a_lost_slot_are_not_tried_again(void **state)
+{
+    struct world *w = started(world_new());
+    (void)state;
+
+    for (uint32_t i = 0; i < 5; i++)
+        store(w, i % 2);
+    pass(w, 500);
+    answer(w, 0, false);
+    wk_webhook_lost(w->hook, 0);
+    pass(w, 1000);
+    assert_string_equal(ids(w->out[0]), "2 4");
+    wk_webhook_lost(w->hook, 1);
+    answer(w, 0, false);
+    pass(w, 60000);
+    assert_int_equal(w->n_out, 0);
+    assert_true(wk_webhook_idle(w->hook));
+    wk_webhook_lead(w->hook, 0);
+    wk_webhook_recovered(w->hook, w->event, 0, 3, w->now_ms);
+    pass(w, 500);
+    assert_string_equal(ids(w->out[0]), "1 3 5");
+    answer(w, 0, true);
+    assert_int_equal(left(w), 2);
+    world_free(w);
+}
+
 static void busy_readers_only_delay(void **state)
 {
     struct world *w = started(world_new());
@@ -524,6 +551,7 @@ int main(void)
         cmocka_unit_test(rows_without_a_message_just_go_away),
         cmocka_unit_test(agent_channels_have_their_own_request),
         cmocka_unit_test(a_lost_slot_removes_nothing),
+        cmocka_unit_test(rows_of_a_lost_slot_are_not_tried_again),
         cmocka_unit_test(busy_readers_only_delay),
         cmocka_unit_test(a_drain_leaves_rows_in_the_store),
         cmocka_unit_test(random_failures_lose_and_reorder_nothing),

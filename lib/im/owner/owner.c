@@ -326,13 +326,13 @@ void im_owner_event(struct im *im, uint32_t slot, uint64_t conn, const struct wk
 }
 
 /* SENDs of a kicked connection are refused at once; it receives until its socket closes after the
- * delay, so that the client can read why. */
+ * delay, so that the client can read why.  A second kick changes nothing. */
 void im_owner_kick(struct im *im, uint32_t slot, uint64_t conn, wkim_slice text, uint32_t delay_ms,
                    bool silent)
 {
     struct im_conn *c = im_owner_find(im, slot, conn);
 
-    if (!c)
+    if (!c || c->kicked)
         return;
     owner_set(c, c->online, true, c->send_ban);
     c->ops->kick(c, WKIM_REASON_KICK, text, delay_ms, silent);

@@ -612,8 +612,8 @@ enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c)
         if (im_conn_id(l->conn) != conn || (node && im_conn_node(l->conn) != node))
             continue;
         found = l;
-        if (!l->kicked)
-            presence_kick(is, l, "server kick", silent ? 0 : KICK_DELAY_MS, silent, c);
+        /* Also one that is kicked already: its node may not have heard of that. */
+        presence_kick(is, l, "server kick", silent ? 0 : KICK_DELAY_MS, silent, c);
     }
     if (presence_may_be_unheard(is, node, found))
         c->code = WKIM_EUNKNOWN;

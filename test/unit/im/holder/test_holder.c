@@ -88,7 +88,7 @@ static void a_ban_that_overtakes_the_answer_to_a_login_holds(void **state)
     }
 }
 
-static int kick_u(unsigned node, uint64_t id)
+static struct wk_buf kick_of_u(uint64_t id)
 {
     struct wk_buf b = WK_BUF_INIT;
 
@@ -96,7 +96,14 @@ static int kick_u(unsigned node, uint64_t id)
     wk_buf_u64(&b, id);
     wk_buf_u8(&b, 0);
     wk_buf_u64(&b, 0);
+    return b;
+}
+
+static int kick_u(unsigned node, uint64_t id)
+{
+    struct wk_buf b = kick_of_u(id);
     struct cl_answer a = nodes_do(&n, node, IM_CONN_KICK, slot_of("u"), &b);
+
     cl_answer_fini(&a);
     return a.code;
 }
@@ -124,6 +131,29 @@ static void a_kick_succeeds_only_when_the_node_of_the_client_has_heard_it(void *
     assert_int_equal(conns[0].kicks, 1);
     assert_int_equal(kick_u(near, id + 1), WKIM_OK); /* nobody has it */
     cl_logout(&conns[0]);
+}
+
+static void a_kick_does_not_rely_on_an_earlier_one_that_is_under_way(void **state)
+{
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("u")), node = (leader + 1) % 3;
+    struct cl_call kick;
+
+    (void)state;
+    assert_int_equal(log_in(node, &conns[0], "u"), OK);
+    nodes_hold(&n, node, true);
+    assert_int_equal(log_in(leader, &conns[1], "u"), OK); /* of the same device */
+    struct wk_buf b = kick_of_u(conns[0].im.id);
+    cl_begin(&n.node[leader], &kick, IM_CONN_KICK, slot_of("u"), &b);
+    nodes_pass(&n, 300);
+    assert_false(kick.done);
+    nodes_hold(&n, node, false);
+    nodes_pass(&n, 300);
+    struct cl_answer a = cl_take(&n.node[leader], &kick);
+    assert_int_equal(a.code, WKIM_OK);
+    cl_answer_fini(&a);
+    assert_int_equal(conns[0].kicks, 1);
+    cl_logout(&conns[0]);
+    cl_logout(&conns[1]);
 }
 
 /* What a node gets later leaves out whom it would have left out at once. */
@@ -281,6 +311,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         THREE(a_message_reaches_clients_on_every_node),
         THREE(a_ban_reaches_a_client_whose_leader_was_lost),
+        THREE(a_kick_does_not_rely_on_an_earlier_one_that_is_under_way),
         THREE(a_kick_succeeds_only_when_the_node_of_the_client_has_heard_it),
         THREE(nobody_comes_in_after_its_ban_was_answered),
         THREE(a_ban_that_overtakes_the_answer_to_a_login_holds),

@@ -95,6 +95,8 @@ struct wk_webhook {
     struct wk_webhook_offline_state offline;
     struct wk_webhook_backlog backlog[WK_WEBHOOK_EVENTS];
     struct wk_webhook_counts counts[WK_WEBHOOK_EVENTS];
+    uint64_t wake_ms;   /* the call that it has asked for; 0: none */
+    uint64_t rest_ms;   /* nothing is sent before */
     bool draining;
     bool running; /* wk_webhook_run, or something that ends with it */
 };

@@ -5,6 +5,8 @@
 #include "hook/internal.h"
 
 #define DEAD_AGAIN_MS 1000 /* nobody stored a request that was given up */
+#define LATE_MS 500        /* behind its time: the process has stood still */
+#define REST_MS 2000
 
 /* The queue of an event; NULL: its requests go through lanes. */
 static struct wk_webhook_queue *webhook_queue_of(struct wk_webhook *w, int event)
@@ -210,6 +212,15 @@ static uint64_t webhook_min(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
+/* A node that has stood still may have lost its slots, and needs a moment to hear of that. */
+static bool webhook_rests(struct wk_webhook *w, uint64_t now_ms)
+{
+    if (w->wake_ms && now_ms > w->wake_ms + LATE_MS)
+        w->rest_ms = now_ms + REST_MS;
+    w->wake_ms = 0; /* work comes between two rests, however late each call is */
+    return now_ms < w->rest_ms && !w->draining;
+}
+
 void wk_webhook_run(struct wk_webhook *w, uint64_t now_ms)
 {
     struct wk_webhook_queue *q = NULL;
@@ -217,6 +228,10 @@ void wk_webhook_run(struct wk_webhook *w, uint64_t now_ms)
 
     if (w->running)
         return; /* the outer call goes on */
+    if (webhook_rests(w, now_ms)) {
+        w->opt.ops.wake(w->opt.user, w->rest_ms);
+        return;
+    }
     w->running = true;
     wk_webhook_lanes_pump(w, now_ms);
     while ((q = webhook_next_queue(w, q))) {
@@ -229,8 +244,10 @@ void wk_webhook_run(struct wk_webhook *w, uint64_t now_ms)
     next = webhook_min(next, wk_webhook_lanes_next(w, now_ms));
     w->counts[WK_WEBHOOK_OFFLINE].oldest_ms = wk_webhook_lanes_oldest(w);
     w->running = false;
-    if (next != UINT64_MAX)
-        w->opt.ops.wake(w->opt.user, next);
+    if (next == UINT64_MAX)
+        return;
+    w->wake_ms = next > now_ms ? next : now_ms;
+    w->opt.ops.wake(w->opt.user, next);
 }
 
 void wk_webhook_drain(struct wk_webhook *w, uint64_t now_ms)

@@ -412,6 +412,25 @@ static void rows_of_a_lost_slot_are_not_tried_again(void **state)
     world_free(w);
 }
 
+static void a_node_that_stood_still_first_hears_which_slots_it_has_lost(void **state)
+{
+    struct world *w = started(world_new());
+    (void)state;
+
+    store(w, 0);
+    store(w, 1);
+    pass(w, 500);
+    answer(w, 0, false);
+    w->now_ms += 10000;
+    pass(w, 1000);
+    assert_int_equal(w->n_out, 0);
+    wk_webhook_lost(w->hook, 0);
+    pass(w, 1000);
+    assert_string_equal(ids(w->out[0]), "2");
+    answer(w, 0, true);
+    world_free(w);
+}
+
 static void busy_readers_only_delay(void **state)
 {
     struct world *w = started(world_new());
@@ -551,6 +570,7 @@ int main(void)
         cmocka_unit_test(rows_without_a_message_just_go_away),
         cmocka_unit_test(agent_channels_have_their_own_request),
         cmocka_unit_test(a_lost_slot_removes_nothing),
+        cmocka_unit_test(a_node_that_stood_still_first_hears_which_slots_it_has_lost),
         cmocka_unit_test(rows_of_a_lost_slot_are_not_tried_again),
         cmocka_unit_test(busy_readers_only_delay),
         cmocka_unit_test(a_drain_leaves_rows_in_the_store),

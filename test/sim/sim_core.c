@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "base/hash.h"
+#include "raft/internal.h"
 
 void *sim_must(void *p)
 {
@@ -276,6 +277,18 @@ static void group_trace(const struct sim *s, uint32_t g)
     }
 }
 
+/* The core has a change before its log has, and may have sent it on. */
+static bool core_shrinks(const struct wk_raft *r, uint64_t applied)
+{
+    for (uint32_t i = 0; r && i < r->log.confs.n; i++) {
+        const struct wk_raft_pending_conf *p =
+            WK_RAFT_FIFO_AT(&r->log.confs, struct wk_raft_pending_conf, i);
+        if (p->index > applied && p->conf.n_voters < 3)
+            return true;
+    }
+    return false;
+}
+
 /* Some log holds, behind `applied`, a change to a group that cannot lose a voter. */
 static bool shrinks(struct sim *s, uint32_t g, uint64_t applied)
 {
@@ -285,6 +298,7 @@ static bool shrinks(struct sim *s, uint32_t g, uint64_t applied)
         const struct sim_node *n = &s->nodes[i];
         struct wk_wal_entry e;
         struct wk_raft_conf c;
+        small = small || core_shrinks(n->groups[g].raft, applied);
         for (uint64_t at = applied + 1;
              n->up && wk_wal_entries(n->log, g, at, at + 1, 1, &e, 1) == 1; at++) {
             small = small || (e.type == WK_RAFT_ENTRY_CONF &&

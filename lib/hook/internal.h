@@ -130,6 +130,8 @@ uint64_t wk_webhook_queue_next(const struct wk_webhook *w, const struct wk_webho
                                uint64_t now_ms);
 /* Its later half becomes a request of its own, which follows it.  False: no memory. */
 bool wk_webhook_queue_split(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms);
+/* Before a request is tried again or given up.  Returns how many rows are left in it. */
+uint32_t wk_webhook_queue_drop_lost(struct wk_webhook *w, struct wk_webhook_request *r);
 void wk_webhook_queue_finish(struct wk_webhook *w, struct wk_webhook_request *r, bool remove);
 bool wk_webhook_queue_idle(const struct wk_webhook_queue *q); /* of a machine that is drained */
 

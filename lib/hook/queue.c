@@ -504,8 +504,9 @@ void wk_webhook_queue_finish(struct wk_webhook *w, struct wk_webhook_request *r,
 
 /* Rows of an earlier leadership are the next leader's.  From here they would come behind newer
  * events, and a receiver would believe an old user.onlinestatus. */
-static void queue_drop_lost_rows(struct wk_webhook_queue *q, struct wk_webhook_request *r)
+uint32_t wk_webhook_queue_drop_lost(struct wk_webhook *w, struct wk_webhook_request *r)
 {
+    struct wk_webhook_queue *q = &w->queues[r->event];
     struct wk_cursor c = wk_cursor(wk_buf_slice(&r->items));
     const size_t all_bytes = r->items.n;
     uint32_t kept = 0;
@@ -528,20 +529,7 @@ static void queue_drop_lost_rows(struct wk_webhook_queue *q, struct wk_webhook_r
         queue_set_delivery(r);
     }
     queue_each_slot(q, r, queue_hold);
-}
-
-/* False: nothing was left of r and it has ended; what was split off from it is due now. */
-static bool queue_send_again(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms)
-{
-    if (!r->dead)
-        queue_drop_lost_rows(&w->queues[r->event], r);
-    if (r->n_rows) {
-        wk_webhook_send(w, r, now_ms);
-        return true;
-    }
-    wk_webhook_queue_finish(w, r, true);
-    wk_webhook_request_unref(r);
-    return false;
+    return kept;
 }
 
 uint64_t wk_webhook_queue_retry(struct wk_webhook *w, struct wk_webhook_queue *q, uint64_t now_ms)
@@ -554,12 +542,18 @@ uint64_t wk_webhook_queue_retry(struct wk_webhook *w, struct wk_webhook_queue *q
         struct wk_webhook_request *r = WK_CONTAINER(it, struct wk_webhook_request, link);
         if (r->out)
             continue;
-        if (!w->draining && !r->dead && wk_webhook_rows_over(w, q->event))
+        const bool full = !r->dead && wk_webhook_rows_over(w, q->event);
+        if (w->draining || (!full && r->due_ms > now_ms)) {
+            next = r->due_ms < next ? r->due_ms : next;
+        } else if (!r->dead && wk_webhook_queue_drop_lost(w, r) == 0) {
+            wk_webhook_queue_finish(w, r, true);
+            wk_webhook_request_unref(r);
+            next = now_ms; /* for what was split off from it */
+        } else if (full) {
             wk_webhook_give_up(w, r, WK_WEBHOOK_FULL, now_ms);
-        else if (r->due_ms <= now_ms && !w->draining)
-            next = queue_send_again(w, r, now_ms) ? next : now_ms;
-        else if (r->due_ms < next)
-            next = r->due_ms;
+        } else {
+            wk_webhook_send(w, r, now_ms);
+        }
     }
     return next;
 }

@@ -105,6 +105,8 @@ void wk_webhook_answer(struct wk_webhook *w, struct wk_webhook_request *r, uint6
         webhook_finish(w, r, false); /* rows stay where they are */
     } else if (r->dead) {
         r->due_ms = now_ms + DEAD_AGAIN_MS;
+    } else if (r->n_rows && wk_webhook_queue_drop_lost(w, r) == 0) {
+        webhook_finish(w, r, true);
     } else if (r->too_large && r->n_rows > 1 && wk_webhook_queue_split(w, r, now_ms)) {
         r->due_ms = now_ms;
     } else if ((why = webhook_ends(w, r, now_ms)) != WK_WEBHOOK_GOES_ON) {

@@ -412,6 +412,46 @@ static void rows_of_a_lost_slot_are_not_tried_again(void **state)
     world_free(w);
 }
 
+/* Whoever sends given up events again would repeat them, behind newer ones. */
+static void rows_of_a_lost_slot_are_not_given_up_at_the_last_try(void **state)
+{
+    struct world *w = world_new();
+    (void)state;
+
+    w->opt.tries_max = 1;
+    started(w);
+    for (uint32_t i = 0; i < 5; i++)
+        store(w, i % 2);
+    pass(w, 500);
+    wk_webhook_lost(w->hook, 0);
+    answer(w, 0, false);
+    assert_true(w->out[0]->dead);
+    assert_string_equal(ids(w->out[0]), "2 4");
+    answer(w, 0, true);
+    assert_int_equal(left(w), 3);
+    world_free(w);
+}
+
+static void rows_of_a_lost_slot_are_not_given_up_for_room(void **state)
+{
+    struct world *w = world_new();
+    (void)state;
+
+    w->opt.rows_max = 5;
+    started(w);
+    for (uint32_t i = 0; i < 4; i++)
+        store(w, i % 2);
+    pass(w, 500);
+    answer(w, 0, false);
+    wk_webhook_lost(w->hook, 0);
+    for (uint32_t i = 0; i < 4; i++)
+        store(w, 1);
+    assert_true(w->out[0]->dead);
+    assert_string_equal(ids(w->out[0]), "2 4");
+    answer(w, 0, true);
+    world_free(w);
+}
+
 static void a_node_that_stood_still_first_hears_which_slots_it_has_lost(void **state)
 {
     struct world *w = started(world_new());
@@ -572,6 +612,8 @@ int main(void)
         cmocka_unit_test(a_lost_slot_removes_nothing),
         cmocka_unit_test(a_node_that_stood_still_first_hears_which_slots_it_has_lost),
         cmocka_unit_test(rows_of_a_lost_slot_are_not_tried_again),
+        cmocka_unit_test(rows_of_a_lost_slot_are_not_given_up_at_the_last_try),
+        cmocka_unit_test(rows_of_a_lost_slot_are_not_given_up_for_room),
         cmocka_unit_test(busy_readers_only_delay),
         cmocka_unit_test(a_drain_leaves_rows_in_the_store),
         cmocka_unit_test(random_failures_lose_and_reorder_nothing),

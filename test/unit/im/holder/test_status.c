@@ -234,28 +234,29 @@ static void an_end_counts_the_connections_of_a_node_that_is_not_heard_yet(void *
     (void)state;
 
     nodes_new(&n, 3, &(struct cl_options){ .shards = 2, .slots = 8, .tune = tune }, 1);
-    const unsigned lost = (unsigned)nodes_leader(&n, slot_of("a"));
-    for (unsigned i = 0; i < 3; i++) {
-        if (i == lost)
-            continue;
-        cl_login_begin(&n.node[i], &clients[i], "a", uid_of(i), 1, "");
-        nodes_until(&n, is_answered, &clients[i]);
-    }
-    for (unsigned i = 0; i < 3; i++)
-        n.late_ms[i] = 3000;
-    nodes_kill(&n, lost, false);
-    const unsigned leader = (unsigned)nodes_wait_leader(&n, slot_of("a"));
-    const uint64_t id = clients[leader].im.id;
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("a"));
+    const unsigned near = (leader + 1) % 3, far = (leader + 2) % 3;
+    assert_int_equal(log_in(far, &clients[0], "a"), OK);
+    cl_login_begin(&n.node[near], &clients[1], "a", "other", 0, "");
+    nodes_until(&n, is_answered, &clients[1]);
+    const uint64_t id = clients[1].im.id;
+    nodes_cut(&n, far, leader);
+    nodes_cut(&n, far, near);
+    nodes_kill(&n, leader, false);
+    nodes_start(&n, leader);
+    (void)nodes_wait_leader(&n, slot_of("a"));
     nodes_pass(&n, 1000);
-    cl_logout(&clients[leader]);
-    memset(n.late_ms, 0, sizeof(n.late_ms));
-    nodes_pass(&n, 10000);
-    nodes_start(&n, lost);
+    cl_logout(&clients[1]);
+    nodes_pass(&n, 500);
+    nodes_join(&n, far, leader);
+    nodes_join(&n, far, near);
+    nodes_pass(&n, 5000);
     nodes_even(&n);
+    assert_true(clients[0].im.online);
     strings_of("a", id, text, sizeof(text));
     assert_string_equal(text, "10");
     assert_string_equal(newest + strlen(newest) - 4, "-1-1");
-    cl_logout(&clients[3 - lost - leader]);
+    cl_logout(&clients[0]);
     nodes_free(&n);
 }
 

@@ -23,15 +23,10 @@ static int noted_compare_numbers(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static int noted_compare_uids(wkim_slice a, wkim_slice b)
-{
-    return a.n != b.n ? (a.n > b.n) - (a.n < b.n) : memcmp(a.p, b.p, a.n);
-}
-
 static int noted_compare(const void *a, const void *b)
 {
     const struct im_noted_conn *x = a, *y = b;
-    const int order = noted_compare_uids(x->uid, y->uid);
+    const int order = wk_slice_cmp(x->uid, y->uid);
 
     return order ? order : noted_compare_numbers(&x->conn, &y->conn);
 }
@@ -84,7 +79,7 @@ static size_t noted_find(const struct im_noted *all, wkim_slice uid)
 
     while (from < to) {
         const size_t middle = from + (to - from) / 2;
-        if (noted_compare_uids(all->conns[middle].uid, uid) < 0)
+        if (wk_slice_cmp(all->conns[middle].uid, uid) < 0)
             from = middle + 1;
         else
             to = middle;

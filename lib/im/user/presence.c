@@ -578,15 +578,18 @@ enum wk_call_result im_online_handle(struct im_slot *is, struct wk_call *c)
     return WK_CALL_DONE;
 }
 
-/* Whether the login's node may have missed what it was told; without a login, whether the node
- * (0: any) may have clients that the leader does not know. */
-static bool presence_may_be_unheard(const struct im_slot *is, uint64_t node,
-                                    const struct im_login *l)
+/* Whether the login's node may have missed what it was told. */
+static bool presence_may_be_untold(const struct im_login *l)
+{
+    return l->holder && !l->holder->whole && !l->holder->here;
+}
+
+/* Whether the node (0: any) may have clients that the leader does not know. */
+static bool presence_may_be_unlisted(const struct im_slot *is, uint64_t node)
 {
     for (const struct wk_list *n = is->holders.next; n != &is->holders; n = n->next) {
         const struct im_holder *h = WK_CONTAINER(n, struct im_holder, link);
-        if (l ? l->holder == h && !h->whole && !h->here
-              : h->unlisted && !h->off && (!node || h->node == node))
+        if (h->unlisted && !h->off && (!node || h->node == node))
             return true;
     }
     return false;
@@ -615,7 +618,7 @@ enum wk_call_result im_conn_kick_handle(struct im_slot *is, struct wk_call *c)
         /* Also one that is kicked already: its node may not have heard of that. */
         presence_kick(is, l, "server kick", silent ? 0 : KICK_DELAY_MS, silent, c);
     }
-    if (presence_may_be_unheard(is, node, found))
+    if (found ? presence_may_be_untold(found) : presence_may_be_unlisted(is, node))
         c->code = WKIM_EUNKNOWN;
     return --c->number[1] ? WK_CALL_PENDING : WK_CALL_DONE;
 }

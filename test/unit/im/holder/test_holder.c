@@ -19,29 +19,6 @@ static void a_message_reaches_clients_on_every_node(void **state)
     }
 }
 
-static void a_ban_reaches_a_client_whose_leader_was_lost(void **state)
-{
-    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("u")), node = (leader + 1) % 3;
-    struct wk_buf b = WK_BUF_INIT;
-
-    (void)state;
-    assert_int_equal(log_in(node, &conns[0], "u"), OK);
-    assert_false(conns[0].im.send_ban);
-    nodes_cut(&n, leader, node);
-    im_channel_key_encode(&b, PERSON, wk_str("u"));
-    wk_buf_u32(&b, WKIM_CHANNEL_FLAG_SEND_BAN);
-    wk_buf_u64(&b, n.node[0].wall_ms);
-    struct cl_answer a = nodes_do(&n, leader, IM_CHANNEL_SET, slot_of("u"), &b);
-    assert_int_equal(a.code, WKIM_OK);
-    cl_answer_fini(&a);
-    assert_false(conns[0].im.send_ban);
-    nodes_kill(&n, leader, true);
-    nodes_pass(&n, 6000);
-    assert_true(conns[0].im.send_ban);
-    assert_false(conns[0].closed);
-    cl_logout(&conns[0]);
-}
-
 static void set_flags_of_u(unsigned node, uint32_t flags)
 {
     struct wk_buf b = WK_BUF_INIT;
@@ -52,6 +29,23 @@ static void set_flags_of_u(unsigned node, uint32_t flags)
     struct cl_answer a = nodes_do(&n, node, IM_CHANNEL_SET, slot_of("u"), &b);
     assert_int_equal(a.code, WKIM_OK);
     cl_answer_fini(&a);
+}
+
+static void a_ban_reaches_a_client_whose_leader_was_lost(void **state)
+{
+    const unsigned leader = (unsigned)nodes_leader(&n, slot_of("u")), node = (leader + 1) % 3;
+
+    (void)state;
+    assert_int_equal(log_in(node, &conns[0], "u"), OK);
+    assert_false(conns[0].im.send_ban);
+    nodes_cut(&n, leader, node);
+    set_flags_of_u(leader, WKIM_CHANNEL_FLAG_SEND_BAN);
+    assert_false(conns[0].im.send_ban);
+    nodes_kill(&n, leader, true);
+    nodes_pass(&n, 6000);
+    assert_true(conns[0].im.send_ban);
+    assert_false(conns[0].closed);
+    cl_logout(&conns[0]);
 }
 
 static void nobody_comes_in_after_its_ban_was_answered(void **state)

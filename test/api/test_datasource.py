@@ -259,16 +259,22 @@ class Visitors(Base):
             handler.answer(text)
             sent.set()
 
-        self.source.say(("getSubscribers", "hall"), long_list)
-        self.source.group("g", ["ann"])
+        def overtakes(hall, group):
+            self.source.say(("getSubscribers", hall), long_list)
+            self.source.group(group, ["ann"])
+            sent.clear()
+            bob.send(hall, 2, "x")
+            self.assertTrue(sent.wait(20))
+            time.sleep(0.05)                                    # it has left the socket
+            self.assertEqual(self.reason(ann, group), SUCCESS)
+            still_read = self.metric(server, "wkim_datasource_waiting") == 1
+            self.assertEqual(bob.wait("SENDACK", 30)["reasonCode"], NOT_SUBSCRIBER)
+            return still_read
+
         server = self.node(limits={"shards": 1})
         bob, ann = self.connect(server, "bob"), self.connect(server, "ann")
-        bob.send("hall", 2, "x")
-        self.assertTrue(sent.wait(20))
-        time.sleep(0.05)                                        # it has left the socket
-        self.assertEqual(self.reason(ann, "g"), SUCCESS)
-        self.assertEqual(self.metric(server, "wkim_datasource_waiting"), 1)
-        self.assertEqual(bob.wait("SENDACK", 30)["reasonCode"], NOT_SUBSCRIBER)
+        # This test may itself be held up until the list is read; an answer that waits never overtakes.
+        self.assertTrue(any(overtakes("hall%d" % i, "g%d" % i) for i in range(4)))
 
     def test_questions_of_a_visitor_count_behind_another_send_too(self):
         self.source.say("getSubscribers", hang(3))

@@ -58,3 +58,33 @@ wkim_slice wkim_str(const char *s)
 {
     return s ? wk_str(s) : wk_slice(NULL, 0);
 }
+
+size_t wk_utf8_length(const uint8_t *p, size_t n)
+{
+    if (n == 0)
+        return 0;
+    const uint8_t c = p[0];
+    if (c < 0x80)
+        return 1;
+    const size_t len = c < 0xc2 ? 0 : c < 0xe0 ? 2 : c < 0xf0 ? 3 : c < 0xf5 ? 4 : 0;
+    if (len == 0 || n < len)
+        return 0;
+    for (size_t i = 1; i < len; i++)
+        if ((p[i] & 0xc0) != 0x80)
+            return 0;
+    /* Overlong forms, surrogates, and values above U+10FFFF. */
+    if ((c == 0xe0 && p[1] < 0xa0) || (c == 0xed && p[1] > 0x9f) || (c == 0xf0 && p[1] < 0x90) ||
+        (c == 0xf4 && p[1] > 0x8f))
+        return 0;
+    return len;
+}
+
+bool wk_slice_is_utf8(wkim_slice s)
+{
+    for (size_t i = 0, n; i < s.n; i += n) {
+        n = wk_utf8_length(s.p + i, s.n - i);
+        if (n == 0)
+            return false;
+    }
+    return true;
+}

@@ -34,4 +34,7 @@ bool wk_slice_blank(wkim_slice a);                   /* empty or only Unicode/AS
 /* wk_slice_eq in constant time, for tokens and digests. */
 bool wk_slice_eq_ct(wkim_slice a, wkim_slice b);
 bool wk_slice_has_any(wkim_slice a, const char *set); /* contains one byte of set */
+/* Length (1..4) of the well-formed UTF-8 sequence at p, 0 when it is not one. */
+size_t wk_utf8_length(const uint8_t *p, size_t n);
+bool wk_slice_is_utf8(wkim_slice s);
 #endif

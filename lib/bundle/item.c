@@ -4,7 +4,6 @@
 #include <stddef.h>
 #include <stdio.h>
 #include "crypto/crypto.h"
-#include "proto/json_text.h"
 
 #define VALUES_MAX 65536u /* in one line: each costs the parser up to 200 bytes */
 
@@ -120,16 +119,6 @@ bool wk_item_has_uid(uint8_t kind)
 
 /* ---- encode ---------------------------------------------------------------------------------- */
 
-static bool item_is_text(wkim_slice s)
-{
-    for (size_t i = 0, n; i < s.n; i += n) {
-        n = wk_utf8_length(s.p + i, s.n - i);
-        if (n == 0)
-            return false;
-    }
-    return true;
-}
-
 static void item_put_text(struct wk_buf *out, wkim_slice s)
 {
     size_t from = 0;
@@ -168,7 +157,7 @@ static void item_put_name(struct wk_buf *out, const char *name, const char *tail
 
 static void item_put_slice(struct wk_buf *out, const char *name, wkim_slice s)
 {
-    const bool text = item_is_text(s);
+    const bool text = wk_slice_is_utf8(s);
 
     item_put_name(out, name, text ? "" : "_b64");
     if (text)

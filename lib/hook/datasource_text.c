@@ -8,7 +8,6 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "proto/id.h"
-#include "proto/json_text.h"
 #include "proto/jsonrpc.h"
 
 #define INFO_BYTES_MAX 65536

@@ -29,6 +29,11 @@ int wkim_channel_name_check(wkim_slice name)
     return id_check(name, WK_CHANNEL_ID_BYTES_MAX);
 }
 
+bool wk_name_is_text(wkim_slice name)
+{
+    return wk_slice_is_utf8(name) && !(name.n && memchr(name.p, 0, name.n));
+}
+
 /* ---- stored ids ------------------------------------------------------------------------------ */
 
 static bool id_is_pair(uint8_t type)

@@ -6,6 +6,11 @@
 #include "base/buf.h"
 #include "base/limits.h"
 
+/* UTF-8 without NUL: asked of the names that clients give.  JSON shows other bytes as another name,
+ * whose kick or ban hits nobody, and a back-end with C strings takes "ann\0" for ann.  Not asked in
+ * apply: logs and imported data may hold such names. */
+bool wk_name_is_text(wkim_slice name);
+
 /* Whether the id is short enough for every key that is made from it (with a second uid, the suffix
  * or a number).  Checked both before a command enters the log and when it is applied, so that a
  * command in the log can always be stored. */

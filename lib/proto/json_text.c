@@ -7,26 +7,6 @@
 
 #define CUT_BYTES_MIN 4096 /* the parser also reads payloads up to this size */
 
-size_t wk_utf8_length(const uint8_t *p, size_t n)
-{
-    if (n == 0)
-        return 0;
-    const uint8_t c = p[0];
-    if (c < 0x80)
-        return 1;
-    const size_t len = c < 0xc2 ? 0 : c < 0xe0 ? 2 : c < 0xf0 ? 3 : c < 0xf5 ? 4 : 0;
-    if (len == 0 || n < len)
-        return 0;
-    for (size_t i = 1; i < len; i++)
-        if ((p[i] & 0xc0) != 0x80)
-            return 0;
-    /* Overlong forms, surrogates, and values above U+10FFFF. */
-    if ((c == 0xe0 && p[1] < 0xa0) || (c == 0xed && p[1] > 0x9f) || (c == 0xf0 && p[1] < 0x90) ||
-        (c == 0xf4 && p[1] > 0x8f))
-        return 0;
-    return len;
-}
-
 static uint8_t text_lower(uint8_t c)
 {
     return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 32) : c;

@@ -4,8 +4,6 @@
 #include "base/mem.h"
 #include "base/slice.h"
 
-/* Length (1..4) of the well-formed UTF-8 sequence at p, 0 when it is not one. */
-size_t wk_utf8_length(const uint8_t *p, size_t n);
 /* Case of ASCII letters is ignored. */
 bool wk_json_key_eq(wkim_slice key, const char *name);
 

@@ -90,6 +90,44 @@ class Names(srv.Running, unittest.TestCase):
     def test_a_visitor_cannot_pass_for_a_user_where_a_nul_ends_names(self):
         self.assertEqual(self.connack(self.serve(), "ann\0___vstr"), 2)
 
+    def test_clients_give_no_name_that_a_back_end_cannot_write(self):
+        """JSON would show it as another name, and a kick or a ban of that one would hit nobody."""
+        server = self.serve()
+        eve = wkproto.login(server.tcp, "eve")
+        self.addCleanup(eve.close)
+        for name in (b"ann\0", b"ann\xff", b"\xc0\xaf", b"\xed\xa0\x80", b"\xf4\x90\x80\x80", b"a|\xe4\xb8"):
+            self.assertEqual(self.connack(server, name), 2, name)
+            self.assertEqual(self.connack(server, name + b"___vstr"), 2, name)
+            for kind in (PERSON, GROUP, 3, 6, 10, 11):
+                self.assertEqual(eve.say(name, kind, b"x")["reasonCode"], WRONG_CHANNEL, (name, kind))
+
+    def test_a_back_end_gets_rid_of_a_visitor_by_the_name_it_is_shown(self):
+        server = self.serve()
+
+        def ok(path, **body):
+            status, answer = server.post(path, body)
+            self.assertEqual(status, 200, (path, body, answer))
+            return answer
+
+        def conversations():
+            return [c["channel_id"] for c in ok("/conversation/sync", uid="ann", msg_count=1)]
+
+        for odd in (" a", "\t\n", "\x01\x7f", '"\\', "%41+", "a|b:c,d", "<\u2028", "\ufffd", "\uffff", "客😀"):
+            uid = odd + "___vstr"
+            visitor = wkproto.login(server.tcp, uid)
+            self.addCleanup(visitor.close)
+            self.assertEqual(visitor.say("ann", PERSON, b"x")["reasonCode"], 1)
+            srv.eventually(lambda: self.assertEqual(conversations(), [uid]))
+            ok("/channel/blacklist_add", channel_id="ann", channel_type=PERSON, uids=[uid])
+            self.assertEqual(visitor.say("ann", PERSON, b"x")["reasonCode"], 4, uid)
+            ok("/conversations/delete", uid="ann", channel_id=uid, channel_type=PERSON)
+            self.assertEqual(conversations(), [])
+            shown = [c for c in server.call("GET", "/connz")[1]["connections"] if c["uid"] == uid]
+            ok("/conn/kick", uid=uid, conn_id=shown[0]["id"])
+            self.assertIsNotNone(visitor.wait("DISCONNECT"), uid)
+            ok("/channel/info", channel_id=uid, channel_type=PERSON, ban=1)
+            self.assertEqual(self.connack(server, uid), 19, uid)
+
     def test_who_is_denied_finds_no_other_way(self):
         server = self.serve()
         self.assertEqual(server.post("/channel/blacklist_add", {"channel_id": "bob", "channel_type": PERSON,

@@ -1,6 +1,6 @@
 /* /conversation/sync and its kin: the rows of a user from the uid's slot, then the newest messages
  * of each channel from the channels' slots, then one answer. */
-#include "im/conversation/view.h"
+#include "im/conversation/choice.h"
 #include <stdlib.h>
 
 #define ROWS_MAX 20000 /* conversations of one user that are looked at */
@@ -11,7 +11,6 @@
 struct sync {
     struct im_conv_view view;
     bool by_channels;
-    uint8_t rank;      /* enum rank, of the rows that are looked for */
     uint64_t version;
     uint32_t only_unread, page, page_size;
     wkim_slice excluded;
@@ -26,47 +25,10 @@ static void sync_free(struct sync *s)
     wk_free(s);
 }
 
-/* When a user has too many rows, those that others can make at will give way. */
-enum rank { RANK_ANY, RANK_MEMBER, RANK_PERSON, RANK_VISITOR, RANKS };
-
-static enum rank sync_rank(const struct sync *s, const struct wk_channel_key *key)
-{
-    if (key->type == WKIM_CHANNEL_PERSON)
-        return im_is_visitor(s->view.is->im, im_conv_shown_id(&s->view, key)) ? RANK_VISITOR
-                                                                              : RANK_PERSON;
-    return key->type == WKIM_CHANNEL_CUSTOMER_SERVICE || key->type == WKIM_CHANNEL_AGENT
-               ? RANK_VISITOR
-               : RANK_MEMBER;
-}
-
-static bool sync_wants(const struct sync *s, const struct wk_channel_key *key,
-                       const struct wk_row_conversation *row)
-{
-    return row->kind == 0 && (s->rank == RANK_ANY || sync_rank(s, key) == s->rank);
-}
-
 static int sync_row_found(void *arg, const struct wk_channel_key *key,
                           const struct wk_row_conversation *row)
 {
-    struct sync *s = arg;
-
-    return sync_wants(s, key, row) ? im_conv_view_add(&s->view, key, row) : 0;
-}
-
-/* each() counts in view.n, up to view.max, what it writes into `taken`. */
-static int sync_scan_rows(struct sync *s, wk_conversation_each each, struct wk_buf *taken)
-{
-    struct wk_store *st = wk_slot_store(s->view.is->slot);
-    const uint32_t slot = wk_slot_id(s->view.is->slot);
-    int rc = wk_conversation_scan(st, slot, s->view.uid, each, s);
-
-    if (rc < 0 || s->view.n < s->view.max)
-        return rc;
-    s->view.n = 0;
-    wk_buf_clear(taken);
-    for (s->rank = RANK_MEMBER; rc >= 0 && s->rank < RANKS && s->view.n < s->view.max; s->rank++)
-        rc = wk_conversation_scan(st, slot, s->view.uid, each, s);
-    return rc;
+    return im_conv_view_add(arg, key, row);
 }
 
 /* Reader thread: the rows. */
@@ -78,7 +40,7 @@ static void sync_read_rows(struct im_slot *is, struct wk_call *c)
     int rc = WKIM_OK;
 
     if (!s->by_channels) {
-        rc = sync_scan_rows(s, sync_row_found, &s->view.text);
+        rc = im_conv_choose(&s->view, sync_row_found, &s->view.text);
         s->view.rc = rc < 0 ? rc : WKIM_OK;
         return;
     }
@@ -300,21 +262,21 @@ enum wk_call_result im_conv_sync_handle(struct im_slot *is, struct wk_call *c)
 static int sync_channel_row(void *arg, const struct wk_channel_key *key,
                             const struct wk_row_conversation *row)
 {
-    struct sync *s = arg;
+    struct im_conv_view *v = arg;
+    (void)row;
 
-    if (!sync_wants(s, key, row))
-        return 0;
-    im_row_a(&s->view.call->out, key->id, key->type, 0, 0);
-    return ++s->view.n == s->view.max;
+    im_row_a(&v->call->out, key->id, key->type, 0, 0);
+    v->n++;
+    return 0;
 }
 
 static void sync_channels_read(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    struct sync s = { .view = { .is = is, .call = c, .max = CHANNELS_MAX } };
+    struct im_conv_view view = { .is = is, .call = c, .max = CHANNELS_MAX };
 
-    s.view.uid = wk_cursor_str(&cur);
-    const int rc = cur.bad ? WKIM_EPROTO : sync_scan_rows(&s, sync_channel_row, &c->out);
+    view.uid = wk_cursor_str(&cur);
+    const int rc = cur.bad ? WKIM_EPROTO : im_conv_choose(&view, sync_channel_row, &c->out);
     c->code = rc < 0 ? rc : WKIM_OK;
 }
 

@@ -219,6 +219,43 @@ static void a_group_is_not_hidden_by_too_many_other_rows(void **state)
     expect_unread("u", GROUP, "g", 1);
 }
 
+/* Rows of "u" with channels whose keys come before those of honest visitors. */
+static void crowd(struct wk_row_conversation row)
+{
+    struct wk_txn *txn;
+    char id[16];
+
+    assert_int_equal(wk_txn_new(&txn, c.store), WKIM_OK);
+    for (unsigned i = 0; i < 45000; i++) {
+        snprintf(id, sizeof(id), "a%05u", i);
+        wk_conversation_put(txn, cl_slot(&c, "u"), wk_str("u"),
+                            &(struct wk_channel_key){ WKIM_CHANNEL_CUSTOMER_SERVICE, wk_str(id) },
+                            &row);
+    }
+    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
+    wk_txn_free(txn);
+}
+
+static void of_too_many_rows_the_old_and_the_deleted_give_way(void **state)
+{
+    const uint8_t type = WKIM_CHANNEL_CUSTOMER_SERVICE;
+    (void)state;
+
+    assert_int_equal(cl_list(&c, type, "honest|u", WK_LIST_SUBSCRIBER, WKIM_LIST_OP_ADD, "u"),
+                     WKIM_OK);
+    assert_int_equal(cl_text(&c, "honest", type, "honest|u", "help", NULL), OK);
+    say("friend", "u");
+    assert_int_equal(cl_conv_move(&c, "u", PERSON, "friend", IM_CONV_HIDE, 0), WKIM_OK);
+    say("friend", "u");
+    crowd((struct wk_row_conversation){ .updated_ms = 1 });
+    expect_unread("u", type, "honest|u", 1);
+    expect_unread("u", PERSON, "friend", 1);
+    crowd((struct wk_row_conversation){ .updated_ms = c.wall_ms + 1000, .deleted = true });
+    expect_unread("u", type, "honest|u", 1);
+    crowd((struct wk_row_conversation){ .updated_ms = c.wall_ms + 1000 });
+    expect_unread("u", PERSON, "friend", 1);
+}
+
 static void positions_survive_a_restart(void **state)
 {
     (void)state;
@@ -376,8 +413,14 @@ static void the_channels_of_a_user_are_bounded_and_its_groups_among_them(void **
     wk_buf_str(&b, WK_LIT("eve"));
     struct cl_answer a = cl_do(&c, IM_CONV_CHANNELS, cl_slot(&c, "eve"), &b);
     struct wk_cursor cur = wk_cursor(wk_buf_slice(&a.out));
-    (void)wk_cursor_str(&cur);
-    assert_int_equal(wk_cursor_u64(&cur), WKIM_CHANNEL_INFO);
+    unsigned groups = 0;
+    while (wk_cursor_left(&cur) && !cur.bad) {
+        (void)wk_cursor_str(&cur);
+        groups += wk_cursor_u64(&cur) == WKIM_CHANNEL_INFO;
+        (void)wk_cursor_bytes(&cur, 2 * 8);
+    }
+    assert_false(cur.bad);
+    assert_int_equal(groups, 1);
     cl_answer_fini(&a);
 }
 
@@ -398,6 +441,7 @@ int main(void)
         T(live_channels_make_no_conversations),
         T(a_visitor_gets_a_conversation_too),
         T(a_group_is_not_hidden_by_too_many_other_rows),
+        T(of_too_many_rows_the_old_and_the_deleted_give_way),
         T(positions_survive_a_restart),
         T(the_channels_of_a_user_are_bounded_and_its_groups_among_them),
         cmocka_unit_test_teardown(reads_that_strangers_can_make_long_leave_a_reader_to_others,

@@ -65,6 +65,14 @@ static uint64_t outbox_position(uint64_t id)
     return id >> 16 << 16 | (id & (SECOND_ROW - 1)) << 1 | !(id & SECOND_ROW);
 }
 
+void im_named_put(struct wk_buf *uids, const wkim_channel_id *id)
+{
+    for (uint8_t i = 0; i < id->n_uids; i++) {
+        if (id->uids[i].n && !wk_slice_eq(id->uids[i], WK_LIT(WKIM_SYSTEM_UID)))
+            wk_buf_str(uids, id->uids[i]);
+    }
+}
+
 void im_outbox_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
                    const struct im_effect_spec *e, wkim_slice uids)
 {

@@ -15,6 +15,9 @@ struct im_effect_spec {
     struct wk_channel_key key;
     uint64_t read_seq, now_ms;
 };
+/* Those whom the id of the channel names, as repeated str; not the system account: nothing is kept
+ * for it. */
+void im_named_put(struct wk_buf *uids, const wkim_channel_id *id);
 /* Write the outbox row; uids: repeated str. */
 void im_outbox_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
                    const struct im_effect_spec *e, wkim_slice uids);

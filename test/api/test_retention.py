@@ -114,6 +114,23 @@ class Retention(srv.Running, unittest.TestCase):
             server.start()
         self.assertEqual(self.send(server, number="next")[0]["message_seq"], 31)
 
+    def test_who_is_named_in_a_purged_channel_loses_its_conversation_until_the_next_message(self):
+        server, desk = self.serve(), {"channel_id": "ann|desk", "channel_type": 3}
+
+        def send():
+            for command in (0, 1):
+                self.ok(server, "/message/send", {**desk, "from_uid": "bob", "payload": "eA==",
+                                                  "header": {"sync_once": command}})
+
+        send()
+        self.assertEqual(self.ok(server, "/conversation/channels", {"uid": "ann"}), [desk])
+        self.ok(server, "/channel/delete", {**desk, "purge": 1})
+        self.assertEqual(self.ok(server, "/conversation/channels", {"uid": "ann"}), [])
+        send()                                                  # disband does not hold for type 3
+        found = self.ok(server, "/conversation/sync", {"uid": "ann", "msg_count": 1})
+        self.assertEqual([(c["channel_id"], c["unread"]) for c in found], [("ann|desk", 1)])
+        self.assertEqual([m["message_seq"] for m in self.ok(server, "/message/sync", {"uid": "ann"})], [2])
+
     def test_a_purged_channel_is_empty_and_goes_on(self):
         server = self.ready()
         self.send(server, 5)

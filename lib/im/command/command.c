@@ -17,14 +17,6 @@
 
 /* ---- rows of the receivers ------------------------------------------------------------------- */
 
-void im_named_put(struct wk_buf *uids, const wkim_channel_id *id)
-{
-    for (uint8_t i = 0; i < id->n_uids; i++) {
-        if (id->uids[i].n && !wk_slice_eq(id->uids[i], WK_LIT(WKIM_SYSTEM_UID)))
-            wk_buf_str(uids, id->uids[i]);
-    }
-}
-
 static int command_receivers(struct im_slot *is, struct im_channel *base, const wkim_channel_id *id,
                              uint8_t list, struct wk_buf *uids)
 {

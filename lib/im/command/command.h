@@ -7,9 +7,6 @@
 int im_command_rows(struct im_slot *is, struct wk_txn *txn, uint64_t id, struct im_channel *ch,
                     const wkim_channel_id *name, const struct wk_record *r,
                     const struct im_send_head *h, struct wk_call *c);
-/* Those whom the id of the channel names, as repeated str; not the system account: nothing is kept
- * for it. */
-void im_named_put(struct wk_buf *uids, const wkim_channel_id *id);
 enum wk_call_result im_cmd_sync_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_cmd_heads_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_cmd_ack_handle(struct im_slot *is, struct wk_call *c);

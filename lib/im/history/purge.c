@@ -1,4 +1,4 @@
-/* What goes with a deleted channel: its lists, messages, events and commands. */
+/* What goes with a deleted channel: its lists, conversations, messages, events and commands. */
 #include "im/history/history.h"
 #include "im/channel/channel.h"
 #include "im/event/event.h"
@@ -51,6 +51,10 @@ static int purge_commands(struct im_slot *is, struct wk_txn *txn, const struct w
     int rc = id.oom ? WKIM_ENOMEM : im_channel_get(is, key->type, wk_buf_slice(&id), &ch);
     if (rc == WKIM_OK)
         im_history_trim(is, txn, ch, UINT64_MAX);
+    if (rc == WKIM_OK && ch->row.conversations) {
+        ch->row.conversations = false;
+        im_channel_save(is, txn, ch);
+    }
     wk_buf_fini(&id);
     return rc;
 }
@@ -60,8 +64,10 @@ static int purge_all(struct im_slot *is, struct wk_txn *txn, const struct im_com
 {
     struct wk_channel_key key = im_channel_key(ch);
     struct wk_buf uids = WK_BUF_INIT;
-    int rc = purge_add_uids(is, ch, WK_LIST_SUBSCRIBER, &uids);
+    const wkim_channel_id id = im_key_id(&key);
 
+    im_named_put(&uids, &id);
+    int rc = purge_add_uids(is, ch, WK_LIST_SUBSCRIBER, &uids);
     if (rc == WKIM_OK)
         rc = purge_add_uids(is, ch, WK_LIST_SOURCE, &uids);
     if (rc == WKIM_OK && uids.n) {
@@ -76,6 +82,7 @@ static int purge_all(struct im_slot *is, struct wk_txn *txn, const struct im_com
     if (rc != WKIM_OK)
         return rc;
     ch->source_serial = 0;
+    ch->row.conversations = false; /* some types take messages although they are disbanded */
     im_history_trim(is, txn, ch, UINT64_MAX);
     im_events_purge_channel(is, txn, &key);
     return purge_commands(is, txn, &key);

@@ -16,7 +16,7 @@ extern "C" {
 #define WKIM_SYSTEM_UID "____system" /* who speaks when nobody is named; cannot log in */
 
 /* Why a name is refused; WKIM_ID_FINE: it is not.  What clients name over the network must also be
- * UTF-8 without NUL; these checks leave that out. */
+ * UTF-8, with no NUL and no two numbers before a bar (":2:99|"); these checks leave that out. */
 enum wkim_id_check {
     WKIM_ID_FINE = 0,
     WKIM_ID_BLANK = 1,    /* empty, or nothing but white space */

@@ -29,9 +29,24 @@ int wkim_channel_name_check(wkim_slice name)
     return id_check(name, WK_CHANNEL_ID_BYTES_MAX);
 }
 
-bool wk_name_is_text(wkim_slice name)
+/* Where the ":number" begins that ends before name.p[end]; 0: none does, or nothing precedes it. */
+static size_t id_number_before(wkim_slice name, size_t end)
 {
-    return wk_slice_is_utf8(name) && !(name.n && memchr(name.p, 0, name.n));
+    size_t i = end;
+
+    while (i && name.p[i - 1] >= '0' && name.p[i - 1] <= '9')
+        i--;
+    return i && i < end && name.p[i - 1] == ':' ? i - 1 : 0;
+}
+
+bool wk_name_is_unambiguous(wkim_slice name)
+{
+    for (size_t i = 0; i < name.n; i++) {
+        if (name.p[i] == 0 ||
+            (name.p[i] == '|' && id_number_before(name, id_number_before(name, i))))
+            return false;
+    }
+    return wk_slice_is_utf8(name);
 }
 
 /* ---- stored ids ------------------------------------------------------------------------------ */

@@ -6,10 +6,11 @@
 #include "base/buf.h"
 #include "base/limits.h"
 
-/* UTF-8 without NUL: asked of the names that clients give.  JSON shows other bytes as another name,
- * whose kick or ban hits nobody, and a back-end with C strings takes "ann\0" for ann.  Not asked in
- * apply: logs and imported data may hold such names. */
-bool wk_name_is_text(wkim_slice name);
+/* Whether back-ends and other clients can write the name back and mean the same.  It must be UTF-8
+ * (JSON shows other bytes as another name, whose kick or ban hits nobody) and hold no NUL (with C
+ * strings "ann\0" is ann) and nothing like ":2:99|" (that ends a position in last_msg_seqs).
+ * Asked of the names that clients give, not in apply: logs and imported data may hold others. */
+bool wk_name_is_unambiguous(wkim_slice name);
 
 /* Whether the id is short enough for every key that is made from it (with a second uid, the suffix
  * or a number).  Checked both before a command enters the log and when it is applied, so that a

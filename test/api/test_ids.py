@@ -101,6 +101,16 @@ class Names(srv.Running, unittest.TestCase):
             for kind in (PERSON, GROUP, 3, 6, 10, 11):
                 self.assertEqual(eve.say(name, kind, b"x")["reasonCode"], WRONG_CHANNEL, (name, kind))
 
+    def test_no_name_of_a_client_passes_for_positions_in_other_channels(self):
+        """Its receiver would tell it in last_msg_seqs, and get no more of the group."""
+        server = self.serve()
+        eve = wkproto.login(server.tcp, "eve")
+        self.addCleanup(eve.close)
+        self.assertEqual(self.connack(server, "group:2:999|x___vstr"), 2)
+        self.assertEqual(eve.say("ann|a:1:1|group", 3, b"x")["reasonCode"], WRONG_CHANNEL)
+        for name in ("a:1|b", "a|b:1:2", "a:1:x|b", "a::1|b", "a:1:|b", "1:2|b"):
+            self.assertEqual(self.connack(server, name), 1, name)
+
     def test_a_back_end_gets_rid_of_a_visitor_by_the_name_it_is_shown(self):
         server = self.serve()
 

@@ -32,7 +32,7 @@ static enum im_refusal login_check_connect(struct wk_conn *c, const struct wk_co
         return IM_REFUSED_UID_SILENT;
     if (p->device_id.n > WK_ID_BYTES_MAX)
         return IM_REFUSED_DEVICE_ID;
-    if (name != WKIM_ID_FINE || !wk_name_is_text(p->uid))
+    if (name != WKIM_ID_FINE || !wk_name_is_unambiguous(p->uid))
         return IM_REFUSED_UID;
     if ((p->uid.n > WK_VISITOR_ID_BYTES_MAX || p->device_id.n > WK_VISITOR_ID_BYTES_MAX) &&
         im_is_visitor(c->node->im, p->uid))

@@ -269,7 +269,8 @@ static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send 
 
     if (gate != IM_PERMITTED)
         return gate;
-    if (wkim_channel_name_check(s->channel_id) != WKIM_ID_FINE || !wk_name_is_text(s->channel_id))
+    if (wkim_channel_name_check(s->channel_id) != WKIM_ID_FINE ||
+        !wk_name_is_unambiguous(s->channel_id))
         return IM_REFUSED_CHANNEL_NAME;
     if (plain.n > c->node->set.payload_max)
         return IM_REFUSED_PAYLOAD_LONG;

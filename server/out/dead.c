@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <wkim/error.h>
 
 #include "out/dead_file.h"
@@ -27,7 +28,8 @@ struct wk_dead {
     struct wk_dead_stats stats;
     uint64_t marks_from; /* no letter before this one is marked */
     uint64_t told_s;     /* when the log last reported that a letter cannot be written */
-    bool to_sync;        /* letters of the last file */
+    size_t unsynced;     /* letters at the end of the last file */
+    int sync_errno;      /* of a sync that wk_dead_sync has still to report */
 };
 
 /* ---- files ----------------------------------------------------------------------------------- */
@@ -66,6 +68,26 @@ static uint64_t dead_next_id(const struct wk_dead *d)
     return last ? last->first + last->n : 1;
 }
 
+/* After a failed sync its letters may be lost although reads still show them: they do not count.
+ * They are not listed as settled, for after a crash their ids may be given again. */
+static void dead_sync_last_file(struct wk_dead *d)
+{
+    struct wk_dead_file *f = d->unsynced ? d->files[d->n_files - 1] : NULL;
+    const int e = f ? wk_dead_file_sync(d->dir, f) : 0;
+
+    for (; e && d->unsynced; d->unsynced--) {
+        struct wk_dead_place *p = &f->places[f->n - d->unsynced];
+
+        f->open -= !p->gone;
+        d->stats.letters -= !p->gone;
+        d->stats.marked -= p->marked;
+        *p = (struct wk_dead_place){ .gone = true };
+        f->sealed = true;
+        d->sync_errno = e;
+    }
+    d->unsynced = 0;
+}
+
 /* The file for the next letter.  The newest file stays even when all its letters are settled,
  * because its name keeps the ids rising. */
 static int dead_last_file(struct wk_dead *d, size_t n, struct wk_dead_file **out)
@@ -74,10 +96,10 @@ static int dead_last_file(struct wk_dead *d, size_t n, struct wk_dead_file **out
     int rc;
 
     *out = f;
-    if (f && f->end < d->file_bytes_max && f->bytes + n <= d->bytes_max && (f->open || f->n == 0))
+    if (f && !f->sealed && f->end < d->file_bytes_max && f->bytes + n <= d->bytes_max &&
+        (f->open || f->n == 0))
         return WKIM_OK;
-    if (f && d->to_sync)
-        wk_dead_file_sync(d->dir, f);
+    dead_sync_last_file(d);
     rc = wk_dead_file_new(out, dead_next_id(d));
     if (rc != WKIM_OK)
         return rc;
@@ -200,7 +222,7 @@ void wk_dead_close(struct wk_dead *d)
 {
     if (!d)
         return;
-    wk_dead_sync(d);
+    (void)wk_dead_sync(d);
     for (size_t i = 0; i < d->n_files; i++)
         wk_dead_file_free(d->files[i]);
     (void)pthread_mutex_destroy(&d->lock);
@@ -235,19 +257,23 @@ static int dead_add(struct wk_dead *d, const wkim_hook_request *r, uint64_t time
     return rc;
 }
 
+/* The node offers a letter again every second, so the log is told only now and then. */
+static bool dead_may_tell(struct wk_dead *d, uint64_t time_s)
+{
+    if (time_s < d->told_s + SAY_AGAIN_S)
+        return false;
+    d->told_s = time_s;
+    return true;
+}
+
 int wk_dead_add(struct wk_dead *d, const wkim_hook_request *r, uint64_t time_s)
 {
-    bool tell;
-
     (void)pthread_mutex_lock(&d->lock);
     int rc = dead_add(d, r, time_s), e = errno;
 
-    d->to_sync = d->to_sync || rc == WKIM_OK;
+    d->unsynced += rc == WKIM_OK;
     d->stats.lost += rc == WKIM_ETOOBIG;
-    /* The node offers the letter again every second, so the log is told only now and then. */
-    tell = rc == WKIM_ETOOBIG || (rc != WKIM_OK && time_s >= d->told_s + SAY_AGAIN_S);
-    if (tell && rc != WKIM_ETOOBIG)
-        d->told_s = time_s;
+    const bool tell = rc == WKIM_ETOOBIG || (rc != WKIM_OK && dead_may_tell(d, time_s));
     (void)pthread_mutex_unlock(&d->lock);
     if (tell)
         wk_log_file_say(d->log, WKIM_LOG_ERROR,
@@ -259,13 +285,18 @@ int wk_dead_add(struct wk_dead *d, const wkim_hook_request *r, uint64_t time_s)
     return rc;
 }
 
-void wk_dead_sync(struct wk_dead *d)
+int wk_dead_sync(struct wk_dead *d)
 {
     (void)pthread_mutex_lock(&d->lock);
-    if (d->to_sync && d->n_files)
-        wk_dead_file_sync(d->dir, d->files[d->n_files - 1]);
-    d->to_sync = false;
+    dead_sync_last_file(d);
+    const int e = d->sync_errno;
+    const bool tell = e && dead_may_tell(d, (uint64_t)time(NULL));
+    d->sync_errno = 0;
     (void)pthread_mutex_unlock(&d->lock);
+    if (tell)
+        wk_log_file_say(d->log, WKIM_LOG_ERROR, "webhook_dead_letter_waits",
+                        "folder=\"%s\" reason=\"sync: %s\"", d->dir, strerror(e));
+    return e ? WKIM_EIO : WKIM_OK;
 }
 
 /* The file that holds an open letter.  NULL: there is no such letter. */

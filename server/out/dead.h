@@ -39,7 +39,8 @@ void wk_dead_close(struct wk_dead *d); /* NULL allowed */
  * kept and is counted as lost.  WKIM_EIO, WKIM_ENOMEM: a later try may succeed.  Failures are
  * logged. */
 int wk_dead_add(struct wk_dead *d, const wkim_hook_request *r, uint64_t time_s);
-void wk_dead_sync(struct wk_dead *d);
+/* WKIM_EIO (logged): add all letters since the last call again.  Some may then be there twice. */
+int wk_dead_sync(struct wk_dead *d);
 /* WKIM_OK, WKIM_ENOTFOUND, WKIM_EIO, WKIM_ENOMEM.  *body is owned (free); NULL: not wanted. */
 int wk_dead_get(struct wk_dead *d, uint64_t id, struct wk_dead_item *out, char **body);
 /* The oldest letters behind `after`; event "": any.  Returns how many. */

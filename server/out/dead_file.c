@@ -243,25 +243,27 @@ int wk_dead_file_append(const char *dir, struct wk_dead_file *f, const wkim_hook
     return WKIM_OK;
 }
 
-static void file_sync_path(const char *path, int flags)
+static int file_sync_path(const char *path, int flags)
 {
-    int fd = open(path, flags | O_CLOEXEC);
+    const int fd = open(path, flags | O_CLOEXEC);
 
     if (fd < 0)
-        return;
-    (void)fsync(fd);
+        return errno;
+    const int e = fsync(fd) == 0 ? 0 : errno;
     (void)close(fd);
+    return e;
 }
 
-void wk_dead_file_sync(const char *dir, struct wk_dead_file *f)
+int wk_dead_file_sync(const char *dir, struct wk_dead_file *f)
 {
     char path[WK_DEAD_NAME_MAX];
 
     file_path_of(path, dir, f->first, "jsonl");
-    file_sync_path(path, O_WRONLY);
-    if (!f->listed)
-        file_sync_path(dir, O_RDONLY | O_DIRECTORY);
-    f->listed = true;
+    int e = file_sync_path(path, O_WRONLY);
+    if (!e && !f->listed)
+        e = file_sync_path(dir, O_RDONLY | O_DIRECTORY);
+    f->listed |= !e;
+    return e;
 }
 
 size_t wk_dead_file_settle(const char *dir, struct wk_dead_file *f, uint64_t first, uint64_t last,

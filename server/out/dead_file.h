@@ -21,6 +21,7 @@ struct wk_dead_file {
     uint64_t bytes;      /* with the list of those that are gone */
     uint64_t end;        /* where the next line starts */
     bool listed;         /* the folder was synced, so its name survives a power cut */
+    bool sealed;         /* a sync has failed: what is behind it could not be trusted */
 };
 
 /* The number of an event; 0 for "" and for an unknown one. */
@@ -38,7 +39,7 @@ int wk_dead_file_room(struct wk_dead_file *f);
 /* Appends a line of that id; WKIM_OK, or WKIM_EIO with errno and the file as before. */
 int wk_dead_file_append(const char *dir, struct wk_dead_file *f, const wkim_hook_request *r,
                         uint64_t time_s);
-void wk_dead_file_sync(const char *dir, struct wk_dead_file *f);
+int wk_dead_file_sync(const char *dir, struct wk_dead_file *f); /* 0, or an errno */
 /* Settles the letters first..last of that kind (0: any) and returns how many.  If that cannot be
  * written, they are open again after the next start. */
 size_t wk_dead_file_settle(const char *dir, struct wk_dead_file *f, uint64_t first, uint64_t last,

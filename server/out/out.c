@@ -227,10 +227,10 @@ struct turn {
 
 static void out_end_turn(struct wk_out *o, struct turn *t)
 {
-    if (t->n_dead)
-        wk_dead_sync(o->dead);
+    const bool kept = t->n_dead && wk_dead_sync(o->dead) == WKIM_OK;
+
     for (size_t i = 0; i < t->n_dead; i++)
-        wkim_hook_answer(t->dead[i], 1);
+        wkim_hook_answer(t->dead[i], kept);
     t->n_dead = 0;
 }
 

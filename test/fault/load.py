@@ -179,7 +179,7 @@ def slots_in(faults):
 
 class Faults:
     """The file that steers shim.c; `environment` is what the server needs."""
-    OPERATIONS, AREAS = ("write", "sync", "open", "rename", "allocate", "read", "folder sync"), ("log", "state")
+    OPERATIONS, AREAS = ("write", "sync", "open", "rename", "allocate", "read", "folder sync"), ("log", "state", "webhook-dead")
     ROW = struct.Struct("=iiQ")
 
     def __init__(self, folder):

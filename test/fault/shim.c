@@ -1,7 +1,8 @@
 /* Preloaded into a server: makes its storage slow or fail, steps its clock, as a shared file says.
  *
  * WKIM_FAULTS names the file; class Faults of load.py writes it.  Only files below a folder called
- * "log" or "state" are touched, so that the server's own log files and sockets stay as they are. */
+ * "log", "state" or "webhook-dead" are touched, so that the server's own log files and sockets stay
+ * as they are. */
 #include <errno.h>
 #include <fcntl.h>
 #include <dlfcn.h>
@@ -23,7 +24,7 @@
 #define SLICE_NS 100000000
 
 enum operation { WRITE, SYNC, OPEN, RENAME, ALLOCATE, READ, SYNC_FOLDER, OPERATIONS };
-enum area { LOG, STATE, AREAS };
+enum area { LOG, STATE, DEAD, AREAS };
 
 struct fault {
     _Atomic int32_t error;    /* errno of a call that is not made */
@@ -54,7 +55,10 @@ __attribute__((constructor)) static void begin(void)
 /* Whether the call fails, with errno set. */
 static int met(enum operation op, const char *path)
 {
-    const int area = strstr(path, "/state/") ? STATE : strstr(path, "/log/") ? LOG : -1;
+    const int area = strstr(path, "/state/")          ? STATE
+                     : strstr(path, "/log/")          ? LOG
+                     : strstr(path, "/webhook-dead/") ? DEAD
+                                                      : -1;
 
     if (area < 0)
         return 0;

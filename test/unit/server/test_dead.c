@@ -104,7 +104,7 @@ static void letters_are_there_after_a_restart_and_ids_go_on(void **state)
     (void)state;
     assert_int_equal(add_letter(d, "msg.notify", "[1]"), WKIM_OK);
     assert_int_equal(add_letter(d, "msg.offline", "{\"body\":2}"), WKIM_OK);
-    wk_dead_sync(d);
+    assert_int_equal(wk_dead_sync(d), WKIM_OK);
     wk_dead_close(d);
     d = open_dead(1 << 20);
     expect(d, 1, "msg.notify", "[1]");

@@ -1,6 +1,7 @@
 /* Calls of more than one step: a read that may touch the disk runs on a reader thread and its
  * answer comes back to the slot; what was found goes on as a command. */
 #include "im/internal.h"
+#include "base/hash.h"
 #include "cluster/wire.h"
 
 _Static_assert(IM_ANSWER_BYTES_MAX < WK_WIRE_ITEM_BYTES_MAX, "every node gives the same answer");
@@ -8,6 +9,7 @@ _Static_assert(IM_ANSWER_BYTES_MAX < WK_WIRE_ITEM_BYTES_MAX, "every node gives t
 #define ANSWER_BYTES_ALWAYS (1u << 20)
 #define QUESTION_BYTES_QUICK 16384 /* a longer one names hundreds of things to look for */
 #define CONVERSATIONS_QUICK 4096
+#define OWNER_VISITORS 1 /* of slow jobs; 0: those that are for no user */
 
 size_t im_answer_room(const struct wk_call *c)
 {
@@ -126,12 +128,29 @@ enum wk_call_result im_read_slowly(struct im_slot *is, struct wk_call *c, im_rea
                        (struct read){ .job.slow = true, .is = is, .run = run, .after = after });
 }
 
+/* Anybody can make visitors, so all of them have one turn. */
+static uint32_t step_owner_of(const struct im_slot *is, wkim_slice uid)
+{
+    return im_is_visitor(is->im, uid) ? OWNER_VISITORS : wk_crc32_ieee(uid);
+}
+
+enum wk_call_result im_read_slowly_for(struct im_slot *is, struct wk_call *c, wkim_slice uid,
+                                       im_read_fn run,
+                                       void (*after)(struct im_slot *is, struct wk_call *c))
+{
+    const struct wk_read_job job = { .slow = true, .owner = step_owner_of(is, uid) };
+
+    return step_submit(wk_slot_cluster(is->slot), c,
+                       (struct read){ .job = job, .is = is, .run = run, .after = after });
+}
+
 enum wk_call_result im_scan_conversations(struct im_slot *is, struct wk_call *c, wkim_slice uid,
                                           im_read_fn run,
                                           void (*after)(struct im_slot *is, struct wk_call *c))
 {
     return step_submit(wk_slot_cluster(is->slot), c,
-                       (struct read){ .is = is, .run = run, .scanned = uid, .after = after });
+                       (struct read){ .job.owner = step_owner_of(is, uid), .is = is, .run = run,
+                                      .scanned = uid, .after = after });
 }
 
 enum wk_call_result im_read_for_node(struct im *im, struct wk_call *c,

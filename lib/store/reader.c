@@ -2,9 +2,11 @@
 #include <pthread.h>
 #include "base/mem.h"
 
-struct line { /* accepted, not yet taken */
+/* Jobs that are accepted, not yet taken.  Of the slow ones only the first of each owner is linked
+ * by `next`; the owner's others follow it by `behind`, up to its `last`. */
+struct line {
     struct wk_read_job *head, **tail; /* tail: where the next job goes; never NULL */
-    size_t n;                         /* 0 exactly when head is NULL */
+    size_t n;                         /* all; 0 exactly when head is NULL */
 };
 
 struct wk_readers {
@@ -28,6 +30,30 @@ static struct line *reader_next_line(struct wk_readers *r)
     return r->quick.head ? &r->quick : NULL;
 }
 
+static void reader_line_up(struct line *line, struct wk_read_job *j, struct wk_read_job *last)
+{
+    j->next = NULL;
+    j->last = last;
+    *line->tail = j;
+    line->tail = &j->next;
+}
+
+static void reader_put(struct line *line, struct wk_read_job *j)
+{
+    struct wk_read_job *first = j->slow ? line->head : NULL;
+
+    while (first && first->owner != j->owner)
+        first = first->next;
+    j->behind = NULL;
+    if (first) {
+        first->last->behind = j;
+        first->last = j;
+    } else {
+        reader_line_up(line, j, j);
+    }
+    line->n++;
+}
+
 /* With the lock; NULL: nothing for this thread. */
 static struct wk_read_job *reader_take(struct wk_readers *r)
 {
@@ -39,6 +65,8 @@ static struct wk_read_job *reader_take(struct wk_readers *r)
     line->head = j->next;
     if (!line->head)
         line->tail = &line->head;
+    if (j->behind)
+        reader_line_up(line, j->behind, j->last);
     line->n--;
     r->running++;
     r->slow_running += j->slow;
@@ -142,10 +170,7 @@ int wk_readers_submit(struct wk_readers *r, struct wk_read_job *j)
     pthread_mutex_lock(&r->lock);
     if (r->quick.n + r->slow.n < r->queue_max && (!j->slow || line->n <= r->queue_max / 2) &&
         !r->stopping) {
-        j->next = NULL;
-        *line->tail = j;
-        line->tail = &j->next;
-        line->n++;
+        reader_put(line, j);
         pthread_cond_signal(&r->work);
         rc = WKIM_OK;
     } else {

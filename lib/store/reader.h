@@ -5,10 +5,11 @@
 
 /* Intrusive; owned by the submitter until done ran. */
 struct wk_read_job {
-    struct wk_read_job *next;
+    struct wk_read_job *next, *behind, *last; /* of the pool */
     void (*run)(struct wk_read_job *j);  /* reader thread: does the reading */
     void (*done)(struct wk_read_job *j); /* reader thread: must only post, or submit again */
     bool slow; /* may take seconds: one thread is left to the others, and half of the queue */
+    uint32_t owner; /* slow jobs of different owners take turns, however many one has */
 };
 struct wk_readers;
 /* 0 threads: who made it calls wk_readers_run. */

@@ -158,6 +158,32 @@ static void impossible_sizes_are_refused(void **state)
     wk_readers_free(NULL);
 }
 
+static void slow_jobs_of_different_owners_take_turns(void **state)
+{
+    static const uint32_t owners[] = { 7, 7, 7, 8, 7, 9, 8, 9 };
+    static const int order[] = { 0, 3, 5, 1, 6, 7, 2, 4 };
+    struct job jobs[8];
+    struct wk_readers *r;
+    atomic_int total = 0;
+
+    (void)state;
+    assert_int_equal(wk_readers_new(&r, 0, 100), WKIM_OK);
+    for (int i = 0; i < 8; i++)
+        jobs[i] = (struct job){
+            .job = { .run = run, .done = done, .slow = true, .owner = owners[i] }, .total = &total
+        };
+    for (int i = 0; i < 7; i++)
+        assert_int_equal(wk_readers_submit(r, &jobs[i].job), WKIM_OK);
+    for (int i = 0; i < 8; i++) {
+        if (i == 3) /* its owner had none waiting: it goes to the end, but not behind all of 7 */
+            assert_int_equal(wk_readers_submit(r, &jobs[7].job), WKIM_OK);
+        assert_true(wk_readers_run(r));
+        assert_int_equal(jobs[order[i]].done, 1);
+    }
+    assert_false(wk_readers_run(r));
+    wk_readers_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -165,6 +191,7 @@ int main(void)
         cmocka_unit_test(stopped_readers_refuse_jobs),
         cmocka_unit_test(full_queue_answers_busy),
         cmocka_unit_test(slow_jobs_leave_a_thread_to_the_others),
+        cmocka_unit_test(slow_jobs_of_different_owners_take_turns),
         cmocka_unit_test(without_threads_jobs_wait_until_they_are_run),
         cmocka_unit_test(impossible_sizes_are_refused),
     };

@@ -297,11 +297,27 @@ static void give_conversations(const char *uid, uint8_t type, uint32_t n)
     wk_txn_free(txn);
 }
 
+static void start_with_two_readers(void)
+{
+    cl_prepare(&c, NULL);
+    assert_int_equal(wk_readers_new(&c.readers, 2, 256), WKIM_OK);
+    cl_up(&c);
+    sem_init(&slow_job_may_end, 0, 0);
+}
+
+static void wait_for_readers(void)
+{
+    struct wk_readers_stats stats;
+
+    do
+        wk_readers_stats(c.readers, &stats);
+    while (stats.running || stats.queued);
+}
+
 /* Whether the call waits for a slow job, while reads of others go on. */
 static bool is_slow(uint16_t op, struct wk_buf *in_take)
 {
     struct wk_read_job job = { .run = slow_job, .done = slow_job_done, .slow = true };
-    struct wk_readers_stats stats;
     struct cl_call call;
 
     assert_int_equal(wk_readers_submit(c.readers, &job), WKIM_OK);
@@ -311,9 +327,7 @@ static bool is_slow(uint16_t op, struct wk_buf *in_take)
     const bool waited = !call.done;
     sem_post(&slow_job_may_end);
     struct cl_answer a = cl_take(&c, &call);
-    do
-        wk_readers_stats(c.readers, &stats);
-    while (stats.running || stats.queued);
+    wait_for_readers();
     assert_int_equal(a.code, WKIM_OK);
     cl_answer_fini(&a);
     return waited;
@@ -379,10 +393,7 @@ static void reads_that_strangers_can_make_long_leave_a_reader_to_others(void **s
     struct im_channel *ch;
     (void)state;
 
-    cl_prepare(&c, NULL);
-    assert_int_equal(wk_readers_new(&c.readers, 2, 256), WKIM_OK);
-    cl_up(&c);
-    sem_init(&slow_job_may_end, 0, 0);
+    start_with_two_readers();
     give_conversations("eve", GROUP, 5000);
     wk_buf_str(&b, WK_LIT("eve"));
     assert_true(is_slow(IM_CONV_CHANNELS, &b));
@@ -400,6 +411,33 @@ static void reads_that_strangers_can_make_long_leave_a_reader_to_others(void **s
     assert_true(finding_is_slow("ann@eve___vstr") && !finding_is_slow("ann@bob"));
     c.im->opt.visitor_suffix = WK_LIT("ve");
     assert_true(heads_are_slow(1, 1));
+}
+
+static void the_long_reads_of_one_user_do_not_wait_for_all_of_another(void **state)
+{
+    struct wk_read_job first = { .run = slow_job, .done = slow_job_done, .slow = true };
+    struct wk_read_job more[2] = { first, first };
+    struct wk_buf b = WK_BUF_INIT;
+    struct cl_call call;
+    (void)state;
+
+    start_with_two_readers();
+    give_conversations("eve", GROUP, 5000);
+    assert_int_equal(wk_readers_submit(c.readers, &first), WKIM_OK);
+    assert_int_equal(cl_conversations(&c, "ann"), 0); /* the first one has begun */
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(wk_readers_submit(c.readers, &more[i]), WKIM_OK);
+    wk_buf_str(&b, WK_LIT("eve"));
+    cl_begin(&c, &call, IM_CONV_CHANNELS, cl_slot(&c, "eve"), &b);
+    for (int i = 0; i < 4; i++) /* its rows are counted, and it is in the slow line */
+        assert_int_equal(cl_conversations(&c, "ann"), 0);
+    sem_post(&slow_job_may_end);
+    sem_post(&slow_job_may_end);
+    struct cl_answer a = cl_take(&c, &call);
+    sem_post(&slow_job_may_end);
+    wait_for_readers();
+    assert_int_equal(a.code, WKIM_OK);
+    cl_answer_fini(&a);
 }
 
 static void the_channels_of_a_user_are_bounded_and_its_groups_among_them(void **state)
@@ -446,6 +484,7 @@ int main(void)
         T(the_channels_of_a_user_are_bounded_and_its_groups_among_them),
         cmocka_unit_test_teardown(reads_that_strangers_can_make_long_leave_a_reader_to_others,
                                   gone),
+        cmocka_unit_test_teardown(the_long_reads_of_one_user_do_not_wait_for_all_of_another, gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

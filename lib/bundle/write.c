@@ -139,13 +139,19 @@ int wk_bundle_finish(struct wk_bundle_writer *w, const struct wk_bundle_source *
         "scope", wk_bundle_scope_name(source->scope), "source", "product", "libwkim", "version",
         source->version, "slot_count", (json_int_t)source->slot_count, "created_ms",
         (json_int_t)source->created_ms, "files", w->files);
-    if (!manifest)
-        return wk_fail(err, WKIM_ENOMEM, "out of memory");
-    snprintf(w->name, sizeof(w->name), MANIFEST_NEW);
-    if (!write_open(w) || json_dumpfd(manifest, w->fd, JSON_INDENT(1)) != 0 || fsync(w->fd) != 0 ||
-        renameat(dir, MANIFEST_NEW, dir, WK_BUNDLE_MANIFEST) != 0 || fsync(dir) != 0)
-        rc = write_failed(w, err);
+    /* Not by json_dumpfd: that overlooks a failed write of a key. */
+    const size_t n = manifest ? json_dumpb(manifest, NULL, 0, JSON_INDENT(1)) : 0;
+    char *text = n ? wk_malloc(n) : NULL;
+    const bool made = text && json_dumpb(manifest, text, n, JSON_INDENT(1)) == n;
     json_decref(manifest);
+    snprintf(w->name, sizeof(w->name), MANIFEST_NEW);
+    errno = ENOSPC; /* of a short write */
+    if (!made)
+        rc = wk_fail(err, WKIM_ENOMEM, "out of memory");
+    else if (!write_open(w) || write(w->fd, text, n) != (ssize_t)n || fsync(w->fd) != 0 ||
+             renameat(dir, MANIFEST_NEW, dir, WK_BUNDLE_MANIFEST) != 0 || fsync(dir) != 0)
+        rc = write_failed(w, err);
+    wk_free(text);
     *bytes = w->all_bytes;
     return rc;
 }

@@ -4,10 +4,23 @@
 #include <setjmp.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 #include "bundle/bundle.h"
 #include "tmpdir.h"
+
+static unsigned failing_write; /* counted down; 0: none */
+
+/* Takes the place of the C library's, for zlib and jansson too. */
+__attribute__((visibility("default"))) ssize_t write(int fd, const void *p, size_t n)
+{
+    if (!failing_write || --failing_write)
+        return syscall(SYS_write, fd, p, n);
+    errno = EIO;
+    return -1;
+}
 
 static int take(void *user, const struct wk_item *item)
 {
@@ -87,6 +100,32 @@ static void any_flipped_byte_gives_the_same_or_an_error(void **state)
     tmpdir_remove(&d);
 }
 
+static void any_failed_write_fails_the_bundle(void **state)
+{
+    const struct wk_bundle_source source = { .version = "1" };
+    const struct wk_item item = { .kind = WK_ITEM_USER, .uid = WK_LIT("a") };
+    unsigned left = 0;
+    (void)state;
+
+    for (unsigned n = 1; !left; n++) {
+        struct wk_bundle_writer *w;
+        struct tmpdir d;
+        uint64_t bytes;
+
+        tmpdir_new(&d);
+        assert_int_equal(wk_bundle_create(&w, d.path, 1000, NULL), WKIM_OK);
+        assert_int_equal(wk_bundle_put(w, &item, NULL), WKIM_OK);
+        failing_write = n;
+        const int rc = wk_bundle_finish(w, &source, &bytes, NULL);
+        left = failing_write;
+        failing_write = 0;
+        wk_bundle_writer_free(w);
+        tmpdir_remove(&d);
+        assert_int_equal(rc, left ? WKIM_OK : WKIM_EIO);
+        assert_true(!left || n > 2); /* records and manifest were met */
+    }
+}
+
 static void a_message_outside_of_its_log_is_refused(void **state)
 {
     struct wk_buf text = WK_BUF_INIT;
@@ -124,6 +163,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_flipped_byte_gives_the_same_or_an_error),
+        cmocka_unit_test(any_failed_write_fails_the_bundle),
         cmocka_unit_test(a_message_outside_of_its_log_is_refused),
         cmocka_unit_test(wrong_values_are_refused_and_unknown_ones_counted),
     };

@@ -200,8 +200,8 @@ static int restore_absent(char path[PATH_MAX], const char *data_dir, const char 
     if (rc != WKIM_OK)
         return rc;
     if (access(path, F_OK) == 0)
-        return wk_fail(err, WKIM_EEXIST, "a restore needs a directory without data; there is %s",
-                       path);
+        return wk_fail(err, WKIM_EEXIST, "a restore needs a directory without data (remove what a "
+                       "failed one has left); there is %s", path);
     return errno == ENOENT ? WKIM_OK : wk_backup_errno(err, path);
 }
 

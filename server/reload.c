@@ -105,9 +105,13 @@ static void reload_config(struct server *s)
     wk_problems_fini(&problems);
     wk_log_file_set_level(s->log, fresh);
     wkim_node_set_log_level(s->node, wk_log_file_level(s->log));
-    if (reload_changes(s, fresh, 0) &&
-        (reload_node(s, fresh) != WKIM_OK || wk_http_reload(s->http, fresh) != WKIM_OK)) {
-        wk_log_file_say(s->log, WKIM_LOG_ERROR, "config_not_reloaded", "text=\"out of memory\"");
+    int rc = WKIM_OK;
+    if (reload_changes(s, fresh, 0) && (rc = reload_node(s, fresh)) == WKIM_OK)
+        rc = wk_http_reload(s->http, fresh);
+    if (rc != WKIM_OK) {
+        wk_log_file_say(s->log, WKIM_LOG_ERROR, "config_not_reloaded", "text=\"%s\"",
+                        rc == WKIM_EIO ? "jwt.secret or admin.password in rootDir cannot be read"
+                                       : "out of memory");
         wkim_config_free(fresh);
         return;
     }

@@ -322,8 +322,8 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
     h->counts = calloc(wk_routes_count + 1, sizeof(*h->counts));
     rc = h->counts ? wk_http_options_read(&h->opt, cfg, err)
                    : http_fail(err, WKIM_ENOMEM, "counters");
-    if (rc == WKIM_OK && wk_accounts_new(&accounts, cfg) != WKIM_OK)
-        rc = http_fail(err, WKIM_ENOMEM, "accounts");
+    if (rc == WKIM_OK && (rc = wk_accounts_new(&accounts, cfg)) != WKIM_OK)
+        rc = http_fail(err, rc, "reading jwt.secret and admin.password in rootDir");
     atomic_store(&h->accounts, accounts);
     if (rc == WKIM_OK && wk_workers_start(&h->workers) != WKIM_OK)
         rc = http_fail(err, WKIM_ENOMEM, "workers");
@@ -372,11 +372,12 @@ int wk_http_reload(struct wk_http *h, const wkim_config *cfg)
     struct wk_http_retired *old = calloc(1, sizeof(*old));
     char *token = strdup(wkim_config_get(cfg, "managerToken"));
     struct wk_accounts *accounts = NULL;
+    const int rc = old && token ? wk_accounts_new(&accounts, cfg) : WKIM_ENOMEM;
 
-    if (!old || !token || wk_accounts_new(&accounts, cfg) != WKIM_OK) {
+    if (rc != WKIM_OK) {
         free(old);
         free(token);
-        return WKIM_ENOMEM;
+        return rc;
     }
     old->token = atomic_exchange(&h->opt.token, token);
     old->accounts = atomic_exchange(&h->accounts, accounts);

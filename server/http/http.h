@@ -16,7 +16,7 @@ struct wk_out;
  * address could not be opened. */
 int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg, wkim_error *err);
 /* managerToken, auth.users and jwt.* as cfg has them now, for requests that come from here on.  By
- * the thread that started it.  WKIM_OK, or WKIM_ENOMEM and nothing has changed. */
+ * the thread that started it.  WKIM_OK; else (WKIM_ENOMEM, WKIM_EIO) nothing has changed. */
 int wk_http_reload(struct wk_http *h, const wkim_config *cfg);
 /* The client listeners are open: from now on /readyz and /health may say so. */
 void wk_http_serving(struct wk_http *h);

@@ -7,6 +7,7 @@
 #include <wkim/error.h>
 
 #include <fcntl.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -71,16 +72,20 @@ static int account_read_accounts(struct wk_accounts *a, const wkim_config *cfg)
     return WKIM_OK;
 }
 
-/* The secret of an earlier start; NULL when there is none. */
-static char *account_read_secret(const char *path)
+/* The secret of an earlier start.  WKIM_ENOTFOUND: there is none, or only a part. */
+static int account_read_secret(const char *path, char **out)
 {
     char text[2 * SECRET_BYTES + 1] = "";
     FILE *f = fopen(path, "re");
-    size_t n = f ? fread(text, 1, 2 * SECRET_BYTES, f) : 0;
 
-    if (f)
-        fclose(f);
-    return n == 2 * SECRET_BYTES ? strdup(text) : NULL;
+    if (!f)
+        return access(path, F_OK) == 0 ? WKIM_EIO : WKIM_ENOTFOUND;
+    const bool whole = fread(text, 2 * SECRET_BYTES, 1, f) == 1, failed = ferror(f);
+    fclose(f);
+    if (!whole)
+        return failed ? WKIM_EIO : WKIM_ENOTFOUND;
+    *out = strdup(text);
+    return *out ? WKIM_OK : WKIM_ENOMEM;
 }
 
 static void account_write_secret(const char *path, const char *text)
@@ -112,22 +117,20 @@ static char *account_make_secret(void)
 }
 
 /* That of a file in rootDir, which is made when there is none. */
-static char *account_find_secret(const wkim_config *cfg, const char *file)
+static int account_find_secret(const wkim_config *cfg, const char *file, char **out)
 {
     const char *root = wkim_config_get(cfg, "rootDir");
     char path[4096];
+    const bool kept =
+        root && *root && (size_t)snprintf(path, sizeof(path), "%s/%s", root, file) < sizeof(path);
+    const int rc = kept ? account_read_secret(path, out) : WKIM_ENOTFOUND;
 
-    if (!root || !*root ||
-        (size_t)snprintf(path, sizeof(path), "%s/%s", root, file) >= sizeof(path))
-        return account_make_secret();
-    char *secret = account_read_secret(path);
-
-    if (!secret) {
-        secret = account_make_secret();
-        if (secret)
-            account_write_secret(path, secret);
-    }
-    return secret;
+    if (rc != WKIM_ENOTFOUND)
+        return rc;
+    *out = account_make_secret();
+    if (*out && kept)
+        account_write_secret(path, *out);
+    return *out ? WKIM_OK : WKIM_ENOMEM;
 }
 
 /* So that the console can be opened with nothing configured. */
@@ -137,9 +140,10 @@ static int account_add_default(struct wk_accounts *a, const wkim_config *cfg)
 
     a->n = a->cap = 1;
     u->name = strdup("admin");
-    u->password = account_find_secret(cfg, WK_ADMIN_PASSWORD_FILE);
     u->permissions = strdup("node:r");
-    return u->name && u->password && u->permissions ? WKIM_OK : WKIM_ENOMEM;
+    return u->name && u->permissions
+               ? account_find_secret(cfg, WK_ADMIN_PASSWORD_FILE, &u->password)
+               : WKIM_ENOMEM;
 }
 
 int wk_accounts_new(struct wk_accounts **out, const wkim_config *cfg)
@@ -150,13 +154,20 @@ int wk_accounts_new(struct wk_accounts **out, const wkim_config *cfg)
 
     if (!a)
         return WKIM_ENOMEM;
-    a->secret = secret && *secret ? strdup(secret) : account_find_secret(cfg, "jwt.secret");
+    int rc = WKIM_OK;
+    if (secret && *secret)
+        a->secret = strdup(secret);
+    else
+        rc = account_find_secret(cfg, "jwt.secret", &a->secret);
     a->issuer = strdup(issuer ? issuer : "");
     a->expire_s = wkim_config_int(cfg, "jwt.expire") / 1000;
-    if (!a->secret || !a->issuer || account_read_accounts(a, cfg) != WKIM_OK ||
-        (a->cap == 0 && account_add_default(a, cfg) != WKIM_OK)) {
+    if (rc == WKIM_OK)
+        rc = a->secret && a->issuer ? account_read_accounts(a, cfg) : WKIM_ENOMEM;
+    if (rc == WKIM_OK && a->cap == 0)
+        rc = account_add_default(a, cfg);
+    if (rc != WKIM_OK) {
         wk_accounts_free(a);
-        return WKIM_ENOMEM;
+        return rc;
     }
     a->nobody = "no such account";
     for (size_t i = 0; i < a->n; i++) {

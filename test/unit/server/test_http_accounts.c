@@ -183,6 +183,16 @@ static void the_secret_is_made_once_and_kept_private(void **state)
     free(token);
 }
 
+static void a_secret_that_cannot_be_read_is_not_made_anew(void **state)
+{
+    struct room *t = *state;
+
+    assert_int_equal(mkdir(t->path, 0700), 0); /* not even root can read it */
+    const int rc = wk_accounts_new(&t->a, t->cfg);
+    assert_int_equal(rmdir(t->path), 0);
+    assert_int_equal(rc, WKIM_EIO);
+}
+
 static void a_cut_off_secret_is_made_anew(void **state)
 {
     struct room *t = *state;
@@ -295,6 +305,7 @@ int main(void)
         T(grants_name_resource_and_action),
         T(a_token_names_its_account_until_it_expires),
         T(the_secret_is_made_once_and_kept_private),
+        T(a_secret_that_cannot_be_read_is_not_made_anew),
         T(a_cut_off_secret_is_made_anew),
         T(nobody_without_a_name_gets_a_token),
         T(a_hash_stands_for_its_password),

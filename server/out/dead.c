@@ -42,7 +42,7 @@ static void dead_forget_file(struct wk_dead *d, size_t i)
     d->stats.letters -= f->open;
     for (size_t k = 0; k < f->n; k++)
         d->stats.marked -= f->places[k].marked;
-    wk_dead_file_unlink(d->dir, f);
+    (void)wk_dead_file_unlink(d->dir, f);
     wk_dead_file_free(f);
     d->n_files--;
     memmove(d->files + i, d->files + i + 1, (d->n_files - i) * sizeof(struct wk_dead_file *));
@@ -342,52 +342,52 @@ int wk_dead_get(struct wk_dead *d, uint64_t id, struct wk_dead_item *out, char *
     return rc;
 }
 
-size_t wk_dead_list(struct wk_dead *d, uint64_t after, const char *event, struct wk_dead_item *out,
-                    size_t max, bool *more)
+wkim_ssize wk_dead_list(struct wk_dead *d, uint64_t after, const char *event,
+                        struct wk_dead_item *out, size_t max, bool *more)
 {
     size_t n = 0;
+    int rc = WKIM_OK;
 
     *more = false;
     (void)pthread_mutex_lock(&d->lock);
-    for (uint64_t id = dead_next_of(d, after, event, false); id;
+    for (uint64_t id = dead_next_of(d, after, event, false); id && rc == WKIM_OK;
          id = dead_next_of(d, id, event, false)) {
         if (n == max) {
             *more = true;
             break;
         }
-        if (wk_dead_file_get(d->dir, dead_file_of(d, id), id, &out[n], NULL) == WKIM_OK)
-            n++;
+        rc = wk_dead_file_get(d->dir, dead_file_of(d, id), id, &out[n++], NULL);
     }
     (void)pthread_mutex_unlock(&d->lock);
-    return n;
+    return rc == WKIM_OK ? (wkim_ssize)n : rc;
 }
 
-/* Letters first..last of files[i]; true: the file is gone with them. */
-static bool dead_settle(struct wk_dead *d, size_t i, uint64_t first, uint64_t last, uint8_t kind,
-                        uint64_t *n)
+/* Letters first..last of files[i], which may be gone with them.  How many, or WKIM_EIO. */
+static wkim_ssize dead_settle(struct wk_dead *d, size_t i, uint64_t first, uint64_t last,
+                              uint8_t kind)
 {
     struct wk_dead_file *f = d->files[i];
-    uint64_t before = f->bytes;
-    size_t settled;
+    const uint64_t before = f->bytes;
+    const bool may_go = i + 1 < d->n_files, whole = !kind && last - first + 1 == f->n;
 
-    for (uint64_t id = first; id <= last; id++) {
-        const struct wk_dead_place *p = &f->places[id - f->first];
-
-        d->stats.marked -= p->marked && (!kind || p->event == kind);
+    if (may_go && whole && wk_dead_file_unlink(d->dir, f)) { /* works on a full disk, too */
+        const size_t open = f->open;
+        dead_forget_file(d, i);
+        return (wkim_ssize)open;
     }
-    settled = wk_dead_file_settle(d->dir, f, first, last, kind);
-    *n += settled;
-    d->stats.letters -= settled;
+    const wkim_ssize n = wk_dead_file_settle(d->dir, f, first, last, kind, &d->stats.marked);
+    if (n < 0)
+        return n;
+    d->stats.letters -= (uint64_t)n;
     d->stats.bytes += f->bytes - before;
-    if (f->open || i + 1 == d->n_files)
-        return false;
-    dead_forget_file(d, i);
-    return true;
+    if (may_go && f->open == 0)
+        dead_forget_file(d, i);
+    return n;
 }
 
 int wk_dead_remove(struct wk_dead *d, uint64_t id)
 {
-    uint64_t n = 0;
+    wkim_ssize n = WKIM_ENOTFOUND;
 
     (void)pthread_mutex_lock(&d->lock);
     const struct wk_dead_file *f = dead_file_of(d, id);
@@ -395,30 +395,31 @@ int wk_dead_remove(struct wk_dead *d, uint64_t id)
     for (size_t i = 0; f && i < d->n_files; i++) {
         if (d->files[i] != f)
             continue;
-        (void)dead_settle(d, i, id, id, 0, &n);
+        n = dead_settle(d, i, id, id, 0);
         break;
     }
     (void)pthread_mutex_unlock(&d->lock);
-    return n ? WKIM_OK : WKIM_ENOTFOUND;
+    return n < 0 ? (int)n : WKIM_OK;
 }
 
-uint64_t wk_dead_remove_all(struct wk_dead *d, const char *event)
+wkim_ssize wk_dead_remove_all(struct wk_dead *d, const char *event)
 {
-    uint8_t kind = wk_dead_event(event);
-    uint64_t n = 0;
-    size_t i = 0;
+    const uint8_t kind = wk_dead_event(event);
+    wkim_ssize all = 0, n = 0;
 
     if (*event && !kind)
         return 0;
     (void)pthread_mutex_lock(&d->lock);
-    while (i < d->n_files) {
+    for (size_t i = 0; n >= 0 && i < d->n_files;) {
         const struct wk_dead_file *f = d->files[i];
+        const size_t n_files = d->n_files;
 
-        if (!f->n || !dead_settle(d, i, f->first, f->first + f->n - 1, kind, &n))
-            i++;
+        n = f->n ? dead_settle(d, i, f->first, f->first + f->n - 1, kind) : 0;
+        all += n;
+        i += d->n_files == n_files;
     }
     (void)pthread_mutex_unlock(&d->lock);
-    return n;
+    return n < 0 ? n : all;
 }
 
 /* ---- marks ----------------------------------------------------------------------------------- */

@@ -30,7 +30,8 @@ struct wk_dead_stats {
     uint64_t lost;    /* larger than the limit */
 };
 
-/* Makes the folder, reads what is there; a last line cut off by a crash is removed. */
+/* Makes the folder, reads what is there; a last line cut off by a crash is removed.  A file that
+ * cannot be read is an error. */
 int wk_dead_open(struct wk_dead **out, const char *dir, uint64_t bytes_max, struct wk_log_file *log,
                  wkim_error *err);
 void wk_dead_close(struct wk_dead *d); /* NULL allowed */
@@ -43,12 +44,13 @@ int wk_dead_add(struct wk_dead *d, const wkim_hook_request *r, uint64_t time_s);
 int wk_dead_sync(struct wk_dead *d);
 /* WKIM_OK, WKIM_ENOTFOUND, WKIM_EIO, WKIM_ENOMEM.  *body is owned (free); NULL: not wanted. */
 int wk_dead_get(struct wk_dead *d, uint64_t id, struct wk_dead_item *out, char **body);
-/* The oldest letters behind `after`; event "": any.  Returns how many. */
-size_t wk_dead_list(struct wk_dead *d, uint64_t after, const char *event, struct wk_dead_item *out,
-                    size_t max, bool *more);
+/* The oldest letters behind `after`; event "": any.  Returns how many, or WKIM_EIO. */
+wkim_ssize wk_dead_list(struct wk_dead *d, uint64_t after, const char *event,
+                        struct wk_dead_item *out, size_t max, bool *more);
+/* WKIM_OK, WKIM_ENOTFOUND; WKIM_EIO: it stays.  After a power cut it may be back. */
 int wk_dead_remove(struct wk_dead *d, uint64_t id);
-/* Removes all letters of that event ("": of all events).  Returns how many. */
-uint64_t wk_dead_remove_all(struct wk_dead *d, const char *event);
+/* Removes all letters of that event ("": of all events).  Returns how many; WKIM_EIO: some stay. */
+wkim_ssize wk_dead_remove_all(struct wk_dead *d, const char *event);
 
 /* Marks letters that are to be sent again.  Marks do not survive a restart. */
 int wk_dead_mark(struct wk_dead *d, uint64_t id, bool marked);

@@ -57,15 +57,17 @@ void wk_dead_file_free(struct wk_dead_file *f)
     free(f);
 }
 
-void wk_dead_file_unlink(const char *dir, const struct wk_dead_file *f)
+bool wk_dead_file_unlink(const char *dir, const struct wk_dead_file *f)
 {
     char path[WK_DEAD_NAME_MAX];
 
     /* The .done list is removed last: without it settled letters would be open again. */
     file_path_of(path, dir, f->first, "jsonl");
-    (void)unlink(path);
+    if (unlink(path) != 0 && errno != ENOENT)
+        return false;
     file_path_of(path, dir, f->first, "done");
     (void)unlink(path);
+    return true;
 }
 
 int wk_dead_file_room(struct wk_dead_file *f)
@@ -118,65 +120,74 @@ static int file_add_line(struct wk_dead_file *f, const char *line, size_t n, uin
     return rc;
 }
 
-static int file_read_lines(struct wk_dead_file *f, FILE *in, uint64_t *bad)
+static int file_take_letter(struct wk_dead_file *f, const char *line, size_t n, uint64_t *bad)
 {
-    char *line = NULL;
-    size_t cap = 0;
-    ssize_t n;
-    int rc = WKIM_OK;
+    const int rc = file_add_line(f, line, n, bad);
 
-    while (rc == WKIM_OK && (n = getline(&line, &cap, in)) > 0) {
-        if (line[n - 1] != '\n') { /* cut off by a crash */
-            (*bad)++;
-            rc = ftruncate(fileno(in), (off_t)f->end) == 0 ? WKIM_OK : WKIM_EIO;
-            break;
-        }
-        rc = file_add_line(f, line, (size_t)n, bad);
-        f->end += (uint64_t)n;
-    }
-    free(line);
+    f->end += n;
     return rc;
 }
 
-static void file_read_settled(struct wk_dead_file *f, FILE *in)
+static int file_take_settled(struct wk_dead_file *f, const char *line, size_t n, uint64_t *bad)
 {
-    unsigned long long id;
+    const uint64_t id = strtoull(line, NULL, 10);
+    struct wk_dead_place *p =
+        id >= f->first && id - f->first < f->n ? &f->places[id - f->first] : NULL;
 
-    while (fscanf(in, "%19llu", &id) == 1) {
-        struct wk_dead_place *p =
-            id >= f->first && id - f->first < f->n ? &f->places[id - f->first] : NULL;
-
-        if (p && !p->gone) {
-            p->gone = true;
-            f->open--;
-        }
+    (void)bad;
+    if (p && !p->gone) {
+        p->gone = true;
+        f->open--;
     }
-    f->bytes += (uint64_t)(ftell(in) > 0 ? ftell(in) : 0);
+    f->done_end += n;
+    return WKIM_OK;
 }
 
-int wk_dead_file_read(struct wk_dead_file **out, const char *dir, uint64_t first, uint64_t *bad)
+/* Gives each whole line to `take`, removes a last one that was cut off, and closes fd.  An error of
+ * a read must not pass for the end of the file: what is behind it would be removed. */
+static int file_read_lines(struct wk_dead_file *f, int fd, uint64_t *bad,
+                           int (*take)(struct wk_dead_file *f, const char *line, size_t n,
+                                       uint64_t *bad))
 {
-    int rc = wk_dead_file_new(out, first), fd;
-    FILE *in;
+    FILE *in = fd >= 0 ? fdopen(fd, "r+") : NULL;
+    char *line = NULL;
+    size_t cap = 0;
+    ssize_t n = 0;
+    off_t end = 0;
+    int rc = in ? WKIM_OK : WKIM_EIO;
 
-    if (rc != WKIM_OK)
-        return rc;
-    fd = file_open(dir, *out, "jsonl", O_RDWR);
-    in = fd >= 0 ? fdopen(fd, "r+") : NULL;
-    rc = in ? file_read_lines(*out, in, bad) : WKIM_EIO;
+    while (rc == WKIM_OK && (n = getline(&line, &cap, in)) > 0 && line[n - 1] == '\n') {
+        rc = take(f, line, (size_t)n, bad);
+        end += n;
+    }
+    if (rc == WKIM_OK && (ferror(in) || !feof(in) || (n > 0 && ftruncate(fd, end) != 0)))
+        rc = WKIM_EIO;
+    *bad += rc == WKIM_OK && n > 0;
+    const int e = errno;
+    free(line);
     if (in)
         (void)fclose(in);
     else if (fd >= 0)
         (void)close(fd);
-    (*out)->bytes = (*out)->end;
-    fd = file_open(dir, *out, "done", O_RDONLY);
-    in = fd >= 0 ? fdopen(fd, "r") : NULL;
-    if (in) {
-        file_read_settled(*out, in);
-        (void)fclose(in);
+    errno = e;
+    return rc;
+}
+
+int wk_dead_file_read(struct wk_dead_file **out, const char *dir, uint64_t first, uint64_t *bad)
+{
+    int rc = wk_dead_file_new(out, first);
+    struct wk_dead_file *f = *out;
+
+    if (rc == WKIM_OK)
+        rc = file_read_lines(f, file_open(dir, f, "jsonl", O_RDWR), bad, file_take_letter);
+    if (rc == WKIM_OK) {
+        const int fd = file_open(dir, f, "done", O_RDWR);
+        if (fd >= 0 || errno != ENOENT)
+            rc = file_read_lines(f, fd, bad, file_take_settled);
+        f->bytes = f->end + f->done_end;
     }
     if (rc != WKIM_OK) {
-        wk_dead_file_free(*out);
+        wk_dead_file_free(f);
         *out = NULL;
     }
     return rc;
@@ -266,31 +277,55 @@ int wk_dead_file_sync(const char *dir, struct wk_dead_file *f)
     return e;
 }
 
-size_t wk_dead_file_settle(const char *dir, struct wk_dead_file *f, uint64_t first, uint64_t last,
-                           uint8_t kind)
+static bool file_is_chosen(const struct wk_dead_file *f, uint64_t id, uint8_t kind)
 {
-    int fd = file_open(dir, f, "done", O_WRONLY | O_CREAT | O_APPEND);
-    FILE *out = fd >= 0 ? fdopen(fd, "a") : NULL;
+    const struct wk_dead_place *p = &f->places[id - f->first];
+
+    return !p->gone && (!kind || p->event == kind);
+}
+
+/* What a failed try has left is cut off first: half of one id would be another. */
+static int file_write_settled(const char *dir, struct wk_dead_file *f, uint64_t first,
+                              uint64_t last, uint8_t kind)
+{
+    const int fd = file_open(dir, f, "done", O_WRONLY | O_CREAT | O_APPEND);
+    FILE *out = fd >= 0 && ftruncate(fd, (off_t)f->done_end) == 0 ? fdopen(fd, "a") : NULL;
+    uint64_t bytes = 0;
+    int n = 0;
+
+    if (!out) {
+        if (fd >= 0)
+            (void)close(fd);
+        return WKIM_EIO;
+    }
+    for (uint64_t id = first; n >= 0 && id <= last; id++) {
+        n = file_is_chosen(f, id, kind) ? fprintf(out, "%llu\n", (unsigned long long)id) : 0;
+        bytes += (uint64_t)n;
+    }
+    if (fclose(out) != 0 || n < 0)
+        return WKIM_EIO;
+    f->done_end += bytes;
+    f->bytes += bytes;
+    return WKIM_OK;
+}
+
+wkim_ssize wk_dead_file_settle(const char *dir, struct wk_dead_file *f, uint64_t first,
+                               uint64_t last, uint8_t kind, uint64_t *marked)
+{
     size_t n = 0;
 
+    for (uint64_t id = first; id <= last; id++)
+        n += file_is_chosen(f, id, kind);
+    if (n && file_write_settled(dir, f, first, last, kind) != WKIM_OK)
+        return WKIM_EIO;
     for (uint64_t id = first; id <= last; id++) {
-        struct wk_dead_place *p = &f->places[id - f->first];
-        int bytes;
-
-        if (p->gone || (kind && p->event != kind))
+        if (!file_is_chosen(f, id, kind))
             continue;
-        p->gone = true;
-        p->marked = false;
-        f->open--;
-        n++;
-        bytes = out ? fprintf(out, "%llu\n", (unsigned long long)id) : 0;
-        f->bytes += bytes > 0 ? (uint64_t)bytes : 0;
+        *marked -= f->places[id - f->first].marked;
+        f->places[id - f->first] = (struct wk_dead_place){ .gone = true };
     }
-    if (out)
-        (void)fclose(out);
-    else if (fd >= 0)
-        (void)close(fd);
-    return n;
+    f->open -= n;
+    return (wkim_ssize)n;
 }
 
 static int file_read_at(int fd, char *out, size_t n, off_t at)

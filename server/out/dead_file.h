@@ -20,6 +20,7 @@ struct wk_dead_file {
     size_t n, cap, open; /* `open` are not gone */
     uint64_t bytes;      /* with the list of those that are gone */
     uint64_t end;        /* where the next line starts */
+    uint64_t done_end;   /* the same in its .done list */
     bool listed;         /* the folder was synced, so its name survives a power cut */
     bool sealed;         /* a sync has failed: what is behind it could not be trusted */
 };
@@ -32,7 +33,7 @@ uint8_t wk_dead_event(const char *event);
 int wk_dead_file_read(struct wk_dead_file **out, const char *dir, uint64_t first, uint64_t *bad);
 int wk_dead_file_new(struct wk_dead_file **out, uint64_t first);
 void wk_dead_file_free(struct wk_dead_file *f);
-void wk_dead_file_unlink(const char *dir, const struct wk_dead_file *f);
+bool wk_dead_file_unlink(const char *dir, const struct wk_dead_file *f); /* false: it stays */
 
 /* Room for one more place; WKIM_OK or WKIM_ENOMEM. */
 int wk_dead_file_room(struct wk_dead_file *f);
@@ -40,10 +41,10 @@ int wk_dead_file_room(struct wk_dead_file *f);
 int wk_dead_file_append(const char *dir, struct wk_dead_file *f, const wkim_hook_request *r,
                         uint64_t time_s);
 int wk_dead_file_sync(const char *dir, struct wk_dead_file *f); /* 0, or an errno */
-/* Settles the letters first..last of that kind (0: any) and returns how many.  If that cannot be
- * written, they are open again after the next start. */
-size_t wk_dead_file_settle(const char *dir, struct wk_dead_file *f, uint64_t first, uint64_t last,
-                           uint8_t kind);
+/* Settles the letters first..last of that kind (0: any), counts their marks off *marked and returns
+ * how many; or WKIM_EIO, and they stay open.  Not synced: after a power cut they may be back. */
+wkim_ssize wk_dead_file_settle(const char *dir, struct wk_dead_file *f, uint64_t first,
+                               uint64_t last, uint8_t kind, uint64_t *marked);
 int wk_dead_file_get(const char *dir, const struct wk_dead_file *f, uint64_t id,
                      struct wk_dead_item *out, char **body);
 

@@ -128,9 +128,11 @@ static void out_replay_done(struct wk_out_job *job, int ok, const char *why)
     struct wk_out *o = r->out;
     uint64_t id = r->letter.id;
 
-    if (ok)
-        (void)wk_dead_remove(o->dead, id);
-    else
+    if (ok && wk_dead_remove(o->dead, id) == WKIM_EIO) {
+        ok = 0;
+        why = "it has arrived, but stays: webhook-dead cannot be written";
+    }
+    if (!ok)
         (void)wk_dead_mark(o->dead, id, false);
     out_note_replay(o, id, ok, why);
     wk_log_file_say(o->log, ok ? WKIM_LOG_INFO : WKIM_LOG_WARN, "webhook_replayed",

@@ -9,6 +9,7 @@ import load
 from load import srv
 from test_webhook import Receiver
 
+DEAD = "/manager/v1/webhooks/dead"
 NUMBERS = ["n%d" % i for i in range(3)]
 
 
@@ -51,9 +52,18 @@ class DeadLetters(srv.Running, unittest.TestCase):
                 self.assertIn("webhook_dead_letter_waits", self.server.tail(1000))
                 self.faults.end()
                 srv.eventually(lambda: self.assertEqual(len(self.hook.messages(accepted=False)), len(NUMBERS)))
-                srv.eventually(lambda: self.assertEqual(
-                    len(self.server.call("GET", "/manager/v1/webhooks/dead")[1]["items"]), len(NUMBERS)))
+                srv.eventually(lambda: self.assertEqual(len(self.server.call("GET", DEAD)[1]["items"]), len(NUMBERS)))
                 self.assertEqual(len(list(self.server.root.glob("**/webhook-dead/*"))), 1)
+
+    def test_a_letter_that_cannot_be_dropped_is_not_called_dropped(self):
+        self.give_up_while_failing("sync")
+        self.faults.end()
+        srv.eventually(lambda: self.assertEqual(len(self.server.call("GET", DEAD)[1]["items"]), len(NUMBERS)))
+        self.faults.set("webhook-dead", "open", error=errno.EMFILE)
+        self.assertEqual(self.server.call("GET", DEAD)[0], 503)
+        self.assertEqual(self.server.post(DEAD + "/drop", {"all": 1})[0], 503)
+        self.faults.end()
+        self.assertEqual(self.server.post(DEAD + "/drop", {"all": 1})[1]["dropped"], len(NUMBERS))
 
 
 if __name__ == "__main__":

@@ -142,7 +142,7 @@ void wk_api_webhook_dead(struct wk_req *r)
     struct wk_jsonbuf b;
     char event[32];
     bool more;
-    size_t n;
+    wkim_ssize n;
 
     if (!out || !webhook_read_event(r, wk_req_query(r, "event"), event))
         return;
@@ -154,11 +154,16 @@ void wk_api_webhook_dead(struct wk_req *r)
     }
     n = wk_dead_list(wk_out_dead(out), cursor > 0 ? (uint64_t)cursor : 0, event, items,
                      (size_t)limit, &more);
+    if (n < 0) {
+        free(items);
+        webhook_answer_v1(r, 503, "unreadable", "a file in webhook-dead cannot be read");
+        return;
+    }
     wk_dead_stats_get(wk_out_dead(out), &s);
     webhook_put_generated(&b);
     wk_jsonbuf_member_u64(&b, "total", s.letters);
     wk_jsonbuf_lit(&b, ",\"items\":[");
-    for (size_t i = 0; i < n; i++) {
+    for (wkim_ssize i = 0; i < n; i++) {
         webhook_put_item(&b, &items[i]);
         wk_jsonbuf_lit(&b, i + 1 < n ? "}," : "}");
     }
@@ -268,13 +273,19 @@ void wk_api_webhook_dead_drop(struct wk_req *r)
     struct wk_out *out = webhook_enter(r);
     struct choice c = { 0 };
     char event[32];
-    uint64_t n = 0;
+    wkim_ssize n = 0;
 
     if (!out || !webhook_read_choice(r, &c, event))
         return;
-    for (size_t i = 0; i < c.ids.n; i++)
-        n += wk_dead_remove(wk_out_dead(out), (uint64_t)c.ids.u.i64[i]) == WKIM_OK;
+    for (size_t i = 0; n >= 0 && i < c.ids.n; i++) {
+        const int rc = wk_dead_remove(wk_out_dead(out), (uint64_t)c.ids.u.i64[i]);
+        n = rc == WKIM_EIO ? rc : n + (rc == WKIM_OK);
+    }
     if (!c.ids.n)
         n = wk_dead_remove_all(wk_out_dead(out), event);
-    webhook_answer_count(r, 200, "dropped", n, c.ids.n ? c.ids.n - n : 0);
+    if (n < 0)
+        webhook_answer_v1(r, 503, "unwritable",
+                          "webhook-dead cannot be written and letters stay: is the disk full?");
+    else
+        webhook_answer_count(r, 200, "dropped", (uint64_t)n, c.ids.n ? c.ids.n - (size_t)n : 0);
 }

@@ -1,15 +1,41 @@
 /* Dead letters: what is kept, found again after a restart, bounded. */
+#include <stdio.h>
+static FILE *stream_that_may_fail(int fd, const char *mode);
+#define fdopen stream_that_may_fail
 #include "../../../server/out/dead.c"
 #include "../../../server/out/dead_file.c"
 #include "../../../server/out/dead_line.c"
 
+#undef fdopen
+
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
+#include <sys/resource.h>
 
 #include <cmocka.h>
 
 static char folder[64];
 static int warnings;
+static int failing_stream;  /* counted down; 0: none */
+static bool fails_at_once;  /* else behind its first block */
+
+/* Its descriptor is exchanged for one that cannot be read, but cut. */
+static FILE *stream_that_may_fail(int fd, const char *mode)
+{
+    FILE *f = fdopen(fd, mode);
+    char path[64];
+
+    if (!failing_stream || --failing_stream)
+        return f;
+    if (!fails_at_once)
+        assert_int_not_equal(ungetc(getc(f), f), EOF);
+    (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+    const int blind = open(path, O_WRONLY);
+    assert_int_equal(dup2(blind, fd), fd);
+    assert_int_equal(close(blind), 0);
+    return f;
+}
 
 void wk_log_file_say(struct wk_log_file *l, int level, const char *event, const char *fmt, ...)
 {
@@ -91,7 +117,7 @@ static size_t count(struct wk_dead *d, const char *event)
 {
     struct wk_dead_item items[100];
     bool more;
-    size_t n = wk_dead_list(d, 0, event, items, 100, &more);
+    size_t n = (size_t)wk_dead_list(d, 0, event, items, 100, &more);
 
     assert_false(more);
     return n;
@@ -160,7 +186,7 @@ static void lists_are_paged_and_oldest_first(void **state)
     for (int i = 0; i < 8; i++)
         assert_int_equal(add_letter(d, "msg.notify", "[]"), WKIM_OK);
     do {
-        n = wk_dead_list(d, after, "", items, 3, &more);
+        n = (size_t)wk_dead_list(d, after, "", items, 3, &more);
         for (size_t i = 0; i < n; i++)
             assert_int_equal(items[i].id, ++seen);
         after = items[n - 1].id;
@@ -267,6 +293,70 @@ static void a_line_cut_off_by_a_crash_is_removed(void **state)
     wk_dead_close(d);
 }
 
+static void a_file_that_cannot_be_read_is_not_taken_for_a_short_one(void **state)
+{
+    struct wk_dead *d = open_dead(1 << 19);
+    char body[1000] = "";
+    wkim_error err;
+
+    (void)state;
+    memset(body, '1', sizeof(body) - 1);
+    for (int i = 0; i < 90; i++) /* two files */
+        assert_int_equal(add_letter(d, "msg.notify", body), WKIM_OK);
+    assert_int_equal(wk_dead_remove(d, 2), WKIM_OK);
+    wk_dead_close(d);
+    for (int i = 0; i < 6; i++) { /* the first file, its .done, the second file */
+        failing_stream = 1 + i / 2;
+        fails_at_once = i % 2;
+        assert_int_equal(wk_dead_open(&d, folder, 1 << 19, NULL, &err), WKIM_EIO);
+        d = open_dead(1 << 19);
+        assert_int_equal(count(d, ""), 89);
+        wk_dead_close(d);
+    }
+}
+
+static void a_drop_that_is_half_written_fails_and_costs_no_other_letter(void **state)
+{
+    struct wk_dead *d = open_dead(1 << 20);
+    struct rlimit was;
+
+    (void)state;
+    for (int i = 0; i < 19; i++)
+        assert_int_equal(add_letter(d, "msg.notify", "[]"), WKIM_OK);
+    assert_int_equal(getrlimit(RLIMIT_FSIZE, &was), 0);
+    (void)signal(SIGXFSZ, SIG_IGN);
+    (void)setrlimit(RLIMIT_FSIZE, &(struct rlimit){ 1, was.rlim_max });
+    const int one = wk_dead_remove(d, 19);
+    const wkim_ssize all = wk_dead_remove_all(d, "");
+    assert_int_equal(setrlimit(RLIMIT_FSIZE, &was), 0);
+    assert_int_equal(one, WKIM_EIO);
+    assert_int_equal(all, WKIM_EIO);
+    assert_int_equal(count(d, ""), 19);
+    wk_dead_close(d);
+    d = open_dead(1 << 20);
+    assert_int_equal(count(d, ""), 19);
+    assert_int_equal(wk_dead_remove(d, 2), WKIM_OK);
+    wk_dead_close(d);
+    d = open_dead(1 << 20);
+    assert_int_equal(count(d, ""), 18);
+    expect(d, 1, "msg.notify", "[]");
+    expect(d, 12, "msg.notify", "[]");
+    wk_dead_close(d);
+}
+
+static void a_list_that_cannot_be_read_is_not_empty(void **state)
+{
+    struct wk_dead *d = open_dead(1 << 20);
+    struct wk_dead_item item;
+    bool more;
+
+    (void)state;
+    assert_int_equal(add_letter(d, "msg.notify", "[]"), WKIM_OK);
+    file_text("0000000000000001.jsonl", "w", "");
+    assert_int_equal(wk_dead_list(d, 0, "", &item, 1, &more), WKIM_EIO);
+    wk_dead_close(d);
+}
+
 static void strange_files_and_lines_do_no_harm(void **state)
 {
     static const char head[] = ",\"time\":1,\"event\":\"msg.notify\",\"target\":0,\"attempts\":5,"
@@ -331,6 +421,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_letter_that_cannot_be_written_may_come_again, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_line_cut_off_by_a_crash_is_removed, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_file_that_cannot_be_read_is_not_taken_for_a_short_one,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_drop_that_is_half_written_fails_and_costs_no_other_letter,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_list_that_cannot_be_read_is_not_empty, setup, teardown),
         cmocka_unit_test_setup_teardown(strange_files_and_lines_do_no_harm, setup, teardown),
         cmocka_unit_test_setup_teardown(marks_come_back_oldest_first, setup, teardown),
     };

@@ -385,10 +385,10 @@ enum wk_call_result im_read_then(struct im_slot *is, struct wk_call *c, im_read_
 /* Same, as a slow job: it leaves a reader to the others.  after may be NULL. */
 enum wk_call_result im_read_slowly(struct im_slot *is, struct wk_call *c, im_read_fn run,
                                    void (*after)(struct im_slot *is, struct wk_call *c));
-/* Same; the slow jobs of different users take turns. */
-enum wk_call_result im_read_slowly_for(struct im_slot *is, struct wk_call *c, wkim_slice uid,
-                                       im_read_fn run,
-                                       void (*after)(struct im_slot *is, struct wk_call *c));
+/* Either of them, for one of many reads that a call of uid makes: users take turns. */
+enum wk_call_result im_read_for_user(struct im_slot *is, struct wk_call *c, wkim_slice uid,
+                                     bool slow, im_read_fn run,
+                                     void (*after)(struct im_slot *is, struct wk_call *c));
 /* Same, for a read that scans the conversations of a uid (borrowed until then).  Strangers can make
  * any number of them; with many it is a slow job. */
 enum wk_call_result im_scan_conversations(struct im_slot *is, struct wk_call *c, wkim_slice uid,

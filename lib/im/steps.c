@@ -9,7 +9,7 @@ _Static_assert(IM_ANSWER_BYTES_MAX < WK_WIRE_ITEM_BYTES_MAX, "every node gives t
 #define ANSWER_BYTES_ALWAYS (1u << 20)
 #define QUESTION_BYTES_QUICK 16384 /* a longer one names hundreds of things to look for */
 #define CONVERSATIONS_QUICK 4096
-#define OWNER_VISITORS 1 /* of slow jobs; 0: those that are for no user */
+#define OWNER_VISITORS 1 /* of jobs; users share those above it */
 
 size_t im_answer_room(const struct wk_call *c)
 {
@@ -84,8 +84,12 @@ static void step_job_done(struct wk_read_job *j)
     struct read *r = WK_CONTAINER(j, struct read, job);
 
     if (r->postponed) {
+        struct wk_readers *readers = wk_cluster_readers(wk_slot_cluster(r->is->slot));
         j->slow = true;
-        if (wk_readers_submit(wk_cluster_readers(wk_slot_cluster(r->is->slot)), j) == WKIM_OK)
+        if (wk_readers_submit(readers, j) == WKIM_OK)
+            return;
+        j->owner = 0; /* over its share; but here it would take the reader of the quick jobs */
+        if (wk_readers_submit(readers, j) == WKIM_OK)
             return;
         step_run_job(j); /* there is no room, or the node stops */
     }
@@ -129,16 +133,20 @@ enum wk_call_result im_read_slowly(struct im_slot *is, struct wk_call *c, im_rea
 }
 
 /* Anybody can make visitors, so all of them have one turn. */
-static uint32_t step_owner_of(const struct im_slot *is, wkim_slice uid)
+static uint16_t step_owner_of(const struct im_slot *is, wkim_slice uid)
 {
-    return im_is_visitor(is->im, uid) ? OWNER_VISITORS : wk_crc32_ieee(uid);
+    const uint32_t first = OWNER_VISITORS + 1;
+
+    return im_is_visitor(is->im, uid)
+               ? OWNER_VISITORS
+               : (uint16_t)(first + wk_crc32_ieee(uid) % (WK_READ_OWNERS - first));
 }
 
-enum wk_call_result im_read_slowly_for(struct im_slot *is, struct wk_call *c, wkim_slice uid,
-                                       im_read_fn run,
-                                       void (*after)(struct im_slot *is, struct wk_call *c))
+enum wk_call_result im_read_for_user(struct im_slot *is, struct wk_call *c, wkim_slice uid,
+                                     bool slow, im_read_fn run,
+                                     void (*after)(struct im_slot *is, struct wk_call *c))
 {
-    const struct wk_read_job job = { .slow = true, .owner = step_owner_of(is, uid) };
+    const struct wk_read_job job = { .slow = slow, .owner = step_owner_of(is, uid) };
 
     return step_submit(wk_slot_cluster(is->slot), c,
                        (struct read){ .job = job, .is = is, .run = run, .after = after });

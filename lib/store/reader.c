@@ -2,55 +2,62 @@
 #include <pthread.h>
 #include "base/mem.h"
 
-/* Jobs that are accepted, not yet taken.  Of the slow ones only the first of each owner is linked
- * by `next`; the owner's others follow it by `behind`, up to its `last`. */
+#define OWNER_SHARE 16 /* of queue_max: so much an owner may always have waiting */
+
+/* Jobs that are accepted, not yet taken.  Only the first of each owner is linked by `next`; the
+ * owner's others follow it by `behind`. */
 struct line {
     struct wk_read_job *head, **tail; /* tail: where the next job goes; never NULL */
     size_t n;                         /* all; 0 exactly when head is NULL */
+    struct {
+        struct wk_read_job *last;
+        size_t n;
+    } owners[WK_READ_OWNERS];
 };
+
+enum { SLOW, QUICK, QUICK_OWNED, LINES };
 
 struct wk_readers {
     pthread_mutex_t lock;
     pthread_cond_t work;
-    struct line quick, slow;
-    size_t queue_max;            /* of both lines together */
+    struct line lines[LINES];
+    size_t queued, queue_max;    /* of all lines together */
     int slow_running, slow_max;  /* slow_running <= slow_max */
-    bool slow_last;              /* the job taken last was slow */
+    int turn;                    /* the line that is asked first */
     uint64_t rejected, running;  /* running: slow jobs included */
     bool stopping;
     int n_threads;
     pthread_t threads[];
 };
 
-/* Slow jobs have all threads but one; with a single thread both lines take turns. */
+/* The lines take turns; slow jobs have all threads but one. */
 static struct line *reader_next_line(struct wk_readers *r)
 {
-    if (r->slow.head && r->slow_running < r->slow_max && !(r->slow_last && r->quick.head))
-        return &r->slow;
-    return r->quick.head ? &r->quick : NULL;
+    for (int i = 0; i < LINES; i++) {
+        const int at = (r->turn + i) % LINES;
+        if (r->lines[at].head && (at != SLOW || r->slow_running < r->slow_max)) {
+            r->turn = (at + 1) % LINES;
+            return &r->lines[at];
+        }
+    }
+    return NULL;
 }
 
-static void reader_line_up(struct line *line, struct wk_read_job *j, struct wk_read_job *last)
+static void reader_line_up(struct line *line, struct wk_read_job *j)
 {
     j->next = NULL;
-    j->last = last;
     *line->tail = j;
     line->tail = &j->next;
 }
 
 static void reader_put(struct line *line, struct wk_read_job *j)
 {
-    struct wk_read_job *first = j->slow ? line->head : NULL;
-
-    while (first && first->owner != j->owner)
-        first = first->next;
     j->behind = NULL;
-    if (first) {
-        first->last->behind = j;
-        first->last = j;
-    } else {
-        reader_line_up(line, j, j);
-    }
+    if (line->owners[j->owner].n++)
+        line->owners[j->owner].last->behind = j;
+    else
+        reader_line_up(line, j);
+    line->owners[j->owner].last = j;
     line->n++;
 }
 
@@ -66,11 +73,12 @@ static struct wk_read_job *reader_take(struct wk_readers *r)
     if (!line->head)
         line->tail = &line->head;
     if (j->behind)
-        reader_line_up(line, j->behind, j->last);
+        reader_line_up(line, j->behind);
+    line->owners[j->owner].n--;
     line->n--;
+    r->queued--;
     r->running++;
     r->slow_running += j->slow;
-    r->slow_last = j->slow;
     WK_ASSERT((line->n == 0) == (line->head == NULL));
     WK_ASSERT(r->slow_running <= r->slow_max && (uint64_t)r->slow_running <= r->running);
     return j;
@@ -123,8 +131,8 @@ int wk_readers_new(struct wk_readers **out, int threads, size_t queue_max)
     if (!r)
         return WKIM_ENOMEM;
     r->queue_max = queue_max;
-    r->quick.tail = &r->quick.head;
-    r->slow.tail = &r->slow.head;
+    for (int i = 0; i < LINES; i++)
+        r->lines[i].tail = &r->lines[i].head;
     r->slow_max = threads > 1 ? threads - 1 : 1;
     pthread_mutex_init(&r->lock, NULL);
     pthread_cond_init(&r->work, NULL);
@@ -162,15 +170,26 @@ void wk_readers_free(struct wk_readers *r)
     wk_free(r);
 }
 
+/* Slow jobs have half of the queue.  An owner over its share fills half of what its line may. */
+static bool reader_has_room(const struct wk_readers *r, const struct line *line,
+                            const struct wk_read_job *j)
+{
+    const size_t most = j->slow ? r->queue_max / 2 : r->queue_max;
+    const bool over_share = j->owner && line->owners[j->owner].n > r->queue_max / OWNER_SHARE;
+
+    return !r->stopping && r->queued < r->queue_max && line->n <= (over_share ? most / 2 : most);
+}
+
 int wk_readers_submit(struct wk_readers *r, struct wk_read_job *j)
 {
-    struct line *line = j->slow ? &r->slow : &r->quick;
+    struct line *line = &r->lines[j->slow ? SLOW : j->owner ? QUICK_OWNED : QUICK];
     int rc = WKIM_EBUSY;
 
+    WK_ASSERT(j->owner < WK_READ_OWNERS);
     pthread_mutex_lock(&r->lock);
-    if (r->quick.n + r->slow.n < r->queue_max && (!j->slow || line->n <= r->queue_max / 2) &&
-        !r->stopping) {
+    if (reader_has_room(r, line, j)) {
         reader_put(line, j);
+        r->queued++;
         pthread_cond_signal(&r->work);
         rc = WKIM_OK;
     } else {
@@ -183,15 +202,14 @@ int wk_readers_submit(struct wk_readers *r, struct wk_read_job *j)
 void wk_readers_stats(struct wk_readers *r, struct wk_readers_stats *out)
 {
     pthread_mutex_lock(&r->lock);
-    *out = (struct wk_readers_stats){ r->quick.n + r->slow.n, r->queue_max, r->rejected,
-                                       r->running };
+    *out = (struct wk_readers_stats){ r->queued, r->queue_max, r->rejected, r->running };
     pthread_mutex_unlock(&r->lock);
 }
 
 size_t wk_readers_queued(struct wk_readers *r)
 {
     pthread_mutex_lock(&r->lock);
-    size_t n = r->quick.n + r->slow.n;
+    size_t n = r->queued;
     pthread_mutex_unlock(&r->lock);
     return n;
 }

@@ -3,13 +3,17 @@
 #define WK_STORE_READER_H
 #include "store/store.h"
 
+#define WK_READ_OWNERS 1024
+
 /* Intrusive; owned by the submitter until done ran. */
 struct wk_read_job {
-    struct wk_read_job *next, *behind, *last; /* of the pool */
+    struct wk_read_job *next, *behind;   /* of the pool */
     void (*run)(struct wk_read_job *j);  /* reader thread: does the reading */
     void (*done)(struct wk_read_job *j); /* reader thread: must only post, or submit again */
     bool slow; /* may take seconds: one thread is left to the others, and half of the queue */
-    uint32_t owner; /* slow jobs of different owners take turns, however many one has */
+    /* Below WK_READ_OWNERS.  Owners take turns, however many jobs one has, and one that has many is
+     * refused first.  0: none; the slow ones share a turn, the quick ones have every other. */
+    uint16_t owner;
 };
 struct wk_readers;
 /* 0 threads: who made it calls wk_readers_run. */

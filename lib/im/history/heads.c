@@ -175,8 +175,7 @@ static bool heads_are_slow(const struct im *im, wkim_slice in)
 enum wk_call_result im_heads_handle(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
+    const bool slow = heads_are_slow(is->im, wk_blob_slice(c->in));
 
-    if (heads_are_slow(is->im, wk_blob_slice(c->in)))
-        return im_read_slowly_for(is, c, wk_cursor_str(&cur), heads_read, heads_done);
-    return im_read_then(is, c, heads_read, heads_done);
+    return im_read_for_user(is, c, wk_cursor_str(&cur), slow, heads_read, heads_done);
 }

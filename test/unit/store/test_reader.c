@@ -158,30 +158,57 @@ static void impossible_sizes_are_refused(void **state)
     wk_readers_free(NULL);
 }
 
-static void slow_jobs_of_different_owners_take_turns(void **state)
+/* Eight jobs of these owners must run in this order. */
+static void expect_turns(bool slow, const uint16_t *owners, const int *order)
 {
-    static const uint32_t owners[] = { 7, 7, 7, 8, 7, 9, 8, 9 };
-    static const int order[] = { 0, 3, 5, 1, 6, 7, 2, 4 };
     struct job jobs[8];
     struct wk_readers *r;
     atomic_int total = 0;
 
-    (void)state;
     assert_int_equal(wk_readers_new(&r, 0, 100), WKIM_OK);
-    for (int i = 0; i < 8; i++)
-        jobs[i] = (struct job){
-            .job = { .run = run, .done = done, .slow = true, .owner = owners[i] }, .total = &total
-        };
-    for (int i = 0; i < 7; i++)
-        assert_int_equal(wk_readers_submit(r, &jobs[i].job), WKIM_OK);
     for (int i = 0; i < 8; i++) {
-        if (i == 3) /* its owner had none waiting: it goes to the end, but not behind all of 7 */
-            assert_int_equal(wk_readers_submit(r, &jobs[7].job), WKIM_OK);
+        jobs[i] = (struct job){
+            .job = { .run = run, .done = done, .slow = slow, .owner = owners[i] }, .total = &total
+        };
+        assert_int_equal(wk_readers_submit(r, &jobs[i].job), WKIM_OK);
+    }
+    for (int i = 0; i < 8; i++) {
         assert_true(wk_readers_run(r));
         assert_int_equal(jobs[order[i]].done, 1);
     }
     assert_false(wk_readers_run(r));
     wk_readers_free(r);
+}
+
+static void owners_take_turns(void **state)
+{
+    (void)state;
+    expect_turns(true, (const uint16_t[]){ 7, 7, 7, 0, 7, 9, 0, 9 },
+                 (const int[]){ 0, 3, 5, 1, 6, 7, 2, 4 });
+    expect_turns(false, (const uint16_t[]){ 7, 7, 7, 8, 9, 0, 0, 0 },
+                 (const int[]){ 5, 0, 6, 3, 7, 4, 1, 2 });
+}
+
+static void one_owner_does_not_fill_the_queue(void **state)
+{
+    static struct job jobs[100];
+    atomic_int total = 0;
+    struct wk_readers *r;
+
+    (void)state;
+    for (int slow = 0; slow < 2; slow++) {
+        int n = 0;
+        assert_int_equal(wk_readers_new(&r, 0, 64), WKIM_OK);
+        for (int i = 0; i < 100; i++)
+            jobs[i] = (struct job){ .job = { .run = run, .done = done, .slow = slow, .owner = 7 },
+                                    .total = &total };
+        while (wk_readers_submit(r, &jobs[n].job) == WKIM_OK)
+            n++;
+        assert_int_equal(n, slow ? 17 : 33);
+        jobs[n].job.owner = 8;
+        assert_int_equal(wk_readers_submit(r, &jobs[n].job), WKIM_OK);
+        wk_readers_free(r);
+    }
 }
 
 int main(void)
@@ -191,7 +218,8 @@ int main(void)
         cmocka_unit_test(stopped_readers_refuse_jobs),
         cmocka_unit_test(full_queue_answers_busy),
         cmocka_unit_test(slow_jobs_leave_a_thread_to_the_others),
-        cmocka_unit_test(slow_jobs_of_different_owners_take_turns),
+        cmocka_unit_test(owners_take_turns),
+        cmocka_unit_test(one_owner_does_not_fill_the_queue),
         cmocka_unit_test(without_threads_jobs_wait_until_they_are_run),
         cmocka_unit_test(impossible_sizes_are_refused),
     };

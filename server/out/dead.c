@@ -142,7 +142,7 @@ static int dead_find_files(const char *dir, uint64_t **out, size_t *n)
     const struct dirent *e;
     int rc = in ? WKIM_OK : WKIM_EIO;
 
-    while (rc == WKIM_OK && (e = readdir(in))) {
+    while (rc == WKIM_OK && (errno = 0, e = readdir(in))) {
         unsigned long long first;
         int end = 0;
 
@@ -157,6 +157,8 @@ static int dead_find_files(const char *dir, uint64_t **out, size_t *n)
         *out = more;
         more[(*n)++] = first;
     }
+    if (rc == WKIM_OK && errno) /* not the end: new letters would overwrite those not found */
+        rc = WKIM_EIO;
     if (in)
         (void)closedir(in);
     if (*n)

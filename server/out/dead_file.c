@@ -139,6 +139,7 @@ static int file_take_settled(struct wk_dead_file *f, const char *line, size_t n,
         p->gone = true;
         f->open--;
     }
+    f->sealed |= id >= f->first + f->n; /* a power cut took that line: its id must not come again */
     f->done_end += n;
     return WKIM_OK;
 }
@@ -223,12 +224,23 @@ static int file_write_line(int fd, const char *head, size_t head_n, const wkim_h
     return 0;
 }
 
+/* A .done list that has outlived its file would settle the letters of a new one of that name. */
+static int file_open_for_letter(const char *dir, const struct wk_dead_file *f)
+{
+    char path[WK_DEAD_NAME_MAX];
+
+    file_path_of(path, dir, f->first, "done");
+    if (f->n == 0 && unlink(path) != 0 && errno != ENOENT)
+        return -1;
+    return file_open(dir, f, "jsonl", O_WRONLY | O_CREAT);
+}
+
 int wk_dead_file_append(const char *dir, struct wk_dead_file *f, const wkim_hook_request *r,
                         uint64_t time_s)
 {
     char head[WK_DEAD_HEAD_MAX], event[32];
     int n = wk_dead_head_put(head, f->first + f->n, time_s, r);
-    int fd = n > 0 ? file_open(dir, f, "jsonl", O_WRONLY | O_CREAT) : -1, rc, e;
+    int fd = n > 0 ? file_open_for_letter(dir, f) : -1, rc, e;
     size_t size = (size_t)n + r->body.n + 2;
 
     if (fd < 0)

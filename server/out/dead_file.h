@@ -22,7 +22,7 @@ struct wk_dead_file {
     uint64_t end;        /* where the next line starts */
     uint64_t done_end;   /* the same in its .done list */
     bool listed;         /* the folder was synced, so its name survives a power cut */
-    bool sealed;         /* a sync has failed: what is behind it could not be trusted */
+    bool sealed;         /* the next letter goes to a new file: the end of this one is in doubt */
 };
 
 /* The number of an event; 0 for "" and for an unknown one. */

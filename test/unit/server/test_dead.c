@@ -344,6 +344,22 @@ static void a_drop_that_is_half_written_fails_and_costs_no_other_letter(void **s
     wk_dead_close(d);
 }
 
+/* A kill between the removal of a file and of its list; a power cut that took the end of a file. */
+static void an_old_list_of_settled_letters_settles_no_new_one(void **state)
+{
+    (void)state;
+    file_text("0000000000000001.done", "w", "1\n");
+    for (size_t letters = 1; letters <= 2; letters++) {
+        struct wk_dead *d = open_dead(1 << 20);
+        assert_int_equal(add_letter(d, "msg.notify", "[]"), WKIM_OK);
+        wk_dead_close(d);
+        d = open_dead(1 << 20);
+        assert_int_equal(count(d, ""), letters);
+        wk_dead_close(d);
+        file_text("0000000000000001.done", "w", "2\n");
+    }
+}
+
 static void a_list_that_cannot_be_read_is_not_empty(void **state)
 {
     struct wk_dead *d = open_dead(1 << 20);
@@ -426,6 +442,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_drop_that_is_half_written_fails_and_costs_no_other_letter,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_list_that_cannot_be_read_is_not_empty, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_old_list_of_settled_letters_settles_no_new_one, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(strange_files_and_lines_do_no_harm, setup, teardown),
         cmocka_unit_test_setup_teardown(marks_come_back_oldest_first, setup, teardown),
     };

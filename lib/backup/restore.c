@@ -7,6 +7,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 #include "base/cursor.h"
+#include "base/folder.h"
 #include "base/mem.h"
 #include "base/sized.h"
 #include "cluster/cluster.h"
@@ -28,9 +29,10 @@ int wk_backup_refuse_unfinished(const char *data_dir, wkim_error *err)
 {
     char path[PATH_MAX];
     const int rc = wk_backup_path(path, data_dir, MARKER, err);
+    const int has = rc == WKIM_OK ? wk_folder_has(path) : 0;
 
-    if (rc != WKIM_OK || access(path, F_OK) != 0)
-        return rc;
+    if (has <= 0)
+        return has ? wk_backup_errno(err, path) : rc;
     return wk_fail(err, WKIM_ECORRUPT,
                    "dataDir: a restore did not finish; empty \"%s\" and restore again", data_dir);
 }
@@ -115,7 +117,8 @@ static int restore_folder(struct restore *r)
     if (!d)
         return wk_backup_errno(r->err, r->dir);
     r->bytes = 0;
-    for (const struct dirent *e; rc == WKIM_OK && (e = readdir(d));) {
+    int error = 0;
+    for (const struct dirent *e; rc == WKIM_OK && (e = wk_folder_next(d, &error));) {
         if (restore_ends_with(e->d_name, WK_BACKUP_UNFINISHED))
             rc = wk_fail(r->err, WKIM_ECORRUPT, "the backup is unfinished: %s/%s", r->dir,
                          e->d_name);
@@ -123,6 +126,10 @@ static int restore_folder(struct restore *r)
             rc = restore_file(r, e->d_name);
     }
     closedir(d);
+    if (error) {
+        errno = error;
+        return wk_backup_errno(r->err, r->dir);
+    }
     if (rc == WKIM_OK && r->newest.slot_count == 0)
         return wk_fail(r->err, WKIM_ENOTFOUND, "there is no backup in %s", r->dir);
     for (uint32_t i = 0; rc == WKIM_OK && i < r->newest.slot_count; i++) {
@@ -199,10 +206,11 @@ static int restore_absent(char path[PATH_MAX], const char *data_dir, const char 
 
     if (rc != WKIM_OK)
         return rc;
-    if (access(path, F_OK) == 0)
+    const int has = wk_folder_has(path);
+    if (has > 0)
         return wk_fail(err, WKIM_EEXIST, "a restore needs a directory without data (remove what a "
                        "failed one has left); there is %s", path);
-    return errno == ENOENT ? WKIM_OK : wk_backup_errno(err, path);
+    return has ? wk_backup_errno(err, path) : WKIM_OK;
 }
 
 static int restore_locked(struct restore *r, const char *data_dir)

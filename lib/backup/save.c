@@ -1,6 +1,7 @@
 /* The slots of a store, all as they are at one moment, into a file. */
 #include "backup/file.h"
 #include <unistd.h>
+#include "base/folder.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
 
@@ -84,10 +85,13 @@ static int save_frames(struct save *s, wkim_error *err)
 /* Only who has made the unfinished file gets here, so nobody else makes `path` meanwhile. */
 static int save_as(struct save *s, const char *dir, const char *path, wkim_error *err)
 {
-    int rc = access(path, F_OK) == 0
-                 ? wk_fail(err, WKIM_EEXIST, "take another folder, there is a backup: %s", path)
-                 : save_frames(s, err);
+    const int has = wk_folder_has(path);
 
+    if (has)
+        return has < 0
+                   ? wk_backup_errno(err, path)
+                   : wk_fail(err, WKIM_EEXIST, "take another folder, there is a backup: %s", path);
+    int rc = save_frames(s, err);
     if (rc == WKIM_OK && rename(s->file.path, path) != 0)
         rc = wk_backup_errno(err, path);
     if (rc != WKIM_OK)

@@ -70,6 +70,20 @@ bool wk_folder_get(const char *path, const char *name, struct wk_buf *out)
     return folder_close(fd, n == 0 && !out->oom);
 }
 
+int wk_folder_has(const char *path)
+{
+    return access(path, F_OK) == 0 ? 1 : errno == ENOENT || errno == ENOTDIR ? 0 : -1;
+}
+
+const struct dirent *wk_folder_next(DIR *dir, int *error)
+{
+    errno = 0;
+    const struct dirent *e = readdir(dir);
+
+    *error = e ? 0 : errno;
+    return e;
+}
+
 bool wk_folder_make(const char *path)
 {
     char part[PATH_MAX + sizeof("/..")];

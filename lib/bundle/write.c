@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include <zlib.h>
+#include "base/folder.h"
 
 #define MANIFEST_NEW WK_BUNDLE_MANIFEST ".new"
 
@@ -39,19 +40,20 @@ static bool write_is_leftover(const char *name)
 static int write_clear_folder(struct wk_bundle_writer *w, wkim_error *err)
 {
     const struct dirent *e;
+    int error;
 
     if (flock(dirfd(w->dir), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         return wk_fail(err, WKIM_EBUSY, "another export writes into %s", w->path);
-    while ((e = readdir(w->dir)) != NULL) {
+    while ((e = wk_folder_next(w->dir, &error))) {
         if (e->d_name[0] != '.' && !write_is_leftover(e->d_name))
             return wk_fail(err, WKIM_EEXIST, "%s has %.40s already: name an empty folder", w->path,
                            e->d_name);
     }
-    for (rewinddir(w->dir); (e = readdir(w->dir)) != NULL;) {
+    for (rewinddir(w->dir); !error && (e = wk_folder_next(w->dir, &error));) {
         if (write_is_leftover(e->d_name) && unlinkat(dirfd(w->dir), e->d_name, 0) != 0)
             return write_failed(w, err);
     }
-    return WKIM_OK;
+    return error ? wk_fail(err, WKIM_EIO, "%s: %s", w->path, strerror(error)) : WKIM_OK;
 }
 
 int wk_bundle_create(struct wk_bundle_writer **out, const char *dir, uint64_t file_bytes,

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/folder.h"
 #include "base/hash.h"
 
 #define PATH_BYTES 4200
@@ -67,8 +68,9 @@ static int folder_list_shards(const char *path, struct wk_buf *names, wkim_error
 {
     struct shard_name name;
     DIR *dir = opendir(path);
+    int error = 0;
 
-    for (const struct dirent *e; dir && (e = readdir(dir)) != NULL;) {
+    for (const struct dirent *e; dir && (e = wk_folder_next(dir, &error));) {
         if (strncmp(e->d_name, "shard", 5) != 0 || strlen(e->d_name) != 8 ||
             strspn(e->d_name + 5, "0123456789") != 3)
             continue;
@@ -78,6 +80,8 @@ static int folder_list_shards(const char *path, struct wk_buf *names, wkim_error
     }
     if (dir)
         closedir(dir);
+    if (error)
+        return wk_fail(err, WKIM_EIO, "%.300s: %s", path, strerror(error));
     if (names->oom)
         return wk_fail(err, WKIM_ENOMEM, "out of memory");
     if (names->n == 0)

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
+#include "base/folder.h"
 
 #define PATH_BYTES 4200
 #define MANIFEST_BYTES_MAX (256u << 20)
@@ -55,9 +56,12 @@ static int store_look(struct folder *f, const char *path, wkim_error *err)
     *f = (struct folder){ .manifest_number = 0 };
     if (!dir)
         return wk_fail(err, errno == ENOENT ? WKIM_ENOTFOUND : WKIM_EIO, "%s", strerror(errno));
-    for (const struct dirent *e; rc == WKIM_OK && (e = readdir(dir)) != NULL;)
+    int error = 0;
+    for (const struct dirent *e; rc == WKIM_OK && (e = wk_folder_next(dir, &error));)
         rc = store_note_file(f, e->d_name, err);
     closedir(dir);
+    if (error)
+        return wk_fail(err, WKIM_EIO, "%s", strerror(error));
     if (rc == WKIM_OK && !f->manifest[0])
         return wk_fail(err, WKIM_ENOTFOUND, "there is no marker.manifest: this is no store");
     snprintf(file, sizeof(file), "%s/%s", path, f->manifest);

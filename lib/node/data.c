@@ -91,13 +91,13 @@ static const char *data_path_of(const struct data *d, char *out, const char *nam
 /* Tables are only read: a copy that was put back may be read-only. */
 static int data_folder_usable(const char *path, int mode, wkim_error *err)
 {
-    DIR *dir = access(path, F_OK) == 0 ? opendir(path) : NULL;
-    int rc = WKIM_OK;
+    DIR *dir = wk_folder_has(path) > 0 ? opendir(path) : NULL;
+    int rc = WKIM_OK, error = 0;
 
     if (!dir)
         return errno == ENOENT ? WKIM_OK
                                : wk_fail(err, WKIM_EIO, "%s: %.200s", strerror(errno), path);
-    for (const struct dirent *e; rc == WKIM_OK && (e = readdir(dir)) != NULL;) {
+    for (const struct dirent *e; rc == WKIM_OK && (e = wk_folder_next(dir, &error));) {
         const char *end = strrchr(e->d_name, '.');
         const int need = end && strcmp(end, ".sst") == 0 ? R_OK : mode;
         if (strcmp(e->d_name, "..") != 0 && !strstr(e->d_name, ".aside") &&
@@ -105,7 +105,7 @@ static int data_folder_usable(const char *path, int mode, wkim_error *err)
             rc = wk_fail(err, WKIM_EIO, "%s: %.180s/%.40s", strerror(errno), path, e->d_name);
     }
     closedir(dir);
-    return rc;
+    return error ? wk_fail(err, WKIM_EIO, "%s: %.200s", strerror(error), path) : rc;
 }
 
 int wk_data_usable(const char *data_dir, int mode, wkim_error *err)
@@ -125,8 +125,8 @@ static bool data_holds(const struct data *d)
 {
     char path[PATH_BYTES];
 
-    return access(data_path_of(d, path, "log"), F_OK) == 0 ||
-           access(data_path_of(d, path, "state"), F_OK) == 0;
+    return wk_folder_has(data_path_of(d, path, "log")) != 0 ||
+           wk_folder_has(data_path_of(d, path, "state")) != 0;
 }
 
 /* A lost LOCK is made again by who writes. */
@@ -167,9 +167,8 @@ static int data_open_log(struct data *d, wkim_error *err)
                                       .user = d };
     struct wk_wal_group_state g;
     char path[PATH_BYTES];
-    struct stat st;
 
-    if (stat(data_path_of(d, path, "log"), &st) != 0) {
+    if (wk_folder_has(data_path_of(d, path, "log")) == 0) {
         d->files++;
         data_say(d, "log: the folder %.500s is missing", path);
         return WKIM_OK;
@@ -438,8 +437,9 @@ static void data_clear_folder(const char *path)
 {
     char file[PATH_BYTES + 300];
     DIR *dir = opendir(path);
+    int error; /* who makes the folder again finds what is left */
 
-    for (const struct dirent *e; dir && (e = readdir(dir)) != NULL;) {
+    for (const struct dirent *e; dir && (e = wk_folder_next(dir, &error));) {
         snprintf(file, sizeof(file), "%s/%s", path, e->d_name);
         if (e->d_name[0] != '.')
             (void)unlink(file);
@@ -459,7 +459,7 @@ static int data_swap_folders(struct data *d, const char *name, wkim_error *err)
     snprintf(word, sizeof(word), "%s.new", name);
     data_path_of(d, fresh, word);
     snprintf(word, sizeof(word), "%s.aside-%s", name, d->stamp);
-    for (unsigned i = 2; access(data_path_of(d, aside, word), F_OK) == 0; i++)
+    for (unsigned i = 2; wk_folder_has(data_path_of(d, aside, word)) > 0; i++)
         snprintf(word, sizeof(word), "%s.aside-%s-%u", name, d->stamp, i);
     if (rename(fresh, aside) != 0 || !wk_folder_sync(d->dir) ||
         renameat2(AT_FDCWD, aside, AT_FDCWD, now, RENAME_EXCHANGE) != 0)

@@ -13,7 +13,8 @@ int wk_numbers_keep(struct wk_store *s, struct wk_txn *t, const bool *lost, uint
 /* ---- mark.c: files that hold one number ------------------------------------------------------ */
 #define WK_MARK_IMPORT "IMPORT"     /* an import is not finished; a hash of its sources' paths */
 #define WK_MARK_MOVED_IN "MOVED_IN" /* Unix ms at which the import of version 2 ended */
-bool wk_mark_read(const char *data_dir, const char *name, uint64_t *number); /* false: not there */
+/* 1; 0: it is not there, and *number is 0; WKIM_EIO. */
+int wk_mark_read(const char *data_dir, const char *name, uint64_t *number, wkim_error *err);
 /* Durable at the return.  number NULL: the file is deleted. */
 int wk_mark_write(const char *data_dir, const char *name, const uint64_t *number, wkim_error *err);
 /* WKIM_EDENIED while an import is not finished: half of the data would look like all of it. */

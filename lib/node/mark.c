@@ -6,16 +6,19 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-bool wk_mark_read(const char *data_dir, const char *name, uint64_t *number)
+int wk_mark_read(const char *data_dir, const char *name, uint64_t *number, wkim_error *err)
 {
     char path[4200], text[32];
 
     snprintf(path, sizeof(path), "%s/%s", data_dir, name);
     FILE *f = fopen(path, "re");
     *number = f && fgets(text, sizeof(text), f) ? strtoull(text, NULL, 10) : 0;
+    const int rc = (f ? ferror(f) : errno != ENOENT && errno != ENOTDIR)
+                       ? wk_fail(err, WKIM_EIO, "%.200s: %s", path, strerror(errno))
+                       : f != NULL;
     if (f)
         fclose(f);
-    return access(path, F_OK) == 0;
+    return rc;
 }
 
 int wk_mark_write(const char *data_dir, const char *name, const uint64_t *number, wkim_error *err)
@@ -39,9 +42,10 @@ int wk_mark_write(const char *data_dir, const char *name, const uint64_t *number
 int wk_mark_check_import(const char *data_dir, wkim_error *err)
 {
     uint64_t sources;
+    const int begun = wk_mark_read(data_dir, WK_MARK_IMPORT, &sources, err);
 
-    if (!wk_mark_read(data_dir, WK_MARK_IMPORT, &sources))
-        return WKIM_OK;
+    if (begun <= 0)
+        return begun;
     return wk_fail(err, WKIM_EDENIED, "dataDir: an import into \"%.120s\" is not finished: repeat "
                    "it, it goes on where it was", data_dir);
 }

@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
+#include "base/folder.h"
 #include "base/hash.h"
 #include "control/control.h"
 #include "node/data.h"
@@ -46,11 +47,12 @@ static bool met_log_is_gone(const char *data_dir)
     snprintf(path, sizeof(path), "%s/log", data_dir);
     DIR *dir = opendir(path);
     bool gone = dir || errno == ENOENT;
-    for (const struct dirent *e; dir && gone && (e = readdir(dir));)
+    int error = 0;
+    for (const struct dirent *e; dir && gone && (e = wk_folder_next(dir, &error));)
         gone = e->d_name[0] == '.';
     if (dir)
         closedir(dir);
-    return gone;
+    return gone && !error;
 }
 
 /* Slots whose rows were not flushed yet would look new, and vote as if they promised nothing. */

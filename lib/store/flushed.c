@@ -107,7 +107,7 @@ void wk_merged_add(const char *dir, const uint64_t *tables, size_t n)
     for (size_t at = 0; at + LINE_BYTES <= old.n; at += LINE_BYTES) {
         const unsigned long long number = flushed_number(old.p + at);
         snprintf(table, sizeof(table), "%s/" WK_ROCKS_TABLE_NAME, rows, number);
-        if (access(table, F_OK) == 0) /* its merge still deletes, or a reader holds it */
+        if (wk_folder_has(table) != 0) /* its merge still deletes, or a reader holds it */
             flushed_put(&b, number);
     }
     for (size_t i = 0; i < n; i++)

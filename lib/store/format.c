@@ -60,13 +60,14 @@ static int format_check(const char *path, char *text, unsigned long *version,
 static int format_create(const char *dir, struct wkim_error *err)
 {
     char rows[PATH_MAX];
-    struct stat st;
 
     if (!wk_folder_make(dir))
         return format_io_fail(err, "create", dir);
     int rc = format_join(rows, sizeof(rows), dir, "rows", err);
-    if (rc == WKIM_OK && stat(rows, &st) == 0)
-        rc = wk_fail(err, WKIM_ECORRUPT, "%s: rows without a FORMAT file", dir);
+    const int has = rc == WKIM_OK ? wk_folder_has(rows) : 0;
+    if (has)
+        rc = has < 0 ? format_io_fail(err, "read", rows)
+                     : wk_fail(err, WKIM_ECORRUPT, "%s: rows without a FORMAT file", dir);
     return rc == WKIM_OK ? wk_format_write(dir, err) : rc;
 }
 

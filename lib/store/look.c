@@ -1,8 +1,10 @@
 /* A store that nobody has open, read without changing anything in it. */
 #include "store/backend.h"
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
+#include "base/folder.h"
 #include "base/mem.h"
 #include "store/rocks_options.h"
 
@@ -80,12 +82,14 @@ static int look_open(struct wk_store **out, const char *dir, enum look_for what,
     struct look *l = wk_calloc(1, sizeof(*l));
     struct wk_store *s = wk_calloc(1, sizeof(*s));
     const int n = snprintf(path, sizeof(path), "%s/rows/CURRENT", dir);
+    const int has = n > 0 && (size_t)n < sizeof(path) ? wk_folder_has(path) : 0;
 
-    if (!l || !s || n < 0 || (size_t)n >= sizeof(path) || access(path, F_OK) != 0) {
-        const int rc = l && s ? WKIM_ECORRUPT : WKIM_ENOMEM;
+    if (!l || !s || has <= 0) {
+        const int rc = !l || !s ? WKIM_ENOMEM : has ? WKIM_EIO : WKIM_ECORRUPT;
+        const char *why = !l || !s ? "out of memory" : has ? strerror(errno) : "missing";
         wk_free(l);
         wk_free(s);
-        return wk_fail(err, rc, "%.200s: %s", path, l && s ? "missing" : "out of memory");
+        return wk_fail(err, rc, "%.200s: %s", path, why);
     }
     path[n - (int)strlen("/CURRENT")] = '\0'; /* RocksDB would make a folder that is missing */
     wk_rocks_options_init(&l->options, NULL, rocksdb_no_compression);

@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include "base/folder.h"
 #include "base/mem.h"
 #include "store/rocks_options.h"
 #include "store/sst.h"
@@ -81,15 +82,16 @@ static int salvage_add_folder(struct salvage *s, struct wkim_error *err)
 
     snprintf(path, sizeof(path), "%s/rows", s->from);
     DIR *d = opendir(path);
-    for (const struct dirent *e; d && rc == WKIM_OK && (errno = 0, e = readdir(d)) != NULL;) {
+    int error = d ? 0 : errno;
+    for (const struct dirent *e; d && rc == WKIM_OK && (e = wk_folder_next(d, &error));) {
         const int out = salvage_number_of(e->d_name, &number) ? wk_merged_has(s->from, number) : 1;
         if (out < 0)
             rc = wk_fail(err, out, "%.200s/MERGED cannot be read", path);
         else if (!out)
             rc = salvage_add_file(s, number, err);
     }
-    if (rc == WKIM_OK && errno != 0)
-        rc = wk_fail(err, WKIM_EIO, "%.200s: %s", path, strerror(errno));
+    if (error)
+        rc = wk_fail(err, WKIM_EIO, "%.200s: %s", path, strerror(error));
     if (d)
         closedir(d);
     return rc;

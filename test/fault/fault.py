@@ -18,7 +18,7 @@ import time
 HERE = pathlib.Path(__file__).resolve().parent
 FIRST_PORT, PORTS = 28500, 100              # of a suite
 SUITES = ["test_damage", "test_process", "test_storage", "test_space", "test_descriptors",    # slowest first
-          "test_dead_letters"]
+          "test_dead_letters", "test_looking"]
 LIMIT_S = {"": 900, "--short": 300, "--long": 7200}
 
 

@@ -179,7 +179,8 @@ def slots_in(faults):
 
 class Faults:
     """The file that steers shim.c; `environment` is what the server needs."""
-    OPERATIONS, AREAS = ("write", "sync", "open", "rename", "allocate", "read", "folder sync"), ("log", "state", "webhook-dead")
+    OPERATIONS = "write", "sync", "open", "rename", "allocate", "read", "folder sync", "look"   # look: list, is it there
+    AREAS = "log", "state", "webhook-dead", "copies"
     ROW = struct.Struct("=iiQ")
 
     def __init__(self, folder):

@@ -1,8 +1,9 @@
 /* Preloaded into a server: makes its storage slow or fail, steps its clock, as a shared file says.
  *
  * WKIM_FAULTS names the file; class Faults of load.py writes it.  Only files below a folder called
- * "log", "state" or "webhook-dead" are touched, so that the server's own log files and sockets stay
- * as they are. */
+ * "log", "state", "webhook-dead" or "copies" are touched, so that the server's own log files and
+ * sockets stay as they are. */
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <dlfcn.h>
@@ -23,8 +24,8 @@
 #define WALL_S 1000000000 /* seconds: since 1970, not since the boot */
 #define SLICE_NS 100000000
 
-enum operation { WRITE, SYNC, OPEN, RENAME, ALLOCATE, READ, SYNC_FOLDER, OPERATIONS };
-enum area { LOG, STATE, DEAD, AREAS };
+enum operation { WRITE, SYNC, OPEN, RENAME, ALLOCATE, READ, SYNC_FOLDER, LOOK, OPERATIONS };
+enum area { LOG, STATE, DEAD, COPIES, AREAS };
 
 struct fault {
     _Atomic int32_t error;    /* errno of a call that is not made */
@@ -58,6 +59,7 @@ static int met(enum operation op, const char *path)
     const int area = strstr(path, "/state/")          ? STATE
                      : strstr(path, "/log/")          ? LOG
                      : strstr(path, "/webhook-dead/") ? DEAD
+                     : strstr(path, "/copies/")       ? COPIES
                                                       : -1;
 
     if (area < 0)
@@ -121,6 +123,23 @@ int fsync(int fd)
     if (fd_met(SYNC, fd) || (fstat(fd, &st) == 0 && S_ISDIR(st.st_mode) && fd_met(SYNC_FOLDER, fd)))
         return -1;
     return real(fd);
+}
+
+struct dirent *readdir(DIR *dir)
+{
+    const int before = errno;
+
+    REAL(readdir);
+    if (fd_met(LOOK, dirfd(dir)))
+        return NULL;
+    errno = before; /* it tells the end from an error */
+    return real(dir);
+}
+
+int access(const char *path, int mode)
+{
+    REAL(access);
+    return path_met(LOOK, path) ? -1 : real(path, mode);
 }
 
 int posix_fallocate(int fd, off_t at, off_t n)

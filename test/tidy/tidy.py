@@ -240,6 +240,15 @@ def banned_calls():
                 yield f, n, "assert.h: use WK_ASSERT"
 
 
+@check("lib/ does not take an error of the disk for a missing file or the end of a folder")
+def absence():
+    for f in c_files("lib"):
+        if f not in ("lib/base/folder.c", "lib/wal/fs_posix.c"):
+            for n, text in lines(f):
+                if re.search(r"\b(readdir|access)\(", text):
+                    yield f, n, "use wk_folder_next or wk_folder_has"
+
+
 @check("ids are taken apart in lib/proto/id.c only")
 def ids_in_one_place():
     """Whoever else looks for a separator or the suffix of commands gives an id a second meaning."""

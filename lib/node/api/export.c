@@ -400,7 +400,12 @@ int wkim_export_bundle(const wkim_export_options *opt, wkim_import_counts *out)
         return rc;
     if (!e.opt.data_dir)
         return wk_refuse(WKIM_EINVAL, "data_dir is NULL");
-    if (e.opt.since_import && !wk_mark_read(e.opt.data_dir, WK_MARK_MOVED_IN, &e.opt.since_ms))
+    wkim_error why;
+    rc = e.opt.since_import ? wk_mark_read(e.opt.data_dir, WK_MARK_MOVED_IN, &e.opt.since_ms, &why)
+                            : 1;
+    if (rc < 0)
+        return wk_refuse(rc, "%s", why.text);
+    if (rc == 0)
         return wk_refuse(WKIM_ENOTFOUND, "no import of version 2 has finished in %.150s: name a "
                          "time instead", e.opt.data_dir);
     e.err = wk_error_begin();

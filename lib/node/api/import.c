@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
+#include "base/folder.h"
 #include "base/hash.h"
 #include "bundle/bundle.h"
 #include "foreign/foreign.h"
@@ -42,7 +43,7 @@ static int import_mark_new(const struct importing *i, wkim_error *err)
     char state[PATH_MAX];
 
     (void)snprintf(state, sizeof(state), "%s/state", i->node->data_dir);
-    if (i->node->started || wk_node_has_peers(i->node) || access(state, F_OK) == 0)
+    if (i->node->started || wk_node_has_peers(i->node) || wk_folder_has(state) != 0)
         return WKIM_OK;
     const int rc = wk_node_make_dirs(i->node->data_dir, err);
     return rc == WKIM_OK ? import_mark(i, err) : rc;
@@ -78,7 +79,10 @@ static int import_begin(struct importing *i, wkim_error *err)
     i->fresh = rc == 0;
     if (i->fresh)
         return import_mark(i, err);
-    const bool begun = wk_mark_read(dir, WK_MARK_IMPORT, &sources);
+    rc = wk_mark_read(dir, WK_MARK_IMPORT, &sources, err);
+    if (rc < 0)
+        return rc;
+    const bool begun = rc;
     if (begun && sources != import_sources(i->opt))
         return wk_fail(err, WKIM_EDENIED,
                        "\"%.100s\" has data already, of an unfinished import from other folders: "
@@ -92,10 +96,11 @@ static int import_finish(const struct importing *i, wkim_error *err)
 {
     const struct wkim_node *n = i->node;
     const uint64_t now_ms = wk_wall_ms();
-    uint64_t earlier;
+    uint64_t earlier = 0;
     int rc = wkim_config_int(n->cfg, "storage.sync") ? WKIM_OK : wk_store_flush(n->store, err);
 
-    (void)wk_mark_read(n->data_dir, WK_MARK_MOVED_IN, &earlier);
+    if (rc == WKIM_OK && wk_mark_read(n->data_dir, WK_MARK_MOVED_IN, &earlier, err) < 0)
+        rc = WKIM_EIO;
     if (rc == WKIM_OK && !i->bundles && !earlier)
         rc = wk_mark_write(n->data_dir, WK_MARK_MOVED_IN, &now_ms, err);
     return rc == WKIM_OK ? wk_mark_write(n->data_dir, WK_MARK_IMPORT, NULL, err) : rc;

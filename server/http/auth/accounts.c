@@ -6,6 +6,7 @@
 
 #include <wkim/error.h>
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -79,7 +80,7 @@ static int account_read_secret(const char *path, char **out)
     FILE *f = fopen(path, "re");
 
     if (!f)
-        return access(path, F_OK) == 0 ? WKIM_EIO : WKIM_ENOTFOUND;
+        return errno == ENOENT || errno == ENOTDIR ? WKIM_ENOTFOUND : WKIM_EIO;
     const bool whole = fread(text, 2 * SECRET_BYTES, 1, f) == 1, failed = ferror(f);
     fclose(f);
     if (!whole)

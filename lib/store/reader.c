@@ -1,17 +1,22 @@
 #include "store/reader.h"
 #include <pthread.h>
+#include "base/clock.h"
 #include "base/mem.h"
 
 #define OWNER_SHARE 16 /* of queue_max: so much an owner may always have waiting */
+#define TURN_DECAY 64  /* each job shortens turns by this part */
 
 /* Jobs that are accepted, not yet taken.  Only the first of each owner is linked by `next`; the
- * owner's others follow it by `behind`. */
+ * owner's others follow it by `behind`.  A turn lasts as long as the longest job of late took, so
+ * that an owner gains nothing by putting all its work into one. */
 struct line {
     struct wk_read_job *head, **tail; /* tail: where the next job goes; never NULL */
     size_t n;                         /* all; 0 exactly when head is NULL */
+    uint64_t turn_us;
     struct {
         struct wk_read_job *last;
         size_t n;
+        uint64_t spent_us; /* in its turn */
     } owners[WK_READ_OWNERS];
 };
 
@@ -45,6 +50,7 @@ static struct line *reader_next_line(struct wk_readers *r)
 
 static void reader_line_up(struct line *line, struct wk_read_job *j)
 {
+    line->owners[j->owner].spent_us = 0;
     j->next = NULL;
     *line->tail = j;
     line->tail = &j->next;
@@ -61,6 +67,36 @@ static void reader_put(struct line *line, struct wk_read_job *j)
     line->n++;
 }
 
+static struct wk_read_job *reader_pop(struct line *line)
+{
+    struct wk_read_job *j = line->head;
+
+    line->head = j->next;
+    if (!line->head)
+        line->tail = &line->head;
+    return j;
+}
+
+/* The first job of the owner whose turn it is; its next one takes its place. */
+static struct wk_read_job *reader_next_job(struct line *line)
+{
+    while (line->owners[line->head->owner].spent_us > line->turn_us)
+        reader_line_up(line, reader_pop(line));
+    struct wk_read_job *j = reader_pop(line);
+    if (j->behind) {
+        j->behind->next = line->head;
+        if (!line->head)
+            line->tail = &j->behind->next;
+        line->head = j->behind;
+    }
+    return j;
+}
+
+static struct line *reader_line_of(struct wk_readers *r, const struct wk_read_job *j)
+{
+    return &r->lines[j->slow ? SLOW : j->owner ? QUICK_OWNED : QUICK];
+}
+
 /* With the lock; NULL: nothing for this thread. */
 static struct wk_read_job *reader_take(struct wk_readers *r)
 {
@@ -68,12 +104,7 @@ static struct wk_read_job *reader_take(struct wk_readers *r)
 
     if (!line)
         return NULL;
-    struct wk_read_job *j = line->head;
-    line->head = j->next;
-    if (!line->head)
-        line->tail = &line->head;
-    if (j->behind)
-        reader_line_up(line, j->behind);
+    struct wk_read_job *j = reader_next_job(line);
     line->owners[j->owner].n--;
     line->n--;
     r->queued--;
@@ -84,17 +115,23 @@ static struct wk_read_job *reader_take(struct wk_readers *r)
     return j;
 }
 
-/* Gives up the lock meanwhile. */
-static void reader_do(struct wk_readers *r, struct wk_read_job *j)
+/* Gives up the lock meanwhile.  Without threads no time passes, so that a simulation repeats. */
+static void reader_do(struct wk_readers *r, struct wk_read_job *j, bool timed)
 {
-    const bool slow = j->slow;
+    struct line *line = reader_line_of(r, j);
+    const uint16_t owner = j->owner;
 
     pthread_mutex_unlock(&r->lock);
+    const uint64_t began_us = timed ? wk_now_us() : 0;
     j->run(j);
+    const uint64_t took_us = timed ? wk_now_us() - began_us : 0;
     j->done(j); /* the submitter owns j again from here on */
     pthread_mutex_lock(&r->lock);
+    line->turn_us -= line->turn_us / TURN_DECAY;
+    line->turn_us = took_us > line->turn_us ? took_us : line->turn_us;
+    line->owners[owner].spent_us += took_us + 1;
     r->running--;
-    r->slow_running -= slow;
+    r->slow_running -= line == &r->lines[SLOW];
 }
 
 bool wk_readers_run(struct wk_readers *r)
@@ -102,7 +139,7 @@ bool wk_readers_run(struct wk_readers *r)
     pthread_mutex_lock(&r->lock);
     struct wk_read_job *j = reader_take(r);
     if (j)
-        reader_do(r, j);
+        reader_do(r, j, false);
     pthread_mutex_unlock(&r->lock);
     return j != NULL;
 }
@@ -115,7 +152,7 @@ static void *reader_main(void *arg)
     pthread_mutex_lock(&r->lock);
     while ((j = reader_take(r)) || !r->stopping) {
         if (j)
-            reader_do(r, j);
+            reader_do(r, j, true);
         else
             pthread_cond_wait(&r->work, &r->lock);
     }
@@ -182,7 +219,7 @@ static bool reader_has_room(const struct wk_readers *r, const struct line *line,
 
 int wk_readers_submit(struct wk_readers *r, struct wk_read_job *j)
 {
-    struct line *line = &r->lines[j->slow ? SLOW : j->owner ? QUICK_OWNED : QUICK];
+    struct line *line = reader_line_of(r, j);
     int rc = WKIM_EBUSY;
 
     WK_ASSERT(j->owner < WK_READ_OWNERS);

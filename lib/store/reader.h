@@ -11,8 +11,8 @@ struct wk_read_job {
     void (*run)(struct wk_read_job *j);  /* reader thread: does the reading */
     void (*done)(struct wk_read_job *j); /* reader thread: must only post, or submit again */
     bool slow; /* may take seconds: one thread is left to the others, and half of the queue */
-    /* Below WK_READ_OWNERS.  Owners take turns, however many jobs one has, and one that has many is
-     * refused first.  0: none; the slow ones share a turn, the quick ones have every other. */
+    /* Below WK_READ_OWNERS.  Owners take turns of equal time, and one that has many jobs is refused
+     * first.  0: none; the slow ones share a turn, the quick ones have every other. */
     uint16_t owner;
 };
 struct wk_readers;

@@ -189,6 +189,43 @@ static void owners_take_turns(void **state)
                  (const int[]){ 5, 0, 6, 3, 7, 4, 1, 2 });
 }
 
+static atomic_int short_ones_before; /* the second long job */
+
+static void run_long(struct wk_read_job *j)
+{
+    run(j);
+    nanosleep(&(struct timespec){ .tv_nsec = 500000000 }, NULL);
+}
+
+static void run_counting(struct wk_read_job *j)
+{
+    run(j);
+    short_ones_before = *((struct job *)j)->total - 1;
+}
+
+static void many_short_jobs_have_the_time_of_a_long_one(void **state)
+{
+    pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
+    struct job jobs[12];
+    struct wk_readers *r;
+    atomic_int total = 0;
+
+    (void)state;
+    assert_int_equal(wk_readers_new(&r, 1, 1000), WKIM_OK);
+    pthread_mutex_lock(&gate);
+    for (int i = 0; i < 12; i++) {
+        jobs[i] = (struct job){ .job = { .run = i == 0 ? run_long : i == 1 ? run_counting : run,
+                                         .done = done, .slow = true, .owner = i < 2 ? 7 : 8 },
+                                .gate = &gate, .total = &total };
+        assert_int_equal(wk_readers_submit(r, &jobs[i].job), WKIM_OK);
+        while (i == 0 && wk_readers_queued(r))
+            sched_yield();
+    }
+    pthread_mutex_unlock(&gate);
+    wk_readers_free(r);
+    assert_int_equal(short_ones_before, 10);
+}
+
 static void one_owner_does_not_fill_the_queue(void **state)
 {
     static struct job jobs[100];
@@ -219,6 +256,7 @@ int main(void)
         cmocka_unit_test(full_queue_answers_busy),
         cmocka_unit_test(slow_jobs_leave_a_thread_to_the_others),
         cmocka_unit_test(owners_take_turns),
+        cmocka_unit_test(many_short_jobs_have_the_time_of_a_long_one),
         cmocka_unit_test(one_owner_does_not_fill_the_queue),
         cmocka_unit_test(without_threads_jobs_wait_until_they_are_run),
         cmocka_unit_test(impossible_sizes_are_refused),

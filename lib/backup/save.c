@@ -86,12 +86,10 @@ static int save_frames(struct save *s, wkim_error *err)
 static int save_as(struct save *s, const char *dir, const char *path, wkim_error *err)
 {
     const int has = wk_folder_has(path);
+    int rc = has < 0 ? wk_backup_errno(err, path)
+             : has   ? wk_fail(err, WKIM_EEXIST, "take another folder, there is a backup: %s", path)
+                     : save_frames(s, err);
 
-    if (has)
-        return has < 0
-                   ? wk_backup_errno(err, path)
-                   : wk_fail(err, WKIM_EEXIST, "take another folder, there is a backup: %s", path);
-    int rc = save_frames(s, err);
     if (rc == WKIM_OK && rename(s->file.path, path) != 0)
         rc = wk_backup_errno(err, path);
     if (rc != WKIM_OK)

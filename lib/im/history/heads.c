@@ -7,6 +7,9 @@
 /* A sync asks all slots at once.  One that is longer than these for each is a slow job. */
 #define CHANNELS_QUICK 32
 #define MESSAGES_QUICK 512
+/* A job ends behind these, the rest is another: strangers can aim all their names at one slot. */
+#define CHANNELS_JOB (8 * CHANNELS_QUICK)
+#define MESSAGES_JOB (8 * MESSAGES_QUICK)
 
 struct scan {
     const struct im *im;
@@ -104,14 +107,22 @@ static int head_one(struct im_slot *is, wkim_slice uid, const struct wanted *w, 
     return s->no.oom ? WKIM_ENOMEM : head_put(is, &s->head, &s->rows, false, &s->room, out);
 }
 
+/* Between its jobs c->number[0] is the room that is left, number[1] the bytes of lines to come. */
 static void heads_read(struct im_slot *is, struct wk_call *c)
 {
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    wkim_slice uid = wk_cursor_str(&cur);
+    const wkim_slice in = wk_blob_slice(c->in);
+    struct wk_cursor cur = wk_cursor(in);
+    const wkim_slice uid = wk_cursor_str(&cur);
     struct scan s = { .im = is->im, .now_ms = im_wall_ms(is->im), .room = wk_cursor_u32(&cur) };
+    uint64_t channels = 0, messages = 0;
     int rc = WKIM_OK;
 
-    while (rc == WKIM_OK && wk_cursor_left(&cur) && !cur.bad) {
+    if (c->number[1]) {
+        s.room = (size_t)c->number[0];
+        cur = wk_cursor(wk_slice(in.p + in.n - c->number[1], (size_t)c->number[1]));
+    }
+    while (rc == WKIM_OK && wk_cursor_left(&cur) && !cur.bad && channels++ < CHANNELS_JOB &&
+           messages < MESSAGES_JOB) {
         struct wanted w;
         head_decode_wanted(&cur, &w);
         s.room += w.room;
@@ -119,11 +130,13 @@ static void heads_read(struct im_slot *is, struct wk_call *c)
             rc = WKIM_ETOOBIG;
         else if (!cur.bad)
             rc = head_one(is, uid, &w, &s, &c->out);
+        messages += s.head.n_recents;
     }
     wk_buf_fini(&s.rows);
     wk_buf_fini(&s.no);
-    c->number[0] = s.room;
     c->code = cur.bad ? WKIM_EPROTO : rc;
+    c->number[0] = s.room;
+    c->number[1] = c->code == WKIM_OK ? wk_cursor_left(&cur) : 0;
 }
 
 /* What only the shard knows of the events gets the room that is left. */
@@ -149,6 +162,12 @@ static void heads_annotate(struct im_slot *is, struct wk_call *c)
 
 static void heads_done(struct im_slot *is, struct wk_call *c)
 {
+    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
+
+    if (c->code == WKIM_OK && c->number[1] &&
+        im_read_for_user(is, c, wk_cursor_str(&cur), true, heads_read, heads_done) ==
+            WK_CALL_PENDING)
+        return;
     if (c->code == WKIM_OK && im_events_in_memory(is))
         heads_annotate(is, c);
     wk_call_finish(c);
@@ -177,5 +196,6 @@ enum wk_call_result im_heads_handle(struct im_slot *is, struct wk_call *c)
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
     const bool slow = heads_are_slow(is->im, wk_blob_slice(c->in));
 
+    c->number[1] = 0;
     return im_read_for_user(is, c, wk_cursor_str(&cur), slow, heads_read, heads_done);
 }

@@ -440,6 +440,43 @@ static void the_long_reads_of_one_user_do_not_wait_for_all_of_another(void **sta
     cl_answer_fini(&a);
 }
 
+static void many_channels_of_one_slot_are_read_in_several_jobs(void **state)
+{
+    static const uint8_t positions[3 * 8];
+    struct wk_read_job first = { .run = slow_job, .done = slow_job_done, .slow = true };
+    struct wk_read_job between = first;
+    struct wk_buf b = WK_BUF_INIT;
+    struct cl_call call;
+    (void)state;
+
+    start_with_two_readers();
+    wk_buf_str(&b, WK_LIT("eve"));
+    wk_buf_u32(&b, 7);
+    for (uint32_t i = 0; i < 1000; i++) {
+        im_channel_key_encode(&b, GROUP, WK_LIT("g"));
+        wk_buf_u64(&b, 1);
+        wk_buf_u32(&b, 1);
+        wk_buf_bytes(&b, positions, sizeof(positions));
+        wk_buf_u32(&b, 2);
+    }
+    assert_int_equal(wk_readers_submit(c.readers, &first), WKIM_OK);
+    cl_begin(&c, &call, IM_HEADS, cl_slot(&c, "eve"), &b);
+    assert_int_equal(cl_conversations(&c, "ann"), 0); /* the call's first job waits */
+    assert_int_equal(wk_readers_submit(c.readers, &between), WKIM_OK);
+    sem_post(&slow_job_may_end);
+    while (wk_readers_queued(c.readers))
+        sched_yield();
+    assert_int_equal(cl_conversations(&c, "ann"), 0);
+    const bool gave_way = !call.done;
+    sem_post(&slow_job_may_end);
+    struct cl_answer a = cl_take(&c, &call);
+    wait_for_readers();
+    assert_true(gave_way);
+    assert_int_equal(a.code, WKIM_OK);
+    assert_int_equal(a.number[0], 7 + 1000 * 2); /* each line once */
+    cl_answer_fini(&a);
+}
+
 static void the_channels_of_a_user_are_bounded_and_its_groups_among_them(void **state)
 {
     struct wk_buf b = WK_BUF_INIT;
@@ -485,6 +522,7 @@ int main(void)
         cmocka_unit_test_teardown(reads_that_strangers_can_make_long_leave_a_reader_to_others,
                                   gone),
         cmocka_unit_test_teardown(the_long_reads_of_one_user_do_not_wait_for_all_of_another, gone),
+        cmocka_unit_test_teardown(many_channels_of_one_slot_are_read_in_several_jobs, gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

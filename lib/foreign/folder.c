@@ -1,6 +1,7 @@
 /* Folders of the nodes of a version 2 cluster: which stores they have, which node knows most. */
 #include "foreign/folder.h"
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,28 +29,37 @@ bool wk_foreign_is_here(const char *dir)
     return folder_exists(dir, "db/wukongimdb") || folder_exists(dir, "data/db/wukongimdb");
 }
 
-static bool folder_is_locked(const char *dir, const char *stores)
+static int folder_is_locked(const char *dir, const char *stores, wkim_error *err)
 {
     char path[PATH_BYTES];
-    bool locked = false;
+    int rc = 0;
 
-    for (unsigned i = 0; !locked; i++) {
+    for (unsigned i = 0; rc == 0; i++) {
         struct flock l = { .l_type = F_RDLCK, .l_whence = SEEK_SET };
         snprintf(path, sizeof(path), "%s/%s/shard%03u/LOCK", dir, stores, i);
         const int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd < 0)
+        if (fd < 0 && (errno == ENOENT || errno == ENOTDIR))
             break;
-        locked = fcntl(fd, F_GETLK, &l) == 0 && l.l_type != F_UNLCK;
-        close(fd);
+        rc = fd >= 0 && fcntl(fd, F_GETLK, &l) == 0
+                 ? l.l_type != F_UNLCK
+                 : wk_fail(err, WKIM_EIO, "cannot tell whether the old server runs (stop it and "
+                           "import from a copy): %s: %.130s", strerror(errno), path);
+        if (fd >= 0)
+            close(fd);
     }
-    return locked;
+    return rc;
 }
 
 /* Its server locks every store, and closes one after the other. */
-bool wk_foreign_is_served(const char *dir)
+int wk_foreign_is_served(const char *dir, wkim_error *err)
 {
-    return folder_is_locked(dir, "db/wukongimdb") || folder_is_locked(dir, "data/db/wukongimdb") ||
-           folder_is_locked(dir, "cluster/logdb") || folder_is_locked(dir, "data/cluster/logdb");
+    static const char *const stores[] = { "db/wukongimdb", "data/db/wukongimdb", "cluster/logdb",
+                                          "data/cluster/logdb" };
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < sizeof(stores) / sizeof(stores[0]); i++)
+        rc = folder_is_locked(dir, stores[i], err);
+    return rc;
 }
 
 /* ---- stores ---------------------------------------------------------------------------------- */
@@ -68,7 +78,7 @@ static int folder_list_shards(const char *path, struct wk_buf *names, wkim_error
 {
     struct shard_name name;
     DIR *dir = opendir(path);
-    int error = 0;
+    int error = dir || errno == ENOENT ? 0 : errno;
 
     for (const struct dirent *e; dir && (e = wk_folder_next(dir, &error));) {
         if (strncmp(e->d_name, "shard", 5) != 0 || strlen(e->d_name) != 8 ||

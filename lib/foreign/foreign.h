@@ -37,8 +37,8 @@ int wk_foreign_read(struct wk_foreign *f, const struct wk_foreign_reader *r, wki
 uint64_t wk_foreign_bytes(const struct wk_foreign *f);     /* of all tables and logs */
 uint64_t wk_foreign_permille(const struct wk_foreign *f);  /* of the messages are read */
 bool wk_foreign_was_stopped(const struct wk_foreign *f);   /* in order: it saved all it had */
-/* A server has the folder open.  On a copy there is none. */
-bool wk_foreign_is_served(const char *dir);
+/* 1: a server has the folder open; 0: none has, as on a copy; WKIM_EIO: that cannot be told. */
+int wk_foreign_is_served(const char *dir, wkim_error *err);
 /* Whether `dir` has the data of a version 2 node: for hints. */
 bool wk_foreign_is_here(const char *dir);
 #endif

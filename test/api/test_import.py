@@ -74,6 +74,14 @@ class Import(srv.Running, unittest.TestCase):
         server.start()
         self.play(server)
 
+    def test_a_lock_that_cannot_be_asked_is_not_taken_for_a_server_that_has_stopped(self):
+        server = self.serve(start=False)
+        old = self.unpack(server, "single")
+        lock = old / "db" / "wukongimdb" / "shard000" / "LOCK"
+        lock.unlink()
+        lock.symlink_to(lock)                   # not even root can open it
+        self.assertIn("cannot tell whether the old server runs", self.move(server, "--from-v2", old, code=2))
+
     def test_half_of_an_import_does_not_serve(self):
         server = self.serve(start=False)
         old = self.unpack(server, "single")

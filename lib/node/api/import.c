@@ -260,13 +260,14 @@ static uint64_t import_have(void *user, const struct wk_item *log)
     return last - 1;
 }
 
-static bool import_is_served(const struct importing *i)
+/* As wk_foreign_is_served, of any of the folders. */
+static int import_is_served(const struct importing *i, wkim_error *err)
 {
-    for (size_t n = 0; n < i->opt->n_dirs; n++) {
-        if (wk_foreign_is_served(i->opt->dirs[n]))
-            return true;
-    }
-    return false;
+    int rc = 0;
+
+    for (size_t n = 0; rc == 0 && n < i->opt->n_dirs; n++)
+        rc = wk_foreign_is_served(i->opt->dirs[n], err);
+    return rc;
 }
 
 /* user NULL: the last pass will tell it. */
@@ -289,7 +290,8 @@ static int import_pass(struct importing *i, bool messages_only, wkim_error *err)
                                               .user = i };
     const struct wk_foreign_options opt = { .lost = i->opt->lossy ? import_on_lost : NULL,
                                             .user = messages_only ? NULL : i,
-                                            .served = messages_only || import_is_served(i),
+                                            .served = messages_only ||
+                                                      import_is_served(i, NULL) > 0,
                                             .messages_only = messages_only };
     const uint64_t began_ms = wk_now_ms(), messages = i->counts.messages;
     int rc = wk_foreign_open(&i->source, i->opt->dirs, i->opt->n_dirs, &opt, err);
@@ -325,15 +327,15 @@ static int import_run(struct importing *i, wkim_error *err)
     if (i->opt->follow && i->opt->n_dirs > 1)
         return wk_fail(err, WKIM_EINVAL, "only one node can be followed: the logs of a cluster may "
                                          "still change at their ends; stop it and import without");
-    while (rc == WKIM_OK && i->opt->follow && import_is_served(i)) {
+    while (rc == WKIM_OK && i->opt->follow && import_is_served(i, NULL) > 0) {
         rc = import_pass(i, true, err);
         i->counts.passes++;
         if (rc == WKIM_OK && i->opt->progress)
             i->opt->progress(i->opt->user, &i->counts);
-        for (int n = 0; rc == WKIM_OK && n < LOOKS && import_is_served(i); n++)
+        for (int n = 0; rc == WKIM_OK && n < LOOKS && import_is_served(i, NULL) > 0; n++)
             import_pause();
     }
-    if (rc == WKIM_OK && i->node && import_is_served(i))
+    if (rc == WKIM_OK && i->node && (rc = import_is_served(i, err)) > 0)
         return wk_fail(err, WKIM_EBUSY, "the old server runs: stop it first, or follow it");
     return rc == WKIM_OK ? import_pass(i, false, err) : rc;
 }

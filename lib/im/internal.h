@@ -382,7 +382,8 @@ enum wk_call_result im_read(struct im_slot *is, struct wk_call *c, im_read_fn ru
 /* Same, but after() runs on the slot's shard instead of finishing. */
 enum wk_call_result im_read_then(struct im_slot *is, struct wk_call *c, im_read_fn run,
                                  void (*after)(struct im_slot *is, struct wk_call *c));
-/* Same, as a slow job: it leaves a reader to the others.  after may be NULL. */
+/* Same, as a slow job: it leaves a reader to the others.  after may be NULL.  When the node stops,
+ * this and the next two leave run out and set c->code, which after must pass on. */
 enum wk_call_result im_read_slowly(struct im_slot *is, struct wk_call *c, im_read_fn run,
                                    void (*after)(struct im_slot *is, struct wk_call *c));
 /* Either of them, for one of many reads that a call of uid makes: users take turns. */

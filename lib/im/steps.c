@@ -36,6 +36,7 @@ struct read {
     im_read_fn run;
     wkim_slice scanned; /* uid whose conversations it scans; empty: none */
     bool postponed;     /* they are many: nothing was read */
+    bool may_be_long;   /* left out when the node stops */
     void (*run_for_node)(struct im *im, struct wk_call *c);
     void (*after)(struct im_slot *is, struct wk_call *c);
 };
@@ -53,6 +54,11 @@ static void step_run_job(struct wk_read_job *j)
     struct read *r = WK_CONTAINER(j, struct read, job);
     uint32_t n = 0;
 
+    if (j->stopping && r->may_be_long) {
+        r->postponed = false;
+        r->call->code = WKIM_ESTOPPED;
+        return;
+    }
     r->postponed = r->scanned.n && !j->slow &&
                    wk_conversation_scan(wk_slot_store(r->is->slot), wk_slot_id(r->is->slot),
                                         r->scanned, step_count_row, &n) > 0;
@@ -108,6 +114,7 @@ static enum wk_call_result step_submit(struct wk_cluster *cl, struct wk_call *c,
         r->shard = r->is ? wk_slot_shard(r->is->slot) : wk_cluster_shard_of(cl, c->slot);
         r->job.run = step_run_job;
         r->job.done = step_job_done;
+        r->may_be_long = r->job.slow || r->job.owner;
         r->job.slow |= wk_blob_slice(c->in).n > QUESTION_BYTES_QUICK;
         rc = wk_readers_submit(wk_cluster_readers(cl), &r->job);
     }

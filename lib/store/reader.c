@@ -107,6 +107,7 @@ static struct wk_read_job *reader_take(struct wk_readers *r)
     struct wk_read_job *j = reader_next_job(line);
     line->owners[j->owner].n--;
     line->n--;
+    j->stopping = r->stopping;
     r->queued--;
     r->running++;
     r->slow_running += j->slow;

@@ -14,6 +14,7 @@ struct wk_read_job {
     /* Below WK_READ_OWNERS.  Owners take turns of equal time, and one that has many jobs is refused
      * first.  0: none; the slow ones share a turn, the quick ones have every other. */
     uint16_t owner;
+    bool stopping; /* set for run: the pool stops, and somebody waits until all jobs are done */
 };
 struct wk_readers;
 /* 0 threads: who made it calls wk_readers_run. */

@@ -322,6 +322,8 @@ static void command_rows_read(struct im_slot *is, struct wk_call *c)
 {
     struct sync *s = c->mark;
 
+    if (c->code != WKIM_OK)
+        s->rc = c->code;
     for (size_t i = 0; i < s->n; i++) {
         struct item *it = &s->items[i];
         it->slot = im_channel_slot(wk_slot_cluster(is->slot), it->type, command_item_id(s, it));

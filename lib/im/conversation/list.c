@@ -199,6 +199,8 @@ static void list_rows_read(struct im_slot *is, struct wk_call *c)
     struct list *l = c->mark;
     (void)is;
 
+    if (c->code != WKIM_OK)
+        l->view.rc = c->code;
     for (size_t i = 0; i < l->view.n; i++)
         list_choose(&l->view.items[i], &l->view);
     im_conv_view_ask(&l->view, list_asked);

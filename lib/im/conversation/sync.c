@@ -202,7 +202,7 @@ static void sync_rows_read(struct im_slot *is, struct wk_call *c)
     (void)is;
 
     if (s->view.rc == WKIM_OK)
-        s->view.rc = sync_choose_ranges(s);
+        s->view.rc = c->code == WKIM_OK ? sync_choose_ranges(s) : c->code;
     im_conv_view_ask(&s->view, sync_choose_page);
 }
 

@@ -477,6 +477,61 @@ static void many_channels_of_one_slot_are_read_in_several_jobs(void **state)
     cl_answer_fini(&a);
 }
 
+static bool has_queued(void *n)
+{
+    return wk_readers_queued(c.readers) == *(const size_t *)n;
+}
+
+static void *read_while(void *starting)
+{
+    while (atomic_load((atomic_bool *)starting))
+        (void)wk_readers_run(c.readers);
+    return NULL;
+}
+
+/* From then on jobs stay in the queue. */
+static void start_without_readers(void)
+{
+    atomic_bool starting = true;
+    pthread_t reader;
+
+    cl_prepare(&c, NULL);
+    assert_int_equal(wk_readers_new(&c.readers, 0, 256), WKIM_OK);
+    assert_int_equal(pthread_create(&reader, NULL, read_while, &starting), 0);
+    cl_up(&c);
+    atomic_store(&starting, false);
+    assert_int_equal(pthread_join(reader, NULL), 0);
+}
+
+/* Thousands may wait.  What is left out must not pass for an empty answer. */
+static void a_node_that_stops_leaves_long_reads_out(void **state)
+{
+    static const uint16_t ops[] = { IM_CONV_SYNC, IM_CONV_CHANNELS, IM_CONV_LIST, IM_CMD_SYNC };
+    static const uint8_t zeros[32];
+    struct cl_call calls[4];
+    size_t n = 4;
+    (void)state;
+
+    start_without_readers();
+    for (size_t i = 0; i < n; i++) {
+        struct wk_buf b = WK_BUF_INIT;
+        wk_buf_str(&b, WK_LIT("eve"));
+        if (ops[i] == IM_CONV_SYNC) {
+            wk_buf_u64(&b, 0);
+            wk_buf_u32(&b, 1);
+        }
+        wk_buf_bytes(&b, zeros, sizeof(zeros));
+        cl_begin(&c, &calls[i], ops[i], cl_slot(&c, "eve"), &b);
+    }
+    cl_until(&c, has_queued, &n);
+    wk_readers_stop(c.readers);
+    for (size_t i = 0; i < n; i++) {
+        struct cl_answer a = cl_take(&c, &calls[i]);
+        assert_int_equal(a.code, WKIM_ESTOPPED);
+        cl_answer_fini(&a);
+    }
+}
+
 static void the_channels_of_a_user_are_bounded_and_its_groups_among_them(void **state)
 {
     struct wk_buf b = WK_BUF_INIT;
@@ -523,6 +578,7 @@ int main(void)
                                   gone),
         cmocka_unit_test_teardown(the_long_reads_of_one_user_do_not_wait_for_all_of_another, gone),
         cmocka_unit_test_teardown(many_channels_of_one_slot_are_read_in_several_jobs, gone),
+        cmocka_unit_test_teardown(a_node_that_stops_leaves_long_reads_out, gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -290,8 +290,7 @@ static void down(struct cl *c)
         return;
     im_keep_stop(c->im);
     wk_cluster_refuse(c->cluster);
-    wk_readers_free(c->readers);
-    c->readers = NULL;
+    wk_readers_stop(c->readers); /* not freed yet: what is drained below may still ask them */
     drain(c);
     im_deliveries_stop(c->im);
     drain(c);
@@ -302,6 +301,8 @@ static void down(struct cl *c)
         c->opt.gone(c);
     im_free(c->im);
     c->im = NULL;
+    wk_readers_free(c->readers);
+    c->readers = NULL;
     for (uint32_t i = 0; i < c->opt.shards; i++)
         wk_shard_fini(&c->shards[i]);
     init_shards(c);

@@ -250,8 +250,8 @@ static void tear_down(struct node *n, enum node_end how)
         im_keep_stop(n->im);
     if (n->host.cluster)
         wk_cluster_refuse(n->host.cluster);
-    wk_readers_free(n->host.readers);
-    n->host.readers = NULL;
+    if (n->host.readers) /* not freed yet: what is drained below may still ask them */
+        wk_readers_stop(n->host.readers);
     drain(n);
     if (how == NODE_STOPS)
         (void)wk_store_flush(wk_sim_store_of(n->host.store), NULL);
@@ -260,6 +260,8 @@ static void tear_down(struct node *n, enum node_end how)
     drain(n);
     im_free(n->im);
     n->im = NULL;
+    wk_readers_free(n->host.readers);
+    n->host.readers = NULL;
     for (uint32_t i = 0; i < n->world->plan.shards; i++)
         wk_shard_fini(&n->shards[i]);
     wk_sim_host_disarm(&n->host);

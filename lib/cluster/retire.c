@@ -90,6 +90,14 @@ static void retire_on_question(struct wk_cluster *c, uint32_t slot, uint16_t nod
 
 /* ---- the replica ----------------------------------------------------------------------------- */
 
+/* A deposed leader may not know yet that this replica has become a member since. */
+static bool retire_knows_more(const struct wk_slot *s, uint64_t left_at)
+{
+    struct wk_raft_status st;
+
+    return wk_slot_status(s, &st) && st.commit > left_at;
+}
+
 static void retire_on_out(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
 {
     struct wk_slot *s = wk_slot_at(c, slot);
@@ -100,7 +108,7 @@ static void retire_on_out(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
 
     /* What is under way comes to its end first; the question comes again. */
     if (cur.bad || !s->asks_out || number != s->asks_out || member != s->member || s->leading ||
-        s->newest_persist || s->log_moves)
+        s->newest_persist || s->log_moves || retire_knows_more(s, left_at))
         return;
     s->asks_out = 0;
     (void)wk_slot_forget(s, left_at);

@@ -265,9 +265,22 @@ static void raft_dispatch(struct wk_raft *r, const struct wk_raft_msg *m)
     }
 }
 
+/* R9: such a sender counts this node as the member that it was before, whose log is gone.  A vote
+ * or an acknowledgement could complete a majority that lacks committed entries. */
+static bool raft_sender_missed_leaving(const struct wk_raft *r, const struct wk_raft_msg *m)
+{
+    const bool tells_commit = m->type == WK_RAFT_MSG_VOTE || m->type == WK_RAFT_MSG_PREVOTE ||
+                              m->type == WK_RAFT_MSG_APPEND || m->type == WK_RAFT_MSG_SNAPSHOT;
+    const uint64_t knows = m->type == WK_RAFT_MSG_SNAPSHOT ? m->index : m->commit;
+
+    return tells_commit && knows < r->opt.left_at;
+}
+
 static int raft_receive(struct wk_raft *r, const struct wk_raft_msg *m)
 {
     const bool vote = m->type == WK_RAFT_MSG_VOTE || m->type == WK_RAFT_MSG_PREVOTE;
+    if (raft_sender_missed_leaving(r, m))
+        return WKIM_OK;
     /* A commit index is valid in every term, so it is used even when the message is refused. */
     if (vote || m->type == WK_RAFT_MSG_VOTE_RESP || m->type == WK_RAFT_MSG_PREVOTE_RESP)
         wk_raft_vote_learn(r, m);

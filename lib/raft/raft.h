@@ -129,7 +129,8 @@ struct wk_raft_options {
     uint64_t last_index;         /* last durable entry, first_index-1 when empty */
     uint64_t applied;
     /* 0, or an entry by which this node was a member no more: it has come back, and reads in the
-     * log how the group was before.  Until that entry is applied it stands for no election. */
+     * log how the group was before.  Until that entry is applied it stands for no election, and
+     * who does not know it to be committed gets neither a vote nor an acknowledgement. */
     uint64_t left_at;
     /* NULL, or the install that a restart interrupted.  The group asks for it again in its first
      * update and votes as if it had the snapshot.  Borrowed until wk_raft_new returns. */

@@ -215,6 +215,26 @@ static void join_link(struct fault *f)
         wk_sim_net_cut(f->world->net, f->node->id - 1u, f->other->id - 1u, false);
 }
 
+/* Several changes of members in a row, of which the other node hears nothing. */
+static void shrink_slot(struct fault *f)
+{
+    struct world *w = f->world;
+
+    f->slot = (uint32_t)(f->amount % w->plan.slots);
+    if (!places_move(w) || w->leaves[f->slot])
+        return;
+    w->leaves[f->slot] = ((1u << w->plan.nodes) - 1) & ~(1u << (f->node->id - 1));
+    cut_link(f);
+}
+
+/* Those who come back meet each other before they hear of the one that stayed. */
+static void grow_slot(struct fault *f)
+{
+    f->world->leaves[f->slot] = 0;
+    join_link(f);
+    pause_node(f);
+}
+
 static void cut_off(struct fault *f, bool cut)
 {
     for (unsigned i = 0; i < f->world->plan.nodes; i++) {
@@ -310,9 +330,10 @@ static const struct kind {
     /* With plan.moves: */
     { "lost disk", lose_disk, start_node, MANY },
     { "slot leaves a node", leave_slot, enter_slot, MANY },
+    { "slot shrinks to one node", shrink_slot, grow_slot, MANY },
 };
 #define KINDS (sizeof(kinds) / sizeof(kinds[0]))
-#define KINDS_OF_MOVES 2
+#define KINDS_OF_MOVES 3
 
 /* Half of the faults hit who leads a slot. */
 static void aim(struct fault *f)

@@ -32,15 +32,26 @@ static void up(struct cl *cl)
         open_slot(cl, WK_SLOT_CONTROL, 2);
 }
 
-static int three(void **state)
+static int begin_with(unsigned nodes)
 {
-    (void)state;
     leads = unleads = closes = undos = apply_fails = 0;
-    nodes_new(&n, 3,
+    nodes_new(&n, nodes,
               &(struct cl_options){
                   .shards = 2, .slots = 4, .machine = &machine, .prepare = prepare, .up = up },
               1);
     return 0;
+}
+
+static int three(void **state)
+{
+    (void)state;
+    return begin_with(3);
+}
+
+static int four(void **state)
+{
+    (void)state;
+    return begin_with(4);
 }
 
 static int gone(void **state)
@@ -131,6 +142,83 @@ static void a_slot_moves_to_another_node(void **state)
     assert_int_equal(copy->sum, 51);
 }
 
+/* ---- replicas that leave --------------------------------------------------------------------- */
+
+static struct wk_slot *slot_on(unsigned node)
+{
+    struct wk_slot *s = wk_cluster_slot(n.node[node].cluster, 0);
+
+    wk_shard_own(s->shard);
+    return s;
+}
+
+/* Slot 0 has the voters 1 to `voters`; the node after them becomes one, too. */
+static void grow(uint8_t voters)
+{
+    struct change ch = { .to = { .voters = { 1, 2, 3, 4 },
+                                 .n_voters = voters,
+                                 .learners = { voters + 1u },
+                                 .n_learners = 1 } };
+
+    open_slot(&n.node[voters], 0, 0);
+    nodes_until(&n, is_changed, &ch);
+    ch.to.n_voters++;
+    ch.to.n_learners = 0;
+    nodes_until(&n, is_changed, &ch);
+    nodes_pass(&n, 200); /* the commit index follows */
+}
+
+static void a_replica_that_came_back_empty_elects_nobody_who_missed_its_leaving(void **state)
+{
+    struct change to_two = { .to = { .voters = { 1, 3 }, .n_voters = 2 } };
+    struct change to_one = { .to = { .voters = { 1 }, .n_voters = 1 } };
+    struct wk_raft_status st;
+    (void)state;
+
+    grow(1);
+    grow(2);
+    nodes_cut(&n, 0, 1); /* node 2 goes on believing in three voters */
+    nodes_cut(&n, 1, 2);
+    nodes_until(&n, is_changed, &to_two);
+    nodes_until(&n, is_changed, &to_one);
+    assert_int_equal(add(0, 1), 1);
+    wk_slot_retire(slot_on(2));
+    nodes_pass(&n, 1000);
+    assert_false(wk_slot_is_open(slot_on(2)));
+
+    open_slot(&n.node[2], 0, 0);
+    nodes_join(&n, 1, 2);
+    nodes_pass(&n, 10000);
+    assert_true(wk_slot_status(slot_on(1), &st));
+    assert_int_not_equal(st.role, WK_RAFT_LEADER);
+    assert_int_equal(add(0, 1), 2);
+}
+
+static void a_leader_from_before_a_replica_came_does_not_send_it_away(void **state)
+{
+    (void)state;
+    grow(1);
+    grow(2);
+    n.slow[0] = 1000000; /* node 1 stands still, and believes that it leads */
+    for (unsigned i = 1; i < 4; i++)
+        nodes_cut(&n, 0, i);
+    nodes_pass(&n, 5000);
+    grow(3);
+    assert_int_equal(add(0, 1), 1);
+
+    nodes_cut(&n, 1, 3);
+    nodes_cut(&n, 2, 3);
+    nodes_kill(&n, 3, false);
+    nodes_start(&n, 3);
+    open_slot(&n.node[3], 0, 0);
+    nodes_join(&n, 0, 3);
+    nodes_rest(&n);
+    assert_int_equal(wk_cluster_leader(n.node[3].cluster, 0), 1);
+    wk_slot_retire(slot_on(3));
+    nodes_pass(&n, 1000);
+    assert_true(wk_slot_is_open(slot_on(3)));
+}
+
 #define THREE(f) cmocka_unit_test_setup_teardown(f, three, gone)
 
 int main(void)
@@ -139,6 +227,9 @@ int main(void)
         THREE(all_nodes_know_who_leads_what_they_do_not_hold),
         THREE(the_controllers_group_is_a_slot_with_rows_of_its_own),
         THREE(a_slot_moves_to_another_node),
+        THREE(a_replica_that_came_back_empty_elects_nobody_who_missed_its_leaving),
+        cmocka_unit_test_setup_teardown(a_leader_from_before_a_replica_came_does_not_send_it_away,
+                                        four, gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

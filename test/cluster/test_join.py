@@ -113,7 +113,9 @@ class Grown(three.Running, unittest.TestCase):
         def check_spread():
             nodes = self.nodes(servers[4])
             self.assertEqual(len(nodes), 5)
-            self.assertTrue(all(n["replicas"] and n["state"] == "active" for n in nodes.values()), nodes)
+            even = 3 * SLOTS // 5                   # until then the slot below may move by itself
+            self.assertTrue(all(n["replicas"] in (even, even + 1) and n["state"] == "active"
+                                for n in nodes.values()), nodes)
         srv.eventually(check_spread, 60)
         slot = servers[4].call("GET", "/cluster/status")[1]["slots"][3]
         other = next(n for n in servers if n not in slot["replicas"])

@@ -342,6 +342,7 @@ void wk_slot_propose(struct wk_slot *s, struct wk_call *c);
 void wk_slot_open(struct wk_slot *s, uint64_t member, const struct wk_raft_conf *first,
                   uint64_t term);
 bool wk_slot_is_open(const struct wk_slot *s); /* @shard */
+uint64_t wk_slot_member(const struct wk_slot *s); /* as which it was opened.  @shard */
 /* The replica is not wanted here any more: once the leader says that its group has given it up, its
  * rows and its log leave this node.  Ask again until it is not open.  @shard */
 void wk_slot_retire(struct wk_slot *s);
@@ -354,6 +355,8 @@ bool wk_slot_is_unfit(const struct wk_slot *s);
 bool wk_slot_gives_up(const struct wk_slot *s);
 /* It has left this node once: who founded the slot counts no more here.  Any thread */
 bool wk_slot_retired(const struct wk_slot *s);
+/* Store or log hold something of a replica, so that it may have a vote.  @shard */
+bool wk_slot_has_data(const struct wk_slot *s);
 /* False: there is no replica, or none that works. @shard */
 bool wk_slot_status(const struct wk_slot *s, struct wk_raft_status *out);
 /* The leader moves the members of the slot to `to`, which differs by one: one learner more, one

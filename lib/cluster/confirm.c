@@ -51,6 +51,15 @@ void wk_confirm_stage(struct wk_shard *sh, struct wk_deferred *h)
         wk_confirm_end(s);
 }
 
+void wk_confirm_then(struct wk_slot *s, void (*then)(struct wk_slot *s))
+{
+    const struct wk_raft_event ev = { .type = WK_RAFT_READ_INDEX, .u.read = ++s->rounds };
+
+    s->then = then;
+    s->then_round = s->rounds;
+    (void)wk_replica_try(s, &ev);
+}
+
 /* Rounds come in their order.  Callers may come with the next call while they are answered. */
 void wk_confirm_heard(struct wk_slot *s, const struct wk_raft_read_state *reads, uint32_t n)
 {
@@ -59,6 +68,8 @@ void wk_confirm_heard(struct wk_slot *s, const struct wk_raft_read_state *reads,
     wk_list_init(&good);
     wk_list_init(&bad);
     for (uint32_t i = 0; i < n; i++) {
+        if (reads[i].tag == s->then_round && reads[i].code == WKIM_OK)
+            s->then(s);
         while (!wk_list_empty(&s->confirming) &&
                WK_CONTAINER(s->confirming.next, struct wk_call, link)->round <= reads[i].tag)
             wk_list_push(reads[i].code == WKIM_OK ? &good : &bad, wk_list_pop(&s->confirming));

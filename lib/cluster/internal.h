@@ -56,6 +56,13 @@ struct wk_handover {
     uint64_t settle_first_ms, settle_last_ms; /* its first and its latest question; 0: none */
 };
 
+/* A replica has asked whether it is out; the answer waits for a round of heartbeats (retire.c). */
+struct wk_retire_question {
+    uint16_t node;
+    uint64_t member, number;
+    uint64_t until_ms; /* so long no other question is taken */
+};
+
 struct wk_slot {
     uint32_t id;
     struct wk_cluster *cluster;
@@ -67,6 +74,7 @@ struct wk_slot {
     uint64_t first_term;
     bool open;                  /* this node has a replica, or is about to */
     uint64_t asks_out;          /* number of its question (retire.c); 0: there is none */
+    struct wk_retire_question asked_out; /* as its leader: that of another replica */
     bool unfit;                 /* its log lost what others count on: it is made anew from them */
     uint64_t unfit_ms;          /* as its leader: when a member last said so; 0: none did */
     void *state;
@@ -103,6 +111,8 @@ struct wk_slot {
     struct wk_list unconfirmed; /* answers of this round, then those whose round is under way */
     struct wk_list confirming;
     struct wk_deferred confirm;
+    void (*then)(struct wk_slot *s); /* wk_confirm_then */
+    uint64_t then_round;
     uint64_t rounds;            /* numbers of them */
     struct wk_handover handover;
     struct wk_seed *seed;       /* its rows become those of another replica; NULL */
@@ -269,9 +279,19 @@ void wk_peers_listen(struct wk_cluster *c);
 void wk_call_answer(struct wk_call *c);
 void wk_call_count(const struct wk_call *c, int by); /* as under way */
 
+/* An answer of the leader (retire.c) counts only if the replica has neither heard nor said anything
+ * since its question: it may be wanted again, or be counted on for what it said. */
+static inline void wk_retire_void(struct wk_slot *s)
+{
+    s->asks_out = 0;
+}
+
 /* confirm.c: whether this node still leads when it answers.  @shard */
 bool wk_confirm_first(struct wk_call *c);          /* true: taken, it is answered later */
 void wk_confirm_stage(struct wk_shard *sh, struct wk_deferred *h);
+/* `then` runs, perhaps at once, when a round that begins now is confirmed, else never; it gives the
+ * core no event.  It takes the place of an earlier one that still waits. */
+void wk_confirm_then(struct wk_slot *s, void (*then)(struct wk_slot *s));
 void wk_confirm_heard(struct wk_slot *s, const struct wk_raft_read_state *reads, uint32_t n);
 void wk_confirm_end(struct wk_slot *s);            /* nobody will confirm what waits */
 

@@ -220,7 +220,9 @@ static bool open_fits(struct wk_slot *s, const struct opening *o)
         return false;
     }
     if (wk_slot_lost(o->known ? &o->g : NULL, o->a.index, &from, &to)) {
-        s->unfit = !wk_replica_sole(s);
+        /* The entries that are lost may be those that gave the slot more voters. */
+        const uint16_t leader = wk_cluster_leader(s->cluster, s->id);
+        s->unfit = !wk_replica_sole(s) || (leader && leader != s->cluster->opt.node_id);
         open_log_fails(s, from, to);
         return false;
     }
@@ -286,6 +288,12 @@ bool wk_slot_is_open(const struct wk_slot *s)
 {
     WK_ASSERT_SHARD(s->shard);
     return s->open;
+}
+
+uint64_t wk_slot_member(const struct wk_slot *s)
+{
+    WK_ASSERT_SHARD(s->shard);
+    return s->member;
 }
 
 bool wk_slot_status(const struct wk_slot *s, struct wk_raft_status *out)

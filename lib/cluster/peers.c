@@ -29,6 +29,7 @@ void wk_peers_send(struct wk_slot *s, const struct wk_raft_msg *m)
 
     if (!w || node >= WK_NODES_MAX)
         return;
+    wk_retire_void(s);
     wk_raft_msg_encode(wk_wire_begin(w, s->shard, node, peers_class(m), WK_WIRE_RAFT, s->id), m);
     wk_wire_end(w, s->shard);
 }
@@ -63,6 +64,7 @@ void wk_peers_release(struct wk_slot *s, struct wk_buf *held)
         const enum wk_link_class class = wk_cursor_u8(&c);
         const wkim_slice m = wk_cursor_bytes(&c, wk_cursor_u32(&c));
         WK_ASSERT(!c.bad);
+        wk_retire_void(s);
         wk_buf_bytes(wk_wire_begin(s->cluster->wire, s->shard, node, class, WK_WIRE_RAFT, s->id),
                      m.p, m.n);
         wk_wire_end(s->cluster->wire, s->shard);
@@ -98,7 +100,7 @@ static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
         rc = WKIM_EDENIED;
     if (rc == WKIM_OK && m.to == s->member) { /* else for who this node was before */
         const struct wk_raft_event ev = { .type = WK_RAFT_RECEIVE, .u.msg = &m };
-        s->asks_out = 0; /* it may be wanted again: an answer that is under way does not count */
+        wk_retire_void(s);
         rc = wk_replica_try(s, &ev);
     }
     wk_raft_msg_fini(&m);

@@ -1,5 +1,6 @@
 /* A replica that its group has given up: others no longer speak to it, so it asks the leader, and
- * its rows and its log leave the node (seed.c).
+ * its rows and its log leave the node (seed.c).  The leader answers only when a majority has said,
+ * after the question, that it still leads: a deposed one does not know who became a member since.
  *
  * One whose log is damaged may have forgotten what it promised: it neither votes nor follows, and
  * says so.  The leader gives it up, and leaves it out until it says so no more: then it comes again
@@ -8,6 +9,7 @@
 #include "base/cursor.h"
 
 #define UNFIT_MS 3000 /* a damaged replica says so each second */
+#define CONFIRM_MS 1000 /* then the next question takes the place of one that is not answered */
 
 static bool retire_knows(const uint64_t *members, uint8_t n, uint64_t member)
 {
@@ -71,6 +73,19 @@ bool wk_slot_gives_up(const struct wk_slot *s)
     return s->unfit_ms && s->shard->now_ms < s->unfit_ms + UNFIT_MS;
 }
 
+static void retire_answer(struct wk_slot *s)
+{
+    struct wk_retire_question *q = &s->asked_out;
+
+    q->until_ms = 0;
+    if (!retire_can_do_without(s, q->member))
+        return;
+    s->unfit_ms = 0; /* it may come again at once: every voter less is a risk */
+    struct wk_buf *b = retire_begin(s, q->node, WK_WIRE_OUT, q->member, q->number);
+    wk_buf_u64(b, atomic_load(&s->applied));
+    wk_wire_end(s->cluster->wire, s->shard);
+}
+
 static void retire_on_question(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
 {
     struct wk_slot *s = wk_slot_at(c, slot);
@@ -80,23 +95,14 @@ static void retire_on_question(struct wk_cluster *c, uint32_t slot, uint16_t nod
 
     if (!cur.bad && unfit && s->led && wk_member_node(member) == node)
         retire_give_up(s, member);
-    if (cur.bad || !retire_can_do_without(s, member))
+    if (cur.bad || !retire_can_do_without(s, member) || s->shard->now_ms < s->asked_out.until_ms)
         return;
-    s->unfit_ms = 0; /* it may come again at once: every voter less is a risk */
-    struct wk_buf *b = retire_begin(s, node, WK_WIRE_OUT, member, number);
-    wk_buf_u64(b, atomic_load(&s->applied));
-    wk_wire_end(c->wire, s->shard);
+    s->asked_out = (struct wk_retire_question){ .node = node, .member = member, .number = number,
+                                                .until_ms = s->shard->now_ms + CONFIRM_MS };
+    wk_confirm_then(s, retire_answer);
 }
 
 /* ---- the replica ----------------------------------------------------------------------------- */
-
-/* A deposed leader may not know yet that this replica has become a member since. */
-static bool retire_knows_more(const struct wk_slot *s, uint64_t left_at)
-{
-    struct wk_raft_status st;
-
-    return wk_slot_status(s, &st) && st.commit > left_at;
-}
 
 static void retire_on_out(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
 {
@@ -108,7 +114,7 @@ static void retire_on_out(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
 
     /* What is under way comes to its end first; the question comes again. */
     if (cur.bad || !s->asks_out || number != s->asks_out || member != s->member || s->leading ||
-        s->newest_persist || s->log_moves || retire_knows_more(s, left_at))
+        s->newest_persist || s->log_moves)
         return;
     s->asks_out = 0;
     (void)wk_slot_forget(s, left_at);
@@ -119,7 +125,9 @@ void wk_slot_retire(struct wk_slot *s)
     const uint16_t leader = wk_cluster_leader(s->cluster, s->id);
 
     WK_ASSERT_SHARD(s->shard);
-    if (!s->open || wk_slot_forgets(s) || !leader || leader == s->cluster->opt.node_id ||
+    if (!s->open || wk_slot_forgets(s) || !leader || leader == s->cluster->opt.node_id)
+        return;
+    if (!s->asks_out && /* else the same again: its answer may be on the way */
         wk_clock_random(s->cluster->opt.clock, &s->asks_out, sizeof(s->asks_out)) != WKIM_OK)
         return;
     struct wk_buf *b = retire_begin(s, leader, WK_WIRE_MEMBER, s->member, s->asks_out);
@@ -151,6 +159,21 @@ bool wk_slot_retired(const struct wk_slot *s)
     struct wk_seed_mark m;
 
     return wk_seed_mark_get(s->cluster->opt.store, s->id, &m) == WKIM_OK && m.what == WK_MARK_GONE;
+}
+
+/* Rows that were not flushed are gone after a crash: then the log alone tells of a replica.  What
+ * cannot be read counts as there. */
+bool wk_slot_has_data(const struct wk_slot *s)
+{
+    struct wk_wal_group_state g;
+    struct wk_row_applied row;
+    struct wk_seed_mark m;
+
+    if (wk_applied_get(s->cluster->opt.store, s->id, &row) != WKIM_ENOTFOUND ||
+        wk_seed_mark_get(s->cluster->opt.store, s->id, &m) != WKIM_OK || m.what == WK_MARK_PULLS)
+        return true;
+    const int rc = wk_wal_writer_group_find(s->cluster->writer, s->id, &g);
+    return rc == WKIM_OK ? g.last_index > 0 || g.code != WKIM_OK : rc != WKIM_ENOTFOUND;
 }
 
 void wk_retire_listen(struct wk_cluster *c)

@@ -116,7 +116,7 @@ static void founding_join(struct wk_control *k, bool votes)
 
     if (!m)
         return; /* it comes with the next pulse */
-    if (n && n->state == WK_MEMBERS_AWAITED && m->origin == wk_found_origin(k->found) &&
+    if (n && wk_members_awaits(n) && m->origin == wk_found_origin(k->found) &&
         wk_found_come(k->found))
         return; /* first it votes */
     memcpy(self.uuid, k->own.uuid, sizeof(self.uuid));
@@ -161,6 +161,13 @@ static bool founding_is_over(const struct wk_control *k)
            memcmp(n->uuid, k->own.uuid, sizeof(n->uuid)) == 0;
 }
 
+static void founding_count_out(struct wk_control *k)
+{
+    for (uint16_t node = 1; node < WK_NODES_MAX; node++)
+        if (k->peers[node] && !wk_cluster_linked(k->cluster, node))
+            wk_found_lost(k->found, node);
+}
+
 void wk_founding_beat(struct wk_control *k)
 {
     const struct wk_raft_conf alone = { .voters = { k->own.id }, .n_voters = 1 };
@@ -169,6 +176,7 @@ void wk_founding_beat(struct wk_control *k)
     if (founding_is_over(k) || founding_listens(k))
         return;
     if (!k->holds) {
+        founding_count_out(k);
         founding_give_up(k);
         wk_found_next(k->found, &next);
     }

@@ -9,7 +9,7 @@ static enum wk_standing meet_standing(const struct wk_members *m, const struct w
         return WK_STANDING_STRANGER;
     if (n->state == WK_MEMBERS_REMOVED)
         return WK_STANDING_REMOVED;
-    if (n->state == WK_MEMBERS_AWAITED)
+    if (wk_members_awaits(n))
         return WK_STANDING_MEMBER; /* it votes for the controller before it joins */
     return memcmp(n->uuid, c->uuid, sizeof(n->uuid)) ? WK_STANDING_STRANGER : WK_STANDING_MEMBER;
 }

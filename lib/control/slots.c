@@ -30,16 +30,15 @@ static bool slots_began(const struct wk_members_slot *ms, uint64_t member)
 
 /* At a start those are opened, too, that the document no longer wants here: they may still have a
  * vote.  Who has left a slot that it founded comes back as any other node. */
-static void slots_open(struct wk_control_shard *p, struct wk_slot *s, uint32_t slot,
+static void slots_open(struct wk_control_shard *p, struct wk_slot *s,
                        const struct wk_members_slot *ms)
 {
     const uint64_t member = p->doc->member;
     const bool began = slots_began(ms, member) && !wk_slot_retired(s);
     struct wk_raft_conf first = { 0 };
-    struct wk_row_applied row;
 
     if (!wk_members_place_has(&ms->place, p->k->own.id) &&
-        (p->opened || (!began && wk_applied_get(p->k->opt.store, slot, &row) != WKIM_OK)))
+        (p->opened || (!began && !wk_slot_has_data(s))))
         return;
     if (began)
         wk_members_first(ms, &first);
@@ -99,10 +98,14 @@ static bool slots_look_at(struct wk_control_shard *p, uint32_t slot, _Atomic uin
     struct wk_slot *s = wk_cluster_slot(p->k->cluster, slot);
 
     wk_slot_find_leader(s, ms->place.wanted, ms->place.n_wanted);
-    if (wk_slot_is_open(s))
-        return slots_step(p, s, slot, ms, told);
-    slots_open(p, s, slot, ms);
-    return false;
+    if (!wk_slot_is_open(s)) {
+        slots_open(p, s, ms);
+        return false;
+    }
+    /* It voted as a founder and has joined as another member, to which its group speaks now. */
+    if (slot == WK_SLOT_CONTROL && wk_slot_member(s) != p->doc->member)
+        return !wk_slot_drop(s);
+    return slots_step(p, s, slot, ms, told);
 }
 
 static void slots_look(struct wk_control_shard *p)

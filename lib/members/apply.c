@@ -80,6 +80,7 @@ static int apply_found_nodes(struct apply *a, struct wk_members *m)
             return rc;
         if (n.state != WK_MEMBERS_AWAITED)
             n.state = WK_MEMBERS_ACTIVE;
+        n.absent = false;
         n.generation = 0;
         n.changed = a->next;
         if (n.more)
@@ -201,8 +202,10 @@ static int apply_join_new(struct apply *a, struct wk_members_node *told)
     if (n && (n->generation != a->c->replaces || n->generation == UINT32_MAX))
         return wk_fail(a->err, WKIM_EEXIST, "another node has joined as node %u meanwhile",
                        told->id);
-    told->state = WK_MEMBERS_JOINING;
-    told->generation = n && n->state != WK_MEMBERS_AWAITED ? n->generation + 1 : !a->c->founding;
+    const bool awaited = n && wk_members_awaits(n);
+    told->state = awaited && n->absent ? WK_MEMBERS_LEAVING : WK_MEMBERS_JOINING;
+    told->absent = false;
+    told->generation = n && !awaited ? n->generation + 1 : !a->c->founding;
     told->changed = a->next;
     if (n) {
         wk_members_node_fini(n);
@@ -260,8 +263,11 @@ static int apply_state(struct apply *a)
             return wk_fail(a->err, WKIM_EDENIED,
                            "node %u cannot leave: there is no other one to hold the data", n->id);
     }
+    if (a->c->op == WK_MEMBERS_STAY && n->absent)
+        to = WK_MEMBERS_AWAITED;
     if (n->state == to)
         return WKIM_OK;
+    n->absent = n->state == WK_MEMBERS_AWAITED;
     n->state = to;
     apply_node_changed(a, n);
     return WKIM_OK;

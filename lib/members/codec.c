@@ -70,6 +70,7 @@ void wk_members_node_encode(struct wk_buf *out, const struct wk_members_node *n)
     codec_text_put(out, WK_NODE_API, n->api);
     codec_text_put(out, WK_NODE_ADDRESSES, n->addresses);
     wk_tlv_put_number(out, WK_NODE_CHANGED, n->changed);
+    wk_tlv_put_number(out, WK_NODE_ABSENT, n->absent);
     codec_more_put(out, n->more);
 }
 
@@ -90,6 +91,7 @@ static void codec_node_field(struct wk_cursor *c, const struct wk_tlv *f, struct
     case WK_NODE_ZONE: codec_text_read(c, f, n->zone, sizeof(n->zone)); break;
     case WK_NODE_API: codec_text_read(c, f, n->api, sizeof(n->api)); break;
     case WK_NODE_ADDRESSES: codec_text_read(c, f, n->addresses, sizeof(n->addresses)); break;
+    case WK_NODE_ABSENT: n->absent = wk_tlv_number(c, f, 1); break;
     case WK_NODE_CHANGED: n->changed = wk_tlv_number(c, f, UINT64_MAX); break;
     default: wk_buf_bytes(unknown, f->whole.p, f->whole.n); break;
     }

@@ -251,15 +251,14 @@ void wk_found_free(struct wk_found *f)
 
 /* ---- what to do ------------------------------------------------------------------------------ */
 
-/* The cluster to join: its node with the lowest id; NULL: none, or several (*differ). */
-static const struct found_peer *found_cluster(const struct wk_found *f, bool *differ)
+static const struct found_peer *found_member(const struct wk_found *f, bool linked, bool *differ)
 {
     const struct found_peer *to = NULL;
 
     *differ = false;
     for (uint32_t i = 0; i < f->n_peers; i++) {
         const struct found_peer *p = &f->peers[i];
-        if (!p->linked || p->stage != FOUND_MEMBER)
+        if (p->linked != linked || p->stage != FOUND_MEMBER)
             continue;
         /* Who takes part in a founding has a vote there: it leaves by wk_found_give_up. */
         if (f->stage == FOUND_FOUNDING && p->origin != f->origin)
@@ -270,6 +269,15 @@ static const struct found_peer *found_cluster(const struct wk_found *f, bool *di
             to = p;
     }
     return *differ ? NULL : to;
+}
+
+/* The cluster to join: its node with the lowest id; NULL: none, or several (*differ).  One that is
+ * out of reach is waited for: a second one founded meanwhile could never be merged with it. */
+static const struct found_peer *found_cluster(const struct wk_found *f, bool *differ)
+{
+    const struct found_peer *to = found_member(f, true, differ);
+
+    return to || *differ ? to : found_member(f, false, differ);
 }
 
 static void found_begin(struct wk_found *f)

@@ -42,7 +42,7 @@ static enum wk_members_verdict identity_unknown(const struct wk_members *m,
                 m->nodes[i].id, m->nodes[i].id);
         return WK_MEMBERS_RENAMED;
     }
-    if (!n || n->state == WK_MEMBERS_AWAITED)
+    if (!n || wk_members_awaits(n))
         return WK_MEMBERS_NEW;
     wk_fail(err, WKIM_OK, "node %u has new data: what it held and voted for before counts as lost",
             c->id);

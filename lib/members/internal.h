@@ -15,7 +15,8 @@ enum wk_members_node_tag {
     WK_NODE_ZONE = 7,
     WK_NODE_API = 8,
     WK_NODE_ADDRESSES = 9,
-    WK_NODE_CHANGED = 10
+    WK_NODE_CHANGED = 10,
+    WK_NODE_ABSENT = 11
 };
 
 /* The fields of a place; a slot and a planner's command have them under the same tags. */

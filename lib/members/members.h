@@ -41,6 +41,7 @@ struct wk_members_node {
     uint64_t changed; /* version of the document that changed it last */
     uint16_t id;
     uint8_t state;   /* enum wk_members_state */
+    bool absent;     /* LEAVING, and was AWAITED before: wk_members_awaits */
     uint16_t weight; /* share of replicas; 0: holds none */
     uint32_t generation;
     uint32_t level;                      /* highest feature level that it can write */
@@ -102,6 +103,12 @@ const struct wk_members_slot *wk_members_slot(const struct wk_members *m, uint32
 static inline uint64_t wk_members_id(const struct wk_members_node *n)
 {
     return (uint64_t)n->generation << 16 | n->id;
+}
+/* A node of cluster.initNodes that has not come: nobody has its uuid, and who comes under its id
+ * has its votes.  They count also while it leaves. */
+static inline bool wk_members_awaits(const struct wk_members_node *n)
+{
+    return n->state == WK_MEMBERS_AWAITED || (n->state == WK_MEMBERS_LEAVING && n->absent);
 }
 static inline uint32_t wk_members_voters(uint32_t n_wanted)
 {

@@ -16,7 +16,7 @@ struct run {
     struct wk_rng r;
     uint64_t acked[SLOTS], tried[SLOTS];
     struct ask ask[CALLS];
-    unsigned steps;
+    bool loses_rows; /* at a kill: those that were not flushed */
 };
 
 static uint64_t below(struct run *w, uint64_t most)
@@ -76,7 +76,7 @@ static void fault(struct run *w)
     case 0:
     case 1:
         if (n.up[a] && ups() > 1)
-            nodes_kill(&n, a, false);
+            nodes_kill(&n, a, w->loses_rows);
         break;
     case 2:
     case 3:
@@ -168,6 +168,7 @@ static void one(uint64_t seed)
 
     memset(&w, 0, sizeof(w));
     wk_rng_seed(&w.r, seed);
+    w.loses_rows = seed % 2 == 0;
     const unsigned nodes = 1 + (unsigned)below(&w, NODES_MAX);
     world_new(nodes, SLOTS);
     wk_rng_seed(&n.rng, seed);

@@ -175,10 +175,10 @@ static void join(struct world *w, uint32_t i, uint32_t asked, bool runs)
 
     if (!at->on || w->c->cut[i][asked] || w->c->cut[asked][i] || !wk_members_founded(&at->doc))
         return;
-    if (known && known->state == WK_MEMBERS_AWAITED && at->doc.origin == wk_found_origin(h->f) &&
+    if (known && wk_members_awaits(known) && at->doc.origin == wk_found_origin(h->f) &&
         wk_found_come(h->f))
         return;
-    if (!known || known->state == WK_MEMBERS_AWAITED) {
+    if (!known || wk_members_awaits(known)) {
         for (uint32_t k = 1; k <= w->n; k++)
             if (leads(w, k, &term) && !w->c->cut[asked][k])
                 propose(w, k,

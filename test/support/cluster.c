@@ -151,6 +151,69 @@ static void open_log_folder(struct cl *c)
                             .list = fs_list };
 }
 
+/* A flush is told only its back end: these say whose it is. */
+static pthread_mutex_t keepers_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct {
+    struct cl *cl;
+    void *backend;
+} keepers[16];
+
+static void set_keeper(struct cl *c, void *backend)
+{
+    size_t i = c->opt.node_id;
+
+    if (i >= sizeof(keepers) / sizeof(keepers[0]))
+        give_up("keeps_flushes needs a lower node id");
+    pthread_mutex_lock(&keepers_lock);
+    keepers[i].cl = c;
+    keepers[i].backend = backend;
+    pthread_mutex_unlock(&keepers_lock);
+}
+
+struct keeping {
+    struct wk_buf *batch;
+    uint8_t column;
+};
+
+static int keep_row(void *arg, wkim_slice key, wkim_slice value)
+{
+    const struct keeping *k = arg;
+    const struct wk_op op = { WK_OP_PUT, k->column, 0, (uint32_t)key.n, (uint32_t)value.n };
+
+    wk_buf_bytes(k->batch, &op, sizeof(op));
+    wk_buf_bytes(k->batch, key.p, key.n);
+    wk_buf_bytes(k->batch, value.p, value.n);
+    return 0;
+}
+
+static int keep_rows(void *backend, struct wkim_error *err)
+{
+    const struct wk_range all = { .lo = WK_LIT("\0"), .hi = WK_LIT("\xff\xff\xff\xff") };
+    struct wk_store cut = { 0 };
+    size_t i = 0;
+    (void)err;
+
+    pthread_mutex_lock(&keepers_lock);
+    while (keepers[i].backend != backend)
+        i++;
+    struct cl *c = keepers[i].cl;
+    if (c->store_ops->cut(backend, all.lo, all.hi, &cut) != WKIM_OK)
+        give_up("the rows cannot be kept");
+    wk_buf_clear(&c->flushed);
+    for (uint8_t k = 0; k < WK_COLUMN_COUNT; k++)
+        (void)cut.ops->scan(cut.self, k, &all, keep_row, &(struct keeping){ &c->flushed, k });
+    cut.ops->close(cut.self);
+    pthread_mutex_unlock(&keepers_lock);
+    return WKIM_OK;
+}
+
+static void close_store(struct cl *c)
+{
+    if (c->opt.keeps_flushes)
+        set_keeper(c, NULL);
+    wk_store_close(c->store);
+}
+
 static void open_store(struct cl *c)
 {
     if (wk_store_open(&c->store, NULL, NULL, NULL) != WKIM_OK)
@@ -158,6 +221,12 @@ static void open_store(struct cl *c)
     c->store_ops = c->store->ops;
     c->own_ops = *c->store_ops;
     c->store->ops = &c->own_ops;
+    if (!c->opt.keeps_flushes)
+        return;
+    set_keeper(c, c->store->self);
+    c->own_ops.flush = keep_rows;
+    if (c->store_ops->write(c->store->self, NULL, wk_buf_slice(&c->flushed), NULL) != WKIM_OK)
+        give_up("the flushed rows do not come back");
 }
 
 int cl_try_up(struct cl *c)
@@ -310,7 +379,7 @@ static void down(struct cl *c)
 
 static void wipe_store(struct cl *c)
 {
-    wk_store_close(c->store);
+    close_store(c);
     open_store(c);
 }
 
@@ -342,6 +411,7 @@ void cl_renew(struct cl *c)
     tmpdir_remove(&c->dir);
     tmpdir_new(&c->dir);
     open_log_folder(c);
+    wk_buf_clear(&c->flushed);
     wipe_store(c);
 }
 
@@ -354,7 +424,8 @@ void cl_restart(struct cl *c, bool wipe)
 void cl_free(struct cl *c)
 {
     down(c);
-    wk_store_close(c->store);
+    close_store(c);
+    wk_buf_fini(&c->flushed);
     wk_fs_posix_free(&c->posix);
     tmpdir_remove(&c->dir);
     for (uint32_t i = 0; i < c->opt.shards; i++)

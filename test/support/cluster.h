@@ -25,6 +25,7 @@ struct cl_options {
     void (*up)(struct cl *c);              /* it has started */
     void (*gone)(struct cl *c);            /* it is no more */
     bool token_auth, strict_allow, not_idempotent;
+    bool keeps_flushes;                    /* a wipe leaves the rows of the last flush, else none */
     uint64_t idle_channels_max;            /* 0: 64 */
     uint64_t log_bytes_max, log_segment_bytes; /* 0: no limit; a segment of the usual size */
     const struct wk_slot_machine *machine; /* NULL: im */
@@ -44,6 +45,7 @@ struct cl {
     struct wk_store *store;
     const struct wk_backend_ops *store_ops; /* the real ones */
     struct wk_backend_ops own_ops;          /* that the store uses: `write` may be one that fails */
+    struct wk_buf flushed;                  /* with keeps_flushes: a batch of all rows */
     struct wk_readers *readers;
     struct wk_fs posix, fs;
     struct im *im;

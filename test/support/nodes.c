@@ -1,10 +1,13 @@
 #include "nodes.h"
 #include "cluster/internal.h"
+#include <dirent.h>
+#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #define STEP_MS 10
 #define TICK_APART_MS 30 /* nodes that tick at the same moment would split many votes */
@@ -193,6 +196,12 @@ void nodes_step(struct nodes *n)
         (void)cl_poll(&n->node[i], (uint32_t)wk_rng_below(&n->rng, n->node[i].opt.shards));
 }
 
+void nodes_deliver(struct nodes *n)
+{
+    while (deliver(n))
+        continue;
+}
+
 static time_t machine_s(void)
 {
     struct timespec t;
@@ -287,6 +296,35 @@ void nodes_even(struct nodes *n)
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */
+
+static bool damage_file(int fd)
+{
+    static uint8_t bytes[1 << 20], zeros[1000];
+    ssize_t n_bytes = pread(fd, bytes, sizeof(bytes), 0);
+
+    while (n_bytes > 0 && !bytes[n_bytes - 1])
+        n_bytes--; /* room for later entries */
+    return n_bytes > (ssize_t)(4 * sizeof(zeros)) &&
+           pwrite(fd, zeros, sizeof(zeros), n_bytes / 2) == sizeof(zeros);
+}
+
+void nodes_damage_log(struct nodes *n, unsigned node)
+{
+    char path[600];
+    DIR *dir = opendir(tmpdir_path(&n->node[node].dir, path, sizeof(path), "log"));
+    unsigned files = 0;
+
+    for (const struct dirent *e; dir && (e = readdir(dir));) {
+        const int fd = e->d_name[0] == '.' ? -1 : openat(dirfd(dir), e->d_name, O_RDWR);
+        if (fd < 0)
+            continue;
+        files += damage_file(fd);
+        close(fd);
+    }
+    if (!files)
+        give_up("node %u has no log that is long enough to be damaged", node + 1);
+    closedir(dir);
+}
 
 void nodes_start(struct nodes *n, unsigned node)
 {

@@ -50,6 +50,8 @@ void nodes_free(struct nodes *n);
 
 /* The process dies; wipe: with all rows that were not flushed.  Links to it go down. */
 void nodes_kill(struct nodes *n, unsigned node, bool wipe);
+/* Of a node that is down: entries of some slots are gone, with others behind them. */
+void nodes_damage_log(struct nodes *n, unsigned node);
 void nodes_start(struct nodes *n, unsigned node);
 /* Frames on their way are lost and both ends hear of it; join: both hear that it is there. */
 void nodes_cut(struct nodes *n, unsigned a, unsigned b);
@@ -59,6 +61,7 @@ void nodes_hold(struct nodes *n, unsigned node, bool hold);
 
 /* One round of some shard, or a frame arrives.  Time stands still. */
 void nodes_step(struct nodes *n);
+void nodes_deliver(struct nodes *n); /* all frames that are due arrive; no shard runs */
 void nodes_rest(struct nodes *n); /* until nobody has anything to do at this moment */
 void nodes_pass(struct nodes *n, unsigned ms);
 /* Time passes until cond holds; gives up after a minute of it. */

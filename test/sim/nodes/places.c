@@ -32,12 +32,9 @@ static void places_open(struct node *n, struct wk_slot *s, bool starts)
 {
     const bool founds = !n->generation && !wk_slot_retired(s);
     struct wk_raft_conf first = { 0 };
-    struct wk_row_applied row;
 
     /* One that is not wanted here may still have a vote. */
-    if (!places_want(n->world, s->id, n->id) &&
-        !(starts &&
-          (founds || wk_applied_get(wk_sim_store_of(n->host.store), s->id, &row) == WKIM_OK)))
+    if (!places_want(n->world, s->id, n->id) && !(starts && (founds || wk_slot_has_data(s))))
         return;
     for (uint16_t i = 1; i <= n->world->plan.nodes && founds; i++)
         first.voters[first.n_voters++] = i;

@@ -194,23 +194,28 @@ static void a_replica_that_came_back_empty_elects_nobody_who_missed_its_leaving(
     assert_int_equal(add(0, 1), 2);
 }
 
-static void a_leader_from_before_a_replica_came_does_not_send_it_away(void **state)
+/* Node 1 stands still and believes that it leads, while node 4 becomes a voter; that one starts
+ * again, reaches only node 1, and asks it. */
+static void ask_a_deposed_leader(bool damaged)
 {
-    (void)state;
     grow(1);
     grow(2);
-    n.slow[0] = 1000000; /* node 1 stands still, and believes that it leads */
+    n.slow[0] = 1000000;
     for (unsigned i = 1; i < 4; i++)
         nodes_cut(&n, 0, i);
     nodes_pass(&n, 5000);
     grow(3);
-    assert_int_equal(add(0, 1), 1);
+    for (uint64_t i = 1; i <= 60; i++)
+        assert_int_equal(add(0, 1), i);
 
     nodes_cut(&n, 1, 3);
     nodes_cut(&n, 2, 3);
     nodes_kill(&n, 3, false);
+    if (damaged)
+        nodes_damage_log(&n, 3);
     nodes_start(&n, 3);
     open_slot(&n.node[3], 0, 0);
+    assert_int_equal(wk_slot_is_unfit(slot_on(3)), damaged);
     nodes_join(&n, 0, 3);
     nodes_rest(&n);
     assert_int_equal(wk_cluster_leader(n.node[3].cluster, 0), 1);
@@ -219,7 +224,60 @@ static void a_leader_from_before_a_replica_came_does_not_send_it_away(void **sta
     assert_true(wk_slot_is_open(slot_on(3)));
 }
 
+static void a_deposed_leader_sends_no_replica_away(void **state)
+{
+    (void)state;
+    ask_a_deposed_leader(false);
+}
+
+static void a_deposed_leader_sends_no_damaged_replica_away(void **state)
+{
+    (void)state;
+    ask_a_deposed_leader(true);
+}
+
+/* Asked again and again, as by a busy shard, on a line where the answer takes longer. */
+static void a_replica_leaves_also_when_answers_are_slow(void **state)
+{
+    struct change to_two = { .to = { .voters = { 1, 2 }, .n_voters = 2 } };
+    (void)state;
+
+    grow(1);
+    grow(2);
+    nodes_until(&n, is_changed, &to_two);
+    n.delay_ms = 400;
+    for (unsigned i = 0; i < 600 && wk_slot_is_open(slot_on(2)); i++) {
+        wk_slot_retire(slot_on(2));
+        nodes_pass(&n, 10);
+    }
+    assert_false(wk_slot_is_open(slot_on(2)));
+}
+
+/* The leader could hear the acknowledgement after it has taken the node in again, and would count
+ * on entries that are gone. */
+static void who_acknowledges_after_its_question_has_to_ask_again(void **state)
+{
+    struct change to_two = { .to = { .voters = { 1, 2 }, .n_voters = 2 } };
+    (void)state;
+
+    grow(1);
+    grow(2);
+    nodes_hold(&n, 2, true); /* it gets its removal when the others have applied it */
+    nodes_until(&n, is_changed, &to_two);
+    nodes_hold(&n, 2, false);
+    nodes_deliver(&n);
+    (void)cl_poll(&n.node[2], slot_on(2)->shard->index);
+    assert_non_null(slot_on(2)->newest_persist);
+    wk_slot_retire(slot_on(2));
+    nodes_pass(&n, 500);
+    assert_true(wk_slot_is_open(slot_on(2)));
+    wk_slot_retire(slot_on(2));
+    nodes_pass(&n, 500);
+    assert_false(wk_slot_is_open(slot_on(2)));
+}
+
 #define THREE(f) cmocka_unit_test_setup_teardown(f, three, gone)
+#define FOUR(f) cmocka_unit_test_setup_teardown(f, four, gone)
 
 int main(void)
 {
@@ -228,8 +286,10 @@ int main(void)
         THREE(the_controllers_group_is_a_slot_with_rows_of_its_own),
         THREE(a_slot_moves_to_another_node),
         THREE(a_replica_that_came_back_empty_elects_nobody_who_missed_its_leaving),
-        cmocka_unit_test_setup_teardown(a_leader_from_before_a_replica_came_does_not_send_it_away,
-                                        four, gone),
+        FOUR(a_deposed_leader_sends_no_replica_away),
+        FOUR(a_deposed_leader_sends_no_damaged_replica_away),
+        THREE(a_replica_leaves_also_when_answers_are_slow),
+        THREE(who_acknowledges_after_its_question_has_to_ask_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

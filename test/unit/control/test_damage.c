@@ -1,8 +1,5 @@
 /* The storage of one node is damaged or fails: the others have all, and go on. */
 #include "world.h"
-#include <dirent.h>
-#include <fcntl.h>
-#include <unistd.h>
 
 #define SLOTS 4u
 
@@ -17,36 +14,6 @@ static void write_all(uint64_t sum)
 {
     for (uint32_t i = 0; i < SLOTS; i++)
         assert_int_equal(world_add(i, 1), sum);
-}
-
-/* Zeros in the middle of the file: entries of some slots are gone, with others behind them. */
-static bool damage_file(int fd)
-{
-    static uint8_t bytes[1 << 20], zeros[1000];
-    ssize_t n_bytes = pread(fd, bytes, sizeof(bytes), 0);
-
-    while (n_bytes > 0 && !bytes[n_bytes - 1])
-        n_bytes--; /* room for later entries */
-    return n_bytes > (ssize_t)(4 * sizeof(zeros)) &&
-           pwrite(fd, zeros, sizeof(zeros), n_bytes / 2) == sizeof(zeros);
-}
-
-static void damage_log(unsigned node)
-{
-    char path[600];
-    DIR *dir = opendir(tmpdir_path(&n.node[node].dir, path, sizeof(path), "log"));
-    unsigned files = 0;
-
-    assert_non_null(dir);
-    for (const struct dirent *e; (e = readdir(dir));) {
-        const int fd = e->d_name[0] == '.' ? -1 : openat(dirfd(dir), e->d_name, O_RDWR);
-        if (fd < 0)
-            continue;
-        files += damage_file(fd);
-        close(fd);
-    }
-    closedir(dir);
-    assert_true(files > 0);
 }
 
 static unsigned unfit(unsigned node)
@@ -69,7 +36,7 @@ static void a_replica_whose_log_is_damaged_is_made_anew(void **state)
     for (uint64_t i = 1; i <= 20; i++)
         write_all(i);
     nodes_kill(&n, 0, false);
-    damage_log(0);
+    nodes_damage_log(&n, 0);
     nodes_pass(&n, 5000); /* the others lead what it led */
     write_all(21);
     nodes_start(&n, 0);
@@ -84,6 +51,63 @@ static void a_replica_whose_log_is_damaged_is_made_anew(void **state)
     world_settle();
     nodes_even(&n);
     assert_true(cl_hash(&n.node[0]) == cl_hash(&n.node[2]));
+}
+
+/* Its flushed rows name it as the only voter. */
+static void the_first_node_of_a_grown_cluster_is_made_anew_too(void **state)
+{
+    (void)state;
+    world_new(3, SLOTS);
+    world_list(1);
+    nodes_start(&n, 0);
+    world_settle();
+    write_all(1);
+    assert_int_equal(wk_store_flush(n.node[0].store, NULL), WKIM_OK);
+    world_list(0);
+    for (unsigned i = 1; i < 3; i++) {
+        nodes_start(&n, i);
+        world_settle();
+    }
+    for (uint64_t i = 2; i <= 60; i++)
+        write_all(i);
+    nodes_kill(&n, 0, true);
+    nodes_damage_log(&n, 0);
+    nodes_pass(&n, 5000);
+    write_all(61);
+    nodes_start(&n, 0);
+    nodes_pass(&n, 30000);
+    for (uint32_t i = 0; i < SLOTS; i++)
+        assert_int_equal(wk_cluster_slot(n.node[0].cluster, i)->trouble.code, WKIM_OK);
+    world_settle();
+    nodes_even(&n);
+    assert_true(cl_hash(&n.node[0]) == cl_hash(&n.node[2]));
+}
+
+/* After the crash only its log tells of the slots that came to it, and the document wants none. */
+static void a_node_that_crashed_before_a_flush_hands_its_slots_over(void **state)
+{
+    const struct wk_members_command leave = { .op = WK_MEMBERS_LEAVE, .node = 2 };
+    struct wk_buf b = WK_BUF_INIT;
+    (void)state;
+
+    world_new(2, SLOTS);
+    world_replicas = 1;
+    world_list(1);
+    nodes_start(&n, 0);
+    world_settle();
+    world_list(0);
+    nodes_start(&n, 1);
+    world_settle();
+    write_all(1);
+    nodes_kill(&n, 1, true);
+    wk_members_command(&b, &leave);
+    struct cl_answer a = nodes_do(&n, 0, WK_CONTROL_CHANGE, WK_SLOT_CONTROL, &b);
+    cl_answer_fini(&a);
+    assert_int_equal(a.code, WKIM_OK);
+    nodes_pass(&n, 3000);
+    nodes_start(&n, 1);
+    world_settle();
+    write_all(2);
 }
 
 static unsigned led_by(unsigned node)
@@ -155,6 +179,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         W(a_replica_whose_log_is_damaged_is_made_anew),
+        W(the_first_node_of_a_grown_cluster_is_made_anew_too),
+        W(a_node_that_crashed_before_a_flush_hands_its_slots_over),
         W(a_node_that_cannot_apply_is_given_no_leadership),
         W(a_node_that_wins_an_election_and_cannot_apply_gives_way),
     };

@@ -60,7 +60,6 @@ static void who_comes_late_joins(void **state)
     }
 }
 
-/* Two of three are enough, whichever they are and whenever the third came. */
 /* The groups that the missing node was to begin do not wait for an election timeout. */
 static void two_of_three_serve_within_two_seconds(void **state)
 {
@@ -76,6 +75,7 @@ static void two_of_three_serve_within_two_seconds(void **state)
         assert_int_not_equal(wk_cluster_leader(n.node[1].cluster, i), 0);
 }
 
+/* Two of three are enough, whichever they are and whenever the third came. */
 static void who_comes_late_takes_the_place_of_who_went(void **state)
 {
     (void)state;
@@ -91,6 +91,132 @@ static void who_comes_late_takes_the_place_of_who_went(void **state)
     world_settle();
     for (uint32_t i = 0; i < 8; i++)
         assert_int_equal(world_add(i, 1), 2);
+}
+
+static bool has_chosen_whom_to_ask(struct nodes *all, void *node)
+{
+    return ((struct wk_control *)all->node[*(unsigned *)node].beside)->joins != 0;
+}
+
+static void who_joins_asks_another_node_when_the_first_one_stops(void **state)
+{
+    unsigned newcomer = 3;
+    (void)state;
+
+    world_new(4, 4);
+    world_list(3);
+    for (unsigned i = 0; i < 3; i++)
+        nodes_start(&n, i);
+    world_settle();
+    world_list(0);
+    nodes_start(&n, newcomer);
+    nodes_until(&n, has_chosen_whom_to_ask, &newcomer);
+    nodes_kill(&n, 0, false);
+    nodes_pass(&n, 10000);
+    assert_true(((struct wk_control *)n.node[newcomer].beside)->belongs);
+}
+
+static void who_has_heard_of_a_cluster_founds_none_while_that_is_away(void **state)
+{
+    unsigned second = 1;
+    (void)state;
+
+    world_new(3, 4);
+    world_list(1);
+    nodes_start(&n, 0);
+    world_settle();
+    assert_int_equal(world_add(2, 7), 7);
+    world_list(3);
+    nodes_start(&n, second);
+    nodes_until(&n, has_chosen_whom_to_ask, &second);
+    nodes_kill(&n, 0, false);
+    nodes_start(&n, 2);
+    nodes_pass(&n, 10000);
+    assert_false(((struct wk_control *)n.node[second].beside)->belongs);
+    nodes_start(&n, 0);
+    world_settle();
+    assert_int_equal(world_add(2, 7), 14);
+}
+
+static void tell_about_node_3(uint8_t op)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    wk_members_command(&b, &(struct wk_members_command){ .op = op, .node = 3 });
+    const unsigned leader = (unsigned)nodes_wait_leader(&n, WK_SLOT_CONTROL);
+    struct cl_answer a = nodes_do(&n, leader, WK_CONTROL_CHANGE, WK_SLOT_CONTROL, &b);
+    cl_answer_fini(&a);
+    assert_int_equal(a.code, WKIM_OK);
+}
+
+/* The command is committed with its vote, before it has joined; so must be all that follows. */
+static void who_is_to_leave_before_it_came_still_has_its_votes(void **state)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    struct cl_call leave;
+    (void)state;
+
+    world_new(3, 4);
+    world_list(3);
+    nodes_start(&n, 0);
+    nodes_start(&n, 1);
+    world_settle();
+    assert_int_equal(world_add(2, 7), 7);
+    const unsigned leader = (unsigned)nodes_leader(&n, WK_SLOT_CONTROL), follower = 1 - leader;
+    nodes_kill(&n, follower, false);
+    wk_members_command(&b, &(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 3 });
+    cl_begin(&n.node[leader], &leave, WK_CONTROL_CHANGE, WK_SLOT_CONTROL, &b);
+    nodes_rest(&n);
+    nodes_start(&n, 2);
+    nodes_pass(&n, 10000);
+    assert_true(leave.done);
+    wk_call_fini(&leave.call);
+    assert_int_equal(world_add(2, 7), 14);
+    nodes_start(&n, follower);
+    world_settle();
+    assert_int_equal(wk_members_node(world_document(0), 3)->state, WK_MEMBERS_LEAVING);
+}
+
+static void who_is_to_stay_before_it_came_is_awaited_again(void **state)
+{
+    (void)state;
+    world_new(3, 4);
+    world_list(3);
+    nodes_start(&n, 0);
+    nodes_start(&n, 1);
+    world_settle();
+    tell_about_node_3(WK_MEMBERS_LEAVE);
+    world_settle();
+    tell_about_node_3(WK_MEMBERS_STAY);
+    world_settle();
+    assert_int_equal(wk_members_node(world_document(0), 3)->state, WK_MEMBERS_AWAITED);
+    nodes_start(&n, 2);
+    world_settle();
+    assert_int_equal(world_document(0)->control.place.n_wanted, 3);
+}
+
+/* It goes on with the founding, as the member that the list made it, and joins as another one. */
+static void a_founder_that_was_removed_before_it_joined_comes_as_a_new_node(void **state)
+{
+    (void)state;
+    world_new(3, 4);
+    world_list(3);
+    nodes_start(&n, 0);
+    nodes_start(&n, 2);
+    nodes_pass(&n, 500);
+    assert_true(((struct wk_control *)n.node[2].beside)->stored.n > 0);
+    assert_null(world_document(0));
+    nodes_kill(&n, 2, false);
+    nodes_start(&n, 1);
+    world_settle();
+    assert_int_equal(wk_members_node(world_document(0), 3)->state, WK_MEMBERS_AWAITED);
+    tell_about_node_3(WK_MEMBERS_LEAVE);
+    world_settle();
+    tell_about_node_3(WK_MEMBERS_REMOVE);
+    nodes_start(&n, 2);
+    world_settle();
+    assert_int_equal(wk_members_node(world_document(0), 3)->generation, 1);
+    assert_int_equal(world_document(0)->control.place.n_wanted, 3);
 }
 
 /* Node 1 has data; 2 and 3 are empty and have heard each other before they hear of it. */
@@ -276,6 +402,11 @@ int main(void)
         W(who_comes_late_joins),
         W(two_of_three_serve_within_two_seconds),
         W(who_comes_late_takes_the_place_of_who_went),
+        W(who_joins_asks_another_node_when_the_first_one_stops),
+        W(who_has_heard_of_a_cluster_founds_none_while_that_is_away),
+        W(who_is_to_leave_before_it_came_still_has_its_votes),
+        W(who_is_to_stay_before_it_came_is_awaited_again),
+        W(a_founder_that_was_removed_before_it_joined_comes_as_a_new_node),
         W(who_began_to_found_joins_a_cluster_of_its_list),
         W(a_founding_is_given_up_whenever_a_node_stops),
         W(who_joins_takes_over_the_number_of_slots),

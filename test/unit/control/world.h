@@ -57,6 +57,7 @@ static inline void world_new(unsigned nodes, uint32_t slots)
                   &(struct cl_options){ .shards = 2,
                                         .slots = slots,
                                         .machine = &machine,
+                                        .keeps_flushes = true,
                                         .prepare = world_control,
                                         .up = world_up,
                                         .gone = world_gone },

@@ -213,7 +213,10 @@ static void a_founder_that_was_removed_before_it_joined_comes_as_a_new_node(void
     tell_about_node_3(WK_MEMBERS_LEAVE);
     world_settle();
     tell_about_node_3(WK_MEMBERS_REMOVE);
+    n.mute[2] = true; /* it is wanted in the group before it can ask whether it is out */
     nodes_start(&n, 2);
+    nodes_pass(&n, 5000);
+    n.mute[2] = false;
     world_settle();
     assert_int_equal(wk_members_node(world_document(0), 3)->generation, 1);
     assert_int_equal(world_document(0)->control.place.n_wanted, 3);

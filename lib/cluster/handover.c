@@ -198,8 +198,12 @@ static void handover_ask(struct wk_slot *s)
 
 void wk_handover_go_on(struct wk_slot *s)
 {
-    if (s->handover.heir && !s->handover.asked && handover_rests(s) &&
-        (!s->machine->save || s->machine->save(s->machine->user, s)))
+    if (!s->handover.heir)
+        return;
+    if (wk_replica_sole(s))
+        handover_fails(s); /* the heir has lost its vote, and no tick would notice */
+    else if (!s->handover.asked && handover_rests(s) &&
+             (!s->machine->save || s->machine->save(s->machine->user, s)))
         handover_ask(s);
 }
 

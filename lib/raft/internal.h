@@ -244,6 +244,7 @@ void wk_raft_heartbeat_response(struct wk_raft *r, const struct wk_raft_msg *m);
 int wk_raft_read_local(struct wk_raft *r, uint64_t tag);
 void wk_raft_read_receive(struct wk_raft *r, const struct wk_raft_msg *m);
 void wk_raft_read_response(struct wk_raft *r, const struct wk_raft_msg *m);
+void wk_raft_reads_advance(struct wk_raft *r); /* answers those that a quorum has confirmed */
 void wk_raft_reads_refuse(struct wk_raft *r);
 void wk_raft_reads_tick(struct wk_raft *r);
 

@@ -175,6 +175,7 @@ static void membership_conf_applied(struct wk_raft *r, const struct wk_raft_conf
     if (r->transferee)
         wk_raft_transfer_advance(r); /* ends it when the target is no voter any more */
     wk_raft_commit_advance(r);       /* the quorum may have become smaller */
+    wk_raft_reads_advance(r);        /* a sole voter gets no more answers to heartbeats */
     wk_raft_append_broadcast(r);
 }
 

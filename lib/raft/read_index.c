@@ -68,7 +68,7 @@ static void read_answer(struct wk_raft *r, const struct wk_raft_read *q, bool ok
     m->reject = !ok;
 }
 
-static void read_reads_advance(struct wk_raft *r)
+void wk_raft_reads_advance(struct wk_raft *r)
 {
     if (r->reads.n == 0)
         return;
@@ -105,7 +105,7 @@ void wk_raft_heartbeat_response(struct wk_raft *r, const struct wk_raft_msg *m)
     } else if (p->match < r->log.last || p->state == WK_RAFT_PROBE) {
         wk_raft_append_send(r, p, true);
     }
-    read_reads_advance(r);
+    wk_raft_reads_advance(r);
 }
 
 /* A new leader knows the true commit index only when an entry of its own term is committed. */

@@ -9,7 +9,7 @@ void wk_raft_transfer_abort(struct wk_raft *r)
 
 void wk_raft_transfer_advance(struct wk_raft *r)
 {
-    if (r->role != WK_RAFT_LEADER || !r->transferee || r->transfer_sent)
+    if (r->role != WK_RAFT_LEADER || !r->transferee)
         return;
     const struct wk_raft_progress *p = wk_raft_peer(r, r->transferee);
     if (!p || p->learner) {
@@ -18,8 +18,8 @@ void wk_raft_transfer_advance(struct wk_raft *r)
     }
     WK_RAFT_HOLDS(p->match <= r->log.last);
     /* The target acknowledged the whole log, so it has it on disk. */
-    if (p->match == r->log.last && wk_raft_send(r, WK_RAFT_MSG_TIMEOUT_NOW, p->id))
-        r->transfer_sent = true;
+    if (!r->transfer_sent && p->match == r->log.last)
+        r->transfer_sent = wk_raft_send(r, WK_RAFT_MSG_TIMEOUT_NOW, p->id) != NULL;
 }
 
 int wk_raft_transfer(struct wk_raft *r, uint64_t to)

@@ -276,6 +276,44 @@ static void who_acknowledges_after_its_question_has_to_ask_again(void **state)
     assert_false(wk_slot_is_open(slot_on(2)));
 }
 
+/* ---- the last voter has no ticks and no heartbeats ------------------------------------------- */
+
+/* Node 2 has acknowledged its removal and is heard no more; the leader has yet to apply it. */
+static void be_about_to_remain_alone(void)
+{
+    const struct wk_raft_conf one = { .voters = { 1 }, .n_voters = 1 };
+    struct wk_raft_status st;
+
+    grow(1);
+    assert_int_equal(add(0, 1), 1);
+    assert_int_equal(wk_slot_change(slot_on(0), &one), WKIM_OK);
+    do {
+        nodes_step(&n);
+        assert_true(wk_slot_status(slot_on(0), &st));
+    } while (st.peers[st.peers[0].id == st.id].match < st.last_index);
+    nodes_hold(&n, 1, true);
+    assert_int_equal(slot_on(0)->conf.n_voters, 2);
+}
+
+static void a_read_under_way_is_answered_by_who_remains_alone(void **state)
+{
+    struct wk_buf b = number(0);
+    (void)state;
+
+    be_about_to_remain_alone();
+    struct cl_answer a = nodes_do(&n, 0, OP_GET, 0, &b);
+    cl_answer_fini(&a);
+    assert_int_equal(a.code, WKIM_OK);
+}
+
+static void calls_go_on_when_the_heir_was_the_last_other_voter(void **state)
+{
+    (void)state;
+    be_about_to_remain_alone();
+    assert_int_equal(wk_slot_hand_over(slot_on(0), 2), WKIM_OK);
+    assert_int_equal(add(0, 1), 2);
+}
+
 #define THREE(f) cmocka_unit_test_setup_teardown(f, three, gone)
 #define FOUR(f) cmocka_unit_test_setup_teardown(f, four, gone)
 
@@ -290,6 +328,8 @@ int main(void)
         FOUR(a_deposed_leader_sends_no_damaged_replica_away),
         THREE(a_replica_leaves_also_when_answers_are_slow),
         THREE(who_acknowledges_after_its_question_has_to_ask_again),
+        THREE(a_read_under_way_is_answered_by_who_remains_alone),
+        THREE(calls_go_on_when_the_heir_was_the_last_other_voter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 /* A cluster whose nodes die, come back, lose their disks and are cut off, while it is founded and
  * while nodes join and leave.  Afterwards all is where the document wants it, nothing acknowledged
- * is lost, and all replicas of a slot are the same. */
+ * is lost, every call is answered, and all replicas of a slot are the same. */
 #include "../unit/control/world.h"
 #include <stdlib.h>
 #include "base/clock.h"
@@ -30,7 +30,7 @@ static void collect(struct run *w)
         struct ask *a = &w->ask[i];
         if (!a->used || !a->call.done)
             continue;
-        if (a->call.call.slot < SLOTS)
+        if (a->call.call.slot < SLOTS && a->call.call.op == OP_ADD)
             w->acked[a->call.call.slot] += a->call.call.code == WKIM_OK;
         wk_call_fini(&a->call.call);
         a->used = false;
@@ -58,6 +58,28 @@ static void write_one(struct run *w)
 
     w->tried[slot] += leader >= 0 && begin(w, (unsigned)leader, slot, OP_ADD, &b);
     wk_buf_fini(&b);
+}
+
+static void read_one(struct run *w, uint32_t slot)
+{
+    const int leader = nodes_leader(&n, slot);
+    struct wk_buf b = number(0);
+
+    if (leader >= 0)
+        begin(w, (unsigned)leader, slot, OP_GET, &b);
+    wk_buf_fini(&b);
+}
+
+static bool all_answered(struct nodes *all, void *run)
+{
+    struct run *w = run;
+    (void)all;
+
+    collect(w);
+    for (unsigned i = 0; i < CALLS; i++)
+        if (w->ask[i].used)
+            return false;
+    return true;
 }
 
 static unsigned ups(void)
@@ -182,12 +204,13 @@ static void one(uint64_t seed)
             if (below(&w, 10) == 0)
                 operate(&w);
             write_one(&w);
+            read_one(&w, i % SLOTS);
             nodes_pass(&n, (unsigned)below(&w, 300));
             collect(&w);
         }
         heal();
         world_settle();
-        collect(&w);
+        nodes_until(&n, all_answered, &w);
         if (below(&w, 2))
             lose_a_disk(&w);
     }

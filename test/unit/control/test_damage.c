@@ -29,10 +29,7 @@ static void a_replica_whose_log_is_damaged_is_made_anew(void **state)
 {
     (void)state;
     world_new(3, SLOTS);
-    world_list(3);
-    for (unsigned i = 0; i < 3; i++)
-        nodes_start(&n, i);
-    world_settle();
+    world_found(3, 3);
     for (uint64_t i = 1; i <= 20; i++)
         write_all(i);
     nodes_kill(&n, 0, false);
@@ -58,9 +55,7 @@ static void the_first_node_of_a_grown_cluster_is_made_anew_too(void **state)
 {
     (void)state;
     world_new(3, SLOTS);
-    world_list(1);
-    nodes_start(&n, 0);
-    world_settle();
+    world_found(1, 1);
     write_all(1);
     assert_int_equal(wk_store_flush(n.node[0].store, NULL), WKIM_OK);
     world_list(0);
@@ -86,24 +81,16 @@ static void the_first_node_of_a_grown_cluster_is_made_anew_too(void **state)
 /* After the crash only its log tells of the slots that came to it, and the document wants none. */
 static void a_node_that_crashed_before_a_flush_hands_its_slots_over(void **state)
 {
-    const struct wk_members_command leave = { .op = WK_MEMBERS_LEAVE, .node = 2 };
-    struct wk_buf b = WK_BUF_INIT;
     (void)state;
-
     world_new(2, SLOTS);
     world_replicas = 1;
-    world_list(1);
-    nodes_start(&n, 0);
-    world_settle();
+    world_found(1, 1);
     world_list(0);
     nodes_start(&n, 1);
     world_settle();
     write_all(1);
     nodes_kill(&n, 1, true);
-    wk_members_command(&b, &leave);
-    struct cl_answer a = nodes_do(&n, 0, WK_CONTROL_CHANGE, WK_SLOT_CONTROL, &b);
-    cl_answer_fini(&a);
-    assert_int_equal(a.code, WKIM_OK);
+    world_command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 2 });
     nodes_pass(&n, 3000);
     nodes_start(&n, 1);
     world_settle();
@@ -122,10 +109,7 @@ static unsigned led_by(unsigned node)
 static void three_settled(void)
 {
     world_new(3, SLOTS);
-    world_list(3);
-    for (unsigned i = 0; i < 3; i++)
-        nodes_start(&n, i);
-    world_settle();
+    world_found(3, 3);
     nodes_pass(&n, 5000);
     assert_true(led_by(2) > 0);
 }

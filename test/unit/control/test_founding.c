@@ -12,9 +12,7 @@ static void one_node_is_a_cluster(void **state)
 {
     (void)state;
     world_new(1, 4);
-    world_list(1);
-    nodes_start(&n, 0);
-    world_settle();
+    world_found(1, 1);
     assert_int_equal(world_add(2, 7), 7);
     nodes_kill(&n, 0, false);
     nodes_start(&n, 0);
@@ -25,10 +23,7 @@ static void three_nodes_with_one_list_are_one_cluster(void **state)
 {
     (void)state;
     world_new(3, 8);
-    world_list(3);
-    for (unsigned i = 0; i < 3; i++)
-        nodes_start(&n, i);
-    world_settle();
+    world_found(3, 3);
     const struct wk_members *m = world_document(0);
     assert_int_equal(m->n_nodes, 3);
     for (uint32_t i = 0; i < 8; i++) {
@@ -80,10 +75,7 @@ static void who_comes_late_takes_the_place_of_who_went(void **state)
 {
     (void)state;
     world_new(3, 8);
-    world_list(3);
-    nodes_start(&n, 0);
-    nodes_start(&n, 1);
-    world_settle();
+    world_found(3, 2);
     for (uint32_t i = 0; i < 8; i++)
         assert_int_equal(world_add(i, 1), 1);
     nodes_kill(&n, 0, false);
@@ -104,10 +96,7 @@ static void who_joins_asks_another_node_when_the_first_one_stops(void **state)
     (void)state;
 
     world_new(4, 4);
-    world_list(3);
-    for (unsigned i = 0; i < 3; i++)
-        nodes_start(&n, i);
-    world_settle();
+    world_found(3, 3);
     world_list(0);
     nodes_start(&n, newcomer);
     nodes_until(&n, has_chosen_whom_to_ask, &newcomer);
@@ -122,9 +111,7 @@ static void who_has_heard_of_a_cluster_founds_none_while_that_is_away(void **sta
     (void)state;
 
     world_new(3, 4);
-    world_list(1);
-    nodes_start(&n, 0);
-    world_settle();
+    world_found(1, 1);
     assert_int_equal(world_add(2, 7), 7);
     world_list(3);
     nodes_start(&n, second);
@@ -138,17 +125,6 @@ static void who_has_heard_of_a_cluster_founds_none_while_that_is_away(void **sta
     assert_int_equal(world_add(2, 7), 14);
 }
 
-static void tell_about_node_3(uint8_t op)
-{
-    struct wk_buf b = WK_BUF_INIT;
-
-    wk_members_command(&b, &(struct wk_members_command){ .op = op, .node = 3 });
-    const unsigned leader = (unsigned)nodes_wait_leader(&n, WK_SLOT_CONTROL);
-    struct cl_answer a = nodes_do(&n, leader, WK_CONTROL_CHANGE, WK_SLOT_CONTROL, &b);
-    cl_answer_fini(&a);
-    assert_int_equal(a.code, WKIM_OK);
-}
-
 /* The command is committed with its vote, before it has joined; so must be all that follows. */
 static void who_is_to_leave_before_it_came_still_has_its_votes(void **state)
 {
@@ -157,10 +133,7 @@ static void who_is_to_leave_before_it_came_still_has_its_votes(void **state)
     (void)state;
 
     world_new(3, 4);
-    world_list(3);
-    nodes_start(&n, 0);
-    nodes_start(&n, 1);
-    world_settle();
+    world_found(3, 2);
     assert_int_equal(world_add(2, 7), 7);
     const unsigned leader = (unsigned)nodes_leader(&n, WK_SLOT_CONTROL), follower = 1 - leader;
     nodes_kill(&n, follower, false);
@@ -181,13 +154,10 @@ static void who_is_to_stay_before_it_came_is_awaited_again(void **state)
 {
     (void)state;
     world_new(3, 4);
-    world_list(3);
-    nodes_start(&n, 0);
-    nodes_start(&n, 1);
+    world_found(3, 2);
+    world_command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 3 });
     world_settle();
-    tell_about_node_3(WK_MEMBERS_LEAVE);
-    world_settle();
-    tell_about_node_3(WK_MEMBERS_STAY);
+    world_command(&(struct wk_members_command){ .op = WK_MEMBERS_STAY, .node = 3 });
     world_settle();
     assert_int_equal(wk_members_node(world_document(0), 3)->state, WK_MEMBERS_AWAITED);
     nodes_start(&n, 2);
@@ -210,9 +180,9 @@ static void a_founder_that_was_removed_before_it_joined_comes_as_a_new_node(void
     nodes_start(&n, 1);
     world_settle();
     assert_int_equal(wk_members_node(world_document(0), 3)->state, WK_MEMBERS_AWAITED);
-    tell_about_node_3(WK_MEMBERS_LEAVE);
+    world_command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 3 });
     world_settle();
-    tell_about_node_3(WK_MEMBERS_REMOVE);
+    world_command(&(struct wk_members_command){ .op = WK_MEMBERS_REMOVE, .node = 3 });
     n.mute[2] = true; /* it is wanted in the group before it can ask whether it is out */
     nodes_start(&n, 2);
     nodes_pass(&n, 5000);
@@ -226,9 +196,7 @@ static void a_founder_that_was_removed_before_it_joined_comes_as_a_new_node(void
 static void begin_beside_a_cluster(bool both)
 {
     world_new(3, 4);
-    world_list(1);
-    nodes_start(&n, 0);
-    world_settle();
+    world_found(1, 1);
     assert_int_equal(world_add(2, 7), 7);
     nodes_kill(&n, 0, false);
     world_list(3);
@@ -294,9 +262,7 @@ static void who_joins_takes_over_the_number_of_slots(void **state)
 {
     (void)state;
     world_new(3, 8);
-    world_list(1);
-    nodes_start(&n, 0);
-    world_settle();
+    world_found(1, 1);
     world_list(0); /* by cluster.seed */
     for (unsigned i = 1; i < 3; i++) {
         n.node[i].opt.slots = i == 1 ? 4 : 16;
@@ -344,9 +310,7 @@ static void data_with_another_number_of_slots_does_not_start(void **state)
     (void)state;
 
     world_new(1, 8);
-    world_list(1);
-    nodes_start(&n, 0);
-    world_settle();
+    world_found(1, 1);
     struct cl *cl = &n.node[0];
     cl->cluster->opt.slot_count = 4;
     assert_int_equal(wk_control_start(cl->beside, cl->cluster, &err), WKIM_EDENIED);

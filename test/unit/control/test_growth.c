@@ -20,22 +20,6 @@ static void write_all(void)
     }
 }
 
-static int try_command(const struct wk_members_command *what)
-{
-    struct wk_buf b = WK_BUF_INIT;
-
-    wk_members_command(&b, what);
-    struct cl_answer a = nodes_do(&n, (unsigned)nodes_wait_leader(&n, WK_SLOT_CONTROL),
-                                  WK_CONTROL_CHANGE, WK_SLOT_CONTROL, &b);
-    cl_answer_fini(&a);
-    return a.code;
-}
-
-static void command(const struct wk_members_command *what)
-{
-    assert_int_equal(try_command(what), WKIM_OK);
-}
-
 static void all_have(uint8_t replicas)
 {
     for (uint32_t i = 0; i < SLOTS; i++)
@@ -59,12 +43,12 @@ static void a_cluster_grows_and_shrinks_under_writes(void **state)
         all_have(i == 1 ? 2 : 3);
     }
     for (uint16_t id = 1; id <= 2; id++) {
-        command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = id });
+        world_command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = id });
         world_settle();
         write_all();
         for (uint32_t i = 0; i < SLOTS; i++)
             assert_false(wk_members_place_has(&world_document(0)->slots[i].place, id));
-        command(&(struct wk_members_command){ .op = WK_MEMBERS_REMOVE, .node = id });
+        world_command(&(struct wk_members_command){ .op = WK_MEMBERS_REMOVE, .node = id });
     }
     nodes_kill(&n, 0, false);
     nodes_kill(&n, 1, false);
@@ -75,10 +59,7 @@ static void found(unsigned count)
 {
     memset(sums, 0, sizeof(sums));
     world_new(5, SLOTS);
-    world_list(count);
-    for (unsigned i = 0; i < count; i++)
-        nodes_start(&n, i);
-    world_settle();
+    world_found(count, count);
     world_list(0);
 }
 
@@ -90,8 +71,8 @@ static void a_node_is_not_removed_while_it_has_a_vote(void **state)
 
     found(3);
     n.delay_ms = 50;
-    command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 3 });
-    for (unsigned ms = 0; try_command(&remove) != WKIM_OK; ms += 10) {
+    world_command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 3 });
+    for (unsigned ms = 0; world_try_command(&remove) != WKIM_OK; ms += 10) {
         assert_true(ms < 60000);
         nodes_pass(&n, 10);
     }
@@ -108,9 +89,9 @@ static void a_removed_node_founds_nothing_when_it_starts_again(void **state)
     (void)state;
 
     found(3);
-    command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 1 });
+    world_command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 1 });
     nodes_pass(&n, 30000);
-    command(&(struct wk_members_command){ .op = WK_MEMBERS_REMOVE, .node = 1 });
+    world_command(&(struct wk_members_command){ .op = WK_MEMBERS_REMOVE, .node = 1 });
     nodes_pass(&n, 3000);
     assert_int_equal(wk_members_node(world_document(0), 1)->state, WK_MEMBERS_REMOVED);
     assert_int_equal(wk_store_flush(n.node[0].store, NULL), WKIM_OK);
@@ -129,8 +110,9 @@ static void slots_keep_three_replicas_while_a_replacement_joins(void **state)
     (void)state;
 
     found(3);
-    command(&(struct wk_members_command){ .op = WK_MEMBERS_JOIN, .nodes = &comes, .n_nodes = 1 });
-    command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 3 });
+    world_command(&(struct wk_members_command){
+        .op = WK_MEMBERS_JOIN, .nodes = &comes, .n_nodes = 1 });
+    world_command(&(struct wk_members_command){ .op = WK_MEMBERS_LEAVE, .node = 3 });
     nodes_pass(&n, 10000);
     all_have(3);
 }

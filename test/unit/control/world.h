@@ -129,6 +129,31 @@ static inline void world_settle(void)
     } while (world_version() != before || !world_settled(&n, NULL));
 }
 
+/* The first `there` nodes of a list of `listed` found a cluster. */
+static inline void world_found(uint32_t listed, unsigned there)
+{
+    world_list(listed);
+    for (unsigned i = 0; i < there; i++)
+        nodes_start(&n, i);
+    world_settle();
+}
+
+static inline int world_try_command(const struct wk_members_command *what)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    wk_members_command(&b, what);
+    struct cl_answer a = nodes_do(&n, (unsigned)nodes_wait_leader(&n, WK_SLOT_CONTROL),
+                                  WK_CONTROL_CHANGE, WK_SLOT_CONTROL, &b);
+    cl_answer_fini(&a);
+    return a.code;
+}
+
+static inline void world_command(const struct wk_members_command *what)
+{
+    assert_int_equal(world_try_command(what), WKIM_OK);
+}
+
 static inline uint64_t world_add(uint32_t slot, uint64_t v)
 {
     struct wk_buf b = number(v);

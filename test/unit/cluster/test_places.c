@@ -236,6 +236,35 @@ static void a_deposed_leader_sends_no_damaged_replica_away(void **state)
     ask_a_deposed_leader(true);
 }
 
+/* Node 3 asks for two seconds; true: it has left. */
+static bool asks_and_leaves(void)
+{
+    for (unsigned i = 0; i < 10; i++) {
+        wk_slot_retire(slot_on(2));
+        nodes_pass(&n, 200);
+    }
+    return !wk_slot_is_open(slot_on(2));
+}
+
+/* It hears no heartbeat, so only the leader can know that it is still counted on. */
+static void a_damaged_voter_stays_until_its_removal_is_committed(void **state)
+{
+    (void)state;
+    grow(1);
+    grow(2);
+    for (uint64_t i = 1; i <= 60; i++)
+        assert_int_equal(add(0, 1), i);
+    nodes_kill(&n, 2, false);
+    nodes_damage_log(&n, 2);
+    nodes_start(&n, 2);
+    open_slot(&n.node[2], 0, 0);
+    assert_true(wk_slot_is_unfit(slot_on(2)));
+    atomic_store(&n.node[1].stuck, true);
+    assert_false(asks_and_leaves());
+    atomic_store(&n.node[1].stuck, false);
+    assert_true(asks_and_leaves());
+}
+
 /* Asked again and again, as by a busy shard, on a line where the answer takes longer. */
 static void a_replica_leaves_also_when_answers_are_slow(void **state)
 {
@@ -326,6 +355,7 @@ int main(void)
         THREE(a_replica_that_came_back_empty_elects_nobody_who_missed_its_leaving),
         FOUR(a_deposed_leader_sends_no_replica_away),
         FOUR(a_deposed_leader_sends_no_damaged_replica_away),
+        THREE(a_damaged_voter_stays_until_its_removal_is_committed),
         THREE(a_replica_leaves_also_when_answers_are_slow),
         THREE(who_acknowledges_after_its_question_has_to_ask_again),
         THREE(a_read_under_way_is_answered_by_who_remains_alone),

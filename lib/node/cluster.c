@@ -104,7 +104,7 @@ static void cluster_listed(const struct wkim_node *n, const struct wk_members *m
         const bool foreign = wk_node_is_foreign(n, m, id);
         if (foreign && apart.n_nodes < WK_NOTE_NODES_MAX)
             apart.nodes[apart.n_nodes++] = id;
-        if (foreign && node && node->state == WK_MEMBERS_AWAITED)
+        if (foreign && node && wk_members_awaits(node))
             cluster_note(&note, out);
         note.kind = WK_NOTE_NODE_AWAITED;
         if (!node && id < WK_NODES_MAX && wk_cluster_linked(n->cluster, id))

@@ -151,21 +151,26 @@ static bool founding_listens(struct wk_control *k)
     return true;
 }
 
-/* A node that was removed belongs to no cluster when it starts again, but it is not empty. */
-static bool founding_is_over(const struct wk_control *k)
+static bool founding_is_removed(const struct wk_members *m, uint16_t id, const uint8_t *uuid)
 {
-    const struct wk_members *m = wk_control_m(k);
-    const struct wk_members_node *n = m ? wk_members_node(m, k->own.id) : NULL;
+    const struct wk_members_node *n = m ? wk_members_node(m, id) : NULL;
 
-    return n && n->state == WK_MEMBERS_REMOVED &&
-           memcmp(n->uuid, k->own.uuid, sizeof(n->uuid)) == 0;
+    return n && n->state == WK_MEMBERS_REMOVED && memcmp(n->uuid, uuid, sizeof(n->uuid)) == 0;
 }
 
+/* A removed node that still runs answers, but its document stands still: it would never show this
+ * node as a member. */
 static void founding_count_out(struct wk_control *k)
 {
-    for (uint16_t node = 1; node < WK_NODES_MAX; node++)
-        if (k->peers[node] && !wk_cluster_linked(k->cluster, node))
+    const struct wk_members *m = wk_control_m(k);
+
+    for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
+        if (!k->peers[node])
+            continue;
+        if (!wk_cluster_linked(k->cluster, node) ||
+            founding_is_removed(m, node, k->peers[node]->last.uuid))
             wk_found_lost(k->found, node);
+    }
 }
 
 void wk_founding_beat(struct wk_control *k)
@@ -173,7 +178,8 @@ void wk_founding_beat(struct wk_control *k)
     const struct wk_raft_conf alone = { .voters = { k->own.id }, .n_voters = 1 };
     struct wk_found_next next = { .runs = true, .conf = alone };
 
-    if (founding_is_over(k) || founding_listens(k))
+    /* A node that was removed belongs to no cluster when it starts again, but it is not empty. */
+    if (founding_is_removed(wk_control_m(k), k->own.id, k->own.uuid) || founding_listens(k))
         return;
     if (!k->holds) {
         founding_count_out(k);

@@ -100,6 +100,19 @@ class Grown(three.Running, unittest.TestCase):
         self.done(stays, "leave", three.FIRST_ID)
         self.done(stays, "remove", three.FIRST_ID)
 
+    def test_a_removed_node_among_the_seeds_keeps_nobody_out(self):
+        gone = self.server(1).start()
+        stays = self.server(2, seed=[self.address(gone)]).start(three.READY_S)
+        srv.eventually(lambda: self.assertEqual(self.nodes(gone)[2]["state"], "active"), 60)
+        self.done(stays, "leave", 1)
+        self.done(stays, "remove", 1)
+        srv.eventually(lambda: self.assertFalse(gone.ready()))
+        seeds = [self.address(gone), self.address(stays)]
+        self.server(3, seed=seeds).start(three.READY_S)
+        self.assertEqual(gone.stop(), 0)
+        gone.launch()
+        self.server(4, seed=seeds).start(three.READY_S)
+
     def test_from_one_node_to_five_and_back_to_three(self):
         servers = {1: self.server(1).start()}
         self.assertEqual(self.command(servers[1], "leave", 1),

@@ -42,14 +42,23 @@ static void read_another(struct commands *c)
     (void)cl_do_code(&node, IM_CHANNEL_GET, 0, &b);
 }
 
-/* Everything under way comes to its end; then the log is applied once more. */
+static bool serves(void *arg)
+{
+    (void)arg;
+    return wk_cluster_ready(node.cluster) == 1;
+}
+
+/* What is under way is applied; then the log is applied once more.  The rows are compared before
+ * the new leader adds to the log: it goes on erasing where much was left. */
 static void expect_the_same_rows_again(uint64_t seed)
 {
     cl_advance(&node, 3000); /* effects and rows that are still to be erased */
     cl_advance(&node, 3000);
     assert_int_equal(wk_cluster_ready(node.cluster), 1);
     const uint64_t live = cl_hash(&node);
-    cl_restart(&node, true);
+    cl_down(&node, true);
+    assert_int_equal(cl_try_up(&node), WKIM_OK);
+    cl_until(&node, serves, NULL);
     if (live != cl_hash(&node))
         fail_msg("seed %llu: the log applied again gives other rows", (unsigned long long)seed);
     cl_free(&node);
@@ -72,6 +81,13 @@ static void run(uint64_t seed)
             cl_restart(&node, false);
     }
     expect_the_same_rows_again(seed);
+}
+
+/* An import makes a gap of 10^18 numbers, and that history is cleared. */
+static void the_rows_are_the_same_while_erasing_goes_on(void **state)
+{
+    (void)state;
+    run(6053);
 }
 
 static void ids_of_every_length_are_answered_and_stop_nothing(void **state)
@@ -112,6 +128,7 @@ int main(void)
 {
     const struct CMUnitTest all[] = {
         cmocka_unit_test(the_log_applied_again_gives_the_same_rows),
+        cmocka_unit_test(the_rows_are_the_same_while_erasing_goes_on),
         cmocka_unit_test(ids_of_every_length_are_answered_and_stop_nothing),
     };
     return cmocka_run_group_tests(all, NULL, NULL);

@@ -13,7 +13,9 @@
 
 #define STALL_CHECK_MS 20
 #define ROW_OVERHEAD_BYTES 96 /* of a row in a memtable, beside key and value */
-#define UNFLUSHED_MEMTABLES_MAX 3
+#define UNFLUSHED_MEMTABLES_WAIT 3 /* from there on a writer waits for the flusher, for a while */
+#define UNFLUSHED_MEMTABLES_MAX 4  /* from there on for as long as it takes */
+#define FLUSHER_WAIT_MS 2000
 #define READ_TIER_PERSISTED 2
 #define RANGE_ROWS_MAX 4096 /* rows of a range that are deleted one by one */
 #define HEAL_MS 250         /* before the first try to end a fault; doubles */
@@ -39,6 +41,7 @@ struct rocks {
     pthread_cond_t turn;
     uint64_t turns; /* flushes that ended, well or not */
     bool flusher_runs, stop;
+    _Atomic bool flusher_late; /* a writer waited in vain; changed under turn_lock */
     _Atomic int *fault; /* of the store; ended by the flusher */
     _Atomic bool *damaged; /* of the store */
     _Atomic uint32_t failures; /* of the background's writes */
@@ -376,7 +379,32 @@ static void rock_on_merged(void *user, const uint64_t *tables, size_t n)
     wk_merged_add(r->dir, tables, n);
 }
 
-/* Wakes the flusher; who is far ahead of it waits for the end of a flush. */
+/* Under turn_lock.  Whether a writer is still so far ahead of the flush that ends turn `turns`. */
+static bool rock_ahead(struct rocks *r, uint64_t turns, uint64_t memtables)
+{
+    return atomic_load(&r->unflushed) >= r->memtable_bytes * memtables && r->turns == turns &&
+           !r->stop;
+}
+
+/* Under turn_lock.  The thread of a writer also answers reads, so it waits only briefly for a slow
+ * disk.  Then the store is stalled: new writes are refused, and those under way use the room that
+ * is left. */
+static void rock_await_flusher(struct rocks *r)
+{
+    const uint64_t turns = r->turns, until = wk_now_ms() + FLUSHER_WAIT_MS;
+    bool in_time = true;
+
+    while (!atomic_load(&r->flusher_late) && rock_ahead(r, turns, UNFLUSHED_MEMTABLES_WAIT)) {
+        if (in_time)
+            in_time = wk_cond_wait_until(&r->turn, &r->turn_lock, until);
+        else
+            atomic_store(&r->flusher_late, true);
+    }
+    while (rock_ahead(r, turns, UNFLUSHED_MEMTABLES_MAX))
+        pthread_cond_wait(&r->turn, &r->turn_lock);
+}
+
+/* Wakes the flusher; who is far ahead of it waits. */
 static void rock_count_unflushed(struct rocks *r, uint64_t bytes)
 {
     const uint64_t before = atomic_fetch_add(&r->unflushed, bytes), now = before + bytes;
@@ -386,9 +414,17 @@ static void rock_count_unflushed(struct rocks *r, uint64_t bytes)
     pthread_mutex_lock(&r->turn_lock);
     if (before < r->memtable_bytes)
         pthread_cond_broadcast(&r->turn);
-    const uint64_t turns = r->turns;
-    while (now >= r->memtable_bytes * UNFLUSHED_MEMTABLES_MAX && r->turns == turns && !r->stop)
-        pthread_cond_wait(&r->turn, &r->turn_lock);
+    rock_await_flusher(r);
+    pthread_mutex_unlock(&r->turn_lock);
+}
+
+/* A flush takes what is there: writers go on. */
+static void rock_forget_unflushed(struct rocks *r)
+{
+    pthread_mutex_lock(&r->turn_lock);
+    atomic_store(&r->unflushed, 0);
+    atomic_store(&r->flusher_late, false);
+    pthread_cond_broadcast(&r->turn);
     pthread_mutex_unlock(&r->turn_lock);
 }
 
@@ -495,7 +531,7 @@ static int rock_flush_locked(struct rocks *r, struct wkim_error *err)
         rc = rock_put_markers(r, no, err);
     if (rc != WKIM_OK)
         return rc;
-    atomic_store(&r->unflushed, 0);
+    rock_forget_unflushed(r);
     char *text = wk_rocks_flush(r->db, r->family, WK_ROCKS_FAMILIES);
     if (text)
         return rocks_fail(err, text, "flush");
@@ -614,6 +650,8 @@ static bool rocks_stalled(void *self)
     uint64_t now = wk_now_ms();
     uint64_t checked = atomic_load_explicit(&r->stall_checked_ms, memory_order_relaxed);
 
+    if (atomic_load(&r->flusher_late) && !atomic_load(r->fault)) /* a fault is the better reason */
+        return true;
     /* Reading the properties takes RocksDB's big lock: one thread does it, and seldom. */
     if (now - checked >= STALL_CHECK_MS &&
         atomic_compare_exchange_strong(&r->stall_checked_ms, &checked, now)) {

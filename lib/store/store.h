@@ -54,7 +54,8 @@ int wk_store_flush(struct wk_store *s, struct wkim_error *err);
 /* Consistent copy into a new directory, after a flush (hard links where possible).  WKIM_EEXIST;
  * WKIM_EUNSUPPORTED in memory. */
 int wk_store_checkpoint(struct wk_store *s, const char *dir, struct wkim_error *err);
-/* True while the back end asks writers to slow down: proposals should answer EBUSY. */
+/* True while flushes or merges are far behind: proposals should answer EBUSY.  Who goes on
+ * committing all the same is blocked soon, until a flush ends.  Any thread. */
 bool wk_store_stalled(struct wk_store *s);
 /* WKIM_OK, or why nothing can be written at present: the disk refused a flush.  The store tries by
  * itself until it can; what was committed is kept and can be read.  Any thread. */

@@ -81,6 +81,27 @@ class Storage(srv.Running, unittest.TestCase):
                 senders.flows()
         self.after_a_kill(senders.acked)
 
+    def test_reads_go_on_while_writers_are_far_ahead_of_a_slow_flush(self):
+        def reads():
+            for room in load.ROOMS:
+                last = {"login_uid": "reader", "channel_id": room, "channel_type": 2, "limit": 1}
+                self.assertEqual(self.server.post("/channel/messagesync", last, timeout=10)[0], 200)
+
+        with load.Load(self.server, pause=0.0) as senders:
+            senders.flows()
+            for operation in ("write", "sync"):     # a flush takes a minute
+                self.faults.set("state", operation, delay_ms=3000)
+            end = time.monotonic() + 60
+            while not senders.refused:
+                self.assertLess(time.monotonic(), end, "no sender is refused")
+                reads()
+            reads()
+            self.faults.end()
+            senders.flows()
+        self.assertEqual(senders.silent, [])
+        print("a slow flush: refused %r" % dict(senders.refused), flush=True)
+        self.after_a_kill(senders.acked)
+
     def test_a_second_for_each_call(self):
         with load.Load(self.server) as senders:
             for area, operation in [("log", "sync"), ("log", "write"), ("state", "sync"), ("state", "write")]:

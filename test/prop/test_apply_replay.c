@@ -42,12 +42,6 @@ static void read_another(struct commands *c)
     (void)cl_do_code(&node, IM_CHANNEL_GET, 0, &b);
 }
 
-static bool serves(void *arg)
-{
-    (void)arg;
-    return wk_cluster_ready(node.cluster) == 1;
-}
-
 /* What is under way is applied; then the log is applied once more.  The rows are compared before
  * the new leader adds to the log: it goes on erasing where much was left. */
 static void expect_the_same_rows_again(uint64_t seed)
@@ -57,8 +51,7 @@ static void expect_the_same_rows_again(uint64_t seed)
     assert_int_equal(wk_cluster_ready(node.cluster), 1);
     const uint64_t live = cl_hash(&node);
     cl_down(&node, true);
-    assert_int_equal(cl_try_up(&node), WKIM_OK);
-    cl_until(&node, serves, NULL);
+    cl_up_unsettled(&node);
     if (live != cl_hash(&node))
         fail_msg("seed %llu: the log applied again gives other rows", (unsigned long long)seed);
     cl_free(&node);

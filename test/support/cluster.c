@@ -306,13 +306,18 @@ static bool ready(void *arg)
     return wk_cluster_ready(c->cluster) == c->opt.slots;
 }
 
-void cl_up(struct cl *c)
+void cl_up_unsettled(struct cl *c)
 {
     int rc = cl_try_up(c);
 
     if (rc != WKIM_OK)
         give_up("start: %s", wkim_strerror(rc));
     cl_until(c, ready, c);
+}
+
+void cl_up(struct cl *c)
+{
+    cl_up_unsettled(c);
     cl_settle(c);
 }
 

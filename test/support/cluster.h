@@ -78,6 +78,7 @@ void cl_free(struct cl *c);
 void cl_down(struct cl *c, bool wipe);
 int cl_try_up(struct cl *c); /* WKIM_OK or why the cluster cannot be made; not yet served */
 void cl_up(struct cl *c);    /* serves when it returns */
+void cl_up_unsettled(struct cl *c); /* the same, but what its leaders begin with is not done yet */
 void cl_restart(struct cl *c, bool wipe);
 /* The process dies now: nothing that is still under way becomes durable.  cl_crash: and what was
  * not flushed is lost. */

@@ -427,7 +427,9 @@ int wk_cluster_refusal(const struct wk_cluster *c, uint16_t op)
     if (rc == WKIM_OK && atomic_load_explicit(&c->scarce, memory_order_relaxed) &&
         !c->opt.machine.frees(op))
         return WKIM_ENOSPC;
-    return rc == WKIM_OK && wk_cluster_is_apart(c) ? WKIM_EBUSY : rc;
+    if (rc == WKIM_OK && (wk_cluster_is_apart(c) || wk_store_stalled(c->opt.store)))
+        return WKIM_EBUSY;
+    return rc;
 }
 
 const char *wk_cluster_refusal_reason(const struct wk_cluster *c)
@@ -437,6 +439,7 @@ const char *wk_cluster_refusal_reason(const struct wk_cluster *c)
            : wk_store_fault(c->opt.store)     ? "the state cannot be written"
            : atomic_load(&c->scarce)          ? "less than storage.reserve is free on the disk"
            : wk_cluster_is_apart(c)           ? "most of cluster.initNodes are another cluster"
+           : wk_store_stalled(c->opt.store)   ? "the disk is too slow for so many writes"
                                               : "";
 }
 

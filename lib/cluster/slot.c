@@ -159,7 +159,7 @@ static int slot_absent(const struct wk_slot *s)
     return s->trouble.code != WKIM_OK ? s->trouble.code : WKIM_ENOTLEADER;
 }
 
-/* A full disk refuses what takes room.  Members can be changed then, and by a node set apart. */
+/* Members can be changed also with a full or slow disk, and by a node set apart. */
 static int slot_refusal(const struct wk_slot *s, uint16_t op)
 {
     const int rc = wk_cluster_refusal(s->cluster, op);
@@ -177,8 +177,7 @@ void wk_slot_propose(struct wk_slot *s, struct wk_call *c)
     else if (c->term != s->lead_term)
         rc = WKIM_ENOTLEADER; /* others led since the handler looked at the state */
     else if (rc == WKIM_OK && (s->batch.n + c->in->n > WK_WAL_RECORD_BYTES_MAX - 4096 ||
-                               s->batch_n >= COMMANDS_MAX ||
-                               wk_store_stalled(s->cluster->opt.store)))
+                               s->batch_n >= COMMANDS_MAX))
         rc = WKIM_EBUSY;
     else if (rc == WKIM_OK)
         rc = slot_refusal(s, c->op);

@@ -650,7 +650,7 @@ static bool rocks_stalled(void *self)
     uint64_t now = wk_now_ms();
     uint64_t checked = atomic_load_explicit(&r->stall_checked_ms, memory_order_relaxed);
 
-    if (atomic_load(&r->flusher_late) && !atomic_load(r->fault)) /* a fault is the better reason */
+    if (atomic_load(&r->flusher_late))
         return true;
     /* Reading the properties takes RocksDB's big lock: one thread does it, and seldom. */
     if (now - checked >= STALL_CHECK_MS &&

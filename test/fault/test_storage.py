@@ -15,6 +15,7 @@ KINDS = [("log", "write"), ("log", "sync"), ("log", "open"), ("log", "rename"), 
          ("log", "folder sync"), ("state", "folder sync")]
 SHORT_KINDS = [("log", "write"), ("log", "sync"), ("state", "write"), ("state", "open"), ("state", "folder sync")]
 FLICKER_S = 10 if load.SHORT else 300 if load.LONG else 60
+TOO_SLOW = "the disk is too slow for so many writes"
 SEEN = 3                                    # failed calls until the fault ends
 ENOUGH = 500                                # acknowledged messages after which a fault that nobody meets ends
 
@@ -96,8 +97,10 @@ class Storage(srv.Running, unittest.TestCase):
                 self.assertLess(time.monotonic(), end, "no sender is refused")
                 reads()
             reads()
+            self.assertEqual({f["reason"] for f in load.readyz(self.server)[1]}, {TOO_SLOW})
             self.faults.end()
             senders.flows()
+        self.assertEqual(load.readyz(self.server), (200, []))
         self.assertEqual(senders.silent, [])
         print("a slow flush: refused %r" % dict(senders.refused), flush=True)
         self.after_a_kill(senders.acked)
@@ -111,7 +114,8 @@ class Storage(srv.Running, unittest.TestCase):
                 srv.eventually(lambda: self.assertGreater(self.faults.met(area, operation), 1), 60)
                 self.assertEqual(load.missing(self.server, senders.acked), {}, "reading from slow storage")
                 srv.eventually(lambda: self.assertGreater(senders.count(), before + len(senders.senders)), 60)
-                self.assertEqual(load.readyz(self.server), (200, []))
+                reasons = {f["reason"] for f in load.readyz(self.server)[1]}
+                self.assertLessEqual(reasons, {TOO_SLOW} if area == "state" else set())
                 self.faults.end()
                 if (area, operation) == ("log", "sync"):
                     self.assertEqual(dict(senders.refused), {})

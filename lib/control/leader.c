@@ -125,6 +125,7 @@ static void leader_note(struct wk_control *k, const struct wk_members *m, struct
             leader && (leader == k->own.id || wk_cluster_linked(k->cluster, leader));
     }
     v->v.changing += k->planning;
+    v->v.planning = k->planning;
     wk_members_waits(m, &v->v, &list);
     wk_control_note(k, &list);
 }

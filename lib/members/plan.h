@@ -35,6 +35,7 @@ struct wk_plan_view {
     /* Groups, the controller's too, of which no leader has said that they are as the document
      * wants.  A node that the document no longer names may still vote in them. */
     uint32_t changing;
+    bool planning; /* a plan is on its way into the document */
 };
 
 /* Whether a command may enter the log now: what wk_members_apply cannot see in the document.

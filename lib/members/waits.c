@@ -137,4 +137,7 @@ void wk_members_waits(const struct wk_members *m, const struct wk_plan_view *v,
     struct wk_note *rest = more ? wk_notes_add(out, WK_NOTE_SLOTS_MORE) : NULL;
     if (rest)
         rest->n = more;
+    /* Who reads that nothing is waited for may stop a node: between two plans that is too early. */
+    if (out->n == 0 && (v->planning || v->control.busy))
+        wk_notes_add(out, WK_NOTE_CONTROLLER_CHANGES);
 }

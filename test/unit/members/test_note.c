@@ -68,12 +68,33 @@ static void what_waits_is_told_as_far_as_there_is_room(void **state)
     wk_members_fini(&m);
 }
 
+static void a_plan_and_a_change_of_the_controller_are_waited_for(void **state)
+{
+    static struct view view;
+    struct wk_note p[4];
+    struct wk_members m;
+    (void)state;
+
+    found(&m, 3, 12, 3);
+    view_settled(&view, &m);
+    for (int planning = 0; planning < 2; planning++) {
+        struct wk_notes out = { .p = p, .max = 4 };
+        view.v.planning = planning;
+        view.v.control.busy = !planning;
+        wk_members_waits(&m, &view.v, &out);
+        assert_int_equal(out.n, 1);
+        assert_int_equal(p[0].kind, WK_NOTE_CONTROLLER_CHANGES);
+    }
+    wk_members_fini(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_note_is_a_line_or_json),
         cmocka_unit_test(every_text_is_fit_for_json),
         cmocka_unit_test(what_waits_is_told_as_far_as_there_is_room),
+        cmocka_unit_test(a_plan_and_a_change_of_the_controller_are_waited_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -210,6 +210,16 @@ static int pulse_learn(struct wk_control *k, wkim_slice changes, struct wkim_err
     return rc;
 }
 
+/* A node that is to join listens to every member of that cluster: the one that it asks may have
+ * missed its own removal, and then never hears of a newer document. */
+static bool pulse_learns_from(const struct wk_control *k, uint16_t node)
+{
+    const struct wk_control_peer *asked = k->joins ? k->peers[k->joins] : NULL;
+
+    return k->belongs || (asked && memcmp(asked->last.cluster, k->peers[node]->last.cluster,
+                                          sizeof(asked->last.cluster)) == 0);
+}
+
 static void pulse_back(struct wk_call *c)
 {
     struct pulse *p = WK_CONTAINER(c, struct pulse, call);
@@ -227,7 +237,7 @@ static void pulse_back(struct wk_call *c)
     if (rc == WKIM_OK && !cur.bad && k->belongs && !k->leads &&
         node == wk_cluster_leader(k->cluster, WK_SLOT_CONTROL))
         wk_control_note_told(k, waits);
-    const bool news = rc == WKIM_OK && wk_cursor_left(&cur) > 0 && (k->belongs || k->joins == node);
+    const bool news = rc == WKIM_OK && wk_cursor_left(&cur) > 0 && pulse_learns_from(k, node);
     if (news)
         rc = pulse_learn(k, wk_cursor_rest(&cur), &err);
     if (err.code != WKIM_OK && rc != WKIM_EAGAIN)

@@ -113,6 +113,20 @@ class Grown(three.Running, unittest.TestCase):
         gone.launch()
         self.server(4, seed=seeds).start(three.READY_S)
 
+    def test_a_seed_that_missed_its_removal_keeps_nobody_out(self):
+        gone = self.server(1).start()
+        stays = self.server(2, seed=[self.address(gone)]).start(three.READY_S)
+        self.server(3, seed=[self.address(gone)]).start(three.READY_S)
+        srv.eventually(lambda: self.assert_replicas(stays, {1: SLOTS, 2: SLOTS, 3: SLOTS}), 60)
+        srv.eventually(lambda: self.assertEqual(self.command(stays, "status")[0], 0), 60)
+        gone.kill()
+        self.server(4, seed=[self.address(stays)]).start(three.READY_S)
+        self.done(stays, "leave", 1)
+        self.done(stays, "remove", 1)
+        gone.launch()
+        self.server(5, seed=[self.address(gone)]).start(three.READY_S)
+        self.server(6, seed=[self.address(gone), self.address(stays)]).start(three.READY_S)
+
     def test_from_one_node_to_five_and_back_to_three(self):
         servers = {1: self.server(1).start()}
         self.assertEqual(self.command(servers[1], "leave", 1),

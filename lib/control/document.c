@@ -172,6 +172,8 @@ void wk_control_adopt(struct wk_control *k, struct wk_members *m_take)
         wk_members_fini(m_take);
         return;
     }
+    if (d->member)
+        wk_control_note_joining(k, &d->m);
     const bool joins = document_take(k, d);
     if (joins && d->member)
         wk_log(k->opt.log, WK_LOG_INFO, "control", "member", "node=%u nodes=%u slots=%u",

@@ -139,6 +139,9 @@ void wk_control_position(struct wk_control *k); /* how far this node's log is no
 /* status.c: what is waited for, as of now: by this node, or as the controller's leader says */
 void wk_control_note(struct wk_control *k, const struct wk_notes *notes);
 void wk_control_note_told(struct wk_control *k, wkim_slice json);
+/* A document is new before the leader's notes are: one with a node that joins must not look as if
+ * nothing were waited for. */
+void wk_control_note_joining(struct wk_control *k, const struct wk_members *m);
 
 /* machine.c: the controller's group */
 void wk_control_machine_init(struct wk_control *k);

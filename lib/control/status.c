@@ -39,6 +39,15 @@ void wk_control_note_told(struct wk_control *k, wkim_slice json)
     status_keep(k, &b);
 }
 
+void wk_control_note_joining(struct wk_control *k, const struct wk_members *m)
+{
+    for (uint32_t i = 0; i < m->n_nodes && k->waits.n == 0; i++) {
+        struct wk_note note = { .kind = WK_NOTE_NODE_JOINING, .node = m->nodes[i].id };
+        if (m->nodes[i].state == WK_MEMBERS_JOINING)
+            wk_control_note(k, &(struct wk_notes){ .p = &note, .n = 1, .max = 1 });
+    }
+}
+
 void wk_control_waits(struct wk_control *k, struct wk_buf *out)
 {
     pthread_mutex_lock(&k->lock);

@@ -1,5 +1,6 @@
 """Servers that join a cluster by an address alone, and servers that move to other addresses."""
 import subprocess
+import time
 import unittest
 
 import test_lost
@@ -112,6 +113,20 @@ class Grown(three.Running, unittest.TestCase):
         self.assertEqual(gone.stop(), 0)
         gone.launch()
         self.server(4, seed=seeds).start(three.READY_S)
+
+    def test_nobody_is_content_while_it_shows_a_node_that_joins(self):
+        first = self.server(1).start()
+        second = self.server(2, seed=[self.address(first)]).start(three.READY_S)
+        srv.eventually(lambda: self.assert_replicas(second, {1: SLOTS, 2: SLOTS}), 60)
+        srv.eventually(lambda: self.assertEqual(self.command(second, "status")[0], 0), 60)
+        self.server(3, seed=[self.address(first)]).launch()
+        end, state = time.monotonic() + three.READY_S, None
+        while state != "active":
+            self.assertLess(time.monotonic(), end)
+            for server in (first, second):
+                said = server.call("GET", "/cluster/status")[1]
+                state = {n["id"]: n["state"] for n in said["nodes"]}.get(3)
+                self.assertFalse(state == "joining" and not said["waits"], said["nodes"])
 
     def test_a_seed_that_missed_its_removal_keeps_nobody_out(self):
         gone = self.server(1).start()

@@ -40,6 +40,16 @@ class Grown(three.Running, unittest.TestCase):
         except RuntimeError as e:
             return self.fail(str(e))                # her slot changes its leader
 
+    def comes_back(self, server):
+        """It answers, though it will not be ready."""
+        def answers():
+            try:
+                self.assertEqual(server.call("GET", "/cluster/status")[0], 200)
+            except OSError as e:
+                self.fail(str(e))
+        server.launch()
+        srv.eventually(answers, 60)
+
     def refused(self, server, *words):
         """It ends by itself, and says why."""
         server.launch()
@@ -111,7 +121,7 @@ class Grown(three.Running, unittest.TestCase):
         seeds = [self.address(gone), self.address(stays)]
         self.server(3, seed=seeds).start(three.READY_S)
         self.assertEqual(gone.stop(), 0)
-        gone.launch()
+        self.comes_back(gone)
         self.server(4, seed=seeds).start(three.READY_S)
 
     def test_nobody_is_content_while_it_shows_a_node_that_joins(self):
@@ -138,7 +148,7 @@ class Grown(three.Running, unittest.TestCase):
         self.server(4, seed=[self.address(stays)]).start(three.READY_S)
         self.done(stays, "leave", 1)
         self.done(stays, "remove", 1)
-        gone.launch()
+        self.comes_back(gone)
         self.server(5, seed=[self.address(gone)]).start(three.READY_S)
         self.server(6, seed=[self.address(gone), self.address(stays)]).start(three.READY_S)
 

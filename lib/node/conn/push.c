@@ -91,7 +91,8 @@ static void push_close(struct im_conn *ic)
 static void push_describe(struct im_conn *ic, struct wk_buf *out)
 {
     const struct wk_conn *c = WK_CONTAINER(ic, struct wk_conn, im);
-    uint64_t now = c->shard->now_ms;
+    /* The shard's time is that of the round's beginning: input may have come since. */
+    const uint64_t now = c->last_in_ms > c->shard->now_ms ? c->last_in_ms : c->shard->now_ms;
     const char *colon = c->remote ? strrchr(c->remote, ':') : NULL;
     unsigned port = 0;
     wkim_slice ip = colon ? wk_slice(c->remote, (size_t)(colon - c->remote)) : wk_slice(NULL, 0);

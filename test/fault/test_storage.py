@@ -114,8 +114,9 @@ class Storage(srv.Running, unittest.TestCase):
                 srv.eventually(lambda: self.assertGreater(self.faults.met(area, operation), 1), 60)
                 self.assertEqual(load.missing(self.server, senders.acked), {}, "reading from slow storage")
                 srv.eventually(lambda: self.assertGreater(senders.count(), before + len(senders.senders)), 60)
-                reasons = {f["reason"] for f in load.readyz(self.server)[1]}
-                self.assertLessEqual(reasons, {TOO_SLOW} if area == "state" else set())
+                status, faults = load.readyz(self.server)
+                self.assertEqual(status, 200)
+                self.assertLessEqual({f["reason"] for f in faults}, {TOO_SLOW} if area == "state" else set())
                 self.faults.end()
                 if (area, operation) == ("log", "sync"):
                     self.assertEqual(dict(senders.refused), {})

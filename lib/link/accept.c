@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #define ACCEPT_BACKLOG 4096 /* a node waits behind a crowd, and is not turned away */
-#define ACCEPT_ROUND 64u    /* taken before others have their turn */
+#define ACCEPT_ROUND 16u    /* taken before others have their turn */
 #define ACCEPT_REST_MS 200u /* without a free descriptor */
 #define ACCEPT_SAY_MS 10000u
-#define ACCEPT_STRANGERS_US 1000u /* of a round, for what strangers send */
+#define ACCEPT_STRANGERS_US 500u /* of a round, for what strangers send */
 
 /* ---- strangers ------------------------------------------------------------------------------- */
 

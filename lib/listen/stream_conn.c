@@ -14,7 +14,7 @@
 #define ROUNDS_PER_TURN 4  /* of writing to one connection before others get their turn */
 #define CONTROLS_MAX 65536 /* bytes that wait for the socket: no more PONGs then */
 #define CONN_BYTES 1024    /* what one costs here */
-#define STRANGERS_US 1000  /* of each round */
+#define STRANGERS_US 500   /* of each round */
 #define STRANGER_READ 4096 /* bytes at a time, also of a visitor */
 #define VISITOR_WRITE 4096 /* bytes at a time: what the socket leaves of them is in no budget */
 #define STRANGER_TURNS 4   /* a login needs no more; who does, shares the time of visitors */

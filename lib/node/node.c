@@ -127,8 +127,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
         wk_list_init(&n->per[i].conns);
         wk_list_init(&n->per[i].strangers);
         wk_list_init(&n->per[i].offers);
-        wk_turns_init(&n->per[i].turns[0], &n->shards[i]);
-        wk_turns_init(&n->per[i].turns[1], &n->shards[i]);
+        wk_turns_init(&n->per[i], &n->shards[i]);
         wk_node_measure_init(&n->per[i]);
     }
     *out = n;

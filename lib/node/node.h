@@ -105,11 +105,13 @@ struct wk_measures {
     } at[WK_MEASURES];
 };
 
-/* conn/turns.c: strangers that wait for their turn. */
+/* conn/turns.c: strangers or visitors that wait for their turn. */
 struct wk_turns {
     struct wk_shard *shard;
     struct wk_list waiting;        /* struct wk_conn */
     struct wk_timer timer;         /* runs while anybody waits */
+    struct wk_deferred flush;      /* gives the turns for writing */
+    uint64_t share_us;             /* of each round */
     uint64_t round_us, until_us;
     uint64_t owed_us;              /* time that earlier rounds took beyond their share */
 };
@@ -141,6 +143,7 @@ struct wk_node_shard {
     struct wk_list strangers;      /* of these, not logged in; the oldest first */
     struct wk_list offers;         /* struct wk_offer without a verdict */
     struct wk_turns turns[2];      /* of those not logged in; of visitors */
+    struct wk_turns writes;        /* of both */
     uint64_t resends_due_us;       /* the budget of resends to visitors, conn/limits.c */
     uint64_t paced_due_us;         /* and that of their paced frames */
     struct wk_client_memory memory;
@@ -357,7 +360,7 @@ int wk_api_put_channel(struct wkim_node *n, struct wk_buf *in, uint8_t type, wki
 /* conn.c */
 void wk_conn_close_all(struct wk_node_shard *ns);
 void wk_conn_free_pool(struct wk_node_shard *ns);
-void wk_turns_init(struct wk_turns *t, struct wk_shard *s);
+void wk_turns_init(struct wk_node_shard *ns, struct wk_shard *s);
 int wk_conn_fence_start(struct wk_node_shard *ns); /* before the threads run; WKIM_OK or ENOMEM */
 void wk_conn_make_way(struct wk_conn *c); /* close of wk_client_memory */
 /* lib/listen */

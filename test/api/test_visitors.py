@@ -6,6 +6,7 @@ usage: python3 test/api/test_visitors.py
 import contextlib
 import json
 import select
+import signal
 import socket
 import time
 import unittest
@@ -90,6 +91,33 @@ class Visitors(Limited, unittest.TestCase):
         self.assertLess(len(poll.poll(0)), len(crowd))
         for sock in crowd:
             self.assertIn(b'"late"', sock.recv(4096))
+
+    def test_visitors_are_written_to_in_turns(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
+                             "messageRetry": {"interval": "2s", "scanInterval": "100ms", "maxCount": 5}})
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann = self.opened(server.tcp, request("connect", uid="ann", token="t", deviceFlag=0), True)[0]
+        uids = ["v%d___vstr" % i for i in range(600)]
+        crowd = [self.opened(server.tcp, request("connect", uid=uid), True)[0] for uid in uids]
+        self.ok(server, "/channel", {"channel_id": "hall", "channel_type": 2, "subscribers": uids + ["bob"]})
+        self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "hall", "channel_type": 2, "payload": b64("hi")})
+        poll = select.poll()
+        for sock in crowd:
+            self.assertIn(b'"recv"', sock.recv(4096))
+            poll.register(sock, select.POLLIN)
+        for _ in range(3):                                  # a test that is held up finds all of them served
+            server.process.send_signal(signal.SIGSTOP)      # so that the message is due again for all in one round
+            time.sleep(2.5)
+            server.process.send_signal(signal.SIGCONT)
+            poll.poll(30000)
+            ann.sendall(request("ping"))
+            ann.recv(4096)
+            served = len(poll.poll(0))
+            for sock in crowd:
+                self.assertIn(b'"recv"', sock.recv(4096))
+            if served < len(crowd):
+                return
+        self.fail("the user waited for all writes to visitors")
 
     def test_what_a_visitor_sends_before_its_goodbye_is_stored(self):
         server = self.serve({"tokenAuthOn": True})

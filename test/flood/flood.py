@@ -29,7 +29,6 @@ import nodeproto  # noqa: E402
 MIB = 1 << 20
 DELAY_MAX_S, DELAY_TIMES = 0.100, 5
 STALL_S = 1.0                       # with --short
-DELAY_FLOOR_S = 0.005               # quiet delays below are taken for this: five times nothing is nothing
 MEMORY_MAX = 96 * MIB               # limits.loginMemory, and half as much for what the allocator keeps
 MEMORY_LEFT = 24 * MIB              # of the growth, some seconds later
 CALM_S, FLOOD_S, BACK_S = 4, 8, 20
@@ -173,16 +172,17 @@ def phase(server, pairs, port, name, kinds, count, folder, short=False):
     flood = delays(pairs, began)
     back = memory_back(server, before + MEMORY_LEFT)
     problems = [p.failed for p in pairs if p.failed]
-    goal = min(DELAY_MAX_S, DELAY_TIMES * max(calm[1], DELAY_FLOOR_S))
+    goal = min(DELAY_MAX_S, DELAY_TIMES * calm[1])
     if flood[1] > (STALL_S if short else goal):
         problems.append("delay")
     if peak - before > MEMORY_MAX:
         problems.append("memory")
     if back is None:
         problems.append("memory does not come back")
-    print("%-8s%-22s%6d%8.1f%7.1f%9.1f%7.1f%8d%6d%6d%6s  %s" % (
-        port, name, open_at_once, calm[0] * 1e3, calm[1] * 1e3, flood[0] * 1e3, flood[1] * 1e3, before / MIB,
-        peak / MIB, server.memory() / MIB, "-" if back is None else "%.0fs" % back, ", ".join(problems) or "ok"), flush=True)
+    print("%-8s%-22s%6d%8.1f%7.1f%9.1f%7.1f%7.1f%8d%6d%6d%6s  %s" % (
+        port, name, open_at_once, calm[0] * 1e3, calm[1] * 1e3, flood[0] * 1e3, flood[1] * 1e3, flood[1] / calm[1],
+        before / MIB, peak / MIB, server.memory() / MIB, "-" if back is None else "%.0fs" % back,
+        ", ".join(problems) or "ok"), flush=True)
     return not problems
 
 
@@ -196,8 +196,8 @@ def main():
     bad = set(args.ports) - set(KINDS)
     if bad:
         sys.exit("flood: no such port: %s (there are %s)" % (", ".join(bad), ", ".join(KINDS)))
-    print("%-8s%-22s%6s%8s%7s%9s%7s%8s%6s%6s%6s" % ("port", "strangers", "open", "calm50", "99 ms", "flood50", "99 ms",
-                                                    "MiB", "peak", "after", "back"))
+    print("%-8s%-22s%6s%8s%7s%9s%7s%7s%8s%6s%6s%6s" % (
+        "port", "strangers", "open", "calm50", "99 ms", "flood50", "99 ms", "times", "MiB", "peak", "after", "back"))
     results = []
     sys.setswitchinterval(SWITCH_S)
     with tempfile.TemporaryDirectory(prefix="wkim-flood-") as folder:

@@ -150,6 +150,7 @@ void wk_conn_destroy(struct wk_conn *c)
     wk_timer_disarm(&c->shard->timers, &c->rest);
     wk_list_remove(&c->link);
     wk_list_remove(&c->turn);
+    wk_list_remove(&c->write_turn);
     wk_conn_untrack_all(c);
     wk_memory_release(c);
     c->tr->close(c);
@@ -169,22 +170,9 @@ void wk_conn_make_way(struct wk_conn *c)
     wk_conn_wake(c);
 }
 
-static void conn_flush(struct wk_shard *s, struct wk_deferred *h)
+/* rc: of the transport's flush. */
+static void conn_after_output(struct wk_conn *c, int rc)
 {
-    struct wk_conn *c = WK_CONTAINER(h, struct wk_conn, flush);
-    (void)s;
-
-    if (c->closed) {
-        wk_conn_unref(c);
-        return;
-    }
-    if (!c->session)
-        return;
-    if (c->move) {
-        wk_conn_move(c);
-        return;
-    }
-    int rc = c->tr->flush(c);
     if (c->closed)
         return;
     conn_count_left(c, rc == WKIM_EAGAIN ? wk_session_out(c->session).n : 0);
@@ -203,6 +191,32 @@ static void conn_flush(struct wk_shard *s, struct wk_deferred *h)
         wk_limit_hold(c);
     if (!c->closed)
         wk_memory_look(c);
+}
+
+void wk_conn_write(struct wk_conn *c)
+{
+    conn_after_output(c, c->tr->flush(c));
+}
+
+static void conn_flush(struct wk_shard *s, struct wk_deferred *h)
+{
+    struct wk_conn *c = WK_CONTAINER(h, struct wk_conn, flush);
+    (void)s;
+
+    if (c->closed) {
+        wk_conn_unref(c);
+        return;
+    }
+    if (!c->session)
+        return;
+    if (c->move) {
+        wk_conn_move(c);
+        return;
+    }
+    if (wk_conn_output_waits(c))
+        conn_after_output(c, WKIM_EAGAIN); /* its memory counts, as behind a full socket */
+    else
+        wk_conn_write(c);
 }
 
 /* Removes the PROXY header.  *in becomes the bytes for the session; it is empty while the header is
@@ -367,6 +381,7 @@ int wk_conn_new(struct wk_conn **out, struct wkim_node *n, const struct wk_trans
     wk_list_init(&c->link);
     wk_list_init(&c->stranger);
     wk_list_init(&c->turn);
+    wk_list_init(&c->write_turn);
     wk_list_init(&c->offers);
     c->remote = remote ? wk_strdup_n(remote, strlen(remote)) : NULL;
     if (remote && !c->remote) {
@@ -429,6 +444,8 @@ void wk_conn_close_all(struct wk_node_shard *ns)
     {
         struct wk_conn *c = WK_CONTAINER(it, struct wk_conn, link);
         wk_conn_why(c, WK_CLOSE_STOP);
+        if (!wk_list_empty(&c->write_turn)) /* SENDACKs that only waited for their turn */
+            (void)c->tr->flush(c);
         wk_conn_destroy(c);
     }
 }

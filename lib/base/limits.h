@@ -11,6 +11,7 @@
 #define WK_JSON_OUT_BYTES_MAX (WK_JSON_BYTES_MAX + 4 * 6 * WK_PROTO_STRING_BYTES_MAX)
 #define WK_JSON_PARSED_BYTES_MAX 65536    /* the same object without its base64 payload */
 #define WK_JSON_DEPTH_MAX 32
+#define WK_JSON_VALUES_BEFORE_LOGIN_MAX 1024 /* each costs the parser an allocation */
 #define WK_PROTO_STRING_BYTES_MAX 32767
 #define WK_PROTO_VERSION_MAX 6            /* 64-bit message_seq */
 #define WK_PROTO_VERSION_DEFAULT 5        /* negotiated unless v6 is enabled */

@@ -22,8 +22,8 @@ struct wk_json_in {
 /* Find and decode one object at the start of `in` (blanks before it are skipped).
  * > 0: bytes used (blanks included), *out filled; all slices live in `arena`.
  *   0: more bytes are needed.
- * < 0: WKIM_ETOOBIG (object over len_max, nested too deep, or over WK_JSON_PARSED_BYTES_MAX without
- *      its base64 payload), WKIM_ENOMEM.
+ * < 0: WKIM_ETOOBIG (object over len_max or values_max, nested too deep, or over
+ *      WK_JSON_PARSED_BYTES_MAX without its base64 payload), WKIM_ENOMEM.
  *
  * *scan remembers how far the text was read; zero it at the start of each object.  Each byte is
  * read once, however the stream is split.  Text that can never become an object is refused at
@@ -31,6 +31,7 @@ struct wk_json_in {
 struct wk_json_scan {
     size_t at;
     uint32_t depth, objects; /* bit i: the bracket of depth i + 1 is an object's */
+    uint32_t values, values_max; /* in objects and arrays; the caller sets the limit, 0: none */
     uint8_t expect;
     bool in_string, escaped, started;
 };

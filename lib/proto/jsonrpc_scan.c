@@ -54,6 +54,8 @@ static int scan_byte(struct wk_json_scan *sc, uint8_t c)
 {
     const bool value = sc->expect == VALUE || sc->expect == VALUE_OR_END;
 
+    if (value && c != ']' && ++sc->values > sc->values_max && sc->values_max)
+        return WKIM_ETOOBIG;
     switch (c) {
     case '"':
         if (!value && sc->expect != KEY && sc->expect != KEY_OR_END)
@@ -97,8 +99,8 @@ static bool scan_ends_scalar(uint8_t c)
            c == '[' || c == '"';
 }
 
-/* > 0: bytes up to the end of the object; 0: not whole yet; WKIM_ETOOBIG: nested too deep;
- * WKIM_EPROTO: the text can never become an object. */
+/* > 0: bytes up to the end of the object; 0: not whole yet; WKIM_ETOOBIG: nested too deep, or
+ * too many values; WKIM_EPROTO: the text can never become an object. */
 static wkim_ssize scan_object(struct wk_json_scan *sc, wkim_slice in)
 {
     while (sc->at < in.n) {

@@ -172,9 +172,18 @@ class Limits(Limited, unittest.TestCase):
             login = request("connect", uid="ann", token="t", deviceFlag=0, deviceId="d%d" % i)
             self.assertIn(b'"reasonCode":1', self.opened(server.tcp, login, True)[1], i)
 
+    def test_json_has_few_values_before_the_login_and_any_number_after_it(self):
+        server = self.serve()
+        for values, accepted in ((1024, True), (1025, False)):     # method, id, params, uid and x are five
+            sock, heard = self.opened(server.tcp, request("connect", uid="u%d" % values, x=[0] * (values - 5)), True)
+            self.assertEqual(b'"reasonCode":1' in heard, accepted, heard)
+            if accepted:
+                sock.sendall(request("send", channelId="bob", channelType=1, payload=[65] * 5000))
+                self.assertIn(b'"reasonCode":1', sock.recv(4096))
+
     def test_a_login_does_not_wait_behind_strangers_that_sent_much(self):
         server = self.serve({"limits": {"loginTimeout": "60s", "shards": 1}})
-        heavy = b'{"method":"connect","id":"1","params":{"a":[' + b"{}," * 20000 + b"{}]}"
+        heavy = b'{"method":"connect","id":"1","params":{"a":[' + b"{}," * 1000 + b'"' + b"x" * 57000 + b'"]}'
         crowd = [self.opened(server.tcp, heavy)[0] for _ in range(200)]
         srv.eventually(lambda: self.assertGreaterEqual(server.call("GET", "/varz")[1]["in_bytes"], 200 * len(heavy)), 60)
         for sock in crowd:

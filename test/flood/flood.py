@@ -38,7 +38,7 @@ STRANGERS = pathlib.Path(srv.ROOT / "build" / "test" / "flood" / "strangers")
 UNFINISHED = bytes([0x10, 0xe0, 0xd4, 0x03]) + bytes(58000)     # a CONNECT of 60,000 bytes
 DEEP = b'{"method":"connect","id":"1","params":{"uid":' + b'{"a":[' * 14 + b'"' + b"x" * 60000 + b'"' + \
     b"]}" * 14 + b"}}"
-MANY = b'{"method":"connect","id":"1","params":{"a":[' + b"{}," * 20000 + b"{}]}}"
+MANY = b'{"method":"connect","id":"1","params":{"a":[' + b"{}," * 1000 + b'"' + b"x" * 57000 + b'"]}}'
 JSON_LOGIN = b'{"method":"connect","id":"1","params":{"uid":"v%d___vstr"}}'
 EACH_ITS_OWN = b'{"method":"connect","id":"1","params":{"uid":"v?????___vstr"}}'    # strangers.c numbers them
 OLD_LOGIN = wkproto.connect_frame("o?????___vstr", version=3)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include "listen/accept_loop.h"
@@ -37,11 +38,14 @@ static void stream_on_wake(evutil_socket_t fd, short what, void *user)
     while ((l = wk_ready_take(&t->ready)) != NULL)
         wk_stream_ready((struct wk_stream *)l);
     wk_stream_give_turns(t);
-    do {
-        c = wk_stream_take_accepted(t);
-        if (c)
-            wk_stream_begin(c);
-    } while (c && wk_stream_has_time(t, 0));
+    c = wk_stream_take_accepted(t);
+    if (c)
+        (void)wk_stream_has_time(t, 0); /* begins a period, if it is time for one */
+    for (; c; c = wk_stream_take_accepted(t)) {
+        wk_stream_begin(c);
+        if (!wk_stream_still_has_time(t, 0))
+            break;
+    }
     if (c)
         wk_stream_wake(t); /* there may be more */
     if (atomic_load(&t->stopping) == 1) {
@@ -86,15 +90,19 @@ static int stream_thread_start(struct wk_stream_thread *t, struct wk_streams *s)
     (void)pthread_mutex_init(&t->lock, NULL);
     wk_ready_init(&t->ready, wk_stream_wake, t);
     t->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    t->rest_fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
     t->buf = wk_malloc(WK_STREAM_BUF_BYTES);
     if (cfg) {
         (void)event_config_set_flag(cfg, EVENT_BASE_FLAG_NOLOCK); /* one thread owns it */
         t->base = event_base_new_with_config(cfg);
         event_config_free(cfg);
     }
-    if (t->base && t->wake_fd >= 0)
+    if (t->base && t->wake_fd >= 0 && t->rest_fd >= 0) {
         t->wake = event_new(t->base, t->wake_fd, EV_READ | EV_PERSIST, stream_on_wake, t);
-    if (!t->buf || !t->wake || event_add(t->wake, NULL) != 0)
+        t->rest = event_new(t->base, t->rest_fd, EV_READ | EV_PERSIST, stream_on_wake, t);
+    }
+    if (!t->buf || !t->wake || !t->rest || event_add(t->wake, NULL) != 0 ||
+        event_add(t->rest, NULL) != 0)
         return -1;
     t->running = pthread_create(&t->id, NULL, stream_run, t) == 0;
     return t->running ? 0 : -1;
@@ -115,10 +123,14 @@ static void stream_thread_fini(struct wk_stream_thread *t)
         wk_stream_free_accepted(c);
     if (t->wake)
         event_free(t->wake);
+    if (t->rest)
+        event_free(t->rest);
     if (t->base)
         event_base_free(t->base);
     if (t->wake_fd >= 0)
         (void)close(t->wake_fd);
+    if (t->rest_fd >= 0)
+        (void)close(t->rest_fd);
     wk_ready_fini(&t->ready);
     (void)pthread_mutex_destroy(&t->lock);
     wk_free(t->buf);

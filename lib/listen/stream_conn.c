@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include "listen/certificate.h"
@@ -14,7 +15,8 @@
 #define ROUNDS_PER_TURN 4  /* of writing to one connection before others get their turn */
 #define CONTROLS_MAX 65536 /* bytes that wait for the socket: no more PONGs then */
 #define CONN_BYTES 1024    /* what one costs here */
-#define STRANGERS_US 500   /* of each round */
+#define PERIOD_US 1000
+#define STRANGERS_US 250   /* of each period; visitors have as much again */
 #define STRANGER_READ 4096 /* bytes at a time, also of a visitor */
 #define VISITOR_WRITE 4096 /* bytes at a time: what the socket leaves of them is in no budget */
 #define STRANGER_TURNS 4   /* a login needs no more; who does, shares the time of visitors */
@@ -484,16 +486,18 @@ static int conn_step(struct wk_stream *c, short what)
 int wk_stream_has_time(struct wk_stream_thread *t, int visitors)
 {
     struct wk_stream_turns *turns = &t->turns[visitors];
-    uint64_t now = wk_now_us();
-    struct timeval round;
+    const uint64_t now = wk_now_us();
 
-    /* The loop reads this clock once per round, so an equal time means the same round. */
-    (void)event_base_gettimeofday_cached(t->base, &round);
-    if (evutil_timercmp(&round, &turns->round, !=)) {
-        turns->round = round;
+    if (now >= turns->period_ends_us) {
+        turns->period_ends_us = now + PERIOD_US;
         turns->until_us = now + STRANGERS_US;
     }
     return now < turns->until_us;
+}
+
+int wk_stream_still_has_time(const struct wk_stream_thread *t, int visitors)
+{
+    return wk_now_us() < t->turns[visitors].until_us;
 }
 
 /* Whether a stranger or visitor has to wait for its turn.  It costs nothing then: thousands of
@@ -653,15 +657,33 @@ static void conn_take_turn(struct wk_stream *c)
         conn_serve(c, EV_READ | EV_WRITE);
 }
 
+/* A timer of our own: those of libevent follow the kernel's tick, which may be 10 ms. */
+static void conn_give_turns_at(struct wk_stream_thread *t, uint64_t at_us)
+{
+    const uint64_t now = wk_now_us();
+    struct itimerspec in = { 0 };
+
+    if (at_us > now)
+        in.it_value.tv_nsec = (long)(at_us - now) * 1000;
+    if (at_us <= now || timerfd_settime(t->rest_fd, 0, &in, NULL) != 0)
+        wk_stream_wake(t);
+}
+
 void wk_stream_give_turns(struct wk_stream_thread *t)
 {
+    uint64_t next_us = UINT64_MAX;
+
     for (int visitors = 0; visitors < 2; visitors++) {
-        struct wk_list *waiting = &t->turns[visitors].waiting;
-        while (!wk_list_empty(waiting) && wk_stream_has_time(t, visitors))
-            conn_take_turn(WK_CONTAINER(wk_list_pop(waiting), struct wk_stream, turn));
-        if (!wk_list_empty(waiting))
-            wk_stream_wake(t);
+        struct wk_stream_turns *turns = &t->turns[visitors];
+        int has_time = !wk_list_empty(&turns->waiting) && wk_stream_has_time(t, visitors);
+        for (; has_time && !wk_list_empty(&turns->waiting);
+             has_time = wk_stream_still_has_time(t, visitors))
+            conn_take_turn(WK_CONTAINER(wk_list_pop(&turns->waiting), struct wk_stream, turn));
+        if (!wk_list_empty(&turns->waiting) && turns->period_ends_us < next_us)
+            next_us = turns->period_ends_us;
     }
+    if (next_us != UINT64_MAX)
+        conn_give_turns_at(t, next_us);
 }
 
 void wk_stream_goodbye(struct wk_stream *c)

@@ -81,10 +81,11 @@ struct wk_stream_thread {
     int n_leaving;         /* in WK_STREAM_LEAVING */
     size_t held;           /* sum of theirs */
     struct wk_stream_turns {
-        struct timeval round; /* of the loop, in which they have time until until_us */
-        uint64_t until_us;
-        struct wk_list waiting; /* struct wk_stream for which a round had no time, in order */
+        uint64_t period_ends_us, until_us; /* in this period they have time until then */
+        struct wk_list waiting; /* struct wk_stream for which a period had no time, in order */
     } turns[2];            /* of strangers; of visitors */
+    int rest_fd;           /* a timer: the period of those that wait has ended */
+    struct event *rest;
     uint8_t *buf;          /* WK_STREAM_BUF_BYTES: what is read, what is written */
     pthread_mutex_t lock;  /* of accepted */
     struct wk_stream accepted; /* circular */
@@ -108,9 +109,11 @@ struct wk_streams {
     atomic_int closing;
 };
 
-/* Whether this round of the loop has time left for strangers, clients that the node has sent
- * nothing yet; or for visitors, which have as much again. */
+/* Whether this period has time left for strangers, clients that the node has sent nothing yet; or
+ * for visitors, which have as much again. */
 int wk_stream_has_time(struct wk_stream_thread *t, int visitors);
+/* The same within a loop: it begins no new period, or slow steps would never let the loop end. */
+int wk_stream_still_has_time(const struct wk_stream_thread *t, int visitors);
 void wk_stream_give_turns(struct wk_stream_thread *t); /* once a round, to those that wait */
 void wk_stream_begin(struct wk_stream *c); /* the first call, on the thread of the connection */
 void wk_stream_ready(struct wk_stream *c); /* the session has output, or takes input again */

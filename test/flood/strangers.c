@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <sched.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,6 +25,7 @@
 
 #define TICK_MS 10
 #define EVENTS 512
+#define YIELD_US 200
 
 struct bytes {
     char *p;
@@ -53,12 +55,29 @@ static struct {
 static struct stranger *all;
 static int poller;
 
-static uint64_t now_ms(void)
+static uint64_t now_us(void)
 {
     struct timespec ts;
 
     (void)clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+    return (uint64_t)ts.tv_sec * 1000000 + (uint64_t)ts.tv_nsec / 1000;
+}
+
+static uint64_t now_ms(void)
+{
+    return now_us() / 1000;
+}
+
+/* Even with the lowest priority a process may keep its processor until the kernel's next tick.
+ * Strangers on other machines would not make the server and the pairs wait for that. */
+static void make_way(void)
+{
+    static uint64_t last_us;
+
+    if (now_us() - last_us < YIELD_US)
+        return;
+    (void)sched_yield();
+    last_us = now_us();
 }
 
 static void fail(const char *what)
@@ -103,6 +122,7 @@ static void stranger_open(struct stranger *s)
     struct epoll_event e = { .data.ptr = s };
     int one = 1;
 
+    make_way();
     *s = (struct stranger){ .fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0),
                             .since_ms = now_ms() };
     if (s->fd < 0)
@@ -142,6 +162,7 @@ static void stranger_event(struct stranger *s, uint32_t events)
     struct epoll_event quiet = { .events = opt.deaf ? 0 : EPOLLIN, .data.ptr = s };
     char waste[16384];
 
+    make_way();
     if (events & EPOLLIN) {
         ssize_t n = recv(s->fd, waste, sizeof(waste), 0);
 
@@ -170,6 +191,7 @@ static void stranger_drip(struct stranger *s)
 
     if (s->fd < 0 || !s->connected || s->sent < opt.opening.n)
         return;
+    make_way();
     n = n > opt.piece ? opt.piece : n;
     s->at = (s->at + stranger_write(s, opt.drip.p + s->at, n)) % opt.drip.n;
 }

@@ -11,7 +11,7 @@
 #define ACCEPT_ROUND 16u    /* taken before others have their turn */
 #define ACCEPT_REST_MS 200u /* without a free descriptor */
 #define ACCEPT_SAY_MS 10000u
-#define ACCEPT_STRANGERS_US 500u /* of a round, for what strangers send */
+#define ACCEPT_STRANGERS_US 250u /* of a round, for what strangers send */
 
 /* ---- strangers ------------------------------------------------------------------------------- */
 

@@ -105,15 +105,26 @@ struct wk_measures {
     } at[WK_MEASURES];
 };
 
-/* conn/turns.c: strangers or visitors that wait for their turn. */
+/* conn/turns.c: strangers or visitors that wait for their turn to be read. */
 struct wk_turns {
     struct wk_shard *shard;
     struct wk_list waiting;        /* struct wk_conn */
     struct wk_timer timer;         /* runs while anybody waits */
-    struct wk_deferred flush;      /* gives the turns for writing */
     uint64_t share_us;             /* of each round */
     uint64_t round_us, until_us;
     uint64_t owed_us;              /* time that earlier rounds took beyond their share */
+    uint64_t refusals_us;          /* the same for writing to strangers and closing them */
+};
+
+/* conn/turns.c: visitors that wait for their turn to be written to. */
+struct wk_write_turns {
+    struct wk_shard *shard;
+    struct wk_list waiting;        /* struct wk_conn */
+    struct wk_deferred flush;      /* deferred while anybody waits, */
+    struct wk_timer rest;          /* or this runs */
+    bool no_timer;                 /* no memory for it: the queue goes on without a rest */
+    uint64_t round, spent_us;      /* in that round */
+    uint64_t paid_at_us;           /* by then their part of the time has covered all writes */
 };
 
 /* conn/fence.c: how long this node has reached no leader of any slot. */
@@ -143,7 +154,7 @@ struct wk_node_shard {
     struct wk_list strangers;      /* of these, not logged in; the oldest first */
     struct wk_list offers;         /* struct wk_offer without a verdict */
     struct wk_turns turns[2];      /* of those not logged in; of visitors */
-    struct wk_turns writes;        /* of both */
+    struct wk_write_turns writes;
     uint64_t resends_due_us;       /* the budget of resends to visitors, conn/limits.c */
     uint64_t paced_due_us;         /* and that of their paced frames */
     struct wk_client_memory memory;

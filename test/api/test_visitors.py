@@ -92,11 +92,10 @@ class Visitors(Limited, unittest.TestCase):
         for sock in crowd:
             self.assertIn(b'"late"', sock.recv(4096))
 
-    def test_visitors_are_written_to_in_turns(self):
+    def crowd_that_owes_a_recvack(self):
+        """(server, 600 visitors, a function that makes their message due again in one round and waits for the first)"""
         server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
                              "messageRetry": {"interval": "2s", "scanInterval": "100ms", "maxCount": 5}})
-        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
-        ann = self.opened(server.tcp, request("connect", uid="ann", token="t", deviceFlag=0), True)[0]
         uids = ["v%d___vstr" % i for i in range(600)]
         crowd = [self.opened(server.tcp, request("connect", uid=uid), True)[0] for uid in uids]
         self.ok(server, "/channel", {"channel_id": "hall", "channel_type": 2, "subscribers": uids + ["bob"]})
@@ -105,11 +104,22 @@ class Visitors(Limited, unittest.TestCase):
         for sock in crowd:
             self.assertIn(b'"recv"', sock.recv(4096))
             poll.register(sock, select.POLLIN)
-        for _ in range(3):                                  # a test that is held up finds all of them served
-            server.process.send_signal(signal.SIGSTOP)      # so that the message is due again for all in one round
+
+        def resend():
+            server.process.send_signal(signal.SIGSTOP)
             time.sleep(2.5)
             server.process.send_signal(signal.SIGCONT)
             poll.poll(30000)
+            return poll
+
+        return server, crowd, resend
+
+    def test_visitors_are_written_to_in_turns(self):
+        server, crowd, resend = self.crowd_that_owes_a_recvack()
+        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
+        ann = self.opened(server.tcp, request("connect", uid="ann", token="t", deviceFlag=0), True)[0]
+        for _ in range(3):              # a test that is held up finds all of them served
+            poll = resend()
             ann.sendall(request("ping"))
             ann.recv(4096)
             served = len(poll.poll(0))
@@ -118,6 +128,14 @@ class Visitors(Limited, unittest.TestCase):
             if served < len(crowd):
                 return
         self.fail("the user waited for all writes to visitors")
+
+    def test_what_waits_for_its_turn_is_written_before_the_end(self):
+        _, crowd, resend = self.crowd_that_owes_a_recvack()
+        resend()
+        for sock in crowd[::-10]:
+            sock.shutdown(socket.SHUT_WR)
+        for sock in crowd:
+            self.assertIn(b'"recv"', sock.recv(4096))
 
     def test_what_a_visitor_sends_before_its_goodbye_is_stored(self):
         server = self.serve({"tokenAuthOn": True})

@@ -136,6 +136,8 @@ void wk_conn_destroy(struct wk_conn *c)
 {
     if (c->closed)
         return;
+    if (!wk_list_empty(&c->write_turn)) /* answers that only waited for their turn */
+        (void)c->tr->flush(c);
     c->closed = true;
     if (c->login_offer) /* nobody waits for its verdict; SENDs go on without the connection */
         c->login_offer->done = wk_offer_unref;
@@ -195,7 +197,10 @@ static void conn_after_output(struct wk_conn *c, int rc)
 
 void wk_conn_write(struct wk_conn *c)
 {
-    conn_after_output(c, c->tr->flush(c));
+    const int rc = c->tr->flush(c);
+
+    wk_list_remove(&c->write_turn);
+    conn_after_output(c, rc);
 }
 
 static void conn_flush(struct wk_shard *s, struct wk_deferred *h)
@@ -213,10 +218,10 @@ static void conn_flush(struct wk_shard *s, struct wk_deferred *h)
         wk_conn_move(c);
         return;
     }
-    if (wk_conn_output_waits(c))
-        conn_after_output(c, WKIM_EAGAIN); /* its memory counts, as behind a full socket */
-    else
+    if (wk_conn_is_known(c) || wk_session_out(c->session).n == 0)
         wk_conn_write(c);
+    else if (!wk_conn_write_in_turn(c))
+        conn_after_output(c, WKIM_EAGAIN); /* its memory counts, as behind a full socket */
 }
 
 /* Removes the PROXY header.  *in becomes the bytes for the session; it is empty while the header is
@@ -444,8 +449,6 @@ void wk_conn_close_all(struct wk_node_shard *ns)
     {
         struct wk_conn *c = WK_CONTAINER(it, struct wk_conn, link);
         wk_conn_why(c, WK_CLOSE_STOP);
-        if (!wk_list_empty(&c->write_turn)) /* SENDACKs that only waited for their turn */
-            (void)c->tr->flush(c);
         wk_conn_destroy(c);
     }
 }

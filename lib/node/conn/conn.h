@@ -62,8 +62,8 @@ struct wk_conn {
     struct wk_list offers;          /* struct wk_offer of SENDs that have not gone on, in order */
     struct wk_offer *login_offer;   /* while it has no verdict */
     struct wk_list stranger;        /* in strangers of the shard until it is logged in */
-    struct wk_list turn;            /* in wk_turns.waiting, to be read */
-    struct wk_list write_turn;      /* the same, to be written to */
+    struct wk_list turn;            /* in wk_turns.waiting */
+    struct wk_list write_turn;      /* in wk_write_turns.waiting, until the write has ended */
     uint64_t last_in_ms, close_at_ms;
     uint64_t waited_ms;             /* from its accept to wk_conn_start */
     uint64_t login_by_ms;           /* CONNECT must be complete by then, whatever comes */
@@ -173,8 +173,8 @@ static inline bool wk_conn_is_known(const struct wk_conn *c) /* no stranger, and
 /* turns.c.  Whether c may not begin or be read now; wk_conn_begin, wk_conn_resume or its
  * transport's read() is called when it may. @shard */
 bool wk_conn_waits(struct wk_conn *c);
-/* Whether its output may not be written now; wk_conn_write is called when it may. @shard */
-bool wk_conn_output_waits(struct wk_conn *c);
+/* Calls wk_conn_write for a visitor: now, or (false) in a later round. @shard */
+bool wk_conn_write_in_turn(struct wk_conn *c);
 
 /* login.c */
 void wk_conn_on_connect(void *conn, const struct wk_connect *p, bool json);

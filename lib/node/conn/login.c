@@ -228,7 +228,6 @@ void wk_conn_move(struct wk_conn *c)
     wk_timer_disarm(&c->shard->timers, &c->timer);
     wk_timer_disarm(&c->shard->timers, &c->pace);
     wk_list_remove(&c->link);
-    wk_list_remove(&c->write_turn);
     wk_count(&wk_conn_per(c)->count.connections, (uint64_t)-1);
     c->shard = to;
     c->post.run = login_arrive;

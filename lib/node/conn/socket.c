@@ -37,12 +37,15 @@ static void socket_ready(struct wk_io *io, int what)
 {
     struct wk_conn *c = WK_CONTAINER(io, struct wk_conn, io);
 
-    if (what & WK_IO_WRITE)
+    if (what & WK_IO_WRITE) {
+        if (c->visitor) /* or it is reported in each round until its turn comes */
+            (void)wk_io_want(io, io->want & ~WK_IO_WRITE);
         wk_conn_wake(c);
-    else if (wk_conn_is_known(c) || !wk_conn_waits(c))
+    } else if (wk_conn_is_known(c) || !wk_conn_waits(c)) {
         socket_read_input(c);
-    else if (wk_io_want(io, io->want & ~WK_IO_READ) != WKIM_OK)
+    } else if (wk_io_want(io, io->want & ~WK_IO_READ) != WKIM_OK) {
         wk_conn_destroy(c);
+    }
 }
 
 /* The Go SDK 1.0.0, the client that speaks such a version over TCP, takes one frame from each of
@@ -65,6 +68,10 @@ static size_t socket_portion(struct wk_conn *c, wkim_slice out)
         return out.n;
     if (c->frame_left)
         return c->frame_left;
+    if (!wk_list_empty(&c->write_turn)) { /* it would wait in that queue again for each frame */
+        c->frame_left = (uint32_t)out.n;
+        return out.n;
+    }
     if (c->pace.pos && out.n <= PACED_BYTES_MAX)
         return 0;
     c->frame_left = (uint32_t)(c->visitor && !wk_limit_pace(c) ? out.n : wk_frame_extent(out));

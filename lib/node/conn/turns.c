@@ -1,20 +1,27 @@
-/* Strangers, those that come and those that send, have LOGINS_US of each round of their shard all
- * together, so that they cannot delay the others.  Strangers for whom a round has no time left wait
- * in a queue, and their bytes wait in their transports.  One step of a stranger may take longer
- * than a round allows; the excess is subtracted from the next rounds.
+/* Strangers, those that come and those that send, have LOGINS_US of each round of their shard
+ * all together, so that they cannot delay the others.  Strangers for whom a round has no time left
+ * wait in a queue, and their bytes wait in their transports.  One step of a stranger may take
+ * longer than a round allows; the excess is subtracted from the next rounds.
  *
  * Visitors have a share and a queue of their own, so that no login waits behind them.
  * Strangers that have sent more than a login needs share that one.
  *
- * A short read can cause a write that costs several times as much, so writing to strangers and
- * visitors has a third share and queue. */
+ * A short read can cause a write that costs several times as much, so writing to visitors has a
+ * third share and queue.  That queue rests now and then: the system makes a thread that never
+ * sleeps wait for others.  Strangers are written to at once: that is their end, and while they
+ * waited they would push out logins.  That time is subtracted from their next rounds. */
 #include "node/conn/conn.h"
 
-#define LOGINS_US 1000 /* queues go on each millisecond: less would slow logins down */
-#define VISITORS_US 500
-#define WRITES_US 500
+#define LOGINS_US 1000 /* their queue goes on each millisecond: less would slow logins down */
+#define REFUSAL_WEIGHT 2 /* so that a flood of refusals leaves the thread time to sleep */
+#define VISITORS_US 250
+#define WRITES_US 250
+#define WRITES_PART 4         /* in the long run a quarter of the time */
+#define WRITES_BURST_US 50000 /* before that limit holds: a message for some thousands */
 #define LOGIN_BYTES 4096
 #define OWED_US_MAX 10000 /* the thread may have been stopped meanwhile: that is nobody's fault */
+
+/* ---- reading --------------------------------------------------------------------------------- */
 
 static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
 {
@@ -23,9 +30,12 @@ static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
 
     if (t->round_us != s->now_us) {
         const uint64_t paid = t->owed_us < t->share_us ? t->owed_us : t->share_us;
+        const uint64_t most = (t->share_us - paid) * 7 / 8; /* or all and nothing would alternate */
+        const uint64_t refusals = t->refusals_us < most ? t->refusals_us : most;
         t->round_us = s->now_us;
-        t->until_us = now + t->share_us - paid;
+        t->until_us = now + t->share_us - paid - refusals;
         t->owed_us -= paid;
+        t->refusals_us -= refusals;
     }
     if (now < t->until_us)
         return true;
@@ -36,34 +46,22 @@ static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
     return false;
 }
 
-/* False without memory for the timer. */
-static bool turn_arm(struct wk_turns *t)
-{
-    struct wk_shard *s = t->shard;
-
-    return t->timer.pos || wk_timer_arm(&s->timers, &t->timer, s->now_ms + 1) == WKIM_OK;
-}
-
-static bool turn_waits(struct wk_turns *t, struct wk_list *place)
-{
-    if (!wk_list_empty(place))
-        return true;
-    if ((wk_list_empty(&t->waiting) && turn_has_time(t, t->shard)) || !turn_arm(t))
-        return false;
-    wk_list_push(&t->waiting, place);
-    return true;
-}
-
 bool wk_conn_waits(struct wk_conn *c)
 {
     struct wk_turns *t = &wk_conn_per(c)->turns[c->visitor || c->in_bytes >= LOGIN_BYTES];
+    struct wk_shard *s = c->shard;
 
-    if (wk_conn_is_known(c))
-        return !wk_list_empty(&c->turn);
-    return turn_waits(t, &c->turn);
+    if (!wk_list_empty(&c->turn))
+        return true;
+    if (wk_conn_is_known(c) || (wk_list_empty(&t->waiting) && turn_has_time(t, s)))
+        return false;
+    if (!t->timer.pos && wk_timer_arm(&s->timers, &t->timer, s->now_ms + 1) != WKIM_OK)
+        return false;
+    wk_list_push(&t->waiting, &c->turn);
+    return true;
 }
 
-static void turn_on_read_timer(struct wk_timer *timer)
+static void turn_on_timer(struct wk_timer *timer)
 {
     struct wk_turns *t = WK_CONTAINER(timer, struct wk_turns, timer);
     struct wk_shard *s = t->shard;
@@ -77,48 +75,116 @@ static void turn_on_read_timer(struct wk_timer *timer)
         else
             c->tr->read(c);
     }
-    if (!wk_list_empty(&t->waiting) && !turn_arm(t))
+    if (!wk_list_empty(&t->waiting) && wk_timer_arm(&s->timers, timer, s->now_ms + 1) != WKIM_OK)
         while (!wk_list_empty(&t->waiting))
             wk_conn_destroy(WK_CONTAINER(t->waiting.next, struct wk_conn, turn));
 }
 
-bool wk_conn_output_waits(struct wk_conn *c)
-{
-    struct wk_turns *t = &wk_conn_per(c)->writes;
+/* ---- writing to visitors --------------------------------------------------------------------- */
 
-    if (wk_conn_is_known(c) || wk_session_out(c->session).n == 0)
-        return false;
-    return turn_waits(t, &c->write_turn);
+static bool write_must_rest(const struct wk_write_turns *t)
+{
+    return t->paid_at_us > t->shard->now_us + WRITES_BURST_US * WRITES_PART;
 }
 
-static void turn_write(struct wk_shard *s, struct wk_deferred *h)
+static bool write_has_time(struct wk_write_turns *t)
 {
-    struct wk_turns *t = WK_CONTAINER(h, struct wk_turns, flush);
-    const bool comes_again = !wk_list_empty(&t->waiting) && turn_arm(t);
-
-    while (!wk_list_empty(&t->waiting) && (!comes_again || turn_has_time(t, s)))
-        wk_conn_write(WK_CONTAINER(wk_list_pop(&t->waiting), struct wk_conn, write_turn));
+    if (t->round != t->shard->rounds) {
+        t->round = t->shard->rounds;
+        t->spent_us = 0;
+    }
+    return t->spent_us < WRITES_US && (!write_must_rest(t) || t->no_timer);
 }
 
-/* Output leaves only in the stage for it, after the commits of the round. */
-static void turn_on_write_timer(struct wk_timer *timer)
+/* Writes to users lie between the others, so each one is timed by itself.  What is longer than a
+ * whole share was not the write: the thread was stopped. */
+static uint64_t write_timed_us(struct wk_conn *c)
 {
-    struct wk_turns *t = WK_CONTAINER(timer, struct wk_turns, timer);
+    const struct wk_clock *clock = c->node->clock;
+    const uint64_t began = wk_clock_now_us(clock);
+
+    wk_conn_write(c);
+    const uint64_t took = wk_clock_now_us(clock) - began;
+    return took < WRITES_US ? took : WRITES_US;
+}
+
+static void write_to_visitor(struct wk_write_turns *t, struct wk_conn *c)
+{
+    const uint64_t took = write_timed_us(c);
+
+    t->spent_us += took;
+    if (t->paid_at_us < t->shard->now_us)
+        t->paid_at_us = t->shard->now_us;
+    t->paid_at_us += took * WRITES_PART;
+}
+
+static void write_go_on(struct wk_write_turns *t)
+{
+    struct wk_shard *s = t->shard;
+    const bool rests = write_must_rest(t);
+
+    t->no_timer = rests && wk_timer_arm(&s->timers, &t->rest, s->now_ms + 1) != WKIM_OK;
+    if (!rests || t->no_timer)
+        wk_shard_defer(s, WK_STAGE_FLUSH, &t->flush);
+}
+
+static void write_to_stranger(struct wk_turns *logins, struct wk_conn *c)
+{
+    logins->refusals_us += REFUSAL_WEIGHT * write_timed_us(c);
+    if (logins->refusals_us > OWED_US_MAX)
+        logins->refusals_us = OWED_US_MAX;
+}
+
+bool wk_conn_write_in_turn(struct wk_conn *c)
+{
+    struct wk_write_turns *t = &wk_conn_per(c)->writes;
+    const bool first = wk_list_empty(&t->waiting);
+
+    if (!c->visitor) {
+        write_to_stranger(&wk_conn_per(c)->turns[0], c);
+        return true;
+    }
+    if (first && write_has_time(t)) {
+        write_to_visitor(t, c);
+        return true;
+    }
+    if (wk_list_empty(&c->write_turn))
+        wk_list_push(&t->waiting, &c->write_turn);
+    if (first)
+        write_go_on(t);
+    return false;
+}
+
+static void write_on_flush(struct wk_shard *s, struct wk_deferred *h)
+{
+    struct wk_write_turns *t = WK_CONTAINER(h, struct wk_write_turns, flush);
+    (void)s;
+
+    while (!wk_list_empty(&t->waiting) && write_has_time(t))
+        write_to_visitor(t, WK_CONTAINER(t->waiting.next, struct wk_conn, write_turn));
+    if (!wk_list_empty(&t->waiting))
+        write_go_on(t);
+}
+
+static void write_on_rest(struct wk_timer *timer)
+{
+    struct wk_write_turns *t = WK_CONTAINER(timer, struct wk_write_turns, rest);
 
     wk_shard_defer(t->shard, WK_STAGE_FLUSH, &t->flush);
 }
 
-static void turn_init(struct wk_turns *t, struct wk_shard *s, uint64_t share_us,
-                      void (*fire)(struct wk_timer *))
+static void turn_init(struct wk_turns *t, struct wk_shard *s, uint64_t share_us)
 {
-    *t = (struct wk_turns){ .shard = s, .share_us = share_us, .timer.fire = fire };
+    *t = (struct wk_turns){ .shard = s, .share_us = share_us, .timer.fire = turn_on_timer };
     wk_list_init(&t->waiting);
 }
 
 void wk_turns_init(struct wk_node_shard *ns, struct wk_shard *s)
 {
-    turn_init(&ns->turns[0], s, LOGINS_US, turn_on_read_timer);
-    turn_init(&ns->turns[1], s, VISITORS_US, turn_on_read_timer);
-    turn_init(&ns->writes, s, WRITES_US, turn_on_write_timer);
-    ns->writes.flush.run = turn_write;
+    turn_init(&ns->turns[0], s, LOGINS_US);
+    turn_init(&ns->turns[1], s, VISITORS_US);
+    ns->writes = (struct wk_write_turns){ .shard = s,
+                                          .flush.run = write_on_flush,
+                                          .rest.fire = write_on_rest };
+    wk_list_init(&ns->writes.waiting);
 }

@@ -669,21 +669,26 @@ static void conn_give_turns_at(struct wk_stream_thread *t, uint64_t at_us)
         wk_stream_wake(t);
 }
 
+/* Whether some are left. */
+static int conn_give_turns(struct wk_stream_thread *t, int visitors)
+{
+    struct wk_list *waiting = &t->turns[visitors].waiting;
+    int has_time = !wk_list_empty(waiting) && wk_stream_has_time(t, visitors);
+
+    for (; has_time && !wk_list_empty(waiting); has_time = wk_stream_still_has_time(t, visitors))
+        conn_take_turn(WK_CONTAINER(wk_list_pop(waiting), struct wk_stream, turn));
+    return !wk_list_empty(waiting);
+}
+
+/* Each round takes in a new connection at least.  So strangers that wait get a new period in each,
+ * or their queue could grow until no descriptor is left. */
 void wk_stream_give_turns(struct wk_stream_thread *t)
 {
-    uint64_t next_us = UINT64_MAX;
-
-    for (int visitors = 0; visitors < 2; visitors++) {
-        struct wk_stream_turns *turns = &t->turns[visitors];
-        int has_time = !wk_list_empty(&turns->waiting) && wk_stream_has_time(t, visitors);
-        for (; has_time && !wk_list_empty(&turns->waiting);
-             has_time = wk_stream_still_has_time(t, visitors))
-            conn_take_turn(WK_CONTAINER(wk_list_pop(&turns->waiting), struct wk_stream, turn));
-        if (!wk_list_empty(&turns->waiting) && turns->period_ends_us < next_us)
-            next_us = turns->period_ends_us;
-    }
-    if (next_us != UINT64_MAX)
-        conn_give_turns_at(t, next_us);
+    t->turns[0].period_ends_us = 0;
+    if (conn_give_turns(t, 1))
+        conn_give_turns_at(t, t->turns[1].period_ends_us);
+    if (conn_give_turns(t, 0))
+        wk_stream_wake(t);
 }
 
 void wk_stream_goodbye(struct wk_stream *c)

@@ -84,7 +84,7 @@ struct wk_stream_thread {
         uint64_t period_ends_us, until_us; /* in this period they have time until then */
         struct wk_list waiting; /* struct wk_stream for which a period had no time, in order */
     } turns[2];            /* of strangers; of visitors */
-    int rest_fd;           /* a timer: the period of those that wait has ended */
+    int rest_fd;           /* a timer: the period of the visitors has ended */
     struct event *rest;
     uint8_t *buf;          /* WK_STREAM_BUF_BYTES: what is read, what is written */
     pthread_mutex_t lock;  /* of accepted */

@@ -82,23 +82,23 @@ static void turn_on_timer(struct wk_timer *timer)
 
 /* ---- writing to visitors --------------------------------------------------------------------- */
 
-static bool write_must_rest(const struct wk_write_turns *t)
+static bool turn_write_must_rest(const struct wk_write_turns *t)
 {
     return t->paid_at_us > t->shard->now_us + WRITES_BURST_US * WRITES_PART;
 }
 
-static bool write_has_time(struct wk_write_turns *t)
+static bool turn_write_has_time(struct wk_write_turns *t)
 {
     if (t->round != t->shard->rounds) {
         t->round = t->shard->rounds;
         t->spent_us = 0;
     }
-    return t->spent_us < WRITES_US && (!write_must_rest(t) || t->no_timer);
+    return t->spent_us < WRITES_US && (!turn_write_must_rest(t) || t->no_timer);
 }
 
 /* Writes to users lie between the others, so each one is timed by itself.  What is longer than a
  * whole share was not the write: the thread was stopped. */
-static uint64_t write_timed_us(struct wk_conn *c)
+static uint64_t turn_write_timed_us(struct wk_conn *c)
 {
     const struct wk_clock *clock = c->node->clock;
     const uint64_t began = wk_clock_now_us(clock);
@@ -108,9 +108,9 @@ static uint64_t write_timed_us(struct wk_conn *c)
     return took < WRITES_US ? took : WRITES_US;
 }
 
-static void write_to_visitor(struct wk_write_turns *t, struct wk_conn *c)
+static void turn_write_to_visitor(struct wk_write_turns *t, struct wk_conn *c)
 {
-    const uint64_t took = write_timed_us(c);
+    const uint64_t took = turn_write_timed_us(c);
 
     t->spent_us += took;
     if (t->paid_at_us < t->shard->now_us)
@@ -118,19 +118,19 @@ static void write_to_visitor(struct wk_write_turns *t, struct wk_conn *c)
     t->paid_at_us += took * WRITES_PART;
 }
 
-static void write_go_on(struct wk_write_turns *t)
+static void turn_write_go_on(struct wk_write_turns *t)
 {
     struct wk_shard *s = t->shard;
-    const bool rests = write_must_rest(t);
+    const bool rests = turn_write_must_rest(t);
 
     t->no_timer = rests && wk_timer_arm(&s->timers, &t->rest, s->now_ms + 1) != WKIM_OK;
     if (!rests || t->no_timer)
         wk_shard_defer(s, WK_STAGE_FLUSH, &t->flush);
 }
 
-static void write_to_stranger(struct wk_turns *logins, struct wk_conn *c)
+static void turn_write_to_stranger(struct wk_turns *logins, struct wk_conn *c)
 {
-    logins->refusals_us += REFUSAL_WEIGHT * write_timed_us(c);
+    logins->refusals_us += REFUSAL_WEIGHT * turn_write_timed_us(c);
     if (logins->refusals_us > OWED_US_MAX)
         logins->refusals_us = OWED_US_MAX;
 }
@@ -141,32 +141,32 @@ bool wk_conn_write_in_turn(struct wk_conn *c)
     const bool first = wk_list_empty(&t->waiting);
 
     if (!c->visitor) {
-        write_to_stranger(&wk_conn_per(c)->turns[0], c);
+        turn_write_to_stranger(&wk_conn_per(c)->turns[0], c);
         return true;
     }
-    if (first && write_has_time(t)) {
-        write_to_visitor(t, c);
+    if (first && turn_write_has_time(t)) {
+        turn_write_to_visitor(t, c);
         return true;
     }
     if (wk_list_empty(&c->write_turn))
         wk_list_push(&t->waiting, &c->write_turn);
     if (first)
-        write_go_on(t);
+        turn_write_go_on(t);
     return false;
 }
 
-static void write_on_flush(struct wk_shard *s, struct wk_deferred *h)
+static void turn_write_on_flush(struct wk_shard *s, struct wk_deferred *h)
 {
     struct wk_write_turns *t = WK_CONTAINER(h, struct wk_write_turns, flush);
     (void)s;
 
-    while (!wk_list_empty(&t->waiting) && write_has_time(t))
-        write_to_visitor(t, WK_CONTAINER(t->waiting.next, struct wk_conn, write_turn));
+    while (!wk_list_empty(&t->waiting) && turn_write_has_time(t))
+        turn_write_to_visitor(t, WK_CONTAINER(t->waiting.next, struct wk_conn, write_turn));
     if (!wk_list_empty(&t->waiting))
-        write_go_on(t);
+        turn_write_go_on(t);
 }
 
-static void write_on_rest(struct wk_timer *timer)
+static void turn_write_on_rest(struct wk_timer *timer)
 {
     struct wk_write_turns *t = WK_CONTAINER(timer, struct wk_write_turns, rest);
 
@@ -184,7 +184,7 @@ void wk_turns_init(struct wk_node_shard *ns, struct wk_shard *s)
     turn_init(&ns->turns[0], s, LOGINS_US);
     turn_init(&ns->turns[1], s, VISITORS_US);
     ns->writes = (struct wk_write_turns){ .shard = s,
-                                          .flush.run = write_on_flush,
-                                          .rest.fire = write_on_rest };
+                                          .flush.run = turn_write_on_flush,
+                                          .rest.fire = turn_write_on_rest };
     wk_list_init(&ns->writes.waiting);
 }

@@ -19,7 +19,7 @@
 #define WRITES_PART 4         /* in the long run a quarter of the time */
 #define WRITES_BURST_US 50000 /* before that limit holds: a message for some thousands */
 #define LOGIN_BYTES 4096
-#define OWED_US_MAX 10000 /* the thread may have been stopped meanwhile: that is nobody's fault */
+#define OWED_SHARES_MAX 10 /* the thread may have been stopped meanwhile: that is nobody's fault */
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
@@ -41,8 +41,8 @@ static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
         return true;
     t->owed_us += now - t->until_us;
     t->until_us = now;
-    if (t->owed_us > OWED_US_MAX)
-        t->owed_us = OWED_US_MAX;
+    if (t->owed_us > OWED_SHARES_MAX * t->share_us)
+        t->owed_us = OWED_SHARES_MAX * t->share_us;
     return false;
 }
 
@@ -131,8 +131,8 @@ static void turn_write_go_on(struct wk_write_turns *t)
 static void turn_write_to_stranger(struct wk_turns *logins, struct wk_conn *c)
 {
     logins->refusals_us += REFUSAL_WEIGHT * turn_write_timed_us(c);
-    if (logins->refusals_us > OWED_US_MAX)
-        logins->refusals_us = OWED_US_MAX;
+    if (logins->refusals_us > OWED_SHARES_MAX * LOGINS_US)
+        logins->refusals_us = OWED_SHARES_MAX * LOGINS_US;
 }
 
 bool wk_conn_write_in_turn(struct wk_conn *c)

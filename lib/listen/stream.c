@@ -29,7 +29,6 @@ static void stream_on_wake(evutil_socket_t fd, short what, void *user)
 {
     struct wk_stream_thread *t = user;
     struct wk_ready_link *l;
-    struct wk_stream *c;
     uint64_t n;
 
     (void)what;
@@ -38,16 +37,6 @@ static void stream_on_wake(evutil_socket_t fd, short what, void *user)
     while ((l = wk_ready_take(&t->ready)) != NULL)
         wk_stream_ready((struct wk_stream *)l);
     wk_stream_give_turns(t);
-    c = wk_stream_take_accepted(t);
-    if (c)
-        (void)wk_stream_has_time(t, 0); /* begins a period, if it is time for one */
-    for (; c; c = wk_stream_take_accepted(t)) {
-        wk_stream_begin(c);
-        if (!wk_stream_still_has_time(t, 0))
-            break;
-    }
-    if (c)
-        wk_stream_wake(t); /* there may be more */
     if (atomic_load(&t->stopping) == 1) {
         stream_say_goodbye(&t->strangers);
         stream_say_goodbye(&t->conns);

@@ -16,6 +16,7 @@
 #define CONTROLS_MAX 65536 /* bytes that wait for the socket: no more PONGs then */
 #define CONN_BYTES 1024    /* what one costs here */
 #define PERIOD_US 1000
+#define REST_US 100
 #define STRANGERS_US 250   /* of each period; visitors have as much again */
 #define STRANGER_READ 4096 /* bytes at a time, also of a visitor */
 #define VISITOR_WRITE 4096 /* bytes at a time: what the socket leaves of them is in no budget */
@@ -483,7 +484,9 @@ static int conn_step(struct wk_stream *c, short what)
     return (what & EV_READ || c->ssl) && !c->blocked ? conn_read_once(c) : 0;
 }
 
-int wk_stream_has_time(struct wk_stream_thread *t, int visitors)
+/* Whether this period has time left for strangers, clients that the node has sent nothing yet; or
+ * for visitors. */
+static int conn_has_time(struct wk_stream_thread *t, int visitors)
 {
     struct wk_stream_turns *turns = &t->turns[visitors];
     const uint64_t now = wk_now_us();
@@ -495,7 +498,8 @@ int wk_stream_has_time(struct wk_stream_thread *t, int visitors)
     return now < turns->until_us;
 }
 
-int wk_stream_still_has_time(const struct wk_stream_thread *t, int visitors)
+/* The same within a loop: it begins no new period, or slow steps would never let the loop end. */
+static int conn_still_has_time(const struct wk_stream_thread *t, int visitors)
 {
     return wk_now_us() < t->turns[visitors].until_us;
 }
@@ -509,7 +513,7 @@ static int conn_waits(struct wk_stream *c)
 
     if (!wk_list_empty(&c->turn))
         return 1;
-    if (conn_is_known(c) || (wk_list_empty(waiting) && wk_stream_has_time(c->thread, visitors)))
+    if (conn_is_known(c) || (wk_list_empty(waiting) && conn_has_time(c->thread, visitors)))
         return 0;
     if (wk_list_empty(waiting))
         wk_stream_wake(c->thread);
@@ -586,7 +590,7 @@ static void conn_on_timer(evutil_socket_t fd, short what, void *user)
     wk_stream_free(user);
 }
 
-void wk_stream_begin(struct wk_stream *c)
+static void conn_begin(struct wk_stream *c)
 {
     struct wk_stream_thread *t = c->thread;
     uint64_t waited = wk_now_ms() - c->accepted_ms, limit = t->owner->login_ms;
@@ -673,22 +677,41 @@ static void conn_give_turns_at(struct wk_stream_thread *t, uint64_t at_us)
 static int conn_give_turns(struct wk_stream_thread *t, int visitors)
 {
     struct wk_list *waiting = &t->turns[visitors].waiting;
-    int has_time = !wk_list_empty(waiting) && wk_stream_has_time(t, visitors);
+    int has_time = !wk_list_empty(waiting) && conn_has_time(t, visitors);
 
-    for (; has_time && !wk_list_empty(waiting); has_time = wk_stream_still_has_time(t, visitors))
+    for (; has_time && !wk_list_empty(waiting); has_time = conn_still_has_time(t, visitors))
         conn_take_turn(WK_CONTAINER(wk_list_pop(waiting), struct wk_stream, turn));
     return !wk_list_empty(waiting);
 }
 
-/* Each round takes in a new connection at least.  So strangers that wait get a new period in each,
- * or their queue could grow until no descriptor is left. */
+/* One at least.  Whether there may be more. */
+static int conn_begin_accepted(struct wk_stream_thread *t)
+{
+    struct wk_stream *c = wk_stream_take_accepted(t);
+
+    if (c)
+        (void)conn_has_time(t, 0); /* begins a period, if it is time for one */
+    for (; c; c = wk_stream_take_accepted(t)) {
+        conn_begin(c);
+        if (!conn_still_has_time(t, 0))
+            return 1;
+    }
+    return 0;
+}
+
+/* Each round takes in a new connection, so strangers that wait get a new period in each: or their
+ * queue could grow until no descriptor is left.  Between two rounds for them the thread sleeps a
+ * moment, because a shard that waits for this processor would else get it at the next tick only. */
 void wk_stream_give_turns(struct wk_stream_thread *t)
 {
     t->turns[0].period_ends_us = 0;
-    if (conn_give_turns(t, 1))
+    const int visitors = conn_give_turns(t, 1);
+    const int strangers = conn_give_turns(t, 0);
+
+    if (conn_begin_accepted(t) || strangers)
+        conn_give_turns_at(t, wk_now_us() + (t == &t->owner->handshakes ? 0 : REST_US));
+    else if (visitors)
         conn_give_turns_at(t, t->turns[1].period_ends_us);
-    if (conn_give_turns(t, 0))
-        wk_stream_wake(t);
 }
 
 void wk_stream_goodbye(struct wk_stream *c)

@@ -84,7 +84,7 @@ struct wk_stream_thread {
         uint64_t period_ends_us, until_us; /* in this period they have time until then */
         struct wk_list waiting; /* struct wk_stream for which a period had no time, in order */
     } turns[2];            /* of strangers; of visitors */
-    int rest_fd;           /* a timer: the period of the visitors has ended */
+    int rest_fd;           /* a timer: those that wait may go on */
     struct event *rest;
     uint8_t *buf;          /* WK_STREAM_BUF_BYTES: what is read, what is written */
     pthread_mutex_t lock;  /* of accepted */
@@ -109,13 +109,7 @@ struct wk_streams {
     atomic_int closing;
 };
 
-/* Whether this period has time left for strangers, clients that the node has sent nothing yet; or
- * for visitors, which have as much again. */
-int wk_stream_has_time(struct wk_stream_thread *t, int visitors);
-/* The same within a loop: it begins no new period, or slow steps would never let the loop end. */
-int wk_stream_still_has_time(const struct wk_stream_thread *t, int visitors);
-void wk_stream_give_turns(struct wk_stream_thread *t); /* once a round, to those that wait */
-void wk_stream_begin(struct wk_stream *c); /* the first call, on the thread of the connection */
+void wk_stream_give_turns(struct wk_stream_thread *t); /* to those that wait, and to new ones */
 void wk_stream_ready(struct wk_stream *c); /* the session has output, or takes input again */
 void wk_stream_goodbye(struct wk_stream *c);
 void wk_stream_free(struct wk_stream *c);

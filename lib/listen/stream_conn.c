@@ -17,7 +17,8 @@
 #define CONN_BYTES 1024    /* what one costs here */
 #define PERIOD_US 1000
 #define REST_US 100
-#define STRANGERS_US 250   /* of each period; visitors have as much again */
+#define STRANGERS_US 350   /* of each period */
+#define VISITORS_US 250
 #define STRANGER_READ 4096 /* bytes at a time, also of a visitor */
 #define VISITOR_WRITE 4096 /* bytes at a time: what the socket leaves of them is in no budget */
 #define STRANGER_TURNS 4   /* a login needs no more; who does, shares the time of visitors */
@@ -493,7 +494,7 @@ static int conn_has_time(struct wk_stream_thread *t, int visitors)
 
     if (now >= turns->period_ends_us) {
         turns->period_ends_us = now + PERIOD_US;
-        turns->until_us = now + STRANGERS_US;
+        turns->until_us = now + (visitors ? VISITORS_US : STRANGERS_US);
     }
     return now < turns->until_us;
 }

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
 #include "base/clock.h"
@@ -14,8 +15,8 @@ struct wk_loop {
     struct wk_shard *shard;
     struct event_base *base;
     struct event *wake_event, *timer_event;
-    uint64_t timer_at_ms;
-    int wake_fd;
+    uint64_t timer_at_ms; /* UINT64_MAX: not set */
+    int wake_fd, timer_fd;
     pthread_t thread;
     bool started;
     bool slept;          /* the shard's clock was read before the last wait: it is stale */
@@ -42,8 +43,8 @@ static void loop_on_wake(evutil_socket_t fd, short what, void *user)
 static void loop_on_timer(evutil_socket_t fd, short what, void *user)
 {
     struct wk_loop *l = user;
-    (void)fd;
-    (void)what;
+
+    loop_on_wake(fd, what, user); /* reads its counter */
     l->timer_at_ms = UINT64_MAX;
 }
 
@@ -56,6 +57,7 @@ int wk_loop_new(struct wk_loop **out, struct wk_shard *shard, struct wkim_error 
     l->shard = shard;
     l->timer_at_ms = UINT64_MAX;
     l->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    l->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
     struct event_config *cfg = event_config_new();
     if (cfg) {
         /* One thread owns the base: no locks. */
@@ -63,11 +65,12 @@ int wk_loop_new(struct wk_loop **out, struct wk_shard *shard, struct wkim_error 
         l->base = event_base_new_with_config(cfg);
         event_config_free(cfg);
     }
-    if (l->base && l->wake_fd >= 0) {
+    if (l->base && l->wake_fd >= 0 && l->timer_fd >= 0) {
         l->wake_event = event_new(l->base, l->wake_fd, EV_READ | EV_PERSIST, loop_on_wake, l);
-        l->timer_event = evtimer_new(l->base, loop_on_timer, l);
+        l->timer_event = event_new(l->base, l->timer_fd, EV_READ | EV_PERSIST, loop_on_timer, l);
     }
-    if (!l->wake_event || !l->timer_event || event_add(l->wake_event, NULL) != 0) {
+    if (!l->wake_event || !l->timer_event || event_add(l->wake_event, NULL) != 0 ||
+        event_add(l->timer_event, NULL) != 0) {
         wk_loop_free(l);
         return wk_fail(err, WKIM_EIO, "event loop: %s", strerror(errno));
     }
@@ -76,18 +79,15 @@ int wk_loop_new(struct wk_loop **out, struct wk_shard *shard, struct wkim_error 
     return WKIM_OK;
 }
 
-static void loop_arm(struct wk_loop *l, uint64_t now_ms, uint64_t at_ms)
+/* libevent's timers follow the kernel's tick, up to 10 ms, unless each round pays a system call.
+ * A timer that is set for an earlier time stays: it costs one empty round. */
+static void loop_arm(struct wk_loop *l, uint64_t at_ms)
 {
-    if (at_ms == l->timer_at_ms)
-        return;
-    if (at_ms == UINT64_MAX) {
-        evtimer_del(l->timer_event);
-    } else {
-        uint64_t wait = at_ms > now_ms ? at_ms - now_ms : 0;
-        struct timeval tv = { (time_t)(wait / 1000), (suseconds_t)(wait % 1000 * 1000) };
-        evtimer_add(l->timer_event, &tv);
-    }
-    l->timer_at_ms = at_ms;
+    const struct itimerspec at = { .it_value = { (time_t)(at_ms / 1000),
+                                                 (long)(at_ms % 1000 * 1000000) } };
+
+    if (at_ms < l->timer_at_ms && timerfd_settime(l->timer_fd, TFD_TIMER_ABSTIME, &at, NULL) == 0)
+        l->timer_at_ms = at_ms;
 }
 
 static void *loop_run(void *arg)
@@ -105,7 +105,7 @@ static void *loop_run(void *arg)
             /* Without EVLOOP_ONCE the call would not return while clients keep sending. */
             event_base_loop(l->base, EVLOOP_NONBLOCK | EVLOOP_ONCE);
         } else {
-            loop_arm(l, now, next);
+            loop_arm(l, next);
             l->slept = true;
             event_base_loop(l->base, EVLOOP_ONCE);
         }
@@ -160,6 +160,8 @@ void wk_loop_free(struct wk_loop *l)
         event_base_free(l->base);
     if (l->wake_fd >= 0)
         close(l->wake_fd);
+    if (l->timer_fd >= 0)
+        close(l->timer_fd);
     wk_free(l);
 }
 

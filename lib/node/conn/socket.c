@@ -5,7 +5,7 @@
 
 #define PACED_VERSION_MAX 3
 #define PACED_BYTES_MAX 24576u
-#define PACE_MS 1
+#define PACE_MS 2 /* counted from the start of a millisecond: more than one passes */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>

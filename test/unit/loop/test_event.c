@@ -92,6 +92,40 @@ static void a_timer_fires_when_nothing_else_happens(void **state)
     assert_true(x.fired_ms >= x.armed_ms + 20);
 }
 
+static void arm_late(struct wk_shard *s, struct wk_post *p)
+{
+    struct timed *x = WK_CONTAINER(p, struct timed, post);
+    x->timer.fire = fired;
+    if (wk_timer_arm(&s->timers, &x->timer, s->now_ms + 3600000) != WKIM_OK)
+        abort();
+    sem_post(&told);
+}
+
+static void arm_soon(struct wk_shard *s, struct wk_post *p)
+{
+    struct timed *x = WK_CONTAINER(p, struct timed, post);
+    if (wk_timer_arm(&s->timers, &x->timer, s->now_ms + 1000) != WKIM_OK)
+        abort();
+    sem_post(&told);
+}
+
+static void a_timer_can_be_moved_forward_and_back(void **state)
+{
+    (void)state;
+    static struct timed x;
+
+    x = (struct timed){ .post.run = arm_late };
+    wk_shard_post(&shard, &x.post);
+    wait_told();
+    for (int i = 0; i < 2; i++) { /* first forward, then back */
+        usleep(5000);
+        x.post.run = arm_soon;
+        wk_shard_post(&shard, &x.post);
+        wait_told();
+    }
+    wait_told();
+}
+
 struct peer {
     struct wk_post open, close;
     struct wk_io io;
@@ -239,6 +273,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(a_post_wakes_the_sleeping_thread),
         T(a_timer_fires_when_nothing_else_happens),
+        T(a_timer_can_be_moved_forward_and_back),
         T(what_comes_after_a_pause_is_dated_after_it),
         T(readiness_is_told_only_while_it_is_wanted),
         T(stopping_twice_and_freeing_a_loop_that_never_ran_is_harmless),

@@ -110,7 +110,7 @@ struct wk_turns {
     struct wk_shard *shard;
     struct wk_list waiting;        /* struct wk_conn */
     struct wk_timer timer;         /* runs while anybody waits */
-    uint64_t share_us;             /* of each round */
+    uint64_t share_us;             /* of each round, at most */
     uint64_t round_us, until_us;
     uint64_t owed_us;              /* time that earlier rounds took beyond their share */
     uint64_t refusals_us;          /* the same for writing to strangers and closing them */
@@ -155,6 +155,7 @@ struct wk_node_shard {
     struct wk_list offers;         /* struct wk_offer without a verdict */
     struct wk_turns turns[2];      /* of those not logged in; of visitors */
     struct wk_write_turns writes;
+    uint64_t talked_ms;            /* the last input of a user, or delivery to one; no visitor's */
     uint64_t resends_due_us;       /* the budget of resends to visitors, conn/limits.c */
     uint64_t paced_due_us;         /* and that of their paced frames */
     struct wk_client_memory memory;

@@ -103,6 +103,8 @@ void wk_conn_count_recv(struct wk_conn *c, const struct wk_record *r)
     struct wk_node_shard *ns = wk_conn_per(c);
 
     im_recent_note(c->im.recent, IM_RECENT_PUSHED, r->message_id, c->im.who, c->shard->wall_ms);
+    if (wk_conn_is_known(c))
+        ns->talked_ms = c->shard->now_ms;
     c->out_msgs++;
     c->out_msg_bytes += r->payload.n;
     c->out_packets++;
@@ -285,6 +287,8 @@ void wk_conn_input(struct wk_conn *c, wkim_slice in)
     c->last_in_us = wk_clock_now_us(c->node->clock);
     c->last_in_ms = c->last_in_us / 1000;
     c->in_bytes += in.n;
+    if (wk_conn_is_known(c))
+        wk_conn_per(c)->talked_ms = c->last_in_ms;
     wk_count(&wk_conn_per(c)->count.in_bytes, in.n);
     if (c->proxy) {
         if (conn_strip_proxy(c, &in) != WKIM_OK) {

@@ -1,7 +1,8 @@
 /* Strangers, those that come and those that send, have LOGINS_US of each round of their shard
  * all together, so that they cannot delay the others.  Strangers for whom a round has no time left
  * wait in a queue, and their bytes wait in their transports.  One step of a stranger may take
- * longer than a round allows; the excess is subtracted from the next rounds.
+ * longer than a round allows; the excess is subtracted from the next rounds.  While users of the
+ * shard talk, the share is LOGINS_BESIDE_US, and the thread sleeps in each millisecond.
  *
  * Visitors have a share and a queue of their own, so that no login waits behind them.
  * Strangers that have sent more than a login needs share that one.
@@ -12,7 +13,9 @@
  * waited they would push out logins.  That time is subtracted from their next rounds. */
 #include "node/conn/conn.h"
 
-#define LOGINS_US 1000 /* their queue goes on each millisecond: less would slow logins down */
+#define LOGINS_US 1000        /* their queue goes on each millisecond, so this is all the time */
+#define LOGINS_BESIDE_US 400  /* while users talk: a message crosses several rounds */
+#define TALK_MS 100           /* so long after their last frame or delivery */
 #define REFUSAL_WEIGHT 2 /* so that a flood of refusals leaves the thread time to sleep */
 #define VISITORS_US 250
 #define WRITES_US 250
@@ -23,17 +26,25 @@
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
+static uint64_t turn_share_us(const struct wk_turns *t, const struct wk_node_shard *ns)
+{
+    const bool users_talk = ns->shard->now_ms < ns->talked_ms + TALK_MS;
+
+    return users_talk && t->share_us > LOGINS_BESIDE_US ? LOGINS_BESIDE_US : t->share_us;
+}
+
 static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
 {
     const struct wk_node_shard *ns = s->user;
     const uint64_t now = wk_clock_now_us(ns->node->clock);
 
     if (t->round_us != s->now_us) {
-        const uint64_t paid = t->owed_us < t->share_us ? t->owed_us : t->share_us;
-        const uint64_t most = (t->share_us - paid) * 7 / 8; /* or all and nothing would alternate */
+        const uint64_t share = turn_share_us(t, ns);
+        const uint64_t paid = t->owed_us < share ? t->owed_us : share;
+        const uint64_t most = (share - paid) * 7 / 8; /* or all and nothing would alternate */
         const uint64_t refusals = t->refusals_us < most ? t->refusals_us : most;
         t->round_us = s->now_us;
-        t->until_us = now + t->share_us - paid - refusals;
+        t->until_us = now + share - paid - refusals;
         t->owed_us -= paid;
         t->refusals_us -= refusals;
     }

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #define ACCEPT_BACKLOG 4096 /* a node waits behind a crowd, and is not turned away */
-#define ACCEPT_ROUND 16u    /* taken before others have their turn */
+#define ACCEPT_PER_MS 12u   /* about a third of the shard's time: users are served there, too */
 #define ACCEPT_REST_MS 200u /* without a free descriptor */
 #define ACCEPT_SAY_MS 10000u
 #define ACCEPT_STRANGERS_US 250u /* of a round, for what strangers send */
@@ -112,13 +112,26 @@ static void accept_one(struct wk_links *l, int fd, const struct sockaddr *from)
 
 /* ---- the socket that listens ----------------------------------------------------------------- */
 
+/* Without a timer the socket stays polled. */
+static void accept_rest(struct wk_links *l, uint64_t ms)
+{
+    struct wk_shard *s = l->shards[0].shard;
+
+    if (wk_timer_arm(&s->timers, &l->rest, s->now_ms + ms) == WKIM_OK)
+        (void)wk_io_want(&l->gate, 0);
+}
+
 static void accept_ready(struct wk_io *io, int what)
 {
     struct wk_links *l = WK_CONTAINER(io, struct wk_links, gate);
     struct wk_shard *s = l->shards[0].shard;
     (void)what;
 
-    for (unsigned i = 0; i < ACCEPT_ROUND; i++) {
+    if (l->accept_ms != s->now_ms) {
+        l->accept_ms = s->now_ms;
+        l->accepted = 0;
+    }
+    for (; l->accepted < ACCEPT_PER_MS; l->accepted++) {
         struct sockaddr_storage from;
         socklen_t n = sizeof(from);
         const int fd = accept4(io->fd, (struct sockaddr *)&from, &n, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -128,13 +141,13 @@ static void accept_ready(struct wk_io *io, int what)
         } else if (fd >= 0) {
             close(fd);
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-            if (wk_timer_arm(&s->timers, &l->rest, s->now_ms + ACCEPT_REST_MS) == WKIM_OK)
-                (void)wk_io_want(io, 0);
+            accept_rest(l, ACCEPT_REST_MS);
             return;
         } else if (errno == EAGAIN) {
             return;
         }
     }
+    accept_rest(l, 1);
 }
 
 static void accept_again(struct wk_timer *t)

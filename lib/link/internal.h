@@ -119,6 +119,8 @@ struct wk_links {
     char *discovered;          /* under the lock; not NULL: `discover` is on its way */
     struct wk_post discover;
     uint64_t round_us, until_us; /* of shard 0; strangers are read in it until then */
+    uint64_t accept_ms;
+    uint32_t accepted; /* in that millisecond */
 };
 
 /* link.c */

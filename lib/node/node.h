@@ -155,7 +155,7 @@ struct wk_node_shard {
     struct wk_list offers;         /* struct wk_offer without a verdict */
     struct wk_turns turns[2];      /* of those not logged in; of visitors */
     struct wk_write_turns writes;
-    uint64_t talked_ms;            /* the last input of a user, or delivery to one; no visitor's */
+    uint64_t talked_ms;            /* the last SEND of a user, or delivery to one; no visitor's */
     uint64_t resends_due_us;       /* the budget of resends to visitors, conn/limits.c */
     uint64_t paced_due_us;         /* and that of their paced frames */
     struct wk_client_memory memory;

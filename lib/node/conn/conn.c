@@ -287,8 +287,6 @@ void wk_conn_input(struct wk_conn *c, wkim_slice in)
     c->last_in_us = wk_clock_now_us(c->node->clock);
     c->last_in_ms = c->last_in_us / 1000;
     c->in_bytes += in.n;
-    if (wk_conn_is_known(c))
-        wk_conn_per(c)->talked_ms = c->last_in_ms;
     wk_count(&wk_conn_per(c)->count.in_bytes, in.n);
     if (c->proxy) {
         if (conn_strip_proxy(c, &in) != WKIM_OK) {

@@ -475,6 +475,8 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
     struct wk_conn *c = user;
     struct wk_node_shard *ns = wk_conn_per(c);
 
+    if (wk_conn_is_known(c))
+        ns->talked_ms = c->shard->now_ms;
     c->in_msgs++;
     c->in_msg_bytes += plain.n;
     c->in_packets++;

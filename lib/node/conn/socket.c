@@ -5,7 +5,7 @@
 
 #define PACED_VERSION_MAX 3
 #define PACED_BYTES_MAX 24576u
-#define PACE_MS 2 /* counted from the start of a millisecond: more than one passes */
+#define PACE_MS 2 /* from the start of the round, cut to whole milliseconds */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>

@@ -2,7 +2,7 @@
  * all together, so that they cannot delay the others.  Strangers for whom a round has no time left
  * wait in a queue, and their bytes wait in their transports.  One step of a stranger may take
  * longer than a round allows; the excess is subtracted from the next rounds.  While users of the
- * shard talk, the share is LOGINS_BESIDE_US, and the thread sleeps in each millisecond.
+ * shard talk, the share is LOGINS_BESIDE_US: logins leave the thread time to sleep.
  *
  * Visitors have a share and a queue of their own, so that no login waits behind them.
  * Strangers that have sent more than a login needs share that one.
@@ -15,7 +15,7 @@
 
 #define LOGINS_US 1000        /* their queue goes on each millisecond, so this is all the time */
 #define LOGINS_BESIDE_US 400  /* while users talk: a message crosses several rounds */
-#define TALK_MS 100           /* so long after their last frame or delivery */
+#define TALK_MS 100           /* so long after their last SEND or delivery */
 #define REFUSAL_WEIGHT 2 /* so that a flood of refusals leaves the thread time to sleep */
 #define VISITORS_US 250
 #define WRITES_US 250
@@ -36,10 +36,9 @@ static uint64_t turn_share_us(const struct wk_turns *t, const struct wk_node_sha
 static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
 {
     const struct wk_node_shard *ns = s->user;
-    const uint64_t now = wk_clock_now_us(ns->node->clock);
+    const uint64_t now = wk_clock_now_us(ns->node->clock), share = turn_share_us(t, ns);
 
     if (t->round_us != s->now_us) {
-        const uint64_t share = turn_share_us(t, ns);
         const uint64_t paid = t->owed_us < share ? t->owed_us : share;
         const uint64_t most = (share - paid) * 7 / 8; /* or all and nothing would alternate */
         const uint64_t refusals = t->refusals_us < most ? t->refusals_us : most;
@@ -52,8 +51,8 @@ static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
         return true;
     t->owed_us += now - t->until_us;
     t->until_us = now;
-    if (t->owed_us > OWED_SHARES_MAX * t->share_us)
-        t->owed_us = OWED_SHARES_MAX * t->share_us;
+    if (t->owed_us > OWED_SHARES_MAX * share)
+        t->owed_us = OWED_SHARES_MAX * share;
     return false;
 }
 
@@ -141,9 +140,11 @@ static void turn_write_go_on(struct wk_write_turns *t)
 
 static void turn_write_to_stranger(struct wk_turns *logins, struct wk_conn *c)
 {
+    const uint64_t most = OWED_SHARES_MAX * turn_share_us(logins, wk_conn_per(c));
+
     logins->refusals_us += REFUSAL_WEIGHT * turn_write_timed_us(c);
-    if (logins->refusals_us > OWED_SHARES_MAX * LOGINS_US)
-        logins->refusals_us = OWED_SHARES_MAX * LOGINS_US;
+    if (logins->refusals_us > most)
+        logins->refusals_us = most;
 }
 
 bool wk_conn_write_in_turn(struct wk_conn *c)

@@ -702,17 +702,22 @@ static int conn_begin_accepted(struct wk_stream_thread *t)
 
 /* Each round takes in a new connection, so strangers that wait get a new period in each: or their
  * queue could grow until no descriptor is left.  Between two rounds for them the thread sleeps a
- * moment, because a shard that waits for this processor would else get it at the next tick only. */
+ * moment, because a shard that waits for this processor would else get it at the next tick only.
+ * Sessions wake it meanwhile, those of strangers too; that begins no round for them. */
 void wk_stream_give_turns(struct wk_stream_thread *t)
 {
+    if (wk_now_us() < t->rest_ends_us) /* rest_fd is set */
+        return;
     t->turns[0].period_ends_us = 0;
     const int visitors = conn_give_turns(t, 1);
     const int strangers = conn_give_turns(t, 0);
 
-    if (conn_begin_accepted(t) || strangers)
-        conn_give_turns_at(t, wk_now_us() + (t == &t->owner->handshakes ? 0 : REST_US));
-    else if (visitors)
+    if (conn_begin_accepted(t) || strangers) {
+        t->rest_ends_us = wk_now_us() + (t == &t->owner->handshakes ? 0 : REST_US);
+        conn_give_turns_at(t, t->rest_ends_us);
+    } else if (visitors) {
         conn_give_turns_at(t, t->turns[1].period_ends_us);
+    }
 }
 
 void wk_stream_goodbye(struct wk_stream *c)

@@ -85,6 +85,7 @@ struct wk_stream_thread {
         struct wk_list waiting; /* struct wk_stream for which a period had no time, in order */
     } turns[2];            /* of strangers; of visitors */
     int rest_fd;           /* a timer: those that wait may go on */
+    uint64_t rest_ends_us; /* no turns before it */
     struct event *rest;
     uint8_t *buf;          /* WK_STREAM_BUF_BYTES: what is read, what is written */
     pthread_mutex_t lock;  /* of accepted */

@@ -670,8 +670,10 @@ static void conn_give_turns_at(struct wk_stream_thread *t, uint64_t at_us)
 
     if (at_us > now)
         in.it_value.tv_nsec = (long)(at_us - now) * 1000;
-    if (at_us <= now || timerfd_settime(t->rest_fd, 0, &in, NULL) != 0)
+    if (at_us <= now || timerfd_settime(t->rest_fd, 0, &in, NULL) != 0) {
+        t->rest_ends_us = 0; /* no timer would end the rest */
         wk_stream_wake(t);
+    }
 }
 
 /* Whether some are left. */

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#define ACCEPT_BACKLOG 4096 /* a node waits behind a crowd, and is not turned away */
-#define ACCEPT_PER_MS 12u   /* about a third of the shard's time: users are served there, too */
+#define ACCEPT_BACKLOG 4096 /* a node waits behind a crowd, as long as this has room */
+#define ACCEPT_PER_MS 12u   /* users are served on this shard, too */
 #define ACCEPT_REST_MS 200u /* without a free descriptor */
 #define ACCEPT_SAY_MS 10000u
 #define ACCEPT_STRANGERS_US 250u /* of a round, for what strangers send */

@@ -37,7 +37,7 @@ SERVER_LIBS := -levent_core -levent_extra -levent_openssl -levent_pthreads -lyam
 LIB_SRC := $(foreach r,$(ROOMS),$(sort $(wildcard lib/$(r)/*.c)))
 # What takes longest to compile is first, so that nobody waits for it at the end.
 LIB_OBJ := $(B)/lib/store/rocks_heal.o $(LIB_SRC:%.c=$(B)/%.o)
-SERVER_SRC := $(sort $(wildcard server/*.c server/config/*.c server/out/*.c server/http/*.c server/http/*/*.c))
+SERVER_SRC := $(sort $(wildcard server/*.c lib/config/load/*.c lib/outbound/*.c lib/http/*.c lib/http/*/*.c))
 SERVER_OBJ := $(SERVER_SRC:%.c=$(B)/%.o) $(B)/gen/wkhook.pb-c.o $(B)/lib/net/net.o
 SUPPORT_SRC := $(sort $(wildcard test/support/*.c))
 SUPPORT_OBJ := $(SUPPORT_SRC:%.c=$(B)/%.o)
@@ -89,17 +89,17 @@ $(B)/commit: FORCE
 	@mkdir -p $(@D)
 	@[ "$$(cat $@ 2>/dev/null)" = "$(COMMIT)" ] || echo "$(COMMIT)" > $@
 .PHONY: FORCE
-$(B)/server/http/metrics/process.o: $(B)/commit
-$(B)/server/http/metrics/process.o: CFLAGS_ALL += -DWKIM_COMMIT='"$(COMMIT)"'
-$(B)/server/%.o: server/%.c | $(B)/gen/wkhook.pb-c.h
+$(B)/lib/http/metrics/process.o: $(B)/commit
+$(B)/lib/http/metrics/process.o: CFLAGS_ALL += -DWKIM_COMMIT='"$(COMMIT)"'
+$(SERVER_SRC:%.c=$(B)/%.o): $(B)/%.o: %.c | $(B)/gen/wkhook.pb-c.h
 	@mkdir -p $(@D)
 	$(Q)$(say) $(CC) $(CFLAGS_ALL) -Iserver -I$(B)/gen -c -o $@ $<
-$(B)/server/http/api/docs.o: server/web/docs/index.html
-$(B)/server/http/api/cluster.o: server/web/console/index.html
+$(B)/lib/http/api/docs.o: lib/http/pages/docs/index.html
+$(B)/lib/http/api/cluster.o: lib/http/pages/console/index.html
 # What protoc-c makes of a .proto is never committed.
-$(B)/gen/wkhook.pb-c.c $(B)/gen/wkhook.pb-c.h &: server/out/wkhook.proto
+$(B)/gen/wkhook.pb-c.c $(B)/gen/wkhook.pb-c.h &: lib/outbound/wkhook.proto
 	@mkdir -p $(@D)
-	$(Q)protoc-c --proto_path=server/out --c_out=$(B)/gen $<
+	$(Q)protoc-c --proto_path=lib/outbound --c_out=$(B)/gen $<
 $(B)/gen/%.o: $(B)/gen/%.c
 	$(Q)$(CC) $(CFLAGS_ALL) -c -o $@ $<
 $(B)/test/%.o: test/%.c

@@ -8,14 +8,14 @@
 #include <jansson.h>
 #include <wkim/wkim.h>
 
-#include "config/load.h"
+#include "config/load/load.h"
 #include "files.h"
 #include "http/http.h"
 #include "log_file.h"
 #include "net/net.h"
 #include "options.h"
-#include "out/out.h"
-#include "out/source.h"
+#include "outbound/out.h"
+#include "outbound/source.h"
 #include "process.h"
 
 struct server {

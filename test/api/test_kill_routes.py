@@ -3,7 +3,7 @@
 
 usage: python3 test/api/test_kill_routes.py [--rounds N] [--seed N]
 
-The routes come out of server/http/routes.def: a new one without a case here, or without a line among
+The routes come out of lib/http/routes.def: a new one without a case here, or without a line among
 those that keep nothing, fails.  A round makes the calls of some cases one after the other, kills the
 server as soon as the last one is answered, starts it again and looks at all of them.  Without --rounds
 every case is the last one once.

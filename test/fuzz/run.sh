@@ -16,7 +16,7 @@ cat >"$out/rules.mk" <<'RULES'
 include lib/rooms.mk
 O := build/fuzz
 SRC := $(foreach r,$(ROOMS),$(wildcard lib/$(r)/*.c)) $(wildcard test/support/*.c) \
-	$(wildcard server/http/*.c server/http/*/*.c server/config/*.c server/out/*.c) \
+	$(wildcard lib/http/*.c lib/http/*/*.c lib/config/load/*.c lib/outbound/*.c) \
 	server/heap.c server/options.c server/log_line.c server/tls.c test/fuzz/log_say.c
 TARGETS := $(patsubst test/fuzz/%.c,$(O)/%,$(wildcard test/fuzz/fuzz_*.c))
 SAN := -fsanitize=address,undefined -fno-sanitize-recover=all
@@ -26,9 +26,9 @@ all: $(TARGETS)
 $(O)/obj/%.o: %.cc
 	@mkdir -p $(@D)
 	@$(CLANG) -std=c++17 $(filter-out -std=gnu11,$(FLAGS)) -fno-rtti -fno-exceptions -fno-sanitize=function -c -o $@ $<
-$(O)/gen/wkhook.pb-c.c $(O)/gen/wkhook.pb-c.h &: server/out/wkhook.proto
+$(O)/gen/wkhook.pb-c.c $(O)/gen/wkhook.pb-c.h &: lib/outbound/wkhook.proto
 	@mkdir -p $(@D)
-	@protoc-c --proto_path=server/out --c_out=$(O)/gen $<
+	@protoc-c --proto_path=lib/outbound --c_out=$(O)/gen $<
 $(O)/obj/gen/wkhook.pb-c.o: $(O)/gen/wkhook.pb-c.c
 	@mkdir -p $(@D)
 	@$(CLANG) $(FLAGS) -fsanitize=fuzzer-no-link -c -o $@ $<

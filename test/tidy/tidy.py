@@ -252,7 +252,7 @@ def absence():
 @check("ids are taken apart in lib/proto/id.c only")
 def ids_in_one_place():
     """Whoever else looks for a separator or the suffix of commands gives an id a second meaning."""
-    rooms = ("lib/im/", "lib/hook/", "lib/node/api/", "lib/node/conn/", "server/http/api/")
+    rooms = ("lib/im/", "lib/hook/", "lib/node/api/", "lib/node/conn/", "lib/http/api/")
     for f in c_files("lib", "server"):
         text = re.sub(r"/\*.*?\*/", lambda m: "\n" * m.group(0).count("\n"), read(f), flags=re.S)
         for n, line in enumerate(text.split("\n"), 1):
@@ -390,7 +390,7 @@ def readmes():
 
 @check("Chinese answers of version 2 say the same in English")
 def english():
-    known = tuple(re.findall(r'WK_ENGLISH\("([^"]+)"', read("server/http/english.def")))
+    known = tuple(re.findall(r'WK_ENGLISH\("([^"]+)"', read("lib/http/english.def")))
     values = ("本地连接", "已加入", "加入中", "正常", "候选中")   # what fields hold
     for f in c_files("server"):
         if os.path.basename(f) == "openapi.c":  # has both languages beside each other
@@ -505,7 +505,7 @@ def config_table():
 def config_read():
     # Parsing, checking and printing a configuration is no use of a key.
     used = "".join(read(f) for f in c_files("lib", "server")
-                   if not f.startswith(("lib/config/", "server/config/")))
+                   if not f.startswith(("lib/config/", "lib/config/load/")))
     for n, a in def_rows("lib/config/config.def", "X"):
         key = a[0].strip('"')
         inert = "I" in re.split(r"[^A-Z]+", a[5])
@@ -517,7 +517,7 @@ def config_read():
 
 @check("every route has a handler, in a file that the README names beside its table, and each handler a route")
 def route_table():
-    table, readme = "server/http/routes.def", "server/http/api/README"
+    table, readme = "lib/http/routes.def", "lib/http/api/README"
     files = ["server/" + p for p in re.findall(r'^#include "(.+)"$', read(table), re.M)] + [table]
     for f in c_files("server", ends=(".def",)):
         if "WK_ROUTE(" in read(f) and f not in files:
@@ -597,7 +597,7 @@ def switches():
 # Folders whose files still call each other in circles, with how many of their files may.  No folder is added and no
 # number raised: cut the file that its callees call in two, or give them a function to call back.
 CIRCLES = {"lib/cluster": 16, "lib/link": 4, "lib/node/conn": 7, "lib/raft": 9, "lib/wal": 9,
-           "server/http": 5}
+           "lib/http": 5}
 
 
 def calls():

@@ -2,9 +2,9 @@
 #include <stdio.h>
 static FILE *stream_that_may_fail(int fd, const char *mode);
 #define fdopen stream_that_may_fail
-#include "../../../server/out/dead.c"
-#include "../../../server/out/dead_file.c"
-#include "../../../server/out/dead_line.c"
+#include "../../../lib/outbound/dead.c"
+#include "../../../lib/outbound/dead_file.c"
+#include "../../../lib/outbound/dead_line.c"
 
 #undef fdopen
 

@@ -1,7 +1,7 @@
 /* The client's side of a gRPC connection against a server in memory, and the frames of its
  * messages. */
-#include "../../../server/out/grpc_conn.c"
-#include "../../../server/out/grpc_message.c"
+#include "../../../lib/outbound/grpc_conn.c"
+#include "../../../lib/outbound/grpc_message.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

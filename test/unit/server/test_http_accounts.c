@@ -1,8 +1,8 @@
 /* Console accounts and their tokens. */
-#include "../../../server/http/auth/accounts.c"
-#include "../../../server/http/auth/jwt.c"
-#include "../../../server/http/auth/password.c"
-#include "../../../server/http/text.c"
+#include "../../../lib/http/auth/accounts.c"
+#include "../../../lib/http/auth/jwt.c"
+#include "../../../lib/http/auth/password.c"
+#include "../../../lib/http/text.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

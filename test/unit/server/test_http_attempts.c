@@ -1,5 +1,5 @@
 /* How often passwords may be tried, and that guesses of others shut nobody out. */
-#include "../../../server/http/auth/attempts.c"
+#include "../../../lib/http/auth/attempts.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

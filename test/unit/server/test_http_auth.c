@@ -1,9 +1,9 @@
 /* Which routes of the API need managerToken or a caller on this host. */
-#include "../../../server/http/auth/auth.c"
-#include "../../../server/http/auth/origin.c"
-#include "../../../server/http/head.c"
-#include "../../../server/http/jsonbuf.c"
-#include "../../../server/http/text.c"
+#include "../../../lib/http/auth/auth.c"
+#include "../../../lib/http/auth/origin.c"
+#include "../../../lib/http/head.c"
+#include "../../../lib/http/jsonbuf.c"
+#include "../../../lib/http/text.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* Heads of HTTP requests and chunked bodies: what is taken, and that nothing can be read twice. */
-#include "../../../server/http/head.c"
-#include "../../../server/http/text.c"
+#include "../../../lib/http/head.c"
+#include "../../../lib/http/text.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* Numbers of a body that no 64 bits hold. */
-#include "../../../server/http/huge.c"
-#include "../../../server/http/jsonbuf.c"
-#include "../../../server/http/text.c"
+#include "../../../lib/http/huge.c"
+#include "../../../lib/http/jsonbuf.c"
+#include "../../../lib/http/text.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* JSON writer of the HTTP API. */
-#include "../../../server/http/jsonbuf.c"
+#include "../../../lib/http/jsonbuf.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* The message object of the HTTP API. */
-#include "../../../server/http/jsonbuf.c"
-#include "../../../server/http/message_json.c"
-#include "../../../server/http/text.c"
+#include "../../../lib/http/jsonbuf.c"
+#include "../../../lib/http/message_json.c"
+#include "../../../lib/http/text.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

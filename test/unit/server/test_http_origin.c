@@ -1,7 +1,7 @@
 /* Calls that a page of another site makes a browser send. */
-#include "../../../server/http/auth/origin.c"
-#include "../../../server/http/head.c"
-#include "../../../server/http/text.c"
+#include "../../../lib/http/auth/origin.c"
+#include "../../../lib/http/head.c"
+#include "../../../lib/http/text.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

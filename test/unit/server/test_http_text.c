@@ -1,5 +1,5 @@
 /* Text helpers of the HTTP API. */
-#include "../../../server/http/text.c"
+#include "../../../lib/http/text.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Which connections go when memory, places or patience run out. */
-#include "../../../server/http/waiting.c"
+#include "../../../lib/http/waiting.c"
 
 #include <setjmp.h>
 #include <stdarg.h>

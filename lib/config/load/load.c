@@ -1,0 +1,192 @@
+#include "config/load/load.h"
+
+#include "config/load/show.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "import.h"
+#include "net/net.h"
+#include "tls.h"
+
+static void load_put_flags(wkim_config *cfg, const struct wk_options *o, struct wk_problems *p)
+{
+    if (o->mode)
+        wk_config_put(cfg, "mode", o->mode, 0, WKIM_SOURCE_FLAG, "flag --mode", p);
+    if (o->join)
+        wk_config_put(cfg, "cluster.seed", o->join, 0, WKIM_SOURCE_FLAG, "flag --join", p);
+    for (size_t i = 0; i < o->n_sets; i++) {
+        const char *eq = strchr(o->sets[i], '=');
+        char *key = strndup(o->sets[i], (size_t)(eq - o->sets[i]));
+
+        if (key)
+            wk_config_put(cfg, key, eq + 1, 0, WKIM_SOURCE_FLAG, "flag --set", p);
+        else
+            wk_problems_add(p, 1, "config: out of memory");
+        free(key);
+    }
+}
+
+static void load_report(void *user, int level, const char *text)
+{
+    wk_problems_add(user, level, "%s", text);
+}
+
+static int load_listens(const wkim_config *cfg, const char *key)
+{
+    const char *on = strcmp(key, "manager.addr") == 0 ? "manager.on"
+                     : strcmp(key, "demo.addr") == 0  ? "demo.on"
+                                                      : NULL;
+    return !on || wkim_config_int(cfg, on) != 0;
+}
+
+/* A listener must name an address of this host.  A name would have to be resolved, which can block
+ * the start. */
+static void load_check_hosts(const wkim_config *cfg, struct wk_problems *p)
+{
+    static const char *const keys[] = {"addr",     "tlsAddr",      "wsAddr",   "wssAddr",
+                                       "httpAddr", "manager.addr", "demo.addr"};
+
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        const char *text = wkim_config_get(cfg, keys[i]);
+        struct sockaddr_storage sa;
+        socklen_t len;
+
+        if (*text && load_listens(cfg, keys[i]) && wk_net_sockaddr(text, &sa, &len) != 0)
+            wk_problems_add(p, 1, "config: %s: the host of \"%s\" is not an IP address", keys[i],
+                            text);
+    }
+}
+
+/* The nearest existing folder above must be writable, so that the folder can be made. */
+static void load_check_folder(const wkim_config *cfg, const char *key, struct wk_problems *p)
+{
+    char *path = strdup(wkim_config_get(cfg, key));
+    const char *at = path;
+    struct stat st;
+
+    if (!path)
+        return;
+    while (access(at, F_OK) != 0 && errno == ENOENT) {
+        char *slash = strrchr(path, '/');
+
+        if (!slash) {
+            at = ".";
+            break;
+        }
+        if (slash == path) {
+            at = "/";
+            break;
+        }
+        *slash = '\0';
+    }
+    if (stat(at, &st) == 0 && !S_ISDIR(st.st_mode))
+        wk_problems_add(p, 1, "config: %s: cannot create \"%s\": \"%s\" is not a folder", key,
+                        wkim_config_get(cfg, key), at);
+    else if (access(at, W_OK | X_OK) != 0)
+        wk_problems_add(p, 1, "config: %s: cannot create \"%s\": %s", key,
+                        wkim_config_get(cfg, key), strerror(errno));
+    free(path);
+}
+
+static int load_holds(const char *folder, const char *name)
+{
+    char path[4096];
+    int n = snprintf(path, sizeof(path), "%s/%s", folder, name);
+
+    return n > 0 && (size_t)n < sizeof(path) && access(path, F_OK) == 0;
+}
+
+/* Refuses the data of a version 2 server.  Otherwise the node would start empty beside them and
+ * look healthy, while its users miss their messages. */
+static void load_check_version_2(const wkim_config *cfg, const struct wk_options *o,
+                                 struct wk_problems *p)
+{
+    const char *data = wkim_config_get(cfg, "dataDir");
+
+    if (load_holds(data, "state"))
+        return;
+    if (!load_holds(data, "db/wukongimdb"))
+        data = wkim_config_get(cfg, "rootDir"); /* the old dataDir, named by mistake */
+    if (load_holds(data, "db/wukongimdb"))
+        wk_problems_add(p, 1,
+                        "config: dataDir: \"%s\" holds the data of a WuKongIM version 2 server. "
+                        "Stop that server and move in with them, into a new folder: wkim-server "
+                        "import%s%s --set rootDir=\"%s-wkim\" --from-v2 \"%s\"; then set rootDir "
+                        "to it",
+                        data, o->config ? " --config " : "", o->config ? o->config : "",
+                        wkim_config_get(cfg, "rootDir"), data);
+}
+
+/* Half of the data would look like all of it. */
+static void load_check_import(const wkim_config *cfg, const struct wk_options *o,
+                              struct wk_problems *p)
+{
+    const char *data = wkim_config_get(cfg, "dataDir");
+
+    if (o->command == WK_COMMAND_SERVE && load_holds(data, WK_IMPORT_MARK))
+        wk_problems_add(p, 1,
+                        "config: dataDir: an import into \"%s\" is not finished: give the same "
+                        "\"wkim-server import\" again, it goes on where it was", data);
+}
+
+static void load_check_pair(const wkim_config *cfg, const char *cert_key, const char *key_key,
+                            struct wk_problems *p)
+{
+    const char *cert = wkim_config_get(cfg, cert_key);
+    const char *key = wkim_config_get(cfg, key_key);
+    const char *which;
+    char text[300];
+    int level;
+
+    if (!*cert || !*key)
+        return;
+    level = wk_tls_check(cert, key, &which, text, sizeof(text));
+    if (level >= 0)
+        wk_problems_add(p, level, "config: %s: %s", strcmp(which, "key") ? cert_key : key_key,
+                        text);
+}
+
+void wk_config_load(wkim_config **out, const struct wk_options *o, struct wk_problems *p)
+{
+    wkim_config *cfg;
+
+    if (wkim_config_new(&cfg) != WKIM_OK) {
+        *out = NULL;
+        wk_problems_add(p, 1, "config: out of memory");
+        return;
+    }
+    *out = cfg;
+    if (o->config && *o->config)
+        wk_config_file(cfg, o->config, o->ignore_missing, p);
+    wk_config_env(cfg, environ, p);
+    load_put_flags(cfg, o, p);
+    (void)wkim_config_check(cfg, load_report, p);
+    load_check_hosts(cfg, p);
+    load_check_folder(cfg, "rootDir", p);
+    load_check_folder(cfg, "dataDir", p);
+    load_check_version_2(cfg, o, p);
+    load_check_import(cfg, o, p);
+    load_check_pair(cfg, "wssConfig.certFile", "wssConfig.keyFile", p);
+    load_check_pair(cfg, "tlsConfig.certFile", "tlsConfig.keyFile", p);
+}
+
+void wk_config_print(const wkim_config *cfg)
+{
+    const char *key, *type;
+    int effect;
+
+    for (size_t i = 0; wkim_config_key(i, &key, &type, NULL, NULL, &effect); i++) {
+        char *value = wk_config_shown(cfg, key, type);
+
+        printf("%s: %s", key, value ? value : "");
+        free(value);
+        printf("%s%s\n", wkim_config_is_set(cfg, key) ? "" : "  # default",
+               effect ? "" : "  # no effect");
+    }
+}

@@ -1,0 +1,178 @@
+#include "http/server.h"
+
+#include "config/load/show.h"
+#include "http/jsonbuf.h"
+#include "http/text.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define DEFAULT_BODY_MAX (10 * 1024 * 1024)
+#define DEFAULT_REQUESTS_MAX 4096
+#define DEFAULT_MEMORY_MAX (160 * 1024 * 1024)
+#define DEFAULT_CONNS_MAX 10000
+
+static const char *options_text_of(const wkim_config *cfg, const char *key)
+{
+    const char *v = wkim_config_get(cfg, key);
+
+    return v ? v : "";
+}
+
+/* The value of a number, or `otherwise` when it is not set or the library does not know the key. */
+static int64_t options_number_of(const wkim_config *cfg, const char *key, int64_t otherwise)
+{
+    int64_t v = wkim_config_get(cfg, key) ? wkim_config_int(cfg, key) : 0;
+
+    return v > 0 ? v : otherwise;
+}
+
+static int options_is_on(const wkim_config *cfg, const char *key)
+{
+    return options_number_of(cfg, key, 0) != 0;
+}
+
+/* The folder of the web pages: share/wkim of the prefix where the program is installed, or web in
+ * its build folder.  The pages may be built after the server starts.  Owned; NULL without
+ * memory. */
+static char *options_find_web_dir(void)
+{
+    char program[1024] = "", *path = NULL;
+    ssize_t n = readlink("/proc/self/exe", program, sizeof(program) - 1);
+    char *slash = n > 0 ? strrchr(program, '/') : NULL;
+
+    if (slash)
+        *slash = '\0';
+    if (asprintf(&path, "%s/../share/wkim", program) < 0)
+        return NULL;
+    if (access(path, F_OK) == 0)
+        return path;
+    free(path);
+    return asprintf(&path, "%s/web", program) < 0 ? NULL : path;
+}
+
+static void options_read_texts(struct wk_http_options *o, const wkim_config *cfg)
+{
+    o->api_addr = strdup(options_text_of(cfg, "httpAddr"));
+    o->manager_addr = strdup(o->manager_on ? options_text_of(cfg, "manager.addr") : "");
+    o->demo_addr = strdup(options_is_on(cfg, "demo.on") ? options_text_of(cfg, "demo.addr") : "");
+    o->token = strdup(options_text_of(cfg, "managerToken"));
+    o->manager_uid = strdup(options_text_of(cfg, "managerUID"));
+    o->mode = strdup(options_text_of(cfg, "mode"));
+    o->web_dir = options_find_web_dir();
+    o->backup_dir = strdup(options_text_of(cfg, "backup.dir"));
+    o->tls_cert =
+        strdup(*options_text_of(cfg, "tlsAddr") ? options_text_of(cfg, "tlsConfig.certFile") : "");
+    o->wss_cert =
+        strdup(*options_text_of(cfg, "wssAddr") ? options_text_of(cfg, "wssConfig.certFile") : "");
+}
+
+/* [{"key","type","value","set","effect"}, ...], with a NUL behind it; NULL without memory. */
+static char *options_config_json(const wkim_config *cfg)
+{
+    const char *key, *type;
+    struct wk_jsonbuf b;
+    int effect;
+
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_lit(&b, "{\"keys\":[");
+    for (size_t i = 0; wkim_config_key(i, &key, &type, NULL, NULL, &effect); i++) {
+        char *value = wk_config_shown(cfg, key, type);
+
+        b.failed |= !value;
+        wk_jsonbuf_lit(&b, i ? ",{\"key\":" : "{\"key\":");
+        wk_jsonbuf_cstr(&b, key);
+        wk_jsonbuf_lit(&b, ",\"type\":");
+        wk_jsonbuf_cstr(&b, type);
+        wk_jsonbuf_lit(&b, ",\"value\":");
+        wk_jsonbuf_cstr(&b, value ? value : "");
+        wk_jsonbuf_lit(&b, wkim_config_is_set(cfg, key) ? ",\"set\":1" : ",\"set\":0");
+        wk_jsonbuf_lit(&b, effect ? ",\"effect\":1}" : ",\"effect\":0}");
+        free(value);
+    }
+    wk_jsonbuf_lit(&b, "]}");
+    wk_jsonbuf_raw(&b, "", 1);
+    if (!b.failed)
+        return b.p;
+    wk_jsonbuf_fini(&b);
+    return NULL;
+}
+
+/* Half of the memory is for connections that wait for their client, in equal parts for the threads;
+ * the other half is for requests under way.  The largest body must fit, and parsing it takes up to
+ * six times its size. */
+static void options_read_bounds(struct wk_http_options *o, const wkim_config *cfg)
+{
+    int64_t least = o->body_max * (o->threads > 4 ? 4 * o->threads : 16);
+    struct rlimit files;
+
+    o->memory_max = options_number_of(cfg, "limits.maxHttpMemory", DEFAULT_MEMORY_MAX);
+    if (o->memory_max < least)
+        o->memory_max = least;
+    o->conns_max = options_number_of(cfg, "limits.maxHttpConnections", DEFAULT_CONNS_MAX);
+    if (getrlimit(RLIMIT_NOFILE, &files) != 0)
+        files.rlim_cur = 1024;
+    if (files.rlim_cur / 4 < (rlim_t)o->conns_max)
+        o->conns_max = (int64_t)(files.rlim_cur / 4);
+    /* The highest descriptors are left to storage. */
+    o->files_below = files.rlim_cur - (files.rlim_cur / 8 < 512 ? files.rlim_cur / 8 : 512);
+    o->request_s =
+        (uint32_t)((options_number_of(cfg, "limits.httpRequestTimeout", 10000) + 999) / 1000);
+}
+
+int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim_error *err)
+{
+    *o = (struct wk_http_options){0};
+    o->manager_on = options_is_on(cfg, "manager.on");
+    options_read_texts(o, cfg);
+    o->body_max = options_number_of(cfg, "limits.maxHttpBody", DEFAULT_BODY_MAX);
+    o->requests_max = options_number_of(cfg, "limits.maxHttpRequests", DEFAULT_REQUESTS_MAX);
+    int64_t threads = options_number_of(cfg, "limits.httpThreads", 1);
+
+    o->threads = threads > WK_HTTP_THREADS_MAX ? WK_HTTP_THREADS_MAX : (int)threads;
+    options_read_bounds(o, cfg);
+    o->send_async = options_is_on(cfg, "api.sendAsync");
+    o->metrics_on_api = options_is_on(cfg, "api.metrics");
+    o->tag_expire_ms = wkim_config_int(cfg, "tag.expire");
+    o->batch_on = options_is_on(cfg, "api.batch");
+    o->debug_on = options_is_on(cfg, "api.debug");
+    o->cmd_sync_off = options_is_on(cfg, "disableCMDMessageSync");
+    o->cmd_legacy_id = options_is_on(cfg, "cmd.legacyChannelId");
+    o->trace_on = options_is_on(cfg, "logger.traceOn");
+    o->loki_on = *options_text_of(cfg, "logger.loki.url") != 0;
+    o->prometheus_on = *options_text_of(cfg, "trace.prometheusApiUrl") != 0;
+    o->stress_on = options_is_on(cfg, "stress");
+    o->robot_on = options_is_on(cfg, "demo.robot");
+    if (o->debug_on)
+        o->config_json = options_config_json(cfg);
+    int rc = wk_advertise_read(&o->advertise, cfg);
+
+    if (rc == WKIM_OK && (!o->debug_on || o->config_json) && o->api_addr && o->manager_addr &&
+        o->demo_addr && o->token && o->manager_uid && o->mode && o->web_dir && o->tls_cert &&
+        o->wss_cert && o->backup_dir)
+        return WKIM_OK;
+    wk_http_options_fini(o);
+    err->code = WKIM_ENOMEM;
+    snprintf(err->text, sizeof(err->text), "out of memory for the HTTP options");
+    return WKIM_ENOMEM;
+}
+
+void wk_http_options_fini(struct wk_http_options *o)
+{
+    wk_advertise_fini(&o->advertise);
+    free(o->config_json);
+    free(o->api_addr);
+    free(o->manager_addr);
+    free(o->demo_addr);
+    free(o->token);
+    free(o->manager_uid);
+    free(o->mode);
+    free(o->web_dir);
+    free(o->backup_dir);
+    free(o->tls_cert);
+    free(o->wss_cert);
+    *o = (struct wk_http_options){0};
+}

@@ -1,0 +1,208 @@
+#include "http/probe.h"
+
+#include "log_file.h"
+#include "outbound/curl_loop.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ROUND_MS 2000
+#define ANSWER_MS 3000
+#define AGAIN_ROUNDS 15 /* once there is a verdict */
+#define FAILURES 3      /* in a row: a node is linked a moment before it serves HTTP */
+
+struct peer {
+    int failures, rounds_left; /* of the thread */
+    int known;                 /* under the lock, as the next one */
+    char warning[WK_PROBE_TEXT];
+};
+
+struct wk_probe {
+    struct wk_http *http;
+    struct wk_curl_loop loop;
+    pthread_mutex_t lock;
+    char identity[64];
+    struct peer peers[WK_PROBE_NODES];
+};
+
+static CURLcode probe_perform(struct wk_probe *p, CURL *e)
+{
+    int running = 1, left;
+
+    if (curl_multi_add_handle(p->loop.multi, e) != CURLM_OK)
+        return CURLE_OUT_OF_MEMORY;
+    while (curl_multi_perform(p->loop.multi, &running) == CURLM_OK && running && !p->loop.stop)
+        (void)curl_multi_poll(p->loop.multi, NULL, 0, ROUND_MS, NULL);
+    const CURLMsg *done = curl_multi_info_read(p->loop.multi, &left);
+    const CURLcode rc = done ? done->data.result : CURLE_ABORTED_BY_CALLBACK;
+
+    (void)curl_multi_remove_handle(p->loop.multi, e);
+    return rc;
+}
+
+/* Only the head counts: the first byte of a body ends the transfer. */
+static size_t probe_refuse_body(char *bytes, size_t size, size_t n, void *user)
+{
+    (void)bytes;
+    (void)size;
+    (void)n;
+    (void)user;
+    return 0;
+}
+
+/* What is wrong, or NULL.  No token is sent: anybody may be there. */
+static const char *probe_ask(struct wk_probe *p, const char *api, const char *cluster, long id)
+{
+    const size_t n = strlen(cluster), bytes = strlen(api);
+    const char *why = NULL;
+    struct curl_header *field = NULL;
+    char url[600];
+    CURL *e = curl_easy_init();
+
+    if (!e)
+        return curl_easy_strerror(CURLE_OUT_OF_MEMORY);
+    (void)snprintf(url, sizeof(url), "%.500s%slivez", api, api[bytes - 1] == '/' ? "" : "/");
+    (void)curl_easy_setopt(e, CURLOPT_URL, url);
+    (void)curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https");
+    (void)curl_easy_setopt(e, CURLOPT_PROXY, "");
+    (void)curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
+    (void)curl_easy_setopt(e, CURLOPT_FORBID_REUSE, 1L);
+    (void)curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)ANSWER_MS);
+    (void)curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, probe_refuse_body);
+    const CURLcode rc = probe_perform(p, e);
+
+    if (rc != CURLE_OK && rc != CURLE_WRITE_ERROR)
+        why = curl_easy_strerror(rc);
+    else if (curl_easy_header(e, WK_PROBE_FIELD, 0, CURLH_HEADER, -1, &field) != CURLHE_OK ||
+             strncmp(field->value, cluster, n) != 0 || field->value[n] != '/')
+        why = "what answers there is no node of this cluster";
+    else if (strtol(field->value + n + 1, NULL, 10) != id)
+        why = "another node answers there";
+    curl_easy_cleanup(e);
+    return why;
+}
+
+static void probe_node(struct wk_probe *p, const char *api, const char *cluster, long id)
+{
+    struct wk_log_file *log = atomic_load(&p->http->log);
+    struct peer *peer = &p->peers[id];
+    char warning[WK_PROBE_TEXT] = "";
+
+    if (peer->rounds_left && --peer->rounds_left)
+        return;
+    const char *why = probe_ask(p, api, cluster, id);
+
+    peer->failures = why ? peer->failures + (peer->failures < FAILURES) : 0;
+    if (p->loop.stop || (why && peer->failures < FAILURES))
+        return;
+    peer->rounds_left = AGAIN_ROUNDS;
+    if (why)
+        (void)snprintf(warning, sizeof(warning),
+                       "cluster.apiUrl %.200s does not lead to node %ld: %.100s", api, id, why);
+    if (why && log && strcmp(warning, peer->warning) != 0)
+        wk_log_file_say(log, WKIM_LOG_WARN, "api_url_wrong", "node=%ld reason=\"%s\"", id, warning);
+    pthread_mutex_lock(&p->lock);
+    peer->known = 1;
+    memcpy(peer->warning, warning, sizeof(warning));
+    pthread_mutex_unlock(&p->lock);
+}
+
+static void probe_round(struct wk_probe *p, const json_t *all)
+{
+    const char *cluster = json_string_value(json_object_get(all, "cluster_id"));
+    const long self = (long)json_integer_value(json_object_get(all, "node"));
+    char linked[WK_PROBE_NODES] = {0};
+    json_t *node;
+    size_t i;
+
+    if (!cluster || !*cluster)
+        return;
+    pthread_mutex_lock(&p->lock);
+    (void)snprintf(p->identity, sizeof(p->identity), "%.32s/%ld", cluster, self);
+    pthread_mutex_unlock(&p->lock);
+    json_array_foreach (json_object_get(all, "nodes"), i, node) {
+        const long id = (long)json_integer_value(json_object_get(node, "id"));
+        const char *api = json_string_value(json_object_get(node, "api"));
+
+        if (p->loop.stop || id == self || id < 0 || id >= WK_PROBE_NODES || !api || !*api ||
+            !json_is_true(json_object_get(node, "linked")))
+            continue;
+        linked[id] = 1;
+        probe_node(p, api, cluster, id);
+    }
+    pthread_mutex_lock(&p->lock);
+    for (i = 0; i < WK_PROBE_NODES; i++) {
+        if (!linked[i] && (p->peers[i].known || p->peers[i].failures))
+            p->peers[i] = (struct peer){0};
+    }
+    pthread_mutex_unlock(&p->lock);
+}
+
+static void *probe_run(void *arg)
+{
+    struct wk_probe *p = arg;
+
+    while (!p->loop.stop) {
+        char *text = NULL;
+        json_t *all =
+            wkim_node_cluster(p->http->node, &text) == WKIM_OK ? json_loads(text, 0, NULL) : NULL;
+
+        wkim_text_free(text);
+        probe_round(p, all);
+        json_decref(all);
+        if (!p->loop.stop)
+            (void)curl_multi_poll(p->loop.multi, NULL, 0, ROUND_MS, NULL);
+    }
+    return NULL;
+}
+
+int wk_probe_start(struct wk_http *h, const wkim_config *cfg, wkim_error *err)
+{
+    if (wkim_config_list(cfg, "cluster.initNodes", 0, NULL) < 2 &&
+        !*wkim_config_get(cfg, "cluster.joinToken"))
+        return WKIM_OK;
+    struct wk_probe *p = h->probe = calloc(1, sizeof(*p));
+
+    if (p)
+        pthread_mutex_init(&p->lock, NULL);
+    if (!p || wk_curl_loop_init(&p->loop, 1) != 0) {
+        (void)snprintf(err->text, sizeof(err->text), "probe of cluster.apiUrl: out of memory");
+        return err->code = WKIM_ENOMEM;
+    }
+    p->http = h;
+    return wk_curl_loop_start(&p->loop, probe_run, p, "probe of cluster.apiUrl", err);
+}
+
+void wk_probe_stop(struct wk_probe *p)
+{
+    if (!p)
+        return;
+    wk_curl_loop_stop(&p->loop);
+    wk_curl_loop_fini(&p->loop);
+    pthread_mutex_destroy(&p->lock);
+    free(p);
+}
+
+void wk_probe_identity(struct wk_probe *p, char out[WK_PROBE_TEXT])
+{
+    *out = 0;
+    if (!p)
+        return;
+    pthread_mutex_lock(&p->lock);
+    memcpy(out, p->identity, sizeof(p->identity));
+    pthread_mutex_unlock(&p->lock);
+}
+
+int wk_probe_verdict(struct wk_probe *p, uint64_t node, char out[WK_PROBE_TEXT])
+{
+    if (!p || node >= WK_PROBE_NODES)
+        return -1;
+    pthread_mutex_lock(&p->lock);
+    memcpy(out, p->peers[node].warning, WK_PROBE_TEXT);
+    const int verdict = p->peers[node].known ? *out != 0 : -1;
+
+    pthread_mutex_unlock(&p->lock);
+    return verdict;
+}

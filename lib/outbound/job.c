@@ -1,0 +1,62 @@
+#include "outbound/job.h"
+
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <stdio.h>
+#include <string.h>
+
+void wk_out_inbox_init(struct wk_out_inbox *b)
+{
+    (void)pthread_mutex_init(&b->lock, NULL);
+    b->head = NULL;
+    b->tail = &b->head;
+}
+
+int wk_out_inbox_put(struct wk_out_inbox *b, struct wk_out_job *job)
+{
+    int empty;
+
+    job->next = NULL;
+    (void)pthread_mutex_lock(&b->lock);
+    empty = !b->head;
+    *b->tail = job;
+    b->tail = &job->next;
+    (void)pthread_mutex_unlock(&b->lock);
+    return empty;
+}
+
+struct wk_out_job *wk_out_inbox_take(struct wk_out_inbox *b)
+{
+    struct wk_out_job *all;
+
+    (void)pthread_mutex_lock(&b->lock);
+    all = b->head;
+    b->head = NULL;
+    b->tail = &b->head;
+    (void)pthread_mutex_unlock(&b->lock);
+    return all;
+}
+
+void wk_out_inbox_fini(struct wk_out_inbox *b)
+{
+    struct wk_out_job *job = wk_out_inbox_take(b), *next;
+
+    for (; job; job = next) {
+        next = job->next;
+        job->done(job, 0, "the server stops");
+    }
+    (void)pthread_mutex_destroy(&b->lock);
+}
+
+int wk_out_sign(char out[WK_OUT_SIGNATURE_MAX], const char *secret, wkim_slice body)
+{
+    unsigned char mac[EVP_MAX_MD_SIZE];
+    unsigned n = 0;
+    int at = snprintf(out, WK_OUT_SIGNATURE_MAX, "sha256=");
+
+    if (!HMAC(EVP_sha256(), secret, (int)strlen(secret), body.p, body.n, mac, &n))
+        return -1;
+    for (unsigned i = 0; i < n; i++)
+        at += snprintf(out + at, WK_OUT_SIGNATURE_MAX - (size_t)at, "%02x", mac[i]);
+    return 0;
+}

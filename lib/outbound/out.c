@@ -1,0 +1,386 @@
+#include "outbound/out.h"
+
+#include <poll.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "outbound/grpc.h"
+#include "outbound/http.h"
+
+#define TURN_DEAD_MAX 64
+#define SAY_AGAIN_S 10 /* the same failure is logged once in this time */
+
+struct wk_out {
+    wkim_queue *queue;
+    struct wk_log_file *log;
+    struct wk_out_http *http; /* NULL: nothing goes by HTTP */
+    struct wk_out_grpc *grpc; /* NULL: webhook.grpcAddr is not set */
+    struct wk_dead *dead;
+    pthread_t thread;
+    int running;
+    int wake_fd;
+    _Atomic int stop;
+    _Atomic int replaying; /* a dead letter is being sent */
+    int failures;          /* replays in a row; of the thread that has the replay */
+    pthread_mutex_t lock;  /* over what follows */
+    struct wk_out_view view;
+    time_t said_s; /* when view.last_error was told */
+    unsigned long unsaid;
+};
+
+/* ---- one request ----------------------------------------------------------------------------- */
+
+/* A request of the node. */
+struct sent {
+    struct wk_out_job job;
+    struct wk_out *out;
+    wkim_reply *reply;
+};
+
+/* The log says why requests fail, but not for each try. */
+static void out_tell_failure(struct wk_out *o, const wkim_hook_request *r, const char *why)
+{
+    struct wk_out_view *v = &o->view;
+    time_t now = time(NULL);
+    unsigned long before = 0;
+    int tell;
+
+    (void)pthread_mutex_lock(&o->lock);
+    tell = now - o->said_s >= SAY_AGAIN_S ||
+           strncmp(v->last_error, why, sizeof(v->last_error) - 1) != 0;
+    if (tell) {
+        before = o->unsaid;
+        o->unsaid = 0;
+        o->said_s = now;
+        (void)snprintf(v->last_error, sizeof(v->last_error), "%s", why);
+    } else {
+        o->unsaid++;
+    }
+    v->last_error_s = (uint64_t)now;
+    (void)pthread_mutex_unlock(&o->lock);
+    wk_log_file_say(o->log, tell ? WKIM_LOG_WARN : WKIM_LOG_DEBUG, "webhook_refused",
+                    "event=%.*s attempt=%u untold=%lu reason=\"%s\"", (int)r->event.n,
+                    (const char *)r->event.p, r->attempt, before, why);
+}
+
+static void out_sent_done(struct wk_out_job *job, int ok, const char *why)
+{
+    struct sent *s = (struct sent *)job;
+
+    if (!ok)
+        out_tell_failure(s->out, &job->request, why);
+    if (!ok && job->status == 413)
+        wkim_hook_answer_body(s->reply, job->status, (wkim_slice){ NULL, 0 });
+    else
+        wkim_hook_answer(s->reply, ok);
+    free(s);
+}
+
+static void out_dispatch(struct wk_out *o, struct wk_out_job *job)
+{
+    if (o->grpc && job->request.target == WKIM_HOOK_MAIN)
+        wk_out_grpc_send(o->grpc, job);
+    else if (o->http)
+        wk_out_http_send(o->http, job);
+    else
+        job->done(job, 0, "no address is configured for it");
+}
+
+/* ---- dead letters ---------------------------------------------------------------------------- */
+
+/* A dead letter that is tried again. */
+struct replay {
+    struct wk_out_job job;
+    struct wk_out *out;
+    struct wk_dead_item letter;
+    char *body;
+};
+
+static void out_wake(struct wk_out *o)
+{
+    const uint64_t one = 1;
+    ssize_t n = write(o->wake_fd, &one, sizeof(one));
+
+    (void)n; /* an eventfd that takes no more is readable, too */
+}
+
+static void out_note_replay(struct wk_out *o, uint64_t id, int ok, const char *why)
+{
+    struct wk_out_view *v = &o->view;
+
+    (void)pthread_mutex_lock(&o->lock);
+    v->replay_id = id;
+    v->replay_s = (uint64_t)time(NULL);
+    v->replay_ok = ok;
+    (void)snprintf(v->replay_error, sizeof(v->replay_error), "%s", ok ? "" : why);
+    *(ok ? &v->replays_ok : &v->replays_failed) += 1;
+    (void)pthread_mutex_unlock(&o->lock);
+}
+
+static void out_replay_done(struct wk_out_job *job, int ok, const char *why)
+{
+    struct replay *r = (struct replay *)job;
+    struct wk_out *o = r->out;
+    uint64_t id = r->letter.id;
+
+    if (ok && wk_dead_remove(o->dead, id) == WKIM_EIO) {
+        ok = 0;
+        why = "it has arrived, but stays: webhook-dead cannot be written";
+    }
+    if (!ok)
+        (void)wk_dead_mark(o->dead, id, false);
+    out_note_replay(o, id, ok, why);
+    wk_log_file_say(o->log, ok ? WKIM_LOG_INFO : WKIM_LOG_WARN, "webhook_replayed",
+                    "id=%llu event=%s delivery=%s ok=%d reason=\"%s\"", (unsigned long long)id,
+                    r->letter.event, r->letter.delivery, ok, ok ? "" : why);
+    o->failures = ok ? 0 : o->failures + 1;
+    if (o->failures >= WK_OUT_REPLAY_FAILURES) {
+        o->failures = 0;
+        (void)wk_dead_mark_all(o->dead, "", false);
+    }
+    free(r->body);
+    free(r);
+    atomic_store(&o->replaying, 0);
+    out_wake(o);
+}
+
+static wkim_slice out_slice(const char *text, size_t n)
+{
+    return (wkim_slice){ (const uint8_t *)text, n };
+}
+
+static struct wk_out_job *out_load(struct wk_out *o, uint64_t id)
+{
+    static const char type[] = "application/json";
+    struct replay *r = calloc(1, sizeof(*r));
+    int rc = r ? wk_dead_get(o->dead, id, &r->letter, &r->body) : WKIM_ENOMEM;
+
+    if (rc != WKIM_OK) {
+        out_note_replay(o, id, 0, wkim_strerror(rc));
+        (void)wk_dead_mark(o->dead, id, false);
+        free(r);
+        return NULL;
+    }
+    const struct wk_dead_item *letter = &r->letter;
+    r->job.request =
+        (wkim_hook_request){ .size = sizeof(r->job.request),
+                             .event = out_slice(letter->event, strlen(letter->event)),
+                             .body = out_slice(r->body, letter->bytes),
+                             .content_type = out_slice(type, sizeof(type) - 1),
+                             .delivery = out_slice(letter->delivery, strlen(letter->delivery)),
+                             .target = letter->target,
+                             .attempt = letter->attempts + 1,
+                             .items = letter->items };
+    r->job.done = out_replay_done;
+    r->out = o;
+    return &r->job;
+}
+
+/* Letters are sent one at a time: they arrive in order, and only one body is in memory. */
+static void out_replay_next(struct wk_out *o)
+{
+    struct wk_out_job *job;
+    uint64_t id;
+
+    if (atomic_load(&o->replaying))
+        return;
+    id = wk_dead_next_marked(o->dead);
+    if (!id)
+        return;
+    atomic_store(&o->replaying, 1);
+    job = out_load(o, id);
+    if (job) {
+        out_dispatch(o, job);
+        return;
+    }
+    atomic_store(&o->replaying, 0);
+    out_wake(o);
+}
+
+struct wk_dead *wk_out_dead(struct wk_out *o)
+{
+    return o->dead;
+}
+
+void wk_out_replay(struct wk_out *o)
+{
+    out_wake(o);
+}
+
+void wk_out_view_get(struct wk_out *o, struct wk_out_view *out)
+{
+    (void)pthread_mutex_lock(&o->lock);
+    *out = o->view;
+    (void)pthread_mutex_unlock(&o->lock);
+}
+
+/* ---- from the node --------------------------------------------------------------------------- */
+
+/* All given-up requests of one turn are synced to disk before any of them is answered. */
+struct turn {
+    wkim_reply *dead[TURN_DEAD_MAX];
+    size_t n_dead;
+};
+
+static void out_end_turn(struct wk_out *o, struct turn *t)
+{
+    const bool kept = t->n_dead && wk_dead_sync(o->dead) == WKIM_OK;
+
+    for (size_t i = 0; i < t->n_dead; i++)
+        wkim_hook_answer(t->dead[i], kept);
+    t->n_dead = 0;
+}
+
+static void out_take(struct wk_out *o, struct turn *t, wkim_reply *reply)
+{
+    const wkim_hook_request *r = wkim_reply_hook(reply);
+    struct sent *s;
+
+    if (!r) {
+        wkim_hook_answer(reply, 0);
+        return;
+    }
+    if (r->dead) {
+        int rc = wk_dead_add(o->dead, r, (uint64_t)time(NULL));
+
+        if (rc != WKIM_OK && rc != WKIM_ETOOBIG) { /* there may be room later */
+            wkim_hook_answer(reply, 0);
+            return;
+        }
+        t->dead[t->n_dead++] = reply;
+        if (t->n_dead == TURN_DEAD_MAX)
+            out_end_turn(o, t);
+        return;
+    }
+    s = calloc(1, sizeof(*s));
+    if (!s) {
+        wkim_hook_answer(reply, 0);
+        return;
+    }
+    s->job.request = *r;
+    s->job.done = out_sent_done;
+    s->out = o;
+    s->reply = reply;
+    out_dispatch(o, &s->job);
+}
+
+static void *out_run(void *user)
+{
+    struct wk_out *o = user;
+    struct pollfd wait[2] = { { .fd = wkim_queue_fd(o->queue), .events = POLLIN },
+                              { .fd = o->wake_fd, .events = POLLIN } };
+    struct turn turn = { .n_dead = 0 };
+    wkim_reply *reply;
+    uint64_t n;
+
+    while (!atomic_load(&o->stop)) {
+        while (wkim_queue_next(o->queue, &reply, 0) == WKIM_OK)
+            out_take(o, &turn, reply);
+        out_end_turn(o, &turn);
+        out_replay_next(o);
+        if (poll(wait, 2, -1) > 0 && wait[1].revents && read(o->wake_fd, &n, sizeof(n)) < 0)
+            continue;
+    }
+    return NULL;
+}
+
+/* ---- life ------------------------------------------------------------------------------------ */
+
+static int out_fail(wkim_error *err, int code, const char *text)
+{
+    err->code = code;
+    (void)snprintf(err->text, sizeof(err->text), "webhook: %s", text);
+    return code;
+}
+
+static int out_open_dead(struct wk_out *o, const wkim_config *cfg, wkim_error *err)
+{
+    const char *data = wkim_config_get(cfg, "dataDir");
+    size_t n = strlen(data) + sizeof("/webhook-dead");
+    char *dir = malloc(n);
+    int rc;
+
+    if (!dir)
+        return out_fail(err, WKIM_ENOMEM, "out of memory");
+    (void)snprintf(dir, n, "%s/webhook-dead", data);
+    rc = wk_dead_open(&o->dead, dir, (uint64_t)wkim_config_int(cfg, "webhook.deadMaxBytes"), o->log,
+                      err);
+    free(dir);
+    return rc;
+}
+
+/* The address without password and query, which not everybody who sees the page may know. */
+static void out_show_address(char *out, size_t cap, const char *address)
+{
+    const char *host = strstr(address, "://"), *at;
+
+    host = host ? host + 3 : address;
+    at = memrchr(host, '@', strcspn(host, "/?#"));
+    at = at ? at + 1 : host;
+    (void)snprintf(out, cap, "%.*s%.*s", (int)(host - address), address, (int)strcspn(at, "?"), at);
+}
+
+static int out_start_transports(struct wk_out *o, const wkim_config *cfg, wkim_error *err)
+{
+    int rc = wk_out_grpc_start(&o->grpc, cfg, o->log, err);
+
+    out_show_address(o->view.http_addr, sizeof(o->view.http_addr),
+                     wkim_config_get(cfg, "webhook.httpAddr"));
+    out_show_address(o->view.grpc_addr, sizeof(o->view.grpc_addr),
+                     wkim_config_get(cfg, "webhook.grpcAddr"));
+
+    return rc == WKIM_OK ? wk_out_http_start(&o->http, cfg, err) : rc;
+}
+
+int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
+                 struct wk_log_file *log, wkim_error *err)
+{
+    struct wk_out *o;
+    int rc;
+
+    if (!*wkim_config_get(cfg, "webhook.httpAddr") && !*wkim_config_get(cfg, "webhook.grpcAddr"))
+        return WKIM_OK;
+    o = calloc(1, sizeof(*o));
+    if (!o)
+        return out_fail(err, WKIM_ENOMEM, "out of memory");
+    *out = o;
+    o->log = log;
+    (void)pthread_mutex_init(&o->lock, NULL);
+    o->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    if (o->wake_fd < 0 || wkim_queue_new(&o->queue) != WKIM_OK ||
+        wkim_node_hooks(node, o->queue) != WKIM_OK)
+        return out_fail(err, WKIM_ENOMEM, "out of memory");
+    rc = out_open_dead(o, cfg, err);
+    if (rc == WKIM_OK)
+        rc = out_start_transports(o, cfg, err);
+    if (rc != WKIM_OK)
+        return rc;
+    if (pthread_create(&o->thread, NULL, out_run, o) != 0)
+        return out_fail(err, WKIM_EBUSY, "no thread");
+    o->running = 1;
+    return WKIM_OK;
+}
+
+void wk_out_stop(struct wk_out *o)
+{
+    if (!o)
+        return;
+    atomic_store(&o->stop, 1);
+    if (o->running) {
+        out_wake(o);
+        (void)pthread_join(o->thread, NULL);
+    }
+    wk_out_grpc_stop(o->grpc);
+    wk_out_http_stop(o->http);
+    wk_dead_close(o->dead);
+    wkim_queue_free(o->queue);
+    if (o->wake_fd >= 0)
+        (void)close(o->wake_fd);
+    (void)pthread_mutex_destroy(&o->lock);
+    free(o);
+}

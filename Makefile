@@ -72,7 +72,7 @@ server: $(B)/wkim-server $(B)/defaults
 load: $(B)/wkload
 
 help: ## list of targets
-	@sed -n 's/^\([a-z -]*\):.*## /\1: /p' Makefile
+	@sed -n 's/^\([a-z -]*\):.*## /\1: /p' $(filter-out %.d,$(MAKEFILE_LIST))
 
 # ---- objects -------------------------------------------------------------------------------------
 # How far a build is, in one line of a terminal.
@@ -374,6 +374,9 @@ soak: all ## mixed traffic for MINUTES (20): no error, no gap, nothing lost, fla
 
 lint: $(B)/gen/wkhook.pb-c.h ## clang warnings, without linking
 	@for f in $(LIB_SRC) $(SERVER_SRC); do clang $(filter-out -MMD -MP,$(CFLAGS_ALL)) -Iserver -I$(B)/gen -DWKIM_COMMIT='""' -fsyntax-only $$f || exit 1; done
+
+# Targets that live beside the code that they build or test.
+include $(sort $(wildcard bindings/*/targets.mk pkgconfig/targets.mk test/*/targets.mk))
 
 -include $(patsubst %.c,$(B)/%.d,$(wildcard test/perf/wkload/*.c)) $(LIB_OBJ:.o=.d) $(SERVER_OBJ:.o=.d) $(SUPPORT_OBJ:.o=.d) $(TEST_BIN:=.d) $(SIM_SRC:%.c=$(B)/%.d) $(NODES_SRC:%.c=$(B)/%.d) $(B)/test/scenario/raft_core.d
 

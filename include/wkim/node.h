@@ -169,6 +169,10 @@ WKIM_API int wkim_node_report(wkim_node *n, uint64_t node_id, wkim_queue *q, uin
  * wkim_text_free.  `nodes` and `slots` tell who is where, `waits` what something waits for: each
  * with a `key` for programs and a `text` for people. */
 WKIM_API int wkim_node_cluster(wkim_node *n, char **out);
+/* The feature level of the cluster: 1 allows the features of release 0.1, 2 those of 0.2.  It is 0
+ * until the node has started and has a cluster.  A call that needs a higher level fails with
+ * WKIM_EUNSUPPORTED.  Any thread. */
+WKIM_API uint32_t wkim_node_level(const wkim_node *n);
 /* What is to change; the cluster then moves towards it by itself, one step at a time, and tells in
  * wkim_node_cluster what is left.  Who is refused hears why in wkim_reply_error. */
 enum wkim_cluster_change {
@@ -177,7 +181,10 @@ enum wkim_cluster_change {
     WKIM_CLUSTER_REMOVE = 3,  /* node that has left: it comes back with empty data only */
     WKIM_CLUSTER_DISCARD = 4, /* the same for a silent node that every slot can do without */
     WKIM_CLUSTER_LEAD = 5,    /* node leads the slot from now on; 0: the cluster chooses */
-    WKIM_CLUSTER_MOVE = 6     /* the replica of the slot on node moves to another one, `to` */
+    WKIM_CLUSTER_MOVE = 6,    /* the replica of the slot on node moves to another one, `to` */
+    /* Raises the feature level to the newest of this release, also on a single node.  Every member
+     * must be running and support it.  Afterwards older releases cannot open the data. */
+    WKIM_CLUSTER_UPGRADE = 7
 };
 WKIM_API int wkim_node_cluster_change(wkim_node *n, int what, uint32_t node, uint32_t slot,
                                       uint32_t to, wkim_queue *q, uint64_t tag);

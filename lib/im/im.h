@@ -24,7 +24,15 @@ enum im_op {
 #undef IM_COMMAND
 #undef IM_NODE_CALL
 };
-enum im_op_bits { IM_FREES = 1, IM_READS = 2, IM_ASKS = 4, IM_REPEATS = 8, IM_REPEATS_NO = 16 };
+enum im_op_bits {
+    IM_FREES = 1,
+    IM_READS = 2,
+    IM_ASKS = 4,
+    IM_REPEATS = 8,
+    IM_REPEATS_NO = 16,
+    IM_LEVEL_2 = 32
+};
+uint32_t im_op_level(uint16_t op);   /* the feature level that it needs */
 const char *im_op_name(uint16_t op); /* "SEND"; "unknown": of a newer version */
 
 #define IM_DELETE_MAX 1000u /* messages of one IM_DELETE */

@@ -1,5 +1,6 @@
 /* What is known of an operation without those who handle it. */
 #include "im/internal.h"
+#include "base/level.h"
 
 /* Two rows with one number do not compile: each is a case here. */
 const char *im_op_name(uint16_t op)
@@ -33,6 +34,11 @@ static const struct {
 bool im_op_in_log(uint16_t op)
 {
     return op < IM_OPS && ops[op].in_log;
+}
+
+uint32_t im_op_level(uint16_t op)
+{
+    return im_op_bits(op) & IM_LEVEL_2 ? WK_LEVEL_2 : WK_LEVEL_1;
 }
 
 uint8_t im_op_bits(uint16_t op)

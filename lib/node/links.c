@@ -4,11 +4,11 @@
 #include "control/control.h"
 #include "link/link.h"
 #include "node/discovery.h"
+#include "node/level.h"
 
 #define LINKS_SHARDS_MAX 256 /* of limits.shards */
 #define LINKS_LISTENS_MS 6000u /* longer than the longest pause between two dials */
 #define LINKS_SEEDS_MS 3000  /* a start waits so long to hear who they are */
-#define LINKS_LEVEL 1        /* newest feature level that this release can write */
 
 /* ---- addresses ------------------------------------------------------------------------------- */
 
@@ -219,7 +219,7 @@ static struct wk_peer_hello links_hello(const struct wkim_node *n, const struct 
     const uint16_t id = (uint16_t)n->set.node_id;
     const struct wk_members_node *own = m ? wk_members_node(m, id) : NULL;
     struct wk_peer_hello h = { .node = n->lacks_id ? 0 : id,
-                               .level = LINKS_LEVEL,
+                               .level = WK_LEVEL_NEWEST,
                                .generation = own ? own->generation : 0,
                                .addresses = wk_str(wkim_config_get(n->cfg, "cluster.serverAddr")) };
     struct wk_members_claim self;
@@ -276,6 +276,7 @@ static void links_changed(void *user, const struct wk_members *m)
     uint8_t used[WK_NODE_IDS_BYTES];
     const struct wk_peer_hello hello = links_hello(n, m, used);
 
+    atomic_store(&n->level, m->level);
     if (wk_links_say(n->links, &hello) != WKIM_OK)
         wk_log(&n->log, WK_LOG_ERROR, "node", "hello_not_kept", "code=ENOMEM");
     for (uint32_t i = 0; i < m->n_nodes; i++) {
@@ -302,7 +303,7 @@ void wk_node_links_self(const struct wkim_node *n, struct wk_members_node *out)
 
     *out = (struct wk_members_node){
         .id = (uint16_t)n->set.node_id,
-        .level = LINKS_LEVEL,
+        .level = WK_LEVEL_NEWEST,
         .weight = strcmp(wkim_config_get(n->cfg, "cluster.role"), "proxy") != 0
     };
     snprintf(out->addresses, sizeof(out->addresses), "%s", at ? at + 3 : addr);

@@ -1,7 +1,7 @@
 /* From a public call to a call of a slot, and back into the caller's queue. */
 #include "node/reply.h"
 #include "base/limits.h"
-#include "node/node.h"
+#include "node/level.h"
 
 int wk_api_started(const struct wkim_node *n)
 {
@@ -200,8 +200,10 @@ int wk_api_send(struct wkim_node *n, uint16_t op, uint32_t slot, struct wk_buf *
                 void (*fill)(struct wk_api_call *a, struct wkim_reply *r), wkim_slice text,
                 wkim_queue *q, uint64_t tag)
 {
-    int rc = wk_api_enter(n);
+    int rc = wk_api_require_level(n, im_op_level(op), "this call");
 
+    if (rc == WKIM_OK)
+        rc = wk_api_enter(n);
     if (rc != WKIM_OK) {
         wk_buf_fini(in);
         return rc;

@@ -372,9 +372,6 @@ soak: all ## mixed traffic for MINUTES (20): no error, no gap, nothing lost, fla
 	$(call install_deps,$(DEPS_TEST))
 	@python3 test/soak/soak.py --minutes $(MINUTES)
 
-lint: $(B)/gen/wkhook.pb-c.h ## clang warnings, without linking
-	@for f in $(LIB_SRC) $(SERVER_SRC); do clang $(filter-out -MMD -MP,$(CFLAGS_ALL)) -Iserver -I$(B)/gen -DWKIM_COMMIT='""' -fsyntax-only $$f || exit 1; done
-
 # Targets that live beside the code that they build or test.
 include $(sort $(wildcard bindings/*/targets.mk pkgconfig/targets.mk test/*/targets.mk))
 

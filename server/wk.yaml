@@ -164,6 +164,7 @@ customerService:
 webhook:
   #httpAddr: http://127.0.0.1:8090/v1/webhook
   #grpcAddr: 127.0.0.1:6979       # wins over httpAddr
+  #inProcess: false               # for programs that embed the node and handle the events themselves
   msgNotifyEventPushInterval: 500ms
   msgNotifyEventCountPerPush: 100
   #msgNotifyEventRetryMaxCount: 5 # tries per request; default 0: see maxAge
@@ -191,6 +192,7 @@ webhook:
 # for system accounts (getSystemUIDs).
 datasource:
   #addr: http://127.0.0.1:8090/v1/datasource
+  #inProcess: false               # for programs that embed the node and answer by themselves
   membersOn: false                # true: subscribers, black and white lists come from there
   channelInfoOn: false            # true: also the flags ban, disband and large; needs membersOn
   cacheExpire: 60s                # how long an answer is kept; a failure is kept for 5s

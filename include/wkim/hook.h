@@ -46,8 +46,11 @@ typedef struct wkim_hook_request {
     uint32_t reserved;
 } wkim_hook_request;
 
-/* Requests (kind WKIM_EVENT_HOOK) go into q.  Before wkim_node_start; without it, or when neither
- * webhook.httpAddr nor webhook.grpcAddr is set, nothing is recorded. */
+/* Requests (kind WKIM_EVENT_HOOK) go into q.  Before wkim_node_start; without it, or when none of
+ * webhook.httpAddr, webhook.grpcAddr and webhook.inProcess is set, nothing is recorded.
+ *
+ * msg.offline names the recipients without a connected master device.  Only stored tokens have a
+ * device level, so with webhook.inProcess and without tokenAuthOn any connection counts. */
 WKIM_API int wkim_node_hooks(wkim_node *n, wkim_queue *q);
 /* Owned by the reply.  NULL: it is no request, or there is no memory (then answer with 0: it comes
  * again). */
@@ -59,7 +62,8 @@ WKIM_API void wkim_hook_answer(wkim_reply *r, int ok);
 /* Questions to the data source (target WKIM_HOOK_DATASOURCE) go into q, which may be the queue of
  * wkim_node_hooks.  Before wkim_node_start, which fails with WKIM_ECONFIG when datasource.addr is
  * set and nobody carries the questions.  datasource.maxRequests are under way, with many shards
- * up to twice as many; each is asked once. */
+ * up to twice as many; each is asked once.  To answer them without an address, set
+ * datasource.inProcess. */
 WKIM_API int wkim_node_datasource(wkim_node *n, wkim_queue *q);
 /* Takes r.  status 200: body is the JSON answer, read on this thread; another HTTP status: body
  * does not matter; 0: there was no answer, and body says why, for the log.  Say 413 if you stopped

@@ -365,7 +365,8 @@ static void check_words(struct report *r)
 
 static void check_datasource(struct report *r)
 {
-    if (check_on(r, "datasource.membersOn") && !check_filled(r, "datasource.addr"))
+    if (check_on(r, "datasource.membersOn") && !check_filled(r, "datasource.addr") &&
+        !check_on(r, "datasource.inProcess"))
         check_say(r, 1, "datasource.addr", "required when datasource.membersOn is true");
     if (check_on(r, "datasource.channelInfoOn") && check_filled(r, "datasource.addr") &&
         !check_on(r, "datasource.membersOn"))

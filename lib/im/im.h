@@ -120,6 +120,7 @@ struct im_options {
     const struct wk_log *log;
     const struct wk_clock *clock; /* borrowed; NULL: the system's */
     bool token_auth;            /* tokenAuthOn */
+    bool any_device_counts;     /* as online for msg.offline; false: only a master device does */
     bool allowlist_off_of_person;
     bool idempotent;
     uint64_t idle_channels_max; /* cached channel objects per slot */

@@ -128,6 +128,7 @@ struct im_login {
     struct im_holder *holder; /* of its node; NULL without other nodes */
     uint64_t conn;            /* im_conn_of: im/owner of the node has the connection itself */
     uint64_t number;          /* grows from login to login, whoever leads */
+    uint64_t since_ms;        /* Unix time of the login; 0: it was under an earlier leader */
     struct im_status *status; /* status.c */
     uint8_t flag, level;      /* of the device */
     bool kicked, send_ban;

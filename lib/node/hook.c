@@ -211,8 +211,13 @@ static uint32_t hook_focus_of(const struct wkim_node *n)
 int wk_node_hook_setup(struct wkim_node *n, struct im_options *o, struct wkim_error *err)
 {
     const char *key = hook_filled(n, "webhook.grpcAddr") ? "webhook.grpcAddr" : "webhook.httpAddr";
+    const bool in_process = wkim_config_int(n->cfg, "webhook.inProcess");
 
-    if (!hook_filled(n, key))
+    if (in_process && (hook_filled(n, key) || !n->hook_queue))
+        return wk_fail(err, WKIM_ECONFIG,
+                       "webhook.inProcess (hook callbacks) needs a call of wkim_node_hooks and "
+                       "cannot be combined with %s", key);
+    if (!in_process && !hook_filled(n, key))
         return WKIM_OK;
     if (!n->hook_queue) {
         wk_log(&n->log, WK_LOG_ERROR, "node", "webhook_not_sent",
@@ -224,6 +229,7 @@ int wk_node_hook_setup(struct wkim_node *n, struct im_options *o, struct wkim_er
         return wk_fail(err, WKIM_ENOMEM, "webhook: out of memory");
     n->hook->focus = hook_focus_of(n);
     o->pending = n->hook->focus;
+    o->any_device_counts = in_process && !n->set.token_auth;
     o->on_lead = hook_on_lead;
     o->on_close = hook_on_close;
     o->on_pending = hook_on_pending;

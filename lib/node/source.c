@@ -304,8 +304,14 @@ int wk_node_source_setup(struct wkim_node *n, struct im_options *o, struct wkim_
 {
     const char *url = wkim_config_get(n->cfg, "datasource.addr");
     bool members = wkim_config_int(n->cfg, "datasource.membersOn");
+    const bool in_process = wkim_config_int(n->cfg, "datasource.inProcess");
+    const bool has_url = url && !wk_slice_blank(wk_str(url));
 
-    if (!url || wk_slice_blank(wk_str(url)))
+    if (in_process && (has_url || !n->source_queue))
+        return wk_fail(err, WKIM_ECONFIG,
+                       "datasource.inProcess (data source callbacks) needs a call of "
+                       "wkim_node_datasource and cannot be combined with datasource.addr");
+    if (!in_process && !has_url)
         return WKIM_OK;
     if (!n->source_queue)
         return wk_fail(err, WKIM_ECONFIG,
@@ -315,7 +321,7 @@ int wk_node_source_setup(struct wkim_node *n, struct im_options *o, struct wkim_
     if (!n->source)
         return wk_fail(err, WKIM_ENOMEM, "datasource: out of memory");
     n->source->timeout_ms = source_number(n, "datasource.requestTimeout");
-    source_set_address(n->source, url);
+    source_set_address(n->source, in_process ? "in-process" : url);
     o->source = (struct im_source_options){
         .system = true,
         .members = members,

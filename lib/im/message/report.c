@@ -41,7 +41,8 @@ void im_report_note(struct im_report *r, uint32_t shard, wkim_slice uid, const s
     if (u) {
         WK_LIST_EACH(it, tmp, &u->logins) {
             const struct im_login *l = WK_CONTAINER(it, struct im_login, link);
-            if (!l->kicked && !l->coming && l->level == WKIM_DEVICE_MASTER)
+            if (!l->kicked && !l->coming &&
+                (l->level == WKIM_DEVICE_MASTER || r->im->opt.any_device_counts))
                 return;
         }
     }

@@ -366,6 +366,7 @@ static struct im_login *presence_enter(struct im_slot *is, const struct comer *w
 static void presence_end_login(struct im_slot *is, struct im_login *l, bool counts)
 {
     if (counts) {
+        l->since_ms = wk_slot_shard(is->slot)->wall_ms;
         presence_set(l, false, l->kicked, l->send_ban);
         presence_kick_older(is, l);
         presence_tell_online(is->im, l->user, l, true);

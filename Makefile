@@ -31,14 +31,14 @@ CXXFLAGS_ALL := -std=c++17 $(OPT) -Wall -Wextra -Werror -fPIC -fvisibility=hidde
 	-pthread -Ilib -MMD -MP $(CXXFLAGS)
 LDFLAGS_ALL := -pthread $(SANITIZE_$(SAN)) $(LDFLAGS)
 
-LIB_LIBS := -lwebsockets -levent_core -levent_pthreads -lrocksdb -lstdc++ -lsnappy -ljansson -lssl -lcrypto -lz
-SERVER_LIBS := -levent_core -levent_extra -levent_openssl -levent_pthreads -lyaml -lcurl -lnghttp2 -lprotobuf-c -ljansson -lssl -lcrypto -lz
+LIB_LIBS := -lwebsockets -levent_core -levent_extra -levent_openssl -levent_pthreads -lrocksdb -lstdc++ -lsnappy \
+	-ljansson -lyaml -lcurl -lnghttp2 -lprotobuf-c -lssl -lcrypto -lz
 
 LIB_SRC := $(foreach r,$(ROOMS),$(sort $(wildcard lib/$(r)/*.c)))
 # What takes longest to compile is first, so that nobody waits for it at the end.
-LIB_OBJ := $(B)/lib/store/rocks_heal.o $(LIB_SRC:%.c=$(B)/%.o)
-SERVER_SRC := $(sort $(wildcard server/*.c lib/config/load/*.c lib/outbound/*.c lib/http/*.c lib/http/*/*.c))
-SERVER_OBJ := $(SERVER_SRC:%.c=$(B)/%.o) $(B)/gen/wkhook.pb-c.o $(B)/lib/net/net.o
+LIB_OBJ := $(B)/lib/store/rocks_heal.o $(LIB_SRC:%.c=$(B)/%.o) $(B)/gen/wkhook.pb-c.o
+SERVER_SRC := $(sort $(wildcard server/*.c))
+SERVER_OBJ := $(SERVER_SRC:%.c=$(B)/%.o)
 SUPPORT_SRC := $(sort $(wildcard test/support/*.c))
 SUPPORT_OBJ := $(SUPPORT_SRC:%.c=$(B)/%.o)
 
@@ -91,9 +91,12 @@ $(B)/commit: FORCE
 .PHONY: FORCE
 $(B)/lib/http/metrics/process.o: $(B)/commit
 $(B)/lib/http/metrics/process.o: CFLAGS_ALL += -DWKIM_COMMIT='"$(COMMIT)"'
-$(SERVER_SRC:%.c=$(B)/%.o): $(B)/%.o: %.c | $(B)/gen/wkhook.pb-c.h
+# The server sees the public headers only.
+$(B)/server/%.o: server/%.c
 	@mkdir -p $(@D)
-	$(Q)$(say) $(CC) $(CFLAGS_ALL) -Iserver -I$(B)/gen -c -o $@ $<
+	$(Q)$(say) $(CC) $(filter-out -Ilib,$(CFLAGS_ALL)) -c -o $@ $<
+$(filter $(B)/lib/outbound/%,$(LIB_OBJ)): | $(B)/gen/wkhook.pb-c.h
+$(B)/lib/outbound/%.o: CFLAGS_ALL += -I$(B)/gen
 $(B)/lib/http/api/docs.o: lib/http/pages/docs/index.html
 $(B)/lib/http/api/cluster.o: lib/http/pages/console/index.html
 # What protoc-c makes of a .proto is never committed.
@@ -140,13 +143,10 @@ $(B)/libtestsupport.a: $(SUPPORT_OBJ)
 	@mkdir -p $(@D); rm -f $@
 	$(Q)ar rcs $@ $(SUPPORT_OBJ)
 $(TEST_BIN): $(B)/%: $(B)/%.o $(B)/libwkim-internal.a $(B)/libtestsupport.a
-	$(Q)$(CC) -o $@ $< $(TEST_OBJ) $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) -lcmocka $(LIB_LIBS) $(TEST_LIBS)
+	$(Q)$(CC) -o $@ $< $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) -lcmocka $(LIB_LIBS)
 $(B)/test/unit/server/%.o: CFLAGS_ALL += -Iserver
 $(B)/test/unit/server/test_grpc_conn.o: CFLAGS_ALL += -I$(B)/gen
 $(B)/test/unit/server/test_grpc_conn.o: | $(B)/gen/wkhook.pb-c.h
-$(B)/test/unit/server/test_grpc_conn: $(B)/gen/wkhook.pb-c.o
-$(B)/test/unit/server/test_grpc_conn: TEST_OBJ := $(B)/gen/wkhook.pb-c.o
-$(B)/test/unit/server/test_grpc_conn: TEST_LIBS := -lnghttp2 -lprotobuf-c
 $(B)/test/sim/sim: $(SIM_SRC:%.c=$(B)/%.o) $(B)/libwkim-internal.a $(B)/libtestsupport.a
 	$(Q)$(CC) -o $@ $(SIM_SRC:%.c=$(B)/%.o) $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) $(LIB_LIBS)
 $(B)/test/scenario/raft_core: $(B)/test/scenario/raft_core.o $(B)/libwkim-internal.a

@@ -1,9 +1,11 @@
 # Rooms of libwkim: name, layer, rooms it may include.  Read by the Makefile and by test/tidy.
 # A name with a slash is a part of the room before it: it may also include that room's internal.h.
+# A folder without a layer of its own (http/api) belongs to the room above it.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
 	im im/channel im/owner im/user im/conversation im/command im/message im/event im/history im/holder im/import im/machine \
-	hook node node/conn node/api net listen sim sim/api
+	hook node node/conn node/api net listen sim sim/api \
+	config/load outbound http http/api http/auth http/metrics service
 
 LAYER_base    := 0
 LAYER_net     := 0
@@ -43,6 +45,10 @@ LAYER_node/api  := 13
 LAYER_sim       := 4
 LAYER_sim/api   := 14
 LAYER_listen    := 14
+LAYER_config/load := 2
+LAYER_outbound := 15
+LAYER_http     := 16
+LAYER_service  := 17
 
 USES_base    :=
 USES_net     :=
@@ -83,6 +89,11 @@ USES_node/conn := base crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base crypto shard proto store cluster im im/event im/import bundle foreign node
 USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim
+USES_config/load := base config net
+# HTTP and the outbound transports reach the node through the public API only.
+USES_outbound := base
+USES_http     := base net config/load outbound
+USES_service  := base net config node outbound http
 
 # Third-party headers a room may include, beside libc and pthread (shell patterns).
 # Intrinsics stand behind a run-time check of the processor.
@@ -98,3 +109,7 @@ THIRD_node/api := jansson.h
 THIRD_loop  := event2/*
 THIRD_listen := event2/* openssl/* libwebsockets.h
 THIRD_link  := openssl/*
+THIRD_config/load := yaml.h openssl/*
+THIRD_outbound := curl/* event2/* nghttp2/* openssl/* protobuf-c/* *.pb-c.h jansson.h
+THIRD_http := curl/* event2/* openssl/* jansson.h
+THIRD_service := jansson.h

@@ -12,15 +12,18 @@
 /* Sockets that listen everywhere are asked on this machine. */
 static int ask_url(const wkim_config *cfg, const char *path, char *out, size_t cap)
 {
-    char host[256];
-    unsigned port;
+    static const char *const any[][2] = {
+        {":", "127.0.0.1"}, {"*:", "127.0.0.1"}, {"0.0.0.0:", "127.0.0.1"}, {"[::]:", "[::1]"}};
+    const char *address = wkim_config_get(cfg, "httpAddr"), *host = "";
 
-    if (wk_net_split(wkim_config_get(cfg, "httpAddr"), host, sizeof(host), &port) != 0)
+    if (strstr(address, "://"))
+        address = strstr(address, "://") + 3;
+    if (!*address)
         return -1;
-    const int v6 = strchr(host, ':') != NULL;
-    const char *to = strcmp(host, "0.0.0.0") == 0 ? "127.0.0.1" : strcmp(host, "::") ? host : "::1";
-
-    (void)snprintf(out, cap, v6 ? "http://[%s]:%u%s" : "http://%s:%u%s", to, port, path);
+    for (size_t i = 0; i < sizeof(any) / sizeof(any[0]); i++)
+        if (strncmp(address, any[i][0], strlen(any[i][0])) == 0)
+            host = any[i][1];
+    (void)snprintf(out, cap, "http://%s%s%s", host, *host ? strrchr(address, ':') : address, path);
     return 0;
 }
 

@@ -14,8 +14,7 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
-
-#include "net/net.h"
+#include <event2/util.h>
 
 #define SECRET_BYTES 32
 #define WAIT_S 60
@@ -103,7 +102,7 @@ static int daemon_wait_child(int listener, pid_t child, const unsigned char *sec
 int wk_process_daemon(int argc, char **argv)
 {
     unsigned char secret[SECRET_BYTES];
-    char address[WK_ADDR_TEXT];
+    char address[sizeof("127.0.0.1:65535")];
     int listener = daemon_listen_local(address, sizeof(address)), pipes[2], rc = 1;
     pid_t child;
 
@@ -131,7 +130,7 @@ int wk_process_pingback(const char *address)
 {
     unsigned char secret[SECRET_BYTES];
     struct sockaddr_storage sa;
-    socklen_t len;
+    int len = sizeof(sa);
     size_t have = 0;
     int fd, null, rc = -1;
 
@@ -142,12 +141,12 @@ int wk_process_pingback(const char *address)
             return -1;
         have += (size_t)n;
     }
-    if (wk_net_sockaddr(address, &sa, &len) != 0)
+    if (evutil_parse_sockaddr_port(address, (struct sockaddr *)&sa, &len) != 0)
         return -1;
     fd = socket(sa.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -1;
-    if (connect(fd, (struct sockaddr *)&sa, len) == 0 &&
+    if (connect(fd, (struct sockaddr *)&sa, (socklen_t)len) == 0 &&
         send(fd, secret, sizeof(secret), MSG_NOSIGNAL) == SECRET_BYTES)
         rc = 0;
     (void)close(fd);

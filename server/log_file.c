@@ -284,7 +284,7 @@ static void log_free(struct wk_log_file *l)
 }
 
 /* logger.level; 0: by mode. */
-static int file_level_of(const wkim_config *cfg)
+int wk_log_file_level_of(const wkim_config *cfg)
 {
     int level = (int)wkim_config_int(cfg, "logger.level");
 
@@ -306,7 +306,7 @@ static int file_read_options(struct wk_log_file *l, const wkim_config *cfg, int 
         l->dir = NULL;
         return WKIM_ENOMEM;
     }
-    wk_log_file_set_level(l, cfg);
+    wk_log_file_set_level(l, wk_log_file_level_of(cfg));
     l->json_stdout = strcmp(wkim_config_get(cfg, "log.format"), "json") == 0;
     l->max_size = wkim_config_int(cfg, "log.maxSize");
     l->max_age_s = wkim_config_int(cfg, "log.maxAge") / 1000;
@@ -373,9 +373,9 @@ int wk_log_file_level(const struct wk_log_file *l)
     return atomic_load(&l->level);
 }
 
-void wk_log_file_set_level(struct wk_log_file *l, const wkim_config *cfg)
+void wk_log_file_set_level(struct wk_log_file *l, int level)
 {
-    atomic_store(&l->level, file_level_of(cfg));
+    atomic_store(&l->level, level);
 }
 
 void wk_log_file_close(struct wk_log_file *l)

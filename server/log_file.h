@@ -18,7 +18,8 @@ int wk_log_file_open(struct wk_log_file **out, const wkim_config *cfg, int no_st
 void wk_log_file_close(struct wk_log_file *l);
 void wk_log_file_reopen(struct wk_log_file *l); /* after the files were moved away */
 int wk_log_file_level(const struct wk_log_file *l);
-void wk_log_file_set_level(struct wk_log_file *l, const wkim_config *cfg); /* any time */
+void wk_log_file_set_level(struct wk_log_file *l, int level); /* any time */
+int wk_log_file_level_of(const wkim_config *cfg);
 /* A wkim_log_fn; user is the wk_log_file. */
 void wk_log_file_event(void *user, int level, const char *room, const char *event,
                        const char *fields);

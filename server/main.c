@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "http/auth/password.h"
 #include "import.h"
 #include "process.h"
 
@@ -13,9 +12,9 @@
 /* 0, or the exit code: every problem has been printed. */
 static int main_judge(const struct server *s)
 {
-    if (s->problems.errors == 0 && (s->problems.warnings == 0 || !s->options->strict))
+    if (wk_settings_usable(s->options, &s->problems))
         return 0;
-    wk_problems_print(&s->problems);
+    wk_settings_problems_print(&s->problems);
     return EXIT_CONFIG_BAD;
 }
 
@@ -25,9 +24,9 @@ static int main_check(const struct server *s)
 
     if (rc)
         return rc;
-    wk_problems_print(&s->problems);
+    wk_settings_problems_print(&s->problems);
     if (s->options->verbose)
-        wk_config_print(s->config);
+        wk_settings_print(s->config);
     printf("config: ok, %d warning%s\n", s->problems.warnings,
            s->problems.warnings == 1 ? "" : "s");
     return 0;
@@ -110,20 +109,21 @@ static int main_run(struct server *s, int argc, char **argv)
 /* One line of standard input. */
 static int main_hash_password(void)
 {
-    char line[1024], hash[WK_PASSWORD_HASH_MAX];
+    char line[1024], *hash = NULL;
 
     if (!fgets(line, sizeof(line), stdin) || line[0] == '\n') {
         fprintf(stderr, "hash-password: no password on standard input\n");
         return 1;
     }
     line[strcspn(line, "\r\n")] = 0;
-    int rc = wk_password_hash((wkim_slice){(const uint8_t *)line, strlen(line)}, hash);
+    int rc = wkim_password_hash((wkim_slice){(const uint8_t *)line, strlen(line)}, &hash);
 
     explicit_bzero(line, sizeof(line));
     if (rc == 0)
         printf("%s\n", hash);
     else
-        fprintf(stderr, "hash-password: no memory or no randomness\n");
+        fprintf(stderr, "hash-password: %s\n", wkim_last_error()->text);
+    wkim_text_free(hash);
     return rc == 0 ? 0 : 1;
 }
 
@@ -160,13 +160,12 @@ int main(int argc, char **argv)
         printf("wkim-server %s\n", wkim_version());
         return 0;
     }
-    wk_config_load(&s.config, &options, &s.problems);
+    s.config = wk_settings_load(&options, &s.problems);
     if (s.config)
         rc = main_run(&s, argc, argv);
     else
         rc = main_judge(&s);
-    wk_problems_fini(&s.problems);
-    wkim_config_free(s.reloaded);
+    wk_settings_problems_fini(&s.problems);
     wkim_config_free(s.config);
     return rc;
 }

@@ -3,42 +3,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "heap.h"
 #include "log_line.h"
 #include "process.h"
-
-#define STOP_MS 10000 /* for the node to flush and hand over */
-
-static uint64_t serve_now_ms(void)
-{
-    struct timespec ts;
-
-    (void)clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
-}
-
-/* They open when the node can serve. */
-static int serve_bind_listeners(struct server *s)
-{
-    static const struct {
-        const char *key, *scheme;
-    } rows[] = {{"addr", ""}, {"tlsAddr", "tls://"}, {"wsAddr", "ws://"}, {"wssAddr", "wss://"}};
-    int rc = WKIM_OK;
-
-    for (size_t i = 0; rc == WKIM_OK && i < sizeof(rows) / sizeof(rows[0]); i++) {
-        const wkim_listen_options opt = {.size = sizeof(opt), .name = rows[i].key, .deferred = 1};
-        const char *value = wkim_config_get(s->config, rows[i].key);
-        char address[300];
-
-        (void)snprintf(address, sizeof(address), "%s%s", strstr(value, "://") ? "" : rows[i].scheme,
-                       value);
-        if (*value)
-            rc = wkim_node_listen(s->node, address, &opt, NULL);
-    }
-    return rc;
-}
 
 static void serve_say_error(struct server *s, const wkim_error *err)
 {
@@ -54,57 +23,11 @@ static void serve_say_error(struct server *s, const wkim_error *err)
                         wkim_err_name(err->code), wk_log_line_quote(err->text, text, sizeof(text)));
 }
 
-/* Logs what the node waits for: after 1, 5 and 15 seconds, then every minute. */
-static void serve_say_waiting(struct server *s)
+static void serve_fail(struct server *s, const wkim_error *err)
 {
-    int waited = (int)((serve_now_ms() - s->started_ms) / 1000);
-    int next = s->waited_s < 1 ? 1 : s->waited_s < 5 ? 5 : s->waited_s < 15 ? 15 : s->waited_s + 60;
-    uint32_t total = 0, ready;
-    char text[300], quoted[600];
-
-    if (waited < next)
-        return;
-    s->waited_s = next;
-    ready = wkim_node_slots_ready(s->node, &total);
-    wk_status_waits(s->node, text, sizeof(text));
-    wk_log_file_say(s->log, WKIM_LOG_WARN, "not_ready", "seconds=%d slots=%u/%u text=%s", waited,
-                    ready, total, wk_log_line_quote(text, quoted, sizeof(quoted)));
-}
-
-/* For who starts servers by a tool that has to hear of it: EX_TEMPFAIL, it may work later. */
-static int serve_gives_up(struct server *s)
-{
-    const int64_t most_ms = wkim_config_int(s->config, "cluster.startTimeout");
-    wkim_error err = {.code = WKIM_ETIMEOUT};
-    char text[200];
-
-    if (most_ms == 0 || serve_now_ms() - s->started_ms < (uint64_t)most_ms)
-        return 0;
-    wk_status_waits(s->node, text, sizeof(text));
-    (void)snprintf(err.text, sizeof(err.text), "cluster.startTimeout: %s", text);
-    serve_say_error(s, &err);
-    s->exit_code = 75;
-    (void)event_base_loopexit(s->base, NULL);
-    return 1;
-}
-
-/* It has found its cluster and takes over what all nodes must have alike. */
-static void serve_again(struct server *s)
-{
-    wk_log_file_say(s->log, WKIM_LOG_INFO, "starts_again",
-                    "text=\"with its id, or the number of slots of its cluster\"");
-    s->again = 1;
-    (void)event_base_loopexit(s->base, NULL);
-}
-
-static void serve_say_foreign(struct server *s)
-{
-    wkim_error err = {.code = WKIM_EDENIED};
-
-    wk_status_waits(s->node, err.text, sizeof(err.text));
-    serve_say_error(s, &err);
-    s->exit_code = 1;
-    (void)event_base_loopexit(s->base, NULL);
+    serve_say_error(s, err);
+    /* EX_CONFIG; EX_TEMPFAIL, for tools that may try again after cluster.startTimeout. */
+    s->exit_code = err->code == WKIM_ECONFIG ? 78 : err->code == WKIM_ETIMEOUT ? 75 : 1;
 }
 
 static void serve_on_ready_timer(evutil_socket_t fd, short what, void *user)
@@ -113,67 +36,71 @@ static void serve_on_ready_timer(evutil_socket_t fd, short what, void *user)
 
     (void)fd;
     (void)what;
-    const int rc = wkim_node_wait_ready(s->node, 0);
+    const int rc = wkim_service_start(s->service, 100); /* signals are handled in between */
 
-    if (rc != WKIM_OK) {
-        if (rc == WKIM_EAGAIN)
-            serve_again(s);
-        else if (rc == WKIM_EDENIED)
-            serve_say_foreign(s);
-        else if (!serve_gives_up(s))
-            serve_say_waiting(s);
+    if (rc == WKIM_EAGAIN)
         return;
-    }
     (void)event_del(s->ready_timer);
-    if (wkim_node_listen_open(s->node) != WKIM_OK) {
-        serve_say_error(s, wkim_last_error());
-        s->exit_code = 1;
-        (void)event_base_loopexit(s->base, NULL);
+    if (rc != WKIM_OK) {
+        serve_fail(s, wkim_last_error());
+        (void)event_base_loopbreak(s->base);
         return;
     }
-    wk_http_serving(s->http);
-    wk_banner_ready(s);
     wk_process_notify();
     if (s->options->pingback && wk_process_pingback(s->options->pingback) != 0)
         wk_log_file_say(s->log, WKIM_LOG_WARN, "pingback_failed", "addr=%s", s->options->pingback);
 }
 
-static int serve_start_node(struct server *s, wkim_error *err)
+static int serve_prepare(void *user, wkim_node *node)
 {
-    static const struct timeval tick = {0, 10000};
-    int rc = wkim_node_new(&s->node, s->config);
+    struct server *s = user;
 
-    if (rc == WKIM_OK)
-        rc = serve_bind_listeners(s);
-    if (rc != WKIM_OK) {
-        *err = *wkim_last_error();
-        return rc;
-    }
-    wkim_node_set_log(s->node, wk_log_file_level(s->log), wk_log_file_event, s->log);
-    (void)wkim_node_events(s->node, NULL, 0, 0); /* none are to be kept for a later reader */
-    rc = wk_out_start(&s->out, s->node, s->config, s->log, err);
-    if (rc == WKIM_OK)
-        rc = wk_out_source_start(&s->out_source, s->node, s->config, err);
-    if (rc == WKIM_OK && (rc = wkim_node_start(s->node)) != WKIM_OK)
-        *err = *wkim_last_error();
-    if (rc == WKIM_OK)
-        rc = wk_http_start(&s->http, s->node, s->config, err);
-    if (rc != WKIM_OK)
-        return rc;
-    wk_http_set_warnings(s->http, s->problems.warnings);
-    wk_http_set_out(s->http, s->out);
-    wk_http_set_log(s->http, s->log);
-    s->ready_timer = event_new(s->base, -1, EV_PERSIST, serve_on_ready_timer, s);
-    if (!s->ready_timer || event_add(s->ready_timer, &tick) != 0 || wk_signals_start(s) != 0) {
-        err->code = WKIM_ENOMEM;
-        (void)snprintf(err->text, sizeof(err->text), "out of memory");
-        return WKIM_ENOMEM;
-    }
-    return WKIM_OK;
+    wkim_node_set_log(node, wk_log_file_level(s->log), wk_log_file_event, s->log);
+    return wkim_node_events(node, NULL, 0, 0); /* none are to be kept for a later reader */
+}
+
+static uint64_t serve_heap_bytes(void *user)
+{
+    (void)user;
+    return wk_heap_bytes();
+}
+
+/* The demo page is in share/wkim of the prefix where the program is installed, or in web of its
+ * build folder.  It may be built after the server starts. */
+static void serve_find_demo(char *out, size_t cap)
+{
+    char program[1024] = "";
+    ssize_t n = readlink("/proc/self/exe", program, sizeof(program) - 1);
+    char *slash = n > 0 ? strrchr(program, '/') : NULL;
+
+    if (slash)
+        *slash = '\0';
+    (void)snprintf(out, cap, "%s/../share/wkim", program);
+    const char *pages = access(out, F_OK) == 0 ? "../share/wkim" : "web";
+
+    (void)snprintf(out, cap, "%s/%s/chatdemo", program, pages);
+}
+
+static int serve_new_service(struct server *s, wkim_error *err)
+{
+    char demo[1100];
+    const wkim_service_options options = {.size = sizeof(options),
+                                          .prepare = serve_prepare,
+                                          .heap_bytes = serve_heap_bytes,
+                                          .user = s,
+                                          .config_warnings = (uint64_t)s->problems.warnings,
+                                          .demo_dir = demo};
+
+    serve_find_demo(demo, sizeof(demo));
+    const int rc = wkim_service_new(&s->service, s->config, &options);
+
+    *err = *wkim_last_error();
+    return rc;
 }
 
 static int serve_start(struct server *s, wkim_error *err)
 {
+    static const struct timeval tick = {0, 1000};
     int rc = wk_process_folders(s->config, err);
 
     if (rc == WKIM_OK)
@@ -184,29 +111,21 @@ static int serve_start(struct server *s, wkim_error *err)
         rc = wk_log_file_open(&s->log, s->config, s->options->no_stdout, err);
     if (rc != WKIM_OK)
         return rc;
-    wk_files_share(s->config, s->log);
-    wk_banner_start(s);
+    wk_files_for_clients(s->config);
+    wk_report_start(s);
     s->base = event_base_new();
-    if (!s->base) {
-        err->code = WKIM_ENOMEM;
-        (void)snprintf(err->text, sizeof(err->text), "out of memory");
+    s->ready_timer = s->base ? event_new(s->base, -1, EV_PERSIST, serve_on_ready_timer, s) : NULL;
+    if (!s->ready_timer || event_add(s->ready_timer, &tick) != 0 || wk_signals_start(s) != 0) {
+        *err = (wkim_error){.code = WKIM_ENOMEM, .text = "out of memory"};
         return WKIM_ENOMEM;
     }
-    return serve_start_node(s, err);
+    return serve_new_service(s, err);
 }
 
-/* Client connections end last, when none of their requests is under way any more. */
 static void serve_stop(struct server *s)
 {
     wk_signals_stop(s);
-    wkim_node_listen_close(s->node);
-    wk_http_stop(s->http);
-    if (s->node)
-        (void)wkim_node_stop(s->node, STOP_MS);
-    wk_out_stop(s->out);
-    wk_out_source_stop(s->out_source);
-    if (s->node)
-        wkim_node_free(s->node);
+    wkim_service_free(s->service);
     if (s->ready_timer)
         event_free(s->ready_timer);
     if (s->base)
@@ -220,29 +139,18 @@ static void serve_stop(struct server *s)
         (void)close(s->lock_fd);
 }
 
-static void serve_once(struct server *s)
+int wk_serve(struct server *s)
 {
     wkim_error err = {0};
 
+    s->lock_fd = -1;
     if (serve_start(s, &err) != WKIM_OK) {
-        serve_say_error(s, &err);
-        s->exit_code = err.code == WKIM_ECONFIG ? 78 : 1;
+        serve_fail(s, &err);
     } else {
-        (void)event_base_dispatch(s->base);
+        serve_on_ready_timer(-1, 0, s); /* signal handlers need the node */
+        if (s->exit_code == 0)
+            (void)event_base_dispatch(s->base);
     }
     serve_stop(s);
-}
-
-int wk_serve(struct server *s)
-{
-    do {
-        *s = (struct server){.options = s->options,
-                             .config = s->config,
-                             .reloaded = s->reloaded,
-                             .problems = s->problems,
-                             .lock_fd = -1,
-                             .started_ms = serve_now_ms()};
-        serve_once(s);
-    } while (s->again && s->exit_code == 0);
     return s->exit_code;
 }

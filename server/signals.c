@@ -3,6 +3,8 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include "log_line.h"
+
 /* An immediate exit loses nothing that was acknowledged, so the exit code is that of an orderly
  * stop. */
 static void signal_leave(int number)
@@ -22,16 +24,35 @@ static void signal_on_stop(evutil_socket_t number, short what, void *user)
 
 static void signal_on_reload(evutil_socket_t number, short what, void *user)
 {
+    struct server *s = user;
+    struct wk_settings_problems p = {0};
+    const int level = wk_log_file_level(s->log);
+    char text[1024];
+
     (void)number;
     (void)what;
-    wk_reload(user);
+    wk_log_file_reopen(s->log);
+    wkim_config *fresh = wk_settings_load(s->options, &p);
+    const bool usable = wk_settings_usable(s->options, &p);
+
+    for (size_t i = 0; i < p.n; i++)
+        if (p.items[i].level > 0 || (p.items[i].level == 0 && s->options->strict))
+            wk_log_file_say(s->log, WKIM_LOG_ERROR, "config_not_reloaded", "text=%s",
+                            wk_log_line_quote(p.items[i].text, text, sizeof(text)));
+    if (usable) /* first, so that the new level applies to the lines about the changes */
+        wk_log_file_set_level(s->log, wk_log_file_level_of(fresh));
+    if (wkim_service_reload(s->service, usable ? fresh : NULL) != WKIM_OK)
+        wk_log_file_set_level(s->log, level);
+    wk_log_file_say(s->log, WKIM_LOG_INFO, "log_files_reopened", "signal=SIGHUP");
+    wkim_config_free(fresh);
+    wk_settings_problems_fini(&p);
 }
 
 static void signal_on_stats(evutil_socket_t number, short what, void *user)
 {
     (void)number;
     (void)what;
-    wk_banner_stats(user);
+    wk_report_stats(user);
 }
 
 int wk_signals_start(struct server *s)

@@ -1,5 +1,4 @@
-/* What the cluster waits for: `wkim-server status` asks the server with this configuration, and a
- * server that is not ready tells its log. */
+/* What the cluster waits for: `wkim-server status` asks the server with this configuration. */
 #include "server.h"
 
 #include <jansson.h>
@@ -68,22 +67,4 @@ int wk_status_print(const wkim_config *cfg)
                "\"When a majority is lost for good\"\n");
     json_decref(all);
     return fine ? 0 : 1;
-}
-
-void wk_status_waits(wkim_node *n, char *out, size_t cap)
-{
-    char *text = NULL;
-    json_t *all = wkim_node_cluster(n, &text) == WKIM_OK ? json_loads(text, 0, NULL) : NULL, *item;
-    size_t i, used = 0;
-
-    wkim_text_free(text);
-    *out = '\0';
-    json_array_foreach (json_object_get(all, "waits"), i, item) {
-        const char *wait = json_string_value(json_object_get(item, "text"));
-
-        if (used + strlen(wait) + 3 > cap)
-            break;
-        used += (size_t)snprintf(out + used, cap - used, "%s%s", i ? "; " : "", wait);
-    }
-    json_decref(all);
 }

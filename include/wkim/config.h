@@ -48,6 +48,24 @@ WKIM_API int wkim_config_check(const wkim_config *c,
 WKIM_API int wkim_config_key(size_t i, const char **key, const char **type, const char **def,
                              const char **text, int *effect);
 
+enum wkim_config_load_flag {
+    WKIM_LOAD_ENV = 1,     /* also read the WK_ variables of the environment */
+    WKIM_LOAD_OPTIONAL = 2 /* a missing file is no error */
+};
+/* level: 1 error, 0 warning, -1 note.  text is one line, borrowed during the call. */
+typedef void (*wkim_config_report_fn)(void *user, int level, const char *text);
+/* Reads a wk.yaml (path NULL: none) into c, then checks the result: the rules of wkim_config_check,
+ * listen addresses, folders and certificates.  To override the file, set values with
+ * WKIM_SOURCE_FLAG before this call.  report, which may be NULL, gets every problem.
+ * WKIM_OK, or WKIM_ECONFIG with the first error in wkim_last_error. */
+WKIM_API int wkim_config_load(wkim_config *c, const char *path, uint32_t flags,
+                              wkim_config_report_fn report, void *user);
+/* The value of a key for display, with passwords and tokens masked.  Owned: wkim_text_free.
+ * WKIM_ENOTFOUND for an unknown key. */
+WKIM_API int wkim_config_show(const wkim_config *c, const char *key, char **out);
+/* A salted hash that can replace the password in an item of auth.users.  Owned: wkim_text_free. */
+WKIM_API int wkim_password_hash(wkim_slice password, char **out);
+
 #ifdef __cplusplus
 }
 #endif

@@ -13,6 +13,7 @@
 #include <wkim/discovery.h>
 #include <wkim/hook.h>
 #include <wkim/admit.h>
+#include <wkim/service.h>
 #include <wkim/session.h>
 #include <wkim/listen.h>
 #include <wkim/codec.h>

@@ -20,6 +20,8 @@ struct wk_log {
 /* fmt gives the fields, for instance "slot=%u term=%llu".  log may be NULL (dropped). */
 void wk_log(const struct wk_log *log, int level, const char *room, const char *event,
             const char *fmt, ...) __attribute__((format(printf, 5, 6)));
+/* The service, HTTP and the outbound transports all log under the module name "server". */
+#define wk_service_logf(log, level, ...) wk_log(log, level, "server", __VA_ARGS__)
 /* Whether a line of this level is written: check it before computing costly fields. */
 static inline int wk_log_wants(const struct wk_log *log, int level)
 {

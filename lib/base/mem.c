@@ -1,7 +1,9 @@
 #include "base/mem.h"
 #include <stdalign.h>
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include "base/error.h"
@@ -96,6 +98,27 @@ char *wk_strdup_n(const void *p, size_t n)
         memcpy(copy, p, n);
     copy[n] = '\0';
     return copy;
+}
+
+char *wk_strdup(const char *text)
+{
+    return wk_strdup_n(text, strlen(text));
+}
+
+char *wk_format(const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    const int n = vsnprintf(NULL, 0, fmt, ap);
+    va_end(ap);
+    char *text = n < 0 ? NULL : wk_malloc((size_t)n + 1);
+    if (!text)
+        return NULL;
+    va_start(ap, fmt);
+    (void)vsnprintf(text, (size_t)n + 1, fmt, ap);
+    va_end(ap);
+    return text;
 }
 
 /* ---- arena ---------------------------------------- */

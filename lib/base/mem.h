@@ -10,6 +10,8 @@ void *wk_realloc(void *p, size_t n);
 void wk_free(void *p);
 void *wk_memdup(const void *p, size_t n);        /* n may be 0: returns a valid pointer */
 char *wk_strdup_n(const void *p, size_t n);      /* copies n bytes and adds a NUL */
+char *wk_strdup(const char *text);
+char *wk_format(const char *fmt, ...) __attribute__((format(printf, 1, 2))); /* as asprintf */
 
 /* Region allocator for one request: everything is freed at reset/fini. */
 struct wk_arena {

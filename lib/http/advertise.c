@@ -1,5 +1,6 @@
 #include "http/advertise.h"
 
+#include "base/mem.h"
 #include "http/answer.h"
 #include "http/conn.h"
 
@@ -188,7 +189,7 @@ static char *advertise_copy_usable(const char *text)
     int is_any = n == 0 || (n == 7 && strncmp(host, "0.0.0.0", n) == 0) ||
                  (n == 3 && strncmp(host, "[::", n) == 0) || (n == 1 && *host == '*');
 
-    return strdup(is_any ? "" : text);
+    return wk_strdup(is_any ? "" : text);
 }
 
 int wk_advertise_read(struct wk_advertise_options *o, const wkim_config *cfg)
@@ -200,7 +201,7 @@ int wk_advertise_read(struct wk_advertise_options *o, const wkim_config *cfg)
         [WK_ADVERTISED_MANAGER] = {"external.managerAddr", "manager.addr"},
         [WK_ADVERTISED_API] = {"external.apiUrl", "httpAddr"},
     };
-    int failed = wk_trust_init(&o->proxies, cfg, calloc) != WKIM_OK;
+    int failed = wk_trust_init(&o->proxies, cfg, wk_calloc) != WKIM_OK;
 
     o->host = advertise_copy_usable(wkim_config_get(cfg, "external.ip"));
     o->intranet = advertise_copy_usable(wkim_config_get(cfg, "intranet.tcpAddr"));
@@ -209,7 +210,7 @@ int wk_advertise_read(struct wk_advertise_options *o, const wkim_config *cfg)
         int served = i != WK_ADVERTISED_MANAGER || wkim_config_int(cfg, "manager.on");
 
         o->set[i] = advertise_copy_usable(wkim_config_get(cfg, keys[i][0]));
-        o->listener[i] = strdup(served ? wkim_config_get(cfg, keys[i][1]) : "");
+        o->listener[i] = wk_strdup(served ? wkim_config_get(cfg, keys[i][1]) : "");
         failed |= !o->set[i] || !o->listener[i];
     }
     return failed ? WKIM_ENOMEM : WKIM_OK;
@@ -217,11 +218,11 @@ int wk_advertise_read(struct wk_advertise_options *o, const wkim_config *cfg)
 
 void wk_advertise_fini(struct wk_advertise_options *o)
 {
-    free(o->host);
-    free(o->intranet);
+    wk_free(o->host);
+    wk_free(o->intranet);
     for (size_t i = 0; i < WK_ADVERTISED; i++) {
-        free(o->set[i]);
-        free(o->listener[i]);
+        wk_free(o->set[i]);
+        wk_free(o->listener[i]);
     }
-    wk_trust_fini(&o->proxies, free);
+    wk_trust_fini(&o->proxies, wk_free);
 }

@@ -4,8 +4,7 @@
 #include "http/metrics/metrics.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "log_file.h"
-#include "log_line.h"
+#include "base/logger.h"
 
 #include <string.h>
 #include <time.h>
@@ -172,14 +171,14 @@ void wk_answer_text(struct wk_req *r, int status, const char *type, const char *
  * the path of the route without the query, which may hold private names. */
 static void answer_tell_refused(const struct wk_req *r, int status, const char *text)
 {
-    struct wk_log_file *log = atomic_load(&r->thread->http->log);
+    const struct wk_log *log = r->thread->http->host.log;
     char cause[400];
 
-    if (log && wk_log_file_level(log) <= WKIM_LOG_DEBUG)
-        wk_log_file_say(log, WKIM_LOG_DEBUG, "http_refused",
+    if (wk_log_wants(log, WKIM_LOG_DEBUG))
+        wk_service_logf(log, WKIM_LOG_DEBUG, "http_refused",
                         "method=%s route=%s status=%d cause=%s",
                         r->route ? r->route->method : "\"\"", r->route ? r->route->path : "\"\"",
-                        status, wk_log_line_quote(text, cause, sizeof(cause)));
+                        status, wk_log_quote(cause, sizeof(cause), text, strlen(text)));
 }
 
 void wk_answer_unauthorized(struct wk_req *r)

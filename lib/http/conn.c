@@ -1,5 +1,6 @@
 #include "http/conn.h"
 
+#include "base/mem.h"
 #include "http/answer.h"
 #include "http/auth/auth.h"
 #include "http/memory.h"
@@ -99,7 +100,7 @@ static void conn_free(struct wk_http_conn *c)
         evbuffer_free(c->out);
     wk_jsonbuf_fini(&c->in);
     close(c->fd);
-    free(c);
+    wk_free(c);
 }
 
 static void conn_close(struct wk_http_conn *c)
@@ -322,7 +323,7 @@ static void conn_free_bytes(const void *data, size_t n, void *arg)
 {
     (void)data;
     (void)n;
-    free(arg);
+    wk_free(arg);
 }
 
 /* Keeps the bytes that the socket did not take, and takes the body.  0: there is no memory for
@@ -704,7 +705,7 @@ void wk_conn_open(struct wk_http_listener *l, int fd, const struct sockaddr *sa)
 {
     struct wk_http_thread *t = l->thread;
     int fits = conn_make_place(t) && ((uint64_t)fd < t->http->opt.files_below || wk_conn_spare(t));
-    struct wk_http_conn *c = fits ? calloc(1, sizeof(*c)) : NULL;
+    struct wk_http_conn *c = fits ? wk_calloc(1, sizeof(*c)) : NULL;
 
     if (!c) {
         close(fd);

@@ -2,6 +2,7 @@
 
 #include "http/answer.h"
 #include "http/huge.h"
+#include "http/json_body.h"
 #include "http/route.h"
 #include "http/text.h"
 
@@ -376,39 +377,7 @@ static int decode_answer_syntax(struct wk_req *r, wkim_slice body, const json_er
     return decode_answer(r, text);
 }
 
-/* Values of a body are allocated in the memory of its request, which is freed as a whole: even a
- * small body has some forty of them. */
-static _Thread_local struct wk_req *parsing;
-static _Thread_local size_t parsing_left; /* bytes: "[[],[],..." becomes forty times its size */
-static _Thread_local int parsing_failed; /* why memory was refused to the parser */
-
-#define PARSED_MAX ((size_t)64 << 20) /* allowed in addition to four times the body */
 #define AHEAD_MIN 65536 /* a longer body is parsed on another thread */
-
-static void *decode_json_alloc(size_t n)
-{
-    if (!parsing)
-        return malloc(n);
-    void *p = n <= parsing_left ? wk_req_alloc(parsing, n) : NULL;
-
-    if (p)
-        parsing_left -= n;
-    else
-        parsing_failed = n > parsing_left ? WKIM_ETOOBIG : WKIM_ENOMEM;
-    return p;
-}
-
-static void decode_json_free(void *p)
-{
-    if (!parsing)
-        free(p);
-}
-
-/* Before any thread can be using the parser. */
-__attribute__((constructor)) static void decode_take_over_json_memory(void)
-{
-    json_set_alloc_funcs(decode_json_alloc, decode_json_free);
-}
 
 /* How the parsing of a body went. */
 struct wk_parse {
@@ -420,15 +389,7 @@ struct wk_parse {
 
 static void decode_parse(struct wk_parse *p, const char *text, size_t n)
 {
-    size_t most = (size_t)p->r->thread->http->opt.memory_max / 2;
-
-    parsing = p->r;
-    parsing_failed = WKIM_OK;
-    parsing_left = PARSED_MAX + 4 * n < most ? PARSED_MAX + 4 * n : most;
-    p->r->root = json_loadb(text, n, JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY | JSON_ALLOW_NUL,
-                            &p->error);
-    parsing = NULL;
-    p->failed = p->r->root ? WKIM_OK : parsing_failed;
+    p->failed = wk_json_body_parse(p->r, text, n, &p->error);
 }
 
 static void decode_parse_body(struct wk_parse *p)

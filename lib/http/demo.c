@@ -1,5 +1,6 @@
-/* The demo port: redirects and the files below <web directory>/demo. */
+/* The demo port: redirects and the files in the demo_dir of the service. */
 #include "http/answer.h"
+#include "base/mem.h"
 #include "http/robot.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -17,15 +18,15 @@
 
 static void demo_redirect(struct wk_req *r, int status, const char *path, wkim_slice query)
 {
-    char *location = NULL;
+    char *location = wk_format("%s%s%.*s", path, query.n ? "?" : "", (int)query.n,
+                               query.n ? (const char *)query.p : "");
 
-    if (asprintf(&location, "%s%s%.*s", path, query.n ? "?" : "", (int)query.n,
-                 query.n ? (const char *)query.p : "") < 0) {
+    if (!location) {
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }
     wk_answer_redirect(r, status, location);
-    free(location);
+    wk_free(location);
 }
 
 void wk_demo_root(struct wk_req *r)
@@ -34,12 +35,13 @@ void wk_demo_root(struct wk_req *r)
     char *query = NULL;
 
     wk_advertise(r, 1, at);
-    if (asprintf(&query, "apiurl=%s", at[WK_ADVERTISED_API]) < 0) {
+    query = wk_format("apiurl=%s", at[WK_ADVERTISED_API]);
+    if (!query) {
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }
     demo_redirect(r, 302, "/chatdemo", wk_text_slice(query));
-    free(query);
+    wk_free(query);
 }
 
 void wk_demo_enter(struct wk_req *r)
@@ -134,16 +136,6 @@ static int demo_open_file(int dir, wkim_slice path, off_t *size)
     return -1;
 }
 
-static int demo_open_directory(const struct wk_http_options *o)
-{
-    char path[1024];
-    int n = snprintf(path, sizeof(path), "%s/chatdemo", o->web_dir);
-
-    if (n < 0 || (size_t)n >= sizeof(path))
-        return -1;
-    return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-}
-
 static void demo_serve(struct wk_req *r, int fd, off_t size, wkim_slice name)
 {
     int is_page = wk_text_ends(name, ".html");
@@ -188,7 +180,7 @@ void wk_demo_file(struct wk_req *r)
     uint8_t *out = wk_req_alloc(r, rest.n);
     wkim_ssize n = out ? wk_text_unescape(rest, 0, out) : -1;
     wkim_slice name = n > 0 ? (wkim_slice){out, (size_t)n} : index;
-    int dir = demo_open_directory(wk_req_options(r));
+    int dir = open(r->thread->http->host.options.demo_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     off_t size = 0;
     int fd = dir < 0 ? -1 : demo_open_file(dir, name, &size);
 

@@ -1,5 +1,7 @@
 #include "http/http.h"
 
+#include "base/mem.h"
+#include "base/thread.h"
 #include "http/api/status.h"
 #include "http/metrics/charts.h"
 #include "http/conn.h"
@@ -243,7 +245,7 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
     rc = http_open_listener(t, WK_SIDE_API, h->opt.api_addr, err);
     if (rc == WKIM_OK && first)
         rc = http_open_listener(t, WK_SIDE_MANAGER, h->opt.manager_addr, err);
-    if (rc == WKIM_OK && first)
+    if (rc == WKIM_OK && first && h->host.options.demo_dir)
         rc = http_open_listener(t, WK_SIDE_DEMO, h->opt.demo_addr, err);
     if (rc == WKIM_OK && first && wk_charts_start(&h->charts, h, t->base) != WKIM_OK)
         rc = http_fail(err, WKIM_ENOMEM, "charts");
@@ -302,9 +304,10 @@ static void *http_thread_main(void *arg)
     return NULL;
 }
 
-int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg, wkim_error *err)
+int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
+                  const struct wk_http_host *host, wkim_error *err)
 {
-    struct wk_http *h = calloc(1, sizeof(*h));
+    struct wk_http *h = wk_calloc(1, sizeof(*h));
     struct wk_accounts *accounts = NULL;
     struct timespec now;
     int rc;
@@ -314,12 +317,13 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
     for (size_t i = 0; i < WK_HTTP_THREADS_MAX; i++)
         h->threads[i].stop_fd = h->threads[i].done.fd = -1;
     h->node = node;
+    h->host = *host;
     pthread_mutex_init(&h->cpu.lock, NULL);
     pthread_mutex_init(&h->top_lock, NULL);
     wk_attempts_init(&h->attempts);
     clock_gettime(CLOCK_REALTIME, &now);
     h->start_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-    h->counts = calloc(wk_routes_count + 1, sizeof(*h->counts));
+    h->counts = wk_calloc(wk_routes_count + 1, sizeof(*h->counts));
     rc = h->counts ? wk_http_options_read(&h->opt, cfg, err)
                    : http_fail(err, WKIM_ENOMEM, "counters");
     if (rc == WKIM_OK && (rc = wk_accounts_new(&accounts, cfg)) != WKIM_OK)
@@ -334,7 +338,7 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
     for (int i = 0; rc == WKIM_OK && i < h->opt.threads; i++) {
         struct wk_http_thread *t = &h->threads[i];
 
-        if (pthread_create(&t->id, NULL, http_thread_main, t) != 0)
+        if (wk_thread_start(&t->id, http_thread_main, t) != 0)
             rc = http_fail(err, WKIM_ENOMEM, "thread");
         else
             t->running = 1;
@@ -361,22 +365,22 @@ static void http_free_retired(struct wk_http *h)
         struct wk_http_retired *r = h->retired;
 
         h->retired = r->next;
-        free(r->token);
+        wk_free(r->token);
         wk_accounts_free(r->accounts);
-        free(r);
+        wk_free(r);
     }
 }
 
 int wk_http_reload(struct wk_http *h, const wkim_config *cfg)
 {
-    struct wk_http_retired *old = calloc(1, sizeof(*old));
-    char *token = strdup(wkim_config_get(cfg, "managerToken"));
+    struct wk_http_retired *old = wk_calloc(1, sizeof(*old));
+    char *token = wk_strdup(wkim_config_get(cfg, "managerToken"));
     struct wk_accounts *accounts = NULL;
     const int rc = old && token ? wk_accounts_new(&accounts, cfg) : WKIM_ENOMEM;
 
     if (rc != WKIM_OK) {
-        free(old);
-        free(token);
+        wk_free(old);
+        wk_free(token);
         return rc;
     }
     old->token = atomic_exchange(&h->opt.token, token);
@@ -389,21 +393,6 @@ int wk_http_reload(struct wk_http *h, const wkim_config *cfg)
 void wk_http_serving(struct wk_http *h)
 {
     atomic_store(&h->serving, 1);
-}
-
-void wk_http_set_warnings(struct wk_http *h, int warnings)
-{
-    atomic_store(&h->config_warnings, warnings);
-}
-
-void wk_http_set_out(struct wk_http *h, struct wk_out *out)
-{
-    atomic_store(&h->out, out);
-}
-
-void wk_http_set_log(struct wk_http *h, struct wk_log_file *log)
-{
-    atomic_store(&h->log, log);
 }
 
 void wk_http_stop(struct wk_http *h)
@@ -434,7 +423,7 @@ void wk_http_stop(struct wk_http *h)
     http_free_retired(h);
     wk_http_options_fini(&h->opt);
     pthread_mutex_destroy(&h->top_lock);
-    free(h->counts);
+    wk_free(h->counts);
     pthread_mutex_destroy(&h->cpu.lock);
-    free(h);
+    wk_free(h);
 }

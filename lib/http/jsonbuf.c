@@ -1,5 +1,7 @@
 #include "http/jsonbuf.h"
 
+#include "base/mem.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,7 +14,7 @@ void wk_jsonbuf_init(struct wk_jsonbuf *b)
 
 void wk_jsonbuf_fini(struct wk_jsonbuf *b)
 {
-    free(b->p);
+    wk_free(b->p);
     wk_jsonbuf_init(b);
 }
 
@@ -30,7 +32,7 @@ char *wk_jsonbuf_room(struct wk_jsonbuf *b, size_t n)
             }
             cap *= 2;
         }
-        char *p = realloc(b->p, cap);
+        char *p = wk_realloc(b->p, cap);
 
         if (!p) {
             b->failed = 1;

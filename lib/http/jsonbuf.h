@@ -6,7 +6,7 @@
 #include <wkim/types.h>
 
 struct wk_jsonbuf {
-    char *p;  /* owned: free() or wk_jsonbuf_take */
+    char *p;  /* owned: wk_free() or wk_jsonbuf_take */
     size_t n; /* bytes written */
     size_t cap;
     int failed;

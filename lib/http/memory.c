@@ -1,5 +1,7 @@
 #include "http/memory.h"
 
+#include "base/mem.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -16,7 +18,7 @@ struct wk_chunk {
 
 /* The first chunk of a request counts for its connection, the others count against
  * limits.maxHttpMemory. */
-static int memory_charge(struct wk_http *h, size_t cap)
+int wk_http_memory_charge(struct wk_http *h, size_t cap)
 {
     int64_t n = (int64_t)cap;
 
@@ -31,14 +33,14 @@ static struct wk_chunk *memory_new_chunk(struct wk_req *r, size_t cap)
     struct wk_http_thread *t = r->thread;
     struct wk_chunk *c = r->away ? NULL : t->spare;
 
-    if (r->memory && !memory_charge(t->http, cap))
+    if (r->memory && !wk_http_memory_charge(t->http, cap))
         return NULL;
     if (cap == CHUNK_BYTES && c) {
         t->spare = c->next;
         t->n_spare--;
         return c;
     }
-    c = calloc(1, sizeof(*c) + cap);
+    c = wk_calloc(1, sizeof(*c) + cap);
     if (c)
         c->cap = cap;
     else if (r->memory)
@@ -49,7 +51,7 @@ static struct wk_chunk *memory_new_chunk(struct wk_req *r, size_t cap)
 static void memory_free_chunk(struct wk_http_thread *t, struct wk_chunk *c)
 {
     if (c->cap != CHUNK_BYTES || t->n_spare == SPARE_CHUNKS_MAX) {
-        free(c);
+        wk_free(c);
         return;
     }
     memset(c->bytes, 0, c->used);
@@ -77,7 +79,7 @@ void wk_req_free_spare(struct wk_http_thread *t)
     while (t->spare) {
         struct wk_chunk *next = t->spare->next;
 
-        free(t->spare);
+        wk_free(t->spare);
         t->spare = next;
     }
     t->n_spare = 0;
@@ -123,7 +125,7 @@ static char *memory_map(struct wk_bytes *b, size_t cap)
         return p;
     if (b->n)
         memcpy(p, b->p, b->n);
-    free(b->p);
+    wk_free(b->p);
     b->mapped = 1;
     return p;
 }
@@ -131,7 +133,7 @@ static char *memory_map(struct wk_bytes *b, size_t cap)
 int wk_bytes_grow(struct wk_bytes *b, size_t cap, int whole)
 {
     char *p = b->mapped ? mremap(b->p, b->cap, cap, MREMAP_MAYMOVE)
-              : whole   ? realloc(b->p, cap)
+              : whole   ? wk_realloc(b->p, cap)
                         : memory_map(b, cap);
 
     if (!p || p == MAP_FAILED)
@@ -146,6 +148,6 @@ void wk_bytes_free(struct wk_bytes *b)
     if (b->mapped)
         (void)munmap(b->p, b->cap);
     else
-        free(b->p);
+        wk_free(b->p);
     *b = (struct wk_bytes){0};
 }

@@ -1,5 +1,6 @@
 #include "http/server.h"
 
+#include "base/mem.h"
 #include "config/load/show.h"
 #include "http/jsonbuf.h"
 #include "http/text.h"
@@ -35,39 +36,20 @@ static int options_is_on(const wkim_config *cfg, const char *key)
     return options_number_of(cfg, key, 0) != 0;
 }
 
-/* The folder of the web pages: share/wkim of the prefix where the program is installed, or web in
- * its build folder.  The pages may be built after the server starts.  Owned; NULL without
- * memory. */
-static char *options_find_web_dir(void)
-{
-    char program[1024] = "", *path = NULL;
-    ssize_t n = readlink("/proc/self/exe", program, sizeof(program) - 1);
-    char *slash = n > 0 ? strrchr(program, '/') : NULL;
-
-    if (slash)
-        *slash = '\0';
-    if (asprintf(&path, "%s/../share/wkim", program) < 0)
-        return NULL;
-    if (access(path, F_OK) == 0)
-        return path;
-    free(path);
-    return asprintf(&path, "%s/web", program) < 0 ? NULL : path;
-}
-
 static void options_read_texts(struct wk_http_options *o, const wkim_config *cfg)
 {
-    o->api_addr = strdup(options_text_of(cfg, "httpAddr"));
-    o->manager_addr = strdup(o->manager_on ? options_text_of(cfg, "manager.addr") : "");
-    o->demo_addr = strdup(options_is_on(cfg, "demo.on") ? options_text_of(cfg, "demo.addr") : "");
-    o->token = strdup(options_text_of(cfg, "managerToken"));
-    o->manager_uid = strdup(options_text_of(cfg, "managerUID"));
-    o->mode = strdup(options_text_of(cfg, "mode"));
-    o->web_dir = options_find_web_dir();
-    o->backup_dir = strdup(options_text_of(cfg, "backup.dir"));
-    o->tls_cert =
-        strdup(*options_text_of(cfg, "tlsAddr") ? options_text_of(cfg, "tlsConfig.certFile") : "");
-    o->wss_cert =
-        strdup(*options_text_of(cfg, "wssAddr") ? options_text_of(cfg, "wssConfig.certFile") : "");
+    o->api_addr = wk_strdup(options_text_of(cfg, "httpAddr"));
+    o->manager_addr = wk_strdup(o->manager_on ? options_text_of(cfg, "manager.addr") : "");
+    o->demo_addr =
+        wk_strdup(options_is_on(cfg, "demo.on") ? options_text_of(cfg, "demo.addr") : "");
+    o->token = wk_strdup(options_text_of(cfg, "managerToken"));
+    o->manager_uid = wk_strdup(options_text_of(cfg, "managerUID"));
+    o->mode = wk_strdup(options_text_of(cfg, "mode"));
+    o->backup_dir = wk_strdup(options_text_of(cfg, "backup.dir"));
+    o->tls_cert = wk_strdup(
+        *options_text_of(cfg, "tlsAddr") ? options_text_of(cfg, "tlsConfig.certFile") : "");
+    o->wss_cert = wk_strdup(
+        *options_text_of(cfg, "wssAddr") ? options_text_of(cfg, "wssConfig.certFile") : "");
 }
 
 /* [{"key","type","value","set","effect"}, ...], with a NUL behind it; NULL without memory. */
@@ -91,7 +73,7 @@ static char *options_config_json(const wkim_config *cfg)
         wk_jsonbuf_cstr(&b, value ? value : "");
         wk_jsonbuf_lit(&b, wkim_config_is_set(cfg, key) ? ",\"set\":1" : ",\"set\":0");
         wk_jsonbuf_lit(&b, effect ? ",\"effect\":1}" : ",\"effect\":0}");
-        free(value);
+        wk_free(value);
     }
     wk_jsonbuf_lit(&b, "]}");
     wk_jsonbuf_raw(&b, "", 1);
@@ -151,7 +133,7 @@ int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim
     int rc = wk_advertise_read(&o->advertise, cfg);
 
     if (rc == WKIM_OK && (!o->debug_on || o->config_json) && o->api_addr && o->manager_addr &&
-        o->demo_addr && o->token && o->manager_uid && o->mode && o->web_dir && o->tls_cert &&
+        o->demo_addr && o->token && o->manager_uid && o->mode && o->tls_cert &&
         o->wss_cert && o->backup_dir)
         return WKIM_OK;
     wk_http_options_fini(o);
@@ -163,16 +145,15 @@ int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim
 void wk_http_options_fini(struct wk_http_options *o)
 {
     wk_advertise_fini(&o->advertise);
-    free(o->config_json);
-    free(o->api_addr);
-    free(o->manager_addr);
-    free(o->demo_addr);
-    free(o->token);
-    free(o->manager_uid);
-    free(o->mode);
-    free(o->web_dir);
-    free(o->backup_dir);
-    free(o->tls_cert);
-    free(o->wss_cert);
+    wk_free(o->config_json);
+    wk_free(o->api_addr);
+    wk_free(o->manager_addr);
+    wk_free(o->demo_addr);
+    wk_free(o->token);
+    wk_free(o->manager_uid);
+    wk_free(o->mode);
+    wk_free(o->backup_dir);
+    wk_free(o->tls_cert);
+    wk_free(o->wss_cert);
     *o = (struct wk_http_options){0};
 }

@@ -1,6 +1,7 @@
 #include "http/probe.h"
 
-#include "log_file.h"
+#include "base/mem.h"
+#include "base/logger.h"
 #include "outbound/curl_loop.h"
 
 #include <jansson.h>
@@ -86,7 +87,7 @@ static const char *probe_ask(struct wk_probe *p, const char *api, const char *cl
 
 static void probe_node(struct wk_probe *p, const char *api, const char *cluster, long id)
 {
-    struct wk_log_file *log = atomic_load(&p->http->log);
+    const struct wk_log *log = p->http->host.log;
     struct peer *peer = &p->peers[id];
     char warning[WK_PROBE_TEXT] = "";
 
@@ -102,7 +103,7 @@ static void probe_node(struct wk_probe *p, const char *api, const char *cluster,
         (void)snprintf(warning, sizeof(warning),
                        "cluster.apiUrl %.200s does not lead to node %ld: %.100s", api, id, why);
     if (why && log && strcmp(warning, peer->warning) != 0)
-        wk_log_file_say(log, WKIM_LOG_WARN, "api_url_wrong", "node=%ld reason=\"%s\"", id, warning);
+        wk_service_logf(log, WKIM_LOG_WARN, "api_url_wrong", "node=%ld reason=\"%s\"", id, warning);
     pthread_mutex_lock(&p->lock);
     peer->known = 1;
     memcpy(peer->warning, warning, sizeof(warning));
@@ -163,7 +164,7 @@ int wk_probe_start(struct wk_http *h, const wkim_config *cfg, wkim_error *err)
     if (wkim_config_list(cfg, "cluster.initNodes", 0, NULL) < 2 &&
         !*wkim_config_get(cfg, "cluster.joinToken"))
         return WKIM_OK;
-    struct wk_probe *p = h->probe = calloc(1, sizeof(*p));
+    struct wk_probe *p = h->probe = wk_calloc(1, sizeof(*p));
 
     if (p)
         pthread_mutex_init(&p->lock, NULL);
@@ -182,7 +183,7 @@ void wk_probe_stop(struct wk_probe *p)
     wk_curl_loop_stop(&p->loop);
     wk_curl_loop_fini(&p->loop);
     pthread_mutex_destroy(&p->lock);
-    free(p);
+    wk_free(p);
 }
 
 void wk_probe_identity(struct wk_probe *p, char out[WK_PROBE_TEXT])

@@ -1,5 +1,6 @@
 #include "http/reply_json.h"
 
+#include "base/mem.h"
 #include "http/message_json.h"
 
 #include <stdlib.h>
@@ -100,7 +101,7 @@ void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r)
 /* The rows as one JSON array; ids of clients need not be UTF-8, JSON must. */
 static char *json_rows_text(wkim_slice rows, size_t *n)
 {
-    char *text = malloc(rows.n + 2);
+    char *text = wk_malloc(rows.n + 2);
     size_t i = 0, at = 0;
     int bare = rows.n == 0 || rows.p[0] != '[';
 
@@ -133,7 +134,7 @@ json_t *wk_reply_json_rows(const wkim_reply *reply)
     char *array = json_rows_text(wkim_reply_json(reply), &n);
     json_t *rows = array ? json_loadb(array, n, JSON_ALLOW_NUL, NULL) : NULL;
 
-    free(array);
+    wk_free(array);
     if (json_is_array(rows))
         return rows;
     json_decref(rows);

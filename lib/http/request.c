@@ -1,10 +1,12 @@
 #include "http/request.h"
 
+#include "base/mem.h"
 #include "http/answer.h"
 #include "http/auth/auth.h"
 #include "http/auth/origin.h"
 #include "http/conn.h"
 #include "http/decode.h"
+#include "http/json_body.h"
 #include "http/memory.h"
 #include "http/metrics/metrics.h"
 #include "http/route.h"
@@ -53,11 +55,12 @@ static void request_free(struct wk_req *r)
         request_leave(r);
     if (r->state && r->state_free)
         r->state_free(r->state);
+    wk_json_body_free(r);
     wk_req_free_memory(r);
     wk_bytes_free(&r->body);
     wk_jsonbuf_fini(&r->fields);
-    free(r->text);
-    free(r);
+    wk_free(r->text);
+    wk_free(r);
 }
 
 void wk_req_settle(struct wk_req *r)
@@ -146,7 +149,7 @@ static int request_redirect_without_slash(struct wk_req *r)
 struct wk_req *wk_req_new(struct wk_http_conn *c, struct wk_http_listener *l, wkim_slice text,
                           int *status)
 {
-    struct wk_req *r = calloc(1, sizeof(*r));
+    struct wk_req *r = wk_calloc(1, sizeof(*r));
     char *copy = NULL;
 
     *status = 503;
@@ -156,7 +159,7 @@ struct wk_req *wk_req_new(struct wk_http_conn *c, struct wk_http_listener *l, wk
     r->listener = l;
     r->call.req = r;
     if (text.n > TEXT_SHORT)
-        copy = r->text = malloc(text.n);
+        copy = r->text = wk_malloc(text.n);
     else
         copy = wk_req_alloc(r, text.n);
     r->text_cap = r->text ? text.n : 0;

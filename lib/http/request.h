@@ -41,8 +41,8 @@ struct wk_req {
     const struct wk_route *route;
     struct wk_req *prev, *next;
     STAILQ_ENTRY(wk_req) turn; /* in pages of its thread */
-    json_t *root;            /* in memory of wk_req_alloc: read it, never change or release it;
-                              * decoded slices point into it */
+    json_t *root;            /* owned; the parsed body, json_body.c */
+    size_t root_bytes;       /* charged for it */
     struct wk_parse *parse;  /* the result when another thread parsed the body, decode.c */
     struct wk_chunk *memory; /* owned; wk_req_alloc */
     struct wk_http_call call; /* for handlers with one call at a time */

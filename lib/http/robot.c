@@ -1,5 +1,7 @@
 #include "http/robot.h"
 
+#include "base/mem.h"
+
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,9 +60,9 @@ static void robot_answer_free(struct wk_robot *r, struct answer *a)
 {
     TAILQ_REMOVE(&r->answers, a, entry);
     r->n_answers--;
-    free(a->peer);
-    free(a->text);
-    free(a);
+    wk_free(a->peer);
+    wk_free(a->text);
+    wk_free(a);
 }
 
 /* Length of the next piece: a word, or a character of a script without blanks (from U+3000 on,
@@ -144,7 +146,7 @@ static int robot_answer_send(struct wk_robot *r, struct answer *a)
 static char *robot_answer_to(wkim_slice payload)
 {
     if (payload.n > PAYLOAD_MAX)
-        return strdup("echo: …");
+        return wk_strdup("echo: …");
     json_t *o = json_loadb((const char *)payload.p, payload.n, 0, NULL);
     json_t *said = json_object_get(o, "content");
     size_t n = json_string_length(said);
@@ -155,10 +157,9 @@ static char *robot_answer_to(wkim_slice payload)
         while ((json_string_value(said)[n] & 0xC0) == 0x80)
             n--;
     }
-    if (json_integer_value(json_object_get(o, "type")) == 1 && json_is_string(said) &&
-        asprintf(&text, "echo: %.*s%s", (int)n, json_string_value(said),
-                 n < json_string_length(said) ? "…" : "") < 0)
-        text = NULL;
+    if (json_integer_value(json_object_get(o, "type")) == 1 && json_is_string(said))
+        text = wk_format("echo: %.*s%s", (int)n, json_string_value(said),
+                         n < json_string_length(said) ? "…" : "");
     json_decref(o);
     return text;
 }
@@ -167,15 +168,15 @@ static void robot_answer_begin(struct wk_robot *r, const wkim_packet *p, wkim_sl
 {
     static const struct timeval word = {0, WORD_MS * 1000};
     char *text = robot_answer_to(payload);
-    struct answer *a = text ? calloc(1, sizeof(*a)) : NULL;
+    struct answer *a = text ? wk_calloc(1, sizeof(*a)) : NULL;
 
     if (!a) {
-        free(text);
+        wk_free(text);
         return;
     }
     a->text = text;
     a->n = strlen(text);
-    a->peer = strndup((const char *)p->channel_id.p, p->channel_id.n);
+    a->peer = wk_strdup_n((const char *)p->channel_id.p, p->channel_id.n);
     /* A message may be delivered twice; it is answered once. */
     (void)snprintf(a->no, sizeof(a->no), "echo-%lld", (long long)p->message_id);
     TAILQ_INSERT_TAIL(&r->answers, a, entry);
@@ -387,7 +388,7 @@ static int robot_make_token(char out[33])
 int wk_robot_start(struct wk_robot **out, wkim_node *node, struct event_base *base)
 {
     static const struct timeval pause = {CHECK_S, 0};
-    struct wk_robot *r = calloc(1, sizeof(*r));
+    struct wk_robot *r = wk_calloc(1, sizeof(*r));
 
     if (!r)
         return WKIM_ENOMEM;
@@ -427,5 +428,5 @@ void wk_robot_stop(struct wk_robot *r)
     wkim_queue_free(r->queue);
     if (r->wake_fd >= 0)
         (void)close(r->wake_fd);
-    free(r);
+    wk_free(r);
 }

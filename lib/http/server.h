@@ -28,7 +28,6 @@ struct wk_http_options {
     char *manager_uid;
     char *mode;
     struct wk_advertise_options advertise;
-    char *web_dir;
     char *backup_dir;
     char *tls_cert, *wss_cert;                 /* files; "": not served */
     char *config_json;    /* every key with its value, secrets masked; only with debug_on */
@@ -131,6 +130,7 @@ struct wk_top_sample {
 
 struct wk_http {
     wkim_node *node; /* borrowed */
+    struct wk_http_host host;
     struct wk_http_options opt;
     struct wk_accounts *_Atomic accounts; /* owned; see wk_http_reload */
     struct wk_attempts attempts;
@@ -139,8 +139,6 @@ struct wk_http {
     struct wk_charts *charts;     /* owned; of the first thread */
     struct wk_probe *probe;       /* owned; NULL: there are no other nodes */
     struct wk_robot *robot;       /* as charts; NULL: nobody asked for it */
-    struct wk_out *_Atomic out;   /* NULL: no webhooks */
-    struct wk_log_file *_Atomic log; /* NULL: none yet */
     struct wk_http_thread threads[WK_HTTP_THREADS_MAX];
     struct wk_http_count *counts; /* owned; one per route and one for unknown paths */
     _Atomic uint64_t refused;     /* requests answered 503 because too many were under way */
@@ -150,7 +148,6 @@ struct wk_http {
     _Atomic uint64_t late;        /* requests whose clients were too slow */
     _Atomic int64_t memory;       /* bytes of requests under way, beside their bodies */
     _Atomic uint64_t bytes_in, bytes_out; /* bodies */
-    _Atomic int config_warnings;
     struct wk_http_cpu cpu;
     _Atomic int serving;          /* clients can connect */
     uint64_t start_ms;            /* Unix time */

@@ -1,5 +1,6 @@
 #include "http/work.h"
 
+#include "base/thread.h"
 #include "http/server.h"
 
 #include <unistd.h>
@@ -50,7 +51,7 @@ int wk_workers_start(struct wk_workers *w)
         pthread_mutex_init(&k->lock, NULL);
         pthread_cond_init(&k->wake, NULL);
         STAILQ_INIT(&k->waiting);
-        if (pthread_create(&k->id, NULL, work_worker_main, k) != 0)
+        if (wk_thread_start(&k->id, work_worker_main, k) != 0)
             return WKIM_ENOMEM;
         k->running = 1;
     }

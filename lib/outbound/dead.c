@@ -1,5 +1,8 @@
 #include "outbound/dead.h"
 
+#include "base/mem.h"
+#include "base/folder.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <pthread.h>
@@ -20,7 +23,7 @@
 
 struct wk_dead {
     pthread_mutex_t lock;
-    struct wk_log_file *log;
+    const struct wk_log *log;
     char *dir;
     uint64_t bytes_max, file_bytes_max;
     struct wk_dead_file **files; /* oldest first; letters are appended to the last */
@@ -50,7 +53,7 @@ static void dead_forget_file(struct wk_dead *d, size_t i)
 
 static int dead_add_file(struct wk_dead *d, struct wk_dead_file *f)
 {
-    struct wk_dead_file **more = realloc(d->files, (d->n_files + 1) * sizeof(*more));
+    struct wk_dead_file **more = wk_realloc(d->files, (d->n_files + 1) * sizeof(*more));
 
     if (!more)
         return WKIM_ENOMEM;
@@ -120,7 +123,7 @@ static void dead_make_room(struct wk_dead *d, size_t n)
 
         d->stats.dropped += open;
         if (open)
-            wk_log_file_say(d->log, WKIM_LOG_WARN, "webhook_dead_letters_dropped",
+            wk_service_logf(d->log, WKIM_LOG_WARN, "webhook_dead_letters_dropped",
                             "letters=%zu reason=\"webhook.deadMaxBytes is %llu\"", open,
                             (unsigned long long)d->bytes_max);
         dead_forget_file(d, 0);
@@ -140,15 +143,15 @@ static int dead_find_files(const char *dir, uint64_t **out, size_t *n)
 {
     DIR *in = opendir(dir);
     const struct dirent *e;
-    int rc = in ? WKIM_OK : WKIM_EIO;
+    int rc = in ? WKIM_OK : WKIM_EIO, error = 0;
 
-    while (rc == WKIM_OK && (errno = 0, e = readdir(in))) {
+    while (rc == WKIM_OK && (e = wk_folder_next(in, &error))) {
         unsigned long long first;
         int end = 0;
 
         if (sscanf(e->d_name, "%19llu.jsonl%n", &first, &end) != 1 || !end || e->d_name[end])
             continue;
-        uint64_t *more = realloc(*out, (*n + 1) * sizeof(*more));
+        uint64_t *more = wk_realloc(*out, (*n + 1) * sizeof(*more));
 
         if (!more) {
             rc = WKIM_ENOMEM;
@@ -157,7 +160,7 @@ static int dead_find_files(const char *dir, uint64_t **out, size_t *n)
         *out = more;
         more[(*n)++] = first;
     }
-    if (rc == WKIM_OK && errno) /* not the end: new letters would overwrite those not found */
+    if (rc == WKIM_OK && error) /* not the end: new letters would overwrite those not found */
         rc = WKIM_EIO;
     if (in)
         (void)closedir(in);
@@ -183,23 +186,23 @@ static int dead_read_files(struct wk_dead *d)
         else if (f->open == 0 && i + 1 < n)
             dead_forget_file(d, d->n_files - 1);
     }
-    free(firsts);
+    wk_free(firsts);
     if (bad)
-        wk_log_file_say(d->log, WKIM_LOG_WARN, "webhook_dead_letters_unreadable",
+        wk_service_logf(d->log, WKIM_LOG_WARN, "webhook_dead_letters_unreadable",
                         "lines=%llu folder=\"%s\"", (unsigned long long)bad, d->dir);
     return rc;
 }
 
-int wk_dead_open(struct wk_dead **out, const char *dir, uint64_t bytes_max, struct wk_log_file *log,
-                 wkim_error *err)
+int wk_dead_open(struct wk_dead **out, const char *dir, uint64_t bytes_max,
+                 const struct wk_log *log, wkim_error *err)
 {
-    struct wk_dead *d = calloc(1, sizeof(*d));
+    struct wk_dead *d = wk_calloc(1, sizeof(*d));
     int rc = WKIM_ENOMEM;
 
     if (d) {
         (void)pthread_mutex_init(&d->lock, NULL);
         d->log = log;
-        d->dir = strdup(dir);
+        d->dir = wk_strdup(dir);
         d->bytes_max = bytes_max;
         d->file_bytes_max = bytes_max / FILES;
         if (d->file_bytes_max < FILE_BYTES_MIN)
@@ -228,9 +231,9 @@ void wk_dead_close(struct wk_dead *d)
     for (size_t i = 0; i < d->n_files; i++)
         wk_dead_file_free(d->files[i]);
     (void)pthread_mutex_destroy(&d->lock);
-    free(d->files);
-    free(d->dir);
-    free(d);
+    wk_free(d->files);
+    wk_free(d->dir);
+    wk_free(d);
 }
 
 /* ---- letters --------------------------------------------------------------------------------- */
@@ -278,7 +281,7 @@ int wk_dead_add(struct wk_dead *d, const wkim_hook_request *r, uint64_t time_s)
     const bool tell = rc == WKIM_ETOOBIG || (rc != WKIM_OK && dead_may_tell(d, time_s));
     (void)pthread_mutex_unlock(&d->lock);
     if (tell)
-        wk_log_file_say(d->log, WKIM_LOG_ERROR,
+        wk_service_logf(d->log, WKIM_LOG_ERROR,
                         rc == WKIM_ETOOBIG ? "webhook_dead_letter_lost"
                                            : "webhook_dead_letter_waits",
                         "event=%.*s delivery=%.*s bytes=%zu reason=\"%s\"", (int)r->event.n,
@@ -296,7 +299,7 @@ int wk_dead_sync(struct wk_dead *d)
     d->sync_errno = 0;
     (void)pthread_mutex_unlock(&d->lock);
     if (tell)
-        wk_log_file_say(d->log, WKIM_LOG_ERROR, "webhook_dead_letter_waits",
+        wk_service_logf(d->log, WKIM_LOG_ERROR, "webhook_dead_letter_waits",
                         "folder=\"%s\" reason=\"sync: %s\"", d->dir, strerror(e));
     return e ? WKIM_EIO : WKIM_OK;
 }

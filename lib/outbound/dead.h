@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <wkim/hook.h>
 
-#include "log_file.h"
+#include "base/logger.h"
 
 struct wk_dead;
 
@@ -32,8 +32,8 @@ struct wk_dead_stats {
 
 /* Makes the folder, reads what is there; a last line cut off by a crash is removed.  A file that
  * cannot be read is an error. */
-int wk_dead_open(struct wk_dead **out, const char *dir, uint64_t bytes_max, struct wk_log_file *log,
-                 wkim_error *err);
+int wk_dead_open(struct wk_dead **out, const char *dir, uint64_t bytes_max,
+                 const struct wk_log *log, wkim_error *err);
 void wk_dead_close(struct wk_dead *d); /* NULL allowed */
 
 /* Appends a letter; it survives a power cut only after wk_dead_sync.  WKIM_ETOOBIG: it can never be
@@ -42,7 +42,7 @@ void wk_dead_close(struct wk_dead *d); /* NULL allowed */
 int wk_dead_add(struct wk_dead *d, const wkim_hook_request *r, uint64_t time_s);
 /* WKIM_EIO (logged): add all letters since the last call again.  Some may then be there twice. */
 int wk_dead_sync(struct wk_dead *d);
-/* WKIM_OK, WKIM_ENOTFOUND, WKIM_EIO, WKIM_ENOMEM.  *body is owned (free); NULL: not wanted. */
+/* WKIM_OK, WKIM_ENOTFOUND, WKIM_EIO, WKIM_ENOMEM.  *body is owned (wk_free); NULL: not wanted. */
 int wk_dead_get(struct wk_dead *d, uint64_t id, struct wk_dead_item *out, char **body);
 /* The oldest letters behind `after`; event "": any.  Returns how many, or WKIM_EIO. */
 wkim_ssize wk_dead_list(struct wk_dead *d, uint64_t after, const char *event,

@@ -1,5 +1,7 @@
 #include "outbound/dead_file.h"
 
+#include "base/mem.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -42,7 +44,7 @@ static int file_open(const char *dir, const struct wk_dead_file *f, const char *
 
 int wk_dead_file_new(struct wk_dead_file **out, uint64_t first)
 {
-    *out = calloc(1, sizeof(**out));
+    *out = wk_calloc(1, sizeof(**out));
     if (!*out)
         return WKIM_ENOMEM;
     (*out)->first = first;
@@ -53,8 +55,8 @@ void wk_dead_file_free(struct wk_dead_file *f)
 {
     if (!f)
         return;
-    free(f->places);
-    free(f);
+    wk_free(f->places);
+    wk_free(f);
 }
 
 bool wk_dead_file_unlink(const char *dir, const struct wk_dead_file *f)
@@ -77,7 +79,7 @@ int wk_dead_file_room(struct wk_dead_file *f)
 
     if (f->n < f->cap)
         return WKIM_OK;
-    more = realloc(f->places, cap * sizeof(*more));
+    more = wk_realloc(f->places, cap * sizeof(*more));
     if (!more)
         return WKIM_ENOMEM;
     f->places = more;
@@ -375,10 +377,10 @@ int wk_dead_file_get(const char *dir, const struct wk_dead_file *f, uint64_t id,
         out->marked = p->marked;
     }
     if (rc == WKIM_OK && body) {
-        *body = malloc(out->bytes + 1);
+        *body = wk_malloc(out->bytes + 1);
         rc = *body ? WKIM_OK : WKIM_ENOMEM;
         if (*body && file_read_at(fd, *body, out->bytes, (off_t)(p->at + at)) != 0) {
-            free(*body);
+            wk_free(*body);
             rc = WKIM_EIO;
         }
         if (rc == WKIM_OK)

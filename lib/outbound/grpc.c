@@ -1,5 +1,8 @@
 #include "outbound/grpc.h"
 
+#include "base/mem.h"
+#include "base/thread.h"
+
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -34,7 +37,7 @@ struct call {
 
 struct wk_out_grpc {
     struct wk_out_inbox inbox;
-    struct wk_log_file *log;
+    const struct wk_log *log;
     struct wk_grpc_target target;
     char *secret; /* "": nothing is signed */
     int64_t call_ms;
@@ -106,8 +109,8 @@ static void grpc_finish(struct call *c, int ok, const char *why)
     grpc_stop_waiting(c);
     if (c->timer)
         event_free(c->timer);
-    free(c->frame);
-    free(c);
+    wk_free(c->frame);
+    wk_free(c);
     job->done(job, ok, why);
 }
 
@@ -118,7 +121,7 @@ static void grpc_on_done(void *user, struct wk_grpc_call *rpc, enum wk_grpc_resu
     struct call *c = (struct call *)((char *)rpc - offsetof(struct call, rpc));
 
     grpc_pump_soon(o);
-    free(c->frame);
+    wk_free(c->frame);
     c->frame = NULL;
     if (result == WK_GRPC_UNPROCESSED && !c->again && !atomic_load(&o->stop)) {
         c->again = true;
@@ -145,13 +148,13 @@ static void grpc_on_deadline(evutil_socket_t fd, short what, void *user)
 
 static void grpc_take(struct wk_out_grpc *o, struct wk_out_job *job)
 {
-    struct call *c = calloc(1, sizeof(*c));
+    struct call *c = wk_calloc(1, sizeof(*c));
     const wkim_slice id = job->request.delivery;
 
     if (c)
         c->timer = evtimer_new(o->base, grpc_on_deadline, c);
     if (!c || !c->timer) {
-        free(c);
+        wk_free(c);
         job->done(job, 0, "out of memory");
         return;
     }
@@ -212,7 +215,7 @@ static void grpc_on_closed(void *user, struct wk_grpc_link *l, const char *why)
     struct wk_out_grpc *o = user;
 
     (void)l;
-    wk_log_file_say(o->log, WKIM_LOG_DEBUG, "webhook_connection_closed", "addr=%s reason=\"%s\"",
+    wk_service_logf(o->log, WKIM_LOG_DEBUG, "webhook_connection_closed", "addr=%s reason=\"%s\"",
                     o->target.authority, why);
     o->connect_at_ms = grpc_now_ms() + AGAIN_MS;
     while (o->waiting && !grpc_any_live(o))
@@ -400,7 +403,7 @@ static int grpc_make_events(struct wk_out_grpc *o)
     return event_add(o->wake, NULL) == 0 && event_add(o->tick, &tick) == 0 ? 0 : -1;
 }
 
-int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, struct wk_log_file *log,
+int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, const struct wk_log *log,
                       wkim_error *err)
 {
     const char *addr = wkim_config_get(cfg, "webhook.grpcAddr");
@@ -411,7 +414,7 @@ int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, struct w
         return WKIM_OK;
     if (!strrchr(addr, ':'))
         return grpc_fail(err, WKIM_ECONFIG, "is not host:port");
-    o = calloc(1, sizeof(*o));
+    o = wk_calloc(1, sizeof(*o));
     if (!o)
         return grpc_fail(err, WKIM_ENOMEM, "out of memory");
     *out = o;
@@ -419,11 +422,11 @@ int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, struct w
     o->log = log;
     o->waiting_tail = &o->waiting;
     o->call_ms = timeout_ms < CALL_MS ? timeout_ms : CALL_MS;
-    o->secret = strdup(wkim_config_get(cfg, "webhook.secret"));
+    o->secret = wk_strdup(wkim_config_get(cfg, "webhook.secret"));
     grpc_split_address(&o->target, addr);
     if (!o->secret || grpc_make_events(o) != 0)
         return grpc_fail(err, WKIM_ENOMEM, "out of memory");
-    if (pthread_create(&o->thread, NULL, grpc_run, o) != 0)
+    if (wk_thread_start(&o->thread, grpc_run, o) != 0)
         return grpc_fail(err, WKIM_EBUSY, "no thread");
     o->running = 1;
     return WKIM_OK;
@@ -449,6 +452,6 @@ void wk_out_grpc_stop(struct wk_out_grpc *o)
         event_base_free(o->base);
     if (o->wake_fd >= 0)
         (void)close(o->wake_fd);
-    free(o->secret);
-    free(o);
+    wk_free(o->secret);
+    wk_free(o);
 }

@@ -1,5 +1,7 @@
 #include "outbound/grpc_conn.h"
 
+#include "base/mem.h"
+
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,7 +47,7 @@ static void conn_finish(struct wk_grpc_conn *g, struct wk_grpc_call *c, enum wk_
     if (c->next)
         c->next->at = c->at;
     g->n_calls--;
-    free(c->answer);
+    wk_free(c->answer);
     c->answer = NULL;
     g->done(g->user, c, result, why);
 }
@@ -128,7 +130,7 @@ static int conn_on_data(nghttp2_session *s, uint8_t flags, int32_t stream, const
     (void)user;
     if (!c || c->too_big || n == 0)
         return 0;
-    more = n > WK_GRPC_ANSWER_MAX - c->answer_n ? NULL : realloc(c->answer, c->answer_n + n);
+    more = n > WK_GRPC_ANSWER_MAX - c->answer_n ? NULL : wk_realloc(c->answer, c->answer_n + n);
     if (!more) {
         c->too_big = true;
         (void)nghttp2_submit_rst_stream(s, NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
@@ -233,7 +235,7 @@ static int conn_new_session(struct wk_grpc_conn *g)
 int wk_grpc_conn_new(struct wk_grpc_conn **out, const char *authority, wk_grpc_done *done,
                      void *user)
 {
-    struct wk_grpc_conn *g = calloc(1, sizeof(*g));
+    struct wk_grpc_conn *g = wk_calloc(1, sizeof(*g));
 
     if (!g)
         return WKIM_ENOMEM;
@@ -256,7 +258,7 @@ void wk_grpc_conn_free(struct wk_grpc_conn *g, const char *why)
     while (g->calls)
         conn_finish(g, g->calls, WK_GRPC_FAILED, why);
     nghttp2_session_del(g->session);
-    free(g);
+    wk_free(g);
 }
 
 /* nghttp2 ends the session when neither side has anything left to read or write. */

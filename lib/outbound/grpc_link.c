@@ -1,5 +1,7 @@
 #include "outbound/grpc_link.h"
 
+#include "base/mem.h"
+
 #include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
@@ -298,7 +300,7 @@ int wk_grpc_link_new(struct wk_grpc_link **out, struct event_base *base,
                      const struct wk_grpc_target *target, const struct wk_grpc_link_ops *ops,
                      void *user)
 {
-    struct wk_grpc_link *l = calloc(1, sizeof(*l));
+    struct wk_grpc_link *l = wk_calloc(1, sizeof(*l));
 
     if (!l)
         return WKIM_ENOMEM;
@@ -331,7 +333,7 @@ void wk_grpc_link_free(struct wk_grpc_link *l)
         event_free(l->timer);
     if (l->addresses)
         evutil_freeaddrinfo(l->addresses);
-    free(l);
+    wk_free(l);
 }
 
 bool wk_grpc_link_live(const struct wk_grpc_link *l)

@@ -1,5 +1,7 @@
 #include "outbound/grpc_message.h"
 
+#include "base/mem.h"
+
 #include <stdlib.h>
 #include <wkhook.pb-c.h>
 
@@ -15,7 +17,7 @@ uint8_t *wk_grpc_request(const char *event, wkim_slice body, size_t *n)
     size = wkhook__event_req__get_packed_size(&m);
     if (size < body.n || size > UINT32_MAX - WK_GRPC_PREFIX)
         return NULL;
-    p = malloc(WK_GRPC_PREFIX + size);
+    p = wk_malloc(WK_GRPC_PREFIX + size);
     if (!p)
         return NULL;
     p[0] = 0;

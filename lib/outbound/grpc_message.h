@@ -8,7 +8,7 @@
 #define WK_GRPC_PREFIX 5
 #define WK_GRPC_ANSWER_MAX 65536 /* bytes of a whole answer; its data means nothing */
 
-/* A framed EventReq, owned: free().  NULL: no memory, or more than a frame can hold. */
+/* A framed EventReq, owned: wk_free().  NULL: no memory, or more than a frame can hold. */
 uint8_t *wk_grpc_request(const char *event, wkim_slice body, size_t *n);
 /* The bytes of a whole answer.  NULL: one EventResp with status Success; else what is wrong with
  * it, a constant text. */

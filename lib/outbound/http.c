@@ -1,4 +1,5 @@
 #include "outbound/http.h"
+#include "base/mem.h"
 #include "outbound/curl_loop.h"
 
 #include <stdatomic.h>
@@ -43,7 +44,7 @@ static void http_free_transfer(struct transfer *t)
     if (t->easy)
         curl_easy_cleanup(t->easy);
     curl_slist_free_all(t->headers);
-    free(t);
+    wk_free(t);
 }
 
 /* Creating a handle costs more than a request, so some are kept. */
@@ -173,10 +174,10 @@ static int http_aim(struct transfer *t, const wkim_hook_request *r)
     *t->event = 0;
     url = same ? NULL : wk_out_url(base, event);
     if (!same && (!url || curl_easy_setopt(t->easy, CURLOPT_URL, url) != CURLE_OK)) {
-        free(url);
+        wk_free(url);
         return -1;
     }
-    free(url);
+    wk_free(url);
     curl_slist_free_all(t->headers);
     t->headers = NULL;
     if (http_set_headers(t, r) != 0)
@@ -199,7 +200,7 @@ static struct transfer *http_new_transfer(struct wk_out_http *o)
         *t->error = 0;
         return t;
     }
-    t = calloc(1, sizeof(*t));
+    t = wk_calloc(1, sizeof(*t));
     if (!t)
         return NULL;
     t->out = o;
@@ -297,7 +298,7 @@ void wk_out_http_send(struct wk_out_http *o, struct wk_out_job *job)
 static char *http_copy(const wkim_config *cfg, const char *key)
 {
     const char *v = wkim_config_get(cfg, key);
-    return strdup(v ? v : "");
+    return wk_strdup(v ? v : "");
 }
 
 static int http_read_config(struct wk_out_http *o, const wkim_config *cfg)
@@ -306,7 +307,7 @@ static int http_read_config(struct wk_out_http *o, const wkim_config *cfg)
 
     o->url[0] = http_copy(cfg, "webhook.httpAddr");
     if (*agent)
-        o->url[1] = strdup(agent);
+        o->url[1] = wk_strdup(agent);
     o->secret = http_copy(cfg, "webhook.secret");
     o->timeout_ms = (long)wkim_config_int(cfg, "webhook.requestTimeout");
     return o->url[0] && (!*agent || o->url[1]) && o->secret ? 0 : -1;
@@ -319,7 +320,7 @@ int wk_out_http_start(struct wk_out_http **out, const wkim_config *cfg, wkim_err
     if (!*wkim_config_get(cfg, "webhook.httpAddr") &&
         !*wkim_config_get(cfg, "agent.webhook.httpAddr"))
         return WKIM_OK;
-    o = calloc(1, sizeof(*o));
+    o = wk_calloc(1, sizeof(*o));
     *out = o;
     if (o)
         wk_out_inbox_init(&o->inbox);
@@ -345,8 +346,8 @@ void wk_out_http_stop(struct wk_out_http *o)
     }
     wk_out_inbox_fini(&o->inbox);
     wk_curl_loop_fini(&o->loop);
-    free(o->url[0]);
-    free(o->url[1]);
-    free(o->secret);
-    free(o);
+    wk_free(o->url[0]);
+    wk_free(o->url[1]);
+    wk_free(o->secret);
+    wk_free(o);
 }

@@ -1,5 +1,8 @@
 #include "outbound/out.h"
 
+#include "base/mem.h"
+#include "base/thread.h"
+
 #include <poll.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -17,7 +20,7 @@
 
 struct wk_out {
     wkim_queue *queue;
-    struct wk_log_file *log;
+    const struct wk_log *log;
     struct wk_out_http *http; /* NULL: nothing goes by HTTP */
     struct wk_out_grpc *grpc; /* NULL: webhook.grpcAddr is not set */
     struct wk_dead *dead;
@@ -63,7 +66,7 @@ static void out_tell_failure(struct wk_out *o, const wkim_hook_request *r, const
     }
     v->last_error_s = (uint64_t)now;
     (void)pthread_mutex_unlock(&o->lock);
-    wk_log_file_say(o->log, tell ? WKIM_LOG_WARN : WKIM_LOG_DEBUG, "webhook_refused",
+    wk_service_logf(o->log, tell ? WKIM_LOG_WARN : WKIM_LOG_DEBUG, "webhook_refused",
                     "event=%.*s attempt=%u untold=%lu reason=\"%s\"", (int)r->event.n,
                     (const char *)r->event.p, r->attempt, before, why);
 }
@@ -78,7 +81,7 @@ static void out_sent_done(struct wk_out_job *job, int ok, const char *why)
         wkim_hook_answer_body(s->reply, job->status, (wkim_slice){ NULL, 0 });
     else
         wkim_hook_answer(s->reply, ok);
-    free(s);
+    wk_free(s);
 }
 
 static void out_dispatch(struct wk_out *o, struct wk_out_job *job)
@@ -135,7 +138,7 @@ static void out_replay_done(struct wk_out_job *job, int ok, const char *why)
     if (!ok)
         (void)wk_dead_mark(o->dead, id, false);
     out_note_replay(o, id, ok, why);
-    wk_log_file_say(o->log, ok ? WKIM_LOG_INFO : WKIM_LOG_WARN, "webhook_replayed",
+    wk_service_logf(o->log, ok ? WKIM_LOG_INFO : WKIM_LOG_WARN, "webhook_replayed",
                     "id=%llu event=%s delivery=%s ok=%d reason=\"%s\"", (unsigned long long)id,
                     r->letter.event, r->letter.delivery, ok, ok ? "" : why);
     o->failures = ok ? 0 : o->failures + 1;
@@ -143,8 +146,8 @@ static void out_replay_done(struct wk_out_job *job, int ok, const char *why)
         o->failures = 0;
         (void)wk_dead_mark_all(o->dead, "", false);
     }
-    free(r->body);
-    free(r);
+    wk_free(r->body);
+    wk_free(r);
     atomic_store(&o->replaying, 0);
     out_wake(o);
 }
@@ -157,13 +160,13 @@ static wkim_slice out_slice(const char *text, size_t n)
 static struct wk_out_job *out_load(struct wk_out *o, uint64_t id)
 {
     static const char type[] = "application/json";
-    struct replay *r = calloc(1, sizeof(*r));
+    struct replay *r = wk_calloc(1, sizeof(*r));
     int rc = r ? wk_dead_get(o->dead, id, &r->letter, &r->body) : WKIM_ENOMEM;
 
     if (rc != WKIM_OK) {
         out_note_replay(o, id, 0, wkim_strerror(rc));
         (void)wk_dead_mark(o->dead, id, false);
-        free(r);
+        wk_free(r);
         return NULL;
     }
     const struct wk_dead_item *letter = &r->letter;
@@ -257,7 +260,7 @@ static void out_take(struct wk_out *o, struct turn *t, wkim_reply *reply)
             out_end_turn(o, t);
         return;
     }
-    s = calloc(1, sizeof(*s));
+    s = wk_calloc(1, sizeof(*s));
     if (!s) {
         wkim_hook_answer(reply, 0);
         return;
@@ -302,7 +305,7 @@ static int out_open_dead(struct wk_out *o, const wkim_config *cfg, wkim_error *e
 {
     const char *data = wkim_config_get(cfg, "dataDir");
     size_t n = strlen(data) + sizeof("/webhook-dead");
-    char *dir = malloc(n);
+    char *dir = wk_malloc(n);
     int rc;
 
     if (!dir)
@@ -310,7 +313,7 @@ static int out_open_dead(struct wk_out *o, const wkim_config *cfg, wkim_error *e
     (void)snprintf(dir, n, "%s/webhook-dead", data);
     rc = wk_dead_open(&o->dead, dir, (uint64_t)wkim_config_int(cfg, "webhook.deadMaxBytes"), o->log,
                       err);
-    free(dir);
+    wk_free(dir);
     return rc;
 }
 
@@ -338,14 +341,14 @@ static int out_start_transports(struct wk_out *o, const wkim_config *cfg, wkim_e
 }
 
 int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
-                 struct wk_log_file *log, wkim_error *err)
+                 const struct wk_log *log, wkim_error *err)
 {
     struct wk_out *o;
     int rc;
 
     if (!*wkim_config_get(cfg, "webhook.httpAddr") && !*wkim_config_get(cfg, "webhook.grpcAddr"))
         return WKIM_OK;
-    o = calloc(1, sizeof(*o));
+    o = wk_calloc(1, sizeof(*o));
     if (!o)
         return out_fail(err, WKIM_ENOMEM, "out of memory");
     *out = o;
@@ -360,7 +363,7 @@ int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
         rc = out_start_transports(o, cfg, err);
     if (rc != WKIM_OK)
         return rc;
-    if (pthread_create(&o->thread, NULL, out_run, o) != 0)
+    if (wk_thread_start(&o->thread, out_run, o) != 0)
         return out_fail(err, WKIM_EBUSY, "no thread");
     o->running = 1;
     return WKIM_OK;
@@ -382,5 +385,5 @@ void wk_out_stop(struct wk_out *o)
     if (o->wake_fd >= 0)
         (void)close(o->wake_fd);
     (void)pthread_mutex_destroy(&o->lock);
-    free(o);
+    wk_free(o);
 }

@@ -9,7 +9,7 @@
 #include <wkim/hook.h>
 
 #include "outbound/dead.h"
-#include "log_file.h"
+#include "base/logger.h"
 
 struct wk_out;
 
@@ -26,7 +26,7 @@ struct wk_out_view {
 
 /* *out stays NULL when no webhook is configured.  log is borrowed until stop. */
 int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
-                 struct wk_log_file *log, wkim_error *err);
+                 const struct wk_log *log, wkim_error *err);
 void wk_out_stop(struct wk_out *o); /* NULL allowed */
 
 /* Any thread, until stop. */

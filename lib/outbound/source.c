@@ -1,4 +1,5 @@
 #include "outbound/source.h"
+#include "base/mem.h"
 #include "outbound/curl_loop.h"
 #include "outbound/source_readers.h"
 
@@ -43,8 +44,8 @@ static void source_free_transfer(struct transfer *t)
     *t->at = t->next;
     if (t->next)
         t->next->at = t->at;
-    free(t->body);
-    free(t);
+    wk_free(t->body);
+    wk_free(t);
 }
 
 static void source_finish(struct transfer *t, int status, const void *p, size_t n)
@@ -85,7 +86,7 @@ static size_t source_take_body(char *p, size_t size, size_t n, void *user)
         size_t cap = t->cap ? t->cap : BODY_FIRST_BYTES;
         while (cap < t->n + more)
             cap *= 2;
-        char *grown = realloc(t->body, cap);
+        char *grown = wk_realloc(t->body, cap);
         if (!grown)
             return 0;
         t->body = grown;
@@ -126,10 +127,10 @@ static void source_take(struct wk_out_source *o, wkim_reply *reply)
 {
     static const char why[] = "out of memory";
     const wkim_hook_request *r = wkim_reply_hook(reply);
-    struct transfer *t = calloc(1, sizeof(*t));
+    struct transfer *t = wk_calloc(1, sizeof(*t));
 
     if (!t || !r) {
-        free(t);
+        wk_free(t);
         wkim_hook_answer_body(reply, 0, (wkim_slice){(const uint8_t *)why, sizeof(why) - 1});
         return;
     }
@@ -205,7 +206,7 @@ static int source_prepare(struct wk_out_source *o, const wkim_config *cfg)
 
     (void)snprintf(agent, sizeof(agent), "User-Agent: libwkim/%s", wkim_version());
     o->answer_max = (size_t)wkim_config_int(cfg, "datasource.maxAnswer");
-    o->url = strdup(wkim_config_get(cfg, "datasource.addr"));
+    o->url = wk_strdup(wkim_config_get(cfg, "datasource.addr"));
     if (!o->url ||
         wk_curl_loop_init(&o->loop, (long)wkim_config_int(cfg, "datasource.maxRequests")) != 0 ||
         source_add_header(o, "Content-Type: application/json") != 0 ||
@@ -222,7 +223,7 @@ int wk_out_source_start(struct wk_out_source **out, wkim_node *node, const wkim_
 
     if (!*wkim_config_get(cfg, "datasource.addr"))
         return WKIM_OK;
-    *out = o = calloc(1, sizeof(*o));
+    *out = o = wk_calloc(1, sizeof(*o));
     if (!o || source_prepare(o, cfg) != 0 || wkim_queue_new(&o->queue) != WKIM_OK ||
         wkim_node_datasource(node, o->queue) != WKIM_OK) {
         err->code = WKIM_ENOMEM;
@@ -243,6 +244,6 @@ void wk_out_source_stop(struct wk_out_source *o)
     wkim_queue_free(o->queue);
     wk_curl_loop_fini(&o->loop);
     curl_slist_free_all(o->headers);
-    free(o->url);
-    free(o);
+    wk_free(o->url);
+    wk_free(o);
 }

@@ -1,5 +1,8 @@
 #include "outbound/source_readers.h"
 
+#include "base/mem.h"
+#include "base/thread.h"
+
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,15 +52,15 @@ static void *source_readers_run(void *user)
             wkim_hook_answer_body(a->reply, 0, (wkim_slice){(const uint8_t *)why, sizeof(why) - 1});
         else
             wkim_hook_answer_body(a->reply, 200, (wkim_slice){(const uint8_t *)a->body, a->n});
-        free(a->body);
-        free(a);
+        wk_free(a->body);
+        wk_free(a);
     }
     return NULL;
 }
 
 int wk_source_readers_start(struct wk_source_readers **out, wkim_error *err)
 {
-    struct wk_source_readers *r = *out = calloc(1, sizeof(*r));
+    struct wk_source_readers *r = *out = wk_calloc(1, sizeof(*r));
 
     if (!r) {
         (void)snprintf(err->text, sizeof(err->text), "datasource: out of memory");
@@ -68,7 +71,7 @@ int wk_source_readers_start(struct wk_source_readers **out, wkim_error *err)
     STAILQ_INIT(&r->waiting);
     STAILQ_INIT(&r->minor);
     for (; r->running < THREADS; r->running++) {
-        const int rc = pthread_create(&r->threads[r->running], NULL, source_readers_run, r);
+        const int rc = wk_thread_start(&r->threads[r->running], source_readers_run, r);
         if (rc != 0) {
             (void)snprintf(err->text, sizeof(err->text), "datasource: no thread: %s", strerror(rc));
             return err->code = WKIM_EBUSY;
@@ -81,7 +84,7 @@ int wk_source_readers_put(struct wk_source_readers *r, wkim_reply *reply, char *
                           int minor)
 {
     struct answers *list = minor ? &r->minor : &r->waiting;
-    struct answer *a = malloc(sizeof(*a));
+    struct answer *a = wk_malloc(sizeof(*a));
 
     if (!a)
         return -1;
@@ -105,5 +108,5 @@ void wk_source_readers_stop(struct wk_source_readers *r)
         pthread_join(r->threads[i], NULL);
     pthread_cond_destroy(&r->more);
     pthread_mutex_destroy(&r->lock);
-    free(r);
+    wk_free(r);
 }

@@ -1,5 +1,7 @@
 #include "outbound/http.h"
 
+#include "base/mem.h"
+
 #include <curl/curl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,7 +32,7 @@ char *wk_out_url(const char *base, const char *event)
     if (u && curl_url_set(u, CURLUPART_URL, base, 0) == CURLUE_OK) {
         (void)curl_url_get(u, CURLUPART_QUERY, &query, 0);
         cap = (query ? strlen(query) : 0) + strlen(event) + 16;
-        full = malloc(cap);
+        full = wk_malloc(cap);
     }
     if (full) {
         char *end = url_copy_others(full, query ? query : "");
@@ -38,11 +40,11 @@ char *wk_out_url(const char *base, const char *event)
         (void)snprintf(end, cap - (size_t)(end - full), "event=%s", event);
         if (curl_url_set(u, CURLUPART_QUERY, full, 0) == CURLUE_OK &&
             curl_url_get(u, CURLUPART_URL, &text, 0) == CURLUE_OK)
-            out = strdup(text);
+            out = wk_strdup(text);
     }
     curl_free(text);
     curl_free(query);
-    free(full);
+    wk_free(full);
     curl_url_cleanup(u);
     return out;
 }

@@ -3,6 +3,7 @@
  * Input: u8 which source, then the bytes; entries of the environment and arguments end with NUL. */
 #include "base/error.h"
 #include "config/load/load.h"
+#include "settings.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -48,10 +49,16 @@ static void ignore(void *user, int level, const char *text)
     WK_ASSERT(level >= -1 && level <= 1 && *text);
 }
 
+static void one_line(void *user, int level, const char *text)
+{
+    ignore(user, level, text);
+    WK_ASSERT(!strchr(text, '\n'));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct wk_problems p = {0};
+    struct wk_problems p = {.report = one_line};
     char *texts[TEXTS_MAX + 2];
     wkim_config *cfg;
 
@@ -80,11 +87,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         break;
     }
     }
-    for (size_t i = 0; i < p.n; i++)
-        WK_ASSERT(p.items[i].text && *p.items[i].text && !strchr(p.items[i].text, '\n'));
     (void)wkim_config_check(cfg, ignore, NULL);
-    wk_config_print(cfg);
-    wk_problems_fini(&p);
+    wk_settings_print(cfg);
     wkim_config_free(cfg);
     free(text);
     return 0;

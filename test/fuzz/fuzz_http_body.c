@@ -4,6 +4,7 @@
  * input, with its data in memory where the system has a folder for that. */
 #include "base/error.h"
 
+#include "base/logger.h"
 #include "http/http.h"
 #include "http/route.h"
 
@@ -98,7 +99,9 @@ static void start_node(void)
     WK_ASSERT(wkim_node_new(&node, cfg) == WKIM_OK);
     wkim_node_set_log(node, WKIM_LOG_DEBUG, ignore_log, NULL);
     WK_ASSERT(wkim_node_start(node) == WKIM_OK && wkim_node_wait_ready(node, 20000) == WKIM_OK);
-    WK_ASSERT(wk_http_start(&http, node, cfg, &err) == WKIM_OK);
+    static const struct wk_log log = { WK_LOG_DEBUG, ignore_log, NULL };
+    const struct wk_http_host host = { .log = &log, .options.demo_dir = "build/web/chatdemo" };
+    WK_ASSERT(wk_http_start(&http, node, cfg, &host, &err) == WKIM_OK);
     wk_http_serving(http);
     wkim_config_free(cfg);
     atexit(stop_node);

@@ -10,14 +10,12 @@ seconds=${1:-10}
 out=build/fuzz
 mkdir -p "$out/findings" "$out/corpus"
 
-# The library, the HTTP side and the configuration of the server compiled by clang, so that coverage
-# leads the search everywhere.
+# The library compiled by clang, so that coverage leads the search everywhere.
 cat >"$out/rules.mk" <<'RULES'
 include lib/rooms.mk
 O := build/fuzz
 SRC := $(foreach r,$(ROOMS),$(wildcard lib/$(r)/*.c)) $(wildcard test/support/*.c) \
-	$(wildcard lib/http/*.c lib/http/*/*.c lib/config/load/*.c lib/outbound/*.c) \
-	server/heap.c server/options.c server/log_line.c server/tls.c test/fuzz/log_say.c
+	server/options.c server/settings.c
 TARGETS := $(patsubst test/fuzz/%.c,$(O)/%,$(wildcard test/fuzz/fuzz_*.c))
 SAN := -fsanitize=address,undefined -fno-sanitize-recover=all
 FLAGS := -std=gnu11 -O1 -g -fno-omit-frame-pointer -fno-strict-aliasing -pthread -D_GNU_SOURCE \
@@ -39,7 +37,7 @@ $(O)/all.a: $(SRC:%.c=$(O)/obj/%.o) $(O)/obj/lib/store/rocks_heal.o $(O)/obj/gen
 	@rm -f $@; ar qcs $@ $^
 $(TARGETS): $(O)/%: $(O)/obj/test/fuzz/%.o $(O)/all.a
 	@$(CLANG) -o $@ $< $(O)/all.a $(SAN) -fsanitize=fuzzer -pthread \
-		-levent_core -levent_extra -levent_pthreads -lrocksdb -lstdc++ -lsnappy -ljansson -lyaml -lcurl -lnghttp2 \
+		-levent_core -levent_extra -levent_openssl -levent_pthreads -lrocksdb -lstdc++ -lsnappy -ljansson -lyaml -lcurl -lnghttp2 \
 		-lprotobuf-c -lwebsockets -lssl -lcrypto -lz
 .SECONDARY:
 -include $(shell find $(O)/obj -name '*.d' 2>/dev/null)

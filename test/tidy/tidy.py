@@ -32,8 +32,7 @@ LIBC = set("""assert.h ctype.h errno.h fcntl.h inttypes.h limits.h math.h poll.h
  sys/resource.h sys/socket.h sys/stat.h sys/statvfs.h sys/time.h sys/types.h sys/uio.h sys/un.h sys/utsname.h
  sys/wait.h sys/ioctl.h sys/syscall.h malloc.h sched.h getopt.h grp.h pwd.h libgen.h ifaddrs.h net/if.h
  setjmp.h sys/sysinfo.h sys/queue.h dlfcn.h glob.h syslog.h sys/prctl.h sys/vfs.h semaphore.h endian.h float.h stdalign.h locale.h""".split())
-SERVER_THIRD = ["event2/*", "nghttp2/*", "yaml.h", "jemalloc/*", "curl/*", "jansson.h", "openssl/*",
-                "protobuf-c/*", "*.pb-c.h", "zlib.h"]
+SERVER_THIRD = ["event2/*", "jemalloc/*", "curl/*", "jansson.h"]
 
 checks = []
 
@@ -104,8 +103,11 @@ ROOMS = rooms()
 
 
 def room_of(path):
-    """The room of a path below lib/: the folder it lies in."""
-    return os.path.dirname(path)
+    """The room of a path below lib/: the nearest folder that has a layer."""
+    folder = room = os.path.dirname(path)
+    while room and "LAYER_" + room not in ROOMS:
+        room = os.path.dirname(room)
+    return room or folder
 
 
 def inside(room, other):
@@ -115,7 +117,7 @@ def inside(room, other):
 
 @check("every room is in lib/rooms.mk, uses only lower layers, and has a README")
 def room_table():
-    folders = sorted({room_of(f[4:]) for f in FILES if f.startswith("lib/") and f.count("/") > 1})
+    folders = sorted({os.path.dirname(f[4:]) for f in c_files("lib")})
     for d in folders:
         if d not in ROOMS["ROOMS"]:
             yield "lib/rooms.mk", 0, "room %s is missing" % d
@@ -124,6 +126,7 @@ def room_table():
     for r in ROOMS["ROOMS"]:
         if r not in folders:
             yield "lib/rooms.mk", 0, "room %s has no folder" % r
+        r = room_of(r + "/")
         layer = int(ROOMS["LAYER_" + r][0])
         for u in ROOMS["USES_" + r]:
             if int(ROOMS["LAYER_" + u][0]) >= layer:
@@ -158,7 +161,7 @@ def server_includes():
     for f in c_files("server"):
         for n, kind, what in includes(f):
             if kind == '"':
-                if "server/" + what not in FILES and what != "net/net.h":  # see lib/net/README
+                if "server/" + what not in FILES:
                     yield f, n, "\"%s\": write the path of a header below server/" % what
             elif not (what.startswith("wkim/") or what in LIBC
                       or any(fnmatch.fnmatch(what, p) for p in SERVER_THIRD)):
@@ -231,8 +234,8 @@ def banned_calls():
                 name = m.group(1)
                 if name in BANNED and (f, name) != ("lib/base/clock.c", "pthread_cond_timedwait"):
                     yield f, n, "%s(): use %s" % (name, BANNED[name])
-                # What jansson returns was allocated by libc and is freed there.
-                own = f == "lib/base/mem.c" or (name == "free" and "<jansson.h>" in read(f))
+                # What jansson and getline return was allocated by libc and is freed there.
+                own = f == "lib/base/mem.c" or (name == "free" and re.search(r"<jansson.h>|json_dumps\(|getline\(", read(f)))
                 own = own or os.path.dirname(f) == "lib/sim"  # its README says why
                 if name in BANNED_LIB and f.startswith("lib/") and not own:
                     yield f, n, "%s(): use base/mem.h" % name
@@ -266,6 +269,13 @@ def file_sizes():
         n = read(f).count("\n")
         if n > FILE_LINES:
             yield f, n, "%d lines" % n
+
+
+@check("the server stays thin: at most 4000 lines of C")
+def server_size():
+    n = sum(read(f).count("\n") for f in c_files("server"))
+    if n > 4000:
+        yield "server", 0, "%d lines" % n
 
 
 @check("functions have at most %d lines" % FUNCTION_LINES)
@@ -392,7 +402,7 @@ def readmes():
 def english():
     known = tuple(re.findall(r'WK_ENGLISH\("([^"]+)"', read("lib/http/english.def")))
     values = ("本地连接", "已加入", "加入中", "正常", "候选中")   # what fields hold
-    for f in c_files("server"):
+    for f in [f for f in c_files("lib") if f.startswith("lib/http/")]:
         if os.path.basename(f) == "openapi.c":  # has both languages beside each other
             continue
         for m in re.finditer(r'"((?:\\.|[^"\\\n])*[\u4e00-\u9fff](?:\\.|[^"\\\n])*)"', read(f)):
@@ -505,7 +515,7 @@ def config_table():
 def config_read():
     # Parsing, checking and printing a configuration is no use of a key.
     used = "".join(read(f) for f in c_files("lib", "server")
-                   if not f.startswith(("lib/config/", "lib/config/load/")))
+                   if not f.startswith("lib/config/"))
     for n, a in def_rows("lib/config/config.def", "X"):
         key = a[0].strip('"')
         inert = "I" in re.split(r"[^A-Z]+", a[5])
@@ -518,11 +528,11 @@ def config_read():
 @check("every route has a handler, in a file that the README names beside its table, and each handler a route")
 def route_table():
     table, readme = "lib/http/routes.def", "lib/http/api/README"
-    files = ["server/" + p for p in re.findall(r'^#include "(.+)"$', read(table), re.M)] + [table]
-    for f in c_files("server", ends=(".def",)):
+    files = ["lib/" + p for p in re.findall(r'^#include "(.+)"$', read(table), re.M)] + [table]
+    for f in c_files("lib", ends=(".def",)):
         if "WK_ROUTE(" in read(f) and f not in files:
             yield table, 1, "does not include %s" % f
-    home = {name: os.path.basename(c) for c in c_files("server", ends=(".c",))
+    home = {name: os.path.basename(c) for c in c_files("lib", ends=(".c",))
             for name in re.findall(r"^void (\w+)\(struct wk_req \*r\)$", read(c), flags=re.M)}
     beside = {os.path.dirname(readme) + "/" + name: text
               for name, text in re.findall(r"^ *(\w+\.def) +(.*)$", read(readme), flags=re.M)}

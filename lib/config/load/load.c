@@ -1,8 +1,12 @@
 #include "config/load/load.h"
 
-#include "config/load/show.h"
+#include "base/mem.h"
+#include "base/error.h"
+#include "base/folder.h"
+#include "config/load/tls.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,27 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "import.h"
 #include "net/net.h"
-#include "tls.h"
-
-static void load_put_flags(wkim_config *cfg, const struct wk_options *o, struct wk_problems *p)
-{
-    if (o->mode)
-        wk_config_put(cfg, "mode", o->mode, 0, WKIM_SOURCE_FLAG, "flag --mode", p);
-    if (o->join)
-        wk_config_put(cfg, "cluster.seed", o->join, 0, WKIM_SOURCE_FLAG, "flag --join", p);
-    for (size_t i = 0; i < o->n_sets; i++) {
-        const char *eq = strchr(o->sets[i], '=');
-        char *key = strndup(o->sets[i], (size_t)(eq - o->sets[i]));
-
-        if (key)
-            wk_config_put(cfg, key, eq + 1, 0, WKIM_SOURCE_FLAG, "flag --set", p);
-        else
-            wk_problems_add(p, 1, "config: out of memory");
-        free(key);
-    }
-}
 
 static void load_report(void *user, int level, const char *text)
 {
@@ -66,13 +50,13 @@ static void load_check_hosts(const wkim_config *cfg, struct wk_problems *p)
 /* The nearest existing folder above must be writable, so that the folder can be made. */
 static void load_check_folder(const wkim_config *cfg, const char *key, struct wk_problems *p)
 {
-    char *path = strdup(wkim_config_get(cfg, key));
+    char *path = wk_strdup(wkim_config_get(cfg, key));
     const char *at = path;
     struct stat st;
 
     if (!path)
         return;
-    while (access(at, F_OK) != 0 && errno == ENOENT) {
+    while (stat(at, &st) != 0 && errno == ENOENT) {
         char *slash = strrchr(path, '/');
 
         if (!slash) {
@@ -88,10 +72,10 @@ static void load_check_folder(const wkim_config *cfg, const char *key, struct wk
     if (stat(at, &st) == 0 && !S_ISDIR(st.st_mode))
         wk_problems_add(p, 1, "config: %s: cannot create \"%s\": \"%s\" is not a folder", key,
                         wkim_config_get(cfg, key), at);
-    else if (access(at, W_OK | X_OK) != 0)
+    else if (faccessat(AT_FDCWD, at, W_OK | X_OK, 0) != 0)
         wk_problems_add(p, 1, "config: %s: cannot create \"%s\": %s", key,
                         wkim_config_get(cfg, key), strerror(errno));
-    free(path);
+    wk_free(path);
 }
 
 static int load_holds(const char *folder, const char *name)
@@ -99,13 +83,12 @@ static int load_holds(const char *folder, const char *name)
     char path[4096];
     int n = snprintf(path, sizeof(path), "%s/%s", folder, name);
 
-    return n > 0 && (size_t)n < sizeof(path) && access(path, F_OK) == 0;
+    return n > 0 && (size_t)n < sizeof(path) && wk_folder_has(path) == 1;
 }
 
 /* Refuses the data of a version 2 server.  Otherwise the node would start empty beside them and
  * look healthy, while its users miss their messages. */
-static void load_check_version_2(const wkim_config *cfg, const struct wk_options *o,
-                                 struct wk_problems *p)
+static void load_check_version_2(const wkim_config *cfg, const char *file, struct wk_problems *p)
 {
     const char *data = wkim_config_get(cfg, "dataDir");
 
@@ -119,20 +102,8 @@ static void load_check_version_2(const wkim_config *cfg, const struct wk_options
                         "Stop that server and move in with them, into a new folder: wkim-server "
                         "import%s%s --set rootDir=\"%s-wkim\" --from-v2 \"%s\"; then set rootDir "
                         "to it",
-                        data, o->config ? " --config " : "", o->config ? o->config : "",
+                        data, file ? " --config " : "", file ? file : "",
                         wkim_config_get(cfg, "rootDir"), data);
-}
-
-/* Half of the data would look like all of it. */
-static void load_check_import(const wkim_config *cfg, const struct wk_options *o,
-                              struct wk_problems *p)
-{
-    const char *data = wkim_config_get(cfg, "dataDir");
-
-    if (o->command == WK_COMMAND_SERVE && load_holds(data, WK_IMPORT_MARK))
-        wk_problems_add(p, 1,
-                        "config: dataDir: an import into \"%s\" is not finished: give the same "
-                        "\"wkim-server import\" again, it goes on where it was", data);
 }
 
 static void load_check_pair(const wkim_config *cfg, const char *cert_key, const char *key_key,
@@ -152,41 +123,23 @@ static void load_check_pair(const wkim_config *cfg, const char *cert_key, const 
                         text);
 }
 
-void wk_config_load(wkim_config **out, const struct wk_options *o, struct wk_problems *p)
+int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
+                     wkim_config_report_fn report, void *user)
 {
-    wkim_config *cfg;
+    struct wk_problems problems = {.report = report, .user = user}, *p = &problems;
 
-    if (wkim_config_new(&cfg) != WKIM_OK) {
-        *out = NULL;
-        wk_problems_add(p, 1, "config: out of memory");
-        return;
-    }
-    *out = cfg;
-    if (o->config && *o->config)
-        wk_config_file(cfg, o->config, o->ignore_missing, p);
-    wk_config_env(cfg, environ, p);
-    load_put_flags(cfg, o, p);
+    if (!cfg || (flags & ~(uint32_t)(WKIM_LOAD_ENV | WKIM_LOAD_OPTIONAL)))
+        return wk_refuse(WKIM_EINVAL, "the configuration is NULL, or a flag is unknown");
+    if (path && *path)
+        wk_config_file(cfg, path, (flags & WKIM_LOAD_OPTIONAL) != 0, p);
+    if (flags & WKIM_LOAD_ENV)
+        wk_config_env(cfg, environ, p);
     (void)wkim_config_check(cfg, load_report, p);
     load_check_hosts(cfg, p);
     load_check_folder(cfg, "rootDir", p);
     load_check_folder(cfg, "dataDir", p);
-    load_check_version_2(cfg, o, p);
-    load_check_import(cfg, o, p);
+    load_check_version_2(cfg, path, p);
     load_check_pair(cfg, "wssConfig.certFile", "wssConfig.keyFile", p);
     load_check_pair(cfg, "tlsConfig.certFile", "tlsConfig.keyFile", p);
-}
-
-void wk_config_print(const wkim_config *cfg)
-{
-    const char *key, *type;
-    int effect;
-
-    for (size_t i = 0; wkim_config_key(i, &key, &type, NULL, NULL, &effect); i++) {
-        char *value = wk_config_shown(cfg, key, type);
-
-        printf("%s: %s", key, value ? value : "");
-        free(value);
-        printf("%s%s\n", wkim_config_is_set(cfg, key) ? "" : "  # default",
-               effect ? "" : "  # no effect");
-    }
+    return p->errors ? wk_refuse(WKIM_ECONFIG, "%s", p->first.text) : WKIM_OK;
 }

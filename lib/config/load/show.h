@@ -4,7 +4,7 @@
 
 #include <wkim/config.h>
 
-/* Text of a value with secrets as ******; owned: free().  NULL without memory. */
+/* Text of a value with secrets as ******; owned: wk_free().  NULL without memory. */
 char *wk_config_shown(const wkim_config *cfg, const char *key, const char *type);
 
 #endif

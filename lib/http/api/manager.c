@@ -1,5 +1,6 @@
 /* /manager/login */
 #include "http/answer.h"
+#include "base/mem.h"
 #include "http/auth/accounts.h"
 #include "http/conn.h"
 #include "http/decode.h"
@@ -42,7 +43,7 @@ static void manager_answer_token(struct wk_req *r, wkim_slice name)
     wk_jsonbuf_str(&b, name);
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(r, &b);
-    free(token);
+    wk_free(token);
 }
 
 /* A password that is being checked on another thread. */

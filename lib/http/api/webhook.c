@@ -1,6 +1,7 @@
 /* /manager/v1/webhooks: where requests go and how it went last, and the dead letters: list, one
  * with its body, send again, drop. */
 #include "http/answer.h"
+#include "base/mem.h"
 #include "http/auth/auth.h"
 #include "http/decode.h"
 #include "outbound/out.h"
@@ -32,7 +33,7 @@ static void webhook_answer_v1(struct wk_req *r, int status, const char *code, co
 /* NULL: the request has been answered. */
 static struct wk_out *webhook_enter(struct wk_req *r)
 {
-    struct wk_out *out = atomic_load(&r->thread->http->out);
+    struct wk_out *out = r->thread->http->host.webhooks;
 
     if (!out)
         webhook_answer_v1(r, 409, "webhook_off", "webhook.httpAddr and webhook.grpcAddr are empty");
@@ -147,7 +148,7 @@ void wk_api_webhook_dead(struct wk_req *r)
     if (!out || !webhook_read_event(r, wk_req_query(r, "event"), event))
         return;
     limit = limit <= 0 ? LIST_DEFAULT : limit > LIST_MAX ? LIST_MAX : limit;
-    items = calloc((size_t)limit, sizeof(*items));
+    items = wk_calloc((size_t)limit, sizeof(*items));
     if (!items) {
         webhook_answer_v1(r, 503, "no_memory", "out of memory");
         return;
@@ -155,7 +156,7 @@ void wk_api_webhook_dead(struct wk_req *r)
     n = wk_dead_list(wk_out_dead(out), cursor > 0 ? (uint64_t)cursor : 0, event, items,
                      (size_t)limit, &more);
     if (n < 0) {
-        free(items);
+        wk_free(items);
         webhook_answer_v1(r, 503, "unreadable", "a file in webhook-dead cannot be read");
         return;
     }
@@ -171,7 +172,7 @@ void wk_api_webhook_dead(struct wk_req *r)
     if (more && n)
         wk_jsonbuf_member_u64(&b, "next_cursor", items[n - 1].id);
     wk_jsonbuf_char(&b, '}');
-    free(items);
+    wk_free(items);
     wk_answer_json(r, &b);
 }
 
@@ -201,7 +202,7 @@ void wk_api_webhook_dead_one(struct wk_req *r)
     wk_jsonbuf_lit(&b, ",\"body\":");
     wk_jsonbuf_raw(&b, body, item.bytes);
     wk_jsonbuf_char(&b, '}');
-    free(body);
+    wk_free(body);
     wk_answer_json(r, &b);
 }
 

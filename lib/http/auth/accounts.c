@@ -1,5 +1,6 @@
 #include "http/auth/accounts.h"
 
+#include "base/mem.h"
 #include "http/auth/jwt.h"
 #include "http/auth/password.h"
 #include "http/text.h"
@@ -38,15 +39,15 @@ static int account_read(struct account *a, const char *text)
     if (!wk_text_split(wk_text_slice(text), ':', &name, &rest) ||
         !wk_text_split(rest, ':', &password, &grants))
         return WKIM_ECONFIG;
-    a->name = strndup((const char *)name.p, name.n);
-    a->password = strndup((const char *)password.p, password.n);
+    a->name = wk_strdup_n((const char *)name.p, name.n);
+    a->password = wk_strdup_n((const char *)password.p, password.n);
     if (grants.n && grants.p[0] == '[') {
         grants.p++;
         grants.n--;
         wk_text_split(grants, ']', &grants, &behind);
-        a->permissions = strndup((const char *)grants.p, grants.n);
+        a->permissions = wk_strdup_n((const char *)grants.p, grants.n);
     } else {
-        a->permissions = strdup(wk_text_equal(grants, "*") ? "*:*" : "");
+        a->permissions = wk_strdup(wk_text_equal(grants, "*") ? "*:*" : "");
     }
     return a->name && a->password && a->permissions ? WKIM_OK : WKIM_ENOMEM;
 }
@@ -55,7 +56,7 @@ static int account_read_accounts(struct wk_accounts *a, const wkim_config *cfg)
 {
     size_t n = wkim_config_list(cfg, "auth.users", 0, NULL);
 
-    a->users = calloc(n + 1, sizeof(*a->users));
+    a->users = wk_calloc(n + 1, sizeof(*a->users));
     if (!a->users)
         return WKIM_ENOMEM;
     a->cap = n;
@@ -85,7 +86,7 @@ static int account_read_secret(const char *path, char **out)
     fclose(f);
     if (!whole)
         return failed ? WKIM_EIO : WKIM_ENOTFOUND;
-    *out = strdup(text);
+    *out = wk_strdup(text);
     return *out ? WKIM_OK : WKIM_ENOMEM;
 }
 
@@ -106,10 +107,10 @@ static void account_write_secret(const char *path, const char *text)
 static char *account_make_secret(void)
 {
     uint8_t bytes[SECRET_BYTES];
-    char *text = malloc(2 * SECRET_BYTES + 1);
+    char *text = wk_malloc(2 * SECRET_BYTES + 1);
 
     if (!text || getrandom(bytes, sizeof(bytes), 0) != (ssize_t)sizeof(bytes)) {
-        free(text);
+        wk_free(text);
         return NULL;
     }
     for (size_t i = 0; i < SECRET_BYTES; i++)
@@ -140,8 +141,8 @@ static int account_add_default(struct wk_accounts *a, const wkim_config *cfg)
     struct account *u = &a->users[0];
 
     a->n = a->cap = 1;
-    u->name = strdup("admin");
-    u->permissions = strdup("node:r");
+    u->name = wk_strdup("admin");
+    u->permissions = wk_strdup("node:r");
     return u->name && u->permissions
                ? account_find_secret(cfg, WK_ADMIN_PASSWORD_FILE, &u->password)
                : WKIM_ENOMEM;
@@ -149,7 +150,7 @@ static int account_add_default(struct wk_accounts *a, const wkim_config *cfg)
 
 int wk_accounts_new(struct wk_accounts **out, const wkim_config *cfg)
 {
-    struct wk_accounts *a = calloc(1, sizeof(*a));
+    struct wk_accounts *a = wk_calloc(1, sizeof(*a));
     const char *issuer = wkim_config_get(cfg, "jwt.issuer");
     const char *secret = wkim_config_get(cfg, "jwt.secret");
 
@@ -157,10 +158,10 @@ int wk_accounts_new(struct wk_accounts **out, const wkim_config *cfg)
         return WKIM_ENOMEM;
     int rc = WKIM_OK;
     if (secret && *secret)
-        a->secret = strdup(secret);
+        a->secret = wk_strdup(secret);
     else
         rc = account_find_secret(cfg, "jwt.secret", &a->secret);
-    a->issuer = strdup(issuer ? issuer : "");
+    a->issuer = wk_strdup(issuer ? issuer : "");
     a->expire_s = wkim_config_int(cfg, "jwt.expire") / 1000;
     if (rc == WKIM_OK)
         rc = a->secret && a->issuer ? account_read_accounts(a, cfg) : WKIM_ENOMEM;
@@ -184,14 +185,14 @@ void wk_accounts_free(struct wk_accounts *a)
     if (!a)
         return;
     for (size_t i = 0; i < a->cap; i++) {
-        free(a->users[i].name);
-        free(a->users[i].password);
-        free(a->users[i].permissions);
+        wk_free(a->users[i].name);
+        wk_free(a->users[i].password);
+        wk_free(a->users[i].permissions);
     }
-    free(a->users);
-    free(a->secret);
-    free(a->issuer);
-    free(a);
+    wk_free(a->users);
+    wk_free(a->secret);
+    wk_free(a->issuer);
+    wk_free(a);
 }
 
 static const struct account *account_find(const struct wk_accounts *a, wkim_slice name)

@@ -25,7 +25,7 @@ const char *wk_accounts_permissions(const struct wk_accounts *a, wkim_slice name
 /* The account may do `action` ('r' or 'w') with the resource. */
 int wk_accounts_allow(const struct wk_accounts *a, wkim_slice name, const char *resource,
                       char action);
-/* Owned text (free) or NULL; *expires_s is Unix time. */
+/* Owned text (wk_free) or NULL; *expires_s is Unix time. */
 char *wk_accounts_token(const struct wk_accounts *a, wkim_slice name, int64_t now_s,
                         int64_t *expires_s);
 /* The known account that a valid token names, borrowed; NULL otherwise. */

@@ -1,5 +1,6 @@
 #include "http/auth/jwt.h"
 
+#include "base/mem.h"
 #include "http/text.h"
 
 #include <jansson.h>
@@ -57,7 +58,7 @@ static char *jwt_put_together(const char *claims, wkim_slice secret)
 {
     static const char head[] = "{\"alg\":\"HS256\",\"typ\":\"JWT\"}";
     size_t n = strlen(claims), room = (sizeof(head) + n + MAC_BYTES) * 2 + 32, at;
-    char *out = malloc(room);
+    char *out = wk_malloc(room);
     uint8_t mac[MAC_BYTES];
 
     if (!out)
@@ -66,7 +67,7 @@ static char *jwt_put_together(const char *claims, wkim_slice secret)
     out[at++] = '.';
     at += jwt_base64url(out + at, (const uint8_t *)claims, n);
     if (!jwt_sign((wkim_slice){ (const uint8_t *)out, at }, secret, mac)) {
-        free(out);
+        wk_free(out);
         return NULL;
     }
     out[at++] = '.';

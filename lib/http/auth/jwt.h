@@ -12,7 +12,7 @@ struct wk_jwt_claims {
     int64_t issued_s, expires_s; /* Unix time */
 };
 
-/* Owned text (free), NULL without memory or when a name does not fit. */
+/* Owned text (wk_free), NULL without memory or when a name does not fit. */
 char *wk_jwt_make(const struct wk_jwt_claims *claims, wkim_slice secret);
 /* 1: signed with the secret, not expired at now_s, with a username.  0: anything else. */
 int wk_jwt_read(wkim_slice token, wkim_slice secret, int64_t now_s, struct wk_jwt_claims *out);

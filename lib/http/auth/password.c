@@ -1,5 +1,7 @@
 #include "http/auth/password.h"
 
+#include "base/mem.h"
+#include "base/error.h"
 #include "http/text.h"
 
 #include <openssl/evp.h>
@@ -108,4 +110,14 @@ int wk_password_hash(wkim_slice password, char out[WK_PASSWORD_HASH_MAX])
                                i < SALT_BYTES ? h.salt[i] : h.hash[i - SALT_BYTES]);
     }
     return 0;
+}
+
+int wkim_password_hash(wkim_slice password, char **out)
+{
+    char hash[WK_PASSWORD_HASH_MAX];
+
+    if (!out || !password.p || !password.n)
+        return wk_refuse(WKIM_EINVAL, "the password is empty, or out is NULL");
+    *out = wk_password_hash(password, hash) == 0 ? wk_strdup(hash) : NULL;
+    return *out ? WKIM_OK : wk_refuse(WKIM_ENOMEM, "no memory or no randomness");
 }

@@ -3,7 +3,7 @@
 #ifndef WK_HTTP_AUTH_PASSWORD_H
 #define WK_HTTP_AUTH_PASSWORD_H
 
-#include <wkim/types.h>
+#include <wkim/config.h>
 
 #define WK_PASSWORD_SCHEME "{scrypt}"
 #define WK_PASSWORD_HASH_MAX 160 /* bytes of the text, NUL included */

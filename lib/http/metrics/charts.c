@@ -4,6 +4,7 @@
  * Threads: the first one only, which also serves the operator port. */
 #include "http/metrics/charts.h"
 
+#include "base/mem.h"
 #include "http/answer.h"
 #include "http/auth/auth.h"
 #include "http/metrics/metrics.h"
@@ -178,15 +179,15 @@ static void chart_take(evutil_socket_t fd, short what, void *arg)
 int wk_charts_start(struct wk_charts **out, struct wk_http *h, struct event_base *base)
 {
     static const struct timeval every = {FINE_S, 0};
-    struct wk_charts *c = calloc(1, sizeof(*c));
+    struct wk_charts *c = wk_calloc(1, sizeof(*c));
 
     _Static_assert(N_SERIES <= 64, "one bit each in wk_charts.have");
     if (!c)
         return WKIM_ENOMEM;
     *out = c;
     c->http = h;
-    c->fine = (struct ring){calloc(FINE_N, sizeof(struct look)), FINE_N, 0, FINE_S - 1};
-    c->coarse = (struct ring){calloc(COARSE_N, sizeof(struct look)), COARSE_N, 0, COARSE_S - 1};
+    c->fine = (struct ring){wk_calloc(FINE_N, sizeof(struct look)), FINE_N, 0, FINE_S - 1};
+    c->coarse = (struct ring){wk_calloc(COARSE_N, sizeof(struct look)), COARSE_N, 0, COARSE_S - 1};
     c->timer = event_new(base, -1, EV_PERSIST, chart_take, c);
     if (!c->fine.looks || !c->coarse.looks || !c->timer || event_add(c->timer, &every) != 0)
         return WKIM_ENOMEM;
@@ -200,9 +201,9 @@ void wk_charts_free(struct wk_charts *c)
         return;
     if (c->timer)
         event_free(c->timer);
-    free(c->fine.looks);
-    free(c->coarse.looks);
-    free(c);
+    wk_free(c->fine.looks);
+    wk_free(c->coarse.looks);
+    wk_free(c);
 }
 
 /* ---- answering ------------------------------------------------------------------------------- */

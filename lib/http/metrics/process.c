@@ -10,8 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "heap.h"
-#include "tls.h"
+#include "base/folder.h"
+#include "config/load/tls.h"
 
 #define CPU_PERIOD_S 2.0
 
@@ -38,7 +38,7 @@ static double process_open_descriptors(void)
 
     if (!d)
         return 0;
-    while (readdir(d))
+    while (wk_folder_next(d, &(int){0}))
         n++;
     (void)closedir(d);
     return n;
@@ -102,7 +102,8 @@ static void process_look(struct wk_process_view *v, struct wk_http *h)
     v->open_fds = process_open_descriptors();
     process_read_stat(v);
     v->start_s = (double)h->start_ms / 1e3;
-    v->heap = (double)wk_heap_bytes();
+    if (h->host.options.heap_bytes)
+        v->heap = (double)h->host.options.heap_bytes(h->host.options.user);
     v->cpu_percent = process_cpu_percent(h, v->cpu_s);
     if (wkim_node_stats_get(h->node, &s) == WKIM_OK) {
         v->bytes_in = (double)s.in_bytes;
@@ -110,7 +111,7 @@ static void process_look(struct wk_process_view *v, struct wk_http *h)
     }
     v->bytes_in += (double)atomic_load_explicit(&h->bytes_in, memory_order_relaxed);
     v->bytes_out += (double)atomic_load_explicit(&h->bytes_out, memory_order_relaxed);
-    v->warnings = atomic_load(&h->config_warnings);
+    v->warnings = (double)h->host.options.config_warnings;
     v->refused = (double)atomic_load_explicit(&h->refused, memory_order_relaxed);
     v->requests = (double)atomic_load_explicit(&h->under_way, memory_order_relaxed);
     v->connections = (double)atomic_load_explicit(&h->connections, memory_order_relaxed);

@@ -21,7 +21,7 @@ static void webhook_put_one(struct wk_jsonbuf *b, const char *name, const char *
 
 void wk_metrics_webhook(struct wk_jsonbuf *b, struct wk_http *h)
 {
-    struct wk_out *out = atomic_load(&h->out);
+    struct wk_out *out = h->host.webhooks;
     struct wk_dead_stats s = { 0 };
     struct wk_out_view v = { 0 };
 

@@ -1,6 +1,7 @@
 /* Dead letters: what is kept, found again after a restart, bounded. */
 #include <stdio.h>
 static FILE *stream_that_may_fail(int fd, const char *mode);
+#define wk_log count_warning
 #define fdopen stream_that_may_fail
 #include "../../../lib/outbound/dead.c"
 #include "../../../lib/outbound/dead_file.c"
@@ -37,8 +38,10 @@ static FILE *stream_that_may_fail(int fd, const char *mode)
     return f;
 }
 
-void wk_log_file_say(struct wk_log_file *l, int level, const char *event, const char *fmt, ...)
+void wk_log(const struct wk_log *l, int level, const char *room, const char *event,
+            const char *fmt, ...)
 {
+    (void)room;
     (void)l;
     (void)level;
     (void)event;

@@ -1,0 +1,78 @@
+/* A service: a node with everything that wk.yaml describes.  That is the client listeners, the HTTP
+ * API, the console, /metrics, webhook delivery and the data source.  wkim-server is one service
+ * plus flags, signals and log files.  Several services may run in one process, each with its own
+ * rootDir and addresses.  A plain wkim_node opens none of these ports.
+ *
+ * Threads: one thread at a time calls these functions, and `prepare` and `release` run inside them.
+ * The node can be used from any thread.  The rules of node.h on exit and fork apply. */
+#ifndef WKIM_SERVICE_H
+#define WKIM_SERVICE_H
+
+#include <wkim/node.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+typedef struct wkim_service wkim_service;
+
+/* Descriptors kept for storage, HTTP and webhooks (a quarter, if the limit is below 4096).  Clients
+ * get the rest.  The library does not raise the open-file limit of its process. */
+#define WKIM_SERVICE_RESERVED_FILES 1024
+
+/* Called with each new node before it starts: the place to set its log, admission, events, hooks
+ * and discovery.  The service writes to the node's log.  A node that joins a cluster with an empty
+ * folder is replaced once, so this can be called twice.  Anything but WKIM_OK fails the start. */
+typedef int (*wkim_service_prepare_fn)(void *user, wkim_node *node);
+/* Called once for each call of `prepare`, after that node has stopped and before it is freed. */
+typedef void (*wkim_service_release_fn)(void *user, wkim_node *node);
+/* Bytes that the program's allocator has handed out, for /metrics.  Called from any thread. */
+typedef uint64_t (*wkim_service_heap_fn)(void *user);
+
+/* Every member may be zero. */
+typedef struct wkim_service_options {
+    size_t size;
+    wkim_service_prepare_fn prepare;
+    wkim_service_release_fn release;
+    wkim_service_heap_fn heap_bytes;
+    void *user;
+    uint64_t config_warnings; /* how many wkim_config_load reported, for /metrics */
+    const char *demo_dir;     /* folder of the built chat demo; NULL: demo.addr is not opened */
+} wkim_service_options;
+
+/* Copies cfg and options (which may be NULL), and opens nothing yet.  Owned: wkim_service_free. */
+WKIM_API int wkim_service_new(wkim_service **out, const wkim_config *cfg,
+                              const wkim_service_options *options);
+/* Starts the service and waits up to timeout_ms (negative: without limit) until it serves clients.
+ *
+ * WKIM_OK: the client ports are open.  WKIM_EAGAIN: not yet, and wkim_last_error says what it waits
+ * for.  The node and HTTP keep running; call again until the result is another one, since the
+ * client ports open only inside this call.  To start a cluster from one thread, call it for each
+ * service in turn.  Other errors are final: WKIM_ETIMEOUT (cluster.startTimeout has passed),
+ * WKIM_EDENIED (the data belongs to another cluster), and those of wkim_node_start and
+ * wkim_node_listen.
+ *
+ * With webhook.httpAddr or webhook.grpcAddr the service takes the node's hook requests, and with
+ * datasource.addr its questions (hook.h).  Otherwise `prepare` may take them. */
+WKIM_API int wkim_service_start(wkim_service *s, int timeout_ms);
+/* The node, or NULL before the first wkim_service_start.  Borrowed until its `release`; once
+ * wkim_service_start has returned WKIM_OK, that is until wkim_service_free.  Do not start, stop or
+ * free it. */
+WKIM_API wkim_node *wkim_service_node(const wkim_service *s);
+/* Reads the certificates again and, unless cfg is NULL, applies its keys that can change at run
+ * time: those of wkim_config_is_live, logger.level, auth.users and jwt.*.  The log names each
+ * changed key, as config_changed or config_change_needs_restart.  WKIM_ECONFIG, and no key changes,
+ * if cfg is invalid or would remove managerToken.  If a certificate cannot be read, the old one
+ * stays in use and the log says certificate_not_reloaded; with cfg NULL that error is also
+ * returned. */
+WKIM_API int wkim_service_reload(wkim_service *s, const wkim_config *cfg);
+/* Closes the ports, finishes HTTP requests under way and stops the node within timeout_ms, as
+ * wkim_node_stop does.  May be repeated.  A stopped service does not start again. */
+WKIM_API int wkim_service_stop(wkim_service *s, int timeout_ms);
+/* Stops the service if it still runs.  NULL is allowed. */
+WKIM_API void wkim_service_free(wkim_service *s);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

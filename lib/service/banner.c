@@ -1,0 +1,154 @@
+#include "service/service.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#include "http/auth/accounts.h"
+#include "net/net.h"
+
+#define TOO_FEW 256 /* open files */
+
+static bool banner_has_demo(const struct wkim_service *s)
+{
+    return s->demo_dir && wkim_config_int(s->config, "demo.on");
+}
+
+/* The URL of a listener's page for a browser on this machine. */
+static void banner_say_page(struct wkim_service *s, const char *what, const char *key,
+                            const char *path)
+{
+    char host[256];
+    unsigned port;
+
+    if (wk_net_split(wkim_config_get(s->config, key), host, sizeof(host), &port) != 0)
+        return;
+    if (strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0)
+        (void)snprintf(host, sizeof(host), "127.0.0.1");
+    int is_ip6 = strchr(host, ':') != NULL;
+
+    wk_service_logf(s->log, WKIM_LOG_INFO, "open", "page=%s url=http://%s%s%s:%u%s", what,
+                    is_ip6 ? "[" : "", host, is_ip6 ? "]" : "", port, path);
+}
+
+static void banner_say_console(struct wkim_service *s)
+{
+    char path[4200], quoted[4300];
+
+    banner_say_page(s, "console", "manager.addr", "/web/");
+    if (wkim_config_list(s->config, "auth.users", 0, NULL))
+        return;
+    (void)snprintf(path, sizeof(path), "%s/" WK_ADMIN_PASSWORD_FILE,
+                   wkim_config_get(s->config, "rootDir"));
+    wk_service_logf(s->log, WKIM_LOG_INFO, "console_account", "name=admin password_file=%s",
+                    wk_log_quote(quoted, sizeof(quoted), path, strlen(path)));
+}
+
+static void banner_say_pages(struct wkim_service *s)
+{
+    const wkim_config *c = s->config;
+
+    banner_say_page(s, "health", "httpAddr", "/health");
+    if (strcmp(wkim_config_get(c, "mode"), "release") != 0)
+        banner_say_page(s, "api", "httpAddr", "/docs");
+    if (wkim_config_int(c, "manager.on")) {
+        banner_say_page(s, "metrics", "manager.addr", "/metrics");
+        banner_say_console(s);
+    }
+    if (banner_has_demo(s))
+        banner_say_page(s, "demo", "demo.addr", "/");
+}
+
+/* Says which setting clients on other machines need when external.* is not set. */
+static void banner_say_external(struct wkim_service *s)
+{
+    char ip[INET_ADDRSTRLEN];
+    int alone;
+
+    if (*wkim_config_get(s->config, "external.ip") ||
+        (*wkim_config_get(s->config, "external.tcpAddr") &&
+         *wkim_config_get(s->config, "external.wsAddr")))
+        return;
+    wk_net_own_ip(ip, sizeof(ip));
+    alone = strncmp(ip, "127.", 4) == 0;
+    wk_service_logf(
+        s->log, alone ? WKIM_LOG_WARN : WKIM_LOG_INFO, "external_unset",
+        "text=\"external.ip is not set: clients are told to connect to the host at which "
+        "/route was asked, or to %s%s\"",
+        ip, alone ? ", which other machines cannot reach" : "");
+}
+
+/* Who asks for tokens does not expect these ways past them, which version 2 has, too. */
+static void banner_say_unprotected(struct wkim_service *s)
+{
+    const wkim_config *c = s->config;
+    const bool tokens = wkim_config_int(c, "tokenAuthOn");
+    const bool manager = *wkim_config_get(c, "managerToken");
+    const struct {
+        bool open;
+        const char *text;
+    } ways[] = {
+        {tokens && wkim_config_int(c, "customerService.visitorsOn"),
+         "visitors sign in without a token and may write to users: set customerService.visitorsOn: "
+         "false if you have none"},
+        {manager && !tokens, "clients sign in under any name without a token: set tokenAuthOn"},
+        {tokens && !manager, "managerUID signs in without a token: set managerToken"},
+        {(tokens || manager) && wkim_config_list(c, "cluster.initNodes", 0, NULL) > 1 &&
+             !*wkim_config_get(c, "cluster.joinToken") &&
+             !*wkim_config_get(c, "cluster.tls.caFile"),
+         "any program at the address of a node may speak as that node: set cluster.joinToken"}};
+
+    for (size_t i = 0; i < sizeof(ways) / sizeof(ways[0]); i++)
+        if (ways[i].open)
+            wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected", "text=\"%s\"", ways[i].text);
+}
+
+void wk_banner_ready(struct wkim_service *s)
+{
+    const bool manager = wkim_config_int(s->config, "manager.on");
+    const struct {
+        const char *what, *key;
+        bool on;
+    } rows[] = {{"clients_tcp", "addr", true},  {"clients_tls", "tlsAddr", true},
+                {"clients_ws", "wsAddr", true}, {"clients_wss", "wssAddr", true},
+                {"api", "httpAddr", true},      {"manager", "manager.addr", manager},
+                {"demo", "demo.addr", banner_has_demo(s)}};
+    uint32_t total = 0, ready = wkim_node_slots_ready(s->node, &total);
+
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        const char *address = wkim_config_get(s->config, rows[i].key);
+
+        if (*address && rows[i].on)
+            wk_service_logf(s->log, WKIM_LOG_INFO, "listening", "for=%s addr=%s", rows[i].what,
+                            address);
+    }
+    banner_say_external(s);
+    banner_say_unprotected(s);
+    wk_service_logf(s->log, WKIM_LOG_INFO, "ready", "version=%s slots=%u/%u", wkim_version(), ready,
+                    total);
+    banner_say_pages(s);
+}
+
+void wk_banner_files(struct wkim_service *s)
+{
+    const int64_t asked = wkim_config_int(s->config, "limits.maxConnections");
+    struct rlimit r = {WK_FILES_RESERVED, WK_FILES_RESERVED};
+
+    (void)getrlimit(RLIMIT_NOFILE, &r);
+    const int64_t limit = (int64_t)r.rlim_cur, fit = wk_net_client_files(), reserved = limit - fit;
+
+    if (asked > fit)
+        wk_service_logf(
+            s->log, WKIM_LOG_WARN, "too_few_files",
+            "text=\"limits.maxConnections: %lld do not fit into %lld open files, raise the "
+            "hard limit (ulimit -Hn, LimitNOFILE=) to %lld\"",
+            (long long)asked, (long long)limit, (long long)asked + WK_FILES_RESERVED);
+    else if (limit < TOO_FEW)
+        wk_service_logf(s->log, WKIM_LOG_WARN, "too_few_files",
+                        "text=\"%lld open files leave hardly any to clients, raise the hard limit "
+                        "(ulimit -Hn, LimitNOFILE=)\"", (long long)limit);
+    wk_service_logf(s->log, WKIM_LOG_INFO, "open_files",
+                    "limit=%lld reserved=%lld maxConnections=%lld", (long long)limit,
+                    (long long)reserved, (long long)(asked && asked < fit ? asked : fit));
+}

@@ -1,0 +1,133 @@
+#include "service/service.h"
+
+#include <string.h>
+
+#include "base/error.h"
+#include "config/config.h"
+#include "http/http.h"
+
+/* Keys that take effect at once, beside those of the node. */
+static const char *const live[] = {"logger.level", "auth.users", "jwt.secret", "jwt.expire",
+                                   "jwt.issuer"};
+
+static int reload_is_live(const char *key)
+{
+    for (size_t i = 0; i < sizeof(live) / sizeof(live[0]); i++)
+        if (strcmp(key, live[i]) == 0)
+            return 1;
+    return wkim_config_is_live(key);
+}
+
+/* Compares values, not texts: "60s" equals "1m". */
+static int reload_differs(const wkim_config *a, const wkim_config *b, const char *key,
+                          const char *type)
+{
+    static const char *const numbers[] = {"bool", "int", "size", "duration", "level"};
+
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        if (strcmp(type, numbers[i]) == 0)
+            return wkim_config_int(a, key) != wkim_config_int(b, key);
+    return strcmp(wkim_config_get(a, key), wkim_config_get(b, key)) != 0;
+}
+
+/* How many of the keys that have changed take effect at once.  say: the log names all of them,
+ * which is true once they do. */
+static int reload_changes(struct wkim_service *s, const wkim_config *fresh, int say)
+{
+    const wkim_config *before = s->reloaded ? s->reloaded : s->config;
+    const char *key, *type;
+    int changed = 0, effect;
+
+    for (size_t i = 0; wkim_config_key(i, &key, &type, NULL, NULL, &effect); i++) {
+        const wkim_config *old = reload_is_live(key) ? before : s->config;
+
+        /* Skips keys that nobody set: their values follow from other keys or were found at the
+         * start. */
+        if (!effect || (!wkim_config_is_set(old, key) && !wkim_config_is_set(fresh, key)) ||
+            !reload_differs(old, fresh, key, type))
+            continue;
+        changed += reload_is_live(key);
+        if (!say)
+            continue;
+        wk_service_logf(s->log, reload_is_live(key) ? WKIM_LOG_INFO : WKIM_LOG_WARN,
+                        reload_is_live(key) ? "config_changed" : "config_change_needs_restart",
+                        "key=%s", key);
+    }
+    return changed;
+}
+
+int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
+{
+    const char *key;
+    int rc = wk_http_reload(s->http, cfg);
+
+    if (rc != WKIM_OK)
+        return wk_refuse(rc, rc == WKIM_EIO
+                                 ? "jwt.secret or admin.password in rootDir cannot be read"
+                                 : "out of memory");
+    for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
+        if (wkim_config_is_live(key))
+            rc = wkim_node_configure(s->node, key, wkim_config_get(cfg, key));
+    return rc;
+}
+
+static void reload_keep_error(void *user, int level, const char *text)
+{
+    if (level > 0)
+        (void)wk_fail(user, WKIM_ECONFIG, "%s", text);
+}
+
+static int reload_log_level(const wkim_config *cfg)
+{
+    const int level = (int)wkim_config_int(cfg, "logger.level");
+
+    if (level)
+        return level;
+    return strcmp(wkim_config_get(cfg, "mode"), "debug") ? WKIM_LOG_INFO : WKIM_LOG_DEBUG;
+}
+
+static int reload_config(struct wkim_service *s, const wkim_config *fresh)
+{
+    const wkim_config *before = s->reloaded ? s->reloaded : s->config;
+    wkim_config *copy;
+
+    if (wkim_config_check(fresh, reload_keep_error, wk_error_last()) != 0)
+        return WKIM_ECONFIG;
+    /* A file that is half written, or lacks the line by mistake, must not open the API. */
+    if (*wkim_config_get(before, "managerToken") && !*wkim_config_get(fresh, "managerToken"))
+        return wk_refuse(WKIM_ECONFIG,
+                         "managerToken is gone: set it again, or restart to run without one");
+    if (wk_config_clone(&copy, fresh) != WKIM_OK)
+        return wk_refuse(WKIM_ENOMEM, "out of memory");
+    const int rc = reload_changes(s, fresh, 0) ? wk_reload_apply(s, fresh) : WKIM_OK;
+
+    if (rc != WKIM_OK) {
+        wkim_config_free(copy);
+        return rc;
+    }
+    /* The level that the program has set stays until the configuration changes it. */
+    if (reload_log_level(before) != reload_log_level(fresh))
+        wkim_node_set_log_level(s->node, reload_log_level(fresh));
+    (void)reload_changes(s, fresh, 1);
+    wkim_config_free(s->reloaded);
+    s->reloaded = copy;
+    return WKIM_OK;
+}
+
+int wkim_service_reload(wkim_service *s, const wkim_config *cfg)
+{
+    char quoted[600];
+
+    if (!s || !s->http)
+        return wk_refuse(s ? WKIM_ESTOPPED : WKIM_EINVAL, "the service is not running");
+    const char *text = wkim_last_error()->text;
+    int rc = wkim_node_listen_reload(s->node);
+
+    if (rc != WKIM_OK)
+        wk_service_logf(s->log, WKIM_LOG_ERROR, "certificate_not_reloaded", "key=%.*s",
+                        (int)strcspn(text, ":"), text);
+    if (cfg && (rc = reload_config(s, cfg)) != WKIM_OK)
+        wk_service_logf(s->log, WKIM_LOG_ERROR, "config_not_reloaded", "text=%s",
+                        wk_log_quote(quoted, sizeof(quoted), text, strlen(text)));
+    return rc;
+}

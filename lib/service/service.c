@@ -1,0 +1,288 @@
+#include "service/service.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/folder.h"
+#include "base/mem.h"
+#include "base/sized.h"
+#include "config/config.h"
+#include "http/http.h"
+#include "net/net.h"
+#include "node/node.h"
+#include "outbound/out.h"
+#include "outbound/source.h"
+
+#define STOP_MS 10000 /* for the node to flush and hand over its leadership */
+#define POLL_MS 100   /* how often a waiting start checks its deadlines */
+
+_Static_assert(WKIM_SERVICE_RESERVED_FILES == WK_FILES_RESERVED, "the public header names it");
+
+/* Fills in what follows from the host program. */
+static int service_complete_config(wkim_service *s)
+{
+    char clients[24];
+
+    /* With this limit, unauthenticated connections cannot take all descriptors. */
+    (void)snprintf(clients, sizeof(clients), "%d", wk_net_client_files());
+    (void)wkim_config_set(s->config, "limits.maxConnections", clients, WKIM_SOURCE_DEFAULT, NULL);
+    if (!s->options.demo_dir)
+        return WKIM_OK;
+    s->options.demo_dir = s->demo_dir = wk_folder_absolute(s->options.demo_dir);
+    return s->demo_dir ? WKIM_OK : WKIM_ENOMEM;
+}
+
+int wkim_service_new(wkim_service **out, const wkim_config *cfg,
+                     const wkim_service_options *options)
+{
+    if (!out || !cfg)
+        return wk_refuse(WKIM_EINVAL, "out or the configuration is NULL");
+    wkim_service *s = wk_calloc(1, sizeof(*s));
+    int rc = s ? WKIM_OK : WKIM_ENOMEM;
+
+    (void)wk_error_begin();
+    if (rc == WKIM_OK && options)
+        rc = WK_SIZED_IN(&s->options, options, "wkim_service_options");
+    if (rc == WKIM_OK)
+        rc = wk_config_clone(&s->config, cfg);
+    if (rc == WKIM_OK)
+        rc = service_complete_config(s);
+    if (rc != WKIM_OK)
+        wkim_service_free(s);
+    *out = rc == WKIM_OK ? s : NULL;
+    return (int)wk_error_end(rc);
+}
+
+/* They open when the node can serve. */
+static int service_bind_listeners(wkim_service *s)
+{
+    static const struct {
+        const char *key, *scheme;
+    } rows[] = {
+        { "addr", "" }, { "tlsAddr", "tls://" }, { "wsAddr", "ws://" }, { "wssAddr", "wss://" }
+    };
+    int rc = WKIM_OK;
+
+    for (size_t i = 0; rc == WKIM_OK && i < sizeof(rows) / sizeof(rows[0]); i++) {
+        const wkim_listen_options opt = { .size = sizeof(opt), .name = rows[i].key, .deferred = 1 };
+        const char *value = wkim_config_get(s->config, rows[i].key);
+        char address[300];
+
+        (void)snprintf(address, sizeof(address), "%s%s", strstr(value, "://") ? "" : rows[i].scheme,
+                       value);
+        if (*value)
+            rc = wkim_node_listen(s->node, address, &opt, NULL);
+    }
+    return rc;
+}
+
+static int service_prepare_node(wkim_service *s)
+{
+    const char *root = wkim_config_get(s->config, "rootDir");
+    int rc = wkim_node_new(&s->node, s->config);
+
+    if (rc != WKIM_OK)
+        return rc;
+    s->log = &s->node->log;
+    (void)wk_error_begin();
+    if (s->options.prepare && (rc = s->options.prepare(s->options.user, s->node)) != WKIM_OK) {
+        const wkim_error cause = *wkim_last_error();
+
+        /* WKIM_EAGAIN would tell the caller to keep waiting. */
+        return wk_refuse(rc < 0 && rc != WKIM_EAGAIN ? rc : WKIM_EINVAL, "prepare failed: %s",
+                         cause.code == rc ? cause.text : wkim_strerror(rc));
+    }
+    if (!wk_folder_make(root))
+        return wk_refuse(WKIM_EIO, "rootDir: cannot create \"%.150s\": %s", root, strerror(errno));
+    wk_banner_files(s);
+    return service_bind_listeners(s);
+}
+
+static int service_open(wkim_service *s)
+{
+    wkim_error *err = wk_error_last();
+
+    s->started_ms = wk_now_ms();
+    s->reported_s = 0;
+    int rc = service_prepare_node(s);
+    if (rc == WKIM_OK)
+        rc = wk_out_start(&s->webhooks, s->node, s->config, s->log, err);
+    if (rc == WKIM_OK)
+        rc = wk_out_source_start(&s->source, s->node, s->config, err);
+    if (rc == WKIM_OK)
+        rc = wkim_node_start(s->node);
+    const struct wk_http_host host = { s->log, s->webhooks, s->options };
+    if (rc == WKIM_OK)
+        rc = wk_http_start(&s->http, s->node, s->config, &host, err);
+    if (rc == WKIM_OK && s->reloaded)
+        rc = wk_reload_apply(s, s->reloaded);
+    return rc;
+}
+
+/* Client connections end last, when none of their requests is under way any more. */
+static int service_close(wkim_service *s, int timeout_ms)
+{
+    if (!s->node)
+        return WKIM_OK;
+    wkim_node_listen_close(s->node);
+    wk_http_stop(s->http);
+    const int rc = wkim_node_stop(s->node, timeout_ms);
+    wk_out_stop(s->webhooks);
+    wk_out_source_stop(s->source);
+    s->http = NULL;
+    s->webhooks = NULL;
+    s->source = NULL;
+    return rc;
+}
+
+static void service_free_node(wkim_service *s)
+{
+    if (s->node && s->options.release)
+        s->options.release(s->options.user, s->node);
+    wkim_node_free(s->node);
+    s->node = NULL;
+    s->log = NULL;
+}
+
+/* What the node waits for, as one line; empty if it knows of nothing. */
+static void service_describe_waits(wkim_node *n, char *out, size_t cap)
+{
+    char *text = NULL;
+    json_t *all = wkim_node_cluster(n, &text) == WKIM_OK ? json_loads(text, 0, NULL) : NULL, *item;
+    size_t i, used = 0;
+
+    wkim_text_free(text);
+    *out = '\0';
+    json_array_foreach(json_object_get(all, "waits"), i, item)
+    {
+        const char *wait = json_string_value(json_object_get(item, "text"));
+
+        if (used + strlen(wait) + 3 > cap)
+            break;
+        used += (size_t)snprintf(out + used, cap - used, "%s%s", i ? "; " : "", wait);
+    }
+    json_decref(all);
+}
+
+static int service_refuse_with_waits(wkim_service *s, int code, const char *prefix)
+{
+    char text[sizeof(s->ended.text)];
+
+    service_describe_waits(s->node, text, sizeof(text) - strlen(prefix));
+    return wk_refuse(code, "%s%s", prefix, *text ? text : "the slots are starting");
+}
+
+/* Logs what the node waits for: after 1, 5 and 15 seconds, then every minute. */
+static void service_log_waiting(wkim_service *s)
+{
+    const uint64_t waited = (wk_now_ms() - s->started_ms) / 1000, last = s->reported_s;
+    const uint64_t next = last < 1 ? 1 : last < 5 ? 5 : last < 15 ? 15 : last + 60;
+    char text[300], quoted[600];
+    uint32_t total = 0;
+
+    if (waited < next)
+        return;
+    s->reported_s = next;
+    const uint32_t ready = wkim_node_slots_ready(s->node, &total);
+    service_describe_waits(s->node, text, sizeof(text));
+    wk_service_logf(s->log, WKIM_LOG_WARN, "not_ready", "seconds=%llu slots=%u/%u text=%s",
+                    (unsigned long long)waited, ready, total,
+                    wk_log_quote(quoted, sizeof(quoted), text, strlen(text)));
+}
+
+/* The node has joined a cluster that gave it an id or has another number of slots. */
+static int service_restart(wkim_service *s)
+{
+    wk_service_logf(s->log, WKIM_LOG_INFO, "starts_again",
+                    "text=\"with its id, or the number of slots of its cluster\"");
+    (void)service_close(s, STOP_MS);
+    service_free_node(s);
+    return service_open(s);
+}
+
+/* One step towards serving.  An error is final. */
+static int service_advance(wkim_service *s, int wait_ms)
+{
+    const uint64_t limit_ms = (uint64_t)wkim_config_int(s->config, "cluster.startTimeout");
+    int rc = wkim_node_wait_ready(s->node, wait_ms);
+
+    if (rc == WKIM_EAGAIN)
+        return service_restart(s);
+    if (rc == WKIM_EDENIED)
+        return service_refuse_with_waits(s, rc, "");
+    if (rc == WKIM_ETIMEOUT) {
+        if (limit_ms && wk_now_ms() - s->started_ms >= limit_ms)
+            return service_refuse_with_waits(s, rc, "cluster.startTimeout: ");
+        service_log_waiting(s);
+        return WKIM_OK;
+    }
+    if (rc == WKIM_OK)
+        rc = wkim_node_listen_open(s->node);
+    if (rc != WKIM_OK)
+        return rc;
+    s->serving = true;
+    wk_http_serving(s->http);
+    wk_banner_ready(s);
+    return WKIM_OK;
+}
+
+int wkim_service_start(wkim_service *s, int timeout_ms)
+{
+    const uint64_t deadline = timeout_ms < 0 ? UINT64_MAX : wk_now_ms() + (uint64_t)timeout_ms;
+
+    if (!s)
+        return wk_refuse(WKIM_EINVAL, "the service is NULL");
+    if (s->ended.code != WKIM_OK)
+        return wk_refuse(s->ended.code, "%s", s->ended.text);
+    int rc = s->node ? WKIM_OK : service_open(s);
+    while (rc == WKIM_OK && !s->serving) {
+        const uint64_t now = wk_now_ms(), left = deadline > now ? deadline - now : 0;
+
+        rc = service_advance(s, left < POLL_MS ? (int)left : POLL_MS);
+        if (rc == WKIM_OK && !s->serving && left == 0)
+            return service_refuse_with_waits(s, WKIM_EAGAIN, "not ready yet: ");
+    }
+    if (rc == WKIM_OK)
+        return WKIM_OK;
+    (void)wk_fail(&s->ended, rc, "%s", wkim_last_error()->text);
+    (void)service_close(s, STOP_MS);
+    return wk_refuse(rc, "%s", s->ended.text);
+}
+
+wkim_node *wkim_service_node(const wkim_service *s)
+{
+    return s ? s->node : NULL;
+}
+
+/* A forked child has none of the threads, and must not wake those of its parent. */
+static bool service_is_inherited(const wkim_service *s)
+{
+    return s->node && s->node->owner && s->node->owner != getpid();
+}
+
+int wkim_service_stop(wkim_service *s, int timeout_ms)
+{
+    if (!s)
+        return wk_refuse(WKIM_EINVAL, "the service is NULL");
+    if (s->ended.code != WKIM_OK || service_is_inherited(s))
+        return WKIM_OK;
+    (void)wk_fail(&s->ended, WKIM_ESTOPPED, "the service was stopped: free it and make a new one");
+    return service_close(s, timeout_ms);
+}
+
+void wkim_service_free(wkim_service *s)
+{
+    if (!s || service_is_inherited(s))
+        return;
+    (void)wkim_service_stop(s, STOP_MS);
+    service_free_node(s);
+    wkim_config_free(s->reloaded);
+    wkim_config_free(s->config);
+    wk_free(s->demo_dir);
+    wk_free(s);
+}

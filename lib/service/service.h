@@ -1,0 +1,34 @@
+/* The object behind wkim/service.h.  One thread at a time uses it. */
+#ifndef WK_SERVICE_SERVICE_H
+#define WK_SERVICE_SERVICE_H
+
+#include <stdbool.h>
+#include <wkim/wkim.h>
+
+#include "base/logger.h"
+
+struct wkim_service {
+    wkim_service_options options;
+    char *demo_dir;        /* owned; options.demo_dir points to it */
+    wkim_config *config;   /* owned; as it was at the start */
+    wkim_config *reloaded; /* owned; the last one that a reload applied, or NULL */
+    wkim_node *node;
+    const struct wk_log *log; /* the node's */
+    struct wk_http *http;
+    struct wk_out *webhooks;      /* NULL: none are configured */
+    struct wk_out_source *source; /* NULL: no data source is configured */
+    uint64_t started_ms;          /* monotonic time of the node's start */
+    uint64_t reported_s;          /* how long it had waited at the last not_ready event */
+    bool serving;
+    wkim_error ended; /* why it cannot serve any more; WKIM_OK while it can */
+};
+
+/* banner.c: logs how many clients fit into the open-file limit. */
+void wk_banner_files(struct wkim_service *s);
+/* Logs the open ports, and warns of settings that leave them unprotected. */
+void wk_banner_ready(struct wkim_service *s);
+
+/* reload.c: gives the running node and HTTP the keys of cfg that can change at run time. */
+int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg);
+
+#endif

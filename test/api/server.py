@@ -63,9 +63,9 @@ def eventually(check, seconds=20.0):
 def routes():
     """(side, method, path) of each row of the server's table of routes."""
     found = []
-    for line in (ROOT / "server" / "http" / "routes.def").read_text().splitlines():
+    for line in (ROOT / "lib" / "http" / "routes.def").read_text().splitlines():
         part = re.match(r'#include "(.+)"', line)
-        text = (ROOT / "server" / part[1]).read_text() if part else line
+        text = (ROOT / "lib" / part[1]).read_text() if part else line
         found += re.findall(r'^WK_ROUTE\((\w+), "(\w+)", "([^"]+)"', text, re.M)
     return found
 

@@ -158,7 +158,7 @@ class Docs(srv.Running, unittest.TestCase):
 
     def test_every_parameter_that_is_read_is_described(self):
         self.begin()
-        code = "".join(p.read_text() for p in (srv.ROOT / "server" / "http" / "api").glob("*.c"))
+        code = "".join(p.read_text() for p in (srv.ROOT / "lib" / "http" / "api").glob("*.c"))
         shown = {p["name"] for _, _, op in operations(self.spec) for p in op["parameters"]}
         self.assertEqual(set(re.findall(r'wk_req_query\w*\(r, "(\w+)"', code)) - shown, set())
 

@@ -17,8 +17,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 def routes():
     """(side, method, path) in the order of the table, which is the first byte of an input."""
-    text = (ROOT / "server" / "http" / "routes.def").read_text(encoding="utf-8")
-    text = re.sub(r'^#include "(.+)"$', lambda m: (ROOT / "server" / m[1]).read_text(encoding="utf-8"), text, flags=re.M)
+    text = (ROOT / "lib" / "http" / "routes.def").read_text(encoding="utf-8")
+    text = re.sub(r'^#include "(.+)"$', lambda m: (ROOT / "lib" / m[1]).read_text(encoding="utf-8"), text, flags=re.M)
     return re.findall(r'^WK_ROUTE\((\w+), "(\w+)", "([^"]+)"', text, re.M)
 
 
@@ -36,7 +36,7 @@ def http_body():
                     front = "&".join([*names.groups(), urllib.parse.unquote(query)])
                     inputs.append(bytes([i]) + front.encode() + b"\n" + body)
     words = set()
-    for source in (ROOT / "server" / "http").rglob("*.c"):
+    for source in (ROOT / "lib" / "http").rglob("*.c"):
         text = source.read_text(encoding="utf-8")
         words |= {'"%s":' % w for w in re.findall(r"WK_FIELD\([^,]+,\s*(\w+)", text)}
         words |= set(re.findall(r'wk_req_query\w*\(r, "(\w+)"\)', text))

@@ -6,5 +6,4 @@ for how in -n -rn; do
         exec unshare $how sh -c 'ip link set lo up && exec "$@"' sh "$@"
     fi
 done
-echo "skipped, no network namespace can be made here: $*"
-echo "0 passed, 0 failed"
+exec python3 "$(dirname "$0")/runner/results.py" skip "cannot create a network namespace for: $*"

@@ -1,9 +1,11 @@
 #!/bin/sh
 # Everything that can run under a sanitizer: test programs, simulator, suites against the sanitized
 # server, published SDKs.  Whatever process says something, it fails the run: reports go to a folder.
-# usage: test/sanitized.sh BUILD_DIR PROGRAM...      (JOBS=n)
+# usage: test/sanitized.sh [--programs-only] BUILD_DIR PROGRAM...      (JOBS=n)
 set -u
 cd "$(dirname "$0")/.." || exit 1
+programs_only=
+[ "$1" != --programs-only ] || { programs_only=1; shift; }
 build=$1
 shift
 reports=$(mktemp -d) || exit 1
@@ -16,5 +18,9 @@ TSAN_OPTIONS=$common:suppressions=$PWD/test/support/tsan.supp:second_deadlock_st
 WKIM_SERVER=$PWD/$build/wkim-server
 export ASAN_OPTIONS LSAN_OPTIONS UBSAN_OPTIONS TSAN_OPTIONS WKIM_SERVER
 export TEST_TIMEOUT=1800 WKIM_SANITIZED=1
+if [ -n "$programs_only" ]; then
+    sh test/suites.sh "sh test/run.sh $*" "sh test/reports.sh $reports"
+    exit
+fi
 sh test/suites.sh "sh test/run.sh $*" "sh test/sim/run.sh $build 1 100 100" \
     "python3 test/api/run.py --slow --jobs 2" "python3 test/cluster/cluster.py" "sh test/sdk/run.sh" "sh test/reports.sh $reports"

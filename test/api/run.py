@@ -19,6 +19,9 @@ import time
 
 import server as srv
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "runner"))
+import results
+
 HERE = pathlib.Path(__file__).resolve().parent
 FIRST_PORT, PORTS = 27000, 80
 PATIENCE = 6                                # times the seconds below, with --slow
@@ -44,20 +47,6 @@ def others():
     return [(p.stem, [], [], 300) for p in sorted(HERE.glob("test_*.py")) if p.stem not in known]
 
 
-def counts(text, code):
-    """(passed, failed) from what unittest printed; a suite that says nothing failed once."""
-    ran = re.findall(r"^Ran (\d+) tests? in", text, re.M)
-    bad = re.findall(r"^FAILED \((.*)\)$", text, re.M)
-    skipped = sum(map(int, re.findall(r"skipped=(\d+)", text)))
-    failed = sum(map(int, re.findall(r"(?:failures|errors)=(\d+)", bad[-1]))) if bad else 0
-    total = int(ran[-1]) if ran else 0
-    if code and not failed:
-        failed = 1
-    if not code and total == 0:
-        failed = 1
-    return max(0, total - skipped - min(failed, total)), failed
-
-
 def run(place, suite, quick, slow):
     name, fast, full, limit = suite
     if slow:
@@ -70,7 +59,8 @@ def run(place, suite, quick, slow):
         if name in NEED_SERVER:
             server = srv.Server(ports=ports).start()
             env["WKIM_API"] = server.base
-        done = subprocess.run([sys.executable, "-W", "ignore", HERE / (name + ".py"), *(fast if quick else full)],
+        done = subprocess.run([sys.executable, "-W", "ignore", HERE / (name + ".py"), "-v",
+                               *(fast if quick else full)],
                               env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               timeout=limit, check=False, errors="replace")
         text, code = done.stdout + done.stderr, done.returncode
@@ -83,14 +73,14 @@ def run(place, suite, quick, slow):
             server.close()
     except AssertionError as e:
         text, code = text + str(e), 1
-    passed, failed = counts(text, code)
-    return name, passed, failed, time.monotonic() - began, text
+    return name, results.count(text, code), time.monotonic() - began, text
 
 
 def notes(text):
-    """Lines in which a suite tells its figures, known limits and skips."""
-    return [line for line in text.splitlines() if re.search(
-        r"as specified|known limit|as recorded|acknowledged|skipped|^seed ", line)
+    """Lines in which a suite tells its figures and known limits."""
+    printed = text.split(" (__main__.")[0].rpartition("\n")[0]     # unittest's own lines follow
+    return [line for line in printed.splitlines() if re.search(
+        r"as specified|known limit|as recorded|acknowledged|^seed ", line)
         and not line.startswith("{")]
 
 
@@ -106,20 +96,22 @@ def main():
         print("0 passed, 1 failed")
         return 1
     chosen = [s for s in SUITES + others() if not a.name or s[0] in a.name]
-    passed = failed = 0
+    unknown = set(a.name) - {s[0] for s in chosen}
+    if unknown:
+        parser.error("no such suite: " + ", ".join(sorted(unknown)))
+    total = results.Counts()
     with concurrent.futures.ThreadPoolExecutor(a.jobs) as pool:
         for one in concurrent.futures.as_completed(
                 pool.submit(run, i, s, a.quick, a.slow) for i, s in enumerate(chosen)):
-            name, good, bad, seconds, text = one.result()
-            passed, failed = passed + good, failed + bad
-            print("%s %-18s %3d passed, %d failed, %.1f s" % (
-                "FAILED" if bad else "ok    ", name, good, bad, seconds), flush=True)
+            name, counts, seconds, text = one.result()
+            total += counts
+            print("%s %-18s %s, %.1f s" % (counts.label, name, counts, seconds), *results.skip_notes(text),
+                  sep="\n", flush=True)
             for line in notes(text):
                 print("         " + line.lstrip(".FE"), flush=True)
-            if bad:
+            if counts.failed:
                 print(text[-12000:], flush=True)
-    print("%d passed, %d failed" % (passed, failed))
-    return 1 if failed or not passed else 0
+    return results.finish(total)
 
 
 if __name__ == "__main__":

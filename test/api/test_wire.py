@@ -357,7 +357,6 @@ class Replay:
         self.scenario, self.server = scenario, None
         self.better = BETTER.get(scenario["name"])
         self.links = {name: Link(conn) for name, conn in scenario["conns"].items()}
-        self.later = set()
         for name, link in self.links.items():
             self.recorded(name, link)
 
@@ -424,7 +423,7 @@ class Replay:
         return sorted(out, key=lambda e: e[:3])
 
     def run(self):
-        """Differences as text; None when a route is missing."""
+        """Differences as text."""
         events = self.events()
         last, began = 0, time.monotonic()
         try:
@@ -434,8 +433,7 @@ class Replay:
                 if step.get("dir") == "c2s" and self.scenario["name"] in PACED:
                     time.sleep(max(0, began + at / 1000 - time.monotonic()))
                 if side == 0:
-                    if not self.setup(step):
-                        return None
+                    self.setup(step)
                 else:
                     self.step(step)
         finally:
@@ -449,8 +447,7 @@ class Replay:
         self.catch_up()
         status, _ = self.server.call(step["method"], step["path"], step["body"])
         if status == 501:
-            self.later.add(step["path"])
-        return status != 501
+            raise AssertionError("%s is not implemented (501)" % step["path"])
 
     def catch_up(self):
         """What the recorded server had said by now should be here too.
@@ -570,7 +567,8 @@ class Wire(srv.Running, unittest.TestCase):
 
     def test_recorded_clients_are_served_as_specified(self):
         servers, scenarios = self.servers(), [s for s in load() if not self.only or self.only in s["name"]]
-        skipped, bad, lock = collections.Counter(), {}, threading.Lock()
+        self.assertTrue(scenarios, "no scenario matches")
+        bad, lock = {}, threading.Lock()
 
         def family(members):
             for s in members:
@@ -581,9 +579,7 @@ class Wire(srv.Running, unittest.TestCase):
                 except Exception as e:              # shown with the others below
                     result = [("replay", "no error", "%s: %s" % (type(e).__name__, e))]
                 with lock:
-                    if result is None:
-                        skipped.update(replay.later)
-                    elif result:
+                    if result:
                         bad[s["name"]] = result
                     if self.show:
                         print(s["name"], {n: link.new.lines for n, link in replay.links.items()})
@@ -598,9 +594,8 @@ class Wire(srv.Running, unittest.TestCase):
             self.assertTrue(s.alive())
         names = {s["name"] for s in scenarios}
         self.assertEqual(set(BETTER) - {s["name"] for s in load()}, set())
-        print("%d scenarios as specified, %d of them by a better rule, %d failed, %d skipped (501: %s)" % (
-            len(names - set(bad)) - sum(skipped.values()), len(names & set(BETTER) - set(bad)),
-            len(bad), sum(skipped.values()), ", ".join(skipped) or "-"))
+        print("%d scenarios as specified, %d of them by a better rule, %d failed" % (
+            len(names - set(bad)), len(names & set(BETTER) - set(bad)), len(bad)))
 
 
 if __name__ == "__main__":

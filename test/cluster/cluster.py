@@ -7,6 +7,9 @@ import pathlib
 import sys
 import unittest
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "runner"))
+import results
+
 HERE = pathlib.Path(__file__).resolve().parent
 
 
@@ -15,9 +18,7 @@ def main():
     names = [a for a in sys.argv[1:] if not a.startswith("-")] or sorted(p.stem for p in HERE.glob("test_*.py"))
     suite = unittest.defaultTestLoader.loadTestsFromNames(names)
     done = unittest.TextTestRunner(stream=sys.stdout, verbosity=2 if "-v" in sys.argv else 1).run(suite)
-    failed = len(done.failures) + len(done.errors)
-    print("%d passed, %d failed" % (max(0, done.testsRun - failed), failed))
-    return 1 if failed or not done.testsRun else 0
+    return results.finish_unittest(done)
 
 
 if __name__ == "__main__":

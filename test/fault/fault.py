@@ -15,6 +15,9 @@ import subprocess
 import sys
 import time
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "runner"))
+import results
+
 HERE = pathlib.Path(__file__).resolve().parent
 FIRST_PORT, PORTS = 28500, 100              # of a suite
 SUITES = ["test_damage", "test_process", "test_storage", "test_space", "test_descriptors",    # slowest first
@@ -30,14 +33,12 @@ def run(place, name, form):
         env["WKIM_FAULT_" + form.strip("-").upper()] = "1"
     began = time.monotonic()
     try:
-        done = subprocess.run([sys.executable, "-W", "ignore", HERE / (name + ".py")], env=env, text=True,
+        done = subprocess.run([sys.executable, "-W", "ignore", HERE / (name + ".py"), "-v"], env=env, text=True,
                               stdin=subprocess.DEVNULL, capture_output=True, timeout=LIMIT_S[form], check=False)
         text, code = done.stdout + done.stderr, done.returncode
     except subprocess.TimeoutExpired as e:
         text, code = "%s\nnot finished in time" % (e.stdout or b"").decode("utf-8", "replace"), 1
-    ran = sum(map(int, re.findall(r"^Ran (\d+) tests? in", text, re.M)))
-    bad = sum(map(int, re.findall(r"(?:failures|errors)=(\d+)", text))) or int(code != 0 or ran == 0)
-    return name, max(0, ran - bad), bad, time.monotonic() - began, text
+    return name, results.count(text, code), time.monotonic() - began, text
 
 
 def main():
@@ -49,18 +50,17 @@ def main():
     unknown = set(a.name) - set(SUITES)
     if unknown:
         sys.exit("fault: no such suite: %s (there are %s)" % (", ".join(unknown), ", ".join(SUITES)))
-    passed = failed = 0
+    total = results.Counts()
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         for one in concurrent.futures.as_completed(
                 pool.submit(run, i, name, a.form) for i, name in enumerate(a.name or SUITES)):
-            name, good, bad, seconds, text = one.result()
-            passed, failed = passed + good, failed + bad
-            print("%s %s, %.0f s" % ("FAILED" if bad else "ok    ", name, seconds))
-            print(text[-20000:] if bad else "\n".join(
+            name, counts, seconds, text = one.result()
+            total += counts
+            print("%s %s, %.0f s" % (counts.label, name, seconds), *results.skip_notes(text), sep="\n")
+            print(text[-20000:] if counts.failed else "\n".join(
                 "         " + line.lstrip(".") for line in text.splitlines() if re.search(
-                    r"serves again|skipped|lost", line)), flush=True)
-    print("%d passed, %d failed" % (passed, failed))
-    return 1 if failed or not passed else 0
+                    r"serves again|\blost\b", line)), flush=True)
+    return results.finish(total)
 
 
 if __name__ == "__main__":

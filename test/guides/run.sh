@@ -5,9 +5,7 @@ set -u
 cd "$(dirname "$0")/../.." || exit 1
 [ $# -gt 0 ] || set -- README.md README.zh-CN.md examples/*/README.md
 if [ "$(id -u)" != 0 ] || ! command -v systemd-nspawn >/dev/null; then
-    echo "skipped, needs root and systemd-nspawn: the commands of $*"
-    echo "0 passed, 0 failed"
-    exit 0
+    exec python3 test/runner/results.py skip "root and systemd-nspawn are needed for the commands of $*"
 fi
 place=$PWD/build/guides
 home=/srv/libwkim

@@ -7,7 +7,8 @@ sim=$1/test/sim/sim nodes=$1/test/sim/nodes/nodes first=$2 passed=0 failed=0
 [ "$first" != fresh ] || first=$(od -An -N4 -tu4 /dev/urandom | tr -d ' ')
 here=$(dirname "$0")
 run() {
-    if out=$("$@" 2>&1); then :; else echo "$out" | grep -v '^seed .* ok' | tail -20; fi
+    rc=0
+    if out=$("$@" 2>&1); then :; else rc=1; echo "$out" | grep -v '^seed .* ok' | tail -20; fi
     line=$(echo "$out" | grep -E '^[0-9]+ passed, [0-9]+ failed' | tail -1)
     p=${line%% passed*} f=${line#*passed, }
     f=${f%% failed*}
@@ -16,6 +17,7 @@ run() {
         f=$(echo "$out" | grep -c '^FAILED')
         [ "$p" -gt 0 ] || f=1
     fi
+    [ "$f" -gt 0 ] || f=$rc
     passed=$((passed + p)) failed=$((failed + f))
 }
 run "$sim" --scenario all

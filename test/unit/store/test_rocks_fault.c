@@ -105,7 +105,7 @@ static int setup_small(void **state)
     if (mount("tmpfs", f->dir, "tmpfs", 0, "size=16m") == 0)
         fixture_open(f);
     else
-        print_message("a_full_disk: not run, a small file system needs root: %s\n",
+        print_message("skipped: a_full_disk: a small file system needs root: %s\n",
                       strerror(errno));
     *state = f;
     return 0;

@@ -55,7 +55,7 @@ EXAMPLES := $(sort $(wildcard examples/*.c))
 # What a bare Debian 12, Debian 13 or Ubuntu 24.04 needs; `make deps` installs only what is missing.
 DEPS_BUILD := gcc g++ make pkg-config libc6-dev libevent-dev libnghttp2-dev libwebsockets-dev librocksdb-dev libsnappy-dev \
 	libprotobuf-c-dev protobuf-c-compiler libjansson-dev libssl-dev libcurl4-openssl-dev libyaml-dev zlib1g-dev libjemalloc-dev
-DEPS_TEST := abigail-tools libcmocka-dev python3 openssl
+DEPS_TEST := iproute2 abigail-tools libcmocka-dev python3 openssl
 DEPS_WEB := $(if $(shell command -v npm),,nodejs npm) ca-certificates
 DEPS_SDK := $(if $(shell command -v go),,golang-go) python3-pip
 DEPS_GUIDES := systemd-container
@@ -193,7 +193,8 @@ check: deps ## install what is missing, build, pass the tests
 	$(call install_deps,$(DEPS_TEST))
 	@$(MAKE) -j$(JOBS) --no-print-directory all examples $(TEST_BIN) $(SIMS)
 	@sh test/suites.sh "python3 test/tidy/tidy.py" "JOBS=$(JOBS) sh test/run.sh $(TEST_BIN)" \
-	  "sh test/examples.sh $(B)" "sh test/abi/run.sh $(B)" "python3 test/abi/frozen.py $(B)" "sh test/sim/run.sh $(B) 1 200 200" "python3 test/api/run.py --quick"
+	  "sh test/examples.sh $(B)" "sh test/abi/run.sh $(B)" "python3 test/abi/frozen.py $(B)" \
+	  --parallel "python3 test/api/run.py --quick" "sh test/sim/run.sh $(B) 1 200 200"
 
 abi: lib ## exported names, headers alone, abidiff against frozen versions, old programs
 	$(call install_deps,$(DEPS_TEST))
@@ -272,9 +273,11 @@ dist: ## source archive
 # ---- longer suites -------------------------------------------------------------------------------------
 integration: all examples web $(B)/test/flood/strangers $(B)/test/fault/shim.so ## real processes, real SDKs, kill -9
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) $(DEPS_GUIDES))
-	@sh test/suites.sh "python3 test/api/run.py" "sh test/sdk/run.sh" "sh test/sdk/run.sh defaults" "python3 test/flood/flood.py --short" \
-	  "python3 test/fault/fault.py --short" "python3 test/cluster/cluster.py" "sh test/network.sh python3 test/nemesis/nemesis.py --rounds 5 kill stop freeze cut_off mute bridge" "sh test/guides/run.sh" \
-	  "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" "sh test/network.sh python3 bindings/cpp/test/run.py"
+	@sh test/suites.sh "sh test/sdk/run.sh" "sh test/sdk/run.sh defaults" "python3 test/flood/flood.py --short" \
+	  "sh test/guides/run.sh" \
+	  "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" "sh test/network.sh python3 bindings/cpp/test/run.py" \
+	  --parallel "python3 test/cluster/cluster.py" "python3 test/api/run.py" "python3 test/fault/fault.py --short" \
+	  "sh test/network.sh python3 test/nemesis/nemesis.py --rounds 5 kill stop freeze cut_off mute bridge"
 
 .PHONY: nodes
 nodes: all ## clients and calls spread over three nodes, of which some are killed: SDKs, recorded calls, scenarios

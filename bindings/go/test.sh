@@ -16,8 +16,4 @@ case $(go env GOVERSION) in go1.19* | go1.20*) pointers=GODEBUG=cgocheck=2 ;; es
 rc=0
 sh "$root/test/network.sh" env "$pointers" go test -race -count=1 -timeout 300s -v "$@" . >"$build/log" 2>&1 || rc=$?
 grep -v '^=== RUN' "$build/log"
-if grep -q '^0 passed, 0 failed' "$build/log"; then exit 0; fi
-failed=$(grep -c '^--- FAIL' "$build/log" || true)
-if [ "$rc" -ne 0 ] && [ "$failed" = 0 ]; then failed=1; fi
-echo "$(grep -c '^--- PASS' "$build/log" || true) passed, $failed failed"
-exit "$rc"
+exec python3 "$root/test/runner/results.py" count "$rc" <"$build/log"

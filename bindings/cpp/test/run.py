@@ -118,7 +118,6 @@ class Cpp(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    done = unittest.main(exit=False).result
-    failed = len(done.failures) + len(done.errors)
-    print("%d passed, %d failed" % (max(0, done.testsRun - failed), failed))
-    sys.exit(failed > 0)
+    sys.path.append(str(ROOT / "test/runner"))
+    import results
+    sys.exit(results.finish_unittest(unittest.main(exit=False).result))

@@ -781,7 +781,6 @@ class Pages(Folder):
 if __name__ == "__main__":
     signal.signal(signal.SIGINT, signal.default_int_handler)    # a shell's background jobs ignore it, examples too then
     faulthandler.dump_traceback_later(10 * LIMIT, exit=True)
-    result = unittest.main(exit=False, verbosity=2).result
-    failed = len(result.failures) + len(result.errors)
-    print("%d passed, %d failed" % (result.testsRun - failed, failed))
-    sys.exit(failed > 0)
+    sys.path.append(os.path.join(os.path.dirname(__file__), "../../../test/runner"))
+    import results
+    sys.exit(results.finish_unittest(unittest.main(exit=False, verbosity=2).result))

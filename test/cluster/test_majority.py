@@ -8,7 +8,7 @@ from three import srv
 
 OPTIONS = {"cluster": {"joinToken": "secret", "slotCount": 4}}
 ROOMS = ["room%d" % i for i in range(12)]
-WAY_OUT = "TROUBLE.md"
+WAY_OUT = "docs/operations.md#the-majority-is-lost"
 
 
 class Majority(three.Running, unittest.TestCase):
@@ -44,7 +44,7 @@ class Majority(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertTrue(all(applied(node) == applied(one) for one in others)), 30)
 
     def leave_behind(self, survivor):
-        """As server/TROUBLE.md says; returns a node that has joined the new cluster."""
+        """As docs/operations.md says; returns a node that has joined the new cluster."""
         srv.eventually(lambda: self.says(1, WAY_OUT, survivor, "status"), 30)
         self.assertEqual(survivor.stop(), 0)
         self.says(0, "may be missing", survivor, "export", "--out", survivor.root / "bundle")

@@ -1,0 +1,105 @@
+#!/bin/bash
+# Setup, failures and assertions for the <!-- test: ... --> comments of the manual.
+# manual.py runs them in the page's temporary directory and limits their time.
+
+CHANNELS=(team room{1..15})
+
+stop_all() {
+    for lock in */run/wkim.lock; do
+        [ ! -e "$lock" ] || wkim-server stop --timeout 0 --set "rootDir=${lock%/run/*}" || true
+    done
+}
+
+crash() {
+    for n; do kill -KILL "$(cat "node$n/run/wukongim.pid")"; done
+    for n; do
+        while curl -s -o /dev/null "127.0.0.1:501$n/livez"; do sleep 0.1; done
+    done
+}
+
+await_healthy() {
+    for n; do
+        until wkim-server status -c "node$n.yaml"; do sleep 0.2; done
+    done
+}
+
+await_status() { # NODE TEXT
+    until wkim-server status -c "node$1.yaml" | grep -F "$2"; do sleep 0.2; done
+}
+
+# A backup waits until the node has applied every acknowledged write.
+await_applied() {
+    wkim-server backup barrier -c "node$1.yaml"
+}
+
+send() { # PORT CHANNEL
+    curl -fsS "127.0.0.1:$1/message/send" -d '{"from_uid": "anna", "channel_id": "'"$2"'",
+        "channel_type": 2, "client_msg_no": "hello-1", "payload": "aGk="}'
+}
+
+write_messages() {
+    for channel in "${CHANNELS[@]}"; do send 5011 "$channel"; done
+}
+
+# The node serves the messages of write_messages and accepts a new one.
+has_messages() {
+    for channel in "${CHANNELS[@]}"; do
+        curl -fsS --retry 10 --retry-delay 1 \
+            "127.0.0.1:501$1/channel/last_message?channel_id=$channel&channel_type=2" |
+            grep -F '"payload":"aGk="'
+    done
+    send "501$1" "new$RANDOM"
+}
+
+fresh_cluster() {
+    stop_all
+    rm -rf node[123]
+    cp examples/three-nodes/node?.yaml .
+    for n in 1 2 3; do wkim-server -d -c "node$n.yaml" & done
+    wait
+    write_messages
+    await_healthy 3 2 1
+}
+
+single_node() { # [OPTION...]
+    stop_all
+    echo 'rootDir: single' >wk.yaml
+    wkim-server -d -c wk.yaml "$@"
+    send 5001 team
+}
+
+wukongim_data() {
+    mkdir old
+    tar xzf "$REPOSITORY/test/vectors/import-v2/single.tar.gz" -C old --strip-components=1
+    echo 'rootDir: new' >wk.yaml
+}
+
+# Logs in by JSON-RPC, optionally writes to the robot, and waits for EXPECTED in the replies.
+client() { # UID TOKEN EXPECTED [TEXT]
+    local received='' part payload
+    until exec 3<>/dev/tcp/127.0.0.1/5100; do sleep 0.2; done
+    printf '{"jsonrpc":"2.0","id":"1","method":"connect","params":%s}' \
+        '{"uid":"'"$1"'","token":"'"$2"'","deviceFlag":1}' >&3
+    if [ $# -gt 3 ]; then
+        payload=$(printf '{"type":1,"content":"%s"}' "$4" | base64 -w0)
+        printf '{"jsonrpc":"2.0","id":"2","method":"send","params":%s}' \
+            '{"channelId":"robot","channelType":1,"payload":"'"$payload"'"}' >&3
+    fi
+    while [[ $received != *"$3"* ]]; do
+        read -r -t 30 -d '}' part <&3
+        received+="$part}"
+        echo "$part}"
+    done
+    exec 3>&-
+}
+
+can_login() { client "$1" "$2" '"reasonCode":1'; }
+cannot_login() { client "$1" "$2" '"code":2,'; }
+
+# Runs the program of embedding.md and chats with it.
+chat_with_bot() {
+    python3 bot.py &
+    trap 'kill $!; wait' EXIT
+    cannot_login anna wrong
+    client anna apple '"fromUid":"robot"' hello
+}

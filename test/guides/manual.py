@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+"""Runs the commands of the manual, each page in an empty directory (make guides).
+
+usage: sh test/network.sh python3 test/guides/manual.py BUILD_DIR [PAGE...]
+"""
+
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import guides
+
+ROOT = Path(__file__).resolve().parents[2]
+PAGES = ["cluster", "operations", "security", "backend", "migration", "embedding"]
+STEP = re.compile(r"^<!-- (test|save): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
+guides.SECONDS = 120
+
+
+def run(reader, commands):
+    reader.start(commands)
+    reader.finish()
+
+
+def run_fixture(reader, commands):
+    run(reader, f'. "$REPOSITORY/test/guides/fixtures.sh"; {commands}')
+
+
+def follow_page(reader):
+    text, save_as = reader.page.read_text(), None
+    if "```sh\n" not in text:
+        raise guides.Wrong("the page has no commands")
+    for step in STEP.finditer(text):
+        directive, argument, language, block = step.groups()
+        try:
+            if directive == "test":
+                run_fixture(reader, argument)
+            elif directive == "save":
+                save_as = argument
+            elif save_as:
+                Path(save_as).write_text(block)
+                save_as = None
+            elif language == "sh":
+                run(reader, block)
+            elif language == "text":
+                reader.expect(block)
+            elif language not in ("mermaid", "json"):
+                link = re.findall(r"\]\(([^)#:]+)\)", text[: step.start()])[-1]
+                guides.do(reader, language, block, link, False)
+        except guides.Wrong as error:
+            line = text.count("\n", 0, step.start()) + 1
+            raise guides.Wrong(f"line {line}: {error}") from None
+
+
+def run_cluster(reader):
+    """The launcher prints working links, stops on Ctrl-C and keeps the data."""
+    launch = f'bash "{reader.page}" wkim-server "local cluster"'
+    for fixture in ("write_messages", "has_messages 3"):
+        reader.start("exec " + launch)
+        reader.expect("cluster ready")
+        pids = re.findall(r"\(pid (\d+)\)", reader.output())
+        links = re.findall(r"(?:api|console): (http\S+)", reader.output())
+        if len(pids) != 3 or len(links) != 6:
+            raise guides.Wrong("expected three nodes with their links")
+        run(reader, "\n".join(f"curl -fsS -o /dev/null {link}" for link in links))
+        run_fixture(reader, fixture)
+        run(reader, f"{launch} 2>&1 | grep 'already running'")
+        run(reader, f"{launch}2 2>&1 | grep 'did not start'")
+        reader.leave()
+        if any(Path("/proc", pid).exists() for pid in pids):
+            raise guides.Wrong("a node survived Ctrl-C")
+
+
+def passes(name):
+    reader, started = guides.Reader(ROOT / name), time.monotonic()
+    with tempfile.TemporaryDirectory(prefix="wkim-guide-") as directory:
+        os.chdir(directory)
+        Path("examples").symlink_to(ROOT / "examples")
+        try:
+            (follow_page if name.endswith(".md") else run_cluster)(reader)
+            print(f"ok      {name} ({time.monotonic() - started:.0f} s)", flush=True)
+            return True
+        except guides.Wrong as error:
+            print(f"FAILED  {name}: {error}\n{reader.output()[-3000:]}", flush=True)
+            return False
+        finally:
+            try:
+                reader.leave()
+            finally:
+                cleanup = '. "$REPOSITORY/test/guides/fixtures.sh"; stop_all'
+                subprocess.run(["bash", "-c", cleanup], capture_output=True, check=True)
+                os.chdir(ROOT)
+
+
+def passes_in_own_network(name):
+    command = ["sh", ROOT / "test/network.sh", sys.executable, __file__, sys.argv[1], name]
+    result = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
+    report, _, summary = result.stdout.rstrip().rpartition("\n")
+    print(report, flush=True)
+    return summary == "1 passed, 0 failed"
+
+
+def main():
+    # Background jobs ignore SIGINT, and the commands under test would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    build = Path(sys.argv[1]).resolve()
+    for name in list(os.environ):
+        if name.startswith("WK_"):
+            del os.environ[name]
+    os.environ.update(
+        PATH=f"{build}:{os.environ['PATH']}",
+        PYTHONPATH=str(build / "python"),
+        REPOSITORY=str(ROOT),
+        no_proxy="*",
+    )
+    names = sys.argv[2:] or ["server/run-cluster.sh", *(f"docs/{page}.md" for page in PAGES)]
+    if len(names) == 1:
+        passed = int(passes(names[0]))
+    else:
+        with ThreadPoolExecutor(2) as pool:
+            passed = sum(pool.map(passes_in_own_network, names))
+    print(f"{passed} passed, {len(names) - passed} failed")
+    return int(passed != len(names))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -79,6 +79,9 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_MOVE:
         rc = main_judge(s);
         return rc ? rc : wk_change(s->config, s->options);
+    case WK_COMMAND_UPGRADE:
+        rc = main_judge(s);
+        return rc ? rc : wk_upgrade(s->config);
     case WK_COMMAND_BACKUP:
         rc = main_judge(s);
         return rc ? rc : wk_backup_command(s->config, s->options->word);

@@ -83,6 +83,8 @@ static const struct {
     {"discard NODE", WK_COMMAND_DISCARD, "remove a permanently lost node from the cluster"},
     {"lead SLOT NODE", WK_COMMAND_LEAD, "set the leader of a slot; node 0: automatic"},
     {"move SLOT FROM TO", WK_COMMAND_MOVE, "move a slot's replica or leadership to another node"},
+    {"upgrade", WK_COMMAND_UPGRADE,
+     "enable new features once every node runs this release; no rollback afterwards"},
     {"backup NAME", WK_COMMAND_BACKUP, "save the data of the running server in <backup.dir>/NAME"},
     {"check-backup DIR", WK_COMMAND_CHECK_BACKUP, "verify a backup; exit 1 if it is unusable"},
     {"restore DIR", WK_COMMAND_RESTORE, "restore a backup into an empty dataDir"},

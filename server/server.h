@@ -40,6 +40,8 @@ int wk_status_print(const wkim_config *cfg);
 /* change.c: leave, stay, remove, discard, lead, move.  The exit code: 0 done, 1 refused, 2 no
  * server answers. */
 int wk_change(const wkim_config *cfg, const struct wk_options *o);
+/* upgrade.c: the same exit codes. */
+int wk_upgrade(const wkim_config *cfg);
 /* ask.c: POST with a body, else GET.  0 with *out, owned; 1: refused, -1: no answer; the reason
  * was printed. */
 int wk_ask(const wkim_config *cfg, const char *path, const char *body, json_t **out);

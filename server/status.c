@@ -16,14 +16,31 @@ static void status_print_nodes(const json_t *nodes)
     json_t *node;
     size_t i;
 
-    printf("%-6s %-8s %-10s %8s %8s  %s\n", "node", "state", "answers", "replicas", "leads",
-           "address");
-    json_array_foreach (nodes, i, node)
-        printf("%-6lld %-8s %-10s %8lld %8lld  %s\n", status_number(node, "id"),
+    printf("%-6s %-8s %-10s %8s %8s  %-21s  %s\n", "node", "state", "answers", "replicas", "leads",
+           "address", "version");
+    json_array_foreach (nodes, i, node) {
+        const char *version = json_string_value(json_object_get(node, "app_version"));
+
+        printf("%-6lld %-8s %-10s %8lld %8lld  %-21s  %s\n", status_number(node, "id"),
                json_string_value(json_object_get(node, "state")),
                json_is_true(json_object_get(node, "linked")) ? "yes" : "no",
                status_number(node, "replicas"), status_number(node, "leads"),
-               json_string_value(json_object_get(node, "addresses")));
+               json_string_value(json_object_get(node, "addresses")), version ? version : "?");
+    }
+}
+
+static void status_print_level(const json_t *all)
+{
+    const long long level = status_number(all, "level");
+    int can_rise = 1;
+    json_t *node;
+    size_t i;
+
+    json_array_foreach (json_object_get(all, "nodes"), i, node)
+        can_rise &= status_number(node, "level") > level;
+    if (level)
+        printf("feature level %lld%s\n", level,
+               can_rise ? "; `wkim-server upgrade` enables the newer features" : "");
 }
 
 static int status_lacks_majority(const json_t *waits)
@@ -60,6 +77,7 @@ int wk_status_print(const wkim_config *cfg)
         snprintf(who, sizeof(who), "node %lld", leader);
     printf("%zu of %lld slots are served, %s leads the cluster\n", served, slots, who);
     status_print_nodes(json_object_get(all, "nodes"));
+    status_print_level(all);
     json_array_foreach (waits, i, item)
         printf("- %s\n", json_string_value(json_object_get(item, "text")));
     if (status_lacks_majority(waits))

@@ -131,7 +131,7 @@ int wk_backup_file_write_head(struct wk_backup_file *f, wkim_error *err)
     const struct wk_backup_head *h = &f->head;
 
     wk_buf_str(&f->frame, MAGIC);
-    wk_buf_u32(&f->frame, WK_STORE_FORMAT);
+    wk_buf_u32(&f->frame, WK_STORE_FORMAT_OF(h->level));
     wk_buf_bytes(&f->frame, h->cluster, sizeof(h->cluster));
     wk_buf_u64(&f->frame, h->unix_ms);
     wk_buf_u32(&f->frame, h->slot_count);
@@ -191,7 +191,9 @@ int wk_backup_file_open(struct wk_backup_file *f, const char *dir, const char *n
     if (rc != WKIM_OK)
         return rc;
     struct wk_cursor c = wk_cursor(wk_buf_slice(&f->frame));
-    if (!wk_slice_eq(wk_cursor_str(&c), MAGIC) || wk_cursor_u32(&c) > WK_STORE_FORMAT)
+    const wkim_slice magic = wk_cursor_str(&c);
+    h->level = wk_store_level_of(wk_cursor_u32(&c));
+    if (!wk_slice_eq(magic, MAGIC) || h->level > WK_LEVEL_NEWEST)
         return wk_fail(err, WKIM_EVERSION, "a newer version wrote the backup %s", f->path);
     for (size_t i = 0; i < sizeof(h->cluster); i++)
         h->cluster[i] = wk_cursor_u8(&c);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include "backup/backup.h"
 #include "base/limits.h"
+#include "store/level.h"
 
 #define WK_BACKUP_ENDING ".backup"
 #define WK_BACKUP_UNFINISHED WK_BACKUP_ENDING ".part"
@@ -13,6 +14,7 @@ struct wk_backup_head {
     uint8_t cluster[WK_BACKUP_CLUSTER_BYTES];
     uint64_t unix_ms;
     uint32_t slot_count;
+    uint32_t level; /* feature level of the store */
     struct wk_row_applied applied[WK_SLOT_COUNT_MAX];
 };
 struct wk_backup_file {

@@ -51,6 +51,8 @@ static int restore_compare_head(struct restore *r)
              memcmp(h->cluster, all->cluster, sizeof(alone)))
         return wk_fail(r->err, WKIM_EINVAL, "%s is of another cluster than the files beside it",
                        r->file.path);
+    if (h->level > all->level)
+        all->level = h->level;
     if (h->unix_ms < all->unix_ms)
         all->unix_ms = h->unix_ms;
     for (uint32_t i = 0; i < h->slot_count; i++) {
@@ -147,6 +149,8 @@ static int restore_store(struct restore *r, const char *path)
     struct wk_store *store = NULL;
     int rc = wk_store_open(&store, path, NULL, r->err);
 
+    if (rc == WKIM_OK)
+        rc = wk_store_raise_level(store, r->newest.level, r->err);
     if (rc == WKIM_OK)
         rc = wk_txn_new(&r->txn, store);
     if (rc == WKIM_OK)

@@ -29,6 +29,7 @@ static int save_head(struct save *s, wkim_error *err)
     struct wk_backup_head *h = &s->file.head;
 
     memcpy(h->cluster, s->from->cluster, sizeof(h->cluster));
+    h->level = wk_store_level(s->from->store);
     h->unix_ms = s->from->unix_ms;
     h->slot_count = s->from->slot_count;
     for (uint32_t i = 0; i < h->slot_count; i++) {

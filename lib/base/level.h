@@ -2,8 +2,13 @@
  * level, so that nodes of two releases can work together.  The level never goes down. */
 #ifndef WK_BASE_LEVEL_H
 #define WK_BASE_LEVEL_H
+#include <wkim/version.h>
 
 #define WK_LEVEL_1 1u /* release 0.1 */
 #define WK_LEVEL_2 2u /* release 0.2 */
 #define WK_LEVEL_NEWEST WK_LEVEL_2
+
+/* A release as nodes tell it to each other.  It is only displayed; the level decides. */
+#define WK_RELEASE(major, minor, patch) ((major) << 16 | (minor) << 8 | (patch))
+#define WK_RELEASE_THIS WK_RELEASE(WKIM_VERSION_MAJOR, WKIM_VERSION_MINOR, WKIM_VERSION_PATCH)
 #endif

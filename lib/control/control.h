@@ -78,10 +78,17 @@ void wk_control_self(struct wk_control *k, struct wk_members_claim *out);
  * WKIM_ENOMEM.  Any thread */
 int wk_control_document(struct wk_control *k, struct wk_members *out);
 
+/* The WK_RELEASE that another member ran when it was last seen; 0: unknown.  Any thread */
+uint32_t wk_control_release(struct wk_control *k, const struct wk_members_node *n);
+/* WKIM_OK if every member is reachable and supports the level; else err names one.  Any thread */
+int wk_control_check_level(struct wk_control *k, const struct wk_members *m, uint32_t level,
+                           struct wkim_error *err);
+
 /* What this node knows of a cluster, which may be itself alone. */
 struct wk_control_view {
     const struct wk_cluster *cluster;
     const struct wk_members *m;
+    struct wk_control *peers; /* knows the releases of the others; NULL: there are none */
     uint16_t self;
     uint32_t control; /* its leader counts as the controller: WK_SLOT_CONTROL if there is one */
 };

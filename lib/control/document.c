@@ -1,6 +1,7 @@
 /* The newest document that this node has: stored, handed to the shards, told to the node. */
 #include "control/internal.h"
 #include "base/mem.h"
+#include "store/level.h"
 
 void wk_control_document_unref(struct wk_control_document *d)
 {
@@ -16,10 +17,14 @@ static int document_store(struct wk_control *k, const struct wk_members *m, bool
                           struct wkim_error *err)
 {
     struct wk_buf b = WK_BUF_INIT;
+    int rc = wk_store_raise_level(k->opt.store, m->level, err);
 
+    if (rc != WKIM_OK)
+        return rc;
+    flush |= k->newest && m->level > k->newest->m.level; /* or a restart could lower the level */
     wk_members_encode(m, 0, &b);
-    const int rc = b.oom ? wk_fail(err, WKIM_ENOMEM, "out of memory")
-                         : wk_control_own_put(k, "document", wk_buf_slice(&b), flush, err);
+    rc = b.oom ? wk_fail(err, WKIM_ENOMEM, "out of memory")
+               : wk_control_own_put(k, "document", wk_buf_slice(&b), flush, err);
     wk_buf_fini(&b);
     return rc;
 }

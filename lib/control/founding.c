@@ -1,5 +1,6 @@
 /* Until this node belongs to a cluster: it founds one with others, or joins one.  @home */
 #include "control/internal.h"
+#include "store/level.h"
 
 #define FOUNDING_WAIT_MS 500u /* for nodes of the list that come a moment later */
 
@@ -66,10 +67,11 @@ static void founding_record(const struct wk_control *k, uint16_t id, struct wk_m
 
 /* Who is in the list and has not come yet gets his replicas all the same: a slot has as many voters
  * as it is meant to have from its first entry on.  Nobody has the uuid. */
-static int founding_await(const struct wk_control *k, uint16_t id, struct wk_members_node *out)
+static int founding_await(const struct wk_control *k, uint16_t id, uint32_t level,
+                          struct wk_members_node *out)
 {
     *out = (struct wk_members_node){
-        .id = id, .state = WK_MEMBERS_AWAITED, .weight = 1, .level = k->opt.self.level
+        .id = id, .state = WK_MEMBERS_AWAITED, .weight = 1, .level = level
     };
     return wk_clock_random(k->opt.clock, out->uuid, sizeof(out->uuid));
 }
@@ -91,7 +93,9 @@ static void founding_propose(struct wk_control *k)
         return;
     uint32_t there = c.n_nodes = 1;
     ids[0] = k->own.id;
-    if (!k->holds)
+    if (k->holds) /* existing data keeps its level, so that the node can still roll back */
+        c.level = wk_store_level(k->opt.store);
+    else
         there = wk_found_nodes(k->found, ids, &c.n_nodes);
     if (there < c.n_nodes && k->home->now_ms < k->leads_ms + FOUNDING_WAIT_MS)
         return;
@@ -100,7 +104,7 @@ static void founding_propose(struct wk_control *k)
         c.level = nodes[i].level < c.level ? nodes[i].level : c.level;
     }
     for (uint32_t i = there; i < c.n_nodes; i++)
-        if (founding_await(k, ids[i], &nodes[i]) != WKIM_OK)
+        if (founding_await(k, ids[i], c.level, &nodes[i]) != WKIM_OK)
             return;
     wk_members_command(&b, &c);
     wk_control_propose(k, &b);

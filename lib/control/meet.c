@@ -43,8 +43,11 @@ void wk_control_meet_told(struct wk_control *k, const struct wk_members_claim *c
     struct wk_members_claim *met = &k->met[c->id];
 
     pthread_mutex_lock(&k->lock);
-    if (met->id && met->boot == c->boot)
+    if (met->id && met->boot == c->boot) {
+        const uint32_t release = met->release; /* a pulse does not repeat it */
         meet_note(met, c);
+        met->release = release;
+    }
     pthread_mutex_unlock(&k->lock);
 }
 

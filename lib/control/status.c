@@ -3,6 +3,7 @@
  * Notes are made where their reasons are known: by a node that belongs to no cluster yet, else by
  * the controller's leader, whose text comes to the others with each pulse. */
 #include "control/internal.h"
+#include "base/level.h"
 
 /* ---- what is waited for ---------------------------------------------------------------------- */
 
@@ -91,6 +92,9 @@ static uint16_t status_leader(const struct wk_control_view *v, uint16_t heard)
 static void status_node(const struct wk_control_view *v, const struct wk_members_node *n,
                         struct wk_buf *out)
 {
+    const uint32_t release = n->id == v->self ? WK_RELEASE_THIS
+                             : v->peers       ? wk_control_release(v->peers, n)
+                                              : 0;
     uint32_t replicas = 0, leads = 0;
 
     for (uint32_t i = 0; i < v->m->n_slots; i++) {
@@ -105,6 +109,9 @@ static void status_node(const struct wk_control_view *v, const struct wk_members
     status_text(out, "addresses", n->addresses);
     status_text(out, "api", n->api);
     status_text(out, "zone", n->zone);
+    if (release)
+        wk_buf_printf(out, ",\"app_version\":\"%u.%u.%u\"", release >> 16, release >> 8 & 0xff,
+                      release & 0xff);
     wk_buf_u8(out, '}');
 }
 

@@ -186,7 +186,7 @@ struct wk_members_claim {
     uint64_t boot;                          /* grows with each start; as a rule its Unix time, ms */
     uint64_t earlier[WK_MEMBERS_EARLIER_BOOTS]; /* boots in its data, newest first; then 0 */
     uint64_t log_position; /* what is durable of its log; grows while the data lives */
-    uint32_t level;
+    uint32_t level, release; /* as in its hello */
 };
 struct wk_members_known {         /* what the asked node has heard under that id before */
     bool answers;                 /* on another connection, within the last 3 s */

@@ -6,6 +6,7 @@
 #include "members/note.h"
 #include "node/discovery.h"
 #include "node/data.h"
+#include "node/level.h"
 #include "node/reply.h"
 
 /* As if it had founded a cluster with all slots. */
@@ -22,7 +23,7 @@ static int cluster_of_one(const struct wkim_node *n, struct wk_members *out)
                                           .cluster = { 1 },
                                           .n_slots = wk_cluster_slot_count(n->cluster),
                                           .replicas = 1,
-                                          .level = self.level,
+                                          .level = wkim_node_level(n),
                                           .nodes = &self,
                                           .n_nodes = 1 };
 
@@ -214,6 +215,7 @@ int wkim_node_cluster(wkim_node *n, char **out)
     wk_buf_u8(&b, '{');
     wk_control_status(&(struct wk_control_view){ .cluster = n->cluster,
                                                  .m = &m,
+                                                 .peers = n->control,
                                                  .self = (uint16_t)n->set.node_id,
                                                  .control = n->control ? WK_SLOT_CONTROL : 0 },
                       &b);
@@ -296,6 +298,8 @@ int wkim_node_cluster_change(wkim_node *n, int what, uint32_t node, uint32_t slo
     const int rc = wk_api_started(n);
     if (rc != WKIM_OK)
         return rc;
+    if (what == WKIM_CLUSTER_UPGRADE)
+        return wk_node_upgrade(n, q, tag);
     if (!cluster_command(&c, what, node, slot, to))
         return wk_refuse(WKIM_EINVAL, "change %d of node %u, slot %u, to %u makes no sense", what,
                          node, slot, to);

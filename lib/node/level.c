@@ -1,25 +1,32 @@
 #include "node/level.h"
+#include "store/level.h"
 
 uint32_t wkim_node_level(const wkim_node *n)
 {
-    if (!n || !n->started)
-        return 0;
-    return n->control ? atomic_load(&n->level) : WK_LEVEL_NEWEST;
+    return n && n->started ? atomic_load(&n->level) : 0;
 }
 
-int wk_api_require_level(const struct wkim_node *n, uint32_t level, const char *feature)
+int wk_node_level_open(struct wkim_node *n, struct wkim_error *err)
 {
-    if (level <= WK_LEVEL_1)
-        return WKIM_OK;
-    const int rc = wk_api_started(n);
-    const uint32_t current = wkim_node_level(n);
+    uint32_t slots;
+    int rc = WKIM_OK;
 
-    if (rc != WKIM_OK || current >= level)
-        return rc;
-    if (current == 0)
-        return wk_refuse(WKIM_ENOLEADER, "the node has not joined its cluster yet");
-    return wk_refuse(WKIM_EUNSUPPORTED,
-                     "%s needs feature level %u, but the cluster is at level %u: install this "
-                     "release on every node, then run `wkim-server upgrade`",
-                     feature, level, current);
+    if (n->control)
+        return WKIM_OK; /* the cluster's document decides */
+    if (!n->world && wk_slot_count_get(n->store, &slots) == WKIM_ENOTFOUND)
+        rc = wk_store_raise_level(n->store, WK_LEVEL_NEWEST, err);
+    wk_node_level_reached(n, n->world ? WK_LEVEL_NEWEST : wk_store_level(n->store));
+    return rc;
+}
+
+void wk_node_level_reached(struct wkim_node *n, uint32_t level)
+{
+    uint32_t before = atomic_load(&n->level);
+
+    do {
+        if (before >= level)
+            return;
+    } while (!atomic_compare_exchange_weak(&n->level, &before, level));
+    if (before)
+        wk_log(&n->log, WK_LOG_INFO, "node", "level_raised", "from=%u to=%u", before, level);
 }

@@ -108,7 +108,8 @@ static int links_meet(void *user, const struct wk_peer_hello *h, bool proved,
 {
     const struct wkim_node *n = user;
     struct wk_members_claim claim = {
-        .id = h->node, .boot = h->boot, .log_position = h->log_position, .level = h->level
+        .id = h->node, .boot = h->boot, .log_position = h->log_position, .level = h->level,
+        .release = h->release
     };
 
     if (n->lacks_id)
@@ -220,6 +221,7 @@ static struct wk_peer_hello links_hello(const struct wkim_node *n, const struct 
     const struct wk_members_node *own = m ? wk_members_node(m, id) : NULL;
     struct wk_peer_hello h = { .node = n->lacks_id ? 0 : id,
                                .level = WK_LEVEL_NEWEST,
+                               .release = WK_RELEASE_THIS,
                                .generation = own ? own->generation : 0,
                                .addresses = wk_str(wkim_config_get(n->cfg, "cluster.serverAddr")) };
     struct wk_members_claim self;
@@ -276,7 +278,7 @@ static void links_changed(void *user, const struct wk_members *m)
     uint8_t used[WK_NODE_IDS_BYTES];
     const struct wk_peer_hello hello = links_hello(n, m, used);
 
-    atomic_store(&n->level, m->level);
+    wk_node_level_reached(n, m->level);
     if (wk_links_say(n->links, &hello) != WKIM_OK)
         wk_log(&n->log, WK_LOG_ERROR, "node", "hello_not_kept", "code=ENOMEM");
     for (uint32_t i = 0; i < m->n_nodes; i++) {
@@ -457,6 +459,7 @@ static int links_say_position(struct wkim_node *n)
     if (rc != WKIM_OK)
         return rc;
     const struct wk_peer_hello hello = links_hello(n, &m, used);
+    wk_node_level_reached(n, m.level);
     rc = wk_links_say(n->links, &hello);
     wk_members_fini(&m);
     return rc;

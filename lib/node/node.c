@@ -13,6 +13,7 @@
 #include "node/admit.h"
 #include "node/data.h"
 #include "node/hook.h"
+#include "node/level.h"
 #include "node/links.h"
 #include "node/reply.h"
 #include "node/source.h"
@@ -334,6 +335,8 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
 
     if (n->world)
         n->world->configure(n->world->user, &o);
+    if (rc == WKIM_OK)
+        rc = wk_node_level_open(n, err);
     if (rc == WKIM_OK)
         rc = wk_cluster_new(&n->cluster, &o, err);
     if (rc == WKIM_OK && im_set_cluster(n->im, n->cluster) != WKIM_OK)

@@ -31,6 +31,8 @@ int wk_peer_hello_encode(struct wk_buf *out, const struct wk_peer_hello *h, cons
     wk_buf_str16(out, h->notes);
     for (size_t i = 0; i < WK_PEER_EARLIER_BOOTS; i++)
         wk_buf_u64(out, h->earlier[i]);
+    if (h->release)
+        wk_buf_u32(out, h->release);
     if (out->oom)
         return WKIM_ENOMEM;
     return out->n <= WK_PEER_HELLO_BYTES_MAX ? WKIM_OK : WKIM_ETOOBIG;
@@ -64,6 +66,8 @@ int wk_peer_hello_decode(struct wk_peer_hello *out, wkim_slice in)
     out->notes = wk_cursor_str16(&c);
     for (size_t i = 0; i < WK_PEER_EARLIER_BOOTS && wk_cursor_left(&c) >= 8; i++)
         out->earlier[i] = wk_cursor_u64(&c);
+    if (wk_cursor_left(&c) >= 4)
+        out->release = wk_cursor_u32(&c);
     if (c.bad)
         return WKIM_EPROTO;
     memcpy(out->cluster, cluster.p, sizeof(out->cluster));

@@ -64,6 +64,7 @@ struct wk_peer_hello {
     wkim_slice addresses;  /* where it can be dialled: host:port, separated by blanks */
     wkim_slice notes;      /* ids that are taken in its cluster, a bit each (node/id.c) */
     uint64_t earlier[WK_PEER_EARLIER_BOOTS]; /* boots before this one, newest first; then 0 */
+    uint32_t release;      /* WK_RELEASE; 0: not sent, as by release 0.1 */
 };
 
 enum wk_peer_state { WK_PEER_HELLO, WK_PEER_ASKED, WK_PEER_PROOF, WK_PEER_OPEN, WK_PEER_CLOSED };

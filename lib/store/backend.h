@@ -5,7 +5,7 @@
 #ifndef WK_STORE_BACKEND_H
 #define WK_STORE_BACKEND_H
 #include <stdatomic.h>
-#include "store/store.h"
+#include "store/level.h"
 
 /* Columns by life cycle; one RocksDB column family each. */
 enum wk_column {
@@ -58,6 +58,8 @@ struct wk_store {
     void *self; /* owned: freed by ops->close */
     _Atomic int fault; /* kept by the back end: wk_store_fault */
     _Atomic bool damaged; /* likewise: wk_store_damaged */
+    _Atomic uint32_t format; /* as in the FORMAT file; 0 without one */
+    char *dir;               /* owned; NULL unless it is open for writing on disk */
 };
 
 /* Fails if opening the store for writing would delete tables that it needs. */
@@ -68,9 +70,11 @@ int wk_memory_open(struct wk_store *s, struct wkim_error *err);
 
 /* The FORMAT file of a store directory. */
 /* Checks the file of an existing store or creates directory and file of a new one. */
-int wk_format_open(const char *dir, struct wkim_error *err);
+int wk_format_open(const char *dir, uint32_t *format, struct wkim_error *err);
 /* Writes the file durably; in a checkpoint it is the last thing and marks it complete. */
-int wk_format_write(const char *dir, struct wkim_error *err);
+int wk_format_write(const char *dir, uint32_t format, struct wkim_error *err);
+/* The level for a copy of the store in dir: the newest if its file cannot be read. */
+uint32_t wk_format_level(const char *dir);
 
 /* Takes the next operation off *ops; false at the end.  The bytes are our own. */
 static inline bool wk_op_next(wkim_slice *ops, struct wk_op *op, wkim_slice *key, wkim_slice *value)

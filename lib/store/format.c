@@ -9,6 +9,7 @@
 #include "base/folder.h"
 
 #define FORMAT_HEAD "wkim store "
+#define FORMAT_LEVEL_1 WK_STORE_FORMAT_OF(WK_LEVEL_1)
 
 static int format_io_fail(struct wkim_error *err, const char *what, const char *path)
 {
@@ -27,12 +28,12 @@ static int format_join(char *out, size_t cap, const char *dir, const char *name,
     return WKIM_OK;
 }
 
-int wk_format_write(const char *dir, struct wkim_error *err)
+int wk_format_write(const char *dir, uint32_t format, struct wkim_error *err)
 {
     char path[PATH_MAX], text[64];
     const int rc = format_join(path, sizeof(path), dir, "FORMAT", err);
 
-    snprintf(text, sizeof(text), FORMAT_HEAD "%u\n", WK_STORE_FORMAT);
+    snprintf(text, sizeof(text), FORMAT_HEAD "%u\n", format);
     if (rc == WKIM_OK && !wk_folder_put(dir, "FORMAT", wk_str(text)))
         return format_io_fail(err, "write", path);
     return rc;
@@ -68,7 +69,7 @@ static int format_create(const char *dir, struct wkim_error *err)
     if (has)
         rc = has < 0 ? format_io_fail(err, "read", rows)
                      : wk_fail(err, WKIM_ECORRUPT, "%s: rows without a FORMAT file", dir);
-    return rc == WKIM_OK ? wk_format_write(dir, err) : rc;
+    return rc == WKIM_OK ? wk_format_write(dir, FORMAT_LEVEL_1, err) : rc;
 }
 
 /* WKIM_ENOTFOUND: there is none. */
@@ -91,15 +92,40 @@ static int format_read_version(const char *dir, unsigned long *version, struct w
     return format_check(path, text, version, err);
 }
 
-int wk_format_open(const char *dir, struct wkim_error *err)
+int wk_format_open(const char *dir, uint32_t *format, struct wkim_error *err)
 {
     unsigned long version = 0;
     const int rc = format_read_version(dir, &version, err);
 
+    *format = version > FORMAT_LEVEL_1 ? (uint32_t)version : FORMAT_LEVEL_1;
     if (rc == WKIM_ENOTFOUND)
         return format_create(dir, err);
     /* What is written from here on means nothing to programs of the older format. */
-    return rc == WKIM_OK && version < WK_STORE_FORMAT ? wk_format_write(dir, err) : rc;
+    return rc == WKIM_OK && version < *format ? wk_format_write(dir, *format, err) : rc;
+}
+
+uint32_t wk_format_level(const char *dir)
+{
+    unsigned long version = WK_STORE_FORMAT;
+
+    (void)format_read_version(dir, &version, NULL);
+    return wk_store_level_of((uint32_t)version);
+}
+
+uint32_t wk_store_level(const struct wk_store *s)
+{
+    return wk_store_level_of(atomic_load(&s->format));
+}
+
+int wk_store_raise_level(struct wk_store *s, uint32_t level, struct wkim_error *err)
+{
+    if (level <= wk_store_level(s))
+        return WKIM_OK;
+    const int rc = s->dir ? wk_format_write(s->dir, WK_STORE_FORMAT_OF(level), err) : WKIM_OK;
+
+    if (rc == WKIM_OK)
+        atomic_store(&s->format, WK_STORE_FORMAT_OF(level));
+    return rc;
 }
 
 int wk_store_format(const char *dir, bool mend, struct wkim_error *err)
@@ -113,5 +139,5 @@ int wk_store_format(const char *dir, bool mend, struct wkim_error *err)
         return rc;
     if (!wk_folder_make(dir))
         return format_io_fail(err, "create", dir);
-    return wk_format_write(dir, err);
+    return wk_format_write(dir, WK_STORE_FORMAT, err); /* the rows may be of any level */
 }

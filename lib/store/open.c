@@ -5,8 +5,13 @@
 static int open_folder(struct wk_store *s, const char *dir, const struct wk_store_options *opt,
                        struct wkim_error *err)
 {
-    int rc = wk_format_open(dir, err);
+    uint32_t format;
 
+    s->dir = wk_strdup_n(dir, strlen(dir));
+    if (!s->dir)
+        return wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir);
+    int rc = wk_format_open(dir, &format, err);
+    s->format = format;
     if (rc == WKIM_OK)
         rc = wk_look_before_open(dir, err);
     return rc == WKIM_OK ? wk_rocks_open(s, dir, opt, err) : rc;
@@ -20,6 +25,7 @@ int wk_store_open(struct wk_store **out, const char *dir, const struct wk_store_
         return wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir ? dir : "in memory");
     int rc = dir ? open_folder(s, dir, opt, err) : wk_memory_open(s, err);
     if (rc != WKIM_OK) {
+        wk_free(s->dir);
         wk_free(s);
         return rc;
     }

@@ -641,7 +641,8 @@ static int rocks_checkpoint(void *self, const char *dir, struct wkim_error *err)
         return rocks_fail(err, text, "checkpoint");
     rocksdb_checkpoint_create(c, path, UINT64_MAX, &text); /* without a flush of its own */
     rocksdb_checkpoint_object_destroy(c);
-    return text ? rocks_fail(err, text, "checkpoint") : wk_format_write(dir, err);
+    return text ? rocks_fail(err, text, "checkpoint")
+                : wk_format_write(dir, WK_STORE_FORMAT_OF(wk_format_level(r->dir)), err);
 }
 
 static bool rocks_stalled(void *self)

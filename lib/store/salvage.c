@@ -258,6 +258,8 @@ int wk_store_salvage(const char *from, struct wk_store *look, const char *dir,
     s.unfinished = look ? 0 : salvage_unfinished_flush(&s);
     if (rc == WKIM_OK)
         rc = wk_store_open(&to, dir, NULL, err);
+    if (rc == WKIM_OK)
+        rc = wk_store_raise_level(to, wk_format_level(from), err);
     if (rc == WKIM_OK && (rc = wk_txn_new(&t, to)) != WKIM_OK)
         wk_fail(err, rc, "out of memory");
     for (int family = 0; rc == WKIM_OK && family < WK_COLUMN_COUNT; family++)

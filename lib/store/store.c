@@ -7,6 +7,7 @@ void wk_store_close(struct wk_store *s)
     if (!s)
         return;
     s->ops->close(s->self);
+    wk_free(s->dir);
     wk_free(s);
 }
 

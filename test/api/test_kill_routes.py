@@ -30,6 +30,7 @@ KEEPS_NOTHING = {
     "/user/systemuids_remove_from_cache", "/cluster/*", "/plugins/*",
     "/pluginconfig/:no", "/plugin/uninstall",       # no plugin runs here: always refused
     "/cluster/backup",                              # changes nothing in the node
+    "/cluster/upgrade",                             # changes only old data: test/compat kills after it
     "/slot/skip",                                   # refused without an entry that cannot be applied
     "/cluster/nodes/:id/leave", "/cluster/nodes/:id/stay", "/cluster/nodes/:id/remove",     # refused by a node alone
     "/cluster/slots/:id/leader", "/cluster/slots/:id/migrate",

@@ -137,8 +137,10 @@ static json_t *cluster_node(struct wk_req *r, const json_t *all, const json_t *n
         wk_figures_read(&f, r->thread->http->start_ms);
         wk_text_uptime(f.uptime_s, uptime);
         json_object_set_new(o, "uptime", json_string(uptime));
-        json_object_set_new(o, "app_version", json_string(wkim_version()));
     }
+    if (json_object_get(node, "app_version"))
+        json_object_set(o, "app_version", json_object_get(node, "app_version"));
+    cluster_put(o, "level", cluster_number(node, "level"));
     return o;
 }
 
@@ -153,8 +155,12 @@ static void cluster_answer_nodes(struct wk_req *r, int simple)
     }
     json_array_foreach (json_object_get(all, "nodes"), i, node)
         json_array_append_new(list, cluster_node(r, all, node, simple));
-    cluster_answer(r, json_pack("{s:I, s:o}", "total", (json_int_t)json_array_size(list), "data",
-                                list));
+    json_t *answer =
+        json_pack("{s:I, s:o}", "total", (json_int_t)json_array_size(list), "data", list);
+
+    if (!simple)
+        cluster_put(answer, "level", cluster_number(all, "level"));
+    cluster_answer(r, answer);
     json_decref(all);
 }
 
@@ -426,6 +432,20 @@ void wk_api_cluster_leave(struct wk_req *r)
 void wk_api_cluster_stay(struct wk_req *r)
 {
     cluster_change_node(r, WKIM_CLUSTER_STAY);
+}
+
+static void cluster_upgraded(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (!wk_answer_failed(c, reply))
+        cluster_answer(c->req, json_pack("{s:i, s:I}", "status", 200, "level",
+                                         (json_int_t)wkim_node_level(wk_req_node(c->req))));
+}
+
+void wk_api_cluster_upgrade(struct wk_req *r)
+{
+    wk_req_call(&r->call, cluster_upgraded,
+                wkim_node_cluster_change(wk_req_node(r), WKIM_CLUSTER_UPGRADE, 0, 0, 0,
+                                         wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 struct remove_body {

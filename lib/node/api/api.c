@@ -12,6 +12,23 @@ int wk_api_started(const struct wkim_node *n)
     return WKIM_OK;
 }
 
+int wk_api_require_level(const struct wkim_node *n, uint32_t level, const char *feature)
+{
+    if (level <= WK_LEVEL_1)
+        return WKIM_OK;
+    const int rc = wk_api_started(n);
+    const uint32_t current = wkim_node_level(n);
+
+    if (rc != WKIM_OK || current >= level)
+        return rc;
+    if (current == 0)
+        return wk_refuse(WKIM_ENOLEADER, "the node has not joined its cluster yet");
+    return wk_refuse(WKIM_EUNSUPPORTED,
+                     "%s needs feature level %u, but the cluster is at %u: update every node, then "
+                     "run `wkim-server upgrade`",
+                     feature, level, current);
+}
+
 int wk_api_enter(struct wkim_node *n)
 {
     const int rc = wk_api_started(n);

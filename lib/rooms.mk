@@ -3,8 +3,8 @@
 # A folder without a layer of its own (http/api) belongs to the room above it.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
-	im im/channel im/owner im/user im/conversation im/command im/message im/event im/history im/holder im/import im/machine \
-	hook node node/conn node/api net listen sim sim/api \
+	im im/channel im/owner im/records im/user im/conversation im/command im/message im/event im/history im/holder im/import im/machine \
+	hook node node/conn node/api node/offline net listen sim sim/api \
 	config/load outbound http http/api http/auth http/metrics service
 
 LAYER_base    := 0
@@ -30,6 +30,7 @@ LAYER_im      := 4
 LAYER_hook    := 4
 LAYER_im/channel      := 5
 LAYER_im/owner        := 5
+LAYER_im/records      := 5
 LAYER_im/conversation := 6
 LAYER_im/user         := 6
 LAYER_im/command      := 7
@@ -42,6 +43,7 @@ LAYER_im/machine      := 11
 LAYER_node    := 12
 LAYER_node/conn := 13
 LAYER_node/api  := 13
+LAYER_node/offline := 13
 LAYER_sim       := 4
 LAYER_sim/api   := 14
 LAYER_listen    := 14
@@ -72,6 +74,7 @@ USES_control := base shard raft store cluster members
 USES_im      := base shard proto store cluster
 USES_im/channel      := base shard proto store cluster im
 USES_im/owner        := base shard proto store cluster im
+USES_im/records      := base shard proto store cluster im
 USES_im/conversation := base shard proto store cluster im im/channel
 USES_im/user         := base shard proto store cluster im im/channel im/owner
 USES_im/command      := base shard proto store cluster im im/channel im/conversation
@@ -79,14 +82,16 @@ USES_im/message      := base shard proto store cluster im im/channel im/owner im
 USES_im/event        := base shard proto store cluster im im/channel im/message
 USES_im/history      := base shard proto store cluster im im/channel im/message im/event
 USES_im/holder       := base shard proto store cluster im im/channel im/owner im/user im/message
-USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event
+USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event \
+	im/records
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/message \
-	im/event im/history im/holder im/import
+	im/event im/history im/holder im/import im/records
 USES_hook    := base shard proto store
 USES_node    := base crypto raft wal shard peer proto store loop session cluster link control members config im hook backup
 USES_listen  := base net node
 USES_node/conn := base crypto shard proto loop session cluster im im/owner node
-USES_node/api  := base crypto shard proto store cluster im im/event im/import bundle foreign node
+USES_node/api  := base crypto shard proto store cluster im im/event im/import im/records bundle foreign node
+USES_node/offline := base wal store cluster backup im im/channel im/records node
 USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim
 USES_config/load := base config net
@@ -106,6 +111,7 @@ THIRD_store  := rocksdb/c.h
 THIRD_bundle := jansson.h zlib.h openssl/evp.h
 THIRD_foreign := snappy-c.h jansson.h
 THIRD_node/api := jansson.h
+THIRD_node/offline := ftw.h sys/sendfile.h
 THIRD_loop  := event2/*
 THIRD_listen := event2/* openssl/* libwebsockets.h
 THIRD_link  := openssl/*

@@ -20,6 +20,7 @@ enum wkim_err {
     WKIM_ENOTFOUND = -20,
     WKIM_EEXIST = -21,
     WKIM_EDENIED = -22,      /* refused; wkim_reply_reason says why */
+    WKIM_ECONFLICT = -23,    /* compare-and-swap: the record has another version */
     WKIM_ENOTLEADER = -30,   /* this node does not lead the slot */
     WKIM_EBUSY = -31,        /* a queue is full */
     WKIM_ETIMEOUT = -32,     /* the outcome is unknown */

@@ -26,4 +26,5 @@
 #include <wkim/backup.h>
 #include <wkim/command.h>
 #include <wkim/event.h>
+#include <wkim/store.h>
 #endif

@@ -18,6 +18,9 @@ struct wk_backup_source {
 /* Writes the node's file into dir; after a failure there is none. */
 int wk_backup_save(const struct wk_backup_source *from, const char *dir, wkim_backup *out,
                    wkim_error *err);
+bool wk_backup_is_in(const char *dir); /* the folder has a backup file, finished or not */
+/* Checks the backup as a restore does, and writes its rows into an empty store. */
+int wk_backup_unpack(const char *dir, struct wk_store *into, wkim_backup *out, wkim_error *err);
 /* WKIM_ECORRUPT: a restore into data_dir has begun and not ended. */
 int wk_backup_refuse_unfinished(const char *data_dir, wkim_error *err);
 #endif

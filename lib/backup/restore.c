@@ -142,6 +142,45 @@ static int restore_folder(struct restore *r)
     return rc;
 }
 
+bool wk_backup_is_in(const char *dir)
+{
+    DIR *d = opendir(dir);
+    bool found = false;
+    int error;
+
+    for (const struct dirent *e; d && !found && (e = wk_folder_next(d, &error));)
+        found = restore_ends_with(e->d_name, WK_BACKUP_ENDING) ||
+                restore_ends_with(e->d_name, WK_BACKUP_UNFINISHED);
+    if (d)
+        closedir(d);
+    return found;
+}
+
+static wkim_backup restore_found(const struct restore *r)
+{
+    return (wkim_backup){ sizeof(wkim_backup), r->newest.unix_ms, r->bytes, r->newest.slot_count,
+                          r->newest.slot_count };
+}
+
+int wk_backup_unpack(const char *dir, struct wk_store *into, wkim_backup *out, wkim_error *err)
+{
+    struct restore *r = wk_calloc(1, sizeof(*r));
+
+    if (!r)
+        return WKIM_ENOMEM;
+    r->dir = dir;
+    r->err = err;
+    int rc = restore_folder(r);
+    if (rc == WKIM_OK)
+        rc = wk_txn_new(&r->txn, into);
+    if (rc == WKIM_OK)
+        rc = restore_folder(r);
+    *out = restore_found(r);
+    wk_txn_free(r->txn);
+    wk_free(r);
+    return rc;
+}
+
 /* ---- the data directory ---------------------------------------------------------------------- */
 
 static int restore_store(struct restore *r, const char *path)
@@ -273,8 +312,7 @@ static int restore_run(const char *dir, const char *data_dir, wkim_backup *out, 
     rc = restore_folder(r);
     if (rc == WKIM_OK && data_dir)
         rc = restore_into(r, data_dir);
-    found = (wkim_backup){ sizeof(found), r->newest.unix_ms, r->bytes, r->newest.slot_count,
-                           r->newest.slot_count };
+    found = restore_found(r);
     wk_free(r);
     return rc == WKIM_OK && out ? WK_SIZED_OUT(out, &found, "wkim_backup") : rc;
 }

@@ -14,6 +14,7 @@
     X(ENOTFOUND, 0, "not found")                                                                   \
     X(EEXIST, 0, "already there")                                                                  \
     X(EDENIED, 0, "refused")                                                                       \
+    X(ECONFLICT, 0, "the record does not have the expected version")                               \
     X(ENOTLEADER, 1, "this node does not lead the slot")                                           \
     X(EBUSY, 1, "queue full, try again")                                                           \
     X(ETIMEOUT, 1, "timed out; the outcome is unknown")                                            \

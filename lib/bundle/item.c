@@ -75,7 +75,10 @@ static const struct field {
     FIELD("created_ms", TIMED, U64, created_ms),
     FIELD("updated_ms", TIMED, U64, updated_ms),
     FIELD("key", EVENT_ROWS, BASE64, key),
-    FIELD("value", EVENT_ROWS | USER_ROWS, BASE64, value),
+    FIELD("partition", K(RECORD), TEXT, partition),
+    FIELD("key", K(RECORD), TEXT, key),
+    FIELD("version", K(RECORD), U64, version),
+    FIELD("value", EVENT_ROWS | USER_ROWS | K(RECORD), BASE64, value),
     OPTIONAL(implicit, K(CHANNEL), BOOL),
     OPTIONAL(member_id, K(MEMBER), U64),
     OPTIONAL(join_seq, K(MEMBER) | K(CONVERSATION), U64),
@@ -101,7 +104,8 @@ static const struct field {
 static const char *const names[WK_ITEM_KINDS] = {
     "user",         "device",     "channel", "member",      "log",  "message", "orphan",
     "conversation", "system_uid", "plugin",  "plugin_user", "event", "channel_state",
-    "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left"
+    "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left",
+    "record"
 };
 /* By enum wk_list_kind. */
 static const char *const lists[] = { "", "subscriber", "allow", "deny", "source" };

@@ -26,6 +26,7 @@ enum wk_item_kind {
     WK_ITEM_EVENT_DELTA,
     WK_ITEM_COMMANDS_HANDED,
     WK_ITEM_CONVERSATIONS_LEFT,
+    WK_ITEM_RECORD,        /* of the application: partition, key, value, version */
     WK_ITEM_KINDS
 };
 
@@ -56,6 +57,8 @@ struct wk_item {
     wkim_slice channel_id; /* as stored */
     wkim_slice uid, from_uid, token, client_msg_no, topic, payload, plugin_no, stream_no;
     wkim_slice key, value; /* of a stored row; key: what follows the channel */
+    wkim_slice partition;
+    uint64_t version;
     wkim_slice document;   /* JSON: an event as a whole, the configuration of a plugin */
 };
 typedef int (*wk_item_fn)(void *user, const struct wk_item *item); /* not WKIM_OK: it ends there */

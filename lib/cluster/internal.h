@@ -346,4 +346,5 @@ void wk_skip_handle(struct wk_slot *s, struct wk_call *c);
  * read. */
 int wk_skip_find(struct wk_slot *s);
 bool wk_skip_listed(const struct wk_slot *s, uint64_t index, uint16_t op); /* s->skips */
+bool wk_skip_names(wkim_slice entry, const struct wk_slot_trouble *bad); /* it says to skip that */
 #endif

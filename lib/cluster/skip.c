@@ -56,7 +56,7 @@ bool wk_skip_listed(const struct wk_slot *s, uint64_t index, uint16_t op)
     return false;
 }
 
-static bool skip_names(wkim_slice entry, const struct wk_slot_trouble *bad)
+bool wk_skip_names(wkim_slice entry, const struct wk_slot_trouble *bad)
 {
     struct wk_cursor c = wk_cursor(entry);
 
@@ -80,8 +80,8 @@ int wk_skip_find(struct wk_slot *s)
             wk_wal_writer_entries(s->cluster->writer, s->id, i, i + 1, UINT64_MAX, &e, 1);
         if (n != 1)
             return n < 0 && n != WKIM_ENOTFOUND ? (int)n : WKIM_ECORRUPT;
-        found =
-            e.type == WK_RAFT_ENTRY_NORMAL && e.data && skip_names(wk_blob_slice(e.data), &s->bad);
+        found = e.type == WK_RAFT_ENTRY_NORMAL && e.data &&
+                wk_skip_names(wk_blob_slice(e.data), &s->bad);
         wk_blob_unref(e.data);
     }
     if (!found)

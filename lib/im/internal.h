@@ -47,6 +47,8 @@ enum im_table {
     IM_TABLE_PLUGIN = 95, /* by uid and plugin_no: time of the binding (plugin.c) */
     IM_TABLE_LEFT = 94,   /* by uid: conversations that went away (conversation/left.c) */
     IM_TABLE_MSGNO = 100, /* by channel and block: fingerprints of client_msg_nos (msgno.c) */
+    IM_TABLE_RECORD = 101, /* by partition and key: the application's records (records/) */
+    IM_TABLE_RECORD_VERSION = 102, /* one row: the highest version of a record so far */
     IM_TABLE_PENDING = 200 /* + enum im_pending, by id: webhooks but the first three */
 };
 
@@ -365,7 +367,13 @@ int im_pending_old_done_apply(struct im_slot *is, struct wk_txn *txn, const stru
 int im_pending_find(struct im *im, enum im_pending what, uint32_t slot, uint64_t id, uint32_t looks,
                     const struct wk_channel_key *key, uint64_t seq);
 /* round.c: rows that a command both reads and writes.  value: borrowed until the next put. */
-enum im_round_kind { IM_ROUND_LEFT = 1, IM_ROUND_DEVICE, IM_ROUND_PRESENT, IM_ROUND_EFFECTS };
+enum im_round_kind {
+    IM_ROUND_LEFT = 1,
+    IM_ROUND_DEVICE,
+    IM_ROUND_PRESENT,
+    IM_ROUND_EFFECTS,
+    IM_ROUND_RECORD
+};
 int im_round_get(struct im_slot *is, enum im_round_kind kind, wkim_slice key, wkim_slice *value);
 int im_round_put(struct im_slot *is, enum im_round_kind kind, wkim_slice key, wkim_slice value);
 void im_round_clear(struct im_slot *is);

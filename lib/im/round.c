@@ -12,11 +12,12 @@ struct row {
 
 void im_round_clear(struct im_slot *is)
 {
-    struct wk_map_entry *e;
+    struct wk_map_entry *e = is->round.count ? wk_map_next(&is->round, NULL) : NULL;
 
-    while (is->round.count && (e = wk_map_next(&is->round, NULL))) {
+    while (e) {
         struct row *r = WK_CONTAINER(e, struct row, entry);
-        wk_map_remove(&is->round, e);
+        e = is->round.count > 1 ? wk_map_next(&is->round, e) : NULL;
+        wk_map_remove(&is->round, &r->entry);
         wk_buf_fini(&r->value);
         wk_free(r);
     }

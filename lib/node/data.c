@@ -144,11 +144,22 @@ static int data_lock(struct data *d, bool writes, wkim_error *err)
         return wk_fail(err, WKIM_ENOTFOUND, "%.200s is no data directory of a node", d->dir);
     if (d->lock < 0)
         return wk_fail(err, WKIM_EIO, "%s: %.200s", strerror(errno), path);
-    if (flock(d->lock, LOCK_EX | LOCK_NB) == 0)
+    if (flock(d->lock, (writes ? LOCK_EX : LOCK_SH) | LOCK_NB) == 0)
         return WKIM_OK;
+    if (writes && flock(d->lock, LOCK_SH | LOCK_NB) == 0)
+        return wk_fail(err, WKIM_EBUSY, "%.150s is in use by an offline reader", d->dir);
     const ssize_t got = read(d->lock, pid, sizeof(pid) - 1);
     pid[got > 0 ? got : 0] = 0;
     return wk_fail(err, WKIM_EBUSY, "a server runs on %.150s (pid %s): stop it first", d->dir, pid);
+}
+
+int wk_data_lock_shared(const char *data_dir, int *fd, wkim_error *err)
+{
+    struct data d = { .dir = data_dir };
+    const int rc = data_lock(&d, false, err);
+
+    *fd = d.lock;
+    return rc;
 }
 
 static uint32_t data_slots_stored(struct wk_store *s)

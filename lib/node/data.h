@@ -33,6 +33,9 @@ int wk_node_met_check_log(const struct wkim_node *n, wkim_error *err);
 bool wk_node_has_peers(const struct wkim_node *n); /* by its configuration, or its cluster */
 
 /* ---- data.c ---------------------------------------------------------------------------------- */
+/* Keeps nodes off the folder until *fd is closed; close it after a failure too, unless it is -1.
+ * WKIM_EBUSY: a node runs on it. */
+int wk_data_lock_shared(const char *data_dir, int *fd, wkim_error *err);
 struct wk_data_rows {
     struct wk_store *store; /* for gets and scans */
     uint32_t slots;

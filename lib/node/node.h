@@ -313,6 +313,7 @@ enum wk_reply_layout {
     WK_REPLY_ONLINE, /* devices with their place in the question */
     WK_REPLY_CHANNELS,
     WK_REPLY_PLUGINS,
+    WK_REPLY_STORE, /* wkim_record */
     WK_REPLY_LAYOUTS
 };
 struct wkim_reply *wk_reply_new(int kind, uint64_t tag);

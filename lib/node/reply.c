@@ -65,6 +65,23 @@ static int reply_add_row(struct wkim_reply *r, wkim_slice s, int64_t a, int64_t 
     return WKIM_OK;
 }
 
+wkim_message wk_reply_message_of(const struct wk_record *rec)
+{
+    return (wkim_message){ .size = sizeof(wkim_message),
+                           .message_id = rec->message_id,
+                           .message_seq = rec->message_seq,
+                           .timestamp_ms = rec->timestamp_ms,
+                           .expire_s = rec->expire_s,
+                           .flags = rec->flags,
+                           .setting = rec->setting,
+                           .channel_type = rec->channel_type,
+                           .channel_id = rec->channel_id,
+                           .from_uid = rec->from_uid,
+                           .client_msg_no = rec->client_msg_no,
+                           .topic = rec->topic,
+                           .payload = rec->payload };
+}
+
 static int reply_add_message(struct wkim_reply *r, wkim_slice bytes)
 {
     struct wk_record rec;
@@ -81,19 +98,7 @@ static int reply_add_message(struct wkim_reply *r, wkim_slice bytes)
         rc = reply_room((void **)&r->messages, r->n_messages, sizeof(*r->messages));
     if (rc != WKIM_OK)
         return rc;
-    r->messages[r->n_messages++] = (wkim_message){ .size = sizeof(wkim_message),
-                                                   .message_id = rec.message_id,
-                                                   .message_seq = rec.message_seq,
-                                                   .timestamp_ms = rec.timestamp_ms,
-                                                   .expire_s = rec.expire_s,
-                                                   .flags = rec.flags,
-                                                   .setting = rec.setting,
-                                                   .channel_type = rec.channel_type,
-                                                   .channel_id = rec.channel_id,
-                                                   .from_uid = rec.from_uid,
-                                                   .client_msg_no = rec.client_msg_no,
-                                                   .topic = rec.topic,
-                                                   .payload = rec.payload };
+    r->messages[r->n_messages++] = wk_reply_message_of(&rec);
     return WKIM_OK;
 }
 
@@ -176,6 +181,16 @@ static void reply_make_plugin(void *item, const struct wk_reply_row *row)
                                           .bound_ms = (uint64_t)row[0].number[0] };
 }
 
+/* Of three rows. */
+static void reply_make_record(void *item, const struct wk_reply_row *row)
+{
+    *(wkim_record *)item = (wkim_record){ .size = sizeof(wkim_record),
+                                          .partition = row[0].text,
+                                          .key = row[1].text,
+                                          .value = row[2].text,
+                                          .version = (uint64_t)row[0].number[0] };
+}
+
 static const struct reply_item {
     size_t size, rows;
     void (*make)(void *item, const struct wk_reply_row *row);
@@ -185,6 +200,7 @@ static const struct reply_item {
     [WK_REPLY_ONLINE] = { sizeof(wkim_device), 1, reply_make_device },
     [WK_REPLY_CHANNELS] = { sizeof(wkim_channel_name), 1, reply_make_channel },
     [WK_REPLY_PLUGINS] = { sizeof(wkim_plugin), 2, reply_make_plugin },
+    [WK_REPLY_STORE] = { sizeof(wkim_record), 3, reply_make_record },
 };
 
 /* By place in the question, then by connection. */
@@ -330,6 +346,11 @@ const wkim_channel_name *wkim_reply_channel(const wkim_reply *r, size_t i)
 const wkim_plugin *wkim_reply_plugin(const wkim_reply *r, size_t i)
 {
     return reply_item(r, i, reply_make_plugin);
+}
+
+const wkim_record *wkim_reply_record(const wkim_reply *r, size_t i)
+{
+    return reply_item(r, i, reply_make_record);
 }
 
 #define REPLY_READ(r, kind_of, member) ((r)->answer == WK_ANSWER_##kind_of ? &(r)->u.member : NULL)

@@ -64,6 +64,8 @@ struct wkim_reply {
     void *request;
 };
 
+wkim_message wk_reply_message_of(const struct wk_record *rec); /* borrows its bytes */
+
 /* Sets the member of u: WK_REPLY_ANSWER(r, SENT, sent, .message_id = 1). */
 #define WK_REPLY_ANSWER(r, kind_of, member, ...)                                                   \
     ((r)->answer = WK_ANSWER_##kind_of,                                                            \

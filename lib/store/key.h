@@ -42,6 +42,8 @@ void wk_key_u64(struct wk_key *k, uint64_t v);
 void wk_key_id(struct wk_key *k, wkim_slice id);   /* length-prefixed */
 void wk_key_tail(struct wk_key *k, wkim_slice id); /* as it is; nothing may follow */
 void wk_key_channel(struct wk_key *k, const struct wk_channel_key *ch);
+/* Starts k anew, as the prefix of all messages of the channel (message.c). */
+void wk_key_messages(struct wk_key *k, uint32_t slot, const struct wk_channel_key *ch);
 /* The first key behind all keys that start with k. */
 void wk_key_after_prefix(struct wk_key *k);
 static inline wkim_slice wk_key_slice(const struct wk_key *k) { return wk_slice(k->p, k->n); }

@@ -4,14 +4,19 @@
 
 #define FORMAT 1
 
-static void message_key(struct wk_key *k, uint32_t slot, const struct wk_channel_key *ch,
-                        uint64_t seq)
+void wk_key_messages(struct wk_key *k, uint32_t slot, const struct wk_channel_key *ch)
 {
     uint64_t hash = wk_hash64(ch->id.p, ch->id.n, ch->type);
 
     wk_key_init(k, slot, WK_TABLE_MESSAGE);
     wk_key_u32(k, (uint32_t)hash);
     wk_key_channel(k, ch);
+}
+
+static void message_key(struct wk_key *k, uint32_t slot, const struct wk_channel_key *ch,
+                        uint64_t seq)
+{
+    wk_key_messages(k, slot, ch);
     wk_key_u64(k, seq);
 }
 

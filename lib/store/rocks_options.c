@@ -53,7 +53,9 @@ static rocksdb_block_based_table_options_t *rocks_table_options(struct wk_rocks_
         t, rocksdb_block_based_table_index_type_two_level_index_search);
     rocksdb_block_based_options_set_metadata_block_size(t, TABLE_INDEX_PART_BYTES);
     rocksdb_block_based_options_set_index_block_restart_interval(t, TABLE_INDEX_RESTART);
-    rocksdb_block_based_options_set_filter_policy(t, rocksdb_filterpolicy_create_bloom_full(10));
+    if (!o->no_filters)
+        rocksdb_block_based_options_set_filter_policy(t,
+                                                      rocksdb_filterpolicy_create_bloom_full(10));
     return t;
 }
 
@@ -184,6 +186,7 @@ void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_opt
     int threads = opt && opt->background_threads > 0 ? opt->background_threads : 2;
 
     o->memtable_bytes = memtable;
+    o->no_filters = opt && opt->no_filters;
     o->cache = rocksdb_cache_create_lru(cache);
     o->env = rocksdb_create_default_env();
     o->db = rocksdb_options_create();
@@ -191,6 +194,7 @@ void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_opt
     for (int i = 0; i < WK_ROCKS_FAMILIES; i++) {
         o->family[i] = rocksdb_options_create();
         rocks_family_common(o->family[i], memtable);
+        rocksdb_options_set_disable_auto_compactions(o->family[i], opt && opt->no_compaction);
         rocksdb_options_set_compression(o->family[i], compression);
         if (compression == rocksdb_zstd_compression)
             rocksdb_options_set_compression_options(o->family[i], ZSTD_WINDOW_BITS, ZSTD_LEVEL, 0,

@@ -25,6 +25,8 @@ struct wk_store_options {
     /* Of new tables; what is there stays readable.  One that the library was built without is
      * replaced by the next lighter. */
     enum wk_store_compression compression;
+    /* For the offline reader.  Filters take memory for every row. */
+    bool no_filters, no_compaction;
 };
 /* dir NULL: the in-memory back end.  WKIM_EVERSION when the directory was written by a newer
  * format, ECORRUPT, EIO; err names the path. */

@@ -8,13 +8,10 @@ struct walk {
     void *arg;
 };
 
-static int walk_row(void *arg, wkim_slice key, wkim_slice value)
+int wk_walked_decode(struct wk_walked *out, enum wk_table t, wkim_slice key)
 {
-    const struct walk *w = arg;
-    const enum wk_table t = w->table;
     struct wk_cursor c = wk_cursor(key);
     struct wk_walked k = { .which = 0 };
-    (void)value;
 
     (void)wk_cursor_bytes(&c, t == WK_TABLE_SENT ? WK_KEY_INDEX_PREFIX_BYTES : WK_KEY_HEAD_BYTES);
     if (t == WK_TABLE_DEVICE || t == WK_TABLE_CONVERSATION)
@@ -29,7 +26,17 @@ static int walk_row(void *arg, wkim_slice key, wkim_slice value)
         k.uid = wk_cursor_rest(&c);
     if (t == WK_TABLE_SENT)
         k.uid = wk_cursor_str16(&c);
-    return c.bad || wk_cursor_left(&c) ? WKIM_ECORRUPT : w->each(w->arg, &k);
+    *out = k;
+    return c.bad || wk_cursor_left(&c) ? WKIM_ECORRUPT : WKIM_OK;
+}
+
+static int walk_row(void *arg, wkim_slice key, wkim_slice value)
+{
+    const struct walk *w = arg;
+    struct wk_walked k;
+    (void)value;
+
+    return wk_walked_decode(&k, w->table, key) == WKIM_OK ? w->each(w->arg, &k) : WKIM_ECORRUPT;
 }
 
 int wk_store_walk(struct wk_store *s, uint32_t slot, enum wk_table table,

@@ -9,6 +9,7 @@ struct wk_walked {
     wkim_slice uid;
     uint8_t which; /* the list of a member, the flag of a device */
 };
+int wk_walked_decode(struct wk_walked *out, enum wk_table t, wkim_slice key); /* WKIM_ECORRUPT */
 /* table: of channels, members, devices, system uids, conversations or `sent`.  Ends when each()
  * returns non-zero, which is returned.  WKIM_ECORRUPT. */
 int wk_store_walk(struct wk_store *s, uint32_t slot, enum wk_table table,

@@ -6,6 +6,7 @@
 #include "im/answer.h"
 #include "im/im.h"
 #include "im/import/import.h"
+#include "im/records/records.h"
 
 #define WINDOW 10240 /* of numbers in which a repeat is looked for (im/channel/msgno.c) */
 
@@ -498,6 +499,26 @@ static void op_holder(struct commands *c, struct wk_buf *out)
     wk_buf_u8(out, (uint8_t)(1 + roll(3)));
 }
 
+/* Conditions often name the stored version, so that both outcomes occur. */
+static void op_record(struct commands *c, struct wk_buf *out)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    wkim_record r = { .version = 0 };
+
+    put_uid(c, out);
+    put_word(c, out, "k", 2);
+    struct wk_cursor cur = wk_cursor(wk_buf_slice(out));
+    r.partition = wk_cursor_str(&cur);
+    r.key = wk_cursor_str(&cur);
+    if (c->store && im_record_fits(&r))
+        (void)im_record_load(c->store, 0, &r, &row);
+    wk_buf_u8(out, (uint8_t)(one_of(c, 2) ? IM_RECORD_IF_VERSION : roll(4)));
+    wk_buf_u64(out, one_of(c, 4) ? roll(3) : r.version);
+    put_seq(c, out);
+    put_word(c, out, "value", 9);
+    wk_buf_fini(&row);
+}
+
 static void import_row(struct commands *c, uint8_t what, struct wk_buf *out)
 {
     if (what == IM_IMPORT_DEVICE || what == IM_IMPORT_CONVERSATION || what >= IM_IMPORT_EVENT)
@@ -524,9 +545,11 @@ static void op_import(struct commands *c, struct wk_buf *out)
     struct im_send_head h;
 
     for (uint64_t n = roll(4); n; n--) {
-        const uint8_t what = (uint8_t)(roll(3) ? 1 + roll(6) : roll(IM_IMPORT_LEFT + 2));
+        const uint8_t what = (uint8_t)(roll(3) ? 1 + roll(6) : roll(IM_IMPORT_RECORD + 2));
         wk_buf_clear(&row);
-        if (what != IM_IMPORT_MESSAGE) {
+        if (what == IM_IMPORT_RECORD) {
+            op_record(c, &row);
+        } else if (what != IM_IMPORT_MESSAGE) {
             import_row(c, what, &row);
         } else {
             struct wk_buf send = WK_BUF_INIT;
@@ -579,6 +602,8 @@ static const struct {
             { IM_ERASE, 3, 20, op_erase },
             { IM_DROP, 3, 20, op_drop },
             { IM_OVER, 2, 1, op_over },
+            { IM_RECORD_PUT, 5, 1, op_record },
+            { IM_RECORD_DELETE, 2, 1, op_record },
             { IM_IMPORT, 3, 1, op_import } };
 #define OPS (sizeof(ops) / sizeof(ops[0]))
 

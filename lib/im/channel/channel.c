@@ -228,7 +228,7 @@ void im_channel_save(struct im_slot *is, struct wk_txn *txn, struct im_channel *
     ch->row_stored = true;
 }
 
-static uint32_t channel_flags_of(const struct wk_row_channel *r)
+uint32_t im_channel_flags(const struct wk_row_channel *r)
 {
     return (r->ban ? WKIM_CHANNEL_FLAG_BAN : 0u) | (r->disband ? WKIM_CHANNEL_FLAG_DISBAND : 0u) |
            (r->send_ban ? WKIM_CHANNEL_FLAG_SEND_BAN : 0u) |
@@ -248,7 +248,7 @@ enum wk_call_result im_channel_get_handle(struct im_slot *is, struct wk_call *c)
         c->code = WKIM_ENOTFOUND;
     if (c->code == WKIM_OK) {
         c->number[0] = ch->row.n_subscribers;
-        c->number[1] = channel_flags_of(&ch->row);
+        c->number[1] = im_channel_flags(&ch->row);
     }
     im_channel_trim(is);
     return WK_CALL_DONE;

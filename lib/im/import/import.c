@@ -7,6 +7,7 @@
 #include "im/conversation/conversation.h"
 #include "im/event/event.h"
 #include "im/message/message.h"
+#include "im/records/records.h"
 #include "im/user/user.h"
 
 struct import {
@@ -232,6 +233,13 @@ static int import_left(struct import *i)
     return im_round_put(i->is, IM_ROUND_LEFT, uid, row);
 }
 
+static int import_record(struct import *i)
+{
+    const struct im_command cmd = { .op = IM_RECORD_PUT, .in = wk_cursor_rest(&i->row) };
+
+    return im_record_write_apply(i->is, i->txn, &cmd);
+}
+
 /* What follows a row that makes no sense is left out, too. */
 int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
@@ -252,6 +260,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_CHUNKS] = import_request,
         [IM_IMPORT_HANDED] = import_request,
         [IM_IMPORT_LEFT] = import_left,
+        [IM_IMPORT_RECORD] = import_record,
     };
     struct wk_cursor c = wk_cursor(cmd->in);
     int rc = WKIM_OK;

@@ -23,7 +23,8 @@ enum im_import {
     IM_IMPORT_EVENT = 13,    /* request of IM_EVENT_PUT */
     IM_IMPORT_CHUNKS = 14,   /* request of IM_EVENT_CHUNKS */
     IM_IMPORT_HANDED = 15,   /* request of IM_CMD_HANDED */
-    IM_IMPORT_LEFT = 16      /* str uid, its row of IM_TABLE_LEFT */
+    IM_IMPORT_LEFT = 16,     /* str uid, its row of IM_TABLE_LEFT */
+    IM_IMPORT_RECORD = 17    /* request of IM_RECORD_PUT; needs feature level 2 */
 };
 int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 #endif

@@ -13,6 +13,7 @@
 #include "im/message/message.h"
 #include "im/outbox.h"
 #include "im/owner/owner.h"
+#include "im/records/records.h"
 #include "im/user/user.h"
 
 static int machine_slot_open(void *user, struct wk_slot *slot)

@@ -277,6 +277,16 @@ static int export_binding(void *arg, wkim_slice key, wkim_slice value)
     return k.bad || v.bad || format != 1 ? WKIM_ECORRUPT : export_put(e, &item);
 }
 
+static int export_record(void *arg, wkim_slice key, wkim_slice value)
+{
+    wkim_record r;
+    const int rc = im_record_row_decode(&r, key, value);
+    const struct wk_item item = { .kind = WK_ITEM_RECORD, .partition = r.partition, .key = r.key,
+                                  .value = r.value, .version = r.version };
+
+    return rc == WKIM_OK ? export_put(arg, &item) : rc;
+}
+
 static int export_count_effect(void *arg, uint64_t id, wkim_slice body)
 {
     (void)id;
@@ -309,6 +319,7 @@ static int export_rows(struct exporting *e)
                     { IM_TABLE_HANDED, WK_ITEM_COMMANDS_HANDED, export_user_row },
                     { IM_TABLE_LEFT, WK_ITEM_CONVERSATIONS_LEFT, export_user_row },
                     { IM_TABLE_PLUGIN, WK_ITEM_PLUGIN_USER, export_binding },
+                    { IM_TABLE_RECORD, WK_ITEM_RECORD, export_record },
                     { IM_TABLE_NOTIFY, 0, export_count_webhook },
                     { IM_TABLE_OFFLINE, 0, export_count_webhook },
                     { IM_TABLE_STATUS, 0, export_count_webhook } };

@@ -10,6 +10,7 @@
 #include "bundle/bundle.h"
 #include "foreign/foreign.h"
 #include "node/data.h"
+#include "node/level.h"
 
 #define PROGRESS_RECORDS 1024 /* between two looks at the clock */
 #define PROGRESS_MS 250
@@ -168,10 +169,11 @@ static void import_sort_bundles(struct wk_bundle **all, size_t n)
     }
 }
 
-static int import_ignore_item(void *user, const struct wk_item *item)
+static int import_check_item(void *node, const struct wk_item *item)
 {
-    (void)user, (void)item;
-    return WKIM_OK;
+    return item->kind == WK_ITEM_RECORD
+               ? wk_api_require_level(node, WK_LEVEL_2, "a bundle with application records")
+               : WKIM_OK;
 }
 
 static int import_ignore_line(void *user, wkim_slice line)
@@ -184,13 +186,14 @@ static int import_ignore_line(void *user, wkim_slice line)
  * and the newest messages do not shut out all earlier ones by mistake. */
 static int import_check_bundles(const struct importing *i, struct wk_bundle **all, wkim_error *err)
 {
-    const struct wk_bundle_reader reader = { import_ignore_item, import_ignore_line, NULL };
+    const struct wk_bundle_reader reader = { import_check_item, import_ignore_line, i->node };
+    const bool check = i->node && (!i->fresh || wkim_node_level(i->node) < WK_LEVEL_2);
     int rc = WKIM_OK;
 
     if (i->fresh && i->opt->fresh && wk_bundle_scope(all[0]) == WK_BUNDLE_DELTA)
         return wk_fail(err, WKIM_EINVAL, "the bundle has only messages since some time, and older "
                        "ones cannot be added later: import those first, or merge to do without");
-    for (size_t k = 0; i->node && !i->fresh && rc == WKIM_OK && k < i->opt->n_dirs; k++)
+    for (size_t k = 0; check && rc == WKIM_OK && k < i->opt->n_dirs; k++)
         rc = wk_bundle_read(all[k], &reader, err);
     return rc;
 }

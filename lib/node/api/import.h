@@ -5,6 +5,7 @@
 #include <wkim/import.h>
 #include "bundle/item.h"
 #include "im/import/import.h"
+#include "im/records/records.h"
 #include "node/node.h"
 
 /* ---- import_lanes.c -------------------------------------------------------------------------- */

@@ -6,6 +6,8 @@ uint32_t import_slot(const struct wkim_node *n, const struct wk_item *item)
 {
     if (!n || item->kind == WK_ITEM_SYSTEM_UID)
         return 0;
+    if (item->kind == WK_ITEM_RECORD)
+        return wk_cluster_slot_of(n->cluster, item->partition);
     if (wk_item_has_uid(item->kind) && item->kind != WK_ITEM_MEMBER && item->kind != WK_ITEM_SENT)
         return wk_cluster_slot_of(n->cluster, item->uid);
     return im_channel_slot(n->cluster, item->channel_type, item->channel_id);
@@ -34,6 +36,8 @@ int import_has_data(const struct wkim_node *n)
 
     for (uint32_t slot = 0; rc == 0 && slot < wk_cluster_slot_count(n->cluster); slot++) {
         rc = wk_message_channel_before(n->store, slot, NULL, &key, &id);
+        if (rc == WKIM_ENOTFOUND)
+            rc = wk_row_get(n->store, slot, IM_TABLE_RECORD_VERSION, WK_LIT(""), &id);
         rc = rc == WKIM_OK ? 1 : rc == WKIM_ENOTFOUND ? 0 : rc;
         for (size_t i = 0; rc == 0 && i < sizeof(tables) / sizeof(tables[0]); i++)
             rc = wk_store_walk(n->store, slot, tables[i], compare_found, NULL);
@@ -147,6 +151,15 @@ static int compare_row(struct place *p, const struct wk_item *item)
     return rc;
 }
 
+static int compare_record(struct place *p, const struct wk_item *item)
+{
+    wkim_record r = { .partition = item->partition, .key = item->key };
+    const int rc = im_record_load(p->store, p->slot, &r, &p->bytes);
+
+    p->same = wk_slice_eq(r.value, item->value);
+    return rc;
+}
+
 int import_compare(const struct wkim_node *n, const struct wk_item *item)
 {
     static int (*const kinds[WK_ITEM_KINDS])(struct place *p, const struct wk_item *item) = {
@@ -160,6 +173,7 @@ int import_compare(const struct wkim_node *n, const struct wk_item *item)
         [WK_ITEM_EVENT_DELTA] = compare_row,
         [WK_ITEM_COMMANDS_HANDED] = compare_row,
         [WK_ITEM_CONVERSATIONS_LEFT] = compare_row,
+        [WK_ITEM_RECORD] = compare_record,
     };
     struct place p = { .store = n->store, .slot = import_slot(n, item),
                        .key = { item->channel_type, item->channel_id } };

@@ -20,6 +20,8 @@ static int import_report(struct importing *i, const struct wk_item *item, const 
     struct wk_item shown = *item;
 
     shown.token = wk_slice(NULL, 0); /* reports end up in terminals and logs */
+    if (item->kind == WK_ITEM_RECORD)
+        shown.value = wk_slice(NULL, 0);
     if (!i->opt->left_out)
         return WKIM_OK;
     wk_buf_clear(&i->text);
@@ -47,10 +49,20 @@ static bool import_is_forked(const struct importing *i, const struct wk_item *it
     return i->forked.count && import_seen_last(&i->forked, import_hash(item));
 }
 
+static wkim_record import_record_of(const struct wk_item *item)
+{
+    return (wkim_record){ .partition = item->partition, .key = item->key, .value = item->value,
+                          .version = item->version };
+}
+
 const char *import_judge(const struct wk_item *item)
 {
     wkim_channel_id id;
 
+    if (item->kind == WK_ITEM_RECORD) {
+        const wkim_record r = import_record_of(item);
+        return im_record_fits(&r) ? NULL : "its partition or key is empty, or it exceeds a limit";
+    }
     if (item->nameless)
         return "nothing in the old data tells which channel this is";
     wkim_channel_id_read(&id, item->channel_type, item->channel_id);
@@ -364,6 +376,16 @@ static int import_user_row(struct importing *i, const struct wk_item *item)
                       item->kind == WK_ITEM_COMMANDS_HANDED ? IM_IMPORT_HANDED : IM_IMPORT_LEFT);
 }
 
+/* A node with data may have issued the bundle's version for another value, so it issues anew. */
+static int import_record(struct importing *i, const struct wk_item *item)
+{
+    const struct im_record_write w = { .mode = i->fresh ? IM_RECORD_KEEP_VERSION : IM_RECORD_ALWAYS,
+                                       .record = import_record_of(item) };
+
+    im_record_write_encode(&i->row, &w);
+    return import_put(i, item, IM_IMPORT_RECORD);
+}
+
 /* ---- any record ------------------------------------------------------------------------------ */
 
 void import_count(wkim_import_counts *c, uint8_t kind)
@@ -404,6 +426,7 @@ int import_item(struct importing *i, const struct wk_item *item)
         [WK_ITEM_EVENT_DELTA] = import_event_row,
         [WK_ITEM_COMMANDS_HANDED] = import_user_row,
         [WK_ITEM_CONVERSATIONS_LEFT] = import_user_row,
+        [WK_ITEM_RECORD] = import_record,
     };
     const char *why = import_judge(item);
     int rc = item->kind == WK_ITEM_MESSAGE ? WKIM_OK : import_end_log(i);
@@ -416,6 +439,8 @@ int import_item(struct importing *i, const struct wk_item *item)
     if (i->node && !i->fresh && item->kind != WK_ITEM_MESSAGE)
         rc = import_compare(i->node, item);
     if (rc == IMPORT_OTHER && item->kind == WK_ITEM_SENT) /* a later message of the sender */
+        return WKIM_OK;
+    if (rc == IMPORT_SAME && item->kind == WK_ITEM_RECORD) /* it keeps its version */
         return WKIM_OK;
     if (rc > IMPORT_ABSENT && item->kind == WK_ITEM_DELETED)
         return import_leave_out(i, item, "conflict: the message with this number stays here");

@@ -10,6 +10,7 @@
 
 #define PARSED_MAX ((size_t)64 << 20) /* allowed in addition to four times the text */
 #define UNCHARGED 4096                /* small requests work even when the budget is used up */
+#define SPARE_DIVISOR 16 /* a body leaves this fraction of its size free for smaller ones */
 
 /* Bytes that Jansson allocates on a 64-bit host, including the overhead of malloc. */
 static const uint8_t token_cost[256] = {
@@ -62,7 +63,7 @@ static size_t json_body_feed(void *out, size_t cap, void *user)
     if (needed > m->limit) {
         m->rc = WKIM_ETOOBIG;
     } else if (needed > covered) {
-        if (wk_http_memory_charge(m->r->thread->http, needed - covered))
+        if (wk_http_memory_charge(m->r->thread->http, needed - covered, needed / SPARE_DIVISOR))
             m->r->root_bytes += needed - covered;
         else
             m->rc = WKIM_ENOMEM;
@@ -77,7 +78,8 @@ static size_t json_body_feed(void *out, size_t cap, void *user)
 
 int wk_json_body_parse(struct wk_req *r, const char *text, size_t n, json_error_t *error)
 {
-    const size_t own = PARSED_MAX + 4 * n, all = (size_t)r->thread->http->opt.memory_max / 2;
+    const size_t budget = (size_t)r->thread->http->opt.memory_max / 2;
+    const size_t own = PARSED_MAX + 4 * n, all = budget - budget / SPARE_DIVISOR;
     struct meter m = { .r = r, .text = text, .left = n, .limit = own < all ? own : all };
 
     r->root = json_load_callback(json_body_feed, &m,

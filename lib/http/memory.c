@@ -18,11 +18,11 @@ struct wk_chunk {
 
 /* The first chunk of a request counts for its connection, the others count against
  * limits.maxHttpMemory. */
-int wk_http_memory_charge(struct wk_http *h, size_t cap)
+int wk_http_memory_charge(struct wk_http *h, size_t cap, size_t spare)
 {
-    int64_t n = (int64_t)cap;
+    int64_t n = (int64_t)cap, most = h->opt.memory_max / 2 - (int64_t)spare;
 
-    if (atomic_fetch_add_explicit(&h->memory, n, memory_order_relaxed) + n <= h->opt.memory_max / 2)
+    if (atomic_fetch_add_explicit(&h->memory, n, memory_order_relaxed) + n <= most)
         return 1;
     atomic_fetch_sub_explicit(&h->memory, n, memory_order_relaxed);
     return 0;
@@ -33,7 +33,7 @@ static struct wk_chunk *memory_new_chunk(struct wk_req *r, size_t cap)
     struct wk_http_thread *t = r->thread;
     struct wk_chunk *c = r->away ? NULL : t->spare;
 
-    if (r->memory && !wk_http_memory_charge(t->http, cap))
+    if (r->memory && !wk_http_memory_charge(t->http, cap, 0))
         return NULL;
     if (cap == CHUNK_BYTES && c) {
         t->spare = c->next;

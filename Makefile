@@ -117,13 +117,21 @@ $(B)/libwkim.so: $(LIB_OBJ) lib/libwkim.map
 	$(Q)$(CC) -shared -Wl,-soname,libwkim.so.$(SOVERSION) -Wl,--version-script=lib/libwkim.map -o $@.$(VERSION) $(LIB_OBJ) $(LDFLAGS_ALL) $(LIB_LIBS)
 	@ln -sf libwkim.so.$(VERSION) $(B)/libwkim.so.$(SOVERSION)
 	@ln -sf libwkim.so.$(SOVERSION) $@
-# Partial link, then localise what is not public.  C++ names stay: the linker merges them with those of
-# the program and of RocksDB.
+# Two members, so that a program without a service needs neither libcurl nor the service's other
+# libraries.  Internal names get a prefix, so that they cannot clash with the program's.  C++ names stay:
+# the linker merges them with those of the program and of RocksDB.
+SERVICE_OBJ := $(filter $(SERVICE_ROOMS:%=$(B)/lib/%/%) $(B)/gen/%,$(LIB_OBJ))
+ARCHIVE_OBJ := $(B)/wkim-node.o $(B)/wkim-service.o
+NM ?= nm
+OBJCOPY ?= objcopy
 $(B)/libwkim.a: $(LIB_OBJ)
 	@rm -f $@
-	$(Q)ld -r -o $(B)/wkim-all.o $(LIB_OBJ)
-	$(Q)objcopy --wildcard --keep-global-symbol='wkim_*' --keep-global-symbol='_Z*' $(B)/wkim-all.o
-	$(Q)ar rcs $@ $(B)/wkim-all.o
+	$(Q)$(LD) -r -o $(B)/wkim-node.o $(filter-out $(SERVICE_OBJ),$(LIB_OBJ))
+	$(Q)$(LD) -r -o $(B)/wkim-service.o $(SERVICE_OBJ)
+	$(Q)$(NM) -g --defined-only $(ARCHIVE_OBJ) > $(B)/wkim-names
+	$(Q)awk '$$3 ~ /^[a-z]/ && $$3 !~ /^wkim_/ { print $$3, "wkim__" $$3 }' $(B)/wkim-names > $(B)/wkim-renames
+	$(Q)for o in $(ARCHIVE_OBJ); do $(OBJCOPY) --redefine-syms=$(B)/wkim-renames $$o || exit 1; done
+	$(Q)$(AR) rcs $@ $(ARCHIVE_OBJ)
 $(B)/wkim-server: $(SERVER_OBJ) $(B)/libwkim.a
 	$(Q)$(CC) -o $@ $(SERVER_OBJ) $(B)/libwkim.a $(LDFLAGS_ALL) $(SERVER_LIBS) $(LIB_LIBS)
 

@@ -6,6 +6,8 @@ ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop
 	im im/channel im/owner im/records im/user im/conversation im/command im/message im/event im/history im/holder im/import im/machine \
 	hook node node/conn node/api node/offline net listen sim sim/api \
 	config/load outbound http http/api http/auth http/metrics service
+# Only wkim_service and wkim_config_load need these; they are a member of their own in libwkim.a.
+SERVICE_ROOMS := config/load outbound http service
 
 LAYER_base    := 0
 LAYER_net     := 0

@@ -7,8 +7,8 @@
 #include "http/http.h"
 
 /* Keys that take effect at once, beside those of the node. */
-static const char *const live[] = {"logger.level", "auth.users", "jwt.secret", "jwt.expire",
-                                   "jwt.issuer"};
+static const char *const live[] = { "logger.level", "auth.users", "jwt.secret", "jwt.expire",
+                                    "jwt.issuer" };
 
 static int reload_is_live(const char *key)
 {
@@ -22,7 +22,7 @@ static int reload_is_live(const char *key)
 static int reload_differs(const wkim_config *a, const wkim_config *b, const char *key,
                           const char *type)
 {
-    static const char *const numbers[] = {"bool", "int", "size", "duration", "level"};
+    static const char *const numbers[] = { "bool", "int", "size", "duration", "level" };
 
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
         if (strcmp(type, numbers[i]) == 0)

@@ -1,0 +1,352 @@
+/* Whole services in one process, used through their HTTP ports on loopback. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+#include <curl/curl.h>
+#include <event2/buffer.h>
+#include <event2/event.h>
+#include <event2/http.h>
+#include <jansson.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <wkim/wkim.h>
+
+#include "oom.h"
+#include "tmpdir.h"
+
+#define WAIT_MS 60000
+
+enum { TCP, WS, API, MANAGER, DEMO, CLUSTER, HOOK, PORTS };
+
+struct host {
+    struct tmpdir dir;
+    int port[PORTS], reservation[PORTS];
+    wkim_config *config;
+    wkim_service *service;
+    int prepared, released, prepare_result;
+    struct event_base *base; /* of the webhook receiver */
+    struct evhttp *receiver;
+    struct evbuffer *events; /* the bodies that it has received */
+    char *answer;            /* body of the last HTTP response */
+};
+
+/* A bound socket that does not listen keeps the port from other tests. */
+static int reserve_port(int *fd)
+{
+    struct sockaddr_in sa = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    socklen_t n = sizeof(sa);
+
+    *fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int)), 0);
+    assert_int_equal(bind(*fd, (struct sockaddr *)&sa, n), 0);
+    assert_int_equal(getsockname(*fd, (struct sockaddr *)&sa, &n), 0);
+    return ntohs(sa.sin_port);
+}
+
+static void on_webhook(struct evhttp_request *r, void *user)
+{
+    evbuffer_add_buffer(user, evhttp_request_get_input_buffer(r));
+    evhttp_send_reply(r, 200, "OK", NULL);
+}
+
+static void host_init(struct host *h)
+{
+    char path[600];
+
+    tmpdir_new(&h->dir);
+    for (int i = 0; i < PORTS; i++)
+        h->port[i] = reserve_port(&h->reservation[i]);
+    FILE *f = fopen(tmpdir_path(&h->dir, path, sizeof(path), "wk.yaml"), "w");
+    assert_non_null(f);
+    fprintf(f,
+            "rootDir: %s/node\naddr: tcp://127.0.0.1:%d\nwsAddr: ws://127.0.0.1:%d\n"
+            "httpAddr: 127.0.0.1:%d\nmanager: {addr: '127.0.0.1:%d'}\n"
+            "demo: {addr: '127.0.0.1:%d'}\nwebhook: {httpAddr: 'http://127.0.0.1:%d/'}\n"
+            "cluster: {slotCount: 4, addr: 'tcp://127.0.0.1:%d', serverAddr: '127.0.0.1:%d'}\n",
+            h->dir.path, h->port[TCP], h->port[WS], h->port[API], h->port[MANAGER], h->port[DEMO],
+            h->port[HOOK], h->port[CLUSTER], h->port[CLUSTER]);
+    assert_int_equal(fclose(f), 0);
+    assert_int_equal(wkim_config_new(&h->config), WKIM_OK);
+    assert_int_equal(wkim_config_load(h->config, path, 0, NULL, NULL), WKIM_OK);
+    h->base = event_base_new();
+    h->events = evbuffer_new();
+    h->receiver = evhttp_new(h->base);
+    evhttp_set_gencb(h->receiver, on_webhook, h->events);
+    assert_int_equal(evhttp_bind_socket(h->receiver, "127.0.0.1", (uint16_t)h->port[HOOK]), 0);
+}
+
+static int setup(void **state)
+{
+    static struct host hosts[2];
+
+    memset(hosts, 0, sizeof(hosts));
+    host_init(&hosts[0]);
+    host_init(&hosts[1]);
+    *state = hosts;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    for (struct host *h = *state; h < (struct host *)*state + 2; h++) {
+        wkim_service_free(h->service);
+        assert_int_equal(h->released, h->prepared);
+        wkim_config_free(h->config);
+        evhttp_free(h->receiver);
+        evbuffer_free(h->events);
+        event_base_free(h->base);
+        free(h->answer);
+        for (int i = 0; i < PORTS; i++)
+            close(h->reservation[i]);
+        tmpdir_remove(&h->dir);
+    }
+    assert_int_equal(oom_live(), 0);
+    return 0;
+}
+
+static void set(struct host *h, const char *key, const char *value)
+{
+    assert_int_equal(wkim_config_set(h->config, key, value, WKIM_SOURCE_FLAG, NULL), WKIM_OK);
+}
+
+static void set_address(struct host *h, const char *key, int port)
+{
+    char address[32];
+
+    snprintf(address, sizeof(address), "127.0.0.1:%d", port);
+    set(h, key, address);
+}
+
+static int on_prepare(void *user, wkim_node *node)
+{
+    struct host *h = user;
+
+    assert_false(wkim_node_ready(node));
+    assert_int_equal(h->prepared++, h->released);
+    return h->prepare_result;
+}
+
+static void on_release(void *user, wkim_node *node)
+{
+    struct host *h = user;
+
+    assert_ptr_equal(node, wkim_service_node(h->service));
+    h->released++;
+}
+
+static int start(struct host *h, int timeout_ms)
+{
+    const wkim_service_options options = {
+        .size = sizeof(options), .prepare = on_prepare, .release = on_release, .user = h
+    };
+
+    if (!h->service) {
+        assert_int_equal(wkim_service_new(&h->service, h->config, &options), WKIM_OK);
+        for (int port = TCP; port <= WS; port++) { /* client ports are bound exclusively */
+            close(h->reservation[port]);
+            h->reservation[port] = -1;
+        }
+    }
+    return wkim_service_start(h->service, timeout_ms);
+}
+
+/* The HTTP status, or 0 if the port is closed. */
+static long request(struct host *h, int port, const char *path, const char *body)
+{
+    CURL *curl = curl_easy_init();
+    char url[200];
+    long status = 0;
+    size_t n;
+
+    free(h->answer);
+    FILE *out = open_memstream(&h->answer, &n);
+    snprintf(url, sizeof(url), "http://127.0.0.1:%d%s", h->port[port], path);
+    curl_easy_setopt(curl, CURLOPT_URL, url);
+    curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)WAIT_MS);
+    curl_easy_setopt(curl, CURLOPT_WRITEDATA, out);
+    if (body)
+        curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
+    const CURLcode rc = curl_easy_perform(curl);
+    assert_true(rc == CURLE_OK || rc == CURLE_COULDNT_CONNECT);
+    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_cleanup(curl);
+    assert_int_equal(fclose(out), 0);
+    return status;
+}
+
+static long send_message(struct host *h, const char *number)
+{
+    char body[200];
+
+    snprintf(body, sizeof(body),
+             "{\"from_uid\":\"anna\",\"channel_id\":\"ben\",\"channel_type\":1,"
+             "\"payload\":\"aGk=\",\"client_msg_no\":\"%s\"}",
+             number);
+    return request(h, API, "/message/send", body);
+}
+
+static bool was_notified(struct host *h, const char *number)
+{
+    return evbuffer_search(h->events, number, strlen(number), NULL).pos >= 0;
+}
+
+static void await_webhook(struct host *h, const char *number)
+{
+    for (int ms = 0; ms < WAIT_MS && !was_notified(h, number); ms += 20) {
+        event_base_loopexit(h->base, &(struct timeval){ 0, 20000 });
+        event_base_dispatch(h->base);
+    }
+    assert_true(was_notified(h, number));
+}
+
+static void two_services_have_their_own_http_and_webhooks(void **state)
+{
+    struct host *a = *state, *b = a + 1;
+
+    assert_int_equal(start(a, WAIT_MS), WKIM_OK);
+    assert_int_equal(start(b, WAIT_MS), WKIM_OK);
+    assert_int_equal(send_message(a, "for-a"), 200);
+    assert_int_equal(send_message(b, "for-b"), 200);
+    await_webhook(a, "for-a");
+    await_webhook(b, "for-b");
+    assert_false(was_notified(a, "for-b") || was_notified(b, "for-a"));
+    assert_int_equal(request(a, MANAGER, "/web/", NULL), 200);
+    assert_int_equal(request(a, MANAGER, "/metrics", NULL), 200);
+    assert_int_equal(request(a, API, "/cluster/nodes", NULL), 200);
+    assert_int_equal(request(a, API, "/connz", NULL), 200);
+    assert_int_equal(request(a, DEMO, "/", NULL), 0);
+
+    assert_int_equal(wkim_service_stop(a->service, WAIT_MS), WKIM_OK);
+    assert_int_equal(wkim_service_stop(a->service, WAIT_MS), WKIM_OK);
+    assert_int_equal(start(a, 0), WKIM_ESTOPPED);
+    assert_int_equal(wkim_service_reload(a->service, NULL), WKIM_ESTOPPED);
+    assert_int_equal(request(a, API, "/health", NULL), 0);
+    assert_int_equal(send_message(b, "alone"), 200);
+    await_webhook(b, "alone");
+}
+
+static void a_joining_service_restarts_its_node_by_itself(void **state)
+{
+    struct host *seed = *state, *joiner = seed + 1;
+
+    set(seed, "cluster.joinToken", "a-long-shared-secret");
+    set(joiner, "cluster.joinToken", "a-long-shared-secret");
+    set(joiner, "cluster.slotCount", "8");
+    set_address(joiner, "cluster.seed", seed->port[CLUSTER]);
+    assert_int_equal(start(joiner, 0), WKIM_EAGAIN);
+    assert_int_equal(request(joiner, API, "/readyz", NULL), 503);
+    set(joiner, "managerToken", "set-while-waiting");
+    assert_int_equal(wkim_service_reload(joiner->service, joiner->config), WKIM_OK);
+
+    assert_int_equal(start(seed, WAIT_MS), WKIM_OK);
+    assert_int_equal(start(joiner, WAIT_MS), WKIM_OK);
+    assert_int_equal(joiner->prepared, 2);
+    uint32_t slots = 0;
+    wkim_node_slots_ready(wkim_service_node(joiner->service), &slots);
+    assert_int_equal(slots, 4);
+    assert_int_equal(send_message(joiner, "no-token"), 401);
+}
+
+static void a_reload_adds_the_manager_token_but_never_drops_it(void **state)
+{
+    struct host *h = *state, *without_token = h + 1;
+
+    assert_int_equal(start(h, WAIT_MS), WKIM_OK);
+    set(h, "managerToken", "secret");
+    assert_int_equal(send_message(h, "open"), 200);
+    assert_int_equal(wkim_service_reload(h->service, h->config), WKIM_OK);
+    assert_int_equal(send_message(h, "closed"), 401);
+    assert_int_equal(wkim_service_reload(h->service, without_token->config), WKIM_ECONFIG);
+    assert_non_null(strstr(wkim_last_error()->text, "managerToken"));
+    assert_int_equal(send_message(h, "still-closed"), 401);
+}
+
+static void a_failed_start_names_its_cause_and_leaves_no_port_open(void **state)
+{
+    struct host *a = *state, *b = a + 1;
+
+    set_address(a, "manager.addr", b->port[HOOK]);
+    const int rc = start(a, WAIT_MS);
+    assert_true(rc < 0 && rc != WKIM_EAGAIN);
+    assert_int_equal(start(a, WAIT_MS), rc);
+    assert_non_null(strstr(wkim_last_error()->text, "manager.addr"));
+    assert_int_equal(request(a, API, "/health", NULL), 0);
+    assert_int_equal(request(a, WS, "/", NULL), 0);
+
+    b->prepare_result = WKIM_EDENIED;
+    assert_int_equal(start(b, WAIT_MS), WKIM_EDENIED);
+    assert_non_null(strstr(wkim_last_error()->text, "prepare"));
+}
+
+static void a_plain_node_opens_no_port_of_the_service(void **state)
+{
+    struct host *h = *state;
+    wkim_node *node;
+
+    assert_int_equal(wkim_node_new(&node, h->config), WKIM_OK);
+    assert_int_equal(wkim_node_start(node), WKIM_OK);
+    assert_int_equal(wkim_node_wait_ready(node, WAIT_MS), WKIM_OK);
+    for (int port = TCP; port <= DEMO; port++)
+        assert_int_equal(request(h, port, "/", NULL), 0);
+    wkim_node_free(node);
+}
+
+static void bodies_are_bounded_without_replacing_the_json_allocator(void **state)
+{
+    static char body[3 << 20];
+    struct host *h = *state;
+    json_malloc_t allocate;
+    json_free_t release;
+
+    assert_int_equal(start(h, WAIT_MS), WKIM_OK);
+    json_get_alloc_funcs(&allocate, &release);
+    assert_true(allocate == malloc && release == free);
+    for (size_t i = 0; i + 1 < sizeof(body); i++)
+        body[i] = ",{}"[i % 3];
+    body[0] = '[';
+    /* The second request would get 503 if the first had kept its share of the budget. */
+    assert_int_equal(request(h, API, "/message/send", body), 413);
+    assert_int_equal(request(h, API, "/message/send", body), 413);
+    /* Inside a string, the same bytes cost only their length. */
+    body[0] = body[sizeof(body) - 2] = '"';
+    assert_int_equal(request(h, API, "/message/send", body), 400);
+}
+
+static void loading_names_a_missing_file_and_showing_masks_secrets(void **state)
+{
+    struct host *h = *state;
+    char path[600], *shown;
+
+    tmpdir_path(&h->dir, path, sizeof(path), "absent.yaml");
+    assert_int_equal(wkim_config_load(h->config, path, 0, NULL, NULL), WKIM_ECONFIG);
+    assert_non_null(strstr(wkim_last_error()->text, "absent.yaml"));
+    assert_int_equal(wkim_config_load(h->config, path, WKIM_LOAD_OPTIONAL, NULL, NULL), WKIM_OK);
+    set(h, "auth.users", "anna:hunter2:*");
+    assert_int_equal(wkim_config_show(h->config, "AUTH.USERS", &shown), WKIM_OK);
+    assert_string_equal(shown, "anna:******:*");
+    wkim_text_free(shown);
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(two_services_have_their_own_http_and_webhooks),
+        TEST(a_joining_service_restarts_its_node_by_itself),
+        TEST(a_reload_adds_the_manager_token_but_never_drops_it),
+        TEST(a_failed_start_names_its_cause_and_leaves_no_port_open),
+        TEST(a_plain_node_opens_no_port_of_the_service),
+        TEST(bodies_are_bounded_without_replacing_the_json_allocator),
+        TEST(loading_names_a_missing_file_and_showing_masks_secrets),
+    };
+
+    oom_install();
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

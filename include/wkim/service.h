@@ -22,7 +22,7 @@ typedef struct wkim_service wkim_service;
 
 /* Called with each new node before it starts: the place to set its log, admission, events, hooks
  * and discovery.  The service writes to the node's log.  A node that joins a cluster with an empty
- * folder is replaced once, so this can be called twice.  Anything but WKIM_OK fails the start. */
+ * folder is replaced, so this can be called repeatedly.  Anything but WKIM_OK fails the start. */
 typedef int (*wkim_service_prepare_fn)(void *user, wkim_node *node);
 /* Called once for each call of `prepare`, after that node has stopped and before it is freed. */
 typedef void (*wkim_service_release_fn)(void *user, wkim_node *node);

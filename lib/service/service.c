@@ -81,9 +81,17 @@ static int service_bind_listeners(wkim_service *s)
     return rc;
 }
 
+static int service_make_folder(const wkim_service *s, const char *key)
+{
+    const char *path = wkim_config_get(s->config, key);
+
+    if (wk_folder_make(path))
+        return WKIM_OK;
+    return wk_refuse(WKIM_EIO, "%s: cannot create \"%.150s\": %s", key, path, strerror(errno));
+}
+
 static int service_prepare_node(wkim_service *s)
 {
-    const char *root = wkim_config_get(s->config, "rootDir");
     int rc = wkim_node_new(&s->node, s->config);
 
     if (rc != WKIM_OK)
@@ -97,8 +105,9 @@ static int service_prepare_node(wkim_service *s)
         return wk_refuse(rc < 0 && rc != WKIM_EAGAIN ? rc : WKIM_EINVAL, "prepare failed: %s",
                          cause.code == rc ? cause.text : wkim_strerror(rc));
     }
-    if (!wk_folder_make(root))
-        return wk_refuse(WKIM_EIO, "rootDir: cannot create \"%.150s\": %s", root, strerror(errno));
+    if (service_make_folder(s, "rootDir") != WKIM_OK ||
+        service_make_folder(s, "dataDir") != WKIM_OK)
+        return WKIM_EIO;
     wk_banner_files(s);
     return service_bind_listeners(s);
 }

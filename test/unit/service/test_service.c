@@ -145,13 +145,8 @@ static int start(struct host *h, int timeout_ms)
         .size = sizeof(options), .prepare = on_prepare, .release = on_release, .user = h
     };
 
-    if (!h->service) {
+    if (!h->service)
         assert_int_equal(wkim_service_new(&h->service, h->config, &options), WKIM_OK);
-        for (int port = TCP; port <= WS; port++) { /* client ports are bound exclusively */
-            close(h->reservation[port]);
-            h->reservation[port] = -1;
-        }
-    }
     return wkim_service_start(h->service, timeout_ms);
 }
 
@@ -246,7 +241,7 @@ static void a_joining_service_restarts_its_node_by_itself(void **state)
 
     assert_int_equal(start(seed, WAIT_MS), WKIM_OK);
     assert_int_equal(start(joiner, WAIT_MS), WKIM_OK);
-    assert_int_equal(joiner->prepared, 2);
+    assert_in_range(joiner->prepared, 2, 3); /* for its id, and for the number of slots */
     uint32_t slots = 0;
     wkim_node_slots_ready(wkim_service_node(joiner->service), &slots);
     assert_int_equal(slots, 4);

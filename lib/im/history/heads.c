@@ -3,6 +3,7 @@
 #include "im/history/history.h"
 #include "im/channel/bounds.h"
 #include "im/event/event.h"
+#include "im/history/expired.h"
 
 /* A sync asks all slots at once.  One that is longer than these for each is a slow job. */
 #define CHANNELS_QUICK 32
@@ -15,6 +16,7 @@ struct scan {
     const struct im *im;
     struct im_head head;
     struct wk_buf rows, no;
+    struct im_expired_counter expired;
     uint64_t limit, now_ms;
     size_t room; /* for rows */
 };
@@ -91,7 +93,11 @@ static int head_one(struct im_slot *is, wkim_slice uid, const struct wanted *w, 
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
         return rc;
     uint64_t seen = im_read_to(w->read, w->forced, own);
-    rc = im_holes_count(is, &w->key, &b, seen > w->hidden ? seen : w->hidden, &holes);
+    seen = seen > w->hidden ? seen : w->hidden;
+    seen = seen >= b.first ? seen : b.first - 1;
+    rc = im_holes_count(is, &w->key, &b, seen, &holes);
+    if (rc == WKIM_OK)
+        rc = im_expired_count(is, &s->expired, &w->key, seen, b.last, &holes);
     if (rc != WKIM_OK)
         return rc;
     s->head = (struct im_head){ .last = b.last, .own = own, .floor = b.first - 1, .holes = holes };
@@ -117,12 +123,13 @@ static void heads_read(struct im_slot *is, struct wk_call *c)
     uint64_t channels = 0, messages = 0;
     int rc = WKIM_OK;
 
+    s.expired.now_ms = s.now_ms;
     if (c->number[1]) {
         s.room = (size_t)c->number[0];
         cur = wk_cursor(wk_slice(in.p + in.n - c->number[1], (size_t)c->number[1]));
     }
     while (rc == WKIM_OK && wk_cursor_left(&cur) && !cur.bad && channels++ < CHANNELS_JOB &&
-           messages < MESSAGES_JOB) {
+           messages + s.expired.scanned < MESSAGES_JOB) {
         struct wanted w;
         head_decode_wanted(&cur, &w);
         s.room += w.room;
@@ -134,6 +141,7 @@ static void heads_read(struct im_slot *is, struct wk_call *c)
     }
     wk_buf_fini(&s.rows);
     wk_buf_fini(&s.no);
+    im_expired_counter_fini(&s.expired);
     c->code = cur.bad ? WKIM_EPROTO : rc;
     c->number[0] = s.room;
     c->number[1] = c->code == WKIM_OK ? wk_cursor_left(&cur) : 0;

@@ -133,7 +133,7 @@ static int user_decode_quit(wkim_slice in, wkim_slice *uid, int *flag, uint64_t 
     return c.bad || !wk_uid_fits(*uid) ? WKIM_EPROTO : WKIM_OK;
 }
 
-/* -1 stands for app, web and pc. */
+/* In the log, -1 stands for app, web and pc; quit_all.c handles the other flags. */
 static int user_first_flag(int flag)
 {
     return flag == -1 ? WKIM_DEVICE_APP : flag;
@@ -179,14 +179,14 @@ bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd)
 
     if (user_decode_quit(cmd->in, &uid, &flag, &now) != WKIM_OK)
         return true;
-    for (int f = user_first_flag(flag); f <= user_last_flag(flag); f++) {
-        struct wk_row_device row;
-        struct wk_buf text = WK_BUF_INIT;
-        /* Who was never given a token has no device that could quit. */
-        if (user_device_get(is, uid, (uint8_t)f, &row, &text) != WKIM_ENOTFOUND)
-            im_user_kick(is, uid, (uint8_t)f, &im_quit_kick);
-        wk_buf_fini(&text);
-    }
+    if (flag == -1)
+        return im_quit_all(is, cmd->call, uid, now);
+    struct wk_row_device row;
+    struct wk_buf text = WK_BUF_INIT;
+    /* Who was never given a token has no device that could quit. */
+    if (user_device_get(is, uid, (uint8_t)flag, &row, &text) != WKIM_ENOTFOUND)
+        im_user_kick(is, uid, (uint8_t)flag, &im_quit_kick);
+    wk_buf_fini(&text);
     return true;
 }
 

@@ -43,6 +43,8 @@ int im_device_quit_apply(struct im_slot *is, struct wk_txn *txn, const struct im
 bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd);
 enum wk_call_result im_user_kick_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_devices_handle(struct im_slot *is, struct wk_call *c);
+/* quit_all.c: completes DEVICE_QUIT with flag -1 on the leader.  False: c is answered later. */
+bool im_quit_all(struct im_slot *is, struct wk_call *c, wkim_slice uid, uint64_t now_ms);
 /* kick.c */
 extern const struct im_kick im_token_kick, im_quit_kick;
 /* In apply() of TOKEN_SET and DEVICE_QUIT: logins of the device up to now are to end. */

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/folder.h"
+#include "base/host.h"
 #include "base/limits.h"
 #include "config/config.h"
 #include "node/admit.h"
@@ -18,7 +19,7 @@
 #include "node/reply.h"
 #include "node/source.h"
 
-#define CLIENT_MEMORY_MIN (256u << 20)
+#define BUDGETS_FOR_MIB 1024 /* the memory that the default budgets assume */
 
 static char *node_copy_text(const wkim_config *cfg, const char *key)
 {
@@ -32,30 +33,21 @@ static uint64_t node_number(const wkim_config *cfg, const char *key)
     return v > 0 ? (uint64_t)v : 0;
 }
 
-/* Of the machine, or of the container when it has less. */
-static uint64_t node_machine_memory(void)
+/* A memory budget.  Its default shrinks in proportion on a small host or in a small container. */
+static uint64_t node_budget(const wkim_config *cfg, const char *key)
 {
-    const long pages = sysconf(_SC_PHYS_PAGES), page = sysconf(_SC_PAGESIZE);
-    uint64_t bytes = pages > 0 && page > 0 ? (uint64_t)pages * (uint64_t)page : 0;
-    FILE *f = fopen("/sys/fs/cgroup/memory.max", "re");
-    char line[32] = "";
+    const uint64_t bytes = node_number(cfg, key), mib = wk_host_limits().memory >> 20;
 
-    if (f && fgets(line, sizeof(line), f)) {
-        const uint64_t max = strtoull(line, NULL, 10); /* "max": 0 */
-        if (max && max < bytes)
-            bytes = max;
-    }
-    if (f)
-        fclose(f);
-    return bytes;
+    if (wkim_config_is_set(cfg, key) || mib >= BUDGETS_FOR_MIB)
+        return bytes;
+    return bytes / BUDGETS_FOR_MIB * mib;
 }
 
 static uint64_t node_client_memory(const wkim_config *cfg)
 {
     const uint64_t set = node_number(cfg, "limits.clientMemory");
-    const uint64_t quarter = set ? set : node_machine_memory() / 4;
 
-    return set || quarter > CLIENT_MEMORY_MIN ? quarter : CLIENT_MEMORY_MIN;
+    return set ? set : wk_host_limits().memory / 4;
 }
 
 static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
@@ -77,7 +69,7 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->unacked_max = unacked ? unacked : WK_CONN_UNACKED_MAX;
     s->unacked_burst = unacked ? unacked : WK_CONN_UNACKED_BURST;
     s->connections_max = node_number(cfg, "limits.maxConnections");
-    s->login_memory = node_number(cfg, "limits.loginMemory");
+    s->login_memory = node_budget(cfg, "limits.loginMemory");
     s->visitor_sends = node_number(cfg, "customerService.visitorsSendPerSecond");
     s->visitor_bytes = node_number(cfg, "customerService.visitorsBytesPerSecond");
     s->visitor_payload_max = node_number(cfg, "customerService.visitorsMaxPayload");
@@ -88,7 +80,7 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
 static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
 {
     struct wkim_node *n;
-    const long cores = sysconf(_SC_NPROCESSORS_ONLN);
+    const uint64_t cores = wk_host_limits().cpus;
 
     if (!out || !cfg)
         return wk_fail(err, WKIM_EINVAL, "wkim_node_new: no configuration");
@@ -189,8 +181,8 @@ static enum wk_store_compression node_compression(const wkim_config *cfg)
 
 static int node_open_storage(struct wkim_node *n, wkim_error *err)
 {
-    struct wk_store_options so = { .cache_bytes = node_number(n->cfg, "storage.cacheSize"),
-                                   .memtable_bytes = node_number(n->cfg, "storage.memtableSize"),
+    struct wk_store_options so = { .cache_bytes = node_budget(n->cfg, "storage.cacheSize"),
+                                   .memtable_bytes = node_budget(n->cfg, "storage.memtableSize"),
                                    .background_threads = 2,
                                    .compression = node_compression(n->cfg) };
     char path[4200];

@@ -693,9 +693,11 @@ static uint8_t conn_read_address(struct wk_http_conn *c, const struct sockaddr *
     uint32_t h = 2166136261u;
 
     memcpy(&c->peer, sa, n == 4 ? sizeof(*v4) : sizeof(*v6));
-    (void)evutil_inet_ntop(sa->sa_family, p, c->address, sizeof(c->address));
-    if (n == 8 && IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr))
-        p += 8;
+    if (n == 8 && IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr)) {
+        p += 12;
+        n = 4;
+    }
+    (void)evutil_inet_ntop(n == 4 ? AF_INET : AF_INET6, p, c->address, sizeof(c->address));
     for (size_t i = 0; i < n; i++)
         h = (h ^ p[i]) * 16777619u;
     return (uint8_t)((h ^ h >> 16) % WK_WAIT_GROUPS);

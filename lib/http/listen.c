@@ -17,10 +17,12 @@ static int listen_fail(wkim_error *err, const char *key, const char *address, in
     return -1;
 }
 
-/* A socket bound to `at`, or -1 with errno. */
-static int listen_bound(const struct sockaddr_storage *at, socklen_t len, int shared)
+/* A socket bound to `address`, or -1 with errno. */
+static int listen_bound(const char *address, int shared)
 {
-    int fd = socket(at->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    struct sockaddr_storage at;
+    socklen_t len;
+    int fd = wk_net_socket(address, WK_NET_ZEROS_BOTH, &at, &len);
     int on = 1, e;
 
     if (fd < 0)
@@ -31,7 +33,7 @@ static int listen_bound(const struct sockaddr_storage *at, socklen_t len, int sh
     /* Accepted sockets inherit TCP_NODELAY: the last packet of an answer must not wait for an
      * acknowledgement. */
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    if (bind(fd, (const struct sockaddr *)at, len) == 0)
+    if (bind(fd, (const struct sockaddr *)&at, len) == 0)
         return fd;
     e = errno;
     close(fd);
@@ -41,19 +43,15 @@ static int listen_bound(const struct sockaddr_storage *at, socklen_t len, int sh
 
 int wk_listen_open(const char *key, const char *address, enum wk_listen_how how, wkim_error *err)
 {
-    struct sockaddr_storage at;
-    socklen_t len;
     int fd, e;
 
-    if (wk_net_sockaddr(address, &at, &len) != 0)
-        return listen_fail(err, key, address, EINVAL);
     if (how == WK_LISTEN_FIRST) {
-        fd = listen_bound(&at, len, 0);
+        fd = listen_bound(address, 0);
         if (fd < 0)
             return listen_fail(err, key, address, errno);
         close(fd);
     }
-    fd = listen_bound(&at, len, how != WK_LISTEN_ALONE);
+    fd = listen_bound(address, how != WK_LISTEN_ALONE);
     if (fd >= 0 && listen(fd, BACKLOG) == 0)
         return fd;
     e = errno;

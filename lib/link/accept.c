@@ -2,10 +2,10 @@
  * few of them.  A flood pushes out itself: a stranger from where a node is stays. */
 #include "link/internal.h"
 #include <errno.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <unistd.h>
+#include "net/net.h"
 
 #define ACCEPT_BACKLOG 4096 /* a node waits behind a crowd, as long as this has room */
 #define ACCEPT_PER_MS 12u   /* users are served on this shard, too */
@@ -182,14 +182,16 @@ void wk_link_accept_stop(struct wk_links *l)
     l->fd = -1;
 }
 
-static int accept_bind(const struct addrinfo *a)
+static int accept_bind(const char *address)
 {
-    const int one = 1, fd = socket(a->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    struct sockaddr_storage at;
+    socklen_t n;
+    const int one = 1, fd = wk_net_socket(address, WK_NET_ZEROS_IPV4, &at, &n);
 
     if (fd < 0)
         return -1;
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-    if (bind(fd, a->ai_addr, a->ai_addrlen) == 0 && listen(fd, ACCEPT_BACKLOG) == 0)
+    if (bind(fd, (struct sockaddr *)&at, n) == 0 && listen(fd, ACCEPT_BACKLOG) == 0)
         return fd;
     const int e = errno;
     close(fd);
@@ -199,22 +201,14 @@ static int accept_bind(const struct addrinfo *a)
 
 int wk_link_listen(struct wk_links *l, const char *address, struct wkim_error *err)
 {
-    const struct addrinfo hints = { .ai_family = AF_UNSPEC,
-                                    .ai_socktype = SOCK_STREAM,
-                                    .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV | AI_PASSIVE };
-    wkim_slice list = wk_str(address);
-    struct wk_link_name name;
-    struct addrinfo *found = NULL;
     struct sockaddr_storage at;
     socklen_t n = sizeof(at);
 
-    if (wk_link_name_next(&list, &name) != 1 ||
-        getaddrinfo(name.host, name.port, &hints, &found) != 0)
+    l->fd = accept_bind(address);
+    if (l->fd < 0 && errno == EINVAL)
         return wk_fail(err, WKIM_ECONFIG,
                        "cluster.addr: \"%.100s\" is no address and port, as 0.0.0.0:11110",
                        address);
-    l->fd = accept_bind(found);
-    freeaddrinfo(found);
     if (l->fd < 0)
         return wk_fail(err, WKIM_EIO, "cluster.addr: cannot listen on %.100s: %s%s", address,
                        strerror(errno),

@@ -52,9 +52,7 @@ int wk_accept_bind(struct wk_accept **out, const char *key, const char *address,
     a->log = log;
     a->fd = -1;
     (void)snprintf(a->address, sizeof(a->address), "%s", address);
-    errno = EINVAL;
-    if (wk_net_sockaddr(address, &sa, &len) == 0)
-        a->fd = socket(sa.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    a->fd = wk_net_socket(address, WK_NET_ZEROS_IPV4, &sa, &len);
     if (a->fd < 0 || setsockopt(a->fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) != 0 ||
         /* What is accepted inherits it. */
         setsockopt(a->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one)) != 0 ||

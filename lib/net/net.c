@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <ifaddrs.h>
 #include <net/if.h>
+#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,27 +42,57 @@ int wk_net_split(const char *text, char *host, size_t cap, unsigned *port)
 
 int wk_net_sockaddr(const char *text, struct sockaddr_storage *out, socklen_t *len)
 {
-    struct sockaddr_in *v4 = (struct sockaddr_in *)out;
-    struct sockaddr_in6 *v6 = (struct sockaddr_in6 *)out;
-    char host[256];
+    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV };
+    struct addrinfo *found;
+    char host[256], service[16];
     unsigned port;
 
     memset(out, 0, sizeof(*out));
     if (wk_net_split(text, host, sizeof(host), &port) != 0)
         return -1;
-    if (inet_pton(AF_INET, strcmp(host, "localhost") ? host : "127.0.0.1", &v4->sin_addr) == 1) {
-        v4->sin_family = AF_INET;
-        v4->sin_port = htons((uint16_t)port);
-        *len = sizeof(*v4);
-        return 0;
+    (void)snprintf(service, sizeof(service), "%u", port);
+    if (getaddrinfo(strcmp(host, "localhost") ? host : "127.0.0.1", service, &hints, &found) != 0)
+        return -1;
+    const struct addrinfo *chosen = found;
+
+    while (chosen && chosen->ai_family != AF_INET)
+        chosen = chosen->ai_next;
+    chosen = chosen ? chosen : found;
+    *len = chosen->ai_addrlen;
+    memcpy(out, chosen->ai_addr, *len);
+    freeaddrinfo(found);
+    return 0;
+}
+
+static int net_open(int family)
+{
+    const int off = 0, fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+    if (fd >= 0 && family == AF_INET6)
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
+    return fd;
+}
+
+int wk_net_socket(const char *text, enum wk_net_zeros zeros, struct sockaddr_storage *at,
+                  socklen_t *len)
+{
+    const struct sockaddr_in *v4 = (const struct sockaddr_in *)at;
+
+    if (wk_net_sockaddr(text, at, len) != 0) {
+        errno = EINVAL;
+        return -1;
     }
-    if (inet_pton(AF_INET6, host, &v6->sin6_addr) == 1) {
-        v6->sin6_family = AF_INET6;
-        v6->sin6_port = htons((uint16_t)port);
-        *len = sizeof(*v6);
-        return 0;
-    }
-    return -1;
+    const int both = at->ss_family == AF_INET && v4->sin_addr.s_addr == INADDR_ANY &&
+                     (zeros == WK_NET_ZEROS_BOTH || !strstr(text, "0.0.0.0"));
+    const int fd = both ? net_open(AF_INET6) : -1;
+
+    if (fd < 0) /* also on a kernel without IPv6 */
+        return net_open(at->ss_family);
+    const struct sockaddr_in6 any = { .sin6_family = AF_INET6, .sin6_port = v4->sin_port };
+
+    memcpy(at, &any, sizeof(any));
+    *len = sizeof(any);
+    return fd;
 }
 
 void wk_net_text(const struct sockaddr *sa, char *out)

@@ -13,8 +13,13 @@
 /* "scheme://host:port" or "host:port" cut in two; an empty or "*" host becomes 0.0.0.0.  0 or -1.
  */
 int wk_net_split(const char *text, char *host, size_t cap, unsigned *port);
-/* Address to bind to.  0, or -1 when the host is neither an address nor "localhost". */
+/* Address to bind to.  A host name is resolved, which may block; IPv4 is preferred.  0 or -1. */
 int wk_net_sockaddr(const char *text, struct sockaddr_storage *out, socklen_t *len);
+/* What the host 0.0.0.0 listens on.  An empty host, "*" and "[::]" always take IPv4 and IPv6. */
+enum wk_net_zeros { WK_NET_ZEROS_IPV4, WK_NET_ZEROS_BOTH };
+/* A non-blocking socket for a listen address, to be bound to *at.  -1 with errno. */
+int wk_net_socket(const char *text, enum wk_net_zeros zeros, struct sockaddr_storage *at,
+                  socklen_t *len);
 /* "ip:port" of a socket address; IPv4 mapped into IPv6 is shown as IPv4.  out has WK_ADDR_TEXT. */
 void wk_net_text(const struct sockaddr *sa, char *out);
 

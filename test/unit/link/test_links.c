@@ -312,7 +312,7 @@ static void who_does_not_read_loses_the_link(void **state)
 static void an_address_that_cannot_be_used_is_named(void **state)
 {
     (void)state;
-    static const char *const bad[] = { "", "11110", "host:11110", "1.2.3.4:", "1.2.3.4:x" };
+    static const char *const bad[] = { "", "11110", "a..b:11110", "1.2.3.4:", "1.2.3.4:x" };
     const struct wk_peer_hello hello = { .node = 3 };
     struct wkim_error err;
     struct wk_links *l;

@@ -108,8 +108,8 @@ limits:
   loginMemory: 64MiB              # of all connections before login; beyond: the oldest is closed
   #clientMemory: 1GiB             # output and messages that wait for clients which do not read or
                                   # acknowledge; beyond: those that hold most are closed, and sync
-                                  # when they are back.  Default: a quarter of the memory, at least
-                                  # 256MiB.  Each shard has an even part.
+                                  # when they are back.  Default: a quarter of the memory of the
+                                  # host or cgroup.  Each shard has an even part.
   traceMemory: 8MiB               # recent deliveries that GET /message/trace reports; 0: none
 
 #userMsgQueueMaxSize: 0           # older name of limits.maxUnacked, which wins

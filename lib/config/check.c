@@ -69,6 +69,40 @@ static void check_zeros(struct report *r)
     }
 }
 
+static void check_capped(struct report *r)
+{
+    for (int i = 0; i < WK_CONFIG_KEYS; i++) {
+        const struct wk_config_key *k = &wk_config_keys[i];
+        const char *text = r->c->entries[i].text;
+        int64_t given;
+
+        if ((k->flags & WK_CONFIG_CAPPED) && text && wk_config_number(text, true, &given) &&
+            given > k->max)
+            check_say(r, 0, k->name, "%.32s counts as %lld, the maximum", text, (long long)k->max);
+    }
+}
+
+bool wk_config_has_effect(const wkim_config *c, int i)
+{
+    static const struct {
+        const char *prefix, *needs;
+    } features[] = {{"wssConfig.", "wssAddr"},
+                    {"tlsConfig.", "tlsAddr"},
+                    {"manager.addr", "manager.on"},
+                    {"demo.addr", "demo.on"}};
+    const struct wk_config_key *k = &wk_config_keys[i];
+
+    for (size_t f = 0; f < sizeof(features) / sizeof(features[0]); f++) {
+        const char *value = wkim_config_get(c, features[f].needs);
+
+        if (strncmp(k->name, features[f].prefix, strlen(features[f].prefix)) == 0)
+            return *value && strcmp(value, "false") != 0;
+    }
+    if (strcmp(k->name, "webhook.httpAddr") == 0)
+        return !*wkim_config_get(c, "webhook.grpcAddr");
+    return !(k->flags & WK_CONFIG_INERT);
+}
+
 /* Warns of keys that are set and have no effect in this version. */
 static void check_inert(struct report *r)
 {
@@ -126,10 +160,9 @@ static void check_tls(struct report *r, const char *addr, const char *cert, cons
 {
     if (check_filled(r, addr) && (!check_filled(r, cert) || !check_filled(r, key)))
         check_say(r, 1, addr, "needs %s and %s", cert, key);
-    else if (check_filled(r, cert) && !check_filled(r, key))
-        check_say(r, 1, cert, "needs %s too", key);
-    else if (!check_filled(r, cert) && check_filled(r, key))
-        check_say(r, 1, key, "needs %s too", cert);
+    else if (!check_filled(r, addr) && (check_filled(r, cert) || check_filled(r, key)))
+        check_say(r, 0, check_filled(r, cert) ? cert : key,
+                  "is unused without %s: no TLS port is opened", addr);
 }
 
 /* A mistake in the list would found another cluster, or none. */
@@ -312,8 +345,7 @@ static void check_exposure(struct report *r)
             "is empty: anybody may claim another address by a PROXY header or X-Forwarded-For");
 }
 
-/* Warns of invalid addresses.  Such a value is not used; the address is made as if the key was not
- * set. */
+/* A wildcard address is a warning and counts as not set.  A malformed host is an error. */
 static void check_external(struct report *r)
 {
     static const char *const keys[] = {
@@ -321,13 +353,15 @@ static void check_external(struct report *r)
         "external.apiUrl", "external.managerAddr", "intranet.tcpAddr"};
 
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
-        const char *value = wkim_config_get(r->c, keys[i]), *sep = strstr(value, "://");
-        const char *host = sep ? sep + 3 : value;
+        const char *value = wkim_config_get(r->c, keys[i]), *host;
+        const size_t n = wk_config_url_host(value, &host);
 
         if (*value && (*host == '\0' || *host == ':' || *host == '*' ||
                        strncmp(host, "0.0.0.0", 7) == 0 || strncmp(host, "[::]", 4) == 0))
             check_say(r, 0, keys[i],
                       "\"%.64s\" is no address that clients can connect to, not used", value);
+        else if (*value && !wk_config_host_valid(host, n))
+            check_say(r, 1, keys[i], "\"%.64s\" has no valid host name or IP address", host);
     }
 }
 
@@ -382,6 +416,7 @@ int wkim_config_check(const wkim_config *c, void (*report)(void *user, int level
     if (!c)
         return 1;
     check_zeros(&r);
+    check_capped(&r);
     check_inert(&r);
     check_listeners(&r);
     check_tls(&r, "wssAddr", "wssConfig.certFile", "wssConfig.keyFile");

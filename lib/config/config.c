@@ -12,6 +12,7 @@
 #define R WK_CONFIG_ZERO_REFUSED
 #define I WK_CONFIG_INERT
 #define Q WK_CONFIG_QUIET
+#define C WK_CONFIG_CAPPED
 #define X(name, kind, def, min, max, flags, extra, text)                                           \
     {name, def, extra, text, min, max, WK_CONFIG_##kind, flags},
 const struct wk_config_key wk_config_keys[WK_CONFIG_KEYS] = {
@@ -22,6 +23,7 @@ const struct wk_config_key wk_config_keys[WK_CONFIG_KEYS] = {
 #undef R
 #undef I
 #undef Q
+#undef C
 
 /* Names that older files use for the same thing. */
 static const struct {
@@ -99,6 +101,13 @@ const char *wk_config_nearest(const char *key)
             best = d;
             name = wk_config_keys[i].name;
         }
+    }
+    /* Unless it is a small typo, look for a key that is indented too far. */
+    for (const char *dot = key; (!name || best > 2) && (dot = strchr(dot, '.')); dot++) {
+        const int i = wk_config_find(dot + 1, NULL);
+
+        if (i >= 0 && (!name || strchr(dot + 1, '.')))
+            return wk_config_keys[i].name;
     }
     return name;
 }
@@ -362,6 +371,20 @@ static bool config_numeric(const struct wk_config_key *k)
            k->kind == WK_CONFIG_LEVEL;
 }
 
+/* gRPC clients spell host:port with the name of a resolver in front. */
+static const char *config_skip_resolver(const struct wk_config_key *k, const char *text)
+{
+    static const char *const resolvers[] = {"dns:///", "passthrough:///"};
+
+    for (size_t i = 0; i < sizeof(resolvers) / sizeof(resolvers[0]); i++) {
+        const size_t n = strlen(resolvers[i]);
+
+        if (strcmp(k->name, "webhook.grpcAddr") == 0 && !strncmp(text, resolvers[i], n) && text[n])
+            return text + n;
+    }
+    return text;
+}
+
 static int config_change_scalar(struct change *ch, const char *text, char *reason, size_t cap)
 {
     const struct wk_config_key *k = ch->key;
@@ -409,14 +432,21 @@ static int config_unknown(wkim_error *err, const char *key, const char *where)
     return wk_fail(err, WKIM_ENOTFOUND, "config: unknown key \"%.64s\" at %s", key, where);
 }
 
+bool wk_config_outranked(const wkim_config *c, int i, int source, bool alias)
+{
+    const struct wk_config_entry *e = &c->entries[i];
+
+    return e->source > source ||
+           (alias && !e->alias && e->source == source && source != WKIM_SOURCE_DEFAULT);
+}
+
 /* Put ch->next in place of the entry unless a stronger source holds it. */
 static int config_commit(wkim_config *c, int i, struct change *ch, int source, const char *where,
                          int alias, wkim_error *err)
 {
     struct wk_config_entry *e = &c->entries[i];
 
-    if (e->source > source ||
-        (alias && !e->alias && e->source == source && source != WKIM_SOURCE_DEFAULT))
+    if (wk_config_outranked(c, i, source, alias))
         return config_change_fail(ch, WKIM_OK);
     if (where) {
         ch->next.where = wk_strdup_n(where, strlen(where));
@@ -453,7 +483,7 @@ static int config_change(wkim_config *c, const char *key, const char *text, bool
     if (add && ch.key->kind != WK_CONFIG_LIST)
         return config_refuse(err, ch.key, "is not a list, one value is expected", shown);
     if (ch.key->kind != WK_CONFIG_LIST) {
-        rc = config_change_scalar(&ch, text, reason, sizeof(reason));
+        rc = config_change_scalar(&ch, config_skip_resolver(ch.key, text), reason, sizeof(reason));
     } else {
         const struct wk_config_entry *e = &c->entries[i];
         bool same = e->source == source && e->alias == (alias != 0);

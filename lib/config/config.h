@@ -25,7 +25,8 @@ enum wk_config_flag {
     WK_CONFIG_ZERO_OK = 1, /* an explicit 0 or empty text has a meaning */
     WK_CONFIG_ZERO_REFUSED = 2,
     WK_CONFIG_INERT = 4, /* the key is accepted and has no effect */
-    WK_CONFIG_QUIET = 8  /* with INERT: setting the key gives no warning */
+    WK_CONFIG_QUIET = 8, /* with INERT: setting the key gives no warning */
+    WK_CONFIG_CAPPED = 16 /* a value above the maximum counts as the maximum */
 };
 
 struct wk_config_key {
@@ -67,6 +68,10 @@ extern const struct wk_config_key wk_config_keys[WK_CONFIG_KEYS];
 int wk_config_find(const char *key, int *alias);
 /* The key that is spelled most like `key`, or NULL when none is close. */
 const char *wk_config_nearest(const char *key);
+/* Whether key i holds a value that wins over one from `source`, given by its old name if alias. */
+bool wk_config_outranked(const wkim_config *c, int i, int source, bool alias);
+/* False when key i is never read, or belongs to a feature that c switches off. */
+bool wk_config_has_effect(const wkim_config *c, int i);
 /* Full copy; owned: wkim_config_free.  WKIM_OK or WKIM_ENOMEM. */
 int wk_config_clone(wkim_config **out, const wkim_config *c);
 
@@ -80,6 +85,13 @@ int wk_config_item_parse(const struct wk_config_key *k, const char *item, size_t
                          char *reason, size_t cap);
 /* "host:port", "[v6]:port" or ":port"; the host without brackets is cut into host. 0 or -1. */
 int wk_config_hostport(const char *text, char *host, size_t cap, unsigned *port);
+
+/* number.c: false when text is no whole number.  One that does not fit gives +-INT64_MAX. */
+bool wk_config_number(const char *text, bool with_unit, int64_t *out);
+/* host.c: whether the n bytes are an IP address or could be a host name. */
+bool wk_config_host_valid(const char *text, size_t n);
+/* Finds the host in "[scheme://][user@]host[:port][/path]" and returns its length. */
+size_t wk_config_url_host(const char *text, const char **host);
 
 /* Parts of an entry of auth.users, borrowed from `item` by offset. */
 struct wk_config_account {

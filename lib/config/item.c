@@ -64,10 +64,9 @@ static bool item_address(const char *item)
     char host[256];
     unsigned port;
 
-    if (!*item || strpbrk(item, " \t@/"))
-        return false;
-    return !strchr(item, ':') ||
-           (wk_config_hostport(item, host, sizeof(host), &port) == 0 && host[0] && port);
+    if (!strchr(item, ':'))
+        return wk_config_host_valid(item, strlen(item));
+    return wk_config_hostport(item, host, sizeof(host), &port) == 0 && host[0] && port;
 }
 
 static bool item_node(const char *item)

@@ -50,41 +50,19 @@ static bool value_digits(const char **p, int64_t *out)
     return true;
 }
 
-static bool value_size_unit(const char *s, int64_t *factor)
+static int value_parse_number(const struct wk_config_key *k, const char *text, int64_t *num,
+                              char *reason, size_t cap)
 {
-    static const struct {
-        const char *name;
-        int64_t factor;
-    } units[] = {{"", 1},          {"b", 1},        {"k", 1 << 10},  {"kb", 1 << 10},
-                 {"kib", 1 << 10}, {"m", 1 << 20},  {"mb", 1 << 20}, {"mib", 1 << 20},
-                 {"g", 1 << 30},   {"gb", 1 << 30}, {"gib", 1 << 30}};
+    const bool valid = wk_config_number(text, true, num);
 
-    while (*s == ' ')
-        s++;
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
-        if (strcasecmp(s, units[i].name) == 0) {
-            *factor = units[i].factor;
-            return true;
-        }
-    }
-    return false;
-}
-
-static int value_parse_number(const char *text, int64_t *num, bool size, char *reason, size_t cap)
-{
-    const char *s = text;
-    bool negative = *s == '-';
-    int64_t v, factor;
-
-    if (*s == '-' || *s == '+')
-        s++;
-    if (!value_digits(&s, &v) || !value_size_unit(s, &factor) ||
-        __builtin_mul_overflow(v, factor, &v))
-        return value_refuse(reason, cap, text,
-                            size ? "is not a size (for example 1048576, 64KB or 16MiB)"
-                                 : "is not a whole number (for example 100)");
-    *num = negative ? -v : v;
-    return WKIM_OK;
+    if (valid && (k->flags & WK_CONFIG_CAPPED) && *num > k->max)
+        *num = k->max;
+    if (valid && (*num < INT64_MAX || strcmp(text, "9223372036854775807") == 0))
+        return WKIM_OK;
+    return value_refuse(reason, cap, text,
+                        k->kind == WK_CONFIG_SIZE
+                            ? "is not a size (for example 1048576, 64KB or 16MiB)"
+                            : "is not a whole number (for example 100)");
 }
 
 /* Nanoseconds of the unit at *p, which is moved behind it; 0: no unit. */
@@ -154,8 +132,8 @@ static int value_parse_duration(const char *text, int64_t *num, char *reason, si
 
     if (*s == '-' || *s == '+')
         s++;
-    if (*s && strspn(s, "0123456789") == strlen(s)) {
-        if (!value_digits(&s, &ns))
+    if (isdigit((unsigned char)*s) && wk_config_number(s, false, &ns)) {
+        if (ns == INT64_MAX)
             return value_refuse(reason, cap, text, form);
         if (!negative && ns > 0 && ns < 1000000) {
             (void)snprintf(reason, cap, "\"%.*s\" has no unit (write %.*ss, %.*sms \xe2\x80\xa6)",
@@ -201,8 +179,8 @@ static int value_parse_level(const char *text, int64_t *num, char *reason, size_
 {
     static const char *const words[] = {"", "debug", "info", "warn", "error"};
 
-    if (text[0] >= '0' && text[0] <= '4' && text[1] == '\0') {
-        *num = text[0] - '0';
+    if (wk_config_number(text, false, num)) { /* version 2 takes any number */
+        *num = *num < 0 ? 1 : *num > 4 ? 4 : *num;
         return WKIM_OK;
     }
     for (int i = 1; i < 5; i++) {
@@ -232,9 +210,9 @@ int wk_config_hostport(const char *text, char *host, size_t cap, unsigned *port)
     } else if (memchr(text, ':', (size_t)(colon - text))) {
         return -1; /* an IPv6 address needs brackets */
     }
-    for (const char *p = start; p < end; p++)
-        if (isspace((unsigned char)*p) || *p == '/' || *p == '[' || *p == ']' || *p == '@')
-            return -1;
+    if (colon > text && strncmp(text, "*:", 2) != 0 &&
+        !wk_config_host_valid(text, (size_t)(colon - text)))
+        return -1;
     digit = colon + 1;
     if (!value_digits(&digit, &value) || *digit || value > 65535 || (size_t)(end - start) >= cap)
         return -1;
@@ -284,16 +262,12 @@ static bool value_url_port(const char *text)
 
 static int value_parse_url(const char *text, char *reason, size_t cap)
 {
-    const char *host = strncasecmp(text, "http://", 7) == 0    ? text + 7
-                       : strncasecmp(text, "https://", 8) == 0 ? text + 8
-                                                               : "";
-    const char *at = memchr(host, '@', strcspn(host, "/?#"));
-    size_t n;
+    const bool http = strncasecmp(text, "http://", 7) == 0 || strncasecmp(text, "https://", 8) == 0;
+    const char *host, *at;
+    const size_t n = wk_config_url_host(text, &host);
 
-    host = at ? at + 1 : host;
-    n = *host == '[' ? strcspn(host, "]/?#") : strcspn(host, ":/?#");
-    n += host[n] == ']';
-    if (n && !strpbrk(text, " \t\r\n") && value_url_port(host + n))
+    if (http && wk_config_host_valid(host, n) && !strpbrk(text, " \t\r\n") &&
+        value_url_port(host + n))
         return WKIM_OK;
     at = strrchr(text, '@'); /* a password may stand before it: do not show it */
     (void)snprintf(reason, cap,
@@ -349,7 +323,7 @@ int wk_config_value_parse(const struct wk_config_key *k, const char *text, int64
     case WK_CONFIG_BOOL: return value_parse_bool(text, num, reason, cap);
     case WK_CONFIG_INT:
     case WK_CONFIG_SIZE:
-        rc = value_parse_number(text, num, k->kind == WK_CONFIG_SIZE, reason, cap);
+        rc = value_parse_number(k, text, num, reason, cap);
         return rc ? rc : value_check_range(k, text, *num, reason, cap);
     case WK_CONFIG_DURATION:
         rc = value_parse_duration(text, num, reason, cap);

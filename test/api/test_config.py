@@ -102,14 +102,14 @@ class Config(unittest.TestCase):
         self.assertEqual(self.value("connIdleTime", env={"WK_CONNIDLETIME": ""}), self.value("connIdleTime"))
 
     def test_problems_of_all_sources_are_printed_together(self):
-        text = "cluster:\n  nodeId: 2000\n\nmessageRetry:\n  interval: 90\nconversation: {syncInterval: abc}\n"
+        text = "cluster:\n  nodeId: 2000\n\nmessageRetry:\n  interval: 90\ntag: {expire: abc}\n"
         code, err, _ = self.check("--set", "addr=http://x:1", text=text,
                                   env={"WK_CLUSTER_ROLE": "x", "WK_TOKENAUTHON": "maybe"})
         self.assertEqual(code, 78)
         for line in (
                 "config: cluster.nodeId: 2000 is out of range 1..1023 [wk.yaml:2]",
                 'config: messageRetry.interval: "90" has no unit (write 90s, 90ms \u2026) [wk.yaml:5]',
-                'config: conversation.syncInterval: "abc" is not a duration (for example 90s, 5m or '
+                'config: tag.expire: "abc" is not a duration (for example 90s, 5m or '
                 "1d12h) [wk.yaml:6]",
                 'config: cluster.role: "x" is not one of replica, proxy [env WK_CLUSTER_ROLE]',
                 'config: tokenAuthOn: "maybe" is not a bool (write true or false) [env WK_TOKENAUTHON]',
@@ -254,7 +254,7 @@ class Config(unittest.TestCase):
     def test_every_listener_needs_an_address_of_this_host(self):
         for key, value in (("addr", "tcp://h.invalid:5100"), ("httpAddr", "h.invalid:5001"),
                            ("manager.addr", "h.invalid:5300"), ("demo.addr", "h.invalid:5172")):
-            self.assert_bad('config: %s: the host of "%s" is not an IP address' % (key, value), "--set", key + "=" + value)
+            self.assert_bad('config: %s: the host of "%s" cannot be resolved' % (key, value), "--set", key + "=" + value)
         self.assertEqual(self.check("--set", "demo.addr=h.invalid:1", "--set", "demo.on=false")[0], 0)
         self.assertEqual(self.check("--set", "httpAddr=localhost:5001", "--set", "addr=:5100")[0], 0)
 

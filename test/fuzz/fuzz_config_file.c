@@ -30,6 +30,7 @@ static void read_file(wkim_config *cfg, const char *text, size_t n, struct wk_pr
 {
     WK_ASSERT(ftruncate(file, 0) == 0 && pwrite(file, text, n, 0) == (ssize_t)n);
     wk_config_file(cfg, path, 0, p);
+    wk_config_settle(cfg, p);
 }
 
 /* NUL-terminated texts in text[0..n], NULL behind the last; the count */
@@ -77,6 +78,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     case 1:
         (void)cut(text, size - 1, texts);
         wk_config_env(cfg, texts, &p);
+        wk_config_settle(cfg, &p);
         break;
     default: {
         struct wk_options o;

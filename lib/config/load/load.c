@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/error.h"
 #include "base/folder.h"
+#include "config/config.h"
 #include "config/load/tls.h"
 
 #include <errno.h>
@@ -21,16 +22,12 @@ static void load_report(void *user, int level, const char *text)
     wk_problems_add(user, level, "%s", text);
 }
 
-static int load_listens(const wkim_config *cfg, const char *key)
+static bool load_is_used(const wkim_config *cfg, const char *key)
 {
-    const char *on = strcmp(key, "manager.addr") == 0 ? "manager.on"
-                     : strcmp(key, "demo.addr") == 0  ? "demo.on"
-                                                      : NULL;
-    return !on || wkim_config_int(cfg, on) != 0;
+    return wk_config_has_effect(cfg, wk_config_find(key, NULL));
 }
 
-/* A listener must name an address of this host.  A name would have to be resolved, which can block
- * the start. */
+/* The host of each listener must resolve. */
 static void load_check_hosts(const wkim_config *cfg, struct wk_problems *p)
 {
     static const char *const keys[] = {"addr",     "tlsAddr",      "wsAddr",   "wssAddr",
@@ -41,8 +38,8 @@ static void load_check_hosts(const wkim_config *cfg, struct wk_problems *p)
         struct sockaddr_storage sa;
         socklen_t len;
 
-        if (*text && load_listens(cfg, keys[i]) && wk_net_sockaddr(text, &sa, &len) != 0)
-            wk_problems_add(p, 1, "config: %s: the host of \"%s\" is not an IP address", keys[i],
+        if (*text && load_is_used(cfg, keys[i]) && wk_net_sockaddr(text, &sa, &len) != 0)
+            wk_problems_add(p, 1, "config: %s: the host of \"%s\" cannot be resolved", keys[i],
                             text);
     }
 }
@@ -115,7 +112,7 @@ static void load_check_pair(const wkim_config *cfg, const char *cert_key, const 
     char text[300];
     int level;
 
-    if (!*cert || !*key)
+    if (!*cert || !*key || !load_is_used(cfg, cert_key))
         return;
     level = wk_tls_check(cert, key, &which, text, sizeof(text));
     if (level >= 0)
@@ -134,6 +131,7 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
         wk_config_file(cfg, path, (flags & WKIM_LOAD_OPTIONAL) != 0, p);
     if (flags & WKIM_LOAD_ENV)
         wk_config_env(cfg, environ, p);
+    wk_config_settle(cfg, p);
     (void)wkim_config_check(cfg, load_report, p);
     load_check_hosts(cfg, p);
     load_check_folder(cfg, "rootDir", p);

@@ -1,6 +1,8 @@
 #include "config/load/problems.h"
 
 #include "base/error.h"
+#include "base/mem.h"
+#include "config/config.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -27,13 +29,69 @@ void wk_problems_add(struct wk_problems *p, int level, const char *fmt, ...)
         p->report(p->user, level, text);
 }
 
+#define REFUSED_MAX 1024 /* further bad values are errors at once */
+
+struct wk_refused {
+    int key, alias, source;
+    bool replaced; /* by a later value of the same source */
+    wkim_error why;
+};
+
+static void problems_keep(struct wk_problems *p, const char *key, int source, const wkim_error *why)
+{
+    struct wk_refused *all = p->n_refused < REFUSED_MAX
+                                 ? wk_realloc(p->refused, (p->n_refused + 1) * sizeof(*all))
+                                 : NULL;
+    struct wk_refused one = {.source = source, .why = *why};
+
+    if (!all) {
+        wk_problems_add(p, 1, "%s", one.why.text);
+        return;
+    }
+    one.key = wk_config_find(key, &one.alias);
+    p->refused = all;
+    all[p->n_refused++] = one;
+}
+
+void wk_config_refuse(const char *key, const char *reason, const char *where, struct wk_problems *p)
+{
+    wkim_error why;
+
+    (void)wk_fail(&why, WKIM_ECONFIG, "config: %s: %s [%s]", key, reason, where);
+    problems_keep(p, key, WKIM_SOURCE_FILE, &why);
+}
+
 void wk_config_put(wkim_config *cfg, const char *key, const char *value, int add, int source,
                    const char *where, struct wk_problems *p)
 {
+    int alias, index = wk_config_find(key, &alias);
     int rc = add ? wkim_config_add(cfg, key, value, source, where)
                  : wkim_config_set(cfg, key, value, source, where);
 
-    /* Files may hold keys of other programs. */
-    if (rc != WKIM_OK)
+    for (size_t i = 0; !add && i < p->n_refused; i++) {
+        struct wk_refused *r = &p->refused[i];
+
+        r->replaced |= r->key == index && r->alias == alias && r->source == source;
+    }
+    if (rc == WKIM_ECONFIG)
+        problems_keep(p, key, source, wkim_last_error());
+    else if (rc != WKIM_OK) /* files may hold keys of other programs */
         wk_problems_add(p, rc != WKIM_ENOTFOUND, "%s", wkim_last_error()->text);
+}
+
+void wk_config_settle(const wkim_config *cfg, struct wk_problems *p)
+{
+    for (size_t i = 0; i < p->n_refused; i++) {
+        const struct wk_refused *r = &p->refused[i];
+
+        if (r->replaced || wk_config_outranked(cfg, r->key, r->source, r->alias))
+            wk_problems_add(p, -1, "%s; ignored, another value overrides it", r->why.text);
+        else if (!wk_config_has_effect(cfg, r->key))
+            wk_problems_add(p, 0, "%s; ignored, the key has no effect", r->why.text);
+        else
+            wk_problems_add(p, 1, "%s", r->why.text);
+    }
+    wk_free(p->refused);
+    p->refused = NULL;
+    p->n_refused = 0;
 }

@@ -7,6 +7,8 @@
 struct wk_problems {
     wkim_config_report_fn report; /* may be NULL */
     void *user;
+    struct wk_refused *refused; /* bad values that wait for wk_config_settle */
+    size_t n_refused;
     int errors;
     wkim_error first; /* of the errors */
 };
@@ -14,8 +16,14 @@ struct wk_problems {
 void wk_problems_add(struct wk_problems *p, int level, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Sets one key, or with `add` appends to its list.  A value that the key refuses is a problem. */
+/* Sets one key, or with `add` appends to its list.  A bad value is kept for wk_config_settle. */
 void wk_config_put(wkim_config *cfg, const char *key, const char *value, int add, int source,
                    const char *where, struct wk_problems *p);
+/* Keeps a value of the file that has the wrong shape for its key, which must be a known one. */
+void wk_config_refuse(const char *key, const char *reason, const char *where,
+                      struct wk_problems *p);
+/* Reports and frees the bad values once all sources are read.  Only a value that would have been
+ * used is an error. */
+void wk_config_settle(const wkim_config *cfg, struct wk_problems *p);
 
 #endif

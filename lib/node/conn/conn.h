@@ -32,9 +32,10 @@ struct wk_unacked {
     struct wk_kept *kept;
     wkim_slice channel_id; /* as this client sees it; borrowed from kept or constant */
     uint32_t due_ms;       /* of the monotonic clock; wraps */
-    uint8_t flags, count;
-    bool put_off;          /* it was not sent yet */
-    bool of_visitor;       /* wk_conn_is_visitor_to_user */
+    uint16_t count;
+    uint8_t flags;
+    bool put_off : 1;      /* it was not sent yet */
+    bool of_visitor : 1;   /* wk_conn_is_visitor_to_user */
 };
 
 struct wk_conn {

@@ -1,0 +1,104 @@
+"""Configuration files as people and their tools write them."""
+import os
+import pathlib
+import subprocess
+import tempfile
+import unittest
+
+import server as srv
+
+RETRIES = "webhook.msgNotifyEventRetryMaxCount"
+
+
+class Forms(unittest.TestCase):
+    def check(self, text, *args, code=0, **env):
+        """All that check-config -v prints for this file."""
+        clean = {k: v for k, v in os.environ.items() if not k.startswith("WK_")}
+        with tempfile.TemporaryDirectory() as folder:
+            pathlib.Path(folder, "wk.yaml").write_text(text + "\n", encoding="utf-8")
+            done = subprocess.run([srv.PROGRAM, "check-config", "-v", "--config", "wk.yaml", *args], cwd=folder,
+                                  env={**clean, "HOME": folder, **env}, capture_output=True, encoding="utf-8",
+                                  timeout=60, check=False)
+        self.assertEqual(done.returncode, code, text[:200] + "\n" + done.stderr[:2000])
+        return done.stderr + done.stdout
+
+    def expect(self, text, *lines, **env):
+        self.assertEqual(set(lines) - set(self.check(text, **env).splitlines()), set())
+
+    def test_aliases_of_mappings_values_and_lists(self):
+        self.expect("demo: &off\n  on: false\nmanager: *off", "manager.on: false")
+        self.expect("external: {tcpAddr: &a '127.0.0.1:1'}\nintranet: {tcpAddr: *a}", "intranet.tcpAddr: 127.0.0.1:1")
+        self.expect("x: &l [10.0.0.1, 10.0.0.2]\nproxyProtocol: {trusted: *l}", "proxyProtocol.trusted: 10.0.0.1 10.0.0.2")
+
+    def test_own_keys_win_over_merged_ones_and_earlier_merges_over_later_ones(self):
+        self.expect("a: &a {maxCount: bad, interval: 1s}\nb: &b {interval: 2s, scanInterval: 3s}\n"
+                    "messageRetry:\n  maxCount: 7\n  <<: [*a, *b]",
+                    "messageRetry.maxCount: 7", "messageRetry.interval: 1s", "messageRetry.scanInterval: 3s")
+        self.expect("a: &a {demo: {on: false}}\n<<: *a\ndemo: {robot: false}", "demo.on: true  # default")
+
+    def test_expansion_is_bounded(self):
+        repeated = "l0: &l0 {}\n" + "".join(
+            f"l{i + 1}: &l{i + 1} {{{', '.join(f'k{k}: *l{i}' for k in range(9))}}}\n" for i in range(12))
+        for text, message in ((repeated, "too large with aliases expanded"), ("a: &a {b: *a}", "nested too deeply"),
+                              ("a: &a {<<: *a}", "merge itself"), ("a: " + "[" * 100000, "nested too deeply"),
+                              ("mode: *none", "wk.yaml:1:7: found undefined alias")):
+            self.assertIn(message, self.check(text, code=78))
+
+    def test_spellings_of_numbers(self):
+        for text in ("1_000", "1e+03", "1.0E3", "1000.0", "10000e-1", "0x3E8", "0o1750", "0b1111101000"):
+            self.expect(f"cluster:\n  nodeId: {text}\n  initNodes: ['1000@127.0.0.1:7']", "cluster.serverAddr: 127.0.0.1:7  # default")
+        self.check("channel.cacheCount: 1e+06\nstorage.cacheSize: 1.5GB\nconnIdleTime: 1.8e+11\nlogger.level: -1")
+        for text in ("1.5", "1e", "1e99", "_1", "0x", "1,000"):
+            self.assertIn("is not a whole number", self.check("channel.cacheCount: " + text, code=78))
+
+    def test_retry_counts_of_any_size(self):
+        self.expect(RETRIES + ": 1800", RETRIES + ": 1800")
+        self.assertIn("counts as 2147483647", self.check(RETRIES + ": 99999999999999999999"))
+        self.assertIn("counts as 65535", self.check("messageRetry.maxCount: 999999"))
+
+    def test_only_the_winning_value_can_be_an_error(self):
+        for value in ("${RUN_MODE}", "{{ mode }}", "[a]"):
+            self.expect("mode: " + value, "mode: release", WK_MODE="release")
+            self.check("mode: " + value, code=78)
+        self.assertIn("\nmode: test\n", self.check("", "--mode", "test", WK_MODE="bad"))
+        self.expect("cluster.initNodes: ['${A}']", "cluster.initNodes: 1001@a", WK_CLUSTER_INITNODES="1001@a")
+        self.expect("monitor.on: bad\nmanager.on: false\nmode: bad\nmode: test", "manager.on: false", "mode: test")
+        self.check("mode: release", code=78, WK_MODE="bad")
+        self.check("proxyProtocol.trusted: [bad, 10.0.0.1]", code=78)
+
+    def test_keys_without_effect_only_warn(self):
+        self.assertRegex(self.check("conversation:\n  syncInterval: 120"), "warning: .*syncInterval.*no effect")
+        unused = [line.split(":")[0] for line in self.check("").splitlines() if line.endswith("# no effect")]
+        self.assertGreater(len(unused), 50)
+        for value in ("-x", "[{a: b}]"):
+            self.check("\n".join(f"{key}: {value}" for key in unused))
+        self.assertRegex(self.check("demo: {addr: nonsense, on: false}"), "warning: .*demo.addr.*no effect")
+
+    def test_unknown_keys_may_hold_anything(self):
+        self.assertIn('unknown key "mine"', self.check("mine:\n  - name: x\n  - [1]"))
+
+    def test_a_certificate_without_its_port_is_a_warning(self):
+        for kind in ("wss", "tls"):
+            self.assertRegex(self.check(kind + "Config: {certFile: cert.pem, keyFile: key.pem}"),
+                             f"warning: .*{kind}Config.* unused without {kind}Addr")
+
+    def test_the_hint_finds_a_key_that_is_indented_too_far(self):
+        self.assertIn('did you mean "webhook.httpAddr"', self.check("external:\n  webhook:\n    httpAddr: http://a/"))
+        self.assertIn('did you mean "tokenAuthOn"', self.check("external:\n  tokenAuthOn: true"))
+
+    def test_a_grpc_target_may_name_its_resolver(self):
+        self.expect("webhook.grpcAddr: dns:///hook:6979", "webhook.grpcAddr: hook:6979")
+
+    def test_addresses_that_cannot_work_are_refused_by_name(self):
+        forms = {"cluster.apiUrl": "http://%s", "external.apiUrl": "http://%s", "webhook.httpAddr": "http://%s/x",
+                 "external.ip": "%s", "cluster.serverAddr": "%s:1", "cluster.initNodes": "1001@%s:1"}
+        for host in ("127.0.0.12\uff1a5001", "127.0.0.12.5001", "localhost.5001", "10.0.0.256", "a;1", "[::g]", "a..b"):
+            said = self.check("\n".join(f"{key}: '{form % host}'" for key, form in forms.items()), code=78)
+            for key in forms:
+                self.assertRegex(said, "(?m)^config: " + key)
+        for host in ("im_1", "1a.example.", "10.0.0.1", "[2001:db8::1]", "b\u00fccher.example"):
+            self.check("\n".join(f"{key}: '{form % host}'" for key, form in forms.items()))
+
+
+if __name__ == "__main__":
+    unittest.main()

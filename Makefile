@@ -27,7 +27,8 @@ OPT ?= $(if $(SAN),-O1 -g1 -fno-omit-frame-pointer $(SANITIZE_$(SAN)) -Wno-forma
 CFLAGS_ALL := -std=gnu11 $(OPT) $(WARN) -fPIC -fvisibility=hidden -fno-strict-aliasing -pthread \
 	-D_GNU_SOURCE -Iinclude -Ilib -MMD -MP $(CFLAGS)
 # lib/store/rocks_heal.cc, the one file that needs RocksDB's C++ API.
-CXXFLAGS_ALL := -std=c++17 $(OPT) -Wall -Wextra -Werror -fPIC -fvisibility=hidden -fno-rtti -fno-exceptions \
+# The headers of RocksDB 10 need C++20 and exceptions.
+CXXFLAGS_ALL := -std=c++20 $(OPT) -Wall -Wextra -Werror -fPIC -fvisibility=hidden -fno-rtti \
 	-pthread -Ilib -MMD -MP $(CXXFLAGS)
 LDFLAGS_ALL := -pthread $(SANITIZE_$(SAN)) $(LDFLAGS)
 
@@ -112,7 +113,7 @@ $(B)/test/%.o: test/%.c
 # Internal names stay visible here; only tests link it.
 $(B)/libwkim-internal.a: $(LIB_OBJ)
 	@rm -f $@
-	$(Q)ar rcs $@ $(LIB_OBJ)
+	$(Q)$(AR) rcs $@ $(LIB_OBJ)
 $(B)/libwkim.so: $(LIB_OBJ) lib/libwkim.map
 	$(Q)$(CC) -shared -Wl,-soname,libwkim.so.$(SOVERSION) -Wl,--version-script=lib/libwkim.map -o $@.$(VERSION) $(LIB_OBJ) $(LDFLAGS_ALL) $(LIB_LIBS)
 	@ln -sf libwkim.so.$(VERSION) $(B)/libwkim.so.$(SOVERSION)
@@ -149,7 +150,7 @@ $(B)/defaults: $(B)/wkim-server server/defaults.sh
 # ---- tests ---------------------------------------------------------------------------------------
 $(B)/libtestsupport.a: $(SUPPORT_OBJ)
 	@mkdir -p $(@D); rm -f $@
-	$(Q)ar rcs $@ $(SUPPORT_OBJ)
+	$(Q)$(AR) rcs $@ $(SUPPORT_OBJ)
 $(TEST_BIN): $(B)/%: $(B)/%.o $(B)/libwkim-internal.a $(B)/libtestsupport.a
 	$(Q)$(CC) -o $@ $< $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) -lcmocka $(LIB_LIBS)
 $(B)/test/unit/server/%.o: CFLAGS_ALL += -Iserver
@@ -247,10 +248,11 @@ install-server: server load
 	[ ! -d build/web/chatdemo ] || { rm -rf $(AT)/share/wkim/chatdemo && cp -R build/web/chatdemo $(AT)/share/wkim/; }
 	[ -f $(DESTDIR)$(SYSCONFDIR)/wkim/wk.yaml ] || install -m 644 server/wk.yaml $(DESTDIR)$(SYSCONFDIR)/wkim/
 	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' server/wkim.service.in > $(AT)/lib/systemd/system/wkim.service
+	install -m 644 server/wkim-user.service $(AT)/lib/systemd/system/
 
 uninstall: ## remove what install put there, but the configuration
 	rm -rf $(AT)/include/wkim $(AT)/share/wkim
-	rm -f $(AT)/lib/libwkim.* $(AT)/lib/pkgconfig/wkim.pc $(AT)/lib/systemd/system/wkim.service $(AT)/bin/wkim-server $(AT)/bin/wkload
+	rm -f $(AT)/lib/libwkim.* $(AT)/lib/pkgconfig/wkim.pc $(AT)/lib/systemd/system/wkim.service $(AT)/lib/systemd/system/wkim-user.service $(AT)/bin/wkim-server $(AT)/bin/wkload
 	@[ -n "$(DESTDIR)" ] || [ "$$(id -u)" != 0 ] || ldconfig
 
 wheel: deps ## Python package with all libraries in it (build/wheels)

@@ -54,9 +54,6 @@ strip --strip-debug -D "$dev/$libdir/libwkim.a"
 echo "static:Depends=$(static_depends)" >$dev.substvars
 pack libwkim-dev
 
-# A lasting user, with the protections that DynamicUser implies.
-own='User=wkim\nStateDirectoryMode=0750\nProtectSystem=strict\nProtectHome=read-only\nPrivateTmp=yes\nNoNewPrivileges=yes'
-sed -i "s/^DynamicUser=yes/$own/" $server/usr/lib/systemd/system/wkim.service
 for script in postinst prerm postrm; do
     install -m 755 "$top/pkgconfig/debian/$script" $server/DEBIAN/
 done

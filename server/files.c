@@ -12,6 +12,8 @@ static void file_raise_limit(int64_t wanted)
 
     if (getrlimit(RLIMIT_NOFILE, &r) != 0)
         return;
+    if (r.rlim_cur >= (rlim_t)wanted) /* the operator's limit is never lowered */
+        return;
     r.rlim_cur = r.rlim_max > (rlim_t)wanted ? (rlim_t)wanted : r.rlim_max;
     (void)setrlimit(RLIMIT_NOFILE, &r);
 }

@@ -43,6 +43,17 @@ static void status_print_level(const json_t *all)
                can_rise ? "; `wkim-server upgrade` enables the newer features" : "");
 }
 
+static void status_print_warnings(const json_t *nodes)
+{
+    json_t *node, *warning;
+    size_t i, k;
+
+    json_array_foreach (nodes, i, node) {
+        json_array_foreach (json_object_get(node, "warnings"), k, warning)
+            printf("warning: %s\n", json_string_value(warning));
+    }
+}
+
 static int status_lacks_majority(const json_t *waits)
 {
     json_t *wait;
@@ -78,6 +89,7 @@ int wk_status_print(const wkim_config *cfg)
     printf("%zu of %lld slots are served, %s leads the cluster\n", served, slots, who);
     status_print_nodes(json_object_get(all, "nodes"));
     status_print_level(all);
+    status_print_warnings(json_object_get(all, "nodes"));
     json_array_foreach (waits, i, item)
         printf("- %s\n", json_string_value(json_object_get(item, "text")));
     if (status_lacks_majority(waits))

@@ -13,7 +13,8 @@ extern "C" {
 WKIM_API int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token,
                                  uint8_t device_flag, uint8_t device_level, wkim_queue *q,
                                  uint64_t tag);
-/* device_flag -1: app, web and pc.  A flag without a stored token is left alone: WKIM_OK. */
+/* device_flag -1: every device, custom flags and those without a token included.
+ * A single flag without a stored token is left alone: WKIM_OK. */
 WKIM_API int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q,
                                    uint64_t tag);
 /* As wkim_user_device_quit, and also ends the connections that have no stored token, on all nodes;

@@ -53,6 +53,8 @@ static const char *answer_status_text(int status)
         return "Not Implemented";
     case 503:
         return "Service Unavailable";
+    case 504:
+        return "Gateway Timeout";
     case 505:
         return "HTTP Version Not Supported";
     default:
@@ -101,12 +103,12 @@ static void answer_send_reply(struct wk_req *r, int status, const char *fields,
     wk_jsonbuf_lit(head, fields);
     wk_jsonbuf_raw(head, r->fields.p, r->fields.n);
     answer_put_date(head, r->thread);
-    if (wk_text_equal(r->head.method, "HEAD")) {
-        wk_jsonbuf_fini(body);
-    } else if (status != 204) {
+    if (status != 204) {
         wk_jsonbuf_lit_u64(head, "Content-Length: ", body->n);
         wk_jsonbuf_lit(head, "\r\n");
     }
+    if (wk_text_equal(r->head.method, "HEAD"))
+        wk_jsonbuf_fini(body);
     if (!wk_conn_goes_on(c))
         wk_jsonbuf_lit(head, "Connection: close\r\n");
     else if (r->head.minor == 0)
@@ -281,10 +283,11 @@ void wk_answer_code(struct wk_req *r, int code, const char *detail)
 {
     const char *text = detail && *detail ? detail : wkim_strerror(code);
 
+    /* The call may have taken effect.  HTTP clients repeat a 408 or a 503 by themselves. */
     if (code == WKIM_ETIMEOUT)
-        wk_answer_problem(r, 408, WK_JSON_TYPE, "request timeout", detail);
+        wk_answer_problem(r, 504, WK_JSON_TYPE, "request timeout", detail);
     else if (code == WKIM_EUNKNOWN)
-        wk_answer_problem(r, 503, WK_JSON_TYPE, "unknown", text);
+        wk_answer_problem(r, 504, WK_JSON_TYPE, "unknown", text);
     else if (wkim_err_retryable(code) || code == WKIM_ESTOPPED || code == WKIM_EIO)
         wk_answer_problem(r, 503, WK_JSON_TYPE, text, NULL);
     else if (code == WKIM_ETOOBIG)

@@ -5,6 +5,7 @@
 #include "http/json_body.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "http/unicode.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -21,23 +22,27 @@ const struct wk_body wk_body_texts = {"[]string", NULL, 0};
 struct decoding {
     struct wk_req *r;
     const char *type;
+    const char *parent; /* the field whose members are being read, or NULL */
     char text[300];
+    int repaired;     /* broken Unicode in the body was replaced */
     int oom, refused; /* refused: the request has been answered */
 };
 
 static int decode_answer(struct wk_req *r, const char *text)
 {
     char wrapped[360];
+    const char *detail = NULL;
     int decode = r->route->decode;
     const char *type = decode >= WK_DECODE_B ? WK_TEXT_TYPE : WK_JSON_TYPE;
 
     if (decode == WK_DECODE_A_FIXED || decode == WK_DECODE_B_FIXED) {
+        detail = text;
         text = BAD_FORMAT;
     } else if (decode == WK_DECODE_A_WRAP) {
         snprintf(wrapped, sizeof(wrapped), "%s: %s", BAD_FORMAT, text);
         text = wrapped;
     }
-    wk_answer_problem(r, 400, type, text, NULL);
+    wk_answer_problem(r, 400, type, text, detail);
     return WKIM_EPROTO;
 }
 
@@ -87,9 +92,12 @@ static int decode_mismatch(struct decoding *d, const char *key, const json_t *v,
 
     if (json_is_integer(v))
         snprintf(number, sizeof(number), " %" JSON_INTEGER_FORMAT, json_integer_value(v));
+    else if (json_is_real(v))
+        snprintf(number, sizeof(number), " with a decimal point or exponent");
     snprintf(d->text, sizeof(d->text),
-             "json: cannot unmarshal %s%s into Go struct field %s.%s of type %s", decode_kind_of(v),
-             number, d->type, key, want);
+             "json: cannot unmarshal %s%s into Go struct field %s.%s%s%s of type %s",
+             decode_kind_of(v), number, d->type, d->parent ? d->parent : "", d->parent ? "." : "",
+             key, want);
     return WKIM_EPROTO;
 }
 
@@ -105,6 +113,16 @@ static void *decode_memory(struct decoding *d, size_t count, size_t size)
 static wkim_slice decode_slice_of(const json_t *v)
 {
     return (wkim_slice){(const uint8_t *)json_string_value(v), json_string_length(v)};
+}
+
+static int decode_check_id(struct decoding *d, const char *key, wkim_slice id)
+{
+    if (!d->repaired || !id.n ||
+        !memmem(id.p, id.n, WK_UNICODE_REPLACEMENT, strlen(WK_UNICODE_REPLACEMENT)))
+        return WKIM_OK;
+    snprintf(d->text, sizeof(d->text), "%s: invalid UTF-8 or half a surrogate pair",
+             *key ? key : "body");
+    return WKIM_EPROTO;
 }
 
 static int decode_get_strings(struct decoding *d, const char *key, const json_t *v,
@@ -128,6 +146,8 @@ static int decode_get_strings(struct decoding *d, const char *key, const json_t 
             p[i] = decode_slice_of(item);
         else if (!json_is_null(item))
             return decode_mismatch(d, key, item, "string");
+        if (decode_check_id(d, key, p[i]) != WKIM_OK)
+            return WKIM_EPROTO;
     }
     *out = (struct wk_strs){p, n};
     return WKIM_OK;
@@ -146,8 +166,8 @@ static int decode_get_bytes(struct decoding *d, const char *key, const json_t *v
         wkim_ssize got = wk_text_base64(decode_slice_of(v), p);
 
         if (got < 0) {
-            snprintf(d->text, sizeof(d->text), "illegal base64 data at input byte %lld",
-                     (long long)(-1 - got));
+            snprintf(d->text, sizeof(d->text), "illegal base64 data at input byte %lld of %s",
+                     (long long)(-1 - got), key);
             return WKIM_EPROTO;
         }
         *out = (wkim_slice){p, (size_t)got};
@@ -247,7 +267,7 @@ static int decode_get_plain(struct decoding *d, const struct wk_field *f, const 
         if (!json_is_string(v))
             return decode_mismatch(d, f->name, v, "string");
         *(wkim_slice *)(void *)to = decode_slice_of(v);
-        return WKIM_OK;
+        return f->flags & WK_FIELD_TEXT ? WKIM_OK : decode_check_id(d, f->name, decode_slice_of(v));
     case WK_FIELD_STRS: return decode_get_strings(d, f->name, v, (struct wk_strs *)(void *)to);
     case WK_FIELD_BYTES: return decode_get_bytes(d, f->name, v, (wkim_slice *)(void *)to);
     case WK_FIELD_JSON:
@@ -262,17 +282,19 @@ static int decode_get_plain(struct decoding *d, const struct wk_field *f, const 
 }
 
 /* Fields of an object that holds no objects. */
-static int decode_get_leaf(struct decoding *d, const struct wk_field *fields, size_t n,
-                           const json_t *object, char *out)
+static int decode_get_leaf(struct decoding *d, const struct wk_field *f, const json_t *object,
+                           char *out)
 {
+    const struct wk_field *fields = f->sub;
     const char *key;
     json_t *v;
 
     if (!json_is_object(object))
-        return decode_mismatch(d, "", object, d->type);
+        return decode_mismatch(d, f->name, object, "object");
+    d->parent = f->name;
     json_object_foreach((json_t *)(uintptr_t)object, key, v)
     {
-        for (size_t i = 0; i < n; i++) {
+        for (size_t i = 0; i < f->sub_count; i++) {
             if (json_is_null(v) || strcasecmp(key, fields[i].name) != 0)
                 continue;
             int rc = decode_get_plain(d, &fields[i], v, out + fields[i].at);
@@ -281,6 +303,7 @@ static int decode_get_leaf(struct decoding *d, const struct wk_field *fields, si
                 return rc;
         }
     }
+    d->parent = NULL;
     return WKIM_OK;
 }
 
@@ -303,7 +326,7 @@ static int decode_get_objects(struct decoding *d, const struct wk_field *f, cons
 
         if (json_is_null(item))
             continue;
-        int rc = decode_get_leaf(d, f->sub, f->sub_count, item, p + i * f->sub_size);
+        int rc = decode_get_leaf(d, f, item, p + i * f->sub_size);
 
         if (rc != WKIM_OK)
             return rc;
@@ -318,10 +341,12 @@ static int decode_get_field(struct decoding *d, const struct wk_field *f, const 
     if (json_is_null(v))
         return WKIM_OK;
     if (f->kind == WK_FIELD_OBJECT)
-        return decode_get_leaf(d, f->sub, f->sub_count, v, out + f->at);
+        return decode_get_leaf(d, f, v, out + f->at);
     if (f->kind == WK_FIELD_OBJECTS)
         return decode_get_objects(d, f, v, (struct wk_objects *)(void *)(out + f->at));
-    return decode_get_plain(d, f, v, out + f->at);
+    const int rc = decode_get_plain(d, f, v, out + f->at);
+
+    return rc == WKIM_EPROTO && (f->flags & WK_FIELD_ADDED) ? WKIM_OK : rc;
 }
 
 /* 1: the text ends within a literal or number, so the body may have been cut off there. */
@@ -354,7 +379,8 @@ static int decode_ends_in_an_escape(wkim_slice body)
 }
 
 /* Names the byte that is no JSON, if it can be found from the position of the error. */
-static int decode_answer_syntax(struct wk_req *r, wkim_slice body, const json_error_t *e)
+static int decode_answer_syntax(struct wk_req *r, wkim_slice body, const json_error_t *e,
+                                int repaired)
 {
     char text[120];
 
@@ -368,10 +394,13 @@ static int decode_answer_syntax(struct wk_req *r, wkim_slice body, const json_er
     if (at + 8 >= body.n && (decode_ends_in_a_word(body) || decode_ends_in_an_escape(body)))
         return decode_answer(r, "unexpected EOF");
 
-    if (json_error_code(e) == json_error_invalid_syntax && at < body.n && body.p[at] > 0x20 &&
-        body.p[at] < 0x7F)
-        snprintf(text, sizeof(text), "invalid character '%c' looking for beginning of value",
-                 body.p[at]);
+    if (memchr(body.p, 0, body.n < 4 ? body.n : 4))
+        snprintf(text, sizeof(text), "json: the body must be UTF-8, not UTF-16 or compressed");
+    else if (json_error_code(e) == json_error_invalid_syntax && !repaired && at < body.n &&
+             body.p[at] > 0x20 && body.p[at] < 0x7F) /* repairs move the position */
+        snprintf(text, sizeof(text),
+                 "invalid character '%c' looking for beginning of value (line %d, column %d)",
+                 body.p[at], e->line, e->column);
     else
         snprintf(text, sizeof(text), "json: %.100s", e->text);
     return decode_answer(r, text);
@@ -385,6 +414,7 @@ struct wk_parse {
     struct wk_req *r;
     json_error_t error;
     int failed; /* why memory was refused, or WKIM_OK */
+    int repaired;
 };
 
 static void decode_parse(struct wk_parse *p, const char *text, size_t n)
@@ -392,21 +422,36 @@ static void decode_parse(struct wk_parse *p, const char *text, size_t n)
     p->failed = wk_json_body_parse(p->r, text, n, &p->error);
 }
 
+static void decode_parse_copy(struct wk_parse *p, const struct wk_jsonbuf *copy)
+{
+    if (copy->failed)
+        p->failed = WKIM_ENOMEM;
+    else
+        decode_parse(p, copy->p, copy->n);
+}
+
+/* A body that the parser refuses is parsed again without what only version 2 accepts. */
 static void decode_parse_body(struct wk_parse *p)
 {
     const struct wk_bytes *body = &p->r->body;
-    struct wk_jsonbuf wrapped;
+    struct wk_jsonbuf repaired, wrapped;
 
+    if (body->n >= 3 && memcmp(body->p, "\xef\xbb\xbf", 3) == 0) /* a byte order mark */
+        memset(body->p, ' ', 3);
     decode_parse(p, body->n ? body->p : "", body->n);
-    if (p->r->root || p->failed != WKIM_OK || p->r->route->decode == WK_DECODE_A_EXACT ||
-        json_error_code(&p->error) != json_error_numeric_overflow)
+    if (p->r->root || p->failed != WKIM_OK || !body->n)
         return;
+    wk_jsonbuf_init(&repaired);
     wk_jsonbuf_init(&wrapped);
-    wk_huge_wrap((wkim_slice){(const uint8_t *)body->p, body->n}, &wrapped);
-    if (!wrapped.failed)
-        decode_parse(p, wrapped.p, wrapped.n);
-    else
-        p->failed = WKIM_ENOMEM;
+    p->repaired = wk_unicode_repair((wkim_slice){(const uint8_t *)body->p, body->n}, &repaired) > 0;
+    if (p->repaired || repaired.failed)
+        decode_parse_copy(p, &repaired);
+    if (!p->r->root && p->failed == WKIM_OK && p->r->route->decode != WK_DECODE_A_EXACT &&
+        json_error_code(&p->error) == json_error_numeric_overflow) {
+        wk_huge_wrap((wkim_slice){(const uint8_t *)repaired.p, repaired.n}, &wrapped);
+        decode_parse_copy(p, &wrapped);
+    }
+    wk_jsonbuf_fini(&repaired);
     wk_jsonbuf_fini(&wrapped);
 }
 
@@ -447,12 +492,14 @@ int wk_decode_ahead(struct wk_req *r)
     return 1;
 }
 
-static int decode_load(struct wk_req *r)
+static int decode_load(struct decoding *d)
 {
+    struct wk_req *r = d->r;
     struct wk_parse now = {.r = r}, *p = r->parse ? r->parse : &now;
 
     if (!r->parse)
         decode_parse_body(p);
+    d->repaired = p->repaired;
     if (r->root) {
         wk_req_free_body(r);
         return WKIM_OK;
@@ -462,7 +509,7 @@ static int decode_load(struct wk_req *r)
         return p->failed;
     }
     return decode_answer_syntax(r, (wkim_slice){ (const uint8_t *)r->body.p, r->body.n },
-                                &p->error);
+                                &p->error, p->repaired);
 }
 
 static int decode_finish(struct decoding *d, int rc)
@@ -486,7 +533,7 @@ int wk_decode_object(struct wk_req *r, const struct wk_body *body, void *out)
         wk_answer_problem(r, 500, WK_JSON_TYPE, "the row of this route names another body", NULL);
         return WKIM_EINVAL;
     }
-    int rc = decode_load(r);
+    int rc = decode_load(&d);
 
     if (rc != WKIM_OK || json_is_null(r->root))
         return rc;
@@ -510,7 +557,7 @@ int wk_decode_object(struct wk_req *r, const struct wk_body *body, void *out)
 int wk_decode_strings(struct wk_req *r, struct wk_strs *out, int *is_null)
 {
     struct decoding d = {.r = r, .type = "[]string"};
-    int rc = decode_load(r);
+    int rc = decode_load(&d);
 
     *out = (struct wk_strs){NULL, 0};
     if (rc != WKIM_OK)

@@ -40,16 +40,28 @@ struct wk_objects {
     size_t n;
 };
 
+enum wk_field_flag {
+    /* A string that identifies nothing: broken Unicode in it becomes U+FFFD.  In all others it is
+     * an error, because different ids would become one. */
+    WK_FIELD_TEXT = 1,
+    /* Version 2 does not read the field, so back-ends may use its name for something else: a value
+     * of another type is ignored. */
+    WK_FIELD_ADDED = 2
+};
+
 struct wk_field {
     const char *name;
     enum wk_field_kind kind;
     size_t at; /* offsetof */
     const struct wk_field *sub;
     size_t sub_count, sub_size;
+    unsigned flags; /* enum wk_field_flag */
 };
 
 /* One member whose JSON name is its C name. */
-#define WK_FIELD(type, name, kind) {#name, WK_FIELD_##kind, offsetof(type, name), NULL, 0, 0}
+#define WK_FIELD(type, name, kind) WK_FIELD_WITH(type, name, kind, 0)
+#define WK_FIELD_WITH(type, name, kind, flags)                                                     \
+    {#name, WK_FIELD_##kind, offsetof(type, name), NULL, 0, 0, flags}
 #define WK_COUNT(a) (sizeof(a) / sizeof((a)[0]))
 
 /* The members that a route reads; it ignores all others.  The row of the route names the body, so

@@ -33,6 +33,11 @@ int wk_head_same(wkim_slice s, const char *word)
     return strlen(word) == s.n && (s.n == 0 || strncasecmp((const char *)s.p, word, s.n) == 0);
 }
 
+int wk_head_is_get(const struct wk_head *h)
+{
+    return wk_text_equal(h->method, "GET") || wk_text_equal(h->method, "HEAD");
+}
+
 static wkim_slice head_trim(wkim_slice s)
 {
     while (s.n && (s.p[0] == ' ' || s.p[0] == '\t')) {
@@ -170,7 +175,7 @@ static int head_parse_field(struct wk_head *h, wkim_slice name, wkim_slice value
         if (!wk_head_same(value, "chunked"))
             return 501;
         h->chunked = 1;
-    } else if (wk_head_same(name, "Expect")) {
+    } else if (wk_head_same(name, "Expect") && value.n) {
         if (!wk_head_same(value, "100-continue"))
             return 417;
         h->wants_continue = h->minor > 0;

@@ -434,6 +434,8 @@ static const struct {
     {413, "TooBig", "The body or a list in it is too long; msg says the limit.",
      "请求内容或其中的列表过长，msg 中有上限。"},
     {503, "Busy", "The node cannot do it now. Try again.", "节点暂时无法处理，请重试。"},
+    {504, "Unknown", "The outcome is unknown. Repeat a send only with the same client_msg_no.",
+     "结果未知。重发消息时必须使用相同的 client_msg_no。"},
 };
 
 static int openapi_is_open(const struct doc *d)

@@ -25,6 +25,8 @@ struct wk_probe {
     struct wk_curl_loop loop;
     pthread_mutex_t lock;
     char identity[64];
+    char solo_id[33];  /* stands in for the cluster id, which a single node lacks */
+    char own_url[512]; /* cluster.apiUrl as configured */
     struct peer peers[WK_PROBE_NODES];
 };
 
@@ -119,15 +121,17 @@ static void probe_round(struct wk_probe *p, const json_t *all)
     size_t i;
 
     if (!cluster || !*cluster)
+        cluster = p->solo_id;
+    if (!all || !*cluster)
         return;
     pthread_mutex_lock(&p->lock);
     (void)snprintf(p->identity, sizeof(p->identity), "%.32s/%ld", cluster, self);
     pthread_mutex_unlock(&p->lock);
     json_array_foreach (json_object_get(all, "nodes"), i, node) {
         const long id = (long)json_integer_value(json_object_get(node, "id"));
-        const char *api = json_string_value(json_object_get(node, "api"));
+        const char *api = id == self ? p->own_url : json_string_value(json_object_get(node, "api"));
 
-        if (p->loop.stop || id == self || id < 0 || id >= WK_PROBE_NODES || !api || !*api ||
+        if (p->loop.stop || id < 0 || id >= WK_PROBE_NODES || !api || !*api ||
             !json_is_true(json_object_get(node, "linked")))
             continue;
         linked[id] = 1;
@@ -161,8 +165,10 @@ static void *probe_run(void *arg)
 
 int wk_probe_start(struct wk_http *h, const wkim_config *cfg, wkim_error *err)
 {
-    if (wkim_config_list(cfg, "cluster.initNodes", 0, NULL) < 2 &&
-        !*wkim_config_get(cfg, "cluster.joinToken"))
+    const int solo = wkim_config_list(cfg, "cluster.initNodes", 0, NULL) < 2 &&
+                     !*wkim_config_get(cfg, "cluster.joinToken");
+
+    if (solo && !*wkim_config_get(cfg, "cluster.apiUrl"))
         return WKIM_OK;
     struct wk_probe *p = h->probe = wk_calloc(1, sizeof(*p));
 
@@ -173,6 +179,9 @@ int wk_probe_start(struct wk_http *h, const wkim_config *cfg, wkim_error *err)
         return err->code = WKIM_ENOMEM;
     }
     p->http = h;
+    if (solo)
+        (void)snprintf(p->solo_id, sizeof(p->solo_id), "%llx", (long long)wk_http_now_ns());
+    (void)snprintf(p->own_url, sizeof(p->own_url), "%s", wkim_config_get(cfg, "cluster.apiUrl"));
     return wk_curl_loop_start(&p->loop, probe_run, p, "probe of cluster.apiUrl", err);
 }
 

@@ -1,7 +1,8 @@
-/* Whether the cluster.apiUrl of each linked node leads to that node.  Nodes never need it, tools of
- * people do: a wrong one is a warning in the log, in /cluster/nodes and in /metrics.
+/* Checks that the cluster.apiUrl of this node and of each linked node leads to that node.  Only
+ * tools need it, so a wrong one is a warning: in the log, /metrics, /cluster/nodes and
+ * /cluster/status.
  *
- * Threads: start and stop by one, all else by any.  p NULL: the node is alone, nothing is said. */
+ * Threads: start and stop by one, all else by any.  p NULL: there is nothing to check. */
 #ifndef WK_HTTP_PROBE_H
 #define WK_HTTP_PROBE_H
 

@@ -142,7 +142,7 @@ static int request_redirect_without_slash(struct wk_req *r)
         location[shorter.n] = '?';
         memcpy(location + shorter.n + 1, query.p, query.n);
     }
-    wk_answer_redirect(r, wk_text_equal(r->head.method, "GET") ? 301 : 307, location);
+    wk_answer_redirect(r, wk_head_is_get(&r->head) ? 301 : 307, location);
     return 1;
 }
 
@@ -407,6 +407,5 @@ int wk_req_is_local(const struct wk_req *r)
         if (wk_head_field(&r->head, proxied[i]).p)
             return 0;
     }
-    return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0 ||
-           strncmp(address, "::ffff:127.", 11) == 0;
+    return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
 }

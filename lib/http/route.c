@@ -72,12 +72,14 @@ static int route_decode_params(struct wk_req *r)
 
 const struct wk_route *wk_route_find(struct wk_req *r, wkim_slice path)
 {
+    const wkim_slice method = wk_head_is_get(&r->head) ? wk_text_slice("GET") : r->head.method;
+
     for (size_t i = 0; i < wk_routes_count; i++) {
         const struct wk_route *route = &wk_routes[i];
 
         if (route->side != r->listener->side)
             continue;
-        if (strcmp(route->method, "ANY") != 0 && !wk_text_equal(r->head.method, route->method))
+        if (strcmp(route->method, "ANY") != 0 && !wk_text_equal(method, route->method))
             continue;
         if (wk_text_equal(path, route->path))
             return route;

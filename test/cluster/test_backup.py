@@ -70,7 +70,7 @@ class Backup(three.Running, unittest.TestCase):
         class Late(http.server.BaseHTTPRequestHandler):     # a real node takes 30 s to say so
             def do_POST(self):
                 self.rfile.read(int(self.headers["Content-Length"]))
-                self.wfile.write(b'HTTP/1.0 408 X\r\n\r\n{"detail":"slot 3 lags","msg":"request timeout"}')
+                self.wfile.write(b'HTTP/1.0 504 X\r\n\r\n{"detail":"slot 3 lags","msg":"request timeout"}')
 
         node = self.server().start()
         node.stop()

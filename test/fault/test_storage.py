@@ -59,6 +59,15 @@ class Storage(srv.Running, unittest.TestCase):
         self.assertEqual(senders.silent, [])
         self.after_a_kill(senders.acked)
 
+    def test_a_send_during_a_stall_gets_504_and_is_stored_once(self):
+        chat = {"from_uid": "a", "login_uid": "a", "channel_id": "b", "channel_type": 1, "payload": "aGk=", "limit": 9}
+        self.assertEqual(self.server.post("/message/send", chat)[0], 200)
+        self.faults.set("log", "sync", delay_ms=15000)
+        status, _ = self.server.post("/message/send", chat, timeout=50)
+        self.faults.end()
+        self.assertEqual(status, 504)
+        srv.eventually(lambda: self.assertEqual(len(self.server.post("/channel/messagesync", chat)[1].get("messages", [])), 2))
+
     def test_no_error_of_the_disk_is_taken_for_a_row_that_is_not_there(self):
         change = {"channel_id": load.ROOMS[0], "channel_type": 2, "uids": ["eve"]}
         with load.Load(self.server, pause=0.0) as senders:

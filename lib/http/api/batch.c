@@ -28,11 +28,11 @@ struct batch {
 
 static const struct wk_field users_field[] = {
     {"users", WK_FIELD_OBJECTS, offsetof(struct batch, users), wk_token_fields, WK_TOKEN_FIELDS,
-     sizeof(struct wk_token_body)},
+     sizeof(struct wk_token_body), 0},
 };
 static const struct wk_field channels_field[] = {
     {"channels", WK_FIELD_OBJECTS, offsetof(struct batch, channels), wk_channel_fields,
-     WK_CHANNEL_FIELDS, sizeof(struct wk_channel_body)},
+     WK_CHANNEL_FIELDS, sizeof(struct wk_channel_body), 0},
 };
 WK_BODY(user_token_batch, "tokenBatchReq", users_field);
 WK_BODY(channel_batch, "channelBatchReq", channels_field);

@@ -46,7 +46,7 @@ struct wk_channel_name {
 extern const struct wk_field wk_channel_name_fields[WK_CHANNEL_NAME_FIELDS];
 #define WK_CHANNEL_NAMES(type, member)                                                             \
     {#member, WK_FIELD_OBJECTS, offsetof(type, member), wk_channel_name_fields,                    \
-     WK_CHANNEL_NAME_FIELDS, sizeof(struct wk_channel_name)}
+     WK_CHANNEL_NAME_FIELDS, sizeof(struct wk_channel_name), 0}
 /* The names of a list, with message_seq 0; NULL: the request has been answered. */
 wkim_channel_pos *wk_channel_positions(struct wk_req *r, const struct wk_objects *names);
 

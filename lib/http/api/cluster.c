@@ -38,18 +38,6 @@ void wk_api_cluster_none(struct wk_req *r)
 
 /* ---- what the node says ---------------------------------------------------------------------- */
 
-void wk_api_cluster_status(struct wk_req *r)
-{
-    char *text = NULL;
-    const int rc = wkim_node_cluster(wk_req_node(r), &text);
-
-    if (rc == WKIM_OK)
-        wk_answer_text(r, 200, WK_JSON_TYPE, text);
-    else
-        wk_answer_code(r, rc, NULL);
-    wkim_text_free(text);
-}
-
 /* NULL: answered. */
 static json_t *cluster_read(struct wk_req *r)
 {
@@ -73,6 +61,23 @@ static void cluster_answer(struct wk_req *r, json_t *take)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
     free(text);
     json_decref(take);
+}
+
+void wk_api_cluster_status(struct wk_req *r)
+{
+    json_t *all = cluster_read(r), *node;
+    char warning[WK_PROBE_TEXT];
+    size_t i;
+
+    if (!all)
+        return;
+    json_array_foreach (json_object_get(all, "nodes"), i, node) {
+        const json_int_t id = json_integer_value(json_object_get(node, "id"));
+
+        if (wk_probe_verdict(r->thread->http->probe, (uint64_t)id, warning) == 1)
+            json_object_set_new(node, "warnings", json_pack("[s]", warning));
+    }
+    cluster_answer(r, all);
 }
 
 static json_int_t cluster_number(const json_t *o, const char *name)

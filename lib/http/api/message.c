@@ -37,26 +37,29 @@ static const struct wk_field header_fields[] = {
 };
 
 #define F(name, kind) WK_FIELD(struct send_body, name, kind)
+#define ADDED(name, kind) \
+    WK_FIELD_WITH(struct send_body, name, kind, WK_FIELD_ADDED | WK_FIELD_TEXT)
 static const struct wk_field send_fields[] = {
     {"header", WK_FIELD_OBJECT, offsetof(struct send_body, header), header_fields,
-     WK_COUNT(header_fields), 0},
+     WK_COUNT(header_fields), 0, 0},
     F(client_msg_no, STR),
     F(from_uid, STR),
     F(subscribers, STRS),
     F(payload, BYTES),
     F(expire, U32),
-    F(topic, STR),
-    F(setting, U8),
-    F(no_persist, I64),
-    F(red_dot, I64),
-    F(sync_once, I64),
+    ADDED(topic, STR),
+    ADDED(setting, U8),
+    ADDED(no_persist, I64),
+    ADDED(red_dot, I64),
+    ADDED(sync_once, I64),
     F(channel_id, STR),
     F(channel_type, U8),
     F(is_stream, I64),
-    F(tag_key, STR),
-    F(device_id, STR),
-    F(wait, I64),
+    WK_FIELD_WITH(struct send_body, tag_key, STR, WK_FIELD_TEXT),
+    ADDED(device_id, STR),
+    ADDED(wait, I64),
 };
+#undef ADDED
 #undef F
 WK_BODY(message_send, "messageSendReq", send_fields);
 /* The first 11 fields: a batch ignores the others. */

@@ -62,12 +62,12 @@ static const struct wk_field sync_fields[] = {
     WK_FIELD(struct many, msg_count, I64),
     WK_FIELD(struct many, order_by_last, I64),
     {"channels", WK_FIELD_OBJECTS, offsetof(struct many, channels), channel_fields,
-     WK_COUNT(channel_fields), sizeof(struct item)},
+     WK_COUNT(channel_fields), sizeof(struct item), 0},
 };
 static const struct wk_field batch_fields[] = {
     WK_FIELD(struct many, login_uid, STR),
     {"items", WK_FIELD_OBJECTS, offsetof(struct many, items), item_fields, WK_COUNT(item_fields),
-     sizeof(struct item)},
+     sizeof(struct item), 0},
 };
 WK_BODY(sync_messages, "syncMessageReq", sync_fields);
 WK_BODY(messagesync_batch, "messageSyncBatchReq", batch_fields);

@@ -1,6 +1,7 @@
 /* What the kernel and the C library know about this process. */
 #include "http/metrics/metrics.h"
 
+#include "base/host.h"
 #include <dirent.h>
 #include <math.h>
 #include <stdio.h>
@@ -77,7 +78,7 @@ static double process_cpu_percent(struct wk_http *h, double cpu_s)
     pthread_mutex_lock(&h->cpu.lock);
     if (now - h->cpu.at_s >= CPU_PERIOD_S) {
         h->cpu.percent = 100 * (cpu_s - h->cpu.cpu_s) / (now - h->cpu.at_s) /
-                         (double)sysconf(_SC_NPROCESSORS_ONLN);
+                         (double)wk_host_limits().cpus;
         h->cpu.at_s = now;
         h->cpu.cpu_s = cpu_s;
     }

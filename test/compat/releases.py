@@ -1,0 +1,94 @@
+"""The released builds, and test servers that can switch between them and the current build."""
+import importlib.util
+import pathlib
+import subprocess
+import sys
+import unittest
+from unittest import mock
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path += [str(ROOT / "test" / folder) for folder in ("api", "cluster", "abi")]
+import server as srv  # noqa: E402
+import three  # noqa: E402
+import wkproto  # noqa: E402, F401
+
+BUILD = ROOT / "build"
+FIRST, PREVIOUS = ROOT / "build/compat/9114ef45", ROOT / "build/compat/3ff2f577"
+OLD, NEW = PREVIOUS / "build/wkim-server", BUILD / "wkim-server"
+OPTIONS = {"tokenAuthOn": True, "auth": {"users": ["root:root-pw:*"]}, "jwt": {"secret": "secret-of-the-compat-tests"},
+           "event": {"allowOrphan": True}, "message": {"idempotent": True}, "cluster": {"slotCount": 6},
+           "api": {"metrics": True}}
+
+
+def run(*argv, code=0, **more):
+    """The output of a command that must exit with `code`."""
+    done = subprocess.run(argv, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=600,
+                          check=False, **more)
+    assert done.returncode == code, f"{argv} exited with {done.returncode}\n{done.stdout}"
+    return done.stdout
+
+
+def command(program, node, *words, code=0):
+    return run(program, *words, "--config", node.config, code=code)
+
+
+def launch(program, node):
+    with mock.patch.object(srv, "PROGRAM", str(program)):
+        node.launch()
+
+
+def start(program, node):
+    """Stops the node if it runs, then starts it with this program and waits until it serves."""
+    if node.alive():
+        assert node.stop() == 0, node.tail()
+    with mock.patch.object(srv, "PROGRAM", str(program)):
+        return node.start(60)
+
+
+def status(node):
+    code, answer = node.call("GET", "/cluster/status")
+    assert code == 200, answer
+    return answer
+
+
+class Case(srv.Running, unittest.TestCase):
+    def node(self, **options):
+        return self.serve(srv.merged(OPTIONS, options), start=False)
+
+    def cluster(self, *programs):
+        """Three nodes, of which as many are started as there are programs."""
+        cluster = three.Cluster(OPTIONS)
+        self.addCleanup(self.end, cluster)
+        for program, node in zip(programs, cluster.nodes, strict=False):
+            launch(program, node)
+        cluster.wait()
+        return cluster
+
+    def fill(self, server, prefix="k", release=PREVIOUS):
+        """Writes through every mutating route of the release.  Returns a function that verifies it all, once."""
+        spec = importlib.util.spec_from_file_location("cases", release / "test/api/test_kill_routes.py")
+        module = importlib.util.module_from_spec(spec)
+        spec.loader.exec_module(module)
+        cases = module.Calls(self, server).all()
+        self.assertGreater(len(cases), 30)
+        checks = {path: case(f"{prefix}{i}") for i, (path, case) in enumerate(cases.items())}
+
+        def verify():
+            for path, check in checks.items():
+                try:
+                    check()
+                except AssertionError as error:
+                    self.fail(f"what {path} stored has changed: {error}")
+        return verify
+
+    def assert_old_release_refuses(self, node):
+        """It names the cause and leaves the stored data untouched."""
+        def files():
+            return {path: path.read_bytes() for folder in ("state", "log")
+                    for path in (node.root / "data/data" / folder).rglob("*") if path.is_file()}
+        node.stop()
+        before = files()
+        self.assertTrue(before)
+        for word, code in (("server", 1), ("repair-data", 2)):
+            self.assertIn("format 4 is newer than 3", command(OLD, node, word, code=code))
+        self.assertTrue(files() == before, "the old release changed the data")

@@ -1,0 +1,13 @@
+.PHONY: compat compat-planted compat-builds
+compat-builds: deps
+	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK) git iproute2)
+	@$(MAKE) -j$(JOBS) --no-print-directory lib server
+	@JOBS=$(JOBS) sh test/compat/build.sh 9114ef45 server
+	@JOBS=$(JOBS) sh test/compat/build.sh 3ff2f577 server examples
+
+compat: compat-builds ## data, programs and clusters of earlier releases work with this build (ONLY=test_data)
+	@$(MAKE) --no-print-directory install-lib DESTDIR=$(abspath $(B))/stage PREFIX=/usr >/dev/null
+	@sh test/suites.sh "sh test/network.sh python3 test/compat/compat.py $(ONLY)"
+
+compat-planted: compat-builds ## make compat finds a changed peer frame, stored row and public signature
+	@sh test/suites.sh "sh test/network.sh python3 test/compat/compat.py planted"

@@ -1,0 +1,118 @@
+"""Data folders, backups and bundles of a release open whole, and a single node can roll back."""
+import gzip
+import shutil
+
+from releases import FIRST, NEW, OLD, PREVIOUS, Case, command, start, status
+
+
+def export(program, node, name):
+    """Writes a bundle and returns its records."""
+    assert node.stop() == 0
+    command(program, node, "export", "--out", node.root / name)
+    return {line for path in (node.root / name).glob("*.gz") for line in gzip.decompress(path.read_bytes()).splitlines()}
+
+
+class Folders(Case):
+    def reopen(self, release, how):
+        node = start(release / "build/wkim-server", self.node())
+        verify = self.fill(node, release=release)
+        getattr(node, how)()
+        start(NEW, node)
+        verify()
+        self.assertEqual(status(node)["level"], 1)
+        node.stop()
+        command(NEW, node, "check-data")
+
+    def test_first_release_after_sigterm(self):
+        self.reopen(FIRST, "stop")
+
+    def test_first_release_after_kill(self):
+        self.reopen(FIRST, "kill")
+
+    def test_previous_release_after_sigterm(self):
+        self.reopen(PREVIOUS, "stop")
+
+    def test_previous_release_after_kill(self):
+        self.reopen(PREVIOUS, "kill")
+
+    def test_rollback_reads_new_rows_and_log_entries(self):
+        node = start(OLD, self.node())
+        for how in ("stop", "kill"):
+            verify = self.fill(start(NEW, node), how)
+            getattr(node, how)()
+            start(OLD, node)
+            verify()
+        self.assertEqual(export(OLD, node, "old"), export(NEW, node, "new"))
+
+    def test_upgrade_survives_a_kill_and_locks_the_old_release_out(self):
+        node = start(OLD, self.node())
+        verify = self.fill(node)
+        start(NEW, node)
+        self.assertIn("feature level 1; `wkim-server upgrade`", command(NEW, node, "status"))
+        for _ in range(2):
+            self.assertIn("feature level 2", command(NEW, node, "upgrade"))
+        node.kill()
+        self.assert_old_release_refuses(node)
+        self.assertEqual(status(start(NEW, node))["level"], 2)
+        verify()
+
+    def test_repair_keeps_the_level(self):
+        for program, level in ((OLD, 1), (NEW, 2)):
+            node = start(program, self.node())
+            verify = self.fill(node)
+            node.stop()
+            (node.root / "data/data/state/rows/CURRENT").write_text("damaged")
+            self.assertIn("state: written anew", command(NEW, node, "repair-data"))
+            self.assertEqual(status(start(NEW, node))["level"], level)
+            verify()
+
+    def test_a_single_node_keeps_its_level_when_it_becomes_a_cluster(self):
+        for program, level in ((OLD, 1), (NEW, 2)):
+            node = start(program, self.node())
+            verify = self.fill(node)
+            node.options["cluster"]["joinToken"] = "token-of-the-compat-tests"
+            node.write_config()
+            self.assertEqual(status(start(NEW, node))["level"], level)
+            start(program, node)
+            verify()
+
+
+class Copies(Case):
+    def backup(self, program, node):
+        """Leaves nothing of the node's data but a backup."""
+        node.options["backup"] = {"dir": str(node.root / "backups")}
+        node.write_config()
+        verify = self.fill(start(program, node))
+        command(program, node, "backup", "saved")
+        node.stop()
+        shutil.rmtree(node.root / "data")
+        return node.root / "backups/saved", verify
+
+    def test_level_1_backups_restore_in_both_directions(self):
+        for writer, reader in ((OLD, NEW), (NEW, OLD)):
+            node = start(OLD, self.node())
+            folder, verify = self.backup(writer, node)
+            command(reader, node, "restore", folder)
+            self.assertEqual(status(start(reader, node))["level"], 1)
+            verify()
+
+    def test_a_level_2_backup_needs_the_new_release(self):
+        node = self.node()
+        folder, verify = self.backup(NEW, node)
+        self.assertIn("a newer version wrote", command(OLD, node, "restore", folder, code=1))
+        command(NEW, node, "restore", folder)
+        self.assert_old_release_refuses(node)
+        self.assertEqual(status(start(NEW, node))["level"], 2)
+        verify()
+
+    def test_a_bundle_of_the_previous_release_imports_whole(self):
+        node = start(OLD, self.node())
+        verify = self.fill(node)
+        records = export(OLD, node, "old")
+        self.assertGreater(len(records), 100)
+        self.assertEqual(export(NEW, node, "same"), records)
+        shutil.rmtree(node.root / "data")
+        command(NEW, node, "import", node.root / "old")
+        self.assertEqual(export(NEW, node, "new"), records)
+        start(NEW, node)
+        verify()

@@ -1,0 +1,67 @@
+"""No command, flag, configuration key, route, metric or log event of a release is gone."""
+import re
+
+from releases import FIRST, NEW, OLD, PREVIOUS, ROOT, Case, command, run, srv, start
+
+
+def in_sources(tree, files, pattern):
+    return {found for folder in ("lib", "server") for path in (tree / folder).rglob(files)
+            for found in re.findall(pattern, path.read_text(), re.M)}
+
+
+def metrics(node):
+    return set(re.findall(r"^# TYPE (\w+ \w+)", node.call("GET", "/metrics")[1], re.M))
+
+
+class Names(Case):
+    def assert_kept(self, old, new):
+        self.assertGreater(len(old), 10)
+        self.assertEqual(sorted(set(old) - set(new)), [], "these are gone")
+
+    def compare_programs(self, names):
+        new = names(NEW)
+        for release in (FIRST, PREVIOUS):
+            self.assert_kept(names(release / "build/wkim-server"), new)
+
+    def test_commands_and_flags(self):
+        self.compare_programs(lambda program: re.findall(r"(?<=^  )[a-z-]+|(?<=^  .. )--[\w-]+", run(program, "help"), re.M))
+
+    def test_configuration_keys(self):
+        node = self.node()
+        key = re.compile(r"^([\w.]+): (?!config: )", re.M)
+        self.compare_programs(lambda program: key.findall(command(program, node, "check-config", "-v")))
+
+    def test_example_configurations_are_accepted(self):
+        for release in (FIRST, PREVIOUS):
+            run(NEW, "check-config", "--config", release / "server/wk.yaml", cwd=self.node().root)
+
+    def test_routes(self):
+        def routes(tree):
+            return in_sources(tree, "*.def", r'^WK_ROUTE\((\w+), "(\w+)", "([^"]+)"')
+        self.assert_kept(routes(FIRST) | routes(PREVIOUS), routes(ROOT))
+
+    def test_metrics_of_a_single_node(self):
+        self.compare_programs(lambda program: metrics(start(program, self.node())))
+
+    def test_metrics_of_a_cluster(self):
+        old, new, _ = self.cluster(OLD, NEW).nodes
+        srv.eventually(lambda: self.assert_kept(metrics(old), metrics(new)))
+
+    def test_metrics_of_optional_features(self):
+        def names(tree):
+            return set().union(*(in_sources(tree, files, r'(?:"|# TYPE )(wkim_\w+)(?:"| (?:counter|gauge|histogram))')
+                                 for files in ("*.c", "*.def")))
+        self.assert_kept(names(PREVIOUS), names(ROOT))
+
+    def test_log_events(self):
+        events = in_sources(PREVIOUS, "*.c", r'_LOG_[A-Z]+,\s+"\w+",\s+"(\w+)"')
+        self.assert_kept(events, in_sources(ROOT, "*.c", r'"(\w+)"'))
+
+    def test_slot_operations_keep_their_numbers_and_new_ones_need_level_2(self):
+        def operations(tree):
+            rows = in_sources(tree, "ops.def", r"^IM_(\w+)\((\w+), (\d+),\s+([^,]+),")
+            return {(kind, name, number): bits for kind, name, number, bits in rows}
+        old, new = operations(PREVIOUS), operations(ROOT)
+        self.assert_kept(old, new)
+        self.assertEqual({op for op, bits in new.items() if "IM_LEVEL_2" in bits},
+                         {op for op in new.keys() - old.keys() if op[0] != "NODE_CALL"})

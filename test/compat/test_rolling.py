@@ -1,0 +1,126 @@
+"""Nodes of the previous release and of the current build form one cluster."""
+import contextlib
+import re
+import shutil
+
+from load import Load
+from releases import NEW, OLD, Case, command, launch, run, srv, start, status, wkproto
+
+
+class Rolling(Case):
+    def settle(self, cluster, level):
+        def settled():
+            for node in cluster.nodes:
+                seen = status(node)
+                self.assertEqual((seen["level"], seen["waits"], [n["linked"] for n in seen["nodes"]]),
+                                 (level, [], [True] * 3))
+                self.assertTrue(all(n["leads"] for n in seen["nodes"]))
+        srv.eventually(settled, 40)
+
+    def load(self, cluster):
+        load = Load(cluster.nodes)
+        self.addCleanup(load.stop)
+        load.wait_for_progress()
+        return load
+
+    def chat(self, cluster, prefix):
+        """A client on each node sends to the clients on the others."""
+        with contextlib.ExitStack() as stack:
+            clients = []
+            for i, node in enumerate(cluster.nodes):
+                self.assertEqual(node.post("/user/token", {"uid": f"{prefix}{i}", "token": "t"})[0], 200)
+                clients.append(wkproto.login(node.tcp, f"{prefix}{i}", token="t"))
+                stack.callback(clients[-1].close)
+            for sender in clients:
+                for receiver in set(clients) - {sender}:
+                    self.assertEqual(sender.say(receiver.uid, 1, "hello", number=sender.uid)["reasonCode"], 1)
+                    self.assertIsNotNone(receiver.wait("RECV", fromUid=sender.uid, plain=b"hello"))
+
+    def refused(self, node, reason):
+        code, answer = node.post("/cluster/upgrade", {})
+        self.assertEqual(code, 400, answer)
+        self.assertIn(reason, answer["msg"])
+
+    def test_upgrade_and_rollback_under_load_lose_nothing(self):
+        cluster = self.cluster(OLD, OLD, OLD)
+        self.settle(cluster, 1)
+        load, verify = self.load(cluster), self.fill(cluster)
+        steps = [(NEW, 0), (NEW, 1), (NEW, 2), (OLD, 1), (OLD, 0), (OLD, 2), (NEW, 2), (NEW, 1), (NEW, 0)]
+        for step, (program, index) in enumerate(steps):
+            if step % 2:
+                cluster.nodes[index].kill()
+            start(program, cluster.nodes[index])
+            load.wait_for_progress()
+            self.settle(cluster, 1)
+            verify()
+            verify = self.fill(cluster, f"step{step}-")
+            self.chat(cluster, f"chat{step}-")
+        command(NEW, cluster.nodes[1], "upgrade")
+        self.settle(cluster, 2)
+        load.wait_for_progress()
+        load.verify()
+        verify()
+        for node in cluster.nodes:
+            node.kill()
+            self.assert_old_release_refuses(node)
+        for node in cluster.nodes:
+            launch(NEW, node)
+        cluster.wait()
+        self.settle(cluster, 2)
+        load.verify()
+
+    def test_a_mixed_cluster_restarts_and_replaces_lost_nodes(self):
+        cluster = self.cluster(NEW, OLD)
+        first, second, third = cluster.nodes
+        start(NEW, third)
+        self.settle(cluster, 1)
+        verify = self.fill(cluster)
+        for order in ([(OLD, second), (NEW, third), (NEW, first)], [(NEW, third), (NEW, first), (OLD, second)]):
+            for node in cluster.nodes:
+                node.kill()
+            launch(*order[0])
+            start(*order[1])
+            start(*order[2])
+            cluster.wait()
+            self.settle(cluster, 1)
+        for program, node in ((NEW, third), (OLD, second), (OLD, first)):
+            node.kill()
+            shutil.rmtree(node.root / "data")
+            start(program, node)
+            self.settle(cluster, 1)
+        start(OLD, third)   # its data folder was created by the new release
+        self.settle(cluster, 1)
+        verify()
+
+    def test_upgrade_names_the_member_that_prevents_it(self):
+        cluster = self.cluster(NEW, OLD)
+        first, second, third = cluster.nodes
+        version = re.search(r"\d+\.\d+\.\d+", run(NEW, "version"))[0]
+        start(NEW, third)
+        self.settle(cluster, 1)
+        listed = first.call("GET", "/cluster/nodes")[1]
+        self.assertEqual((listed["level"], [(n["app_version"], n["level"]) for n in listed["data"]]),
+                         (1, [(version, 2), ("0.1.0", 1), (version, 2)]))
+        self.assertRegex(srv.eventually(lambda: command(NEW, first, "status")),
+                         rf"1002 .* 0\.1\.0\n1003 .* {version}\nfeature level 1\n")
+        self.assertIn("node 1002 supports only feature level 1", command(NEW, first, "upgrade", code=1))
+        self.assertIn("node 1002 still runs release 0.1", command(NEW, second, "upgrade", code=1))
+
+        start(NEW, second)
+        srv.eventually(lambda: self.assertEqual([n["level"] for n in status(first)["nodes"]], [2, 2, 2]))
+        third.stop()
+        srv.eventually(lambda: self.assertEqual([n["linked"] for n in status(first)["nodes"]], [True, True, False]))
+        self.refused(first, "node 1003 is not reachable")
+        start(OLD, third)
+        self.refused(first, "node 1003")
+        start(NEW, third)
+        self.assertIn("feature level 2", command(NEW, third, "upgrade"))
+        self.settle(cluster, 2)
+
+    def test_a_new_cluster_is_at_level_2_and_refuses_an_old_node(self):
+        cluster = self.cluster(NEW, NEW)
+        late = cluster.nodes[2]
+        launch(OLD, late)
+        srv.eventually(lambda: self.assertIn("the cluster is at 2: install a newer release", late.tail()))
+        start(NEW, late)
+        self.settle(cluster, 2)

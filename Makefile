@@ -198,10 +198,17 @@ run: deps ## build and start one node with its demo page (data in build/run; CON
 	@$(MAKE) -j$(JOBS) --no-print-directory server
 	@sh server/run.sh $(B) $(RUN_DIR) $(CONFIG)
 
+.PHONY: run-cluster
+CLUSTER_DIR ?= build/cluster
+run-cluster: deps ## build and start three local nodes; Ctrl-C stops them (data in build/cluster)
+	@$(MAKE) -j$(JOBS) --no-print-directory server
+	@[ -f build/web/chatdemo/index.html ] || $(MAKE) --no-print-directory web || echo "starting without the demo page"
+	@exec bash server/run-cluster.sh $(B)/wkim-server "$(CLUSTER_DIR)"
+
 check: deps ## install what is missing, build, pass the tests
 	$(call install_deps,$(DEPS_TEST))
 	@$(MAKE) -j$(JOBS) --no-print-directory all examples $(TEST_BIN) $(SIMS)
-	@sh test/suites.sh "python3 test/tidy/tidy.py" "JOBS=$(JOBS) sh test/run.sh $(TEST_BIN)" \
+	@sh test/suites.sh "python3 test/tidy/tidy.py" "python3 test/guides/pages.py" "JOBS=$(JOBS) sh test/run.sh $(TEST_BIN)" \
 	  "sh test/examples.sh $(B)" "sh test/abi/run.sh $(B)" "python3 test/abi/frozen.py $(B)" \
 	  --parallel "python3 test/api/run.py --quick" "sh test/sim/run.sh $(B) 1 200 200"
 

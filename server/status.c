@@ -93,8 +93,8 @@ int wk_status_print(const wkim_config *cfg)
     json_array_foreach (waits, i, item)
         printf("- %s\n", json_string_value(json_object_get(item, "text")));
     if (status_lacks_majority(waits))
-        printf("if those nodes or their data are lost for good, wipe nothing and see TROUBLE.md: "
-               "\"When a majority is lost for good\"\n");
+        printf("if those nodes or their data are permanently lost, delete nothing and see "
+               "docs/operations.md#the-majority-is-lost\n");
     json_decref(all);
     return fine ? 0 : 1;
 }

@@ -52,7 +52,7 @@ static int waits_discard(const struct wk_members *m, const struct wk_plan_view *
         return WKIM_OK;
     return wk_fail(err, WKIM_EDENIED,
                    "%u slots have no majority without node %u now: start the nodes that are away; "
-                   "if they are lost, see docs/operations.md#the-majority-is-lost",
+                   "if they are lost, see docs/operations.md",
                    stuck, n->id);
 }
 

@@ -8,7 +8,7 @@ from three import srv
 
 OPTIONS = {"cluster": {"joinToken": "secret", "slotCount": 4}}
 ROOMS = ["room%d" % i for i in range(12)]
-WAY_OUT = "docs/operations.md#the-majority-is-lost"
+WAY_OUT = "docs/operations.md"
 
 
 class Majority(three.Running, unittest.TestCase):

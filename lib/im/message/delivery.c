@@ -68,6 +68,7 @@ void im_walk_free(struct im_walk *w)
     for (uint32_t i = 0; i < w->n_outs; i++) /* of one that was given up half-way */
         wk_buf_fini(&w->outs[i].conns);
     wk_free(w->outs);
+    wk_buf_fini(&w->unsure);
     im_parcel_unref(w->parcel);
     im_delivery_unref(w->delivery);
     if (!w->lent)

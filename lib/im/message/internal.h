@@ -81,6 +81,8 @@ struct im_report *im_report_new(struct im *im, struct wk_shard *home, struct im_
 void im_report_free(struct im_report *r);
 /* u: the user's logins; NULL: there are none.  @the shard */
 void im_report_note(struct im_report *r, uint32_t shard, wkim_slice uid, const struct im_user *u);
+/* Whether this login keeps its user out of msg.offline. */
+bool im_report_counts_login(const struct im *im, const struct im_login *l);
 void im_report_done(struct im_report *r);
 void im_report_skipped(struct im_report *r, uint32_t shard); /* the shard had no memory to look */
 
@@ -90,9 +92,9 @@ bool im_report_concerns(const struct im_parcel *p, wkim_slice uid);
 /* offline.c: the report becomes a list for msg.offline. */
 struct im_report *im_offline_ask(struct im_slot *is, struct im_parcel *p,
                                  const struct im_offline_row *row); /* NULL: oom */
-/* away: repeated str, a uid perhaps more than once */
+/* away: repeated str.  resent: a node may have been asked twice, so uids may be repeated. */
 void im_offline_tell(const struct im *im, uint32_t slot, const struct im_parcel *p,
-                     const struct im_offline_row *row, struct wk_buf *away);
+                     const struct im_offline_row *row, struct wk_buf *away, bool resent);
 /* There is no list: the message has no receivers, or (lost) there was no memory for it. */
 void im_offline_none(struct im_slot *is, const struct im_offline_row *row, bool lost);
 /* Appends receivers of the marked slots, whose leaders could not be asked: they count as away. */
@@ -155,6 +157,11 @@ struct im_walk {                /* on one shard */
     struct im_out *outs;        /* what is for clients of other nodes */
     uint32_t n_outs;
     bool walked;
+    /* While its report is deferred (away.c). */
+    bool logins_unknown;        /* some node had not listed its clients when the walk began */
+    struct wk_buf unsure;       /* repeated str: receivers who are looked up again */
+    uint64_t ended_ms, ended_wall_ms;
+    uint64_t last_push;         /* number of the last push that may carry it */
     bool takes[];               /* of a pushed parcel, by slot: its clients get it */
 };
 /* Whether so many copies of so many bytes take too long to be made at once. */
@@ -189,6 +196,13 @@ bool im_post_slows(const struct wk_shard *s, const struct im_walk *w);
 /* Whether a parcel is left out for the node: it is sent once, and too much waits for the node. */
 bool im_post_leaves_out(struct im *im, const struct wk_shard *s, const struct im_parcel *p,
                         uint16_t node);
+
+/* away.c: with other nodes, who is away for a stored message.  @shard of the walk */
+static inline bool im_away_is_deferred(const struct im_walk *w)
+{
+    return w->report && w->report->asks && w->delivery && (w->parcel->id || w->parcel->quiet);
+}
+void im_away_stop(struct im *im, uint32_t shard); /* fails the reports that are still deferred */
 
 /* window.c: with other nodes, a parcel to the nodes that lead its receivers' slots.  row: of
  * msg.offline; asks: who is away is wanted. */

@@ -79,14 +79,15 @@ static int offline_unique(struct wk_buf *uids, size_t n)
 }
 
 void im_offline_tell(const struct im *im, uint32_t slot, const struct im_parcel *p,
-                     const struct im_offline_row *row, struct wk_buf *away)
+                     const struct im_offline_row *row, struct wk_buf *away, bool resent)
 {
     struct wk_cursor c = wk_cursor(wk_buf_slice(away));
     size_t n = 0;
 
     for (; wk_cursor_left(&c) && !c.bad; n++)
         (void)wk_cursor_str(&c);
-    const bool lost = away->oom || (p->named && n > 1 && offline_unique(away, n) != WKIM_OK);
+    const bool lost =
+        away->oom || ((p->named || resent) && n > 1 && offline_unique(away, n) != WKIM_OK);
     struct im_offline_list l = { .row = *row, .blob = p->blob, .record = &p->record,
                                  .named = p->named, .lost = lost };
     if (!lost)
@@ -102,7 +103,7 @@ static void offline_end(struct im_report *r)
         wk_buf_bytes(&all, r->away[i].p, r->away[i].n);
         all.oom |= r->away[i].oom;
     }
-    im_offline_tell(r->im, r->slot, r->parcel, &r->row, &all);
+    im_offline_tell(r->im, r->slot, r->parcel, &r->row, &all, false);
     wk_buf_fini(&all);
     im_report_free(r);
 }

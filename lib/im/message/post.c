@@ -4,8 +4,7 @@
  * when the nodes of its slots are whole, have answered all that they were sent, and a majority has
  * confirmed after that that this node still leads: nobody can have missed it.  One look in LOOK_MS
  * settles all that waits. */
-#include "im/line.h"
-#include "im/message/internal.h"
+#include "im/message/post.h"
 #include "im/owner/owner.h"
 #include "im/user/user.h"
 
@@ -13,34 +12,6 @@
 #define BEHIND_BYTES 262144 /* of pushes without an answer: what is sent once waits for its own */
 #define LOG_MS 1000
 #define REQUEST_KEPT_BYTES 65536 /* of the scratch memory for requests */
-
-/* Of a shard. */
-struct im_posts {
-    struct im *im;
-    struct wk_shard *shard;
-    struct wk_list open;     /* struct im_walk, in the order in which they began */
-    struct wk_list settling; /* earlier ones, all walked */
-    struct wk_list pushes;   /* struct push without an answer, oldest first */
-    size_t bytes;            /* of their requests */
-    uint64_t log_ms;         /* no line about what is left out before */
-    uint64_t pushed;         /* number of the last one */
-    uint64_t settle_to;      /* of the last one that carries something of `settling` */
-    uint32_t confirming;     /* questions whether this node still leads */
-    bool unsure;             /* one of them was not answered well */
-    struct wk_timer look;
-    struct wk_buf request, request_slots; /* of the call that is made; scratch */
-    struct im_line lines[WK_NODES_MAX];
-    uint32_t links[WK_NODES_MAX]; /* of the last push */
-};
-
-struct push {
-    struct wk_call call;
-    struct wk_list link;
-    struct im_posts *posts;
-    struct im_report *report; /* waits for the answer; NULL: none */
-    uint64_t number;
-    uint64_t row;
-};
 
 static struct im_posts *post_of(const struct im *im, const struct wk_shard *s)
 {
@@ -190,6 +161,17 @@ static bool post_leads(const struct im *im, uint32_t slot, uint64_t route)
            node == im->opt.node_id;
 }
 
+static bool post_all_whole(const struct im_slot *is)
+{
+    bool all = is->leads && is->holders_known;
+
+    for (const struct wk_list *n = is->holders.next; n != &is->holders; n = n->next) {
+        const struct im_holder *h = WK_CONTAINER(n, struct im_holder, link);
+        all &= h->whole || h->off;
+    }
+    return all;
+}
+
 /* Which of the slots it goes to, and whose clients here had it already. */
 void im_post_begin(struct wk_shard *s, struct im_walk *w)
 {
@@ -208,7 +190,9 @@ void im_post_begin(struct wk_shard *s, struct im_walk *w)
             continue;
         }
         d->part[slot] = p->id && im_had(had, &m, slot, s->now_ms) ? IM_SLOT_HAD : IM_SLOT_OURS;
-        im_slot_of(wk_cluster_slot(w->im->opt.cluster, slot))->unsettled++;
+        struct im_slot *is = im_slot_of(wk_cluster_slot(w->im->opt.cluster, slot));
+        is->unsettled++;
+        w->logins_unknown |= im_away_is_deferred(w) && !post_all_whole(is);
     }
     wk_list_push(&ps->open, &w->posted);
     atomic_fetch_add_explicit(&w->im->held_bytes, post_bytes(w), memory_order_relaxed);
@@ -281,6 +265,14 @@ bool im_post_leaves_out(struct im *im, const struct wk_shard *s, const struct im
     return true;
 }
 
+static void post_decide_away(struct im_posts *ps)
+{
+    for (struct im_walk *w; (w = im_away_decide_next(ps));) {
+        if (!w->parcel->id)
+            post_settle(ps, w);
+    }
+}
+
 void im_post_end(struct wk_shard *s, struct im_walk *w)
 {
     struct im_posts *ps = post_of(w->im, s);
@@ -294,6 +286,12 @@ void im_post_end(struct wk_shard *s, struct im_walk *w)
     w->outs = NULL;
     w->n_outs = 0;
     w->walked = true;
+    if (im_away_is_deferred(w)) {
+        post_arm(ps);
+        im_away_hold(ps, w);
+        post_decide_away(ps);
+        return;
+    }
     if (w->report)
         im_report_done(w->report);
     w->report = NULL;
@@ -360,17 +358,6 @@ void im_post_again(struct im_slot *is, struct im_holder *h)
 
 /* ---- settling -------------------------------------------------------------------------------- */
 
-static bool post_all_whole(const struct im_slot *is)
-{
-    bool all = is->leads && is->holders_known;
-
-    for (const struct wk_list *n = is->holders.next; n != &is->holders; n = n->next) {
-        const struct im_holder *h = WK_CONTAINER(n, struct im_holder, link);
-        all &= h->whole || h->off;
-    }
-    return all;
-}
-
 /* Everybody has what is in `settling`, if this node leads. */
 static bool post_is_answered(const struct im_posts *ps)
 {
@@ -390,8 +377,11 @@ static void post_begin_settling(struct im_posts *ps)
     struct wk_list *it, *tmp;
 
     WK_LIST_EACH(it, tmp, &ps->open) {
-        if (!WK_CONTAINER(it, struct im_walk, posted)->walked)
+        const struct im_walk *w = WK_CONTAINER(it, struct im_walk, posted);
+        if (!w->walked)
             continue;
+        if (w->report)
+            break; /* its answer has to precede its SETTLED, and later walks stay behind it */
         wk_list_remove(it);
         wk_list_push(&ps->settling, it);
     }
@@ -474,6 +464,7 @@ static void post_look(struct wk_timer *t)
 
     if (atomic_load_explicit(&ps->im->held_bytes, memory_order_relaxed) > WK_KEPT_BYTES_MAX)
         post_give_up(ps);
+    post_decide_away(ps);
     if (!ps->confirming && wk_list_empty(&ps->settling))
         post_begin_settling(ps);
     if (!ps->confirming && !wk_list_empty(&ps->settling) && post_is_answered(ps))
@@ -520,6 +511,7 @@ int im_posts_new(struct im *im)
         wk_list_init(&ps->open);
         wk_list_init(&ps->settling);
         wk_list_init(&ps->pushes);
+        wk_list_init(&ps->undecided);
         for (uint32_t node = 0; node < WK_NODES_MAX; node++)
             im_line_begin(&ps->lines[node], wall_ms);
     }

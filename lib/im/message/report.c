@@ -32,6 +32,14 @@ bool im_report_concerns(const struct im_parcel *p, wkim_slice uid)
     return !wk_slice_eq(uid, p->record.from_uid) && !wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID));
 }
 
+bool im_report_counts_login(const struct im *im, const struct im_login *l)
+{
+    const bool reachable = !l->holder || l->holder->here || l->holder->whole;
+
+    return reachable && !l->kicked && !l->coming &&
+           (l->level == WKIM_DEVICE_MASTER || im->opt.any_device_counts);
+}
+
 void im_report_note(struct im_report *r, uint32_t shard, wkim_slice uid, const struct im_user *u)
 {
     struct wk_list *it, *tmp;
@@ -40,9 +48,7 @@ void im_report_note(struct im_report *r, uint32_t shard, wkim_slice uid, const s
         return;
     if (u) {
         WK_LIST_EACH(it, tmp, &u->logins) {
-            const struct im_login *l = WK_CONTAINER(it, struct im_login, link);
-            if (!l->kicked && !l->coming &&
-                (l->level == WKIM_DEVICE_MASTER || r->im->opt.any_device_counts))
+            if (im_report_counts_login(r->im, WK_CONTAINER(it, struct im_login, link)))
                 return;
         }
     }

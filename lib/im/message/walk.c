@@ -103,6 +103,15 @@ static void walk_give(struct wk_shard *s, struct im_walk *w, uint32_t slot, wkim
         walk_push_message(s, w, slot, uid, u);
 }
 
+static void walk_report(const struct wk_shard *s, struct im_walk *w, wkim_slice uid,
+                        const struct im_user *u)
+{
+    if (!im_away_is_deferred(w) || (!u && !w->logins_unknown))
+        im_report_note(w->report, s->index, uid, u);
+    else if (im_report_concerns(w->parcel, uid))
+        wk_buf_str(&w->unsure, uid);
+}
+
 static void walk_to_user(struct wk_shard *s, struct im_walk *w, wkim_slice uid)
 {
     struct wk_cluster *cl = w->im->opt.cluster;
@@ -111,7 +120,7 @@ static void walk_to_user(struct wk_shard *s, struct im_walk *w, wkim_slice uid)
     const struct im_user *u = is ? im_user_find(is, uid) : NULL;
 
     if (w->report) /* a slot that is not open yet has nobody */
-        im_report_note(w->report, s->index, uid, u);
+        walk_report(s, w, uid, u);
     walk_give(s, w, wk_slot_id(slot), uid, u);
 }
 
@@ -126,7 +135,7 @@ static void walk_end(struct wk_shard *s, struct im_walk *w)
     const bool posts = w->delivery && !w->im->ending;
 
     wk_list_remove(&w->link);
-    if (w->report && !(posts && im_post_slows(s, w))) {
+    if (w->report && !(posts && (im_post_slows(s, w) || im_away_is_deferred(w)))) {
         im_report_done(w->report);
         w->report = NULL;
     }
@@ -149,6 +158,7 @@ void im_walks_drop_all(struct im *im)
         struct im_shard *sh = &im->shards[i];
         struct wk_list *n, *it;
         wk_timer_disarm(&im->opt.shards[i].timers, &sh->walk_pause);
+        im_away_stop(im, i);
         while ((n = wk_list_pop(&sh->walks_ready))) {
             struct walk_queue *q = WK_CONTAINER(n, struct walk_queue, ready);
             while ((it = wk_list_pop(&q->all))) {
@@ -230,7 +240,7 @@ static void walk_to_member(struct wk_shard *s, struct im_walk *w, wkim_slice uid
     if (maybe_online)
         walk_to_user(s, w, uid);
     else if (w->report)
-        im_report_note(w->report, s->index, uid, NULL);
+        walk_report(s, w, uid, NULL);
 }
 
 static void walk_finish(struct wk_shard *s, struct im_walk *w)

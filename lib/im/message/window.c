@@ -8,6 +8,7 @@
 
 #define DELIVERED_MS 1000 /* between two commands that say what is settled */
 #define REFUSED_MS 1000 /* a node that does not lead is asked again */
+#define LOOKUP_MS 10000 /* then the users of slots that have not answered count as away */
 #define BEHIND_BYTES 262144 /* sent once and not answered: the SENDs of more wait */
 
 /* ---- a message comes to its end -------------------------------------------------------------- */
@@ -55,7 +56,7 @@ static void window_forget(struct im_sent *s)
 {
     if (!wk_list_empty(&s->age))
         s->window->bytes -= window_bytes(s);
-    if (!s->parcel->id && !wk_list_empty(&s->link))
+    if (!s->parcel->id && !s->parcel->quiet && !wk_list_empty(&s->link))
         s->window->once_bytes -= window_bytes(s);
     wk_list_remove(&s->age);
     wk_list_remove(&s->link);
@@ -77,7 +78,7 @@ static void window_tell_away(struct im_sent *s)
         return;
     s->told = true;
     if (s->asks)
-        im_offline_tell(s->window->im, s->slot, s->parcel, &s->row, &s->away);
+        im_offline_tell(s->window->im, s->slot, s->parcel, &s->row, &s->away, s->resent);
 }
 
 /* It is not sent again, whatever it still owes. */
@@ -187,14 +188,14 @@ static void window_answered(struct wk_call *c)
     p->answered = true;
     if (c->code == WKIM_OK) {
         window_refused(w, p, refused);
-        window_move_owed(p, OWED_ALL, OWED_WORD);
+        window_move_owed(p, OWED_ALL, s->parcel->quiet ? OWED_NOTHING : OWED_WORD);
         if (!s->told)
             wk_buf_bytes(&s->away, away.p, away.n);
         window_tell_away(s);
     } else if (!p->over && !w->im->ending) {
         window_way_fails(w, c->node);
     }
-    if (p->over || !s->is)
+    if (p->over || !s->is || s->parcel->quiet)
         window_end_part(w, p);
 }
 
@@ -255,6 +256,7 @@ static void window_send_part(struct im_window *w, struct im_sent *s, uint16_t no
     }
     wk_list_init(&p->link);
     p->sent = s;
+    s->resent |= due_only;
     for (uint32_t i = 0; i < s->n; i++) {
         if (!window_goes(w, s, i, node, due_only))
             continue;
@@ -326,6 +328,8 @@ static void window_send_due(struct im_window *w)
         for (struct wk_list *m = is->window.next; m != &is->window; m = m->next)
             window_send(w, WK_CONTAINER(m, struct im_sent, link), true);
     }
+    for (struct wk_list *n = w->lookups.next; n != &w->lookups; n = n->next)
+        window_send(w, WK_CONTAINER(n, struct im_sent, link), true);
     for (uint32_t i = 0; i < w->im->n_owners; i++)
         w->reach[i].due = false;
 }
@@ -382,6 +386,16 @@ static void window_trim(struct im_window *w)
             if (s->owed[i].what != OWED_NOTHING)
                 im_missed_note(w, s->owed[i].slot);
         }
+        window_end_sent(s);
+    }
+}
+
+static void window_expire_lookups(struct im_window *w)
+{
+    while (!wk_list_empty(&w->lookups)) {
+        struct im_sent *s = WK_CONTAINER(w->lookups.next, struct im_sent, link);
+        if (w->shard->now_ms < s->deadline_ms)
+            return;
         window_end_sent(s);
     }
 }
@@ -455,7 +469,8 @@ static void window_look(struct wk_timer *t)
             wk_list_remove(it);
     }
     im_missed_tell_all(w);
-    if (!wk_list_empty(&w->slots) || w->n_missed)
+    window_expire_lookups(w);
+    if (!wk_list_empty(&w->slots) || !wk_list_empty(&w->lookups) || w->n_missed)
         im_window_arm(w);
 }
 
@@ -535,7 +550,7 @@ static struct im_sent *window_new_sent(struct im_window *w, struct im_slot *is,
     wk_list_init(&s->link);
     wk_list_init(&s->age);
     s->window = w;
-    s->is = p->id ? is : NULL;
+    s->is = p->id || p->quiet ? is : NULL;
     s->parcel = im_parcel_ref(p);
     s->slot = wk_slot_id(is->slot);
     s->n = w->n_found;
@@ -546,6 +561,11 @@ static struct im_sent *window_new_sent(struct im_window *w, struct im_slot *is,
 
 static void window_keep(struct im_window *w, struct im_slot *is, struct im_sent *s)
 {
+    if (s->parcel->quiet) { /* it is asked again when a leader changes */
+        s->deadline_ms = w->shard->now_ms + LOOKUP_MS;
+        wk_list_push(&w->lookups, &s->link);
+        return;
+    }
     wk_list_push(&is->window, &s->link);
     wk_list_push(&w->age, &s->age);
     w->bytes += window_bytes(s);
@@ -583,7 +603,7 @@ void im_window_send(struct im_slot *is, struct im_parcel *p, const struct im_off
     s->parts--;
     if (!s->is && !s->parts) { /* nobody could be reached, and it is sent once */
         window_end_sent(s);
-    } else if (!p->id) {
+    } else if (!p->id && !p->quiet) {
         wk_list_push(&w->once, &s->link);
         w->once_bytes += window_bytes(s);
     }
@@ -623,19 +643,27 @@ static void window_let_go(struct im_window *w, uint32_t slot)
         wk_call_finish(WK_CONTAINER(n, struct wk_call, link));
 }
 
+static void window_abandon(struct im_sent *s)
+{
+    window_forget(s);
+    s->told = true; /* the next leader finds the row */
+    if (!s->parts)
+        window_free_sent(s);
+}
+
 void im_window_unlead(struct im_slot *is)
 {
-    struct wk_list *n;
+    struct im_window *w = is->im->shards[wk_slot_shard(is->slot)->index].window;
+    struct wk_list *n, *tmp;
 
-    while ((n = wk_list_pop(&is->window))) {
-        struct im_sent *s = WK_CONTAINER(n, struct im_sent, link);
-        window_forget(s);
-        s->told = true; /* the next leader finds the row */
-        if (!s->parts)
-            window_free_sent(s);
+    while ((n = wk_list_pop(&is->window)))
+        window_abandon(WK_CONTAINER(n, struct im_sent, link));
+    WK_LIST_EACH(n, tmp, &w->lookups) {
+        if (WK_CONTAINER(n, struct im_sent, link)->is == is)
+            window_abandon(WK_CONTAINER(n, struct im_sent, link));
     }
     wk_list_remove(&is->window_link);
-    window_let_go(is->im->shards[wk_slot_shard(is->slot)->index].window, wk_slot_id(is->slot));
+    window_let_go(w, wk_slot_id(is->slot));
 }
 
 int im_windows_new(struct im *im)
@@ -652,6 +680,7 @@ int im_windows_new(struct im *im)
         wk_list_init(&w->slots);
         wk_list_init(&w->age);
         wk_list_init(&w->once);
+        wk_list_init(&w->lookups);
         wk_list_init(&w->ended);
         for (uint32_t node = 0; node < WK_NODES_MAX; node++) {
             wk_list_init(&w->ways[node].parts);
@@ -678,6 +707,8 @@ void im_windows_free(struct im *im)
                 window_end_part(w, WK_CONTAINER(w->ways[node].parts.next, struct part, link));
             im_mirror_out_free(w->ways[node].mirror);
         }
+        while (!wk_list_empty(&w->lookups))
+            window_abandon(WK_CONTAINER(w->lookups.next, struct im_sent, link));
         window_sweep(w->shard, &w->sweep);
         wk_buf_fini(&w->request);
         wk_buf_fini(&w->request_slots);

@@ -14,7 +14,7 @@ enum owed {
 };
 
 struct im_sent {
-    struct wk_list link;       /* im_slot.window or im_window.once */
+    struct wk_list link;       /* im_slot.window, im_window.once or im_window.lookups */
     struct wk_list age;        /* im_window.age */
     struct im_window *window;
     struct im_slot *is;        /* NULL: the leadership is over, or it is sent once */
@@ -23,6 +23,8 @@ struct im_sent {
     struct im_offline_row row;
     uint32_t slot;
     bool asks, told;           /* somebody wants to know who is away; was told */
+    bool resent;
+    uint64_t deadline_ms;      /* of a lookup */
     struct wk_buf away;        /* repeated str */
     uint32_t parts;
     uint32_t n;
@@ -87,6 +89,7 @@ struct im_window {
     size_t bytes;           /* of their messages */
     struct wk_list once;    /* struct im_sent that are sent once and lack answers, oldest first */
     size_t once_bytes;
+    struct wk_list lookups; /* struct im_sent of quiet parcels that lack answers, oldest first */
     struct way ways[WK_NODES_MAX];
 };
 

@@ -4,7 +4,7 @@ usage: generate.py INCLUDE_DIR PACKAGE_DIR
 
 From include/wkim/*.h comes _abi.py: an IntEnum for each enum, a ctypes structure for each struct, a
 frozen dataclass with a reader for each struct that an answer holds, and the types of all functions.
-From node.py comes sync.py, the same calls without async and await.
+From node.py comes sync.py, and from each _async_X.py comes _sync_X.py: the same calls without async and await.
 """
 import os
 import re
@@ -13,7 +13,9 @@ import sys
 NUMBERS = {"int": "c_int", "uint8_t": "c_uint8", "uint16_t": "c_uint16", "uint32_t": "c_uint32", "int32_t": "c_int32",
            "uint64_t": "c_uint64", "int64_t": "c_int64", "size_t": "c_size_t", "wkim_ssize": "c_int64"}
 # Bytes that need not be text.
-BYTES = {"payload", "json", "events"}
+BYTES = {"payload", "json", "events", "value", "body"}
+# Structs that a call fills, which get a dataclass like those of answers.
+FILLED = ["wkim_slot_info", "wkim_node_stats", "wkim_discovery_info"]
 # Dataclasses with methods written by hand in _extras.py.
 EXTRAS = {"Message", "Offer"}
 
@@ -40,6 +42,10 @@ def _bytes(s: Any) -> bytes:
 
 def _text(s: Any) -> str:
     return ctypes.string_at(s.p, s.n).decode("utf-8", "surrogateescape") if s.n else ""
+
+
+def _string(s: Optional[bytes]) -> str:
+    return (s or b"").decode("utf-8", "surrogateescape")
 
 
 def _copy(kind: Any, address: int) -> Any:
@@ -78,6 +84,8 @@ def enums(text):
 def field_type(kind, stars, structs):
     if stars:
         return "c_char_p" if kind == "char" and stars == 1 else "c_void_p"
+    if kind.endswith("_fn"):
+        return "c_void_p"
     if kind == "wkim_slice":
         return "Slice"
     return NUMBERS.get(kind) or (camel(kind) + "C" if kind in structs else None)
@@ -107,7 +115,7 @@ def structures(text):
     for name, rows in members.items():
         rows = "".join('\n        ("%s", %s),' % row for row in rows)
         yield "\n\nclass %sC(Structure):\n    _fields_ = [%s\n    ]\n" % (camel(name), rows)
-    for name in dict.fromkeys(re.findall(r"WKIM_API const (wkim_\w+) \*wkim_reply_", text)):
+    for name in dict.fromkeys(re.findall(r"WKIM_API const (wkim_\w+) \*wkim_(?:reply|store)_", text) + FILLED):
         yield from dataclass_of(name, members[name])
     yield from dataclass_of("wkim_packet", members["wkim_packet"], {"int": " = 0", "str": ' = ""', "bytes": ' = b""'})
 
@@ -115,7 +123,7 @@ def structures(text):
 def dataclass_of(name, rows, defaults=None):
     """A class that owns its values, and how it is read from the memory of an answer."""
     rows = [r for r in rows if r[0] not in ("size", "reserved")]
-    kinds = ["bytes" if n in BYTES else "str" if t in ("Slice", "c_char_p") else "int" for n, t in rows]
+    kinds = ["bytes" if n in BYTES else "str" if t.startswith(("Slice", "c_char")) else "int" for n, t in rows]
     reads = {"bytes": "_bytes(c.%s)", "str": "_text(c.%s)", "int": "c.%s"}
     base = "(_extras.%s)" % camel(name) if camel(name) in EXTRAS else ""
     yield "\n\n@dataclass(frozen=True)\nclass %s%s:\n%s\n" % (
@@ -123,7 +131,7 @@ def dataclass_of(name, rows, defaults=None):
             "    %s: %s%s" % (n, k, (defaults or {}).get(k, "")) for (n, _), k in zip(rows, kinds)))
     yield "\n\ndef read_%s(address: int) -> %s:\n    c = _copy(%sC, address)\n    return %s(%s)\n" % (
         name[5:], camel(name), camel(name), camel(name),
-        ", ".join(reads[k] % n for (n, _), k in zip(rows, kinds)))
+        ", ".join(("_string(c.%s)" if t.startswith("c_char") else reads[k]) % n for (n, t), k in zip(rows, kinds)))
 
 
 def functions(text):
@@ -152,8 +160,8 @@ def functions(text):
 TWIN = [(r"asyncio: one event loop uses a node", "threads: any number of them use a node"), (r"async def ", "def "), (r"async with ", "with "), (r"async for ", "for "), (r"\bawait ", ""),
         (r"__aenter__", "__enter__"), (r"__aexit__", "__exit__"), (r"__aiter__", "__iter__"),
         (r"__anext__", "__next__"), (r"StopAsyncIteration", "StopIteration"), (r"AsyncIterator", "Iterator"),
-        (r"from \._aio import", "from ._blocking import"),
-        (r"import asyncio\n", ""), (r"AsyncNode", "Node")]
+        (r"from \._aio import", "from ._blocking import"), (r"from \._async_", "from ._sync_"),
+        (r"import asyncio\n", ""), (r"AsyncNode", "Node"), (r"asynccontextmanager", "contextmanager")]
 
 
 def twin(source):
@@ -166,10 +174,12 @@ def main(include, package):
     text = read_headers(include)
     with open(os.path.join(package, "_abi.py"), "w", encoding="utf-8") as f:
         f.writelines([HEAD, *enums(text), *structures(text), *functions(text)])
-    with open(os.path.join(package, "node.py"), encoding="utf-8") as f:
-        source = f.read()
-    with open(os.path.join(package, "sync.py"), "w", encoding="utf-8") as f:
-        f.write(twin(source))
+    twins = {name: name.replace("_async_", "_sync_") for name in os.listdir(package) if name.startswith("_async_")}
+    for name, twin_name in {"node.py": "sync.py", **twins}.items():
+        with open(os.path.join(package, name), encoding="utf-8") as f:
+            source = f.read()
+        with open(os.path.join(package, twin_name), "w", encoding="utf-8") as f:
+            f.write(twin(source))
 
 
 if __name__ == "__main__":

@@ -1,17 +1,23 @@
 """Builds libwkim and wkim-server with make and puts them into the package.
 
 The package calls the library through ctypes, so one wheel serves every Python on this platform.
+The sdist carries the C sources in native/.
 """
 import os
 import re
+import shutil
 import subprocess
 
 from setuptools import Distribution, setup
 from setuptools.command.bdist_wheel import bdist_wheel
 from setuptools.command.build_py import build_py
+from setuptools.command.sdist import sdist
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-ROOT = os.path.dirname(os.path.dirname(HERE))
+NATIVE = os.path.join(HERE, "native")
+ROOT = NATIVE if os.path.isdir(NATIVE) else os.path.dirname(os.path.dirname(HERE))
+if not os.path.exists(os.path.join(ROOT, "include", "wkim", "version.h")):
+    raise SystemExit("wkim: the C sources are missing. Install from a whole checkout, the sdist or a wheel.")
 WORK = os.path.join(ROOT, "build", "python-wheel")
 
 
@@ -20,10 +26,30 @@ def version():
         return ".".join(re.findall(r"_(?:MAJOR|MINOR|PATCH) (\d+)", f.read()))
 
 
+def build_packages():
+    with open(os.path.join(ROOT, "Makefile"), encoding="utf-8") as f:
+        return " ".join(re.search(r"^DEPS_BUILD := (.*)", f.read().replace("\\\n", ""), flags=re.M)[1].split())
+
+
+class Source(sdist):
+    def make_release_tree(self, base_dir, files):
+        # egg_info lists its own files, which lie outside this folder.
+        files = [name for name in files if not os.path.abspath(name).startswith(WORK + os.sep)]
+        super().make_release_tree(base_dir, sorted({*files, "generate.py", "stage.sh", "wkim/py.typed"}))
+        for folder in "include", "lib", "server":
+            shutil.copytree(os.path.join(ROOT, folder), os.path.join(base_dir, "native", folder), dirs_exist_ok=True,
+                            ignore=shutil.ignore_patterns("node_modules", "__pycache__"))
+        for name in "Makefile", "LICENSE":
+            shutil.copy(os.path.join(ROOT, name), os.path.join(base_dir, "native"))
+
+
 class Build(build_py):
     def run(self):
         super().run()
-        subprocess.check_call(["make", "-C", ROOT, "-j%d" % (os.cpu_count() or 1), "lib", "server"])
+        make = ["make", "-C", ROOT, "-j%d" % (os.cpu_count() or 1), "lib", "server"]
+        if not shutil.which("make") or subprocess.call(make):
+            raise SystemExit("wkim: building libwkim failed. On Debian and Ubuntu it needs: apt-get install "
+                             + build_packages())
         subprocess.check_call(["sh", os.path.join(HERE, "stage.sh"), os.path.join(ROOT, "build"),
                                os.path.abspath(os.path.join(self.build_lib, "wkim"))])
 
@@ -39,5 +65,5 @@ class Binary(Distribution):
 
 
 os.makedirs(WORK, exist_ok=True)
-setup(version=version(), distclass=Binary, cmdclass={"build_py": Build, "bdist_wheel": Wheel},
+setup(version=version(), distclass=Binary, cmdclass={"build_py": Build, "bdist_wheel": Wheel, "sdist": Source},
       options={"build": {"build_base": WORK}, "egg_info": {"egg_base": WORK}})

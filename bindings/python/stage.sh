@@ -7,7 +7,9 @@ package=${2:-$build/python/wkim}
 cd "$(dirname "$0")"
 mkdir -p "$package/lib"
 cp wkim/*.py wkim/py.typed "$package/"
-python3 generate.py ../../include/wkim "$package"
+root=../..
+[ ! -d native ] || root=native # in the sdist
+python3 generate.py "$root/include/wkim" "$package"
 for program in libwkim.so.0 wkim-server; do
     strip -o "$package/lib/$program" "$build/$program"
 done

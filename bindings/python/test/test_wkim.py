@@ -778,6 +778,10 @@ class Pages(Folder):
         self.output("node", TESTS + "/bare/chat.mjs", "ws://127.0.0.1:5200")
 
 
+def load_tests(loader, tests, _):
+    return unittest.TestSuite([tests, loader.loadTestsFromName("test_application")])
+
+
 if __name__ == "__main__":
     signal.signal(signal.SIGINT, signal.default_int_handler)    # a shell's background jobs ignore it, examples too then
     faulthandler.dump_traceback_later(10 * LIMIT, exit=True)

@@ -1,16 +1,29 @@
 """A messaging node inside a Python program.  Node is for asyncio, wkim.sync.Node for threads."""
-from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, Conversation, Deleted, Device,
-                   DeviceFlag, DeviceLevel, Flag, List, Listener, ListOp, Member, Message, Newest, Offer, PacketType,
-                   Page, Presence, Reason, Sent, Unread)
+from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, ConnOrder, ConversationState, Coverage,
+                   Deleted, Device, DeviceFlag, DeviceLevel, DiscoveryInfo, Flag, History, HookRequest, List, ListOp,
+                   Listener, Member, Message, Newest, NodeStats, Offer, PacketType, Page, Presence, Reason, Record,
+                   Sent, Setting, SlotInfo, SlotState, StoreChannel, StoreConversation, StoreInfo, StoreMember,
+                   UNLIMITED, Unread)
 from ._abi import Err as ErrorCode
 from ._admit import Replace, Verdict
 from ._backup import check_backup, restore
 from ._batch import Outgoing
-from ._library import LIB, Error, Refused
-from .node import Node
+from ._hooks import DataSource, HookMessage, Offline
+from ._ids import is_valid_channel_id, is_valid_uid
+from ._library import Conflict, Error, LIB, Refused
+from ._reader import Reader
+from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
+                       EventState, MessageEvent, Trace, TraceReceiver, TraceReceivers, TraceRefusal, TraceStored)
+from .node import Cluster, Node, Service, Store, StreamWriter
 
 __version__: str = LIB.wkim_version().decode()
-__all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelType", "Conversation", "Deleted", "Device",
-           "DeviceFlag", "DeviceLevel", "Error", "ErrorCode", "Flag", "List", "ListOp", "Listener", "Member",
-           "Message", "Newest", "Node", "Offer", "Outgoing", "PacketType", "Page", "Presence", "Reason", "Refused",
-           "Replace", "Sent", "Unread", "Verdict", "check_backup", "restore"]
+__all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPosition", "ChannelType", "Cluster",
+           "ClusterNode", "ClusterSlot", "ClusterStatus", "ClusterWait", "Conflict", "ConnOrder", "Connection",
+           "Conversation", "ConversationState", "Coverage", "DataSource", "Deleted", "Device", "DeviceFlag",
+           "DeviceLevel", "DiscoveryInfo", "Error", "ErrorCode", "EventState", "Flag", "History", "HookMessage",
+           "HookRequest", "List", "ListOp", "Listener", "Member", "Message", "MessageEvent", "Newest", "Node",
+           "NodeStats", "Offer", "Offline", "Outgoing", "PacketType", "Page", "Presence", "Reader", "Reason", "Record",
+           "Refused", "Replace", "Sent", "Service", "Setting", "SlotInfo", "SlotState", "Store", "StoreChannel",
+           "StoreConversation", "StoreInfo", "StoreMember", "StreamWriter", "Trace", "TraceReceiver", "TraceReceivers",
+           "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
+           "is_valid_uid", "restore"]

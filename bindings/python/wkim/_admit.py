@@ -43,7 +43,7 @@ class Admission:
                          fallback=AdmitFallback.ACCEPT if self.on_failure else AdmitFallback.REFUSE,
                          max_bytes=MAX_BYTES)
         if self.handlers:
-            node.call(LIB.wkim_node_admit, queue.address, ctypes.byref(options))
+            node.on_prepare.append(lambda at: check(LIB.wkim_node_admit(at, queue.address, ctypes.byref(options))))
 
 
 class Decision:

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import inspect
 from typing import Any, Awaitable, Callable, Mapping, Optional, Sequence, TypeVar, Union
 
@@ -10,11 +11,13 @@ from . import _native
 from ._abi import Err, Offer, Sent
 from ._admit import Admission, Decision, Verdict
 from ._batch import Batch, Outgoing
+from ._hooks import Hooks, Request
 from ._library import LIB, Error, call, check
 from ._native import Backlog, Event, Native, Queue, Value
 
 T = TypeVar("T")
 Handler = Callable[[Offer], Union[Awaitable[Verdict], Verdict]]
+Hook = Callable[[T], Optional[Awaitable[object]]]
 # Answers or events in a row before other tasks get their turn.
 TURN = 256
 
@@ -22,8 +25,8 @@ TURN = 256
 class Caller:
     """Starts a node, and gives each call its answer.  Used by one event loop."""
 
-    def __init__(self, values: Mapping[str, Value], admission: Admission) -> None:
-        self._values, self._admission = values, admission
+    def __init__(self, values: Mapping[str, Value], admission: Admission, hooks: Hooks) -> None:
+        self._values, self._admission, self._hooks = values, admission, hooks
         self._native: Optional[Native] = None
         self._waiting: dict[int, tuple[asyncio.Future[Any], Callable[[int], Any]]] = {}
         self._streams: list[Events] = []
@@ -31,10 +34,13 @@ class Caller:
         self._ending: Optional[asyncio.Future[None]] = None
         _native.OF_PROCESS.add(self)
 
+    def _new_native(self) -> Native:
+        return Native(self, self._values)
+
     def _disown(self) -> None:
         self._native, self._ending, self._streams = None, None, []
 
-    def _aside(self, function: Callable[..., None], *arguments: Any) -> asyncio.Future[None]:
+    def _aside(self, function: Callable[..., object], *arguments: Any) -> asyncio.Future[Any]:
         """Runs what blocks.  It is no task, so the end of asyncio.run waits for it instead of cancelling it."""
         try:
             return self._loop.run_in_executor(None, function, *arguments)
@@ -46,13 +52,14 @@ class Caller:
 
     async def _start(self, timeout: float) -> None:
         """After a failure the caller stops the node."""
-        native = Native(self, self._values)
+        native = self._new_native()
         self._queue, self._offers = Queue(), Queue()
         self._loop = asyncio.get_running_loop()
         self._native = native
         self._loop.add_reader(self._queue.fd, self._answers)
         self._loop.add_reader(self._offers.fd, self._take_offers)
         self._admission.register(native, self._offers)
+        self._hooks.register(native, functools.partial(_hand_to_loop, self._loop, self._deciding))
         await self._aside(native.start, timeout)
 
     async def _stop(self) -> None:
@@ -169,6 +176,29 @@ class Caller:
             except Exception as error:
                 future.set_exception(error)
         return TURN
+
+
+def _hand_to_loop(loop: asyncio.AbstractEventLoop, tasks: set[asyncio.Task[None]], request: Request) -> None:
+    def start() -> None:
+        task = loop.create_task(_handle(request))
+        tasks.add(task)
+        task.add_done_callback(tasks.discard)
+        task.add_done_callback(request.drop)
+
+    try:
+        loop.call_soon_threadsafe(start)
+    except RuntimeError:  # the loop is closed
+        request.drop()
+
+
+async def _handle(request: Request) -> None:
+    try:
+        result = request.run()
+        if inspect.isawaitable(result):
+            result = await asyncio.wait_for(result, request.timeout)
+        request.answer(result)
+    except Exception as error:
+        request.fail(error)
 
 
 class Events(Backlog):

@@ -12,11 +12,13 @@ from . import _native
 from ._abi import Err, Offer, Sent
 from ._admit import Admission, Decision, Verdict
 from ._batch import Batch, Outgoing
+from ._hooks import Hooks, Request
 from ._library import LIB, Error, call, check
 from ._native import Backlog, Event, Native, Pump, Queue, Value
 
 T = TypeVar("T")
 Handler = Callable[[Offer], Verdict]
+Hook = Callable[[T], object]
 # Threads of each handler; logins have their own, so that they cannot hold up messages.
 WORKERS = 16
 
@@ -24,22 +26,23 @@ WORKERS = 16
 class Caller:
     """Starts a node, and gives each call its answer.  Used by any number of threads."""
 
-    def __init__(self, values: Mapping[str, Value], admission: Admission) -> None:
-        self._values, self._admission = values, admission
+    def __init__(self, values: Mapping[str, Value], admission: Admission, hooks: Hooks) -> None:
+        self._values, self._admission, self._hooks = values, admission, hooks
         self._native: Optional[Native] = None
         self._last: Optional[Native] = None  # also while it ends
         self._idle: list[Queue] = []
         self._streams: list[Events] = []
         _native.OF_PROCESS.add(self)
-        if any(map(inspect.iscoroutinefunction, admission.handlers.values())):
+        if any(map(inspect.iscoroutinefunction, [*admission.handlers.values(), *hooks.functions])):
             raise TypeError("wkim.sync.Node takes plain functions as handlers; `async def` is for wkim.Node")
 
     def _start(self, timeout: float) -> None:
         """After a failure the caller stops the node."""
         self._streams = []
-        self._native = self._last = native = Native(self, self._values)
+        self._native = self._last = native = self._new_native()
         if self._admission.handlers:
             _serve_offers(native, self._admission)
+        _serve_hooks(native, self._hooks)
         native.start(timeout)
 
     def _stop(self) -> None:
@@ -51,10 +54,16 @@ class Caller:
                 for stream in list(streams):
                     stream._node_stopped()
 
+    def _new_native(self) -> Native:
+        return Native(self, self._values)
+
     def _disown(self) -> None:
         for stream in self._streams:
             stream._queue = None
         self._native, self._last, self._idle, self._streams = None, None, [], []
+
+    def _aside(self, function: Callable[..., object], *arguments: Any) -> None:
+        function(*arguments)
 
     def _slow_call(self, function: Any, *arguments: Any) -> None:
         self._running().call(function, *arguments)
@@ -136,6 +145,29 @@ def _decide(node: Native, line: queue.SimpleQueue[Optional[Decision]]) -> None:
             decision.report()
         finally:
             decision.drop()
+
+
+def _serve_hooks(node: Native, hooks: Hooks) -> None:
+    """The data source has its own threads: a hook may send a message that waits for it."""
+    lines: dict[bool, queue.SimpleQueue[Optional[Request]]] = {
+        is_question: queue.SimpleQueue()
+        for is_question, handlers in ((False, hooks.events), (True, hooks.questions)) if handlers}
+
+    def end() -> None:
+        for line in [*lines.values()] * WORKERS:
+            line.put(None)
+
+    hooks.register(node, lambda request: lines[request.is_question].put(request), end)
+    for line in [*lines.values()] * WORKERS:
+        threading.Thread(target=_handle, args=(line,), name="wkim-hook", daemon=True).start()
+
+
+def _handle(line: queue.SimpleQueue[Optional[Request]]) -> None:
+    while (request := line.get()) is not None:
+        try:
+            request.answer(request.run())
+        except BaseException as error:
+            request.fail(error)
 
 
 class Events(Backlog):

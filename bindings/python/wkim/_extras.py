@@ -1,11 +1,13 @@
 """What the dataclasses of the C interface can do beyond holding values."""
 from __future__ import annotations
 
+import base64
 import json
 from typing import Any, Union
 
 Payload = Union[str, bytes, dict[str, Any]]
 PERSON = 1
+SYSTEM_UID = "____system"
 
 
 def encode(payload: Payload) -> bytes:
@@ -42,6 +44,13 @@ class Message(Content):
     channel_id: str
     channel_type: int
     from_uid: str
+    events: bytes
+
+    @property
+    def stream_text(self) -> str:
+        """The text that was streamed into this message so far.  Only history and conversations have it."""
+        data = json.loads(b"{%s}" % self.events).get("stream_data", "")
+        return base64.b64decode(data).decode("utf-8", "replace")
 
     @property
     def to(self) -> str:

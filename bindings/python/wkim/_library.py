@@ -56,6 +56,10 @@ class Refused(Error):
         self.reason = _abi.Reason(reason)
 
 
+class Conflict(Error):
+    """A conditional write found another version of the record, and changed nothing."""
+
+
 def last_error() -> Error:
     """Why the call that this thread just made failed."""
     error = _abi.ErrorC.from_address(LIB.wkim_last_error())
@@ -73,6 +77,8 @@ def reply_error(reply: int) -> Optional[Error]:
     if code == 0:
         return None
     text = LIB.wkim_reply_error(reply).decode("utf-8", "replace")
+    if code == Err.ECONFLICT:
+        return Conflict(code, text)
     return Refused(code, text, LIB.wkim_reply_reason(reply)) if code == Err.EDENIED else Error(code, text)
 
 
@@ -112,7 +118,7 @@ def call(function: Any, *arguments: Any) -> int:
     """Calls the library with numbers that a user gave, and raises its error."""
     for i, name, kind in _number_arguments(function.__name__):
         fit(name, arguments[i], kind)
-    return check(function(*arguments))
+    return check(function(*arguments) or 0)
 
 
 @functools.lru_cache(maxsize=None)

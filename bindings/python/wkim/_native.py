@@ -171,12 +171,17 @@ class Backlog:
             LOGGER.warning("%d events were dropped: the node has ended and their reader did not take them", lost)
 
 
+def log_level(level: int) -> int:
+    """The library's level for one of `logging`."""
+    return max(1, min(4, level // 10))
+
+
 def value_text(value: Union[str, int, bool]) -> bytes:
     return terminated(str(value).lower() if isinstance(value, bool) else str(value))
 
 
 @contextlib.contextmanager
-def _configuration(values: Mapping[str, Value]) -> Iterator[Any]:
+def configuration(values: Mapping[str, Value]) -> Iterator[Any]:
     config, source = ctypes.c_void_p(), _abi.ConfigSource.FLAG
     check(LIB.wkim_config_new(ctypes.byref(config)))
     try:
@@ -198,11 +203,14 @@ class Native:
     ever = False  # this process has made one
 
     def __init__(self, owner: object, values: Mapping[str, Value]) -> None:
-        node, log = ctypes.c_void_p(), Pump("wkim-log", Log().write)
-        with _configuration(values) as config:
-            check(LIB.wkim_node_new(ctypes.byref(node), config))
+        self._log = log = Pump("wkim-log", Log().write)
+        self.address: Optional[int] = None
+        self.on_prepare: list[Callable[[int], object]] = []  # get each C node before it starts
+        self.on_release: list[Callable[[], None]] = []  # run before a C node is freed
+        with configuration(values) as config:
+            self._create(config)
+            self.hook_timeout: float = LIB.wkim_config_int(config, b"webhook.requestTimeout") / 1000
         Native.ever = True
-        self.address = node.value
         self.lock = threading.RLock()
         self.closed = False
         self.quiet = False  # it has stopped: no more events come
@@ -211,9 +219,31 @@ class Native:
         self._pumps = [log]
         self._end = weakref.finalize(owner, self.close)  # also at the end of the program
         OF_PROCESS.add(self)
-        LIB.wkim_node_set_log_queue(self.address, max(1, min(4, LOGGER.getEffectiveLevel() // 10)),
-                                    log.queue.address, 0)
         log.start()
+
+    def _create(self, config: Any) -> None:
+        node = ctypes.c_void_p()
+        check(LIB.wkim_node_new(ctypes.byref(node), config))
+        self.address = node.value
+
+    def _prepare(self, address: int) -> None:
+        LIB.wkim_node_set_log_queue(address, log_level(LOGGER.getEffectiveLevel()), self._log.queue.address, 0)
+        for prepare in self.on_prepare:
+            prepare(address)
+
+    def _halt(self) -> None:
+        with self.lock:
+            LIB.wkim_node_stop(self.address, STOP_MS)
+            self.quiet = True
+
+    def _destroy(self, address: Optional[int]) -> None:
+        for release in self.on_release:
+            release()
+        LIB.wkim_node_free(address)
+
+    @property
+    def freed(self) -> bool:
+        return not self._unfreed
 
     def _disown(self) -> None:
         self.address, self.closed, self.lock = None, True, threading.RLock()
@@ -240,6 +270,8 @@ class Native:
 
     def start(self, timeout: float) -> None:
         """Blocks until clients can be served."""
+        with self, self.lock:
+            self._prepare(self.address or 0)
         self.call(LIB.wkim_node_start)
         deadline = time.monotonic() + timeout
         while True:
@@ -252,22 +284,20 @@ class Native:
             if time.monotonic() > deadline:
                 raise Error(code, "the node is not ready after %g s" % timeout)
 
-    def call(self, function: Any, *arguments: Any) -> None:
+    def call(self, function: Any, *arguments: Any) -> int:
         """A call that needs no queue.  Any thread: the node does not stop meanwhile."""
         with self, self.lock:
             if self.closed:
                 raise stopped()
-            call(function, self.address, *arguments)
+            return call(function, self.address, *arguments)
 
     def close(self) -> None:
         """Calls under way are answered; new ones fail.  Any thread, any number of times."""
         with contextlib.suppress(Error), self:
             self.closed = True
-            with self.lock:
-                LIB.wkim_node_stop(self.address, STOP_MS)
-                self.quiet = True
+            self._halt()
         if threading.get_ident() not in self._inside:
-            while self._inside and self.address:
+            while self._inside and not self.freed:
                 time.sleep(0.001)
             self._free()
 
@@ -279,7 +309,7 @@ class Native:
                 return
             address, self.address = self.address, None
             try:
-                LIB.wkim_node_free(address)
+                self._destroy(address)
             finally:
                 self._end.detach()
                 while self._pumps:

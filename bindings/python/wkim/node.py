@@ -2,52 +2,36 @@
 from __future__ import annotations
 
 import ctypes
+import math
 import os
 import weakref
-from typing import Any, AsyncIterator, Callable, Generic, Iterable, Mapping, Optional, Sequence, TypeVar, Union
+from typing import Any, AsyncIterator, Callable, Generic, Iterable, Mapping, Optional, Sequence, TypeVar, Union, cast
 
 from . import _abi
-from ._abi import (AdmitKind, Backup, ChannelInfo, ChannelName, ChannelType, Conversation, Deleted, Device, Err, List,
-                   ListOp, Member, Message, Newest, Page, Presence, ReplyKind, Sent, Slice, Unread)
+from ._abi import (AdmitKind, Backup, ChannelInfo, ChannelName, ChannelType, Deleted, Device, Err, HookRequest, List,
+                   ListOp, Member, Message, Newest, NodeStats, Page, Presence, ReplyKind, Sent)
+from ._abi import Unread as Unread
 from ._admit import Admission
-from ._aio import Caller, Events, Handler
-from ._batch import Outgoing, read_sent
-from ._extras import Payload, encode
-from ._library import LIB, Error, Path, fit, put, put_bytes, struct, terminated
-from ._native import Event, Value, value_text
+from ._aio import Events, Handler, Hook
+from ._async_cluster import Cluster as Cluster
+from ._async_conversations import ConversationCalls
+from ._async_messages import MessageCalls
+from ._async_messages import StreamWriter as StreamWriter
+from ._async_store import Store as Store
+from ._async_users import UserCalls
+from ._batch import Outgoing
+from ._calls import _each, _kind, _messages, _nothing, _owned_text, _page, _slices
+from ._discovery import Provider
+from ._extras import SYSTEM_UID as SYSTEM_UID
+from ._extras import Payload
+from ._hooks import DataSource, HookMessage, Hooks, Offline
+from ._library import LIB, Error, Path, fit, put, struct, terminated
+from ._native import Event, Native, Value, log_level, value_text
+from ._results import Conversation as Conversation
+from ._service import ConfigFile, NativeService
 
+N = TypeVar("N", bound="Node")
 E = TypeVar("E")
-SYSTEM_UID = "____system"
-
-
-def _nothing(reply: int) -> None:
-    return None
-
-
-def _each(get: Any, read: Callable[[int], E]) -> Callable[[int], list[E]]:
-    """Reads a list of an answer."""
-    return lambda reply: [read(get(reply, i)) for i in range(LIB.wkim_reply_count(reply))]
-
-
-def _page(read: Callable[[int], list[E]]) -> Callable[[int], tuple[list[E], Page]]:
-    return lambda reply: (read(reply), _abi.read_page(LIB.wkim_reply_page(reply)))
-
-
-def _kind(channel_type: int) -> int:
-    """0 is a person in every call, as in a send."""
-    return channel_type or ChannelType.PERSON
-
-
-def _slices(texts: Sequence[str]) -> Any:
-    if isinstance(texts, str):
-        raise TypeError("uids is the str %r: give a list" % texts)
-    rows = [put(text) for text in texts]
-    out: Any = (Slice * len(rows))(*rows)
-    out.kept = rows
-    return out
-
-
-_messages = _each(LIB.wkim_reply_message, _abi.read_message)
 
 
 class Stream(Generic[E]):
@@ -70,7 +54,12 @@ class Stream(Generic[E]):
         return found  # type: ignore[no-any-return]
 
 
-class Node(Caller):
+def _admission(on_login: Optional[Handler], on_send: Optional[Handler], timeout: float, on_failure: bool) -> Admission:
+    handlers = {AdmitKind.LOGIN: on_login, AdmitKind.SEND: on_send}
+    return Admission({kind: handler for kind, handler in handlers.items() if handler is not None}, timeout, on_failure)
+
+
+class Node(MessageCalls, ConversationCalls, UserCalls):
     """A whole messaging node.  It runs inside `with`:
 
         async with Node("data", listen="tcp://0.0.0.0:5100") as node:
@@ -84,18 +73,30 @@ class Node(Caller):
     on_login and on_send get each login and each message of a client as an Offer before it counts.  They
     return True, False, a Reason to refuse with, or Replace(payload).  An exception, any other value, and
     no answer within admit_timeout seconds are logged and refuse, or accept with admit_on_failure.
+
+    on_offline, on_notify and on_online_status take the place of webhooks.  If one raises, it gets the event again
+    later, also after a restart.  Events that are given up go to on_dead_letter, or else to the log.
+    discovery maps names to blocking functions that list the cluster's addresses.
     """
 
     def __init__(self, data_dir: Path, config: Optional[Mapping[str, Value]] = None, *,
                  listen: Union[str, Iterable[str]] = (), cert_file: Path = "", key_file: Path = "",
                  on_login: Optional[Handler] = None, on_send: Optional[Handler] = None, admit_timeout: float = 3,
-                 admit_on_failure: bool = False, ready_timeout: float = 60) -> None:
+                 admit_on_failure: bool = False, ready_timeout: float = 60,
+                 on_offline: Optional[Hook[Offline]] = None, on_notify: Optional[Hook[list[HookMessage]]] = None,
+                 on_online_status: Optional[Hook[list[Presence]]] = None,
+                 on_dead_letter: Optional[Hook[HookRequest]] = None, data_source: Optional[DataSource] = None,
+                 discovery: Optional[Mapping[str, Provider]] = None) -> None:
         if not os.fsdecode(data_dir).strip():
             raise Error(Err.EINVAL, 'data_dir is empty: name a folder for the data of the node, such as "data"')
-        handlers = {AdmitKind.LOGIN: on_login, AdmitKind.SEND: on_send}
-        super().__init__({**(config or {}), "dataDir": os.fsdecode(data_dir)},
-                         Admission({kind: handler for kind, handler in handlers.items() if handler is not None},
-                                   admit_timeout, admit_on_failure))
+        self._setup({**(config or {}), "dataDir": os.fsdecode(data_dir)},
+                    _admission(on_login, on_send, admit_timeout, admit_on_failure),
+                    Hooks(on_offline, on_notify, on_online_status, on_dead_letter, data_source, discovery),
+                    ready_timeout, listen, cert_file, key_file)
+
+    def _setup(self, config: Mapping[str, Value], admission: Admission, hooks: Hooks, ready_timeout: float,
+               listen: Union[str, Iterable[str]] = (), cert_file: Path = "", key_file: Path = "") -> None:
+        super().__init__({**config, **hooks.config()}, admission, hooks)
         self._listen = (listen,) if isinstance(listen, str) else tuple(listen)
         self._tls = struct(_abi.ListenOptionsC, cert_file=terminated(cert_file), key_file=terminated(key_file))
         self._ready_timeout = ready_timeout
@@ -103,7 +104,17 @@ class Node(Caller):
         self._voices = {SYSTEM_UID}  # as whom `reply` has spoken in channels
         self.addresses: list[str] = []
 
-    async def __aenter__(self) -> Node:
+    @property
+    def store(self) -> Store:
+        """The application's own replicated records."""
+        return Store(self)
+
+    @property
+    def cluster(self) -> Cluster:
+        """Status and changes of the cluster."""
+        return Cluster(self)
+
+    async def __aenter__(self: N) -> N:
         if self._native is not None:
             raise Error(Err.EEXIST, "the node runs already")
         await self._stop()  # an earlier run may still be ending
@@ -146,6 +157,11 @@ class Node(Caller):
         self.addresses.append(address)
         return address
 
+    async def stop_listening(self) -> None:
+        """Closes all client ports.  Clients that are connected stay."""
+        await self._slow_call(LIB.wkim_node_listen_close)
+        self.addresses = []
+
     async def reload_certificates(self) -> None:
         """Reads certificates and keys again; connections keep theirs."""
         await self._slow_call(LIB.wkim_node_listen_reload)
@@ -161,17 +177,6 @@ class Node(Caller):
                                 terminated(folder))
 
     # ---- messages ----
-
-    async def send(self, channel_id: str, payload: Payload, *, from_uid: str = "",
-                   channel_type: int = ChannelType.PERSON, client_msg_no: str = "", flags: int = 0,
-                   expire_s: int = 0, topic: str = "") -> Sent:
-        """Answers when the message is on disk.  Without from_uid the system account speaks."""
-        request = struct(_abi.SendC, from_uid=put(from_uid), channel_id=put(channel_id),
-                         payload=put_bytes(encode(payload)), client_msg_no=put(client_msg_no), topic=put(topic),
-                         channel_type=channel_type, flags=flags, expire_s=expire_s)
-        if topic:
-            request.setting = _abi.Setting.TOPIC
-        return await self._call(read_sent, LIB.wkim_message_send, ctypes.byref(request))
 
     async def send_many(self, messages: Iterable[Outgoing]) -> list[Union[Sent, Error]]:
         """Some times faster than one by one; each has its own result, in the order given."""
@@ -284,17 +289,6 @@ class Node(Caller):
         """Ends the connections of a user, however they were let in, and takes the tokens away."""
         await self._call(_nothing, LIB.wkim_user_kick, put(uid), device_flag)
 
-    async def conversations(self, uid: str, *, only_unread: bool = False) -> list[Conversation]:
-        """The list of chats as uid's client shows it, newest first."""
-        request = struct(_abi.ConversationQueryC, uid=put(uid), only_unread=int(only_unread))
-        return await self._call(_each(LIB.wkim_reply_conversation, _abi.read_conversation),
-                                LIB.wkim_conversation_sync, ctypes.byref(request))
-
-    async def unread(self, uid: str) -> Unread:
-        """The total over all conversations of uid."""
-        return await self._call(lambda r: _abi.read_unread(LIB.wkim_reply_unread(r)), LIB.wkim_conversation_unread,
-                                put(uid))
-
     # ---- events and figures ----
 
     def _stream(self, mask: int, limit: int, keep: Callable[[Event], bool]) -> Stream[Any]:
@@ -324,9 +318,53 @@ class Node(Caller):
 
     def metrics(self) -> str:
         """All figures in the text form of Prometheus."""
-        text = ctypes.c_void_p()
-        self._running().call(LIB.wkim_node_metrics, ctypes.byref(text))
+        return _owned_text(self._running(), LIB.wkim_node_metrics)
+
+    def stats(self) -> NodeStats:
+        """Counters of this node's connections, messages and bytes."""
+        out = struct(_abi.NodeStatsC)
+        self._running().call(LIB.wkim_node_stats_get, ctypes.byref(out))
+        return _abi.read_node_stats(ctypes.addressof(out))
+
+    @property
+    def ready(self) -> bool:
+        """Whether the node can serve clients now, for a readiness probe."""
         try:
-            return ctypes.string_at(text.value or 0).decode()
-        finally:
-            LIB.wkim_text_free(text)
+            return bool(self._running().call(LIB.wkim_node_ready))
+        except Error:
+            return False
+
+    def set_log_level(self, level: int) -> None:
+        """Passes lines from this `logging` level on to the logger "wkim".  The start takes that logger's level."""
+        self._running().call(LIB.wkim_node_set_log_level, log_level(level))
+
+
+class Service(Node):
+    """A node with everything that wk.yaml describes: client ports, HTTP API, console and webhook delivery.
+
+        async with Service("wk.yaml", on_login=check_token) as service:
+            await service.send("bob", "hello")
+
+    Values come from the file (None: no file), then from WK_ variables unless env is false, then from config.
+    The callbacks are those of Node.  The start waits for the cluster as long as cluster.startTimeout allows.
+    """
+
+    def __init__(self, path: Optional[Path] = None, config: Optional[Mapping[str, Value]] = None, *, env: bool = True,
+                 on_login: Optional[Handler] = None, on_send: Optional[Handler] = None, admit_timeout: float = 3,
+                 admit_on_failure: bool = False, ready_timeout: float = math.inf,
+                 on_offline: Optional[Hook[Offline]] = None, on_notify: Optional[Hook[list[HookMessage]]] = None,
+                 on_online_status: Optional[Hook[list[Presence]]] = None,
+                 on_dead_letter: Optional[Hook[HookRequest]] = None, data_source: Optional[DataSource] = None,
+                 discovery: Optional[Mapping[str, Provider]] = None) -> None:
+        self._file = ConfigFile(None if path is None else os.path.abspath(path), env)
+        self._setup(config or {}, _admission(on_login, on_send, admit_timeout, admit_on_failure),
+                    Hooks(on_offline, on_notify, on_online_status, on_dead_letter, data_source, discovery),
+                    ready_timeout)
+
+    def _new_native(self) -> Native:
+        return NativeService(self, self._values, self._file)
+
+    async def reload(self) -> None:
+        """Reads the file and the certificates again, and applies the keys that can change at run time.
+        If the file is invalid, it raises ECONFIG and no key changes."""
+        await self._aside(cast(NativeService, self._running()).reload, self._values)

@@ -1,0 +1,259 @@
+"""The service, callbacks, conversations, streams, the cluster and storage.  test_wkim.py runs these too."""
+import asyncio
+import http.client
+import json
+import os
+import pathlib
+import queue
+import socket
+import threading
+import unittest.mock
+
+import wkim
+import wkim.sync
+from test_wkim import ANY_PORT, LIMIT, SUCCESS, USUAL_PORT, Folder
+
+GROUP = wkim.ChannelType.GROUP
+SMALL = {"cluster.slotCount": 4}
+
+
+async def until(condition):
+    while not condition():
+        await asyncio.sleep(0.02)
+
+
+def run(coroutine):
+    asyncio.run(asyncio.wait_for(coroutine, 2 * LIMIT))
+
+
+class Calls(Folder):
+    def setUp(self):
+        super().setUp()
+        self.node = wkim.sync.Node(self.data + "/data", SMALL, listen=ANY_PORT).__enter__()
+        self.addCleanup(self.node.close)
+
+    def say(self, *texts):
+        return [self.node.send("bob", text, from_uid="alice", flags=wkim.Flag.RED_DOT) for text in texts]
+
+    def test_conversations_have_recents_and_are_marked_read(self):
+        node, alice = self.node, [wkim.ChannelPosition("alice")]
+        self.say("one", "two", "three")
+        [chat] = node.conversations("bob", recents=2)
+        self.assertEqual((chat.unread, [m.text for m in chat.recents]), (3, ["three", "two"]))
+        self.assertEqual(node.conversations("bob", exclude_types=[1]), [])
+        [chat] = node.conversations("bob", recents=5, known=[wkim.ChannelPosition("alice", message_seq=2)])
+        self.assertEqual([m.text for m in chat.recents], ["three"])
+        node.unread_set("bob", "alice", 1)
+        self.assertEqual(node.conversations_get("bob", alice)[0].unread, 1)
+        node.mark_read("bob", "alice")
+        self.assertEqual(node.unread("bob").messages, 0)
+        self.assertEqual(node.conversations_retry("bob", alice)[0].last_message.text, "three")
+        self.assertEqual(len(node.conversation_channels("bob")), 1)
+        node.conversation_delete("bob", "alice")
+        node.conversation_activate("bob", "carol")
+        chats, page, _ = node.conversation_changes("bob")
+        self.assertEqual([c.channel_id for c in chats if c.state == wkim.ConversationState.LIVE], ["carol"])
+        self.assertFalse(page.more)
+
+    def test_a_stream_is_closed_or_ends_with_an_error(self):
+        with self.node.send_stream("bob", from_uid="bot") as stream:
+            stream.write("Hello ")
+            stream.write("你好")
+        self.assertEqual(self.node.conversations("bob")[0].last_message.stream_text, "Hello 你好")
+        self.assertRaises(wkim.Refused, stream.write, "late")
+        with self.assertRaises(KeyError), self.node.send_stream("team", channel_type=GROUP, client_msg_no="n"):
+            raise KeyError
+        self.assertEqual([e.event_type for e in self.node.message_events("team", "n", channel_type=GROUP)],
+                         ["stream.error"])
+
+    def test_commands_wait_until_they_are_acknowledged(self):
+        self.node.send_command(["bob"], b"refresh")
+        [command] = self.node.commands("bob")
+        self.assertEqual(command.payload, b"refresh")
+        self.node.commands_ack("bob", command.message_seq)
+        self.node.commands_bind("bob", "team")
+        self.node.send("team", b"bound", channel_type=GROUP, flags=wkim.Flag.SYNC_ONCE)
+        self.assertEqual([c.payload for c in self.node.commands("bob")], [b"bound"])
+
+    def test_messages_are_found_traced_and_expired(self):
+        node, (_, two, three) = self.node, self.say("one", "two", "three")
+        found = node.find("bob", login_uid="alice", seqs=[1], ids=[two.message_id], client_msg_nos=[three.client_msg_no])
+        self.assertEqual([m.text for m in found], ["one", "two", "three"])
+        trace = node.trace(message_id=two.message_id)
+        self.assertEqual((trace.stored.message_seq, trace.receivers.list[0].uid), (2, "bob"))
+        node.history_delete("bob", 2, login_uid="alice")
+        node.retention_set("bob", login_uid="alice", max_messages=7, max_age_s=wkim.UNLIMITED)
+        limits = node.retention_get("bob", login_uid="alice")
+        self.assertEqual((limits.first_seq, limits.own_messages, limits.own_age_s), (3, 7, -1))
+        message_id = node.new_message_id()
+        self.assertEqual(node.send("bob", "four", message_id=message_id).message_id, message_id)
+        node.members_change("bob", wkim.ListOp.ADD, ["alice"], of=wkim.List.DENY, channel_type=1)
+        self.alice(node.addresses[0]).say("bob", "refused")
+        self.assertEqual(node.trace(client_msg_no="1").refused[0].reason, wkim.Reason.IN_DENYLIST)
+
+    def test_devices_connections_and_system_accounts(self):
+        node = self.node
+        node.token_set("bob", "token", device_flag=1)
+        node.device_quit("bob")
+        self.assertEqual(node.devices("bob"), [wkim.Device("bob", 1)])
+        node.system_uids_add(["a", "b"])
+        node.system_uids_remove(["a"])
+        self.assertEqual(node.system_uids(), ["b"])
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            alice = self.client(":%d" % listener.getsockname()[1])
+            node.attach(listener.accept()[0])
+        self.assertEqual(alice.login("alice"), SUCCESS)
+        [connection] = node.connections()
+        self.assertEqual((connection.uid, node.stats().connections), ("alice", 1))
+        node.disconnect("alice", connection.id, silent=True)
+        self.assertEqual(alice.socket.recv(1), b"")
+        self.assertEqual([wkim.is_valid_uid("a"), wkim.is_valid_channel_id("a@b")], [True, False])
+
+    def test_a_single_node_is_a_cluster_of_one(self):
+        cluster = self.node.cluster
+        self.assertEqual(([n.leads for n in cluster.status().nodes], cluster.slots_ready()), ([4], (4, 4)))
+        self.assertGreaterEqual(cluster.level(), 2)
+        self.assertIn(self.data, cluster.slot(0).path)
+        self.assertRaises(wkim.Error, cluster.drain)
+        self.assertTrue(self.node.ready)
+        self.node.close()
+        self.assertFalse(self.node.ready)
+
+    def test_records_are_swapped_scanned_and_deleted(self):
+        store = self.node.store
+        version = store.compare_and_swap("bob", "profile", 0, "Bob")
+        self.assertRaises(wkim.Conflict, store.compare_and_swap, "bob", "profile", 0, "Eve")
+        self.assertEqual(store.get("bob", "profile"), wkim.Record("bob", "profile", b"Bob", version))
+        self.assertRaises(wkim.Conflict, store.compare_and_delete, "bob", "profile", version + 1)
+        for i in range(250, 255):
+            store.put("bob", bytes([0, i]), bytes([i]))
+        store.delete("bob", bytes([0, 251]))
+        self.assertEqual([r.value[0] for r in store.scan("bob", b"\0", page_size=2)], [250, 252, 253, 254])
+        store.compare_and_delete("bob", "profile", version)
+        self.assertIsNone(store.get("bob", "profile"))
+        self.assertRaisesRegex(wkim.Error, "ETOOBIG", store.put, "bob", "big", bytes(2**20 + 1))
+        self.assertRaises(TypeError, store.put, "bob", "key", {})
+
+    def test_a_stopped_folder_and_a_backup_are_read(self):
+        self.node.members_change("team", wkim.ListOp.ADD, ["bob"])
+        self.node.send("team", "hello", channel_type=GROUP)
+        self.node.token_set("bob", "token")
+        self.node.store.put("bob", "key", "value")
+        self.node.backup(self.data + "/backup")
+        self.assertRaisesRegex(wkim.Error, "EBUSY", wkim.Reader, self.data + "/data")
+        self.node.close()
+        for folder in "/data", "/backup":
+            with wkim.Reader(self.data + folder) as reader:
+                self.assertEqual((reader.info.slots, list(reader.users())), (4, ["bob"]))
+                self.assertEqual([c.subscribers for c in reader.channels("team")], [1])
+                self.assertEqual([m.uid for m in reader.members()], ["bob"])
+                self.assertEqual([c.channel_id for c in reader.conversations("bob")], ["team"])
+                self.assertEqual([r.value for r in reader.records()], [b"value"])
+                messages = reader.messages()
+                self.assertEqual(next(messages).text, "hello")
+            self.assertRaisesRegex(wkim.Error, "closed", next, messages)
+
+
+class Callbacks(Folder):
+    def test_hooks_are_typed_and_leave_out_connected_users(self):
+        offline, notify, status = queue.Queue(), queue.Queue(), queue.Queue()
+        with wkim.sync.Node(self.data, {**SMALL, "channel.subscriberCompressOfCount": 1}, listen=ANY_PORT,
+                            on_offline=offline.put, on_notify=notify.put, on_online_status=status.put) as node:
+            self.assertEqual(self.client(node.addresses[0]).login("a-1"), SUCCESS)
+            self.assertEqual([(p.uid, p.online) for p in status.get(timeout=LIMIT)], [("a-1", 1)])
+            node.members_change("team", wkim.ListOp.ADD, ["a-1", "b", "c"])
+            node.send("team", "hello", channel_type=GROUP, flags=wkim.Flag.RED_DOT)
+            self.assertEqual(sorted(offline.get(timeout=LIMIT).uids), ["b", "c"])
+            self.assertEqual([(m.text, m.flags) for m in notify.get(timeout=LIMIT)], [("hello", wkim.Flag.RED_DOT)])
+
+    def test_a_failing_hook_is_retried_and_then_given_up(self):
+        tries, dead = [], []
+
+        async def fail(offline):
+            tries.append(offline.message.text)
+            raise OSError("the push provider is down")
+
+        async def main():
+            async with wkim.Node(self.data, {**SMALL, "webhook.msgNotifyEventRetryMaxCount": 2}, on_offline=fail,
+                                 on_dead_letter=dead.append) as node:
+                await node.send("bob", "hello", from_uid="alice")
+                await until(lambda: dead)
+        with self.assertLogs("wkim", "ERROR"):
+            run(main())
+        self.assertEqual((tries, json.loads(dead[0].body)["to_uids"]), (["hello"] * 2, ["bob"]))
+
+    def test_an_event_whose_hook_outlives_the_node_comes_again(self):
+        entered, release, again = threading.Event(), threading.Event(), queue.Queue()
+        with wkim.sync.Node(self.data, SMALL, on_offline=lambda _: (entered.set(), release.wait())) as node:
+            node.send("bob", "hello", from_uid="alice")
+            self.assertTrue(entered.wait(LIMIT))
+        release.set()
+        with wkim.sync.Node(self.data, SMALL, on_offline=again.put):
+            self.assertEqual(again.get(timeout=LIMIT).message.text, "hello")
+
+    def test_the_data_source_supplies_members_and_flags(self):
+        offline = []
+
+        async def subscribers(channel_id, channel_type):
+            return ["alice", f"{channel_id}{channel_type}"]
+
+        async def main():
+            source = wkim.DataSource(subscribers, channel_flags=lambda name, _: wkim.ChannelFlag.BAN * (name == "bad"))
+            async with wkim.Node(self.data, SMALL, data_source=source, on_offline=offline.append) as node:
+                await node.send("team", "hello", from_uid="alice", channel_type=GROUP)
+                await until(lambda: offline)
+                with self.assertRaises(wkim.Refused):
+                    await node.send("bad", "hello", from_uid="alice", channel_type=GROUP)
+        run(main())
+        self.assertEqual(offline[0].uids, ["team2"])
+
+
+class Service(Folder):
+    def file(self, text=""):
+        path = pathlib.Path(self.data, "wk.yaml")
+        path.write_text(f"rootDir: {self.data}\n{text}\n")
+        return path
+
+    def test_the_service_serves_http_and_clients_and_reloads(self):
+        with unittest.mock.patch.dict(os.environ, WK_HTTPADDR="127.0.0.1:6001"), \
+                wkim.sync.Service(self.file(), SMALL, on_login=lambda offer: offer.uid == "alice") as service:
+            self.assertEqual(self.client(USUAL_PORT).login("eve"), wkim.Reason.AUTH_FAIL)
+            self.assertEqual(self.alice(USUAL_PORT).say("bob", "hello"), SUCCESS)
+            api = http.client.HTTPConnection("127.0.0.1", 6001, timeout=LIMIT)
+            self.addCleanup(api.close)
+            api.request("POST", "/user/onlinestatus", '["alice"]')
+            self.assertEqual(json.load(api.getresponse())[0]["uid"], "alice")
+            self.file("limits: {maxPayload: many}")
+            self.assertRaisesRegex(wkim.Error, "maxPayload", service.reload)
+            service.send("bob", bytes(20000))
+            self.file("limits: {maxPayload: 8KiB}")
+            service.reload()
+            self.assertRaises(wkim.Error, service.send, "bob", bytes(20000))
+        self.assertRaises(ConnectionRefusedError, self.client, ":6001")
+
+    def test_a_failed_start_names_its_cause(self):
+        for cause, service in (
+                ("missing.yaml", wkim.sync.Service(self.data + "/missing.yaml")),
+                ("webhook.httpAddr", wkim.sync.Service(self.file(), {"webhook.httpAddr": "http://127.0.0.1:6001/"},
+                                                       on_offline=print)),
+                ("name", wkim.sync.Service(self.file(), discovery={"Not Valid": list}))):
+            self.assertRaisesRegex(wkim.Error, cause, service.__enter__)
+
+    def test_a_service_joins_by_discovery_keeps_its_callbacks_and_is_drained(self):
+        def config(i):
+            return {"rootDir": f"{self.data}/{i}", "addr": f"tcp://127.0.0.1:610{i}", "httpAddr": f"127.0.0.1:600{i}",
+                    "wsAddr": f"ws://127.0.0.1:620{i}", "manager.on": False, "demo.on": False,
+                    "cluster.addr": f"tcp://127.0.0.1:630{i}", "cluster.joinToken": "a token for this test"}
+
+        async def main():
+            founder = {**config(1), **SMALL, "cluster.nodeId": 1, "cluster.initNodes": ["1@127.0.0.1:6301"]}
+            async with wkim.Service(None, founder) as first, wkim.Service(
+                    None, config(2), discovery={"mine": lambda: ["127.0.0.1:6301"]}, on_login=lambda _: 77,
+                    data_source=wkim.DataSource(system_uids=list)) as second:
+                self.assertIn(("mine", 1), [(p.name, p.addresses) for p in second.cluster.discovery()])
+                self.assertEqual(await asyncio.to_thread(self.client(":6102").login, "alice"), 77)
+                await second.store.put("bob", "key", "value")
+                await second.cluster.drain()
+                await until(lambda: ("leaving", 0) in [(n.state, n.replicas) for n in first.cluster.status().nodes])
+                self.assertEqual([record.value async for record in first.store.scan("bob")], [b"value"])
+        run(main())

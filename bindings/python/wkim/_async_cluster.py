@@ -1,0 +1,88 @@
+"""Status and changes of the cluster."""
+from __future__ import annotations
+
+import ctypes
+import json
+from typing import Optional
+
+from . import _abi
+from ._abi import ClusterChange, DiscoveryInfo, Err, SlotInfo
+from ._aio import Caller
+from ._calls import _nothing, _owned_text
+from ._library import LIB, Error, struct
+from ._results import ClusterStatus, from_json
+
+
+class Cluster:
+    """A change returns once it is accepted.  The cluster then carries it out, and status() shows what is left."""
+
+    def __init__(self, node: Caller) -> None:
+        self._node = node
+
+    def status(self) -> ClusterStatus:
+        """The cluster as this node sees it.  A single node is a cluster of one."""
+        return from_json(ClusterStatus, json.loads(_owned_text(self._node._running(), LIB.wkim_node_cluster)))
+
+    def level(self) -> int:
+        """The cluster's feature level.  The store needs level 2."""
+        return self._node._running().call(LIB.wkim_node_level)
+
+    def slots_ready(self) -> tuple[int, int]:
+        """How many slots take reads and writes, and how many there are."""
+        total = ctypes.c_uint32()
+        return self._node._running().call(LIB.wkim_node_slots_ready, ctypes.byref(total)), total.value
+
+    def slot(self, slot: int) -> SlotInfo:
+        """Whether a slot serves, and if not, why."""
+        out = struct(_abi.SlotInfoC)
+        with self._node._running() as node:  # the node owns the path
+            node.call(LIB.wkim_node_slot, slot, ctypes.byref(out))
+            return _abi.read_slot_info(ctypes.addressof(out))
+
+    async def _change(self, what: ClusterChange, node_id: Optional[int], slot: int = 0, to: int = 0) -> None:
+        await self._node._call(_nothing, LIB.wkim_node_cluster_change, what,
+                               self.status().node if node_id is None else node_id, slot, to)
+
+    async def drain(self, node_id: Optional[int] = None) -> None:
+        """Moves all replicas off a node, by default this one.  Its clients stay connected."""
+        await self._change(ClusterChange.LEAVE, node_id)
+
+    async def cancel_drain(self, node_id: Optional[int] = None) -> None:
+        await self._change(ClusterChange.STAY, node_id)
+
+    async def remove(self, node_id: int) -> None:
+        """Removes a drained node.  It can only come back with an empty folder."""
+        await self._change(ClusterChange.REMOVE, node_id)
+
+    async def discard(self, node_id: int) -> None:
+        """Removes a dead node that every slot can do without."""
+        await self._change(ClusterChange.DISCARD, node_id)
+
+    async def set_leader(self, slot: int, node_id: int) -> None:
+        """With node_id 0 the cluster chooses again."""
+        await self._change(ClusterChange.LEAD, node_id, slot)
+
+    async def move_replica(self, slot: int, from_node: int, to_node: int) -> None:
+        await self._change(ClusterChange.MOVE, from_node, slot, to_node)
+
+    async def upgrade(self) -> None:
+        """Raises the feature level.  After that no node can go back to an earlier release."""
+        await self._change(ClusterChange.UPGRADE, 0)
+
+    def discovery(self) -> list[DiscoveryInfo]:
+        """The state of each discovery provider."""
+        found: list[DiscoveryInfo] = []
+        out = struct(_abi.DiscoveryInfoC)
+        with self._node._running() as node:  # the node owns the names
+            while True:
+                try:
+                    node.call(LIB.wkim_node_discovery_info, len(found), ctypes.byref(out))
+                except Error as error:
+                    if error.code != Err.ENOTFOUND:
+                        raise
+                    return found
+                found.append(_abi.read_discovery_info(ctypes.addressof(out)))
+
+    def refresh_discovery(self) -> None:
+        """Asks all providers now, for example when a watch has seen a change."""
+        self._node._running().call(LIB.wkim_node_discovery_changed)

@@ -1,0 +1,105 @@
+"""The calls of Node for a user's conversations and stored commands."""
+from __future__ import annotations
+
+import ctypes
+from typing import Any, Sequence
+
+from . import _abi
+from ._abi import ChannelName, ChannelType, Coverage, Message, Page, Unread
+from ._aio import Caller
+from ._calls import _each, _kind, _messages, _nothing, _numbers
+from ._library import LIB, fit, put, struct
+from ._results import ChannelPosition, Conversation
+
+
+def _conversations(reply: int) -> list[Conversation]:
+    found = []
+    for i, row in enumerate(_each(LIB.wkim_reply_conversation, _abi.read_conversation)(reply)):
+        recents = tuple(_abi.read_message(LIB.wkim_reply_recent(reply, i, k)) for k in range(row.n_recents))
+        found.append(Conversation(**vars(row), recents=recents))
+    return found
+
+
+def _changes(reply: int) -> tuple[list[Conversation], Page, Coverage]:
+    return (_conversations(reply), _abi.read_page(LIB.wkim_reply_page(reply)),
+            _abi.read_coverage(LIB.wkim_reply_coverage(reply)))
+
+
+def _positions(channels: Sequence[ChannelPosition]) -> Any:
+    out: Any = (_abi.ChannelPosC * len(channels))()
+    out.kept = [put(channel.channel_id) for channel in channels]
+    for row, name, channel in zip(out, out.kept, channels):
+        fit("channel_type", channel.channel_type, ctypes.c_uint8)
+        fit("message_seq", channel.message_seq, ctypes.c_uint64)
+        row.channel_id, row.channel_type, row.message_seq = name, _kind(channel.channel_type), channel.message_seq
+    return out
+
+
+class ConversationCalls(Caller):
+    async def conversations(self, uid: str, *, only_unread: bool = False, recents: int = 1, version: int = 0,
+                            known: Sequence[ChannelPosition] = (), exclude_types: Sequence[int] = (), page: int = 0,
+                            page_size: int = 100) -> list[Conversation]:
+        """The chats of uid, newest first, each with up to `recents` messages.
+
+        version and known leave out what a client already has.  Pages count from 1, and 0 means all."""
+        request = struct(_abi.ConversationQueryC, uid=put(uid), only_unread=int(only_unread), recents=recents,
+                         version=version, last_msg_seqs=_positions(known), n_last_msg_seqs=len(known),
+                         exclude_types=_numbers("exclude_types", ctypes.c_uint8, exclude_types),
+                         n_exclude_types=len(exclude_types), page=page, page_size=page_size)
+        return await self._call(_conversations, LIB.wkim_conversation_sync, ctypes.byref(request))
+
+    async def conversations_get(self, uid: str, channels: Sequence[ChannelPosition], *,
+                                recents: int = 1) -> list[Conversation]:
+        """One conversation for each channel, in this order.  Unknown ones are empty."""
+        return await self._call(_conversations, LIB.wkim_conversation_sync_channels, put(uid), _positions(channels),
+                                len(channels), recents)
+
+    async def conversation_changes(self, uid: str, *, cursor: str = "", coverage_ms: int = 0,
+                                   limit: int = 100) -> tuple[list[Conversation], Page, Coverage]:
+        """One page of the conversations that changed since an earlier Coverage, deleted ones included."""
+        request = struct(_abi.ConversationPageC, uid=put(uid), cursor=put(cursor), coverage_ms=coverage_ms, limit=limit)
+        return await self._call(_changes, LIB.wkim_conversation_list, ctypes.byref(request))
+
+    async def conversations_retry(self, uid: str, channels: Sequence[ChannelPosition]) -> list[Conversation]:
+        """Reads again what conversation_changes gave as UNRESOLVED."""
+        return await self._call(_conversations, LIB.wkim_conversation_retry, put(uid), _positions(channels),
+                                len(channels))
+
+    async def conversation_channels(self, uid: str) -> list[ChannelName]:
+        """The channels in which uid has a conversation, at most 100,000."""
+        return await self._call(_each(LIB.wkim_reply_channel, _abi.read_channel_name), LIB.wkim_conversation_channels,
+                                put(uid))
+
+    async def unread(self, uid: str) -> Unread:
+        """The total over all conversations of uid."""
+        return await self._call(lambda r: _abi.read_unread(LIB.wkim_reply_unread(r)), LIB.wkim_conversation_unread,
+                                put(uid))
+
+    async def mark_read(self, uid: str, channel_id: str, *, channel_type: int = ChannelType.PERSON) -> None:
+        await self._call(_nothing, LIB.wkim_conversation_clear_unread, put(uid), put(channel_id), _kind(channel_type))
+
+    async def unread_set(self, uid: str, channel_id: str, unread: int, *,
+                         channel_type: int = ChannelType.PERSON) -> None:
+        await self._call(_nothing, LIB.wkim_conversation_set_unread, put(uid), put(channel_id), _kind(channel_type),
+                         unread)
+
+    async def conversation_delete(self, uid: str, channel_id: str, *, channel_type: int = ChannelType.PERSON) -> None:
+        """Hides a conversation until its next message."""
+        await self._call(_nothing, LIB.wkim_conversation_delete, put(uid), put(channel_id), _kind(channel_type))
+
+    async def conversation_activate(self, uid: str, channel_id: str, *, channel_type: int = ChannelType.PERSON) -> None:
+        """Makes conversation_changes show a conversation that has no message."""
+        await self._call(_nothing, LIB.wkim_conversation_activate, put(uid), put(channel_id), _kind(channel_type))
+
+    async def commands(self, uid: str, *, limit: int = 200) -> list[Message]:
+        """The commands (messages with Flag.SYNC_ONCE) that uid has not acknowledged."""
+        return await self._call(_messages, LIB.wkim_command_sync, put(uid), limit)
+
+    async def commands_ack(self, uid: str, last_message_seq: int) -> None:
+        """Acknowledges the result of `commands` that ended with this message."""
+        await self._call(_nothing, LIB.wkim_command_ack, put(uid), last_message_seq)
+
+    async def commands_bind(self, uid: str, channel_id: str, *, channel_type: int = ChannelType.GROUP,
+                            bind: bool = True) -> None:
+        """Gives uid the commands of a channel without being a member, or ends that."""
+        await self._call(_nothing, LIB.wkim_command_bind, put(uid), put(channel_id), _kind(channel_type), int(bind))

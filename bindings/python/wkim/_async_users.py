@@ -1,0 +1,54 @@
+"""The calls of Node for devices, connections and system accounts."""
+from __future__ import annotations
+
+import ctypes
+import json
+import socket
+from typing import Sequence
+
+from . import _abi
+from ._abi import ConnOrder, Device
+from ._aio import Caller
+from ._calls import _each, _nothing, _slices
+from ._library import LIB, put, struct, terminated
+from ._results import Connection, from_json
+
+
+def _connections(reply: int) -> list[Connection]:
+    rows = _abi.read_connections(LIB.wkim_reply_connections(reply)).json
+    return [from_json(Connection, row) for row in json.loads("[%s]" % rows.decode("utf-8", "surrogateescape"))]
+
+
+class UserCalls(Caller):
+    async def devices(self, uid: str) -> list[Device]:
+        """The devices of a user that were ever given a token."""
+        return await self._call(_each(LIB.wkim_reply_device, _abi.read_device), LIB.wkim_user_devices, put(uid))
+
+    async def device_quit(self, uid: str, *, device_flag: int = -1) -> None:
+        """Signs out a device that has a stored token; by default app, web and PC."""
+        await self._call(_nothing, LIB.wkim_user_device_quit, put(uid), device_flag)
+
+    async def system_uids(self) -> list[str]:
+        return await self._call(_each(LIB.wkim_reply_name, _abi._text), LIB.wkim_user_system_list)
+
+    async def system_uids_add(self, uids: Sequence[str]) -> None:
+        await self._call(_nothing, LIB.wkim_user_system_change, 1, _slices(uids), len(uids))
+
+    async def system_uids_remove(self, uids: Sequence[str]) -> None:
+        await self._call(_nothing, LIB.wkim_user_system_change, 0, _slices(uids), len(uids))
+
+    async def connections(self, *, node_id: int = 0, uid_contains: str = "", offset: int = 0, limit: int = 0,
+                          order: ConnOrder = ConnOrder.ID, descending: bool = False) -> list[Connection]:
+        """The connections of a node, by default all of this one."""
+        page = struct(_abi.ConnPageC, node_id=node_id, uid=put(uid_contains), offset=offset, limit=limit, order=order,
+                      descending=int(descending))
+        return await self._call(_connections, LIB.wkim_node_connections_page, ctypes.byref(page))
+
+    async def disconnect(self, uid: str, conn_id: int, *, node_id: int = 0, silent: bool = False) -> None:
+        """Kicks one connection.  silent closes it without a DISCONNECT packet, so that SDKs reconnect."""
+        await self._call(_nothing, LIB.wkim_node_conn_kick, node_id, put(uid), conn_id, int(silent))
+
+    def attach(self, client: socket.socket, *, remote: str = "", proxy: bool = False) -> None:
+        """Hands a connected TCP or Unix socket over to the node.  proxy allows a PROXY protocol header."""
+        self._running().call(LIB.wkim_node_attach, client.fileno(), int(proxy), terminated(remote) or None, 0)
+        client.detach()

@@ -1,0 +1,62 @@
+"""Builds the arguments of calls and reads their answers."""
+from __future__ import annotations
+
+import ctypes
+import json
+from typing import Any, Callable, Sequence, TypeVar
+
+from . import _abi
+from ._abi import ChannelType, Page, Slice
+from ._library import LIB, fit, put
+from ._native import Native
+
+E = TypeVar("E")
+
+
+def _nothing(reply: int) -> None:
+    return None
+
+
+def _each(get: Any, read: Callable[[int], E]) -> Callable[[int], list[E]]:
+    """Reads a list of an answer."""
+    return lambda reply: [read(get(reply, i)) for i in range(LIB.wkim_reply_count(reply))]
+
+
+def _page(read: Callable[[int], list[E]]) -> Callable[[int], tuple[list[E], Page]]:
+    return lambda reply: (read(reply), _abi.read_page(LIB.wkim_reply_page(reply)))
+
+
+def _kind(channel_type: int) -> int:
+    """0 is a person in every call, as in a send."""
+    return channel_type or ChannelType.PERSON
+
+
+def _slices(texts: Sequence[str], name: str = "uids") -> Any:
+    if isinstance(texts, str):
+        raise TypeError("%s is the str %r: give a list" % (name, texts))
+    rows = [put(text) for text in texts]
+    out: Any = (Slice * len(rows))(*rows)
+    out.kept = rows
+    return out
+
+
+_messages = _each(LIB.wkim_reply_message, _abi.read_message)
+
+
+def _json(reply: int) -> Any:
+    return json.loads(_abi._text(LIB.wkim_reply_json(reply)))
+
+
+def _numbers(name: str, kind: Any, values: Sequence[int]) -> Any:
+    for value in values:
+        fit(name, value, kind)
+    return (kind * len(values))(*values)
+
+
+def _owned_text(node: Native, function: Any) -> str:
+    text = ctypes.c_void_p()
+    node.call(function, ctypes.byref(text))
+    try:
+        return ctypes.string_at(text.value or 0).decode("utf-8", "replace")
+    finally:
+        LIB.wkim_text_free(text)

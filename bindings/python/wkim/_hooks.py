@@ -1,0 +1,227 @@
+"""Webhook events and data source questions as callbacks."""
+from __future__ import annotations
+
+import base64
+import gzip
+import inspect
+import json
+import threading
+from dataclasses import dataclass
+from typing import Any, Awaitable, Callable, Iterable, Mapping, Optional, TypeVar, Union
+
+from . import _abi
+from ._abi import ChannelFlag, Flag, HookRequest, HookTarget, Presence
+from ._discovery import Provider, add_provider
+from ._extras import Content
+from ._library import LIB, check, put
+from ._native import LOGGER, Native, Pump, Value
+
+T = TypeVar("T")
+Answer = Union[T, Awaitable[T]]
+Function = Callable[..., Any]
+
+
+@dataclass(frozen=True)
+class HookMessage(Content):
+    """A message as hooks see it.  In a person chat, channel_id is the recipient's uid."""
+    message_id: int
+    message_seq: int
+    timestamp: int  # Unix seconds
+    expire_s: int
+    flags: int
+    setting: int
+    channel_type: int
+    channel_id: str
+    from_uid: str
+    client_msg_no: str
+    topic: str
+    payload: bytes
+
+
+@dataclass(frozen=True)
+class Offline:
+    """A message and its recipients who are not connected."""
+    message: HookMessage
+    uids: list[str]
+
+
+@dataclass(frozen=True)
+class DataSource:
+    """Functions that answer from the application's database.  Most take a channel's id and type.
+
+    With `subscribers`, the three lists replace the stored ones, and a list without a function is empty.
+    `channel_flags` returns ChannelFlag bits: BAN, DISBAND and LARGE.  Answers are cached for datasource.cacheExpire.
+    """
+    subscribers: Optional[Callable[[str, int], Answer[Iterable[str]]]] = None
+    allowlist: Optional[Callable[[str, int], Answer[Iterable[str]]]] = None
+    denylist: Optional[Callable[[str, int], Answer[Iterable[str]]]] = None
+    channel_flags: Optional[Callable[[str, int], Answer[int]]] = None
+    system_uids: Optional[Callable[[], Answer[Iterable[str]]]] = None
+
+    def __post_init__(self) -> None:
+        if self.subscribers is None and (self.allowlist or self.denylist or self.channel_flags):
+            raise TypeError("a DataSource with allowlist, denylist or channel_flags also needs subscribers")
+
+
+def _read_message(body: dict[str, Any]) -> HookMessage:
+    flags = sum(flag for flag in Flag if body["header"].get(flag.name.lower()))
+    return HookMessage(body["message_id"], body["message_seq"], body["timestamp"], body["expire"], flags,
+                       body["setting"], body["channel_type"], body["channel_id"], body["from_uid"],
+                       body["client_msg_no"], body.get("topic", ""), base64.b64decode(body["payload"]))
+
+
+def _read_offline(body: dict[str, Any]) -> Offline:
+    packed = body.get("compress_to_uids")
+    uids = json.loads(gzip.decompress(base64.b64decode(packed))) if packed else body["to_uids"]
+    return Offline(_read_message(body), uids)
+
+
+def _read_status(text: str) -> Presence:
+    uid, *numbers = text.rsplit("-", 5)
+    device_flag, online, conn_id, device_count, user_count = map(int, numbers)
+    return Presence(uid, conn_id, device_count, user_count, device_flag, online)
+
+
+READERS: dict[str, Callable[[Any], object]] = {
+    "msg.offline": _read_offline,
+    "msg.notify": lambda body: [_read_message(message) for message in body],
+    "user.onlinestatus": lambda body: [_read_status(text) for text in body]}
+
+
+def _encode_answer(question: str, result: Any) -> str:
+    if question == "getChannelInfo":
+        return json.dumps({flag.name.lower(): int(bool(result & flag))
+                           for flag in (ChannelFlag.BAN, ChannelFlag.DISBAND, ChannelFlag.LARGE)})
+    if isinstance(result, str):
+        raise TypeError("the data source returned the str %r: return a list of uids" % result)
+    return json.dumps(list(result), ensure_ascii=False)
+
+
+def _log_dead_letter(request: HookRequest) -> None:
+    LOGGER.error("%s was given up after %d attempts: %s", request.event, request.attempt,
+                 request.body.decode("utf-8", "replace"))
+
+
+def _present(functions: Mapping[str, Optional[Function]]) -> dict[str, Function]:
+    return {name: function for name, function in functions.items() if function is not None}
+
+
+class Hooks:
+    """The callbacks of a node, other than admission."""
+
+    def __init__(self, offline: Optional[Function], notify: Optional[Function], status: Optional[Function],
+                 dead_letter: Optional[Function], source: Optional[DataSource],
+                 discovery: Optional[Mapping[str, Provider]]) -> None:
+        source = source or DataSource()
+        self.events = _present({"msg.offline": offline, "msg.notify": notify, "user.onlinestatus": status})
+        self.questions = _present({"getSubscribers": source.subscribers, "getWhitelist": source.allowlist,
+                                   "getBlacklist": source.denylist, "getChannelInfo": source.channel_flags,
+                                   "getSystemUIDs": source.system_uids})
+        self.dead_letter = dead_letter or _log_dead_letter
+        self.functions = [*self.events.values(), *self.questions.values(), self.dead_letter]
+        self._providers = dict(discovery or {})
+        if any(map(inspect.iscoroutinefunction, self._providers.values())):
+            raise TypeError("a discovery provider runs on its own thread: give a plain function, not `async def`")
+
+    def config(self) -> dict[str, Value]:
+        """The keys that turn these callbacks on."""
+        values: dict[str, Value] = {}
+        if self.events:
+            values.update({"webhook.inProcess": True, "webhook.focusEvents": " ".join(self.events)})
+        if self.questions:
+            values.update({"datasource.inProcess": True, "datasource.membersOn": "getSubscribers" in self.questions,
+                           "datasource.channelInfoOn": "getChannelInfo" in self.questions})
+        return values
+
+    def register(self, node: Native, submit: Callable[[Request], None],
+                 then: Callable[[], None] = lambda: None) -> None:
+        """submit gets each request on a background thread, which calls `then` when the node is gone."""
+        for name, provider in self._providers.items():
+            add_provider(node, name, provider)
+        if not self.events and not self.questions:
+            return
+        inbox = Inbox(node, self, submit, then)
+        if self.events:
+            node.on_prepare.append(lambda address: check(LIB.wkim_node_hooks(address, inbox.queue.address)))
+        if self.questions:
+            node.on_prepare.append(lambda address: check(LIB.wkim_node_datasource(address, inbox.queue.address)))
+        node.on_release.append(inbox.release)
+        node.run(inbox)
+
+
+class Inbox(Pump):
+    """Owns the C requests.  They must be freed before their node, even while a callback still runs."""
+
+    def __init__(self, node: Native, hooks: Hooks, submit: Callable[[Request], None], then: Callable[[], None]) -> None:
+        super().__init__("wkim-hooks", self._accept, then)
+        self.node, self.hooks, self._submit = node, hooks, submit
+        self.unanswered: dict[Request, int] = {}
+        self._lock = threading.RLock()
+
+    def run(self) -> None:
+        while not self.node.freed:
+            self.queue.ready()
+            with self._lock:
+                if (reply := self.queue.take()) is not None:
+                    self._each(reply)
+        self._then()
+
+    def _accept(self, reply: int) -> None:
+        address = LIB.wkim_reply_hook(reply)
+        if not address:  # out of memory: it comes again
+            LIB.wkim_hook_answer(reply, 0)
+            return
+        request = Request(self, _abi.read_hook_request(address))
+        self.unanswered[request] = reply
+        self._submit(request)
+
+    def answer(self, request: Request, status: int, body: str) -> None:
+        if not self.queue.address:  # in a forked child
+            return
+        data = put(body)
+        with self._lock:
+            if (reply := self.unanswered.pop(request, None)) is not None:
+                LIB.wkim_hook_answer_body(reply, status, data)
+
+    def release(self) -> None:
+        with self._lock:
+            for reply in [*self.unanswered.values(), *self.queue.rest()]:
+                LIB.wkim_reply_free(reply)
+            self.unanswered.clear()
+
+
+class Request:
+    """One call of a callback.  Only the first of answer, fail and drop counts."""
+
+    def __init__(self, inbox: Inbox, request: HookRequest) -> None:
+        self._inbox, self._request = inbox, request
+        self.is_question: bool = request.target == HookTarget.DATASOURCE
+        self.timeout: float = request.timeout_ms / 1000 if self.is_question else inbox.node.hook_timeout
+
+    def run(self) -> object:
+        hooks, request = self._inbox.hooks, self._request
+        if self not in self._inbox.unanswered:
+            return None  # the node is gone
+        if request.dead:
+            return hooks.dead_letter(request)
+        body = json.loads(request.body.decode("utf-8", "surrogateescape"))
+        if not self.is_question:
+            return hooks.events[request.event](READERS[request.event](body))
+        function, channel = hooks.questions.get(request.event), body["data"]
+        if function is None:
+            return []
+        return function(channel["channel_id"], channel["channel_type"]) if channel else function()
+
+    def answer(self, result: object) -> None:
+        if inspect.iscoroutine(result):
+            result.close()
+            raise TypeError("the callback returned a coroutine that nothing awaits")
+        if self in self._inbox.unanswered:
+            self._inbox.answer(self, 200, _encode_answer(self._request.event, result) if self.is_question else "")
+
+    def fail(self, error: BaseException) -> None:
+        LOGGER.error("the callback for %s failed", self._request.event, exc_info=error)
+        self._inbox.answer(self, 0 if self.is_question else 500, type(error).__name__)
+
+    def drop(self, _: object = None) -> None:
+        self._inbox.answer(self, 0, "the callback was cancelled")

@@ -32,6 +32,15 @@ Keys are case-insensitive. Write durations as `500ms`, `90s`, `1h30m` or `30d`, 
 
 `wkim-server check-config --config wk.yaml -v` prints all problems, and each value with its source.
 Most changes need a restart; some keys can be [reloaded](operations.md#reload-the-configuration).
+
+- YAML aliases and merge keys work, up to depth 16 and 100,000 expanded keys and values. Define
+  each anchor once. Numbers can also be written as `100_000`, `1e+06` or `0x10`.
+- An invalid value in the file or environment is an error only if it wins and its key has an effect.
+- A listen address can be a host name, resolved at start with IPv4 preferred. `:port` and
+  `[::]:port` accept IPv4 and IPv6, as does `0.0.0.0` on the HTTP ports.
+- Defaults follow CPU affinity and cgroup limits. With less than 1 GiB of memory,
+  `storage.cacheSize`, `storage.memtableSize` and `limits.loginMemory` shrink unless they are set.
+  The annotated wk.yaml sets them.
 """
 
 

@@ -1,4 +1,4 @@
-// check says whether a history of linear.py is linearizable, channel by channel.
+// check says whether a history of linear.py is linearizable, for each channel and each record.
 //
 //	check HISTORY
 package main
@@ -19,14 +19,15 @@ type message struct {
 	No  string // client_msg_no
 }
 
-// operation is a line of the history: a SEND, or else a read.
+// operation is a line of the history: a record call, a SEND, or else a read.
 type operation struct {
 	Client       int
-	Channel      string
+	Channel      string   // or the record's partition
 	Call, Return int64    // Return 0: no answer came
 	Send         *message // with the Seq of its SENDACK
 	Limit        int
 	Read         []message // the newest Limit messages, oldest first
+	Record       *recordCall
 }
 
 // list is a channel, newest message first.  States share their tails.
@@ -82,6 +83,13 @@ var model = porcupine.Model{
 	},
 }
 
+func modelOf(history []operation) porcupine.Model {
+	if len(history) > 0 && history[0].Record != nil {
+		return recordModel
+	}
+	return model
+}
+
 func intervals(history []operation) (all []porcupine.Operation) {
 	for _, op := range history {
 		end := op.Return
@@ -94,7 +102,7 @@ func intervals(history []operation) (all []porcupine.Operation) {
 }
 
 func check(history []operation) porcupine.CheckResult {
-	return porcupine.CheckOperationsTimeout(model, intervals(history), 5*time.Minute)
+	return porcupine.CheckOperationsTimeout(modelOf(history), intervals(history), 5*time.Minute)
 }
 
 func must(err error) {
@@ -120,8 +128,8 @@ func main() {
 		fmt.Printf("%s, %d operations: %s\n", name, len(history), verdict)
 		if verdict != porcupine.Ok {
 			failed++
-			_, info := porcupine.CheckOperationsVerbose(model, intervals(history), time.Minute)
-			must(porcupine.VisualizePath(model, info, os.Args[1]+"."+name+".html"))
+			_, info := porcupine.CheckOperationsVerbose(modelOf(history), intervals(history), time.Minute)
+			must(porcupine.VisualizePath(modelOf(history), info, os.Args[1]+"."+name+".html"))
 		}
 	}
 	fmt.Printf("%d passed, %d failed\n", len(channels)-failed, failed)

@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """Records what clients of three real servers see under faults, and has CHECK (check.go) judge it."""
 import argparse
+import collections
 import json
 import os
 import pathlib
 import random
+import socket
 import subprocess
 import sys
 import threading
@@ -16,8 +18,9 @@ from nemesis import faults, people, srv  # noqa: E402
 import wkproto  # noqa: E402
 
 CHANNELS, GROUP, PAGE = ["room%d" % i for i in range(6)], 2, 5
-WRITERS, READERS = 6, 9
-ANSWER_S, PROGRESS_S, PAUSE_S = 1, 90, 0.05
+WRITERS, READERS, SWAPPERS, RECORDS = 6, 9, 9, 4
+OK, ENOTFOUND, ECONFLICT, ENOLEADER = 0, -20, -23, -35
+ANSWER_S, WRITE_S, PROGRESS_S, PAUSE_S = 1, 15, 90, 0.05
 FAULTS = "kill cut_off freeze mute kill_all deaf stop bridge kill_majority flapping".split()
 
 
@@ -86,6 +89,49 @@ class Writer(Client):
         self.record(channel, call, seq, send={"seq": seq, "no": number})
 
 
+class Swapper(Client):
+    """Reads a record and then writes it, always through the same node."""
+
+    def __init__(self, index, nodes, seed, partitions):
+        super().__init__(index, nodes, seed)
+        self.partitions, self.writes = partitions, 0
+
+    def call(self, op, partition, value="", expect=("", 0)):
+        """The value and version that the record has afterwards, or None."""
+        reads, call = op in ("get", "scan"), time.monotonic_ns()
+        with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as connection:
+            connection.settimeout(ANSWER_S if reads else WRITE_S)
+            try:
+                connection.connect(str(self.node().root / "records.sock"))
+                connection.send(("%s %s %d %s" % (op, partition, expect[1], value or "-")).encode())
+            except OSError:
+                return None
+            try:
+                code, version, found = connection.recv(200).decode().split(" ")
+                code, version, value = int(code), int(version), found if reads else value
+            except (OSError, ValueError):
+                code, version = None, 0
+        answered = code in (OK, ENOTFOUND if reads else ECONFLICT)
+        if answered or not (reads or code == ENOLEADER):
+            self.record(partition, call, answered, record={"op": op, "expect": expect[0], "value": value,
+                                                           "version": version, "conflict": code == ECONFLICT})
+        return (value, version) if code in (OK, ENOTFOUND) else None
+
+    def operate(self, _):
+        partition = self.rng.choice(self.partitions[-RECORDS:])
+        seen = self.call(self.rng.choice(("get", "scan")), partition)
+        if seen and self.rng.random() < 0.7:
+            time.sleep(self.rng.random() * 2 * PAUSE_S)       # other writers and faults come in between
+            op = self.rng.choice(["swap"] * 7 + ["put", "delete", "delete_if"])
+            self.writes += 1
+            self.call(op, partition, "" if "delete" in op else "%s-%d" % (self.uid, self.writes), seen)
+
+
+def add_records(partitions):
+    """Each unanswered write can double the checker's work, so each fault gets new records."""
+    partitions.extend(["record%d" % (len(partitions) + i) for i in range(RECORDS)])
+
+
 def until(what, holds):
     def check():
         assert holds(), "not within %d s: %s" % (PROGRESS_S, what)
@@ -104,11 +150,17 @@ def play(field, opt):
     for channel in CHANNELS:
         group = {"channel_id": channel, "channel_type": GROUP, "subscribers": [c.uid for c in clients]}
         until("a group is made", lambda: people.ask(field.nodes[0], "/channel", group))
+    partitions = []
+    add_records(partitions)
+    swappers = [Swapper(len(clients) + i, field.nodes, opt.seed, partitions) for i in range(SWAPPERS)]
+    clients = swappers + clients
     for client in clients:
         client.start()
     progress(clients)
     for i in range(opt.rounds):
         name = opt.faults[i % len(opt.faults)]
+        add_records(partitions)
+        progress(swappers)
         for _ in faults.FAULTS[name](field):
             time.sleep(field.rng.choice((2, 5, 8)))
         field.cluster.wait()
@@ -120,6 +172,9 @@ def play(field, opt):
     for reader in clients[-len(field.nodes):]:
         for channel in CHANNELS:
             until("the last read", lambda: reader.operate(channel, 1000, PROGRESS_S))
+    for swapper in swappers[:len(field.nodes)]:
+        for partition in partitions:
+            until("the last get", lambda: swapper.call("get", partition))
     return [op for c in clients for op in c.history]
 
 
@@ -136,6 +191,20 @@ def with_stale_read(history):
     return own + [{**first, "call": time.monotonic_ns(), "return": time.monotonic_ns()}]
 
 
+def with_second_winner(history):
+    """One record, on which a successful swap succeeds once more after everything else."""
+    won = next(op for op in history if outcome_of_swap(op) == "won" and op["record"]["expect"])
+    again = {**won, "call": time.monotonic_ns(), "return": time.monotonic_ns(),
+             "record": {**won["record"], "value": "planted", "version": 2**63}}
+    return [op for op in history if op["channel"] == won["channel"]] + [again]
+
+
+def outcome_of_swap(op):
+    if op.get("record", {}).get("op") != "swap":
+        return None
+    return "unknown" if not op["return"] else "conflict" if op["record"]["conflict"] else "won"
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=len(FAULTS))
@@ -143,6 +212,7 @@ def main():
     parser.add_argument("check", type=pathlib.Path, metavar="CHECK")
     parser.add_argument("faults", nargs="*", default=FAULTS, metavar="FAULT", help="taken in turn")
     opt = parser.parse_args()
+    srv.PROGRAM = str(opt.check.resolve().parent / "server")
     print("seed %d" % opt.seed, flush=True)
     field, verdict = nemesis.Field(opt.seed), None
     try:
@@ -155,6 +225,12 @@ def main():
         field.network.close()
     if "Illegal" not in judge(opt.check, "planted.jsonl", with_stale_read(history)).stdout:
         sys.exit("a planted stale read was accepted")
+    if "Illegal" not in judge(opt.check, "planted.jsonl", with_second_winner(history)).stdout:
+        sys.exit("a planted second winner of a compare-and-swap was accepted")
+    swaps = collections.Counter(map(outcome_of_swap, history))
+    print("compare-and-swap: %(won)d won, %(conflict)d conflicts, %(unknown)d with unknown outcome" % swaps)
+    if not swaps["conflict"]:
+        sys.exit("no compare-and-swap had a competitor")
     print(verdict.stdout, end="")
     return verdict.returncode
 

@@ -158,6 +158,9 @@ static int node_lock_dir(struct wkim_node *n, wkim_error *err)
         return wk_fail(err, WKIM_EIO, "dataDir: cannot write \"%.150s\": %s", path,
                        strerror(errno));
     if (flock(n->lock_fd, LOCK_EX | LOCK_NB) != 0) {
+        if (flock(n->lock_fd, LOCK_SH | LOCK_NB) == 0 && flock(n->lock_fd, LOCK_UN) == 0)
+            return wk_fail(err, WKIM_EBUSY, "dataDir \"%.150s\" is in use by an offline reader",
+                           n->data_dir);
         ssize_t got = read(n->lock_fd, pid, sizeof(pid) - 1);
         pid[got > 0 ? got : 0] = 0;
         return wk_fail(err, WKIM_EBUSY, "dataDir \"%.150s\" is in use by pid %s", n->data_dir,

@@ -171,9 +171,8 @@ static void import_sort_bundles(struct wk_bundle **all, size_t n)
 
 static int import_check_item(void *node, const struct wk_item *item)
 {
-    return item->kind == WK_ITEM_RECORD
-               ? wk_api_require_level(node, WK_LEVEL_2, "a bundle with application records")
-               : WKIM_OK;
+    return item->kind == WK_ITEM_RECORD && wkim_node_level(node) < WK_LEVEL_2 ? WKIM_EUNSUPPORTED
+                                                                              : WKIM_OK;
 }
 
 static int import_ignore_line(void *user, wkim_slice line)
@@ -195,6 +194,8 @@ static int import_check_bundles(const struct importing *i, struct wk_bundle **al
                        "ones cannot be added later: import those first, or merge to do without");
     for (size_t k = 0; check && rc == WKIM_OK && k < i->opt->n_dirs; k++)
         rc = wk_bundle_read(all[k], &reader, err);
+    if (rc == WKIM_EUNSUPPORTED) /* for its message, which names the remedy */
+        (void)wk_api_require_level(i->node, WK_LEVEL_2, "a bundle with application records");
     return rc;
 }
 

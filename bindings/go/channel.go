@@ -122,3 +122,53 @@ func (n *Node) Channels(ctx context.Context, cursor string, limit int) (page []C
 		return Channel{text(c.stored_id), ChannelType(c.channel_type)}
 	})
 }
+
+// SetMembers replaces a list of the channel. Without uids it clears the list.
+func (n *Node) SetMembers(ctx context.Context, c Channel, list List, uids ...string) error {
+	if len(uids) > 0 {
+		return n.changeList(ctx, c, list, C.WKIM_LIST_OP_SET, uids)
+	}
+	return n.exec(ctx, func(a *arguments) C.int {
+		return C.wkim_channel_list_change(n.c, C.int(list), C.WKIM_LIST_OP_CLEAR, a.text(c.ID), c.kind(), nil, 0,
+			a.queue, a.tag)
+	})
+}
+
+// ChannelInfo is the state of a channel.
+type ChannelInfo struct {
+	Flags       uint32
+	Subscribers uint64
+}
+
+// ChannelInfo returns the state of a channel, or ErrNotFound.
+func (n *Node) ChannelInfo(ctx context.Context, c Channel) (ChannelInfo, error) {
+	return call(ctx, n, request(func(a *arguments) C.int {
+		return C.wkim_channel_get(n.c, a.text(c.ID), c.kind(), a.queue, a.tag)
+	}), func(r *C.wkim_reply) ChannelInfo {
+		info := C.wkim_reply_channel_info(r)
+		return ChannelInfo{Flags: uint32(info.flags), Subscribers: uint64(info.subscribers)}
+	})
+}
+
+// DisbandChannel makes a channel refuse messages. Its data stays.
+func (n *Node) DisbandChannel(ctx context.Context, c Channel) error {
+	return n.deleteChannel(ctx, c, false)
+}
+
+// PurgeChannel disbands a channel and deletes its lists, conversations and messages.
+func (n *Node) PurgeChannel(ctx context.Context, c Channel) error {
+	return n.deleteChannel(ctx, c, true)
+}
+
+func (n *Node) deleteChannel(ctx context.Context, c Channel, purge bool) error {
+	return n.exec(ctx, func(a *arguments) C.int {
+		return C.wkim_channel_delete(n.c, a.text(c.ID), c.kind(), flag(purge), a.queue, a.tag)
+	})
+}
+
+// ValidChannelID reports whether a channel may have this name (wkim/id.h has the rules).
+func ValidChannelID(id string) bool {
+	var a arguments
+	defer a.free()
+	return C.wkim_channel_name_check(a.text(id)) == C.WKIM_ID_FINE
+}

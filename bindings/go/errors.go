@@ -18,6 +18,7 @@ const (
 	ErrNotFound    Code = C.WKIM_ENOTFOUND
 	ErrExists      Code = C.WKIM_EEXIST
 	ErrDenied      Code = C.WKIM_EDENIED    // refused; Error.Reason says why
+	ErrConflict    Code = C.WKIM_ECONFLICT  // the record has another version
 	ErrNotLeader   Code = C.WKIM_ENOTLEADER // this node does not lead the slot
 	ErrBusy        Code = C.WKIM_EBUSY      // too many calls are under way
 	ErrTimeout     Code = C.WKIM_ETIMEOUT   // the outcome is unknown

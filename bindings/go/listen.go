@@ -199,3 +199,14 @@ func socketOf(conn syscall.Conn) (fd int, err error) {
 	}
 	return fd, err
 }
+
+// CloseListeners closes the client ports that the library opened. Connected clients stay.
+func (n *Node) CloseListeners(ctx context.Context) error {
+	return n.immediate(ctx, func() C.int {
+		n.ports.mu.Lock()
+		defer n.ports.mu.Unlock()
+		C.wkim_node_listen_close(n.c)
+		n.ports.addresses = nil
+		return C.WKIM_OK
+	})
+}

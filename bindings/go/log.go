@@ -4,6 +4,7 @@ package wkim
 import "C"
 
 import (
+	"context"
 	"log"
 	"time"
 )
@@ -19,13 +20,62 @@ type logLines struct {
 	done    chan struct{}
 }
 
-func (n *Node) startLog() error {
+// LogLevel is the severity of a log line.
+type LogLevel int
+
+const (
+	LogDebug LogLevel = C.WKIM_LOG_DEBUG
+	LogInfo  LogLevel = C.WKIM_LOG_INFO
+	LogWarn  LogLevel = C.WKIM_LOG_WARN
+	LogError LogLevel = C.WKIM_LOG_ERROR
+)
+
+var levelNames = map[LogLevel]string{LogDebug: "debug", LogInfo: "info", LogWarn: "warning", LogError: "error"}
+
+func (l LogLevel) check() error {
+	if levelNames[l] == "" {
+		return invalid("the log level is %d: use LogDebug, LogInfo, LogWarn or LogError", l)
+	}
+	return nil
+}
+
+// SetLogLevel changes Options.LogLevel while the node runs.
+func (n *Node) SetLogLevel(ctx context.Context, level LogLevel) error {
+	if err := level.check(); err != nil {
+		return err
+	}
+	return n.immediate(ctx, func() C.int {
+		C.wkim_node_set_log_level(n.c, C.int(level))
+		return C.WKIM_OK
+	})
+}
+
+func (o *Options) logger() *log.Logger {
+	if o.Log == nil {
+		return log.Default()
+	}
+	return o.Log
+}
+
+func (n *Node) closeLog() {
+	if n.lines != nil {
+		n.lines.close()
+	}
+}
+
+func (n *Node) startLog(level LogLevel) error {
+	if level == 0 {
+		level = LogWarn
+	}
+	if err := level.check(); err != nil {
+		return err
+	}
 	q, err := newQueue()
 	if err != nil {
 		return err
 	}
 	n.lines = &logLines{queue: q, to: n.log, done: make(chan struct{})}
-	C.wkim_node_set_log_queue(n.c, C.WKIM_LOG_WARN, q.c, 0)
+	C.wkim_node_set_log_queue(n.c, C.int(level), q.c, 0)
 	go n.lines.run()
 	return nil
 }
@@ -39,10 +89,8 @@ func (l *logLines) run() {
 
 func (l *logLines) write(replies []C.native_reply) (some bool) {
 	for _, r := range replies {
-		line, name := C.wkim_reply_log(r.reply), "warning"
-		if line.level >= C.WKIM_LOG_ERROR {
-			name = "error"
-		}
+		line := C.wkim_reply_log(r.reply)
+		name := levelNames[LogLevel(line.level)]
 		if line.dropped > l.dropped {
 			l.to.Printf("wkim: warning: %d lines were dropped: the logger is too slow", line.dropped-l.dropped)
 			l.dropped = line.dropped

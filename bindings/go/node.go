@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unsafe"
 )
 
 // Options of a node.  Only DataDir is needed.
@@ -41,6 +42,16 @@ type Options struct {
 	// AdmitOnFailure accepts when a handler fails or is late.  Otherwise a message is then refused with
 	// ReasonSystemError, and a login is closed so that the client tries again.
 	AdmitOnFailure bool
+
+	// Hooks handle the webhook events in this process.
+	Hooks Hooks
+	// DataSource supplies member lists and system accounts from the application's own database.
+	DataSource DataSource
+	// Discover lists the nodes of the cluster, at the start and every cluster.discovery.refresh. Its
+	// context ends after 10 seconds or with the node. After an error the previous list stays.
+	Discover func(context.Context) ([]Peer, error)
+	// LogLevel is the lowest level that Log gets. 0 means LogWarn, or a service's logger.level if set.
+	LogLevel LogLevel
 }
 
 // Node is a running node.  Its methods may be called by any goroutine.
@@ -54,6 +65,10 @@ type Node struct {
 	ports   ports
 	tasks   sync.WaitGroup // goroutines that end before the node does
 	answers sync.WaitGroup
+
+	dispatcher *dispatcher    // nil without Hooks and DataSource
+	discovery  unsafe.Pointer // user data of Discover, or nil
+	owner      *Service       // nil for a plain node
 
 	life   sync.RWMutex // held while the library is called; after closed nobody does
 	closed bool
@@ -78,68 +93,62 @@ func Start(ctx context.Context, o Options) (*Node, error) {
 }
 
 func startOnce(ctx context.Context, o Options) (*Node, error) {
-	n := &Node{log: o.Log, ports: ports{certFile: o.CertFile, keyFile: o.KeyFile}, ended: make(chan struct{})}
-	if n.log == nil {
-		n.log = log.Default()
-	}
-	if err := n.create(o); err != nil {
+	config, err := newConfig(o)
+	if err != nil {
 		return nil, err
 	}
-	if err := n.start(ctx, o); err != nil {
+	defer C.wkim_config_free(config)
+	var native *C.wkim_node
+	if err := failure(C.native_node_new(&native, config)); err != nil {
+		return nil, err
+	}
+	n, err := wrapNode(native, o)
+	if err != nil {
+		C.wkim_node_free(native)
+		return nil, err
+	}
+	if err := n.start(ctx, o, config); err != nil {
 		n.Close()
 		return nil, err
 	}
 	return n, nil
 }
 
-func (n *Node) create(o Options) error {
-	var config *C.wkim_config
-	if code := C.wkim_config_new(&config); code < 0 {
-		return &Error{Code: Code(code), Text: Code(code).Error()}
-	}
-	defer C.wkim_config_free(config)
-	for key, value := range o.Config {
-		if err := set(config, key, value); err != nil {
-			return err
-		}
-	}
-	if err := set(config, "dataDir", o.DataDir); err != nil {
-		return err
-	}
-	var err error
+// wrapNode sets up calls and events for a node that has not started yet.
+func wrapNode(native *C.wkim_node, o Options) (n *Node, err error) {
+	n = &Node{c: native, log: o.logger(), ports: ports{certFile: o.CertFile, keyFile: o.KeyFile},
+		ended: make(chan struct{})}
 	if n.calls.queue, err = newQueue(); err != nil {
-		return err
+		return nil, err
 	}
 	if n.events.queue, err = newQueue(); err != nil {
 		n.calls.queue.free()
-		return err
-	}
-	if err = failure(C.native_node_new(&n.c, config)); err != nil {
-		n.calls.queue.free()
-		n.events.queue.free()
-		return err
+		return nil, err
 	}
 	n.events.readers = map[*reader]bool{}
 	n.events.quiet, n.events.done = make(chan struct{}), make(chan struct{})
 	n.answers.Add(1)
 	go func() { defer n.answers.Done(); n.calls.run() }()
 	go n.events.run()
-	return nil
+	return n, nil
 }
 
-func set(config *C.wkim_config, key, value string) error {
-	c, err := terminated(key, value)
-	if err != nil {
-		return err
-	}
-	return failure(C.native_config_set(config, c[0], c[1]))
-}
-
-func (n *Node) start(ctx context.Context, o Options) error {
-	if err := n.startLog(); err != nil {
+// startHandlers connects the logger and the functions of o to a node that has not started yet.
+func (n *Node) startHandlers(o Options, config *C.wkim_config) error {
+	if err := n.startLog(o.LogLevel); err != nil {
 		return err
 	}
 	if err := n.admit(o); err != nil {
+		return err
+	}
+	if err := n.startDispatcher(o, config); err != nil {
+		return err
+	}
+	return n.startDiscovery(o)
+}
+
+func (n *Node) start(ctx context.Context, o Options, config *C.wkim_config) error {
+	if err := n.startHandlers(o, config); err != nil {
 		return err
 	}
 	if err := failure(C.native_node_start(n.c)); err != nil {
@@ -154,7 +163,11 @@ func (n *Node) start(ctx context.Context, o Options) error {
 			return &Error{Code: Code(code), Text: "the node will not be ready: " + Code(code).Error()}
 		}
 	}
-	for _, address := range o.Listen {
+	return n.listenAll(ctx, o.Listen)
+}
+
+func (n *Node) listenAll(ctx context.Context, addresses []string) error {
+	for _, address := range addresses {
 		if _, err := n.Listen(ctx, address); err != nil {
 			return err
 		}
@@ -181,36 +194,55 @@ func (n *Node) leave() { n.life.RUnlock() }
 // calls fail with ErrStopped; Close itself may be called again.  It waits for no reader of events: their
 // channels still give what is left.
 func (n *Node) Close() error {
+	if n.owner != nil {
+		return n.owner.Close()
+	}
 	n.once.Do(func() {
-		n.life.Lock()
-		n.closed = true
-		close(n.ended)
-		n.life.Unlock()
-		n.tasks.Wait()
+		n.refuseCalls()
 		if code := C.wkim_node_stop(n.c, stopMs); code < 0 {
 			n.err = &Error{Code: Code(code), Text: "the node did not stop in time"}
 		}
-		n.events.end()
-		if unread := n.events.unread.Load(); unread > 0 {
-			n.log.Printf("wkim: warning: %d events were dropped: the context of their reader had ended", unread)
-		}
-		n.calls.queue.close()
-		if n.offers != nil {
-			n.offers.close() // only now, or AdmitOnFailure would accept for the handlers that this ends
-		}
-		n.answers.Wait()
-		n.calls.end()
-		n.calls.queue.free()
-		n.events.queue.free()
-		if n.offers != nil {
-			n.offers.free()
-		}
+		n.detach()
 		C.wkim_node_free(n.c)
-		if n.lines != nil {
-			n.lines.close()
-		}
+		n.closeLog()
 	})
 	return n.err
+}
+
+// refuseCalls waits for the running calls of the library and makes later ones fail.
+func (n *Node) refuseCalls() {
+	n.life.Lock()
+	if !n.closed {
+		n.closed = true
+		close(n.ended)
+	}
+	n.life.Unlock()
+	n.tasks.Wait()
+}
+
+// detach ends the goroutines and frees the queues of a stopped node.
+func (n *Node) detach() {
+	n.events.end()
+	if unread := n.events.unread.Load(); unread > 0 {
+		n.log.Printf("wkim: warning: %d events were dropped: the context of their reader had ended", unread)
+	}
+	n.calls.queue.close()
+	if n.offers != nil {
+		n.offers.close() // only now, or AdmitOnFailure would accept for the handlers that this ends
+	}
+	n.answers.Wait()
+	n.calls.end()
+	n.calls.queue.free()
+	n.events.queue.free()
+	if n.offers != nil {
+		n.offers.free()
+	}
+	if n.dispatcher != nil {
+		n.dispatcher.close()
+	}
+	if n.discovery != nil {
+		freeUserData(n.discovery)
+	}
 }
 
 // Metrics are all figures of the node in the text form of Prometheus.

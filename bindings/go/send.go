@@ -19,6 +19,7 @@ type Outgoing struct {
 	Topic       string
 	Flags       uint8
 	Expire      time.Duration // rounded up to seconds; 0: never
+	Setting     uint8         // the protocol's setting bits, such as SettingStream
 }
 
 // Sent says where a message was stored.
@@ -45,7 +46,7 @@ func (m *Outgoing) row() C.native_row {
 	return C.native_row{from_n: C.size_t(len(m.From)), to_n: C.size_t(len(m.To.ID)),
 		no_n: C.size_t(len(m.ClientMsgNo)), topic_n: C.size_t(len(m.Topic)), payload_n: C.size_t(len(m.Payload)),
 		expire_s: C.uint32_t((m.Expire + time.Second - 1) / time.Second), channel_type: C.uint8_t(m.To.Type),
-		flags: C.uint8_t(m.Flags)}
+		flags: C.uint8_t(m.Flags), setting: C.uint8_t(m.Setting)}
 }
 
 // Send returns when the message is on disk.

@@ -65,3 +65,36 @@ func (n *Node) Unread(ctx context.Context, uid string) (Unread, error) {
 		return Unread{uint64(u.messages), uint64(u.conversations)}
 	})
 }
+
+// SystemUID is the sender of messages that name no sender.
+const SystemUID = C.WKIM_SYSTEM_UID
+
+// AddSystemUsers makes uids system accounts, which may send to a channel without being on its lists.
+func (n *Node) AddSystemUsers(ctx context.Context, uids ...string) error {
+	return n.changeSystemUsers(ctx, true, uids)
+}
+
+// RemoveSystemUsers undoes AddSystemUsers.
+func (n *Node) RemoveSystemUsers(ctx context.Context, uids ...string) error {
+	return n.changeSystemUsers(ctx, false, uids)
+}
+
+func (n *Node) changeSystemUsers(ctx context.Context, add bool, uids []string) error {
+	return n.exec(ctx, func(a *arguments) C.int {
+		return C.wkim_user_system_change(n.c, flag(add), a.texts(uids), C.size_t(len(uids)), a.queue, a.tag)
+	})
+}
+
+// SystemUsers returns the system accounts.
+func (n *Node) SystemUsers(ctx context.Context) ([]string, error) {
+	return call(ctx, n, request(func(a *arguments) C.int {
+		return C.wkim_user_system_list(n.c, a.queue, a.tag)
+	}), each(func(r *C.wkim_reply, i C.size_t) string { return text(C.wkim_reply_name(r, i)) }))
+}
+
+// ValidUID reports whether a user may have this name (wkim/id.h has the rules).
+func ValidUID(uid string) bool {
+	var a arguments
+	defer a.free()
+	return C.wkim_uid_check(a.text(uid)) == C.WKIM_ID_FINE
+}

@@ -1,0 +1,154 @@
+package wkim
+
+// #include "native.h"
+import "C"
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"unsafe"
+)
+
+// ServiceOptions configures a Service. Options overrides the environment, which overrides the file.
+// Options.DataDir is optional here: it defaults to a folder under the key rootDir.
+type ServiceOptions struct {
+	Options
+	ConfigFile  string // path of a wk.yaml; empty for none
+	Environment bool   // also read the WK_ variables
+	DemoDir     string // folder that holds the built demo page; empty keeps the demo port closed
+}
+
+// Service is a Node with everything that wk.yaml describes: client listeners, the HTTP API, the
+// console, metrics and webhook delivery. Closing it or its Node stops all of that.
+type Service struct {
+	*Node
+
+	options ServiceOptions
+	user    unsafe.Pointer
+
+	mu         sync.Mutex // held during every call of wkim_service_*, and so in prepare and release
+	service    *C.wkim_service
+	config     *C.wkim_config
+	prepareErr error
+	closeErr   error
+}
+
+// StartService starts a service and returns when it serves clients. In a cluster that needs a
+// majority, so start the services of one process in separate goroutines.
+func StartService(ctx context.Context, o ServiceOptions) (*Service, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	if _, err := terminated(o.DemoDir); err != nil {
+		return nil, err
+	}
+	config, warnings, err := loadConfig(o)
+	if err != nil {
+		return nil, err
+	}
+	s := &Service{options: o, config: config}
+	s.user = newUserData(s)
+	native := C.wkim_service_options{size: C.sizeof_wkim_service_options, prepare: prepareCallback,
+		release: releaseCallback, user: s.user, config_warnings: C.uint64_t(warnings)}
+	if o.DemoDir != "" {
+		native.demo_dir = C.CString(o.DemoDir)
+		defer C.free(unsafe.Pointer(native.demo_dir))
+	}
+	var service *C.wkim_service
+	if err := failure(checked(func() C.int { return C.wkim_service_new(&service, config, &native) })); err != nil {
+		s.free()
+		return nil, err
+	}
+	s.service = service
+	if err := s.waitStarted(ctx); err != nil {
+		s.Close()
+		return nil, err
+	}
+	return s, nil
+}
+
+func (s *Service) waitStarted(ctx context.Context) error {
+	for {
+		err := s.locked(func() C.int { return C.wkim_service_start(s.service, lookMs) })
+		switch {
+		case s.prepareErr != nil:
+			return s.prepareErr
+		case err == nil:
+			return s.listenAll(ctx, s.options.Listen)
+		case !errors.Is(err, ErrAgain):
+			return err
+		case ctx.Err() != nil:
+			return fmt.Errorf("%v: %w", err, ctx.Err())
+		}
+	}
+}
+
+func (s *Service) locked(do func() C.int) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.service == nil {
+		return stopped()
+	}
+	return failure(checked(do))
+}
+
+// prepare wraps a new node. The service replaces its first node when that joins a cluster.
+func (s *Service) prepare(native *C.wkim_node) C.int {
+	o := s.options.Options
+	if o.LogLevel == 0 {
+		o.LogLevel = LogLevel(configInt(s.config, "logger.level"))
+	}
+	if s.Node, s.prepareErr = wrapNode(native, o); s.prepareErr == nil {
+		s.Node.owner = s
+		s.prepareErr = s.Node.startHandlers(o, s.config)
+	}
+	if s.prepareErr != nil {
+		return C.WKIM_EINVAL
+	}
+	return C.WKIM_OK
+}
+
+func (s *Service) release() {
+	if s.Node != nil {
+		s.Node.refuseCalls()
+		s.Node.detach()
+		s.Node.closeLog()
+	}
+}
+
+// Reload reads the configuration and the certificates again, and applies the keys that can change
+// at run time. If the configuration is invalid, it fails with ErrConfig and no key changes.
+func (s *Service) Reload(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	config, _, err := loadConfig(s.options)
+	if err != nil {
+		return err
+	}
+	defer C.wkim_config_free(config)
+	return s.locked(func() C.int { return C.wkim_service_reload(s.service, config) })
+}
+
+// Close closes the ports, finishes the running HTTP requests and stops the node as Node.Close does.
+func (s *Service) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.service != nil {
+		if s.Node != nil {
+			s.Node.refuseCalls()
+		}
+		s.closeErr = failure(checked(func() C.int { return C.wkim_service_stop(s.service, stopMs) }))
+		s.free()
+	}
+	return s.closeErr
+}
+
+func (s *Service) free() {
+	C.wkim_service_free(s.service)
+	C.wkim_config_free(s.config)
+	freeUserData(s.user)
+	s.service, s.config, s.user = nil, nil, nil
+}

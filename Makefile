@@ -239,7 +239,7 @@ install: deps ## install what is missing, build, install all of it (PREFIX, SYSC
 
 install-lib: lib
 	install -d $(AT)/include/wkim/sys $(AT)/lib/pkgconfig
-	install -m 644 include/wkim/*.h bindings/cpp/wkim.hpp $(AT)/include/wkim/
+	install -m 644 include/wkim/*.h bindings/cpp/*.hpp $(AT)/include/wkim/
 	install -m 644 include/wkim/sys/*.h $(AT)/include/wkim/sys/
 	install -m 644 $(B)/libwkim.a $(AT)/lib/
 	install -m 755 $(B)/libwkim.so.$(VERSION) $(AT)/lib/

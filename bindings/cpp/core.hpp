@@ -1,11 +1,6 @@
-// libwkim for C++20: #include <wkim/wkim.hpp>.  All is inline, so the ABI is that of the C library,
-// whose headers tell limits and error codes.  It also compiles without exceptions and RTTI.
-//
-// Arguments are copied before a call returns; results own their bytes.
-// Threads: a Node, with its Calls, is used by one thread at a time; Node::caller() is for others.
-// Callbacks and coroutines run only within poll(), run() and close(), on the thread that is there.
-#ifndef WKIM_WKIM_HPP
-#define WKIM_WKIM_HPP
+// Results, calls and the event loop of the C++ binding. Programs include <wkim/wkim.hpp>.
+#ifndef WKIM_CORE_HPP
+#define WKIM_CORE_HPP
 
 #include <sys/epoll.h>
 #include <unistd.h>
@@ -133,6 +128,10 @@ struct Channel {
 };
 inline Channel person(std::string_view uid) { return {uid, WKIM_CHANNEL_PERSON}; }
 inline Channel group(std::string_view id) { return {id, WKIM_CHANNEL_GROUP}; }
+inline bool valid_channel_id(std::string_view id)
+{
+    return wkim_channel_name_check(slice(id)) == WKIM_ID_FINE;
+}
 
 struct Outgoing {
     std::string_view from{}; // empty: the system account
@@ -175,6 +174,7 @@ struct Message {
     ChannelName to; // as its sender names it
     std::string payload, client_msg_no, topic;
     uint8_t flags;  // enum wkim_flag
+    std::string events{}; // wkim_message.events; stream_text() reads it
 };
 struct Conversation {
     ChannelName channel;
@@ -261,7 +261,7 @@ inline Message message(const wkim_message &m)
     const wkim_slice peer = wkim_channel_id_peer(&id, m.from_uid);
     return {m.message_id,     m.message_seq, m.timestamp_ms,
             text(m.from_uid), {text(peer.n ? peer : id.base), m.channel_type},
-            text(m.payload),  text(m.client_msg_no), text(m.topic), m.flags};
+            text(m.payload),  text(m.client_msg_no), text(m.topic), m.flags, text(m.events)};
 }
 
 // The i-th element of a list, and below a whole answer: one overload for each type of result.
@@ -301,16 +301,37 @@ inline void read(Reply &r, Sent &out)
     const wkim_sent *s = wkim_reply_sent(r.get());
     out = {s->message_id, s->message_seq, text(s->client_msg_no)};
 }
-template <class T> void read(Reply &r, Page<T> &out)
+inline void read(Reply &r, wkim_newest &out) { out = *wkim_reply_newest(r.get()); }
+inline void read(Reply &r, wkim_deleted &out) { out = *wkim_reply_deleted(r.get()); }
+inline void read(Reply &r, wkim_history &out) { out = *wkim_reply_history(r.get()); }
+inline void read(Reply &r, std::optional<Message> &out)
 {
-    out.resize(wkim_reply_count(r.get()));
+    if (const wkim_message *m = wkim_reply_message(r.get(), 0))
+        out = message(*m);
+}
+// The result types of the other headers bring a static from_reply().
+template <class T, class = decltype(&T::from_reply)> void read(Reply &r, T &out)
+{
+    out = T::from_reply(r.get());
+}
+template <class T, class = decltype(&T::from_reply)>
+void read(const wkim_reply *r, size_t i, T &out)
+{
+    out = T::from_reply(r, i);
+}
+template <class T> Page<T> read_page(const wkim_reply *r)
+{
+    Page<T> out;
+    out.resize(wkim_reply_count(r));
     for (size_t i = 0; i < out.size(); i++)
-        read(r.get(), i, out[i]);
-    if (const wkim_page *page = wkim_reply_page(r.get())) {
+        read(r, i, out[i]);
+    if (const wkim_page *page = wkim_reply_page(r)) {
         out.more = page->more;
         out.cursor = text(page->cursor);
     }
+    return out;
 }
+template <class T> void read(Reply &r, Page<T> &out) { out = read_page<T>(r.get()); }
 
 struct Pending {
     Reply reply;
@@ -344,10 +365,10 @@ struct Loop {
     static constexpr size_t turn = 512; // replies taken at once
 
     std::shared_ptr<wkim_node> node;    // null: closed
-    bool stops_node = false;
+    std::function<Result<>()> stop_node; // set for a Node, not for its other Callers
     bool in_handler = false;
     Queue answers, events;
-    Queue offers;                       // null without handlers; they wait behind no event
+    Queue offers;                       // and hooks, or null; they wait behind no event
     std::shared_ptr<End> end = std::make_shared<End>();
     const pid_t owner = getpid();
     int fd = -1;                        // epoll of all queues
@@ -480,9 +501,9 @@ struct Loop {
         const std::shared_ptr<wkim_node> last = std::move(node);
         if (!last)
             return Done{};
-        Result<> stopped = check(stops_node ? wkim_node_stop(last.get(), 10000) : WKIM_OK);
+        Result<> stopped = stop_node ? stop_node() : Done{};
         epoll_ctl(fd, EPOLL_CTL_DEL, wkim_queue_fd(end->bell.get()), nullptr);
-        if (stops_node) {
+        if (stop_node) {
             end->came = true;
             wkim_queue_wake(end->bell.get());
         }
@@ -656,6 +677,11 @@ public:
                                   loop_->next_tag);
         return {loop_, code == WKIM_OK ? Error{} : Error::last(code)};
     }
+    // Any C call that takes the node and returns a code at once.
+    template <class F, class... A> Result<> now(F function, A... arguments) const
+    {
+        return native() ? check(function(native(), arguments...)) : detail::closed();
+    }
 
     Call<Sent> send(const Outgoing &message)
     {
@@ -695,6 +721,9 @@ public:
     {
         return call<wkim_channel_info>(wkim_channel_get, c.id, c.kind());
     }
+    // A disbanded channel refuses messages. Purging also deletes its lists and messages.
+    Call<> disband_channel(Channel c) { return call<Done>(wkim_channel_delete, c.id, c.kind(), 0); }
+    Call<> purge_channel(Channel c) { return call<Done>(wkim_channel_delete, c.id, c.kind(), 1); }
     Call<Page<ChannelName>> channels(std::string_view cursor = {}, uint32_t limit = 0)
     {
         return call<Page<ChannelName>>(wkim_channels, cursor, limit);
@@ -706,6 +735,11 @@ public:
     Call<> remove_members(Channel c, const Uids &uids, wkim_list list = WKIM_LIST_SUBSCRIBER)
     {
         return change_list(c, uids, list, WKIM_LIST_OP_REMOVE);
+    }
+    Call<> set_members(Channel c, const Uids &uids, wkim_list list = WKIM_LIST_SUBSCRIBER)
+    {
+        const wkim_list_op op = uids.slices.empty() ? WKIM_LIST_OP_CLEAR : WKIM_LIST_OP_SET;
+        return change_list(c, uids, list, op);
     }
     Call<bool> is_member(Channel c, std::string_view uid, wkim_list list = WKIM_LIST_SUBSCRIBER)
     {
@@ -762,6 +796,12 @@ public:
     {
         return now(wkim_node_configure, key.c_str(), value.c_str());
     }
+    Result<wkim_node_stats> stats() const
+    {
+        wkim_node_stats counters = WKIM_INIT(wkim_node_stats);
+        const Result<> r = now(wkim_node_stats_get, &counters);
+        return r ? Result<wkim_node_stats>(counters) : r.error();
+    }
     Result<std::string> metrics() const // for Prometheus
     {
         char *text = nullptr;
@@ -777,10 +817,6 @@ protected:
     {
         return loop_ ? std::shared_ptr(loop_)->close(with_events) : Done{};
     }
-    template <class F, class... A> Result<> now(F function, A... arguments) const
-    {
-        return native() ? check(function(native(), arguments...)) : detail::closed();
-    }
     Call<> change_list(Channel c, const Uids &uids, wkim_list list, wkim_list_op op)
     {
         return call<Done>(wkim_channel_list_change, list, op, c.id, c.kind(), uids.slices.data(),
@@ -788,164 +824,6 @@ protected:
     }
     std::shared_ptr<detail::Loop> loop_;
 };
-
-// ---- the node -----------------------------------------------------------------------------------
-
-struct Options {
-    struct Key {
-        std::string name, value;
-    };
-    std::string data_dir{};
-    std::vector<Key> config{};             // as in wk.yaml: {{"tokenAuthOn", "true"}}
-    std::function<void(Offer)> on_login{}; // not set: only the node's own rules count
-    std::function<void(Offer)> on_send{};
-    Milliseconds admit_timeout{3000};
-    wkim_admit_fallback fallback = WKIM_FALLBACK_REFUSE;
-    std::function<void(LogLine)> on_log{}; // not set: the node's threads write to stderr
-    wkim_log_level log_level = WKIM_LOG_WARN;
-    Milliseconds ready_timeout{60000};
-};
-
-class Node : public Caller {
-public:
-    // Beyond so many events (or 256 MiB) that wait for poll() the oldest are dropped and logged.
-    static constexpr size_t events_max = 100000;
-
-    // Returns when the node serves.
-    static Result<Node> start(const Options &options)
-    {
-        for (int tries = 1;; tries++) { // who joins a cluster is told to begin anew: wkim/node.h
-            Node node;
-            const Result<> r = node.open(options);
-            if (r)
-                return node;
-            if (r.error().code != WKIM_EAGAIN || tries == 3)
-                return r.error();
-        }
-    }
-    // For another thread.  Any thread, while this one is not being closed.
-    Result<Caller> caller() const
-    {
-        Caller other;
-        other.loop_->node = loop_->node;
-        other.loop_->end = loop_->end;
-        const Result<> r = native() ? other.loop_->open() : detail::closed();
-        return r ? Result<Caller>(std::move(other)) : r.error();
-    }
-    // "tcp://host:port", "ws://...", with PEM files "tls://..." and "wss://...".  Gives the port.
-    Result<uint16_t> listen(const std::string &address, const std::string &cert_file = {},
-                            const std::string &key_file = {})
-    {
-        wkim_listen_options o = WKIM_INIT(wkim_listen_options);
-        uint16_t port = 0;
-        o.cert_file = cert_file.c_str();
-        o.key_file = key_file.c_str();
-        const Result<> r = now(wkim_node_listen, address.c_str(), &o, &port);
-        return r ? Result<uint16_t>(port) : r.error();
-    }
-    // Each replaces the function before it.
-    void on_message(std::invocable<Message> auto f) // stored from now on, the program's own too
-    {
-        subscribe(WKIM_EVENT_MESSAGE, [g = std::move(f)](Reply r) mutable {
-            if (const wkim_message *m = wkim_reply_message(r.get(), 0))
-                g(detail::message(*m));
-        });
-    }
-    void on_presence(std::invocable<Presence> auto f)
-    {
-        subscribe(WKIM_EVENT_ONLINE, [g = std::move(f)](Reply r) mutable {
-            const wkim_presence *p = wkim_reply_presence(r.get());
-            g(Presence{detail::text(p->uid), p->device_flag, p->online != 0});
-        });
-    }
-
-private:
-    Node() = default;
-    void handle(int kind, std::function<void(Reply)> f)
-    {
-        loop_->handlers[kind] = std::make_shared<decltype(f)>(std::move(f));
-    }
-    void subscribe(int kind, std::function<void(Reply)> f)
-    {
-        if (now(wkim_node_events, loop_->events.get(), event_mask_ |= 1u << kind, events_max))
-            handle(kind, std::move(f));
-    }
-    int make(const Options &o)
-    {
-        wkim_config *c = nullptr;
-        wkim_node *n = nullptr;
-        int code = wkim_config_new(&c);
-        const std::unique_ptr<wkim_config, Release<wkim_config_free>> owner(c);
-        const auto set = [&](const char *key, const std::string &value) {
-            code = code ? code : wkim_config_set(c, key, value.c_str(), WKIM_SOURCE_FLAG, nullptr);
-        };
-        set("dataDir", o.data_dir);
-        for (const Options::Key &key : o.config)
-            set(key.name.c_str(), key.value);
-        if (code == WKIM_OK && (code = wkim_node_new(&n, c)) == WKIM_OK)
-            loop_->node.reset(n, wkim_node_free);
-        loop_->stops_node = true;
-        return code;
-    }
-    int set_log(const Options &o)
-    {
-        const auto print = [](void *, int, const char *room, const char *event, const char *rest) {
-            std::fprintf(stderr, "wkim: %s %s %s\n", room, event, rest);
-        };
-        if (!o.on_log) {
-            wkim_node_set_log(native(), o.log_level, print, nullptr);
-            return WKIM_OK;
-        }
-        handle(WKIM_EVENT_LOG, [f = o.on_log](Reply r) {
-            using detail::text;
-            const wkim_log_line *l = wkim_reply_log(r.get());
-            f({l->level, text(l->room), text(l->event), text(l->fields), l->dropped});
-        });
-        // With room for the lines that tell of dropped events.
-        return wkim_node_set_log_queue(native(), o.log_level, loop_->events.get(), events_max + 64);
-    }
-    int set_admission(const Options &o)
-    {
-        wkim_admit_options a = WKIM_INIT(wkim_admit_options);
-        a.kinds = (o.on_login ? unsigned{WKIM_ADMIT_LOGIN} : 0) |
-                  (o.on_send ? unsigned{WKIM_ADMIT_SEND} : 0);
-        a.timeout_ms = static_cast<uint32_t>(detail::milliseconds(o.admit_timeout));
-        a.fallback = o.fallback;
-        handle(WKIM_EVENT_ADMIT, [on_login = o.on_login, on_send = o.on_send](Reply r) {
-            const bool login = wkim_reply_offer(r.get())->kind == WKIM_ADMIT_LOGIN;
-            (login ? on_login : on_send)(Offer(std::move(r)));
-        });
-        return a.kinds ? wkim_node_admit(native(), loop_->offers.get(), &a) : WKIM_OK;
-    }
-    Result<> open(const Options &o)
-    {
-        if (o.data_dir.empty())
-            return Error{WKIM_EINVAL, 0, "Options::data_dir is empty: name a folder"};
-        if (detail::has_nul(o.data_dir))
-            return detail::nul();
-        if (Result<> r = loop_->open(); !r)
-            return r;
-        if (Result<> r = o.on_login || o.on_send ? loop_->watch(loop_->offers) : Done{}; !r)
-            return r;
-        int code = make(o);
-        code = code ? code : set_log(o);
-        code = code ? code : set_admission(o);
-        code = code ? code : wkim_node_start(native());
-        code = code ? code : wkim_node_wait_ready(native(), detail::milliseconds(o.ready_timeout));
-        return check(code);
-    }
-    uint32_t event_mask_ = 0;
-};
-
-// Makes data_dir, which has no data yet, from a backup (wkim/backup.h).  Blocks.
-inline Result<wkim_backup> restore(const std::string &dir, const std::string &data_dir)
-{
-    if (detail::has_nul(dir) || detail::has_nul(data_dir))
-        return detail::nul();
-    wkim_backup found = WKIM_INIT(wkim_backup);
-    const Result<> r = check(wkim_backup_restore(dir.c_str(), data_dir.c_str(), &found));
-    return r ? Result<wkim_backup>(found) : r.error();
-}
 
 } // namespace wkim
 #endif

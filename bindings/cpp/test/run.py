@@ -1,4 +1,4 @@
-"""The C++ header as it is installed (make examples): its examples, with real clients, rules.cpp and exit.cpp.
+"""The C++ header as it is installed (make examples): its examples, with real clients, and the programs in this folder.
 
 usage: sh test/network.sh python3 bindings/cpp/test/run.py [NAME...]      ends with "N passed, N failed"
 """
@@ -20,7 +20,8 @@ import wkproto  # noqa: E402
 
 COMPILE = [*shlex.split(os.environ.get("CXX", "c++")), "-std=c++20", "-O0", "-pedantic", "-Wall", "-Wextra", "-Wshadow",
            "-Wconversion", "-Werror", "-pthread", "-I", STAGE / "include"]
-FLAGS = {"rules": ["-g1", "-fsanitize=address"], "embed": ["-fno-exceptions", "-fno-rtti"]}     # others: precompiled
+SANITIZED = ["-g1", "-fsanitize=address"]
+FLAGS = {"rules": SANITIZED, "features": SANITIZED, "embed": ["-fno-exceptions", "-fno-rtti"]}     # others: precompiled
 
 
 def build(source):
@@ -70,6 +71,11 @@ class Cpp(unittest.TestCase):
         done = subprocess.run(OUT / "rules", cwd=folder, timeout=120, text=True, stderr=subprocess.PIPE)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("2000 events were dropped", done.stderr)
+
+    def test_features(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        done = subprocess.run(OUT / "features", cwd=folder, timeout=240, text=True, stderr=subprocess.PIPE)
+        self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_a_global_node_serves_and_stops_during_exit(self):
         folder = self.enterContext(tempfile.TemporaryDirectory())

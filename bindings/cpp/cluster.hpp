@@ -1,0 +1,123 @@
+// Status and changes of the cluster (wkim/node.h). A single node is a cluster of one.
+#ifndef WKIM_CLUSTER_HPP
+#define WKIM_CLUSTER_HPP
+
+#include "core.hpp"
+#include "json.hpp"
+
+namespace wkim {
+
+struct ClusterStatus {
+    struct Member {
+        uint32_t id;
+        std::string state; // "joining", "active" or "leaving"
+        bool reachable;
+        uint32_t replicas, leads; // slots that it stores, and that it serves
+        std::string addresses;
+    };
+    struct Slot {
+        uint32_t id, leader;
+        std::vector<uint32_t> replicas{};
+    };
+    // An unfinished change or a fault.
+    struct Wait {
+        std::string key, text; // for programs, and for people
+        uint32_t node;         // 0 if it concerns no single node
+    };
+    uint32_t self, controller;
+    std::string json; // the full document, as in GET /cluster/status
+    std::vector<Member> nodes{};
+    std::vector<Slot> slots{};
+    std::vector<Wait> waits{};
+};
+
+class Cluster {
+public:
+    explicit Cluster(Caller &caller) : caller_(caller) {}
+
+    Result<ClusterStatus> status() const
+    {
+        char *text = nullptr;
+        const Result<> r = caller_.now(wkim_node_cluster, &text);
+        const std::unique_ptr<char, Release<wkim_text_free>> owner(text);
+        if (!text)
+            return r.error();
+        return parse(detail::Json(text));
+    }
+    // Whether this node can serve clients, for use in a readiness probe.
+    bool ready() const { return caller_.native() && wkim_node_ready(caller_.native()); }
+    // The feature level; 0 if the node is closed. Records need level 2.
+    uint32_t level() const { return caller_.native() ? wkim_node_level(caller_.native()) : 0; }
+    // Indexed by slot number. `path` is valid until the node is closed.
+    Result<std::vector<wkim_slot_info>> slot_health() const
+    {
+        if (!caller_.native())
+            return detail::closed();
+        uint32_t total = 0;
+        wkim_node_slots_ready(caller_.native(), &total);
+        std::vector<wkim_slot_info> slots(total, WKIM_INIT(wkim_slot_info));
+        for (uint32_t i = 0; i < total; i++) {
+            if (const Result<> r = caller_.now(wkim_node_slot, i, &slots[i]); !r)
+                return r.error();
+        }
+        return slots;
+    }
+
+    // A change is answered once it is accepted, and status() shows its progress. See enum
+    // wkim_cluster_change.
+    Call<> drain(uint32_t node) { return change(WKIM_CLUSTER_LEAVE, node); }
+    Call<> cancel_drain(uint32_t node) { return change(WKIM_CLUSTER_STAY, node); }
+    Call<> remove(uint32_t node) { return change(WKIM_CLUSTER_REMOVE, node); }
+    Call<> discard(uint32_t node) { return change(WKIM_CLUSTER_DISCARD, node); }
+    Call<> set_leader(uint32_t slot, uint32_t node)
+    {
+        return change(WKIM_CLUSTER_LEAD, node, slot);
+    }
+    Call<> move_replica(uint32_t slot, uint32_t from, uint32_t to)
+    {
+        return change(WKIM_CLUSTER_MOVE, from, slot, to);
+    }
+    Call<> upgrade() { return change(WKIM_CLUSTER_UPGRADE, 0); }
+
+    // Asks all discovery providers now, for example after a watch saw a change.
+    void refresh_discovery()
+    {
+        if (caller_.native())
+            wkim_node_discovery_changed(caller_.native());
+    }
+    // Options::discover is named "application". Names are valid until the node is closed.
+    std::vector<wkim_discovery_info> discovery_providers() const
+    {
+        std::vector<wkim_discovery_info> all;
+        wkim_discovery_info info = WKIM_INIT(wkim_discovery_info);
+        for (uint32_t i = 0; caller_.now(wkim_node_discovery_info, i, &info); i++)
+            all.push_back(info);
+        return all;
+    }
+
+private:
+    Call<> change(wkim_cluster_change what, uint32_t node, uint32_t slot = 0, uint32_t to = 0)
+    {
+        return caller_.call<Done>(wkim_node_cluster_change, what, node, slot, to);
+    }
+    static ClusterStatus parse(detail::Json root)
+    {
+        const auto number = [](detail::Json value) { return value.number<uint32_t>(); };
+        ClusterStatus out{number(root["node"]), number(root["controller"]), root.raw()};
+        for (const detail::Json &n : root["nodes"].items())
+            out.nodes.push_back({number(n["id"]), n["state"].text(), n["linked"].is_true(),
+                                 number(n["replicas"]), number(n["leads"]), n["addresses"].text()});
+        for (const detail::Json &s : root["slots"].items()) {
+            out.slots.push_back({number(s["id"]), number(s["leader"])});
+            for (const detail::Json &replica : s["replicas"].items())
+                out.slots.back().replicas.push_back(number(replica));
+        }
+        for (const detail::Json &w : root["waits"].items())
+            out.waits.push_back({w["key"].text(), w["text"].text(), number(w["node"])});
+        return out;
+    }
+    Caller &caller_;
+};
+
+} // namespace wkim
+#endif

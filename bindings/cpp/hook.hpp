@@ -1,0 +1,124 @@
+// Webhook events as callbacks (wkim/hook.h).
+#ifndef WKIM_HOOK_HPP
+#define WKIM_HOOK_HPP
+
+#include "core.hpp"
+#include "json.hpp"
+
+namespace wkim {
+
+// Call done() when the event is handled, now or later and on any thread. If a HookAck is destroyed
+// without it, the event comes again. While one is open, the data directory stays locked.
+class HookAck {
+public:
+    HookAck(Reply reply, std::shared_ptr<wkim_node> node)
+        : open_(new Open{std::move(node), std::move(reply)})
+    {
+    }
+    void done()
+    {
+        if (const auto open = std::exchange(open_, nullptr))
+            wkim_hook_answer(open->reply.release(), 1);
+    }
+
+private:
+    struct Open {
+        std::shared_ptr<wkim_node> node; // must outlive the reply
+        Reply reply;
+    };
+    std::unique_ptr<Open> open_;
+};
+
+// These run within poll(). Unlike Node::on_message they are durable: an event is delivered again,
+// also after a restart or on another node, until it is acknowledged. Every node needs the same
+// hooks.
+struct Hooks {
+    // msg.offline: a message and the recipients who were not connected.
+    std::function<void(Message, std::vector<std::string>, HookAck)> offline{};
+    // msg.notify: every stored message, in batches.
+    std::function<void(std::vector<Message>, HookAck)> stored{};
+    // user.onlinestatus: logins and disconnects, in batches.
+    std::function<void(std::vector<Presence>, HookAck)> presence{};
+    // The name and JSON body of an event that is no longer retried. By default they go to stderr.
+    std::function<void(std::string, std::string)> given_up{};
+};
+
+namespace detail {
+
+// The value for webhook.focusEvents.
+inline std::string hook_events(const Hooks &hooks)
+{
+    return std::string(hooks.offline ? "msg.offline " : "") + (hooks.stored ? "msg.notify " : "") +
+           (hooks.presence ? "user.onlinestatus" : "");
+}
+
+inline Message hook_message(Json json)
+{
+    const Json header = json["header"];
+    const std::string from = json["from_uid"].text(), channel = json["channel_id"].text();
+    wkim_channel_id id;
+    wkim_channel_id_read(&id, json["channel_type"].number<uint8_t>(), slice(channel));
+    const int flags = (header["no_persist"].is_true() ? WKIM_FLAG_NO_PERSIST : 0) |
+                      (header["red_dot"].is_true() ? WKIM_FLAG_RED_DOT : 0) |
+                      (header["sync_once"].is_true() ? WKIM_FLAG_SYNC_ONCE : 0);
+    return {.id = json["message_id"].number<int64_t>(),
+            .seq = json["message_seq"].number(),
+            .unix_ms = json["timestamp"].number() * 1000,
+            .from = from.empty() ? WKIM_SYSTEM_UID : from,
+            .to = {text(id.base), id.channel_type},
+            .payload = json["payload"].base64(),
+            .client_msg_no = json["client_msg_no"].text(),
+            .topic = json["topic"].text(),
+            .flags = static_cast<uint8_t>(flags)};
+}
+
+// A row is uid-device-online-connection-deviceCount-userCount. The uid may contain hyphens.
+inline Presence hook_presence(Json json)
+{
+    std::string row = json.text();
+    uint8_t numbers[5] = {};
+    for (size_t i = std::size(numbers); i > 0; i--) {
+        const size_t hyphen = row.rfind('-');
+        numbers[i - 1] = Json(row.substr(hyphen + 1)).number<uint8_t>();
+        row = row.substr(0, hyphen);
+    }
+    return {row, numbers[0], numbers[1] != 0};
+}
+
+template <class F> auto each_item(Json array, F convert)
+{
+    std::vector<std::invoke_result_t<F, Json>> out;
+    for (const Json &item : array.items())
+        out.push_back(std::invoke(convert, item));
+    return out;
+}
+
+inline void run_hook(const Hooks &hooks, Reply reply, std::shared_ptr<wkim_node> node)
+{
+    const wkim_hook_request *request = wkim_reply_hook(reply.get());
+    if (!request)
+        return; // out of memory: the node tries again
+    HookAck ack(std::move(reply), std::move(node));
+    const std::string event = text(request->event);
+    const Json body(view(request->body));
+    if (request->dead) {
+        if (hooks.given_up)
+            hooks.given_up(event, body.raw());
+        else
+            std::fprintf(stderr, "wkim: gave up on %s: %s\n", event.c_str(), body.raw().c_str());
+        ack.done();
+    } else if (event == "msg.offline" && hooks.offline) {
+        hooks.offline(hook_message(body), each_item(body["to_uids"], &Json::text), std::move(ack));
+    } else if (event == "msg.notify" && hooks.stored) {
+        hooks.stored(each_item(body, hook_message), std::move(ack));
+    } else if (event == "user.onlinestatus" && hooks.presence) {
+        hooks.presence(each_item(body, hook_presence), std::move(ack));
+    } else {
+        ack.done();
+    }
+}
+
+} // namespace detail
+
+} // namespace wkim
+#endif

@@ -1,0 +1,304 @@
+// Starting a node, and its listeners and event handlers (wkim/node.h).
+#ifndef WKIM_NODE_HPP
+#define WKIM_NODE_HPP
+
+#include "core.hpp"
+#include "hook.hpp"
+#include "provider.hpp"
+
+namespace wkim {
+
+struct Options {
+    struct Key {
+        std::string name, value;
+    };
+    std::string data_dir{};
+    std::vector<Key> config{};             // as in wk.yaml: {{"tokenAuthOn", "true"}}
+    std::function<void(Offer)> on_login{}; // not set: only the node's own rules count
+    std::function<void(Offer)> on_send{};
+    Milliseconds admit_timeout{3000};
+    wkim_admit_fallback fallback = WKIM_FALLBACK_REFUSE;
+    std::function<void(LogLine)> on_log{}; // not set: the node's threads write to stderr
+    wkim_log_level log_level = WKIM_LOG_WARN;
+    Milliseconds ready_timeout{60000};
+    Hooks hooks{};
+    DataSource data_source{};
+    Discover discover{};
+};
+
+namespace detail {
+
+using Config = std::unique_ptr<wkim_config, Release<wkim_config_free>>;
+
+inline Result<Config> make_config(const Options &o)
+{
+    if (has_nul(o.data_dir))
+        return nul();
+    if (o.data_source.channel_flags && !o.data_source.members)
+        return Error{WKIM_EINVAL, 0, "DataSource::channel_flags requires DataSource::members"};
+    wkim_config *c = nullptr;
+    int code = wkim_config_new(&c);
+    Config config(c);
+    const auto set = [&](const char *key, const std::string &value) {
+        code = code ? code : wkim_config_set(c, key, value.c_str(), WKIM_SOURCE_FLAG, nullptr);
+    };
+    if (!o.data_dir.empty())
+        set("dataDir", o.data_dir);
+    for (const Options::Key &key : o.config)
+        set(key.name.c_str(), key.value);
+    if (const std::string events = hook_events(o.hooks); !events.empty()) {
+        set("webhook.inProcess", "true");
+        set("webhook.focusEvents", events);
+        set("channel.subscriberCompressOfCount", "0"); // Hooks::offline takes the plain list
+    }
+    if (o.data_source.members || o.data_source.system_accounts)
+        set("datasource.inProcess", "true");
+    if (o.data_source.members)
+        set("datasource.membersOn", "true");
+    if (o.data_source.channel_flags)
+        set("datasource.channelInfoOn", "true");
+    return code ? Error::last(code) : Result<Config>(std::move(config));
+}
+
+// Owns a plain node or a service, and what has to live as long. All Callers share it.
+struct Runtime {
+    static constexpr int stop_ms = 10000;
+
+    wkim_node *node = nullptr;
+    wkim_service *service = nullptr;
+    std::function<int(wkim_node *)> prepare; // set while a service starts
+    wkim_queue *hook_requests = nullptr;     // borrowed until release()
+    std::unique_ptr<DataSourceThread> data_source;
+    Discover discover;
+    const pid_t owner = getpid();
+
+    ~Runtime()
+    {
+        if (owner != getpid()) { // a forked child has no thread to join
+            [[maybe_unused]] const auto *abandoned = data_source.release();
+            return;
+        }
+        wkim_service_free(service);
+        wkim_node_free(node);
+    }
+    Result<> stop()
+    {
+        Result<> stopped =
+            check(service ? wkim_service_stop(service, stop_ms) : wkim_node_stop(node, stop_ms));
+        release();
+        return stopped;
+    }
+    // A stopped node needs its requests back before it is freed.
+    void release()
+    {
+        data_source.reset();
+        wkim_queue *queue = std::exchange(hook_requests, nullptr);
+        for (wkim_reply *r = nullptr; queue && wkim_queue_next(queue, &r, 0) == WKIM_OK;)
+            wkim_reply_free(r);
+    }
+};
+
+} // namespace detail
+
+class Node : public Caller {
+public:
+    // Beyond so many events (or 256 MiB) that wait for poll() the oldest are dropped and logged.
+    static constexpr size_t events_max = 100000;
+
+    // Returns when the node serves.
+    static Result<Node> start(const Options &options)
+    {
+        for (int tries = 1;; tries++) { // who joins a cluster is told to begin anew: wkim/node.h
+            Node node;
+            const Result<> r = node.open(options);
+            if (r)
+                return node;
+            if (r.error().code != WKIM_EAGAIN || tries == 3)
+                return r.error();
+        }
+    }
+    // For another thread.  Any thread, while this one is not being closed.
+    Result<Caller> caller() const
+    {
+        Caller other;
+        other.loop_->node = loop_->node;
+        other.loop_->end = loop_->end;
+        const Result<> r = native() ? other.loop_->open() : detail::closed();
+        return r ? Result<Caller>(std::move(other)) : r.error();
+    }
+    // "tcp://host:port", "ws://...", with PEM files "tls://..." and "wss://...".  Gives the port.
+    Result<uint16_t> listen(const std::string &address, const std::string &cert_file = {},
+                            const std::string &key_file = {})
+    {
+        wkim_listen_options o = WKIM_INIT(wkim_listen_options);
+        uint16_t port = 0;
+        o.cert_file = cert_file.c_str();
+        o.key_file = key_file.c_str();
+        const Result<> r = now(wkim_node_listen, address.c_str(), &o, &port);
+        return r ? Result<uint16_t>(port) : r.error();
+    }
+    // Hands a connected socket to the node. After a failure it still belongs to the caller.
+    Result<> attach(int socket, const std::string &remote = {})
+    {
+        return now(wkim_node_attach, socket, 0, remote.empty() ? nullptr : remote.c_str(), 0u);
+    }
+    Result<> reload_certificates() { return now(wkim_node_listen_reload); }
+    // Connected clients stay.
+    void close_listeners()
+    {
+        if (native())
+            wkim_node_listen_close(native());
+    }
+    void set_log_level(wkim_log_level level)
+    {
+        if (native())
+            wkim_node_set_log_level(native(), level);
+    }
+    // Each replaces the function before it.
+    void on_message(std::invocable<Message> auto f) // stored from now on, the program's own too
+    {
+        subscribe(WKIM_EVENT_MESSAGE, [g = std::move(f)](Reply r) mutable {
+            if (const wkim_message *m = wkim_reply_message(r.get(), 0))
+                g(detail::message(*m));
+        });
+    }
+    void on_presence(std::invocable<Presence> auto f)
+    {
+        subscribe(WKIM_EVENT_ONLINE, [g = std::move(f)](Reply r) mutable {
+            const wkim_presence *p = wkim_reply_presence(r.get());
+            g(Presence{detail::text(p->uid), p->device_flag, p->online != 0});
+        });
+    }
+
+private:
+    friend class Service;
+    Node() = default;
+    void handle(int kind, std::function<void(Reply)> f)
+    {
+        loop_->handlers[kind] = std::make_shared<decltype(f)>(std::move(f));
+    }
+    void subscribe(int kind, std::function<void(Reply)> f)
+    {
+        if (now(wkim_node_events, loop_->events.get(), event_mask_ |= 1u << kind, events_max))
+            handle(kind, std::move(f));
+    }
+    int set_log(const Options &o)
+    {
+        const auto print = [](void *, int, const char *room, const char *event, const char *rest) {
+            std::fprintf(stderr, "wkim: %s %s %s\n", room, event, rest);
+        };
+        if (!o.on_log) {
+            wkim_node_set_log(native(), o.log_level, print, nullptr);
+            return WKIM_OK;
+        }
+        handle(WKIM_EVENT_LOG, [f = o.on_log](Reply r) {
+            using detail::text;
+            const wkim_log_line *l = wkim_reply_log(r.get());
+            f({l->level, text(l->room), text(l->event), text(l->fields), l->dropped});
+        });
+        // With room for the lines that tell of dropped events.
+        return wkim_node_set_log_queue(native(), o.log_level, loop_->events.get(), events_max + 64);
+    }
+    int set_admission(const Options &o)
+    {
+        wkim_admit_options a = WKIM_INIT(wkim_admit_options);
+        a.kinds = (o.on_login ? unsigned{WKIM_ADMIT_LOGIN} : 0) |
+                  (o.on_send ? unsigned{WKIM_ADMIT_SEND} : 0);
+        a.timeout_ms = static_cast<uint32_t>(detail::milliseconds(o.admit_timeout));
+        a.fallback = o.fallback;
+        handle(WKIM_EVENT_ADMIT, [on_login = o.on_login, on_send = o.on_send](Reply r) {
+            const bool login = wkim_reply_offer(r.get())->kind == WKIM_ADMIT_LOGIN;
+            (login ? on_login : on_send)(Offer(std::move(r)));
+        });
+        return a.kinds ? wkim_node_admit(native(), loop_->offers.get(), &a) : WKIM_OK;
+    }
+    int set_hooks(detail::Runtime &runtime, const Options &o)
+    {
+        if (detail::hook_events(o.hooks).empty())
+            return WKIM_OK;
+        handle(WKIM_EVENT_HOOK, [hooks = o.hooks, loop = loop_.get()](Reply r) {
+            detail::run_hook(hooks, std::move(r), loop->node);
+        });
+        runtime.hook_requests = loop_->offers.get();
+        return wkim_node_hooks(native(), runtime.hook_requests);
+    }
+    int set_data_source(detail::Runtime &runtime, const Options &o)
+    {
+        if (!o.data_source.members && !o.data_source.system_accounts)
+            return WKIM_OK;
+        wkim_queue *queue = nullptr;
+        if (const int code = wkim_queue_new(&queue))
+            return code;
+        runtime.data_source =
+            std::make_unique<detail::DataSourceThread>(o.data_source, detail::Queue(queue));
+        return wkim_node_datasource(native(), queue);
+    }
+    int set_discovery(detail::Runtime &runtime, const Options &o)
+    {
+        if (!o.discover)
+            return WKIM_OK;
+        runtime.discover = o.discover;
+        return wkim_node_discovery(native(), "application", detail::run_discover,
+                                   &runtime.discover);
+    }
+    // Adopts a node that has not started yet, and connects the functions of o to it.
+    int prepare(const std::shared_ptr<detail::Runtime> &runtime, wkim_node *n, const Options &o)
+    {
+        loop_->node = std::shared_ptr<wkim_node>(runtime, n);
+        loop_->stop_node = [owner = runtime.get()] { return owner->stop(); };
+        int code = set_log(o);
+        code = code ? code : set_admission(o);
+        code = code ? code : set_hooks(*runtime, o);
+        code = code ? code : set_data_source(*runtime, o);
+        return code ? code : set_discovery(*runtime, o);
+    }
+    Result<> open_queues(const Options &o)
+    {
+        if (Result<> r = loop_->open(); !r)
+            return r;
+        const bool answers = o.on_login || o.on_send || !detail::hook_events(o.hooks).empty();
+        return answers ? loop_->watch(loop_->offers) : Done{};
+    }
+    Result<> open(const Options &o)
+    {
+        if (o.data_dir.empty())
+            return Error{WKIM_EINVAL, 0, "Options::data_dir is empty: name a folder"};
+        const Result<detail::Config> config = detail::make_config(o);
+        if (!config)
+            return config.error();
+        if (Result<> r = open_queues(o); !r)
+            return r;
+        const auto runtime = std::make_shared<detail::Runtime>();
+        int code = wkim_node_new(&runtime->node, config->get());
+        code = code ? code : prepare(runtime, runtime->node, o);
+        code = code ? code : wkim_node_start(native());
+        code = code ? code : wkim_node_wait_ready(native(), detail::milliseconds(o.ready_timeout));
+        return check(code);
+    }
+    uint32_t event_mask_ = 0;
+};
+
+inline std::string_view library_version() { return wkim_version(); }
+
+// Reads a backup and reports whether it can be restored. Blocks.
+inline Result<wkim_backup> check_backup(const std::string &dir)
+{
+    if (detail::has_nul(dir))
+        return detail::nul();
+    wkim_backup found = WKIM_INIT(wkim_backup);
+    const Result<> r = check(wkim_backup_check(dir.c_str(), &found));
+    return r ? Result<wkim_backup>(found) : r.error();
+}
+
+// Makes data_dir, which has no data yet, from a backup (wkim/backup.h).  Blocks.
+inline Result<wkim_backup> restore(const std::string &dir, const std::string &data_dir)
+{
+    if (detail::has_nul(dir) || detail::has_nul(data_dir))
+        return detail::nul();
+    wkim_backup found = WKIM_INIT(wkim_backup);
+    const Result<> r = check(wkim_backup_restore(dir.c_str(), data_dir.c_str(), &found));
+    return r ? Result<wkim_backup>(found) : r.error();
+}
+
+} // namespace wkim
+#endif

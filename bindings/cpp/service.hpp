@@ -1,0 +1,108 @@
+// A node with everything that wk.yaml describes: client listeners, the HTTP API, the console,
+// metrics and webhook delivery (wkim/service.h).
+#ifndef WKIM_SERVICE_HPP
+#define WKIM_SERVICE_HPP
+
+#include "node.hpp"
+
+namespace wkim {
+
+// `node` overrides the environment, which overrides the file. Its data_dir is optional here.
+struct ServiceOptions {
+    std::string config_file{}; // path of a wk.yaml; empty for none
+    bool environment = false;  // also read the WK_ variables
+    std::string demo_dir{};    // holds the built demo page; empty keeps the demo port closed
+    Options node{};
+};
+
+// close() and the destructor stop the whole service.
+class Service : public Node {
+public:
+    // Returns when it serves clients. In a cluster that needs a majority, so start the services of
+    // one process on separate threads.
+    static Result<Service> start(const ServiceOptions &options)
+    {
+        Service service(options);
+        if (const Result<> r = service.open_service(); !r)
+            return r.error();
+        return service;
+    }
+    // Reads the configuration and the certificates again, and applies the keys that can change at
+    // run time. If the configuration is invalid, no key changes.
+    Result<> reload()
+    {
+        if (!native())
+            return detail::closed();
+        const Result<detail::Config> config = load();
+        return config ? check(wkim_service_reload(service_, config->get())) : config.error();
+    }
+
+private:
+    explicit Service(ServiceOptions options) : options_(std::move(options)) {}
+
+    Result<detail::Config> load()
+    {
+        struct Problems {
+            std::string errors;
+            std::vector<std::string> warnings;
+        } problems;
+        const auto report = [](void *user, int level, const char *text) {
+            Problems &p = *static_cast<Problems *>(user);
+            if (level > 0)
+                p.errors.append(p.errors.empty() ? "" : "; ").append(text);
+            else if (level == 0)
+                p.warnings.emplace_back(text);
+        };
+        Result<detail::Config> config = detail::make_config(options_.node);
+        if (!config)
+            return config;
+        const uint32_t flags = options_.environment ? WKIM_LOAD_ENV : 0;
+        if (const int code = wkim_config_load(config->get(), or_null(options_.config_file), flags,
+                                              report, &problems))
+            return problems.errors.empty() ? Error::last(code) : Error{code, 0, problems.errors};
+        warnings_ = problems.warnings.size();
+        for (const std::string &warning : problems.warnings)
+            std::fprintf(stderr, "wkim: %s\n", warning.c_str());
+        return config;
+    }
+    Result<> open_service()
+    {
+        if (detail::has_nul(options_.config_file) || detail::has_nul(options_.demo_dir))
+            return detail::nul();
+        const Result<detail::Config> config = load();
+        if (!config)
+            return config.error();
+        if (Result<> r = open_queues(options_.node); !r)
+            return r;
+
+        const auto runtime = std::make_shared<detail::Runtime>();
+        runtime->prepare = [&](wkim_node *n) { return prepare(runtime, n, options_.node); };
+        wkim_service_options o = WKIM_INIT(wkim_service_options);
+        o.user = runtime.get();
+        o.prepare = [](void *user, wkim_node *n) {
+            return static_cast<detail::Runtime *>(user)->prepare(n);
+        };
+        o.release = [](void *user, wkim_node *) {
+            static_cast<detail::Runtime *>(user)->release();
+        };
+        o.config_warnings = warnings_;
+        o.demo_dir = or_null(options_.demo_dir);
+        if (const int code = wkim_service_new(&runtime->service, config->get(), &o))
+            return Error::last(code);
+        service_ = runtime->service;
+        Result<> started =
+            check(wkim_service_start(service_, detail::milliseconds(options_.node.ready_timeout)));
+        runtime->prepare = nullptr;
+        if (started.error().code == WKIM_EAGAIN)
+            return Error{WKIM_ETIMEOUT, 0, started.error().text};
+        return started;
+    }
+    static const char *or_null(const std::string &s) { return s.empty() ? nullptr : s.c_str(); }
+
+    ServiceOptions options_;
+    wkim_service *service_ = nullptr; // valid while native() is
+    size_t warnings_ = 0;
+};
+
+} // namespace wkim
+#endif

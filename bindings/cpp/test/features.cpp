@@ -1,0 +1,273 @@
+// Each subject of the binding against real nodes. Runs in an empty folder and its own network.
+#include <wkim/wkim.hpp>
+
+#include <fstream>
+#include <netinet/in.h>
+
+#define CHECK(...)                                                                                 \
+    ((__VA_ARGS__)                                                                                 \
+         ? void()                                                                                  \
+         : (std::fprintf(stderr, "line %d: %s\n", __LINE__, #__VA_ARGS__), std::_Exit(1)))
+
+// Polls the node until the condition holds, for a minute at most.
+#define EVENTUALLY(node, ...) CHECK(poll_until(node, [&] { return bool(__VA_ARGS__); }))
+
+static bool poll_until(wkim::Caller &node, const std::function<bool()> &condition)
+{
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+    while (!condition()) {
+        if (std::chrono::steady_clock::now() > deadline)
+            return false;
+        node.poll(wkim::Milliseconds(20));
+    }
+    return true;
+}
+
+using namespace wkim;
+using Strings = std::vector<std::string>;
+
+static const Channel room = group("room");
+static const std::string awkward = "\"}],:\\<\t\u2028你-1";
+
+static Sent say(Node &node, std::string_view from, Channel to, std::string_view text)
+{
+    return node.send({.from = from, .to = to, .payload = text, .flags = WKIM_FLAG_RED_DOT}).get();
+}
+
+static int log_in(Node &node, const std::string &uid)
+{
+    int pair[2];
+    CHECK(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0 && node.attach(pair[0], "127.0.0.1:9"));
+    const std::string request =
+        R"({"id":"1","method":"connect","params":{"token":"t","uid":")" + uid + "\"}}";
+    CHECK(write(pair[1], request.data(), request.size()) > 0);
+    EVENTUALLY(node, node.online({uid}).get().size() == 1);
+    return pair[1];
+}
+
+static bool listens(uint16_t port)
+{
+    const sockaddr_in address{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
+    const int fd = socket(AF_INET, SOCK_STREAM, 0);
+    CHECK(fd >= 0);
+    const int result = connect(fd, reinterpret_cast<const sockaddr *>(&address), sizeof(address));
+    close(fd);
+    return result == 0;
+}
+
+static void conversations_and_commands(Node &node)
+{
+    const Channel ann = person("ann");
+    for (const char *text : {"one", "two", "three"})
+        say(node, "ann", person("ben"), text);
+    Conversations chats(node, "ben");
+    const ConversationDetail chat = chats.sync({.recents = 2}).get().at(0);
+    CHECK(chat.channel == ann && chat.unread == 3 && chat.recents.at(1).payload == "two");
+    CHECK(chats.channels().get().size() == 1);
+    chats.set_unread(ann, 1).get();
+    CHECK(chats.find({{ann}}).get().at(0).read_seq == 2);
+    chats.mark_read(ann).get();
+    CHECK(chats.sync({.only_unread = true}).get().empty());
+    chats.activate(person("cat")).get();
+    const ConversationPage last = chats.list(chats.list({}, 1).get().cursor).get();
+    CHECK(last.size() == 1 && last.coverage_ms);
+    chats.remove(ann).get();
+    CHECK(chats.retry({{ann}}).get().at(0).state == WKIM_CONVERSATION_DELETED);
+
+    Commands commands(node, "ben");
+    const Sent sent = Commands(node, "ann").send({"ben"}, "refresh").get();
+    CHECK(commands.sync().get().at(0).payload == "refresh");
+    commands.ack(sent.seq).get();
+    commands.bind(group("news")).get();
+    node.send({.to = group("news"), .payload = "bound", .flags = WKIM_FLAG_SYNC_ONCE}).get();
+    CHECK(commands.sync().get().size() == 1 && commands.sync().get()[0].payload == "bound");
+}
+
+static void streams(Node &node)
+{
+    Stream stream(node, "bot", person("dan"));
+    stream.open("{}").get();
+    CHECK(stream.append(awkward).get().status == "open");
+    stream.append("!").get();
+    CHECK(stream.close().get().status == "closed");
+    CHECK(stream.append("late").get().status == "closed");
+    CHECK(stream.events().get().at(0).type == "stream.close");
+    CHECK(stream_text(node.history(person("bot"), {.as = "dan"}).get().at(0)) == awkward + "!");
+}
+
+static void history(Node &node)
+{
+    History messages(node, room, "ann");
+    node.set_members(room, {"ann", "ben"}).get();
+    CHECK(!messages.last().get());
+    const Sent one = say(node, "ann", room, "1"), two = say(node, "ann", room, "2");
+    say(node, "ben", room, "3");
+    const Selection all{.seqs = {3, 9}, .ids = {one.id}, .client_msg_nos = {two.client_msg_no}};
+    CHECK(messages.find(all).get().at(2).payload == "2");
+    CHECK(messages.last().get().value_or(Message{}).seq == 3 &&
+          messages.newest_own().get().own_seq == 2);
+    const MessageTrace trace = messages.trace({.ids = {two.id}}).get();
+    CHECK(trace.id == two.id && trace.seq == 2 && !trace.receivers.empty());
+    messages.set_retention({.max_messages = 7}).get();
+    CHECK(messages.retention().get().own_messages == 7);
+    CHECK(messages.remove_through(1).get().through_seq == 1 &&
+          messages.remove(all).get().count == 2);
+    node.disband_channel(room).get();
+    CHECK(node.channel(room).get().flags == WKIM_CHANNEL_FLAG_DISBAND);
+    node.purge_channel(room).get();
+    CHECK(node.members(room).get().empty());
+}
+
+static void devices(Node &node)
+{
+    Users users(node);
+    node.set_token("eve", "t").get();
+    CHECK(users.devices("eve").get().at(0).flag == WKIM_DEVICE_APP);
+    const int eve = log_in(node, "eve"), fay = log_in(node, "fay");
+    const ClientConnection connection = users.connections({.uid_contains = "fay"}).get().at(0);
+    CHECK(connection.port == 9 && connection.node_id == node.stats()->node_id);
+    CHECK(users.connections().get().size() == 2);
+    users.kick(connection).get();
+    users.quit_device("eve").get();
+    EVENTUALLY(node, node.online({"eve", "fay"}).get().empty());
+    close(eve);
+    close(fay);
+    users.add_system_accounts({"bot", "old"}).get();
+    users.remove_system_accounts({"old"}).get();
+    CHECK(users.system_accounts().get() == Strings{"bot"});
+    CHECK(valid_uid("ann") && !valid_uid("a@b") && !valid_channel_id(""));
+}
+
+static void records(Node &node)
+{
+    Store store(node, "ann");
+    const uint64_t version = store.compare_and_swap("a1", 0, "x").get().version;
+    CHECK(store.compare_and_swap("a1", 0, "y").result().error().code == WKIM_ECONFLICT);
+    CHECK(store.get("a1").get().value == "x");
+    store.put("a2", "").get();
+    store.put("name", "Ann").get();
+    CHECK(store.scan("a", store.scan("a", {}, 1).get().cursor).get().at(0).key == "a2");
+    store.compare_and_remove("a1", version).get();
+    store.remove("a2").get();
+    CHECK(store.scan().get().size() == 1);
+}
+
+// Reads what the tests above have stored.
+static void offline_reader(Node &node)
+{
+    node.add_members(group("team"), {"ann", "ben"}).get();
+    node.backup("backup").get();
+    CHECK(check_backup("backup") && StoreReader::open("data").error().code == WKIM_EBUSY);
+    node.close().value();
+    for (const char *dir : {"data", "backup"}) {
+        StoreReader reader = StoreReader::open(dir).value();
+        std::string text;
+        for (const wkim_message &m : reader.messages(person("ann@ben")))
+            text += view(m.payload);
+        CHECK(text == "onetwothree");
+        CHECK(view(reader.records("ann").next().value()->value) == "Ann");
+        CHECK(view(reader.users().next().value()->uid) == "eve");
+        CHECK(std::ranges::distance(reader.members(group("team"))) == 2);
+        CHECK(reader.channels().next().value() && reader.conversations("ben").next().value());
+    }
+}
+
+static void hooks_and_data_source()
+{
+    int attempts = 0;
+    std::optional<HookAck> held;
+    Strings online;
+    Options o{.data_dir = "hooks"};
+    o.hooks.offline = [&](const Message &m, const Strings &uids, HookAck ack) {
+        CHECK(m.payload == awkward && m.to == room && m.flags == WKIM_FLAG_RED_DOT);
+        CHECK(uids == Strings{awkward});
+        if (++attempts == 2)
+            ack.done();
+    };
+    o.hooks.stored = [&](const std::vector<Message> &messages, HookAck ack) {
+        CHECK(messages.at(0).from == "a-1" && messages[0].seq == 1);
+        held = std::move(ack);
+    };
+    o.hooks.presence = [&](const std::vector<Presence> &changes, HookAck ack) {
+        CHECK(changes.at(0).online);
+        online.push_back(changes[0].uid);
+        ack.done();
+    };
+    o.data_source.members = [](Channel c, wkim_list list) {
+        if (c.id == "broken")
+            throw std::runtime_error("no database");
+        return list == WKIM_LIST_SUBSCRIBER ? Strings{"a-1", awkward} : Strings{};
+    };
+    o.data_source.channel_flags = [](Channel c) -> uint32_t {
+        return c.id == "banned" ? WKIM_CHANNEL_FLAG_BAN : 0;
+    };
+    Node node = Node::start(o).value();
+    const int client = log_in(node, "a-1");
+    say(node, "a-1", room, awkward);
+    CHECK(node.send({"a-1", group("banned"), "x"}).result().error().reason == WKIM_REASON_BAN);
+    CHECK(!node.send({"a-1", group("broken"), "x"}).result());
+    EVENTUALLY(node, attempts == 2 && held && online == Strings{"a-1"});
+    node.close().value();
+    held.reset(); // after the node has stopped
+    close(client);
+}
+
+static ServiceOptions service_options(const std::string &digit)
+{
+    const std::string at = "127.0.0.1:70" + digit;
+    return {.config_file = "wk.yaml",
+            .node = {.config = {{"rootDir", "service" + digit},
+                                {"addr", "tcp://" + at + "0"},
+                                {"wsAddr", "ws://" + at + "1"},
+                                {"httpAddr", at + "2"},
+                                {"cluster.addr", "tcp://" + at + "3"},
+                                {"manager.on", "false"},
+                                {"external.ip", "127.0.0.1"}}}};
+}
+
+static void services_form_a_cluster()
+{
+    ServiceOptions a = service_options("1"), b = service_options("2");
+    std::ofstream("wk.yaml") << "connIdleTime: soon\n";
+    CHECK(Service::start(a).error().text.find("soon") != std::string::npos);
+    std::ofstream("wk.yaml") << "cluster: {joinToken: ssssssssssssssssssss, slotCount: 4}\n";
+    a.node.config.push_back({"cluster.nodeId", "1"});
+    a.node.config.push_back({"cluster.slotReplicaCount", "1"});
+    b.node.discover = [] { return std::vector<ClusterPeer>{{"127.0.0.1:7013"}}; };
+    b.node.data_source.system_accounts = [] { return Strings{}; };
+    Service first = Service::start(a).value();
+    CHECK(!Service::start(a));
+    Service second = Service::start(b).value();
+    CHECK(listens(7010) && listens(7022));
+    CHECK(Cluster(second).discovery_providers().at(0).addresses == 1);
+    say(second, "", room, "kept");
+
+    Cluster cluster(first);
+    const uint32_t id = Cluster(second).status()->self;
+    EVENTUALLY(first, cluster.status()->nodes.at(1).state == "active");
+    cluster.drain(id).get();
+    EVENTUALLY(first, cluster.remove(id).result());
+    CHECK(second.close() && !listens(7022) && second.reload().error().code == WKIM_ESTOPPED);
+    CHECK(first.history(room).get().at(0).payload == "kept");
+    CHECK(cluster.ready() && cluster.level() == 2 && cluster.slot_health()->size() == 4);
+    CHECK(cluster.status()->slots.at(3).replicas == std::vector<uint32_t>{1});
+
+    std::ofstream("wk.yaml", std::ios::app) << "limits: {maxPayload: 2048}\n";
+    first.reload().value();
+    CHECK(first.send({"", room, std::string(4096, 'x')}).result().error().code == WKIM_ETOOBIG);
+    first.close_listeners();
+    CHECK(!listens(7010));
+}
+
+int main()
+{
+    Node node = Node::start({.data_dir = "data"}).value();
+    conversations_and_commands(node);
+    streams(node);
+    history(node);
+    devices(node);
+    records(node);
+    offline_reader(node);
+    hooks_and_data_source();
+    services_form_a_cluster();
+}

@@ -1,0 +1,21 @@
+// libwkim for C++20: #include <wkim/wkim.hpp>.  All is inline, so the ABI is that of the C library,
+// whose headers tell limits and error codes.  It also compiles without exceptions and RTTI.
+//
+// Arguments are copied before a call returns; results own their bytes.
+// Threads: a Node, with its Calls, is used by one thread at a time; Node::caller() is for others.
+// Callbacks and coroutines run only within poll(), run() and close(), on the thread that is there.
+// The data source and discovery are the exception (provider.hpp).
+#ifndef WKIM_WKIM_HPP
+#define WKIM_WKIM_HPP
+
+#include "cluster.hpp"
+#include "conversation.hpp"
+#include "history.hpp"
+#include "node.hpp"
+#include "reader.hpp"
+#include "service.hpp"
+#include "store.hpp"
+#include "stream.hpp"
+#include "user.hpp"
+
+#endif

@@ -208,7 +208,7 @@ run-cluster: deps ## build and start three local nodes; Ctrl-C stops them (data 
 check: deps ## install what is missing, build, pass the tests
 	$(call install_deps,$(DEPS_TEST))
 	@$(MAKE) -j$(JOBS) --no-print-directory all examples $(TEST_BIN) $(SIMS)
-	@sh test/suites.sh "python3 test/tidy/tidy.py" "python3 test/guides/pages.py" "JOBS=$(JOBS) sh test/run.sh $(TEST_BIN)" \
+	@sh test/suites.sh "python3 test/tidy/tidy.py" "python3 test/bindings/completeness.py" "python3 test/guides/pages.py" "JOBS=$(JOBS) sh test/run.sh $(TEST_BIN)" \
 	  "sh test/examples.sh $(B)" "sh test/abi/run.sh $(B)" "python3 test/abi/frozen.py $(B)" \
 	  --parallel "python3 test/api/run.py --quick" "sh test/sim/run.sh $(B) 1 200 200"
 
@@ -246,6 +246,9 @@ install-lib: lib
 	ln -sf libwkim.so.$(VERSION) $(AT)/lib/libwkim.so.$(SOVERSION)
 	ln -sf libwkim.so.$(SOVERSION) $(AT)/lib/libwkim.so
 	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@VERSION@|$(VERSION)|' pkgconfig/wkim.pc.in > $(AT)/lib/pkgconfig/wkim.pc
+	install -d $(AT)/lib/cmake/wkim
+	for f in wkim-config.cmake wkim-config-version.cmake; do \
+	  sed -e 's|@VERSION@|$(VERSION)|' -e 's|@SOVERSION@|$(SOVERSION)|' pkgconfig/$$f.in > $(AT)/lib/cmake/wkim/$$f || exit 1; done
 	@[ -n "$(DESTDIR)" ] || [ "$$(id -u)" != 0 ] || ldconfig
 
 # A wk.yaml that is there already is the operator's.
@@ -258,7 +261,7 @@ install-server: server load
 	install -m 644 server/wkim-user.service $(AT)/lib/systemd/system/
 
 uninstall: ## remove what install put there, but the configuration
-	rm -rf $(AT)/include/wkim $(AT)/share/wkim
+	rm -rf $(AT)/include/wkim $(AT)/lib/cmake/wkim $(AT)/share/wkim
 	rm -f $(AT)/lib/libwkim.* $(AT)/lib/pkgconfig/wkim.pc $(AT)/lib/systemd/system/wkim.service $(AT)/lib/systemd/system/wkim-user.service $(AT)/bin/wkim-server $(AT)/bin/wkload
 	@[ -n "$(DESTDIR)" ] || [ "$$(id -u)" != 0 ] || ldconfig
 

@@ -48,8 +48,9 @@ echo "libwkim 0 libwkim0 (>= $version)" >$lib/DEBIAN/shlibs
 echo "activate-noawait ldconfig" >$lib/DEBIAN/triggers
 pack libwkim0 "$lib/$libdir/libwkim.so.$version"
 
-mv $dev/usr/lib/libwkim* $dev/usr/lib/pkgconfig "$dev/$libdir/"
+mv $dev/usr/lib/libwkim* $dev/usr/lib/pkgconfig $dev/usr/lib/cmake "$dev/$libdir/"
 sed -i "s|^libdir=.*|&/$multiarch|" "$dev/$libdir/pkgconfig"/*.pc
+sed -i 's|/\.\./include|/../../include|' "$dev/$libdir/cmake/wkim/wkim-config.cmake"
 strip --strip-debug -D "$dev/$libdir"/*.a
 echo "static:Depends=$(static_depends)" >$dev.substvars
 pack libwkim-dev

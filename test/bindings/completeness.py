@@ -1,0 +1,84 @@
+"""Every exported function is used by each binding, or excused in bindings/<language>/unbound.txt."""
+import ast
+import fnmatch
+import pathlib
+import re
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+COMMENT_OR_LITERAL = re.compile(r"""//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])'|`[^`]*`""", re.S)
+
+
+def code(path):
+    return COMMENT_OR_LITERAL.sub(" ", path.read_text())
+
+
+def names(text):
+    return set(re.findall(r"\w+", text))
+
+
+def used_by_go(folder):
+    """What Go calls, directly or through a wrapper in native.h."""
+    sources = [path for path in folder.glob("*.go") if not path.name.endswith("_test.go")]
+    used = {name for path in sources for name in re.findall(r"\bC\.(\w+)\(", code(path))}
+    wrappers = dict(re.findall(r"^static inline [^(]*?(\w+)\((.*?)^}", code(folder / "native.h"), re.S | re.M))
+    while reached := used & wrappers.keys():
+        used |= names(wrappers.pop(reached.pop()))
+    return used
+
+
+def used_by_cpp(folder, header="wkim.hpp", seen=None):
+    """What the headers that wkim.hpp includes refer to."""
+    seen = set() if seen is None else seen
+    seen.add(header)
+    used = names(code(folder / header))
+    for included in re.findall(r'^#include "(.+)"', (folder / header).read_text(), re.M):
+        if included not in seen:
+            used |= used_by_cpp(folder, included, seen)
+    return used
+
+
+def used_by_python(folder):
+    """What the package refers to outside _abi.py, which generate.py writes and which declares everything."""
+    sources = [path for path in folder.glob("wkim/**/*.py") if path.name != "_abi.py"]
+    fields = {ast.Attribute: "attr", ast.Name: "id", ast.Constant: "value"}
+    nodes = (node for path in sources for node in ast.walk(ast.parse(path.read_text())))
+    return {getattr(node, fields[type(node)]) for node in nodes if type(node) in fields}
+
+
+def problems(exported, used, exceptions):
+    missing = exported - used
+    for line in exceptions.splitlines():
+        if not line.strip() or line.startswith("#"):
+            continue
+        pattern, *reason = line.split()
+        matched = set(fnmatch.filter(exported, pattern))
+        if not reason:
+            yield f"{pattern} has no reason"
+        if matched & used:
+            yield f"{pattern} is stale: the binding uses {', '.join(sorted(matched & used))}"
+        elif not matched & missing:
+            yield f"{pattern} is stale: it excuses no function"
+        missing -= matched
+    for name in sorted(missing):
+        yield f"{name} is neither bound nor listed"
+
+
+def main():
+    exported = set(re.findall(r"\b(wkim_\w+);", code(ROOT / "lib/libwkim.map")))
+    bindings = {"cpp": used_by_cpp, "go": used_by_go, "python": used_by_python}
+    failed = 0
+    for language, used_by in bindings.items():
+        folder = ROOT / "bindings" / language
+        used = used_by(folder)
+        print(f"{language}: uses {len(used & exported)} of {len(exported)} functions")
+        found = list(problems(exported, used, (folder / "unbound.txt").read_text()))
+        for problem in found:
+            print(f"FAIL bindings/{language}/unbound.txt: {problem}")
+        failed += bool(found)
+    print(f"{len(bindings) - failed} passed, {failed} failed")
+    return failed
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -46,7 +46,7 @@ class Planted(unittest.TestCase):
         self.build()
         self.compat("test_data.Copies.test_a_level_2_backup_needs_the_new_release", 0)
         self.assertRegex(self.compat("test_data.Folders.test_previous_release_after_sigterm", 1),
-                         r"what /user/\S+ stored has changed")
+                         "the releases read the rows differently")
 
     def test_a_changed_public_signature_is_found(self):
         test = "test_programs.Programs.test_public_signatures"

@@ -1,3 +1,5 @@
+COMPAT_TESTS := test_rolling test_programs test_data test_names
+
 .PHONY: compat compat-planted compat-builds
 compat-builds: deps
 	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK) git iproute2)
@@ -7,7 +9,8 @@ compat-builds: deps
 
 compat: compat-builds ## data, programs and clusters of earlier releases work with this build (ONLY=test_data)
 	@$(MAKE) --no-print-directory install-lib DESTDIR=$(abspath $(B))/stage PREFIX=/usr >/dev/null
-	@sh test/suites.sh "sh test/network.sh python3 test/compat/compat.py $(ONLY)"
+	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh --parallel \
+	  $(foreach t,$(or $(ONLY),$(COMPAT_TESTS)),"sh test/network.sh python3 test/compat/compat.py $(t)")
 
 compat-planted: compat-builds ## make compat finds a changed peer frame, stored row and public signature
 	@sh test/suites.sh "sh test/network.sh python3 test/compat/compat.py planted"

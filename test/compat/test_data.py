@@ -20,7 +20,8 @@ class Folders(Case):
         start(NEW, node)
         verify()
         self.assertEqual(status(node)["level"], 1)
-        node.stop()
+        # Exports also show the fields that no route returns.
+        self.assertEqual(export(OLD, node, "old"), export(NEW, node, "new"), "the releases read the rows differently")
         command(NEW, node, "check-data")
 
     def test_first_release_after_sigterm(self):

@@ -6,15 +6,14 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import unittest
 
-from releases import BUILD, PREVIOUS, ROOT, run, srv, wkproto
+from releases import BUILD, OLD, PREVIOUS, ROOT, Case, run, srv, start, wkproto
 
 # isort: split
 import frozen
 
 
-class Programs(unittest.TestCase):
+class Programs(Case):
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
@@ -51,9 +50,20 @@ class Programs(unittest.TestCase):
         tests = [f"-ktest_{name}" for name in ("embed", "send", "metrics", "receive", "authentication", "moderation", "bot")]
         self.assertIn("7 passed, 0 failed", run(sys.executable, cpp / "test/run.py", *tests))
 
-    def test_python_examples(self):
+    def python_environment(self):
         run("sh", ROOT / "bindings/python/stage.sh", BUILD, self.folder / "wkim")
-        env = dict(os.environ, PYTHONPATH=str(self.folder))
+        return dict(os.environ, PYTHONPATH=str(self.folder))
+
+    def test_a_new_feature_on_old_data_names_the_upgrade_command(self):
+        node = start(OLD, self.node())
+        node.stop()
+        output = run(sys.executable, ROOT / "test/compat/embedded.py", node.root / "data/data",
+                     env=self.python_environment())
+        self.assertRegex(output, "(?s)EUNSUPPORTED: .*`wkim-server upgrade`.*b'stored'")
+        self.assert_old_release_refuses(node)
+
+    def test_python_examples(self):
+        env = self.python_environment()
         output = run(sys.executable, PREVIOUS / "bindings/python/test/test_wkim.py", "-ktest_example", env=env)
         self.assertIn("4 passed, 0 failed", output)
 

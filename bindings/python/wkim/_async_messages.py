@@ -8,12 +8,12 @@ import uuid
 from typing import Any, AsyncIterator, Optional, Sequence
 
 from . import _abi
-from ._abi import ChannelType, Deleted, Flag, History, Message, Sent, Setting
+from ._abi import ChannelType, Deleted, Err, Flag, History, Message, Reason, Sent, Setting
 from ._aio import Caller
 from ._batch import read_sent
 from ._calls import _json, _kind, _messages, _nothing, _numbers, _slices
 from ._extras import SYSTEM_UID, Payload, encode
-from ._library import LIB, Error, put, put_bytes, struct
+from ._library import LIB, Error, Refused, put, put_bytes, struct
 from ._results import EventState, MessageEvent, Trace, from_json
 
 
@@ -39,11 +39,14 @@ class StreamWriter:
         self._node, self._channel_id, self._channel_type, self._from_uid = node, channel_id, channel_type, from_uid
 
     async def write(self, text: str) -> None:
-        await self._put("stream.delta", {"kind": "text", "delta": text})
+        """Raises Refused once the stream has ended, for example by a stream.cancel from elsewhere."""
+        state = await self._put("stream.delta", {"kind": "text", "delta": text})
+        if state.stream_status != "open":
+            raise Refused(Err.EDENIED, "the stream has ended: " + state.stream_status, Reason.NOT_ALLOW_SEND)
 
-    async def _put(self, event_type: str, payload: Optional[dict[str, Any]] = None) -> None:
-        await self._node.event_put(self._channel_id, self.sent.client_msg_no, event_type, payload,
-                                   from_uid=self._from_uid, channel_type=self._channel_type)
+    async def _put(self, event_type: str, payload: Optional[dict[str, Any]] = None) -> EventState:
+        return await self._node.event_put(self._channel_id, self.sent.client_msg_no, event_type, payload,
+                                          from_uid=self._from_uid, channel_type=self._channel_type)
 
 
 class MessageCalls(Caller):

@@ -126,6 +126,10 @@ if (clients.length) {
     assert.deepEqual(await third.call('GET /profiles/user0', tokens.user1), { name: 'Zoë 李' });
     await Promise.all([first.stop(), third.stop()]);
   });
+  await test('no late push came for the users of the node that never failed', () => {
+    const stayed = clients.filter((client) => client.server === first).map((client) => client.uid);
+    assert.deepEqual([...pushes].filter((key) => stayed.includes(key.split(' ')[0])), []);
+  });
 }
 await Promise.all(apps.map((app) => app.kill()));
 await rm(folder, { recursive: true, force: true });

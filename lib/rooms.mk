@@ -90,7 +90,7 @@ USES_im/machine      := base shard proto store cluster im im/channel im/owner im
 	im/event im/history im/holder im/import im/records
 USES_hook    := base shard proto store
 USES_node    := base crypto raft wal shard peer proto store loop session cluster link control members config im hook backup
-USES_listen  := base net node
+USES_listen  := base proto net node
 USES_node/conn := base crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base crypto shard proto store cluster im im/event im/import im/records bundle foreign node
 USES_node/offline := base wal store cluster backup im im/channel im/records node
@@ -98,7 +98,7 @@ USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim
 USES_config/load := base config net
 # HTTP and the outbound transports reach the node through the public API only.
-USES_outbound := base
+USES_outbound := base link
 USES_http     := base net config/load outbound
 USES_service  := base net config node outbound http
 
@@ -115,7 +115,7 @@ THIRD_foreign := snappy-c.h jansson.h
 THIRD_node/api := jansson.h
 THIRD_node/offline := ftw.h sys/sendfile.h
 THIRD_loop  := event2/*
-THIRD_listen := event2/* openssl/* libwebsockets.h
+THIRD_listen := event2/* openssl/* libwebsockets.h zlib.h
 THIRD_link  := openssl/*
 THIRD_config/load := yaml.h openssl/*
 THIRD_outbound := curl/* event2/* nghttp2/* openssl/* protobuf-c/* *.pb-c.h jansson.h

@@ -21,6 +21,7 @@ connIdleTime: 3m                  # a silent connection is closed after this
 # ---- listeners --------------------------------------------------------------------------------
 addr: tcp://0.0.0.0:5100          # apps
 wsAddr: ws://0.0.0.0:5200         # browsers
+#wsCompression: false             # permessage-deflate for clients that offer it
 #wssAddr: wss://0.0.0.0:5210      # browsers, TLS
 #wssConfig:
 #  certFile: /etc/wukongim/cert.pem
@@ -165,6 +166,12 @@ webhook:
   #httpAddr: http://127.0.0.1:8090/v1/webhook
   #grpcAddr: 127.0.0.1:6979       # wins over httpAddr
   #inProcess: false               # for programs that embed the node and handle the events themselves
+  #grpcTls:
+  #  on: false                    # any of the keys below also switches TLS on
+  #  caFile: /etc/wkim/hook-ca.pem
+  #  certFile: /etc/wkim/client.pem
+  #  keyFile: /etc/wkim/client-key.pem
+  #  serverName: hooks.example.com
   msgNotifyEventPushInterval: 500ms
   msgNotifyEventCountPerPush: 100
   #msgNotifyEventRetryMaxCount: 5 # tries per request; default 0: see maxAge

@@ -3,7 +3,9 @@
  * gRPC, and answers how it went.
  *
  * Requests with the same key (a channel, a user) come one after the other: the next appears when
- * the one before was answered.  Up to webhook.workers requests per shard and event are under way.
+ * the one before was accepted.  It may overtake one that is refused with an HTTP status for 3 s, or
+ * unanswered for 8 s.  Up to webhook.workers requests per shard and event are under way, and about
+ * as many again around refused ones.
  *
  * Threads: the queue by one thread at a time; answers from any thread. */
 #ifndef WKIM_HOOK_H
@@ -65,11 +67,12 @@ WKIM_API void wkim_hook_answer(wkim_reply *r, int ok);
  * up to twice as many; each is asked once.  To answer them without an address, set
  * datasource.inProcess. */
 WKIM_API int wkim_node_datasource(wkim_node *n, wkim_queue *q);
-/* Takes r.  status 200: body is the JSON answer, read on this thread; another HTTP status: body
+/* Takes r.  status 2xx: body is the JSON answer, read on this thread; another HTTP status: body
  * does not matter; 0: there was no answer, and body says why, for the log.  Say 413 if you stopped
  * reading at answer_max: the question may come again with a higher one.  The body is borrowed for
- * the call.  Of a webhook: 200 means that the receiver has it; after 413 it comes again in halves,
- * and a single long event is given up. */
+ * the call.  Of a webhook: 2xx means that the receiver has it; after 413 it comes again in halves,
+ * and a single long event is given up.  After another status it is retried, apart from the others
+ * if they are accepted.  After 0 the receiver counts as down, and later events wait. */
 WKIM_API void wkim_hook_answer_body(wkim_reply *r, int status, wkim_slice body);
 
 #ifdef __cplusplus

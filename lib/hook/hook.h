@@ -38,6 +38,8 @@ enum wk_webhook_target { WK_WEBHOOK_MAIN, WK_WEBHOOK_AGENT, WK_WEBHOOK_TARGETS }
 #define WK_WEBHOOK_REFUSALS_MAX 12             /* of one request, while others arrive */
 #define WK_WEBHOOK_REFUSED_MS 360000           /* and for as long as their pauses add up to */
 #define WK_WEBHOOK_LARGE_BYTES 65536           /* a shorter body is not given up for a 413 */
+#define WK_WEBHOOK_STALL_MS 8000               /* without an answer, later requests may overtake */
+#define WK_WEBHOOK_LIST_BODY_BYTES 900000      /* of a msg.offline; nginx takes 1 MB by default */
 #define WK_WEBHOOK_DELIVERY_LEN 32
 
 const char *wk_webhook_event_name(int event);
@@ -62,6 +64,7 @@ struct wk_webhook_request {
     bool dead;        /* given up: the sender stores it and does not send it */
     bool ok;          /* the answer, set by the sender */
     bool too_large;   /* the same: HTTP 413 */
+    bool refused;     /* the same: it failed although the receiver was reached */
     uint32_t attempt; /* 1: the first */
     uint32_t n_items;
     uint64_t due_ms, born_ms, sent_ms;
@@ -81,6 +84,17 @@ struct wk_webhook_request {
     struct wk_webhook_row *rows; /* not of OFFLINE */
     uint32_t n_rows;
     struct wk_webhook_request *rest; /* owned: what was split off, and goes when this has ended */
+    /* private to refused.c */
+    uint64_t first_sent_ms;
+    uint64_t keys;       /* a bit for its lane, or for each of its slots */
+    uint32_t probes;     /* extra tries, which count towards neither limits nor backoff */
+    uint8_t place;       /* enum wk_webhook_place */
+    bool suspect;        /* it was refused for long enough to be overtaken */
+    bool has_turn;       /* it takes part in the current round */
+    bool overtaking;     /* the latest try passed an older request */
+    bool probing;        /* the latest try is one of `probes` */
+    bool receiver_works; /* another request was accepted since it last failed */
+    bool superseded;     /* a newer status of its device was accepted */
 };
 void wk_webhook_request_unref(struct wk_webhook_request *r);
 /* The JSON text, built on first use.  Borrowed until the answer.  WKIM_OK or WKIM_ENOMEM. */

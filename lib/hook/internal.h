@@ -34,6 +34,7 @@ struct wk_webhook_queue {
     bool stuck;      /* a try failed while the node stops: nothing more is read */
     uint32_t cursor; /* of the slots, so that each gets its turn */
     uint32_t reading, out; /* reads and requests under way; together in_flight_max at most */
+    uint32_t detached;     /* requests in refused.c */
     uint32_t batch_max;
     uint64_t wait_ms;
     uint64_t eligible; /* sum of `waiting` over the slots that are ready and not held */
@@ -83,16 +84,38 @@ struct wk_webhook_offline_state {
     uint64_t in_memory; /* requests without a row */
     struct wk_webhook_lane *lanes;
     uint32_t n_lanes;
+    uint64_t stall_ms; /* when the first request under way stalls */
     /* Requests in lanes, oldest first, and their bytes: [0] without a row, [1] with one.  Apart, so
      * that who makes room among the ones need not pass all the others. */
     struct wk_list age[2];
     size_t bytes[2];
 };
 
+/* ---- refused.c: requests that the receiver does not take ------------------------------------- */
+enum wk_webhook_place {
+    WK_WEBHOOK_IN_ORDER, /* it holds its slots or its lane */
+    WK_WEBHOOK_QUEUED,
+    WK_WEBHOOK_ISOLATED
+};
+
+/* Of one event and receiver. */
+struct wk_webhook_refused {
+    struct wk_list queued; /* suspects and the requests behind them, oldest first */
+    struct wk_list isolated;
+    uint64_t keys; /* of all in `queued` */
+    uint32_t n_queued;
+    size_t queued_bytes;
+    uint64_t impatient_until_ms; /* until then one refusal makes a suspect */
+    uint64_t refusals;  /* since the last accepted request */
+    uint64_t next_ms;   /* nothing to do before; 0: the lists have changed */
+    uint64_t oldest_ms; /* born_ms; UINT64_MAX: both lists are empty */
+};
+
 struct wk_webhook {
     struct wk_webhook_options opt;
     struct wk_webhook_queue queues[WK_WEBHOOK_EVENTS]; /* not of msg.offline */
     struct wk_webhook_offline_state offline;
+    struct wk_webhook_refused refused[WK_WEBHOOK_EVENTS][WK_WEBHOOK_TARGETS];
     struct wk_webhook_backlog backlog[WK_WEBHOOK_EVENTS];
     struct wk_webhook_counts counts[WK_WEBHOOK_EVENTS];
     uint64_t wake_ms;   /* the call that it has asked for; 0: none */
@@ -100,6 +123,38 @@ struct wk_webhook {
     bool draining;
     bool running; /* wk_webhook_run, or something that ends with it */
 };
+
+/* refused_queue.c */
+#define WK_REFUSED_QUEUED_MAX 512 /* requests; twice as many after splits */
+/* Releases what a request holds before it is queued; NULL for a request in a lane. */
+typedef void wk_webhook_detach(struct wk_webhook *w, const struct wk_webhook_request *r);
+/* Sends a request that is due, or queues it behind a suspect.  If there is no room, it stays. */
+void wk_webhook_dispatch(struct wk_webhook *w, struct wk_webhook_request *r,
+                         wk_webhook_detach *detach, uint64_t now_ms);
+/* Queues a request whose answer is overdue.  Returns when to look again. */
+uint64_t wk_webhook_watch(struct wk_webhook *w, struct wk_webhook_request *r,
+                          wk_webhook_detach *detach, uint64_t now_ms);
+/* Call when a request is answered or removed. */
+void wk_webhook_refused_changed(struct wk_webhook *w, const struct wk_webhook_request *r);
+struct wk_webhook_refused *wk_refused_of(struct wk_webhook *w, const struct wk_webhook_request *r);
+uint64_t wk_refused_keys(const struct wk_webhook_request *r);
+size_t wk_refused_bytes(const struct wk_webhook_request *r);
+size_t wk_refused_bytes_max(const struct wk_webhook *w);
+bool wk_refused_has_room(const struct wk_webhook *w, const struct wk_webhook_refused *f);
+void wk_refused_insert(struct wk_webhook_refused *f, struct wk_list *position,
+                       struct wk_webhook_request *r);
+void wk_refused_enqueue(struct wk_webhook *w, struct wk_webhook_request *r,
+                        wk_webhook_detach *detach);
+
+/* refused.c */
+void wk_webhook_refused_init(struct wk_webhook *w);
+void wk_webhook_refused_free(struct wk_webhook *w); /* after wk_webhook_lanes_free */
+void wk_webhook_refused_accepted(struct wk_webhook *w, const struct wk_webhook_request *accepted,
+                                 uint64_t now_ms);
+/* True: the request was split, and its parts are due. */
+bool wk_webhook_refused_failed(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms);
+void wk_webhook_refused_hurry(struct wk_webhook_refused *f);
+uint64_t wk_webhook_refused_run(struct wk_webhook *w, uint64_t now_ms); /* time of the next call */
 
 /* request.c */
 struct wk_webhook_request *wk_webhook_request_new(struct wk_webhook *w, int event, uint64_t now_ms);
@@ -128,8 +183,11 @@ void wk_webhook_queue_pump(struct wk_webhook *w, struct wk_webhook_queue *q, uin
 uint64_t wk_webhook_queue_retry(struct wk_webhook *w, struct wk_webhook_queue *q, uint64_t now_ms);
 uint64_t wk_webhook_queue_next(const struct wk_webhook *w, const struct wk_webhook_queue *q,
                                uint64_t now_ms);
-/* Its later half becomes a request of its own, which follows it.  False: no memory. */
-bool wk_webhook_queue_split(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms);
+/* The rows after the first `keep` become the request r->rest.  False: no memory. */
+bool wk_webhook_queue_split(struct wk_webhook *w, struct wk_webhook_request *r, uint32_t keep,
+                            uint64_t now_ms);
+/* Releases the slots of a request that moves to refused.c. */
+void wk_webhook_queue_detach(struct wk_webhook *w, const struct wk_webhook_request *r);
 /* Before a request is tried again or given up.  Returns how many rows are left in it. */
 uint32_t wk_webhook_queue_drop_lost(struct wk_webhook *w, struct wk_webhook_request *r);
 void wk_webhook_queue_finish(struct wk_webhook *w, struct wk_webhook_request *r, bool remove);

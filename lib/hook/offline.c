@@ -10,6 +10,7 @@
 #define MEMBERS_PER_READ 16384 /* beyond the first message: their lists are not counted yet */
 #define READS_MAX 2
 #define COMPUTING_MAX 512 /* messages whose receivers are being looked up */
+#define LIST_BYTES_MIN 65536
 #define AGAIN_MS 1000
 
 /* ---- rows of a slot -------------------------------------------------------------------------- */
@@ -239,6 +240,7 @@ static struct wk_webhook_request *offline_head(const struct wk_webhook_lane *l)
 static void offline_forget(struct wk_webhook *w, struct wk_webhook_request *r)
 {
     WK_ASSERT(w->offline.bytes[r->origin != NULL] >= r->bytes);
+    wk_webhook_refused_changed(w, r);
     wk_list_remove(&r->link);
     wk_list_remove(&r->age);
     w->offline.bytes[r->origin != NULL] -= r->bytes;
@@ -329,16 +331,43 @@ static void offline_lost(struct wk_webhook *w, const struct wk_webhook_offline *
            "event=msg.offline count=%u reason=\"out of memory\"", n);
 }
 
+/* An upper bound for UTF-8 text as an item of a JSON list. */
+static size_t offline_json_bytes(wkim_slice text)
+{
+    size_t n = 3;
+
+    for (size_t i = 0; i < text.n; i++) {
+        const uint8_t c = text.p[i];
+        if (c < ' ' || strchr("<>&", c))
+            n += 6;
+        else
+            n += c == '"' || c == '\\' || c > '~' ? 2 : 1;
+    }
+    return n;
+}
+
+/* What a body has left for receivers.  Each part repeats the message, so parts have a minimum. */
+static size_t offline_list_room(const struct wk_record *m)
+{
+    const size_t message = m->payload.n / 3 * 4 + m->client_msg_no.n + m->topic.n;
+
+    return message + LIST_BYTES_MIN < WK_WEBHOOK_LIST_BODY_BYTES
+               ? WK_WEBHOOK_LIST_BODY_BYTES - message
+               : LIST_BYTES_MIN;
+}
+
 static void offline_add_lists(struct wk_webhook *w, const struct wk_webhook_offline *o,
                               struct wk_webhook_origin *origin, uint64_t now_ms)
 {
     struct wk_cursor c = wk_cursor(o->uids);
+    const size_t room = offline_list_room(o->record);
+    const uint32_t most = w->opt.uids_max ? w->opt.uids_max : UINT32_MAX;
 
     while (wk_cursor_left(&c) && !c.bad) {
         const uint8_t *from = c.p;
         uint32_t n = 0;
-        for (; wk_cursor_left(&c) && !c.bad && (!w->opt.uids_max || n < w->opt.uids_max); n++)
-            (void)wk_cursor_str(&c);
+        for (size_t bytes = 0; wk_cursor_left(&c) && !c.bad && n < most && bytes < room; n++)
+            bytes += offline_json_bytes(wk_cursor_str(&c));
         if (offline_one_list(w, o, origin, wk_slice(from, (size_t)(c.p - from)), n, now_ms) !=
             WKIM_OK)
             offline_lost(w, o, origin, n, now_ms);
@@ -454,25 +483,38 @@ uint64_t wk_webhook_lanes_oldest(const struct wk_webhook *w)
     return ms;
 }
 
+static void offline_pump_lane(struct wk_webhook *w, struct wk_webhook_lane *l, uint64_t now_ms)
+{
+    struct wk_webhook_request *r;
+
+    while ((r = offline_head(l))) {
+        if (!r->out && r->due_ms <= now_ms)
+            wk_webhook_dispatch(w, r, NULL, now_ms);
+        const uint64_t stall_ms = wk_webhook_watch(w, r, NULL, now_ms);
+        if (stall_ms < w->offline.stall_ms)
+            w->offline.stall_ms = stall_ms;
+        if (r->place == WK_WEBHOOK_IN_ORDER)
+            return;
+    }
+}
+
 void wk_webhook_lanes_pump(struct wk_webhook *w, uint64_t now_ms)
 {
     offline_give_way(w, now_ms);
-    for (uint32_t i = 0; i < w->offline.n_lanes; i++) {
-        struct wk_webhook_request *r = offline_head(&w->offline.lanes[i]);
-        if (r && !r->out && r->due_ms <= now_ms)
-            wk_webhook_send(w, r, now_ms);
-    }
+    w->offline.stall_ms = UINT64_MAX;
+    for (uint32_t i = 0; i < w->offline.n_lanes; i++)
+        offline_pump_lane(w, &w->offline.lanes[i], now_ms);
     offline_slots_pump(w, now_ms);
     offline_count_waiting(w);
 }
 
 uint64_t wk_webhook_lanes_next(const struct wk_webhook *w, uint64_t now_ms)
 {
-    uint64_t next = UINT64_MAX;
+    uint64_t next = w->offline.stall_ms;
 
     for (uint32_t i = 0; i < w->offline.n_lanes; i++) {
         const struct wk_webhook_request *r = offline_head(&w->offline.lanes[i]);
-        if (r && !r->out && r->due_ms < next)
+        if (r && !r->out && r->due_ms > now_ms && r->due_ms < next)
             next = r->due_ms;
     }
     for (uint32_t i = 0; w->offline.n_behind && !w->draining && i < w->opt.n_slots; i++) {
@@ -499,7 +541,7 @@ static void offline_leave_lane(struct wk_webhook *w, struct wk_webhook_request *
 void wk_webhook_lanes_finish(struct wk_webhook *w, struct wk_webhook_request *r, bool remove)
 {
     struct wk_webhook_lane *l = &w->offline.lanes[r->lane];
-    bool stays = r->origin && !remove;
+    bool stays = r->origin && !remove && r->place != WK_WEBHOOK_ISOLATED;
     struct wk_list *it, *tmp;
 
     offline_leave_lane(w, r, remove);
@@ -542,10 +584,10 @@ void wk_webhook_lanes_free(struct wk_webhook *w)
 {
     struct wk_list *n;
 
-    for (uint32_t i = 0; i < w->offline.n_lanes; i++) {
-        while ((n = wk_list_pop(&w->offline.lanes[i].queue))) {
-            struct wk_webhook_request *r = WK_CONTAINER(n, struct wk_webhook_request, link);
-            wk_list_remove(&r->age);
+    for (int row = 0; row < 2; row++) {
+        while ((n = wk_list_pop(&w->offline.age[row]))) {
+            struct wk_webhook_request *r = WK_CONTAINER(n, struct wk_webhook_request, age);
+            wk_list_remove(&r->link);
             if (r->origin && --r->origin->left == 0)
                 wk_free(r->origin);
             r->origin = NULL;

@@ -131,7 +131,7 @@ bool wk_webhook_queue_stored(struct wk_webhook *w, struct wk_webhook_queue *q, u
 
 bool wk_webhook_queue_idle(const struct wk_webhook_queue *q)
 {
-    return !q->reading && wk_list_empty(&q->requests) &&
+    return !q->reading && !q->detached && wk_list_empty(&q->requests) &&
            (!wk_webhook_rules[q->event].drained || !q->eligible || q->stuck);
 }
 
@@ -333,6 +333,8 @@ static void queue_set_delivery(struct wk_webhook_request *r)
 static void queue_each_slot(struct wk_webhook_queue *q, const struct wk_webhook_request *r,
                             void (*fn)(struct wk_webhook_queue *q, struct wk_webhook_slot *s))
 {
+    if (r->place != WK_WEBHOOK_IN_ORDER)
+        return;
     q->walk++;
     for (uint32_t i = 0; i < r->n_rows; i++) {
         struct wk_webhook_slot *s = &q->slots[r->rows[i].slot];
@@ -387,7 +389,7 @@ static void queue_take_over(struct wk_webhook *w, struct wk_webhook_queue *q,
     if (dead)
         wk_webhook_give_up(w, r, WK_WEBHOOK_FULL, now_ms);
     else
-        wk_webhook_send(w, r, now_ms);
+        wk_webhook_dispatch(w, r, wk_webhook_queue_detach, now_ms);
 }
 
 void wk_webhook_queue_read(struct wk_webhook *w, struct wk_webhook_batch *b, uint64_t now_ms)
@@ -428,18 +430,29 @@ void wk_webhook_queue_read(struct wk_webhook *w, struct wk_webhook_batch *b, uin
     wk_free(b);
 }
 
-bool wk_webhook_queue_split(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms)
+void wk_webhook_queue_detach(struct wk_webhook *w, const struct wk_webhook_request *r)
+{
+    struct wk_webhook_queue *q = &w->queues[r->event];
+
+    q->out--;
+    for (; r; r = r->rest) {
+        queue_each_slot(q, r, queue_release);
+        q->detached++;
+    }
+}
+
+bool wk_webhook_queue_split(struct wk_webhook *w, struct wk_webhook_request *r, uint32_t keep,
+                            uint64_t now_ms)
 {
     struct wk_webhook_queue *q = &w->queues[r->event];
     struct wk_webhook_request *rest = wk_webhook_request_new(w, r->event, now_ms);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&r->items));
-    const uint32_t half = r->n_rows / 2;
     int rc = rest ? WKIM_OK : WKIM_ENOMEM;
 
-    for (uint32_t i = 0; i < half; i++)
+    for (uint32_t i = 0; i < keep; i++)
         (void)wk_cursor_str(&c);
-    const size_t half_bytes = r->items.n - wk_cursor_left(&c);
-    for (uint32_t i = half; rc == WKIM_OK && i < r->n_rows; i++) {
+    const size_t kept_bytes = r->items.n - wk_cursor_left(&c);
+    for (uint32_t i = keep; rc == WKIM_OK && i < r->n_rows; i++) {
         wk_buf_str(&rest->items, wk_cursor_str(&c));
         rc = queue_add_row(rest, r->rows[i].slot, r->rows[i].epoch, r->rows[i].id);
     }
@@ -450,13 +463,14 @@ bool wk_webhook_queue_split(struct wk_webhook *w, struct wk_webhook_request *r, 
     rest->target = r->target;
     rest->event_ms = r->event_ms;
     rest->rest = r->rest;
+    rest->place = r->place;
+    q->detached += r->place != WK_WEBHOOK_IN_ORDER;
     queue_set_delivery(rest);
     queue_each_slot(q, rest, queue_hold);
     queue_each_slot(q, r, queue_release);
-    r->n_rows = r->n_items = half;
-    r->items.n = half_bytes;
+    r->n_rows = r->n_items = keep;
+    r->items.n = kept_bytes;
     r->rest = rest;
-    r->attempt = 0;
     wk_buf_fini(&r->body);
     queue_set_delivery(r);
     queue_each_slot(q, r, queue_hold);
@@ -492,8 +506,10 @@ void wk_webhook_queue_finish(struct wk_webhook *w, struct wk_webhook_request *r,
     if (!remove)
         q->stuck = true;
     queue_each_slot(q, r, queue_release);
-    WK_ASSERT(q->out > 0);
-    q->out--;
+    uint32_t *count = r->place == WK_WEBHOOK_IN_ORDER ? &q->out : &q->detached;
+    WK_ASSERT(*count > 0);
+    --*count;
+    wk_webhook_refused_changed(w, r);
     wk_list_remove(&r->link);
     if (r->rest)
         queue_follow(w, r->rest, remove && !w->draining);
@@ -511,6 +527,11 @@ uint32_t wk_webhook_queue_drop_lost(struct wk_webhook *w, struct wk_webhook_requ
     const size_t all_bytes = r->items.n;
     uint32_t kept = 0;
 
+    while (kept < r->n_rows && q->slots[r->rows[kept].slot].epoch == r->rows[kept].epoch)
+        kept++;
+    if (kept == r->n_rows)
+        return kept;
+    kept = 0;
     queue_each_slot(q, r, queue_release);
     r->items.n = 0;
     for (uint32_t i = 0; i < r->n_rows; i++) {
@@ -523,11 +544,9 @@ uint32_t wk_webhook_queue_drop_lost(struct wk_webhook *w, struct wk_webhook_requ
         r->items.n += bytes;
         r->rows[kept++] = r->rows[i];
     }
-    if (kept < r->n_rows) {
-        r->n_rows = r->n_items = kept;
-        wk_buf_fini(&r->body);
-        queue_set_delivery(r);
-    }
+    r->n_rows = r->n_items = kept;
+    wk_buf_fini(&r->body);
+    queue_set_delivery(r);
     queue_each_slot(q, r, queue_hold);
     return kept;
 }
@@ -552,8 +571,14 @@ uint64_t wk_webhook_queue_retry(struct wk_webhook *w, struct wk_webhook_queue *q
         } else if (full) {
             wk_webhook_give_up(w, r, WK_WEBHOOK_FULL, now_ms);
         } else {
-            wk_webhook_send(w, r, now_ms);
+            wk_webhook_dispatch(w, r, wk_webhook_queue_detach, now_ms);
         }
+    }
+    WK_LIST_EACH(it, tmp, &q->requests)
+    {
+        struct wk_webhook_request *r = WK_CONTAINER(it, struct wk_webhook_request, link);
+        const uint64_t stall_ms = wk_webhook_watch(w, r, wk_webhook_queue_detach, now_ms);
+        next = stall_ms < next ? stall_ms : next;
     }
     return next;
 }

@@ -113,10 +113,12 @@ void wk_webhook_set_delivery(struct wk_webhook_request *r, uint64_t a, uint64_t 
 void wk_webhook_send(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms)
 {
     r->out = true;
-    r->ok = r->too_large = false;
+    r->ok = r->too_large = r->refused = false;
     r->sent_ms = now_ms;
-    if (r->attempt == 0)
+    if (r->attempt == 0) {
         r->accepted = w->opt.accepted[r->target];
+        r->first_sent_ms = now_ms;
+    }
     if (!r->dead)
         r->attempt++;
     atomic_fetch_add_explicit(&r->refs, 1, memory_order_relaxed);

@@ -43,21 +43,22 @@ static bool webhook_is_durable(const struct wk_webhook_request *r)
 }
 
 /* Why a failed request is given up, or WK_WEBHOOK_GOES_ON.  A receiver that is away is tried
- * without limit.  But a request that is refused while others are accepted would block its slots, so
+ * without limit.  But a request that is refused while others are accepted is unlikely to arrive, so
  * it is given up after some minutes of refusals.  Their number alone says little: a receiver that
  * works by halves hurries a request through many tries in a second. */
 static enum wk_webhook_why webhook_ends(const struct wk_webhook *w,
                                         const struct wk_webhook_request *r, uint64_t now_ms)
 {
     const uint64_t wall_ms = w->opt.wall_ms + now_ms;
+    const uint32_t tries = r->attempt - r->probes;
 
     if (webhook_is_durable(r) && wk_webhook_rows_over(w, r->event))
         return WK_WEBHOOK_FULL;
     if (r->too_large && r->n_rows <= 1 && r->body.n > WK_WEBHOOK_LARGE_BYTES)
         return WK_WEBHOOK_TOO_LARGE;
-    if (w->opt.tries_max && r->attempt >= w->opt.tries_max)
+    if (w->opt.tries_max && tries >= w->opt.tries_max)
         return WK_WEBHOOK_TRIES;
-    if (!w->opt.tries_max && r->attempt >= WK_WEBHOOK_REFUSALS_MAX &&
+    if (!w->opt.tries_max && tries >= WK_WEBHOOK_REFUSALS_MAX &&
         now_ms >= r->born_ms + WK_WEBHOOK_REFUSED_MS &&
         w->opt.accepted[r->target] - r->accepted >= WK_WEBHOOK_REFUSALS_MAX)
         return WK_WEBHOOK_REFUSED;
@@ -82,6 +83,8 @@ static void webhook_hurry(struct wk_webhook *w, uint8_t target, uint64_t now_ms)
     }
     if (target == WK_WEBHOOK_MAIN)
         wk_webhook_lanes_hurry(w, now_ms);
+    for (int e = 0; e < WK_WEBHOOK_EVENTS; e++)
+        wk_webhook_refused_hurry(&w->refused[e][target]);
 }
 
 void wk_webhook_answer(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms)
@@ -90,12 +93,15 @@ void wk_webhook_answer(struct wk_webhook *w, struct wk_webhook_request *r, uint6
     enum wk_webhook_why why;
 
     r->out = false;
+    wk_webhook_refused_changed(w, r);
     if (!r->dead) {
         wk_histogram_add(&c->duration, WK_BOUNDS_SECONDS, (now_ms - r->sent_ms) * 1000);
         *(r->ok ? &c->ok : &c->failed) += 1;
         w->opt.accepted[r->target] += r->ok;
     }
     if (r->ok) {
+        if (!r->dead)
+            wk_webhook_refused_accepted(w, r, now_ms);
         if (r->attempt > 1 && !r->dead)
             webhook_hurry(w, r->target, now_ms);
         webhook_finish(w, r, true);
@@ -107,12 +113,16 @@ void wk_webhook_answer(struct wk_webhook *w, struct wk_webhook_request *r, uint6
         r->due_ms = now_ms + DEAD_AGAIN_MS;
     } else if (r->n_rows && wk_webhook_queue_drop_lost(w, r) == 0) {
         webhook_finish(w, r, true);
-    } else if (r->too_large && r->n_rows > 1 && wk_webhook_queue_split(w, r, now_ms)) {
+    } else if (r->too_large && r->n_rows > 1 && r->place == WK_WEBHOOK_IN_ORDER &&
+               wk_webhook_queue_split(w, r, r->n_rows / 2, now_ms)) {
+        r->attempt = 0;
+        r->due_ms = now_ms;
+    } else if (wk_webhook_refused_failed(w, r, now_ms)) {
         r->due_ms = now_ms;
     } else if ((why = webhook_ends(w, r, now_ms)) != WK_WEBHOOK_GOES_ON) {
         wk_webhook_give_up(w, r, why, now_ms);
-    } else {
-        r->due_ms = now_ms + wk_webhook_backoff_ms(r->attempt);
+    } else if (!r->probing) {
+        r->due_ms = now_ms + wk_webhook_backoff_ms(r->attempt - r->probes);
         wk_log(w->opt.log, WK_LOG_WARN, "hook", "webhook_failed",
                "event=%s items=%u attempt=%u again_in_ms=%llu", wk_webhook_event_name(r->event),
                r->n_items, r->attempt, (unsigned long long)(r->due_ms - now_ms));
@@ -197,21 +207,20 @@ void wk_webhook_read_done(struct wk_webhook *w, struct wk_webhook_batch *b, uint
 
 /* ---- the machine ----------------------------------------------------------------------------- */
 
-static uint64_t webhook_oldest(const struct wk_list *l)
-{
-    uint64_t ms = 0;
-
-    for (const struct wk_list *it = l->next; it != l; it = it->next) {
-        const struct wk_webhook_request *r = WK_CONTAINER(it, struct wk_webhook_request, link);
-        if (!ms || r->born_ms < ms)
-            ms = r->born_ms;
-    }
-    return ms;
-}
-
 static uint64_t webhook_min(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
+}
+
+static uint64_t webhook_oldest(const struct wk_webhook *w, const struct wk_webhook_queue *q)
+{
+    uint64_t ms = UINT64_MAX;
+
+    for (const struct wk_list *it = q->requests.next; it != &q->requests; it = it->next)
+        ms = webhook_min(ms, WK_CONTAINER(it, struct wk_webhook_request, link)->born_ms);
+    for (int target = 0; target < WK_WEBHOOK_TARGETS; target++)
+        ms = webhook_min(ms, w->refused[q->event][target].oldest_ms);
+    return ms == UINT64_MAX ? 0 : ms;
 }
 
 /* A node that has stood still may have lost its slots, and needs a moment to hear of that. */
@@ -235,13 +244,17 @@ void wk_webhook_run(struct wk_webhook *w, uint64_t now_ms)
         return;
     }
     w->running = true;
+    (void)wk_webhook_refused_run(w, now_ms); /* makes room for what follows */
     wk_webhook_lanes_pump(w, now_ms);
     while ((q = webhook_next_queue(w, q))) {
         next = webhook_min(next, wk_webhook_queue_retry(w, q, now_ms));
         wk_webhook_queue_pump(w, q, now_ms);
         next = webhook_min(next, wk_webhook_queue_next(w, q, now_ms));
+    }
+    next = webhook_min(next, wk_webhook_refused_run(w, now_ms));
+    while ((q = webhook_next_queue(w, q))) {
         w->counts[q->event].waiting = q->backlog->rows;
-        w->counts[q->event].oldest_ms = webhook_oldest(&q->requests);
+        w->counts[q->event].oldest_ms = webhook_oldest(w, q);
     }
     next = webhook_min(next, wk_webhook_lanes_next(w, now_ms));
     w->counts[WK_WEBHOOK_OFFLINE].oldest_ms = wk_webhook_lanes_oldest(w);
@@ -292,6 +305,7 @@ int wk_webhook_new(struct wk_webhook **out, const struct wk_webhook_options *opt
     if (!w)
         return WKIM_ENOMEM;
     w->opt = *opt;
+    wk_webhook_refused_init(w);
     int rc = wk_webhook_lanes_init(w);
     while ((q = webhook_next_queue(w, q)) && rc == WKIM_OK)
         rc = wk_webhook_queue_init(w, (int)(q - w->queues));
@@ -312,5 +326,6 @@ void wk_webhook_free(struct wk_webhook *w)
     while ((q = webhook_next_queue(w, q)))
         wk_webhook_queue_free(q);
     wk_webhook_lanes_free(w);
+    wk_webhook_refused_free(w);
     wk_free(w);
 }

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include "base/clock.h"
 #include "link/link.h"
+#include "link/resolve.h"
 #include "peer/dial.h"
 #include "peer/pair.h"
 
@@ -143,17 +144,6 @@ bool wk_link_address_take(struct wk_peer_address *out, const struct sockaddr *sa
 void wk_link_address_text(const struct wk_peer_address *a, char out[WK_LINK_ADDRESS_TEXT]);
 bool wk_link_address_same_host(const struct wk_peer_address *a, const struct wk_peer_address *b);
 void wk_link_address_set_port(struct wk_peer_address *a, uint16_t port);
-
-/* resolve.c: names -> addresses without holding up a shard. */
-struct wk_resolver;
-int wk_resolver_new(struct wk_resolver **out);
-void wk_resolver_free(struct wk_resolver *r); /* questions under way are forgotten */
-/* Addresses of a list of names, WK_DIAL_ADDRESSES at most.  True: all of them are numbers, and *n
- * of them are in `found`.  False: `done` will be called on the shard; n is 0 when there is no
- * answer. */
-bool wk_resolve(struct wk_resolver *r, struct wk_shard *s, wkim_slice names,
-                struct wk_peer_address *found, uint32_t *n, void *user,
-                void (*done)(void *user, const struct wk_peer_address *found, uint32_t n));
 
 /* conn.c  @shard of the connection */
 /* Begins to dial.  `joins`: for the seeds of that connection.  NULL with *why. */

@@ -1,9 +1,10 @@
 /* Names -> addresses.  The system's resolver blocks, for half a minute when no name server answers,
  * so each question has a thread of its own, and a slow name holds up nobody else.  The threads are
  * not waited for: who stops forgets them, and what they find is freed. */
-#include "link/internal.h"
+#include "link/resolve.h"
 #include <netdb.h>
 #include "base/mem.h"
+#include "link/internal.h"
 
 #define RESOLVE_THREADS_MAX 64
 #define RESOLVE_STACK_BYTES 262144
@@ -82,8 +83,10 @@ static void *resolve_run(void *arg)
     pthread_mutex_lock(&r->lock);
     if (r->closed)
         wk_free(q);
-    else
+    else if (q->to)
         wk_shard_post(q->to, &q->post);
+    else
+        resolve_answer(NULL, &q->post);
     r->asking--;
     resolve_leave(r);
     return NULL;

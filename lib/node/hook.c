@@ -63,7 +63,8 @@ static void hook_answer(void *request, int status, wkim_slice body)
     struct wk_webhook_request *r = request;
 
     (void)body;
-    r->ok = status == 200;
+    r->ok = status / 100 == 2;
+    r->refused = status && !r->ok;
     r->too_large = status == 413;
 }
 

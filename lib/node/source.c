@@ -95,9 +95,9 @@ static void source_answer(void *request, int status, wkim_slice body)
 
     r->status = status;
     r->answer_bytes = status ? body.n : 0;
-    if (status == 413 || (status == 200 && body.n > r->answer_max))
+    if (status == 413 || (status / 100 == 2 && body.n > r->answer_max))
         wk_source_fail(r, WKIM_ETOOBIG, "the answer is larger than datasource.maxAnswer");
-    else if (status == 200)
+    else if (status / 100 == 2)
         source_read_answer(r, body);
     else if (status)
         wk_source_fail(r, WKIM_EIO, "HTTP status %d", status);

@@ -13,14 +13,14 @@
 #include <unistd.h>
 
 #include "outbound/grpc_link.h"
+#include "outbound/grpc_tls.h"
 
 #define LINKS_MIN 2 /* opened at the start, kept when idle */
 #define LINKS_MAX 20
 #define IDLE_MS 300000
-/* How long a call waits for a free connection.  It is longer than WK_GRPC_CONNECT_MS, so that a
+/* The least time a call waits for a connection.  It is longer than WK_GRPC_CONNECT_MS, so that a
  * connection that cannot be opened is reported first. */
 #define WAIT_MS (WK_GRPC_CONNECT_MS + 100)
-#define CALL_MS 10000 /* for the answer */
 #define AGAIN_MS 500  /* pause after a connection that could not be opened */
 
 struct call {
@@ -30,6 +30,7 @@ struct call {
     struct wk_grpc_link *link; /* NULL: it waits for one */
     struct call *next, **at;   /* while it waits */
     struct event *timer;
+    int64_t taken_ms;
     uint8_t *frame;
     char signature[WK_OUT_SIGNATURE_MAX], delivery[64];
     bool again; /* the peer refused it once without processing it */
@@ -128,7 +129,25 @@ static void grpc_on_done(void *user, struct wk_grpc_call *rpc, enum wk_grpc_resu
         grpc_wait_for_link(c, true);
         return;
     }
+    c->job->status = result == WK_GRPC_FAILED ? WK_OUT_STATUS_FAILED : 0;
     grpc_finish(c, result == WK_GRPC_OK, why);
+}
+
+/* A slow name server or a busy receiver may use up all of webhook.requestTimeout. */
+static void grpc_wait_longer(struct call *c)
+{
+    const struct wk_out_grpc *o = c->out;
+    const int64_t left_ms = c->taken_ms + o->call_ms - grpc_now_ms();
+    char why[WK_GRPC_REASON_MAX] = "no connection to the receiver has room";
+
+    if (left_ms > 0) {
+        grpc_arm(c, left_ms);
+        return;
+    }
+    for (int i = 0; i < LINKS_MAX; i++)
+        if (o->links[i] && wk_grpc_link_resolving(o->links[i]))
+            (void)snprintf(why, sizeof(why), "the name of %s is not answered", o->target.authority);
+    grpc_finish(c, 0, why);
 }
 
 static void grpc_on_deadline(evutil_socket_t fd, short what, void *user)
@@ -139,7 +158,7 @@ static void grpc_on_deadline(evutil_socket_t fd, short what, void *user)
     (void)fd;
     (void)what;
     if (!c->link) {
-        grpc_finish(c, 0, "no connection to the receiver has room");
+        grpc_wait_longer(c);
         return;
     }
     (void)snprintf(why, sizeof(why), "no answer within %lld ms", (long long)c->out->call_ms);
@@ -160,6 +179,8 @@ static void grpc_take(struct wk_out_grpc *o, struct wk_out_job *job)
     }
     c->out = o;
     c->job = job;
+    c->taken_ms = grpc_now_ms();
+    c->rpc.tls = o->target.tls != NULL;
     c->rpc.timeout_ms = o->call_ms;
     if (*o->secret) {
         (void)snprintf(c->delivery, sizeof(c->delivery), "%.*s", (int)id.n, (const char *)id.p);
@@ -383,7 +404,6 @@ static void grpc_split_address(struct wk_grpc_target *t, const char *addr)
                    brackets ? addr + 1 : addr);
     if (!*t->host)
         (void)snprintf(t->host, sizeof(t->host), "127.0.0.1");
-    (void)snprintf(t->port, sizeof(t->port), "%.5s", colon + 1);
     (void)snprintf(t->authority, sizeof(t->authority), "%s%s", n ? "" : t->host, addr);
 }
 
@@ -407,6 +427,7 @@ int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, const st
                       wkim_error *err)
 {
     const char *addr = wkim_config_get(cfg, "webhook.grpcAddr");
+    const char *name = wkim_config_get(cfg, "webhook.grpcTls.serverName");
     int64_t timeout_ms = wkim_config_int(cfg, "webhook.requestTimeout");
     struct wk_out_grpc *o;
 
@@ -421,11 +442,15 @@ int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, const st
     wk_out_inbox_init(&o->inbox);
     o->log = log;
     o->waiting_tail = &o->waiting;
-    o->call_ms = timeout_ms < CALL_MS ? timeout_ms : CALL_MS;
+    o->call_ms = timeout_ms;
     o->secret = wk_strdup(wkim_config_get(cfg, "webhook.secret"));
     grpc_split_address(&o->target, addr);
     if (!o->secret || grpc_make_events(o) != 0)
         return grpc_fail(err, WKIM_ENOMEM, "out of memory");
+    if (*name)
+        (void)snprintf(o->target.host, sizeof(o->target.host), "%s", name);
+    if (wk_grpc_tls_load(&o->target.tls, cfg, err) != WKIM_OK)
+        return err->code;
     if (wk_thread_start(&o->thread, grpc_run, o) != 0)
         return grpc_fail(err, WKIM_EBUSY, "no thread");
     o->running = 1;
@@ -452,6 +477,7 @@ void wk_out_grpc_stop(struct wk_out_grpc *o)
         event_base_free(o->base);
     if (o->wake_fd >= 0)
         (void)close(o->wake_fd);
+    SSL_CTX_free(o->target.tls);
     wk_free(o->secret);
     wk_free(o);
 }

@@ -1,4 +1,4 @@
-/* Requests of the node by gRPC to webhook.grpcAddr, on a thread of its own: plaintext HTTP/2, two
+/* Requests of the node by gRPC to webhook.grpcAddr, on a thread of its own: HTTP/2, two
  * connections from the start and at most twenty, each with a few calls under way.
  *
  * Threads: start and stop by one thread; send by any, between them. */

@@ -350,7 +350,7 @@ int wk_grpc_conn_start(struct wk_grpc_conn *g, struct wk_grpc_call *c)
                    (long long)(c->timeout_ms < 99999999 ? c->timeout_ms : 99999999));
     (void)snprintf(agent, sizeof(agent), "libwkim/%s", wkim_version());
     h[n++] = conn_header(":method", "POST");
-    h[n++] = conn_header(":scheme", "http");
+    h[n++] = conn_header(":scheme", c->tls ? "https" : "http");
     h[n++] = conn_header(":path", METHOD_PATH);
     h[n++] = conn_header(":authority", g->authority);
     h[n++] = conn_header("te", "trailers");

@@ -1,4 +1,4 @@
-/* The client side of one gRPC connection (HTTP/2 without TLS) as a pure state machine: bytes in,
+/* The client side of one gRPC connection (HTTP/2) as a pure state machine: bytes in,
  * bytes out, one answer for each call.  No socket, no clock.
  *
  * Threads: one at a time.  `done` must not use the connection. Bounds: WK_GRPC_STREAMS_MAX calls,
@@ -28,6 +28,7 @@ struct wk_grpc_call {
     size_t request_n;
     const char *signature, *delivery;
     int64_t timeout_ms; /* sent to the peer; the caller must watch the time itself */
+    bool tls;           /* selects the scheme */
     /* Private. */
     struct wk_grpc_call *next, **at;
     int32_t stream;

@@ -1,18 +1,23 @@
 #include "outbound/grpc_link.h"
 
 #include "base/mem.h"
+#include "link/resolve.h"
+#include "outbound/grpc_tls.h"
 
 #include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
-#include <event2/dns.h>
+#include <event2/bufferevent_ssl.h>
 #include <event2/util.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <openssl/err.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <time.h>
+#include <unistd.h>
 #include <wkim/error.h>
 
 #define PING_AFTER_MS 300000 /* without a byte from the peer */
@@ -25,9 +30,11 @@ struct wk_grpc_link {
     const struct wk_grpc_target *target;
     const struct wk_grpc_link_ops *ops;
     void *user;
-    struct evdns_base *dns; /* while the name is looked up */
-    struct evdns_getaddrinfo_request *lookup;
-    struct evutil_addrinfo *addresses, *address; /* the one being tried */
+    struct wk_resolver *resolver; /* while the name is looked up; it writes the addresses */
+    struct event *resolved;
+    int resolved_fd;
+    struct wk_peer_address addresses[WK_DIAL_ADDRESSES];
+    uint32_t n_addresses, address; /* the one being tried */
     struct bufferevent *bev;
     struct event *timer;
     struct wk_grpc_conn *conn;
@@ -61,9 +68,14 @@ static void link_drop_socket(struct wk_grpc_link *l)
 /* A lookup that is under way answers later and is then ignored. */
 static void link_drop_lookup(struct wk_grpc_link *l)
 {
-    if (l->lookup)
-        evdns_getaddrinfo_cancel(l->lookup);
-    l->lookup = NULL;
+    wk_resolver_free(l->resolver);
+    l->resolver = NULL;
+    if (l->resolved)
+        event_free(l->resolved);
+    l->resolved = NULL;
+    if (l->resolved_fd >= 0)
+        (void)close(l->resolved_fd);
+    l->resolved_fd = -1;
 }
 
 static void link_close(struct wk_grpc_link *l, const char *why)
@@ -170,6 +182,23 @@ static void link_on_write(struct bufferevent *bev, void *user)
 
 static void link_try_next(struct wk_grpc_link *l);
 
+static const char *link_error_text(const struct wk_grpc_link *l, short what)
+{
+    const int error = EVUTIL_SOCKET_ERROR();
+
+    if (l->target->tls) {
+        const long verdict = SSL_get_verify_result(bufferevent_openssl_get_ssl(l->bev));
+        const unsigned long code = bufferevent_get_openssl_error(l->bev);
+
+        if (verdict != X509_V_OK)
+            return X509_verify_cert_error_string(verdict);
+        if (ERR_GET_LIB(code) == ERR_LIB_SSL && ERR_reason_error_string(code))
+            return ERR_reason_error_string(code);
+    }
+    return what & BEV_EVENT_ERROR && error ? evutil_socket_error_to_string(error)
+                                           : "the receiver closed the connection";
+}
+
 static void link_on_event(struct bufferevent *bev, short what, void *user)
 {
     struct wk_grpc_link *l = user;
@@ -185,40 +214,51 @@ static void link_on_event(struct bufferevent *bev, short what, void *user)
         link_pump_out(l);
         return;
     }
-    const char *text = what & BEV_EVENT_ERROR ? evutil_socket_error_to_string(EVUTIL_SOCKET_ERROR())
-                                              : "the receiver closed the connection";
+    const char *text = link_error_text(l, what);
 
     if (l->conn) {
         link_close(l, link_why_of(l, text));
         return;
     }
     (void)snprintf(l->why, sizeof(l->why), "cannot connect to %s: %s", l->target->authority, text);
-    l->address = l->address->ai_next;
+    l->address++;
     link_try_next(l);
+}
+
+static struct bufferevent *link_new_socket(const struct wk_grpc_link *l)
+{
+    if (!l->target->tls)
+        return bufferevent_socket_new(l->base, -1, BEV_OPT_CLOSE_ON_FREE);
+    SSL *ssl = wk_grpc_tls_session(l->target->tls, l->target->host);
+
+    /* Without deferral, a write may report its error while the caller still uses the link. */
+    return ssl ? bufferevent_openssl_socket_new(l->base, -1, ssl, BUFFEREVENT_SSL_CONNECTING,
+                                                BEV_OPT_CLOSE_ON_FREE | BEV_OPT_DEFER_CALLBACKS)
+               : NULL;
 }
 
 static int link_try_address(struct wk_grpc_link *l)
 {
-    const struct evutil_addrinfo *a = l->address;
+    const struct wk_peer_address *a = &l->addresses[l->address];
+    struct sockaddr_storage to;
 
+    memcpy(&to, a->bytes, a->n);
     link_drop_socket(l);
-    l->bev = bufferevent_socket_new(l->base, -1, BEV_OPT_CLOSE_ON_FREE);
+    l->bev = link_new_socket(l);
     if (!l->bev)
         return -1;
     bufferevent_setcb(l->bev, link_on_read, link_on_write, link_on_event, l);
     bufferevent_setwatermark(l->bev, EV_READ, 0, READ_BYTES_MAX);
-    return bufferevent_socket_connect(l->bev, a->ai_addr, (int)a->ai_addrlen);
+    return bufferevent_socket_connect(l->bev, (struct sockaddr *)&to, a->n);
 }
 
 static void link_try_next(struct wk_grpc_link *l)
 {
     int64_t left = l->begun_ms + WK_GRPC_CONNECT_MS - link_now_ms();
 
-    for (; l->address && left > 0; l->address = l->address->ai_next) {
-        int n = 0;
+    for (; l->address < l->n_addresses && left > 0; l->address++) {
+        const int64_t n = l->n_addresses - l->address;
 
-        for (const struct evutil_addrinfo *a = l->address; a; a = a->ai_next)
-            n++;
         if (link_try_address(l) == 0) {
             link_arm(l, left / n > 0 ? left / n : 1); /* others need their turn */
             return;
@@ -239,58 +279,49 @@ static void link_on_timer(evutil_socket_t fd, short what, void *user)
         link_watch(l);
     } else if (l->conn) {
         link_close(l, link_why_of(l, "the receiver accepts connections but does not speak HTTP/2"));
-    } else if (l->address) {
+    } else {
         (void)snprintf(l->why, sizeof(l->why), "cannot connect to %s: no answer",
                        l->target->authority);
-        l->address = l->address->ai_next;
+        l->address++;
         link_try_next(l);
-    } else {
-        (void)snprintf(l->why, sizeof(l->why), "the name of %s is not answered",
-                       l->target->authority);
-        link_close(l, l->why);
     }
 }
 
-static void link_on_names(int error, struct evutil_addrinfo *list, void *user)
+static void link_on_resolved(evutil_socket_t fd, short what, void *user)
 {
     struct wk_grpc_link *l = user;
 
-    if (error == EVUTIL_EAI_CANCEL)
-        return; /* by drop_lookup; l may be gone */
-    l->lookup = NULL;
-    if (error != 0 || !list) {
-        (void)snprintf(l->why, sizeof(l->why), "the name of %s is not known: %s",
-                       l->target->authority, evutil_gai_strerror(error));
-        link_close(l, l->why);
-        return;
-    }
-    l->addresses = l->address = list;
+    (void)fd;
+    (void)what;
+    link_drop_lookup(l);
+    if (!l->n_addresses)
+        (void)snprintf(l->why, sizeof(l->why), "the name of %s is not known", l->target->authority);
+    l->begun_ms = link_now_ms();
     link_try_next(l);
 }
 
-/* A numeric address needs no name server.  Each lookup has a new evdns base, so that changes of
- * resolv.conf and hosts take effect at once. */
+/* On the resolver's thread. */
+static void link_take_addresses(void *user, const struct wk_peer_address *found, uint32_t n)
+{
+    struct wk_grpc_link *l = user;
+
+    memcpy(l->addresses, found, n * sizeof(*found));
+    l->n_addresses = n;
+    (void)eventfd_write(l->resolved_fd, 1);
+}
+
+/* The system's resolver sets the time limit: it needs seconds to get past a silent name server. */
 static int link_look_up(struct wk_grpc_link *l)
 {
-    struct evutil_addrinfo hints = { .ai_family = AF_UNSPEC,
-                                     .ai_socktype = SOCK_STREAM,
-                                     .ai_protocol = IPPROTO_TCP,
-                                     .ai_flags = EVUTIL_AI_NUMERICHOST };
-
-    link_arm(l, WK_GRPC_CONNECT_MS);
-    if (evutil_getaddrinfo(l->target->host, l->target->port, &hints, &l->addresses) == 0) {
-        l->address = l->addresses;
-        link_try_next(l);
-        return WKIM_OK;
-    }
-    l->addresses = NULL;
-    l->dns = evdns_base_new(l->base,
-                            EVDNS_BASE_INITIALIZE_NAMESERVERS | EVDNS_BASE_DISABLE_WHEN_INACTIVE);
-    if (!l->dns)
+    l->resolved_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    if (l->resolved_fd >= 0)
+        l->resolved = event_new(l->base, l->resolved_fd, EV_READ, link_on_resolved, l);
+    if (!l->resolved || event_add(l->resolved, NULL) != 0 ||
+        wk_resolver_new(&l->resolver) != WKIM_OK)
         return WKIM_ENOMEM;
-    hints.ai_flags = 0;
-    l->lookup =
-        evdns_getaddrinfo(l->dns, l->target->host, l->target->port, &hints, link_on_names, l);
+    if (wk_resolve(l->resolver, NULL, wk_str(l->target->authority), l->addresses, &l->n_addresses,
+                   l, link_take_addresses))
+        link_on_resolved(-1, 0, l);
     return WKIM_OK;
 }
 
@@ -306,6 +337,7 @@ int wk_grpc_link_new(struct wk_grpc_link **out, struct event_base *base,
         return WKIM_ENOMEM;
     *out = l;
     l->base = base;
+    l->resolved_fd = -1;
     l->target = target;
     l->ops = ops;
     l->user = user;
@@ -326,13 +358,9 @@ void wk_grpc_link_free(struct wk_grpc_link *l)
     l->closed = true;
     wk_grpc_conn_free(l->conn, "the server stops");
     link_drop_lookup(l);
-    if (l->dns)
-        evdns_base_free(l->dns, 0);
     link_drop_socket(l);
     if (l->timer)
         event_free(l->timer);
-    if (l->addresses)
-        evutil_freeaddrinfo(l->addresses);
     wk_free(l);
 }
 
@@ -344,6 +372,11 @@ bool wk_grpc_link_live(const struct wk_grpc_link *l)
 bool wk_grpc_link_closed(const struct wk_grpc_link *l)
 {
     return l->closed;
+}
+
+bool wk_grpc_link_resolving(const struct wk_grpc_link *l)
+{
+    return l->resolver != NULL;
 }
 
 unsigned wk_grpc_link_room(const struct wk_grpc_link *l)

@@ -6,15 +6,17 @@
 #define WK_SERVER_OUT_GRPC_LINK_H
 
 #include <event2/event.h>
+#include <openssl/ssl.h>
 
 #include "outbound/grpc_conn.h"
 
-#define WK_GRPC_CONNECT_MS 2000 /* from the name to the peer's SETTINGS */
+#define WK_GRPC_CONNECT_MS 2000 /* from the address to the peer's SETTINGS */
 
 struct wk_grpc_link;
 
 struct wk_grpc_target {
-    char host[256], port[8];
+    SSL_CTX *tls;   /* NULL: plaintext */
+    char host[256]; /* what the receiver's certificate must name */
     char authority[272]; /* as written in webhook.grpcAddr */
 };
 
@@ -36,6 +38,7 @@ void wk_grpc_link_free(struct wk_grpc_link *l);
 
 bool wk_grpc_link_live(const struct wk_grpc_link *l);     /* connected, calls may be started */
 bool wk_grpc_link_closed(const struct wk_grpc_link *l);   /* `closed` was called */
+bool wk_grpc_link_resolving(const struct wk_grpc_link *l);
 unsigned wk_grpc_link_room(const struct wk_grpc_link *l); /* calls that may be started now */
 unsigned wk_grpc_link_calls(const struct wk_grpc_link *l);
 /* It has had no call for that long. */

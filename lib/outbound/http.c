@@ -1,6 +1,7 @@
 #include "outbound/http.h"
 #include "base/mem.h"
 #include "outbound/curl_loop.h"
+#include "outbound/redirect.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
@@ -10,7 +11,6 @@
 #define HOST_CONNECTIONS_MAX 100
 #define CONNECT_MS 5000
 #define IDLE_S 90    /* an idle connection of this age is not used again */
-#define SILENCE_S 10 /* without an answer the request has failed */
 #define BODY_BYTES_MAX (1 << 20) /* longer answers are not read: their connection is closed */
 #define SPARE_MAX 64 /* transfers kept for the next requests */
 
@@ -34,6 +34,7 @@ struct transfer {
     struct curl_slist *headers;
     char event[64]; /* that easy's address and headers are for, "": none yet */
     int target;
+    struct wk_redirects redirects;
     int whole;   /* the header of the answer came to its end */
     size_t body; /* bytes of the answer's body so far */
     char error[CURL_ERROR_SIZE];
@@ -47,10 +48,11 @@ static void http_free_transfer(struct transfer *t)
     wk_free(t);
 }
 
-/* Creating a handle costs more than a request, so some are kept. */
+/* Creating a handle costs more than a request, so some are kept.  A redirect has changed the
+ * address and the timeout of its handle. */
 static void http_keep(struct wk_out_http *o, struct transfer *t)
 {
-    if (!*t->event || o->n_spare == SPARE_MAX) {
+    if (!*t->event || t->redirects.count || o->n_spare == SPARE_MAX) {
         http_free_transfer(t);
         return;
     }
@@ -155,8 +157,6 @@ static void http_set_constants(struct transfer *t)
     (void)curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, o->timeout_ms);
     (void)curl_easy_setopt(e, CURLOPT_CONNECTTIMEOUT_MS,
                            (long)(o->timeout_ms < CONNECT_MS ? o->timeout_ms : CONNECT_MS));
-    (void)curl_easy_setopt(e, CURLOPT_LOW_SPEED_LIMIT, 1L);
-    (void)curl_easy_setopt(e, CURLOPT_LOW_SPEED_TIME, (long)SILENCE_S);
 }
 
 /* Sets address and headers, unless they are those of the last request. */
@@ -220,6 +220,7 @@ static void http_take(struct wk_out_http *o, struct wk_out_job *job)
         return;
     }
     t->job = job;
+    t->redirects = (struct wk_redirects){ .left_ms = o->timeout_ms };
     t->next = o->transfers;
     t->at = &o->transfers;
     if (t->next)
@@ -244,6 +245,16 @@ static const char *http_error_text(struct transfer *t, CURLcode rc)
     return *t->error ? t->error : curl_easy_strerror(rc);
 }
 
+static void http_redirect(struct transfer *t)
+{
+    const char *error = wk_redirect_follow(&t->redirects, t->out->loop.multi, t->easy, t->event);
+
+    t->whole = 0;
+    t->body = 0;
+    if (error)
+        http_finish(t, 0, error);
+}
+
 static void http_read_results(struct wk_out_http *o)
 {
     CURLMsg *m;
@@ -251,7 +262,7 @@ static void http_read_results(struct wk_out_http *o)
 
     while ((m = curl_multi_info_read(o->loop.multi, &left))) {
         struct transfer *t = NULL;
-        long status = 0;
+        long status = 0, sent = 0;
         CURLcode rc = m->data.result;
         char why[64];
 
@@ -263,8 +274,12 @@ static void http_read_results(struct wk_out_http *o)
         if (rc == CURLE_OK && !t->whole)
             rc = CURLE_PARTIAL_FILE;
         (void)snprintf(why, sizeof(why), "the receiver answered HTTP status %ld", status);
-        t->job->status = t->whole ? (int)status : 0;
-        http_finish(t, t->whole && status == 200, t->whole ? why : http_error_text(t, rc));
+        (void)curl_easy_getinfo(t->easy, CURLINFO_REQUEST_SIZE, &sent);
+        t->job->status = t->whole ? (int)status : sent ? WK_OUT_STATUS_FAILED : 0;
+        if (t->whole && wk_is_redirect(status))
+            http_redirect(t);
+        else
+            http_finish(t, t->whole && status / 100 == 2, t->whole ? why : http_error_text(t, rc));
     }
 }
 

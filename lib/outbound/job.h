@@ -5,12 +5,15 @@
 #include <pthread.h>
 #include <wkim/hook.h>
 
+/* The status of a request that was sent and failed without an HTTP status of its own. */
+#define WK_OUT_STATUS_FAILED 502
+
 /* A transport takes the job and calls `done` once, from its own thread; the slices of `request` are
  * borrowed until then. */
 struct wk_out_job {
     struct wk_out_job *next; /* of the transport */
     wkim_hook_request request;
-    int status; /* of HTTP, set before done; 0: none */
+    int status; /* of HTTP, set before done; 0: the receiver was not reached */
     /* why: of a failure, a printable text without quotes. */
     void (*done)(struct wk_out_job *job, int ok, const char *why);
 };

@@ -77,7 +77,7 @@ static void out_sent_done(struct wk_out_job *job, int ok, const char *why)
 
     if (!ok)
         out_tell_failure(s->out, &job->request, why);
-    if (!ok && job->status == 413)
+    if (!ok)
         wkim_hook_answer_body(s->reply, job->status, (wkim_slice){ NULL, 0 });
     else
         wkim_hook_answer(s->reply, ok);

@@ -1,6 +1,7 @@
 #include "outbound/source.h"
 #include "base/mem.h"
 #include "outbound/curl_loop.h"
+#include "outbound/redirect.h"
 #include "outbound/source_readers.h"
 
 #include <poll.h>
@@ -32,6 +33,7 @@ struct transfer {
     char *body;
     size_t n, cap, max;
     int too_big;
+    struct wk_redirects redirects;
     char error[CURL_ERROR_SIZE];
 };
 
@@ -59,7 +61,7 @@ static void source_read_body(struct transfer *t, int status)
     /* Only visitors wait for a request with a lower limit: for a user it is asked again. */
     const int of_visitor = t->max < t->out->answer_max;
 
-    if (status == 200 && t->n > BODY_SHORT_BYTES &&
+    if (status / 100 == 2 && t->n > BODY_SHORT_BYTES &&
         wk_source_readers_put(t->out->readers, t->reply, t->body, t->n, of_visitor) == 0) {
         t->body = NULL;
         source_free_transfer(t);
@@ -119,7 +121,8 @@ static int source_set_options(struct transfer *t, const wkim_hook_request *r)
     (void)curl_easy_setopt(e, CURLOPT_PROXY, "");
     (void)curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
     /* The node's own limit is shorter, so that a timeout is counted as a timeout. */
-    (void)curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)r->timeout_ms + GRACE_MS);
+    t->redirects.left_ms = (long)r->timeout_ms + GRACE_MS;
+    (void)curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, t->redirects.left_ms);
     return 0;
 }
 
@@ -148,6 +151,15 @@ static void source_take(struct wk_out_source *o, wkim_reply *reply)
         source_give_up(t, why);
 }
 
+static void source_redirect(struct transfer *t)
+{
+    const char *error = wk_redirect_follow(&t->redirects, t->out->loop.multi, t->easy, NULL);
+
+    t->n = 0;
+    if (error)
+        source_give_up(t, error);
+}
+
 static void source_read_results(struct wk_out_source *o)
 {
     CURLMsg *m;
@@ -163,9 +175,11 @@ static void source_read_results(struct wk_out_source *o)
         (void)curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &t);
         (void)curl_easy_getinfo(m->easy_handle, CURLINFO_RESPONSE_CODE, &status);
         if (t->too_big || rc == CURLE_FILESIZE_EXCEEDED)
-            source_finish(t, status == 200 ? 413 : (int)status, NULL, 0);
+            source_finish(t, status / 100 == 2 ? 413 : (int)status, NULL, 0);
         else if (rc != CURLE_OK)
             source_give_up(t, *t->error ? t->error : curl_easy_strerror(rc));
+        else if (wk_is_redirect(status))
+            source_redirect(t);
         else
             source_read_body(t, (int)status);
     }

@@ -33,6 +33,7 @@ SUITES = [
     ("test_scenarios", ["--quick"], [], 300),
     ("test_abuse", [], [], 300),
     ("test_webhook_outage", [], ["--seconds", "60"], 600),
+    ("test_webhook_receivers", ["Answers"], [], 300),
     ("test_webhook", [], [], 300),
     ("test_http_v2", [], [], 300),
     ("test_config", [], [], 120),

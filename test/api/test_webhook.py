@@ -367,9 +367,9 @@ class Webhook(unittest.TestCase):
         return tries, accepted
 
     def test_hostile_receivers_cost_a_try_and_nothing_else(self):
-        """Only an answer with status 200 counts; what else comes is told in the log."""
+        """Only an answer with a 2xx status counts; what else comes is told in the log."""
         answers = [(b"HTTP/1.1 %d X\r\nContent-Length: 0\r\n\r\n" % code, "HTTP status %d" % code)
-                   for code in (201, 204, 302, 404, 500)]
+                   for code in (302, 404, 500)]
         answers += [(b"\xde\xad\xbe\xef" * 400, ""), (b"", ""), (b"HTTP/1.1 200 OK\r\nCo", ""),
                     (b"...", "Operation timed out after "), (b"HTTP/1.1 200 OK\r\n" + b"X: y\r\n" * 200000, "")]
         _, accepted = self.hostile(answers)

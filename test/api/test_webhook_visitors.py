@@ -75,9 +75,9 @@ class Visitors(srv.Running, unittest.TestCase):
         for channel, kind, answered in (("desk", SERVICE, "desk"), ("agent", PERSON, "guest___vstr")):
             self.say(visitor, channel, kind, "poison-%d" % kind)
             self.say(agent, answered, kind, "answer-%d" % kind)
-        self.user_is_told_of("ann")
-        self.hook.refuses = None
-        srv.eventually(lambda: self.assertEqual(len(self.notified()), 5), 70)
+        srv.eventually(lambda: self.assertTrue(self.hook.messages(accepted=False)))
+        self.hook.refuses = None                    # before the refused ones may be overtaken
+        srv.eventually(lambda: self.assertEqual(len(self.notified()), 4), 70)
         for kind in (SERVICE, PERSON):
             self.assertEqual([n for n in self.notified() if n.endswith("-%d" % kind)],
                              ["poison-%d" % kind, "answer-%d" % kind])

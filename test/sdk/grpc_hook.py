@@ -11,6 +11,7 @@ import hmac
 import json
 import pathlib
 import sys
+import tempfile
 import threading
 import time
 import traceback
@@ -52,7 +53,7 @@ class Hooks(scenarios.Hooks):
 
     options = None
 
-    def __init__(self, port=0, **server_options):
+    def __init__(self, port=0, credentials=None, **server_options):
         self.seen, self.raw, self.calls, self.lock = [], [], [], threading.Lock()
         self.answer = None
         handler = grpc.unary_unary_rpc_method_handler(
@@ -60,7 +61,9 @@ class Hooks(scenarios.Hooks):
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(16), options=list(server_options.items()))
         self.server.add_generic_rpc_handlers(
             (grpc.method_handlers_generic_handler("wkhook.WebhookService", {"SendWebhook": handler}),))
-        self.port = self.server.add_insecure_port("127.0.0.1:%d" % port)
+        address = "127.0.0.1:%d" % port
+        self.port = self.server.add_secure_port(address, credentials) if credentials else \
+            self.server.add_insecure_port(address)
         self.options = {"grpcAddr": "127.0.0.1:%d" % self.port}
         self.server.start()
 
@@ -192,7 +195,7 @@ def signature():
         mac = hmac.new(b"the secret", data, hashlib.sha256).hexdigest()
         same("signature", first["x-wk-signature"], "sha256=" + mac)
         same("second try", (again, second["x-wk-delivery"]), (data, first["x-wk-delivery"]))
-        true("deadline %s" % left, 5 < left <= 10)
+        true("deadline %s" % left, 20 < left <= 31)
         true("agent " + first["user-agent"], first["user-agent"].startswith("libwkim/"))
 
 
@@ -272,6 +275,26 @@ def a_large_body():
         same("texts", set(r.hooks.payloads()), {text})
 
 
+def tls():
+    with tempfile.TemporaryDirectory() as folder:
+        cert, key = srv.certificate(pathlib.Path(folder))
+        trust, identity = {"caFile": str(cert)}, {"certFile": str(cert), "keyFile": str(key)}
+        for host, options, mutual, error in (
+                ("localhost", trust, False, None),
+                ("127.0.0.1", {**trust, **identity, "serverName": "localhost"}, True, None),
+                ("127.0.0.1", {"on": True, "serverName": "localhost"}, False, "self-signed certificate"),
+                ("127.0.0.1", trust, False, "IP address mismatch"),
+                ("127.0.0.1", {**trust, "serverName": "other.test"}, False, "hostname mismatch"),
+                ("localhost", trust, True, "webhook_refused")):
+            hooks = Hooks(credentials=grpc.ssl_server_credentials(
+                [(key.read_bytes(), cert.read_bytes())], cert.read_bytes() if mutual else None, mutual))
+            with Run(hooks, grpcAddr="%s:%d" % (host, hooks.port), grpcTls=options) as r:
+                r.send("b", "x" * 500000)
+                true("no %s with %s" % (error or "event", options),
+                     wait_for(lambda: error in r.server.tail() if error else hooks.payloads(), 20))
+                same("sizes", [len(text) for text in hooks.payloads()], [] if error else [500000])
+
+
 def throughput_of_one_batch_each():
     with Run(focusEvents=["msg.notify"], msgNotifyEventCountPerPush=1) as r:
         began = time.monotonic()
@@ -284,7 +307,7 @@ def throughput_of_one_batch_each():
 def main():
     for test in (recorded_bodies_of_the_scenarios, recorded_bodies_over_grpc, only_focused_events, batches,
                  packed_receivers, signature, every_failure_comes_again, order_of_users_and_channels,
-                 a_receiver_that_restarts_and_one_that_ages, a_large_body, throughput_of_one_batch_each):
+                 a_receiver_that_restarts_and_one_that_ages, a_large_body, tls, throughput_of_one_batch_each):
         name = test.__name__.replace("_", " ")
         try:
             test()

@@ -75,17 +75,20 @@ static int filter_has_connect(const uint8_t *p, size_t n)
     return wkim_packet_decode(&packet, p + at, n - at, 0) != 0;
 }
 
-int wk_filter_whole(enum wk_filter_kind kind, struct wk_ws_look *look, const uint8_t *p, size_t n,
-                    size_t seen)
+int wk_filter_whole(enum wk_filter_kind kind, struct wk_ws_look *look, const uint8_t *p, size_t n)
 {
-    if (kind == WK_FILTER_HTTP)
-        return wk_ws_look(look, p + seen, n - seen) != WK_WS_PART;
     if (kind == WK_FILTER_CONNECT)
         return filter_has_connect(p, n);
+    if (n >= PEEK_BYTES)
+        return 1;
+    const size_t proxy = filter_proxy_end(p, n);
+    p += proxy;
+    n -= proxy;
+    if (kind == WK_FILTER_HTTP)
+        return wk_ws_look(look, p + look->bytes, n - look->bytes) != WK_WS_PART;
     if (n > 0 && p[0] != TLS_HANDSHAKE)
         return 1;
-    return n >= PEEK_BYTES ||
-           (n >= TLS_HEAD_BYTES && n - TLS_HEAD_BYTES >= ((size_t)p[3] << 8 | p[4]));
+    return n >= TLS_HEAD_BYTES && n - TLS_HEAD_BYTES >= ((size_t)p[3] << 8 | p[4]);
 }
 
 /* Removes the socket from the filter; the descriptor stays open. */
@@ -147,7 +150,7 @@ static void filter_on_readable(evutil_socket_t fd, short what, void *user)
     if (n > 0 && (size_t)n > h->seen) {
         uint64_t accepted_ms = h->accepted_ms;
 
-        if (wk_filter_whole(f->kind, &h->look, f->peek, (size_t)n, h->seen)) {
+        if (wk_filter_whole(f->kind, &h->look, f->peek, (size_t)n)) {
             f->fn(f->user, filter_release(h), accepted_ms);
             return;
         }

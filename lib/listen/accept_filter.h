@@ -15,7 +15,7 @@ struct wk_filter;
 enum wk_filter_kind {
     WK_FILTER_HTTP,
     WK_FILTER_TLS,
-    WK_FILTER_CONNECT /* in binary or JSON, perhaps after a PROXY header */
+    WK_FILTER_CONNECT /* in binary or JSON */
 };
 
 /* Takes fd; no byte of it has been read.  A client that begins with something else is passed on as
@@ -30,10 +30,8 @@ void wk_filter_add(struct wk_filter *f, int fd); /* takes fd */
 int wk_filter_spare(struct wk_filter *f);        /* closes the oldest; 0: there is none */
 void wk_filter_free(struct wk_filter *f);        /* closes what it holds; NULL allowed */
 
-/* Whether n bytes hold the complete first message.  `seen` of them were examined by earlier calls.
- * Pure. */
+/* Whether n bytes hold the complete first message, perhaps after a PROXY header.  Pure. */
 struct wk_ws_look;
-int wk_filter_whole(enum wk_filter_kind kind, struct wk_ws_look *look, const uint8_t *p, size_t n,
-                    size_t seen);
+int wk_filter_whole(enum wk_filter_kind kind, struct wk_ws_look *look, const uint8_t *p, size_t n);
 
 #endif

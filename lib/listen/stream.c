@@ -93,6 +93,8 @@ static int stream_thread_start(struct wk_stream_thread *t, struct wk_streams *s)
     if (!t->buf || !t->wake || !t->rest || event_add(t->wake, NULL) != 0 ||
         event_add(t->rest, NULL) != 0)
         return -1;
+    if (s->compress && t != &s->handshakes && !(t->deflaters = wk_ws_deflate_pool_new()))
+        return -1;
     t->running = pthread_create(&t->id, NULL, stream_run, t) == 0;
     return t->running ? 0 : -1;
 }
@@ -110,6 +112,7 @@ static void stream_thread_fini(struct wk_stream_thread *t)
     }
     while ((c = wk_stream_take_accepted(t)) != NULL)
         wk_stream_free_accepted(c);
+    wk_ws_deflate_pool_free(t->deflaters);
     if (t->wake)
         event_free(t->wake);
     if (t->rest)
@@ -147,6 +150,7 @@ int wk_streams_start(struct wk_streams **out, wkim_node *node, const wkim_config
         s->node = node;
         s->trust = trust;
         s->login_ms = (uint64_t)wkim_config_int(cfg, "limits.loginTimeout");
+        s->compress = wkim_config_int(cfg, "wsCompression") != 0;
         s->strangers_max = share < STRANGERS_MAX ? (int)share : STRANGERS_MAX;
         s->n_threads = i + 1;
         if ((i > 0 || stream_thread_start(&s->handshakes, s) == 0) &&
@@ -182,7 +186,9 @@ void wk_streams_take(struct wk_streams *s, int fd, SSL_CTX *tls, enum wkim_liste
     c->listener = (uint8_t)listener;
     c->ws = listener != WKIM_LISTENER_TLS;
     c->accepted_ms = accepted_ms;
-    if (tls)
+    if (wk_stream_read_proxy(s->trust, c) != 0)
+        wk_stream_free_accepted(c);
+    else if (tls)
         wk_stream_enqueue(&s->handshakes, c);
     else
         wk_stream_enqueue_next(c);

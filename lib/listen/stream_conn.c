@@ -22,6 +22,7 @@
 #define STRANGER_READ 4096 /* bytes at a time, also of a visitor */
 #define VISITOR_WRITE 4096 /* bytes at a time: what the socket leaves of them is in no budget */
 #define STRANGER_TURNS 4   /* a login needs no more; who does, shares the time of visitors */
+#define DEFLATE_MIN 64     /* shorter messages are sent uncompressed */
 #define STRANGER_CONTROLS 16
 #define CONTROLS_A_SECOND 32 /* of a client; more are ignored: each costs a lock and a write */
 
@@ -54,6 +55,7 @@ static void conn_session_close(struct wk_stream *c)
         return;
     wkim_session_close(c->session);
     c->session = NULL;
+    wk_ws_inflate_free(&c->inflater);
     wk_ready_remove(&c->thread->ready, &c->link);
 }
 
@@ -70,6 +72,8 @@ void wk_stream_free(struct wk_stream *c)
         wk_stream_shut(c);
     SSL_free(c->ssl);
     (void)close(c->fd);
+    wk_ws_deflater_free(c->deflater);
+    wk_free(c->proxied);
     wk_free(c->in.p);
     wk_free(c->out.p);
     atomic_fetch_sub(&c->thread->n_conns, 1);
@@ -199,6 +203,16 @@ static unsigned conn_goodbye_code(const struct wk_stream *c)
     return conn_all_leave(c->thread) ? CLOSE_GOING_AWAY : CLOSE_NORMAL;
 }
 
+/* Only users get a deflater: no budget of strangers or visitors covers its cost. */
+static int conn_deflates(struct wk_stream *c, size_t n)
+{
+    if (!c->compression.window_bits || n < DEFLATE_MIN || !c->told || c->visitor)
+        return 0;
+    if (!c->deflater && !(c->deflater = wk_ws_deflater_new(c->thread->deflaters, c->compression)))
+        c->compression.window_bits = 0;
+    return c->deflater != NULL;
+}
+
 /* Each protocol frame becomes one WebSocket message, because some clients cannot split merged ones.
  * Output that waits is gathered into few writes.  As drain: 1, 0, or an error; -1 in *gone: free
  * it. */
@@ -206,32 +220,41 @@ static int conn_gather(struct wk_stream *c, int *gone)
 {
     uint8_t *buf = c->thread->buf, head[WK_WS_HEAD_BYTES_MAX];
     size_t n = 0, h = 0;
+    struct wk_buf packed = WK_BUF_INIT;
     wkim_slice frame;
     int text, rc;
 
     while ((rc = wkim_session_drain(c->session, &frame, &text)) == 1) {
+        const int deflates = conn_deflates(c, frame.n);
+
         if (!c->told)
             c->visitor = wk_foreign_is_visitor(c->session);
         c->told = 1;
-        if (c->ws)
+        if (deflates) {
+            packed.n = h = 0;
+            *gone = wk_ws_deflate(c->deflater, frame, text, &packed);
+            frame = wk_buf_slice(&packed);
+        } else if (c->ws) {
             h = wk_ws_head(head, text ? WK_WS_TEXT : WK_WS_BINARY, frame.n);
-        if (n + h + frame.n > WK_STREAM_BUF_BYTES) {
+        }
+        if (*gone == 0 && n + h + frame.n > WK_STREAM_BUF_BYTES) {
             *gone = conn_put(c, buf, n);
             n = 0;
         }
         if (*gone == 0 && h + frame.n > WK_STREAM_BUF_BYTES) {
             *gone = conn_put(c, head, h) != 0 || conn_put(c, frame.p, frame.n) != 0 ? -1 : 0;
-            return rc;
+            break;
         }
         if (*gone)
-            return rc;
+            break;
         memcpy(buf + n, head, h);
         memcpy(buf + n + h, frame.p, frame.n);
         n += h + frame.n;
         if (n > (c->visitor ? VISITOR_WRITE : WK_STREAM_BUF_BYTES / 2))
             break;
     }
-    if (n)
+    wk_buf_fini(&packed);
+    if (n && *gone == 0)
         *gone = conn_put(c, buf, n);
     return rc;
 }
@@ -299,7 +322,7 @@ static int conn_on_control(struct wk_stream *c, unsigned opcode)
     if (opcode == WK_WS_CLOSE) {
         if (c->at == WK_STREAM_LEAVING)
             return -1;
-        /* Answers with the same close code; a payload of one byte has none. */
+        /* Answers with the same close code, if there is one. */
         if (conn_put_control(c, WK_WS_CLOSE, c->frames.control, n >= 2 ? 2 : 0) != 0)
             return -1;
         return conn_leave(c, WK_STREAM_END_NOW);
@@ -333,7 +356,30 @@ static int conn_not_fed(struct wk_stream *c, const uint8_t *p, size_t n, size_t 
     if (!c->blocked)
         return conn_finish(c, CLOSE_OUR_FAULT, WK_STREAM_END_SHUT);
     c->in_plain = plain;
-    return conn_append(&c->in, p, n);
+    return n ? conn_append(&c->in, p, n) : 0;
+}
+
+/* Feeds inflated bytes until none are left or the session is busy.  0 or a close code. */
+static unsigned conn_feed_inflated(struct wk_stream *c)
+{
+    wkim_slice chunk;
+    unsigned code = 0;
+
+    while (c->inflater && (code = wk_ws_inflate_peek(&c->inflater, &chunk)) == 0 && chunk.n) {
+        if (!conn_feed(c, chunk.p, chunk.n))
+            return c->blocked ? 0 : CLOSE_OUR_FAULT;
+        wk_ws_inflate_consume(c->inflater);
+    }
+    return code;
+}
+
+static unsigned conn_inflate(struct wk_stream *c, const uint8_t *p, size_t n)
+{
+    if (c->at != WK_STREAM_OPEN || wkim_session_ended(c->session))
+        return 0;
+    const unsigned code = wk_ws_inflate_add(&c->inflater, wk_slice(p, n),
+                                            c->frames.compressed == WK_WS_TEXT, !c->frames.message);
+    return code ? code : conn_feed_inflated(c);
 }
 
 /* Handles bytes of an open or leaving connection, of which the first `plain` are unmasked payload
@@ -341,9 +387,11 @@ static int conn_not_fed(struct wk_stream *c, const uint8_t *p, size_t n, size_t 
 static int conn_take(struct wk_stream *c, uint8_t *p, size_t n, size_t plain)
 {
     size_t used = c->ws ? plain : n;
-    unsigned code;
+    unsigned code = conn_feed_inflated(c);
 
-    if (!conn_feed(c, p, used))
+    if (code)
+        return conn_finish(c, code, WK_STREAM_END_SHUT);
+    if (c->blocked || !conn_feed(c, p, used))
         return conn_not_fed(c, p, n, plain);
     for (p += used, n -= used; n; p += used, n -= used) {
         switch (wk_ws_read(&c->frames, p, n, &used, &code)) {
@@ -354,6 +402,12 @@ static int conn_take(struct wk_stream *c, uint8_t *p, size_t n, size_t plain)
         case WK_WS_GOT_DATA:
             if (!conn_feed(c, p, used))
                 return conn_not_fed(c, p, n, used);
+            break;
+        case WK_WS_GOT_COMPRESSED:
+            if ((code = conn_inflate(c, p, code)) != 0)
+                return conn_finish(c, code, WK_STREAM_END_SHUT);
+            if (c->blocked)
+                return conn_not_fed(c, p + used, n - used, 0);
             break;
         case WK_WS_GOT_CONTROL:
             if (conn_on_control(c, code) != 0)
@@ -390,7 +444,8 @@ static int conn_open_session(struct wk_stream *c, const struct wk_ws_request *r)
                                  .transport_bytes =
                                      c->ssl ? CONN_BYTES + WK_TLS_BYTES : CONN_BYTES };
 
-    wk_stream_remote(s->trust, c->fd, r, remote);
+    opt.transport_bytes += c->compression.window_bits ? WK_WS_INFLATE_BYTES : 0;
+    wk_stream_remote(s->trust, c, r, remote);
     conn_clear(&c->in); /* it may hold the request */
     (void)event_del(&c->timer);
     if (wkim_session_open(&c->session, s->node, &opt) != WKIM_OK)
@@ -418,12 +473,14 @@ static int conn_take_request(struct wk_stream *c, uint8_t *p, size_t n)
                    : conn_leave(c, WK_STREAM_END_SHUT);
     if (before && conn_append(&c->in, p, size - before) != 0)
         return -1;
-    upgraded = wk_ws_upgrade(&r, before ? (char *)c->in.p : (char *)p, size, answer);
+    upgraded = wk_ws_upgrade(&r, before ? (char *)c->in.p : (char *)p, size,
+                             c->thread->owner->compress, answer);
     if (conn_put(c, answer, strlen(answer)) != 0)
         return -1;
     if (!upgraded)
         return conn_leave(c, WK_STREAM_END_SHUT);
-    c->frames = (struct wk_ws_frames){0};
+    c->frames = (struct wk_ws_frames){.may_compress = r.compression.window_bits != 0};
+    c->compression = r.compression;
     if (conn_open_session(c, &r) != 0)
         return -1;
     return conn_take(c, p + (size - before), n - (size - before), 0);

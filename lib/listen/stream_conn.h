@@ -13,7 +13,9 @@
 #include "base/list.h"
 #include "listen/ready.h"
 #include "listen/stream.h"
+#include "listen/ws_deflate.h"
 #include "listen/ws_frame.h"
+#include "listen/ws_inflate.h"
 #include "listen/ws_request.h"
 #include "node/node.h"
 
@@ -40,10 +42,14 @@ struct wk_stream {
     SSL_CTX *tls;       /* owned, until its handshake begins */
     SSL *ssl;           /* NULL: plain; owned */
     wkim_session *session;
+    char *proxied;                   /* "ip:port" from a PROXY header, or NULL; owned */
+    struct wk_ws_deflater *deflater; /* from the first compressed message to the client */
+    struct wk_ws_inflater *inflater; /* while a compressed message of the client is read */
     uint64_t accepted_ms;
     size_t held; /* bytes that count towards limits.loginMemory here, not in its session */
     int fd;
     short want;
+    struct wk_ws_compression compression;
     uint8_t at;       /* enum wk_stream_at */
     uint8_t listener; /* enum wkim_listener */
     uint8_t ws;       /* 1: frames of WebSocket around the protocol */
@@ -73,6 +79,7 @@ struct wk_stream_thread {
     pthread_t id;
     int running;
     struct event_base *base;
+    struct wk_ws_deflate_pool *deflaters; /* NULL without wsCompression */
     int wake_fd;
     struct event *wake;
     struct wk_ready ready;
@@ -102,6 +109,7 @@ struct wk_streams {
     wkim_node *node;
     const struct wk_trust *trust;
     uint64_t login_ms;
+    int compress;      /* wsCompression */
     int strangers_max; /* of a thread; as many may be leaving */
     struct wk_stream_thread *threads; /* owned */
     size_t n_threads;
@@ -128,9 +136,11 @@ ssize_t wk_stream_read(struct wk_stream *c, void *buf, size_t cap);
 ssize_t wk_stream_write(struct wk_stream *c, const void *p, size_t n);
 int wk_stream_handshake(struct wk_stream *c); /* 1: done */
 void wk_stream_shut(struct wk_stream *c);     /* nothing more is written */
+/* Consumes the PROXY header of a trusted peer, if there is one.  -1: it is malformed. */
+int wk_stream_read_proxy(const struct wk_trust *trust, struct wk_stream *c);
 /* "ip:port" of the client, forwarding headers of trusted proxies honoured; r may be NULL; out has
  * WK_ADDR_TEXT. */
-void wk_stream_remote(const struct wk_trust *trust, int fd, const struct wk_ws_request *r,
-                      char *out);
+void wk_stream_remote(const struct wk_trust *trust, const struct wk_stream *c,
+                      const struct wk_ws_request *r, char *out);
 
 #endif

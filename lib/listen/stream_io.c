@@ -1,5 +1,6 @@
 #include "listen/stream_conn.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <limits.h>
 #include <openssl/err.h>
@@ -9,6 +10,7 @@
 #include <sys/socket.h>
 
 #include "listen/certificate.h"
+#include "proto/proxy.h"
 
 /* Translates an error of OpenSSL: 0 to try again later, -1 when the connection is gone. */
 static int io_ssl_failed(struct wk_stream *c, int rc)
@@ -84,12 +86,49 @@ void wk_stream_shut(struct wk_stream *c)
     (void)shutdown(c->fd, SHUT_WR);
 }
 
-void wk_stream_remote(const struct wk_trust *trust, int fd, const struct wk_ws_request *r,
-                      char *out)
+int wk_stream_read_proxy(const struct wk_trust *trust, struct wk_stream *c)
+{
+    uint8_t bytes[WK_PROXY_BYTES_MAX];
+    char peer[WK_ADDR_TEXT];
+    struct wk_proxy_header header;
+    const ssize_t n = recv(c->fd, bytes, sizeof(bytes), MSG_PEEK);
+
+    if (n <= 0)
+        return -1;
+    const wkim_ssize size = wk_proxy_decode(&header, wk_slice(bytes, (size_t)n));
+    if (size == WKIM_ENOTFOUND || !wk_trust_peer(trust, c->fd, peer))
+        return 0;
+    if (size <= 0 || recv(c->fd, bytes, (size_t)size, 0) != size)
+        return -1;
+    if (header.has_source)
+        c->proxied = wk_strdup_n(header.source, strlen(header.source));
+    return header.has_source && !c->proxied ? -1 : 0;
+}
+
+/* Like wk_trust_peer.  Behind a PROXY header it is the named source that writes the HTTP headers,
+ * so that address decides whether they are believed. */
+static int io_trust_sender(const struct wk_trust *trust, const struct wk_stream *c, char *out)
+{
+    struct sockaddr_in v4 = { .sin_family = AF_INET };
+    struct sockaddr_in6 v6 = { .sin6_family = AF_INET6 };
+    char ip[WK_ADDR_TEXT];
+
+    if (!c->proxied)
+        return wk_trust_peer(trust, c->fd, out);
+    (void)snprintf(out, WK_ADDR_TEXT, "%s", c->proxied);
+    (void)snprintf(ip, sizeof(ip), "%.*s", (int)(strrchr(out, ':') - out), out);
+    if (inet_pton(AF_INET, ip, &v4.sin_addr) == 1)
+        return wk_trust_sockaddr(trust, (struct sockaddr *)&v4);
+    return inet_pton(AF_INET6, ip, &v6.sin6_addr) == 1 &&
+           wk_trust_sockaddr(trust, (struct sockaddr *)&v6);
+}
+
+void wk_stream_remote(const struct wk_trust *trust, const struct wk_stream *c,
+                      const struct wk_ws_request *r, char *out)
 {
     char text[WK_ADDR_TEXT], ip[INET6_ADDRSTRLEN], *end;
     const char *port = r ? r->real_port : "";
-    const int trusted = wk_trust_peer(trust, fd, text);
+    const int trusted = io_trust_sender(trust, c, text);
 
     memcpy(out, text, WK_ADDR_TEXT);
     if (!trusted || !r || !wk_trust_forwarded(trust, r->head, ip))

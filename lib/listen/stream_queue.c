@@ -43,6 +43,7 @@ void wk_stream_free_accepted(struct wk_stream *c)
     SSL_CTX_free(c->tls);
     SSL_free(c->ssl);
     (void)close(c->fd);
+    wk_free(c->proxied);
     wk_free(c);
 }
 

@@ -4,6 +4,7 @@
 
 #define FIN 0x80
 #define RESERVED 0x70
+#define COMPRESSED 0x40
 #define MASKED 0x80
 #define MASK_BYTES 4
 
@@ -18,8 +19,10 @@ static size_t frame_length_bytes(uint8_t second)
 static unsigned frame_check(const struct wk_ws_frames *f)
 {
     uint8_t opcode = f->head[0] & 0x0f;
+    const int begins = opcode == WK_WS_TEXT || opcode == WK_WS_BINARY;
+    const int allowed = begins && f->may_compress ? COMPRESSED : 0;
 
-    if (f->head[0] & RESERVED || !(f->head[1] & MASKED))
+    if (f->head[0] & RESERVED & ~allowed || !(f->head[1] & MASKED))
         return PROTOCOL_ERROR;
     if (opcode >= WK_WS_CLOSE)
         return opcode > WK_WS_PONG || !(f->head[0] & FIN) || frame_length_bytes(f->head[1])
@@ -46,6 +49,7 @@ static unsigned frame_begin(struct wk_ws_frames *f)
     }
     if (opcode) {
         f->message = opcode;
+        f->compressed = f->head[0] & COMPRESSED ? opcode : 0;
         f->message_bytes = f->utf8 = 0;
     }
     if (f->left > WK_WS_MESSAGE_BYTES_MAX - f->message_bytes)
@@ -76,7 +80,7 @@ static void frame_unmask(struct wk_ws_frames *f, uint8_t *p, size_t n)
 /* RFC 3629.  The state between calls: bytes of the character still to come in the low byte, above
  * it the lowest and the highest value the next one may have; 0 between characters.  Returns 0 when
  * p is no UTF-8. */
-static int frame_utf8_goes_on(uint32_t *state, const uint8_t *p, size_t n)
+int wk_ws_check_utf8(uint32_t *state, const uint8_t *p, size_t n)
 {
     uint32_t s = *state;
 
@@ -101,12 +105,28 @@ static int frame_utf8_goes_on(uint32_t *state, const uint8_t *p, size_t n)
     return 1;
 }
 
+/* RFC 6455 5.5.1 and 7.4, with the registered codes 1012 to 1014.  0 or a close code. */
+static unsigned frame_check_close(const uint8_t *p, size_t n)
+{
+    uint32_t utf8 = 0;
+
+    if (n < 2)
+        return n ? PROTOCOL_ERROR : 0;
+    const int code = p[0] << 8 | p[1];
+    if (!(code >= 1000 && code <= 1003) && !(code >= 1007 && code <= 1014) &&
+        !(code >= 3000 && code <= 4999))
+        return PROTOCOL_ERROR;
+    return wk_ws_check_utf8(&utf8, p + 2, n - 2) && !utf8 ? 0 : NOT_UTF8;
+}
+
 /* The payload is complete.  Returns `got` if it is valid. */
 static enum wk_ws_got frame_end(struct wk_ws_frames *f, enum wk_ws_got got, unsigned *code)
 {
     uint8_t opcode = f->head[0] & 0x0f;
 
     f->in_payload = f->n_head = 0;
+    if (opcode == WK_WS_CLOSE && (*code = frame_check_close(f->control, f->n_control)) != 0)
+        return WK_WS_GOT_ERROR;
     if (opcode >= WK_WS_CLOSE) {
         *code = opcode;
         return WK_WS_GOT_CONTROL;
@@ -114,6 +134,8 @@ static enum wk_ws_got frame_end(struct wk_ws_frames *f, enum wk_ws_got got, unsi
     if (!(f->head[0] & FIN))
         return got;
     f->message = 0;
+    if (f->compressed)
+        return WK_WS_GOT_COMPRESSED;
     *code = NOT_UTF8;
     return f->utf8 ? WK_WS_GOT_ERROR : got; /* only text has a state there */
 }
@@ -156,7 +178,11 @@ enum wk_ws_got wk_ws_read(struct wk_ws_frames *f, uint8_t *p, size_t n, size_t *
         f->n_control = (uint8_t)(f->n_control + take);
         return f->left ? WK_WS_GOT_NOTHING : frame_end(f, WK_WS_GOT_NOTHING, code);
     }
-    if (f->message == WK_WS_TEXT && !frame_utf8_goes_on(&f->utf8, p, take)) {
+    if (f->compressed) {
+        *code = (unsigned)take;
+        return f->left ? WK_WS_GOT_COMPRESSED : frame_end(f, WK_WS_GOT_COMPRESSED, code);
+    }
+    if (f->message == WK_WS_TEXT && !wk_ws_check_utf8(&f->utf8, p, take)) {
         *code = NOT_UTF8;
         return WK_WS_GOT_ERROR;
     }

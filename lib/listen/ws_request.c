@@ -6,6 +6,8 @@
 #include <strings.h>
 
 #define ACCEPT_GUID "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+#define WINDOW_BITS 12    /* of compressed output; each client costs four times the window */
+#define WINDOW_BITS_MIN 9 /* the smallest that zlib can write */
 
 #define ANSWER(status, length, text)                                                               \
     "HTTP/1.1 " status "\r\nContent-Type: text/plain\r\nContent-Length: " length                   \
@@ -109,45 +111,107 @@ static int request_copy_header(const char *head, size_t n, const char *name, cha
     return 1;
 }
 
-/* Takes the next item of a comma-separated list out of it; .n 0: there is none. */
-static struct text request_next_item(struct text *list)
+/* Takes the next part of a list out of it; .n 0: there is none. */
+static struct text request_next_part(struct text *list, char separator)
 {
     struct text item = {NULL, 0};
 
     while (list->n && item.n == 0) {
-        const char *end = list->p + list->n, *comma = memchr(list->p, ',', list->n);
+        const char *end = list->p + list->n, *at = memchr(list->p, separator, list->n);
 
-        item = request_trim(list->p, comma ? comma : end);
-        list->p = comma ? comma + 1 : end;
+        item = request_trim(list->p, at ? at : end);
+        list->p = at ? at + 1 : end;
         list->n = (size_t)(end - list->p);
     }
     return item;
 }
 
+static struct text request_next_item(struct text *list)
+{
+    return request_next_part(list, ',');
+}
+
+static int request_is(struct text t, const char *word)
+{
+    return t.n == strlen(word) && strncasecmp(t.p, word, t.n) == 0;
+}
+
 static int request_has_item(struct text list, const char *word)
 {
     for (struct text i = request_next_item(&list); i.n; i = request_next_item(&list))
-        if (i.n == strlen(word) && strncasecmp(i.p, word, i.n) == 0)
+        if (request_is(i, word))
             return 1;
     return 0;
 }
 
-/* The first protocol that the client offers.  0: it is too long, or it is no valid name, which must
- * not get into the answer. */
+/* The first protocol that the client offers.  0: it is no valid name, which must not get into the
+ * answer. */
 static int request_take_protocol(struct wk_ws_request *r, struct text list)
 {
     struct text first = request_next_item(&list);
 
-    r->protocol[0] = '\0';
-    if (first.n >= sizeof(r->protocol))
-        return 0;
     for (size_t i = 0; i < first.n; i++)
         if (first.p[i] <= ' ' || first.p[i] > '~')
             return 0;
-    if (first.n)
-        memcpy(r->protocol, first.p, first.n);
-    r->protocol[first.n] = '\0';
+    r->protocol = (wkim_slice){(const uint8_t *)(first.n ? first.p : ""), first.n};
     return 1;
+}
+
+/* A window size from 8 to 15, which may be quoted; 0 for anything else. */
+static uint8_t request_window_bits(struct text value)
+{
+    static const char *const sizes[] = { "8", "9", "10", "11", "12", "13", "14", "15" };
+
+    if (value.n > 2 && value.p[0] == '"' && value.p[value.n - 1] == '"')
+        value = (struct text){value.p + 1, value.n - 2};
+    for (size_t i = 0; i < sizeof(sizes) / sizeof(*sizes); i++)
+        if (request_is(value, sizes[i]))
+            return (uint8_t)(8 + i);
+    return 0;
+}
+
+/* One extension offer (RFC 7692 7.1).  It is declined if a parameter is unknown or invalid. */
+static struct wk_ws_compression request_read_offer(struct text offer)
+{
+    const struct wk_ws_compression declined = {0, 0};
+    struct wk_ws_compression c = {WINDOW_BITS, 0};
+    struct text param;
+
+    if (!request_is(request_next_part(&offer, ';'), "permessage-deflate"))
+        return declined;
+    while ((param = request_next_part(&offer, ';')).n) {
+        const struct text name = request_next_part(&param, '=');
+        const uint8_t bits = request_window_bits(request_trim(param.p, param.p + param.n));
+
+        if (request_is(name, "server_max_window_bits") && bits >= WINDOW_BITS_MIN)
+            c.window_bits = bits < c.window_bits ? bits : c.window_bits;
+        else if (request_is(name, "server_no_context_takeover") && !param.n)
+            c.no_context_takeover = 1;
+        else if (!(request_is(name, "client_no_context_takeover") && !param.n) &&
+                 !(request_is(name, "client_max_window_bits") && (bits || !param.n)))
+            return declined;
+    }
+    return c;
+}
+
+/* Accepts the first usable offer and writes its response header.  Clients are told to keep no
+ * context, so that an idle connection needs no inflater. */
+static void request_negotiate(struct wk_ws_request *r, struct text offers, char *header, size_t cap)
+{
+    static const char limit[] = "server_max_window_bits";
+    struct text offer = {NULL, 0};
+    char window[32] = "";
+
+    while (!r->compression.window_bits && (offer = request_next_item(&offers)).n)
+        r->compression = request_read_offer(offer);
+    if (!offer.n)
+        return;
+    if (memmem(offer.p, offer.n, limit, sizeof(limit) - 1))
+        (void)snprintf(window, sizeof(window), "; %s=%d", limit, r->compression.window_bits);
+    (void)snprintf(
+        header, cap,
+        "Sec-WebSocket-Extensions: permessage-deflate; client_no_context_takeover%s%s\r\n",
+        r->compression.no_context_takeover ? "; server_no_context_takeover" : "", window);
 }
 
 /* 16 bytes in base64. */
@@ -168,7 +232,8 @@ static int request_refuse(char *answer, const char *status, const char *headers,
     return 0;
 }
 
-static void request_accept_upgrade(const struct wk_ws_request *r, char *answer)
+static void request_accept_upgrade(const struct wk_ws_request *r, const char *extensions,
+                                   char *answer)
 {
     char text[sizeof(r->key) + sizeof(ACCEPT_GUID)], accept[32];
     unsigned char digest[20];
@@ -178,14 +243,14 @@ static void request_accept_upgrade(const struct wk_ws_request *r, char *answer)
     (void)lws_b64_encode_string((const char *)digest, sizeof(digest), accept, sizeof(accept));
     (void)snprintf(answer, WK_WS_ANSWER_BYTES_MAX,
                    "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"
-                   "Connection: Upgrade\r\nSec-WebSocket-Accept: %s\r\n%s%s%s\r\n",
-                   accept, *r->protocol ? "Sec-WebSocket-Protocol: " : "", r->protocol,
-                   *r->protocol ? "\r\n" : "");
+                   "Connection: Upgrade\r\nSec-WebSocket-Accept: %s\r\n%s%s%.*s%s\r\n",
+                   accept, extensions, r->protocol.n ? "Sec-WebSocket-Protocol: " : "",
+                   (int)r->protocol.n, (const char *)r->protocol.p, r->protocol.n ? "\r\n" : "");
 }
 
-int wk_ws_upgrade(struct wk_ws_request *r, const char *head, size_t n, char *answer)
+int wk_ws_upgrade(struct wk_ws_request *r, const char *head, size_t n, int compress, char *answer)
 {
-    char version[8];
+    char version[8], extensions[160] = "";
 
     if (strncmp(head, "GET ", 4) != 0 ||
         !request_has_item(request_header(head, n, "Upgrade"), "websocket"))
@@ -205,9 +270,13 @@ int wk_ws_upgrade(struct wk_ws_request *r, const char *head, size_t n, char *ans
             "Connection: Upgrade, Host and a Sec-WebSocket-Key of 16 bytes are needed\n");
     if (!request_take_protocol(r, request_header(head, n, "Sec-WebSocket-Protocol")))
         return request_refuse(answer, "400 Bad Request", "",
-                              "Sec-WebSocket-Protocol is no short name.\n");
+                              "Sec-WebSocket-Protocol must be printable ASCII without spaces.\n");
     r->head = (wkim_slice){(const uint8_t *)head, n};
     (void)request_copy_header(head, n, "X-Real-Port", r->real_port, sizeof(r->real_port));
-    request_accept_upgrade(r, answer);
+    r->compression = (struct wk_ws_compression){0, 0};
+    if (compress)
+        request_negotiate(r, request_header(head, n, "Sec-WebSocket-Extensions"), extensions,
+                          sizeof(extensions));
+    request_accept_upgrade(r, extensions, answer);
     return 1;
 }

@@ -235,6 +235,21 @@ static wkim_slice net_next_part(wkim_slice *text, char separator)
     return part;
 }
 
+/* "ip:port", "[ip]:port" and "[ip]" become "ip".  Anything else stays as it is. */
+static wkim_slice net_without_port(wkim_slice item)
+{
+    size_t end = item.n;
+
+    while (end && item.p[end - 1] >= '0' && item.p[end - 1] <= '9')
+        end--;
+    if (end > 1 && end < item.n && item.p[end - 1] == ':' &&
+        (item.p[end - 2] == ']' || !memchr(item.p, ':', end - 1)))
+        item.n = end - 1;
+    if (item.n > 2 && item.p[0] == '[' && item.p[item.n - 1] == ']')
+        return (wkim_slice){ item.p + 1, item.n - 2 };
+    return item;
+}
+
 /* The next item of a list, from the left.  Only a trusted proxy vouches for what is before it. */
 static void net_follow_hop(const struct wk_trust *t, wkim_slice item, char *client)
 {
@@ -263,7 +278,7 @@ static int net_follow_header(const struct wk_trust *t, wkim_slice headers, const
         if (field.n != strlen(name) || strncasecmp((const char *)field.p, name, field.n) != 0)
             continue;
         for (seen = 1; list.n;)
-            net_follow_hop(t, net_next_part(&list, ','), client);
+            net_follow_hop(t, net_without_port(net_next_part(&list, ',')), client);
     }
     return seen;
 }

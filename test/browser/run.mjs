@@ -5,6 +5,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { withBrowser } from './browser.mjs';
 import { chatdemo } from './chatdemo.mjs';
+import { compression } from './compression.mjs';
 import { operator } from './console.mjs';
 import { docs } from './docs.mjs';
 import { Server } from './server.mjs';
@@ -23,7 +24,7 @@ function limited(promise) {
 
 async function story(server, context, counts) {
   const world = { server, context, pictures, pages: {} };
-  for (const [name, test] of Object.entries({ ...chatdemo, ...docs, ...operator })) {
+  for (const [name, test] of Object.entries({ ...chatdemo, ...docs, ...operator, ...compression })) {
     // They build on each other: after some failures the rest would only wait for nothing.
     if (counts.failed >= FAILURES_MAX) {
       counts.failed++;

@@ -22,7 +22,7 @@ static void add(uint32_t *sum, const uint8_t *p, size_t n)
 
 static struct outcome read_frames(const uint8_t *data, size_t size, size_t step)
 {
-    struct wk_ws_frames f = { 0 };
+    struct wk_ws_frames f = { .may_compress = 1 };
     struct outcome o = { 0 };
 
     for (size_t i = 0; i < size; i += step) {
@@ -38,6 +38,8 @@ static struct outcome read_frames(const uint8_t *data, size_t size, size_t step)
             WK_ASSERT(used > 0 && used <= n);
             if (got == WK_WS_GOT_DATA)
                 add(&o.sum, p, used);
+            if (got == WK_WS_GOT_COMPRESSED)
+                add(&o.sum, p, code);
             if (got == WK_WS_GOT_CONTROL) {
                 WK_ASSERT(code >= WK_WS_CLOSE && code <= WK_WS_PONG);
                 add(&o.controls, f.control, f.n_control);
@@ -65,7 +67,7 @@ static size_t read_request(const uint8_t *data, size_t size)
     (void)wk_trust_forwarded(&(struct wk_trust){ NULL, 0 }, (wkim_slice){ data, size }, client);
     if (v != WK_WS_WHOLE)
         return 0;
-    if (wk_ws_upgrade(&r, (const char *)data, whole.bytes, answer))
+    if (wk_ws_upgrade(&r, (const char *)data, whole.bytes, 1, answer))
         WK_ASSERT(strncmp(answer, "HTTP/1.1 101 ", 13) == 0);
     WK_ASSERT(strstr(answer, "\r\n\r\n") != NULL);
     return whole.bytes;

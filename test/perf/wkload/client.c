@@ -61,6 +61,10 @@ void conn_open(struct worker *w, struct conn *c)
     c->opened_us = w->now_us;
     c->version = (uint8_t)l->options.proto;
     c->state = CONN_CONNECTING;
+    if (w->websockets) {
+        websocket_open(w, c, to);
+        return;
+    }
     c->wants_out = true;
     c->fd = socket(to->at.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (c->fd < 0) {
@@ -80,7 +84,7 @@ void conn_open(struct worker *w, struct conn *c)
         open_failed(w, c, "connect");
 }
 
-static void say_connect(struct worker *w, struct conn *c)
+void conn_log_in(struct worker *w, struct conn *c)
 {
     struct load *l = w->load;
     struct timespec wall;
@@ -158,6 +162,10 @@ void conn_flush(struct worker *w, struct conn *c)
 
     if (c->state != CONN_LOGIN && c->state != CONN_READY)
         return;
+    if (c->wsi) {
+        websocket_flush(c);
+        return;
+    }
     while (b->off < b->n) {
         ssize_t n = send(c->fd, b->p + b->off, b->n - b->off, MSG_NOSIGNAL);
         if (n < 0 && errno == EINTR)
@@ -184,6 +192,7 @@ void conn_close(struct worker *w, struct conn *c)
     if (was == CONN_CLOSED)
         return;
     c->state = CONN_CLOSED;
+    websocket_close(c);
     if (c->fd >= 0)
         close(c->fd);
     c->fd = -1;
@@ -228,6 +237,24 @@ static void keep_rest(struct worker *w, struct conn *c, const uint8_t *p, size_t
     c->in.n = n;
 }
 
+static void take_read_buf(struct worker *w, struct conn *c, size_t n)
+{
+    size_t used = feed(w, c, w->read_buf, n);
+
+    if (c->state != CONN_CLOSED)
+        keep_rest(w, c, w->read_buf + used, n - used);
+}
+
+void conn_receive(struct worker *w, struct conn *c, const uint8_t *p, size_t n)
+{
+    if (!n)
+        return;
+    if (c->in.n)
+        memcpy(w->read_buf, c->in.p, c->in.n);
+    memcpy(w->read_buf + c->in.n, p, n);
+    take_read_buf(w, c, c->in.n + n);
+}
+
 static void read_some(struct worker *w, struct conn *c)
 {
     /* What was left over goes in front of what is read now: one buffer serves all connections. */
@@ -245,10 +272,7 @@ static void read_some(struct worker *w, struct conn *c)
         return;
     }
     w->now_us = load_now_us();
-    size_t all = had + (size_t)n;
-    size_t used = feed(w, c, w->read_buf, all);
-    if (c->state != CONN_CLOSED)
-        keep_rest(w, c, w->read_buf + used, all - used);
+    take_read_buf(w, c, had + (size_t)n);
 }
 
 static void connected(struct worker *w, struct conn *c)
@@ -263,7 +287,7 @@ static void connected(struct worker *w, struct conn *c)
         open_failed(w, c, "connect");
         return;
     }
-    say_connect(w, c);
+    conn_log_in(w, c);
 }
 
 void conn_event(struct worker *w, struct conn *c, uint32_t events)

@@ -134,6 +134,10 @@ static int start_worker(struct load *l, struct worker *w, uint32_t index)
         load_fail(l, FAIL_SETUP, "epoll_create1 failed");
         return -1;
     }
+    if (l->options.n_ws && websocket_start(w) != 0) {
+        load_fail(l, FAIL_SETUP, "libwebsockets cannot be started");
+        return -1;
+    }
     w->conns = load_alloc(l->n_conns, sizeof(*w->conns));
     w->dirty = load_alloc(l->n_conns, sizeof(*w->dirty));
     w->free_conns = load_alloc(l->n_conns, sizeof(*w->free_conns));
@@ -183,6 +187,7 @@ void load_free(struct load *l)
 {
     for (uint32_t i = 0; l->workers && i < l->options.threads; i++) {
         struct worker *w = &l->workers[i];
+        websocket_stop(w);
         if (w->epoll_fd > 0)
             close(w->epoll_fd);
         free(w->conns);

@@ -5,12 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, PID };
+enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, WS_ADDRESS, PID };
 
 /* X(name, kind, field, low, high, text) */
 #define OPTION_MAP(X)                                                                              \
     X("tcp", ADDRESS, tcp, 0, 0,                                                                   \
       "host:port of the client listener (127.0.0.1:5100); again for each other node of a cluster") \
+    X("ws", WS_ADDRESS, tcp, 0, 0, "host:port of the WebSocket listener, instead of --tcp")        \
     X("http", TEXT, http, 0, 0, "URL of the HTTP API; groups and --token need it")                 \
     X("pairs", COUNT32, pairs, 1, 1000000, "pairs: how many (100)")                                \
     X("both", FLAG, both, 0, 0, "pairs: both sides send")                                          \
@@ -111,6 +112,10 @@ static int set(struct options *o, const struct option_row *r, const char *text)
         return 0;
     case ADDRESS:
         return add_address(o, text);
+    case WS_ADDRESS:
+        o->n_ws++;
+        text += strncmp(text, "ws://", 5) == 0 ? 5 : 0;
+        return strchr(text, '/') ? -1 : add_address(o, text);
     case SECONDS: {
         double d = strtod(text, &end);
         *(double *)at = d;
@@ -132,6 +137,8 @@ static const char *contradiction(const struct options *o)
 {
     if (o->duration_s <= 0)
         return "--duration must be more than 0";
+    if (o->n_ws && o->n_ws != o->n_tcp)
+        return "--ws cannot be combined with --tcp";
     if (o->apart && o->threads < 2)
         return "--apart needs --threads 2 or more";
     if (o->senders > o->members)

@@ -53,7 +53,7 @@ enum fail {
 struct options {
     const char *scenario, *http, *prefix, *token, *json, *data_dir;
     const char *tcp[NODES_MAX]; /* listeners: connections go round them */
-    uint32_t n_tcp;
+    uint32_t n_tcp, n_ws; /* all listeners; those given with --ws */
     uint32_t pairs, groups, members, offline, senders, users, connections, concurrency;
     uint32_t window, size, threads, verify, proto, login_window;
     double rate; /* messages (connect: logins) per second in all, 0: as the window allows */
@@ -119,6 +119,7 @@ enum conn_state { CONN_NEW, CONN_CONNECTING, CONN_LOGIN, CONN_READY, CONN_CLOSED
 struct conn {
     bool is_sender;
     int fd;
+    struct lws *wsi; /* instead of fd with --ws */
     uint8_t state, version;
     bool dirty, wants_out, ping_open;
     uint32_t index; /* within the load: also chooses the loopback source address */
@@ -137,6 +138,8 @@ struct worker {
     struct load *load;
     uint32_t index;
     int epoll_fd;
+    struct lws_context *websockets; /* NULL without --ws */
+    int timer_fd;                   /* owned by websockets */
     pthread_t thread;
     struct conn **conns;
     uint32_t n_conns, next_conn, logging_in;
@@ -222,6 +225,16 @@ void conn_flush(struct worker *w, struct conn *c);
 void conn_close(struct worker *w, struct conn *c);
 void conn_put(struct worker *w, struct conn *c, const wkim_packet *p);
 void conn_ping(struct worker *w, struct conn *c);
+void conn_log_in(struct worker *w, struct conn *c);
+void conn_receive(struct worker *w, struct conn *c, const uint8_t *p, size_t n); /* <= READ_BYTES */
+
+/* websocket.c: functions that return int give 0 or -1 */
+int websocket_start(struct worker *w);
+void websocket_stop(struct worker *w);
+int websocket_wait(struct worker *w, struct timespec limit);
+void websocket_open(struct worker *w, struct conn *c, const struct address *to);
+void websocket_flush(struct conn *c);
+void websocket_close(struct conn *c);
 
 /* outbound.c, inbound.c */
 void conn_send(struct worker *w, struct sender *s, uint64_t intended_us);

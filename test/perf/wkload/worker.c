@@ -215,7 +215,8 @@ void *worker_main(void *arg)
         flush_all(w);
         uint64_t us = sleep_us(w, phase);
         const struct timespec wait = {(time_t)(us / 1000000u), (long)(us % 1000000u) * 1000};
-        int n = epoll_pwait2(w->epoll_fd, events, EVENTS, &wait, NULL);
+        int n = w->websockets ? websocket_wait(w, wait)
+                              : epoll_pwait2(w->epoll_fd, events, EVENTS, &wait, NULL);
         if (n < 0 && errno != EINTR) {
             load_fail(l, FAIL_SETUP, "epoll: %s", strerror(errno));
             return NULL;

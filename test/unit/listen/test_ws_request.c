@@ -66,7 +66,7 @@ static void other_protocols_and_endless_requests_are_told(void **state)
 static const char *ask(const char *text, struct wk_ws_request *r)
 {
     static char answer[WK_WS_ANSWER_BYTES_MAX];
-    int upgraded = wk_ws_upgrade(r, text, strlen(text), answer);
+    int upgraded = wk_ws_upgrade(r, text, strlen(text), 0, answer);
 
     assert_int_equal(upgraded, strncmp(answer, "HTTP/1.1 101 ", 13) == 0);
     return answer;
@@ -102,8 +102,6 @@ static void what_is_no_upgrade_is_refused(void **state)
         { HEAD UPGRADE REST, "400" },
         { HEAD UPGRADE "Sec-WebSocket-Key: short==\r\n" REST, "400" },
         { "POST / HTTP/1.1\r\nHost: h\r\n" UPGRADE KEY REST, "426" },
-        { HEAD UPGRADE KEY "Sec-WebSocket-Protocol: 0123456789012345678901234567890123456789"
-                           "012345678901234567890123456789\r\n" REST, "400" },
         { HEAD UPGRADE KEY "Sec-WebSocket-Protocol: a\rSet-Cookie: b\r\n" REST, "400" },
     };
     struct wk_ws_request r;
@@ -120,9 +118,9 @@ static void a_filter_waits_for_the_whole_hello(void **state)
 
     (void)state;
     for (size_t n = 1; n < 9; n++)
-        assert_false(wk_filter_whole(WK_FILTER_TLS, &l, hello, n, n - 1));
-    assert_true(wk_filter_whole(WK_FILTER_TLS, &l, hello, 9, 0));
-    assert_true(wk_filter_whole(WK_FILTER_TLS, &l, (const uint8_t *)"GET", 3, 0));
+        assert_false(wk_filter_whole(WK_FILTER_TLS, &l, hello, n));
+    assert_true(wk_filter_whole(WK_FILTER_TLS, &l, hello, 9));
+    assert_true(wk_filter_whole(WK_FILTER_TLS, &l, (const uint8_t *)"GET", 3));
 }
 
 /* Parts that are held, and the byte with which each is whole. */
@@ -149,11 +147,11 @@ static void a_filter_waits_for_the_whole_connect(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(whole) / sizeof(*whole); i++) {
         for (size_t n = 1; n < whole[i].n; n++)
-            assert_false(wk_filter_whole(WK_FILTER_CONNECT, &l, whole[i].p, n, n - 1));
-        assert_true(wk_filter_whole(WK_FILTER_CONNECT, &l, whole[i].p, whole[i].n, 0));
+            assert_false(wk_filter_whole(WK_FILTER_CONNECT, &l, whole[i].p, n));
+        assert_true(wk_filter_whole(WK_FILTER_CONNECT, &l, whole[i].p, whole[i].n));
     }
-    assert_false(wk_filter_whole(WK_FILTER_CONNECT, &l, endless, PEEK_BYTES - 1, 0));
-    assert_true(wk_filter_whole(WK_FILTER_CONNECT, &l, endless, PEEK_BYTES, 0));
+    assert_false(wk_filter_whole(WK_FILTER_CONNECT, &l, endless, PEEK_BYTES - 1));
+    assert_true(wk_filter_whole(WK_FILTER_CONNECT, &l, endless, PEEK_BYTES));
 }
 
 int main(void)

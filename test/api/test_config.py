@@ -252,8 +252,9 @@ class Config(unittest.TestCase):
                         "--set", "wssConfig.keyFile=/no")
 
     def test_every_listener_needs_an_address_of_this_host(self):
-        for key, value in (("addr", "tcp://h.invalid:5100"), ("httpAddr", "h.invalid:5001"),
-                           ("manager.addr", "h.invalid:5300"), ("demo.addr", "h.invalid:5172")):
+        host = "h" * 64 + ".invalid"    # too long for DNS, so no name server is asked
+        for key, value in (("addr", "tcp://%s:5100" % host), ("httpAddr", host + ":5001"),
+                           ("manager.addr", host + ":5300"), ("demo.addr", host + ":5172")):
             self.assert_bad('config: %s: the host of "%s" cannot be resolved' % (key, value), "--set", key + "=" + value)
         self.assertEqual(self.check("--set", "demo.addr=h.invalid:1", "--set", "demo.on=false")[0], 0)
         self.assertEqual(self.check("--set", "httpAddr=localhost:5001", "--set", "addr=:5100")[0], 0)

@@ -625,7 +625,7 @@ static void messages_leave_the_store_when_their_time_is_over(void **state)
     put_many("g", 3);
     over("g", 60);
     over("g", 600);
-    over("g", 100000);
+    over("g", UINT32_MAX); /* not over by the system clock either, which readers use */
     put_from("g", 3, 1);
     assert_int_equal(rows_of("g", IM_TABLE_EXPIRY), 3);
     remove_one("g", 5, 0, NULL); /* before its time */
@@ -636,7 +636,7 @@ static void messages_leave_the_store_when_their_time_is_over(void **state)
     assert_int_equal(rows_of("g", IM_TABLE_EXPIRY), 1);
     assert_int_equal(rows_of("g", IM_TABLE_HOLE), 2);
     assert_int_equal(cl_conversation(&c, "u2", GROUP, "g").unread, 5);
-    cl_advance(&c, 100000000);
+    cl_advance(&c, UINT32_MAX * 1000ULL);
     pass();
     assert_string_equal(history("g"), "1,2,3,7");
     assert_int_equal(rows_of("g", IM_TABLE_EXPIRY), 0);

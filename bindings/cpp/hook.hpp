@@ -25,6 +25,13 @@ private:
     struct Open {
         std::shared_ptr<wkim_node> node; // must outlive the reply
         Reply reply;
+
+        ~Open()
+        {
+            constexpr int status_failed = 500; // no answer at all would hold back the later events
+            if (reply)
+                wkim_hook_answer_body(reply.release(), status_failed, {});
+        }
     };
     std::unique_ptr<Open> open_;
 };

@@ -23,7 +23,8 @@ public:
     template <class T = uint64_t> T number(int base = 10) const
     {
         T value{};
-        std::from_chars(source_.data(), source_.data() + source_.size(), value, base);
+        const char *begin = source_.data();
+        std::from_chars(begin, begin + source_.size(), value, base);
         return value;
     }
     std::string text() const

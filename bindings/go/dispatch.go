@@ -100,17 +100,19 @@ func (d *dispatcher) handle(ctx context.Context, reply *C.wkim_reply, r hookRequ
 		}
 		return err
 	})
-	if d.answer(reply, body, err) && err != nil {
+	if d.answer(reply, r, body, err) && err != nil {
 		d.node.log.Printf("wkim: error: the handler of %s failed: %v", r.event, err)
 	}
 }
 
 // answer returns false if the node was closed in the meantime.
-func (d *dispatcher) answer(reply *C.wkim_reply, body []byte, err error) bool {
-	const statusOK, noAnswer = 200, 0
+func (d *dispatcher) answer(reply *C.wkim_reply, r hookRequest, body []byte, err error) bool {
+	const statusOK, statusFailed, noAnswer = 200, 500, 0
 	status := C.int(statusOK)
-	if err != nil {
+	if err != nil && r.question {
 		status, body = noAnswer, []byte(err.Error())
+	} else if err != nil {
+		status = statusFailed // noAnswer would hold back the later events
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -15,8 +15,9 @@ import (
 // delivered again, also after a restart or on another node, until its handler returns nil.
 //
 // Each call has its own goroutine, and may begin before Start returns. Calls for one channel or user
-// come in order. The context ends after webhook.requestTimeout or with the node. Errors and panics
-// are logged. Every node of a cluster needs the same hooks.
+// come in order, but later events may overtake one that keeps failing. The context ends after
+// webhook.requestTimeout or with the node. Errors and panics are logged.
+// Every node of a cluster needs the same hooks.
 type Hooks struct {
 	// Offline gets a message and the recipients who were not connected (msg.offline).
 	Offline func(ctx context.Context, n *Node, m *Message, uids []string) error

@@ -100,3 +100,18 @@ func TestDataSourceDecidesWhoMaySend(t *testing.T) {
 	is(t, send("ann", "banned"), wkim.ReasonBan)
 	eventually(t, func() bool { return send("bot", "room") == wkim.ReasonSuccess })
 }
+
+func TestFailingHookDoesNotBlockLaterEvents(t *testing.T) {
+	handled := make(chan string, 9)
+	ctx, node := startWith(t, wkim.Options{Log: silent, Hooks: wkim.Hooks{
+		Offline: func(_ context.Context, _ *wkim.Node, m *wkim.Message, _ []string) error {
+			if m.Text() == "poison" {
+				return errors.New("cannot handle it")
+			}
+			handled <- m.Text()
+			return nil
+		}}})
+	say(ctx, node, "ann", wkim.Person("bob"), "poison")
+	say(ctx, node, "ann", wkim.Person("bob"), "fine")
+	same(t, receive(t, handled), "fine")
+}

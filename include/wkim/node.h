@@ -193,7 +193,7 @@ WKIM_API int wkim_node_metrics(wkim_node *n, char **out);
 WKIM_API void wkim_text_free(char *text);
 typedef struct wkim_connections {
     size_t size;
-    wkim_slice json; /* array of objects with the members that version 2 shows in /connz */
+    wkim_slice json; /* objects with the members of /connz, comma-separated, without [ ] */
     uint64_t total;  /* how many there are without the filter */
 } wkim_connections;
 WKIM_API const wkim_connections *wkim_reply_connections(const wkim_reply *r);

@@ -292,7 +292,7 @@ dist: ## source archive
 
 # ---- longer suites -------------------------------------------------------------------------------------
 integration: all examples web $(B)/test/flood/strangers $(B)/test/fault/shim.so ## real processes, real SDKs, kill -9
-	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) $(DEPS_GUIDES))
+	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) $(DEPS_GUIDES) nginx prometheus)
 	@sh test/suites.sh "sh test/sdk/run.sh" "sh test/sdk/run.sh defaults" "python3 test/flood/flood.py --short" \
 	  "sh test/guides/run.sh" \
 	  "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" "sh test/network.sh python3 bindings/cpp/test/run.py" \

@@ -59,7 +59,8 @@ demo:
 auth:
   # Console accounts: name:password:* or name:password:[resource:actions,...]
   # Instead of a password its hash may stand here: wkim-server hash-password
-  # Without any, admin may look at the nodes, with the password in <rootDir>/admin.password.
+  # Without any, admin may do everything, with the password in <rootDir>/admin.password,
+  # and guest (password guest) sees health, slots and charts.
   #users:
   #  - "admin:change-me:*"
   #  - "viewer:change-me:[*:r]"

@@ -328,6 +328,7 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
                    : http_fail(err, WKIM_ENOMEM, "counters");
     if (rc == WKIM_OK && (rc = wk_accounts_new(&accounts, cfg)) != WKIM_OK)
         rc = http_fail(err, rc, "reading jwt.secret and admin.password in rootDir");
+    wk_accounts_share(accounts, host->keyring);
     atomic_store(&h->accounts, accounts);
     if (rc == WKIM_OK && wk_workers_start(&h->workers) != WKIM_OK)
         rc = http_fail(err, WKIM_ENOMEM, "workers");
@@ -383,6 +384,7 @@ int wk_http_reload(struct wk_http *h, const wkim_config *cfg)
         wk_free(token);
         return rc;
     }
+    wk_accounts_share(accounts, h->host.keyring);
     old->token = atomic_exchange(&h->opt.token, token);
     old->accounts = atomic_exchange(&h->accounts, accounts);
     old->next = h->retired;

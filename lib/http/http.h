@@ -9,6 +9,7 @@
 #include <wkim/service.h>
 
 struct wk_http;
+struct wk_keyring;
 struct wk_log;
 struct wk_out;
 
@@ -17,6 +18,7 @@ struct wk_http_host {
     const struct wk_log *log;
     struct wk_out *webhooks;
     wkim_service_options options;
+    struct wk_keyring *keyring;
 };
 
 /* Copies what it needs of cfg; node is borrowed until wk_http_stop.  On failure err says which

@@ -49,6 +49,7 @@ enum im_table {
     IM_TABLE_MSGNO = 100, /* by channel and block: fingerprints of client_msg_nos (msgno.c) */
     IM_TABLE_RECORD = 101, /* by partition and key: the application's records (records/) */
     IM_TABLE_RECORD_VERSION = 102, /* one row: the highest version of a record so far */
+    IM_TABLE_SECRETS = 103,        /* one row: what the nodes share (records/secrets.c) */
     IM_TABLE_PENDING = 200 /* + enum im_pending, by id: webhooks but the first three */
 };
 

@@ -46,6 +46,8 @@ int wkim_service_new(wkim_service **out, const wkim_config *cfg,
     int rc = s ? WKIM_OK : WKIM_ENOMEM;
 
     (void)wk_error_begin();
+    if (s)
+        pthread_mutex_init(&s->signin.keyring.lock, NULL);
     if (rc == WKIM_OK && options)
         rc = WK_SIZED_IN(&s->options, options, "wkim_service_options");
     if (rc == WKIM_OK)
@@ -125,7 +127,7 @@ static int service_open(wkim_service *s)
         rc = wk_out_source_start(&s->source, s->node, s->config, err);
     if (rc == WKIM_OK)
         rc = wkim_node_start(s->node);
-    const struct wk_http_host host = { s->log, s->webhooks, s->options };
+    const struct wk_http_host host = { s->log, s->webhooks, s->options, &s->signin.keyring };
     if (rc == WKIM_OK)
         rc = wk_http_start(&s->http, s->node, s->config, &host, err);
     if (rc == WKIM_OK && s->reloaded)
@@ -139,6 +141,7 @@ static int service_close(wkim_service *s, int timeout_ms)
     if (!s->node)
         return WKIM_OK;
     wkim_node_listen_close(s->node);
+    wk_signin_stop(s);
     wk_http_stop(s->http);
     const int rc = wkim_node_stop(s->node, timeout_ms);
     wk_out_stop(s->webhooks);
@@ -231,6 +234,8 @@ static int service_advance(wkim_service *s, int wait_ms)
         return WKIM_OK;
     }
     if (rc == WKIM_OK)
+        rc = wk_signin_start(s);
+    if (rc == WKIM_OK)
         rc = wkim_node_listen_open(s->node);
     if (rc != WKIM_OK)
         return rc;
@@ -248,6 +253,8 @@ int wkim_service_start(wkim_service *s, int timeout_ms)
         return wk_refuse(WKIM_EINVAL, "the service is NULL");
     if (s->ended.code != WKIM_OK)
         return wk_refuse(s->ended.code, "%s", s->ended.text);
+    if (!s->node)
+        wk_signin_prepare(s);
     int rc = s->node ? WKIM_OK : service_open(s);
     while (rc == WKIM_OK && !s->serving) {
         const uint64_t now = wk_now_ms(), left = deadline > now ? deadline - now : 0;
@@ -292,6 +299,7 @@ void wkim_service_free(wkim_service *s)
     service_free_node(s);
     wkim_config_free(s->reloaded);
     wkim_config_free(s->config);
+    pthread_mutex_destroy(&s->signin.keyring.lock);
     wk_free(s->demo_dir);
     wk_free(s);
 }

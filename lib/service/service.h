@@ -6,6 +6,7 @@
 #include <wkim/wkim.h>
 
 #include "base/logger.h"
+#include "service/signin.h"
 
 struct wkim_service {
     wkim_service_options options;
@@ -19,6 +20,7 @@ struct wkim_service {
     struct wk_out_source *source; /* NULL: no data source is configured */
     uint64_t started_ms;          /* monotonic time of the node's start */
     uint64_t reported_s;          /* how long it had waited at the last not_ready event */
+    struct wk_signin signin;
     bool serving;
     wkim_error ended; /* why it cannot serve any more; WKIM_OK while it can */
 };

@@ -500,6 +500,12 @@ static void op_holder(struct commands *c, struct wk_buf *out)
 }
 
 /* Conditions often name the stored version, so that both outcomes occur. */
+static void op_secrets(struct commands *c, struct wk_buf *out)
+{
+    wk_buf_str(out, wk_slice("abc", roll(4)));
+    wk_buf_bytes(out, "abc", roll(4));
+}
+
 static void op_record(struct commands *c, struct wk_buf *out)
 {
     struct wk_buf row = WK_BUF_INIT;
@@ -603,6 +609,7 @@ static const struct {
             { IM_DROP, 3, 20, op_drop },
             { IM_OVER, 2, 1, op_over },
             { IM_RECORD_PUT, 5, 1, op_record },
+            { IM_SECRETS_SWAP, 2, 1, op_secrets },
             { IM_RECORD_DELETE, 2, 1, op_record },
             { IM_IMPORT, 3, 1, op_import } };
 #define OPS (sizeof(ops) / sizeof(ops[0]))

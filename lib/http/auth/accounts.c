@@ -1,5 +1,6 @@
 #include "http/auth/accounts.h"
 
+#include "base/folder.h"
 #include "base/mem.h"
 #include "http/auth/jwt.h"
 #include "http/auth/password.h"
@@ -17,7 +18,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SECRET_BYTES 32u
+#define SECRET_BYTES (WK_CREDENTIAL_CHARS / 2)
+#define PATH_BYTES 4096
+#define GUEST "guest"
+#define GUEST_GRANTS "overview:r,node:r,slot:r,metrics:r"
+/* The guest's name in tokens.  No name in auth.users has a colon, so a token that anybody can get
+ * never opens a configured account that is also called guest. */
+#define GUEST_CLAIM "builtin:guest"
 
 struct account {
     char *name, *password, *permissions; /* owned */
@@ -29,6 +36,8 @@ struct wk_accounts {
     char *secret, *issuer;
     const char *nobody; /* what passwords of unknown names are compared with; of users, or fixed */
     int64_t expire_s;
+    const char *generated[WK_CREDENTIALS]; /* borrowed; NULL: it is configured */
+    struct wk_keyring *keyring;            /* borrowed; may be NULL */
 };
 
 /* name:password:permission, the permission `*` or `[resource:actions,...]`. */
@@ -56,7 +65,7 @@ static int account_read_accounts(struct wk_accounts *a, const wkim_config *cfg)
 {
     size_t n = wkim_config_list(cfg, "auth.users", 0, NULL);
 
-    a->users = wk_calloc(n + 1, sizeof(*a->users));
+    a->users = wk_calloc(n + 2, sizeof(*a->users));
     if (!a->users)
         return WKIM_ENOMEM;
     a->cap = n;
@@ -118,13 +127,34 @@ static char *account_make_secret(void)
     return text;
 }
 
-/* That of a file in rootDir, which is made when there is none. */
-static int account_find_secret(const wkim_config *cfg, const char *file, char **out)
+static bool account_path(const wkim_config *cfg, enum wk_credential kind, char path[PATH_BYTES])
 {
     const char *root = wkim_config_get(cfg, "rootDir");
-    char path[4096];
-    const bool kept =
-        root && *root && (size_t)snprintf(path, sizeof(path), "%s/%s", root, file) < sizeof(path);
+    const char *file = kind == WK_CREDENTIAL_PASSWORD ? WK_ADMIN_PASSWORD_FILE : "jwt.secret";
+
+    return root && *root && (size_t)snprintf(path, PATH_BYTES, "%s/%s", root, file) < PATH_BYTES;
+}
+
+int wk_accounts_file_exists(const wkim_config *cfg, enum wk_credential kind)
+{
+    char path[PATH_BYTES];
+
+    return account_path(cfg, kind, path) && wk_folder_has(path) != 0;
+}
+
+void wk_accounts_file_write(const wkim_config *cfg, enum wk_credential kind, const char *text)
+{
+    char path[PATH_BYTES];
+
+    if (account_path(cfg, kind, path))
+        account_write_secret(path, text);
+}
+
+/* That of a file in rootDir, which is made when there is none. */
+static int account_find_secret(const wkim_config *cfg, enum wk_credential kind, char **out)
+{
+    char path[PATH_BYTES];
+    const bool kept = account_path(cfg, kind, path);
     const int rc = kept ? account_read_secret(path, out) : WKIM_ENOTFOUND;
 
     if (rc != WKIM_ENOTFOUND)
@@ -140,12 +170,16 @@ static int account_add_default(struct wk_accounts *a, const wkim_config *cfg)
 {
     struct account *u = &a->users[0];
 
-    a->n = a->cap = 1;
+    a->n = a->cap = 2;
     u->name = wk_strdup("admin");
-    u->permissions = wk_strdup("node:r");
-    return u->name && u->permissions
-               ? account_find_secret(cfg, WK_ADMIN_PASSWORD_FILE, &u->password)
-               : WKIM_ENOMEM;
+    u->permissions = wk_strdup("*:*");
+    int rc = u->name && u->permissions
+                 ? account_read(&a->users[1], GUEST ":" GUEST ":[" GUEST_GRANTS "]")
+                 : WKIM_ENOMEM;
+    if (rc == WKIM_OK)
+        rc = account_find_secret(cfg, WK_CREDENTIAL_PASSWORD, &u->password);
+    a->generated[WK_CREDENTIAL_PASSWORD] = u->password;
+    return rc;
 }
 
 int wk_accounts_new(struct wk_accounts **out, const wkim_config *cfg)
@@ -157,10 +191,12 @@ int wk_accounts_new(struct wk_accounts **out, const wkim_config *cfg)
     if (!a)
         return WKIM_ENOMEM;
     int rc = WKIM_OK;
-    if (secret && *secret)
+    if (secret && *secret) {
         a->secret = wk_strdup(secret);
-    else
-        rc = account_find_secret(cfg, "jwt.secret", &a->secret);
+    } else {
+        rc = account_find_secret(cfg, WK_CREDENTIAL_SIGNING_KEY, &a->secret);
+        a->generated[WK_CREDENTIAL_SIGNING_KEY] = a->secret;
+    }
     a->issuer = wk_strdup(issuer ? issuer : "");
     a->expire_s = wkim_config_int(cfg, "jwt.expire") / 1000;
     if (rc == WKIM_OK)
@@ -195,6 +231,42 @@ void wk_accounts_free(struct wk_accounts *a)
     wk_free(a);
 }
 
+void wk_accounts_share(struct wk_accounts *a, struct wk_keyring *keyring)
+{
+    if (!a || !keyring)
+        return;
+    a->keyring = keyring;
+    pthread_mutex_lock(&keyring->lock);
+    memset(&keyring->own, 0, sizeof(keyring->own));
+    for (int kind = 0; kind < WK_CREDENTIALS; kind++)
+        if (a->generated[kind])
+            memcpy(keyring->own.text[kind], a->generated[kind], strlen(a->generated[kind]));
+    pthread_mutex_unlock(&keyring->lock);
+}
+
+/* Copies the next credential of another node that differs from this node's; *at starts at 0.
+ * A node that has its own configured accepts no other. */
+static bool account_next_shared(const struct wk_accounts *a, enum wk_credential kind, size_t *at,
+                                char out[WK_CREDENTIAL_CHARS + 1])
+{
+    bool found = false;
+
+    if (!a->keyring || !a->generated[kind])
+        return false;
+    pthread_mutex_lock(&a->keyring->lock);
+    while (!found && *at < a->keyring->n_others) {
+        memcpy(out, a->keyring->others[(*at)++].text[kind], WK_CREDENTIAL_CHARS + 1);
+        found = *out && strcmp(out, a->generated[kind]) != 0;
+    }
+    pthread_mutex_unlock(&a->keyring->lock);
+    return found;
+}
+
+int wk_accounts_is_guest(const struct wk_accounts *a, wkim_slice name)
+{
+    return a->generated[WK_CREDENTIAL_PASSWORD] && wk_text_equal(name, GUEST);
+}
+
 static const struct account *account_find(const struct wk_accounts *a, wkim_slice name)
 {
     for (size_t i = 0; i < a->n; i++) {
@@ -209,7 +281,10 @@ int wk_accounts_know(const struct wk_accounts *a, wkim_slice name, wkim_slice pa
     const struct account *u = account_find(a, name);
     /* The check takes as long for an unknown name as for a known one. */
     int right = wk_password_is(u ? u->password : a->nobody, password);
+    char other[WK_CREDENTIAL_CHARS + 1];
 
+    for (size_t at = 0; account_next_shared(a, WK_CREDENTIAL_PASSWORD, &at, other);)
+        right |= wk_password_is(other, password) && u == &a->users[0];
     return u && right;
 }
 
@@ -244,6 +319,8 @@ char *wk_accounts_token(const struct wk_accounts *a, wkim_slice name, int64_t no
 {
     struct wk_jwt_claims c = {.issued_s = now_s, .expires_s = now_s + a->expire_s};
 
+    if (wk_accounts_is_guest(a, name))
+        name = wk_text_slice(GUEST_CLAIM);
     if (name.n == 0 || name.n > WK_JWT_NAME_MAX || strlen(a->issuer) > WK_JWT_NAME_MAX)
         return NULL;
     memcpy(c.username, name.p, name.n);
@@ -255,9 +332,15 @@ char *wk_accounts_token(const struct wk_accounts *a, wkim_slice name, int64_t no
 const char *wk_accounts_of_token(const struct wk_accounts *a, wkim_slice token, int64_t now_s)
 {
     struct wk_jwt_claims c;
+    char other[WK_CREDENTIAL_CHARS + 1];
+    int valid = wk_jwt_read(token, wk_text_slice(a->secret), now_s, &c);
 
-    if (!wk_jwt_read(token, wk_text_slice(a->secret), now_s, &c))
+    for (size_t at = 0; !valid && account_next_shared(a, WK_CREDENTIAL_SIGNING_KEY, &at, other);)
+        valid = wk_jwt_read(token, wk_text_slice(other), now_s, &c);
+    if (!valid)
         return NULL;
+    if (strcmp(c.username, GUEST_CLAIM) == 0)
+        return a->generated[WK_CREDENTIAL_PASSWORD] ? GUEST : NULL;
     const struct account *u = account_find(a, wk_text_slice(c.username));
 
     return u ? u->name : NULL;

@@ -5,10 +5,12 @@
 #include <wkim/config.h>
 #include <wkim/types.h>
 
+#include "http/auth/keyring.h"
+
 struct wk_accounts;
 
-/* Without auth.users there is the account admin, which may look at nodes.  Its password is kept in
- * this file of rootDir, as the secret below. */
+/* Without auth.users there are two accounts: guest, who sees what /metrics shows anyway, and admin,
+ * who may do everything.  Admin's password is kept in this file of rootDir. */
 #define WK_ADMIN_PASSWORD_FILE "admin.password"
 
 /* Reads auth.users and the jwt.* keys.  Without jwt.secret the secret is taken from
@@ -17,6 +19,15 @@ struct wk_accounts;
  * and cannot be read. */
 int wk_accounts_new(struct wk_accounts **out, const wkim_config *cfg);
 void wk_accounts_free(struct wk_accounts *a); /* NULL allowed */
+
+/* Puts the generated credentials into the keyring, and accepts those of the other nodes in it.
+ * Call before other threads use `a`.  Does nothing if either is NULL. */
+void wk_accounts_share(struct wk_accounts *a, struct wk_keyring *keyring);
+/* The file of a generated credential in rootDir. */
+int wk_accounts_file_exists(const wkim_config *cfg, enum wk_credential kind);
+void wk_accounts_file_write(const wkim_config *cfg, enum wk_credential kind, const char *text);
+/* 1: the name is that of the built-in guest, whose password is public. */
+int wk_accounts_is_guest(const struct wk_accounts *a, wkim_slice name);
 
 /* 1: the password is that of the account.  Any thread; with hashed passwords it takes long. */
 int wk_accounts_know(const struct wk_accounts *a, wkim_slice name, wkim_slice password);

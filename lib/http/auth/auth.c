@@ -75,10 +75,13 @@ int wk_auth_permits(struct wk_req *r)
     if (user && wk_accounts_allow(r->thread->http->accounts, wk_text_slice(user), resource,
                                   colon[1]))
         return 1;
+    /* Configured accounts get HTTP 400 outside /manager/v1, as in version 2. */
+    const int guest = user && wk_accounts_is_guest(r->thread->http->accounts, wk_text_slice(user));
+
     if (v1)
         auth_refuse_v1(r, user);
     else
-        wk_answer_text(r, 400, WK_JSON_TYPE,
+        wk_answer_text(r, guest ? 403 : 400, WK_JSON_TYPE,
                        "{\"detail\":\"the account has no grant for this\",\"msg\":\"没有权限\","
                        "\"status\":403}");
     return 0;

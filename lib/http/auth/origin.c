@@ -52,9 +52,20 @@ int wk_origin_is_local(const struct wk_head *h)
     return !wk_head_field(h, "Origin").p;
 }
 
+/* The console's calls carry their own credentials, which a browser never adds for a page.  They
+ * look foreign behind a proxy that replaces Host. */
+static int origin_is_console_call(const struct wk_head *h)
+{
+    const wkim_slice authorization = wk_head_field(h, "Authorization");
+
+    return wk_text_equal(h->path, "/manager/login") ||
+           (authorization.n > 7 && memcmp(authorization.p, "Bearer ", 7) == 0);
+}
+
 int wk_origin_allows(const struct wk_head *h)
 {
     return wk_text_equal(h->method, "GET") || wk_text_equal(h->method, "HEAD") ||
            wk_text_equal(h->method, "OPTIONS") || !origin_is_foreign(h) ||
+           origin_is_console_call(h) ||
            !origin_is_simple(wk_head_field(h, "Content-Type"));
 }

@@ -35,4 +35,8 @@ int im_record_load(struct wk_store *s, uint32_t slot, wkim_record *r, struct wk_
 int im_record_write_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 enum wk_call_result im_record_get_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_record_scan_handle(struct im_slot *is, struct wk_call *c);
+
+/* secrets.c */
+int im_secrets_swap_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+enum wk_call_result im_secrets_get_handle(struct im_slot *is, struct wk_call *c);
 #endif

@@ -32,6 +32,13 @@ wkim_slice wk_req_query(struct wk_req *r, const char *key)
     return (wkim_slice){NULL, 0};
 }
 
+int wk_accounts_is_guest(const struct wk_accounts *a, wkim_slice name)
+{
+    (void)a;
+    (void)name;
+    return 0;
+}
+
 const char *wk_accounts_of_token(const struct wk_accounts *a, wkim_slice token, time_t now)
 {
     (void)a;

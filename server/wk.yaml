@@ -229,6 +229,7 @@ cluster:
   #startTimeout: 0                # a server that is not ready after this ends with code 75; 0: it waits
   #fenceTimeout: 10s              # a node that reaches no other for so long closes its clients: they go elsewhere
   #joinToken: ""                  # a secret that all nodes share
+  #previousJoinToken: ""          # the old one, while the nodes change to a new joinToken
   #tls:                           # between nodes; all three or none
   #  caFile: /etc/wukongim/nodes-ca.pem
   #  certFile: /etc/wukongim/node.pem

@@ -201,6 +201,8 @@ static void check_cluster(struct report *r)
         check_say(r, 1, "cluster.seed",
                   "a node founds a cluster with cluster.initNodes or joins one with cluster.seed: "
                   "leave out one of them");
+    if (check_filled(r, "cluster.previousJoinToken") && !check_filled(r, "cluster.joinToken"))
+        check_say(r, 1, "cluster.previousJoinToken", "needs the new token in cluster.joinToken");
     if (joins && !check_filled(r, "cluster.joinToken"))
         check_say(r, 1, "cluster.seed", "needs cluster.joinToken, the same on every node");
     if (by_dns && !check_filled(r, "cluster.joinToken"))

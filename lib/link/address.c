@@ -104,6 +104,14 @@ void wk_link_address_text(const struct wk_peer_address *a, char out[WK_LINK_ADDR
     }
 }
 
+bool wk_link_address_is_loopback(const struct wk_peer_address *a)
+{
+    if (a->n == sizeof(struct sockaddr_in))
+        return a->bytes[offsetof(struct sockaddr_in, sin_addr)] == IN_LOOPBACKNET;
+    return memcmp(a->bytes + offsetof(struct sockaddr_in6, sin6_addr), &in6addr_loopback,
+                  sizeof(in6addr_loopback)) == 0;
+}
+
 void wk_link_address_set_port(struct wk_peer_address *a, uint16_t port)
 {
     const size_t at = a->n == sizeof(struct sockaddr_in) ? offsetof(struct sockaddr_in, sin_port)

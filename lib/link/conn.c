@@ -251,7 +251,9 @@ static int conn_begin(struct wk_link_conn *c)
     own.dial = c->dial;
     own.joins = c->joins;
     o.own = &own;
-    o.token = wk_buf_slice(&l->token);
+    o.previous_token = wk_buf_slice(&l->previous_token);
+    o.token = c->dials && c->node->tries_previous && o.previous_token.n ? o.previous_token
+                                                                        : wk_buf_slice(&l->token);
     rc = wk_peer_new(&c->peer, &o, c, c->at->shard->now_us);
     pthread_mutex_unlock(&l->lock);
     return rc == WKIM_OK ? rc : wk_fail(&c->why, rc, "no memory for a connection");
@@ -264,7 +266,11 @@ static void conn_connected(struct wk_link_conn *c)
 
     if (getsockopt(c->io.fd, SOL_SOCKET, SO_ERROR, &e, &n) != 0)
         e = errno;
-    if (e)
+    if (e == ECONNREFUSED && c->joins == WK_PEER_SEEKS)
+        wk_fail(&c->why, WKIM_EIO,
+                "%s: that node is down, or lacks cluster.joinToken, which opens its cluster port",
+                strerror(e));
+    else if (e)
         wk_fail(&c->why, WKIM_EIO, "%s", strerror(e));
     else
         (void)conn_begin(c);
@@ -441,6 +447,22 @@ static void conn_arrive(struct wk_shard *s, struct wk_post *p)
     conn_after(c);
 }
 
+/* Other nodes and firewalls expect connections from the address that this node listens on.  The
+ * kernel chooses when that is of another family, or only one end is on loopback (a tunnel). */
+static int conn_bind_source(const struct wk_links *l, int fd, const struct wk_peer_address *to)
+{
+    struct wk_peer_address from = l->bound;
+    struct sockaddr_storage sa = { 0 };
+    const int one = 1;
+
+    if (from.n != to->n || wk_link_address_is_loopback(&from) != wk_link_address_is_loopback(to))
+        return 0;
+    wk_link_address_set_port(&from, 0);
+    memcpy(&sa, from.bytes, from.n);
+    (void)setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &one, sizeof(one));
+    return bind(fd, (const struct sockaddr *)&sa, from.n);
+}
+
 struct wk_link_conn *wk_link_conn_dial(struct wk_link_node *n, const struct wk_peer_address *to,
                                        uint64_t dial, uint64_t joins, struct wkim_error *why)
 {
@@ -449,7 +471,8 @@ struct wk_link_conn *wk_link_conn_dial(struct wk_link_node *n, const struct wk_p
     memset(&sa, 0, sizeof(sa));
     memcpy(&sa, to->bytes, to->n);
     const int fd = socket(sa.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0 || (connect(fd, (const struct sockaddr *)&sa, to->n) != 0 && errno != EINPROGRESS)) {
+    if (fd < 0 || conn_bind_source(n->at->links, fd, to) != 0 ||
+        (connect(fd, (const struct sockaddr *)&sa, to->n) != 0 && errno != EINPROGRESS)) {
         wk_fail(why, WKIM_EIO, "%s", strerror(errno));
         if (fd >= 0)
             close(fd);

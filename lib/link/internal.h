@@ -67,6 +67,7 @@ struct wk_link_node {
     uint32_t link;  /* number of the present link; 0: there is none */
     uint32_t links; /* of the newest one */
     uint64_t up_us;
+    bool tries_previous; /* it refused the current join token: dials prove the previous one */
     uint64_t in_bytes, out_bytes, failures; /* wk_count: any thread may look */
     uint64_t said_ms; /* since when `said` counts */
     uint64_t said;    /* reasons that the log has: 1 << -code */
@@ -104,7 +105,7 @@ struct wk_links {
     pthread_mutex_t lock; /* of what the hello says, the resolver, names and status of nodes */
     struct wk_peer_hello hello;
     char *addresses, *notes; /* of hello */
-    struct wk_buf token;
+    struct wk_buf token, previous_token; /* under the lock */
     struct wk_link_tls_files *tls; /* NULL: plain TCP */
     struct wk_resolver *resolver;  /* NULL once stopped */
     /* accept.c, on shard 0 */
@@ -143,6 +144,7 @@ int wk_link_name_next(wkim_slice *list, struct wk_link_name *out);
 bool wk_link_address_take(struct wk_peer_address *out, const struct sockaddr *sa);
 void wk_link_address_text(const struct wk_peer_address *a, char out[WK_LINK_ADDRESS_TEXT]);
 bool wk_link_address_same_host(const struct wk_peer_address *a, const struct wk_peer_address *b);
+bool wk_link_address_is_loopback(const struct wk_peer_address *a);
 void wk_link_address_set_port(struct wk_peer_address *a, uint16_t port);
 
 /* conn.c  @shard of the connection */

@@ -123,6 +123,26 @@ int wk_links_say(struct wk_links *l, const struct wk_peer_hello *hello)
     return made ? WKIM_OK : WKIM_ENOMEM;
 }
 
+int wk_links_set_tokens(struct wk_links *l, wkim_slice token, wkim_slice previous)
+{
+    struct wk_buf copy[] = { WK_BUF_INIT, WK_BUF_INIT };
+
+    wk_buf_bytes(&copy[0], token.p, token.n);
+    wk_buf_bytes(&copy[1], previous.p, token.n ? previous.n : 0);
+    if (copy[0].oom || copy[1].oom) {
+        wk_buf_fini(&copy[0]);
+        wk_buf_fini(&copy[1]);
+        return WKIM_ENOMEM;
+    }
+    pthread_mutex_lock(&l->lock);
+    wk_buf_fini(&l->token);
+    wk_buf_fini(&l->previous_token);
+    l->token = copy[0];
+    l->previous_token = copy[1];
+    pthread_mutex_unlock(&l->lock);
+    return WKIM_OK;
+}
+
 int wk_links_peer(struct wk_links *l, uint16_t node, wkim_slice addresses)
 {
     struct wk_link_name name;
@@ -225,8 +245,9 @@ int wk_links_new(struct wk_links **out, const struct wk_link_options *opt, struc
     l->id = opt->hello->node;
     wk_list_init(&l->strangers);
     pthread_mutex_init(&l->lock, NULL);
-    wk_buf_bytes(&l->token, opt->token.p, opt->token.n);
-    int rc = l->token.oom ? WKIM_ENOMEM : wk_links_say(l, opt->hello);
+    int rc = wk_links_set_tokens(l, opt->token, opt->previous_token);
+    if (rc == WKIM_OK)
+        rc = wk_links_say(l, opt->hello);
     if (rc == WKIM_OK)
         rc = wk_resolver_new(&l->resolver);
     if (rc == WKIM_OK)
@@ -308,6 +329,7 @@ void wk_links_free(struct wk_links *l)
     wk_free(l->shards);
     wk_link_tls_files_free(l->tls);
     wk_buf_fini(&l->token);
+    wk_buf_fini(&l->previous_token);
     wk_free(l->addresses);
     wk_free(l->notes);
     pthread_mutex_destroy(&l->lock);

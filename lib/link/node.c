@@ -1,5 +1,6 @@
 /* Another node: where it is dialled, which connection is the link, what waits for it. */
 #include "link/internal.h"
+#include <stdio.h>
 #include "base/mem.h"
 #include "base/metric.h"
 
@@ -317,6 +318,22 @@ static bool node_at_home(const struct wk_link_node *n, const struct wk_link_conn
     return c->dials;
 }
 
+static void node_refuse_source(const struct wk_link_node *n, const struct wk_link_conn *c)
+{
+    char host[WK_LINK_ADDRESS_TEXT], text[256];
+
+    if (n->dial.n == 0) {
+        wk_peer_refuse(c->peer, WK_PEER_STRANGER);
+        return;
+    }
+    wk_link_address_text(&c->address, host);
+    snprintf(text, sizeof(text),
+             "node %u connects from source address %.*s, not from its listed address: correct its "
+             "cluster.addr, or set the same cluster.joinToken on all nodes",
+             n->id, (int)(strrchr(host, ':') - host), host);
+    wk_peer_refuse_data(c->peer, text);
+}
+
 /* A copy of a node's data has its name, too, but a start of its own. */
 static bool node_is_another(const struct wk_link_node *n, const struct wk_peer_hello *h)
 {
@@ -338,7 +355,7 @@ static bool node_meets(struct wk_link_node *n, const struct wk_link_conn *c,
     int rc = WKIM_OK;
 
     if (!h->token && !node_at_home(n, c))
-        wk_peer_refuse(c->peer, WK_PEER_STRANGER);
+        node_refuse_source(n, c);
     else if (node_is_another(n, h))
         wk_peer_refuse(c->peer, WK_PEER_TWICE);
     else if (l->events->meet && (rc = l->events->meet(l->user, h, proved, &why)) == WKIM_ECORRUPT)
@@ -471,6 +488,7 @@ static void node_link_ended(struct wk_link_node *n, const struct wk_link_conn *c
     const uint64_t now_us = n->at->shard->now_us;
 
     wk_pair_down(&n->pair);
+    n->tries_previous = false;
     node_down(n);
     wk_dial_down(&n->dial, now_us - n->up_us, now_us, &n->at->rng);
     node_explain(n, &c->address, wk_link_conn_why(c), "down");
@@ -507,6 +525,8 @@ void wk_link_node_ended(struct wk_link_conn *c)
 {
     struct wk_link_node *n = c->node;
 
+    if (c->dials && c->peer && wk_peer_refusal(c->peer) == WK_PEER_TOKEN)
+        n->tries_previous = !n->tries_previous;
     if (c == n->bulk) {
         n->bulk = NULL;
         if (c->opened) /* what was on its way is lost */

@@ -260,6 +260,8 @@ static int links_make(struct wkim_node *n, struct wkim_error *err)
                                        .hello = &hello,
                                        .token =
                                            wk_str(wkim_config_get(n->cfg, "cluster.joinToken")),
+                                       .previous_token = wk_str(
+                                           wkim_config_get(n->cfg, "cluster.previousJoinToken")),
                                        .tls = *tls.ca ? &tls : NULL,
                                        .shards = n->shards,
                                        .loops = loops,
@@ -477,6 +479,12 @@ int wk_node_links_start(struct wkim_node *n, struct wkim_error *err)
         return rc;
     wk_links_start(n->links);
     return wk_discovery_start(n, links_discovered, err);
+}
+
+int wk_node_links_set_tokens(struct wkim_node *n, const wkim_config *cfg)
+{
+    return wk_links_set_tokens(n->links, wk_str(wkim_config_get(cfg, "cluster.joinToken")),
+                               wk_str(wkim_config_get(cfg, "cluster.previousJoinToken")));
 }
 
 bool wk_node_links_is_out(const struct wkim_node *n)

@@ -12,6 +12,8 @@ int wk_node_links_start(struct wkim_node *n, struct wkim_error *err);
 /* It has an id now, or its cluster has another number of slots: the next start takes it over.  Any
  * thread */
 bool wk_node_links_want_restart(const struct wkim_node *n);
+/* New connections use the join tokens of cfg.  Needs n->links.  WKIM_OK or WKIM_ENOMEM */
+int wk_node_links_set_tokens(struct wkim_node *n, const wkim_config *cfg);
 bool wk_node_links_is_out(const struct wkim_node *n); /* removed, or outdated.  Any thread */
 /* Who answers at the addresses in cluster.seed.  WKIM_EAGAIN: the node has just
  * started, and somebody was not asked yet; WKIM_EDENIED: a node of another cluster does.  Any

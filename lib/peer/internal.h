@@ -65,7 +65,7 @@ struct wk_peer {
     void *user;
     bool dials;
     uint16_t expects;
-    struct wk_buf token;
+    struct wk_buf token, previous_token;
     struct wk_buf own, theirs; /* bodies of both HELLOs; theirs.n 0: it has not come */
     struct wk_peer_inbound in;
     struct wk_peer_outbound out;

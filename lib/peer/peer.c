@@ -89,8 +89,10 @@ int wk_peer_new(struct wk_peer **out, const struct wk_peer_options *opt, void *u
     p->began_us = p->heard_us = p->ticked_us = now_us;
     own.token = opt->token.n > 0;
     wk_buf_bytes(&p->token, opt->token.p, opt->token.n);
+    if (own.token && !p->dials)
+        wk_buf_bytes(&p->previous_token, opt->previous_token.p, opt->previous_token.n);
     int rc = wk_peer_hello_encode(&p->own, &own, opt->nonce);
-    if (rc == WKIM_OK && p->token.oom)
+    if (rc == WKIM_OK && (p->token.oom || p->previous_token.oom))
         rc = WKIM_ENOMEM;
     if (rc == WKIM_OK && p->dials) {
         peer_say(p, WK_PEER_KIND_HELLO, p->own.p, p->own.n);
@@ -111,6 +113,7 @@ void wk_peer_free(struct wk_peer *p)
     wk_peer_inbound_fini(&p->in);
     wk_peer_outbound_fini(&p->out);
     wk_buf_fini(&p->token);
+    wk_buf_fini(&p->previous_token);
     wk_buf_fini(&p->own);
     wk_buf_fini(&p->theirs);
     wk_free(p);
@@ -194,6 +197,13 @@ static int peer_proof(struct wk_peer *p, const struct wk_blob *frame)
     if (p->state != WK_PEER_PROOF || told.n != sizeof(right))
         return peer_fail(p, WKIM_EPROTO, "a proof came that was not asked for");
     wk_peer_prove(p, !p->dials, p->voids, right);
+    if (p->previous_token.n && !wk_slice_eq_ct(told, wk_slice(right, sizeof(right)))) {
+        const struct wk_buf current = p->token;
+
+        p->token = p->previous_token; /* also for this side's proof */
+        p->previous_token = current;
+        wk_peer_prove(p, !p->dials, p->voids, right);
+    }
     if (!wk_slice_eq_ct(told, wk_slice(right, sizeof(right)))) {
         wk_peer_refuse(p, WK_PEER_TOKEN);
         return p->why.code;

@@ -5,13 +5,23 @@
 #include "base/error.h"
 #include "config/config.h"
 #include "http/http.h"
+#include "node/links.h"
 
 /* Keys that take effect at once, beside those of the node. */
 static const char *const live[] = { "logger.level", "auth.users", "jwt.secret", "jwt.expire",
                                     "jwt.issuer" };
 
-static int reload_is_live(const char *key)
+/* A reload can change the join token, but neither introduce nor remove it. */
+static bool reload_has_join_token(const struct wkim_service *s, const wkim_config *fresh)
 {
+    return *wkim_config_get(s->config, "cluster.joinToken") &&
+           *wkim_config_get(fresh, "cluster.joinToken");
+}
+
+static int reload_is_live(const struct wkim_service *s, const wkim_config *fresh, const char *key)
+{
+    if (strcmp(key, "cluster.joinToken") == 0 || strcmp(key, "cluster.previousJoinToken") == 0)
+        return reload_has_join_token(s, fresh);
     for (size_t i = 0; i < sizeof(live) / sizeof(live[0]); i++)
         if (strcmp(key, live[i]) == 0)
             return 1;
@@ -39,19 +49,19 @@ static int reload_changes(struct wkim_service *s, const wkim_config *fresh, int 
     int changed = 0, effect;
 
     for (size_t i = 0; wkim_config_key(i, &key, &type, NULL, NULL, &effect); i++) {
-        const wkim_config *old = reload_is_live(key) ? before : s->config;
+        const int is_live = reload_is_live(s, fresh, key);
+        const wkim_config *old = is_live ? before : s->config;
 
         /* Skips keys that nobody set: their values follow from other keys or were found at the
          * start. */
         if (!effect || (!wkim_config_is_set(old, key) && !wkim_config_is_set(fresh, key)) ||
             !reload_differs(old, fresh, key, type))
             continue;
-        changed += reload_is_live(key);
+        changed += is_live;
         if (!say)
             continue;
-        wk_service_logf(s->log, reload_is_live(key) ? WKIM_LOG_INFO : WKIM_LOG_WARN,
-                        reload_is_live(key) ? "config_changed" : "config_change_needs_restart",
-                        "key=%s", key);
+        wk_service_logf(s->log, is_live ? WKIM_LOG_INFO : WKIM_LOG_WARN,
+                        is_live ? "config_changed" : "config_change_needs_restart", "key=%s", key);
     }
     return changed;
 }
@@ -65,6 +75,8 @@ int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
         return wk_refuse(rc, rc == WKIM_EIO
                                  ? "jwt.secret or admin.password in rootDir cannot be read"
                                  : "out of memory");
+    if (reload_has_join_token(s, cfg) && wk_node_links_set_tokens(s->node, cfg) != WKIM_OK)
+        return wk_refuse(WKIM_ENOMEM, "out of memory");
     for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
         if (wkim_config_is_live(key))
             rc = wkim_node_configure(s->node, key, wkim_config_get(cfg, key));

@@ -8,6 +8,7 @@ from unittest import mock
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(ROOT / "test" / folder) for folder in ("api", "cluster", "abi")]
+import console  # noqa: E402, F401
 import server as srv  # noqa: E402
 import three  # noqa: E402
 import wkproto  # noqa: E402, F401
@@ -55,9 +56,9 @@ class Case(srv.Running, unittest.TestCase):
     def node(self, **options):
         return self.serve(srv.merged(OPTIONS, options), start=False)
 
-    def cluster(self, *programs):
+    def cluster(self, *programs, options=OPTIONS):
         """Three nodes, of which as many are started as there are programs."""
-        cluster = three.Cluster(OPTIONS)
+        cluster = three.Cluster(options)
         self.addCleanup(self.end, cluster)
         for program, node in zip(programs, cluster.nodes, strict=False):
             launch(program, node)

@@ -4,7 +4,7 @@ import re
 import shutil
 
 from load import Load
-from releases import NEW, OLD, Case, command, launch, run, srv, start, status, wkproto
+from releases import NEW, OLD, Case, command, console, launch, run, srv, start, status, wkproto
 
 
 class Rolling(Case):
@@ -40,6 +40,23 @@ class Rolling(Case):
         code, answer = node.post("/cluster/upgrade", {})
         self.assertEqual(code, 400, answer)
         self.assertIn(reason, answer["msg"])
+
+    def test_passwords_survive_an_upgrade_that_also_rotates_the_join_token(self):
+        cluster = self.cluster(OLD, OLD, OLD, options={"cluster": {"slotCount": 6, "joinToken": "old"}})
+        nodes = cluster.nodes
+        passwords, tokens = [console.password(n) for n in nodes], [console.admin(n) for n in nodes]
+        for i, node in enumerate(nodes):
+            node.options["cluster"].update(joinToken="new", previousJoinToken="old")
+            node.write_config()
+            start(NEW, node)
+            self.settle(cluster, 1)
+            self.chat(cluster, f"step{i}-")
+            self.assertEqual(console.statuses(nodes, console.admin(node)), [200 if n is node else 401 for n in nodes])
+        srv.eventually(lambda: self.assertEqual(nodes[0].post("/cluster/upgrade", {})[0], 200))
+        srv.eventually(lambda: self.assertEqual([console.statuses(nodes, t) for t in tokens], [[200] * 3] * 3))
+        self.assertEqual([console.password(n) for n in nodes], passwords)
+        for password in passwords:
+            console.login(nodes[0].ports["manager"], "admin", password)
 
     def test_upgrade_and_rollback_under_load_lose_nothing(self):
         cluster = self.cluster(OLD, OLD, OLD)

@@ -146,7 +146,7 @@ static void an_address_is_enough(void **state)
     assert_int_equal(sought(&b, 0).node, 1);
     assert_int_equal(sought(&b, 1).node, 2); /* itself */
     assert_int_equal(sought(&b, 2).node, 0);
-    assert_string_equal(sought(&b, 2).why.text, "Connection refused");
+    assert_non_null(strstr(sought(&b, 2).why.text, "Connection refused: that node is down"));
     snprintf(text, sizeof(text), "127.0.0.1:%u", wk_links_port(a.links));
     assert_string_equal(a.here, text); /* where others reach it */
 }

@@ -119,6 +119,7 @@ struct im_options {
     uint64_t node_id;
     const struct wk_log *log;
     const struct wk_clock *clock; /* borrowed; NULL: the system's */
+    const _Atomic uint32_t *level; /* the feature level, borrowed; NULL: the newest */
     bool token_auth;            /* tokenAuthOn */
     bool any_device_counts;     /* as online for msg.offline; false: only a master device does */
     bool allowlist_off_of_person;

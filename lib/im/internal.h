@@ -112,6 +112,7 @@ struct im_holder {
     bool asked;               /* for them; the answer is under way */
     uint8_t differs;          /* so many times the node had other clients */
     uint64_t digest;          /* im_conn_mix of those that are known, added up */
+    uint64_t cutoff;          /* with `missed`: which clients it closes (cutoff.h) */
     uint64_t silent_ms;       /* since when it is not whole */
     uint64_t next_ms;         /* when it is asked again */
 };
@@ -187,6 +188,7 @@ struct im_slot {
     uint32_t unsettled;        /* parcels that not all clients of the slot have for sure (post.c) */
     struct wk_list kept;       /* messages that clients may lack, whoever leads (message/kept.c) */
     uint64_t kept_from;        /* those up to this command are not remembered */
+    uint64_t kept_cutoff;      /* they were stored before this time (cutoff.h) */
     uint64_t kept_to;          /* the newest: wk_slot_mark, unless the rows came from elsewhere */
     uint64_t delivered;        /* those up to this command every client has for sure */
     uint64_t announced;        /* on_stored was called up to this command, says the log */

@@ -263,6 +263,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .node_id = n->set.node_id,
         .log = &n->log,
         .clock = n->clock,
+        .level = &n->level,
         .token_auth = n->set.token_auth,
         .allowlist_off_of_person = wkim_config_int(n->cfg, "whitelistOffOfPerson"),
         .idempotent = wkim_config_int(n->cfg, "message.idempotent"),

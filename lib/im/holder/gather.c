@@ -1,6 +1,7 @@
 /* The leader asks the nodes of a slot for their clients: at once when it begins to lead or a node
  * was not reached, and now and then whether both sides still mean the same ones. */
 #include "im/holder/holder.h"
+#include "im/cutoff.h"
 #include "im/message/message.h"
 #include "im/owner/owner.h"
 #include "im/user/user.h"
@@ -13,6 +14,7 @@
 struct question {
     struct wk_call call;
     uint64_t login_no;
+    uint64_t cutoff; /* of IM_GATHER_CLOSE */
 };
 
 /* ---- answers --------------------------------------------------------------------------------- */
@@ -62,8 +64,15 @@ static bool gather_any_missed(const struct im_slot *is)
     return any;
 }
 
-static void gather_closed(struct im_slot *is, struct im_holder *h)
+static uint64_t gather_cutoff(const struct im_holder *h)
 {
+    return h->missed && !h->off ? h->cutoff : IM_CUTOFF_ALL;
+}
+
+static void gather_closed(struct im_slot *is, struct im_holder *h, uint64_t cutoff)
+{
+    if (cutoff < gather_cutoff(h))
+        return; /* more clients are affected by now, so the node is asked again */
     if (h->off) {
         im_holder_propose(is, h->node, IM_HOLDER_FORGET);
         return;
@@ -88,7 +97,7 @@ static void gather_answered(struct wk_call *c)
         if (code != WKIM_OK)
             im_holder_fails(h, wk_slot_shard(is->slot)->now_ms);
         else if (c->number[0] == IM_GATHER_CLOSE)
-            gather_closed(is, h);
+            gather_closed(is, h, q->cutoff);
         else
             gather_compared(is, h, c->number[0] == IM_GATHER_LIST || c->number[1]);
         if (code == WKIM_OK && c->number[0] == IM_GATHER_LIST &&
@@ -114,6 +123,7 @@ static void gather_ask(struct im_slot *is, struct im_holder *h)
     wk_buf_u64(&b, is->login_no);
     wk_buf_u8(&b, gather_what(h));
     wk_buf_u64(&b, h->digest);
+    im_cutoff_put(&b, is->im, gather_cutoff(h));
     struct wk_blob *in = q && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
     wk_buf_fini(&b);
     if (!in) {
@@ -124,6 +134,7 @@ static void gather_ask(struct im_slot *is, struct im_holder *h)
     q->call.slot = wk_slot_id(is->slot);
     q->call.origin = wk_slot_shard(is->slot);
     q->login_no = is->login_no;
+    q->cutoff = gather_cutoff(h);
     h->asked = true;
     h->next_ms = 0;
     wk_call_send_node(is->im->opt.cluster, &q->call, h->node);
@@ -160,10 +171,14 @@ static void gather_look(struct wk_timer *t)
 
 enum wk_call_result im_missed_handle(struct im_slot *is, struct wk_call *c)
 {
+    struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
+    const uint64_t cutoff = im_cutoff_take(&in, is->im);
     struct wk_list *it, *tmp;
 
     WK_LIST_EACH(it, tmp, &is->holders) {
         struct im_holder *h = WK_CONTAINER(it, struct im_holder, link);
+        if (!h->missed || cutoff > h->cutoff)
+            h->cutoff = cutoff;
         h->missed = true;
         h->next_ms = 0;
     }

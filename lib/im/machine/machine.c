@@ -1,5 +1,6 @@
 /* The slot machine: which operation is whose, before the log, in apply and after it. */
 #include "im/machine/internal.h"
+#include "im/cutoff.h"
 #include "base/clock.h"
 #include "im/channel/channel.h"
 #include "im/command/command.h"
@@ -44,6 +45,7 @@ static int machine_slot_open(void *user, struct wk_slot *slot)
     wk_list_init(&is->window);
     wk_list_init(&is->kept);
     is->kept_from = is->kept_to = wk_slot_mark(slot);
+    is->kept_cutoff = im_cutoff_now(im);
     wk_list_init(&is->window_link);
     im_source_open(is, seed + 4);
     wk_list_init(&is->keep.link);

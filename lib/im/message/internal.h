@@ -213,7 +213,7 @@ void im_window_send(struct im_slot *is, struct im_parcel *p, const struct im_off
 bool im_window_holds(struct im_slot *is, struct wk_call *c);
 /* Clients anywhere may lack messages of the slot that nobody can deliver: they are closed before
  * they get anything newer. */
-void im_window_missed(struct im_slot *is);
+void im_window_missed(struct im_slot *is, uint64_t cutoff);
 enum im_deliver_bits {
     IM_DELIVER_EVENT = 1, /* the bytes are of im_event_push_encode */
     IM_DELIVER_QUIET = 2, /* nothing is pushed */

@@ -4,8 +4,9 @@
  *
  * The leader puts into the log, once a second, up to which command all messages are settled and
  * announced.  What a replica does not remember, because it has just started or there were too many,
- * cannot be delivered again: then all clients are closed, and sync (im_window_missed). */
+ * cannot be delivered again: then clients that may lack it are closed, and sync. */
 #include "im/message/internal.h"
+#include "im/cutoff.h"
 #include "base/hash.h"
 #include "im/channel/channel.h"
 
@@ -40,6 +41,12 @@ static void kept_forget(struct im_slot *is, uint64_t id)
         kept_free(is, WK_CONTAINER(is->kept.next, struct kept, link));
 }
 
+static void kept_lose(struct im_slot *is, uint64_t up_to_id)
+{
+    is->kept_from = up_to_id;
+    is->kept_cutoff = im_cutoff_now(is->im);
+}
+
 /* The slot may have got the rows of another replica: messages in them were never seen here. */
 static void kept_catch_up(struct im_slot *is)
 {
@@ -48,7 +55,8 @@ static void kept_catch_up(struct im_slot *is)
     if (mark == is->kept_to)
         return;
     kept_forget(is, UINT64_MAX);
-    is->kept_from = is->kept_to = mark;
+    kept_lose(is, mark);
+    is->kept_to = mark;
 }
 
 void im_kept_undo(struct im_slot *is)
@@ -76,7 +84,7 @@ void im_kept_add(struct im_slot *is, uint64_t id, struct wk_blob *blob)
         return;
     k = wk_calloc(1, sizeof(*k));
     if (!k) {
-        is->kept_from = id;
+        kept_lose(is, id);
         return;
     }
     k->id = id;
@@ -85,7 +93,7 @@ void im_kept_add(struct im_slot *is, uint64_t id, struct wk_blob *blob)
     size_t *bytes = &is->im->shards[wk_slot_shard(is->slot)->index].kept_bytes;
     *bytes += kept_size(k);
     while (*bytes > WK_KEPT_BYTES_MAX && !wk_list_empty(&is->kept)) {
-        is->kept_from = WK_CONTAINER(is->kept.next, struct kept, link)->id;
+        kept_lose(is, WK_CONTAINER(is->kept.next, struct kept, link)->id);
         kept_free(is, WK_CONTAINER(is->kept.next, struct kept, link));
     }
 }
@@ -203,7 +211,7 @@ static void kept_deliver(struct im_slot *is, const struct kept *k)
         im_fanout(is, ch, k->members, k->blob, &h, &id, &(struct im_offline_row){ .id = k->id },
                   false);
     else
-        im_window_missed(is);
+        im_window_missed(is, IM_CUTOFF_ALL);
 }
 
 void im_kept_lead(struct im_slot *is)
@@ -212,7 +220,7 @@ void im_kept_lead(struct im_slot *is)
         return;
     kept_catch_up(is);
     if (kept_read_delivered(is) != WKIM_OK || is->delivered < is->kept_from)
-        im_window_missed(is);
+        im_window_missed(is, is->kept_cutoff);
     for (struct wk_list *n = is->kept.next; n != &is->kept; n = n->next) {
         const struct kept *k = WK_CONTAINER(n, struct kept, link);
         if (k->id > is->delivered)

@@ -1,18 +1,21 @@
 /* Slots whose clients lack a message that nobody can deliver any more: their leaders are asked to
  * close these clients, which then sync. */
 #include "im/message/window.h"
+#include "im/cutoff.h"
 
-void im_missed_note(struct im_window *w, uint32_t slot)
+void im_missed_note(struct im_window *w, uint32_t slot, uint64_t cutoff)
 {
     struct reach *r = &w->reach[slot];
 
+    if (!r->missed || cutoff > r->cutoff)
+        r->cutoff = cutoff;
     w->n_missed += !r->missed;
     r->missed = true;
     r->again = r->asked;
     im_window_arm(w);
 }
 
-void im_window_missed(struct im_slot *is)
+void im_window_missed(struct im_slot *is, uint64_t cutoff)
 {
     struct im_window *w = is->im->shards[wk_slot_shard(is->slot)->index].window;
 
@@ -21,7 +24,7 @@ void im_window_missed(struct im_slot *is)
                "slot=%u text=\"its leader cannot deliver again what clients may lack: they are "
                "closed, and fetch it when they are back\"", wk_slot_id(is->slot));
     for (uint32_t i = 0; w && i < is->im->n_owners; i++)
-        im_missed_note(w, i);
+        im_missed_note(w, i, cutoff);
 }
 
 static void missed_told(struct wk_call *c)
@@ -43,8 +46,11 @@ static void missed_told(struct wk_call *c)
 static void missed_tell(struct im_window *w, uint32_t slot)
 {
     struct wk_call *c = wk_calloc(1, sizeof(*c));
-    struct wk_blob *in = c ? wk_blob_new(0) : NULL;
+    struct wk_buf b = WK_BUF_INIT;
 
+    im_cutoff_put(&b, w->im, w->reach[slot].cutoff);
+    struct wk_blob *in = c && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
+    wk_buf_fini(&b);
     if (!in) {
         wk_free(c);
         return; /* at the next look */

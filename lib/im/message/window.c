@@ -5,6 +5,7 @@
  * failed.  When the way is there again, all that the slot is owed goes in its old order before
  * anything new.  Who gets a message twice knows it (im/had.h). */
 #include "im/message/window.h"
+#include "im/cutoff.h"
 
 #define DELIVERED_MS 1000 /* between two commands that say what is settled */
 #define REFUSED_MS 1000 /* a node that does not lead is asked again */
@@ -177,6 +178,16 @@ static void window_move_owed(struct part *p, enum owed from, enum owed to)
     }
 }
 
+/* Nodes share no clock, so the latency ends here, with the last answer. */
+static void window_measure(const struct im_sent *s)
+{
+    const struct im_options *opt = &s->window->im->opt;
+
+    if (opt->on_delivered && s->parcel->stored_us && !s->parcel->quiet && !s->told &&
+        !window_owes(s, OWED_ALL))
+        opt->on_delivered(opt->user, s->window->shard, s->parcel->stored_us);
+}
+
 static void window_answered(struct wk_call *c)
 {
     struct part *p = WK_CONTAINER(c, struct part, call);
@@ -191,6 +202,7 @@ static void window_answered(struct wk_call *c)
         window_move_owed(p, OWED_ALL, s->parcel->quiet ? OWED_NOTHING : OWED_WORD);
         if (!s->told)
             wk_buf_bytes(&s->away, away.p, away.n);
+        window_measure(s);
         window_tell_away(s);
     } else if (!p->over && !w->im->ending) {
         window_way_fails(w, c->node);
@@ -384,7 +396,7 @@ static void window_trim(struct im_window *w)
         struct im_sent *s = WK_CONTAINER(w->age.next, struct im_sent, age);
         for (uint32_t i = 0; i < s->n; i++) {
             if (s->owed[i].what != OWED_NOTHING)
-                im_missed_note(w, s->owed[i].slot);
+                im_missed_note(w, s->owed[i].slot, IM_CUTOFF_ALL);
         }
         window_end_sent(s);
     }
@@ -584,7 +596,7 @@ void im_window_send(struct im_slot *is, struct im_parcel *p, const struct im_off
     struct im_sent *s = w->n_found ? window_new_sent(w, is, p) : NULL;
     if (!s) {
         if (w->n_found && p->id)
-            im_window_missed(is);
+            im_window_missed(is, IM_CUTOFF_ALL);
         if (asks)
             im_offline_none(is, row, w->n_found > 0);
         return;

@@ -69,6 +69,7 @@ struct reach {
     /* Its clients lack messages that nobody can deliver: they are closed, and sync, before anything
      * newer goes to the slot.  again: so they did once more while the leader was asked for it. */
     bool missed, asked, again;
+    uint64_t cutoff;        /* with `missed`: which clients (im/cutoff.h) */
 };
 
 /* Of a shard. */
@@ -104,6 +105,7 @@ static inline void im_window_arm(struct im_window *w)
 struct wk_blob *im_depart_encode(struct im_window *w, const struct part *p);
 
 /* missed.c */
-void im_missed_note(struct im_window *w, uint32_t slot); /* its clients lack a message */
+/* The slot's clients up to the cutoff lack a message. */
+void im_missed_note(struct im_window *w, uint32_t slot, uint64_t cutoff);
 void im_missed_tell_all(struct im_window *w);            /* at each look */
 #endif

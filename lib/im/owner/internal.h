@@ -20,5 +20,5 @@ struct im_owner {
 };
 
 /* owner.c */
-void im_owner_close_all(struct im_owner *o);
+size_t im_owner_close_all(struct im_owner *o, uint64_t cutoff); /* returns how many it closed */
 #endif

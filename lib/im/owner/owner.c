@@ -1,4 +1,5 @@
 #include "im/owner/owner.h"
+#include "im/cutoff.h"
 #include "im/owner/internal.h"
 #include "im/refusal.h"
 
@@ -156,16 +157,20 @@ static void owner_forget(struct im_conn *c)
 }
 
 /* Clients come back one by one: what they end is taken out before the next is looked for. */
-void im_owner_close_all(struct im_owner *o)
+size_t im_owner_close_all(struct im_owner *o, uint64_t cutoff)
 {
+    size_t closed = 0;
     struct wk_map_entry *e = wk_map_next(&o->conns, NULL);
 
     while (e) {
         struct im_conn *c = WK_CONTAINER(e, struct im_conn, entry);
         e = wk_map_next(&o->conns, e);
-        if (c->online)
+        if (c->online && c->login_us <= cutoff) {
+            closed++;
             c->ops->close(c);
+        }
     }
+    return closed;
 }
 
 static void owner_look(struct wk_timer *t)
@@ -176,7 +181,7 @@ static void owner_look(struct wk_timer *t)
         wk_log(o->im->opt.log, WK_LOG_WARN, "im", "clients_cut_off",
                "slot=%u clients=%zu reason=\"no leader asked for them\"", o->slot,
                (size_t)o->conns.count);
-        im_owner_close_all(o);
+        (void)im_owner_close_all(o, IM_CUTOFF_ALL);
         o->asked_ms = o->shard->now_ms;
     }
     if (o->conns.count)
@@ -287,6 +292,7 @@ void im_owner_login(struct im *im, struct im_conn *c, wkim_slice token)
         return;
     }
     c->name = oc->name;
+    c->login_us = im_cutoff_now(im);
     c->recent = &im->shards[o->shard->index].recent;
     c->who = im_presence_hash(c->uid);
     atomic_fetch_add(&im->login_bytes, oc->call.in->n);

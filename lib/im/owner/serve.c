@@ -1,5 +1,6 @@
 /* What the leaders of slots ask of the node that has the clients. */
 #include "im/owner/internal.h"
+#include "im/cutoff.h"
 
 /* ---- who is here ----------------------------------------------------------------------------- */
 
@@ -20,13 +21,14 @@ static void serve_list(const struct im_owner *o, struct wk_buf *out)
     }
 }
 
-static void serve_close_all(struct im_owner *o)
+static void serve_close_all(struct im_owner *o, uint64_t cutoff)
 {
-    if (o->conns.count)
+    const size_t closed = im_owner_close_all(o, cutoff);
+
+    if (closed)
         wk_log(o->im->opt.log, WK_LOG_WARN, "im", "clients_closed",
                "slot=%u clients=%zu reason=\"they may lack messages, and sync when they are back\"",
-               o->slot, (size_t)o->conns.count);
-    im_owner_close_all(o);
+               o->slot, closed);
 }
 
 bool im_owner_is_over(const struct im *im, uint32_t slot, uint64_t login_no)
@@ -54,7 +56,7 @@ enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c)
     o->asked_ms = o->shard->now_ms;
     c->number[0] = how;
     if (how == IM_GATHER_CLOSE)
-        serve_close_all(o);
+        serve_close_all(o, im_cutoff_take(&cur, im));
     else if (how == IM_GATHER_LIST)
         serve_list(o, &c->out);
     else

@@ -1,0 +1,35 @@
+/* A cutoff limits which clients are closed for messages that cannot be delivered: those that began
+ * to log in at or before it.  Later clients get these messages when they sync.
+ *
+ * It is a time on this node's monotonic clock and travels between nodes as an age.  A delay on the
+ * way moves it later, which closes more clients, never fewer. */
+#ifndef WK_IM_CUTOFF_H
+#define WK_IM_CUTOFF_H
+#include "base/clock.h"
+#include "base/level.h"
+#include "im/internal.h"
+
+#define IM_CUTOFF_ALL UINT64_MAX
+
+static inline uint64_t im_cutoff_now(const struct im *im)
+{
+    return wk_clock_now_us(im->opt.clock);
+}
+
+/* The last field of a request.  Below feature level 2 it is left out, which closes all clients. */
+static inline void im_cutoff_put(struct wk_buf *out, const struct im *im, uint64_t cutoff)
+{
+    const uint64_t now = im_cutoff_now(im);
+
+    if (cutoff < now && (!im->opt.level || atomic_load(im->opt.level) >= WK_LEVEL_2))
+        wk_buf_u64(out, (now - cutoff) / 64 * 63); /* the other clock may run slower */
+}
+
+static inline uint64_t im_cutoff_take(struct wk_cursor *in, const struct im *im)
+{
+    if (wk_cursor_left(in) < sizeof(uint64_t))
+        return IM_CUTOFF_ALL;
+    const uint64_t age = wk_cursor_u64(in), now = im_cutoff_now(im);
+    return age < now ? now - age : 0;
+}
+#endif

@@ -346,7 +346,7 @@ fuzz: ## every decoder for FUZZ_SECONDS each (clang, libFuzzer, AddressSanitizer
 	@sh test/fuzz/run.sh $(FUZZ_SECONDS)
 
 asan ubsan tsan: lib load $(B)/test/flood/strangers ## every suite but the browser under a sanitizer (asan and ubsan are one run)
-	$(call install_deps,$(DEPS_BUILD) $(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK))
+	$(call install_deps,$(DEPS_BUILD) $(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) nginx prometheus)
 	@$(MAKE) -j$(JOBS) --no-print-directory SAN=$(if $(filter tsan,$@),thread,address) sanitized
 sanitized: $(TEST_BIN) $(SIMS) $(B)/wkim-server
 	@JOBS=$(JOBS) sh test/sanitized.sh $(B) $(TEST_BIN)

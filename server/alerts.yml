@@ -32,3 +32,46 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "cluster.apiUrl of node {{ $labels.peer }} does not lead to it; /cluster/nodes says why"
+      - alert: WkimSlotsWithoutLeader
+        expr: wkim_slots_without_leader > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no leader for {{ $value }} slots"
+      - alert: WkimReplicaLag
+        expr: wkim_replica_lag_entries > 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A follower of {{ $labels.instance }} is {{ $value }} log entries behind"
+      - alert: WkimApplyLag
+        expr: wkim_slot_apply_gap > 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not applied {{ $value }} committed entries of a slot"
+  - name: wkim-node
+    rules:
+      - alert: WkimDiskLow
+        expr: wkim_disk_free_bytes / wkim_disk_size_bytes < 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its data disk left"
+      - alert: WkimSlotsReadOnly
+        expr: wkim_slots_read_only > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes to {{ $value }} slots; /readyz says why"
+      - alert: WkimWebhookLag
+        expr: wkim_webhook_oldest_seconds > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A webhook of {{ $labels.instance }} has waited for {{ $value }} seconds"
+      - alert: WkimWebhookGivenUp
+        expr: sum without (event, reason) (increase(wkim_webhook_dropped_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has given up on webhooks; check its dead letters"

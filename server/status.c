@@ -79,7 +79,9 @@ int wk_status_print(const wkim_config *cfg)
         served += status_number(item, "leader") != 0;
     const json_t *waits = json_object_get(all, "waits");
     const long long slots = status_number(all, "slot_count");
-    const int fine = json_array_size(waits) == 0 && (long long)served == slots;
+    const json_t *ready = json_object_get(all, "ready"); /* release 0.1 does not report it */
+    const int fine =
+        json_array_size(waits) == 0 && (long long)served == slots && !json_is_false(ready);
 
     const long long leader = status_number(all, "controller");
     char who[32] = "no node";
@@ -89,6 +91,9 @@ int wk_status_print(const wkim_config *cfg)
     printf("%zu of %lld slots are served, %s leads the cluster\n", served, slots, who);
     status_print_nodes(json_object_get(all, "nodes"));
     status_print_level(all);
+    if (ready && !fine)
+        printf("%s\n", json_is_true(ready) ? "this node still accepts clients (/health: ok)"
+                                           : "this node cannot serve clients (/health: error)");
     status_print_warnings(json_object_get(all, "nodes"));
     json_array_foreach (waits, i, item)
         printf("- %s\n", json_string_value(json_object_get(item, "text")));

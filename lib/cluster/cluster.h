@@ -291,6 +291,7 @@ uint16_t wk_cluster_leader(const struct wk_cluster *c, uint32_t slot);
 struct wk_slot_look {
     uint16_t leader;
     uint64_t term, committed, applied; /* 0: nothing, or there is no replica here */
+    uint64_t lag; /* on the leader: applied entries that its slowest follower has not confirmed */
 };
 void wk_cluster_look(const struct wk_cluster *c, uint32_t slot, struct wk_slot_look *out);
 /* The leader with a number that grows with every change.  Two nodes that have the same one mean the

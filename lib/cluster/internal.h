@@ -129,6 +129,7 @@ struct wk_slot {
     _Atomic uint64_t applied;   /* in the store; read by maintenance */
     _Atomic uint64_t committed; /* read by metrics */
     _Atomic uint64_t all_have;  /* every member has the log up to here; read by maintenance */
+    _Atomic uint64_t lag;       /* wk_slot_look.lag */
     _Atomic bool went_back;     /* `applied` did; maintenance takes note and clears it */
     _Atomic bool shared;        /* with other members; read by maintenance */
     /* Somebody copies the rows as of this index, and will need the log behind it; last heard. */

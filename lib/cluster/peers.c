@@ -146,6 +146,13 @@ static void peers_tell_all_have(struct wk_slot *s)
     }
 }
 
+static uint64_t peers_lag(const struct wk_slot *s)
+{
+    const uint64_t applied = atomic_load(&s->applied), all_have = atomic_load(&s->all_have);
+
+    return s->led && applied > all_have ? applied - all_have : 0;
+}
+
 /* A wrong one costs a copy of the slot at worst. */
 static void peers_receive_all_have(struct wk_cluster *c, uint32_t slot, uint16_t node,
                                    wkim_slice bytes)
@@ -216,8 +223,10 @@ void wk_peers_tick(struct wk_timer *t)
             peers_stand_in(s);
         if (s->read_rc != WKIM_OK)
             wk_slot_watch(s);
-        if (tell)
-            peers_tell_all_have(s);
+        if (!tell)
+            continue;
+        peers_tell_all_have(s);
+        atomic_store(&s->lag, peers_lag(s));
     }
     wk_handover_tick(r);
     if (again)

@@ -94,6 +94,13 @@ struct wk_control_view {
 };
 /* Appends nodes and slots as members of a JSON object.  Any thread */
 void wk_control_status(const struct wk_control_view *v, struct wk_buf *out);
+/* The same view in numbers.  A member without a link is offline, whatever else it is. */
+enum { WK_NODES_ONLINE, WK_NODES_OFFLINE, WK_NODES_JOINING, WK_NODES_LEAVING, WK_NODES_STATES };
+struct wk_control_counts {
+    uint64_t nodes[WK_NODES_STATES];
+    uint64_t is_controller, leaderless_slots, replica_lag;
+};
+void wk_control_count(const struct wk_control_view *v, struct wk_control_counts *out);
 /* Appends what is waited for, as notes in JSON with commas between them: before there is a cluster
  * by this node, afterwards by anybody.  Any thread */
 void wk_control_waits(struct wk_control *k, struct wk_buf *out);

@@ -158,3 +158,27 @@ void wk_control_status(const struct wk_control_view *v, struct wk_buf *out)
     }
     wk_buf_u8(out, ']');
 }
+
+void wk_control_count(const struct wk_control_view *v, struct wk_control_counts *out)
+{
+    *out = (struct wk_control_counts){ 0 };
+    out->is_controller = wk_cluster_leader(v->cluster, v->control) == v->self;
+    for (uint32_t i = 0; i < v->m->n_nodes; i++) {
+        const struct wk_members_node *n = &v->m->nodes[i];
+
+        if (n->state == WK_MEMBERS_REMOVED)
+            continue;
+        out->nodes[n->id != v->self && !wk_cluster_linked(v->cluster, n->id) ? WK_NODES_OFFLINE
+                   : n->state == WK_MEMBERS_ACTIVE                           ? WK_NODES_ONLINE
+                   : n->state == WK_MEMBERS_LEAVING                          ? WK_NODES_LEAVING
+                                                                             : WK_NODES_JOINING]++;
+    }
+    for (uint32_t i = 0; i < wk_cluster_slot_count(v->cluster); i++) {
+        struct wk_slot_look s;
+
+        wk_cluster_look(v->cluster, i, &s);
+        out->leaderless_slots += !status_leader(v, s.leader);
+        if (s.leader == v->self && s.lag > out->replica_lag)
+            out->replica_lag = s.lag;
+    }
+}

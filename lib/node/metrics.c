@@ -4,6 +4,7 @@
 #include "node/source.h"
 #include <stdio.h>
 #include <sys/statvfs.h>
+#include "control/control.h"
 #include "proto/codec.h"
 
 enum {
@@ -25,10 +26,11 @@ struct wk_metrics_view {
     struct wk_wal_stats log_files;
     struct wk_store_stats store;
     struct wk_peer_metrics peer;
+    struct wk_control_counts control;
     struct {
-        uint64_t connections, start_ms, ready, one;
-        uint64_t slots, slots_led, slots_idle, slots_read_only, apply_gap, leader_changes;
-        uint64_t refused, disk_used, disk_free, conversation_reads;
+        uint64_t connections, start_ms, ready, peer_in_bytes, peer_out_bytes;
+        uint64_t slots, slots_led, slots_read_only, apply_gap, leader_changes;
+        uint64_t refused, disk_used, disk_free, disk_total, conversation_reads;
         uint64_t clients[WK_CLIENT_KINDS];
         uint64_t messages_in[SOURCES * IM_TYPES], messages_in_bytes[SOURCES], messages_out[2];
         uint64_t storage[3], memory[3];
@@ -68,7 +70,8 @@ FIXED(AREA, "area=\"message\"", "area=\"meta\"", "area=\"log\"")
 FIXED(MEMORY, "area=\"memtables\"", "area=\"block_cache\"", "area=\"log_cache\"")
 FIXED(SLOT_GROUP, "group=\"slot\"")
 FIXED(WON, "group=\"slot\",result=\"won\"")
-FIXED(ONLINE, "state=\"online\"")
+FIXED(NODE_STATE, "state=\"online\"", "state=\"offline\"", "state=\"joining\"",
+      "state=\"leaving\"")
 FIXED(REMOVED, "reason=\"history\"", "reason=\"expired\"", "reason=\"deleted\"")
 FIXED(QUEUE, "queue=\"api_calls\"", "queue=\"readers\"", "queue=\"outbox\"",
       "queue=\"slot_calls\"")
@@ -232,8 +235,10 @@ static void metric_look_at_storage(struct wkim_node *n, struct wk_metrics_view *
     v->now.storage[1] = v->store.disk_bytes - v->store.message_bytes;
     v->now.storage[2] = v->log_files.live_bytes;
     v->now.disk_used = v->store.disk_bytes + v->log_files.live_bytes;
-    if (statvfs(n->data_dir, &fs) == 0)
+    if (statvfs(n->data_dir, &fs) == 0) {
         v->now.disk_free = (uint64_t)fs.f_bavail * fs.f_frsize;
+        v->now.disk_total = (uint64_t)fs.f_blocks * fs.f_frsize;
+    }
     v->now.memory[0] = v->store.memtable_bytes;
     v->now.memory[1] = v->store.cache_bytes;
     v->now.memory[2] = v->log_files.cache_bytes;
@@ -254,8 +259,8 @@ static void metric_look_at_slots(struct wkim_node *n, struct wk_metrics_view *v)
     v->now.slots = total;
     v->now.slots_led = wk_cluster_in_phase(n->cluster, WK_SLOT_SERVING) +
                        wk_cluster_in_phase(n->cluster, WK_SLOT_READ_ONLY);
-    v->now.slots_idle = total - v->now.slots_led;
-    v->now.slots_read_only = v->now.slots_led > writable ? v->now.slots_led - writable : 0;
+    v->now.slots_read_only =
+        writable ? wk_cluster_in_phase(n->cluster, WK_SLOT_READ_ONLY) : v->now.slots_led;
     v->now.apply_gap = wk_cluster_apply_gap(n->cluster);
     v->now.leader_changes = v->cluster.elections_won + v->cluster.leaders_lost;
     if (n->readers)
@@ -266,7 +271,38 @@ static void metric_look_at_slots(struct wkim_node *n, struct wk_metrics_view *v)
     v->now.depth[QUEUE_SLOTS] = wk_cluster_calls(n->cluster);
 }
 
-static void metric_look(struct wkim_node *n, struct wk_metrics_view *v)
+/* A single node, or a simulated one, has no controller and no list of members. */
+static int metric_look_at_members(struct wkim_node *n, struct wk_metrics_view *v)
+{
+    struct wk_members m = { 0 };
+
+    if (!n->cluster)
+        return WKIM_OK;
+    if (n->control && wk_control_document(n->control, &m) != WKIM_OK)
+        return WKIM_ENOMEM;
+    wk_control_count(&(struct wk_control_view){ .cluster = n->cluster,
+                                                .m = &m,
+                                                .self = (uint16_t)n->set.node_id,
+                                                .control = n->control ? WK_SLOT_CONTROL : 0 },
+                     &v->control);
+    for (uint16_t id = 0; id < WK_NODES_MAX; id++) {
+        const struct wk_members_node *member = wk_members_node(&m, id);
+
+        if (!n->control)
+            v->control.nodes[WK_NODES_ONLINE] +=
+                id == n->set.node_id || (n->world && wk_cluster_linked(n->cluster, id));
+        if (v->peer.up[id] == WK_PEER_UNKNOWN)
+            continue;
+        v->now.peer_in_bytes += v->peer.in_bytes[id];
+        v->now.peer_out_bytes += v->peer.out_bytes[id];
+        if (member && member->state == WK_MEMBERS_REMOVED)
+            v->peer.up[id] = v->peer.rtt_us[id] = v->peer.waiting[id] = WK_PEER_UNKNOWN;
+    }
+    wk_members_fini(&m);
+    return WKIM_OK;
+}
+
+static int metric_look(struct wkim_node *n, struct wk_metrics_view *v)
 {
     wk_node_count(n, &v->node);
     if (n->im)
@@ -280,12 +316,12 @@ static void metric_look(struct wkim_node *n, struct wk_metrics_view *v)
     v->now.connections = atomic_load(&n->connections);
     v->now.start_ms = n->start_unix_ms;
     v->now.ready = (uint64_t)wkim_node_ready(n);
-    v->now.one = 1;
     v->now.depth[QUEUE_CALLS] = atomic_load(&n->api_calls);
     v->now.capacity[QUEUE_CALLS] = WK_API_CALLS_MAX;
     v->now.rejected[QUEUE_CALLS] = atomic_load(&n->api_refused);
     v->now.depth[QUEUE_EFFECTS] = v->im.effects;
     v->now.busy[0] = metric_busy_permille(n);
+    return metric_look_at_members(n, v);
 }
 
 int wkim_node_metrics(wkim_node *n, char **out)
@@ -297,7 +333,7 @@ int wkim_node_metrics(wkim_node *n, char **out)
     struct wk_metrics_view *v = wk_calloc(1, sizeof(*v));
     if (!v)
         return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
-    metric_look(n, v);
+    b.oom = metric_look(n, v) != WKIM_OK;
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
         wk_metric_put(&b, &table[i], v);
     wk_free(v);

@@ -77,6 +77,7 @@ void wk_api_cluster_status(struct wk_req *r)
         if (wk_probe_verdict(r->thread->http->probe, (uint64_t)id, warning) == 1)
             json_object_set_new(node, "warnings", json_pack("[s]", warning));
     }
+    json_object_set_new(all, "ready", json_boolean(wk_req_ready(r)));
     cluster_answer(r, all);
 }
 

@@ -23,6 +23,9 @@ static void status_say_ready(const wkim_node *n, char *out, size_t cap)
     uint32_t total = 0, ready = wkim_node_slots_ready(n, &total);
     int len = snprintf(out, cap, "%u of %u slots are ready", ready, total);
 
+    if (ready == total)
+        (void)snprintf(out + len, cap - (size_t)len,
+                       ", but the node is starting or outside its cluster: see wkim-server status");
     for (uint32_t i = 0; i < total; i++) {
         if (wkim_node_slot(n, i, &s) != WKIM_OK || s.code == WKIM_OK)
             continue;

@@ -145,7 +145,7 @@ void wk_metric_f64(struct wk_jsonbuf *b, double v)
     if (fabs(v) < 9e15 && v == (double)(int64_t)v)
         (void)snprintf(text, sizeof(text), "%lld\n", (long long)v);
     else
-        (void)snprintf(text, sizeof(text), "%.9g\n", v);
+        (void)snprintf(text, sizeof(text), "%.15g\n", v);
     wk_jsonbuf_lit(b, text);
 }
 

@@ -211,6 +211,42 @@ static void who_missed_a_message_is_closed_before_it_gets_another(void **state)
     cl_logout(&conns[0]);
 }
 
+static uint64_t skewed_now_us(void *offset_us)
+{
+    return n.now_ms * 1000 + *(uint64_t *)offset_us;
+}
+
+static uint64_t test_wall_ms(void *user)
+{
+    (void)user;
+    return n.node[0].wall_ms;
+}
+
+static void only_clients_that_logged_in_before_a_lost_message_are_closed(void **state)
+{
+    static uint64_t offsets_us[] = { 0, 9000000000, 50000000 };
+    static struct wk_clock clocks[3];
+    struct wk_buf age = WK_BUF_INIT;
+
+    (void)state;
+    for (unsigned i = 0; i < 3; i++) {
+        clocks[i] = (struct wk_clock){ skewed_now_us, test_wall_ms, NULL, &offsets_us[i] };
+        n.node[i].im->opt.clock = &clocks[i];
+        assert_int_equal(log_in(i, &conns[i], "u"), OK);
+    }
+    nodes_pass(&n, 4000);
+    for (unsigned i = 0; i < 3; i++)
+        assert_int_equal(log_in(i, &conns[3 + i], "u"), OK);
+    wk_buf_u64(&age, 2000000);
+    struct cl_answer a = nodes_do(&n, 0, IM_MISSED, slot_of("u"), &age);
+    assert_int_equal(a.code, WKIM_OK);
+    cl_answer_fini(&a);
+    for (unsigned i = 0; i < 6; i++) {
+        assert_int_equal(conns[i].closed, i < 3);
+        cl_logout(&conns[i]);
+    }
+}
+
 static void a_node_that_took_a_message_and_died_holds_nothing_back(void **state)
 {
     char from[2];
@@ -310,6 +346,7 @@ int main(void)
         THREE(nobody_comes_in_after_its_ban_was_answered),
         THREE(a_ban_that_overtakes_the_answer_to_a_login_holds),
         THREE(a_sender_whose_node_was_cut_off_is_not_given_its_own_message),
+        THREE(only_clients_that_logged_in_before_a_lost_message_are_closed),
         THREE(who_missed_a_message_is_closed_before_it_gets_another),
         THREE(a_node_that_took_a_message_and_died_holds_nothing_back),
         THREE(a_node_that_was_removed_is_not_waited_for),

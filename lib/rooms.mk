@@ -3,9 +3,9 @@
 # A folder without a layer of its own (http/api) belongs to the room above it.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
-	im im/channel im/owner im/records im/user im/conversation im/command im/message im/event im/history im/holder im/import im/machine \
+	im im/channel im/owner im/records im/user im/conversation im/command im/message im/event im/history im/holder im/import im/search im/machine \
 	hook node node/conn node/api node/offline net listen sim sim/api \
-	config/load outbound http http/api http/auth http/metrics service
+	config/load outbound http http/api http/auth http/manager http/metrics service
 # Only wkim_service and wkim_config_load need these; they are a member of their own in libwkim.a.
 SERVICE_ROOMS := config/load outbound http service
 
@@ -35,6 +35,7 @@ LAYER_im/owner        := 5
 LAYER_im/records      := 5
 LAYER_im/conversation := 6
 LAYER_im/user         := 6
+LAYER_im/search       := 6
 LAYER_im/command      := 7
 LAYER_im/message      := 8
 LAYER_im/event        := 9
@@ -79,6 +80,7 @@ USES_im/owner        := base shard proto store cluster im
 USES_im/records      := base shard proto store cluster im
 USES_im/conversation := base shard proto store cluster im im/channel
 USES_im/user         := base shard proto store cluster im im/channel im/owner
+USES_im/search       := base shard proto store cluster im im/channel
 USES_im/command      := base shard proto store cluster im im/channel im/conversation
 USES_im/message      := base shard proto store cluster im im/channel im/owner im/user im/command
 USES_im/event        := base shard proto store cluster im im/channel im/message
@@ -87,12 +89,12 @@ USES_im/holder       := base shard proto store cluster im im/channel im/owner im
 USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event \
 	im/records
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/message \
-	im/event im/history im/holder im/import im/records
+	im/event im/history im/holder im/import im/records im/search
 USES_hook    := base shard proto store
 USES_node    := base crypto raft wal shard peer proto store loop session cluster link control members config im hook backup
 USES_listen  := base proto net node
 USES_node/conn := base crypto shard proto loop session cluster im im/owner node
-USES_node/api  := base crypto shard proto store cluster im im/event im/import im/records bundle foreign node
+USES_node/api  := base crypto shard proto store cluster im im/event im/import im/records im/search bundle foreign node
 USES_node/offline := base wal store cluster backup im im/channel im/records node
 USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim

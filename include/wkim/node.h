@@ -224,6 +224,8 @@ typedef struct wkim_conn_page {
     uint32_t limit;      /* of connections; 0: all */
     uint32_t order;      /* enum wkim_conn_order; others: WKIM_EINVAL */
     uint32_t descending; /* not 0: the greatest first */
+    uint32_t exact_uid;  /* not 0: uid must match in full; needs feature level 2 */
+    uint32_t reserved;
 } wkim_conn_page;
 /* As wkim_node_connections, but in order, and only those of the page are described, which is what
  * takes time.  A connection that ends during the call is missing in its page. */

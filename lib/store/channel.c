@@ -1,5 +1,6 @@
 /* channels: channel -> u8 format | u8 flags | varint fields */
 #include "store/txn.h"
+#include "store/browse.h"
 
 #define FORMAT 2 /* 1: up to updated_ms */
 
@@ -93,6 +94,11 @@ static int channel_decode(void *arg, wkim_slice value)
         return WKIM_ECORRUPT;
     *(struct wk_row_channel *)arg = row;
     return WKIM_OK;
+}
+
+int wk_channel_decode(struct wk_row_channel *out, wkim_slice value)
+{
+    return channel_decode(out, value);
 }
 
 int wk_channel_get(struct wk_store *s, uint32_t slot, const struct wk_channel_key *ch,

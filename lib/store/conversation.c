@@ -1,6 +1,7 @@
 /* conversations: uid | channel -> u8 format | u8 kind | u8 flags | varint fields.
  * unread_shift is signed and stands zigzag-coded. */
 #include "store/txn.h"
+#include "store/browse.h"
 
 #define FORMAT 1
 #define FLAG_DELETED 1
@@ -73,6 +74,11 @@ static int conversation_decode(void *arg, wkim_slice value)
         return WKIM_ECORRUPT;
     *(struct wk_row_conversation *)arg = row;
     return WKIM_OK;
+}
+
+int wk_conversation_decode(struct wk_row_conversation *out, wkim_slice value)
+{
+    return conversation_decode(out, value);
 }
 
 int wk_conversation_get(struct wk_store *s, uint32_t slot, wkim_slice uid,

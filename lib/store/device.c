@@ -1,5 +1,6 @@
 /* devices: uid | u8 flag -> u8 format | u8 level | varint created_ms, updated_ms | str token */
 #include "store/txn.h"
+#include "store/browse.h"
 
 #define FORMAT 1
 
@@ -29,18 +30,25 @@ struct device_out {
     struct wk_buf *token;
 };
 
-static int device_decode(void *arg, wkim_slice value)
+int wk_device_decode(struct wk_row_device *out, wkim_slice value)
 {
-    const struct device_out *out = arg;
     struct wk_cursor c = wk_cursor(value);
 
     (void)wk_row_format(&c, FORMAT);
-    out->row->level = wk_cursor_u8(&c);
-    out->row->created_ms = wk_cursor_varint(&c);
-    out->row->updated_ms = wk_cursor_varint(&c);
-    wkim_slice token = wk_cursor_str(&c);
-    if (c.bad || wk_cursor_left(&c) != 0)
+    out->level = wk_cursor_u8(&c);
+    out->created_ms = wk_cursor_varint(&c);
+    out->updated_ms = wk_cursor_varint(&c);
+    out->token = wk_cursor_str(&c);
+    return c.bad || wk_cursor_left(&c) != 0 ? WKIM_ECORRUPT : WKIM_OK;
+}
+
+static int device_decode(void *arg, wkim_slice value)
+{
+    const struct device_out *out = arg;
+
+    if (wk_device_decode(out->row, value) != WKIM_OK)
         return WKIM_ECORRUPT;
+    const wkim_slice token = out->row->token;
     if (wk_buf_reserve(out->token, token.n) != WKIM_OK)
         return WKIM_ENOMEM;
     wk_buf_bytes(out->token, token.p, token.n);

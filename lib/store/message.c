@@ -1,5 +1,6 @@
 /* messages: u32 hash(channel) | channel | seq -> u8 format | record */
 #include "store/txn.h"
+#include "store/browse.h"
 #include "base/hash.h"
 
 #define FORMAT 1
@@ -76,6 +77,14 @@ int wk_message_get(struct wk_store *s, uint32_t slot, const struct wk_channel_ke
 
     message_key(&k, slot, ch, seq);
     return wk_store_get_bytes(s, WK_COLUMN_MESSAGES, &k, FORMAT, out);
+}
+
+int wk_message_decode(wkim_slice *record, wkim_slice value)
+{
+    if (value.n == 0 || value.p[0] != FORMAT)
+        return WKIM_ECORRUPT;
+    *record = wk_slice(value.p + 1, value.n - 1);
+    return WKIM_OK;
 }
 
 struct message_scan {

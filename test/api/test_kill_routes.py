@@ -33,7 +33,9 @@ KEEPS_NOTHING = {
     "/cluster/upgrade",                             # changes only old data: test/compat kills after it
     "/slot/skip",                                   # refused without an entry that cannot be applied
     "/cluster/nodes/:id/leave", "/cluster/nodes/:id/stay", "/cluster/nodes/:id/remove",     # refused by a node alone
-    "/cluster/slots/:id/leader", "/cluster/slots/:id/migrate",
+    "/cluster/slots/:id/leader", "/cluster/slots/:id/migrate", "/cluster/slots/:id/election",
+    "/cluster/message/eventsync", "/cluster/channel/status",
+    "/cluster/channels/:id/:type/start", "/cluster/channels/:id/:type/stop", "/cluster/channels/:id/:type/migrate",  # 501
 }
 # Routes whose effect lies outside of the log, with the suite that kills the server behind them.
 ELSEWHERE = {"/manager/v1/webhooks/dead/replay": "test_webhook_dead", "/manager/v1/webhooks/dead/drop": "test_webhook_dead"}

@@ -401,7 +401,9 @@ def readmes():
 @check("Chinese answers of version 2 say the same in English")
 def english():
     known = tuple(re.findall(r'WK_ENGLISH\("([^"]+)"', read("lib/http/english.def")))
-    values = ("本地连接", "已加入", "加入中", "正常", "候选中")   # what fields hold
+    values = ("本地连接", "已加入", "加入中", "正常", "候选中",   # what fields hold
+              *"未知 个人 群组 客服 社区 话题 资讯 数据 临时 直播 访客 智能体 智能体群".split(),
+              "主设备", "从设备", "聊天", "已解散", "已封禁", "运行中")
     for f in [f for f in c_files("lib") if f.startswith("lib/http/")]:
         if os.path.basename(f) == "openapi.c":  # has both languages beside each other
             continue
@@ -547,7 +549,7 @@ def route_table():
         seen[where] = f, n
         if a[3] not in home:
             yield f, n, "no handler %s" % a[3]
-        elif f != table and home[a[3]] not in beside.get(f, "").replace(",", "").split():
+        elif inside(f, os.path.dirname(readme)) and home[a[3]] not in beside.get(f, "").replace(",", "").split():
             yield readme, 1, "%s is in %s: name it beside %s" % (a[3], home[a[3]], os.path.basename(f))
     for name in sorted(set(home) - {a[3] for _, _, a in rows}):
         if name.startswith(("wk_api_", "wk_demo_")):

@@ -1,4 +1,6 @@
 /* /cluster: nodes and slots as version 2 shows them, and the page that tells of them. */
+#include "http/api/cluster.h"
+
 #include "http/answer.h"
 #include "http/decode.h"
 #include "http/metrics/figures.h"
@@ -322,7 +324,7 @@ static int cluster_is_linked(const json_t *all, json_int_t id)
     return 0;
 }
 
-static json_t *cluster_replicas(const json_t *all, const json_t *slot)
+json_t *wk_api_slot_replicas(const json_t *all, const json_t *slot)
 {
     const json_t *ids = json_object_get(slot, "replicas");
     const size_t n = json_array_size(ids);
@@ -346,7 +348,7 @@ static json_t *cluster_replicas(const json_t *all, const json_t *slot)
 
 void wk_api_cluster_slot_replicas(struct wk_req *r)
 {
-    cluster_answer_slot(r, cluster_replicas);
+    cluster_answer_slot(r, wk_api_slot_replicas);
 }
 
 /* ---- everything ------------------------------------------------------------------------------ */

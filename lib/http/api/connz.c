@@ -89,6 +89,8 @@ static void connz_show_row(json_t *row)
     json_object_set_new(row, "idle", json_string(text));
     wk_text_time((connz_now_ns() - idle_ms * 1000000u) / second * second, text);
     json_object_set_new(row, "last_activity", json_string(text));
+    json_object_del(row, "device_flag");
+    json_object_del(row, "device_level");
     json_object_del(row, "idle_ms");
     json_object_del(row, "uptime_ms");
     if (!json_object_get(row, "leader_id"))

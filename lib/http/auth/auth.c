@@ -44,14 +44,14 @@ const char *wk_auth_user(struct wk_req *r)
 }
 
 /* {"error":{"code","message"}} with the real status, as routes below /manager/v1 answer. */
-static void auth_refuse_v1(struct wk_req *r, const char *user)
+static void auth_refuse_v1(struct wk_req *r, const char *user, const char *grant)
 {
     struct wk_jsonbuf b;
 
     wk_jsonbuf_init(&b);
     if (user) {
         wk_jsonbuf_lit(&b, "{\"error\":{\"code\":\"forbidden\",\"message\":\"needs the grant ");
-        wk_jsonbuf_lit(&b, r->route->needs);
+        wk_jsonbuf_lit(&b, grant);
         wk_jsonbuf_lit(&b, "\"}}");
     } else {
         wk_jsonbuf_lit(&b, "{\"error\":{\"code\":\"unauthorized\","
@@ -60,29 +60,67 @@ static void auth_refuse_v1(struct wk_req *r, const char *user)
     wk_answer_buf(r, user ? 403 : 401, WK_JSON_TYPE, &b);
 }
 
-int wk_auth_permits(struct wk_req *r)
+/* Version 2's clients sign out on 401, and expect HTTP 400 for a missing grant. */
+static void auth_refuse_v2(struct wk_req *r, const char *user)
 {
-    const char *needs = r->route->needs, *colon = needs ? strchr(needs, ':') : NULL;
-    int v1 = strncmp(r->route->path, "/manager/v1/", 12) == 0;
-    char resource[40];
-
-    if (!colon || (v1 && (r->route->side == WK_SIDE_API ||
-                          (*wk_req_options(r)->token && wk_auth_allows(r)))))
-        return 1;
-    const char *user = wk_auth_user(r);
-
-    (void)snprintf(resource, sizeof(resource), "%.*s", (int)(colon - needs), needs);
-    if (user && wk_accounts_allow(r->thread->http->accounts, wk_text_slice(user), resource,
-                                  colon[1]))
-        return 1;
-    /* Configured accounts get HTTP 400 outside /manager/v1, as in version 2. */
     const int guest = user && wk_accounts_is_guest(r->thread->http->accounts, wk_text_slice(user));
 
-    if (v1)
-        auth_refuse_v1(r, user);
-    else
+    if (user || r->route->side == WK_SIDE_API)
         wk_answer_text(r, guest ? 403 : 400, WK_JSON_TYPE,
                        "{\"detail\":\"the account has no grant for this\",\"msg\":\"没有权限\","
                        "\"status\":403}");
+    else if (wk_head_field(&r->head, "Authorization").n || wk_req_query_has(r, "Authorization"))
+        wk_answer_text(r, 401, WK_JSON_TYPE, "{\"error\":\"token is invalid or expired\"}");
+    else
+        wk_answer_text(r, 401, WK_JSON_TYPE, "{\"error\":\"Authorization header is required\"}");
+}
+
+static int auth_is_v1(const struct wk_req *r)
+{
+    return strncmp(r->route->path, "/manager/v1/", 12) == 0;
+}
+
+static int auth_account_has(struct wk_req *r, const char *grant)
+{
+    /* Version 2 has a resource for each action, such as slotMigrate; the object's covers them. */
+    static const struct {
+        const char *prefix, *resource;
+    } wider[] = {{"slot", "slot"}, {"clusterchannel", "channel"}, {"plugin", "plugin"}};
+    const wkim_slice user = wk_text_slice(wk_auth_user(r));
+    const char *colon = strchr(grant, ':');
+    char resource[40];
+
+    if (!user.n)
+        return 0;
+    for (size_t i = 0; i < WK_COUNT(wider); i++) {
+        if (strncmp(grant, wider[i].prefix, strlen(wider[i].prefix)) == 0 &&
+            wk_accounts_allow(r->thread->http->accounts, user, wider[i].resource, colon[1]))
+            return 1;
+    }
+    (void)snprintf(resource, sizeof(resource), "%.*s", (int)(colon - grant), grant);
+    return wk_accounts_allow(r->thread->http->accounts, user, resource, colon[1]);
+}
+
+int wk_auth_has(struct wk_req *r, const char *grant)
+{
+    return (*wk_req_options(r)->token && wk_auth_allows(r)) || auth_account_has(r, grant);
+}
+
+int wk_auth_require(struct wk_req *r, const char *grant)
+{
+    if (r->route->side == WK_SIDE_API ? auth_is_v1(r) || auth_account_has(r, grant)
+                                      : wk_auth_has(r, grant))
+        return 1;
+    if (auth_is_v1(r))
+        auth_refuse_v1(r, wk_auth_user(r), grant);
+    else
+        auth_refuse_v2(r, wk_auth_user(r));
     return 0;
+}
+
+int wk_auth_permits(struct wk_req *r)
+{
+    const char *needs = r->route->needs;
+
+    return !needs || !strchr(needs, ':') || wk_auth_require(r, needs);
 }

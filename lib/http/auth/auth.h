@@ -11,10 +11,12 @@ int wk_auth_operator(const struct wk_req *r);
 /* The console account whose token the request carries (Authorization header, with or without
  * "Bearer ", or query), borrowed; NULL: none, not valid, not known. */
 const char *wk_auth_user(struct wk_req *r);
-/* The request has the grant that its route needs; 0: it has been answered.
- *
- * Below /manager/v1 that is a console account on the operator port, or managerToken in the `token`
- * header, and on the API port whoever came through its door; elsewhere a console account. */
+/* The request carries managerToken, or the token of an account with this "resource:action". */
+int wk_auth_has(struct wk_req *r, const char *grant);
+/* The request has the grant; 0: it has been refused.  On the manager port that is wk_auth_has.  On
+ * the API port every admitted caller has it below /manager/v1; elsewhere it takes an account. */
+int wk_auth_require(struct wk_req *r, const char *grant);
+/* wk_auth_require for the grant that the route needs. */
 int wk_auth_permits(struct wk_req *r);
 
 #endif

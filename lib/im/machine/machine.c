@@ -15,6 +15,7 @@
 #include "im/outbox.h"
 #include "im/owner/owner.h"
 #include "im/records/records.h"
+#include "im/search/search.h"
 #include "im/user/user.h"
 
 static int machine_slot_open(void *user, struct wk_slot *slot)

@@ -16,6 +16,7 @@ enum wk_call_result im_conn_rank_handle(struct im *im, struct wk_call *c)
     const uint8_t order = wk_cursor_u8(&cur);
     const uint64_t flip = wk_cursor_u8(&cur) ? UINT64_MAX : 0;
     struct im_ranking first = { .most = wk_cursor_u64(&cur) };
+    const bool exact = wk_cursor_left(&cur) && wk_cursor_u8(&cur);
 
     if (cur.bad || !first.most) {
         c->code = WKIM_EPROTO;
@@ -26,7 +27,7 @@ enum wk_call_result im_conn_rank_handle(struct im *im, struct wk_call *c)
         if (!conn->online || conn->kicked)
             continue;
         c->number[0]++;
-        if (page_contains(conn->uid, filter))
+        if (exact ? wk_slice_eq(conn->uid, filter) : page_contains(conn->uid, filter))
             im_ranking_add(&first, (struct im_ranked){ conn->ops->weigh(conn, order) ^ flip,
                                                        conn->conn, c->slot });
     }

@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "cluster/scatter.h"
 #include "im/ranking.h"
+#include "node/level.h"
 #include "node/node.h"
 
 struct listing {
@@ -139,6 +140,8 @@ int wkim_node_connections_page(wkim_node *n, const wkim_conn_page *page, wkim_qu
 
     if (rc == WKIM_OK)
         rc = connections_check(&p);
+    if (rc == WKIM_OK && p.exact_uid)
+        rc = wk_api_require_level(n, WK_LEVEL_2, "listing the connections of one user");
     if (rc == WKIM_OK)
         rc = connections_new(&l, n);
     if (rc != WKIM_OK)
@@ -156,6 +159,8 @@ int wkim_node_connections_page(wkim_node *n, const wkim_conn_page *page, wkim_qu
         wk_buf_u8(b, (uint8_t)p.order);
         wk_buf_u8(b, p.descending != 0);
         wk_buf_u64(b, l->first.most);
+        if (p.exact_uid)
+            wk_buf_u8(b, 1);
     }
     wk_scatter_send(l->ranks, IM_CONN_RANK, connections_ranked, l);
     return WKIM_OK;

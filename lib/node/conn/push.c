@@ -119,6 +119,7 @@ static void push_describe(struct im_conn *ic, struct wk_buf *out)
         (unsigned long long)c->out_bytes);
     wk_buf_printf(out, ",\"device\":\"%s(%s)\",\"device_id\":", device, ic->level ? "主" : "从");
     wk_json_string(out, ic->device_id);
+    wk_buf_printf(out, ",\"device_flag\":%u,\"device_level\":%u", ic->device_flag, ic->level);
     wk_buf_printf(out, ",\"version\":%u,\"node_id\":%llu}", wk_session_version(c->session),
                   (unsigned long long)c->node->set.node_id);
 }

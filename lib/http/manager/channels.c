@@ -1,0 +1,212 @@
+/* /manager/v1/channels and /manager/v1/channel: flags and member lists. */
+#include "http/manager/steps.h"
+
+#include <wkim/directory.h>
+
+struct channel_body {
+    wkim_slice channel_id, list;
+    uint8_t channel_type;
+    struct wk_strs uids;
+    const json_t *ban, *disband, *send_ban, *allow_stranger;
+};
+#define F(name, kind) WK_FIELD(struct channel_body, name, kind)
+static const struct wk_field flag_fields[] = { F(channel_id, STR), F(channel_type, U8),
+                                               F(ban, JSON),       F(disband, JSON),
+                                               F(send_ban, JSON),  F(allow_stranger, JSON) };
+static const struct wk_field member_fields[] = { F(channel_id, STR), F(channel_type, U8),
+                                                 F(list, STR), F(uids, STRS) };
+#undef F
+WK_BODY(manager_flags, "flags", flag_fields);
+WK_BODY(manager_members, "members", member_fields);
+
+static bool channels_named(struct wk_req *r, wkim_slice id, uint8_t type)
+{
+    return wk_param_required(r, "channel_id", id.n) && wk_param_required(r, "channel_type", type);
+}
+
+wkim_search_query wk_one_channel_query(wkim_slice channel_id, uint8_t channel_type)
+{
+    return (wkim_search_query){ .size = sizeof(wkim_search_query),
+                                .kind = WKIM_SEARCH_CHANNELS,
+                                .options = WKIM_SEARCH_IMPLICIT,
+                                .channel_id = channel_id,
+                                .channel_type = channel_type };
+}
+
+void wk_manager_channels(struct wk_req *r)
+{
+    struct wk_page *page = wk_page_new(r, 0);
+    wkim_search_query query;
+
+    if (!page || !wk_param_channel_query(r, &query))
+        return;
+    if (query.channel_type)
+        query.options |= WKIM_SEARCH_IMPLICIT;
+    wk_page_search(page, &query, wk_page_answer_items);
+}
+
+static void channels_answer_one(struct wk_page *page)
+{
+    if (json_array_size(page->rows))
+        wk_page_answer(page->req, json_incref(json_array_get(page->rows, 0)));
+    else
+        wk_page_refuse(page->req, 404, "channel not found");
+}
+
+void wk_manager_channel(struct wk_req *r)
+{
+    struct wk_page *page = wk_page_new(r, 0);
+    wkim_search_query query;
+
+    if (!page || !wk_param_query(r, WKIM_SEARCH_CHANNELS, &query) ||
+        !channels_named(r, query.channel_id, query.channel_type))
+        return;
+    query = wk_one_channel_query(query.channel_id, query.channel_type);
+    wk_page_search(page, &query, channels_answer_one);
+}
+
+bool wk_flag_change_add(struct wk_page *page, const char *name, const json_t *value, uint32_t flag)
+{
+    struct wk_flag_change *change = page->own;
+
+    if (value && !json_is_boolean(value)) {
+        wk_page_refuse(page->req, 400, "%s must be true or false", name);
+        return false;
+    }
+    change->set |= json_is_true(value) ? flag : 0;
+    change->clear |= json_is_false(value) ? flag : 0;
+    return true;
+}
+
+static void channels_flags_stored(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_page *page = c->req->state;
+
+    if (!wk_answer_failed(c, reply))
+        page->next(page);
+}
+
+static void channels_flags_received(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_req *r = c->req;
+    const struct wk_page *page = r->state;
+    const struct wk_flag_change *change = page->own;
+    const wkim_channel_info *info = wkim_reply_channel_info(reply);
+    const uint32_t flags = ((info ? info->flags : 0) | change->set) & ~change->clear;
+
+    if (wkim_reply_code(reply) == WKIM_ENOTFOUND || !wk_answer_failed(c, reply))
+        wk_page_call(r, channels_flags_stored,
+                     wkim_channel_set(wk_req_node(r), change->channel_id, change->channel_type,
+                                      flags, wk_req_queue(r), WKIM_TAG(c)));
+}
+
+void wk_step_change_flags(struct wk_page *page, wk_page_step *next)
+{
+    struct wk_req *r = page->req;
+    const struct wk_flag_change *change = page->own;
+
+    page->next = next;
+    wk_page_call(r, channels_flags_received,
+                 wkim_channel_get(wk_req_node(r), change->channel_id, change->channel_type,
+                                  wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+static void channels_answer_ok(struct wk_page *page)
+{
+    wk_answer_ok(page->req);
+}
+
+void wk_manager_channel_flags(struct wk_req *r)
+{
+    struct wk_page *page = wk_page_new(r, sizeof(struct wk_flag_change));
+    struct channel_body body = { 0 };
+
+    if (!page || wk_decode_object(r, &wk_body_manager_flags, &body) != WKIM_OK ||
+        !channels_named(r, body.channel_id, body.channel_type))
+        return;
+    *(struct wk_flag_change *)page->own =
+        (struct wk_flag_change){ .channel_id = body.channel_id, .channel_type = body.channel_type };
+    if (wk_flag_change_add(page, "ban", body.ban, WKIM_CHANNEL_FLAG_BAN) &&
+        wk_flag_change_add(page, "disband", body.disband, WKIM_CHANNEL_FLAG_DISBAND) &&
+        wk_flag_change_add(page, "send_ban", body.send_ban, WKIM_CHANNEL_FLAG_SEND_BAN) &&
+        wk_flag_change_add(page, "allow_stranger", body.allow_stranger,
+                           WKIM_CHANNEL_FLAG_ALLOW_STRANGER))
+        wk_step_change_flags(page, channels_answer_ok);
+}
+
+/* An enum wkim_list, or 0 after answering. */
+static int channels_list(struct wk_req *r, wkim_slice name)
+{
+    if (!name.n || wk_text_equal(name, "subscribers"))
+        return WKIM_LIST_SUBSCRIBER;
+    if (wk_text_equal(name, "allowlist"))
+        return WKIM_LIST_ALLOW;
+    if (wk_text_equal(name, "denylist"))
+        return WKIM_LIST_DENY;
+    wk_page_refuse(r, 400, "list must be subscribers, allowlist or denylist");
+    return 0;
+}
+
+static void channels_members_received(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_page *page = c->req->state;
+    const wkim_page *rest = wkim_reply_page(reply);
+    const wkim_member *member;
+
+    if (wk_answer_failed(c, reply))
+        return;
+    for (size_t i = 0; (member = wkim_reply_member(reply, i)); i++) {
+        if (!wk_page_add(page, json_pack("{s:o, s:I}", "uid", wk_row_string(member->uid),
+                                         "created_ms", (json_int_t)member->created_ms)))
+            return;
+    }
+    if (!rest || wk_page_set_cursor(page, rest->cursor))
+        wk_page_answer_items(page);
+}
+
+void wk_manager_members(struct wk_req *r)
+{
+    const int list = channels_list(r, wk_req_query(r, "list"));
+    wkim_search_query query;
+    int rc;
+
+    if (!list || !wk_page_new(r, 0) || !wk_param_query(r, WKIM_SEARCH_CHANNELS, &query) ||
+        !channels_named(r, query.channel_id, query.channel_type))
+        return;
+    if (query.uid.n)
+        rc = wkim_channel_list_has(wk_req_node(r), list, query.channel_id, query.channel_type,
+                                   query.uid, wk_req_queue(r), WKIM_TAG(&r->call));
+    else
+        rc = wkim_channel_list_get(wk_req_node(r), list, query.channel_id, query.channel_type,
+                                   query.cursor, query.limit, wk_req_queue(r), WKIM_TAG(&r->call));
+    wk_page_call(r, channels_members_received, rc);
+}
+
+static void channels_change_members(struct wk_req *r, int op)
+{
+    struct channel_body body = { 0 };
+
+    if (wk_decode_object(r, &wk_body_manager_members, &body) != WKIM_OK ||
+        !channels_named(r, body.channel_id, body.channel_type) ||
+        !wk_param_required(r, "uids", body.uids.n))
+        return;
+    const int list = channels_list(r, body.list);
+
+    if (list == WKIM_LIST_SUBSCRIBER && body.channel_type == WKIM_CHANNEL_PERSON)
+        wk_page_refuse(r, 400, "a person channel has no subscribers");
+    else if (list)
+        wk_page_call(r, wk_answer_then_ok,
+                     wkim_channel_list_change(wk_req_node(r), list, op, body.channel_id,
+                                              body.channel_type, body.uids.p, body.uids.n,
+                                              wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+void wk_manager_members_add(struct wk_req *r)
+{
+    channels_change_members(r, WKIM_LIST_OP_ADD);
+}
+
+void wk_manager_members_remove(struct wk_req *r)
+{
+    channels_change_members(r, WKIM_LIST_OP_REMOVE);
+}

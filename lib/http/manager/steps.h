@@ -1,0 +1,31 @@
+/* Steps that several data routes use.  Each runs `next` when it has succeeded, and otherwise
+ * answers the request. */
+#ifndef WK_HTTP_MANAGER_STEPS_H
+#define WK_HTTP_MANAGER_STEPS_H
+
+#include "http/manager/page.h"
+
+/* connections.c: disconnects a user from all nodes and answers the request.  Replaces page->own. */
+void wk_step_disconnect(struct wk_page *page, wkim_slice uid);
+
+/* users.c: adds conn_count and online_device_count to rows of users or devices. */
+void wk_step_count_online(struct wk_page *page, wk_page_step *next);
+
+/* channels.c: changes some flags of a channel.  page->own is the change. */
+struct wk_flag_change {
+    wkim_slice channel_id;
+    uint8_t channel_type;
+    uint32_t set, clear; /* WKIM_CHANNEL_FLAG_* */
+};
+/* Adds a member of the body to the change.  False: it is no boolean, which has been answered. */
+bool wk_flag_change_add(struct wk_page *page, const char *name, const json_t *value, uint32_t flag);
+void wk_step_change_flags(struct wk_page *page, wk_page_step *next);
+/* A query for one channel, whether or not it was created explicitly. */
+wkim_search_query wk_one_channel_query(wkim_slice channel_id, uint8_t channel_type);
+
+/* reveal.c: records in the audit log that the request reads payloads or tokens. */
+#define WK_GRANT_PAYLOAD "payload:w"
+#define WK_GRANT_TOKEN "token:w"
+void wk_step_audit_reveal(struct wk_page *page, wk_page_step *next);
+
+#endif

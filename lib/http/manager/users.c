@@ -1,0 +1,205 @@
+/* /manager/v1/users and /manager/v1/user: devices, conversations, kick and ban. */
+#include "http/manager/steps.h"
+
+#include "base/hash.h"
+#include "base/level.h"
+
+#include <wkim/conversation.h>
+#include <wkim/id.h>
+#include <wkim/user.h>
+
+static void users_online_received(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_page *page = c->req->state;
+    json_t *row = json_array_get(page->rows, c->index);
+    const json_t *only = json_object_get(row, "device_flag");
+    const wkim_device *device;
+    bool seen[UINT8_MAX + 1] = { false };
+    int connections = 0, devices = 0;
+
+    if (c->req->answered || wk_answer_failed(c, reply))
+        return;
+    for (size_t i = 0; (device = wkim_reply_device(reply, i)); i++) {
+        if (only && json_integer_value(only) != device->device_flag)
+            continue;
+        connections++;
+        devices += !seen[device->device_flag];
+        seen[device->device_flag] = true;
+    }
+    json_object_set_new(row, "conn_count", json_integer(connections));
+    json_object_set_new(row, "online_device_count", json_integer(devices));
+    wk_many_next(&page->many, c);
+}
+
+static int users_ask_online(struct wk_req *r, struct wk_http_call *c, size_t i)
+{
+    const struct wk_page *page = r->state;
+    const wkim_slice uid = wk_row_text(json_array_get(page->rows, i), "uid");
+
+    return wk_req_try(c, users_online_received,
+                      wkim_user_online(wk_req_node(r), &uid, 1, wk_req_queue(r), WKIM_TAG(c)));
+}
+
+void wk_step_count_online(struct wk_page *page, wk_page_step *next)
+{
+    wk_page_each(page, json_array_size(page->rows), users_ask_online, next);
+}
+
+static void users_found(struct wk_page *page)
+{
+    wk_step_count_online(page, wk_page_answer_items);
+}
+
+void wk_manager_users(struct wk_req *r)
+{
+    struct wk_page *page = wk_page_new(r, 0);
+    wkim_search_query query;
+
+    if (page && wk_param_query(r, WKIM_SEARCH_USERS, &query))
+        wk_page_search(page, &query, users_found);
+}
+
+static bool users_check_uid(struct wk_req *r, wkim_slice uid)
+{
+    if (!wk_param_required(r, "uid", uid.n))
+        return false;
+    if (wkim_uid_check(uid) == WKIM_ID_FINE)
+        return true;
+    wk_page_refuse(r, 400,
+                   "uid must not be blank, contain @, # or &, end in ____cmd or exceed 2044 bytes");
+    return false;
+}
+
+/* A user's ban flags are those of the person channel with their uid. */
+static void users_flags_received(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_page *page = c->req->state;
+    const wkim_slice uid = wk_req_query(c->req, "uid");
+    const wkim_channel_info *info = wkim_reply_channel_info(reply);
+    const uint32_t flags = info ? info->flags : 0;
+
+    if ((wkim_reply_code(reply) != WKIM_ENOTFOUND && wk_answer_failed(c, reply)) ||
+        !wk_page_load_cluster(page))
+        return;
+    const json_int_t slots = wk_row_number(page->cluster, "slot_count");
+
+    wk_page_answer(c->req,
+                   json_pack("{s:o, s:I, s:b, s:b, s:O}", "uid", wk_row_string(uid), "slot",
+                             slots ? wk_crc32_ieee(uid) % slots : 0, "banned",
+                             (flags & WKIM_CHANNEL_FLAG_BAN) != 0, "send_banned",
+                             (flags & WKIM_CHANNEL_FLAG_SEND_BAN) != 0, "devices", page->rows));
+}
+
+static void users_devices_found(struct wk_page *page)
+{
+    struct wk_req *r = page->req;
+
+    wk_page_call(r, users_flags_received,
+                 wkim_channel_get(wk_req_node(r), wk_req_query(r, "uid"), WKIM_CHANNEL_PERSON,
+                                  wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+void wk_manager_user(struct wk_req *r)
+{
+    struct wk_page *page = wk_page_new(r, 0);
+    const wkim_search_query query = { .size = sizeof(query),
+                                      .kind = WKIM_SEARCH_DEVICES,
+                                      .limit = UINT8_MAX + 1,
+                                      .uid = wk_req_query(r, "uid") };
+
+    if (page && users_check_uid(r, query.uid))
+        wk_page_search(page, &query, users_devices_found);
+}
+
+static json_t *users_conversation(const wkim_conversation *c)
+{
+    return json_pack("{s:o, s:o, s:i, s:I, s:I, s:I, s:I}", "channel_id",
+                     wk_row_string(c->channel_id), "stored_channel_id", wk_row_string(c->stored_id),
+                     "channel_type", c->channel_type, "unread", (json_int_t)c->unread, "last_seq",
+                     (json_int_t)c->last_msg_seq, "read_seq", (json_int_t)c->readed_to_msg_seq,
+                     "last_message_ms", (json_int_t)c->timestamp_ms);
+}
+
+static void users_conversations_received(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_page *page = c->req->state;
+    const wkim_conversation *one;
+
+    if (wk_answer_failed(c, reply))
+        return;
+    for (size_t i = 0; (one = wkim_reply_conversation(reply, i)); i++) {
+        if (one->state == WKIM_CONVERSATION_UNRESOLVED) {
+            wk_page_refuse(c->req, 503, "a channel of this user cannot be read now; try again");
+            return;
+        }
+        if (one->state == WKIM_CONVERSATION_LIVE && !wk_page_add(page, users_conversation(one)))
+            return;
+    }
+    if (wk_page_set_cursor(page, wkim_reply_page(reply)->cursor))
+        wk_page_answer_items(page);
+}
+
+void wk_manager_user_conversations(struct wk_req *r)
+{
+    wkim_conversation_page query = { .size = sizeof(query), .uid = wk_req_query(r, "uid") };
+
+    if (wk_page_new(r, 0) && users_check_uid(r, query.uid) &&
+        wk_param_paging(r, &query.limit, &query.cursor))
+        wk_page_call(
+            r, users_conversations_received,
+            wkim_conversation_list(wk_req_node(r), &query, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+struct user_body {
+    wkim_slice uid;
+    const json_t *device_flag, *banned;
+};
+static const struct wk_field user_fields[] = {
+    WK_FIELD(struct user_body, uid, STR),
+    WK_FIELD(struct user_body, device_flag, JSON),
+    WK_FIELD(struct user_body, banned, JSON),
+};
+WK_BODY(manager_user, "user", user_fields);
+
+void wk_manager_user_kick(struct wk_req *r)
+{
+    struct user_body body = { 0 };
+
+    if (wk_decode_object(r, &wk_body_manager_user, &body) != WKIM_OK ||
+        !users_check_uid(r, body.uid))
+        return;
+    const json_int_t flag = body.device_flag ? json_integer_value(body.device_flag) : -1;
+
+    if ((body.device_flag && !json_is_integer(body.device_flag)) || flag < -1 || flag > UINT8_MAX)
+        wk_page_refuse(r, 400, "device_flag must be a number from 0 to 255, or -1 for all");
+    else
+        wk_page_call(r, wk_answer_then_ok,
+                     wkim_user_kick(wk_req_node(r), body.uid, (int)flag, wk_req_queue(r),
+                                    WKIM_TAG(&r->call)));
+}
+
+static void users_ban_stored(struct wk_page *page)
+{
+    const struct wk_flag_change *change = page->own;
+
+    if (change->set)
+        wk_step_disconnect(page, change->channel_id);
+    else
+        wk_answer_ok(page->req);
+}
+
+void wk_manager_user_ban(struct wk_req *r)
+{
+    struct wk_page *page = wk_page_new(r, sizeof(struct wk_flag_change));
+    struct user_body body = { 0 };
+
+    if (!page || wk_decode_object(r, &wk_body_manager_user, &body) != WKIM_OK ||
+        !users_check_uid(r, body.uid) || !wk_param_required(r, "banned", body.banned))
+        return;
+    *(struct wk_flag_change *)page->own =
+        (struct wk_flag_change){ .channel_id = body.uid, .channel_type = WKIM_CHANNEL_PERSON };
+    if (wkim_node_level(wk_req_node(r)) < WK_LEVEL_2)
+        wk_page_refuse(r, 400, "banning needs feature level 2: run wkim-server upgrade");
+    else if (wk_flag_change_add(page, "banned", body.banned, WKIM_CHANNEL_FLAG_BAN))
+        wk_step_change_flags(page, users_ban_stored);
+}

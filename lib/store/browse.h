@@ -1,0 +1,49 @@
+/* Resumable scans over the decoded rows of one table of one slot.  Blocks: for reader threads.
+ *
+ * Messages are scanned in descending key order, so each channel starts with its newest message;
+ * devices, channels and conversations in ascending order.  A position lies between two rows and
+ * stays valid when rows change. */
+#ifndef WK_STORE_BROWSE_H
+#define WK_STORE_BROWSE_H
+#include "store/key.h"
+
+#define WK_BROWSE_POSITION_MAX (WK_KEY_BYTES_MAX - WK_KEY_HEAD_BYTES)
+
+struct wk_browse_range {
+    uint32_t slot;
+    enum wk_table table;
+    wkim_slice uid;                /* devices, conversations: only this user's; may be empty */
+    struct wk_channel_key channel; /* messages: only this channel's; the id may be empty */
+    wkim_slice from, to;           /* positions; empty: the start and the end of the table */
+};
+
+/* Borrowed until the callback returns. */
+struct wk_browse_row {
+    enum wk_table table;
+    wkim_slice key; /* without slot and table */
+    wkim_slice uid;
+    struct wk_channel_key channel;
+    union {
+        struct wk_row_device device;
+        struct wk_row_channel channel;
+        struct wk_row_conversation conversation;
+        wkim_slice record;
+    } u;
+};
+
+/* Calls each() until it returns non-zero, which is returned, or the range ends (WKIM_OK).
+ * The range is read before the first call. */
+typedef int (*wk_browse_each)(void *arg, const struct wk_browse_row *row);
+int wk_browse(struct wk_store *s, const struct wk_browse_range *range, wk_browse_each each,
+              void *arg);
+/* Sets *out to the position from which a scan starts with this row. */
+void wk_browse_position(struct wk_buf *out, const struct wk_browse_row *row);
+/* The same for the messages below `seq` in the channel of this message; 0 skips the channel. */
+void wk_browse_position_below(struct wk_buf *out, const struct wk_browse_row *row, uint64_t seq);
+
+/* The tables' value decoders.  Slices are borrowed from `value`. */
+int wk_device_decode(struct wk_row_device *out, wkim_slice value);
+int wk_channel_decode(struct wk_row_channel *out, wkim_slice value);
+int wk_conversation_decode(struct wk_row_conversation *out, wkim_slice value);
+int wk_message_decode(wkim_slice *record, wkim_slice value);
+#endif

@@ -14,9 +14,11 @@ HERE = pathlib.Path(__file__).resolve().parent
 
 
 def main():
-    sys.path.insert(0, str(HERE))
     names = [a for a in sys.argv[1:] if not a.startswith("-")] or sorted(p.stem for p in HERE.glob("test_*.py"))
-    suite = unittest.defaultTestLoader.loadTestsFromNames(names)
+    suite = unittest.TestSuite()
+    for name in names:
+        sys.path.insert(0, str(HERE))   # an import may have put test/api, with modules of the same names, in front
+        suite.addTest(unittest.defaultTestLoader.loadTestsFromName(name))
     done = unittest.TextTestRunner(stream=sys.stdout, verbosity=2 if "-v" in sys.argv else 1).run(suite)
     return results.finish_unittest(done)
 

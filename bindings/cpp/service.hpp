@@ -13,6 +13,7 @@ struct ServiceOptions {
     bool environment = false;  // also read the WK_ variables
     std::string demo_dir{};    // holds the built demo page; empty keeps the demo port closed
     Options node{};
+    std::string console_dir{}; // holds the built console; empty serves a status page instead
 };
 
 // close() and the destructor stop the whole service.
@@ -67,7 +68,8 @@ private:
     }
     Result<> open_service()
     {
-        if (detail::has_nul(options_.config_file) || detail::has_nul(options_.demo_dir))
+        if (detail::has_nul(options_.config_file) || detail::has_nul(options_.demo_dir) ||
+            detail::has_nul(options_.console_dir))
             return detail::nul();
         const Result<detail::Config> config = load();
         if (!config)
@@ -87,6 +89,7 @@ private:
         };
         o.config_warnings = warnings_;
         o.demo_dir = or_null(options_.demo_dir);
+        o.console_dir = or_null(options_.console_dir);
         if (const int code = wkim_service_new(&runtime->service, config->get(), &o))
             return Error::last(code);
         service_ = runtime->service;

@@ -18,6 +18,7 @@ type ServiceOptions struct {
 	ConfigFile  string // path of a wk.yaml; empty for none
 	Environment bool   // also read the WK_ variables
 	DemoDir     string // folder that holds the built demo page; empty keeps the demo port closed
+	ConsoleDir  string // folder that holds the built console; empty serves a status page instead
 }
 
 // Service is a Node with everything that wk.yaml describes: client listeners, the HTTP API, the
@@ -44,6 +45,9 @@ func StartService(ctx context.Context, o ServiceOptions) (*Service, error) {
 	if _, err := terminated(o.DemoDir); err != nil {
 		return nil, err
 	}
+	if _, err := terminated(o.ConsoleDir); err != nil {
+		return nil, err
+	}
 	config, warnings, err := loadConfig(o)
 	if err != nil {
 		return nil, err
@@ -55,6 +59,10 @@ func StartService(ctx context.Context, o ServiceOptions) (*Service, error) {
 	if o.DemoDir != "" {
 		native.demo_dir = C.CString(o.DemoDir)
 		defer C.free(unsafe.Pointer(native.demo_dir))
+	}
+	if o.ConsoleDir != "" {
+		native.console_dir = C.CString(o.ConsoleDir)
+		defer C.free(unsafe.Pointer(native.console_dir))
 	}
 	var service *C.wkim_service
 	if err := failure(checked(func() C.int { return C.wkim_service_new(&service, config, &native) })); err != nil {

@@ -38,6 +38,7 @@ typedef struct wkim_service_options {
     void *user;
     uint64_t config_warnings; /* how many wkim_config_load reported, for /metrics */
     const char *demo_dir;     /* folder of the built chat demo; NULL: demo.addr is not opened */
+    const char *console_dir;  /* folder of the built console; NULL: /web is a status page */
 } wkim_service_options;
 
 /* Copies cfg and options (which may be NULL), and opens nothing yet.  Owned: wkim_service_free. */

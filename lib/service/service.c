@@ -23,6 +23,15 @@
 
 _Static_assert(WKIM_SERVICE_RESERVED_FILES == WK_FILES_RESERVED, "the public header names it");
 
+/* Replaces an optional path with an absolute copy, which is also stored in *owned. */
+static int service_own_folder(const char **option, char **owned)
+{
+    if (!*option)
+        return WKIM_OK;
+    *option = *owned = wk_folder_absolute(*option);
+    return *owned ? WKIM_OK : WKIM_ENOMEM;
+}
+
 /* Fills in what follows from the host program. */
 static int service_complete_config(wkim_service *s)
 {
@@ -31,10 +40,9 @@ static int service_complete_config(wkim_service *s)
     /* With this limit, unauthenticated connections cannot take all descriptors. */
     (void)snprintf(clients, sizeof(clients), "%d", wk_net_client_files());
     (void)wkim_config_set(s->config, "limits.maxConnections", clients, WKIM_SOURCE_DEFAULT, NULL);
-    if (!s->options.demo_dir)
-        return WKIM_OK;
-    s->options.demo_dir = s->demo_dir = wk_folder_absolute(s->options.demo_dir);
-    return s->demo_dir ? WKIM_OK : WKIM_ENOMEM;
+    const int rc = service_own_folder(&s->options.demo_dir, &s->demo_dir);
+
+    return rc == WKIM_OK ? service_own_folder(&s->options.console_dir, &s->console_dir) : rc;
 }
 
 int wkim_service_new(wkim_service **out, const wkim_config *cfg,
@@ -301,5 +309,6 @@ void wkim_service_free(wkim_service *s)
     wkim_config_free(s->config);
     pthread_mutex_destroy(&s->signin.keyring.lock);
     wk_free(s->demo_dir);
+    wk_free(s->console_dir);
     wk_free(s);
 }

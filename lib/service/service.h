@@ -11,6 +11,7 @@
 struct wkim_service {
     wkim_service_options options;
     char *demo_dir;        /* owned; options.demo_dir points to it */
+    char *console_dir;     /* owned; options.console_dir points to it */
     wkim_config *config;   /* owned; as it was at the start */
     wkim_config *reloaded; /* owned; the last one that a reload applied, or NULL */
     wkim_node *node;

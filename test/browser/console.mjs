@@ -1,4 +1,4 @@
-// The page of the operator port as an operator uses it, on a desk and on a phone.
+// The built-in status page of the operator port as an operator uses it, on a desk and on a phone.
 import assert from 'node:assert/strict';
 import path from 'node:path';
 
@@ -10,7 +10,7 @@ async function open(world, options = {}) {
   if (options.width) await page.setViewportSize({ width: options.width, height: 800 });
   if (options.dark) await page.emulateMedia({ colorScheme: 'dark' });
   world.pages.console = page;
-  await page.goto(world.server.manager);
+  await page.goto(`${world.server.manager}/web/status`);
   await page.fill('#name', 'operator');
   await page.fill('#password', options.password ?? 'secret');
   await page.click('#login button');

@@ -214,6 +214,16 @@ class Service(Folder):
         path.write_text(f"rootDir: {self.data}\n{text}\n")
         return path
 
+    def test_the_console_is_served_from_console_dir(self):
+        folder = pathlib.Path(self.data, "console")
+        folder.mkdir()
+        (folder / "index.html").write_text("the console")
+        with wkim.sync.Service(self.file(), SMALL, console_dir=folder):
+            manager = http.client.HTTPConnection("127.0.0.1", 5300, timeout=LIMIT)
+            self.addCleanup(manager.close)
+            manager.request("GET", "/web/users")
+            self.assertEqual(manager.getresponse().read(), b"the console")
+
     def test_the_service_serves_http_and_clients_and_reloads(self):
         with unittest.mock.patch.dict(os.environ, WK_HTTPADDR="127.0.0.1:6001"), \
                 wkim.sync.Service(self.file(), SMALL, on_login=lambda offer: offer.uid == "alice") as service:

@@ -347,6 +347,7 @@ class Service(Node):
 
     Values come from the file (None: no file), then from WK_ variables unless env is false, then from config.
     The callbacks are those of Node.  The start waits for the cluster as long as cluster.startTimeout allows.
+    console_dir is the folder of the built console (`make web`); without it, /web is a status page.
     """
 
     def __init__(self, path: Optional[Path] = None, config: Optional[Mapping[str, Value]] = None, *, env: bool = True,
@@ -355,14 +356,15 @@ class Service(Node):
                  on_offline: Optional[Hook[Offline]] = None, on_notify: Optional[Hook[list[HookMessage]]] = None,
                  on_online_status: Optional[Hook[list[Presence]]] = None,
                  on_dead_letter: Optional[Hook[HookRequest]] = None, data_source: Optional[DataSource] = None,
-                 discovery: Optional[Mapping[str, Provider]] = None) -> None:
+                 discovery: Optional[Mapping[str, Provider]] = None, console_dir: Optional[Path] = None) -> None:
+        self._console_dir = None if console_dir is None else terminated(os.path.abspath(console_dir))
         self._file = ConfigFile(None if path is None else os.path.abspath(path), env)
         self._setup(config or {}, _admission(on_login, on_send, admit_timeout, admit_on_failure),
                     Hooks(on_offline, on_notify, on_online_status, on_dead_letter, data_source, discovery),
                     ready_timeout)
 
     def _new_native(self) -> Native:
-        return NativeService(self, self._values, self._file)
+        return NativeService(self, self._values, self._file, self._console_dir)
 
     async def reload(self) -> None:
         """Reads the file and the certificates again, and applies the keys that can change at run time.

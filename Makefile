@@ -186,9 +186,9 @@ deps: ## install the packages the build needs, if missing
 	$(call install_deps,$(DEPS_BUILD))
 
 # The pages are optional: without Node.js the server starts without them and says so.
-web: ## build the demo page into build/web
+web: ## build the demo page and the console into build/web
 	-$(call install_deps,$(DEPS_WEB))
-	@if command -v npm >/dev/null 2>&1; then sh server/web/build.sh build/web; else echo "web: Node.js cannot be had, going on without the demo page"; fi
+	@if command -v npm >/dev/null 2>&1; then sh server/web/build.sh build/web; else echo "web: Node.js cannot be had, going on without the demo page and the console"; fi
 
 # The page comes while the server runs already; the server finds it by itself.
 RUN_DIR ?= build/run
@@ -202,7 +202,7 @@ run: deps ## build and start one node with its demo page (data in build/run; CON
 CLUSTER_DIR ?= build/cluster
 run-cluster: deps ## build and start three local nodes; Ctrl-C stops them (data in build/cluster)
 	@$(MAKE) -j$(JOBS) --no-print-directory server
-	@[ -f build/web/chatdemo/index.html ] || $(MAKE) --no-print-directory web || echo "starting without the demo page"
+	@[ -f build/web/console/index.html ] || $(MAKE) --no-print-directory web || echo "starting without the demo page and the console"
 	@exec bash server/run-cluster.sh $(B)/wkim-server "$(CLUSTER_DIR)"
 
 check: deps ## install what is missing, build, pass the tests
@@ -234,7 +234,7 @@ examples: lib ## build examples/ against an installed copy
 AT := $(DESTDIR)$(PREFIX)
 install: deps ## install what is missing, build, install all of it (PREFIX, SYSCONFDIR, DESTDIR)
 	@$(MAKE) -j$(JOBS) --no-print-directory all
-	@[ -f build/web/chatdemo/index.html ] || $(MAKE) --no-print-directory web || echo "installing without the demo page; make web install tries again"
+	@[ -f build/web/console/index.html ] || $(MAKE) --no-print-directory web || echo "installing without the demo page and the console; make web install tries again"
 	@$(MAKE) --no-print-directory install-lib install-server
 
 install-lib: lib
@@ -255,7 +255,7 @@ install-lib: lib
 install-server: server load
 	install -d $(AT)/bin $(AT)/share/wkim $(AT)/lib/systemd/system $(DESTDIR)$(SYSCONFDIR)/wkim
 	install -m 755 $(B)/wkim-server $(B)/wkload $(AT)/bin/
-	[ ! -d build/web/chatdemo ] || { rm -rf $(AT)/share/wkim/chatdemo && cp -R build/web/chatdemo $(AT)/share/wkim/; }
+	for page in chatdemo console; do [ ! -d build/web/$$page ] || { rm -rf $(AT)/share/wkim/$$page && cp -R build/web/$$page $(AT)/share/wkim/; } || exit 1; done
 	[ -f $(DESTDIR)$(SYSCONFDIR)/wkim/wk.yaml ] || install -m 644 server/wk.yaml $(DESTDIR)$(SYSCONFDIR)/wkim/
 	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' server/wkim.service.in > $(AT)/lib/systemd/system/wkim.service
 	install -m 644 server/wkim-user.service $(AT)/lib/systemd/system/

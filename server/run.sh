@@ -13,9 +13,9 @@ web() {
         echo "the demo page is built"
     else
         tail -3 "$build/web.log"
-        echo "there is no demo page, the server does without it; make web tries again"
+        echo "there is no demo page or no console, the server does without it; make web tries again"
     fi
 }
 
-[ -f build/web/chatdemo/index.html ] || web &
+{ [ -f build/web/chatdemo/index.html ] && [ -f build/web/console/index.html ]; } || web &
 WK_ROOTDIR=$run exec "$build/wkim-server" --config "${3:-server/wk.yaml}"

@@ -10,7 +10,7 @@ const WEB = 1;
 
 const base64 = (value) => Buffer.from(typeof value === 'string' ? value : JSON.stringify(value)).toString('base64');
 
-class Rpc {
+export class Rpc {
   constructor(server, uid) {
     Object.assign(this, { server, uid, got: [], next: 0, binary: 0 });
   }

@@ -1,0 +1,86 @@
+import { t } from './preferences';
+import type { Grant } from './session';
+import { url } from './url';
+
+/** A condition of the cluster. The server words it in English; Chinese is chosen by its key. */
+export interface Reason {
+  key: string;
+  text: string;
+  node?: number;
+  nodes?: number[];
+  slot?: number;
+  n?: number;
+  address?: string;
+  reason?: string;
+}
+
+const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
+  node_offline: (r) => `节点 ${r.node} 已离线`,
+  node_not_ready: (r) => `节点 ${r.node} 尚未就绪`,
+  slots_without_leader: (r) => `${r.n} 个槽没有领导者`,
+  disk_low: (r) => `节点 ${r.node} 的磁盘仅剩 ${r.n ?? 0}%`,
+  files_low: (r) => `节点 ${r.node} 已使用 ${r.n}% 的文件描述符`,
+  acks_slow: (r) => `节点 ${r.node} 的发送延迟 p99 为 ${r.n} 毫秒`,
+  webhook_lag: (r) => `节点 ${r.node} 的 Webhook 已延迟 ${r.n} 秒`,
+  dead_letters: (r) => `节点 ${r.node} 有 ${r.n} 封 Webhook 死信`,
+  upgrade_available: () => '所有节点都支持更高的功能级别，可以升级',
+  mixed_versions: () => '各节点运行的版本不一致',
+  founding_waits_for_nodes: (r) =>
+    `创建集群还需要 cluster.initNodes 中的节点 ${r.nodes?.join('、')} 再有 ${r.n ?? 0} 个响应`,
+  founding_lists_differ: (r) =>
+    `节点 ${r.node} 的 cluster.initNodes 是 ${r.nodes?.join('、')}：请在每个节点写同样的列表`,
+  founding_listens: () => '本节点没有数据：如果几秒内没有集群来连接，就创建新的集群',
+  founding_elects: (r) => `节点 ${r.nodes?.join('、')} 正在商定由谁创建集群`,
+  founding_clusters_differ: (r) => `节点 ${r.nodes?.join('、')} 属于不同的集群：请改正 cluster.initNodes`,
+  founding_meets_cluster: (r) =>
+    `节点 ${r.node} 属于由其他节点创建的集群：请改正 cluster.initNodes，或清空数据后重新开始`,
+  cluster_apart: (r) =>
+    `cluster.initNodes 中的节点 ${r.nodes?.join('、')} 属于另一个集群，本节点因此拒绝写入；本节点的槽共有过 ${r.n ?? 0} 条日志。如果它们的状态显示是从空数据创建的，而且日志不比本节点多，就应保留本节点：请先备份它们，全部停止，再用空的 dataDir 启动`,
+  node_has_other_data: (r) =>
+    `节点 ${r.node} 有自己的数据，而本集群是在它缺席时从空数据创建的；本节点的槽共有过 ${r.n ?? 0} 条日志。查看节点 ${r.node} 的状态之前不要清空它`,
+  joining_waits_for_seed: () => 'cluster.seed 中没有节点响应',
+  joining_asks: (r) => `已请求节点 ${r.node} 让本节点加入`,
+  node_awaited: (r) => `cluster.initNodes 中的节点 ${r.node} 还没有加入`,
+  node_joining: (r) => `节点 ${r.node} 正在加入，还没有成员列表`,
+  node_silent: (r) => `节点 ${r.node} 没有响应`,
+  node_replaced: (r) => `节点 ${r.node} 长时间没有响应，其他节点正在接替它的副本`,
+  node_leaving: (r) => `节点 ${r.node} 正在迁出：还有 ${r.n ?? 0} 个副本要迁走`,
+  node_left: (r) => `节点 ${r.node} 已迁出，可以移除`,
+  node_unreachable: (r) => `等待节点 ${r.node}（${r.address}）：${r.reason}`,
+  node_sick: (r) => `节点 ${r.node} 的存储出现故障：详情见该节点的状态`,
+  state_damaged: () => '本节点有数据表损坏：请运行 wkim-server check-data',
+  node_removed: () => '本节点已从集群中移除：请停止它',
+  replicas_in_trouble: (r) => `本节点有 ${r.n ?? 0} 个槽出现故障：${r.reason}`,
+  seed_unreachable: (r) => `cluster.seed ${r.address}：${r.reason}`,
+  controller_leaderless: (r) => `集群暂时不能变更或自我修复：节点 ${r.nodes?.join('、')} 中的多数必须响应`,
+  slot_leaderless: (r) => `槽 ${r.slot} 没有领导者：节点 ${r.nodes?.join('、')} 中的多数必须响应`,
+  slot_copies: (r) => `节点 ${r.node} 正在复制槽 ${r.slot}，已完成 ${r.n ?? 0} %`,
+  slot_changes: (r) => `槽 ${r.slot} 的副本正在变更`,
+  controller_changes: () => '正在调整副本或领导者',
+  slots_more: (r) => `还有 ${r.n ?? 0} 个槽在等待`,
+};
+
+export function reasonText(reason: Reason): string {
+  const sentence = reason.text.replace(/^[a-z](?=[a-z]* )/, (initial) => initial.toUpperCase());
+  return t(sentence, CHINESE[reason.key]?.(reason) ?? sentence);
+}
+
+export function reasonAdvice({ key }: Reason): string | undefined {
+  return {
+    node_offline: t(
+      'Check its process and network. If it is lost for good, remove it on the Nodes page.',
+      '请检查其进程和网络。如果已永久丢失，请在节点页面将其移除。',
+    ),
+    slots_without_leader: t(
+      'A slot is served only while a majority of its replicas is online.',
+      '只有多数副本在线时，槽才能提供服务。',
+    ),
+  }[key];
+}
+
+/** The page that tells more. */
+export function reasonPage({ key, node }: Reason): [Grant, string] {
+  if (key === 'webhook_lag' || key === 'dead_letters') return ['webhook:r', '/webhooks'];
+  if (key.startsWith('slot')) return ['slot:r', '/slots'];
+  return ['node:r', node ? url('/node', { id: node }) : '/nodes'];
+}

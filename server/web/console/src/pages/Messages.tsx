@@ -1,0 +1,165 @@
+import type { ReactNode } from 'react';
+import { Link } from 'wouter';
+import { hasStatus, post, useApi, type Paged } from '../lib/api';
+import { bytes, channelTypeName, count, date, duration, payloadText } from '../lib/format';
+import { t } from '../lib/preferences';
+import { can } from '../lib/session';
+import { url, useParams } from '../lib/url';
+import { missingGrant } from '../ui/Action';
+import { Empty, Failure, Loaded } from '../ui/feedback';
+import { Filters } from '../ui/forms';
+import { Card, Facts, Page } from '../ui/layout';
+import { List } from '../ui/List';
+import { Reveal } from '../ui/Reveal';
+import type { Column } from '../ui/Table';
+import { channelKey, ChannelLink, Time, UserLink, type ChannelKey } from '../ui/values';
+import { channelTypeField } from './Channels';
+import { Timeline, type Trace } from './Trace';
+
+export interface Message extends ChannelKey {
+  message_id: string;
+  message_seq: number;
+  client_msg_no: string;
+  from_uid: string;
+  topic: string;
+  timestamp_ms: number;
+  expire: number;
+  payload_bytes: number;
+}
+
+function Payload({ message }: { message: Message }): ReactNode {
+  const key = { ...channelKey(message), message_seq: message.message_seq };
+  return (
+    <Reveal
+      grant="payload:w"
+      load={async () => payloadText((await post<{ payload: string }>('message/reveal', key)).payload)}
+    />
+  );
+}
+
+export function messageColumns(): Column<Message>[] {
+  return [
+    {
+      title: t('Message ID', '消息 ID'),
+      value: (m) => m.message_id,
+      cell: (m) => <Link href={url('/message', { message_id: m.message_id, ...channelKey(m) })}>{m.message_id}</Link>,
+    },
+    { title: t('Time', '时间'), value: (m) => date(m.timestamp_ms) },
+    { title: t('Sender', '发送者'), value: (m) => m.from_uid, cell: (m) => <UserLink uid={m.from_uid} />, wrap: true },
+    { title: t('Channel', '频道'), value: (m) => m.channel_id, cell: (m) => <ChannelLink channel={m} />, wrap: true },
+    { title: t('Type', '类型'), value: (m) => channelTypeName(m.channel_type) },
+    { title: t('Sequence', '序号'), value: (m) => m.message_seq, format: count },
+    { title: t('Size', '大小'), value: (m) => m.payload_bytes, format: bytes },
+  ];
+}
+
+export function Messages(): ReactNode {
+  const [params] = useParams();
+  const { message_id, client_msg_no, channel_id } = params;
+  const guessedType = channel_id && (channel_id.includes('@') ? 1 : 2);
+  return (
+    <Page
+      title={t('Messages', '消息')}
+      hint={t(
+        'Stored messages, newest first. Open one to see how it was delivered.',
+        '已存储的消息，最新的在前。打开消息可查看投递轨迹。',
+      )}
+    >
+      <Card>
+        <Filters
+          fields={[
+            { name: 'from_uid', label: t('Sender', '发送者') },
+            {
+              name: 'channel_id',
+              label: t('Channel ID', '频道 ID'),
+              placeholder: t('group, or alice@bob', '群组或 alice@bob'),
+            },
+            channelTypeField(),
+            { name: 'message_id', label: t('Message ID', '消息 ID'), pattern: '[0-9]+' },
+            { name: 'client_msg_no', label: t('Client message number', '客户端消息编号') },
+            { name: 'since_ms', label: t('From', '开始时间'), type: 'datetime-local' },
+            { name: 'until_ms', label: t('Until', '结束时间'), type: 'datetime-local' },
+            {
+              name: 'text',
+              label: t('Payload contains (audited)', '内容包含（记入审计）'),
+              disabled: !can('payload:w'),
+              title: missingGrant('payload:w'),
+            },
+          ]}
+        />
+        <List<Message>
+          path="messages"
+          params={{ channel_type: guessedType, ...params }}
+          rowKey={(m) => m.message_id}
+          columns={messageColumns()}
+          actions={(m) => <Payload message={m} />}
+          empty={
+            <>
+              {t('No stored message matches.', '没有符合条件的已存储消息。')}{' '}
+              {message_id || client_msg_no ? (
+                <Link href={url('/message', { message_id, client_msg_no })}>
+                  {t('See whether it was refused', '查看是否被拒绝')}
+                </Link>
+              ) : (
+                t('To find a refused message, enter its client message number.', '被拒绝的消息可按客户端消息编号查找。')
+              )}
+            </>
+          }
+        />
+      </Card>
+    </Page>
+  );
+}
+
+function Details({ channel, id }: { channel: ChannelKey; id: string }): ReactNode {
+  const query = useApi<Paged<Message>>('messages', { ...channel, message_id: id });
+  const message = query.data?.items[0];
+  if (!message) return <Failure error={query.error} />;
+  return (
+    <Card>
+      <Facts
+        items={[
+          [t('Sender', '发送者'), <UserLink uid={message.from_uid} />],
+          [t('Channel', '频道'), <ChannelLink channel={message} />],
+          [t('Type', '类型'), channelTypeName(message.channel_type)],
+          [t('Time', '时间'), <Time ms={message.timestamp_ms} />],
+          [t('Client message number', '客户端消息编号'), message.client_msg_no],
+          [t('Topic', '话题'), message.topic],
+          [t('Expires after', '有效期'), message.expire ? duration(message.expire * 1000) : ''],
+          [t('Size', '大小'), bytes(message.payload_bytes)],
+        ]}
+      />
+      <footer>
+        <span className="dim">{t('Payload', '消息内容')}</span>
+        <Payload key={id} message={message} />
+      </footer>
+    </Card>
+  );
+}
+
+export function MessagePage(): ReactNode {
+  const [params] = useParams();
+  const query = useApi<Trace>('message/trace', params);
+  const trace = query.data;
+  return (
+    <Page
+      title={params.message_id ?? params.client_msg_no ?? ''}
+      hint={t('Message', '消息')}
+      actions={<button onClick={() => query.refetch()}>{t('Refresh', '刷新')}</button>}
+    >
+      {trace?.stored && <Details channel={channelKey(trace)} id={trace.message_idstr} />}
+      <Card title={t('Delivery trace', '消息轨迹')}>
+        {hasStatus(query.error, 404) ? (
+          <Empty>
+            {t(
+              'The cluster has no record of this message. It never arrived, was deleted, or was refused too long ago.',
+              '集群中没有这条消息的记录：消息未到达、已删除，或被拒绝的时间过早。',
+            )}
+          </Empty>
+        ) : (
+          <Loaded query={query}>{(data) => <Timeline trace={data} />}</Loaded>
+        )}
+      </Card>
+    </Page>
+  );
+}

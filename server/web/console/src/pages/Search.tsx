@@ -1,0 +1,67 @@
+import type { ReactNode } from 'react';
+import { Link } from 'wouter';
+import { useApi } from '../lib/api';
+import { t } from '../lib/preferences';
+import { can, type Grant } from '../lib/session';
+import { url, useParams } from '../lib/url';
+import { Empty, Loaded } from '../ui/feedback';
+import { Card, Page } from '../ui/layout';
+import { Table } from '../ui/Table';
+import { UserLink } from '../ui/values';
+import { channelColumns, type Channel } from './Channels';
+import { messageColumns, type Message } from './Messages';
+
+export function Search(): ReactNode {
+  const [{ q = '' }] = useParams();
+  const query = useApi<{ users?: { uid: string }[]; channels?: Channel[]; messages?: Message[] }>('search', { q });
+  const further: [Grant, string, string][] = [
+    ['user:r', url('/user', { uid: q }), t('Open as a user', '作为用户打开')],
+    ['user:r', url('/users', { q }), t('Users containing it', '包含该文本的用户')],
+    ['channel:r', url('/channels', { q }), t('Channels containing it', '包含该文本的频道')],
+    ['message:r', url('/messages', { from_uid: q }), t('Messages from this uid', '该 UID 发送的消息')],
+    ['message:r', url('/message', { client_msg_no: q }), t('Trace as a client message number', '按客户端消息编号追踪')],
+  ];
+  return (
+    <Page title={t('Search', '搜索')} hint={<bdi>{q}</bdi>}>
+      <Loaded query={query}>
+        {({ users = [], channels = [], messages = [] }) => (
+          <>
+            {users.length > 0 && (
+              <Card title={t('Users', '用户')}>
+                <Table
+                  rows={users}
+                  rowKey={(u) => u.uid}
+                  columns={[{ title: 'UID', value: (u) => u.uid, cell: (u) => <UserLink uid={u.uid} />, wrap: true }]}
+                />
+              </Card>
+            )}
+            {channels.length > 0 && (
+              <Card title={t('Channels', '频道')}>
+                <Table rows={channels} rowKey={(_, i) => i} columns={channelColumns()} />
+              </Card>
+            )}
+            {messages.length > 0 && (
+              <Card title={t('Messages', '消息')}>
+                <Table rows={messages} rowKey={(m) => m.message_id} columns={messageColumns()} />
+              </Card>
+            )}
+            {users.length + channels.length + messages.length === 0 && (
+              <Card>
+                <Empty>{t('No exact match.', '没有完全匹配的结果。')}</Empty>
+              </Card>
+            )}
+          </>
+        )}
+      </Loaded>
+      <div className="row">
+        {further
+          .filter(([grant]) => can(grant))
+          .map(([, to, label]) => (
+            <Link key={to} className="button" href={to}>
+              {label}
+            </Link>
+          ))}
+      </div>
+    </Page>
+  );
+}

@@ -1,0 +1,173 @@
+import type { ReactNode } from 'react';
+import { count } from '../lib/format';
+import { t } from '../lib/preferences';
+import { Badge, type Tone } from '../ui/feedback';
+import { ChannelLink, SlotLink, Time, UserLink, type ChannelKey } from '../ui/values';
+
+type Delivery = 'acknowledged' | 'pushed' | 'not_read' | 'offline' | 'unknown';
+
+/** A message that was only ever refused has nothing but `refused`. */
+export interface Trace extends ChannelKey {
+  message_idstr: string;
+  from_uid: string;
+  stored?: { slot: number; message_seq: number; at_ms: number; deleted: boolean } | null;
+  webhooks?: Record<string, string>;
+  receivers?: Record<Delivery | 'total', number> & { list: { uid: string; state: Delivery; at_ms: number }[] };
+  refused: (ChannelKey & { at_ms: number; uid: string; reason_name: string; cause: string })[];
+}
+
+function deliveries(): [state: Delivery, tone: Tone, title: string, explanation: string][] {
+  return [
+    [
+      'not_read',
+      'bad',
+      t('Not delivered: connection stalled', '未送达：连接阻塞'),
+      t('The client had stopped reading from its connection.', '客户端已停止从连接读取数据。'),
+    ],
+    [
+      'offline',
+      'warn',
+      t('Not delivered: offline', '未送达：离线'),
+      t(
+        'No connection was open at the time. Clients fetch stored messages when they next sync.',
+        '当时没有连接。客户端下次同步时会获取已存储的消息。',
+      ),
+    ],
+    [
+      'pushed',
+      'info',
+      t('Sent, not yet acknowledged', '已推送，尚未确认'),
+      t(
+        'The message was written to the connection, but the client has not confirmed it.',
+        '消息已写入连接，但客户端尚未确认。',
+      ),
+    ],
+    ['acknowledged', 'good', t('Delivered', '已送达'), t('The client confirmed the message.', '客户端已确认收到。')],
+    [
+      'unknown',
+      'neutral',
+      t('No longer recorded', '已无记录'),
+      t(
+        'Deliveries are kept in memory, up to limits.traceMemory.',
+        '投递记录保存在内存中，上限为 limits.traceMemory。',
+      ),
+    ],
+  ];
+}
+
+function webhookState(state: string): [Tone, string] {
+  const states: Record<string, [Tone, string]> = {
+    queued: ['info', t('Waiting to be sent.', '等待发送。')],
+    done: ['good', t('Finished.', '已完成。')],
+    given_up: ['bad', t('Failed and became a dead letter.', '发送失败，已成为死信。')],
+  };
+  return states[state] ?? ['neutral', t('No longer recorded.', '已无记录。')];
+}
+
+function Step({
+  tone,
+  title,
+  ms,
+  children,
+}: {
+  tone: Tone;
+  title: ReactNode;
+  ms?: number;
+  children: ReactNode;
+}): ReactNode {
+  return (
+    <li className={tone}>
+      <div className="row">
+        <h3>{title}</h3>
+        {!!ms && <Time ms={ms} precise />}
+      </div>
+      <div className="dim">{children}</div>
+    </li>
+  );
+}
+
+function Receivers({ receivers }: { receivers: NonNullable<Trace['receivers']> }): ReactNode {
+  if (!receivers.total)
+    return (
+      <Step tone="warn" title={t('No recipients', '没有接收者')}>
+        {t('The channel has nobody to deliver to.', '频道中没有可投递的成员。')}
+      </Step>
+    );
+  return deliveries()
+    .filter(([state]) => receivers[state])
+    .map(([state, tone, title, explanation]) => {
+      const listed = receivers.list.filter((receiver) => receiver.state === state);
+      const more = receivers[state] - listed.length;
+      return (
+        <Step
+          key={state}
+          tone={tone}
+          title={
+            <>
+              {title} <Badge tone={tone}>{`${count(receivers[state])} / ${count(receivers.total)}`}</Badge>
+            </>
+          }
+        >
+          {explanation}
+          <div className="row chips">
+            {listed.map(({ uid, at_ms }) => (
+              <span key={uid}>
+                <UserLink uid={uid} /> {at_ms > 0 && <Time ms={at_ms} precise />}
+              </span>
+            ))}
+            {more > 0 && <span>{t(`${count(more)} not listed`, `另有 ${count(more)} 人未列出`)}</span>}
+          </div>
+        </Step>
+      );
+    });
+}
+
+export function Timeline({ trace }: { trace: Trace }): ReactNode {
+  const { stored, receivers, webhooks = {} } = trace;
+  return (
+    <ol className="timeline">
+      {[...trace.refused]
+        .sort((a, b) => a.at_ms - b.at_ms)
+        .map((refusal, i) => (
+          <Step key={i} tone="bad" ms={refusal.at_ms} title={`${t('Refused', '已拒绝')}: ${refusal.reason_name}`}>
+            <UserLink uid={refusal.uid} /> → <ChannelLink channel={refusal} />: {refusal.cause}
+          </Step>
+        ))}
+      {trace.message_idstr && (
+        <Step tone="good" title={t('Accepted', '已接收')}>
+          <UserLink uid={trace.from_uid} /> → <ChannelLink channel={trace} />
+        </Step>
+      )}
+      {stored && (
+        <Step
+          tone={stored.deleted ? 'warn' : 'good'}
+          ms={stored.at_ms}
+          title={
+            stored.deleted ? t('Stored, then deleted or expired', '曾存储，现已删除或过期') : t('Stored', '已存储')
+          }
+        >
+          {t(`Sequence ${stored.message_seq} in slot`, `序号 ${stored.message_seq}，槽`)} <SlotLink id={stored.slot} />
+        </Step>
+      )}
+      {stored === null && (
+        <Step tone="neutral" title={t('Not stored', '未存储')}>
+          {t(
+            'The sender set no_persist, so offline recipients never get it.',
+            '发送方设置了 no_persist，离线的接收者不会收到。',
+          )}
+        </Step>
+      )}
+      {receivers && <Receivers receivers={receivers} />}
+      {Object.entries(webhooks)
+        .filter(([, state]) => state !== 'off')
+        .map(([event, state]) => {
+          const [tone, text] = webhookState(state);
+          return (
+            <Step key={event} tone={tone} title={`Webhook ${event}`}>
+              {text}
+            </Step>
+          );
+        })}
+    </ol>
+  );
+}

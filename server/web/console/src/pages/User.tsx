@@ -1,0 +1,177 @@
+import type { ReactNode } from 'react';
+import { Link } from 'wouter';
+import { post, useApi } from '../lib/api';
+import { channelTypeName, count, date, deviceName } from '../lib/format';
+import { t } from '../lib/preferences';
+import { can } from '../lib/session';
+import { url, useParams } from '../lib/url';
+import { Action } from '../ui/Action';
+import { Badge, Loaded } from '../ui/feedback';
+import { Card, Page } from '../ui/layout';
+import { List } from '../ui/List';
+import { Reveal } from '../ui/Reveal';
+import { Table } from '../ui/Table';
+import { ChannelLink, SlotLink, type ChannelKey } from '../ui/values';
+import { ConnectionList } from './Connections';
+import { EraseUser, ErasureStatus } from './Erasure';
+import { Members, PERSON } from './Members';
+
+interface Device {
+  device_flag: number;
+  device_level: number;
+  has_token: boolean;
+  updated_ms: number;
+}
+
+interface User {
+  uid: string;
+  slot: number;
+  banned: boolean;
+  send_banned: boolean;
+  devices: Device[];
+}
+
+interface Conversation extends ChannelKey {
+  stored_channel_id: string;
+  unread: number;
+  last_seq: number;
+  read_seq: number;
+  last_message_ms: number;
+}
+
+function Devices({ user: { uid, devices } }: { user: User }): ReactNode {
+  const token = async ({ device_flag }: Device) =>
+    (await post<{ token: string }>('user/token/reveal', { uid, device_flag })).token;
+  return (
+    <Card title={t('Devices', '设备')}>
+      <Table
+        rows={devices}
+        rowKey={(d) => d.device_flag}
+        empty={t('No devices.', '没有设备。')}
+        columns={[
+          { title: t('Device', '设备'), value: (d) => deviceName(d.device_flag) },
+          {
+            title: t('Level', '级别'),
+            value: (d) => (d.device_level === 1 ? t('Master', '主设备') : t('Secondary', '从设备')),
+          },
+          { title: t('Updated', '更新时间'), value: (d) => date(d.updated_ms) },
+          {
+            title: t('Token', '令牌'),
+            value: (d) => d.has_token,
+            cell: (d) =>
+              d.has_token ? <Reveal grant="token:w" load={() => token(d)} /> : <Badge>{t('Revoked', '已吊销')}</Badge>,
+          },
+        ]}
+        actions={({ device_flag, has_token }) =>
+          has_token && (
+            <Action
+              label={t('Revoke', '吊销')}
+              grant="user:w"
+              target={deviceName(device_flag)}
+              effect={t(
+                'Revokes the token of this device type and closes its connections.',
+                '吊销此类设备的令牌并关闭其连接。',
+              )}
+              run={() => post('user/kick', { uid, device_flag })}
+            />
+          )
+        }
+      />
+    </Card>
+  );
+}
+
+function Conversations({ uid }: { uid: string }): ReactNode {
+  return (
+    <Card title={t('Conversations', '最近会话')}>
+      <List<Conversation>
+        path="user/conversations"
+        params={{ uid }}
+        rowKey={(c) => `${c.channel_type}/${c.stored_channel_id}`}
+        empty={t('No conversations.', '没有会话。')}
+        columns={[
+          {
+            title: t('Channel', '频道'),
+            value: (c) => c.channel_id,
+            cell: (c) => <ChannelLink channel={{ ...c, channel_id: c.stored_channel_id }} label={c.channel_id} />,
+            wrap: true,
+          },
+          { title: t('Type', '类型'), value: (c) => channelTypeName(c.channel_type) },
+          { title: t('Unread', '未读'), value: (c) => c.unread, format: count },
+          { title: t('Read up to', '已读序号'), value: (c) => c.read_seq, format: count },
+          { title: t('Last sequence', '最新序号'), value: (c) => c.last_seq, format: count },
+          { title: t('Last message', '最后消息'), value: (c) => date(c.last_message_ms) },
+        ]}
+      />
+    </Card>
+  );
+}
+
+function UserActions({ user: { uid, banned } }: { user: User }): ReactNode {
+  return (
+    <>
+      {can('message:r') && (
+        <Link className="button" href={url('/messages', { from_uid: uid })}>
+          {t('Sent messages', '发送的消息')}
+        </Link>
+      )}
+      <Action
+        label={t('Kick', '踢下线')}
+        grant="user:w"
+        target={uid}
+        effect={t(
+          'Closes the user’s connections on all nodes and revokes their stored tokens. To keep the user from logging in again, ban them.',
+          '关闭该用户在所有节点上的连接，并吊销已存储的令牌。如需禁止再次登录，请封禁该用户。',
+        )}
+        run={() => post('user/kick', { uid })}
+      />
+      <Action
+        label={banned ? t('Unban', '解除封禁') : t('Ban', '封禁')}
+        grant="user:w"
+        target={uid}
+        effect={
+          banned
+            ? t('The user can log in again.', '该用户可以重新登录。')
+            : t(
+                'Closes the user’s connections and refuses logins until you lift the ban. Tokens and messages are kept.',
+                '关闭该用户的连接，并在解除封禁前拒绝其登录。令牌和消息会保留。',
+              )
+        }
+        run={() => post('user/ban', { uid, banned: !banned })}
+      />
+      <EraseUser uid={uid} />
+    </>
+  );
+}
+
+export function UserPage(): ReactNode {
+  const [{ uid = '' }] = useParams();
+  const query = useApi<User>('user', { uid });
+  return (
+    <Loaded key={uid} query={query}>
+      {(user) => (
+        <Page
+          title={uid}
+          actions={<UserActions user={user} />}
+          hint={
+            <>
+              {t('User in slot', '用户 · 槽')} <SlotLink id={user.slot} />{' '}
+              {user.banned && <Badge tone="warn">{t('Banned', '已封禁')}</Badge>}{' '}
+              {user.send_banned && <Badge tone="warn">{t('Muted', '已禁言')}</Badge>}
+            </>
+          }
+        >
+          <ErasureStatus uid={uid} />
+          <Devices user={user} />
+          {can('connection:r') && (
+            <Card title={t('Connections', '连接')}>
+              <ConnectionList params={{ uid, exact: 1 }} />
+            </Card>
+          )}
+          {can('conversation:r') && <Conversations uid={uid} />}
+          {can('channel:r') && <Members channel={{ channel_id: uid, channel_type: PERSON }} />}
+        </Page>
+      )}
+    </Loaded>
+  );
+}

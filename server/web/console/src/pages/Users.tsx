@@ -1,0 +1,59 @@
+import type { ReactNode } from 'react';
+import { count, date } from '../lib/format';
+import { t } from '../lib/preferences';
+import { useParams } from '../lib/url';
+import { Badge } from '../ui/feedback';
+import { Filters } from '../ui/forms';
+import { Card, Page } from '../ui/layout';
+import { List } from '../ui/List';
+import { SlotLink, UserLink } from '../ui/values';
+
+interface User {
+  uid: string;
+  slot: number;
+  device_count: number;
+  conn_count: number;
+  banned: boolean;
+  created_ms: number;
+  updated_ms: number;
+}
+
+function status(user: User): string {
+  if (user.banned) return t('Banned', '已封禁');
+  return user.conn_count ? t('Online', '在线') : t('Offline', '离线');
+}
+
+export function Users(): ReactNode {
+  const [{ q }] = useParams();
+  return (
+    <Page
+      title={t('Users', '用户')}
+      hint={t(
+        'Users who have been given a token. The search box opens any other uid.',
+        '已设置令牌的用户。其他 UID 可通过顶部搜索框打开。',
+      )}
+    >
+      <Card>
+        <Filters fields={[{ name: 'q', label: t('UID contains', 'UID 包含') }]} />
+        <List<User>
+          path="users"
+          params={{ q }}
+          rowKey={(u) => u.uid}
+          columns={[
+            { title: 'UID', value: (u) => u.uid, cell: (u) => <UserLink uid={u.uid} />, wrap: true },
+            {
+              title: t('Status', '状态'),
+              value: status,
+              cell: (u) => <Badge tone={u.banned ? 'warn' : u.conn_count ? 'good' : 'neutral'}>{status(u)}</Badge>,
+            },
+            { title: t('Devices', '设备'), value: (u) => u.device_count, format: count },
+            { title: t('Connections', '连接'), value: (u) => u.conn_count, format: count },
+            { title: t('Slot', '槽'), value: (u) => u.slot, cell: (u) => <SlotLink id={u.slot} /> },
+            { title: t('Created', '创建时间'), value: (u) => date(u.created_ms) },
+            { title: t('Updated', '更新时间'), value: (u) => date(u.updated_ms) },
+          ]}
+        />
+      </Card>
+    </Page>
+  );
+}

@@ -1,0 +1,108 @@
+import assert from 'node:assert/strict';
+import { copyFile, readFile } from 'node:fs/promises';
+import path from 'node:path';
+import { Server } from '../sdk/server.mjs';
+import { Driver } from './driver.mjs';
+
+async function withSingleNode(options, prepare, use) {
+  const node = await Server.one(options);
+  try {
+    await prepare?.(node);
+    await node.start();
+    await use(`http://${node.options.manager.addr}`, node);
+  } finally {
+    await node.end();
+  }
+}
+
+export const access = {
+  async files_have_a_strict_policy_and_stay_in_their_folder({ site }) {
+    const index = await fetch(`${site.url}/web/`);
+    assert.match(index.headers.get('content-security-policy'), /default-src 'none'.*frame-ancestors 'none'/);
+    assert.doesNotMatch(index.headers.get('content-security-policy'), /unsafe|\*/);
+    const html = await index.text();
+    assert.match(html, /app\.js\?v=\w+/);
+    for (const name of ['users', '..%2fchatdemo%2fapp.js', 'app.js%00']) {
+      assert.equal(
+        await (await fetch(`http://${site.cluster.nodes[0].options.manager.addr}/web/${name}`)).text(),
+        html,
+      );
+    }
+    assert.match(await (await fetch(`${site.url}/web/licences.txt`)).text(), /chart\.js.*react-dom/s);
+  },
+
+  async without_the_files_the_status_page_is_served() {
+    async function moveAway(node) {
+      const copy = path.join(node.folder, 'wkim-server');
+      await copyFile(node.binary, copy);
+      node.binary = copy;
+    }
+    await withSingleNode({}, moveAway, async (origin) =>
+      assert.match(await (await fetch(`${origin}/web/`)).text(), /id="verdict"/),
+    );
+  },
+
+  async a_read_only_account_opens_every_page_of_a_single_node({ page }) {
+    await withSingleNode(
+      { tokenAuthOn: true, auth: { users: ['viewer:secret:[*:r]'] } },
+      null,
+      async (origin, node) => {
+        await node.token('alice', 0);
+        const ui = await Driver.open(page.context(), origin);
+        try {
+          await ui.load('/user?uid=alice');
+          await ui.signIn('viewer', 'secret');
+          for (const name of ['Kick', 'Ban', 'Erase', 'Reveal']) assert.ok(await ui.button(name).isDisabled(), name);
+          for (const link of await ui.page.locator('nav a').all()) {
+            await link.click();
+            await ui.settled();
+            assert.deepEqual(await ui.page.locator('.notice').allInnerTexts(), [], ui.page.url());
+          }
+          assert.deepEqual(ui.problems, []);
+        } finally {
+          await ui.page.close();
+        }
+      },
+    );
+  },
+
+  async a_wrong_password_is_reported({ ui, page }) {
+    await ui.load('/');
+    await ui.signIn('admin', 'wrong');
+    assert.match(await page.getByRole('alert').innerText(), /password/);
+    await ui.screenshot('sign-in');
+  },
+
+  async guest_sees_health_and_no_request_is_refused({ ui, page }) {
+    await ui.load('/');
+    ui.failedRequests = [];
+    await ui.signIn('guest', 'guest');
+    await ui.sees('3 of 3 nodes online');
+    assert.deepEqual(await page.locator('nav a').allInnerTexts(), ['Overview', 'Charts', 'Nodes', 'Slots']);
+    await ui.screenshot('guest');
+    for (const route of ['/charts', '/nodes', '/node?id=1001', '/slot?id=0', '/slots']) await ui.go(route);
+    assert.equal(await page.locator('.slot-map a:not(.bad)').count(), 16);
+    assert.ok(await ui.button('Change leader').first().isDisabled());
+    await ui.go('/users');
+    await ui.sees('Requires the permission user:r');
+    assert.deepEqual(ui.failedRequests, []);
+  },
+
+  async an_invalid_session_signs_in_again_and_keeps_the_link({ site, ui, page }) {
+    await page.evaluate(() =>
+      localStorage.setItem(
+        'wkim-console-session',
+        JSON.stringify({ username: 'admin', token: 'old', permissions: '*:*' }),
+      ),
+    );
+    await ui.load('/cluster/nodes');
+    await ui.button('Sign in').waitFor();
+    await ui.signIn(
+      'admin',
+      await readFile(path.join(site.cluster.nodes[0].options.rootDir, 'admin.password'), 'utf8'),
+    );
+    await ui.sees('Controller');
+    assert.equal(page.url(), `${site.url}/web/nodes`);
+    assert.equal(ui.upstreams.size, 3);
+  },
+};

@@ -1,0 +1,79 @@
+import assert from 'node:assert/strict';
+import { eventually } from '../sdk/suite.mjs';
+
+export const operations = {
+  async dead_letters_are_replayed({ site, ui, page }) {
+    await ui.go('/webhooks');
+    await ui.sees('HTTP status 500');
+    await ui
+      .link(/^#\d+$/)
+      .first()
+      .click();
+    await ui.button('Reveal').click();
+    const [, id] = /"message_idstr": ?"(\d+)"/.exec(await page.innerText('pre'));
+    await ui.screenshot('dead-letter');
+    site.receiver.status = 200;
+    await ui.act('Replay');
+    await eventually('the replay', () => site.receiver.accepted.some((message) => message.message_idstr === id));
+    await ui.go('/webhooks');
+    await ui.act('Replay all');
+    await ui.sees('No dead letters.');
+    await ui.go('/');
+    await ui.sees('Healthy');
+    assert.equal(await page.locator('.bad').count(), 0);
+    await ui.screenshot('healthy');
+  },
+
+  async configuration_shows_differences_and_no_secrets({ ui, page }) {
+    await ui.go('/configuration');
+    await ui.sees('Differs', ui.row('connIdleTime'));
+    await ui.sees('webhook.secret');
+    assert.doesNotMatch(await page.content(), /signing-secret/);
+  },
+
+  async every_node_is_backed_up({ ui, page }) {
+    await ui.go('/backups');
+    await ui.act('Back up now', page, { name: 'monday' });
+    await ui
+      .row(/monday.*Complete/)
+      .nth(2)
+      .waitFor();
+    await ui.screenshot('backed-up');
+  },
+};
+
+export const membership = {
+  async a_slot_gets_another_leader({ ui }) {
+    await ui.go('/slot?id=3');
+    const follower = await ui.row('Follower').first().getByRole('link').innerText();
+    await ui.act('Change leader');
+    await ui.sees(follower, ui.row('Leader'));
+  },
+
+  async a_killed_node_is_explained_on_the_overview({ site, ui, page }) {
+    await ui.go('/');
+    await site.cluster.nodes[1].stop('SIGKILL');
+    await ui.sees(/Node 1002 .*Check its process/, page.locator('.verdict.warn'));
+    await ui.sees('2 of 3 nodes online · 16 of 16 slots served');
+    await ui.screenshot('killed');
+    await ui.button('中文').click();
+    await ui.sees('节点 1002 已离线');
+    await ui.button('English').click();
+    await site.cluster.start();
+    await ui.sees('3 of 3 nodes online');
+  },
+
+  async a_node_is_drained_and_removed({ site, ui }) {
+    await ui.go('/nodes');
+    const row = ui.row(/^1003/);
+    assert.ok(await ui.button('Remove', row).isDisabled());
+    assert.match(await ui.act('Drain', row), /16 replicas/);
+    await ui.sees('Drained', row);
+    await ui.screenshot('drained');
+    const { nodes } = await (await fetch(`${site.cluster.nodes[0].api}/cluster/status`)).json();
+    assert.equal(nodes.find((node) => node.id === 1003).replicas, 0);
+    await site.cluster.nodes[2].stop();
+    await ui.act('Remove', row, { confirmation: '1003' });
+    await row.waitFor({ state: 'detached' });
+  },
+};

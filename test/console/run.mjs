@@ -1,0 +1,35 @@
+// Uses fixed ports: run it through test/network.sh.
+import assert from 'node:assert/strict';
+import { withBrowser } from '../browser/browser.mjs';
+import { summary, test } from '../sdk/suite.mjs';
+import { access } from './access.mjs';
+import { data, removal } from './data.mjs';
+import { Driver } from './driver.mjs';
+import { membership, operations } from './operate.mjs';
+import { withSite } from './site.mjs';
+import { tour } from './tour.mjs';
+
+await withSite((site) =>
+  withBrowser(async (context) => {
+    const ui = await Driver.open(context, site.url);
+    for (const [name, body] of Object.entries({
+      ...access,
+      ...data,
+      ...tour,
+      ...operations,
+      ...removal,
+      ...membership,
+    })) {
+      await test(name, async () => {
+        try {
+          await body({ site, ui, page: ui.page });
+          assert.deepEqual(ui.problems.splice(0), []);
+        } catch (error) {
+          await ui.screenshot(`failed-${name}`);
+          throw error;
+        }
+      });
+    }
+  }),
+);
+process.exitCode = summary();

@@ -10,6 +10,9 @@ void wk_report_start(struct server *s)
     const int takes_one = !wkim_config_is_set(s->config, "cluster.nodeId") &&
                           wkim_config_list(s->config, "cluster.initNodes", 0, NULL) == 0 &&
                           (wkim_config_list(s->config, "cluster.seed", 0, NULL) > 0 ||
+                           *wkim_config_get(s->config, "cluster.discovery.etcd.endpoints") ||
+                           *wkim_config_get(s->config, "cluster.discovery.kubernetes.service") ||
+                           *wkim_config_get(s->config, "cluster.discovery.zookeeper.servers") ||
                            wkim_config_list(s->config, "cluster.discovery.dns", 0, NULL) > 0);
     char path[512], text[1024];
 

@@ -95,6 +95,8 @@ int wk_status_print(const wkim_config *cfg)
         printf("%s\n", json_is_true(ready) ? "this node still accepts clients (/health: ok)"
                                            : "this node cannot serve clients (/health: error)");
     status_print_warnings(json_object_get(all, "nodes"));
+    json_array_foreach (json_object_get(all, "warnings"), i, item)
+        printf("warning: %s\n", json_string_value(item));
     json_array_foreach (waits, i, item)
         printf("- %s\n", json_string_value(json_object_get(item, "text")));
     if (status_lacks_majority(waits))

@@ -220,6 +220,25 @@ cluster:
   #discovery:                     # needs joinToken; who has no initNodes joins the nodes that it finds
   #  dns: [wkim.example.com]      # names with an address for each node, such as a headless service
   #  refresh: 10s                 # so often they are looked up; a failure removes no node
+  #  ttl: 15s                     # how long a dead node stays in etcd or ZooKeeper
+  #  etcd:                        # see docs/discovery.md
+  #    endpoints: ["https://10.0.0.9:2379"]
+  #    prefix: /wkim/nodes        # one for each cluster
+  #    username: ""
+  #    password: ""
+  #    caFile: ""                 # empty: the CAs of the system
+  #    certFile: ""               # with keyFile, for mutual TLS
+  #    keyFile: ""
+  #  kubernetes:
+  #    service: wkim              # in a pod, the other keys can stay empty
+  #    namespace: ""
+  #    portName: ""
+  #    apiUrl: ""
+  #    tokenFile: ""
+  #    caFile: ""
+  #  zookeeper:
+  #    servers: ["10.0.0.9:2181"]
+  #    path: /wkim/nodes          # one for each cluster
   #slotReplicaCount: 3            # copies of everything, as far as there are nodes
   #role: replica                  # proxy: serves clients and holds no data
   #apiUrl: http://10.0.0.1:5001   # where tools reach the HTTP API of this node

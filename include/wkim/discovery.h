@@ -1,7 +1,8 @@
 /* Discovery: where the other nodes of a cluster can be dialled.
  *
  * A provider lists addresses.  Built in are "static" (cluster.initNodes), "seed" (cluster.seed) and
- * "dns" (cluster.discovery.dns); a program adds its own for etcd, Consul or the like.  Addresses
+ * "dns" (cluster.discovery.dns).  A wkim_service adds "etcd", "kubernetes" and "zookeeper" when
+ * cluster.discovery configures them; a program adds its own for Consul or the like.  Addresses
  * are hints: who is a member the cluster itself knows, and no answer of a provider removes a node
  * or ends a link.
  *

@@ -191,10 +191,36 @@ static void check_founders(struct report *r)
                   self);
 }
 
+static void check_pair(struct report *r, const char *a, const char *b)
+{
+    const bool has_a = check_filled(r, a);
+
+    if (has_a != check_filled(r, b))
+        check_say(r, 1, has_a ? b : a, "is needed when %s is set", has_a ? a : b);
+}
+
+/* Returns whether a provider is configured. */
+static bool check_discovery(struct report *r)
+{
+    static const char *const keys[] = {"cluster.discovery.dns", "cluster.discovery.etcd.endpoints",
+                                       "cluster.discovery.kubernetes.service",
+                                       "cluster.discovery.zookeeper.servers"};
+    bool any = false;
+
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
+        any |= check_filled(r, keys[i]);
+        if (check_filled(r, keys[i]) && !check_filled(r, "cluster.joinToken"))
+            check_say(r, 1, keys[i], "needs cluster.joinToken, the same on every node");
+    }
+    check_pair(r, "cluster.discovery.etcd.username", "cluster.discovery.etcd.password");
+    check_pair(r, "cluster.discovery.etcd.certFile", "cluster.discovery.etcd.keyFile");
+    return any;
+}
+
 static void check_cluster(struct report *r)
 {
     const bool joins = check_filled(r, "cluster.seed");
-    const bool by_dns = check_filled(r, "cluster.discovery.dns");
+    const bool discovers = check_discovery(r);
 
     check_founders(r);
     if (joins && check_filled(r, "cluster.initNodes"))
@@ -205,9 +231,7 @@ static void check_cluster(struct report *r)
         check_say(r, 1, "cluster.previousJoinToken", "needs the new token in cluster.joinToken");
     if (joins && !check_filled(r, "cluster.joinToken"))
         check_say(r, 1, "cluster.seed", "needs cluster.joinToken, the same on every node");
-    if (by_dns && !check_filled(r, "cluster.joinToken"))
-        check_say(r, 1, "cluster.discovery.dns", "needs cluster.joinToken, the same on every node");
-    if (!joins && (!by_dns || check_filled(r, "cluster.initNodes")) &&
+    if (!joins && (!discovers || check_filled(r, "cluster.initNodes")) &&
         strcmp(wkim_config_get(r->c, "cluster.role"), "proxy") == 0)
         check_say(r, 1, "cluster.role", "a proxy holds no data: it joins others with cluster.seed");
 }

@@ -113,6 +113,8 @@ int wk_config_item_parse(const struct wk_config_key *k, const char *item, size_t
         form = "must be nodeId@host[:port]";
     else if (strcmp(k->extra, "seed") == 0 && !item_node(item) && !item_address(item))
         form = "must be host[:port] or nodeId@host[:port]";
+    else if (strcmp(k->extra, "address") == 0 && !item_address(item))
+        form = "must be host[:port]";
     else if (strcmp(k->extra, "cidr") == 0 && !item_cidr(item))
         form = "must be an address or address/bits (for example 10.0.0.0/8)";
     else if (strcmp(k->extra, "url") == 0 && strncasecmp(item, "http://", 7) != 0 &&

@@ -219,6 +219,7 @@ int wkim_node_cluster(wkim_node *n, char **out)
                                                  .self = (uint16_t)n->set.node_id,
                                                  .control = n->control ? WK_SLOT_CONTROL : 0 },
                       &b);
+    wk_discovery_warnings(n, &b);
     wk_buf_printf(&b, ",\"cluster_id\":\"");
     for (size_t i = 0; n->control && wk_members_founded(&m) && i < sizeof(m.cluster); i++)
         wk_buf_printf(&b, "%02x", m.cluster[i]);

@@ -26,6 +26,7 @@ struct provider {
     bool has_thread, asking, changed, warned;
     struct wkim_discovery_list kept;
     int code;
+    char reason[256]; /* of `code`; printable ASCII that needs no escaping in JSON or the log */
     uint64_t lists, success_unix_ms;
     uint64_t success_ms; /* monotonic; at first the start */
     uint64_t held_ms;    /* since when its lists lack most of `kept`; 0: the last did not */
@@ -130,6 +131,20 @@ static uint64_t discovery_take(struct provider *p, wkim_discovery_list *list)
     return refresh_ms;
 }
 
+static void discovery_keep_reason(struct provider *p)
+{
+    const wkim_error *last = wkim_last_error();
+
+    snprintf(p->reason, sizeof(p->reason), "%.255s",
+             last->code == p->code && *last->text ? last->text : wkim_strerror(p->code));
+    for (char *c = p->reason; *c; c++) {
+        if (*c == '"' || *c == '\\')
+            *c = '\'';
+        else if (*c < ' ' || *c > '~')
+            *c = ' ';
+    }
+}
+
 /* Lets go of the lock meanwhile. */
 static uint64_t discovery_ask(struct provider *p)
 {
@@ -138,10 +153,12 @@ static uint64_t discovery_ask(struct provider *p)
     p->changed = false;
     p->asking = true;
     pthread_mutex_unlock(&p->all->lock);
+    (void)wk_error_begin();
     const int rc = p->list(p->user, &list);
     pthread_mutex_lock(&p->all->lock);
     p->asking = false;
     p->code = list.items.oom ? WKIM_ENOMEM : rc;
+    discovery_keep_reason(p);
     const uint64_t pause_ms = discovery_take(p, &list);
     wk_buf_fini(&list.items);
     return pause_ms;
@@ -160,9 +177,9 @@ static void discovery_describe(const struct provider *p, wkim_discovery_info *ou
                                            age_ms > STALE_REFRESHES * p->all->refresh_ms };
     if (out->stale)
         snprintf(out->warning, sizeof(out->warning),
-                 "discovery by %s has found no node for %llu s: %.60s", p->name,
-                 (unsigned long long)(age_ms / 1000),
-                 p->code != WKIM_OK ? wkim_strerror(p->code)
+                 "discovery by %s has found no node for %u s: %.78s", p->name,
+                 (unsigned)(age_ms / 1000),
+                 p->code != WKIM_OK ? p->reason
                  : p->asking        ? "it has not answered yet"
                                     : "its list is empty");
 }
@@ -402,6 +419,30 @@ int wkim_node_discovery_info(wkim_node *n, uint32_t i, wkim_discovery_info *out)
     discovery_describe(&d->providers[i], &info);
     pthread_mutex_unlock(&d->lock);
     return WK_SIZED_OUT(out, &info, "wkim_discovery_info");
+}
+
+void wk_discovery_warnings(const struct wkim_node *n, struct wk_buf *out)
+{
+    struct wk_discovery *d = n->discovery;
+    wkim_discovery_info info;
+    uint32_t count = 0;
+
+    if (!d)
+        return;
+    pthread_mutex_lock(&d->lock);
+    for (const struct provider *p = d->providers; p < d->providers + d->n; p++) {
+        discovery_describe(p, &info);
+        if (p->code == WKIM_OK && !info.stale)
+            continue;
+        wk_buf_printf(out, "%s", count++ ? "," : ",\"warnings\":[");
+        if (p->code != WKIM_OK)
+            wk_buf_printf(out, "\"discovery by %s failed: %s\"", p->name, p->reason);
+        else
+            wk_buf_printf(out, "\"%s\"", info.warning);
+    }
+    pthread_mutex_unlock(&d->lock);
+    if (count)
+        wk_buf_u8(out, ']');
 }
 
 void wk_discovery_metrics(struct wkim_node *n, struct wk_buf *out)

@@ -98,11 +98,36 @@ static bool providers_has(const struct wkim_node *n, const char *key)
     return wkim_config_list(n->cfg, key, 0, NULL) > 0;
 }
 
+/* The key of a configured registry that has no provider, or NULL.  The service adds those; a node
+ * that ignored the key would found a cluster of its own. */
+static const char *providers_missing_registry(struct wkim_node *n)
+{
+    static const char *const registries[][2] = {
+        { "etcd", "cluster.discovery.etcd.endpoints" },
+        { "kubernetes", "cluster.discovery.kubernetes.service" },
+        { "zookeeper", "cluster.discovery.zookeeper.servers" }
+    };
+    wkim_discovery_info p = { .size = sizeof(p) };
+
+    for (size_t r = 0; r < sizeof(registries) / sizeof(registries[0]); r++) {
+        bool missing = *wkim_config_get(n->cfg, registries[r][1]);
+        for (uint32_t i = 0; missing && wkim_node_discovery_info(n, i, &p) == WKIM_OK; i++)
+            missing = strcmp(p.name, registries[r][0]) != 0;
+        if (missing)
+            return registries[r][1];
+    }
+    return NULL;
+}
+
 int wk_providers_add(struct wkim_node *n, struct wkim_error *err)
 {
-    const char *key = "cluster.initNodes";
+    const char *key = "cluster.initNodes", *registry = providers_missing_registry(n);
     int rc = WKIM_OK;
 
+    if (registry)
+        return wk_fail(err, WKIM_ECONFIG,
+                       "%s works only in a running server or a wkim_service: leave it out here",
+                       registry);
     if (wk_discovery_is_dynamic(n) && !*wkim_config_get(n->cfg, "cluster.joinToken"))
         return wk_fail(err, WKIM_ECONFIG,
                        "discovery needs cluster.joinToken, the same on every node");

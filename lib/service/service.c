@@ -17,6 +17,7 @@
 #include "node/node.h"
 #include "outbound/out.h"
 #include "outbound/source.h"
+#include "registry/registry.h"
 
 #define STOP_MS 10000 /* for the node to flush and hand over its leadership */
 #define POLL_MS 100   /* how often a waiting start checks its deadlines */
@@ -134,7 +135,11 @@ static int service_open(wkim_service *s)
     if (rc == WKIM_OK)
         rc = wk_out_source_start(&s->source, s->node, s->config, err);
     if (rc == WKIM_OK)
+        rc = wk_registry_new(&s->registries, s->node, s->config, s->log);
+    if (rc == WKIM_OK)
         rc = wkim_node_start(s->node);
+    if (rc == WKIM_OK)
+        rc = wk_registry_start(s->registries);
     const struct wk_http_host host = { s->log, s->webhooks, s->options, &s->signin.keyring };
     if (rc == WKIM_OK)
         rc = wk_http_start(&s->http, s->node, s->config, &host, err);
@@ -151,6 +156,7 @@ static int service_close(wkim_service *s, int timeout_ms)
     wkim_node_listen_close(s->node);
     wk_signin_stop(s);
     wk_http_stop(s->http);
+    wk_registry_stop(s->registries);
     const int rc = wkim_node_stop(s->node, timeout_ms);
     wk_out_stop(s->webhooks);
     wk_out_source_stop(s->source);
@@ -165,6 +171,8 @@ static void service_free_node(wkim_service *s)
     if (s->node && s->options.release)
         s->options.release(s->options.user, s->node);
     wkim_node_free(s->node);
+    wk_registry_free(s->registries);
+    s->registries = NULL;
     s->node = NULL;
     s->log = NULL;
 }

@@ -22,6 +22,7 @@ struct wkim_service {
     uint64_t started_ms;          /* monotonic time of the node's start */
     uint64_t reported_s;          /* how long it had waited at the last not_ready event */
     struct wk_signin signin;
+    struct wk_registry *registries;
     bool serving;
     wkim_error ended; /* why it cannot serve any more; WKIM_OK while it can */
 };

@@ -1,0 +1,82 @@
+#include "registry/record.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <wkim/wkim.h>
+
+#include "base/error.h"
+
+#define INCOMPLETE_MS 1000
+
+int wk_record_directory(char out[WK_RECORD_DIRECTORY_BYTES], const wkim_config *config,
+                        const char *key)
+{
+    const char *path = wkim_config_get(config, key);
+    size_t n = strlen(path);
+
+    while (n && path[n - 1] == '/')
+        n--;
+    if (!n || n >= WK_RECORD_DIRECTORY_BYTES)
+        return wk_refuse(WKIM_ECONFIG, "%s: must be a path such as /wkim/nodes, at most %d bytes",
+                         key, WK_RECORD_DIRECTORY_BYTES - 1);
+    memcpy(out, path, n);
+    out[n] = '\0';
+    return WKIM_OK;
+}
+
+/* Without cluster.serverAddr, a node learns its address when it joins. */
+static const char *record_address(const wkim_config *config, const json_t *status)
+{
+    const char *address = wkim_config_get(config, "cluster.serverAddr");
+    const char *scheme = strstr(address, "://");
+    const json_t *nodes = json_object_get(status, "nodes");
+
+    if (*address)
+        return scheme ? scheme + 3 : address;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+
+        if (json_equal(json_object_get(node, "id"), json_object_get(status, "node")))
+            address = json_string_value(json_object_get(node, "addresses"));
+    }
+    return address ? address : "";
+}
+
+int wk_record_make(struct wk_record *out, const struct wk_registry_host *host,
+                   const char *directory)
+{
+    char *text = NULL;
+    const int rc = wkim_node_cluster(host->node, &text);
+
+    if (rc != WKIM_OK)
+        return rc;
+    json_t *status = json_loads(text, 0, NULL);
+    json_t *cluster = json_object_get(status, "cluster_id");
+    const char *address = record_address(host->config, status);
+    const int length = (int)strcspn(address, " ");
+    json_t *value =
+        json_pack("{sOsOss#ss}", "cluster_id", cluster, "node_id", json_object_get(status, "node"),
+                  "address", address, length, "version", wkim_version());
+
+    *out = (struct wk_record){ .complete = length && json_string_length(cluster) };
+    if (length)
+        (void)snprintf(out->key, sizeof(out->key), "%s/%.*s", directory, length, address);
+    const size_t bytes = json_dumpb(value, out->value, sizeof(out->value) - 1, JSON_COMPACT);
+    json_decref(value);
+    json_decref(status);
+    wkim_text_free(text);
+    return bytes ? WKIM_OK : WKIM_ENOMEM;
+}
+
+uint64_t wk_record_renew_ms(const struct wk_record *record, const wkim_config *config)
+{
+    return record->complete ? (uint64_t)wkim_config_int(config, "cluster.discovery.ttl") / 3
+                            : INCOMPLETE_MS;
+}
+
+int wk_record_collect(json_t *addresses, const char *name)
+{
+    if (!strchr(name, ':') || strchr(name, '/'))
+        return WKIM_OK;
+    return json_array_append_new(addresses, json_string_nocheck(name)) ? WKIM_ENOMEM : WKIM_OK;
+}

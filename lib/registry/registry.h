@@ -1,0 +1,21 @@
+/* The registries that cluster.discovery configures, as discovery providers of one node. */
+#ifndef WK_REGISTRY_REGISTRY_H
+#define WK_REGISTRY_REGISTRY_H
+
+#include <wkim/node.h>
+
+#include "base/logger.h"
+
+struct wk_registry; /* a list; NULL: none is configured */
+
+/* Call before the node starts.  The arguments are borrowed.  Free *out also after an error. */
+int wk_registry_new(struct wk_registry **out, wkim_node *node, const wkim_config *config,
+                    const struct wk_log *log);
+/* Call after the node has started. */
+int wk_registry_start(struct wk_registry *all);
+/* Removes the node's registrations.  Call before the node stops. */
+void wk_registry_stop(struct wk_registry *all);
+/* Call after the node has stopped. */
+void wk_registry_free(struct wk_registry *all);
+
+#endif

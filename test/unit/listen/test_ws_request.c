@@ -120,7 +120,7 @@ static void a_filter_waits_for_the_whole_hello(void **state)
     for (size_t n = 1; n < 9; n++)
         assert_false(wk_filter_whole(WK_FILTER_TLS, &l, hello, n));
     assert_true(wk_filter_whole(WK_FILTER_TLS, &l, hello, 9));
-    assert_true(wk_filter_whole(WK_FILTER_TLS, &l, (const uint8_t *)"GET", 3));
+    assert_true(wk_filter_whole(WK_FILTER_TLS, &l, (const uint8_t *)"GET /", 3));
 }
 
 /* Parts that are held, and the byte with which each is whole. */

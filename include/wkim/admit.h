@@ -3,7 +3,8 @@
  *
  * What the program accepts is still subject to the node's own rules (tokenAuthOn, bans, lists of
  * the channel).  Each node offers what its own clients do; messages that the program or the HTTP
- * API sends are not offered.  A SEND that a client repeats is offered again.
+ * API sends are not offered.  A SEND that a client repeats is offered again.  In a service, plugins
+ * and the msg.before_send webhook check a SEND after the program has accepted it.
  *
  * Offers may be answered in any order: the SENDs of one connection go on in the order they came.
  * A client with too many SENDs under way is not read until some are answered.

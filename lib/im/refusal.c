@@ -112,7 +112,9 @@ void im_send_refused(struct im *im, const struct im_refused *r)
 
 void im_send_call_refused(struct im *im, const struct wk_call *c)
 {
-    struct im_refused r = { .why = c->cause, .code = c->code };
+    struct im_refused r = { .why = c->cause,
+                            .code = c->code,
+                            .reason = (uint8_t)(c->cause ? c->reason : 0) };
     struct im_send_head h;
     struct wk_record m;
     wkim_channel_id id;

@@ -5,13 +5,27 @@
 #define MAX_BYTES (64u << 20)
 #define KINDS ((uint32_t)(WKIM_ADMIT_LOGIN | WKIM_ADMIT_SEND))
 
-/* Of one kind of offers.  Each offer holds a reference, so it may outlive the node. */
+static const struct {
+    enum im_refusal refused, timeout, error, overload;
+} causes[WK_SEND_STAGES] = {
+    [WK_SEND_STAGE_PROGRAM] = { IM_REFUSED_PROGRAM_SEND, IM_REFUSED_PROGRAM_SILENT,
+                                IM_REFUSED_PROGRAM_SILENT, IM_REFUSED_PROGRAM_BEHIND },
+    [WK_SEND_STAGE_PLUGINS] = { IM_REFUSED_PLUGIN, IM_REFUSED_PLUGIN_TIMEOUT,
+                                IM_REFUSED_PLUGIN_ERROR, IM_REFUSED_PLUGIN_OVERLOAD },
+    [WK_SEND_STAGE_WEBHOOK] = { IM_REFUSED_WEBHOOK, IM_REFUSED_WEBHOOK_TIMEOUT,
+                                IM_REFUSED_WEBHOOK_ERROR, IM_REFUSED_WEBHOOK_OVERLOAD },
+};
+
+/* Of logins or of one stage.  Each offer holds a reference, so it may outlive the node. */
 struct wk_admit {
     wkim_admit_options opt;
     struct wkim_queue *queue;
     pthread_mutex_t lock;
     _Atomic uint64_t bytes, logged_ms;
     _Atomic uint32_t refs;
+    enum wk_send_stage stage;
+    uint32_t max_pending;     /* 0: no limit */
+    _Atomic uint32_t pending; /* offers that are not settled */
 };
 
 void wk_admit_unref(struct wk_admit *a)
@@ -38,7 +52,8 @@ static int admit_set(struct wk_admit **at, wkim_queue *q, const wkim_admit_optio
     return WKIM_OK;
 }
 
-int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *given)
+static int admit_read_options(wkim_admit_options *out, const wkim_node *n, const wkim_queue *q,
+                              const wkim_admit_options *given)
 {
     wkim_admit_options opt = WKIM_INIT(wkim_admit_options);
     int rc = given ? WK_SIZED_IN(&opt, given, "wkim_admit_options") : WKIM_OK;
@@ -56,8 +71,44 @@ int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *given
     opt.kinds = opt.kinds ? opt.kinds : KINDS;
     opt.timeout_ms = opt.timeout_ms ? opt.timeout_ms : TIMEOUT_MS;
     opt.max_bytes = opt.max_bytes ? opt.max_bytes : MAX_BYTES;
-    if (opt.kinds & WKIM_ADMIT_SEND)
-        rc = admit_set(&n->admit_send, q, &opt);
+    *out = opt;
+    return WKIM_OK;
+}
+
+int wk_stage_install(wkim_node *n, enum wk_send_stage stage, wkim_queue *q,
+                     const wkim_admit_options *given, uint32_t max_pending)
+{
+    wkim_admit_options opt = { 0 };
+    int rc = admit_read_options(&opt, n, q, given);
+
+    if (rc == WKIM_OK)
+        rc = admit_set(&n->stages[stage], q, &opt);
+    if (rc != WKIM_OK)
+        return rc;
+    n->stages[stage]->stage = stage;
+    n->stages[stage]->max_pending = max_pending;
+    return WKIM_OK;
+}
+
+void wk_stage_enable(wkim_node *n, enum wk_send_stage stage, bool enabled)
+{
+    if (enabled && n->stages[stage])
+        atomic_fetch_or(&n->stages_enabled, 1u << stage);
+    else
+        atomic_fetch_and(&n->stages_enabled, ~(1u << stage));
+}
+
+int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *given)
+{
+    wkim_admit_options opt = { 0 };
+    int rc = admit_read_options(&opt, n, q, given);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (opt.kinds & WKIM_ADMIT_SEND) {
+        rc = wk_stage_install(n, WK_SEND_STAGE_PROGRAM, q, given, 0);
+        wk_stage_enable(n, WK_SEND_STAGE_PROGRAM, true);
+    }
     if (opt.timeout_ms > n->set.connect_ms) /* the fallback comes before the connection's end */
         opt.timeout_ms = (uint32_t)n->set.connect_ms;
     if (rc == WKIM_OK && opt.kinds & WKIM_ADMIT_LOGIN)
@@ -78,6 +129,33 @@ void wk_offer_unref(struct wk_offer *o)
     wk_free(o);
 }
 
+static void admit_count(struct wk_node_shard *ns, const struct wk_admit *a,
+                        enum wk_check_result result)
+{
+    if (a != ns->node->admit_login && result != WK_CHECK_RESULTS)
+        wk_count(&ns->count.send_checks[a->stage * WK_CHECK_RESULTS + result], 1);
+}
+
+/* Replaces an accepted offer by one to the next stage.  False: its verdict is final. */
+static bool admit_pass_on(struct wk_offer *o, struct wk_node_shard *ns)
+{
+    struct wk_offer *next = NULL;
+
+    if (o->why != IM_PERMITTED || !(o->sender.stages & wk_stages_enabled(ns->node)))
+        return false;
+    wkim_offer what = o->shown;
+    if (o->payload)
+        what.payload = wk_blob_slice(o->payload);
+    o->why = wk_lane_offer(&next, &o->in_lane, ns, &what, o->sender); /* inserts it before o */
+    if (!next)
+        return false;
+    next->done = o->done;
+    next->user = o->user;
+    wk_list_remove(&o->in_lane);
+    wk_offer_unref(o);
+    return true;
+}
+
 static void admit_on_verdict(struct wk_shard *s, struct wk_post *p)
 {
     struct wk_offer *o = WK_CONTAINER(p, struct wk_offer, post);
@@ -88,17 +166,21 @@ static void admit_on_verdict(struct wk_shard *s, struct wk_post *p)
     pthread_mutex_lock(&o->admit->lock);
     o->decided = true;
     pthread_mutex_unlock(&o->admit->lock);
-    o->done(o);
+    admit_count(s->user, o->admit, o->result);
+    if (!admit_pass_on(o, s->user))
+        o->done(o);
 }
 
 /* Any thread.  Takes payload.  False: there is a verdict already. */
-static bool admit_settle(struct wk_offer *o, enum im_refusal why, uint8_t reason,
-                         struct wk_blob *payload)
+static bool admit_settle(struct wk_offer *o, enum wk_check_result result, enum im_refusal why,
+                         uint8_t reason, struct wk_blob *payload)
 {
     pthread_mutex_lock(&o->admit->lock);
     const bool first = !o->settled;
     if (first) {
+        atomic_fetch_sub(&o->admit->pending, 1);
         o->settled = true;
+        o->result = result;
         o->why = why;
         o->reason = reason;
         o->payload = payload;
@@ -114,21 +196,24 @@ static bool admit_fall_back(struct wk_offer *o)
 {
     const bool accept = o->admit->opt.fallback == WKIM_FALLBACK_ACCEPT;
 
-    return admit_settle(o, accept ? IM_PERMITTED : IM_REFUSED_PROGRAM_SILENT, 0, NULL);
+    return admit_settle(o, WK_CHECK_TIMEOUT,
+                        accept ? IM_PERMITTED : causes[o->admit->stage].timeout, 0, NULL);
 }
 
 /* At most once a minute. */
-static void admit_warn(struct wk_admit *a, struct wk_node_shard *ns, const char *key,
-                       uint64_t value)
+static void admit_warn(struct wk_admit *a, struct wk_node_shard *ns, enum im_refusal why,
+                       const char *key, uint64_t value)
 {
     const uint64_t now = wk_node_now_ms(ns->node), last = atomic_load(&a->logged_ms);
 
     if (last && now < last + 60000)
         return;
     atomic_store(&a->logged_ms, now);
-    wk_log(&ns->node->log, WK_LOG_WARN, "node", "admission_behind",
-           "%s=%llu text=\"answer offers sooner, or raise this option of wkim_node_admit\"", key,
-           (unsigned long long)value);
+    wk_log(&ns->node->log, WK_LOG_WARN, "node", "admission_behind", "%s=%llu text=\"%s\"", key,
+           (unsigned long long)value,
+           a->stage == WK_SEND_STAGE_PROGRAM
+               ? "answer offers sooner, or raise this option of wkim_node_admit"
+               : im_refused_cause(&(struct im_refused){ .why = why }));
 }
 
 static void admit_on_timer(struct wk_timer *t)
@@ -136,14 +221,16 @@ static void admit_on_timer(struct wk_timer *t)
     struct wk_offer *o = WK_CONTAINER(t, struct wk_offer, timer);
 
     if (admit_fall_back(o))
-        admit_warn(o->admit, o->shard->user, "timeout_ms", o->admit->opt.timeout_ms);
+        admit_warn(o->admit, o->shard->user, causes[o->admit->stage].timeout, "timeout_ms",
+                   o->admit->opt.timeout_ms);
 }
 
 void wk_admit_stop(struct wk_node_shard *ns)
 {
+    ns->offers_stopped = true;
     for (struct wk_list *it = ns->offers.next; it != &ns->offers; it = it->next)
-        (void)admit_settle(WK_CONTAINER(it, struct wk_offer, in_shard), IM_REFUSED_PROGRAM_SILENT,
-                           0, NULL);
+        (void)admit_settle(WK_CONTAINER(it, struct wk_offer, in_shard), WK_CHECK_RESULTS,
+                           IM_REFUSED_STOPPING, 0, NULL);
 }
 
 /* ---- the offer ------------------------------------------------------------------------------- */
@@ -168,7 +255,7 @@ static enum im_refusal admit_copy(struct wk_offer **out, struct wk_admit *a, wki
     struct wk_offer *o = fits ? wk_malloc(size) : NULL;
     if (!o) {
         atomic_fetch_sub(&a->bytes, bytes);
-        return fits ? IM_REFUSED_MEMORY : IM_REFUSED_PROGRAM_BEHIND;
+        return fits ? IM_REFUSED_MEMORY : causes[a->stage].overload;
     }
     uint8_t *at = (uint8_t *)(o + 1);
     for (size_t i = 0; texts[i]; at += texts[i++]->n) {
@@ -182,29 +269,45 @@ static enum im_refusal admit_copy(struct wk_offer **out, struct wk_admit *a, wki
     return IM_PERMITTED;
 }
 
-enum im_refusal wk_offer_make(struct wk_offer **out, struct wk_admit *a, struct wk_node_shard *ns,
-                              const wkim_offer *what)
+/* An offer within the limits of `a`, which nobody has seen yet. */
+static enum im_refusal admit_new(struct wk_offer **out, struct wk_admit *a,
+                                 struct wk_node_shard *ns, const wkim_offer *what)
 {
-    static const struct wk_hook_request_ops ops = { .release = admit_release };
     struct wk_offer *o = NULL;
-    const enum im_refusal why = admit_copy(&o, a, *what);
 
-    if (why == IM_REFUSED_PROGRAM_BEHIND)
-        admit_warn(a, ns, "max_bytes", a->opt.max_bytes);
-    if (why != IM_PERMITTED)
+    if (ns->offers_stopped)
+        return IM_REFUSED_STOPPING;
+    const bool full = atomic_fetch_add(&a->pending, 1) >= a->max_pending && a->max_pending;
+    const enum im_refusal why = full ? causes[a->stage].overload : admit_copy(&o, a, *what);
+    if (why == causes[a->stage].overload) {
+        admit_count(ns, a, WK_CHECK_OVERLOAD);
+        admit_warn(a, ns, why, full ? "max_in_flight" : "max_bytes",
+                   full ? a->max_pending : a->opt.max_bytes);
+    }
+    if (!o) {
+        atomic_fetch_sub(&a->pending, 1);
         return why;
+    }
     o->shard = ns->shard;
     o->payload_max = ns->node->set.payload_max;
     o->post.run = admit_on_verdict;
     o->timer.fire = admit_on_timer;
+    wk_list_push(&ns->offers, &o->in_shard);
+    *out = o;
+    return IM_PERMITTED;
+}
+
+static void admit_show(struct wk_offer *o, struct wk_node_shard *ns)
+{
+    static const struct wk_hook_request_ops ops = { .release = admit_release };
+    struct wk_admit *a = o->admit;
     struct wkim_reply *r = wk_reply_new(WKIM_EVENT_ADMIT, a->opt.tag);
     if (!r || wk_timer_arm(&o->shard->timers, &o->timer,
                            wk_node_now_ms(ns->node) + a->opt.timeout_ms) != WKIM_OK) {
         wkim_reply_free(r);
-        wk_offer_unref(o);
-        return IM_REFUSED_MEMORY;
+        (void)admit_settle(o, WK_CHECK_ERROR, IM_REFUSED_MEMORY, 0, NULL);
+        return;
     }
-    wk_list_push(&ns->offers, &o->in_shard);
     atomic_fetch_add(&o->refs, 1);
     r->request_ops = &ops;
     r->request = o;
@@ -212,8 +315,45 @@ enum im_refusal wk_offer_make(struct wk_offer **out, struct wk_admit *a, struct 
         wk_queue_put(a->queue, r);
     else
         a->opt.on_offer(r);
-    *out = o;
+}
+
+enum im_refusal wk_offer_make(struct wk_offer **out, struct wk_admit *a, struct wk_node_shard *ns,
+                              const wkim_offer *what)
+{
+    const enum im_refusal why = admit_new(out, a, ns, what);
+
+    if (why == IM_PERMITTED)
+        admit_show(*out, ns);
+    return why;
+}
+
+enum im_refusal wk_lane_offer(struct wk_offer **out, struct wk_list *lane, struct wk_node_shard *ns,
+                              const wkim_offer *what, struct wk_sender sender)
+{
+    const uint32_t ahead = sender.stages & wk_stages_enabled(ns->node);
+    unsigned stage = 0;
+
+    /* With no stage ahead, the message only waits in its lane, on the budget of any stage. */
+    while (stage + 1 < WK_SEND_STAGES && !(ahead ? ahead >> stage & 1 : !!ns->node->stages[stage]))
+        stage++;
+    const enum im_refusal why = admit_new(out, ns->node->stages[stage], ns, what);
+    if (why != IM_PERMITTED)
+        return why;
+    sender.stages &= ~((2u << stage) - 1);
+    (*out)->sender = sender;
+    wk_list_push(lane, &(*out)->in_lane);
+    if (ahead)
+        admit_show(*out, ns);
+    else
+        (void)admit_settle(*out, WK_CHECK_RESULTS, IM_PERMITTED, 0, NULL);
     return IM_PERMITTED;
+}
+
+struct wk_offer *wk_lane_take(struct wk_list *lane)
+{
+    if (wk_list_empty(lane) || !WK_CONTAINER(lane->next, struct wk_offer, in_lane)->decided)
+        return NULL;
+    return WK_CONTAINER(wk_list_pop(lane), struct wk_offer, in_lane);
 }
 
 /* ---- the answer ------------------------------------------------------------------------------ */
@@ -230,15 +370,34 @@ const wkim_offer *wkim_reply_offer(const wkim_reply *r)
     return o ? &o->shown : NULL;
 }
 
+uint8_t wk_stage_device_level(const wkim_reply *r)
+{
+    const struct wk_offer *o = r->request;
+
+    return o->sender.device_level;
+}
+
+void wk_stage_fail(wkim_reply *r, bool allow)
+{
+    struct wk_offer *o = r->request;
+
+    (void)admit_settle(o, WK_CHECK_ERROR, allow ? IM_PERMITTED : causes[o->admit->stage].error, 0,
+                       NULL);
+    wkim_reply_free(r);
+}
+
 /* Takes r and payload. */
 static int admit_answer(wkim_reply *r, enum im_refusal why, uint8_t reason, struct wk_blob *payload)
 {
     struct wk_offer *o = admit_offer_of(r);
+    const enum wk_check_result result = why != IM_PERMITTED ? WK_CHECK_REFUSED
+                                        : payload           ? WK_CHECK_REWRITTEN
+                                                            : WK_CHECK_ALLOWED;
     int rc = WKIM_OK;
 
     if (!o)
         rc = wk_refuse(WKIM_EINVAL, "the reply is no offer (WKIM_EVENT_ADMIT)");
-    else if (!admit_settle(o, why, reason, payload))
+    else if (!admit_settle(o, result, why, reason, payload))
         rc = wk_refuse(WKIM_ETIMEOUT, "too late: timeout_ms (%u) has passed, or the node stopped",
                        o->admit->opt.timeout_ms);
     wkim_reply_free(r);
@@ -252,10 +411,10 @@ int wkim_admit_accept(wkim_reply *r)
 
 int wkim_admit_refuse(wkim_reply *r, int reason)
 {
-    const wkim_offer *o = wkim_reply_offer(r);
+    const struct wk_offer *o = admit_offer_of(r);
     const bool valid = reason >= 0 && reason <= UINT8_MAX && reason != WKIM_REASON_SUCCESS;
-    const bool login = o && o->kind == WKIM_ADMIT_LOGIN;
-    const int rc = admit_answer(r, login ? IM_REFUSED_PROGRAM_LOGIN : IM_REFUSED_PROGRAM_SEND,
+    const bool send = o && o->shown.kind == WKIM_ADMIT_SEND;
+    const int rc = admit_answer(r, send ? causes[o->admit->stage].refused : IM_REFUSED_PROGRAM_LOGIN,
                                 (uint8_t)(valid ? reason : 0), NULL);
 
     return valid ? rc : wk_refuse(WKIM_EINVAL, "reason: %d is neither 0 nor 2 to 255", reason);

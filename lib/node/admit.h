@@ -1,10 +1,23 @@
-/* Offers to the embedding program (wkim/admit.h).  The shard of the connection and the program
- * share each offer; its verdict is that of the answer, the time limit or the stop, whichever is
- * first. */
+/* Offers of logins to the embedding program (wkim/admit.h) and of messages to the stages
+ * (stages.h).  A shard and the stage share each offer; its verdict is that of the answer, the time
+ * limit or the stop, whichever is first. */
 #ifndef WK_NODE_ADMIT_H
 #define WK_NODE_ADMIT_H
 #include "im/refusal.h"
 #include "node/node.h"
+
+#define WK_STAGES_CLIENT ((1u << WK_SEND_STAGES) - 1)
+#define WK_STAGES_HTTP (1u << WK_SEND_STAGE_WEBHOOK)
+
+static inline uint32_t wk_stages_enabled(const struct wkim_node *n)
+{
+    return atomic_load_explicit(&n->stages_enabled, memory_order_relaxed);
+}
+
+struct wk_sender {
+    uint32_t stages; /* a bit for each stage that its message has yet to pass */
+    uint8_t device_level;
+};
 
 struct wk_offer {
     wkim_offer shown; /* constant; its texts lie behind the struct */
@@ -17,8 +30,10 @@ struct wk_offer {
     /* The caller's, on the shard. */
     void (*done)(struct wk_offer *o);
     void *user;
-    struct wk_list in_conn;
     /* private */
+    struct wk_list in_lane;
+    struct wk_sender sender;
+    enum wk_check_result result; /* WK_CHECK_RESULTS: none to count */
     struct wk_admit *admit;
     struct wk_shard *shard;
     struct wk_list in_shard;
@@ -33,6 +48,14 @@ struct wk_offer {
  * this has returned, and has to call wk_offer_unref, then or later.  @shard */
 enum im_refusal wk_offer_make(struct wk_offer **out, struct wk_admit *a, struct wk_node_shard *ns,
                               const wkim_offer *what);
+/* As wk_offer_make, for a message that passes all enabled stages of its sender.  A lane is a list
+ * of messages that keep their order.  Each stage gets an offer of its own, which inherits `done`,
+ * `user` and the place in the lane, so do not keep *out.  `done` follows the last stage, and calls
+ * wk_lane_take until that returns NULL.  At least one stage must be installed.  @shard */
+enum im_refusal wk_lane_offer(struct wk_offer **out, struct wk_list *lane, struct wk_node_shard *ns,
+                              const wkim_offer *what, struct wk_sender sender);
+/* Removes the oldest offer if it is decided; the caller owes wk_offer_unref.  @shard */
+struct wk_offer *wk_lane_take(struct wk_list *lane);
 void wk_offer_unref(struct wk_offer *o);
 /* Refuses all that wait; from then on no answer touches the shard.  @shard */
 void wk_admit_stop(struct wk_node_shard *ns);

@@ -113,6 +113,17 @@ static const char *CLOSED(unsigned i, uint64_t value, char *room, size_t n)
     return room;
 }
 
+static const char *SEND_CHECK(unsigned i, uint64_t value, char *room, size_t n)
+{
+    static const char *const stages[WK_SEND_STAGES] = { "program", "plugins", "webhook" };
+    static const char *const results[WK_CHECK_RESULTS] = { "allowed", "rewritten", "refused",
+                                                           "timeout", "error",     "overload" };
+    (void)value;
+    snprintf(room, n, "stage=\"%s\",result=\"%s\"", stages[i / WK_CHECK_RESULTS],
+             results[i % WK_CHECK_RESULTS]);
+    return room;
+}
+
 static const char *AUTH(unsigned i, uint64_t value, char *room, size_t n)
 {
     const char *text = wk_reason_name((uint8_t)i);

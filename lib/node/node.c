@@ -120,6 +120,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
         wk_list_init(&n->per[i].conns);
         wk_list_init(&n->per[i].strangers);
         wk_list_init(&n->per[i].offers);
+        wk_map_init(&n->per[i].send_lanes, n->limits.addresses.seed);
         wk_turns_init(&n->per[i], &n->shards[i]);
         wk_node_measure_init(&n->per[i]);
     }
@@ -590,6 +591,7 @@ void wkim_node_free(wkim_node *n)
     for (uint32_t i = 0; n->per && n->shards && i < n->n_shards; i++) {
         struct wk_node_shard *p = &n->per[i];
         wk_conn_free_pool(p);
+        wk_map_fini(&p->send_lanes);
         wk_loop_free(p->loop);
         wk_sealer_free(p->sealer);
         wk_crypto_free(p->crypto);
@@ -610,7 +612,8 @@ void wkim_node_free(wkim_node *n)
         close(n->lock_fd);
     }
     wk_admit_unref(n->admit_login);
-    wk_admit_unref(n->admit_send);
+    for (int i = 0; i < WK_SEND_STAGES; i++)
+        wk_admit_unref(n->stages[i]);
     wk_node_events_free(n);
     wk_queue_unref(n->log_lines.queue);
     wkim_config_free(n->cfg);

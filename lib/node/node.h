@@ -13,6 +13,7 @@
 #include "crypto/crypto.h"
 #include "loop/loop.h"
 #include "im/im.h"
+#include "node/stages.h"
 #include "session/sealer.h"
 #include "session/session.h"
 
@@ -58,6 +59,17 @@ enum wk_limit_scope {
     WK_LIMIT_SCOPES
 };
 
+/* How a stage (stages.h) ended its check of a message. */
+enum wk_check_result {
+    WK_CHECK_ALLOWED,
+    WK_CHECK_REWRITTEN,
+    WK_CHECK_REFUSED,
+    WK_CHECK_TIMEOUT,
+    WK_CHECK_ERROR,
+    WK_CHECK_OVERLOAD,
+    WK_CHECK_RESULTS
+};
+
 /* limits.c */
 #define WK_LIMIT_RECEIVERS 1024
 struct wk_limits {
@@ -83,6 +95,7 @@ struct wk_node_counters {
     uint64_t connections, retry_queue, slow_clients, resends, refused_sends;
     uint64_t logins, refused_logins, kicks, flood_closes;
     uint64_t retries_exhausted;
+    uint64_t send_checks[WK_SEND_STAGES * WK_CHECK_RESULTS];
     uint64_t rate_limited[WK_LIMIT_SCOPES];
     uint64_t outbound_queue;                /* bytes that wait for their transports */
     uint64_t opened[WK_LISTENERS], closed[WK_LISTENERS * WK_CLOSE_REASONS];
@@ -153,6 +166,8 @@ struct wk_node_shard {
     struct wk_list conns;          /* struct wk_conn of this shard */
     struct wk_list strangers;      /* of these, not logged in; the oldest first */
     struct wk_list offers;         /* struct wk_offer without a verdict */
+    bool offers_stopped;           /* wk_admit_stop has run */
+    struct wk_map send_lanes;      /* api/staged_send.c: HTTP sends in the stages, by channel */
     struct wk_turns turns[2];      /* of those not logged in; of visitors */
     struct wk_write_turns writes;
     uint64_t talked_ms;            /* the last SEND of a user, or delivery to one; no visitor's */
@@ -263,7 +278,8 @@ struct wkim_node {
     struct wk_node_hooks *hook;    /* NULL: no webhooks */
     struct wkim_queue *source_queue; /* counted; NULL: nobody carries questions */
     struct wk_node_source *source; /* NULL: no data source */
-    struct wk_admit *admit_login, *admit_send; /* counted; NULL: not offered */
+    struct wk_admit *admit_login, *stages[WK_SEND_STAGES]; /* counted; NULL: not offered */
+    _Atomic uint32_t stages_enabled; /* a bit for each stage */
     struct wk_listen *listen;      /* its ports */
     _Atomic uint32_t event_mask;
     uint64_t start_unix_ms;
@@ -343,12 +359,18 @@ struct wk_api_call {
     /* Makes the struct of the answer, or its page; may be NULL. */
     void (*fill)(struct wk_api_call *a, struct wkim_reply *r);
     struct wk_buf text;   /* scratch of fill: client_msg_no of a send */
+    const char *refusal;  /* of a send: wk_stages_refusal */
     struct wk_deferred signal;
 };
 /* Take *in and send.  WKIM_OK, or an error without an answer. */
 int wk_api_send(struct wkim_node *n, uint16_t op, uint32_t slot, struct wk_buf *in_take,
                 uint8_t layout, void (*fill)(struct wk_api_call *a, struct wkim_reply *r),
                 wkim_slice text, wkim_queue *q, uint64_t tag);
+/* The same without sending: the caller owes wk_call_send, or sets a result and calls call.done. */
+int wk_api_prepare(struct wk_api_call **out, struct wkim_node *n, uint16_t op, uint32_t slot,
+                   struct wk_buf *in_take, wkim_slice text, wkim_queue *q, uint64_t tag);
+/* api/staged_send.c: sends a prepared IM_SEND once the stages have allowed it. */
+void wk_api_send_staged(struct wk_api_call *a);
 int wk_api_enter(struct wkim_node *n); /* counts one call under way; WKIM_OK, EBUSY, ESTOPPED */
 void wk_api_leave(struct wkim_node *n);
 uint32_t wk_api_slot(struct wkim_node *n, wkim_slice key);

@@ -31,6 +31,7 @@ struct wkim_reply {
     uint64_t tag;
     void (*give_back)(struct wkim_reply *r); /* instead of freeing it: notice.c */
     char text[128];
+    const char *refusal; /* wk_stages_refusal */
     struct wk_buf bytes;
     enum wk_reply_layout layout;
     struct wk_reply_row *rows;

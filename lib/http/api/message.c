@@ -5,6 +5,7 @@
 #include "http/api/many.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/stages.h"
 
 #include <wkim/message.h>
 
@@ -65,7 +66,7 @@ WK_BODY(message_send, "messageSendReq", send_fields);
 /* The first 11 fields: a batch ignores the others. */
 const struct wk_body wk_body_message_sendbatch = {"messageSendBatchReq", send_fields, 11};
 
-static const char *message_reason_text(int reason)
+static const char *message_reason_text(const wkim_reply *reply)
 {
     static const char *const texts[] = {
         [WKIM_REASON_UNKNOWN] = "unknown reason",
@@ -84,7 +85,10 @@ static const char *message_reason_text(int reason)
         [WKIM_REASON_DISBAND] = "the channel is disbanded",
         [WKIM_REASON_SEND_BAN] = "sending is banned",
     };
+    const int reason = wkim_reply_reason(reply);
 
+    if (wk_stages_refusal(reply))
+        return wk_stages_refusal(reply);
     if (reason < 0 || (size_t)reason >= WK_COUNT(texts) || !texts[reason])
         return "the message was refused";
     return texts[reason];
@@ -190,7 +194,7 @@ static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
     }
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, "{\"msg\":");
-    wk_jsonbuf_cstr(&b, message_reason_text(wkim_reply_reason(reply)));
+    wk_jsonbuf_cstr(&b, message_reason_text(reply));
     wk_jsonbuf_lit(&b, ",\"reason\":");
     wk_jsonbuf_i64(&b, wkim_reply_reason(reply));
     wk_jsonbuf_lit(&b, ",\"status\":400}");
@@ -228,7 +232,7 @@ static void message_send_async(struct wk_req *r, wkim_send *s, int to_channel)
         return;
     }
     if (wk_req_call(&r->call, message_on_sent,
-                    wkim_message_send(wk_req_node(r), s, wk_req_queue(r), WKIM_TAG(&r->call))) !=
+                    wk_stages_send(wk_req_node(r), s, wk_req_queue(r), WKIM_TAG(&r->call))) !=
         WKIM_OK)
         return;
     wk_jsonbuf_init(&b);
@@ -339,7 +343,7 @@ void wk_api_message_send(struct wk_req *r)
     state->wait = b.wait == 1;
     r->state = state;
     wk_req_call(&r->call, message_on_sent,
-                wkim_message_send(wk_req_node(r), &s, wk_req_queue(r), WKIM_TAG(&r->call)));
+                wk_stages_send(wk_req_node(r), &s, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 struct batch_item {
@@ -394,7 +398,7 @@ static void message_on_batch_sent(struct wk_http_call *c, const wkim_reply *repl
 
     item->message_id = wkim_reply_sent(reply)->message_id;
     if (code == WKIM_EDENIED)
-        item->failed = message_reason_text(wkim_reply_reason(reply));
+        item->failed = message_reason_text(reply);
     else if (code != WKIM_OK)
         item->failed = wkim_strerror(code);
     wk_many_next(&s->many, c);
@@ -417,7 +421,7 @@ static int message_batch_start(struct wk_req *r, struct wk_http_call *c, size_t 
     if (wkim_channel_name_check(send.channel_id) != WKIM_ID_FINE)
         return WKIM_EDENIED;
     return wk_req_try(c, message_on_batch_sent,
-                      wkim_message_send(wk_req_node(r), &send, wk_req_queue(r), WKIM_TAG(c)));
+                      wk_stages_send(wk_req_node(r), &send, wk_req_queue(r), WKIM_TAG(c)));
 }
 
 void wk_api_message_sendbatch(struct wk_req *r)

@@ -213,9 +213,8 @@ static void api_done(struct wk_call *c)
         api_free(a);
 }
 
-int wk_api_send(struct wkim_node *n, uint16_t op, uint32_t slot, struct wk_buf *in, uint8_t layout,
-                void (*fill)(struct wk_api_call *a, struct wkim_reply *r), wkim_slice text,
-                wkim_queue *q, uint64_t tag)
+int wk_api_prepare(struct wk_api_call **out, struct wkim_node *n, uint16_t op, uint32_t slot,
+                   struct wk_buf *in, wkim_slice text, wkim_queue *q, uint64_t tag)
 {
     int rc = wk_api_require_level(n, im_op_level(op), "this call");
 
@@ -249,6 +248,19 @@ int wk_api_send(struct wkim_node *n, uint16_t op, uint32_t slot, struct wk_buf *
     a->queue = wk_queue_ref(q);
     a->call.waiting = wk_queue_waiting(q);
     a->tag = tag;
+    *out = a;
+    return WKIM_OK;
+}
+
+int wk_api_send(struct wkim_node *n, uint16_t op, uint32_t slot, struct wk_buf *in, uint8_t layout,
+                void (*fill)(struct wk_api_call *a, struct wkim_reply *r), wkim_slice text,
+                wkim_queue *q, uint64_t tag)
+{
+    struct wk_api_call *a = NULL;
+    const int rc = wk_api_prepare(&a, n, op, slot, in, text, q, tag);
+
+    if (!a)
+        return rc;
     a->layout = layout;
     a->fill = fill;
     wk_call_send(n->cluster, &a->call);

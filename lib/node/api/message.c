@@ -7,7 +7,7 @@
 #include "crypto/crypto.h"
 #include "im/answer.h"
 #include "im/refusal.h"
-#include "node/node.h"
+#include "node/admit.h"
 
 /* ---- send ------------------------------------------------------------------------------------ */
 
@@ -17,6 +17,7 @@ static void message_fill_send(struct wk_api_call *a, struct wkim_reply *r)
      * that never reached its slot returns them. */
     if (a->call.code != WKIM_OK)
         im_send_call_refused(a->node->im, &a->call);
+    r->refusal = a->refusal;
     wk_buf_fini(&r->bytes);
     r->bytes = a->text;
     a->text = (struct wk_buf)WK_BUF_INIT;
@@ -221,7 +222,8 @@ static int message_check_frame(const struct wkim_node *n, const struct wk_record
                      r->payload.n, fits);
 }
 
-static int message_start_send(struct wkim_node *n, wkim_send s, wkim_queue *q, uint64_t tag)
+static int message_prepare_send(struct wk_api_call **out, struct wkim_node *n, wkim_send s,
+                                wkim_queue *q, uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT, sid = WK_BUF_INIT, uids = WK_BUF_INIT, text = WK_BUF_INIT;
     char no[34];
@@ -268,16 +270,17 @@ static int message_start_send(struct wkim_node *n, wkim_send s, wkim_queue *q, u
     wk_buf_u64(&text, (uint64_t)r.message_id);
     wk_buf_bytes(&text, s.client_msg_no.p, s.client_msg_no.n);
     in.oom |= text.oom;
-    rc = wk_api_send(n, IM_SEND, slot, &in, WK_REPLY_NONE, message_fill_send, wk_buf_slice(&text),
-                     q, tag);
+    rc = wk_api_prepare(out, n, IM_SEND, slot, &in, wk_buf_slice(&text), q, tag);
     wk_buf_fini(&sid);
     wk_buf_fini(&uids);
     wk_buf_fini(&text);
     return rc;
 }
 
-int wkim_message_send(wkim_node *n, const wkim_send *given, wkim_queue *q, uint64_t tag)
+static int message_send(wkim_node *n, const wkim_send *given, bool http, wkim_queue *q,
+                        uint64_t tag)
 {
+    struct wk_api_call *a = NULL;
     wkim_send s;
     int rc = wk_api_started(n);
 
@@ -289,15 +292,32 @@ int wkim_message_send(wkim_node *n, const wkim_send *given, wkim_queue *q, uint6
         return rc;
     if (s.channel_type == 0 && !s.keep_type_zero)
         s.channel_type = WKIM_CHANNEL_PERSON;
-    rc = message_start_send(n, s, q, tag);
-    if (rc != WKIM_OK)
+    rc = message_prepare_send(&a, n, s, q, tag);
+    if (!a) {
         im_send_refused(n->im, &(struct im_refused){ .code = rc,
                                                      .uid = s.from_uid,
                                                      .channel_id = s.channel_id,
                                                      .channel_type = s.channel_type,
                                                      .client_msg_no = s.client_msg_no,
                                                      .message_id = s.message_id });
-    return rc;
+        return rc;
+    }
+    a->fill = message_fill_send;
+    if (http && wk_stages_enabled(n) & WK_STAGES_HTTP)
+        wk_api_send_staged(a);
+    else
+        wk_call_send(n->cluster, &a->call);
+    return WKIM_OK;
+}
+
+int wkim_message_send(wkim_node *n, const wkim_send *s, wkim_queue *q, uint64_t tag)
+{
+    return message_send(n, s, false, q, tag);
+}
+
+int wk_stages_send(wkim_node *n, const wkim_send *s, wkim_queue *q, uint64_t tag)
+{
+    return message_send(n, s, true, q, tag);
 }
 
 wkim_ssize wkim_message_send_many(wkim_node *n, const wkim_send *sends, size_t n_sends,

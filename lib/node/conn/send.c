@@ -10,7 +10,7 @@
 #define SEND_POOL_MAX 4096
 #define ORDER_MS 500 /* how long a SENDACK waits for those of earlier SENDs */
 
-/* One SEND until its SENDACK: it is offered to the embedding program, it is in the slots, or its
+/* One SEND until its SENDACK: it is in the stages (node/stages.h), it is in the slots, or its
  * result is known and waits for that of an earlier SEND. */
 struct send_op {
     struct wk_call call;
@@ -407,7 +407,7 @@ static void send_follow_verdict(struct wk_conn *c, struct wk_offer *o)
                                .topic = o->shown.topic };
     /* The stop does not wait for calls that begin after it has closed the connections. */
     const bool late = c->closed && atomic_load(&c->node->stopping);
-    enum im_refusal why = late ? IM_REFUSED_PROGRAM_SILENT : o->why;
+    enum im_refusal why = late ? IM_REFUSED_STOPPING : o->why;
 
     op->message_id = wk_snowflake_next(&wk_conn_per(c)->ids, c->shard->wall_ms);
     op->message_seq = 0;
@@ -429,13 +429,8 @@ static void send_on_verdict(struct wk_offer *o)
     struct wk_conn *c = ((struct send_op *)o->user)->conn;
 
     c->refs++;
-    while (!wk_list_empty(&c->offers)) {
-        o = WK_CONTAINER(c->offers.next, struct wk_offer, in_conn);
-        if (!o->decided)
-            break;
-        wk_list_remove(&o->in_conn);
+    while ((o = wk_lane_take(&c->offers)))
         send_follow_verdict(c, o);
-    }
     wk_conn_unref(c);
 }
 
@@ -457,14 +452,14 @@ static enum im_refusal send_offer(struct wk_conn *c, struct send_op *op, const s
     op->stream_no = s->stream_no.n ? wk_blob_copy(s->stream_no.p, s->stream_no.n) : NULL;
     if (s->stream_no.n && !op->stream_no)
         return IM_REFUSED_MEMORY;
-    const enum im_refusal why = wk_offer_make(&o, c->node->admit_send, wk_conn_per(c), &what);
+    const struct wk_sender sender = { .stages = WK_STAGES_CLIENT, .device_level = c->im.level };
+    const enum im_refusal why = wk_lane_offer(&o, &c->offers, wk_conn_per(c), &what, sender);
     if (why != IM_PERMITTED) {
         wk_blob_unref(op->stream_no);
         return why;
     }
     o->done = send_on_verdict;
     o->user = op;
-    wk_list_push(&c->offers, &o->in_conn);
     send_op_put(c, op, ack, o->bytes + s->stream_no.n);
     return IM_PERMITTED;
 }
@@ -494,8 +489,10 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
     op->called = false;
     op->known = false;
     op->read_us = c->last_in_us;
-    why = c->node->admit_send ? send_offer(c, op, s, flags, plain, ack)
-                              : send_make_call(c, op, s, flags, plain, id);
+    /* After the last stage was disabled, a SEND still queues behind those that are in a stage. */
+    why = wk_stages_enabled(c->node) || !wk_list_empty(&c->offers)
+              ? send_offer(c, op, s, flags, plain, ack)
+              : send_make_call(c, op, s, flags, plain, id);
     if (why != IM_PERMITTED) {
         send_op_free(ns, op);
         send_refuse(c, s, ack, id, why);

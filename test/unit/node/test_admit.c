@@ -1,5 +1,6 @@
 /* Logins and SENDs that are offered to the embedding program. */
 #include "node_test.h"
+#include "node/stages.h"
 #include "oom.h"
 
 static struct test_node t;
@@ -10,6 +11,10 @@ static struct client ann, bob;
 static void admit(wkim_node *n)
 {
     assert_int_equal(wkim_node_admit(n, options.on_offer ? NULL : offers, &options), WKIM_OK);
+    for (enum wk_send_stage s = WK_SEND_STAGE_PLUGINS; s < WK_SEND_STAGES; s++) {
+        const wkim_admit_options o = { .size = sizeof(o), .timeout_ms = 600000, .tag = s };
+        assert_int_equal(wk_stage_install(n, s, offers, &o, 0), WKIM_OK);
+    }
 }
 
 static void start(wkim_admit_options o)
@@ -237,6 +242,85 @@ static void a_callback_may_answer_at_once(void **state)
     }
 }
 
+static wkim_reply *offered_to(enum wk_send_stage stage, const char *payload)
+{
+    wkim_reply *r = take_reply(offers);
+
+    assert_int_equal(wkim_reply_tag(r), stage);
+    assert_text(wkim_reply_offer(r)->payload, payload);
+    return r;
+}
+
+static void start_all_stages(void)
+{
+    start((wkim_admit_options){ .kinds = WKIM_ADMIT_SEND });
+    wk_stage_enable(t.n, WK_SEND_STAGE_PLUGINS, true);
+    wk_stage_enable(t.n, WK_SEND_STAGE_WEBHOOK, true);
+}
+
+static void stages_run_in_turn_and_keep_the_order(void **state)
+{
+    (void)state;
+    start_all_stages();
+    wkim_reply *first = offered_send(1);
+    wkim_admit_replace(offered_send(2), text("a"));
+    wkim_admit_replace(offered_to(WK_SEND_STAGE_PLUGINS, "a"), text("b"));
+    wkim_admit_accept(offered_to(WK_SEND_STAGE_WEBHOOK, "b"));
+    wkim_admit_replace(first, text("c"));
+    wk_stage_fail(offered_to(WK_SEND_STAGE_PLUGINS, "c"), true);
+    wkim_admit_replace(offered_to(WK_SEND_STAGE_WEBHOOK, "c"), text("d"));
+    bob_gets("n1", "d");
+    bob_gets("n2", "b");
+    ann_gets(WKIM_PACKET_SENDACK, WKIM_REASON_SUCCESS);
+    ann_gets(WKIM_PACKET_SENDACK, WKIM_REASON_SUCCESS);
+
+    wkim_admit_replace(offered_send(3), text("e"));
+    wkim_admit_refuse(offered_to(WK_SEND_STAGE_PLUGINS, "e"), 25);
+    ann_gets(WKIM_PACKET_SENDACK, 25);
+    assert_int_not_equal(wkim_queue_next(offers, &first, 0), WKIM_OK);
+}
+
+static void disabling_the_last_stage_keeps_the_order(void **state)
+{
+    const wkim_packet ping = { .size = sizeof(ping), .type = WKIM_PACKET_PING };
+
+    (void)state;
+    start((wkim_admit_options){ .kinds = WKIM_ADMIT_SEND });
+    wkim_reply *first = offered_send(1);
+    wk_stage_enable(t.n, WK_SEND_STAGE_PROGRAM, false);
+    assert_int_equal(client_send(&ann, "bob", 2), WKIM_OK);
+    assert_int_equal(client_put(&ann, &ping), WKIM_OK);
+    client_expect(&ann, WKIM_PACKET_PONG);
+    wkim_admit_replace(first, text("a"));
+    bob_gets("n1", "a");
+    client_expect(&bob, WKIM_PACKET_RECV);
+    assert_text(bob.p.client_msg_no, "n2");
+}
+
+static void http_sends_pass_only_the_webhook_and_end_with_the_node(void **state)
+{
+    wkim_send s = { .size = sizeof(s), .from_uid = text("ann"), .channel_id = text("bob"),
+                    .client_msg_no = text("http"), .payload = text("a") };
+
+    (void)state;
+    start_all_stages();
+    assert_int_equal(wk_stages_send(t.n, &s, NULL, 0), WKIM_OK);
+    wkim_admit_replace(offered_to(WK_SEND_STAGE_WEBHOOK, "a"), text("b"));
+    bob_gets("http", "b");
+    s.client_msg_no = text("library");
+    assert_int_equal(wkim_message_send(t.n, &s, NULL, 0), WKIM_OK);
+    bob_gets("library", "a");
+
+    assert_int_equal(wk_stages_send(t.n, &s, offers, 0), WKIM_OK);
+    wkim_reply *held = offered_to(WK_SEND_STAGE_WEBHOOK, "a");
+    (void)wkim_node_stop(t.n, 1000);
+    wkim_reply *sent = take_reply(offers);
+    assert_int_equal(wkim_reply_reason(sent), WKIM_REASON_SYSTEM_ERROR);
+    assert_non_null(strstr(wk_stages_refusal(sent), "stopped"));
+    wkim_reply_free(sent);
+    assert_int_equal(wkim_admit_accept(held), WKIM_ETIMEOUT);
+}
+
 int main(void)
 {
 #define TEST(name, state) cmocka_unit_test_prestate_setup_teardown(name, NULL, teardown, state)
@@ -248,6 +332,9 @@ int main(void)
         TEST(neither_a_wrong_answer_nor_a_flood_gets_past_the_program, NULL),
         TEST(offers_outlive_the_node, NULL),
         TEST(a_callback_may_answer_at_once, NULL),
+        TEST(stages_run_in_turn_and_keep_the_order, NULL),
+        TEST(disabling_the_last_stage_keeps_the_order, NULL),
+        TEST(http_sends_pass_only_the_webhook_and_end_with_the_node, NULL),
     };
 
     oom_install();

@@ -1,0 +1,163 @@
+/* Sends of the HTTP API on their way through the stages (node/stages.h).  They wait on the shard of
+ * their slot, in one lane per channel, so a slow verdict delays only its own channel. */
+#include <string.h>
+
+#include "node/admit.h"
+#include "node/reply.h"
+
+struct lane {
+    struct wk_map_entry entry;
+    struct wk_list offers;
+    uint8_t key[];
+};
+
+struct staged_send {
+    struct wk_post post;
+    struct wk_api_call *api;
+    struct lane *lane;
+    struct im_send_head head; /* this and the record borrow from the call's request */
+    struct wk_record record;
+};
+
+const char *wk_stages_refusal(const wkim_reply *sent)
+{
+    return sent->refusal;
+}
+
+static void staged_refuse(struct wk_api_call *a, enum im_refusal why, uint8_t reason)
+{
+    const struct im_refused refused = { .why = why, .reason = reason };
+
+    a->refusal = im_refused_cause(&refused);
+    a->call.code = WKIM_EDENIED;
+    a->call.cause = (uint16_t)why;
+    a->call.reason = im_refused_reason(&refused);
+    a->call.done(&a->call);
+}
+
+/* The channel's lane, created if necessary; NULL without memory. */
+static struct lane *staged_open_lane(struct wk_node_shard *ns, const struct wk_record *r)
+{
+    wk_buf_clear(&ns->scratch);
+    im_channel_key_encode(&ns->scratch, r->channel_type, r->channel_id);
+    if (ns->scratch.oom)
+        return NULL;
+    const wkim_slice key = wk_buf_slice(&ns->scratch);
+    struct wk_map_entry *found = wk_map_get(&ns->send_lanes, key);
+    if (found)
+        return WK_CONTAINER(found, struct lane, entry);
+    struct lane *lane = wk_calloc(1, sizeof(*lane) + key.n);
+    if (!lane)
+        return NULL;
+    wk_list_init(&lane->offers);
+    memcpy(lane->key, key.p, key.n);
+    if (wk_map_put(&ns->send_lanes, &lane->entry, wk_slice(lane->key, key.n)) == WKIM_OK)
+        return lane;
+    wk_free(lane);
+    return NULL;
+}
+
+static void staged_drop_empty_lane(struct wk_node_shard *ns, struct lane *lane)
+{
+    if (!lane || !wk_list_empty(&lane->offers))
+        return;
+    wk_map_remove(&ns->send_lanes, &lane->entry);
+    wk_free(lane);
+}
+
+static enum im_refusal staged_set_payload(struct wk_node_shard *ns, struct staged_send *s,
+                                          wkim_slice payload)
+{
+    if (wk_slice_eq(payload, s->record.payload))
+        return IM_PERMITTED;
+    s->record.payload = payload;
+    if (!wk_node_recv_fits(ns->node, &s->record, s->record.channel_id))
+        return IM_REFUSED_RECV_LONG;
+    wk_buf_clear(&ns->scratch);
+    im_send_encode(&ns->scratch, &s->head, &s->record);
+    struct wk_blob *in = ns->scratch.oom ? NULL : wk_blob_copy(ns->scratch.p, ns->scratch.n);
+    if (!in)
+        return IM_REFUSED_MEMORY;
+    wk_blob_unref(s->api->call.in);
+    s->api->call.in = in;
+    return IM_PERMITTED;
+}
+
+static void staged_on_verdict(struct wk_offer *o)
+{
+    struct wk_node_shard *ns = o->shard->user;
+    struct lane *lane = ((struct staged_send *)o->user)->lane;
+
+    while ((o = wk_lane_take(&lane->offers))) {
+        struct staged_send *s = o->user;
+        enum im_refusal why = ns->offers_stopped ? IM_REFUSED_STOPPING : o->why;
+
+        if (why == IM_PERMITTED)
+            why = staged_set_payload(ns, s,
+                                     o->payload ? wk_blob_slice(o->payload) : o->shown.payload);
+        if (why == IM_PERMITTED)
+            wk_call_send(ns->node->cluster, &s->api->call);
+        else
+            staged_refuse(s->api, why, o->reason);
+        wk_offer_unref(o);
+        wk_free(s);
+    }
+    staged_drop_empty_lane(ns, lane);
+}
+
+static enum im_refusal staged_offer(struct wk_node_shard *ns, struct staged_send *s)
+{
+    struct wk_record *r = &s->record;
+    struct wk_offer *o = NULL;
+
+    if (im_send_decode(&s->head, wk_blob_slice(s->api->call.in)) != WKIM_OK ||
+        wk_record_decode(r, s->head.record) != WKIM_OK)
+        return IM_REFUSED_MALFORMED;
+    s->lane = staged_open_lane(ns, r);
+    if (!s->lane)
+        return IM_REFUSED_MEMORY;
+    const wkim_offer what = { .size = sizeof(what),
+                              .kind = WKIM_ADMIT_SEND,
+                              .uid = r->from_uid,
+                              .device_id = s->head.device_id,
+                              .channel_type = r->channel_type,
+                              .flags = r->flags,
+                              .setting = r->setting,
+                              .expire_s = r->expire_s,
+                              .channel_id = r->channel_id,
+                              .client_msg_no = r->client_msg_no,
+                              .topic = r->topic,
+                              .payload = r->payload };
+    const struct wk_sender sender = { .stages = WK_STAGES_HTTP };
+    const enum im_refusal why = wk_lane_offer(&o, &s->lane->offers, ns, &what, sender);
+    if (why == IM_PERMITTED) {
+        o->done = staged_on_verdict;
+        o->user = s;
+    }
+    return why;
+}
+
+static void staged_arrive(struct wk_shard *shard, struct wk_post *p)
+{
+    struct staged_send *s = WK_CONTAINER(p, struct staged_send, post);
+    const enum im_refusal why = staged_offer(shard->user, s);
+
+    if (why == IM_PERMITTED)
+        return;
+    staged_drop_empty_lane(shard->user, s->lane);
+    staged_refuse(s->api, why, 0);
+    wk_free(s);
+}
+
+void wk_api_send_staged(struct wk_api_call *a)
+{
+    struct staged_send *s = wk_calloc(1, sizeof(*s));
+
+    if (!s) {
+        staged_refuse(a, IM_REFUSED_MEMORY, 0);
+        return;
+    }
+    s->api = a;
+    s->post.run = staged_arrive;
+    wk_shard_post(wk_cluster_shard_of(a->node->cluster, a->call.slot), &s->post);
+}

@@ -10,7 +10,7 @@ etcd-program:
 	  dpkg-deb -x etcd-server_*.deb .; }
 
 registry-etcd: etcd-program
-registry-kubernetes: kubernetes-tools
+registry-kubernetes: etcd-program kubernetes-tools
 registry-zookeeper:
 	$(call install_deps,libzookeeper-java libzookeeper-mt-dev $(if $(shell command -v java),,default-jre-headless))
 

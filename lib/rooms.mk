@@ -5,9 +5,9 @@
 ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
 	im im/channel im/owner im/records im/user im/conversation im/command im/message im/event im/history im/holder im/import im/search im/machine \
 	hook node node/conn node/api node/offline net listen sim sim/api \
-	config/load outbound registry http http/api http/auth http/manager http/metrics service
+	jwt config/load outbound registry http http/api http/auth http/manager http/metrics service
 # Only wkim_service and wkim_config_load need these; they are a member of their own in libwkim.a.
-SERVICE_ROOMS := config/load outbound registry http service
+SERVICE_ROOMS := jwt config/load outbound registry http service
 
 LAYER_base    := 0
 LAYER_net     := 0
@@ -50,7 +50,8 @@ LAYER_node/offline := 13
 LAYER_sim       := 4
 LAYER_sim/api   := 14
 LAYER_listen    := 14
-LAYER_config/load := 2
+LAYER_jwt := 5
+LAYER_config/load := 6
 LAYER_outbound := 15
 LAYER_registry := 16
 LAYER_http     := 16
@@ -99,12 +100,13 @@ USES_node/api  := base crypto shard proto store cluster im im/event im/import im
 USES_node/offline := base wal store cluster backup im im/channel im/records node
 USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim
-USES_config/load := base config net
+USES_jwt := base im
+USES_config/load := jwt base config net
 # HTTP and the outbound transports reach the node through the public API only.
 USES_outbound := base link
 USES_registry := base crypto outbound
-USES_http     := base net config/load outbound
-USES_service  := base net config node outbound registry http
+USES_http     := jwt base net config/load outbound
+USES_service  := jwt base net config node outbound registry http
 
 # Third-party headers a room may include, beside libc and pthread (shell patterns).
 # Intrinsics stand behind a run-time check of the processor.
@@ -121,6 +123,7 @@ THIRD_node/offline := ftw.h sys/sendfile.h
 THIRD_loop  := event2/*
 THIRD_listen := event2/* openssl/* libwebsockets.h zlib.h
 THIRD_link  := openssl/*
+THIRD_jwt := cjose/* openssl/* jansson.h
 THIRD_config/load := yaml.h openssl/*
 THIRD_outbound := curl/* event2/* nghttp2/* openssl/* protobuf-c/* *.pb-c.h jansson.h
 THIRD_registry := jansson.h zookeeper/*

@@ -68,6 +68,11 @@ jwt:
   #secret: change-me              # default: made at the first start, kept in <rootDir>/jwt.secret
   expire: 30d
   #issuer: wukongim
+clientJwt:                        # clients may sign in with a JWT (docs/sign-in.md)
+  #keys: ["2026:ES256:public.pem"] # id:algorithm:file; implies tokenAuthOn
+  #issuer: https://example.com    # required iss
+  #audience: chat                 # required aud
+  closeOnExpiry: false            # close a connection when its token expires
 
 # ---- logs -------------------------------------------------------------------------------------
 logger:

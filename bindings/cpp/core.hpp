@@ -756,6 +756,13 @@ public:
     {
         return call<Done>(wkim_user_token_set, uid, token, device, level);
     }
+    // The same, but logins with the token are refused once `lifetime` has passed.
+    Call<> set_expiring_token(std::string_view uid, std::string_view token,
+                              std::chrono::duration<uint32_t> lifetime,
+                              uint8_t device = WKIM_DEVICE_APP, uint8_t level = WKIM_DEVICE_SLAVE)
+    {
+        return call<Done>(wkim_user_token_set_expiring, uid, token, device, level, lifetime.count());
+    }
     // Ends the connections of a user, however they were let in, and takes the tokens away.
     Call<> kick(std::string_view uid, int device = -1)
     {

@@ -111,3 +111,16 @@ func (n *Node) disconnect(ctx context.Context, c Connection, silent bool) error 
 			a.queue, a.tag)
 	})
 }
+
+// SetExpiringToken is SetToken, or with master SetMasterToken, for a token that is refused after
+// that many seconds. With 0 it never expires.
+func (n *Node) SetExpiringToken(ctx context.Context, uid, token string, device uint8, master bool, seconds uint32) error {
+	level := C.uint8_t(C.WKIM_DEVICE_SLAVE)
+	if master {
+		level = C.WKIM_DEVICE_MASTER
+	}
+	return n.exec(ctx, func(a *arguments) C.int {
+		return C.wkim_user_token_set_expiring(n.c, a.text(uid), a.text(token), C.uint8_t(device), level,
+			C.uint32_t(seconds), a.queue, a.tag)
+	})
+}

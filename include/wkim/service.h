@@ -61,11 +61,11 @@ WKIM_API int wkim_service_start(wkim_service *s, int timeout_ms);
  * free it. */
 WKIM_API wkim_node *wkim_service_node(const wkim_service *s);
 /* Reads the certificates again and, unless cfg is NULL, applies its keys that can change at run
- * time: those of wkim_config_is_live, logger.level, auth.users and jwt.*.  The log names each
- * changed key, as config_changed or config_change_needs_restart.  WKIM_ECONFIG, and no key changes,
- * if cfg is invalid or would remove managerToken.  If a certificate cannot be read, the old one
- * stays in use and the log says certificate_not_reloaded; with cfg NULL that error is also
- * returned. */
+ * time: those of wkim_config_is_live, logger.level, auth.users, jwt.* and clientJwt.keys (whose
+ * files are read again), .issuer and .audience.  The log names each changed key, as config_changed
+ * or config_change_needs_restart.  WKIM_ECONFIG, and no key changes, if cfg is invalid or would
+ * remove managerToken.  If a certificate cannot be read, the old one stays in use and the log says
+ * certificate_not_reloaded; with cfg NULL that error is also returned. */
 WKIM_API int wkim_service_reload(wkim_service *s, const wkim_config *cfg);
 /* Closes the ports, finishes HTTP requests under way and stops the node within timeout_ms, as
  * wkim_node_stop does.  May be repeated.  A stopped service does not start again. */

@@ -28,7 +28,7 @@ enum form {
      K(DELETED) | K(SENT) | EVENT_ROWS)
 #define OF_SOMEBODY \
     (K(USER) | K(DEVICE) | K(MEMBER) | K(CONVERSATION) | K(SYSTEM_UID) | K(PLUGIN_USER) | \
-     K(SENT) | USER_ROWS)
+     K(SENT) | USER_ROWS | K(REVOCATION))
 #define TIMED (K(USER) | K(DEVICE) | K(CHANNEL) | K(MEMBER) | K(CONVERSATION) | K(PLUGIN_USER))
 
 static const struct field {
@@ -47,7 +47,7 @@ static const struct field {
 #define CHANNEL_FIELDS 2
     FIELD("list", K(MEMBER), LIST, list),
     FIELD("uid", OF_SOMEBODY, TEXT, uid),
-    FIELD("flag", K(DEVICE), U64, device_flag),
+    FIELD("flag", K(DEVICE) | K(REVOCATION), U64, device_flag),
     FIELD("level", K(DEVICE), U8, level),
     FIELD("token", K(DEVICE), TEXT, token),
     FIELD("ban", K(CHANNEL), BOOL, ban),
@@ -79,6 +79,9 @@ static const struct field {
     FIELD("key", K(RECORD), TEXT, key),
     FIELD("version", K(RECORD), U64, version),
     FIELD("value", EVENT_ROWS | USER_ROWS | K(RECORD), BASE64, value),
+    FIELD("revoked_ms", K(REVOCATION), U64, updated_ms),
+    OPTIONAL(all_devices, K(REVOCATION), BOOL),
+    OPTIONAL(expires_ms, K(DEVICE), U64),
     OPTIONAL(implicit, K(CHANNEL), BOOL),
     OPTIONAL(member_id, K(MEMBER), U64),
     OPTIONAL(join_seq, K(MEMBER) | K(CONVERSATION), U64),
@@ -105,7 +108,7 @@ static const char *const names[WK_ITEM_KINDS] = {
     "user",         "device",     "channel", "member",      "log",  "message", "orphan",
     "conversation", "system_uid", "plugin",  "plugin_user", "event", "channel_state",
     "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left",
-    "record"
+    "record", "revocation"
 };
 /* By enum wk_list_kind. */
 static const char *const lists[] = { "", "subscriber", "allow", "deny", "source" };

@@ -27,6 +27,7 @@ enum wk_item_kind {
     WK_ITEM_COMMANDS_HANDED,
     WK_ITEM_CONVERSATIONS_LEFT,
     WK_ITEM_RECORD,        /* of the application: partition, key, value, version */
+    WK_ITEM_REVOCATION,    /* of JWTs: uid, device_flag or all_devices, updated_ms */
     WK_ITEM_KINDS
 };
 
@@ -44,7 +45,7 @@ struct wk_item {
     bool conversations;    /* channel state: the conversations of its receivers were made */
     /* Conversation: it is hidden if deleted_seq is above 0, unless one of these says otherwise. */
     bool hidden, shown;
-    bool activated;
+    bool activated, all_devices;
     uint8_t keep_set;      /* enum wk_keep_bits of the store */
     uint32_t expire_s, client_seq;
     uint64_t first_seq, join_seq, unread_shift, member_id, members_version, subscribers;
@@ -53,7 +54,7 @@ struct wk_item {
     int64_t message_id;
     uint64_t channel_hash, device_flag;
     uint64_t seq, last_seq, term, read_seq, deleted_seq;
-    uint64_t created_ms, updated_ms, timestamp_ms;
+    uint64_t created_ms, updated_ms, timestamp_ms, expires_ms;
     wkim_slice channel_id; /* as stored */
     wkim_slice uid, from_uid, token, client_msg_no, topic, payload, plugin_no, stream_no;
     wkim_slice key, value; /* of a stored row; key: what follows the channel */

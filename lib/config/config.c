@@ -517,11 +517,15 @@ int wkim_config_add(wkim_config *c, const char *key, const char *item, int sourc
     return config_change(c, key, item, true, source, where, wk_error_last());
 }
 
-/* A load test logs in without tokens, whatever tokenAuthOn says. */
-static bool config_token_auth_forced(const wkim_config *c, int i)
+/* Whatever tokenAuthOn says, a load test logs in without tokens (0), and JWT keys require them (1).
+ * -1: the key has its own value. */
+static int config_forced(const wkim_config *c, int i)
 {
-    return strcmp(wk_config_keys[i].name, "tokenAuthOn") == 0 &&
-           c->entries[wk_config_find("stress", NULL)].num != 0;
+    if (strcmp(wk_config_keys[i].name, "tokenAuthOn") != 0)
+        return -1;
+    if (c->entries[wk_config_find("stress", NULL)].num)
+        return 0;
+    return c->entries[wk_config_find("clientJwt.keys", NULL)].n_items ? 1 : -1;
 }
 
 const char *wkim_config_get(const wkim_config *c, const char *key)
@@ -530,14 +534,16 @@ const char *wkim_config_get(const wkim_config *c, const char *key)
 
     if (i < 0)
         return NULL;
-    return config_token_auth_forced(c, i) ? "false" : config_value(c, i);
+    const int forced = config_forced(c, i);
+    return forced < 0 ? config_value(c, i) : forced ? "true" : "false";
 }
 
 int64_t wkim_config_int(const wkim_config *c, const char *key)
 {
     int i = c && key ? wk_config_find(key, NULL) : -1;
 
-    return i < 0 || config_token_auth_forced(c, i) ? 0 : c->entries[i].num;
+    const int forced = i < 0 ? 0 : config_forced(c, i);
+    return forced < 0 ? c->entries[i].num : forced;
 }
 
 size_t wkim_config_list(const wkim_config *c, const char *key, size_t at, const char **item)

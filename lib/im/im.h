@@ -138,6 +138,7 @@ struct im_options {
     uint64_t tag_expire_ms;     /* a receiver list that was not sent to for this long is freed */
     wkim_slice manager_uid, visitor_suffix; /* borrowed for the life of im */
     struct im_secret *manager_token;        /* likewise; NULL: there is none */
+    const struct im_verifier *verifier;     /* likewise; NULL: only stored tokens count */
     wkim_slice online_cmd_channel_id;
     /* Events on messages: what the node holds in memory, deltas per message, when idle ones
      * leave. */

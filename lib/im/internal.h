@@ -50,6 +50,7 @@ enum im_table {
     IM_TABLE_RECORD = 101, /* by partition and key: the application's records (records/) */
     IM_TABLE_RECORD_VERSION = 102, /* one row: the highest version of a record so far */
     IM_TABLE_SECRETS = 103,        /* one row: what the nodes share (records/secrets.c) */
+    IM_TABLE_REVOKED = 110,        /* by flag and uid: time of the last sign-out (revoke.c) */
     IM_TABLE_PENDING = 200 /* + enum im_pending, by id: webhooks but the first three */
 };
 
@@ -372,6 +373,7 @@ int im_pending_find(struct im *im, enum im_pending what, uint32_t slot, uint64_t
 /* round.c: rows that a command both reads and writes.  value: borrowed until the next put. */
 enum im_round_kind {
     IM_ROUND_LEFT = 1,
+    IM_ROUND_REVOKED,
     IM_ROUND_DEVICE,
     IM_ROUND_PRESENT,
     IM_ROUND_EFFECTS,

@@ -58,6 +58,8 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->encrypt = !wkim_config_int(cfg, "disableEncryption");
     s->allow_json = !wkim_config_int(cfg, "disableJSONRPC");
     s->token_auth = wkim_config_int(cfg, "tokenAuthOn");
+    s->client_jwt = wkim_config_list(cfg, "clientJwt.keys", 0, NULL) > 0;
+    s->close_on_expiry = wkim_config_int(cfg, "clientJwt.closeOnExpiry");
     s->version_max =
         (uint8_t)(node_number(cfg, "proto.maxVersion") == 6 ? 6 : WK_PROTO_VERSION_DEFAULT);
     s->connect_ms = node_number(cfg, "limits.loginTimeout");
@@ -99,6 +101,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     n->set.client_memory = node_client_memory(cfg) / n->n_shards;
     n->data_dir = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
     n->manager_uid = node_copy_text(cfg, "managerUID");
+    wk_node_verifier_init(n);
     n->manager_token =
         (struct im_secret){ PTHREAD_MUTEX_INITIALIZER, node_copy_text(cfg, "managerToken") };
     n->visitor_suffix = node_copy_text(cfg, "customerService.visitorsSuffix");
@@ -279,6 +282,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .conversations_max = node_number(n->cfg, "conversation.userMaxCount"),
         .manager_uid = wk_str(n->manager_uid),
         .manager_token = &n->manager_token,
+        .verifier = &n->verifier.front,
         .visitor_suffix = wkim_config_int(n->cfg, "customerService.visitorsOn")
                               ? wk_str(n->visitor_suffix)
                               : wk_slice(NULL, 0),
@@ -620,6 +624,7 @@ void wkim_node_free(wkim_node *n)
     wk_free(n->data_dir);
     wk_free(n->manager_uid);
     wk_free(n->manager_token.text);
+    im_verifier_free(n->verifier.current);
     wk_free(n->visitor_suffix);
     wk_free(n->online_cmd);
     wk_free(n->shards);
@@ -638,6 +643,8 @@ int wkim_node_new(wkim_node **out, const wkim_config *cfg)
 
 int wkim_node_start(wkim_node *n)
 {
+    if (n && n->set.client_jwt && !n->verifier.current)
+        return wk_refuse(WKIM_ECONFIG, "clientJwt.keys needs a service (wkim/service.h)");
     wkim_error *err = wk_error_begin();
     const int rc = n && !n->world ? wk_mark_check_import(n->data_dir, err) : WKIM_OK;
 

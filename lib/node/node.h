@@ -14,6 +14,7 @@
 #include "loop/loop.h"
 #include "im/im.h"
 #include "node/stages.h"
+#include "node/verifier.h"
 #include "session/sealer.h"
 #include "session/session.h"
 
@@ -189,7 +190,7 @@ struct wk_node_shard {
 #define WK_TURN_BYTES 2048 /* of a stranger or a visitor at a time: it may be 1000 requests */
 
 struct wk_node_settings {
-    bool encrypt, allow_json, token_auth;
+    bool encrypt, allow_json, token_auth, client_jwt, close_on_expiry;
     uint8_t version_max;
     uint64_t connect_ms, auth_ms, unacked_max;
     uint64_t unacked_burst;        /* in place of unacked_max while all of them are young */
@@ -243,6 +244,7 @@ struct wkim_node {
     struct wkim_config *cfg;       /* our copy of what im borrows from */
     char *data_dir;
     struct im_secret manager_token;
+    struct wk_node_verifier verifier;
     char *manager_uid, *visitor_suffix, *online_cmd;
     struct wk_log log;
     struct wk_events_target log_lines; /* of wkim_node_set_log_queue */

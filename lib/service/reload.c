@@ -5,11 +5,14 @@
 #include "base/error.h"
 #include "config/config.h"
 #include "http/http.h"
+#include "jwt/clients.h"
+#include "node/verifier.h"
 #include "node/links.h"
 
 /* Keys that take effect at once, beside those of the node. */
-static const char *const live[] = { "logger.level", "auth.users", "jwt.secret", "jwt.expire",
-                                    "jwt.issuer" };
+static const char *const live[] = { "logger.level",     "auth.users",        "jwt.secret",
+                                    "jwt.expire",       "jwt.issuer",        "clientJwt.keys",
+                                    "clientJwt.issuer", "clientJwt.audience" };
 
 /* A reload can change the join token, but neither introduce nor remove it. */
 static bool reload_has_join_token(const struct wkim_service *s, const wkim_config *fresh)
@@ -66,7 +69,7 @@ static int reload_changes(struct wkim_service *s, const wkim_config *fresh, int 
     return changed;
 }
 
-int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
+static int reload_keys(struct wkim_service *s, const wkim_config *cfg)
 {
     const char *key;
     int rc = wk_http_reload(s->http, cfg);
@@ -80,6 +83,24 @@ int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
     for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
         if (wkim_config_is_live(key))
             rc = wkim_node_configure(s->node, key, wkim_config_get(cfg, key));
+    return rc;
+}
+
+/* The JWT key files are read even if no key has changed: their content may have. */
+int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
+{
+    struct im_verifier *verifier;
+    int rc = wk_jwt_clients_load(&verifier, cfg);
+
+    if (verifier && !wkim_config_int(s->config, "tokenAuthOn"))
+        rc = wk_refuse(WKIM_ECONFIG,
+                       "clientJwt.keys switches tokenAuthOn on, which needs a restart");
+    if (rc == WKIM_OK && (cfg == s->reloaded || reload_changes(s, cfg, 0)))
+        rc = reload_keys(s, cfg);
+    if (rc == WKIM_OK)
+        wk_node_verifier_set(s->node, verifier);
+    else
+        im_verifier_free(verifier);
     return rc;
 }
 
@@ -111,7 +132,7 @@ static int reload_config(struct wkim_service *s, const wkim_config *fresh)
                          "managerToken is gone: set it again, or restart to run without one");
     if (wk_config_clone(&copy, fresh) != WKIM_OK)
         return wk_refuse(WKIM_ENOMEM, "out of memory");
-    const int rc = reload_changes(s, fresh, 0) ? wk_reload_apply(s, fresh) : WKIM_OK;
+    const int rc = wk_reload_apply(s, fresh);
 
     if (rc != WKIM_OK) {
         wkim_config_free(copy);

@@ -13,6 +13,7 @@
 #include "base/sized.h"
 #include "config/config.h"
 #include "http/http.h"
+#include "jwt/clients.h"
 #include "net/net.h"
 #include "node/node.h"
 #include "outbound/out.h"
@@ -119,6 +120,10 @@ static int service_prepare_node(wkim_service *s)
     if (service_make_folder(s, "rootDir") != WKIM_OK ||
         service_make_folder(s, "dataDir") != WKIM_OK)
         return WKIM_EIO;
+    struct im_verifier *verifier;
+    if ((rc = wk_jwt_clients_load(&verifier, s->config)) != WKIM_OK)
+        return rc;
+    wk_node_verifier_set(s->node, verifier);
     wk_banner_files(s);
     return service_bind_listeners(s);
 }

@@ -1,8 +1,9 @@
-/* devices: uid | u8 flag -> u8 format | u8 level | varint created_ms, updated_ms | str token */
+/* devices: uid | u8 flag -> u8 format | u8 level | varint created_ms, updated_ms | str token
+ * Format 2, written only for a token that expires, adds: varint expires_ms */
 #include "store/txn.h"
 #include "store/browse.h"
 
-#define FORMAT 1
+#define FORMAT 2
 
 static void device_key(struct wk_key *k, uint32_t slot, wkim_slice uid, uint8_t flag)
 {
@@ -16,12 +17,14 @@ void wk_device_put(struct wk_txn *t, uint32_t slot, wkim_slice uid, const struct
     struct wk_key k;
 
     device_key(&k, slot, uid, row->flag);
-    struct wk_buf *b = wk_txn_put_begin(t, WK_COLUMN_METADATA, &k, row->token.n + 40);
-    wk_buf_u8(b, FORMAT);
+    struct wk_buf *b = wk_txn_put_begin(t, WK_COLUMN_METADATA, &k, row->token.n + 50);
+    wk_buf_u8(b, row->expires_ms ? FORMAT : 1);
     wk_buf_u8(b, row->level);
     wk_buf_varint(b, row->created_ms);
     wk_buf_varint(b, row->updated_ms);
     wk_buf_str(b, row->token);
+    if (row->expires_ms)
+        wk_buf_varint(b, row->expires_ms);
     wk_txn_put_end(t);
 }
 
@@ -34,11 +37,12 @@ int wk_device_decode(struct wk_row_device *out, wkim_slice value)
 {
     struct wk_cursor c = wk_cursor(value);
 
-    (void)wk_row_format(&c, FORMAT);
+    const uint8_t format = wk_row_format(&c, FORMAT);
     out->level = wk_cursor_u8(&c);
     out->created_ms = wk_cursor_varint(&c);
     out->updated_ms = wk_cursor_varint(&c);
     out->token = wk_cursor_str(&c);
+    out->expires_ms = format >= 2 ? wk_cursor_varint(&c) : 0;
     return c.bad || wk_cursor_left(&c) != 0 ? WKIM_ECORRUPT : WKIM_OK;
 }
 

@@ -208,7 +208,12 @@ int wk_member_scan(struct wk_store *s, uint32_t slot, const struct wk_channel_ke
                    wkim_slice after, wk_member_each each, void *arg);
 
 /* ---- users ----------------------------------------------------------------------------------- */
-struct wk_row_device { uint8_t flag, level; wkim_slice token; uint64_t created_ms, updated_ms; };
+struct wk_row_device {
+    uint8_t flag, level;
+    wkim_slice token;
+    uint64_t created_ms, updated_ms;
+    uint64_t expires_ms; /* 0: never; another value needs feature level 2 */
+};
 void wk_device_put(struct wk_txn *t, uint32_t slot, wkim_slice uid,
                    const struct wk_row_device *row);
 /* token is copied into *token (cleared first); row->token is borrowed from it. */

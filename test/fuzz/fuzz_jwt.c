@@ -8,6 +8,7 @@
 #include "../../lib/http/text.c"
 
 #include "base/error.h"
+#include "forge.h"
 
 #define NOW 1700000000
 
@@ -29,18 +30,10 @@ static void set(wkim_config *cfg, const char *key, const char *value)
 /* header and claims as given, signed with the right key; owned */
 static char *sign_given(wkim_slice head, wkim_slice claims)
 {
-    const size_t room = (head.n + claims.n + MAC_BYTES) * 2 + 32;
-    char *out = malloc(room);
-    uint8_t mac[MAC_BYTES];
+    char *out = malloc(FORGE_ROOM(head.n + claims.n));
 
     WK_ASSERT(out);
-    size_t n = jwt_base64url(out, head.p, head.n);
-    out[n++] = '.';
-    n += jwt_base64url(out + n, claims.p, claims.n);
-    WK_ASSERT(jwt_sign((wkim_slice){(const uint8_t *)out, n}, wk_text_slice("secret"), mac));
-    out[n++] = '.';
-    jwt_base64url(out + n, mac, sizeof(mac));
-    return out;
+    return forge_jwt(out, head, claims, "secret");
 }
 
 static void own_token_is_taken(const struct wk_accounts *a, wkim_slice name)

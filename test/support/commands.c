@@ -273,6 +273,12 @@ static void op_token(struct commands *c, struct wk_buf *out)
     wk_buf_u64(out, c->now_ms);
 }
 
+static void op_token_expiring(struct commands *c, struct wk_buf *out)
+{
+    op_token(c, out);
+    wk_buf_u64(out, c->now_ms + roll(5000));
+}
+
 static void op_device_quit(struct commands *c, struct wk_buf *out)
 {
     put_uid(c, out);
@@ -582,6 +588,8 @@ static const struct {
             { IM_SOURCE_SET, 3, 1, op_source },
             { IM_TOKEN_SET, 3, 1, op_token },
             { IM_DEVICE_QUIT, 2, 1, op_device_quit },
+            { IM_TOKEN_SET_EXPIRING, 1, 1, op_token_expiring },
+            { IM_DEVICE_REVOKE, 1, 1, op_device_quit },
             { IM_SYSTEM_CHANGE, 1, 1, op_system },
             { IM_CONV_POSITION, 4, 1, op_position },
             { IM_CONV_ENSURE, 4, 1, op_ensure },

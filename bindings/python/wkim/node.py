@@ -276,9 +276,13 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
         """All uids that were ever given a token, in no order; they are read page by page."""
         return self._all(LIB.wkim_users, _each(LIB.wkim_reply_name, _abi._text), page_size)
 
-    async def token_set(self, uid: str, token: str, *, device_flag: int = 0, device_level: int = 0) -> None:
-        """With the configuration tokenAuthOn only clients with this token are let in as uid."""
-        await self._call(_nothing, LIB.wkim_user_token_set, put(uid), put(token), device_flag, device_level)
+    async def token_set(self, uid: str, token: str, *, device_flag: int = 0, device_level: int = 0,
+                        expire: int = 0) -> None:
+        """With the configuration tokenAuthOn only clients with this token are let in as uid.
+
+        The token is refused after `expire` seconds; 0 means never."""
+        await self._call(_nothing, LIB.wkim_user_token_set_expiring, put(uid), put(token), device_flag, device_level,
+                         expire)
 
     async def online(self, uids: Sequence[str]) -> list[Device]:
         """A device for each live connection of these users."""

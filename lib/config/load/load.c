@@ -5,6 +5,7 @@
 #include "base/folder.h"
 #include "config/config.h"
 #include "config/load/tls.h"
+#include "jwt/clients.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -120,6 +121,15 @@ static void load_check_pair(const wkim_config *cfg, const char *cert_key, const 
                         text);
 }
 
+static void load_check_jwt_keys(const wkim_config *cfg, struct wk_problems *p)
+{
+    struct im_verifier *verifier;
+
+    if (wk_jwt_clients_load(&verifier, cfg) != WKIM_OK)
+        wk_problems_add(p, 1, "%s", wkim_last_error()->text);
+    im_verifier_free(verifier);
+}
+
 int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
                      wkim_config_report_fn report, void *user)
 {
@@ -139,5 +149,6 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
     load_check_version_2(cfg, path, p);
     load_check_pair(cfg, "wssConfig.certFile", "wssConfig.keyFile", p);
     load_check_pair(cfg, "tlsConfig.certFile", "tlsConfig.keyFile", p);
+    load_check_jwt_keys(cfg, p);
     return p->errors ? wk_refuse(WKIM_ECONFIG, "%s", p->first.text) : WKIM_OK;
 }

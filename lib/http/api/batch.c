@@ -153,8 +153,9 @@ static int batch_start_token(struct wk_req *r, struct wk_http_call *c, size_t i)
     const struct wk_token_body *u = &((const struct wk_token_body *)s->users.p)[i];
 
     return wk_req_try(c, batch_on_done,
-                      wkim_user_token_set(wk_req_node(r), u->uid, u->token, u->device_flag,
-                                          u->device_level, wk_req_queue(r), WKIM_TAG(c)));
+                      wkim_user_token_set_expiring(wk_req_node(r), u->uid, u->token, u->device_flag,
+                                                   u->device_level, u->expire, wk_req_queue(r),
+                                                   WKIM_TAG(c)));
 }
 
 void wk_api_user_token_batch(struct wk_req *r)

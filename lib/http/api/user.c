@@ -28,6 +28,7 @@ const struct wk_field wk_token_fields[WK_TOKEN_FIELDS] = {
     F(wk_token_body, token, STR),
     F(wk_token_body, device_flag, U8),
     F(wk_token_body, device_level, U8),
+    WK_FIELD_WITH(struct wk_token_body, expire, U32, WK_FIELD_ADDED),
 };
 static const struct wk_field quit_fields[] = {
     F(quit_body, uid, STR),
@@ -77,8 +78,9 @@ void wk_api_user_token(struct wk_req *r)
         wk_answer_error(r, problem);
     else
         wk_req_call(&r->call, user_on_token,
-                    wkim_user_token_set(wk_req_node(r), b.uid, b.token, b.device_flag,
-                                        b.device_level, wk_req_queue(r), WKIM_TAG(&r->call)));
+                    wkim_user_token_set_expiring(wk_req_node(r), b.uid, b.token, b.device_flag,
+                                                 b.device_level, b.expire, wk_req_queue(r),
+                                                 WKIM_TAG(&r->call)));
 }
 
 static void user_on_quit(struct wk_http_call *c, const wkim_reply *reply)

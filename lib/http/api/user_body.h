@@ -7,9 +7,10 @@
 struct wk_token_body {
     wkim_slice uid, token;
     uint8_t device_flag, device_level;
+    uint32_t expire; /* seconds; 0: never */
 };
 
-#define WK_TOKEN_FIELDS 4
+#define WK_TOKEN_FIELDS 5
 extern const struct wk_field wk_token_fields[WK_TOKEN_FIELDS];
 /* What is wrong with it, NULL: nothing. */
 const char *wk_token_body_problem(const struct wk_token_body *b);

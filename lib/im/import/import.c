@@ -127,9 +127,21 @@ static int import_device(struct import *i)
     row.token = wk_cursor_str(&i->row);
     row.created_ms = wk_cursor_u64(&i->row);
     row.updated_ms = wk_cursor_u64(&i->row);
+    row.expires_ms = wk_cursor_left(&i->row) ? wk_cursor_u64(&i->row) : 0;
     if (i->row.bad || !wk_uid_fits(uid))
         return WKIM_EPROTO;
     return im_device_put(i->is, i->txn, uid, &row);
+}
+
+static int import_revocation(struct import *i)
+{
+    const wkim_slice uid = wk_cursor_str(&i->row);
+    const int flag = (int)wk_cursor_u32(&i->row);
+    const uint64_t ms = wk_cursor_u64(&i->row);
+
+    if (i->row.bad || !wk_uid_fits(uid) || flag < -1 || flag > UINT8_MAX)
+        return WKIM_EPROTO;
+    return im_revocation_put(i->is, i->txn, uid, flag, ms);
 }
 
 static int import_conversation(struct import *i)
@@ -261,6 +273,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_HANDED] = import_request,
         [IM_IMPORT_LEFT] = import_left,
         [IM_IMPORT_RECORD] = import_record,
+        [IM_IMPORT_REVOCATION] = import_revocation,
     };
     struct wk_cursor c = wk_cursor(cmd->in);
     int rc = WKIM_OK;

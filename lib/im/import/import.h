@@ -10,7 +10,8 @@ enum im_import {
                              * messages */
     IM_IMPORT_CHANNEL = 3,  /* key, flags (WKIM_CHANNEL_...), created_ms, updated_ms */
     IM_IMPORT_MEMBER = 4,   /* key, u8 list, str uid, created_ms, updated_ms, join_seq */
-    IM_IMPORT_DEVICE = 5,   /* str uid, u8 flag, u8 level, str token, created_ms, updated_ms */
+    IM_IMPORT_DEVICE = 5,   /* str uid, u8 flag, u8 level, str token, created_ms, updated_ms;
+                             * from feature level 2, expires_ms may follow */
     IM_IMPORT_CONVERSATION = 6, /* str uid, key, u8 kind, u8 bits, read_seq, deleted_seq, join_seq,
                                  * forced, created_ms, updated_ms; bits: 1 deleted, 2 activated */
     IM_IMPORT_RANGE = 7,     /* as LOG, but the conversations of a pair do not count as made */
@@ -24,7 +25,8 @@ enum im_import {
     IM_IMPORT_CHUNKS = 14,   /* request of IM_EVENT_CHUNKS */
     IM_IMPORT_HANDED = 15,   /* request of IM_CMD_HANDED */
     IM_IMPORT_LEFT = 16,     /* str uid, its row of IM_TABLE_LEFT */
-    IM_IMPORT_RECORD = 17    /* request of IM_RECORD_PUT; needs feature level 2 */
+    IM_IMPORT_RECORD = 17,   /* request of IM_RECORD_PUT; needs feature level 2 */
+    IM_IMPORT_REVOCATION = 18 /* request of IM_DEVICE_REVOKE; needs feature level 2 */
 };
 int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 #endif

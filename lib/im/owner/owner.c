@@ -197,8 +197,14 @@ static void owner_watch(struct im_owner *o)
     (void)wk_timer_arm(&o->shard->timers, &o->watch, o->asked_ms + CUT_OFF_MS);
 }
 
-static void owner_let_in(struct im_owner *o, struct im_conn *c, const uint64_t answer[2])
+static void owner_let_in(struct im_owner *o, struct im_conn *c, const struct wk_call *call)
 {
+    const uint64_t *answer = call->number, now_ms = o->shard->wall_ms;
+    struct wk_cursor more = wk_cursor(wk_buf_slice(&call->out));
+    const uint64_t expires_ms = wk_cursor_u64(&more);
+    const uint64_t left_s = expires_ms > now_ms ? (expires_ms - now_ms) / 1000 + 1 : 1;
+
+    c->token_left_s = expires_ms && left_s <= UINT32_MAX ? (uint32_t)left_s : 0;
     c->level = (uint8_t)answer[0];
     c->login_index = answer[0] >> 16;
     c->login_no = answer[1];
@@ -226,7 +232,7 @@ static void owner_login_answered(struct wk_call *call)
     }
     atomic_fetch_sub(&o->im->login_bytes, call->in->n);
     if (c && in)
-        owner_let_in(o, c, call->number);
+        owner_let_in(o, c, call);
     else if (c)
         owner_forget(c);
     owner_free_call(oc);

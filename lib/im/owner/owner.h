@@ -46,6 +46,7 @@ struct im_conn {
     bool online;                  /* the leader has let it in */
     struct im_recent *recent;     /* of its shard */
     uint32_t who;                 /* stands for the uid there */
+    uint32_t token_left_s;        /* how long its token was valid at the login; 0: no expiry */
     struct wk_map_entry entry;    /* private, as those below */
     struct owner_name *name;
     uint64_t login_no;

@@ -225,50 +225,12 @@ bool im_user_gate(struct im_slot *is, const struct im_command *cmd)
 
 /* ---- logins ---------------------------------------------------------------------------------- */
 
-static bool presence_knows(struct im_secret *secret, wkim_slice token)
-{
-    if (!secret)
-        return true;
-    pthread_mutex_lock(&secret->lock);
-    const bool knows = !*secret->text || wk_slice_eq_ct(token, wk_str(secret->text));
-    pthread_mutex_unlock(&secret->lock);
-    return knows;
-}
-
-/* *level: from the stored token. */
-static enum im_refusal presence_authenticate(struct im_slot *is, uint8_t flag, wkim_slice uid,
-                                             wkim_slice token, uint8_t *level)
-{
-    const struct im_options *o = &is->im->opt;
-    struct wk_row_device row;
-    struct wk_buf text = WK_BUF_INIT;
-
-    *level = WKIM_DEVICE_SLAVE;
-    if (wk_slice_eq(uid, o->manager_uid))
-        return presence_knows(o->manager_token, token) ? IM_PERMITTED : IM_REFUSED_MANAGER_TOKEN;
-    if (!o->token_auth || im_is_visitor(is->im, uid))
-        return IM_PERMITTED;
-    int rc = wk_device_get(wk_slot_store(is->slot), wk_slot_id(is->slot), uid, flag, &row, &text);
-    enum im_refusal why = IM_PERMITTED;
-    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
-        why = IM_REFUSED_TOKEN_UNREADABLE;
-    else if (!token.n)
-        why = IM_REFUSED_TOKEN_MISSING;
-    else if (rc == WKIM_ENOTFOUND || !row.token.n)
-        why = IM_REFUSED_TOKEN_UNKNOWN;
-    else if (!wk_slice_eq_ct(token, row.token))
-        why = IM_REFUSED_TOKEN_WRONG;
-    else
-        *level = row.level;
-    wk_buf_fini(&text);
-    return why;
-}
-
 /* What a connection says of itself (IM_LOGIN), or its node (IM_GATHER). */
 struct comer {
     wkim_slice uid, device_id, token;
     uint64_t conn, number;
     uint64_t index; /* applied when it was let in */
+    uint64_t expires_ms; /* of its token; 0: never */
     uint8_t flag, level;
     bool kicked, send_ban;
 };
@@ -321,10 +283,14 @@ static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
     if (wk_slice_eq(who->device_id, WK_LIT(IM_SYSTEM_DEVICE)) ||
         wk_slice_eq(who->uid, WK_LIT(WKIM_SYSTEM_UID)))
         return IM_REFUSED_SYSTEM_ACCOUNT;
-    const enum im_refusal why =
-        presence_authenticate(is, who->flag, who->uid, who->token, &who->level);
+    const struct im_credentials login = { who->uid, who->token, wk_slot_shard(is->slot)->wall_ms,
+                                          who->flag };
+    struct im_grant grant;
+    const enum im_refusal why = im_authenticate(is, &login, &grant);
     if (why != IM_PERMITTED)
         return why;
+    who->level = grant.level;
+    who->expires_ms = grant.expires_ms;
     if (im_channel_row(is, WKIM_CHANNEL_PERSON, who->uid, &person) != WKIM_OK)
         return IM_REFUSED_CHANNEL_UNREADABLE;
     who->send_ban = person.send_ban;
@@ -403,8 +369,10 @@ enum wk_call_result im_login_admit(struct im_slot *is, struct wk_call *c)
         presence_forget_earlier(is, &who);
         why = presence_admit(is, &who);
     }
+    if (who.expires_ms)
+        wk_buf_u64(&c->out, who.expires_ms);
     who.number = ++is->login_no;
-    struct im_login *l = why == IM_PERMITTED ? presence_enter(is, &who) : NULL;
+    struct im_login *l = why == IM_PERMITTED && !c->out.oom ? presence_enter(is, &who) : NULL;
     if (why == IM_PERMITTED && !l)
         why = IM_REFUSED_MEMORY;
     im_refuse(c, why);

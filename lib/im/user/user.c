@@ -6,10 +6,10 @@
 struct token {
     wkim_slice uid, token;
     uint8_t flag, level;
-    uint64_t now_ms;
+    uint64_t now_ms, expires_ms;
 };
 
-static int user_decode_token(struct token *t, wkim_slice in)
+static int user_decode_token(struct token *t, unsigned op, wkim_slice in)
 {
     struct wk_cursor c = wk_cursor(in);
 
@@ -18,6 +18,7 @@ static int user_decode_token(struct token *t, wkim_slice in)
     t->level = wk_cursor_u8(&c);
     t->token = wk_cursor_str(&c);
     t->now_ms = wk_cursor_u64(&c);
+    t->expires_ms = op == IM_TOKEN_SET_EXPIRING ? wk_cursor_u64(&c) : 0;
     const bool bad = c.bad || wkim_uid_check(t->uid) != WKIM_ID_FINE;
     return bad || t->token.n > WK_PROTO_STRING_BYTES_MAX ? WKIM_EINVAL : WKIM_OK;
 }
@@ -27,7 +28,7 @@ enum wk_call_result im_token_set_handle(struct im_slot *is, struct wk_call *c)
     struct token t;
     struct im_channel *person;
 
-    c->code = user_decode_token(&t, wk_blob_slice(c->in));
+    c->code = user_decode_token(&t, c->op, wk_blob_slice(c->in));
     if (c->code == WKIM_OK)
         c->code = im_channel_get(is, WKIM_CHANNEL_PERSON, t.uid, &person);
     if (c->code != WKIM_OK)
@@ -61,6 +62,7 @@ static int user_device_get(struct im_slot *is, wkim_slice uid, uint8_t flag,
     *row = (struct wk_row_device){ .flag = flag, .level = wk_cursor_u8(&c) };
     row->created_ms = wk_cursor_u64(&c);
     row->updated_ms = wk_cursor_u64(&c);
+    row->expires_ms = wk_cursor_u64(&c);
     wk_buf_clear(text);
     wkim_slice token = wk_cursor_rest(&c);
     wk_buf_bytes(text, token.p, token.n);
@@ -78,6 +80,7 @@ int im_device_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
     wk_buf_u8(&value, row->level);
     wk_buf_u64(&value, row->created_ms);
     wk_buf_u64(&value, row->updated_ms);
+    wk_buf_u64(&value, row->expires_ms);
     wk_buf_bytes(&value, row->token.p, row->token.n);
     int rc = key.oom || value.oom
                  ? WKIM_ENOMEM
@@ -95,13 +98,14 @@ int im_token_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
     struct wk_row_device old, row;
     struct wk_buf text = WK_BUF_INIT;
 
-    if (user_decode_token(&t, cmd->in) != WKIM_OK)
+    if (user_decode_token(&t, cmd->op, cmd->in) != WKIM_OK)
         return WKIM_EPROTO;
     row = (struct wk_row_device){ .flag = t.flag,
                                   .level = t.level,
                                   .token = t.token,
                                   .created_ms = t.now_ms,
-                                  .updated_ms = t.now_ms };
+                                  .updated_ms = t.now_ms,
+                                  .expires_ms = t.expires_ms };
     int rc = user_device_get(is, t.uid, t.flag, &old, &text);
     if (rc == WKIM_OK)
         row.created_ms = old.created_ms;
@@ -116,7 +120,7 @@ bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd)
 {
     struct token t;
 
-    if (user_decode_token(&t, cmd->in) == WKIM_OK && t.level == WKIM_DEVICE_MASTER)
+    if (user_decode_token(&t, cmd->op, cmd->in) == WKIM_OK && t.level == WKIM_DEVICE_MASTER)
         im_user_kick(is, t.uid, t.flag, &im_token_kick);
     return true;
 }
@@ -160,6 +164,7 @@ int im_device_quit_apply(struct im_slot *is, struct wk_txn *txn, const struct im
             row.token = wk_slice(NULL, 0);
             row.level = WKIM_DEVICE_MASTER;
             row.updated_ms = now;
+            row.expires_ms = 0;
             rc = im_device_put(is, txn, uid, &row);
         }
         if (rc == WKIM_OK)
@@ -169,6 +174,21 @@ int im_device_quit_apply(struct im_slot *is, struct wk_txn *txn, const struct im
             return rc;
     }
     return WKIM_OK;
+}
+
+/* Clients with a JWT have no device row, so their kicks are noted here. */
+int im_device_revoke_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    wkim_slice uid;
+    int flag;
+    uint64_t now;
+
+    int rc = user_decode_quit(cmd->in, &uid, &flag, &now);
+    if (rc == WKIM_OK)
+        rc = im_revocation_put(is, txn, uid, flag, now);
+    for (int f = user_first_flag(flag); rc == WKIM_OK && f <= user_last_flag(flag); f++)
+        rc = im_kick_note(is, txn, cmd, uid, (uint8_t)f);
+    return rc == WKIM_OK ? im_device_quit_apply(is, txn, cmd) : rc;
 }
 
 bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd)
@@ -184,7 +204,8 @@ bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd)
     struct wk_row_device row;
     struct wk_buf text = WK_BUF_INIT;
     /* Who was never given a token has no device that could quit. */
-    if (user_device_get(is, uid, (uint8_t)flag, &row, &text) != WKIM_ENOTFOUND)
+    if (cmd->op == IM_DEVICE_REVOKE ||
+        user_device_get(is, uid, (uint8_t)flag, &row, &text) != WKIM_ENOTFOUND)
         im_user_kick(is, uid, (uint8_t)flag, &im_quit_kick);
     wk_buf_fini(&text);
     return true;

@@ -3,6 +3,7 @@
 #ifndef WK_IM_USER_USER_H
 #define WK_IM_USER_USER_H
 #include "im/internal.h"
+#include "im/verifier.h"
 
 /* NULL: not connected. */
 static inline struct im_user *im_user_find(struct im_slot *is, wkim_slice uid)
@@ -43,6 +44,14 @@ int im_device_quit_apply(struct im_slot *is, struct wk_txn *txn, const struct im
 bool im_device_quit_applied(struct im_slot *is, const struct im_command *cmd);
 enum wk_call_result im_user_kick_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_devices_handle(struct im_slot *is, struct wk_call *c);
+int im_device_revoke_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+/* authenticate.c */
+enum im_refusal im_authenticate(struct im_slot *is, const struct im_credentials *login,
+                                struct im_grant *out);
+/* revoke.c: JWTs issued until `ms` (0: none) are revoked.  Flag -1 has a time of its own. */
+int im_revocation_get(struct im_slot *is, wkim_slice uid, int flag, uint64_t *ms);
+int im_revocation_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid, int flag,
+                      uint64_t ms);
 /* quit_all.c: completes DEVICE_QUIT with flag -1 on the leader.  False: c is answered later. */
 bool im_quit_all(struct im_slot *is, struct wk_call *c, wkim_slice uid, uint64_t now_ms);
 /* kick.c */

@@ -175,7 +175,7 @@ static int export_device(void *arg, const struct wk_walked *k)
     int rc = wk_device_get(e->store, e->slot, k->uid, k->which, &r, &e->bytes);
     struct wk_item item = { .kind = WK_ITEM_USER, .uid = k->uid, .device_flag = r.flag,
                             .level = r.level, .token = r.token, .created_ms = r.created_ms,
-                            .updated_ms = r.updated_ms };
+                            .updated_ms = r.updated_ms, .expires_ms = r.expires_ms };
 
     if (rc == WKIM_OK && !wk_slice_eq(k->uid, wk_buf_slice(&e->uid)))
         rc = export_put(e, &item);
@@ -287,6 +287,18 @@ static int export_record(void *arg, wkim_slice key, wkim_slice value)
     return rc == WKIM_OK ? export_put(arg, &item) : rc;
 }
 
+static int export_revocation(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct wk_cursor k = wk_cursor(key), v = wk_cursor(value);
+    const uint32_t flag = wk_cursor_u32(&k);
+    const struct wk_item item = { .kind = WK_ITEM_REVOCATION, .uid = wk_cursor_rest(&k),
+                                  .all_devices = flag == UINT32_MAX,
+                                  .device_flag = flag == UINT32_MAX ? 0 : flag,
+                                  .updated_ms = wk_cursor_u64(&v) };
+
+    return k.bad || v.bad ? WKIM_ECORRUPT : export_put(arg, &item);
+}
+
 static int export_count_effect(void *arg, uint64_t id, wkim_slice body)
 {
     (void)id;
@@ -320,6 +332,7 @@ static int export_rows(struct exporting *e)
                     { IM_TABLE_LEFT, WK_ITEM_CONVERSATIONS_LEFT, export_user_row },
                     { IM_TABLE_PLUGIN, WK_ITEM_PLUGIN_USER, export_binding },
                     { IM_TABLE_RECORD, WK_ITEM_RECORD, export_record },
+                    { IM_TABLE_REVOKED, WK_ITEM_REVOCATION, export_revocation },
                     { IM_TABLE_NOTIFY, 0, export_count_webhook },
                     { IM_TABLE_OFFLINE, 0, export_count_webhook },
                     { IM_TABLE_STATUS, 0, export_count_webhook } };

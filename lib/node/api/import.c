@@ -171,8 +171,9 @@ static void import_sort_bundles(struct wk_bundle **all, size_t n)
 
 static int import_check_item(void *node, const struct wk_item *item)
 {
-    return item->kind == WK_ITEM_RECORD && wkim_node_level(node) < WK_LEVEL_2 ? WKIM_EUNSUPPORTED
-                                                                              : WKIM_OK;
+    const bool is_new = item->kind >= WK_ITEM_RECORD || item->expires_ms;
+
+    return is_new && wkim_node_level(node) < WK_LEVEL_2 ? WKIM_EUNSUPPORTED : WKIM_OK;
 }
 
 static int import_ignore_line(void *user, wkim_slice line)
@@ -195,7 +196,8 @@ static int import_check_bundles(const struct importing *i, struct wk_bundle **al
     for (size_t k = 0; check && rc == WKIM_OK && k < i->opt->n_dirs; k++)
         rc = wk_bundle_read(all[k], &reader, err);
     if (rc == WKIM_EUNSUPPORTED) /* for its message, which names the remedy */
-        (void)wk_api_require_level(i->node, WK_LEVEL_2, "a bundle with application records");
+        (void)wk_api_require_level(i->node, WK_LEVEL_2,
+                                   "a bundle with records, expiring tokens or revocations");
     return rc;
 }
 

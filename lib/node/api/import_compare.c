@@ -100,7 +100,8 @@ static int compare_device(struct place *p, const struct wk_item *item)
     const int rc = wk_device_get(p->store, p->slot, item->uid, (uint8_t)item->device_flag, &r,
                                  &p->bytes);
 
-    p->same = rc == WKIM_OK && r.level == item->level && wk_slice_eq(r.token, item->token);
+    p->same = rc == WKIM_OK && r.level == item->level && wk_slice_eq(r.token, item->token) &&
+              r.expires_ms == item->expires_ms;
     return rc;
 }
 

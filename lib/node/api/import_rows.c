@@ -113,7 +113,17 @@ static int import_device(struct importing *i, const struct wk_item *item)
     wk_buf_u8(&i->row, item->level);
     wk_buf_str(&i->row, item->token);
     import_times(i, item);
+    if (item->expires_ms)
+        wk_buf_u64(&i->row, item->expires_ms);
     return import_put(i, item, IM_IMPORT_DEVICE);
+}
+
+static int import_revocation(struct importing *i, const struct wk_item *item)
+{
+    wk_buf_str(&i->row, item->uid);
+    wk_buf_u32(&i->row, item->all_devices ? UINT32_MAX : (uint32_t)item->device_flag);
+    wk_buf_u64(&i->row, item->updated_ms);
+    return import_put(i, item, IM_IMPORT_REVOCATION);
 }
 
 static int import_channel(struct importing *i, const struct wk_item *item)
@@ -427,6 +437,7 @@ int import_item(struct importing *i, const struct wk_item *item)
         [WK_ITEM_COMMANDS_HANDED] = import_user_row,
         [WK_ITEM_CONVERSATIONS_LEFT] = import_user_row,
         [WK_ITEM_RECORD] = import_record,
+        [WK_ITEM_REVOCATION] = import_revocation,
     };
     const char *why = import_judge(item);
     int rc = item->kind == WK_ITEM_MESSAGE ? WKIM_OK : import_end_log(i);

@@ -2,10 +2,17 @@
 #include "base/limits.h"
 #include "cluster/scatter.h"
 #include "im/answer.h"
-#include "node/node.h"
+#include "node/level.h"
 
 int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token, uint8_t device_flag,
                         uint8_t device_level, wkim_queue *q, uint64_t tag)
+{
+    return wkim_user_token_set_expiring(n, uid, token, device_flag, device_level, 0, q, tag);
+}
+
+int wkim_user_token_set_expiring(wkim_node *n, wkim_slice uid, wkim_slice token,
+                                 uint8_t device_flag, uint8_t device_level, uint32_t expire_s,
+                                 wkim_queue *q, uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT;
     int rc = wk_api_ready_uid(n, uid);
@@ -21,8 +28,10 @@ int wkim_user_token_set(wkim_node *n, wkim_slice uid, wkim_slice token, uint8_t 
     wk_buf_u8(&in, device_level);
     wk_buf_str(&in, token);
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
-    return wk_api_send(n, IM_TOKEN_SET, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
-                       wk_slice(NULL, 0), q, tag);
+    if (expire_s)
+        wk_buf_u64(&in, wk_clock_wall_ms(n->clock) + (uint64_t)expire_s * 1000);
+    return wk_api_send(n, expire_s ? IM_TOKEN_SET_EXPIRING : IM_TOKEN_SET, wk_api_slot(n, uid), &in,
+                       WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q, tag);
 }
 
 static int user_quit(wkim_node *n, enum im_op op, wkim_slice uid, int device_flag, wkim_queue *q,
@@ -35,6 +44,8 @@ static int user_quit(wkim_node *n, enum im_op op, wkim_slice uid, int device_fla
         return rc;
     if (device_flag < -1 || device_flag > UINT8_MAX)
         return wk_refuse(WKIM_EINVAL, "device_flag is %d: it must be from -1 to 255", device_flag);
+    if (n->verifier.current && wkim_node_level(n) != WK_LEVEL_1)
+        op = IM_DEVICE_REVOKE;
     wk_buf_str(&in, uid);
     wk_buf_u32(&in, (uint32_t)device_flag);
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));

@@ -37,6 +37,14 @@ void wk_conn_arm(struct wk_conn *c, uint64_t at_ms)
     }
 }
 
+static uint64_t conn_open_until(const struct wk_conn *c)
+{
+    const uint64_t idle = c->last_in_ms + c->node->set.idle_ms;
+    const uint64_t expiry = c->connect_us / 1000 + (uint64_t)c->im.token_left_s * 1000;
+
+    return c->node->set.close_on_expiry && c->im.token_left_s && expiry < idle ? expiry : idle;
+}
+
 /* When the connection is to be closed.  Only the input of a logged-in client extends its time. */
 static uint64_t conn_end_of_patience(const struct wk_conn *c)
 {
@@ -44,7 +52,7 @@ static uint64_t conn_end_of_patience(const struct wk_conn *c)
         return c->close_at_ms;
     switch (wk_session_state(c->session)) {
     case WK_SESSION_NEW: return c->login_by_ms;
-    case WK_SESSION_OPEN: return c->last_in_ms + c->node->set.idle_ms;
+    case WK_SESSION_OPEN: return conn_open_until(c);
     default: return c->connect_us / 1000 + c->node->set.auth_ms;
     }
 }

@@ -9,6 +9,8 @@
 
 #include <cmocka.h>
 
+#include "forge.h"
+
 #define NOW 1700000000
 
 static wkim_slice S(const char *text)
@@ -233,15 +235,8 @@ static void a_token_of_the_reference_is_read(void **state)
 static char *forge(const char *head, const char *claims, const char *secret)
 {
     static char out[1024];
-    uint8_t mac[MAC_BYTES];
-    size_t n = jwt_base64url(out, (const uint8_t *)head, strlen(head));
 
-    out[n++] = '.';
-    n += jwt_base64url(out + n, (const uint8_t *)claims, strlen(claims));
-    assert_true(jwt_sign((wkim_slice){(const uint8_t *)out, n}, S(secret), mac));
-    out[n++] = '.';
-    jwt_base64url(out + n, mac, sizeof(mac));
-    return out;
+    return forge_jwt(out, S(head), S(claims), secret);
 }
 
 static void only_hs256_with_expiry_and_name_is_accepted(void **state)

@@ -70,8 +70,11 @@ static int get_member(struct wk_store *s, void *row)
 static const struct wk_row_device device_rows[] = {
     { .flag = 1, .level = 1, .token = { (const uint8_t *)"token", 5 }, .created_ms = 5,
       .updated_ms = 600 },
+    { .flag = 1, .level = 1, .token = { (const uint8_t *)"token", 5 }, .created_ms = 5,
+      .updated_ms = 600, .expires_ms = 700 },
 };
-static const char *const device_bytes[] = { "010105d80405746f6b656e" };
+static const char *const device_bytes[] = { "010105d80405746f6b656e",
+                                            "020105d80405746f6b656ebc05" };
 
 static void put_device(struct wk_txn *t, const void *row)
 {

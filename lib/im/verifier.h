@@ -1,0 +1,32 @@
+/* Verifies login tokens that are not stored.  lib/jwt implements it, and a service installs it, so
+ * that a plain node does not link the JWT library. */
+#ifndef WK_IM_VERIFIER_H
+#define WK_IM_VERIFIER_H
+#include "im/refusal.h"
+
+struct im_credentials {
+    wkim_slice uid, token;
+    uint64_t now_ms; /* Unix time */
+    uint8_t device_flag;
+};
+
+/* What a valid token grants.  The caller checks expiry and revocation. */
+struct im_grant {
+    uint64_t issued_ms;
+    uint64_t expires_ms; /* 0: never */
+    uint8_t level;       /* enum wkim_device_level */
+};
+
+struct im_verifier {
+    /* Called by several shards at once. */
+    enum im_refusal (*check)(const struct im_verifier *v, const struct im_credentials *login,
+                             struct im_grant *out);
+    void (*destroy)(struct im_verifier *v);
+};
+
+static inline void im_verifier_free(struct im_verifier *v)
+{
+    if (v)
+        v->destroy(v);
+}
+#endif

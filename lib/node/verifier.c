@@ -1,0 +1,28 @@
+#include "node/verifier.h"
+#include "node/level.h"
+
+static enum im_refusal verifier_check(const struct im_verifier *front,
+                                      const struct im_credentials *login, struct im_grant *out)
+{
+    struct wkim_node *n = WK_CONTAINER(front, struct wkim_node, verifier.front);
+
+    pthread_rwlock_rdlock(&n->verifier.lock);
+    const struct im_verifier *v = n->verifier.current;
+    const enum im_refusal why = v ? v->check(v, login, out) : IM_REFUSED_TOKEN_UNKNOWN;
+    pthread_rwlock_unlock(&n->verifier.lock);
+    /* Below level 2 the token could not be revoked. */
+    return why == IM_PERMITTED && wkim_node_level(n) < WK_LEVEL_2 ? IM_REFUSED_JWT_LEVEL : why;
+}
+
+void wk_node_verifier_init(struct wkim_node *n)
+{
+    n->verifier.front.check = verifier_check;
+    n->verifier.lock = (pthread_rwlock_t)PTHREAD_RWLOCK_INITIALIZER;
+}
+
+void wk_node_verifier_set(struct wkim_node *n, struct im_verifier *v)
+{
+    pthread_rwlock_wrlock(&n->verifier.lock);
+    im_verifier_free(atomic_exchange(&n->verifier.current, v));
+    pthread_rwlock_unlock(&n->verifier.lock);
+}

@@ -1,0 +1,18 @@
+/* The node's verifier of client JWTs, which a reload replaces while shards use it. */
+#ifndef WK_NODE_VERIFIER_H
+#define WK_NODE_VERIFIER_H
+#include <pthread.h>
+#include "im/verifier.h"
+
+struct wkim_node;
+
+struct wk_node_verifier {
+    struct im_verifier front; /* what the slots call; forwards to `current` */
+    pthread_rwlock_t lock;
+    struct im_verifier *_Atomic current; /* owned; NULL: no keys are configured */
+};
+
+void wk_node_verifier_init(struct wkim_node *n);
+/* Takes v, which may be NULL, and frees the previous one.  Any thread. */
+void wk_node_verifier_set(struct wkim_node *n, struct im_verifier *v);
+#endif

@@ -346,7 +346,7 @@ WORDS = [
     ("path of one machine", r"(?<![\w.])/(wo" r"rk|ro" r"ot|ho" r"me/\w+|Us" r"ers)(/|\b)(?!\w*:)"),
     ("registry host", r"(registry\.np" r"mjs\.org|proxy\.go" r"lang\.org|py" r"pi\.org|cra" r"tes\.io|"
                       r"registry\.np" r"mmirror|snap" r"shot\.debian)"),
-    ("how it was written", r"(?i)\b(chat" r"gpt|cla" r"ude|anth" r"ropic|open" r"ai|copi" r"lot|language mo" r"del|"
+    ("how it was written", r"(?i)\b(chat" r"gpt|cla" r"ude|anth" r"ropic|open" r"ai(?!-compatible)|copi" r"lot|language mo" r"del|"
                            r"ai (ass" r"istant|hel" r"per|ses" r"sion|gener" r"ated)|"
                            r"(other|earlier|next|previous) (hel" r"pers?|ag" r"ent))\b"),
 ]

@@ -1,0 +1,73 @@
+"""examples/ai-bot against a real server and a mock of the chat completions endpoint."""
+import http.server
+import json
+import os
+import subprocess
+import sys
+import threading
+import unittest
+
+import server as srv
+import wkproto
+
+
+class Model(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        question = body["messages"][-1]["content"]
+        self.server.asked.append((self.path, self.headers["Authorization"], body["stream"], question))
+        self.send_response(500 if question == "fail" else 200)
+        self.end_headers()
+        self.wfile.write(b': keep-alive\n\ndata: {"choices":[{"delta":{"role":"assistant"}}]}\n\n')
+        self.piece("Hello, ")
+        if question == "hi" and self.server.go_on.wait(30):
+            self.piece("世界 🙂")
+            self.wfile.write(b"data: [DONE]\n\n")
+
+    def piece(self, text):
+        self.wfile.write(f"data: {json.dumps({'choices': [{'delta': {'content': text}}]})}\r\n\r\n".encode())
+
+
+class Bot(srv.Running, unittest.TestCase):
+    def setUp(self):
+        self.model = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Model))
+        self.model.asked, self.model.go_on = [], threading.Event()
+        threading.Thread(target=self.model.serve_forever, daemon=True).start()
+        self.addCleanup(self.model.shutdown)
+        port, = srv.free_ports(1)
+        self.server = self.serve({"webhook": {"httpAddr": f"http://127.0.0.1:{port}/", "secret": "change-me-too"}})
+        bot = self.enterContext(subprocess.Popen(
+            [sys.executable, srv.ROOT / "examples/ai-bot/bot.py"], stdout=subprocess.PIPE,
+            env=dict(os.environ, BOT_API=self.server.base, BOT_PORT=str(port), MODEL_KEY="key", no_proxy="*",
+                     MODEL_URL=f"http://127.0.0.1:{self.model.server_port}/v1")))
+        self.addCleanup(bot.kill)
+        self.assertIn(b"write to", bot.stdout.readline())
+        self.anna = wkproto.login(self.server.tcp, "anna")
+        self.addCleanup(self.anna.close)
+
+    def ask(self, text):
+        self.anna.send("assistant", 1, json.dumps({"type": 1, "content": text}).encode())
+        self.assertEqual(self.anna.wait("RECV", 30)["fromUid"], "assistant")
+
+    def event(self):
+        event = self.anna.wait("EVENT", 30)
+        return event["event"], (json.loads(event["data"]).get("payload") or {}).get("delta")
+
+    def test_the_first_piece_arrives_before_the_model_has_finished(self):
+        self.anna.send("assistant", 1, b"\xff is no text message")
+        self.ask("hi")
+        self.assertEqual(self.event(), ("stream.delta", "Hello, "))
+        self.model.go_on.set()
+        self.assertEqual([self.event() for _ in range(3)],
+                         [("stream.delta", "世界 🙂"), ("stream.close", None), ("stream.finish", None)])
+        self.assertEqual(self.model.asked, [("/v1/chat/completions", "Bearer key", True, "hi")])
+
+    def test_a_failing_model_ends_the_stream_with_an_error(self):
+        self.ask("fail")
+        self.assertEqual([self.event()[0] for _ in range(2)], ["stream.error", "stream.finish"])
+        self.ask("break off")
+        self.assertEqual([self.event()[0] for _ in range(3)], ["stream.delta", "stream.error", "stream.finish"])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -23,6 +23,8 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   acks_slow: (r) => `节点 ${r.node} 的发送延迟 p99 为 ${r.n} 毫秒`,
   webhook_lag: (r) => `节点 ${r.node} 的 Webhook 已延迟 ${r.n} 秒`,
   dead_letters: (r) => `节点 ${r.node} 有 ${r.n} 封 Webhook 死信`,
+  figures_missing: (r) => `无法获取节点 ${r.node} 的指标`,
+  no_cluster: () => '本节点尚未加入集群',
   upgrade_available: () => '所有节点都支持更高的功能级别，可以升级',
   mixed_versions: () => '各节点运行的版本不一致',
   founding_waits_for_nodes: (r) =>
@@ -62,7 +64,9 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
 
 export function reasonText(reason: Reason): string {
   const sentence = reason.text.replace(/^[a-z](?=[a-z]* )/, (initial) => initial.toUpperCase());
-  return t(sentence, CHINESE[reason.key]?.(reason) ?? sentence);
+  const chinese = CHINESE[reason.key]?.(reason);
+  // English is also the fallback when the server omits a field that the translation uses.
+  return chinese && !chinese.includes('undefined') ? t(sentence, chinese) : sentence;
 }
 
 export function reasonAdvice({ key }: Reason): string | undefined {

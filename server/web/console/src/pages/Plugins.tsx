@@ -1,16 +1,15 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { post, useApi } from '../lib/api';
-import { ALL_NODES, nodeName, type PerNode } from '../lib/cluster';
+import { nodeName, useChosenNode } from '../lib/cluster';
 import { count, date } from '../lib/format';
 import { t } from '../lib/preferences';
 import { can, type Grant } from '../lib/session';
 import { url, useParams } from '../lib/url';
 import { Action } from '../ui/Action';
-import { AllNodes } from '../ui/AllNodes';
 import { Badge, Empty, Loaded } from '../ui/feedback';
 import { Filters, type FieldProps, type FormValues } from '../ui/forms';
-import { Card, Facts, Page } from '../ui/layout';
+import { Card, Facts, Page, Tabs } from '../ui/layout';
 import { Table } from '../ui/Table';
 import { NodeLink, UserLink } from '../ui/values';
 
@@ -103,7 +102,7 @@ function PluginActions({ plugin }: { plugin: Plugin }): ReactNode {
         )}
         fields={settings.map((setting) => settingField(setting, plugin.config?.[setting.name]))}
         run={(values) =>
-          post(url(`/pluginconfig/${encodeURIComponent(no)}`, { on_node: node_id }), {
+          post(`/pluginconfig/${encodeURIComponent(no)}`, {
             node_id,
             config: edited(plugin, values),
           })
@@ -118,7 +117,7 @@ function PluginActions({ plugin }: { plugin: Plugin }): ReactNode {
           `Stops the plugin on node ${node_id}, and deletes its file and configuration there.`,
           `停止节点 ${node_id} 上的该插件，并删除其文件和配置。`,
         )}
-        run={() => post(url('/plugin/uninstall', { on_node: node_id }), { node_id, plugin_no: no })}
+        run={() => post('/plugin/uninstall', { node_id, plugin_no: no })}
       />
     </>
   );
@@ -181,14 +180,16 @@ function Bindings({ plugins, only }: { plugins: Plugin[]; only?: string }): Reac
 }
 
 export function Plugins(): ReactNode {
-  const query = useApi<PerNode<Plugin[]>>('/plugins', ALL_NODES, { every: REFRESH_MS });
-  const plugins = query.data?.nodes.flatMap(({ body }): Plugin[] => (Array.isArray(body) ? body : [])) ?? [];
+  const node = useChosenNode();
+  const query = useApi<Plugin[] | null>('/plugins', { node_id: node.id }, { every: REFRESH_MS, enabled: node.ready });
+  const plugins = query.data ?? [];
   return (
     <Page
       title={t('Plugins', '插件')}
       hint={t('Each node runs and configures its own plugins.', '插件在各节点上分别运行和配置。')}
+      actions={node.id && <Tabs param="node_id" value={node.id} options={node.options} />}
     >
-      <AllNodes query={query}>
+      <Loaded query={query}>
         {() => (
           <>
             <Card>
@@ -215,14 +216,14 @@ export function Plugins(): ReactNode {
             <Bindings plugins={plugins} />
           </>
         )}
-      </AllNodes>
+      </Loaded>
     </Page>
   );
 }
 
 export function PluginPage(): ReactNode {
   const [{ node_id = '', no = '' }] = useParams();
-  const query = useApi<Plugin[] | null>('/plugins', { on_node: node_id }, { every: REFRESH_MS });
+  const query = useApi<Plugin[] | null>('/plugins', { node_id }, { every: REFRESH_MS });
   const plugin = query.data?.find((plugin) => plugin.no === no);
   const settings = plugin?.config_template?.fields ?? [];
   return (

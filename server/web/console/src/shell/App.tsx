@@ -14,7 +14,7 @@ import { menu } from './routes';
 import { SignIn } from './SignIn';
 
 function SearchBox(): ReactNode {
-  const [, navigate] = useLocation();
+  const [path, navigate] = useLocation();
   const input = useRef<HTMLInputElement>(null);
   useEffect(() => {
     function focus(event: KeyboardEvent): void {
@@ -26,6 +26,9 @@ function SearchBox(): ReactNode {
     addEventListener('keydown', focus);
     return () => removeEventListener('keydown', focus);
   }, []);
+  useEffect(() => {
+    if (path !== '/search') input.current?.form?.reset();
+  }, [path]);
   const label = t('Search for a uid, channel or message ID', '搜索 UID、频道或消息 ID');
   return (
     <form

@@ -59,7 +59,7 @@ export function Table<T>({ rows, columns, rowKey, actions, empty }: TableProps<T
           {rows.map((row, index) => (
             <tr key={rowKey(row, index)}>
               {columns.map((column, i) => (
-                <td key={i} className={className(column)}>
+                <td key={i} className={className(column)} data-title={column.title}>
                   {cell(column, row)}
                 </td>
               ))}

@@ -102,10 +102,10 @@ USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim
 USES_jwt := base im
 USES_config/load := jwt base config net
-# HTTP and the outbound transports reach the node through the public API only.
-USES_outbound := base link
+# HTTP and the outbound transports reach the node through the public API and node/stages.h only.
+USES_outbound := base link crypto proto node
 USES_registry := base crypto outbound
-USES_http     := jwt base net config/load outbound
+USES_http     := jwt base net config/load outbound node
 USES_service  := jwt base net config node outbound registry http
 
 # Third-party headers a room may include, beside libc and pthread (shell patterns).

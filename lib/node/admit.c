@@ -377,6 +377,16 @@ uint8_t wk_stage_device_level(const wkim_reply *r)
     return o->sender.device_level;
 }
 
+bool wk_stage_expired(const wkim_reply *r)
+{
+    const struct wk_offer *o = r->request;
+
+    pthread_mutex_lock(&o->admit->lock);
+    const bool settled = o->settled;
+    pthread_mutex_unlock(&o->admit->lock);
+    return settled;
+}
+
 void wk_stage_fail(wkim_reply *r, bool allow)
 {
     struct wk_offer *o = r->request;
@@ -414,8 +424,8 @@ int wkim_admit_refuse(wkim_reply *r, int reason)
     const struct wk_offer *o = admit_offer_of(r);
     const bool valid = reason >= 0 && reason <= UINT8_MAX && reason != WKIM_REASON_SUCCESS;
     const bool send = o && o->shown.kind == WKIM_ADMIT_SEND;
-    const int rc = admit_answer(r, send ? causes[o->admit->stage].refused : IM_REFUSED_PROGRAM_LOGIN,
-                                (uint8_t)(valid ? reason : 0), NULL);
+    const enum im_refusal why = send ? causes[o->admit->stage].refused : IM_REFUSED_PROGRAM_LOGIN;
+    const int rc = admit_answer(r, why, (uint8_t)(valid ? reason : 0), NULL);
 
     return valid ? rc : wk_refuse(WKIM_EINVAL, "reason: %d is neither 0 nor 2 to 255", reason);
 }

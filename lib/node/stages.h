@@ -33,6 +33,8 @@ void wk_stage_enable(wkim_node *n, enum wk_send_stage stage, bool enabled);
 /* Takes an offer that the stage could not check.  The message goes on unchanged if `allow`, and is
  * refused with WKIM_REASON_SYSTEM_ERROR otherwise. */
 void wk_stage_fail(wkim_reply *offer, bool allow);
+/* Whether the node has stopped waiting for the answer. */
+bool wk_stage_expired(const wkim_reply *offer);
 /* The device level of the sender's connection. */
 uint8_t wk_stage_device_level(const wkim_reply *offer);
 

@@ -1,9 +1,9 @@
 /* Sends of the HTTP API on their way through the stages (node/stages.h).  They wait on the shard of
  * their slot, in one lane per channel, so a slow verdict delays only its own channel. */
-#include <string.h>
-
 #include "node/admit.h"
 #include "node/reply.h"
+
+#include <string.h>
 
 struct lane {
     struct wk_map_entry entry;

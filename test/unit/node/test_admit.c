@@ -313,7 +313,9 @@ static void http_sends_pass_only_the_webhook_and_end_with_the_node(void **state)
 
     assert_int_equal(wk_stages_send(t.n, &s, offers, 0), WKIM_OK);
     wkim_reply *held = offered_to(WK_SEND_STAGE_WEBHOOK, "a");
+    assert_false(wk_stage_expired(held));
     (void)wkim_node_stop(t.n, 1000);
+    assert_true(wk_stage_expired(held));
     wkim_reply *sent = take_reply(offers);
     assert_int_equal(wkim_reply_reason(sent), WKIM_REASON_SYSTEM_ERROR);
     assert_non_null(strstr(wk_stages_refusal(sent), "stopped"));

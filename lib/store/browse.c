@@ -27,11 +27,6 @@ static int browse_decode(struct wk_browse_row *row, struct wk_cursor *key, wkim_
         row->uid = wk_cursor_str16(key);
         browse_read_channel(key, row);
         return wk_conversation_decode(&row->u.conversation, value);
-    case WK_TABLE_MESSAGE:
-        (void)wk_cursor_u32(key); /* hash of the channel */
-        browse_read_channel(key, row);
-        (void)wk_cursor_u64(key);
-        return wk_message_decode(&row->u.record, value);
     default: return WKIM_EINVAL;
     }
 }
@@ -69,42 +64,35 @@ static void browse_narrow(struct wk_key *bound, bool lower, const struct wk_brow
 int wk_browse(struct wk_store *s, const struct wk_browse_range *range, wk_browse_each each,
               void *arg)
 {
-    const bool messages = range->table == WK_TABLE_MESSAGE;
     struct browse b = { .row.table = range->table, .each = each, .arg = arg };
     struct wk_key lo, hi;
 
     if (range->from.n > WK_BROWSE_POSITION_MAX || range->to.n > WK_BROWSE_POSITION_MAX)
         return WKIM_EINVAL;
+    if (range->table == WK_TABLE_MESSAGE)
+        return wk_browse_messages(s, range, each, arg);
     wk_key_init(&lo, range->slot, (uint8_t)range->table);
-    if (range->channel.id.n)
-        wk_key_messages(&lo, range->slot, &range->channel);
-    else if (range->uid.n)
+    if (range->uid.n)
         wk_key_id(&lo, range->uid);
     if (lo.rc != WKIM_OK)
         return lo.rc;
     hi = lo;
     wk_key_after_prefix(&hi);
-    browse_narrow(&lo, true, range, messages ? range->to : range->from);
-    browse_narrow(&hi, false, range, messages ? range->from : range->to);
-    const struct wk_range keys = { wk_key_slice(&lo), wk_key_slice(&hi), messages, false };
+    browse_narrow(&lo, true, range, range->from);
+    browse_narrow(&hi, false, range, range->to);
+    const struct wk_range keys = { wk_key_slice(&lo), wk_key_slice(&hi), false, false };
 
     if (wk_slice_cmp(keys.lo, keys.hi) >= 0)
         return WKIM_OK;
-    return s->ops->scan(s->self, messages ? WK_COLUMN_MESSAGES : WK_COLUMN_METADATA, &keys,
-                        browse_row, &b);
+    return s->ops->scan(s->self, WK_COLUMN_METADATA, &keys, browse_row, &b);
 }
 
 void wk_browse_position(struct wk_buf *out, const struct wk_browse_row *row)
 {
+    if (row->table == WK_TABLE_MESSAGE) {
+        wk_browse_position_below(out, row, row->seq + 1);
+        return;
+    }
     wk_buf_clear(out);
     wk_buf_bytes(out, row->key.p, row->key.n);
-    if (row->table == WK_TABLE_MESSAGE)
-        wk_buf_u8(out, 0); /* an upper bound is exclusive */
-}
-
-void wk_browse_position_below(struct wk_buf *out, const struct wk_browse_row *row, uint64_t seq)
-{
-    wk_buf_clear(out);
-    wk_buf_bytes(out, row->key.p, row->key.n - sizeof(seq));
-    wk_buf_u64(out, seq);
 }

@@ -1,13 +1,13 @@
 /* Resumable scans over the decoded rows of one table of one slot.  Blocks: for reader threads.
  *
- * Messages are scanned in descending key order, so each channel starts with its newest message;
- * devices, channels and conversations in ascending order.  A position lies between two rows and
- * stays valid when rows change. */
+ * Rows come in key order, except that each channel starts with its newest message.  A position
+ * lies between two rows and stays valid when rows change. */
 #ifndef WK_STORE_BROWSE_H
 #define WK_STORE_BROWSE_H
 #include "store/key.h"
 
 #define WK_BROWSE_POSITION_MAX (WK_KEY_BYTES_MAX - WK_KEY_HEAD_BYTES)
+#define WK_BROWSE_BUFFER_ROWS 128 /* a channel of up to this many messages is read in one piece */
 
 struct wk_browse_range {
     uint32_t slot;
@@ -23,6 +23,8 @@ struct wk_browse_row {
     wkim_slice key; /* without slot and table */
     wkim_slice uid;
     struct wk_channel_key channel;
+    uint64_t seq;  /* of a message */
+    bool buffered; /* its whole channel has been read, so seeking would save nothing */
     union {
         struct wk_row_device device;
         struct wk_row_channel channel;
@@ -41,6 +43,9 @@ void wk_browse_position(struct wk_buf *out, const struct wk_browse_row *row);
 /* The same for the messages below `seq` in the channel of this message; 0 skips the channel. */
 void wk_browse_position_below(struct wk_buf *out, const struct wk_browse_row *row, uint64_t seq);
 
+/* The part of wk_browse for messages. */
+int wk_browse_messages(struct wk_store *s, const struct wk_browse_range *range, wk_browse_each each,
+                       void *arg);
 /* The tables' value decoders.  Slices are borrowed from `value`. */
 int wk_device_decode(struct wk_row_device *out, wkim_slice value);
 int wk_channel_decode(struct wk_row_channel *out, wkim_slice value);

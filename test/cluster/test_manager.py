@@ -72,8 +72,6 @@ class Data(unittest.TestCase):
         for pre, expected in ((0, newest[11:14]), (1, newest[7:10])):
             page = self.admin.get("/cluster/messages", payload=b64("note "), offset_message_id=newest[10], limit=3, pre=pre)
             self.assertEqual([row["message_id"] for row in page["data"]], expected)
-        notice = send(self.cluster, "", "room-0", "from the system")
-        self.assertEqual(self.ids(from_uid="____system", **group("room-0")), [notice])
         trace = self.admin.get("message/trace", message_id=sent[0], **group("room-0"))
         self.assertIn(("ben", "offline"), [(one["uid"], one["state"]) for one in trace["receivers"]["list"]])
 
@@ -89,6 +87,11 @@ class Data(unittest.TestCase):
                          [seq for seq in range(600, 50, -1) if not 290 <= seq < 320])
         for seq, status in ((50, 404), (51, 200), (300, 404), (601, 404)):
             self.assertEqual(self.admin.call("POST", "message/reveal", **group("long"), message_seq=seq)[0], status)
+        notice = send(self.cluster, "", "long", "from the system")
+        self.assertEqual(self.ids(from_uid="____system", **group("long")), [notice])
+        written = self.ids(from_uid="writer", limit=200)
+        self.assertEqual(len(written), 520)
+        self.assertCountEqual(self.ids(from_uid="writer", limit=30, scan_limit=500), written)
 
     def test_large_payloads_shorten_a_page_and_lose_nothing(self):
         sent = [send(self.cluster, "bulky", f"peer-{i % 3}", "x" * 30000, kind=1) for i in range(120)]
@@ -183,6 +186,17 @@ class Data(unittest.TestCase):
             answer = self.admin.call(method, path, **fields)
             self.assertEqual(answer[0], status, (path, answer))
             self.assertIn(text, str(answer[1]))
+
+
+class OneSlot(srv.Running, unittest.TestCase):
+    def test_cursors_between_short_and_long_channels(self):
+        server = self.serve({**ACCOUNTS, "cluster": {"slotCount": 1}})
+        admin = Manager([server], "admin")
+        sent = [send(server, "ann", f"peer-{size}", "x", kind=1)
+                for size in (1, 2, 3, 40, 127, 128, 129, 200) for _ in range(size)]
+        self.assertEqual(admin.column("message_id", "messages"), sent[::-1])
+        for limit, scan_limit in ((5, 1), (3, 200), (7, 450), (50, 1500), (1000, 700)):
+            self.assertCountEqual(admin.column("message_id", "messages", limit=limit, scan_limit=scan_limit), sent)
 
 
 class Changes(three.Running, unittest.TestCase):

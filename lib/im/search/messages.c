@@ -9,8 +9,6 @@
 #define CLOCK_SKEW_MS 2000   /* between nodes */
 #define STORE_DELAY_MS 60000 /* from making an id to storing its message */
 #define ID_TIME_SHIFT 22
-#define SEEK_ROWS_MIN 4 /* stepping over fewer rows is cheaper than a seek */
-#define BISECT_ROWS_MIN 256
 #define BYTES_PER_COST 1024
 
 enum { SCAN_PAUSE = 1, SCAN_SEEK = 2 };
@@ -119,9 +117,9 @@ static int messages_bisect(struct messages *m, const struct wk_browse_row *row, 
 }
 
 static int messages_enter_channel(struct messages *m, const struct wk_channel_key *channel,
-                                  uint64_t newest_seq)
+                                  bool buffered)
 {
-    const struct im_scan *scan = m->scan;
+    struct im_scan *scan = m->scan;
     const wkim_search_query *query = &scan->query;
     uint64_t sent;
 
@@ -129,14 +127,15 @@ static int messages_enter_channel(struct messages *m, const struct wk_channel_ke
     wk_buf_bytes(&m->id, channel->id.p, channel->id.n);
     if (m->id.oom)
         return WKIM_ENOMEM;
+    /* To find a long channel, the store has read and discarded a buffer of its rows. */
+    scan->cost += buffered || m->by_seq ? 0 : WK_BROWSE_BUFFER_ROWS;
     m->type = channel->type;
     m->first_seq = 0;
     m->bisected = false;
     m->skip = (query->channel_type && channel->type != query->channel_type) ||
               (query->channel_id.n && !wk_slice_eq(channel->id, query->channel_id));
     /* The index of senders leaves out the system account. */
-    if (m->skip || !query->uid.n || newest_seq <= SEEK_ROWS_MIN ||
-        wk_slice_eq(query->uid, WK_LIT(WKIM_SYSTEM_UID)))
+    if (m->skip || !query->uid.n || buffered || wk_slice_eq(query->uid, WK_LIT(WKIM_SYSTEM_UID)))
         return WKIM_OK;
     const int rc = wk_sent_get(scan->store, scan->slot, channel, query->uid, &sent);
 
@@ -201,19 +200,25 @@ static int messages_row(void *arg, const struct wk_browse_row *row)
     if (im_scan_pause(m->scan, row))
         return SCAN_PAUSE;
     m->scan->cost += row->u.record.n / BYTES_PER_COST;
+    const bool same_channel =
+        row->channel.type == m->type && wk_slice_eq(row->channel.id, wk_buf_slice(&m->id));
+
+    if (same_channel && m->skip)
+        return 0;
     if (wk_record_decode(&record, row->u.record) != WKIM_OK)
         return WKIM_ECORRUPT;
     const struct im_stamp at = messages_stamp(&record);
 
-    if (row->channel.type != m->type || !wk_slice_eq(row->channel.id, wk_buf_slice(&m->id))) {
-        const int rc = messages_enter_channel(m, &row->channel, at.seq);
+    if (!same_channel) {
+        const int rc = messages_enter_channel(m, &row->channel, row->buffered);
 
         if (rc != WKIM_OK)
             return rc;
     }
-    if (m->skip || messages_too_old(m, at))
-        return at.seq > SEEK_ROWS_MIN ? messages_seek_below(m, row, 0) : 0;
-    if (!m->bisected && at.seq > BISECT_ROWS_MIN && messages_too_new(m, at))
+    m->skip = m->skip || messages_too_old(m, at);
+    if (m->skip)
+        return row->buffered ? 0 : messages_seek_below(m, row, 0);
+    if (!m->bisected && !row->buffered && messages_too_new(m, at))
         return messages_bisect(m, row, at.seq);
     return messages_match(m, &record) ? messages_add(m, row, &record) : 0;
 }

@@ -3,7 +3,14 @@
 # ports, and nothing stays.  usage: test/guides/run.sh [PAGE...]           (default: all pages)
 set -u
 cd "$(dirname "$0")/../.." || exit 1
-[ $# -gt 0 ] || set -- README.md README.zh-CN.md examples/*/README.md
+if [ $# = 0 ]; then
+    for page in README.md README.zh-CN.md examples/*/README.md; do
+        case $page in
+        examples/chat-*) ;; # they download packages: make embedded runs them
+        *) set -- "$@" "$page" ;;
+        esac
+    done
+fi
 if [ "$(id -u)" != 0 ] || ! command -v systemd-nspawn >/dev/null; then
     exec python3 test/runner/results.py skip "root and systemd-nspawn are needed for the commands of $*"
 fi

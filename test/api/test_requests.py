@@ -90,6 +90,15 @@ class Requests(srv.Running, unittest.TestCase):
             self.expect_unread(uid, 2)
         self.expect_unread("few", 2)
 
+    def test_set_unread_counts_visible_messages_only(self):
+        for expire in (0, 0, 1, 0, 0, 1, 1):
+            self.ok("/message/send", message("marks", expire=expire))
+        self.ok("/message/delete", {"login_uid": "marks", "channel_id": "ann", "channel_type": 1, "message_seqs": [5]})
+        self.expect_unread("marks", 3)
+        for wanted, unread in (1, 1), (2, 2), (9, 3):
+            self.ok("/conversations/setUnread", {"uid": "marks", "channel_id": "ann", "channel_type": 1, "unread": wanted})
+            self.expect_unread("marks", unread)
+
     def test_quitting_all_devices_closes_those_without_a_token(self):
         clients = [wkproto.login(self.server.tcp, "open", flag=flag) for flag in (0, 9)]
         self.ok("/user/device_quit", {"uid": "open", "device_flag": -1})

@@ -252,7 +252,7 @@ static void conversation_asked(struct wk_call *c)
     struct ask *a = WK_CONTAINER(c, struct ask, call);
     struct wk_call *w = a->waiting;
     struct im_slot *is = a->is;
-    uint64_t last = c->number[0];
+    uint64_t last = c->number[0], gaps = c->number[1];
     int rc = c->code;
 
     wk_call_fini(c);
@@ -263,7 +263,13 @@ static void conversation_asked(struct wk_call *c)
         return;
     }
     struct wk_buf in = WK_BUF_INIT;
-    wk_buf_bytes(&in, w->in->p, w->in->n);
+    struct position p;
+    (void)conversation_decode(&p, wk_blob_slice(w->in), false); /* checked by the handler */
+    wk_buf_str(&in, p.uid);
+    im_channel_key_encode(&in, p.key.type, p.key.id);
+    wk_buf_u8(&in, p.kind);
+    wk_buf_u64(&in, p.n < last ? p.n + gaps : p.n); /* the log counts sequence numbers */
+    wk_buf_u64(&in, p.now_ms);
     wk_buf_u64(&in, last);
     im_propose_next(is, w, IM_CONV_POSITION, &in);
 }
@@ -279,6 +285,8 @@ enum wk_call_result im_conv_move_handle(struct im_slot *is, struct wk_call *c)
         return WK_CALL_DONE; /* without conversations there is nothing to move */
     im_channel_key_encode(&b, p.key.type, p.key.id);
     wk_buf_u8(&b, 0);
+    if (p.kind == IM_CONV_SET)
+        wk_buf_u64(&b, p.n);
     struct ask *a = wk_calloc(1, sizeof(*a));
     struct wk_blob *in = a && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
     wk_buf_fini(&b);

@@ -325,6 +325,22 @@ static void history_get_read(struct im_slot *is, struct wk_call *c)
 }
 
 /* The highest number stays when its message is gone; the newest message is then another one. */
+#define GAPS_ROWS_MAX 20000 /* rows further back are taken to be visible */
+
+struct gaps {
+    const struct find *f;
+    uint64_t wanted, visible, rows, count;
+};
+
+static int history_count_gaps(void *arg, uint64_t seq, wkim_slice record)
+{
+    struct gaps *g = arg;
+
+    g->visible += history_shown(g->f->is->im, record, g->f->now_ms);
+    g->count = g->f->b.last - seq + 1 - g->visible;
+    return g->visible == g->wanted || ++g->rows == GAPS_ROWS_MAX;
+}
+
 static void history_last_read(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
@@ -332,12 +348,17 @@ static void history_last_read(struct im_slot *is, struct wk_call *c)
     int rc = history_find_start(&f, is, &cur, &c->out);
 
     bool with_message = wk_cursor_u8(&cur);
+    struct gaps gaps = { .f = &f, .wanted = wk_cursor_left(&cur) ? wk_cursor_u64(&cur) : 0 };
     struct collect col = { .im = is->im, .out = &c->out, .limit = 1, .now_ms = f.now_ms };
     if (cur.bad)
         rc = WKIM_EPROTO;
     if (rc == WKIM_OK && with_message)
         rc = history_scan_newest(is, &f.key, f.b.first, f.b.last, &col);
+    if (rc == WKIM_OK && gaps.wanted && f.b.first <= f.b.last)
+        rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &f.key, f.b.first,
+                             f.b.last, true, history_count_gaps, &gaps);
     c->number[0] = rc >= 0 ? f.b.last : 0;
+    c->number[1] = gaps.count;
     c->code = rc < 0 ? rc : WKIM_OK;
 }
 

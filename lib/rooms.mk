@@ -3,9 +3,9 @@
 # A folder without a layer of its own (http/api) belongs to the room above it.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
-	im im/channel im/owner im/records im/user im/conversation im/command im/message im/event im/history im/holder im/import im/search im/machine \
+	im im/channel im/owner im/records im/user im/conversation im/command im/message im/event im/history im/holder im/import im/search im/erasure im/machine \
 	hook node node/conn node/api node/offline net listen sim sim/api \
-	jwt config/load outbound registry http http/api http/auth http/manager http/metrics service
+	jwt config/load outbound registry http http/api http/auth http/manager http/metrics http/operator service
 # Only wkim_service and wkim_config_load need these; they are a member of their own in libwkim.a.
 SERVICE_ROOMS := jwt config/load outbound registry http service
 
@@ -42,20 +42,21 @@ LAYER_im/event        := 9
 LAYER_im/history      := 10
 LAYER_im/holder       := 9
 LAYER_im/import       := 10
-LAYER_im/machine      := 11
-LAYER_node    := 12
-LAYER_node/conn := 13
-LAYER_node/api  := 13
-LAYER_node/offline := 13
+LAYER_im/erasure      := 11
+LAYER_im/machine      := 12
+LAYER_node    := 13
+LAYER_node/conn := 14
+LAYER_node/api  := 14
+LAYER_node/offline := 14
 LAYER_sim       := 4
-LAYER_sim/api   := 14
-LAYER_listen    := 14
+LAYER_sim/api   := 15
+LAYER_listen    := 15
 LAYER_jwt := 5
 LAYER_config/load := 6
-LAYER_outbound := 15
-LAYER_registry := 16
-LAYER_http     := 16
-LAYER_service  := 17
+LAYER_outbound := 16
+LAYER_registry := 17
+LAYER_http     := 17
+LAYER_service  := 18
 
 USES_base    :=
 USES_net     :=
@@ -90,10 +91,11 @@ USES_im/history      := base shard proto store cluster im im/channel im/message 
 USES_im/holder       := base shard proto store cluster im im/channel im/owner im/user im/message
 USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event \
 	im/records
+USES_im/erasure      := base shard proto store cluster im im/user im/message im/history
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/message \
-	im/event im/history im/holder im/import im/records im/search
+	im/event im/history im/holder im/import im/records im/erasure im/search
 USES_hook    := base shard proto store
-USES_node    := base crypto raft wal shard peer proto store loop session cluster link control members config im hook backup
+USES_node    := base crypto raft wal shard peer proto store loop session cluster link control members config im im/erasure hook backup
 USES_listen  := base proto net node
 USES_node/conn := base crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base crypto shard proto store cluster im im/event im/import im/records im/search bundle foreign node
@@ -102,10 +104,11 @@ USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim
 USES_jwt := base im
 USES_config/load := jwt base config net
-# HTTP and the outbound transports reach the node through the public API and node/stages.h only.
+# HTTP and the outbound transports reach the node through the public API, and through
+# stages.h, relay.h, eraser.h and scrub.h of node/.
 USES_outbound := base link crypto proto node
 USES_registry := base crypto outbound
-USES_http     := jwt base net config/load outbound node
+USES_http     := jwt base net config config/load outbound node
 USES_service  := jwt base net config node outbound registry http
 
 # Third-party headers a room may include, beside libc and pthread (shell patterns).
@@ -127,5 +130,5 @@ THIRD_jwt := cjose/* openssl/* jansson.h
 THIRD_config/load := yaml.h openssl/*
 THIRD_outbound := curl/* event2/* nghttp2/* openssl/* protobuf-c/* *.pb-c.h jansson.h
 THIRD_registry := jansson.h zookeeper/*
-THIRD_http := curl/* event2/* openssl/* jansson.h
+THIRD_http := curl/* event2/* openssl/* jansson.h fnmatch.h
 THIRD_service := jansson.h

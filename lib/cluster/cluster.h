@@ -311,6 +311,12 @@ uint32_t wk_cluster_ready(const struct wk_cluster *c);
 struct wk_store *wk_cluster_store(const struct wk_cluster *c);
 struct wk_readers *wk_cluster_readers(const struct wk_cluster *c);
 void wk_cluster_log_stats(struct wk_cluster *c, struct wk_wal_stats *out);
+/* As wk_wal_writer_scrub and wk_wal_writer_scrubbed.  Any thread */
+void wk_cluster_log_scrub(struct wk_cluster *c);
+bool wk_cluster_log_scrubbed(struct wk_cluster *c);
+/* Flushes the store soon.  What earlier flushes covered leaves the log even if a member lacks it,
+ * which then gets a copy of the slot.  Any thread */
+void wk_cluster_log_release(struct wk_cluster *c);
 
 /* Send the call to the leader of call->slot; done() comes exactly once.  From a shard thread or
  * (origin NULL) from any thread.  A call to a slot of the same shard runs before this returns.

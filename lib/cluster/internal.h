@@ -188,6 +188,7 @@ struct wk_upkeep {
     uint64_t sync_us, syncs;    /* of the log until the last look */
     uint64_t flushed_at;        /* bytes the log had written by then */
     uint64_t told_ms, damage_told_ms;
+    _Atomic bool release;       /* set by wk_cluster_log_release, on any thread */
     int told_code;
 };
 

@@ -223,6 +223,21 @@ static void maintain_look_at_syncs(struct wk_cluster *c)
     u->syncs = n;
 }
 
+void wk_cluster_log_scrub(struct wk_cluster *c)
+{
+    wk_wal_writer_scrub(c->writer);
+}
+
+bool wk_cluster_log_scrubbed(struct wk_cluster *c)
+{
+    return wk_wal_writer_scrubbed(c->writer);
+}
+
+void wk_cluster_log_release(struct wk_cluster *c)
+{
+    atomic_store(&c->upkeep.release, true);
+}
+
 void wk_maintain_run(struct wk_cluster *c, uint64_t now_ms)
 {
     struct wk_wal_stats st;
@@ -232,7 +247,10 @@ void wk_maintain_run(struct wk_cluster *c, uint64_t now_ms)
     c->upkeep.room = st.live_bytes <= c->opt.log_keep_bytes && !atomic_load(&c->scarce);
     maintain_tell_refusal(c, now_ms);
     maintain_tell_damage(c, now_ms);
-    if (give_room || maintain_log_is_long(c, &st)) {
+    const bool release = atomic_exchange(&c->upkeep.release, false);
+    while (release && c->upkeep.n_flushes)
+        maintain_let_go(&c->upkeep, c->n_groups);
+    if (release || give_room || maintain_log_is_long(c, &st)) {
         maintain_flush(c, now_ms);
         c->upkeep.flushed_at = st.bytes_written;
     }

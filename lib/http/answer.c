@@ -21,6 +21,8 @@ static const char *answer_status_text(int status)
     switch (status) {
     case 200:
         return "OK";
+    case 202:
+        return "Accepted";
     case 204:
         return "No Content";
     case 301:
@@ -51,6 +53,8 @@ static const char *answer_status_text(int status)
         return "Request Header Fields Too Large";
     case 501:
         return "Not Implemented";
+    case 502:
+        return "Bad Gateway";
     case 503:
         return "Service Unavailable";
     case 504:
@@ -94,6 +98,8 @@ static void answer_send_reply(struct wk_req *r, int status, const char *fields,
 
     r->answered = 1;
     wk_http_count(r, status, body->n);
+    if (r->actor || r->relayed)
+        r->thread->http->middleware->ended(r, status, body);
     if (!c) {
         wk_jsonbuf_fini(body);
         return;

@@ -7,6 +7,7 @@
 #include "http/conn.h"
 #include "http/listen.h"
 #include "http/memory.h"
+#include "http/operator/operator.h"
 #include "http/probe.h"
 #include "http/robot.h"
 #include "http/route.h"
@@ -334,6 +335,8 @@ int wk_http_start(struct wk_http **out, wkim_node *node, const wkim_config *cfg,
         rc = http_fail(err, WKIM_ENOMEM, "workers");
     for (int i = 0; rc == WKIM_OK && i < h->opt.threads; i++)
         rc = http_thread_init(&h->threads[i], h, i == 0, err);
+    if (rc == WKIM_OK && (rc = wk_operator_start(h, cfg)) != WKIM_OK)
+        rc = http_fail(err, rc, "operator routes");
     if (rc == WKIM_OK)
         rc = wk_probe_start(h, cfg, err);
     for (int i = 0; rc == WKIM_OK && i < h->opt.threads; i++) {
@@ -417,6 +420,7 @@ void wk_http_stop(struct wk_http *h)
     /* The workers use memory of requests, so they end first. */
     wk_workers_stop(&h->workers);
     wk_charts_free(h->charts); /* before the base of its timer */
+    wk_operator_free(h);
     wk_robot_stop(h->robot);
     for (size_t i = 0; i < WK_HTTP_THREADS_MAX; i++)
         http_thread_fini(&h->threads[i]);

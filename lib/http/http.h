@@ -19,6 +19,7 @@ struct wk_http_host {
     struct wk_out *webhooks;
     wkim_service_options options;
     struct wk_keyring *keyring;
+    struct wk_log_ring *log_ring;
 };
 
 /* Copies what it needs of cfg; node is borrowed until wk_http_stop.  On failure err says which

@@ -51,6 +51,8 @@ static void request_leave(struct wk_req *r)
 
 static void request_free(struct wk_req *r)
 {
+    if (!r->answered && (r->actor || r->relayed))
+        r->thread->http->middleware->ended(r, 0, NULL);
     if (r->started)
         request_leave(r);
     if (r->state && r->state_free)
@@ -235,6 +237,8 @@ static int request_answer_by_head(struct wk_req *r)
 int wk_req_admit(struct wk_req *r)
 {
     r->route = wk_route_find(r, r->head.path);
+    if (r->thread->http->middleware)
+        r->thread->http->middleware->arrived(r);
     if (!request_answer_by_head(r))
         return 1;
     request_free(r);
@@ -263,7 +267,7 @@ void wk_req_next_page(struct wk_http_thread *t)
         return;
     STAILQ_REMOVE_HEAD(&t->pages, turn);
     t->n_pages--;
-    if (r->conn)
+    if (r->conn || r->relayed)
         r->route->handler(r);
     else
         r->answered = 1; /* nobody is there */
@@ -298,6 +302,10 @@ void wk_req_handle(struct wk_req *r)
     if (request_is_page(r) && request_wait_for_turn(r))
         return;
     wk_http_thread_hold(r->thread);
+    if (r->thread->http->middleware && r->thread->http->middleware->divert(r)) {
+        wk_req_settle(r);
+        return;
+    }
     if (r->route->decode != WK_DECODE_NONE && wk_decode_ahead(r))
         return;
     r->route->handler(r);
@@ -392,8 +400,10 @@ void wk_req_client(const struct wk_req *r, char *out)
 {
     const struct wk_trust *proxies = &wk_req_options(r)->advertise.proxies;
 
-    if (!r->conn || !proxies->n || !wk_trust_sockaddr(proxies, wk_conn_peer(r->conn)) ||
-        !wk_trust_forwarded(proxies, r->head.fields, out))
+    if (r->client)
+        (void)snprintf(out, WK_ADDR_TEXT, "%s", r->client);
+    else if (!r->conn || !proxies->n || !wk_trust_sockaddr(proxies, wk_conn_peer(r->conn)) ||
+             !wk_trust_forwarded(proxies, r->head.fields, out))
         (void)snprintf(out, WK_ADDR_TEXT, "%s", r->conn ? wk_conn_address(r->conn) : "");
 }
 

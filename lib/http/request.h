@@ -54,6 +54,10 @@ struct wk_req {
     uint64_t began_us;       /* metrics.h */
     char *text;              /* owned; the head when it is long, of text_cap bytes */
     size_t text_cap;
+    struct wk_relayed *relayed; /* another node waits for the answer; conn is NULL */
+    char *client;               /* the caller's address, once it is noted */
+    const char *actor;          /* for the audit log; NULL: nothing is recorded */
+    uint8_t audit;              /* enum wk_audit_mode */
     uint8_t answered;
     uint8_t started; /* it is counted in n_reqs of its thread */
     uint8_t away;    /* another thread works for it */

@@ -16,6 +16,7 @@
 #include <event2/event.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 
 #define WK_HTTP_THREADS_MAX 8
 #define WK_HTTP_HEADERS_MAX (64 * 1024) /* bytes of the header of a request */
@@ -128,6 +129,14 @@ struct wk_top_sample {
     uint64_t in_msgs, out_msgs, in_bytes, out_bytes, log_syncs;
 };
 
+/* How operator/ takes part in every request, for the audit log and for relaying. */
+struct wk_http_middleware {
+    void (*arrived)(struct wk_req *r);
+    bool (*divert)(struct wk_req *r); /* true: it runs instead of the handler */
+    /* Only if r->actor or r->relayed is set.  body NULL: the request ends without an answer. */
+    void (*ended)(struct wk_req *r, int status, const struct wk_jsonbuf *body);
+};
+
 struct wk_http {
     wkim_node *node; /* borrowed */
     struct wk_http_host host;
@@ -137,6 +146,8 @@ struct wk_http {
     struct wk_workers workers;
     struct wk_http_retired *retired;      /* old values, freed at the end */
     struct wk_charts *charts;     /* owned; of the first thread */
+    const struct wk_http_middleware *middleware; /* may be NULL */
+    struct wk_operator *ops;      /* owned */
     struct wk_probe *probe;       /* owned; NULL: there are no other nodes */
     struct wk_robot *robot;       /* as charts; NULL: nobody asked for it */
     struct wk_http_thread threads[WK_HTTP_THREADS_MAX];

@@ -5,7 +5,7 @@
 
 #include <unistd.h>
 
-static void work_tell(struct wk_work *w)
+void wk_work_post(struct wk_work *w)
 {
     const uint64_t one = 1;
     struct wk_work_done *d = &w->thread->done;
@@ -36,7 +36,7 @@ static void *work_worker_main(void *arg)
         k->n--;
         pthread_mutex_unlock(&k->lock);
         w->run(w);
-        work_tell(w);
+        wk_work_post(w);
         pthread_mutex_lock(&k->lock);
     }
     pthread_mutex_unlock(&k->lock);
@@ -60,9 +60,11 @@ int wk_workers_start(struct wk_workers *w)
 
 void wk_work_drop(struct wk_work_list *list)
 {
-    for (struct wk_work *w = STAILQ_FIRST(list); w; w = STAILQ_NEXT(w, link))
+    for (struct wk_work *w = STAILQ_FIRST(list), *next; w; w = next) {
+        next = STAILQ_NEXT(w, link); /* drop may free it */
         if (w->drop)
             w->drop(w);
+    }
     STAILQ_INIT(list);
 }
 

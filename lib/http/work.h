@@ -9,8 +9,14 @@
 
 struct wk_http_thread;
 
-enum wk_work_kind { WK_WORK_PASSWORD, WK_WORK_BODY, WK_WORK_ANSWER };
-#define WK_WORK_KINDS 3
+enum wk_work_kind {
+    WK_WORK_PASSWORD,
+    WK_WORK_BODY,
+    WK_WORK_ANSWER,
+    WK_WORK_FILES,
+    WK_WORK_PROMETHEUS
+};
+#define WK_WORK_KINDS 5
 #define WK_WORK_WAITING_MAX 256 /* of one kind */
 
 struct wk_work { /* memory of the caller, until done() runs */
@@ -45,6 +51,8 @@ int wk_workers_start(struct wk_workers *w);
 void wk_workers_stop(struct wk_workers *w);
 /* 0: WK_WORK_WAITING_MAX of this kind wait already. */
 int wk_work_add(struct wk_workers *w, enum wk_work_kind kind, struct wk_work *work);
+/* Has done() run on the work's thread, without a worker.  Any thread. */
+void wk_work_post(struct wk_work *w);
 /* Runs done() of all finished work.  @thread of the connection */
 void wk_work_finish(struct wk_work_done *d);
 /* Drops work that nobody will finish.  Call when the workers and its thread have ended. */

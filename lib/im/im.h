@@ -178,6 +178,8 @@ struct im_options {
     void (*on_delivered)(void *user, const struct wk_shard *s, uint64_t stored_us);
     /* Answers IM_REPORT; may be NULL.  @shard of slot 0 */
     int (*on_report)(void *user, struct wk_buf *out);
+    /* Takes an IM_RELAY, and after WKIM_OK finishes it later; may be NULL. */
+    int (*on_relay)(void *user, struct wk_call *c);
     struct im_source_options source;
     void *user;
 };

@@ -51,6 +51,8 @@ enum im_table {
     IM_TABLE_RECORD_VERSION = 102, /* one row: the highest version of a record so far */
     IM_TABLE_SECRETS = 103,        /* one row: what the nodes share (records/secrets.c) */
     IM_TABLE_REVOKED = 110,        /* by flag and uid: time of the last sign-out (revoke.c) */
+    IM_TABLE_ERASURE = 106,        /* by uid: the last erasure and its progress (erasure/) */
+    IM_TABLE_ERASURE_QUEUE = 107,  /* by start time and uid: those that are running */
     IM_TABLE_PENDING = 200 /* + enum im_pending, by id: webhooks but the first three */
 };
 
@@ -376,6 +378,7 @@ enum im_round_kind {
     IM_ROUND_REVOKED,
     IM_ROUND_DEVICE,
     IM_ROUND_PRESENT,
+    IM_ROUND_ERASURE,
     IM_ROUND_EFFECTS,
     IM_ROUND_RECORD
 };

@@ -300,6 +300,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .on_stored = wk_node_event_message,
         .on_online = wk_node_event_online,
         .on_report = wk_node_report,
+        .on_relay = wk_node_relay_receive,
         .on_delivered = node_delivered,
         .user = n
     };

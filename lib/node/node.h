@@ -13,6 +13,7 @@
 #include "crypto/crypto.h"
 #include "loop/loop.h"
 #include "im/im.h"
+#include "node/relay.h"
 #include "node/stages.h"
 #include "node/verifier.h"
 #include "session/sealer.h"
@@ -262,9 +263,11 @@ struct wkim_node {
     struct im *im;
     struct wk_links *links;        /* NULL: there are no other nodes */
     struct wk_discovery *discovery; /* NULL: no provider of addresses */
-    pthread_mutex_t report_lock;   /* of the next two; held while it is called */
+    pthread_mutex_t report_lock;   /* of the next four; held while they are called */
     wkim_report_fn report;
     void *report_user;
+    wk_relay_fn relay;
+    void *relay_user;
     struct wk_control *control;    /* as links */
     struct wk_cluster *cluster;
     _Atomic uint32_t next_shard;   /* of new connections */
@@ -312,6 +315,7 @@ static inline struct wk_node_shard *wk_node_shard(struct wkim_node *n, const str
 void wk_node_count(const struct wkim_node *n, struct wk_node_counters *out); /* adds; any thread */
 
 int wk_node_report(void *user, struct wk_buf *out); /* status.c: on_report of im */
+int wk_node_relay_receive(void *user, struct wk_call *c); /* relay.c: on_relay of im */
 
 /* measure.c: at the end of the round note the time since from_us. @shard */
 void wk_node_measure_init(struct wk_node_shard *ns);

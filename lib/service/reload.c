@@ -5,6 +5,7 @@
 #include "base/error.h"
 #include "config/config.h"
 #include "http/http.h"
+#include "http/operator/operator.h"
 #include "jwt/clients.h"
 #include "node/verifier.h"
 #include "node/links.h"
@@ -83,6 +84,9 @@ static int reload_keys(struct wkim_service *s, const wkim_config *cfg)
     for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
         if (wkim_config_is_live(key))
             rc = wkim_node_configure(s->node, key, wkim_config_get(cfg, key));
+    for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
+        if (reload_is_live(s, cfg, key))
+            rc = wk_operator_settings_update(s->http, cfg, key);
     return rc;
 }
 

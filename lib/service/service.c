@@ -14,6 +14,7 @@
 #include "config/config.h"
 #include "http/http.h"
 #include "jwt/clients.h"
+#include "http/operator/logs.h"
 #include "net/net.h"
 #include "node/node.h"
 #include "outbound/out.h"
@@ -117,6 +118,9 @@ static int service_prepare_node(wkim_service *s)
         return wk_refuse(rc < 0 && rc != WKIM_EAGAIN ? rc : WKIM_EINVAL, "prepare failed: %s",
                          cause.code == rc ? cause.text : wkim_strerror(rc));
     }
+    s->log_ring = wk_log_ring_attach(&s->node->log);
+    if (!s->log_ring)
+        return wk_refuse(WKIM_ENOMEM, "out of memory");
     if (service_make_folder(s, "rootDir") != WKIM_OK ||
         service_make_folder(s, "dataDir") != WKIM_OK)
         return WKIM_EIO;
@@ -145,7 +149,8 @@ static int service_open(wkim_service *s)
         rc = wkim_node_start(s->node);
     if (rc == WKIM_OK)
         rc = wk_registry_start(s->registries);
-    const struct wk_http_host host = { s->log, s->webhooks, s->options, &s->signin.keyring };
+    const struct wk_http_host host = { s->log, s->webhooks, s->options, &s->signin.keyring,
+                                       s->log_ring };
     if (rc == WKIM_OK)
         rc = wk_http_start(&s->http, s->node, s->config, &host, err);
     if (rc == WKIM_OK && s->reloaded)
@@ -178,6 +183,8 @@ static void service_free_node(wkim_service *s)
     wkim_node_free(s->node);
     wk_registry_free(s->registries);
     s->registries = NULL;
+    wk_log_ring_free(s->log_ring);
+    s->log_ring = NULL;
     s->node = NULL;
     s->log = NULL;
 }

@@ -16,6 +16,7 @@ struct wkim_service {
     wkim_config *reloaded; /* owned; the last one that a reload applied, or NULL */
     wkim_node *node;
     const struct wk_log *log; /* the node's */
+    struct wk_log_ring *log_ring;
     struct wk_http *http;
     struct wk_out *webhooks;      /* NULL: none are configured */
     struct wk_out_source *source; /* NULL: no data source is configured */

@@ -51,6 +51,8 @@ struct wk_backend_ops {
     int (*checkpoint)(void *self, const char *dir, struct wkim_error *err);
     bool (*stalled)(void *self);
     void (*stats)(void *self, struct wk_store_stats *out);
+    /* NULL: deleted rows leave nothing behind. */
+    int (*compact)(void *self, _Atomic bool *cancel, struct wkim_error *err);
 };
 
 struct wk_store {

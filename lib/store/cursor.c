@@ -26,6 +26,8 @@ static enum wk_column cursor_column(const struct wk_table_cursor *c)
 {
     if (c->table == WK_TABLE_MESSAGE)
         return WK_COLUMN_MESSAGES;
+    if (c->table == WK_TABLE_SENT)
+        return WK_COLUMN_INDEX;
     return c->table >= WK_TABLE_ROW_FIRST ? WK_COLUMN_QUEUES : WK_COLUMN_METADATA;
 }
 
@@ -68,7 +70,7 @@ int wk_table_cursor_next(struct wk_table_cursor *c, struct wk_table_row *out)
         return rc;
     const wkim_slice key = wk_cursor_str(&c->unread);
     const wkim_slice value = wk_cursor_str(&c->unread);
-    if (cursor_column(c) == WK_COLUMN_METADATA)
+    if (cursor_column(c) == WK_COLUMN_METADATA || c->table == WK_TABLE_SENT)
         return wk_walked_decode(&out->names, c->table, key) == WKIM_OK ? 1 : WKIM_ECORRUPT;
     if (value.n == 0 || value.p[0] != VALUE_FORMAT)
         return WKIM_ECORRUPT;

@@ -28,6 +28,14 @@ void wk_device_put(struct wk_txn *t, uint32_t slot, wkim_slice uid, const struct
     wk_txn_put_end(t);
 }
 
+void wk_device_delete(struct wk_txn *t, uint32_t slot, wkim_slice uid, uint8_t flag)
+{
+    struct wk_key k;
+
+    device_key(&k, slot, uid, flag);
+    wk_txn_delete(t, WK_COLUMN_METADATA, &k);
+}
+
 struct device_out {
     struct wk_row_device *row;
     struct wk_buf *token;

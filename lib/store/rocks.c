@@ -33,6 +33,7 @@ struct rocks {
     pthread_mutex_t open_lock;
     bool open; /* RocksDB's threads may use db and family */
     pthread_mutex_t flush_lock;
+    _Atomic uint64_t compaction_no; /* marker of the flush that starts a compaction; 0: none */
     uint64_t memtable_bytes;
     _Atomic uint64_t unflushed; /* estimated bytes in memtables since the last flush began */
     /* The thread that flushes when they are many. */
@@ -96,49 +97,6 @@ static int rocks_get_on_disk(void *self, enum wk_column c, wkim_slice key, wk_ba
     struct rocks *r = self;
 
     return rock_get_by(r, r->read_persisted, c, key, fn, arg);
-}
-
-static int rock_walk(rocksdb_iterator_t *it, bool descending, wk_backend_each fn, void *arg)
-{
-    int rc = WKIM_OK;
-
-    if (descending)
-        rocksdb_iter_seek_to_last(it);
-    else
-        rocksdb_iter_seek_to_first(it);
-    while (rc == WKIM_OK && rocksdb_iter_valid(it)) {
-        size_t kn, vn;
-        const char *k = rocksdb_iter_key(it, &kn);
-        const char *v = rocksdb_iter_value(it, &vn);
-        rc = fn(arg, wk_slice(k, kn), wk_slice(v, vn));
-        if (rc != WKIM_OK)
-            break;
-        if (descending)
-            rocksdb_iter_prev(it);
-        else
-            rocksdb_iter_next(it);
-    }
-    char *text = NULL;
-    rocksdb_iter_get_error(it, &text);
-    if (!text)
-        return rc;
-    int failed = rocks_fail(NULL, text, "scan");
-    return rc == WKIM_OK ? failed : rc;
-}
-
-int wk_rocks_scan(rocksdb_t *db, rocksdb_column_family_handle_t *family,
-                  const struct wk_range *range, wk_backend_each fn, void *arg)
-{
-    rocksdb_readoptions_t *o = rocksdb_readoptions_create();
-
-    rocksdb_readoptions_set_iterate_lower_bound(o, (const char *)range->lo.p, range->lo.n);
-    rocksdb_readoptions_set_iterate_upper_bound(o, (const char *)range->hi.p, range->hi.n);
-    rocksdb_readoptions_set_total_order_seek(o, !range->one_prefix);
-    rocksdb_iterator_t *it = rocksdb_create_iterator_cf(db, o, family);
-    int rc = rock_walk(it, range->descending, fn, arg);
-    rocksdb_iter_destroy(it);
-    rocksdb_readoptions_destroy(o);
-    return rc;
 }
 
 static int rocks_scan(void *self, enum wk_column c, const struct wk_range *range,
@@ -544,6 +502,16 @@ static int rock_flush_locked(struct rocks *r, struct wkim_error *err)
     return rc;
 }
 
+static void rock_await_compaction_flush(struct rocks *r)
+{
+    const struct timespec pause = { 0, 1000000 };
+    uint64_t found = 0;
+
+    while (r->compaction_no && !atomic_load(r->fault) &&
+           rock_flushed_no(r, 0, &found, NULL) == WKIM_OK && found < r->compaction_no)
+        nanosleep(&pause, NULL);
+}
+
 /* All families at once, or the applied index would be torn from its rows.
  *
  * Up to RocksDB 7.9 those without rows are left out, and what is written to them between that
@@ -559,6 +527,7 @@ static int rocks_flush(void *self, struct wkim_error *err)
     struct rocks *r = self;
 
     pthread_mutex_lock(&r->flush_lock);
+    rock_await_compaction_flush(r);
     char *text = atomic_load(r->fault) ? wk_rocks_resume(r->db) : NULL;
     int rc = text ? rocks_fail(err, text, "flush") : rock_flush_locked(r, err);
     if (rc == WKIM_OK)
@@ -571,6 +540,30 @@ static int rocks_flush(void *self, struct wkim_error *err)
     pthread_cond_broadcast(&r->turn);
     pthread_mutex_unlock(&r->turn_lock);
     return rc;
+}
+
+/* The one exception: RocksDB flushes before it compacts.  That flush gets markers too, and ours
+ * wait for it, so that it finds no family empty. */
+static int rocks_compact(void *self, _Atomic bool *cancel, struct wkim_error *err)
+{
+    struct rocks *r = self;
+    int rc = WKIM_OK;
+
+    for (int i = 0; rc == WKIM_OK && i < WK_COLUMN_COUNT; i++) {
+        uint64_t no = 0;
+
+        pthread_mutex_lock(&r->flush_lock);
+        rc = rock_next_no(r, &no, err);
+        if (rc == WKIM_OK)
+            rc = rock_put_markers(r, no, err);
+        r->compaction_no = no;
+        pthread_mutex_unlock(&r->flush_lock);
+        char *text = rc == WKIM_OK ? wk_rocks_compact(r->db, r->family[i], (void *)cancel) : NULL;
+        r->compaction_no = 0;
+        if (text)
+            rc = rocks_fail(err, text, "compaction");
+    }
+    return rc == WKIM_OK ? rocks_flush(r, err) : rc;
 }
 
 static void rock_rest(struct rocks *r, uint64_t ms)
@@ -728,6 +721,7 @@ static const struct wk_backend_ops rocks_ops = {
     .flush = rocks_flush,
     .cut = rocks_cut,
     .checkpoint = rocks_checkpoint,
+    .compact = rocks_compact,
     .stalled = rocks_stalled,
     .stats = rocks_stats,
 };

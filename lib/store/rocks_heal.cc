@@ -284,6 +284,20 @@ char *wk_rocks_flush(rocksdb_t *db, rocksdb_column_family_handle_t *const *famil
     return s.ok() ? nullptr : strdup(s.ToString().c_str());
 }
 
+char *wk_rocks_compact(rocksdb_t *db, rocksdb_column_family_handle_t *family, void *cancel)
+{
+    auto *rep = *reinterpret_cast<rocksdb::DB **>(db);
+    rocksdb::CompactRangeOptions options;
+
+    options.exclusive_manual_compaction = false;
+    options.allow_write_stall = true; // or its flush is delayed, and ours wait for that one
+    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+    options.canceled = static_cast<std::atomic<bool> *>(cancel);
+    const Status s = rep->CompactRange(
+        options, *reinterpret_cast<rocksdb::ColumnFamilyHandle **>(family), nullptr, nullptr);
+    return s.ok() ? nullptr : strdup(s.ToString().c_str());
+}
+
 // The failure of a merge would reach the flush of the resume.  So those under way end first; no new
 // one begins while RocksDB has an error.
 char *wk_rocks_resume(rocksdb_t *db)

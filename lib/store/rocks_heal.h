@@ -28,6 +28,9 @@ void wk_rocks_watch(rocksdb_options_t *db, const struct wk_rocks_watcher *w);
 char *wk_rocks_resume(rocksdb_t *db);
 /* Of all these families at once, as atomic_flush promises.  NULL or the error (rocksdb_free). */
 char *wk_rocks_flush(rocksdb_t *db, rocksdb_column_family_handle_t *const *family, int n);
+/* Flushes, then rewrites all tables of the family.  `cancel` points to an atomic bool.  NULL or the
+ * error (rocksdb_free). */
+char *wk_rocks_compact(rocksdb_t *db, rocksdb_column_family_handle_t *family, void *cancel);
 
 /* A table file alone. */
 struct wk_rocks_table {

@@ -28,6 +28,15 @@ void wk_sent_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *c
     wk_txn_put_end(t);
 }
 
+void wk_sent_delete(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch,
+                    wkim_slice uid)
+{
+    struct wk_key k;
+
+    sent_key(&k, slot, ch, uid);
+    wk_txn_delete(t, WK_COLUMN_INDEX, &k);
+}
+
 static int sent_decode(void *arg, wkim_slice value)
 {
     struct wk_cursor c = wk_cursor(value);

@@ -16,6 +16,11 @@ int wk_store_flush(struct wk_store *s, struct wkim_error *err)
     return s->ops->flush(s->self, err);
 }
 
+int wk_store_compact(struct wk_store *s, _Atomic bool *cancel, struct wkim_error *err)
+{
+    return s->ops->compact ? s->ops->compact(s->self, cancel, err) : WKIM_OK;
+}
+
 int wk_store_checkpoint(struct wk_store *s, const char *dir, struct wkim_error *err)
 {
     return s->ops->checkpoint(s->self, dir, err);

@@ -53,6 +53,9 @@ int wk_store_salvage(const char *from, struct wk_store *look, const char *dir,
 /* Make everything committed before the call durable (all tables atomically).  Blocks: maintenance
  * thread only. */
 int wk_store_flush(struct wk_store *s, struct wkim_error *err);
+/* Rewrites all table files without the deleted rows.  Blocks; one call at a time.  *cancel ends it
+ * early with an error. */
+int wk_store_compact(struct wk_store *s, _Atomic bool *cancel, struct wkim_error *err);
 /* Consistent copy into a new directory, after a flush (hard links where possible).  WKIM_EEXIST;
  * WKIM_EUNSUPPORTED in memory. */
 int wk_store_checkpoint(struct wk_store *s, const char *dir, struct wkim_error *err);
@@ -149,6 +152,8 @@ int wk_message_channel_before(struct wk_store *s, uint32_t slot,
 /* Last message_seq a uid sent to a channel (unread is computed from it). */
 void wk_sent_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch, wkim_slice uid,
                  uint64_t seq);
+void wk_sent_delete(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch,
+                    wkim_slice uid);
 int wk_sent_get(struct wk_store *s, uint32_t slot, const struct wk_channel_key *ch, wkim_slice uid,
                 uint64_t *seq); /* ENOTFOUND */
 
@@ -216,6 +221,7 @@ struct wk_row_device {
 };
 void wk_device_put(struct wk_txn *t, uint32_t slot, wkim_slice uid,
                    const struct wk_row_device *row);
+void wk_device_delete(struct wk_txn *t, uint32_t slot, wkim_slice uid, uint8_t flag);
 /* token is copied into *token (cleared first); row->token is borrowed from it. */
 int wk_device_get(struct wk_store *s, uint32_t slot, wkim_slice uid, uint8_t flag,
                   struct wk_row_device *out, struct wk_buf *token);

@@ -161,6 +161,7 @@ struct wk_wal {
     uint64_t round;               /* counts the moves of `kept`, from 1 */
     uint64_t retry_at;            /* no new segment before the current one has this length */
     uint32_t purged_to;           /* segments below are gone or leftovers */
+    uint32_t scrub_below;         /* segments below are deleted, not reused */
     uint32_t next_seq;            /* lowest number of the next segment */
     uint32_t named;               /* newest segment whose name is on stable storage */
     bool tally_open;
@@ -300,6 +301,12 @@ void wk_wal_tally_write(struct wk_wal *l);
 int wk_wal_tally_read(struct wk_wal *l, struct wk_wal_tally *out);
 bool wk_wal_tally_line(const struct wk_wal_tally *t, size_t i, uint32_t *group, uint64_t *recno,
                        uint64_t *last);
+
+/* scrub.c: run belongs to the writing thread, the others to any. */
+#define WK_WAL_SCRUB_REQUESTED UINT32_MAX /* scrub_below until the new segment exists */
+void wk_wal_scrub_request(struct wk_wal *l);
+void wk_wal_scrub_run(struct wk_wal *l);
+bool wk_wal_scrubbed(struct wk_wal *l);
 
 /* recover.c */
 struct wk_wal_copy;

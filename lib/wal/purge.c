@@ -50,7 +50,7 @@ static int purge_remove_file(struct wk_wal *l, const struct wk_wal_seg *s, bool 
     wk_wal_seg_name(name, s->seq);
     pthread_mutex_lock(&l->mu);
     if (l->n_spares == WK_WAL_SPARES_MAX || s->end < l->opt.segment_bytes ||
-        s->end > l->opt.segment_bytes * 2)
+        s->end > l->opt.segment_bytes * 2 || s->seq < l->scrub_below)
         reuse = false;
     pthread_mutex_unlock(&l->mu);
     if (!reuse)

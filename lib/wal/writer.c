@@ -219,6 +219,7 @@ static void writer_marks_run(struct wk_wal_writer *w)
         if (want)
             (void)wk_wal_compact(l, g->id, want);
     }
+    wk_wal_scrub_run(l);
     (void)wk_wal_purge(l, NULL); /* a failure is told by l->failed, or the next purge tries again */
 }
 
@@ -382,6 +383,18 @@ void wk_wal_writer_compact(struct wk_wal_writer *w, uint32_t group, uint64_t ind
     pthread_mutex_unlock(&l->mu);
     if (g && !atomic_exchange(&w->marks, true))
         wk_wal_writer_wake(w);
+}
+
+void wk_wal_writer_scrub(struct wk_wal_writer *w)
+{
+    wk_wal_scrub_request(w->log);
+    atomic_store(&w->marks, true);
+    wk_wal_writer_wake(w);
+}
+
+bool wk_wal_writer_scrubbed(struct wk_wal_writer *w)
+{
+    return wk_wal_scrubbed(w->log);
 }
 
 int wk_wal_writer_prepare(struct wk_wal_writer *w)

@@ -73,6 +73,9 @@ int wk_wal_writer_group_find(struct wk_wal_writer *w, uint32_t group,
                              struct wk_wal_group_state *out);
 /* Asynchronous: mark and purge on the writer thread. */
 void wk_wal_writer_compact(struct wk_wal_writer *w, uint32_t group, uint64_t index);
+/* Asynchronous: starts a new segment.  Older files are deleted, not reused, once compacted. */
+void wk_wal_writer_scrub(struct wk_wal_writer *w);
+bool wk_wal_writer_scrubbed(struct wk_wal_writer *w); /* they are gone */
 /* wk_wal_prepare; beside the writing thread, by one thread at a time. */
 int wk_wal_writer_prepare(struct wk_wal_writer *w);
 void wk_wal_writer_stats(struct wk_wal_writer *w, struct wk_wal_stats *out);

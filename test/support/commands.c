@@ -3,6 +3,7 @@
 #include <string.h>
 #include <wkim/channel.h>
 #include "base/limits.h"
+#include "im/erasure/erasure.h"
 #include "im/answer.h"
 #include "im/im.h"
 #include "im/import/import.h"
@@ -506,6 +507,29 @@ static void op_holder(struct commands *c, struct wk_buf *out)
 }
 
 /* Conditions often name the stored version, so that both outcomes occur. */
+static void op_erasure(struct commands *c, struct wk_buf *out)
+{
+    struct im_erasure e = { .started_ms = roll(2) };
+
+    e.finished_ms = roll(2);
+    put_uid(c, out);
+    wk_buf_u8(out, (uint8_t)roll(2));
+    im_erasure_encode(out, &e);
+}
+
+static void op_user_forget(struct commands *c, struct wk_buf *out)
+{
+    put_uid(c, out);
+    for (uint64_t n = roll(3); n; n--)
+        wk_buf_u8(out, (uint8_t)roll(4));
+}
+
+static void op_sent_forget(struct commands *c, struct wk_buf *out)
+{
+    put_uid(c, out);
+    put_key(c, out);
+}
+
 static void op_secrets(struct commands *c, struct wk_buf *out)
 {
     wk_buf_str(out, wk_slice("abc", roll(4)));
@@ -617,6 +641,9 @@ static const struct {
             { IM_DROP, 3, 20, op_drop },
             { IM_OVER, 2, 1, op_over },
             { IM_RECORD_PUT, 5, 1, op_record },
+            { IM_ERASURE_PUT, 2, 1, op_erasure },
+            { IM_USER_FORGET, 2, 1, op_user_forget },
+            { IM_SENT_FORGET, 2, 1, op_sent_forget },
             { IM_SECRETS_SWAP, 2, 1, op_secrets },
             { IM_RECORD_DELETE, 2, 1, op_record },
             { IM_IMPORT, 3, 1, op_import } };

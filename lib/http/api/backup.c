@@ -1,15 +1,22 @@
-/* POST /cluster/backup.  The caller gives a name and no path: it writes below backup.dir only. */
+/* Making and listing backups.  The caller gives a name and no path: all stays below backup.dir. */
 #include "http/answer.h"
 
+#include "base/folder.h"
 #include "http/decode.h"
+#include "http/operator/operator.h"
+#include "http/operator/respond.h"
 #include "http/route.h"
+#include "http/text.h"
 
 #include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <wkim/backup.h>
 
-#define NAME_BYTES_MAX 100
+#define NAME_BYTES_MAX WK_BACKUP_NAME_MAX
 
 struct backup_body {
     wkim_slice name;
@@ -42,27 +49,143 @@ static void backup_made(struct wk_http_call *c, const wkim_reply *reply)
     wk_answer_json(c->req, &b);
 }
 
-void wk_api_backup(struct wk_req *r)
+/* Puts the folder into r->state.  0: the request has been answered. */
+static int backup_read_folder(struct wk_req *r)
 {
     const char *base = wk_req_options(r)->backup_dir;
     const size_t cap = strlen(base) + NAME_BYTES_MAX + 2;
     struct backup_body b = {0};
 
     if (wk_decode_object(r, &wk_body_backup, &b) != WKIM_OK)
-        return;
+        return 0;
     if (!backup_name_is_good(b.name)) {
         wk_answer_error(r, "name: up to 100 letters, digits and ._- that begin with a letter or "
                            "digit; it becomes a folder in backup.dir");
-        return;
+        return 0;
     }
     r->state = wk_req_alloc(r, cap);
     if (!r->state) {
         wk_answer_code(r, WKIM_ENOMEM, NULL);
-        return;
+        return 0;
     }
     (void)snprintf(r->state, cap, "%s/%.*s", base, (int)b.name.n, (const char *)b.name.p);
+    return 1;
+}
+
+void wk_api_backup(struct wk_req *r)
+{
+    if (!backup_read_folder(r))
+        return;
     const int rc = wkim_node_backup(wk_req_node(r), r->state, wk_req_queue(r), WKIM_TAG(&r->call));
 
     if (wk_req_try(&r->call, backup_made, rc) != WKIM_OK)
         wk_answer_code(r, rc, wkim_last_error()->text);
+}
+
+/* The console's last backup, updated with its result if that has come. */
+static struct wk_operator_backup *backup_poll(struct wk_req *r)
+{
+    struct wk_operator_backup *b = &wk_operator_of(r)->backup;
+    wkim_reply *reply;
+
+    if (!b->queue || wkim_queue_next(b->queue, &reply, 0) != WKIM_OK)
+        return b;
+    if (wkim_reply_code(reply) != WKIM_OK)
+        (void)snprintf(b->error, sizeof(b->error), "%s", wkim_reply_error(reply));
+    wkim_reply_free(reply);
+    wkim_queue_free(b->queue);
+    b->queue = NULL;
+    return b;
+}
+
+void wk_api_backup_start(struct wk_req *r)
+{
+    struct wk_operator_backup *b = backup_poll(r);
+    wkim_queue *q = NULL;
+
+    if (!backup_read_folder(r))
+        return;
+    if (b->queue) {
+        wk_respond_error(r, 409, "backup_running", "a backup is already running on this node");
+        return;
+    }
+    int rc = wkim_queue_new(&q);
+
+    if (rc == WKIM_OK)
+        rc = wkim_node_backup(wk_req_node(r), r->state, q, 0);
+    if (rc != WKIM_OK) {
+        wk_answer_code(r, rc, wkim_last_error()->text);
+        wkim_queue_free(q);
+        return;
+    }
+    *b = (struct wk_operator_backup){.queue = q};
+    (void)snprintf(b->name, sizeof(b->name), "%s", strrchr(r->state, '/') + 1);
+    wk_respond(r, 202, json_pack("{s:s}", "running", b->name));
+}
+
+struct listing {
+    const char *dir;
+    unsigned node_id;
+    struct wk_operator_backup last;
+};
+
+/* Inserts this node's file in the folder `name`, if there is one, keeping the newest first. */
+static void backup_list_one(json_t *items, DIR *dir, const char *name, unsigned node_id)
+{
+    for (int complete = 1; complete >= 0; complete--) {
+        char path[320];
+        struct stat st;
+        size_t at = 0;
+
+        (void)snprintf(path, sizeof(path), "%s/node-%u.backup%s", name, node_id,
+                       complete ? "" : ".part");
+        if (fstatat(dirfd(dir), path, &st, 0) != 0)
+            continue;
+        const json_int_t ms = (json_int_t)st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000;
+
+        while (at < json_array_size(items) &&
+               wk_doc_int(json_array_get(items, at), "time_ms") > ms)
+            at++;
+        json_array_insert_new(items, at,
+                              json_pack("{s:s, s:I, s:I, s:b}", "name", name, "time_ms", ms,
+                                        "bytes", (json_int_t)st.st_size, "complete", complete));
+        return;
+    }
+}
+
+static json_t *backup_list(void *arg, int *status)
+{
+    const struct listing *l = arg;
+    DIR *dir = opendir(l->dir);
+    int error = dir || errno == ENOENT ? 0 : errno;
+    json_t *failed = NULL, *items = json_array();
+
+    for (const struct dirent *e; dir && (e = wk_folder_next(dir, &error));)
+        if (e->d_name[0] != '.')
+            backup_list_one(items, dir, e->d_name, l->node_id);
+    if (dir)
+        (void)closedir(dir);
+    if (error) {
+        json_decref(items);
+        *status = 503;
+        return wk_doc_error("unreadable", "backup.dir cannot be read");
+    }
+    if (*l->last.error)
+        failed = json_pack("{s:s, s:o}", "name", l->last.name, "error",
+                           wk_doc_text(wk_text_slice(l->last.error)));
+    return json_pack("{s:o, s:o, s:s*, s:o*}", "dir", wk_doc_text(wk_text_slice(l->dir)), "items",
+                     items, "running", l->last.queue ? l->last.name : NULL, "failed", failed);
+}
+
+void wk_api_backup_list(struct wk_req *r)
+{
+    struct listing *l = wk_req_alloc(r, sizeof(*l));
+
+    if (!l) {
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+        return;
+    }
+    *l = (struct listing){wk_req_options(r)->backup_dir, (unsigned)wk_operator_of(r)->node_id,
+                          *backup_poll(r)};
+    wk_respond_later(r, WK_WORK_FILES, backup_list, l);
 }

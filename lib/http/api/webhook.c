@@ -4,6 +4,9 @@
 #include "base/mem.h"
 #include "http/auth/auth.h"
 #include "http/decode.h"
+#include "http/operator/audit.h"
+#include "http/operator/respond.h"
+#include "http/operator/series.h"
 #include "outbound/out.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -16,27 +19,13 @@
 #define LIST_MAX 500
 #define IDS_MAX 1000
 
-/* {"error":{"code","message"}} with the real status. */
-static void webhook_answer_v1(struct wk_req *r, int status, const char *code, const char *message)
-{
-    struct wk_jsonbuf b;
-
-    wk_jsonbuf_init(&b);
-    wk_jsonbuf_lit(&b, "{\"error\":{\"code\":");
-    wk_jsonbuf_cstr(&b, code);
-    wk_jsonbuf_lit(&b, ",\"message\":");
-    wk_jsonbuf_cstr(&b, message);
-    wk_jsonbuf_lit(&b, "}}");
-    wk_answer_buf(r, status, WK_JSON_TYPE, &b);
-}
-
 /* NULL: the request has been answered. */
 static struct wk_out *webhook_enter(struct wk_req *r)
 {
     struct wk_out *out = r->thread->http->host.webhooks;
 
     if (!out)
-        webhook_answer_v1(r, 409, "webhook_off", "webhook.httpAddr and webhook.grpcAddr are empty");
+        wk_respond_error(r, 409, "webhook_off", "webhook.httpAddr and webhook.grpcAddr are empty");
     return out;
 }
 
@@ -81,6 +70,7 @@ static void webhook_put_replay(struct wk_jsonbuf *b, const struct wk_out_view *v
 void wk_api_webhooks(struct wk_req *r)
 {
     struct wk_out *out = webhook_enter(r);
+    double values[WK_VALUES];
     struct wk_out_view v;
     struct wk_dead_stats s;
     struct wk_jsonbuf b;
@@ -92,6 +82,9 @@ void wk_api_webhooks(struct wk_req *r)
     webhook_put_generated(&b);
     wk_jsonbuf_member_cstr(&b, "transport", *v.grpc_addr ? "grpc" : "http");
     wk_jsonbuf_member_cstr(&b, "endpoint", *v.grpc_addr ? v.grpc_addr : v.http_addr);
+    wk_series_gauges(r->thread->http, values);
+    wk_jsonbuf_member_u64(&b, "lag_ms", (uint64_t)values[WK_VALUE_webhook_lag_ms]);
+    wk_jsonbuf_member_u64(&b, "pending", (uint64_t)values[WK_VALUE_webhook_pending]);
     if (*v.last_error) {
         wk_jsonbuf_member_cstr(&b, "last_error", v.last_error);
         wk_jsonbuf_member_u64(&b, "last_error_at", v.last_error_s);
@@ -130,7 +123,7 @@ static int webhook_read_event(struct wk_req *r, wkim_slice text, char out[32])
         memcpy(out, known[i], strlen(known[i]) + 1);
         return 1;
     }
-    webhook_answer_v1(r, 400, "bad_event", "event is one of" WKIM_HOOK_EVENT_NAMES);
+    wk_respond_error(r, 400, "bad_event", "event is one of" WKIM_HOOK_EVENT_NAMES);
     return 0;
 }
 
@@ -150,14 +143,14 @@ void wk_api_webhook_dead(struct wk_req *r)
     limit = limit <= 0 ? LIST_DEFAULT : limit > LIST_MAX ? LIST_MAX : limit;
     items = wk_calloc((size_t)limit, sizeof(*items));
     if (!items) {
-        webhook_answer_v1(r, 503, "no_memory", "out of memory");
+        wk_respond_error(r, 503, "no_memory", "out of memory");
         return;
     }
     n = wk_dead_list(wk_out_dead(out), cursor > 0 ? (uint64_t)cursor : 0, event, items,
                      (size_t)limit, &more);
     if (n < 0) {
         wk_free(items);
-        webhook_answer_v1(r, 503, "unreadable", "a file in webhook-dead cannot be read");
+        wk_respond_error(r, 503, "unreadable", "a file in webhook-dead cannot be read");
         return;
     }
     wk_dead_stats_get(wk_out_dead(out), &s);
@@ -190,13 +183,14 @@ void wk_api_webhook_dead_one(struct wk_req *r)
     rc = wk_text_u64(r->params[0], &id) ? wk_dead_get(wk_out_dead(out), id, &item, &body)
                                         : WKIM_ENOTFOUND;
     if (rc == WKIM_ENOTFOUND) {
-        webhook_answer_v1(r, 404, "not_found", "there is no such letter");
+        wk_respond_error(r, 404, "not_found", "there is no such letter");
         return;
     }
     if (rc != WKIM_OK) {
-        webhook_answer_v1(r, 503, "unreadable", wkim_strerror(rc));
+        wk_respond_error(r, 503, "unreadable", wkim_strerror(rc));
         return;
     }
+    wk_audit_mark(r);
     wk_jsonbuf_init(&b);
     webhook_put_item(&b, &item);
     wk_jsonbuf_lit(&b, ",\"body\":");
@@ -230,11 +224,11 @@ static int webhook_read_choice(struct wk_req *r, struct choice *c, char event[32
         return 0;
     ways = (c->ids.n != 0) + (c->event.n != 0) + (c->all != 0);
     if (ways != 1) {
-        webhook_answer_v1(r, 400, "bad_choice", "give one of ids, event and all:1");
+        wk_respond_error(r, 400, "bad_choice", "give one of ids, event and all:1");
         return 0;
     }
     if (c->ids.n > IDS_MAX) {
-        webhook_answer_v1(r, 400, "too_many", "at most 1000 ids");
+        wk_respond_error(r, 400, "too_many", "at most 1000 ids");
         return 0;
     }
     return webhook_read_event(r, c->event, event);
@@ -285,8 +279,8 @@ void wk_api_webhook_dead_drop(struct wk_req *r)
     if (!c.ids.n)
         n = wk_dead_remove_all(wk_out_dead(out), event);
     if (n < 0)
-        webhook_answer_v1(r, 503, "unwritable",
-                          "webhook-dead cannot be written and letters stay: is the disk full?");
+        wk_respond_error(r, 503, "unwritable",
+                         "webhook-dead cannot be written and letters stay: is the disk full?");
     else
         webhook_answer_count(r, 200, "dropped", (uint64_t)n, c.ids.n ? c.ids.n - (size_t)n : 0);
 }

@@ -1,8 +1,11 @@
 /* Revealing a payload or a token. */
 #include "http/manager/steps.h"
 
+#include "http/operator/audit.h"
+
 void wk_step_audit_reveal(struct wk_page *page, wk_page_step *next)
 {
+    wk_audit_mark(page->req);
     next(page);
 }
 

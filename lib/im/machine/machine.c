@@ -6,6 +6,7 @@
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
 #include "im/directory.h"
+#include "im/erasure/erasure.h"
 #include "im/event/event.h"
 #include "im/history/history.h"
 #include "im/holder/holder.h"

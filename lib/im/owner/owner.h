@@ -94,6 +94,7 @@ enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c);
 bool im_owner_is_over(const struct im *im, uint32_t slot, uint64_t login_no);
 enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c);
 enum wk_call_result im_report_handle(struct im *im, struct wk_call *c);
+enum wk_call_result im_relay_handle(struct im *im, struct wk_call *c);
 
 /* page.c: clients here, for pages of /connz */
 enum wk_call_result im_conn_rank_handle(struct im *im, struct wk_call *c);

@@ -103,3 +103,13 @@ enum wk_call_result im_report_handle(struct im *im, struct wk_call *c)
     c->code = im->opt.on_report ? im->opt.on_report(im->opt.user, &c->out) : WKIM_EUNSUPPORTED;
     return WK_CALL_DONE;
 }
+
+enum wk_call_result im_relay_handle(struct im *im, struct wk_call *c)
+{
+    const int rc = im->opt.on_relay ? im->opt.on_relay(im->opt.user, c) : WKIM_EUNSUPPORTED;
+
+    if (rc == WKIM_OK)
+        return WK_CALL_PENDING;
+    c->code = rc;
+    return WK_CALL_DONE;
+}

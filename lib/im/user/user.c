@@ -58,6 +58,8 @@ static int user_device_get(struct im_slot *is, wkim_slice uid, uint8_t flag,
         return wk_device_get(wk_slot_store(is->slot), wk_slot_id(is->slot), uid, flag, row, text);
     if (rc != WKIM_OK)
         return rc;
+    if (!value.n)
+        return WKIM_ENOTFOUND; /* deleted in this round */
     struct wk_cursor c = wk_cursor(value);
     *row = (struct wk_row_device){ .flag = flag, .level = wk_cursor_u8(&c) };
     row->created_ms = wk_cursor_u64(&c);
@@ -89,6 +91,19 @@ int im_device_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
     wk_buf_fini(&value);
     if (rc == WKIM_OK)
         wk_device_put(txn, wk_slot_id(is->slot), uid, row);
+    return rc;
+}
+
+int im_device_delete(struct im_slot *is, struct wk_txn *txn, wkim_slice uid, uint8_t flag)
+{
+    struct wk_buf key = WK_BUF_INIT;
+
+    wk_buf_u8(&key, flag);
+    wk_buf_bytes(&key, uid.p, uid.n);
+    const int rc =
+        key.oom ? WKIM_ENOMEM : im_round_put(is, IM_ROUND_DEVICE, wk_buf_slice(&key), WK_LIT(""));
+    wk_buf_fini(&key);
+    wk_device_delete(txn, wk_slot_id(is->slot), uid, flag);
     return rc;
 }
 

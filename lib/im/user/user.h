@@ -38,6 +38,7 @@ void im_logins_lost(struct im_slot *is, struct im_holder *h); /* all of the node
 int im_device_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
                   const struct wk_row_device *row);
 enum wk_call_result im_token_set_handle(struct im_slot *is, struct wk_call *c);
+int im_device_delete(struct im_slot *is, struct wk_txn *txn, wkim_slice uid, uint8_t flag);
 int im_token_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd);
 int im_device_quit_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);

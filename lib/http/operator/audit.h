@@ -1,0 +1,25 @@
+/* The audit log: sign-ins, requests that need a write grant, and marked requests. */
+#ifndef WK_HTTP_OPERATOR_AUDIT_H
+#define WK_HTTP_OPERATOR_AUDIT_H
+
+#include "http/request.h"
+
+enum wk_audit_mode { WK_AUDIT_BY_ROUTE, WK_AUDIT_ALWAYS, WK_AUDIT_NEVER };
+
+/* Records this request although it only reads.  Call it before answering. */
+static inline void wk_audit_mark(struct wk_req *r)
+{
+    r->audit = WK_AUDIT_ALWAYS;
+}
+
+/* Notes the caller on arrival: by the time of the answer, connection and token may be gone. */
+void wk_audit_begin(struct wk_req *r);
+void wk_audit_end(struct wk_req *r, int status);
+
+/* audit_file.c.  Anybody can cause attempts, so they have files of their own and cannot push
+ * actions out of the log. */
+enum wk_audit_file { WK_AUDIT_ACTIONS, WK_AUDIT_ATTEMPTS, WK_AUDIT_FILES };
+/* Adds id, time and node to the entry and writes it.  Any HTTP thread. */
+void wk_audit_append(struct wk_http *h, enum wk_audit_file file, json_t *entry_take);
+
+#endif

@@ -1,0 +1,71 @@
+#include "http/operator/operator.h"
+
+#include "base/folder.h"
+#include "base/mem.h"
+#include "http/operator/audit.h"
+#include "http/operator/relay.h"
+#include "http/operator/series.h"
+#include "node/eraser.h"
+#include "node/scrub.h"
+
+static void operator_on_end(struct wk_req *r, int status, const struct wk_jsonbuf *body)
+{
+    if (r->actor && body)
+        wk_audit_end(r, status);
+    if (r->relayed)
+        wk_relayed_answer(r, status, body);
+}
+
+static const struct wk_http_middleware middleware = { wk_audit_begin, wk_relay_by_query,
+                                                      operator_on_end };
+
+int wk_operator_start(struct wk_http *h, const wkim_config *cfg)
+{
+    struct wk_operator *o = h->ops = wk_calloc(1, sizeof(*o));
+    wkim_node_stats stats = { .size = sizeof(stats) };
+
+    if (!o)
+        return WKIM_ENOMEM;
+    pthread_mutex_init(&o->audit_lock, NULL);
+    pthread_mutex_init(&o->settings_lock, NULL);
+    (void)wkim_node_stats_get(h->node, &stats);
+    o->node_id = stats.node_id;
+    for (int side = 0; side < WK_HTTP_SIDES; side++)
+        o->listeners[side] =
+            (struct wk_http_listener){ .thread = h->threads, .side = (enum wk_http_side)side };
+    char *root = wk_folder_absolute(wkim_config_get(cfg, "rootDir"));
+    o->audit_dir = root ? wk_format("%s/audit", root) : NULL;
+    wk_free(root);
+    o->data_dir = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
+    o->prometheus_url = wk_strdup(wkim_config_get(cfg, "trace.prometheusApiUrl"));
+    o->settings = json_object();
+    o->series = wk_series_new(h);
+    o->eraser = wk_eraser_new(h->node);
+    if (!o->audit_dir || !o->data_dir || !o->prometheus_url || !o->settings || !o->series ||
+        !o->eraser)
+        return WKIM_ENOMEM;
+    h->middleware = &middleware;
+    wk_node_relay_serve(h->node, wk_relayed_arrive, h);
+    return wk_operator_settings_update(h, cfg, NULL);
+}
+
+void wk_operator_free(struct wk_http *h)
+{
+    struct wk_operator *o = h->ops;
+
+    if (!o)
+        return;
+    wk_node_relay_serve(h->node, NULL, NULL);
+    wk_eraser_free(o->eraser);
+    wk_scrub_free(o->scrub);
+    wk_series_free(o->series);
+    wkim_queue_free(o->backup.queue);
+    json_decref(o->settings);
+    pthread_mutex_destroy(&o->audit_lock);
+    pthread_mutex_destroy(&o->settings_lock);
+    wk_free(o->audit_dir);
+    wk_free(o->data_dir);
+    wk_free(o->prometheus_url);
+    wk_free(o);
+    h->ops = NULL;
+}

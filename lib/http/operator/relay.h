@@ -1,0 +1,32 @@
+/* Runs an HTTP request on other nodes.
+ *
+ * Request: u8 enum wk_http_side, str client address, str HTTP head, body.  Answer: u16 status, body
+ * (JSON). */
+#ifndef WK_HTTP_OPERATOR_RELAY_H
+#define WK_HTTP_OPERATOR_RELAY_H
+
+#include <stdbool.h>
+
+#include "http/request.h"
+#include "node/relay.h"
+
+/* Must answer the request.  nodes: [{node_id, status, body}]; cluster: as of wk_respond_cluster.
+ * Both are borrowed. */
+typedef void (*wk_relay_merge)(struct wk_req *r, json_t *nodes, const json_t *cluster);
+
+/* Call these two before the body is decoded; they use r->state. */
+/* Answers with that node's answer.  False: it is this node, and nothing was done. */
+bool wk_relay_to(struct wk_req *r, uint64_t node_id);
+/* Runs the request on every member, this one included, under `path` (NULL: its own). */
+void wk_relay_gather(struct wk_req *r, const char *path, wk_relay_merge merge);
+/* Handles the parameter on_node.  False: the request is for this node. */
+bool wk_relay_by_query(struct wk_req *r);
+/* The ids of those in `nodes` whose status is not 200; owned. */
+json_t *wk_relay_unreachable(const json_t *nodes);
+
+/* relayed.c: the receiving side. */
+int wk_relayed_arrive(void *http, wkim_slice request, struct wk_relayed *handle);
+/* Sends the answer of a request with r->relayed.  body NULL: it ends without one. */
+void wk_relayed_answer(struct wk_req *r, int status, const struct wk_jsonbuf *body);
+
+#endif

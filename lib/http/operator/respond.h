@@ -1,0 +1,34 @@
+/* Building and sending the answers of routes below /manager/v1. */
+#ifndef WK_HTTP_OPERATOR_RESPOND_H
+#define WK_HTTP_OPERATOR_RESPOND_H
+
+#include <stdbool.h>
+
+#include "http/answer.h"
+
+/* NULL is answered as lack of memory. */
+void wk_respond(struct wk_req *r, int status, json_t *take);
+void wk_respond_error(struct wk_req *r, int status, const char *code, const char *message);
+/* Runs `make` on a worker and answers with its result; *status starts as 200.  `arg` must be memory
+ * of the request. */
+void wk_respond_later(struct wk_req *r, enum wk_work_kind kind,
+                      json_t *(*make)(void *arg, int *status), void *arg);
+/* Reads a query parameter from 1 to max; *out stays if it is absent.  False: answered with 400. */
+bool wk_respond_number(struct wk_req *r, const char *name, uint64_t max, uint64_t *out);
+
+struct wk_respond_page {
+    uint64_t limit, before; /* only items with an id below `before` */
+    wkim_slice search;
+};
+bool wk_respond_page(struct wk_req *r, struct wk_respond_page *out); /* false: answered */
+/* wkim_node_cluster without the removed nodes; owned.  NULL: answered. */
+json_t *wk_respond_cluster(struct wk_req *r);
+
+json_t *wk_doc_error(const char *code, const char *message);
+json_t *wk_doc_text(wkim_slice text); /* invalid UTF-8 becomes U+FFFD */
+json_t *wk_doc_id(uint64_t id);       /* a string, since JavaScript would round the number */
+json_int_t wk_doc_int(const json_t *object, const char *name);  /* 0 if absent */
+const char *wk_doc_str(const json_t *object, const char *name); /* "" if absent */
+void wk_doc_write(struct wk_jsonbuf *b, const json_t *value);
+
+#endif

@@ -1,0 +1,32 @@
+#include "im/erasure/erasure.h"
+#include "im/message/message.h"
+#include "im/user/user.h"
+
+int im_user_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    struct wk_cursor c = wk_cursor(cmd->in);
+    const wkim_slice uid = wk_cursor_str(&c);
+
+    if (c.bad || !wk_uid_fits(uid))
+        return WKIM_EPROTO;
+    wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_HANDED, uid);
+    wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_LEFT, uid);
+    int rc = im_round_put(is, IM_ROUND_LEFT, uid, WK_LIT(""));
+    while (rc == WKIM_OK && wk_cursor_left(&c))
+        rc = im_device_delete(is, txn, uid, wk_cursor_u8(&c));
+    return rc;
+}
+
+int im_sent_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    struct wk_cursor c = wk_cursor(cmd->in);
+    const wkim_slice uid = wk_cursor_str(&c);
+    struct wk_channel_key key;
+
+    im_channel_key_decode(&c, &key);
+    if (c.bad || !wk_uid_fits(uid))
+        return WKIM_EPROTO;
+    im_sent_write(is, txn); /* or the end of the round could bring the row back */
+    wk_sent_delete(txn, wk_slot_id(is->slot), &key, uid);
+    return WKIM_OK;
+}

@@ -1,0 +1,202 @@
+#include "node/eraser.h"
+#include "im/erasure/erasure.h"
+#include "node/level.h"
+#include "node/task.h"
+
+#define POLL_MS 500
+#define WARN_MS 60000
+#define CALLS_AT_ONCE 256
+
+struct wk_eraser {
+    struct wk_task task;
+    struct wk_buf uid, answer;
+    struct im_erasure state; /* its position is borrowed from `answer` */
+};
+
+static int eraser_put(wkim_node *n, wkim_slice uid, bool start, const struct im_erasure *state,
+                      wkim_queue *q, uint64_t tag)
+{
+    struct wk_buf in = WK_BUF_INIT;
+
+    wk_buf_str(&in, uid);
+    wk_buf_u8(&in, start);
+    im_erasure_encode(&in, state);
+    return wk_api_send(n, IM_ERASURE_PUT, IM_ERASURE_SLOT, &in, WK_REPLY_NONE, NULL,
+                       wk_slice(NULL, 0), q, tag);
+}
+
+int wk_erasure_start(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
+{
+    const struct im_erasure state = { .started_ms = wk_wall_ms() };
+
+    /* A uid with a separator could name the channel of two other users. */
+    if (wkim_uid_check(uid) != WKIM_ID_FINE)
+        return wk_refuse(WKIM_EINVAL, "uid is blank, too long, reserved, or has one of @ # &");
+    const int rc = wk_api_require_level(n, WK_LEVEL_2, "erasing a user");
+    return rc == WKIM_OK ? eraser_put(n, uid, true, &state, q, tag) : rc;
+}
+
+int wk_erasure_get(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
+{
+    struct wk_buf in = WK_BUF_INIT;
+    const int rc = wk_api_ready_uid(n, uid);
+
+    if (rc != WKIM_OK)
+        return rc;
+    wk_buf_str(&in, uid);
+    return wk_api_send(n, IM_ERASURE_GET, IM_ERASURE_SLOT, &in, WK_REPLY_JSON, NULL,
+                       wk_slice(NULL, 0), q, tag);
+}
+
+int wk_erasure_read(const wkim_node *n, const wkim_reply *reply, struct wk_erasure_progress *out)
+{
+    struct im_erasure s = { 0 };
+    int rc = wkim_reply_code(reply);
+
+    if (rc == WKIM_OK)
+        rc = im_erasure_decode(&s, wkim_reply_json(reply));
+    *out = (struct wk_erasure_progress){ s.started_ms, s.finished_ms,
+                                         s.messages,   s.memberships,
+                                         s.slots_done, wk_cluster_slot_count(n->cluster) };
+    return rc;
+}
+
+static bool eraser_is_in_charge(const struct wkim_node *n)
+{
+    return wkim_node_level(n) >= WK_LEVEL_2 &&
+           wk_cluster_leader(n->cluster, IM_ERASURE_SLOT) == n->set.node_id;
+}
+
+/* Ends the connections, and revokes the tokens and the rights of a system account. */
+static int eraser_sign_out(struct wk_eraser *e)
+{
+    struct wk_task *t = &e->task;
+    struct wk_buf in = WK_BUF_INIT;
+
+    wk_task_note(t, wkim_user_kick(t->node, wk_buf_slice(&e->uid), -1, t->queue, 0));
+    wk_buf_u8(&in, 0);
+    wk_buf_str(&in, wk_buf_slice(&e->uid));
+    wk_task_send(t, IM_SYSTEM_CHANGE, 0, &in);
+    return wk_task_wait(t, NULL);
+}
+
+/* Runs the commands that a step has found. */
+static int eraser_delete(struct wk_eraser *e, uint32_t slot, struct wk_cursor *commands)
+{
+    int rc = WKIM_OK;
+
+    while (rc == WKIM_OK && wk_cursor_left(commands) && !commands->bad) {
+        const uint16_t op = wk_cursor_u16(commands);
+        const wkim_slice request = wk_cursor_str(commands);
+        struct wk_buf in = WK_BUF_INIT;
+
+        wk_buf_bytes(&in, request.p, request.n);
+        wk_task_send(&e->task, op, slot, &in);
+        e->state.messages += e->state.stage == IM_ERASURE_MESSAGES;
+        e->state.memberships += e->state.stage == IM_ERASURE_MEMBERS;
+        if (e->task.pending == CALLS_AT_ONCE)
+            rc = wk_task_wait(&e->task, NULL);
+    }
+    if (rc == WKIM_OK)
+        rc = wk_task_wait(&e->task, NULL);
+    return commands->bad ? WKIM_EPROTO : rc;
+}
+
+static void eraser_next_stage(struct im_erasure *s, uint32_t slots)
+{
+    s->stage++;
+    if (s->stage == IM_ERASURE_CONVERSATIONS && ++s->slots_done < slots)
+        s->stage = IM_ERASURE_MEMBERS;
+    if (s->stage == IM_ERASURE_STAGES)
+        s->finished_ms = wk_wall_ms();
+}
+
+static int eraser_step(struct wk_eraser *e)
+{
+    struct wk_task *t = &e->task;
+    struct im_erasure *s = &e->state;
+    const wkim_slice uid = wk_buf_slice(&e->uid);
+    const uint32_t slots = wk_cluster_slot_count(t->node->cluster);
+    const uint32_t slot = s->slots_done < slots ? s->slots_done : wk_api_slot(t->node, uid);
+    struct wk_buf in = WK_BUF_INIT;
+
+    wk_buf_str(&in, uid);
+    wk_buf_u8(&in, s->stage);
+    wk_buf_str(&in, s->position);
+    wk_task_send(t, IM_ERASURE_FIND, slot, &in);
+    int rc = wk_task_wait(t, &e->answer);
+    if (rc != WKIM_OK)
+        return rc;
+    struct wk_cursor found = wk_cursor(wk_buf_slice(&e->answer));
+    s->position = wk_cursor_str(&found);
+    const bool worth_saving =
+        wk_cursor_left(&found) || s->position.n || s->stage >= IM_ERASURE_SENT;
+    rc = eraser_delete(e, slot, &found);
+    if (rc != WKIM_OK)
+        return rc;
+    if (!s->position.n)
+        eraser_next_stage(s, slots);
+    if (worth_saving)
+        wk_task_note(t, eraser_put(t->node, uid, false, s, t->queue, 0));
+    return wk_task_wait(t, NULL);
+}
+
+/* Continues the oldest task from its saved progress.  WKIM_ENOTFOUND: there is nothing to do. */
+static int eraser_resume(struct wk_eraser *e)
+{
+    struct wk_task *t = &e->task;
+
+    wk_buf_clear(&e->uid);
+    int rc = eraser_is_in_charge(t->node) ? im_erasure_next(t->node->store, &e->uid) : WKIM_OK;
+    if (rc != WKIM_OK || !e->uid.n)
+        return rc == WKIM_OK ? WKIM_ENOTFOUND : rc;
+    wk_task_note(t, wk_erasure_get(t->node, wk_buf_slice(&e->uid), t->queue, 0));
+    rc = wk_task_wait(t, &e->answer);
+    if (rc == WKIM_OK)
+        rc = im_erasure_decode(&e->state, wk_buf_slice(&e->answer));
+    if (rc == WKIM_OK)
+        rc = e->state.finished_ms ? WKIM_ENOTFOUND : eraser_sign_out(e);
+    while (rc == WKIM_OK && !e->state.finished_ms)
+        rc = eraser_is_in_charge(t->node) ? eraser_step(e) : WKIM_ENOTFOUND;
+    return rc;
+}
+
+static void *eraser_run(void *arg)
+{
+    struct wk_eraser *e = arg;
+    const struct wk_log *log = &e->task.node->log;
+    uint64_t warn_at_ms = 0;
+
+    for (int rc = WKIM_OK; wk_task_sleep(&e->task, rc == WKIM_OK ? 0 : POLL_MS);) {
+        rc = eraser_resume(e);
+        if (rc == WKIM_OK) {
+            wk_log(log, WK_LOG_INFO, "node", "user_erased", "messages=%llu memberships=%llu",
+                   (unsigned long long)e->state.messages, (unsigned long long)e->state.memberships);
+        } else if (rc != WKIM_ENOTFOUND && rc != WKIM_ESTOPPED && wk_now_ms() >= warn_at_ms) {
+            wk_log(log, WK_LOG_WARN, "node", "erasure_delayed", "code=%s slots_done=%u",
+                   wkim_err_name(rc), e->state.slots_done);
+            warn_at_ms = wk_now_ms() + WARN_MS;
+        }
+    }
+    return NULL;
+}
+
+struct wk_eraser *wk_eraser_new(wkim_node *n)
+{
+    struct wk_eraser *e = wk_calloc(1, sizeof(*e));
+
+    if (e && wk_task_start(&e->task, n, eraser_run, e) == WKIM_OK)
+        return e;
+    wk_free(e);
+    return NULL;
+}
+
+void wk_eraser_free(struct wk_eraser *e)
+{
+    if (!e)
+        return;
+    wk_task_stop(&e->task);
+    wk_buf_fini(&e->uid);
+    wk_buf_fini(&e->answer);
+    wk_free(e);
+}

@@ -1,0 +1,144 @@
+#include "node/scrub.h"
+#include "node/task.h"
+
+#define POLL_MS 100
+#define RELEASE_MS 3000 /* how long lagging replicas get before the log drops what they lack */
+#define WAIT_MS 120000  /* for each condition */
+
+struct wk_scrub {
+    struct wk_task task;
+    uint64_t started_ms;
+    _Atomic uint64_t finished_ms; /* publishes `error` */
+    wkim_error error;
+};
+
+static bool scrub_pause(struct wk_scrub *s, uint64_t since_ms)
+{
+    return wk_task_sleep(&s->task, POLL_MS) && wk_now_ms() - since_ms < WAIT_MS;
+}
+
+static int scrub_found(void *arg, wkim_slice uid)
+{
+    (void)arg;
+    (void)uid;
+    return 1;
+}
+
+/* A replica that is being copied or dropped has rows, but no applied index. */
+static bool scrub_has_rows(struct wk_store *store, uint32_t slot)
+{
+    struct wk_buf id = WK_BUF_INIT;
+    struct wk_channel_key channel;
+    const int rc = wk_message_channel_before(store, slot, NULL, &channel, &id);
+
+    wk_buf_fini(&id);
+    return rc != WKIM_ENOTFOUND ||
+           wk_device_scan(store, slot, wk_slice(NULL, 0), scrub_found, NULL) != 0;
+}
+
+/* A follower may not have applied the deletions yet. */
+static int scrub_catch_up(struct wk_scrub *s, uint32_t slot)
+{
+    struct wk_buf in = WK_BUF_INIT, row = WK_BUF_INIT;
+    const uint64_t since_ms = wk_now_ms();
+    struct wk_slot_look own;
+
+    wk_task_send(&s->task, IM_APPLIED_GET, slot, &in);
+    const int rc = wk_task_wait(&s->task, &row);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
+    (void)wk_cursor_str(&c);
+    const uint64_t wanted = wk_cursor_u64(&c);
+    wk_buf_fini(&row);
+    if (rc != WKIM_OK)
+        return wk_fail(&s->error, rc, "slot %u: %s", slot, wkim_strerror(rc));
+    do {
+        wk_cluster_look(s->task.node->cluster, slot, &own);
+        if (own.applied >= wanted || (!own.applied && !scrub_has_rows(s->task.node->store, slot)))
+            return WKIM_OK;
+    } while (scrub_pause(s, since_ms));
+    return wk_fail(&s->error, WKIM_ETIMEOUT, "this replica of slot %u lags behind its leader",
+                   slot);
+}
+
+static int scrub_log(struct wk_scrub *s)
+{
+    struct wk_cluster *cluster = s->task.node->cluster;
+    const uint64_t since_ms = wk_now_ms();
+    uint64_t release_at_ms = 0;
+
+    wk_cluster_log_scrub(cluster);
+    while (scrub_pause(s, since_ms)) {
+        if (wk_cluster_log_scrubbed(cluster))
+            return WKIM_OK;
+        if (wk_now_ms() >= release_at_ms) {
+            wk_cluster_log_release(cluster);
+            release_at_ms = wk_now_ms() + RELEASE_MS;
+        }
+    }
+    return wk_fail(&s->error, WKIM_ETIMEOUT,
+                   "old log segments are still needed: a slot is being copied or is in trouble");
+}
+
+/* Compaction keeps the rows that an open snapshot can see. */
+static int scrub_tables(struct wk_scrub *s)
+{
+    struct wk_store *store = s->task.node->store;
+    const uint64_t since_ms = wk_now_ms();
+    struct wk_store_stats stats;
+
+    do {
+        wk_store_stats(store, &stats);
+        if (!stats.snapshots)
+            return wk_store_compact(store, &s->task.stop, &s->error);
+    } while (scrub_pause(s, since_ms));
+    return wk_fail(&s->error, WKIM_EBUSY,
+                   "a backup or a copy of a slot still reads the old tables");
+}
+
+static void *scrub_run(void *arg)
+{
+    struct wk_scrub *s = arg;
+    const struct wkim_node *n = s->task.node;
+    int rc = WKIM_OK;
+
+    for (uint32_t slot = 0; rc == WKIM_OK && slot < wk_cluster_slot_count(n->cluster); slot++)
+        rc = scrub_catch_up(s, slot);
+    if (rc == WKIM_OK)
+        rc = scrub_log(s);
+    if (rc == WKIM_OK)
+        rc = scrub_tables(s);
+    s->error.code = rc;
+    wk_log(&n->log, rc == WKIM_OK ? WK_LOG_INFO : WK_LOG_WARN, "node", "scrub_ended", "code=%s",
+           wkim_err_name(rc));
+    s->finished_ms = wk_wall_ms();
+    return NULL;
+}
+
+struct wk_scrub *wk_scrub_start(wkim_node *n)
+{
+    struct wk_scrub *s = wk_calloc(1, sizeof(*s));
+
+    if (!s)
+        return NULL;
+    s->started_ms = wk_wall_ms();
+    if (wk_task_start(&s->task, n, scrub_run, s) == WKIM_OK)
+        return s;
+    wk_free(s);
+    return NULL;
+}
+
+struct wk_scrub_status wk_scrub_status(const struct wk_scrub *s)
+{
+    const uint64_t finished_ms = s ? s->finished_ms : 0;
+
+    return (struct wk_scrub_status){ s ? s->started_ms : 0, finished_ms,
+                                     finished_ms && s->error.code != WKIM_OK ? s->error.text
+                                                                             : NULL };
+}
+
+void wk_scrub_free(struct wk_scrub *s)
+{
+    if (s)
+        wk_task_stop(&s->task);
+    wk_free(s);
+}

@@ -130,7 +130,17 @@ func (a app) conversations(ctx context.Context, r request) (any, error) {
 }
 
 func (a app) markRead(ctx context.Context, r request) (any, error) {
-	return object{}, a.node.MarkRead(ctx, r.caller, wkim.Channel{ID: r.ChannelID, Type: r.ChannelType})
+	// The node trusts its application, so check that the chat is the caller's own.
+	chat := wkim.Channel{ID: r.ChannelID, Type: r.ChannelType}
+	if chat.Type == wkim.PersonType && validUID.MatchString(chat.ID) {
+		return object{}, a.node.MarkRead(ctx, r.caller, chat)
+	}
+	if member, err := a.node.IsMember(ctx, chat, wkim.Subscribers, r.caller); err != nil {
+		return nil, err
+	} else if !member {
+		return nil, wkim.ErrNotFound
+	}
+	return object{}, a.node.MarkRead(ctx, r.caller, chat)
 }
 
 func (a app) askBot(ctx context.Context, r request) (any, error) {

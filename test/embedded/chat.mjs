@@ -87,6 +87,9 @@ async function conversations() {
     await third.call('POST /conversations/read', tokens[ABSENT], channel);
     assert.equal((await row()).unread, 0);
   }
+  const outsider = (await first.call('POST /signup', '', { ...account('outsider'), name: 'Outsider' })).token;
+  await first.call('POST /conversations/read', outsider, { channel_id: groups[0], channel_type: GROUP }, 404);
+  assert.deepEqual(await first.call('GET /conversations', outsider), [], 'a non-member sees no preview');
   assert.equal(pushes.size, 4, 'only the absent user gets pushes');
 }
 

@@ -195,6 +195,13 @@ webhook:
   #deadMaxBytes: 256MB            # size of webhook-dead; beyond: the oldest requests are dropped
                                   # (see GET /manager/v1/webhooks/dead)
   #offlineUidBatchSize: 0         # receivers per msg.offline; 0: all in one request
+  #before_send:                   # moderation before delivery, see docs/backend.md
+  #  enabled: false
+  #  http_addr: http://127.0.0.1:8090/moderate
+  #  timeout: 500ms
+  #  on_timeout: deny             # or allow
+  #  on_error: deny               # or allow
+  #  max_in_flight: 256           # further messages are refused
 #agent:
 #  webhook:
 #    httpAddr: http://127.0.0.1:8090/v1/agent   # for messages to agent channels

@@ -423,6 +423,17 @@ static void check_words(struct report *r)
         check_say(r, 0, "webhook.httpAddr", "is not used because webhook.grpcAddr is set");
 }
 
+static void check_before_send(struct report *r)
+{
+    const char *address = "webhook.before_send.http_addr";
+    const bool enabled = check_on(r, "webhook.before_send.enabled");
+
+    if (enabled && !check_filled(r, address))
+        check_say(r, 1, address, "required when webhook.before_send.enabled is true");
+    if (!enabled && check_filled(r, address))
+        check_say(r, 0, address, "has no effect while webhook.before_send.enabled is false");
+}
+
 static void check_datasource(struct report *r)
 {
     if (check_on(r, "datasource.membersOn") && !check_filled(r, "datasource.addr") &&
@@ -453,6 +464,7 @@ int wkim_config_check(const wkim_config *c, void (*report)(void *user, int level
     check_exposure(&r);
     check_external(&r);
     check_words(&r);
+    check_before_send(&r);
     check_datasource(&r);
     return r.errors;
 }

@@ -17,6 +17,7 @@
 #include "http/operator/logs.h"
 #include "net/net.h"
 #include "node/node.h"
+#include "outbound/before_send.h"
 #include "outbound/out.h"
 #include "outbound/source.h"
 #include "registry/registry.h"
@@ -142,6 +143,8 @@ static int service_open(wkim_service *s)
     if (rc == WKIM_OK)
         rc = wk_out_start(&s->webhooks, s->node, s->config, s->log, err);
     if (rc == WKIM_OK)
+        rc = wk_before_send_start(&s->before_send, s->node, s->config, s->log, err);
+    if (rc == WKIM_OK)
         rc = wk_out_source_start(&s->source, s->node, s->config, err);
     if (rc == WKIM_OK)
         rc = wk_registry_new(&s->registries, s->node, s->config, s->log);
@@ -169,9 +172,11 @@ static int service_close(wkim_service *s, int timeout_ms)
     wk_registry_stop(s->registries);
     const int rc = wkim_node_stop(s->node, timeout_ms);
     wk_out_stop(s->webhooks);
+    wk_before_send_stop(s->before_send);
     wk_out_source_stop(s->source);
     s->http = NULL;
     s->webhooks = NULL;
+    s->before_send = NULL;
     s->source = NULL;
     return rc;
 }

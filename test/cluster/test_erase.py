@@ -52,11 +52,11 @@ class Erasing(unittest.TestCase):
             self.post("/message/event", channel_id="g2", channel_type=2, from_uid="ann", client_msg_no="stream",
                       event_id=f"e{i}", event_type=kind, payload={"kind": "text", "delta": SECRET})
 
-    def flood(self, count):
+    def flood(self, count, repeat=20):
         client = wkproto.login(self.server.tcp, "ann")
         self.addCleanup(client.close)
         for i in range(count):
-            (client.say if i % 200 == 199 else client.send)("g3", 2, SECRET.encode() * 20)
+            (client.say if i % 200 == 199 else client.send)("g3", 2, SECRET.encode() * repeat)
 
     def expect_erased(self, admin):
         srv.eventually(lambda: self.assertEqual(admin.get("user/erase", uid="ann")["state"], "done"), 90)
@@ -117,6 +117,24 @@ class OneNode(srv.Running, Erasing):
         self.expect_erased(admin)
         srv.eventually(lambda: self.assertEqual(admin.get("user/erase", uid="nobody")["state"], "done"))
         self.expect_scrubbed([node])
+
+    def test_recycled_segments_go_and_concurrent_writes_stay(self):
+        small = {"segmentSize": "1MiB", "logSize": "6MiB", "memtableSize": "1MiB"}
+        node = self.server = self.serve(srv.merged(OPTIONS, {"storage": small}))
+        admin = Manager([node], "admin")
+        self.populate()
+        self.flood(1600, repeat=300)
+        admin.call("POST", "user/erase", uid="ann")
+        self.expect_erased(admin)
+        srv.eventually(lambda: self.assertIn(".old", {path.suffix for path in files_with(node, SECRET)}))
+        admin.call("POST", "storage/scrub")
+        sent = []
+        while (state := admin.get("storage/scrub")["state"]) == "running":
+            sent.append(send(node, "bob", "eve", KEPT, kind=1))
+        self.assertEqual((state, files_with(node, SECRET)), ("done", []))
+        node.kill()
+        node.start()
+        self.assertEqual(admin.column("message_id", "messages", from_uid="bob", limit=1000), sent[::-1])
 
 
 class ThreeNodes(three.Running, Erasing):

@@ -109,6 +109,19 @@ class Rolling(Case):
         self.settle(cluster, 1)
         verify()
 
+    def test_relaying_and_erasure_wait_for_the_upgrade(self):
+        cluster = self.cluster(OLD, OLD, OLD)
+        node = cluster.nodes[0]
+        start(NEW, node)
+        self.settle(cluster, 1)
+        port, token = node.ports["manager"], console.login(node.ports["manager"], "root", "root-pw")
+        for path, body in (("logs?on_node=1002", None), ("user/erase", {"uid": "ann"})):
+            code, answer = console.call(port, "/manager/v1/" + path, body, token)
+            self.assertEqual(code, 409, answer)
+            self.assertIn("wkim-server upgrade", answer["error"]["message"])
+        nodes = console.call(port, "/manager/v1/overview", token=token)[1]["nodes"]
+        self.assertEqual([(n["online"], "values" in n) for n in nodes], [(True, True), (True, False), (True, False)])
+
     def test_upgrade_names_the_member_that_prevents_it(self):
         cluster = self.cluster(NEW, OLD)
         first, second, third = cluster.nodes

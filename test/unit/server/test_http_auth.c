@@ -32,6 +32,13 @@ wkim_slice wk_req_query(struct wk_req *r, const char *key)
     return (wkim_slice){NULL, 0};
 }
 
+int wk_req_query_has(struct wk_req *r, const char *key)
+{
+    (void)r;
+    (void)key;
+    return 0;
+}
+
 int wk_accounts_is_guest(const struct wk_accounts *a, wkim_slice name)
 {
     (void)a;

@@ -84,6 +84,7 @@ struct wk_limits {
     _Atomic uint64_t strangers; /* these connections */
     _Atomic uint64_t visitors;  /* connections that are logged in as such */
     _Atomic uint32_t slot_visitors[WK_SLOT_COUNT_MAX]; /* and by the slot of their uid */
+    _Atomic int short_shards;   /* those that use more than half of their client memory */
     _Atomic uint64_t logged_s[WK_LIMIT_SCOPES];
     bool made;
 };

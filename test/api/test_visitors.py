@@ -22,15 +22,19 @@ LONG = {"visitorsMaxPayload": "1MiB"}       # one message spends the budget of m
 class Visitors(Limited, unittest.TestCase):
     def slow_user(self, server, uid, port):
         """One that speaks JSON-RPC on "tcp" or "ws" and reads only when told: a function that reads up to a text,
-        and tells how many bytes came before it."""
+        and tells how many bytes came before it.  With may_close it also stops at a close, and returns all bytes."""
         self.ok(server, "/user/token", {"uid": uid, "token": "t", "device_flag": 0, "device_level": 0})
         sock, login = self.narrow_socket(getattr(server, port)), request("connect", uid=uid, token="t")
         heard = bytearray()
 
-        def read_up_to(text):
-            while text.encode() not in heard:
-                heard.extend(sock.recv(1 << 20) or self.fail(uid + " was closed"))
-            return heard.index(text.encode())
+        def read_up_to(text, may_close=False):
+            searched = 0
+            while heard.find(text.encode(), searched) < 0:
+                searched, more = max(0, len(heard) - len(text)), sock.recv(1 << 20)
+                if may_close and not more:
+                    break
+                heard.extend(more or self.fail(uid + " was closed"))
+            return heard if may_close else heard.index(text.encode())
 
         sock.sendall(UPGRADE + frame(TEXT, login) if port == "ws" else login)
         read_up_to("reasonCode")
@@ -398,50 +402,34 @@ class Visitors(Limited, unittest.TestCase):
             self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "news", "channel_type": 6, "payload": b64("x")})
         srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0), 5)
 
-    def test_messages_of_visitors_close_no_user_that_is_late_with_acknowledgements(self):
+    def test_a_user_that_does_not_acknowledge_is_closed_whoever_sends(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"maxUnacked": 20}})
-        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
-        ann, eve = self.connack(server, "ann", token="t", ack=False)[0], self.connack(server, "eve___vstr")[0]
-        for _ in range(50):
-            self.assertEqual(eve.say("ann", 1, "x")["reasonCode"], 1)
-            self.assertTrue(ann.wait("RECV"))
-        self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "ann", "channel_type": 1, "payload": b64("x")})
-        self.assertTrue(ann.wait("RECV"))
-        self.assertFalse(ann.closed.wait(0.5))
+        for uid in ("ann", "bob"):
+            self.ok(server, "/user/token", {"uid": uid, "token": "t", "device_flag": 0, "device_level": 0})
+        for uid in ("bob", "eve___vstr"):
+            ann, sender = self.connack(server, "ann", token="t", ack=False)[0], self.connack(server, uid, token="t")[0]
+            for seq in range(1, 22):
+                self.assertEqual(sender.say("ann", 1, "x")["reasonCode"], 1)
+                self.assertEqual(ann.wait("RECV")["messageSeq"], seq)
+            self.assertTrue(ann.closed.wait(10), uid)
 
-    def test_long_messages_of_visitors_close_no_user_that_acknowledges_nothing(self):
+    def assert_no_gap(self, read_up_to, texts):
+        """Asserts that a slow user gets the texts in order until it is closed.  Returns whether it got all."""
+        heard = read_up_to(b64(texts[-1]), may_close=True)
+        got = sorted((text for text in texts if b64(text).encode() in heard), key=lambda text: heard.index(b64(text).encode()))
+        self.assertEqual(got, texts[:len(got)])
+        return got == texts
+
+    def test_a_slow_user_has_no_gap_or_is_closed(self):
         server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0}})
-        self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
-        ann, eve = self.connack(server, "ann", token="t", ack=False)[0], self.connack(server, "eve___vstr")[0]
-        for _ in range(300):
-            self.assertEqual(eve.say("ann", 1, "x" * 65000)["reasonCode"], 1)
-            self.assertTrue(ann.wait("RECV"))
-
-    def test_visitors_put_little_in_front_of_the_messages_of_a_slow_user(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "customerService": {"visitorsBytesPerSecond": 0}})
         eve = self.connack(server, "eve___vstr")[0]
-        for uid, port in (("ann", "tcp"), ("cy", "ws")):
+        for port, count, stays in (("tcp", 30, True), ("ws", 30, True), ("tcp", 200, False), ("ws", 200, False)):
+            uid, texts = port + str(count), ["no.%03d" % i for i in range(count)]
             read_up_to = self.slow_user(server, uid, port)
-            for i in range(100):
-                self.assertEqual(eve.say(uid, 1, "no.%03d" % i + "x" * 65000)["reasonCode"], 1)
-            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1, "payload": b64("of bob")})
-            self.assertLess(read_up_to(b64("of bob")), 700000, port)
-            read_up_to(b64("no.012"))       # it was put off, but not until the retry in a minute
-        self.assertGreater(self.counted(server, "wkim_retry_exhausted_total"), 150)
-
-    def test_a_message_that_is_put_off_leaves_a_slow_user_its_burst(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0}})
-        eve, read_up_to = self.connack(server, "eve___vstr")[0], self.slow_user(server, "ann", "tcp")
-        for flags in [wkproto.NO_PERSIST] * 10 + [0]:       # the last is the only one to acknowledge
-            eve.send("ann", 1, "x" * 65000, flags=flags)
-            self.assertEqual(eve.wait("SENDACK")["reasonCode"], 1)
-        self.ok(server, "/user/token", {"uid": "bob", "token": "t", "device_flag": 0, "device_level": 0})
-        bob = self.connack(server, "bob", token="t")[0]
-        time.sleep(2.1)
-        for text in ["x"] * 1050 + ["of bob"]:
-            bob.send("ann", 1, text)
-        self.assertEqual([bob.wait("SENDACK")["reasonCode"] for _ in range(1051)], [1] * 1051)
-        read_up_to(b64("of bob"))
+            for text in texts:
+                self.assertEqual(eve.say(uid, 1, text + "x" * 65000)["reasonCode"], 1)
+            self.ok(server, "/message/send", {"from_uid": eve.uid, "channel_id": uid, "channel_type": 1, "payload": b64("an end")})
+            self.assertEqual(self.assert_no_gap(read_up_to, texts + ["an end"]), stays, uid)
 
     def test_what_a_back_end_sends_in_the_name_of_a_visitor_is_not_held_back(self):
         server = self.serve({"tokenAuthOn": True})
@@ -451,40 +439,7 @@ class Visitors(Limited, unittest.TestCase):
                                               "channel_type": 1, "payload": b64(text)})
         read_up_to(b64("the last"))
 
-    def test_a_message_that_was_put_off_counts_as_sent_and_not_as_repeated(self):
-        server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "customerService": {"visitorsBytesPerSecond": 0}})
-        eve, read_up_to = self.connack(server, "eve___vstr")[0], self.slow_user(server, "ann", "tcp")
-        last = [eve.say("ann", 1, "no.%03d" % i + "x" * 65000) for i in range(10)][-1]
-        trace = "/message/trace?message_id=%d" % last["messageId"]
-        srv.eventually(lambda: self.assertEqual(server.call("GET", trace)[1]["receivers"]["not_read"], 1))
-        read_up_to(b64("no.009"))
-        srv.eventually(lambda: self.assertEqual(server.call("GET", trace)[1]["receivers"]["pushed"], 1), 5)
-        self.assertEqual(self.counted(server, "wkim_retry_total"), 0)
-
-    def test_no_answer_passes_the_question_that_was_put_off(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0}})
-        self.ok(server, "/channel", {"channel_id": "desk", "channel_type": 6, "subscribers": ["tcp", "ws"]})
-        eve = self.connack(server, "eve___vstr")[0]
-        for port in ("tcp", "ws"):
-            read_up_to = self.slow_user(server, port, port)
-            for i in range(10):
-                self.assertEqual(eve.say(port, 1, "no.%03d" % i + "x" * 65000)["reasonCode"], 1)
-            self.assertEqual(eve.say("desk", 6, "a question")["reasonCode"], 1)
-            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "desk", "channel_type": 6, "payload": b64("an answer")})
-            time.sleep(0.3)         # until the answer is delivered, nothing may be read
-            self.assertLess(read_up_to(b64("a question")), read_up_to(b64("an answer")), port)
-            self.assertLess(read_up_to(b64("an answer")), read_up_to(b64("no.009")), port)
-
-    def test_answers_take_no_more_of_visitors_along_than_a_slow_user_can_hold(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0}})
-        eve, read_up_to = self.connack(server, "eve___vstr")[0], self.slow_user(server, "ann", "tcp")
-        self.ok(server, "/channel", {"channel_id": "desk", "channel_type": 6, "subscribers": ["ann"]})
-        for i in range(100):
-            self.assertEqual(eve.say("desk", 6, "x" * 65000)["reasonCode"], 1)
-            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "desk", "channel_type": 6, "payload": b64("no.%03d" % i)})
-        self.assertLess(read_up_to(b64("no.099")), 2000000)
-
-    def test_the_trace_knows_the_acknowledgement_of_a_message_that_is_not_repeated(self):
+    def test_the_trace_knows_the_acknowledgement_of_a_message_of_a_visitor(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"maxUnacked": 20}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann, eve = self.connack(server, "ann", token="t", ack=False)[0], self.connack(server, "eve___vstr")[0]
@@ -493,54 +448,51 @@ class Visitors(Limited, unittest.TestCase):
         trace = "/message/trace?message_id=%d" % last["messageId"]
         srv.eventually(lambda: self.assertEqual(server.call("GET", trace)[1]["receivers"]["acknowledged"], 1), 5)
 
-    def test_repeats_of_visitors_do_not_pile_up_for_a_slow_user(self):
-        server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
-                             "messageRetry": {"interval": "50ms", "scanInterval": "50ms", "maxCount": 100}})
-        eve, read_up_to = self.connack(server, "eve___vstr")[0], self.slow_user(server, "ann", "tcp")
-        self.assertEqual(eve.say("ann", 1, "x" * 65000)["reasonCode"], 1)
-        time.sleep(2)
-        self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "ann", "channel_type": 1, "payload": b64("of bob")})
-        self.assertLess(read_up_to(b64("of bob")), 700000)
-
-    def test_no_slow_user_is_closed_for_the_memory_that_visitors_make_it_hold(self):
+    def test_visitors_are_refused_before_slow_users_are_closed_and_leave_no_gap(self):
         server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
                              "limits": {"clientMemory": "6MiB", "shards": 1}})
         eve = self.connack(server, "eve___vstr")[0]
         users = {"u%d" % i: self.slow_user(server, "u%d" % i, ("tcp", "ws")[i % 2]) for i in range(10)}
-        for uid in list(users) * 40:
-            self.assertEqual(eve.say(uid, 1, "x" * 30000)["reasonCode"], 1)
+        stored = {uid: [] for uid in users}
+        for i, uid in enumerate(list(users) * 40):
+            reason = eve.say(uid, 1, "no.%03d" % i + "x" * 30000)["reasonCode"]
+            self.assertIn(reason, (1, RATE_LIMIT))
+            if reason == 1:
+                stored[uid].append("no.%03d" % i)
         for uid, read_up_to in users.items():
             self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1, "payload": b64("of bob")})
-            read_up_to(b64("of bob"))
+            self.assertTrue(self.assert_no_gap(read_up_to, stored[uid] + ["of bob"]))
+            self.assertIn(len(stored[uid]), range(1, 40))
 
-    def test_one_volley_of_copies_closes_no_slow_user_for_memory(self):
+    def test_a_fan_out_that_exceeds_the_memory_leaves_no_gap(self):
         server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
                              "limits": {"clientMemory": "4MiB", "shards": 1}})
         users = {"u%d" % i: self.slow_user(server, "u%d" % i, ("tcp", "ws")[i % 2]) for i in range(60)}
         self.ok(server, "/channel", {"channel_id": "news", "channel_type": 6, "subscribers": list(users)})
         eve = self.connack(server, "eve___vstr")[0]
-        for i in range(3):
-            self.assertEqual(eve.say("news", 6, "no.%03d" % i + "x" * 65000)["reasonCode"], 1)
+        eve.send("news", 6, "of eve" + "x" * 65000)     # she may be evicted before her SENDACK
+        newest = "/channel/max_message_seq?channel_id=news&channel_type=6"
+        srv.eventually(lambda: self.assertEqual(server.call("GET", newest)[1]["message_seq"], 1))
         self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "news", "channel_type": 6, "payload": b64("of bob")})
-        for read_up_to in users.values():
-            read_up_to(b64("of bob"))
+        self.assertIn(True, [self.assert_no_gap(read_up_to, ["of eve", "of bob"]) for read_up_to in users.values()])
 
-    def test_nothing_of_visitors_is_kept_for_users_while_memory_is_short(self):
+    def test_visitors_are_refused_while_any_shard_is_short_of_memory_and_leave_no_gap(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True}, "customerService": {"visitorsBytesPerSecond": 0},
-                             "limits": {"clientMemory": "4MiB", "shards": 1}})
+                             "limits": {"clientMemory": "16MiB", "shards": 4}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         ann, eve = self.connack(server, "ann", token="t")[0], self.connack(server, "eve___vstr")[0]
         holder = self.connack(server, "bob___vstr", ack=False)[0]
         for _ in range(5):
             self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": holder.uid, "channel_type": 1, "payload": b64("x" * 500000)})
             self.assertTrue(holder.wait("RECV"))
-        self.assertEqual(eve.say("ann", 1, "x")["reasonCode"], 1)
-        srv.eventually(lambda: self.assertEqual(self.counted(server, "wkim_retry_exhausted_total"), 1), 5)
-        self.assertEqual(self.counted(server, "wkim_recvack_pending"), 5)
+        for visitor in [eve] + [self.connack(server, "v%d___vstr" % i)[0] for i in range(8)]:
+            self.assertEqual(visitor.say("ann", 1, "x")["reasonCode"], RATE_LIMIT)
+        self.assertEqual(self.limited(server, "visitors"), 9)
+        self.assertEqual(ann.say("bob", 1, "x")["reasonCode"], 1)
         holder.close()
         srv.eventually(lambda: self.assertEqual(self.counted(server, "wkim_recvack_pending"), 0))
         self.assertEqual(eve.say("ann", 1, "x")["reasonCode"], 1)
-        self.assertEqual(ann.wait("RECV")["messageSeq"], 2)
+        self.assertEqual(ann.wait("RECV")["messageSeq"], 1)
 
     def test_what_a_websocket_has_written_is_not_counted_as_memory(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})

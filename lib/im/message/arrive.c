@@ -72,7 +72,7 @@ static int arrive_make_parcel(struct im *im, struct im_parcel **out, const struc
                               const struct wk_call *c)
 {
     struct im_parcel *p = NULL;
-    int rc = im_parcel_from_bytes(&p, im, a->bytes, a->bits & IM_DELIVER_EVENT);
+    int rc = im_parcel_from_bytes(&p, a->bytes, a->bits & IM_DELIVER_EVENT);
 
     if (rc == WKIM_OK)
         rc = arrive_set_members(im, p, c, a);
@@ -155,7 +155,7 @@ enum wk_call_result im_deliver_handle(struct im *im, struct wk_call *c)
 
 /* ---- IM_PUSH: for clients of this node that the leader of their slots names ------------------ */
 
-static int arrive_make_pushed(const struct im *im, struct im_parcel **out, const struct wk_call *c,
+static int arrive_make_pushed(struct im_parcel **out, const struct wk_call *c,
                               struct wk_cursor *cur)
 {
     const uint32_t from = wk_cursor_u32(cur);
@@ -165,7 +165,7 @@ static int arrive_make_pushed(const struct im *im, struct im_parcel **out, const
     const wkim_slice bytes = wk_cursor_rest(cur);
     const int rc = cur->bad || conns.n % IM_PUSHED_CONN_BYTES
                        ? WKIM_EPROTO
-                       : im_parcel_from_bytes(out, im, bytes, is_event);
+                       : im_parcel_from_bytes(out, bytes, is_event);
 
     if (rc != WKIM_OK)
         return rc;
@@ -220,7 +220,7 @@ enum wk_call_result im_push_handle(struct im *im, struct wk_call *c)
         c->code = cur.bad ? WKIM_EPROTO : WKIM_EAGAIN;
         return WK_CALL_DONE;
     }
-    c->code = arrive_make_pushed(im, &p, c, &cur);
+    c->code = arrive_make_pushed(&p, c, &cur);
     if (c->code == WKIM_OK)
         c->code = arrive_start_push(im, c, p, &waits);
     im_parcel_unref(p);

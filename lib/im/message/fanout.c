@@ -93,7 +93,7 @@ uint64_t im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members 
         return 0;
     }
     p->channel = *id;
-    im_parcel_set_head(p, is->im, h);
+    im_parcel_set_head(p, h);
     p->stored_us = wk_slot_shard(is->slot)->now_us;
     p->quiet = quiet;
     p->id = quiet ? 0 : row->id;

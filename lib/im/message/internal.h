@@ -30,7 +30,6 @@ struct im_parcel {
     wkim_slice uids;            /* repeated str */
     bool named;                 /* the sender named the receivers: there are no members */
     bool api;                   /* a back-end sent it */
-    bool by_visitor;            /* im_sent_by_visitor */
     bool quiet;                 /* nothing is pushed: it only looks who is away */
     bool is_event;
     struct wk_event event;
@@ -49,9 +48,8 @@ void im_parcel_unref(struct im_parcel *p); /* NULL allowed */
 /* Everything but the members comes from the blob.  WKIM_EPROTO, WKIM_ETOOBIG. */
 int im_parcel_read_event(struct im_parcel *p);
 /* Takes over what the head of a message says; p->record must be set. */
-void im_parcel_set_head(struct im_parcel *p, const struct im *im, const struct im_send_head *h);
-int im_parcel_from_bytes(struct im_parcel **out, const struct im *im, wkim_slice bytes,
-                         bool is_event); /* copies them */
+void im_parcel_set_head(struct im_parcel *p, const struct im_send_head *h);
+int im_parcel_from_bytes(struct im_parcel **out, wkim_slice bytes, bool is_event); /* copies them */
 struct im_push im_parcel_push(const struct im_parcel *p, wkim_slice uid); /* as uid gets it */
 /* It is the sender that is logged in there. */
 bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, uint64_t conn, wkim_slice device);

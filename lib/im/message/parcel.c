@@ -46,33 +46,30 @@ int im_parcel_read_event(struct im_parcel *p)
     return WKIM_OK;
 }
 
-void im_parcel_set_head(struct im_parcel *p, const struct im *im, const struct im_send_head *h)
+void im_parcel_set_head(struct im_parcel *p, const struct im_send_head *h)
 {
     p->named = h->bits & IM_SEND_LIST;
     p->api = h->bits & IM_SEND_API;
-    p->by_visitor = im_sent_by_visitor(im, h, &p->record);
     p->uids = h->uids;
     p->skip_conn = h->conn;
     p->skip_device = h->device_id;
 }
 
-static int parcel_read_message(struct im_parcel *p, const struct im *im)
+static int parcel_read_message(struct im_parcel *p)
 {
     struct im_send_head h;
     const int rc = im_send_read(&h, &p->record, &p->channel, wk_blob_slice(p->blob));
 
     if (rc == WKIM_OK)
-        im_parcel_set_head(p, im, &h);
+        im_parcel_set_head(p, &h);
     return rc;
 }
 
-int im_parcel_from_bytes(struct im_parcel **out, const struct im *im, wkim_slice bytes,
-                         bool is_event)
+int im_parcel_from_bytes(struct im_parcel **out, wkim_slice bytes, bool is_event)
 {
     struct wk_blob *blob = wk_blob_copy(bytes.p, bytes.n);
     struct im_parcel *p = blob ? im_parcel_new(blob) : NULL;
-    const int rc =
-        !p ? WKIM_ENOMEM : is_event ? im_parcel_read_event(p) : parcel_read_message(p, im);
+    const int rc = !p ? WKIM_ENOMEM : is_event ? im_parcel_read_event(p) : parcel_read_message(p);
 
     wk_blob_unref(blob);
     if (rc == WKIM_OK)
@@ -107,8 +104,7 @@ struct im_push im_parcel_push(const struct im_parcel *p, wkim_slice uid)
                              .record = r,
                              .from_uid = system ? wk_slice(NULL, 0) : r->from_uid,
                              .channel_id = parcel_seen_channel(&p->channel, uid),
-                             .flags = flags,
-                             .by_visitor = p->by_visitor };
+                             .flags = flags };
 }
 
 bool im_parcel_skips(const struct im_parcel *p, wkim_slice uid, uint64_t conn, wkim_slice device)

@@ -13,7 +13,6 @@ struct im_push {
     const struct wk_record *record;
     wkim_slice from_uid, channel_id; /* as this receiver sees them */
     uint8_t flags;
-    bool by_visitor;              /* im_sent_by_visitor: not by a back-end in its name */
 };
 
 struct im_conn;

@@ -197,8 +197,6 @@ static void conn_after_output(struct wk_conn *c, int rc)
         c->close_at_ms = c->shard->now_ms + c->node->set.auth_ms;
         wk_conn_arm(c, c->close_at_ms);
     }
-    if ((c->of_visitors || c->put_off) && !done && !wk_conn_is_behind(c))
-        wk_conn_caught_up(c);
     if (c->held && !c->closed)
         wk_limit_hold(c);
     if (!c->closed)

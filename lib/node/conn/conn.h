@@ -34,8 +34,6 @@ struct wk_unacked {
     uint32_t due_ms;       /* of the monotonic clock; wraps */
     uint16_t count;
     uint8_t flags;
-    bool put_off : 1;      /* it was not sent yet */
-    bool of_visitor : 1;   /* wk_conn_is_visitor_to_user */
 };
 
 struct wk_conn {
@@ -73,7 +71,6 @@ struct wk_conn {
     uint64_t send_due_us;           /* when the next SEND would come evenly, limits.c */
     struct wk_address *address;     /* counted in; NULL: not */
     uint32_t out_left;              /* bytes that the transport did not take */
-    uint32_t of_visitors;           /* bytes that they have added since it was last not behind */
     uint32_t passed_on;             /* bytes to the caller's transport, and a visitor's from it */
     uint32_t waiting;               /* bytes of its buffers and ring, as in wk_client_memory */
     uint32_t held;                  /* bytes it costs, counted until it is logged in */
@@ -92,7 +89,6 @@ struct wk_conn {
     bool move;                      /* to the shard of its uid's slot, at the end of the round */
     bool want_in;                   /* the transport reads */
     bool proxy;                     /* a PROXY header may come first */
-    bool put_off;                   /* some of `unacked` may be put off */
     bool json;                      /* it speaks JSON-RPC */
     bool paused;                    /* not read: too many SENDs under way, or a visitor waits */
     uint32_t target_slot;
@@ -121,17 +117,6 @@ void wk_conn_after_input(struct wk_conn *c);
 struct wk_node_shard *wk_conn_per(const struct wk_conn *c); /* the shard it lives on now */
 wkim_offer wk_conn_offer(const struct wk_conn *c, enum wkim_admit_kind kind); /* who c is */
 
-#define WK_CONN_BEHIND_BYTES 65536u /* of output that waited for the network at the last flush */
-static inline bool wk_conn_is_behind(const struct wk_conn *c)
-{
-    return c->out_left + c->passed_on >= WK_CONN_BEHIND_BYTES;
-}
-
-static inline bool wk_conn_is_visitor_to_user(const struct wk_conn *c, const struct im_push *p)
-{
-    return p->by_visitor && !c->visitor;
-}
-
 /* limits.c */
 bool wk_limit_enter(struct wk_conn *c);     /* false: one connection too many, close it */
 void wk_limit_leave(struct wk_conn *c);
@@ -143,10 +128,6 @@ void wk_limit_count_visitor(struct wk_conn *c, int more);
 bool wk_limit_resend(struct wk_conn *c, size_t bytes); /* to a visitor; false: give it up */
 bool wk_limit_pace(struct wk_conn *c); /* whether a frame to a visitor may have a write to itself */
 void wk_limit_reached(struct wk_conn *c, enum wk_limit_scope scope);
-/* Counts a visitor's message for the output of a user.  false: since the user was last not behind
- * they have added `max` bytes, or memory is short. */
-bool wk_limit_output(struct wk_conn *c, const struct wk_record *r, uint32_t max);
-#define WK_VISITORS_OUTPUT_BYTES 131072u /* to a user that is behind, or sent again at once */
 /* Counts what c costs before its login, and makes room where all together cost too much. @shard */
 void wk_limit_hold(struct wk_conn *c);
 /* WKIM_OK: the node runs and may have one more connection. */
@@ -160,9 +141,6 @@ void wk_limit_release(struct wk_conn *c);   /* it ends, or leaves the shard: not
 /* Call when the output of c has changed.  Where all clients hold too much, others that hold most
  * get WK_SESSION_CLOSING; none is destroyed. */
 void wk_memory_look(struct wk_conn *c);
-/* However little it is, until the next look: many could pass WK_MEMORY_LITTLE in one flush. */
-void wk_memory_count_all(struct wk_conn *c);
-bool wk_memory_is_short(const struct wk_conn *c); /* half of its shard's part is used */
 void wk_memory_release(struct wk_conn *c);  /* what its buffers hold is not counted any more */
 struct wk_kept *wk_memory_keep(struct wk_node_shard *ns, struct wk_blob *b); /* NULL: no memory */
 void wk_memory_unkeep(struct wk_node_shard *ns, struct wk_kept *k);
@@ -199,11 +177,6 @@ void wk_conn_order(struct wk_timer *t);
 
 /* retry.c */
 int wk_conn_track(struct wk_conn *c, const struct im_push *p);
-/* Keeps a visitor's message until the user has caught up, or gives it up. */
-void wk_conn_put_off(struct wk_conn *c, const struct im_push *p);
-/* What was put off in the channel of p goes now, or is given up: p may not pass it. */
-void wk_conn_keep_order(struct wk_conn *c, const struct im_push *p);
-void wk_conn_caught_up(struct wk_conn *c); /* it is not behind: what was put off goes */
 void wk_conn_acked(struct wk_conn *c, int64_t message_id, bool command);
 void wk_conn_untrack_all(struct wk_conn *c);
 void wk_conn_retry(struct wk_timer *t);

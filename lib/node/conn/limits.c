@@ -267,18 +267,6 @@ bool wk_limit_resend(struct wk_conn *c, size_t bytes)
     return true;
 }
 
-/* No rate is low enough for every link.  What waits for a user delays its other messages and takes
- * memory, and it can be closed for both. */
-bool wk_limit_output(struct wk_conn *c, const struct wk_record *r, uint32_t max)
-{
-    if (c->of_visitors >= max || wk_memory_is_short(c)) {
-        wk_limit_reached(c, WK_LIMIT_VISITORS);
-        return false;
-    }
-    c->of_visitors += (uint32_t)(im_visitor_bytes(r) + IM_RECV_BYTES);
-    return true;
-}
-
 /* Each byte that a visitor sends could cost a write of its own. */
 bool wk_limit_pace(struct wk_conn *c)
 {

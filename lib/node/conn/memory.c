@@ -4,6 +4,17 @@
 
 #define MEMORY_MOST (32u << 20) /* about what the limits of one client allow */
 
+/* All shards learn when one passes half of its part, because senders live on any of them. */
+static void memory_add(struct wk_node_shard *ns, int64_t bytes)
+{
+    const uint64_t half = ns->node->set.client_memory / 2;
+    const bool was_short = ns->memory.bytes > half;
+
+    ns->memory.bytes += (uint64_t)bytes;
+    if (was_short != (ns->memory.bytes > half))
+        atomic_fetch_add(&ns->node->limits.short_shards, was_short ? -1 : 1);
+}
+
 static struct wk_kept **memory_place(struct wk_node_shard *ns, const struct wk_blob *b)
 {
     const uint32_t hash = (uint32_t)((uintptr_t)b >> 4) * 2654435761u;
@@ -23,7 +34,7 @@ struct wk_kept *wk_memory_keep(struct wk_node_shard *ns, struct wk_blob *b)
             return NULL;
         *k = (struct wk_kept){ .blob = wk_blob_ref(b) };
         *place = k;
-        ns->memory.bytes += b->n;
+        memory_add(ns, (int64_t)b->n);
     }
     k->clients++;
     return k;
@@ -38,7 +49,7 @@ void wk_memory_unkeep(struct wk_node_shard *ns, struct wk_kept *k)
     if (*place == k)
         *place = NULL;
     WK_ASSERT(ns->memory.bytes >= k->blob->n);
-    ns->memory.bytes -= k->blob->n;
+    memory_add(ns, -(int64_t)k->blob->n);
     wk_blob_unref(k->blob);
     wk_free(k);
 }
@@ -47,7 +58,7 @@ static void memory_set(struct wk_conn *c, size_t n)
 {
     if (n == c->waiting)
         return;
-    wk_node_shard(c->node, c->shard)->memory.bytes += (uint64_t)n - c->waiting;
+    memory_add(wk_node_shard(c->node, c->shard), (int64_t)n - c->waiting);
     c->waiting = (uint32_t)n;
 }
 
@@ -56,21 +67,11 @@ static size_t memory_buffers(const struct wk_conn *c)
     return wk_session_buffers(c->session) + c->passed_on + c->unacked_cap * sizeof(*c->unacked);
 }
 
-void wk_memory_count_all(struct wk_conn *c)
-{
-    memory_set(c, memory_buffers(c));
-}
-
 static void memory_count(struct wk_conn *c)
 {
     const size_t n = memory_buffers(c);
 
     memory_set(c, n > WK_MEMORY_LITTLE ? n : 0);
-}
-
-bool wk_memory_is_short(const struct wk_conn *c)
-{
-    return wk_node_shard(c->node, c->shard)->memory.bytes > c->node->set.client_memory / 2;
 }
 
 void wk_memory_release(struct wk_conn *c)

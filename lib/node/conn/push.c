@@ -4,35 +4,26 @@
 #include "im/recent.h"
 #include "proto/jsonrpc.h"
 
-#define LARGE_BYTES 1024 /* smaller ones of users are counted when written, in the same round */
+#define LARGE_BYTES 1024 /* smaller ones are counted when written, in the same round */
 
-static void push_note_unread(const struct wk_conn *c, const struct wk_record *r)
-{
-    im_recent_note(c->im.recent, IM_RECENT_UNREAD, r->message_id, c->im.who, c->shard->wall_ms);
-}
-
+/* A stored message is queued in order, or the connection is closed so that its client syncs. */
 static void push_one(struct im_conn *ic, const struct im_push *p)
 {
     struct wk_conn *c = WK_CONTAINER(ic, struct wk_conn, im);
 
     if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
         return;
-    const bool of_visitor = wk_conn_is_visitor_to_user(c, p);
-    if (of_visitor && (c->put_off || wk_conn_is_behind(c) || wk_memory_is_short(c)) &&
-        !wk_limit_output(c, p->record, WK_VISITORS_OUTPUT_BYTES)) {
-        push_note_unread(c, p->record);
-        wk_conn_put_off(c, p);
-        return;
-    }
-    if (c->put_off && !(p->flags & WKIM_FLAG_NO_PERSIST))
-        wk_conn_keep_order(c, p);
     wk_sealer_hold(wk_conn_per(c)->sealer, p->blob);
     int rc = wk_session_recv(c->session, p->record, p->from_uid, p->channel_id, p->flags);
     if (rc != WKIM_OK)
-        push_note_unread(c, p->record);
+        im_recent_note(ic->recent, IM_RECENT_UNREAD, p->record->message_id, ic->who,
+                       c->shard->wall_ms);
     if (rc == WKIM_EBUSY) {
         wk_conn_why(c, WK_CLOSE_SLOW);
         wk_count(&wk_conn_per(c)->count.slow_clients, 1);
+    } else if (rc != WKIM_OK && !(p->flags & WKIM_FLAG_NO_PERSIST)) {
+        wk_conn_why(c, WK_CLOSE_MISSED);
+        wk_session_close(c->session);
     }
     if (rc == WKIM_OK) {
         wk_conn_count_recv(c, p->record);
@@ -41,9 +32,7 @@ static void push_one(struct im_conn *ic, const struct im_push *p)
             wk_count(&wk_conn_per(c)->count.flood_closes, 1);
             wk_session_close(c->session); /* the client will sync after it connects again */
         }
-        if (of_visitor)
-            wk_memory_count_all(c);
-        else if (p->blob->n > LARGE_BYTES)
+        if (p->blob->n > LARGE_BYTES)
             wk_memory_look(c);
     }
     wk_conn_wake(c);

@@ -3,7 +3,6 @@
 #include "im/recent.h"
 
 #define BURST_MS 2000 /* a client has so long for the oldest RECV while it is beyond unacked_max */
-#define VISITORS_BYTES 1048576u /* a user with so much unacknowledged keeps no more of theirs */
 
 static struct wk_unacked *retry_at(const struct wk_conn *c, uint32_t i)
 {
@@ -40,11 +39,7 @@ static void retry_arm(struct wk_conn *c)
 /* By the oldest message that the client was sent. */
 static bool retry_is_burst(const struct wk_conn *c)
 {
-    uint32_t i = 0;
-
-    while (i + 1 < c->unacked_n && retry_at(c, i)->put_off)
-        i++;
-    const struct wk_unacked *oldest = retry_at(c, i);
+    const struct wk_unacked *oldest = retry_at(c, 0);
     const uint32_t pushed_ms = oldest->due_ms - (uint32_t)c->node->set.retry_ms;
 
     return oldest->count == 0 && (int32_t)((uint32_t)c->shard->now_ms - pushed_ms) < BURST_MS;
@@ -60,19 +55,8 @@ static bool retry_has_room(const struct wk_conn *c, const struct wk_blob *b)
            (c->unacked_n == 0 || (uint64_t)c->unacked_bytes + b->n <= WK_CONN_UNACKED_BYTES_MAX);
 }
 
-/* Visitors have half of a user's places and of the memory, or they could have it closed.  What they
- * write beyond that is not kept: it is sent once or not at all. */
-static bool retry_is_beyond_visitors(const struct wk_conn *c, const struct im_push *p)
-{
-    return wk_conn_is_visitor_to_user(c, p) &&
-           (c->unacked_n >= c->node->set.unacked_max / 2 || c->unacked_bytes >= VISITORS_BYTES ||
-            wk_memory_is_short(c));
-}
-
 int wk_conn_track(struct wk_conn *c, const struct im_push *p)
 {
-    if (retry_is_beyond_visitors(c, p))
-        return WKIM_OK;
     if (!retry_has_room(c, p->blob))
         return WKIM_EBUSY;
     if (c->unacked_n == c->unacked_cap && retry_grow(c) != WKIM_OK)
@@ -86,22 +70,11 @@ int wk_conn_track(struct wk_conn *c, const struct im_push *p)
                              .kept = kept,
                              .channel_id = p->channel_id,
                              .due_ms = (uint32_t)(c->shard->now_ms + c->node->set.retry_ms),
-                             .flags = p->flags,
-                             .of_visitor = wk_conn_is_visitor_to_user(c, p) };
+                             .flags = p->flags };
     c->unacked_bytes += p->blob->n;
     wk_count(&wk_node_shard(c->node, c->shard)->count.retry_queue, 1);
     retry_arm(c);
     return WKIM_OK;
-}
-
-void wk_conn_put_off(struct wk_conn *c, const struct im_push *p)
-{
-    if (p->flags & WKIM_FLAG_NO_PERSIST || c->im.kicked || retry_is_beyond_visitors(c, p) ||
-        wk_conn_track(c, p) != WKIM_OK) {
-        wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
-        return;
-    }
-    c->put_off = retry_at(c, c->unacked_n - 1)->put_off = true;
 }
 
 static void retry_drop(struct wk_conn *c, uint32_t i)
@@ -126,7 +99,7 @@ void wk_conn_acked(struct wk_conn *c, int64_t message_id, bool command)
 
     while (i < c->unacked_n && retry_at(c, i)->message_id != message_id) /* mostly the oldest */
         i++;
-    if (i < c->unacked_n || !c->visitor) /* users are also sent messages that are not kept */
+    if (i < c->unacked_n || wk_conn_is_known(c)) /* also after the last retry */
         im_recent_note(c->im.recent, IM_RECENT_ACKED, message_id, c->im.who, c->shard->wall_ms);
     if (i == c->unacked_n)
         return;
@@ -151,70 +124,18 @@ static bool retry_record(const struct wk_unacked *u, struct wk_record *r)
            wk_record_decode(r, h.record) == WKIM_OK;
 }
 
-/* false: it is a visitor's, and there is no room for it within visitors_max. */
-static bool retry_resend(struct wk_conn *c, struct wk_unacked *u, uint32_t visitors_max)
+static void retry_resend(struct wk_conn *c, struct wk_unacked *u)
 {
     struct wk_record r;
 
     u->due_ms = (uint32_t)(c->shard->now_ms + c->node->set.retry_ms);
     if (!retry_record(u, &r))
-        return false;
-    if (u->of_visitor && !wk_limit_output(c, &r, visitors_max))
-        return false;
+        return;
     wkim_slice from =
         wk_slice_eq(r.from_uid, WK_LIT(WKIM_SYSTEM_UID)) ? wk_slice(NULL, 0) : r.from_uid;
     wk_sealer_hold(wk_node_shard(c->node, c->shard)->sealer, u->kept->blob);
-    (void)wk_session_recv(c->session, &r, from, u->channel_id,
-                          u->put_off ? u->flags : u->flags | WKIM_FLAG_DUP);
-    if (u->put_off)
-        wk_conn_count_recv(c, &r);
-    else
-        wk_count(&wk_conn_per(c)->count.resends, 1);
-    if (u->of_visitor)
-        wk_memory_count_all(c);
-    u->put_off = false;
-    return true;
-}
-
-static void retry_give_up(struct wk_conn *c, uint32_t i)
-{
-    wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
-    retry_drop(c, i);
-}
-
-/* Only the visitors' half of the places can hold what is put off.  Channels of different types and
- * one id count as one: their messages only leave earlier. */
-void wk_conn_keep_order(struct wk_conn *c, const struct im_push *p)
-{
-    for (uint32_t i = 0; i < c->unacked_n && i < c->node->set.unacked_max / 2;) {
-        struct wk_unacked *u = retry_at(c, i);
-        if (!u->put_off || !wk_slice_eq(u->channel_id, p->channel_id) ||
-            retry_resend(c, u, VISITORS_BYTES))
-            i++;
-        else
-            retry_give_up(c, i);
-    }
-}
-
-/* Nothing waits for memory: what waits holds some itself. */
-void wk_conn_caught_up(struct wk_conn *c)
-{
-    uint32_t i = 0;
-
-    c->of_visitors = 0;
-    if (!c->put_off)
-        return;
-    while (i < c->unacked_n) {
-        if (!retry_at(c, i)->put_off || retry_resend(c, retry_at(c, i), WK_VISITORS_OUTPUT_BYTES))
-            i++;
-        else if (wk_memory_is_short(c))
-            retry_give_up(c, i);
-        else
-            break;
-    }
-    c->put_off = i < c->unacked_n;
-    if (c->of_visitors)
-        wk_conn_wake(c);
+    (void)wk_session_recv(c->session, &r, from, u->channel_id, u->flags | WKIM_FLAG_DUP);
+    wk_count(&wk_conn_per(c)->count.resends, 1);
 }
 
 /* Whether a message that is due has no further try. */
@@ -243,9 +164,10 @@ void wk_conn_retry(struct wk_timer *t)
         } else if (retry_over(c, u)) {
             retry_drop(c, i);
         } else if (retry_is_exhausted(c, u)) {
-            retry_give_up(c, i);
+            wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
+            retry_drop(c, i);
         } else {
-            (void)retry_resend(c, u, WK_VISITORS_OUTPUT_BYTES);
+            retry_resend(c, u);
             u->count++;
             i++;
         }

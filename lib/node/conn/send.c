@@ -250,7 +250,7 @@ static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, wkim_s
 }
 
 /* What is stored is read again, by shards and readers that serve everybody. */
-static enum im_refusal send_check_visitor(const struct wk_conn *c, const struct wk_send *s,
+static enum im_refusal send_check_visitor(struct wk_conn *c, const struct wk_send *s,
                                           wkim_slice plain)
 {
     if (s->channel_id.n > WK_VISITOR_ID_BYTES_MAX)
@@ -258,8 +258,12 @@ static enum im_refusal send_check_visitor(const struct wk_conn *c, const struct 
     if (s->client_msg_no.n > WK_VISITOR_ID_BYTES_MAX || s->topic.n > WK_VISITOR_ID_BYTES_MAX ||
         s->stream_no.n > WK_VISITOR_ID_BYTES_MAX)
         return IM_REFUSED_VISITOR_NAME_LONG;
-    return plain.n > c->node->set.visitor_payload_max ? IM_REFUSED_VISITOR_PAYLOAD_LONG
-                                                      : IM_PERMITTED;
+    if (plain.n > c->node->set.visitor_payload_max)
+        return IM_REFUSED_VISITOR_PAYLOAD_LONG;
+    if (!atomic_load(&c->node->limits.short_shards))
+        return IM_PERMITTED;
+    wk_limit_reached(c, WK_LIMIT_VISITORS);
+    return IM_REFUSED_VISITORS_MEMORY;
 }
 
 static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send *s,

@@ -3,7 +3,7 @@
 # A folder without a layer of its own (http/api) belongs to the room above it.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
-	im im/channel im/owner im/records im/user im/conversation im/command im/message im/event im/history im/holder im/import im/search im/erasure im/machine \
+	im im/channel im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/import im/search im/erasure im/machine \
 	hook node node/conn node/api node/offline net listen sim sim/api \
 	jwt config/load outbound registry http http/api http/auth http/manager http/metrics http/operator service
 # Only wkim_service and wkim_config_load need these; they are a member of their own in libwkim.a.
@@ -37,6 +37,7 @@ LAYER_im/conversation := 6
 LAYER_im/user         := 6
 LAYER_im/search       := 6
 LAYER_im/command      := 7
+LAYER_im/deliver      := 7
 LAYER_im/message      := 8
 LAYER_im/event        := 9
 LAYER_im/history      := 10
@@ -85,14 +86,15 @@ USES_im/conversation := base shard proto store cluster im im/channel
 USES_im/user         := base shard proto store cluster im im/channel im/owner
 USES_im/search       := base shard proto store cluster im im/channel
 USES_im/command      := base shard proto store cluster im im/channel im/conversation
-USES_im/message      := base shard proto store cluster im im/channel im/owner im/user im/command
-USES_im/event        := base shard proto store cluster im im/channel im/message
-USES_im/history      := base shard proto store cluster im im/channel im/message im/event
-USES_im/holder       := base shard proto store cluster im im/channel im/owner im/user im/message
+USES_im/deliver      := base shard proto store cluster im im/channel im/owner im/user
+USES_im/message      := base shard proto store cluster im im/channel im/command im/deliver
+USES_im/event        := base shard proto store cluster im im/channel im/deliver
+USES_im/history      := base shard proto store cluster im im/channel im/deliver im/event
+USES_im/holder       := base shard proto store cluster im im/channel im/owner im/user im/deliver
 USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event \
 	im/records
 USES_im/erasure      := base shard proto store cluster im im/user im/message im/history
-USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/message \
+USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message \
 	im/event im/history im/holder im/import im/records im/erasure im/search
 USES_hook    := base shard proto store
 USES_node    := base crypto raft wal shard peer proto store loop session cluster link control members config im im/erasure hook backup

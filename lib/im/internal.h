@@ -189,7 +189,7 @@ struct im_slot {
     struct wk_list missed;     /* calls of IM_MISSED that wait until all clients are closed */
     struct wk_timer gather;    /* looks at the holders */
     uint32_t unsettled;        /* parcels that not all clients of the slot have for sure (post.c) */
-    struct wk_list kept;       /* messages that clients may lack, whoever leads (message/kept.c) */
+    struct wk_list kept;       /* messages that clients may lack, whoever leads (deliver/kept.c) */
     uint64_t kept_from;        /* those up to this command are not remembered */
     uint64_t kept_cutoff;      /* they were stored before this time (cutoff.h) */
     uint64_t kept_to;          /* the newest: wk_slot_mark, unless the rows came from elsewhere */
@@ -264,12 +264,12 @@ struct im_shard {
     struct wk_timer walk_pause; /* instead of the post, with piece_pause_ms */
     struct wk_shard *walk_shard;
     bool walk_posted;
-    struct im_posts *posts;    /* message/post.c; NULL without other nodes, as the next one */
-    struct im_window *window;  /* message/window.c */
-    struct wk_list told;       /* message/delivery.c */
+    struct im_posts *posts;    /* deliver/post.c; NULL without other nodes, as the next one */
+    struct im_window *window;  /* deliver/window.c */
+    struct wk_list told;       /* deliver/delivery.c */
     size_t kept_bytes;         /* of im_slot.kept */
     struct im_had had;         /* messages that clients of this node were given of late */
-    struct wk_list mirrors;    /* message/mirror.c */
+    struct wk_list mirrors;    /* deliver/mirror.c */
     uint64_t visitors_due_us;  /* message/visitors.c: their budget of copies */
     uint64_t visitor_reads_due_us; /* the same of what their SENDs make the shard read */
     uint64_t visitor_rows_due_us;  /* and of the conversations that they make for members */

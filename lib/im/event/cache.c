@@ -2,7 +2,7 @@
  * writes to them any more.  streamCache.* in the configuration bounds them for the whole node. */
 #include "im/event/internal.h"
 #include "im/channel/msgno.h"
-#include "im/message/message.h"
+#include "im/deliver/deliver.h"
 
 #define SWEEP_MS 10000 /* at most between two looks at idle streams */
 

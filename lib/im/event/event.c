@@ -4,7 +4,7 @@
 #include "im/event/event.h"
 #include "im/event/internal.h"
 #include "im/channel/msgno.h"
-#include "im/message/message.h"
+#include "im/deliver/deliver.h"
 
 #define LANES_MAX 1000 /* of one message */
 #define SYNC_LIMIT 200

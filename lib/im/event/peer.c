@@ -5,7 +5,7 @@
 #include "cluster/scatter.h"
 #include "im/channel/msgno.h"
 #include "im/event/lane.h"
-#include "im/message/message.h"
+#include "im/deliver/deliver.h"
 
 #define PEERS_MAX 10000
 

@@ -5,7 +5,7 @@
 #include "base/limits.h"
 #include "im/channel/channel.h"
 #include "im/members.h"
-#include "im/message/message.h"
+#include "im/deliver/deliver.h"
 #include "proto/jsonrpc.h"
 
 #define PENDING_LOOKS 20000 /* rows of a webhook looked at for one message */

@@ -2,7 +2,7 @@
  * was not reached, and now and then whether both sides still mean the same ones. */
 #include "im/holder/holder.h"
 #include "im/cutoff.h"
-#include "im/message/message.h"
+#include "im/deliver/deliver.h"
 #include "im/owner/owner.h"
 #include "im/user/user.h"
 

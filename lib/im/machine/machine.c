@@ -12,6 +12,7 @@
 #include "im/holder/holder.h"
 #include "im/import/import.h"
 #include "im/line.h"
+#include "im/deliver/deliver.h"
 #include "im/message/message.h"
 #include "im/outbox.h"
 #include "im/owner/owner.h"

@@ -1,4 +1,4 @@
-/* Messages on their way in and out: SEND, the data source, fan-out.  @shard of the slot. */
+/* Messages on their way in: SEND and the data source.  @shard of the slot. */
 #ifndef WK_IM_MESSAGE_MESSAGE_H
 #define WK_IM_MESSAGE_MESSAGE_H
 #include "im/internal.h"
@@ -11,60 +11,6 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
                    const struct wk_record *r, wkim_slice bytes);
 void im_fresh_clear(struct im_slot *is);
 void im_sent_write(struct im_slot *is, struct wk_txn *txn);
-/* receivers.c: who gets messages of the channel beside those whom its id names; counted, NULL:
- * nobody */
-int im_receivers(struct im_slot *is, const struct wk_channel_key *key, struct im_members **out);
-/* fanout.c */
-/* EVENT to every connection of the receivers; only: to this uid alone. */
-void im_fanout_event(struct im_slot *is, uint8_t type, wkim_slice stored_id, wkim_slice only,
-                     const struct wk_event *e);
-/* When the shards have stopped: deliveries that did not come to their end. */
-void im_walks_drop_all(struct im *im);
-void im_walks_unlead(struct im_slot *is); /* while its users are known, before im_posts_unlead */
-/* post.c: with other nodes, clients of slots that this node leads */
-enum wk_call_result im_confirm_handle(struct im_slot *is, struct wk_call *c);
-void im_post_again(struct im_slot *is, struct im_holder *h); /* it is whole: all it may lack */
-void im_posts_unlead(struct im_slot *is);
-int im_posts_new(struct im *im);
-void im_posts_free(struct im *im);
-void im_deliveries_free(struct im *im);
-void im_mirrors_free(struct im *im);
-/* arrive.c: from another node, or from this one */
-enum wk_call_result im_deliver_handle(struct im *im, struct wk_call *c);
-enum wk_call_result im_push_handle(struct im *im, struct wk_call *c);
-/* kept.c: with other nodes, what the next leader has to deliver again */
-void im_kept_add(struct im_slot *is, uint64_t id, struct wk_blob *blob); /* in apply */
-void im_kept_announce(struct im_slot *is, uint64_t id, const struct wk_record *r); /* on_stored */
-int im_delivered_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
-void im_kept_before_change(struct im_slot *is, wkim_slice change); /* an IM_LIST_CHANGE, in apply */
-void im_kept_undo(struct im_slot *is);
-void im_kept_drop_all(struct im_slot *is);
-void im_kept_lead(struct im_slot *is);
-/* window.c: what nodes were asked to deliver */
-enum wk_call_result im_settled_handle(struct im *im, struct wk_call *c);
-void im_window_lead(struct im_slot *is); /* before im_kept_lead */
-/* Whether the log says that messages up to `id` are settled; if not, it will once they are. */
-bool im_window_settle(struct im_slot *is, uint64_t id);
-/* Whether the next leader would announce no message again; if not, that is put into the log. */
-bool im_window_save(struct im_slot *is);
-void im_window_unlead(struct im_slot *is);
-int im_windows_new(struct im *im);
-void im_windows_free(struct im *im);
-/* anchor.c: stream messages of late.  Those that are not stored, in the slot of the channel; and
- * who sent one of a person channel, in the slots of both.  api: a back-end sent it. */
-struct im_anchor {
-    wkim_slice from_uid; /* borrowed until the next note */
-    int64_t message_id;
-};
-void im_anchor_passed(struct im_slot *is, const struct wk_record *r, bool api);
-bool im_anchor_find(struct im_slot *is, const struct wk_channel_key *channel,
-                    wkim_slice client_msg_no, struct im_anchor *out);
-void im_anchor_sent(struct im_slot *is, wkim_slice uid, const struct wk_record *r, bool api);
-void im_anchor_found(struct im_slot *is, wkim_slice uid, wkim_slice client_msg_no,
-                     wkim_slice from_uid); /* in the store */
-bool im_anchor_sender(struct im_slot *is, wkim_slice uid, wkim_slice client_msg_no,
-                      struct im_anchor *out);
-void im_anchors_close(struct im_slot *is);
 /* source.c */
 enum wk_call_result im_send_peer_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_send_handle(struct im_slot *is, struct wk_call *c);

@@ -2,7 +2,6 @@
 #include "im_test.h"
 #include "base/list.h"
 #include "im/internal.h"
-#include "im/message/message.h"
 
 static struct cl c;
 

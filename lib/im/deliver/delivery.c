@@ -1,6 +1,6 @@
 /* With other nodes: what this node was asked to deliver, until all clients have it for sure.  The
  * node that asked then hears of it, many numbers in one call. */
-#include "im/message/internal.h"
+#include "im/deliver/internal.h"
 
 #define AGAIN_MS 200
 

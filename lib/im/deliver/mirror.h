@@ -4,9 +4,9 @@
  *   u64 kept, u8 place, str (str uid)* added, str (str uid)* removed
  *
  * kept has a bit for each place whose list stays; all others are empty from now on.  @shard */
-#ifndef WK_IM_MESSAGE_MIRROR_H
-#define WK_IM_MESSAGE_MIRROR_H
-#include "im/message/internal.h"
+#ifndef WK_IM_DELIVER_MIRROR_H
+#define WK_IM_DELIVER_MIRROR_H
+#include "im/deliver/internal.h"
 
 #define IM_MIRROR_LISTS 64
 

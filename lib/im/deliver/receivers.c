@@ -1,5 +1,5 @@
 /* Who gets the messages of a channel: its subscribers, or members that the data source names. */
-#include "im/message/internal.h"
+#include "im/deliver/internal.h"
 #include "im/channel/channel.h"
 
 #define LOG_PAUSE_MS 10000

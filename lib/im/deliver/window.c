@@ -4,7 +4,7 @@
  * Two things stop the way to a slot: its leadership ended (the node refuses), or a call to the node
  * failed.  When the way is there again, all that the slot is owed goes in its old order before
  * anything new.  Who gets a message twice knows it (im/had.h). */
-#include "im/message/window.h"
+#include "im/deliver/window.h"
 #include "im/cutoff.h"
 
 #define DELIVERED_MS 1000 /* between two commands that say what is settled */

@@ -1,5 +1,5 @@
 /* The steps of a walk whose parcel came by IM_PUSH, with the connections that get it. */
-#include "im/message/internal.h"
+#include "im/deliver/internal.h"
 #include "im/owner/owner.h"
 
 bool im_pushed_concerns(const struct im *im, const struct im_parcel *p, const struct wk_shard *s)

@@ -5,7 +5,7 @@
  * held back until the clients' nodes have taken the message or have been silent for too long.  A
  * receiver is online if a login from before the message still exists then, on a node that answers.
  * Delivery does not wait for this. */
-#include "im/message/post.h"
+#include "im/deliver/post.h"
 #include "im/user/user.h"
 
 /* A node acknowledges a push before its TLS and WebSocket threads have written it, so it has to

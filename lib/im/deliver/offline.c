@@ -1,6 +1,6 @@
 /* Who of the receivers of a message has no online master device: lists in the order of the messages
  * of a channel, each uid once. */
-#include "im/message/internal.h"
+#include "im/deliver/internal.h"
 #include <stdlib.h>
 
 static void offline_tell(const struct im *im, uint32_t slot, const struct im_offline_list *l)

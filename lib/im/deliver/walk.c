@@ -3,7 +3,7 @@
  * the number of channels, so that large groups and long messages do not hold up others.  Parcels of
  * a channel that wait meanwhile walk together then: a connection gets their messages in one
  * write. */
-#include "im/message/internal.h"
+#include "im/deliver/internal.h"
 #include "im/channel/bounds.h"
 #include "im/owner/owner.h"
 #include "im/user/user.h"

@@ -1,4 +1,4 @@
-#include "im/message/mirror.h"
+#include "im/deliver/mirror.h"
 #include "base/hash.h"
 
 #define MEMBERS_MAX 500000 /* of all lists of a line, unless one alone has more */

@@ -5,7 +5,7 @@
  * The leader puts into the log, once a second, up to which command all messages are settled and
  * announced.  What a replica does not remember, because it has just started or there were too many,
  * cannot be delivered again: then clients that may lack it are closed, and sync. */
-#include "im/message/internal.h"
+#include "im/deliver/internal.h"
 #include "im/cutoff.h"
 #include "base/hash.h"
 #include "im/channel/channel.h"

@@ -1,7 +1,7 @@
 /* What the shards of this node say of a parcel: each notes its own users, the last one ends it.
  * The end comes by post, so that the reports of a channel come in the order in which they were
  * complete, whichever shard was the last to look. */
-#include "im/message/internal.h"
+#include "im/deliver/internal.h"
 
 struct im_report *im_report_new(struct im *im, struct wk_shard *home, struct im_parcel *p,
                                 void (*end)(struct im_report *r))

@@ -4,7 +4,7 @@
  * when the nodes of its slots are whole, have answered all that they were sent, and a majority has
  * confirmed after that that this node still leads: nobody can have missed it.  One look in LOOK_MS
  * settles all that waits. */
-#include "im/message/post.h"
+#include "im/deliver/post.h"
 #include "im/owner/owner.h"
 #include "im/user/user.h"
 

@@ -1,5 +1,5 @@
 /* Who gets a message or an event, and the way to them. */
-#include "im/message/internal.h"
+#include "im/deliver/internal.h"
 #include "im/channel/channel.h"
 
 #define VISITORS_SHARE 32 /* of the backlog: they never make it refuse others */

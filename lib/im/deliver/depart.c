@@ -1,5 +1,5 @@
 /* The request of an IM_DELIVER, as arrive.c reads it. */
-#include "im/message/window.h"
+#include "im/deliver/window.h"
 #include "base/hash.h"
 
 #define REQUEST_KEPT_BYTES 65536 /* of the scratch memory for requests */

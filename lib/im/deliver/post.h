@@ -1,8 +1,8 @@
 /* The state that post.c and away.c share.  @shard */
-#ifndef WK_IM_MESSAGE_POST_H
-#define WK_IM_MESSAGE_POST_H
+#ifndef WK_IM_DELIVER_POST_H
+#define WK_IM_DELIVER_POST_H
 #include "im/line.h"
-#include "im/message/internal.h"
+#include "im/deliver/internal.h"
 
 /* Of a shard. */
 struct im_posts {

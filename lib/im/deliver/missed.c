@@ -1,6 +1,6 @@
 /* Slots whose clients lack a message that nobody can deliver any more: their leaders are asked to
  * close these clients, which then sync. */
-#include "im/message/window.h"
+#include "im/deliver/window.h"
 #include "im/cutoff.h"
 
 void im_missed_note(struct im_window *w, uint32_t slot, uint64_t cutoff)

@@ -1,6 +1,6 @@
 /* Many receivers and several nodes: a long list crosses a link once, and then only its changes do;
  * nobody makes all copies at once. */
-#include "im/message/mirror.h"
+#include "im/deliver/mirror.h"
 #include "../im_nodes.h"
 
 #define MANY 5000

@@ -1,8 +1,8 @@
 /* What window.c, depart.c and missed.c know of the ways to other nodes and slots.  @shard */
-#ifndef WK_IM_MESSAGE_WINDOW_H
-#define WK_IM_MESSAGE_WINDOW_H
+#ifndef WK_IM_DELIVER_WINDOW_H
+#define WK_IM_DELIVER_WINDOW_H
 #include "im/line.h"
-#include "im/message/mirror.h"
+#include "im/deliver/mirror.h"
 
 #define IM_WINDOW_LOOK_MS 100
 

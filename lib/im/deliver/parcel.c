@@ -1,5 +1,5 @@
 /* A message or an event with those who get it: made once, shared by all who work on it. */
-#include "im/message/internal.h"
+#include "im/deliver/internal.h"
 
 struct im_parcel *im_parcel_new(struct wk_blob *blob)
 {

@@ -1,6 +1,6 @@
 /* A parcel comes from another node, or from this one. */
 #include "im/line.h"
-#include "im/message/mirror.h"
+#include "im/deliver/mirror.h"
 
 /* ---- IM_DELIVER: for clients of slots that this node leads ----------------------------------- */
 

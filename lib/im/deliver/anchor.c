@@ -3,7 +3,7 @@
  *
  * Whoever is noted here is sent the events.  So a client does not take the place of another sender,
  * and a visitor, who could push out all others, is not noted. */
-#include "im/message/message.h"
+#include "im/deliver/deliver.h"
 
 #define ANCHORS_MAX 256       /* of a slot; the oldest gives way */
 #define ANCHOR_BYTES_MAX 1024 /* ids beyond this are not kept */

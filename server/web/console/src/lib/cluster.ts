@@ -103,9 +103,10 @@ export function answers<T>(all?: PerNode<T>): (T & { node_id: number })[] {
 export function failures(all: PerNode<unknown>): string {
   return all.nodes
     .filter(({ status }) => status >= 300)
-    .map(
-      ({ node_id, status, body }) => `${nodeName(node_id)}: ${body?.error?.message ?? body?.msg ?? `HTTP ${status}`}`,
-    )
+    .map(({ node_id, status, body }) => {
+      const text = body?.error?.message ?? body?.msg ?? `HTTP ${status}`;
+      return `${nodeName(node_id)}: ${text.replace(`node ${node_id}: `, '')}`;
+    })
     .join('; ');
 }
 

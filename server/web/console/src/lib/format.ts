@@ -66,3 +66,11 @@ export function payloadText(base64: string): string {
     return Array.from(data, (byte) => byte.toString(16).padStart(2, '0')).join(' ');
   }
 }
+
+/** Indents JSON. Long integers become strings, because parsing would round 64-bit message ids. */
+export function indentJson(json: string): string {
+  const exact = json.replace(/"(?:[^"\\]|\\.)*"|[\d.eE+-]+/g, (token) =>
+    /^\d{16,}$/.test(token) ? `"${token}"` : token,
+  );
+  return JSON.stringify(JSON.parse(exact), null, 2);
+}

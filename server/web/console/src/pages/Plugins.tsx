@@ -4,7 +4,6 @@ import { post, useApi } from '../lib/api';
 import { nodeName, useChosenNode } from '../lib/cluster';
 import { count, date } from '../lib/format';
 import { t } from '../lib/preferences';
-import { can, type Grant } from '../lib/session';
 import { url, useParams } from '../lib/url';
 import { Action } from '../ui/Action';
 import { Badge, Empty, Loaded } from '../ui/feedback';
@@ -26,6 +25,7 @@ interface Plugin {
   version?: string;
   status?: number;
   priority?: number;
+  restarts?: number;
   methods?: string[];
   is_ai?: number;
   config?: Record<string, unknown>;
@@ -39,11 +39,6 @@ interface Binding {
 }
 
 const REFRESH_MS = 5000;
-
-/** Accounts written for WuKongIM v2 have one grant per action. */
-function grant(v2: Grant): Grant {
-  return can(v2) ? v2 : 'plugin:w';
-}
 
 function Status({ plugin }: { plugin: Plugin }): ReactNode {
   if (plugin.status === 1) return <Badge tone="good">{t('Running', '运行中')}</Badge>;
@@ -93,7 +88,7 @@ function PluginActions({ plugin }: { plugin: Plugin }): ReactNode {
     <>
       <Action
         label={t('Configure', '配置')}
-        grant={grant('pluginConfigUpdate:w')}
+        grant="pluginConfigUpdate:w"
         target={no}
         unavailable={!settings.length && t('This plugin has no settings.', '该插件没有配置项。')}
         effect={t(
@@ -111,7 +106,7 @@ function PluginActions({ plugin }: { plugin: Plugin }): ReactNode {
       <Action
         irreversible
         label={t('Uninstall', '卸载')}
-        grant={grant('pluginUninstall:w')}
+        grant="pluginUninstall:w"
         target={no}
         effect={t(
           `Stops the plugin on node ${node_id}, and deletes its file and configuration there.`,
@@ -134,7 +129,7 @@ function Bindings({ plugins, only }: { plugins: Plugin[]; only?: string }): Reac
       actions={
         <Action
           label={t('Bind user', '绑定用户')}
-          grant={grant('pluginUserAdd:w')}
+          grant="pluginUserAdd:w"
           unavailable={
             !receivers.length &&
             t('Only a plugin with the Receive method can be bound.', '只能绑定实现了 Receive 方法的插件。')
@@ -166,7 +161,7 @@ function Bindings({ plugins, only }: { plugins: Plugin[]; only?: string }): Reac
             actions={({ uid, plugin_no }) => (
               <Action
                 label={t('Unbind', '解绑')}
-                grant={grant('pluginUserDelete:w')}
+                grant="pluginUserDelete:w"
                 target={uid}
                 effect={t('The plugin will stop receiving this user’s messages.', '插件将不再收到该用户的消息。')}
                 run={() => post('/plugin/unbind', { uid, plugin_no })}
@@ -209,6 +204,7 @@ export function Plugins(): ReactNode {
                   { title: t('Status', '状态'), value: (p) => p.status, cell: (p) => <Status plugin={p} /> },
                   { title: t('Version', '版本'), value: (p) => p.version },
                   { title: t('Methods', '方法'), value: (p) => p.methods?.join(', '), wrap: true },
+                  { title: t('Restarts', '重启次数'), value: (p) => p.restarts ?? 0, format: count },
                   { title: t('Priority', '优先级'), value: (p) => p.priority ?? 0, format: count },
                 ]}
               />

@@ -2,7 +2,7 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { LIVE_MS, post, request, useApi } from '../lib/api';
 import { ALL_NODES, nodeName, postToAll, type PerNode } from '../lib/cluster';
-import { bytes, count, date, duration, NONE } from '../lib/format';
+import { bytes, count, date, duration, indentJson, NONE } from '../lib/format';
 import { t } from '../lib/preferences';
 import { url, useParams } from '../lib/url';
 import { Action } from '../ui/Action';
@@ -101,8 +101,7 @@ function DeadLetters({ node, replay }: { node: number; replay: Delivery['last_re
 export function DeadLetterPage(): ReactNode {
   const [params] = useParams();
   const [node, id] = [Number(params.node_id), Number(params.id)];
-  // Shown as it arrives, because parsing would round the 64-bit message ids.
-  const load = async () => (await request(url(`webhooks/dead/${id}`, { on_node: node }))).text();
+  const load = async () => (await request(url(`webhooks/dead/${id}`, { on_node: node }))).text().then(indentJson);
   return (
     <Page
       title={t(`Dead letter ${id}`, `死信 ${id}`)}
@@ -111,7 +110,7 @@ export function DeadLetterPage(): ReactNode {
     >
       <Card title={t('Request', '请求')} hint={t('It may contain message payloads.', '其中可能包含消息内容。')}>
         <footer>
-          <Reveal key={`${node}/${id}`} grant="payload:w" load={load} />
+          <Reveal key={`${node}/${id}`} grant="webhook:r" load={load} />
         </footer>
       </Card>
     </Page>

@@ -15,7 +15,7 @@ import { localTime } from '../lib/format';
 Chart.register(Filler, Legend, LinearScale, LineController, LineElement, PointElement, Tooltip);
 
 /** Colours of nodes and lines. Red and amber are left for trouble. */
-const COLORS = ['#6366f1', '#14b8a6', '#38a3f1', '#a855f7', '#65a30d', '#64748b', '#0e7490', '#1d4ed8'];
+const COLORS = ['#6366f1', '#06b6d4', '#65a30d', '#a855f7', '#059669', '#64748b', '#0e7490', '#1d4ed8'];
 
 export function seriesColor(index: number): string {
   return COLORS[Math.max(index, 0) % COLORS.length];
@@ -54,7 +54,7 @@ function chartOptions({ lines, format, sparkline }: Props): ChartOptions<'line'>
         grid: { display: false },
         ticks: {
           color,
-          count: 4,
+          count: 3,
           maxRotation: 0,
           align: 'inner',
           callback(value) {

@@ -37,7 +37,7 @@ LIB_LIBS := -lwebsockets -levent_core -levent_extra -levent_openssl -levent_pthr
 
 LIB_SRC := $(foreach r,$(ROOMS),$(sort $(wildcard lib/$(r)/*.c)))
 # What takes longest to compile is first, so that nobody waits for it at the end.
-LIB_OBJ := $(B)/lib/store/rocks_heal.o $(LIB_SRC:%.c=$(B)/%.o) $(B)/gen/wkhook.pb-c.o
+LIB_OBJ := $(B)/lib/store/rocks_heal.o $(LIB_SRC:%.c=$(B)/%.o) $(B)/gen/wkhook.pb-c.o $(B)/gen/pdk.pb-c.o
 SERVER_SRC := $(sort $(wildcard server/*.c))
 SERVER_OBJ := $(SERVER_SRC:%.c=$(B)/%.o)
 SUPPORT_SRC := $(sort $(wildcard test/support/*.c))
@@ -104,6 +104,12 @@ $(B)/lib/http/api/cluster.o: lib/http/pages/console/index.html
 $(B)/gen/wkhook.pb-c.c $(B)/gen/wkhook.pb-c.h &: lib/outbound/wkhook.proto
 	@mkdir -p $(@D)
 	$(Q)protoc-c --proto_path=lib/outbound --c_out=$(B)/gen $<
+$(B)/gen/pdk.pb-c.c $(B)/gen/pdk.pb-c.h &: lib/plugin/pdk.proto
+	@mkdir -p $(@D)
+	$(Q)protoc-c --proto_path=lib/plugin --c_out=$(B)/gen $<
+PDK_OBJ := $(filter $(B)/lib/plugin/%,$(LIB_OBJ)) $(B)/lib/http/api/plugin_route.o
+$(PDK_OBJ): | $(B)/gen/pdk.pb-c.h
+$(PDK_OBJ): CFLAGS_ALL += -I$(B)/gen
 $(B)/gen/%.o: $(B)/gen/%.c
 	$(Q)$(CC) $(CFLAGS_ALL) -c -o $@ $<
 $(B)/test/%.o: test/%.c

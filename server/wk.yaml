@@ -206,6 +206,15 @@ webhook:
 #  webhook:
 #    httpAddr: http://127.0.0.1:8090/v1/agent   # for messages to agent channels
 
+# ---- plugins ----------------------------------------------------------------------------------
+# Executables named *.wkp in <rootDir>/plugins are started and kept running (docs/plugins.md).
+#plugin:
+#  timeout: 1s                    # for the Send hooks of all plugins together
+#  failOpen: []                   # plugins whose failed Send hook lets the message pass
+#  maxFrame: 64MiB                # a plugin that sends a larger frame is disconnected
+#  socketPath: /run/wukongim/plugins.sock   # default: <rootDir>/run/wukongim.sock
+#  install: []                    # URLs of plugins to download at the start
+
 # ---- data source ------------------------------------------------------------------------------
 # Your own HTTP service.  The server asks it by POST, for example
 # {"cmd":"getSubscribers","data":{"channel_id":"g","channel_type":2}}.  Without membersOn it only asks

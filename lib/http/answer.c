@@ -61,8 +61,10 @@ static const char *answer_status_text(int status)
         return "Gateway Timeout";
     case 505:
         return "HTTP Version Not Supported";
-    default:
+    case 500:
         return "Internal Server Error";
+    default: /* a plugin may use any status, and the phrase is optional */
+        return "";
     }
 }
 

@@ -12,6 +12,7 @@ struct wk_http;
 struct wk_keyring;
 struct wk_log;
 struct wk_out;
+struct wk_plugins;
 
 /* What HTTP uses of its service.  Borrowed until wk_http_stop; every member may be zero. */
 struct wk_http_host {
@@ -20,6 +21,7 @@ struct wk_http_host {
     wkim_service_options options;
     struct wk_keyring *keyring;
     struct wk_log_ring *log_ring;
+    struct wk_plugins *plugins;
 };
 
 /* Copies what it needs of cfg; node is borrowed until wk_http_stop.  On failure err says which

@@ -275,3 +275,15 @@ int wk_text_same_secret(wkim_slice a, wkim_slice b)
         differs |= (size_t)(uint8_t)(b.p[i] ^ (a.n ? a.p[i % a.n] : 0));
     return differs == 0;
 }
+
+void wk_text_next_parameter(wkim_slice *query, wkim_slice *name, wkim_slice *value)
+{
+    wkim_slice pair = *query;
+
+    if (!wk_text_split(*query, '&', &pair, query))
+        query->n = 0;
+    if (!wk_text_split(pair, '=', name, value)) {
+        *name = pair;
+        *value = wk_text_slice("");
+    }
+}

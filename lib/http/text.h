@@ -13,6 +13,8 @@ int wk_text_compare(wkim_slice a, wkim_slice b); /* by bytes, as memcmp */
 int wk_text_ends(wkim_slice s, const char *suffix);
 /* Split at the first c: 1 with the two parts, 0 when there is no c. */
 int wk_text_split(wkim_slice s, char c, wkim_slice *left, wkim_slice *right);
+/* Takes the first parameter off a query, without unescaping it. */
+void wk_text_next_parameter(wkim_slice *query, wkim_slice *name, wkim_slice *value);
 
 /* The whole of s as a decimal number; 0 and *out untouched when it is none or out of range. */
 int wk_text_u64(wkim_slice s, uint64_t *out);

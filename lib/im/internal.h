@@ -297,6 +297,7 @@ struct im {
     _Atomic uint64_t keep_epoch, keep_unflushed; /* erased since the store was flushed for it */
     struct im_system *system;     /* user/system.c; NULL without other nodes */
     struct im_shard *shards;
+    struct im_tap *_Atomic tap;   /* deliver/tap.h; NULL: none */
     struct im_owner *owners;      /* by slot: the clients of this node (owner/) */
     uint32_t n_owners;
     struct im_recent refused;     /* SENDs; apart: a flood of them pushes out nothing else */

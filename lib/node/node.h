@@ -267,8 +267,7 @@ struct wkim_node {
     pthread_mutex_t report_lock;   /* of the next four; held while they are called */
     wkim_report_fn report;
     void *report_user;
-    wk_relay_fn relay;
-    void *relay_user;
+    struct { wk_relay_fn fn; void *user; } relay[WK_RELAY_SERVICES]; /* under report_lock */
     struct wk_control *control;    /* as links */
     struct wk_cluster *cluster;
     _Atomic uint32_t next_shard;   /* of new connections */

@@ -1,4 +1,5 @@
 #include "node/relay.h"
+#include "base/cursor.h"
 #include "node/level.h"
 #include "node/reply.h"
 
@@ -9,11 +10,11 @@ struct wk_relayed {
     struct wk_call *call;
 };
 
-void wk_node_relay_serve(wkim_node *n, wk_relay_fn fn, void *user)
+void wk_node_relay_serve(wkim_node *n, enum wk_relay_service service, wk_relay_fn fn, void *user)
 {
     pthread_mutex_lock(&n->report_lock);
-    n->relay = fn;
-    n->relay_user = user;
+    n->relay[service].fn = fn;
+    n->relay[service].user = user;
     pthread_mutex_unlock(&n->report_lock);
 }
 
@@ -29,6 +30,8 @@ static void relay_finish(struct wk_shard *s, struct wk_post *p)
 int wk_node_relay_receive(void *user, struct wk_call *c)
 {
     struct wkim_node *n = user;
+    struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
+    const uint8_t service = wk_cursor_u8(&in);
     struct wk_relayed *handle = wk_calloc(1, sizeof(*handle));
 
     if (!handle)
@@ -36,7 +39,8 @@ int wk_node_relay_receive(void *user, struct wk_call *c)
     handle->call = c;
     handle->post.run = relay_finish;
     pthread_mutex_lock(&n->report_lock);
-    const int rc = n->relay ? n->relay(n->relay_user, wk_blob_slice(c->in), handle) : WKIM_ESTOPPED;
+    const wk_relay_fn fn = !in.bad && service < WK_RELAY_SERVICES ? n->relay[service].fn : NULL;
+    const int rc = fn ? fn(n->relay[service].user, wk_cursor_rest(&in), handle) : WKIM_ESTOPPED;
     pthread_mutex_unlock(&n->report_lock);
     if (rc != WKIM_OK)
         wk_free(handle);
@@ -76,8 +80,8 @@ static void relay_done(struct wk_call *c)
     wk_free(sent);
 }
 
-int wk_node_relay_send(wkim_node *n, uint64_t node_id, wkim_slice request, wkim_queue *q,
-                       uint64_t tag)
+int wk_node_relay_send(wkim_node *n, enum wk_relay_service service, uint64_t node_id,
+                       wkim_slice request, wkim_queue *q, uint64_t tag)
 {
     int rc = wk_api_check_node(node_id);
 
@@ -89,7 +93,7 @@ int wk_node_relay_send(wkim_node *n, uint64_t node_id, wkim_slice request, wkim_
         return rc;
     struct relay_call *sent = wk_calloc(1, sizeof(*sent));
     wkim_reply *reply = wk_reply_new(WKIM_REPLY_CALL, tag);
-    struct wk_blob *in = sent && reply ? wk_blob_copy(request.p, request.n) : NULL;
+    struct wk_blob *in = sent && reply ? wk_blob_new(1 + request.n) : NULL;
 
     if (!in) {
         wk_free(sent);
@@ -97,6 +101,8 @@ int wk_node_relay_send(wkim_node *n, uint64_t node_id, wkim_slice request, wkim_
         wk_api_leave(n);
         return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
     }
+    in->p[0] = (uint8_t)service;
+    memcpy(in->p + 1, request.p, request.n);
     *sent = (struct relay_call){ .node = n, .queue = wk_queue_ref(q), .reply = reply };
     wk_call_init(&sent->call, IM_RELAY, in, relay_done);
     wk_call_send_node(n->cluster, &sent->call, (uint16_t)node_id);

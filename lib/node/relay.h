@@ -5,14 +5,17 @@
 
 struct wk_relayed;
 
+/* The receiver of a request.  It is the first byte on the link. */
+enum wk_relay_service { WK_RELAY_HTTP = 0, WK_RELAY_PLUGINS = 1, WK_RELAY_SERVICES = 2 };
+
 /* Runs on a shard and must not block.  `request` is borrowed until the answer.  After WKIM_OK,
  * wk_node_relay_answer must follow exactly once, before the node stops. */
 typedef int (*wk_relay_fn)(void *user, wkim_slice request, struct wk_relayed *handle);
 
 /* NULL removes the handler.  The previous one is not called after this returns. */
-void wk_node_relay_serve(wkim_node *n, wk_relay_fn fn, void *user);
+void wk_node_relay_serve(wkim_node *n, enum wk_relay_service service, wk_relay_fn fn, void *user);
 void wk_node_relay_answer(struct wk_relayed *handle, int code, wkim_slice answer);
 /* The answer is in wkim_reply_json.  Asking another node needs feature level 2. */
-int wk_node_relay_send(wkim_node *n, uint64_t node_id, wkim_slice request, wkim_queue *q,
-                       uint64_t tag);
+int wk_node_relay_send(wkim_node *n, enum wk_relay_service service, uint64_t node_id,
+                       wkim_slice request, wkim_queue *q, uint64_t tag);
 #endif

@@ -20,6 +20,7 @@
 #include "outbound/before_send.h"
 #include "outbound/out.h"
 #include "outbound/source.h"
+#include "plugin/plugin.h"
 #include "registry/registry.h"
 
 #define STOP_MS 10000 /* for the node to flush and hand over its leadership */
@@ -149,11 +150,13 @@ static int service_open(wkim_service *s)
     if (rc == WKIM_OK)
         rc = wk_registry_new(&s->registries, s->node, s->config, s->log);
     if (rc == WKIM_OK)
+        rc = wk_plugins_new(&s->plugins, s->node, s->config);
+    if (rc == WKIM_OK)
         rc = wkim_node_start(s->node);
     if (rc == WKIM_OK)
         rc = wk_registry_start(s->registries);
     const struct wk_http_host host = { s->log, s->webhooks, s->options, &s->signin.keyring,
-                                       s->log_ring };
+                                       s->log_ring, s->plugins };
     if (rc == WKIM_OK)
         rc = wk_http_start(&s->http, s->node, s->config, &host, err);
     if (rc == WKIM_OK && s->reloaded)
@@ -170,11 +173,14 @@ static int service_close(wkim_service *s, int timeout_ms)
     wk_signin_stop(s);
     wk_http_stop(s->http);
     wk_registry_stop(s->registries);
+    wk_plugins_close(s->plugins);
     const int rc = wkim_node_stop(s->node, timeout_ms);
+    wk_plugins_free(s->plugins);
     wk_out_stop(s->webhooks);
     wk_before_send_stop(s->before_send);
     wk_out_source_stop(s->source);
     s->http = NULL;
+    s->plugins = NULL;
     s->webhooks = NULL;
     s->before_send = NULL;
     s->source = NULL;
@@ -266,6 +272,10 @@ static int service_advance(wkim_service *s, int wait_ms)
         service_log_waiting(s);
         return WKIM_OK;
     }
+    if (rc == WKIM_OK)
+        rc = wk_plugins_start(s->plugins, wait_ms);
+    if (rc == WKIM_EAGAIN)
+        return WKIM_OK;
     if (rc == WKIM_OK)
         rc = wk_signin_start(s);
     if (rc == WKIM_OK)

@@ -18,6 +18,7 @@ struct wkim_service {
     const struct wk_log *log; /* the node's */
     struct wk_log_ring *log_ring;
     struct wk_http *http;
+    struct wk_plugins *plugins;
     struct wk_out *webhooks;      /* NULL: none are configured */
     struct wk_out_source *source; /* NULL: no data source is configured */
     uint64_t started_ms;          /* monotonic time of the node's start */

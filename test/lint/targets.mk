@@ -6,7 +6,7 @@ lint-deps: deps
 	$(call install_deps,$(DEPS_LINT))
 
 lint: lint-deps ## lint and type-check the files added after 3ff2f577 (FILES="file or folder ...")
-	@$(MAKE) -s --no-print-directory build/gen/wkhook.pb-c.h
+	@$(MAKE) -s --no-print-directory build/gen/wkhook.pb-c.h build/gen/pdk.pb-c.h
 	@mkdir -p build/lint/include && ln -sfn ../../../bindings/cpp build/lint/include/wkim
 	@python3 test/lint/lint.py $(FILES)
 

@@ -1,5 +1,6 @@
-/* Plugins.  This server stores which user is bound to which plugin, but runs none, so no plugin is
- * listed or found.  Permissions and arguments are checked as if there were. */
+/* Listing, configuring and removing plugins, and binding users to them. */
+#include "http/api/plugin.h"
+
 #include "http/answer.h"
 #include "http/api/connz.h"
 #include "http/auth/auth.h"
@@ -9,6 +10,7 @@
 
 #include <wkim/user.h>
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define NODE_UNKNOWN "node not found"
@@ -17,40 +19,83 @@
 struct plugin_body {
     wkim_slice uid, plugin_no;
     uint64_t node_id;
+    const json_t *config;
 };
 
 #define F(name, kind) WK_FIELD(struct plugin_body, name, kind)
 static const struct wk_field bind_fields[] = {F(uid, STR), F(plugin_no, STR)};
 static const struct wk_field node_fields[] = {F(plugin_no, STR), F(node_id, U64)};
+static const struct wk_field config_fields[] = {F(node_id, U64), F(config, JSON)};
 #undef F
+WK_BODY(plugin_config, "pluginReq", config_fields);
 WK_BODY(plugin_user, "pluginUserReq", bind_fields);
 WK_BODY(plugin_node, "pluginReq", node_fields);
 
 /* Errors of plugins are HTTP 400 with a status of their own in the body. */
-static void plugin_not_found(struct wk_req *r)
+void wk_api_plugin_refuse(struct wk_req *r, int code, wkim_slice cause)
 {
-    struct wk_jsonbuf b;
+    char text[256];
 
-    wk_jsonbuf_init(&b);
-    wk_jsonbuf_lit(&b, "{\"msg\":\"plugin not found\",\"status\":404}");
-    wk_answer_buf(r, 400, WK_JSON_TYPE, &b);
+    (void)snprintf(text, sizeof(text), "%.*s", (int)cause.n, cause.n ? (const char *)cause.p : "");
+    if (code == WKIM_ENOTFOUND)
+        wk_answer_text(r, 400, WK_JSON_TYPE, "{\"msg\":\"plugin not found\",\"status\":404}");
+    else if (code == WKIM_ESTOPPED)
+        wk_answer_text(r, 400, WK_JSON_TYPE, "{\"msg\":\"plugin offline\",\"status\":503}");
+    else if (r->failed_text && (code == WKIM_ETIMEOUT || code == WKIM_EPROTO))
+        wk_answer_problem(r, code == WKIM_EPROTO ? 502 : 504, WK_JSON_TYPE, r->failed_text, text);
+    else if (code == WKIM_EINVAL)
+        wk_answer_error(r, text);
+    else
+        wk_answer_code(r, code, text);
 }
 
 /* 1: answered, this is about a node that is not in the cluster. */
-static int plugin_node_unknown(struct wk_req *r)
+static int plugin_node_unknown(struct wk_req *r, uint64_t node)
 {
-    uint64_t node = wk_req_query_u64(r, "node_id");
-
     if (!node || wk_connz_is_member(r, node))
         return 0;
     wk_answer_error(r, NODE_UNKNOWN);
     return 1;
 }
 
+void wk_api_plugin_call(struct wk_req *r, uint64_t node_id, enum wk_plugins_op op, wkim_slice no,
+                        wkim_slice in,
+                        void (*then)(struct wk_http_call *c, const wkim_reply *reply))
+{
+    if (plugin_node_unknown(r, node_id))
+        return;
+    const int rc = wk_plugins_call(r->thread->http->host.plugins, node_id, op, no, in,
+                                   wk_req_queue(r), WKIM_TAG(&r->call));
+    r->call.index = op;
+    if (wk_req_try(&r->call, then, rc) != WKIM_OK)
+        wk_answer_code(r, rc, wkim_last_error()->text);
+}
+
+static void plugin_on_result(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_jsonbuf b;
+    wkim_slice out;
+
+    if (wk_answer_failed(c, reply))
+        return;
+    const int code = wk_plugins_result(reply, &out);
+    if (c->index == WK_PLUGINS_CONFIGURE)
+        c->req->failed_text = "the configuration is saved, but the plugin did not confirm it";
+    if (code != WKIM_OK) {
+        wk_api_plugin_refuse(c->req, code, out);
+    } else if (c->index == WK_PLUGINS_LIST) {
+        wk_jsonbuf_init(&b);
+        wk_jsonbuf_raw(&b, (const char *)out.p, out.n);
+        wk_answer_json(c->req, &b);
+    } else {
+        wk_answer_ok(c->req);
+    }
+}
+
 void wk_api_plugins(struct wk_req *r)
 {
-    if (!plugin_node_unknown(r))
-        wk_answer_text(r, 200, WK_JSON_TYPE, "[]");
+    wk_api_plugin_call(r, wk_req_query_u64(r, "node_id"), WK_PLUGINS_LIST, wk_text_slice(""),
+                       wk_req_query(r, "type"), plugin_on_result);
 }
 
 /* ---- bindings -------------------------------------------------------------------------------- */
@@ -110,7 +155,7 @@ static void plugin_on_bindings(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_plugin_bindings(struct wk_req *r)
 {
-    if (!plugin_node_unknown(r))
+    if (!plugin_node_unknown(r, wk_req_query_u64(r, "node_id")))
         wk_req_call(&r->call, plugin_on_bindings,
                     wkim_user_plugins(wk_req_node(r), wk_req_query(r, "uid"),
                                       wk_req_query(r, "plugin_no"), wk_req_queue(r),
@@ -122,11 +167,6 @@ static void plugin_start_binding(struct wk_req *r, const struct plugin_body *b, 
     wk_req_call(&r->call, wk_answer_then_ok,
                 wkim_user_plugin_bind(wk_req_node(r), b->uid, b->plugin_no, kind, wk_req_queue(r),
                                       WKIM_TAG(&r->call)));
-}
-
-void wk_api_plugin_route(struct wk_req *r)
-{
-    plugin_not_found(r);
 }
 
 static void plugin_change_binding(struct wk_req *r, int kind)
@@ -151,28 +191,35 @@ void wk_api_plugin_unbind(struct wk_req *r)
     plugin_change_binding(r, WKIM_PLUGIN_OP_UNBIND);
 }
 
-static void plugin_change(struct wk_req *r)
+void wk_api_plugin_config(struct wk_req *r)
+{
+    const size_t flags = JSON_COMPACT | JSON_ENCODE_ANY;
+    struct plugin_body b = {0};
+
+    if (wk_decode_object(r, &wk_body_plugin_config, &b) != WKIM_OK)
+        return;
+    const size_t n = b.config ? json_dumpb(b.config, NULL, 0, flags) : 0;
+    char *text = wk_req_alloc(r, n + 1);
+    if (b.node_id == 0)
+        wk_answer_error(r, "node_id is required");
+    else if (!text || (n && json_dumpb(b.config, text, n, flags) != n))
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+    else
+        wk_api_plugin_call(r, b.node_id, WK_PLUGINS_CONFIGURE, r->params[0], wk_text_slice(text),
+                           plugin_on_result);
+}
+
+void wk_api_plugin_uninstall(struct wk_req *r)
 {
     struct plugin_body b = {0};
 
     if (wk_decode_object(r, &wk_body_plugin_node, &b) != WKIM_OK)
         return;
-    if (b.node_id == 0)
-        wk_answer_error(r, "node_id is required");
-    else if (!wk_connz_is_member(r, b.node_id))
-        wk_answer_error(r, NODE_UNKNOWN);
+    if (b.plugin_no.n)
+        wk_api_plugin_call(r, b.node_id, WK_PLUGINS_UNINSTALL, b.plugin_no, wk_text_slice(""),
+                           plugin_on_result);
     else
-        plugin_not_found(r);
-}
-
-void wk_api_plugin_config(struct wk_req *r)
-{
-    plugin_change(r);
-}
-
-void wk_api_plugin_uninstall(struct wk_req *r)
-{
-    plugin_change(r);
+        wk_answer_error(r, "plugin_no is required");
 }
 
 void wk_api_update_plugin_no(struct wk_req *r)

@@ -150,6 +150,7 @@ int wk_metrics_text(struct wk_http *h, struct wk_jsonbuf *b)
         wk_jsonbuf_char(b, '\n');
     wk_metrics_process(b, h);
     wk_metrics_webhook(b, h);
+    wk_metrics_plugins(b, h);
     if (h->probe)
         metric_put_probes(b, h->probe);
     wk_metric_head(b, "wkim_http_requests_total", "counter",

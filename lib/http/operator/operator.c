@@ -45,7 +45,7 @@ int wk_operator_start(struct wk_http *h, const wkim_config *cfg)
         !o->eraser)
         return WKIM_ENOMEM;
     h->middleware = &middleware;
-    wk_node_relay_serve(h->node, wk_relayed_arrive, h);
+    wk_node_relay_serve(h->node, WK_RELAY_HTTP, wk_relayed_arrive, h);
     return wk_operator_settings_update(h, cfg, NULL);
 }
 
@@ -55,7 +55,7 @@ void wk_operator_free(struct wk_http *h)
 
     if (!o)
         return;
-    wk_node_relay_serve(h->node, NULL, NULL);
+    wk_node_relay_serve(h->node, WK_RELAY_HTTP, NULL, NULL);
     wk_eraser_free(o->eraser);
     wk_scrub_free(o->scrub);
     wk_series_free(o->series);

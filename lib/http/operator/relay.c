@@ -132,8 +132,8 @@ static void relay_ask(struct wk_req *r, json_int_t id, const struct wk_buf *requ
         return;
     }
     *c = (struct wk_http_call){ .req = r, .index = json_array_size(s->nodes) - 1 };
-    const int rc = wk_node_relay_send(wk_req_node(r), (uint64_t)id, wk_buf_slice(request),
-                                      wk_req_queue(r), WKIM_TAG(c));
+    const int rc = wk_node_relay_send(wk_req_node(r), WK_RELAY_HTTP, (uint64_t)id,
+                                      wk_buf_slice(request), wk_req_queue(r), WKIM_TAG(c));
 
     if (wk_req_try(c, relay_on_answer, rc) == WKIM_OK) {
         s->waiting++;

@@ -1,6 +1,7 @@
 /* Who gets a message or an event, and the way to them. */
 #include "im/deliver/internal.h"
 #include "im/channel/channel.h"
+#include "im/deliver/tap.h"
 
 #define VISITORS_SHARE 32 /* of the backlog: they never make it refuse others */
 
@@ -106,6 +107,9 @@ uint64_t im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members 
         if (!quiet)
             wk_histogram_add(&is->count->recipients, WK_BOUNDS_SIZES, receivers);
         fanout_send(is, p, row);
+        struct im_tap *tap = is->im->tap;
+        if (tap && tap->on)
+            im_tap_offer(tap, is, p);
     }
     im_parcel_unref(p);
     return receivers;

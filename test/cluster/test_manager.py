@@ -154,7 +154,7 @@ class Data(unittest.TestCase):
                for row in self.admin.get(f"/cluster/nodes/{node['id']}/channels", q="团队")["data"]]
         self.assertEqual([row["slot_id"] for row in led], [channel["slot"]])
 
-    def test_secrets_are_revealed_on_request(self):
+    def test_secrets_are_revealed_on_request_and_audited(self):
         self.api("/user/token", uid="shy", token="the-token", device_flag=1)
         send(self.cluster, "shy", "pal", "the payload", kind=1)
         self.assertNotIn("the-token", str(self.admin.get("user", uid="shy")))
@@ -163,6 +163,16 @@ class Data(unittest.TestCase):
         for pair in ("shy@pal", "pal@shy"):
             self.assertEqual(self.admin.post("message/reveal", channel_id=pair, channel_type=1, message_seq=1),
                              {"payload": b64("the payload")})
+        self.admin.get("messages", from_uid="shy", text="the payload")
+        self.admin.get("/cluster/devices", uid="shy")
+        self.admin.get("/cluster/messages", from_uid="shy")
+        self.cluster.call("GET", "/cluster/messages?from_uid=shy")
+        entries = self.admin.get("audit", q="shy")["items"]
+        self.assertCountEqual([f"{entry['actor']} {entry['action']}" for entry in entries],
+                              ["admin POST /manager/v1/user/token/reveal", *["admin POST /manager/v1/message/reveal"] * 2,
+                               "admin GET /manager/v1/messages", "admin GET /cluster/devices",
+                               "admin GET /cluster/messages", "(anonymous) GET /cluster/messages"])
+        self.assertNotRegex(str(entries), "the-token|the payload")
 
     def test_search_box(self):
         self.api("/channel", **group("sought"), subscribers=["tokenless"])

@@ -1,13 +1,5 @@
-/* Revealing a payload or a token. */
+/* Revealing a payload or a token.  The routes are audited because they need a write grant. */
 #include "http/manager/steps.h"
-
-#include "http/operator/audit.h"
-
-void wk_step_audit_reveal(struct wk_page *page, wk_page_step *next)
-{
-    wk_audit_mark(page->req);
-    next(page);
-}
 
 struct reveal_body {
     wkim_slice uid, channel_id;

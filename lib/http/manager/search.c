@@ -2,13 +2,9 @@
 #include "http/manager/steps.h"
 
 #include "http/auth/auth.h"
+#include "http/operator/audit.h"
 
 #include <wkim/id.h>
-
-static void search_audit_text(struct wk_page *page)
-{
-    wk_step_audit_reveal(page, wk_page_answer_items);
-}
 
 void wk_manager_messages(struct wk_req *r)
 {
@@ -18,10 +14,12 @@ void wk_manager_messages(struct wk_req *r)
     if (!page || !wk_param_message_query(r, &query))
         return;
     query.text = wk_req_query(r, "text");
-    if (!query.text.n)
-        wk_page_search(page, &query, wk_page_answer_items);
-    else if (wk_auth_require(r, WK_GRANT_PAYLOAD)) /* matches disclose what payloads contain */
-        wk_page_search(page, &query, search_audit_text);
+    if (query.text.n) { /* matches disclose what payloads contain */
+        if (!wk_auth_require(r, WK_GRANT_PAYLOAD))
+            return;
+        wk_audit_mark(r);
+    }
+    wk_page_search(page, &query, wk_page_answer_items);
 }
 
 /* The search box tries these in order.  A user need not have a token, so a conversation or a

@@ -23,9 +23,8 @@ void wk_step_change_flags(struct wk_page *page, wk_page_step *next);
 /* A query for one channel, whether or not it was created explicitly. */
 wkim_search_query wk_one_channel_query(wkim_slice channel_id, uint8_t channel_type);
 
-/* reveal.c: records in the audit log that the request reads payloads or tokens. */
+/* Revealing counts as writing, so that read-only accounts cannot do it. */
 #define WK_GRANT_PAYLOAD "payload:w"
 #define WK_GRANT_TOKEN "token:w"
-void wk_step_audit_reveal(struct wk_page *page, wk_page_step *next);
 
 #endif

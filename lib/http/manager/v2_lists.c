@@ -2,6 +2,7 @@
 #include "http/manager/v2.h"
 
 #include "http/auth/auth.h"
+#include "http/operator/audit.h"
 
 #include <wkim/conversation.h>
 
@@ -63,15 +64,9 @@ static void lists_devices_found(struct wk_page *page)
     wk_step_count_online(page, lists_answer_devices);
 }
 
-static void lists_audit_tokens(struct wk_page *page)
-{
-    wk_step_audit_reveal(page, lists_devices_found);
-}
-
 void wk_v2_devices(struct wk_req *r)
 {
     struct wk_page *page = wk_page_new(r, 0);
-    const bool reveal = wk_auth_has(r, WK_GRANT_TOKEN);
     wkim_search_query query;
     uint64_t flag = 0;
 
@@ -82,9 +77,11 @@ void wk_v2_devices(struct wk_req *r)
     query.device_flag = (uint8_t)flag;
     if (wk_req_query(r, "device_flag").n)
         query.options |= WKIM_SEARCH_ONE_DEVICE;
-    if (reveal)
+    if (wk_auth_has(r, WK_GRANT_TOKEN)) {
         query.options |= WKIM_SEARCH_SECRETS;
-    wk_page_search(page, &query, reveal ? lists_audit_tokens : lists_devices_found);
+        wk_audit_mark(r);
+    }
+    wk_page_search(page, &query, lists_devices_found);
 }
 
 static bool lists_convert_conversation(struct wk_page *page, json_t *row)
@@ -207,11 +204,6 @@ static void lists_answer_messages(struct wk_page *page)
     wk_v2_answer_list(page, lists_convert_message);
 }
 
-static void lists_audit_payloads(struct wk_page *page)
-{
-    wk_step_audit_reveal(page, lists_answer_messages);
-}
-
 static bool lists_payload_filter(struct wk_req *r, wkim_slice *out)
 {
     const wkim_slice base64 = wk_req_query(r, "payload");
@@ -241,10 +233,11 @@ void wk_v2_messages(struct wk_req *r)
     /* Callers of the API port can read every payload through other routes. */
     if (r->route->side == WK_SIDE_API || wk_auth_has(r, WK_GRANT_PAYLOAD)) {
         query.options |= WKIM_SEARCH_SECRETS;
-        wk_page_search(page, &query, lists_audit_payloads);
-    } else if (!query.text.n || wk_auth_require(r, WK_GRANT_PAYLOAD)) {
-        wk_page_search(page, &query, lists_answer_messages);
+        wk_audit_mark(r);
+    } else if (query.text.n && !wk_auth_require(r, WK_GRANT_PAYLOAD)) {
+        return;
     }
+    wk_page_search(page, &query, lists_answer_messages);
 }
 
 /* overview:r does not cover the connections that /varz can include. */

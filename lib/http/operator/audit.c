@@ -16,10 +16,8 @@ static bool audit_is_login(const struct wk_req *r)
     return r->route->handler == wk_api_manager_login;
 }
 
-void wk_audit_begin(struct wk_req *r)
+static void audit_note_caller(struct wk_req *r)
 {
-    if (!r->route || !r->route->needs || (wk_route_is_open(r->route) && !audit_is_login(r)))
-        return;
     char *address = wk_req_alloc(r, WK_ADDR_TEXT);
 
     if (address)
@@ -30,6 +28,19 @@ void wk_audit_begin(struct wk_req *r)
         r->actor = "(managerToken)";
     if (!r->actor && r->listener->side == WK_SIDE_API)
         r->actor = "(anonymous)";
+}
+
+void wk_audit_begin(struct wk_req *r)
+{
+    if (r->route && r->route->needs && (!wk_route_is_open(r->route) || audit_is_login(r)))
+        audit_note_caller(r);
+}
+
+void wk_audit_mark(struct wk_req *r)
+{
+    r->audit = WK_AUDIT_ALWAYS;
+    if (!r->route->needs) /* wk_audit_begin skips routes without a grant */
+        audit_note_caller(r);
 }
 
 static json_t *audit_text(const void *p, size_t n)

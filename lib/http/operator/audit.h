@@ -7,10 +7,7 @@
 enum wk_audit_mode { WK_AUDIT_BY_ROUTE, WK_AUDIT_ALWAYS, WK_AUDIT_NEVER };
 
 /* Records this request although it only reads.  Call it before answering. */
-static inline void wk_audit_mark(struct wk_req *r)
-{
-    r->audit = WK_AUDIT_ALWAYS;
-}
+void wk_audit_mark(struct wk_req *r);
 
 /* Notes the caller on arrival: by the time of the answer, connection and token may be gone. */
 void wk_audit_begin(struct wk_req *r);

@@ -6,6 +6,9 @@ manager:
   addr: 127.0.0.1:5300
 demo:
   on: false
+tokenAuthOn: true                 # clients need a token from your back-end
+customerService:
+  visitorsOn: false               # visitors would need no token
 managerToken: change-me           # whoever uses /api/ shows it
 external:
   wssAddr: wss://localhost        # what /route tells clients

@@ -1,8 +1,24 @@
 export KUBERNETES_TOOLS ?= build/kubernetes
 
 .PHONY: kubernetes-tools
-kubernetes-tools:
-	$(call install_deps,python3 openssl iproute2 etcd-server)
+kubernetes-tools: etcd-program
+	$(call install_deps,python3 openssl iproute2)
 	@[ -x $(KUBERNETES_TOOLS)/bin/kube-apiserver ] || { \
 	  command -v micromamba >/dev/null || { echo "install micromamba, or put kube-apiserver, helm and docker-compose in $(KUBERNETES_TOOLS)/bin"; exit 1; }; \
 	  micromamba create -y -q -p $(abspath $(KUBERNETES_TOOLS)) -c conda-forge kubernetes-server kubernetes-helm docker-compose; }
+
+.PHONY: deployment chart image image-test
+deployment: server web kubernetes-tools ## examples/cluster with real nginx, Prometheus and Chromium (root)
+	$(call install_deps,$(DEPS_BROWSER) nginx libnginx-mod-stream prometheus wget)
+	@sh test/browser/run.sh --version >/dev/null
+	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_compose.py"
+
+chart: server kubernetes-tools ## the Helm chart against a real API server; its pods' commands form a cluster (root)
+	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_chart.py"
+
+image: ## build the container image with buildah, for image-test (root)
+	$(call install_deps,$(DEPS_WEB) buildah netavark debootstrap python3 iproute2)
+	@bash test/deploy/build_image.sh
+
+image-test: $(if $(REUSE),,image) ## mounts, user and health check of the image (root; REUSE=1 skips the build)
+	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_image.py"

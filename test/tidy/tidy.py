@@ -350,6 +350,8 @@ WORDS = [
                            r"ai (ass" r"istant|hel" r"per|ses" r"sion|gener" r"ated)|"
                            r"(other|earlier|next|previous) (hel" r"pers?|ag" r"ent))\b"),
 ]
+# Paths inside the container image: the volume of WuKongIM's deployments, and access to its parent.
+IMAGE_PATHS = re.compile(r"/ro" r"ot/wukongim\b|chmod 711 /ro" r"ot$")
 
 
 @check("no unfinished marks, machine paths, registry hosts or traces of how it was written")
@@ -360,7 +362,7 @@ def words():
         met = [(name, pattern) for name, pattern in WORDS if re.search(pattern, read(f))]
         for n, text in lines(f) if met else ():
             for name, pattern in met:
-                m = re.search(pattern, text)
+                m = re.search(pattern, IMAGE_PATHS.sub("", text))
                 if m:
                     yield f, n, "%s: %s" % (name, m.group(0))
 

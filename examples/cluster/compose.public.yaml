@@ -1,0 +1,22 @@
+# Requires tokens and publishes the two client ports. Needs Compose 2.24.4 or later:
+#   docker compose -f compose.yaml -f compose.public.yaml up -d
+x-node: &node
+  environment:
+    WK_TOKENAUTHON: "true"
+    WK_CUSTOMERSERVICE_VISITORSON: "false"
+    WK_DEMO_ON: "false"
+    WK_MANAGERTOKEN: ${MANAGER_TOKEN:?set it to a random secret}
+    WK_CLUSTER_JOINTOKEN: ${JOIN_TOKEN:?set it to a random secret}
+    WK_EXTERNAL_TCPADDR: ${PUBLIC_HOST:?set it to the name that clients connect to}:15100
+    WK_PROXYPROTOCOL_TRUSTED: ${SUBNET:-172.29.51}.2
+
+services:
+  node1: *node
+  node2: *node
+  node3: *node
+  nginx:
+    ports: !override
+      - 15100:15100
+      - 15200:15200
+      - 127.0.0.1:15001:15001
+      - 127.0.0.1:15300:15300

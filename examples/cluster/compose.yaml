@@ -1,0 +1,90 @@
+# Three nodes behind nginx, with Prometheus. Anyone can log in as any user, so the ports are published
+# on loopback only. Add compose.public.yaml to serve real users. See docs/deployment.md.
+name: wkim
+
+x-environment: &environment
+  WK_MODE: release
+  WK_CLUSTER_INITNODES: 1@node1 2@node2 3@node3
+  WK_EXTERNAL_TCPADDR: ${PUBLIC_HOST:-127.0.0.1}:15100
+  WK_EXTERNAL_WSADDR: ws://${PUBLIC_HOST:-127.0.0.1}:15200
+  WK_TRACE_PROMETHEUSAPIURL: http://prometheus:9090
+
+x-node: &node
+  image: ${WKIM_IMAGE:-localhost/wkim}
+  restart: unless-stopped
+  stop_grace_period: 1m
+  healthcheck:
+    test: wget -q -Y off -O /dev/null http://localhost:5001/health
+    interval: 10s
+    timeout: 5s
+    start_period: 2m
+
+services:
+  node1:
+    <<: *node
+    environment:
+      <<: *environment
+      WK_CLUSTER_NODEID: 1
+      WK_CLUSTER_SERVERADDR: node1:11110
+      WK_CLUSTER_APIURL: http://node1:5001
+      WK_INTRANET_TCPADDR: node1:5100
+    volumes: ["node1:/var/lib/wkim"]
+    networks: {default: {ipv4_address: "${SUBNET:-172.29.51}.11"}}
+
+  node2:
+    <<: *node
+    environment:
+      <<: *environment
+      WK_CLUSTER_NODEID: 2
+      WK_CLUSTER_SERVERADDR: node2:11110
+      WK_CLUSTER_APIURL: http://node2:5001
+      WK_INTRANET_TCPADDR: node2:5100
+    volumes: ["node2:/var/lib/wkim"]
+    networks: {default: {ipv4_address: "${SUBNET:-172.29.51}.12"}}
+
+  node3:
+    <<: *node
+    environment:
+      <<: *environment
+      WK_CLUSTER_NODEID: 3
+      WK_CLUSTER_SERVERADDR: node3:11110
+      WK_CLUSTER_APIURL: http://node3:5001
+      WK_INTRANET_TCPADDR: node3:5100
+    volumes: ["node3:/var/lib/wkim"]
+    networks: {default: {ipv4_address: "${SUBNET:-172.29.51}.13"}}
+
+  nginx:
+    image: nginx:stable
+    restart: unless-stopped
+    depends_on: [node1, node2, node3]
+    volumes: ["./nginx.conf:/etc/nginx/nginx.conf:ro"]
+    ports:
+      - 127.0.0.1:15001:15001
+      - 127.0.0.1:15100:15100
+      - 127.0.0.1:15172:15172
+      - 127.0.0.1:15200:15200
+      - 127.0.0.1:15300:15300
+    networks: {default: {ipv4_address: "${SUBNET:-172.29.51}.2"}}
+
+  prometheus:
+    image: prom/prometheus:v3.5.0
+    restart: unless-stopped
+    volumes:
+      - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro
+      - ../../server/alerts.yml:/etc/prometheus/alerts.yml:ro
+      - prometheus:/prometheus
+    ports: ["127.0.0.1:9090:9090"]
+    networks: {default: {ipv4_address: "${SUBNET:-172.29.51}.3"}}
+
+# The addresses are fixed because nginx resolves the nodes' names only when it starts.
+networks:
+  default:
+    ipam:
+      config:
+        - subnet: ${SUBNET:-172.29.51}.0/24
+
+volumes:
+  node1:
+  node2:
+  node3:
+  prometheus:

@@ -1,0 +1,23 @@
+{{- define "wkim.labels" -}}
+app.kubernetes.io/name: wkim
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "wkim.domain" -}}
+{{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "wkim.initialNodes" -}}
+{{- range $i := until (int .Values.initialNodes) }} {{ add1 $i }}@{{ $.Release.Name }}-{{ $i }}.{{ include "wkim.domain" $ }}{{ end }}
+{{- end }}
+
+{{- define "wkim.validate" -}}
+{{- $initial := int .Values.initialNodes }}
+{{- if or (lt $initial 1) (lt (int .Values.replicas) $initial) (gt (int .Values.replicas) 128) }}
+{{- fail "replicas must be between initialNodes and 128, and initialNodes at least 1" }}
+{{- end }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name | dig "metadata" "annotations" "wkim/initial-nodes" $initial }}
+{{- if ne (int $installed) $initial }}
+{{- fail (printf "initialNodes must stay %v: change replicas to add nodes" $installed) }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,128 @@
+{{- include "wkim.validate" . }}
+{{- $tokens := .Values.existingSecret | default (printf "%s-tokens" .Release.Name) }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{- include "wkim.labels" . | nindent 4 }}
+  annotations:
+    wkim/initial-nodes: {{ .Values.initialNodes | quote }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ .Release.Name }}-nodes
+  # Readiness needs a majority, so the pods cannot start one after another.
+  podManagementPolicy: Parallel
+  # Gives a restarted node time to catch up before an update stops the next one.
+  minReadySeconds: 30
+  selector:
+    matchLabels: {{- include "wkim.labels" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "wkim.labels" . | nindent 8 }}
+      annotations:
+        checksum/config: {{ toYaml .Values.config | sha256sum | quote }}
+        {{- range $key, $value := .Values.podAnnotations }}
+        {{ $key }}: {{ $value | quote }}
+        {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      # The variables of a service named wk-* would be read as settings.
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "wkim.labels" . | nindent 20 }}
+      containers:
+        - name: wkim
+          image: {{ required "set image to the image that you built from pkgconfig/Dockerfile" .Values.image | quote }}
+          command:
+            - sh
+            - -ec
+            - |
+              export WK_CLUSTER_NODEID=$((${POD_NAME##*-} + 1))
+              export WK_CLUSTER_SERVERADDR="$POD_NAME.{{ include "wkim.domain" . }}:11110"
+              if [ "$WK_CLUSTER_NODEID" -le {{ .Values.initialNodes }} ]; then
+                export WK_CLUSTER_INITNODES="$INITIAL_NODES"
+              else
+                export WK_CLUSTER_SEED="$INITIAL_NODES"
+              fi
+              exec wkim-server --config /etc/wkim/wk.yaml
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: INITIAL_NODES
+              value: {{ include "wkim.initialNodes" . | trim | quote }}
+            - name: WK_ROOTDIR
+              value: /var/lib/wkim/wukongim
+            - name: WK_CLUSTER_JOINTOKEN
+              valueFrom: {secretKeyRef: {name: {{ quote $tokens }}, key: joinToken}}
+            - name: WK_MANAGERTOKEN
+              valueFrom: {secretKeyRef: {name: {{ quote $tokens }}, key: managerToken}}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
+          ports:
+            - {name: api, containerPort: 5001}
+            - {name: tcp, containerPort: 5100}
+            - {name: websocket, containerPort: 5200}
+            - {name: manager, containerPort: 5300}
+            - {name: cluster, containerPort: 11110}
+          # /livez does not depend on the other nodes, so a lost majority causes no restarts.
+          startupProbe:
+            httpGet: {path: /livez, port: 5001}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 360
+          livenessProbe:
+            httpGet: {path: /livez, port: 5001}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: 5001}
+            periodSeconds: 3
+            timeoutSeconds: 3
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/wkim}
+            - {name: config, mountPath: /etc/wkim, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+      volumes:
+        - name: config
+          secret: {secretName: {{ .Release.Name }}-config}
+        - name: tmp
+          emptyDir: {}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote .Values.storage.size }}}

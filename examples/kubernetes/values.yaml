@@ -1,0 +1,50 @@
+# See docs/deployment.md.
+
+# Required: the image that you built from pkgconfig/Dockerfile, with its tag.
+image: ""
+imagePullSecrets: []
+
+# Pod N is node N + 1. Remove a node from the cluster before you lower this number.
+replicas: 3
+# The first pods create the cluster, and the others join them. Fixed after installation.
+initialNodes: 3
+
+# A Secret with the keys joinToken and managerToken. If empty, the chart generates one.
+existingSecret: ""
+
+# The content of wk.yaml. The chart sets rootDir, the tokens, and the node's id and peers.
+# The services and probes expect the default ports.
+config:
+  mode: release
+  tokenAuthOn: true
+  customerService:
+    visitorsOn: false
+  demo:
+    "on": false
+  proxyProtocol:
+    trusted: [127.0.0.1]  # add the addresses of your ingress
+  # What /route gives to clients: tcpAddr, wsAddr, wssAddr.
+  external: {}
+
+# The service of the client ports. The HTTP API and the console stay inside Kubernetes.
+service:
+  type: ClusterIP
+  annotations: {}
+
+storage:
+  size: 20Gi
+  className: ""
+
+resources:
+  requests: {cpu: 500m, memory: 1Gi}
+  limits: {memory: 2Gi}
+
+podAnnotations:
+  prometheus.io/scrape: "true"
+  prometheus.io/port: "5300"
+nodeSelector: {}
+tolerations: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+clusterDomain: cluster.local

@@ -1,0 +1,28 @@
+#!/bin/bash
+# Builds pkgconfig/Dockerfile as localhost/wkim in build/image, without a container engine or an image
+# registry. The base is the cached Debian of test/bare. Needs root.
+set -eu
+cd "$(dirname "$0")/../.."
+# shellcheck disable=SC2034 # read by system.sh
+release=bookworm root=
+# shellcheck source=/dev/null
+. test/bare/system.sh
+buildah=(buildah --storage-driver vfs --root "$PWD/build/image/storage" --runroot "$PWD/build/image/run")
+mkdir -p build/bare build/image
+
+if ! "${buildah[@]}" inspect --type image localhost/wkim-base >/dev/null 2>&1; then
+    make_root
+    container=$("${buildah[@]}" from scratch)
+    "${buildah[@]}" add --quiet "$container" "$root" /
+    "${buildah[@]}" config --env PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
+        --env NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt \
+        --env "npm_config_registry=$(npm config get registry)" "$container"
+    "${buildah[@]}" commit --quiet --rm "$container" localhost/wkim-base
+    rm -rf "$root"
+fi
+
+# The docker format keeps HEALTHCHECK. buildah's default limits can exceed the host's hard limits.
+"${buildah[@]}" build --isolation chroot --format docker --pull-never \
+    --ulimit nofile=4096:4096 --ulimit nproc=4096:4096 \
+    --build-arg BASE=localhost/wkim-base -f pkgconfig/Dockerfile -t localhost/wkim .
+"${buildah[@]}" rmi --prune

@@ -1,0 +1,108 @@
+"""Runs examples/cluster in network namespaces, with the settings that Compose reads from it."""
+
+import json
+import shutil
+import signal
+import unittest
+
+from hosts import ROOT, HostsTest, can_log_in, eventually, http, run, send, stored
+from kubernetes_api import TOOLS
+
+EXAMPLE = ROOT / "examples/cluster"
+API = "http://127.0.0.1:15001"
+CLIENTS = ("127.0.0.1", 15100)
+# WuKongIM's published deployment sets these variables and nothing else.
+PUBLISHED = {
+    "WK_MODE",
+    "WK_CLUSTER_NODEID",
+    "WK_CLUSTER_APIURL",
+    "WK_CLUSTER_SERVERADDR",
+    "WK_CLUSTER_INITNODES",
+    "WK_INTRANET_TCPADDR",
+    "WK_EXTERNAL_TCPADDR",
+    "WK_EXTERNAL_WSADDR",
+    "WK_TRACE_PROMETHEUSAPIURL",
+}
+
+
+class Compose(HostsTest):
+    def up(self, *options, **variables):
+        config = run(TOOLS / "docker-compose", *options, "config", "--format=json", cwd=EXAMPLE, env=variables)
+        self.services = json.loads(config)["services"]
+        self.set_names({name: s["networks"]["default"]["ipv4_address"] for name, s in self.services.items()})
+        self.create_network(self.addresses["nginx"])
+        self.nodes = {name: self.start_node(name) for name in ("node1", "node2", "node3")}
+        self.wait_until_healthy()
+        main = f"daemon off; pid {self.dir}/nginx.pid; load_module /usr/lib/nginx/modules/ngx_stream_module.so;"
+        private = [["mount", "-t", "tmpfs", "none", path] for path in ("/var/log/nginx", "/var/lib/nginx")]
+        self.start_host("nginx", ["nginx", "-g", main, "-c", EXAMPLE / "nginx.conf"], setup=private)
+        eventually(lambda: http(f"{API}/health")[0] == 200, "nginx")
+
+    def start_node(self, name):
+        return self.start_host(name, ["wkim-server"], {"HOME": self.dir / name, **self.services[name]["environment"]})
+
+    def wait_until_healthy(self):
+        def healthy():
+            checks = ((node, self.services[name]["healthcheck"]["test"][1]) for name, node in self.nodes.items())
+            return all(node.execute("sh", "-c", check) == "" for node, check in checks)
+
+        eventually(healthy, "the health checks")
+
+    def start_prometheus(self):
+        for volume in self.services["prometheus"]["volumes"]:
+            if volume["type"] == "bind":
+                shutil.copy(volume["source"], self.dir)
+        flags = [f"--config.file={self.dir}/prometheus.yml", f"--storage.tsdb.path={self.dir}/tsdb"]
+        self.start_host("prometheus", ["prometheus", *flags])
+
+    def prometheus(self, path):
+        status, body = http(f"http://{self.addresses['prometheus']}:9090/api/v1/{path}")
+        if status != 200:
+            raise RuntimeError(body)
+        return json.loads(body)["data"]
+
+    def query(self, expression):
+        return {"node" + row["metric"]["id"] for row in self.prometheus(f"query?query={expression}")["result"]}
+
+    def public_ports(self):
+        ports = [port for service in self.services.values() for port in service.get("ports", [])]
+        return {port["target"] for port in ports if port.get("host_ip") != "127.0.0.1"}
+
+    def verify(self):
+        run("node", ROOT / "test/deploy/verify.mjs", str(len(self.nodes)))
+        self.assertTrue(can_log_in(CLIENTS, "carl", "any"))
+        self.assertEqual(send(API), 200)
+        counted = f'wkim_cluster_nodes{{state="online"}}=={len(self.nodes)}'
+        eventually(lambda: self.query(counted) == set(self.nodes), counted)
+        eventually(lambda: len(self.query("wkim_cluster_leader==1")) == 1, "one leader in Prometheus")
+
+    def test_published_deployment_survives_a_killed_node(self):
+        self.up()
+        for name in self.nodes:
+            self.assertEqual(set(self.services[name]["environment"]), PUBLISHED)
+        self.assertNotIn("proxy_set_header Host", (EXAMPLE / "nginx.conf").read_text())
+        self.assertEqual(self.public_ports(), set())
+        self.start_prometheus()
+        self.verify()
+        self.assertTrue(self.prometheus("rules")["groups"])
+
+        (leader,) = self.query("wkim_cluster_leader==1")
+        self.nodes.pop(leader).stop(signal.SIGKILL)
+        self.verify()
+
+        self.nodes[leader] = self.start_node(leader)
+        self.wait_until_healthy()
+        self.assertEqual(stored(f"http://{self.addresses[leader]}:5001"), 2)
+
+    def test_public_variant_requires_tokens(self):
+        files = ["-f", "compose.yaml", "-f", "compose.public.yaml"]
+        with self.assertRaisesRegex(RuntimeError, "MANAGER_TOKEN"):
+            self.up(*files, JOIN_TOKEN="join", PUBLIC_HOST="im.example.com")
+        self.up(*files, JOIN_TOKEN="join", PUBLIC_HOST="im.example.com", MANAGER_TOKEN="manager")
+        self.assertEqual(self.public_ports(), {15100, 15200})
+        self.assert_tokens_required(API, CLIENTS, "manager")
+        self.assertIn("ws://im.example.com:15200", http(f"{API}/route", token="manager")[1])
+
+
+if __name__ == "__main__":
+    unittest.main()

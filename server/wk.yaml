@@ -87,7 +87,7 @@ log:
   maxAge: 30d
   format: console                 # standard output: console or json
 #trace:
-#  prometheusApiUrl: http://127.0.0.1:9090   # only changes what /varz/setting shows
+#  prometheusApiUrl: http://127.0.0.1:9090   # the console reads long charts from it
 
 # ---- limits -----------------------------------------------------------------------------------
 limits:

@@ -70,7 +70,7 @@ export const access = {
     await ui.load('/');
     await ui.signIn('admin', 'wrong');
     assert.match(await page.getByRole('alert').innerText(), /password/);
-    await ui.screenshot('sign-in');
+    await ui.screenshots('sign-in');
   },
 
   async guest_sees_health_and_no_request_is_refused({ ui, page }) {

@@ -97,6 +97,13 @@ export class Driver {
     return readFile(await download.path(), 'utf8');
   }
 
+  async screenshots(name) {
+    await this.screenshot(`en-${name}`);
+    await this.button('中文').click();
+    await this.screenshot(`zh-${name}`);
+    await this.button('English').click();
+  }
+
   screenshot(name) {
     return this.page.screenshot({ path: path.join(repository, 'build/test/console', `${name}.jpg`), caret: 'initial' });
   }

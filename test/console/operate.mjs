@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { Server } from '../sdk/server.mjs';
 import { eventually } from '../sdk/suite.mjs';
 
 export const operations = {
@@ -10,8 +11,8 @@ export const operations = {
       .first()
       .click();
     await ui.button('Reveal').click();
-    const [, id] = /"message_idstr": ?"(\d+)"/.exec(await page.innerText('pre'));
-    await ui.screenshot('dead-letter');
+    const [, id] = /"message_id": "(\d+)"/.exec(await page.innerText('pre'));
+    await ui.screenshots('dead-letter');
     site.receiver.status = 200;
     await ui.act('Replay');
     await eventually('the replay', () => site.receiver.accepted.some((message) => message.message_idstr === id));
@@ -63,11 +64,32 @@ export const membership = {
     await ui.sees('3 of 3 nodes online');
   },
 
+  async a_replica_moves_after_a_node_joins({ site: { cluster }, ui, page }) {
+    const spare = await Server.one({ tokenAuthOn: true });
+    const [seed] = cluster.nodes;
+    Object.assign(spare.options.cluster, {
+      nodeId: 1004,
+      slotCount: 16,
+      seed: `1001@${seed.cluster}`,
+      joinToken: seed.options.cluster.joinToken,
+    });
+    await spare.configure();
+    cluster.nodes.push(spare);
+    await spare.start();
+    await ui.go('/nodes');
+    await ui.sees(/^12$/, ui.row(/^1004/));
+    await ui.card('Activity').waitFor({ state: 'hidden' });
+    await ui.go('/slots');
+    await ui.row('').filter({ hasNotText: '1004' }).first().getByRole('link').first().click();
+    await ui.act('Move replica', page);
+    await ui.row(/^1004/).waitFor();
+  },
+
   async a_node_is_drained_and_removed({ site, ui }) {
     await ui.go('/nodes');
     const row = ui.row(/^1003/);
     assert.ok(await ui.button('Remove', row).isDisabled());
-    assert.match(await ui.act('Drain', row), /16 replicas/);
+    assert.match(await ui.act('Drain', row), /Moves the node’s \d+ replicas/);
     await ui.sees('Drained', row);
     await ui.screenshot('drained');
     const { nodes } = await (await fetch(`${site.cluster.nodes[0].api}/cluster/status`)).json();

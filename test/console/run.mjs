@@ -6,6 +6,7 @@ import { access } from './access.mjs';
 import { data, removal } from './data.mjs';
 import { Driver } from './driver.mjs';
 import { membership, operations } from './operate.mjs';
+import { plugins } from './plugins.mjs';
 import { withSite } from './site.mjs';
 import { tour } from './tour.mjs';
 
@@ -17,13 +18,15 @@ await withSite((site) =>
       ...data,
       ...tour,
       ...operations,
+      ...plugins,
       ...removal,
       ...membership,
     })) {
       await test(name, async () => {
+        ui.problems = [];
         try {
           await body({ site, ui, page: ui.page });
-          assert.deepEqual(ui.problems.splice(0), []);
+          assert.deepEqual(ui.problems, []);
         } catch (error) {
           await ui.screenshot(`failed-${name}`);
           throw error;

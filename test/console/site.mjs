@@ -60,6 +60,7 @@ export async function withSite(use) {
   process.env.WKIM_NODES = '3';
   const cluster = await Server.make({
     tokenAuthOn: true,
+    connIdleTime: '1h',
     webhook: {
       httpAddr: `http://127.0.0.1:${RECEIVER_PORT}/hook`,
       secret: 'signing-secret',
@@ -76,9 +77,11 @@ export async function withSite(use) {
   }).listen(RECEIVER_PORT, '127.0.0.1');
   let nginx;
   try {
-    cluster.nodes[2].options.connIdleTime = '7m';
+    cluster.nodes[2].options.connIdleTime = '2h';
     for (const node of cluster.nodes) {
       node.options.cluster.slotCount = 16;
+      node.options.cluster.joinToken = 'token-of-the-console-test';
+      node.options.plugin = { socketPath: path.join(node.folder, 'plugin.sock') };
       await node.configure();
     }
     await cluster.start();

@@ -3,7 +3,7 @@
 ARG BASE=debian:12-slim
 
 FROM $BASE AS build
-RUN apt-get update && apt-get install -y --no-install-recommends make
+RUN apt-get update && apt-get install -y --no-install-recommends make libzookeeper-mt-dev
 COPY . /src
 RUN make -C /src deb
 
@@ -15,7 +15,7 @@ RUN --mount=from=build,source=/src/build/deb,target=/packages \
     groupadd --gid 10001 wkim && \
     useradd --uid 10001 --gid wkim --home-dir /var/lib/wkim --shell /usr/sbin/nologin wkim && \
     apt-get update && \
-    apt-get install -y --no-install-recommends ca-certificates wget /packages/wkim-server_*.deb && \
+    apt-get install -y --no-install-recommends ca-certificates wget libzookeeper-mt2 /packages/wkim-server_*.deb && \
     rm -rf /var/lib/apt/lists/* && \
     truncate -s 0 /etc/wkim/wk.yaml && \
     chmod 711 /root

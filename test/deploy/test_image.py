@@ -83,6 +83,7 @@ class Image(HostsTest):
         self.assertTrue((volume / "backups/one").is_dir())
         self.assertEqual((volume / "wk.yaml").stat().st_uid, 0)
         self.assertEqual(http("http://127.0.0.1:5172/chatdemo/app.js")[0], 200)
+        self.assertIn("/web/app.js", http("http://127.0.0.1:5300/web/")[1])
 
     def test_root_owned_published_volume_keeps_data(self):
         volume = self.volume()

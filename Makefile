@@ -302,7 +302,8 @@ integration: all examples web $(B)/test/flood/strangers $(B)/test/fault/shim.so 
 	@sh test/suites.sh "sh test/sdk/run.sh" "sh test/sdk/run.sh defaults" "python3 test/flood/flood.py --short" \
 	  "sh test/guides/run.sh" \
 	  "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" "sh test/network.sh python3 bindings/cpp/test/run.py" \
-	  --parallel "python3 test/cluster/cluster.py" "python3 test/api/run.py" "python3 test/fault/fault.py --short" \
+	  --parallel "python3 test/api/run.py" $(foreach k,1 2 3 4,"python3 test/cluster/cluster.py --part=$(k)/4") \
+	  "python3 test/fault/fault.py --short" \
 	  "sh test/network.sh python3 test/nemesis/nemesis.py --rounds 5 kill stop freeze cut_off mute bridge"
 
 .PHONY: nodes

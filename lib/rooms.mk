@@ -2,7 +2,7 @@
 # A name with a slash is a part of the room before it: it may also include that room's internal.h.
 # A folder without a layer of its own (http/api) belongs to the room above it.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
-ROOMS := base crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
+ROOMS := base quota crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
 	im im/channel im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/import im/search im/erasure im/machine \
 	hook node node/conn node/api node/offline net listen sim sim/api \
 	jwt config/load outbound registry plugin http http/api http/auth http/manager http/metrics http/operator service
@@ -16,6 +16,7 @@ LAYER_raft    := 1
 LAYER_wal     := 1
 LAYER_shard   := 1
 LAYER_config  := 1
+LAYER_quota   := 2
 LAYER_peer    := 2
 LAYER_proto   := 2
 LAYER_store   := 2
@@ -67,6 +68,7 @@ USES_raft    := base
 USES_wal     := base
 USES_shard   := base
 USES_config  := base
+USES_quota   := base config
 USES_peer    := base crypto
 USES_proto   := base
 USES_store   := base
@@ -77,9 +79,9 @@ USES_loop   := base shard
 USES_session := base crypto proto
 USES_cluster := base shard raft wal proto store
 USES_backup  := base wal store cluster im
-USES_link    := base net shard loop peer cluster
+USES_link    := base quota net shard loop peer cluster
 USES_control := base shard raft store cluster members
-USES_im      := base shard proto store cluster
+USES_im      := base quota shard proto store cluster
 USES_im/channel      := base shard proto store cluster im
 USES_im/owner        := base shard proto store cluster im
 USES_im/records      := base shard proto store cluster im
@@ -97,9 +99,9 @@ USES_im/import       := base shard proto store cluster im im/channel im/user im/
 USES_im/erasure      := base shard proto store cluster im im/user im/message im/history
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message \
 	im/event im/history im/holder im/import im/records im/erasure im/search
-USES_hook    := base shard proto store
-USES_node    := base crypto raft wal shard peer proto store loop session cluster link control members config im im/erasure hook backup
-USES_listen  := base proto net node
+USES_hook    := base quota shard proto store
+USES_node    := base quota crypto raft wal shard peer proto store loop session cluster link control members config im im/erasure hook backup
+USES_listen  := base quota proto net node
 USES_node/conn := base crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base crypto shard proto store cluster im im/event im/import im/records im/search bundle foreign node
 USES_node/offline := base wal store cluster backup im im/channel im/records node
@@ -111,7 +113,7 @@ USES_config/load := jwt base config net
 # stages.h, relay.h, eraser.h and scrub.h of node/.
 USES_outbound := base link crypto proto node
 USES_registry := base crypto outbound
-USES_http     := jwt base net config config/load outbound node plugin
+USES_http     := jwt base quota net config config/load outbound node plugin
 USES_plugin   := base im/deliver node outbound
 USES_service  := jwt base net config node outbound registry http plugin
 

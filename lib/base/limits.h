@@ -17,8 +17,6 @@
 #define WK_PROTO_VERSION_DEFAULT 5        /* negotiated unless v6 is enabled */
 #define WK_OUTBOUND_BYTES_MAX 4194304     /* queued for one client; beyond, it is disconnected */
 #define WK_CONN_INFLIGHT_SENDS_MAX 512    /* SENDs of one connection not yet acknowledged */
-#define WK_VISITOR_CONNECTIONS_MAX 8      /* of one visitor, who needs no token */
-#define WK_VISITOR_ID_BYTES_MAX 255       /* its uid, and each id and name in its SENDs */
 #define WK_CONN_UNACKED_MAX 1000          /* RECVs awaiting RECVACK per connection */
 #define WK_CONN_UNACKED_BURST 8000        /* for a moment; above what visitors may send at once */
 #define WK_CONN_UNACKED_BYTES_MAX 16777216 /* of these messages, which stay in memory */

@@ -11,8 +11,7 @@
 #define AGAIN_MAX 3 /* tries for a channel that changes while its question is under way */
 #define RETRIES_SHARE 4 /* of the requests: tries that nobody waits for, and so nobody limits */
 #define LOG_PAUSE_MS 10000
-#define VISITORS_SHARE 4       /* of the room of others, and beside it */
-#define VISITORS_AHEAD_MS 1000 /* their budget may be spent so far */
+#define VISITORS_AHEAD_MS 1000 /* a SEND that has begun to ask may overdraw so far */
 #define SHORT_BYTES 262144     /* of an answer */
 #define UID_BYTES 32           /* are paid for each uid beside its text: short ones take as long */
 
@@ -141,7 +140,7 @@ static bool datasource_channel_waits(const struct wk_source *s, const struct wk_
  * stay, whatever their size, and those of one that waits for another. */
 static void datasource_trim(struct wk_source *s, const struct wk_source_entry *keep)
 {
-    const size_t share = keep->visitor ? VISITORS_SHARE : 1;
+    const size_t share = keep->visitor ? wk_quotas[WK_CLASS_VISITOR].source_cache_share : 1;
     const _Atomic size_t *all = &s->opt.shared->bytes[keep->visitor];
     struct pool *pool = &s->pools[keep->visitor];
     struct wk_list *it, *tmp;
@@ -209,21 +208,16 @@ static struct wk_source_entry *datasource_entry_get(struct wk_source *s,
 
 uint64_t wk_source_visitors_from_ms(const struct wk_source *s)
 {
-    const uint64_t due_ms = atomic_load(&s->opt.shared->visitors_due_us) / 1000;
-
-    return due_ms > VISITORS_AHEAD_MS ? due_ms - VISITORS_AHEAD_MS : 0;
+    return wk_bucket_debt(&s->opt.shared->visitors, WK_BURST_US) / 1000;
 }
 
 static void datasource_pay(struct wk_source *s, const struct wk_source_request *r, uint64_t now_ms)
 {
     const uint64_t bytes =
         r->code == WKIM_ETOOBIG ? r->answer_max : r->answer_bytes + (uint64_t)r->n * UID_BYTES;
-    const uint64_t now_us = now_ms * 1000, cost_us = bytes * 1000000 / s->opt.visitor_bytes;
-    _Atomic uint64_t *due = &s->opt.shared->visitors_due_us;
-    uint64_t was = atomic_load(due);
 
-    while (!atomic_compare_exchange_weak(due, &was, (was > now_us ? was : now_us) + cost_us))
-        continue;
+    wk_bucket_charge(&s->opt.shared->visitors, now_ms * 1000,
+                     wk_bucket_cost(bytes, s->opt.visitor_bytes));
 }
 
 /* Makes r a visitor's request about e.  False: it may not be asked now.  A SEND that has begun to
@@ -466,7 +460,7 @@ void wk_source_answer(struct wk_source *s, struct wk_source_request *r, uint64_t
     s->visitors_out -= r->visitor;
     datasource_put_count(&s->counts.out, s->out);
     wk_histogram_add(&s->counts.time, WK_BOUNDS_SECONDS, (now_ms - r->sent_ms) * 1000);
-    if (r->visitor && s->opt.visitor_bytes)
+    if (r->visitor)
         datasource_pay(s, r, now_ms);
     datasource_end_long(s, r);
     if (r->entry) /* else it was abandoned */

@@ -16,6 +16,8 @@
 #include "base/list.h"
 #include "base/logger.h"
 #include "base/metric.h"
+#include "quota/bucket.h"
+#include "quota/quota.h"
 #include "shard/shard.h"
 
 enum wk_source_cmd {
@@ -96,7 +98,7 @@ struct wk_source_ops {
 /* Of all machines of a node together; it begins zeroed. */
 struct wk_source_shared {
     _Atomic size_t bytes[2];          /* kept; [1]: for visitors */
-    _Atomic uint64_t visitors_due_us; /* their budget is spent up to this time */
+    struct wk_bucket visitors;        /* bytes of the answers that they cause */
     _Atomic bool visitors_long;       /* a request of theirs may bring a long answer */
 };
 

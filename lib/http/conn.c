@@ -1,5 +1,6 @@
 #include "http/conn.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "http/answer.h"
 #include "http/auth/auth.h"
@@ -24,7 +25,6 @@
 #define FIRST_READ 1024     /* holds a usual head, and is too short to be costly */
 #define BODY_FIRST 4096     /* a body begins with this much room and doubles */
 #define SPARED_AT_ONCE 16   /* most connections that are closed at once when descriptors run out */
-#define TURNS_NS 1000000    /* of each round, for all strangers of a queue together */
 #define FIRST_READS 64      /* in one round without waiting */
 
 static const char no_memory[] = "memory for unfinished requests is short, try again";
@@ -41,7 +41,8 @@ enum phase {
 
 struct wk_http_conn {
     struct wk_wait wait; /* the first member, so that a pointer to it is one to its connection */
-    TAILQ_ENTRY(wk_http_conn) link, turn;
+    TAILQ_ENTRY(wk_http_conn) link;
+    struct wk_list turn; /* in a fair queue; its socket is not watched meanwhile */
     struct wk_http_listener *listener;
     struct wk_req *req;
     struct event *readable, *writable;
@@ -63,7 +64,6 @@ struct wk_http_conn {
     uint8_t asked;  /* it has brought a request */
     uint8_t known;  /* it has shown credentials, or the API needs none; else it is a stranger */
     uint8_t heard;  /* it was read once: a new back-end does not wait behind such strangers */
-    uint8_t queued; /* not 0: in turns[queued - 1]; its socket is not watched */
 };
 
 static struct wk_http_thread *conn_thread_of(const struct wk_http_conn *c)
@@ -71,7 +71,7 @@ static struct wk_http_thread *conn_thread_of(const struct wk_http_conn *c)
     return c->listener->thread;
 }
 
-static struct wk_waiting *conn_waiting(const struct wk_http_conn *c)
+static struct wk_pool *conn_waiting(const struct wk_http_conn *c)
 {
     return &conn_thread_of(c)->waiting[c->known];
 }
@@ -85,11 +85,10 @@ static void conn_free(struct wk_http_conn *c)
 {
     struct wk_http_thread *t = conn_thread_of(c);
 
-    wk_waiting_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, t->now_s);
-    wk_waiting_hold(conn_waiting(c), &c->wait, 0);
+    wk_pool_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, t->now_s);
+    wk_pool_hold(conn_waiting(c), &c->wait, 0);
     TAILQ_REMOVE(&t->conns, c, link);
-    if (c->queued)
-        TAILQ_REMOVE(&t->turns[c->queued - 1], c, turn);
+    wk_list_remove(&c->turn);
     t->n_conns--;
     atomic_fetch_sub_explicit(&t->http->connections, 1, memory_order_relaxed);
     if (c->readable)
@@ -141,11 +140,11 @@ static size_t conn_bytes(const struct wk_http_conn *c, size_t body)
 static int conn_hold(struct wk_http_conn *c, size_t body)
 {
     struct wk_http_thread *t = conn_thread_of(c);
-    struct wk_waiting *w = conn_waiting(c);
+    struct wk_pool *w = conn_waiting(c);
     size_t bytes = conn_bytes(c, body);
 
     while (bytes > c->wait.bytes && w->bytes + bytes - c->wait.bytes > t->waiting_max[c->known]) {
-        struct wk_wait *x = wk_waiting_heaviest(w);
+        struct wk_wait *x = wk_pool_heaviest(w);
 
         if (!x || x == &c->wait || ((struct wk_http_conn *)x)->busy || t->evicting)
             return 0;
@@ -154,7 +153,7 @@ static int conn_hold(struct wk_http_conn *c, size_t body)
         conn_evict((struct wk_http_conn *)x, 503, no_memory);
         t->evicting = 0;
     }
-    wk_waiting_hold(conn_waiting(c), &c->wait, bytes);
+    wk_pool_hold(conn_waiting(c), &c->wait, bytes);
     return 1;
 }
 
@@ -165,16 +164,16 @@ void wk_conn_body_freed(struct wk_http_conn *c)
 
 /* Strangers go before those that have shown credentials. */
 static struct wk_wait *conn_pick(struct wk_http_thread *t,
-                                 struct wk_wait *(*first)(struct wk_waiting *w))
+                                 struct wk_wait *(*first)(struct wk_pool *w))
 {
     struct wk_wait *x = first(&t->waiting[0]);
 
     return x ? x : first(&t->waiting[1]);
 }
 
-static struct wk_wait *conn_of_the_most(struct wk_waiting *w)
+static struct wk_wait *conn_of_the_most(struct wk_pool *w)
 {
-    return w->n > w->n_idle ? wk_waiting_stranger(w) : wk_waiting_idlest(w);
+    return w->n > w->n_idle ? wk_pool_oldest(w) : wk_pool_idlest(w);
 }
 
 /* Makes room for one more connection.  Connections without a complete request may take half of all
@@ -184,15 +183,15 @@ static int conn_make_place(struct wk_http_thread *t)
     struct wk_wait *x = NULL;
 
     if (t->waiting[0].n + t->waiting[1].n >= t->conns_max / 2)
-        x = conn_pick(t, wk_waiting_stranger);
+        x = conn_pick(t, wk_pool_oldest);
     else if (t->waiting[0].n + t->waiting[0].n_idle >= t->conns_max / 2)
         x = conn_of_the_most(&t->waiting[0]);
     else if (t->n_conns < t->conns_max)
         return 1;
     if (!x)
-        x = conn_pick(t, wk_waiting_idlest);
+        x = conn_pick(t, wk_pool_idlest);
     if (!x)
-        x = conn_pick(t, wk_waiting_stranger);
+        x = conn_pick(t, wk_pool_oldest);
     conn_count(&t->http->evicted);
     if (x)
         conn_close((struct wk_http_conn *)x);
@@ -230,7 +229,7 @@ void wk_conn_sweep(struct wk_http_thread *t)
                           memory_order_relaxed);
     t->evicting = 1;
     for (size_t known = 0; known < 2; known++)
-        wk_waiting_sweep(&t->waiting[known], t->now_s, WK_HTTP_IDLE_S, t->http->opt.request_s,
+        wk_pool_sweep(&t->waiting[known], t->now_s, WK_HTTP_IDLE_S, t->http->opt.request_s,
                          conn_on_late, t);
     t->evicting = 0;
 }
@@ -253,8 +252,8 @@ static void conn_wait_for_client(struct wk_http_conn *c, enum phase phase)
     struct wk_http_thread *t = conn_thread_of(c);
 
     c->phase = (uint8_t)phase;
-    wk_waiting_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, t->now_s);
-    wk_waiting_set(conn_waiting(c), &c->wait, WK_WAIT_CLIENT, t->now_s);
+    wk_pool_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, t->now_s);
+    wk_pool_set(conn_waiting(c), &c->wait, WK_WAIT_CLIENT, t->now_s);
 }
 
 /* The socket has taken the whole answer. */
@@ -282,15 +281,13 @@ static int conn_waits_for_turn(struct wk_http_conn *c)
 
     if (c->known || !wk_http_next_round(t->turn_event))
         return 0;
-    if (!c->heard && !c->queued && TAILQ_EMPTY(&t->turns[0]) && t->first_reads++ < FIRST_READS)
+    if (!c->heard && wk_list_empty(&t->turns[0].waiting) && t->first_reads++ < FIRST_READS)
         return 0;
     (void)event_del(c->readable);
     if (c->writable)
         (void)event_del(c->writable);
-    if (!c->queued) {
-        TAILQ_INSERT_TAIL(&t->turns[c->heard], c, turn);
-        c->queued = (uint8_t)(1 + c->heard);
-    }
+    if (wk_list_empty(&c->turn))
+        wk_list_push(&t->turns[c->heard].waiting, &c->turn);
     return 1;
 }
 
@@ -348,7 +345,7 @@ static int conn_queue(struct wk_http_conn *c, const struct wk_jsonbuf *head,
         wk_jsonbuf_init(body);
     }
     if (!conn_hold(c, 0))
-        wk_waiting_hold(conn_waiting(c), &c->wait, conn_bytes(c, 0));
+        wk_pool_hold(conn_waiting(c), &c->wait, conn_bytes(c, 0));
     return event_add(c->writable, NULL) == 0;
 }
 
@@ -448,7 +445,7 @@ static void conn_recognize(struct wk_http_conn *c)
     if (c->known || (wk_route_is_open(c->req->route) &&
                      (c->listener->side != WK_SIDE_API || !wk_auth_allows(c->req))))
         return;
-    wk_waiting_hold(conn_waiting(c), &c->wait, 0);
+    wk_pool_hold(conn_waiting(c), &c->wait, 0);
     c->known = 1;
 }
 
@@ -471,7 +468,7 @@ static int conn_take_head(struct wk_http_conn *c, wkim_slice *in)
     c->ends = c->linger = 0;
     /* The time limit begins anew with each request, so that a client that sends many in a row is
      * not late. */
-    wk_waiting_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, conn_thread_of(c)->now_s);
+    wk_pool_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, conn_thread_of(c)->now_s);
     if (n && n <= WK_HTTP_HEADERS_MAX)
         c->req = wk_req_new(c, c->listener, (wkim_slice){in->p, n}, &status);
     conn_drop(in, n);
@@ -580,7 +577,7 @@ static void conn_set_wait(struct wk_http_conn *c)
                             : idles              ? WK_WAIT_IDLE
                                                  : WK_WAIT_CLIENT;
 
-    wk_waiting_set(conn_waiting(c), &c->wait, what, conn_thread_of(c)->now_s);
+    wk_pool_set(conn_waiting(c), &c->wait, what, conn_thread_of(c)->now_s);
 }
 
 /* Handles the requests that are complete in the bytes kept earlier and these. */
@@ -652,8 +649,6 @@ static void conn_take_turn(struct wk_http_conn *c)
 {
     const int writes = c->out && evbuffer_get_length(c->out) > 0;
 
-    TAILQ_REMOVE(&conn_thread_of(c)->turns[c->queued - 1], c, turn);
-    c->queued = 0;
     if ((!c->deaf && event_add(c->readable, NULL) != 0) ||
         (writes && event_add(c->writable, NULL) != 0)) {
         conn_close(c);
@@ -669,11 +664,13 @@ void wk_conn_take_turns(struct wk_http_thread *t)
 {
     t->first_reads = 0;
     for (size_t heard = 0; heard < 2; heard++) {
-        const int64_t end = wk_http_now_ns() + TURNS_NS;
+        struct wk_fair *q = &t->turns[heard];
 
-        while (!TAILQ_EMPTY(&t->turns[heard])) {
-            conn_take_turn(TAILQ_FIRST(&t->turns[heard]));
-            if (wk_http_now_ns() >= end && wk_http_next_round(t->turn_event))
+        wk_fair_begin(q, q->round + 1, wk_now_us(),
+                      wk_quotas[WK_CLASS_UNAUTHENTICATED].quiet_slice_us);
+        while (!wk_list_empty(&q->waiting)) {
+            conn_take_turn(WK_CONTAINER(wk_list_pop(&q->waiting), struct wk_http_conn, turn));
+            if (!wk_fair_has_time(q, wk_now_us()) && wk_http_next_round(t->turn_event))
                 break;
         }
     }
@@ -714,6 +711,7 @@ void wk_conn_open(struct wk_http_listener *l, int fd, const struct sockaddr *sa)
         return;
     }
     c->listener = l;
+    wk_list_init(&c->turn);
     c->fd = fd;
     wk_jsonbuf_init(&c->in);
     c->wait.group = conn_read_address(c, sa);

@@ -211,11 +211,11 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
 {
     t->http = h;
     TAILQ_INIT(&t->conns);
-    TAILQ_INIT(&t->turns[0]);
-    TAILQ_INIT(&t->turns[1]);
+    wk_fair_init(&t->turns[0], 0);
+    wk_fair_init(&t->turns[1], 0);
     STAILQ_INIT(&t->pages);
-    wk_waiting_init(&t->waiting[0]);
-    wk_waiting_init(&t->waiting[1]);
+    wk_pool_init(&t->waiting[0]);
+    wk_pool_init(&t->waiting[1]);
     t->conns_max = (size_t)(h->opt.conns_max / h->opt.threads) + 1;
     t->waiting_max[0] = (size_t)(h->opt.memory_max / 8 / h->opt.threads);
     t->waiting_max[1] = 3 * t->waiting_max[0];

@@ -10,7 +10,9 @@
 #include "http/auth/attempts.h"
 
 #include "http/jsonbuf.h"
-#include "http/waiting.h"
+#include "quota/fair.h"
+#include "quota/pool.h"
+#include "quota/quota.h"
 #include "http/work.h"
 
 #include <event2/event.h>
@@ -96,11 +98,11 @@ struct wk_http_thread {
     struct event *page_event;
     TAILQ_HEAD(, wk_http_conn) conns;
     /* Of these, strangers whose sockets are ready: before their first read, and behind it. */
-    TAILQ_HEAD(, wk_http_conn) turns[2];
+    struct wk_fair turns[2];
     int first_reads; /* that did not wait, in this round */
     struct event *turn_event;
     size_t n_conns, conns_max;
-    struct wk_waiting waiting[2]; /* of conns: strangers, and those that have shown credentials */
+    struct wk_pool waiting[2]; /* of conns: strangers, and those that have shown credentials */
     size_t waiting_max[2];        /* bytes that they may hold */
     _Atomic uint64_t waiting_bytes; /* that both hold, for other threads */
     struct event *second;

@@ -20,10 +20,15 @@ bool im_is_visitor(const struct im *im, wkim_slice uid)
     return im_has_visitors(im) && wk_slice_ends_with(uid, im->opt.visitor_suffix);
 }
 
-bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
-                        const struct wk_record *r)
+const struct wk_quota *im_quota_of(const struct im *im, wkim_slice uid)
 {
-    return !(h->bits & IM_SEND_API) && im_is_visitor(im, r->from_uid);
+    return &im->opt.quotas[im_is_visitor(im, uid) ? WK_CLASS_VISITOR : WK_CLASS_USER];
+}
+
+const struct wk_quota *im_quota_of_send(const struct im *im, const struct im_send_head *h,
+                                        const struct wk_record *r)
+{
+    return h->bits & IM_SEND_API ? &im->opt.quotas[WK_CLASS_BACKEND] : im_quota_of(im, r->from_uid);
 }
 
 bool im_open_type(uint8_t type)

@@ -13,6 +13,7 @@
 #include "proto/id.h"
 #include "proto/packet.h"
 #include "proto/record.h"
+#include "quota/quota.h"
 
 /* The operations, IM_SEND and so on: ops.def has them all. */
 enum im_op {
@@ -129,7 +130,7 @@ struct im_options {
     /* For simulations, in which work takes no time: pieces of heavy deliveries are tiny and so far
      * apart, so that faults come in the middle of them.  0: they are not. */
     uint32_t piece_pause_ms;
-    uint64_t visitor_sends, visitor_bytes; /* per second, of all together; 0: no limit */
+    const struct wk_quota *quotas; /* by enum wk_class; borrowed; NULL: wk_quotas */
     uint64_t recent_bytes;      /* of deliveries and refusals that IM_TRACE can tell of; 0: none */
     uint64_t user_connections_max; /* 0: no limit */
     bool channels_must_exist;   /* SENDs to groups that were not created are refused */
@@ -217,11 +218,10 @@ void im_free(struct im *im);
 /* Visitors log in without a token while others need one.  Any thread */
 bool im_has_visitors(const struct im *im);
 bool im_is_visitor(const struct im *im, wkim_slice uid);
+const struct wk_quota *im_quota_of(const struct im *im, wkim_slice uid);
 /* What a receiver may be sent of a visitor's message, which names the sender twice.  Any thread */
 size_t im_visitor_bytes(const struct wk_record *r);
 #define IM_RECV_BYTES 128 /* count beside these for each RECV; JSON has about twice as many */
-/* The time that one receiver's share of visitor_bytes needs for as many.  Any thread */
-uint64_t im_visitor_share_us(const struct im *im, size_t bytes);
 struct wk_slot_machine im_machine(struct im *im);
 
 /* No more background work is started; any thread. */
@@ -304,9 +304,9 @@ struct im_send_head {
 };
 void im_send_encode(struct wk_buf *out, const struct im_send_head *h, const struct wk_record *r);
 int im_send_decode(struct im_send_head *h, wkim_slice in);
-/* What the back-end sends in a visitor's name is not the visitor's. */
-bool im_sent_by_visitor(const struct im *im, const struct im_send_head *h,
-                        const struct wk_record *r);
+/* What a back-end sends in somebody's name has the quota of back-ends. */
+const struct wk_quota *im_quota_of_send(const struct im *im, const struct im_send_head *h,
+                                        const struct wk_record *r);
 /* For done() of IM_SEND_PEER.  True: the receiver lets the sender through, and the same call is on
  * its way to the slot of the channel, as IM_SEND; done() comes again. */
 bool im_send_goes_on(struct wk_cluster *c, struct wk_call *call);

@@ -26,6 +26,7 @@
 #include "im/im.h"
 #include "im/had.h"
 #include "im/members.h"
+#include "quota/bucket.h"
 
 /* Generic tables of the room (wk_row_*): part of the disk format, never reuse a number.  A value
  * that has no format byte of its own keeps its form for ever: a new form is a new table. */
@@ -76,7 +77,7 @@ struct im_channel {
     uint64_t tag_uses, tag_made_ms, tag_used_ms; /* tag.c; uses 0: no tag */
     struct im_members *lists[WK_LIST_KINDS]; /* by enum wk_list_kind; NULL: not loaded */
     uint64_t source_serial;      /* answer of the data source that WK_LIST_SOURCE agrees with */
-    uint64_t visitors_due_us;    /* its share of im_shard.visitors_due_us */
+    struct wk_bucket visitor_copies; /* its share of im_shard.visitor_copies */
     struct im_msgnos msgnos;
     struct wk_buf sent_uid;      /* sender of the newest numbers whose row is not written yet */
     uint64_t sent_seq;
@@ -270,9 +271,7 @@ struct im_shard {
     size_t kept_bytes;         /* of im_slot.kept */
     struct im_had had;         /* messages that clients of this node were given of late */
     struct wk_list mirrors;    /* deliver/mirror.c */
-    uint64_t visitors_due_us;  /* message/visitors.c: their budget of copies */
-    uint64_t visitor_reads_due_us; /* the same of what their SENDs make the shard read */
-    uint64_t visitor_rows_due_us;  /* and of the conversations that they make for members */
+    struct wk_bucket visitor_copies, visitor_reads, visitor_rows; /* message/visitors.c */
     struct wk_map lines;       /* line.c */
     struct im_counters count;
     struct im_keeper *keeper;
@@ -292,7 +291,7 @@ struct im {
     _Atomic uint64_t login_bytes;   /* of logins under way, also of clients that have gone */
     _Atomic uint64_t backlog_bytes; /* of messages in heavy deliveries */
     _Atomic uint64_t held_bytes; /* of those that clients elsewhere may lack (post.c) */
-    _Atomic uint64_t members_due_us[IM_MEMBER_CELLS]; /* message/visitors.c, by a hash of the uid */
+    struct wk_bucket member_bytes[IM_MEMBER_CELLS]; /* message/visitors.c, by a hash of the uid */
     _Atomic bool keep_stopped;
     _Atomic uint64_t keep_epoch, keep_unflushed; /* erased since the store was flushed for it */
     struct im_system *system;     /* user/system.c; NULL without other nodes */

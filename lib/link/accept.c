@@ -5,22 +5,20 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <unistd.h>
+#include "base/hash.h"
 #include "net/net.h"
+#include "quota/quota.h"
 
 #define ACCEPT_BACKLOG 4096 /* a node waits behind a crowd, as long as this has room */
 #define ACCEPT_PER_MS 12u   /* users are served on this shard, too */
 #define ACCEPT_REST_MS 200u /* without a free descriptor */
 #define ACCEPT_SAY_MS 10000u
-#define ACCEPT_STRANGERS_US 250u /* of a round, for what strangers send */
 
 /* ---- strangers ------------------------------------------------------------------------------- */
 
 void wk_link_known(struct wk_link_conn *c)
 {
-    if (wk_list_empty(&c->stranger))
-        return;
-    wk_list_remove(&c->stranger);
-    c->at->links->n_strangers--;
+    wk_pool_set(&c->at->links->strangers[c->expected], &c->stranger, WK_WAIT_NOBODY, 0);
 }
 
 /* With TLS the answer to a few old bytes costs a signature.  Who waits is asked again in the next
@@ -29,14 +27,12 @@ bool wk_link_stranger_waits(struct wk_link_conn *c)
 {
     struct wk_links *l = c->at->links;
 
-    if (wk_list_empty(&c->stranger) || c->expected)
+    if (c->stranger.what == WK_WAIT_NOBODY || c->expected)
         return false;
     const uint64_t now_us = wk_now_us();
-    if (l->round_us != c->at->shard->now_us) {
-        l->round_us = c->at->shard->now_us;
-        l->until_us = now_us + ACCEPT_STRANGERS_US;
-    }
-    return now_us >= l->until_us;
+    wk_fair_begin(&l->turns, c->at->shard->now_us, now_us,
+                  wk_quotas[WK_CLASS_UNAUTHENTICATED].slice_us);
+    return !wk_fair_admits(&l->turns, now_us);
 }
 
 /* Scanners say nothing that makes sense and are not worth a line; nodes that are refused are. */
@@ -70,28 +66,6 @@ static bool accept_expects(struct wk_links *l, const struct wk_peer_address *fro
     return is;
 }
 
-/* Who makes room: the oldest from the newcomer's own address, or else any one.  Drawn by lot, an
- * unknown node has its chance beside a crowd of many addresses. */
-static struct wk_link_conn *accept_choose(struct wk_links *l,
-                                          const struct wk_peer_address *newcomer)
-{
-    struct wk_link_conn *chosen = WK_CONTAINER(l->strangers.next, struct wk_link_conn, stranger);
-    struct wk_list *i, *tmp;
-    uint32_t n = 0;
-
-    WK_LIST_EACH(i, tmp, &l->strangers)
-    {
-        struct wk_link_conn *c = WK_CONTAINER(i, struct wk_link_conn, stranger);
-        if (c->expected)
-            continue;
-        if (wk_link_address_same_host(&c->address, newcomer))
-            return c;
-        if (wk_rng_below(&l->shards[0].rng, ++n) == 0)
-            chosen = c;
-    }
-    return chosen;
-}
-
 static void accept_one(struct wk_links *l, int fd, const struct sockaddr *from)
 {
     struct wk_peer_address address;
@@ -103,11 +77,13 @@ static void accept_one(struct wk_links *l, int fd, const struct sockaddr *from)
     struct wk_link_conn *c = wk_link_conn_accept(&l->shards[0], fd, &address);
     if (!c)
         return;
-    if (l->n_strangers == WK_LINK_STRANGERS_MAX)
-        wk_link_conn_end(accept_choose(l, &address));
+    if (l->strangers[0].n + l->strangers[1].n == WK_LINK_STRANGERS_MAX) {
+        struct wk_wait *oldest = wk_pool_oldest(&l->strangers[l->strangers[0].n == 0]);
+        wk_link_conn_end(WK_CONTAINER(oldest, struct wk_link_conn, stranger));
+    }
     c->expected = accept_expects(l, &address);
-    wk_list_push(&l->strangers, &c->stranger);
-    l->n_strangers++;
+    c->stranger.group = (uint8_t)(wk_crc32_ieee(wk_link_address_host(&address)) % WK_WAIT_GROUPS);
+    wk_pool_set(&l->strangers[c->expected], &c->stranger, WK_WAIT_CLIENT, 0);
 }
 
 /* ---- the socket that listens ----------------------------------------------------------------- */

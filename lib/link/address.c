@@ -121,11 +121,14 @@ void wk_link_address_set_port(struct wk_peer_address *a, uint16_t port)
     memcpy(a->bytes + at, &p, sizeof(p));
 }
 
+wkim_slice wk_link_address_host(const struct wk_peer_address *a)
+{
+    return a->n == sizeof(struct sockaddr_in)
+               ? wk_slice(a->bytes + offsetof(struct sockaddr_in, sin_addr), 4)
+               : wk_slice(a->bytes + offsetof(struct sockaddr_in6, sin6_addr), 16);
+}
+
 bool wk_link_address_same_host(const struct wk_peer_address *a, const struct wk_peer_address *b)
 {
-    const size_t at = a->n == sizeof(struct sockaddr_in) ? offsetof(struct sockaddr_in, sin_addr)
-                                                         : offsetof(struct sockaddr_in6, sin6_addr);
-
-    return a->n == b->n &&
-           memcmp(a->bytes + at, b->bytes + at, a->n == sizeof(struct sockaddr_in) ? 4 : 16) == 0;
+    return a->n == b->n && wk_slice_eq(wk_link_address_host(a), wk_link_address_host(b));
 }

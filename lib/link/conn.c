@@ -179,7 +179,6 @@ static struct wk_link_conn *conn_new(struct wk_link_shard *s, int fd,
     c->address = *other;
     c->began_us = s->shard->now_us;
     c->flush.run = conn_flush;
-    wk_list_init(&c->stranger);
     wk_list_push(&s->conns, &c->link);
     return c;
 }

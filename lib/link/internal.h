@@ -8,6 +8,8 @@
 #include "link/resolve.h"
 #include "peer/dial.h"
 #include "peer/pair.h"
+#include "quota/fair.h"
+#include "quota/pool.h"
 
 #define WK_LINK_KIND_SLOTS 16 /* kind of the frames that events->frame takes */
 #define WK_LINK_STRANGERS_MAX 128u /* connections that have not proved themselves */
@@ -31,7 +33,7 @@ struct wk_link_shard {
 /* One connection.  It is freed at the end of a round, so that whoever ends it may still look. */
 struct wk_link_conn {
     struct wk_list link;
-    struct wk_list stranger; /* in wk_links.strangers until it has proved itself */
+    struct wk_wait stranger; /* in wk_links.strangers until it has proved itself */
     struct wk_link_shard *at;
     struct wk_link_node *node; /* NULL: it is not known who dials */
     struct wk_peer *peer;      /* NULL: the socket is not connected yet */
@@ -114,13 +116,12 @@ struct wk_links {
     uint16_t port;
     struct wk_peer_address bound; /* empty: it listens on all addresses */
     struct wk_timer rest; /* there was no descriptor for a connection */
-    struct wk_list strangers;
-    uint32_t n_strangers;
+    struct wk_pool strangers[2]; /* by wk_link_conn.expected */
     struct wk_link_node *seeks[WK_LINK_SEEKS_MAX + WK_LINK_DISCOVERED_MAX]; /* seek.c */
     uint32_t n_seeks, n_fixed; /* changed under the lock; the first ones are of wk_links_seek */
     char *discovered;          /* under the lock; not NULL: `discover` is on its way */
     struct wk_post discover;
-    uint64_t round_us, until_us; /* of shard 0; strangers are read in it until then */
+    struct wk_fair turns; /* the time of strangers on shard 0 */
     uint64_t accept_ms;
     uint32_t accepted; /* in that millisecond */
 };
@@ -143,6 +144,7 @@ int wk_link_name_next(wkim_slice *list, struct wk_link_name *out);
 /* From the socket interface; false: it is neither IPv4 nor IPv6. */
 bool wk_link_address_take(struct wk_peer_address *out, const struct sockaddr *sa);
 void wk_link_address_text(const struct wk_peer_address *a, char out[WK_LINK_ADDRESS_TEXT]);
+wkim_slice wk_link_address_host(const struct wk_peer_address *a); /* its bytes without the port */
 bool wk_link_address_same_host(const struct wk_peer_address *a, const struct wk_peer_address *b);
 bool wk_link_address_is_loopback(const struct wk_peer_address *a);
 void wk_link_address_set_port(struct wk_peer_address *a, uint16_t port);

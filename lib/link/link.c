@@ -243,7 +243,9 @@ int wk_links_new(struct wk_links **out, const struct wk_link_options *opt, struc
     l->log = opt->log;
     l->fd = -1;
     l->id = opt->hello->node;
-    wk_list_init(&l->strangers);
+    wk_pool_init(&l->strangers[0]);
+    wk_pool_init(&l->strangers[1]);
+    wk_fair_init(&l->turns, 0);
     pthread_mutex_init(&l->lock, NULL);
     int rc = wk_links_set_tokens(l, opt->token, opt->previous_token);
     if (rc == WKIM_OK)

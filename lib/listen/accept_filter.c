@@ -12,8 +12,10 @@
 #include <wkim/codec.h>
 
 #include "base/clock.h"
+#include "base/list.h"
 #include "base/mem.h"
 #include "listen/ws_request.h"
+#include "quota/pool.h"
 
 #define PEEK_BYTES (WK_WS_REQUEST_BYTES_MAX + 1) /* one more than a request may have */
 #define TLS_HANDSHAKE 0x16
@@ -22,7 +24,7 @@
 
 struct held {
     struct event readable;
-    struct held *prev, *next;
+    struct wk_wait wait;
     struct wk_filter *filter;
     struct wk_ws_look look;
     uint64_t accepted_ms;
@@ -33,10 +35,10 @@ struct held {
 struct wk_filter {
     struct event_base *base;
     struct event *timer; /* for the oldest */
-    struct held head;    /* circular, in the order of their accept: each has the same time */
+    struct wk_pool pool; /* in the order of their accept: each has the same time */
     enum wk_filter_kind kind;
     uint64_t timeout_ms;
-    size_t n, most; /* held */
+    size_t most;
     wk_filter_fn fn;
     void *user;
     uint8_t peek[PEEK_BYTES];
@@ -91,27 +93,31 @@ int wk_filter_whole(enum wk_filter_kind kind, struct wk_ws_look *look, const uin
     return n >= TLS_HEAD_BYTES && n - TLS_HEAD_BYTES >= ((size_t)p[3] << 8 | p[4]);
 }
 
+static struct held *filter_oldest(struct wk_filter *f)
+{
+    return WK_CONTAINER(wk_pool_oldest(&f->pool), struct held, wait);
+}
+
 /* Removes the socket from the filter; the descriptor stays open. */
 static int filter_release(struct held *h)
 {
     int fd = h->fd;
 
     (void)event_del(&h->readable);
-    h->prev->next = h->next;
-    h->next->prev = h->prev;
-    h->filter->n--;
+    wk_pool_set(&h->filter->pool, &h->wait, WK_WAIT_NOBODY, 0);
     wk_free(h);
     return fd;
 }
 
 static void filter_arm(struct wk_filter *f)
 {
-    uint64_t now = wk_now_ms(), due = f->head.next->accepted_ms + f->timeout_ms;
+    if (!f->pool.n || evtimer_pending(f->timer, NULL))
+        return;
+    uint64_t now = wk_now_ms(), due = filter_oldest(f)->accepted_ms + f->timeout_ms;
     uint64_t wait = due > now ? due - now : 0;
     struct timeval tv = { (time_t)(wait / 1000), (suseconds_t)(wait % 1000 * 1000) };
 
-    if (f->head.next != &f->head && !evtimer_pending(f->timer, NULL))
-        (void)evtimer_add(f->timer, &tv);
+    (void)evtimer_add(f->timer, &tv);
 }
 
 static void filter_on_timer(evutil_socket_t fd, short what, void *user)
@@ -121,8 +127,8 @@ static void filter_on_timer(evutil_socket_t fd, short what, void *user)
 
     (void)fd;
     (void)what;
-    while (f->head.next != &f->head && f->head.next->accepted_ms + f->timeout_ms <= now)
-        (void)close(filter_release(f->head.next));
+    while (f->pool.n && filter_oldest(f)->accepted_ms + f->timeout_ms <= now)
+        (void)close(filter_release(filter_oldest(f)));
     filter_arm(f);
 }
 
@@ -173,11 +179,9 @@ void wk_filter_add(struct wk_filter *f, int fd)
     h->filter = f;
     h->fd = fd;
     h->accepted_ms = wk_now_ms();
-    h->next = &f->head;
-    h->prev = f->head.prev;
-    h->prev->next = h->next->prev = h;
-    if (++f->n > f->most && f->head.next != h)
-        (void)close(filter_release(f->head.next));
+    if (f->pool.n >= f->most)
+        (void)wk_filter_spare(f);
+    wk_pool_set(&f->pool, &h->wait, WK_WAIT_CLIENT, 0);
     if (event_add(&h->readable, NULL) != 0)
         (void)close(filter_release(h));
     filter_arm(f);
@@ -185,9 +189,9 @@ void wk_filter_add(struct wk_filter *f, int fd)
 
 int wk_filter_spare(struct wk_filter *f)
 {
-    if (f->n == 0)
+    if (f->pool.n == 0)
         return 0;
-    (void)close(filter_release(f->head.next));
+    (void)close(filter_release(filter_oldest(f)));
     return 1;
 }
 
@@ -204,7 +208,7 @@ struct wk_filter *wk_filter_new(struct event_base *base, enum wk_filter_kind kin
         return NULL;
     }
     f->base = base;
-    f->head.prev = f->head.next = &f->head;
+    wk_pool_init(&f->pool);
     f->kind = kind;
     f->timeout_ms = timeout_ms;
     f->most = most;
@@ -217,8 +221,8 @@ void wk_filter_free(struct wk_filter *f)
 {
     if (!f)
         return;
-    while (f->head.next != &f->head)
-        (void)close(filter_release(f->head.next));
+    while (f->pool.n)
+        (void)close(filter_release(filter_oldest(f)));
     event_free(f->timer);
     wk_free(f);
 }

@@ -37,10 +37,8 @@ static void stream_on_wake(evutil_socket_t fd, short what, void *user)
     while ((l = wk_ready_take(&t->ready)) != NULL)
         wk_stream_ready((struct wk_stream *)l);
     wk_stream_give_turns(t);
-    if (atomic_load(&t->stopping) == 1) {
-        stream_say_goodbye(&t->strangers);
+    if (atomic_load(&t->stopping) == 1)
         stream_say_goodbye(&t->conns);
-    }
     if (atomic_load(&t->stopping) == 2)
         (void)event_base_loopbreak(t->base);
 }
@@ -59,8 +57,6 @@ static void *stream_run(void *arg)
     if (t == &t->owner->handshakes)
         wk_accept_step_back();
     (void)event_base_dispatch(t->base);
-    while (t->strangers.next != &t->strangers)
-        wk_stream_free(t->strangers.next);
     while (t->conns.next != &t->conns)
         wk_stream_free(t->conns.next);
     return NULL;
@@ -72,10 +68,10 @@ static int stream_thread_start(struct wk_stream_thread *t, struct wk_streams *s)
 
     t->owner = s;
     t->conns.prev = t->conns.next = &t->conns;
-    t->strangers.prev = t->strangers.next = &t->strangers;
+    wk_pool_init(&t->strangers);
     t->accepted.prev = t->accepted.next = &t->accepted;
-    wk_list_init(&t->turns[0].waiting);
-    wk_list_init(&t->turns[1].waiting);
+    wk_fair_init(&t->turns[0], 0);
+    wk_fair_init(&t->turns[1], 0);
     (void)pthread_mutex_init(&t->lock, NULL);
     wk_ready_init(&t->ready, wk_stream_wake, t);
     t->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);

@@ -13,14 +13,9 @@
 #define LEAVE_MS 2000      /* for the other side to take its last words and go */
 #define REST_MS 10000      /* for a client to take what its session left when it ended */
 #define ROUNDS_PER_TURN 4  /* of writing to one connection before others get their turn */
-#define CONTROLS_MAX 65536 /* bytes that wait for the socket: no more PONGs then */
 #define CONN_BYTES 1024    /* what one costs here */
 #define PERIOD_US 1000
 #define REST_US 100
-#define STRANGERS_US 350   /* of each period */
-#define VISITORS_US 250
-#define STRANGER_READ 4096 /* bytes at a time, also of a visitor */
-#define VISITOR_WRITE 4096 /* bytes at a time: what the socket leaves of them is in no budget */
 #define STRANGER_TURNS 4   /* a login needs no more; who does, shares the time of visitors */
 #define DEFLATE_MIN 64     /* shorter messages are sent uncompressed */
 #define STRANGER_CONTROLS 16
@@ -38,15 +33,22 @@ static void conn_link(struct wk_stream *list, struct wk_stream *c)
     c->prev->next = c->next->prev = c;
 }
 
+static void conn_leave_pool(struct wk_stream *c)
+{
+    wk_pool_set(&c->thread->strangers, &c->stranger, WK_WAIT_NOBODY, 0);
+    wk_pool_hold(&c->thread->strangers, &c->stranger, 0);
+}
+
+static struct wk_stream *conn_oldest_stranger(struct wk_stream_thread *t)
+{
+    return WK_CONTAINER(wk_pool_oldest(&t->strangers), struct wk_stream, stranger);
+}
+
 static void conn_leave_list(struct wk_stream *c)
 {
     c->prev->next = c->next;
     c->next->prev = c->prev;
-    if (c->stranger) {
-        c->thread->n_strangers--;
-        c->thread->held -= c->held;
-        c->stranger = 0;
-    }
+    conn_leave_pool(c);
 }
 
 static void conn_session_close(struct wk_stream *c)
@@ -99,21 +101,22 @@ static size_t conn_tls_bytes(const struct wk_stream *c)
 static void conn_count(struct wk_stream *c)
 {
     struct wk_stream_thread *t = c->thread;
-    const size_t own = c->stranger ? CONN_BYTES + conn_tls_bytes(c) : 0;
+    const bool stranger = c->stranger.what != WK_WAIT_NOBODY;
+    const size_t own = stranger ? CONN_BYTES + conn_tls_bytes(c) : 0;
     const size_t n = own + (c->told ? 0 : c->in.n);
     int64_t more = (int64_t)n - (int64_t)c->held;
 
     c->held = n;
-    if (!c->stranger) {
+    if (!stranger) {
         if (more)
             (void)wkim_session_reserve(t->owner->node, more);
         return;
     }
-    t->held += (size_t)more;
+    wk_pool_hold(&t->strangers, &c->stranger, n);
     while ((wkim_session_reserve(t->owner->node, more) == WKIM_EBUSY ||
-            t->held > t->owner->node->set.login_memory / 2) && /* half is left to others */
-           more >= 0 && t->n_strangers > STRANGERS_ALWAYS && t->strangers.next != c) {
-        wk_stream_free(t->strangers.next);
+            t->strangers.bytes > t->owner->node->set.login_memory / 2) && /* half is for others */
+           more >= 0 && t->strangers.n > STRANGERS_ALWAYS && conn_oldest_stranger(t) != c) {
+        wk_stream_free(conn_oldest_stranger(t));
         more = 0;
     }
 }
@@ -173,7 +176,7 @@ static int conn_leave(struct wk_stream *c, enum wk_stream_end end)
     conn_clear(&c->in);
     t->n_leaving += c->at != WK_STREAM_LEAVING;
     c->at = WK_STREAM_LEAVING;
-    if (c->visitor && c->out.n > VISITOR_WRITE)
+    if (wk_quota_exceeds(c->out.n, c->quota->transfer_bytes))
         return -1;
     if (t->n_leaving > t->owner->strangers_max && !conn_all_leave(t))
         return -1;
@@ -206,7 +209,7 @@ static unsigned conn_goodbye_code(const struct wk_stream *c)
 /* Only users get a deflater: no budget of strangers or visitors covers its cost. */
 static int conn_deflates(struct wk_stream *c, size_t n)
 {
-    if (!c->compression.window_bits || n < DEFLATE_MIN || !c->told || c->visitor)
+    if (!c->compression.window_bits || n < DEFLATE_MIN || c->quota->slice_us)
         return 0;
     if (!c->deflater && !(c->deflater = wk_ws_deflater_new(c->thread->deflaters, c->compression)))
         c->compression.window_bits = 0;
@@ -227,8 +230,8 @@ static int conn_gather(struct wk_stream *c, int *gone)
     while ((rc = wkim_session_drain(c->session, &frame, &text)) == 1) {
         const int deflates = conn_deflates(c, frame.n);
 
-        if (!c->told)
-            c->visitor = wk_foreign_is_visitor(c->session);
+        if (c->quota->slice_us && !c->quota->shed_first) /* it was not logged in */
+            c->quota = wk_foreign_quota(c->session);
         c->told = 1;
         if (deflates) {
             packed.n = h = 0;
@@ -250,7 +253,7 @@ static int conn_gather(struct wk_stream *c, int *gone)
         memcpy(buf + n, head, h);
         memcpy(buf + n + h, frame.p, frame.n);
         n += h + frame.n;
-        if (n > (c->visitor ? VISITOR_WRITE : WK_STREAM_BUF_BYTES / 2))
+        if (n > wk_quota_clamp(WK_STREAM_BUF_BYTES / 2, c->quota->transfer_bytes))
             break;
     }
     wk_buf_fini(&packed);
@@ -334,7 +337,7 @@ static int conn_on_control(struct wk_stream *c, unsigned opcode)
     if (c->told && conn_has_many_controls(c))
         return 0;
     (void)wkim_session_feed(c->session, NULL, 0);
-    if (opcode != WK_WS_PING || c->out.n > (c->visitor ? VISITOR_WRITE / 2 : CONTROLS_MAX))
+    if (opcode != WK_WS_PING || c->out.n > c->quota->pong_bytes)
         return 0;
     return conn_put_control(c, WK_WS_PONG, c->frames.control, n);
 }
@@ -450,8 +453,7 @@ static int conn_open_session(struct wk_stream *c, const struct wk_ws_request *r)
     (void)event_del(&c->timer);
     if (wkim_session_open(&c->session, s->node, &opt) != WKIM_OK)
         return conn_finish(c, CLOSE_GOING_AWAY, WK_STREAM_END_NOW);
-    conn_leave_list(c);
-    conn_link(&c->thread->conns, c);
+    conn_leave_pool(c);
     c->at = WK_STREAM_OPEN;
     return 0;
 }
@@ -488,17 +490,17 @@ static int conn_take_request(struct wk_stream *c, uint8_t *p, size_t n)
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-/* No stranger and no visitor.  One that leaves may have been refused. */
-static int conn_is_known(const struct wk_stream *c)
+/* A connection that leaves has no session, and counts as unauthenticated again. */
+static const struct wk_quota *conn_quota(const struct wk_stream *c)
 {
-    return c->told && !c->visitor && c->at != WK_STREAM_LEAVING;
+    return c->at == WK_STREAM_LEAVING ? &wk_quotas[WK_CLASS_UNAUTHENTICATED] : c->quota;
 }
 
 static int conn_read_once(struct wk_stream *c)
 {
     uint8_t *buf = c->thread->buf;
-    size_t cap = c->at >= WK_STREAM_OPEN && !conn_is_known(c) ? STRANGER_READ : WK_STREAM_BUF_BYTES;
-    ssize_t n = wk_stream_read(c, buf, cap);
+    const size_t limit = c->at >= WK_STREAM_OPEN ? conn_quota(c)->transfer_bytes : 0;
+    ssize_t n = wk_stream_read(c, buf, wk_quota_clamp(WK_STREAM_BUF_BYTES, limit));
 
     if (n <= 0)
         return (int)n;
@@ -542,40 +544,32 @@ static int conn_step(struct wk_stream *c, short what)
     return (what & EV_READ || c->ssl) && !c->blocked ? conn_read_once(c) : 0;
 }
 
-/* Whether this period has time left for strangers, clients that the node has sent nothing yet; or
- * for visitors. */
-static int conn_has_time(struct wk_stream_thread *t, int visitors)
+/* The queue of a class, with the slice of this period begun. */
+static struct wk_fair *conn_queue(struct wk_stream_thread *t, enum wk_class cls)
 {
-    struct wk_stream_turns *turns = &t->turns[visitors];
     const uint64_t now = wk_now_us();
 
-    if (now >= turns->period_ends_us) {
-        turns->period_ends_us = now + PERIOD_US;
-        turns->until_us = now + (visitors ? VISITORS_US : STRANGERS_US);
-    }
-    return now < turns->until_us;
-}
-
-/* The same within a loop: it begins no new period, or slow steps would never let the loop end. */
-static int conn_still_has_time(const struct wk_stream_thread *t, int visitors)
-{
-    return wk_now_us() < t->turns[visitors].until_us;
+    wk_fair_begin(&t->turns[cls], now / PERIOD_US, now, wk_quotas[cls].slice_us);
+    return &t->turns[cls];
 }
 
 /* Whether a stranger or visitor has to wait for its turn.  It costs nothing then: thousands of
  * sockets that stay readable would be reported in each round. */
 static int conn_waits(struct wk_stream *c)
 {
-    const int visitors = c->visitor || c->turns >= STRANGER_TURNS;
-    struct wk_list *waiting = &c->thread->turns[visitors].waiting;
+    const bool logs_in = !c->quota->shed_first && c->turns < STRANGER_TURNS;
 
     if (!wk_list_empty(&c->turn))
         return 1;
-    if (conn_is_known(c) || (wk_list_empty(waiting) && conn_has_time(c->thread, visitors)))
+    if (!conn_quota(c)->slice_us)
         return 0;
-    if (wk_list_empty(waiting))
+    struct wk_fair *q =
+        conn_queue(c->thread, logs_in ? WK_CLASS_UNAUTHENTICATED : WK_CLASS_VISITOR);
+    if (wk_fair_admits(q, wk_now_us()))
+        return 0;
+    if (wk_list_empty(&q->waiting))
         wk_stream_wake(c->thread);
-    wk_list_push(waiting, &c->turn);
+    wk_list_push(&q->waiting, &c->turn);
     (void)event_del(&c->io);
     c->want = 0;
     return 1;
@@ -653,10 +647,11 @@ static void conn_begin(struct wk_stream *c)
     struct wk_stream_thread *t = c->thread;
     uint64_t waited = wk_now_ms() - c->accepted_ms, limit = t->owner->login_ms;
 
-    conn_link(&t->strangers, c);
+    conn_link(&t->conns, c);
     wk_list_init(&c->turn);
-    c->stranger = 1;
-    t->held += c->held;
+    c->quota = &wk_quotas[WK_CLASS_UNAUTHENTICATED];
+    wk_pool_hold(&t->strangers, &c->stranger, c->held);
+    wk_pool_set(&t->strangers, &c->stranger, WK_WAIT_CLIENT, 0);
     atomic_fetch_add(&t->n_conns, 1);
     c->at = c->tls ? WK_STREAM_HANDSHAKE : WK_STREAM_REQUEST;
     c->want = 0;
@@ -665,8 +660,8 @@ static void conn_begin(struct wk_stream *c)
     conn_set_timer(c, waited < limit ? limit - waited : 0);
     /* A handshake or upgrade takes a moment, so in a flood the oldest connections belong to the
      * flood. */
-    if (++t->n_strangers > t->owner->strangers_max)
-        wk_stream_free(t->strangers.next);
+    if (t->strangers.n > (size_t)t->owner->strangers_max)
+        wk_stream_free(conn_oldest_stranger(t));
     if (c->at == WK_STREAM_HANDSHAKE)
         conn_begin_tls(c);
     else
@@ -696,7 +691,7 @@ static int conn_follow_session(struct wk_stream *c)
      * any more, so a visitor is not waited for. */
     if (rc == 0 && c->at == WK_STREAM_OPEN && c->out.n && !evtimer_pending(&c->timer, NULL) &&
         wkim_session_ended(c->session))
-        conn_set_timer(c, c->visitor ? 0 : REST_MS);
+        conn_set_timer(c, c->quota->shed_first ? 0 : REST_MS);
     return rc;
 }
 
@@ -734,26 +729,27 @@ static void conn_give_turns_at(struct wk_stream_thread *t, uint64_t at_us)
 }
 
 /* Whether some are left. */
-static int conn_give_turns(struct wk_stream_thread *t, int visitors)
+static int conn_give_turns(struct wk_stream_thread *t, enum wk_class cls)
 {
-    struct wk_list *waiting = &t->turns[visitors].waiting;
-    int has_time = !wk_list_empty(waiting) && conn_has_time(t, visitors);
-
-    for (; has_time && !wk_list_empty(waiting); has_time = conn_still_has_time(t, visitors))
-        conn_take_turn(WK_CONTAINER(wk_list_pop(waiting), struct wk_stream, turn));
-    return !wk_list_empty(waiting);
+    if (wk_list_empty(&t->turns[cls].waiting))
+        return 0;
+    struct wk_fair *q = conn_queue(t, cls);
+    while (wk_fair_ready(q, wk_now_us()))
+        conn_take_turn(WK_CONTAINER(wk_list_pop(&q->waiting), struct wk_stream, turn));
+    return !wk_list_empty(&q->waiting);
 }
 
 /* One at least.  Whether there may be more. */
 static int conn_begin_accepted(struct wk_stream_thread *t)
 {
     struct wk_stream *c = wk_stream_take_accepted(t);
+    struct wk_fair *q = &t->turns[WK_CLASS_UNAUTHENTICATED];
 
-    if (c)
-        (void)conn_has_time(t, 0); /* begins a period, if it is time for one */
+    if (c && !q->round) /* else those that waited have begun the slice */
+        (void)conn_queue(t, WK_CLASS_UNAUTHENTICATED);
     for (; c; c = wk_stream_take_accepted(t)) {
         conn_begin(c);
-        if (!conn_still_has_time(t, 0))
+        if (!wk_fair_has_time(q, wk_now_us()))
             return 1;
     }
     return 0;
@@ -767,15 +763,15 @@ void wk_stream_give_turns(struct wk_stream_thread *t)
 {
     if (wk_now_us() < t->rest_ends_us) /* rest_fd is set */
         return;
-    t->turns[0].period_ends_us = 0;
-    const int visitors = conn_give_turns(t, 1);
-    const int strangers = conn_give_turns(t, 0);
+    t->turns[WK_CLASS_UNAUTHENTICATED].round = 0;
+    const int visitors = conn_give_turns(t, WK_CLASS_VISITOR);
+    const int strangers = conn_give_turns(t, WK_CLASS_UNAUTHENTICATED);
 
     if (conn_begin_accepted(t) || strangers) {
         t->rest_ends_us = wk_now_us() + (t == &t->owner->handshakes ? 0 : REST_US);
         conn_give_turns_at(t, t->rest_ends_us);
     } else if (visitors) {
-        conn_give_turns_at(t, t->turns[1].period_ends_us);
+        conn_give_turns_at(t, (t->turns[WK_CLASS_VISITOR].round + 1) * PERIOD_US);
     }
 }
 

@@ -35,7 +35,9 @@ enum wk_stream_end {   /* what happens when the last bytes are written */
 struct wk_stream {
     struct wk_ready_link link; /* first: a link is its connection */
     struct wk_stream *prev, *next;
-    struct wk_list turn; /* in wk_stream_turns.waiting; its socket is not watched meanwhile */
+    struct wk_list turn; /* in a fair queue of its thread; its socket is not watched meanwhile */
+    struct wk_wait stranger; /* in the pool of its thread until it has a session */
+    const struct wk_quota *quota; /* of its session, as of the last frame */
     struct wk_stream_thread *thread;
     struct event io;    /* waits for `want` */
     struct event timer; /* of the way to the session, and of leaving */
@@ -53,10 +55,8 @@ struct wk_stream {
     uint8_t at;       /* enum wk_stream_at */
     uint8_t listener; /* enum wkim_listener */
     uint8_t ws;       /* 1: frames of WebSocket around the protocol */
-    uint8_t stranger; /* never had a session */
     uint8_t told;     /* a frame of the node was sent */
-    uint8_t visitor;  /* known then */
-    uint8_t turns;    /* times it was served as a stranger or visitor */
+    uint8_t turns;    /* times it was served, up to what a login needs */
     uint8_t controls, second; /* control frames it sent until then; afterwards in this second */
     uint8_t blocked;  /* the session takes nothing at present */
     uint8_t end;      /* enum wk_stream_end, while it leaves */
@@ -83,14 +83,10 @@ struct wk_stream_thread {
     int wake_fd;
     struct event *wake;
     struct wk_ready ready;
-    struct wk_stream conns, strangers; /* circular, the oldest first */
-    int n_strangers;
+    struct wk_stream conns; /* circular */
+    struct wk_pool strangers;
     int n_leaving;         /* in WK_STREAM_LEAVING */
-    size_t held;           /* sum of theirs */
-    struct wk_stream_turns {
-        uint64_t period_ends_us, until_us; /* in this period they have time until then */
-        struct wk_list waiting; /* struct wk_stream for which a period had no time, in order */
-    } turns[2];            /* of strangers; of visitors */
+    struct wk_fair turns[WK_CLASS_USER]; /* for the classes that have a time slice */
     int rest_fd;           /* a timer: those that wait may go on */
     uint64_t rest_ends_us; /* no turns before it */
     struct event *rest;

@@ -6,8 +6,6 @@
 #include "node/hook_rows.h"
 
 #define FOCUS_MAX 64
-#define VISITORS_MEMORY_SHARE 4
-#define VISITORS_ROWS_SHARE 8 /* a read for the users passes over their rows */
 
 struct wk_node_hooks {
     uint32_t focus; /* bits 1 << event */
@@ -249,10 +247,12 @@ static struct wk_webhook_options hook_options(struct wk_node_hook_machine *h)
 {
     struct wkim_node *n = h->node;
     const bool visitors = h->cls == IM_CLASS_VISITORS;
+    const struct wk_quota *quota = &wk_quotas[visitors ? WK_CLASS_VISITOR : WK_CLASS_USER];
     /* Visitors have those of one shard in all: connections to the receiver are left for users. */
     const uint64_t workers = hook_number(n, "webhook.workers") / (visitors ? n->n_shards : 1);
     uint64_t per_push = hook_number(n, "webhook.msgNotifyEventCountPerPush");
     uint64_t queue = hook_number(n, "webhook.queueMaxBytes"), now_ms = wk_node_now_ms(n);
+    const uint64_t rows = queue / WK_WEBHOOK_ROW_BYTES / n->n_shards;
 
     return (struct wk_webhook_options){
         .ops = { .read = wk_node_hook_rows_read,
@@ -273,10 +273,9 @@ static struct wk_webhook_options hook_options(struct wk_node_hook_machine *h)
         .compress_above = (uint32_t)hook_number(n, "channel.subscriberCompressOfCount"),
         .uids_max = (uint32_t)hook_number(n, "webhook.offlineUidBatchSize"),
         .in_flight_max = workers ? (uint32_t)workers : 1,
-        .rows_max =
-            queue / WK_WEBHOOK_ROW_BYTES / n->n_shards / (visitors ? VISITORS_ROWS_SHARE : 1) + 1,
+        .rows_max = wk_quota_share(rows, quota->webhook_row_share) + 1,
         .offline_bytes_max =
-            WK_WEBHOOK_OFFLINE_BYTES_MAX / n->n_shards / (visitors ? VISITORS_MEMORY_SHARE : 1),
+            wk_quota_share(WK_WEBHOOK_OFFLINE_BYTES_MAX / n->n_shards, quota->webhook_memory_share),
         .accepted = n->hook->machines[h->shard->index].accepted,
         .agent = hook_filled(n, "agent.webhook.httpAddr"),
     };

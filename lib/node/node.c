@@ -72,9 +72,7 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->unacked_burst = unacked ? unacked : WK_CONN_UNACKED_BURST;
     s->connections_max = node_number(cfg, "limits.maxConnections");
     s->login_memory = node_budget(cfg, "limits.loginMemory");
-    s->visitor_sends = node_number(cfg, "customerService.visitorsSendPerSecond");
-    s->visitor_bytes = node_number(cfg, "customerService.visitorsBytesPerSecond");
-    s->visitor_payload_max = node_number(cfg, "customerService.visitorsMaxPayload");
+    wk_quota_configure(s->quotas, cfg);
     s->outbound_max = WK_OUTBOUND_BYTES_MAX;
     s->node_id = node_number(cfg, "cluster.nodeId");
 }
@@ -121,7 +119,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
         n->per[i].memory.look_at = n->set.client_memory;
         n->per[i].memory.close = wk_conn_make_way;
         wk_list_init(&n->per[i].conns);
-        wk_list_init(&n->per[i].strangers);
+        wk_pool_init(&n->per[i].strangers);
         wk_list_init(&n->per[i].offers);
         wk_map_init(&n->per[i].send_lanes, n->limits.addresses.seed);
         wk_turns_init(&n->per[i], &n->shards[i]);
@@ -271,8 +269,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .token_auth = n->set.token_auth,
         .allowlist_off_of_person = wkim_config_int(n->cfg, "whitelistOffOfPerson"),
         .idempotent = wkim_config_int(n->cfg, "message.idempotent"),
-        .visitor_sends = n->set.visitor_sends,
-        .visitor_bytes = n->set.visitor_bytes,
+        .quotas = n->set.quotas,
         .recent_bytes = node_number(n->cfg, "limits.traceMemory"),
         .idle_channels_max = node_idle_channels(n->cfg),
         .user_connections_max = node_number(n->cfg, "limits.maxConnectionsPerUser"),

@@ -16,6 +16,9 @@
 #include "node/relay.h"
 #include "node/stages.h"
 #include "node/verifier.h"
+#include "quota/bucket.h"
+#include "quota/fair.h"
+#include "quota/pool.h"
 #include "session/sealer.h"
 #include "session/session.h"
 
@@ -77,9 +80,8 @@ enum wk_check_result {
 struct wk_limits {
     pthread_mutex_t lock;
     struct wk_map addresses;   /* struct wk_address, those with connections */
-    uint64_t connect_due_us;
-    uint64_t visitors_due_us;  /* until when the budget of visitors is spent */
-    uint64_t receivers_due_us[WK_LIMIT_RECEIVERS]; /* and the share of a receiver, by its hash */
+    struct wk_bucket connects;
+    struct wk_bucket sends, receivers[WK_LIMIT_RECEIVERS]; /* of visitors: all, and by a hash */
     _Atomic uint64_t held;     /* bytes of connections that are not logged in */
     _Atomic uint64_t strangers; /* these connections */
     _Atomic uint64_t visitors;  /* connections that are logged in as such */
@@ -121,26 +123,14 @@ struct wk_measures {
     } at[WK_MEASURES];
 };
 
-/* conn/turns.c: strangers or visitors that wait for their turn to be read. */
+/* conn/turns.c: connections that wait for their turn. */
+enum wk_turn_kind { WK_TURN_LOGIN, WK_TURN_READ, WK_TURN_WRITE, WK_TURN_KINDS };
 struct wk_turns {
     struct wk_shard *shard;
-    struct wk_list waiting;        /* struct wk_conn */
+    const struct wk_quota *quota;
+    struct wk_fair queue;          /* struct wk_conn */
     struct wk_timer timer;         /* runs while anybody waits */
-    uint64_t share_us;             /* of each round, at most */
-    uint64_t round_us, until_us;
-    uint64_t owed_us;              /* time that earlier rounds took beyond their share */
-    uint64_t refusals_us;          /* the same for writing to strangers and closing them */
-};
-
-/* conn/turns.c: visitors that wait for their turn to be written to. */
-struct wk_write_turns {
-    struct wk_shard *shard;
-    struct wk_list waiting;        /* struct wk_conn */
-    struct wk_deferred flush;      /* deferred while anybody waits, */
-    struct wk_timer rest;          /* or this runs */
-    bool no_timer;                 /* no memory for it: the queue goes on without a rest */
-    uint64_t round, spent_us;      /* in that round */
-    uint64_t paid_at_us;           /* by then their part of the time has covered all writes */
+    void (*serve_first)(struct wk_list *waiting);
 };
 
 /* conn/fence.c: how long this node has reached no leader of any slot. */
@@ -167,15 +157,13 @@ struct wk_node_shard {
     struct wk_sealer *sealer;
     struct wk_snowflake ids;
     struct wk_list conns;          /* struct wk_conn of this shard */
-    struct wk_list strangers;      /* of these, not logged in; the oldest first */
+    struct wk_pool strangers;      /* of these, not logged in */
     struct wk_list offers;         /* struct wk_offer without a verdict */
     bool offers_stopped;           /* wk_admit_stop has run */
     struct wk_map send_lanes;      /* api/staged_send.c: HTTP sends in the stages, by channel */
-    struct wk_turns turns[2];      /* of those not logged in; of visitors */
-    struct wk_write_turns writes;
+    struct wk_turns turns[WK_TURN_KINDS];
     uint64_t talked_ms;            /* the last SEND of a user, or delivery to one; no visitor's */
-    uint64_t resends_due_us;       /* the budget of resends to visitors, conn/limits.c */
-    uint64_t paced_due_us;         /* and that of their paced frames */
+    struct wk_bucket resends, paced; /* to visitors: repeated RECVs, frames written singly */
     struct wk_client_memory memory;
     struct wk_fence fence;
     uint64_t next_conn;
@@ -189,7 +177,6 @@ struct wk_node_shard {
     struct wk_post close_all;
 };
 #define WK_READ_BYTES 65536
-#define WK_TURN_BYTES 2048 /* of a stranger or a visitor at a time: it may be 1000 requests */
 
 struct wk_node_settings {
     bool encrypt, allow_json, token_auth, client_jwt, close_on_expiry;
@@ -199,8 +186,7 @@ struct wk_node_settings {
     uint64_t fence_ms;             /* 0: never */
     uint64_t connections_max, outbound_max, login_memory;
     uint64_t client_memory;        /* of each shard */
-    uint64_t visitor_sends, visitor_bytes; /* per second, of all together; 0: no limit */
-    uint64_t visitor_payload_max;
+    struct wk_quota quotas[WK_CLASSES];
     uint64_t node_id;
     /* live.c: these may change at any time. */
     _Atomic uint64_t idle_ms, retry_ms, retry_scan_ms, retry_max, payload_max;
@@ -411,7 +397,7 @@ void wk_listen_stopping(struct wkim_node *n); /* ports close; WebSockets will cl
 void wk_listen_stop(struct wkim_node *n);     /* its threads end, within two seconds */
 void wk_listen_free(struct wkim_node *n);
 /* conn/foreign.c: known once the session has given its first frame.  Any thread */
-bool wk_foreign_is_visitor(wkim_session *s);
+const struct wk_quota *wk_foreign_quota(wkim_session *s);
 /* events.c: on_stored and on_online of im */
 bool wk_node_event_message(void *user, const struct wk_record *r);
 void wk_node_event_online(void *user, wkim_slice uid, uint8_t device_flag, bool online,

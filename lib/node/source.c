@@ -7,7 +7,6 @@
 
 #define NEGATIVE_MS 5000 /* a failure holds so long, or as long as an answer when that is less */
 #define SLOW_MS 500      /* if the system accounts take longer, no later call waits for them */
-#define VISITORS_FACTOR 16 /* of visitorsBytesPerSecond: the answers that they cause */
 
 _Static_assert((int)WK_SOURCE_SYSTEM == (int)IM_SOURCE_SYSTEM &&
                    (int)WK_SOURCE_SUBSCRIBERS == (int)IM_SOURCE_SUBSCRIBERS &&
@@ -365,7 +364,7 @@ int wk_node_source_start(struct wkim_node *n, struct wkim_error *err)
         .bytes_max = source_number(n, "datasource.cacheMaxBytes"),
         .bytes_always = source_number(n, "datasource.cacheMaxBytes") / n->n_shards,
         .answer_max = source_number(n, "datasource.maxAnswer"),
-        .visitor_bytes = n->set.visitor_bytes * VISITORS_FACTOR,
+        .visitor_bytes = n->set.quotas[WK_CLASS_VISITOR].source_bytes_per_s,
         .shared = &src->shared,
     };
     o.negative_ms = o.expire_ms < NEGATIVE_MS ? o.expire_ms : NEGATIVE_MS;

@@ -3,8 +3,6 @@
 #include "im/channel/channel.h"
 #include "im/deliver/tap.h"
 
-#define VISITORS_SHARE 32 /* of the backlog: they never make it refuse others */
-
 uint64_t im_fanout_size(const struct im_channel *ch, const struct im_members *told)
 {
     const struct im_members *on_record = ch->lists[WK_LIST_SOURCE];
@@ -13,14 +11,14 @@ uint64_t im_fanout_size(const struct im_channel *ch, const struct im_members *to
     return n || !on_record ? n : on_record->n;
 }
 
-bool im_fanout_full(const struct im *im, uint64_t receivers, size_t bytes, bool visitor)
+bool im_fanout_full(const struct im *im, uint64_t receivers, size_t bytes, uint32_t share)
 {
     const uint64_t max =
         im->opt.fanout_bytes_max ? im->opt.fanout_bytes_max : WK_FANOUT_BACKLOG_BYTES_MAX;
 
     return im_walk_is_heavy(receivers, bytes) &&
            atomic_load_explicit(&im->backlog_bytes, memory_order_relaxed) >
-               (visitor ? max / VISITORS_SHARE : max);
+               wk_quota_share(max, share);
 }
 
 /* Receivers beside those whom the parcel names, unless it names all of them. */

@@ -2,13 +2,11 @@
 #include "im/event/internal.h"
 
 #define SAVED_MS 10000 /* a clean stream that is idle so long was in the store when that was read */
-/* Of events on messages of visitors in one answer: any number of them may name one long stream. */
-#define VISITORS_BYTES (1u << 20)
 #define LOAD_BYTES 1024 /* looking for a stream counts as so many */
 
 struct room {
     size_t left;
-    size_t visitors_bytes;
+    size_t charged; /* to wk_quota.event_bytes: many messages may name one long stream */
     bool cut;
 };
 
@@ -48,8 +46,8 @@ static int annotate_put_block(struct im_slot *is, const struct wk_record *r, boo
                               bool memory, wkim_slice before, struct room *room, struct wk_buf *out)
 {
     struct wk_buf key = WK_BUF_INIT, block = WK_BUF_INIT;
-    const bool visitor = im_is_visitor(is->im, r->from_uid);
-    const bool wanted = !visitor || room->visitors_bytes < VISITORS_BYTES;
+    const uint32_t max = im_quota_of(is->im, r->from_uid)->event_bytes;
+    const bool wanted = !max || room->charged < max;
     const struct im_stream *st = NULL;
     struct im_stream *read = NULL;
     bool fits = false;
@@ -61,7 +59,7 @@ static int annotate_put_block(struct im_slot *is, const struct wk_record *r, boo
     else if (wanted && !key.oom)
         rc = im_stream_load(is, wk_buf_slice(&key), &read);
     const struct im_stream *shown = st ? st : read;
-    room->visitors_bytes += visitor ? annotate_cost(shown) : 0;
+    room->charged += max ? annotate_cost(shown) : 0;
     if (shown && shown->n_lanes) {
         wk_buf_u8(&block, IM_EVENTS_ENTRY);
         im_view_message(&block, shown, r->client_msg_no, basic);

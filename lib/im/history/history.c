@@ -186,7 +186,6 @@ static int history_append_seq(const struct find *f, uint64_t seq)
 /* message_ids carry their time and grow with message_seq up to the clock skew of their makers: find
  * the neighbourhood by halving, then look around. */
 #define ID_WINDOW 2048
-#define ID_VISITORS_BYTES (2u << 20) /* of that, on each side: they could make it 128 MiB */
 #define SEARCHES_QUICK 16           /* by id or client_msg_no, in one call */
 #define FINGERPRINTS_QUICK 262144   /* that those by client_msg_no may have to read */
 
@@ -195,7 +194,7 @@ struct by_id {
     int64_t id;
     int64_t seen;
     uint64_t seq, now_ms;
-    size_t visitors_bytes;
+    size_t scanned; /* bytes that count towards wk_quota.scan_bytes */
     bool any;
     struct wk_buf *out;
 };
@@ -223,8 +222,9 @@ static int history_match_id(void *arg, uint64_t seq, wkim_slice record)
         return 0;
     b->any = r.message_id == b->id;
     if (!b->any) {
-        b->visitors_bytes += im_is_visitor(b->im, r.from_uid) ? record.n : 0;
-        return b->visitors_bytes > ID_VISITORS_BYTES;
+        const uint32_t max = im_quota_of(b->im, r.from_uid)->scan_bytes;
+        b->scanned += max ? record.n : 0;
+        return wk_quota_exceeds(b->scanned, max);
     }
     if (!im_hidden(b->im, &r, b->now_ms))
         wk_buf_str(b->out, record);
@@ -252,7 +252,7 @@ static int history_append_id(const struct find *f, int64_t id)
     struct by_id b = { .im = f->is->im, .id = id, .out = f->out, .now_ms = f->now_ms };
     uint64_t low = lo > ID_WINDOW ? lo - ID_WINDOW : 1;
     rc = wk_message_scan(st, slot, &f->key, lo, lo + ID_WINDOW, false, history_match_id, &b);
-    b.visitors_bytes = 0;
+    b.scanned = 0;
     if (rc >= 0 && !b.any && lo > f->b.first)
         rc = wk_message_scan(st, slot, &f->key, low > f->b.first ? low : f->b.first, lo - 1, true,
                              history_match_id, &b);

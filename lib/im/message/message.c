@@ -256,7 +256,8 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     int rc = im_send_read(&h, &r, &channel, wk_blob_slice(c->in));
     if (rc != WKIM_OK)
         return message_refuse_unread(c, rc, &r);
-    const bool visitor = im_sent_by_visitor(is->im, &h, &r);
+    const struct wk_quota *quota = im_quota_of_send(is->im, &h, &r);
+    const bool visitor = quota->shed_first;
     const uint64_t read_before = is->read_bytes;
     const uint64_t began_us = visitor ? wk_clock_now_us(is->im->opt.clock) : 0;
     if (visitor && !im_visitor_may_read(is))
@@ -268,7 +269,8 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     if (why == IM_PERMITTED && known && known->failed & 1u << IM_SOURCE_SUBSCRIBERS)
         why = IM_REFUSED_SOURCE_SILENT; /* nobody could be told of the message */
     const struct im_members *told = known ? known->lists[WK_LIST_SUBSCRIBER] : NULL;
-    if (why == IM_PERMITTED && im_fanout_full(is->im, im_fanout_size(ch, told), c->in->n, visitor))
+    if (why == IM_PERMITTED &&
+        im_fanout_full(is->im, im_fanout_size(ch, told), c->in->n, quota->fanout_share))
         why = IM_REFUSED_FANOUT_BEHIND; /* memory has a bound */
     const enum im_rows rows = why == IM_PERMITTED && known && !(r.flags & WKIM_FLAG_NO_PERSIST)
                                   ? known->settle(is, ch, known, visitor)

@@ -314,7 +314,8 @@ static int source_gather(struct im_slot *is, struct wants *w, uint64_t since, st
     const struct im_source_options *o = &is->im->opt.source;
     const bool for_user = k->source && k->source->user; /* who does not wait for their budget */
     const struct im_asker who = { since,
-                                  !for_user && im_sent_by_visitor(is->im, &w->head, &w->record) };
+                                  !for_user &&
+                                      im_quota_of_send(is->im, &w->head, &w->record)->shed_first };
     bool all = source_system_known(is, w, since), busy = false;
 
     k->members = w->lists != 0;
@@ -603,7 +604,7 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
     if (!source_want(is, c, &w))
         return c->op == IM_SEND_PEER ? im_send_peer_admit(is, c, NULL) : source_send(is, c, NULL);
     struct im_source *src = source_find(is, w.type, w.id);
-    const bool visitor = im_sent_by_visitor(is->im, &w.head, &w.record);
+    const bool visitor = im_quota_of_send(is->im, &w.head, &w.record)->shed_first;
     const uint32_t lists = visitor ? source_new_lists(is, src, &w) : 0;
     const uint32_t share = visitor ? 2 : 1; /* of the room to wait */
     const bool may_ask = wk_slot_shard(is->slot)->now_ms >= source_visitors_from_ms(is, lists);

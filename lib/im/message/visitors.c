@@ -1,20 +1,12 @@
 /* Anybody can make visitors, and a channel multiplies what they send by its members.  So their
- * SENDs pay for the copies, too, beside what they pay where they are read (node/conn/limits.c).
- *
- * A budget is the time up to which it is spent.  One that is spent too far ahead refuses. */
+ * SENDs pay for the copies, too, beside what they pay where they are read (node/conn/limits.c). */
 #include "im/message/internal.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
 
-#define AHEAD_US 1000000
-#define COPIES_PER_SEND 1024 /* of customerService.visitorsSendPerSecond, in each shard */
-#define ROWS_PER_SEND 16     /* of it, too: conversations for members that a data source names */
-#define ROWS_MAX 131072      /* of those under way in the node: a slow cluster piles up no more */
-#define COPY_BYTES 512       /* come with each of these copies */
-#define BYTES_FACTOR 16      /* of visitorsBytesPerSecond: the rest of all copies, in each shard */
-#define CHANNEL_SHARE 4      /* of both */
-#define MEMBER_SHARE 8       /* of visitorsBytesPerSecond: a slow link takes as much */
-#define MEMBER_BYTES_MIN 65536 /* a second */
+#define ROWS_MAX 131072      /* new conversations under way: a slow cluster piles up no more */
+#define COPY_BYTES 512       /* of each copy are free */
+#define CHANNEL_SHARE 4      /* of a shard's copies and their bytes */
 #define READ_SHARE 10        /* a shard reads for them for this part of its time, */
 #define READ_BYTES_PER_US 64 /* which is so much at least */
 #define READS_AHEAD_US 250000
@@ -42,43 +34,18 @@ size_t im_visitor_bytes(const struct wk_record *r)
     return bytes;
 }
 
-uint64_t im_visitor_share_us(const struct im *im, size_t bytes)
+static const struct wk_quota *visitors_quota(const struct im_slot *is)
 {
-    const uint64_t all = im->opt.visitor_bytes, share = all / MEMBER_SHARE;
-
-    return all ? (bytes + IM_RECV_BYTES) * 1000000 /
-                     (share > MEMBER_BYTES_MIN ? share : MEMBER_BYTES_MIN)
-               : 0;
-}
-
-static uint64_t visitors_spent(uint64_t due_us, uint64_t now_us, uint64_t cost_us)
-{
-    return (due_us > now_us ? due_us : now_us) + cost_us;
+    return &is->im->opt.quotas[WK_CLASS_VISITOR];
 }
 
 /* ---- what the node has to do ----------------------------------------------------------------- */
-
-static uint64_t visitors_copies_us(const struct im *im, uint64_t n)
-{
-    const uint64_t per_s = im->opt.visitor_sends * COPIES_PER_SEND;
-
-    return per_s && n > IM_LONG_MEMBERS ? n * 1000000 / per_s : 0;
-}
-
-static uint64_t visitors_bytes_us(const struct im *im, uint64_t n, size_t bytes)
-{
-    const double per_us = (double)im->opt.visitor_bytes * BYTES_FACTOR / 1e6;
-
-    if (!im->opt.visitor_bytes || bytes <= COPY_BYTES)
-        return 0;
-    return (uint64_t)((double)(n * (bytes - COPY_BYTES)) / per_us);
-}
 
 bool im_visitor_may_read(struct im_slot *is)
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
 
-    return is->im->shards[s->index].visitor_reads_due_us <= s->now_us + READS_AHEAD_US;
+    return wk_bucket_debt(&is->im->shards[s->index].visitor_reads, s->now_us) <= READS_AHEAD_US;
 }
 
 /* The bytes are those of the worst case, and in the time the thread may have been stopped: what
@@ -87,62 +54,57 @@ void im_visitor_has_read(struct im_slot *is, uint64_t bytes, uint64_t took_us)
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
     const uint64_t bytes_us = bytes / READ_BYTES_PER_US, time_us = took_us * READ_SHARE;
-    uint64_t *due_us = &is->im->shards[s->index].visitor_reads_due_us;
 
-    if (is->im->opt.visitor_bytes)
-        *due_us = visitors_spent(*due_us, s->now_us, bytes_us < time_us ? bytes_us : time_us);
+    if (visitors_quota(is)->bytes_per_s)
+        wk_bucket_charge(&is->im->shards[s->index].visitor_reads, s->now_us,
+                         bytes_us < time_us ? bytes_us : time_us);
 }
 
 bool im_visitor_takes_rows(struct im_slot *is, uint32_t rows)
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
-    const uint64_t per_s = is->im->opt.visitor_sends * ROWS_PER_SEND;
-    uint64_t *due_us = &is->im->shards[s->index].visitor_rows_due_us;
+    struct wk_bucket *bucket = &is->im->shards[s->index].visitor_rows;
 
-    if (is->im->visitor_rows + rows > ROWS_MAX || (per_s && *due_us > s->now_us + AHEAD_US))
+    if (is->im->visitor_rows + rows > ROWS_MAX || wk_bucket_overdrawn(bucket, s->now_us))
         return false;
-    if (per_s)
-        *due_us = visitors_spent(*due_us, s->now_us, (uint64_t)rows * 1000000 / per_s);
+    wk_bucket_charge(bucket, s->now_us, wk_bucket_cost(rows, visitors_quota(is)->rows_per_s));
     return true;
 }
 
 /* ---- what a member has to take --------------------------------------------------------------- */
 
-/* Cells of im.members_due_us: those of the members, or all for a long list (NULL). */
+/* Cells of im.member_bytes: those of the members, or all for a long list (NULL). */
 struct cells {
     const struct im_members *list;
     struct im_members_at at;
     uint32_t next;
 };
 
-static _Atomic uint64_t *visitors_next_cell(struct im *im, struct cells *c)
+static struct wk_bucket *visitors_next_cell(struct im *im, struct cells *c)
 {
     wkim_slice uid;
 
     if (!c->list)
-        return c->next < IM_MEMBER_CELLS ? &im->members_due_us[c->next++] : NULL;
+        return c->next < IM_MEMBER_CELLS ? &im->member_bytes[c->next++] : NULL;
     const struct im_member *m = im_members_next(c->list, &c->at, &uid);
-    return m ? &im->members_due_us[m->hash % IM_MEMBER_CELLS] : NULL;
+    return m ? &im->member_bytes[m->hash % IM_MEMBER_CELLS] : NULL;
 }
 
 /* A member of many channels has one share for all of them.  It may be spent twice as far ahead:
- * who waits where it is read, as it is told to, is not refused here.  Shards that write at the
- * same moment lose a payment, which does no harm. */
+ * who waits where it is read, as it is told to, is not refused here. */
 static bool visitors_members_take(struct im *im, const struct im_members *list, uint64_t now_us,
                                   uint64_t cost_us)
 {
     struct cells c = { .list = list };
-    _Atomic uint64_t *cell;
+    struct wk_bucket *cell;
 
     while ((cell = visitors_next_cell(im, &c))) {
-        if (atomic_load_explicit(cell, memory_order_relaxed) > now_us + 2 * AHEAD_US)
+        if (wk_bucket_debt(cell, now_us) > 2 * WK_BURST_US)
             return false;
     }
     c = (struct cells){ .list = list };
-    while ((cell = visitors_next_cell(im, &c))) {
-        const uint64_t due_us = atomic_load_explicit(cell, memory_order_relaxed);
-        atomic_store_explicit(cell, visitors_spent(due_us, now_us, cost_us), memory_order_relaxed);
-    }
+    while ((cell = visitors_next_cell(im, &c)))
+        wk_bucket_charge(cell, now_us, cost_us);
     return true;
 }
 
@@ -176,23 +138,25 @@ static enum im_refusal visitors_pay(struct im_slot *is, struct im_channel *ch,
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
     const uint64_t n = r->channel_type == WKIM_CHANNEL_PERSON ? 0 : im_fanout_size(ch, told);
-    uint64_t *all_due_us = &is->im->shards[s->index].visitors_due_us;
+    const struct wk_quota *q = visitors_quota(is);
+    struct wk_bucket *all = &is->im->shards[s->index].visitor_copies, *own = &ch->visitor_copies;
 
     if (!n)
         return IM_PERMITTED;
     const size_t bytes = im_visitor_bytes(r);
-    const uint64_t bytes_us = visitors_bytes_us(is->im, n, bytes);
-    const uint64_t cost_us = visitors_copies_us(is->im, n) + bytes_us;
-    if (bytes_us > AHEAD_US)
+    const uint64_t bytes_us =
+        wk_bucket_cost(bytes > COPY_BYTES ? n * (bytes - COPY_BYTES) : 0, q->copy_bytes_per_s);
+    const uint64_t cost_us =
+        wk_bucket_cost(n > IM_LONG_MEMBERS ? n : 0, q->copies_per_s) + bytes_us;
+    if (bytes_us > WK_BURST_US)
         return IM_REFUSED_VISITOR_HEAVY;
-    if (cost_us &&
-        (*all_due_us > s->now_us + AHEAD_US || ch->visitors_due_us > s->now_us + AHEAD_US))
+    if (cost_us && (wk_bucket_overdrawn(all, s->now_us) || wk_bucket_overdrawn(own, s->now_us)))
         return IM_REFUSED_VISITORS_COPIES;
     if (!visitors_members_take(is->im, visitors_short_list(is, ch, told), s->now_us,
-                               im_visitor_share_us(is->im, bytes)))
+                               wk_bucket_cost(bytes + IM_RECV_BYTES, q->recipient_bytes_per_s)))
         return IM_REFUSED_VISITORS_MEMBER;
-    *all_due_us = visitors_spent(*all_due_us, s->now_us, cost_us);
-    ch->visitors_due_us = visitors_spent(ch->visitors_due_us, s->now_us, cost_us * CHANNEL_SHARE);
+    wk_bucket_charge(all, s->now_us, cost_us);
+    wk_bucket_charge(own, s->now_us, cost_us * CHANNEL_SHARE);
     visitors_load_receivers(is, ch);
     return IM_PERMITTED;
 }

@@ -267,11 +267,12 @@ static bool presence_too_many(struct im_slot *is, const struct comer *who)
 }
 
 /* Each connection multiplies what a message to the uid costs, also a kicked one until it ends. */
-static bool presence_too_many_of_visitor(struct im_slot *is, wkim_slice uid)
+static bool presence_over_quota(struct im_slot *is, wkim_slice uid)
 {
-    const struct im_user *u = im_is_visitor(is->im, uid) ? im_user_find(is, uid) : NULL;
+    const uint32_t max = im_quota_of(is->im, uid)->uid_connections;
+    const struct im_user *u = max ? im_user_find(is, uid) : NULL;
 
-    return u && u->n_logins >= WK_VISITOR_CONNECTIONS_MAX;
+    return u && u->n_logins >= max;
 }
 
 static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
@@ -296,7 +297,7 @@ static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
     who->send_ban = person.send_ban;
     if (person.ban)
         return IM_REFUSED_USER_BAN;
-    if (presence_too_many(is, who) || presence_too_many_of_visitor(is, who->uid))
+    if (presence_too_many(is, who) || presence_over_quota(is, who->uid))
         return IM_REFUSED_USER_CONNECTIONS;
     return IM_PERMITTED;
 }

@@ -4,7 +4,7 @@
 #include "proto/proxy.h"
 
 #define CONN_BYTES 2048 /* a connection that has sent nothing, with its session and its event */
-#define SMALL_PER_SEND 64 /* so many PINGs or RECVACKs of a visitor count as a SEND */
+#define SMALL_PER_SEND 64 /* so many PINGs or RECVACKs count as a SEND */
 
 struct wk_node_shard *wk_conn_per(const struct wk_conn *c)
 {
@@ -101,8 +101,7 @@ static unsigned conn_kind_of(const struct wk_conn *c)
 void wk_conn_count_login(struct wk_conn *c)
 {
     c->counted = true;
-    if (c->visitor)
-        wk_limit_count_visitor(c, 1);
+    wk_limit_count_login(c, 1);
     wk_count(&wk_conn_per(c)->count.came[conn_kind_of(c)], 1);
 }
 
@@ -137,8 +136,7 @@ static void conn_count_end(struct wk_conn *c)
     wk_count(&n->closed[c->listener * WK_CLOSE_REASONS + c->why], 1);
     if (c->counted)
         wk_count(&n->gone[conn_kind_of(c)], 1);
-    if (c->visitor)
-        wk_limit_count_visitor(c, -1);
+    wk_limit_count_login(c, -1);
     conn_count_left(c, 0);
 }
 
@@ -197,7 +195,7 @@ static void conn_after_output(struct wk_conn *c, int rc)
         c->close_at_ms = c->shard->now_ms + c->node->set.auth_ms;
         wk_conn_arm(c, c->close_at_ms);
     }
-    if (c->held && !c->closed)
+    if (c->stranger.bytes && !c->closed)
         wk_limit_hold(c);
     if (!c->closed)
         wk_memory_look(c);
@@ -226,9 +224,9 @@ static void conn_flush(struct wk_shard *s, struct wk_deferred *h)
         wk_conn_move(c);
         return;
     }
-    if (wk_conn_is_known(c) || wk_session_out(c->session).n == 0)
+    if (wk_conn_is_known(c) || wk_session_out(c->session).n == 0 || !wk_conn_waits_to_write(c))
         wk_conn_write(c);
-    else if (!wk_conn_write_in_turn(c))
+    else
         conn_after_output(c, WKIM_EAGAIN); /* its memory counts, as behind a full socket */
 }
 
@@ -272,7 +270,7 @@ void wk_conn_after_input(struct wk_conn *c)
 {
     if (c->closed)
         return;
-    if (!c->counted || c->held) {
+    if (!c->counted || c->stranger.bytes) {
         wk_limit_hold(c);
         if (c->closed)
             return;
@@ -316,8 +314,8 @@ static void conn_count_small(struct wk_conn *c)
 {
     c->in_packets++;
     wk_count(&wk_conn_per(c)->count.in_packets, 1);
-    if (c->visitor && c->in_packets % SMALL_PER_SEND == 0)
-        (void)wk_conn_visitor_pays(c, wk_slice(NULL, 0), 0);
+    if (c->in_packets % SMALL_PER_SEND == 0)
+        wk_limit_frame(c, 0);
 }
 
 static void conn_on_recvack(void *user, const struct wk_recvack *r, uint8_t flags)
@@ -336,10 +334,7 @@ static void conn_on_ping(void *user)
 
 static void conn_on_useless(void *user, size_t bytes)
 {
-    struct wk_conn *c = user;
-
-    if (c->visitor)
-        (void)wk_conn_visitor_pays(c, wk_slice(NULL, 0), bytes);
+    wk_limit_frame(user, bytes);
 }
 
 static void conn_on_close(void *user, int code, const char *text)
@@ -379,6 +374,7 @@ int wk_conn_new(struct wk_conn **out, struct wkim_node *n, const struct wk_trans
         return WKIM_ENOMEM;
     c->node = n;
     c->tr = tr;
+    c->quota = &n->set.quotas[WK_CLASS_UNAUTHENTICATED];
     c->refs = 1;
     c->proxy = proxy;
     c->flush.run = conn_flush;
@@ -392,7 +388,6 @@ int wk_conn_new(struct wk_conn **out, struct wkim_node *n, const struct wk_trans
     c->io.fd = -1;
     c->want_in = true;
     wk_list_init(&c->link);
-    wk_list_init(&c->stranger);
     wk_list_init(&c->turn);
     wk_list_init(&c->write_turn);
     wk_list_init(&c->offers);

@@ -3,6 +3,7 @@
 #ifndef WK_NODE_CONN_CONN_H
 #define WK_NODE_CONN_CONN_H
 #include "im/owner/owner.h"
+#include "im/refusal.h"
 #include "node/admit.h"
 #include "node/node.h"
 
@@ -42,6 +43,7 @@ struct wk_conn {
     struct wkim_node *node;
     struct wk_shard *shard;
     struct wk_session *session;
+    const struct wk_quota *quota;   /* of its class, which the login decides */
     const struct wk_transport_ops *tr;
     struct wk_io io;                /* socket transport */
     struct wkim_session *foreign;   /* the other transport */
@@ -50,7 +52,7 @@ struct wk_conn {
     struct wk_timer retry;
     struct wk_timer order;          /* SENDACKs that wait for one before them */
     struct wk_timer pace;           /* the next frame of a client that wants them one by one */
-    struct wk_timer rest;           /* a visitor is not read until the budget has room */
+    struct wk_timer rest;           /* it is not read until its class has tokens again */
     struct wk_post post;            /* adopt, move */
     struct wk_unacked *unacked;     /* ring */
     uint32_t unacked_head, unacked_n, unacked_cap; /* cap: a power of two, or 0 */
@@ -60,24 +62,22 @@ struct wk_conn {
     struct send_op *sends, *sends_end; /* SENDs without SENDACK, in the order they came */
     struct wk_list offers;          /* struct wk_offer of SENDs that have not gone on, in order */
     struct wk_offer *login_offer;   /* while it has no verdict */
-    struct wk_list stranger;        /* in strangers of the shard until it is logged in */
-    struct wk_list turn;            /* in wk_turns.waiting */
-    struct wk_list write_turn;      /* in wk_write_turns.waiting, until the write has ended */
+    struct wk_wait stranger;        /* in strangers of the shard until it is logged in */
+    struct wk_list turn;            /* in a queue of turns.c, to be read */
+    struct wk_list write_turn;      /* likewise to be written to, until the write has ended */
     uint64_t last_in_ms, close_at_ms;
     uint64_t waited_ms;             /* from its accept to wk_conn_start */
     uint64_t login_by_ms;           /* CONNECT must be complete by then, whatever comes */
     uint64_t last_in_us;            /* when what is being handled was read */
     uint64_t connect_us;            /* when CONNECT was */
-    uint64_t send_due_us;           /* when the next SEND would come evenly, limits.c */
+    struct wk_bucket send_rate;     /* limits.sendPerSecond */
     struct wk_address *address;     /* counted in; NULL: not */
     uint32_t out_left;              /* bytes that the transport did not take */
-    uint32_t passed_on;             /* bytes to the caller's transport, and a visitor's from it */
+    uint32_t passed_on;             /* bytes in the buffers of the caller's transport */
     uint32_t waiting;               /* bytes of its buffers and ring, as in wk_client_memory */
-    uint32_t held;                  /* bytes it costs, counted until it is logged in */
-    uint32_t fixed_bytes;           /* of these, whatever it sends */
+    uint32_t fixed_bytes;           /* what it costs before its login, whatever it sends */
     uint8_t listener, why;          /* enum wkim_listener, enum wk_close_reason */
     bool counted;                   /* among those logged in */
-    bool visitor;                   /* logged in without the token that others need */
     char *text;                     /* uid and device id: one allocation */
     char *remote;
     struct wk_blob *token;          /* until the leader is asked */
@@ -90,7 +90,7 @@ struct wk_conn {
     bool want_in;                   /* the transport reads */
     bool proxy;                     /* a PROXY header may come first */
     bool json;                      /* it speaks JSON-RPC */
-    bool paused;                    /* not read: too many SENDs under way, or a visitor waits */
+    bool paused;                    /* not read: too many SENDs under way, or over its quota */
     uint32_t target_slot;
     uint32_t frame_left;            /* what is to be written of the frame begun */
     struct wk_buf head;             /* bytes of an incomplete PROXY header */
@@ -120,20 +120,20 @@ wkim_offer wk_conn_offer(const struct wk_conn *c, enum wkim_admit_kind kind); /*
 /* limits.c */
 bool wk_limit_enter(struct wk_conn *c);     /* false: one connection too many, close it */
 void wk_limit_leave(struct wk_conn *c);
-bool wk_limit_send(struct wk_conn *c);      /* only when set.send_rate is not 0 */
-/* A SEND of a visitor to a user or channel, or another frame (`to` is empty); false: it is refused.
- * *rest_ms: for so long c is not to be read. */
-bool wk_limit_visitor(struct wk_conn *c, wkim_slice to, size_t bytes, uint64_t *rest_ms);
-void wk_limit_count_visitor(struct wk_conn *c, int more);
-bool wk_limit_resend(struct wk_conn *c, size_t bytes); /* to a visitor; false: give it up */
-bool wk_limit_pace(struct wk_conn *c); /* whether a frame to a visitor may have a write to itself */
+enum im_refusal wk_limit_login(struct wk_conn *c, const struct wk_connect *p);
+void wk_limit_count_login(struct wk_conn *c, int more);
+/* Checks and charges a SEND.  why: the verdict so far; a refused one is charged, too. */
+enum im_refusal wk_limit_send(struct wk_conn *c, const struct wk_send *s, wkim_slice payload,
+                              enum im_refusal why);
+void wk_limit_frame(struct wk_conn *c, size_t bytes);  /* charges another frame like a SEND */
+bool wk_limit_resend(struct wk_conn *c, size_t bytes); /* false: give it up */
+bool wk_limit_pace(struct wk_conn *c); /* whether a frame may have a write to itself */
 void wk_limit_reached(struct wk_conn *c, enum wk_limit_scope scope);
 /* Counts what c costs before its login, and makes room where all together cost too much. @shard */
 void wk_limit_hold(struct wk_conn *c);
 /* WKIM_OK: the node runs and may have one more connection. */
 int wk_conn_room(struct wkim_node *n);
 bool wk_limit_full(struct wkim_node *n);    /* all places belong to clients that are logged in */
-bool wk_limit_visitor_has_place(struct wk_conn *c, wkim_slice uid); /* true for all other uids */
 void wk_limit_release(struct wk_conn *c);   /* it ends, or leaves the shard: nothing is counted */
 
 /* memory.c.  @shard */
@@ -145,15 +145,14 @@ void wk_memory_release(struct wk_conn *c);  /* what its buffers hold is not coun
 struct wk_kept *wk_memory_keep(struct wk_node_shard *ns, struct wk_blob *b); /* NULL: no memory */
 void wk_memory_unkeep(struct wk_node_shard *ns, struct wk_kept *k);
 
-static inline bool wk_conn_is_known(const struct wk_conn *c) /* no stranger, and no visitor */
+static inline bool wk_conn_is_known(const struct wk_conn *c) /* it never waits for a turn */
 {
-    return c->counted && !c->visitor;
+    return !c->quota->slice_us;
 }
 /* turns.c.  Whether c may not begin or be read now; wk_conn_begin, wk_conn_resume or its
  * transport's read() is called when it may. @shard */
 bool wk_conn_waits(struct wk_conn *c);
-/* Calls wk_conn_write for a visitor: now, or (false) in a later round. @shard */
-bool wk_conn_write_in_turn(struct wk_conn *c);
+bool wk_conn_waits_to_write(struct wk_conn *c); /* likewise for wk_conn_write */
 
 /* login.c */
 void wk_conn_on_connect(void *conn, const struct wk_connect *p, bool json);
@@ -164,8 +163,6 @@ void wk_conn_move(struct wk_conn *c); /* to the shard of its uid's slot; login g
 void wk_conn_on_send(void *conn, const struct wk_send *s, uint8_t flags, wkim_slice plain,
                      uint64_t ack);
 void wk_conn_on_send_refused(void *conn, const struct wk_send *s, uint64_t ack);
-/* As wk_limit_visitor, and c rests as long as it says. */
-bool wk_conn_visitor_pays(struct wk_conn *c, wkim_slice to, size_t bytes);
 void wk_conn_rested(struct wk_timer *t);
 void wk_conn_resume(struct wk_conn *c); /* it is paused, and its turn has come */
 /* push.c */

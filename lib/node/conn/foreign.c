@@ -7,12 +7,8 @@
 #include "base/limits.h"
 #include "node/notice.h"
 
-#define IN_BYTES_MAX (1048576u + 65536u)
-#define IN_BYTES_BEFORE_LOGIN_MAX 4096u /* what waits for the shard */
-#define IN_BYTES_OF_VISITOR_MAX 131072u /* two reads: its transport holds less than is counted */
 #define OUT_BYTES_MAX 4194304u
 #define TRANSPORT_BYTES_MAX 1048576u
-#define VISITOR_LINGER_MS 5000u /* without a socket, holding a place costs a visitor nothing */
 
 struct wkim_session {
     pthread_mutex_t lock;
@@ -24,6 +20,7 @@ struct wkim_session {
     void *user;
     struct wk_notice *notice;    /* which on_ready raises, if there is a queue */
     struct wk_buf in, out;       /* out: u32 length, u8 text, frame ... */
+    const struct wk_quota *quota; /* of conn, at its last flush */
     uint32_t in_max;
     struct wk_buf current;       /* transport side: frames being drained */
     size_t current_at;
@@ -32,7 +29,6 @@ struct wkim_session {
     bool posted;                 /* notification under way */
     bool started, ended, closing, starved;
     bool tell_drained;           /* the shard is to flush again when `out` is taken */
-    bool visitor;
     bool alive;                  /* only notes that the client is alive: no bytes were fed */
     struct wk_post post;
 };
@@ -51,7 +47,8 @@ static void foreign_unref(struct wkim_session *s)
 /* Call under the lock.  Bytes of strangers are counted as soon as they arrive. */
 static void foreign_hold_in(struct wkim_session *s)
 {
-    const uint32_t n = s->in_max == IN_BYTES_BEFORE_LOGIN_MAX ? (uint32_t)s->in.cap : 0;
+    const uint32_t n =
+        s->in_max == wk_quotas[WK_CLASS_UNAUTHENTICATED].input_bytes ? (uint32_t)s->in.cap : 0;
 
     if (n != s->in_held)
         atomic_fetch_add(&s->node->limits.held, (uint64_t)n - s->in_held);
@@ -93,7 +90,7 @@ static void foreign_input(struct wk_conn *c, struct wk_buf *in)
     struct wkim_session *s = c->foreign;
 
     do {
-        const size_t most = wk_conn_is_known(c) ? WK_FRAME_BYTES_MAX : WK_TURN_BYTES;
+        const size_t most = wk_quota_clamp(WK_FRAME_BYTES_MAX, c->quota->parse_bytes);
         const size_t n = in->n < most ? in->n : most;
         wk_conn_input(c, wk_slice(in->p, n));
         wk_buf_consume(in, n);
@@ -141,9 +138,8 @@ static void foreign_read(struct wk_conn *c)
 static void foreign_end(struct wk_conn *c, bool has_input)
 {
     if (c->counted && !c->close_at_ms) {
-        const uint64_t ms = c->node->set.auth_ms;
         c->close_at_ms =
-            c->shard->now_ms + (c->visitor && ms > VISITOR_LINGER_MS ? VISITOR_LINGER_MS : ms);
+            c->shard->now_ms + wk_quota_clamp(c->node->set.auth_ms, c->quota->linger_ms);
         wk_conn_arm(c, c->close_at_ms);
         if (c->closed)
             return;
@@ -225,8 +221,8 @@ static int foreign_flush(struct wk_conn *c)
         s->tell_drained = true; /* drain asks for more */
         rc = WKIM_EAGAIN;
     }
-    s->visitor = c->visitor;
-    c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->visitor ? s->in.cap : 0));
+    s->quota = c->quota;
+    c->passed_on = (uint32_t)(s->out.cap + s->draining + (c->quota->shed_first ? s->in.cap : 0));
     s->tell_drained |= c->passed_on > WK_MEMORY_LITTLE; /* or it stays counted when it is gone */
     if (any)
         foreign_tell_transport(s);
@@ -245,7 +241,7 @@ static void foreign_want_input(struct wk_conn *c, bool on)
         return;
     pthread_mutex_lock(&s->lock);
     if (c->counted) {
-        s->in_max = c->visitor ? IN_BYTES_OF_VISITOR_MAX : IN_BYTES_MAX;
+        s->in_max = c->quota->input_bytes;
         foreign_hold_in(s);
     }
     if (s->in.n || s->starved || s->closing)
@@ -337,7 +333,7 @@ int wkim_session_open(wkim_session **out, wkim_node *n, const wkim_session_optio
     s->on_ready = notice ? wk_notice_raise : o.on_ready;
     s->user = notice ? notice : o.user;
     s->post.run = foreign_on_post;
-    s->in_max = IN_BYTES_BEFORE_LOGIN_MAX;
+    s->in_max = wk_quotas[WK_CLASS_UNAUTHENTICATED].input_bytes;
     s->conn->foreign = s;
     s->conn->waited_ms = o.waited_ms;
     s->conn->fixed_bytes += o.transport_bytes < TRANSPORT_BYTES_MAX ? (uint32_t)o.transport_bytes
@@ -414,12 +410,12 @@ int wkim_session_drain(wkim_session *s, wkim_slice *out, int *text)
     return 1;
 }
 
-bool wk_foreign_is_visitor(wkim_session *s)
+const struct wk_quota *wk_foreign_quota(wkim_session *s)
 {
     pthread_mutex_lock(&s->lock);
-    const bool visitor = s->visitor;
+    const struct wk_quota *quota = s->quota;
     pthread_mutex_unlock(&s->lock);
-    return visitor;
+    return quota;
 }
 
 int wkim_session_ended(wkim_session *s)

@@ -1,16 +1,9 @@
-/* Limits against abuse that an operator may set: new connections per second, connections per
- * address, SENDs per second of a connection and of all visitors.  A limit that is not set costs one
- * comparison. */
+/* Applies the quotas (lib/quota) and the limits.* keys to connections, logins and SENDs. */
 #include "node/conn/conn.h"
 #include "base/hash.h"
 
 #define STRANGERS_ALWAYS 16
-#define STRANGERS_SHARE 8 /* of the places; all shares: lib/listen/README */
-#define VISITORS_SHARE 4
-#define SLOT_VISITORS_MAX 16384
-#define VISITORS_BURST_US 1000000 /* so much of their budget may be spent at once */
-#define VISITORS_WAIT_US 1000000  /* and so much more by those who then wait for it */
-#define VISITORS_PACED_PER_S 1000 /* of a shard */
+#define WAIT_US 1000000 /* senders may overdraw their bucket so far, and then wait for it */
 
 /* Connections of one address; shared by all shards. */
 struct wk_address {
@@ -61,27 +54,6 @@ void wk_limit_reached(struct wk_conn *c, enum wk_limit_scope scope)
                scopes[scope], c->remote ? c->remote : "-");
 }
 
-/* Whether one more event is allowed.  `per_s` are allowed per second, and as many at once. */
-static bool limit_fits(uint64_t *due_us, uint64_t now_us, uint64_t per_s)
-{
-    uint64_t at = *due_us > now_us ? *due_us : now_us;
-
-    if (per_s == 0) /* the limit was lifted a moment ago */
-        return true;
-    if (at - now_us + 1000000 / per_s > 1000000)
-        return false;
-    *due_us = at + 1000000 / per_s;
-    return true;
-}
-
-static bool limit_connect_fits(struct wkim_node *n)
-{
-    pthread_mutex_lock(&n->limits.lock);
-    bool ok = limit_fits(&n->limits.connect_due_us, wk_clock_now_us(n->clock), n->set.connect_rate);
-    pthread_mutex_unlock(&n->limits.lock);
-    return ok;
-}
-
 /* "1.2.3.4:56" and "[::1]:56" without the port. */
 static wkim_slice limit_address_of(const char *remote)
 {
@@ -117,7 +89,8 @@ bool wk_limit_enter(struct wk_conn *c)
     const struct wk_node_settings *set = &c->node->set;
     wkim_slice address = limit_address_of(c->remote);
 
-    if (set->connect_rate && !limit_connect_fits(c->node)) {
+    if (set->connect_rate && !wk_bucket_take(&c->node->limits.connects,
+                                             wk_clock_now_us(c->node->clock), set->connect_rate)) {
         wk_limit_reached(c, WK_LIMIT_CONNECT);
         return false;
     }
@@ -148,20 +121,18 @@ void wk_limit_leave(struct wk_conn *c)
 
 static void limit_set_held(struct wk_conn *c, size_t n)
 {
-    if (n && !c->held) {
-        wk_list_push(&wk_conn_per(c)->strangers, &c->stranger);
-        atomic_fetch_add(&c->node->limits.strangers, 1);
-    } else if (!n) {
-        wk_list_remove(&c->stranger);
-        atomic_fetch_sub(&c->node->limits.strangers, 1);
-    }
-    atomic_fetch_add(&c->node->limits.held, (uint64_t)n - c->held);
-    c->held = (uint32_t)n;
+    struct wk_pool *pool = &wk_conn_per(c)->strangers;
+
+    if (!n || !c->stranger.bytes)
+        atomic_fetch_add(&c->node->limits.strangers, n ? 1 : (uint64_t)-1);
+    atomic_fetch_add(&c->node->limits.held, (uint64_t)n - c->stranger.bytes);
+    wk_pool_hold(pool, &c->stranger, n);
+    wk_pool_set(pool, &c->stranger, n ? WK_WAIT_CLIENT : WK_WAIT_NOBODY, 0);
 }
 
 void wk_limit_release(struct wk_conn *c)
 {
-    if (c->held)
+    if (c->stranger.bytes)
         limit_set_held(c, 0);
 }
 
@@ -171,10 +142,12 @@ bool wk_limit_full(struct wkim_node *n)
            atomic_load(&n->limits.strangers) == 0;
 }
 
-void wk_limit_count_visitor(struct wk_conn *c, int more)
+void wk_limit_count_login(struct wk_conn *c, int more)
 {
     struct wk_limits *l = &c->node->limits;
 
+    if (!c->quota->shed_first)
+        return;
     atomic_fetch_add(&l->visitors, (uint64_t)more);
     atomic_fetch_add(&l->slot_visitors[c->target_slot], (uint32_t)more);
 }
@@ -182,29 +155,33 @@ void wk_limit_count_visitor(struct wk_conn *c, int more)
 /* Anybody can make visitors, and they stay: most places are kept from them.  They choose their
  * slot, too, whose clients a node must be able to name in one answer (im/owner/serve.c).  Those
  * that log in at this moment are strangers still. */
-bool wk_limit_visitor_has_place(struct wk_conn *c, wkim_slice uid)
+enum im_refusal wk_limit_login(struct wk_conn *c, const struct wk_connect *p)
 {
+    const struct wk_quota *q = im_quota_of(c->node->im, p->uid);
     const uint64_t max = c->node->set.connections_max;
     struct wk_limits *l = &c->node->limits;
 
-    if (!im_is_visitor(c->node->im, uid))
-        return true;
-    const uint32_t slot = wk_cluster_slot_of(c->node->cluster, uid);
-    if ((!max || atomic_load(&l->visitors) * VISITORS_SHARE < max) &&
-        atomic_load(&l->slot_visitors[slot]) < SLOT_VISITORS_MAX)
-        return true;
+    if (!q->shed_first)
+        return IM_PERMITTED;
+    if (p->uid.n > q->id_bytes || p->device_id.n > q->id_bytes)
+        return IM_REFUSED_VISITOR_ID_LONG;
+    const uint32_t slot = wk_cluster_slot_of(c->node->cluster, p->uid);
+    if ((!max || atomic_load(&l->visitors) * q->connection_share < max) &&
+        atomic_load(&l->slot_visitors[slot]) < q->slot_connections)
+        return IM_PERMITTED;
     wk_limit_reached(c, WK_LIMIT_VISITORS);
-    return false;
+    return IM_REFUSED_VISITORS_PLACES;
 }
 
 /* Logged-in clients may have all places, strangers their share and a few more. */
 static bool limit_crowded(struct wkim_node *n)
 {
     const uint64_t max = n->set.connections_max;
+    const uint64_t share = max / wk_quotas[WK_CLASS_UNAUTHENTICATED].connection_share;
 
     return atomic_load(&n->limits.held) > n->set.login_memory ||
            (max && (atomic_load(&n->connections) > max ||
-                    atomic_load(&n->limits.strangers) > max / STRANGERS_SHARE + STRANGERS_ALWAYS));
+                    atomic_load(&n->limits.strangers) > share + STRANGERS_ALWAYS));
 }
 
 /* The oldest stranger is closed first.  A login takes only a moment, so a flood pushes out its own
@@ -215,12 +192,12 @@ void wk_limit_hold(struct wk_conn *c)
     const size_t login = c->im.uid.n + c->im.device_id.n + wk_blob_slice(c->token).n;
     const size_t n =
         c->counted ? 0 : c->fixed_bytes + 2 * wk_session_buffers(c->session) + c->head.cap + login;
-    const struct wk_list *strangers = &wk_conn_per(c)->strangers;
+    struct wk_pool *strangers = &wk_conn_per(c)->strangers;
 
-    if (n != c->held)
+    if (n != c->stranger.bytes)
         limit_set_held(c, n);
-    while (!wk_list_empty(strangers) && limit_crowded(c->node)) {
-        struct wk_conn *first = WK_CONTAINER(strangers->next, struct wk_conn, stranger);
+    while (strangers->n && limit_crowded(c->node)) {
+        struct wk_conn *first = WK_CONTAINER(wk_pool_oldest(strangers), struct wk_conn, stranger);
         wk_limit_reached(first, atomic_load(&c->node->limits.held) > c->node->set.login_memory
                                     ? WK_LIMIT_MEMORY
                                     : WK_LIMIT_PLACES);
@@ -230,72 +207,115 @@ void wk_limit_hold(struct wk_conn *c)
     }
 }
 
-bool wk_limit_send(struct wk_conn *c)
+static uint64_t limit_larger(uint64_t a, uint64_t b)
 {
-    if (limit_fits(&c->send_due_us, c->last_in_us, c->node->set.send_rate))
-        return true;
-    wk_limit_reached(c, WK_LIMIT_SEND);
-    return false;
+    return a > b ? a : b;
 }
 
-/* The time that the budget needs for a SEND. */
-static uint64_t limit_visitor_cost_us(const struct wk_node_settings *set, uint64_t bytes)
+static uint64_t limit_cost_us(const struct wk_quota *q, uint64_t bytes)
 {
-    const uint64_t one = set->visitor_sends ? 1000000 / set->visitor_sends : 0;
-    const uint64_t all = set->visitor_bytes ? bytes * 1000000 / set->visitor_bytes : 0;
-
-    return one > all ? one : all;
-}
-
-static uint64_t limit_later(uint64_t a_us, uint64_t b_us)
-{
-    return a_us > b_us ? a_us : b_us;
+    return limit_larger(wk_bucket_cost(1, q->sends_per_s), wk_bucket_cost(bytes, q->bytes_per_s));
 }
 
 /* Visitors that acknowledge nothing would get each message many times on each connection.  So a
  * shard sends them no more again than all of them may send. */
 bool wk_limit_resend(struct wk_conn *c, size_t bytes)
 {
-    uint64_t *due_us = &wk_conn_per(c)->resends_due_us;
-    const uint64_t now_us = c->shard->now_us, at = limit_later(*due_us, now_us);
+    struct wk_bucket *resends = &wk_conn_per(c)->resends;
 
-    if (at - now_us > VISITORS_BURST_US) {
+    if (c->quota->shed_first && wk_bucket_overdrawn(resends, c->shard->now_us)) {
         wk_limit_reached(c, WK_LIMIT_VISITORS);
         return false;
     }
-    *due_us = at + limit_visitor_cost_us(&c->node->set, bytes);
+    wk_bucket_charge(resends, c->shard->now_us, limit_cost_us(c->quota, bytes));
     return true;
 }
 
 /* Each byte that a visitor sends could cost a write of its own. */
 bool wk_limit_pace(struct wk_conn *c)
 {
-    return limit_fits(&wk_conn_per(c)->paced_due_us, c->shard->now_us, VISITORS_PACED_PER_S);
+    return wk_bucket_take(&wk_conn_per(c)->paced, c->shard->now_us, c->quota->paced_frames_per_s);
 }
 
 /* A SEND goes at once and its sender waits afterwards, so that those who flood take turns.  When
- * many do, the budget is spent too far ahead, and anybody's SEND is refused. */
-bool wk_limit_visitor(struct wk_conn *c, wkim_slice to, size_t bytes, uint64_t *rest_ms)
+ * many do, the bucket is overdrawn too far, and anybody's SEND is refused. */
+static bool limit_charge(struct wk_conn *c, wkim_slice to, size_t bytes)
 {
     struct wk_limits *l = &c->node->limits;
-    const uint64_t now_us = wk_clock_now_us(c->node->clock);
-    const uint64_t cost_us = limit_visitor_cost_us(&c->node->set, bytes);
-    const uint64_t share_us = to.n ? im_visitor_share_us(c->node->im, bytes) : 0;
-    uint64_t nobody_us = 0, *to_us = &nobody_us;
+    const uint64_t now = wk_clock_now_us(c->node->clock);
+    struct wk_bucket nobody = { 0 }, *receiver = &nobody;
 
     if (to.n)
-        to_us = &l->receivers_due_us[wk_hash64(to.p, to.n, l->addresses.seed) % WK_LIMIT_RECEIVERS];
-    pthread_mutex_lock(&l->lock);
-    const bool fits =
-        limit_later(l->visitors_due_us, *to_us) <= now_us + VISITORS_BURST_US + VISITORS_WAIT_US;
-    if (fits) {
-        l->visitors_due_us = limit_later(l->visitors_due_us, now_us) + cost_us;
-        *to_us = limit_later(*to_us, now_us) + share_us;
+        receiver = &l->receivers[wk_hash64(to.p, to.n, l->addresses.seed) % WK_LIMIT_RECEIVERS];
+    const bool fits = !wk_bucket_overdrawn(&l->sends, now + WAIT_US) &&
+                      !wk_bucket_overdrawn(receiver, now + WAIT_US);
+    if (fits)
+        wk_bucket_charge(&l->sends, now, limit_cost_us(c->quota, bytes));
+    if (fits && to.n)
+        wk_bucket_charge(receiver, now,
+                         wk_bucket_cost(bytes + IM_RECV_BYTES, c->quota->recipient_bytes_per_s));
+    const uint64_t rest_us = limit_larger(wk_bucket_debt(&l->sends, now + WK_BURST_US),
+                                          wk_bucket_debt(receiver, now + WK_BURST_US));
+    if (!rest_us)
+        return fits;
+    wk_limit_reached(c, WK_LIMIT_VISITORS);
+    const uint64_t until_ms = c->shard->now_ms + rest_us / 1000 + 1;
+    if (!c->closed && wk_timer_arm(&c->shard->timers, &c->rest, until_ms) == WKIM_OK) {
+        c->paused = true;
+        wk_session_pause(c->session, true);
     }
-    const uint64_t ahead_us = limit_later(limit_later(l->visitors_due_us, *to_us), now_us) - now_us;
-    pthread_mutex_unlock(&l->lock);
-    *rest_ms = ahead_us > VISITORS_BURST_US ? (ahead_us - VISITORS_BURST_US) / 1000 + 1 : 0;
-    if (*rest_ms)
-        wk_limit_reached(c, WK_LIMIT_VISITORS);
     return fits;
+}
+
+void wk_limit_frame(struct wk_conn *c, size_t bytes)
+{
+    if (c->quota->shed_first)
+        (void)limit_charge(c, WK_LIT(""), bytes);
+}
+
+/* What is stored is read again, by shards and readers that serve everybody. */
+static enum im_refusal limit_check_message(struct wk_conn *c, const struct wk_record *r)
+{
+    const uint32_t id_max = c->quota->id_bytes;
+
+    if (r->channel_id.n > id_max)
+        return IM_REFUSED_VISITOR_CHANNEL_LONG;
+    if (r->client_msg_no.n > id_max || r->topic.n > id_max || r->stream_no.n > id_max)
+        return IM_REFUSED_VISITOR_NAME_LONG;
+    if (r->payload.n > c->quota->payload_bytes)
+        return IM_REFUSED_VISITOR_PAYLOAD_LONG;
+    if (!atomic_load(&c->node->limits.short_shards))
+        return IM_PERMITTED;
+    wk_limit_reached(c, WK_LIMIT_VISITORS);
+    return IM_REFUSED_VISITORS_MEMORY;
+}
+
+enum im_refusal wk_limit_send(struct wk_conn *c, const struct wk_send *s, wkim_slice payload,
+                              enum im_refusal why)
+{
+    const uint64_t rate = c->node->set.send_rate;
+    wkim_channel_id to;
+
+    if (why == IM_PERMITTED && rate && !wk_bucket_take(&c->send_rate, c->last_in_us, rate)) {
+        wk_limit_reached(c, WK_LIMIT_SEND);
+        why = IM_REFUSED_SEND_RATE;
+    }
+    if (!c->quota->shed_first)
+        return why;
+    const struct wk_record r = { .from_uid = c->im.uid,
+                                 .channel_id = s->channel_id,
+                                 .client_msg_no = s->client_msg_no,
+                                 .stream_no = s->stream_no,
+                                 .topic = s->topic,
+                                 .payload = payload };
+    const size_t bytes = im_visitor_bytes(&r);
+    if (why == IM_PERMITTED)
+        why = limit_check_message(c, &r);
+    if (why != IM_PERMITTED) { /* it takes nothing from its receiver's share */
+        wk_limit_frame(c, bytes);
+        return why;
+    }
+    wkim_channel_id_read(&to, s->channel_type, s->channel_id);
+    return limit_charge(c, to.n_uids ? to.uids[0] : to.base, bytes) ? IM_PERMITTED
+                                                                    : IM_REFUSED_VISITORS_RATE;
 }

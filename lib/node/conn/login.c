@@ -34,11 +34,9 @@ static enum im_refusal login_check_connect(struct wk_conn *c, const struct wk_co
         return IM_REFUSED_DEVICE_ID;
     if (name != WKIM_ID_FINE || !wk_name_is_unambiguous(p->uid))
         return IM_REFUSED_UID;
-    if ((p->uid.n > WK_VISITOR_ID_BYTES_MAX || p->device_id.n > WK_VISITOR_ID_BYTES_MAX) &&
-        im_is_visitor(c->node->im, p->uid))
-        return IM_REFUSED_VISITOR_ID_LONG;
-    if (!wk_limit_visitor_has_place(c, p->uid))
-        return IM_REFUSED_VISITORS_PLACES;
+    const enum im_refusal limited = wk_limit_login(c, p);
+    if (limited != IM_PERMITTED)
+        return limited;
     switch (wk_session_key_check(c->session, p)) {
     case WKIM_REASON_SUCCESS: return IM_PERMITTED;
     case WKIM_REASON_CLIENT_KEY_EMPTY: return IM_REFUSED_KEY_EMPTY;
@@ -123,11 +121,11 @@ void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cau
     } else {
         wk_count(&wk_conn_per(c)->count.logins, 1);
         login_count_verdict(c, WKIM_REASON_SUCCESS);
-        c->visitor = im_is_visitor(c->node->im, c->im.uid);
+        c->quota = im_quota_of(c->node->im, c->im.uid);
         wk_conn_count_login(c);
         if (wk_session_accept(c->session, c->shard->wall_ms) == WKIM_OK) {
             c->out_packets++;
-            c->paused = c->visitor && wk_conn_waits(c); /* with what came behind its CONNECT */
+            c->paused = !wk_conn_is_known(c) && wk_conn_waits(c); /* with input behind CONNECT */
             wk_session_pause(c->session, c->paused);
             (void)wk_session_resume(c->session, c->last_in_ms, c->shard->wall_ms);
         }

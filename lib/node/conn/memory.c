@@ -106,7 +106,7 @@ static void memory_close_above(struct wk_node_shard *ns, uint64_t most, bool vis
                                const struct wk_conn *spared)
 {
     const uint64_t max = ns->node->set.client_memory +
-                         (spared->visitor && !visitors_only ? memory_held_by(spared) : 0);
+                         (spared->quota->shed_first && !visitors_only ? memory_held_by(spared) : 0);
     struct wk_list *it, *tmp;
 
     WK_LIST_EACH(it, tmp, &ns->conns)
@@ -114,7 +114,7 @@ static void memory_close_above(struct wk_node_shard *ns, uint64_t most, bool vis
         struct wk_conn *c = WK_CONTAINER(it, struct wk_conn, link);
         if (ns->memory.bytes <= max)
             return;
-        if (c != spared && (c->visitor || !visitors_only) && memory_held_by(c) > most)
+        if (c != spared && (c->quota->shed_first || !visitors_only) && memory_held_by(c) > most)
             ns->memory.close(c);
     }
 }

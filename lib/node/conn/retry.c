@@ -141,8 +141,7 @@ static void retry_resend(struct wk_conn *c, struct wk_unacked *u)
 /* Whether a message that is due has no further try. */
 static bool retry_is_exhausted(struct wk_conn *c, const struct wk_unacked *u)
 {
-    return u->count >= c->node->set.retry_max ||
-           (c->visitor && !wk_limit_resend(c, u->kept->blob->n));
+    return u->count >= c->node->set.retry_max || !wk_limit_resend(c, u->kept->blob->n);
 }
 
 static bool retry_over(const struct wk_conn *c, const struct wk_unacked *u)

@@ -97,8 +97,8 @@ static uint32_t send_bytes_max(const struct wk_conn *c)
                                                                : INFLIGHT_BYTES_MAX;
 }
 
-/* Fewer SENDs are under way: the client is read again if it was paused.  A visitor waits for its
- * turn, since thousands may end their rest in the same round. */
+/* Fewer SENDs are under way: the client is read again if it was paused.  It may have to wait for
+ * its turn, since thousands may end their rest in the same round. */
 static void send_go_on(struct wk_conn *c, bool its_turn)
 {
     if (c->closed)
@@ -218,54 +218,6 @@ static enum im_refusal send_check_sender(const struct wk_conn *c)
     return c->im.send_ban ? IM_REFUSED_SENDER_SEND_BAN : IM_PERMITTED;
 }
 
-/* Anybody can make visitors, so all of them have one budget. */
-bool wk_conn_visitor_pays(struct wk_conn *c, wkim_slice to, size_t bytes)
-{
-    uint64_t rest_ms;
-    const bool fits = wk_limit_visitor(c, to, bytes, &rest_ms);
-
-    if (rest_ms && !c->closed &&
-        wk_timer_arm(&c->shard->timers, &c->rest, c->shard->now_ms + rest_ms) == WKIM_OK) {
-        c->paused = true;
-        wk_session_pause(c->session, true);
-    }
-    return fits;
-}
-
-/* A SEND that is refused anyway takes nothing from its receiver's share. */
-static bool send_visitor_fits(struct wk_conn *c, const struct wk_send *s, wkim_slice payload,
-                              bool refused)
-{
-    const struct wk_record r = { .from_uid = c->im.uid,
-                                 .channel_id = s->channel_id,
-                                 .client_msg_no = s->client_msg_no,
-                                 .stream_no = s->stream_no,
-                                 .topic = s->topic,
-                                 .payload = payload };
-    wkim_channel_id to;
-
-    wkim_channel_id_read(&to, s->channel_type, s->channel_id);
-    const wkim_slice receiver = refused ? WK_LIT("") : to.n_uids ? to.uids[0] : to.base;
-    return wk_conn_visitor_pays(c, receiver, im_visitor_bytes(&r));
-}
-
-/* What is stored is read again, by shards and readers that serve everybody. */
-static enum im_refusal send_check_visitor(struct wk_conn *c, const struct wk_send *s,
-                                          wkim_slice plain)
-{
-    if (s->channel_id.n > WK_VISITOR_ID_BYTES_MAX)
-        return IM_REFUSED_VISITOR_CHANNEL_LONG;
-    if (s->client_msg_no.n > WK_VISITOR_ID_BYTES_MAX || s->topic.n > WK_VISITOR_ID_BYTES_MAX ||
-        s->stream_no.n > WK_VISITOR_ID_BYTES_MAX)
-        return IM_REFUSED_VISITOR_NAME_LONG;
-    if (plain.n > c->node->set.visitor_payload_max)
-        return IM_REFUSED_VISITOR_PAYLOAD_LONG;
-    if (!atomic_load(&c->node->limits.short_shards))
-        return IM_PERMITTED;
-    wk_limit_reached(c, WK_LIMIT_VISITORS);
-    return IM_REFUSED_VISITORS_MEMORY;
-}
-
 static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send *s,
                                         wkim_slice plain)
 {
@@ -276,19 +228,7 @@ static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send 
     if (wkim_channel_name_check(s->channel_id) != WKIM_ID_FINE ||
         !wk_name_is_unambiguous(s->channel_id))
         return IM_REFUSED_CHANNEL_NAME;
-    if (plain.n > c->node->set.payload_max)
-        return IM_REFUSED_PAYLOAD_LONG;
-    if (c->node->set.send_rate && !wk_limit_send(c))
-        return IM_REFUSED_SEND_RATE;
-    return c->visitor ? send_check_visitor(c, s, plain) : IM_PERMITTED;
-}
-
-static enum im_refusal send_check(struct wk_conn *c, const struct wk_send *s, wkim_slice plain)
-{
-    const enum im_refusal why = send_check_rules(c, s, plain);
-    const bool fits = !c->visitor || send_visitor_fits(c, s, plain, why != IM_PERMITTED);
-
-    return fits || why != IM_PERMITTED ? why : IM_REFUSED_VISITORS_RATE;
+    return plain.n > c->node->set.payload_max ? IM_REFUSED_PAYLOAD_LONG : IM_PERMITTED;
 }
 
 /* From now on op waits for its SENDACK.  When too many wait, the client is not read. */
@@ -484,7 +424,7 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
     wk_count(&ns->count.in_type[im_type_index(s->channel_type)], 1);
     wk_count(&ns->count.in_payload, plain.n);
     int64_t id = wk_snowflake_next(&ns->ids, c->shard->wall_ms);
-    enum im_refusal why = send_check(c, s, plain);
+    enum im_refusal why = wk_limit_send(c, s, plain, send_check_rules(c, s, plain));
     struct send_op *op = why == IM_PERMITTED ? send_new(ns) : NULL;
     if (!op) {
         send_refuse(c, s, ack, id, why == IM_PERMITTED ? IM_REFUSED_MEMORY : why);
@@ -515,8 +455,7 @@ void wk_conn_on_send_refused(void *user, const struct wk_send *s, uint64_t ack)
     c->in_msgs++;
     c->in_packets++;
     wk_count(&ns->count.in_type[im_type_index(s->channel_type)], 1);
-    if (c->visitor)
-        (void)send_visitor_fits(c, s, s->payload, true);
+    (void)wk_limit_send(c, s, s->payload, IM_REFUSED_PAYLOAD_KEY);
     send_refuse(c, s, ack, wk_snowflake_next(&ns->ids, c->shard->wall_ms),
                 gate == IM_PERMITTED ? IM_REFUSED_PAYLOAD_KEY : gate);
 }

@@ -16,7 +16,7 @@
 static void socket_read_input(struct wk_conn *c)
 {
     uint8_t *buf = wk_conn_per(c)->read_buf;
-    ssize_t n = read(c->io.fd, buf, wk_conn_is_known(c) ? WK_READ_BYTES : WK_TURN_BYTES);
+    ssize_t n = read(c->io.fd, buf, wk_quota_clamp(WK_READ_BYTES, c->quota->parse_bytes));
 
     if (n > 0)
         wk_conn_input(c, wk_slice(buf, (size_t)n));
@@ -38,7 +38,7 @@ static void socket_ready(struct wk_io *io, int what)
     struct wk_conn *c = WK_CONTAINER(io, struct wk_conn, io);
 
     if (what & WK_IO_WRITE) {
-        if (c->visitor) /* or it is reported in each round until its turn comes */
+        if (!wk_conn_is_known(c)) /* or it is reported in each round until its turn comes */
             (void)wk_io_want(io, io->want & ~WK_IO_WRITE);
         wk_conn_wake(c);
     } else if (wk_conn_is_known(c) || !wk_conn_waits(c)) {
@@ -74,7 +74,7 @@ static size_t socket_portion(struct wk_conn *c, wkim_slice out)
     }
     if (c->pace.pos && out.n <= PACED_BYTES_MAX)
         return 0;
-    c->frame_left = (uint32_t)(c->visitor && !wk_limit_pace(c) ? out.n : wk_frame_extent(out));
+    c->frame_left = (uint32_t)(wk_limit_pace(c) ? wk_frame_extent(out) : out.n);
     return c->frame_left;
 }
 

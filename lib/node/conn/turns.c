@@ -1,202 +1,93 @@
-/* Strangers, those that come and those that send, have LOGINS_US of each round of their shard
- * all together, so that they cannot delay the others.  Strangers for whom a round has no time left
- * wait in a queue, and their bytes wait in their transports.  One step of a stranger may take
- * longer than a round allows; the excess is subtracted from the next rounds.  While users of the
- * shard talk, the share is LOGINS_BESIDE_US: logins leave the thread time to sleep.
- *
- * Visitors have a share and a queue of their own, so that no login waits behind them.
- * Strangers that have sent more than a login needs share that one.
- *
- * A short read can cause a write that costs several times as much, so writing to visitors has a
- * third share and queue.  That queue rests now and then: the system makes a thread that never
- * sleeps wait for others.  Strangers are written to at once: that is their end, and while they
- * waited they would push out logins.  That time is subtracted from their next rounds. */
+/* Drives the fair queues of a shard: one for logins, and one each for reading from and writing to
+ * other connections whose class has a time slice.  A connection that has sent more than a login
+ * needs leaves the first queue, so that no login waits behind it. */
 #include "node/conn/conn.h"
 
-#define LOGINS_US 1000        /* their queue goes on each millisecond, so this is all the time */
-#define LOGINS_BESIDE_US 400  /* while users talk: a message crosses several rounds */
-#define TALK_MS 100           /* so long after their last SEND or delivery */
-#define REFUSAL_WEIGHT 2 /* so that a flood of refusals leaves the thread time to sleep */
-#define VISITORS_US 250
-#define WRITES_US 250
-#define WRITES_PART 4         /* in the long run a quarter of the time */
-#define WRITES_BURST_US 50000 /* before that limit holds: a message for some thousands */
+#define TALK_MS 100 /* users count as chatting so long after their last SEND or delivery */
 #define LOGIN_BYTES 4096
-#define OWED_SHARES_MAX 10 /* the thread may have been stopped meanwhile: that is nobody's fault */
+#define DEBT_SLICES_MAX 10 /* beyond this the thread was probably stopped */
 
-/* ---- reading --------------------------------------------------------------------------------- */
-
-static uint64_t turn_share_us(const struct wk_turns *t, const struct wk_node_shard *ns)
+/* Starts the slice of this round, if it has not begun.  Returns the time. */
+static uint64_t turn_begin(struct wk_turns *t)
 {
-    const bool users_talk = ns->shard->now_ms < ns->talked_ms + TALK_MS;
+    const struct wk_node_shard *ns = t->shard->user;
+    const uint64_t now_us = wk_clock_now_us(ns->node->clock);
+    const bool users_talk = t->shard->now_ms < ns->talked_ms + TALK_MS;
 
-    return users_talk && t->share_us > LOGINS_BESIDE_US ? LOGINS_BESIDE_US : t->share_us;
+    wk_fair_begin(&t->queue, t->shard->now_us, now_us,
+                  users_talk ? t->quota->slice_us : t->quota->quiet_slice_us);
+    return now_us;
 }
 
-static bool turn_has_time(struct wk_turns *t, const struct wk_shard *s)
+static bool turn_arm(struct wk_turns *t)
 {
-    const struct wk_node_shard *ns = s->user;
-    const uint64_t now = wk_clock_now_us(ns->node->clock), share = turn_share_us(t, ns);
+    return t->timer.pos ||
+           wk_timer_arm(&t->shard->timers, &t->timer, t->shard->now_ms + 1) == WKIM_OK;
+}
 
-    if (t->round_us != s->now_us) {
-        const uint64_t paid = t->owed_us < share ? t->owed_us : share;
-        const uint64_t most = (share - paid) * 7 / 8; /* or all and nothing would alternate */
-        const uint64_t refusals = t->refusals_us < most ? t->refusals_us : most;
-        t->round_us = s->now_us;
-        t->until_us = now + share - paid - refusals;
-        t->owed_us -= paid;
-        t->refusals_us -= refusals;
-    }
-    if (now < t->until_us)
+static bool turn_waits(struct wk_conn *c, enum wk_turn_kind kind, struct wk_list *link)
+{
+    struct wk_turns *t = &wk_conn_per(c)->turns[kind];
+
+    if (!wk_list_empty(link))
         return true;
-    t->owed_us += now - t->until_us;
-    t->until_us = now;
-    if (t->owed_us > OWED_SHARES_MAX * share)
-        t->owed_us = OWED_SHARES_MAX * share;
-    return false;
+    if (wk_conn_is_known(c) || wk_fair_admits(&t->queue, turn_begin(t)) || !turn_arm(t))
+        return false;
+    wk_list_push(&t->queue.waiting, link);
+    return true;
 }
 
 bool wk_conn_waits(struct wk_conn *c)
 {
-    struct wk_turns *t = &wk_conn_per(c)->turns[c->visitor || c->in_bytes >= LOGIN_BYTES];
-    struct wk_shard *s = c->shard;
+    const bool logs_in = !c->counted && c->in_bytes < LOGIN_BYTES;
 
-    if (!wk_list_empty(&c->turn))
-        return true;
-    if (wk_conn_is_known(c) || (wk_list_empty(&t->waiting) && turn_has_time(t, s)))
-        return false;
-    if (!t->timer.pos && wk_timer_arm(&s->timers, &t->timer, s->now_ms + 1) != WKIM_OK)
-        return false;
-    wk_list_push(&t->waiting, &c->turn);
-    return true;
+    return turn_waits(c, logs_in ? WK_TURN_LOGIN : WK_TURN_READ, &c->turn);
 }
 
+/* A refused login is answered at once: while it waited it would push out other logins. */
+bool wk_conn_waits_to_write(struct wk_conn *c)
+{
+    return c->counted && turn_waits(c, WK_TURN_WRITE, &c->write_turn);
+}
+
+static void turn_read(struct wk_list *waiting)
+{
+    struct wk_conn *c = WK_CONTAINER(wk_list_pop(waiting), struct wk_conn, turn);
+
+    if (!c->session)
+        wk_conn_begin(c);
+    else if (c->paused)
+        wk_conn_resume(c);
+    else
+        c->tr->read(c);
+}
+
+static void turn_write(struct wk_list *waiting)
+{
+    wk_conn_write(WK_CONTAINER(waiting->next, struct wk_conn, write_turn));
+}
+
+/* Without memory for the timer, everybody is served now. */
 static void turn_on_timer(struct wk_timer *timer)
 {
     struct wk_turns *t = WK_CONTAINER(timer, struct wk_turns, timer);
-    struct wk_shard *s = t->shard;
 
-    while (!wk_list_empty(&t->waiting) && turn_has_time(t, s)) {
-        struct wk_conn *c = WK_CONTAINER(wk_list_pop(&t->waiting), struct wk_conn, turn);
-        if (!c->session)
-            wk_conn_begin(c);
-        else if (c->paused)
-            wk_conn_resume(c);
-        else
-            c->tr->read(c);
-    }
-    if (!wk_list_empty(&t->waiting) && wk_timer_arm(&s->timers, timer, s->now_ms + 1) != WKIM_OK)
-        while (!wk_list_empty(&t->waiting))
-            wk_conn_destroy(WK_CONTAINER(t->waiting.next, struct wk_conn, turn));
-}
-
-/* ---- writing to visitors --------------------------------------------------------------------- */
-
-static bool turn_write_must_rest(const struct wk_write_turns *t)
-{
-    return t->paid_at_us > t->shard->now_us + WRITES_BURST_US * WRITES_PART;
-}
-
-static bool turn_write_has_time(struct wk_write_turns *t)
-{
-    if (t->round != t->shard->rounds) {
-        t->round = t->shard->rounds;
-        t->spent_us = 0;
-    }
-    return t->spent_us < WRITES_US && (!turn_write_must_rest(t) || t->no_timer);
-}
-
-/* Writes to users lie between the others, so each one is timed by itself.  What is longer than a
- * whole share was not the write: the thread was stopped. */
-static uint64_t turn_write_timed_us(struct wk_conn *c)
-{
-    const struct wk_clock *clock = c->node->clock;
-    const uint64_t began = wk_clock_now_us(clock);
-
-    wk_conn_write(c);
-    const uint64_t took = wk_clock_now_us(clock) - began;
-    return took < WRITES_US ? took : WRITES_US;
-}
-
-static void turn_write_to_visitor(struct wk_write_turns *t, struct wk_conn *c)
-{
-    const uint64_t took = turn_write_timed_us(c);
-
-    t->spent_us += took;
-    if (t->paid_at_us < t->shard->now_us)
-        t->paid_at_us = t->shard->now_us;
-    t->paid_at_us += took * WRITES_PART;
-}
-
-static void turn_write_go_on(struct wk_write_turns *t)
-{
-    struct wk_shard *s = t->shard;
-    const bool rests = turn_write_must_rest(t);
-
-    t->no_timer = rests && wk_timer_arm(&s->timers, &t->rest, s->now_ms + 1) != WKIM_OK;
-    if (!rests || t->no_timer)
-        wk_shard_defer(s, WK_STAGE_FLUSH, &t->flush);
-}
-
-static void turn_write_to_stranger(struct wk_turns *logins, struct wk_conn *c)
-{
-    const uint64_t most = OWED_SHARES_MAX * turn_share_us(logins, wk_conn_per(c));
-
-    logins->refusals_us += REFUSAL_WEIGHT * turn_write_timed_us(c);
-    if (logins->refusals_us > most)
-        logins->refusals_us = most;
-}
-
-bool wk_conn_write_in_turn(struct wk_conn *c)
-{
-    struct wk_write_turns *t = &wk_conn_per(c)->writes;
-    const bool first = wk_list_empty(&t->waiting);
-
-    if (!c->visitor) {
-        turn_write_to_stranger(&wk_conn_per(c)->turns[0], c);
-        return true;
-    }
-    if (first && turn_write_has_time(t)) {
-        turn_write_to_visitor(t, c);
-        return true;
-    }
-    if (wk_list_empty(&c->write_turn))
-        wk_list_push(&t->waiting, &c->write_turn);
-    if (first)
-        turn_write_go_on(t);
-    return false;
-}
-
-static void turn_write_on_flush(struct wk_shard *s, struct wk_deferred *h)
-{
-    struct wk_write_turns *t = WK_CONTAINER(h, struct wk_write_turns, flush);
-    (void)s;
-
-    while (!wk_list_empty(&t->waiting) && turn_write_has_time(t))
-        turn_write_to_visitor(t, WK_CONTAINER(t->waiting.next, struct wk_conn, write_turn));
-    if (!wk_list_empty(&t->waiting))
-        turn_write_go_on(t);
-}
-
-static void turn_write_on_rest(struct wk_timer *timer)
-{
-    struct wk_write_turns *t = WK_CONTAINER(timer, struct wk_write_turns, rest);
-
-    wk_shard_defer(t->shard, WK_STAGE_FLUSH, &t->flush);
-}
-
-static void turn_init(struct wk_turns *t, struct wk_shard *s, uint64_t share_us)
-{
-    *t = (struct wk_turns){ .shard = s, .share_us = share_us, .timer.fire = turn_on_timer };
-    wk_list_init(&t->waiting);
+    while (!wk_list_empty(&t->queue.waiting) &&
+           (wk_fair_has_time(&t->queue, turn_begin(t)) || !turn_arm(t)))
+        t->serve_first(&t->queue.waiting);
 }
 
 void wk_turns_init(struct wk_node_shard *ns, struct wk_shard *s)
 {
-    turn_init(&ns->turns[0], s, LOGINS_US);
-    turn_init(&ns->turns[1], s, VISITORS_US);
-    ns->writes = (struct wk_write_turns){ .shard = s,
-                                          .flush.run = turn_write_on_flush,
-                                          .rest.fire = turn_write_on_rest };
-    wk_list_init(&ns->writes.waiting);
+    for (int kind = 0; kind < WK_TURN_KINDS; kind++) {
+        struct wk_turns *t = &ns->turns[kind];
+        const bool writes = kind == WK_TURN_WRITE;
+
+        t->shard = s;
+        t->quota = &wk_quotas[kind == WK_TURN_LOGIN ? WK_CLASS_UNAUTHENTICATED : WK_CLASS_VISITOR];
+        t->serve_first = writes ? turn_write : turn_read;
+        t->timer.fire = turn_on_timer;
+        /* Writes to users lie between those of the queue, so its overruns are not its own. */
+        wk_fair_init(&t->queue, writes ? 0 : DEBT_SLICES_MAX * t->quota->quiet_slice_us);
+    }
 }

@@ -583,7 +583,7 @@ static void a_visitor_gets_an_old_answer_only_while_the_source_fails(void **stat
     assert_string_equal(get("g"), "?");
     refuse(500);
     w.now += NEGATIVE;
-    w.shared.visitors_due_us = (w.now + 3000) * 1000;
+    w.shared.visitors.full_at_us = (w.now + 3000) * 1000;
     assert_string_equal(get("g"), "$");
     w.now += 1000;
     assert_string_equal(get("g"), "x");

@@ -1,8 +1,8 @@
-#include "http/waiting.h"
+#include "quota/pool.h"
 
-void wk_waiting_init(struct wk_waiting *w)
+void wk_pool_init(struct wk_pool *w)
 {
-    *w = (struct wk_waiting){0};
+    *w = (struct wk_pool){0};
     for (size_t i = 0; i < WK_WAIT_GROUPS; i++) {
         TAILQ_INIT(&w->groups[i].light);
         TAILQ_INIT(&w->groups[i].heavy);
@@ -10,18 +10,18 @@ void wk_waiting_init(struct wk_waiting *w)
     }
 }
 
-static struct wk_wait_list *waiting_list_of(struct wk_waiting *w, const struct wk_wait *x)
+static struct wk_wait_list *pool_list_of(struct wk_pool *w, const struct wk_wait *x)
 {
     struct wk_wait_group *g = &w->groups[x->group];
 
     return x->what == WK_WAIT_IDLE ? &g->idle : x->bytes ? &g->heavy : &g->light;
 }
 
-static void waiting_leave(struct wk_waiting *w, struct wk_wait *x)
+static void pool_leave(struct wk_pool *w, struct wk_wait *x)
 {
     if (x->what == WK_WAIT_NOBODY)
         return;
-    TAILQ_REMOVE(waiting_list_of(w, x), x, link);
+    TAILQ_REMOVE(pool_list_of(w, x), x, link);
     if (x->what == WK_WAIT_IDLE) {
         w->n_idle--;
         w->groups[x->group].n_idle--;
@@ -32,11 +32,11 @@ static void waiting_leave(struct wk_waiting *w, struct wk_wait *x)
     w->groups[x->group].bytes -= x->bytes;
 }
 
-static void waiting_enter(struct wk_waiting *w, struct wk_wait *x)
+static void pool_enter(struct wk_pool *w, struct wk_wait *x)
 {
     if (x->what == WK_WAIT_NOBODY)
         return;
-    TAILQ_INSERT_TAIL(waiting_list_of(w, x), x, link);
+    TAILQ_INSERT_TAIL(pool_list_of(w, x), x, link);
     if (x->what == WK_WAIT_IDLE) {
         w->n_idle++;
         w->groups[x->group].n_idle++;
@@ -47,18 +47,18 @@ static void waiting_enter(struct wk_waiting *w, struct wk_wait *x)
     w->groups[x->group].bytes += x->bytes;
 }
 
-void wk_waiting_set(struct wk_waiting *w, struct wk_wait *x, enum wk_wait_for what, uint32_t now_s)
+void wk_pool_set(struct wk_pool *w, struct wk_wait *x, enum wk_wait_for what, uint32_t now_s)
 {
     if (x->what == what)
         return;
-    waiting_leave(w, x);
+    pool_leave(w, x);
     x->what = (uint8_t)what;
     x->since_s = now_s;
     x->moved = 0;
-    waiting_enter(w, x);
+    pool_enter(w, x);
 }
 
-void wk_waiting_hold(struct wk_waiting *w, struct wk_wait *x, size_t bytes)
+void wk_pool_hold(struct wk_pool *w, struct wk_wait *x, size_t bytes)
 {
     w->bytes += bytes - x->bytes;
     if (x->what != WK_WAIT_CLIENT) {
@@ -68,13 +68,13 @@ void wk_waiting_hold(struct wk_waiting *w, struct wk_wait *x, size_t bytes)
         w->groups[x->group].bytes += bytes - x->bytes;
         x->bytes = bytes;
     } else if (x->bytes != bytes) {
-        waiting_leave(w, x);
+        pool_leave(w, x);
         x->bytes = bytes;
-        waiting_enter(w, x);
+        pool_enter(w, x);
     }
 }
 
-struct wk_wait *wk_waiting_heaviest(struct wk_waiting *w)
+struct wk_wait *wk_pool_heaviest(struct wk_pool *w)
 {
     struct wk_wait_group *most = &w->groups[0];
 
@@ -85,7 +85,7 @@ struct wk_wait *wk_waiting_heaviest(struct wk_waiting *w)
     return TAILQ_FIRST(&most->heavy);
 }
 
-struct wk_wait *wk_waiting_stranger(struct wk_waiting *w)
+struct wk_wait *wk_pool_oldest(struct wk_pool *w)
 {
     struct wk_wait_group *most = &w->groups[0];
 
@@ -98,7 +98,7 @@ struct wk_wait *wk_waiting_stranger(struct wk_waiting *w)
     return !light || (heavy && heavy->since_s <= light->since_s) ? heavy : light;
 }
 
-struct wk_wait *wk_waiting_idlest(struct wk_waiting *w)
+struct wk_wait *wk_pool_idlest(struct wk_pool *w)
 {
     struct wk_wait_group *most = &w->groups[0];
 
@@ -109,8 +109,8 @@ struct wk_wait *wk_waiting_idlest(struct wk_waiting *w)
     return TAILQ_FIRST(&most->idle);
 }
 
-static void waiting_sweep_list(struct wk_wait_list *list, uint32_t now_s, uint32_t limit_s,
-                               void (*late)(struct wk_wait *x, void *arg), void *arg)
+static void pool_sweep_list(struct wk_wait_list *list, uint32_t now_s, uint32_t limit_s,
+                            void (*late)(struct wk_wait *x, void *arg), void *arg)
 {
     struct wk_wait *next;
 
@@ -123,12 +123,12 @@ static void waiting_sweep_list(struct wk_wait_list *list, uint32_t now_s, uint32
     }
 }
 
-void wk_waiting_sweep(struct wk_waiting *w, uint32_t now_s, uint32_t idle_s, uint32_t wait_s,
-                      void (*late)(struct wk_wait *x, void *arg), void *arg)
+void wk_pool_sweep(struct wk_pool *w, uint32_t now_s, uint32_t idle_s, uint32_t wait_s,
+                   void (*late)(struct wk_wait *x, void *arg), void *arg)
 {
     for (size_t i = 0; i < WK_WAIT_GROUPS; i++) {
-        waiting_sweep_list(&w->groups[i].idle, now_s, idle_s, late, arg);
-        waiting_sweep_list(&w->groups[i].light, now_s, wait_s, late, arg);
-        waiting_sweep_list(&w->groups[i].heavy, now_s, wait_s, late, arg);
+        pool_sweep_list(&w->groups[i].idle, now_s, idle_s, late, arg);
+        pool_sweep_list(&w->groups[i].light, now_s, wait_s, late, arg);
+        pool_sweep_list(&w->groups[i].heavy, now_s, wait_s, late, arg);
     }
 }

@@ -1,0 +1,51 @@
+#include "quota/quota.h"
+#include <string.h>
+
+#define RECIPIENT_BYTES_MIN 65536
+
+const struct wk_quota wk_quotas[WK_CLASSES] = {
+    [WK_CLASS_UNAUTHENTICATED] = { .slice_us = 400,
+                                   .quiet_slice_us = 1000,
+                                   .connection_share = 8,
+                                   .parse_bytes = 2048,
+                                   .transfer_bytes = 4096,
+                                   .input_bytes = 4096,
+                                   .pong_bytes = 2048 },
+    [WK_CLASS_VISITOR] = { .shed_first = true,
+                           .slice_us = 250,
+                           .quiet_slice_us = 250,
+                           .connection_share = 4,
+                           .slot_connections = 16384,
+                           .uid_connections = 8,
+                           .fanout_share = 32,
+                           .webhook_row_share = 8,
+                           .webhook_memory_share = 4,
+                           .source_cache_share = 4,
+                           .paced_frames_per_s = 1000,
+                           .parse_bytes = 2048,
+                           .transfer_bytes = 4096,
+                           .input_bytes = 128 << 10,
+                           .pong_bytes = 2048,
+                           .linger_ms = 5000,
+                           .id_bytes = 255,
+                           .scan_bytes = 2 << 20,
+                           .event_bytes = 1 << 20 },
+    [WK_CLASS_USER] = { .input_bytes = (1024 + 64) << 10, .pong_bytes = 64 << 10 },
+    [WK_CLASS_BACKEND] = { 0 },
+};
+
+void wk_quota_configure(struct wk_quota table[WK_CLASSES], const wkim_config *cfg)
+{
+    struct wk_quota *q = &table[WK_CLASS_VISITOR];
+
+    memcpy(table, wk_quotas, sizeof(wk_quotas));
+    q->payload_bytes = (uint32_t)wkim_config_int(cfg, "customerService.visitorsMaxPayload");
+    q->sends_per_s = (uint64_t)wkim_config_int(cfg, "customerService.visitorsSendPerSecond");
+    q->copies_per_s = q->sends_per_s * 1024;
+    q->rows_per_s = q->sends_per_s * 16;
+    q->bytes_per_s = (uint64_t)wkim_config_int(cfg, "customerService.visitorsBytesPerSecond");
+    q->copy_bytes_per_s = q->source_bytes_per_s = q->bytes_per_s * 16;
+    q->recipient_bytes_per_s = q->bytes_per_s / 8;
+    if (q->bytes_per_s && q->recipient_bytes_per_s < RECIPIENT_BYTES_MIN)
+        q->recipient_bytes_per_s = RECIPIENT_BYTES_MIN;
+}

@@ -1,0 +1,59 @@
+/* The limits of each class of connections and calls. */
+#ifndef WK_QUOTA_QUOTA_H
+#define WK_QUOTA_QUOTA_H
+#include <stdbool.h>
+#include <stdint.h>
+#include <wkim/config.h>
+
+enum wk_class {
+    WK_CLASS_UNAUTHENTICATED,
+    WK_CLASS_VISITOR, /* logged in without the token that users need */
+    WK_CLASS_USER,
+    WK_CLASS_BACKEND, /* HTTP and C API calls, in whoever's name */
+    WK_CLASSES
+};
+
+/* One row of the table. 0 means no limit, and a share of n is 1/n of the resource. */
+struct wk_quota {
+    bool shed_first; /* pays for all it sends, and is refused and evicted before other classes */
+
+    /* The whole class */
+    uint32_t slice_us, quiet_slice_us; /* of a thread's round; the latter while no user chats */
+    uint32_t connection_share, slot_connections, uid_connections;
+    uint32_t fanout_share, webhook_row_share, webhook_memory_share, source_cache_share;
+    uint64_t sends_per_s, bytes_per_s, recipient_bytes_per_s, source_bytes_per_s; /* per node */
+    uint64_t copies_per_s, copy_bytes_per_s, rows_per_s, paced_frames_per_s;      /* per shard */
+
+    /* One connection */
+    uint32_t parse_bytes;    /* that a shard handles at a time */
+    uint32_t transfer_bytes; /* that a WebSocket or TLS thread reads or writes at a time */
+    uint32_t input_bytes;    /* waiting for the shard */
+    uint32_t pong_bytes;     /* of waiting output, above which WebSocket pings get no answer */
+    uint32_t linger_ms;      /* for handling its input after the transport has closed */
+
+    /* Its messages */
+    uint32_t id_bytes, payload_bytes;
+    uint32_t scan_bytes;  /* that a search by message id passes over, in each direction */
+    uint32_t event_bytes; /* of their events in one response */
+};
+
+/* The fixed limits. Those that depend on the configuration are 0 here. */
+extern const struct wk_quota wk_quotas[WK_CLASSES];
+/* Fills a node's table with the fixed and the configured limits. */
+void wk_quota_configure(struct wk_quota table[WK_CLASSES], const wkim_config *cfg);
+
+static inline bool wk_quota_exceeds(uint64_t amount, uint64_t limit)
+{
+    return limit && amount > limit;
+}
+
+static inline uint64_t wk_quota_clamp(uint64_t amount, uint64_t limit)
+{
+    return wk_quota_exceeds(amount, limit) ? limit : amount;
+}
+
+static inline uint64_t wk_quota_share(uint64_t total, uint32_t share)
+{
+    return share ? total / share : total;
+}
+#endif

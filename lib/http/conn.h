@@ -2,7 +2,7 @@
  *
  * It reads the head of a request, asks request.c whether the request is allowed, and only then
  * reads its body.  Connections that wait for their client are bounded in memory, number and time
- * (waiting.h). When a bound is reached, the address that holds most loses its oldest connection.
+ * (quota/pool.h). When a bound is reached, the address that holds most loses its oldest connection.
  * Everything runs on the thread of its listener. */
 #ifndef WK_HTTP_CONN_H
 #define WK_HTTP_CONN_H

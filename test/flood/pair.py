@@ -104,13 +104,22 @@ class Pair:
                 began = time.monotonic()
                 self.clients[0].say(self.names[1])
                 one = self.clients[1].wait("RECV")
+                if one["messageSeq"] != self.clients[0].seq:
+                    raise ValueError("message %d came instead of %d" % (one["messageSeq"], self.clients[0].seq))
                 self.delays.append((began, time.monotonic() - began))
                 self.clients[1].acknowledge(one)
                 while select.select([self.clients[0].line.sock], [], [], 0)[0]:
                     self.clients[0].line.read()          # SENDACKs
                 time.sleep(PAUSE_S)
-        except (OSError, EOFError) as e:
+        except (OSError, EOFError, ValueError) as e:
             self.failed = "%s: %r" % (self.name, e)
+
+    def still_chats(self):
+        """Waits for the message under way, and tells whether it arrived."""
+        count, deadline = len(self.delays), time.monotonic() + PATIENCE_S
+        while len(self.delays) == count and self.thread.is_alive() and time.monotonic() < deadline:
+            time.sleep(PAUSE_S)
+        return len(self.delays) > count and not self.failed
 
     def since(self, moment):
         """Seconds of the messages that were begun after a moment; one under way counts with its age."""

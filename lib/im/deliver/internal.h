@@ -17,14 +17,14 @@ struct im_parcel {
     bool quiet;                 /* nothing is pushed: it only looks who is away */
     bool is_event;
     struct wk_event event;
-    uint64_t skip_conn;         /* the sender's connection and device get no copy */
-    wkim_slice skip_device;     /* empty: none */
-    uint64_t stored_us;         /* of the round in which the message was stored; 0: elsewhere */
-    struct wk_blob *also;       /* counted; holds uids that are not in blob */
-    uint32_t from;              /* with other nodes: slot of the channel, */
-    uint64_t id;                /* and the message there, 0: it is sent once */
-    bool is_pushed;             /* it came by IM_PUSH, and only these get it; held by `also`: */
-    wkim_slice slots, conns;    /* repeated u32 slot, u64 login_no; repeated u32 slot, u64 conn */
+    uint64_t skip_conn;      /* the sender's connection and device get no copy */
+    wkim_slice skip_device;  /* empty: none */
+    uint64_t stored_us;      /* of the round in which the message was stored; 0: elsewhere */
+    struct wk_blob *also;    /* counted; holds uids that are not in blob */
+    uint32_t from;           /* with other nodes: slot of the channel, */
+    uint64_t id;             /* and the message there, 0: it is sent once */
+    bool is_pushed;          /* it came by IM_PUSH, and only these get it; held by `also`: */
+    wkim_slice slots, conns; /* repeated u32 slot, u64 login_no; repeated u32 slot, u64 conn */
 };
 struct im_parcel *im_parcel_new(struct wk_blob *blob); /* refers to it; NULL: oom */
 struct im_parcel *im_parcel_ref(struct im_parcel *p);
@@ -48,15 +48,15 @@ struct im_report {
     _Atomic uint32_t left;
     struct im *im;
     struct wk_shard *home;
-    struct im_parcel *parcel;   /* counted */
+    struct im_parcel *parcel;         /* counted */
     void (*end)(struct im_report *r); /* @shard home; takes the report */
-    bool wanted;                /* it ends like this also when nobody is away */
-    bool asks;                  /* somebody wants to know who is away */
-    uint32_t slot;              /* of the row */
-    struct im_offline_row row;  /* offline.c */
-    struct im_delivery *delivery; /* delivery.c; NULL without other nodes */
-    struct wk_call *call;       /* an IM_PUSH that is answered at the end */
-    struct wk_buf away[];       /* by shard: repeated str */
+    bool wanted;                      /* it ends like this also when nobody is away */
+    bool asks;                        /* somebody wants to know who is away */
+    uint32_t slot;                    /* of the row */
+    struct im_offline_row row;        /* offline.c */
+    struct im_delivery *delivery;     /* delivery.c; NULL without other nodes */
+    struct wk_call *call;             /* an IM_PUSH that is answered at the end */
+    struct wk_buf away[];             /* by shard: repeated str */
 };
 struct im_report *im_report_new(struct im *im, struct wk_shard *home, struct im_parcel *p,
                                 void (*end)(struct im_report *r)); /* NULL on oom */
@@ -84,24 +84,24 @@ void im_offline_unreached(const struct im *im, const struct im_parcel *p, const 
 /* delivery.c: with other nodes, a parcel that came by IM_DELIVER.  Shared by the shards; each
  * writes only of its own slots. */
 enum im_slot_part {
-    IM_SLOT_OTHERS,  /* another node leads it */
-    IM_SLOT_OURS,    /* its clients get the parcel */
-    IM_SLOT_HAD,     /* the same, but those of this node have it already */
-    IM_SLOT_REFUSED  /* this node does not lead it, or no more */
+    IM_SLOT_OTHERS, /* another node leads it */
+    IM_SLOT_OURS,   /* its clients get the parcel */
+    IM_SLOT_HAD,    /* the same, but those of this node have it already */
+    IM_SLOT_REFUSED /* this node does not lead it, or no more */
 };
 struct im_delivery {
     struct wk_post post;
     _Atomic uint32_t refs;
     _Atomic uint32_t unsettled; /* walks that are not settled */
     struct im *im;
-    struct wk_shard *home;      /* where the call came */
-    struct wk_call *call;       /* NULL: it is answered */
-    struct wk_blob *in;         /* its request; holds slots_asked */
-    wkim_slice slots_asked;     /* repeated u32 slot, u64 route */
-    uint32_t slot;              /* of the call */
-    uint16_t node;              /* which asks */
-    uint64_t row, number;       /* of the call in its line */
-    uint8_t part[];             /* by slot: enum im_slot_part */
+    struct wk_shard *home;  /* where the call came */
+    struct wk_call *call;   /* NULL: it is answered */
+    struct wk_blob *in;     /* its request; holds slots_asked */
+    wkim_slice slots_asked; /* repeated u32 slot, u64 route */
+    uint32_t slot;          /* of the call */
+    uint16_t node;          /* which asks */
+    uint64_t row, number;   /* of the call in its line */
+    uint8_t part[];         /* by slot: enum im_slot_part */
 };
 struct im_delivery *im_delivery_ref(struct im_delivery *d); /* NULL allowed, as below */
 void im_delivery_unref(struct im_delivery *d);
@@ -119,27 +119,27 @@ struct im_out {
     uint16_t node;
     struct wk_buf conns; /* repeated u32 slot, u64 conn */
 };
-struct im_walk {                /* on one shard */
+struct im_walk { /* on one shard */
     struct wk_post post;
-    struct wk_list link;        /* walk_queue.all */
+    struct wk_list link; /* walk_queue.all */
     struct im *im;
-    struct im_parcel *parcel;   /* counted */
-    struct im_report *report;   /* NULL: nobody asks */
-    bool over;                  /* it expired before its turn came */
-    bool lent;                  /* the memory is its maker's */
-    uint32_t pushed;            /* connections that got it */
+    struct im_parcel *parcel; /* counted */
+    struct im_report *report; /* NULL: nobody asks */
+    bool over;                /* it expired before its turn came */
+    bool lent;                /* the memory is its maker's */
+    uint32_t pushed;          /* connections that got it */
     /* With other nodes (post.c). */
     struct im_delivery *delivery; /* counted; NULL: alone */
-    struct wk_list posted;      /* im_posts.open or settling */
-    struct im_out *outs;        /* what is for clients of other nodes */
+    struct wk_list posted;        /* im_posts.open or settling */
+    struct im_out *outs;          /* what is for clients of other nodes */
     uint32_t n_outs;
     bool walked;
     /* While its report is deferred (away.c). */
-    bool logins_unknown;        /* some node had not listed its clients when the walk began */
-    struct wk_buf unsure;       /* repeated str: receivers who are looked up again */
+    bool logins_unknown;  /* some node had not listed its clients when the walk began */
+    struct wk_buf unsure; /* repeated str: receivers who are looked up again */
     uint64_t ended_ms, ended_wall_ms;
-    uint64_t last_push;         /* number of the last push that may carry it */
-    bool takes[];               /* of a pushed parcel, by slot: its clients get it */
+    uint64_t last_push; /* number of the last push that may carry it */
+    bool takes[];       /* of a pushed parcel, by slot: its clients get it */
 };
 /* Whether so many copies of so many bytes take too long to be made at once. */
 bool im_walk_is_heavy(uint64_t receivers, size_t bytes);

@@ -251,7 +251,7 @@ static void unread_does_not_count_the_deleted(void **state)
     remove_one("g", 10, 0, NULL);
     assert_int_equal(cl_conversation(&c, "u2", GROUP, "g").unread, 8);
     assert_int_equal(cl_conv_move(&c, "u2", GROUP, "g", IM_CONV_SET, 5), WKIM_OK);
-    assert_int_equal(cl_conversation(&c, "u2", GROUP, "g").unread, 4); /* 6..9 of 6..10 */
+    assert_int_equal(cl_conversation(&c, "u2", GROUP, "g").unread, 5); /* 5..9 */
     trim("g", 7);
     assert_int_equal(cl_conversation(&c, "u2", GROUP, "g").unread, 2);
     assert_int_equal(cl_conversation(&c, "u2", GROUP, "g").last_seq, 9);

@@ -23,7 +23,6 @@ MODEL = os.environ.get("MODEL", "default")
 MODEL_KEY = os.environ.get("MODEL_KEY", "none")
 UID = "assistant"
 PERSON = 1
-STREAM = 2  # the setting bit of a message whose text follows as events
 REMEMBERED = 10000
 
 workers = ThreadPoolExecutor(8)
@@ -64,7 +63,7 @@ def answer(uid: str, question_id: str, question: str) -> None:
         call("/message/event", event_id=uuid.uuid4().hex, event_type=name, payload=payload)
 
     try:
-        call("/message/send", setting=STREAM, payload=base64.b64encode(b'{"type":1,"content":""}').decode())
+        call("/message/send", is_stream=1, payload=base64.b64encode(b'{"type":1,"content":""}').decode())
         try:
             for piece in complete(question):
                 event("stream.delta", kind="text", delta=piece)

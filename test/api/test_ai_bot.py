@@ -1,4 +1,5 @@
 """examples/ai-bot against a real server and a mock of the chat completions endpoint."""
+import base64
 import http.server
 import json
 import os
@@ -61,6 +62,9 @@ class Bot(srv.Running, unittest.TestCase):
         self.assertEqual([self.event() for _ in range(3)],
                          [("stream.delta", "世界 🙂"), ("stream.close", None), ("stream.finish", None)])
         self.assertEqual(self.model.asked, [("/v1/chat/completions", "Bearer key", True, "hi")])
+        _, page = self.server.post("/channel/messagesync",
+                                   {"login_uid": "anna", "channel_id": "assistant", "channel_type": 1, "limit": 10})
+        self.assertEqual(base64.b64decode(page["messages"][-1]["stream_data"]).decode(), "Hello, 世界 🙂")
 
     def test_a_failing_model_ends_the_stream_with_an_error(self):
         self.ask("fail")

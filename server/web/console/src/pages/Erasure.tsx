@@ -45,10 +45,10 @@ export function EraseUser({ uid }: { uid: string }): ReactNode {
   );
 }
 
-function Scrubbing(): ReactNode {
+function Scrubbing({ erasedMs }: { erasedMs: number }): ReactNode {
   const query = useApi<PerNode<Scrub>>('storage/scrub', ALL_NODES, { every: LIVE_MS });
   const states = {
-    idle: t('Not started', '未开始'),
+    idle: t('Needed', '需要清理'),
     running: t('Running', '进行中'),
     done: t('Finished', '已完成'),
     failed: t('Failed', '失败'),
@@ -80,7 +80,10 @@ function Scrubbing(): ReactNode {
               rowKey={(n) => n.node_id}
               columns={[
                 { title: t('Node', '节点'), value: (n) => n.node_id, cell: (n) => <NodeLink id={n.node_id} /> },
-                { title: t('Last scrub', '最近一次清理'), value: (n) => states[n.state] },
+                {
+                  title: t('Scrub', '清理'),
+                  value: (n) => states[n.started_ms < erasedMs ? 'idle' : n.state],
+                },
                 { title: t('Start', '开始时间'), value: (n) => date(n.started_ms) },
                 { title: t('End', '结束时间'), value: (n) => date(n.finished_ms) },
                 { title: t('Error', '错误'), value: (n) => n.error, wrap: true },
@@ -127,7 +130,7 @@ export function ErasureStatus({ uid }: { uid: string }): ReactNode {
           ]}
         />
       </Card>
-      {done && can('node:r') && <Scrubbing />}
+      {done && can('node:r') && <Scrubbing erasedMs={data.finished_ms} />}
     </>
   );
 }

@@ -120,8 +120,8 @@ function UserActions({ user: { uid, banned } }: { user: User }): ReactNode {
         grant="user:w"
         target={uid}
         effect={t(
-          'Closes the user’s connections on all nodes and revokes their stored tokens. To keep the user from logging in again, ban them.',
-          '关闭该用户在所有节点上的连接，并吊销已存储的令牌。如需禁止再次登录，请封禁该用户。',
+          'Closes the user’s connections on all nodes and revokes their registered tokens and existing JWTs. To keep the user from logging in again, ban them.',
+          '关闭该用户在所有节点上的连接，并吊销已注册的令牌和现有 JWT。如需禁止再次登录，请封禁该用户。',
         )}
         run={() => post('user/kick', { uid })}
       />

@@ -29,8 +29,8 @@ export function Users(): ReactNode {
     <Page
       title={t('Users', '用户')}
       hint={t(
-        'Users who have been given a token. The search box opens any other uid.',
-        '已设置令牌的用户。其他 UID 可通过顶部搜索框打开。',
+        'Users with a registered token. The search box opens any other uid, such as one that signs in by JWT.',
+        '已注册令牌的用户。其他 UID（如通过 JWT 登录的用户）可通过顶部搜索框打开。',
       )}
     >
       <Card>

@@ -195,7 +195,7 @@ webhook:
   #deadMaxBytes: 256MB            # size of webhook-dead; beyond: the oldest requests are dropped
                                   # (see GET /manager/v1/webhooks/dead)
   #offlineUidBatchSize: 0         # receivers per msg.offline; 0: all in one request
-  #before_send:                   # moderation before delivery, see docs/backend.md
+  #before_send:                   # moderation before delivery, see docs/moderation.md
   #  enabled: false
   #  http_addr: http://127.0.0.1:8090/moderate
   #  timeout: 500ms

@@ -155,6 +155,10 @@ struct im_options {
         uint64_t scan_ms;
         struct wk_keep keep;
     } retention;
+    struct im_feed_options {
+        bool on;
+        uint64_t max_age_ms, max_bytes; /* per slot */
+    } feed;
     struct wk_readers *background; /* for jobs that may take long; NULL: those of the cluster */
     /* A message was stored (false: nobody listens; a new leader may repeat the last ones) / a
      * user's connections changed.  @shard of the slot; may be NULL. */

@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "im/recent.h"
 #include "im/answer.h"
+#include "im/changes.h"
 #include "im/im.h"
 #include "im/had.h"
 #include "im/members.h"
@@ -48,6 +49,9 @@ enum im_table {
     IM_TABLE_PLUGIN = 95, /* by uid and plugin_no: time of the binding (plugin.c) */
     IM_TABLE_LEFT = 94,   /* by uid: conversations that went away (conversation/left.c) */
     IM_TABLE_MSGNO = 100, /* by channel and block: fingerprints of client_msg_nos (msgno.c) */
+    IM_TABLE_FEED = 120,  /* by position: the change feed (changes.c) */
+    IM_TABLE_FEED_STATE = 121, /* its head, checkpoints and consumers; the content epoch */
+    IM_TABLE_FEED_CURSOR = 122, /* by consumer: its acknowledged cursor (feed/) */
     IM_TABLE_RECORD = 101, /* by partition and key: the application's records (records/) */
     IM_TABLE_RECORD_VERSION = 102, /* one row: the highest version of a record so far */
     IM_TABLE_SECRETS = 103,        /* one row: what the nodes share (records/secrets.c) */
@@ -207,6 +211,9 @@ struct im_slot {
     struct im_noted *noted;    /* connections of earlier leaders; NULL: none (user/noted.h) */
     bool status_scan;          /* connections of an earlier leader are still to be told of */
     struct im_events *events;
+    struct im_changes changes;
+    struct wk_timer feed_timer; /* armed while we lead, unless the feed is off (feed/upkeep.c) */
+    uint64_t feed_retry_ms;     /* until then, its last command counts as under way */
     struct im_keep {
         struct wk_list link;    /* im_shard.keeper, while we lead */
         uint64_t epoch;         /* differs from that of the slot's next state */
@@ -377,6 +384,7 @@ enum im_round_kind {
     IM_ROUND_LEFT = 1,
     IM_ROUND_REVOKED,
     IM_ROUND_DEVICE,
+    IM_ROUND_FEED,
     IM_ROUND_PRESENT,
     IM_ROUND_ERASURE,
     IM_ROUND_EFFECTS,

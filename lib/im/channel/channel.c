@@ -225,6 +225,7 @@ void im_channel_save(struct im_slot *is, struct wk_txn *txn, struct im_channel *
     struct wk_channel_key key = im_channel_key(ch);
 
     wk_channel_put(txn, wk_slot_id(is->slot), &key, &ch->row);
+    IM_CHANGED(is, txn, .kind = IM_CHANGE_CHANNEL, .channel = key);
     ch->row_stored = true;
 }
 

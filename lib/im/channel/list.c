@@ -95,6 +95,8 @@ static int list_add_all(struct lists *l, struct im_members **m)
                                      .updated_ms = l->change->now_ms,
                                      .join_seq = l->channel->last_seq + 1 };
         wk_member_put(l->txn, wk_slot_id(l->is->slot), &l->change->key, l->change->list, uid, &row);
+        IM_CHANGED(l->is, l->txn, .kind = IM_CHANGE_MEMBER, .channel = l->change->key,
+                   .list = l->change->list, .uid = uid);
         /* Owners of a list may allow themselves; that makes no conversation. */
         if (!allow || !wk_slice_eq(uid, l->change->key.id))
             wk_buf_str(&l->added, uid);
@@ -108,6 +110,8 @@ static int list_remove_one(struct lists *l, struct im_members **m, wkim_slice ui
 
     if (rc > 0) {
         wk_member_delete(l->txn, wk_slot_id(l->is->slot), &l->change->key, l->change->list, uid);
+        IM_CHANGED(l->is, l->txn, .kind = IM_CHANGE_MEMBER, .channel = l->change->key,
+                   .list = l->change->list, .uid = uid);
         wk_buf_str(&l->removed, uid);
     }
     return rc < 0 ? rc : WKIM_OK;

@@ -35,6 +35,7 @@ static int purge_clear_lists(struct im_slot *is, struct wk_txn *txn, struct im_c
         ch->lists[l] = none;
     }
     ch->row.n_subscribers = ch->row.n_allow = ch->row.n_deny = 0;
+    IM_CHANGED(is, txn, .kind = IM_CHANGE_MEMBERS_CLEARED, .channel = key);
     return rc;
 }
 

@@ -166,6 +166,7 @@ static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_chan
     if (seq < ch->row.retained_from || seq > ch->last_seq || seq == 0)
         return WKIM_OK;
     wk_message_delete(txn, wk_slot_id(is->slot), &key, seq);
+    IM_CHANGED(is, txn, .kind = IM_CHANGE_MESSAGE, .channel = key, .seq = seq);
     retention_hole(is, txn, &key, seq, true);
     if (seq > ch->row.holed_to)
         ch->row.holed_to = seq;

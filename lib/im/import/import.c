@@ -110,6 +110,7 @@ static int import_member(struct import *i)
         return rc;
     const struct wk_channel_key key = im_channel_key(ch);
     wk_member_put(i->txn, wk_slot_id(i->is->slot), &key, list, uid, &row);
+    IM_CHANGED(i->is, i->txn, .kind = IM_CHANGE_MEMBER, .channel = key, .list = list, .uid = uid);
     if (rc == 0) /* it was there: its times are new */
         return WKIM_OK;
     im_list_count(&ch->row, list, ch->lists[list]->n);

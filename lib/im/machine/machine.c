@@ -247,6 +247,8 @@ static void machine_batch_end(void *user, struct wk_slot *slot, struct wk_txn *t
 {
     (void)user;
     im_sent_write(im_slot_of(slot), txn);
+    if (im_slot_of(slot)->changes.dirty)
+        im_changes_save(im_slot_of(slot), txn);
 }
 
 static void machine_forget_round(struct im_slot *is)
@@ -276,6 +278,7 @@ static void machine_undo(void *user, struct wk_slot *slot)
 
     machine_forget_round(is);
     im_kept_undo(is);
+    is->changes = (struct im_changes){ 0 };
     im_channel_drop_all(is);
 }
 

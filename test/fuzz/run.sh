@@ -24,16 +24,19 @@ all: $(TARGETS)
 $(O)/obj/%.o: %.cc
 	@mkdir -p $(@D)
 	@$(CLANG) -std=c++17 $(filter-out -std=gnu11,$(FLAGS)) -fno-rtti -fno-exceptions -fno-sanitize=function -c -o $@ $<
-$(O)/gen/wkhook.pb-c.c $(O)/gen/wkhook.pb-c.h &: lib/outbound/wkhook.proto
+PROTOS := $(wildcard lib/*/*.proto)
+GEN := $(patsubst %.proto,gen/%.pb-c,$(notdir $(PROTOS)))
+vpath %.proto $(dir $(PROTOS))
+$(O)/gen/%.pb-c.c $(O)/gen/%.pb-c.h: %.proto
 	@mkdir -p $(@D)
-	@protoc-c --proto_path=lib/outbound --c_out=$(O)/gen $<
-$(O)/obj/gen/wkhook.pb-c.o: $(O)/gen/wkhook.pb-c.c
+	@protoc-c --proto_path=$(<D) --c_out=$(O)/gen $<
+$(O)/obj/gen/%.o: $(O)/gen/%.c
 	@mkdir -p $(@D)
 	@$(CLANG) $(FLAGS) -fsanitize=fuzzer-no-link -c -o $@ $<
-$(O)/obj/%.o: %.c | $(O)/gen/wkhook.pb-c.h
+$(O)/obj/%.o: %.c | $(GEN:%=$(O)/%.h)
 	@mkdir -p $(@D)
 	@$(CLANG) $(FLAGS) -fsanitize=fuzzer-no-link -c -o $@ $<
-$(O)/all.a: $(SRC:%.c=$(O)/obj/%.o) $(O)/obj/lib/store/rocks_heal.o $(O)/obj/gen/wkhook.pb-c.o
+$(O)/all.a: $(SRC:%.c=$(O)/obj/%.o) $(O)/obj/lib/store/rocks_heal.o $(GEN:%=$(O)/obj/%.o)
 	@rm -f $@; ar qcs $@ $^
 $(TARGETS): $(O)/%: $(O)/obj/test/fuzz/%.o $(O)/all.a
 	@$(CLANG) -o $@ $< $(O)/all.a $(SAN) -fsanitize=fuzzer -pthread \

@@ -32,6 +32,9 @@ typedef struct wkim_message {
     wkim_slice payload;
     wkim_slice events; /* JSON members event_meta, event_sync_hint, stream_data, end ... without
                           braces, when events came for it; messagesync and conversation sync only */
+    uint64_t version;    /* rises with each edit and with a recall (update.h); 0: unchanged */
+    uint64_t updated_ms; /* Unix time of that change */
+    wkim_slice revoker;  /* who recalled the message; empty: nobody */
 } wkim_message;
 WKIM_API const wkim_message *wkim_reply_message(const wkim_reply *r, size_t i);
 

@@ -79,7 +79,10 @@ wkim_message wk_reply_message_of(const struct wk_record *rec)
                            .from_uid = rec->from_uid,
                            .client_msg_no = rec->client_msg_no,
                            .topic = rec->topic,
-                           .payload = rec->payload };
+                           .payload = rec->payload,
+                           .version = rec->version,
+                           .updated_ms = rec->updated_ms,
+                           .revoker = rec->revoker };
 }
 
 static int reply_add_message(struct wkim_reply *r, wkim_slice bytes)

@@ -3,11 +3,11 @@
 #include "base/limits.h"
 #include "proto/codec.h"
 
-enum { RECORD_FORMAT = 1, RECORD_FIXED_BYTES = 36 };
+enum { RECORD_FORMAT = 1, RECORD_FORMAT_EDITED = 2, RECORD_FIXED_BYTES = 36 };
 
 void wk_record_encode(struct wk_buf *out, const struct wk_record *r)
 {
-    wk_buf_u8(out, RECORD_FORMAT);
+    wk_buf_u8(out, r->version ? RECORD_FORMAT_EDITED : RECORD_FORMAT);
     wk_buf_u8(out, r->flags);
     wk_buf_u8(out, r->setting);
     wk_buf_u8(out, r->channel_type);
@@ -21,13 +21,20 @@ void wk_record_encode(struct wk_buf *out, const struct wk_record *r)
     wk_buf_str16(out, r->client_msg_no);
     wk_buf_str16(out, r->topic);
     wk_buf_str16(out, r->stream_no);
+    if (r->version) {
+        wk_buf_u64(out, r->version);
+        wk_buf_u64(out, r->updated_ms);
+        wk_buf_str16(out, r->revoker);
+        wk_buf_str16(out, r->original_digest);
+    }
     wk_buf_bytes(out, r->payload.p, r->payload.n);
 }
 
 size_t wk_record_size(const struct wk_record *r)
 {
     return RECORD_FIXED_BYTES + 5 * 2 + r->channel_id.n + r->from_uid.n + r->client_msg_no.n +
-           r->topic.n + r->stream_no.n + r->payload.n;
+           r->topic.n + r->stream_no.n + r->payload.n +
+           (r->version ? 2 * 8 + 2 * 2 + r->revoker.n + r->original_digest.n : 0);
 }
 
 int wk_record_decode(struct wk_record *out, wkim_slice in)
@@ -36,7 +43,7 @@ int wk_record_decode(struct wk_record *out, wkim_slice in)
     const uint8_t format = wk_cursor_u8(&c);
     if (c.bad)
         return WKIM_EPROTO;
-    if (format != RECORD_FORMAT)
+    if (format != RECORD_FORMAT && format != RECORD_FORMAT_EDITED)
         return WKIM_EVERSION;
     out->flags = wk_cursor_u8(&c);
     out->setting = wk_cursor_u8(&c);
@@ -51,6 +58,15 @@ int wk_record_decode(struct wk_record *out, wkim_slice in)
     out->client_msg_no = wk_cursor_str16(&c);
     out->topic = wk_cursor_str16(&c);
     out->stream_no = wk_cursor_str16(&c);
+    out->version = out->updated_ms = 0;
+    out->revoker = out->original_digest = wk_slice(NULL, 0);
+    if (format == RECORD_FORMAT_EDITED) {
+        out->version = wk_cursor_u64(&c);
+        out->updated_ms = wk_cursor_u64(&c);
+        out->revoker = wk_cursor_str16(&c);
+        out->original_digest = wk_cursor_str16(&c);
+        c.bad |= out->version == 0;
+    }
     out->payload = wk_cursor_rest(&c);
     return c.bad ? WKIM_EPROTO : WKIM_OK;
 }

@@ -5,6 +5,8 @@
  * u64 message_seq | u64 timestamp_ms | u32 expire_s | u32 client_seq |
  * str16 channel_id (as stored) | str16 from_uid | str16 client_msg_no | str16 topic |
  * str16 stream_no | payload (rest).
+ * Format 2, of edited and recalled messages only, has before the payload: u64 version |
+ * u64 updated_ms | str16 revoker | str16 original_digest.
  * message_seq and timestamp are patched at fixed offsets when the slot numbers the message. */
 #ifndef WK_PROTO_RECORD_H
 #define WK_PROTO_RECORD_H
@@ -18,6 +20,9 @@ struct wk_record {
     uint32_t expire_s;
     uint32_t client_seq; /* of the SEND, 0 otherwise */
     wkim_slice channel_id, from_uid, client_msg_no, topic, stream_no, payload;
+    uint64_t version, updated_ms; /* version 0: unchanged since it was sent */
+    wkim_slice revoker;           /* empty: not recalled */
+    wkim_slice original_digest;   /* of the payload as sent, to recognize a repeated SEND */
 };
 #define WK_RECORD_SEQ_OFFSET 12
 #define WK_RECORD_TIMESTAMP_OFFSET 20

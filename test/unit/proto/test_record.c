@@ -109,7 +109,7 @@ static void another_format_is_a_newer_version(void **state)
 {
     (void)state;
     struct wk_record back;
-    assert_int_equal(wk_record_decode(&back, WK_LIT("\x02")), WKIM_EVERSION);
+    assert_int_equal(wk_record_decode(&back, WK_LIT("\x03")), WKIM_EVERSION);
     assert_int_equal(wk_record_decode(&back, WK_LIT("\x00zzzz")), WKIM_EVERSION);
 }
 

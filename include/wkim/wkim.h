@@ -24,6 +24,7 @@
 #include <wkim/conversation.h>
 #include <wkim/directory.h>
 #include <wkim/search.h>
+#include <wkim/update.h>
 #include <wkim/backup.h>
 #include <wkim/command.h>
 #include <wkim/event.h>

@@ -23,12 +23,13 @@ enum form {
 #define MESSAGES (K(MESSAGE) | K(ORPHAN))
 #define EVENT_ROWS (K(EVENT_STATE) | K(EVENT_DELTA))
 #define USER_ROWS (K(COMMANDS_HANDED) | K(CONVERSATIONS_LEFT))
+#define RESPONSES (K(REACTION) | K(RECEIPT))
 #define IN_CHANNEL \
     (K(CHANNEL) | K(MEMBER) | K(LOG) | MESSAGES | K(CONVERSATION) | K(CHANNEL_STATE) | \
-     K(DELETED) | K(SENT) | EVENT_ROWS)
+     K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES)
 #define OF_SOMEBODY \
     (K(USER) | K(DEVICE) | K(MEMBER) | K(CONVERSATION) | K(SYSTEM_UID) | K(PLUGIN_USER) | \
-     K(SENT) | USER_ROWS | K(REVOCATION))
+     K(SENT) | USER_ROWS | K(REVOCATION) | RESPONSES)
 #define TIMED (K(USER) | K(DEVICE) | K(CHANNEL) | K(MEMBER) | K(CONVERSATION) | K(PLUGIN_USER))
 
 static const struct field {
@@ -56,7 +57,7 @@ static const struct field {
     FIELD("send_ban", K(CHANNEL), BOOL, send_ban),
     FIELD("allow_stranger", K(CHANNEL), BOOL, allow_stranger),
     FIELD("last_seq", K(LOG), U64, last_seq),
-    FIELD("seq", MESSAGES | K(DELETED) | K(SENT), U64, seq),
+    FIELD("seq", MESSAGES | K(DELETED) | K(SENT) | RESPONSES, U64, seq),
     FIELD("message_id", MESSAGES, ID, message_id),
     FIELD("from_uid", MESSAGES, TEXT, from_uid),
     FIELD("term", MESSAGES, U64, term),
@@ -80,6 +81,11 @@ static const struct field {
     FIELD("version", K(RECORD), U64, version),
     FIELD("value", EVENT_ROWS | USER_ROWS | K(RECORD), BASE64, value),
     FIELD("revoked_ms", K(REVOCATION), U64, updated_ms),
+    FIELD("emoji", K(REACTION), TEXT, emoji),
+    OPTIONAL(version, MESSAGES, U64),
+    OPTIONAL(updated_ms, MESSAGES | RESPONSES, U64),
+    OPTIONAL(revoker, MESSAGES, TEXT),
+    OPTIONAL(original_digest, MESSAGES, BASE64),
     OPTIONAL(all_devices, K(REVOCATION), BOOL),
     OPTIONAL(expires_ms, K(DEVICE), U64),
     OPTIONAL(implicit, K(CHANNEL), BOOL),
@@ -108,7 +114,7 @@ static const char *const names[WK_ITEM_KINDS] = {
     "user",         "device",     "channel", "member",      "log",  "message", "orphan",
     "conversation", "system_uid", "plugin",  "plugin_user", "event", "channel_state",
     "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left",
-    "record", "revocation"
+    "record", "revocation", "reaction", "receipt"
 };
 /* By enum wk_list_kind. */
 static const char *const lists[] = { "", "subscriber", "allow", "deny", "source" };

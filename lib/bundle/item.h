@@ -28,6 +28,8 @@ enum wk_item_kind {
     WK_ITEM_CONVERSATIONS_LEFT,
     WK_ITEM_RECORD,        /* of the application: partition, key, value, version */
     WK_ITEM_REVOCATION,    /* of JWTs: uid, device_flag or all_devices, updated_ms */
+    WK_ITEM_REACTION,      /* channel, seq, uid, emoji, updated_ms; after its message */
+    WK_ITEM_RECEIPT,       /* channel, seq, uid, updated_ms; after its member */
     WK_ITEM_KINDS
 };
 
@@ -58,7 +60,7 @@ struct wk_item {
     wkim_slice channel_id; /* as stored */
     wkim_slice uid, from_uid, token, client_msg_no, topic, payload, plugin_no, stream_no;
     wkim_slice key, value; /* of a stored row; key: what follows the channel */
-    wkim_slice partition;
+    wkim_slice partition, emoji, revoker, original_digest;
     uint64_t version;
     wkim_slice document;   /* JSON: an event as a whole, the configuration of a plugin */
 };

@@ -55,6 +55,12 @@ enum im_table {
     IM_TABLE_RECORD = 101, /* by partition and key: the application's records (records/) */
     IM_TABLE_RECORD_VERSION = 102, /* one row: the highest version of a record so far */
     IM_TABLE_SECRETS = 103,        /* one row: what the nodes share (records/secrets.c) */
+    IM_TABLE_UPDATE = 111,         /* this and the next five: update/README */
+    IM_TABLE_REACTION = 112,
+    IM_TABLE_RECEIPT = 113,
+    IM_TABLE_REVISION = 114,
+    IM_TABLE_REVISION_INDEX = 115,
+    IM_TABLE_HINT = 116,
     IM_TABLE_REVOKED = 110,        /* by flag and uid: time of the last sign-out (revoke.c) */
     IM_TABLE_ERASURE = 106,        /* by uid: the last erasure and its progress (erasure/) */
     IM_TABLE_ERASURE_QUEUE = 107,  /* by start time and uid: those that are running */
@@ -208,6 +214,7 @@ struct im_slot {
     struct wk_timer outbox_retry; /* looks at the outbox again */
     struct wk_list statuses;   /* rows of connections under way or owed (status.c) */
     struct wk_timer status_retry;
+    struct im_hints *hints;    /* update/hint.c; may be NULL */
     struct im_noted *noted;    /* connections of earlier leaders; NULL: none (user/noted.h) */
     bool status_scan;          /* connections of an earlier leader are still to be told of */
     struct im_events *events;
@@ -383,6 +390,7 @@ int im_pending_find(struct im *im, enum im_pending what, uint32_t slot, uint64_t
 enum im_round_kind {
     IM_ROUND_LEFT = 1,
     IM_ROUND_REVOKED,
+    IM_ROUND_REVISION,
     IM_ROUND_DEVICE,
     IM_ROUND_FEED,
     IM_ROUND_PRESENT,

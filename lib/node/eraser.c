@@ -92,7 +92,7 @@ static int eraser_delete(struct wk_eraser *e, uint32_t slot, struct wk_cursor *c
 
         wk_buf_bytes(&in, request.p, request.n);
         wk_task_send(&e->task, op, slot, &in);
-        e->state.messages += e->state.stage == IM_ERASURE_MESSAGES;
+        e->state.messages += op == IM_DROP;
         e->state.memberships += e->state.stage == IM_ERASURE_MEMBERS;
         if (e->task.pending == CALLS_AT_ONCE)
             rc = wk_task_wait(&e->task, NULL);

@@ -15,6 +15,8 @@ enum wk_reply_answer {
     WK_ANSWER_BACKUP,
     WK_ANSWER_LOG,
     WK_ANSWER_NEWEST,
+    WK_ANSWER_EDITED,
+    WK_ANSWER_UPDATES,
     WK_ANSWER_DELETED,
     WK_ANSWER_HISTORY,
     WK_ANSWER_CHANNEL_INFO,
@@ -52,6 +54,8 @@ struct wkim_reply {
         wkim_backup backup;
         wkim_log_line log;
         wkim_newest newest;
+        wkim_edited edited;
+        wkim_updates updates;
         wkim_deleted deleted;
         wkim_history history;
         wkim_channel_info channel_info;

@@ -8,6 +8,7 @@
 #include "im/im.h"
 #include "im/import/import.h"
 #include "im/records/records.h"
+#include "im/update/update.h"
 
 #define WINDOW 10240 /* of numbers in which a repeat is looked for (im/channel/msgno.c) */
 
@@ -500,6 +501,26 @@ static void op_over(struct commands *c, struct wk_buf *out)
     }
 }
 
+/* Mostly aims at the oldest messages of one channel, so that changes and deletions meet. */
+static void op_update(struct commands *c, struct wk_buf *out)
+{
+    if (c->named.id.p || one_of(c, 3))
+        put_key(c, out);
+    else
+        im_channel_key_encode(out, WKIM_CHANNEL_GROUP, WK_LIT("g0"));
+    const struct wk_row_channel row = known_row(c, out);
+    put_uid(c, out);
+    wk_buf_u64(out, one_of(c, 20));
+    wk_buf_u64(out, one_of(c, 8) ? 0 : row.retained_from + roll(8));
+    wk_buf_u64(out, c->now_ms);
+    wk_buf_u64(out, roll(2));
+    wk_buf_u64(out, roll(2));
+    wk_buf_u64(out, roll(100000));
+    wk_buf_u8(out, (uint8_t)(one_of(c, 3) ? roll(256) : IM_UPDATE_ON));
+    put_word(c, out, "name", 3);
+    put_word(c, out, "edited", 2);
+}
+
 static void op_holder(struct commands *c, struct wk_buf *out)
 {
     wk_buf_u16(out, (uint16_t)roll(4));
@@ -581,10 +602,12 @@ static void op_import(struct commands *c, struct wk_buf *out)
     struct im_send_head h;
 
     for (uint64_t n = roll(4); n; n--) {
-        const uint8_t what = (uint8_t)(roll(3) ? 1 + roll(6) : roll(IM_IMPORT_RECORD + 2));
+        const uint8_t what = (uint8_t)(roll(3) ? 1 + roll(6) : roll(IM_IMPORT_EDITED + 2));
         wk_buf_clear(&row);
         if (what == IM_IMPORT_RECORD) {
             op_record(c, &row);
+        } else if (what >= IM_IMPORT_REACTION) {
+            op_update(c, &row);
         } else if (what != IM_IMPORT_MESSAGE) {
             import_row(c, what, &row);
         } else {
@@ -635,6 +658,12 @@ static const struct {
             { IM_EVENT_PUT, 3, 1, op_event_put },
             { IM_EVENT_CHUNKS, 3, 1, op_event_chunks },
             { IM_EVENTS_PURGE, 2, 1, op_events_purge },
+            { IM_EDIT, 4, 1, op_update },
+            { IM_REVOKE, 1, 1, op_update },
+            { IM_REACT, 5, 1, op_update },
+            { IM_READ_MARK, 3, 1, op_update },
+            { IM_UPDATE_FORGET, 2, 1, op_update },
+            { IM_HINTS_DONE, 1, 1, op_done },
             { IM_LIMITS_SET, 1, 1, op_limits },
             { IM_TRIM, 2, 10, op_trim },
             { IM_ERASE, 3, 20, op_erase },

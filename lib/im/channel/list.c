@@ -1,6 +1,7 @@
 /* Subscribers, allow and deny lists, and what their changes mean for conversations. */
 #include "im/channel/channel.h"
 #include <wkim/channel.h>
+#include "im/channel/revision.h"
 #include "im/outbox.h"
 
 /* *n: how many uids. */
@@ -113,6 +114,8 @@ static int list_remove_one(struct lists *l, struct im_members **m, wkim_slice ui
         IM_CHANGED(l->is, l->txn, .kind = IM_CHANGE_MEMBER, .channel = l->change->key,
                    .list = l->change->list, .uid = uid);
         wk_buf_str(&l->removed, uid);
+        if (l->change->list == WK_LIST_SUBSCRIBER || l->change->list == WK_LIST_SOURCE)
+            rc = im_revision_forget_receipts(l->is, l->txn, &l->change->key, uid);
     }
     return rc < 0 ? rc : WKIM_OK;
 }

@@ -2,6 +2,7 @@
 #include "im/erasure/erasure.h"
 #include <wkim/channel.h>
 #include "im/history/history.h"
+#include "im/update/update.h"
 #include "store/cursor.h"
 
 /* A step ends with the batch of the cursor (256 KiB) in which it reaches one of these. */
@@ -42,6 +43,34 @@ static int find_member(struct finding *f, const struct wk_table_row *row)
     return WKIM_OK;
 }
 
+static int find_update(struct finding *f, const struct wk_table_row *row)
+{
+    struct im_update u;
+    const int rc = im_update_of_row(&u, f->rows.table, row->key, row->value);
+
+    if (rc != WKIM_OK || !wk_slice_eq(u.uid, f->uid))
+        return rc;
+    if (f->rows.table == IM_TABLE_RECEIPT)
+        u.seq = 0;
+    im_update_encode(&f->request, &u);
+    find_emit(f, IM_UPDATE_FORGET);
+    return WKIM_OK;
+}
+
+/* Somebody else's message may name the user as its revoker. */
+static int find_revoker(struct finding *f, const struct wk_record *r)
+{
+    const struct im_update u = { .key = { r->channel_type, r->channel_id },
+                                 .uid = f->uid,
+                                 .seq = r->message_seq };
+
+    if (wk_slice_eq(r->revoker, f->uid)) {
+        im_update_encode(&f->request, &u);
+        find_emit(f, IM_UPDATE_FORGET);
+    }
+    return WKIM_OK;
+}
+
 static int find_message(struct finding *f, const struct wk_table_row *row)
 {
     struct wk_cursor c = wk_cursor(row->key);
@@ -52,7 +81,7 @@ static int find_message(struct finding *f, const struct wk_table_row *row)
     if (wk_record_decode(&r, row->value) != WKIM_OK)
         return WKIM_ECORRUPT;
     if (!wk_slice_eq(r.from_uid, f->uid))
-        return WKIM_OK;
+        return find_revoker(f, &r);
     (void)wk_cursor_bytes(&c, WK_KEY_MESSAGE_PREFIX_BYTES - WK_KEY_HEAD_BYTES);
     key.type = wk_cursor_u8(&c);
     key.id = wk_cursor_str16(&c);
@@ -118,6 +147,8 @@ static const struct {
     [IM_ERASURE_MEMBERS] = { WK_TABLE_MEMBER, find_member },
     [IM_ERASURE_MESSAGES] = { WK_TABLE_MESSAGE, find_message },
     [IM_ERASURE_SENT] = { WK_TABLE_SENT, find_sent },
+    [IM_ERASURE_REACTIONS] = { IM_TABLE_REACTION, find_update },
+    [IM_ERASURE_RECEIPTS] = { IM_TABLE_RECEIPT, find_update },
     [IM_ERASURE_CONVERSATIONS] = { WK_TABLE_CONVERSATION, find_conversation },
     [IM_ERASURE_DEVICES] = { WK_TABLE_DEVICE, find_device },
 };

@@ -1,6 +1,7 @@
 /* What goes with a deleted channel: its lists, conversations, messages, events and commands. */
 #include "im/history/history.h"
 #include "im/channel/channel.h"
+#include "im/channel/revision.h"
 #include "im/event/event.h"
 #include "im/outbox.h"
 
@@ -80,6 +81,8 @@ static int purge_all(struct im_slot *is, struct wk_txn *txn, const struct im_com
     wk_buf_fini(&uids);
     if (rc == WKIM_OK)
         rc = purge_clear_lists(is, txn, ch);
+    if (rc == WKIM_OK)
+        rc = im_revision_forget_receipts(is, txn, &key, WK_LIT(""));
     if (rc != WKIM_OK)
         return rc;
     ch->source_serial = 0;

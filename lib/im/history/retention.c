@@ -13,6 +13,7 @@
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
+#include "im/channel/revision.h"
 #include "im/event/event.h"
 #include "store/txn.h"
 
@@ -155,7 +156,8 @@ int im_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comma
     if (r->erased_to + 1 == r->retained_from)
         retention_channel_row(txn, slot, IM_TABLE_ERASE, &key, false);
     im_channel_save(is, txn, ch);
-    return retention_purge_events(is, txn, &key, &c);
+    rc = im_revision_forget_messages(is, txn, &key, from, to);
+    return rc == WKIM_OK ? retention_purge_events(is, txn, &key, &c) : rc;
 }
 
 static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
@@ -174,6 +176,8 @@ static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_chan
         retention_less_bytes(&ch->row, bytes);
     ch->row.last_seq_floor = ch->last_seq;
     int rc = im_msgno_forget(is, txn, ch, seq);
+    if (rc == WKIM_OK)
+        rc = im_revision_forget_messages(is, txn, &key, seq, seq);
     if (rc == WKIM_OK && event_no.n)
         rc = im_events_purge(is, txn, &key, event_no);
     return rc;

@@ -8,6 +8,7 @@
 #include "im/event/event.h"
 #include "im/message/message.h"
 #include "im/records/records.h"
+#include "im/update/update.h"
 #include "im/user/user.h"
 
 struct import {
@@ -253,6 +254,16 @@ static int import_record(struct import *i)
     return im_record_write_apply(i->is, i->txn, &cmd);
 }
 
+static int import_update(struct import *i)
+{
+    const struct im_command cmd = { .op = i->what == IM_IMPORT_REACTION  ? IM_REACT
+                                          : i->what == IM_IMPORT_RECEIPT ? IM_READ_MARK
+                                                                         : IM_IMPORT,
+                                    .in = wk_cursor_rest(&i->row) };
+
+    return im_update_apply(i->is, i->txn, &cmd);
+}
+
 /* What follows a row that makes no sense is left out, too. */
 int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
@@ -275,6 +286,9 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_LEFT] = import_left,
         [IM_IMPORT_RECORD] = import_record,
         [IM_IMPORT_REVOCATION] = import_revocation,
+        [IM_IMPORT_REACTION] = import_update,
+        [IM_IMPORT_RECEIPT] = import_update,
+        [IM_IMPORT_EDITED] = import_update,
     };
     struct wk_cursor c = wk_cursor(cmd->in);
     int rc = WKIM_OK;

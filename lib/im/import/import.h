@@ -26,7 +26,10 @@ enum im_import {
     IM_IMPORT_HANDED = 15,   /* request of IM_CMD_HANDED */
     IM_IMPORT_LEFT = 16,     /* str uid, its row of IM_TABLE_LEFT */
     IM_IMPORT_RECORD = 17,   /* request of IM_RECORD_PUT; needs feature level 2 */
-    IM_IMPORT_REVOCATION = 18 /* request of IM_DEVICE_REVOKE; needs feature level 2 */
+    IM_IMPORT_REVOCATION = 18, /* request of IM_DEVICE_REVOKE; needs feature level 2 */
+    IM_IMPORT_REACTION = 19,   /* these three: struct im_update; need feature level 2 */
+    IM_IMPORT_RECEIPT = 20,
+    IM_IMPORT_EDITED = 21
 };
 int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 #endif

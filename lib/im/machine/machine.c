@@ -18,6 +18,7 @@
 #include "im/owner/owner.h"
 #include "im/records/records.h"
 #include "im/search/search.h"
+#include "im/update/update.h"
 #include "im/user/user.h"
 
 static int machine_slot_open(void *user, struct wk_slot *slot)
@@ -73,6 +74,7 @@ static void machine_slot_unlead(void *user, struct wk_slot *slot)
     im_events_drop_all(is);
     im_source_close(is);
     im_outbox_drop_all(is);
+    im_hints_close(is);
     if (is->im->alone)
         return; /* whoever is online stays */
     if (wk_slot_id(slot) == 0)
@@ -96,6 +98,7 @@ static void machine_slot_close(void *user, struct wk_slot *slot)
     im_anchors_close(is);
     im_source_close(is);
     im_outbox_drop_all(is);
+    im_hints_close(is);
     im_kept_drop_all(is);
     im_channel_drop_all(is);
     im_status_drop_all(is);
@@ -120,6 +123,7 @@ static void machine_slot_lead(void *user, struct wk_slot *slot)
     im_outbox_recover(is);
     if (im_pending_wanted(im, IM_PENDING_ONLINESTATUS))
         im_status_recover(is); /* before anybody can log in */
+    im_hints_lead(is);
     im_window_lead(is);
     im_kept_lead(is);
     im_keep_lead(is);

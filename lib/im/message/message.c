@@ -1,5 +1,6 @@
 /* A SEND on its way: permission, number, row, answer. */
 #include "im/message/message.h"
+#include "crypto/crypto.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
@@ -64,14 +65,42 @@ static const struct im_fresh *message_find_fresh(const struct known *k, uint64_t
     return NULL;
 }
 
+void im_payload_digest(uint8_t out[IM_PAYLOAD_DIGEST_BYTES], wkim_slice payload)
+{
+    const uint32_t length = htobe32((uint32_t)payload.n);
+
+    memcpy(out, &length, sizeof(length));
+    wk_hmac_sha256(out + sizeof(length), WK_LIT("payload"), &payload, 1);
+}
+
+static bool message_was_sent_with(const struct wk_record *old, wkim_slice payload)
+{
+    uint8_t digest[IM_PAYLOAD_DIGEST_BYTES];
+
+    if (!old->version)
+        return wk_slice_eq(old->payload, payload);
+    im_payload_digest(digest, payload);
+    return wk_slice_eq(old->original_digest, wk_slice(digest, sizeof(digest)));
+}
+
+/* The search must end at the same message whether or not the store shows an edit yet. */
+static size_t message_size_as_sent(struct wk_record edited)
+{
+    struct wk_cursor digest = wk_cursor(edited.original_digest);
+
+    edited.version = 0;
+    edited.payload.n = wk_cursor_u32(&digest);
+    return wk_record_size(&edited);
+}
+
 static bool message_is_same(struct known *k, wkim_slice record)
 {
     struct wk_record old;
+    const bool valid = wk_record_decode(&old, record) == WKIM_OK;
 
-    k->compared += record.n;
-    if (wk_record_decode(&old, record) != WKIM_OK ||
-        !wk_slice_eq(old.client_msg_no, k->r->client_msg_no) ||
-        !wk_slice_eq(old.from_uid, k->r->from_uid) || !wk_slice_eq(old.payload, k->r->payload))
+    k->compared += valid && old.version ? message_size_as_sent(old) : record.n;
+    if (!valid || !wk_slice_eq(old.client_msg_no, k->r->client_msg_no) ||
+        !wk_slice_eq(old.from_uid, k->r->from_uid) || !message_was_sent_with(&old, k->r->payload))
         return false;
     k->message_id = old.message_id;
     return true;

@@ -9,8 +9,13 @@ bool im_send_applied(struct im_slot *is, const struct im_command *cmd);
 /* The message as it is, behind the last one of the channel, with all that is kept for it. */
 int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
                    const struct wk_record *r, wkim_slice bytes);
+/* What an edited record keeps of its first payload: u32 length and HMAC-SHA-256. */
+#define IM_PAYLOAD_DIGEST_BYTES 36
+void im_payload_digest(uint8_t out[IM_PAYLOAD_DIGEST_BYTES], wkim_slice payload);
 void im_fresh_clear(struct im_slot *is);
 void im_sent_write(struct im_slot *is, struct wk_txn *txn);
+/* permission.c: by the stored flags and lists; the data source is not asked */
+bool im_member_may_send(struct im_slot *is, struct im_channel *ch, wkim_slice uid);
 /* source.c */
 enum wk_call_result im_send_peer_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_send_handle(struct im_slot *is, struct wk_call *c);

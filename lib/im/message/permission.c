@@ -113,6 +113,17 @@ enum im_refusal im_permit_channel(struct im_slot *is, struct im_channel *ch,
     return permission_check_lists(&(struct sender){ is, ch, k, r->from_uid });
 }
 
+bool im_member_may_send(struct im_slot *is, struct im_channel *ch, wkim_slice uid)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+    const wkim_channel_id id = im_key_id(&key);
+    const struct wk_record r = { .channel_type = key.type, .channel_id = key.id, .from_uid = uid };
+
+    if (im_source_owns(is->im, key.type))
+        return !ch->row.ban && !ch->row.send_ban;
+    return im_permit_channel(is, ch, &id, &r, false, NULL) == IM_PERMITTED;
+}
+
 enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice to,
                                const struct im_known *k)
 {

@@ -5,6 +5,7 @@
 #include "node/api/import.h"
 #include <stdio.h>
 #include "bundle/bundle.h"
+#include "im/update/update.h"
 #include "node/data.h"
 #include "store/walk.h"
 
@@ -78,7 +79,8 @@ static int export_message(void *arg, uint64_t seq, wkim_slice record)
         .seq = seq, .message_id = r.message_id, .from_uid = r.from_uid, .flags = r.flags,
         .setting = r.setting, .timestamp_ms = r.timestamp_ms, .expire_s = r.expire_s,
         .client_seq = r.client_seq, .client_msg_no = r.client_msg_no, .topic = r.topic,
-        .stream_no = r.stream_no, .payload = r.payload
+        .stream_no = r.stream_no, .payload = r.payload, .version = r.version,
+        .updated_ms = r.updated_ms, .revoker = r.revoker, .original_digest = r.original_digest
     };
     const int rc = e->log_due ? export_put(e, &e->log) : WKIM_OK;
     e->log_due = false;
@@ -299,6 +301,22 @@ static int export_revocation(void *arg, wkim_slice key, wkim_slice value)
     return k.bad || v.bad ? WKIM_ECORRUPT : export_put(arg, &item);
 }
 
+static int export_response(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct exporting *e = arg;
+    const bool reaction = e->kind == WK_ITEM_REACTION;
+    struct wk_row_channel row = { 0 };
+    struct im_update u;
+    int rc = im_update_of_row(&u, reaction ? IM_TABLE_REACTION : IM_TABLE_RECEIPT, key, value);
+    const struct wk_item item = { .kind = e->kind, .channel_type = u.key.type,
+                                  .channel_id = u.key.id, .uid = u.uid, .seq = u.seq,
+                                  .emoji = u.name, .updated_ms = u.now_ms };
+
+    if (rc == WKIM_OK && reaction)
+        rc = export_channel_row(e, &u.key, &row);
+    return rc == WKIM_OK && u.seq >= row.retained_from ? export_put(e, &item) : rc;
+}
+
 static int export_count_effect(void *arg, uint64_t id, wkim_slice body)
 {
     (void)id;
@@ -333,6 +351,8 @@ static int export_rows(struct exporting *e)
                     { IM_TABLE_PLUGIN, WK_ITEM_PLUGIN_USER, export_binding },
                     { IM_TABLE_RECORD, WK_ITEM_RECORD, export_record },
                     { IM_TABLE_REVOKED, WK_ITEM_REVOCATION, export_revocation },
+                    { IM_TABLE_REACTION, WK_ITEM_REACTION, export_response },
+                    { IM_TABLE_RECEIPT, WK_ITEM_RECEIPT, export_response },
                     { IM_TABLE_NOTIFY, 0, export_count_webhook },
                     { IM_TABLE_OFFLINE, 0, export_count_webhook },
                     { IM_TABLE_STATUS, 0, export_count_webhook } };

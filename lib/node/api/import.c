@@ -171,7 +171,7 @@ static void import_sort_bundles(struct wk_bundle **all, size_t n)
 
 static int import_check_item(void *node, const struct wk_item *item)
 {
-    const bool is_new = item->kind >= WK_ITEM_RECORD || item->expires_ms;
+    const bool is_new = item->kind >= WK_ITEM_RECORD || item->expires_ms || item->version;
 
     return is_new && wkim_node_level(node) < WK_LEVEL_2 ? WKIM_EUNSUPPORTED : WKIM_OK;
 }
@@ -197,7 +197,8 @@ static int import_check_bundles(const struct importing *i, struct wk_bundle **al
         rc = wk_bundle_read(all[k], &reader, err);
     if (rc == WKIM_EUNSUPPORTED) /* for its message, which names the remedy */
         (void)wk_api_require_level(i->node, WK_LEVEL_2,
-                                   "a bundle with records, expiring tokens or revocations");
+                                   "a bundle with records, expiring tokens, revocations or "
+                                   "message updates");
     return rc;
 }
 

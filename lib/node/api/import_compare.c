@@ -8,7 +8,8 @@ uint32_t import_slot(const struct wkim_node *n, const struct wk_item *item)
         return 0;
     if (item->kind == WK_ITEM_RECORD)
         return wk_cluster_slot_of(n->cluster, item->partition);
-    if (wk_item_has_uid(item->kind) && item->kind != WK_ITEM_MEMBER && item->kind != WK_ITEM_SENT)
+    if (wk_item_has_uid(item->kind) && item->kind != WK_ITEM_MEMBER && item->kind != WK_ITEM_SENT &&
+        item->kind != WK_ITEM_REACTION && item->kind != WK_ITEM_RECEIPT)
         return wk_cluster_slot_of(n->cluster, item->uid);
     return im_channel_slot(n->cluster, item->channel_type, item->channel_id);
 }
@@ -90,7 +91,8 @@ static int compare_message(struct place *p, const struct wk_item *item)
     const int rc = wk_message_get(p->store, p->slot, &p->key, item->seq, &p->bytes);
 
     p->same = rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&p->bytes)) == WKIM_OK &&
-              r.message_id == item->message_id && wk_slice_eq(r.payload, item->payload);
+              r.message_id == item->message_id &&
+              (r.version > item->version || wk_slice_eq(r.payload, item->payload));
     return rc;
 }
 

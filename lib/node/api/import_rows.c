@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "im/answer.h"
+#include "im/update/update.h"
 
 #define ROW_BYTES_MAX (WK_WAL_RECORD_BYTES_MAX / 2)
 #define K(kind) (1u << WK_ITEM_##kind)
@@ -11,7 +12,7 @@
 /* They make sense only with the messages that they came with. */
 #define OF_HISTORY \
     (K(MESSAGE) | K(CONVERSATION) | K(EVENT) | K(CHANNEL_STATE) | K(DELETED) | K(SENT) | \
-     K(EVENT_STATE) | K(EVENT_DELTA))
+     K(EVENT_STATE) | K(EVENT_DELTA) | K(REACTION) | K(RECEIPT))
 
 /* ---- what is left out ------------------------------------------------------------------------ */
 
@@ -83,8 +84,13 @@ const char *import_judge(const struct wk_item *item)
                          (item->kind == WK_ITEM_EVENT_STATE ? 8 : 0);
     if (WITH_VALUE & 1u << item->kind && (item->value.n == 0 || key_n > WK_ROW_KEY_BYTES_MAX))
         return "its value is empty or its key too long";
+    if (item->kind == WK_ITEM_REACTION && (!item->emoji.n || item->emoji.n > WKIM_EMOJI_BYTES_MAX))
+        return "its emoji is empty or too long";
     if (item->kind != WK_ITEM_MESSAGE)
         return NULL;
+    if (item->revoker.n > WK_UID_BYTES_MAX || item->original_digest.n > UINT8_MAX ||
+        item->version > INT64_MAX || (item->revoker.n && !item->version))
+        return "its version, revoker or original_digest is invalid";
     if (item->client_msg_no.n > UINT16_MAX || item->topic.n > UINT16_MAX ||
         item->stream_no.n > UINT16_MAX)
         return "client_msg_no, stream_no or topic is too long";
@@ -167,6 +173,21 @@ static int import_message_again(struct importing *i, const struct wk_item *item,
                          : import_leave_out(i, item, "conflict: another message has its number");
 }
 
+/* A reaction, a receipt, or the index entry of an edited message. */
+static int import_update(struct importing *i, const struct wk_item *item)
+{
+    const struct im_update u = { .key = { item->channel_type, item->channel_id },
+                                 .uid = item->uid.n ? item->uid : WK_LIT(WKIM_SYSTEM_UID),
+                                 .seq = item->seq, .now_ms = item->updated_ms,
+                                 .flags = IM_UPDATE_ON, .name = item->emoji };
+
+    wk_buf_clear(&i->row);
+    im_update_encode(&i->row, &u);
+    return import_put(i, item, item->kind == WK_ITEM_REACTION  ? IM_IMPORT_REACTION
+                               : item->kind == WK_ITEM_RECEIPT ? IM_IMPORT_RECEIPT
+                                                               : IM_IMPORT_EDITED);
+}
+
 static int import_message(struct importing *i, const struct wk_item *item)
 {
     const struct wk_record r = { .flags = item->flags,
@@ -182,6 +203,10 @@ static int import_message(struct importing *i, const struct wk_item *item)
                                  .from_uid = item->from_uid,
                                  .client_msg_no = item->client_msg_no,
                                  .topic = item->topic,
+                                 .version = item->version,
+                                 .updated_ms = item->updated_ms,
+                                 .revoker = item->revoker,
+                                 .original_digest = item->original_digest,
                                  .payload = item->payload };
 
     if (item->seq <= i->log_have && i->node)
@@ -192,7 +217,8 @@ static int import_message(struct importing *i, const struct wk_item *item)
         return WKIM_OK;
     }
     wk_record_encode(&i->row, &r);
-    return import_put(i, item, IM_IMPORT_MESSAGE);
+    const int rc = import_put(i, item, IM_IMPORT_MESSAGE);
+    return rc == WKIM_OK && item->version ? import_update(i, item) : rc;
 }
 
 static int import_range(struct importing *i, const struct wk_item *log, uint64_t last,
@@ -438,6 +464,8 @@ int import_item(struct importing *i, const struct wk_item *item)
         [WK_ITEM_CONVERSATIONS_LEFT] = import_user_row,
         [WK_ITEM_RECORD] = import_record,
         [WK_ITEM_REVOCATION] = import_revocation,
+        [WK_ITEM_REACTION] = import_update,
+        [WK_ITEM_RECEIPT] = import_update,
     };
     const char *why = import_judge(item);
     int rc = item->kind == WK_ITEM_MESSAGE ? WKIM_OK : import_end_log(i);

@@ -1,0 +1,137 @@
+/* Editing and recalling messages, reactions and read receipts.  Call rules: node.h.  Channels are
+ * named as in message.h.  All calls need feature level 2.
+ *
+ * An edit or recall replaces the stored message, so every read returns the current content; see
+ * `version`, `updated_ms` and `revoker` of wkim_message.  Connections that enabled
+ * `message_updates` get an event as a hint; wkim_updates_sync is the reliable way to catch up. */
+#ifndef WKIM_UPDATE_H
+#define WKIM_UPDATE_H
+
+#include <wkim/message.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define WKIM_EDIT_BYTES_MAX 1048576
+#define WKIM_REQUEST_ID_BYTES_MAX 128
+#define WKIM_EMOJI_BYTES_MAX 64
+#define WKIM_REACTION_KINDS_MAX 50     /* per message */
+#define WKIM_REACTIONS_PER_USER_MAX 10 /* per message */
+#define WKIM_REACTIONS_MAX 10000       /* per message */
+#define WKIM_RECEIPT_MEMBERS_MAX 1000
+#define WKIM_UPDATES_LIMIT_MAX 200
+
+/* Why a call of this header was refused, as a constant string; NULL after success and other errors.
+ *   WKIM_EINVAL        invalid_request
+ *   WKIM_EDENIED       channel_not_accessible, not_author, window_over
+ *   WKIM_ENOTFOUND     message_not_found
+ *   WKIM_ECONFLICT     version_conflict, content_epoch_conflict, idempotency_conflict
+ *   WKIM_EUNSUPPORTED  message_not_updatable, channel_too_large
+ *   WKIM_ETOOBIG       resource_exhausted */
+WKIM_API const char *wkim_reply_refusal(const wkim_reply *r);
+
+typedef struct wkim_edit {
+    size_t size;
+    wkim_slice login_uid, channel_id;
+    int64_t message_id;
+    wkim_slice payload;    /* recall: the placeholder; empty: a system message of type 1006 */
+    wkim_slice request_id; /* edit, optional: a retry within eight edits gets the first result */
+    uint64_t expected_version; /* edit: 0 for a message that was never edited */
+    uint64_t expected_epoch;   /* with check_epoch: the content epoch */
+    uint64_t window_ms;        /* with enforce: the greatest age of the message; 0: any */
+    uint8_t channel_type;
+    uint8_t check_epoch;
+    uint8_t enforce; /* 1: login_uid must be the author */
+    uint8_t reserved[5];
+} wkim_edit;
+
+typedef struct wkim_edited {
+    size_t size;
+    int64_t message_id;
+    uint64_t message_seq, version, updated_ms, epoch;
+} wkim_edited;
+WKIM_API const wkim_edited *wkim_reply_edited(const wkim_reply *r);
+/* Replaces the payload.  Commands, streams and recalled messages cannot be edited.  wkim_edited. */
+WKIM_API int wkim_message_edit(wkim_node *n, const wkim_edit *e, wkim_queue *q, uint64_t tag);
+/* Recalls the message and removes its reactions and events.  Final and repeatable.  wkim_edited. */
+WKIM_API int wkim_message_revoke(wkim_node *n, const wkim_edit *e, wkim_queue *q, uint64_t tag);
+
+typedef struct wkim_react {
+    size_t size;
+    wkim_slice login_uid, channel_id;
+    int64_t message_id;
+    wkim_slice emoji;
+    wkim_slice after; /* wkim_reaction_users: the last uid of the previous page */
+    int32_t limit;    /* wkim_reaction_users: 0 means 100 */
+    uint8_t channel_type;
+    uint8_t on; /* wkim_reaction_set: 1 adds, 0 removes */
+    uint8_t reserved[2];
+} wkim_react;
+/* Adds or removes a reaction of login_uid, who must be allowed to send.  Repeatable. */
+WKIM_API int wkim_reaction_set(wkim_node *n, const wkim_react *r, wkim_queue *q, uint64_t tag);
+/* Who reacted with this emoji, ordered by uid: wkim_updates with `uids` and `more`. */
+WKIM_API int wkim_reaction_users(wkim_node *n, const wkim_react *r, wkim_queue *q, uint64_t tag);
+/* wkim_updates with the `reactions` of the messages from first_seq to last_seq, for a page of
+ * history.  Like wkim_message_sync, it does not check membership. */
+WKIM_API int wkim_reaction_counts(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                                  uint8_t channel_type, uint64_t first_seq, uint64_t last_seq,
+                                  wkim_queue *q, uint64_t tag);
+
+/* Advances the read position of a member, at most to the newest message. */
+WKIM_API int wkim_receipt_set(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                              uint8_t channel_type, uint64_t message_seq, wkim_queue *q,
+                              uint64_t tag);
+/* wkim_updates with all `receipts` of the channel.  login_uid must be a member. */
+WKIM_API int wkim_receipts_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                               uint8_t channel_type, wkim_queue *q, uint64_t tag);
+
+enum wkim_include { WKIM_INCLUDE_REACTIONS = 1, WKIM_INCLUDE_RECEIPTS = 2 };
+typedef struct wkim_updates_query {
+    size_t size;
+    wkim_slice login_uid, channel_id;
+    wkim_slice cursor; /* of the previous answer; empty: start now */
+    int32_t limit;     /* 0 means 100 */
+    uint8_t channel_type;
+    uint8_t include; /* WKIM_INCLUDE_* */
+    uint8_t reserved[2];
+} wkim_updates_query;
+/* What changed since the cursor, for a member: the current messages (wkim_reply_message) and
+ * wkim_updates. */
+WKIM_API int wkim_updates_sync(wkim_node *n, const wkim_updates_query *u, wkim_queue *q,
+                               uint64_t tag);
+
+typedef struct wkim_reaction {
+    size_t size;
+    uint64_t message_seq;
+    wkim_slice emoji;
+    uint32_t count;
+    int32_t mine; /* 1: login_uid is among them */
+} wkim_reaction;
+
+typedef struct wkim_receipt {
+    size_t size;
+    wkim_slice uid;
+    uint64_t message_seq;
+} wkim_receipt;
+
+typedef struct wkim_updates {
+    size_t size;
+    wkim_slice cursor; /* ASCII */
+    uint64_t epoch;
+    const wkim_reaction *reactions; /* those of one message are adjacent */
+    size_t n_reactions;
+    const wkim_receipt *receipts;
+    size_t n_receipts;
+    const wkim_slice *uids;
+    size_t n_uids;
+    int32_t more;
+    int32_t reset_required; /* the cursor was empty, or of another epoch or membership: keep the new
+                             * one, then load the history again */
+} wkim_updates;
+WKIM_API const wkim_updates *wkim_reply_updates(const wkim_reply *r);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

@@ -1,0 +1,139 @@
+#include "im/channel/revision.h"
+#include "store/pending.h"
+
+/* The prefix has the bytes of im_channel_key_encode; the length needs two bytes at most. */
+wkim_slice im_key_with_name(struct wk_key *k, const struct wk_channel_key *ch, wkim_slice name)
+{
+    k->n = 0;
+    k->rc = WKIM_OK;
+    wk_key_u8(k, ch->type);
+    if (ch->id.n >= 0x80)
+        wk_key_u8(k, (uint8_t)(ch->id.n | 0x80));
+    wk_key_u8(k, (uint8_t)(ch->id.n >= 0x80 ? ch->id.n >> 7 : ch->id.n));
+    wk_key_tail(k, ch->id);
+    wk_key_tail(k, name);
+    return wk_key_slice(k);
+}
+
+wkim_slice im_key_with_number(struct wk_key *k, const struct wk_channel_key *ch, uint64_t number)
+{
+    const uint64_t bytes = htobe64(number);
+
+    return im_key_with_name(k, ch, wk_slice(&bytes, sizeof(bytes)));
+}
+
+wkim_slice im_key_of_reaction(struct wk_key *k, const struct wk_channel_key *ch, uint64_t seq,
+                              wkim_slice emoji, wkim_slice uid)
+{
+    (void)im_key_with_number(k, ch, seq);
+    wk_key_u8(k, (uint8_t)emoji.n);
+    wk_key_tail(k, emoji);
+    wk_key_tail(k, uid);
+    return wk_key_slice(k);
+}
+
+int im_revision_stored(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_key k;
+    const int rc = wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_REVISION,
+                              im_key_with_name(&k, ch, WK_LIT("")), &row);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
+
+    *revision = wk_cursor_u64(&c);
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+static int revision_current(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision)
+{
+    wkim_slice value = { NULL, 0 };
+    struct wk_key k;
+    const int rc =
+        im_round_get(is, IM_ROUND_REVISION, im_key_with_name(&k, ch, WK_LIT("")), &value);
+    struct wk_cursor c = wk_cursor(value);
+
+    *revision = wk_cursor_u64(&c);
+    return rc == WKIM_ENOTFOUND ? im_revision_stored(is, ch, revision) : rc;
+}
+
+int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
+                        uint64_t seq, wkim_slice uid, uint64_t now_ms, uint64_t *revision)
+{
+    const uint32_t slot = wk_slot_id(is->slot);
+    struct wk_buf entry = WK_BUF_INIT;
+    struct wk_key k;
+    uint64_t last;
+    int rc = revision_current(is, ch, &last);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (*revision)
+        wk_row_delete(txn, slot, IM_TABLE_REVISION_INDEX, im_key_with_number(&k, ch, *revision));
+    /* Following the clock keeps cursors meaningful after an export and import. */
+    *revision = now_ms < INT64_MAX / 1000 && now_ms * 1000 > last ? now_ms * 1000 : last + 1;
+    wk_buf_u64(&entry, seq);
+    wk_buf_bytes(&entry, uid.p, uid.n);
+    wk_row_put(txn, slot, IM_TABLE_REVISION_INDEX, im_key_with_number(&k, ch, *revision),
+               wk_buf_slice(&entry));
+    const uint64_t bytes = htobe64(*revision);
+    const wkim_slice key = im_key_with_name(&k, ch, WK_LIT("")),
+                     value = wk_slice(&bytes, sizeof(bytes));
+    wk_row_put(txn, slot, IM_TABLE_REVISION, key, value);
+    rc = entry.oom ? WKIM_ENOMEM : im_round_put(is, IM_ROUND_REVISION, key, value);
+    wk_buf_fini(&entry);
+    return rc;
+}
+
+/* Deletes the rows from `from` to before `end`, with their index entries and reactions. */
+static int revision_forget(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
+                           uint8_t table, wkim_slice from, wkim_slice end)
+{
+    const uint32_t slot = wk_slot_id(is->slot);
+    struct wk_buf rows = WK_BUF_INIT;
+    bool reactions = false;
+    struct wk_key k;
+    uint64_t last;
+    int rc = revision_current(is, ch, &last);
+
+    if (rc != WKIM_OK || !last)
+        return rc;
+    rc = wk_pending_row_versions(txn, slot, table, from, end, &rows);
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&rows));
+         rc == WKIM_OK && wk_cursor_left(&c);) {
+        wk_row_delete(txn, slot, table, wk_cursor_str(&c));
+        struct wk_cursor value = wk_cursor(wk_cursor_str(&c));
+        if (table == IM_TABLE_RECEIPT)
+            (void)wk_cursor_u64(&value);
+        wk_row_delete(txn, slot, IM_TABLE_REVISION_INDEX,
+                      im_key_with_number(&k, ch, wk_cursor_u64(&value)));
+        reactions |= table == IM_TABLE_UPDATE && wk_cursor_str(&value).n;
+    }
+    if (reactions)
+        wk_row_delete_range(txn, slot, IM_TABLE_REACTION, from, end);
+    wk_buf_fini(&rows);
+    return rc;
+}
+
+int im_revision_forget_messages(struct im_slot *is, struct wk_txn *txn,
+                                const struct wk_channel_key *ch, uint64_t first, uint64_t last)
+{
+    struct wk_key from, end;
+
+    return revision_forget(is, txn, ch, IM_TABLE_UPDATE, im_key_with_number(&from, ch, first),
+                           im_key_with_number(&end, ch, last + 1));
+}
+
+int im_revision_forget_receipts(struct im_slot *is, struct wk_txn *txn,
+                                const struct wk_channel_key *ch, wkim_slice uid)
+{
+    struct wk_key from, end;
+
+    (void)im_key_with_name(&end, ch, uid);
+    if (uid.n)
+        wk_key_u8(&end, 0);
+    else
+        wk_key_after_prefix(&end);
+    return revision_forget(is, txn, ch, IM_TABLE_RECEIPT, im_key_with_name(&from, ch, uid),
+                           wk_key_slice(&end));
+}

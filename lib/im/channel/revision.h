@@ -1,0 +1,25 @@
+/* A channel's revision, and the rows that edits, reactions and receipts attach to it.  Their
+ * layouts are in im/update/README. */
+#ifndef WK_IM_CHANNEL_REVISION_H
+#define WK_IM_CHANNEL_REVISION_H
+#include "im/internal.h"
+#include "store/key.h"
+
+/* Row keys, built in *k.  Any valid channel, uid and emoji fit.  Any thread. */
+wkim_slice im_key_with_name(struct wk_key *k, const struct wk_channel_key *ch, wkim_slice name);
+wkim_slice im_key_with_number(struct wk_key *k, const struct wk_channel_key *ch, uint64_t number);
+wkim_slice im_key_of_reaction(struct wk_key *k, const struct wk_channel_key *ch, uint64_t seq,
+                              wkim_slice emoji, wkim_slice uid);
+/* The committed revision; 0: nothing has ever changed.  Any thread. */
+int im_revision_stored(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision);
+
+/* The rest is for apply. */
+/* Moves the index entry of a message (uid empty) or receipt from *revision to a new revision. */
+int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
+                        uint64_t seq, wkim_slice uid, uint64_t now_ms, uint64_t *revision);
+int im_revision_forget_messages(struct im_slot *is, struct wk_txn *txn,
+                                const struct wk_channel_key *ch, uint64_t first, uint64_t last);
+/* An empty uid means all receipts of the channel. */
+int im_revision_forget_receipts(struct im_slot *is, struct wk_txn *txn,
+                                const struct wk_channel_key *ch, wkim_slice uid);
+#endif

@@ -1,0 +1,344 @@
+/* The commands.  Static functions return WKIM_OK, an error, or an im_update_refusal. */
+#include "im/update/update.h"
+#include "crypto/crypto.h"
+#include "im/channel/channel.h"
+#include "im/channel/revision.h"
+#include "im/event/event.h"
+#include "im/message/message.h"
+#include "store/pending.h"
+
+/* A recent edit: digest of the request id, digest of the request, u64 version, u64 time. */
+enum { DIGEST_BYTES = 16, EDIT_BYTES = 2 * DIGEST_BYTES + 16, EDITS_KEPT = 8 };
+
+struct change {
+    struct im_slot *is;
+    struct wk_txn *txn;
+    const struct im_command *cmd;
+    uint32_t slot;
+    struct im_update u;
+    struct im_channel *ch;
+    struct wk_record message; /* borrows from record */
+    struct im_update_row row; /* borrows from stored and list */
+    struct wk_buf record, stored, list, scratch;
+    uint8_t original[IM_PAYLOAD_DIGEST_BYTES];
+    uint64_t epoch;
+    bool effective;
+};
+
+/* 1: found, 0: not, or an error. */
+static int apply_get(struct change *x, uint8_t table, wkim_slice key, struct wk_buf *out)
+{
+    const int rc = wk_pending_row_get(x->txn, x->slot, table, key, out);
+
+    return rc == WKIM_OK ? 1 : rc == WKIM_ENOTFOUND ? 0 : rc;
+}
+
+/* Empties the buffer but keeps its oom flag, which im_update_apply checks at the end. */
+static struct wk_buf *apply_scratch(struct change *x)
+{
+    x->scratch.n = 0;
+    return &x->scratch;
+}
+
+static int apply_load(struct change *x)
+{
+    struct wk_key k;
+
+    if (x->u.seq < x->ch->row.retained_from && x->cmd->op != IM_UPDATE_FORGET)
+        return IM_UPDATE_NOT_FOUND;
+    int rc = wk_pending_message_get(x->txn, x->slot, &x->u.key, x->u.seq, &x->record);
+    if (rc != WKIM_OK)
+        return rc == WKIM_ENOTFOUND ? IM_UPDATE_NOT_FOUND : rc;
+    if (wk_record_decode(&x->message, wk_buf_slice(&x->record)) != WKIM_OK ||
+        (x->u.message_id && x->u.message_id != (uint64_t)x->message.message_id))
+        return IM_UPDATE_NOT_FOUND;
+    rc = apply_get(x, IM_TABLE_UPDATE, im_key_with_number(&k, &x->u.key, x->u.seq), &x->stored);
+    x->row = im_update_row_decode(wk_buf_slice(&x->stored));
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+static int apply_save_row(struct change *x)
+{
+    struct wk_buf *b = apply_scratch(x);
+    struct wk_key k;
+    const int rc = im_revision_advance(x->is, x->txn, &x->u.key, x->u.seq, WK_LIT(""), x->u.now_ms,
+                                       &x->row.revision);
+
+    wk_buf_u64(b, x->row.revision);
+    wk_buf_str(b, x->row.counts);
+    wk_buf_bytes(b, x->row.edits.p, x->row.edits.n);
+    wk_row_put(x->txn, x->slot, IM_TABLE_UPDATE, im_key_with_number(&k, &x->u.key, x->u.seq),
+               wk_buf_slice(b));
+    x->effective = true;
+    return rc;
+}
+
+static int apply_save_message(struct change *x)
+{
+    struct wk_row_channel *channel = &x->ch->row;
+    struct wk_buf *b = apply_scratch(x);
+
+    wk_record_encode(b, &x->message);
+    wk_message_put(x->txn, x->slot, &x->u.key, x->u.seq, wk_buf_slice(b));
+    if (x->u.seq > channel->erased_to && x->u.seq <= channel->sized_to) {
+        const uint64_t sum = channel->sized_bytes + b->n;
+        channel->sized_bytes = sum > x->record.n ? sum - x->record.n : 0;
+        im_channel_save(x->is, x->txn, x->ch);
+    }
+    IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_MESSAGE, .channel = x->u.key, .seq = x->u.seq);
+    return apply_save_row(x);
+}
+
+static int apply_replace(struct change *x)
+{
+    struct wk_record *m = &x->message;
+    const uint64_t id = htobe64(x->cmd->id);
+
+    if (!m->version) {
+        im_payload_digest(x->original, m->payload);
+        m->original_digest = wk_slice(x->original, sizeof(x->original));
+    }
+    m->version++;
+    m->updated_ms = x->u.now_ms;
+    m->payload = x->u.payload;
+    const struct im_update hint = { .key = x->u.key,
+                                    .uid = WK_LIT(WKIM_SYSTEM_UID),
+                                    .message_id = (uint64_t)m->message_id,
+                                    .seq = x->u.seq,
+                                    .version = m->version };
+    im_update_encode(apply_scratch(x), &hint);
+    wk_row_put(x->txn, x->slot, IM_TABLE_HINT, wk_slice(&id, sizeof(id)),
+               wk_buf_slice(&x->scratch));
+    return apply_save_message(x);
+}
+
+static bool apply_too_late(const struct change *x)
+{
+    const uint64_t sent_ms = x->message.timestamp_ms;
+
+    return x->u.flags & IM_UPDATE_ENFORCE && x->u.limit && x->u.now_ms > sent_ms &&
+           x->u.now_ms - sent_ms > x->u.limit;
+}
+
+static int apply_edit(struct change *x)
+{
+    const uint64_t version = htobe64(x->u.version);
+    const wkim_slice parts[] = { wk_slice(&version, sizeof(version)), x->u.payload };
+    const size_t older = (size_t)(EDITS_KEPT - 1) * EDIT_BYTES;
+    struct wk_record *m = &x->message;
+    uint8_t id[32], request[32];
+
+    wk_hmac_sha256(request, x->u.uid, parts, 2);
+    /* Without an id the request identifies itself, so it can be repeated after a leader change. */
+    const wkim_slice name = x->u.name.n ? x->u.name : wk_slice(request, sizeof(request));
+    wk_hmac_sha256(id, x->u.uid, &name, 1);
+    for (struct wk_cursor all = wk_cursor(x->row.edits); wk_cursor_left(&all) >= EDIT_BYTES;) {
+        struct wk_cursor edit = wk_cursor(wk_cursor_bytes(&all, EDIT_BYTES));
+        if (!wk_slice_eq(wk_cursor_bytes(&edit, DIGEST_BYTES), wk_slice(id, DIGEST_BYTES)))
+            continue;
+        if (!wk_slice_eq(wk_cursor_bytes(&edit, DIGEST_BYTES), wk_slice(request, DIGEST_BYTES)))
+            return IM_UPDATE_OTHER_REQUEST;
+        m->version = wk_cursor_u64(&edit);
+        m->updated_ms = wk_cursor_u64(&edit);
+        return WKIM_OK;
+    }
+    if (m->revoker.n || m->setting & WKIM_SETTING_STREAM)
+        return IM_UPDATE_NOT_UPDATABLE;
+    if (apply_too_late(x))
+        return IM_UPDATE_WINDOW_OVER;
+    if (m->version != x->u.version)
+        return IM_UPDATE_OTHER_VERSION;
+    wk_buf_bytes(&x->list, id, DIGEST_BYTES);
+    wk_buf_bytes(&x->list, request, DIGEST_BYTES);
+    wk_buf_u64(&x->list, m->version + 1);
+    wk_buf_u64(&x->list, x->u.now_ms);
+    wk_buf_bytes(&x->list, x->row.edits.p, x->row.edits.n < older ? x->row.edits.n : older);
+    x->row.edits = wk_buf_slice(&x->list);
+    return apply_replace(x);
+}
+
+static int apply_revoke(struct change *x)
+{
+    struct wk_record *m = &x->message;
+    struct wk_key k;
+
+    if (m->revoker.n)
+        return WKIM_OK;
+    if (apply_too_late(x))
+        return IM_UPDATE_WINDOW_OVER;
+    if (x->row.counts.n)
+        wk_row_delete_prefix(x->txn, x->slot, IM_TABLE_REACTION,
+                             im_key_with_number(&k, &x->u.key, x->u.seq));
+    x->row.counts.n = 0;
+    m->revoker = x->u.uid;
+    m->setting &= (uint8_t)~WKIM_SETTING_STREAM;
+    const int rc = apply_replace(x);
+    return rc == WKIM_OK && x->u.flags & IM_UPDATE_PURGE_EVENTS
+               ? im_events_purge(x->is, x->txn, &x->u.key, m->client_msg_no)
+               : rc;
+}
+
+static int apply_has_reacted(struct change *x, wkim_slice emoji)
+{
+    struct wk_key k;
+
+    return apply_get(x, IM_TABLE_REACTION,
+                     im_key_of_reaction(&k, &x->u.key, x->u.seq, emoji, x->u.uid),
+                     apply_scratch(x));
+}
+
+/* Writes the counts with one reaction more or less into x->list. */
+static int apply_recount(struct change *x, bool on)
+{
+    uint32_t kinds = 0, total = 0;
+    bool listed = false;
+    int own = 0;
+
+    for (struct wk_cursor c = wk_cursor(x->row.counts); wk_cursor_left(&c) && !c.bad; kinds++) {
+        const wkim_slice emoji = wk_cursor_str(&c);
+        uint32_t count = wk_cursor_u32(&c);
+        total += count;
+        if (wk_slice_eq(emoji, x->u.name)) {
+            listed = true;
+            count = on ? count + 1 : count - 1;
+        } else if (on) {
+            const int mine = apply_has_reacted(x, emoji);
+            if (mine < 0)
+                return mine;
+            own += mine;
+        }
+        if (count) {
+            wk_buf_str(&x->list, emoji);
+            wk_buf_u32(&x->list, count);
+        }
+    }
+    if (on && !listed) {
+        kinds++;
+        wk_buf_str(&x->list, x->u.name);
+        wk_buf_u32(&x->list, 1);
+    }
+    return on && (kinds > WKIM_REACTION_KINDS_MAX || total >= WKIM_REACTIONS_MAX ||
+                  own >= WKIM_REACTIONS_PER_USER_MAX)
+               ? IM_UPDATE_EXHAUSTED
+               : WKIM_OK;
+}
+
+static int apply_react(struct change *x, bool on)
+{
+    const uint64_t time = htobe64(x->u.now_ms);
+    struct wk_key k;
+
+    if (!x->u.name.n || x->u.name.n > WKIM_EMOJI_BYTES_MAX)
+        return IM_UPDATE_INVALID;
+    if (on && x->message.revoker.n)
+        return IM_UPDATE_NOT_UPDATABLE;
+    int rc = apply_has_reacted(x, x->u.name);
+    if (rc < 0 || rc == on)
+        return rc < 0 ? rc : WKIM_OK;
+    rc = apply_recount(x, on);
+    if (rc != WKIM_OK)
+        return rc;
+    const wkim_slice key = im_key_of_reaction(&k, &x->u.key, x->u.seq, x->u.name, x->u.uid);
+    if (on)
+        wk_row_put(x->txn, x->slot, IM_TABLE_REACTION, key, wk_slice(&time, sizeof(time)));
+    else
+        wk_row_delete(x->txn, x->slot, IM_TABLE_REACTION, key);
+    x->row.counts = wk_buf_slice(&x->list);
+    IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_REACTION, .channel = x->u.key, .seq = x->u.seq,
+               .uid = x->u.uid, .text = x->u.name);
+    return apply_save_row(x);
+}
+
+static int apply_read_mark(struct change *x)
+{
+    const uint64_t seq = x->u.seq < x->ch->last_seq ? x->u.seq : x->ch->last_seq;
+    struct wk_key k;
+    const wkim_slice key = im_key_with_name(&k, &x->u.key, x->u.uid);
+    int rc = im_update_is_member(x->is, x->ch, x->u.uid);
+
+    if (rc <= 0)
+        return rc < 0 ? rc : IM_UPDATE_NO_ACCESS;
+    rc = apply_get(x, IM_TABLE_RECEIPT, key, &x->stored);
+    struct wk_cursor old = wk_cursor(wk_buf_slice(&x->stored));
+    if (rc < 0 || seq <= wk_cursor_u64(&old))
+        return rc < 0 ? rc : WKIM_OK;
+    uint64_t revision = wk_cursor_u64(&old);
+    rc = im_revision_advance(x->is, x->txn, &x->u.key, seq, x->u.uid, x->u.now_ms, &revision);
+    const uint64_t value[] = { htobe64(seq), htobe64(revision) };
+    wk_row_put(x->txn, x->slot, IM_TABLE_RECEIPT, key, wk_slice(value, sizeof(value)));
+    x->effective = true;
+    IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_READ, .channel = x->u.key, .uid = x->u.uid);
+    return rc;
+}
+
+static int apply_forget(struct change *x)
+{
+    if (!x->u.seq) {
+        IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_READ, .channel = x->u.key, .uid = x->u.uid);
+        return im_revision_forget_receipts(x->is, x->txn, &x->u.key, x->u.uid);
+    }
+    const int rc = apply_load(x);
+    if (rc != WKIM_OK)
+        return rc < 0 ? rc : WKIM_OK;
+    if (x->u.name.n)
+        return apply_react(x, false);
+    if (!wk_slice_eq(x->message.revoker, x->u.uid))
+        return WKIM_OK;
+    x->message.revoker = WK_LIT(WKIM_SYSTEM_UID);
+    return apply_save_message(x);
+}
+
+static int apply_to_message(struct change *x)
+{
+    int rc = im_epoch_get(wk_slot_store(x->is->slot), x->slot, &x->epoch);
+
+    if (rc == WKIM_OK && x->u.flags & IM_UPDATE_CHECK_EPOCH && x->u.epoch != x->epoch)
+        return IM_UPDATE_OTHER_EPOCH;
+    if (rc == WKIM_OK)
+        rc = apply_load(x);
+    if (rc != WKIM_OK)
+        return rc;
+    if (x->u.flags & IM_UPDATE_ENFORCE && !wk_slice_eq(x->u.uid, x->message.from_uid))
+        return IM_UPDATE_NOT_AUTHOR;
+    if (x->cmd->op == IM_EDIT)
+        return apply_edit(x);
+    if (x->cmd->op == IM_REVOKE)
+        return apply_revoke(x);
+    if (x->cmd->op == IM_REACT)
+        return apply_react(x, x->u.flags & IM_UPDATE_ON);
+    return apply_save_row(x);
+}
+
+static void apply_answer(const struct change *x, struct wk_call *c, int result)
+{
+    im_update_result(c, result);
+    c->stage = x->effective;
+    c->number[0] = x->message.version;
+    wk_buf_clear(&c->out);
+    wk_buf_u64(&c->out, x->u.message_id);
+    wk_buf_u64(&c->out, x->u.seq);
+    wk_buf_u64(&c->out, x->message.updated_ms);
+    wk_buf_u64(&c->out, x->epoch);
+}
+
+int im_update_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    struct change x = { .is = is, .txn = txn, .cmd = cmd, .slot = wk_slot_id(is->slot) };
+    int rc = im_update_decode(&x.u, cmd->in);
+
+    if (rc == WKIM_OK)
+        rc = im_channel_get(is, x.u.key.type, x.u.key.id, &x.ch);
+    if (rc == WKIM_OK)
+        rc = cmd->op == IM_READ_MARK       ? apply_read_mark(&x)
+             : cmd->op == IM_UPDATE_FORGET ? apply_forget(&x)
+                                           : apply_to_message(&x);
+    if (x.list.oom || x.scratch.oom)
+        rc = WKIM_ENOMEM;
+    if (rc >= 0 && cmd->call)
+        apply_answer(&x, cmd->call, rc);
+    wk_buf_fini(&x.record);
+    wk_buf_fini(&x.stored);
+    wk_buf_fini(&x.list);
+    wk_buf_fini(&x.scratch);
+    return rc < 0 ? rc : WKIM_OK;
+}

@@ -1,0 +1,214 @@
+/* Events that tell online members to follow their cursor.  One timer per slot sends the delayed
+ * channel_updated events, repeats the hints of earlier leaders and deletes the hint rows. */
+#include "im/update/update.h"
+#include <inttypes.h>
+#include "im/channel/channel.h"
+#include "im/channel/revision.h"
+#include "im/deliver/deliver.h"
+#include "proto/jsonrpc.h"
+
+#define INTERVAL_MS 1000
+#define BATCH_BYTES (1u << 20)
+
+struct im_hints {
+    struct wk_timer timer;
+    struct im_slot *is;
+    struct wk_map delayed; /* struct delayed */
+    uint64_t first_own;    /* rows from this id on were sent when they were applied; 0: none yet */
+};
+
+struct delayed {
+    struct wk_map_entry entry;
+    size_t n;
+    uint8_t key[];
+};
+
+static void hint_push(struct im_slot *is, const struct im_update *u, wkim_slice name, wkim_slice to)
+{
+    struct wk_buf data = WK_BUF_INIT;
+
+    wk_buf_printf(&data, "{\"channel_id\":");
+    wk_json_string(&data, name);
+    wk_buf_printf(&data, ",\"channel_type\":%u", u->key.type);
+    if (u->version)
+        wk_buf_printf(&data,
+                      ",\"message_id\":\"%" PRId64 "\",\"message_seq\":\"%" PRIu64
+                      "\",\"version\":\"%" PRIu64 "\"",
+                      (int64_t)u->message_id, u->seq, u->version);
+    wk_buf_u8(&data, '}');
+    const struct wk_event event = { .timestamp = (int64_t)im_wall_ms(is->im),
+                                    .type =
+                                        wk_str(u->version ? "message_updated" : "channel_updated"),
+                                    .data = wk_buf_slice(&data) };
+    if (!data.oom)
+        im_fanout_event(is, u->key.type, u->key.id, to, &event);
+    wk_buf_fini(&data);
+}
+
+/* With a version it is message_updated, otherwise channel_updated. */
+static void hint_send(struct im_slot *is, const struct im_update *u)
+{
+    const wkim_channel_id id = im_key_id(&u->key);
+
+    if (u->key.type != WKIM_CHANNEL_PERSON && u->key.type != WKIM_CHANNEL_AGENT) {
+        hint_push(is, u, u->key.id, WK_LIT(""));
+        return;
+    }
+    for (uint8_t i = 0; i < id.n_uids; i++)
+        hint_push(is, u, wkim_channel_id_peer(&id, id.uids[i]), id.uids[i]);
+}
+
+static void hint_drain(struct im_hints *h, bool send)
+{
+    for (struct wk_map_entry *e = wk_map_next(&h->delayed, NULL); e;) {
+        struct delayed *d = WK_CONTAINER(e, struct delayed, entry);
+        struct wk_cursor c = wk_cursor(wk_slice(d->key, d->n));
+        struct im_update u = { .version = 0 };
+        e = wk_map_next(&h->delayed, e);
+        wk_map_remove(&h->delayed, &d->entry);
+        im_channel_key_decode(&c, &u.key);
+        if (send)
+            hint_send(h->is, &u);
+        wk_free(d);
+    }
+}
+
+static int hint_collect(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct wk_buf *rows = arg;
+
+    wk_buf_bytes(rows, key.p, key.n);
+    wk_buf_str(rows, value);
+    return rows->oom ? WKIM_ENOMEM : rows->n >= BATCH_BYTES;
+}
+
+static int hint_scan(struct im_slot *is, struct wk_buf *rows)
+{
+    return wk_row_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_HINT, WK_LIT(""),
+                       WK_LIT(""), hint_collect, rows);
+}
+
+static void hint_deleted(struct wk_call *c)
+{
+    wk_call_fini(c);
+    wk_free(c);
+}
+
+/* After a failure the next tick finds the rows again. */
+static void hint_delete(struct im_slot *is, const struct wk_buf *ids)
+{
+    struct wk_call *c = wk_malloc(sizeof(*c));
+    struct wk_blob *in = c && !ids->oom ? wk_blob_copy(ids->p, ids->n) : NULL;
+
+    if (!in) {
+        wk_free(c);
+        return;
+    }
+    wk_call_init(c, IM_HINTS_DONE, in, hint_deleted);
+    c->slot = wk_slot_id(is->slot);
+    wk_call_send(wk_slot_cluster(is->slot), c);
+}
+
+static void hint_arm(struct im_hints *h)
+{
+    struct wk_shard *s = wk_slot_shard(h->is->slot);
+
+    if (!h->timer.pos)
+        (void)wk_timer_arm(&s->timers, &h->timer, s->now_ms + INTERVAL_MS);
+}
+
+static void hint_tick(struct wk_timer *t)
+{
+    struct im_hints *h = WK_CONTAINER(t, struct im_hints, timer);
+    struct wk_buf rows = WK_BUF_INIT, ids = WK_BUF_INIT;
+    const int rc = hint_scan(h->is, &rows);
+    struct im_update u;
+
+    if (rc < 0 || rows.n || h->delayed.count)
+        hint_arm(h);
+    hint_drain(h, true);
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&rows));
+         rc >= 0 && wk_cursor_left(&c) && !c.bad;) {
+        const uint64_t id = wk_cursor_u64(&c);
+        if (im_update_decode(&u, wk_cursor_str(&c)) == WKIM_OK &&
+            (!h->first_own || id < h->first_own))
+            hint_send(h->is, &u);
+        wk_buf_u64(&ids, id);
+    }
+    im_channel_trim(h->is);
+    if (ids.n)
+        hint_delete(h->is, &ids);
+    wk_buf_fini(&rows);
+    wk_buf_fini(&ids);
+}
+
+static struct im_hints *hint_state(struct im_slot *is)
+{
+    if (is->hints)
+        return is->hints;
+    is->hints = wk_malloc(sizeof(*is->hints));
+    if (is->hints) {
+        *is->hints = (struct im_hints){ .timer.fire = hint_tick, .is = is };
+        wk_map_init(&is->hints->delayed, is->channels.seed);
+    }
+    return is->hints;
+}
+
+static void hint_delay(struct im_hints *h, const struct wk_channel_key *channel)
+{
+    struct wk_key k;
+    const wkim_slice key = im_key_with_name(&k, channel, WK_LIT(""));
+    struct delayed *d = wk_map_get(&h->delayed, key) ? NULL : wk_calloc(1, sizeof(*d) + key.n);
+
+    if (!d)
+        return;
+    d->n = key.n;
+    memcpy(d->key, key.p, key.n);
+    if (wk_map_put(&h->delayed, &d->entry, wk_slice(d->key, d->n)) != WKIM_OK)
+        wk_free(d);
+}
+
+bool im_update_applied(struct im_slot *is, const struct im_command *cmd)
+{
+    struct im_hints *h = cmd->call->stage && (is->leads || is->im->alone) ? hint_state(is) : NULL;
+    struct im_update u;
+
+    if (!h || im_update_decode(&u, wk_blob_slice(cmd->call->in)) != WKIM_OK)
+        return true;
+    u.version = cmd->op == IM_EDIT || cmd->op == IM_REVOKE ? cmd->call->number[0] : 0;
+    if (!h->first_own)
+        h->first_own = cmd->id;
+    if (u.version || !h->timer.pos)
+        hint_send(is, &u);
+    else
+        hint_delay(h, &u.key);
+    hint_arm(h);
+    return true;
+}
+
+int im_hints_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    for (struct wk_cursor c = wk_cursor(cmd->in); wk_cursor_left(&c) >= 8;)
+        wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_HINT, wk_cursor_bytes(&c, 8));
+    return WKIM_OK;
+}
+
+void im_hints_lead(struct im_slot *is)
+{
+    struct wk_buf rows = WK_BUF_INIT;
+
+    if ((hint_scan(is, &rows) < 0 || rows.n) && hint_state(is))
+        hint_arm(is->hints);
+    wk_buf_fini(&rows);
+}
+
+void im_hints_close(struct im_slot *is)
+{
+    if (!is->hints)
+        return;
+    wk_timer_disarm(&wk_slot_shard(is->slot)->timers, &is->hints->timer);
+    hint_drain(is->hints, false);
+    wk_map_fini(&is->hints->delayed);
+    wk_free(is->hints);
+    is->hints = NULL;
+}

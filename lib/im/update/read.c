@@ -1,0 +1,247 @@
+/* The update cursor, reactions and receipts, on a reader thread. */
+#include "im/update/update.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include "im/channel/bounds.h"
+#include "im/channel/revision.h"
+#include "im/event/event.h"
+
+#define PAGE_BYTES (8u << 20)
+#define SCAN_ROWS_MAX 10000u
+#define CURSOR_BYTES                                                                               \
+    32 /* hexadecimal: the revision, then a digest of epoch, user and membership                   \
+        */
+
+struct reading {
+    struct im_slot *is;
+    struct wk_call *call;
+    struct wk_store *store;
+    uint32_t slot, scanned, found;
+    struct im_update u;
+    struct im_bounds bounds;
+    size_t prefix_bytes;
+    uint64_t last;         /* the scan ends after the key with this number */
+    struct wk_buf entries; /* of the scan: (str key after the prefix, str value)* */
+    struct wk_buf items, row, scratch;
+    uint64_t epoch;
+    char cursor[CURSOR_BYTES + 1];
+    bool more, reset;
+};
+
+static uint64_t read_number(wkim_slice bytes)
+{
+    struct wk_cursor c = wk_cursor(bytes);
+
+    return wk_cursor_u64(&c);
+}
+
+static int read_collect(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct reading *r = arg;
+    const wkim_slice rest = wk_slice(key.p + r->prefix_bytes, key.n - r->prefix_bytes);
+
+    if (read_number(rest) > r->last)
+        return 1;
+    r->more = r->scanned++ == SCAN_ROWS_MAX;
+    if (r->more)
+        return 1;
+    wk_buf_str(&r->entries, rest);
+    wk_buf_str(&r->entries, value);
+    return r->entries.oom ? WKIM_ENOMEM : 0;
+}
+
+/* visit() runs after the scan, so that it may read the store; it returns 1 when the page is full.
+ * *reached, if given, is set to the number in the key of each visited row. */
+static int read_scan(struct reading *r, uint8_t table, wkim_slice prefix, wkim_slice from,
+                     int (*visit)(struct reading *r, wkim_slice key, wkim_slice value),
+                     uint64_t *reached)
+{
+    r->prefix_bytes = prefix.n;
+    int rc = wk_row_scan(r->store, r->slot, table, prefix, from, read_collect, r);
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&r->entries));
+         rc >= 0 && wk_cursor_left(&c);) {
+        const wkim_slice key = wk_cursor_str(&c);
+        rc = visit(r, key, wk_cursor_str(&c));
+        if (rc == 1) {
+            r->more = true;
+            break;
+        }
+        if (reached)
+            *reached = read_number(key);
+    }
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+static int read_counts(struct reading *r, wkim_slice key, wkim_slice row)
+{
+    struct wk_cursor c = wk_cursor(im_update_row_decode(row).counts);
+    const uint64_t seq = read_number(key);
+    struct wk_key k;
+
+    while (seq >= r->bounds.first && wk_cursor_left(&c) && !c.bad) {
+        const wkim_slice emoji = wk_cursor_str(&c);
+        wk_buf_clear(&r->scratch);
+        const int rc =
+            wk_row_get(r->store, r->slot, IM_TABLE_REACTION,
+                       im_key_of_reaction(&k, &r->u.key, seq, emoji, r->u.uid), &r->scratch);
+        if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+            return rc;
+        im_row_a(&r->items, emoji, IM_ITEM_REACTION, seq,
+                 (uint64_t)wk_cursor_u32(&c) << 1 | (rc == WKIM_OK));
+    }
+    return r->items.n > IM_PAGE_BYTES_MAX ? WKIM_ETOOBIG : WKIM_OK;
+}
+
+static int read_user(struct reading *r, wkim_slice uid, wkim_slice value)
+{
+    (void)value;
+    if (wk_slice_eq(uid, r->u.payload))
+        return 0;
+    if (r->found++ == r->u.limit)
+        return 1;
+    im_row_a(&r->items, uid, IM_ITEM_USER, 0, 0);
+    return 0;
+}
+
+static int read_receipt(struct reading *r, wkim_slice uid, wkim_slice value)
+{
+    r->found++;
+    im_row_a(&r->items, uid, IM_ITEM_RECEIPT, read_number(value), 0);
+    return 0;
+}
+
+static int read_message(struct reading *r, wkim_slice entry)
+{
+    const bool reactions = r->u.flags & IM_UPDATE_WITH_REACTIONS;
+    const uint64_t seq = read_number(entry);
+    struct wk_record m;
+    struct wk_key k;
+
+    wk_buf_clear(&r->row);
+    int rc = wk_message_get(r->store, r->slot, &r->u.key, seq, &r->row);
+    if (rc == WKIM_OK)
+        rc = wk_record_decode(&m, wk_buf_slice(&r->row));
+    if (rc != WKIM_OK || seq < r->bounds.first || (!m.version && !reactions) ||
+        im_hidden(r->is->im, &m, im_wall_ms(r->is->im)))
+        return rc;
+    r->found++;
+    wk_buf_str(&r->call->out, wk_buf_slice(&r->row));
+    if (!reactions)
+        return WKIM_OK;
+    wk_buf_clear(&r->row);
+    rc = wk_row_get(r->store, r->slot, IM_TABLE_UPDATE, im_key_with_number(&k, &r->u.key, seq),
+                    &r->row);
+    return rc == WKIM_OK ? read_counts(r, entry, wk_buf_slice(&r->row)) : rc;
+}
+
+static int read_change(struct reading *r, wkim_slice key, wkim_slice entry)
+{
+    const size_t bytes = r->call->out.n;
+    (void)key;
+
+    if (r->found >= r->u.limit || bytes >= PAGE_BYTES || bytes >= im_page_room(r->call))
+        return 1;
+    if (entry.n > 8)
+        return r->u.flags & IM_UPDATE_WITH_RECEIPTS
+                   ? read_receipt(r, wk_slice(entry.p + 8, entry.n - 8), entry)
+                   : 0;
+    const int rc = read_message(r, entry);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+static int read_scope(struct reading *r, uint64_t *digest)
+{
+    struct wk_row_member member = { 0 };
+    struct wk_key k;
+    int rc = wk_member_get(r->store, r->slot, &r->u.key, WK_LIST_SUBSCRIBER, r->u.uid, &member);
+
+    if (rc == WKIM_ENOTFOUND)
+        rc = wk_member_get(r->store, r->slot, &r->u.key, WK_LIST_SOURCE, r->u.uid, &member);
+    (void)im_key_with_name(&k, &r->u.key, r->u.uid);
+    wk_key_u64(&k, r->epoch);
+    wk_key_u64(&k, member.created_ms);
+    wk_key_u64(&k, member.join_seq);
+    *digest = wk_hash64(k.p, k.n, 0);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+static bool read_parse_cursor(wkim_slice text, uint64_t words[2])
+{
+    static const char digits[] = "0123456789abcdef";
+
+    if (text.n != CURSOR_BYTES)
+        return false;
+    for (size_t i = 0; i < text.n; i++) {
+        const char *digit = memchr(digits, text.p[i], 16);
+        if (!digit)
+            return false;
+        words[i / 16] = words[i / 16] << 4 | (uint64_t)(digit - digits);
+    }
+    return true;
+}
+
+/* The revision is read first: an entry that moves past it meanwhile is in the next answer. */
+static int read_updates(struct reading *r, wkim_slice prefix)
+{
+    uint64_t given[2] = { 0, 0 }, scope = 0, reached = 0;
+    struct wk_key k;
+    int rc = im_revision_stored(r->is, &r->u.key, &r->last);
+
+    if (rc == WKIM_OK)
+        rc = read_scope(r, &scope);
+    r->reset = !read_parse_cursor(r->u.payload, given) || given[1] != scope || given[0] > r->last;
+    if (rc == WKIM_OK && !r->reset)
+        rc = read_scan(r, IM_TABLE_REVISION_INDEX, prefix,
+                       im_key_with_number(&k, &r->u.key, given[0] + 1), read_change, &reached);
+    if (rc == WKIM_OK)
+        rc = im_events_annotate(r->is, &r->call->out, false, false, IM_PAGE_BYTES_MAX);
+    snprintf(r->cursor, sizeof(r->cursor), "%016" PRIx64 "%016" PRIx64, r->more ? reached : r->last,
+             scope);
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+static int read_run(struct reading *r)
+{
+    const struct im_update *u = &r->u;
+    const uint64_t found_seq = r->call->number[0];
+    struct wk_key prefix, from;
+    const wkim_slice channel = im_key_with_name(&prefix, &u->key, WK_LIT(""));
+
+    if (r->call->op == IM_UPDATES)
+        return read_updates(r, channel);
+    if (r->call->op == IM_RECEIPTS)
+        return read_scan(r, IM_TABLE_RECEIPT, channel, channel, read_receipt, NULL);
+    if (r->call->op == IM_REACTION_COUNTS) {
+        r->last = u->limit;
+        return read_scan(r, IM_TABLE_UPDATE, channel, im_key_with_number(&from, &u->key, u->seq),
+                         read_counts, NULL);
+    }
+    return read_scan(
+        r, IM_TABLE_REACTION, im_key_of_reaction(&prefix, &u->key, found_seq, u->name, WK_LIT("")),
+        im_key_of_reaction(&from, &u->key, found_seq, u->name, u->payload), read_user, NULL);
+}
+
+void im_update_read(struct im_slot *is, struct wk_call *c)
+{
+    struct reading r = { .is = is,
+                         .call = c,
+                         .store = wk_slot_store(is->slot),
+                         .slot = wk_slot_id(is->slot),
+                         .last = UINT64_MAX };
+    int rc = im_update_decode(&r.u, wk_blob_slice(c->in));
+
+    if (rc == WKIM_OK)
+        rc = im_epoch_get(r.store, r.slot, &r.epoch);
+    if (rc == WKIM_OK)
+        rc = im_bounds_get(is, &r.u.key, &r.bounds);
+    if (rc == WKIM_OK)
+        rc = read_run(&r);
+    c->number[0] = c->out.n;
+    im_row_a(&c->out, wk_str(r.cursor), IM_ITEM_PAGE, r.epoch, (uint64_t)(r.more | r.reset << 1));
+    wk_buf_bytes(&c->out, r.items.p, r.items.n);
+    im_update_result(c, r.items.oom ? WKIM_ENOMEM : rc);
+    wk_buf_fini(&r.entries);
+    wk_buf_fini(&r.items);
+    wk_buf_fini(&r.row);
+    wk_buf_fini(&r.scratch);
+}

@@ -1,0 +1,82 @@
+/* Edits, recalls, reactions and read receipts; see the README.  @shard of the slot, except codec.c.
+ */
+#ifndef WK_IM_UPDATE_UPDATE_H
+#define WK_IM_UPDATE_UPDATE_H
+#include <wkim/update.h>
+#include "im/internal.h"
+
+enum im_update_flag {
+    IM_UPDATE_ON = 1,
+    IM_UPDATE_ENFORCE = 2,
+    IM_UPDATE_CHECK_EPOCH = 4,
+    IM_UPDATE_PURGE_EVENTS = 8, /* set by the leader */
+    IM_UPDATE_WITH_REACTIONS = 16,
+    IM_UPDATE_WITH_RECEIPTS = 32
+};
+
+/* The request of every operation. */
+struct im_update {
+    struct wk_channel_key key;
+    wkim_slice uid;
+    uint64_t message_id, seq, now_ms, version, epoch;
+    uint64_t limit; /* the age in ms, the page size, or the last seq of a range */
+    uint8_t flags;
+    wkim_slice name;    /* the request id or the emoji */
+    wkim_slice payload; /* in reads: where to continue */
+};
+
+/* A row of IM_TABLE_UPDATE. */
+struct im_update_row {
+    uint64_t revision;
+    wkim_slice counts, edits;
+};
+
+/* In number[1] of a failed call; the numbers travel between nodes. */
+enum im_update_refusal {
+    IM_UPDATE_ACCEPTED,
+    IM_UPDATE_INVALID,
+    IM_UPDATE_NO_ACCESS,
+    IM_UPDATE_NOT_AUTHOR,
+    IM_UPDATE_WINDOW_OVER,
+    IM_UPDATE_NOT_FOUND,
+    IM_UPDATE_OTHER_VERSION,
+    IM_UPDATE_OTHER_EPOCH,
+    IM_UPDATE_OTHER_REQUEST,
+    IM_UPDATE_NOT_UPDATABLE,
+    IM_UPDATE_CHANNEL_LARGE,
+    IM_UPDATE_EXHAUSTED,
+    IM_UPDATE_REFUSALS
+};
+
+/* A read answers with number[0] bytes of records, then rows (im_row_a) whose `a` is one of these.
+ */
+enum im_update_item {
+    IM_ITEM_PAGE,     /* cursor; b: epoch, c: more | reset << 1 */
+    IM_ITEM_REACTION, /* emoji; b: seq, c: count << 1 | mine */
+    IM_ITEM_RECEIPT,  /* uid; b: seq */
+    IM_ITEM_USER,     /* uid */
+};
+
+/* codec.c */
+void im_update_encode(struct wk_buf *out, const struct im_update *u);
+int im_update_decode(struct im_update *out, wkim_slice in); /* borrows; WKIM_EPROTO */
+struct im_update_row im_update_row_decode(wkim_slice row);  /* borrows; empty gives zeros */
+/* The request that recreates a row of IM_TABLE_REACTION or IM_TABLE_RECEIPT; WKIM_ECORRUPT. */
+int im_update_of_row(struct im_update *out, uint8_t table, wkim_slice key, wkim_slice value);
+/* Sets the call's code from a result: WKIM_OK, a negative error or an im_update_refusal. */
+void im_update_result(struct wk_call *c, int result);
+const char *im_update_refusal_name(uint64_t refusal); /* NULL: it is none */
+/* admit.c */
+int im_update_is_member(struct im_slot *is, struct im_channel *ch,
+                        wkim_slice uid); /* 1, 0, error */
+enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c);
+/* apply.c.  With op IM_IMPORT it enters an imported, edited message into the index. */
+int im_update_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+/* read.c, on a reader thread */
+void im_update_read(struct im_slot *is, struct wk_call *c);
+/* hint.c */
+bool im_update_applied(struct im_slot *is, const struct im_command *cmd);
+int im_hints_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+void im_hints_lead(struct im_slot *is);
+void im_hints_close(struct im_slot *is);
+#endif

@@ -1,0 +1,259 @@
+/* The calls of wkim/update.h. */
+#include "node/reply.h"
+#include <stdio.h>
+#include "im/update/update.h"
+
+#define PAGE_DEFAULT 100
+#define PLACEHOLDER "{\"type\":1006,\"content\":\"This message was recalled\"}"
+
+const char *wkim_reply_refusal(const wkim_reply *r)
+{
+    return r->refusal;
+}
+
+const wkim_edited *wkim_reply_edited(const wkim_reply *r)
+{
+    return r->answer == WK_ANSWER_EDITED ? &r->u.edited : NULL;
+}
+
+const wkim_updates *wkim_reply_updates(const wkim_reply *r)
+{
+    return r->answer == WK_ANSWER_UPDATES ? &r->u.updates : NULL;
+}
+
+static int update_fill_edited(struct wkim_reply *r, uint64_t version)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&r->bytes));
+
+    WK_REPLY_ANSWER(r, EDITED, edited, .version = version,
+                    .message_id = (int64_t)wk_cursor_u64(&c));
+    r->u.edited.message_seq = wk_cursor_u64(&c);
+    r->u.edited.updated_ms = wk_cursor_u64(&c);
+    r->u.edited.epoch = wk_cursor_u64(&c);
+    return c.bad ? WKIM_EUNKNOWN : WKIM_OK;
+}
+
+static int update_fill_items(struct wkim_reply *r, struct wk_cursor rows)
+{
+    const size_t most = wk_cursor_left(&rows) / (3 * sizeof(uint64_t)) + 1;
+    wkim_updates *u = &r->u.updates;
+
+    r->items = wk_calloc(most, sizeof(wkim_reaction) + sizeof(wkim_receipt) + sizeof(wkim_slice));
+    if (!r->items)
+        return WKIM_ENOMEM;
+    wkim_reaction *reactions = r->items;
+    wkim_receipt *receipts = (wkim_receipt *)(reactions + most);
+    wkim_slice *uids = (wkim_slice *)(receipts + most);
+    WK_REPLY_ANSWER(r, UPDATES, updates, .reactions = reactions, .receipts = receipts,
+                    .uids = uids);
+    while (wk_cursor_left(&rows) && !rows.bad) {
+        const wkim_slice text = wk_cursor_str(&rows);
+        const uint64_t kind = wk_cursor_u64(&rows), b = wk_cursor_u64(&rows),
+                       c = wk_cursor_u64(&rows);
+        if (kind == IM_ITEM_REACTION) {
+            reactions[u->n_reactions++] =
+                (wkim_reaction){ sizeof(wkim_reaction), b, text, (uint32_t)(c >> 1), (c & 1) != 0 };
+        } else if (kind == IM_ITEM_RECEIPT) {
+            receipts[u->n_receipts++] = (wkim_receipt){ sizeof(wkim_receipt), text, b };
+        } else if (kind == IM_ITEM_USER) {
+            uids[u->n_uids++] = text;
+        } else if (kind == IM_ITEM_PAGE) {
+            u->cursor = text;
+            u->epoch = b;
+            u->more = (c & 1) != 0;
+            u->reset_required = (c & 2) != 0;
+        }
+    }
+    return rows.bad ? WKIM_ECORRUPT : WKIM_OK;
+}
+
+static int update_fill_page(struct wkim_reply *r, size_t record_bytes)
+{
+    struct wk_buf records = r->bytes;
+    struct wk_cursor rows = wk_cursor(wk_buf_slice(&records));
+
+    records.n = wk_cursor_bytes(&rows, record_bytes).n; /* the rows stay in the same allocation */
+    r->bytes = (struct wk_buf)WK_BUF_INIT;
+    wk_reply_fill(r, &records, WK_REPLY_RECORDS);
+    return r->code == WKIM_OK ? update_fill_items(r, rows) : r->code;
+}
+
+static void update_fill(struct wk_api_call *a, struct wkim_reply *r)
+{
+    const struct wk_call *c = &a->call;
+
+    if (r->code != WKIM_OK) {
+        r->refusal = wkim_err_retryable(r->code) ? NULL : im_update_refusal_name(c->number[1]);
+        if (r->refusal)
+            snprintf(r->text, sizeof(r->text), "%s", r->refusal);
+    } else if (c->op == IM_EDIT || c->op == IM_REVOKE) {
+        wk_reply_result(r, update_fill_edited(r, c->number[0]), 0);
+    } else if (!im_op_in_log(c->op)) {
+        wk_reply_result(r, update_fill_page(r, c->number[0]), 0);
+    }
+}
+
+static int update_check(const char *name, wkim_slice bytes, bool required, size_t max)
+{
+    if (required && !bytes.n)
+        return wk_refuse(WKIM_EINVAL, "%s is empty", name);
+    const int rc = wk_api_check_given(name, bytes.p, bytes.n);
+    return rc == WKIM_OK ? wk_api_check_bytes(name, bytes.n, max) : rc;
+}
+
+static int update_page_size(int32_t limit, uint64_t *out)
+{
+    if (limit < 0 || limit > WKIM_UPDATES_LIMIT_MAX)
+        return wk_refuse(WKIM_EINVAL, "limit is %d; it must be 0 to %d", limit,
+                         WKIM_UPDATES_LIMIT_MAX);
+    *out = limit ? (uint64_t)limit : PAGE_DEFAULT;
+    return WKIM_OK;
+}
+
+/* u.key has the channel's name as the user gives it. */
+static int update_send(wkim_node *n, uint16_t op, struct im_update u, wkim_queue *q, uint64_t tag)
+{
+    struct wk_buf id = WK_BUF_INIT, in = WK_BUF_INIT;
+    const bool anonymous = (op == IM_REACTION_COUNTS || op == IM_EDIT || op == IM_REVOKE) &&
+                           !(u.flags & IM_UPDATE_ENFORCE);
+    uint32_t slot = 0;
+    int rc = wk_api_ready(n, u.key.id);
+
+    if (rc == WKIM_OK)
+        rc = update_check("login_uid", u.uid, !anonymous, WK_UID_BYTES_MAX);
+    if (rc != WKIM_OK)
+        return rc;
+    wk_channel_id_put(&id, u.key.type, u.key.id, u.uid, false);
+    rc = wk_api_channel_slot(n, u.key.type, &id, &slot);
+    if (rc == WKIM_OK) {
+        u.key.id = wk_buf_slice(&id);
+        u.uid = u.uid.n ? u.uid : WK_LIT(WKIM_SYSTEM_UID);
+        u.now_ms = wk_clock_wall_ms(n->clock);
+        im_update_encode(&in, &u);
+        rc = wk_api_send(n, op, slot, &in, WK_REPLY_NONE, update_fill, wk_slice(NULL, 0), q, tag);
+    }
+    wk_buf_fini(&id);
+    return rc;
+}
+
+static int update_replace(wkim_node *n, uint16_t op, const wkim_edit *given, wkim_queue *q,
+                          uint64_t tag)
+{
+    wkim_edit e;
+    int rc = WK_SIZED_IN(&e, given, "wkim_edit");
+
+    if (rc == WKIM_OK)
+        rc = update_check("payload", e.payload, op == IM_EDIT, WKIM_EDIT_BYTES_MAX);
+    if (rc == WKIM_OK)
+        rc = update_check("request_id", e.request_id, false, WKIM_REQUEST_ID_BYTES_MAX);
+    if (rc != WKIM_OK)
+        return rc;
+    const struct im_update u = { .key = { e.channel_type, e.channel_id },
+                                 .uid = e.login_uid,
+                                 .message_id = (uint64_t)e.message_id,
+                                 .version = e.expected_version,
+                                 .epoch = e.expected_epoch,
+                                 .limit = e.window_ms,
+                                 .flags = (uint8_t)((e.enforce ? IM_UPDATE_ENFORCE : 0) |
+                                                    (e.check_epoch ? IM_UPDATE_CHECK_EPOCH : 0)),
+                                 .name = e.request_id,
+                                 .payload = e.payload.n ? e.payload : WK_LIT(PLACEHOLDER) };
+    return update_send(n, op, u, q, tag);
+}
+
+int wkim_message_edit(wkim_node *n, const wkim_edit *e, wkim_queue *q, uint64_t tag)
+{
+    return update_replace(n, IM_EDIT, e, q, tag);
+}
+
+int wkim_message_revoke(wkim_node *n, const wkim_edit *e, wkim_queue *q, uint64_t tag)
+{
+    return update_replace(n, IM_REVOKE, e, q, tag);
+}
+
+static int update_reaction(wkim_node *n, uint16_t op, const wkim_react *given, wkim_queue *q,
+                           uint64_t tag)
+{
+    uint64_t limit = 0;
+    wkim_react r;
+    int rc = WK_SIZED_IN(&r, given, "wkim_react");
+
+    if (rc == WKIM_OK)
+        rc = update_check("emoji", r.emoji, true, WKIM_EMOJI_BYTES_MAX);
+    if (rc == WKIM_OK)
+        rc = update_check("after", r.after, false, WK_UID_BYTES_MAX);
+    if (rc == WKIM_OK)
+        rc = update_page_size(r.limit, &limit);
+    if (rc != WKIM_OK)
+        return rc;
+    const struct im_update u = { .key = { r.channel_type, r.channel_id },
+                                 .uid = r.login_uid,
+                                 .message_id = (uint64_t)r.message_id,
+                                 .limit = limit,
+                                 .flags = r.on ? IM_UPDATE_ON : 0,
+                                 .name = r.emoji,
+                                 .payload = r.after };
+    return update_send(n, op, u, q, tag);
+}
+
+int wkim_reaction_set(wkim_node *n, const wkim_react *r, wkim_queue *q, uint64_t tag)
+{
+    return update_reaction(n, IM_REACT, r, q, tag);
+}
+
+int wkim_reaction_users(wkim_node *n, const wkim_react *r, wkim_queue *q, uint64_t tag)
+{
+    return update_reaction(n, IM_REACTION_USERS, r, q, tag);
+}
+
+int wkim_reaction_counts(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                         uint8_t channel_type, uint64_t first_seq, uint64_t last_seq, wkim_queue *q,
+                         uint64_t tag)
+{
+    const struct im_update u = {
+        .key = { channel_type, channel_id }, .uid = login_uid, .seq = first_seq, .limit = last_seq
+    };
+
+    return update_send(n, IM_REACTION_COUNTS, u, q, tag);
+}
+
+int wkim_receipt_set(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                     uint8_t channel_type, uint64_t message_seq, wkim_queue *q, uint64_t tag)
+{
+    const struct im_update u = { .key = { channel_type, channel_id },
+                                 .uid = login_uid,
+                                 .seq = message_seq };
+
+    return update_send(n, IM_READ_MARK, u, q, tag);
+}
+
+int wkim_receipts_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                      uint8_t channel_type, wkim_queue *q, uint64_t tag)
+{
+    const struct im_update u = { .key = { channel_type, channel_id }, .uid = login_uid };
+
+    return update_send(n, IM_RECEIPTS, u, q, tag);
+}
+
+int wkim_updates_sync(wkim_node *n, const wkim_updates_query *u, wkim_queue *q, uint64_t tag)
+{
+    wkim_updates_query query;
+    uint64_t limit = 0;
+    int rc = WK_SIZED_IN(&query, u, "wkim_updates_query");
+
+    if (rc == WKIM_OK)
+        rc = update_check("cursor", query.cursor, false, WK_ID_BYTES_MAX);
+    if (rc == WKIM_OK)
+        rc = update_page_size(query.limit, &limit);
+    if (rc != WKIM_OK)
+        return rc;
+    const struct im_update request = {
+        .key = { query.channel_type, query.channel_id },
+        .uid = query.login_uid,
+        .limit = limit,
+        .flags = (uint8_t)((query.include & WKIM_INCLUDE_REACTIONS ? IM_UPDATE_WITH_REACTIONS : 0) |
+                           (query.include & WKIM_INCLUDE_RECEIPTS ? IM_UPDATE_WITH_RECEIPTS : 0)),
+        .payload = query.cursor
+    };
+    return update_send(n, IM_UPDATES, request, q, tag);
+}

@@ -5,6 +5,7 @@
 #include "im/im.h"
 #include "node.h"
 #include "proto/record.h"
+#include "updates.h"
 
 #define U(x) ((unsigned long long)(x))
 
@@ -144,9 +145,9 @@ static struct message *book_find(struct book *b, uint32_t channel, const struct 
 {
     char text[24] = "", own[16];
 
-    if (r->payload.n >= sizeof(text) || !wk_slice_eq(r->payload, r->client_msg_no))
+    if (r->client_msg_no.n >= sizeof(text) || !updates_explain(r))
         return NULL;
-    memcpy(text, r->payload.p, r->payload.n);
+    memcpy(text, r->client_msg_no.p, r->client_msg_no.n);
     const uint64_t number = strtoull(text + (text[0] == 'm'), NULL, 10);
     struct message *m = number < b->n ? b->messages[number] : NULL;
     if (!m || m->channel != channel)
@@ -206,7 +207,12 @@ struct scan {
 static int scan_record(void *arg, uint64_t seq, wkim_slice record)
 {
     struct scan *s = arg;
+    struct wk_record r;
+    const struct message *m =
+        wk_record_decode(&r, record) == WKIM_OK ? book_find(s->book, s->channel, &r) : NULL;
 
+    if (m && r.version < m->version)
+        world_fail(s->book->world, "lost", "message %llu lacks an update", U(m->number));
     if (seq != s->last + 1)
         world_fail(s->book->world, "gap", "channel %u: row %llu follows %llu", s->channel, U(seq),
                    U(s->last));

@@ -13,6 +13,7 @@ struct message {
     uint64_t floor;     /* highest number of the channel that was told before the first SEND */
     uint64_t seq;       /* 0: not known */
     int64_t message_id; /* of the stored one; 0: not known */
+    uint64_t version;   /* the highest acknowledged one (updates.h) */
     uint32_t sends;     /* that may have been executed */
     uint32_t tries;     /* all of them */
     uint64_t route, order; /* of the first: those of one client and route keep their order */

@@ -3,6 +3,7 @@
 #include "book.h"
 #include "im/im.h"
 #include "node.h"
+#include "updates.h"
 
 #define QUESTIONS_MAX 8
 #define PATIENCE_US (6 * WK_SIM_S) /* then a question is given up: its outcome is unknown */
@@ -55,7 +56,10 @@ static void answer_send(const struct ask *a, int code)
     struct message *m = a->message;
 
     if (code == WKIM_OK) {
+        const bool first = !m->acked;
         book_acked(w->book, m, (int64_t)a->call.number[0], a->call.number[1]);
+        if (first)
+            updates_begin(a->node, m);
     } else if (is_refusal(code)) {
         m->sends--;
         w->count.refused++;

@@ -294,3 +294,9 @@ retention:                        # removal of old messages; numbers are never g
   scanInterval: 1m                # pause between two passes over the channels
   batchSize: 128                  # channels checked in one step
   maxTrimMessages: 1000           # messages removed in one step
+feed:                             # the change feed, see docs/feed.md
+  on: false                       # the same on every node
+  maxAge: 72h                     # older changes leave the feed
+  maxBytes: 64MiB                 # per slot
+search:
+  on: false                       # full-text search; also switches the change feed on

@@ -10,6 +10,7 @@
 
 #include "cluster.hpp"
 #include "conversation.hpp"
+#include "feed.hpp"
 #include "history.hpp"
 #include "node.hpp"
 #include "reader.hpp"

@@ -23,6 +23,7 @@
 #include <wkim/user.h>
 #include <wkim/conversation.h>
 #include <wkim/directory.h>
+#include <wkim/feed.h>
 #include <wkim/search.h>
 #include <wkim/update.h>
 #include <wkim/backup.h>

@@ -183,6 +183,24 @@ int wk_backup_unpack(const char *dir, struct wk_store *into, wkim_backup *out, w
 
 /* ---- the data directory ---------------------------------------------------------------------- */
 
+/* A new content epoch tells clients and feed consumers that their copies may be ahead of ours. */
+static int restore_epoch(struct restore *r, struct wk_store *store)
+{
+    uint64_t epoch = wk_clock_wall_ms(NULL);
+
+    for (uint32_t i = 0; i < r->newest.slot_count; i++) {
+        uint64_t before;
+        const int rc = im_epoch_get(store, i, &before);
+        if (rc != WKIM_OK)
+            return rc;
+        if (epoch <= before)
+            epoch = before + 1;
+    }
+    for (uint32_t i = 0; i < r->newest.slot_count; i++)
+        im_epoch_put(r->txn, i, epoch);
+    return WKIM_OK;
+}
+
 static int restore_store(struct restore *r, const char *path)
 {
     struct wk_store *store = NULL;
@@ -194,6 +212,8 @@ static int restore_store(struct restore *r, const char *path)
         rc = wk_txn_new(&r->txn, store);
     if (rc == WKIM_OK)
         rc = restore_folder(r);
+    if (rc == WKIM_OK && r->newest.level >= WK_LEVEL_2)
+        rc = restore_epoch(r, store);
     if (rc == WKIM_OK) {
         for (uint32_t i = 0; i < r->newest.slot_count; i++) {
             wk_slot_store_alone(r->txn, i, &r->newest.applied[i]);

@@ -1,4 +1,5 @@
 /* The rows of the change feed and the content epoch. */
+#include "im/changes.h"
 #include "im/internal.h"
 #include "store/txn.h"
 

@@ -220,7 +220,6 @@ struct im_slot {
     struct im_events *events;
     struct im_changes changes;
     struct wk_timer feed_timer; /* armed while we lead, unless the feed is off (feed/upkeep.c) */
-    uint64_t feed_retry_ms;     /* until then, its last command counts as under way */
     struct im_keep {
         struct wk_list link;    /* im_shard.keeper, while we lead */
         uint64_t epoch;         /* differs from that of the slot's next state */

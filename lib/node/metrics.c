@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <sys/statvfs.h>
 #include "control/control.h"
+#include "im/feed/feed.h"
 #include "proto/codec.h"
 
 enum {
@@ -351,6 +352,8 @@ int wkim_node_metrics(wkim_node *n, char **out)
     wk_node_links_metrics(n, &b);
     wk_node_hook_metrics(n, &b);
     wk_node_source_metrics(n, &b);
+    if (n->started)
+        im_feed_metrics(n->im, &b);
     wk_buf_u8(&b, 0);
     if (b.oom) {
         wk_buf_fini(&b);

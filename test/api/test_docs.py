@@ -89,6 +89,7 @@ class Docs(srv.Running, unittest.TestCase):
         self.addCleanup(self.hook.close)
         self.server = self.serve({
             "mode": "debug", "api": {"debug": True, "metrics": True}, "auth": {"users": ["admin:pwd:*"]},
+            "feed": {"on": True},
             "webhook": {"httpAddr": "http://127.0.0.1:%d/hook" % self.hook.port, "focusEvents": ["msg.notify"],
                         "msgNotifyEventPushInterval": "20ms", "msgNotifyEventRetryMaxCount": 1}})
         self.spec = self.ok("GET", "/docs/openapi.json")

@@ -20,7 +20,7 @@ import server as srv
 import wkproto
 
 OPTIONS = {"tokenAuthOn": True, "auth": {"users": ["root:root-pw:*"]}, "jwt": {"secret": "kill-routes-secret"},
-           "event": {"allowOrphan": True}, "message": {"idempotent": True}}
+           "event": {"allowOrphan": True}, "message": {"idempotent": True}, "feed": {"on": True}}
 # They answer, or change what is in memory only.
 KEEPS_NOTHING = {
     "/route/batch", "/user/onlinestatus", "/channel/messagesync", "/channel/messagesyncbatch", "/messages",
@@ -290,6 +290,27 @@ class Calls:
     def channel_retention(self, n):
         self.ok("/channel/retention", {"channel_id": n, "max_messages": 7, **GROUP})
         return lambda: self.same(self.get("/channel/retention", channel_id=n, channel_type=2)["max_messages"], 7)
+
+    # ---- the change feed
+
+    def feed_page(self, cursor="", **more):
+        return self.ok("/feed/read", {"cursors": [{"slot": 0, "cursor": cursor}], **more})["slots"][0]
+
+    @route("/feed/read")
+    def feed_read(self, n):
+        def generation():
+            return int(self.feed_page()["changes"][0]["generation"])
+        taken = generation()
+        return lambda: self.same(generation() > taken, True)
+
+    @route("/feed/ack")
+    def feed_ack(self, n):
+        self.ok("/feed/ack", {"consumer": n, "slot": 0, "cursor": self.feed_page()["cursor"]})
+
+        def check():
+            self.same(self.feed_page(consumer=n)["changes"][0]["kind"] == "copy_begin", False)
+            self.ok("/feed/ack", {"consumer": n, "slot": 0, "cursor": ""})
+        return check
 
     # ---- conversations
 

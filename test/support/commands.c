@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "im/erasure/erasure.h"
 #include "im/answer.h"
+#include "im/feed/feed.h"
 #include "im/im.h"
 #include "im/import/import.h"
 #include "im/records/records.h"
@@ -551,6 +552,30 @@ static void op_sent_forget(struct commands *c, struct wk_buf *out)
     put_key(c, out);
 }
 
+static void op_feed_copy(struct commands *c, struct wk_buf *out)
+{
+    (void)c;
+    (void)out;
+}
+
+static void op_feed_ack(struct commands *c, struct wk_buf *out)
+{
+    struct im_feed_cursor cursor = { .position = roll(1000) };
+
+    cursor.epoch = one_of(c, 8);
+    put_word(c, out, "sink", 3);
+    if (!one_of(c, 4))
+        im_feed_cursor_encode(out, &cursor);
+}
+
+static void op_feed_trim(struct commands *c, struct wk_buf *out)
+{
+    wk_buf_u8(out, !one_of(c, 8));
+    wk_buf_u64(out, c->now_ms);
+    wk_buf_u64(out, 1ull << roll(24));
+    wk_buf_u64(out, 1ull << roll(20));
+}
+
 static void op_secrets(struct commands *c, struct wk_buf *out)
 {
     wk_buf_str(out, wk_slice("abc", roll(4)));
@@ -673,6 +698,9 @@ static const struct {
             { IM_ERASURE_PUT, 2, 1, op_erasure },
             { IM_USER_FORGET, 2, 1, op_user_forget },
             { IM_SENT_FORGET, 2, 1, op_sent_forget },
+            { IM_FEED_COPY, 1, 1, op_feed_copy },
+            { IM_FEED_ACK, 2, 1, op_feed_ack },
+            { IM_FEED_TRIM, 2, 1, op_feed_trim },
             { IM_SECRETS_SWAP, 2, 1, op_secrets },
             { IM_RECORD_DELETE, 2, 1, op_record },
             { IM_IMPORT, 3, 1, op_import } };

@@ -138,6 +138,15 @@ static void devices(Node &node)
     CHECK(valid_uid("ann") && !valid_uid("a@b") && !valid_channel_id(""));
 }
 
+static void change_feed()
+{
+    Node node = Node::start({.data_dir = "feed", .config = {{"feed.on", "true"}}}).value();
+    Feed feed(node, 0, "sink");
+    feed.ack(feed.read().get().cursor).get();
+    const FeedPage page = feed.read().get();
+    CHECK(!page.more && page.changes.at(0).find("copy_end") != std::string::npos);
+}
+
 static void records(Node &node)
 {
     Store store(node, "ann");
@@ -268,6 +277,7 @@ int main()
     devices(node);
     records(node);
     offline_reader(node);
+    change_feed();
     hooks_and_data_source();
     services_form_a_cluster();
 }

@@ -75,6 +75,13 @@ class Calls(Folder):
         self.node.send("team", b"bound", channel_type=GROUP, flags=wkim.Flag.SYNC_ONCE)
         self.assertEqual([c.payload for c in self.node.commands("bob")], [b"bound"])
 
+    def test_the_feed_resumes_at_the_acknowledgement(self):
+        with wkim.sync.Node(self.data + "/feed", {"cluster.slotCount": 1, "feed.on": True}) as node:
+            node.feed.ack("sink", 0, node.feed.read(0, node.feed.read(0)["cursor"])["cursor"])
+            sent = node.send("team", "hello", channel_type=GROUP)
+            [change] = node.feed.read(0, consumer="sink")["changes"]
+            self.assertEqual(change["data"]["message_id"], str(sent.message_id))
+
     def test_messages_are_found_traced_and_expired(self):
         node, (_, two, three) = self.node, self.say("one", "two", "three")
         found = node.find("bob", login_uid="alice", seqs=[1], ids=[two.message_id], client_msg_nos=[three.client_msg_no])

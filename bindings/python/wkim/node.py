@@ -15,6 +15,7 @@ from ._admit import Admission
 from ._aio import Events, Handler, Hook
 from ._async_cluster import Cluster as Cluster
 from ._async_conversations import ConversationCalls
+from ._async_feed import Feed as Feed
 from ._async_messages import MessageCalls
 from ._async_messages import StreamWriter as StreamWriter
 from ._async_store import Store as Store
@@ -108,6 +109,11 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
     def store(self) -> Store:
         """The application's own replicated records."""
         return Store(self)
+
+    @property
+    def feed(self) -> Feed:
+        """The change feed."""
+        return Feed(self)
 
     @property
     def cluster(self) -> Cluster:

@@ -113,6 +113,10 @@ static int list_remove_one(struct lists *l, struct im_members **m, wkim_slice ui
         wk_member_delete(l->txn, wk_slot_id(l->is->slot), &l->change->key, l->change->list, uid);
         IM_CHANGED(l->is, l->txn, .kind = IM_CHANGE_MEMBER, .channel = l->change->key,
                    .list = l->change->list, .uid = uid);
+        /* A reader that finds the member added again must still learn that this is gone. */
+        if (l->change->list == WK_LIST_SUBSCRIBER || l->change->list == WK_LIST_SOURCE)
+            IM_CHANGED(l->is, l->txn, .kind = IM_CHANGE_READ, .channel = l->change->key,
+                       .uid = uid);
         wk_buf_str(&l->removed, uid);
         if (l->change->list == WK_LIST_SUBSCRIBER || l->change->list == WK_LIST_SOURCE)
             rc = im_revision_forget_receipts(l->is, l->txn, &l->change->key, uid);

@@ -53,6 +53,19 @@ int im_event_chunks_apply(struct im_slot *is, struct wk_txn *txn, const struct i
     return rows_put_chunks(is, txn, cmd->in);
 }
 
+/* Tells the change feed about a lane that has ended. */
+static void rows_report_end(struct im_slot *is, struct wk_txn *txn, wkim_slice key, wkim_slice row)
+{
+    struct wk_cursor c = wk_cursor(key);
+    struct wk_channel_key channel;
+
+    im_channel_key_decode(&c, &channel);
+    const wkim_slice client_msg_no = wk_cursor_str(&c);
+    const struct im_lane lane = { .status = row.n > 1 ? row.p[1] : IM_LANE_NONE };
+    if (!c.bad && im_lane_terminal(&lane))
+        IM_CHANGED(is, txn, .kind = IM_CHANGE_STREAM, .channel = channel, .text = client_msg_no);
+}
+
 int im_event_put_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     struct wk_cursor c = wk_cursor(cmd->in);
@@ -64,6 +77,7 @@ int im_event_put_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
     if (c.bad || key.n + 8 > WK_ROW_KEY_BYTES_MAX)
         return WKIM_OK;
     wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_LANE, key, row);
+    rows_report_end(is, txn, key, row);
     if (rows_note(is, IM_TABLE_LANE, key) != WKIM_OK ||
         rows_put_chunks(is, txn, wk_cursor_rest(&c)) != WKIM_OK)
         return WKIM_ENOMEM;

@@ -8,6 +8,7 @@
 #include "im/directory.h"
 #include "im/erasure/erasure.h"
 #include "im/event/event.h"
+#include "im/feed/feed.h"
 #include "im/history/history.h"
 #include "im/holder/holder.h"
 #include "im/import/import.h"
@@ -71,6 +72,7 @@ static void machine_slot_unlead(void *user, struct wk_slot *slot)
     if (is->im->opt.on_close)
         is->im->opt.on_close(is->im->opt.user, wk_slot_id(slot));
     im_keep_close(is);
+    im_feed_unlead(is);
     im_events_drop_all(is);
     im_source_close(is);
     im_outbox_drop_all(is);
@@ -94,6 +96,7 @@ static void machine_slot_close(void *user, struct wk_slot *slot)
     if (!is)
         return;
     im_keep_close(is);
+    im_feed_unlead(is);
     im_events_close(is);
     im_anchors_close(is);
     im_source_close(is);
@@ -127,6 +130,7 @@ static void machine_slot_lead(void *user, struct wk_slot *slot)
     im_window_lead(is);
     im_kept_lead(is);
     im_keep_lead(is);
+    im_feed_lead(is);
     if (im->opt.on_lead)
         im->opt.on_lead(im->opt.user, wk_slot_id(slot));
     if (wk_slot_id(slot) == 0)

@@ -1,6 +1,7 @@
 #include "client.h"
 #include <stdlib.h>
 #include "book.h"
+#include "feed.h"
 #include "im/im.h"
 #include "node.h"
 #include "updates.h"
@@ -60,6 +61,8 @@ static void answer_send(const struct ask *a, int code)
         book_acked(w->book, m, (int64_t)a->call.number[0], a->call.number[1]);
         if (first)
             updates_begin(a->node, m);
+        if (first && m->number % 16 == 0)
+            feed_consume(a->node, a->call.slot);
     } else if (is_refusal(code)) {
         m->sends--;
         w->count.refused++;

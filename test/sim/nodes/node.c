@@ -1,4 +1,5 @@
 #include "node.h"
+#include "feed.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include "places.h"
@@ -170,6 +171,7 @@ static int make_im(struct node *n)
                                   .clock = &n->host.clock,
                                   .allowlist_off_of_person = true,
                                   .idempotent = true,
+                                  .feed = feed_options(n->world),
                                   .idle_channels_max = 1 + draw(&n->host.rng, 40),
                                   .conversations_max = 1000,
                                   .tag_expire_ms = 60000,

@@ -1,0 +1,150 @@
+/* A page of the feed, and the start of a copy. */
+#include "im/feed/internal.h"
+#include <inttypes.h>
+
+#define ROWS_MAX 10000 /* read for one page */
+
+static const char *read_bool(bool value)
+{
+    return value ? "true" : "false";
+}
+
+/* The HTTP route recognizes a page without news by its last three members. */
+static int read_answer(const struct im_feed_page *p, uint64_t last, struct wk_call *c)
+{
+    const struct im_feed_cursor *cursor = &p->cursor;
+    const bool valid = !p->expired && !p->epoch_changed;
+    const bool copying = cursor->stage != IM_FEED_FOLLOWING;
+    const uint64_t lag = last > cursor->position ? last - cursor->position : 0;
+    uint64_t epoch = cursor->epoch;
+    const int rc = p->epoch_changed ? im_epoch_get(p->store, cursor->slot, &epoch) : WKIM_OK;
+
+    wk_buf_clear(&c->out);
+    wk_buf_printf(&c->out, IM_FEED_PAGE_START);
+    im_feed_cursor_print(&c->out, cursor);
+    c->number[0] = valid && (copying || lag);
+    c->number[1] = c->out.n;
+    wk_buf_printf(&c->out,
+                  "\",\"slot\":%u,\"epoch\":\"%" PRIu64 "\",\"lag\":%" PRIu64 ",\"copying\":%s,"
+                  "\"more\":%s,\"expired\":%s,\"epoch_changed\":%s,\"changes\":[",
+                  cursor->slot, epoch, lag, read_bool(copying), read_bool(c->number[0]),
+                  read_bool(p->expired), read_bool(p->epoch_changed));
+    if (valid)
+        wk_buf_bytes(&c->out, p->json.p, p->json.n);
+    wk_buf_printf(&c->out, "]}");
+    return c->out.oom || p->json.oom || p->resume.oom ? WKIM_ENOMEM : rc;
+}
+
+static int read_change(void *arg, uint64_t position, const struct im_change *change)
+{
+    struct im_feed_page *p = arg;
+
+    /* After a gap, which only trimming leaves, the next read finds the cursor expired. */
+    if (position != p->cursor.position + 1 || !im_feed_take_row(p))
+        return IM_FEED_FULL;
+    p->cursor.position = position;
+    return im_feed_put_change(p, change);
+}
+
+static int read_fill(struct im_feed_page *p, struct wk_call *c)
+{
+    const struct im_feed_cursor *cursor = &p->cursor;
+    struct im_feed_head head;
+    uint64_t epoch;
+    int rc = im_changes_head(p->store, cursor->slot, &head);
+
+    if (rc == WKIM_OK)
+        rc = im_epoch_get(p->store, cursor->slot, &epoch);
+    if (rc != WKIM_OK)
+        return rc;
+    /* A position that was never reached also comes from data that the slot no longer has. */
+    p->epoch_changed = cursor->epoch != epoch || cursor->position > head.last;
+    p->expired = !p->epoch_changed && (!head.on || cursor->position < head.floor);
+    if (p->epoch_changed || p->expired)
+        return read_answer(p, head.last, c);
+    if (cursor->stage != IM_FEED_FOLLOWING)
+        rc = im_feed_copy(p);
+    else if (cursor->position < head.last)
+        rc = im_changes_scan(p->store, cursor->slot, cursor->position, read_change, p);
+    return rc < 0 ? rc : read_answer(p, head.last, c);
+}
+
+/* WKIM_ENOTFOUND in c->code: there is no cursor to start from. */
+static void read_page(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
+    struct im_feed_page p = { .is = is,
+                              .store = wk_slot_store(is->slot),
+                              .rows_left = ROWS_MAX,
+                              .now_ms = im_wall_ms(is->im) };
+    struct wk_buf acknowledged = WK_BUF_INIT;
+    const uint32_t slot = wk_slot_id(is->slot);
+    int rc = WKIM_OK;
+
+    p.changes_left = wk_cursor_u32(&in);
+    p.max_bytes = wk_cursor_u32(&in);
+    const wkim_slice consumer = wk_cursor_str(&in);
+    wkim_slice cursor = wk_cursor_rest(&in);
+    if (in.bad || p.max_bytes > WKIM_FEED_BYTES_MAX || consumer.n > WKIM_FEED_CONSUMER_MAX)
+        rc = WKIM_EINVAL;
+    if (p.max_bytes > im_page_room(c))
+        p.max_bytes = im_page_room(c);
+    if (rc == WKIM_OK && c->op == IM_FEED_START) {
+        rc = wk_row_get(p.store, slot, IM_TABLE_FEED_CURSOR, consumer, &acknowledged);
+        cursor = wk_buf_slice(&acknowledged);
+    }
+    if (rc == WKIM_OK)
+        rc = im_feed_cursor_decode(&p.cursor, slot, cursor) ? read_fill(&p, c) : WKIM_EINVAL;
+    c->code = rc;
+    wk_buf_fini(&acknowledged);
+    wk_buf_fini(&p.json);
+    wk_buf_fini(&p.resume);
+    wk_buf_fini(&p.key);
+    wk_buf_fini(&p.value);
+}
+
+static void read_done(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_buf request = WK_BUF_INIT;
+
+    if (c->op == IM_FEED_START && c->code == WKIM_ENOTFOUND) {
+        c->code = WKIM_OK;
+        im_propose_next(is, c, IM_FEED_COPY, &request);
+    } else {
+        wk_call_finish(c);
+    }
+}
+
+enum wk_call_result im_feed_read_handle(struct im_slot *is, struct wk_call *c)
+{
+    if (is->im->opt.feed.on)
+        return im_read_slowly(is, c, read_page, read_done);
+    c->code = WKIM_EUNSUPPORTED;
+    return WK_CALL_DONE;
+}
+
+int im_feed_copy_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    struct im_feed_head *head = &is->changes.head;
+    int rc = im_changes_load(is);
+
+    if (rc != WKIM_OK)
+        return rc;
+    head->on = true;
+    head->generation++;
+    im_changes_save(is, txn);
+    if (!cmd->call)
+        return WKIM_OK;
+
+    struct im_feed_page p = { .store = wk_slot_store(is->slot), .changes_left = 1 };
+    p.cursor = (struct im_feed_cursor){ .slot = wk_slot_id(is->slot),
+                                        .position = head->last,
+                                        .stage = IM_FEED_CHANNELS,
+                                        .generation = head->generation };
+    im_feed_put_marker(&p, "copy_begin");
+    rc = im_epoch_get(p.store, p.cursor.slot, &p.cursor.epoch);
+    if (rc == WKIM_OK)
+        rc = read_answer(&p, head->last, cmd->call);
+    wk_buf_fini(&p.json);
+    return rc;
+}

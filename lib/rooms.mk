@@ -5,9 +5,9 @@
 ROOMS := base quota crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
 	im im/channel im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/import im/search im/erasure im/machine \
 	hook node node/conn node/api node/offline net listen sim sim/api \
-	jwt config/load outbound registry plugin http http/api http/auth http/manager http/metrics http/operator service
+	jwt config/load outbound registry plugin fulltext http http/api http/auth http/manager http/metrics http/operator service
 # Only wkim_service and wkim_config_load need these; they are a member of their own in libwkim.a.
-SERVICE_ROOMS := jwt config/load outbound registry plugin http service
+SERVICE_ROOMS := jwt config/load outbound registry plugin fulltext http service
 
 LAYER_base    := 0
 LAYER_net     := 0
@@ -60,6 +60,7 @@ LAYER_config/load := 6
 LAYER_outbound := 16
 LAYER_registry := 17
 LAYER_plugin   := 17
+LAYER_fulltext := 17
 LAYER_http     := 18
 LAYER_service  := 19
 
@@ -117,9 +118,10 @@ USES_config/load := jwt base config net
 # stages.h, relay.h, eraser.h and scrub.h of node/.
 USES_outbound := base link crypto proto node
 USES_registry := base crypto outbound
-USES_http     := jwt base quota net config config/load outbound node plugin
+USES_http     := jwt base quota net config config/load outbound node plugin fulltext
 USES_plugin   := base im/deliver node outbound
-USES_service  := jwt base net config node outbound registry http plugin
+USES_fulltext := base crypto
+USES_service  := jwt base net config node outbound registry http plugin fulltext
 
 # Third-party headers a room may include, beside libc and pthread (shell patterns).
 # Intrinsics stand behind a run-time check of the processor.
@@ -142,4 +144,5 @@ THIRD_outbound := curl/* event2/* nghttp2/* openssl/* protobuf-c/* *.pb-c.h jans
 THIRD_registry := jansson.h zookeeper/*
 THIRD_plugin := event2/* openssl/evp.h *.pb-c.h jansson.h
 THIRD_http := curl/* event2/* openssl/* jansson.h fnmatch.h
+THIRD_fulltext := jansson.h sqlite3.h
 THIRD_service := jansson.h

@@ -18,4 +18,5 @@ web() {
 }
 
 { [ -f build/web/chatdemo/index.html ] && [ -f build/web/console/index.html ]; } || web &
+[ -n "${3:-}" ] && [ "$3" != server/wk.yaml ] || export WK_SEARCH_ON="${WK_SEARCH_ON:-true}"
 WK_ROOTDIR=$run exec "$build/wkim-server" --config "${3:-server/wk.yaml}"

@@ -300,3 +300,4 @@ feed:                             # the change feed, see docs/feed.md
   maxBytes: 64MiB                 # per slot
 search:
   on: false                       # full-text search; also switches the change feed on
+  fields:                         # indexed payload fields; empty: content and name

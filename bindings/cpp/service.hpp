@@ -38,6 +38,17 @@ public:
         return config ? check(wkim_service_reload(service_, config->get())) : config.error();
     }
 
+    // Searches message text.  The request and the result are the JSON of docs/search.md.
+    Result<std::string> search(const std::string &request, wkim_scope scope = WKIM_SCOPE_USER)
+    {
+        if (!native())
+            return detail::closed();
+        char *text = nullptr;
+        const Result<> r = check(wkim_service_search(service_, scope, request.c_str(), &text));
+        const std::unique_ptr<char, Release<wkim_text_free>> owner(text);
+        return r ? Result<std::string>(text) : r.error();
+    }
+
 private:
     explicit Service(ServiceOptions options) : options_(std::move(options)) {}
 

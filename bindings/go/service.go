@@ -5,6 +5,7 @@ import "C"
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
@@ -138,6 +139,34 @@ func (s *Service) Reload(ctx context.Context) error {
 	}
 	defer C.wkim_config_free(config)
 	return s.locked(func() C.int { return C.wkim_service_reload(s.service, config) })
+}
+
+// SearchScope selects the messages that Service.Search considers.
+type SearchScope int
+
+const (
+	ScopeUser     SearchScope = C.WKIM_SCOPE_USER     // what the request's uid may read
+	ScopeChannels SearchScope = C.WKIM_SCOPE_CHANNELS // the request's channels; no user is checked
+)
+
+// Search searches message text and needs search.on. It encodes request as JSON; docs/search.md
+// describes the request and the result.
+func (s *Service) Search(ctx context.Context, scope SearchScope, request any) (json.RawMessage, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	encoded, err := json.Marshal(request)
+	if err != nil {
+		return nil, err
+	}
+	body := C.CString(string(encoded))
+	defer C.free(unsafe.Pointer(body))
+	var result *C.char
+	if err := s.locked(func() C.int { return C.wkim_service_search(s.service, C.int(scope), body, &result) }); err != nil {
+		return nil, err
+	}
+	defer C.wkim_text_free(result)
+	return json.RawMessage(C.GoString(result)), nil
 }
 
 // Close closes the ports, finishes the running HTTP requests and stops the node as Node.Close does.

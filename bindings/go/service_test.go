@@ -67,6 +67,13 @@ func TestServiceRunsHTTPAndWebhooksAndReloads(t *testing.T) {
 	is(t, errorOf(service.Cluster(ctx)), wkim.ErrStopped)
 }
 
+func TestServiceSearches(t *testing.T) {
+	ctx, service := startService(t, serviceOptions(t, "search: {on: true}"))
+	request := map[string]any{"uid": "bob", "limit": 7}
+	same(t, strings.Contains(string(ok(service.Search(ctx, wkim.ScopeUser, request))), `"limit":7`), true)
+	is(t, errorOf(service.Search(ctx, wkim.ScopeChannels, request)), wkim.ErrInvalid)
+}
+
 func TestFailedServiceStartNamesTheCause(t *testing.T) {
 	ctx := context.Background()
 	_, err := wkim.StartService(ctx, serviceOptions(t, "connIdleTime: soon\ntokenAuthOn: perhaps"))

@@ -67,6 +67,16 @@ WKIM_API wkim_node *wkim_service_node(const wkim_service *s);
  * remove managerToken.  If a certificate cannot be read, the old one stays in use and the log says
  * certificate_not_reloaded; with cfg NULL that error is also returned. */
 WKIM_API int wkim_service_reload(wkim_service *s, const wkim_config *cfg);
+
+enum wkim_scope {
+    WKIM_SCOPE_USER = 0,    /* what the request's `uid` may read */
+    WKIM_SCOPE_CHANNELS = 1 /* the request's `channels`; no user is checked */
+};
+/* Searches message text and waits for the result.  Request and result are the JSON of
+ * docs/search.md.  Owned: wkim_text_free.  WKIM_EINVAL: a bad request.  WKIM_ETIMEOUT: it took two
+ * seconds.  WKIM_EUNSUPPORTED: search.on is not set, or the feature level is below 2. */
+WKIM_API int wkim_service_search(wkim_service *s, int scope, const char *request, char **out);
+
 /* Closes the ports, finishes HTTP requests under way and stops the node within timeout_ms, as
  * wkim_node_stop does.  May be repeated.  A stopped service does not start again. */
 WKIM_API int wkim_service_stop(wkim_service *s, int timeout_ms);

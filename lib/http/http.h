@@ -22,6 +22,7 @@ struct wk_http_host {
     struct wk_keyring *keyring;
     struct wk_log_ring *log_ring;
     struct wk_plugins *plugins;
+    struct wk_fulltext *fulltext;
 };
 
 /* Copies what it needs of cfg; node is borrowed until wk_http_stop.  On failure err says which

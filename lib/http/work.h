@@ -14,9 +14,10 @@ enum wk_work_kind {
     WK_WORK_BODY,
     WK_WORK_ANSWER,
     WK_WORK_FILES,
+    WK_WORK_SEARCH,
     WK_WORK_PROMETHEUS
 };
-#define WK_WORK_KINDS 5
+#define WK_WORK_KINDS 6
 #define WK_WORK_WAITING_MAX 256 /* of one kind */
 
 struct wk_work { /* memory of the caller, until done() runs */

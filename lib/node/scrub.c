@@ -10,6 +10,8 @@ struct wk_scrub {
     uint64_t started_ms;
     _Atomic uint64_t finished_ms; /* publishes `error` */
     wkim_error error;
+    wk_scrub_fn last_step;
+    void *user;
 };
 
 static bool scrub_pause(struct wk_scrub *s, uint64_t since_ms)
@@ -107,6 +109,8 @@ static void *scrub_run(void *arg)
         rc = scrub_log(s);
     if (rc == WKIM_OK)
         rc = scrub_tables(s);
+    if (rc == WKIM_OK)
+        rc = s->last_step(s->user, &s->error);
     s->error.code = rc;
     wk_log(&n->log, rc == WKIM_OK ? WK_LOG_INFO : WK_LOG_WARN, "node", "scrub_ended", "code=%s",
            wkim_err_name(rc));
@@ -114,12 +118,14 @@ static void *scrub_run(void *arg)
     return NULL;
 }
 
-struct wk_scrub *wk_scrub_start(wkim_node *n)
+struct wk_scrub *wk_scrub_start(wkim_node *n, wk_scrub_fn last_step, void *user)
 {
     struct wk_scrub *s = wk_calloc(1, sizeof(*s));
 
     if (!s)
         return NULL;
+    s->last_step = last_step;
+    s->user = user;
     s->started_ms = wk_wall_ms();
     if (wk_task_start(&s->task, n, scrub_run, s) == WKIM_OK)
         return s;

@@ -11,7 +11,11 @@ struct wk_scrub_status {
     const char *error;                /* borrowed; NULL: none */
 };
 
-struct wk_scrub *wk_scrub_start(wkim_node *n);                    /* NULL: no memory */
+/* Scrubs the caller's own files.  Runs last, on the scrub's thread. */
+typedef int (*wk_scrub_fn)(void *user, wkim_error *err);
+
+/* NULL: no memory. */
+struct wk_scrub *wk_scrub_start(wkim_node *n, wk_scrub_fn last_step, void *user);
 struct wk_scrub_status wk_scrub_status(const struct wk_scrub *s); /* zeros for NULL */
 void wk_scrub_free(struct wk_scrub *s); /* cancels it; before the node stops; NULL is allowed */
 #endif

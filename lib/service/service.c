@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "base/sized.h"
 #include "config/config.h"
+#include "fulltext/fulltext.h"
 #include "http/http.h"
 #include "jwt/clients.h"
 #include "http/operator/logs.h"
@@ -155,8 +156,10 @@ static int service_open(wkim_service *s)
         rc = wkim_node_start(s->node);
     if (rc == WKIM_OK)
         rc = wk_registry_start(s->registries);
+    if (rc == WKIM_OK)
+        rc = wk_fulltext_new(&s->fulltext, s->node, s->config, s->log);
     const struct wk_http_host host = { s->log, s->webhooks, s->options, &s->signin.keyring,
-                                       s->log_ring, s->plugins };
+                                       s->log_ring, s->plugins, s->fulltext };
     if (rc == WKIM_OK)
         rc = wk_http_start(&s->http, s->node, s->config, &host, err);
     if (rc == WKIM_OK && s->reloaded)
@@ -172,6 +175,8 @@ static int service_close(wkim_service *s, int timeout_ms)
     wkim_node_listen_close(s->node);
     wk_signin_stop(s);
     wk_http_stop(s->http);
+    wk_fulltext_free(s->fulltext);
+    s->fulltext = NULL;
     wk_registry_stop(s->registries);
     wk_plugins_close(s->plugins);
     const int rc = wkim_node_stop(s->node, timeout_ms);
@@ -279,6 +284,8 @@ static int service_advance(wkim_service *s, int wait_ms)
     if (rc == WKIM_OK)
         rc = wk_signin_start(s);
     if (rc == WKIM_OK)
+        rc = wk_fulltext_start(s->fulltext);
+    if (rc == WKIM_OK)
         rc = wkim_node_listen_open(s->node);
     if (rc != WKIM_OK)
         return rc;
@@ -322,6 +329,16 @@ wkim_node *wkim_service_node(const wkim_service *s)
 static bool service_is_inherited(const wkim_service *s)
 {
     return s->node && s->node->owner && s->node->owner != getpid();
+}
+
+int wkim_service_search(wkim_service *s, int scope, const char *request, char **out)
+{
+    if (!s || !request || !out)
+        return wk_refuse(WKIM_EINVAL, "the service, the request or out is NULL");
+    *out = NULL;
+    if (!s->serving || s->ended.code != WKIM_OK || service_is_inherited(s))
+        return wk_refuse(WKIM_ESTOPPED, "the service is not running");
+    return wk_fulltext_search(s->fulltext, scope, wk_str(request), out);
 }
 
 int wkim_service_stop(wkim_service *s, int timeout_ms)

@@ -91,7 +91,8 @@ class Docs(srv.Running, unittest.TestCase):
             "mode": "debug", "api": {"debug": True, "metrics": True}, "auth": {"users": ["admin:pwd:*"]},
             "feed": {"on": True},
             "webhook": {"httpAddr": "http://127.0.0.1:%d/hook" % self.hook.port, "focusEvents": ["msg.notify"],
-                        "msgNotifyEventPushInterval": "20ms", "msgNotifyEventRetryMaxCount": 1}})
+                        "msgNotifyEventPushInterval": "20ms", "msgNotifyEventRetryMaxCount": 1},
+            "search": {"on": True}})
         self.spec = self.ok("GET", "/docs/openapi.json")
         self.clients = [wkproto.login(self.server.tcp, uid, flag=1) for uid in ("alice", "bob")]
         for client in self.clients:

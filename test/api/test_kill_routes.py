@@ -28,6 +28,7 @@ KEEPS_NOTHING = {
     "/conversation/channels", "/conversation/syncMessages", "/conversation/list", "/conversation/retry",
     "/manager/login", "/conn/kick", "/conn/remove", "/tag/remove", "/user/systemuids_add_to_cache",
     "/user/systemuids_remove_from_cache", "/cluster/*", "/plugins/*",
+    "/plugins/wk.plugin.search/usersearch", "/plugins/wk.plugin.search/search",
     "/pluginconfig/:no", "/plugin/uninstall",       # need a running plugin: test/plugin
     "/cluster/backup",                              # changes nothing in the node
     "/cluster/upgrade",                             # changes only old data: test/compat kills after it

@@ -40,7 +40,7 @@ $(O)/all.a: $(SRC:%.c=$(O)/obj/%.o) $(O)/obj/lib/store/rocks_heal.o $(GEN:%=$(O)
 	@rm -f $@; ar qcs $@ $^
 $(TARGETS): $(O)/%: $(O)/obj/test/fuzz/%.o $(O)/all.a
 	@$(CLANG) -o $@ $< $(O)/all.a $(SAN) -fsanitize=fuzzer -pthread \
-		-levent_core -levent_extra -levent_openssl -levent_pthreads -lrocksdb -lstdc++ -lsnappy -lcjose -ljansson -lyaml -lcurl -lnghttp2 \
+		-levent_core -levent_extra -levent_openssl -levent_pthreads -lrocksdb -lstdc++ -lsnappy -lsqlite3 -lcjose -ljansson -lyaml -lcurl -lnghttp2 \
 		-lprotobuf-c -lwebsockets -lssl -lcrypto -lz
 .SECONDARY:
 -include $(shell find $(O)/obj -name '*.d' 2>/dev/null)

@@ -263,6 +263,8 @@ static void services_form_a_cluster()
 
     std::ofstream("wk.yaml", std::ios::app) << "limits: {maxPayload: 2048}\n";
     first.reload().value();
+    CHECK(first.search("{}").error().code == WKIM_EUNSUPPORTED);
+    CHECK(second.search("{}").error().code == WKIM_ESTOPPED);
     CHECK(first.send({"", room, std::string(4096, 'x')}).result().error().code == WKIM_ETOOBIG);
     first.close_listeners();
     CHECK(!listens(7010));

@@ -7,6 +7,7 @@ import pathlib
 import queue
 import socket
 import threading
+import time
 import unittest.mock
 
 import wkim
@@ -247,6 +248,17 @@ class Service(Folder):
             service.reload()
             self.assertRaises(wkim.Error, service.send, "bob", bytes(20000))
         self.assertRaises(ConnectionRefusedError, self.client, ":6001")
+
+    def test_the_service_searches(self):
+        with wkim.sync.Service(self.file("search: {on: true}"), SMALL) as service:
+            service.send("bob", '{"content": "已添加为好友"}')
+            request = {"channel_id": "bob@" + wkim.node.SYSTEM_UID, "channel_type": 1, "payload": {"content": "添加"}}
+            deadline = time.monotonic() + LIMIT
+            while not service.search(None, **request)["messages"]:
+                self.assertLess(time.monotonic(), deadline)
+                time.sleep(0.05)
+            self.assertEqual(service.search("eve", **request)["messages"], [])
+            self.assertRaisesRegex(wkim.Error, "uid", service.search, "")
 
     def test_a_failed_start_names_its_cause(self):
         for cause, service in (

@@ -62,8 +62,8 @@ class Caller:
             stream._queue = None
         self._native, self._last, self._idle, self._streams = None, None, [], []
 
-    def _aside(self, function: Callable[..., object], *arguments: Any) -> None:
-        function(*arguments)
+    def _aside(self, function: Callable[..., object], *arguments: Any) -> Any:
+        return function(*arguments)
 
     def _slow_call(self, function: Any, *arguments: Any) -> None:
         self._running().call(function, *arguments)

@@ -99,6 +99,17 @@ class NativeService(Native):
                 raise stopped()
             check(LIB.wkim_service_reload(self._service, config))
 
+    def search(self, scope: int, request: str) -> bytes:
+        text = ctypes.c_void_p()
+        with self, self._control():
+            if self.closed:
+                raise stopped()
+            check(LIB.wkim_service_search(self._service, scope, terminated(request), ctypes.byref(text)))
+        try:
+            return ctypes.string_at(text.value or 0)
+        finally:
+            LIB.wkim_text_free(text)
+
     def _halt(self) -> None:
         if threading.get_ident() in self._controllers:
             return  # a signal handler has interrupted a call of the service, which is freed when that returns

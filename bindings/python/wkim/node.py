@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import ctypes
+import json
 import math
 import os
 import weakref
@@ -375,6 +376,13 @@ class Service(Node):
 
     def _new_native(self) -> Native:
         return NativeService(self, self._values, self._file, self._console_dir)
+
+    async def search(self, uid: Optional[str], **request: Any) -> dict[str, Any]:
+        """Searches what uid may read, as in search("bob", payload={"content": "hello"}).  With None, it searches
+        `channels` and checks no user.  Needs search.on; docs/search.md describes the request and the result."""
+        scope = _abi.Scope.CHANNELS if uid is None else _abi.Scope.USER
+        text = await self._aside(cast(NativeService, self._running()).search, scope, json.dumps({**request, "uid": uid}))
+        return dict(json.loads(text))
 
     async def reload(self) -> None:
         """Reads the file and the certificates again, and applies the keys that can change at run time.

@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "http/answer.h"
+#include "http/api/fulltext.h"
 #include "http/route.h"
 #include "http/text.h"
 #include "plugin/wire.h"
@@ -145,6 +146,8 @@ static void route_on_response(struct wk_http_call *c, const wkim_reply *reply)
     if (wk_answer_failed(c, reply))
         return;
     const int code = wk_plugins_result(reply, &out);
+    if (code == WKIM_ENOTFOUND && wk_api_fulltext(c->req))
+        return;
     const Pdk__HttpResponse *response =
         code == WKIM_OK ? plugin_unpack(&arena, &pdk__http_response__descriptor, out) : NULL;
     if (code == WKIM_ETIMEOUT || code == WKIM_EPROTO) { /* status and text of version 2 */

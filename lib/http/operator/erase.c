@@ -1,5 +1,6 @@
 /* Routes that erase a user and scrub deleted data from a node's files. */
 #include "http/operator/operator.h"
+#include "fulltext/fulltext.h"
 
 #include "http/operator/respond.h"
 #include "http/route.h"
@@ -102,7 +103,7 @@ void wk_operator_scrub(struct wk_req *r)
         return;
     }
     wk_scrub_free(o->scrub);
-    o->scrub = wk_scrub_start(wk_req_node(r));
+    o->scrub = wk_scrub_start(wk_req_node(r), wk_fulltext_scrub, r->thread->http->host.fulltext);
     if (o->scrub)
         erase_show_scrub(r, 202);
     else

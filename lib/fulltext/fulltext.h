@@ -1,0 +1,19 @@
+/* The search index of a service.  Searching and scrubbing block, and may run on any thread. */
+#ifndef WK_FULLTEXT_FULLTEXT_H
+#define WK_FULLTEXT_FULLTEXT_H
+#include <stdatomic.h>
+#include <wkim/service.h>
+
+struct wk_fulltext;
+struct wk_log;
+
+/* Borrows its arguments.  Without search.on, *out is NULL and an earlier index is deleted. */
+int wk_fulltext_new(struct wk_fulltext **out, wkim_node *node, const wkim_config *cfg,
+                    const struct wk_log *log);
+int wk_fulltext_start(struct wk_fulltext *f); /* once the node is ready; NULL is allowed */
+void wk_fulltext_free(struct wk_fulltext *f); /* before the node stops; NULL is allowed */
+/* As wkim_service_search. */
+int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request, char **out);
+/* A wk_scrub_fn: returns when the files are deleted and a rebuild has begun.  NULL is allowed. */
+int wk_fulltext_scrub(void *fulltext, wkim_error *err);
+#endif

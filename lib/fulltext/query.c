@@ -1,0 +1,228 @@
+#include "fulltext/internal.h"
+
+#include <stdlib.h>
+
+#define CHANNEL_TERMS_MAX 1000 /* with more channels, filtering the matches is cheaper */
+#define PROGRESS_STEPS 1000
+
+static int query_compare_channels(const void *a, const void *b)
+{
+    const struct ft_channel *x = a, *y = b;
+
+    return (x->key > y->key) - (x->key < y->key);
+}
+
+/* Adds the channel unless the request names another one. */
+static int query_add_channel(struct ft_query *q, wkim_slice id, uint8_t type)
+{
+    const wkim_slice only = ft_text(q->request, "channel_id");
+    const int64_t only_type = ft_number(q->request, "channel_type");
+    wkim_channel_id parsed;
+
+    wkim_channel_id_read(&parsed, type, id);
+    if (only.n &&
+        ((only_type && only_type != type) ||
+         (!wk_slice_eq(only, id) && !wk_slice_eq(only, wkim_channel_id_peer(&parsed, q->uid)))))
+        return WKIM_OK;
+    const void *copy = wk_arena_dup(&q->arena, id.p, id.n);
+    q->channels[q->n_channels++] = (struct ft_channel){ .id = wk_slice(copy, id.n),
+                                                        .type = type,
+                                                        .key = ft_channel_key(id, type) };
+    return copy ? WKIM_OK : WKIM_ENOMEM;
+}
+
+static int query_ask_conversations(void *user, size_t i, wkim_queue *queue)
+{
+    const struct ft_query *q = user;
+
+    return wkim_conversation_channels(q->owner->node, q->uid, queue, i);
+}
+
+static int query_on_conversations(void *user, size_t call, const wkim_reply *reply)
+{
+    struct ft_query *q = user;
+
+    (void)call;
+    q->channels = wk_calloc(wkim_reply_count(reply) + 1, sizeof(*q->channels));
+    int rc = q->channels ? wkim_reply_code(reply) : WKIM_ENOMEM;
+    for (size_t i = 0; rc == WKIM_OK && i < wkim_reply_count(reply); i++) {
+        const wkim_channel_name *name = wkim_reply_channel(reply, i);
+
+        rc = query_add_channel(q, name->stored_id, name->channel_type);
+    }
+    return rc;
+}
+
+static int query_add_named(struct ft_query *q, wkim_slice id, int64_t type)
+{
+    if (!id.n || type < 1 || type > UINT8_MAX)
+        return wk_refuse(WKIM_EINVAL,
+                         "channels must list a channelId and a channelType from 1 to 255");
+    return query_add_channel(q, id, (uint8_t)type);
+}
+
+static int query_find_channels(struct ft_query *q)
+{
+    const json_t *list = json_object_get(q->request, "channels");
+    int rc = WKIM_OK;
+
+    if (q->uid.n)
+        return ft_calls(1, query_ask_conversations, query_on_conversations, q, q->deadline_ms);
+    q->channels = wk_calloc(json_array_size(list) + 1, sizeof(*q->channels));
+    if (!q->channels)
+        return WKIM_ENOMEM;
+    if (!json_array_size(list))
+        return query_add_named(q, ft_text(q->request, "channel_id"),
+                               ft_number(q->request, "channel_type"));
+    for (size_t i = 0; rc == WKIM_OK && i < json_array_size(list); i++) {
+        const json_t *item = json_array_get(list, i);
+
+        rc = query_add_named(q, ft_text(item, "channelId"), ft_number(item, "channelType"));
+    }
+    return rc;
+}
+
+static void query_join_channels(const struct ft_query *q, struct wk_buf *out, const char *open,
+                                const char *separator, char close)
+{
+    for (size_t i = 0; i < q->n_channels; i++) {
+        wk_buf_printf(out, "%s", i ? separator : open);
+        ft_channel_term(out, q->channels[i].key);
+    }
+    wk_buf_u8(out, (uint8_t)close);
+}
+
+static void query_expression(const struct ft_query *q, struct wk_buf *out)
+{
+    for (size_t i = 0; i < q->owner->n_fields; i++) {
+        const wkim_slice text =
+            ft_text(json_object_get(q->request, "payload"), q->owner->fields[i]);
+
+        if (wk_slice_blank(text))
+            continue;
+        wk_buf_printf(out, "%s", out->n ? " OR " : "(");
+        ft_expression(&q->owner->reader, out, i, text);
+    }
+    if (out->n)
+        wk_buf_u8(out, ')');
+    if (!out->n || q->n_channels <= CHANNEL_TERMS_MAX)
+        query_join_channels(q, out, out->n ? " AND (" : "(", " OR ", ')');
+}
+
+static int query_is_late(void *user)
+{
+    return wk_now_ms() > ((const struct ft_query *)user)->deadline_ms;
+}
+
+static int query_append(const char *bytes, size_t n, void *user)
+{
+    struct wk_buf *out = user;
+
+    wk_buf_bytes(out, bytes, n);
+    return out->oom ? -1 : 0;
+}
+
+static void query_add_hit(struct ft_query *q, sqlite3_stmt *row)
+{
+    const struct ft_channel key = { .key = sqlite3_column_int64(row, 0) };
+    struct ft_channel *channel =
+        bsearch(&key, q->channels, q->n_channels, sizeof(key), query_compare_channels);
+
+    if (!channel)
+        return;
+    channel->has_hits = true;
+    q->hits[q->n_hits++] =
+        (struct ft_hit){ channel, (uint64_t)sqlite3_column_int64(row, 1),
+                         (uint64_t)sqlite3_column_int64(row, 2), sqlite3_column_int64(row, 3) };
+}
+
+static int query_select(struct ft_query *q)
+{
+    struct wk_buf match = WK_BUF_INIT, types = WK_BUF_INIT, channels = WK_BUF_INIT;
+    const json_t *request = q->request, *type_list = json_object_get(request, "payload_types");
+    struct ft_db *db = &q->owner->reader;
+
+    qsort(q->channels, q->n_channels, sizeof(*q->channels), query_compare_channels);
+    query_expression(q, &match);
+    query_join_channels(q, &channels, "[", ",", ']');
+    if (json_array_size(type_list) && json_dump_callback(type_list, query_append, &types, 0))
+        types.oom = true;
+    db->error = match.oom || types.oom || channels.oom ? SQLITE_NOMEM : SQLITE_OK;
+    sqlite3_progress_handler(db->sql, PROGRESS_STEPS, query_is_late, q);
+    sqlite3_stmt *row =
+        ft_run(db, FT_SELECT, "siiiiissi", wk_buf_slice(&match), ft_number(request, "start_time"),
+               ft_number(request, "end_time"), (int64_t)wk_wall_ms(),
+               ft_digest(ft_text(request, "from_uid")), ft_digest(ft_text(request, "topic")),
+               wk_buf_slice(&types), wk_buf_slice(&channels), (int64_t)FT_HITS_MAX);
+    for (bool more = row != NULL; more; more = ft_step(db, row))
+        query_add_hit(q, row);
+    sqlite3_progress_handler(db->sql, 0, NULL, NULL);
+    wk_buf_fini(&match);
+    wk_buf_fini(&types);
+    wk_buf_fini(&channels);
+    if (ft_is_damaged(db))
+        q->owner->damaged = q->partial = true;
+    else if (db->error == SQLITE_INTERRUPT)
+        return wk_refuse(WKIM_ETIMEOUT, "the search took more than %d ms: narrow it",
+                         FT_TIMEOUT_MS);
+    else if (db->error)
+        return wk_refuse(WKIM_EIO, "search index: %s", sqlite3_errstr(db->error));
+    return WKIM_OK;
+}
+
+static int query_run(struct ft_query *q, json_t *messages)
+{
+    if (!q->owner->reader.sql)
+        return wk_refuse(WKIM_EIO, "the search index is not open: see the log");
+    q->deadline_ms = wk_now_ms() + FT_TIMEOUT_MS;
+    q->partial = !q->owner->complete;
+    int rc = query_find_channels(q);
+    if (rc == WKIM_OK && q->n_channels)
+        rc = query_select(q);
+    if (rc == WKIM_OK && q->uid.n)
+        rc = ft_check_access(q);
+    return rc == WKIM_OK ? ft_read_page(q, messages) : rc;
+}
+
+static int query_answer(const struct ft_query *q, json_t *messages, char **out)
+{
+    json_t *answer = json_pack("{sI sI sI sI sb sO}", "cost",
+                               (json_int_t)(wk_now_ms() + FT_TIMEOUT_MS - q->deadline_ms), "total",
+                               (json_int_t)q->n_hits, "limit", (json_int_t)q->limit, "page",
+                               (json_int_t)q->page, "partial", q->partial, "messages", messages);
+    struct wk_buf text = WK_BUF_INIT;
+
+    if (answer && json_dump_callback(answer, query_append, &text, JSON_COMPACT) == 0)
+        *out = wk_strdup_n(text.p, text.n);
+    wk_buf_fini(&text);
+    json_decref(answer);
+    return *out ? WKIM_OK : WKIM_ENOMEM;
+}
+
+int wk_fulltext_search(struct wk_fulltext *f, int scope, wkim_slice request, char **out)
+{
+    *out = NULL;
+    if (!f)
+        return wk_refuse(WKIM_EUNSUPPORTED, "search is off: set search.on");
+    if (wkim_node_level(f->node) < 2)
+        return wk_refuse(WKIM_EUNSUPPORTED,
+                         "search needs feature level 2: run `wkim-server upgrade`");
+    struct ft_query q = { .owner = f, .hits = wk_malloc(FT_HITS_MAX * sizeof(struct ft_hit)) };
+    json_t *messages = json_array();
+
+    (void)wk_error_begin();
+    int rc = q.hits && messages ? ft_request_read(&q, scope, request) : WKIM_ENOMEM;
+    if (rc == WKIM_OK) {
+        pthread_mutex_lock(&f->read_lock);
+        rc = query_run(&q, messages);
+        pthread_mutex_unlock(&f->read_lock);
+    }
+    if (rc == WKIM_OK)
+        rc = query_answer(&q, messages, out);
+    json_decref(messages);
+    json_decref(q.request);
+    wk_arena_fini(&q.arena);
+    wk_free(q.channels);
+    wk_free(q.hits);
+    return (int)wk_error_end(rc);
+}

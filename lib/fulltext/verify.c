@@ -1,0 +1,230 @@
+#include "fulltext/internal.h"
+
+#include "crypto/crypto.h"
+
+#define PAGE_BYTES_MAX (32U << 20)
+
+struct access {
+    struct ft_query *query;
+    size_t *channels;      /* those with hits; each takes two calls */
+    wkim_slice before_uid; /* sorts directly before the uid among UTF-8 names */
+};
+
+struct page {
+    struct ft_query *query;
+    struct ft_hit *hits;
+    json_t **messages; /* one for each hit; NULL: it is outdated */
+    size_t bytes;
+};
+
+/* The channel as `uid` names it. */
+static wkim_slice verify_name(const struct ft_channel *c, wkim_slice uid)
+{
+    wkim_channel_id id;
+
+    wkim_channel_id_read(&id, c->type, c->id);
+    return uid.n && c->type == WKIM_CHANNEL_PERSON ? wkim_channel_id_peer(&id, uid) : c->id;
+}
+
+static wkim_slice verify_prefix(wkim_slice id, char separator)
+{
+    const uint8_t *end = memchr(id.p, separator, id.n);
+
+    return end ? wk_slice(id.p, (size_t)(end - id.p)) : id;
+}
+
+/* Whether the channel's name makes the user a participant. */
+static bool verify_is_own(const struct ft_channel *c, wkim_slice uid)
+{
+    wkim_channel_id id;
+
+    if (c->type == WKIM_CHANNEL_VISITORS)
+        return wk_slice_eq(c->id, uid);
+    if (c->type == WKIM_CHANNEL_CUSTOMER_SERVICE)
+        return wk_slice_eq(verify_prefix(c->id, '|'), uid);
+    wkim_channel_id_read(&id, c->type, c->id);
+    return wkim_channel_id_peer(&id, uid).n > 0;
+}
+
+static int verify_ask_access(void *user, size_t i, wkim_queue *queue)
+{
+    const struct access *a = user;
+    const struct ft_query *q = a->query;
+    const struct ft_channel *c = &q->channels[a->channels[i / 2]];
+    const wkim_channel_pos pos = { .channel_id = verify_name(c, q->uid), .channel_type = c->type };
+
+    if (i % 2)
+        return wkim_channel_list_get(q->owner->node, WKIM_LIST_SUBSCRIBER, pos.channel_id, c->type,
+                                     a->before_uid, 1, queue, i);
+    return wkim_conversation_retry(q->owner->node, q->uid, &pos, 1, queue, i);
+}
+
+static int verify_on_access(void *user, size_t i, const wkim_reply *reply)
+{
+    const struct access *a = user;
+    struct ft_query *q = a->query;
+    struct ft_channel *c = &q->channels[a->channels[i / 2]];
+
+    if (i % 2) {
+        const wkim_member *member = wkim_reply_member(reply, 0);
+
+        if (verify_is_own(c, q->uid))
+            return WKIM_OK;
+        if (member && wk_slice_eq(member->uid, q->uid))
+            c->joined_ms = member->created_ms;
+        else
+            c->denied |= !q->owner->external_members;
+    } else {
+        const wkim_conversation *conversation = wkim_reply_conversation(reply, 0);
+
+        c->denied |= !conversation || conversation->state != WKIM_CONVERSATION_LIVE;
+        c->cleared_seq = conversation ? conversation->deleted_to_seq : 0;
+        q->partial |= conversation && conversation->state == WKIM_CONVERSATION_UNRESOLVED;
+    }
+    return wkim_reply_code(reply);
+}
+
+int ft_check_access(struct ft_query *q)
+{
+    uint8_t *before = wk_arena_alloc(&q->arena, q->uid.n + 1);
+    struct access a = { q,
+                        wk_arena_alloc(&q->arena, (q->n_channels + 1) * sizeof(size_t)),
+                        { before, q->uid.n + 1 } };
+    size_t count = 0, kept = 0;
+
+    if (!before || !a.channels)
+        return WKIM_ENOMEM;
+    memcpy(before, q->uid.p, q->uid.n);
+    before[q->uid.n - 1]--;
+    before[q->uid.n] = 0xff;
+    for (size_t i = 0; i < q->n_channels; i++)
+        if (q->channels[i].has_hits)
+            a.channels[count++] = i;
+    const int rc = ft_calls(2 * count, verify_ask_access, verify_on_access, &a, q->deadline_ms);
+    for (size_t i = 0; i < q->n_hits; i++) {
+        const struct ft_hit hit = q->hits[i];
+
+        if (!hit.channel->denied && hit.seq > hit.channel->cleared_seq &&
+            hit.time_ms >= hit.channel->joined_ms)
+            q->hits[kept++] = hit;
+    }
+    q->n_hits = kept;
+    return rc;
+}
+
+static json_t *verify_string(wkim_slice s)
+{
+    return s.n && wk_slice_is_utf8(s) ? json_stringn((const char *)s.p, s.n) : json_string("");
+}
+
+static json_t *verify_base64(wkim_slice bytes)
+{
+    char *text = wk_malloc(WK_BASE64_LEN(bytes.n) + 1);
+
+    if (!text)
+        return NULL;
+    wk_base64_encode(text, bytes.p, bytes.n);
+    json_t *value = json_stringn(text, WK_BASE64_LEN(bytes.n));
+    wk_free(text);
+    return value;
+}
+
+/* The payload in base64, with the requested highlights.  NULL: no memory. */
+static json_t *verify_payload(const struct ft_query *q, wkim_slice bytes)
+{
+    const json_t *names = json_object_get(q->request, "highlights");
+
+    if (!json_array_size(names))
+        return verify_base64(bytes);
+    json_t *payload = ft_parse(bytes), *marked = json_object(), *value = NULL;
+    struct wk_buf text = WK_BUF_INIT;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+
+        if (strncmp(name, "payload.", strlen("payload.")) == 0)
+            name += strlen("payload.");
+        if (!ft_text(payload, name).n || json_object_get(marked, name))
+            continue;
+        ft_highlight(&q->owner->reader, &text, ft_text(payload, name),
+                     ft_text(json_object_get(q->request, "payload"), name));
+        ok =
+            !text.oom && json_object_set_new(marked, name, verify_string(wk_buf_slice(&text))) == 0;
+        wk_buf_clear(&text);
+    }
+    const size_t n = ok && json_object_update(payload, marked) == 0
+                         ? json_dumpb(payload, NULL, 0, JSON_COMPACT)
+                         : 0;
+    if (n && wk_buf_reserve(&text, n) == WKIM_OK &&
+        json_dumpb(payload, (char *)text.p, n, JSON_COMPACT) == n)
+        value = verify_base64(wk_slice(text.p, n));
+    wk_buf_fini(&text);
+    json_decref(payload);
+    json_decref(marked);
+    return value;
+}
+
+static int verify_ask_message(void *user, size_t i, wkim_queue *queue)
+{
+    const struct page *p = user;
+    const struct ft_channel *c = p->hits[i].channel;
+    const wkim_slice viewer =
+        c->type == WKIM_CHANNEL_PERSON ? verify_prefix(c->id, '@') : p->query->uid;
+    const wkim_message_find find = { .size = sizeof(find),
+                                     .login_uid = viewer,
+                                     .channel_id = verify_name(c, viewer),
+                                     .channel_type = c->type,
+                                     .seqs = &p->hits[i].seq,
+                                     .n_seqs = 1 };
+
+    return wkim_message_get(p->query->owner->node, &find, queue, i);
+}
+
+static int verify_on_message(void *user, size_t i, const wkim_reply *reply)
+{
+    struct page *p = user;
+    const wkim_message *m = wkim_reply_message(reply, 0);
+
+    if (!m || ft_digest(m->payload) != p->hits[i].digest)
+        return wkim_reply_code(reply);
+    p->bytes += m->payload.n;
+    if (p->bytes > PAGE_BYTES_MAX)
+        return wk_refuse(WKIM_EINVAL, "the page has more than 32 MiB of payloads: lower limit");
+    p->messages[i] =
+        json_pack("{sI so sI so so so si so sI so so}", "message_id", (json_int_t)m->message_id,
+                  "message_idstr", json_sprintf("%lld", (long long)m->message_id), "message_seq",
+                  (json_int_t)m->message_seq, "client_msg_no", verify_string(m->client_msg_no),
+                  "from_uid", verify_string(m->from_uid), "channel_id",
+                  verify_string(verify_name(p->hits[i].channel, p->query->uid)), "channel_type",
+                  m->channel_type, "topic", verify_string(m->topic), "timestamp",
+                  (json_int_t)(m->timestamp_ms / 1000), "payload",
+                  verify_payload(p->query, m->payload), "payload_json", verify_string(m->payload));
+    return p->messages[i] ? WKIM_OK : WKIM_ENOMEM;
+}
+
+int ft_read_page(struct ft_query *q, json_t *messages)
+{
+    struct page p = { .query = q, .messages = (json_t **)wk_calloc(q->limit, sizeof(json_t *)) };
+    size_t next = (q->page - 1) * q->limit, outdated = 0;
+    int rc = p.messages ? WKIM_OK : WKIM_ENOMEM;
+
+    while (rc == WKIM_OK && next < q->n_hits && json_array_size(messages) < q->limit) {
+        const size_t missing = q->limit - json_array_size(messages);
+        const size_t count = missing < q->n_hits - next ? missing : q->n_hits - next;
+
+        p.hits = q->hits + next;
+        next += count;
+        rc = ft_calls(count, verify_ask_message, verify_on_message, &p, q->deadline_ms);
+        for (size_t i = 0; i < count; i++) {
+            if (!p.messages[i])
+                outdated++;
+            else if (json_array_append_new(messages, p.messages[i]) != 0)
+                rc = WKIM_ENOMEM;
+            p.messages[i] = NULL;
+        }
+    }
+    q->n_hits -= outdated;
+    wk_free((void *)p.messages);
+    return rc;
+}

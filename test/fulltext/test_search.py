@@ -1,0 +1,173 @@
+"""Message search through the routes of the search plugin."""
+import base64
+import json
+import time
+
+import fixture
+import kit
+import server as srv
+import three
+from manager import ACCOUNTS, Manager, send
+
+ROUTE = "/plugins/wk.plugin.search/"
+OPTIONS = {**ACCOUNTS, "search": {"on": True}}
+ROOM = {"channel_id": "room", "channel_type": 2}
+
+
+class Search(fixture.Case):
+    def begin(self, node=None):
+        self.node = node or self.serve(OPTIONS)
+        self.post("/channel", **ROOM, subscribers=["ann", "bob", "bobby"])
+
+    def post(self, path, **body):
+        return self.ok(self.node.post(path, body))
+
+    def say(self, text, sender="ann", channel="room", **more):
+        time.sleep(0.002)  # results are ordered by milliseconds
+        return send(self.node, sender, channel, json.dumps({"type": 1, "content": text}), **more)
+
+    def search(self, text, route="usersearch", **more):
+        return self.post(ROUTE + route, **{"uid": "bob", "payload": {"content": text}, **more})
+
+    def ids(self, text, **more):
+        return [m["message_idstr"] for m in self.search(text, **more)["messages"]]
+
+    def finds(self, text, ids, **more):
+        def check():
+            self.assertFalse(self.search(text, **more)["partial"])
+            self.assertEqual(self.ids(text, **more), ids, (text, more))
+        srv.eventually(check, 30)
+
+    def index(self):
+        return next(self.node.root.rglob("index.db"))
+
+    def test_words_pairs_and_query_syntax(self):
+        self.begin()
+        chinese, split = self.say("已添加为好友"), self.say("添加，加为")
+        latin, mixed = self.say('Café <b>NOT</b> "open" Привет'), self.say("用iPhone拍👍❤️ 안녕하세요")
+        for text, ids in {"iphone拍": [mixed], "👍": [mixed], "❤": [mixed], "안녕": [mixed], "添加": [split, chinese],
+                          "添加为": [chinese], "友": [chinese], "已": [chinese], "好友 添加": [chinese], "友好": [],
+                          "CAFE привет": [latin], "NOT": [latin], '"open': [latin], "open\0": [latin], "op*": [],
+                          "cafe OR 添加": [], "text:open": [], '"*()^-': [], "NEAR(cafe open)": []}.items():
+            self.finds(text, ids)
+        for text, marked in {"添加为 友": "已<mark>添加为</mark>好<mark>友</mark>",
+                             "cafe": "<mark>Café</mark> &lt;b&gt;NOT&lt;/b&gt; &#34;open&#34; Привет"}.items():
+            hit, = self.search(text, highlights=["payload.content", "content"])["messages"]
+            self.assertEqual(json.loads(base64.b64decode(hit["payload"])), {"type": 1, "content": marked})
+            self.assertNotIn("<mark>", hit["payload_json"])
+
+    def test_filters_and_pages(self):
+        self.begin()
+        file = send(self.node, "bob", "room", '{"type":8,"name":"plan.pdf"}')
+        send(self.node, "bob", "room", "plan without JSON")
+        group, direct = self.say("plan"), self.say("plan", channel="bob", kind=1)
+        self.finds("", [direct, group, file], payload={"content": "plan", "name": "plan"})
+        self.finds("", [file], payload_types=[8])
+        self.finds("", [file], from_uid="bob")
+        self.finds("plan", [], topic="other")
+        self.finds("plan", [group], page=2, limit=1)
+        self.finds("plan", [direct], channel_id="ann", channel_type=1)
+        self.finds("plan", [group], route="search", **ROOM)
+        for pair in ("ann@bob", "bob@ann"):
+            self.finds("plan", [direct], route="search", channels=[{"channelId": pair, "channelType": 1}])
+        page = self.search("plan", limit=1)
+        self.assertEqual((page["total"], page["messages"][0]["channel_id"]), (2, "ann"))
+        at = page["messages"][0]["timestamp"]
+        self.assertIn(direct, self.ids("plan", start_time=at, end_time=at))
+        self.finds("plan", [], start_time=at + 1)
+        for name, value in [("uid", ""), ("limit", 1001), ("page", -1), ("payload", {"content": "x" * 257}),
+                            ("payload", {"other": "x"}), ("payload", "x"), ("highlights", [1])]:
+            status, answer = self.node.post(ROUTE + "usersearch", {"uid": "bob", name: value})
+            self.assertEqual(status, 400)
+            self.assertIn(name, answer["msg"])
+        self.assertEqual(self.node.post(ROUTE + "search", {})[0], 400)
+        self.assertEqual(Manager([self.node], "admin").call("POST", ROUTE + "usersearch", uid="bob")[0], 400)
+
+    def test_users_find_only_what_they_may_read(self):
+        self.begin()
+        early = self.say("news")
+        self.say("news", channel="dan", kind=1)
+        self.finds("news", [early])
+        self.post("/conversations/setUnread", **ROOM, uid="eve", unread=1)
+        self.assertEqual(self.search("news", uid="eve", **ROOM)["total"], 0)
+        self.post("/channel/subscriber_add", **ROOM, subscribers=["eve"])
+        self.post("/conversations/delete", **ROOM, uid="bobby")
+        late = self.say("news")
+        self.finds("news", [late, early])
+        self.finds("news", [late], uid="eve")
+        self.finds("news", [late], uid="bobby")
+        self.post("/channel/subscriber_remove", **ROOM, subscribers=["bob"])
+        self.assertEqual(self.search("news")["total"], 0)
+        self.post("/channel", channel_id="guest", channel_type=10, subscribers=["ann"])
+        question = self.say("help", "guest", "guest", kind=10)
+        self.finds("help", [question], uid="guest")
+        self.finds("help", [question], uid="ann")
+
+    def test_expired_and_deleted_messages(self):
+        self.begin()
+        deleted = self.say("gone")
+        self.finds("gone", [deleted])
+        self.post("/message/delete", **ROOM, message_ids=[int(deleted)])
+        self.assertEqual(self.ids("gone"), [])
+        self.say("brief", expire=1)
+        self.finds("brief", [self.say("brief")])
+
+    def test_the_index_survives_kills_damage_and_new_fields(self):
+        self.begin()
+        ids = []
+        for harm in (lambda path: None, lambda path: path.unlink(), lambda path: path.write_bytes(b"x" * 9000)):
+            ids.insert(0, self.say("lasting"))
+            self.node.kill()
+            for path in list(self.index().parent.iterdir()):
+                harm(path)
+            self.node.start()
+            self.finds("lasting", ids)
+        self.restart(on=True, fields=["title", "content"])
+        self.finds("lasting", ids)
+        self.restart(on=False)
+        self.assertEqual(list(self.node.root.rglob("index.db*")), [])
+        self.assertEqual(self.node.post(ROUTE + "usersearch", {"uid": "bob"})[1]["msg"], "plugin not found")
+
+    def restart(self, **search):
+        self.node.stop()
+        self.node.options["search"] = search
+        self.node.write_config()
+        self.node.start()
+
+    def test_a_scrub_removes_erased_text_from_the_files(self):
+        def stored():
+            return b"xylophone" in b"".join(path.read_bytes() for path in self.index().parent.iterdir())
+        self.begin()
+        kept, erased = self.say("music", "bob"), self.say("music xylophone")
+        self.finds("music", [erased, kept])
+        self.assertTrue(stored())
+        admin = Manager([self.node], "admin")
+        for path, fields in (("user/erase", {"uid": "ann"}), ("storage/scrub", {})):
+            self.assertLess(admin.call("POST", path, **fields)[0], 300)
+            srv.eventually(lambda p=path, f=fields: self.assertEqual(admin.get(p, **f)["state"], "done"), 60)
+            self.assertEqual(self.ids("xylophone"), [])
+        self.finds("music", [kept])
+        self.assertFalse(stored())
+
+    def test_an_installed_plugin_keeps_its_routes(self):
+        self.node = self.host()
+        self.restart(on=True)
+        self.finds("anything", [])
+        plugin = self.plugin(self.node, "wk.plugin.search", "Route")
+        for method in ("POST", "GET"):
+            answer = self.background(self.node.call, method, ROUTE + "usersearch")
+            plugin.respond(plugin.next(key="/plugin/route"), kit.pack(200, [], "plugin"))
+            self.assertEqual(answer.result(), (200, "plugin"))
+
+    def test_every_node_answers_also_after_one_is_lost(self):
+        cluster = three.Cluster(OPTIONS)
+        self.addCleanup(cluster.close)
+        self.begin(cluster.start())
+        ids = [self.say("集群消息", f"peer{i}", "bob", kind=1) for i in range(12)][::-1]
+        for self.node in cluster.nodes:
+            self.finds("消息", ids)
+        cluster.lose(cluster.nodes[0])
+        self.finds("消息", ids)
+        ids.insert(0, self.say("新消息"))
+        for self.node in cluster.nodes[1:]:
+            self.finds("消息", ids)

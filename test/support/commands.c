@@ -554,8 +554,7 @@ static void op_sent_forget(struct commands *c, struct wk_buf *out)
 
 static void op_feed_copy(struct commands *c, struct wk_buf *out)
 {
-    (void)c;
-    (void)out;
+    wk_buf_u32(out, one_of(c, 16));
 }
 
 static void op_feed_ack(struct commands *c, struct wk_buf *out)

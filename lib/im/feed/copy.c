@@ -137,7 +137,7 @@ static int copy_stage(struct im_feed_page *p)
 
 int im_feed_copy(struct im_feed_page *p)
 {
-    for (; p->cursor.stage < IM_FEED_COPIED; p->cursor.stage++) {
+    for (; p->cursor.stage != IM_FEED_COPIED; p->cursor.stage++) {
         const int rc = copy_stage(p);
         if (rc != WKIM_OK) {
             p->cursor.from = wk_buf_slice(&p->resume);

@@ -109,6 +109,7 @@ static void read_done(struct im_slot *is, struct wk_call *c)
 
     if (c->op == IM_FEED_START && c->code == WKIM_ENOTFOUND) {
         c->code = WKIM_OK;
+        wk_buf_u32(&request, wk_slot_id(is->slot));
         im_propose_next(is, c, IM_FEED_COPY, &request);
     } else {
         wk_call_finish(c);
@@ -126,8 +127,11 @@ enum wk_call_result im_feed_read_handle(struct im_slot *is, struct wk_call *c)
 int im_feed_copy_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     struct im_feed_head *head = &is->changes.head;
-    int rc = im_changes_load(is);
+    struct wk_cursor in = wk_cursor(cmd->in);
 
+    if (wk_cursor_u32(&in) != wk_slot_id(is->slot) || in.bad || wk_cursor_left(&in))
+        return WKIM_EPROTO;
+    int rc = im_changes_load(is);
     if (rc != WKIM_OK)
         return rc;
     head->on = true;

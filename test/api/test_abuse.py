@@ -218,7 +218,7 @@ class Bodies(srv.Running, unittest.TestCase):
         return [(method, path) for side, method, path in srv.routes() if side == "API"]
 
     def test_bad_bodies_and_queries_on_every_route(self):
-        s = self.serve()
+        s = self.serve({"feed": {"on": True}})
         bodies = [b"", b"{", b"[]", b'"x"', b"null", b"{}", b'{"uid":1,"channel_id":[],"uids":{}}', b"\xff\xfe",
                   b"[" * 5000, b'{"channel_id":"' + b"\\ud800" * 50 + b'"}']
         queries = ["", "?channel_id=%00&channel_type=-1&limit=-5&uid=%ff&offset=-1",

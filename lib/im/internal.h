@@ -284,7 +284,7 @@ struct im_shard {
     size_t kept_bytes;         /* of im_slot.kept */
     struct im_had had;         /* messages that clients of this node were given of late */
     struct wk_list mirrors;    /* deliver/mirror.c */
-    struct wk_bucket visitor_copies, visitor_reads, visitor_rows; /* message/visitors.c */
+    struct wk_bucket visitor_copies, visitor_reads, visitor_rows; /* message/budget.c */
     struct wk_map lines;       /* line.c */
     struct im_counters count;
     struct im_keeper *keeper;
@@ -304,7 +304,7 @@ struct im {
     _Atomic uint64_t login_bytes;   /* of logins under way, also of clients that have gone */
     _Atomic uint64_t backlog_bytes; /* of messages in heavy deliveries */
     _Atomic uint64_t held_bytes; /* of those that clients elsewhere may lack (post.c) */
-    struct wk_bucket member_bytes[IM_MEMBER_CELLS]; /* message/visitors.c, by a hash of the uid */
+    struct wk_bucket member_bytes[IM_MEMBER_CELLS]; /* message/budget.c, by a hash of the uid */
     _Atomic bool keep_stopped;
     _Atomic uint64_t keep_epoch, keep_unflushed; /* erased since the store was flushed for it */
     struct im_system *system;     /* user/system.c; NULL without other nodes */

@@ -13,7 +13,7 @@
 #define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
 
 /* What a name may take in JSON. */
-static size_t visitors_escaped_bytes(wkim_slice name)
+static size_t budget_escaped_bytes(wkim_slice name)
 {
     size_t n = name.n;
 
@@ -30,11 +30,11 @@ size_t im_visitor_bytes(const struct wk_record *r)
     size_t bytes = r->payload.n;
 
     for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
-        bytes += visitors_escaped_bytes(names[i]);
+        bytes += budget_escaped_bytes(names[i]);
     return bytes;
 }
 
-static const struct wk_quota *visitors_quota(const struct im_slot *is)
+static const struct wk_quota *budget_quota(const struct im_slot *is)
 {
     return &is->im->opt.quotas[WK_CLASS_VISITOR];
 }
@@ -55,7 +55,7 @@ void im_visitor_has_read(struct im_slot *is, uint64_t bytes, uint64_t took_us)
     const struct wk_shard *s = wk_slot_shard(is->slot);
     const uint64_t bytes_us = bytes / READ_BYTES_PER_US, time_us = took_us * READ_SHARE;
 
-    if (visitors_quota(is)->bytes_per_s)
+    if (budget_quota(is)->bytes_per_s)
         wk_bucket_charge(&is->im->shards[s->index].visitor_reads, s->now_us,
                          bytes_us < time_us ? bytes_us : time_us);
 }
@@ -67,7 +67,7 @@ bool im_visitor_takes_rows(struct im_slot *is, uint32_t rows)
 
     if (is->im->visitor_rows + rows > ROWS_MAX || wk_bucket_overdrawn(bucket, s->now_us))
         return false;
-    wk_bucket_charge(bucket, s->now_us, wk_bucket_cost(rows, visitors_quota(is)->rows_per_s));
+    wk_bucket_charge(bucket, s->now_us, wk_bucket_cost(rows, budget_quota(is)->rows_per_s));
     return true;
 }
 
@@ -80,7 +80,7 @@ struct cells {
     uint32_t next;
 };
 
-static struct wk_bucket *visitors_next_cell(struct im *im, struct cells *c)
+static struct wk_bucket *budget_next_cell(struct im *im, struct cells *c)
 {
     wkim_slice uid;
 
@@ -92,24 +92,24 @@ static struct wk_bucket *visitors_next_cell(struct im *im, struct cells *c)
 
 /* A member of many channels has one share for all of them.  It may be spent twice as far ahead:
  * who waits where it is read, as it is told to, is not refused here. */
-static bool visitors_members_take(struct im *im, const struct im_members *list, uint64_t now_us,
+static bool budget_members_take(struct im *im, const struct im_members *list, uint64_t now_us,
                                   uint64_t cost_us)
 {
     struct cells c = { .list = list };
     struct wk_bucket *cell;
 
-    while ((cell = visitors_next_cell(im, &c))) {
+    while ((cell = budget_next_cell(im, &c))) {
         if (wk_bucket_debt(cell, now_us) > 2 * WK_BURST_US)
             return false;
     }
     c = (struct cells){ .list = list };
-    while ((cell = visitors_next_cell(im, &c)))
+    while ((cell = budget_next_cell(im, &c)))
         wk_bucket_charge(cell, now_us, cost_us);
     return true;
 }
 
 /* The list that im_fanout_size has counted, if it is short; NULL: all members count. */
-static const struct im_members *visitors_short_list(struct im_slot *is, struct im_channel *ch,
+static const struct im_members *budget_short_list(struct im_slot *is, struct im_channel *ch,
                                                     const struct im_members *told)
 {
     struct im_members *stored = NULL;
@@ -125,7 +125,7 @@ static const struct im_members *visitors_short_list(struct im_slot *is, struct i
 
 /* The delivery would load it unpaid, and a dozen long ones keep the shard for a second.  It is also
  * the delivery that deals with a failure. */
-static void visitors_load_receivers(struct im_slot *is, struct im_channel *ch)
+static void budget_load_receivers(struct im_slot *is, struct im_channel *ch)
 {
     struct im_members *m;
 
@@ -133,12 +133,12 @@ static void visitors_load_receivers(struct im_slot *is, struct im_channel *ch)
         (void)im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &m);
 }
 
-static enum im_refusal visitors_pay(struct im_slot *is, struct im_channel *ch,
+static enum im_refusal budget_pay(struct im_slot *is, struct im_channel *ch,
                                     const struct im_members *told, const struct wk_record *r)
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
     const uint64_t n = r->channel_type == WKIM_CHANNEL_PERSON ? 0 : im_fanout_size(ch, told);
-    const struct wk_quota *q = visitors_quota(is);
+    const struct wk_quota *q = budget_quota(is);
     struct wk_bucket *all = &is->im->shards[s->index].visitor_copies, *own = &ch->visitor_copies;
 
     if (!n)
@@ -152,12 +152,12 @@ static enum im_refusal visitors_pay(struct im_slot *is, struct im_channel *ch,
         return IM_REFUSED_VISITOR_HEAVY;
     if (cost_us && (wk_bucket_overdrawn(all, s->now_us) || wk_bucket_overdrawn(own, s->now_us)))
         return IM_REFUSED_VISITORS_COPIES;
-    if (!visitors_members_take(is->im, visitors_short_list(is, ch, told), s->now_us,
+    if (!budget_members_take(is->im, budget_short_list(is, ch, told), s->now_us,
                                wk_bucket_cost(bytes + IM_RECV_BYTES, q->recipient_bytes_per_s)))
         return IM_REFUSED_VISITORS_MEMBER;
     wk_bucket_charge(all, s->now_us, cost_us);
     wk_bucket_charge(own, s->now_us, cost_us * CHANNEL_SHARE);
-    visitors_load_receivers(is, ch);
+    budget_load_receivers(is, ch);
     return IM_PERMITTED;
 }
 
@@ -172,7 +172,7 @@ struct number {
 };
 
 /* At every candidate: apply() may have to read them all, on each replica. */
-static int visitors_look_at(void *arg, uint64_t seq)
+static int budget_look_at(void *arg, uint64_t seq)
 {
     struct number *n = arg;
     const struct wk_channel_key key = im_channel_key(n->ch);
@@ -192,7 +192,7 @@ static int visitors_look_at(void *arg, uint64_t seq)
 }
 
 /* Events and repeats find a message by channel and client_msg_no, the newest first. */
-static enum im_refusal visitors_check_number(struct im_slot *is, struct im_channel *ch,
+static enum im_refusal budget_check_number(struct im_slot *is, struct im_channel *ch,
                                              const struct wk_record *r)
 {
     struct number n = { .is = is, .ch = ch, .no = r->client_msg_no };
@@ -205,7 +205,7 @@ static enum im_refusal visitors_check_number(struct im_slot *is, struct im_chann
         !im_is_visitor(is->im, passed.from_uid))
         return IM_REFUSED_VISITOR_NUMBER;
     /* Also without a number: what apply() would have to load is loaded here, and paid for. */
-    if (im_msgno_find(is, ch, n.no, visitors_look_at, &n) < 0)
+    if (im_msgno_find(is, ch, n.no, budget_look_at, &n) < 0)
         return IM_REFUSED_CHANNEL_UNREADABLE;
     /* So many twins are no chance: they were made to hide the message behind them. */
     return n.taken || n.twins == IM_MSGNO_TRIES ? IM_REFUSED_VISITOR_NUMBER : IM_PERMITTED;
@@ -214,7 +214,7 @@ static enum im_refusal visitors_check_number(struct im_slot *is, struct im_chann
 enum im_refusal im_visitor_admit(struct im_slot *is, struct im_channel *ch,
                                  const struct im_members *told, const struct wk_record *r)
 {
-    const enum im_refusal why = visitors_check_number(is, ch, r);
+    const enum im_refusal why = budget_check_number(is, ch, r);
 
-    return why == IM_PERMITTED ? visitors_pay(is, ch, told, r) : why;
+    return why == IM_PERMITTED ? budget_pay(is, ch, told, r) : why;
 }

@@ -11,8 +11,6 @@
 #define AGAIN_MAX 3 /* tries for a channel that changes while its question is under way */
 #define RETRIES_SHARE 4 /* of the requests: tries that nobody waits for, and so nobody limits */
 #define LOG_PAUSE_MS 10000
-#define VISITORS_AHEAD_MS 1000 /* a SEND that has begun to ask may overdraw so far */
-#define SHORT_BYTES 262144     /* of an answer */
 #define UID_BYTES 32           /* are paid for each uid beside its text: short ones take as long */
 
 struct wk_source_entry {
@@ -24,9 +22,9 @@ struct wk_source_entry {
     void *value;
     size_t bytes;        /* of the entry with its value */
     uint32_t slot, flags;
-    bool visitor;        /* nobody else has asked: the index of its pool */
+    enum wk_class cls;   /* the index of its pool */
     bool have, failed;
-    bool is_long;        /* the last answer had more than SHORT_BYTES */
+    size_t answer_bytes; /* of the last answer; SIZE_MAX: it was too long */
     bool retry;          /* its request counts in wk_source.retries */
     bool changed;        /* the channel was changed while it was asked about */
     uint8_t again;
@@ -45,10 +43,10 @@ struct pool {
 struct wk_source {
     struct wk_source_options opt;
     struct wk_map entries;
-    struct pool pools[2];
+    struct pool pools[WK_UID_CLASSES];
     struct wk_list asked;
     struct wk_list line; /* requests not sent yet */
-    uint32_t out, visitors_out, retries;
+    uint32_t out, out_of[WK_UID_CLASSES], retries;
     uint64_t moment;
     struct wk_source_counts counts;
     uint64_t log_after_ms, unlogged;
@@ -94,9 +92,9 @@ static struct wk_source_entry *datasource_find(const struct wk_source *s,
 
 static void datasource_count_bytes(struct wk_source *s, struct wk_source_entry *e, size_t bytes)
 {
-    atomic_fetch_add_explicit(&s->opt.shared->bytes[e->visitor], bytes - e->bytes,
+    atomic_fetch_add_explicit(&s->opt.shared->bytes[e->cls], bytes - e->bytes,
                               memory_order_relaxed);
-    s->pools[e->visitor].bytes += bytes - e->bytes;
+    s->pools[e->cls].bytes += bytes - e->bytes;
     e->bytes = bytes;
 }
 
@@ -140,16 +138,17 @@ static bool datasource_channel_waits(const struct wk_source *s, const struct wk_
  * stay, whatever their size, and those of one that waits for another. */
 static void datasource_trim(struct wk_source *s, const struct wk_source_entry *keep)
 {
-    const size_t share = keep->visitor ? wk_quotas[WK_CLASS_VISITOR].source_cache_share : 1;
-    const _Atomic size_t *all = &s->opt.shared->bytes[keep->visitor];
-    struct pool *pool = &s->pools[keep->visitor];
+    const uint32_t share = s->opt.quotas[keep->cls].source_cache_share;
+    const size_t max = wk_quota_share(s->opt.bytes_max, share);
+    const _Atomic size_t *all = &s->opt.shared->bytes[keep->cls];
+    struct pool *pool = &s->pools[keep->cls];
     struct wk_list *it, *tmp;
 
     WK_LIST_EACH(it, tmp, &pool->lru)
     {
         struct wk_source_entry *e = WK_CONTAINER(it, struct wk_source_entry, lru);
-        if (atomic_load_explicit(all, memory_order_relaxed) <= s->opt.bytes_max / share ||
-            pool->bytes <= s->opt.bytes_always / share)
+        if (atomic_load_explicit(all, memory_order_relaxed) <= max ||
+            pool->bytes <= wk_quota_share(s->opt.bytes_always, share))
             return;
         if (e->request || wk_slice_eq(datasource_channel_of(e), datasource_channel_of(keep)) ||
             datasource_channel_waits(s, e))
@@ -159,19 +158,19 @@ static void datasource_trim(struct wk_source *s, const struct wk_source_entry *k
     }
 }
 
-/* A visitor does not keep the entry of a user young, and a user takes over that of visitors. */
-static void datasource_use(struct wk_source *s, struct wk_source_entry *e, bool visitor)
+/* A class with a share of the cache refreshes only its own entries; others take them over. */
+static void datasource_use(struct wk_source *s, struct wk_source_entry *e, enum wk_class cls)
 {
     const size_t bytes = e->bytes;
 
-    if (visitor && !e->visitor)
+    if (cls != e->cls && s->opt.quotas[cls].source_cache_share)
         return;
     wk_list_remove(&e->lru);
-    wk_list_push(&s->pools[visitor].lru, &e->lru);
-    if (visitor == e->visitor)
+    wk_list_push(&s->pools[cls].lru, &e->lru);
+    if (cls == e->cls)
         return;
     datasource_count_bytes(s, e, 0);
-    e->visitor = false;
+    e->cls = cls;
     datasource_count_bytes(s, e, bytes);
     datasource_trim(s, e);
 }
@@ -182,14 +181,14 @@ static struct wk_source_entry *datasource_entry_get(struct wk_source *s,
     struct wk_source_entry *e = datasource_find(s, q);
 
     if (e) {
-        datasource_use(s, e, q->visitor);
+        datasource_use(s, e, q->cls);
         return e;
     }
     e = wk_calloc(1, sizeof(*e) + q->id.n + 2);
     if (!e)
         return NULL;
     e->slot = q->slot;
-    e->visitor = q->visitor;
+    e->cls = q->cls;
     e->key_n = (uint16_t)(q->id.n + 2);
     wk_list_init(&e->lru);
     wk_list_init(&e->asked);
@@ -197,18 +196,18 @@ static struct wk_source_entry *datasource_entry_get(struct wk_source *s,
         wk_free(e);
         return NULL;
     }
-    wk_list_push(&s->pools[e->visitor].lru, &e->lru);
+    wk_list_push(&s->pools[e->cls].lru, &e->lru);
     datasource_count_bytes(s, e, datasource_own_bytes(e));
     datasource_put_count(&s->counts.entries, s->entries.count);
     datasource_trim(s, e);
     return e;
 }
 
-/* ---- the budget of visitors ------------------------------------------------------------------ */
+/* ---- the budget of a class ------------------------------------------------------------------- */
 
-uint64_t wk_source_visitors_from_ms(const struct wk_source *s)
+uint64_t wk_source_ready_ms(const struct wk_source *s, enum wk_class cls)
 {
-    return wk_bucket_debt(&s->opt.shared->visitors, WK_BURST_US) / 1000;
+    return wk_bucket_debt(&s->opt.shared->answers[cls], WK_BURST_US) / 1000;
 }
 
 static void datasource_pay(struct wk_source *s, const struct wk_source_request *r, uint64_t now_ms)
@@ -216,28 +215,29 @@ static void datasource_pay(struct wk_source *s, const struct wk_source_request *
     const uint64_t bytes =
         r->code == WKIM_ETOOBIG ? r->answer_max : r->answer_bytes + (uint64_t)r->n * UID_BYTES;
 
-    wk_bucket_charge(&s->opt.shared->visitors, now_ms * 1000,
-                     wk_bucket_cost(bytes, s->opt.visitor_bytes));
+    wk_bucket_charge(&s->opt.shared->answers[r->quota->cls], now_ms * 1000,
+                     wk_bucket_cost(bytes, r->quota->source_bytes_per_s));
 }
 
-/* Makes r a visitor's request about e.  False: it may not be asked now.  A SEND that has begun to
+/* Applies the quota to r, about e.  False: it may not be asked now.  A SEND that has begun to
  * ask may go on a little beyond the budget. */
 static bool datasource_limit(struct wk_source *s, struct wk_source_request *r,
                              const struct wk_source_entry *e, uint64_t now_ms)
 {
-    if (now_ms + VISITORS_AHEAD_MS < wk_source_visitors_from_ms(s))
+    const struct wk_quota *quota = r->quota;
+
+    if (now_ms + WK_BURST_US / 1000 < wk_source_ready_ms(s, quota->cls))
         return false;
-    if (e->is_long)
-        return r->alone = !atomic_exchange(&s->opt.shared->visitors_long, true);
-    if (r->answer_max > SHORT_BYTES)
-        r->answer_max = SHORT_BYTES;
+    if (wk_quota_exceeds(e->answer_bytes, quota->source_answer_bytes))
+        return r->alone = !atomic_exchange(&s->opt.shared->long_answer, true);
+    r->answer_max = wk_quota_clamp(r->answer_max, quota->source_answer_bytes);
     return true;
 }
 
 static void datasource_end_long(struct wk_source *s, struct wk_source_request *r)
 {
     if (r->alone)
-        atomic_store(&s->opt.shared->visitors_long, false);
+        atomic_store(&s->opt.shared->long_answer, false);
     r->alone = false;
 }
 
@@ -264,16 +264,16 @@ void wk_source_fail(struct wk_source_request *r, int code, const char *fmt, ...)
 static void datasource_send(struct wk_source *s, struct wk_source_request *r, uint64_t now_ms)
 {
     s->out++;
-    s->visitors_out += r->visitor;
+    s->out_of[r->quota->cls]++;
     datasource_put_count(&s->counts.out, s->out);
     r->sent_ms = now_ms;
     s->opt.ops.send(s->opt.user, r);
 }
 
-/* Half of the places are the users', however many requests visitors have. */
+/* Half of the places are the users', however many requests other classes have. */
 static bool datasource_has_place(const struct wk_source *s)
 {
-    return s->out < s->opt.out_max || 2 * (s->out - s->visitors_out) < s->opt.out_max;
+    return s->out < s->opt.out_max || 2 * s->out_of[WK_CLASS_USER] < s->opt.out_max;
 }
 
 static void datasource_pump(struct wk_source *s, uint64_t now_ms)
@@ -291,8 +291,8 @@ static void datasource_wake_next(struct wk_source *s)
                         WK_CONTAINER(s->asked.next, struct wk_source_entry, asked)->deadline_ms);
 }
 
-/* WKIM_OK, WKIM_ENOMEM, or for a visitor WKIM_EBUSY. */
-static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, bool visitor,
+/* WKIM_OK, WKIM_ENOMEM, or WKIM_EBUSY if the class is over its quota. */
+static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, enum wk_class cls,
                           uint64_t now_ms)
 {
     struct wk_source_question q = datasource_question_of(e);
@@ -300,9 +300,9 @@ static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, bool v
 
     if (!r)
         return WKIM_ENOMEM;
-    r->visitor = visitor;
+    r->quota = &s->opt.quotas[cls];
     r->answer_max = s->opt.answer_max;
-    if (visitor && s->opt.visitor_bytes && !datasource_limit(s, r, e, now_ms)) {
+    if (r->quota->source_bytes_per_s && !datasource_limit(s, r, e, now_ms)) {
         datasource_request_free(s, r);
         return WKIM_EBUSY;
     }
@@ -320,7 +320,7 @@ static int datasource_ask(struct wk_source *s, struct wk_source_entry *e, bool v
     e->changed = false;
     e->deadline_ms = now_ms + s->opt.timeout_ms;
     wk_list_push(&s->asked, &e->asked);
-    if (visitor)
+    if (r->quota->source_request_share)
         datasource_send(s, r, now_ms);
     else
         wk_list_push(&s->line, &r->link);
@@ -436,13 +436,13 @@ static void datasource_take(struct wk_source *s, struct wk_source_entry *e,
 
     wk_count(&s->counts.results[r->code == WKIM_OK || cut_short ? ANSWERED : FAILED], 1);
     if (r->code == WKIM_OK || r->code == WKIM_ETOOBIG)
-        e->is_long = r->code == WKIM_ETOOBIG || r->answer_bytes > SHORT_BYTES;
+        e->answer_bytes = r->code == WKIM_ETOOBIG ? SIZE_MAX : r->answer_bytes;
     if (cut_short) {
         datasource_pass(s, e);
     } else if (e->changed && e->again < AGAIN_MAX) {
         datasource_release_request(s, e);
         e->again++;
-        const int rc = datasource_ask(s, e, r->visitor, now_ms);
+        const int rc = datasource_ask(s, e, r->quota->cls, now_ms);
         if (rc == WKIM_EBUSY)
             datasource_pass(s, e);
         else if (rc != WKIM_OK)
@@ -457,11 +457,10 @@ static void datasource_take(struct wk_source *s, struct wk_source_entry *e,
 void wk_source_answer(struct wk_source *s, struct wk_source_request *r, uint64_t now_ms)
 {
     s->out--;
-    s->visitors_out -= r->visitor;
+    s->out_of[r->quota->cls]--;
     datasource_put_count(&s->counts.out, s->out);
     wk_histogram_add(&s->counts.time, WK_BOUNDS_SECONDS, (now_ms - r->sent_ms) * 1000);
-    if (r->visitor)
-        datasource_pay(s, r, now_ms);
+    datasource_pay(s, r, now_ms);
     datasource_end_long(s, r);
     if (r->entry) /* else it was abandoned */
         datasource_take(s, r->entry, r, now_ms);
@@ -516,10 +515,11 @@ int wk_source_get(struct wk_source *s, const struct wk_source_question *q, uint6
     bool pause = e->failed && (now_ms < e->failed_ms + hold || e->failed_at > since);
     const bool retry = e->failed && e->have;
     pause |= retry && s->retries * RETRIES_SHARE >= s->opt.out_max;
-    if (!q->visitor && !pause && e->request && e->request->answer_max < s->opt.answer_max)
+    if (!s->opt.quotas[q->cls].source_answer_bytes && !pause && e->request &&
+        e->request->answer_max < s->opt.answer_max)
         (void)datasource_abandon(s, e); /* a user does not wait to see whether it is broken off */
     if (!e->request && !pause) {
-        const int rc = datasource_ask(s, e, q->visitor, now_ms);
+        const int rc = datasource_ask(s, e, q->cls, now_ms);
         if (rc != WKIM_OK)
             return rc;
         wk_count(&s->counts.found[MISS], 1);
@@ -579,9 +579,10 @@ int wk_source_new(struct wk_source **out, const struct wk_source_options *opt)
         return WKIM_ENOMEM;
     }
     s->opt = *opt;
+    s->opt.quotas = opt->quotas ? opt->quotas : wk_quotas;
     wk_map_init(&s->entries, seed);
-    wk_list_init(&s->pools[0].lru);
-    wk_list_init(&s->pools[1].lru);
+    for (int cls = 0; cls < WK_UID_CLASSES; cls++)
+        wk_list_init(&s->pools[cls].lru);
     wk_list_init(&s->asked);
     wk_list_init(&s->line);
     *out = s;
@@ -605,8 +606,8 @@ static void datasource_drop_from(struct wk_source *s, struct pool *pool, uint32_
 
 void wk_source_drop_slot(struct wk_source *s, uint32_t slot)
 {
-    datasource_drop_from(s, &s->pools[0], slot);
-    datasource_drop_from(s, &s->pools[1], slot);
+    for (int cls = 0; cls < WK_UID_CLASSES; cls++)
+        datasource_drop_from(s, &s->pools[cls], slot);
 }
 
 void wk_source_free(struct wk_source *s)
@@ -615,7 +616,7 @@ void wk_source_free(struct wk_source *s)
 
     if (!s)
         return;
-    for (struct pool *p = s->pools; p < s->pools + 2; p++) {
+    for (struct pool *p = s->pools; p < s->pools + WK_UID_CLASSES; p++) {
         while (!wk_list_empty(&p->lru))
             datasource_remove_entry(s, WK_CONTAINER(p->lru.next, struct wk_source_entry, lru));
     }

@@ -4,8 +4,7 @@
  * The same question is under way only once, however many callers wait for it.  The last answer is
  * kept until its memory is needed, and is used when the data source fails.
  *
- * Visitors may name any channel.  What only they have asked for is kept apart, in a quarter as much
- * room, and they pay for the bytes of the answers.  Nobody knows these beforehand, so their
+ * Each quota class has a cache of its own.  A class with a byte rate pays for its answers, so its
  * requests take short answers only; a longer one is asked for again, one at a time in the node.
  *
  * Threads: one. */
@@ -37,7 +36,7 @@ const char *wk_source_cmd_name(int cmd); /* "getSubscribers" */
 
 struct wk_source_question {
     uint8_t cmd, type;
-    bool visitor;  /* who asks */
+    enum wk_class cls; /* who asks; below WK_UID_CLASSES */
     uint32_t slot; /* the slot it belongs to; its answers are dropped with it */
     wkim_slice id; /* borrowed */
 };
@@ -60,8 +59,8 @@ struct wk_source_request {
     struct wk_post post;  /* of the composition root, for the way back */
     void *owner;          /* of the composition root */
     uint8_t cmd;
-    bool visitor;
-    bool alone;           /* private: it holds wk_source_shared.visitors_long */
+    const struct wk_quota *quota;
+    bool alone;           /* private: it holds wk_source_shared.long_answer */
     uint32_t slot;
     size_t answer_max;    /* bytes; a longer answer is WKIM_ETOOBIG */
     uint64_t sent_ms;
@@ -97,9 +96,9 @@ struct wk_source_ops {
 
 /* Of all machines of a node together; it begins zeroed. */
 struct wk_source_shared {
-    _Atomic size_t bytes[2];          /* kept; [1]: for visitors */
-    struct wk_bucket visitors;        /* bytes of the answers that they cause */
-    _Atomic bool visitors_long;       /* a request of theirs may bring a long answer */
+    _Atomic size_t bytes[WK_UID_CLASSES];     /* kept */
+    struct wk_bucket answers[WK_UID_CLASSES]; /* bytes of the answers that a class causes */
+    _Atomic bool long_answer;                 /* a request with a byte rate may bring one */
 };
 
 struct wk_source_options {
@@ -110,12 +109,12 @@ struct wk_source_options {
     uint64_t expire_ms;     /* an answer is fresh for so long */
     uint64_t negative_ms;   /* the same for a failure and for an empty list of subscribers */
     uint64_t timeout_ms;    /* from the question to its failure */
-    uint32_t out_max;       /* requests under way; others wait in line.  Not those of visitors:
-                             * the caller limits them */
+    uint32_t out_max;       /* requests under way; others wait in line.  Not those of a class
+                             * with a source_request_share: the caller limits them */
     size_t bytes_max;       /* of what is kept, of all machines together */
     size_t bytes_always;    /* this machine may keep so many, whatever the others do */
     size_t answer_max;      /* bytes */
-    uint64_t visitor_bytes; /* of answers, per second, of all machines together; 0: no limit */
+    const struct wk_quota *quotas; /* by class; borrowed; NULL: wk_quotas */
     struct wk_source_shared *shared;
 };
 
@@ -136,7 +135,7 @@ const struct wk_source_counts *wk_source_counts(const struct wk_source *s);
 /* Returns a mark that is later than every earlier one, for `since` of wk_source_get. */
 uint64_t wk_source_mark(struct wk_source *s);
 /* WKIM_OK: *out is the answer.  WKIM_EAGAIN: a request is under way, ops.answered follows.
- * WKIM_EIO: there is no answer now.  WKIM_EBUSY: a visitor may not ask for it now.  WKIM_ENOMEM.
+ * WKIM_EIO: there is no answer now.  WKIM_EBUSY: the class may not ask for it now.  WKIM_ENOMEM.
  * An answer that came after the mark `since` counts as fresh, however old it is: a caller that
  * needs several answers gets them all in the end. */
 int wk_source_get(struct wk_source *s, const struct wk_source_question *q, uint64_t since,
@@ -150,8 +149,8 @@ bool wk_source_knows(const struct wk_source *s, const struct wk_source_question 
 /* Call when the channel was changed: its answers are no longer fresh. */
 void wk_source_forget(struct wk_source *s, uint8_t type, wkim_slice id);
 void wk_source_drop_slot(struct wk_source *s, uint32_t slot);
-/* Before this time no SEND of a visitor is to begin asking. */
-uint64_t wk_source_visitors_from_ms(const struct wk_source *s);
+/* Before this time no SEND of the class is to begin asking. */
+uint64_t wk_source_ready_ms(const struct wk_source *s, enum wk_class cls);
 void wk_source_answer(struct wk_source *s, struct wk_source_request *r_take, uint64_t now_ms);
 void wk_source_run(struct wk_source *s, uint64_t now_ms);
 #endif

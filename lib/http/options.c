@@ -4,17 +4,13 @@
 #include "config/load/show.h"
 #include "http/jsonbuf.h"
 #include "http/text.h"
+#include "quota/quota.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
-
-#define DEFAULT_BODY_MAX (10 * 1024 * 1024)
-#define DEFAULT_REQUESTS_MAX 4096
-#define DEFAULT_MEMORY_MAX (160 * 1024 * 1024)
-#define DEFAULT_CONNS_MAX 10000
 
 static const char *options_text_of(const wkim_config *cfg, const char *key)
 {
@@ -91,10 +87,8 @@ static void options_read_bounds(struct wk_http_options *o, const wkim_config *cf
     int64_t least = o->body_max * (o->threads > 4 ? 4 * o->threads : 16);
     struct rlimit files;
 
-    o->memory_max = options_number_of(cfg, "limits.maxHttpMemory", DEFAULT_MEMORY_MAX);
     if (o->memory_max < least)
         o->memory_max = least;
-    o->conns_max = options_number_of(cfg, "limits.maxHttpConnections", DEFAULT_CONNS_MAX);
     if (getrlimit(RLIMIT_NOFILE, &files) != 0)
         files.rlim_cur = 1024;
     if (files.rlim_cur / 4 < (rlim_t)o->conns_max)
@@ -107,11 +101,16 @@ static void options_read_bounds(struct wk_http_options *o, const wkim_config *cf
 
 int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim_error *err)
 {
-    *o = (struct wk_http_options){0};
+    struct wk_quota quotas[WK_CLASSES];
+    const struct wk_quota *q = &quotas[WK_CLASS_BACKEND];
+
+    wk_quota_configure(quotas, cfg);
+    *o = (struct wk_http_options){.body_max = q->payload_bytes,
+                                  .requests_max = (int64_t)q->requests,
+                                  .memory_max = (int64_t)q->memory_bytes,
+                                  .conns_max = (int64_t)q->connections};
     o->manager_on = options_is_on(cfg, "manager.on");
     options_read_texts(o, cfg);
-    o->body_max = options_number_of(cfg, "limits.maxHttpBody", DEFAULT_BODY_MAX);
-    o->requests_max = options_number_of(cfg, "limits.maxHttpRequests", DEFAULT_REQUESTS_MAX);
     int64_t threads = options_number_of(cfg, "limits.httpThreads", 1);
 
     o->threads = threads > WK_HTTP_THREADS_MAX ? WK_HTTP_THREADS_MAX : (int)threads;

@@ -10,33 +10,6 @@ uint32_t im_channel_slot(const struct wk_cluster *c, uint8_t type, wkim_slice st
     return wk_cluster_slot_of(c, id.base);
 }
 
-bool im_has_visitors(const struct im *im)
-{
-    return im->opt.token_auth && im->opt.visitor_suffix.n;
-}
-
-bool im_is_visitor(const struct im *im, wkim_slice uid)
-{
-    return im_has_visitors(im) && wk_slice_ends_with(uid, im->opt.visitor_suffix);
-}
-
-const struct wk_quota *im_quota_of(const struct im *im, wkim_slice uid)
-{
-    return &im->opt.quotas[im_is_visitor(im, uid) ? WK_CLASS_VISITOR : WK_CLASS_USER];
-}
-
-const struct wk_quota *im_quota_of_send(const struct im *im, const struct im_send_head *h,
-                                        const struct wk_record *r)
-{
-    return h->bits & IM_SEND_API ? &im->opt.quotas[WK_CLASS_BACKEND] : im_quota_of(im, r->from_uid);
-}
-
-bool im_open_type(uint8_t type)
-{
-    return type == WKIM_CHANNEL_CUSTOMER_SERVICE || type == WKIM_CHANNEL_INFO ||
-           type == WKIM_CHANNEL_VISITORS || type == WKIM_CHANNEL_AGENT;
-}
-
 void im_send_encode(struct wk_buf *out, const struct im_send_head *h, const struct wk_record *r)
 {
     wk_buf_u8(out, h->bits);

@@ -56,7 +56,7 @@ struct im_source_known {
 };
 struct im_asker {
     uint64_t since; /* a moment: what came after it is good enough */
-    bool visitor;
+    enum wk_class cls;
 };
 /* All @shard of the slot.  Answers come by im_source_answered and im_source_system. */
 struct im_source_options {
@@ -65,7 +65,7 @@ struct im_source_options {
     bool info;    /* flags too */
     void (*ask_system)(void *user, uint32_t shard); /* not answered from inside */
     uint64_t (*mark)(void *user, uint32_t shard); /* a moment, later than every earlier one */
-    /* WKIM_OK; WKIM_EAGAIN: it was asked; WKIM_EBUSY: visitors may not ask now; else there is no
+    /* WKIM_OK; WKIM_EAGAIN: it was asked; WKIM_EBUSY: the class may not ask now; else there is no
      * answer to be had. */
     int (*get)(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id,
                const struct im_asker *who, struct im_source_known *out);
@@ -75,8 +75,8 @@ struct im_source_options {
     void (*drop)(void *user, uint32_t slot);
     /* Whether get would ask no new question. */
     bool (*knows)(void *user, uint32_t slot, int cmd, uint8_t type, wkim_slice id);
-    uint64_t (*visitors_from_ms)(void *user, uint32_t slot); /* before it they may not ask */
-    uint32_t questions_max; /* under way, of the node; visitors have half of them */
+    uint64_t (*ready_ms)(void *user, uint32_t slot, enum wk_class cls); /* when it may ask */
+    uint32_t questions_max; /* under way, of the node */
 };
 
 /* Queues of rows that the webhooks wait for (pending.c), one for each event: IM_PENDING_NOTIFY,
@@ -87,14 +87,10 @@ enum im_pending {
 #undef IM_PENDING
     IM_PENDINGS
 };
-/* The rows of a queue are sent in two classes, neither of which waits for the other.  That of the
- * visitors has their logins and all messages of channels that they may write to uninvited, whoever
- * wrote them: so a channel keeps its order.  The class is not stored: the leader decides. */
-enum im_class { IM_CLASS_USERS, IM_CLASS_VISITORS };
 /* The row a list of receivers belongs to; ticket 0: none (the message is not stored). */
 struct im_offline_row {
     uint32_t ticket;
-    enum im_class cls;
+    enum wk_class cls;
     uint64_t id;
 };
 struct im_offline_list {
@@ -169,12 +165,12 @@ struct im_options {
      * get no rows.  on_pending: one more row is in the store; on_lead: the slot's rows are ours to
      * send, until on_close.  @shard of the slot. */
     uint32_t pending;
-    void (*on_pending)(void *user, uint32_t slot, enum im_pending what, enum im_class cls);
+    void (*on_pending)(void *user, uint32_t slot, enum im_pending what, enum wk_class cls);
     void (*on_lead)(void *user, uint32_t slot);
     void (*on_close)(void *user, uint32_t slot);
     /* Row `id` of the offline queue is in the store, in the order of the rows.  Not 0: its
      * receivers are wanted, with this ticket; 0: im_offline_again asks for them later. */
-    uint32_t (*on_offline_row)(void *user, uint32_t slot, enum im_class cls, uint64_t id);
+    uint32_t (*on_offline_row)(void *user, uint32_t slot, enum wk_class cls, uint64_t id);
     /* Who has no online master device; lists of one channel come in message order. @shard of the
      * slot; NULL: nobody looks. */
     void (*on_offline)(void *user, uint32_t slot, const struct im_offline_list *l);
@@ -219,12 +215,12 @@ static inline unsigned im_type_index(uint8_t type)
 int im_new(struct im **out, const struct im_options *opt);
 int im_set_cluster(struct im *im, struct wk_cluster *c); /* once; WKIM_ENOMEM, WKIM_EIO */
 void im_free(struct im *im);
-/* Visitors log in without a token while others need one.  Any thread */
-bool im_has_visitors(const struct im *im);
+/* access.c; any thread */
+uint32_t im_uid_classes(const struct im *im); /* how many are in use */
 bool im_is_visitor(const struct im *im, wkim_slice uid);
 const struct wk_quota *im_quota_of(const struct im *im, wkim_slice uid);
-/* What a receiver may be sent of a visitor's message, which names the sender twice.  Any thread */
-size_t im_visitor_bytes(const struct wk_record *r);
+/* What a receiver may be sent of a message, which names the sender twice.  Any thread */
+size_t im_copy_bytes(const struct wk_record *r);
 #define IM_RECV_BYTES 128 /* count beside these for each RECV; JSON has about twice as many */
 struct wk_slot_machine im_machine(struct im *im);
 
@@ -260,14 +256,14 @@ struct im_source_counts im_source_counts(const struct im *im); /* any thread */
 /* Rows from from_id on, as repeated (u64 id, str value), at most max and until bytes_max.  Values
  * are, by queue, the record; what im_offline_again takes; u64 ms and the text of the entry.  Empty:
  * the message is gone.  Reader thread. */
-int im_pending_read(struct im *im, enum im_pending what, enum im_class cls, uint32_t slot,
+int im_pending_read(struct im *im, enum im_pending what, enum wk_class cls, uint32_t slot,
                     uint64_t from_id, uint32_t max, size_t bytes_max, struct wk_buf *out,
                     bool *more);
 /* A webhook of the message goes to the dead letters, for IM_TRACE.  On the shard's thread. */
 void im_pending_given_up(struct im *im, uint32_t shard, enum im_pending what, int64_t message_id,
                          uint64_t wall_ms);
 /* Reader thread. */
-uint64_t im_pending_count(struct im *im, enum im_pending what, enum im_class cls, uint32_t slot);
+uint64_t im_pending_count(struct im *im, enum im_pending what, enum wk_class cls, uint32_t slot);
 /* on_offline comes for the row, after those asked for before; nothing is delivered.  @shard of the
  * slot.  *members: how many are looked up.  An error: nothing will come. */
 int im_offline_again(struct im *im, uint32_t slot, const struct im_offline_row *row,

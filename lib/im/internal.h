@@ -87,7 +87,7 @@ struct im_channel {
     uint64_t tag_uses, tag_made_ms, tag_used_ms; /* tag.c; uses 0: no tag */
     struct im_members *lists[WK_LIST_KINDS]; /* by enum wk_list_kind; NULL: not loaded */
     uint64_t source_serial;      /* answer of the data source that WK_LIST_SOURCE agrees with */
-    struct wk_bucket visitor_copies; /* its share of im_shard.visitor_copies */
+    struct wk_bucket copies;     /* its share of im_shard.copies */
     struct im_msgnos msgnos;
     struct wk_buf sent_uid;      /* sender of the newest numbers whose row is not written yet */
     uint64_t sent_seq;
@@ -269,8 +269,8 @@ struct im_shard {
     struct wk_list system_waiters;    /* struct im_source.system_link */
     uint32_t waiting;                 /* SENDs that wait for the data source */
     size_t waiting_bytes;
-    struct wk_list visitor_sources;   /* struct im_source.turn_link: they may not ask yet */
-    struct wk_timer visitor_turn;     /* looks at these */
+    struct wk_list turn_sources;      /* struct im_source.turn_link: they may not ask yet */
+    struct wk_timer turn_timer;       /* looks at these */
     uint64_t source_log_ms;           /* no line about receivers before */
     struct wk_map walks;       /* walk.c: channels with a long one under way */
     struct wk_list walks_ready;  /* in turn */
@@ -284,7 +284,7 @@ struct im_shard {
     size_t kept_bytes;         /* of im_slot.kept */
     struct im_had had;         /* messages that clients of this node were given of late */
     struct wk_list mirrors;    /* deliver/mirror.c */
-    struct wk_bucket visitor_copies, visitor_reads, visitor_rows; /* message/budget.c */
+    struct wk_bucket copies[WK_CLASSES], reads[WK_CLASSES], rows[WK_CLASSES];
     struct wk_map lines;       /* line.c */
     struct im_counters count;
     struct im_keeper *keeper;
@@ -299,8 +299,8 @@ struct im {
     _Atomic uint64_t event_streams, event_bytes; /* in memory */
     _Atomic uint64_t event_unsaved; /* slots with deltas that are not in the log yet */
     _Atomic uint64_t source_waiting, source_refused, source_lost;
-    _Atomic uint32_t visitor_questions; /* that SENDs of visitors have put to the data source */
-    _Atomic uint32_t visitor_rows;      /* members that are being put on record for them */
+    _Atomic uint32_t questions[WK_CLASSES];      /* put to the data source, under a quota */
+    _Atomic uint32_t unwritten_rows[WK_CLASSES]; /* members that are being put on record */
     _Atomic uint64_t login_bytes;   /* of logins under way, also of clients that have gone */
     _Atomic uint64_t backlog_bytes; /* of messages in heavy deliveries */
     _Atomic uint64_t held_bytes; /* of those that clients elsewhere may lack (post.c) */
@@ -372,9 +372,11 @@ static inline bool im_pending_wanted(const struct im *im, enum im_pending what)
 void im_pending_put(struct im_slot *is, struct wk_txn *txn, enum im_pending what, uint64_t id,
                     wkim_slice value);
 /* In applied(), after a command that has put a row. */
-void im_pending_tell(struct im_slot *is, enum im_pending what, enum im_class cls);
-enum im_class im_class_of_user(const struct im *im, wkim_slice uid);
-enum im_class im_class_of_channel(const struct im *im, uint8_t type, const wkim_channel_id *id);
+void im_pending_tell(struct im_slot *is, enum im_pending what, enum wk_class cls);
+/* access.c; any thread */
+bool im_owns_msgno(const struct im *im, wkim_slice uid);
+bool im_may_expire(const struct im *im, wkim_slice uid);
+enum wk_class im_class_of_channel(const struct im *im, uint8_t type, const wkim_channel_id *id);
 /* The rows that h->bits ask for. */
 int im_pending_message(struct im_slot *is, struct wk_txn *txn, uint64_t id,
                        const struct im_send_head *h, const struct wk_channel_key *key,

@@ -35,7 +35,7 @@ void im_pending_put(struct im_slot *is, struct wk_txn *txn, enum im_pending what
     wk_row_put(txn, wk_slot_id(is->slot), pending_table(what), pending_row_key(k, id), value);
 }
 
-void im_pending_tell(struct im_slot *is, enum im_pending what, enum im_class cls)
+void im_pending_tell(struct im_slot *is, enum im_pending what, enum wk_class cls)
 {
     if (is->im->opt.on_pending)
         is->im->opt.on_pending(is->im->opt.user, wk_slot_id(is->slot), what, cls);
@@ -93,20 +93,6 @@ int im_pending_old_done_apply(struct im_slot *is, struct wk_txn *txn, const stru
 
 /* ---- classes --------------------------------------------------------------------------------- */
 
-enum im_class im_class_of_user(const struct im *im, wkim_slice uid)
-{
-    return im_is_visitor(im, uid) ? IM_CLASS_VISITORS : IM_CLASS_USERS;
-}
-
-enum im_class im_class_of_channel(const struct im *im, uint8_t type, const wkim_channel_id *id)
-{
-    bool open = im_has_visitors(im) && im_open_type(type);
-
-    for (uint8_t i = 0; i < id->n_uids; i++)
-        open |= im_is_visitor(im, id->uids[i]);
-    return open ? IM_CLASS_VISITORS : IM_CLASS_USERS;
-}
-
 /* The text of user.onlinestatus is the uid and five numbers, a dash before each. */
 static wkim_slice pending_status_uid(wkim_slice text)
 {
@@ -115,20 +101,20 @@ static wkim_slice pending_status_uid(wkim_slice text)
     return text;
 }
 
-static enum im_class pending_class(const struct im *im, enum im_pending what, wkim_slice value)
+static enum wk_class pending_class(const struct im *im, enum im_pending what, wkim_slice value)
 {
     struct wk_cursor c = wk_cursor(value);
     struct wk_channel_key key;
     wkim_channel_id id;
 
-    if (!im_has_visitors(im))
-        return IM_CLASS_USERS;
+    if (im_uid_classes(im) == 1)
+        return WK_CLASS_USER;
     if (what == IM_PENDING_ONLINESTATUS) {
         (void)wk_cursor_u64(&c);
-        return im_class_of_user(im, pending_status_uid(wk_cursor_rest(&c)));
+        return im_quota_of(im, pending_status_uid(wk_cursor_rest(&c)))->cls;
     }
     if (what != IM_PENDING_NOTIFY && what != IM_PENDING_OFFLINE)
-        return IM_CLASS_USERS;
+        return WK_CLASS_USER;
     im_channel_key_decode(&c, &key);
     wkim_channel_id_read(&id, key.type, key.id);
     return im_class_of_channel(im, key.type, &id);
@@ -139,7 +125,7 @@ static enum im_class pending_class(const struct im *im, enum im_pending what, wk
 struct rows {
     const struct im *im;
     enum im_pending what;
-    enum im_class cls;
+    enum wk_class cls;
     struct wk_buf out; /* repeated (u64 id, str value) */
     uint64_t n, max;
     size_t bytes_max;
@@ -191,7 +177,7 @@ static int pending_add_message(struct wk_store *st, uint32_t slot, enum im_pendi
     return rc;
 }
 
-int im_pending_read(struct im *im, enum im_pending what, enum im_class cls, uint32_t slot,
+int im_pending_read(struct im *im, enum im_pending what, enum wk_class cls, uint32_t slot,
                     uint64_t from_id, uint32_t max, size_t bytes_max, struct wk_buf *out,
                     bool *more)
 {
@@ -270,7 +256,7 @@ static int pending_count_row(void *arg, wkim_slice key, wkim_slice value)
     return 0;
 }
 
-uint64_t im_pending_count(struct im *im, enum im_pending what, enum im_class cls, uint32_t slot)
+uint64_t im_pending_count(struct im *im, enum im_pending what, enum wk_class cls, uint32_t slot)
 {
     struct rows r = { .im = im, .what = what, .cls = cls };
     int rc = wk_row_scan(wk_cluster_store(im->opt.cluster), slot, pending_table(what),

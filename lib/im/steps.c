@@ -9,7 +9,7 @@ _Static_assert(IM_ANSWER_BYTES_MAX < WK_WIRE_ITEM_BYTES_MAX, "every node gives t
 #define ANSWER_BYTES_ALWAYS (1u << 20)
 #define QUESTION_BYTES_QUICK 16384 /* a longer one names hundreds of things to look for */
 #define CONVERSATIONS_QUICK 4096
-#define OWNER_VISITORS 1 /* of jobs; users share those above it */
+#define OWNER_LOW_PRIORITY 1 /* of jobs; users share those above it */
 
 size_t im_answer_room(const struct wk_call *c)
 {
@@ -139,13 +139,12 @@ enum wk_call_result im_read_slowly(struct im_slot *is, struct wk_call *c, im_rea
                        (struct read){ .job.slow = true, .is = is, .run = run, .after = after });
 }
 
-/* Anybody can make visitors, so all of them have one turn. */
 static uint16_t step_owner_of(const struct im_slot *is, wkim_slice uid)
 {
-    const uint32_t first = OWNER_VISITORS + 1;
+    const uint32_t first = OWNER_LOW_PRIORITY + 1;
 
-    return im_is_visitor(is->im, uid)
-               ? OWNER_VISITORS
+    return im_quota_of(is->im, uid)->low_priority
+               ? OWNER_LOW_PRIORITY
                : (uint16_t)(first + wk_crc32_ieee(uid) % (WK_READ_OWNERS - first));
 }
 

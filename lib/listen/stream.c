@@ -70,8 +70,8 @@ static int stream_thread_start(struct wk_stream_thread *t, struct wk_streams *s)
     t->conns.prev = t->conns.next = &t->conns;
     wk_pool_init(&t->strangers);
     t->accepted.prev = t->accepted.next = &t->accepted;
-    wk_fair_init(&t->turns[0], 0);
-    wk_fair_init(&t->turns[1], 0);
+    for (int cls = 0; cls < WK_CLASSES; cls++)
+        wk_fair_init(&t->turns[cls], 0);
     (void)pthread_mutex_init(&t->lock, NULL);
     wk_ready_init(&t->ready, wk_stream_wake, t);
     t->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);

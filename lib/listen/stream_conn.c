@@ -9,7 +9,6 @@
 
 #include "listen/certificate.h"
 
-#define STRANGERS_ALWAYS 16 /* per thread, whatever others hold of limits.loginMemory */
 #define LEAVE_MS 2000      /* for the other side to take its last words and go */
 #define REST_MS 10000      /* for a client to take what its session left when it ended */
 #define ROUNDS_PER_TURN 4  /* of writing to one connection before others get their turn */
@@ -113,9 +112,10 @@ static void conn_count(struct wk_stream *c)
         return;
     }
     wk_pool_hold(&t->strangers, &c->stranger, n);
+    const struct wk_quota *q = &t->owner->node->set.quotas[WK_CLASS_UNAUTHENTICATED];
     while ((wkim_session_reserve(t->owner->node, more) == WKIM_EBUSY ||
-            t->strangers.bytes > t->owner->node->set.login_memory / 2) && /* half is for others */
-           more >= 0 && t->strangers.n > STRANGERS_ALWAYS && conn_oldest_stranger(t) != c) {
+            t->strangers.bytes > q->memory_bytes / 2) && /* half is for others */
+           more >= 0 && t->strangers.n > q->spare_connections && conn_oldest_stranger(t) != c) {
         wk_stream_free(conn_oldest_stranger(t));
         more = 0;
     }

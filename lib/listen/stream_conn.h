@@ -86,7 +86,7 @@ struct wk_stream_thread {
     struct wk_stream conns; /* circular */
     struct wk_pool strangers;
     int n_leaving;         /* in WK_STREAM_LEAVING */
-    struct wk_fair turns[WK_CLASS_USER]; /* for the classes that have a time slice */
+    struct wk_fair turns[WK_CLASSES]; /* used by the classes that have a time slice */
     int rest_fd;           /* a timer: those that wait may go on */
     uint64_t rest_ends_us; /* no turns before it */
     struct event *rest;

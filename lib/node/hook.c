@@ -14,7 +14,7 @@ struct wk_node_hooks {
 };
 
 static struct wk_node_hook_machine *hook_of_slot(const struct wkim_node *n, uint32_t slot,
-                                                 enum im_class cls)
+                                                 enum wk_class cls)
 {
     return &n->hook->machines[cls * n->n_shards + wk_cluster_shard_of(n->cluster, slot)->index];
 }
@@ -115,7 +115,7 @@ static void hook_wake(void *user, uint64_t at_ms)
 
 _Static_assert((int)IM_PENDINGS == (int)WK_WEBHOOK_EVENTS, "im has a queue for each event");
 
-static void hook_on_pending(void *user, uint32_t slot, enum im_pending what, enum im_class cls)
+static void hook_on_pending(void *user, uint32_t slot, enum im_pending what, enum wk_class cls)
 {
     struct wk_node_hook_machine *h = hook_of_slot(user, slot, cls);
 
@@ -127,7 +127,7 @@ static void hook_on_lead(void *user, uint32_t slot)
 {
     struct wkim_node *n = user;
 
-    for (enum im_class cls = 0; cls < n->hook->n_classes; cls++) {
+    for (enum wk_class cls = 0; cls < n->hook->n_classes; cls++) {
         struct wk_node_hook_machine *h = hook_of_slot(n, slot, cls);
         wk_webhook_lead(h->hook, slot);
         for (int e = 0; e < WK_WEBHOOK_EVENTS; e++) {
@@ -141,11 +141,11 @@ static void hook_on_close(void *user, uint32_t slot)
 {
     struct wkim_node *n = user;
 
-    for (enum im_class cls = 0; cls < n->hook->n_classes; cls++)
+    for (enum wk_class cls = 0; cls < n->hook->n_classes; cls++)
         wk_webhook_lost(hook_of_slot(n, slot, cls)->hook, slot);
 }
 
-static uint32_t hook_on_offline_row(void *user, uint32_t slot, enum im_class cls, uint64_t id)
+static uint32_t hook_on_offline_row(void *user, uint32_t slot, enum wk_class cls, uint64_t id)
 {
     struct wk_node_hook_machine *h = hook_of_slot(user, slot, cls);
 
@@ -246,10 +246,9 @@ static uint64_t hook_number(const struct wkim_node *n, const char *key)
 static struct wk_webhook_options hook_options(struct wk_node_hook_machine *h)
 {
     struct wkim_node *n = h->node;
-    const bool visitors = h->cls == IM_CLASS_VISITORS;
-    const struct wk_quota *quota = &wk_quotas[visitors ? WK_CLASS_VISITOR : WK_CLASS_USER];
-    /* Visitors have those of one shard in all: connections to the receiver are left for users. */
-    const uint64_t workers = hook_number(n, "webhook.workers") / (visitors ? n->n_shards : 1);
+    const struct wk_quota *quota = &n->set.quotas[h->cls];
+    const uint64_t workers =
+        hook_number(n, "webhook.workers") / (quota->low_priority ? n->n_shards : 1);
     uint64_t per_push = hook_number(n, "webhook.msgNotifyEventCountPerPush");
     uint64_t queue = hook_number(n, "webhook.queueMaxBytes"), now_ms = wk_node_now_ms(n);
     const uint64_t rows = queue / WK_WEBHOOK_ROW_BYTES / n->n_shards;
@@ -288,7 +287,7 @@ static int hook_add_machine(struct wkim_node *n)
 
     h->node = n;
     h->shard = &n->shards[i % n->n_shards];
-    h->cls = (enum im_class)(i / n->n_shards);
+    h->cls = (enum wk_class)(i / n->n_shards);
     h->timer.fire = hook_on_timer;
     const struct wk_webhook_options o = hook_options(h);
     if (wk_node_hook_rows_init(h, o.n_slots) == WKIM_OK && wk_webhook_new(&h->hook, &o) == WKIM_OK)
@@ -302,7 +301,7 @@ int wk_node_hook_start(struct wkim_node *n, struct wkim_error *err)
     if (!n->hook)
         return WKIM_OK;
     struct wk_node_hooks *all = n->hook;
-    all->n_classes = im_has_visitors(n->im) ? 2 : 1;
+    all->n_classes = im_uid_classes(n->im);
     const uint32_t wanted = all->n_classes * n->n_shards;
     all->machines = wk_calloc(wanted, sizeof(*all->machines));
     while (all->machines && all->n_machines < wanted && hook_add_machine(n) == WKIM_OK)

@@ -13,7 +13,7 @@ struct wk_node_hook_removal {
 struct wk_node_hook_machine {
     struct wkim_node *node;
     struct wk_shard *shard;
-    enum im_class cls;
+    enum wk_class cls;
     struct wk_webhook *hook;
     uint64_t accepted[WK_WEBHOOK_TARGETS]; /* of the shard; only that of the users is used */
     struct wk_timer timer, remove_timer;

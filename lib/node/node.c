@@ -65,15 +65,9 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
     s->connect_ms = node_number(cfg, "limits.loginTimeout");
     s->auth_ms = 2 * s->connect_ms;
     s->fence_ms = node_number(cfg, "cluster.fenceTimeout");
-    const uint64_t unacked = node_number(
-        cfg, wkim_config_is_set(cfg, "limits.maxUnacked") ? "limits.maxUnacked"
-                                                          : "userMsgQueueMaxSize");
-    s->unacked_max = unacked ? unacked : WK_CONN_UNACKED_MAX;
-    s->unacked_burst = unacked ? unacked : WK_CONN_UNACKED_BURST;
     s->connections_max = node_number(cfg, "limits.maxConnections");
-    s->login_memory = node_budget(cfg, "limits.loginMemory");
     wk_quota_configure(s->quotas, cfg);
-    s->outbound_max = WK_OUTBOUND_BYTES_MAX;
+    s->quotas[WK_CLASS_UNAUTHENTICATED].memory_bytes = node_budget(cfg, "limits.loginMemory");
     s->node_id = node_number(cfg, "cluster.nodeId");
 }
 

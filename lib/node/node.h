@@ -181,10 +181,9 @@ struct wk_node_shard {
 struct wk_node_settings {
     bool encrypt, allow_json, token_auth, client_jwt, close_on_expiry;
     uint8_t version_max;
-    uint64_t connect_ms, auth_ms, unacked_max;
-    uint64_t unacked_burst;        /* in place of unacked_max while all of them are young */
+    uint64_t connect_ms, auth_ms;
     uint64_t fence_ms;             /* 0: never */
-    uint64_t connections_max, outbound_max, login_memory;
+    uint64_t connections_max;
     uint64_t client_memory;        /* of each shard */
     struct wk_quota quotas[WK_CLASSES];
     uint64_t node_id;

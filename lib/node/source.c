@@ -154,7 +154,7 @@ static int source_get(void *user, uint32_t slot, int cmd, uint8_t type, wkim_sli
 {
     struct wk_node_source_shard *h = source_of_slot(user, slot);
     const struct wk_source_question q = { .cmd = (uint8_t)cmd, .type = type, .slot = slot,
-                                          .id = id, .visitor = who->visitor };
+                                          .id = id, .cls = who->cls };
     struct wk_source_known known;
     int rc = wk_source_get(h->machine, &q, who->since, h->shard->now_ms, &known);
 
@@ -183,9 +183,9 @@ static bool source_knows(void *user, uint32_t slot, int cmd, uint8_t type, wkim_
     return wk_source_knows(h->machine, &q, h->shard->now_ms);
 }
 
-static uint64_t source_visitors_from_ms(void *user, uint32_t slot)
+static uint64_t source_ready_ms(void *user, uint32_t slot, enum wk_class cls)
 {
-    return wk_source_visitors_from_ms(source_of_slot(user, slot)->machine);
+    return wk_source_ready_ms(source_of_slot(user, slot)->machine, cls);
 }
 
 static void source_forget(void *user, uint32_t slot, uint8_t type, wkim_slice id)
@@ -330,7 +330,7 @@ int wk_node_source_setup(struct wkim_node *n, struct im_options *o, struct wkim_
         .get = source_get,
         .peek = source_peek,
         .knows = source_knows,
-        .visitors_from_ms = source_visitors_from_ms,
+        .ready_ms = source_ready_ms,
         .questions_max = (uint32_t)source_number(n, "datasource.maxRequests"),
         .forget = source_forget,
         .drop = source_drop,
@@ -364,7 +364,7 @@ int wk_node_source_start(struct wkim_node *n, struct wkim_error *err)
         .bytes_max = source_number(n, "datasource.cacheMaxBytes"),
         .bytes_always = source_number(n, "datasource.cacheMaxBytes") / n->n_shards,
         .answer_max = source_number(n, "datasource.maxAnswer"),
-        .visitor_bytes = n->set.quotas[WK_CLASS_VISITOR].source_bytes_per_s,
+        .quotas = n->set.quotas,
         .shared = &src->shared,
     };
     o.negative_ms = o.expire_ms < NEGATIVE_MS ? o.expire_ms : NEGATIVE_MS;

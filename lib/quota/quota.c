@@ -1,17 +1,22 @@
 #include "quota/quota.h"
 #include <string.h>
+#include "base/limits.h"
 
 #define RECIPIENT_BYTES_MIN 65536
 
 const struct wk_quota wk_quotas[WK_CLASSES] = {
-    [WK_CLASS_UNAUTHENTICATED] = { .slice_us = 400,
+    [WK_CLASS_UNAUTHENTICATED] = { .cls = WK_CLASS_UNAUTHENTICATED,
+                                   .slice_us = 400,
                                    .quiet_slice_us = 1000,
                                    .connection_share = 8,
+                                   .spare_connections = 16,
                                    .parse_bytes = 2048,
                                    .transfer_bytes = 4096,
                                    .input_bytes = 4096,
                                    .pong_bytes = 2048 },
-    [WK_CLASS_VISITOR] = { .shed_first = true,
+    [WK_CLASS_VISITOR] = { .cls = WK_CLASS_VISITOR,
+                           .low_priority = true,
+                           .shed_first = true,
                            .slice_us = 250,
                            .quiet_slice_us = 250,
                            .connection_share = 4,
@@ -21,6 +26,16 @@ const struct wk_quota wk_quotas[WK_CLASSES] = {
                            .webhook_row_share = 8,
                            .webhook_memory_share = 4,
                            .source_cache_share = 4,
+                           .source_request_share = 2,
+                           .source_queue_share = 2,
+                           .source_wait_ms = 3000,
+                           .source_answer_bytes = 256 << 10,
+                           .unwritten_rows = 131072,
+                           .channel_share = 4,
+                           .read_share = 10,
+                           .read_bytes_per_us = 64,
+                           .read_burst_us = 250000,
+                           .free_copy_bytes = 512,
                            .paced_frames_per_s = 1000,
                            .parse_bytes = 2048,
                            .transfer_bytes = 4096,
@@ -30,8 +45,10 @@ const struct wk_quota wk_quotas[WK_CLASSES] = {
                            .id_bytes = 255,
                            .scan_bytes = 2 << 20,
                            .event_bytes = 1 << 20 },
-    [WK_CLASS_USER] = { .input_bytes = (1024 + 64) << 10, .pong_bytes = 64 << 10 },
-    [WK_CLASS_BACKEND] = { 0 },
+    [WK_CLASS_USER] = { .cls = WK_CLASS_USER,
+                        .input_bytes = (1024 + 64) << 10,
+                        .pong_bytes = 64 << 10 },
+    [WK_CLASS_BACKEND] = { .cls = WK_CLASS_BACKEND },
 };
 
 void wk_quota_configure(struct wk_quota table[WK_CLASSES], const wkim_config *cfg)
@@ -48,4 +65,19 @@ void wk_quota_configure(struct wk_quota table[WK_CLASSES], const wkim_config *cf
     q->recipient_bytes_per_s = q->bytes_per_s / 8;
     if (q->bytes_per_s && q->recipient_bytes_per_s < RECIPIENT_BYTES_MIN)
         q->recipient_bytes_per_s = RECIPIENT_BYTES_MIN;
+
+    q = &table[WK_CLASS_BACKEND];
+    q->payload_bytes = (uint32_t)wkim_config_int(cfg, "limits.maxHttpBody");
+    q->requests = (uint64_t)wkim_config_int(cfg, "limits.maxHttpRequests");
+    q->memory_bytes = (uint64_t)wkim_config_int(cfg, "limits.maxHttpMemory");
+    q->connections = (uint64_t)wkim_config_int(cfg, "limits.maxHttpConnections");
+
+    const uint32_t unacked = (uint32_t)wkim_config_int(
+        cfg,
+        wkim_config_is_set(cfg, "limits.maxUnacked") ? "limits.maxUnacked" : "userMsgQueueMaxSize");
+    for (q = table; q < table + WK_CLASSES; q++) {
+        q->unacked = unacked ? unacked : WK_CONN_UNACKED_MAX;
+        q->unacked_burst = unacked ? unacked : WK_CONN_UNACKED_BURST;
+        q->unacked_bytes = WK_CONN_UNACKED_BYTES_MAX;
+    }
 }

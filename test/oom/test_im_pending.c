@@ -6,7 +6,7 @@
 static unsigned uid_no;
 static unsigned listed, lost; /* lists that came, lists that are to be asked for again */
 
-static uint32_t on_offline_row(void *user, uint32_t slot, enum im_class cls, uint64_t id)
+static uint32_t on_offline_row(void *user, uint32_t slot, enum wk_class cls, uint64_t id)
 {
     (void)user, (void)slot, (void)cls, (void)id;
     return 1;
@@ -33,7 +33,7 @@ static void drop_rows(uint32_t slot, enum im_pending what, struct wk_buf *texts)
     bool more;
 
     wk_buf_u8(&ids, (uint8_t)what);
-    assert_int_equal(im_pending_read(c.im, what, IM_CLASS_USERS, slot, 0, 1000, 1 << 20, &out,
+    assert_int_equal(im_pending_read(c.im, what, WK_CLASS_USER, slot, 0, 1000, 1 << 20, &out,
                                      &more),
                      WKIM_OK);
     struct wk_cursor cur = wk_cursor(wk_buf_slice(&out));
@@ -109,8 +109,8 @@ static void send_to_somebody_who_is_away(void **state)
         repair();
         uint64_t rows = 0;
         for (uint32_t i = 0; i < c.opt.slots; i++) {
-            uint64_t here = im_pending_count(c.im, IM_PENDING_OFFLINE, IM_CLASS_USERS, i);
-            assert_int_equal(im_pending_count(c.im, IM_PENDING_NOTIFY, IM_CLASS_USERS, i), here);
+            uint64_t here = im_pending_count(c.im, IM_PENDING_OFFLINE, WK_CLASS_USER, i);
+            assert_int_equal(im_pending_count(c.im, IM_PENDING_NOTIFY, WK_CLASS_USER, i), here);
             rows += here;
             if (here) {
                 drop_rows(i, IM_PENDING_OFFLINE, &texts);

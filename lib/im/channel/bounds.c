@@ -27,7 +27,7 @@ bool im_expired(const struct wk_record *r, uint64_t now_ms)
 
 bool im_hidden(const struct im *im, const struct wk_record *r, uint64_t now_ms)
 {
-    return im_expired(r, now_ms) && !im_is_visitor(im, r->from_uid);
+    return im_expired(r, now_ms) && im_may_expire(im, r->from_uid);
 }
 
 uint64_t im_read_to(uint64_t read, uint64_t forced, uint64_t own)

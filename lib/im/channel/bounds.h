@@ -17,8 +17,7 @@ uint64_t im_read_to(uint64_t read, uint64_t forced, uint64_t own);
 int im_holes_count(struct im_slot *is, const struct wk_channel_key *key,
                    const struct im_bounds *b, uint64_t after, uint64_t *n);
 void im_hole_key(struct wk_buf *out, const struct wk_channel_key *key, uint64_t seq);
-/* Whether the message is expired and leaves the history.  Those of visitors stay, as in version 2:
- * they could pile up any number of rows or holes for each read to pass over.  Any thread */
+/* Whether the message is expired and leaves the history (im_may_expire).  Any thread */
 bool im_hidden(const struct im *im, const struct wk_record *r, uint64_t now_ms);
 /* The row that says when a message with a time limit is over, and its key. */
 void im_expiry_key(struct wk_buf *out, uint64_t over_ms, const struct wk_channel_key *key,

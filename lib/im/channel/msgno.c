@@ -20,7 +20,7 @@
 #define SLACK 2048u   /* beyond them in memory, dropped from the front at once */
 #define LONG_RECORD_BYTES 2048 /* decides which rows there are: the same on all replicas */
 #define BLOCK_COST 8u /* taking in a block costs as much as reading so many times its bytes */
-#define IN_VAIN_MAX 64 /* messages of visitors that a look-up reads in vain; then it has none */
+#define IN_VAIN_MAX 64 /* messages of non-owners that a look-up reads in vain; then it has none */
 #define FILTER_BITS 16u /* per entry: a new number is nearly always known to be new at once */
 
 static uint32_t msgno_fingerprint(wkim_slice client_msg_no)
@@ -314,7 +314,7 @@ struct lookup {
     uint64_t now_ms, first;
     uint64_t match; /* among messages that no row has: the last so far */
     bool oldest;
-    bool users_only, passed_visitor;
+    bool owners_only, passed_other;
     uint32_t in_vain; /* of IN_VAIN_MAX */
 };
 
@@ -325,9 +325,9 @@ static bool msgno_is_wanted(struct lookup *l, wkim_slice record)
     if (wk_record_decode(&r, record) != WKIM_OK || !wk_slice_eq(r.client_msg_no, l->no) ||
         im_hidden(l->is->im, &r, l->now_ms))
         return false;
-    if (!l->users_only || !im_is_visitor(l->is->im, r.from_uid))
+    if (!l->owners_only || im_owns_msgno(l->is->im, r.from_uid))
         return true;
-    l->passed_visitor = true;
+    l->passed_other = true;
     return false;
 }
 
@@ -343,7 +343,7 @@ static int msgno_take_if_same(struct lookup *l, uint64_t seq)
         wk_buf_str(l->out, wk_buf_slice(&row));
         l->found = true;
     } else if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK) {
-        l->in_vain += im_is_visitor(l->is->im, r.from_uid);
+        l->in_vain += !im_owns_msgno(l->is->im, r.from_uid);
     }
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
@@ -409,7 +409,7 @@ int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_s
                         .want = msgno_fingerprint(client_msg_no),
                         .now_ms = now_ms,
                         .oldest = which == IM_MSGNO_OLDEST,
-                        .users_only = true };
+                        .owners_only = true };
     struct im_bounds b;
     int rc = l.want ? im_bounds_get(is, key, &b) : WKIM_OK;
 
@@ -420,6 +420,6 @@ int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_s
     rc = msgno_look_in_all(&l, b.last);
     if (rc == WKIM_OK && cut && !l.found)
         return WKIM_EAGAIN;
-    l.users_only = false;
-    return rc == WKIM_OK && !l.found && l.passed_visitor ? msgno_look_in_all(&l, b.last) : rc;
+    l.owners_only = false;
+    return rc == WKIM_OK && !l.found && l.passed_other ? msgno_look_in_all(&l, b.last) : rc;
 }

@@ -23,8 +23,8 @@ enum im_msgno_which {
     IM_MSGNO_RECENT /* the newest, if it is among IM_MSGNO_RECENT_MAX; else WKIM_EAGAIN */
 };
 #define IM_MSGNO_RECENT_MAX 16384 /* for a shard: a million messages take 30 ms */
-/* Append the record (str) with this client_msg_no, from the store only; any thread.  That of a
- * visitor only when no user has one: else a visitor could take over a message and its events. */
+/* Append the record (str) with this client_msg_no, from the store only; any thread.  A sender that
+ * owns its numbers (im_owns_msgno) takes precedence. */
 int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_slice client_msg_no,
                     enum im_msgno_which which, uint64_t now_ms, struct wk_buf *out);
 #endif

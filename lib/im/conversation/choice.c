@@ -17,13 +17,13 @@ struct choice {
 static uint64_t choice_weight(const struct im_conv_view *v, const struct wk_channel_key *key,
                               const struct wk_row_conversation *row)
 {
-    enum { VISITOR, PERSON, MEMBER } kind = MEMBER;
+    enum { LOW, PERSON, MEMBER } kind = MEMBER;
     const bool in_use = !row->deleted || row->read_seq > row->deleted_seq;
 
     if (key->type == WKIM_CHANNEL_PERSON)
-        kind = im_is_visitor(v->is->im, im_conv_shown_id(v, key)) ? VISITOR : PERSON;
+        kind = im_quota_of(v->is->im, im_conv_shown_id(v, key))->low_priority ? LOW : PERSON;
     else if (key->type == WKIM_CHANNEL_CUSTOMER_SERVICE || key->type == WKIM_CHANNEL_AGENT)
-        kind = VISITOR;
+        kind = LOW;
     const uint64_t rank = 2u * kind + in_use;
     return rank << TIME_BITS | (row->updated_ms & ((UINT64_C(1) << TIME_BITS) - 1));
 }

@@ -2,7 +2,7 @@
  * without the sender, who is half of a person channel's id.  A cache: bounded, of this leader.
  *
  * Whoever is noted here is sent the events.  So a client does not take the place of another sender,
- * and a visitor, who could push out all others, is not noted. */
+ * and one that does not own its numbers is not noted: it could push out all others. */
 #include "im/deliver/deliver.h"
 
 #define ANCHORS_MAX 256       /* of a slot; the oldest gives way */
@@ -102,7 +102,7 @@ static void anchor_note_message(struct im_slot *is, uint8_t type, wkim_slice id,
 {
     struct im_anchor old;
 
-    if (!api && (im_is_visitor(is->im, r->from_uid) ||
+    if (!api && (!im_owns_msgno(is->im, r->from_uid) ||
                  (anchor_find_under(is, type, id, r->client_msg_no, &old) &&
                   !wk_slice_eq(old.from_uid, r->from_uid))))
         return;

@@ -129,7 +129,7 @@ static int cache_find_anchor(struct im_slot *is, struct im_stream *st, const str
     wk_buf_fini(&row);
     struct im_anchor a;
     if ((rc == WKIM_OK || rc == WKIM_ENOTFOUND || rc == WKIM_EAGAIN) &&
-        (!st->anchored || im_is_visitor(is->im, wk_buf_slice(&st->from_uid))) &&
+        (!st->anchored || !im_owns_msgno(is->im, wk_buf_slice(&st->from_uid))) &&
         im_anchor_find(is, &key, e->client_msg_no, &a)) {
         st->anchored = st->passing = true;
         st->message_id = a.message_id;

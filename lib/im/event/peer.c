@@ -1,6 +1,6 @@
 /* An event on a message of a person channel that names the receiver only.  The receiver's slot
  * knows the sender of young messages; of others it asks the channels that the receiver talks in,
- * but not those with visitors: anybody could make one that is found first. */
+ * but only those whose peer owns its numbers (im_owns_msgno). */
 #include "im/event/event.h"
 #include "cluster/scatter.h"
 #include "im/channel/msgno.h"
@@ -101,7 +101,7 @@ static int peer_take(void *arg, const struct wk_channel_key *key,
     (void)row;
 
     if (key->type != WKIM_CHANNEL_PERSON || id.command ||
-        im_is_visitor(p->is->im, wkim_channel_id_peer(&id, p->uid)))
+        !im_owns_msgno(p->is->im, wkim_channel_id_peer(&id, p->uid)))
         return 0;
     wk_buf_str(&p->keys, key->id);
     return ++p->n == PEERS_MAX;
@@ -198,7 +198,7 @@ static void peer_find(struct im_slot *is, struct wk_call *c)
     c->code = rc;
 }
 
-/* The chats of a visitor are as many and as long as it likes.  All of a request are of one uid. */
+/* All channels of a request are of one uid. */
 enum wk_call_result im_event_find_handle(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
@@ -207,7 +207,7 @@ enum wk_call_result im_event_find_handle(struct im_slot *is, struct wk_call *c)
     (void)wk_cursor_str(&cur);
     im_channel_key_decode(&cur, &key);
     const wkim_channel_id id = im_key_id(&key);
-    if (im_class_of_channel(is->im, key.type, &id) == IM_CLASS_VISITORS)
+    if (is->im->opt.quotas[im_class_of_channel(is->im, key.type, &id)].low_priority)
         return im_read_slowly(is, c, peer_find, NULL);
     return im_read(is, c, peer_find);
 }

@@ -187,7 +187,7 @@ static bool heads_are_slow(const struct im *im, wkim_slice in)
     uint64_t channels = 0, messages = 0;
     struct wanted w;
 
-    if (im_is_visitor(im, wk_cursor_str(&cur)))
+    if (im_quota_of(im, wk_cursor_str(&cur))->low_priority)
         return true; /* any number of them may stay just below the bounds */
     (void)wk_cursor_u32(&cur);
     while (wk_cursor_left(&cur) && !cur.bad) {

@@ -335,10 +335,9 @@ struct found {
     uint32_t n;
 };
 
-/* A visitor could choose the number of another sender's message. */
 wkim_slice im_drop_events(const struct im *im, const struct wk_record *r)
 {
-    const bool own = r->setting & WKIM_SETTING_STREAM && !im_is_visitor(im, r->from_uid);
+    const bool own = r->setting & WKIM_SETTING_STREAM && im_owns_msgno(im, r->from_uid);
 
     return own ? r->client_msg_no : wk_slice(NULL, 0);
 }

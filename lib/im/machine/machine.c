@@ -347,7 +347,7 @@ int im_new(struct im **out, const struct im_options *opt)
         wk_list_init(&sh->told);
         wk_list_init(&sh->mirrors);
         wk_list_init(&sh->system_waiters);
-        wk_list_init(&sh->visitor_sources);
+        wk_list_init(&sh->turn_sources);
         sh->system_news.im = im;
         sh->presence = wk_calloc(IM_PRESENCE_CELLS, 1);
         if (!sh->presence ||

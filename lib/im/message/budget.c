@@ -1,16 +1,7 @@
-/* Anybody can make visitors, and a channel multiplies what they send by its members.  So their
- * SENDs pay for the copies, too, beside what they pay where they are read (node/conn/limits.c). */
+/* A channel multiplies a message by its members.  So a class that is shed first pays for the
+ * copies, too, beside what it pays where its SENDs are read (node/conn/limits.c). */
 #include "im/message/internal.h"
 #include "im/channel/channel.h"
-#include "im/channel/msgno.h"
-
-#define ROWS_MAX 131072      /* new conversations under way: a slow cluster piles up no more */
-#define COPY_BYTES 512       /* of each copy are free */
-#define CHANNEL_SHARE 4      /* of a shard's copies and their bytes */
-#define READ_SHARE 10        /* a shard reads for them for this part of its time, */
-#define READ_BYTES_PER_US 64 /* which is so much at least */
-#define READS_AHEAD_US 250000
-#define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
 
 /* What a name may take in JSON. */
 static size_t budget_escaped_bytes(wkim_slice name)
@@ -23,7 +14,7 @@ static size_t budget_escaped_bytes(wkim_slice name)
     return n;
 }
 
-size_t im_visitor_bytes(const struct wk_record *r)
+size_t im_copy_bytes(const struct wk_record *r)
 {
     const wkim_slice names[] = { r->from_uid,      r->from_uid,  r->channel_id,
                                  r->client_msg_no, r->stream_no, r->topic };
@@ -34,40 +25,37 @@ size_t im_visitor_bytes(const struct wk_record *r)
     return bytes;
 }
 
-static const struct wk_quota *budget_quota(const struct im_slot *is)
-{
-    return &is->im->opt.quotas[WK_CLASS_VISITOR];
-}
-
 /* ---- what the node has to do ----------------------------------------------------------------- */
 
-bool im_visitor_may_read(struct im_slot *is)
+bool im_budget_may_read(struct im_slot *is, const struct wk_quota *q)
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
 
-    return wk_bucket_debt(&is->im->shards[s->index].visitor_reads, s->now_us) <= READS_AHEAD_US;
+    return wk_bucket_debt(&is->im->shards[s->index].reads[q->cls], s->now_us) <= q->read_burst_us;
 }
 
 /* The bytes are those of the worst case, and in the time the thread may have been stopped: what
  * costs less counts. */
-void im_visitor_has_read(struct im_slot *is, uint64_t bytes, uint64_t took_us)
+void im_budget_has_read(struct im_slot *is, const struct wk_quota *q, uint64_t bytes,
+                        uint64_t took_us)
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
-    const uint64_t bytes_us = bytes / READ_BYTES_PER_US, time_us = took_us * READ_SHARE;
+    const uint64_t bytes_us = bytes / q->read_bytes_per_us, time_us = took_us * q->read_share;
 
-    if (budget_quota(is)->bytes_per_s)
-        wk_bucket_charge(&is->im->shards[s->index].visitor_reads, s->now_us,
+    if (q->bytes_per_s)
+        wk_bucket_charge(&is->im->shards[s->index].reads[q->cls], s->now_us,
                          bytes_us < time_us ? bytes_us : time_us);
 }
 
-bool im_visitor_takes_rows(struct im_slot *is, uint32_t rows)
+bool im_budget_takes_rows(struct im_slot *is, const struct wk_quota *q, uint32_t rows)
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
-    struct wk_bucket *bucket = &is->im->shards[s->index].visitor_rows;
+    struct wk_bucket *bucket = &is->im->shards[s->index].rows[q->cls];
 
-    if (is->im->visitor_rows + rows > ROWS_MAX || wk_bucket_overdrawn(bucket, s->now_us))
+    if (wk_quota_exceeds(is->im->unwritten_rows[q->cls] + rows, q->unwritten_rows) ||
+        wk_bucket_overdrawn(bucket, s->now_us))
         return false;
-    wk_bucket_charge(bucket, s->now_us, wk_bucket_cost(rows, budget_quota(is)->rows_per_s));
+    wk_bucket_charge(bucket, s->now_us, wk_bucket_cost(rows, q->rows_per_s));
     return true;
 }
 
@@ -133,19 +121,18 @@ static void budget_load_receivers(struct im_slot *is, struct im_channel *ch)
         (void)im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &m);
 }
 
-static enum im_refusal budget_pay(struct im_slot *is, struct im_channel *ch,
-                                    const struct im_members *told, const struct wk_record *r)
+enum im_refusal im_budget_pay(struct im_slot *is, const struct wk_quota *q, struct im_channel *ch,
+                              const struct im_members *told, const struct wk_record *r)
 {
     const struct wk_shard *s = wk_slot_shard(is->slot);
     const uint64_t n = r->channel_type == WKIM_CHANNEL_PERSON ? 0 : im_fanout_size(ch, told);
-    const struct wk_quota *q = budget_quota(is);
-    struct wk_bucket *all = &is->im->shards[s->index].visitor_copies, *own = &ch->visitor_copies;
+    struct wk_bucket *all = &is->im->shards[s->index].copies[q->cls], *own = &ch->copies;
 
     if (!n)
         return IM_PERMITTED;
-    const size_t bytes = im_visitor_bytes(r);
-    const uint64_t bytes_us =
-        wk_bucket_cost(bytes > COPY_BYTES ? n * (bytes - COPY_BYTES) : 0, q->copy_bytes_per_s);
+    const size_t bytes = im_copy_bytes(r);
+    const size_t charged = bytes > q->free_copy_bytes ? bytes - q->free_copy_bytes : 0;
+    const uint64_t bytes_us = wk_bucket_cost(n * charged, q->copy_bytes_per_s);
     const uint64_t cost_us =
         wk_bucket_cost(n > IM_LONG_MEMBERS ? n : 0, q->copies_per_s) + bytes_us;
     if (bytes_us > WK_BURST_US)
@@ -156,65 +143,7 @@ static enum im_refusal budget_pay(struct im_slot *is, struct im_channel *ch,
                                wk_bucket_cost(bytes + IM_RECV_BYTES, q->recipient_bytes_per_s)))
         return IM_REFUSED_VISITORS_MEMBER;
     wk_bucket_charge(all, s->now_us, cost_us);
-    wk_bucket_charge(own, s->now_us, cost_us * CHANNEL_SHARE);
+    wk_bucket_charge(own, s->now_us, cost_us * q->channel_share);
     budget_load_receivers(is, ch);
     return IM_PERMITTED;
-}
-
-/* ---- the number of another sender ------------------------------------------------------------ */
-
-struct number {
-    struct im_slot *is;
-    const struct im_channel *ch;
-    wkim_slice no;
-    bool taken;
-    uint32_t twins; /* other numbers with its fingerprint */
-};
-
-/* At every candidate: apply() may have to read them all, on each replica. */
-static int budget_look_at(void *arg, uint64_t seq)
-{
-    struct number *n = arg;
-    const struct wk_channel_key key = im_channel_key(n->ch);
-    struct wk_buf row = WK_BUF_INIT;
-    struct wk_record old;
-    int rc = wk_message_get(wk_slot_store(n->is->slot), wk_slot_id(n->is->slot), &key, seq, &row);
-
-    im_count_read(n->is, row.n + NEIGHBOURS_BYTES);
-    if (rc == WKIM_OK && wk_record_decode(&old, wk_buf_slice(&row)) == WKIM_OK) {
-        const bool same = wk_slice_eq(old.client_msg_no, n->no);
-        n->twins += !same;
-        n->taken = same && !im_is_visitor(n->is->im, old.from_uid);
-        rc = n->taken;
-    }
-    wk_buf_fini(&row);
-    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc; /* only apply() may forget it */
-}
-
-/* Events and repeats find a message by channel and client_msg_no, the newest first. */
-static enum im_refusal budget_check_number(struct im_slot *is, struct im_channel *ch,
-                                             const struct wk_record *r)
-{
-    struct number n = { .is = is, .ch = ch, .no = r->client_msg_no };
-    const struct wk_channel_key key = im_channel_key(ch);
-    struct im_anchor passed;
-
-    if (r->flags & WKIM_FLAG_NO_PERSIST)
-        return IM_PERMITTED;
-    if (n.no.n && im_anchor_find(is, &key, n.no, &passed) &&
-        !im_is_visitor(is->im, passed.from_uid))
-        return IM_REFUSED_VISITOR_NUMBER;
-    /* Also without a number: what apply() would have to load is loaded here, and paid for. */
-    if (im_msgno_find(is, ch, n.no, budget_look_at, &n) < 0)
-        return IM_REFUSED_CHANNEL_UNREADABLE;
-    /* So many twins are no chance: they were made to hide the message behind them. */
-    return n.taken || n.twins == IM_MSGNO_TRIES ? IM_REFUSED_VISITOR_NUMBER : IM_PERMITTED;
-}
-
-enum im_refusal im_visitor_admit(struct im_slot *is, struct im_channel *ch,
-                                 const struct im_members *told, const struct wk_record *r)
-{
-    const enum im_refusal why = budget_check_number(is, ch, r);
-
-    return why == IM_PERMITTED ? budget_pay(is, ch, told, r) : why;
 }

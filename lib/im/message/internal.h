@@ -12,6 +12,8 @@ enum im_refusal im_permit_channel(struct im_slot *is, struct im_channel *ch,
                                   const struct im_known *known);
 enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice to,
                                const struct im_known *known);
+enum im_refusal im_permit_msgno(struct im_slot *is, struct im_channel *ch,
+                                const struct wk_record *r);
 
 /* message.c: the check of a SEND when everything about it is known.  im_send_admit may also return
  * IM_SEND_WAITS. */
@@ -20,21 +22,22 @@ enum wk_call_result im_send_peer_admit(struct im_slot *is, struct wk_call *c,
 enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
                                   const struct im_known *known);
 
-/* visitors.c */
+/* budget.c */
 /* A short SEND may need long reads: cold channels, lists, messages of the same fingerprint. */
-bool im_visitor_may_read(struct im_slot *is);
-bool im_visitor_takes_rows(struct im_slot *is, uint32_t rows); /* of conversations */
-void im_visitor_has_read(struct im_slot *is, uint64_t bytes, uint64_t took_us);
-/* A SEND of a visitor; told as above.  IM_PERMITTED: it has paid. */
-enum im_refusal im_visitor_admit(struct im_slot *is, struct im_channel *ch,
-                                 const struct im_members *told, const struct wk_record *r);
+bool im_budget_may_read(struct im_slot *is, const struct wk_quota *q);
+void im_budget_has_read(struct im_slot *is, const struct wk_quota *q, uint64_t bytes,
+                        uint64_t took_us);
+bool im_budget_takes_rows(struct im_slot *is, const struct wk_quota *q, uint32_t rows);
+/* told: the subscribers that the data source names.  IM_PERMITTED: the SEND has paid. */
+enum im_refusal im_budget_pay(struct im_slot *is, const struct wk_quota *q, struct im_channel *ch,
+                              const struct im_members *told, const struct wk_record *r);
 
 /* source.c: what the data source says about one SEND */
 #define IM_SEND_WAITS ((enum wk_call_result)-1) /* a result of im_send_admit: try it again later */
 enum im_rows {
     IM_ROWS_THERE,
     IM_ROWS_COMING, /* the SEND waits for them */
-    IM_ROWS_REFUSED /* visitors have made too many */
+    IM_ROWS_REFUSED /* the class has made too many */
 };
 struct im_known {
     struct im_source *source;      /* NULL: the first attempt, nothing waits yet */
@@ -44,6 +47,6 @@ struct im_known {
     uint32_t flags;                /* enum im_source_flag */
     /* Sees to it that the members have their conversation rows. */
     enum im_rows (*settle)(struct im_slot *is, struct im_channel *ch, const struct im_known *k,
-                           bool visitor);
+                           const struct wk_quota *q);
 };
 #endif

@@ -286,10 +286,9 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     if (rc != WKIM_OK)
         return message_refuse_unread(c, rc, &r);
     const struct wk_quota *quota = im_quota_of_send(is->im, &h, &r);
-    const bool visitor = quota->shed_first;
     const uint64_t read_before = is->read_bytes;
-    const uint64_t began_us = visitor ? wk_clock_now_us(is->im->opt.clock) : 0;
-    if (visitor && !im_visitor_may_read(is))
+    const uint64_t began_us = quota->read_share ? wk_clock_now_us(is->im->opt.clock) : 0;
+    if (quota->read_share && !im_budget_may_read(is, quota))
         return message_refuse(c, IM_REFUSED_VISITORS_READS, r.message_id);
     /* Commands obey the flags and lists of the channel they belong to. */
     if (im_channel_get(is, r.channel_type, channel.base, &ch) != WKIM_OK)
@@ -302,15 +301,18 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         im_fanout_full(is->im, im_fanout_size(ch, told), c->in->n, quota->fanout_share))
         why = IM_REFUSED_FANOUT_BEHIND; /* memory has a bound */
     const enum im_rows rows = why == IM_PERMITTED && known && !(r.flags & WKIM_FLAG_NO_PERSIST)
-                                  ? known->settle(is, ch, known, visitor)
+                                  ? known->settle(is, ch, known, quota)
                                   : IM_ROWS_THERE;
     if (rows == IM_ROWS_REFUSED)
         why = IM_REFUSED_VISITORS_ROWS;
-    if (why == IM_PERMITTED && visitor && rows == IM_ROWS_THERE)
-        why = im_visitor_admit(is, ch, told, &r);
-    if (visitor)
-        im_visitor_has_read(is, is->read_bytes - read_before,
-                            wk_clock_now_us(is->im->opt.clock) - began_us);
+    const bool pays = quota->shed_first && rows == IM_ROWS_THERE;
+    if (why == IM_PERMITTED && pays)
+        why = im_permit_msgno(is, ch, &r);
+    if (why == IM_PERMITTED && pays)
+        why = im_budget_pay(is, quota, ch, told, &r);
+    if (quota->read_share)
+        im_budget_has_read(is, quota, is->read_bytes - read_before,
+                           wk_clock_now_us(is->im->opt.clock) - began_us);
     if (rows == IM_ROWS_COMING)
         return IM_SEND_WAITS;
     message_count_api(is, &h, &r);
@@ -328,7 +330,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         if (r.setting & WKIM_SETTING_STREAM)
             im_anchor_passed(is, &r, h.bits & IM_SEND_API);
         message_note_sent(is, &r, 0);
-        const enum im_class cls = im_class_of_channel(is->im, r.channel_type, &channel);
+        const enum wk_class cls = im_class_of_channel(is->im, r.channel_type, &channel);
         im_fanout(is, ch, NULL, c->in, &h, &channel, &(struct im_offline_row){ .cls = cls }, false);
         im_channel_trim(is);
         return WK_CALL_DONE;

@@ -1,6 +1,9 @@
 /* Who may send where: the first refusal in the order of the code decides which reason is told. */
 #include "im/message/internal.h"
 #include "im/channel/channel.h"
+#include "im/channel/msgno.h"
+
+#define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
 
 /* A sender and the channel whose lists decide about it. */
 struct sender {
@@ -138,4 +141,54 @@ enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice t
     if (why != IM_PERMITTED || is->im->opt.allowlist_off_of_person || s.ch->row.allow_stranger)
         return why;
     return permission_check(&s, WK_LIST_ALLOW, IM_REFUSED_NOT_ALLOWED_BY_PEER);
+}
+
+/* ---- the number of another sender ------------------------------------------------------------ */
+
+struct number {
+    struct im_slot *is;
+    const struct im_channel *ch;
+    wkim_slice no;
+    bool taken;
+    uint32_t twins; /* other numbers with its fingerprint */
+};
+
+/* At every candidate: apply() may have to read them all, on each replica. */
+static int permission_look_at(void *arg, uint64_t seq)
+{
+    struct number *n = arg;
+    const struct wk_channel_key key = im_channel_key(n->ch);
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_record old;
+    int rc = wk_message_get(wk_slot_store(n->is->slot), wk_slot_id(n->is->slot), &key, seq, &row);
+
+    im_count_read(n->is, row.n + NEIGHBOURS_BYTES);
+    if (rc == WKIM_OK && wk_record_decode(&old, wk_buf_slice(&row)) == WKIM_OK) {
+        const bool same = wk_slice_eq(old.client_msg_no, n->no);
+        n->twins += !same;
+        n->taken = same && im_owns_msgno(n->is->im, old.from_uid);
+        rc = n->taken;
+    }
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc; /* only apply() may forget it */
+}
+
+/* Events and repeats find a message by channel and client_msg_no, the newest first. */
+enum im_refusal im_permit_msgno(struct im_slot *is, struct im_channel *ch,
+                                const struct wk_record *r)
+{
+    struct number n = { .is = is, .ch = ch, .no = r->client_msg_no };
+    const struct wk_channel_key key = im_channel_key(ch);
+    struct im_anchor passed;
+
+    if (r->flags & WKIM_FLAG_NO_PERSIST)
+        return IM_PERMITTED;
+    if (n.no.n && im_anchor_find(is, &key, n.no, &passed) &&
+        im_owns_msgno(is->im, passed.from_uid))
+        return IM_REFUSED_VISITOR_NUMBER;
+    /* Also without a number: what apply() would have to load is loaded here, and paid for. */
+    if (im_msgno_find(is, ch, n.no, permission_look_at, &n) < 0)
+        return IM_REFUSED_CHANNEL_UNREADABLE;
+    /* So many twins are no chance: they were made to hide the message behind them. */
+    return n.taken || n.twins == IM_MSGNO_TRIES ? IM_REFUSED_VISITOR_NUMBER : IM_PERMITTED;
 }

@@ -10,7 +10,6 @@
 #define WAITING_BYTES_MAX 67108864   /* of them */
 #define SETTLE_BYTES_MAX 4194304     /* uids of one command */
 #define SETTLE_MAX 3                 /* times for one queue: the list changes while it is written */
-#define TURN_MS 3000                 /* that visitors wait at most before their questions are put */
 #define TURN_AGAIN_MS 20             /* other shards do not tell when they have their answers */
 
 /* A channel, or a person as receiver, with SENDs that wait. */
@@ -18,15 +17,16 @@ struct im_source {
     struct wk_map_entry entry;
     struct wk_list calls;       /* struct wk_call.link, in order of arrival */
     struct wk_list system_link; /* im_shard.system_waiters */
-    struct wk_list turn_link;   /* im_shard.visitor_sources: nothing is asked for it meanwhile */
+    struct wk_list turn_link;   /* im_shard.turn_sources: nothing is asked for it meanwhile */
     uint64_t turn_until_ms;
     struct im_slot *is;
-    const struct wk_call *user; /* the last of the calls that is no visitor's, or NULL */
+    const struct wk_call *user; /* the last of the calls that needs no turn, or NULL */
     bool running;               /* source_run_calls is on the stack: it must not begin twice */
     bool again;                 /* ... and goes on once more when it ends */
     bool settling;              /* IM_SOURCE_SET is under way; the SENDs wait for it */
     bool unsettled;             /* it failed: the SENDs that wait go without the rows */
-    uint32_t visitor_lists;     /* as wants.lists; in visitor_questions once it has its turn */
+    const struct wk_quota *quota; /* of the class that is charged for charged_lists */
+    uint32_t charged_lists;     /* as wants.lists; in im.questions once it has its turn */
     uint8_t settles;            /* at most SETTLE_MAX */
     uint8_t type;
     uint16_t id_len;
@@ -171,7 +171,8 @@ void im_source_system(struct im *im, struct im_members *uids, bool slow)
 struct settle {
     struct wk_call call;
     struct im *im;
-    uint32_t visitor_rows; /* its part of im.visitor_rows */
+    enum wk_class cls;
+    uint32_t rows; /* its part of im.unwritten_rows */
     uint8_t type;
     uint16_t id_len;
     uint8_t id[];
@@ -201,7 +202,7 @@ static void source_settled(struct wk_call *c)
     struct settle *st = WK_CONTAINER(c, struct settle, call);
     struct im_source *src = source_find_in(st->im, c->slot, st->type, wk_slice(st->id, st->id_len));
 
-    st->im->visitor_rows -= st->visitor_rows;
+    st->im->unwritten_rows[st->cls] -= st->rows;
     if (c->code != WKIM_OK)
         wk_log(st->im->opt.log, WK_LOG_WARN, "im", "members_without_conversation",
                "type=%u reason=\"%s\"", st->type, wkim_strerror(c->code));
@@ -216,7 +217,7 @@ static void source_settled(struct wk_call *c)
 }
 
 static int source_settle(struct im_slot *is, struct im_source *src, const struct im_members *m,
-                         bool visitor)
+                         const struct wk_quota *q)
 {
     wkim_slice id = source_id(src);
     struct settle *st = wk_calloc(1, sizeof(*st) + id.n + 1);
@@ -237,8 +238,9 @@ static int source_settle(struct im_slot *is, struct im_source *src, const struct
         return WKIM_ENOMEM;
     }
     st->im = is->im;
-    st->visitor_rows = visitor ? m->n : 0;
-    is->im->visitor_rows += st->visitor_rows;
+    st->cls = q->cls;
+    st->rows = m->n;
+    is->im->unwritten_rows[st->cls] += st->rows;
     st->type = src->type;
     st->id_len = src->id_len;
     memcpy(st->id, id.p, id.n);
@@ -270,7 +272,7 @@ static bool source_keeps_rows(struct im_slot *is, struct im_channel *ch, const s
 }
 
 static enum im_rows source_see_to_rows(struct im_slot *is, struct im_channel *ch,
-                                       const struct im_known *k, bool visitor)
+                                       const struct im_known *k, const struct wk_quota *q)
 {
     struct im_members *stored, *m = k->lists[WK_LIST_SUBSCRIBER];
     struct im_source *src = k->source;
@@ -285,9 +287,9 @@ static enum im_rows source_see_to_rows(struct im_slot *is, struct im_channel *ch
         return IM_ROWS_COMING;
     if (src->unsettled || src->settles == SETTLE_MAX)
         return IM_ROWS_THERE;
-    if (visitor && !im_visitor_takes_rows(is, m->n))
+    if (!im_budget_takes_rows(is, q, m->n))
         return IM_ROWS_REFUSED;
-    src->unsettled = source_settle(is, src, m, visitor) != WKIM_OK;
+    src->unsettled = source_settle(is, src, m, q) != WKIM_OK;
     return src->unsettled ? IM_ROWS_THERE : IM_ROWS_COMING;
 }
 
@@ -308,14 +310,14 @@ static bool source_any_system(struct im_slot *is, const struct wants *w)
 }
 
 /* Asks for everything at once.  WKIM_OK; WKIM_EAGAIN: an answer is to come; WKIM_EBUSY: none is,
- * and a visitor may not ask for what is missing. */
+ * and the class may not ask for what is missing. */
 static int source_gather(struct im_slot *is, struct wants *w, uint64_t since, struct im_known *k)
 {
     const struct im_source_options *o = &is->im->opt.source;
-    const bool for_user = k->source && k->source->user; /* who does not wait for their budget */
+    const bool for_user = k->source && k->source->user; /* who waits for no other class */
+    const struct wk_quota *q = im_quota_of_send(is->im, &w->head, &w->record);
     const struct im_asker who = { since,
-                                  !for_user &&
-                                      im_quota_of_send(is->im, &w->head, &w->record)->shed_first };
+                                  q->source_request_share && !for_user ? q->cls : WK_CLASS_USER };
     bool all = source_system_known(is, w, since), busy = false;
 
     k->members = w->lists != 0;
@@ -393,7 +395,7 @@ static void source_give_turns(struct wk_timer *t);
 /* False: there is no memory for the timer.  Moving an armed one needs none. */
 static bool source_give_turns_at(struct im_slot *is, uint64_t at_ms)
 {
-    struct wk_timer *t = &source_shard_of(is)->visitor_turn;
+    struct wk_timer *t = &source_shard_of(is)->turn_timer;
 
     t->fire = source_give_turns;
     return wk_timer_arm(&wk_slot_shard(is->slot)->timers, t, at_ms) == WKIM_OK;
@@ -407,9 +409,9 @@ static void source_free(struct im_source *src)
     wk_map_remove(&src->is->sources, &src->entry);
     wk_list_remove(&src->system_link);
     if (source_has_turn(src))
-        src->is->im->visitor_questions -= source_questions(src->visitor_lists);
+        src->is->im->questions[src->quota->cls] -= source_questions(src->charged_lists);
     wk_list_remove(&src->turn_link);
-    if (src->visitor_lists && sh->visitor_turn.pos)
+    if (src->charged_lists && sh->turn_timer.pos)
         (void)source_give_turns_at(src->is, wk_slot_shard(src->is->slot)->now_ms);
     wk_free(src);
 }
@@ -489,6 +491,7 @@ static struct im_source *source_new(struct im_slot *is, uint8_t type, wkim_slice
     if (!src)
         return NULL;
     src->is = is;
+    src->quota = &is->im->opt.quotas[WK_CLASS_USER];
     src->type = src->key[0] = type;
     src->id_len = (uint16_t)id.n;
     if (id.n)
@@ -508,7 +511,7 @@ static uint32_t source_new_lists(const struct im_slot *is, const struct im_sourc
                                  const struct wants *w)
 {
     const struct im_options *o = &is->im->opt;
-    uint32_t lists = w->lists & ~(src ? src->visitor_lists : 0);
+    uint32_t lists = w->lists & ~(src ? src->charged_lists : 0);
 
     for (int cmd = IM_SOURCE_SUBSCRIBERS; cmd <= IM_SOURCE_INFO; cmd++) {
         if (lists & 1u << cmd &&
@@ -518,24 +521,24 @@ static uint32_t source_new_lists(const struct im_slot *is, const struct im_sourc
     return lists;
 }
 
-/* Visitors may name any channel, so they get half of the questions, and pay for the answers.
- * The time from which they may ask for these lists, or should look again. */
-static uint64_t source_visitors_from_ms(const struct im_slot *is, uint32_t lists)
+/* The time from which a class may ask for these lists, or should look again. */
+static uint64_t source_ready_ms(const struct im_slot *is, const struct wk_quota *q, uint32_t lists)
 {
     const struct im_options *o = &is->im->opt;
-    const uint32_t asked = is->im->visitor_questions;
 
     if (!lists)
         return 0;
-    if (asked && asked + source_questions(lists) > o->source.questions_max / 2)
+    const uint32_t asked = is->im->questions[q->cls];
+    const uint64_t max = wk_quota_share(o->source.questions_max, q->source_request_share);
+    if (asked && asked + source_questions(lists) > max)
         return wk_slot_shard(is->slot)->now_ms + TURN_AGAIN_MS;
-    return o->source.visitors_from_ms(o->user, wk_slot_id(is->slot));
+    return o->source.ready_ms(o->user, wk_slot_id(is->slot), q->cls);
 }
 
 static void source_take_turn(struct im_source *src)
 {
     wk_list_remove(&src->turn_link);
-    src->is->im->visitor_questions += source_questions(src->visitor_lists);
+    src->is->im->questions[src->quota->cls] += source_questions(src->charged_lists);
     source_run(src);
 }
 
@@ -568,12 +571,12 @@ static void source_miss_turn(struct im_source *src)
 
 static void source_give_turns(struct wk_timer *t)
 {
-    const struct wk_list *all = &WK_CONTAINER(t, struct im_shard, visitor_turn)->visitor_sources;
+    const struct wk_list *all = &WK_CONTAINER(t, struct im_shard, turn_timer)->turn_sources;
 
     while (!wk_list_empty(all)) {
         struct im_source *src = WK_CONTAINER(all->next, struct im_source, turn_link);
         const uint64_t now_ms = wk_slot_shard(src->is->slot)->now_ms, until_ms = src->turn_until_ms;
-        const uint64_t from_ms = source_visitors_from_ms(src->is, src->visitor_lists);
+        const uint64_t from_ms = source_ready_ms(src->is, src->quota, src->charged_lists);
         if (now_ms >= from_ms)
             source_take_turn(src);
         else if (now_ms < until_ms &&
@@ -590,9 +593,9 @@ static bool source_wait_for_turn(struct im_source *src)
     struct im_shard *sh = source_shard_of(src->is);
     const uint64_t now_ms = wk_slot_shard(src->is->slot)->now_ms;
 
-    src->turn_until_ms = now_ms + TURN_MS;
-    wk_list_push(&sh->visitor_sources, &src->turn_link);
-    return sh->visitor_turn.pos || source_give_turns_at(src->is, now_ms);
+    src->turn_until_ms = now_ms + src->quota->source_wait_ms;
+    wk_list_push(&sh->turn_sources, &src->turn_link);
+    return sh->turn_timer.pos || source_give_turns_at(src->is, now_ms);
 }
 
 static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
@@ -604,39 +607,41 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
     if (!source_want(is, c, &w))
         return c->op == IM_SEND_PEER ? im_send_peer_admit(is, c, NULL) : source_send(is, c, NULL);
     struct im_source *src = source_find(is, w.type, w.id);
-    const bool visitor = im_quota_of_send(is->im, &w.head, &w.record)->shed_first;
-    const uint32_t lists = visitor ? source_new_lists(is, src, &w) : 0;
-    const uint32_t share = visitor ? 2 : 1; /* of the room to wait */
-    const bool may_ask = wk_slot_shard(is->slot)->now_ms >= source_visitors_from_ms(is, lists);
+    const struct wk_quota *q = im_quota_of_send(is->im, &w.head, &w.record);
+    const bool limited = q->source_request_share;
+    const uint32_t lists = limited ? source_new_lists(is, src, &w) : 0;
+    const bool may_ask = wk_slot_shard(is->slot)->now_ms >= source_ready_ms(is, q, lists);
     if (!may_ask && src && source_has_turn(src)) /* others would wait with it */
         return source_refuse(is, c, &w, IM_REFUSED_VISITORS_SOURCE);
-    if (!src && !lists) { /* a visitor's questions are put only when they are counted */
+    if (!src && !lists) { /* limited questions are put only when they are counted */
         enum wk_call_result res = source_attempt(is, c, NULL, since);
         if (res != IM_SEND_WAITS)
             return res;
     }
-    if (sh->waiting >= WAITING_MAX / share ||
-        sh->waiting_bytes + c->in->n > WAITING_BYTES_MAX / share)
+    if (sh->waiting >= wk_quota_share(WAITING_MAX, q->source_queue_share) ||
+        sh->waiting_bytes + c->in->n > wk_quota_share(WAITING_BYTES_MAX, q->source_queue_share))
         return source_refuse(is, c, &w, IM_REFUSED_SOURCE_BEHIND);
     bool first = !src;
     if (first)
         src = source_new(is, w.type, w.id);
     if (!src)
         return source_refuse(is, c, &w, IM_REFUSED_SOURCE_BEHIND);
+    if (lists)
+        src->quota = q;
     if (first && !may_ask && !source_wait_for_turn(src)) {
         source_free(src);
         return source_refuse(is, c, &w, IM_REFUSED_SOURCE_BEHIND);
     }
-    src->visitor_lists |= lists;
+    src->charged_lists |= lists;
     if (source_has_turn(src))
-        is->im->visitor_questions += source_questions(lists);
+        is->im->questions[src->quota->cls] += source_questions(lists);
     c->number[1] = since;
     source_count_waiting(is, c, true);
     wk_list_push(&src->calls, &c->link);
-    const bool first_user = !visitor && !src->user;
-    if (!visitor)
+    const bool first_user = !limited && !src->user;
+    if (!limited)
         src->user = c;
-    if (!visitor && !source_has_turn(src))
+    if (!limited && !source_has_turn(src))
         source_take_turn(src); /* a user waits for nobody's turn */
     else if (first || first_user)
         source_run(src); /* what is asked answers later; conversations are made from here */
@@ -715,6 +720,6 @@ void im_source_free(struct im *im)
     for (uint32_t i = 0; im->shards && i < im->opt.n_shards; i++) {
         im_members_unref(atomic_exchange(&im->shards[i].system_news.uids, NULL));
         im_members_unref(im->shards[i].system_source);
-        wk_timer_disarm(&im->opt.shards[i].timers, &im->shards[i].visitor_turn);
+        wk_timer_disarm(&im->opt.shards[i].timers, &im->shards[i].turn_timer);
     }
 }

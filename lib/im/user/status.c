@@ -151,7 +151,7 @@ bool im_status_applied(struct im_slot *is, const struct im_command *cmd)
     struct entry e;
 
     if (status_decode(&e, cmd->in) == WKIM_OK)
-        im_pending_tell(is, IM_PENDING_ONLINESTATUS, im_class_of_user(is->im, e.uid));
+        im_pending_tell(is, IM_PENDING_ONLINESTATUS, im_quota_of(is->im, e.uid)->cls);
     return true;
 }
 

@@ -407,7 +407,6 @@ void wk_conn_begin(struct wk_conn *c)
                                      .allow_json = c->node->set.allow_json,
                                      .version_max = c->node->set.version_max,
                                      .node_id = c->node->set.node_id,
-                                     .outbound_bytes_max = c->node->set.outbound_max,
                                      .crypto = ns->crypto,
                                      .sealer = ns->sealer };
 

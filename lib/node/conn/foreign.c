@@ -300,7 +300,7 @@ int wkim_session_reserve(wkim_node *n, int64_t bytes)
         return wk_refuse(WKIM_EINVAL, "node is NULL");
     /* Unsigned: what is given back wraps around to less. */
     uint64_t held = atomic_fetch_add(&n->limits.held, (uint64_t)bytes) + (uint64_t)bytes;
-    return held > n->set.login_memory
+    return held > n->set.quotas[WK_CLASS_UNAUTHENTICATED].memory_bytes
                ? wk_refuse(WKIM_EBUSY, "clients that are not logged in hold limits.loginMemory")
                : WKIM_OK;
 }

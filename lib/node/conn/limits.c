@@ -2,7 +2,6 @@
 #include "node/conn/conn.h"
 #include "base/hash.h"
 
-#define STRANGERS_ALWAYS 16
 #define WAIT_US 1000000 /* senders may overdraw their bucket so far, and then wait for it */
 
 /* Connections of one address; shared by all shards. */
@@ -177,11 +176,12 @@ enum im_refusal wk_limit_login(struct wk_conn *c, const struct wk_connect *p)
 static bool limit_crowded(struct wkim_node *n)
 {
     const uint64_t max = n->set.connections_max;
-    const uint64_t share = max / wk_quotas[WK_CLASS_UNAUTHENTICATED].connection_share;
+    const struct wk_quota *q = &n->set.quotas[WK_CLASS_UNAUTHENTICATED];
+    const uint64_t share = max / q->connection_share;
 
-    return atomic_load(&n->limits.held) > n->set.login_memory ||
+    return atomic_load(&n->limits.held) > q->memory_bytes ||
            (max && (atomic_load(&n->connections) > max ||
-                    atomic_load(&n->limits.strangers) > share + STRANGERS_ALWAYS));
+                    atomic_load(&n->limits.strangers) > share + q->spare_connections));
 }
 
 /* The oldest stranger is closed first.  A login takes only a moment, so a flood pushes out its own
@@ -198,9 +198,9 @@ void wk_limit_hold(struct wk_conn *c)
         limit_set_held(c, n);
     while (strangers->n && limit_crowded(c->node)) {
         struct wk_conn *first = WK_CONTAINER(wk_pool_oldest(strangers), struct wk_conn, stranger);
-        wk_limit_reached(first, atomic_load(&c->node->limits.held) > c->node->set.login_memory
-                                    ? WK_LIMIT_MEMORY
-                                    : WK_LIMIT_PLACES);
+        const uint64_t held = atomic_load(&c->node->limits.held);
+        const uint64_t most = c->node->set.quotas[WK_CLASS_UNAUTHENTICATED].memory_bytes;
+        wk_limit_reached(first, held > most ? WK_LIMIT_MEMORY : WK_LIMIT_PLACES);
         wk_conn_why(first, WK_CLOSE_REFUSED);
         wk_session_drop(first->session); /* at once, not at the end of the round */
         wk_conn_destroy(first);
@@ -308,7 +308,7 @@ enum im_refusal wk_limit_send(struct wk_conn *c, const struct wk_send *s, wkim_s
                                  .stream_no = s->stream_no,
                                  .topic = s->topic,
                                  .payload = payload };
-    const size_t bytes = im_visitor_bytes(&r);
+    const size_t bytes = im_copy_bytes(&r);
     if (why == IM_PERMITTED)
         why = limit_check_message(c, &r);
     if (why != IM_PERMITTED) { /* it takes nothing from its receiver's share */

@@ -2,7 +2,7 @@
 #include "node/conn/conn.h"
 #include "im/recent.h"
 
-#define BURST_MS 2000 /* a client has so long for the oldest RECV while it is beyond unacked_max */
+#define BURST_MS 2000 /* a client has so long for the oldest RECV while it is beyond its quota */
 
 static struct wk_unacked *retry_at(const struct wk_conn *c, uint32_t i)
 {
@@ -48,11 +48,9 @@ static bool retry_is_burst(const struct wk_conn *c)
 /* The messages stay in memory to be sent again, so that their bytes are limited, too. */
 static bool retry_has_room(const struct wk_conn *c, const struct wk_blob *b)
 {
-    const struct wk_node_settings *set = &c->node->set;
-
-    return (c->unacked_n < set->unacked_max ||
-            (c->unacked_n < set->unacked_burst && retry_is_burst(c))) &&
-           (c->unacked_n == 0 || (uint64_t)c->unacked_bytes + b->n <= WK_CONN_UNACKED_BYTES_MAX);
+    return (c->unacked_n < c->quota->unacked ||
+            (c->unacked_n < c->quota->unacked_burst && retry_is_burst(c))) &&
+           (c->unacked_n == 0 || (uint64_t)c->unacked_bytes + b->n <= c->quota->unacked_bytes);
 }
 
 int wk_conn_track(struct wk_conn *c, const struct im_push *p)

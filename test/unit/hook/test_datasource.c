@@ -26,6 +26,7 @@ struct world {
     struct wk_source *s;
     struct wk_source_options opt;
     struct wk_source_shared shared;
+    struct wk_quota quotas[WK_CLASSES];
     bool visitor; /* asks */
     uint64_t now, wake;
     struct wk_source_request *out[OUT_MAX];
@@ -86,6 +87,8 @@ static int setup(void **state)
     (void)state;
     memset(&w, 0, sizeof(w));
     w.now = 1000;
+    memcpy(w.quotas, wk_quotas, sizeof(w.quotas));
+    w.quotas[WK_CLASS_VISITOR].source_bytes_per_s = 1000000;
     w.opt = (struct wk_source_options){ .ops = { send, answered, wake, ref, unref },
                                         .log = &log_sink,
                                         .address = "http://h/p",
@@ -96,7 +99,7 @@ static int setup(void **state)
                                         .bytes_max = 1 << 20,
                                         .bytes_always = 1 << 16,
                                         .answer_max = 8000000,
-                                        .visitor_bytes = 1000000,
+                                        .quotas = w.quotas,
                                         .shared = &w.shared };
     return wk_source_new(&w.s, &w.opt) == WKIM_OK ? 0 : -1;
 }
@@ -113,7 +116,7 @@ static int teardown(void **state)
 static struct wk_source_question question(uint8_t cmd, const char *id)
 {
     return (struct wk_source_question){ .cmd = cmd, .type = 2, .slot = 7, .id = wk_str(id),
-                                        .visitor = w.visitor };
+                                        .cls = w.visitor ? WK_CLASS_VISITOR : WK_CLASS_USER };
 }
 
 static struct wk_source_request *take(void)
@@ -567,11 +570,11 @@ static void visitors_get_long_answers_one_at_a_time_and_pay_for_them(void **stat
     fetch(false, "c", 1);
     w.visitor = true;
     w.now += 2524;
-    assert_int_equal(wk_source_visitors_from_ms(w.s), w.now);
+    assert_int_equal(wk_source_ready_ms(w.s, WK_CLASS_VISITOR), w.now);
     assert_string_equal(get("b"), "?");
     answer_is_too_long(); /* for anybody */
     assert_string_equal(get("b"), "!");
-    assert_int_equal(wk_source_visitors_from_ms(w.s), w.now + 8000);
+    assert_int_equal(wk_source_ready_ms(w.s, WK_CLASS_VISITOR), w.now + 8000);
 }
 
 static void a_visitor_gets_an_old_answer_only_while_the_source_fails(void **state)
@@ -583,7 +586,7 @@ static void a_visitor_gets_an_old_answer_only_while_the_source_fails(void **stat
     assert_string_equal(get("g"), "?");
     refuse(500);
     w.now += NEGATIVE;
-    w.shared.visitors.full_at_us = (w.now + 3000) * 1000;
+    w.shared.answers[WK_CLASS_VISITOR].full_at_us = (w.now + 3000) * 1000;
     assert_string_equal(get("g"), "$");
     w.now += 1000;
     assert_string_equal(get("g"), "x");

@@ -74,7 +74,7 @@ static void strings_of(const char *uid, uint64_t conn, char *out, size_t room)
     size_t at_end = 0;
 
     newest[0] = 0;
-    assert_int_equal(im_pending_read(n.node[0].im, IM_PENDING_ONLINESTATUS, IM_CLASS_USERS,
+    assert_int_equal(im_pending_read(n.node[0].im, IM_PENDING_ONLINESTATUS, WK_CLASS_USER,
                                      slot_of(uid), 0, 1000, 1 << 20, &rows, &more),
                      WKIM_OK);
     assert_false(more);

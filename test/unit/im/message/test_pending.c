@@ -12,7 +12,7 @@ static uint64_t last_id;
 static unsigned led; /* slots, so far */
 static uint32_t last_slot;
 
-static void on_pending(void *user, uint32_t slot, enum im_pending what, enum im_class cls)
+static void on_pending(void *user, uint32_t slot, enum im_pending what, enum wk_class cls)
 {
     (void)user, (void)slot, (void)cls;
     told[what]++;
@@ -24,7 +24,7 @@ static void on_lead(void *user, uint32_t slot)
     led++;
 }
 
-static uint32_t on_offline_row(void *user, uint32_t slot, enum im_class cls, uint64_t id)
+static uint32_t on_offline_row(void *user, uint32_t slot, enum wk_class cls, uint64_t id)
 {
     (void)user, (void)cls;
     last_slot = slot;
@@ -91,7 +91,7 @@ static uint64_t count(enum im_pending what)
 {
     uint64_t n = 0;
     for (uint32_t s = 0; s < c.opt.slots; s++)
-        n += im_pending_count(c.im, what, IM_CLASS_USERS, s);
+        n += im_pending_count(c.im, what, WK_CLASS_USER, s);
     return n;
 }
 
@@ -114,7 +114,7 @@ static const char *statuses(const char *uid)
     bool more;
 
     text[0] = 0;
-    assert_int_equal(im_pending_read(c.im, IM_PENDING_ONLINESTATUS, IM_CLASS_USERS,
+    assert_int_equal(im_pending_read(c.im, IM_PENDING_ONLINESTATUS, WK_CLASS_USER,
                                      cl_slot(&c, uid), 0, 100, 1 << 20, &out, &more),
                      WKIM_OK);
     struct wk_cursor cur = wk_cursor(wk_buf_slice(&out));
@@ -211,7 +211,7 @@ static unsigned ask_again(uint32_t slot)
     unsigned n = 0;
     bool more;
 
-    assert_int_equal(im_pending_read(c.im, IM_PENDING_OFFLINE, IM_CLASS_USERS, slot, 0, 100,
+    assert_int_equal(im_pending_read(c.im, IM_PENDING_OFFLINE, WK_CLASS_USER, slot, 0, 100,
                                      1 << 20, &out, &more),
                      WKIM_OK);
     struct wk_cursor cur = wk_cursor(wk_buf_slice(&out));

@@ -43,7 +43,12 @@ for n in 1 2 3; do
     pids[n]=$!
 done
 until all_ready; do sleep 0.2; done
-"$server" status --config "$configs/node1.yaml" || true
+# The controller learns of the new slot leaders a moment after the nodes are ready.
+for _ in {1..50}; do
+    report=$("$server" status --config "$configs/node1.yaml") && break
+    sleep 0.2
+done
+echo "$report"
 
 for n in 1 2 3; do
     printf '\nnode %s (pid %s)\n' "$n" "${pids[n]}"

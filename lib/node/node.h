@@ -87,6 +87,7 @@ struct wk_limits {
     _Atomic uint64_t visitors;  /* connections that are logged in as such */
     _Atomic uint32_t slot_visitors[WK_SLOT_COUNT_MAX]; /* and by the slot of their uid */
     _Atomic int short_shards;   /* those that use more than half of their client memory */
+    _Atomic uint64_t memory_refusals; /* SENDs refused because of that */
     _Atomic uint64_t logged_s[WK_LIMIT_SCOPES];
     bool made;
 };
@@ -145,6 +146,8 @@ struct wk_conn;
 struct wk_client_memory {
     uint64_t bytes;
     uint64_t look_at;              /* with so many bytes there is a look at who holds them */
+    struct wk_timer relief;        /* armed while the shard is over half of its part */
+    uint64_t refusals;             /* limits.memory_refusals when it was armed */
     struct wk_kept *recent[WK_KEPT_PLACES]; /* by blob; NULL, or another one: not known */
     void (*close)(struct wk_conn *c); /* frees what c holds; c itself lives on for now */
 };

@@ -494,6 +494,20 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual(eve.say("ann", 1, "x")["reasonCode"], 1)
         self.assertEqual(ann.wait("RECV")["messageSeq"], 1)
 
+    def test_a_stuck_user_does_not_keep_visitors_refused(self):
+        server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "4MiB", "shards": 1}})
+        for uid in ("ann", "stuck"):
+            self.ok(server, "/user/token", {"uid": uid, "token": "t", "device_flag": 0, "device_level": 0})
+        ann, eve = self.connack(server, "ann", token="t")[0], self.connack(server, "eve___vstr")[0]
+        stuck = self.connack(server, "stuck", token="t", ack=False)[0]
+        for _ in range(5):
+            self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "stuck", "channel_type": 1, "payload": b64("x" * 500000)})
+            self.assertTrue(stuck.wait("RECV"))
+        self.assertEqual(eve.say("ann", 1, "x")["reasonCode"], RATE_LIMIT)
+        self.assertTrue(stuck.closed.wait(25))
+        self.assertEqual(eve.say("ann", 1, "x")["reasonCode"], 1)
+        self.assertEqual(ann.wait("RECV")["messageSeq"], 1)
+
     def test_what_a_websocket_has_written_is_not_counted_as_memory(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"clientMemory": "1MiB", "shards": 1}})
         users = {"u%d" % i: self.slow_user(server, "u%d" % i, "ws") for i in range(55)}

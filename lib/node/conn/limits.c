@@ -287,6 +287,7 @@ static enum im_refusal limit_check_message(struct wk_conn *c, const struct wk_re
     if (!atomic_load(&c->node->limits.short_shards))
         return IM_PERMITTED;
     wk_limit_reached(c, WK_LIMIT_VISITORS);
+    atomic_fetch_add(&c->node->limits.memory_refusals, 1);
     return IM_REFUSED_VISITORS_MEMORY;
 }
 

@@ -3,6 +3,20 @@
 #include "node/conn/conn.h"
 
 #define MEMORY_MOST (32u << 20) /* about what the limits of one client allow */
+#define RELIEF_MS 10000 /* how long slow clients may keep other senders refused */
+
+static void memory_relieve(struct wk_timer *t);
+
+/* Starts the wait for relief if the shard is over half of its part, and ends it otherwise. */
+static void memory_watch(struct wk_node_shard *ns)
+{
+    wk_timer_disarm(&ns->shard->timers, &ns->memory.relief);
+    if (ns->memory.bytes <= ns->node->set.client_memory / 2)
+        return;
+    ns->memory.refusals = atomic_load(&ns->node->limits.memory_refusals);
+    ns->memory.relief.fire = memory_relieve;
+    (void)wk_timer_arm(&ns->shard->timers, &ns->memory.relief, ns->shard->now_ms + RELIEF_MS);
+}
 
 /* All shards learn when one passes half of its part, because senders live on any of them. */
 static void memory_add(struct wk_node_shard *ns, int64_t bytes)
@@ -11,8 +25,10 @@ static void memory_add(struct wk_node_shard *ns, int64_t bytes)
     const bool was_short = ns->memory.bytes > half;
 
     ns->memory.bytes += (uint64_t)bytes;
-    if (was_short != (ns->memory.bytes > half))
-        atomic_fetch_add(&ns->node->limits.short_shards, was_short ? -1 : 1);
+    if (was_short == (ns->memory.bytes > half))
+        return;
+    atomic_fetch_add(&ns->node->limits.short_shards, was_short ? -1 : 1);
+    memory_watch(ns);
 }
 
 static struct wk_kept **memory_place(struct wk_node_shard *ns, const struct wk_blob *b)
@@ -100,13 +116,10 @@ static uint64_t memory_held_by(const struct wk_conn *c)
     return (uint64_t)c->waiting + c->unacked_bytes;
 }
 
-/* Spares the client whose output has just grown: it had no time to read.  If that is a visitor, no
- * user is closed for what it holds. */
-static void memory_close_above(struct wk_node_shard *ns, uint64_t most, bool visitors_only,
-                               const struct wk_conn *spared)
+/* Closes clients that hold more than `most` until the shard holds `max` at most. */
+static void memory_close_above(struct wk_node_shard *ns, uint64_t max, uint64_t most,
+                               bool shed_first_only, const struct wk_conn *spared)
 {
-    const uint64_t max = ns->node->set.client_memory +
-                         (spared->quota->shed_first && !visitors_only ? memory_held_by(spared) : 0);
     struct wk_list *it, *tmp;
 
     WK_LIST_EACH(it, tmp, &ns->conns)
@@ -114,20 +127,33 @@ static void memory_close_above(struct wk_node_shard *ns, uint64_t most, bool vis
         struct wk_conn *c = WK_CONTAINER(it, struct wk_conn, link);
         if (ns->memory.bytes <= max)
             return;
-        if (c != spared && (c->quota->shed_first || !visitors_only) && memory_held_by(c) > most)
+        if (c != spared && (c->quota->shed_first || !shed_first_only) && memory_held_by(c) > most)
             ns->memory.close(c);
     }
 }
 
-static void memory_make_room(struct wk_node_shard *ns, bool visitors_only,
-                             const struct wk_conn *spared)
+/* `spared`, unless NULL, is the client whose output has just grown: it had no time to read.  If its
+ * class is shed first, no user is closed for what it holds. */
+static void memory_make_room(struct wk_node_shard *ns, uint64_t max, const struct wk_conn *spared)
 {
-    const uint64_t max = ns->node->set.client_memory;
+    memory_write_all(ns);
+    for (uint64_t most = MEMORY_MOST; most >= WK_MEMORY_LITTLE; most /= 2)
+        memory_close_above(ns, max, most, true, spared);
+    memory_close_above(ns, max, 0, true, spared); /* or many small ones would have users closed */
+    if (spared && spared->quota->shed_first)
+        max += memory_held_by(spared);
+    for (uint64_t most = MEMORY_MOST; most >= WK_MEMORY_LITTLE; most /= 2)
+        memory_close_above(ns, max, most, false, spared);
+}
 
-    for (uint64_t most = MEMORY_MOST; ns->memory.bytes > max && most >= WK_MEMORY_LITTLE; most /= 2)
-        memory_close_above(ns, most, visitors_only, spared);
-    if (visitors_only) /* or many that hold little each would have users closed */
-        memory_close_above(ns, 0, true, spared);
+/* Refusals stop the memory from filling, so a stuck client would never be closed without this. */
+static void memory_relieve(struct wk_timer *t)
+{
+    struct wk_node_shard *ns = WK_CONTAINER(t, struct wk_node_shard, memory.relief);
+
+    if (atomic_load(&ns->node->limits.memory_refusals) != ns->memory.refusals)
+        memory_make_room(ns, ns->node->set.client_memory / 2, NULL);
+    memory_watch(ns);
 }
 
 /* A look goes over all connections, so that an eighth of the limit must come between two. */
@@ -150,8 +176,6 @@ void wk_memory_look(struct wk_conn *c)
             ns->memory.look_at = memory_next_look(ns);
         return;
     }
-    memory_write_all(ns);
-    memory_make_room(ns, true, c);
-    memory_make_room(ns, false, c);
+    memory_make_room(ns, ns->node->set.client_memory, c);
     ns->memory.look_at = memory_next_look(ns);
 }

@@ -109,7 +109,7 @@ static const struct method {
     { "recvack", NULL, false, false, wk_json_params_recvack },
     { "recv", "RecvNotification", false, false, wk_json_params_any },
     { "disconnect", "DisconnectNotification", false, false, wk_json_params_any },
-    { "event", "EventNotification", false, false, wk_json_params_any },
+    { "event", "EventNotification", false, false, wk_json_params_event },
 };
 
 static const struct method *decode_method_find(const char *name, bool request)
@@ -150,7 +150,7 @@ static int decode_call_read(struct wk_json_in *out, const struct envelope *e,
     if (p.bad[0])
         decode_fail(out, CODE_PARAMS, "jsonrpc: failed to unmarshal field: %s params: %s", name,
                     p.bad);
-    else if (m->unsupported)
+    else if (m->unsupported && !out->packet.type)
         decode_fail(out, CODE_METHOD, "unknown packet type: jsonrpc.%s", m->unsupported);
     return WKIM_OK;
 }

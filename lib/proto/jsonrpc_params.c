@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "base/limits.h"
+#include "proto/hints.h"
 
 void wk_json_params_fail(struct wk_json_params *p, const char *why)
 {
@@ -254,6 +255,23 @@ void wk_json_params_recvack(struct wk_json_params *p, struct wk_json_in *out)
     out->packet.flags = params_header(p);
     out->packet.u.recvack.message_id = params_message_id(p);
     out->packet.u.recvack.message_seq = (uint64_t)params_number(p, "messageSeq", 0, INT64_MAX);
+}
+
+void wk_json_params_event(struct wk_json_params *p, struct wk_json_in *out)
+{
+    const char *type = json_string_value(params_member(p->object, "type"));
+    struct wk_event *e = &out->packet.u.event;
+    bool enabled;
+
+    if (!type || strcmp(type, WK_HINTS_ENABLE) != 0)
+        return;
+    out->packet.type = WK_PACKET_EVENT;
+    e->id = params_text(p, "id");
+    e->type = params_text(p, "type");
+    e->timestamp = params_number(p, "timestamp", INT64_MIN, INT64_MAX);
+    e->data = params_text(p, "data");
+    if (!wk_hints_parse(e, &enabled))
+        params_fail_field(p, "data", "not the text of an object with the boolean 'enabled'");
 }
 
 void wk_json_params_any(struct wk_json_params *p, struct wk_json_in *out)

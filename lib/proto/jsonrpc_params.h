@@ -22,5 +22,6 @@ void wk_json_params_send(struct wk_json_params *p, struct wk_json_in *out);
 void wk_json_params_ping(struct wk_json_params *p, struct wk_json_in *out);
 void wk_json_params_disconnect(struct wk_json_params *p, struct wk_json_in *out);
 void wk_json_params_recvack(struct wk_json_params *p, struct wk_json_in *out);
+void wk_json_params_event(struct wk_json_params *p, struct wk_json_in *out); /* hints.h only */
 void wk_json_params_any(struct wk_json_params *p, struct wk_json_in *out); /* no packet */
 #endif

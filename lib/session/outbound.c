@@ -1,6 +1,7 @@
 /* Encodes the server's packets into the output queue. */
 #include "session/state.h"
 #include "base/error.h"
+#include "proto/hints.h"
 
 /* ---- queue ----------------------------------------------------------------------------------- */
 
@@ -168,7 +169,13 @@ int wk_session_event(struct wk_session *s, const struct wk_event *e)
         return WKIM_ESTOPPED;
     if (s->wire == WK_WIRE_BINARY && !wk_packet_understood(WK_PACKET_EVENT, s->version))
         return WKIM_EUNSUPPORTED;
-    const struct wk_packet p = { .type = WK_PACKET_EVENT, .u.event = *e };
+    struct wk_packet p = { .type = WK_PACKET_EVENT, .u.event = *e };
+    if (wk_event_is_hint(e)) {
+        if (!s->hints)
+            return WKIM_EUNSUPPORTED;
+        if (e->id.n == 0) /* The Easy SDKs drop events without an id. */
+            p.u.event.id = e->type;
+    }
     return wk_session_queue(s, &p, false, wk_slice(NULL, 0));
 }
 

@@ -1,6 +1,7 @@
 /* Packets of an open session, whether they came in binary or in JSON. */
 #include "session/state.h"
 #include "base/error.h"
+#include "proto/hints.h"
 
 static int packet_on_ping(struct wk_session *s, bool has_id, wkim_slice id)
 {
@@ -21,6 +22,21 @@ static int packet_on_disconnect(struct wk_session *s, const struct wk_packet *p,
     return wk_session_die(s, WKIM_OK, "disconnected by the client");
 }
 
+/* Every EVENT counts against the frame limit, because a client needs only one. */
+static int packet_on_event(struct wk_session *s, const struct wk_event *e)
+{
+    if (s->ev->on_useless)
+        s->ev->on_useless(s->user, 0);
+    if (s->state != WK_SESSION_OPEN || !wk_hints_parse(e, &s->hints))
+        return WKIM_OK;
+    const wkim_slice type = wk_str(WK_HINTS_READY);
+    const struct wk_event ready = {
+        .timestamp = e->timestamp, .id = e->id.n ? e->id : type, .type = type, .data = e->data
+    };
+    const int rc = wk_session_event(s, &ready);
+    return rc && rc != WKIM_EUNSUPPORTED ? wk_session_die(s, rc, wkim_strerror(rc)) : WKIM_OK;
+}
+
 int wk_session_dispatch(struct wk_session *s, const struct wk_packet *p, bool has_id,
                         wkim_slice id)
 {
@@ -33,6 +49,7 @@ int wk_session_dispatch(struct wk_session *s, const struct wk_packet *p, bool ha
         return WKIM_OK;
     case WK_PACKET_PING: return packet_on_ping(s, has_id, id);
     case WK_PACKET_DISCONNECT: return packet_on_disconnect(s, p, has_id, id);
+    case WK_PACKET_EVENT: return packet_on_event(s, &p->u.event);
     default: /* A second CONNECT and packets that only servers send have no effect. */
         if (s->ev->on_useless)
             s->ev->on_useless(s->user, 0);

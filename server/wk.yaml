@@ -124,6 +124,8 @@ limits:
 # ---- messages ---------------------------------------------------------------------------------
 message:
   idempotent: true                # a repeated client_msg_no is stored once and gets the same answer
+  editWindow: 24h                 # how long the author may edit, in requests with enforce
+  revokeWindow: 2m                # the same for recalls
 api:
   batch: true                     # /user/token/batch and /channel/batch
   debug: false                    # true: /debug/config, /debug/cluster and /debug/diagnostics

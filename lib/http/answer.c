@@ -47,6 +47,8 @@ static const char *answer_status_text(int status)
         return "Request Entity Too Large";
     case 417:
         return "Expectation Failed";
+    case 422:
+        return "Unprocessable Entity";
     case 429:
         return "Too Many Requests";
     case 431:
@@ -269,6 +271,19 @@ void wk_answer_problem(struct wk_req *r, int status, const char *type, const cha
     wk_jsonbuf_i64(&b, status);
     wk_jsonbuf_char(&b, '}');
     wk_answer_buf(r, status, type, &b);
+}
+
+void wk_answer_coded(struct wk_req *r, int status, const char *code, const char *text)
+{
+    struct wk_jsonbuf b;
+
+    answer_tell_refused(r, status, text);
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_lit_u64(&b, "{\"status\":", (uint64_t)status);
+    wk_jsonbuf_member_cstr(&b, "code", code);
+    wk_jsonbuf_member_cstr(&b, "msg", text);
+    wk_jsonbuf_char(&b, '}');
+    wk_answer_buf(r, status, WK_JSON_TYPE, &b);
 }
 
 void wk_answer_error(struct wk_req *r, const char *text)

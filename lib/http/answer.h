@@ -30,6 +30,8 @@ void wk_answer_error(struct wk_req *r, const char *text); /* 400 {"msg":text,"st
 /* {"msg":text,"status":status}; detail may be NULL. */
 void wk_answer_problem(struct wk_req *r, int status, const char *type, const char *text,
                        const char *detail);
+/* {"code":code,"msg":text,"status":status} */
+void wk_answer_coded(struct wk_req *r, int status, const char *code, const char *text);
 void wk_answer_not_found(struct wk_req *r); /* 404 page not found */
 /* A call failed with a library code: 503 for what may succeed later, 400 with the route's own text
  * (failed_text) or the library's otherwise. */

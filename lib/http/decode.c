@@ -42,7 +42,10 @@ static int decode_answer(struct wk_req *r, const char *text)
         snprintf(wrapped, sizeof(wrapped), "%s: %s", BAD_FORMAT, text);
         text = wrapped;
     }
-    wk_answer_problem(r, 400, type, text, detail);
+    if (decode == WK_DECODE_A_CODED)
+        wk_answer_coded(r, 400, "invalid_request", text);
+    else
+        wk_answer_problem(r, 400, type, text, detail);
     return WKIM_EPROTO;
 }
 
@@ -260,6 +263,17 @@ static int decode_get_scalar(struct decoding *d, const struct wk_field *f, const
     return rc;
 }
 
+static int decode_get_decimal(struct decoding *d, const char *key, const json_t *v,
+                              struct wk_decimal *out)
+{
+    if (json_is_integer(v) && json_integer_value(v) >= 0)
+        out->value = (uint64_t)json_integer_value(v);
+    else if (!json_is_string(v) || !wk_text_u64(decode_slice_of(v), &out->value))
+        return decode_mismatch(d, key, v, "decimal uint64");
+    out->present = true;
+    return WKIM_OK;
+}
+
 static int decode_get_plain(struct decoding *d, const struct wk_field *f, const json_t *v, char *to)
 {
     switch (f->kind) {
@@ -270,6 +284,12 @@ static int decode_get_plain(struct decoding *d, const struct wk_field *f, const 
         return f->flags & WK_FIELD_TEXT ? WKIM_OK : decode_check_id(d, f->name, decode_slice_of(v));
     case WK_FIELD_STRS: return decode_get_strings(d, f->name, v, (struct wk_strs *)(void *)to);
     case WK_FIELD_BYTES: return decode_get_bytes(d, f->name, v, (wkim_slice *)(void *)to);
+    case WK_FIELD_DECIMAL: return decode_get_decimal(d, f->name, v, (void *)to);
+    case WK_FIELD_BOOL:
+        if (!json_is_boolean(v))
+            return decode_mismatch(d, f->name, v, "bool");
+        *(const json_t **)(void *)to = v;
+        return WKIM_OK;
     case WK_FIELD_JSON:
         *(const json_t **)(void *)to = v;
         return WKIM_OK;

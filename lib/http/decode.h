@@ -17,9 +17,16 @@ enum wk_field_kind {
     WK_FIELD_I64,    /* int64_t */
     WK_FIELD_U32S,   /* struct wk_numbers, each in the range of uint32 */
     WK_FIELD_I64S,   /* struct wk_numbers */
+    WK_FIELD_DECIMAL, /* struct wk_decimal; a decimal string or an integer */
+    WK_FIELD_BOOL,   /* const json_t *: true or false; absent: NULL */
     WK_FIELD_JSON,   /* const json_t *: any value, borrowed from the request; null: none */
     WK_FIELD_OBJECT, /* a nested struct, described by `sub` */
     WK_FIELD_OBJECTS /* struct wk_objects of `sub_size` bytes each */
+};
+
+struct wk_decimal {
+    uint64_t value;
+    bool present;
 };
 
 struct wk_strs {

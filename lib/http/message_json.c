@@ -47,7 +47,26 @@ static char *json_put_flags(char *p, uint8_t flags)
     return PUT(p, "},\"setting\":");
 }
 
-void wk_message_json(struct wk_jsonbuf *b, const wkim_message *m)
+void wk_message_json_version(struct wk_jsonbuf *b, const wkim_message *m)
+{
+    if (m->version == 0)
+        return;
+    wk_jsonbuf_lit_u64(b, ",\"version\":\"", m->version);
+    wk_jsonbuf_lit_u64(b, "\",\"updated_at_ms\":", m->updated_ms);
+    if (m->revoker.n) {
+        wk_jsonbuf_lit(b, ",\"revoke\":1,\"revoker\":");
+        wk_jsonbuf_str(b, m->revoker);
+    }
+}
+
+static char *json_put_quote_if(char *p, int quoted)
+{
+    if (quoted)
+        *p++ = '"';
+    return p;
+}
+
+static void json_put_message(struct wk_jsonbuf *b, const wkim_message *m, int quoted)
 {
     wkim_slice from = wk_message_json_from(m->from_uid);
     wkim_slice channel = wk_message_json_channel(m->channel_id, m->channel_type, from);
@@ -61,17 +80,20 @@ void wk_message_json(struct wk_jsonbuf *b, const wkim_message *m)
     p = json_put_flags(p, m->flags);
     p = wk_json_put_u64(p, m->setting);
     p = PUT(p, ",\"message_id\":");
-    id = p;
+    id = p = json_put_quote_if(p, quoted);
     p = wk_json_put_i64(p, m->message_id);
     size_t id_n = (size_t)(p - id);
 
+    p = json_put_quote_if(p, quoted);
     p = PUT(p, ",\"message_idstr\":\"");
     memcpy(p, id, id_n);
     p += id_n;
     p = PUT(p, "\",\"client_msg_no\":");
     p = wk_json_put_str(p, m->client_msg_no);
     p = PUT(p, ",\"message_seq\":");
+    p = json_put_quote_if(p, quoted);
     p = wk_json_put_u64(p, m->message_seq);
+    p = json_put_quote_if(p, quoted);
     p = PUT(p, ",\"from_uid\":");
     p = wk_json_put_str(p, from);
     p = PUT(p, ",\"channel_id\":");
@@ -93,6 +115,36 @@ void wk_message_json(struct wk_jsonbuf *b, const wkim_message *m)
         memcpy(p, m->events.p, m->events.n);
         p += m->events.n;
     }
-    *p++ = '}';
     wk_jsonbuf_used(b, p);
+    wk_message_json_version(b, m);
+    wk_jsonbuf_char(b, '}');
+}
+
+void wk_message_json(struct wk_jsonbuf *b, const wkim_message *m)
+{
+    json_put_message(b, m, 0);
+}
+
+void wk_message_json_decimal(struct wk_jsonbuf *b, const wkim_message *m)
+{
+    json_put_message(b, m, 1);
+}
+
+void wk_message_json_add_reactions(struct wk_jsonbuf *b, const wkim_message *m,
+                                   const wkim_updates *counts, size_t *next)
+{
+    wk_jsonbuf_chop(b, '}');
+    wk_jsonbuf_lit(b, ",\"reactions\":[");
+    for (; *next < counts->n_reactions; ++*next) {
+        const wkim_reaction *reaction = &counts->reactions[*next];
+
+        if (reaction->message_seq != m->message_seq)
+            break;
+        wk_jsonbuf_lit(b, "{\"emoji\":");
+        wk_jsonbuf_str(b, reaction->emoji);
+        wk_jsonbuf_member_u64(b, "count", reaction->count);
+        wk_jsonbuf_lit(b, reaction->mine ? ",\"mine\":true}," : ",\"mine\":false},");
+    }
+    wk_jsonbuf_chop(b, ',');
+    wk_jsonbuf_lit(b, "]}");
 }

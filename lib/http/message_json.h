@@ -4,7 +4,7 @@
 
 #include "http/jsonbuf.h"
 
-#include <wkim/message.h>
+#include <wkim/update.h>
 
 /* The uid that is shown as the sender: "" for the system account. */
 wkim_slice wk_message_json_from(wkim_slice from_uid);
@@ -13,5 +13,12 @@ wkim_slice wk_message_json_from(wkim_slice from_uid);
  * sender.  Other types are shown as stored. */
 wkim_slice wk_message_json_channel(wkim_slice stored, uint8_t channel_type, wkim_slice shown_from);
 void wk_message_json(struct wk_jsonbuf *b, const wkim_message *m);
+/* The same with message_id and message_seq as decimal strings. */
+void wk_message_json_decimal(struct wk_jsonbuf *b, const wkim_message *m);
+/* The members that an edited or recalled message has, each after a comma. */
+void wk_message_json_version(struct wk_jsonbuf *b, const wkim_message *m);
+/* Adds `reactions` to the message just written.  They start at index *next, which is advanced. */
+void wk_message_json_add_reactions(struct wk_jsonbuf *b, const wkim_message *m,
+                                   const wkim_updates *counts, size_t *next);
 
 #endif

@@ -171,6 +171,8 @@ static void openapi_put_fields(const struct place *at, const struct wk_field *fi
         [WK_FIELD_I64] = "\"type\":\"integer\",\"format\":\"int64\"",
         [WK_FIELD_U32S] = "\"type\":\"array\",\"items\":{\"type\":\"integer\",\"minimum\":0}",
         [WK_FIELD_I64S] = "\"type\":\"array\",\"items\":{\"type\":\"integer\"}",
+        [WK_FIELD_DECIMAL] = "\"type\":\"string\",\"pattern\":\"^[0-9]+$\"",
+        [WK_FIELD_BOOL] = "\"type\":\"boolean\"",
         [WK_FIELD_JSON] = "\"title\":\"any JSON value\"",
     };
     struct wk_jsonbuf *b = at->b;

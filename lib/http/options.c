@@ -118,6 +118,8 @@ int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim
     o->send_async = options_is_on(cfg, "api.sendAsync");
     o->metrics_on_api = options_is_on(cfg, "api.metrics");
     o->tag_expire_ms = wkim_config_int(cfg, "tag.expire");
+    o->edit_window_ms = wkim_config_int(cfg, "message.editWindow");
+    o->revoke_window_ms = wkim_config_int(cfg, "message.revokeWindow");
     o->batch_on = options_is_on(cfg, "api.batch");
     o->debug_on = options_is_on(cfg, "api.debug");
     o->cmd_sync_off = options_is_on(cfg, "disableCMDMessageSync");

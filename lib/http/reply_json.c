@@ -8,20 +8,29 @@
 #include <wkim/conversation.h>
 #include <wkim/user.h>
 
-void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r)
+void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wkim_updates *counts)
 {
-    size_t n = wkim_reply_count(r);
+    size_t n = wkim_reply_count(r), next = 0;
 
     wk_jsonbuf_char(b, '[');
     for (size_t i = 0; i < n; i++) {
-        wk_message_json(b, wkim_reply_message(r, i));
+        const wkim_message *m = wkim_reply_message(r, i);
+
+        wk_message_json(b, m);
+        if (counts) {
+            while (next < counts->n_reactions &&
+                   counts->reactions[next].message_seq < m->message_seq)
+                next++;
+            wk_message_json_add_reactions(b, m, counts, &next);
+        }
         wk_jsonbuf_char(b, ',');
     }
     wk_jsonbuf_chop(b, ',');
     wk_jsonbuf_char(b, ']');
 }
 
-void wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end, const wkim_reply *r)
+void wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end, const wkim_reply *r,
+                         const wkim_updates *counts)
 {
     const wkim_page *page = r ? wkim_reply_page(r) : NULL;
 
@@ -30,7 +39,7 @@ void wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end, con
     wk_jsonbuf_lit_u64(b, ",\"more\":", page && page->more);
     wk_jsonbuf_lit(b, ",\"messages\":");
     if (r)
-        wk_reply_json_messages(b, r);
+        wk_reply_json_messages(b, r, counts);
     else
         wk_jsonbuf_lit(b, "[]");
 }

@@ -5,12 +5,13 @@
 #include "http/jsonbuf.h"
 
 #include <jansson.h>
-#include <wkim/queue.h>
+#include <wkim/update.h>
 
-/* All messages of the answer as an array. */
-void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r);
+/* All messages of the answer as an array; with their reactions unless counts is NULL. */
+void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wkim_updates *counts);
 /* The members of an object that tell of a range: its ends, `more`, the messages.  r NULL: none. */
-void wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end, const wkim_reply *r);
+void wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end, const wkim_reply *r,
+                         const wkim_updates *counts);
 /* All conversations of the answer as an array, each with its recent messages. */
 void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r);
 /* All devices of the answer as an array of objects; `more` is the text of further members. */

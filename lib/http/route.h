@@ -11,6 +11,7 @@ enum wk_decode {
     WK_DECODE_A_WRAP,  /* application/json, fixed text and decoder text */
     WK_DECODE_A_FIXED, /* application/json, fixed text */
     WK_DECODE_A_EXACT, /* as A; the body is passed on, so its numbers keep their text */
+    WK_DECODE_A_CODED, /* as A, with the code invalid_request */
     WK_DECODE_B,       /* text/plain, decoder text */
     WK_DECODE_B_FIXED  /* text/plain, fixed text */
 };

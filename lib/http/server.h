@@ -35,6 +35,7 @@ struct wk_http_options {
     char *tls_cert, *wss_cert;                 /* files; "": not served */
     char *config_json;    /* every key with its value, secrets masked; only with debug_on */
     int64_t tag_expire_ms;
+    int64_t edit_window_ms, revoke_window_ms;
     int64_t body_max;     /* bytes */
     int64_t requests_max; /* under way, per thread */
     int64_t memory_max;   /* bytes of all requests that are not answered */
@@ -163,6 +164,8 @@ struct wk_http {
     _Atomic uint64_t bytes_in, bytes_out; /* bodies */
     struct wk_http_cpu cpu;
     _Atomic int serving;          /* clients can connect */
+    _Atomic uint64_t epoch;       /* the content epoch, api/epoch.c */
+    _Atomic bool epoch_known;
     uint64_t start_ms;            /* Unix time */
     pthread_mutex_t top_lock;     /* of top: the last two samples, older first */
     struct wk_top_sample top[2];

@@ -134,6 +134,9 @@ class Docs(srv.Running, unittest.TestCase):
 
     def example(self, path, method, op, body=None, without=None):
         where, query, whole = request(path, op)
+        if isinstance(whole, dict) and isinstance(whole.get("message_id"), str):    # no example can know an id
+            sent = self.ok("POST", "/message/send", {"from_uid": "alice", **GROUP, "payload": HELLO})
+            whole = {**whole, "message_id": str(sent["data"]["message_id"])}
         if without:
             query = {k: v for k, v in query.items() if k != without}
         return self.server.call(method, where + "?" + urllib.parse.urlencode(query), whole if body is None else body,

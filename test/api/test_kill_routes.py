@@ -18,6 +18,7 @@ import urllib.parse
 
 import server as srv
 import wkproto
+from updates import User, edit
 
 OPTIONS = {"tokenAuthOn": True, "auth": {"users": ["root:root-pw:*"]}, "jwt": {"secret": "kill-routes-secret"},
            "event": {"allowOrphan": True}, "message": {"idempotent": True}, "feed": {"on": True}}
@@ -26,6 +27,7 @@ KEEPS_NOTHING = {
     "/route/batch", "/user/onlinestatus", "/channel/messagesync", "/channel/messagesyncbatch", "/messages",
     "/message", "/message/eventsync", "/conversation/sync", "/conversation/syncByChannels",
     "/conversation/channels", "/conversation/syncMessages", "/conversation/list", "/conversation/retry",
+    "/channel/messageupdates", "/message/reactions", "/channel/reads",
     "/manager/login", "/conn/kick", "/conn/remove", "/tag/remove", "/user/systemuids_add_to_cache",
     "/user/systemuids_remove_from_cache", "/cluster/*", "/plugins/*",
     "/plugins/wk.plugin.search/usersearch", "/plugins/wk.plugin.search/search",
@@ -274,6 +276,35 @@ class Calls:
     def three(self, n):
         for i in range(3):
             self.send(n, n)
+
+    def author(self, n):
+        user = User(self.server, n, channel_id=n, **GROUP)
+        user.ok("/channel", subscribers=[n])
+        return user, user.send("original")
+
+    @route("/message/update")
+    def message_update(self, n):
+        user, message = self.author(n)
+        user.ok("/message/update", **edit(message, "edited"))
+        return lambda: self.same(user.history()[0]["payload"], b64("edited"))
+
+    @route("/message/revoke")
+    def message_revoke(self, n):
+        user, message = self.author(n)
+        user.ok("/message/revoke", message_id=message)
+        return lambda: self.same(user.history()[0].get("revoker"), n)
+
+    @route("/message/reaction")
+    def message_reaction(self, n):
+        user, message = self.author(n)
+        user.ok("/message/reaction", message_id=message, emoji="+1", on=True)
+        return lambda: self.same(user.ok("/message/reactions", message_id=message, emoji="+1")["uids"], [n])
+
+    @route("/channel/read")
+    def channel_read(self, n):
+        user, _ = self.author(n)
+        user.ok("/channel/read", message_seq="1")
+        return lambda: self.same(user.ok("/channel/reads")["reads"], [{"uid": n, "message_seq": "1"}])
 
     @route("/message/delete")
     def delete(self, n):

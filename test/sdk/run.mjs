@@ -1,9 +1,10 @@
 // Published client SDKs and our own codec against real servers; see README.
-// usage: node run.mjs [js|rpc|easy|easyjs|go|versions|grpc|defaults|openapi]      SDK_BUILD: where run.sh put the programs
+// usage: node run.mjs [js|edit|rpc|easy|easyjs|go|versions|grpc|defaults|openapi]      SDK_BUILD: where run.sh put the programs
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { program, summary, withServer } from './suite.mjs';
 import { easyJsTests } from './easyjs_tests.mjs';
+import { editTests } from './edit_tests.mjs';
 import { openapiTests } from './openapi.mjs';
 import { jsTests } from './js_tests.mjs';
 import { rpcTests } from './rpc_tests.mjs';
@@ -29,6 +30,7 @@ for (const tokenAuthOn of [false, true]) {
 for (const version of ['1.3.5', '1.4.0-beta.2']) {
   await suite('js', `JavaScript SDK ${version}`, { tokenAuthOn: true }, (s) => jsTests(s, version, version));
 }
+await suite('edit', 'Message editing, JavaScript SDK 1.4.0-beta.2', {}, editTests);
 if (only === 'defaults') {
   await withServer('JavaScript SDK, nothing configured', null, (s) => jsTests(s, 'defaults'));
   await withServer('Go SDK, nothing configured', null, (s) => program('go defaults', path.join(built, 'gosdk'), [],

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Published client SDKs and our own codec against build/wkim-server; ends with "N passed, N failed".
-# usage: test/sdk/run.sh [js|rpc|easy|easyjs|go|versions|grpc|defaults|openapi]
+# usage: test/sdk/run.sh [js|edit|rpc|easy|easyjs|go|versions|grpc|defaults|openapi]
 set -eu
 cd "$(dirname "$0")"
 root=$(cd ../.. && pwd)

@@ -1,5 +1,6 @@
 /* Conversations in pages and changes: /conversation/list, /conversation/retry. */
 #include "http/answer.h"
+#include "http/api/epoch.h"
 #include "http/api/channel_body.h"
 #include "http/message_json.h"
 #include "http/render.h"
@@ -55,6 +56,7 @@ static void conv_put_last_message(struct wk_jsonbuf *b, const wkim_reply *reply,
 
     if (at_payload)
         wk_jsonbuf_used(b, wk_json_put_base64(at_payload, m->payload));
+    wk_message_json_version(b, m);
     wk_jsonbuf_char(b, '}');
 }
 
@@ -127,6 +129,8 @@ void wk_api_conversation_list(struct wk_req *r)
 {
     struct list_body b = {0};
 
+    if (!wk_epoch_ready(r))
+        return;
     if (wk_decode_object(r, &wk_body_conversation_list, &b) != WKIM_OK)
         return;
     if (wk_text_blank(b.uid)) {

@@ -1,5 +1,6 @@
 /* Conversations: sync, syncByChannels, channels, unread positions, delete. */
 #include "http/answer.h"
+#include "http/api/epoch.h"
 #include "http/api/channel_body.h"
 #include "http/render.h"
 #include "http/reply_json.h"
@@ -147,6 +148,8 @@ void wk_api_conversation_sync(struct wk_req *r)
     struct sync_body b = {0};
     wkim_channel_pos *positions;
 
+    if (!wk_epoch_ready(r))
+        return;
     if (wk_decode_object(r, &wk_body_conversation_sync, &b) != WKIM_OK)
         return;
     if (b.uid.n == 0) {

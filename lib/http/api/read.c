@@ -1,6 +1,8 @@
 /* Reading messages: /channel/messagesync, /messages, /message and the like. */
 #include "http/answer.h"
+#include "http/api/epoch.h"
 #include "http/api/channel_body.h"
+#include "http/api/reactions.h"
 #include "http/decode.h"
 #include "http/message_json.h"
 #include "http/render.h"
@@ -21,6 +23,7 @@ struct range_body {
     wkim_slice login_uid, channel_id, event_summary_mode;
     uint64_t start_message_seq, end_message_seq;
     int64_t limit, pull_mode, include_event_meta;
+    struct wk_strs include;
     uint8_t channel_type;
 };
 
@@ -31,13 +34,21 @@ static const struct wk_field range_fields[] = {
     F(pull_mode, I64),
     WK_FIELD_WITH(struct range_body, event_summary_mode, STR, WK_FIELD_TEXT),
     WK_FIELD_WITH(struct range_body, include_event_meta, I64, WK_FIELD_ADDED),
+    WK_FIELD_WITH(struct range_body, include, STRS, WK_FIELD_ADDED),
 };
 #undef F
 WK_BODY(messagesync, "channelMessageSyncReq", range_fields);
 
 struct range_state {
     uint64_t start, end;
+    struct range_body body; /* of /channel/messagesync */
+    struct wk_reactions reactions;
 };
+
+static void read_free_range(void *state)
+{
+    wk_reactions_fini(&((struct range_state *)state)->reactions);
+}
 
 /* reply NULL: there are no messages. */
 static void read_render_range(struct wk_jsonbuf *b, const struct wk_http_call *c,
@@ -46,7 +57,7 @@ static void read_render_range(struct wk_jsonbuf *b, const struct wk_http_call *c
     const struct range_state *s = c->req->state;
 
     wk_jsonbuf_char(b, '{');
-    wk_reply_json_range(b, s->start, s->end, reply);
+    wk_reply_json_range(b, s->start, s->end, reply, s->reactions.counts);
     wk_jsonbuf_char(b, '}');
 }
 
@@ -62,7 +73,13 @@ static void read_answer_empty_range(struct wk_req *r)
 static void read_on_range(struct wk_http_call *c, const wkim_reply *reply)
 {
     int code = wkim_reply_code(reply);
+    struct range_state *s = c->req->state;
 
+    if (code == WKIM_OK)
+        code = wk_reactions_fetch(&s->reactions, c, &s->body.include, s->body.login_uid,
+                                  s->body.channel_id, s->body.channel_type);
+    if (code > 0)
+        return;
     if (code == WKIM_OK)
         wk_render_answer(c, reply, read_render_range);
     else if (code == WKIM_ENOTFOUND)
@@ -82,6 +99,7 @@ static struct range_state *read_range_state(struct wk_req *r, uint64_t start, ui
     s->start = start;
     s->end = end;
     r->state = s;
+    r->state_free = read_free_range;
     return s;
 }
 
@@ -99,6 +117,8 @@ void wk_api_messagesync(struct wk_req *r)
 {
     struct range_body b = {0};
 
+    if (!wk_epoch_ready(r))
+        return;
     if (wk_decode_object(r, &wk_body_messagesync, &b) != WKIM_OK)
         return;
     if (wk_text_blank(b.channel_id)) {
@@ -113,6 +133,7 @@ void wk_api_messagesync(struct wk_req *r)
 
     if (!s)
         return;
+    s->body = b;
     /* Here a person channel is named by its peer only, an agent channel by its stored id only. */
     int stored = wkim_channel_name_check(b.channel_id) == WKIM_ID_SPECIAL;
 
@@ -219,6 +240,8 @@ void wk_api_messages(struct wk_req *r)
 {
     struct wk_find_body b = {0};
 
+    if (!wk_epoch_ready(r))
+        return;
     if (wk_decode_object(r, &wk_body_message_find, &b) != WKIM_OK)
         return;
     if (wk_text_blank(b.channel_id)) {

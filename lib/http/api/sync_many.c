@@ -2,8 +2,10 @@
  * /channel/messagesyncbatch.  Some channels are asked at a time, each answer is written as it comes
  * and they are put together in request order. */
 #include "http/answer.h"
+#include "http/api/epoch.h"
 #include "http/decode.h"
 #include "http/api/many.h"
+#include "http/api/reactions.h"
 #include "http/message_json.h"
 #include "http/render.h"
 #include "http/reply_json.h"
@@ -31,11 +33,13 @@ struct item {
     uint64_t last_msg_seq, start_message_seq, end_message_seq;
     int64_t limit, pull_mode;
     uint8_t channel_type;
+    struct wk_reactions reactions; /* not decoded */
 };
 
 struct many {
     wkim_slice uid, login_uid;
     struct wk_objects channels, items;
+    struct wk_strs include;
     int64_t msg_count, order_by_last;
     /* What follows is not decoded. */
     struct wk_many many;
@@ -66,6 +70,7 @@ static const struct wk_field sync_fields[] = {
 };
 static const struct wk_field batch_fields[] = {
     WK_FIELD(struct many, login_uid, STR),
+    WK_FIELD_WITH(struct many, include, STRS, WK_FIELD_ADDED),
     {"items", WK_FIELD_OBJECTS, offsetof(struct many, items), item_fields, WK_COUNT(item_fields),
      sizeof(struct item), 0},
 };
@@ -76,8 +81,10 @@ static void many_free(void *state)
 {
     struct many *m = state;
 
-    for (size_t i = 0; m->out && i < m->n; i++)
+    for (size_t i = 0; m->out && i < m->n; i++) {
         wk_jsonbuf_fini(&m->out[i]);
+        wk_reactions_fini(&m->list[i].reactions);
+    }
 }
 
 static int32_t many_limit(const struct many *m, const struct item *it)
@@ -134,7 +141,7 @@ static void many_put_synced(struct wk_jsonbuf *b, const struct many *m, size_t i
     else if (m->order_by_last == 1)
         many_put_backwards(b, &m->list[i], reply);
     else
-        wk_reply_json_messages(b, reply);
+        wk_reply_json_messages(b, reply, NULL);
     wk_jsonbuf_lit(b, ",\"user_last_msg_seq\":");
     wk_jsonbuf_u64(b, m->own[i]);
     wk_jsonbuf_lit(b, cut ? ",\"more\":1}" : "}");
@@ -160,7 +167,7 @@ static void many_put_ranged(struct wk_jsonbuf *b, const struct item *it, const w
 {
     many_put_key(b, it);
     wk_jsonbuf_char(b, ',');
-    wk_reply_json_range(b, it->start_message_seq, it->end_message_seq, reply);
+    wk_reply_json_range(b, it->start_message_seq, it->end_message_seq, reply, it->reactions.counts);
     if (error) {
         wk_jsonbuf_lit(b, ",\"error\":");
         wk_jsonbuf_cstr(b, error);
@@ -203,6 +210,7 @@ static void many_on_rendered(struct wk_http_call *c, struct wk_jsonbuf *b)
     struct many *m = c->req->state;
 
     m->out[c->index] = *b;
+    wk_reactions_fini(&m->list[c->index].reactions);
     many_count(m, c->index);
     wk_many_next(&m->many, c);
 }
@@ -228,10 +236,17 @@ static void many_on_range(struct wk_http_call *c, const wkim_reply *reply)
 {
     struct wk_req *r = c->req;
     struct many *m = r->state;
+    struct item *it = &m->list[c->index];
     int code = wkim_reply_code(reply);
 
     if (code == WKIM_OK && !m->own && m->bytes > BYTES_MAX)
         code = WKIM_ETOOBIG;
+    if (code == WKIM_OK)
+        code = wk_reactions_fetch(&it->reactions, c, &m->include,
+                                  it->login_uid.n ? it->login_uid : m->login_uid, it->channel_id,
+                                  it->channel_type);
+    if (code > 0)
+        return;
     if (code == WKIM_OK) {
         wk_render(c, reply, many_render, many_on_rendered);
         return;
@@ -345,6 +360,8 @@ void wk_api_messagesync_batch(struct wk_req *r)
 {
     struct many *m = wk_req_alloc(r, sizeof(*m));
 
+    if (!wk_epoch_ready(r))
+        return;
     if (!m)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
     else if (wk_decode_object(r, &wk_body_messagesync_batch, m) != WKIM_OK)

@@ -1,0 +1,401 @@
+/* The routes for edits, recalls, reactions and read receipts. */
+#include "http/answer.h"
+#include "http/api/epoch.h"
+#include "http/api/reactions.h"
+#include "http/render.h"
+#include "http/message_json.h"
+#include "http/route.h"
+#include "http/text.h"
+
+#include "base/level.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <wkim/update.h>
+
+struct update_body {
+    wkim_slice login_uid, channel_id, request_id, payload, update_cursor, emoji, after;
+    struct wk_decimal message_id, message_seq, expected_version, expected_content_epoch;
+    const json_t *enforce, *notify_cmd, *on;
+    struct wk_strs include;
+    uint32_t limit;
+    uint8_t channel_type;
+    wkim_edited edited; /* the result; not part of the request */
+};
+
+#define F(name, kind) WK_FIELD(struct update_body, name, kind)
+#define BODY(name, ...)                                                                            \
+    static const struct wk_field name##_fields[] = { F(login_uid, STR), F(channel_id, STR),        \
+                                                     F(channel_type, U8), __VA_ARGS__ };           \
+    WK_BODY(name, #name, name##_fields)
+BODY(message_update, F(message_id, DECIMAL), F(expected_version, DECIMAL),
+     F(expected_content_epoch, DECIMAL), F(request_id, STR), F(payload, BYTES), F(enforce, BOOL),
+     F(notify_cmd, BOOL));
+BODY(message_revoke, F(message_id, DECIMAL), F(payload, BYTES), F(enforce, BOOL),
+     F(notify_cmd, BOOL));
+BODY(message_updates, F(update_cursor, STR), F(limit, U32), F(include, STRS));
+BODY(message_reaction, F(message_id, DECIMAL), F(emoji, STR), F(on, BOOL));
+BODY(message_reactions, F(message_id, DECIMAL), F(emoji, STR), F(after, STR), F(limit, U32));
+BODY(channel_read, F(message_seq, DECIMAL));
+BODY(channel_reads, );
+#undef BODY
+#undef F
+
+static void update_refuse(struct wk_req *r, int rc, const char *refusal, const char *text)
+{
+    static const struct {
+        int rc, status;
+        const char *code;
+    } errors[] = {
+        { WKIM_EINVAL, 400, "invalid_request" },
+        { WKIM_EDENIED, 403, "channel_not_accessible" },
+        { WKIM_ENOTFOUND, 404, "message_not_found" },
+        { WKIM_ECONFLICT, 409, "version_conflict" },
+        { WKIM_EUNSUPPORTED, 422, "message_not_updatable" },
+        { WKIM_ETOOBIG, 429, "resource_exhausted" },
+    };
+
+    for (size_t i = 0; i < WK_COUNT(errors); i++) {
+        if (errors[i].rc == rc) {
+            wk_answer_coded(r, errors[i].status, refusal ? refusal : errors[i].code, text);
+            return;
+        }
+    }
+    /* This includes an unknown outcome: all these requests are safe to repeat. */
+    wk_answer_coded(r, 503, "unavailable", text);
+}
+
+static bool update_require(struct wk_req *r, bool valid, const char *text)
+{
+    if (!valid)
+        update_refuse(r, WKIM_EINVAL, NULL, text);
+    return valid;
+}
+
+static bool update_failed(struct wk_http_call *c, const wkim_reply *reply)
+{
+    const int rc = wkim_reply_code(reply);
+
+    if (rc != WKIM_OK)
+        update_refuse(c->req, rc, wkim_reply_refusal(reply), wkim_reply_error(reply));
+    return rc != WKIM_OK;
+}
+
+/* An argument that is too long is a bad request, which no retry can fix. */
+static void update_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
+                        int rc)
+{
+    if (wk_req_try(&r->call, then, rc) != WKIM_OK)
+        update_refuse(r, rc == WKIM_ETOOBIG ? WKIM_EINVAL : rc, NULL, wkim_last_error()->text);
+}
+
+/* Returns the body, which is also r->state, or NULL after answering. */
+static const struct update_body *update_decode(struct wk_req *r)
+{
+    if (wkim_node_level(wk_req_node(r)) < WK_LEVEL_2) {
+        wk_answer_coded(r, 503, "unavailable",
+                        "this route needs feature level 2: run `wkim-server upgrade`");
+        return NULL;
+    }
+    struct update_body *b = r->state = wk_req_alloc(r, sizeof(*b));
+
+    if (!b) {
+        update_refuse(r, WKIM_ENOMEM, NULL, wkim_strerror(WKIM_ENOMEM));
+        return NULL;
+    }
+    const bool valid =
+        wk_decode_object(r, r->route->body, b) == WKIM_OK &&
+        update_require(r, !wk_text_blank(b->login_uid), "login_uid is required") &&
+        update_require(r, !wk_text_blank(b->channel_id), "channel_id is required") &&
+        update_require(r, b->channel_type != 0, "channel_type is required") &&
+        update_require(r, b->limit <= WKIM_UPDATES_LIMIT_MAX, "limit must be at most 200");
+
+    return valid ? b : NULL;
+}
+
+static const struct update_body *update_decode_with_message(struct wk_req *r)
+{
+    const struct update_body *b = update_decode(r);
+
+    if (!b || !update_require(r, b->message_id.value && b->message_id.value <= INT64_MAX,
+                              "message_id is required and must be a positive 64-bit integer"))
+        return NULL;
+    return b;
+}
+
+static void update_on_done(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (!update_failed(c, reply))
+        wk_answer_ok(c->req);
+}
+
+/* ---- edit and recall ------------------------------------------------------------------------- */
+
+static void update_answer_edited(struct wk_req *r, const wkim_edited *e)
+{
+    struct wk_jsonbuf b;
+
+    wk_epoch_header(r, e->epoch);
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_lit_u64(&b, "{\"status\":200,\"data\":{\"message_id\":\"", (uint64_t)e->message_id);
+    wk_jsonbuf_lit_u64(&b, "\",\"message_seq\":\"", e->message_seq);
+    wk_jsonbuf_lit_u64(&b, "\",\"version\":\"", e->version);
+    wk_jsonbuf_lit_u64(&b, "\",\"updated_at_ms\":", e->updated_ms);
+    wk_jsonbuf_lit(&b, "}}");
+    wk_answer_json(r, &b);
+}
+
+static void update_on_notified(struct wk_http_call *c, const wkim_reply *reply)
+{
+    const struct update_body *b = c->req->state;
+
+    if (wkim_reply_code(reply) == WKIM_OK)
+        update_answer_edited(c->req, &b->edited);
+    else
+        wk_answer_coded(c->req, 503, "notification_failed", wkim_reply_error(reply));
+}
+
+/* Sends the command message for SDKs without hints.  Its client_msg_no is derived from the change,
+ * so a repeated request stores it once. */
+static void update_notify(struct wk_req *r, const struct update_body *b)
+{
+    const bool recall = r->route->body == &wk_body_message_revoke;
+    char payload[128], number[64];
+
+    (void)snprintf(payload, sizeof(payload),
+                   "{\"type\":99,\"cmd\":\"%s\",\"param\":{\"message_id\":\"%" PRId64 "\"}}",
+                   recall ? "messageRevoke" : "messageUpdated", b->edited.message_id);
+    (void)snprintf(number, sizeof(number), "update-%" PRId64 "-%" PRIu64, b->edited.message_id,
+                   b->edited.version);
+    wkim_send command = WKIM_INIT(wkim_send);
+
+    command.from_uid = b->channel_type == WKIM_CHANNEL_PERSON ? b->login_uid : wkim_str("");
+    command.channel_id = b->channel_id;
+    command.channel_type = b->channel_type;
+    command.client_msg_no = wkim_str(number);
+    command.payload = wkim_str(payload);
+    command.flags = WKIM_FLAG_SYNC_ONCE;
+    const int rc = wkim_message_send(wk_req_node(r), &command, wk_req_queue(r), WKIM_TAG(&r->call));
+
+    if (wk_req_try(&r->call, update_on_notified, rc) != WKIM_OK)
+        wk_answer_coded(r, 503, "notification_failed", wkim_last_error()->text);
+}
+
+static void update_on_edited(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct update_body *b = c->req->state;
+
+    if (update_failed(c, reply))
+        return;
+    b->edited = *wkim_reply_edited(reply);
+    if (json_is_true(b->notify_cmd))
+        update_notify(c->req, b);
+    else
+        update_answer_edited(c->req, &b->edited);
+}
+
+static wkim_edit update_edit_of(const struct update_body *b, int64_t window_ms)
+{
+    return (wkim_edit){ .size = sizeof(wkim_edit),
+                        .login_uid = b->login_uid,
+                        .channel_id = b->channel_id,
+                        .channel_type = b->channel_type,
+                        .message_id = (int64_t)b->message_id.value,
+                        .payload = b->payload,
+                        .request_id = b->request_id,
+                        .expected_version = b->expected_version.value,
+                        .expected_epoch = b->expected_content_epoch.value,
+                        .check_epoch = b->expected_content_epoch.present,
+                        .enforce = json_is_true(b->enforce),
+                        .window_ms = (uint64_t)window_ms };
+}
+
+void wk_api_message_update(struct wk_req *r)
+{
+    const struct update_body *b = update_decode_with_message(r);
+
+    if (!b || !update_require(r, b->expected_version.present, "expected_version is required") ||
+        !update_require(r, b->expected_content_epoch.present,
+                        "expected_content_epoch is required") ||
+        !update_require(r, b->request_id.n != 0, "request_id is required"))
+        return;
+    const wkim_edit edit = update_edit_of(b, wk_req_options(r)->edit_window_ms);
+
+    update_call(r, update_on_edited,
+                wkim_message_edit(wk_req_node(r), &edit, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+void wk_api_message_revoke(struct wk_req *r)
+{
+    const struct update_body *b = update_decode_with_message(r);
+
+    if (!b)
+        return;
+    const wkim_edit edit = update_edit_of(b, wk_req_options(r)->revoke_window_ms);
+
+    update_call(r, update_on_edited,
+                wkim_message_revoke(wk_req_node(r), &edit, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+/* ---- reactions ------------------------------------------------------------------------------- */
+
+static wkim_react update_react_of(const struct update_body *b)
+{
+    return (wkim_react){ .size = sizeof(wkim_react),
+                         .login_uid = b->login_uid,
+                         .channel_id = b->channel_id,
+                         .channel_type = b->channel_type,
+                         .message_id = (int64_t)b->message_id.value,
+                         .emoji = b->emoji,
+                         .after = b->after,
+                         .limit = (int32_t)b->limit,
+                         .on = json_is_true(b->on) };
+}
+
+void wk_api_message_reaction(struct wk_req *r)
+{
+    const struct update_body *b = update_decode_with_message(r);
+
+    if (!b || !update_require(r, b->on != NULL, "on is required"))
+        return;
+    const wkim_react react = update_react_of(b);
+
+    update_call(r, update_on_done,
+                wkim_reaction_set(wk_req_node(r), &react, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+static void update_on_users(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (update_failed(c, reply))
+        return;
+    const wkim_updates *page = wkim_reply_updates(reply);
+    struct wk_jsonbuf b;
+
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_lit(&b, "{\"uids\":[");
+    for (size_t i = 0; i < page->n_uids; i++) {
+        wk_jsonbuf_str(&b, page->uids[i]);
+        wk_jsonbuf_char(&b, ',');
+    }
+    wk_jsonbuf_chop(&b, ',');
+    wk_jsonbuf_lit(&b, page->more ? "],\"more\":true}" : "],\"more\":false}");
+    wk_answer_json(c->req, &b);
+}
+
+void wk_api_message_reactions(struct wk_req *r)
+{
+    const struct update_body *b = update_decode_with_message(r);
+
+    if (!b)
+        return;
+    const wkim_react react = update_react_of(b);
+
+    update_call(r, update_on_users,
+                wkim_reaction_users(wk_req_node(r), &react, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+/* ---- read receipts --------------------------------------------------------------------------- */
+
+void wk_api_channel_read(struct wk_req *r)
+{
+    const struct update_body *b = update_decode(r);
+
+    if (b && update_require(r, b->message_seq.present, "message_seq is required"))
+        update_call(r, update_on_done,
+                    wkim_receipt_set(wk_req_node(r), b->login_uid, b->channel_id, b->channel_type,
+                                     b->message_seq.value, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+static void update_put_reads(struct wk_jsonbuf *b, const wkim_updates *page)
+{
+    wk_jsonbuf_lit(b, "\"reads\":[");
+    for (size_t i = 0; i < page->n_receipts; i++) {
+        wk_jsonbuf_lit(b, "{\"uid\":");
+        wk_jsonbuf_str(b, page->receipts[i].uid);
+        wk_jsonbuf_lit_u64(b, ",\"message_seq\":\"", page->receipts[i].message_seq);
+        wk_jsonbuf_lit(b, "\"},");
+    }
+    wk_jsonbuf_chop(b, ',');
+    wk_jsonbuf_char(b, ']');
+}
+
+static void update_on_reads(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_jsonbuf b;
+
+    if (update_failed(c, reply))
+        return;
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_char(&b, '{');
+    update_put_reads(&b, wkim_reply_updates(reply));
+    wk_jsonbuf_char(&b, '}');
+    wk_answer_json(c->req, &b);
+}
+
+void wk_api_channel_reads(struct wk_req *r)
+{
+    const struct update_body *b = update_decode(r);
+
+    if (b)
+        update_call(r, update_on_reads,
+                    wkim_receipts_get(wk_req_node(r), b->login_uid, b->channel_id, b->channel_type,
+                                      wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+/* ---- catching up ----------------------------------------------------------------------------- */
+
+static void update_render_page(struct wk_jsonbuf *b, const struct wk_http_call *c,
+                               const wkim_reply *reply)
+{
+    const struct update_body *body = c->req->state;
+    const unsigned include = wk_include_bits(&body->include);
+    const wkim_updates *page = wkim_reply_updates(reply);
+    const wkim_message *m;
+    size_t next_reaction = 0;
+
+    wk_jsonbuf_lit(b, "{\"updates\":[");
+    for (size_t i = 0; (m = wkim_reply_message(reply, i)); i++) {
+        wk_message_json_decimal(b, m);
+        if (include & WKIM_INCLUDE_REACTIONS)
+            wk_message_json_add_reactions(b, m, page, &next_reaction);
+        wk_jsonbuf_char(b, ',');
+    }
+    wk_jsonbuf_chop(b, ',');
+    wk_jsonbuf_lit(b, "],\"next_update_cursor\":");
+    wk_jsonbuf_str(b, page->cursor);
+    wk_jsonbuf_lit(b, page->more ? ",\"more\":true" : ",\"more\":false");
+    wk_jsonbuf_lit(b,
+                   page->reset_required ? ",\"reset_required\":true" : ",\"reset_required\":false");
+    if (include & WKIM_INCLUDE_RECEIPTS) {
+        wk_jsonbuf_char(b, ',');
+        update_put_reads(b, page);
+    }
+    wk_jsonbuf_char(b, '}');
+}
+
+static void update_on_page(struct wk_http_call *c, const wkim_reply *reply)
+{
+    if (update_failed(c, reply))
+        return;
+    wk_epoch_header(c->req, wkim_reply_updates(reply)->epoch);
+    wk_render_answer(c, reply, update_render_page);
+}
+
+void wk_api_message_updates(struct wk_req *r)
+{
+    const struct update_body *b = update_decode(r);
+
+    if (!b || !update_require(r, !(wk_include_bits(&b->include) & WK_INCLUDE_UNKNOWN),
+                              "include may contain only \"reactions\" and \"reads\""))
+        return;
+    const wkim_updates_query query = { .size = sizeof(query),
+                                       .login_uid = b->login_uid,
+                                       .channel_id = b->channel_id,
+                                       .channel_type = b->channel_type,
+                                       .cursor = b->update_cursor,
+                                       .limit = (int32_t)b->limit,
+                                       .include = (uint8_t)wk_include_bits(&b->include) };
+
+    update_call(r, update_on_page,
+                wkim_updates_sync(wk_req_node(r), &query, wk_req_queue(r), WKIM_TAG(&r->call)));
+}

@@ -1,0 +1,55 @@
+"""Helpers for tests of edits, recalls, reactions and receipts."""
+import base64
+import json
+
+import wkproto
+
+ROOM = {"channel_id": "room", "channel_type": 2}
+
+
+def b64(text):
+    return base64.b64encode(text.encode()).decode()
+
+
+class User:
+    """One user's requests in one channel."""
+
+    def __init__(self, server, uid, **channel):
+        self.server, self.uid, self.channel = server, uid, channel or ROOM
+        self.cursor = ""
+
+    def post(self, path, **body):
+        return self.server.post(path, {"login_uid": self.uid, **self.channel, **body})
+
+    def ok(self, path, **body):
+        status, answer = self.post(path, **body)
+        assert status == 200, (path, answer)
+        return answer
+
+    def refusal(self, path, **body):
+        status, answer = self.post(path, **body)
+        return status, answer.get("code")
+
+    def send(self, text, **more):
+        return str(self.ok("/message/send", from_uid=self.uid, payload=b64(text), **more)["data"]["message_id"])
+
+    def history(self, **more):
+        return self.ok("/channel/messagesync", **more)["messages"]
+
+    def page(self, **more):
+        page = self.ok("/channel/messageupdates", update_cursor=self.cursor, **more)
+        self.cursor = page["next_update_cursor"]
+        return page
+
+
+def edit(message_id, text, version=0, **more):
+    """The body of /message/update."""
+    return {"message_id": message_id, "expected_version": str(version), "expected_content_epoch": "0",
+            "request_id": text[:100] or "empty", "payload": b64(text), **more}
+
+
+def enable_hints(client, enabled=True):
+    data = json.dumps({"enabled": enabled}).encode()
+    client.raw(wkproto.frame(wkproto.EVENT, 0,
+                             wkproto.text("") + wkproto.text("message_updates.enable") + bytes(8) + data))
+    assert client.wait("EVENT", event="message_updates.ready", data=data)

@@ -33,6 +33,7 @@ struct Error {
     int code = WKIM_OK; // enum wkim_err
     int reason = 0;     // with WKIM_EDENIED: enum wkim_reason
     std::string text{};
+    std::string_view refusal{}; // why a call of Updates was refused, such as "not_author"
 
     bool retryable() const { return wkim_err_retryable(code); }
     // Of the C call that has just returned `code` on this thread.
@@ -175,6 +176,8 @@ struct Message {
     std::string payload, client_msg_no, topic;
     uint8_t flags;  // enum wkim_flag
     std::string events{}; // wkim_message.events; stream_text() reads it
+    uint64_t version = 0, updated_ms = 0; // of the last edit or the recall
+    std::string revoker{};
 };
 struct Conversation {
     ChannelName channel;
@@ -261,7 +264,8 @@ inline Message message(const wkim_message &m)
     const wkim_slice peer = wkim_channel_id_peer(&id, m.from_uid);
     return {m.message_id,     m.message_seq, m.timestamp_ms,
             text(m.from_uid), {text(peer.n ? peer : id.base), m.channel_type},
-            text(m.payload),  text(m.client_msg_no), text(m.topic), m.flags, text(m.events)};
+            text(m.payload),  text(m.client_msg_no), text(m.topic), m.flags, text(m.events),
+            m.version,        m.updated_ms,  text(m.revoker)};
 }
 
 // The i-th element of a list, and below a whole answer: one overload for each type of result.
@@ -345,8 +349,11 @@ struct Pending {
             return error;
         Reply r = std::move(reply);
         error = {WKIM_EINVAL, 0, "taken already"};
-        if (const int code = wkim_reply_code(r.get()))
-            return Error{code, wkim_reply_reason(r.get()), wkim_reply_error(r.get())};
+        if (const int code = wkim_reply_code(r.get())) {
+            const char *refusal = wkim_reply_refusal(r.get());
+            return Error{code, wkim_reply_reason(r.get()), wkim_reply_error(r.get()),
+                         refusal ? refusal : ""};
+        }
         T value{};
         read(r, value);
         return value;

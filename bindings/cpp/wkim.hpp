@@ -17,6 +17,7 @@
 #include "service.hpp"
 #include "store.hpp"
 #include "stream.hpp"
+#include "update.hpp"
 #include "user.hpp"
 
 #endif

@@ -74,6 +74,8 @@ type Error struct {
 	Code   Code
 	Reason Reason // of ErrDenied
 	Text   string
+
+	Refusal string // why a call of Updates was refused, such as "not_author"
 }
 
 func (e *Error) Error() string { return "wkim: " + e.Text }
@@ -101,7 +103,8 @@ func replyError(r *C.wkim_reply) error {
 	if code >= 0 {
 		return nil
 	}
-	return &Error{Code(code), Reason(C.wkim_reply_reason(r)), C.GoString(C.wkim_reply_error(r))}
+	return &Error{Code(code), Reason(C.wkim_reply_reason(r)), C.GoString(C.wkim_reply_error(r)),
+		C.GoString(C.wkim_reply_refusal(r))}
 }
 
 func invalid(format string, values ...any) error {

@@ -31,6 +31,9 @@ type Message struct {
 	Flags       uint8
 	Payload     []byte
 	Setting     uint8
+	Version     uint64    // rises with each edit and with a recall
+	Updated     time.Time // of that change
+	Revoker     string    // who recalled it
 
 	stored string // id of the channel of a command, which lies beside To
 	events string // wkim_message.events
@@ -148,7 +151,8 @@ func readMessage(m *C.wkim_message) *Message {
 	return &Message{ID: int64(m.message_id), Seq: uint64(m.message_seq), Time: time.UnixMilli(int64(m.timestamp_ms)),
 		From: text(m.from_uid), To: Channel{text(C.native_to(m)), ChannelType(m.channel_type)},
 		ClientMsgNo: text(m.client_msg_no), Topic: text(m.topic), Flags: uint8(m.flags),
-		Payload: copyOf(m.payload), Setting: uint8(m.setting), stored: stored, events: text(m.events)}
+		Payload: copyOf(m.payload), Setting: uint8(m.setting), stored: stored, events: text(m.events),
+		Version: uint64(m.version), Updated: timeOf(m.updated_ms), Revoker: text(m.revoker)}
 }
 
 func copyOf(s C.wkim_slice) []byte { return C.GoBytes(unsafe.Pointer(s.p), C.int(s.n)) }

@@ -18,6 +18,8 @@ BYTES = {"payload", "json", "events", "value", "body"}
 FILLED = ["wkim_slot_info", "wkim_node_stats", "wkim_discovery_info"]
 # Dataclasses with methods written by hand in _extras.py.
 EXTRAS = {"Message", "Offer"}
+# Members added after a release have defaults, so that existing constructor calls keep working.
+ADDED = {"wkim_message": {"version": " = 0", "updated_ms": " = 0", "revoker": ' = ""'}}
 
 HEAD = '''"""The C interface of libwkim, made from its headers by generate.py."""
 from __future__ import annotations
@@ -128,7 +130,8 @@ def dataclass_of(name, rows, defaults=None):
     base = "(_extras.%s)" % camel(name) if camel(name) in EXTRAS else ""
     yield "\n\n@dataclass(frozen=True)\nclass %s%s:\n%s\n" % (
         camel(name), base, "\n".join(
-            "    %s: %s%s" % (n, k, (defaults or {}).get(k, "")) for (n, _), k in zip(rows, kinds)))
+            "    %s: %s%s" % (n, k, ADDED.get(name, {}).get(n) or (defaults or {}).get(k, ""))
+            for (n, _), k in zip(rows, kinds)))
     yield "\n\ndef read_%s(address: int) -> %s:\n    c = _copy(%sC, address)\n    return %s(%s)\n" % (
         name[5:], camel(name), camel(name), camel(name),
         ", ".join(("_string(c.%s)" if t.startswith("c_char") else reads[k]) % n for (n, t), k in zip(rows, kinds)))

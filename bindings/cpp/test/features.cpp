@@ -95,6 +95,23 @@ static void streams(Node &node)
     CHECK(stream_text(node.history(person("bot"), {.as = "dan"}).get().at(0)) == awkward + "!");
 }
 
+static void updates(Node &node)
+{
+    const int64_t id = say(node, "una", person("vic"), "old").id;
+    Updates una(node, person("vic"), "una"), vic(node, person("una"), "vic");
+    const std::string cursor = vic.sync().get().cursor;
+    CHECK(una.edit({id, "new"}).get().version == 1);
+    CHECK(una.edit({id, "stale"}).result().error().refusal == "version_conflict");
+    vic.react(id, "+1").get();
+    vic.mark_read(1).get();
+    CHECK(una.reaction_users(id, "+1").get().uids.at(0) == "vic");
+    CHECK(una.reactions(1, 1).get().reactions.at(0).count == 1);
+    CHECK(una.receipts().get().receipts.at("vic") == 1);
+    CHECK(vic.sync(cursor).get().messages.at(0).payload == "new");
+    una.revoke({id}).get();
+    CHECK(vic.sync(cursor).get().messages.at(0).revoker == "una");
+}
+
 static void history(Node &node)
 {
     History messages(node, room, "ann");
@@ -276,6 +293,7 @@ int main()
     conversations_and_commands(node);
     streams(node);
     history(node);
+    updates(node);
     devices(node);
     records(node);
     offline_reader(node);

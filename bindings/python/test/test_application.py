@@ -99,6 +99,25 @@ class Calls(Folder):
         self.alice(node.addresses[0]).say("bob", "refused")
         self.assertEqual(node.trace(client_msg_no="1").refused[0].reason, wkim.Reason.IN_DENYLIST)
 
+    def test_edits_reactions_and_receipts(self):
+        message_id = self.say("old")[0].message_id
+        alice, bob = self.node.updates("bob", login_uid="alice"), self.node.updates("alice", login_uid="bob")
+        cursor = bob.sync().cursor
+        self.assertEqual(alice.edit(message_id, "new", epoch=0).version, 1)
+        with self.assertRaises(wkim.Conflict):
+            alice.edit(message_id, "stale")
+        with self.assertRaises(wkim.Refused) as caught:
+            bob.revoke(message_id, enforce=True)
+        self.assertEqual(caught.exception.refusal, "not_author")
+        bob.react(message_id, "+1")
+        bob.mark_read(1)
+        self.assertEqual([list(alice.reaction_users(message_id, e)) for e in ("+1", "-1")], [["bob"], []])
+        self.assertEqual((alice.reactions(1, 1), alice.receipts()), ([wkim.Reaction(1, "+1", 1, False)], {"bob": 1}))
+        page = bob.sync(cursor, reactions=True, receipts=True)
+        self.assertEqual((page.messages[0].text, page.reactions[0].mine, page.receipts), ("new", True, {"bob": 1}))
+        alice.revoke(message_id)
+        self.assertEqual([(m.version, m.revoker) for m in bob.sync(page.cursor).messages], [(2, "alice")])
+
     def test_devices_connections_and_system_accounts(self):
         node = self.node
         node.token_set("bob", "token", device_flag=1)

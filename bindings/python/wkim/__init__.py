@@ -3,7 +3,7 @@ from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, C
                    Deleted, Device, DeviceFlag, DeviceLevel, DiscoveryInfo, Flag, History, HookRequest, List, ListOp,
                    Listener, Member, Message, Newest, NodeStats, Offer, PacketType, Page, Presence, Reason, Record,
                    Sent, Setting, SlotInfo, SlotState, StoreChannel, StoreConversation, StoreInfo, StoreMember,
-                   UNLIMITED, Unread)
+                   UNLIMITED, Unread, Edited)
 from ._abi import Err as ErrorCode
 from ._admit import Replace, Verdict
 from ._backup import check_backup, restore
@@ -14,7 +14,8 @@ from ._library import Conflict, Error, LIB, Refused
 from ._reader import Reader
 from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
                        EventState, MessageEvent, Trace, TraceReceiver, TraceReceivers, TraceRefusal, TraceStored)
-from .node import Cluster, Node, Service, Store, StreamWriter
+from ._updates import Reaction, UpdatePage
+from .node import Cluster, Node, Service, Store, StreamWriter, Updates
 
 __version__: str = LIB.wkim_version().decode()
 __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPosition", "ChannelType", "Cluster",
@@ -26,4 +27,4 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "Refused", "Replace", "Sent", "Service", "Setting", "SlotInfo", "SlotState", "Store", "StoreChannel",
            "StoreConversation", "StoreInfo", "StoreMember", "StreamWriter", "Trace", "TraceReceiver", "TraceReceivers",
            "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
-           "is_valid_uid", "restore"]
+           "is_valid_uid", "restore", "Edited", "Reaction", "UpdatePage", "Updates"]

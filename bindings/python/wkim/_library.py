@@ -33,6 +33,8 @@ RANGES: dict[Any, range] = {
 class Error(Exception):
     """A call that failed: `code` for programs, `text` for people."""
 
+    refusal = ""  # why a call of Updates was refused, such as "not_author"
+
     def __init__(self, code: int, text: str) -> None:
         super().__init__(code, text)
         self.code = Err(code) if code in Err.__members__.values() else code
@@ -77,9 +79,10 @@ def reply_error(reply: int) -> Optional[Error]:
     if code == 0:
         return None
     text = LIB.wkim_reply_error(reply).decode("utf-8", "replace")
-    if code == Err.ECONFLICT:
-        return Conflict(code, text)
-    return Refused(code, text, LIB.wkim_reply_reason(reply)) if code == Err.EDENIED else Error(code, text)
+    kind = Conflict if code == Err.ECONFLICT else Error
+    error = Refused(code, text, LIB.wkim_reply_reason(reply)) if code == Err.EDENIED else kind(code, text)
+    error.refusal = (LIB.wkim_reply_refusal(reply) or b"").decode()
+    return error
 
 
 def put(text: str) -> Slice:

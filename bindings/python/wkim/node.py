@@ -20,6 +20,7 @@ from ._async_feed import Feed as Feed
 from ._async_messages import MessageCalls
 from ._async_messages import StreamWriter as StreamWriter
 from ._async_store import Store as Store
+from ._async_updates import Updates as Updates
 from ._async_users import UserCalls
 from ._batch import Outgoing
 from ._calls import _each, _kind, _messages, _nothing, _owned_text, _page, _slices
@@ -110,6 +111,10 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
     def store(self) -> Store:
         """The application's own replicated records."""
         return Store(self)
+
+    def updates(self, channel_id: str, *, login_uid: str, channel_type: int = ChannelType.PERSON) -> Updates:
+        """Edits, recalls, reactions and read receipts in a channel, as this user."""
+        return Updates(self, login_uid, channel_id, channel_type)
 
     @property
     def feed(self) -> Feed:

@@ -1,0 +1,30 @@
+package wkim_test
+
+import (
+	"testing"
+
+	"wkim"
+)
+
+func TestEditsReactionsAndReceipts(t *testing.T) {
+	ctx, node := start(t)
+	id := say(ctx, node, "ann", wkim.Person("bob"), "old").ID
+	ann, bob := node.Updates(wkim.Person("bob"), "ann"), node.Updates(wkim.Person("ann"), "bob")
+	query := wkim.UpdateQuery{Reactions: true, Receipts: true}
+	query.Cursor = ok(bob.Sync(ctx, query)).Cursor
+
+	edit := wkim.Edit{ID: id, Payload: wkim.Text("new")}
+	same(t, ok(ann.Edit(ctx, edit)).Version, uint64(1))
+	same(t, errorOf(ann.Edit(ctx, edit)).(*wkim.Error).Refusal, "version_conflict")
+	must(t, bob.React(ctx, id, "+1", true))
+	must(t, bob.MarkRead(ctx, 1))
+	uids, more, err := ann.ReactionUsers(ctx, id, "+1", "")
+	same(t, []any{uids, more, err}, []any{[]string{"bob"}, false, nil})
+	same(t, ok(ann.Reactions(ctx, 1, 1)), []wkim.Reaction{{Seq: 1, Emoji: "+1", Count: 1}})
+	same(t, ok(ann.Receipts(ctx)), map[string]uint64{"bob": 1})
+	page := ok(bob.Sync(ctx, query))
+	same(t, []any{page.Messages[0].Text(), page.Reactions[0].Mine, len(page.Receipts)}, []any{"new", true, 1})
+
+	ok(ann.Revoke(ctx, wkim.Edit{ID: id, Enforce: true}))
+	same(t, ok(bob.Sync(ctx, query)).Messages[0].Revoker, "ann")
+}

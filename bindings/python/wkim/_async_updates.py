@@ -1,0 +1,73 @@
+"""Edits, recalls, reactions and read receipts."""
+from __future__ import annotations
+
+import ctypes
+from typing import Any, AsyncIterator, Optional
+
+from . import _abi
+from ._abi import Edited, Include
+from ._aio import Caller
+from ._calls import _kind, _nothing
+from ._extras import Payload, encode
+from ._library import LIB, put, put_bytes, struct
+from ._updates import Reaction, UpdatePage, read_edited, read_page, read_users
+
+
+class Updates:
+    """One user's view of a channel.  When a call is refused, Error.refusal names the cause."""
+
+    def __init__(self, node: Caller, login_uid: str, channel_id: str, channel_type: int) -> None:
+        self._node = node
+        self._channel = (put(login_uid), put(channel_id), _kind(channel_type))
+
+    def _request(self, kind: Any, **members: Any) -> Any:
+        uid, channel_id, channel_type = self._channel
+        return ctypes.byref(struct(kind, login_uid=uid, channel_id=channel_id, channel_type=channel_type, **members))
+
+    async def edit(self, message_id: int, payload: Payload, *, version: int = 0, request_id: str = "",
+                   epoch: Optional[int] = None, enforce: bool = False, window_ms: int = 0) -> Edited:
+        """Raises Conflict unless the message has this version.  With enforce, only its author may edit it,
+        and only within window_ms (0: at any time)."""
+        return await self._node._call(read_edited, LIB.wkim_message_edit, self._request(
+            _abi.EditC, message_id=message_id, payload=put_bytes(encode(payload)), request_id=put(request_id),
+            expected_version=version, expected_epoch=epoch or 0, check_epoch=int(epoch is not None),
+            enforce=int(enforce), window_ms=window_ms))
+
+    async def revoke(self, message_id: int, placeholder: Payload = b"", *, enforce: bool = False,
+                     window_ms: int = 0) -> Edited:
+        """Recalls a message.  This is final and can be repeated."""
+        return await self._node._call(read_edited, LIB.wkim_message_revoke, self._request(
+            _abi.EditC, message_id=message_id, payload=put_bytes(encode(placeholder)), enforce=int(enforce),
+            window_ms=window_ms))
+
+    async def react(self, message_id: int, emoji: str, on: bool = True) -> None:
+        await self._node._call(_nothing, LIB.wkim_reaction_set, self._request(
+            _abi.ReactC, message_id=message_id, emoji=put(emoji), on=int(on)))
+
+    async def reaction_users(self, message_id: int, emoji: str) -> AsyncIterator[str]:
+        after, more = "", True
+        while more:
+            uids, more = await self._node._call(read_users, LIB.wkim_reaction_users, self._request(
+                _abi.ReactC, message_id=message_id, emoji=put(emoji), after=put(after)))
+            for uid in uids:
+                after = uid
+                yield uid
+
+    async def reactions(self, first_seq: int, last_seq: int) -> list[Reaction]:
+        """The reaction counts for a page of history."""
+        page = await self._node._call(read_page, LIB.wkim_reaction_counts, *self._channel, first_seq, last_seq)
+        return page.reactions
+
+    async def mark_read(self, message_seq: int) -> None:
+        await self._node._call(_nothing, LIB.wkim_receipt_set, *self._channel, message_seq)
+
+    async def receipts(self) -> dict[str, int]:
+        """The members' read positions, by uid."""
+        return (await self._node._call(read_page, LIB.wkim_receipts_get, *self._channel)).receipts
+
+    async def sync(self, cursor: str = "", *, limit: int = 100, reactions: bool = False,
+                   receipts: bool = False) -> UpdatePage:
+        """What changed since the cursor.  An empty cursor starts now."""
+        include = (Include.REACTIONS if reactions else 0) | (Include.RECEIPTS if receipts else 0)
+        return await self._node._call(read_page, LIB.wkim_updates_sync, self._request(
+            _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=include))

@@ -66,10 +66,11 @@ static char *json_put_quote_if(char *p, int quoted)
     return p;
 }
 
-static void json_put_message(struct wk_jsonbuf *b, const wkim_message *m, int quoted)
+static void json_put_message(struct wk_jsonbuf *b, const wkim_message *m, wkim_slice viewer,
+                             int quoted)
 {
     wkim_slice from = wk_message_json_from(m->from_uid);
-    wkim_slice channel = wk_message_json_channel(m->channel_id, m->channel_type, from);
+    wkim_slice channel = wk_message_json_channel(m->channel_id, m->channel_type, viewer);
     char *p = wk_jsonbuf_room(
         b, FIXED_MAX + WK_JSON_BASE64_MAX(m->payload.n) + m->events.n +
                WK_JSON_STR_MAX(from.n + channel.n + m->client_msg_no.n + m->topic.n));
@@ -122,12 +123,12 @@ static void json_put_message(struct wk_jsonbuf *b, const wkim_message *m, int qu
 
 void wk_message_json(struct wk_jsonbuf *b, const wkim_message *m)
 {
-    json_put_message(b, m, 0);
+    json_put_message(b, m, wk_message_json_from(m->from_uid), 0);
 }
 
-void wk_message_json_decimal(struct wk_jsonbuf *b, const wkim_message *m)
+void wk_message_json_update(struct wk_jsonbuf *b, const wkim_message *m, wkim_slice reader)
 {
-    json_put_message(b, m, 1);
+    json_put_message(b, m, reader, 1);
 }
 
 void wk_message_json_add_reactions(struct wk_jsonbuf *b, const wkim_message *m,

@@ -13,7 +13,11 @@ async function open(server, uid, channelId, channelType) {
     async transport(route, body, signal) {
       const response = await fetch(server.api + route,
         { method: 'POST', body: JSON.stringify({ ...body, uid, login_uid: uid }), signal });
-      return { status: response.status, body: await response.json(),
+      const result = await response.json();
+      // History names a person message's recipient as its channel, which this SDK rejects.
+      const rows = Array.isArray(result) ? result.flatMap((c) => c.recents) : result.messages ?? [];
+      for (const row of rows) if (row.channel_type === 1) delete row.channel_id;
+      return { status: response.status, body: result,
         contentEpoch: response.headers.get('X-WK-Content-Epoch') ?? undefined };
     },
   });

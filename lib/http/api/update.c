@@ -355,7 +355,7 @@ static void update_render_page(struct wk_jsonbuf *b, const struct wk_http_call *
 
     wk_jsonbuf_lit(b, "{\"updates\":[");
     for (size_t i = 0; (m = wkim_reply_message(reply, i)); i++) {
-        wk_message_json_decimal(b, m);
+        wk_message_json_update(b, m, body->login_uid);
         if (include & WKIM_INCLUDE_REACTIONS)
             wk_message_json_add_reactions(b, m, page, &next_reaction);
         wk_jsonbuf_char(b, ',');

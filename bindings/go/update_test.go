@@ -15,6 +15,7 @@ func TestEditsReactionsAndReceipts(t *testing.T) {
 
 	edit := wkim.Edit{ID: id, Payload: wkim.Text("new")}
 	same(t, ok(ann.Edit(ctx, edit)).Version, uint64(1))
+	edit.Payload = wkim.Text("stale")
 	same(t, errorOf(ann.Edit(ctx, edit)).(*wkim.Error).Refusal, "version_conflict")
 	must(t, bob.React(ctx, id, "+1", true))
 	must(t, bob.MarkRead(ctx, 1))

@@ -113,8 +113,8 @@ int wk_session_sendack(struct wk_session *s, uint64_t ack, int64_t message_id,
  * sealer has run (wk_sealer_hold). */
 int wk_session_recv(struct wk_session *s, const struct wk_record *r, wkim_slice from_uid,
                     wkim_slice channel_id, uint8_t flags);
-/* As recv.  WKIM_EUNSUPPORTED: a binary client below version 5, which does not know the packet, or a
- * hint for a client that did not enable them (proto/hints.h). */
+/* As recv.  WKIM_EUNSUPPORTED: a binary client below version 5, which does not know the packet,
+ * or a hint for a client that did not enable them (proto/hints.h). */
 int wk_session_event(struct wk_session *s, const struct wk_event *e);
 /* Queue DISCONNECT, ignore further input; the caller closes after its delay or when drained.
  * Before login it is a plain close. */

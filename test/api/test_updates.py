@@ -28,8 +28,7 @@ class Updates(srv.Running, unittest.TestCase):
         result = self.ann.ok(UPDATE, **edit(self.first, "new"))["data"]
         self.assertEqual((result["message_id"], result["message_seq"], result["version"]), (self.first, "1", "1"))
         srv.eventually(lambda: self.assertTrue(self.bob.ok("/conversation/sync", uid="bob", msg_count=1)))
-        body = {**ROOM, "uid": "bob", "login_uid": "bob", "items": [ROOM], "message_seqs": [1], "msg_count": 1,
-                "last_msg_seqs": "room:2:1"}
+        body = {**ROOM, "uid": "bob", "login_uid": "bob", "items": [ROOM], "message_seqs": [1], "msg_count": 1}
         for path, pick in {
             "/messages": lambda a: a["messages"][0],
             "/channel/messagesync": lambda a: a["messages"][0],

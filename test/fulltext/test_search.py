@@ -1,13 +1,14 @@
 """Message search through the routes of the search plugin."""
 import base64
 import json
+import sqlite3
 import time
 
 import fixture
 import kit
 import server as srv
 import three
-from manager import ACCOUNTS, Manager, send
+from manager import ACCOUNTS, Manager, b64, send
 
 ROUTE = "/plugins/wk.plugin.search/"
 OPTIONS = {**ACCOUNTS, "search": {"on": True}}
@@ -102,6 +103,22 @@ class Search(fixture.Case):
         question = self.say("help", "guest", "guest", kind=10)
         self.finds("help", [question], uid="guest")
         self.finds("help", [question], uid="ann")
+
+    def test_a_stalled_index_shows_no_outdated_text(self):
+        self.begin()
+        ids = kept, edited, recalled, deleted = [self.say("draft") for _ in range(4)]
+        self.finds("draft", ids[::-1])
+        lock = sqlite3.connect(self.index(), timeout=30)
+        self.addCleanup(lock.close)
+        lock.execute("BEGIN IMMEDIATE")
+        self.post("/message/delete", **ROOM, message_ids=[int(deleted)])
+        self.post("/message/revoke", **ROOM, login_uid="ann", message_id=recalled)
+        self.post("/message/update", **ROOM, login_uid="ann", message_id=edited, expected_version="0",
+                  expected_content_epoch="0", request_id="1", payload=b64('{"content":"final"}'))
+        self.assertEqual(self.ids("draft", limit=1), [kept])
+        lock.close()
+        self.finds("final", [edited])
+        self.finds("", [edited, kept])
 
     def test_expired_and_deleted_messages(self):
         self.begin()

@@ -86,6 +86,38 @@ class Feed(srv.Running, unittest.TestCase):
             self.assertEqual(sink.drain().rows, copy.rows)
         self.assertIn("members_cleared", sinks[0].kinds)
 
+    def test_long_channels_and_large_messages_take_several_pages(self):
+        self.begin(slots=64)
+        follower = Sink(self.server).drain()
+        self.ok("/channel/subscriber_add", subscribers=["u%d" % i for i in range(2500)])
+        for i in range(300):
+            self.send("x" * 30000 if i % 20 == 0 else str(i))
+        copy = Sink(self.server).drain()
+        self.assertEqual((copy.kinds.count("message"), copy.kinds.count("member")), (300, 2502))
+        self.assertTrue(copy.texts("g") == self.history("g"))
+        self.assertTrue(follower.drain().rows == copy.rows)
+
+    def test_edits_recalls_reactions_and_read_positions(self):
+        self.begin()
+        sink = Sink(self.server).drain()
+        one, two = (str(self.send(text, from_uid="ann")["message_id"]) for text in ("one", "two"))
+        for uid in ("ann", "bob"):
+            self.ok("/channel/read", login_uid=uid, message_seq="2")
+            for message in (one, two):
+                self.ok("/message/reaction", login_uid=uid, message_id=message, emoji="👍", on=True)
+        self.assertEqual(sink.drain().rows, Sink(self.server, 1).drain().rows)
+        self.ok("/message/reaction", login_uid="bob", message_id=one, emoji="👍", on=False)
+        self.ok("/message/update", login_uid="ann", message_id=one, expected_version="0",
+                expected_content_epoch="0", request_id="r", payload=b64("edited"))
+        self.ok("/message/revoke", login_uid="ann", message_id=two, payload=b64("recalled"))
+        self.ok("/channel/subscriber_remove", subscribers=["bob"])
+        self.ok("/channel/subscriber_add", subscribers=["bob"])
+        self.assertEqual(sink.drain().rows, Sink(self.server).drain().rows)
+        self.assertEqual(sink.texts("g"), {1: "edited", 2: "recalled"})
+        self.assertEqual(list(sink.of("reaction", "g")), [("1", "👍", "ann")])
+        self.assertAlmostEqual(sink.rows["reaction", "g", "1", "👍", "ann"]["created_ms"] / 1000, time.time(), delta=600)
+        self.assertEqual(sink.of("read", "g"), {("ann",): {"read_seq": "2"}})
+
     def test_a_stream_appears_again_when_it_ends(self):
         self.begin()
         self.send("x", from_uid="ann", client_msg_no="s", is_stream=1)

@@ -122,8 +122,8 @@ static int admit_found(struct lookup *l)
                                                                              : l->waiting->code;
     }
     l->u.now_ms = im_wall_ms(l->is->im);
-    /* A visitor could have chosen the client_msg_no of somebody else's stream. */
-    if (r.setting & WKIM_SETTING_STREAM && !im_is_visitor(l->is->im, r.from_uid))
+    /* Otherwise the client_msg_no could be that of somebody else's stream. */
+    if (r.setting & WKIM_SETTING_STREAM && im_owns_msgno(l->is->im, r.from_uid))
         l->u.flags |= IM_UPDATE_PURGE_EVENTS;
     im_update_encode(&in, &l->u);
     im_propose_next(l->is, l->waiting, l->waiting->op, &in);

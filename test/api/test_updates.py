@@ -28,7 +28,8 @@ class Updates(srv.Running, unittest.TestCase):
         result = self.ann.ok(UPDATE, **edit(self.first, "new"))["data"]
         self.assertEqual((result["message_id"], result["message_seq"], result["version"]), (self.first, "1", "1"))
         srv.eventually(lambda: self.assertTrue(self.bob.ok("/conversation/sync", uid="bob", msg_count=1)))
-        body = {**ROOM, "uid": "bob", "login_uid": "bob", "items": [ROOM], "message_seqs": [1], "msg_count": 1}
+        body = {**ROOM, "uid": "bob", "login_uid": "bob", "items": [ROOM], "message_seqs": [1], "msg_count": 1,
+                "last_msg_seqs": "room:2:1"}
         for path, pick in {
             "/messages": lambda a: a["messages"][0],
             "/channel/messagesync": lambda a: a["messages"][0],
@@ -42,6 +43,10 @@ class Updates(srv.Running, unittest.TestCase):
                 m = pick(json.load(r))
                 self.assertEqual((m["payload"], m["version"], m["updated_at_ms"]),
                                  (b64("new"), "1", result["updated_at_ms"]))
+        self.bob.ok("/conversations/clearUnread", uid="bob")
+        self.assertEqual(self.bob.ok("/conversation/sync", uid="bob", msg_count=1, only_unread=1), [])
+        self.bob.ok("/conversations/delete", uid="bob")
+        self.assertEqual(self.bob.ok("/conversation/sync", **body), [])
 
     def test_retries_and_refusals(self):
         result = self.ann.ok(UPDATE, **edit(self.first, "a", enforce=True))

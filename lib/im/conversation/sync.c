@@ -173,6 +173,8 @@ static void sync_choose_page(struct im_conv_view *v)
         const struct im_conv_item *it = &v->items[i];
         if (!s->by_channels && (it->omit || !it->head.newest_seq || im_conv_view_hidden(v, it)))
             continue;
+        if (!s->by_channels && s->only_unread && it->head.newest_seq < it->from)
+            continue; /* an edited last message is not unread */
         v->items[kept++] = *it;
     }
     v->n = end = kept;

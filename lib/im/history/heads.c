@@ -43,6 +43,14 @@ static int head_take(void *arg, uint64_t seq, wkim_slice record)
     return ++s->head.n_recents == s->limit;
 }
 
+/* A client that has the last message may still lack its edit or recall. */
+static int head_take_changed(void *arg, uint64_t seq, wkim_slice record)
+{
+    struct wk_record r;
+
+    return wk_record_decode(&r, record) == WKIM_OK && r.version ? head_take(arg, seq, record) : 1;
+}
+
 /* Writes the head with rows and their events as its recents, and takes these from *room. */
 static int head_put(struct im_slot *is, struct im_head *h, struct wk_buf *rows, bool memory,
                     size_t *room, struct wk_buf *out)
@@ -107,6 +115,8 @@ static int head_one(struct im_slot *is, wkim_slice uid, const struct wanted *w, 
     uint64_t from = w->from > b.first ? w->from : b.first;
     if (w->limit && from <= b.last)
         rc = wk_message_scan(st, slot, &w->key, from, b.last, true, head_take, s);
+    else if (w->limit && b.last >= b.first && b.last > w->hidden)
+        rc = wk_message_scan(st, slot, &w->key, b.last, b.last, false, head_take_changed, s);
     if (rc < 0)
         return rc;
     s->head.newest_no = wk_buf_slice(&s->no);

@@ -81,6 +81,8 @@ const picture = (world, who, name) =>
   world.pages[who].screenshot({ path: path.join(world.pictures, `${name}.png`) });
 const payload = (text) => Buffer.from(JSON.stringify({ type: 1, content: text })).toString('base64');
 
+export { eventually, online, picture, say, signIn, startChat, states, texts };
+
 export const chatdemo = {
   async the_root_and_login_lead_to_the_demo(world) {
     for (const from of ['/', '/login']) {

@@ -9,6 +9,7 @@ import { compression } from './compression.mjs';
 import { operator } from './console.mjs';
 import { docs } from './docs.mjs';
 import { Server } from './server.mjs';
+import { updates } from './updates.mjs';
 
 const pictures = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'build', 'test', 'browser');
 const TEST_MS = 180000;
@@ -24,7 +25,7 @@ function limited(promise) {
 
 async function story(server, context, counts) {
   const world = { server, context, pictures, pages: {} };
-  for (const [name, test] of Object.entries({ ...chatdemo, ...docs, ...operator, ...compression })) {
+  for (const [name, test] of Object.entries({ ...chatdemo, ...docs, ...operator, ...updates, ...compression })) {
     // They build on each other: after some failures the rest would only wait for nothing.
     if (counts.failed >= FAILURES_MAX) {
       counts.failed++;

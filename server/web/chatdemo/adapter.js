@@ -27,7 +27,7 @@ function received(m) {
 }
 
 // crypto.randomUUID is missing where a page came over http from another machine.
-function newNumber() {
+export function newNumber() {
   return [...crypto.getRandomValues(new Uint8Array(16))]
     .map((b) => b.toString(16).padStart(2, '0')).join('');
 }
@@ -36,6 +36,7 @@ export class Link {
   // address: async () => WebSocket address, asked before every attempt.
   // onState({state, reason, seconds}): connecting | online | waiting | kicked | failed
   // onMessage(message), onEvent({no, type, key, payload}), onAck({no, id, seq, reason}), onProblem(error)
+  // onUpdate({channelId, channelType, contentChanged}): the channel's update cursor has news
   constructor({ uid, token, address, ...tell }) {
     this.user = { uid, token, deviceFlag: WKIMDeviceFlag.Web };
     this.address = address;
@@ -88,6 +89,7 @@ export class Link {
       if (!current()) return;
       clearTimeout(timer);
       this.attempts = 0;
+      im.sendNotification('event', { type: 'message_updates.enable', data: '{"enabled":true}' });
       this.setState('online');
       for (const packet of this.packets.values()) if (!packet.given) this.transmit(packet);
     } catch (error) {
@@ -102,8 +104,12 @@ export class Link {
     const im = WKIM.init(address, { ...this.user }, { singleton: false });
     const when = (name, action) => im.on(name, (what) => { if (this.im === im) action(what); });
     when(WKIMEvent.Message, (m) => this.tell.onMessage(received(m)));
-    when(WKIMEvent.CustomEvent, ({ type, data }) => this.tell.onEvent({
-      type, no: data?.client_msg_no, key: data?.event_key, payload: data?.payload }));
+    when(WKIMEvent.CustomEvent, ({ type, data }) => {
+      if (type === 'message_updated' || type === 'channel_updated')
+        this.tell.onUpdate({ channelId: data.channel_id, channelType: data.channel_type,
+          contentChanged: type === 'message_updated' });
+      else this.tell.onEvent({ type, no: data?.client_msg_no, key: data?.event_key, payload: data?.payload });
+    });
     when(WKIMEvent.Disconnect, ({ reasonCode }) => {
       if (reasonCode) this.end('kicked', reasonCode);
       else this.lost();

@@ -1,11 +1,13 @@
 // The business HTTP API, called from the browser as the demo of v2 does. A real product calls it
 // from its own back-end.
 import { t } from './i18n.js';
-import { describeBase64 } from './content.js';
+import { describeBase64, TEXT } from './content.js';
 
 const LIMIT_MS = 15000;
 export const PERSON = 1;
 export const GROUP = 2;
+// Texts for the error codes that a user can cause.
+const REFUSALS = { window_over: 'tooLate', version_conflict: 'changedElsewhere', resource_exhausted: 'limitReached' };
 
 export function defaultBase() {
   const asked = new URLSearchParams(location.search).get('apiurl');
@@ -30,12 +32,19 @@ function message(m) {
   return {
     no: m.client_msg_no,
     id: m.message_idstr ?? String(m.message_id),
-    seq: m.message_seq,
+    seq: Number(m.message_seq),
     from: m.from_uid,
     at: m.timestamp,
     stream: streamOf(m),
+    version: Number(m.version ?? 0),
+    recalled: Boolean(m.revoke),
+    reactions: m.reactions ?? [],
     ...describeBase64(m.payload),
   };
+}
+
+function readPositions(answer) {
+  return (answer?.reads ?? []).map((read) => [read.uid, Number(read.message_seq)]);
 }
 
 export class Api {
@@ -58,7 +67,11 @@ export class Api {
     }
     if (answer.status === 401) throw new Error(t('httpAuth'));
     const data = await answer.json().catch(() => null);
-    if (!answer.ok) throw new Error(t('httpError', { why: data?.msg ?? answer.status }));
+    if (!answer.ok) {
+      const text = t(REFUSALS[data?.code] ?? 'httpError', { why: data?.msg ?? data?.code ?? answer.status });
+      throw Object.assign(new Error(text), { status: data?.status ?? answer.status });
+    }
+    this.epoch = answer.headers.get('X-WK-Content-Epoch') ?? this.epoch;
     return data;
   }
 
@@ -94,8 +107,30 @@ export class Api {
   async messages(uid, id, type, before, limit) {
     const answer = await this.call('POST', '/channel/messagesync', {
       login_uid: uid, channel_id: id, channel_type: type, start_message_seq: before,
-      end_message_seq: 0, pull_mode: 0, limit });
+      end_message_seq: 0, pull_mode: 0, limit, include: ['reactions'] });
     return (answer?.messages ?? []).map(message);
+  }
+
+  // channel: {login_uid, channel_id, channel_type}
+  async updates(channel, cursor) {
+    const answer = await this.call('POST', '/channel/messageupdates',
+      { ...channel, update_cursor: cursor, include: ['reactions', 'reads'] });
+    return { messages: answer.updates.map(message), reads: readPositions(answer),
+      cursor: answer.next_update_cursor, more: answer.more, reset: answer.reset_required };
+  }
+
+  // Pairs of uid and seq. Very large groups have no receipts, which the server answers with 422.
+  async reads(channel) {
+    return readPositions(await this.call('POST', '/channel/reads', channel)
+      .catch((error) => { if (error.status !== 422) throw error; }));
+  }
+
+  async search(uid, content, page) {
+    const answer = await this.call('POST', '/plugins/wk.plugin.search/usersearch',
+      { uid, payload: { content }, payload_types: [TEXT], page })
+      .catch((error) => { throw error.status === 404 ? new Error(t('searchOff')) : error; });
+    return { ...answer, messages: (answer.messages ?? []).map((m) =>
+      ({ ...message(m), channelId: m.channel_id, channelType: m.channel_type })) };
   }
 
   clearUnread(uid, id, type) {

@@ -22,6 +22,10 @@ export function describe(payload) {
   return { kind: 'other', text: '', type };
 }
 
+export function encodeText(content) {
+  return btoa(String.fromCharCode(...new TextEncoder().encode(JSON.stringify({ type: TEXT, content }))));
+}
+
 export function describeBytes(bytes) {
   try {
     return describe(JSON.parse(new TextDecoder().decode(bytes)));

@@ -15,7 +15,17 @@ export function h(tag, props, ...children) {
   return el;
 }
 
+// Shows a dialog, which is removed when it closes.
+export function modal(title, ...children) {
+  const dialog = h('dialog', { class: 'card', 'aria-label': title, onclose: () => dialog.remove() },
+    h('h2', null, title), ...children);
+  document.body.append(dialog);
+  dialog.showModal();
+  return dialog;
+}
+
 const ICONS = {
+  more: 'M5 10a2 2 0 1 0 0 4 2 2 0 0 0 0-4zm7 0a2 2 0 1 0 0 4 2 2 0 0 0 0-4zm7 0a2 2 0 1 0 0 4 2 2 0 0 0 0-4z',
   send: 'M3.4 20.4 21 12 3.4 3.6 3 10l10 2-10 2z',
   plus: 'M11 5h2v6h6v2h-6v6h-2v-6H5v-2h6z',
   back: 'M14.7 5.3 16.1 6.7 10.8 12l5.3 5.3-1.4 1.4L8 12z',

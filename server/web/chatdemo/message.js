@@ -1,4 +1,5 @@
 // One message of a chat: what it says, when, and what became of it.
+import { actionsButton, reactionBar } from './actions.js';
 import { GROUP } from './api.js';
 import { h, icon, linked } from './dom.js';
 import { nameOf, pictureOf } from './face.js';
@@ -13,29 +14,39 @@ function bodyOf(m) {
   return [m.kind === 'unreadable' ? t('unreadable') : t('unsupported', { type: m.type })];
 }
 
-function stateOf(c, m) {
-  return m.state === 'sent' && m.seq > 0 && m.seq <= c.readTo ? 'read' : m.state;
+function readersOf(c, m) {
+  return [...c.reads].filter(([uid, seq]) => uid !== m.from && m.seq > 0 && seq >= m.seq).map(([uid]) => uid);
 }
 
-function systemRow(m) {
-  return { node: h('li', { class: 'system' }, ...bodyOf(m)), draw() {} };
+function stateOf(c, m) {
+  return m.state === 'sent' && m.seq > 0 && (m.seq <= c.readTo || readersOf(c, m).length) ? 'read' : m.state;
+}
+
+function systemRow(body) {
+  return { node: h('li', { class: 'system' }, body), draw() {} };
 }
 
 export function messageRow(store, c, m) {
-  if (m.kind === 'system') return systemRow(m);
+  if (m.recalled) return systemRow(t('recalled', { name: nameOf(store, m.from) }));
+  if (m.kind === 'system') return systemRow(bodyOf(m));
   const mine = m.from === store.uid;
   const state = h('span', { class: 'state', role: 'img' });
   const retry = h('button', { class: 'link', type: 'button', onclick: () => store.retry(c, m) },
     t('retry'));
   const text = h('span', { class: 'text' }, bodyOf(m));
   const bubble = h('div', { class: `bubble ${textOf(m) === null ? 'odd' : ''}` }, text,
-    h('span', { class: 'meta' }, h('time', null, clockText(m.at)), mine ? state : null));
+    h('span', { class: 'meta' }, m.version ? h('span', { class: 'edited' }, t('edited')) : null,
+      h('time', null, clockText(m.at)), mine ? state : null));
   const why = h('p', { class: 'why' });
+  const reactions = reactionBar(store, c, m);
+  const receipt = h('p', { class: 'receipt soft small' });
+  const actions = actionsButton(store, c, m);
   const node = h('li', { class: `message ${mine ? 'mine' : 'theirs'}`, 'data-no': m.no },
     mine ? null : pictureOf(store, m.from, 1, 'small'),
     h('div', { class: 'stack' },
       !mine && c.type === GROUP ? h('span', { class: 'sender' }, nameOf(store, m.from)) : null,
-      bubble, why));
+      bubble, reactions.node, receipt, why),
+    actions);
   let drawn, grown;
 
   // It is read aloud when it is whole, not word by word.
@@ -61,6 +72,13 @@ export function messageRow(store, c, m) {
     draw(follows) {
       node.classList.toggle('follows', follows);
       if (m.stream) grow();
+      actions.hidden = !c.cursor || !m.seq;
+      reactions.draw();
+      const readers = mine && c.type === GROUP ? readersOf(c, m) : [];
+      if (receipt.title !== readers.join(', ')) {
+        receipt.title = readers.join(', ');
+        receipt.textContent = readers.length ? t('readBy', { n: readers.length }) : '';
+      }
       const now = stateOf(c, m);
       if (drawn === now) return;
       drawn = now;

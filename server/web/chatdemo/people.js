@@ -39,7 +39,10 @@ export class People {
 
   look() {
     if (document.visibilityState !== 'visible' || this.store.link.state !== 'online') return;
-    if (this.round++ % ONLINE_EVERY === 0) this.lookWho().catch(() => {});
+    if (this.round++ % ONLINE_EVERY === 0) {
+      this.lookWho().catch(() => {});
+      this.store.updates.sync(this.store.open);
+    }
     this.lookRead(this.store.open).catch(() => {});
   }
 
@@ -52,9 +55,9 @@ export class People {
     this.store.emit('people');
   }
 
-  // Only while a message of ours is not known to be read.
+  // Only while a message of ours is not known to be read, and the server offers no receipts.
   async lookRead(c) {
-    if (!c || c.type === GROUP || c.id === this.store.uid) return;
+    if (!c || c.cursor || c.type === GROUP || c.id === this.store.uid) return;
     const newest = Math.max(0, ...c.messages.map((m) => m.from === this.store.uid ? m.seq : 0));
     if (newest > c.readTo) this.readTo(c, await this.api.readTo(this.store.uid, c.id));
   }

@@ -5,12 +5,14 @@ import { agoText, t } from './i18n.js';
 import { newChatDialog } from './dialog.js';
 import { face, nameOf, otherTab } from './face.js';
 import { linkLine } from './link.js';
+import { searchDialog } from './search.js';
 import { textOf } from './stream.js';
 import { toolButtons } from './tools.js';
 
 function digest(store, c) {
   const m = c.last;
   if (!m) return c.id === store.robot ? t('robotDigest') : '';
+  if (m.recalled) return t('recalled', { name: nameOf(store, m.from) });
   const text = textOf(m)?.replace(/\s+/g, ' ')
     ?? (m.kind === 'unreadable' ? t('unreadable') : t('unsupported', { type: m.type }));
   const who = m.from === store.uid ? t('you') : nameOf(store, m.from);
@@ -48,11 +50,20 @@ export function sidebar({ store, api, onOpen, onSignOut, onRedraw }) {
   const list = h('ul', { class: 'chat-list', 'aria-label': t('chats') });
   const note = h('p', { class: 'soft note' });
   const search = h('input', { type: 'search', id: 'search', placeholder: t('search'),
-    'aria-label': t('search'), oninput: () => draw() });
+    'aria-label': t('search'), oninput: () => draw(),
+    onkeydown: (e) => {
+      if (e.key !== 'Enter' || e.isComposing || inMessages.hidden) return;
+      e.preventDefault();
+      inMessages.click();
+    } });
+  const inMessages = h('button', { class: 'quiet', type: 'button', id: 'search-messages',
+    onclick: () => searchDialog({ store, query: search.value.trim(), onOpen }) });
   const link = linkLine(store, onSignOut, 'waitingShort');
 
   const draw = batched(() => {
     const wanted = search.value.trim().toLowerCase();
+    inMessages.hidden = !wanted;
+    inMessages.textContent = t('searchMessages', { query: search.value.trim() });
     const shown = [...store.conversations.values()]
       .filter((c) => `${c.id} ${nameOf(store, c.id)}`.toLowerCase().includes(wanted))
       .sort((a, b) => (b.last?.at ?? b.at) - (a.last?.at ?? a.at));
@@ -81,7 +92,7 @@ export function sidebar({ store, api, onOpen, onSignOut, onRedraw }) {
       h('button', { class: 'round', type: 'button', id: 'new-chat', 'aria-label': t('newChat'),
         title: t('newChat'),
         onclick: () => newChatDialog({ api, uid: store.uid, onStart: onOpen }) }, icon('plus'))),
-    h('nav', { class: 'chat-nav', 'aria-label': t('chats') }, list, note),
+    h('nav', { class: 'chat-nav', 'aria-label': t('chats') }, inMessages, list, note),
     h('div', { class: 'invite' }, otherTab({ with: store.uid }, icon('tab'), t('somebodyElse'))),
     h('footer', { class: 'row foot' }, toolButtons(onRedraw)));
   return {

@@ -1,9 +1,11 @@
 // What the page knows: conversations, their messages, the state of the link. It changes only here;
-// views listen to 'list', 'messages' (of one conversation), 'people', 'link', 'ready' and 'problem'.
+// views listen to 'list', 'messages' (of one conversation), 'people', 'link', 'ready', 'reveal' and
+// 'problem'.
 import { Link } from './adapter.js';
 import { PERSON, robotUid } from './api.js';
 import { People } from './people.js';
 import { applyEvent, endSilent, replaceStream } from './stream.js';
+import { applyUpdate, Updates } from './updates.js';
 
 const PAGE = 30;
 const NO_ANSWER_S = 20;
@@ -20,6 +22,7 @@ export class Store extends EventTarget {
     this.open = null;
     this.link = { state: 'connecting' };
     this.people = new People(this, api);
+    this.updates = new Updates(this, api);
     this.robot = robot;
     this.ready = false;
     this.connection = new Link({
@@ -28,6 +31,7 @@ export class Store extends EventTarget {
       onState: (s) => this.linkChanged(s),
       onMessage: (m) => this.received(m),
       onEvent: (e) => this.changed(e),
+      onUpdate: (hint) => this.updates.hinted(hint),
       onAck: (a) => this.acknowledged(a),
       onProblem: (e) => this.problem(e),
     });
@@ -92,6 +96,7 @@ export class Store extends EventTarget {
     let c = this.conversations.get(key);
     if (!c) {
       c = { key, id, type, unread: 0, at: 0, last: null, messages: [], byNo: new Map(),
+        cursor: '', reads: new Map(),
         read: null, readTo: 0, known: true, loaded: false, stale: false, older: false, loading: null };
       this.conversations.set(key, c);
       this.emit('list');
@@ -120,6 +125,7 @@ export class Store extends EventTarget {
           Object.assign(known, { id: m.id, seq: m.seq, state: 'sent' });
           changed = true;
         }
+        if (applyUpdate(known, m)) changed = true;
         if (replaceStream(known, m.stream)) changed = true;
         continue;
       }
@@ -195,6 +201,14 @@ export class Store extends EventTarget {
     return c.loading;
   }
 
+  // Loads history back to a search hit, and has the thread scroll to it.
+  async reveal(c, { no, seq }) {
+    await c.loading;
+    while (c === this.open && c.older && c.messages.find((m) => m.seq > 0)?.seq > seq)
+      await (c.loading ?? this.loadOlder(c));
+    this.emit('reveal', c.byNo.get(no));
+  }
+
   openConversation(id, type) {
     const c = this.conversation(id, type);
     if (c.at === 0) c.at = Math.floor(Date.now() / 1000);
@@ -214,6 +228,7 @@ export class Store extends EventTarget {
   // Reading happens in front of eyes: a hidden tab leaves the count alone.
   markRead(c) {
     if (!c || c !== this.open || document.visibilityState !== 'visible') return;
+    this.updates.sendReceipt(c);
     const seq = c.last?.seq ?? 0;
     if (c.unread === 0 && c.read === seq) return;
     if (c.unread > 0) this.emit('list');

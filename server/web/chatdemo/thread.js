@@ -10,7 +10,7 @@ import { messageRow } from './message.js';
 const TOGETHER_S = 300; // messages of one sender closer than this form a block
 const NEAR_PX = 80;
 
-// Rows and day lines, in order; nodes are made once per message.
+// Rows and day lines, in order; nodes are made once per version of a message.
 function rowsOf(store, c, made) {
   const nodes = [];
   let day = '';
@@ -24,7 +24,8 @@ function rowsOf(store, c, made) {
       if (!made.has(key)) made.set(key, { node: h('li', { class: 'day' }, h('span', null, text)) });
       nodes.push(made.get(key).node);
     }
-    if (!made.has(m.no)) made.set(m.no, messageRow(store, c, m));
+    const version = m.version ?? 0;
+    if (made.get(m.no)?.version !== version) made.set(m.no, { ...messageRow(store, c, m), version });
     const row = made.get(m.no);
     row.draw(before !== null && before.from === m.from && m.at - before.at < TOGETHER_S &&
       before.kind !== 'system');
@@ -159,6 +160,12 @@ export function thread({ store, c, onBack, onOpen, onSignOut }) {
     newest = last;
   });
   const onMessages = (e) => { if (!e.detail || e.detail === c) draw(); };
+  const onReveal = (e) => {
+    const node = made.get(e.detail?.no)?.node;
+    node?.classList.add('found');
+    node?.scrollIntoView({ block: 'center' });
+    stick = atEnd();
+  };
 
   scroller.addEventListener('scroll', () => {
     stick = atEnd();
@@ -166,6 +173,7 @@ export function thread({ store, c, onBack, onOpen, onSignOut }) {
     if (scroller.scrollTop < 250) store.attempt(store.loadOlder(c));
   });
   for (const cause of ['messages', 'people']) store.addEventListener(cause, onMessages);
+  store.addEventListener('reveal', onReveal);
   draw();
   if (!matchMedia('(max-width: 720px)').matches) queueMicrotask(write.focus);
   return {
@@ -173,6 +181,7 @@ export function thread({ store, c, onBack, onOpen, onSignOut }) {
       title.node, h('div', { class: 'log' }, scroller, toEnd), write.node),
     stop() {
       for (const cause of ['messages', 'people']) store.removeEventListener(cause, onMessages);
+      store.removeEventListener('reveal', onReveal);
       title.stop();
       write.stop();
     },

@@ -1,0 +1,46 @@
+// Full-text search in the user's conversations.
+import { h, modal } from './dom.js';
+import { nameOf } from './face.js';
+import { agoText, t } from './i18n.js';
+
+function highlighted(text, query) {
+  const words = query.split(/\s+/).map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
+  return text.split(new RegExp(`(${words.join('|')})`, 'i'))
+    .map((part, i) => i % 2 ? h('mark', null, part) : part);
+}
+
+function hitRow(store, m, query, onclick) {
+  return h('li', null, h('button', { class: 'chat-row hit', type: 'button', onclick },
+    h('span', { class: 'chat-text' },
+      h('span', { class: 'row' }, h('span', { class: 'name' }, nameOf(store, m.channelId)),
+        h('time', { class: 'soft small' }, agoText(m.at))),
+      h('span', { class: 'hit-text' }, `${nameOf(store, m.from)}: `, highlighted(m.text, query)))));
+}
+
+export function searchDialog({ store, query, onOpen }) {
+  const list = h('ul', { class: 'member-list' });
+  const status = h('p', { class: 'soft', id: 'search-status', role: 'status' }, t('searching'));
+  const more = h('button', { class: 'quiet', type: 'button', onclick: load }, t('moreResults'));
+  const dialog = modal(t('searchMessages', { query }), status, list, h('div', { class: 'row end' }, more,
+    h('button', { class: 'quiet', type: 'button', onclick: () => dialog.close() }, t('close'))));
+  let page = 1;
+
+  function open(m) {
+    dialog.close();
+    onOpen(m.channelId, m.channelType);
+    store.attempt(store.reveal(store.open, m));
+  }
+
+  async function load() {
+    more.hidden = true;
+    try {
+      const { messages, total, partial } = await store.api.search(store.uid, query, page++);
+      list.append(...messages.map((m) => hitRow(store, m, query, () => open(m))));
+      status.textContent = t(partial ? 'foundSoFar' : 'found', { n: total });
+      more.hidden = messages.length === 0 || list.children.length >= total;
+    } catch (error) {
+      status.textContent = error.message;
+    }
+  }
+  load();
+}

@@ -1,0 +1,125 @@
+// Edit, recall, reactions, read receipts and search between two tabs of the demo.
+import assert from 'node:assert/strict';
+import { appendFile } from 'node:fs/promises';
+import { TEXTS } from '../../server/web/chatdemo/texts.js';
+import { eventually, online, picture, say, signIn, startChat, states, texts } from './chatdemo.mjs';
+import { Server } from './server.mjs';
+
+const EDITED = '已添加为好友 <b>lunch</b>';
+const all = (page, selector) => page.locator(selector).allTextContents();
+
+async function act(page, text, choice) {
+  await page.locator('.message', { hasText: text }).locator('.actions').click();
+  await page.locator('dialog').getByRole('button', { name: choice }).click();
+}
+
+async function edit(page, text, replacement) {
+  await act(page, text, TEXTS.en.edit);
+  await page.fill('#edit-text', replacement);
+  await page.click('dialog .primary');
+  await page.waitForSelector('dialog', { state: 'detached' });
+}
+
+async function search(page, query) {
+  await page.keyboard.press('Escape');
+  await page.waitForSelector('dialog', { state: 'detached' });
+  await page.fill('#search', query);
+  await page.press('#search', 'Enter');
+  await page.locator('#search-status', { hasNotText: TEXTS.en.searching }).waitFor();
+  return all(page, '.hit-text');
+}
+
+async function withTabs(world, settings, test) {
+  const server = await Server.make();
+  const errors = [];
+  try {
+    await appendFile(server.config, settings);
+    await server.start();
+    for (const who of ['ann', 'ben']) {
+      const page = world.pages[who] = await world.context.newPage();
+      page.on('pageerror', (error) => errors.push(error));
+      page.received = '';
+      page.on('websocket', (ws) => ws.on('framereceived', ({ payload }) => { page.received += payload; }));
+      await page.goto(server.demo);
+      await signIn(page, who);
+    }
+    await test(world.pages);
+    assert.deepEqual(errors, []);
+    await world.pages.ann.close();
+    await world.pages.ben.close();
+  } finally {
+    await server.stop();
+    await server.remove();
+  }
+}
+
+async function readReceipts(ann, ben) {
+  await startChat(ann, 'make', 'team', 'ben');
+  await say(ann, 'hello team');
+  await eventually(() => states(ann), ['sent']);
+  await ben.click('.chat-row[data-key="2:team"]');
+  await eventually(() => all(ann, '.receipt'), ['Read by 1']);
+  await startChat(ann, 'person', 'ben');
+  await say(ann, 'draft');
+  await say(ann, 'secret');
+  await eventually(() => states(ann), ['sent', 'sent']);
+  await ben.click('.chat-row[data-key="1:ann"]');
+  await eventually(() => states(ann), ['read', 'read']);
+}
+
+async function editsOnlineAndOffline(ann, ben) {
+  await edit(ann, 'draft', 'second draft');
+  await eventually(() => texts(ben), ['second draft', 'secret']);
+  assert.deepEqual(await all(ben, '.edited'), [TEXTS.en.edited]);
+  await eventually(() => ben.received.includes('"message_updated"'), true, 'the edit is pushed');
+  const chat = ben.url();
+  await ben.goto('about:blank');
+  await edit(ann, 'second draft', EDITED);
+  await ben.goto(chat);
+  await online(ben);
+  await eventually(() => texts(ben), [EDITED, 'secret']);
+}
+
+async function reactions(ann, ben) {
+  await act(ben, 'lunch', '👍');
+  await ann.click('.reaction[aria-pressed="false"]');
+  await eventually(() => all(ben, '.reaction'), ['👍 2']);
+  await ben.click('.reaction[aria-pressed="true"]');
+  await eventually(() => all(ann, '.reaction[aria-pressed="true"]'), ['👍 1']);
+}
+
+async function recall(ann, ben) {
+  await act(ann, 'secret', TEXTS.en.recall);
+  for (const page of [ann, ben]) {
+    await eventually(() => all(page, '.system'), ['A message from ann was recalled']);
+    assert.doesNotMatch(await page.innerText('body'), /secret/);
+  }
+}
+
+async function searchFindsCurrentText(ben) {
+  await eventually(() => search(ben, 'lunch'), [`ann: ${EDITED}`]);
+  for (const gone of ['secret', 'draft']) assert.deepEqual(await search(ben, gone), []);
+  assert.deepEqual(await search(ben, '添加'), [`ann: ${EDITED}`]);
+  assert.deepEqual(await all(ben, 'mark'), ['添加']);
+  await ben.click('.hit');
+  await eventually(() => all(ben, '.found .text'), [EDITED]);
+}
+
+export const updates = {
+  two_tabs_use_receipts_edits_reactions_recall_and_search: (world) =>
+    withTabs(world, 'search:\n  on: true\n', async ({ ann, ben }) => {
+      await readReceipts(ann, ben);
+      await editsOnlineAndOffline(ann, ben);
+      await reactions(ann, ben);
+      await recall(ann, ben);
+      await picture(world, 'ann', 'updates');
+      await searchFindsCurrentText(ben);
+      await ben.click('#language');
+      await eventually(() => all(ben, '.edited, .system'), ['已编辑', 'ann 的一条消息已撤回']);
+    }),
+
+  search_that_is_off_is_explained: (world) => withTabs(world, '', async ({ ann }) => {
+    await search(ann, 'anything');
+    assert.equal(await ann.textContent('#search-status'), TEXTS.en.searchOff);
+  }),
+};

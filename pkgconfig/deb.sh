@@ -33,11 +33,12 @@ pack() {
 }
 
 rm -rf "$out"
-lib=debian/libwkim0 dev=debian/libwkim-dev server=debian/wkim-server
+lib=debian/libwkim0 dev=debian/libwkim-dev server=debian/wkim-server mirror=debian/wkim-mirror
 make -s install-lib PREFIX=/usr DESTDIR="$out/$dev"
 make -s install-server PREFIX=/usr DESTDIR="$out/$server"
+make -s install-mirror PREFIX=/usr DESTDIR="$out/$mirror"
 cd "$out"
-mkdir -p $lib/DEBIAN $dev/DEBIAN $server/DEBIAN "$lib/$libdir" "$dev/$libdir"
+mkdir -p $lib/DEBIAN $dev/DEBIAN $server/DEBIAN $mirror/DEBIAN "$lib/$libdir" "$dev/$libdir"
 cp "$top/pkgconfig/debian/control" debian/
 printf 'libwkim (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' "$version" \
     "$(sed -n 's/^Maintainer: //p' debian/control)" "$(date -uRd "@$SOURCE_DATE_EPOCH")" >debian/changelog
@@ -60,6 +61,7 @@ for script in postinst prerm postrm; do
 done
 echo /etc/wkim/wk.yaml >$server/DEBIAN/conffiles
 pack wkim-server $server/usr/bin/*
+pack wkim-mirror $mirror/usr/bin/*
 
 rm -r debian
 ls -l "$out"

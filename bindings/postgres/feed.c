@@ -1,0 +1,95 @@
+/* Calls to the HTTP API, with failover between nodes. */
+#include "mirror.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static int abort_when_stopped(void *user, curl_off_t down_total, curl_off_t down,
+                              curl_off_t up_total, curl_off_t up)
+{
+    (void)user, (void)down_total, (void)down, (void)up_total, (void)up;
+    return !running();
+}
+
+static char *joined(const char *first, const char *second)
+{
+    char *text;
+    return allocated(asprintf(&text, "%s%s", first, second) < 0 ? NULL : text);
+}
+
+void feed_open(struct feed *feed, const struct options *options)
+{
+    *feed = (struct feed){ .options = options, .curl = allocated(curl_easy_init()) };
+    feed->headers = allocated(curl_slist_append(NULL, "Content-Type: application/json"));
+    if (options->token) {
+        char *header = joined("token: ", options->token);
+        allocated(curl_slist_append(feed->headers, header));
+        free(header);
+    }
+    curl_easy_setopt(feed->curl, CURLOPT_HTTPHEADER, feed->headers);
+    curl_easy_setopt(feed->curl, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(feed->curl, CURLOPT_CONNECTTIMEOUT, 5L);
+    curl_easy_setopt(feed->curl, CURLOPT_TIMEOUT, 60L);
+    curl_easy_setopt(feed->curl, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(feed->curl, CURLOPT_XFERINFOFUNCTION, abort_when_stopped);
+}
+
+void feed_close(struct feed *feed)
+{
+    curl_easy_cleanup(feed->curl);
+    curl_slist_free_all(feed->headers);
+}
+
+static void failed(struct feed *feed, const char *path, CURLcode code, long status,
+                   const char *text)
+{
+    const char *api = feed->options->apis[feed->api];
+    const bool permanent =
+        status >= 300 && status < 500 && status != 408 && status != 409 && status != 429;
+
+    if (!running())
+        return;
+    if (status == 401)
+        report("%s refuses the token: set WKIM_TOKEN to its managerToken", api);
+    else if (permanent || !feed->failing)
+        report("%s%s failed (HTTP status %ld): %.300s", api, path, status,
+               code ? curl_easy_strerror(code) : text);
+    if (permanent)
+        stop(EXIT_FAILURE);
+    feed->move_on = true;
+}
+
+json_t *feed_call(struct feed *feed, const char *path, json_t *body)
+{
+    feed->api = (feed->api + feed->move_on) % feed->options->api_count;
+    feed->move_on = false;
+
+    char *url = joined(feed->options->apis[feed->api], path);
+    char *request = allocated(json_dumps(body, JSON_COMPACT));
+    char *text = NULL;
+    size_t size = 0;
+    FILE *response = allocated(open_memstream(&text, &size));
+    long status = 0;
+
+    curl_easy_setopt(feed->curl, CURLOPT_URL, url);
+    curl_easy_setopt(feed->curl, CURLOPT_POSTFIELDS, request);
+    curl_easy_setopt(feed->curl, CURLOPT_WRITEDATA, response);
+    const CURLcode code = curl_easy_perform(feed->curl);
+    curl_easy_getinfo(feed->curl, CURLINFO_RESPONSE_CODE, &status);
+    fclose(response);
+    allocated(text);
+
+    json_error_t error;
+    const bool ok = code == CURLE_OK && status == 200;
+    json_t *answer = ok ? json_loadb(text, size, JSON_ALLOW_NUL, &error) : NULL;
+    if (!answer)
+        failed(feed, path, code, status, ok ? error.text : text);
+    else if (feed->failing)
+        report("%s answers again", url);
+    feed->failing = !answer;
+    json_decref(body);
+    free(request);
+    free(text);
+    free(url);
+    return answer;
+}

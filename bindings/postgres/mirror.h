@@ -1,0 +1,65 @@
+/* wkim-mirror: follows the change feed over HTTP and applies it to PostgreSQL. */
+#ifndef WKIM_MIRROR_H
+#define WKIM_MIRROR_H
+
+#include <curl/curl.h>
+#include <jansson.h>
+#include <libpq-fe.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+
+enum { MAX_APIS = 64, MAX_JOBS = 64, ERROR_SIZE = 512 };
+enum { RUNNING = -1, EXIT_USAGE = 2, EXIT_EPOCH = 3 };
+
+struct options {
+    const char *apis[MAX_APIS];
+    int api_count, jobs;
+    const char *database, *schema, *consumer, *token;
+    bool once;
+};
+
+/* main.c */
+bool running(void);
+void stop(int exit_code);
+void report(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Exits if an allocation failed; the next start resumes from the stored cursors. */
+void *allocated(void *pointer);
+
+/* feed.c */
+struct feed {
+    const struct options *options;
+    CURL *curl;
+    struct curl_slist *headers;
+    int api;
+    bool failing;
+    bool move_on; /* The next call goes to the next node. */
+};
+void feed_open(struct feed *feed, const struct options *options);
+void feed_close(struct feed *feed);
+/* Consumes body. NULL: it failed, and the next call goes to the next node. */
+json_t *feed_call(struct feed *feed, const char *path, json_t *body);
+
+/* database.c: after a failure, `error` has the cause. */
+struct database {
+    PGconn *conn;
+    char error[ERROR_SIZE];
+};
+/* Connects, and creates the tables and the slots' cursors if they are missing. */
+bool database_open(struct database *db, const struct options *options, int slots);
+void database_close(struct database *db);
+/* Returns a successful result; frees any other and returns NULL. */
+PGresult *database_check(struct database *db, PGresult *result);
+PGresult *database_query(struct database *db, const char *sql, int count,
+                         const char *const *values);
+bool database_run(struct database *db, const char *sql, int count, const char *const *values);
+
+/* changes.c */
+bool changes_prepare(struct database *db);
+/* Applies a slot's changes in order, inside the caller's transaction. */
+bool changes_apply(struct database *db, const char *slot, const json_t *changes);
+
+/* worker.c: mirrors every slot whose number modulo options->jobs is `index`, until stopped.
+ * Returns false if a slot is left with a rejected change. */
+bool worker_run(const struct options *options, int slots, int index);
+
+#endif

@@ -1,0 +1,21 @@
+MIRROR_OBJ := $(patsubst %.c,$(B)/%.o,$(sort $(wildcard bindings/postgres/*.c)))
+DEPS_BUILD += libpq-dev
+
+$(MIRROR_OBJ): $(B)/%.o: %.c | deps
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(filter-out -Ilib,$(CFLAGS_ALL)) $$(pkg-config --cflags libpq) -c -o $@ $<
+$(B)/bindings/postgres/database.o: bindings/postgres/schema.sql
+$(B)/wkim-mirror: $(MIRROR_OBJ)
+	$(Q)$(CC) -o $@ $^ $(LDFLAGS_ALL) -lpq -lcurl -ljansson -lcrypto
+-include $(MIRROR_OBJ:.o=.d)
+
+.PHONY: mirror install-mirror uninstall-mirror
+mirror: $(B)/wkim-mirror ## wkim-mirror, which copies the change feed into PostgreSQL
+install: install-mirror
+uninstall: uninstall-mirror
+
+install-mirror: mirror
+	install -D -m 755 $(B)/wkim-mirror $(AT)/bin/wkim-mirror
+
+uninstall-mirror:
+	rm -f $(AT)/bin/wkim-mirror

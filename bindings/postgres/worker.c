@@ -1,0 +1,260 @@
+/* The loop of one job: read its slots' cursors from the database, read the feed, commit each slot's
+ * page together with its cursor. The database holds the only state that matters. */
+#include "mirror.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { WAIT_MS = 1000, RETRY_S = 2, ACK_S = 5, PROGRESS_S = 2, GATHER_US = 20000 };
+
+struct slot {
+    char number[16];
+    char *cursor;
+    bool expired; /* The stored cursor stays until the first page of the new copy replaces it. */
+    bool unacknowledged, unavailable, rejected, caught_up;
+    time_t retry_at;
+};
+
+struct worker {
+    const struct options *options;
+    struct feed feed;
+    struct database db;
+    struct slot *slots;
+    int slot_count, index;
+    time_t ack_at;
+};
+
+static time_t now(void)
+{
+    struct timespec time;
+    clock_gettime(CLOCK_MONOTONIC, &time);
+    return time.tv_sec;
+}
+
+static bool flag(const json_t *page, const char *name)
+{
+    return json_is_true(json_object_get(page, name));
+}
+
+static void set_cursor(struct slot *slot, const char *cursor)
+{
+    if (slot->cursor && !strcmp(slot->cursor, cursor))
+        return;
+    free(slot->cursor);
+    slot->cursor = allocated(strdup(cursor));
+    slot->expired = false;
+    slot->unacknowledged = true;
+}
+
+static bool load_cursors(struct worker *w)
+{
+    PGresult *rows = database_query(&w->db, "SELECT cursor FROM cursors ORDER BY slot", 0, NULL);
+    if (!rows)
+        return false;
+    if (PQntuples(rows) != w->slot_count) {
+        report("the schema has %d cursors, but the cluster has %d slots", PQntuples(rows),
+               w->slot_count);
+        stop(EXIT_FAILURE);
+    }
+    for (int i = w->index; running() && i < w->slot_count; i += w->options->jobs)
+        set_cursor(&w->slots[i], PQgetvalue(rows, i, 0));
+    PQclear(rows);
+    return running();
+}
+
+/* Reports for all jobs, from the database. */
+static void report_progress(struct database *db, bool copy_ended)
+{
+    static _Atomic time_t due;
+    if (!copy_ended && now() < due)
+        return;
+    PGresult *row =
+        database_query(db,
+                       "SELECT bool_or(copying), format('%s of %s slots, %s changes applied', "
+                       "count(*) FILTER (WHERE NOT copying), count(*), sum(changes)) FROM cursors",
+                       0, NULL);
+    if (row && *PQgetvalue(row, 0, 0) == 'f') {
+        report("copy complete: %s", PQgetvalue(row, 0, 1));
+    } else if (row && now() >= due) {
+        due = now() + PROGRESS_S;
+        report("copying: %s", PQgetvalue(row, 0, 1));
+    }
+    PQclear(row);
+}
+
+static void reject(struct worker *w, struct slot *slot, const char *cause)
+{
+    if (!slot->rejected)
+        report("slot %s is stopped: %s", slot->number, cause);
+    slot->rejected = true;
+    slot->retry_at = now() + RETRY_S;
+    database_run(&w->db, "UPDATE cursors SET error = $3 WHERE slot = $1 AND cursor = $2", 3,
+                 (const char *[]){ slot->number, slot->cursor, cause });
+}
+
+/* Returns false if it failed, or if another mirror has advanced the cursor. */
+static bool commit_page(struct worker *w, struct slot *slot, const json_t *page, const char *cursor)
+{
+    const json_t *changes = json_object_get(page, "changes");
+    struct database *db = &w->db;
+    char count[24];
+
+    snprintf(count, sizeof(count), "%zu", json_array_size(changes));
+    if (!database_run(db, "BEGIN ISOLATION LEVEL READ COMMITTED", 0, NULL))
+        return false;
+    PGresult *row =
+        database_query(db,
+                       "UPDATE cursors SET cursor = $3, changes = changes + $4, error = NULL, "
+                       "updated_at = now() WHERE slot = $1 AND cursor = $2 RETURNING copying",
+                       4, (const char *[]){ slot->number, slot->cursor, cursor, count });
+    const bool ours = PQntuples(row) == 1, overtaken = row && !ours;
+    const bool copying = ours && (*PQgetvalue(row, 0, 0) == 't' || slot->expired || !*slot->cursor);
+    PQclear(row);
+
+    if (ours && changes_apply(db, slot->number, changes) && database_run(db, "COMMIT", 0, NULL)) {
+        set_cursor(slot, cursor);
+        if (copying)
+            report_progress(db, !flag(page, "copying"));
+        return true;
+    }
+    if (PQstatus(db->conn) == CONNECTION_OK && database_run(db, "ROLLBACK", 0, NULL) && !overtaken)
+        reject(w, slot, db->error);
+    return false;
+}
+
+static void take_page(struct worker *w, struct slot *slot, const json_t *page)
+{
+    const char *error = json_string_value(json_object_get(page, "error"));
+    const char *cursor = json_string_value(json_object_get(page, "cursor"));
+
+    if (flag(page, "epoch_changed")) {
+        slot->rejected = false;
+        reject(w, slot,
+               "the server was restored from a backup. Save the newer messages that these "
+               "tables may hold, then run: UPDATE cursors SET cursor = ''");
+        stop(EXIT_EPOCH);
+    } else if (flag(page, "expired")) {
+        report("slot %s: the feed has expired; copying the slot again", slot->number);
+        slot->expired = true;
+    } else if (error || !cursor) {
+        if (!slot->unavailable)
+            report("slot %s is unavailable: %s", slot->number, error ? error : "no cursor");
+        slot->retry_at = now() + RETRY_S;
+        /* This node may be cut off from the slot's leader. */
+        w->feed.move_on = true;
+    } else if (!strcmp(cursor, slot->cursor) || commit_page(w, slot, page, cursor)) {
+        if (slot->rejected || slot->unavailable)
+            report("slot %s continues", slot->number);
+        slot->rejected = false;
+        slot->caught_up = !flag(page, "more") && !flag(page, "copying");
+    }
+    slot->unavailable = error != NULL;
+}
+
+/* Acknowledgements only serve the server's lag metrics. */
+static void acknowledge(struct worker *w)
+{
+    for (int i = w->index; running() && i < w->slot_count; i += w->options->jobs) {
+        struct slot *slot = &w->slots[i];
+        if (!slot->unacknowledged || slot->unavailable || slot->expired)
+            continue;
+        json_auto_t *answer = feed_call(&w->feed, "/feed/ack",
+                                        json_pack("{ss si ss}", "consumer", w->options->consumer,
+                                                  "slot", i, "cursor", slot->cursor));
+        if (!answer)
+            break;
+        slot->unacknowledged = false;
+    }
+    w->ack_at = now() + ACK_S;
+}
+
+static bool finished(const struct worker *w, const struct slot *slot)
+{
+    return w->options->once && (slot->caught_up || slot->rejected);
+}
+
+static void read_feed(struct worker *w)
+{
+    json_auto_t *cursors = allocated(json_array());
+    bool more = false;
+
+    for (int i = w->index; i < w->slot_count; i += w->options->jobs) {
+        const struct slot *slot = &w->slots[i];
+        if (!finished(w, slot) && slot->retry_at <= now())
+            json_array_append_new(cursors, json_pack("{si ss}", "slot", i, "cursor",
+                                                     slot->expired ? "" : slot->cursor));
+    }
+    json_auto_t *answer = !json_array_size(cursors)
+                              ? NULL
+                              : feed_call(&w->feed, "/feed/read",
+                                          json_pack("{sO si}", "cursors", cursors, "wait_ms",
+                                                    w->options->once ? 0 : WAIT_MS));
+    if (!answer) {
+        sleep(1);
+        return;
+    }
+    for (size_t i = 0; running() && i < json_array_size(cursors); i++) {
+        const json_t *page = json_array_get(json_object_get(answer, "slots"), i);
+        const json_t *number = json_object_get(json_array_get(cursors, i), "slot");
+        take_page(w, &w->slots[json_integer_value(number)], page);
+        more |= flag(page, "more");
+    }
+    if (now() >= w->ack_at)
+        acknowledge(w);
+    if (!more)
+        usleep(GATHER_US);
+}
+
+static void connect_database(struct worker *w)
+{
+    char last[ERROR_SIZE] = "";
+
+    for (; running(); sleep(1)) {
+        database_close(&w->db);
+        if (database_open(&w->db, w->options, w->slot_count) && changes_prepare(&w->db))
+            return;
+        if (strcmp(last, w->db.error))
+            report("waiting for the database: %s", w->db.error);
+        memcpy(last, w->db.error, sizeof(last));
+    }
+}
+
+static bool all_finished(const struct worker *w)
+{
+    for (int i = w->index; i < w->slot_count; i += w->options->jobs)
+        if (!finished(w, &w->slots[i]))
+            return false;
+    return true;
+}
+
+bool worker_run(const struct options *options, int slots, int index)
+{
+    struct worker w = { .options = options, .slot_count = slots, .index = index };
+    bool ok = true;
+
+    w.slots = allocated(calloc((size_t)slots, sizeof(*w.slots)));
+    for (int i = 0; i < slots; i++)
+        snprintf(w.slots[i].number, sizeof(w.slots[i].number), "%d", i);
+    feed_open(&w.feed, options);
+    connect_database(&w);
+    while (running() && !all_finished(&w)) {
+        if (load_cursors(&w)) {
+            read_feed(&w);
+        } else if (running()) {
+            report("reconnecting to the database: %s", w.db.error);
+            sleep(1);
+            connect_database(&w);
+        }
+    }
+    acknowledge(&w);
+    for (int i = 0; i < slots; i++) {
+        ok &= !w.slots[i].rejected;
+        free(w.slots[i].cursor);
+    }
+    free(w.slots);
+    feed_close(&w.feed);
+    database_close(&w.db);
+    return ok;
+}

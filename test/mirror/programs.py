@@ -1,0 +1,85 @@
+"""A private PostgreSQL on a Unix socket, and wkim-mirror processes."""
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "test" / "cluster"))
+from three import Cluster, srv  # noqa: E402, F401
+
+MIRROR = ROOT / "build" / "wkim-mirror"
+
+
+class Postgres:
+    def __init__(self):
+        self.bin = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/initdb")).parent
+        self.root = pathlib.Path(tempfile.mkdtemp(prefix="wkim-postgres-"))
+        self.conninfo = f"host={self.root} port=5432 user=test dbname=postgres"
+        self.user = "postgres" if os.getuid() == 0 else None  # PostgreSQL refuses to run as root.
+        if self.user:
+            shutil.chown(self.root, self.user)
+        subprocess.run([self.bin / "initdb", "-D", "data", "-U", "test", "-A", "trust", "-E", "UTF8", "--no-locale",
+                        "--no-sync"], cwd=self.root, user=self.user, check=True, stdout=subprocess.DEVNULL)
+        self.process = None
+        self.start()
+
+    def start(self):
+        def running():
+            # After a kill, it refuses to start until the last old process has gone.
+            if not self.process or self.process.poll() is not None:
+                with open(self.root / "log", "ab") as log:
+                    self.process = subprocess.Popen(
+                        [self.bin / "postgres", "-D", "data", "-h", "", "-p", "5432", "-k", self.root],
+                        cwd=self.root, user=self.user, stdout=log, stderr=log)
+            self.run("SELECT 1")
+        srv.eventually(running, 60)
+
+    def kill(self):
+        self.process.send_signal(signal.SIGSTOP)
+        for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
+            with contextlib.suppress(OSError):
+                parent = int(stat.read_text().rpartition(")")[2].split()[1])
+                if parent == self.process.pid:
+                    os.kill(int(stat.parent.name), signal.SIGKILL)
+        self.process.kill()
+        self.process.wait()
+
+    def close(self):
+        self.process.send_signal(signal.SIGQUIT)
+        self.process.wait(60)
+        shutil.rmtree(self.root)
+
+    def run(self, sql):
+        done = subprocess.run([self.bin / "psql", "-XAtq", "-d", self.conninfo, "-c", sql],
+                              capture_output=True, text=True, timeout=60, check=False)
+        assert done.returncode == 0, done.stderr
+        return done.stdout.strip()
+
+    def rows(self, query):
+        return [tuple(row.values()) for row in json.loads(self.run(f"SELECT json_agg(q) FROM ({query}) q") or "[]")]
+
+
+class Mirror:
+    def __init__(self, database, nodes, *arguments, token=""):
+        handle, self.log = tempfile.mkstemp(dir=database.root)
+        self.process = subprocess.Popen(
+            [MIRROR, "--database", database.conninfo, *(f"--api={node.base}" for node in nodes), *arguments],
+            stderr=handle, env={"WKIM_TOKEN": token})
+        os.close(handle)
+
+    def output(self):
+        return pathlib.Path(self.log).read_text()
+
+    def stop(self):
+        self.process.terminate()
+        return self.process.wait(30)
+
+    def close(self):
+        self.process.kill()
+        self.process.wait()

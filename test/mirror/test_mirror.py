@@ -1,0 +1,272 @@
+#!/usr/bin/env python3
+"""wkim-mirror between real nodes and a real PostgreSQL. The tables are compared with the ordinary HTTP API."""
+import base64
+import concurrent.futures
+import contextlib
+import http.client
+import itertools
+import json
+import subprocess
+import threading
+import unittest
+
+from programs import Cluster, Mirror, Postgres, srv
+
+OPTIONS = {"feed": {"on": True}, "cluster": {"slotCount": 6}}
+GROUPS = [f"group-{n}" for n in range(7)] + ["群'\"\\;--"]
+USERS = ["ann", "ben", "小明"]
+TABLES = {
+    "messages": "message_seq, message_id, wkim.as_text(from_uid) f, wkim.as_text(client_msg_no) n, "
+                "timestamp_ms / 1000 t, version, recalled, encode(payload, 'hex')",
+    "reactions": "message_seq, wkim.as_text(emoji) e, wkim.as_text(uid) u",
+    "reads": "wkim.as_text(uid) u, message_seq",
+    "members": "wkim.as_text(uid) u",
+    "channels": "channel_type",
+}
+COUNT_WRITES = """
+    CREATE TABLE wkim.writes (id bigint, version bigint);
+    CREATE FUNCTION wkim.note() RETURNS trigger LANGUAGE plpgsql AS
+        'BEGIN INSERT INTO wkim.writes VALUES (NEW.message_id, NEW.version); RETURN NULL; END';
+    CREATE TRIGGER note AFTER INSERT OR UPDATE ON wkim.messages FOR EACH ROW EXECUTE FUNCTION wkim.note()"""
+
+
+def encoded(payload):
+    return base64.b64encode(payload).decode()
+
+
+class Chat:
+    def __init__(self, api):
+        self.api, self.numbers, self.rounds = api, itertools.count(), 0
+        for group in GROUPS:
+            self.post("/channel", group, subscribers=USERS)
+
+    def post(self, path, group, **fields):
+        status, answer = self.api.post(path, {"login_uid": "ann", "channel_id": group, "channel_type": 2, **fields})
+        assert status == 200, (path, answer)
+        return answer
+
+    def get(self, path, group):
+        status, answer = self.api.call("GET", f"{path}?channel_type=2&channel_id=%{group.encode().hex('%')}")
+        assert status == 200, (path, answer)
+        return answer
+
+    def send(self, group, payload):
+        return self.post("/message/send", group, from_uid="ann", wait=1, payload=encoded(payload))["data"]
+
+    def round(self):
+        """A message and a varying set of other changes."""
+        n = next(self.numbers)
+        group, guest = GROUPS[n % len(GROUPS)], f"guest-{n % 5}"
+        sent = self.send(group, json.dumps({"type": 1, "content": f"text {n}"}).encode())
+        message, seq = {"message_id": str(sent["message_id"])}, sent["message_seq"]
+        self.post("/channel/subscriber_add", group, subscribers=[guest])
+        self.post("/channel/read", group, login_uid=guest, message_seq=str(seq))
+        self.post("/message/reaction", group, **message, login_uid=USERS[n % 3], emoji="👍", on=True)
+        for period, path, fields in (
+            (3, "/message/update", {**message, "expected_version": "0", "expected_content_epoch": "0",
+                                    "request_id": str(n), "payload": encoded(b"edited \0\xff")}),
+            (9, "/message/reaction", {**message, "emoji": "👍", "on": False}),
+            (5, "/message/revoke", message),
+            (7, "/message/delete", {"message_seqs": [max(1, seq - 1)]}),
+            (11, "/channel/subscriber_remove", {"subscribers": [guest]}),
+            (23, "/channel/subscriber_add", {"subscribers": [*USERS, guest], "reset": 1}),
+            (29, "/messages/retention", {"through_seq": max(1, seq // 2)}),
+        ):
+            if n % period == 0:
+                self.post(path, group, **fields)
+        self.rounds += 1
+
+    def history(self, group):
+        start = 1
+        while page := self.post("/channel/messagesync", group, start_message_seq=start, pull_mode=1, limit=500,
+                                include=["reactions"])["messages"]:
+            yield from page
+            start = page[-1]["message_seq"] + 1
+
+    def contents(self, groups):
+        rows = {table: set() for table in TABLES}
+        for group in groups:
+            for m in self.history(group):
+                rows["messages"].add((group, m["message_seq"], m["message_id"], m["from_uid"], m["client_msg_no"],
+                                      m["timestamp"], int(m.get("version", 0)), m.get("revoke", 0),
+                                      base64.b64decode(m["payload"]).hex()))
+                for emoji in (reaction["emoji"] for reaction in m.get("reactions", [])):
+                    uids = self.post("/message/reactions", group, message_id=str(m["message_id"]), emoji=emoji)["uids"]
+                    rows["reactions"] |= {(group, m["message_seq"], emoji, uid) for uid in uids}
+            reads = self.post("/channel/reads", group)["reads"]
+            rows["reads"] |= {(group, read["uid"], int(read["message_seq"])) for read in reads}
+            rows["members"] |= {(group, uid) for uid in self.get("/channel/subscribers", group)["subscribers"]}
+            rows["channels"].add((group, 2))
+        return rows
+
+    @contextlib.contextmanager
+    def load(self):
+        done = threading.Event()
+
+        def run():
+            while not done.wait(0.01):
+                with contextlib.suppress(AssertionError, OSError, http.client.HTTPException):  # A node is down.
+                    self.round()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            writers = [pool.submit(run) for _ in range(2)]
+            try:
+                yield
+            finally:
+                done.set()
+            for writer in writers:
+                writer.result()
+
+
+class MirrorTest(srv.Running, unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.db = Postgres()
+        cls.addClassCleanup(cls.db.close)
+
+    def setUp(self):
+        self.db.run("DROP SCHEMA IF EXISTS wkim CASCADE")
+
+    def mirror(self, nodes, *arguments, **more):
+        mirror = Mirror(self.db, nodes, *arguments, **more)
+        self.addCleanup(mirror.close)
+        return mirror
+
+    def once(self, node, *arguments, status=0, **more):
+        mirror = self.mirror([node], "--once", *arguments, **more)
+        self.assertEqual(mirror.process.wait(60), status, mirror.output())
+        return mirror.output()
+
+    def expect(self, query, rows):
+        srv.eventually(lambda: self.assertEqual(self.db.rows(query), rows))
+
+    def assert_mirrored(self, chat, groups=GROUPS):
+        def compare():
+            for table, rows in chat.contents(groups).items():
+                self.assertTrue(rows, table)
+                query = f"SELECT wkim.as_text(channel_id) c, {TABLES[table]} FROM wkim.{table}"
+                if table == "channels":
+                    query += " WHERE present AND NOT disband"
+                self.assertEqual(set(self.db.rows(query)), rows, table)
+        srv.eventually(compare)
+
+    def advance(self, chat):
+        """Waits until the load and the mirror have both made progress."""
+        query = "SELECT count(*) FROM wkim.writes"
+        rounds, writes = chat.rounds, int(self.db.run(query))
+        srv.eventually(lambda: self.assertGreater(chat.rounds, rounds + 15), 60)
+        srv.eventually(lambda: self.assertGreater(int(self.db.run(query)), writes + 15), 60)
+
+    def test_mirror_database_and_leader_are_killed_under_load(self):
+        cluster = Cluster(OPTIONS)
+        self.addCleanup(self.end, cluster)
+        chat = Chat(cluster.start())
+        slots = cluster.call("GET", "/cluster/allslot")[1]["data"]
+        nodes = sorted(cluster.nodes, key=lambda node: node.options["cluster"]["nodeId"] != slots[0]["leader_id"])
+        with chat.load():
+            srv.eventually(lambda: self.assertGreater(chat.rounds, 20))
+            mirror = self.mirror(nodes)
+            self.expect("SELECT bool_or(copying) FROM wkim.cursors", [(False,)])
+            self.db.run(COUNT_WRITES)
+            for _ in range(3):
+                self.advance(chat)
+                mirror.close()
+                mirror = self.mirror(nodes)
+            rival = self.mirror(nodes, "--jobs=3")
+            srv.eventually(lambda: self.assertIn("mirroring", rival.output()))
+            self.advance(chat)
+            self.db.kill()
+            self.db.start()
+            self.advance(chat)
+            cluster.lose(nodes[0])
+            self.advance(chat)
+        self.assert_mirrored(chat)
+        self.expect("SELECT id, version FROM wkim.writes GROUP BY 1, 2 HAVING count(*) > 1", [])
+        self.expect("SELECT DISTINCT generation, error FROM wkim.cursors", [(1, None)])
+        self.assertEqual((mirror.stop(), rival.stop()), (0, 0))
+
+    def test_two_mirrors_apply_each_change_once(self):
+        server = self.serve(OPTIONS)
+        chat = Chat(server)
+        self.once(server)
+        query = "SELECT sum(changes) FROM wkim.cursors"
+        before = int(self.db.run(query))
+        for _ in range(2):
+            self.mirror([server])
+        for n in range(200):
+            chat.send(GROUPS[n % len(GROUPS)], b"text")
+        self.expect("SELECT count(*) FROM wkim.messages", [(200,)])
+        self.expect(query, [(before + 200,)])
+
+    def test_an_expired_feed_is_copied_again(self):
+        server = self.serve(srv.merged(OPTIONS, {"feed": {"maxAge": "2s"}}))
+        chat = Chat(server)
+        for _ in range(40):
+            chat.round()
+        self.assertIn("copy complete", self.once(server))
+        self.assert_mirrored(chat)
+        for _ in range(40):
+            chat.round()
+        chat.post("/channel/delete", GROUPS[0], purge=1)
+        used = self.db.rows("SELECT slot, cursor FROM wkim.cursors WHERE slot IN (SELECT slot FROM wkim.messages)")
+        request = {"cursors": [{"slot": slot, "cursor": cursor} for slot, cursor in used]}
+        srv.eventually(lambda: self.assertEqual(
+            [slot["expired"] for slot in server.post("/feed/read", request)[1]["slots"]], [True] * len(used)), 60)
+        self.assertIn("expired", self.once(server))
+        self.assert_mirrored(chat, GROUPS[1:])
+
+    def test_a_rejected_record_stops_only_its_slot_and_is_not_skipped(self):
+        server = self.serve(OPTIONS)
+        chat = Chat(server)
+        self.once(server)
+        self.db.run("ALTER TABLE wkim.messages ADD CONSTRAINT polite CHECK (payload <> 'rude')")
+        chat.send(GROUPS[0], b"rude")
+        for group in GROUPS:
+            chat.send(group, b"kind")
+        self.assertIn("polite", self.once(server, status=1))
+        self.mirror([server], "--jobs=1")
+        self.expect("SELECT error LIKE '%polite%' FROM wkim.cursors WHERE error IS NOT NULL", [(True,)])
+        others = self.db.rows("SELECT channel_id FROM wkim.channels JOIN wkim.cursors USING (slot) "
+                              "WHERE error IS NULL ORDER BY 1")
+        self.assertTrue(others)
+        self.expect("SELECT channel_id FROM wkim.messages ORDER BY 1", others)
+        self.db.run("ALTER TABLE wkim.messages DROP CONSTRAINT polite")
+        self.expect("SELECT count(*) FROM wkim.messages", [(len(GROUPS) + 1,)])
+        self.expect("SELECT DISTINCT error FROM wkim.cursors", [(None,)])
+
+    def test_a_restore_stops_the_mirror_until_the_operator_resets_it(self):
+        server, restored = self.serve(OPTIONS), self.serve(OPTIONS, start=False)
+        chat, query = Chat(server), "SELECT payload FROM wkim.messages_text ORDER BY message_seq"
+        chat.send(GROUPS[0], b"before")
+        for node, *command in ((server, "backup", "one"), (restored, "restore", server.root / "data/backups/one")):
+            subprocess.run([srv.PROGRAM, *command, "-c", node.config], check=True, stdout=subprocess.DEVNULL)
+        chat.send(GROUPS[0], b"after")
+        self.once(server)
+        self.assertIn("restored", self.once(restored.start(), status=3))
+        self.expect(query, [("before",), ("after",)])
+        self.db.run("UPDATE wkim.cursors SET cursor = ''")
+        self.once(restored)
+        self.expect(query, [("before",)])
+
+    def test_the_view_shows_text_and_survives_binary_payloads(self):
+        server = self.serve(OPTIONS)
+        chat, group = Chat(server), GROUPS[-1]
+        for payload in ('{"content":"你好"}'.encode(), b"\0\xff", b'"\\u0000"'):
+            chat.send(group, payload)
+        self.once(server, '--schema=My "chat"')
+        self.expect("SELECT channel_id, from_uid, payload, payload_json->>'content' "
+                    'FROM "My ""chat""".messages_text ORDER BY message_seq',
+                    [(group, "ann", '{"content":"你好"}', "你好"), (group, "ann", "\\x00ff", None),
+                     (group, "ann", '"\\u0000"', None)])
+
+    def test_mistakes_are_explained(self):
+        server = self.serve({**OPTIONS, "managerToken": "secret"}, token="secret")
+        self.assertIn("--jobs", self.once(server, "--jobs=0", status=2))
+        self.assertIn("WKIM_TOKEN", self.once(server, status=1))
+        missing = f"--database={self.db.conninfo} dbname=missing"
+        self.assertIn('"missing" does not exist', self.once(server, missing, token="secret", status=1))
+        self.once(server, token="secret")
+        self.assertIn("feed.on", self.once(self.serve(), status=1))
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -120,7 +120,7 @@ static struct options parse_options(int argc, char **argv)
     return options;
 }
 
-/* Returns 0 if no node tells it. */
+/* Reads from one slot, which also shows that the feed is on. Returns 0 if no node answers. */
 static int count_slots(const struct options *options)
 {
     struct feed feed;
@@ -128,7 +128,9 @@ static int count_slots(const struct options *options)
 
     feed_open(&feed, options);
     for (int i = 0; i < options->api_count && !slots && running(); i++) {
-        json_auto_t *answer = feed_call(&feed, "/feed/read", json_pack("{s[]}", "cursors"));
+        json_auto_t *answer =
+            feed_call(&feed, "/feed/read",
+                      json_pack("{s[{si ss}] si}", "cursors", "slot", 0, "cursor", "", "limit", 1));
         slots = (int)json_integer_value(json_object_get(answer, "slot_count"));
     }
     feed_close(&feed);

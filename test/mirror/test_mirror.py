@@ -197,6 +197,21 @@ class MirrorTest(srv.Running, unittest.TestCase):
         self.expect("SELECT count(*) FROM wkim.messages", [(200,)])
         self.expect(query, [(before + 200,)])
 
+    def test_a_backlog_in_which_a_member_leaves_and_returns(self):
+        server = self.serve(OPTIONS)
+        chat = Chat(server)
+        for _ in range(20):
+            chat.round()
+        chat.post("/channel/read", GROUPS[1], login_uid="ben", message_seq="1")
+        self.once(server)
+        chat.post("/channel/subscriber_remove", GROUPS[1], subscribers=["ben"])
+        chat.post("/channel/subscriber_add", GROUPS[1], subscribers=["ben"])
+        for _ in range(60):
+            chat.round()
+        chat.post("/channel/delete", GROUPS[0], purge=1)
+        self.mirror([server])
+        self.assert_mirrored(chat, GROUPS[1:])
+
     def test_an_expired_feed_is_copied_again(self):
         server = self.serve(srv.merged(OPTIONS, {"feed": {"maxAge": "2s"}}))
         chat = Chat(server)

@@ -130,10 +130,13 @@ static void take_page(struct worker *w, struct slot *slot, const json_t *page)
     const char *cursor = json_string_value(json_object_get(page, "cursor"));
 
     if (flag(page, "epoch_changed")) {
+        char advice[256];
+        snprintf(advice, sizeof(advice),
+                 "the server was restored from a backup. Save the newer messages that these "
+                 "tables may hold, then run: UPDATE \"%s\".cursors SET cursor = ''",
+                 w->options->schema);
         slot->rejected = false;
-        reject(w, slot,
-               "the server was restored from a backup. Save the newer messages that these "
-               "tables may hold, then run: UPDATE cursors SET cursor = ''");
+        reject(w, slot, advice);
         stop(EXIT_EPOCH);
     } else if (flag(page, "expired")) {
         report("slot %s: the feed has expired; copying the slot again", slot->number);

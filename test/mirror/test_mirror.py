@@ -256,9 +256,10 @@ class MirrorTest(srv.Running, unittest.TestCase):
             subprocess.run([srv.PROGRAM, *command, "-c", node.config], check=True, stdout=subprocess.DEVNULL)
         chat.send(GROUPS[0], b"after")
         self.once(server)
-        self.assertIn("restored", self.once(restored.start(), status=3))
+        output = self.once(restored.start(), status=3)
+        self.assertIn("restored", output)
         self.expect(query, [("before",), ("after",)])
-        self.db.run("UPDATE wkim.cursors SET cursor = ''")
+        self.db.run(output.split("then run: ")[1].splitlines()[0])
         self.once(restored)
         self.expect(query, [("before",)])
 

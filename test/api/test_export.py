@@ -79,7 +79,8 @@ class Export(srv.Running, unittest.TestCase):
     def test_what_any_route_stored_arrives_in_other_slots(self):
         server = self.serve(test_kill_routes.OPTIONS)
         calls, long = Calls(self, server), {"channel_id": "long", "channel_type": 2}
-        checks = [case("k%d" % i) for i, case in enumerate(calls.all().values())]
+        # Feed cursors belong to slots, so a bundle has none: consumers copy again.
+        checks = [case("k%d" % i) for i, (path, case) in enumerate(calls.all().items()) if not path.startswith("/feed/")]
         calls.group("long", "ann", "bob")
         for seq in range(1, 130):               # 128 would complete a block of the index of client_msg_nos
             calls.send("x", "long", client_msg_no="n%d" % seq, from_uid="ann" if seq == 128 else "boss",
@@ -97,7 +98,7 @@ class Export(srv.Running, unittest.TestCase):
         bundle = move(server)
         self.assertEqual({r["t"] for r in records(bundle)}, set(
             "user device channel member log message conversation system_uid plugin_user channel_state deleted sent "
-            "event_state event_delta commands_handed conversations_left".split()))
+            "event_state event_delta commands_handed conversations_left reaction receipt".split()))
         self.assertIn("were here already", run(server, "import", bundle, "--merge"))
         same_records(bundle, export(server))
         server.start()

@@ -158,8 +158,8 @@ static int service_open(wkim_service *s)
         rc = wk_registry_start(s->registries);
     if (rc == WKIM_OK)
         rc = wk_fulltext_new(&s->fulltext, s->node, s->config, s->log);
-    const struct wk_http_host host = { s->log, s->webhooks, s->options, &s->signin.keyring,
-                                       s->log_ring, s->plugins, s->fulltext };
+    const struct wk_http_host host = { s->log,      s->webhooks, s->options, &s->signin.keyring,
+                                       s->log_ring, s->plugins,  s->fulltext };
     if (rc == WKIM_OK)
         rc = wk_http_start(&s->http, s->node, s->config, &host, err);
     if (rc == WKIM_OK && s->reloaded)

@@ -19,11 +19,11 @@ struct wkim_service {
     struct wk_log_ring *log_ring;
     struct wk_http *http;
     struct wk_plugins *plugins;
-    struct wk_fulltext *fulltext; /* NULL: search is off */
-    struct wk_out *webhooks;      /* NULL: none are configured */
-    struct wk_out_source *source; /* NULL: no data source is configured */
-    uint64_t started_ms;          /* monotonic time of the node's start */
-    uint64_t reported_s;          /* how long it had waited at the last not_ready event */
+    struct wk_fulltext *fulltext;       /* NULL: search is off */
+    struct wk_out *webhooks;            /* NULL: none are configured */
+    struct wk_out_source *source;       /* NULL: no data source is configured */
+    uint64_t started_ms;                /* monotonic time of the node's start */
+    uint64_t reported_s;                /* how long it had waited at the last not_ready event */
     struct wk_before_send *before_send; /* NULL: msg.before_send is disabled */
     struct wk_signin signin;
     struct wk_registry *registries;

@@ -376,6 +376,8 @@ static bool fault_look_at(struct wk_slot *s, uint64_t now_ms, uint64_t now_us)
          * only: one that leads already goes on with this one, too.  Others have ticks. */
         if (sole)
             (void)wk_replica_try(s, &ev);
+        else if (s->read_rc != WKIM_OK && s->cure == WK_CURE_READ)
+            wk_replica_read_again(s);
         if (s->read_rc != WKIM_OK && !s->serving && s->cure == WK_CURE_NONE)
             wk_slot_fails(s, WK_CURE_READ, s->read_rc, "its log cannot be read");
     }

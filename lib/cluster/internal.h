@@ -99,6 +99,7 @@ struct wk_slot {
     bool resting;               /* until retry_ms */
     uint64_t retry_ms, pause_ms, said_ms;
     int read_rc;                /* of the core's last question to the log */
+    uint64_t read_lo, read_hi, read_bytes; /* that question */
     uint64_t hard_term;
     uint64_t lead_term;         /* since which it leads without a break; 0: others may lead */
     struct wk_persist *newest_persist; /* of those in flight */
@@ -349,4 +350,7 @@ void wk_skip_handle(struct wk_slot *s, struct wk_call *c);
 int wk_skip_find(struct wk_slot *s);
 bool wk_skip_listed(const struct wk_slot *s, uint64_t index, uint16_t op); /* s->skips */
 bool wk_skip_names(wkim_slice entry, const struct wk_slot_trouble *bad); /* it says to skip that */
+/* open.c: repeats the read that failed and updates read_rc.  The core may never ask again: a former
+ * leader no longer needs the entries that it was sending. */
+void wk_replica_read_again(struct wk_slot *s);
 #endif

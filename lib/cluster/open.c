@@ -24,7 +24,19 @@ static wkim_ssize open_reader_entries(void *user, uint64_t lo, uint64_t hi, uint
     for (wkim_ssize i = 0; i < n; i++)
         out[i] = (struct wk_raft_entry){ e[i].term, e[i].index, e[i].type, e[i].data };
     s->read_rc = n < 0 && n != WKIM_EAGAIN && n != WKIM_ENOTFOUND ? (int)n : WKIM_OK;
+    s->read_lo = lo;
+    s->read_hi = hi - lo > max ? lo + max : hi;
+    s->read_bytes = bytes_max;
     return s->read_rc == WKIM_OK ? n : WKIM_EAGAIN;
+}
+
+void wk_replica_read_again(struct wk_slot *s)
+{
+    struct wk_raft_entry e[64];
+    const wkim_ssize n = open_reader_entries(s, s->read_lo, s->read_hi, s->read_bytes, e, 64);
+
+    for (wkim_ssize i = 0; i < n; i++)
+        wk_blob_unref(e[i].data);
 }
 
 static void open_reset_back(struct wk_shard *sh, struct wk_post *post)

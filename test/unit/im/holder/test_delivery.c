@@ -1,6 +1,6 @@
 /* Whatever fails: a connected client gets every message that was stored after its login, in order,
  * or its connection is closed. */
-#include "im/internal.h"
+#include "im/user/user.h"
 #include "../im_nodes.h"
 #include <stdlib.h>
 
@@ -318,6 +318,34 @@ static void a_leader_that_no_majority_confirms_settles_nothing(void **state)
     assert_true(wk_list_empty(&is->window));
 }
 
+/* The new leader has listed the node's clients before the former leader's answer arrives.  Random
+ * seeds rarely reach this order. */
+static void a_login_that_a_former_leader_answers_late_reaches_the_new_one(void **state)
+{
+    const uint32_t slot = slot_of("u");
+    const unsigned former = (unsigned)nodes_leader(&n, slot);
+    const unsigned gateway = (former + 1) % 3, next = (former + 2) % 3;
+    struct wk_slot *s = wk_cluster_slot(n.node[former].cluster, slot);
+    static struct cl_conn first, late;
+
+    (void)state;
+    assert_int_equal(log_in(gateway, &first, "u"), OK);
+    n.late_ms[former] = 200; /* any later, and the gateway would repeat the login */
+    cl_login_begin(&n.node[gateway], &late, "u", "another", 1, "");
+    nodes_pass(&n, 50);
+    n.late_ms[former] = 0;
+    (void)cl_poll(&n.node[former], wk_slot_shard(s)->index); /* its shard is this thread */
+    assert_int_equal(wk_slot_hand_over(s, (uint16_t)(next + 1)), WKIM_OK);
+    nodes_until(&n, is_answered, &late);
+    assert_int_equal(late.login, OK);
+    const struct im_user *u =
+        im_user_find(im_slot_of(wk_cluster_slot(n.node[next].cluster, slot)), wk_str("u"));
+    assert_non_null(u);
+    assert_int_equal(u->n_logins, 2);
+    cl_logout(&first);
+    cl_logout(&late);
+}
+
 #define FLOOD 200
 
 /* Messages that are not stored: channel, receiver's slot and receiver are on three nodes, and that
@@ -419,6 +447,7 @@ int main(int argc, char **argv)
     };
     const struct CMUnitTest scenarios[] = {
         THREE(a_leader_that_no_majority_confirms_settles_nothing),
+        THREE(a_login_that_a_former_leader_answers_late_reaches_the_new_one),
         THREE(a_sender_of_what_is_not_stored_waits_when_deliveries_are_behind),
         THREE(what_is_not_stored_leaves_room_for_what_is),
         THREE(senders_that_wait_are_answered_when_a_node_stays_silent),

@@ -44,9 +44,11 @@ class Cluster(three.Running, unittest.TestCase):
                 self.assertGreater(tiles[name], 0, name)
         srv.eventually(healthy)
         cluster.nodes[2].process.send_signal(signal.SIGSTOP)
-        hanging = reasons(admin)
-        cluster.lose(cluster.nodes[2])
-        self.assertTrue(hanging & {("figures_missing", IDS[2]), ("node_offline", IDS[2])}, hanging)
+        try:
+            explained = {("figures_missing", IDS[2]), ("node_offline", IDS[2])}
+            srv.eventually(lambda: self.assertTrue(reasons(admin) & explained))
+        finally:
+            cluster.lose(cluster.nodes[2])
         srv.eventually(lambda: self.assertIn(("node_offline", IDS[2]), reasons(admin)))
         self.assertNotEqual(admin.get("overview")["verdict"], "healthy")
         self.assertEqual(admin.call("GET", "logs", on_node=IDS[2])[0], 503)

@@ -201,13 +201,31 @@ class Compression(Ports):
 
 
 class LoadClient(Ports):
-    def test_wkload_speaks_websocket(self):
-        self.start()
+    def load(self, port, args, flag=None):
         program = os.environ.get("WKIM_LOAD", srv.ROOT / "build" / "wkload")
-        common = f"--ws 127.0.0.1:{self.server.ports['ws']} --no-encrypt --warmup 0 --duration 0.5 --pairs 4"
-        for args in ("pairs --verify all --threads 2", "pairs --verify all --size 9000", "connect"):
-            run = subprocess.run([program, *args.split(), *common.split()], capture_output=True, timeout=60, check=False)
+        common = f"--{flag or port} 127.0.0.1:{self.server.ports[port]} --warmup 0 --duration 0.2 --pairs 4 --no-encrypt"
+        report = self.server.root / "load.json"
+        run = subprocess.run([program, *args.split(), *common.split(), "--json", report],
+                             capture_output=True, text=True, timeout=60, check=False)
+        return run, json.loads(report.read_text())
+
+    def test_wkload_speaks_every_transport(self):
+        self.start()
+        for port, form in (("ws", ""), ("wss", ""), ("tcp", "--jsonrpc"), ("ws", "--jsonrpc"), ("wss", "--jsonrpc")):
+            for args in ("--threads 2", "--size 70001 --window 2", "--size 33 --no-persist"):
+                run, report = self.load(port, f"pairs --verify all {args} {form}")
+                self.assertEqual(run.returncode, 0, run)
+                self.assertGreater(report["verified"], 0, run)
+                self.assertEqual(report["verified"], report["sent"], run)
+            run, report = self.load(port, f"connect --concurrency 4 {form}")
             self.assertEqual(run.returncode, 0, run)
+
+    def test_wkload_reports_a_port_of_another_kind(self):
+        self.start()
+        for port, flag, text in (("http", "ws", "no WebSocket upgrade"), ("http", "wss", "TLS handshake")):
+            run, _ = self.load(port, "pairs", flag)
+            self.assertEqual(run.returncode, 1, run)
+            self.assertIn(text, run.stdout)
 
 
 class Proxies(Ports):

@@ -7,7 +7,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-static void bytes_reserve(struct bytes *b, size_t more)
+void bytes_reserve(struct bytes *b, size_t more)
 {
     if (b->off > 0 && b->off == b->n)
         b->off = b->n = 0;
@@ -61,10 +61,6 @@ void conn_open(struct worker *w, struct conn *c)
     c->opened_us = w->now_us;
     c->version = (uint8_t)l->options.proto;
     c->state = CONN_CONNECTING;
-    if (w->websockets) {
-        websocket_open(w, c, to);
-        return;
-    }
     c->wants_out = true;
     c->fd = socket(to->at.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (c->fd < 0) {
@@ -117,22 +113,37 @@ void conn_log_in(struct worker *w, struct conn *c)
     conn_put(w, c, &p);
 }
 
+/* Encodes `gap` bytes behind the end of the output, if it fits. */
+static wkim_ssize encode(const struct worker *w, struct conn *c, const wkim_packet *p, size_t gap)
+{
+    uint8_t *at = c->out.p + c->out.n + gap;
+    const size_t room = c->out.cap - c->out.n - gap;
+
+    return w->load->options.jsonrpc ? jsonrpc_encode(p, at, room)
+                                    : wkim_packet_encode(p, c->version, at, room);
+}
+
 void conn_put(struct worker *w, struct conn *c, const wkim_packet *p)
 {
+    const size_t gap = w->load->options.n_ws ? WS_HEAD_BYTES_MAX : 0;
+
     if (c->state == CONN_CLOSED)
         return;
     bytes_reserve(&c->out, 256);
-    wkim_ssize n = wkim_packet_encode(p, c->version, c->out.p + c->out.n, c->out.cap - c->out.n);
-    if (n > 0 && (size_t)n > c->out.cap - c->out.n) {
-        bytes_reserve(&c->out, (size_t)n);
-        n = wkim_packet_encode(p, c->version, c->out.p + c->out.n, c->out.cap - c->out.n);
+    wkim_ssize n = encode(w, c, p, gap);
+    if (n > 0 && gap + (size_t)n > c->out.cap - c->out.n) {
+        bytes_reserve(&c->out, gap + (size_t)n);
+        n = encode(w, c, p, gap);
     }
     if (n <= 0) {
         load_fail(w->load, FAIL_PROTOCOL, "%s: packet type %u cannot be encoded: %s", c->uid,
                   p->type, wkim_strerror((int)n));
         return;
     }
-    c->out.n += (size_t)n;
+    if (gap)
+        websocket_wrap(w, c, (size_t)n);
+    else
+        c->out.n += (size_t)n;
     worker_wants_flush(w, c);
 }
 
@@ -160,14 +171,11 @@ void conn_flush(struct worker *w, struct conn *c)
 {
     struct bytes *b = &c->out;
 
-    if (c->state != CONN_LOGIN && c->state != CONN_READY)
+    if (c->state < CONN_UPGRADING || c->state == CONN_CLOSED)
         return;
-    if (c->wsi) {
-        websocket_flush(c);
-        return;
-    }
     while (b->off < b->n) {
-        ssize_t n = send(c->fd, b->p + b->off, b->n - b->off, MSG_NOSIGNAL);
+        ssize_t n = c->ssl ? tls_write(c, b->p + b->off, b->n - b->off)
+                           : send(c->fd, b->p + b->off, b->n - b->off, MSG_NOSIGNAL);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0 && errno == EAGAIN)
@@ -192,7 +200,8 @@ void conn_close(struct worker *w, struct conn *c)
     if (was == CONN_CLOSED)
         return;
     c->state = CONN_CLOSED;
-    websocket_close(c);
+    SSL_free(c->ssl);
+    c->ssl = NULL;
     if (c->fd >= 0)
         close(c->fd);
     c->fd = -1;
@@ -200,24 +209,36 @@ void conn_close(struct worker *w, struct conn *c)
     worker_lost(w, c, was);
 }
 
+size_t conn_take_packet(struct worker *w, struct conn *c, const uint8_t *p, size_t n)
+{
+    const bool json = w->load->options.jsonrpc;
+    wkim_packet packet = WKIM_INIT(wkim_packet);
+    const wkim_ssize took =
+        json ? jsonrpc_decode(&packet, p, n) : wkim_packet_decode(&packet, p, n, c->version);
+
+    if (took < 0) {
+        load_fail(w->load, FAIL_PROTOCOL, "%s: undecodable: %s", c->uid,
+                  json ? "not a JSON object" : wkim_last_error()->text);
+        conn_close(w, c);
+        return 0;
+    }
+    if (took > 0)
+        conn_packet(w, c, &packet);
+    return (size_t)took;
+}
+
 /* Bytes used of [p, p + n); the connection may be closed by what they say. */
 static size_t feed(struct worker *w, struct conn *c, const uint8_t *p, size_t n)
 {
-    size_t used = 0;
+    size_t used = 0, took = 1;
 
-    while (used < n && c->state != CONN_CLOSED) {
-        wkim_packet packet = WKIM_INIT(wkim_packet);
-        wkim_ssize took = wkim_packet_decode(&packet, p + used, n - used, c->version);
-        if (took == 0)
-            break;
-        if (took < 0) {
-            load_fail(w->load, FAIL_PROTOCOL, "%s: undecodable: %s", c->uid,
-                      wkim_last_error()->text);
-            conn_close(w, c);
-            break;
-        }
-        used += (size_t)took;
-        conn_packet(w, c, &packet);
+    for (; took && used < n && c->state != CONN_CLOSED; used += took) {
+        if (c->state == CONN_UPGRADING)
+            took = websocket_take_answer(w, c, p + used, n - used);
+        else if (w->load->options.n_ws)
+            took = websocket_take_frame(w, c, p + used, n - used);
+        else
+            took = conn_take_packet(w, c, p + used, n - used);
     }
     return used;
 }
@@ -225,7 +246,7 @@ static size_t feed(struct worker *w, struct conn *c, const uint8_t *p, size_t n)
 static void keep_rest(struct worker *w, struct conn *c, const uint8_t *p, size_t n)
 {
     if (n > FRAME_BYTES_MAX) {
-        load_fail(w->load, FAIL_PROTOCOL, "%s: frame of more than 1 MiB", c->uid);
+        load_fail(w->load, FAIL_PROTOCOL, "%s: frame of more than 1.5 MiB", c->uid);
         conn_close(w, c);
         return;
     }
@@ -245,34 +266,27 @@ static void take_read_buf(struct worker *w, struct conn *c, size_t n)
         keep_rest(w, c, w->read_buf + used, n - used);
 }
 
-void conn_receive(struct worker *w, struct conn *c, const uint8_t *p, size_t n)
-{
-    if (!n)
-        return;
-    if (c->in.n)
-        memcpy(w->read_buf, c->in.p, c->in.n);
-    memcpy(w->read_buf + c->in.n, p, n);
-    take_read_buf(w, c, c->in.n + n);
-}
-
-static void read_some(struct worker *w, struct conn *c)
+/* Whether there is more that epoll will not report. */
+static bool read_some(struct worker *w, struct conn *c)
 {
     /* What was left over goes in front of what is read now: one buffer serves all connections. */
     size_t had = c->in.n;
 
     if (had)
         memcpy(w->read_buf, c->in.p, had);
-    ssize_t n = recv(c->fd, w->read_buf + had, READ_BYTES, 0);
+    ssize_t n = c->ssl ? tls_read(c, w->read_buf + had, READ_BYTES)
+                       : recv(c->fd, w->read_buf + had, READ_BYTES, 0);
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
-        return;
+        return false;
     if (n <= 0) {
-        load_fail(w->load, c->state == CONN_LOGIN ? FAIL_LOGIN : FAIL_CLOSED, "%s: %s", c->uid,
+        load_fail(w->load, c->state == CONN_READY ? FAIL_CLOSED : FAIL_LOGIN, "%s: %s", c->uid,
                   n == 0 ? "closed by the server" : strerror(errno));
         conn_close(w, c);
-        return;
+        return false;
     }
     w->now_us = load_now_us();
     take_read_buf(w, c, had + (size_t)n);
+    return c->ssl && SSL_has_pending(c->ssl);
 }
 
 static void connected(struct worker *w, struct conn *c)
@@ -285,9 +299,18 @@ static void connected(struct worker *w, struct conn *c)
     if (failed) {
         errno = failed;
         open_failed(w, c, "connect");
-        return;
+    } else if (w->load->tls && tls_handshake(w->load->tls, c) != 0) {
+        if (errno == EAGAIN)
+            watch_out(w, c, SSL_want_write(c->ssl));
+        else
+            open_failed(w, c, "TLS handshake");
+    } else if (w->load->options.n_ws) {
+        c->state = CONN_UPGRADING;
+        websocket_request(c, w->load->options.tcp[address_of(w, c) - w->load->addresses]);
+        worker_wants_flush(w, c);
+    } else {
+        conn_log_in(w, c);
     }
-    conn_log_in(w, c);
 }
 
 void conn_event(struct worker *w, struct conn *c, uint32_t events)
@@ -297,7 +320,8 @@ void conn_event(struct worker *w, struct conn *c, uint32_t events)
         return;
     }
     if (c->state != CONN_CLOSED && (events & (EPOLLIN | EPOLLHUP | EPOLLERR)))
-        read_some(w, c);
+        while (read_some(w, c))
+            continue;
     if (c->state != CONN_CLOSED && (events & EPOLLOUT))
         conn_flush(w, c);
 }

@@ -136,6 +136,8 @@ static void verify(struct worker *w, struct conn *c, const wkim_packet *p, const
     wkim_slice plain = p->payload;
     char key[32];
 
+    if (l->options.jsonrpc)
+        plain = jsonrpc_payload(p->payload, w->plain, l->options.size);
     if (c->cipher) {
         int rc = wkim_cipher_sign(c->cipher, p, key);
         if (rc == WKIM_OK && (p->key.n != 32 || memcmp(key, p->key.p, 32) != 0)) {

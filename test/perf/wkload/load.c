@@ -134,16 +134,12 @@ static int start_worker(struct load *l, struct worker *w, uint32_t index)
         load_fail(l, FAIL_SETUP, "epoll_create1 failed");
         return -1;
     }
-    if (l->options.n_ws && websocket_start(w) != 0) {
-        load_fail(l, FAIL_SETUP, "libwebsockets cannot be started");
-        return -1;
-    }
     w->conns = load_alloc(l->n_conns, sizeof(*w->conns));
     w->dirty = load_alloc(l->n_conns, sizeof(*w->dirty));
     w->free_conns = load_alloc(l->n_conns, sizeof(*w->free_conns));
     w->senders = load_alloc(l->n_senders, sizeof(*w->senders));
     w->read_buf = load_alloc(FRAME_BYTES_MAX + READ_BYTES, 1);
-    w->plain = load_alloc(l->options.size, 1);
+    w->plain = load_alloc(l->options.size + 2, 1);
     for (uint32_t i = 0; i < l->n_conns; i++)
         if (worker_of(l, &l->conns[i]) == index)
             w->conns[w->n_conns++] = &l->conns[i];
@@ -162,6 +158,10 @@ int load_start(struct load *l)
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789 .";
     uint64_t x = 0x9e3779b97f4a7c15u ^ l->run;
 
+    if (l->options.n_wss && !(l->tls = tls_context())) {
+        load_fail(l, FAIL_SETUP, "TLS cannot be set up");
+        return -1;
+    }
     l->filler = load_alloc(FILLER_BYTES + l->options.size, 1);
     for (size_t i = 0; i < FILLER_BYTES + l->options.size; i++) {
         x ^= x << 13;
@@ -187,7 +187,6 @@ void load_free(struct load *l)
 {
     for (uint32_t i = 0; l->workers && i < l->options.threads; i++) {
         struct worker *w = &l->workers[i];
-        websocket_stop(w);
         if (w->epoll_fd > 0)
             close(w->epoll_fd);
         free(w->conns);
@@ -201,6 +200,7 @@ void load_free(struct load *l)
         struct conn *c = &l->conns[i];
         if (c->fd >= 0)
             close(c->fd);
+        SSL_free(c->ssl);
         wkim_cipher_free(c->cipher);
         free(c->in.p);
         free(c->out.p);
@@ -210,6 +210,7 @@ void load_free(struct load *l)
         sequence_fini(&l->views[i].sequence);
         free(l->views[i].counters);
     }
+    SSL_CTX_free(l->tls);
     free(l->workers);
     free(l->conns);
     free(l->channels);

@@ -5,13 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, WS_ADDRESS, PID };
+enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, WS_ADDRESS, WSS_ADDRESS, PID };
 
 /* X(name, kind, field, low, high, text) */
 #define OPTION_MAP(X)                                                                              \
     X("tcp", ADDRESS, tcp, 0, 0,                                                                   \
       "host:port of the client listener (127.0.0.1:5100); again for each other node of a cluster") \
     X("ws", WS_ADDRESS, tcp, 0, 0, "host:port of the WebSocket listener, instead of --tcp")        \
+    X("wss", WSS_ADDRESS, tcp, 0, 0, "the same with TLS; the certificate is not verified")         \
+    X("jsonrpc", FLAG, jsonrpc, 0, 0, "speak JSON-RPC, which never encrypts payloads")             \
     X("http", TEXT, http, 0, 0, "URL of the HTTP API; groups and --token need it")                 \
     X("pairs", COUNT32, pairs, 1, 1000000, "pairs: how many (100)")                                \
     X("both", FLAG, both, 0, 0, "pairs: both sides send")                                          \
@@ -113,9 +115,13 @@ static int set(struct options *o, const struct option_row *r, const char *text)
     case ADDRESS:
         return add_address(o, text);
     case WS_ADDRESS:
+    case WSS_ADDRESS: {
+        const char *scheme = r->kind == WSS_ADDRESS ? "wss://" : "ws://";
         o->n_ws++;
-        text += strncmp(text, "ws://", 5) == 0 ? 5 : 0;
+        o->n_wss += r->kind == WSS_ADDRESS;
+        text += strncmp(text, scheme, strlen(scheme)) == 0 ? strlen(scheme) : 0;
         return strchr(text, '/') ? -1 : add_address(o, text);
+    }
     case SECONDS: {
         double d = strtod(text, &end);
         *(double *)at = d;
@@ -137,8 +143,10 @@ static const char *contradiction(const struct options *o)
 {
     if (o->duration_s <= 0)
         return "--duration must be more than 0";
-    if (o->n_ws && o->n_ws != o->n_tcp)
-        return "--ws cannot be combined with --tcp";
+    if ((o->n_ws && o->n_ws != o->n_tcp) || (o->n_wss && o->n_wss != o->n_tcp))
+        return "--tcp, --ws and --wss cannot be combined";
+    if (o->jsonrpc && (strpbrk(o->prefix, "\"\\<>&") || (o->token && strpbrk(o->token, "\"\\"))))
+        return "--jsonrpc needs a --prefix and a --token that JSON writes without escapes";
     if (o->apart && o->threads < 2)
         return "--apart needs --threads 2 or more";
     if (o->senders > o->members)
@@ -186,6 +194,7 @@ int options_parse(struct options *o, const struct scenario *const *all, int argc
     o->scenario = argv[optind];
     if (!o->n_tcp)
         (void)add_address(o, "127.0.0.1:5100");
+    o->encrypt &= !o->jsonrpc;
     wrong = contradiction(o);
     if (wrong)
         fprintf(stderr, "wkload: %s\n", wrong);

@@ -1,147 +1,126 @@
-/* The WebSocket transport. Each worker has a libwebsockets context instead of its epoll loop. */
+/* WebSocket (RFC 6455) on the bytes of a connection: the upgrade, and one packet per message, as
+ * the SDKs send and expect them.  No extension is offered. */
 #include "wkload.h"
 
-#include <libwebsockets.h>
-#include <netdb.h>
 #include <string.h>
-#include <sys/timerfd.h>
-#include <unistd.h>
 
-#define PROTOCOL "wkload"
-#define MESSAGE_BYTES 65536u /* packets may span messages */
+/* The example of RFC 6455 1.3. */
+#define KEY "dGhlIHNhbXBsZSBub25jZQ=="
+#define ACCEPT "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
 
-static int websocket_write(struct worker *w, struct conn *c)
+enum { FIN = 0x80, MASKED = 0x80, MASK_BYTES = 4 };
+enum { TEXT = 1, BINARY = 2, CLOSE = 8, PING = 9, PONG = 10 };
+
+void websocket_request(struct conn *c, const char *host)
 {
-    uint8_t message[LWS_PRE + MESSAGE_BYTES];
-    struct bytes *out = &c->out;
-    const size_t n = out->n - out->off < MESSAGE_BYTES ? out->n - out->off : MESSAGE_BYTES;
+    const size_t room = strlen(host) + 256;
 
-    if (!n)
-        return 0;
-    memcpy(message + LWS_PRE, out->p + out->off, n);
-    out->off += n;
-    c->wrote_us = w->now_us;
-    if (out->off < out->n)
-        websocket_flush(c);
-    return lws_write(c->wsi, message + LWS_PRE, n, LWS_WRITE_BINARY) < 0 ? -1 : 0;
+    bytes_reserve(&c->out, room);
+    c->out.n += (size_t)snprintf((char *)c->out.p + c->out.n, room,
+                                 "GET / HTTP/1.1\r\nHost: %s\r\nUpgrade: websocket\r\n"
+                                 "Connection: Upgrade\r\nSec-WebSocket-Key: " KEY "\r\n"
+                                 "Sec-WebSocket-Version: 13\r\n\r\n",
+                                 host);
 }
 
-static void websocket_failed(struct worker *w, struct conn *c, enum fail kind, const char *why)
+size_t websocket_take_answer(struct worker *w, struct conn *c, const uint8_t *p, size_t n)
 {
-    load_fail(w->load, kind, "%s: WebSocket: %s", c->uid, why ? why : "cannot connect");
-    if (c->wsi)
-        lws_set_opaque_user_data(c->wsi, NULL);
-    c->wsi = NULL;
+    const uint8_t *end = memmem(p, n, "\r\n\r\n", 4);
+
+    if (!end)
+        return 0;
+    const size_t size = (size_t)(end - p) + 4;
+    if (size > 12 && memcmp(p, "HTTP/1.1 101", 12) == 0 &&
+        memmem(p, size, ACCEPT, strlen(ACCEPT))) {
+        conn_log_in(w, c);
+    } else {
+        const uint8_t *line_end = memchr(p, '\r', size);
+        load_fail(w->load, FAIL_CONNECT, "%s: no WebSocket upgrade: %.*s", c->uid,
+                  (int)(line_end - p), (const char *)p);
+        conn_close(w, c);
+    }
+    return size;
+}
+
+/* Frames the n bytes that lie WS_HEAD_BYTES_MAX behind the end of the output. */
+static void websocket_frame(struct worker *w, struct conn *c, unsigned opcode, size_t n)
+{
+    uint8_t *to = c->out.p + c->out.n;
+    const uint8_t *from = to + WS_HEAD_BYTES_MAX;
+    const size_t length_bytes = n < 126 ? 0 : n < 65536 ? 2 : 8;
+    uint8_t mask[2 * MASK_BYTES];
+    uint64_t key, word;
+    size_t i;
+
+    *to++ = (uint8_t)(FIN | opcode);
+    *to++ = (uint8_t)(MASKED | (length_bytes == 0 ? n : length_bytes == 2 ? 126 : 127));
+    for (i = length_bytes; i > 0; i--)
+        *to++ = (uint8_t)((uint64_t)n >> 8 * (i - 1));
+    w->mask = w->mask * 1664525u + 1013904223u;
+    key = (uint64_t)w->mask << 32 | w->mask;
+    memcpy(mask, &key, sizeof(key));
+    memcpy(to, mask, MASK_BYTES);
+    to += MASK_BYTES;
+    for (i = 0; i + sizeof(word) <= n; i += sizeof(word)) {
+        memcpy(&word, from + i, sizeof(word));
+        word ^= key;
+        memcpy(to + i, &word, sizeof(word));
+    }
+    for (; i < n; i++)
+        to[i] = from[i] ^ mask[i % MASK_BYTES];
+    c->out.n = (size_t)(to + n - c->out.p);
+}
+
+static unsigned websocket_opcode(const struct worker *w)
+{
+    return w->load->options.jsonrpc ? TEXT : BINARY;
+}
+
+void websocket_wrap(struct worker *w, struct conn *c, size_t n)
+{
+    websocket_frame(w, c, websocket_opcode(w), n);
+}
+
+static void websocket_on_frame(struct worker *w, struct conn *c, uint8_t first, const uint8_t *p,
+                               size_t n)
+{
+    if (first == (FIN | websocket_opcode(w))) {
+        if ((n && conn_take_packet(w, c, p, n) == n) || c->state == CONN_CLOSED)
+            return;
+        load_fail(w->load, FAIL_PROTOCOL, "%s: a WebSocket message is not one packet", c->uid);
+    } else if (first == (FIN | PING)) {
+        bytes_reserve(&c->out, WS_HEAD_BYTES_MAX + n);
+        memcpy(c->out.p + c->out.n + WS_HEAD_BYTES_MAX, p, n);
+        websocket_frame(w, c, PONG, n);
+        worker_wants_flush(w, c);
+        return;
+    } else if (first == (FIN | CLOSE)) {
+        load_fail(w->load, c->state == CONN_LOGIN ? FAIL_LOGIN : FAIL_CLOSED,
+                  "%s: WebSocket closed by the server, code %d", c->uid,
+                  n >= 2 ? p[0] << 8 | p[1] : 1005);
+    } else {
+        load_fail(w->load, FAIL_PROTOCOL, "%s: unexpected WebSocket frame 0x%02x", c->uid, first);
+    }
     conn_close(w, c);
 }
 
-static int websocket_on_event(struct lws *wsi, enum lws_callback_reasons reason, void *user,
-                              void *in, size_t n)
+size_t websocket_take_frame(struct worker *w, struct conn *c, const uint8_t *p, size_t n)
 {
-    struct conn *c = wsi ? lws_get_opaque_user_data(wsi) : NULL;
-
-    (void)user;
-    if (!c)
+    if (n < 2)
         return 0;
-    struct worker *w = lws_context_user(lws_get_context(wsi));
-    w->now_us = load_now_us();
-    switch (reason) {
-    case LWS_CALLBACK_CLIENT_ESTABLISHED: conn_log_in(w, c); break;
-    case LWS_CALLBACK_CLIENT_RECEIVE: conn_receive(w, c, in, n); break;
-    case LWS_CALLBACK_CLIENT_WRITEABLE: return websocket_write(w, c);
-    case LWS_CALLBACK_CLIENT_CONNECTION_ERROR: websocket_failed(w, c, FAIL_CONNECT, in); break;
-    case LWS_CALLBACK_CLIENT_CLOSED:
-        websocket_failed(w, c, c->state == CONN_LOGIN ? FAIL_LOGIN : FAIL_CLOSED,
-                         "closed by the server");
-        break;
-    default: break;
+    if (p[1] & MASKED) {
+        load_fail(w->load, FAIL_PROTOCOL, "%s: a masked WebSocket frame", c->uid);
+        conn_close(w, c);
+        return 0;
     }
-    return 0;
-}
-
-int websocket_start(struct worker *w)
-{
-    static const struct lws_protocols protocols[] = {
-        { .name = PROTOCOL, .callback = websocket_on_event, .tx_packet_size = MESSAGE_BYTES },
-        { 0 },
-    };
-    static const lws_retry_bo_t no_idle_timer;
-    const struct lws_context_creation_info info = {
-        .port = CONTEXT_PORT_NO_LISTEN,
-        .protocols = protocols,
-        .retry_and_idle_policy = &no_idle_timer,
-        .http_proxy_address = "", /* ignore $http_proxy */
-        /* The default table has an entry for every descriptor that the process may open. */
-        .fd_limit_per_thread = sysconf(_SC_OPEN_MAX) > 1 << 20 ? 2 * w->load->n_conns + 16 : 0,
-        .user = w,
-    };
-
-    lws_set_log_level(0, NULL);
-    w->websockets = lws_create_context(&info);
-    if (!w->websockets)
-        return -1;
-    w->timer_fd = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
-    const lws_sock_file_fd_type timer = { .filefd = w->timer_fd };
-    struct lws_vhost *vhost = lws_get_vhost_by_name(w->websockets, "default");
-    if (w->timer_fd < 0 || !vhost)
-        return -1;
-    return lws_adopt_descriptor_vhost(vhost, LWS_ADOPT_RAW_FILE_DESC, timer, PROTOCOL, NULL) ? 0
-                                                                                             : -1;
-}
-
-void websocket_stop(struct worker *w)
-{
-    if (!w->websockets)
-        return;
-    for (uint32_t i = 0; i < w->n_conns; i++)
-        websocket_close(w->conns[i]);
-    lws_context_destroy(w->websockets);
-}
-
-/* The timers of libwebsockets spin below a millisecond. Setting the timerfd also clears it. */
-int websocket_wait(struct worker *w, struct timespec limit)
-{
-    const struct itimerspec timer = { .it_value = limit };
-
-    return timerfd_settime(w->timer_fd, 0, &timer, NULL) || lws_service(w->websockets, 0) < 0 ? -1
-                                                                                              : 0;
-}
-
-void websocket_open(struct worker *w, struct conn *c, const struct address *to)
-{
-    const struct options *o = &w->load->options;
-    char host[NI_MAXHOST] = "", port[NI_MAXSERV] = "";
-
-    (void)getnameinfo((const struct sockaddr *)&to->at, to->n, host, sizeof(host), port,
-                      sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV);
-    const struct lws_client_connect_info info = {
-        .context = w->websockets,
-        .address = host,
-        .port = (int)strtol(port, NULL, 10),
-        .host = o->tcp[to - w->load->addresses],
-        .path = "/",
-        .local_protocol_name = PROTOCOL,
-        .opaque_user_data = c,
-        .pwsi = &c->wsi,
-    };
-
-    c->fd = -1;
-    if (!lws_client_connect_via_info(&info) && c->state != CONN_CLOSED) {
-        c->wsi = NULL;
-        websocket_failed(w, c, FAIL_CONNECT, NULL);
-    }
-}
-
-void websocket_flush(struct conn *c)
-{
-    (void)lws_callback_on_writable(c->wsi);
-}
-
-void websocket_close(struct conn *c)
-{
-    if (!c->wsi)
-        return;
-    lws_set_opaque_user_data(c->wsi, NULL);
-    lws_set_timeout(c->wsi, PENDING_TIMEOUT_USER_OK, LWS_TO_KILL_ASYNC);
-    c->wsi = NULL;
+    const size_t head = p[1] == 127 ? 10 : p[1] == 126 ? 4 : 2;
+    uint64_t size = head == 2 ? p[1] : 0;
+    if (n < head)
+        return 0;
+    for (size_t i = 2; i < head; i++)
+        size = size << 8 | p[i];
+    if (size > n - head)
+        return 0;
+    websocket_on_frame(w, c, p[0], p + head, (size_t)size);
+    return head + (size_t)size;
 }

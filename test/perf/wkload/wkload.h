@@ -5,6 +5,7 @@
 #ifndef WKLOAD_H
 #define WKLOAD_H
 
+#include <openssl/ssl.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -21,7 +22,8 @@
 #define STAMP_CHARS 32u            /* client_msg_no and head of the payload: 16 bytes as hex */
 #define FILLER_BYTES 65536u
 #define READ_BYTES (256u * 1024u)
-#define FRAME_BYTES_MAX (1024u * 1024u + 5u)
+#define FRAME_BYTES_MAX (1536u * 1024u) /* the largest packet, as JSON with base64 */
+#define WS_HEAD_BYTES_MAX 14u
 #define NAME_BYTES 48u
 #define PING_AFTER_US 45000000u    /* a connection that wrote nothing this long sends PING */
 #define FLIGHT_MAX (1u << 20)      /* unacknowledged SENDs of one connection */
@@ -53,14 +55,14 @@ enum fail {
 struct options {
     const char *scenario, *http, *prefix, *token, *json, *data_dir;
     const char *tcp[NODES_MAX]; /* listeners: connections go round them */
-    uint32_t n_tcp, n_ws; /* all listeners; those given with --ws */
+    uint32_t n_tcp, n_ws, n_wss; /* all listeners; those with WebSocket; of those, with TLS */
     uint32_t pairs, groups, members, offline, senders, users, connections, concurrency;
     uint32_t window, size, threads, verify, proto, login_window;
     double rate; /* messages (connect: logins) per second in all, 0: as the window allows */
     double duration_s, warmup_s, drain_s, login_s;
     int pids[NODES_MAX]; /* their figures are summed */
     uint32_t n_pids;     /* 0: no server figures */
-    bool both, apart, encrypt, persist, quiet, no_source_spread;
+    bool both, apart, encrypt, persist, quiet, no_source_spread, jsonrpc;
 };
 
 /* What the main thread shows while the workers run. */
@@ -114,12 +116,12 @@ struct bytes {
     size_t n, off, cap; /* valid: [off, n) */
 };
 
-enum conn_state { CONN_NEW, CONN_CONNECTING, CONN_LOGIN, CONN_READY, CONN_CLOSED };
+enum conn_state { CONN_NEW, CONN_CONNECTING, CONN_UPGRADING, CONN_LOGIN, CONN_READY, CONN_CLOSED };
 
 struct conn {
     bool is_sender;
     int fd;
-    struct lws *wsi; /* instead of fd with --ws */
+    SSL *ssl; /* with --wss; owned */
     uint8_t state, version;
     bool dirty, wants_out, ping_open;
     uint32_t index; /* within the load: also chooses the loopback source address */
@@ -138,8 +140,7 @@ struct worker {
     struct load *load;
     uint32_t index;
     int epoll_fd;
-    struct lws_context *websockets; /* NULL without --ws */
-    int timer_fd;                   /* owned by websockets */
+    uint32_t mask; /* of the last WebSocket frame */
     pthread_t thread;
     struct conn **conns;
     uint32_t n_conns, next_conn, logging_in;
@@ -167,6 +168,7 @@ struct load {
         struct sockaddr_storage at;
         socklen_t n;
     } addresses[NODES_MAX]; /* of options.tcp */
+    SSL_CTX *tls; /* NULL without --wss */
     uint32_t run; /* random, 24 bits: names and stamps of this run */
     char prefix[24];
     uint8_t *filler;
@@ -226,15 +228,29 @@ void conn_close(struct worker *w, struct conn *c);
 void conn_put(struct worker *w, struct conn *c, const wkim_packet *p);
 void conn_ping(struct worker *w, struct conn *c);
 void conn_log_in(struct worker *w, struct conn *c);
-void conn_receive(struct worker *w, struct conn *c, const uint8_t *p, size_t n); /* <= READ_BYTES */
+void bytes_reserve(struct bytes *b, size_t more);
+/* Functions named take handle what is at the start of n > 0 bytes, and may close the connection.
+ * They return the bytes used, 0 when more are needed. */
+size_t conn_take_packet(struct worker *w, struct conn *c, const uint8_t *p, size_t n);
 
-/* websocket.c: functions that return int give 0 or -1 */
-int websocket_start(struct worker *w);
-void websocket_stop(struct worker *w);
-int websocket_wait(struct worker *w, struct timespec limit);
-void websocket_open(struct worker *w, struct conn *c, const struct address *to);
-void websocket_flush(struct conn *c);
-void websocket_close(struct conn *c);
+/* websocket.c */
+void websocket_request(struct conn *c, const char *host);
+size_t websocket_take_answer(struct worker *w, struct conn *c, const uint8_t *p, size_t n);
+size_t websocket_take_frame(struct worker *w, struct conn *c, const uint8_t *p, size_t n);
+/* Adds the n bytes that lie WS_HEAD_BYTES_MAX behind the end of c->out to it, as one message. */
+void websocket_wrap(struct worker *w, struct conn *c, size_t n);
+
+/* tls.c: failures are -1 with errno, as of system calls */
+SSL_CTX *tls_context(void);
+int tls_handshake(SSL_CTX *ctx, struct conn *c);
+ssize_t tls_read(struct conn *c, void *p, size_t cap);
+ssize_t tls_write(struct conn *c, const void *p, size_t n);
+
+/* jsonrpc.c: results as of wkim_packet_encode and _decode.  A decoded payload is still base64. */
+wkim_ssize jsonrpc_encode(const wkim_packet *p, uint8_t *out, size_t cap);
+wkim_ssize jsonrpc_decode(wkim_packet *out, const uint8_t *in, size_t n);
+/* Decodes a payload of `size` bytes into out, which has size + 2.  Empty: it is something else. */
+wkim_slice jsonrpc_payload(wkim_slice text, uint8_t *out, size_t size);
 
 /* outbound.c, inbound.c */
 void conn_send(struct worker *w, struct sender *s, uint64_t intended_us);

@@ -64,7 +64,7 @@ void worker_logged_in(struct worker *w, struct conn *c)
 void worker_lost(struct worker *w, struct conn *c, uint8_t was)
 {
     (void)c;
-    if (was == CONN_CONNECTING || was == CONN_LOGIN)
+    if (was == CONN_CONNECTING || was == CONN_UPGRADING || was == CONN_LOGIN)
         w->logging_in--;
     else if (was == CONN_READY)
         COUNT(w->counters.ready, (uint64_t)-1);
@@ -215,8 +215,7 @@ void *worker_main(void *arg)
         flush_all(w);
         uint64_t us = sleep_us(w, phase);
         const struct timespec wait = {(time_t)(us / 1000000u), (long)(us % 1000000u) * 1000};
-        int n = w->websockets ? websocket_wait(w, wait)
-                              : epoll_pwait2(w->epoll_fd, events, EVENTS, &wait, NULL);
+        int n = epoll_pwait2(w->epoll_fd, events, EVENTS, &wait, NULL);
         if (n < 0 && errno != EINTR) {
             load_fail(l, FAIL_SETUP, "epoll: %s", strerror(errno));
             return NULL;

@@ -183,7 +183,8 @@ static int node_open_storage(struct wkim_node *n, wkim_error *err)
     struct wk_store_options so = { .cache_bytes = node_budget(n->cfg, "storage.cacheSize"),
                                    .memtable_bytes = node_budget(n->cfg, "storage.memtableSize"),
                                    .background_threads = 2,
-                                   .compression = node_compression(n->cfg) };
+                                   .compression = node_compression(n->cfg),
+                                   .write_queue = true };
     char path[4200];
 
     int rc = wk_node_make_dirs(n->data_dir, err);

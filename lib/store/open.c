@@ -1,6 +1,7 @@
 /* A store gets its back end. */
 #include "store/backend.h"
 #include "base/mem.h"
+#include "store/write_queue.h"
 
 static int open_folder(struct wk_store *s, const char *dir, const struct wk_store_options *opt,
                        struct wkim_error *err)
@@ -24,6 +25,11 @@ int wk_store_open(struct wk_store **out, const char *dir, const struct wk_store_
     if (!s)
         return wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir ? dir : "in memory");
     int rc = dir ? open_folder(s, dir, opt, err) : wk_memory_open(s, err);
+    if (rc == WKIM_OK && opt && opt->write_queue) {
+        rc = wk_write_queue_attach(s, err);
+        if (rc != WKIM_OK)
+            s->ops->close(s->self);
+    }
     if (rc != WKIM_OK) {
         wk_free(s->dir);
         wk_free(s);

@@ -27,6 +27,7 @@ struct wk_store_options {
     enum wk_store_compression compression;
     /* For the offline reader.  Filters take memory for every row. */
     bool no_filters, no_compaction;
+    bool write_queue; /* commits reach the memtables on a thread of the store (write_queue.h) */
 };
 /* dir NULL: the in-memory back end.  WKIM_EVERSION when the directory was written by a newer
  * format, ECORRUPT, EIO; err names the path. */

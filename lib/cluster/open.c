@@ -176,6 +176,7 @@ static int open_core(struct wk_slot *s, const struct wk_wal_group_state *g,
         .msg_bytes_max = 1048576,
         .uncommitted_bytes_max = WK_RAFT_UNCOMMITTED_BYTES_MAX,
         .apply_bytes_max = 4194304,
+        .lazy_commit = s->id != WK_SLOT_CONTROL, /* every node acts on the cluster metadata */
         .reader = { open_reader_term, open_reader_entries, s },
         /* The commit index is written lazily; applied implies committed. */
         .hard = { g->hard_term, g->hard_vote,

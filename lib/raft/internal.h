@@ -227,6 +227,7 @@ bool wk_raft_append_send(struct wk_raft *r, struct wk_raft_progress *p, bool emp
 void wk_raft_append_broadcast(struct wk_raft *r);
 void wk_raft_append_retry(struct wk_raft *r);
 bool wk_raft_commit_advance(struct wk_raft *r);
+bool wk_raft_commit_is_urgent(const struct wk_raft *r); /* see wk_raft_options.lazy_commit */
 void wk_raft_commit_to(struct wk_raft *r, uint64_t index);
 /* Moves `commit` towards commit_known as far as R9 allows.  False: it did not move. */
 bool wk_raft_commit_follow(struct wk_raft *r);

@@ -370,7 +370,7 @@ static int raft_persisted(struct wk_raft *r, const struct wk_raft_event *ev)
         WK_RAFT_HOLDS(self && self->match <= r->log.durable);
         self->match = r->log.durable;
         moved = wk_raft_commit_advance(r) || moved;
-        if (moved)
+        if (moved && wk_raft_commit_is_urgent(r))
             wk_raft_append_broadcast(r);
     }
     wk_raft_votes_count(r);

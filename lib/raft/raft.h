@@ -121,6 +121,9 @@ struct wk_raft_options {
                                      * accepted when no other is uncommitted */
     uint64_t apply_bytes_max;    /* of one committed range in an update */
     bool lease_read;             /* default false, R10 */
+    /* Followers learn a new commit index from the next entries or heartbeat, not from a message of
+     * its own.  That halves the messages for an entry.  Configurations are announced at once. */
+    bool lazy_commit;
     struct wk_raft_log_reader reader;
     /* Restored state. */
     struct wk_raft_hard_state hard;

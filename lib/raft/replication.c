@@ -222,6 +222,11 @@ bool wk_raft_commit_advance(struct wk_raft *r)
     return r->commit > before;
 }
 
+bool wk_raft_commit_is_urgent(const struct wk_raft *r)
+{
+    return !r->opt.lazy_commit || r->log.confs.n > 0;
+}
+
 static void replication_append_refused(struct wk_raft *r, struct wk_raft_progress *p,
                                        const struct wk_raft_msg *m)
 {
@@ -261,10 +266,11 @@ void wk_raft_append_response(struct wk_raft *r, const struct wk_raft_msg *m)
         wk_raft_progress_replicate(p);
     else if (p->state == WK_RAFT_SNAPSHOT_STATE && moved && p->match + 1 >= r->log.first)
         wk_raft_progress_replicate(p);
-    if (moved && wk_raft_commit_advance(r)) {
+    if (moved && wk_raft_commit_advance(r) && wk_raft_commit_is_urgent(r)) {
         wk_raft_append_broadcast(r);
     } else {
-        const bool news = p->sent_commit < r->commit && p->sent_commit < p->match;
+        const bool news = wk_raft_commit_is_urgent(r) && p->sent_commit < r->commit &&
+                          p->sent_commit < p->match;
         replication_send_all(r, p, news || was_full);
     }
     wk_raft_transfer_advance(r);

@@ -75,6 +75,8 @@ static void cmd_nodes(struct cluster *c, const struct args *a)
             c->opt.msg_bytes_max = v;
         else if (strcmp(a->v[i], "lease") == 0)
             c->opt.lease_read = v;
+        else if (strcmp(a->v[i], "lazycommit") == 0)
+            c->opt.lazy_commit = v;
         else
             wk_buf_printf(&c->out, "unknown option %s\n", a->v[i]);
     }

@@ -146,6 +146,7 @@ struct sim_mix {
     uint32_t apply_max; /* entries of such a round */
     uint64_t told_us;   /* mean delay of PERSISTED behind the write: they overtake each other */
     uint64_t conf_us;   /* mean time between changes of members; 0: only as a fault */
+    bool lazy_commit;
     bool lease;         /* reads by lease; then the clocks run true */
     uint32_t heartbeat_ticks;
 };

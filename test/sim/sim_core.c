@@ -206,6 +206,7 @@ void sim_mix_draw(struct sim_mix *m, struct sim_options *opt)
     m->conf_us = wk_rng_below(&r, 2) ? (10 + wk_rng_below(&r, 500)) * SIM_MS : 0;
     m->lease = wk_rng_below(&r, 6) == 0;
     m->heartbeat_ticks = 1 + (uint32_t)wk_rng_below(&r, 4);
+    m->lazy_commit = wk_rng_below(&r, 2);
     sim_fault_limit(m);
 }
 

@@ -416,6 +416,7 @@ static bool group_start(struct sim_node *n, uint32_t group)
         .uncommitted_bytes_max = 1 << 16,
         .apply_bytes_max = s->mix.msg_bytes * 2,
         .lease_read = s->mix.lease,
+        .lazy_commit = s->mix.lazy_commit,
         .reader = {.term = read_term, .entries = read_entries, .user = reader_of(n, group)},
         .hard = {st.hard_term, st.hard_vote, st.hard_commit},
         .conf = g->now.conf,

@@ -92,6 +92,7 @@ log:
 # ---- limits -----------------------------------------------------------------------------------
 limits:
   shards: 0                       # threads; 0: one per core but one, at least one
+  coalesceDelay: 1ms              # gather input this long while many clients each send little; 0: never
   wsThreads: 1                    # threads for WebSocket and TLS clients
   httpThreads: 1                  # HTTP API threads
   maxHttpBody: 10MiB              # largest body of an HTTP request

@@ -60,8 +60,8 @@ WKIM_API void wkim_node_set_log_level(wkim_node *n, int level);
 WKIM_API int wkim_node_configure(wkim_node *n, const char *key, const char *value);
 /* 1: wkim_node_configure takes the key.  Those are managerToken (for later logins of managerUID),
  * connIdleTime, messageRetry.interval, .maxCount, .scanInterval, and limits.connectRate,
- * .maxPayload, .sendPerSecond, .maxConnectionsPerIp (which does not count connections that came
- * while it was 0). */
+ * .coalesceDelay, .maxPayload, .sendPerSecond, .maxConnectionsPerIp (which does not count
+ * connections that came while it was 0). */
 WKIM_API int wkim_config_is_live(const char *key);
 /* Opens the data directory, recovers, starts the threads.  Returns once they run; slots become
  * ready on their own.  A node starts once: after wkim_node_stop this and wkim_node_wait_ready are

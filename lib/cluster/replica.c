@@ -82,7 +82,7 @@ static void replica_log_done(struct wk_wal_submit *sub)
 {
     struct wk_persist *p = WK_CONTAINER(sub, struct wk_persist, submit);
     p->post.run = replica_persisted;
-    wk_shard_post(p->slot->shard, &p->post);
+    wk_shard_post_unhurried(p->slot->shard, &p->post);
 }
 
 static struct wk_persist *replica_persist_new(struct wk_slot_runner *r, uint32_t n)

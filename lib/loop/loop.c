@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <event2/event.h>
 #include <event2/thread.h>
+#include <poll.h>
 #include <pthread.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -90,6 +91,24 @@ static void loop_arm(struct wk_loop *l, uint64_t at_ms)
         l->timer_at_ms = at_ms;
 }
 
+/* Descriptors, timers and unhurried posts wait; any other post ends the rest. */
+static void loop_rest(struct wk_loop *l)
+{
+    struct wk_shard *s = l->shard;
+    const uint64_t until_us = s->now_us + s->rest_us, now_us = wk_now_us();
+    struct pollfd wake = { .fd = l->wake_fd, .events = POLLIN };
+
+    if (now_us >= until_us)
+        return;
+    const struct timespec left = { 0, (long)(until_us - now_us) * 1000 };
+    atomic_store(&s->resting, true);
+    if (wk_shard_sleep(s))
+        (void)ppoll(&wake, 1, &left, NULL);
+    wk_shard_awake(s);
+    atomic_store(&s->resting, false);
+    l->slept = true;
+}
+
 static void *loop_run(void *arg)
 {
     struct wk_loop *l = arg;
@@ -101,6 +120,8 @@ static void *loop_run(void *arg)
         uint64_t now = s->now_us / 1000;
         uint64_t next = wk_shard_poll(s, now, wk_wall_ms());
 
+        if (next > now && now < s->rest_until_ms)
+            loop_rest(l);
         if (next <= now || !wk_shard_sleep(s)) {
             /* Without EVLOOP_ONCE the call would not return while clients keep sending. */
             event_base_loop(l->base, EVLOOP_NONBLOCK | EVLOOP_ONCE);

@@ -12,6 +12,7 @@ static const struct live_key {
     { "messageRetry.interval", offsetof(struct wk_node_settings, retry_ms) },
     { "messageRetry.maxCount", offsetof(struct wk_node_settings, retry_max) },
     { "messageRetry.scanInterval", offsetof(struct wk_node_settings, retry_scan_ms) },
+    { "limits.coalesceDelay", offsetof(struct wk_node_settings, coalesce_ms) },
     { "limits.connectRate", offsetof(struct wk_node_settings, connect_rate) },
     { "limits.maxConnectionsPerIp", offsetof(struct wk_node_settings, per_address_max) },
     { "limits.maxPayload", offsetof(struct wk_node_settings, payload_max) },

@@ -152,6 +152,12 @@ struct wk_client_memory {
     void (*close)(struct wk_conn *c); /* frees what c holds; c itself lives on for now */
 };
 
+/* The SENDs of a shard in one period (conn/coalesce.c). */
+struct wk_send_mix {
+    uint64_t until_ms;
+    uint32_t occasional, rapid;
+};
+
 struct wk_node_shard {
     struct wkim_node *node;
     struct wk_shard *shard;
@@ -166,6 +172,7 @@ struct wk_node_shard {
     struct wk_map send_lanes;      /* api/staged_send.c: HTTP sends in the stages, by channel */
     struct wk_turns turns[WK_TURN_KINDS];
     uint64_t talked_ms;            /* the last SEND of a user, or delivery to one; no visitor's */
+    struct wk_send_mix send_mix;
     struct wk_bucket resends, paced; /* to visitors: repeated RECVs, frames written singly */
     struct wk_client_memory memory;
     struct wk_fence fence;
@@ -191,7 +198,7 @@ struct wk_node_settings {
     struct wk_quota quotas[WK_CLASSES];
     uint64_t node_id;
     /* live.c: these may change at any time. */
-    _Atomic uint64_t idle_ms, retry_ms, retry_scan_ms, retry_max, payload_max;
+    _Atomic uint64_t idle_ms, retry_ms, retry_scan_ms, retry_max, payload_max, coalesce_ms;
     _Atomic uint64_t per_address_max, connect_rate, send_rate; /* 0: no limit */
 };
 void wk_node_live_read(struct wkim_node *n, const wkim_config *cfg);

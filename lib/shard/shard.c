@@ -10,6 +10,7 @@ void wk_shard_init(struct wk_shard *s, uint32_t index, uint32_t count)
         s->hooks_tail[i] = &s->hooks[i];
     atomic_init(&s->inbox, NULL);
     atomic_init(&s->sleeping, false);
+    atomic_init(&s->resting, false);
 }
 
 void wk_shard_fini(struct wk_shard *s)
@@ -79,7 +80,7 @@ static int shard_put_off(struct wk_shard *to)
     return 1;
 }
 
-void wk_shard_post(struct wk_shard *to, struct wk_post *p)
+static void shard_push(struct wk_shard *to, struct wk_post *p)
 {
     struct wk_post *head = atomic_load_explicit(&to->inbox, memory_order_relaxed);
 
@@ -87,9 +88,26 @@ void wk_shard_post(struct wk_shard *to, struct wk_post *p)
         p->next = head;
     } while (!atomic_compare_exchange_weak_explicit(&to->inbox, &head, p, memory_order_seq_cst,
                                                     memory_order_relaxed));
-    /* Only the post that finds the shard asleep pays for a wake-up. */
+}
+
+/* Only the post that finds the shard asleep pays for a wake-up. */
+static void shard_notify(struct wk_shard *to)
+{
     if (atomic_load(&to->sleeping) && !shard_put_off(to))
         shard_wake_sleeping(to);
+}
+
+void wk_shard_post(struct wk_shard *to, struct wk_post *p)
+{
+    shard_push(to, p);
+    shard_notify(to);
+}
+
+void wk_shard_post_unhurried(struct wk_shard *to, struct wk_post *p)
+{
+    shard_push(to, p);
+    if (!atomic_load(&to->resting))
+        shard_notify(to);
 }
 
 void wk_shard_defer(struct wk_shard *s, enum wk_stage stage, struct wk_deferred *h)

@@ -47,6 +47,9 @@ struct wk_shard {
     void *crypto;     /* struct wk_crypto of this thread, set by node */
     void *user;       /* per-shard state of the node */
     uint64_t posts_run, rounds;
+    /* Until rest_until_ms the driver rests between rounds, so that each has more to do: it polls
+     * descriptors rest_us after the start of a round at the earliest. */
+    uint64_t rest_until_ms, rest_us;
     /* private */
     struct wk_deferred *hooks[WK_STAGES], **hooks_tail[WK_STAGES];
     void (*wake)(void *user);
@@ -55,6 +58,7 @@ struct wk_shard {
     uint8_t apart[64]; /* other threads write the fields below: keep them in another cache line */
     _Atomic(struct wk_post *) inbox;
     _Atomic bool sleeping;
+    _Atomic bool resting; /* set by the driver; it checks the inbox after it has cleared this */
 };
 
 void wk_shard_init(struct wk_shard *s, uint32_t index, uint32_t count);
@@ -62,6 +66,8 @@ void wk_shard_fini(struct wk_shard *s); /* posts that are still queued are not r
 
 /* Any thread.  Posts of one thread arrive in order. */
 void wk_shard_post(struct wk_shard *to, struct wk_post *p);
+/* The same, but a shard that rests between rounds finishes its rest first. */
+void wk_shard_post_unhurried(struct wk_shard *to, struct wk_post *p);
 /* Posts of the calling thread between the two wake sleeping shards only at release, so that many
  * posts cost one wake-up.  Pairs may be nested; the shards outlive the release. */
 void wk_shard_hold(void);

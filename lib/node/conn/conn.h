@@ -82,6 +82,7 @@ struct wk_conn {
     char *remote;
     struct wk_blob *token;          /* until the leader is asked */
     uint64_t connected_ms;
+    uint64_t sent_ms;               /* its last SEND */
     uint32_t in_msgs, out_msgs, in_packets, out_packets;
     uint64_t in_bytes, out_bytes;
     uint64_t in_msg_bytes, out_msg_bytes; /* payloads alone */
@@ -153,6 +154,9 @@ static inline bool wk_conn_is_known(const struct wk_conn *c) /* it never waits f
  * transport's read() is called when it may. @shard */
 bool wk_conn_waits(struct wk_conn *c);
 bool wk_conn_waits_to_write(struct wk_conn *c); /* likewise for wk_conn_write */
+
+/* coalesce.c */
+void wk_coalesce_note_send(struct wk_conn *c);
 
 /* login.c */
 void wk_conn_on_connect(void *conn, const struct wk_connect *p, bool json);

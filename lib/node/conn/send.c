@@ -416,6 +416,7 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
 
     if (wk_conn_is_known(c))
         ns->talked_ms = c->shard->now_ms;
+    wk_coalesce_note_send(c);
     c->in_msgs++;
     c->in_msg_bytes += plain.n;
     c->in_packets++;

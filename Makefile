@@ -358,10 +358,6 @@ asan ubsan tsan: lib load $(B)/test/flood/strangers ## every suite but the brows
 sanitized: $(TEST_BIN) $(SIMS) $(B)/wkim-server
 	@JOBS=$(JOBS) sh test/sanitized.sh $(B) $(TEST_BIN)
 
-perf: all ## throughput and latency against a Redis stream on this machine
-	$(call install_deps,$(DEPS_PERF))
-	@sh test/perf/run.sh
-
 $(B)/test/flood/strangers: $(B)/test/flood/strangers.o
 	$(Q)$(CC) -o $@ $< $(LDFLAGS_ALL)
 flood: all $(B)/test/flood/strangers ## thousands of strangers on each port beside two pairs that chat

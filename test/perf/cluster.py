@@ -1,91 +1,81 @@
-"""Three nodes beside one: rates, latencies, and what a cluster takes that nobody uses.
+"""What three nodes cost while nobody uses them, and how soon they take writes again when one is killed."""
 
-Both run at the same time and are loaded in turns.  In the cluster sender and receiver of a pair are
-on different nodes.  All of them share the cores with each other and with the load client.
-
-If WKIM_REFERENCE names a program of WuKongIM 2, three nodes of that take their turns, too."""
-import os
-import statistics
+import concurrent.futures
+import itertools
+import json
+import signal
 import time
+import zlib
 
-from programs import NodeOfVersion2, Wkim, cores
+from loads import servers
+from paired import Figures, Run
+from programs import Api, Failed, Node, Wkim
 
-ROUNDS, PAIRS, SIZE, WINDOWS, IDLE_S = 3, 20, 256, (1, 16), 20
-STEPS = 2 * len(WINDOWS) * ROUNDS + 8  # as perf.py counts time: the start and the idle time are some
-REFERENCE = os.environ.get("WKIM_REFERENCE")
-
-
-def figures(got):
-    return {"per_s": got["acks_per_s"], "p50_ms": got["send_ack_us"]["p50"] / 1e3,
-            "p99_ms": got["send_ack_us"]["p99"] / 1e3, "cores": got["server_cores"]}
+SETTLE_S = 4  # from the last write to the idle measurement
+WRITE_LIMIT_S = 60
+CONNECTIONS = 16  # a batch request has only 64 writes under way
 
 
-def median(rounds, side, key):
-    return statistics.median(r[side][key] for r in rounds)
+def uid_per_slot(slots: int) -> list[str]:
+    found: dict[int, str] = {}
+    names = (f"u{i}" for i in itertools.count())
+    while len(found) < slots:
+        uid = next(names)
+        found.setdefault(zlib.crc32(uid.encode()) % slots, uid)
+    return list(found.values())
 
 
-def load(row, side, nodes):
-    got = nodes.load("pairs", 3, "--pairs", PAIRS, "--window", row["window"], "--size", SIZE)
-    row[side] = figures(got)
-    print("round %d window %2d %-9s %7.0f/s p50 %6.2f p99 %6.2f ms (%s)" % (
-        row["round"], row["window"], side, row[side]["per_s"],
-        row[side]["p50_ms"], row[side]["p99_ms"], cores(got)), flush=True)
+def write_all(node: Node, uids: list[str]) -> float:
+    """Gives each user a new token, repeating the writes that fail. Returns the seconds until all have succeeded."""
+    began = time.monotonic()
+
+    def write(rest: list[str]) -> None:
+        api = Api(node.http)
+        while rest:
+            if time.monotonic() - began > WRITE_LIMIT_S:
+                raise Failed(f"some slots take no write for {WRITE_LIMIT_S} s")
+            answer = api.post("/user/token/batch", {"users": [{"uid": uid, "token": str(began)} for uid in rest]})
+            rest = [rest[failure["index"]] for failure in answer["data"]["failed"]]
+            if rest:
+                time.sleep(0.02)
+
+    with concurrent.futures.ThreadPoolExecutor(CONNECTIONS) as pool:
+        list(pool.map(write, (uids[i::CONNECTIONS] for i in range(CONNECTIONS))))
+    return time.monotonic() - began
 
 
-def load_in_turns(report, sides):
-    rounds = [{"round": number + 1, "window": window} for number in range(ROUNDS) for window in WINDOWS]
-    for row in rounds:
-        for side, nodes in sides.items():
-            report.calm.wait()
-            load(row, side, nodes)
-    report.data["cluster_rounds"] = rounds
-    return rounds
+def sent_bytes(server: Wkim) -> float:
+    return sum(node.metric("wkim_peer_sent_bytes_total") for node in server.nodes)
 
 
-def idle(report, three):
-    report.calm.wait()
-    before, began = three.cpu_s(), time.monotonic()
-    time.sleep(IDLE_S)
-    took = (three.cpu_s() - before) / (time.monotonic() - began)
-    report.goal("three idle nodes, 64 slots", 100 * took, 3, "% of a core", False)
+def idle_cost(server: Wkim, seconds: float) -> Figures:
+    """Sums over the nodes. Reading the metrics costs CPU time, so it stays outside that interval."""
+    sent, sent_at = sent_bytes(server), time.monotonic()
+    cpu, cpu_at = server.cpu_s(), time.monotonic()
+    time.sleep(seconds)
+    return {
+        "cpu_percent": 100 * (server.cpu_s() - cpu) / (time.monotonic() - cpu_at),
+        "traffic_kib_per_s": (sent_bytes(server) - sent) / 1024 / (time.monotonic() - sent_at),
+    }
 
 
-def beside_reference(report, folder, three):
-    """It runs only for its own turns: without load it still takes much of the processors."""
-    rounds = [{"round": number + 1, "window": 16} for number in range(ROUNDS)]
-    for row in rounds:
-        report.calm.wait()
-        load(row, "three", three)
-        theirs = Wkim(folder, "reference-%d" % row["round"], 3, REFERENCE, NodeOfVersion2)
-        time.sleep(5)  # it is healthy before its nodes know the addresses of each other
-        theirs.load("pairs", 2, "--pairs", PAIRS, "--window", 16, "--size", SIZE)
-        load(row, "reference", theirs)
-        before = theirs.cpu_s()
-        time.sleep(2)
-        print("%26s afterwards, without load: %.2f cores" % ("", (theirs.cpu_s() - before) / 2))
-        for node in theirs.nodes:
-            node.stop()
-    report.data["reference_rounds"] = rounds
-    for key, name, goal, unit in (("per_s", "rate", 10, "/s"), ("p99_ms", "p99", 0.1, " ms")):
-        ours, other = median(rounds, "three", key), median(rounds, "reference", key)
-        report.goal("window 16, beside WuKongIM 2", ours / other, goal, "of its " + name, goal > 1,
-                    "%.1f%s and %.1f%s" % (ours, unit, other, unit))
-
-
-def beside_one_node(report, folder):
-    three, one = Wkim(folder, "three", 3), Wkim(folder, "one")
-    for nodes in (three, one):  # a young log writes a file ahead when it is first used
-        nodes.load("pairs", 2, "--pairs", PAIRS, "--window", 16, "--size", SIZE)
-    time.sleep(3)
-    idle(report, three)
-    rounds = load_in_turns(report, {"one": one, "three": three})
-    for window in WINDOWS:
-        some = [r for r in rounds if r["window"] == window]
-        ours, single = median(some, "three", "per_s"), median(some, "one", "per_s")
-        note = "%.0f/s and %.0f/s; p50 %.2f and %.2f ms" % (
-            ours, single, median(some, "three", "p50_ms"), median(some, "one", "p50_ms"))
-        report.goal("window %d, three nodes beside one" % window, ours / single, 0.3, "of its rate", True, note)
-    one.stop()
-    if REFERENCE:
-        beside_reference(report, folder, three)
-    three.stop()
+def idle_cluster(run: Run, slots: int) -> Figures:
+    """failover_s includes one write to every slot; write_all_s is what these writes take once the failover is done."""
+    uids = uid_per_slot(slots)
+    with servers(run, 3, {"cluster.slotCount": slots}) as server:
+        if len(server.nodes) < 3:
+            raise Failed("a failover needs at least three nodes")
+        write_all(server.nodes[0], uids)
+        time.sleep(SETTLE_S)
+        figures = idle_cost(server, run.seconds)
+        # The worst case: the node that leads the cluster's metadata as well as its share of the slots.
+        controller = json.loads(Api(server.http).request("GET", "/cluster/status"))["controller"]
+        victim = server.nodes.pop(controller - 1)
+        killed_at = time.monotonic()
+        victim.stop(signal.SIGKILL)
+        write_all(server.nodes[0], uids)
+        figures["failover_s"] = time.monotonic() - killed_at
+        figures["write_all_s"] = write_all(server.nodes[0], uids)
+        while server.nodes:  # without a majority, an orderly stop would wait for its time limit
+            server.nodes.pop().stop(signal.SIGKILL)
+    return figures

@@ -17,17 +17,29 @@ import tempfile
 import threading
 import time
 
-import perf
+import machine
+from programs import Failed, Wkim, cores, stop_all
+
+OTHERS_MAX, CALM_S = 0.7, 60  # cores busy with other things; how long to wait for less
 
 
-def metric(wkim, name):
-    c = http.client.HTTPConnection("127.0.0.1", wkim.manager, timeout=10)
-    try:
-        c.request("GET", "/metrics")
-        text = c.getresponse().read().decode()
-    finally:
-        c.close()
-    return next(float(line.split()[1]) for line in text.splitlines() if line.startswith(name + " "))
+class Report:
+    others = 0
+
+    def wait_for_calm(self):
+        until = time.monotonic() + CALM_S
+        while True:
+            others = machine.Others()
+            time.sleep(0.5)
+            self.others = others.cores()
+            if self.others < OTHERS_MAX or time.monotonic() >= until:
+                return
+
+    def goal(self, name, figure, at_most, unit, note=""):
+        if self.others >= OTHERS_MAX:
+            note += "; OTHERS TOOK %.1f CORES" % self.others
+        print("%-36s <= %4g %-6s %8.2f  %-6s %s" % (name, at_most, unit, figure,
+                                                   "met" if figure <= at_most else "MISSED", note), flush=True)
 
 
 def beside(wkim, args, seconds):
@@ -39,13 +51,13 @@ def beside(wkim, args, seconds):
             found["group"] = wkim.load("fanout", seconds + 4, "--members", args.online, "--offline",
                                        args.members - args.online, "--rate", args.rate, "--threads", 2,
                                        "--apart", "--verify", 256)
-        except (perf.Failed, subprocess.SubprocessError) as e:
+        except (Failed, subprocess.SubprocessError) as e:
             found["failed"] = e
 
     began = time.monotonic()
     thread = threading.Thread(target=run)
     thread.start()
-    while thread.is_alive() and metric(wkim, "app_conn_count_total") < args.online:
+    while thread.is_alive() and wkim.nodes[0].metric("app_conn_count_total") < args.online:
         time.sleep(0.05)
     ready = time.monotonic() - began
     time.sleep(1)
@@ -61,32 +73,31 @@ def p(got, what, at="p99"):
 
 
 def measure(report, folder, args):
-    report.calm = calm = perf.Calm(5)
-    wkim = perf.Wkim(folder, "group")
+    wkim = Wkim(folder, "group")
     wkim.load("pairs", 1, "--pairs", 20, "--rate", 200)         # what the first messages cost once
     sender = ("--rate", args.rate, "--threads", 2, "--apart", "--verify", 256)
-    calm.wait()
+    report.wait_for_calm()
     small = wkim.load("fanout", 6, "--members", 10, *sender)
-    calm.wait()
+    report.wait_for_calm()
     large = wkim.load("fanout", 6, "--members", args.online, "--offline", args.members - args.online, *sender)
-    calm.wait()
+    report.wait_for_calm()
     alone = wkim.load("pairs", 5, "--pairs", 20, "--rate", 200)
-    calm.wait()
+    report.wait_for_calm()
     group, pairs, ready = beside(wkim, args, 6)
     report.goal("SEND to SENDACK, of a small group's", p(large, "send_ack_us", "p50") /
-                p(small, "send_ack_us", "p50"), 2, "times", False,
+                p(small, "send_ack_us", "p50"), 2, "times",
                 "p50 %.2f and %.2f ms, p99 %.2f and %.2f" % (p(large, "send_ack_us", "p50"), p(
                     small, "send_ack_us", "p50"), p(large, "send_ack_us"), p(small, "send_ack_us")))
     report.goal("pairs beside it are later, p99", max(0, p(pairs, "send_recv_us") - p(alone, "send_recv_us")),
-                20, "ms", False, "%.2f and %.2f ms; SENDACK %.2f and %.2f" % (
+                20, "ms", "%.2f and %.2f ms; SENDACK %.2f and %.2f" % (
                     p(pairs, "send_recv_us"), p(alone, "send_recv_us"), p(pairs, "send_ack_us"),
                     p(alone, "send_ack_us")))
     report.goal("memory of members and clients", (group["server_end"]["rss_peak_bytes"] -
-                group["server_before"]["rss_bytes"]) / 2**20, 100, "MiB", False, "%d members, %d online" % (
+                group["server_before"]["rss_bytes"]) / 2**20, 100, "MiB", "%d members, %d online" % (
                     args.members, args.online))
-    report.goal("members added and clients logged in", ready, 20, "s", False)
+    report.goal("members added and clients logged in", ready, 20, "s")
     print("delivery to %d: p50 %.1f ms, p99 %.1f ms; %s" % (args.online, p(group, "send_recv_us", "p50"),
-          p(group, "send_recv_us"), perf.cores(group)))
+          p(group, "send_recv_us"), cores(group)))
     one = http.client.HTTPConnection("127.0.0.1", wkim.http, timeout=30)
     one_by_one(report, one)
     wkim.check()
@@ -102,7 +113,7 @@ def one_by_one(report, connection, n=3000):
         r = connection.getresponse()
         text = r.read()
         if r.status != 200:
-            raise perf.Failed("subscriber_add: %d %s" % (r.status, text))
+            raise Failed("subscriber_add: %d %s" % (r.status, text))
 
     took = {}
     for group, before in (("few", 0), ("many", 100000)):
@@ -114,7 +125,7 @@ def one_by_one(report, connection, n=3000):
         for i in range(n // 10):
             add(group, ["m%06d" % (i * 2333 % 700000 + 1)])
         took[group] = (time.monotonic() - t) / (n // 10)
-    report.goal("one more member of many, of few", took["many"] / took["few"], 2, "times", False,
+    report.goal("one more member of many, of few", took["many"] / took["few"], 2, "times",
                 "%.2f and %.2f ms; 100,000 in one call %.1f s" % (took["many"] * 1e3, took["few"] * 1e3,
                                                                   took["many", "bulk"]))
 
@@ -125,16 +136,15 @@ def main():
     parser.add_argument("--online", type=int, default=2000)
     parser.add_argument("--rate", type=float, default=5)
     args = parser.parse_args()
-    report = perf.Report()
+    report = Report()
     folder = pathlib.Path(tempfile.mkdtemp(prefix="wkim-group-"))
     try:
         measure(report, folder, args)
-    except (perf.Failed, subprocess.SubprocessError, OSError, KeyError) as e:
+    except (Failed, subprocess.SubprocessError, OSError, KeyError) as e:
         print("FAILED      %s: %s" % (type(e).__name__, e))
         return 1
     finally:
-        for program in perf.Program.started:
-            program.stop()
+        stop_all()
         shutil.rmtree(folder, ignore_errors=True)
     return 0
 

@@ -1,4 +1,5 @@
 """Servers that are measured: one, or three that are one cluster.  Each is ended by its own process id."""
+import base64
 import contextlib
 import http.client
 import json
@@ -33,34 +34,69 @@ class Program:
     started = []
 
     def __init__(self, command, log):
-        with open(log, "ab") as out:
-            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=out, stderr=out)
-        self.pid, self.usage, self.log = self.process.pid, None, log
+        self.command, self.log = command, log
+        self.start()
         Program.started.append(self)
+
+    def start(self):
+        """Also starts it again after stop()."""
+        with open(self.log, "ab") as out:
+            self.process = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=out, stderr=out)
+        self.pid, self.usage = self.process.pid, None
 
     def check(self):
         if self.usage is None and os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
             raise Failed("%s ended by itself:\n%s" % (self.process.args[0], read(self.log)[-2000:]))
 
-    def stop(self):
-        """Ends it in order; usage then holds what the kernel counted for it."""
+    def stop(self, how=signal.SIGTERM):
+        """Ends it, by default in order; usage then holds what the kernel counted for it."""
         if self.usage is not None:
             return
-        os.kill(self.pid, signal.SIGTERM)
-        for _ in range(300):
+        os.kill(self.pid, how)
+        for _ in range(3000):
             pid, status, usage = os.wait4(self.pid, os.WNOHANG)
             if pid:
                 break
-            time.sleep(0.1)
+            time.sleep(0.01)
         else:
             os.kill(self.pid, signal.SIGKILL)
             pid, status, usage = os.wait4(self.pid, 0)
         self.usage, self.process.returncode = usage, os.waitstatus_to_exitcode(status)
 
     def cpu_s(self):
-        """What all its threads took so far, to the nanosecond."""
-        tasks = pathlib.Path("/proc/%d/task" % self.pid).glob("*/schedstat")
-        return sum(int((read(t) or "0").split()[0]) for t in tasks) / 1e9
+        """What all its threads took so far, also those that have ended, to the nanosecond."""
+        return time.clock_gettime(~self.pid << 3 | 2)  # the id that clock_getcpuclockid() returns
+
+    def proc(self, file, field):
+        """A number from /proc/PID/status or /proc/PID/io."""
+        lines = pathlib.Path("/proc/%d/%s" % (self.pid, file)).read_text().splitlines()
+        return next(int(line.split()[1]) for line in lines if line.startswith(field + ":"))
+
+
+class Api:
+    """One kept connection to an HTTP port."""
+
+    def __init__(self, port):
+        self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+
+    def request(self, method, path, body=None):
+        self.connection.request(method, path, body, {"Content-Type": "application/json"})
+        response = self.connection.getresponse()
+        text = response.read()
+        if response.status != 200:
+            raise Failed("%s %s: %d %s" % (method, path, response.status, text[:300]))
+        return text
+
+    def post(self, path, body):
+        return json.loads(self.request("POST", path, json.dumps(body).encode()))
+
+    def send_batch(self, sender, recipients, payload):
+        """Stores one message in the person channel of each recipient."""
+        answer = self.post("/message/sendbatch", {"header": {"red_dot": 1}, "from_uid": sender,
+                                                  "subscribers": recipients,
+                                                  "payload": base64.b64encode(payload).decode()})
+        if answer["fail_uids"]:
+            raise Failed("/message/sendbatch refused %d messages: %s" % (len(answer["fail_uids"]), answer["reason"][0]))
 
 
 class Node(Program):
@@ -68,12 +104,16 @@ class Node(Program):
     READY, IN_ORDER = "/readyz", True
 
     def __init__(self, folder, ports, more=(), program=SERVER):
-        tcp, self.http, ws, manager, cluster = ports
-        self.address = "127.0.0.1:%d" % tcp
+        tcp, self.http, ws, self.manager, cluster = ports
+        self.folder, self.address = folder, "127.0.0.1:%d" % tcp
+        self.listeners = {"tcp": self.address, "ws": "127.0.0.1:%d" % ws}
         options = {"mode": "release", "rootDir": folder, "addr": "tcp://" + self.address,
                    "httpAddr": "127.0.0.1:%d" % self.http, "wsAddr": "ws://127.0.0.1:%d" % ws,
-                   "manager.addr": "127.0.0.1:%d" % manager, "demo.on": "false",
+                   "manager.addr": "127.0.0.1:%d" % self.manager, "demo.on": "false",
                    "cluster.addr": "tcp://127.0.0.1:%d" % cluster, **dict(more)}
+        if "wssConfig.certFile" in options:
+            self.listeners["wss"] = "127.0.0.1:%d" % srv.free_ports(1, PORTS)[0]
+            options["wssAddr"] = "wss://" + self.listeners["wss"]
         super().__init__([str(program), *self.arguments(folder, options)], folder.with_suffix(".log"))
 
     def arguments(self, folder, options):
@@ -88,8 +128,16 @@ class Node(Program):
                 c.request("GET", self.READY)
                 if c.getresponse().status == 200:
                     return
-            time.sleep(0.1)
+            time.sleep(0.02)
         raise Failed("%s does not get ready:\n%s" % (self.process.args[0], read(self.log)[-2000:]))
+
+    def metric(self, name):
+        """The sum over its labels."""
+        lines = Api(self.manager).request("GET", "/metrics").decode().splitlines()
+        values = [float(line.split()[-1]) for line in lines if line.startswith((name + " ", name + "{"))]
+        if not values:
+            raise Failed("/metrics has no " + name)
+        return sum(values)
 
 
 class NodeOfVersion2(Node):
@@ -112,16 +160,16 @@ class NodeOfVersion2(Node):
 class Wkim:
     """`count` servers that are one cluster, under load as one."""
 
-    def __init__(self, folder, name, count=1, program=SERVER, node=Node):
+    def __init__(self, folder, name, count=1, program=SERVER, node=Node, settings=()):
         self.root, self.runs = folder / name, 0
         self.root.mkdir()
         ports = [srv.free_ports(5, PORTS) for _ in range(count)]
         listed = ",".join("%d@127.0.0.1:%d" % (i + 1, p[4]) for i, p in enumerate(ports))
         own = {"cluster.initNodes": listed} if count > 1 else {}
-        self.nodes = [node(self.root / str(i), p, {"cluster.nodeId": i, **own} if own else {}, program)
-                      for i, p in enumerate(ports, 1)]
+        self.nodes = [node(self.root / str(i), p, {**({"cluster.nodeId": i, **own} if own else {}), **dict(settings)},
+                           program) for i, p in enumerate(ports, 1)]
         for started in self.nodes:
-            started.wait()
+            started.wait(60)
         self.http = self.nodes[0].http
 
     def check(self):
@@ -131,7 +179,7 @@ class Wkim:
     def stop(self):
         """Together: the last nodes of a cluster have nobody to hand over to."""
         for node in self.nodes:
-            with contextlib.suppress(ProcessLookupError):
+            if node.usage is None:
                 os.kill(node.pid, signal.SIGTERM)
         for node in self.nodes:
             node.stop()
@@ -142,15 +190,15 @@ class Wkim:
     def cpu_s(self):
         return sum(node.cpu_s() for node in self.nodes)
 
-    def load(self, scenario, seconds, *options):
+    def load(self, scenario, seconds, *options, listener="tcp"):
         self.runs += 1
         report = self.root / ("load-%d.json" % self.runs)
         command = [str(LOAD), scenario, "--http", "http://127.0.0.1:%d" % self.http, "--duration",
                    str(seconds), "--warmup", "0.7", "--login-limit", "30", "--quiet", "--json",
                    str(report)] + [str(o) for o in options]
         for node in self.nodes:
-            command += ["--tcp", node.address, "--pid", str(node.pid)]
-        out = subprocess.run(command, capture_output=True, text=True, timeout=75)
+            command += ["--" + listener, node.listeners[listener], "--pid", str(node.pid)]
+        out = subprocess.run(command, capture_output=True, text=True, timeout=seconds + 75)
         if out.returncode and (self.nodes[0].IN_ORDER or not report.exists()):
             raise Failed("%s\n%s%s" % (" ".join(command), out.stdout[-3000:], out.stderr[-1000:]))
         got = json.loads(report.read_text())

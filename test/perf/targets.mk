@@ -2,7 +2,7 @@
 manager-bench: server ## the first page of each manager list, with a million messages
 	@sh test/network.sh python3 test/perf/manager_lists.py
 
-# The release that perf-moderation compares with, built with the same optimisation as this tree.
+# The release that perf and perf-moderation compare with, built with the same optimisation as this tree.
 PERF_BASELINE ?= $(B)/baseline/build/wkim-server
 
 $(B)/baseline/build/wkim-server:
@@ -13,3 +13,11 @@ $(B)/baseline/build/wkim-server:
 .PHONY: perf-moderation
 perf-moderation: all $(B)/test/perf/allow_endpoint $(PERF_BASELINE) ## cost of the checks before delivery (ARGS="--rounds 8 --pairs 20")
 	@sh test/network.sh python3 test/perf/moderation.py $(PERF_BASELINE) $(ARGS)
+
+perf: server load $(PERF_BASELINE) ## speed as ratios to release 3ff2f577, Redis and TCP (ARGS="--rounds 5 logins"; --help lists the rows)
+	$(call install_deps,$(DEPS_PERF))
+	@WKIM_BUILD=$(B) sh test/perf/run.sh --baseline $(PERF_BASELINE) $(ARGS)
+
+.PHONY: perf-growth
+perf-growth: server load ## one node with 100,000 and 1 million channels, and with 1 and 10 million messages (ARGS)
+	@WKIM_BUILD=$(B) python3 test/perf/growth.py $(ARGS)

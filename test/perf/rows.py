@@ -1,0 +1,55 @@
+"""The table of loads that perf.py and compare.py measure.
+
+To add a row, give it a name and a load: a function from paired.Run to figures. Sides other than "build"
+and "release" are those of loads.SIDES, and "redis" for loads.Pairs.
+"""
+
+import functools
+
+import loads
+from cluster import idle_cluster
+from loads import Pairs, Wkload
+from paired import Row
+
+WINDOW1 = Pairs(20, window=1)
+WINDOW16 = Pairs(20, window=16)
+PAIRS2000 = Pairs(2000, window=1)
+CLUSTER1 = Pairs(20, window=1, nodes=3)
+CLUSTER16 = Pairs(20, window=16, nodes=3)
+# The warm-up covers the first message of every pair, which also creates its conversations.
+CLUSTER_PACED = Wkload("pairs", "acks_per_s", "--pairs 1000 --rate 1000 --warmup 1.5", nodes=3)
+
+ROWS = {
+    "conversations": Row("/conversation/sync, a page of 20 of 5,000", loads.conversation_sync,
+                         targets={"us_each": "<= 0.15"}, default=True),
+    "logins": Row("logins", Wkload("connect", "logins_per_s"), targets={"per_s": ">= 2"}, default=True),
+    "cluster-paced": Row("three nodes, 1,000 pairs, 1,000 messages/s in all", CLUSTER_PACED,
+                         targets={"us_each": "<= 0.5", "ack_p99_ms": "build under 10 ms"}, default=True),
+    "pairs2000": Row("2,000 pairs, window 1", PAIRS2000, targets={"per_s": ">= 1.4"}, default=True),
+    "pairs2000-ws": Row("2,000 pairs, window 1", PAIRS2000, "ws", "build", {"per_s": ">= 0.8"}, default=True),
+    "pairs2000-wss": Row("2,000 pairs, window 1", PAIRS2000, "wss", "build", default=True),
+    "pairs2000-jsonrpc": Row("2,000 pairs, window 1", PAIRS2000, "jsonrpc", "build", default=True),
+    "window16": Row("20 pairs, window 16", WINDOW16, default=True),
+    "window16-redis": Row("20 pairs, window 16", WINDOW16, "build", "redis", {"per_s": ">= 0.8"}, default=True),
+    "window16-ws": Row("20 pairs, window 16", WINDOW16, "ws", "build", {"per_s": ">= 0.8"}, default=True),
+    "window16-wss": Row("20 pairs, window 16", WINDOW16, "wss", "build", default=True),
+    "window16-jsonrpc": Row("20 pairs, window 16", WINDOW16, "jsonrpc", "build", default=True),
+    "idle4096": Row("three idle nodes, 4,096 slots, then kill -9 of one", functools.partial(idle_cluster, slots=4096),
+                    targets={"traffic_kib_per_s": "idle slots are quiet", "failover_s": "build within 3 s"},
+                    default=True),
+    "idle64": Row("three idle nodes, 64 slots, then kill -9 of one", functools.partial(idle_cluster, slots=64)),
+    "window1": Row("20 pairs, window 1", WINDOW1),
+    "window1-redis": Row("20 pairs, window 1", WINDOW1, "build", "redis"),
+    "unstored": Row("100 pairs, messages not stored", Wkload("pairs", "acks_per_s", "--pairs 100 --no-persist")),
+    "groups": Row("deliveries in 30 groups of 10", Wkload("groups", "deliveries_per_s", "--groups 30 --members 10")),
+    "fanout": Row("deliveries in a group of 1,000, 100 messages/s",
+                  Wkload("fanout", "deliveries_per_s", "--members 1000 --rate 100")),
+    "http-send": Row("/message/send, 64 connections", loads.http_send),
+    "http-history": Row("/channel/messagesync of 100 messages, 64 connections", loads.http_history),
+    "memory": Row("5,000 idle connections", loads.idle_connections),
+    "disk": Row("100 pairs, from the start to an orderly stop", loads.disk_writes),
+    "cluster1": Row("three nodes, 20 pairs, window 1", CLUSTER1),
+    "cluster16": Row("three nodes, 20 pairs, window 16", CLUSTER16),
+    "cluster16-single": Row("three nodes, 20 pairs, window 16", CLUSTER16, "build", "single"),
+    "cluster16-version2": Row("three nodes, 20 pairs, window 16", CLUSTER16, "build", "version2"),
+}

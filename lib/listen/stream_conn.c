@@ -508,7 +508,11 @@ static int conn_read_once(struct wk_stream *c)
         return conn_take_request(c, buf, (size_t)n);
     if (c->at == WK_STREAM_LEAVING && (!c->ws || c->end != WK_STREAM_END_WAIT))
         return 0;
-    return conn_take(c, buf, (size_t)n, 0);
+    /* One wake-up for all frames of the read, and not while the session is locked. */
+    wk_shard_hold();
+    const int rc = conn_take(c, buf, (size_t)n, 0);
+    wk_shard_release();
+    return rc;
 }
 
 static void conn_on_io(evutil_socket_t fd, short what, void *user);

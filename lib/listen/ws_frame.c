@@ -83,8 +83,14 @@ static void frame_unmask(struct wk_ws_frames *f, uint8_t *p, size_t n)
 int wk_ws_check_utf8(uint32_t *state, const uint8_t *p, size_t n)
 {
     uint32_t s = *state;
+    size_t i = 0;
 
-    for (size_t i = 0; i < n; i++) {
+    for (uint64_t eight; s == 0 && n - i >= sizeof(eight); i += sizeof(eight)) { /* ASCII */
+        memcpy(&eight, p + i, sizeof(eight));
+        if (eight & 0x8080808080808080u)
+            break;
+    }
+    for (; i < n; i++) {
         uint8_t c = p[i];
 
         if (s == 0) {

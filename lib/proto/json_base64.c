@@ -2,27 +2,42 @@
 #include "base/error.h"
 #include "proto/jsonrpc.h"
 
-static int base64_sextet(uint8_t c)
-{
-    if (c >= 'A' && c <= 'Z')
-        return c - 'A';
-    if (c >= 'a' && c <= 'z')
-        return c - 'a' + 26;
-    if (c >= '0' && c <= '9')
-        return c - '0' + 52;
-    return c == '+' ? 62 : c == '/' ? 63 : -1;
-}
+#define SEXTET(c)                                                                                  \
+    ((c) >= 'A' && (c) <= 'Z'   ? (c) - 'A'                                                        \
+     : (c) >= 'a' && (c) <= 'z' ? (c) - 'a' + 26                                                   \
+     : (c) >= '0' && (c) <= '9' ? (c) - '0' + 52                                                   \
+     : (c) == '+'               ? 62                                                               \
+     : (c) == '/'               ? 63                                                               \
+                                : -1)
+#define SEXTETS_4(c) SEXTET(c), SEXTET((c) + 1), SEXTET((c) + 2), SEXTET((c) + 3)
+#define SEXTETS_16(c) SEXTETS_4(c), SEXTETS_4((c) + 4), SEXTETS_4((c) + 8), SEXTETS_4((c) + 12)
+#define SEXTETS_64(c)                                                                              \
+    SEXTETS_16(c), SEXTETS_16((c) + 16), SEXTETS_16((c) + 32), SEXTETS_16((c) + 48)
+
+/* A table, because comparisons of random text are branches that cannot be predicted. */
+static const int16_t sextets[256] = { SEXTETS_64(0), SEXTETS_64(64), SEXTETS_64(128),
+                                      SEXTETS_64(192) };
 
 wkim_ssize wk_json_base64_decode(uint8_t *out, wkim_slice text)
 {
     uint32_t bits = 0;
     unsigned have = 0, pads = 0;
-    size_t n = 0;
-    for (size_t i = 0; i < text.n; i++) {
+    size_t n = 0, i = 0;
+    for (; text.n - i >= 4; i += 4) { /* whole groups, up to padding, a line break or an error */
+        const uint8_t *p = text.p + i;
+        const uint32_t v = (uint32_t)sextets[p[0]] << 18 | (uint32_t)sextets[p[1]] << 12 |
+                           (uint32_t)sextets[p[2]] << 6 | (uint32_t)sextets[p[3]];
+        if (v >> 24)
+            break;
+        out[n++] = (uint8_t)(v >> 16);
+        out[n++] = (uint8_t)(v >> 8);
+        out[n++] = (uint8_t)v;
+    }
+    for (; i < text.n; i++) {
         const uint8_t c = text.p[i];
         if (c == '\r' || c == '\n')
             continue;
-        const int v = c == '=' ? 0 : base64_sextet(c);
+        const int v = c == '=' ? 0 : sextets[c];
         if (v < 0 || (pads && c != '=') || (c == '=' && have < 2))
             return WKIM_EPROTO;
         pads += c == '=';

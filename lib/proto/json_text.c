@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include "base/limits.h"
 
-#define CUT_BYTES_MIN 4096 /* the parser also reads payloads up to this size */
+#define CUT_BYTES_MIN 4096 /* up to this size the parser judges payloads that are not plain ASCII */
 
 static uint8_t text_lower(uint8_t c)
 {
@@ -20,6 +20,14 @@ bool wk_json_key_eq(wkim_slice key, const char *name)
         if (text_lower(key.p[i]) != text_lower((uint8_t)name[i]))
             return false;
     return true;
+}
+
+bool wk_json_name_eq(const char *key, const char *name)
+{
+    for (; text_lower((uint8_t)*key) == text_lower((uint8_t)*name); key++, name++)
+        if (!*key)
+            return true;
+    return false;
 }
 
 /* Reading position in the text, and a writer that only counts while out == NULL. */
@@ -93,10 +101,8 @@ static void text_pass_string(struct pass *s)
 {
     text_take(s, 1);
     while (s->p < s->end && *s->p != '"') {
-        const uint8_t *run = s->p;
-        while (run < s->end && *run != '"' && *run != '\\' && *run < 0x80)
-            run++;
-        text_take(s, (size_t)(run - s->p));
+        if (*s->p >= ' ' && *s->p < 0x80)
+            text_take(s, wk_json_run(s->p, (size_t)(s->end - s->p), true));
         if (s->p == s->end || *s->p == '"')
             break;
         if (*s->p == '\\') {
@@ -172,6 +178,7 @@ static void text_pass_number(struct pass *s)
 struct finder {
     unsigned depth;
     bool in_params;
+    bool escaped_key; /* it may be another spelling of "params" or "payload" */
     const uint8_t *start; /* of the payload while it is being read, or NULL */
     wkim_slice payload;
 };
@@ -183,6 +190,7 @@ static void text_finder_key(struct finder *f, wkim_slice key, const struct pass 
         p++;
     if (p == s->end || *p != ':')
         return;
+    f->escaped_key |= memchr(key.p, '\\', key.n) != NULL;
     if (f->depth == 1)
         f->in_params = wk_json_key_eq(key, "params");
     else if (f->depth == 2 && f->in_params && wk_json_key_eq(key, "payload"))
@@ -233,6 +241,32 @@ static void text_repair_pass(struct pass *s, struct finder *f)
     }
 }
 
+/* The parser is slow on strings, and the payload is most of a message. */
+static bool text_is_cut(const struct finder *f)
+{
+    const wkim_slice p = f->payload;
+
+    if (p.n <= 2 || p.p[0] != '"')
+        return false;
+    return p.n > CUT_BYTES_MIN ||
+           (!f->escaped_key && wk_json_run(p.p + 1, p.n - 2, true) == p.n - 2);
+}
+
+/* Copies an object that needs no repair, but for the inside of its payload. */
+static int text_cut(struct wk_json_text *t, struct wk_arena *arena)
+{
+    const size_t head = (size_t)(t->payload.p - t->text.p) + 1, inside = t->payload.n - 2;
+    const size_t n = t->text.n - inside;
+    uint8_t *copy = wk_arena_alloc(arena, n);
+
+    if (!copy)
+        return WKIM_ENOMEM;
+    memcpy(copy, t->text.p, head);
+    memcpy(copy + head, t->text.p + head + inside, n - head);
+    t->text = wk_slice(copy, n);
+    return WKIM_OK;
+}
+
 int wk_json_repair(struct wk_json_text *out, wkim_slice object, struct wk_arena *arena)
 {
     struct pass s = { .p = object.p, .end = object.p + object.n };
@@ -242,11 +276,11 @@ int wk_json_repair(struct wk_json_text *out, wkim_slice object, struct wk_arena 
         return WKIM_ETOOBIG;
     out->text = object;
     out->payload = f.payload;
-    out->cut = f.payload.n > CUT_BYTES_MIN && f.payload.p[0] == '"';
+    out->cut = text_is_cut(&f);
     if (object.n - (out->cut ? f.payload.n : 0) > WK_JSON_PARSED_BYTES_MAX)
         return WKIM_ETOOBIG; /* the parser takes up to 0.2 us for a byte */
-    if (!s.changed && !out->cut)
-        return WKIM_OK;
+    if (!s.changed)
+        return out->cut ? text_cut(out, arena) : WKIM_OK;
     const struct pass again = { .p = object.p, .end = object.p + object.n,
                                 .cut = out->cut ? f.payload : wk_slice(NULL, 0) };
     if (out->cut) {

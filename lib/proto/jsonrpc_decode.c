@@ -47,7 +47,7 @@ static void decode_envelope_read(struct envelope *e, json_t *root)
     json_t *value;
     json_object_foreach(root, key, value) {
         for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++)
-            if (wk_json_key_eq(wk_str(key), members[i].name))
+            if (wk_json_name_eq(key, members[i].name))
                 memcpy((char *)e + members[i].at, &value, sizeof(value));
     }
 }

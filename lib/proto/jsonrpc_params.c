@@ -21,12 +21,12 @@ static void params_fail_field(struct wk_json_params *p, const char *name, const 
 static const json_t *params_member(const json_t *object, const char *name)
 {
     const json_t *found = NULL;
-    const char *key;
-    json_t *value;
     /* The iterator of the parser's library takes no const object but does not change it. */
-    json_object_foreach((json_t *)(uintptr_t)object, key, value) {
-        if (wk_json_key_eq(wk_str(key), name))
-            found = value;
+    json_t *members = (json_t *)(uintptr_t)object;
+
+    for (void *it = json_object_iter(members); it; it = json_object_iter_next(members, it)) {
+        if (wk_json_name_eq(json_object_iter_key(it), name))
+            found = json_object_iter_value(it);
     }
     return found && !json_is_null(found) ? found : NULL;
 }

@@ -2,6 +2,7 @@
 #include "proto/jsonrpc_scan.h"
 #include "base/error.h"
 #include "base/limits.h"
+#include "proto/json_text.h"
 
 static bool scan_is_blank(uint8_t c)
 {
@@ -28,6 +29,8 @@ static void scan_string(struct wk_json_scan *sc, wkim_slice in)
         } else if (c == '"') {
             sc->in_string = false;
             return;
+        } else {
+            sc->at += wk_json_run(in.p + sc->at, in.n - sc->at, false);
         }
     }
 }

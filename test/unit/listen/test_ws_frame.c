@@ -162,6 +162,24 @@ static void a_message_over_the_limit_is_1009(void **state)
     expect_error(1009);
 }
 
+static void a_bad_byte_is_found_anywhere_in_ascii(void **state)
+{
+    uint8_t text[27];
+
+    (void)state;
+    for (size_t at = 0; at <= sizeof(text); at++) {
+        uint32_t between = 0;
+
+        memset(text, 'a', sizeof(text));
+        if (at < sizeof(text))
+            text[at] = 0x80;
+        assert_int_equal(wk_ws_check_utf8(&between, text, sizeof(text)), at == sizeof(text));
+    }
+    uint32_t within = 0;
+    assert_true(wk_ws_check_utf8(&within, (const uint8_t *)"\xc3", 1));
+    assert_false(wk_ws_check_utf8(&within, (const uint8_t *)"12345678\xa9", 9));
+}
+
 static void text_is_utf8(void **state)
 {
     static const char *const good[] = { "plain", "\xc2\x80", "\xdf\xbf", "\xe0\xa0\x80",
@@ -195,6 +213,7 @@ int main(void)
         cmocka_unit_test(what_breaks_the_protocol_is_1002),
         cmocka_unit_test(a_message_over_the_limit_is_1009),
         cmocka_unit_test(text_is_utf8),
+        cmocka_unit_test(a_bad_byte_is_found_anywhere_in_ascii),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -59,6 +59,35 @@ static void payload_takes_base64_bytes_or_any_json_value(void **state)
                    "{\"payload\":{\"params\":{}}}");
 }
 
+static void the_last_payload_wins_and_the_members_around_it_stay(void **state)
+{
+    (void)state;
+    assert_payload(SEND("\"payload\":\"YQ==\",\"payload\":\"Yg==\""), "b");
+    assert_payload(SEND("\"payload\":\"YQ==\",\"Payload\":\"\""), "");
+    assert_payload(SEND("\"payload\":\"YQ==\",\"pay\\u006coad\":\"\""), "");
+    assert_payload(SEND("\"topic\":\"\xff\",\"payload\":\"YQ==\""), "a");
+    const struct wk_json_in in =
+        decoded(SEND("\"topic\":\"t\",\"payload\" : \"YQ==\" ,\"channelId\":\"c\""));
+    assert_true(wk_slice_eq(in.packet.u.send.topic, wk_str("t")));
+    assert_true(wk_slice_eq(in.packet.u.send.payload, wk_str("a")));
+    assert_true(wk_slice_eq(in.packet.u.send.channel_id, wk_str("c")));
+}
+
+static void a_run_ends_at_each_special_byte_in_each_place(void **state)
+{
+    (void)state;
+    uint8_t text[19];
+    for (unsigned c = 0; c < 256; c++) {
+        const bool ends = c == '"' || c == '\\', ends_ascii = ends || c < 0x20 || c > 0x7f;
+        for (size_t at = 0; at < sizeof(text); at++) {
+            memset(text, 'a', sizeof(text));
+            text[at] = (uint8_t)c;
+            assert_int_equal(wk_json_run(text, sizeof(text), false), ends ? at : sizeof(text));
+            assert_int_equal(wk_json_run(text, sizeof(text), true), ends_ascii ? at : sizeof(text));
+        }
+    }
+}
+
 static void payload_that_is_no_bytes_is_refused(void **state)
 {
     (void)state;
@@ -403,6 +432,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(payload_takes_base64_bytes_or_any_json_value),
+        T(the_last_payload_wins_and_the_members_around_it_stay),
+        T(a_run_ends_at_each_special_byte_in_each_place),
         T(payload_that_is_no_bytes_is_refused),
         T(base64_goes_both_ways),
         T(text_the_parser_would_refuse_is_repaired),

@@ -77,6 +77,17 @@ struct im_msgnos {
     bool loaded;
 };
 
+/* What ranks a conversation: a few fields of its newest message. */
+struct im_newest {
+    uint64_t seq, ms; /* seq 0: none */
+    uint32_t expire_s;
+    bool changed;     /* edited or recalled */
+};
+static inline struct im_newest im_newest_of(const struct wk_record *r)
+{
+    return (struct im_newest){ r->message_seq, r->timestamp_ms, r->expire_s, r->version != 0 };
+}
+
 /* A channel in memory, on the shard of its slot.  Everything can be read again from the store. */
 struct im_channel {
     struct wk_map_entry entry;
@@ -84,6 +95,7 @@ struct im_channel {
     struct wk_row_channel row;
     bool row_stored;             /* else there is no row, and no list is stored either */
     uint64_t last_seq;           /* highest number given out; never below row.last_seq_floor */
+    struct im_newest newest;     /* the last one stored; row says if it was deleted since */
     uint64_t tag_uses, tag_made_ms, tag_used_ms; /* tag.c; uses 0: no tag */
     struct im_members *lists[WK_LIST_KINDS]; /* by enum wk_list_kind; NULL: not loaded */
     uint64_t source_serial;      /* answer of the data source that WK_LIST_SOURCE agrees with */

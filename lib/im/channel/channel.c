@@ -74,6 +74,17 @@ void im_channel_trim(struct im_slot *is)
     }
 }
 
+static int channel_load_newest(void *arg, uint64_t seq, wkim_slice record)
+{
+    struct im_channel *ch = arg;
+    struct wk_record r;
+
+    ch->last_seq = seq;
+    if (wk_record_decode(&r, record) == WKIM_OK)
+        ch->newest = im_newest_of(&r);
+    return 1;
+}
+
 static int channel_load(struct im_slot *is, struct im_channel *ch)
 {
     struct wk_store *st = wk_slot_store(is->slot);
@@ -84,10 +95,9 @@ static int channel_load(struct im_slot *is, struct im_channel *ch)
     ch->row_stored = rc == WKIM_OK;
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
         return rc;
-    rc = wk_message_last_seq(st, slot, &key, ch->row.retained_from, &ch->last_seq);
-    if (rc == WKIM_ENOTFOUND)
-        ch->last_seq = 0;
-    else if (rc != WKIM_OK)
+    rc = wk_message_scan(st, slot, &key, ch->row.retained_from, UINT64_MAX, true,
+                         channel_load_newest, ch);
+    if (rc < 0)
         return rc;
     if (ch->row.last_seq_floor > ch->last_seq)
         ch->last_seq = ch->row.last_seq_floor;
@@ -157,6 +167,13 @@ int im_channel_get(struct im_slot *is, uint8_t type, wkim_slice id, struct im_ch
     wk_list_push(&is->lru, &ch->lru);
     *out = ch;
     return WKIM_OK;
+}
+
+const struct im_channel *im_channel_peek(struct im_slot *is, const struct wk_channel_key *key)
+{
+    struct im_channel *ch = NULL;
+
+    return channel_find(is, key->type, key->id, &ch) == WKIM_OK ? ch : NULL;
 }
 
 int im_channel_row(struct im_slot *is, uint8_t type, wkim_slice id, struct wk_row_channel *out)

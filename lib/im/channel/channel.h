@@ -8,6 +8,8 @@
 /* Any id: a channel that was never created has an empty row.  Read from the store when it is not in
  * memory; *out is good until im_channel_trim. */
 int im_channel_get(struct im_slot *is, uint8_t type, wkim_slice id, struct im_channel **out);
+/* NULL unless it is in memory.  This does not count as a use. */
+const struct im_channel *im_channel_peek(struct im_slot *is, const struct wk_channel_key *key);
 /* Its row alone.  A channel that is not in memory stays out, and so pushes out no other. */
 int im_channel_row(struct im_slot *is, uint8_t type, wkim_slice id, struct wk_row_channel *out);
 /* The members of a list (enum wk_list_kind), read from the store at first; *out is the channel's:

@@ -1,5 +1,6 @@
 /* /conversation/sync and its kin: the rows of a user from the uid's slot, then the newest messages
- * of each channel from the channels' slots, then one answer. */
+ * of each channel from the channels' slots, then one answer.  When most rows will not be in
+ * the answer, a cheap round ranks them first, and messages are read for the page only. */
 #include "im/conversation/choice.h"
 #include <stdlib.h>
 
@@ -7,6 +8,9 @@
 #define CHANNELS_MAX 100000 /* that /conversation/channels names */
 #define PAGE_DEFAULT 100
 #define PAGE_MAX 500
+/* Ranking channels that are not in memory costs over half as much as reading their messages. */
+#define RANK_FROM_PAGES 3
+#define RANK_FROM_ROWS 64 /* when only changes are wanted: most rows then have nothing to show */
 
 struct sync {
     struct im_conv_view view;
@@ -16,6 +20,7 @@ struct sync {
     wkim_slice excluded;
     wkim_slice listed; /* repeated (key, u64) */
     uint64_t n_listed;
+    size_t n_shown;    /* items of all pages; those of the chosen one come first */
     uint64_t began_us; /* of the round */
 };
 
@@ -164,48 +169,116 @@ static void sync_done(struct im_conv_view *v)
     sync_free(s);
 }
 
-static void sync_choose_page(struct im_conv_view *v)
+static bool sync_shows(const struct sync *s, const struct im_conv_item *it)
+{
+    if (it->omit || !it->head.newest_seq || im_conv_view_hidden(&s->view, it))
+        return false;
+    /* an edited last message is not unread */
+    return !s->only_unread || it->head.newest_seq >= it->from;
+}
+
+static void sync_sort(struct im_conv_view *v)
+{
+    if (v->n)
+        qsort(v->items, v->n, sizeof(*v->items), sync_newest_first);
+}
+
+/* How many of n sorted conversations the request asks for, and where they begin. */
+static size_t sync_window(const struct sync *s, size_t n, size_t *first)
+{
+    const uint64_t most = s->view.is->im->opt.conversations_max;
+    const size_t end = n < most ? n : (size_t)most;
+    uint64_t size = s->page_size ? s->page_size : PAGE_DEFAULT;
+
+    *first = 0;
+    if (!s->page)
+        return end;
+    size = size > PAGE_MAX ? PAGE_MAX : size;
+    const uint64_t at = (uint64_t)(s->page - 1) * size;
+    *first = at < end ? (size_t)at : end;
+    return size < end - *first ? (size_t)size : end - *first;
+}
+
+static void sync_choose_page(struct sync *s)
+{
+    struct im_conv_view *v = &s->view;
+    size_t first;
+
+    s->n_shown = 0;
+    for (size_t i = 0; i < v->n; i++) {
+        if (sync_shows(s, &v->items[i]))
+            v->items[s->n_shown++] = v->items[i];
+    }
+    v->n = s->n_shown;
+    sync_sort(v);
+    v->n = sync_window(s, s->n_shown, &first);
+    for (size_t i = 0; first && i < v->n; i++) {
+        const struct im_conv_item other = v->items[i];
+        v->items[i] = v->items[first + i];
+        v->items[first + i] = other;
+    }
+}
+
+static void sync_answer(struct sync *s)
+{
+    s->view.call->number[0] = s->n_shown;
+    im_conv_view_answer(&s->view, sync_encode, sync_done);
+}
+
+static void sync_all_read(struct im_conv_view *v)
 {
     struct sync *s = WK_CONTAINER(v, struct sync, view);
-    size_t kept = 0, first = 0, end;
 
-    for (size_t i = 0; i < v->n; i++) {
-        const struct im_conv_item *it = &v->items[i];
-        if (!s->by_channels && (it->omit || !it->head.newest_seq || im_conv_view_hidden(v, it)))
-            continue;
-        if (!s->by_channels && s->only_unread && it->head.newest_seq < it->from)
-            continue; /* an edited last message is not unread */
-        v->items[kept++] = *it;
-    }
-    v->n = end = kept;
-    if (!s->by_channels) {
-        if (v->n)
-            qsort(v->items, v->n, sizeof(*v->items), sync_newest_first);
-        if (end > v->is->im->opt.conversations_max)
-            end = v->is->im->opt.conversations_max;
-        if (s->page) {
-            uint64_t size = s->page_size ? s->page_size : PAGE_DEFAULT;
-            size = size > PAGE_MAX ? PAGE_MAX : size;
-            uint64_t at = (uint64_t)(s->page - 1) * size;
-            first = at < end ? (size_t)at : end;
-            end = first + size < end ? first + (size_t)size : end;
+    s->n_shown = v->n;
+    if (!s->by_channels && v->rc == WKIM_OK)
+        sync_choose_page(s);
+    sync_answer(s);
+}
+
+/* Channels may have changed since they were ranked.  A client would take a page that has lost a
+ * conversation for the last one, so then the page is chosen again, from the heads of all. */
+static void sync_page_read(struct im_conv_view *v)
+{
+    struct sync *s = WK_CONTAINER(v, struct sync, view);
+
+    for (size_t i = 0; v->rc == WKIM_OK && i < v->n; i++) {
+        if (!sync_shows(s, &v->items[i])) {
+            v->n = s->n_shown;
+            im_conv_view_ask(v, sync_all_read);
+            return;
         }
     }
-    v->call->number[0] = kept; /* of all pages */
-    v->n = end - first;
-    if (first)
-        memmove(v->items, v->items + first, v->n * sizeof(*v->items));
-    im_conv_view_answer(v, sync_encode, sync_done);
+    sync_sort(v);
+    sync_answer(s);
+}
+
+static void sync_ranked(struct im_conv_view *v)
+{
+    sync_choose_page(WK_CONTAINER(v, struct sync, view));
+    im_conv_view_ask(v, sync_page_read);
+}
+
+static bool sync_ranking_pays(const struct sync *s)
+{
+    const bool changes_only = s->version || s->only_unread || s->n_listed;
+    size_t first;
+
+    return (changes_only && s->view.n > RANK_FROM_ROWS) ||
+           s->view.n > RANK_FROM_PAGES * sync_window(s, s->view.n, &first);
 }
 
 static void sync_rows_read(struct im_slot *is, struct wk_call *c)
 {
     struct sync *s = c->mark;
+    struct im_conv_view *v = &s->view;
     (void)is;
 
-    if (s->view.rc == WKIM_OK)
-        s->view.rc = c->code == WKIM_OK ? sync_choose_ranges(s) : c->code;
-    im_conv_view_ask(&s->view, sync_choose_page);
+    if (v->rc == WKIM_OK)
+        v->rc = c->code == WKIM_OK ? sync_choose_ranges(s) : c->code;
+    if (!s->by_channels && im_conv_view_can_rank(v) && sync_ranking_pays(s))
+        im_conv_view_rank(v, sync_ranked);
+    else
+        im_conv_view_ask(v, sync_all_read);
 }
 
 static int sync_decode(struct sync *s, wkim_slice in)

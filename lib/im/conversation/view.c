@@ -1,4 +1,5 @@
 #include "im/conversation/view.h"
+#include "base/level.h"
 #include "im/channel/bounds.h"
 
 #define LONG_BYTES (1u << 20) /* encoding more would hold up the slots of the shard */
@@ -95,18 +96,27 @@ static void view_asked(struct wk_scatter *heads)
     v->done(v);
 }
 
+/* Prepares v->heads for a round of requests.  On failure done() has run. */
+static bool view_begin(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
+{
+    v->done = done;
+    if (v->rc == WKIM_OK) {
+        wk_scatter_free(v->heads);
+        v->rc = wk_scatter_new(&v->heads, wk_slot_cluster(v->is->slot), wk_slot_shard(v->is->slot));
+    }
+    if (v->rc == WKIM_OK)
+        return true;
+    done(v);
+    return false;
+}
+
 void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
 {
     struct wk_cluster *cl = wk_slot_cluster(v->is->slot);
     const size_t half = IM_PAGE_BYTES_MAX / 2; /* one is for the slots, one for the items */
 
-    v->done = done;
-    if (v->rc == WKIM_OK)
-        v->rc = wk_scatter_new(&v->heads, cl, wk_slot_shard(v->is->slot));
-    if (v->rc != WKIM_OK) {
-        done(v);
+    if (!view_begin(v, done))
         return;
-    }
     for (size_t i = 0; i < v->n; i++) {
         struct im_conv_item *it = &v->items[i];
         if (it->omit)
@@ -115,6 +125,52 @@ void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *
         view_request(v, it, v->heads, half / wk_cluster_slot_count(cl), half / v->n);
     }
     wk_scatter_send(v->heads, IM_HEADS, view_asked, v);
+}
+
+static void view_ranked(struct wk_scatter *newest)
+{
+    struct im_conv_view *v = wk_scatter_user(newest);
+
+    v->rc = wk_scatter_code(newest);
+    for (size_t i = 0; v->rc == WKIM_OK && i < v->n; i++) {
+        struct im_conv_item *it = &v->items[i];
+        if (it->omit)
+            continue;
+        struct wk_cursor *cur = wk_scatter_answer(newest, it->slot);
+        it->head.newest_seq = wk_cursor_u64(cur);
+        it->head.newest_ms = wk_cursor_u64(cur);
+        if (cur->bad)
+            v->rc = WKIM_EPROTO;
+    }
+    v->done(v);
+}
+
+bool im_conv_view_can_rank(const struct im_conv_view *v)
+{
+    const struct im *im = v->is->im;
+
+    return im->alone || !im->opt.level || atomic_load(im->opt.level) >= WK_LEVEL_2;
+}
+
+void im_conv_view_rank(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
+{
+    struct wk_cluster *cl = wk_slot_cluster(v->is->slot);
+
+    if (!view_begin(v, done))
+        return;
+    for (size_t i = 0; i < v->n; i++) {
+        struct im_conv_item *it = &v->items[i];
+        if (it->omit)
+            continue;
+        it->slot = im_channel_slot(cl, it->type, im_conv_view_id(v, it));
+        struct wk_buf *b = wk_scatter_request(v->heads, it->slot);
+        if (!b->n)
+            wk_buf_str(b, v->uid);
+        im_channel_key_encode(b, it->type, im_conv_view_id(v, it));
+        wk_buf_varint(b, it->from);
+        wk_buf_varint(b, it->row.deleted_seq);
+    }
+    wk_scatter_send(v->heads, IM_NEWEST, view_ranked, v);
 }
 
 static size_t view_bytes_of(const struct im_conv_item *it)

@@ -41,6 +41,10 @@ wkim_slice im_conv_view_id(const struct im_conv_view *v, const struct im_conv_it
 wkim_slice im_conv_shown_id(const struct im_conv_view *v, const struct wk_channel_key *key);
 /* The pair with the system account is never shown. */
 bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it);
+/* Whether every node knows what im_conv_view_rank asks. */
+bool im_conv_view_can_rank(const struct im_conv_view *v);
+/* Like im_conv_view_ask, but much cheaper: of each head it sets newest_seq and newest_ms only. */
+void im_conv_view_rank(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
 /* Ask the channels' slots; done() with rc set, at the earliest before this returns.  @shard */
 void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
 /* When the items are those of the answer: ask once more for the ones that were cut, which share the

@@ -1,9 +1,9 @@
 /* Newest numbers and messages of many channels of one slot at once (IM_HEADS), on a reader
  * thread. */
 #include "im/history/history.h"
-#include "im/channel/bounds.h"
 #include "im/event/event.h"
 #include "im/history/expired.h"
+#include "im/history/shown.h"
 
 /* A sync asks all slots at once.  One that is longer than these for each is a slow job. */
 #define CHANNELS_QUICK 32
@@ -13,7 +13,6 @@
 #define MESSAGES_JOB (8 * MESSAGES_QUICK)
 
 struct scan {
-    const struct im *im;
     struct im_head head;
     struct wk_buf rows, no;
     struct im_expired_counter expired;
@@ -21,34 +20,22 @@ struct scan {
     size_t room; /* for rows */
 };
 
-static int head_take(void *arg, uint64_t seq, wkim_slice record)
+static bool head_take(void *arg, const struct wk_record *r, wkim_slice record)
 {
     struct scan *s = arg;
-    struct wk_record r;
-    (void)seq;
 
-    if (wk_record_decode(&r, record) != WKIM_OK || im_hidden(s->im, &r, s->now_ms))
-        return 0;
     if (!s->head.newest_seq) {
-        s->head.newest_seq = r.message_seq;
-        s->head.newest_ms = r.timestamp_ms;
-        if (r.client_msg_no.n <= s->room) /* its sender chose how long it is */
-            wk_buf_bytes(&s->no, r.client_msg_no.p, r.client_msg_no.n);
+        s->head.newest_seq = r->message_seq;
+        s->head.newest_ms = r->timestamp_ms;
+        if (r->client_msg_no.n <= s->room) /* its sender chose how long it is */
+            wk_buf_bytes(&s->no, r->client_msg_no.p, r->client_msg_no.n);
         s->room -= s->no.n;
     }
     s->head.cut = s->rows.n + record.n > s->room;
     if (s->head.cut)
-        return 1;
+        return true;
     wk_buf_str(&s->rows, record);
     return ++s->head.n_recents == s->limit;
-}
-
-/* A client that has the last message may still lack its edit or recall. */
-static int head_take_changed(void *arg, uint64_t seq, wkim_slice record)
-{
-    struct wk_record r;
-
-    return wk_record_decode(&r, record) == WKIM_OK && r.version ? head_take(arg, seq, record) : 1;
 }
 
 /* Writes the head with rows and their events as its recents, and takes these from *room. */
@@ -91,33 +78,31 @@ static int head_one(struct im_slot *is, wkim_slice uid, const struct wanted *w, 
 {
     struct wk_store *st = wk_slot_store(is->slot);
     uint32_t slot = wk_slot_id(is->slot);
+    const struct im_shown shown = { .key = w->key, .from = w->from, .hidden = w->hidden,
+                                    .now_ms = s->now_ms, .each = w->limit ? head_take : NULL,
+                                    .arg = s };
+    struct im_head *h = &s->head;
     struct im_bounds b;
-    uint64_t own = 0, holes = 0;
 
-    int rc = im_bounds_get(is, &w->key, &b);
-    if (rc != WKIM_OK)
-        return rc;
-    rc = b.last ? wk_sent_get(st, slot, &w->key, uid, &own) : WKIM_OK;
-    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
-        return rc;
-    uint64_t seen = im_read_to(w->read, w->forced, own);
-    seen = seen > w->hidden ? seen : w->hidden;
-    seen = seen >= b.first ? seen : b.first - 1;
-    rc = im_holes_count(is, &w->key, &b, seen, &holes);
-    if (rc == WKIM_OK)
-        rc = im_expired_count(is, &s->expired, &w->key, seen, b.last, &holes);
-    if (rc != WKIM_OK)
-        return rc;
-    s->head = (struct im_head){ .last = b.last, .own = own, .floor = b.first - 1, .holes = holes };
+    *h = (struct im_head){ 0 };
     s->limit = w->limit;
     wk_buf_clear(&s->rows);
     wk_buf_clear(&s->no);
-    uint64_t from = w->from > b.first ? w->from : b.first;
-    if (w->limit && from <= b.last)
-        rc = wk_message_scan(st, slot, &w->key, from, b.last, true, head_take, s);
-    else if (w->limit && b.last >= b.first && b.last > w->hidden)
-        rc = wk_message_scan(st, slot, &w->key, b.last, b.last, false, head_take_changed, s);
-    if (rc < 0)
+    int rc = im_shown_scan(is, &shown, &b);
+    if (rc != WKIM_OK)
+        return rc;
+    h->last = b.last;
+    h->floor = b.first - 1;
+    rc = b.last ? wk_sent_get(st, slot, &w->key, uid, &h->own) : WKIM_OK;
+    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+        return rc;
+    uint64_t seen = im_read_to(w->read, w->forced, h->own);
+    seen = seen > w->hidden ? seen : w->hidden;
+    seen = seen > h->floor ? seen : h->floor;
+    rc = im_holes_count(is, &w->key, &b, seen, &h->holes);
+    if (rc == WKIM_OK)
+        rc = im_expired_count(is, &s->expired, &w->key, seen, b.last, &h->holes);
+    if (rc != WKIM_OK)
         return rc;
     s->head.newest_no = wk_buf_slice(&s->no);
     return s->no.oom ? WKIM_ENOMEM : head_put(is, &s->head, &s->rows, false, &s->room, out);
@@ -129,7 +114,7 @@ static void heads_read(struct im_slot *is, struct wk_call *c)
     const wkim_slice in = wk_blob_slice(c->in);
     struct wk_cursor cur = wk_cursor(in);
     const wkim_slice uid = wk_cursor_str(&cur);
-    struct scan s = { .im = is->im, .now_ms = im_wall_ms(is->im), .room = wk_cursor_u32(&cur) };
+    struct scan s = { .now_ms = im_wall_ms(is->im), .room = wk_cursor_u32(&cur) };
     uint64_t channels = 0, messages = 0;
     int rc = WKIM_OK;
 

@@ -384,6 +384,7 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
     if (rc != WKIM_OK)
         return rc;
     ch->last_seq = r->message_seq;
+    ch->newest = im_newest_of(r);
     wk_count(&is->count->stored, 1);
     wk_count(&is->count->stored_bytes, r->payload.n);
     return WKIM_OK;

@@ -80,6 +80,8 @@ static int apply_save_message(struct change *x)
 
     wk_record_encode(b, &x->message);
     wk_message_put(x->txn, x->slot, &x->u.key, x->u.seq, wk_buf_slice(b));
+    if (x->u.seq == x->ch->newest.seq)
+        x->ch->newest = im_newest_of(&x->message);
     if (x->u.seq > channel->erased_to && x->u.seq <= channel->sized_to) {
         const uint64_t sum = channel->sized_bytes + b->n;
         channel->sized_bytes = sum > x->record.n ? sum - x->record.n : 0;

@@ -1,0 +1,41 @@
+#include "im/history/shown.h"
+
+struct scan {
+    const struct im *im;
+    const struct im_shown *shown;
+    struct im_bounds *bounds;
+};
+
+static int shown_take(void *arg, uint64_t seq, wkim_slice bytes)
+{
+    const struct scan *scan = arg;
+    const struct im_shown *s = scan->shown;
+    struct wk_record r;
+
+    if (seq > scan->bounds->last)
+        scan->bounds->last = seq;
+    const bool wanted = seq >= s->from;
+    if (!s->each || (!wanted && (seq != scan->bounds->last || seq <= s->hidden)))
+        return 1;
+    const bool visible = wk_record_decode(&r, bytes) == WKIM_OK && (wanted || r.version) &&
+                         !im_hidden(scan->im, &r, s->now_ms);
+    return (visible && s->each(s->arg, &r, bytes)) || seq <= s->from;
+}
+
+int im_shown_scan(struct im_slot *is, const struct im_shown *shown, struct im_bounds *bounds)
+{
+    struct wk_store *store = wk_slot_store(is->slot);
+    const uint32_t slot = wk_slot_id(is->slot);
+    struct scan scan = { is->im, shown, bounds };
+    struct wk_row_channel row = { 0 };
+
+    int rc = wk_channel_get(store, slot, &shown->key, &row);
+    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
+        return rc;
+    *bounds = (struct im_bounds){ .first = row.retained_from ? row.retained_from : 1,
+                                  .last = row.last_seq_floor,
+                                  .holed_to = row.holed_to };
+    rc = wk_message_scan(store, slot, &shown->key, bounds->first, UINT64_MAX, true, shown_take,
+                         &scan);
+    return rc < 0 ? rc : WKIM_OK;
+}

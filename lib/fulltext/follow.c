@@ -32,17 +32,6 @@ static wkim_slice follow_decode(struct round *r, wkim_slice base64)
     return wk_slice(bytes, n > 0 ? (size_t)n : 0);
 }
 
-/* Even a DELETE without rows makes FTS5 flush its buffer, so look first. */
-static void follow_delete(struct ft_db *db, int64_t slot, int64_t channel, int64_t from, int64_t to)
-{
-    sqlite3_stmt *row = ft_run(db, FT_HAS, "iiii", slot, channel, from, to);
-
-    if (row) {
-        sqlite3_reset(row);
-        ft_run(db, FT_DELETE, "iiii", slot, channel, from, to);
-    }
-}
-
 static void follow_add(struct round *r, int64_t slot, int64_t channel, int64_t seq,
                        const json_t *data)
 {
@@ -52,15 +41,18 @@ static void follow_add(struct round *r, int64_t slot, int64_t channel, int64_t s
     struct wk_buf terms = WK_BUF_INIT;
 
     if (json_is_object(payload)) {
-        ft_channel_term(&terms, channel);
+        const struct ft_row row = { .time_ms = time_ms,
+                                    .expires_ms = expire ? time_ms + expire * 1000 : 0,
+                                    .type = ft_number(payload, "type"),
+                                    .sender = ft_digest(ft_text(data, "from_uid")),
+                                    .topic = ft_digest(ft_text(data, "topic")),
+                                    .digest = ft_digest(bytes) };
+
         for (size_t i = 0; i < r->owner->n_fields; i++)
             ft_terms(r->db, &terms, i, ft_text(payload, r->owner->fields[i]));
         if (terms.oom)
             r->db->error = SQLITE_NOMEM;
-        ft_run(r->db, FT_ADD, "iiiiiiiii", slot, channel, seq, time_ms,
-               expire ? time_ms + expire * 1000 : 0, ft_digest(ft_text(data, "from_uid")),
-               ft_digest(ft_text(data, "topic")), ft_number(payload, "type"), ft_digest(bytes));
-        ft_run(r->db, FT_ADD_TERMS, "s", wk_buf_slice(&terms));
+        ft_add(r->db, slot, channel, seq, &row, wk_buf_slice(&terms));
     }
     wk_buf_fini(&terms);
     json_decref(payload);
@@ -73,14 +65,14 @@ static void follow_apply(struct round *r, int64_t slot, const json_t *change)
     const json_t *data = json_object_get(change, "data");
 
     if (wk_slice_eq(kind, WK_LIT("copy_begin"))) {
-        ft_run(r->db, FT_CLEAR, "i", slot);
+        ft_clear(r->db, slot);
     } else if (wk_slice_eq(kind, WK_LIT("channel"))) {
-        follow_delete(r->db, slot, channel, 0, follow_decimal(data, "floor"));
+        ft_delete(r->db, slot, channel, 0, follow_decimal(data, "floor"));
     } else if (wk_slice_eq(kind, WK_LIT("message")) && id.n &&
                !wk_slice_ends_with(id, WK_LIT("____cmd"))) {
         const int64_t seq = follow_decimal(json_object_get(change, "key"), "message_seq");
 
-        follow_delete(r->db, slot, channel, seq, seq);
+        ft_delete(r->db, slot, channel, seq, seq);
         if (json_is_object(data) && !ft_number(data, "revoke"))
             follow_add(r, slot, channel, seq, data);
     }
@@ -131,8 +123,10 @@ bool ft_follow(struct wk_fulltext *f)
 
     (void)wkim_node_slots_ready(f->node, &slots);
     ft_exec(r.db, "BEGIN");
-    const int rc = ft_calls(slots, follow_ask, follow_on_page, &r,
-                            wk_now_ms() + FT_TIMEOUT_MS * (1 + (uint64_t)slots / FT_CALLS_MAX));
+    /* Only the node's own timeout applies.  It would still read the pages that we gave up on, so
+     * on a busy machine every later round would wait behind them and give up too. */
+    const int rc = ft_calls(f, slots, follow_ask, follow_on_page, &r, UINT64_MAX);
+    ft_flush(r.db);
     ft_exec(r.db, "COMMIT");
     wk_arena_fini(&r.arena);
     f->complete = rc == WKIM_OK && !r.failed && !r.more && !r.db->error;

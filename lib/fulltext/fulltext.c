@@ -54,7 +54,7 @@ static void fulltext_repair(struct wk_fulltext *f)
         (void)fulltext_reopen(f, false);
     if (f->damaged || ft_is_damaged(&f->writer)) {
         wk_service_logf(f->log, WKIM_LOG_WARN, "search_index_rebuilding",
-                        "text=\"it is damaged, or search.fields has changed\"");
+                        "text=\"it is damaged, or its format or search.fields has changed\"");
         (void)fulltext_reopen(f, true);
     }
 }

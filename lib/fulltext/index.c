@@ -4,34 +4,56 @@
 
 #include "crypto/crypto.h"
 
-#define FORMAT 1 /* raise it when the schema or the tokens change */
+#define FORMAT 2 /* raise it when the schema or the tokens change */
 
+/* No message of a span is more than `skew` milliseconds later than one with a higher seq.  `source`
+ * has the terms that FTS5 needs to delete a row; it is separate to keep `message` small. */
 static const char schema[] =
     "BEGIN;"
     "CREATE TABLE cursor(slot INTEGER PRIMARY KEY, value);"
-    "CREATE TABLE message(id INTEGER PRIMARY KEY, slot, channel, seq, time, expires, sender, topic,"
-    " type, digest, UNIQUE(slot, channel, seq));"
-    "CREATE VIRTUAL TABLE terms USING fts5(text, tokenize=ascii, columnsize=0);"
-    "CREATE TRIGGER removed AFTER DELETE ON message"
-    " BEGIN DELETE FROM terms WHERE rowid = old.id; END;";
+    "CREATE TABLE span(number INTEGER PRIMARY KEY, channel, top, slot, skew,"
+    " UNIQUE(channel, top, slot));"
+    "CREATE INDEX span_slot ON span(slot);"
+    "CREATE TABLE message(id INTEGER PRIMARY KEY, source, data);"
+    "CREATE TABLE source(id INTEGER PRIMARY KEY, message, text);"
+    "CREATE VIRTUAL TABLE terms USING fts5(text, content='', tokenize=ascii, columnsize=0);"
+    "CREATE TRIGGER message_removed AFTER DELETE ON message BEGIN"
+    " INSERT INTO terms(terms, rowid, text)"
+    "  SELECT 'delete', old.id, text FROM source WHERE id = old.source;"
+    " DELETE FROM source WHERE id = old.source; END;"
+    "CREATE TRIGGER span_removed AFTER DELETE ON span BEGIN DELETE FROM message"
+    " WHERE id BETWEEN old.number << 32 AND (old.number << 32) + 0xffffffff; END;";
 
-static const char select_hits[] =
-    "SELECT channel, seq, time, digest FROM terms CROSS JOIN message ON id = terms.rowid"
-    " WHERE terms MATCH ?1 AND time / 1000 >= ?2 AND (?3 = 0 OR time / 1000 <= ?3)"
-    " AND (expires = 0 OR expires > ?4) AND ?5 IN (0, sender) AND ?6 IN (0, topic)"
-    " AND (?7 = '' OR type IN (SELECT value FROM json_each(?7)))"
-    " AND channel IN (SELECT value FROM json_each(?8)) ORDER BY time DESC, channel, seq DESC LIMIT "
-    "?9";
+/* The messages of slot ?1 and channel ?2 with a seq from ?3 to ?4. */
+#define RANGE                                                                                      \
+    "SELECT id FROM span CROSS JOIN message"                                                       \
+    " WHERE slot = ?1 AND channel = ?2 AND top BETWEEN ?3 AND (?4 | 0xffffffff) AND id BETWEEN"    \
+    " (number << 32) + max(top - ?4, 0) AND (number << 32) + min(top - ?3, 0xffffffff)"
+
+static const char neighbours[] =
+    "SELECT (SELECT data FROM message WHERE id > ?1 AND id <= (?1 | 0xffffffff) ORDER BY id),"
+    " (SELECT data FROM message WHERE id < ?1 AND id >= (?1 & ~0xffffffff) ORDER BY id DESC)";
+
+/* FTS5 starts a new segment whenever the row id goes down. */
+static const char add_terms[] =
+    "INSERT INTO terms(rowid, text) SELECT message, text FROM source WHERE id >= ? ORDER BY 1";
 
 static const char *const statements[FT_STATEMENTS] = {
-    [FT_ADD] = "INSERT INTO message VALUES(NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-    [FT_ADD_TERMS] = "INSERT INTO terms(rowid, text) VALUES(last_insert_rowid(), ?)",
-    [FT_HAS] = "SELECT 1 FROM message WHERE slot = ? AND channel = ? AND seq BETWEEN ? AND ?",
-    [FT_DELETE] = "DELETE FROM message WHERE slot = ? AND channel = ? AND seq BETWEEN ? AND ?",
-    [FT_CLEAR] = "DELETE FROM message WHERE slot = ?",
+    [FT_SPAN] = "SELECT number FROM span WHERE channel = ? AND top = ? AND slot = ?",
+    [FT_SPANS] = "SELECT number, top, skew FROM span WHERE channel = ?",
+    [FT_ADD_SPAN] = "INSERT INTO span VALUES(NULL, ?, ?, ?, 0)",
+    [FT_ADD_SKEW] = "UPDATE span SET skew = skew + ? WHERE number = ?",
+    [FT_NEIGHBOURS] = neighbours,
+    [FT_ADD_SOURCE] = "INSERT INTO source VALUES(NULL, ?, ?)",
+    [FT_ADD] = "INSERT INTO message VALUES(?, last_insert_rowid(), ?)",
+    [FT_ADD_TERMS] = add_terms,
+    [FT_HAS] = (RANGE),
+    [FT_DELETE] = ("DELETE FROM message WHERE id IN (" RANGE ")"),
+    [FT_CLEAR] = "DELETE FROM span WHERE slot = ?",
     [FT_CURSOR] = "SELECT value FROM cursor WHERE slot = ?",
     [FT_SET_CURSOR] = "INSERT INTO cursor VALUES(?, ?) ON CONFLICT(slot) DO UPDATE SET value = ?2",
-    [FT_SELECT] = select_hits,
+    [FT_MATCHES] = "SELECT rowid FROM terms WHERE rowid >= ? AND terms MATCH ? ORDER BY rowid",
+    [FT_ALL] = "SELECT id FROM message WHERE id >= ? ORDER BY id",
 };
 
 /* 0 for no bytes. */
@@ -95,9 +117,11 @@ sqlite3_stmt *ft_run(struct ft_db *db, enum ft_statement which, const char *type
             db->error = sqlite3_bind_int64(statement, i + 1, va_arg(args, int64_t));
         } else {
             const wkim_slice s = va_arg(args, wkim_slice);
+            const char *p = s.n ? (const char *)s.p : "";
 
-            db->error = sqlite3_bind_text(statement, i + 1, s.n ? (const char *)s.p : "", (int)s.n,
-                                          SQLITE_STATIC);
+            db->error = types[i] == 'b'
+                            ? sqlite3_bind_blob(statement, i + 1, p, (int)s.n, SQLITE_STATIC)
+                            : sqlite3_bind_text(statement, i + 1, p, (int)s.n, SQLITE_STATIC);
         }
     }
     va_end(args);
@@ -158,7 +182,8 @@ void ft_open(struct ft_db *db, const struct wk_fulltext *f)
         f->path, &db->sql, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
     ft_exec(db,
             "PRAGMA busy_timeout = 1000; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
-            "PRAGMA cache_size = -32768; PRAGMA journal_size_limit = 67108864");
+            "PRAGMA cache_size = -32768; PRAGMA journal_size_limit = 67108864;"
+            "PRAGMA temp_store = MEMORY");
     index_check_schema(db, f);
     index_open_tokenizer(db);
     for (size_t i = 0; i < FT_STATEMENTS; i++)

@@ -18,7 +18,18 @@
 #define FT_TIMEOUT_MS 2000
 #define FT_CALLS_MAX 64
 
+/* A span is 2^32 consecutive sequence numbers of a channel, and `top` is the highest.  A message's
+ * row id is (span number << 32) + (top - seq), so a span's rows are adjacent and newest first. */
+#define FT_SPAN_BITS 32
+#define FT_SPAN_MASK 0xffffffff
+
 enum ft_statement {
+    FT_SPAN,
+    FT_SPANS,
+    FT_ADD_SPAN,
+    FT_ADD_SKEW,
+    FT_NEIGHBOURS,
+    FT_ADD_SOURCE,
     FT_ADD,
     FT_ADD_TERMS,
     FT_HAS,
@@ -26,7 +37,8 @@ enum ft_statement {
     FT_CLEAR,
     FT_CURSOR,
     FT_SET_CURSOR,
-    FT_SELECT,
+    FT_MATCHES,
+    FT_ALL,
     FT_STATEMENTS
 };
 
@@ -36,7 +48,8 @@ struct ft_db {
     sqlite3_stmt *statements[FT_STATEMENTS];
     fts5_tokenizer unicode61;
     Fts5Tokenizer *tokenizer;
-    int error; /* the first SQLite error; later statements do nothing */
+    int64_t pending; /* the first row of `source` that FTS5 has not seen; 0: none */
+    int error;       /* the first SQLite error; later statements do nothing */
 };
 
 struct wk_fulltext {
@@ -52,6 +65,12 @@ struct wk_fulltext {
     struct ft_db writer, reader;
     atomic_bool stop, damaged, complete;
     atomic_int scrubs; /* waiting for write_lock */
+};
+
+/* What the index keeps of a message besides its terms.  The last three are digests. */
+struct ft_row {
+    int64_t time_ms, expires_ms, type;
+    int64_t sender, topic, digest;
 };
 
 struct ft_channel {
@@ -75,8 +94,8 @@ struct ft_query {
     size_t page, limit;
     uint64_t deadline_ms;
     struct wk_arena arena;
-    struct ft_channel *channels; /* sorted by key */
-    struct ft_hit *hits;         /* newest first */
+    struct ft_channel *channels;
+    struct ft_hit *hits; /* newest first */
     size_t n_channels, n_hits;
     bool partial;
 };
@@ -103,23 +122,34 @@ static inline json_t *ft_parse(wkim_slice text)
 void ft_open(struct ft_db *db, const struct wk_fulltext *f);
 void ft_close(struct ft_db *db);
 void ft_exec(struct ft_db *db, const char *sql);
-/* Binds an int64_t for each 'i' of `types` and a wkim_slice for each 's', and takes the first step.
- * Returns the statement if it has a row; the caller then resets it. */
+/* Binds an int64_t for each 'i' of `types` and a wkim_slice for each 's' (text) or 'b' (blob), and
+ * takes the first step.  Returns the statement if it has a row; the caller then resets it. */
 sqlite3_stmt *ft_run(struct ft_db *db, enum ft_statement which, const char *types, ...);
 bool ft_step(struct ft_db *db, sqlite3_stmt *statement);
 bool ft_is_damaged(const struct ft_db *db);
 int64_t ft_digest(wkim_slice bytes);
 int64_t ft_channel_key(wkim_slice stored_id, uint8_t type);
 
+/* rows.c: changes need a transaction, and ft_flush before it commits. */
+void ft_add(struct ft_db *db, int64_t slot, int64_t channel, int64_t seq, const struct ft_row *row,
+            wkim_slice terms); /* the seq must be absent */
+void ft_delete(struct ft_db *db, int64_t slot, int64_t channel, int64_t from, int64_t to);
+void ft_clear(struct ft_db *db, int64_t slot);
+void ft_flush(struct ft_db *db);
+struct ft_row ft_row_decode(struct ft_db *db, wkim_slice bytes);
+
+/* scan.c: fills q->hits with the newest matches in q->channels.  Failures are in db->error. */
+void ft_scan(struct ft_db *db, struct ft_query *q, wkim_slice expression);
+
 /* text.c: these append to `out`. */
-void ft_channel_term(struct wk_buf *out, int64_t key);
 void ft_terms(struct ft_db *db, struct wk_buf *out, size_t field, wkim_slice text);
 void ft_expression(struct ft_db *db, struct wk_buf *out, size_t field, wkim_slice query);
 void ft_highlight(struct ft_db *db, struct wk_buf *out, wkim_slice text, wkim_slice query);
 
 /* calls.c: runs `count` calls, FT_CALLS_MAX at a time.  `start` uses i as the tag.  The first error
- * of `start` or `finish` ends the run. */
-int ft_calls(size_t count, int (*start)(void *user, size_t i, wkim_queue *queue),
+ * of `start` or `finish` ends the run, and so does f->stop. */
+int ft_calls(const struct wk_fulltext *f, size_t count,
+             int (*start)(void *user, size_t i, wkim_queue *queue),
              int (*finish)(void *user, size_t i, const wkim_reply *reply), void *user,
              uint64_t deadline_ms);
 

@@ -1,17 +1,5 @@
 #include "fulltext/internal.h"
 
-#include <stdlib.h>
-
-#define CHANNEL_TERMS_MAX 1000 /* with more channels, filtering the matches is cheaper */
-#define PROGRESS_STEPS 1000
-
-static int query_compare_channels(const void *a, const void *b)
-{
-    const struct ft_channel *x = a, *y = b;
-
-    return (x->key > y->key) - (x->key < y->key);
-}
-
 /* Adds the channel unless the request names another one. */
 static int query_add_channel(struct ft_query *q, wkim_slice id, uint8_t type)
 {
@@ -67,7 +55,8 @@ static int query_find_channels(struct ft_query *q)
     int rc = WKIM_OK;
 
     if (q->uid.n)
-        return ft_calls(1, query_ask_conversations, query_on_conversations, q, q->deadline_ms);
+        return ft_calls(q->owner, 1, query_ask_conversations, query_on_conversations, q,
+                        q->deadline_ms);
     q->channels = wk_calloc(json_array_size(list) + 1, sizeof(*q->channels));
     if (!q->channels)
         return WKIM_ENOMEM;
@@ -82,16 +71,6 @@ static int query_find_channels(struct ft_query *q)
     return rc;
 }
 
-static void query_join_channels(const struct ft_query *q, struct wk_buf *out, const char *open,
-                                const char *separator, char close)
-{
-    for (size_t i = 0; i < q->n_channels; i++) {
-        wk_buf_printf(out, "%s", i ? separator : open);
-        ft_channel_term(out, q->channels[i].key);
-    }
-    wk_buf_u8(out, (uint8_t)close);
-}
-
 static void query_expression(const struct ft_query *q, struct wk_buf *out)
 {
     for (size_t i = 0; i < q->owner->n_fields; i++) {
@@ -100,18 +79,9 @@ static void query_expression(const struct ft_query *q, struct wk_buf *out)
 
         if (wk_slice_blank(text))
             continue;
-        wk_buf_printf(out, "%s", out->n ? " OR " : "(");
+        wk_buf_printf(out, "%s", out->n ? " OR " : "");
         ft_expression(&q->owner->reader, out, i, text);
     }
-    if (out->n)
-        wk_buf_u8(out, ')');
-    if (!out->n || q->n_channels <= CHANNEL_TERMS_MAX)
-        query_join_channels(q, out, out->n ? " AND (" : "(", " OR ", ')');
-}
-
-static int query_is_late(void *user)
-{
-    return wk_now_ms() > ((const struct ft_query *)user)->deadline_ms;
 }
 
 static int query_append(const char *bytes, size_t n, void *user)
@@ -122,44 +92,15 @@ static int query_append(const char *bytes, size_t n, void *user)
     return out->oom ? -1 : 0;
 }
 
-static void query_add_hit(struct ft_query *q, sqlite3_stmt *row)
-{
-    const struct ft_channel key = { .key = sqlite3_column_int64(row, 0) };
-    struct ft_channel *channel =
-        bsearch(&key, q->channels, q->n_channels, sizeof(key), query_compare_channels);
-
-    if (!channel)
-        return;
-    channel->has_hits = true;
-    q->hits[q->n_hits++] =
-        (struct ft_hit){ channel, (uint64_t)sqlite3_column_int64(row, 1),
-                         (uint64_t)sqlite3_column_int64(row, 2), sqlite3_column_int64(row, 3) };
-}
-
 static int query_select(struct ft_query *q)
 {
-    struct wk_buf match = WK_BUF_INIT, types = WK_BUF_INIT, channels = WK_BUF_INIT;
-    const json_t *request = q->request, *type_list = json_object_get(request, "payload_types");
+    struct wk_buf match = WK_BUF_INIT;
     struct ft_db *db = &q->owner->reader;
 
-    qsort(q->channels, q->n_channels, sizeof(*q->channels), query_compare_channels);
     query_expression(q, &match);
-    query_join_channels(q, &channels, "[", ",", ']');
-    if (json_array_size(type_list) && json_dump_callback(type_list, query_append, &types, 0))
-        types.oom = true;
-    db->error = match.oom || types.oom || channels.oom ? SQLITE_NOMEM : SQLITE_OK;
-    sqlite3_progress_handler(db->sql, PROGRESS_STEPS, query_is_late, q);
-    sqlite3_stmt *row =
-        ft_run(db, FT_SELECT, "siiiiissi", wk_buf_slice(&match), ft_number(request, "start_time"),
-               ft_number(request, "end_time"), (int64_t)wk_wall_ms(),
-               ft_digest(ft_text(request, "from_uid")), ft_digest(ft_text(request, "topic")),
-               wk_buf_slice(&types), wk_buf_slice(&channels), (int64_t)FT_HITS_MAX);
-    for (bool more = row != NULL; more; more = ft_step(db, row))
-        query_add_hit(q, row);
-    sqlite3_progress_handler(db->sql, 0, NULL, NULL);
+    db->error = match.oom ? SQLITE_NOMEM : SQLITE_OK;
+    ft_scan(db, q, wk_buf_slice(&match));
     wk_buf_fini(&match);
-    wk_buf_fini(&types);
-    wk_buf_fini(&channels);
     if (ft_is_damaged(db))
         q->owner->damaged = q->partial = true;
     else if (db->error == SQLITE_INTERRUPT)

@@ -1,6 +1,6 @@
-/* A run of a script without spaces becomes overlapping pairs plus its last character.  SQLite's
- * unicode61 splits and folds the rest.  No token contains ASCII punctuation, and so no FTS syntax.
- */
+/* A run of a script without spaces becomes overlapping pairs plus its last character; the index
+ * also gets its other characters.  SQLite's unicode61 splits and folds the rest.  No token contains
+ * ASCII punctuation, and so no FTS syntax. */
 #include "fulltext/internal.h"
 
 enum token_kind { WORD, FIRST_PAIR, NEXT_PAIR, LAST_CHARACTER, ONLY_CHARACTER };
@@ -130,17 +130,20 @@ static void text_put_term(struct wk_buf *out, size_t field, wkim_slice token)
     wk_buf_bytes(out, token.p, token.n);
 }
 
-void ft_channel_term(struct wk_buf *out, int64_t key)
-{
-    wk_buf_decimal(out, (uint64_t)key);
-}
-
 void ft_terms(struct ft_db *db, struct wk_buf *out, size_t field, wkim_slice text)
 {
     struct tokens t = text_split(db, text);
 
     for (size_t i = 0; i < t.count; i++)
         text_put_term(out, field, text_folded(&t, i));
+    /* Single characters come last, so that the pairs of a phrase stay adjacent. */
+    for (size_t i = 0; i < t.count; i++) {
+        const enum token_kind kind = text_token(&t, i)->kind;
+        const wkim_slice pair = text_folded(&t, i);
+
+        if (kind == FIRST_PAIR || kind == NEXT_PAIR)
+            text_put_term(out, field, wk_slice(pair.p, wk_utf8_length(pair.p, pair.n)));
+    }
     text_free(&t, out);
 }
 
@@ -150,7 +153,7 @@ void ft_expression(struct ft_db *db, struct wk_buf *out, size_t field, wkim_slic
                                            [FIRST_PAIR] = "",
                                            [NEXT_PAIR] = "",
                                            [LAST_CHARACTER] = "\"",
-                                           [ONLY_CHARACTER] = "\"*" };
+                                           [ONLY_CHARACTER] = "\"" };
     struct tokens t = text_split(db, query);
 
     for (size_t i = 0; i < t.count; i++) {

@@ -100,7 +100,8 @@ int ft_check_access(struct ft_query *q)
     for (size_t i = 0; i < q->n_channels; i++)
         if (q->channels[i].has_hits)
             a.channels[count++] = i;
-    const int rc = ft_calls(2 * count, verify_ask_access, verify_on_access, &a, q->deadline_ms);
+    const int rc =
+        ft_calls(q->owner, 2 * count, verify_ask_access, verify_on_access, &a, q->deadline_ms);
     for (size_t i = 0; i < q->n_hits; i++) {
         const struct ft_hit hit = q->hits[i];
 
@@ -215,7 +216,7 @@ int ft_read_page(struct ft_query *q, json_t *messages)
 
         p.hits = q->hits + next;
         next += count;
-        rc = ft_calls(count, verify_ask_message, verify_on_message, &p, q->deadline_ms);
+        rc = ft_calls(q->owner, count, verify_ask_message, verify_on_message, &p, q->deadline_ms);
         for (size_t i = 0; i < count; i++) {
             if (!p.messages[i])
                 outdated++;

@@ -1,5 +1,7 @@
 """Message search through the routes of the search plugin."""
 import base64
+import contextlib
+import hashlib
 import json
 import sqlite3
 import time
@@ -144,6 +146,29 @@ class Search(fixture.Case):
         self.restart(on=False)
         self.assertEqual(list(self.node.root.rglob("index.db*")), [])
         self.assertEqual(self.node.post(ROUTE + "usersearch", {"uid": "bob"})[1]["msg"], "plugin not found")
+
+    def test_an_index_of_the_first_format_is_rebuilt(self):
+        self.begin()
+        ids = [self.say("lasting 消息")]
+        self.node.stop()
+        path, version = self.index(), 1
+        for file in list(path.parent.iterdir()):
+            file.unlink()
+        for field in (b"content", b"name"):
+            version = (version * 31 + (int(hashlib.md5(field).hexdigest()[:16], 16) >> 1)) % 2**32
+        with contextlib.closing(sqlite3.connect(path)) as old:
+            old.executescript(f"""
+                PRAGMA journal_mode = WAL;
+                CREATE TABLE cursor(slot INTEGER PRIMARY KEY, value);
+                CREATE TABLE message(id INTEGER PRIMARY KEY, slot, channel, seq, time, expires, sender, topic,
+                                     type, digest, UNIQUE(slot, channel, seq));
+                CREATE VIRTUAL TABLE terms USING fts5(text, tokenize=ascii, columnsize=0);
+                INSERT INTO terms VALUES('xylophone');
+                PRAGMA user_version = {version % (2**31 - 1) + 1}""")
+        self.node.start()
+        self.finds("lasting 消", ids)
+        self.assertIn("search_index_rebuilding", self.node.tail(200))
+        self.assertNotIn(b"xylophone", b"".join(file.read_bytes() for file in path.parent.iterdir()))
 
     def restart(self, **search):
         self.node.stop()

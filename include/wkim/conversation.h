@@ -78,6 +78,7 @@ typedef struct wkim_channel_name {
     wkim_slice stored_id;
     uint8_t channel_type;
     uint8_t reserved[7];
+    uint64_t deleted_to_seq; /* as in wkim_conversation; may be 0 below feature level 2 */
 } wkim_channel_name;
 WKIM_API const wkim_channel_name *wkim_reply_channel(const wkim_reply *r, size_t i);
 /* Channels that uid has a conversation of.  100,000 at most: groups first then, visitors last. */

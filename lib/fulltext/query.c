@@ -1,7 +1,7 @@
 #include "fulltext/internal.h"
 
 /* Adds the channel unless the request names another one. */
-static int query_add_channel(struct ft_query *q, wkim_slice id, uint8_t type)
+static int query_add_channel(struct ft_query *q, wkim_slice id, uint8_t type, uint64_t cleared_seq)
 {
     const wkim_slice only = ft_text(q->request, "channel_id");
     const int64_t only_type = ft_number(q->request, "channel_type");
@@ -15,6 +15,7 @@ static int query_add_channel(struct ft_query *q, wkim_slice id, uint8_t type)
     const void *copy = wk_arena_dup(&q->arena, id.p, id.n);
     q->channels[q->n_channels++] = (struct ft_channel){ .id = wk_slice(copy, id.n),
                                                         .type = type,
+                                                        .cleared_seq = cleared_seq,
                                                         .key = ft_channel_key(id, type) };
     return copy ? WKIM_OK : WKIM_ENOMEM;
 }
@@ -36,7 +37,7 @@ static int query_on_conversations(void *user, size_t call, const wkim_reply *rep
     for (size_t i = 0; rc == WKIM_OK && i < wkim_reply_count(reply); i++) {
         const wkim_channel_name *name = wkim_reply_channel(reply, i);
 
-        rc = query_add_channel(q, name->stored_id, name->channel_type);
+        rc = query_add_channel(q, name->stored_id, name->channel_type, name->deleted_to_seq);
     }
     return rc;
 }
@@ -46,7 +47,7 @@ static int query_add_named(struct ft_query *q, wkim_slice id, int64_t type)
     if (!id.n || type < 1 || type > UINT8_MAX)
         return wk_refuse(WKIM_EINVAL,
                          "channels must list a channelId and a channelType from 1 to 255");
-    return query_add_channel(q, id, (uint8_t)type);
+    return query_add_channel(q, id, (uint8_t)type, 0);
 }
 
 static int query_find_channels(struct ft_query *q)

@@ -39,7 +39,7 @@ static int64_t rows_span(struct ft_db *db, int64_t slot, int64_t channel, int64_
     const int64_t number =
         found ? sqlite3_column_int64(found, 0) : sqlite3_last_insert_rowid(db->sql);
     sqlite3_reset(found);
-    if (!db->error && (number < 0 || number > INT32_MAX))
+    if (!db->error && (number < 0 || number >= INT32_MAX))
         db->error = SQLITE_CORRUPT; /* a rebuild numbers the spans from 1 again */
     return db->error ? 0 : number;
 }

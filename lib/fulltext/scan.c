@@ -5,12 +5,15 @@
 #include <stdlib.h>
 
 #define ROW_BYTES_MAX 64
+#define QUOTA_EXTRA 8
 #define PROGRESS_STEPS 1000
 
 struct span {
     struct ft_channel *channel;
-    int64_t first_id;
+    int64_t first_id, next_id; /* the rows before next_id have been read */
     uint64_t top, skew_ms;
+    uint64_t latest_ms; /* no unread row is later */
+    bool done;
 };
 
 struct scan {
@@ -39,10 +42,14 @@ static void scan_list_spans(struct scan *s, struct wk_buf *out)
         sqlite3_stmt *row = ft_run(s->db, FT_SPANS, "i", channel->key);
 
         for (bool more = row != NULL; more; more = ft_step(s->db, row)) {
-            const struct span span = { channel,
-                                       (sqlite3_column_int64(row, 0) & INT32_MAX) << FT_SPAN_BITS,
-                                       (uint64_t)sqlite3_column_int64(row, 1),
-                                       (uint64_t)sqlite3_column_int64(row, 2) };
+            const int64_t id = (int64_t)((uint64_t)sqlite3_column_int64(row, 0) % INT32_MAX)
+                               << FT_SPAN_BITS;
+            const struct span span = { .channel = channel,
+                                       .first_id = id,
+                                       .next_id = id,
+                                       .top = (uint64_t)sqlite3_column_int64(row, 1),
+                                       .skew_ms = (uint64_t)sqlite3_column_int64(row, 2),
+                                       .latest_ms = UINT64_MAX };
 
             wk_buf_bytes(out, &span, sizeof(span));
         }
@@ -128,10 +135,10 @@ static void scan_seek(struct scan *s, int64_t id)
  * pace promises to arrive sooner.  Both ways end at the same row. */
 static void scan_skip(struct scan *s, int64_t id)
 {
-    if (s->id >= id)
+    if (!s->matches || s->id >= id)
         return;
     const int64_t from = s->id >> FT_SPAN_BITS;
-    const uint64_t began = wk_now_us(), distance = (uint64_t)((id >> FT_SPAN_BITS) - from);
+    const uint64_t began = wk_now_us(), distance = (uint64_t)((id >> FT_SPAN_BITS) - from) + 1;
 
     for (scan_step(s); s->matches && s->id < id;) {
         const uint64_t now = wk_now_us(), passed = (uint64_t)((s->id >> FT_SPAN_BITS) - from);
@@ -173,23 +180,50 @@ static bool scan_passes_filters(const struct scan *s, const struct ft_row *row)
     return !n_types;
 }
 
-static void scan_span(struct scan *s, const struct span *span)
+static bool scan_is_finished(const struct scan *s, const struct span *span)
 {
-    struct ft_query *q = s->query;
+    const struct ft_query *q = s->query;
+
+    return span->done || span->latest_ms / 1000 < (uint64_t)s->start_s ||
+           (q->n_hits == FT_HITS_MAX && span->latest_ms < q->hits[0].time_ms);
+}
+
+/* Continues with the span until it is finished or has given `quota` hits. */
+static void scan_span(struct scan *s, struct span *span, size_t quota)
+{
     struct ft_row row;
 
-    for (; s->matches && s->id - span->first_id <= FT_SPAN_MASK && scan_read(s, &row);
-         scan_step(s)) {
-        const uint64_t latest_ms =
-            (uint64_t)row.time_ms + span->skew_ms; /* of the remaining rows */
-
-        if (latest_ms / 1000 < (uint64_t)s->start_s ||
-            (q->n_hits == FT_HITS_MAX && latest_ms < q->hits[0].time_ms))
+    for (; quota && !scan_is_finished(s, span); scan_step(s)) {
+        span->done = !s->matches || s->id - span->first_id > FT_SPAN_MASK || !scan_read(s, &row);
+        if (span->done)
             return;
-        if (scan_passes_filters(s, &row))
-            scan_keep(q, (struct ft_hit){ span->channel,
-                                          span->top - (uint64_t)(s->id - span->first_id),
-                                          (uint64_t)row.time_ms, row.digest });
+        span->next_id = s->id + 1;
+        span->latest_ms = (uint64_t)row.time_ms + span->skew_ms;
+        if (scan_passes_filters(s, &row)) {
+            const uint64_t seq = span->top - (uint64_t)(s->id - span->first_id);
+
+            scan_keep(s->query,
+                      (struct ft_hit){ span->channel, seq, (uint64_t)row.time_ms, row.digest });
+            quota--;
+        }
+    }
+}
+
+static void scan_pass(struct scan *s, struct span *spans, size_t n, size_t quota)
+{
+    bool started = false;
+
+    for (size_t i = 0; i < n && !s->db->error; i++) {
+        if (i && spans[i].first_id == spans[i - 1].first_id)
+            continue; /* the request names the channel twice */
+        if (scan_is_finished(s, &spans[i]))
+            continue;
+        if (started)
+            scan_skip(s, spans[i].next_id);
+        else
+            scan_seek(s, spans[i].next_id);
+        started = true;
+        scan_span(s, &spans[i], quota);
     }
 }
 
@@ -209,15 +243,11 @@ void ft_scan(struct ft_db *db, struct ft_query *q, wkim_slice expression)
     ft_exec(db, "BEGIN"); /* one snapshot for all statements */
     sqlite3_progress_handler(db->sql, PROGRESS_STEPS, scan_is_late, q);
     scan_list_spans(&s, &list);
-    const struct span *spans = (const void *)list.p;
-    if (list.n)
-        scan_seek(&s, spans[0].first_id);
-    for (size_t i = 0; s.matches && !db->error && i < list.n / sizeof(*spans); i++) {
-        if (i && spans[i].first_id == spans[i - 1].first_id)
-            continue; /* the request names the channel twice */
-        scan_skip(&s, spans[i].first_id);
-        scan_span(&s, &spans[i]);
-    }
+    const size_t n = list.n / sizeof(struct span);
+    /* Each channel first gives a little more than an equal share.  That fills the heap with recent
+     * hits, so that only the busiest channels need more reading. */
+    scan_pass(&s, (void *)list.p, n, FT_HITS_MAX * 5 / 4 / (n ? n : 1) + QUOTA_EXTRA);
+    scan_pass(&s, (void *)list.p, n, SIZE_MAX);
     sqlite3_progress_handler(db->sql, 0, NULL, NULL);
     scan_sort_hits(q);
     sqlite3_blob_close(s.blob);

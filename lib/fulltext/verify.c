@@ -6,7 +6,7 @@
 
 struct access {
     struct ft_query *query;
-    size_t *channels;      /* those with hits; each takes two calls */
+    size_t *channels;      /* those whose member list decides */
     wkim_slice before_uid; /* sorts directly before the uid among UTF-8 names */
 };
 
@@ -46,41 +46,27 @@ static bool verify_is_own(const struct ft_channel *c, wkim_slice uid)
     return wkim_channel_id_peer(&id, uid).n > 0;
 }
 
-static int verify_ask_access(void *user, size_t i, wkim_queue *queue)
+static int verify_ask_member(void *user, size_t i, wkim_queue *queue)
 {
     const struct access *a = user;
     const struct ft_query *q = a->query;
-    const struct ft_channel *c = &q->channels[a->channels[i / 2]];
-    const wkim_channel_pos pos = { .channel_id = verify_name(c, q->uid), .channel_type = c->type };
+    const struct ft_channel *c = &q->channels[a->channels[i]];
 
-    if (i % 2)
-        return wkim_channel_list_get(q->owner->node, WKIM_LIST_SUBSCRIBER, pos.channel_id, c->type,
-                                     a->before_uid, 1, queue, i);
-    return wkim_conversation_retry(q->owner->node, q->uid, &pos, 1, queue, i);
+    return wkim_channel_list_get(q->owner->node, WKIM_LIST_SUBSCRIBER, verify_name(c, q->uid),
+                                 c->type, a->before_uid, 1, queue, i);
 }
 
-static int verify_on_access(void *user, size_t i, const wkim_reply *reply)
+static int verify_on_member(void *user, size_t i, const wkim_reply *reply)
 {
     const struct access *a = user;
-    struct ft_query *q = a->query;
-    struct ft_channel *c = &q->channels[a->channels[i / 2]];
+    const struct ft_query *q = a->query;
+    const wkim_member *member = wkim_reply_member(reply, 0);
+    struct ft_channel *c = &q->channels[a->channels[i]];
 
-    if (i % 2) {
-        const wkim_member *member = wkim_reply_member(reply, 0);
-
-        if (verify_is_own(c, q->uid))
-            return WKIM_OK;
-        if (member && wk_slice_eq(member->uid, q->uid))
-            c->joined_ms = member->created_ms;
-        else
-            c->denied |= !q->owner->external_members;
-    } else {
-        const wkim_conversation *conversation = wkim_reply_conversation(reply, 0);
-
-        c->denied |= !conversation || conversation->state != WKIM_CONVERSATION_LIVE;
-        c->cleared_seq = conversation ? conversation->deleted_to_seq : 0;
-        q->partial |= conversation && conversation->state == WKIM_CONVERSATION_UNRESOLVED;
-    }
+    if (member && wk_slice_eq(member->uid, q->uid))
+        c->joined_ms = member->created_ms;
+    else
+        c->denied = !q->owner->external_members;
     return wkim_reply_code(reply);
 }
 
@@ -97,11 +83,17 @@ int ft_check_access(struct ft_query *q)
     memcpy(before, q->uid.p, q->uid.n);
     before[q->uid.n - 1]--;
     before[q->uid.n] = 0xff;
-    for (size_t i = 0; i < q->n_channels; i++)
-        if (q->channels[i].has_hits)
+    for (size_t i = 0; i < q->n_channels; i++) {
+        struct ft_channel *c = &q->channels[i];
+
+        /* Conversation lists hide the chat with the system account. */
+        c->denied = c->type == WKIM_CHANNEL_PERSON &&
+                    wk_slice_eq(verify_name(c, q->uid), WK_LIT(WKIM_SYSTEM_UID));
+        if (c->has_hits && !c->denied && !verify_is_own(c, q->uid))
             a.channels[count++] = i;
+    }
     const int rc =
-        ft_calls(q->owner, 2 * count, verify_ask_access, verify_on_access, &a, q->deadline_ms);
+        ft_calls(q->owner, count, verify_ask_member, verify_on_member, &a, q->deadline_ms);
     for (size_t i = 0; i < q->n_hits; i++) {
         const struct ft_hit hit = q->hits[i];
 

@@ -172,7 +172,8 @@ static void reply_make_channel(void *item, const struct wk_reply_row *row)
 {
     *(wkim_channel_name *)item = (wkim_channel_name){ .size = sizeof(wkim_channel_name),
                                                       .stored_id = row->text,
-                                                      .channel_type = (uint8_t)row->number[0] };
+                                                      .channel_type = (uint8_t)row->number[0],
+                                                      .deleted_to_seq = (uint64_t)row->number[1] };
 }
 
 /* Of two rows. */

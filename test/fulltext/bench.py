@@ -124,12 +124,20 @@ def measure_freshness(node):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--messages", type=int, default=1000000)
-    messages = parser.parse_args().messages
+    parser.add_argument("--folder", type=pathlib.Path, help="keep the data here; if it exists, search it without loading")
+    args = parser.parse_args()
+    loaded = args.folder and args.folder.exists()
+    if args.folder:
+        args.folder.mkdir(exist_ok=True)
     random.seed(1)
-    server = srv.Server({"search": {"on": True}})
+    server = srv.Server({"search": {"on": True}}, root=args.folder and args.folder.resolve())
     try:
-        fill(server.start(), messages)
-        for measure in (measure_searches, measure_size, measure_freshness, measure_kinds):
+        server.start(300)
+        if loaded:
+            send_and_find(server, complete=True)
+        else:
+            fill(server, args.messages)
+        for measure in (measure_size, measure_searches, measure_freshness, measure_kinds, measure_size):
             measure(server)
     finally:
         server.close()

@@ -106,6 +106,16 @@ class Search(fixture.Case):
         self.finds("help", [question], uid="guest")
         self.finds("help", [question], uid="ann")
 
+    def test_access_is_checked_in_each_of_many_channels(self):
+        self.begin()
+        peers = [f"peer{i}" for i in range(100)]
+        self.say("invitation", "", "bob", kind=1)  # from the system account
+        self.post("/message/sendbatch", from_uid="bob", subscribers=peers, payload=b64('{"content":"invitation"}'))
+        for peer in peers[::40]:
+            self.post("/conversations/delete", uid="bob", channel_id=peer, channel_type=1)
+        srv.eventually(lambda: self.assertCountEqual(
+            [m["channel_id"] for m in self.search("invitation", limit=1000)["messages"]], set(peers) - set(peers[::40])), 60)
+
     def test_a_stalled_index_shows_no_outdated_text(self):
         self.begin()
         ids = kept, edited, recalled, deleted = [self.say("draft") for _ in range(4)]

@@ -338,9 +338,8 @@ static int sync_channel_row(void *arg, const struct wk_channel_key *key,
                             const struct wk_row_conversation *row)
 {
     struct im_conv_view *v = arg;
-    (void)row;
 
-    im_row_a(&v->call->out, key->id, key->type, 0, 0);
+    im_row_a(&v->call->out, key->id, key->type, row->deleted_seq, 0);
     v->n++;
     return 0;
 }

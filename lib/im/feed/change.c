@@ -1,5 +1,6 @@
 /* One change as JSON, with the content that its key has now.  Reader threads. */
 #include "im/feed/internal.h"
+#include "base/hash.h"
 #include "im/channel/bounds.h"
 #include "im/channel/msgno.h"
 #include "im/event/event.h"
@@ -76,18 +77,46 @@ static int change_channel_row(struct im_feed_page *p, const struct im_change *c,
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
+/* Reads each channel about once per page.  If its floor rises meanwhile, a later page has that
+ * change. */
+static int change_floor(struct im_feed_page *p, const struct im_change *c, uint64_t *retained_from)
+{
+    const wkim_slice id = c->channel.id;
+    struct im_feed_floor *known = &p->floors[wk_hash64(id.p, id.n, 0) % IM_FEED_FLOORS];
+
+    if (!known->id_size || known->type != c->channel.type ||
+        !wk_slice_eq(id, wk_slice(p->floor_ids.p + known->id_at, known->id_size))) {
+        struct wk_row_channel row;
+        const int rc = change_channel_row(p, c, &row);
+        const uint32_t id_at = (uint32_t)p->floor_ids.n;
+
+        wk_buf_bytes(&p->floor_ids, id.p, id.n);
+        if (rc != WKIM_OK || p->floor_ids.oom)
+            return rc != WKIM_OK ? rc : WKIM_ENOMEM;
+        *known =
+            (struct im_feed_floor){ row.retained_from, id_at, (uint32_t)id.n, c->channel.type };
+    }
+    *retained_from = known->retained_from;
+    return WKIM_OK;
+}
+
 /* The message, in p->value.  WKIM_ENOTFOUND: it is deleted or has expired. */
 static int change_record(struct im_feed_page *p, const struct im_change *c, struct wk_record *r)
 {
-    struct wk_row_channel row;
-    int rc = change_channel_row(p, c, &row);
+    uint64_t retained_from;
+    int rc = change_floor(p, c, &retained_from);
 
     if (rc != WKIM_OK)
         return rc;
-    if (c->seq < row.retained_from)
+    if (c->seq < retained_from)
         return WKIM_ENOTFOUND;
     wk_buf_clear(&p->value);
-    rc = wk_message_get(p->store, p->cursor.slot, &c->channel, c->seq, &p->value);
+    if (p->record.n)
+        wk_buf_bytes(&p->value, p->record.p, p->record.n);
+    else
+        rc = wk_message_get(p->store, p->cursor.slot, &c->channel, c->seq, &p->value);
+    if (p->value.oom)
+        return WKIM_ENOMEM;
     if (rc == WKIM_OK)
         rc = wk_record_decode(r, wk_buf_slice(&p->value));
     return rc == WKIM_OK && im_hidden(p->is->im, r, p->now_ms) ? WKIM_ENOTFOUND : rc;

@@ -13,10 +13,15 @@ static int copy_browsed(void *arg, const struct wk_browse_row *row)
                                       .channel = row->channel,
                                       .seq = message ? row->seq : 0 };
 
-    if (im_feed_take_row(p))
-        return im_feed_put_change(p, &change);
-    wk_browse_position(&p->resume, row);
-    return IM_FEED_FULL;
+    if (!im_feed_take_row(p)) {
+        wk_browse_position(&p->resume, row);
+        return IM_FEED_FULL;
+    }
+    if (message)
+        p->record = row->u.record;
+    const int rc = im_feed_put_change(p, &change);
+    p->record = wk_slice(NULL, 0);
+    return rc;
 }
 
 static int copy_browse(struct im_feed_page *p, enum wk_table table)

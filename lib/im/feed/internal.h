@@ -5,6 +5,15 @@
 
 #define IM_FEED_FULL 1 /* ends a scan: the page has no room for the next row */
 
+#define IM_FEED_FLOORS 128
+
+/* A channel's first retained message, remembered for the rest of a page. */
+struct im_feed_floor {
+    uint64_t retained_from;
+    uint32_t id_at, id_size; /* in the page's floor_ids; id_size 0: unused */
+    uint8_t type;
+};
+
 /* A page that a reader thread is filling. */
 struct im_feed_page {
     struct im_slot *is;
@@ -17,6 +26,9 @@ struct im_feed_page {
     struct wk_buf json;   /* the changes, separated by commas */
     struct wk_buf resume; /* the memory of the next cursor's `from` */
     struct wk_buf key, value;
+    wkim_slice record; /* of the next change's message, if a scan has read it; otherwise empty */
+    struct im_feed_floor floors[IM_FEED_FLOORS]; /* by the hash of the channel id */
+    struct wk_buf floor_ids;
 };
 
 /* Counts one row.  False: it belongs on the next page. */

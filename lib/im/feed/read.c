@@ -101,6 +101,7 @@ static void read_page(struct im_slot *is, struct wk_call *c)
     wk_buf_fini(&p.resume);
     wk_buf_fini(&p.key);
     wk_buf_fini(&p.value);
+    wk_buf_fini(&p.floor_ids);
 }
 
 static void read_done(struct im_slot *is, struct wk_call *c)

@@ -27,6 +27,14 @@ PGresult *database_check(struct database *db, PGresult *result)
     return NULL;
 }
 
+bool database_done(struct database *db, PGresult *result)
+{
+    if (!database_check(db, result))
+        return false;
+    PQclear(result);
+    return true;
+}
+
 PGresult *database_query(struct database *db, const char *sql, int count, const char *const *values)
 {
     return database_check(db, count
@@ -40,6 +48,23 @@ bool database_run(struct database *db, const char *sql, int count, const char *c
     const bool ok = result != NULL;
     PQclear(result);
     return ok;
+}
+
+bool database_copy(struct database *db, const char *sql, const struct buffer *tuples)
+{
+    static const char header[19] =
+        "PGCOPY\n\377\r\n"; /* The rest is zero: no flags, no extension. */
+    PGresult *result = PQexec(db->conn, sql);
+
+    if (PQresultStatus(result) != PGRES_COPY_IN)
+        return database_done(db, result);
+    PQclear(result);
+    const bool sent = PQputCopyData(db->conn, header, sizeof(header)) == 1 &&
+                      PQputCopyData(db->conn, tuples->bytes, (int)tuples->size) == 1 &&
+                      PQputCopyData(db->conn, "\377\377", 2) == 1;
+    PQputCopyEnd(db->conn, sent ? NULL : "the mirror could not send its rows");
+    /* libpq discards the end of the results when the next command starts. */
+    return database_done(db, PQgetResult(db->conn));
 }
 
 /* Checks before it creates, so that a role needs no right to create what exists. */

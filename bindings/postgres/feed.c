@@ -11,6 +11,12 @@ static int abort_when_stopped(void *user, curl_off_t down_total, curl_off_t down
     return !running();
 }
 
+static size_t receive(char *bytes, size_t size, size_t count, void *response)
+{
+    buffer_put(response, bytes, size * count);
+    return size * count;
+}
+
 static char *joined(const char *first, const char *second)
 {
     char *text;
@@ -27,6 +33,9 @@ void feed_open(struct feed *feed, const struct options *options)
         free(header);
     }
     curl_easy_setopt(feed->curl, CURLOPT_HTTPHEADER, feed->headers);
+    curl_easy_setopt(feed->curl, CURLOPT_WRITEFUNCTION, receive);
+    curl_easy_setopt(feed->curl, CURLOPT_WRITEDATA, &feed->response);
+    curl_easy_setopt(feed->curl, CURLOPT_BUFFERSIZE, 256L * 1024);
     curl_easy_setopt(feed->curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(feed->curl, CURLOPT_CONNECTTIMEOUT, 5L);
     curl_easy_setopt(feed->curl, CURLOPT_TIMEOUT, 60L);
@@ -38,6 +47,8 @@ void feed_close(struct feed *feed)
 {
     curl_easy_cleanup(feed->curl);
     curl_slist_free_all(feed->headers);
+    free(feed->response.bytes);
+    free(feed->values.bytes);
 }
 
 static void failed(struct feed *feed, const char *path, CURLcode code, long status,
@@ -59,37 +70,33 @@ static void failed(struct feed *feed, const char *path, CURLcode code, long stat
     feed->move_on = true;
 }
 
-json_t *feed_call(struct feed *feed, const char *path, json_t *body)
+const struct value *feed_call(struct feed *feed, const char *path, json_t *body)
 {
     feed->api = (feed->api + feed->move_on) % feed->options->api_count;
     feed->move_on = false;
 
     char *url = joined(feed->options->apis[feed->api], path);
     char *request = allocated(json_dumps(body, JSON_COMPACT));
-    char *text = NULL;
-    size_t size = 0;
-    FILE *response = allocated(open_memstream(&text, &size));
     long status = 0;
 
     curl_easy_setopt(feed->curl, CURLOPT_URL, url);
     curl_easy_setopt(feed->curl, CURLOPT_POSTFIELDS, request);
-    curl_easy_setopt(feed->curl, CURLOPT_WRITEDATA, response);
+    feed->response.size = 0;
     const CURLcode code = curl_easy_perform(feed->curl);
     curl_easy_getinfo(feed->curl, CURLINFO_RESPONSE_CODE, &status);
-    fclose(response);
-    allocated(text);
+    buffer_put(&feed->response, "", 1);
 
-    json_error_t error;
+    const char *text = feed->response.bytes;
     const bool ok = code == CURLE_OK && status == 200;
-    json_t *answer = ok ? json_loadb(text, size, JSON_ALLOW_NUL, &error) : NULL;
+    const struct value *answer =
+        ok ? value_parse(&feed->values, text, feed->response.size - 1) : NULL;
     if (!answer)
-        failed(feed, path, code, status, ok ? error.text : text);
+        failed(feed, path, code, status, ok ? "the answer is not valid JSON" : text);
     else if (feed->failing)
         report("%s answers again", url);
     feed->failing = !answer;
     json_decref(body);
     free(request);
-    free(text);
     free(url);
     return answer;
 }

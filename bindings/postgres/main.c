@@ -128,10 +128,10 @@ static int count_slots(const struct options *options)
 
     feed_open(&feed, options);
     for (int i = 0; i < options->api_count && !slots && running(); i++) {
-        json_auto_t *answer =
+        const struct value *answer =
             feed_call(&feed, "/feed/read",
                       json_pack("{s[{si ss}] si}", "cursors", "slot", 0, "cursor", "", "limit", 1));
-        slots = (int)json_integer_value(json_object_get(answer, "slot_count"));
+        slots = (int)value_number(value_member(answer, "slot_count"));
     }
     feed_close(&feed);
     return slots;

@@ -2,6 +2,8 @@
 #ifndef WKIM_MIRROR_H
 #define WKIM_MIRROR_H
 
+#include "json.h"
+
 #include <curl/curl.h>
 #include <jansson.h>
 #include <libpq-fe.h>
@@ -22,22 +24,22 @@ struct options {
 bool running(void);
 void stop(int exit_code);
 void report(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Exits if an allocation failed; the next start resumes from the stored cursors. */
-void *allocated(void *pointer);
 
 /* feed.c */
 struct feed {
     const struct options *options;
     CURL *curl;
     struct curl_slist *headers;
+    struct buffer response, values;
     int api;
     bool failing;
     bool move_on; /* The next call goes to the next node. */
 };
 void feed_open(struct feed *feed, const struct options *options);
 void feed_close(struct feed *feed);
-/* Consumes body. NULL: it failed, and the next call goes to the next node. */
-json_t *feed_call(struct feed *feed, const char *path, json_t *body);
+/* Consumes body. The answer is valid until the next call. NULL: it failed, and the next call goes
+ * to the next node. */
+const struct value *feed_call(struct feed *feed, const char *path, json_t *body);
 
 /* database.c: after a failure, `error` has the cause. */
 struct database {
@@ -49,14 +51,18 @@ bool database_open(struct database *db, const struct options *options, int slots
 void database_close(struct database *db);
 /* Returns a successful result; frees any other and returns NULL. */
 PGresult *database_check(struct database *db, PGresult *result);
+/* Frees the result, and returns whether it was successful. */
+bool database_done(struct database *db, PGresult *result);
 PGresult *database_query(struct database *db, const char *sql, int count,
                          const char *const *values);
 bool database_run(struct database *db, const char *sql, int count, const char *const *values);
+/* Runs a binary COPY FROM STDIN; adds the header and the trailer to the tuples. */
+bool database_copy(struct database *db, const char *sql, const struct buffer *tuples);
 
 /* changes.c */
 bool changes_prepare(struct database *db);
 /* Applies a slot's changes in order, inside the caller's transaction. */
-bool changes_apply(struct database *db, const char *slot, const json_t *changes);
+bool changes_apply(struct database *db, const char *slot, const struct value *changes);
 
 /* worker.c: mirrors every slot whose number modulo options->jobs is `index`, until stopped.
  * Returns false if a slot is left with a rejected change. */

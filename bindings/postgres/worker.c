@@ -33,9 +33,9 @@ static time_t now(void)
     return time.tv_sec;
 }
 
-static bool flag(const json_t *page, const char *name)
+static bool flag(const struct value *page, const char *name)
 {
-    return json_is_true(json_object_get(page, name));
+    return value_starts(value_member(page, name), 't');
 }
 
 static void set_cursor(struct slot *slot, const char *cursor)
@@ -95,13 +95,17 @@ static void reject(struct worker *w, struct slot *slot, const char *cause)
 }
 
 /* Returns false if it failed, or if another mirror has advanced the cursor. */
-static bool commit_page(struct worker *w, struct slot *slot, const json_t *page, const char *cursor)
+static bool commit_page(struct worker *w, struct slot *slot, const struct value *page,
+                        const char *cursor)
 {
-    const json_t *changes = json_object_get(page, "changes");
+    const struct value *changes = value_member(page, "changes");
     struct database *db = &w->db;
+    size_t size = 0;
     char count[24];
 
-    snprintf(count, sizeof(count), "%zu", json_array_size(changes));
+    for (const struct value *change = NULL; (change = value_next(changes, change));)
+        size++;
+    snprintf(count, sizeof(count), "%zu", size);
     if (!database_run(db, "BEGIN ISOLATION LEVEL READ COMMITTED", 0, NULL))
         return false;
     PGresult *row =
@@ -124,10 +128,10 @@ static bool commit_page(struct worker *w, struct slot *slot, const json_t *page,
     return false;
 }
 
-static void take_page(struct worker *w, struct slot *slot, const json_t *page)
+static void take_page(struct worker *w, struct slot *slot, const struct value *page)
 {
-    const char *error = json_string_value(json_object_get(page, "error"));
-    const char *cursor = json_string_value(json_object_get(page, "cursor"));
+    char *error = value_copy(value_member(page, "error"));
+    char *cursor = value_copy(value_member(page, "cursor"));
 
     if (flag(page, "epoch_changed")) {
         char advice[256];
@@ -154,6 +158,8 @@ static void take_page(struct worker *w, struct slot *slot, const json_t *page)
         slot->caught_up = !flag(page, "more") && !flag(page, "copying");
     }
     slot->unavailable = error != NULL;
+    free(error);
+    free(cursor);
 }
 
 /* Acknowledgements only serve the server's lag metrics. */
@@ -163,9 +169,10 @@ static void acknowledge(struct worker *w)
         struct slot *slot = &w->slots[i];
         if (!slot->unacknowledged || slot->unavailable || slot->expired)
             continue;
-        json_auto_t *answer = feed_call(&w->feed, "/feed/ack",
-                                        json_pack("{ss si ss}", "consumer", w->options->consumer,
-                                                  "slot", i, "cursor", slot->cursor));
+        const struct value *answer =
+            feed_call(&w->feed, "/feed/ack",
+                      json_pack("{ss si ss}", "consumer", w->options->consumer, "slot", i, "cursor",
+                                slot->cursor));
         if (!answer)
             break;
         slot->unacknowledged = false;
@@ -189,20 +196,21 @@ static void read_feed(struct worker *w)
             json_array_append_new(cursors, json_pack("{si ss}", "slot", i, "cursor",
                                                      slot->expired ? "" : slot->cursor));
     }
-    json_auto_t *answer = !json_array_size(cursors)
-                              ? NULL
-                              : feed_call(&w->feed, "/feed/read",
-                                          json_pack("{sO si}", "cursors", cursors, "wait_ms",
-                                                    w->options->once ? 0 : WAIT_MS));
+    const struct value *answer = !json_array_size(cursors)
+                                     ? NULL
+                                     : feed_call(&w->feed, "/feed/read",
+                                                 json_pack("{sO si}", "cursors", cursors, "wait_ms",
+                                                           w->options->once ? 0 : WAIT_MS));
     if (!answer) {
         sleep(1);
         return;
     }
+    const struct value *pages = value_member(answer, "slots"), *page = value_next(pages, NULL);
     for (size_t i = 0; running() && i < json_array_size(cursors); i++) {
-        const json_t *page = json_array_get(json_object_get(answer, "slots"), i);
         const json_t *number = json_object_get(json_array_get(cursors, i), "slot");
         take_page(w, &w->slots[json_integer_value(number)], page);
         more |= flag(page, "more");
+        page = page ? value_next(pages, page) : NULL;
     }
     if (now() >= w->ack_at)
         acknowledge(w);

@@ -4,10 +4,13 @@ import base64
 import concurrent.futures
 import contextlib
 import http.client
+import http.server
 import itertools
 import json
+import re
 import subprocess
 import threading
+import types
 import unittest
 
 from programs import Cluster, Mirror, Postgres, srv
@@ -28,6 +31,12 @@ COUNT_WRITES = """
     CREATE FUNCTION wkim.note() RETURNS trigger LANGUAGE plpgsql AS
         'BEGIN INSERT INTO wkim.writes VALUES (NEW.message_id, NEW.version); RETURN NULL; END';
     CREATE TRIGGER note AFTER INSERT OR UPDATE ON wkim.messages FOR EACH ROW EXECUTE FUNCTION wkim.note()"""
+
+COUNT_COPIED = """
+    CREATE TABLE wkim.statements (copy boolean);
+    CREATE FUNCTION wkim.note_statement() RETURNS trigger LANGUAGE plpgsql AS
+        'BEGIN INSERT INTO wkim.statements VALUES (current_query() LIKE ''COPY%''); RETURN NULL; END';
+    CREATE TRIGGER statements AFTER INSERT ON wkim.messages FOR EACH ROW EXECUTE FUNCTION wkim.note_statement()"""
 
 
 def encoded(payload):
@@ -211,6 +220,99 @@ class MirrorTest(srv.Running, unittest.TestCase):
         chat.post("/channel/delete", GROUPS[0], purge=1)
         self.mirror([server])
         self.assert_mirrored(chat, GROUPS[1:])
+
+    def test_large_batches_use_copy_and_give_the_same_rows_as_upserts(self):
+        server = self.serve(srv.merged(OPTIONS, {"cluster": {"slotCount": 1}}))
+        chat, old, new = Chat(server), GROUPS[0], GROUPS[-1]
+        first = chat.send(old, b"first")
+        self.once(server)
+        self.db.run(COUNT_WRITES + ";" + COUNT_COPIED)
+        sent = [chat.post("/message/send", group, from_uid="小明", wait=1, payload=encoded(bytes(range(n + 1))),
+                          client_msg_no=f'<{n}>\t"\\', topic="t" * (n % 2), setting=8 * (n % 2), expire=n * 9999,
+                          header={"red_dot": int(n % 3 == 0)})["data"]
+                for n in range(40) for group in (old, new)]
+        for group, message in (old, first), (new, sent[1]):
+            chat.post("/message/update", group, message_id=str(message["message_id"]), expected_version="0",
+                      expected_content_epoch="0", request_id="1", payload=encoded(b"edited"))
+        chat.post("/message/revoke", new, message_id=str(sent[3]["message_id"]))
+        chat.post("/message/send", new, from_uid="ann", wait=1, payload=encoded(b"s"), client_msg_no="s", is_stream=1)
+        chat.post("/message/event", new, from_uid="ann", client_msg_no="s", event_id="1", event_type="stream.close",
+                  payload={"snapshot": {"kind": "text", "text": '"}]\\'}})
+        self.once(server)
+        # The edit of a stored message sends its channel through the upsert.
+        self.expect("SELECT copy, count(*) FROM wkim.statements GROUP BY 1 ORDER BY 1", [(False, 40), (True, 41)])
+        self.expect("SELECT count(*), count(DISTINCT id) ids FROM wkim.writes", [(82, 82)])
+        self.expect("SELECT count(event_meta), sum(recalled::int), sum(version) v FROM wkim.messages", [(1, 1, 3)])
+        query = "SELECT to_jsonb(m) - 'generation' FROM wkim.messages m ORDER BY channel_id, message_seq"
+        rows = self.db.rows(query)
+        self.assertEqual(set(self.db.rows(f"SELECT wkim.as_text(channel_id) c, {TABLES['messages']} FROM wkim.messages")),
+                         chat.contents([old, new])["messages"])
+        for change in "SELECT", "DELETE FROM wkim.messages":  # A new copy by upserts, then one by COPY
+            self.db.run(change + "; UPDATE wkim.cursors SET cursor = ''")
+            self.once(server)
+            self.assertEqual(self.db.rows(query), rows)
+        self.expect("SELECT DISTINCT generation FROM wkim.messages", [(3,)])
+
+    def test_a_large_batch_obeys_constraints_and_row_level_security(self):
+        server = self.serve(OPTIONS)
+        chat = Chat(server)
+        self.once(server)
+        self.db.run("ALTER TABLE wkim.messages ADD CONSTRAINT polite CHECK (payload <> 'rude')")
+        for n in range(50):
+            chat.send(GROUPS[0], b"rude" if n == 40 else b"kind")
+        self.assertIn("polite", self.once(server, status=1))
+        self.expect("SELECT count(*) FROM wkim.messages", [(0,)])
+        self.db.run("""ALTER TABLE wkim.messages DROP CONSTRAINT polite, ENABLE ROW LEVEL SECURITY;
+                       CREATE ROLE limited LOGIN; CREATE POLICY everything ON wkim.messages USING (true);
+                       GRANT USAGE ON SCHEMA wkim TO limited; GRANT ALL ON ALL TABLES IN SCHEMA wkim TO limited""")
+        self.once(server, f"--database={self.db.conninfo} user=limited")
+        self.expect("SELECT count(*) FROM wkim.messages", [(50,)])
+
+    def test_plans_made_for_tiny_tables_search_by_key(self):
+        server = self.serve(OPTIONS)
+        chat, log = Chat(server), self.db.root / "log"
+        chat.round()
+        chat.round()
+        self.once(server)
+        self.db.run("VACUUM ANALYZE")
+        for _ in range(30):
+            chat.round()
+        start = log.stat().st_size
+        self.once(server, "--jobs=1", f"--database={self.db.conninfo} options='-c session_preload_libraries=auto_explain "
+                                      "-c auto_explain.log_min_duration=0'")
+        scans = re.findall(r"Scan.* on (messages|reactions|reads|members) .*\n(.*)", log.read_bytes()[start:].decode())
+        self.assertEqual({(table, "Index Cond: ((channel_id = " in detail) for table, detail in scans},
+                         {(table, True) for table in ("messages", "reactions", "reads", "members")})
+
+    def test_any_spelling_of_an_answer_is_read_and_malformed_ones_are_refused(self):
+        class Node(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                self.rfile.read(int(self.headers["Content-Length"]))
+                self.send_response(200)
+                self.end_headers()
+                self.wfile.write(answer.encode())
+
+            def log_message(self, *_):
+                pass
+
+        mock = http.server.HTTPServer(("127.0.0.1", srv.free_ports(1)[0]), Node)
+        threading.Thread(target=mock.serve_forever, daemon=True).start()
+        self.addCleanup(mock.server_close)
+        self.addCleanup(mock.shutdown)
+        node = types.SimpleNamespace(base=f"http://127.0.0.1:{mock.server_port}")
+        change = {"unknown": [[], {}, -1.5e30, None, {"kind": "read"}], "kind": "message", "channel_type": 255,
+                  "channel_id": "", "channel_id_base64": encoded(b"\0\xff"), "key": {"message_seq": "7"},
+                  "data": {"message_id": str(2**63 - 1), "from_uid": "👍\\", "payload": encoded(b"\xff" * 4)}}
+        good = json.dumps({"slot_count": 1, "slots": [{"cursor": "01", "changes": [change]}]}, indent=1)
+        for answer in ("", good[:-1], good[:good.index("kind")], good + "}", good + "\0", '{"a":}', '{"a" 1}', "{1:1}",
+                       "[1,]", "[[]1]", "[}", "[nul]", '"\\"', "[" * 100000):
+            self.assertIn("not valid JSON", self.once(node, status=1), answer[:20])
+        for answer in good.replace("/////w==", "/////w="), good.replace("/////w==", "!!!!"), good.replace("\\ud", "\\x"):
+            self.assertIn("invalid text or base64", self.once(node, status=1), answer)
+        answer = good.replace("/", "\\/")
+        self.once(node)
+        self.expect("SELECT channel_id::text, channel_type, message_seq, message_id, wkim.as_text(from_uid), "
+                    "payload::text FROM wkim.messages", [("\\x00ff", 255, 7, 2**63 - 1, "👍\\", "\\xffffffff")])
 
     def test_an_expired_feed_is_copied_again(self):
         server = self.serve(srv.merged(OPTIONS, {"feed": {"maxAge": "2s"}}))

@@ -190,6 +190,7 @@ class Feed(srv.Running, unittest.TestCase):
             status, answer = self.server.post("/feed/read", {})
             self.assertEqual(status, 503)
             self.assertIn("feed.on", answer["msg"])
+            self.assertEqual(self.server.post("/feed/read", {"cursors": []}), (status, answer))
             time.sleep(1.2)  # the leader checks once a second
             self.send("unrecorded")
             restart(True)

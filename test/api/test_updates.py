@@ -1,7 +1,9 @@
 """Edits, recalls, reactions and read receipts over HTTP, and the hints that clients get."""
 import base64
 import json
+import subprocess
 import unittest
+import urllib.error
 import urllib.request
 
 import server as srv
@@ -67,6 +69,37 @@ class Updates(srv.Running, unittest.TestCase):
                 self.assertEqual(self.ann.refusal(UPDATE, **{**edit(self.first, "c", 2), **change}), expected)
         self.assertEqual(self.ann.refusal(REVOKE, message_id=self.first, enforce=True), (403, "window_over"))
         self.assertEqual(self.bob.history()[0]["version"], "2")
+
+    def test_refusals_carry_the_epoch_of_a_restored_node(self):
+        self.ann.ok("/cluster/backup", name="one")
+        node = self.serve(start=False)
+        subprocess.run([srv.PROGRAM, "restore", self.server.root / "data/backups/one", "--config", node.config],
+                       check=True, capture_output=True, timeout=60)
+        node.start()
+
+        def post(path, body):
+            data = json.dumps({**ROOM, "login_uid": "ann", **body}).encode()
+            try:
+                response = urllib.request.urlopen(node.base + path, data, 20)
+            except urllib.error.HTTPError as refusal:
+                response = refusal
+            with response:
+                self.assertEqual(response.headers.get_all("Access-Control-Expose-Headers"), ["X-WK-Content-Epoch"])
+                return json.load(response).get("code"), response.headers.get_all("X-WK-Content-Epoch")
+
+        code, [epoch] = post(UPDATE, edit(self.first, "a"))  # The node has not looked up its epoch yet.
+        self.assertEqual(code, "content_epoch_conflict")
+        self.assertNotEqual(epoch, "0")
+        current = {"expected_content_epoch": epoch}
+        for path, body, code in [
+            (UPDATE, edit(self.first, "a", **current), None),
+            (UPDATE, edit(self.first, "b", **current), "version_conflict"),
+            (UPDATE, edit(self.first, "b", 1, request_id="a", **current), "idempotency_conflict"),
+            (REVOKE, {"message_id": "5"}, "message_not_found"),
+            ("/channel/messageupdates", {"login_uid": "eve"}, "channel_not_accessible"),
+            ("/channel/messageupdates", {}, None),
+        ]:
+            self.assertEqual(post(path, body), (code, [epoch]), body)
 
     def test_a_recall_is_final(self):
         self.bob.ok(REACT, message_id=self.first, emoji="+1", on=True)

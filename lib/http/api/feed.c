@@ -4,6 +4,7 @@
 #include "http/api/many.h"
 #include "http/decode.h"
 #include "http/route.h"
+#include "node/feed.h"
 
 #include <event2/event.h>
 #include <string.h>
@@ -206,6 +207,12 @@ void wk_api_feed_read(struct wk_req *r)
     s->cursors.n = SIZE_MAX; /* tells a missing list from an empty one */
     if (wk_decode_object(r, &wk_body_feed_read, s) != WKIM_OK)
         return;
+    /* Checked here too, because an empty list of cursors asks no slot. */
+    const int rc = wk_node_feed_ready(wk_req_node(r));
+    if (rc != WKIM_OK) {
+        feed_refuse(r, rc, wkim_last_error()->text);
+        return;
+    }
     (void)wkim_node_slots_ready(wk_req_node(r), &s->slot_count);
     if (s->cursors.n == SIZE_MAX)
         feed_all_slots(r, s);

@@ -7,7 +7,7 @@
 #include "http/route.h"
 #include "http/text.h"
 
-#include "base/level.h"
+#include "node/level.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -92,9 +92,8 @@ static void update_call(struct wk_req *r, void (*then)(struct wk_http_call *, co
 /* Returns the body, which is also r->state, or NULL after answering. */
 static const struct update_body *update_decode(struct wk_req *r)
 {
-    if (wkim_node_level(wk_req_node(r)) < WK_LEVEL_2) {
-        wk_answer_coded(r, 503, "unavailable",
-                        "this route needs feature level 2: run `wkim-server upgrade`");
+    if (wk_api_require_level(wk_req_node(r), WK_LEVEL_2, "this route") != WKIM_OK) {
+        wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
         return NULL;
     }
     struct update_body *b = r->state = wk_req_alloc(r, sizeof(*b));
@@ -212,6 +211,8 @@ static wkim_edit update_edit_of(const struct update_body *b, int64_t window_ms)
 
 void wk_api_message_update(struct wk_req *r)
 {
+    if (!wk_epoch_ready(r))
+        return;
     const struct update_body *b = update_decode_with_message(r);
 
     if (!b || !update_require(r, b->expected_version.present, "expected_version is required") ||
@@ -227,6 +228,8 @@ void wk_api_message_update(struct wk_req *r)
 
 void wk_api_message_revoke(struct wk_req *r)
 {
+    if (!wk_epoch_ready(r))
+        return;
     const struct update_body *b = update_decode_with_message(r);
 
     if (!b)
@@ -383,6 +386,8 @@ static void update_on_page(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_message_updates(struct wk_req *r)
 {
+    if (!wk_epoch_ready(r))
+        return;
     const struct update_body *b = update_decode(r);
 
     if (!b || !update_require(r, !(wk_include_bits(&b->include) & WK_INCLUDE_UNKNOWN),

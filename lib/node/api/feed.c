@@ -2,7 +2,17 @@
 #include "node/reply.h"
 #include "im/feed/feed.h"
 #include <stdio.h>
+#include "node/feed.h"
 #include "node/level.h"
+
+int wk_node_feed_ready(const wkim_node *n)
+{
+    const int rc = wk_api_require_level(n, WK_LEVEL_2, "the change feed");
+
+    if (rc == WKIM_OK && !n->im->opt.feed.on)
+        return wk_refuse(WKIM_EUNSUPPORTED, "the change feed is off: set feed.on on every node");
+    return rc;
+}
 
 static int feed_check(const wkim_node *n, uint32_t slot, wkim_slice consumer, wkim_slice cursor)
 {
@@ -13,11 +23,9 @@ static int feed_check(const wkim_node *n, uint32_t slot, wkim_slice consumer, wk
     if (rc == WKIM_OK)
         rc = wk_api_check_given("cursor", cursor.p, cursor.n);
     if (rc == WKIM_OK)
-        rc = wk_api_require_level(n, WK_LEVEL_2, "the change feed");
+        rc = wk_node_feed_ready(n);
     if (rc != WKIM_OK)
         return rc;
-    if (!n->im->opt.feed.on)
-        return wk_refuse(WKIM_EUNSUPPORTED, "the change feed is off: set feed.on on every node");
     const uint32_t slots = wk_cluster_slot_count(n->cluster);
     if (slot >= slots)
         return wk_refuse(WKIM_EINVAL, "slot is %u, but the last slot is %u", slot, slots - 1);

@@ -55,14 +55,14 @@ static void foreign_hold_in(struct wkim_session *s)
     s->in_held = n;
 }
 
-/* Under the lock. */
+/* Under the lock.  Like a socket that becomes ready, it does not end a rest of the shard. */
 static void foreign_notify_shard(struct wkim_session *s)
 {
     if (s->posted || s->ended || !s->shard)
         return;
     s->posted = true;
     atomic_fetch_add(&s->refs, 1);
-    wk_shard_post(s->shard, &s->post);
+    wk_shard_post_unhurried(s->shard, &s->post);
 }
 
 static void foreign_tell_transport(struct wkim_session *s)

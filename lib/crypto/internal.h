@@ -2,7 +2,7 @@
 #ifndef WK_CRYPTO_INTERNAL_H
 #define WK_CRYPTO_INTERNAL_H
 #include <openssl/md5.h>
-#include "crypto/crypto.h"
+#include "crypto/stock.h"
 
 /* Data moves through the room in pieces of this many bytes: 48 of them are three cipher blocks, 64
  * base64 digits and one MD5 block, so no piece but the last leaves a rest anywhere. */
@@ -63,6 +63,8 @@ struct wk_lanes {
 };
 struct wk_crypto {
     void *evp_cipher, *evp_encrypt, *evp_decrypt;
+    struct wk_x25519 x25519;
+    struct wk_stock *stock; /* NULL: each login makes its key */
     bool use_aesni, use_lanes;
     bool key_valid; /* key is the expansion of key_bytes */
     uint8_t key_bytes[16];

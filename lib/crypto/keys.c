@@ -1,8 +1,6 @@
-#include "crypto/crypto.h"
-#include <openssl/core_names.h>
+#include "crypto/login.h"
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/params.h>
+#include "crypto/internal.h"
 #include "base/clock.h"
 
 /* OpenSSL registers its cleanup for exit() at its first use.  That has to come before the globals
@@ -14,15 +12,17 @@ __attribute__((constructor(101))) static void keys_init_openssl(void)
 
 int wk_keypair_from_private(struct wk_keypair *out, const uint8_t priv[32])
 {
-    size_t n = sizeof(out->pub);
-    EVP_PKEY *key = EVP_PKEY_new_raw_private_key(EVP_PKEY_X25519, NULL, priv, 32);
+    struct wk_x25519 x = { 0 };
+    struct wk_secret secret;
+    const int rc = wk_secret_from_private(&x, &secret, priv);
 
-    if (!key)
-        return WKIM_ECRYPTO;
-    memmove(out->priv, priv, 32);
-    const int ok = EVP_PKEY_get_raw_public_key(key, out->pub, &n);
-    EVP_PKEY_free(key);
-    return ok == 1 && n == sizeof(out->pub) ? WKIM_OK : WKIM_ECRYPTO;
+    if (rc == WKIM_OK) {
+        memmove(out->priv, priv, sizeof(out->priv));
+        memcpy(out->pub, secret.pub, sizeof(out->pub));
+        wk_secret_fini(&secret);
+    }
+    wk_x25519_fini(&x);
+    return rc;
 }
 
 int wk_keypair_new(struct wk_keypair *out)
@@ -59,6 +59,8 @@ static int key_decode_public(uint8_t out[32], wkim_slice text)
     uint8_t piece[96];
     size_t have = 0;
 
+    if (wk_slice_blank(text))
+        return WKIM_EINVAL;
     if (text.n % 4)
         return WKIM_ECRYPTO;
     while (text.n > 0) {
@@ -75,58 +77,15 @@ static int key_decode_public(uint8_t out[32], wkim_slice text)
     return have == 32 ? WKIM_OK : WKIM_ECRYPTO;
 }
 
-/* Imports both halves.  Given only the private one, OpenSSL computes the public one again, which
- * costs as much as the key agreement itself. */
-static EVP_PKEY *key_import_own(const struct wk_keypair *own)
+/* Uses `own` up. */
+static int key_derive(struct wk_cipher *out, struct wk_x25519 *x, struct wk_secret *own,
+                      const uint8_t peer[32], const char salt[16])
 {
-    EVP_PKEY *key = NULL;
-    EVP_PKEY_CTX *ctx = EVP_PKEY_CTX_new_from_name(NULL, "X25519", NULL);
-    OSSL_PARAM halves[] = {
-        OSSL_PARAM_construct_octet_string(OSSL_PKEY_PARAM_PUB_KEY, (void *)own->pub, 32),
-        OSSL_PARAM_construct_octet_string(OSSL_PKEY_PARAM_PRIV_KEY, (void *)own->priv, 32),
-        OSSL_PARAM_construct_end(),
-    };
-
-    if (!ctx || EVP_PKEY_fromdata_init(ctx) != 1 ||
-        EVP_PKEY_fromdata(ctx, &key, EVP_PKEY_KEYPAIR, halves) != 1)
-        key = NULL;
-    EVP_PKEY_CTX_free(ctx);
-    return key;
-}
-
-static int key_agree(uint8_t shared[32], const struct wk_keypair *own, const uint8_t peer[32])
-{
-    size_t n = 32;
-    int rc = WKIM_ECRYPTO;
-    EVP_PKEY *mine = key_import_own(own);
-    EVP_PKEY *theirs = EVP_PKEY_new_raw_public_key(EVP_PKEY_X25519, NULL, peer, 32);
-    EVP_PKEY_CTX *ctx = mine ? EVP_PKEY_CTX_new(mine, NULL) : NULL;
-
-    if (ctx && theirs && EVP_PKEY_derive_init(ctx) == 1 &&
-        EVP_PKEY_derive_set_peer(ctx, theirs) == 1 && EVP_PKEY_derive(ctx, shared, &n) == 1 &&
-        n == 32)
-        rc = WKIM_OK;
-    EVP_PKEY_CTX_free(ctx);
-    EVP_PKEY_free(theirs);
-    EVP_PKEY_free(mine);
-
-    static const uint8_t zeros[32];
-    if (rc == WKIM_OK && wk_slice_eq_ct(wk_slice(shared, 32), wk_slice(zeros, 32)))
-        rc = WKIM_ECRYPTO;
-    return rc;
-}
-
-int wk_cipher_derive(struct wk_cipher *out, const struct wk_keypair *own, wkim_slice peer_key,
-                     const char salt[16])
-{
-    uint8_t peer[32], shared[32];
+    uint8_t shared[32];
     char text[WK_BASE64_LEN(32)], hex[32];
+    const int rc = wk_secret_agree(x, own, peer, shared);
 
-    if (wk_slice_blank(peer_key))
-        return WKIM_EINVAL;
-    int rc = key_decode_public(peer, peer_key);
-    if (rc == WKIM_OK)
-        rc = key_agree(shared, own, peer);
+    wk_secret_fini(own);
     if (rc != WKIM_OK)
         return rc;
     wk_base64_encode(text, shared, sizeof(shared));
@@ -137,4 +96,45 @@ int wk_cipher_derive(struct wk_cipher *out, const struct wk_keypair *own, wkim_s
     OPENSSL_cleanse(text, sizeof(text));
     OPENSSL_cleanse(hex, sizeof(hex));
     return WKIM_OK;
+}
+
+int wk_cipher_derive(struct wk_cipher *out, const struct wk_keypair *own, wkim_slice peer_key,
+                     const char salt[16])
+{
+    struct wk_x25519 x = { 0 };
+    struct wk_secret secret;
+    uint8_t peer[32];
+    int rc = key_decode_public(peer, peer_key);
+
+    if (rc == WKIM_OK)
+        rc = wk_secret_from_pair(&x, &secret, own);
+    if (rc == WKIM_OK)
+        rc = key_derive(out, &x, &secret, peer, salt);
+    wk_x25519_fini(&x);
+    return rc;
+}
+
+int wk_login_keys(struct wk_crypto *c, wkim_slice client_key, struct wk_cipher *out,
+                  uint8_t server_pub[32])
+{
+    struct wk_secret secret;
+    uint8_t peer[32];
+    char salt[16];
+    const int rc = key_decode_public(peer, client_key);
+
+    if (rc != WKIM_OK)
+        return rc;
+    const bool stocked = c->stock && wk_stock_take(c->stock, &secret);
+    if (!stocked && wk_secret_new(&c->x25519, &secret) != WKIM_OK)
+        return WKIM_EIO;
+    memcpy(server_pub, secret.pub, sizeof(secret.pub));
+    wk_salt_new(salt);
+    return key_derive(out, &c->x25519, &secret, peer, salt);
+}
+
+int wk_login_make_keys_ahead(struct wk_crypto *c)
+{
+    if (!c->stock)
+        c->stock = wk_stock_new();
+    return c->stock ? WKIM_OK : WKIM_ENOMEM;
 }

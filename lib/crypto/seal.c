@@ -35,6 +35,8 @@ void wk_crypto_free(struct wk_crypto *c)
     EVP_CIPHER_CTX_free(c->evp_encrypt);
     EVP_CIPHER_CTX_free(c->evp_decrypt);
     EVP_CIPHER_free(c->evp_cipher);
+    wk_stock_free(c->stock);
+    wk_x25519_fini(&c->x25519);
     OPENSSL_cleanse(c, sizeof(*c));
     wk_free(c);
 }

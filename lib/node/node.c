@@ -10,6 +10,7 @@
 #include "base/folder.h"
 #include "base/host.h"
 #include "base/limits.h"
+#include "crypto/login.h"
 #include "config/config.h"
 #include "node/admit.h"
 #include "node/data.h"
@@ -349,6 +350,7 @@ static int node_make_shards(struct wkim_node *n, wkim_error *err)
         wk_snowflake_init(&p->ids, (uint32_t)n->set.node_id, i, n->n_shards + 1);
         p->read_buf = wk_malloc(WK_READ_BYTES);
         if (!p->read_buf || wk_crypto_new(&p->crypto) != WKIM_OK ||
+            (!n->world && wk_login_make_keys_ahead(p->crypto) != WKIM_OK) ||
             wk_sealer_new(&p->sealer, p->crypto) != WKIM_OK)
             return wk_fail(err, WKIM_ENOMEM, "shard: out of memory");
         n->shards[i].crypto = p->crypto;

@@ -1,6 +1,7 @@
 /* From CONNECT to CONNACK. */
 #include "session/state.h"
 #include "base/error.h"
+#include "crypto/login.h"
 
 static void handshake_end(struct wk_session *s)
 {
@@ -45,14 +46,9 @@ static bool handshake_has_keys(const struct wk_session *s)
 static uint8_t handshake_derive(struct wk_session *s)
 {
     struct wk_handshake *h = s->handshake;
-    struct wk_keypair pair;
-    char salt[16];
-    if (wk_keypair_new(&pair))
+    const int rc = wk_login_keys(s->crypto, wk_slice(h->text, h->key_n), &s->cipher, h->server_pub);
+    if (rc == WKIM_EIO)
         return WKIM_REASON_SYSTEM_ERROR;
-    wk_salt_new(salt);
-    const int rc = wk_cipher_derive(&s->cipher, &pair, wk_slice(h->text, h->key_n), salt);
-    memcpy(h->server_pub, pair.pub, sizeof(h->server_pub));
-    explicit_bzero(&pair, sizeof(pair));
     if (rc == WKIM_EINVAL)
         return WKIM_REASON_CLIENT_KEY_EMPTY;
     return rc ? WKIM_REASON_AUTH_FAIL : WKIM_REASON_SUCCESS;

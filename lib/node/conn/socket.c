@@ -41,7 +41,7 @@ static void socket_ready(struct wk_io *io, int what)
         if (!wk_conn_is_known(c)) /* or it is reported in each round until its turn comes */
             (void)wk_io_want(io, io->want & ~WK_IO_WRITE);
         wk_conn_wake(c);
-    } else if (wk_conn_is_known(c) || !wk_conn_waits(c)) {
+    } else if (c->want_in && (wk_conn_is_known(c) || !wk_conn_waits(c))) {
         socket_read_input(c);
     } else if (wk_io_want(io, io->want & ~WK_IO_READ) != WKIM_OK) {
         wk_conn_destroy(c);
@@ -116,14 +116,15 @@ static int socket_flush(struct wk_conn *c)
     return WKIM_OK;
 }
 
+/* The socket stays polled until it is readable while no input is wanted: during a login it hardly
+ * ever is, which saves two system calls. */
 static void socket_want_input(struct wk_conn *c, bool on)
 {
     if (c->want_in == on)
         return;
     c->want_in = on;
     wk_list_remove(&c->turn);
-    if (c->io.read_event &&
-        wk_io_want(&c->io, on ? c->io.want | WK_IO_READ : c->io.want & ~WK_IO_READ) != WKIM_OK)
+    if (on && c->io.read_event && wk_io_want(&c->io, c->io.want | WK_IO_READ) != WKIM_OK)
         wk_conn_destroy(c);
 }
 

@@ -50,12 +50,20 @@ bool wk_conn_waits_to_write(struct wk_conn *c)
     return c->counted && turn_waits(c, WK_TURN_WRITE, &c->write_turn);
 }
 
+/* The listener hands a socket over when its CONNECT has come, so that needs no second turn. */
+static void turn_first(struct wk_conn *c)
+{
+    wk_conn_begin(c);
+    if (!c->closed && !c->foreign)
+        c->tr->read(c);
+}
+
 static void turn_read(struct wk_list *waiting)
 {
     struct wk_conn *c = WK_CONTAINER(wk_list_pop(waiting), struct wk_conn, turn);
 
     if (!c->session)
-        wk_conn_begin(c);
+        turn_first(c);
     else if (c->paused)
         wk_conn_resume(c);
     else

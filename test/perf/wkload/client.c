@@ -86,9 +86,13 @@ void conn_log_in(struct worker *w, struct conn *c)
     struct timespec wall;
     char key[45] = "";
 
-    if (l->options.encrypt) {
-        wkim_cipher_free(c->cipher);
-        c->cipher = NULL;
+    wkim_cipher_free(c->cipher);
+    c->cipher = NULL;
+    /* `connect` sends no messages, and agreeing on keys would cost the client as much as the
+     * server.  So 63 of 64 logins offer the public key of RFC 7748 and derive nothing. */
+    if (l->options.encrypt && l->scenario == &scenario_connect && w->key_turn++ % 64) {
+        memcpy(key, "hSDwCYkwp1R0i33ctD73Wg2/Og0mOBr066SpjqqbTmo=", sizeof(key));
+    } else if (l->options.encrypt) {
         int rc = wkim_cipher_new(&c->cipher, key);
         if (rc != WKIM_OK) {
             load_fail(l, FAIL_LOGIN, "%s: no key pair: %s", c->uid, wkim_strerror(rc));

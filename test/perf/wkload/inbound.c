@@ -29,7 +29,7 @@ static void on_connack(struct worker *w, struct conn *c, const wkim_packet *p)
         conn_close(w, c);
         return;
     }
-    int rc = p->key.n ? wkim_cipher_derive(c->cipher, p->key, p->salt) : WKIM_OK;
+    int rc = c->cipher ? wkim_cipher_derive(c->cipher, p->key, p->salt) : WKIM_OK;
     if (rc != WKIM_OK) {
         load_fail(l, FAIL_LOGIN, "%s: no keys from this CONNACK: %s", c->uid, wkim_strerror(rc));
         conn_close(w, c);

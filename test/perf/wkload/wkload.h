@@ -145,7 +145,7 @@ struct worker {
     struct conn **conns;
     uint32_t n_conns, next_conn, logging_in;
     struct conn **free_conns; /* `connect`: slots that wait for their next login */
-    uint32_t n_free;
+    uint32_t n_free, key_turn;
     struct sender **senders;
     uint32_t n_senders;
     struct conn **dirty;

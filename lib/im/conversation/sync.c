@@ -10,7 +10,7 @@
 #define PAGE_MAX 500
 /* Ranking channels that are not in memory costs over half as much as reading their messages. */
 #define RANK_FROM_PAGES 3
-#define RANK_FROM_ROWS 64 /* when only changes are wanted: most rows then have nothing to show */
+#define RANK_FROM_ROWS 64
 
 struct sync {
     struct im_conv_view view;
@@ -258,13 +258,16 @@ static void sync_ranked(struct im_conv_view *v)
     im_conv_view_ask(v, sync_page_read);
 }
 
+/* A row that is asked for the messages after some position usually has none to show. */
 static bool sync_ranking_pays(const struct sync *s)
 {
-    const bool changes_only = s->version || s->only_unread || s->n_listed;
-    size_t first;
+    const size_t n = s->view.n;
+    size_t first, with_position = 0;
 
-    return (changes_only && s->view.n > RANK_FROM_ROWS) ||
-           s->view.n > RANK_FROM_PAGES * sync_window(s, s->view.n, &first);
+    for (size_t i = 0; i < n; i++)
+        with_position += s->view.items[i].from > 1;
+    return (n > RANK_FROM_ROWS && with_position > n / 2) ||
+           n > RANK_FROM_PAGES * sync_window(s, n, &first);
 }
 
 static void sync_rows_read(struct im_slot *is, struct wk_call *c)

@@ -66,7 +66,8 @@ static void *fulltext_run(void *user)
     while (!f->stop) {
         pthread_mutex_lock(&f->write_lock);
         fulltext_repair(f);
-        int pause_ms = ft_follow(f) ? 0 : POLL_MS;
+        const uint64_t began = wk_now_ms();
+        int64_t pause_ms = ft_follow(f) ? 0 : POLL_MS - (int64_t)(wk_now_ms() - began);
         if (f->writer.error) {
             wk_service_logf(f->log, WKIM_LOG_WARN, "search_index_failed", "text=\"%s\"",
                             sqlite3_errstr(f->writer.error));

@@ -183,7 +183,7 @@ void ft_open(struct ft_db *db, const struct wk_fulltext *f)
     ft_exec(db,
             "PRAGMA busy_timeout = 1000; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
             "PRAGMA cache_size = -32768; PRAGMA journal_size_limit = 67108864;"
-            "PRAGMA temp_store = MEMORY");
+            "PRAGMA wal_autocheckpoint = 8192; PRAGMA temp_store = MEMORY");
     index_check_schema(db, f);
     index_open_tokenizer(db);
     for (size_t i = 0; i < FT_STATEMENTS; i++)

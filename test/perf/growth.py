@@ -151,15 +151,22 @@ class GrowingNode:
         return figures
 
     def measure(self, channels: int, messages: int) -> Figures:
-        return {
-            **self.fill(channels, messages),
-            **self.at_rest(),
-            **self.send_to_random_channels("send"),
-            **self.restart("start", signal.SIGTERM),
-            **self.cold_reads(),
-            **self.crash(),
-            **self.send_to_pairs(),
-        }
+        """Reports each step as it ends, so that a later failure does not lose it."""
+        figures: Figures = {}
+        for step in (
+            lambda: self.fill(channels, messages),
+            self.at_rest,
+            lambda: self.send_to_random_channels("send"),
+            lambda: self.restart("start", signal.SIGTERM),
+            self.cold_reads,
+            self.crash,
+            self.send_to_pairs,
+        ):
+            found = step()
+            text = ", ".join(f"{key} {machine.number(value)}" for key, value in found.items())
+            print(f"{messages:,} messages in {channels:,} channels: {text}", file=sys.stderr, flush=True)
+            figures.update(found)
+        return figures
 
 
 def run_series(folder: pathlib.Path, name: str, args: argparse.Namespace) -> dict[str, object]:
@@ -182,7 +189,7 @@ def main() -> None:
     parser.add_argument("--channels", type=int, default=1_000_000, help="full size of the first series")
     parser.add_argument("--messages", type=int, default=10_000_000, help="full size of the second series")
     parser.add_argument("--message-channels", type=int, default=10_000, help="channels of the second series")
-    parser.add_argument("--sample", type=int, default=50_000, help="messages of each send measurement")
+    parser.add_argument("--sample", type=int, default=10_000, help="messages of each send measurement")
     args = parser.parse_args()
     if not set(args.series) <= {"channels", "messages"}:
         parser.error("the series are channels and messages")

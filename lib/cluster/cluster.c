@@ -134,7 +134,8 @@ static int cluster_make_slots(struct wk_cluster *c, struct wkim_error *err)
     const struct wk_raft_conf alone = { .voters = { o->node_id }, .n_voters = 1 };
 
     c->n_groups = o->slot_count + (o->control != NULL);
-    c->slots = wk_calloc(c->n_groups, sizeof(*c->slots));
+    c->quiet = wk_calloc(c->n_groups, sizeof(*c->quiet));
+    c->slots = c->quiet ? wk_calloc(c->n_groups, sizeof(*c->slots)) : NULL;
     for (uint32_t i = 0; c->slots && i < c->n_groups; i++) {
         struct wk_slot *s = &c->slots[i];
         s->id = i < o->slot_count ? i : WK_SLOT_CONTROL;
@@ -294,6 +295,7 @@ void wk_cluster_free(struct wk_cluster *c)
     wk_wire_free(c->wire);
     wk_maintain_free(c);
     wk_free(c->slots);
+    wk_free(c->quiet);
     wk_free(c->runners);
     pthread_mutex_destroy(&c->lock);
     pthread_cond_destroy(&c->wake);

@@ -196,6 +196,8 @@ struct wk_cluster_options {
     /* Of WK_SLOT_CONTROL; borrowed.  With it a node has only the slots that wk_slot_open names.
      * NULL: there is no such group, and a node has all slots. */
     const struct wk_slot_machine *control;
+    /* The cluster's feature level; borrowed.  From level 2 on idle groups are quiet.  NULL: 1. */
+    const _Atomic uint32_t *level;
     uint64_t request_ms;          /* a call to another node is answered by then; 0: 10 s */
     uint64_t log_segment_bytes;   /* 0: WK_WAL_SEGMENT_BYTES */
     uint64_t log_bytes_max;       /* flush the store and drop log segments beyond this */
@@ -221,6 +223,8 @@ struct wk_cluster_counters {
     uint64_t fast, slow;              /* entries answered within 500 ms, and later */
     uint64_t refused[WK_CLUSTER_ERRORS]; /* commands that did not enter the log */
     uint64_t elections_won, leaders_lost;
+    uint64_t raft_messages;           /* sent */
+    uint64_t quiet_slots;             /* replicas that get no ticks at present */
     uint64_t calls_again, calls_unknown; /* given to another leader; answered with WKIM_EUNKNOWN */
     struct wk_histogram queue;        /* us from the proposal to the log's taking it */
     struct wk_histogram replicate;    /* us from there to the commit */

@@ -94,6 +94,7 @@ void wk_slot_trouble(struct wk_slot *s, enum wk_cure cure, const struct wk_slot_
                       s->trouble.op == t->op;
 
     s->cure = cure;
+    wk_quiet_wake(s);
     wk_slot_watch(s);
     if (same && s->shard->now_ms < s->said_ms + REMIND_MS)
         return;
@@ -323,7 +324,7 @@ static void fault_reach_look(const struct wk_slot_runner *r)
     if (atomic_load_explicit(&c->refusing, memory_order_relaxed))
         return; /* it stops */
     for (uint32_t i = r->shard->index; i < c->opt.slot_count; i += c->opt.n_shards) {
-        if (fault_reach_look_at(&c->slots[i]))
+        if (c->quiet[i] != WK_QUIET_DORMANT && fault_reach_look_at(&c->slots[i]))
             fault_reach_tell(&told, &c->slots[i]);
     }
     fault_reach_say(&told);
@@ -337,6 +338,7 @@ void wk_slot_watch(struct wk_slot *s)
     struct wk_slot_runner *r = wk_slot_runner(s);
     const uint64_t at = s->shard->now_ms + LOOK_MS;
 
+    wk_quiet_attend(s);
     if (r->look.pos && r->look.at_ms > at)
         (void)wk_timer_arm(&s->shard->timers, &r->look, at);
 }
@@ -394,18 +396,17 @@ void wk_slot_look(struct wk_timer *t)
 {
     struct wk_slot_runner *r = WK_CONTAINER(t, struct wk_slot_runner, look);
     const struct wk_cluster *c = r->cluster;
-    struct wk_slot *waits = NULL;
 
     (void)wk_timer_arm(&r->shard->timers, t, r->shard->now_ms + (c->wire ? OTHERS_MS : IDLE_MS));
     for (uint32_t i = r->shard->index; i < c->n_groups; i += c->opt.n_shards) {
+        if (c->quiet[i] == WK_QUIET_DORMANT)
+            continue;
         const bool calls = wk_dispatch_look(&c->slots[i]);
         if (fault_look_at(&c->slots[i], r->shard->now_ms, r->shard->now_us) || calls)
-            waits = &c->slots[i];
+            wk_slot_watch(&c->slots[i]);
     }
     if (c->wire)
         fault_reach_look(r);
-    if (waits)
-        wk_slot_watch(waits);
 }
 
 /* ---- the node -------------------------------------------------------------------------------- */

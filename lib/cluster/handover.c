@@ -219,6 +219,7 @@ static int handover_begin(struct wk_slot *s, uint16_t node, bool whatever)
     h->heir = handover_find(s, node);
     if (!h->heir)
         return WKIM_EAGAIN;
+    wk_quiet_wake(s);
     h->parks = true;
     h->whatever = whatever;
     h->until_ms = s->shard->now_ms + REST_MS;
@@ -358,8 +359,11 @@ void wk_handover_tick(struct wk_slot_runner *r)
     const bool all_sick = health != WK_HEALTH_WELL;
     uint32_t leads = 0;
 
+    wk_quiet_review(r, all_sick || atomic_load(&c->leaving));
     for (uint32_t i = r->shard->index; i < c->n_groups; i += c->opt.n_shards) {
         struct wk_slot *s = &c->slots[i];
+        if (c->quiet[i] >= WK_QUIET_YES)
+            continue;
         if (handover_is_sick(s) && health != WK_HEALTH_FAILING)
             health = s->trouble.code == WKIM_ECORRUPT ? WK_HEALTH_DAMAGED : WK_HEALTH_FAILING;
         if (!s->leading || wk_replica_sole(s))
@@ -367,7 +371,8 @@ void wk_handover_tick(struct wk_slot_runner *r)
         handover_tick_slot(s, all_sick || handover_is_sick(s));
         leads += s->leading && handover_any_voter_stays(s);
     }
-    atomic_store(&r->shared_leads, leads);
+    if (!r->beats.leaders_may_rest) /* else quiet ones were not counted */
+        atomic_store(&r->shared_leads, leads);
     handover_tell_sick(r, (uint8_t)health);
 }
 

@@ -86,6 +86,7 @@ struct wk_slot {
     struct wk_dispatch *dispatch; /* calls of this node (dispatch.c); NULL without a transport */
     uint64_t leader;            /* member that the core takes for the leader; 0: none */
     uint8_t unled_ticks;        /* since it last looked whether to stand in (peers.c) */
+    bool stood_again;           /* after a split vote, since it last knew a leader (peers.c) */
     bool leading;
     bool reached;               /* calls reach its leader, or did so a moment ago (fault.c) */
     uint64_t unreached_ms;      /* since when they do not; 0: they do */
@@ -146,6 +147,22 @@ static inline void wk_slot_begin_at(struct wk_slot *s, uint64_t applied)
         atomic_store(&s->went_back, true);
 }
 
+/* Whether a replica goes without ticks (quiet.c). */
+enum wk_quiet {
+    WK_QUIET_NO,
+    WK_QUIET_NOT_YET, /* it gets at least one more tick */
+    WK_QUIET_WOKEN,   /* the same, and those that it missed while nodes were silent */
+    WK_QUIET_YES,     /* and higher: one more for each second, up to: */
+    WK_QUIET_DORMANT = WK_QUIET_YES + 3
+};
+
+/* What a shard knows of the beats of nodes, its own included (quiet.c). */
+struct wk_beats {
+    uint16_t seen[WK_NODES_MAX];      /* wk_cluster.beats at the last tick */
+    uint8_t ticks_left[WK_NODES_MAX]; /* until the node is silent; 0: it is */
+    bool leaders_may_rest;
+};
+
 /* Per shard. */
 struct wk_slot_runner {
     struct wk_cluster *cluster;
@@ -159,6 +176,8 @@ struct wk_slot_runner {
     struct wk_post start;
     struct wk_timer look;       /* at slots that wait for something (fault.c) */
     struct wk_timer tick;       /* armed while a slot has other members (peers.c) */
+    _Atomic uint64_t tick_due_ms; /* for other shards; 0: it is not armed */
+    struct wk_beats beats;
     struct wk_timer seeding;    /* while there is one of these: */
     struct wk_list seeds, cuts; /* seed.c, cut.c */
     uint64_t said_ms;           /* when a message was last refused aloud */
@@ -201,6 +220,8 @@ struct wk_cluster {
     struct wk_wal_writer *writer;
     struct wk_slot *slots;      /* the controller's group is behind them, if there is one */
     uint32_t n_groups;          /* with it */
+    uint8_t *quiet;             /* enum wk_quiet of each; apart, so that ticks skip them cheaply */
+    _Atomic uint16_t beats[WK_NODES_MAX]; /* counts those of each node */
     struct wk_slot_runner *runners;
     struct wk_wire *wire;        /* NULL without a transport, as the next two */
     struct wk_remote *remote;    /* calls that other nodes have, by shard */
@@ -277,6 +298,23 @@ void wk_peers_tell_over(struct wk_slot *s, uint16_t node, uint64_t term); /* one
 void wk_peers_link(struct wk_cluster *c, struct wk_shard *sh, uint16_t node, bool went, bool came);
 void wk_peers_tick(struct wk_timer *t);            /* of a runner */
 void wk_peers_listen(struct wk_cluster *c);
+
+/* quiet.c: idle groups get no ticks.  @shard */
+bool wk_quiet_is_enabled(const struct wk_cluster *c); /* by the feature level */
+bool wk_quiet_beat_is_due(const struct wk_slot_runner *r); /* at this tick of this shard */
+void wk_quiet_count_beats(struct wk_slot_runner *r); /* at each tick, before those of the slots */
+/* At each tick too.  hands_over: the node wants to give all its leaderships away. */
+void wk_quiet_review(struct wk_slot_runner *r, bool hands_over);
+/* Ticks that the core of a replica that is awake gets now; 0: it becomes quiet.  announced: its
+ * leader has said that it leads, and will say when it does no more. */
+uint32_t wk_quiet_ticks_due(struct wk_slot *s, bool announced);
+void wk_quiet_wake(struct wk_slot *s);             /* it gets the next tick at least */
+void wk_quiet_wake_for(struct wk_slot *s, uint16_t node); /* if it relies on that node */
+/* Whether this node beats, and the voters that beat are no majority without that member. */
+bool wk_quiet_needs_vote(const struct wk_slot *s, uint64_t member);
+void wk_quiet_age(const struct wk_slot_runner *r); /* once a second */
+void wk_quiet_attend(struct wk_slot *s);           /* it is not dormant (quiet.h) for a while */
+void wk_quiet_check(struct wk_slot *s);            /* after an event: wakes it if it needs ticks */
 
 /* call.c: as wk_call_finish, for what the room itself says */
 void wk_call_answer(struct wk_call *c);

@@ -10,6 +10,7 @@
 #define TICK_MS 100
 #define ALL_HAVE_TICKS 10
 #define STAND_IN_TICKS 3 /* a new group waits for the voter that is to begin */
+#define ASK_TICKS 3 /* then a replica that is awake and hears no leader asks for it */
 #define SAY_MS 60000 /* between two lines about messages that make no sense */
 
 /* ---- out ------------------------------------------------------------------------------------- */
@@ -30,6 +31,7 @@ void wk_peers_send(struct wk_slot *s, const struct wk_raft_msg *m)
     if (!w || node >= WK_NODES_MAX)
         return;
     wk_retire_void(s);
+    wk_count(&wk_slot_runner(s)->count.raft_messages, 1);
     wk_raft_msg_encode(wk_wire_begin(w, s->shard, node, peers_class(m), WK_WIRE_RAFT, s->id), m);
     wk_wire_end(w, s->shard);
 }
@@ -65,6 +67,7 @@ void wk_peers_release(struct wk_slot *s, struct wk_buf *held)
         const wkim_slice m = wk_cursor_bytes(&c, wk_cursor_u32(&c));
         WK_ASSERT(!c.bad);
         wk_retire_void(s);
+        wk_count(&wk_slot_runner(s)->count.raft_messages, 1);
         wk_buf_bytes(wk_wire_begin(s->cluster->wire, s->shard, node, class, WK_WIRE_RAFT, s->id),
                      m.p, m.n);
         wk_wire_end(s->cluster->wire, s->shard);
@@ -87,6 +90,22 @@ static void peers_refuse(struct wk_slot *s, uint16_t node, int code)
            wkim_err_name(code));
 }
 
+/* When a node fails, some of its many groups split the vote.  One of the two candidates stands
+ * again at once, if it cannot win any more, and spares the group a second election timeout.  Only
+ * once: a rival with a longer log has to get its turn. */
+static void peers_end_split_vote(struct wk_slot *s, const struct wk_raft_msg *refusal)
+{
+    const struct wk_raft_event ev = { .type = WK_RAFT_CAMPAIGN };
+    const bool first = (s->member < refusal->from) == (s->id % 2 == 0);
+    struct wk_raft_status st;
+
+    if (!first || s->stood_again || !wk_quiet_needs_vote(s, refusal->from) ||
+        !wk_slot_status(s, &st) || st.role != WK_RAFT_CANDIDATE || st.term != refusal->term)
+        return;
+    s->stood_again = true;
+    (void)wk_replica_try(s, &ev);
+}
+
 static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
 {
     struct wk_slot *s = wk_slot_at(c, slot);
@@ -101,7 +120,11 @@ static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
     if (rc == WKIM_OK && m.to == s->member) { /* else for who this node was before */
         const struct wk_raft_event ev = { .type = WK_RAFT_RECEIVE, .u.msg = &m };
         wk_retire_void(s);
+        if (m.type == WK_RAFT_MSG_PREVOTE || m.type == WK_RAFT_MSG_VOTE)
+            wk_quiet_wake(s); /* without ticks it would stay loyal to its leader for ever */
         rc = wk_replica_try(s, &ev);
+        if (m.type == WK_RAFT_MSG_VOTE_RESP && m.reject)
+            peers_end_split_vote(s, &m);
     }
     wk_raft_msg_fini(&m);
     if (rc != WKIM_OK)
@@ -201,36 +224,105 @@ static void peers_stand_in(struct wk_slot *s)
         (void)wk_replica_try(s, &ev);
 }
 
+static void peers_beat(const struct wk_slot_runner *r)
+{
+    struct wk_cluster *c = r->cluster;
+
+    atomic_fetch_add(&c->beats[c->opt.node_id], 1);
+    for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
+        if (!wk_wire_link(c->wire, r->shard, node))
+            continue;
+        (void)wk_wire_begin(c->wire, r->shard, node, WK_LINK_RAFT, WK_WIRE_BEAT, 0);
+        wk_wire_end(c->wire, r->shard);
+    }
+}
+
+static void peers_receive_beat(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
+{
+    (void)slot, (void)bytes;
+    atomic_fetch_add(&c->beats[node], 1);
+}
+
+/* Wakes a quiet leader.  A replica without a core asks too: the leader is to notice that it does
+ * not answer. */
+static void peers_ask_leader(struct wk_slot *s)
+{
+    const uint16_t node = s->leader ? wk_member_node(s->leader) : wk_route_node(wk_route(s));
+    const bool works = s->raft && s->cure != WK_CURE_OPEN;
+    struct wk_wire *w = s->cluster->wire;
+
+    if (!node || node >= WK_NODES_MAX || node == s->cluster->opt.node_id ||
+        !wk_quiet_is_enabled(s->cluster) || (works && wk_raft_unheard_ticks(s->raft) < ASK_TICKS))
+        return;
+    (void)wk_wire_begin(w, s->shard, node, WK_LINK_RAFT, WK_WIRE_WHO, s->id);
+    wk_wire_end(w, s->shard);
+}
+
+static void peers_tick_slot(struct wk_slot *s)
+{
+    const struct wk_raft_event ev = { .type = WK_RAFT_TICK };
+    const bool announced = wk_route_node(wk_route(s)) == wk_member_node(s->leader);
+
+    for (uint32_t n = wk_quiet_ticks_due(s, announced); n > 0 && s->cure != WK_CURE_OPEN; n--)
+        wk_replica_step(s, &ev, "the consensus core refused a tick");
+    if (s->leader)
+        s->stood_again = false;
+    else
+        peers_stand_in(s);
+    if (s->read_rc != WKIM_OK)
+        wk_slot_watch(s);
+}
+
+static void peers_tell_progress(const struct wk_slot_runner *r)
+{
+    const struct wk_cluster *c = r->cluster;
+
+    for (uint32_t i = r->shard->index; i < c->n_groups; i += c->opt.n_shards) {
+        struct wk_slot *s = &c->slots[i];
+        if (c->quiet[i] == WK_QUIET_DORMANT || !peers_any(s))
+            continue;
+        peers_tell_all_have(s);
+        atomic_store_explicit(&s->lag, peers_lag(s), memory_order_relaxed);
+    }
+}
+
+static void peers_arm(struct wk_slot_runner *r)
+{
+    const uint64_t due_ms = r->shard->now_ms + TICK_MS;
+
+    (void)wk_timer_arm(&r->shard->timers, &r->tick, due_ms);
+    atomic_store(&r->tick_due_ms, due_ms);
+}
+
 /* Behind the posts of a round, once in it: a thread that stood still hears what waited for it
  * before it believes that others are silent, and the time it missed is not made up. */
 void wk_peers_tick(struct wk_timer *t)
 {
     struct wk_slot_runner *r = WK_CONTAINER(t, struct wk_slot_runner, tick);
-    const struct wk_raft_event ev = { .type = WK_RAFT_TICK };
     const struct wk_cluster *c = r->cluster;
-    const bool tell = ++r->ticks % ALL_HAVE_TICKS == 0;
-    bool again = false;
+    bool again = r->count.quiet_slots > 0;
 
+    if (wk_quiet_beat_is_due(r))
+        peers_beat(r);
+    wk_quiet_count_beats(r);
     for (uint32_t i = r->shard->index; i < c->n_groups; i += c->opt.n_shards) {
         struct wk_slot *s = &c->slots[i];
-        if (!peers_any(s))
+        if (c->quiet[i] >= WK_QUIET_YES || !peers_any(s))
             continue;
         again = true;
-        if (!s->raft || s->cure == WK_CURE_OPEN)
-            continue;
-        wk_replica_step(s, &ev, "the consensus core refused a tick");
-        if (!s->leader)
-            peers_stand_in(s);
-        if (s->read_rc != WKIM_OK)
-            wk_slot_watch(s);
-        if (!tell)
-            continue;
-        peers_tell_all_have(s);
-        atomic_store(&s->lag, peers_lag(s));
+        if (s->raft && s->cure != WK_CURE_OPEN)
+            peers_tick_slot(s);
+        peers_ask_leader(s);
+    }
+    if (++r->ticks % ALL_HAVE_TICKS == 0) {
+        peers_tell_progress(r);
+        wk_quiet_age(r);
     }
     wk_handover_tick(r);
     if (again)
-        (void)wk_timer_arm(&r->shard->timers, t, r->shard->now_ms + TICK_MS);
+        peers_arm(r);
+    else
+        atomic_store(&r->tick_due_ms, 0);
 }
 
 void wk_peers_watch(struct wk_slot *s)
@@ -238,8 +330,9 @@ void wk_peers_watch(struct wk_slot *s)
     struct wk_slot_runner *r = wk_slot_runner(s);
 
     atomic_store_explicit(&s->shared, peers_any(s), memory_order_relaxed);
+    wk_quiet_wake(s);
     if (peers_any(s) && !r->tick.pos)
-        (void)wk_timer_arm(&s->shard->timers, &r->tick, s->shard->now_ms + TICK_MS);
+        peers_arm(r);
 }
 
 /* ---- links ----------------------------------------------------------------------------------- */
@@ -262,8 +355,10 @@ void wk_peers_tell_over(struct wk_slot *s, uint16_t node, uint64_t term)
 void wk_peers_tell(struct wk_slot *s, bool leads)
 {
     const struct wk_wire *w = s->cluster->wire;
+    const bool news = wk_route_learn(s, s->lead_term, (uint16_t)s->cluster->opt.node_id, leads);
 
-    if (!wk_route_learn(s, s->lead_term, (uint16_t)s->cluster->opt.node_id, leads) || !w)
+    /* A quiet follower may not have heard of the next leader, which this node knows already. */
+    if (!w || (!news && (leads || !wk_quiet_is_enabled(s->cluster))))
         return;
     for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
         if (wk_wire_link(w, s->shard, node))
@@ -287,8 +382,10 @@ static void peers_receive_who(struct wk_cluster *c, uint32_t slot, uint16_t node
     struct wk_slot *s = wk_slot_at(c, slot);
     (void)bytes;
 
-    if (s->serving)
-        peers_send_led(s, node, s->lead_term, true);
+    if (!s->serving)
+        return;
+    wk_quiet_wake(s);
+    peers_send_led(s, node, s->lead_term, true);
 }
 
 /* A node that lost its data is there twice while the member that it was is replaced. */
@@ -329,6 +426,8 @@ static void peers_link_came(struct wk_slot *s, uint16_t node)
 void wk_peers_link(struct wk_cluster *c, struct wk_shard *sh, uint16_t node, bool went, bool came)
 {
     for (uint32_t i = sh->index; i < c->n_groups; i += c->opt.n_shards) {
+        wk_quiet_attend(&c->slots[i]);
+        wk_quiet_wake_for(&c->slots[i], node);
         if (went)
             peers_link_went(&c->slots[i], node);
         if (came)
@@ -342,4 +441,5 @@ void wk_peers_listen(struct wk_cluster *c)
     wk_wire_take(c->wire, WK_WIRE_LED, peers_receive_led);
     wk_wire_take(c->wire, WK_WIRE_WHO, peers_receive_who);
     wk_wire_take(c->wire, WK_WIRE_ALL_HAVE, peers_receive_all_have);
+    wk_wire_take(c->wire, WK_WIRE_BEAT, peers_receive_beat);
 }

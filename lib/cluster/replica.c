@@ -174,6 +174,7 @@ static void replica_role_changed(struct wk_slot *s, const struct wk_raft_ready *
 {
     const bool lead = rd->role == WK_RAFT_LEADER;
 
+    wk_quiet_wake(s);
     s->leader = rd->leader;
     if (lead && !s->leading)
         wk_slot_lead_begins(s);
@@ -227,6 +228,7 @@ void wk_replica_drive(struct wk_slot *s)
     if (rc != WKIM_OK)
         wk_slot_fails(s, WK_CURE_OPEN, rc,
                       wk_raft_fault(s->raft) ? wk_raft_fault(s->raft) : "the slot cannot go on");
+    wk_quiet_check(s);
 }
 
 int wk_replica_try(struct wk_slot *s, const struct wk_raft_event *ev)

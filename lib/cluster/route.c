@@ -27,6 +27,7 @@ bool wk_route_learn(struct wk_slot *s, uint64_t term, uint16_t node, bool leads)
     if (news <= wk_route(s))
         return false;
     atomic_store_explicit(&s->route, news, memory_order_relaxed);
+    wk_quiet_wake(s);
     wk_dispatch_turn(s);
     wk_slot_count(s);
     return true;

@@ -368,6 +368,7 @@ int wk_slot_forget(struct wk_slot *s, uint64_t left_at)
     if (s->leading)
         wk_slot_lead_ends(s);
     s->cure = WK_CURE_OPEN; /* nothing speaks to a core, and none begins */
+    wk_quiet_wake(s);
     s->resting = false;
     s->leader = 0;
     wk_raft_free(s->raft);

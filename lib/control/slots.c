@@ -1,6 +1,7 @@
 /* The slots of this node follow the document: replicas are opened where it wants them, and the
  * leader of a slot moves its members towards it, one step at a time (members/step.h).  @shard */
 #include "control/internal.h"
+#include "cluster/quiet.h"
 #include "members/step.h"
 
 #define SLOTS_LOOK_MS 1000u
@@ -108,15 +109,29 @@ static bool slots_look_at(struct wk_control_shard *p, uint32_t slot, _Atomic uin
     return slots_step(p, s, slot, ms, told);
 }
 
-static void slots_look(struct wk_control_shard *p)
+/* Nothing has happened to the replica since a look found it as the document wants it. */
+static bool slots_is_settled(const struct wk_control_shard *p, uint32_t slot)
+{
+    const struct wk_control *k = p->k;
+
+    if (!wk_cluster_is_dormant(k->cluster, slot))
+        return false;
+    const struct wk_members_place *place = &wk_members_slot(&p->doc->m, slot)->place;
+    const uint32_t told = atomic_load_explicit(&k->slots[slot], memory_order_relaxed);
+    return told == 0 ? wk_members_place_has(place, k->own.id)
+                     : told == 1 && (!place->leader || place->leader == k->own.id);
+}
+
+/* all: the document is new. */
+static void slots_look(struct wk_control_shard *p, bool all)
 {
     const struct wk_control *k = p->k;
     const uint32_t n = wk_cluster_slot_count(k->cluster);
     bool busy = false;
 
-    for (uint32_t i = 0; p->doc && p->doc->member && i <= n; i++) {
+    for (uint32_t i = p->shard->index; p->doc && p->doc->member && i <= n; i += k->opt.n_shards) {
         const uint32_t slot = i < n ? i : WK_SLOT_CONTROL;
-        if (wk_cluster_shard_of(k->cluster, slot) == p->shard)
+        if (all || !slots_is_settled(p, slot))
             busy |= slots_look_at(p, slot, &k->slots[i]);
     }
     p->opened |= p->doc && p->doc->member;
@@ -126,7 +141,7 @@ static void slots_look(struct wk_control_shard *p)
 
 static void slots_timer(struct wk_timer *t)
 {
-    slots_look(WK_CONTAINER(t, struct wk_control_shard, look));
+    slots_look(WK_CONTAINER(t, struct wk_control_shard, look), false);
 }
 
 static void slots_news(struct wk_shard *sh, struct wk_post *post)
@@ -142,7 +157,7 @@ static void slots_news(struct wk_shard *sh, struct wk_post *post)
         atomic_fetch_add(&p->doc->refs, 1);
     pthread_mutex_unlock(&p->k->lock);
     wk_control_document_unref(old);
-    slots_look(p);
+    slots_look(p, true);
     atomic_store(&p->version, p->doc ? p->doc->m.version : 0);
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/logger.h"
+#include "node/cluster.h"
 #include "outbound/curl_loop.h"
 
 #include <jansson.h>
@@ -151,8 +152,8 @@ static void *probe_run(void *arg)
 
     while (!p->loop.stop) {
         char *text = NULL;
-        json_t *all =
-            wkim_node_cluster(p->http->node, &text) == WKIM_OK ? json_loads(text, 0, NULL) : NULL;
+        const int rc = wk_node_cluster_members(p->http->node, &text);
+        json_t *all = rc == WKIM_OK ? json_loads(text, 0, NULL) : NULL;
 
         wkim_text_free(text);
         probe_round(p, all);

@@ -1,5 +1,5 @@
 /* The cluster as this node sees it, for people and tools.  A node alone is a cluster of one. */
-#include "node/links.h"
+#include "node/cluster.h"
 #include <stdio.h>
 #include "control/control.h"
 #include "link/link.h"
@@ -7,6 +7,7 @@
 #include "node/discovery.h"
 #include "node/data.h"
 #include "node/level.h"
+#include "node/links.h"
 #include "node/reply.h"
 
 /* As if it had founded a cluster with all slots. */
@@ -200,18 +201,73 @@ static void cluster_own(struct wkim_node *n, const struct wk_members *m, struct 
     wk_buf_printf(out, "\"}");
 }
 
-int wkim_node_cluster(wkim_node *n, char **out)
+/* The caller ends *m with wk_members_fini. */
+static int cluster_document(wkim_node *n, struct wk_members *m)
 {
-    struct wk_buf b = WK_BUF_INIT;
-    struct wk_members m;
-
-    const int rc = out ? wk_api_started(n) : wk_refuse(WKIM_EINVAL, "out is NULL");
+    const int rc = wk_api_started(n);
     if (rc != WKIM_OK)
         return rc;
     if (n->world)
         return wk_node_refuse_simulated("controller");
-    if ((n->control ? wk_control_document(n->control, &m) : cluster_of_one(n, &m)) != WKIM_OK)
+    if ((n->control ? wk_control_document(n->control, m) : cluster_of_one(n, m)) != WKIM_OK)
         return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
+    return WKIM_OK;
+}
+
+static void cluster_id(const struct wkim_node *n, const struct wk_members *m, struct wk_buf *out)
+{
+    wk_buf_printf(out, ",\"cluster_id\":\"");
+    for (size_t i = 0; n->control && wk_members_founded(m) && i < sizeof(m->cluster); i++)
+        wk_buf_printf(out, "%02x", m->cluster[i]);
+    wk_buf_u8(out, '"');
+}
+
+/* Closes the last list and the object, and hands the text to the caller. */
+static int cluster_finish(struct wk_buf *b, struct wk_members *m, char **out)
+{
+    wk_buf_printf(b, "]}");
+    wk_buf_u8(b, 0);
+    wk_members_fini(m);
+    if (b->oom) {
+        wk_buf_fini(b);
+        return WKIM_ENOMEM;
+    }
+    *out = (char *)b->p;
+    return WKIM_OK;
+}
+
+int wk_node_cluster_members(wkim_node *n, char **out)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    struct wk_members m;
+    const int rc = cluster_document(n, &m);
+
+    if (rc != WKIM_OK)
+        return rc;
+    wk_buf_printf(&b, "{\"node\":%u", (unsigned)n->set.node_id);
+    cluster_id(n, &m, &b);
+    wk_buf_printf(&b, ",\"nodes\":[");
+    for (uint32_t i = 0; i < m.n_nodes && !b.oom; i++) {
+        const struct wk_members_node *node = &m.nodes[i];
+        const bool linked = node->id == n->set.node_id || wk_cluster_linked(n->cluster, node->id);
+        if (node->state == WK_MEMBERS_REMOVED)
+            continue;
+        wk_buf_printf(&b, "%s{\"id\":%u,\"linked\":%s,\"api\":\"", cluster_comma(&b), node->id,
+                      linked ? "true" : "false");
+        cluster_quote(&b, node->api);
+        wk_buf_printf(&b, "\"}");
+    }
+    return cluster_finish(&b, &m, out);
+}
+
+int wkim_node_cluster(wkim_node *n, char **out)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    struct wk_members m;
+    const int rc = out ? cluster_document(n, &m) : wk_refuse(WKIM_EINVAL, "out is NULL");
+
+    if (rc != WKIM_OK)
+        return rc;
     wk_buf_u8(&b, '{');
     wk_control_status(&(struct wk_control_view){ .cluster = n->cluster,
                                                  .m = &m,
@@ -220,10 +276,8 @@ int wkim_node_cluster(wkim_node *n, char **out)
                                                  .control = n->control ? WK_SLOT_CONTROL : 0 },
                       &b);
     wk_discovery_warnings(n, &b);
-    wk_buf_printf(&b, ",\"cluster_id\":\"");
-    for (size_t i = 0; n->control && wk_members_founded(&m) && i < sizeof(m.cluster); i++)
-        wk_buf_printf(&b, "%02x", m.cluster[i]);
-    wk_buf_printf(&b, "\",\"waits\":[");
+    cluster_id(n, &m, &b);
+    wk_buf_printf(&b, ",\"waits\":[");
     if (n->control && !b.oom) {
         wk_control_waits(n->control, &b);
         cluster_listed(n, &m, &b);
@@ -234,15 +288,7 @@ int wkim_node_cluster(wkim_node *n, char **out)
     }
     if (!b.oom)
         cluster_own(n, &m, &b);
-    wk_buf_printf(&b, "]}");
-    wk_buf_u8(&b, 0);
-    wk_members_fini(&m);
-    if (b.oom) {
-        wk_buf_fini(&b);
-        return WKIM_ENOMEM;
-    }
-    *out = (char *)b.p;
-    return WKIM_OK;
+    return cluster_finish(&b, &m, out);
 }
 
 bool wk_node_has_peers(const struct wkim_node *n)

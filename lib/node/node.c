@@ -323,6 +323,7 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .log = &n->log,
                                     .clock = n->clock,
                                     .machine = im_machine(n->im),
+                                    .level = &n->level,
                                     .log_segment_bytes = node_number(n->cfg, "storage.segmentSize"),
                                     .log_bytes_max = node_number(n->cfg, "storage.logSize"),
                                     .request_ms = node_number(n->cfg, "cluster.reqTimeout"),

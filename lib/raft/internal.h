@@ -116,6 +116,7 @@ struct wk_raft_progress {
     uint64_t kept_commit;  /* the commit index that it has on disk */
     uint64_t active_tick;  /* tick of its last message */
     uint64_t acked_round;
+    uint64_t beat_commit, beat_round; /* commit index of its heartbeats, and since which round */
     uint64_t window_bytes;
     struct wk_raft_fifo window; /* struct wk_raft_window_slot */
     uint8_t state, vote;        /* vote: 0 none, 1 granted, 2 refused */

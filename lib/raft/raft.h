@@ -1,6 +1,6 @@
 /* One Raft consensus group without I/O: an event goes in, an update comes out.
  *
- * README lists the rules R1..R15; terms are those of the Raft dissertation and etcd/raft.  The core
+ * README lists the rules R1..R16; terms are those of the Raft dissertation and etcd/raft.  The core
  * has no clock, threads or logging, and no randomness but the seed.
  *
  * After every wk_raft_step() the caller does this, in this order:
@@ -234,6 +234,12 @@ const char *wk_raft_fault(const struct wk_raft *r); /* NULL: healthy */
 uint64_t wk_raft_last_index(const struct wk_raft *r);
 /* Whether a committed configuration may still wait to be applied: no election begins then. */
 bool wk_raft_conf_unapplied(const struct wk_raft *r);
+/* Whether the caller may leave out ticks (R16).  `reachable` says whether the caller hears from a
+ * peer by other means.  Ask again after every event, and when that answer changes. */
+typedef bool (*wk_raft_reachable)(const void *user, uint64_t id);
+bool wk_raft_can_be_quiet(const struct wk_raft *r, wk_raft_reachable reachable, const void *user);
+/* Ticks since the last message from a leader, or since the start. */
+uint64_t wk_raft_unheard_ticks(const struct wk_raft *r);
 
 enum wk_raft_peer_state { WK_RAFT_PROBE, WK_RAFT_REPLICATE, WK_RAFT_SNAPSHOT_STATE };
 

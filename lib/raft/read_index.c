@@ -8,7 +8,7 @@ void wk_raft_heartbeat_broadcast(struct wk_raft *r)
     if (t->index == 0 || t->bytes != r->now)
         *t = (struct wk_raft_window_slot){ r->round, r->now };
     for (uint8_t i = 0; i < r->n_peers; i++) {
-        const struct wk_raft_progress *p = &r->peers[i];
+        struct wk_raft_progress *p = &r->peers[i];
         if (p->id == r->opt.id)
             continue;
         struct wk_raft_msg *m = wk_raft_send(r, WK_RAFT_MSG_HEARTBEAT, p->id);
@@ -17,6 +17,10 @@ void wk_raft_heartbeat_broadcast(struct wk_raft *r)
         /* Never beyond what this follower is known to hold. */
         m->commit = p->match < r->commit ? p->match : r->commit;
         m->context = r->round;
+        if (p->beat_commit != m->commit) {
+            p->beat_commit = m->commit;
+            p->beat_round = r->round;
+        }
     }
 }
 

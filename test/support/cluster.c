@@ -1,4 +1,5 @@
 #include "cluster.h"
+#include "base/level.h"
 #include "cluster/internal.h"
 #include <errno.h>
 #include <stdarg.h>
@@ -259,6 +260,7 @@ int cl_try_up(struct cl *c)
     struct wk_cluster_options co = { .node_id = c->opt.node_id,
                                      .transport = c->opt.transport,
                                      .founders = c->opt.founders,
+                                     .level = &c->level,
                                      .slot_count = c->opt.slots,
                                      .shards = c->shards,
                                      .n_shards = c->opt.shards,
@@ -332,6 +334,7 @@ void cl_prepare(struct cl *c, const struct cl_options *opt)
         c->opt.slots = 8;
     if (!c->opt.node_id)
         c->opt.node_id = 1;
+    atomic_init(&c->level, WK_LEVEL_NEWEST);
     sem_init(&c->wake, 0, 0);
     c->now_ms = 1000000;
     c->wall_ms = 1700000000000;
@@ -442,6 +445,8 @@ void cl_free(struct cl *c)
 
 bool cl_poll(struct cl *c, uint32_t shard)
 {
+    if (c->halted >> shard & 1)
+        return false;
     for (uint32_t i = 0; i < c->opt.shards; i++)
         c->shards[i].owner_thread = 0;
     wk_shard_own(&c->shards[shard]);

@@ -59,6 +59,8 @@ struct cl {
     _Atomic int dead_code;     /* with this; 0: WKIM_EIO */
     struct wk_wal_submit probe; /* of cl_log_fails */
     _Atomic uint32_t dead_for; /* the disk refuses the next write only */
+    _Atomic uint32_t level;    /* feature level of the cluster's groups; begins as the newest */
+    uint32_t halted;           /* bit k: shard k is not polled, as if its thread were stuck */
     int64_t next_id;
 };
 

@@ -114,7 +114,7 @@ static bool deliver_class(struct nodes *n, unsigned from, unsigned to, unsigned 
     struct nodes_link *l = &n->link[from][to];
     struct nodes_frame *f = l->first[class];
 
-    if (!f || f->due_ms > n->now_ms || n->held[from] || n->held[to])
+    if (!f || f->due_ms > n->now_ms || l->held || n->held[from] || n->held[to])
         return false;
     l->first[class] = f->next;
     if (!l->first[class])
@@ -182,7 +182,7 @@ static bool poll_node(struct cl *c)
     for (uint32_t i = 0; i < c->opt.shards; i++)
         more |= cl_poll(c, i);
     for (uint32_t i = 0; i < c->opt.shards; i++)
-        more |= atomic_load(&c->shards[i].inbox) != NULL;
+        more |= !(c->halted >> i & 1) && atomic_load(&c->shards[i].inbox) != NULL;
     return more;
 }
 

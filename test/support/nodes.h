@@ -19,6 +19,7 @@ struct nodes_end {
 };
 struct nodes_link {
     bool down;
+    bool held;       /* its frames wait, in this direction only */
     uint32_t number; /* as both ends were told; 0: there is none */
     /* Frames on their way, by class: those of a class keep their order, others overtake them. */
     struct nodes_frame *first[WK_LINK_CLASSES], **last[WK_LINK_CLASSES];

@@ -6,7 +6,7 @@
 #include "im/owner/owner.h"
 #include "im/user/user.h"
 
-#define LOOK_MS 250
+#define LOOK_MS IM_HOLDER_LOOK_MS
 #define COMPARE_MS 5000  /* between two questions to a node that is whole */
 #define SILENT_MS 15000  /* a node that is not whole for so long is written off */
 #define DIFFERS_MAX 3    /* clients that come or go meanwhile differ once or twice */
@@ -160,7 +160,8 @@ static void gather_look(struct wk_timer *t)
     struct wk_shard *s = wk_slot_shard(is->slot);
     struct wk_list *it, *tmp;
 
-    (void)wk_timer_arm(&s->timers, t, s->now_ms + LOOK_MS);
+    if (!is->holders_known || !wk_list_empty(&is->holders))
+        (void)wk_timer_arm(&s->timers, t, s->now_ms + LOOK_MS);
     if (!is->holders_known)
         im_holders_read(is);
     WK_LIST_EACH(it, tmp, &is->holders)

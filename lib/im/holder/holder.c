@@ -40,6 +40,12 @@ int im_holder_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
 
 static int holder_add(struct im_slot *is, const struct change *c)
 {
+    struct wk_shard *s = wk_slot_shard(is->slot);
+
+    /* gather.c does not look at a slot without holders. */
+    if (!is->gather.pos &&
+        wk_timer_arm(&s->timers, &is->gather, s->now_ms + IM_HOLDER_LOOK_MS) != WKIM_OK)
+        return WKIM_ENOMEM;
     struct im_holder *h = wk_calloc(1, sizeof(*h));
 
     if (!h)
@@ -48,7 +54,7 @@ static int holder_add(struct im_slot *is, const struct change *c)
     h->here = c->node == is->im->opt.node_id;
     h->off = c->what == IM_HOLDER_OFF;
     h->unlisted = true;
-    h->silent_ms = wk_slot_shard(is->slot)->now_ms;
+    h->silent_ms = s->now_ms;
     wk_list_push(&is->holders, &h->link);
     return WKIM_OK;
 }

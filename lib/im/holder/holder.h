@@ -3,6 +3,8 @@
 #define WK_IM_HOLDER_HOLDER_H
 #include "im/internal.h"
 
+#define IM_HOLDER_LOOK_MS 250
+
 /* holder.c */
 /* A login of any node: once the node has its row, im_login_admit decides. */
 enum wk_call_result im_login_handle(struct im_slot *is, struct wk_call *c);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include "node.h"
 #include "places.h"
+#include "quiet.h"
 
 struct fault {
     struct world *world;
@@ -278,6 +279,7 @@ static void unmute_node(struct fault *f)
 
 static void slow_net(struct fault *f)
 {
+    f->world->was_slow = true;
     wk_sim_net_slow(f->world->net, 1000 + f->amount % 200000);
 }
 
@@ -358,6 +360,7 @@ static void fault_begin(struct wk_timer *t)
                 f->kind->name, f->node->id, f->other->id,
                 (unsigned long long)(f->length_us / WK_SIM_MS));
     f->world->count.faults++;
+    f->world->count.quiet_faults += quiet_is_led_by(f->node);
     f->kind->begin(f);
     if (f->kind->end)
         wk_sim_arm(&f->world->time, &f->end, f->length_us);

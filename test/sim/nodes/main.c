@@ -9,6 +9,7 @@
 #include "trial.h"
 
 #define U(x) ((unsigned long long)(x))
+#define QUIET_SEEDS 100 /* so many runs are sure to have quiet groups */
 
 /* Of a plan by name, as they are given and printed. */
 static const struct number {
@@ -26,6 +27,7 @@ static const struct number {
     { "--without", offsetof(struct plan, without), UINT64_MAX },
     { "--length", offsetof(struct plan, length), 3600000 },
     { "--moves", offsetof(struct plan, moves), 2 },
+    { "--level", offsetof(struct plan, level), 3 },
 };
 #define NUMBERS (sizeof(numbers) / sizeof(numbers[0]))
 
@@ -132,10 +134,16 @@ int main(int argc, char **argv)
     for (; n < o.seeds && !(o.first && failed); n++)
         failed += !run_seed(&o, o.plan.seed + n, &c);
     printf("%llu seeds, %.1f a second; faults %llu kills %llu power cuts %llu stops %llu links "
-           "%llu leaders %llu seeded %llu sent %llu refused %llu unknown %llu reads %llu\n",
+           "%llu leaders %llu seeded %llu sent %llu refused %llu unknown %llu reads %llu "
+           "faults in quiet groups %llu\n",
            U(n), (double)n * 1e6 / (double)(wk_now_us() - begun), U(c.faults), U(c.kills),
            U(c.cuts), U(c.stops), U(c.links), U(c.leaders), U(c.seeded), U(c.acked),
-           U(c.refused), U(c.unknown), U(c.reads));
+           U(c.refused), U(c.unknown), U(c.reads), U(c.quiet_faults));
+    if (!failed && n >= QUIET_SEEDS && o.plan.nodes != 1 && o.plan.level != 1 &&
+        c.quiet_faults * 100 < c.faults) {
+        printf("FAILED: hardly any fault met a quiet group\n");
+        failed = 1;
+    }
     printf("%llu passed, %llu failed\n", U(n - failed), U(failed)); /* for test/suites.sh */
     return failed != 0;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "places.h"
+#include "quiet.h"
 #include "replicas.h"
 #include "rows.h"
 
@@ -41,6 +42,7 @@ static void on_flush(void *user)
 static void on_polled(struct wk_sim_host *h, struct wk_shard *s)
 {
     replicas_look(WK_CONTAINER(h, struct node, host), s);
+    quiet_look(WK_CONTAINER(h, struct node, host), s);
 }
 
 static void start_turn(struct wk_timer *t)
@@ -209,6 +211,7 @@ static int make_cluster(struct node *n)
                                     .log = &n->log,
                                     .clock = &n->host.clock,
                                     .machine = im_machine(n->im),
+                                    .level = &n->level,
                                     .log_segment_bytes = segment,
                                     .log_bytes_max = segment * (2 + draw(&n->host.rng, 6)),
                                     .reserve_bytes = 1000,

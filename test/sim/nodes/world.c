@@ -6,6 +6,7 @@
 #include "book.h"
 #include "client.h"
 #include "fault.h"
+#include "quiet.h"
 #include "replicas.h"
 
 #define HEAL_S 120 /* by then everybody is served again and all replicas are equal */
@@ -44,6 +45,7 @@ void plan_draw(struct plan *p)
     plan_number(&p->faults, draw(&r, 12) ? 1 + draw(&r, 24) : 1);
     plan_number(&p->length, 500 + draw(&r, 10000));
     plan_number(&p->moves, p->seed % 3 == 2 ? 2 : 1);
+    plan_number(&p->level, p->seed % 7 == 3 ? 1 : p->seed % 7 == 5 ? 3 : 2);
 }
 
 /* ---- time ------------------------------------------------------------------------------------ */
@@ -130,6 +132,7 @@ struct world *world_new(const struct plan *p, bool trace)
     wk_timers_init(&w->time.timers);
     w->book = book_new(w);
     w->replicas = replicas_new(w);
+    w->quiet = quiet_new(w);
     for (unsigned i = 0; i < p->nodes; i++)
         w->nodes[i] = node_new(w, (uint16_t)(i + 1));
     w->net = world_net(w);
@@ -152,6 +155,7 @@ void world_free(struct world *w)
     faults_free(w->faults);
     wk_sim_net_free(w->net);
     replicas_free(w->replicas);
+    quiet_free(w->quiet);
     book_free(w->book);
     free(w);
 }
@@ -163,6 +167,11 @@ static bool world_rests(struct world *w)
             return false;
     }
     return replicas_even(w);
+}
+
+static bool world_is_quiet(struct world *w)
+{
+    return quiet_is_complete(w) && world_rests(w);
 }
 
 static void world_tell_unrest(struct world *w)
@@ -182,6 +191,8 @@ bool world_play(struct world *w)
     faults_heal(w);
     if (!world_run(w, HEAL_S * WK_SIM_S, world_rests))
         world_tell_unrest(w);
+    if (!w->rule && !world_run(w, HEAL_S * WK_SIM_S, world_is_quiet))
+        world_fail(w, "quiet", "an idle group does not become quiet");
     for (unsigned i = 0; i < w->plan.nodes && !w->rule; i++)
         book_compare(w->book, w->nodes[i]);
     if (!w->rule)

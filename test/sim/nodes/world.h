@@ -19,6 +19,7 @@ struct plan {
     uint64_t without; /* bit k: fault k is left out */
     uint64_t length;  /* ms of faults and clients; then all is healed */
     uint64_t moves;   /* 2: logs get short, disks are lost, slots leave nodes; 1: none of it */
+    uint64_t level;   /* feature level; 3: it rises from 1 to 2, at another moment on each node */
 };
 /* Numbers of *p that are not 0 stay. */
 void plan_draw(struct plan *p);
@@ -27,6 +28,7 @@ struct node;
 struct client;
 struct book;
 struct fault;
+struct quiet;
 struct replicas;
 struct world {
     struct plan plan;
@@ -36,9 +38,11 @@ struct world {
     struct client *clients[CLIENTS_MAX];
     struct book *book;
     struct replicas *replicas;
+    struct quiet *quiet;
     struct wk_sim_net *net;
     struct fault *faults;
     uint32_t leaves[SLOTS_MAX]; /* bit k: node k + 1 is to have no replica (places.h) */
+    bool was_slow;      /* the net was: frames may be many seconds late */
     bool calm;          /* the faults are over, clients only end what they began */
     const char *rule;   /* what was broken; NULL: nothing */
     char why[400];
@@ -47,6 +51,7 @@ struct world {
     uint64_t hash;      /* of everything that happened */
     struct tally {      /* to see that rare paths are reached */
         uint64_t kills, cuts, stops, faults, acked, refused, unknown, reads, links, leaders, seeded;
+        uint64_t quiet_faults; /* that hit a node which led a quiet group */
     } count;
 };
 

@@ -125,6 +125,7 @@ static void a_node_that_missed_who_leads_asks_for_it(void **state)
     const unsigned leader = (unsigned)nodes_leader(&n, 0), deaf = (leader + 1) % 3;
 
     atomic_store(&wk_cluster_slot(n.node[deaf].cluster, 0)->route, 0);
+    wk_quiet_wake(wk_cluster_slot(n.node[deaf].cluster, 0)); /* such a replica is never quiet */
     nodes_pass(&n, 3000);
     assert_int_equal(wk_cluster_leader(n.node[deaf].cluster, 0), leader + 1);
 }

@@ -405,6 +405,33 @@ static void a_broken_invariant_stops_its_group_and_no_other(void **state)
     assert_int_equal(oom_live(), live);
 }
 
+static bool everybody(const void *user, uint64_t id)
+{
+    (void)user, (void)id;
+    return true;
+}
+
+/* Promises and leases expire by ticks. */
+static void a_group_with_leases_is_never_quiet(void **state)
+{
+    const struct wk_raft_msg m = { .type = WK_RAFT_MSG_HEARTBEAT, .from = 2, .to = 1, .term = 1 };
+    const struct wk_raft_event heartbeat = { .type = WK_RAFT_RECEIVE, .u.msg = &m };
+    (void)state;
+
+    for (int lease = 0; lease < 2; lease++) {
+        struct wk_raft_options o = options(3);
+        struct wk_raft *r;
+        o.lease_read = lease;
+        disk_last = 0;
+        assert_int_equal(wk_raft_new(&r, &o, NULL), WKIM_OK);
+        assert_false(wk_raft_can_be_quiet(r, everybody, NULL));
+        assert_int_equal(step(r, &heartbeat), WKIM_OK);
+        settle(r);
+        assert_int_equal(wk_raft_can_be_quiet(r, everybody, NULL), !lease);
+        wk_raft_free(r);
+    }
+}
+
 int main(void)
 {
     oom_install();
@@ -418,6 +445,7 @@ int main(void)
         cmocka_unit_test(a_restored_state_that_lost_entries_is_refused),
         cmocka_unit_test(a_group_whose_log_answers_nonsense_stops_alone),
         cmocka_unit_test(a_broken_invariant_stops_its_group_and_no_other),
+        cmocka_unit_test(a_group_with_leases_is_never_quiet),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 """Configuration files as people and their tools write them."""
 import os
 import pathlib
+import re
 import subprocess
 import tempfile
 import unittest
@@ -35,6 +36,14 @@ class Forms(unittest.TestCase):
                     "messageRetry:\n  maxCount: 7\n  <<: [*a, *b]",
                     "messageRetry.maxCount: 7", "messageRetry.interval: 1s", "messageRetry.scanInterval: 3s")
         self.expect("a: &a {demo: {on: false}}\n<<: *a\ndemo: {robot: false}", "demo.on: true  # default")
+
+    def test_zero_is_kept_wherever_the_manual_gives_it_a_meaning(self):
+        manual = (srv.ROOT / "docs" / "configuration.md").read_text(encoding="utf-8")
+        keys = re.findall(r"^\| `([\w.]+)` \|.*[ ;]0: ", manual, re.MULTILINE)
+        self.assertIn("limits.coalesceDelay", keys)
+        printed = self.check("", *(word for key in keys for word in ("--set", key + "=0"))).splitlines()
+        self.assertEqual([line for line in printed if "not set" in line], [])
+        self.assertIn("limits.coalesceDelay: 0s", printed)
 
     def test_expansion_is_bounded(self):
         repeated = "l0: &l0 {}\n" + "".join(

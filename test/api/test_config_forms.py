@@ -43,7 +43,7 @@ class Forms(unittest.TestCase):
         self.assertIn("limits.coalesceDelay", keys)
         printed = self.check("", *(word for key in keys for word in ("--set", key + "=0"))).splitlines()
         self.assertEqual([line for line in printed if "not set" in line], [])
-        self.assertIn("limits.coalesceDelay: 0s", printed)
+        self.assertIn("limits.coalesceDelay: 0", [line.split("  #")[0] for line in printed])
 
     def test_expansion_is_bounded(self):
         repeated = "l0: &l0 {}\n" + "".join(

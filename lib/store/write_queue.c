@@ -11,12 +11,16 @@
 #include "store/overlay.h"
 
 #define CELLS 4096u
+/* When a flush is late, new writes are refused and one memtable is left for those under way.  If
+ * the queue used that up, its thread would wait for the flush, and reads for the thread. */
+#define MEMTABLE_SHARE 16
 
 struct write_queue {
     struct wk_backend_ops outer;      /* what the store calls */
     const struct wk_backend_ops *ops; /* of the back end behind the queue */
     void *self;
     const _Atomic int *fault;
+    size_t bytes_max; /* of a batch */
 
     pthread_mutex_t writing; /* held while writing to the back end; taken before `lock` */
     void *batch;
@@ -127,8 +131,7 @@ static bool queue_add(struct write_queue *q, wkim_slice ops)
 
     pthread_mutex_lock(&q->lock);
     const size_t before = q->filling.n;
-    if (before + ops.n > WK_WRITE_QUEUE_BYTES_MAX ||
-        wk_buf_reserve(&q->filling, ops.n) != WKIM_OK) {
+    if (before + ops.n > q->bytes_max || wk_buf_reserve(&q->filling, ops.n) != WKIM_OK) {
         pthread_mutex_unlock(&q->lock);
         return false;
     }
@@ -136,7 +139,7 @@ static bool queue_add(struct write_queue *q, wkim_slice ops)
     wk_buf_bytes(&q->filling, ops.p, ops.n);
     while (wk_op_next(&ops, &op, &key, &value))
         atomic_store_explicit(queue_cell(q, op.column, key), number, memory_order_release);
-    const bool wakes = q->filling.n >= WK_WRITE_QUEUE_WAKE_BYTES && !q->wanted;
+    const bool wakes = q->filling.n >= q->bytes_max / WK_WRITE_QUEUE_WAKE_SHARE && !q->wanted;
     q->wanted |= wakes;
     pthread_mutex_unlock(&q->lock);
     if (wakes)
@@ -285,7 +288,7 @@ static void queue_close(void *self)
     ops->close(behind);
 }
 
-int wk_write_queue_attach(struct wk_store *s, struct wkim_error *err)
+int wk_write_queue_attach(struct wk_store *s, uint64_t memtable_bytes, struct wkim_error *err)
 {
     struct write_queue *q = wk_calloc(1, sizeof(*q));
 
@@ -296,6 +299,8 @@ int wk_write_queue_attach(struct wk_store *s, struct wkim_error *err)
     q->ops = s->ops;
     q->self = s->self;
     q->fault = &s->fault;
+    const uint64_t share = memtable_bytes / MEMTABLE_SHARE;
+    q->bytes_max = share && share < WK_WRITE_QUEUE_BYTES_MAX ? share : WK_WRITE_QUEUE_BYTES_MAX;
     q->outer = (struct wk_backend_ops){ .close = queue_close,
                                         .get = queue_get,
                                         .scan = queue_scan,

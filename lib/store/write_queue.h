@@ -4,10 +4,11 @@
 #define WK_STORE_WRITE_QUEUE_H
 #include "store/backend.h"
 
-#define WK_WRITE_QUEUE_WAKE_BYTES 65536u  /* the thread starts to write at this size */
-#define WK_WRITE_QUEUE_BYTES_MAX 2097152u /* beyond it, the committing thread writes */
+#define WK_WRITE_QUEUE_BYTES_MAX 2097152u
+#define WK_WRITE_QUEUE_WAKE_SHARE 32 /* the thread starts to write when this part of it is full */
 
 /* Puts the queue in front of the store's back end, before any transaction exists.  On failure the
- * store is unchanged. */
-int wk_write_queue_attach(struct wk_store *s, struct wkim_error *err);
+ * store is unchanged.  memtable_bytes (0: the default) bounds the queue; when it is full, the
+ * committing thread writes. */
+int wk_write_queue_attach(struct wk_store *s, uint64_t memtable_bytes, struct wkim_error *err);
 #endif

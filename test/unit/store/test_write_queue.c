@@ -41,7 +41,7 @@ static int setup_queued(void **state)
     back.writes = 0;
     back.store = f->store;
     f->store->ops = &back.ops;
-    assert_int_equal(wk_write_queue_attach(f->store, NULL), WKIM_OK);
+    assert_int_equal(wk_write_queue_attach(f->store, 0, NULL), WKIM_OK);
     assert_int_equal(wk_txn_new(&f->txn, f->store), WKIM_OK);
     *state = f;
     return 0;
@@ -203,7 +203,7 @@ static void the_thread_writes_a_queue_that_is_long_enough(void **state)
 {
     const struct timespec pause = { 0, 1000000 };
 
-    put(*state, &channels[0], 1, WK_WRITE_QUEUE_WAKE_BYTES);
+    put(*state, &channels[0], 1, WK_WRITE_QUEUE_BYTES_MAX / WK_WRITE_QUEUE_WAKE_SHARE);
     for (int i = 0; i < 30000 && !back.writes; i++)
         nanosleep(&pause, NULL);
     assert_int_equal(back.writes, 1);

@@ -30,6 +30,13 @@ def write(node, member):
     return node.post("/channel/subscriber_add", {"channel_id": "g", "channel_type": 2, "subscribers": [member]})[0]
 
 
+def listens(node):
+    try:
+        return bool(node.call("GET", "/livez"))
+    except ConnectionRefusedError:
+        return False
+
+
 class Restored(three.Running, unittest.TestCase):
     def writes(self, node, member):
         srv.eventually(lambda: self.assertEqual(write(node, member), 200), 60)
@@ -45,6 +52,7 @@ class Restored(three.Running, unittest.TestCase):
 
     def stands_aside(self, node):
         srv.eventually(lambda: self.assertIn('"msg":"data_outdated"', node.tail(1000)), 60)
+        srv.eventually(lambda: self.assertTrue(listens(node)), 60)  # the links come up before the API
         self.assertFalse(node.ready())
         self.assertNotEqual(write(node, "lost"), 200)
         self.assertIn("begin with an empty dataDir", str(node.call("GET", "/cluster/status")[1]["waits"]))

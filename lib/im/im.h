@@ -30,8 +30,7 @@ enum im_op_bits {
     IM_READS = 2,
     IM_ASKS = 4,
     IM_REPEATS = 8,
-    IM_REPEATS_NO = 16,
-    IM_LEVEL_2 = 32
+    IM_REPEATS_NO = 16
 };
 uint32_t im_op_level(uint16_t op);   /* the feature level that it needs */
 const char *im_op_name(uint16_t op); /* "SEND"; "unknown": of a newer version */

@@ -20,11 +20,11 @@ const char *im_op_name(uint16_t op)
 
 static const struct {
     bool in_log;
-    uint8_t bits;
+    uint8_t level, bits;
 } ops[IM_OPS] = {
-#define IM_CALL(name, number, bits, ...) [number] = { false, bits },
-#define IM_COMMAND(name, number, bits, ...) [number] = { true, bits },
-#define IM_NODE_CALL(name, number, ...) [number] = { false, 0 },
+#define IM_CALL(name, number, level, bits, ...) [number] = { false, level, bits },
+#define IM_COMMAND(name, number, level, bits, ...) [number] = { true, level, bits },
+#define IM_NODE_CALL(name, number, level, ...) [number] = { false, level, 0 },
 #include "im/ops.def"
 #undef IM_CALL
 #undef IM_COMMAND
@@ -38,7 +38,7 @@ bool im_op_in_log(uint16_t op)
 
 uint32_t im_op_level(uint16_t op)
 {
-    return im_op_bits(op) & IM_LEVEL_2 ? WK_LEVEL_2 : WK_LEVEL_1;
+    return op < IM_OPS && ops[op].level ? ops[op].level : WK_LEVEL_1;
 }
 
 uint8_t im_op_bits(uint16_t op)

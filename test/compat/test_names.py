@@ -57,11 +57,10 @@ class Names(Case):
         events = in_sources(PREVIOUS, "*.c", r'_LOG_[A-Z]+,\s+"\w+",\s+"(\w+)"')
         self.assert_kept(events, in_sources(ROOT, "*.c", r'"(\w+)"'))
 
-    def test_slot_operations_keep_their_numbers_and_new_ones_need_level_2(self):
+    def test_slot_operations_keep_their_numbers_and_new_ones_need_a_higher_level(self):
         def operations(tree):
             rows = in_sources(tree, "ops.def", r"^IM_(\w+)\((\w+), (\d+),\s+([^,]+),")
-            return {(kind, name, number): bits for kind, name, number, bits in rows}
+            return {(kind, name, number): level for kind, name, number, level in rows}
         old, new = operations(PREVIOUS), operations(ROOT)
         self.assert_kept(old, new)
-        self.assertEqual({op for op, bits in new.items() if "IM_LEVEL_2" in bits},
-                         {op for op in new.keys() - old.keys() if op[0] != "NODE_CALL"})
+        self.assertEqual({op for op, level in new.items() if level != "1"}, new.keys() - old.keys())

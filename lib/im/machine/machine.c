@@ -145,9 +145,9 @@ static const struct {
     int (*apply)(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
     bool (*applied)(struct im_slot *is, const struct im_command *cmd);
 } ops[IM_OPS] = {
-#define IM_CALL(name, number, bits, handle, request) [number] = { handle, NULL, NULL, NULL },
-#define IM_NODE_CALL(name, number, handle, request) [number] = { NULL, handle, NULL, NULL },
-#define IM_COMMAND(name, number, bits, handle, apply, applied, request) \
+#define IM_CALL(name, number, level, bits, handle, ...) [number] = { handle, NULL, NULL, NULL },
+#define IM_NODE_CALL(name, number, level, handle, ...) [number] = { NULL, handle, NULL, NULL },
+#define IM_COMMAND(name, number, level, bits, handle, apply, applied, ...) \
     [number] = { handle, NULL, apply, applied },
 #include "im/ops.def"
 #undef IM_CALL

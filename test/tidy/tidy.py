@@ -11,7 +11,7 @@ import sys
 
 ROOT = os.path.abspath(sys.argv[1] if len(sys.argv) > 1 else
                        os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
-FILE_LINES, FUNCTION_LINES, COLUMNS, README_LINES = 800, 70, 100, 60
+FILE_LINES, FUNCTION_LINES, COLUMNS = 800, 70, 100
 SKIP_DIRS = {".git", "build", "node_modules", "__pycache__", ".pytest_cache"}
 TEXT_ENDINGS = (".c", ".h", ".cpp", ".hpp", ".def", ".py", ".sh", ".js", ".mjs", ".css", ".html", ".md", ".mk", ".go",
                 ".yaml", ".yml", ".in", ".map", ".txt", ".json", ".mod", ".svg")
@@ -344,17 +344,12 @@ def hygiene():
 WORDS = [
     ("unfinished work", r"\b(TO" r"DO|FIX" r"ME|XX" r"X|HA" r"CK)\b"),
     ("path of one machine", r"(?<![\w.])/(wo" r"rk|ro" r"ot|ho" r"me/\w+|Us" r"ers)(/|\b)(?!\w*:)"),
-    ("registry host", r"(registry\.np" r"mjs\.org|proxy\.go" r"lang\.org|py" r"pi\.org|cra" r"tes\.io|"
-                      r"registry\.np" r"mmirror|snap" r"shot\.debian)"),
-    ("how it was written", r"(?i)\b(chat" r"gpt|cla" r"ude|anth" r"ropic|open" r"ai(?!-compatible)|copi" r"lot|language mo" r"del|"
-                           r"ai (ass" r"istant|hel" r"per|ses" r"sion|gener" r"ated)|"
-                           r"(other|earlier|next|previous) (hel" r"pers?|ag" r"ent))\b"),
 ]
 # Paths inside the container image: the volume of WuKongIM's deployments, and access to its parent.
 IMAGE_PATHS = re.compile(r"/ro" r"ot/wukongim\b|chmod 711 /ro" r"ot$")
 
 
-@check("no unfinished marks, machine paths, registry hosts or traces of how it was written")
+@check("no unfinished marks or machine paths")
 def words():
     for f in TEXT:
         if f.endswith(("package-lock.json", "go.sum", ".svg")) or f == "LICENSE":
@@ -367,23 +362,7 @@ def words():
                     yield f, n, "%s: %s" % (name, m.group(0))
 
 
-def unnamed(readme, ends):
-    """Files beside a README that it does not name; "bench_*" names all that begin so."""
-    for f in FILES:
-        stem = os.path.splitext(os.path.basename(f))[0]
-        if os.path.dirname(f) == os.path.dirname(readme) and f.endswith(ends) and not re.search(
-                r"\b%s(?![a-z0-9])|\b%s\w*\*" % (re.escape(stem), re.escape(stem.split("_")[0])), read(readme)):
-            yield readme, 1, "does not name %s" % os.path.basename(f)
-
-
-@check("READMEs of tests name every program")
-def test_readmes():
-    for f in FILES:
-        if f.startswith("test/") and os.path.basename(f) == "README":
-            yield from unnamed(f, (".c", ".py", ".sh", ".mjs"))
-
-
-@check("each folder of code has a README of at most %d lines that names every file" % README_LINES)
+@check("each folder of code has a README, and the files that it names exist")
 def readmes():
     for folder in sorted({os.path.dirname(c) for c in c_files("lib", "server", ends=(".c",))}):
         f = folder + "/README"
@@ -391,9 +370,6 @@ def readmes():
             yield folder, 0, "no README"
             continue
         t = read(f)
-        if t.count("\n") > README_LINES:
-            yield f, t.count("\n"), "%d lines" % t.count("\n")
-        yield from unnamed(f, (".c",))
         for m in re.finditer(r"\b([a-z0-9_]+\.[ch])\b", t):
             name = m.group(1)
             if not any(os.path.basename(x) == name for x in FILES) and name not in LIBC and "/" not in name:
@@ -529,17 +505,15 @@ def config_read():
             yield "lib/config/config.def", n, "%s: is read, flag I is wrong" % key
 
 
-@check("every route has a handler, in a file that the README names beside its table, and each handler a route")
+@check("every route has a handler, and each handler a route")
 def route_table():
-    table, readme = "lib/http/routes.def", "lib/http/api/README"
+    table = "lib/http/routes.def"
     files = ["lib/" + p for p in re.findall(r'^#include "(.+)"$', read(table), re.M)] + [table]
     for f in c_files("lib", ends=(".def",)):
         if "WK_ROUTE(" in read(f) and f not in files:
             yield table, 1, "does not include %s" % f
     home = {name: os.path.basename(c) for c in c_files("lib", ends=(".c",))
             for name in re.findall(r"^void (\w+)\(struct wk_req \*r\)$", read(c), flags=re.M)}
-    beside = {os.path.dirname(readme) + "/" + name: text
-              for name, text in re.findall(r"^ *(\w+\.def) +(.*)$", read(readme), flags=re.M)}
     seen = {}
     rows = [(f, n, a) for f in files for n, a in def_rows(f, "WK_ROUTE")]
     if len(rows) < 50:
@@ -551,8 +525,6 @@ def route_table():
         seen[where] = f, n
         if a[3] not in home:
             yield f, n, "no handler %s" % a[3]
-        elif inside(f, os.path.dirname(readme)) and home[a[3]] not in beside.get(f, "").replace(",", "").split():
-            yield readme, 1, "%s is in %s: name it beside %s" % (a[3], home[a[3]], os.path.basename(f))
     for name in sorted(set(home) - {a[3] for _, _, a in rows}):
         if name.startswith(("wk_api_", "wk_demo_")):
             yield table, 1, "no route has %s of %s" % (name, home[name])

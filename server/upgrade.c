@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #define POLL_US 100000
@@ -34,8 +35,8 @@ static bool upgrade_members_agree(const json_t *status)
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
 
-        if (!json_is_true(json_object_get(node, "linked")) || upgrade_level(node) < 2 ||
-            upgrade_level(node) != upgrade_level(json_array_get(nodes, 0)))
+        if (!json_is_true(json_object_get(node, "linked")) ||
+            upgrade_level(node) < WKIM_FEATURE_LEVEL)
             return false;
     }
     return true;
@@ -55,18 +56,23 @@ static json_t *upgrade_await(const wkim_config *cfg, bool (*condition)(const jso
     return NULL;
 }
 
-/* Release 0.1 has no route for upgrades, and its status names no versions. */
-static bool upgrade_server_is_old(const json_t *status)
+/* The release of the server that answered, if it cannot reach this program's level; else NULL. */
+static const char *upgrade_older_release(const json_t *status)
 {
     const json_t *nodes = json_object_get(status, "nodes");
 
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
+        const char *version = json_string_value(json_object_get(node, "app_version"));
 
-        if (json_equal(json_object_get(node, "id"), json_object_get(status, "node")))
-            return !json_object_get(node, "app_version");
+        if (!json_equal(json_object_get(node, "id"), json_object_get(status, "node")))
+            continue;
+        if (!version)
+            return "0.1"; /* its status names no versions */
+        if (upgrade_level(node) < WKIM_FEATURE_LEVEL && strcmp(version, wkim_version()) != 0)
+            return version;
     }
-    return false;
+    return NULL;
 }
 
 int wk_upgrade(const wkim_config *cfg)
@@ -76,10 +82,11 @@ int wk_upgrade(const wkim_config *cfg)
 
     if (!status)
         return 2;
-    if (upgrade_server_is_old(status))
+    const char *older = upgrade_older_release(status);
+    if (older)
         fprintf(stderr,
-                "wkim-server: node %lld still runs release 0.1: restart it with this release\n",
-                json_integer_value(json_object_get(status, "node")));
+                "wkim-server: node %lld still runs release %s: restart it with this release\n",
+                json_integer_value(json_object_get(status, "node")), older);
     else
         rc = wk_ask(cfg, "/cluster/upgrade", "{}", &answer);
     json_decref(status);

@@ -6,8 +6,7 @@
 #ifndef WK_IM_CUTOFF_H
 #define WK_IM_CUTOFF_H
 #include "base/clock.h"
-#include "base/level.h"
-#include "im/internal.h"
+#include "im/level.h"
 
 #define IM_CUTOFF_ALL UINT64_MAX
 
@@ -21,7 +20,7 @@ static inline void im_cutoff_put(struct wk_buf *out, const struct im *im, uint64
 {
     const uint64_t now = im_cutoff_now(im);
 
-    if (cutoff < now && (!im->opt.level || atomic_load(im->opt.level) >= WK_LEVEL_2))
+    if (cutoff < now && im_level(im) >= WK_LEVEL_2)
         wk_buf_u64(out, (now - cutoff) / 64 * 63); /* the other clock may run slower */
 }
 

@@ -1,5 +1,5 @@
 #include "im/conversation/view.h"
-#include "base/level.h"
+#include "im/level.h"
 #include "im/channel/bounds.h"
 
 #define LONG_BYTES (1u << 20) /* encoding more would hold up the slots of the shard */
@@ -149,7 +149,7 @@ bool im_conv_view_can_rank(const struct im_conv_view *v)
 {
     const struct im *im = v->is->im;
 
-    return im->alone || !im->opt.level || atomic_load(im->opt.level) >= WK_LEVEL_2;
+    return im->alone || im_level(im) >= WK_LEVEL_2;
 }
 
 void im_conv_view_rank(struct im_conv_view *v, void (*done)(struct im_conv_view *v))

@@ -233,6 +233,10 @@ datasource:
   maxRequests: 64                 # questions under way
   maxAnswer: 32MiB                # larger ones are refused
 
+# Webhooks, moderation, the data source and other outgoing connections also trust these CAs.
+#outbound:
+#  caFile: /etc/wkim/company-ca.pem
+
 # ---- node, storage ----------------------------------------------------------------------------
 cluster:
   nodeId: 1001                    # 1..1023, part of every message id; leave it out to join with --join

@@ -23,6 +23,12 @@ static char *joined(const char *first, const char *second)
     return allocated(asprintf(&text, "%s%s", first, second) < 0 ? NULL : text);
 }
 
+static void trust(CURL *curl, CURLoption option, const char *path)
+{
+    if (path && *path)
+        curl_easy_setopt(curl, option, path);
+}
+
 void feed_open(struct feed *feed, const struct options *options)
 {
     *feed = (struct feed){ .options = options, .curl = allocated(curl_easy_init()) };
@@ -41,6 +47,11 @@ void feed_open(struct feed *feed, const struct options *options)
     curl_easy_setopt(feed->curl, CURLOPT_TIMEOUT, 60L);
     curl_easy_setopt(feed->curl, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(feed->curl, CURLOPT_XFERINFOFUNCTION, abort_when_stopped);
+    trust(feed->curl, CURLOPT_CAINFO, getenv("SSL_CERT_FILE"));
+    trust(feed->curl, CURLOPT_CAPATH, getenv("SSL_CERT_DIR"));
+    /* Connections last long, so each new one can afford to read the current certificates. */
+    curl_easy_setopt(feed->curl, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+    curl_easy_setopt(feed->curl, CURLOPT_SSL_SESSIONID_CACHE, 0L);
 }
 
 void feed_close(struct feed *feed)

@@ -18,7 +18,8 @@ static const char USAGE[] =
     "  --consumer NAME    name in the server's lag metrics (default: postgres)\n"
     "  --jobs N           parallel database connections, 1 to 64 (default: 4)\n"
     "  --once             exit when every slot has caught up\n\n"
-    "WKIM_TOKEN holds the server's managerToken.\n";
+    "WKIM_TOKEN holds the server's managerToken.\n"
+    "SSL_CERT_FILE names the CA certificates of an https API.\n";
 
 static atomic_int outcome = RUNNING;
 
@@ -159,6 +160,7 @@ int main(int argc, char **argv)
 
     signal(SIGPIPE, SIG_IGN);
     if (!options.once) { /* With --once, success means that the tables are complete. */
+        signal(SIGHUP, SIG_IGN); /* New connections read the certificates anyway. */
         signal(SIGINT, on_signal);
         signal(SIGTERM, on_signal);
     }

@@ -23,6 +23,7 @@ struct wk_http_host {
     struct wk_log_ring *log_ring;
     struct wk_plugins *plugins;
     struct wk_fulltext *fulltext;
+    struct wk_out_tls *tls;
 };
 
 /* Copies what it needs of cfg; node is borrowed until wk_http_stop.  On failure err says which

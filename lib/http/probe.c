@@ -31,31 +31,6 @@ struct wk_probe {
     struct peer peers[WK_PROBE_NODES];
 };
 
-static CURLcode probe_perform(struct wk_probe *p, CURL *e)
-{
-    int running = 1, left;
-
-    if (curl_multi_add_handle(p->loop.multi, e) != CURLM_OK)
-        return CURLE_OUT_OF_MEMORY;
-    while (curl_multi_perform(p->loop.multi, &running) == CURLM_OK && running && !p->loop.stop)
-        (void)curl_multi_poll(p->loop.multi, NULL, 0, ROUND_MS, NULL);
-    const CURLMsg *done = curl_multi_info_read(p->loop.multi, &left);
-    const CURLcode rc = done ? done->data.result : CURLE_ABORTED_BY_CALLBACK;
-
-    (void)curl_multi_remove_handle(p->loop.multi, e);
-    return rc;
-}
-
-/* Only the head counts: the first byte of a body ends the transfer. */
-static size_t probe_refuse_body(char *bytes, size_t size, size_t n, void *user)
-{
-    (void)bytes;
-    (void)size;
-    (void)n;
-    (void)user;
-    return 0;
-}
-
 /* What is wrong, or NULL.  No token is sent: anybody may be there. */
 static const char *probe_ask(struct wk_probe *p, const char *api, const char *cluster, long id)
 {
@@ -63,28 +38,22 @@ static const char *probe_ask(struct wk_probe *p, const char *api, const char *cl
     const char *why = NULL;
     struct curl_header *field = NULL;
     char url[600];
-    CURL *e = curl_easy_init();
+    struct wk_curl c;
+    CURLcode rc = CURLE_OUT_OF_MEMORY;
 
-    if (!e)
-        return curl_easy_strerror(CURLE_OUT_OF_MEMORY);
     (void)snprintf(url, sizeof(url), "%.500s%slivez", api, api[bytes - 1] == '/' ? "" : "/");
-    (void)curl_easy_setopt(e, CURLOPT_URL, url);
-    (void)curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https");
-    (void)curl_easy_setopt(e, CURLOPT_PROXY, "");
-    (void)curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
-    (void)curl_easy_setopt(e, CURLOPT_FORBID_REUSE, 1L);
-    (void)curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)ANSWER_MS);
-    (void)curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, probe_refuse_body);
-    const CURLcode rc = probe_perform(p, e);
-
-    if (rc != CURLE_OK && rc != CURLE_WRITE_ERROR)
+    if (wk_curl_init(&c, &p->loop, url, ANSWER_MS)) {
+        (void)curl_easy_setopt(c.easy, CURLOPT_FORBID_REUSE, 1L);
+        rc = wk_curl_perform(&c);
+    }
+    if (rc != CURLE_OK && rc != CURLE_FILESIZE_EXCEEDED) /* only the head counts */
         why = curl_easy_strerror(rc);
-    else if (curl_easy_header(e, WK_PROBE_FIELD, 0, CURLH_HEADER, -1, &field) != CURLHE_OK ||
+    else if (curl_easy_header(c.easy, WK_PROBE_FIELD, 0, CURLH_HEADER, -1, &field) != CURLHE_OK ||
              strncmp(field->value, cluster, n) != 0 || field->value[n] != '/')
         why = "what answers there is no node of this cluster";
     else if (strtol(field->value + n + 1, NULL, 10) != id)
         why = "another node answers there";
-    curl_easy_cleanup(e);
+    wk_curl_fini(&c);
     return why;
 }
 
@@ -175,7 +144,7 @@ int wk_probe_start(struct wk_http *h, const wkim_config *cfg, wkim_error *err)
 
     if (p)
         pthread_mutex_init(&p->lock, NULL);
-    if (!p || wk_curl_loop_init(&p->loop, 1) != 0) {
+    if (!p || wk_curl_loop_init(&p->loop, h->host.tls, 1) != 0) {
         (void)snprintf(err->text, sizeof(err->text), "probe of cluster.apiUrl: out of memory");
         return err->code = WKIM_ENOMEM;
     }

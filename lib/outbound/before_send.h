@@ -10,11 +10,12 @@
 
 #include "base/logger.h"
 
+struct wk_out_tls;
 struct wk_before_send;
 
 /* *out stays NULL unless the webhook is enabled; stop it even if this fails.  log is borrowed. */
 int wk_before_send_start(struct wk_before_send **out, wkim_node *node, const wkim_config *cfg,
-                         const struct wk_log *log, wkim_error *err);
+                         const struct wk_log *log, struct wk_out_tls *tls, wkim_error *err);
 void wk_before_send_stop(struct wk_before_send *hook); /* NULL allowed */
 
 #endif

@@ -31,7 +31,6 @@ void wk_before_send_request(struct wk_buf *out, const wkim_offer *message)
     wk_buf_fini(&stored);
 }
 
-/* An empty payload is an error, because it could mean either "unchanged" or "erased". */
 static const char *body_rewrite(wkim_reply *offer, const json_t *payload)
 {
     const wkim_slice text = wk_slice(json_string_value(payload), json_string_length(payload));
@@ -43,7 +42,7 @@ static const char *body_rewrite(wkim_reply *offer, const json_t *payload)
     if (n > 0)
         (void)wkim_admit_replace(offer, wk_slice(bytes, (size_t)n));
     wk_free(bytes);
-    return n > 0 ? NULL : "payload must be a non-empty base64 string";
+    return n > 0 ? NULL : "payload must be a base64 string";
 }
 
 const char *wk_before_send_apply(wkim_reply *offer, wkim_slice response)
@@ -62,7 +61,8 @@ const char *wk_before_send_apply(wkim_reply *offer, wkim_slice response)
         problem = "allow must be true or false";
     else if (json_is_false(allow))
         (void)wkim_admit_refuse(offer, custom ? (int)reason : 0);
-    else if (!payload || json_is_null(payload))
+    else if (!payload || json_is_null(payload) ||
+             (json_is_string(payload) && !json_string_length(payload)))
         (void)wkim_admit_accept(offer);
     else
         problem = body_rewrite(offer, payload);

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "outbound/grpc_link.h"
-#include "outbound/grpc_tls.h"
+#include "outbound/tls.h"
 
 #define LINKS_MIN 2 /* opened at the start, kept when idle */
 #define LINKS_MAX 20
@@ -424,7 +424,7 @@ static int grpc_make_events(struct wk_out_grpc *o)
 }
 
 int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, const struct wk_log *log,
-                      wkim_error *err)
+                      struct wk_out_tls *tls, wkim_error *err)
 {
     const char *addr = wkim_config_get(cfg, "webhook.grpcAddr");
     const char *name = wkim_config_get(cfg, "webhook.grpcTls.serverName");
@@ -449,8 +449,7 @@ int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, const st
         return grpc_fail(err, WKIM_ENOMEM, "out of memory");
     if (*name)
         (void)snprintf(o->target.host, sizeof(o->target.host), "%s", name);
-    if (wk_grpc_tls_load(&o->target.tls, cfg, err) != WKIM_OK)
-        return err->code;
+    o->target.tls = wk_grpc_tls_on(cfg) ? tls : NULL;
     if (wk_thread_start(&o->thread, grpc_run, o) != 0)
         return grpc_fail(err, WKIM_EBUSY, "no thread");
     o->running = 1;
@@ -477,7 +476,6 @@ void wk_out_grpc_stop(struct wk_out_grpc *o)
         event_base_free(o->base);
     if (o->wake_fd >= 0)
         (void)close(o->wake_fd);
-    SSL_CTX_free(o->target.tls);
     wk_free(o->secret);
     wk_free(o);
 }

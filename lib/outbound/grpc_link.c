@@ -2,7 +2,7 @@
 
 #include "base/mem.h"
 #include "link/resolve.h"
-#include "outbound/grpc_tls.h"
+#include "outbound/tls.h"
 
 #include <errno.h>
 #include <event2/buffer.h>

@@ -6,7 +6,6 @@
 #define WK_SERVER_OUT_GRPC_LINK_H
 
 #include <event2/event.h>
-#include <openssl/ssl.h>
 
 #include "outbound/grpc_conn.h"
 
@@ -15,7 +14,7 @@
 struct wk_grpc_link;
 
 struct wk_grpc_target {
-    SSL_CTX *tls;   /* NULL: plaintext */
+    struct wk_out_tls *tls; /* NULL: plaintext */
     char host[256]; /* what the receiver's certificate must name */
     char authority[272]; /* as written in webhook.grpcAddr */
 };

@@ -328,20 +328,21 @@ static void out_show_address(char *out, size_t cap, const char *address)
     (void)snprintf(out, cap, "%.*s%.*s", (int)(host - address), address, (int)strcspn(at, "?"), at);
 }
 
-static int out_start_transports(struct wk_out *o, const wkim_config *cfg, wkim_error *err)
+static int out_start_transports(struct wk_out *o, const wkim_config *cfg, struct wk_out_tls *tls,
+                                wkim_error *err)
 {
-    int rc = wk_out_grpc_start(&o->grpc, cfg, o->log, err);
+    int rc = wk_out_grpc_start(&o->grpc, cfg, o->log, tls, err);
 
     out_show_address(o->view.http_addr, sizeof(o->view.http_addr),
                      wkim_config_get(cfg, "webhook.httpAddr"));
     out_show_address(o->view.grpc_addr, sizeof(o->view.grpc_addr),
                      wkim_config_get(cfg, "webhook.grpcAddr"));
 
-    return rc == WKIM_OK ? wk_out_http_start(&o->http, cfg, err) : rc;
+    return rc == WKIM_OK ? wk_out_http_start(&o->http, cfg, tls, err) : rc;
 }
 
 int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
-                 const struct wk_log *log, wkim_error *err)
+                 const struct wk_log *log, struct wk_out_tls *tls, wkim_error *err)
 {
     struct wk_out *o;
     int rc;
@@ -360,7 +361,7 @@ int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
         return out_fail(err, WKIM_ENOMEM, "out of memory");
     rc = out_open_dead(o, cfg, err);
     if (rc == WKIM_OK)
-        rc = out_start_transports(o, cfg, err);
+        rc = out_start_transports(o, cfg, tls, err);
     if (rc != WKIM_OK)
         return rc;
     if (wk_thread_start(&o->thread, out_run, o) != 0)

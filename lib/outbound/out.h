@@ -11,6 +11,7 @@
 #include "outbound/dead.h"
 #include "base/logger.h"
 
+struct wk_out_tls;
 struct wk_out;
 
 /* What /manager/v1/webhooks shows.  The replay is the last one that ended; id 0: there was none. */
@@ -26,7 +27,7 @@ struct wk_out_view {
 
 /* *out stays NULL when no webhook is configured.  log is borrowed until stop. */
 int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
-                 const struct wk_log *log, wkim_error *err);
+                 const struct wk_log *log, struct wk_out_tls *tls, wkim_error *err);
 void wk_out_stop(struct wk_out *o); /* NULL allowed */
 
 /* Any thread, until stop. */

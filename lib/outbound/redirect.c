@@ -70,9 +70,9 @@ static bool redirect_set_url(CURL *easy, CURLU *from, CURLU *to, const char *eve
     return ok;
 }
 
-const char *wk_redirect_follow(struct wk_redirects *state, CURLM *multi, CURL *easy,
-                               const char *event)
+const char *wk_redirect_follow(struct wk_redirects *state, struct wk_curl *c, const char *event)
 {
+    CURL *easy = c->easy;
     char *current = NULL, *location = NULL;
     curl_off_t took_us = 0;
 
@@ -87,10 +87,8 @@ const char *wk_redirect_follow(struct wk_redirects *state, CURLM *multi, CURL *e
     CURLU *from = redirect_parse(current), *to = redirect_parse(location);
     const char *error = from && to ? redirect_check(from, to) : "a redirect has no valid Location";
     if (!error) {
-        (void)curl_multi_remove_handle(multi, easy);
         (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, state->left_ms);
-        if (!redirect_set_url(easy, from, to, event) ||
-            curl_multi_add_handle(multi, easy) != CURLM_OK)
+        if (!redirect_set_url(easy, from, to, event) || !wk_curl_start(c))
             error = "out of memory";
     }
     curl_url_cleanup(from);

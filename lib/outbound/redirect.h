@@ -2,8 +2,7 @@
 #ifndef WK_OUTBOUND_REDIRECT_H
 #define WK_OUTBOUND_REDIRECT_H
 
-#include <curl/curl.h>
-#include <stdbool.h>
+#include "outbound/curl_loop.h"
 
 struct wk_redirects {
     long left_ms; /* of the request's timeout, which covers all its redirects */
@@ -13,7 +12,6 @@ struct wk_redirects {
 bool wk_is_redirect(long status);
 /* Restarts a finished transfer at its Location. `event`, unless NULL, is set in the query.
  * Returns NULL, or the reason why the redirect is not followed. */
-const char *wk_redirect_follow(struct wk_redirects *state, CURLM *multi, CURL *easy,
-                               const char *event);
+const char *wk_redirect_follow(struct wk_redirects *state, struct wk_curl *c, const char *event);
 
 #endif

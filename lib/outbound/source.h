@@ -8,11 +8,12 @@
 
 #include <wkim/hook.h>
 
+struct wk_out_tls;
 struct wk_out_source;
 
 /* *out stays NULL when no data source is configured. */
 int wk_out_source_start(struct wk_out_source **out, wkim_node *node, const wkim_config *cfg,
-                        wkim_error *err);
+                        struct wk_out_tls *tls, wkim_error *err);
 void wk_out_source_stop(struct wk_out_source *o); /* NULL allowed */
 
 #endif

@@ -116,7 +116,8 @@ static bool host_make_loop(struct wk_plugins *h)
            event_add(h->queue_event, NULL) == 0;
 }
 
-int wk_plugins_new(struct wk_plugins **out, wkim_node *node, const wkim_config *cfg)
+int wk_plugins_new(struct wk_plugins **out, wkim_node *node, const wkim_config *cfg,
+                   struct wk_out_tls *tls)
 {
     struct wk_plugins *h = *out = wk_calloc(1, sizeof(*h));
 
@@ -124,6 +125,7 @@ int wk_plugins_new(struct wk_plugins **out, wkim_node *node, const wkim_config *
         return wk_refuse(WKIM_ENOMEM, "plugins: out of memory");
     h->node = node;
     h->config = cfg;
+    h->tls = tls;
     h->log = &node->log;
     h->on_accept = plugin_conn_new;
     h->tap.observe = plugin_observe;

@@ -62,31 +62,26 @@ static size_t install_write(char *p, size_t size, size_t n, void *user)
 /* This and the next two functions return the cause of a failure, or NULL. */
 static const char *install_transfer(struct wk_curl_loop *loop, const char *url, struct download *d)
 {
-    CURL *e = curl_easy_init();
-    int active = 0;
-    long status = 0;
+    struct wk_curl c;
 
-    if (!e)
+    if (!wk_curl_init(&c, loop, url, 0)) {
+        wk_curl_fini(&c);
         return "out of memory";
-    (void)curl_easy_setopt(e, CURLOPT_URL, url);
+    }
+    CURL *e = c.easy;
+    (void)curl_easy_setopt(e, CURLOPT_PROXY, NULL); /* that of the environment */
     (void)curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR,
                            strncasecmp(url, "https:", 6) == 0 ? "https" : "http,https");
     (void)curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, 1L);
     (void)curl_easy_setopt(e, CURLOPT_MAXREDIRS, 10L);
-    (void)curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
     (void)curl_easy_setopt(e, CURLOPT_CONNECTTIMEOUT, STALL_S);
     (void)curl_easy_setopt(e, CURLOPT_LOW_SPEED_LIMIT, 1L);
     (void)curl_easy_setopt(e, CURLOPT_LOW_SPEED_TIME, STALL_S);
     (void)curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, install_write);
     (void)curl_easy_setopt(e, CURLOPT_WRITEDATA, d);
-    (void)curl_multi_add_handle(loop->multi, e);
-    while (!loop->stop && curl_multi_perform(loop->multi, &active) == CURLM_OK && active)
-        (void)curl_multi_poll(loop->multi, NULL, 0, 1000, NULL);
-    const CURLMsg *done = curl_multi_info_read(loop->multi, &active);
-    const CURLcode rc = done ? done->data.result : CURLE_ABORTED_BY_CALLBACK;
-    (void)curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, &status);
-    (void)curl_multi_remove_handle(loop->multi, e);
-    curl_easy_cleanup(e);
+    const CURLcode rc = wk_curl_perform(&c);
+    const long status = c.status;
+    wk_curl_fini(&c);
     if (rc != CURLE_OK)
         return d->bytes > BYTES_MAX ? "the file is larger than 1 GiB" : curl_easy_strerror(rc);
     return status == 200 ? NULL : "the HTTP status is not 200";
@@ -175,7 +170,7 @@ void plugin_installer_start(struct wk_plugins *h)
     struct plugin_installer *in = h->installer = wk_calloc(1, sizeof(*in));
     if (in)
         in->host = h;
-    if (!in || wk_curl_loop_init(&in->loop, 1) != 0 ||
+    if (!in || wk_curl_loop_init(&in->loop, h->tls, 1) != 0 ||
         wk_curl_loop_start(&in->loop, install_main, in, "plugin.install", &err) != WKIM_OK)
         plugin_log(h, WKIM_LOG_ERROR, "plugin_install_failed", "", wk_str(err.text));
 }

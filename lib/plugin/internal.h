@@ -73,6 +73,7 @@ struct plugin_route {
 struct wk_plugins {
     wkim_node *node;
     const wkim_config *config;
+    struct wk_out_tls *tls;
     const struct wk_log *log;
     uint64_t node_id;
     uint32_t send_timeout_ms;

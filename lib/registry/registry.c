@@ -116,7 +116,7 @@ static void *registry_run(void *user)
 }
 
 int wk_registry_new(struct wk_registry **out, wkim_node *node, const wkim_config *config,
-                    const struct wk_log *log)
+                    const struct wk_log *log, struct wk_out_tls *tls)
 {
     static const struct wk_registry_driver *const drivers[] = { &wk_registry_etcd,
                                                                 &wk_registry_kubernetes,
@@ -137,7 +137,7 @@ int wk_registry_new(struct wk_registry **out, wkim_node *node, const wkim_config
                                    .log = log };
         pthread_mutex_init(&r->lock, NULL);
         *out = r;
-        if (!r->state || wk_curl_loop_init(&r->host.loop, 2) != 0)
+        if (!r->state || wk_curl_loop_init(&r->host.loop, tls, 2) != 0)
             return wk_refuse(WKIM_ENOMEM, "%s: out of memory", r->driver->key);
         rc = r->driver->init(r->state, &r->host);
         if (rc == WKIM_OK)

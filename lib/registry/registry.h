@@ -6,11 +6,12 @@
 
 #include "base/logger.h"
 
+struct wk_out_tls;
 struct wk_registry; /* a list; NULL: none is configured */
 
 /* Call before the node starts.  The arguments are borrowed.  Free *out also after an error. */
 int wk_registry_new(struct wk_registry **out, wkim_node *node, const wkim_config *config,
-                    const struct wk_log *log);
+                    const struct wk_log *log, struct wk_out_tls *tls);
 /* Call after the node has started. */
 int wk_registry_start(struct wk_registry *all);
 /* Removes the node's registrations.  Call before the node stops. */

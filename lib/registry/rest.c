@@ -9,37 +9,17 @@
 #define BODY_BYTES_MAX (16u << 20)
 #define CLOSING_TIMEOUT_MS 1000
 
-static size_t rest_receive(char *data, size_t size, size_t count, void *user)
-{
-    struct wk_buf *body = user;
-
-    if (body->n + size * count > BODY_BYTES_MAX)
-        return 0;
-    wk_buf_bytes(body, data, size * count);
-    return body->oom ? 0 : size * count;
-}
-
 static int rest_append_json(const char *data, size_t n, void *user)
 {
     wk_buf_bytes(user, data, n);
     return 0;
 }
 
-static void rest_end(struct wk_rest *r, struct wk_rest_transfer *t)
-{
-    if (t->easy) {
-        (void)curl_multi_remove_handle(r->loop->multi, t->easy);
-        curl_easy_cleanup(t->easy);
-    }
-    curl_slist_free_all(t->headers);
-    wk_buf_fini(&t->body);
-    *t = (struct wk_rest_transfer){ 0 };
-}
-
 static bool rest_set_tls(const struct wk_rest *r, CURL *e)
 {
-    /* A configured CA replaces those of the system, and is read for each new connection. */
+    /* A configured CA replaces the shared ones, and is read for each new connection. */
     if (r->ca_file && *r->ca_file) {
+        (void)curl_easy_setopt(e, CURLOPT_SSL_CTX_FUNCTION, NULL);
         (void)curl_easy_setopt(e, CURLOPT_CAPATH, NULL);
         (void)curl_easy_setopt(e, CURLOPT_CA_CACHE_TIMEOUT, 0L);
         if (curl_easy_setopt(e, CURLOPT_CAINFO, r->ca_file) != CURLE_OK)
@@ -50,78 +30,46 @@ static bool rest_set_tls(const struct wk_rest *r, CURL *e)
             curl_easy_setopt(e, CURLOPT_SSLKEY, r->key_file) == CURLE_OK);
 }
 
-static bool rest_set_request(const struct wk_rest *r, CURL *e, const char *path, const json_t *body)
+static bool rest_begin(struct wk_rest *r, struct wk_curl *t, const char *path, const json_t *body)
 {
     const size_t n = strlen(r->url);
     char *url = wk_format("%s%s", r->url, path + (n && r->url[n - 1] == '/'));
     struct wk_buf text = WK_BUF_INIT;
-    bool ok = url && curl_easy_setopt(e, CURLOPT_URL, url) == CURLE_OK;
+    bool ok = wk_curl_init(t, r->loop, url, 0) && rest_set_tls(r, t->easy) &&
+              wk_curl_header(t, "Content-Type: application/json") &&
+              (!r->authorization || wk_curl_header(t, r->authorization));
 
+    t->body_max = BODY_BYTES_MAX;
     if (ok && body) {
         ok = json_dump_callback(body, rest_append_json, &text, JSON_COMPACT) == 0;
         wk_buf_u8(&text, 0);
-        ok = ok && !text.oom && curl_easy_setopt(e, CURLOPT_COPYPOSTFIELDS, text.p) == CURLE_OK;
+        ok = ok && !text.oom && !curl_easy_setopt(t->easy, CURLOPT_COPYPOSTFIELDS, text.p);
     }
     wk_buf_fini(&text);
     wk_free(url);
-    return ok;
-}
-
-static bool rest_begin(struct wk_rest *r, struct wk_rest_transfer *t, const char *path,
-                       const json_t *body)
-{
-    CURL *e = t->easy = curl_easy_init();
-
-    t->headers = curl_slist_append(NULL, "Content-Type: application/json");
-    if (!e || !t->headers || (r->authorization && !curl_slist_append(t->headers, r->authorization)))
-        return false;
-    (void)curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https");
-    (void)curl_easy_setopt(e, CURLOPT_PROXY, "");
-    (void)curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
-    (void)curl_easy_setopt(e, CURLOPT_TCP_KEEPALIVE, 1L);
-    /* With HTTP/2, a dead connection would be reused after a request has timed out. */
-    (void)curl_easy_setopt(e, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    (void)curl_easy_setopt(e, CURLOPT_HTTPHEADER, t->headers);
-    (void)curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, rest_receive);
-    (void)curl_easy_setopt(e, CURLOPT_WRITEDATA, &t->body);
-    return rest_set_tls(r, e) && rest_set_request(r, e, path, body) &&
-           curl_multi_add_handle(r->loop->multi, e) == CURLM_OK;
-}
-
-static void rest_collect_results(struct wk_rest *r)
-{
-    int left;
-
-    for (const CURLMsg *m; (m = curl_multi_info_read(r->loop->multi, &left));) {
-        struct wk_rest_transfer *t = m->easy_handle == r->call.easy ? &r->call : &r->watch;
-
-        t->done = true;
-        t->result = m->data.result;
-    }
+    return ok && wk_curl_start(t);
 }
 
 /* Advances both transfers.  False: the deadline has passed or the thread is stopping. */
 static bool rest_step(struct wk_rest *r, uint64_t deadline)
 {
     const uint64_t now = wk_now_ms();
-    int running;
 
     if (now >= deadline || (r->loop->stop && !r->closing))
         return false;
-    (void)curl_multi_poll(r->loop->multi, NULL, 0, (int)(deadline - now), NULL);
-    (void)curl_multi_perform(r->loop->multi, &running);
-    rest_collect_results(r);
+    wk_curl_loop_wait(r->loop, -1, (int)(deadline - now));
+    wk_curl_loop_step(r->loop, NULL);
     return true;
 }
 
-static int rest_refuse(const struct wk_rest *r, const struct wk_rest_transfer *t)
+static int rest_refuse(const struct wk_rest *r, const struct wk_curl *t)
 {
     const char *credentials_end = strrchr(r->url, '@');
     const char *server = credentials_end ? credentials_end + 1 : r->url;
 
     if (!t->done)
         return wk_refuse(WKIM_ETIMEOUT, "%s: no response in %d ms", server, WK_REGISTRY_TIMEOUT_MS);
-    if (t->result == CURLE_WRITE_ERROR)
+    if (t->result == CURLE_FILESIZE_EXCEEDED)
         return wk_refuse(WKIM_ETOOBIG, "%s: the response is too large", server);
     if (t->result != CURLE_OK)
         return wk_refuse(WKIM_EIO, "%s: %s", server, curl_easy_strerror(t->result));
@@ -137,7 +85,7 @@ static int rest_refuse(const struct wk_rest *r, const struct wk_rest_transfer *t
     return WKIM_EDENIED;
 }
 
-static int rest_request(struct wk_rest *r, struct wk_rest_transfer *t, const char *path,
+static int rest_request(struct wk_rest *r, struct wk_curl *t, const char *path,
                         const json_t *body)
 {
     const uint64_t deadline =
@@ -170,7 +118,7 @@ int wk_rest_call(struct wk_rest *r, const char *path, const json_t *body, json_t
     *out = rc == WKIM_OK ? json_loadb((const char *)r->call.body.p, r->call.body.n, 0, NULL) : NULL;
     if (rc == WKIM_OK && !*out)
         rc = wk_refuse(WKIM_EPROTO, "the response is not JSON: %s", path);
-    rest_end(r, &r->call);
+    wk_curl_fini(&r->call);
     return rc;
 }
 
@@ -178,10 +126,10 @@ int wk_rest_watch(struct wk_rest *r, const char *path, const json_t *body)
 {
     if (r->watch.easy && !r->watch.done)
         return WKIM_OK;
-    rest_end(r, &r->watch);
+    wk_curl_fini(&r->watch);
     const int rc = rest_request(r, &r->watch, path, body);
     if (rc != WKIM_OK)
-        rest_end(r, &r->watch);
+        wk_curl_fini(&r->watch);
     return rc;
 }
 
@@ -207,13 +155,13 @@ void wk_rest_wait(struct wk_rest *r, uint64_t ms, bool (*is_last)(const json_t *
 
         wk_buf_consume(events, n);
         if (!event || is_last(event))
-            rest_end(r, &r->watch);
+            wk_curl_fini(&r->watch);
         json_decref(event);
     }
 }
 
 void wk_rest_reset(struct wk_rest *r)
 {
-    rest_end(r, &r->watch);
+    wk_curl_fini(&r->watch);
     (void)wk_rest_authorize(r, "", NULL);
 }

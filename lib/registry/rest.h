@@ -5,14 +5,6 @@
 #include "base/buf.h"
 #include "registry/driver.h"
 
-struct wk_rest_transfer {
-    CURL *easy;
-    struct curl_slist *headers;
-    struct wk_buf body;
-    bool done;
-    CURLcode result;
-};
-
 struct wk_rest {
     struct wk_curl_loop *loop;
     const char *url;
@@ -20,7 +12,7 @@ struct wk_rest {
     char *authorization;                        /* owned header line, or NULL */
     bool closing; /* requests run although the thread is stopping, with a short timeout */
     long status;  /* of the last response; 0: there was none */
-    struct wk_rest_transfer call, watch;
+    struct wk_curl call, watch;
 };
 
 /* Sets the Authorization header to scheme + token, or removes it if token is NULL. */

@@ -9,6 +9,7 @@
 #include "jwt/clients.h"
 #include "node/verifier.h"
 #include "node/links.h"
+#include "outbound/tls.h"
 
 /* Keys that take effect at once, beside those of the node. */
 static const char *const live[] = { "logger.level",     "auth.users",        "jwt.secret",
@@ -151,6 +152,16 @@ static int reload_config(struct wkim_service *s, const wkim_config *fresh)
     return WKIM_OK;
 }
 
+static int reload_log_certificate(const wkim_service *s, int rc)
+{
+    const char *text = wkim_last_error()->text;
+
+    if (rc != WKIM_OK)
+        wk_service_logf(s->log, WKIM_LOG_ERROR, "certificate_not_reloaded", "key=%.*s",
+                        (int)strcspn(text, ":"), text);
+    return rc;
+}
+
 int wkim_service_reload(wkim_service *s, const wkim_config *cfg)
 {
     char quoted[600];
@@ -158,11 +169,12 @@ int wkim_service_reload(wkim_service *s, const wkim_config *cfg)
     if (!s || !s->http)
         return wk_refuse(s ? WKIM_ESTOPPED : WKIM_EINVAL, "the service is not running");
     const char *text = wkim_last_error()->text;
-    int rc = wkim_node_listen_reload(s->node);
+    const int outgoing = reload_log_certificate(s, wk_out_tls_reload(s->tls));
+    const wkim_error cause = *wkim_last_error();
+    int rc = reload_log_certificate(s, wkim_node_listen_reload(s->node));
 
-    if (rc != WKIM_OK)
-        wk_service_logf(s->log, WKIM_LOG_ERROR, "certificate_not_reloaded", "key=%.*s",
-                        (int)strcspn(text, ":"), text);
+    if (rc == WKIM_OK && outgoing != WKIM_OK)
+        rc = wk_refuse(outgoing, "%s", cause.text);
     if (cfg && (rc = reload_config(s, cfg)) != WKIM_OK)
         wk_service_logf(s->log, WKIM_LOG_ERROR, "config_not_reloaded", "text=%s",
                         wk_log_quote(quoted, sizeof(quoted), text, strlen(text)));

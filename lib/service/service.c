@@ -21,6 +21,7 @@
 #include "outbound/before_send.h"
 #include "outbound/out.h"
 #include "outbound/source.h"
+#include "outbound/tls.h"
 #include "plugin/plugin.h"
 #include "registry/registry.h"
 
@@ -143,15 +144,17 @@ static int service_open(wkim_service *s)
     s->reported_s = 0;
     int rc = service_prepare_node(s);
     if (rc == WKIM_OK)
-        rc = wk_out_start(&s->webhooks, s->node, s->config, s->log, err);
+        rc = wk_out_tls_new(&s->tls, s->config, s->log);
     if (rc == WKIM_OK)
-        rc = wk_before_send_start(&s->before_send, s->node, s->config, s->log, err);
+        rc = wk_out_start(&s->webhooks, s->node, s->config, s->log, s->tls, err);
     if (rc == WKIM_OK)
-        rc = wk_out_source_start(&s->source, s->node, s->config, err);
+        rc = wk_before_send_start(&s->before_send, s->node, s->config, s->log, s->tls, err);
     if (rc == WKIM_OK)
-        rc = wk_registry_new(&s->registries, s->node, s->config, s->log);
+        rc = wk_out_source_start(&s->source, s->node, s->config, s->tls, err);
     if (rc == WKIM_OK)
-        rc = wk_plugins_new(&s->plugins, s->node, s->config);
+        rc = wk_registry_new(&s->registries, s->node, s->config, s->log, s->tls);
+    if (rc == WKIM_OK)
+        rc = wk_plugins_new(&s->plugins, s->node, s->config, s->tls);
     if (rc == WKIM_OK)
         rc = wkim_node_start(s->node);
     if (rc == WKIM_OK)
@@ -159,7 +162,7 @@ static int service_open(wkim_service *s)
     if (rc == WKIM_OK)
         rc = wk_fulltext_new(&s->fulltext, s->node, s->config, s->log);
     const struct wk_http_host host = { s->log,      s->webhooks, s->options, &s->signin.keyring,
-                                       s->log_ring, s->plugins,  s->fulltext };
+                                       s->log_ring, s->plugins,  s->fulltext, s->tls };
     if (rc == WKIM_OK)
         rc = wk_http_start(&s->http, s->node, s->config, &host, err);
     if (rc == WKIM_OK && s->reloaded)
@@ -199,6 +202,8 @@ static void service_free_node(wkim_service *s)
     wkim_node_free(s->node);
     wk_registry_free(s->registries);
     s->registries = NULL;
+    wk_out_tls_free(s->tls);
+    s->tls = NULL;
     wk_log_ring_free(s->log_ring);
     s->log_ring = NULL;
     s->node = NULL;

@@ -17,6 +17,7 @@ struct wkim_service {
     wkim_node *node;
     const struct wk_log *log; /* the node's */
     struct wk_log_ring *log_ring;
+    struct wk_out_tls *tls;
     struct wk_http *http;
     struct wk_plugins *plugins;
     struct wk_fulltext *fulltext;       /* NULL: search is off */

@@ -213,10 +213,10 @@ class BeforeSend(srv.Running, unittest.TestCase):
         allow = b'{"allow":true}'
         bodies = [b"{}", b"", b"ok", b"[]", b"true", b'{"allow":1}', b'{"allow":"true"}', allow[:-1], allow + b"x",
                   b'{"allow":false,"allow":true}', allow.ljust(65537), b"[" * 60000]
-        bodies += [b'{"allow":true,"payload":%s}' % p for p in (b'""', b'"not base64"', b"1", b"{}")]
+        bodies += [b'{"allow":true,"payload":%s}' % p for p in (b'"not base64"', b"1", b"{}")]
         close = b"Connection: close\r\n"
         responses = [response(body, 200, close) for body in bodies]
-        responses += [response(allow, status, close + b"Location: /other\r\n") for status in (201, 307, 404, 500)]
+        responses += [response(allow, status, close + b"Location: /other\r\n") for status in (307, 404, 500)]
         responses += [b"", b"not HTTP\r\n\r\n", response(allow + b" ")[:-1]]
         for action, reason in (("deny", SYSTEM_ERROR), ("allow", SUCCESS)):
             self.start(on_error=action)
@@ -229,6 +229,13 @@ class BeforeSend(srv.Running, unittest.TestCase):
             self.assertEqual(self.stored(), [b"text"] * (len(responses) if action == "allow" else 0) + [b"last"])
             self.assert_counted("error", len(responses))
             self.assert_logged("allow must be true or false")
+
+    def test_any_2xx_carries_a_verdict_and_an_empty_payload_changes_nothing(self):
+        self.start()
+        self.send(b"refused").write(response(b'{"allow":false}', 202))
+        self.assertEqual(self.reason(), NOT_ALLOWED)
+        self.send(b"text").write(response(b'{"allow":true,"payload":"","reason_code":0}', 201))
+        self.assertEqual(self.received(), b"text")
 
     def test_overload_is_always_refused(self):
         self.start(max_in_flight=2, on_error="allow", on_timeout="allow")

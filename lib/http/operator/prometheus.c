@@ -1,14 +1,13 @@
 /* Charts from Prometheus.  The caller picks a figure of values.def and never writes the query. */
 #include "http/operator/operator.h"
 
-#include <curl/curl.h>
-
 #include "base/clock.h"
 #include "base/mem.h"
 #include "http/operator/respond.h"
 #include "http/operator/series.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "outbound/curl_loop.h"
 
 #define RANGE_S_MAX (UINT64_C(90) * 86400)
 #define POINTS 360
@@ -20,6 +19,7 @@ struct query {
     const char *base_url;
     const struct wk_value *value;
     unsigned long long range_s, step_s;
+    struct wk_out_tls *tls;
 };
 
 /* Other programs export process_* too, so only instances that have wkim_ready count. */
@@ -42,11 +42,11 @@ static char *prometheus_expression(const struct query *q)
     return wk_format("%d * %s and on(instance) wkim_ready", v->scale, value);
 }
 
-static char *prometheus_url(CURL *curl, const struct query *q)
+static char *prometheus_url(const struct query *q)
 {
     const unsigned long long now = wk_wall_ms() / 1000;
     char *expression = prometheus_expression(q), *url = NULL;
-    char *escaped = expression ? curl_easy_escape(curl, expression, 0) : NULL;
+    char *escaped = expression ? curl_easy_escape(NULL, expression, 0) : NULL;
 
     if (escaped)
         url = wk_format("%s%sapi/v1/query_range?query=%s&start=%llu&end=%llu&step=%llu",
@@ -57,32 +57,21 @@ static char *prometheus_url(CURL *curl, const struct query *q)
     return url;
 }
 
-static size_t prometheus_receive(char *p, size_t size, size_t n, void *user)
+static CURLcode prometheus_fetch(const struct query *q, json_t **out, long *status)
 {
-    struct wk_jsonbuf *b = user;
-
-    wk_jsonbuf_raw(b, p, size * n);
-    return b->failed || b->n > ANSWER_BYTES_MAX ? 0 : size * n;
-}
-
-static CURLcode prometheus_fetch(const struct query *q, struct wk_jsonbuf *out, long *status)
-{
-    CURL *curl = curl_easy_init();
-    char *url = curl ? prometheus_url(curl, q) : NULL;
+    struct wk_curl_loop loop = { 0 };
+    struct wk_curl c = { 0 };
+    char *url = prometheus_url(q);
     CURLcode rc = CURLE_OUT_OF_MEMORY;
 
-    if (url) {
-        (void)curl_easy_setopt(curl, CURLOPT_URL, url);
-        (void)curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
-        (void)curl_easy_setopt(curl, CURLOPT_PROXY, "");
-        (void)curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-        (void)curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, TIMEOUT_MS);
-        (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, prometheus_receive);
-        (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, out);
-        rc = curl_easy_perform(curl);
-        (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, status);
+    if (wk_curl_loop_init(&loop, q->tls, 1) == 0 && wk_curl_init(&c, &loop, url, TIMEOUT_MS)) {
+        c.body_max = ANSWER_BYTES_MAX;
+        rc = wk_curl_perform(&c);
     }
-    curl_easy_cleanup(curl);
+    *status = c.status;
+    *out = rc == CURLE_OK ? json_loadb((const char *)c.body.p, c.body.n, 0, NULL) : NULL;
+    wk_curl_fini(&c);
+    wk_curl_loop_fini(&loop);
     wk_free(url);
     return rc;
 }
@@ -110,10 +99,9 @@ static json_t *prometheus_line(const json_t *result)
 static json_t *prometheus_ask(void *arg, int *status)
 {
     const struct query *q = arg;
-    struct wk_jsonbuf text = { 0 };
+    json_t *root;
     long http_status = 0;
-    const CURLcode rc = prometheus_fetch(q, &text, &http_status);
-    json_t *root = rc == CURLE_OK ? json_loadb(text.p, text.n, 0, NULL) : NULL;
+    const CURLcode rc = prometheus_fetch(q, &root, &http_status);
     const json_t *results = json_object_get(json_object_get(root, "data"), "result");
     json_t *lines = json_is_array(results) ? json_array() : NULL;
     char message[200];
@@ -121,7 +109,6 @@ static json_t *prometheus_ask(void *arg, int *status)
     for (size_t i = 0; i < json_array_size(results); i++)
         json_array_append_new(lines, prometheus_line(json_array_get(results, i)));
     json_decref(root);
-    wk_jsonbuf_fini(&text);
     if (lines)
         return json_pack("{s:I, s:o}", "step_s", (json_int_t)q->step_s, "lines", lines);
     if (rc == CURLE_OK)
@@ -152,7 +139,8 @@ void wk_operator_prometheus(struct wk_req *r)
         wk_respond_error(r, 400, "bad_parameter",
                          "name must be one of those in /manager/v1/series");
     } else if (wk_respond_number(r, "range_s", RANGE_S_MAX, &range_s)) {
-        *q = (struct query){ url, &wk_values[k], range_s, (range_s + POINTS - 1) / POINTS };
+        *q = (struct query){ url, &wk_values[k], range_s, (range_s + POINTS - 1) / POINTS,
+ r->thread->http->host.tls };
         wk_respond_later(r, WK_WORK_PROMETHEUS, prometheus_ask, q);
     }
 }

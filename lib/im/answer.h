@@ -5,8 +5,7 @@
  *   conversations    repeated struct im_conv_row, written by im_conv_row_encode */
 #ifndef WK_IM_ANSWER_H
 #define WK_IM_ANSWER_H
-#include "base/buf.h"
-#include "base/cursor.h"
+#include "im/request.h"
 
 /* First byte of an entry among records: JSON members that belong to the message before it. */
 #define IM_EVENTS_ENTRY 0xe5
@@ -25,30 +24,22 @@ enum im_plugin_bind {
     IM_PLUGIN_SET = 3 /* this one only; empty: none */
 };
 
-struct im_conv_row {
-    uint8_t type;
-    wkim_slice stored_id, channel_id;
-    uint8_t state;       /* enum wkim_conversation_state */
-    uint64_t unread, timestamp_ms, last_seq, read_seq, version, updated_ms;
-    uint64_t deleted_seq, active_ms;
-    wkim_slice last_client_msg_no;
-    uint64_t n_recents;
-    wkim_slice recents; /* repeated str record */
-};
-void im_conv_row_encode(struct wk_buf *out, const struct im_conv_row *r);
-int im_conv_row_decode(struct im_conv_row *out, struct wk_cursor *c); /* borrowed; WKIM_EPROTO */
+/* recents: records; state: enum wkim_conversation_state */
+#define IM_CONV_ROW_FIELDS(X) \
+    X(u8, type) X(str, stored_id) X(str, channel_id) X(u64, unread) X(u64, timestamp_ms) \
+    X(u64, last_seq) X(u64, read_seq) X(u64, version) X(u64, updated_ms) \
+    X(str, last_client_msg_no) X(varint, n_recents) X(str, recents) X(u8, state) \
+    X(varint, deleted_seq) X(varint, active_ms)
+IM_REQUEST(im_conv_row, IM_CONV_ROW_FIELDS)
 void im_row_a(struct wk_buf *out, wkim_slice s, uint64_t a, uint64_t b, uint64_t c);
 
 /* One channel in the answer of IM_HEADS; the slices are borrowed from it. */
-struct im_head {
-    uint64_t last, own, floor;
-    uint64_t holes;                 /* deleted ones above what is read, hidden or below the floor */
-    uint64_t newest_seq, newest_ms; /* of those asked for, also if it had no room; 0: none */
-    wkim_slice newest_no;
-    bool cut;                       /* something had no room */
-    uint64_t n_recents;
-    wkim_slice recents;             /* records, newest first */
-};
-void im_head_encode(struct wk_buf *out, const struct im_head *h);
-void im_head_decode(struct im_head *out, struct wk_cursor *c);
+#define IM_HEAD_FIELDS(X) \
+    X(u64, last) X(u64, own) X(u64, floor) \
+    X(u64, holes)      /* deleted ones above what is read, hidden or below the floor */ \
+    X(u64, newest_seq) /* of those asked for, also if it had no room; 0: none */ \
+    X(u64, newest_ms) X(str, newest_no) \
+    X(flag, cut)       /* something had no room */ \
+    X(varint, n_recents) X(str, recents) /* records, newest first */
+IM_REQUEST(im_head, IM_HEAD_FIELDS)
 #endif

@@ -108,7 +108,7 @@ static int reply_add_message(struct wkim_reply *r, wkim_slice bytes)
 static int reply_add_conversation(struct wkim_reply *r, struct wk_cursor *c)
 {
     struct im_conv_row row;
-    int rc = im_conv_row_decode(&row, c);
+    int rc = im_conv_row_take(&row, c) ? WKIM_OK : WKIM_EPROTO;
 
     if (rc == WKIM_OK)
         rc = reply_room((void **)&r->convs, r->n_convs, sizeof(*r->convs));

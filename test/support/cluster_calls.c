@@ -146,7 +146,7 @@ struct cl_conversation cl_conversation(struct cl *c, const char *uid, uint8_t ty
     struct cl_conversation found = { .found = false };
     struct im_conv_row row;
 
-    while (a.code == WKIM_OK && wk_cursor_left(&cur) && im_conv_row_decode(&row, &cur) == WKIM_OK) {
+    while (a.code == WKIM_OK && im_conv_row_next(&row, &cur)) {
         if (row.type != type || !wk_slice_eq(row.channel_id, wk_str(peer)))
             continue;
         found = (struct cl_conversation){ .found = true,

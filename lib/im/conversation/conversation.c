@@ -1,6 +1,7 @@
 /* Conversation rows of a user, in the slot of the uid.  A row holds positions only; unread counts
  * are computed when they are asked for. */
 #include "im/conversation/conversation.h"
+#include "im/history_requests.h"
 
 /* ---- rows changed in the round under way: the store does not show them yet ------------------- */
 
@@ -283,10 +284,8 @@ enum wk_call_result im_conv_move_handle(struct im_slot *is, struct wk_call *c)
     c->code = conversation_decode(&p, wk_blob_slice(c->in), false);
     if (c->code != WKIM_OK || (is->im->opt.conversations_off && !im_key_id(&p.key).command))
         return WK_CALL_DONE; /* without conversations there is nothing to move */
-    im_channel_key_encode(&b, p.key.type, p.key.id);
-    wk_buf_u8(&b, 0);
-    if (p.kind == IM_CONV_SET)
-        wk_buf_u64(&b, p.n);
+    im_last_encode(&b,
+                   &(struct im_last){ .key = p.key, .count = p.kind == IM_CONV_SET ? p.n : 0 });
     struct ask *a = wk_calloc(1, sizeof(*a));
     struct wk_blob *in = a && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
     wk_buf_fini(&b);

@@ -1,6 +1,7 @@
 #include "im/conversation/view.h"
 #include "im/level.h"
 #include "im/channel/bounds.h"
+#include "im/history_requests.h"
 
 #define LONG_BYTES (1u << 20) /* encoding more would hold up the slots of the shard */
 
@@ -64,18 +65,14 @@ static void view_request(const struct im_conv_view *v, const struct im_conv_item
                          struct wk_scatter *to, size_t spare, size_t share)
 {
     struct wk_buf *b = wk_scatter_request(to, it->slot);
+    const struct im_heads_item item = { .key = { it->type, im_conv_view_id(v, it) },
+                                        .from = it->from, .count = v->count,
+                                        .read = it->row.read_seq, .forced = view_forced_of(it),
+                                        .hidden = it->row.deleted_seq, .share = (uint32_t)share };
 
-    if (!b->n) {
-        wk_buf_str(b, v->uid);
-        wk_buf_u32(b, (uint32_t)spare);
-    }
-    im_channel_key_encode(b, it->type, im_conv_view_id(v, it));
-    wk_buf_u64(b, it->from);
-    wk_buf_u32(b, v->count);
-    wk_buf_u64(b, it->row.read_seq);
-    wk_buf_u64(b, view_forced_of(it));
-    wk_buf_u64(b, it->row.deleted_seq);
-    wk_buf_u32(b, (uint32_t)share);
+    if (!b->n)
+        im_heads_encode(b, &(struct im_heads){ .uid = v->uid, .spare = (uint32_t)spare });
+    im_heads_item_encode(b, &item);
 }
 
 static void view_asked(struct wk_scatter *heads)
@@ -88,9 +85,7 @@ static void view_asked(struct wk_scatter *heads)
         it->unresolved = !it->omit && wk_scatter_code_of(heads, it->slot) != WKIM_OK;
         if (it->omit || it->unresolved)
             continue;
-        struct wk_cursor *cur = wk_scatter_answer(heads, it->slot);
-        im_head_decode(&it->head, cur);
-        if (cur->bad)
+        if (!im_head_take(&it->head, wk_scatter_answer(heads, it->slot)))
             v->rc = WKIM_EPROTO;
     }
     v->done(v);
@@ -166,9 +161,9 @@ void im_conv_view_rank(struct im_conv_view *v, void (*done)(struct im_conv_view 
         struct wk_buf *b = wk_scatter_request(v->heads, it->slot);
         if (!b->n)
             wk_buf_str(b, v->uid);
-        im_channel_key_encode(b, it->type, im_conv_view_id(v, it));
-        wk_buf_varint(b, it->from);
-        wk_buf_varint(b, it->row.deleted_seq);
+        const struct im_newest_item item = { .key = { it->type, im_conv_view_id(v, it) },
+                                             .from = it->from, .hidden = it->row.deleted_seq };
+        im_newest_item_encode(b, &item);
     }
     wk_scatter_send(v->heads, IM_NEWEST, view_ranked, v);
 }
@@ -223,9 +218,7 @@ static void view_filled(struct wk_scatter *again)
         struct im_head head;
         if (!it->head.cut || wk_scatter_code_of(again, it->slot) != WKIM_OK)
             continue;
-        struct wk_cursor *cur = wk_scatter_answer(again, it->slot);
-        im_head_decode(&head, cur);
-        if (!cur->bad && head.newest_seq)
+        if (im_head_take(&head, wk_scatter_answer(again, it->slot)) && head.newest_seq)
             it->head = head;
     }
     view_answer(v);

@@ -53,39 +53,19 @@ static int head_put(struct im_slot *is, struct im_head *h, struct wk_buf *rows, 
     return out->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
-/* One line of the request. */
-struct wanted {
-    struct wk_channel_key key;
-    uint64_t from;
-    uint32_t limit;
-    uint64_t read, forced, hidden;
-    uint32_t room; /* bytes that it adds to the answer's */
-};
-
-static void head_decode_wanted(struct wk_cursor *cur, struct wanted *w)
-{
-    im_channel_key_decode(cur, &w->key);
-    w->from = wk_cursor_u64(cur);
-    w->limit = wk_cursor_u32(cur);
-    w->read = wk_cursor_u64(cur);
-    w->forced = wk_cursor_u64(cur);
-    w->hidden = wk_cursor_u64(cur);
-    w->room = wk_cursor_u32(cur);
-}
-
-static int head_one(struct im_slot *is, wkim_slice uid, const struct wanted *w, struct scan *s,
-                    struct wk_buf *out)
+static int head_one(struct im_slot *is, wkim_slice uid, const struct im_heads_item *w,
+                    struct scan *s, struct wk_buf *out)
 {
     struct wk_store *st = wk_slot_store(is->slot);
     uint32_t slot = wk_slot_id(is->slot);
     const struct im_shown shown = { .key = w->key, .from = w->from, .hidden = w->hidden,
-                                    .now_ms = s->now_ms, .each = w->limit ? head_take : NULL,
+                                    .now_ms = s->now_ms, .each = w->count ? head_take : NULL,
                                     .arg = s };
     struct im_head *h = &s->head;
     struct im_bounds b;
 
     *h = (struct im_head){ 0 };
-    s->limit = w->limit;
+    s->limit = w->count;
     wk_buf_clear(&s->rows);
     wk_buf_clear(&s->no);
     int rc = im_shown_scan(is, &shown, &b);
@@ -112,26 +92,25 @@ static int head_one(struct im_slot *is, wkim_slice uid, const struct wanted *w, 
 static void heads_read(struct im_slot *is, struct wk_call *c)
 {
     const wkim_slice in = wk_blob_slice(c->in);
-    struct wk_cursor cur = wk_cursor(in);
-    const wkim_slice uid = wk_cursor_str(&cur);
-    struct scan s = { .now_ms = im_wall_ms(is->im), .room = wk_cursor_u32(&cur) };
+    struct im_heads request;
+    struct im_heads_item w;
+    int rc = im_heads_decode(&request, in);
+    struct wk_cursor cur = wk_cursor(request.items);
+    struct scan s = { .now_ms = im_wall_ms(is->im), .room = request.spare };
     uint64_t channels = 0, messages = 0;
-    int rc = WKIM_OK;
 
     s.expired.now_ms = s.now_ms;
     if (c->number[1]) {
         s.room = (size_t)c->number[0];
         cur = wk_cursor(wk_slice(in.p + in.n - c->number[1], (size_t)c->number[1]));
     }
-    while (rc == WKIM_OK && wk_cursor_left(&cur) && !cur.bad && channels++ < CHANNELS_JOB &&
-           messages + s.expired.scanned < MESSAGES_JOB) {
-        struct wanted w;
-        head_decode_wanted(&cur, &w);
-        s.room += w.room;
+    while (rc == WKIM_OK && channels++ < CHANNELS_JOB &&
+           messages + s.expired.scanned < MESSAGES_JOB && im_heads_item_next(&w, &cur)) {
+        s.room += w.share;
         if (c->out.n + s.room > IM_ANSWER_BYTES_MAX) /* no node of ours asks for that */
             rc = WKIM_ETOOBIG;
-        else if (!cur.bad)
-            rc = head_one(is, uid, &w, &s, &c->out);
+        else
+            rc = head_one(is, request.uid, &w, &s, &c->out);
         messages += s.head.n_recents;
     }
     wk_buf_fini(&s.rows);
@@ -151,7 +130,7 @@ static void heads_annotate(struct im_slot *is, struct wk_call *c)
 
     while (c->code == WKIM_OK && wk_cursor_left(&cur) && !cur.bad) {
         struct im_head h;
-        im_head_decode(&h, &cur);
+        (void)im_head_take(&h, &cur);
         wk_buf_clear(&rows);
         wk_buf_bytes(&rows, h.recents.p, h.recents.n);
         room += rows.n;
@@ -176,18 +155,15 @@ static void heads_done(struct im_slot *is, struct wk_call *c)
     wk_call_finish(c);
 }
 
-static bool heads_are_slow(const struct im *im, wkim_slice in)
+static bool heads_are_slow(const struct im *im, const struct im_heads *request)
 {
-    struct wk_cursor cur = wk_cursor(in);
     uint64_t channels = 0, messages = 0;
-    struct wanted w;
+    struct im_heads_item w;
 
-    if (im_quota_of(im, wk_cursor_str(&cur))->low_priority)
+    if (im_quota_of(im, request->uid)->low_priority)
         return true; /* any number of them may stay just below the bounds */
-    (void)wk_cursor_u32(&cur);
-    while (wk_cursor_left(&cur) && !cur.bad) {
-        head_decode_wanted(&cur, &w);
-        messages += w.limit;
+    for (struct wk_cursor cur = wk_cursor(request->items); im_heads_item_next(&w, &cur);) {
+        messages += w.count;
         if (++channels > CHANNELS_QUICK || messages > MESSAGES_QUICK)
             return true;
     }
@@ -196,9 +172,9 @@ static bool heads_are_slow(const struct im *im, wkim_slice in)
 
 enum wk_call_result im_heads_handle(struct im_slot *is, struct wk_call *c)
 {
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    const bool slow = heads_are_slow(is->im, wk_blob_slice(c->in));
+    struct im_heads r;
 
+    (void)im_heads_decode(&r, wk_blob_slice(c->in)); /* heads_read reports bad bytes */
     c->number[1] = 0;
-    return im_read_for_user(is, c, wk_cursor_str(&cur), slow, heads_read, heads_done);
+    return im_read_for_user(is, c, r.uid, heads_are_slow(is->im, &r), heads_read, heads_done);
 }

@@ -119,42 +119,36 @@ static int history_scan_down(struct im_slot *is, const struct wk_channel_key *ke
 
 static void history_sync_read(struct im_slot *is, struct wk_call *c)
 {
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    struct wk_channel_key key;
+    struct im_range r;
     struct im_bounds b;
-
-    im_channel_key_decode(&cur, &key);
-    uint64_t start = wk_cursor_u64(&cur), end = wk_cursor_u64(&cur);
-    uint32_t limit = wk_cursor_u32(&cur);
-    bool up = wk_cursor_u8(&cur);
-    bool basic = wk_cursor_left(&cur) && wk_cursor_u8(&cur);
-    const uint64_t asked = wk_cursor_left(&cur) ? wk_cursor_u64(&cur) : 0;
+    int rc = im_range_decode(&r, wk_blob_slice(c->in));
+    const uint64_t start = r.start, end = r.end, asked = r.max_bytes;
     const size_t most = asked && asked < IM_PAGE_BYTES_MAX ? (size_t)asked : IM_PAGE_BYTES_MAX;
     const size_t room = im_page_room(c), with_events = most + most / 2;
-    c->stage = basic;
+
+    c->stage = r.events_basic;
     c->mark = (void *)(uintptr_t)with_events;
-    c->code = cur.bad ? WKIM_EPROTO : im_bounds_get(is, &key, &b);
+    c->code = rc != WKIM_OK ? rc : im_bounds_get(is, &r.key, &b);
     if (c->code != WKIM_OK)
         return;
-    struct collect col = { .im = is->im, .out = &c->out, .limit = limit,
+    struct collect col = { .im = is->im, .out = &c->out, .limit = r.limit,
                            .now_ms = im_wall_ms(is->im),
                            .room = room < most ? room : most };
-    int rc = WKIM_OK;
-    if (limit == 0)
+    if (r.limit == 0)
         rc = WKIM_OK; /* none */
     else if (start == 0 && end == 0)
-        rc = history_scan_newest(is, &key, b.first, b.last, &col);
-    else if (up)
-        rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &key,
+        rc = history_scan_newest(is, &r.key, b.first, b.last, &col);
+    else if (r.pull_up)
+        rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &r.key,
                              start > b.first ? start : b.first, end ? end - 1 : UINT64_MAX, false,
                              history_take, &col);
     else if (end <= start)
-        rc = history_scan_down(is, &key, &b, start, end, &col);
+        rc = history_scan_down(is, &r.key, &b, start, end, &col);
     if (rc >= 0)
-        rc = im_events_annotate(is, &c->out, basic, false, with_events);
+        rc = im_events_annotate(is, &c->out, r.events_basic, false, with_events);
     c->code = rc < 0 ? rc : WKIM_OK;
-    bool more = col.n >= limit || col.cut;
-    if (more && col.n && !col.cut && (!up ? col.first == end : col.last == end))
+    bool more = col.n >= r.limit || col.cut;
+    if (more && col.n && !col.cut && (!r.pull_up ? col.first == end : col.last == end))
         more = false;
     c->number[0] = col.n;
     c->number[1] = more;
@@ -259,12 +253,11 @@ static int history_append_id(const struct find *f, int64_t id)
     return rc < 0 ? rc : WKIM_OK;
 }
 
-static int history_find_start(struct find *f, struct im_slot *is, struct wk_cursor *cur,
+static int history_find_start(struct find *f, struct im_slot *is, struct wk_channel_key key,
                               struct wk_buf *out)
 {
-    *f = (struct find){ .is = is, .now_ms = im_wall_ms(is->im), .out = out };
-    im_channel_key_decode(cur, &f->key);
-    return cur->bad ? WKIM_EPROTO : im_bounds_get(is, &f->key, &f->b);
+    *f = (struct find){ .is = is, .key = key, .now_ms = im_wall_ms(is->im), .out = out };
+    return im_bounds_get(is, &f->key, &f->b);
 }
 
 struct giving {
@@ -288,23 +281,25 @@ static int history_give(struct giving *g, int rc)
 int im_history_each(struct im_slot *is, wkim_slice in, bool over,
                     int (*each)(void *arg, wkim_slice record), void *arg)
 {
-    struct wk_cursor cur = wk_cursor(in);
     struct giving g = { .each = each, .arg = arg };
+    struct im_lookup l;
     struct find f;
-    int rc = history_find_start(&f, is, &cur, &g.found);
 
+    if (im_lookup_decode(&l, in) != WKIM_OK)
+        return WKIM_EPROTO;
+    int rc = history_find_start(&f, is, l.key, &g.found);
     if (over)
         f.now_ms = 0;
-    const enum im_msgno_which which = wk_cursor_u8(&cur) ? IM_MSGNO_OLDEST : IM_MSGNO_NEWEST;
-    for (uint64_t n = wk_cursor_varint(&cur); n && !cur.bad && rc == WKIM_OK; n--)
-        rc = history_give(&g, history_append_seq(&f, wk_cursor_u64(&cur)));
-    for (uint64_t n = wk_cursor_varint(&cur); n && !cur.bad && rc == WKIM_OK; n--)
-        rc = history_give(&g, history_append_id(&f, (int64_t)wk_cursor_u64(&cur)));
-    for (uint64_t n = wk_cursor_varint(&cur); n && !cur.bad && rc == WKIM_OK; n--)
-        rc = history_give(
-            &g, im_msgno_lookup(is, &f.key, wk_cursor_str(&cur), which, f.now_ms, &g.found));
+    const enum im_msgno_which which = l.oldest ? IM_MSGNO_OLDEST : IM_MSGNO_NEWEST;
+    while (rc == WKIM_OK && l.seqs.n--)
+        rc = history_give(&g, history_append_seq(&f, wk_cursor_u64(&l.seqs.items)));
+    while (rc == WKIM_OK && l.ids.n--)
+        rc = history_give(&g, history_append_id(&f, (int64_t)wk_cursor_u64(&l.ids.items)));
+    while (rc == WKIM_OK && l.client_msg_nos.n--)
+        rc = history_give(&g, im_msgno_lookup(is, &f.key, wk_cursor_str(&l.client_msg_nos.items),
+                                              which, f.now_ms, &g.found));
     wk_buf_fini(&g.found);
-    return cur.bad ? WKIM_EPROTO : rc;
+    return rc;
 }
 
 static int history_add_answer(void *arg, wkim_slice record)
@@ -343,16 +338,16 @@ static int history_count_gaps(void *arg, uint64_t seq, wkim_slice record)
 
 static void history_last_read(struct im_slot *is, struct wk_call *c)
 {
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
+    struct im_last request;
     struct find f;
-    int rc = history_find_start(&f, is, &cur, &c->out);
 
-    bool with_message = wk_cursor_u8(&cur);
-    struct gaps gaps = { .f = &f, .wanted = wk_cursor_left(&cur) ? wk_cursor_u64(&cur) : 0 };
+    c->code = im_last_decode(&request, wk_blob_slice(c->in));
+    if (c->code != WKIM_OK)
+        return;
+    int rc = history_find_start(&f, is, request.key, &c->out);
+    struct gaps gaps = { .f = &f, .wanted = request.count };
     struct collect col = { .im = is->im, .out = &c->out, .limit = 1, .now_ms = f.now_ms };
-    if (cur.bad)
-        rc = WKIM_EPROTO;
-    if (rc == WKIM_OK && with_message)
+    if (rc == WKIM_OK && request.with_message)
         rc = history_scan_newest(is, &f.key, f.b.first, f.b.last, &col);
     if (rc == WKIM_OK && gaps.wanted && f.b.first <= f.b.last)
         rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &f.key, f.b.first,
@@ -374,39 +369,26 @@ static void history_sync_done(struct im_slot *is, struct wk_call *c)
 
 bool im_history_each_is_slow(struct im_slot *is, wkim_slice in)
 {
-    struct wk_cursor cur = wk_cursor(in);
-    struct wk_channel_key key;
     struct im_channel *ch;
+    struct im_lookup l;
 
-    im_channel_key_decode(&cur, &key);
-    (void)wk_cursor_u8(&cur);
-    (void)wk_cursor_bytes(&cur, (size_t)wk_cursor_varint(&cur) * 8);
-    const uint64_t ids = wk_cursor_varint(&cur);
-    (void)wk_cursor_bytes(&cur, (size_t)ids * 8);
-    const uint64_t numbers = wk_cursor_varint(&cur);
-    if (ids + numbers > SEARCHES_QUICK)
+    (void)im_lookup_decode(&l, in); /* bad bytes leave the lists empty */
+    const uint64_t numbers = l.client_msg_nos.n;
+    if (l.ids.n + numbers > SEARCHES_QUICK)
         return true;
-    if (!numbers || cur.bad || im_channel_get(is, key.type, key.id, &ch) != WKIM_OK)
+    if (!numbers || im_channel_get(is, l.key.type, l.key.id, &ch) != WKIM_OK)
         return false;
     const bool slow = ch->last_seq - ch->row.retained_from + 1 > FINGERPRINTS_QUICK / numbers;
     im_channel_trim(is);
     return slow;
 }
 
-/* Of a request of IM_MESSAGE_SYNC. */
-static uint32_t history_limit_of(wkim_slice in)
-{
-    struct wk_cursor cur = wk_cursor(in);
-    struct wk_channel_key key;
-
-    im_channel_key_decode(&cur, &key);
-    (void)wk_cursor_bytes(&cur, 2 * sizeof(uint64_t));
-    return wk_cursor_u32(&cur);
-}
-
 enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c)
 {
-    if (c->op == IM_MESSAGE_SYNC && history_limit_of(wk_blob_slice(c->in)) > PAGE_QUICK)
+    struct im_range r;
+
+    if (c->op == IM_MESSAGE_SYNC && im_range_decode(&r, wk_blob_slice(c->in)) == WKIM_OK &&
+        r.limit > PAGE_QUICK)
         return im_read_slowly(is, c, history_sync_read, history_sync_done);
     if (c->op == IM_MESSAGE_GET && im_history_each_is_slow(is, wk_blob_slice(c->in)))
         return im_read_slowly(is, c, history_get_read, NULL);

@@ -2,6 +2,7 @@
 #ifndef WK_IM_HISTORY_HISTORY_H
 #define WK_IM_HISTORY_HISTORY_H
 #include "im/internal.h"
+#include "im/history_requests.h"
 
 /* history.c */
 enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c);

@@ -366,11 +366,10 @@ static void look_emit_trim(struct im_look *l, const struct history *h)
 
     if (!trim && !sizes)
         return;
-    im_channel_key_encode(&b, h->key->type, h->key->id);
-    wk_buf_u64(&b, trim ? h->target : 0);
-    wk_buf_u64(&b, sizes ? h->after : 0);
-    wk_buf_u64(&b, sizes ? h->to : 0);
-    wk_buf_u64(&b, sizes ? h->bytes : 0);
+    im_trim_encode(&b, &(struct im_trim){ .key = *h->key, .through = trim ? h->target : 0,
+                                          .sized_after = sizes ? h->after : 0,
+                                          .sized_to = sizes ? h->to : 0,
+                                          .sized_bytes = sizes ? h->bytes : 0 });
     look_emit(l, IM_TRIM, &b);
     wk_buf_fini(&b);
 }

@@ -13,9 +13,12 @@
 
 static void newest_decode(struct wk_cursor *cur, struct im_shown *s)
 {
-    im_channel_key_decode(cur, &s->key);
-    s->from = wk_cursor_varint(cur);
-    s->hidden = wk_cursor_varint(cur);
+    struct im_newest_item item;
+
+    (void)im_newest_item_take(&item, cur);
+    s->key = item.key;
+    s->from = item.from;
+    s->hidden = item.hidden;
 }
 
 /* What im_shown_scan would find first. */

@@ -68,24 +68,21 @@ static uint64_t retention_sized_to(const struct wk_row_channel *r)
 
 int im_trim_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
-    struct wk_cursor c = wk_cursor(cmd->in);
-    struct wk_channel_key key;
     struct im_channel *ch;
+    struct im_trim t;
 
-    im_channel_key_decode(&c, &key);
-    uint64_t through = wk_cursor_u64(&c);
-    uint64_t from = wk_cursor_u64(&c), to = wk_cursor_u64(&c), bytes = wk_cursor_u64(&c);
-    if (c.bad)
+    if (im_trim_decode(&t, cmd->in) != WKIM_OK)
         return WKIM_EPROTO;
-    int rc = im_channel_get(is, key.type, key.id, &ch);
+    const uint64_t from = t.sized_after, to = t.sized_to;
+    int rc = im_channel_get(is, t.key.type, t.key.id, &ch);
     if (rc != WKIM_OK)
         return rc;
     if (to > from && to <= ch->last_seq && from == retention_sized_to(&ch->row)) {
-        ch->row.sized_bytes = (from > ch->row.erased_to ? ch->row.sized_bytes : 0) + bytes;
+        ch->row.sized_bytes = (from > ch->row.erased_to ? ch->row.sized_bytes : 0) + t.sized_bytes;
         ch->row.sized_to = to;
         im_channel_save(is, txn, ch);
     }
-    im_history_trim(is, txn, ch, through);
+    im_history_trim(is, txn, ch, t.through);
     if (cmd->call) {
         cmd->call->number[0] = ch->row.retained_from ? ch->row.retained_from - 1 : 0;
         cmd->call->number[1] = ch->last_seq;
@@ -258,22 +255,16 @@ int im_events_purge_apply(struct im_slot *is, struct wk_txn *txn, const struct i
 
 int im_limits_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
-    struct wk_cursor c = wk_cursor(cmd->in);
-    struct wk_channel_key key;
     struct im_channel *ch;
-    struct wk_keep keep;
+    struct im_limits l;
 
-    im_channel_key_decode(&c, &key);
-    keep.set = wk_cursor_u8(&c);
-    keep.age_s = wk_cursor_u64(&c);
-    keep.messages = wk_cursor_u64(&c);
-    keep.bytes = wk_cursor_u64(&c);
-    if (c.bad)
+    if (im_limits_decode(&l, cmd->in) != WKIM_OK)
         return WKIM_EPROTO;
-    int rc = im_channel_get(is, key.type, key.id, &ch);
+    int rc = im_channel_get(is, l.key.type, l.key.id, &ch);
     if (rc != WKIM_OK)
         return rc;
-    ch->row.keep = keep;
+    ch->row.keep = (struct wk_keep){ .set = l.set, .age_s = l.age_s, .messages = l.messages,
+                                     .bytes = l.bytes };
     im_channel_save(is, txn, ch);
     return WKIM_OK;
 }

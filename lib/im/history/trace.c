@@ -376,16 +376,14 @@ static void trace_read(struct im_slot *is, struct wk_call *c)
 /* To the slot of the channel that was found, with its key in front of the request. */
 static void trace_go_to_channel(struct story *s, struct wk_call *c)
 {
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
+    const uint32_t slot = im_channel_slot(c->cluster, s->sent.channel_type, s->sent.id);
     struct im_slot *is = s->is;
     struct wk_buf in = WK_BUF_INIT;
-    struct wk_channel_key none;
+    struct im_lookup l;
 
-    im_channel_key_decode(&cur, &none);
-    const wkim_slice rest = wk_cursor_rest(&cur);
-    const uint32_t slot = im_channel_slot(c->cluster, s->sent.channel_type, s->sent.id);
-    im_channel_key_encode(&in, s->sent.channel_type, s->sent.id);
-    wk_buf_bytes(&in, rest.p, rest.n);
+    (void)im_lookup_decode(&l, wk_blob_slice(c->in));
+    l.key = (struct wk_channel_key){ s->sent.channel_type, s->sent.id };
+    im_lookup_encode(&in, &l);
     trace_story_free(s);
     im_ask_for(is, c, slot, IM_TRACE, &in);
 }
@@ -417,19 +415,16 @@ static void trace_recalled(struct im_recall *r)
 
 static int trace_story_begin(struct story *s, struct im_slot *is, struct wk_call *c)
 {
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
+    struct im_lookup l;
 
     *s = (struct story){ .recall = { .is = is, .done = trace_recalled }, .is = is, .call = c };
-    im_channel_key_decode(&cur, &s->key);
-    if (cur.bad)
+    if (im_lookup_decode(&l, wk_blob_slice(c->in)) != WKIM_OK)
         return WKIM_EPROTO;
-    (void)wk_cursor_u8(&cur);
-    (void)wk_cursor_varint(&cur);
-    if (wk_cursor_varint(&cur))
-        s->message_id = (int64_t)wk_cursor_u64(&cur);
-    if (wk_cursor_varint(&cur))
-        s->no_hash = im_recent_no(wk_cursor_str(&cur));
-    if (cur.bad || (!s->message_id && !s->no_hash))
+    s->key = l.key;
+    s->message_id = (int64_t)wk_cursor_u64(&l.ids.items);
+    if (l.client_msg_nos.n)
+        s->no_hash = im_recent_no(wk_cursor_str(&l.client_msg_nos.items));
+    if (!s->message_id && !s->no_hash)
         return WKIM_EINVAL;
     return s->key.id.n ? im_receivers(is, &s->key, &s->members) : WKIM_OK;
 }

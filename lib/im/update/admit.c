@@ -3,6 +3,7 @@
 #include "im/channel/channel.h"
 #include "im/deliver/deliver.h"
 #include "im/message/message.h"
+#include "im/history_requests.h"
 
 int im_update_is_member(struct im_slot *is, struct im_channel *ch, wkim_slice uid)
 {
@@ -83,12 +84,8 @@ static int admit_ask(struct im_slot *is, struct wk_call *c, const struct im_upda
                                      .from_uid = u->uid };
         im_send_encode(&in, &(struct im_send_head){ 0 }, &r);
     } else {
-        im_channel_key_encode(&in, u->key.type, u->key.id);
-        wk_buf_u8(&in, 0);
-        wk_buf_varint(&in, 0);
-        wk_buf_varint(&in, 1);
-        wk_buf_u64(&in, u->message_id);
-        wk_buf_varint(&in, 0);
+        const struct im_lookup by_id = { .key = u->key, .ids = { 1, .array = &u->message_id } };
+        im_lookup_encode(&in, &by_id);
     }
     struct lookup *l = wk_malloc(sizeof(*l));
     struct wk_blob *blob = l && !in.oom ? wk_blob_copy(in.p, in.n) : NULL;
@@ -149,7 +146,7 @@ static void admit_answered(struct wk_call *c)
 enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c)
 {
     struct im_update u;
-    int rc = im_update_decode(&u, wk_blob_slice(c->in));
+    int rc = im_update_parse(&u, wk_blob_slice(c->in));
 
     if (rc == WKIM_OK)
         rc = admit_check(is, c->op, &u);

@@ -118,8 +118,8 @@ static bool apply_too_late(const struct change *x)
 {
     const uint64_t sent_ms = x->message.timestamp_ms;
 
-    return x->u.flags & IM_UPDATE_ENFORCE && x->u.limit && x->u.now_ms > sent_ms &&
-           x->u.now_ms - sent_ms > x->u.limit;
+    return x->u.flags & IM_UPDATE_ENFORCE && x->u.window_ms && x->u.now_ms > sent_ms &&
+           x->u.now_ms - sent_ms > x->u.window_ms;
 }
 
 static int apply_edit(struct change *x)
@@ -132,7 +132,8 @@ static int apply_edit(struct change *x)
 
     wk_hmac_sha256(request, x->u.uid, parts, 2);
     /* Without an id the request identifies itself, so it can be repeated after a leader change. */
-    const wkim_slice name = x->u.name.n ? x->u.name : wk_slice(request, sizeof(request));
+    const wkim_slice name =
+        x->u.request_id.n ? x->u.request_id : wk_slice(request, sizeof(request));
     wk_hmac_sha256(id, x->u.uid, &name, 1);
     for (struct wk_cursor all = wk_cursor(x->row.edits); wk_cursor_left(&all) >= EDIT_BYTES;) {
         struct wk_cursor edit = wk_cursor(wk_cursor_bytes(&all, EDIT_BYTES));
@@ -200,7 +201,7 @@ static int apply_recount(struct change *x, bool on)
         const wkim_slice emoji = wk_cursor_str(&c);
         uint32_t count = wk_cursor_u32(&c);
         total += count;
-        if (wk_slice_eq(emoji, x->u.name)) {
+        if (wk_slice_eq(emoji, x->u.emoji)) {
             listed = true;
             count = on ? count + 1 : count - 1;
         } else if (on) {
@@ -216,7 +217,7 @@ static int apply_recount(struct change *x, bool on)
     }
     if (on && !listed) {
         kinds++;
-        wk_buf_str(&x->list, x->u.name);
+        wk_buf_str(&x->list, x->u.emoji);
         wk_buf_u32(&x->list, 1);
     }
     return on && (kinds > WKIM_REACTION_KINDS_MAX || total >= WKIM_REACTIONS_MAX ||
@@ -230,24 +231,24 @@ static int apply_react(struct change *x, bool on)
     const uint64_t time = htobe64(x->u.now_ms);
     struct wk_key k;
 
-    if (!x->u.name.n || x->u.name.n > WKIM_EMOJI_BYTES_MAX)
+    if (!x->u.emoji.n || x->u.emoji.n > WKIM_EMOJI_BYTES_MAX)
         return IM_UPDATE_INVALID;
     if (on && x->message.revoker.n)
         return IM_UPDATE_NOT_UPDATABLE;
-    int rc = apply_has_reacted(x, x->u.name);
+    int rc = apply_has_reacted(x, x->u.emoji);
     if (rc < 0 || rc == on)
         return rc < 0 ? rc : WKIM_OK;
     rc = apply_recount(x, on);
     if (rc != WKIM_OK)
         return rc;
-    const wkim_slice key = im_key_of_reaction(&k, &x->u.key, x->u.seq, x->u.name, x->u.uid);
+    const wkim_slice key = im_key_of_reaction(&k, &x->u.key, x->u.seq, x->u.emoji, x->u.uid);
     if (on)
         wk_row_put(x->txn, x->slot, IM_TABLE_REACTION, key, wk_slice(&time, sizeof(time)));
     else
         wk_row_delete(x->txn, x->slot, IM_TABLE_REACTION, key);
     x->row.counts = wk_buf_slice(&x->list);
     IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_REACTION, .channel = x->u.key, .seq = x->u.seq,
-               .uid = x->u.uid, .text = x->u.name);
+               .uid = x->u.uid, .text = x->u.emoji);
     return apply_save_row(x);
 }
 
@@ -282,7 +283,7 @@ static int apply_forget(struct change *x)
     const int rc = apply_load(x);
     if (rc != WKIM_OK)
         return rc < 0 ? rc : WKIM_OK;
-    if (x->u.name.n)
+    if (x->u.emoji.n)
         return apply_react(x, false);
     if (!wk_slice_eq(x->message.revoker, x->u.uid))
         return WKIM_OK;
@@ -326,7 +327,7 @@ static void apply_answer(const struct change *x, struct wk_call *c, int result)
 int im_update_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     struct change x = { .is = is, .txn = txn, .cmd = cmd, .slot = wk_slot_id(is->slot) };
-    int rc = im_update_decode(&x.u, cmd->in);
+    int rc = im_update_parse(&x.u, cmd->in);
 
     if (rc == WKIM_OK)
         rc = im_channel_get(is, x.u.key.type, x.u.key.id, &x.ch);

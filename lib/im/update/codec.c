@@ -28,37 +28,9 @@ const char *im_update_refusal_name(uint64_t refusal)
     return refusal < IM_UPDATE_REFUSALS ? refusals[refusal].name : NULL;
 }
 
-void im_update_encode(struct wk_buf *out, const struct im_update *u)
+int im_update_parse(struct im_update *out, wkim_slice in)
 {
-    im_channel_key_encode(out, u->key.type, u->key.id);
-    wk_buf_str(out, u->uid);
-    wk_buf_u64(out, u->message_id);
-    wk_buf_u64(out, u->seq);
-    wk_buf_u64(out, u->now_ms);
-    wk_buf_u64(out, u->version);
-    wk_buf_u64(out, u->epoch);
-    wk_buf_u64(out, u->limit);
-    wk_buf_u8(out, u->flags);
-    wk_buf_str(out, u->name);
-    wk_buf_bytes(out, u->payload.p, u->payload.n);
-}
-
-int im_update_decode(struct im_update *out, wkim_slice in)
-{
-    struct wk_cursor c = wk_cursor(in);
-
-    im_channel_key_decode(&c, &out->key);
-    out->uid = wk_cursor_str(&c);
-    out->message_id = wk_cursor_u64(&c);
-    out->seq = wk_cursor_u64(&c);
-    out->now_ms = wk_cursor_u64(&c);
-    out->version = wk_cursor_u64(&c);
-    out->epoch = wk_cursor_u64(&c);
-    out->limit = wk_cursor_u64(&c);
-    out->flags = wk_cursor_u8(&c);
-    out->name = wk_cursor_str(&c);
-    out->payload = wk_cursor_rest(&c);
-    return c.bad || !wk_uid_fits(out->uid) || out->name.n > WKIM_REQUEST_ID_BYTES_MAX ||
+    return im_update_decode(out, in) != WKIM_OK || out->request_id.n > WKIM_REQUEST_ID_BYTES_MAX ||
                    out->payload.n > WKIM_EDIT_BYTES_MAX
                ? WKIM_EPROTO
                : WKIM_OK;
@@ -82,7 +54,7 @@ int im_update_of_row(struct im_update *out, uint8_t table, wkim_slice key, wkim_
     im_channel_key_decode(&k, &out->key);
     out->seq = wk_cursor_u64(table == IM_TABLE_REACTION ? &k : &v);
     if (table == IM_TABLE_REACTION)
-        out->name = wk_cursor_str(&k);
+        out->emoji = wk_cursor_str(&k);
     out->now_ms = wk_cursor_u64(&v) / (table == IM_TABLE_REACTION ? 1 : 1000);
     out->uid = wk_cursor_rest(&k);
     return k.bad || v.bad ? WKIM_ECORRUPT : WKIM_OK;

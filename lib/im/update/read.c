@@ -95,9 +95,9 @@ static int read_counts(struct reading *r, wkim_slice key, wkim_slice row)
 static int read_user(struct reading *r, wkim_slice uid, wkim_slice value)
 {
     (void)value;
-    if (wk_slice_eq(uid, r->u.payload))
+    if (wk_slice_eq(uid, r->u.after_uid))
         return 0;
-    if (r->found++ == r->u.limit)
+    if (r->found++ == r->u.page_size)
         return 1;
     im_row_a(&r->items, uid, IM_ITEM_USER, 0, 0);
     return 0;
@@ -139,7 +139,7 @@ static int read_change(struct reading *r, wkim_slice key, wkim_slice entry)
     const size_t bytes = r->call->out.n;
     (void)key;
 
-    if (r->found >= r->u.limit || bytes >= PAGE_BYTES || bytes >= im_page_room(r->call))
+    if (r->found >= r->u.page_size || bytes >= PAGE_BYTES || bytes >= im_page_room(r->call))
         return 1;
     if (entry.n > 8)
         return r->u.flags & IM_UPDATE_WITH_RECEIPTS
@@ -189,7 +189,7 @@ static int read_updates(struct reading *r, wkim_slice prefix)
 
     if (rc == WKIM_OK)
         rc = read_scope(r, &scope);
-    r->reset = !read_parse_cursor(r->u.payload, given) || given[1] != scope || given[0] > r->last;
+    r->reset = !read_parse_cursor(r->u.cursor, given) || given[1] != scope || given[0] > r->last;
     if (rc == WKIM_OK && !r->reset)
         rc = read_scan(r, IM_TABLE_REVISION_INDEX, prefix,
                        im_key_with_number(&k, &r->u.key, given[0] + 1), read_change, &reached);
@@ -212,13 +212,14 @@ static int read_run(struct reading *r)
     if (r->call->op == IM_RECEIPTS)
         return read_scan(r, IM_TABLE_RECEIPT, channel, channel, read_receipt, NULL);
     if (r->call->op == IM_REACTION_COUNTS) {
-        r->last = u->limit;
+        r->last = u->last_seq;
         return read_scan(r, IM_TABLE_UPDATE, channel, im_key_with_number(&from, &u->key, u->seq),
                          read_counts, NULL);
     }
     return read_scan(
-        r, IM_TABLE_REACTION, im_key_of_reaction(&prefix, &u->key, found_seq, u->name, WK_LIT("")),
-        im_key_of_reaction(&from, &u->key, found_seq, u->name, u->payload), read_user, NULL);
+        r, IM_TABLE_REACTION,
+        im_key_of_reaction(&prefix, &u->key, found_seq, u->emoji, WK_LIT("")),
+        im_key_of_reaction(&from, &u->key, found_seq, u->emoji, u->after_uid), read_user, NULL);
 }
 
 void im_update_read(struct im_slot *is, struct wk_call *c)

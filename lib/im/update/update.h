@@ -15,15 +15,16 @@ enum im_update_flag {
 };
 
 /* The request of every operation. */
-struct im_update {
-    struct wk_channel_key key;
-    wkim_slice uid;
-    uint64_t message_id, seq, now_ms, version, epoch;
-    uint64_t limit; /* the age in ms, the page size, or the last seq of a range */
-    uint8_t flags;
-    wkim_slice name;    /* the request id or the emoji */
-    wkim_slice payload; /* in reads: where to continue */
-};
+/* clang-format off */
+#define IM_UPDATE_FIELDS(X) \
+    X(key, key) X(uid, uid) X(u64, message_id) X(u64, seq) X(u64, now_ms) X(u64, version) \
+    X(u64, epoch) \
+    X(u64, window_ms /* EDIT, REVOKE */, last_seq /* REACTION_COUNTS */, page_size) \
+    X(u8, flags) \
+    X(str, request_id /* EDIT, REVOKE */, emoji, name) \
+    X(bytes, payload /* EDIT, REVOKE */, cursor /* UPDATES */, after_uid /* REACTION_USERS */)
+/* clang-format on */
+IM_REQUEST(im_update, IM_UPDATE_FIELDS)
 
 /* A row of IM_TABLE_UPDATE. */
 struct im_update_row {
@@ -58,9 +59,8 @@ enum im_update_item {
 };
 
 /* codec.c */
-void im_update_encode(struct wk_buf *out, const struct im_update *u);
-int im_update_decode(struct im_update *out, wkim_slice in); /* borrows; WKIM_EPROTO */
-struct im_update_row im_update_row_decode(wkim_slice row);  /* borrows; empty gives zeros */
+int im_update_parse(struct im_update *out, wkim_slice in); /* decodes and checks lengths */
+struct im_update_row im_update_row_decode(wkim_slice row); /* borrows; empty gives zeros */
 /* The request that recreates a row of IM_TABLE_REACTION or IM_TABLE_RECEIPT; WKIM_ECORRUPT. */
 int im_update_of_row(struct im_update *out, uint8_t table, wkim_slice key, wkim_slice value);
 /* Sets the call's code from a result: WKIM_OK, a negative error or an im_update_refusal. */

@@ -1,4 +1,4 @@
-#include "node/reply.h"
+#include "node/api/target.h"
 #include <stdio.h>
 #include "base/hash.h"
 #include "base/hex.h"
@@ -6,6 +6,7 @@
 #include "base/map.h"
 #include "crypto/crypto.h"
 #include "im/answer.h"
+#include "im/history_requests.h"
 #include "im/refusal.h"
 #include "node/admit.h"
 
@@ -347,40 +348,31 @@ static void message_fill_more(struct wk_api_call *a, struct wkim_reply *r)
 
 int wkim_message_sync(wkim_node *n, const wkim_message_range *given, wkim_queue *q, uint64_t tag)
 {
-    struct wk_buf in = WK_BUF_INIT;
-    wkim_message_range range;
-    const wkim_message_range *r = &range;
-    uint32_t slot;
-    int rc = WK_SIZED_IN(&range, given, "wkim_message_range");
+    struct wk_api_target t;
+    wkim_message_range r;
+    int rc = WK_SIZED_IN(&r, given, "wkim_message_range");
 
     if (rc == WKIM_OK)
-        rc = wk_api_ready(n, r->channel_id);
-    if (rc == WKIM_OK)
-        rc = wk_api_put_channel(n, &in, r->channel_type, r->channel_id, r->login_uid, &slot);
+        rc = wk_api_target(&t, n, r.channel_type, r.channel_id, r.login_uid);
     if (rc != WKIM_OK)
         return rc;
-    wk_buf_u64(&in, r->start_seq);
-    wk_buf_u64(&in, r->end_seq);
-    wk_buf_u32(&in, r->limit > 0 ? (uint32_t)r->limit : WKIM_SYNC_LIMIT_DEFAULT);
-    wk_buf_u8(&in, r->pull_up == 1);
-    wk_buf_u8(&in, r->events_basic == 1);
-    wk_buf_u64(&in, r->max_bytes);
-    return wk_api_send(n, IM_MESSAGE_SYNC, slot, &in, WK_REPLY_RECORDS, message_fill_more,
-                       wk_slice(NULL, 0), q, tag);
+    const uint32_t limit = r.limit > 0 ? (uint32_t)r.limit : WKIM_SYNC_LIMIT_DEFAULT;
+    const struct im_range range = { .key = t.key, .start = r.start_seq, .end = r.end_seq,
+                                    .limit = limit, .pull_up = r.pull_up == 1,
+                                    .events_basic = r.events_basic == 1, .max_bytes = r.max_bytes };
+    im_range_encode(&t.request, &range);
+    return wk_api_target_send(&t, IM_MESSAGE_SYNC, WK_REPLY_RECORDS, message_fill_more, q, tag);
 }
 
-static void message_put_names(const wkim_message_find *f, struct wk_buf *in)
+static void message_put_names(const wkim_message_find *f, struct wk_api_target *t)
 {
-    wk_buf_u8(in, f->oldest);
-    wk_buf_varint(in, f->n_seqs);
-    for (size_t i = 0; i < f->n_seqs; i++)
-        wk_buf_u64(in, f->seqs[i]);
-    wk_buf_varint(in, f->n_ids);
-    for (size_t i = 0; i < f->n_ids; i++)
-        wk_buf_u64(in, (uint64_t)f->ids[i]);
-    wk_buf_varint(in, f->n_client_msg_nos);
-    for (size_t i = 0; i < f->n_client_msg_nos; i++)
-        wk_buf_str(in, f->client_msg_nos[i]);
+    const struct im_lookup lookup = {
+        .key = t->key, .oldest = f->oldest, .seqs = { .n = f->n_seqs, .array = f->seqs },
+        .ids = { .n = f->n_ids, .array = f->ids },
+        .client_msg_nos = { .n = f->n_client_msg_nos, .array = f->client_msg_nos }
+    };
+
+    im_lookup_encode(&t->request, &lookup);
 }
 
 static int message_check_lists(const wkim_message_find *f)
@@ -398,7 +390,7 @@ static int message_check_lists(const wkim_message_find *f)
 
 /* The request of IM_MESSAGE_GET and IM_DELETE; WKIM_OK or why not. */
 static int message_put_find(struct wkim_node *n, const wkim_message_find *f, size_t max,
-                            struct wk_buf *in, uint32_t *slot)
+                            struct wk_api_target *t)
 {
     int rc = wk_api_ready(n, f->channel_id);
 
@@ -411,11 +403,10 @@ static int message_put_find(struct wkim_node *n, const wkim_message_find *f, siz
     if (rc == WKIM_OK)
         rc = message_check_lists(f);
     if (rc == WKIM_OK)
-        rc = wk_api_put_channel(n, in, f->channel_type, f->channel_id, f->login_uid, slot);
-    if (rc != WKIM_OK)
-        return rc;
-    message_put_names(f, in);
-    return WKIM_OK;
+        rc = wk_api_target(t, n, f->channel_type, f->channel_id, f->login_uid);
+    if (rc == WKIM_OK)
+        message_put_names(f, t);
+    return rc;
 }
 
 /* Also when nothing is known. */
@@ -440,8 +431,7 @@ int wkim_message_trace(wkim_node *n, const wkim_message_find *given, wkim_queue 
 {
     wkim_message_find find;
     const wkim_message_find *f = &find;
-    struct wk_buf in = WK_BUF_INIT;
-    uint32_t slot = 0;
+    struct wk_api_target t = { .node = n };
     int rc = wk_api_started(n);
 
     if (rc == WKIM_OK)
@@ -452,29 +442,22 @@ int wkim_message_trace(wkim_node *n, const wkim_message_find *given, wkim_queue 
         rc = message_check_lists(f);
     if (rc != WKIM_OK)
         return rc;
-    if (message_names_channel(f)) {
-        rc = message_put_find(n, f, 1, &in, &slot);
-    } else {
-        im_channel_key_encode(&in, 0, wk_slice(NULL, 0));
-        message_put_names(f, &in);
-    }
-    return rc != WKIM_OK ? rc
-                         : wk_api_send(n, IM_TRACE, slot, &in, WK_REPLY_JSON, message_fill_trace,
-                                       wk_slice(NULL, 0), q, tag);
+    if (message_names_channel(f))
+        rc = message_put_find(n, f, 1, &t);
+    else
+        message_put_names(f, &t);
+    return rc ? rc : wk_api_target_send(&t, IM_TRACE, WK_REPLY_JSON, message_fill_trace, q, tag);
 }
 
 int wkim_message_get(wkim_node *n, const wkim_message_find *given, wkim_queue *q, uint64_t tag)
 {
-    struct wk_buf in = WK_BUF_INIT;
+    struct wk_api_target t;
     wkim_message_find f;
-    uint32_t slot;
     int rc = WK_SIZED_IN(&f, given, "wkim_message_find");
 
     if (rc == WKIM_OK)
-        rc = message_put_find(n, &f, WK_LIST_UIDS_MAX, &in, &slot);
-    return rc != WKIM_OK ? rc
-                         : wk_api_send(n, IM_MESSAGE_GET, slot, &in, WK_REPLY_RECORDS, NULL,
-                                       wk_slice(NULL, 0), q, tag);
+        rc = message_put_find(n, &f, WK_LIST_UIDS_MAX, &t);
+    return rc ? rc : wk_api_target_send(&t, IM_MESSAGE_GET, WK_REPLY_RECORDS, NULL, q, tag);
 }
 
 static void message_fill_last(struct wk_api_call *a, struct wkim_reply *r)
@@ -486,17 +469,13 @@ static void message_fill_last(struct wk_api_call *a, struct wkim_reply *r)
 int wkim_message_last(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                       uint8_t channel_type, int with_message, wkim_queue *q, uint64_t tag)
 {
-    struct wk_buf in = WK_BUF_INIT;
-    uint32_t slot;
-    int rc = wk_api_ready(n, channel_id);
+    struct wk_api_target t;
+    const int rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
 
-    if (rc == WKIM_OK)
-        rc = wk_api_put_channel(n, &in, channel_type, channel_id, login_uid, &slot);
     if (rc != WKIM_OK)
         return rc;
-    wk_buf_u8(&in, with_message != 0);
-    return wk_api_send(n, IM_MESSAGE_LAST, slot, &in, WK_REPLY_RECORDS, message_fill_last,
-                       wk_slice(NULL, 0), q, tag);
+    im_last_encode(&t.request, &(struct im_last){ .key = t.key, .with_message = with_message });
+    return wk_api_target_send(&t, IM_MESSAGE_LAST, WK_REPLY_RECORDS, message_fill_last, q, tag);
 }
 
 static void message_fill_own(struct wk_api_call *a, struct wkim_reply *r)
@@ -515,28 +494,21 @@ static void message_fill_own(struct wk_api_call *a, struct wkim_reply *r)
 int wkim_message_own(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                      uint8_t channel_type, wkim_queue *q, uint64_t tag)
 {
-    struct wk_buf in = WK_BUF_INIT;
-    uint32_t slot;
+    struct wk_api_target t;
     int rc = wk_api_ready(n, channel_id);
 
     if (rc == WKIM_OK)
         rc = wk_api_check_id("login_uid", login_uid);
+    if (rc == WKIM_OK)
+        rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
     if (rc != WKIM_OK)
         return rc;
-    wk_buf_str(&in, login_uid);
-    wk_buf_u32(&in, 0); /* no messages, so no room for them */
-    rc = wk_api_put_channel(n, &in, channel_type, channel_id, login_uid, &slot);
-    if (rc != WKIM_OK) {
-        wk_buf_fini(&in);
-        return rc;
-    }
-    wk_buf_u64(&in, 0);
-    wk_buf_u32(&in, 0);
-    for (int i = 0; i < 3; i++) /* the caller did not ask for unread counts */
-        wk_buf_u64(&in, UINT64_MAX);
-    wk_buf_u32(&in, 0);
-    return wk_api_send(n, IM_HEADS, slot, &in, WK_REPLY_NONE, message_fill_own, wk_slice(NULL, 0),
-                       q, tag);
+    /* The caller did not ask for messages or unread counts. */
+    const struct im_heads_item item = { .key = t.key, .read = UINT64_MAX, .forced = UINT64_MAX,
+                                        .hidden = UINT64_MAX };
+    im_heads_encode(&t.request, &(struct im_heads){ .uid = login_uid });
+    im_heads_item_encode(&t.request, &item);
+    return wk_api_target_send(&t, IM_HEADS, WK_REPLY_NONE, message_fill_own, q, tag);
 }
 
 /* ---- delete ---------------------------------------------------------------------------------- */
@@ -549,16 +521,13 @@ static void message_fill_deleted(struct wk_api_call *a, struct wkim_reply *r)
 
 int wkim_message_delete(wkim_node *n, const wkim_message_find *given, wkim_queue *q, uint64_t tag)
 {
-    struct wk_buf in = WK_BUF_INIT;
+    struct wk_api_target t;
     wkim_message_find f;
-    uint32_t slot;
     int rc = WK_SIZED_IN(&f, given, "wkim_message_find");
 
     if (rc == WKIM_OK)
-        rc = message_put_find(n, &f, IM_DELETE_MAX, &in, &slot);
-    return rc != WKIM_OK ? rc
-                         : wk_api_send(n, IM_DELETE, slot, &in, WK_REPLY_NONE, message_fill_deleted,
-                                       wk_slice(NULL, 0), q, tag);
+        rc = message_put_find(n, &f, IM_DELETE_MAX, &t);
+    return rc ? rc : wk_api_target_send(&t, IM_DELETE, WK_REPLY_NONE, message_fill_deleted, q, tag);
 }
 
 static void message_fill_floor(struct wk_api_call *a, struct wkim_reply *r)
@@ -571,19 +540,13 @@ static void message_fill_floor(struct wk_api_call *a, struct wkim_reply *r)
 int wkim_history_delete(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                         uint8_t channel_type, uint64_t through_seq, wkim_queue *q, uint64_t tag)
 {
-    struct wk_buf in = WK_BUF_INIT;
-    uint32_t slot;
-    int rc = wk_api_ready(n, channel_id);
+    struct wk_api_target t;
+    const int rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
 
-    if (rc == WKIM_OK)
-        rc = wk_api_put_channel(n, &in, channel_type, channel_id, login_uid, &slot);
     if (rc != WKIM_OK)
         return rc;
-    wk_buf_u64(&in, through_seq);
-    for (int i = 0; i < 3; i++) /* nothing was added up */
-        wk_buf_u64(&in, 0);
-    return wk_api_send(n, IM_TRIM, slot, &in, WK_REPLY_NONE, message_fill_floor, wk_slice(NULL, 0),
-                       q, tag);
+    im_trim_encode(&t.request, &(struct im_trim){ .key = t.key, .through = through_seq });
+    return wk_api_target_send(&t, IM_TRIM, WK_REPLY_NONE, message_fill_floor, q, tag);
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
@@ -591,11 +554,6 @@ int wkim_history_delete(wkim_node *n, wkim_slice login_uid, wkim_slice channel_i
 static uint8_t message_is_set(int64_t limit, uint8_t bit)
 {
     return limit ? bit : 0;
-}
-
-static void message_put_limit(struct wk_buf *in, int64_t limit)
-{
-    wk_buf_u64(in, limit > 0 ? (uint64_t)limit : 0);
 }
 
 static int message_check_limit(const char *name, int64_t limit)
@@ -610,9 +568,8 @@ static int message_check_limit(const char *name, int64_t limit)
 int wkim_limits_set(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, uint8_t channel_type,
                     const wkim_limits *given, wkim_queue *q, uint64_t tag)
 {
-    struct wk_buf in = WK_BUF_INIT;
+    struct wk_api_target t;
     wkim_limits l;
-    uint32_t slot;
     int rc = wk_api_ready(n, channel_id);
 
     if (rc == WKIM_OK)
@@ -624,16 +581,18 @@ int wkim_limits_set(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, u
     if (rc == WKIM_OK)
         rc = message_check_limit("max_bytes", l.max_bytes);
     if (rc == WKIM_OK)
-        rc = wk_api_put_channel(n, &in, channel_type, channel_id, login_uid, &slot);
+        rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
     if (rc != WKIM_OK)
         return rc;
-    wk_buf_u8(&in, message_is_set(l.max_age_s, WK_KEEP_AGE) |
-                       message_is_set(l.max_messages, WK_KEEP_MESSAGES) |
-                       message_is_set(l.max_bytes, WK_KEEP_BYTES));
-    message_put_limit(&in, l.max_age_s);
-    message_put_limit(&in, l.max_messages);
-    message_put_limit(&in, l.max_bytes);
-    return wk_api_send(n, IM_LIMITS_SET, slot, &in, WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q, tag);
+    const struct im_limits limits = { .key = t.key,
+                                      .set = message_is_set(l.max_age_s, WK_KEEP_AGE) |
+                                             message_is_set(l.max_messages, WK_KEEP_MESSAGES) |
+                                             message_is_set(l.max_bytes, WK_KEEP_BYTES),
+                                      .age_s = l.max_age_s > 0 ? (uint64_t)l.max_age_s : 0,
+                                      .messages = l.max_messages > 0 ? (uint64_t)l.max_messages : 0,
+                                      .bytes = l.max_bytes > 0 ? (uint64_t)l.max_bytes : 0 };
+    im_limits_encode(&t.request, &limits);
+    return wk_api_target_send(&t, IM_LIMITS_SET, WK_REPLY_NONE, NULL, q, tag);
 }
 
 /* The slot says -1 for what the channel leaves to the node, and 0 for no limit. */
@@ -664,14 +623,11 @@ static void message_fill_limits(struct wk_api_call *a, struct wkim_reply *r)
 int wkim_limits_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, uint8_t channel_type,
                     wkim_queue *q, uint64_t tag)
 {
-    struct wk_buf in = WK_BUF_INIT;
-    uint32_t slot;
-    int rc = wk_api_ready(n, channel_id);
+    struct wk_api_target t;
+    const int rc = wk_api_target(&t, n, channel_type, channel_id, login_uid);
 
-    if (rc == WKIM_OK)
-        rc = wk_api_put_channel(n, &in, channel_type, channel_id, login_uid, &slot);
     if (rc != WKIM_OK)
         return rc;
-    return wk_api_send(n, IM_LIMITS_GET, slot, &in, WK_REPLY_NUMBERS, message_fill_limits,
-                       wk_slice(NULL, 0), q, tag);
+    im_channel_key_encode(&t.request, t.key.type, t.key.id);
+    return wk_api_target_send(&t, IM_LIMITS_GET, WK_REPLY_NUMBERS, message_fill_limits, q, tag);
 }

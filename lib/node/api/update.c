@@ -1,5 +1,5 @@
 /* The calls of wkim/update.h. */
-#include "node/reply.h"
+#include "node/api/target.h"
 #include <stdio.h>
 #include "im/update/update.h"
 
@@ -113,27 +113,22 @@ static int update_page_size(int32_t limit, uint64_t *out)
 /* u.key has the channel's name as the user gives it. */
 static int update_send(wkim_node *n, uint16_t op, struct im_update u, wkim_queue *q, uint64_t tag)
 {
-    struct wk_buf id = WK_BUF_INIT, in = WK_BUF_INIT;
     const bool anonymous = (op == IM_REACTION_COUNTS || op == IM_EDIT || op == IM_REVOKE) &&
                            !(u.flags & IM_UPDATE_ENFORCE);
-    uint32_t slot = 0;
-    int rc = wk_api_ready(n, u.key.id);
+    struct wk_api_target t;
+    int rc = wk_api_started(n);
 
     if (rc == WKIM_OK)
         rc = update_check("login_uid", u.uid, !anonymous, WK_UID_BYTES_MAX);
+    if (rc == WKIM_OK)
+        rc = wk_api_target(&t, n, u.key.type, u.key.id, u.uid);
     if (rc != WKIM_OK)
         return rc;
-    wk_channel_id_put(&id, u.key.type, u.key.id, u.uid, false);
-    rc = wk_api_channel_slot(n, u.key.type, &id, &slot);
-    if (rc == WKIM_OK) {
-        u.key.id = wk_buf_slice(&id);
-        u.uid = u.uid.n ? u.uid : WK_LIT(WKIM_SYSTEM_UID);
-        u.now_ms = wk_clock_wall_ms(n->clock);
-        im_update_encode(&in, &u);
-        rc = wk_api_send(n, op, slot, &in, WK_REPLY_NONE, update_fill, wk_slice(NULL, 0), q, tag);
-    }
-    wk_buf_fini(&id);
-    return rc;
+    u.key = t.key;
+    u.uid = u.uid.n ? u.uid : WK_LIT(WKIM_SYSTEM_UID);
+    u.now_ms = wk_clock_wall_ms(n->clock);
+    im_update_encode(&t.request, &u);
+    return wk_api_target_send(&t, op, WK_REPLY_NONE, update_fill, q, tag);
 }
 
 static int update_replace(wkim_node *n, uint16_t op, const wkim_edit *given, wkim_queue *q,
@@ -153,10 +148,10 @@ static int update_replace(wkim_node *n, uint16_t op, const wkim_edit *given, wki
                                  .message_id = (uint64_t)e.message_id,
                                  .version = e.expected_version,
                                  .epoch = e.expected_epoch,
-                                 .limit = e.window_ms,
+                                 .window_ms = e.window_ms,
                                  .flags = (uint8_t)((e.enforce ? IM_UPDATE_ENFORCE : 0) |
                                                     (e.check_epoch ? IM_UPDATE_CHECK_EPOCH : 0)),
-                                 .name = e.request_id,
+                                 .request_id = e.request_id,
                                  .payload = e.payload.n ? e.payload : WK_LIT(PLACEHOLDER) };
     return update_send(n, op, u, q, tag);
 }
@@ -189,10 +184,10 @@ static int update_reaction(wkim_node *n, uint16_t op, const wkim_react *given, w
     const struct im_update u = { .key = { r.channel_type, r.channel_id },
                                  .uid = r.login_uid,
                                  .message_id = (uint64_t)r.message_id,
-                                 .limit = limit,
+                                 .page_size = limit,
                                  .flags = r.on ? IM_UPDATE_ON : 0,
-                                 .name = r.emoji,
-                                 .payload = r.after };
+                                 .emoji = r.emoji,
+                                 .after_uid = r.after };
     return update_send(n, op, u, q, tag);
 }
 
@@ -210,9 +205,10 @@ int wkim_reaction_counts(wkim_node *n, wkim_slice login_uid, wkim_slice channel_
                          uint8_t channel_type, uint64_t first_seq, uint64_t last_seq, wkim_queue *q,
                          uint64_t tag)
 {
-    const struct im_update u = {
-        .key = { channel_type, channel_id }, .uid = login_uid, .seq = first_seq, .limit = last_seq
-    };
+    const struct im_update u = { .key = { channel_type, channel_id },
+                                 .uid = login_uid,
+                                 .seq = first_seq,
+                                 .last_seq = last_seq };
 
     return update_send(n, IM_REACTION_COUNTS, u, q, tag);
 }
@@ -250,10 +246,10 @@ int wkim_updates_sync(wkim_node *n, const wkim_updates_query *u, wkim_queue *q, 
     const struct im_update request = {
         .key = { query.channel_type, query.channel_id },
         .uid = query.login_uid,
-        .limit = limit,
+        .page_size = limit,
         .flags = (uint8_t)((query.include & WKIM_INCLUDE_REACTIONS ? IM_UPDATE_WITH_REACTIONS : 0) |
                            (query.include & WKIM_INCLUDE_RECEIPTS ? IM_UPDATE_WITH_RECEIPTS : 0)),
-        .payload = query.cursor
+        .cursor = query.cursor
     };
     return update_send(n, IM_UPDATES, request, q, tag);
 }

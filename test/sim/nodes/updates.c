@@ -32,7 +32,7 @@ static void step_send(struct node *n, struct message *m, size_t step)
                                        .message_id = (uint64_t)m->message_id,
                                        .seq = m->seq,
                                        .flags = IM_UPDATE_ON,
-                                       .name = WK_LIT("+"),
+                                       .emoji = WK_LIT("+"),
                                        .payload =
                                            wk_str(steps[step] == IM_EDIT ? "edited" : "recalled") };
     if (steps[step] == IM_LIST_CHANGE) {

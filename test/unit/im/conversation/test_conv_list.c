@@ -39,7 +39,7 @@ static const char *page(const char *uid, uint32_t limit, uint64_t since, bool go
     snprintf(next_id, sizeof(next_id), "%.*s", (int)key.id.n, (const char *)key.id.p);
     out[0] = 0;
     while (wk_cursor_left(&cur)) {
-        assert_int_equal(im_conv_row_decode(&row, &cur), WKIM_OK);
+        assert_true(im_conv_row_next(&row, &cur));
         at += (size_t)snprintf(out + at, sizeof(out) - at, "%s%s%.*s", at ? " " : "",
                                row.state == WKIM_CONVERSATION_LIVE      ? ""
                                : row.state == WKIM_CONVERSATION_DELETED ? "-"

@@ -189,7 +189,7 @@ static size_t expect_pages_are_slices(const struct query *q)
         struct im_conv_row row;
 
         for (n = 0; n < PAGE_SIZE && wk_cursor_left(&rest); n++)
-            assert_int_equal(im_conv_row_decode(&row, &rest), WKIM_OK);
+            assert_true(im_conv_row_next(&row, &rest));
         assert_int_equal(a.out.n, all.out.n - wk_cursor_left(&rest) - from);
         if (a.out.n)
             assert_memory_equal(a.out.p, all.out.p + from, a.out.n);
@@ -276,7 +276,7 @@ static void a_page_stays_full_when_a_conversation_goes_after_the_ranking(void **
     struct wk_cursor rows = wk_cursor(wk_buf_slice(&a.out));
     for (unsigned i = 0; i < PAGE_SIZE; i++) {
         const struct chat *expected = i == 0 ? ch + 1 : ch - i;
-        assert_int_equal(im_conv_row_decode(&row, &rows), WKIM_OK);
+        assert_true(im_conv_row_next(&row, &rows));
         assert_true(wk_slice_eq(row.channel_id, wk_str(expected->name)));
     }
     assert_int_equal(wk_cursor_left(&rows), 0);

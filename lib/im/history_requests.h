@@ -1,0 +1,35 @@
+/* The requests about a channel's history; ops.def says which operation takes which. */
+#ifndef WK_IM_HISTORY_REQUESTS_H
+#define WK_IM_HISTORY_REQUESTS_H
+#include "im/request.h"
+
+/* clang-format off */
+#define IM_RANGE_FIELDS(X) \
+    X(key, key) X(u64, start) X(u64, end) X(u32, limit) X(flag, pull_up) \
+    X(opt_flag, events_basic) X(opt_u64, max_bytes)
+IM_REQUEST(im_range, IM_RANGE_FIELDS)
+
+#define IM_LOOKUP_FIELDS(X) \
+    X(key, key) X(flag, oldest) X(u64s, seqs) X(u64s, ids) X(strs, client_msg_nos)
+IM_REQUEST(im_lookup, IM_LOOKUP_FIELDS)
+
+#define IM_LAST_FIELDS(X) X(key, key) X(flag, with_message) X(opt_u64, count)
+IM_REQUEST(im_last, IM_LAST_FIELDS)
+
+#define IM_HEADS_FIELDS(X) X(str, uid) X(u32, spare) X(bytes, items)
+IM_REQUEST(im_heads, IM_HEADS_FIELDS)
+#define IM_HEADS_ITEM_FIELDS(X) \
+    X(key, key) X(u64, from) X(u32, count) X(u64, read) X(u64, forced) X(u64, hidden) X(u32, share)
+IM_REQUEST(im_heads_item, IM_HEADS_ITEM_FIELDS)
+
+#define IM_NEWEST_ITEM_FIELDS(X) X(key, key) X(varint, from) X(varint, hidden)
+IM_REQUEST(im_newest_item, IM_NEWEST_ITEM_FIELDS)
+
+#define IM_TRIM_FIELDS(X) \
+    X(key, key) X(u64, through) X(u64, sized_after) X(u64, sized_to) X(u64, sized_bytes)
+IM_REQUEST(im_trim, IM_TRIM_FIELDS)
+
+#define IM_LIMITS_FIELDS(X) X(key, key) X(u8, set) X(u64, age_s) X(u64, messages) X(u64, bytes)
+IM_REQUEST(im_limits, IM_LIMITS_FIELDS)
+/* clang-format on */
+#endif

@@ -1,0 +1,21 @@
+/* A public call about one channel: wk_api_target, encode the request, then wk_api_target_send. */
+#ifndef WK_NODE_API_TARGET_H
+#define WK_NODE_API_TARGET_H
+#include "node/reply.h"
+
+struct wk_api_target {
+    struct wkim_node *node;
+    struct wk_channel_key key; /* as stored; borrows from id */
+    struct wk_buf id, request;
+    uint32_t slot;
+};
+
+/* Checks the node and resolves login_uid's name for the channel.  A failure leaves nothing to free.
+ */
+int wk_api_target(struct wk_api_target *t, struct wkim_node *n, uint8_t type, wkim_slice channel_id,
+                  wkim_slice login_uid);
+/* wk_api_send of t->request; frees the buffers. */
+int wk_api_target_send(struct wk_api_target *t, uint16_t op, uint8_t layout,
+                       void (*fill)(struct wk_api_call *a, struct wkim_reply *r), wkim_queue *q,
+                       uint64_t tag);
+#endif

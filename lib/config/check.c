@@ -374,20 +374,33 @@ static void check_exposure(struct report *r)
 /* A wildcard address is a warning and counts as not set.  A malformed host is an error. */
 static void check_external(struct report *r)
 {
-    static const char *const keys[] = {
-        "external.ip",     "external.tcpAddr",     "external.wsAddr", "external.wssAddr",
-        "external.apiUrl", "external.managerAddr", "intranet.tcpAddr"};
+    static const struct wk_config_address forms[] = {
+        {"external.ip", "a host name or IP address", NULL, false},
+        {"external.tcpAddr", "host:port", NULL, true},
+        {"external.wsAddr", "ws://host:port", "ws", false},
+        {"external.wssAddr", "wss://host:port", "wss", false},
+        {"external.apiUrl", "http://host:port", "http", false},
+        {"external.managerAddr", "host:port", NULL, true},
+        {"intranet.tcpAddr", "host:port", NULL, true}};
 
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
-        const char *value = wkim_config_get(r->c, keys[i]), *host;
+    for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++) {
+        struct wk_config_address form = forms[i];
+        const char *value = wkim_config_get(r->c, form.key), *host, *mistake;
         const size_t n = wk_config_url_host(value, &host);
 
-        if (*value && (*host == '\0' || *host == ':' || *host == '*' ||
-                       strncmp(host, "0.0.0.0", 7) == 0 || strncmp(host, "[::]", 4) == 0))
-            check_say(r, 0, keys[i],
+        if (!*value)
+            continue;
+        if (strcmp(form.key, "external.managerAddr") == 0 && strstr(value, "://"))
+            form = (struct wk_config_address){form.key, "http://host:port", "http", false};
+        if (*host == '\0' || *host == ':' || *host == '*' || strncmp(host, "0.0.0.0", 7) == 0 ||
+            strncmp(host, "[::]", 4) == 0)
+            check_say(r, 0, form.key,
                       "\"%.64s\" is no address that clients can connect to, not used", value);
-        else if (*value && !wk_config_host_valid(host, n))
-            check_say(r, 1, keys[i], "\"%.64s\" has no valid host name or IP address", host);
+        else if (!wk_config_host_valid(host, n))
+            check_say(r, 1, form.key, "\"%.64s\" has no valid host name or IP address", host);
+        else if ((mistake = wk_config_address_mistake(value, &form)))
+            check_say(r, 0, form.key, "\"%.64s\" is not %s, so clients cannot connect: %s", value,
+                      form.pattern, mistake);
     }
 }
 
@@ -396,9 +409,6 @@ static void check_words(struct report *r)
 #define CHECK_ITEM(event, text) text,
     static const char *const events[] = { WKIM_HOOK_EVENTS(CHECK_ITEM) };
     size_t n = wkim_config_list(r->c, "webhook.focusEvents", 0, NULL);
-    const char *tcp = wkim_config_get(r->c, "external.tcpAddr");
-    char host[256];
-    unsigned port;
 
     for (size_t i = 0; i < n; i++) {
         const char *item;
@@ -411,14 +421,6 @@ static void check_words(struct report *r)
             check_say(r, 0, "webhook.focusEvents",
                       "[%zu]: unknown event \"%.64s\" (known:" WKIM_HOOK_EVENT_NAMES ")", i, item);
     }
-    if (*tcp && wk_config_hostport(tcp, host, sizeof(host), &port) != 0)
-        check_say(r, 0, "external.tcpAddr",
-                  "\"%.64s\" is not host:port, phones will not understand it", tcp);
-    if (check_filled(r, "external.apiUrl") &&
-        strncasecmp(wkim_config_get(r->c, "external.apiUrl"), "http", 4) != 0)
-        check_say(r, 0, "external.apiUrl",
-                  "\"%.64s\" is not http://host:port, the chat demo will not find the API",
-                  wkim_config_get(r->c, "external.apiUrl"));
     if (check_filled(r, "webhook.httpAddr") && check_filled(r, "webhook.grpcAddr"))
         check_say(r, 0, "webhook.httpAddr", "is not used because webhook.grpcAddr is set");
 }

@@ -93,6 +93,14 @@ bool wk_config_host_valid(const char *text, size_t n);
 /* Finds the host in "[scheme://][user@]host[:port][/path]" and returns its length. */
 size_t wk_config_url_host(const char *text, const char **host);
 
+struct wk_config_address {
+    const char *key, *pattern;
+    const char *scheme; /* it or its TLS form is required; NULL: none is allowed */
+    bool needs_port;
+};
+/* address.c: why clients cannot use `text`, whose host is valid; NULL if they can. */
+const char *wk_config_address_mistake(const char *text, const struct wk_config_address *form);
+
 /* Parts of an entry of auth.users, borrowed from `item` by offset. */
 struct wk_config_account {
     size_t name_n;

@@ -129,7 +129,7 @@ static const char *advertise_make(char *text, const char *scheme, const char *li
         return "";
     if (!*host)
         host = strcmp(bound, "0.0.0.0") == 0 || strcmp(bound, "::") == 0 ? found : bound;
-    int is_ip6 = strchr(host, ':') != NULL;
+    int is_ip6 = *host != '[' && strchr(host, ':') != NULL;
 
     if (!text)
         return "";

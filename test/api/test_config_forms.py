@@ -108,6 +108,21 @@ class Forms(unittest.TestCase):
         for host in ("im_1", "1a.example.", "10.0.0.1", "[2001:db8::1]", "b\u00fccher.example"):
             self.check("\n".join(f"{key}: '{form % host}'" for key, form in forms.items()))
 
+    def test_client_addresses_with_a_mistake_get_a_warning(self):
+        cases = {  # usable, mistaken
+            "external.ip": ("im.example 2001:db8::1 [2001:db8::1]", "http://a a:5100 10.0.0.1/24 10.0.1 u@a a-"),
+            "external.tcpAddr": ("a:1 [::1]:65535", "a a: a:0 a:65536 tcp://a:1 a:1/ a:51OO a:1,b:1 224.0.0.1:1"),
+            "external.wsAddr": ("ws://a WSS://a:443/im?x=1", "ws//a:1 ws:/a a:1 http://a ws://a:152000 ws://ws://a "
+                                "ws://a/:1 ws://a:1:2 ws://5200 ws://a#b"),
+            "external.wssAddr": ("wss://a/", "ws://a https://a wsss://a wss://a:-1"),
+            "external.apiUrl": ("https://a/api", "http//a httpx://a http://a:99999"),
+            "external.managerAddr": ("a:1 https://a", "a:153000 ws://a"),
+            "intranet.tcpAddr": ("10.0.0.1:5100", "10.0.0.1 [a]:1")}
+        for key, (usable, mistaken) in cases.items():
+            for value in usable.split() + mistaken.split():
+                warned = "warning: config: " + key in self.check(f"{key}: '{value}'")
+                self.assertEqual(warned, value in mistaken.split(), (key, value))
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -105,9 +105,9 @@ USES_im/erasure      := base shard proto store cluster im im/user im/message im/
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message \
 	im/event im/feed im/update im/history im/holder im/import im/records im/erasure im/search
 USES_hook    := base quota shard proto store
-USES_node    := base quota crypto raft wal shard peer proto store loop session cluster link control members config im im/feed im/erasure hook backup
+USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/feed im/erasure hook backup
 USES_listen  := base quota proto net node
-USES_node/conn := base crypto shard proto loop session cluster im im/owner node
+USES_node/conn := base net crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base crypto shard proto store cluster im im/event im/feed im/update im/import im/records im/search bundle foreign node
 USES_node/offline := base wal store cluster backup im im/channel im/records node
 USES_sim       := base shard wal store cluster

@@ -210,6 +210,22 @@ int wk_trust_sockaddr(const struct wk_trust *t, const struct sockaddr *sa)
     return net_trusted(t, address);
 }
 
+int wk_trust_names(const struct wk_trust *t, wkim_slice ip)
+{
+    const int bracket = ip.n > 2 && ip.p[0] == '[';
+    char text[INET6_ADDRSTRLEN];
+    unsigned char address[16];
+    int v4;
+
+    (void)snprintf(text, sizeof(text), "%.*s", (int)ip.n - 2 * bracket, ip.p + bracket);
+    if (net_address_bytes(text, address, &v4) != 0)
+        return 0;
+    for (size_t i = 0; i < t->n; i++)
+        if (t->items[i].bits > (v4 ? 96u : 0u) && net_cidr_match(&t->items[i], address))
+            return 1;
+    return 0;
+}
+
 int wk_trust_peer(const struct wk_trust *t, int fd, char *out)
 {
     struct sockaddr_storage peer = {0};

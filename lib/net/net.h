@@ -42,6 +42,9 @@ void wk_trust_fini(struct wk_trust *t, void (*free_fn)(void *));
 int wk_trust_sockaddr(const struct wk_trust *t, const struct sockaddr *sa); /* 1 or 0 */
 /* The same for the peer of a socket; out (WK_ADDR_TEXT) gets its "ip:port". */
 int wk_trust_peer(const struct wk_trust *t, int fd, char *out);
+/* Whether the list names `ip`, which may be in brackets.  An empty list and a range of all
+ * addresses trust everybody, but name no proxy. */
+int wk_trust_names(const struct wk_trust *t, wkim_slice ip);
 /* The client by the header lines of a request from a trusted peer: the last address of
  * X-Forwarded-For (without it: X-Real-IP) that is no trusted proxy, the first one when all are
  * trusted.  1 and the address in out (INET6_ADDRSTRLEN), or 0. */

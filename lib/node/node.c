@@ -84,7 +84,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
         return wk_fail(err, WKIM_ENOMEM, "node: out of memory");
     n->lock_fd = -1;
     pthread_mutex_init(&n->api_lock, NULL);
-    int limits_rc = wk_limits_init(&n->limits);
+    int limits_rc = wk_limits_init(&n->limits, cfg);
     pthread_mutex_init(&n->report_lock, NULL);
     pthread_mutex_init(&n->metrics_lock, NULL);
     node_read_settings(n, cfg);

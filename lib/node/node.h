@@ -13,6 +13,7 @@
 #include "crypto/crypto.h"
 #include "loop/loop.h"
 #include "im/im.h"
+#include "net/net.h"
 #include "node/relay.h"
 #include "node/stages.h"
 #include "node/verifier.h"
@@ -80,6 +81,8 @@ enum wk_check_result {
 struct wk_limits {
     pthread_mutex_t lock;
     struct wk_map addresses;   /* struct wk_address, those with connections */
+    struct wk_trust proxies;
+    _Atomic bool proxy_logged;
     struct wk_bucket connects;
     struct wk_bucket sends, receivers[WK_LIMIT_RECEIVERS]; /* of visitors: all, and by a hash */
     _Atomic uint64_t held;     /* bytes of connections that are not logged in */
@@ -91,7 +94,7 @@ struct wk_limits {
     _Atomic uint64_t logged_s[WK_LIMIT_SCOPES];
     bool made;
 };
-int wk_limits_init(struct wk_limits *l);
+int wk_limits_init(struct wk_limits *l, const wkim_config *cfg);
 void wk_limits_fini(struct wk_limits *l);
 
 /* Counters of one shard: written by its thread only (wk_count), summed when read.  Nothing but

@@ -41,6 +41,13 @@ class Limits(Limited, unittest.TestCase):
         while self.connack(server, "u5")[1] != 1:
             self.assertLess(time.monotonic(), end, "the place of a connection that ended is free again")
 
+    def test_a_listed_proxy_is_not_limited_like_one_client(self):
+        for trusted, second in (("127.0.0.1", 1), ("127.0.0.0/8", 1), ("10.9.9.9", None), ("0.0.0.0/0", None)):
+            server = self.serve({"limits": {"maxConnectionsPerIp": 1}, "proxyProtocol": {"trusted": [trusted]}})
+            srv.eventually(lambda: self.assertEqual(self.connack(server, "u1")[1], 1))
+            self.assertEqual(self.connack(server, "u2")[1], second, trusted)
+            srv.eventually(lambda: self.assertEqual("proxy_hides_clients" in server.tail(200), second == 1))
+
     def test_the_address_of_a_proxy_header_counts(self):
         server = self.begin(maxConnectionsPerIp=1)
 

@@ -15,7 +15,7 @@ struct wk_address {
 static const char *const scopes[WK_LIMIT_SCOPES] = { "connect", "ip", "user", "send", "memory",
                                                     "places", "clients", "visitors" };
 
-int wk_limits_init(struct wk_limits *l)
+int wk_limits_init(struct wk_limits *l, const wkim_config *cfg)
 {
     uint64_t seed;
 
@@ -24,7 +24,7 @@ int wk_limits_init(struct wk_limits *l)
     pthread_mutex_init(&l->lock, NULL);
     wk_map_init(&l->addresses, seed);
     l->made = true;
-    return WKIM_OK;
+    return wk_trust_init(&l->proxies, cfg, wk_calloc);
 }
 
 void wk_limits_fini(struct wk_limits *l)
@@ -38,6 +38,7 @@ void wk_limits_fini(struct wk_limits *l)
         wk_free(WK_CONTAINER(e, struct wk_address, entry));
     }
     wk_map_fini(&l->addresses);
+    wk_trust_fini(&l->proxies, wk_free);
     pthread_mutex_destroy(&l->lock);
     l->made = false;
 }
@@ -96,6 +97,14 @@ bool wk_limit_enter(struct wk_conn *c)
     if (!set->per_address_max || address.n == 0 ||
         limit_address_enter(c->node, address, &c->address))
         return true;
+    /* A proxy that does not name its clients: the limit would apply to all of them together. */
+    if (wk_trust_names(&c->node->limits.proxies, address)) {
+        if (!atomic_exchange(&c->node->limits.proxy_logged, true))
+            wk_log(&c->node->log, WK_LOG_WARN, "node", "proxy_hides_clients",
+                   "remote=%s text=\"limits.maxConnectionsPerIp cannot apply to the clients of "
+                   "this proxy: have it send a PROXY header or X-Forwarded-For\"", c->remote);
+        return true;
+    }
     wk_limit_reached(c, WK_LIMIT_IP);
     return false;
 }

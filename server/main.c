@@ -148,6 +148,8 @@ int main(int argc, char **argv)
     }
     if (options.command != WK_COMMAND_SERVE)
         wk_files_for_store();
+    if (options.command == WK_COMMAND_INIT)
+        return wk_init_command(&options);
     if (options.command == WK_COMMAND_HASH)
         return main_hash_password();
     if (options.command == WK_COMMAND_CHECK_BACKUP)

@@ -55,7 +55,7 @@ static const struct {
     {"timeout", 0, 1, O_TIMEOUT, "SECONDS    stop: wait this long before killing (30)"},
     {"data", 0, 1, O_DATA, "DIR        check-data, repair-data, restore, export: the dataDir"},
     {"from-v2", 0, 1, O_FROM_V2, "DIR        import: data of a WuKongIM 2 node; once for each"},
-    {"out", 0, 1, O_OUT, "DIR        export: the folder of the new bundle"},
+    {"out", 0, 1, O_OUT, "DIR        export: the new bundle; init: where the files go"},
     {"since", 0, 1, O_SINCE, "WHEN       export: only messages since \"import\" or a Unix second"},
     {"dry-run", 0, 0, O_DRY_RUN, "           import, export: read and count, write nothing"},
     {"follow", 0, 0, O_FOLLOW,
@@ -74,6 +74,8 @@ static const struct {
     const char *text;
 } commands[] = {
     {"server", WK_COMMAND_SERVE, "start the server (the default)"},
+    {"init [HOST...]", WK_COMMAND_INIT,
+     "write a secure wk.yaml, or a file for each node [ID@]HOST[:PORT]; takes --set"},
     {"stop", WK_COMMAND_STOP, "stop the server that runs on the same rootDir"},
     {"status", WK_COMMAND_STATUS,
      "show nodes and pending work; exit 0: healthy, 1: not healthy, 2: no answer"},
@@ -150,7 +152,7 @@ static int options_take_set(struct wk_options *o, const char *value)
 static int options_take_folder(const char **folders, size_t *n, const char *value)
 {
     if (*n == WK_OPTION_FOLDERS_MAX)
-        return options_bad("too many folders at", value);
+        return options_bad("more than 64 arguments at", value);
     folders[(*n)++] = value;
     return 0;
 }
@@ -280,12 +282,16 @@ static int options_take_command(struct wk_options *o, int *a, int argc, char **a
 {
     if (o->command == WK_COMMAND_IMPORT)
         return options_take_folder(o->bundles, &o->n_bundles, argv[*a]);
+    if (o->command == WK_COMMAND_INIT)
+        return options_take_folder(o->nodes, &o->n_nodes, argv[*a]);
     for (size_t i = 0; i < N_COMMANDS; i++) {
         const size_t n = strcspn(commands[i].name, " ");
 
         if (strlen(argv[*a]) != n || strncmp(argv[*a], commands[i].name, n) != 0)
             continue;
         o->command = commands[i].command;
+        if (o->command == WK_COMMAND_INIT)
+            return 0;
         if (!strcmp(commands[i].name + n, " NAME") || !strcmp(commands[i].name + n, " DIR")) {
             o->word = *a + 1 < argc ? argv[++*a] : "-";
             return *o->word == '-' ? options_bad("an argument is missing:", commands[i].name) : 0;
@@ -310,8 +316,9 @@ static int options_check_command(const struct wk_options *o)
                {"--from-v2", o->n_from_v2 > 0, imports},
                {"--follow", o->follow, imports},
                {"--lossy", o->lossy, imports || o->command == WK_COMMAND_REPAIR_DATA},
+               {"--daemon", o->daemon, o->command != WK_COMMAND_INIT},
                {"--merge", o->merge, imports},
-               {"--out", o->out != NULL, exports},
+               {"--out", o->out != NULL, exports || o->command == WK_COMMAND_INIT},
                {"--since", o->since != NULL, exports}};
 
     for (size_t i = 0; o->command != WK_COMMAND_HELP && i < sizeof(all) / sizeof(all[0]); i++)

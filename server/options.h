@@ -6,6 +6,7 @@
 
 enum wk_command {
     WK_COMMAND_SERVE,
+    WK_COMMAND_INIT,
     WK_COMMAND_CHECK,
     WK_COMMAND_STOP,
     WK_COMMAND_STATUS,
@@ -46,6 +47,8 @@ struct wk_options {
     size_t n_from_v2;
     const char *bundles[WK_OPTION_FOLDERS_MAX]; /* import */
     size_t n_bundles;
+    const char *nodes[WK_OPTION_FOLDERS_MAX]; /* init */
+    size_t n_nodes;
     const char *out, *since;                      /* export; NULL: not given */
     int dry_run, follow, lossy, merge;            /* import */
     int ignore_missing, daemon, no_stdout, strict, verbose;

@@ -47,6 +47,8 @@ int wk_upgrade(const wkim_config *cfg);
 int wk_ask(const wkim_config *cfg, const char *path, const char *body, json_t **out);
 /* The same without a time limit. */
 int wk_ask_and_wait(const wkim_config *cfg, const char *path, const char *body, json_t **out);
+/* init.c: the exit code. */
+int wk_init_command(const struct wk_options *o);
 /* backup.c: exit codes.  data_dir NULL: the backup is only checked. */
 int wk_backup_command(const wkim_config *cfg, const char *name);
 int wk_restore_command(const char *dir, const char *data_dir);

@@ -9,7 +9,7 @@
 
 #include "import.h"
 
-static void settings_report(void *user, int level, const char *text)
+void wk_settings_report(void *user, int level, const char *text)
 {
     struct wk_settings_problems *p = user;
     struct wk_settings_problem *items = realloc(p->items, (p->n + 1) * sizeof(*items));
@@ -34,7 +34,7 @@ static void settings_put(wkim_config *cfg, const char *key, const char *value, c
                          struct wk_settings_problems *p)
 {
     if (value && wkim_config_set(cfg, key, value, WKIM_SOURCE_FLAG, flag) != WKIM_OK)
-        settings_report(p, 1, wkim_last_error()->text);
+        wk_settings_report(p, 1, wkim_last_error()->text);
 }
 
 static void settings_put_flags(wkim_config *cfg, const struct wk_options *o,
@@ -64,20 +64,29 @@ static void settings_check_import(const wkim_config *cfg, struct wk_settings_pro
                    "config: dataDir: an import into \"%s\" is not finished: give the same "
                    "\"wkim-server import\" again, it goes on where it was",
                    data);
-    settings_report(p, 1, text);
+    wk_settings_report(p, 1, text);
+}
+
+wkim_config *wk_settings_from_flags(const struct wk_options *o, struct wk_settings_problems *p)
+{
+    wkim_config *cfg;
+
+    if (wkim_config_new(&cfg) != WKIM_OK) {
+        wk_settings_report(p, 1, "config: out of memory");
+        return NULL;
+    }
+    settings_put_flags(cfg, o, p);
+    return cfg;
 }
 
 wkim_config *wk_settings_load(const struct wk_options *o, struct wk_settings_problems *p)
 {
     const uint32_t flags = WKIM_LOAD_ENV | (o->ignore_missing ? WKIM_LOAD_OPTIONAL : 0);
-    wkim_config *cfg;
+    wkim_config *cfg = wk_settings_from_flags(o, p);
 
-    if (wkim_config_new(&cfg) != WKIM_OK) {
-        settings_report(p, 1, "config: out of memory");
+    if (!cfg)
         return NULL;
-    }
-    settings_put_flags(cfg, o, p);
-    (void)wkim_config_load(cfg, o->config, flags, settings_report, p);
+    (void)wkim_config_load(cfg, o->config, flags, wk_settings_report, p);
     if (o->command == WK_COMMAND_SERVE)
         settings_check_import(cfg, p);
     return cfg;

@@ -20,6 +20,10 @@ struct wk_settings_problems {
 
 /* The result is owned even when there are problems.  It is NULL only without memory. */
 wkim_config *wk_settings_load(const struct wk_options *o, struct wk_settings_problems *p);
+/* The same with the flags alone, and without the checks across keys. */
+wkim_config *wk_settings_from_flags(const struct wk_options *o, struct wk_settings_problems *p);
+/* A wkim_config_report_fn that adds to a struct wk_settings_problems. */
+void wk_settings_report(void *user, int level, const char *text);
 /* No errors, and with --strict no warnings either. */
 bool wk_settings_usable(const struct wk_options *o, const struct wk_settings_problems *p);
 /* Every key with its value on standard output, secrets masked. */

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import unittest
 
+import mounts
 import server as srv
 
 MANY_CORES = """
@@ -41,7 +42,7 @@ class Hosts(srv.Running, unittest.TestCase):
     def test_a_host_name_is_resolved(self):
         server = self.listening_on("node1", "node1")
         (server.root / "hosts").write_text("127.0.0.1 localhost node1\n")
-        server.prefix = ["unshare", "-m", "sh", "-c", 'mount --bind hosts /etc/hosts && exec "$@"', "-"]
+        server.prefix = mounts.over_etc(server.root / "hosts")
         self.expect_served(server.start(), "127.0.0.1")
 
     def test_pinned_to_one_core_of_64_it_starts_one_shard(self):

@@ -10,6 +10,7 @@ import sys
 import threading
 import unittest
 
+import mounts
 import server as srv
 from test_webhook_receivers import Base
 
@@ -36,10 +37,10 @@ class NameServers(Base):
 
     def resolving_with(self, *servers, **webhook):
         b = self.backend(lambda *_: 200)
-        mount = ["unshare", "-m", "sh", "-c", 'mount --bind resolv.conf /etc/resolv.conf && exec "$@"', "-"]
         b.server = self.serve({"webhook": {"grpcAddr": f"hook.test:{b.grpc.port}", **webhook}}, start=False,
-                              prefix=mount, environment={"MALLOC_CONF": "junk:free"})
+                              environment={"MALLOC_CONF": "junk:free"})
         (b.server.root / "resolv.conf").write_text("".join(f"nameserver {s}\n" for s in servers) + "options timeout:3\n")
+        b.server.prefix = mounts.over_etc(b.server.root / "resolv.conf")
         b.server.start()
         self.send(b, "one")
         return b

@@ -2,12 +2,12 @@
 import os
 import pathlib
 import re
-import subprocess
 import tempfile
 import time
 import unittest
 
 import three
+import mounts  # in test/api, which three puts on the path
 from three import srv
 import wkproto
 
@@ -30,12 +30,7 @@ class Named(three.Running, unittest.TestCase):
         self.hosts.with_name("nsswitch.conf").write_text("hosts: files\n")
         self.name([])
         self.port, = srv.free_ports(1)
-        script = 'for f in hosts nsswitch.conf; do mount --bind "$0/$f" /etc/$f || exit; done; exec "$@"'
-        for how in ("-m", "-rm"):
-            self.prefix = ["unshare", how, "sh", "-c", script, folder.name]
-            if subprocess.run([*self.prefix, "true"], stderr=subprocess.DEVNULL).returncode == 0:
-                return
-        self.skipTest("no mount namespace can be made here")
+        self.prefix = mounts.over_etc(self.hosts, self.hosts.with_name("nsswitch.conf"))
 
     def name(self, hosts):
         self.hosts.write_text("".join("127.0.7.%d nodes.test\n" % h for h in hosts))

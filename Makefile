@@ -20,7 +20,10 @@ SYSCONFDIR ?= $(if $(filter /usr,$(PREFIX)),/etc,$(PREFIX)/etc)
 SUDO ?= sudo
 MAKEFLAGS += --no-builtin-rules
 
-WARN := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wvla -Werror
+# Warnings are errors with WERROR=1 and in CI only: a user's compiler may know warnings that ours does not.
+WERROR ?= $(if $(filter true,$(CI)),1)
+FATAL := $(if $(filter 1,$(WERROR)),-Werror)
+WARN := -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wvla $(FATAL)
 SANITIZE_address := -fsanitize=address,undefined -fno-sanitize-recover=all
 SANITIZE_thread := -fsanitize=thread
 OPT ?= $(if $(SAN),-O1 -g1 -fno-omit-frame-pointer $(SANITIZE_$(SAN)) -Wno-format-truncation,-O2 -g)
@@ -28,7 +31,7 @@ CFLAGS_ALL := -std=gnu11 $(OPT) $(WARN) -fPIC -fvisibility=hidden -fno-strict-al
 	-D_GNU_SOURCE -Iinclude -Ilib -MMD -MP $(CFLAGS)
 # lib/store/rocks_heal.cc, the one file that needs RocksDB's C++ API.
 # The headers of RocksDB 10 need C++20 and exceptions.
-CXXFLAGS_ALL := -std=c++20 $(OPT) -Wall -Wextra -Werror -fPIC -fvisibility=hidden -fno-rtti \
+CXXFLAGS_ALL := -std=c++20 $(OPT) -Wall -Wextra $(FATAL) -fPIC -fvisibility=hidden -fno-rtti \
 	-pthread -Ilib -MMD -MP $(CXXFLAGS)
 LDFLAGS_ALL := -pthread $(SANITIZE_$(SAN)) $(LDFLAGS)
 
@@ -48,15 +51,13 @@ TEST_BIN := $(TEST_SRC:%.c=$(B)/%)
 SIM_SRC := $(sort $(wildcard test/sim/*.c))
 NODES_SRC := $(sort $(wildcard test/sim/nodes/*.c))
 SIMS := $(B)/test/sim/sim $(B)/test/sim/nodes/nodes
-FUZZ_SRC := $(sort $(wildcard test/fuzz/fuzz_*.c))
-FUZZ_BIN := $(FUZZ_SRC:%.c=$(B)/%)
 PERF_SRC := $(sort $(wildcard test/perf/*.c))
 EXAMPLES := $(sort $(wildcard examples/*.c))
 
 # What a bare Debian 12, Debian 13 or Ubuntu 24.04 needs; `make deps` installs only what is missing.
 DEPS_BUILD := gcc g++ make pkg-config libc6-dev libevent-dev libnghttp2-dev libwebsockets-dev librocksdb-dev libsnappy-dev \
 	libprotobuf-c-dev protobuf-c-compiler libjansson-dev libssl-dev libcurl4-openssl-dev libyaml-dev libcjose-dev libsqlite3-dev zlib1g-dev libjemalloc-dev
-DEPS_TEST := python3-jwt python3-cryptography iproute2 abigail-tools libcmocka-dev python3 openssl
+DEPS_TEST := python3-jwt python3-cryptography iproute2 abigail-tools libcmocka-dev mold python3 openssl
 DEPS_WEB := $(if $(shell command -v npm),,nodejs npm) ca-certificates
 DEPS_SDK := $(if $(shell command -v go),,golang-go) python3-pip
 DEPS_GUIDES := systemd-container
@@ -64,7 +65,7 @@ DEPS_FUZZ := clang libclang-rt-dev
 DEPS_BROWSER := $(if $(CHROMIUM),,chromium) iproute2
 DEPS_PERF := redis-server redis-tools wrk python3
 
-.PHONY: all lib server load run check test sanitized integration browser bare sim fuzz asan ubsan tsan abi perf flood fault nemesis large-group soak install install-lib install-server uninstall dist wheel web deps lint clean help tidy examples
+.PHONY: all lib server load run check test sanitized integration browser bare sim asan ubsan tsan abi perf flood fault nemesis large-group soak install install-lib install-server uninstall dist wheel web deps lint clean help tidy examples
 .DEFAULT_GOAL := all
 
 all: lib server load ## library, server, load client
@@ -72,8 +73,12 @@ lib: $(B)/libwkim.a $(B)/libwkim.so
 server: $(B)/wkim-server $(B)/defaults
 load: $(B)/wkload
 
-help: ## list of targets
-	@sed -n 's/^\([a-z -]*\):.*## /\1: /p' $(filter-out %.d,$(MAKEFILE_LIST))
+# test/suites.txt groups the other targets.
+HELP_EVERYDAY := all run run-cluster check lint format install uninstall clean help
+HELP_BUILDING := deps web examples mirror docs wheel sdist deb dist image abi-freeze release-check release
+help: ## this list
+	@awk -v everyday="$(HELP_EVERYDAY)" -v building="$(HELP_BUILDING)" -f test/runner/help.awk \
+	  test/suites.txt $(filter-out %.d,$(MAKEFILE_LIST))
 
 # ---- objects -------------------------------------------------------------------------------------
 # How far a build is, in one line of a terminal.
@@ -157,8 +162,11 @@ $(B)/defaults: $(B)/wkim-server server/defaults.sh
 $(B)/libtestsupport.a: $(SUPPORT_OBJ)
 	@mkdir -p $(@D); rm -f $@
 	$(Q)$(AR) rcs $@ $(SUPPORT_OBJ)
+# There are some 200 of these programs, and most take longer to optimise and to link with ld than to run.
+TEST_LINKER := $(if $(shell command -v ld.mold),-fuse-ld=mold)
+$(B)/test/unit/%.o: CFLAGS_ALL += -O0 -Wno-format-truncation
 $(TEST_BIN): $(B)/%: $(B)/%.o $(B)/libwkim-internal.a $(B)/libtestsupport.a
-	$(Q)$(CC) -o $@ $< $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) -lcmocka $(LIB_LIBS)
+	$(Q)$(CC) $(TEST_LINKER) -o $@ $< $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) -lcmocka $(LIB_LIBS)
 $(B)/test/unit/server/%.o: CFLAGS_ALL += -Iserver
 $(B)/test/unit/server/test_grpc_conn.o: CFLAGS_ALL += -I$(B)/gen
 $(B)/test/unit/server/test_grpc_conn.o: | $(B)/gen/wkhook.pb-c.h
@@ -180,13 +188,15 @@ test: $(TEST_BIN) ## unit, property, scenario and allocation-failure tests (no i
 
 # ---- what people type ------------------------------------------------------------------------------
 # Installs a list of packages if one is missing; needs root or sudo only then.
+# Steps of CI run side by side, so apt runs under a lock.
+APT_LOCK := flock -o Makefile
 install_deps = @missing=""; for p in $(1); do command -v $$p >/dev/null 2>&1 || \
 	  [ "$$(dpkg-query -W -f '$${db:Status-Status}' $$p 2>/dev/null)" = installed ] || missing="$$missing $$p"; done; \
 	if [ -n "$$missing" ]; then echo "installing:$$missing"; \
 	  command -v apt-get >/dev/null 2>&1 || { echo "there is no apt-get: install these by hand"; exit 1; }; \
 	  as=; [ "$$(id -u)" = 0 ] || as="$(SUDO)"; \
 	  [ -z "$$as" ] || command -v $${as%% *} >/dev/null || { echo "there is no $${as%% *}, so do this as root first: apt-get install -y$$missing"; exit 1; }; \
-	  $$as apt-get update -q && DEBIAN_FRONTEND=noninteractive $$as apt-get install -y -q --no-install-recommends $$missing || exit 1; fi
+	  $(APT_LOCK) $$as apt-get update -q && DEBIAN_FRONTEND=noninteractive $(APT_LOCK) $$as apt-get install -y -q --no-install-recommends $$missing || exit 1; fi
 
 deps: ## install the packages the build needs, if missing
 	$(call install_deps,$(DEPS_BUILD))
@@ -211,12 +221,22 @@ run-cluster: deps ## build and start three local nodes; Ctrl-C stops them (data 
 	@[ -f build/web/console/index.html ] || $(MAKE) --no-print-directory web || echo "starting without the demo page and the console"
 	@exec bash server/run-cluster.sh $(B)/wkim-server "$(CLUSTER_DIR)"
 
-check: deps ## install what is missing, build, pass the tests
-	$(call install_deps,$(DEPS_TEST))
-	@$(MAKE) -j$(JOBS) --no-print-directory all examples $(TEST_BIN) $(SIMS)
-	@sh test/suites.sh "python3 test/tidy/tidy.py" "python3 test/bindings/completeness.py" "python3 test/guides/pages.py" "JOBS=$(JOBS) sh test/run.sh $(TEST_BIN)" \
-	  "sh test/examples.sh $(B)" "sh test/abi/run.sh $(B)" "python3 test/abi/frozen.py $(B)" \
-	  --parallel "python3 test/api/run.py --quick" "sh test/sim/run.sh $(B) 1 200 200"
+check: test-deps ## install what is missing, build, pass the tests
+	@$(MAKE) --no-print-directory check-build
+	@KEEP_GOING=1 python3 test/runner/steps.py check
+
+.PHONY: api references sim-short examples-test
+api: all examples test-deps ## one real server, over its sockets (ONLY="test_wire ...")
+	@python3 test/api/run.py --quick $(ONLY)
+
+references: ## the bindings and the manual cover the whole API
+	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 test/guides/pages.py"
+
+sim-short: $(SIMS) ## simulator: named scenarios, seeds that once failed, and seeds 1 to 200
+	@sh test/sim/run.sh $(B) 1 200 200
+
+examples-test: examples ## the C examples run against an installed copy
+	@sh test/examples.sh $(B)
 
 abi: lib ## exported names, headers alone, abidiff against frozen versions, old programs
 	$(call install_deps,$(DEPS_TEST))
@@ -235,7 +255,7 @@ examples: lib ## build examples/ against an installed copy
 	@mkdir -p $(B)/examples
 	@for e in $(EXAMPLES); do n=$$(basename $$e .c); \
 	  PKG_CONFIG_PATH=$(abspath $(B))/stage/usr/lib/pkgconfig PKG_CONFIG_SYSROOT_DIR=$(abspath $(B))/stage \
-	  sh -c "$(CC) -std=c11 -Wall -Wextra -Werror -o $(B)/examples/$$n $$e \$$(pkg-config --cflags --libs wkim)" || exit 1; done
+	  sh -c "$(CC) -std=c11 -Wall -Wextra $(FATAL) -o $(B)/examples/$$n $$e \$$(pkg-config --cflags --libs wkim)" || exit 1; done
 
 AT := $(DESTDIR)$(PREFIX)
 install: deps ## install what is missing, build, install all of it (PREFIX, SYSCONFDIR, DESTDIR)
@@ -297,14 +317,39 @@ dist: ## source archive
 	git archive --prefix=libwkim-$(VERSION)/ -o build/libwkim-$(VERSION).tar.gz HEAD
 
 # ---- longer suites -------------------------------------------------------------------------------------
-integration: all examples web $(B)/test/flood/strangers $(B)/test/fault/shim.so ## real processes, real SDKs, kill -9
+INTEGRATION := flood-short cluster sdk bindings readme-commands faults-short api-long
+.PHONY: $(INTEGRATION)
+integration: test-deps ## the steps of CI with clusters, SDKs, bindings and faults
+	@$(MAKE) --no-print-directory check-build
+	@KEEP_GOING=1 python3 test/runner/steps.py ci $(INTEGRATION)
+
+cluster: all web $(B)/test/fault/shim.so ## several real servers as one cluster (ONLY="test_join ...", SUITE_JOBS)
+	$(call install_deps,$(DEPS_TEST) nginx prometheus)
+	@sh test/suites.sh --parallel \
+	  $(foreach t,$(or $(ONLY),$(sort $(basename $(notdir $(wildcard test/cluster/test_*.py))))),"python3 test/cluster/cluster.py $(t)")
+
+sdk: all web ## published client SDKs against a real server
+	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) nginx)
+	@sh test/suites.sh "sh test/sdk/run.sh" "sh test/sdk/run.sh defaults"
+
+bindings: all examples ## the Python, Go and C++ bindings
+	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK))
+	@sh test/suites.sh "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" "sh test/network.sh python3 bindings/cpp/test/run.py"
+
+readme-commands: all examples web ## the commands of the README and of the examples, in a container (root)
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) $(DEPS_GUIDES) nginx prometheus)
-	@sh test/suites.sh "sh test/sdk/run.sh" "sh test/sdk/run.sh defaults" "python3 test/flood/flood.py --short" \
-	  "sh test/guides/run.sh" \
-	  "sh bindings/python/test/run.sh" "sh bindings/go/test.sh" "sh test/network.sh python3 bindings/cpp/test/run.py" \
-	  --parallel "python3 test/api/run.py" $(foreach k,1 2 3 4,"python3 test/cluster/cluster.py --part=$(k)/4") \
-	  "python3 test/fault/fault.py --short" \
+	@$(APT_LOCK) sh test/suites.sh "sh test/guides/run.sh"
+
+flood-short: all test-deps $(B)/test/flood/strangers ## make flood in one minute
+	@sh test/suites.sh "python3 test/flood/flood.py --short"
+
+faults-short: all test-deps $(B)/test/fault/shim.so ## short forms of make fault and make nemesis (root)
+	@sh test/suites.sh --parallel "python3 test/fault/fault.py --short" \
 	  "sh test/network.sh python3 test/nemesis/nemesis.py --rounds 5 kill stop freeze cut_off mute bridge"
+
+KILLS ?= 100
+api-long: all test-deps ## the API suites that make check runs in a shorter form (KILLS=100 rounds of kill -9)
+	@sh test/network.sh python3 test/api/run.py --long --kills $(KILLS)
 
 .PHONY: nodes
 nodes: all ## clients and calls spread over three nodes, of which some are killed: SDKs, recorded calls, scenarios
@@ -346,11 +391,6 @@ linear: server $(B)/test/fault/shim.so ## porcupine checks what clients of three
 mutants: $(SIMS) $(B)/test/scenario/test_raft_scenario $(B)/test/unit/im/holder/test_delivery ## planted faults are found (SEEDS, MUTANTS="name ...")
 	@CC="$(CC)" CFLAGS='$(filter-out -MMD -MP,$(CFLAGS_ALL))' LIBS="$(LDFLAGS_ALL) $(LIB_LIBS)" \
 	  SEEDS=$(SEEDS) python3 test/sim/mutants.py $(B) $(MUTANTS)
-
-FUZZ_SECONDS ?= 10
-fuzz: ## every decoder for FUZZ_SECONDS each (clang, libFuzzer, AddressSanitizer)
-	$(call install_deps,$(DEPS_BUILD) $(DEPS_FUZZ))
-	@sh test/fuzz/run.sh $(FUZZ_SECONDS)
 
 asan ubsan tsan: lib load $(B)/test/flood/strangers ## every suite but the browser under a sanitizer (asan and ubsan are one run)
 	$(call install_deps,$(DEPS_BUILD) $(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) nginx prometheus)
@@ -403,5 +443,5 @@ include $(sort $(wildcard bindings/*/targets.mk pkgconfig/targets.mk test/*/targ
 
 -include $(patsubst %.c,$(B)/%.d,$(wildcard test/perf/wkload/*.c)) $(LIB_OBJ:.o=.d) $(SERVER_OBJ:.o=.d) $(SUPPORT_OBJ:.o=.d) $(TEST_BIN:=.d) $(SIM_SRC:%.c=$(B)/%.d) $(NODES_SRC:%.c=$(B)/%.d) $(B)/test/scenario/raft_core.d
 
-clean:
+clean: ## remove build/
 	rm -rf build

@@ -1,11 +1,11 @@
 #!/bin/sh
 # Everything that can run under a sanitizer: test programs, simulator, suites against the sanitized
 # server, published SDKs.  Whatever process says something, it fails the run: reports go to a folder.
-# usage: test/sanitized.sh [--programs-only] BUILD_DIR PROGRAM...      (JOBS=n)
+# usage: test/sanitized.sh [--programs-only | --short] BUILD_DIR PROGRAM...      (JOBS=n)
 set -u
 cd "$(dirname "$0")/.." || exit 1
-programs_only=
-[ "$1" != --programs-only ] || { programs_only=1; shift; }
+form=
+case $1 in --*) form=$1; shift ;; esac
 build=$1
 shift
 reports=$(mktemp -d) || exit 1
@@ -18,9 +18,17 @@ TSAN_OPTIONS=$common:suppressions=$PWD/test/support/tsan.supp:second_deadlock_st
 WKIM_SERVER=$PWD/$build/wkim-server
 export ASAN_OPTIONS LSAN_OPTIONS UBSAN_OPTIONS TSAN_OPTIONS WKIM_SERVER
 export TEST_TIMEOUT=1800 WKIM_SANITIZED=1
-if [ -n "$programs_only" ]; then
+if [ "$form" = --programs-only ]; then
     sh test/suites.sh "sh test/run.sh $*" "sh test/reports.sh $reports"
     exit
 fi
+unittest="PYTHONPATH=test/api:test/cluster:test/plugin:test/fulltext sh test/network.sh python3 -m unittest"
+if [ "$form" = --short ]; then
+    api="test_http_v2 test_before_send test_websocket_options test_updates test_feed test_event test_jwt test_manager_v2 test_webhook_grpc"
+    sh test/suites.sh "python3 test/api/run.py --quick --slow --jobs 2 $api" \
+        "$unittest test_features.OneNode test_replay" "$unittest test_search" "sh test/reports.sh $reports"
+    exit
+fi
 sh test/suites.sh "sh test/run.sh $*" "sh test/sim/run.sh $build 1 100 100" \
-    "python3 test/api/run.py --slow --jobs 2" "python3 test/cluster/cluster.py" "sh test/sdk/run.sh" "sh test/reports.sh $reports"
+    "python3 test/api/run.py --slow --jobs 2" "python3 test/cluster/cluster.py" "sh test/sdk/run.sh" \
+    "$unittest discover -s test/plugin" "$unittest discover -s test/fulltext" "sh test/reports.sh $reports"

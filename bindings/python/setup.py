@@ -46,7 +46,7 @@ class Source(sdist):
 class Build(build_py):
     def run(self):
         super().run()
-        make = ["make", "-C", ROOT, "-j%d" % (os.cpu_count() or 1), "lib", "server"]
+        make = ["make", "-C", ROOT, "-j%d" % (os.cpu_count() or 1), "WERROR=0", "lib", "server"]
         if not shutil.which("make") or subprocess.call(make):
             raise SystemExit("wkim: building libwkim failed. On Debian and Ubuntu it needs: apt-get install "
                              + build_packages())

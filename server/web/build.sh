@@ -6,6 +6,12 @@ case ${1:?usage: build.sh OUTPUT_FOLDER} in
     *) out=$PWD/$1 ;;
 esac
 cd "$(dirname "$0")"
+# Unchanged pages stay in place: a running server may be serving them.
+sources=$(find . -name node_modules -prune -o -type f ! -name '.*' -exec cksum {} + | sort | cksum)
+if [ -f "$out/chatdemo/index.html" ] && [ -f "$out/console/index.html" ] && [ "$(cat "$out/.sources" 2>/dev/null)" = "$sources" ]; then
+    exit 0
+fi
+rm -f "$out/.sources"
 for package in . console; do (
     cd $package
     # The packages are as the lock file says, by their checksums; fetched once.
@@ -14,3 +20,4 @@ for package in . console; do (
     fi
     WEB_OUT=$out npm run --silent build
 ) done
+echo "$sources" >"$out/.sources"

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Runs the suites of this folder; ends with "N passed, N failed".
 
-usage: python3 test/api/run.py [--quick] [--slow] [--jobs N] [NAME...]
+usage: python3 test/api/run.py [--quick | --long] [--slow] [--kills N] [--jobs N] [NAME...]
 
---quick is what make check runs, in less than a minute: fewer kill -9 rounds, no slow scenarios.
+--quick is what make check runs: fewer kill -9 rounds, no slow scenarios.
+--long runs only the suites that --quick shortens, in full.
 --slow is for sanitized servers: fewer kill -9 rounds, more time for all.
 Each suite is a process of its own with its own ports and starts its own servers; a suite that needs a
 server from outside is given one.  WKIM_SERVER names another program than build/wkim-server.
@@ -88,6 +89,8 @@ def notes(text):
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--quick", action="store_true")
+    parser.add_argument("--long", action="store_true")
+    parser.add_argument("--kills", type=int, help="rounds of the kill -9 suites in their full form")
     parser.add_argument("--slow", action="store_true")
     parser.add_argument("--jobs", type=int, default=4, help="suites at a time; they mostly wait")
     parser.add_argument("name", nargs="*")
@@ -100,6 +103,11 @@ def main():
     unknown = set(a.name) - {s[0] for s in chosen}
     if unknown:
         parser.error("no such suite: " + ", ".join(sorted(unknown)))
+    if a.long:
+        chosen = [s for s in chosen if s[1] != s[2]]
+    if a.kills:
+        chosen = [(name, fast, ["--rounds", str(a.kills)] if "--rounds" in full else full, limit)
+                  for name, fast, full, limit in chosen]
     total = results.Counts()
     with concurrent.futures.ThreadPoolExecutor(a.jobs) as pool:
         for one in concurrent.futures.as_completed(

@@ -1,5 +1,5 @@
 # A fresh Debian $release in $root, and steps in it.  Sourced by run.sh and packages.sh.
-unset MAKEFLAGS MFLAGS MAKELEVEL # what make was told here means nothing in there
+unset MAKEFLAGS MFLAGS MAKELEVEL CI WERROR # what make was told here means nothing in there
 place=$PWD/build/bare
 root=$place/$release log=$place/$release.log
 passed=0 failed=0

@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
 """Runs the tests of this folder; ends with "N passed, N failed".
 
-usage: python3 test/cluster/cluster.py [-v] [--part=K/N] [NAME...]      (test_start; test_lost.Lost)
-
---part runs every Nth file, starting with the Kth.  The tests mostly wait, so parts can run side by side.
+usage: python3 test/cluster/cluster.py [-v] [NAME...]      (test_start; test_lost.Lost)
 """
 import pathlib
 import sys
@@ -17,10 +15,6 @@ HERE = pathlib.Path(__file__).resolve().parent
 
 def main():
     names = [a for a in sys.argv[1:] if not a.startswith("-")] or sorted(p.stem for p in HERE.glob("test_*.py"))
-    for option in sys.argv[1:]:
-        if option.startswith("--part="):
-            part, parts = map(int, option.removeprefix("--part=").split("/"))
-            names = names[part - 1::parts]
     suite = unittest.TestSuite()
     for name in names:
         sys.path.insert(0, str(HERE))   # an import may have put test/api, with modules of the same names, in front

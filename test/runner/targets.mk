@@ -1,10 +1,42 @@
-.PHONY: test-tools unit-asan sanitized-unit
-test-tools: lint-deps ## tests of the test runner and of make lint
+# Steps of test/suites.txt that prepare what the steps after them share.
+.PHONY: test-deps check-build unit-build ci-deps ci-build
+test-deps: deps
 	$(call install_deps,$(DEPS_TEST))
-	@sh test/suites.sh "python3 test/runner/test_runner.py" "python3 test/lint/test_lint.py"
 
-unit-asan: deps ## unit tests under ASan and UBSan (ONLY="base wal/test_crash": prefixes below test/unit)
-	$(call install_deps,$(DEPS_TEST))
+check-build:
+	@$(MAKE) -j$(JOBS) --no-print-directory all $(B)/libwkim-internal.a
+unit-build:
+	@$(MAKE) -s -j$(JOBS) --no-print-directory $(SIMS) $(TEST_BIN)
+
+ci-deps:
+	$(call install_deps,$(sort $(DEPS_BUILD) $(DEPS_TEST) $(DEPS_LINT) $(DEPS_GUIDES) $(DEPS_FUZZ) $(DEPS_BROWSER) \
+	  cmake curl fonts-wqy-microhei libnginx-mod-stream nginx postgresql prometheus wget))
+ci-build:
+	@$(MAKE) -s -j$(JOBS) --no-print-directory web mirror etcd-program $(B)/test/flood/strangers $(B)/test/fault/shim.so
+	@sh test/sdk/npm.sh
+	@sh test/browser/run.sh --version >/dev/null
+
+.PHONY: release-check test-tools
+release-check: test-deps ## the long suites to pass before a release, besides CI (root; STEPS="asan soak")
+	@CI=true KEEP_GOING=$(or $(KEEP_GOING),1) python3 test/runner/steps.py release $(STEPS)
+
+test-tools: lint-deps test-deps ## tests of the test runner and of make lint
+	@sh test/suites.sh "python3 test/runner/test_runner.py" "python3 test/runner/test_steps.py" "python3 test/lint/test_lint.py"
+
+.PHONY: asan-build tsan-build unit-asan sanitized-unit server-asan server-tsan
+UNIT_BIN := $(filter $(addprefix $(B)/test/unit/,$(or $(addsuffix %,$(ONLY)),%)),$(TEST_BIN))
+asan-build:
+	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=address build/address/wkim-server $(UNIT_BIN:$(B)/%=build/address/%)
+tsan-build:
+	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=thread build/thread/wkim-server
+
+unit-asan: test-deps ## unit tests under ASan and UBSan (ONLY="base wal/test_crash": prefixes below test/unit)
 	@$(MAKE) -j$(JOBS) --no-print-directory SAN=address sanitized-unit
-sanitized-unit: $(filter $(addprefix $(B)/test/unit/,$(or $(addsuffix %,$(ONLY)),%)),$(TEST_BIN))
+sanitized-unit: $(UNIT_BIN)
 	@JOBS=$(JOBS) sh test/sanitized.sh --programs-only $(B) $^
+
+server-asan: KIND = address
+server-tsan: KIND = thread
+server-asan server-tsan: test-deps ## a short pass of API, plugin and search tests against a sanitized server
+	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=$(KIND) build/$(KIND)/wkim-server
+	@sh test/network.sh sh test/sanitized.sh --short build/$(KIND)

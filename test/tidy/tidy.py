@@ -6,8 +6,12 @@ usage: test/tidy/tidy.py [ROOT]
 """
 import fnmatch
 import os
+import pathlib
 import re
 import sys
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "runner"))
+import table as suite_table
 
 ROOT = os.path.abspath(sys.argv[1] if len(sys.argv) > 1 else
                        os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
@@ -656,6 +660,12 @@ def public_functions():
     listed = set(re.findall(r"\bwkim_\w+", read("lib/libwkim.map")))
     for name in sorted(set(names) - listed):
         yield "lib/libwkim.map", 1, "%s is missing: test/abi/run.sh --update" % name
+
+
+@check("test/suites.txt says when each suite runs")
+def suites():
+    for text in suite_table.problems(pathlib.Path(ROOT)):
+        yield suite_table.TABLE, 0, text
 
 
 def main():

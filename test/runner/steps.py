@@ -1,0 +1,119 @@
+"""Runs the make targets that test/suites.txt assigns to a run, and prints the time of each.
+
+KEEP_GOING=1 goes on after a failed step. STEP_JOBS (default 2) limits the steps that run at a time, besides one
+idle step. The output of a running step is in build/logs.
+"""
+import argparse
+import os
+import re
+import subprocess
+import sys
+import time
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import table
+from results import Counts, count, finish, skip_notes
+from table import Step
+
+
+@dataclass
+class Job:
+    step: Step
+    log: Path
+    process: subprocess.Popen[bytes]
+    began: float
+
+
+class Run:
+    def __init__(self, steps: list[Step], limit: int) -> None:
+        self.steps, self.limit = steps, limit
+        self.running: dict[int, Job] = {}
+        self.ended: dict[Step, Counts] = {}
+        self.summary: dict[Step, str] = {}
+
+    def can_start(self, step: Step) -> bool:
+        running = [job.step for job in self.running.values()]
+        above = [other for other in self.steps[:self.steps.index(step)] if other not in self.ended]
+        if step in running or step in self.ended:
+            return False
+        if any(other.mode == "alone" or other.target == step.after for other in above):
+            return False
+        if step.mode == "alone":
+            return all(other.mode == "idle" for other in above)
+        if step.mode != "own" and any(other.mode == step.mode for other in running):
+            return False
+        return step.mode == "idle" or sum(other.mode != "idle" for other in running) < self.limit
+
+    def start(self, step: Step) -> None:
+        log = Path("build/logs", "-".join((step.run, step.target, *step.arguments)) + ".log")
+        log.parent.mkdir(parents=True, exist_ok=True)
+        print(f"==== {step} starts (output in {log})", flush=True)
+        priority = ["nice", "-n", "19"] if step.mode == "idle" else []
+        with log.open("w") as output:
+            process = subprocess.Popen([*priority, "make", "--no-print-directory", step.target, *step.arguments],
+                                       stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+        self.running[process.pid] = Job(step, log, process, time.monotonic())
+
+    def wait_for_one(self) -> None:
+        pid, status, usage = os.wait4(-1, 0)
+        job = self.running.pop(pid, None)
+        if not job:  # inherited from the shell that became this process
+            return
+        job.process.returncode = os.waitstatus_to_exitcode(status)
+        output = job.log.read_text(errors="replace")
+        prepares = re.search(r"-(builds?|deps)$", job.step.target)
+        reports = re.search(r"^\d+ passed, \d+ failed", output, re.M)
+        counts = count(output, status) if status or reports else Counts(passed=0 if prepares else 1)
+        line = (f"{counts.label} {time.monotonic() - job.began:5.0f} s {usage.ru_utime + usage.ru_stime:5.0f} s CPU  "
+                f"{job.step}" + (f" ({counts})" if reports else ""))
+        self.ended[job.step] = counts
+        self.summary[job.step] = "\n".join([line, *dict.fromkeys(skip_notes(output))])
+        print(f"==== {job.step}\n{output}==== {line}", flush=True)
+
+    def total(self) -> Counts:
+        return sum(self.ended.values(), Counts())
+
+    def complete(self, keep_going: bool) -> int:
+        began = time.monotonic()
+        while True:
+            for step in self.steps:
+                if (keep_going or not self.total().failed) and self.can_start(step):
+                    self.start(step)
+            if not self.running:
+                break
+            self.wait_for_one()
+        used = os.times()
+        print("==== summary", *(self.summary.get(step, f"{'not run':27} {step}") for step in self.steps), sep="\n")
+        print(f"total  {time.monotonic() - began:5.0f} s {used.children_user + used.children_system:5.0f} s CPU")
+        return finish(self.total()) if self.total() != Counts() else 0
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("run", choices=table.RUNS)
+    parser.add_argument("target", nargs="*", help="run only these steps, one at a time")
+    arguments = parser.parse_args()
+    try:
+        steps = [step for step in table.read(Path()) if step.run == arguments.run]
+    except ValueError as error:
+        parser.error(str(error))
+    known = [step.target for step in steps]
+    for target in arguments.target:
+        if target not in known:
+            parser.error(f"{target} is not a step of {arguments.run}; these are: {' '.join(known)}")
+    if arguments.target:
+        steps = [replace(step, mode="alone") for step in steps if step.target in arguments.target]
+    if not steps:
+        parser.error(f"{table.TABLE} has no step for {arguments.run}")
+    limit = os.environ.get("STEP_JOBS") or "2"
+    if not limit.isdecimal() or int(limit) < 1:
+        parser.error(f"STEP_JOBS must be a positive number, not {limit}")
+    return Run(steps, int(limit)).complete(os.environ.get("KEEP_GOING") == "1")
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit(130)

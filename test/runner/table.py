@@ -1,0 +1,67 @@
+"""Reads test/suites.txt and finds the suites that it leaves out."""
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+TABLE = "test/suites.txt"
+RUNS = ("check", "ci", "release", "manual")
+MODES = ("host", "own", "idle", "alone")
+DATA_FOLDERS = {"vectors", "__pycache__"}
+
+
+@dataclass(frozen=True)
+class Step:
+    run: str
+    mode: str
+    after: str
+    target: str
+    arguments: tuple[str, ...]
+
+    def __str__(self) -> str:
+        return " ".join(("make", self.target, *self.arguments))
+
+
+def read(root: Path) -> list[Step]:
+    """Raises ValueError for a malformed row."""
+    steps: list[Step] = []
+    for number, line in enumerate((root / TABLE).read_text().splitlines(), 1):
+        words = line.partition("#")[0].split()
+        if not words:
+            continue
+        if len(words) < 4 or words[0] not in RUNS or words[1] not in MODES:
+            raise ValueError(f"{TABLE}:{number}: expected {'|'.join(RUNS)} {'|'.join(MODES)} AFTER TARGET")
+        step = Step(words[0], words[1], words[2], words[3], tuple(words[4:]))
+        if step.after != "-" and not any((s.run, s.target) == (step.run, step.after) for s in steps):
+            raise ValueError(f"{TABLE}:{number}: {step.after} is not an earlier step of {step.run}")
+        steps.append(step)
+    return steps
+
+
+def problems(root: Path) -> list[str]:
+    """Targets without a row, rows without a target, and tests that no target runs."""
+    make = "\n".join(path.read_text() for path in (root / "Makefile", *sorted(root.glob("*/*/targets.mk"))))
+    make = make.replace("\\\n", " ")
+    assigned = {step.target for step in read(root)}
+    other = " ".join(re.findall(r"^HELP_\w+ [:+]= (.*)", make, re.M)).split()
+    targets, suites = set(), set()
+    for names, rule in re.findall(r"^([a-z][a-z0-9 -]*):(?!=)(.*(?:\n\t.*)*)", make, re.M):
+        targets.update(names.split())
+        suites.update(name for name in names.split() if "test/suites.sh" in rule or "## " in rule and name not in other)
+    found = [f"make {name} has no row (if it is not a suite, add it to a HELP_ list of the Makefile)"
+             for name in sorted(suites - assigned)]
+    found += [f"there is no target {name}" for name in sorted(assigned - targets)]
+    for folder in sorted(path for path in (root / "test").iterdir() if path.is_dir() and path.name not in DATA_FOLDERS):
+        if not re.search(rf"\btest/{re.escape(folder.name)}\b", make):
+            found.append(f"no target runs test/{folder.name}")
+        elif f"discover -s test/{folder.name}" not in make:
+            found += [f"no target runs {path.relative_to(root)}" for path in unreached(folder, make)]
+    return found
+
+
+def unreached(folder: Path, make: str) -> list[Path]:
+    """The test_*.py that neither a makefile nor a runner in their folder names."""
+    runners = [path for path in folder.iterdir() if path.suffix in (".py", ".sh") and not path.name.startswith("test_")]
+    text = make + "".join(path.read_text() for path in runners)
+    if 'glob("test_*.py")' in text or f"test/{folder.name}/test_$(" in text:
+        return []
+    return [path for path in sorted(folder.glob("test_*.py")) if not re.search(rf"\b{path.stem}\b", text)]

@@ -1,0 +1,80 @@
+"""The suite table and the runner of its steps, on small makefiles."""
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import table
+
+STEPS = Path(__file__).resolve().with_name("steps.py")
+MAKEFILE = """
+good:
+\t@echo 2 passed, 0 failed
+bad:
+\t@false
+skips:
+\t@echo 1 passed, 0 failed, 1 skipped
+reader:
+\t@timeout 60 cat meet
+writer:
+\t@timeout 60 sh -c 'echo >meet'
+first:
+\t@sleep 0.5; touch ready
+second:
+\t@test -f ready
+"""
+
+
+class Steps(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.root / "test").mkdir()
+        (self.root / "Makefile").write_text(MAKEFILE)
+
+    def run_rows(self, rows, *names, **env):
+        (self.root / table.TABLE).write_text("".join(f"ci {row}\n" for row in rows))
+        done = subprocess.run([sys.executable, STEPS, "ci", *names], cwd=self.root, timeout=300, text=True,
+                              env={"PATH": os.environ["PATH"], **env}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        return done.returncode, done.stdout.splitlines()[-1]
+
+    def test_a_failure_stops_the_run_unless_it_keeps_going(self):
+        rows = ["host - bad", "host - good"]
+        self.assertEqual(self.run_rows(rows), (1, "0 passed, 1 failed"))
+        self.assertEqual(self.run_rows(rows, KEEP_GOING="1"), (1, "2 passed, 1 failed"))
+        self.assertEqual(self.run_rows(rows, "good"), (0, "2 passed, 0 failed"))
+        self.assertIn("god is not a step of ci", self.run_rows(rows, "god")[1])
+
+    def test_skips_are_counted_and_fail_in_ci(self):
+        self.assertEqual(self.run_rows(["own - skips"]), (0, "1 passed, 0 failed, 1 skipped"))
+        self.assertEqual(self.run_rows(["own - skips"], CI="true"), (1, "1 passed, 1 failed"))
+
+    def test_steps_that_may_overlap_do(self):
+        os.mkfifo(self.root / "meet")
+        for one, other in (("host", "own"), ("own", "own"), ("idle", "alone")):
+            self.assertEqual(self.run_rows([f"{one} - reader", f"{other} - writer"]), (0, "2 passed, 0 failed"))
+
+    def test_the_others_wait(self):
+        for one, other in (("host", "host -"), ("alone", "idle -"), ("own", "alone -"), ("idle", "own first")):
+            self.assertEqual(self.run_rows([f"{one} - first", f"{other} second"]), (0, "2 passed, 0 failed"))
+            (self.root / "ready").unlink()
+
+    def test_a_malformed_row_is_named(self):
+        for row in ("fast - good", "own good", "own later good"):
+            self.assertIn("suites.txt:1: ", self.run_rows([row])[1])
+
+    def test_unassigned_suites_are_found(self):
+        (self.root / "Makefile").write_text("HELP_EVERYDAY := all\nall: ## build\nnew: ## a suite\n"
+                                            "hidden:\n\tsh test/suites.sh test/some/test_a.py\n")
+        (self.root / table.TABLE).write_text("ci own - gone\n")
+        for name in ("some/test_a.py", "some/test_b.py", "forgotten/run.sh"):
+            (self.root / "test" / name).parent.mkdir(exist_ok=True)
+            (self.root / "test" / name).touch()
+        self.assertEqual([text.split(" (")[0] for text in table.problems(self.root)], [
+            "make hidden has no row", "make new has no row", "there is no target gone",
+            "no target runs test/forgotten", "no target runs test/some/test_b.py"])
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

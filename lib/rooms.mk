@@ -117,7 +117,7 @@ USES_config/load := jwt base config net
 # HTTP and the outbound transports reach the node through the public API, and through
 # stages.h, relay.h, eraser.h and scrub.h of node/.
 USES_outbound := base link crypto proto node
-USES_registry := base crypto outbound
+USES_registry := base crypto outbound node
 USES_http     := jwt base quota net config config/load outbound node plugin fulltext
 USES_plugin   := base im/deliver node outbound
 USES_fulltext := base crypto
@@ -133,6 +133,7 @@ THIRD_backup := snappy-c.h
 THIRD_store  := rocksdb/c.h
 THIRD_bundle := jansson.h zlib.h openssl/evp.h
 THIRD_foreign := snappy-c.h jansson.h
+THIRD_node := jansson.h
 THIRD_node/api := jansson.h
 THIRD_node/offline := ftw.h sys/sendfile.h
 THIRD_loop  := event2/*

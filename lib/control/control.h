@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/logger.h"
 #include "cluster/cluster.h"
-#include "members/members.h"
+#include "control/status.h"
 
 /* Operations of WK_SLOT_CONTROL, of them CHANGE in its log: never reuse a number. */
 enum wk_control_op {
@@ -92,8 +92,8 @@ struct wk_control_view {
     uint16_t self;
     uint32_t control; /* its leader counts as the controller: WK_SLOT_CONTROL if there is one */
 };
-/* Appends nodes and slots as members of a JSON object.  Any thread */
-void wk_control_status(const struct wk_control_view *v, struct wk_buf *out);
+/* Owned: wk_status_free.  NULL: no memory.  Any thread */
+struct wk_status *wk_control_status(const struct wk_control_view *v);
 /* The same view in numbers.  A member without a link is offline, whatever else it is. */
 enum { WK_NODES_ONLINE, WK_NODES_OFFLINE, WK_NODES_JOINING, WK_NODES_LEAVING, WK_NODES_STATES };
 struct wk_control_counts {

@@ -5,7 +5,6 @@
 #include "node/cluster.h"
 #include "outbound/curl_loop.h"
 
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -82,27 +81,23 @@ static void probe_node(struct wk_probe *p, const char *api, const char *cluster,
     pthread_mutex_unlock(&p->lock);
 }
 
-static void probe_round(struct wk_probe *p, const json_t *all)
+static void probe_round(struct wk_probe *p, const struct wk_status *all)
 {
-    const char *cluster = json_string_value(json_object_get(all, "cluster_id"));
-    const long self = (long)json_integer_value(json_object_get(all, "node"));
+    const char *cluster = *all->cluster_id ? all->cluster_id : p->solo_id;
+    const long self = all->node;
     char linked[WK_PROBE_NODES] = {0};
-    json_t *node;
     size_t i;
 
-    if (!cluster || !*cluster)
-        cluster = p->solo_id;
-    if (!all || !*cluster)
+    if (!*cluster)
         return;
     pthread_mutex_lock(&p->lock);
     (void)snprintf(p->identity, sizeof(p->identity), "%.32s/%ld", cluster, self);
     pthread_mutex_unlock(&p->lock);
-    json_array_foreach (json_object_get(all, "nodes"), i, node) {
-        const long id = (long)json_integer_value(json_object_get(node, "id"));
-        const char *api = id == self ? p->own_url : json_string_value(json_object_get(node, "api"));
+    for (i = 0; i < all->n_nodes; i++) {
+        const long id = all->nodes[i].id;
+        const char *api = id == self ? p->own_url : all->nodes[i].member->api;
 
-        if (p->loop.stop || id < 0 || id >= WK_PROBE_NODES || !api || !*api ||
-            !json_is_true(json_object_get(node, "linked")))
+        if (p->loop.stop || id >= WK_PROBE_NODES || !*api || !all->nodes[i].linked)
             continue;
         linked[id] = 1;
         probe_node(p, api, cluster, id);
@@ -120,13 +115,11 @@ static void *probe_run(void *arg)
     struct wk_probe *p = arg;
 
     while (!p->loop.stop) {
-        char *text = NULL;
-        const int rc = wk_node_cluster_members(p->http->node, &text);
-        json_t *all = rc == WKIM_OK ? json_loads(text, 0, NULL) : NULL;
+        struct wk_status *all;
 
-        wkim_text_free(text);
-        probe_round(p, all);
-        json_decref(all);
+        if (wk_node_status(p->http->node, &all) == WKIM_OK)
+            probe_round(p, all);
+        wk_status_free(all);
         if (!p->loop.stop)
             (void)curl_multi_poll(p->loop.multi, NULL, 0, ROUND_MS, NULL);
     }

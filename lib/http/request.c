@@ -11,6 +11,7 @@
 #include "http/metrics/metrics.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/cluster.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -57,6 +58,7 @@ static void request_free(struct wk_req *r)
         request_leave(r);
     if (r->state && r->state_free)
         r->state_free(r->state);
+    wk_status_free(r->cluster);
     wk_json_body_free(r);
     wk_req_free_memory(r);
     wk_bytes_free(&r->body);

@@ -48,6 +48,7 @@ struct wk_req {
     struct wk_http_call call; /* for handlers with one call at a time */
     void *state;             /* the handler's, in memory of wk_req_alloc */
     void (*state_free)(void *state);
+    struct wk_status *cluster; /* owned; set by wk_req_cluster */
     const char *failed_text; /* text for a failed call whose code has none */
     wkim_slice params[2];    /* path parameters, decoded */
     size_t calls;            /* under way */

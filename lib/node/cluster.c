@@ -214,81 +214,71 @@ static int cluster_document(wkim_node *n, struct wk_members *m)
     return WKIM_OK;
 }
 
-static void cluster_id(const struct wkim_node *n, const struct wk_members *m, struct wk_buf *out)
+int wk_node_status(wkim_node *n, struct wk_status **out)
 {
-    wk_buf_printf(out, ",\"cluster_id\":\"");
-    for (size_t i = 0; n->control && wk_members_founded(m) && i < sizeof(m->cluster); i++)
-        wk_buf_printf(out, "%02x", m->cluster[i]);
-    wk_buf_u8(out, '"');
-}
-
-/* Closes the last list and the object, and hands the text to the caller. */
-static int cluster_finish(struct wk_buf *b, struct wk_members *m, char **out)
-{
-    wk_buf_printf(b, "]}");
-    wk_buf_u8(b, 0);
-    wk_members_fini(m);
-    if (b->oom) {
-        wk_buf_fini(b);
-        return WKIM_ENOMEM;
-    }
-    *out = (char *)b->p;
-    return WKIM_OK;
-}
-
-int wk_node_cluster_members(wkim_node *n, char **out)
-{
-    struct wk_buf b = WK_BUF_INIT;
     struct wk_members m;
     const int rc = cluster_document(n, &m);
 
+    *out = NULL;
     if (rc != WKIM_OK)
         return rc;
-    wk_buf_printf(&b, "{\"node\":%u", (unsigned)n->set.node_id);
-    cluster_id(n, &m, &b);
-    wk_buf_printf(&b, ",\"nodes\":[");
-    for (uint32_t i = 0; i < m.n_nodes && !b.oom; i++) {
-        const struct wk_members_node *node = &m.nodes[i];
-        const bool linked = node->id == n->set.node_id || wk_cluster_linked(n->cluster, node->id);
-        if (node->state == WK_MEMBERS_REMOVED)
-            continue;
-        wk_buf_printf(&b, "%s{\"id\":%u,\"linked\":%s,\"api\":\"", cluster_comma(&b), node->id,
-                      linked ? "true" : "false");
-        cluster_quote(&b, node->api);
-        wk_buf_printf(&b, "\"}");
+    *out = wk_control_status(&(struct wk_control_view){
+        n->cluster, &m, n->control, (uint16_t)n->set.node_id, n->control ? WK_SLOT_CONTROL : 0 });
+    wk_members_fini(&m);
+    return *out ? WKIM_OK : wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
+}
+
+static void cluster_waits(wkim_node *n, const struct wk_members *m, struct wk_buf *out)
+{
+    wk_buf_u8(out, '[');
+    if (n->control && !out->oom) {
+        wk_control_waits(n->control, out);
+        cluster_listed(n, m, out);
+        cluster_unreachable(n, m, out);
+        cluster_sick(n, m, out);
+        cluster_seeds(n, m, out);
+        cluster_providers(n, m, out);
     }
-    return cluster_finish(&b, &m, out);
+    if (!out->oom)
+        cluster_own(n, m, out);
+    wk_buf_u8(out, ']');
+}
+
+json_t *wk_node_waits(wkim_node *n)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    struct wk_members m;
+
+    if (cluster_document(n, &m) != WKIM_OK)
+        return NULL;
+    cluster_waits(n, &m, &b);
+    json_t *waits = b.oom ? NULL : json_loadb((const char *)b.p, b.n, 0, NULL);
+    wk_members_fini(&m);
+    wk_buf_fini(&b);
+    return waits;
 }
 
 int wkim_node_cluster(wkim_node *n, char **out)
 {
     struct wk_buf b = WK_BUF_INIT;
-    struct wk_members m;
-    const int rc = out ? cluster_document(n, &m) : wk_refuse(WKIM_EINVAL, "out is NULL");
+    struct wk_status *s = NULL;
+    const int rc = out ? wk_node_status(n, &s) : wk_refuse(WKIM_EINVAL, "out is NULL");
 
-    if (rc != WKIM_OK)
+    if (!s)
         return rc;
     wk_buf_u8(&b, '{');
-    wk_control_status(&(struct wk_control_view){ .cluster = n->cluster,
-                                                 .m = &m,
-                                                 .peers = n->control,
-                                                 .self = (uint16_t)n->set.node_id,
-                                                 .control = n->control ? WK_SLOT_CONTROL : 0 },
-                      &b);
+    wk_status_json(s, &b);
     wk_discovery_warnings(n, &b);
-    cluster_id(n, &m, &b);
-    wk_buf_printf(&b, ",\"waits\":[");
-    if (n->control && !b.oom) {
-        wk_control_waits(n->control, &b);
-        cluster_listed(n, &m, &b);
-        cluster_unreachable(n, &m, &b);
-        cluster_sick(n, &m, &b);
-        cluster_seeds(n, &m, &b);
-        cluster_providers(n, &m, &b);
+    wk_buf_printf(&b, ",\"waits\":");
+    cluster_waits(n, &s->members, &b);
+    wk_buf_bytes(&b, "}", sizeof("}"));
+    wk_status_free(s);
+    if (b.oom) {
+        wk_buf_fini(&b);
+        return WKIM_ENOMEM;
     }
-    if (!b.oom)
-        cluster_own(n, &m, &b);
-    return cluster_finish(&b, &m, out);
+    *out = (char *)b.p;
+    return WKIM_OK;
 }
 
 bool wk_node_has_peers(const struct wkim_node *n)

@@ -1,9 +1,14 @@
-/* What the service around a node needs of the cluster regularly. */
+/* The cluster as this node sees it, for the service around the node.  Any thread. */
 #ifndef WK_NODE_CLUSTER_H
 #define WK_NODE_CLUSTER_H
+#include <jansson.h>
 #include <wkim/node.h>
 
-/* Like wkim_node_cluster, but only `node`, `cluster_id` and each node's `id`, `linked` and `api`:
- * its size does not depend on the number of slots. */
-int wk_node_cluster_members(wkim_node *n, char **out);
+#include "control/status.h"
+
+/* Owned: wk_status_free.  *out is NULL after a failure. */
+int wk_node_status(wkim_node *n, struct wk_status **out);
+/* The array `waits` of wkim_node_cluster; owned, NULL after a failure.  It stays JSON because the
+ * controller, which may run another release, sends most of it as such. */
+json_t *wk_node_waits(wkim_node *n);
 #endif

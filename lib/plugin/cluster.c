@@ -1,67 +1,59 @@
 /* Calls with which a plugin finds and reaches its instances on other nodes. */
 #include "plugin/internal.h"
 
+#include "node/cluster.h"
 #include "node/node.h"
 
-static uint64_t cluster_number(const json_t *object, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
 /* NULL: the request has failed. */
-static json_t *cluster_status(struct plugin_request *r)
+static struct wk_status *cluster_status(struct plugin_request *r)
 {
-    char *text = NULL;
-    const int rc = wkim_node_cluster(r->host->node, &text);
-    json_t *status = rc == WKIM_OK ? json_loads(text, 0, NULL) : NULL;
+    struct wk_status *status;
+    const int rc = wk_node_status(r->host->node, &status);
 
-    wkim_text_free(text);
     if (!status)
-        plugin_request_fail(r, wkim_strerror(rc == WKIM_OK ? WKIM_ENOMEM : rc));
+        plugin_request_fail(r, wkim_strerror(rc));
     return status;
 }
 
-static void cluster_put_node(struct plugin_request *r, const json_t *row)
+static void cluster_put_node(struct plugin_request *r, const struct wk_status_node *row)
 {
     const wkim_config *cfg = r->host->config;
-    const char *address = json_string_value(json_object_get(row, "addresses"));
-    const char *api = json_string_value(json_object_get(row, "api"));
+    const char *address = row->member->addresses, *api = row->member->api;
     Pdk__ClusterConfig answer = PDK__CLUSTER_CONFIG__INIT;
     Pdk__Node node = PDK__NODE__INIT, *item = &node;
     char *own_api = NULL;
 
-    node.id = cluster_number(row, "id");
+    node.id = row->id;
     const bool is_self = node.id == r->host->node_id;
     /* A single node publishes no addresses. */
-    if (!address || !*address)
+    if (!*address)
         address = is_self ? wkim_config_get(cfg, "cluster.addr") : "";
-    if (is_self && (!api || !*api))
+    if (is_self && !*api)
         api = own_api = wk_format("http://%s", wkim_config_get(cfg, "httpAddr"));
     if (strstr(address, "://"))
         address = strstr(address, "://") + 3;
     node.cluster_addr = plugin_text(wk_slice(address, strcspn(address, ", ")));
     node.api_server_addr = plugin_text(wk_str(api));
-    node.online = is_self || json_is_true(json_object_get(row, "linked"));
+    node.online = row->linked;
     answer.n_nodes = 1;
     answer.nodes = &item;
     plugin_pack(&r->out, &answer.base);
     wk_free(own_api);
 }
 
-static void cluster_put_slot(struct plugin_request *r, const json_t *row)
+static void cluster_put_slot(struct plugin_request *r, const struct wk_status_slot *row)
 {
-    const json_t *replicas = json_object_get(row, "replicas");
+    uint64_t replicas[WK_MEMBERS_REPLICAS_MAX];
     Pdk__ClusterConfig answer = PDK__CLUSTER_CONFIG__INIT;
     Pdk__Slot slot = PDK__SLOT__INIT, *item = &slot;
 
-    slot.id = (uint32_t)cluster_number(row, "id");
-    slot.leader = cluster_number(row, "leader");
-    slot.term = (uint32_t)cluster_number(row, "term");
-    slot.replicas = wk_arena_alloc(&r->arena, (json_array_size(replicas) + 1) * sizeof(uint64_t));
-    slot.n_replicas = slot.replicas ? json_array_size(replicas) : 0;
-    r->out.oom |= !slot.replicas;
+    slot.id = row->id;
+    slot.leader = row->leader;
+    slot.term = (uint32_t)row->term;
+    slot.replicas = replicas;
+    slot.n_replicas = row->place->n_wanted;
     for (size_t i = 0; i < slot.n_replicas; i++)
-        slot.replicas[i] = (uint64_t)json_integer_value(json_array_get(replicas, i));
+        slot.replicas[i] = row->place->wanted[i];
     answer.n_slots = 1;
     answer.slots = &item;
     plugin_pack(&r->out, &answer.base);
@@ -69,22 +61,20 @@ static void cluster_put_slot(struct plugin_request *r, const json_t *row)
 
 void plugin_call_cluster(struct plugin_request *r)
 {
-    json_t *status = cluster_status(r);
-    const json_t *nodes = json_object_get(status, "nodes"),
-                 *slots = json_object_get(status, "slots");
+    struct wk_status *status = cluster_status(r);
 
     if (!status)
         return;
-    for (size_t i = 0; i < json_array_size(nodes); i++)
-        cluster_put_node(r, json_array_get(nodes, i));
-    for (size_t i = 0; i < json_array_size(slots); i++)
-        cluster_put_slot(r, json_array_get(slots, i));
-    json_decref(status);
+    for (size_t i = 0; i < status->n_nodes; i++)
+        cluster_put_node(r, &status->nodes[i]);
+    for (size_t i = 0; i < status->n_slots; i++)
+        cluster_put_slot(r, &status->slots[i]);
+    wk_status_free(status);
     plugin_request_finish(r, NULL);
 }
 
 /* Returns the cause of a failure, or NULL. */
-static const char *cluster_group_by_leader(struct plugin_request *r, const json_t *slots)
+static const char *cluster_group_by_leader(struct plugin_request *r, const struct wk_status *status)
 {
     const Pdk__Channels *in = r->in;
     Pdk__NodeChannelsBatch answer = PDK__NODE_CHANNELS_BATCH__INIT;
@@ -109,7 +99,7 @@ static const char *cluster_group_by_leader(struct plugin_request *r, const json_
         wk_buf_fini(&key);
         if (rc != WKIM_OK)
             return wkim_last_error()->text;
-        leaders[i] = cluster_number(json_array_get(slots, slot), "leader");
+        leaders[i] = slot < status->n_slots ? status->slots[slot].leader : 0;
         if (!leaders[i])
             return "a channel has no leader: try again";
     }
@@ -132,12 +122,12 @@ static const char *cluster_group_by_leader(struct plugin_request *r, const json_
 
 void plugin_call_leaders(struct plugin_request *r)
 {
-    json_t *status = cluster_status(r);
+    struct wk_status *status = cluster_status(r);
 
     if (!status)
         return;
-    const char *cause = cluster_group_by_leader(r, json_object_get(status, "slots"));
-    json_decref(status);
+    const char *cause = cluster_group_by_leader(r, status);
+    wk_status_free(status);
     if (cause)
         plugin_request_fail(r, cause);
     else
@@ -155,15 +145,12 @@ static void cluster_on_forwarded(struct plugin_request *r, const wkim_reply *rep
 /* False: the request has failed. */
 static bool cluster_require_member(struct plugin_request *r, uint64_t node_id)
 {
-    json_t *status = cluster_status(r);
-    const json_t *nodes = json_object_get(status, "nodes");
-    bool found = false;
+    struct wk_status *status = cluster_status(r);
+    const bool found = status && wk_status_node(status, node_id);
 
-    for (size_t i = 0; i < json_array_size(nodes); i++)
-        found |= cluster_number(json_array_get(nodes, i), "id") == node_id;
     if (status && !found)
         plugin_request_fail(r, "node not found");
-    json_decref(status);
+    wk_status_free(status);
     return found;
 }
 

@@ -5,6 +5,7 @@
 #include <wkim/wkim.h>
 
 #include "base/error.h"
+#include "node/cluster.h"
 
 #define INCOMPLETE_MS 1000
 
@@ -25,46 +26,37 @@ int wk_record_directory(char out[WK_RECORD_DIRECTORY_BYTES], const wkim_config *
 }
 
 /* Without cluster.serverAddr, a node learns its address when it joins. */
-static const char *record_address(const wkim_config *config, const json_t *status)
+static const char *record_address(const wkim_config *config, const struct wk_status *status)
 {
     const char *address = wkim_config_get(config, "cluster.serverAddr");
     const char *scheme = strstr(address, "://");
-    const json_t *nodes = json_object_get(status, "nodes");
+    const struct wk_status_node *self = wk_status_node(status, status->node);
 
     if (*address)
         return scheme ? scheme + 3 : address;
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-
-        if (json_equal(json_object_get(node, "id"), json_object_get(status, "node")))
-            address = json_string_value(json_object_get(node, "addresses"));
-    }
-    return address ? address : "";
+    return self ? self->member->addresses : "";
 }
 
 int wk_record_make(struct wk_record *out, const struct wk_registry_host *host,
                    const char *directory)
 {
-    char *text = NULL;
-    const int rc = wkim_node_cluster(host->node, &text);
+    struct wk_status *status;
+    const int rc = wk_node_status(host->node, &status);
 
     if (rc != WKIM_OK)
         return rc;
-    json_t *status = json_loads(text, 0, NULL);
-    json_t *cluster = json_object_get(status, "cluster_id");
     const char *address = record_address(host->config, status);
     const int length = (int)strcspn(address, " ");
     json_t *value =
-        json_pack("{sOsOss#ss}", "cluster_id", cluster, "node_id", json_object_get(status, "node"),
+        json_pack("{sssiss#ss}", "cluster_id", status->cluster_id, "node_id", status->node,
                   "address", address, length, "version", wkim_version());
 
-    *out = (struct wk_record){ .complete = length && json_string_length(cluster) };
+    *out = (struct wk_record){ .complete = length && *status->cluster_id };
     if (length)
         (void)snprintf(out->key, sizeof(out->key), "%s/%.*s", directory, length, address);
     const size_t bytes = json_dumpb(value, out->value, sizeof(out->value) - 1, JSON_COMPACT);
     json_decref(value);
-    json_decref(status);
-    wkim_text_free(text);
+    wk_status_free(status);
     return bytes ? WKIM_OK : WKIM_ENOMEM;
 }
 

@@ -17,6 +17,7 @@
 #include "jwt/clients.h"
 #include "http/operator/logs.h"
 #include "net/net.h"
+#include "node/cluster.h"
 #include "node/node.h"
 #include "outbound/before_send.h"
 #include "outbound/out.h"
@@ -213,13 +214,11 @@ static void service_free_node(wkim_service *s)
 /* What the node waits for, as one line; empty if it knows of nothing. */
 static void service_describe_waits(wkim_node *n, char *out, size_t cap)
 {
-    char *text = NULL;
-    json_t *all = wkim_node_cluster(n, &text) == WKIM_OK ? json_loads(text, 0, NULL) : NULL, *item;
+    json_t *all = wk_node_waits(n), *item;
     size_t i, used = 0;
 
-    wkim_text_free(text);
     *out = '\0';
-    json_array_foreach(json_object_get(all, "waits"), i, item)
+    json_array_foreach(all, i, item)
     {
         const char *wait = json_string_value(json_object_get(item, "text"));
 

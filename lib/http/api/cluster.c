@@ -40,17 +40,13 @@ void wk_api_cluster_none(struct wk_req *r)
 
 /* ---- what the node says ---------------------------------------------------------------------- */
 
-/* NULL: answered. */
-static json_t *cluster_read(struct wk_req *r)
+const struct wk_status *wk_req_cluster(struct wk_req *r)
 {
-    char *text = NULL;
-    int rc = wkim_node_cluster(wk_req_node(r), &text);
-    json_t *j = rc == WKIM_OK ? json_loads(text, 0, NULL) : NULL;
+    const int rc = r->cluster ? WKIM_OK : wk_node_status(wk_req_node(r), &r->cluster);
 
-    wkim_text_free(text);
-    if (!j)
-        wk_answer_code(r, rc == WKIM_OK ? WKIM_ENOMEM : rc, NULL);
-    return j;
+    if (rc != WKIM_OK)
+        wk_answer_code(r, rc, NULL);
+    return r->cluster;
 }
 
 static void cluster_answer(struct wk_req *r, json_t *take)
@@ -67,12 +63,17 @@ static void cluster_answer(struct wk_req *r, json_t *take)
 
 void wk_api_cluster_status(struct wk_req *r)
 {
-    json_t *all = cluster_read(r), *node;
-    char warning[WK_PROBE_TEXT];
+    char *text = NULL, warning[WK_PROBE_TEXT];
+    const int rc = wkim_node_cluster(wk_req_node(r), &text);
     size_t i;
 
-    if (!all)
+    if (rc != WKIM_OK) {
+        wk_answer_code(r, rc, NULL);
         return;
+    }
+    json_t *all = json_loads(text, 0, NULL), *node;
+
+    wkim_text_free(text);
     json_array_foreach (json_object_get(all, "nodes"), i, node) {
         const json_int_t id = json_integer_value(json_object_get(node, "id"));
 
@@ -81,11 +82,6 @@ void wk_api_cluster_status(struct wk_req *r)
     }
     json_object_set_new(all, "ready", json_boolean(wk_req_ready(r)));
     cluster_answer(r, all);
-}
-
-static json_int_t cluster_number(const json_t *o, const char *name)
-{
-    return json_integer_value(json_object_get(o, name));
 }
 
 /* Version 2 leaves out what is zero or empty. */
@@ -101,11 +97,10 @@ static void cluster_put_text(json_t *o, const char *name, const char *v, size_t 
         json_object_set_new(o, name, json_stringn(v, n));
 }
 
-static void cluster_put_addresses(json_t *o, const json_t *node, const char *cluster,
+static void cluster_put_addresses(json_t *o, const struct wk_status_node *node, const char *cluster,
                                   const char *api)
 {
-    const char *all = json_string_value(json_object_get(node, "addresses"));
-    const char *url = json_string_value(json_object_get(node, "api"));
+    const char *all = node->member->addresses, *url = node->member->api;
 
     json_object_set_new(o, cluster, json_stringn(all, strcspn(all, " ")));
     cluster_put_text(o, api, url, strlen(url));
@@ -113,63 +108,59 @@ static void cluster_put_addresses(json_t *o, const json_t *node, const char *clu
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
-static int cluster_joins(const json_t *node)
+static int cluster_joins(const struct wk_status_node *node)
 {
-    const char *state = json_string_value(json_object_get(node, "state"));
-
-    return strcmp(state, "joining") == 0 || strcmp(state, "awaited") == 0;
+    return node->member->state == WK_MEMBERS_JOINING || node->member->state == WK_MEMBERS_AWAITED;
 }
 
-static json_t *cluster_node(struct wk_req *r, const json_t *all, const json_t *node, int simple)
+static json_t *cluster_node(struct wk_req *r, const struct wk_status *all,
+                            const struct wk_status_node *node, int simple)
 {
-    const json_int_t id = cluster_number(node, "id");
-    const int replica = cluster_number(node, "weight") > 0;
+    const json_int_t id = node->id;
+    const int replica = node->member->weight > 0;
     json_t *o = json_pack("{s:I, s:i, s:i}", "id", id, "role", !replica, "allow_vote", replica);
     struct wk_figures f;
     char uptime[32], warning[WK_PROBE_TEXT];
 
-    cluster_put(o, "is_leader", id == cluster_number(all, "controller"));
+    cluster_put(o, "is_leader", id == all->controller);
     cluster_put_addresses(o, node, "cluster_addr", "api_server_addr");
-    cluster_put(o, "online", json_is_true(json_object_get(node, "linked")));
-    cluster_put(o, "slot_count", cluster_number(node, "replicas"));
-    cluster_put(o, "slot_leader_count", cluster_number(node, "leads"));
+    cluster_put(o, "online", node->linked);
+    cluster_put(o, "slot_count", node->replicas);
+    cluster_put(o, "slot_leader_count", node->leads);
     cluster_put(o, "status", cluster_joins(node) ? 2 : 3);
     json_object_set_new(o, "status_format", json_string(cluster_joins(node) ? "加入中" : "已加入"));
     if (simple)
         return o;
     if (wk_probe_verdict(r->thread->http->probe, (uint64_t)id, warning) == 1)
         json_object_set_new(o, "warnings", json_pack("[s]", warning));
-    cluster_put(o, "term", cluster_number(all, "term"));
-    cluster_put(o, "config_version", cluster_number(all, "version"));
-    if (id == cluster_number(all, "node")) {
+    cluster_put(o, "term", (json_int_t)all->term);
+    cluster_put(o, "config_version", (json_int_t)all->members.version);
+    if (id == all->node) {
         wk_figures_read(&f, r->thread->http->start_ms);
         wk_text_uptime(f.uptime_s, uptime);
         json_object_set_new(o, "uptime", json_string(uptime));
     }
-    if (json_object_get(node, "app_version"))
-        json_object_set(o, "app_version", json_object_get(node, "app_version"));
-    cluster_put(o, "level", cluster_number(node, "level"));
+    cluster_put_text(o, "app_version", node->app_version, strlen(node->app_version));
+    cluster_put(o, "level", node->member->level);
     return o;
 }
 
 static void cluster_answer_nodes(struct wk_req *r, int simple)
 {
-    json_t *all = cluster_read(r), *list = json_array(), *node;
-    size_t i;
+    const struct wk_status *all = wk_req_cluster(r);
 
-    if (!all) {
-        json_decref(list);
+    if (!all)
         return;
-    }
-    json_array_foreach (json_object_get(all, "nodes"), i, node)
-        json_array_append_new(list, cluster_node(r, all, node, simple));
+    json_t *list = json_array();
+
+    for (uint32_t i = 0; i < all->n_nodes; i++)
+        json_array_append_new(list, cluster_node(r, all, &all->nodes[i], simple));
     json_t *answer =
         json_pack("{s:I, s:o}", "total", (json_int_t)json_array_size(list), "data", list);
 
     if (!simple)
-        cluster_put(answer, "level", cluster_number(all, "level"));
+        cluster_put(answer, "level", all->members.level);
     cluster_answer(r, answer);
-    json_decref(all);
 }
 
 void wk_api_cluster_nodes(struct wk_req *r)
@@ -184,157 +175,118 @@ void wk_api_cluster_simple_nodes(struct wk_req *r)
 
 void wk_api_cluster_node(struct wk_req *r)
 {
-    json_t *all = cluster_read(r), *node, *found = NULL;
-    size_t i;
+    const struct wk_status *all = wk_req_cluster(r);
+    const struct wk_status_node *found = all ? wk_status_node(all, all->node) : NULL;
 
-    if (!all)
-        return;
-    json_array_foreach (json_object_get(all, "nodes"), i, node) {
-        if (cluster_number(node, "id") == cluster_number(all, "node"))
-            found = node;
-    }
     if (found)
         cluster_answer(r, cluster_node(r, all, found, 0));
-    else
+    else if (all)
         wk_answer_error(r, "this node belongs to no cluster yet");
-    json_decref(all);
 }
 
 /* ---- slots ----------------------------------------------------------------------------------- */
 
-static json_t *cluster_slot(const json_t *slot)
+json_t *wk_api_slot_nodes(const struct wk_status_slot *slot)
 {
-    const json_int_t leader = cluster_number(slot, "leader");
+    json_t *ids = json_array();
 
-    return json_pack("{s:I, s:I, s:I, s:O, s:i, s:I, s:i, s:s}", "id", cluster_number(slot, "id"),
-                     "leader_id", leader, "term", cluster_number(slot, "term"), "replicas",
-                     json_object_get(slot, "replicas"), "channel_count", 0, "log_index",
-                     cluster_number(slot, "committed"), "status", leader == 0, "status_format",
-                     leader ? "正常" : "候选中");
+    for (uint32_t i = 0; i < slot->place->n_wanted; i++)
+        json_array_append_new(ids, json_integer(slot->place->wanted[i]));
+    return ids;
+}
+
+static json_t *cluster_slot(const struct wk_status_slot *slot)
+{
+    return json_pack("{s:i, s:i, s:I, s:o, s:i, s:I, s:i, s:s}", "id", slot->id, "leader_id",
+                     slot->leader, "term", (json_int_t)slot->term, "replicas",
+                     wk_api_slot_nodes(slot), "channel_count", 0, "log_index",
+                     (json_int_t)slot->committed, "status", slot->leader == 0, "status_format",
+                     slot->leader ? "正常" : "候选中");
 }
 
 void wk_api_cluster_allslot(struct wk_req *r)
 {
-    json_t *all = cluster_read(r), *list = json_array(), *slot;
-    size_t i;
-
-    if (!all) {
-        json_decref(list);
+    if (!wk_req_cluster(r))
         return;
-    }
-    json_array_foreach (json_object_get(all, "slots"), i, slot)
-        json_array_append_new(list, cluster_slot(slot));
+    json_t *list = json_array();
+
+    for (uint32_t i = 0; i < r->cluster->n_slots; i++)
+        json_array_append_new(list, cluster_slot(&r->cluster->slots[i]));
     cluster_answer(r, json_pack("{s:I, s:o}", "total", (json_int_t)json_array_size(list), "data",
                                 list));
-    json_decref(all);
 }
 
-/* NULL: there is no such slot. */
-static json_t *cluster_find_slot(const json_t *all, wkim_slice id)
+const struct wk_status_slot *wk_req_slot(struct wk_req *r, wkim_slice id)
 {
     uint64_t n = UINT64_MAX;
 
-    return wk_text_u64(wk_text_trim(id), &n) ? json_array_get(json_object_get(all, "slots"), n)
-                                             : NULL;
+    if (!wk_req_cluster(r))
+        return NULL;
+    if (wk_text_u64(wk_text_trim(id), &n) && n < r->cluster->n_slots)
+        return &r->cluster->slots[n];
+    wk_answer_error(r, "slot not found");
+    return NULL;
 }
 
 void wk_api_cluster_slots(struct wk_req *r)
 {
-    json_t *all = cluster_read(r), *list = json_array();
+    json_t *list = json_array();
     wkim_slice ids = wk_req_query(r, "ids"), id;
-    int bad = 0;
 
-    while (all && ids.n && !bad) {
+    while (ids.n) {
         if (!wk_text_split(ids, ',', &id, &ids)) {
             id = ids;
             ids.n = 0;
         }
-        const json_t *slot = cluster_find_slot(all, id);
+        const struct wk_status_slot *slot = wk_req_slot(r, id);
 
-        bad = !slot;
-        if (slot)
-            json_array_append_new(list, cluster_slot(slot));
+        if (!slot) {
+            json_decref(list);
+            return;
+        }
+        json_array_append_new(list, cluster_slot(slot));
     }
-    if (bad)
-        wk_answer_error(r, "slot not found");
-    else if (all)
-        cluster_answer(r, json_incref(list));
-    json_decref(list);
-    json_decref(all);
-}
-
-/* One slot of the path, shown by put(). */
-static void cluster_answer_slot(struct wk_req *r, json_t *(*put)(const json_t *all,
-                                                                 const json_t *slot))
-{
-    json_t *all = cluster_read(r);
-
-    if (!all)
-        return;
-    const json_t *slot = cluster_find_slot(all, r->params[0]);
-
-    if (slot)
-        cluster_answer(r, put(all, slot));
-    else
-        wk_answer_error(r, "slot not found");
-    json_decref(all);
-}
-
-static json_t *cluster_slot_config(const json_t *all, const json_t *slot)
-{
-    const json_int_t committed = cluster_number(slot, "committed");
-    (void)all;
-
-    return json_pack("{s:I, s:I, s:I, s:O, s:I, s:I, s:I}", "id", cluster_number(slot, "id"),
-                     "leader_id", cluster_number(slot, "leader"), "term",
-                     cluster_number(slot, "term"), "replicas", json_object_get(slot, "replicas"),
-                     "log_max_index", committed, "leader_log_max_index", committed,
-                     "applied_index", cluster_number(slot, "applied"));
+    cluster_answer(r, list);
 }
 
 void wk_api_cluster_slot_config(struct wk_req *r)
 {
-    cluster_answer_slot(r, cluster_slot_config);
+    const struct wk_status_slot *slot = wk_req_slot(r, r->params[0]);
+
+    if (slot)
+        cluster_answer(r, json_pack("{s:i, s:i, s:I, s:o, s:I, s:I, s:I}", "id", slot->id,
+                                    "leader_id", slot->leader, "term", (json_int_t)slot->term,
+                                    "replicas", wk_api_slot_nodes(slot), "log_max_index",
+                                    (json_int_t)slot->committed, "leader_log_max_index",
+                                    (json_int_t)slot->committed, "applied_index",
+                                    (json_int_t)slot->applied));
 }
 
 /* How far its log is, a node knows of its own replica only. */
-static json_t *cluster_replica(const json_t *all, const json_t *slot, json_int_t id)
+static json_t *cluster_replica(const struct wk_status *all, const struct wk_status_slot *slot,
+                               json_int_t id)
 {
-    json_t *o = json_pack("{s:I, s:I, s:i, s:I}", "replica_id", id, "leader_id",
-                          cluster_number(slot, "leader"), "running", 1, "term",
-                          cluster_number(slot, "term"));
+    json_t *o = json_pack("{s:I, s:i, s:i, s:I}", "replica_id", id, "leader_id", slot->leader,
+                          "running", 1, "term", (json_int_t)slot->term);
 
-    if (id == cluster_number(all, "node")) {
-        json_object_set_new(o, "last_log_seq", json_integer(cluster_number(slot, "committed")));
-        json_object_set_new(o, "committed_index", json_integer(cluster_number(slot, "committed")));
-        json_object_set_new(o, "applied_index", json_integer(cluster_number(slot, "applied")));
+    if (id == all->node) {
+        json_object_set_new(o, "last_log_seq", json_integer((json_int_t)slot->committed));
+        json_object_set_new(o, "committed_index", json_integer((json_int_t)slot->committed));
+        json_object_set_new(o, "applied_index", json_integer((json_int_t)slot->applied));
     }
     return o;
 }
 
-static int cluster_is_linked(const json_t *all, json_int_t id)
+json_t *wk_api_slot_replicas(const struct wk_status *all, const struct wk_status_slot *slot)
 {
-    json_t *node;
-    size_t i;
-
-    json_array_foreach (json_object_get(all, "nodes"), i, node) {
-        if (cluster_number(node, "id") == id)
-            return json_is_true(json_object_get(node, "linked"));
-    }
-    return 0;
-}
-
-json_t *wk_api_slot_replicas(const json_t *all, const json_t *slot)
-{
-    const json_t *ids = json_object_get(slot, "replicas");
-    const size_t n = json_array_size(ids);
+    const size_t n = slot->place->n_wanted;
     json_t *list = json_array();
 
     for (size_t i = 0; i < n; i++) {
-        const json_int_t id = json_integer_value(json_array_get(ids, i));
-        const int leads = id == cluster_number(slot, "leader"), learns = n % 2 == 0 && i == n - 1;
+        const uint16_t id = slot->place->wanted[i];
+        const int leads = id == slot->leader, learns = n % 2 == 0 && i == n - 1;
 
-        if (!cluster_is_linked(all, id))
+        if (!wk_status_linked(all, id))
             continue;
         json_t *o = cluster_replica(all, slot, id);
 
@@ -348,40 +300,43 @@ json_t *wk_api_slot_replicas(const json_t *all, const json_t *slot)
 
 void wk_api_cluster_slot_replicas(struct wk_req *r)
 {
-    cluster_answer_slot(r, wk_api_slot_replicas);
+    const struct wk_status_slot *slot = wk_req_slot(r, r->params[0]);
+
+    if (slot)
+        cluster_answer(r, wk_api_slot_replicas(r->cluster, slot));
 }
 
 /* ---- everything ------------------------------------------------------------------------------ */
 
-static json_t *cluster_info_nodes(const json_t *all)
+static json_t *cluster_info_nodes(const struct wk_status *all)
 {
-    json_t *list = json_array(), *node;
-    size_t i;
+    json_t *list = json_array();
 
-    json_array_foreach (json_object_get(all, "nodes"), i, node) {
-        json_t *o = json_pack("{s:I, s:b, s:i}", "id", cluster_number(node, "id"), "allowVote",
-                              cluster_number(node, "weight") > 0, "status",
+    for (uint32_t i = 0; i < all->n_nodes; i++) {
+        const struct wk_status_node *node = &all->nodes[i];
+        json_t *o = json_pack("{s:i, s:b, s:i}", "id", node->id, "allowVote",
+                              node->member->weight > 0, "status",
                               cluster_joins(node) ? 2 : 3);
 
         cluster_put_addresses(o, node, "clusterAddr", "apiServerAddr");
-        if (json_is_true(json_object_get(node, "linked")))
+        if (node->linked)
             json_object_set_new(o, "online", json_true());
         json_array_append_new(list, o);
     }
     return list;
 }
 
-static json_t *cluster_info_slots(const json_t *all)
+static json_t *cluster_info_slots(const struct wk_status *all)
 {
-    json_t *list = json_array(), *slot;
-    size_t i;
+    json_t *list = json_array();
 
-    json_array_foreach (json_object_get(all, "slots"), i, slot) {
-        json_t *o = json_pack("{s:O}", "replicas", json_object_get(slot, "replicas"));
+    for (uint32_t i = 0; i < all->n_slots; i++) {
+        const struct wk_status_slot *slot = &all->slots[i];
+        json_t *o = json_pack("{s:o}", "replicas", wk_api_slot_nodes(slot));
 
-        cluster_put(o, "id", cluster_number(slot, "id"));
-        cluster_put(o, "leader", cluster_number(slot, "leader"));
-        cluster_put(o, "term", cluster_number(slot, "term"));
+        cluster_put(o, "id", slot->id);
+        cluster_put(o, "leader", slot->leader);
+        cluster_put(o, "term", (json_int_t)slot->term);
         json_array_append_new(list, o);
     }
     return list;
@@ -389,21 +344,20 @@ static json_t *cluster_info_slots(const json_t *all)
 
 void wk_api_cluster_info(struct wk_req *r)
 {
-    json_t *all = cluster_read(r);
+    const struct wk_status *all = wk_req_cluster(r);
 
     if (!all)
         return;
-    if (!cluster_number(all, "controller"))
+    if (!all->controller)
         wk_answer_error(r, "leader not found");
     else
-        cluster_answer(r, json_pack("{s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "version",
-                                    cluster_number(all, "version"), "slotCount",
-                                    cluster_number(all, "slot_count"), "slotReplicaCount",
-                                    cluster_number(all, "slot_replicas"), "channelReplicaCount",
-                                    cluster_number(all, "slot_replicas"), "term",
-                                    cluster_number(all, "term"), "nodes", cluster_info_nodes(all),
+        cluster_answer(r, json_pack("{s:I, s:i, s:i, s:i, s:I, s:o, s:o}", "version",
+                                    (json_int_t)all->members.version, "slotCount",
+                                    all->slot_count, "slotReplicaCount",
+                                    all->members.replicas, "channelReplicaCount",
+                                    all->members.replicas, "term",
+                                    (json_int_t)all->term, "nodes", cluster_info_nodes(all),
                                     "slots", cluster_info_slots(all)));
-    json_decref(all);
 }
 
 /* ---- changes --------------------------------------------------------------------------------- */
@@ -497,22 +451,15 @@ void wk_api_cluster_lead(struct wk_req *r)
         wk_answer_error(r, "slot not found");
 }
 
-static int cluster_has_replica(const json_t *slot, uint64_t node)
+static int cluster_has_replica(const struct wk_status_slot *slot, uint64_t node)
 {
-    const json_t *ids = json_object_get(slot, "replicas");
-
-    for (size_t i = 0; i < json_array_size(ids); i++) {
-        if ((uint64_t)json_integer_value(json_array_get(ids, i)) == node)
-            return 1;
-    }
-    return 0;
+    return node <= UINT16_MAX && wk_members_place_has(slot->place, (uint16_t)node);
 }
 
 /* NULL: it can be done. */
-static const char *cluster_refuse_migration(const json_t *slot, const struct migrate_body *b)
+static const char *cluster_refuse_migration(const struct wk_status_slot *slot,
+                                            const struct migrate_body *b)
 {
-    if (!slot)
-        return "slot not found";
     if (!b->migrate_from || !b->migrate_to)
         return "migrateFrom or migrateTo is 0";
     if (b->migrate_from == b->migrate_to)
@@ -520,7 +467,7 @@ static const char *cluster_refuse_migration(const json_t *slot, const struct mig
     if (!cluster_has_replica(slot, b->migrate_from))
         return "MigrateFrom not in replicas";
     if (cluster_has_replica(slot, b->migrate_to) &&
-        (uint64_t)cluster_number(slot, "leader") != b->migrate_from)
+        slot->leader != b->migrate_from)
         return "transition between followers is not supported";
     return NULL;
 }
@@ -532,13 +479,12 @@ void wk_api_cluster_migrate(struct wk_req *r)
 
     if (wk_decode_object(r, &wk_body_cluster_migrate, &b) != WKIM_OK)
         return;
-    json_t *all = cluster_read(r);
+    const struct wk_status_slot *slot = wk_req_slot(r, r->params[0]);
 
-    if (!all)
+    if (!slot)
         return;
-    const json_t *slot = cluster_find_slot(all, r->params[0]);
     const char *why = cluster_refuse_migration(slot, &b);
-    const uint64_t id = (uint64_t)cluster_number(slot, "id");
+    const uint64_t id = slot->id;
 
     if (why)
         wk_answer_error(r, why);
@@ -546,5 +492,4 @@ void wk_api_cluster_migrate(struct wk_req *r)
         cluster_change(r, WKIM_CLUSTER_LEAD, b.migrate_to, id, 0);
     else
         cluster_change(r, WKIM_CLUSTER_MOVE, b.migrate_from, id, b.migrate_to);
-    json_decref(all);
 }

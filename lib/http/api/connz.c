@@ -7,6 +7,7 @@
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/cluster.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -127,30 +128,11 @@ int wk_connz_is_self(struct wk_req *r, uint64_t node_id)
     return wkim_node_stats_get(wk_req_node(r), &s) == WKIM_OK && node_id == s.node_id;
 }
 
-static json_t *connz_member(struct wk_req *r, uint64_t node_id)
-{
-    char *text = NULL;
-    json_t *all, *node, *found = NULL;
-    size_t i;
-
-    if (wkim_node_cluster(wk_req_node(r), &text) != WKIM_OK)
-        return NULL;
-    all = json_loads(text, 0, NULL);
-    wkim_text_free(text);
-    json_array_foreach (json_object_get(all, "nodes"), i, node)
-        if (!found && (uint64_t)json_integer_value(json_object_get(node, "id")) == node_id)
-            found = json_incref(node);
-    json_decref(all);
-    return found;
-}
-
 int wk_connz_is_member(struct wk_req *r, uint64_t node_id)
 {
-    json_t *node = wk_connz_is_self(r, node_id) ? NULL : connz_member(r, node_id);
-    const int is = node || wk_connz_is_self(r, node_id);
-
-    json_decref(node);
-    return is;
+    return wk_connz_is_self(r, node_id) ||
+           ((r->cluster || wk_node_status(wk_req_node(r), &r->cluster) == WKIM_OK) &&
+            wk_status_node(r->cluster, node_id));
 }
 
 void wk_connz_answer_none(struct wk_req *r, const wkim_reply *reply)

@@ -24,7 +24,7 @@ static const char *const order_members[] = {
 };
 
 struct source {
-    json_t *node; /* of wk_page.cluster; its member "rows" holds what the node returned */
+    json_t *rows; /* what the node returned; owned by wk_page.parts */
     uint32_t id, offset, taken;
 };
 
@@ -39,9 +39,11 @@ static void connections_received(struct wk_http_call *c, const wkim_reply *reply
 {
     struct wk_page *page = c->req->state;
     struct listing *listing = page->own;
-    const struct source *source = &listing->sources[c->index];
+    struct source *source = &listing->sources[c->index];
+    json_t *rows = wk_reply_json_rows(reply);
 
-    if (json_object_set_new(source->node, "rows", wk_reply_json_rows(reply)) == 0)
+    source->rows = json_array_append_new(page->parts, rows) == 0 ? rows : NULL;
+    if (source->rows)
         listing->total += wkim_reply_connections(reply)->total;
     else
         json_array_append_new(json_object_get(page->response, "unreachable"),
@@ -78,25 +80,26 @@ static uint32_t connections_offset(wkim_slice cursor, uint32_t node_id)
 static void connections_gather(struct wk_page *page, wkim_conn_page query, wkim_slice cursor,
                                wk_page_step *next)
 {
-    if (!wk_page_load_cluster(page))
+    const struct wk_status *cluster = wk_req_cluster(page->req);
+
+    if (!cluster)
         return;
-    const json_t *nodes = json_object_get(page->cluster, "nodes");
     struct listing *listing =
-        wk_req_alloc(page->req, sizeof(*listing) + json_array_size(nodes) * sizeof(struct source));
+        wk_req_alloc(page->req, sizeof(*listing) + cluster->n_nodes * sizeof(struct source));
 
     if (!listing || json_object_set_new(page->response, "unreachable", json_array()) != 0) {
         wk_answer_code(page->req, WKIM_ENOMEM, NULL);
         return;
     }
     page->own = listing;
+    page->parts = json_array();
     listing->query = query;
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        json_t *node = json_array_get(nodes, i);
-        const uint32_t id = (uint32_t)wk_row_number(node, "id");
+    for (size_t i = 0; i < cluster->n_nodes; i++) {
+        const uint32_t id = cluster->nodes[i].id;
 
         if (!query.node_id || query.node_id == id)
             listing->sources[listing->n_sources++] =
-                (struct source){ node, id, connections_offset(cursor, id), 0 };
+                (struct source){ NULL, id, connections_offset(cursor, id), 0 };
     }
     if (listing->n_sources)
         wk_page_each(page, listing->n_sources, connections_ask, next);
@@ -106,7 +109,7 @@ static void connections_gather(struct wk_page *page, wkim_conn_page query, wkim_
 
 static json_t *connections_head(const struct source *source)
 {
-    return json_array_get(json_object_get(source->node, "rows"), source->taken);
+    return json_array_get(source->rows, source->taken);
 }
 
 /* The node whose next row sorts first, or NULL if none has rows left. */

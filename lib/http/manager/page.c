@@ -21,7 +21,7 @@ static void page_free(void *state)
 
     json_decref(page->rows);
     json_decref(page->response);
-    json_decref(page->cluster);
+    json_decref(page->parts);
 }
 
 struct wk_page *wk_page_new(struct wk_req *r, size_t own_bytes)
@@ -36,20 +36,6 @@ struct wk_page *wk_page_new(struct wk_req *r, size_t own_bytes)
         r->state_free = page_free;
     }
     return page_allocated(r, page && page->rows && page->response) ? page : NULL;
-}
-
-bool wk_page_load_cluster(struct wk_page *page)
-{
-    char *text = NULL;
-    const int rc = wkim_node_cluster(wk_req_node(page->req), &text);
-
-    if (rc != WKIM_OK) {
-        wk_answer_code(page->req, rc, NULL);
-        return false;
-    }
-    page->cluster = json_loads(text, 0, NULL);
-    wkim_text_free(text);
-    return page_allocated(page->req, page->cluster);
 }
 
 static void page_call_refused(struct wk_req *r, size_t index, int rc)

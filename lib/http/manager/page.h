@@ -3,6 +3,7 @@
 #define WK_HTTP_MANAGER_PAGE_H
 
 #include "http/answer.h"
+#include "http/api/cluster.h"
 #include "http/api/many.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -20,7 +21,7 @@ struct wk_page {
     struct wk_req *req;
     json_t *rows;       /* an array */
     json_t *response;   /* an object; holds next_cursor if there are more rows */
-    json_t *cluster;    /* after wk_page_load_cluster */
+    json_t *parts;      /* an array of partial results, or NULL */
     wk_page_step *next; /* runs when the current call has succeeded */
     struct wk_many many;
     void *own; /* the handler's zeroed bytes */
@@ -28,7 +29,6 @@ struct wk_page {
 
 /* Functions that return NULL or false have answered the request with the reason. */
 struct wk_page *wk_page_new(struct wk_req *r, size_t own_bytes);
-bool wk_page_load_cluster(struct wk_page *page);
 /* Like wk_req_call on the request's own call, with the library's explanation of a refusal. */
 void wk_page_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
                   int rc);

@@ -79,9 +79,9 @@ static void users_flags_received(struct wk_http_call *c, const wkim_reply *reply
     const uint32_t flags = info ? info->flags : 0;
 
     if ((wkim_reply_code(reply) != WKIM_ENOTFOUND && wk_answer_failed(c, reply)) ||
-        !wk_page_load_cluster(page))
+        !wk_req_cluster(c->req))
         return;
-    const json_int_t slots = wk_row_number(page->cluster, "slot_count");
+    const json_int_t slots = c->req->cluster->slot_count;
 
     wk_page_answer(c->req,
                    json_pack("{s:o, s:I, s:b, s:b, s:O}", "uid", wk_row_string(uid), "slot",

@@ -24,10 +24,14 @@ void wk_v2_no_raft_log(struct wk_req *r)
                    "log positions");
 }
 
-static const json_t *replicas_slot(const struct wk_page *page, const json_t *channel)
+/* A node that has not joined yet knows no placement. */
+static const struct wk_status_slot *replicas_slot(const struct wk_page *page, const json_t *channel)
 {
-    return json_array_get(json_object_get(page->cluster, "slots"),
-                          (size_t)wk_row_number(channel, "slot"));
+    static const struct wk_members_place nowhere;
+    static const struct wk_status_slot none = { .place = &nowhere };
+    const json_int_t id = wk_row_number(channel, "slot");
+
+    return id < page->req->cluster->n_slots ? &page->req->cluster->slots[id] : &none;
 }
 
 static void replicas_set_age(json_t *row, const char *name, const json_t *channel)
@@ -51,14 +55,14 @@ static void replicas_set_last(json_t *row, const json_t *channel)
 /* The slot has just answered the search, so its channels are running. */
 static bool replicas_convert_channel(struct wk_page *page, json_t *row)
 {
-    const json_t *slot = replicas_slot(page, row);
+    const struct wk_status_slot *slot = replicas_slot(page, row);
 
     wk_v2_set_text(row, "channel_type_format", wk_v2_channel_type(row));
-    wk_v2_set_number(row, "replica_count", wk_row_number(page->cluster, "slot_replicas"));
-    json_object_set(row, "replicas", json_object_get(slot, "replicas"));
-    wk_v2_set_number(row, "leader_id", wk_row_number(slot, "leader"));
-    wk_v2_set_number(row, "slot_leader_id", wk_row_number(slot, "leader"));
-    wk_v2_set_number(row, "term", wk_row_number(slot, "term"));
+    wk_v2_set_number(row, "replica_count", page->req->cluster->members.replicas);
+    json_object_set_new(row, "replicas", wk_api_slot_nodes(slot));
+    wk_v2_set_number(row, "leader_id", slot->leader);
+    wk_v2_set_number(row, "slot_leader_id", slot->leader);
+    wk_v2_set_number(row, "term", (json_int_t)slot->term);
     wk_v2_set_number(row, "slot_id", wk_v2_take(row, "slot"));
     wk_v2_set_number(row, "last_message_seq", wk_v2_take(row, "last_seq"));
     replicas_set_age(row, "last_append_time", row);
@@ -83,22 +87,21 @@ void wk_v2_node_channels(struct wk_req *r)
     uint64_t node_id = 0;
 
     if (!page || !wk_param_channel_query(r, &query) ||
-        !wk_v2_paging(r, "offset_created_at", &query) || !wk_page_load_cluster(page))
+        !wk_v2_paging(r, "offset_created_at", &query) || !wk_req_cluster(page->req))
         return;
     if (!wk_text_u64(r->params[0], &node_id) || !wk_connz_is_member(r, node_id)) {
         wk_answer_error(r, "node not found");
         return;
     }
-    const json_t *slots = json_object_get(page->cluster, "slots");
-    uint8_t *led = wk_req_alloc(r, json_array_size(slots) + 1);
+    uint8_t *led = wk_req_alloc(r, r->cluster->n_slots + 1);
 
     if (!led) {
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }
-    for (size_t i = 0; i < json_array_size(slots); i++)
-        led[i] = (uint64_t)wk_row_number(json_array_get(slots, i), "leader") == node_id;
-    query.slots = (wkim_slice){ led, json_array_size(slots) };
+    for (size_t i = 0; i < r->cluster->n_slots; i++)
+        led[i] = r->cluster->slots[i].leader == node_id;
+    query.slots = (wkim_slice){ led, r->cluster->n_slots };
     query.options |= WKIM_SEARCH_IMPLICIT;
     wk_page_search(page, &query, replicas_answer_node_channels);
 }
@@ -111,7 +114,7 @@ static void replicas_channel_found(struct wk_page *page)
 
     if (!json_array_size(page->rows))
         wk_answer_error(page->req, "not found");
-    else if (wk_page_load_cluster(page))
+    else if (wk_req_cluster(page->req))
         (*view)(page, json_array_get(page->rows, 0));
 }
 
@@ -131,17 +134,17 @@ static void replicas_find_channel(struct wk_req *r, channel_view *view)
 
 static void replicas_answer_config(struct wk_page *page, const json_t *channel)
 {
-    const json_t *slot = replicas_slot(page, channel);
+    const struct wk_status_slot *slot = replicas_slot(page, channel);
     json_t *config = page->response;
     char text[40];
 
     json_object_set(config, "channel_id", json_object_get(channel, "channel_id"));
     json_object_set(config, "channel_type", json_object_get(channel, "channel_type"));
-    json_object_set(config, "replicas", json_object_get(slot, "replicas"));
-    wk_v2_set_number(config, "replica_max_count", wk_row_number(page->cluster, "slot_replicas"));
-    wk_v2_set_number(config, "learder_id", wk_row_number(slot, "leader")); /* sic */
-    wk_v2_set_number(config, "term", wk_row_number(slot, "term"));
-    wk_v2_set_number(config, "conf_version", wk_row_number(page->cluster, "version"));
+    json_object_set_new(config, "replicas", wk_api_slot_nodes(slot));
+    wk_v2_set_number(config, "replica_max_count", page->req->cluster->members.replicas);
+    wk_v2_set_number(config, "learder_id", slot->leader); /* sic */
+    wk_v2_set_number(config, "term", (json_int_t)slot->term);
+    wk_v2_set_number(config, "conf_version", (json_int_t)page->req->cluster->members.version);
     wk_text_time((uint64_t)wk_row_number(channel, "created_ms") * WK_V2_NS_PER_MS, text);
     wk_v2_set_text(config, "created_at", text);
     wk_text_time((uint64_t)wk_row_number(channel, "updated_ms") * WK_V2_NS_PER_MS, text);
@@ -157,7 +160,7 @@ void wk_v2_channel_config(struct wk_req *r)
 /* Only the leader was asked for the last message, so only its replica shows one. */
 static json_t *replicas_of_channel(const struct wk_page *page, const json_t *channel)
 {
-    json_t *replicas = wk_api_slot_replicas(page->cluster, replicas_slot(page, channel));
+    json_t *replicas = wk_api_slot_replicas(page->req->cluster, replicas_slot(page, channel));
 
     for (size_t i = 0; i < json_array_size(replicas); i++) {
         json_t *replica = json_array_get(replicas, i);
@@ -165,7 +168,7 @@ static json_t *replicas_of_channel(const struct wk_page *page, const json_t *cha
         json_object_del(replica, "last_log_seq");
         json_object_del(replica, "committed_index");
         json_object_del(replica, "applied_index");
-        wk_v2_set_number(replica, "conf_version", wk_row_number(page->cluster, "version"));
+        wk_v2_set_number(replica, "conf_version", (json_int_t)page->req->cluster->members.version);
         if (wk_row_number(replica, "replica_id") == wk_row_number(replica, "leader_id")) {
             replicas_set_last(replica, channel);
             replicas_set_age(replica, "last_msg_time_format", channel);
@@ -191,7 +194,7 @@ static void replicas_answer_local(struct wk_page *page, json_t *replicas_take)
     for (size_t i = 0; i < json_array_size(replicas_take); i++) {
         json_t *replica = json_array_get(replicas_take, i);
 
-        if (wk_row_number(replica, "replica_id") == wk_row_number(page->cluster, "node"))
+        if (wk_row_number(replica, "replica_id") == page->req->cluster->node)
             local = replica;
     }
     if (local)
@@ -211,40 +214,25 @@ void wk_v2_channel_local_replica(struct wk_req *r)
     replicas_find_channel(r, replicas_answer_local_channel);
 }
 
-/* The slot of /cluster/slots/:id, or NULL after answering. */
-static const json_t *replicas_path_slot(struct wk_page *page)
-{
-    uint64_t id = UINT64_MAX;
-
-    if (!page || !wk_page_load_cluster(page))
-        return NULL;
-    (void)wk_text_u64(page->req->params[0], &id);
-    const json_t *slot = json_array_get(json_object_get(page->cluster, "slots"), id);
-
-    if (!slot)
-        wk_answer_error(page->req, "slot not found");
-    return slot;
-}
-
 void wk_v2_slot_local_replica(struct wk_req *r)
 {
     struct wk_page *page = wk_page_new(r, 0);
-    const json_t *slot = replicas_path_slot(page);
+    const struct wk_status_slot *slot = page ? wk_req_slot(r, r->params[0]) : NULL;
 
     if (slot)
-        replicas_answer_local(page, wk_api_slot_replicas(page->cluster, slot));
+        replicas_answer_local(page, wk_api_slot_replicas(page->req->cluster, slot));
 }
 
 /* Transfers leadership to a follower, which unlike an election interrupts nothing. */
 void wk_v2_slot_election(struct wk_req *r)
 {
     struct wk_page *page = wk_page_new(r, 0);
-    const json_t *slot = replicas_path_slot(page);
+    const struct wk_status_slot *slot = page ? wk_req_slot(r, r->params[0]) : NULL;
     uint32_t follower = 0;
 
     if (!slot)
         return;
-    json_t *replicas = wk_api_slot_replicas(page->cluster, slot);
+    json_t *replicas = wk_api_slot_replicas(page->req->cluster, slot);
 
     for (size_t i = 0; i < json_array_size(replicas); i++) {
         const json_t *replica = json_array_get(replicas, i);
@@ -256,9 +244,9 @@ void wk_v2_slot_election(struct wk_req *r)
     if (follower)
         wk_page_call(r, wk_answer_then_ok,
                      wkim_node_cluster_change(wk_req_node(r), WKIM_CLUSTER_LEAD, follower,
-                                              (uint32_t)wk_row_number(slot, "id"), 0,
+                                              slot->id, 0,
                                               wk_req_queue(r), WKIM_TAG(&r->call)));
-    else if (json_array_size(json_object_get(slot, "replicas")) > 1)
+    else if (slot->place->n_wanted > 1)
         wk_answer_error(r, "no follower of the slot can be reached");
     else
         wk_answer_error(r, "slot has one replica");

@@ -176,12 +176,11 @@ void wk_operator_audit_node(struct wk_req *r)
         wk_respond_later(r, WK_WORK_FILES, audit_read, s);
 }
 
-static void audit_merge(struct wk_req *r, json_t *nodes, const json_t *cluster)
+static void audit_merge(struct wk_req *r, json_t *nodes)
 {
     struct wk_respond_page page;
     bool more = false;
 
-    (void)cluster;
     if (!wk_respond_page(r, &page))
         return;
     json_t *items = json_array();

@@ -81,21 +81,12 @@ static void overview_judge_report(struct reasons *to, long long id, const json_t
                      json_sprintf("Dead letters on node %lld: %lld.", id, dead));
 }
 
-static bool overview_is_online(const json_t *cluster, json_int_t id)
-{
-    const json_t *members = json_object_get(cluster, "nodes");
-
-    for (size_t i = 0; i < json_array_size(members); i++)
-        if (wk_doc_int(json_array_get(members, i), "id") == id)
-            return json_is_true(json_object_get(json_array_get(members, i), "linked"));
-    return false;
-}
-
-static json_t *overview_node(struct reasons *to, const json_t *answer, const json_t *cluster)
+static json_t *overview_node(struct reasons *to, const json_t *answer,
+                             const struct wk_status *cluster)
 {
     const long long id = wk_doc_int(answer, "node_id"), status = wk_doc_int(answer, "status");
     const json_t *body = json_object_get(answer, "body");
-    const bool online = overview_is_online(cluster, id);
+    const bool online = wk_status_linked(cluster, (uint64_t)id);
 
     if (!online)
         overview_add(to, DEGRADED, "node_offline", id, 0,
@@ -111,37 +102,34 @@ static json_t *overview_node(struct reasons *to, const json_t *answer, const jso
 }
 
 /* Returns how many slots have a leader. */
-static json_int_t overview_judge_slots(struct reasons *to, const json_t *cluster)
+static json_int_t overview_judge_slots(struct reasons *to, const struct wk_status *cluster)
 {
-    const json_t *slots = json_object_get(cluster, "slots");
     long long without = 0;
 
-    for (size_t i = 0; i < json_array_size(slots); i++)
-        without += !overview_is_online(cluster, wk_doc_int(json_array_get(slots, i), "leader"));
+    for (size_t i = 0; i < cluster->n_slots; i++)
+        without += !cluster->slots[i].leader;
     if (without)
         overview_add(
             to, CRITICAL, "slots_without_leader", 0, without,
             json_sprintf("Slots without a leader: %lld. Their users and channels are unavailable.",
                          without));
-    if (!json_array_size(slots))
+    if (!cluster->n_slots)
         overview_add(to, CRITICAL, "no_cluster", 0, 0,
                      json_string("This node has not joined a cluster yet."));
-    return (json_int_t)json_array_size(slots) - without;
+    return (json_int_t)cluster->n_slots - without;
 }
 
-static void overview_judge_versions(struct reasons *to, const json_t *cluster)
+static void overview_judge_versions(struct reasons *to, const struct wk_status *cluster)
 {
-    const json_t *members = json_object_get(cluster, "nodes");
-    bool mixed = false, upgradable = json_array_size(members) > 0;
+    bool mixed = false, upgradable = cluster->n_nodes > 0;
     const char *seen = "";
 
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_t *member = json_array_get(members, i);
-        const char *version = wk_doc_str(member, "app_version");
+    for (size_t i = 0; i < cluster->n_nodes; i++) {
+        const char *version = cluster->nodes[i].app_version;
 
         mixed |= *seen && *version && strcmp(seen, version) != 0;
         seen = *version ? version : seen;
-        upgradable &= wk_doc_int(member, "level") > wk_doc_int(cluster, "level");
+        upgradable &= cluster->nodes[i].member->level > (json_int_t)cluster->members.level;
     }
     if (mixed)
         overview_add(to, NOTICE, "mixed_versions", 0, 0,
@@ -153,13 +141,11 @@ static void overview_judge_versions(struct reasons *to, const json_t *cluster)
 }
 
 /* Most waits are planned work, or give the cause of another reason. */
-static void overview_judge_waits(struct reasons *to, const json_t *cluster)
+static void overview_judge_waits(struct reasons *to, const json_t *waits)
 {
     static const char *const faults[] = { "node_sick",     "node_removed",
                                           "state_damaged", "replicas_in_trouble",
                                           "cluster_apart", "node_has_other_data" };
-    const json_t *waits = json_object_get(cluster, "waits");
-
     for (size_t i = 0; i < json_array_size(waits); i++) {
         const json_t *wait = json_array_get(waits, i);
         const char *key = wk_doc_str(wait, "key");
@@ -190,8 +176,10 @@ static void overview_total(json_t *tiles, const json_t *values)
     }
 }
 
-static void overview_merge(struct wk_req *r, json_t *answers, const json_t *cluster)
+static void overview_merge(struct wk_req *r, json_t *answers)
 {
+    const struct wk_status *cluster = r->cluster;
+    json_t *waits = wk_node_waits(wk_req_node(r));
     struct reasons reasons = { { json_array(), json_array(), json_array() } };
     json_t *nodes = json_array(), *tiles = json_object(), *sorted = json_array();
     const json_int_t led = overview_judge_slots(&reasons, cluster);
@@ -205,7 +193,8 @@ static void overview_merge(struct wk_req *r, json_t *answers, const json_t *clus
         overview_total(tiles, json_object_get(node, "values"));
         json_array_append_new(nodes, node);
     }
-    overview_judge_waits(&reasons, cluster);
+    overview_judge_waits(&reasons, waits);
+    json_decref(waits);
     overview_judge_versions(&reasons, cluster);
     for (int s = 0; s < SEVERITIES; s++) {
         if (s != NOTICE && !json_array_size(sorted) && json_array_size(reasons.of[s]))
@@ -215,9 +204,10 @@ static void overview_merge(struct wk_req *r, json_t *answers, const json_t *clus
     }
     wk_respond(r, 200,
                json_pack("{s:s, s:o, s:I, s:i, s:i, s:I, s:I, s:o, s:o}", "verdict", verdict,
-                         "reasons", sorted, "level", wk_doc_int(cluster, "level"), "nodes_total",
+                         "reasons", sorted, "level", (json_int_t)cluster->members.level,
+                         "nodes_total",
                          (int)json_array_size(answers), "nodes_online", online, "slots_total",
-                         wk_doc_int(cluster, "slot_count"), "slots_with_leader", led, "tiles",
+                         (json_int_t)cluster->slot_count, "slots_with_leader", led, "tiles",
                          tiles, "nodes", nodes));
 }
 

@@ -13,7 +13,7 @@
 #define REQUEST_S 30
 
 struct relay {
-    json_t *cluster, *nodes;
+    json_t *nodes;
     wk_relay_merge merge;
     struct event *timer;
     size_t waiting;
@@ -23,7 +23,6 @@ static void relay_free(void *state)
 {
     struct relay *s = state;
 
-    json_decref(s->cluster);
     json_decref(s->nodes);
     if (s->timer)
         event_free(s->timer);
@@ -76,7 +75,7 @@ static void relay_finish(evutil_socket_t fd, short what, void *arg)
     if (r->answered)
         return;
     if (s->merge)
-        s->merge(r, s->nodes, s->cluster);
+        s->merge(r, s->nodes);
     else if (first)
         wk_respond(r, (int)wk_doc_int(first, "status"),
                    json_incref(json_object_get(first, "body")));
@@ -162,15 +161,12 @@ static void relay_start(struct wk_req *r, uint64_t only, const char *path, wk_re
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }
-    s->cluster = wk_respond_cluster(r);
-    const json_t *members = json_object_get(s->cluster, "nodes");
+    if (!wk_req_cluster(r))
+        return;
     relay_encode(&request, r, path);
-    for (size_t i = 0; i < json_array_size(members); i++) {
-        const json_int_t id = wk_doc_int(json_array_get(members, i), "id");
-
-        if (merge || (uint64_t)id == only)
-            relay_ask(r, id, &request);
-    }
+    for (uint32_t i = 0; i < r->cluster->n_nodes; i++)
+        if (merge || r->cluster->nodes[i].id == only)
+            relay_ask(r, r->cluster->nodes[i].id, &request);
     wk_buf_fini(&request);
     if (!s->waiting)
         relay_finish(-1, 0, r);
@@ -190,9 +186,8 @@ void wk_relay_gather(struct wk_req *r, const char *path, wk_relay_merge merge)
     relay_start(r, 0, path, merge);
 }
 
-static void relay_list(struct wk_req *r, json_t *nodes, const json_t *cluster)
+static void relay_list(struct wk_req *r, json_t *nodes)
 {
-    (void)cluster;
     wk_respond(r, 200, json_pack("{s:O}", "nodes", nodes));
 }
 

@@ -7,12 +7,11 @@
 
 #include <stdbool.h>
 
-#include "http/request.h"
+#include "http/api/cluster.h"
 #include "node/relay.h"
 
-/* Must answer the request.  nodes: [{node_id, status, body}]; cluster: as of wk_respond_cluster.
- * Both are borrowed. */
-typedef void (*wk_relay_merge)(struct wk_req *r, json_t *nodes, const json_t *cluster);
+/* Must answer the request.  nodes: [{node_id, status, body}], borrowed.  r->cluster is set. */
+typedef void (*wk_relay_merge)(struct wk_req *r, json_t *nodes);
 
 /* Call these two before the body is decoded; they use r->state. */
 /* Answers with that node's answer.  False: it is this node, and nothing was done. */

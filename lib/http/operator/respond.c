@@ -134,19 +134,3 @@ bool wk_respond_page(struct wk_req *r, struct wk_respond_page *out)
     return wk_respond_number(r, "limit", PAGE_MAX, &out->limit) &&
            wk_respond_number(r, "cursor", UINT64_MAX, &out->before);
 }
-
-json_t *wk_respond_cluster(struct wk_req *r)
-{
-    char *text = NULL;
-    const int rc = wkim_node_cluster(wk_req_node(r), &text);
-    json_t *cluster = rc == WKIM_OK ? json_loads(text, 0, NULL) : NULL;
-    json_t *nodes = json_object_get(cluster, "nodes");
-
-    wkim_text_free(text);
-    if (!cluster)
-        wk_answer_code(r, rc == WKIM_OK ? WKIM_ENOMEM : rc, NULL);
-    for (size_t i = json_array_size(nodes); i-- > 0;)
-        if (strcmp(wk_doc_str(json_array_get(nodes, i), "state"), "removed") == 0)
-            json_array_remove(nodes, i);
-    return cluster;
-}

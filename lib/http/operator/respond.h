@@ -21,8 +21,6 @@ struct wk_respond_page {
     wkim_slice search;
 };
 bool wk_respond_page(struct wk_req *r, struct wk_respond_page *out); /* false: answered */
-/* wkim_node_cluster without the removed nodes; owned.  NULL: answered. */
-json_t *wk_respond_cluster(struct wk_req *r);
 
 json_t *wk_doc_error(const char *code, const char *message);
 json_t *wk_doc_text(wkim_slice text); /* invalid UTF-8 becomes U+FFFD */

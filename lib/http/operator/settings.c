@@ -92,11 +92,10 @@ static json_t *settings_item(const struct wk_config_key *k, const json_t *nodes)
                      values);
 }
 
-static void settings_merge(struct wk_req *r, json_t *nodes, const json_t *cluster)
+static void settings_merge(struct wk_req *r, json_t *nodes)
 {
     json_t *ids = json_array(), *items = json_array();
 
-    (void)cluster;
     for (size_t i = 0; i < json_array_size(nodes); i++)
         if (wk_doc_int(json_array_get(nodes, i), "status") == 200)
             json_array_append(ids, json_object_get(json_array_get(nodes, i), "node_id"));

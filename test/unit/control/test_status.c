@@ -31,13 +31,15 @@ static json_t *waits(unsigned node)
 static json_t *status(unsigned node)
 {
     struct wk_buf b = WK_BUF_INIT;
+    const struct wk_control_view view = { .cluster = n.node[node].cluster,
+                                          .m = world_document(node),
+                                          .self = (uint16_t)(node + 1),
+                                          .control = WK_SLOT_CONTROL };
+    struct wk_status *s = wk_control_status(&view);
 
     wk_buf_u8(&b, '{');
-    wk_control_status(&(struct wk_control_view){ .cluster = n.node[node].cluster,
-                                                 .m = world_document(node),
-                                                 .self = (uint16_t)(node + 1),
-                                                 .control = WK_SLOT_CONTROL },
-                      &b);
+    wk_status_json(s, &b);
+    wk_status_free(s);
     wk_buf_u8(&b, '}');
     return parsed(&b);
 }

@@ -20,6 +20,15 @@ struct im_list {
 void im_list_encode(struct wk_buf *out, const struct im_list *list, bool strings);
 struct im_list im_list_decode(struct wk_cursor *c, bool strings);
 
+/* The user of an enforced read, which IM_READ_AS appends to a request.  Without a uid it is a
+ * back-end, which sees everything and adds no bytes. */
+struct im_viewer {
+    wkim_slice uid;
+    uint64_t first_seq; /* earlier messages are hidden */
+};
+void im_viewer_encode(struct wk_buf *out, struct im_viewer viewer);
+struct im_viewer im_viewer_decode(struct wk_cursor *c);
+
 /* clang-format off */
 #define IM_KIND(kind, type, put, get) \
     typedef type im_##kind##_field; \
@@ -41,6 +50,7 @@ IM_KIND(strs, struct im_list, im_list_encode(b, &v, true), *v = im_list_decode(c
 IM_KIND(bytes, wkim_slice, wk_buf_bytes(b, v.p, v.n), *v = wk_cursor_rest(c))
 IM_KIND(opt_flag, bool, wk_buf_u8(b, v), *v = wk_cursor_left(c) && wk_cursor_u8(c))
 IM_KIND(opt_u64, uint64_t, wk_buf_u64(b, v), *v = wk_cursor_left(c) ? wk_cursor_u64(c) : 0)
+IM_KIND(viewer, struct im_viewer, im_viewer_encode(b, v), *v = im_viewer_decode(c))
 
 #define IM_FIELD_NAME(first, ...) first
 #define IM_FIELD(kind, ...) union { im_##kind##_field __VA_ARGS__; };

@@ -29,42 +29,10 @@
 #include "im/members.h"
 #include "quota/bucket.h"
 
-/* Generic tables of the room (wk_row_*): part of the disk format, never reuse a number.  A value
- * that has no format byte of its own keeps its form for ever: a new form is a new table. */
 enum im_table {
-    IM_TABLE_HANDED = 70, /* by uid: commands handed out and not acknowledged (command) */
-    IM_TABLE_LANE = 71,   /* by message and lane: state after the last stored event (event) */
-    IM_TABLE_CHUNK = 72,  /* by message, lane and number: what deltas brought since (event) */
-    IM_TABLE_NOTIFY = 73, /* by id: messages msg.notify still has to tell of (pending.c) */
-    IM_TABLE_OFFLINE = 74, /* the same of msg.offline */
-    IM_TABLE_PRESENT = 75, /* by uid, node and number: connections told of as online (status.c) */
-    IM_TABLE_STATUS = 76, /* by id: what user.onlinestatus still has to tell */
-    IM_TABLE_DELIVERED = 78, /* one row: up to which command all have the messages (kept.c) */
-    IM_TABLE_HOLDER = 77, /* by node: it may have clients of the slot (holder/) */
-    IM_TABLE_EFFECTS = 79, /* by source slot: its last effect here (conversation/effects.c) */
-    IM_TABLE_KICK = 80,   /* by flag and uid: the last command that ended its logins (kick.c) */
-    IM_TABLE_ERASE = 88,  /* by channel: rows below its floor are still stored (retention.c) */
-    IM_TABLE_HOLE = 89,   /* by channel and number: deleted by itself (retention.c) */
-    IM_TABLE_EXPIRY = 90, /* by time, channel, number: messages with a time limit (retention.c) */
-    IM_TABLE_PLUGIN = 95, /* by uid and plugin_no: time of the binding (plugin.c) */
-    IM_TABLE_LEFT = 94,   /* by uid: conversations that went away (conversation/left.c) */
-    IM_TABLE_MSGNO = 100, /* by channel and block: fingerprints of client_msg_nos (msgno.c) */
-    IM_TABLE_FEED = 120,  /* by position: the change feed (changes.c) */
-    IM_TABLE_FEED_STATE = 121, /* its head, checkpoints and consumers; the content epoch */
-    IM_TABLE_FEED_CURSOR = 122, /* by consumer: its acknowledged cursor (feed/) */
-    IM_TABLE_RECORD = 101, /* by partition and key: the application's records (records/) */
-    IM_TABLE_RECORD_VERSION = 102, /* one row: the highest version of a record so far */
-    IM_TABLE_SECRETS = 103,        /* one row: what the nodes share (records/secrets.c) */
-    IM_TABLE_UPDATE = 111,         /* this and the next five: update/README */
-    IM_TABLE_REACTION = 112,
-    IM_TABLE_RECEIPT = 113,
-    IM_TABLE_REVISION = 114,
-    IM_TABLE_REVISION_INDEX = 115,
-    IM_TABLE_HINT = 116,
-    IM_TABLE_REVOKED = 110,        /* by flag and uid: time of the last sign-out (revoke.c) */
-    IM_TABLE_ERASURE = 106,        /* by uid: the last erasure and its progress (erasure/) */
-    IM_TABLE_ERASURE_QUEUE = 107,  /* by start time and uid: those that are running */
-    IM_TABLE_PENDING = 200 /* + enum im_pending, by id: webhooks but the first three */
+#define IM_TABLE(name, number, export, import, erasure, deletion, feed) IM_TABLE_##name = (number),
+#define STORE_TABLE(...)
+#include "im/tables.def"
 };
 
 /* Fingerprints of the newest client_msg_nos of a channel (msgno.c). */

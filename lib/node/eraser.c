@@ -93,22 +93,13 @@ static int eraser_delete(struct wk_eraser *e, uint32_t slot, struct wk_cursor *c
         wk_buf_bytes(&in, request.p, request.n);
         wk_task_send(&e->task, op, slot, &in);
         e->state.messages += op == IM_DROP;
-        e->state.memberships += e->state.stage == IM_ERASURE_MEMBERS;
+        e->state.memberships += op == IM_LIST_CHANGE || op == IM_SOURCE_SET;
         if (e->task.pending == CALLS_AT_ONCE)
             rc = wk_task_wait(&e->task, NULL);
     }
     if (rc == WKIM_OK)
         rc = wk_task_wait(&e->task, NULL);
     return commands->bad ? WKIM_EPROTO : rc;
-}
-
-static void eraser_next_stage(struct im_erasure *s, uint32_t slots)
-{
-    s->stage++;
-    if (s->stage == IM_ERASURE_CONVERSATIONS && ++s->slots_done < slots)
-        s->stage = IM_ERASURE_MEMBERS;
-    if (s->stage == IM_ERASURE_STAGES)
-        s->finished_ms = wk_wall_ms();
 }
 
 static int eraser_step(struct wk_eraser *e)
@@ -129,14 +120,13 @@ static int eraser_step(struct wk_eraser *e)
         return rc;
     struct wk_cursor found = wk_cursor(wk_buf_slice(&e->answer));
     s->position = wk_cursor_str(&found);
-    const bool worth_saving =
-        wk_cursor_left(&found) || s->position.n || s->stage >= IM_ERASURE_SENT;
+    const bool busy = wk_cursor_left(&found) || s->position.n;
     rc = eraser_delete(e, slot, &found);
     if (rc != WKIM_OK)
         return rc;
-    if (!s->position.n)
-        eraser_next_stage(s, slots);
-    if (worth_saving)
+    if (!s->position.n && !im_erasure_advance(s, slots, wkim_node_level(t->node)))
+        s->finished_ms = wk_wall_ms();
+    if (busy || s->slots_done != slot)
         wk_task_note(t, eraser_put(t->node, uid, false, s, t->queue, 0));
     return wk_task_wait(t, NULL);
 }

@@ -3,7 +3,7 @@
 #include "node/data.h"
 #include <wkim/id.h>
 #include "base/hash.h"
-#include "store/walk.h"
+#include "store/browse.h"
 
 #define AHEAD_MAX 16777216 /* a position further ahead is one that a back-end made up */
 
@@ -38,25 +38,17 @@ static int numbers_keep(struct numbers *n, const struct wk_channel_key *key, uin
     return wk_txn_commit(n->txn, NULL);
 }
 
-static int numbers_of_sender(void *arg, const struct wk_walked *k)
+static int numbers_of_sender(void *arg, const struct wk_browse_row *k)
 {
-    struct numbers *n = arg;
-    uint64_t seq;
-    const int rc = wk_sent_get(n->store, n->at, &k->channel, k->uid, &seq);
-
-    return rc == WKIM_OK ? numbers_keep(n, &k->channel, seq) : rc;
+    return numbers_keep(arg, &k->channel, k->u.sent_seq);
 }
 
-static int numbers_of_conversation(void *arg, const struct wk_walked *k)
+static int numbers_of_conversation(void *arg, const struct wk_browse_row *k)
 {
-    struct numbers *n = arg;
-    struct wk_row_conversation row;
-    const int rc = wk_conversation_get(n->store, n->at, k->uid, &k->channel, &row);
+    const struct wk_row_conversation *row = &k->u.conversation;
+    const uint64_t seen = row->read_seq > row->deleted_seq ? row->read_seq : row->deleted_seq;
 
-    if (rc != WKIM_OK)
-        return rc;
-    const uint64_t seen = row.read_seq > row.deleted_seq ? row.read_seq : row.deleted_seq;
-    return numbers_keep(n, &k->channel, seen > row.join_seq ? seen : row.join_seq);
+    return numbers_keep(arg, &k->channel, seen > row->join_seq ? seen : row->join_seq);
 }
 
 int wk_numbers_keep(struct wk_store *s, struct wk_txn *t, const bool *lost, uint32_t slots,
@@ -67,9 +59,9 @@ int wk_numbers_keep(struct wk_store *s, struct wk_txn *t, const bool *lost, uint
 
     for (; rc == WKIM_OK && n.at < slots; n.at++) {
         if (lost[n.at])
-            rc = wk_store_walk(s, n.at, WK_TABLE_SENT, numbers_of_sender, &n);
+            rc = wk_browse_table(s, n.at, WK_TABLE_SENT, numbers_of_sender, &n);
         if (rc == WKIM_OK)
-            rc = wk_store_walk(s, n.at, WK_TABLE_CONVERSATION, numbers_of_conversation, &n);
+            rc = wk_browse_table(s, n.at, WK_TABLE_CONVERSATION, numbers_of_conversation, &n);
     }
     return rc ? wk_fail(err, rc, "the new state cannot be read: %s", wkim_strerror(rc)) : rc;
 }

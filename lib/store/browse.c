@@ -1,6 +1,8 @@
 #include "store/browse.h"
 #include "store/txn.h"
 
+#define GENERIC_FORMAT 1
+
 struct browse {
     struct wk_browse_row row;
     wk_browse_each each;
@@ -13,7 +15,7 @@ static void browse_read_channel(struct wk_cursor *key, struct wk_browse_row *row
     row->channel.id = wk_cursor_str16(key);
 }
 
-static int browse_decode(struct wk_browse_row *row, struct wk_cursor *key, wkim_slice value)
+static int browse_fields(struct wk_browse_row *row, struct wk_cursor *key, wkim_slice value)
 {
     switch (row->table) {
     case WK_TABLE_DEVICE:
@@ -27,8 +29,50 @@ static int browse_decode(struct wk_browse_row *row, struct wk_cursor *key, wkim_
         row->uid = wk_cursor_str16(key);
         browse_read_channel(key, row);
         return wk_conversation_decode(&row->u.conversation, value);
-    default: return WKIM_EINVAL;
+    case WK_TABLE_MEMBER:
+        browse_read_channel(key, row);
+        row->list = wk_cursor_u8(key);
+        row->uid = wk_cursor_rest(key);
+        return wk_member_decode(&row->u.member, value);
+    case WK_TABLE_SENT:
+        (void)wk_cursor_bytes(key, WK_KEY_INDEX_PREFIX_BYTES - WK_KEY_HEAD_BYTES);
+        browse_read_channel(key, row);
+        row->uid = wk_cursor_str16(key);
+        return wk_sent_decode(&row->u.sent_seq, value);
+    case WK_TABLE_MESSAGE:
+        (void)wk_cursor_bytes(key, WK_KEY_MESSAGE_PREFIX_BYTES - WK_KEY_HEAD_BYTES);
+        browse_read_channel(key, row);
+        row->seq = wk_cursor_u64(key);
+        return wk_message_decode(&row->u.record, value);
+    case WK_TABLE_SYSTEM_UID:
+        /* The key is the whole row. */
+        row->uid = wk_cursor_rest(key);
+        return WKIM_OK;
+    default:
+        if (!value.n || value.p[0] != GENERIC_FORMAT)
+            return WKIM_ECORRUPT;
+        (void)wk_cursor_rest(key);
+        row->u.record = wk_slice(value.p + 1, value.n - 1);
+        return WKIM_OK;
     }
+}
+
+int wk_browse_decode(struct wk_browse_row *row)
+{
+    struct wk_cursor key = wk_cursor(row->key);
+    const int rc = browse_fields(row, &key, row->stored);
+
+    return key.bad || wk_cursor_left(&key) ? WKIM_ECORRUPT : rc;
+}
+
+static enum wk_column browse_column(uint8_t table)
+{
+    if (table == WK_TABLE_MESSAGE)
+        return WK_COLUMN_MESSAGES;
+    if (table == WK_TABLE_SENT)
+        return WK_COLUMN_INDEX;
+    return table == WK_TABLE_OUTBOX || table >= WK_TABLE_ROW_FIRST ? WK_COLUMN_QUEUES
+                                                                   : WK_COLUMN_METADATA;
 }
 
 static int browse_row(void *arg, wkim_slice key, wkim_slice value)
@@ -36,12 +80,10 @@ static int browse_row(void *arg, wkim_slice key, wkim_slice value)
     struct browse *b = arg;
 
     b->row.key = wk_slice(key.p + WK_KEY_HEAD_BYTES, key.n - WK_KEY_HEAD_BYTES);
-    struct wk_cursor fields = wk_cursor(b->row.key);
-    const int rc = browse_decode(&b->row, &fields, value);
+    b->row.stored = value;
+    const int rc = wk_browse_decode(&b->row);
 
-    if (rc != WKIM_OK)
-        return rc;
-    return fields.bad ? WKIM_ECORRUPT : b->each(b->arg, &b->row);
+    return rc == WKIM_OK ? b->each(b->arg, &b->row) : rc;
 }
 
 /* Moves a bound to the position if that makes the range smaller. */
@@ -52,7 +94,7 @@ static void browse_narrow(struct wk_key *bound, bool lower, const struct wk_brow
 
     if (!position.n)
         return;
-    wk_key_init(&key, range->slot, (uint8_t)range->table);
+    wk_key_init(&key, range->slot, range->table);
     memcpy(key.p + key.n, position.p, position.n);
     key.n += position.n;
     if ((wk_slice_cmp(wk_key_slice(&key), wk_key_slice(bound)) > 0) == lower) {
@@ -69,10 +111,14 @@ int wk_browse(struct wk_store *s, const struct wk_browse_range *range, wk_browse
 
     if (range->from.n > WK_BROWSE_POSITION_MAX || range->to.n > WK_BROWSE_POSITION_MAX)
         return WKIM_EINVAL;
-    if (range->table == WK_TABLE_MESSAGE)
+    if (range->table == WK_TABLE_MESSAGE && !range->oldest_first)
         return wk_browse_messages(s, range, each, arg);
-    wk_key_init(&lo, range->slot, (uint8_t)range->table);
-    if (range->uid.n)
+    wk_key_init(&lo, range->slot, range->table);
+    if (range->channel.id.n && range->table == WK_TABLE_MESSAGE)
+        wk_key_messages(&lo, range->slot, &range->channel);
+    else if (range->channel.id.n)
+        wk_key_channel(&lo, &range->channel);
+    else if (range->uid.n)
         wk_key_id(&lo, range->uid);
     if (lo.rc != WKIM_OK)
         return lo.rc;
@@ -84,7 +130,7 @@ int wk_browse(struct wk_store *s, const struct wk_browse_range *range, wk_browse
 
     if (wk_slice_cmp(keys.lo, keys.hi) >= 0)
         return WKIM_OK;
-    return s->ops->scan(s->self, WK_COLUMN_METADATA, &keys, browse_row, &b);
+    return s->ops->scan(s->self, browse_column(range->table), &keys, browse_row, &b);
 }
 
 void wk_browse_position(struct wk_buf *out, const struct wk_browse_row *row)

@@ -1,6 +1,7 @@
 /* members: channel | u8 list | uid -> u8 format | varint fields.  uid is the last field, so that a
  * list sorts by its bytes. */
 #include "store/txn.h"
+#include "store/browse.h"
 
 #define FORMAT 1
 
@@ -57,7 +58,7 @@ void wk_member_delete_all(struct wk_txn *t, uint32_t slot, const struct wk_chann
     wk_txn_delete_range(t, WK_COLUMN_METADATA, &lo, &hi);
 }
 
-static int member_decode(void *arg, wkim_slice value)
+int wk_member_decode(void *arg, wkim_slice value)
 {
     struct wk_cursor c = wk_cursor(value);
     struct wk_row_member row = { 0 };
@@ -79,7 +80,7 @@ int wk_member_get(struct wk_store *s, uint32_t slot, const struct wk_channel_key
     struct wk_key k;
 
     member_key(&k, slot, ch, list, uid);
-    return wk_store_get(s, WK_COLUMN_METADATA, &k, member_decode, out);
+    return wk_store_get(s, WK_COLUMN_METADATA, &k, wk_member_decode, out);
 }
 
 struct member_scan {
@@ -92,7 +93,7 @@ static int member_scan_row(void *arg, wkim_slice key, wkim_slice value)
 {
     const struct member_scan *scan = arg;
     struct wk_row_member row;
-    int rc = member_decode(&row, value);
+    int rc = wk_member_decode(&row, value);
 
     if (rc != WKIM_OK)
         return rc;

@@ -1,6 +1,7 @@
 /* sent: u64 hash(channel, uid) | channel | uid -> u8 format | varint seq.  The hash stands first
  * because the index column finds its rows by a prefix of fixed length. */
 #include "store/txn.h"
+#include "store/browse.h"
 #include "base/hash.h"
 
 #define FORMAT 1
@@ -37,7 +38,7 @@ void wk_sent_delete(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
     wk_txn_delete(t, WK_COLUMN_INDEX, &k);
 }
 
-static int sent_decode(void *arg, wkim_slice value)
+int wk_sent_decode(void *arg, wkim_slice value)
 {
     struct wk_cursor c = wk_cursor(value);
 
@@ -55,5 +56,5 @@ int wk_sent_get(struct wk_store *s, uint32_t slot, const struct wk_channel_key *
     struct wk_key k;
 
     sent_key(&k, slot, ch, uid);
-    return wk_store_get(s, WK_COLUMN_INDEX, &k, sent_decode, seq);
+    return wk_store_get(s, WK_COLUMN_INDEX, &k, wk_sent_decode, seq);
 }

@@ -5,24 +5,11 @@
 
 #define IM_ERASURE_SLOT 0
 
-/* The numbers are stored.  The stages from IM_ERASURE_CONVERSATIONS on run in the user's slot only.
- */
-enum im_erasure_stage {
-    IM_ERASURE_MEMBERS,
-    IM_ERASURE_MESSAGES,
-    IM_ERASURE_SENT,
-    IM_ERASURE_REACTIONS,
-    IM_ERASURE_RECEIPTS,
-    IM_ERASURE_CONVERSATIONS,
-    IM_ERASURE_DEVICES,
-    IM_ERASURE_STAGES
-};
-
 struct im_erasure {
     uint64_t started_ms, finished_ms; /* finished_ms 0: it is running */
     uint64_t messages, memberships;   /* removed so far */
     uint32_t slots_done;
-    uint8_t stage;
+    uint8_t stage;       /* see im/tables.def */
     wkim_slice position; /* within the stage; empty: its start */
 };
 
@@ -34,6 +21,8 @@ int im_erasure_next(struct wk_store *store, struct wk_buf *uid);
 int im_erasure_put_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 enum wk_call_result im_erasure_get_handle(struct im_slot *is, struct wk_call *c);
 /* find.c */
+/* Moves on to the next stage that the feature level has.  False: none is left.  Any thread. */
+bool im_erasure_advance(struct im_erasure *e, uint32_t slots, uint32_t level);
 enum wk_call_result im_erasure_find_handle(struct im_slot *is, struct wk_call *c);
 /* forget.c */
 int im_user_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);

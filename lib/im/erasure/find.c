@@ -3,18 +3,19 @@
 #include <wkim/channel.h>
 #include "im/history/history.h"
 #include "im/update/update.h"
-#include "store/cursor.h"
+#include "store/browse.h"
 
-/* A step ends with the batch of the cursor (256 KiB) in which it reaches one of these. */
-#define BATCHES_MAX 32
+/* A step ends when it reaches one of these. */
+#define SCANNED_BYTES_MAX (8u << 20)
 #define FOUND_MAX 1000
 
 struct finding {
     struct im_slot *is;
     wkim_slice uid;
-    struct wk_buf request, commands;
+    struct wk_buf request, commands, resume;
     uint32_t found;
-    struct wk_table_cursor rows;
+    size_t scanned_bytes;
+    int (*visit)(struct finding *f, const struct wk_browse_row *row);
 };
 
 static void find_emit(struct finding *f, enum im_op op)
@@ -27,30 +28,28 @@ static void find_emit(struct finding *f, enum im_op op)
 }
 
 /* The user on any list, and anybody on the user's own allow and deny lists. */
-static int find_member(struct finding *f, const struct wk_table_row *row)
+static int find_member(struct finding *f, const struct wk_browse_row *row)
 {
-    const struct wk_walked *k = &row->names;
-
-    if (!wk_slice_eq(k->uid, f->uid) &&
-        !(k->channel.type == WKIM_CHANNEL_PERSON && wk_slice_eq(k->channel.id, f->uid)))
+    if (!wk_slice_eq(row->uid, f->uid) &&
+        !(row->channel.type == WKIM_CHANNEL_PERSON && wk_slice_eq(row->channel.id, f->uid)))
         return WKIM_OK;
-    im_channel_key_encode(&f->request, k->channel.type, k->channel.id);
-    wk_buf_u8(&f->request, k->which);
+    im_channel_key_encode(&f->request, row->channel.type, row->channel.id);
+    wk_buf_u8(&f->request, row->list);
     wk_buf_u8(&f->request, WKIM_LIST_OP_REMOVE);
     wk_buf_u64(&f->request, im_wall_ms(f->is->im));
-    wk_buf_str(&f->request, k->uid);
-    find_emit(f, k->which == WK_LIST_SOURCE ? IM_SOURCE_SET : IM_LIST_CHANGE);
+    wk_buf_str(&f->request, row->uid);
+    find_emit(f, row->list == WK_LIST_SOURCE ? IM_SOURCE_SET : IM_LIST_CHANGE);
     return WKIM_OK;
 }
 
-static int find_update(struct finding *f, const struct wk_table_row *row)
+static int find_update(struct finding *f, const struct wk_browse_row *row)
 {
     struct im_update u;
-    const int rc = im_update_of_row(&u, f->rows.table, row->key, row->value);
+    const int rc = im_update_of_row(&u, row->table, row->key, row->u.record);
 
     if (rc != WKIM_OK || !wk_slice_eq(u.uid, f->uid))
         return rc;
-    if (f->rows.table == IM_TABLE_RECEIPT)
+    if (row->table == IM_TABLE_RECEIPT)
         u.seq = 0;
     im_update_encode(&f->request, &u);
     find_emit(f, IM_UPDATE_FORGET);
@@ -71,48 +70,42 @@ static int find_revoker(struct finding *f, const struct wk_record *r)
     return WKIM_OK;
 }
 
-static int find_message(struct finding *f, const struct wk_table_row *row)
+static int find_message(struct finding *f, const struct wk_browse_row *row)
 {
-    struct wk_cursor c = wk_cursor(row->key);
     struct wk_row_channel channel = { 0 };
-    struct wk_channel_key key;
     struct wk_record r;
 
-    if (wk_record_decode(&r, row->value) != WKIM_OK)
+    if (wk_record_decode(&r, row->u.record) != WKIM_OK)
         return WKIM_ECORRUPT;
     if (!wk_slice_eq(r.from_uid, f->uid))
         return find_revoker(f, &r);
-    (void)wk_cursor_bytes(&c, WK_KEY_MESSAGE_PREFIX_BYTES - WK_KEY_HEAD_BYTES);
-    key.type = wk_cursor_u8(&c);
-    key.id = wk_cursor_str16(&c);
-    const uint64_t seq = wk_cursor_u64(&c);
-    const int rc = c.bad ? WKIM_ECORRUPT
-                         : wk_channel_get(f->rows.store, wk_slot_id(f->is->slot), &key, &channel);
+    const int rc = wk_channel_get(wk_slot_store(f->is->slot), wk_slot_id(f->is->slot),
+                                  &row->channel, &channel);
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
         return rc;
-    if (seq < channel.retained_from)
+    if (row->seq < channel.retained_from)
         return WKIM_EBUSY; /* IM_DROP would skip it: wait until the keeper has removed it */
-    im_channel_key_encode(&f->request, key.type, key.id);
-    wk_buf_u64(&f->request, seq);
-    im_drop_encode(f->is->im, &f->request, &r, row->value.n);
+    im_channel_key_encode(&f->request, row->channel.type, row->channel.id);
+    wk_buf_u64(&f->request, row->seq);
+    im_drop_encode(f->is->im, &f->request, &r, row->u.record.n);
     find_emit(f, IM_DROP);
     return WKIM_OK;
 }
 
-static int find_sent(struct finding *f, const struct wk_table_row *row)
+static int find_sent(struct finding *f, const struct wk_browse_row *row)
 {
-    if (!wk_slice_eq(row->names.uid, f->uid))
+    if (!wk_slice_eq(row->uid, f->uid))
         return WKIM_OK;
     wk_buf_str(&f->request, f->uid);
-    im_channel_key_encode(&f->request, row->names.channel.type, row->names.channel.id);
+    im_channel_key_encode(&f->request, row->channel.type, row->channel.id);
     find_emit(f, IM_SENT_FORGET);
     return WKIM_OK;
 }
 
-static int find_conversation(struct finding *f, const struct wk_table_row *row)
+static int find_conversation(struct finding *f, const struct wk_browse_row *row)
 {
     wk_buf_str(&f->request, f->uid);
-    im_channel_key_encode(&f->request, row->names.channel.type, row->names.channel.id);
+    im_channel_key_encode(&f->request, row->channel.type, row->channel.id);
     wk_buf_u8(&f->request, IM_CONV_DROP);
     for (int unused = 0; unused < 3; unused++)
         wk_buf_u64(&f->request, 0);
@@ -120,19 +113,22 @@ static int find_conversation(struct finding *f, const struct wk_table_row *row)
     return WKIM_OK;
 }
 
-static int find_device(struct finding *f, const struct wk_table_row *row)
+static int find_device(struct finding *f, const struct wk_browse_row *row)
 {
     wk_buf_str(&f->request, f->uid);
-    wk_buf_u8(&f->request, row->names.which);
+    wk_buf_u8(&f->request, row->u.device.flag);
     find_emit(f, IM_USER_FORGET);
     return WKIM_OK;
 }
 
-/* What is deleted without a search, in the last step. */
-static void find_rest(struct finding *f)
+static void find_user_rows(struct finding *f)
 {
     wk_buf_str(&f->request, f->uid);
     find_emit(f, IM_USER_FORGET);
+}
+
+static void find_bindings(struct finding *f)
+{
     wk_buf_str(&f->request, f->uid);
     wk_buf_u8(&f->request, IM_PLUGIN_SET);
     wk_buf_str(&f->request, WK_LIT(""));
@@ -140,61 +136,87 @@ static void find_rest(struct finding *f)
     find_emit(f, IM_PLUGIN_BIND);
 }
 
-static const struct {
-    uint8_t table;
-    int (*visit)(struct finding *f, const struct wk_table_row *row);
-} stages[IM_ERASURE_STAGES] = {
-    [IM_ERASURE_MEMBERS] = { WK_TABLE_MEMBER, find_member },
-    [IM_ERASURE_MESSAGES] = { WK_TABLE_MESSAGE, find_message },
-    [IM_ERASURE_SENT] = { WK_TABLE_SENT, find_sent },
-    [IM_ERASURE_REACTIONS] = { IM_TABLE_REACTION, find_update },
-    [IM_ERASURE_RECEIPTS] = { IM_TABLE_RECEIPT, find_update },
-    [IM_ERASURE_CONVERSATIONS] = { WK_TABLE_CONVERSATION, find_conversation },
-    [IM_ERASURE_DEVICES] = { WK_TABLE_DEVICE, find_device },
+static const struct rule {
+    uint8_t table, stage, level;
+    bool own;
+    int (*visit)(struct finding *f, const struct wk_browse_row *row);
+    void (*once)(struct finding *f);
+} rules[] = {
+#define SCAN(number, since, fn) .stage = (number), .level = (since), .visit = (fn)
+#define OWN(number, since, fn) SCAN(number, since, fn), .own = true
+#define ONCE(fn) .once = (fn)
+#define RULES(id, export, import, erasure, deletion, feed) { .table = (id), COLUMN erasure },
+#include "im/tables.def"
+    { .table = 0 }
 };
 
-static int find_scan(struct finding *f, uint8_t stage, wkim_slice position)
+/* Stages are numbered without gaps; NULL after the last. */
+static const struct rule *find_stage(uint8_t stage)
 {
-    const struct wk_channel_key only = { 0,
-                                         stage >= IM_ERASURE_CONVERSATIONS ? f->uid : WK_LIT("") };
-    struct wk_table_row row;
-    int rc, batches = 0;
+    for (const struct rule *r = rules; r->table; r++) {
+        if (r->visit && r->stage == stage)
+            return r;
+    }
+    return NULL;
+}
 
-    wk_table_cursor_start(&f->rows, wk_slot_store(f->is->slot), wk_slot_id(f->is->slot),
-                          stages[stage].table, &only);
-    if (position.n) {
-        f->rows.from.n = WK_KEY_HEAD_BYTES;
-        wk_key_tail(&f->rows.from, position);
+bool im_erasure_advance(struct im_erasure *e, uint32_t slots, uint32_t level)
+{
+    for (e->stage++;; e->stage = 0, e->slots_done++) {
+        for (const struct rule *r; (r = find_stage(e->stage)); e->stage++) {
+            if (r->own == (e->slots_done >= slots) && r->level <= level)
+                return true;
+        }
+        if (e->slots_done >= slots)
+            return false;
     }
-    while ((rc = wk_table_cursor_next(&f->rows, &row)) == 1) {
-        rc = stages[stage].visit(f, &row);
-        if (rc != WKIM_OK || (!wk_cursor_left(&f->rows.unread) &&
-                              (++batches == BATCHES_MAX || f->found >= FOUND_MAX)))
-            break;
+}
+
+static int find_row(void *arg, const struct wk_browse_row *row)
+{
+    struct finding *f = arg;
+
+    if (f->scanned_bytes >= SCANNED_BYTES_MAX || f->found >= FOUND_MAX) {
+        wk_buf_bytes(&f->resume, row->key.p, row->key.n);
+        return f->resume.oom ? WKIM_ENOMEM : 1;
     }
-    if (stage == IM_ERASURE_DEVICES && !f->rows.more)
-        find_rest(f);
-    return rc;
+    f->scanned_bytes += row->key.n + row->stored.n;
+    return f->visit(f, row);
+}
+
+static int find_scan(struct finding *f, const struct rule *stage, wkim_slice position)
+{
+    const struct wk_browse_range range = { wk_slot_id(f->is->slot), stage->table,
+                                           .oldest_first = true,
+                                           .uid = stage->own ? f->uid : WK_LIT(""),
+                                           .from = position };
+
+    f->visit = stage->visit;
+    const int rc = wk_browse(wk_slot_store(f->is->slot), &range, find_row, f);
+    /* The devices are the last stage that every feature level has. */
+    for (const struct rule *r = rules; r->table; r++) {
+        if (r->once && rc == WKIM_OK && stage->table == WK_TABLE_DEVICE)
+            r->once(f);
+    }
+    return rc < 0 ? rc : WKIM_OK;
 }
 
 static void find_read(struct im_slot *is, struct wk_call *c)
 {
     struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
     struct finding f = { .is = is, .uid = wk_cursor_str(&in) };
-    const uint8_t stage = wk_cursor_u8(&in);
+    const struct rule *stage = find_stage(wk_cursor_u8(&in));
     const wkim_slice position = wk_cursor_str(&in);
 
-    c->code = in.bad || !wk_uid_fits(f.uid) || stage >= IM_ERASURE_STAGES
-                  ? WKIM_EPROTO
-                  : find_scan(&f, stage, position);
+    c->code =
+        in.bad || !wk_uid_fits(f.uid) || !stage ? WKIM_EPROTO : find_scan(&f, stage, position);
     if (c->code == WKIM_OK) {
-        wk_buf_str(&c->out, wk_slice(f.rows.from.p + WK_KEY_HEAD_BYTES,
-                                     f.rows.more ? f.rows.from.n - WK_KEY_HEAD_BYTES : 0));
+        wk_buf_str(&c->out, wk_buf_slice(&f.resume));
         wk_buf_bytes(&c->out, f.commands.p, f.commands.n);
     }
     if (f.commands.oom || c->out.oom)
         c->code = WKIM_ENOMEM;
-    wk_table_cursor_fini(&f.rows);
+    wk_buf_fini(&f.resume);
     wk_buf_fini(&f.request);
     wk_buf_fini(&f.commands);
 }

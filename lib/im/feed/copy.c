@@ -5,34 +5,39 @@
 #include "im/feed/internal.h"
 #include "store/browse.h"
 
-static int copy_browsed(void *arg, const struct wk_browse_row *row)
+static int copy_row(void *arg, const struct wk_browse_row *row)
 {
     struct im_feed_page *p = arg;
-    const bool message = p->cursor.stage == IM_FEED_MESSAGES;
-    const struct im_change change = { .kind = message ? IM_CHANGE_MESSAGE : IM_CHANGE_CHANNEL,
-                                      .channel = row->channel,
-                                      .seq = message ? row->seq : 0 };
+    struct im_change change = { .kind = IM_CHANGE_CHANNEL, .channel = row->channel };
+    struct wk_cursor key = wk_cursor(row->key);
 
     if (!im_feed_take_row(p)) {
         wk_browse_position(&p->resume, row);
         return IM_FEED_FULL;
     }
-    if (message)
+    if (row->table == WK_TABLE_MESSAGE) {
+        change.kind = IM_CHANGE_MESSAGE;
+        change.seq = row->seq;
         p->record = row->u.record;
-    const int rc = im_feed_put_change(p, &change);
+    } else if (row->table != WK_TABLE_CHANNEL) {
+        change.kind = row->table == IM_TABLE_REACTION ? IM_CHANGE_REACTION : IM_CHANGE_READ;
+        im_channel_key_decode(&key, &change.channel);
+        if (change.kind == IM_CHANGE_REACTION) {
+            change.seq = wk_cursor_u64(&key);
+            change.text = wk_cursor_str(&key);
+        }
+        change.uid = wk_cursor_rest(&key);
+    }
+    const int rc = key.bad ? WKIM_ECORRUPT : im_feed_put_change(p, &change);
     p->record = wk_slice(NULL, 0);
     return rc;
 }
 
-static int copy_browse(struct im_feed_page *p, enum wk_table table)
+static int copy_table(struct im_feed_page *p, uint8_t table)
 {
-    const struct wk_browse_range range = { .slot = p->cursor.slot,
-                                           .table = table,
-                                           .from = p->cursor.from };
+    const struct wk_browse_range range = { p->cursor.slot, table, .from = p->cursor.from };
 
-    if (range.from.n > WK_BROWSE_POSITION_MAX)
-        return WKIM_EINVAL;
-    return wk_browse(p->store, &range, copy_browsed, p);
+    return wk_browse(p->store, &range, copy_row, p);
 }
 
 struct members {
@@ -85,9 +90,10 @@ static int copy_channel_lists(void *arg, const struct wk_channel_key *key,
     return copy_lists(&m);
 }
 
-static int copy_members(struct im_feed_page *p)
+static int copy_members(struct im_feed_page *p, uint8_t table)
 {
     struct members m = { .page = p };
+    (void)table;
 
     if (!p->cursor.from.n)
         return wk_channel_scan(p->store, p->cursor.slot, NULL, copy_channel_lists, p);
@@ -99,45 +105,22 @@ static int copy_members(struct im_feed_page *p)
     return wk_channel_scan(p->store, p->cursor.slot, &m.at.channel, copy_channel_lists, p);
 }
 
-/* A reaction or a read position. */
-static int copy_row(void *arg, wkim_slice key, wkim_slice value)
-{
-    struct im_feed_page *p = arg;
-    struct wk_cursor c = wk_cursor(key);
-    struct im_change change = { .kind = IM_CHANGE_READ };
-    (void)value;
-
-    if (!im_feed_take_row(p)) {
-        wk_buf_bytes(&p->resume, key.p, key.n);
-        return IM_FEED_FULL;
-    }
-    im_channel_key_decode(&c, &change.channel);
-    if (p->cursor.stage == IM_FEED_REACTIONS) {
-        change.kind = IM_CHANGE_REACTION;
-        change.seq = wk_cursor_u64(&c);
-        change.text = wk_cursor_str(&c);
-    }
-    change.uid = wk_cursor_rest(&c);
-    return c.bad ? WKIM_ECORRUPT : im_feed_put_change(p, &change);
-}
-
-static int copy_table(struct im_feed_page *p, uint8_t table)
-{
-    if (p->cursor.from.n > WK_ROW_KEY_BYTES_MAX)
-        return WKIM_EINVAL;
-    return wk_row_scan(p->store, p->cursor.slot, table, wk_slice(NULL, 0), p->cursor.from, copy_row,
-                       p);
-}
-
 static int copy_stage(struct im_feed_page *p)
 {
-    switch (p->cursor.stage) {
-    case IM_FEED_CHANNELS: return copy_browse(p, WK_TABLE_CHANNEL);
-    case IM_FEED_MEMBERS: return copy_members(p);
-    case IM_FEED_MESSAGES: return copy_browse(p, WK_TABLE_MESSAGE);
-    case IM_FEED_REACTIONS: return copy_table(p, IM_TABLE_REACTION);
-    default: return copy_table(p, IM_TABLE_RECEIPT);
+    static const struct {
+        uint8_t table, stage;
+        int (*copy)(struct im_feed_page *p, uint8_t table);
+    } rules[] = {
+#define COPY(name, fn) .stage = IM_FEED_##name, .copy = (fn)
+#define RULES(id, export, import, erasure, deletion, feed) { .table = (id), COLUMN feed },
+#include "im/tables.def"
+    };
+
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        if (rules[i].copy && rules[i].stage == p->cursor.stage)
+            return rules[i].copy(p, rules[i].table);
     }
+    return WKIM_EINVAL;
 }
 
 int im_feed_copy(struct im_feed_page *p)

@@ -5,6 +5,15 @@
 #include "im/event/event.h"
 #include "im/outbox.h"
 
+struct purge {
+    struct im_slot *is;
+    struct wk_txn *txn;
+    const struct im_command *cmd;
+    struct im_channel *ch;
+    struct wk_channel_key key;
+    uint64_t now_ms;
+};
+
 static int purge_add_uids(struct im_slot *is, struct im_channel *ch, uint8_t list,
                           struct wk_buf *uids)
 {
@@ -21,9 +30,9 @@ static int purge_add_uids(struct im_slot *is, struct im_channel *ch, uint8_t lis
 }
 
 /* The store still has them until the round ends: in memory they are empty, not unknown. */
-static int purge_clear_lists(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch)
+static int purge_lists(const struct purge *p)
 {
-    const struct wk_channel_key key = im_channel_key(ch);
+    struct im_channel *ch = p->ch;
     int rc = WKIM_OK;
 
     for (uint8_t l = WK_LIST_SUBSCRIBER; rc == WKIM_OK && l < WK_LIST_KINDS; l++) {
@@ -31,12 +40,13 @@ static int purge_clear_lists(struct im_slot *is, struct wk_txn *txn, struct im_c
         rc = im_members_new(&none);
         if (rc != WKIM_OK)
             break;
-        wk_member_delete_all(txn, wk_slot_id(is->slot), &key, l);
+        wk_member_delete_all(p->txn, wk_slot_id(p->is->slot), &p->key, l);
         im_members_unref(ch->lists[l]);
         ch->lists[l] = none;
     }
     ch->row.n_subscribers = ch->row.n_allow = ch->row.n_deny = 0;
-    IM_CHANGED(is, txn, .kind = IM_CHANGE_MEMBERS_CLEARED, .channel = key);
+    ch->source_serial = 0;
+    IM_CHANGED(p->is, p->txn, .kind = IM_CHANGE_MEMBERS_CLEARED, .channel = p->key);
     return rc;
 }
 
@@ -61,36 +71,48 @@ static int purge_commands(struct im_slot *is, struct wk_txn *txn, const struct w
     return rc;
 }
 
-static int purge_all(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
-                     struct im_channel *ch, uint64_t now)
+static int purge_conversations(const struct purge *p)
 {
-    struct wk_channel_key key = im_channel_key(ch);
     struct wk_buf uids = WK_BUF_INIT;
-    const wkim_channel_id id = im_key_id(&key);
+    const wkim_channel_id id = im_key_id(&p->key);
 
     im_named_put(&uids, &id);
-    int rc = purge_add_uids(is, ch, WK_LIST_SUBSCRIBER, &uids);
+    int rc = purge_add_uids(p->is, p->ch, WK_LIST_SUBSCRIBER, &uids);
     if (rc == WKIM_OK)
-        rc = purge_add_uids(is, ch, WK_LIST_SOURCE, &uids);
+        rc = purge_add_uids(p->is, p->ch, WK_LIST_SOURCE, &uids);
     if (rc == WKIM_OK && uids.n) {
-        struct im_effect_spec e = { .kind = IM_EFFECT_REMOVE, .key = key, .now_ms = now };
-        im_outbox_put(is, txn, cmd->id, &e, wk_buf_slice(&uids));
-        if (cmd->call)
-            cmd->call->stage = 1; /* effects follow */
+        struct im_effect_spec e = { .kind = IM_EFFECT_REMOVE, .key = p->key, .now_ms = p->now_ms };
+        im_outbox_put(p->is, p->txn, p->cmd->id, &e, wk_buf_slice(&uids));
+        if (p->cmd->call)
+            p->cmd->call->stage = 1; /* effects follow */
     }
     wk_buf_fini(&uids);
-    if (rc == WKIM_OK)
-        rc = purge_clear_lists(is, txn, ch);
-    if (rc == WKIM_OK)
-        rc = im_revision_forget_receipts(is, txn, &key, WK_LIT(""));
-    if (rc != WKIM_OK)
-        return rc;
-    ch->source_serial = 0;
-    ch->row.conversations = false; /* some types take messages although they are disbanded */
-    im_history_trim(is, txn, ch, UINT64_MAX);
-    im_events_purge_channel(is, txn, &key);
-    return purge_commands(is, txn, &key);
+    p->ch->row.conversations = false; /* some types take messages although they are disbanded */
+    return rc;
 }
+
+static int purge_receipts(const struct purge *p)
+{
+    return im_revision_forget_receipts(p->is, p->txn, &p->key, WK_LIT(""));
+}
+
+static int purge_messages(const struct purge *p)
+{
+    im_history_trim(p->is, p->txn, p->ch, UINT64_MAX);
+    return purge_commands(p->is, p->txn, &p->key);
+}
+
+static int purge_events(const struct purge *p)
+{
+    im_events_purge_channel(p->is, p->txn, &p->key);
+    return WKIM_OK;
+}
+
+static int (*const steps[])(const struct purge *p) = {
+#define STEP(order, fn) [order] = (fn),
+#define RULES(table, export, import, erasure, deletion, feed) COLUMN deletion
+#include "im/tables.def"
+};
 
 int im_channel_delete_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
@@ -109,8 +131,8 @@ int im_channel_delete_apply(struct im_slot *is, struct wk_txn *txn, const struct
     ch->row.disband = true;
     ch->row.exists = true;
     ch->row.updated_ms = now;
-    if (all)
-        rc = purge_all(is, txn, cmd, ch, now);
+    for (size_t i = 0; all && rc == WKIM_OK && i < sizeof(steps) / sizeof(steps[0]); i++)
+        rc = steps[i](&(struct purge){ is, txn, cmd, ch, key, now });
     im_channel_save(is, txn, ch);
     return rc;
 }

@@ -1,13 +1,10 @@
-/* Rows of a node that does not run -> records of a bundle.
- *
- * Not exported is what an import makes anew (indexes of client_msg_nos and time limits, sizes) and
- * what only counts in this cluster (who is connected, what was delivered). */
+/* Rows of a node that does not run -> records of a bundle.  im/tables.def says which. */
 #include "node/api/import.h"
 #include <stdio.h>
 #include "bundle/bundle.h"
 #include "im/update/update.h"
 #include "node/data.h"
-#include "store/walk.h"
+#include "store/browse.h"
 
 #define FILE_BYTES (256u << 20)
 #define PROGRESS_MS 250
@@ -20,7 +17,6 @@ struct exporting {
     struct wk_bundle_writer *writer; /* NULL: only count */
     struct wk_store *store;
     uint32_t slot;
-    uint8_t kind;       /* of the generic rows that are scanned */
     struct wk_item log; /* it is written in front of its first message ... */
     bool log_due;       /* ... which has not come yet */
     struct wk_buf bytes, uid;
@@ -46,7 +42,7 @@ static int export_put(struct exporting *e, const struct wk_item *item)
     return e->writer ? wk_bundle_put(e->writer, item, e->err) : WKIM_OK;
 }
 
-static struct wk_item export_item(uint8_t kind, const struct wk_walked *k)
+static struct wk_item export_item(uint8_t kind, const struct wk_browse_row *k)
 {
     return (struct wk_item){ .kind = kind, .channel_type = k->channel.type,
                              .channel_id = k->channel.id, .uid = k->uid };
@@ -88,7 +84,7 @@ static int export_message(void *arg, uint64_t seq, wkim_slice record)
 }
 
 /* Only if the channel has messages that readers see, or with `empty` only if it has none. */
-static int export_log(struct exporting *e, const struct wk_walked *k, bool empty)
+static int export_log(struct exporting *e, const struct wk_browse_row *k, bool empty)
 {
     struct wk_row_channel row;
     uint64_t last = 0;
@@ -112,7 +108,7 @@ static int export_log(struct exporting *e, const struct wk_walked *k, bool empty
 static int export_logs(struct exporting *e)
 {
     struct wk_buf ids[2] = { WK_BUF_INIT, WK_BUF_INIT };
-    struct wk_walked k = { .which = 0 };
+    struct wk_browse_row k = { .table = 0 };
     int rc = WKIM_OK;
 
     for (size_t n = 0; rc == WKIM_OK; n++) {
@@ -129,11 +125,11 @@ static int export_logs(struct exporting *e)
 
 /* ---- typed rows ------------------------------------------------------------------------------ */
 
-static int export_channel(void *arg, const struct wk_walked *k)
+static int export_channel(void *arg, const struct wk_browse_row *k)
 {
     struct exporting *e = arg;
-    struct wk_row_channel r;
-    int rc = export_channel_row(e, &k->channel, &r);
+    const struct wk_row_channel r = k->u.channel;
+    int rc = WKIM_OK;
     struct wk_item item = {
         .kind = WK_ITEM_CHANNEL, .channel_type = k->channel.type, .channel_id = k->channel.id,
         .ban = r.ban, .large = r.large, .disband = r.disband, .send_ban = r.send_ban,
@@ -144,8 +140,8 @@ static int export_channel(void *arg, const struct wk_walked *k)
         .keep_bytes = r.keep.bytes
     };
 
-    if (rc == WKIM_OK && (r.exists || r.ban || r.large || r.disband || r.send_ban ||
-                          r.allow_stranger || r.created_ms || r.updated_ms))
+    if (r.exists || r.ban || r.large || r.disband || r.send_ban || r.allow_stranger ||
+        r.created_ms || r.updated_ms)
         rc = export_put(e, &item);
     item.kind = WK_ITEM_CHANNEL_STATE;
     if (rc == WKIM_OK && (r.conversations || r.members_version || r.keep.set || r.n_subscribers ||
@@ -154,51 +150,44 @@ static int export_channel(void *arg, const struct wk_walked *k)
     return rc == WKIM_OK ? export_log(e, k, true) : rc;
 }
 
-static int export_member(void *arg, const struct wk_walked *k)
+static int export_member(void *arg, const struct wk_browse_row *k)
 {
-    struct exporting *e = arg;
     struct wk_item item = export_item(WK_ITEM_MEMBER, k);
-    struct wk_row_member r = { 0 };
-    const int rc = wk_member_get(e->store, e->slot, &k->channel, k->which, k->uid, &r);
 
-    item.list = k->which;
-    item.member_id = r.id;
-    item.join_seq = r.join_seq;
-    item.created_ms = r.created_ms;
-    item.updated_ms = r.updated_ms;
-    return rc == WKIM_OK ? export_put(e, &item) : rc;
+    item.list = k->list;
+    item.member_id = k->u.member.id;
+    item.join_seq = k->u.member.join_seq;
+    item.created_ms = k->u.member.created_ms;
+    item.updated_ms = k->u.member.updated_ms;
+    return export_put(arg, &item);
 }
 
 /* A user is who has a device. */
-static int export_device(void *arg, const struct wk_walked *k)
+static int export_device(void *arg, const struct wk_browse_row *k)
 {
     struct exporting *e = arg;
-    struct wk_row_device r = { 0 };
-    int rc = wk_device_get(e->store, e->slot, k->uid, k->which, &r, &e->bytes);
+    const struct wk_row_device r = k->u.device;
     struct wk_item item = { .kind = WK_ITEM_USER, .uid = k->uid, .device_flag = r.flag,
                             .level = r.level, .token = r.token, .created_ms = r.created_ms,
                             .updated_ms = r.updated_ms, .expires_ms = r.expires_ms };
+    const int rc = wk_slice_eq(k->uid, wk_buf_slice(&e->uid)) ? WKIM_OK : export_put(e, &item);
 
-    if (rc == WKIM_OK && !wk_slice_eq(k->uid, wk_buf_slice(&e->uid)))
-        rc = export_put(e, &item);
     wk_buf_clear(&e->uid);
     wk_buf_bytes(&e->uid, k->uid.p, k->uid.n);
     item.kind = WK_ITEM_DEVICE;
     return rc == WKIM_OK ? export_put(e, &item) : rc;
 }
 
-static int export_system_uid(void *arg, const struct wk_walked *k)
+static int export_system_uid(void *arg, const struct wk_browse_row *k)
 {
     const struct wk_item item = export_item(WK_ITEM_SYSTEM_UID, k);
 
     return export_put(arg, &item);
 }
 
-static int export_conversation(void *arg, const struct wk_walked *k)
+static int export_conversation(void *arg, const struct wk_browse_row *k)
 {
-    struct exporting *e = arg;
-    struct wk_row_conversation r = { 0 };
-    const int rc = wk_conversation_get(e->store, e->slot, k->uid, &k->channel, &r);
+    const struct wk_row_conversation r = k->u.conversation;
     const struct wk_item item = {
         .kind = WK_ITEM_CONVERSATION, .uid = k->uid, .channel_type = k->channel.type,
         .channel_id = k->channel.id, .command = r.kind, .hidden = r.deleted && !r.deleted_seq,
@@ -208,19 +197,18 @@ static int export_conversation(void *arg, const struct wk_walked *k)
         .updated_ms = r.updated_ms
     };
 
-    return rc == WKIM_OK ? export_put(e, &item) : rc;
+    return export_put(arg, &item);
 }
 
 /* Where the message is exported, it makes this row by itself. */
-static int export_sent(void *arg, const struct wk_walked *k)
+static int export_sent(void *arg, const struct wk_browse_row *k)
 {
     struct exporting *e = arg;
     struct wk_item item = export_item(WK_ITEM_SENT, k);
     struct wk_row_channel row;
     int rc = export_channel_row(e, &k->channel, &row);
 
-    if (rc == WKIM_OK)
-        rc = wk_sent_get(e->store, e->slot, &k->channel, k->uid, &item.seq);
+    item.seq = k->u.sent_seq;
     wk_buf_clear(&e->bytes);
     if (rc == WKIM_OK && item.seq < row.retained_from)
         rc = WKIM_ENOTFOUND;
@@ -231,47 +219,47 @@ static int export_sent(void *arg, const struct wk_walked *k)
 
 /* ---- generic rows ---------------------------------------------------------------------------- */
 
-static int export_user_row(void *arg, wkim_slice key, wkim_slice value)
+static int export_user_row(void *arg, const struct wk_browse_row *at)
 {
-    struct exporting *e = arg;
-    const struct wk_item item = { .kind = e->kind, .uid = key, .value = value };
+    struct wk_item item = { .uid = at->key, .value = at->u.record };
 
-    return export_put(e, &item);
+    item.kind = at->table == IM_TABLE_LEFT ? WK_ITEM_CONVERSATIONS_LEFT : WK_ITEM_COMMANDS_HANDED;
+    return export_put(arg, &item);
 }
 
-static int export_event_row(void *arg, wkim_slice key, wkim_slice value)
+static int export_event_row(void *arg, const struct wk_browse_row *at)
 {
     struct exporting *e = arg;
-    struct wk_cursor c = wk_cursor(key);
-    struct wk_walked k = { .which = 0 };
+    struct wk_cursor c = wk_cursor(at->key);
+    struct wk_browse_row k = { .table = 0 };
 
     im_channel_key_decode(&c, &k.channel);
-    struct wk_item item = export_item(e->kind, &k);
+    struct wk_item item =
+        export_item(at->table == IM_TABLE_LANE ? WK_ITEM_EVENT_STATE : WK_ITEM_EVENT_DELTA, &k);
     item.key = wk_cursor_rest(&c);
-    item.value = value;
+    item.value = at->u.record;
     return c.bad ? WKIM_ECORRUPT : export_put(e, &item);
 }
 
-static int export_hole(void *arg, wkim_slice key, wkim_slice value)
+static int export_hole(void *arg, const struct wk_browse_row *at)
 {
     struct exporting *e = arg;
-    struct wk_cursor c = wk_cursor(key);
-    struct wk_walked k = { .which = 0 };
+    struct wk_cursor c = wk_cursor(at->key);
+    struct wk_browse_row k = { .table = 0 };
     struct wk_row_channel row = { 0 };
-    (void)value;
 
     im_channel_key_decode(&c, &k.channel);
-    struct wk_item item = export_item(e->kind, &k);
+    struct wk_item item = export_item(WK_ITEM_DELETED, &k);
     item.seq = wk_cursor_u64(&c);
     const int rc = c.bad ? WKIM_ECORRUPT : export_channel_row(e, &k.channel, &row);
     return rc == WKIM_OK && item.seq >= row.retained_from ? export_put(e, &item) : rc;
 }
 
-static int export_binding(void *arg, wkim_slice key, wkim_slice value)
+static int export_binding(void *arg, const struct wk_browse_row *at)
 {
     struct exporting *e = arg;
-    struct wk_cursor k = wk_cursor(key), v = wk_cursor(value);
-    struct wk_item item = { .kind = e->kind, .uid = wk_cursor_str16(&k) };
+    struct wk_cursor k = wk_cursor(at->key), v = wk_cursor(at->u.record);
+    struct wk_item item = { .kind = WK_ITEM_PLUGIN_USER, .uid = wk_cursor_str16(&k) };
     const uint8_t format = wk_cursor_u8(&v);
 
     item.plugin_no = wk_cursor_rest(&k);
@@ -279,19 +267,19 @@ static int export_binding(void *arg, wkim_slice key, wkim_slice value)
     return k.bad || v.bad || format != 1 ? WKIM_ECORRUPT : export_put(e, &item);
 }
 
-static int export_record(void *arg, wkim_slice key, wkim_slice value)
+static int export_record(void *arg, const struct wk_browse_row *at)
 {
     wkim_record r;
-    const int rc = im_record_row_decode(&r, key, value);
+    const int rc = im_record_row_decode(&r, at->key, at->u.record);
     const struct wk_item item = { .kind = WK_ITEM_RECORD, .partition = r.partition, .key = r.key,
                                   .value = r.value, .version = r.version };
 
     return rc == WKIM_OK ? export_put(arg, &item) : rc;
 }
 
-static int export_revocation(void *arg, wkim_slice key, wkim_slice value)
+static int export_revocation(void *arg, const struct wk_browse_row *at)
 {
-    struct wk_cursor k = wk_cursor(key), v = wk_cursor(value);
+    struct wk_cursor k = wk_cursor(at->key), v = wk_cursor(at->u.record);
     const uint32_t flag = wk_cursor_u32(&k);
     const struct wk_item item = { .kind = WK_ITEM_REVOCATION, .uid = wk_cursor_rest(&k),
                                   .all_devices = flag == UINT32_MAX,
@@ -301,14 +289,15 @@ static int export_revocation(void *arg, wkim_slice key, wkim_slice value)
     return k.bad || v.bad ? WKIM_ECORRUPT : export_put(arg, &item);
 }
 
-static int export_response(void *arg, wkim_slice key, wkim_slice value)
+static int export_response(void *arg, const struct wk_browse_row *at)
 {
     struct exporting *e = arg;
-    const bool reaction = e->kind == WK_ITEM_REACTION;
+    const bool reaction = at->table == IM_TABLE_REACTION;
     struct wk_row_channel row = { 0 };
     struct im_update u;
-    int rc = im_update_of_row(&u, reaction ? IM_TABLE_REACTION : IM_TABLE_RECEIPT, key, value);
-    const struct wk_item item = { .kind = e->kind, .channel_type = u.key.type,
+    int rc = im_update_of_row(&u, at->table, at->key, at->u.record);
+    const struct wk_item item = { .kind = reaction ? WK_ITEM_REACTION : WK_ITEM_RECEIPT,
+                                  .channel_type = u.key.type,
                                   .channel_id = u.key.id, .uid = u.uid, .seq = u.seq,
                                   .emoji = u.name, .updated_ms = u.now_ms };
 
@@ -317,56 +306,34 @@ static int export_response(void *arg, wkim_slice key, wkim_slice value)
     return rc == WKIM_OK && u.seq >= row.retained_from ? export_put(e, &item) : rc;
 }
 
-static int export_count_effect(void *arg, uint64_t id, wkim_slice body)
+static int export_count_waiting(void *arg, const struct wk_browse_row *at)
 {
-    (void)id;
-    (void)body;
+    (void)at;
     ((struct exporting *)arg)->waiting++;
     return WKIM_OK;
 }
 
-static int export_count_webhook(void *arg, wkim_slice key, wkim_slice value)
-{
-    (void)key;
-    return export_count_effect(arg, 0, value);
-}
-
-/* A table with data of users needs a row in one of these two lists. */
-static int export_rows(struct exporting *e)
+static int export_tables(struct exporting *e, bool first)
 {
     static const struct {
-        enum wk_table table;
-        int (*each)(void *arg, const struct wk_walked *key);
-    } typed[] = { { WK_TABLE_DEVICE, export_device }, { WK_TABLE_SYSTEM_UID, export_system_uid },
-                  { WK_TABLE_MEMBER, export_member }, { WK_TABLE_CHANNEL, export_channel },
-                  { WK_TABLE_SENT, export_sent }, { WK_TABLE_CONVERSATION, export_conversation } };
-    static const struct {
-        uint8_t table, kind;
-        int (*each)(void *arg, wkim_slice key, wkim_slice value);
-    } generic[] = { { IM_TABLE_HOLE, WK_ITEM_DELETED, export_hole },
-                    { IM_TABLE_LANE, WK_ITEM_EVENT_STATE, export_event_row },
-                    { IM_TABLE_CHUNK, WK_ITEM_EVENT_DELTA, export_event_row },
-                    { IM_TABLE_HANDED, WK_ITEM_COMMANDS_HANDED, export_user_row },
-                    { IM_TABLE_LEFT, WK_ITEM_CONVERSATIONS_LEFT, export_user_row },
-                    { IM_TABLE_PLUGIN, WK_ITEM_PLUGIN_USER, export_binding },
-                    { IM_TABLE_RECORD, WK_ITEM_RECORD, export_record },
-                    { IM_TABLE_REVOKED, WK_ITEM_REVOCATION, export_revocation },
-                    { IM_TABLE_REACTION, WK_ITEM_REACTION, export_response },
-                    { IM_TABLE_RECEIPT, WK_ITEM_RECEIPT, export_response },
-                    { IM_TABLE_NOTIFY, 0, export_count_webhook },
-                    { IM_TABLE_OFFLINE, 0, export_count_webhook },
-                    { IM_TABLE_STATUS, 0, export_count_webhook } };
-    const wkim_slice all = wk_slice(NULL, 0);
-    int rc = wk_outbox_scan(e->store, e->slot, 0, export_count_effect, e);
+        uint8_t table;
+        int (*first)(struct exporting *e);
+        wk_browse_each each;
+    } rules[] = {
+#define FIRST(fn) .first = (fn)
+#define ROWS(fn) .each = (fn)
+#define RULES(id, export, import, erasure, deletion, feed) { .table = (id), COLUMN export },
+#include "im/tables.def"
+    };
+    int rc = WKIM_OK;
 
-    for (size_t i = 0; rc == WKIM_OK && i < N(typed); i++)
-        rc = wk_store_walk(e->store, e->slot, typed[i].table, typed[i].each, e);
-    for (size_t i = 0; rc == WKIM_OK && i < N(generic); i++) {
-        e->kind = generic[i].kind;
-        rc = wk_row_scan(e->store, e->slot, generic[i].table, all, all, generic[i].each, e);
+    for (size_t i = 0; rc == WKIM_OK && i < N(rules); i++) {
+        const int end = rules[i].table == IM_TABLE_PENDING ? UINT8_MAX : rules[i].table + 1;
+        if (first && rules[i].first)
+            rc = rules[i].first(e);
+        for (uint8_t t = rules[i].table; !first && rules[i].each && rc == WKIM_OK && t < end; t++)
+            rc = wk_browse_table(e->store, e->slot, t, rules[i].each, e);
     }
-    for (uint8_t table = IM_TABLE_PENDING; rc == WKIM_OK && table < UINT8_MAX; table++)
-        rc = wk_row_scan(e->store, e->slot, table, all, all, export_count_webhook, e);
     return rc;
 }
 
@@ -383,7 +350,7 @@ static int export_slots(struct exporting *e, const struct wk_data_rows *d)
     for (uint32_t i = 0; rc == WKIM_OK && i < steps; i++) {
         e->slot = i % d->slots;
         if (d->here[e->slot])
-            rc = i < d->slots ? export_logs(e) : export_rows(e);
+            rc = export_tables(e, i < d->slots);
         e->counts.permille = i + 1 < d->slots ? (i + 1) * 1000ull / d->slots : 1000;
     }
     if (rc != WKIM_OK && !e->err->code)

@@ -1,6 +1,6 @@
 /* What the node has in the place of a record.  It is alone, so its store has every slot. */
 #include "node/api/import.h"
-#include "store/walk.h"
+#include "store/browse.h"
 
 uint32_t import_slot(const struct wkim_node *n, const struct wk_item *item)
 {
@@ -20,7 +20,7 @@ void import_event_key(struct wk_buf *out, const struct wk_item *item)
     wk_buf_bytes(out, item->key.p, item->key.n);
 }
 
-static int compare_found(void *arg, const struct wk_walked *key)
+static int compare_found(void *arg, const struct wk_browse_row *key)
 {
     (void)arg;
     (void)key;
@@ -41,7 +41,7 @@ int import_has_data(const struct wkim_node *n)
             rc = wk_row_get(n->store, slot, IM_TABLE_RECORD_VERSION, WK_LIT(""), &id);
         rc = rc == WKIM_OK ? 1 : rc == WKIM_ENOTFOUND ? 0 : rc;
         for (size_t i = 0; rc == 0 && i < sizeof(tables) / sizeof(tables[0]); i++)
-            rc = wk_store_walk(n->store, slot, tables[i], compare_found, NULL);
+            rc = wk_browse_table(n->store, slot, tables[i], compare_found, NULL);
     }
     wk_buf_fini(&id);
     return rc;

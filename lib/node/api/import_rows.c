@@ -9,10 +9,6 @@
 #define ROW_BYTES_MAX (WK_WAL_RECORD_BYTES_MAX / 2)
 #define K(kind) (1u << WK_ITEM_##kind)
 #define WITH_VALUE (K(EVENT_STATE) | K(EVENT_DELTA) | K(COMMANDS_HANDED) | K(CONVERSATIONS_LEFT))
-/* They make sense only with the messages that they came with. */
-#define OF_HISTORY \
-    (K(MESSAGE) | K(CONVERSATION) | K(EVENT) | K(CHANNEL_STATE) | K(DELETED) | K(SENT) | \
-     K(EVENT_STATE) | K(EVENT_DELTA) | K(REACTION) | K(RECEIPT))
 
 /* ---- what is left out ------------------------------------------------------------------------ */
 
@@ -442,36 +438,20 @@ void import_count(wkim_import_counts *c, uint8_t kind)
 
 int import_item(struct importing *i, const struct wk_item *item)
 {
-    static int (*const kinds[WK_ITEM_KINDS])(struct importing *i, const struct wk_item *item) = {
-        [WK_ITEM_USER] = import_user,
-        [WK_ITEM_DEVICE] = import_device,
-        [WK_ITEM_CHANNEL] = import_channel,
-        [WK_ITEM_MEMBER] = import_member,
-        [WK_ITEM_LOG] = import_log,
-        [WK_ITEM_MESSAGE] = import_message,
-        [WK_ITEM_ORPHAN] = import_orphan,
-        [WK_ITEM_CONVERSATION] = import_conversation,
-        [WK_ITEM_SYSTEM_UID] = import_system_uid,
-        [WK_ITEM_PLUGIN] = import_plugin,
-        [WK_ITEM_PLUGIN_USER] = import_plugin_user,
-        [WK_ITEM_EVENT] = import_event,
-        [WK_ITEM_CHANNEL_STATE] = import_state,
-        [WK_ITEM_DELETED] = import_number,
-        [WK_ITEM_SENT] = import_number,
-        [WK_ITEM_EVENT_STATE] = import_event_row,
-        [WK_ITEM_EVENT_DELTA] = import_event_row,
-        [WK_ITEM_COMMANDS_HANDED] = import_user_row,
-        [WK_ITEM_CONVERSATIONS_LEFT] = import_user_row,
-        [WK_ITEM_RECORD] = import_record,
-        [WK_ITEM_REVOCATION] = import_revocation,
-        [WK_ITEM_REACTION] = import_update,
-        [WK_ITEM_RECEIPT] = import_update,
+    static const struct {
+        int (*write)(struct importing *i, const struct wk_item *item);
+        bool of_history;
+    } kinds[WK_ITEM_KINDS] = {
+#define ITEM(kind, fn) [WK_ITEM_##kind] = { fn, false },
+#define HISTORY(kind, fn) [WK_ITEM_##kind] = { fn, true },
+#define RULES(table, export, import, erasure, deletion, feed) COLUMN import
+#include "im/tables.def"
     };
     const char *why = import_judge(item);
     int rc = item->kind == WK_ITEM_MESSAGE ? WKIM_OK : import_end_log(i);
 
     import_count(&i->counts, item->kind);
-    if (!why && OF_HISTORY & 1u << item->kind && import_is_forked(i, item))
+    if (!why && kinds[item->kind].of_history && import_is_forked(i, item))
         why = "conflict: its channel has another history here";
     if (rc != WKIM_OK || why)
         return rc != WKIM_OK ? rc : import_leave_out(i, item, why);
@@ -488,5 +468,5 @@ int import_item(struct importing *i, const struct wk_item *item)
         rc = import_report(i, item, "conflict: it replaced other values");
     }
     wk_buf_clear(&i->row);
-    return rc < 0 ? rc : kinds[item->kind](i, item);
+    return rc < 0 ? rc : kinds[item->kind].write(i, item);
 }

@@ -5,7 +5,9 @@
 #include "im/channel/channel.h"
 #include "im/records/records.h"
 #include "node/reply.h"
-#include "store/cursor.h"
+#include "store/browse.h"
+
+#define BATCH_BYTES (256u << 10)
 
 struct wkim_store_cursor {
     wkim_store *reader;
@@ -16,7 +18,9 @@ struct wkim_store_cursor {
     uint64_t now_ms;
     struct wk_buf only_id;
     struct wk_channel_key only;
-    struct wk_table_cursor table;
+    struct wk_buf batch, resume; /* (str key, str value)*; where the next batch starts */
+    struct wk_cursor unread;
+    bool more;
     /* The channel or uid that was seen last in this slot. */
     bool has_previous;
     struct wk_buf previous_id;
@@ -66,12 +70,9 @@ static int cursor_show_channel(wkim_store_cursor *c, const struct wk_channel_key
            c->item.channel.flags;
 }
 
-static int cursor_take_channel(wkim_store_cursor *c, const struct wk_table_row *at)
+static int cursor_take_channel(wkim_store_cursor *c, const struct wk_browse_row *at)
 {
-    struct wk_row_channel row;
-    const int rc = wk_channel_get(c->rows, c->slot, &at->names.channel, &row);
-
-    return rc == WKIM_OK ? cursor_show_channel(c, &at->names.channel, &row) : rc;
+    return cursor_show_channel(c, &at->channel, &at->u.channel);
 }
 
 /* Moves c->previous to the next channel that may have messages. */
@@ -109,31 +110,25 @@ static int cursor_next_implicit_channel(wkim_store_cursor *c)
 
 /* ---- other kinds ----------------------------------------------------------------------------- */
 
-static int cursor_take_member(wkim_store_cursor *c, const struct wk_table_row *at)
+static int cursor_take_member(wkim_store_cursor *c, const struct wk_browse_row *at)
 {
-    const struct wk_walked *k = &at->names;
-    struct wk_row_member row;
-
-    if (k->which == WK_LIST_SOURCE) /* only a cache of the data source's answer */
+    if (at->list == WK_LIST_SOURCE) /* only a cache of the data source's answer */
         return 0;
-    const int rc = wk_member_get(c->rows, c->slot, &k->channel, k->which, k->uid, &row);
-    if (rc != WKIM_OK)
-        return rc;
     c->item.member = (wkim_store_member){ .size = sizeof(wkim_store_member),
-                                          .channel_id = k->channel.id,
-                                          .channel_type = k->channel.type,
-                                          .uid = k->uid,
-                                          .list = k->which,
-                                          .created_ms = row.created_ms,
-                                          .updated_ms = row.updated_ms };
+                                          .channel_id = at->channel.id,
+                                          .channel_type = at->channel.type,
+                                          .uid = at->uid,
+                                          .list = at->list,
+                                          .created_ms = at->u.member.created_ms,
+                                          .updated_ms = at->u.member.updated_ms };
     return 1;
 }
 
-static int cursor_take_message(wkim_store_cursor *c, const struct wk_table_row *at)
+static int cursor_take_message(wkim_store_cursor *c, const struct wk_browse_row *at)
 {
     struct wk_record r;
 
-    if (wk_record_decode(&r, at->value) != WKIM_OK)
+    if (wk_record_decode(&r, at->u.record) != WKIM_OK)
         return WKIM_ECORRUPT;
     int rc = cursor_remember(c, (struct wk_channel_key){ r.channel_type, r.channel_id });
     if (rc == 1) {
@@ -149,24 +144,20 @@ static int cursor_take_message(wkim_store_cursor *c, const struct wk_table_row *
 }
 
 /* A user has one row for each device. */
-static int cursor_take_user(wkim_store_cursor *c, const struct wk_table_row *at)
+static int cursor_take_user(wkim_store_cursor *c, const struct wk_browse_row *at)
 {
-    c->item.user = (wkim_store_user){ .size = sizeof(wkim_store_user), .uid = at->names.uid };
-    return cursor_remember(c, (struct wk_channel_key){ .id = at->names.uid });
+    c->item.user = (wkim_store_user){ .size = sizeof(wkim_store_user), .uid = at->uid };
+    return cursor_remember(c, (struct wk_channel_key){ .id = at->uid });
 }
 
-static int cursor_take_conversation(wkim_store_cursor *c, const struct wk_table_row *at)
+static int cursor_take_conversation(wkim_store_cursor *c, const struct wk_browse_row *at)
 {
-    const struct wk_walked *k = &at->names;
-    struct wk_row_conversation row;
-    const int rc = wk_conversation_get(c->rows, c->slot, k->uid, &k->channel, &row);
+    const struct wk_row_conversation row = at->u.conversation;
 
-    if (rc != WKIM_OK)
-        return rc;
     c->item.conversation = (wkim_store_conversation){ .size = sizeof(wkim_store_conversation),
-                                                      .uid = k->uid,
-                                                      .channel_id = k->channel.id,
-                                                      .channel_type = k->channel.type,
+                                                      .uid = at->uid,
+                                                      .channel_id = at->channel.id,
+                                                      .channel_type = at->channel.type,
                                                       .read_to_seq = row.read_seq,
                                                       .deleted_to_seq = row.deleted_seq,
                                                       .created_ms = row.created_ms,
@@ -175,15 +166,16 @@ static int cursor_take_conversation(wkim_store_cursor *c, const struct wk_table_
     return row.kind == 0; /* the others are positions in command channels */
 }
 
-static int cursor_take_record(wkim_store_cursor *c, const struct wk_table_row *at)
+static int cursor_take_record(wkim_store_cursor *c, const struct wk_browse_row *at)
 {
-    return im_record_row_decode(&c->item.record, at->key, at->value) == WKIM_OK ? 1 : WKIM_ECORRUPT;
+    return im_record_row_decode(&c->item.record, at->key, at->u.record) == WKIM_OK ? 1
+                                                                                   : WKIM_ECORRUPT;
 }
 
 static const struct {
     uint8_t table;
     bool by_channel;
-    int (*take)(wkim_store_cursor *c, const struct wk_table_row *at);
+    int (*take)(wkim_store_cursor *c, const struct wk_browse_row *at);
 } kinds[] = {
     [WKIM_STORE_CHANNELS] = { WK_TABLE_CHANNEL, true, cursor_take_channel },
     [WKIM_STORE_MEMBERS] = { WK_TABLE_MEMBER, true, cursor_take_member },
@@ -199,15 +191,53 @@ static void cursor_enter_slot(wkim_store_cursor *c, uint32_t slot)
 {
     c->slot = slot;
     c->has_previous = false;
-    wk_table_cursor_start(&c->table, c->rows, slot, kinds[c->kind].table, &c->only);
+    c->more = true;
+    wk_buf_clear(&c->resume);
+}
+
+/* Returns 1 at the row that starts the next batch. */
+static int cursor_buffer_row(void *arg, const struct wk_browse_row *row)
+{
+    wkim_store_cursor *c = arg;
+
+    if (c->batch.n >= BATCH_BYTES) {
+        wk_buf_clear(&c->resume);
+        wk_buf_bytes(&c->resume, row->key.p, row->key.n);
+        return c->resume.oom ? WKIM_ENOMEM : 1;
+    }
+    wk_buf_str(&c->batch, row->key);
+    wk_buf_str(&c->batch, row->stored);
+    return c->batch.oom ? WKIM_ENOMEM : 0;
+}
+
+static int cursor_next_row(wkim_store_cursor *c, struct wk_browse_row *out)
+{
+    out->table = kinds[c->kind].table;
+    if (c->more && !wk_cursor_left(&c->unread)) {
+        struct wk_browse_range range = { c->slot, out->table, .oldest_first = true,
+                                         .uid = c->only.id, .from = wk_buf_slice(&c->resume) };
+        if (kinds[c->kind].by_channel)
+            range.channel = c->only;
+        wk_buf_clear(&c->batch);
+        const int rc = wk_browse(c->rows, &range, cursor_buffer_row, c);
+        if (rc < 0)
+            return rc;
+        c->more = rc == 1;
+        c->unread = wk_cursor(wk_buf_slice(&c->batch));
+    }
+    if (!wk_cursor_left(&c->unread))
+        return 0;
+    out->key = wk_cursor_str(&c->unread);
+    out->stored = wk_cursor_str(&c->unread);
+    return wk_browse_decode(out) == WKIM_OK ? 1 : WKIM_ECORRUPT;
 }
 
 static int cursor_next_in_slot(wkim_store_cursor *c)
 {
-    struct wk_table_row at;
+    struct wk_browse_row at;
     int rc;
 
-    while ((rc = wk_table_cursor_next(&c->table, &at)) == 1) {
+    while ((rc = cursor_next_row(c, &at)) == 1) {
         rc = kinds[c->kind].take(c, &at);
         if (rc != 0)
             break;
@@ -286,7 +316,8 @@ void wkim_store_cursor_close(wkim_store_cursor *c)
 {
     if (!c)
         return;
-    wk_table_cursor_fini(&c->table);
+    wk_buf_fini(&c->batch);
+    wk_buf_fini(&c->resume);
     wk_buf_fini(&c->only_id);
     wk_buf_fini(&c->previous_id);
     wkim_store_close(c->reader);

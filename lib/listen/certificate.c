@@ -32,6 +32,17 @@ void wk_certificate_take_turns(SSL *ssl)
     BIO_set_callback_ex(SSL_get_rbio(ssl), certificate_on_io);
 }
 
+/* A hello that arrives in one piece is answered within one call of OpenSSL, before
+ * wk_stream_handshake can count its bytes. */
+static int certificate_on_hello(SSL *ssl, int *alert, void *arg)
+{
+    (void)arg;
+    if (BIO_number_read(SSL_get_rbio(ssl)) <= WK_TLS_HANDSHAKE_BYTES_MAX)
+        return SSL_CLIENT_HELLO_SUCCESS;
+    *alert = SSL_AD_HANDSHAKE_FAILURE;
+    return SSL_CLIENT_HELLO_ERROR;
+}
+
 SSL_CTX *wk_certificate_load(const char *name, const char *cert_file, const char *key_file,
                              wkim_error *err)
 {
@@ -50,6 +61,7 @@ SSL_CTX *wk_certificate_load(const char *name, const char *cert_file, const char
     /* A read must return after a record without data, such as a key update: they may never end. */
     SSL_CTX_clear_mode(ctx, SSL_MODE_AUTO_RETRY);
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION);
+    SSL_CTX_set_client_hello_cb(ctx, certificate_on_hello, NULL);
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     if (SSL_CTX_use_certificate_chain_file(ctx, cert_file) != 1 ||
         SSL_CTX_use_PrivateKey_file(ctx, key_file, SSL_FILETYPE_PEM) != 1) {

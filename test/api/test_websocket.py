@@ -25,9 +25,10 @@ def frame(opcode, payload, masked=True, fin=FIN):
     return head + (MASK + bytes(b ^ MASK[i % 4] for i, b in enumerate(payload)) if masked else payload)
 
 
-def client_hello():
+def client_hello(protocols=()):
     """What opens TLS; whoever sends it again cannot go on from there."""
     context, sent = ssl.create_default_context(), ssl.MemoryBIO()
+    context.set_alpn_protocols(protocols)
     with contextlib.suppress(ssl.SSLWantReadError):
         context.wrap_bio(ssl.MemoryBIO(), sent, server_hostname="localhost").do_handshake()
     return sent.read()
@@ -246,6 +247,18 @@ class WebSocket(srv.Running, unittest.TestCase):
         context.set_alpn_protocols(["%0200d" % i for i in range(100)])
         with self.assertRaises(OSError), socket.create_connection(("127.0.0.1", server.ports["wss"]), timeout=20) as sock:
             context.wrap_socket(sock).close()
+
+    def test_a_long_hello_that_arrives_in_one_piece_gets_no_server_hello(self):
+        server = self.serve(wss=srv.certificate(self.server.root))
+        handshake, alert = b"\x16", b"\x15"
+        for count, answers in ((50, [handshake]), (70, [alert, b""]), (100, [alert, b""])):
+            with socket.create_connection(("127.0.0.1", server.ports["wss"]), timeout=20) as sock:
+                answer = b""
+                with contextlib.suppress(ConnectionError):
+                    sock.sendall(client_hello(["%0200d" % i for i in range(count)]))
+                    answer = sock.recv(1)
+                with self.subTest(count):
+                    self.assertIn(answer, answers)
 
     def test_tls_handshakes_count_towards_the_memory_of_logins(self):
         """Each is taken for 41 KiB: half of 4 MiB is enough for 49, the oldest make way for others."""

@@ -15,7 +15,7 @@ struct wk_ws_inflater {
     struct wk_buf input;
     uint32_t utf8;
     bool text, last;
-    size_t chunk_size;
+    size_t chunk_size, message_size;
     uint8_t chunk[CHUNK_BYTES];
 };
 
@@ -45,15 +45,20 @@ unsigned wk_ws_inflate_add(struct wk_ws_inflater **inflater, wkim_slice part, bo
 
 static unsigned inflate_next_chunk(struct wk_ws_inflater *z)
 {
+    int rc;
+
     z->stream.next_out = z->chunk;
     z->stream.avail_out = CHUNK_BYTES;
-    const int rc = inflate(&z->stream, Z_SYNC_FLUSH);
-
-    if (rc != Z_OK && rc != Z_STREAM_END && rc != Z_BUF_ERROR)
+    /* More blocks may follow a final one (RFC 7692) and refer back to it, so the window is kept. */
+    while ((rc = inflate(&z->stream, Z_SYNC_FLUSH)) == Z_STREAM_END)
+        if (inflateResetKeep(&z->stream) != Z_OK)
+            return INTERNAL_ERROR;
+    if (rc != Z_OK && rc != Z_BUF_ERROR)
         return rc == Z_MEM_ERROR ? INTERNAL_ERROR : INVALID_DATA;
-    if (z->stream.total_out > WK_WS_MESSAGE_BYTES_MAX)
-        return TOO_LARGE;
     z->chunk_size = CHUNK_BYTES - z->stream.avail_out;
+    z->message_size += z->chunk_size;
+    if (z->message_size > WK_WS_MESSAGE_BYTES_MAX)
+        return TOO_LARGE;
     return z->text && !wk_ws_check_utf8(&z->utf8, z->chunk, z->chunk_size) ? INVALID_DATA : 0;
 }
 

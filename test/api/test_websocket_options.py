@@ -26,6 +26,11 @@ def deflate(data):
     return (z.compress(data) + z.flush(zlib.Z_SYNC_FLUSH))[:-4]
 
 
+def final_block(data, earlier=b""):
+    z = zlib.compressobj(wbits=-15, zdict=earlier)
+    return z.compress(data) + z.flush()
+
+
 def compressed(data, opcode=BINARY):
     return frame(COMPRESSED | opcode, deflate(data))
 
@@ -169,10 +174,23 @@ class Compression(Ports):
         client.send(compressed(json.dumps({"method": "ping", "id": "p" * 60}).encode(), TEXT))
         self.assertEqual((json.loads(client.message())["id"], client.opcode), ("p" * 60, TEXT))
 
+    def test_data_after_a_final_block_arrives(self):
+        self.start(wsCompression=True)
+        ann, bob = self.login("ann", OFFER), self.login("bob")
+        payload = random.Random(1).randbytes(1000) * 20
+        packet = send_packet("bob", payload)
+        for cut in (0, 1, 8192, len(packet)):
+            head, rest = packet[:cut], packet[cut:]
+            for tail in (deflate(rest), final_block(rest), final_block(b"") + final_block(rest, head) + b"\0"):
+                ann.send(frame(COMPRESSED | BINARY, final_block(head) + tail))
+                self.assertTrue(bob.message().endswith(payload), cut)
+
     def test_bad_messages_close_only_their_connection(self):
         self.start(wsCompression=True)
         for data, code in (
             (compressed(send_packet("bob", bytes(600000)) * 20), 1009),
+            (frame(COMPRESSED | BINARY, final_block(send_packet("bob", bytes(600000))) * 20), 1009),
+            (frame(COMPRESSED | BINARY, final_block(b"") + b"\xff" * 9), 1007),
             (frame(COMPRESSED | BINARY, b"\xff" * 9), 1007),
             (compressed(b"\xff", TEXT), 1007),
             (frame(COMPRESSED | PING, b""), 1002),

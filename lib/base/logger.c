@@ -3,6 +3,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/slice.h"
 
 #define LOG_FIELDS_BYTES_MAX 2048
 
@@ -56,18 +57,9 @@ void wk_log(const struct wk_log *log, int level, const char *room, const char *e
  * Control characters U+0080..009F, surrogates and overlong forms are not accepted. */
 static size_t logger_utf8_len(const uint8_t *p, size_t n)
 {
-    const size_t len = p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
+    const size_t len = wk_utf8_length(p, n);
 
-    if (p[0] < 0xc2 || p[0] > 0xf4 || n < len)
-        return 0;
-    for (size_t i = 1; i < len; i++)
-        if ((p[i] & 0xc0) != 0x80)
-            return 0;
-    if ((p[0] == 0xc2 && p[1] < 0xa0) || (p[0] == 0xe0 && p[1] < 0xa0) ||
-        (p[0] == 0xed && p[1] > 0x9f) || (p[0] == 0xf0 && p[1] < 0x90) ||
-        (p[0] == 0xf4 && p[1] > 0x8f))
-        return 0;
-    return len;
+    return len && p[0] == 0xc2 && p[1] < 0xa0 ? 0 : len;
 }
 
 /* One output unit for the input at p: its text in unit (not terminated), the input bytes it stands

@@ -3,7 +3,8 @@
 #include <jansson.h>
 #include <stddef.h>
 #include <stdio.h>
-#include "crypto/crypto.h"
+#include "base/error.h"
+#include "base/json_write.h"
 
 #define VALUES_MAX 65536u /* in one line: each costs the parser up to 200 bytes */
 
@@ -132,31 +133,10 @@ bool wk_item_has_uid(uint8_t kind)
 
 /* ---- encode ---------------------------------------------------------------------------------- */
 
-static void item_put_text(struct wk_buf *out, wkim_slice s)
-{
-    size_t from = 0;
-
-    wk_buf_u8(out, '"');
-    for (size_t i = 0; i < s.n; i++) {
-        if (s.p[i] >= 0x20 && s.p[i] != '"' && s.p[i] != '\\')
-            continue;
-        wk_buf_bytes(out, s.p + from, i - from);
-        wk_buf_printf(out, "\\u%04x", s.p[i]);
-        from = i + 1;
-    }
-    wk_buf_bytes(out, s.p ? s.p + from : NULL, s.n - from);
-    wk_buf_u8(out, '"');
-}
-
 static void item_put_base64(struct wk_buf *out, wkim_slice s)
 {
     wk_buf_u8(out, '"');
-    if (wk_buf_reserve(out, WK_BASE64_LEN(s.n) + 1) == WKIM_OK) {
-        wk_base64_encode((char *)out->p + out->n, s.p, s.n);
-        out->n += WK_BASE64_LEN(s.n);
-    } else {
-        out->oom = true;
-    }
+    wk_json_base64(out, s);
     wk_buf_u8(out, '"');
 }
 
@@ -174,7 +154,7 @@ static void item_put_slice(struct wk_buf *out, const char *name, wkim_slice s)
 
     item_put_name(out, name, text ? "" : "_b64");
     if (text)
-        item_put_text(out, s);
+        wk_json_quote(out, s, WK_JSON_CODES);
     else
         item_put_base64(out, s);
 }

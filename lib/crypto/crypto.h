@@ -1,18 +1,13 @@
-/* Key agreement and payload sealing of the client protocol, base64, digests.
+/* Key agreement and payload sealing of the client protocol, digests.
  * Pure functions; the scratch object is used by one thread at a time (one per shard). */
 #ifndef WK_CRYPTO_CRYPTO_H
 #define WK_CRYPTO_CRYPTO_H
+#include "base/base64.h"
 #include "base/buf.h"
 #include "base/error.h"
 
-#define WK_BASE64_LEN(n) (((n) + 2) / 3 * 4)
 #define WK_SEALED_LEN(n) WK_BASE64_LEN(((n) / 16 + 1) * 16) /* bytes of E(x), n = bytes of x */
 
-/* Standard alphabet with padding. `out` has WK_BASE64_LEN(n) bytes. */
-void wk_base64_encode(char *out, const void *in, size_t n);
-/* Strict: padding required, no white space (unused bits of the last digit are ignored).
- * Bytes written to out (at most n/4*3, also touched on failure) or WKIM_EPROTO. */
-wkim_ssize wk_base64_decode(void *out, const void *in, size_t n);
 void wk_md5(uint8_t out[16], wkim_slice in);
 void wk_md5_hex(char out[32], wkim_slice in); /* lower case, no NUL */
 void wk_hmac_sha256(uint8_t out[32], wkim_slice key, const wkim_slice *parts, size_t n);

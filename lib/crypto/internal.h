@@ -15,10 +15,6 @@ void wk_md5_init(MD5_CTX *c);
 void wk_md5_update(MD5_CTX *c, const void *p, size_t n);
 void wk_md5_final_hex(MD5_CTX *c, char out[32]);
 
-/* The portable halves of base64.c, for comparison. */
-void wk_base64_encode_scalar(char *out, const uint8_t *in, size_t n);
-wkim_ssize wk_base64_decode_scalar(uint8_t *out, const uint8_t *in, size_t n);
-
 /* AES-128 by CPU instructions (aesni.c).  Call the others only when usable. */
 struct wk_aes_key {
     uint8_t round[11][16];

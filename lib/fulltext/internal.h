@@ -5,6 +5,7 @@
 #include <sqlite3.h>
 #include <wkim/wkim.h>
 
+#include "base/json.h"
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -115,7 +116,7 @@ static inline int64_t ft_number(const json_t *object, const char *name)
 /* NULL unless it is JSON. */
 static inline json_t *ft_parse(wkim_slice text)
 {
-    return json_loadb((const char *)text.p, text.n, JSON_ALLOW_NUL, NULL);
+    return wk_json_load(text, 0, NULL);
 }
 
 /* index.c */

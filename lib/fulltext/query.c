@@ -85,14 +85,6 @@ static void query_expression(const struct ft_query *q, struct wk_buf *out)
     }
 }
 
-static int query_append(const char *bytes, size_t n, void *user)
-{
-    struct wk_buf *out = user;
-
-    wk_buf_bytes(out, bytes, n);
-    return out->oom ? -1 : 0;
-}
-
 static int query_select(struct ft_query *q)
 {
     struct wk_buf match = WK_BUF_INIT;
@@ -134,7 +126,8 @@ static int query_answer(const struct ft_query *q, json_t *messages, char **out)
                                (json_int_t)q->page, "partial", q->partial, "messages", messages);
     struct wk_buf text = WK_BUF_INIT;
 
-    if (answer && json_dump_callback(answer, query_append, &text, JSON_COMPACT) == 0)
+    wk_json_dump(&text, answer, 0);
+    if (!text.oom)
         *out = wk_strdup_n(text.p, text.n);
     wk_buf_fini(&text);
     json_decref(answer);

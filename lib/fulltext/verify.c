@@ -146,12 +146,9 @@ static json_t *verify_payload(const struct ft_query *q, wkim_slice bytes)
             !text.oom && json_object_set_new(marked, name, verify_string(wk_buf_slice(&text))) == 0;
         wk_buf_clear(&text);
     }
-    const size_t n = ok && json_object_update(payload, marked) == 0
-                         ? json_dumpb(payload, NULL, 0, JSON_COMPACT)
-                         : 0;
-    if (n && wk_buf_reserve(&text, n) == WKIM_OK &&
-        json_dumpb(payload, (char *)text.p, n, JSON_COMPACT) == n)
-        value = verify_base64(wk_slice(text.p, n));
+    wk_json_dump(&text, ok && json_object_update(payload, marked) == 0 ? payload : NULL, 0);
+    if (!text.oom)
+        value = verify_base64(wk_buf_slice(&text));
     wk_buf_fini(&text);
     json_decref(payload);
     json_decref(marked);

@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include "base/json.h"
 #include "base/error.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -183,7 +184,7 @@ int wk_source_parse_info(uint32_t *flags, wkim_slice body, char *why)
     *flags = 0;
     if (body.n > INFO_BYTES_MAX)
         return text_bad(why, WKIM_ETOOBIG, "%zu bytes, more than %d", body.n, INFO_BYTES_MAX);
-    json_t *o = json_loadb((const char *)body.p, body.n, JSON_DECODE_ANY, &e);
+    json_t *o = wk_json_load(body, JSON_DECODE_ANY, &e);
     if (!o && json_error_code(&e) == json_error_out_of_memory)
         return text_bad(why, WKIM_ENOMEM, "out of memory");
     int rc = json_is_object(o) || json_is_null(o)

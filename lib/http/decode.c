@@ -1,11 +1,10 @@
 #include "http/decode.h"
 
 #include "http/answer.h"
-#include "http/huge.h"
 #include "http/json_body.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "http/unicode.h"
+#include "base/json.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -166,7 +165,7 @@ static int decode_get_bytes(struct decoding *d, const char *key, const json_t *v
     if (!p)
         return WKIM_ENOMEM;
     if (json_is_string(v)) {
-        wkim_ssize got = wk_text_base64(decode_slice_of(v), p);
+        wkim_ssize got = wk_base64_decode_lines(p, decode_slice_of(v));
 
         if (got < 0) {
             snprintf(d->text, sizeof(d->text), "illegal base64 data at input byte %lld of %s",
@@ -251,7 +250,7 @@ static int decode_get_scalar(struct decoding *d, const struct wk_field *f, const
         }
         return rc;
     case WK_FIELD_U64:
-        if (wk_huge_u64(v, (uint64_t *)&number))
+        if (wk_text_u64(wk_json_huge(v), (uint64_t *)&number))
             rc = WKIM_OK;
         else
             rc = decode_get_integer(d, f->name, v, 0, INT64_MAX, "uint64", &number);
@@ -442,37 +441,26 @@ static void decode_parse(struct wk_parse *p, const char *text, size_t n)
     p->failed = wk_json_body_parse(p->r, text, n, &p->error);
 }
 
-static void decode_parse_copy(struct wk_parse *p, const struct wk_jsonbuf *copy)
-{
-    if (copy->failed)
-        p->failed = WKIM_ENOMEM;
-    else
-        decode_parse(p, copy->p, copy->n);
-}
-
 /* A body that the parser refuses is parsed again without what only version 2 accepts. */
 static void decode_parse_body(struct wk_parse *p)
 {
     const struct wk_bytes *body = &p->r->body;
-    struct wk_jsonbuf repaired, wrapped;
+    const unsigned numbers = p->r->route->decode == WK_DECODE_A_EXACT ? 0 : WK_JSON_HUGE;
+    struct wk_buf mended = WK_BUF_INIT;
 
     if (body->n >= 3 && memcmp(body->p, "\xef\xbb\xbf", 3) == 0) /* a byte order mark */
         memset(body->p, ' ', 3);
     decode_parse(p, body->n ? body->p : "", body->n);
     if (p->r->root || p->failed != WKIM_OK || !body->n)
         return;
-    wk_jsonbuf_init(&repaired);
-    wk_jsonbuf_init(&wrapped);
-    p->repaired = wk_unicode_repair((wkim_slice){(const uint8_t *)body->p, body->n}, &repaired) > 0;
-    if (p->repaired || repaired.failed)
-        decode_parse_copy(p, &repaired);
-    if (!p->r->root && p->failed == WKIM_OK && p->r->route->decode != WK_DECODE_A_EXACT &&
-        json_error_code(&p->error) == json_error_numeric_overflow) {
-        wk_huge_wrap((wkim_slice){(const uint8_t *)repaired.p, repaired.n}, &wrapped);
-        decode_parse_copy(p, &wrapped);
-    }
-    wk_jsonbuf_fini(&repaired);
-    wk_jsonbuf_fini(&wrapped);
+    const unsigned made =
+        wk_json_mend(&mended, wk_slice(body->p, body->n), WK_JSON_UNICODE | numbers);
+    p->repaired = (made & WK_JSON_UNICODE) != 0;
+    if (mended.oom)
+        p->failed = WKIM_ENOMEM;
+    else if (made)
+        decode_parse(p, (const char *)mended.p, mended.n);
+    wk_buf_fini(&mended);
 }
 
 static void decode_on_run(struct wk_work *w)

@@ -3,14 +3,20 @@
 #ifndef WK_HTTP_JSONBUF_H
 #define WK_HTTP_JSONBUF_H
 
-#include <wkim/types.h>
+#include "base/json_write.h"
 
+/* A wk_buf seen as text. */
 struct wk_jsonbuf {
-    char *p;  /* owned: wk_free() or wk_jsonbuf_take */
-    size_t n; /* bytes written */
-    size_t cap;
-    int failed;
+    union {
+        struct {
+            char *p; /* owned: wk_free() */
+            size_t n, cap;
+            bool failed;
+        };
+        struct wk_buf buf;
+    };
 };
+_Static_assert(offsetof(struct wk_jsonbuf, failed) == offsetof(struct wk_buf, oom), "one layout");
 
 void wk_jsonbuf_init(struct wk_jsonbuf *b);
 void wk_jsonbuf_fini(struct wk_jsonbuf *b);
@@ -36,15 +42,7 @@ void wk_jsonbuf_chop(struct wk_jsonbuf *b, char c);
 
 /* The same into room that was reserved: they return the new end and check nothing. */
 #define WK_JSON_I64_MAX 20
-#define WK_JSON_STR_MAX(n) (6 * (n) + 2)
-#define WK_JSON_BASE64_MAX(n) (((n) + 2) / 3 * 4 + 2)
 char *wk_json_put_i64(char *p, int64_t v);
 char *wk_json_put_u64(char *p, uint64_t v);
-char *wk_json_put_str(char *p, wkim_slice s);
-char *wk_json_put_base64(char *p, wkim_slice s); /* quoted, standard alphabet, padded */
-
-/* Length (2 to 4) of the UTF-8 sequence of a byte that is no ASCII, 0 when it is none: overlong,
- * surrogate, cut off, beyond U+10FFFF. */
-size_t wk_jsonbuf_utf8(const uint8_t *s, size_t left);
 
 #endif

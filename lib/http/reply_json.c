@@ -119,7 +119,7 @@ static char *json_rows_text(wkim_slice rows, size_t *n)
     if (bare)
         text[at++] = '[';
     while (i < rows.n) {
-        size_t len = rows.p[i] < 0x80 ? 1 : wk_jsonbuf_utf8(rows.p + i, rows.n - i);
+        size_t len = wk_utf8_length(rows.p + i, rows.n - i);
 
         if (len)
             memcpy(text + at, rows.p + i, len);

@@ -1,5 +1,6 @@
 #include "http/robot.h"
 
+#include "base/json.h"
 #include "base/mem.h"
 
 #include <jansson.h>
@@ -147,7 +148,7 @@ static char *robot_answer_to(wkim_slice payload)
 {
     if (payload.n > PAYLOAD_MAX)
         return wk_strdup("echo: …");
-    json_t *o = json_loadb((const char *)payload.p, payload.n, 0, NULL);
+    json_t *o = wk_json_load(payload, 0, NULL);
     json_t *said = json_object_get(o, "content");
     size_t n = json_string_length(said);
     char *text = NULL;

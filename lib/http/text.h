@@ -23,9 +23,6 @@ int wk_text_i64(wkim_slice s, int64_t *out);
 uint64_t wk_text_query_u64(wkim_slice s);
 int64_t wk_text_query_i64(wkim_slice s);
 
-/* Standard alphabet with padding, line ends ignored.  Bytes written to out (room: s.n / 4 * 3 + 3),
- * or -1 - (offset of the first bad byte). */
-wkim_ssize wk_text_base64(wkim_slice s, uint8_t *out);
 /* %XX and, with `plus`, '+'.  Bytes written to out (room: s.n), -1 for a bad escape. */
 wkim_ssize wk_text_unescape(wkim_slice s, int plus, uint8_t *out);
 

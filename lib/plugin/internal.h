@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <wkim/wkim.h>
 
+#include "base/json.h"
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/list.h"

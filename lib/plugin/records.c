@@ -13,16 +13,9 @@
 #define MASK "******"
 #define CONFIG_BYTES_MAX ((size_t)4 << 20)
 
-static int records_append(const char *p, size_t n, void *out)
-{
-    wk_buf_bytes(out, p, n);
-    return 0;
-}
-
 void plugin_json_dump(struct wk_buf *out, const json_t *value)
 {
-    if (json_dump_callback(value, records_append, out, JSON_COMPACT | JSON_SORT_KEYS) != 0)
-        out->oom = true;
+    wk_json_dump(out, value, JSON_SORT_KEYS);
 }
 
 void plugin_records_load(struct wk_plugins *h)

@@ -107,7 +107,7 @@ static void stream_on_stored(struct plugin_request *r, const wkim_reply *reply)
 /* Plugins write either plain text or text messages, {"type":1,"content":"..."}. */
 static void stream_make_delta(struct wk_buf *out, wkim_slice chunk)
 {
-    json_t *message = json_loadb((const char *)chunk.p, chunk.n, 0, NULL);
+    json_t *message = wk_json_load(chunk, 0, NULL);
     const char *content = json_string_value(json_object_get(message, "content"));
     const wkim_slice text = content ? wk_str(content) : chunk;
     json_t *delta = json_pack("{s:s,s:s%}", "kind", "text", "delta", text.p, text.n);

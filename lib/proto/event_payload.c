@@ -1,6 +1,7 @@
 #include "proto/event_payload.h"
 #include <jansson.h>
 #include <stdlib.h>
+#include "base/json.h"
 #include "base/error.h"
 
 static int payload_dup(wkim_slice *out, const char *p, size_t n, struct wk_arena *arena)
@@ -57,9 +58,10 @@ static int payload_read_snapshot(struct wk_event_payload *out, const json_t *v,
         out->snapshot_text = true;
         return payload_dup_string(&out->snapshot, text, arena);
     }
-    char *dump = json_dumps(v, JSON_COMPACT | JSON_ENCODE_ANY);
-    int rc = dump ? payload_dup(&out->snapshot, dump, strlen(dump), arena) : WKIM_ENOMEM;
-    free(dump);
+    struct wk_buf dump = WK_BUF_INIT;
+    wk_json_dump(&dump, v, 0);
+    int rc = dump.oom ? WKIM_ENOMEM : payload_dup(&out->snapshot, (char *)dump.p, dump.n, arena);
+    wk_buf_fini(&dump);
     return rc;
 }
 

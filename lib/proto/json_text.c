@@ -1,8 +1,6 @@
 #include "proto/json_text.h"
-#include <errno.h>
-#include <stdlib.h>
-#include "base/cursor.h"
 #include "base/error.h"
+#include "base/json.h"
 #include "base/limits.h"
 
 #define CUT_BYTES_MIN 4096 /* up to this size the parser judges payloads that are not plain ASCII */
@@ -30,35 +28,6 @@ bool wk_json_name_eq(const char *key, const char *name)
     return false;
 }
 
-/* Reading position in the text, and a writer that only counts while out == NULL. */
-struct pass {
-    const uint8_t *p, *end;
-    uint8_t *out;
-    size_t n;
-    bool changed;
-    wkim_slice cut; /* a string that is replaced by ""; n = 0: none */
-};
-
-static void text_put(struct pass *s, const void *p, size_t n)
-{
-    if (s->out)
-        memcpy(s->out + s->n, p, n);
-    s->n += n;
-}
-
-static void text_take(struct pass *s, size_t n)
-{
-    text_put(s, s->p, n);
-    s->p += n;
-}
-
-static void text_replace(struct pass *s, size_t n, const char *text)
-{
-    text_put(s, text, strlen(text));
-    s->p += n;
-    s->changed = true;
-}
-
 static bool text_is_blank(uint8_t c)
 {
     return c == ' ' || c == '\t' || c == '\r' || c == '\n';
@@ -82,98 +51,6 @@ static int text_unit(const uint8_t *p, const uint8_t *end)
     return v;
 }
 
-static void text_pass_escape(struct pass *s)
-{
-    const int v = text_unit(s->p, s->end);
-    if (v < 0xd800 || v > 0xdfff) {
-        text_take(s, s->end - s->p >= 2 ? 2 : 1);
-        return;
-    }
-    const int low = v < 0xdc00 ? text_unit(s->p + 6, s->end) : -1;
-    if (low >= 0xdc00 && low <= 0xdfff)
-        text_take(s, 12);
-    else
-        text_replace(s, 6, "\\ufffd");
-}
-
-/* s->p is at the opening quote; afterwards behind the closing one. */
-static void text_pass_string(struct pass *s)
-{
-    text_take(s, 1);
-    while (s->p < s->end && *s->p != '"') {
-        if (*s->p >= ' ' && *s->p < 0x80)
-            text_take(s, wk_json_run(s->p, (size_t)(s->end - s->p), true));
-        if (s->p == s->end || *s->p == '"')
-            break;
-        if (*s->p == '\\') {
-            text_pass_escape(s);
-            continue;
-        }
-        const size_t len = wk_utf8_length(s->p, (size_t)(s->end - s->p));
-        if (len)
-            text_take(s, len);
-        else
-            text_replace(s, 1, "\xef\xbf\xbd");
-    }
-    if (s->p < s->end)
-        text_take(s, 1);
-}
-
-static bool text_digits(const uint8_t **p, const uint8_t *end)
-{
-    const uint8_t *start = *p;
-    while (*p < end && **p >= '0' && **p <= '9')
-        (*p)++;
-    return *p > start;
-}
-
-/* Well-formed number that the int64 type cannot hold: the parser would refuse it or lose digits. */
-static bool text_number_needs_replacing(const uint8_t *p, const uint8_t *end)
-{
-    const uint8_t *start = p;
-    if (p < end && *p == '-')
-        p++;
-    const uint8_t *first = p;
-    if (!text_digits(&p, end) || (*first == '0' && p - first > 1))
-        return false;
-    if (p == end) {
-        char text[24];
-        const size_t n = (size_t)(end - start);
-        if (n >= sizeof(text))
-            return true;
-        memcpy(text, start, n);
-        text[n] = '\0';
-        errno = 0;
-        (void)strtoll(text, NULL, 10);
-        return errno == ERANGE;
-    }
-    if (*p == '.') {
-        p++;
-        if (!text_digits(&p, end))
-            return false;
-    }
-    if (p < end && (*p == 'e' || *p == 'E')) {
-        p++;
-        if (p < end && (*p == '+' || *p == '-'))
-            p++;
-        if (!text_digits(&p, end))
-            return false;
-    }
-    return p == end;
-}
-
-static void text_pass_number(struct pass *s)
-{
-    const uint8_t *e = s->p;
-    while (e < s->end && ((*e >= '0' && *e <= '9') || *e == '-' || *e == '+' || *e == '.' ||
-                          *e == 'e' || *e == 'E'))
-        e++;
-    if (text_number_needs_replacing(s->p, e))
-        text_replace(s, (size_t)(e - s->p), "0.5");
-    else
-        text_take(s, (size_t)(e - s->p));
-}
-
 /* Finds params.payload.  Only keys on the first two levels matter. */
 struct finder {
     unsigned depth;
@@ -183,12 +60,12 @@ struct finder {
     wkim_slice payload;
 };
 
-static void text_finder_key(struct finder *f, wkim_slice key, const struct pass *s)
+static void text_finder_key(struct finder *f, wkim_slice key, const uint8_t *end)
 {
-    const uint8_t *p = s->p;
-    while (p < s->end && text_is_blank(*p))
+    const uint8_t *p = key.p + key.n + 1;
+    while (p < end && text_is_blank(*p))
         p++;
-    if (p == s->end || *p != ':')
+    if (p == end || *p != ':')
         return;
     f->escaped_key |= memchr(key.p, '\\', key.n) != NULL;
     if (f->depth == 1)
@@ -209,36 +86,26 @@ static void text_finder_value_end(struct finder *f, const uint8_t *end)
     f->start = NULL;
 }
 
-static void text_repair_pass(struct pass *s, struct finder *f)
+/* False: the object has more tokens than bytes may be parsed. */
+static bool text_find_payload(struct finder *f, wkim_slice object)
 {
-    /* The loop stops after as many tokens as bytes may be parsed; the caller then refuses the
-     * text. */
-    for (size_t tokens = 0; s->p < s->end && tokens <= WK_JSON_PARSED_BYTES_MAX; tokens++) {
-        const uint8_t c = *s->p;
-        if (s->cut.n && s->p == s->cut.p) {
-            text_put(s, "\"\"", 2);
-            s->p += s->cut.n;
-            continue;
-        }
-        if (c == '"') {
-            const uint8_t *start = s->p + 1;
-            text_pass_string(s);
-            if (f->depth <= 2 && s->p > start)
-                text_finder_key(f, wk_slice(start, (size_t)(s->p - 1 - start)), s);
-            continue;
-        }
-        if (c == '-' || (c >= '0' && c <= '9')) {
-            text_pass_number(s);
-            continue;
-        }
+    const uint8_t *p = object.p, *end = p + object.n;
+
+    for (size_t tokens = 0; p < end && tokens <= WK_JSON_PARSED_BYTES_MAX; tokens++) {
+        const uint8_t c = *p;
+        const size_t n = c == '"' ? wk_json_string_length(p, (size_t)(end - p)) : 1;
+
+        if (n > 1 && f->depth <= 2)
+            text_finder_key(f, wk_slice(p + 1, n - 2), end);
         if (c == ',' || c == '}' || c == ']')
-            text_finder_value_end(f, s->p);
+            text_finder_value_end(f, p);
         if (c == '{' || c == '[')
             f->depth++;
         else if ((c == '}' || c == ']') && f->depth)
             f->depth--;
-        text_take(s, 1);
+        p += n;
     }
+    return p == end;
 }
 
 /* The parser is slow on strings, and the payload is most of a message. */
@@ -252,7 +119,7 @@ static bool text_is_cut(const struct finder *f)
            (!f->escaped_key && wk_json_run(p.p + 1, p.n - 2, true) == p.n - 2);
 }
 
-/* Copies an object that needs no repair, but for the inside of its payload. */
+/* Copies the object without the inside of its payload. */
 static int text_cut(struct wk_json_text *t, struct wk_arena *arena)
 {
     const size_t head = (size_t)(t->payload.p - t->text.p) + 1, inside = t->payload.n - 2;
@@ -267,60 +134,40 @@ static int text_cut(struct wk_json_text *t, struct wk_arena *arena)
     return WKIM_OK;
 }
 
+/* Replaces *text by a copy in the arena if it has to change. */
+static int text_mend(wkim_slice *text, unsigned changes, struct wk_arena *arena)
+{
+    struct wk_buf b = WK_BUF_INIT;
+
+    if (!wk_json_mend(&b, *text, WK_JSON_UNICODE | changes))
+        return WKIM_OK;
+    const void *copy = b.oom ? NULL : wk_arena_dup(arena, b.p, b.n);
+    *text = wk_slice(copy, copy ? b.n : 0);
+    wk_buf_fini(&b);
+    return copy ? WKIM_OK : WKIM_ENOMEM;
+}
+
 int wk_json_repair(struct wk_json_text *out, wkim_slice object, struct wk_arena *arena)
 {
-    struct pass s = { .p = object.p, .end = object.p + object.n };
     struct finder f = { 0 };
-    text_repair_pass(&s, &f);
-    if (s.p < s.end)
+    if (!text_find_payload(&f, object))
         return WKIM_ETOOBIG;
     out->text = object;
     out->payload = f.payload;
     out->cut = text_is_cut(&f);
     if (object.n - (out->cut ? f.payload.n : 0) > WK_JSON_PARSED_BYTES_MAX)
         return WKIM_ETOOBIG; /* the parser takes up to 0.2 us for a byte */
-    if (!s.changed)
-        return out->cut ? text_cut(out, arena) : WKIM_OK;
-    const struct pass again = { .p = object.p, .end = object.p + object.n,
-                                .cut = out->cut ? f.payload : wk_slice(NULL, 0) };
-    if (out->cut) {
-        s = again;
-        f = (struct finder){ 0 };
-        text_repair_pass(&s, &f);
-    }
-    struct pass copy = again;
-    copy.out = wk_arena_alloc(arena, s.n);
-    if (!copy.out)
+    if (out->cut && text_cut(out, arena) != WKIM_OK)
         return WKIM_ENOMEM;
-    f = (struct finder){ 0 };
-    text_repair_pass(&copy, &f);
-    WK_ASSERT(copy.n == s.n);
-    out->text = wk_slice(copy.out, copy.n);
-    return WKIM_OK;
-}
-
-static void text_compact_pass(struct pass *s)
-{
-    while (s->p < s->end) {
-        if (*s->p == '"')
-            text_pass_string(s);
-        else if (text_is_blank(*s->p))
-            s->p++;
-        else
-            text_take(s, 1);
-    }
+    return text_mend(&out->text, WK_JSON_HUGE_LOSSY, arena);
 }
 
 int wk_json_compact(wkim_slice *out, wkim_slice raw, struct wk_arena *arena)
 {
-    struct pass count = { .p = raw.p, .end = raw.p + raw.n };
-    text_compact_pass(&count);
-    struct pass s = { .p = raw.p, .end = raw.p + raw.n, .out = wk_arena_alloc(arena, count.n) };
-    if (!s.out)
-        return WKIM_ENOMEM;
-    text_compact_pass(&s);
-    *out = wk_slice(s.out, s.n);
-    return WKIM_OK;
+    const void *copy = wk_arena_dup(arena, raw.p, raw.n);
+
+    *out = wk_slice(copy, copy ? raw.n : 0);
+    return copy ? text_mend(out, WK_JSON_BLANKS, arena) : WKIM_ENOMEM;
 }
 
 int wk_json_ascii(wkim_slice *out, wkim_slice raw, struct wk_arena *arena)

@@ -1,6 +1,7 @@
 /* JSON-RPC form of the client protocol.  Pure. */
 #ifndef WK_PROTO_JSONRPC_H
 #define WK_PROTO_JSONRPC_H
+#include "base/json_write.h"
 #include "base/mem.h"
 #include "proto/packet.h"
 
@@ -47,8 +48,4 @@ size_t wk_json_extent(wkim_slice in);
  * appended. */
 int wk_json_encode(struct wk_buf *out, const struct wk_packet *p, bool has_id, wkim_slice id);
 int wk_json_error(struct wk_buf *out, bool has_id, wkim_slice id, int32_t code, const char *text);
-/* Append s as a JSON string: HTML characters, U+2028/9 escaped, invalid UTF-8 becomes U+FFFD. */
-void wk_json_string(struct wk_buf *out, wkim_slice s);
-void wk_json_escape(struct wk_buf *out, wkim_slice s); /* the same without the quotes */
-void wk_json_base64(struct wk_buf *out, wkim_slice s); /* standard alphabet, padded, no quotes */
 #endif

@@ -9,63 +9,11 @@ static void encode_lit(struct wk_buf *out, const char *s)
     wk_buf_bytes(out, s, strlen(s));
 }
 
-/* Plain bytes are copied in runs; everything else is written as an escape. */
-void wk_json_escape(struct wk_buf *out, wkim_slice s)
-{
-    static const char hex[] = "0123456789abcdef";
-    size_t run = 0, i = 0;
-    while (i < s.n) {
-        const uint8_t c = s.p[i];
-        const size_t len = wk_utf8_length(s.p + i, s.n - i);
-        const bool separator = len == 3 && c == 0xe2 && s.p[i + 1] == 0x80 &&
-                               (s.p[i + 2] & 0xfe) == 0xa8; /* U+2028, U+2029 */
-        if (len && !separator && c >= 0x20 && c != '"' && c != '\\' && c != '<' && c != '>' &&
-            c != '&') {
-            i += len;
-            continue;
-        }
-        wk_buf_bytes(out, s.p + run, i - run);
-        const char u[] = { '\\', 'u', '0', '0', hex[c >> 4], hex[c & 15] };
-        if (len == 0)
-            encode_lit(out, "\\ufffd");
-        else if (separator)
-            encode_lit(out, s.p[i + 2] == 0xa8 ? "\\u2028" : "\\u2029");
-        else if (c == '"' || c == '\\')
-            wk_buf_bytes(out, (const char[]){ '\\', (char)c }, 2);
-        else if (c == '\n' || c == '\r' || c == '\t')
-            encode_lit(out, c == '\n' ? "\\n" : c == '\r' ? "\\r" : "\\t");
-        else
-            wk_buf_bytes(out, u, sizeof(u));
-        i += len ? len : 1;
-        run = i;
-    }
-    if (run < s.n)
-        wk_buf_bytes(out, s.p + run, s.n - run);
-}
-
-void wk_json_string(struct wk_buf *out, wkim_slice s)
-{
-    wk_buf_u8(out, '"');
-    wk_json_escape(out, s);
-    wk_buf_u8(out, '"');
-}
-
-static void encode_dec_u64(struct wk_buf *out, uint64_t v)
-{
-    char text[20];
-    size_t at = sizeof(text);
-    do {
-        text[--at] = (char)('0' + v % 10);
-        v /= 10;
-    } while (v);
-    wk_buf_bytes(out, text + at, sizeof(text) - at);
-}
-
 static void encode_dec_i64(struct wk_buf *out, int64_t v)
 {
     if (v < 0)
         wk_buf_u8(out, '-');
-    encode_dec_u64(out, v < 0 ? 0 - (uint64_t)v : (uint64_t)v);
+    wk_buf_decimal(out, v < 0 ? 0 - (uint64_t)v : (uint64_t)v);
 }
 
 /* The next member: comma unless an object was just opened, name, colon. */
@@ -93,7 +41,7 @@ static void encode_member_text_unless_empty(struct wk_buf *out, const char *key,
 static void encode_member_u64(struct wk_buf *out, const char *key, uint64_t v)
 {
     encode_name(out, key);
-    encode_dec_u64(out, v);
+    wk_buf_decimal(out, v);
 }
 
 static void encode_member_i64(struct wk_buf *out, const char *key, int64_t v)

@@ -174,7 +174,7 @@ static wkim_slice params_payload(struct wk_json_params *p)
         p->oom = true;
         return out;
     }
-    const wkim_ssize n = wk_json_base64_decode(bytes, coded);
+    const wkim_ssize n = wk_base64_decode_lines(bytes, coded);
     if (n < 0)
         params_fail_field(p, "payload", "illegal base64 data");
     return wk_slice(bytes, n < 0 ? 0 : (size_t)n);

@@ -2,6 +2,7 @@
 #include "http/answer.h"
 #include "http/decode.h"
 #include "http/route.h"
+#include "base/json.h"
 #include "http/text.h"
 
 #include <wkim/event.h>
@@ -40,20 +41,16 @@ WK_BODY(event_sync, "messageEventSyncReq", sync_fields);
 /* The payload as it came, compact; empty for none.  0: out of memory. */
 static int event_payload_of(struct wk_req *r, const json_t *value, wkim_slice *out)
 {
-    char *text, *copy;
+    struct wk_buf text = WK_BUF_INIT;
 
     *out = (wkim_slice){NULL, 0};
     if (!value)
         return 1;
-    text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
-    if (!text)
-        return 0;
-    out->n = strlen(text);
-    copy = wk_req_alloc(r, out->n + 1);
+    wk_json_dump(&text, value, 0);
+    void *copy = text.oom ? NULL : wk_req_alloc(r, text.n + 1);
     if (copy)
-        memcpy(copy, text, out->n);
-    out->p = (const uint8_t *)copy;
-    free(text);
+        *out = wk_slice(memcpy(copy, text.p, text.n), text.n);
+    wk_buf_fini(&text);
     return copy != NULL;
 }
 

@@ -176,7 +176,7 @@ static int list_read_cursor(struct wk_req *r, wkim_slice *uid)
     for (size_t i = 0; bytes && i < text.n; i++) /* what a '+' becomes that was not escaped */
         bytes[text.n + 3 + i] = text.p[i] == ' ' ? '+' : text.p[i];
     wkim_ssize n =
-        bytes ? wk_text_base64((wkim_slice){bytes + text.n + 3, text.n}, bytes) : -1;
+        bytes ? wk_base64_decode_lines(bytes, (wkim_slice){bytes + text.n + 3, text.n}) : -1;
 
     if (n < 2 || bytes[0] != CURSOR_MARK)
         return 0;

@@ -34,7 +34,7 @@ static bool params_cursor(struct wk_req *r, wkim_slice *out)
                     : text.p[i] == '_' ? '/'
                     : text.p[i] == '.' ? '='
                                        : text.p[i];
-    const wkim_ssize n = wk_text_base64((wkim_slice){ base64, text.n }, base64 + text.n);
+    const wkim_ssize n = wk_base64_decode_lines(base64 + text.n, (wkim_slice){ base64, text.n });
 
     if (n < 0) {
         wk_page_refuse(r, 400, "cursor does not belong to this list");

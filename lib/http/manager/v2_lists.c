@@ -208,7 +208,7 @@ static bool lists_payload_filter(struct wk_req *r, wkim_slice *out)
 {
     const wkim_slice base64 = wk_req_query(r, "payload");
     uint8_t *bytes = wk_req_alloc(r, base64.n + 3);
-    const wkim_ssize n = bytes ? wk_text_base64(base64, bytes) : -1;
+    const wkim_ssize n = bytes ? wk_base64_decode_lines(bytes, base64) : -1;
 
     if (!bytes)
         wk_answer_code(r, WKIM_ENOMEM, NULL);

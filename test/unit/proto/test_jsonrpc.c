@@ -109,12 +109,12 @@ static void payload_that_is_no_bytes_is_refused(void **state)
 static void base64_goes_both_ways(void **state)
 {
     (void)state;
-    uint8_t in[64], text[WK_JSON_BASE64_LEN(64)], back[64];
+    uint8_t in[64], text[WK_BASE64_LEN(64)], back[64];
     for (size_t n = 0; n <= sizeof(in); n++) {
         for (size_t i = 0; i < n; i++)
             in[i] = (uint8_t)(i * 37 + n);
-        wk_json_base64_encode(text, wk_slice(in, n));
-        assert_int_equal(wk_json_base64_decode(back, wk_slice(text, WK_JSON_BASE64_LEN(n))), n);
+        wk_base64_encode((char *)text, in, n);
+        assert_int_equal(wk_base64_decode_lines(back, wk_slice(text, WK_BASE64_LEN(n))), n);
         assert_memory_equal(back, in, n);
     }
 }

@@ -1,7 +1,7 @@
 /* Numbers of a body that no 64 bits hold. */
-#include "../../../lib/http/huge.c"
-#include "../../../lib/http/jsonbuf.c"
-#include "../../../lib/http/text.c"
+#include "base/json.h"
+#include "http/jsonbuf.h"
+#include "http/text.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,7 +13,8 @@ static void check(const char *text, const char *want)
     struct wk_jsonbuf b;
 
     wk_jsonbuf_init(&b);
-    wk_huge_wrap(wk_text_slice(text), &b);
+    if (!wk_json_mend(&b.buf, wk_str(text), WK_JSON_HUGE))
+        wk_jsonbuf_lit(&b, text);
     assert_false(b.failed);
     assert_int_equal(b.n, strlen(want));
     assert_memory_equal(b.p, want, b.n);
@@ -46,10 +47,11 @@ static uint64_t number(const char *text, int want)
     uint64_t v = 7;
 
     wk_jsonbuf_init(&b);
-    wk_huge_wrap(wk_text_slice(text), &b);
+    if (!wk_json_mend(&b.buf, wk_str(text), WK_JSON_HUGE))
+        wk_jsonbuf_lit(&b, text);
     json_t *o = json_loadb(b.p, b.n, JSON_DECODE_ANY, NULL);
     assert_non_null(o);
-    assert_int_equal(wk_huge_u64(o, &v), want);
+    assert_int_equal(wk_text_u64(wk_json_huge(o), &v), want);
     json_decref(o);
     wk_jsonbuf_fini(&b);
     return v;

@@ -1,5 +1,6 @@
 /* Text helpers of the HTTP API. */
 #include "../../../lib/http/text.c"
+#include "base/base64.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -9,7 +10,7 @@
 static void check_base64(const char *in, const char *want, wkim_ssize result)
 {
     uint8_t out[64];
-    wkim_ssize n = wk_text_base64(wk_text_slice(in), out);
+    wkim_ssize n = wk_base64_decode_lines(out, wk_text_slice(in));
 
     assert_int_equal(n, result);
     if (n > 0)

@@ -1,5 +1,5 @@
-#include "crypto/crypto.h"
-#include "crypto/internal.h"
+#include "base/base64.h"
+#include "base/error.h"
 #if defined(__x86_64__)
 #include <immintrin.h>
 #endif
@@ -184,4 +184,31 @@ wkim_ssize wk_base64_decode(void *out, const void *in, size_t n)
     const wkim_ssize rest = wk_base64_decode_scalar((uint8_t *)out + done / 4 * 3,
                                                     (const uint8_t *)in + done, n - done);
     return rest < 0 ? rest : rest + (wkim_ssize)(done / 4 * 3);
+}
+
+wkim_ssize wk_base64_decode_lines(uint8_t *out, wkim_slice text)
+{
+    wkim_ssize n = wk_base64_decode(out, text.p, text.n);
+    uint8_t group[4];
+    size_t have = 0;
+    bool padded = false;
+
+    if (n >= 0)
+        return n;
+    n = 0;
+    for (size_t i = 0; i < text.n; i++) {
+        const uint8_t c = text.p[i];
+
+        if (c == '\r' || c == '\n')
+            continue;
+        if (c == '=' ? have < 2 : padded || !values[c])
+            return -1 - (wkim_ssize)i;
+        padded = c == '=';
+        group[have++] = c;
+        if (have == sizeof(group)) {
+            n += wk_base64_decode_scalar(out + n, group, have);
+            have = 0;
+        }
+    }
+    return have ? -1 - (wkim_ssize)text.n : n;
 }

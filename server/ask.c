@@ -28,7 +28,7 @@ static int ask_url(const wkim_config *cfg, const char *path, char *out, size_t c
 }
 
 static int ask_fetch(CURL *e, const char *url, const char *token, const char *body, FILE *out,
-                     long *status)
+                     long *status, bool quiet)
 {
     char field[1024];
     struct curl_slist *headers = NULL;
@@ -40,13 +40,14 @@ static int ask_fetch(CURL *e, const char *url, const char *token, const char *bo
     (void)curl_easy_setopt(e, CURLOPT_HTTPHEADER, headers);
     (void)curl_easy_setopt(e, CURLOPT_WRITEDATA, out);
     (void)curl_easy_setopt(e, CURLOPT_PROXY, "");
+    (void)curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
     if (body)
         (void)curl_easy_setopt(e, CURLOPT_POSTFIELDS, body);
     const CURLcode rc = curl_easy_perform(e);
 
     if (rc == CURLE_OK)
         (void)curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, status);
-    else
+    else if (!quiet)
         fprintf(stderr, "wkim-server: no server answers at %s: %s\n", url, curl_easy_strerror(rc));
     curl_slist_free_all(headers);
     return rc == CURLE_OK ? 0 : -1;
@@ -68,32 +69,43 @@ static void ask_say_refused(const char *url, long status, const char *text, size
     json_decref(j);
 }
 
-static int ask_within(long seconds, const wkim_config *cfg, const char *path, const char *body,
-                      json_t **out)
+int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, struct wk_asked *a)
 {
-    char url[320], *text = NULL;
-    size_t n = 0;
+    const char *token = wkim_config_get(cfg, "managerToken");
+    char url[400];
     long status = 0;
     int rc = -1;
     CURL *e = curl_easy_init();
-    FILE *f = open_memstream(&text, &n);
 
-    *out = NULL;
+    a->text = NULL;
+    FILE *f = open_memstream(&a->text, &a->n);
     if (e)
-        (void)curl_easy_setopt(e, CURLOPT_TIMEOUT, seconds);
+        (void)curl_easy_setopt(e, CURLOPT_TIMEOUT, a->seconds);
     if (!e || !f || ask_url(cfg, path, url, sizeof(url)) != 0) {
         fprintf(stderr, "wkim-server: no memory, or httpAddr is empty\n");
-    } else if (ask_fetch(e, url, wkim_config_get(cfg, "managerToken"), body, f, &status) == 0) {
-        (void)fflush(f);
-        *out = status == 200 ? json_loadb(text, n, 0, NULL) : NULL;
-        rc = *out ? 0 : 1;
-        if (!*out)
-            ask_say_refused(url, status, text, n);
+    } else if (ask_fetch(e, url, token, body, f, &status, a->quiet) == 0) {
+        rc = fflush(f) != 0 || status != 200;
+        if (rc && !a->quiet)
+            ask_say_refused(url, status, a->text, a->n);
     }
     if (f)
         (void)fclose(f);
-    free(text);
     curl_easy_cleanup(e);
+    return rc;
+}
+
+static int ask_within(long seconds, const wkim_config *cfg, const char *path, const char *body,
+                      json_t **out)
+{
+    struct wk_asked asked = {.seconds = seconds};
+    int rc = wk_ask_bytes(cfg, path, body, &asked);
+
+    *out = rc == 0 ? json_loadb(asked.text, asked.n, 0, NULL) : NULL;
+    if (rc == 0 && !*out) {
+        ask_say_refused(path, 200, asked.text, asked.n);
+        rc = 1;
+    }
+    free(asked.text);
     return rc;
 }
 

@@ -1,40 +1,231 @@
 /* `wkim-server backup NAME` asks the server that runs; check-backup and restore need none. */
 #include "server.h"
 
+#include <errno.h>
 #include <jansson.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
-int wk_backup_command(const wkim_config *cfg, const char *name)
+#define STREAM "/cluster/backup/stream"
+#define READ_S 600
+#define STATUS_S 5
+#define LOG_EVERY_S 10 /* progress, unless it goes to a terminal */
+
+/* A thread shows progress and keeps the stream's lease while the main thread blocks. */
+struct watch {
+    const wkim_config *cfg;
+    long long stream; /* 0: the server writes a file */
+    sigset_t signals;
+};
+
+static long long backup_number(const json_t *object, const char *name)
 {
-    json_t *ask = json_pack("{ss}", "name", name), *answer = NULL;
-    char *body = json_dumps(ask, 0);
-    const int rc = wk_ask_and_wait(cfg, "/cluster/backup", body ? body : "{}", &answer);
-    json_int_t bytes, slots, all;
-    const char *dir;
+    return json_integer_value(json_object_get(object, name));
+}
 
-    if (rc == 0 && json_unpack(answer, "{sssIsIsI}", "dir", &dir, "bytes", &bytes, "slots", &slots,
-                               "slot_count", &all) == 0) {
-        printf("backup: %lld of %lld slots, %lld bytes, in %s\n", slots, all, bytes, dir);
-        if (slots < all)
-            printf("backup: the other slots are on other nodes: do the same there, and put all "
-                   "files into one folder\n");
+static void backup_show(const char *doing, long long slots, long long all, long long bytes)
+{
+    static time_t shown;
+    const time_t now = time(NULL);
+
+    if (now >= shown && now < shown + (isatty(STDERR_FILENO) ? 1 : LOG_EVERY_S))
+        return;
+    shown = now;
+    fprintf(stderr, "%s: %lld%%, %lld/%lld slots, %.1f MiB\n", doing, all ? 100 * slots / all : 0,
+            slots, all, (double)bytes / (1 << 20));
+}
+
+/* Silent.  Without `stored`, a close cancels the stream. */
+static json_t *backup_tell(const struct watch *w, const char *path)
+{
+    struct wk_asked asked = {.seconds = STATUS_S, .quiet = true};
+    char body[64];
+
+    (void)snprintf(body, sizeof(body), "{\"stream_id\":%lld}", w->stream);
+    const int rc = wk_ask_bytes(w->cfg, path, w->stream ? body : NULL, &asked);
+    json_t *answer = rc == 0 ? json_loadb(asked.text, asked.n, 0, NULL) : NULL;
+
+    free(asked.text);
+    return answer;
+}
+
+static void *backup_watch(void *arg)
+{
+    const struct watch *w = arg;
+
+    for (int sig = -1; sig != SIGUSR1;
+         sig = sigtimedwait(&w->signals, NULL, &(struct timespec){1, 0})) {
+        if (sig > 0) {
+            if (w->stream)
+                json_decref(backup_tell(w, STREAM "/close"));
+            fprintf(stderr, "backup: %s\n", w->stream ? "cancelled" : "the server goes on with it");
+            _exit(128 + sig);
+        }
+        json_t *now = backup_tell(w, w->stream ? STREAM "/renew" : "/cluster/backup");
+
+        if (json_is_true(json_object_get(now, "running")))
+            backup_show("saving", backup_number(now, "slots"), backup_number(now, "slot_count"),
+                        backup_number(now, "bytes"));
+        json_decref(now);
     }
+    return NULL;
+}
+
+/* True when the output is on disk, or the reader of its pipe has taken all of it. */
+static bool backup_flush(void)
+{
+    struct pollfd out = {.fd = STDOUT_FILENO};
+    struct stat st;
+    int unread, gone = 0;
+
+    if (fflush(stdout) != 0 || fstat(STDOUT_FILENO, &st) != 0)
+        return false;
+    while (S_ISFIFO(st.st_mode) && ioctl(STDOUT_FILENO, FIONREAD, &unread) == 0 && unread > 0) {
+        errno = EPIPE;
+        if (gone > 0)
+            return false;
+        gone = poll(&out, 1, 20);
+    }
+    return !S_ISREG(st.st_mode) || fsync(STDOUT_FILENO) == 0;
+}
+
+static int backup_write(const wkim_config *cfg, const struct wk_asked *chunk)
+{
+    const uint64_t reserve = (uint64_t)wkim_config_int(cfg, "storage.reserve");
+    const bool fits = wkim_backup_check_space(STDOUT_FILENO, chunk->n, reserve) == WKIM_OK;
+
+    if (fits && (chunk->n ? fwrite(chunk->text, chunk->n, 1, stdout) == 1 : backup_flush()))
+        return 0;
+    fprintf(stderr, "backup: standard output: %s\n",
+            fits ? strerror(errno) : wkim_last_error()->text);
+    return 1;
+}
+
+static int backup_to_output(const struct watch *w, json_t **answer)
+{
+    struct wk_asked chunk = {.seconds = READ_S};
+    unsigned long long offset = 0;
+    char body[96];
+    int rc;
+
+    do {
+        (void)snprintf(body, sizeof(body), "{\"stream_id\":%lld,\"offset\":%llu}", w->stream,
+                       offset);
+        rc = wk_ask_bytes(w->cfg, STREAM "/read", body, &chunk);
+        if (rc == 0)
+            rc = backup_write(w->cfg, &chunk);
+        offset += chunk.n;
+        free(chunk.text);
+    } while (rc == 0 && chunk.n);
+    if (rc != 0) {
+        json_decref(backup_tell(w, STREAM "/close"));
+        return rc;
+    }
+    (void)snprintf(body, sizeof(body), "{\"stream_id\":%lld,\"stored\":true}", w->stream);
+    return wk_ask(w->cfg, STREAM "/close", body, answer);
+}
+
+static int backup_to_folder(const wkim_config *cfg, const char *name, json_t **answer)
+{
+    json_t *ask = json_pack("{ss}", "name", name);
+    char *body = json_dumps(ask, 0);
+    const int rc = wk_ask_and_wait(cfg, "/cluster/backup", body ? body : "{}", answer);
+
     json_decref(ask);
-    json_decref(answer);
     free(body);
+    return rc;
+}
+
+static int backup_run(struct watch *w, const char *name, json_t **answer)
+{
+    pthread_t thread;
+
+    (void)sigemptyset(&w->signals);
+    (void)sigaddset(&w->signals, SIGINT);
+    (void)sigaddset(&w->signals, SIGTERM);
+    (void)sigaddset(&w->signals, SIGUSR1);
+    (void)pthread_sigmask(SIG_BLOCK, &w->signals, NULL);
+    if (pthread_create(&thread, NULL, backup_watch, w) != 0) {
+        fprintf(stderr, "backup: cannot start a thread\n");
+        return 1;
+    }
+    const int rc = w->stream ? backup_to_output(w, answer) : backup_to_folder(w->cfg, name, answer);
+
+    (void)pthread_kill(thread, SIGUSR1);
+    (void)pthread_join(thread, NULL);
+    return rc;
+}
+
+static int backup_open_stream(struct watch *w)
+{
+    json_t *answer;
+
+    if (isatty(STDOUT_FILENO) || errno == EBADF) {
+        fprintf(stderr, "backup: redirect standard output to a file or a pipe\n");
+        return 1;
+    }
+    const int rc = wk_ask(w->cfg, STREAM, "{}", &answer);
+
+    w->stream = backup_number(answer, "stream_id");
+    json_decref(answer);
+    return rc;
+}
+
+int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
+{
+    struct watch w = {.cfg = cfg};
+    json_t *answer = NULL;
+    int rc = strcmp(o->word, "-") == 0 ? backup_open_stream(&w) : 0;
+
+    if (rc == 0)
+        rc = backup_run(&w, o->word, &answer);
+    const char *dir = json_string_value(json_object_get(answer, "dir"));
+    const long long slots = backup_number(answer, "slots");
+    const long long all = backup_number(answer, "slot_count");
+
+    if (rc == 0)
+        fprintf(w.stream ? stderr : stdout, "backup: %lld of %lld slots, %lld bytes%s%s\n", slots,
+                all, backup_number(answer, "bytes"), dir ? ", in " : "", dir ? dir : "");
+    if (rc == 0 && slots < all) {
+        fprintf(stderr, "backup: incomplete: the other slots are on other nodes. Run `wkim-server "
+                        "upgrade` (feature level 3) and repeat it, or back up every node with "
+                        "--partial and put all files into one folder\n");
+        rc = !o->partial;
+    }
+    json_decref(answer);
     return rc < 0 ? 2 : rc;
+}
+
+static void backup_show_loading(void *user, const wkim_backup *b, int restoring)
+{
+    if (time(NULL) > *(const time_t *)user + 1)
+        backup_show(restoring ? "restoring" : "checking", b->slots, b->slot_count,
+                    (long long)b->bytes);
 }
 
 int wk_restore_command(const char *dir, const char *data_dir)
 {
     wkim_backup b = WKIM_INIT(wkim_backup);
     const char *command = data_dir ? "restore" : "check-backup";
+    const bool piped = strcmp(dir, "-") == 0;
+    time_t began = time(NULL);
     char when[40] = "";
     struct tm tm;
 
-    if ((data_dir ? wkim_backup_restore(dir, data_dir, &b) : wkim_backup_check(dir, &b)) < 0) {
+    if (piped && (isatty(STDIN_FILENO) || errno == EBADF)) {
+        fprintf(stderr, "%s: redirect standard input from a file or a pipe\n", command);
+        return 1;
+    }
+    if (wkim_backup_load(piped ? NULL : dir, STDIN_FILENO, data_dir, backup_show_loading, &began,
+                         &b) < 0) {
         fprintf(stderr, "%s: %s\n", command, wkim_last_error()->text);
         return 1;
     }
@@ -42,7 +233,8 @@ int wk_restore_command(const char *dir, const char *data_dir)
 
     if (gmtime_r(&seconds, &tm))
         (void)strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S UTC", &tm);
-    printf("%s: %s has all %u slots as of %s\n", command, data_dir ? data_dir : dir, b.slots, when);
+    printf("%s: %s has all %u slots as of %s\n", command,
+           data_dir ? data_dir : piped ? "the input" : dir, b.slots, when);
     if (data_dir)
         printf("restore: start it as a node alone; empty nodes may then --join it\n");
     return 0;

@@ -84,7 +84,7 @@ static int main_run(struct server *s, int argc, char **argv)
         return rc ? rc : wk_upgrade(s->config);
     case WK_COMMAND_BACKUP:
         rc = main_judge(s);
-        return rc ? rc : wk_backup_command(s->config, s->options->word);
+        return rc ? rc : wk_backup_command(s->config, s->options);
     case WK_COMMAND_RESTORE:
         rc = main_judge(s);
         return rc ? rc

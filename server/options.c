@@ -23,6 +23,7 @@ enum option_id {
     O_FOLLOW,
     O_LOSSY,
     O_MERGE,
+    O_PARTIAL,
     O_IGNORE,
     O_DAEMON,
     O_NO_STDOUT,
@@ -63,6 +64,8 @@ static const struct {
     {"merge", 0, 0, O_MERGE, "           import: into a node that has data already"},
     {"lossy", 0, 0, O_LOSSY,
      "           import: skip missing data; repair-data: allow a cluster member"},
+    {"partial", 0, 0, O_PARTIAL,
+     "           backup: below feature level 3, accept this node's slots alone"},
     {"help", 'h', 0, O_HELP, "           this text"},
     {"version", 0, 0, O_VERSION, "           print the version"},
 };
@@ -87,9 +90,11 @@ static const struct {
     {"move SLOT FROM TO", WK_COMMAND_MOVE, "move a slot's replica or leadership to another node"},
     {"upgrade", WK_COMMAND_UPGRADE,
      "enable new features once every node runs this release; no rollback afterwards"},
-    {"backup NAME", WK_COMMAND_BACKUP, "save the data of the running server in <backup.dir>/NAME"},
-    {"check-backup DIR", WK_COMMAND_CHECK_BACKUP, "verify a backup; exit 1 if it is unusable"},
-    {"restore DIR", WK_COMMAND_RESTORE, "restore a backup into an empty dataDir"},
+    {"backup NAME", WK_COMMAND_BACKUP,
+     "save the whole cluster in <backup.dir>/NAME, or with - to standard output"},
+    {"check-backup DIR", WK_COMMAND_CHECK_BACKUP,
+     "verify a backup: a folder, a file, or - for standard input; exit 1 if it is unusable"},
+    {"restore DIR", WK_COMMAND_RESTORE, "restore a backup (folder, file or -) into an empty dataDir"},
     {"check-config", WK_COMMAND_CHECK, "check the configuration; exit 78 if it is invalid"},
     {"hash-password", WK_COMMAND_HASH, "read a password and print its hash for auth.users"},
     {"check-data", WK_COMMAND_CHECK_DATA,
@@ -225,6 +230,9 @@ static int options_take_switch(struct wk_options *o, enum option_id id, const ch
     case O_MERGE:
         o->merge = on;
         return 0;
+    case O_PARTIAL:
+        o->partial = on;
+        return 0;
     case O_STRICT:
         o->strict = on;
         return 0;
@@ -293,8 +301,10 @@ static int options_take_command(struct wk_options *o, int *a, int argc, char **a
         if (o->command == WK_COMMAND_INIT)
             return 0;
         if (!strcmp(commands[i].name + n, " NAME") || !strcmp(commands[i].name + n, " DIR")) {
-            o->word = *a + 1 < argc ? argv[++*a] : "-";
-            return *o->word == '-' ? options_bad("an argument is missing:", commands[i].name) : 0;
+            o->word = *a + 1 < argc ? argv[++*a] : "--";
+            return *o->word == '-' && o->word[1]
+                       ? options_bad("an argument is missing:", commands[i].name)
+                       : 0;
         }
         return options_take_numbers(o, commands[i].name, a, argc, argv);
     }
@@ -317,6 +327,7 @@ static int options_check_command(const struct wk_options *o)
                {"--follow", o->follow, imports},
                {"--lossy", o->lossy, imports || o->command == WK_COMMAND_REPAIR_DATA},
                {"--daemon", o->daemon, o->command != WK_COMMAND_INIT},
+               {"--partial", o->partial, o->command == WK_COMMAND_BACKUP && *o->word != '-'},
                {"--merge", o->merge, imports},
                {"--out", o->out != NULL, exports || o->command == WK_COMMAND_INIT},
                {"--since", o->since != NULL, exports}};

@@ -51,6 +51,7 @@ struct wk_options {
     size_t n_nodes;
     const char *out, *since;                      /* export; NULL: not given */
     int dry_run, follow, lossy, merge;            /* import */
+    int partial;                                  /* backup */
     int ignore_missing, daemon, no_stdout, strict, verbose;
     int stop_timeout_s;
 };

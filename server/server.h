@@ -47,10 +47,18 @@ int wk_upgrade(const wkim_config *cfg);
 int wk_ask(const wkim_config *cfg, const char *path, const char *body, json_t **out);
 /* The same without a time limit. */
 int wk_ask_and_wait(const wkim_config *cfg, const char *path, const char *body, json_t **out);
+/* The same for an answer that need not be JSON. */
+struct wk_asked {
+    long seconds; /* 0: no limit */
+    bool quiet;   /* failures are not printed */
+    char *text;   /* the answer; owned, also after a failure */
+    size_t n;
+};
+int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, struct wk_asked *a);
 /* init.c: the exit code. */
 int wk_init_command(const struct wk_options *o);
 /* backup.c: exit codes.  data_dir NULL: the backup is only checked. */
-int wk_backup_command(const wkim_config *cfg, const char *name);
+int wk_backup_command(const wkim_config *cfg, const struct wk_options *o);
 int wk_restore_command(const char *dir, const char *data_dir);
 
 /* signals.c */

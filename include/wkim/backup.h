@@ -1,11 +1,12 @@
-/* Backup of a node that runs, and a new data directory made from it.
+/* Backup of a running cluster, and a new data directory made from it.  See docs/backup.md.
  *
- * A backup is a folder with one file for each node that wrote into it, node-<id>.backup.  It holds
- * all that slots store (messages, channels, lists, conversations, tokens, webhooks not delivered
- * yet), compressed and with checksums, but not encrypted.  It holds no configuration.
+ * A backup is one file, node-<id>.backup in a folder, or the same bytes as a stream.  It holds all
+ * that slots store (messages, channels, lists, conversations, tokens, webhooks not delivered yet),
+ * compressed and with checksums, but not encrypted.  It holds no configuration.
  *
- * A node of a cluster saves the slots of which it has a replica.  Those are all, unless there are
- * more nodes than replicas: then ask other nodes, too, and put their files into one folder. */
+ * From feature level 3 on, any node saves all slots.  Below it, a node saves those of which it has
+ * a replica.  With slots < slot_count the backup is incomplete: ask other nodes, too, and put their
+ * files into one folder. */
 #ifndef WKIM_BACKUP_H
 #define WKIM_BACKUP_H
 
@@ -28,14 +29,46 @@ WKIM_API const wkim_backup *wkim_reply_backup(const wkim_reply *r);
  * holds all that any node acknowledged in these slots before the call.  Or the answer is, and no
  * file is left:
  *   WKIM_EEXIST     the folder has a file of this node already, which stays
- *   WKIM_ENOLEADER, WKIM_ETIMEOUT  a slot does not serve, or its replica here lags for 30 s
- *   WKIM_ENOTFOUND  this node has no replicas
- *   WKIM_ESTOPPED   the node stops;  WKIM_ENOSPC, WKIM_EIO
+ *   WKIM_ENOLEADER, WKIM_ETIMEOUT  a slot does not serve or lags for 30 s, or a node was lost
+ *   WKIM_ENOTFOUND  this node has no replicas, below feature level 3
+ *   WKIM_ENOSPC     the file would not leave storage.reserve free
+ *   WKIM_ESTOPPED   the node stops;  WKIM_EIO
  * At once WKIM_EBUSY: another backup of this node is under way. */
 WKIM_API int wkim_node_backup(wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag);
 
-/* The next two need no node, block until all is read, and may run on any thread.  `out` may be
- * NULL. */
+/* Starts the same backup as a stream, which needs no disk space: read it to its end, then close it.
+ * It fails when no call names it for lease_ms (0: never).  Later calls return the errors above, or
+ * WKIM_EUNSUPPORTED if it would be incomplete.  A stream that has failed needs no close. */
+WKIM_API int wkim_backup_stream_open(wkim_node *n, uint32_t lease_ms, uint64_t *id);
+/* Asks for the next bytes, usually 1 to 2 MiB.  offset: how many were read so far. */
+WKIM_API int wkim_backup_stream_read(wkim_node *n, uint64_t id, uint64_t offset, wkim_queue *q,
+                                     uint64_t tag);
+/* The answer to a read, borrowed from the reply; empty at the end of the stream. */
+WKIM_API wkim_slice wkim_reply_backup_bytes(const wkim_reply *r);
+/* Renews the lease while the reader is busy. */
+WKIM_API int wkim_backup_stream_renew(wkim_node *n, uint64_t id);
+/* stored 1: all bytes are safe, so it counts as a good backup; the answer is wkim_backup.
+ * stored 0: cancels it.  After the answer the next backup can start. */
+WKIM_API int wkim_backup_stream_close(wkim_node *n, uint64_t id, int stored, wkim_queue *q,
+                                      uint64_t tag);
+/* For a program that writes a stream into a file: WKIM_ENOSPC if `bytes` more would not leave
+ * `reserve` (storage.reserve) and a margin free.  Pipes and sockets always pass. */
+WKIM_API int wkim_backup_check_space(int fd, uint64_t bytes, uint64_t reserve);
+
+typedef struct wkim_backup_status {
+    size_t size;
+    uint64_t last_good_ms; /* unix_ms of the newest complete backup that the node knows; 0: none */
+    uint64_t failures;     /* failed or incomplete backups of this node since it started */
+    uint64_t bytes;        /* saved so far by its latest backup */
+    uint32_t slots;        /* likewise */
+    uint32_t slot_count;
+    uint64_t running; /* 1 or 0 */
+} wkim_backup_status;
+/* Returns at once.  Any thread. */
+WKIM_API int wkim_node_backup_status(const wkim_node *n, wkim_backup_status *out);
+
+/* The rest need no node, block until all is read, and may run on any thread.  `out` may be NULL.
+ * `dir` is a backup's folder, its file, or a pipe such as /dev/fd/3. */
 
 /* Whether the backup can be restored; changes nothing.  WKIM_ENOTFOUND: there is none, or it lacks
  * slots; WKIM_ECORRUPT: unfinished or damaged; WKIM_EINVAL: files of different clusters;
@@ -49,6 +82,14 @@ WKIM_API int wkim_backup_check(const char *dir, wkim_backup *out);
  * may join it.  It is no member of the old cluster: a member that lost its disk needs no backup, it
  * joins again with an empty directory. */
 WKIM_API int wkim_backup_restore(const char *dir, const char *data_dir, wkim_backup *out);
+
+/* `restoring` is 0 while the backup is only checked.  so_far is borrowed during the call. */
+typedef void (*wkim_backup_progress_fn)(void *user, const wkim_backup *so_far, int restoring);
+/* wkim_backup_restore, or wkim_backup_check if data_dir is NULL, with progress (may be NULL).  With
+ * dir NULL it reads fd, which stays open.  A descriptor or pipe is read once and checked on the
+ * way; if it is refused, what was written to data_dir is removed. */
+WKIM_API int wkim_backup_load(const char *dir, int fd, const char *data_dir,
+                              wkim_backup_progress_fn progress, void *user, wkim_backup *out);
 
 #ifdef __cplusplus
 }

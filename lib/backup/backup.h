@@ -3,21 +3,43 @@
 #define WK_BACKUP_BACKUP_H
 #include <stdatomic.h>
 #include <wkim/backup.h>
+#include "base/limits.h"
 #include "store/store.h"
 
 #define WK_BACKUP_CLUSTER_BYTES 16
+/* With the slots that a backup has, and the slot count. */
+#define WK_BACKUP_INCOMPLETE                                                                       \
+    "incomplete: this node has %u of %u slots, and the others need feature level 3 "               \
+    "(wkim-server upgrade)"
 
-struct wk_backup_source {
-    struct wk_store *store;
-    uint32_t node_id, slot_count;
+struct wk_backup_head {
     uint8_t cluster[WK_BACKUP_CLUSTER_BYTES]; /* zeros: a node alone */
     uint64_t unix_ms;
-    const uint64_t *applied_min; /* by slot: a replica that has less is left out */
-    const _Atomic bool *stop;    /* ends the work with WKIM_ESTOPPED */
+    uint32_t slot_count;
+    uint32_t level;                                   /* feature level of the store */
+    struct wk_row_applied applied[WK_SLOT_COUNT_MAX]; /* index 0: the slot is left out */
+};
+uint32_t wk_backup_head_slots(const struct wk_backup_head *h); /* those that are not left out */
+
+struct wk_backup_progress {
+    _Atomic uint64_t bytes;
+    _Atomic uint32_t slots;
+};
+struct wk_backup_source {
+    const struct wk_backup_head *head;
+    int (*read)(void *user, uint32_t slot, struct wk_part *p, wkim_error *err); /* wk_part_read */
+    void *user;
+    struct wk_backup_progress *progress;
 };
 /* Writes the node's file into dir; after a failure there is none. */
-int wk_backup_save(const struct wk_backup_source *from, const char *dir, wkim_backup *out,
-                   wkim_error *err);
+int wk_backup_save(const struct wk_backup_source *from, const char *dir, uint32_t node_id,
+                   uint64_t reserve, wkim_error *err);
+/* Gives the same bytes to emit, with from->user. */
+typedef int (*wk_backup_emit_fn)(void *user, wkim_slice bytes);
+int wk_backup_stream(const struct wk_backup_source *from, wk_backup_emit_fn emit, wkim_error *err);
+
+/* As wkim_backup_check, but reads only the head and the end of each file.  Always fills `out`. */
+int wk_backup_skim(const char *dir, wkim_backup *out, wkim_error *err);
 bool wk_backup_is_in(const char *dir); /* the folder has a backup file, finished or not */
 /* Checks the backup as a restore does, and writes its rows into an empty store. */
 int wk_backup_unpack(const char *dir, struct wk_store *into, wkim_backup *out, wkim_error *err);

@@ -4,14 +4,27 @@
 #include <snappy-c.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 #include "base/cursor.h"
+#include "base/disk.h"
 #include "base/folder.h"
 #include "base/hash.h"
 
 #define MAGIC WK_LIT("wkim backup 1")
 /* A part ends with the row that fills it, and a row came through the log. */
 #define FRAME_BYTES_MAX (2 * (size_t)WK_PART_BYTES + WK_WAL_RECORD_BYTES_MAX)
+/* A backup gives up before the node would refuse writes. */
+#define MARGIN_BYTES_MAX (16u << 20)
+
+uint32_t wk_backup_head_slots(const struct wk_backup_head *h)
+{
+    uint32_t slots = 0;
+
+    for (uint32_t i = 0; i < h->slot_count; i++)
+        slots += h->applied[i].index != 0;
+    return slots;
+}
 
 int wk_backup_errno(wkim_error *err, const char *path)
 {
@@ -41,22 +54,26 @@ int wk_backup_folder_make(const char *dir, wkim_error *err)
     return wk_folder_make(dir) ? WKIM_OK : wk_backup_errno(err, dir);
 }
 
-static int file_begin(struct wk_backup_file *f, const char *dir, const char *name, int flags,
-                      wkim_error *err)
+static int file_adopt(struct wk_backup_file *f, int fd, const char *mode, wkim_error *err)
 {
-    int rc = wk_backup_path(f->path, dir, name, err);
-
-    if (rc != WKIM_OK)
-        return rc;
-    const int fd = open(f->path, flags | O_CLOEXEC, 0600);
     f->crc = 0;
     f->bytes = 0;
-    f->stream = fd < 0 ? NULL : fdopen(fd, flags & O_CREAT ? "w" : "r");
-    if (!f->stream)
-        rc = wk_backup_errno(err, f->path);
+    f->stream = fd < 0 ? NULL : fdopen(fd, mode);
+    const int rc = f->stream ? WKIM_OK : wk_backup_errno(err, f->path);
+
     if (!f->stream && fd >= 0)
         close(fd);
     return rc;
+}
+
+static int file_begin(struct wk_backup_file *f, const char *dir, const char *name, int flags,
+                      wkim_error *err)
+{
+    const int rc = wk_backup_path(f->path, dir, name, err);
+
+    if (rc != WKIM_OK)
+        return rc;
+    return file_adopt(f, open(f->path, flags | O_CLOEXEC, 0600), flags & O_CREAT ? "w" : "r", err);
 }
 
 void wk_backup_file_close(struct wk_backup_file *f)
@@ -107,6 +124,39 @@ int wk_backup_file_create(struct wk_backup_file *f, const char *dir, const char 
     return WKIM_OK;
 }
 
+static int file_check_space(int fd, uint64_t bytes, uint64_t reserve, wkim_error *err)
+{
+    struct statvfs fs;
+    struct stat st;
+
+    /* Some network file systems report no size. */
+    if (!reserve || fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || fstatvfs(fd, &fs) != 0 ||
+        fs.f_blocks == 0)
+        return WKIM_OK;
+    reserve = wk_disk_reserve(reserve, (uint64_t)fs.f_blocks * fs.f_frsize);
+    const uint64_t margin = reserve / 4 < MARGIN_BYTES_MAX ? reserve / 4 : MARGIN_BYTES_MAX;
+    if ((uint64_t)fs.f_bavail * fs.f_frsize >= reserve + margin + bytes)
+        return WKIM_OK;
+    return wk_fail(err, WKIM_ENOSPC,
+                   "no space: the backup would not leave storage.reserve (%llu MiB) free; make "
+                   "room or stream it elsewhere",
+                   (unsigned long long)(reserve >> 20));
+}
+
+int wkim_backup_check_space(int fd, uint64_t bytes, uint64_t reserve)
+{
+    return (int)wk_error_end(file_check_space(fd, bytes, reserve, wk_error_begin()));
+}
+
+static int file_put(struct wk_backup_file *f, const void *p, size_t n, wkim_error *err)
+{
+    if (f->emit)
+        return f->emit(f->user, wk_slice(p, n));
+    const int rc = file_check_space(fileno(f->stream), n, f->reserve, err);
+
+    return rc != WKIM_OK || fwrite(p, n, 1, f->stream) == 1 ? rc : wk_backup_errno(err, f->path);
+}
+
 int wk_backup_file_write(struct wk_backup_file *f, wkim_error *err)
 {
     size_t n = snappy_max_compressed_length(f->frame.n);
@@ -120,10 +170,8 @@ int wk_backup_file_write(struct wk_backup_file *f, wkim_error *err)
     f->crc = wk_crc32c(f->crc, f->packed.p, n);
     const uint32_t front[2] = { htobe32((uint32_t)n), htobe32(f->crc) };
     f->bytes += sizeof(front) + n;
-    if (fwrite(front, sizeof(front), 1, f->stream) != 1 ||
-        fwrite(f->packed.p, n, 1, f->stream) != 1)
-        return wk_backup_errno(err, f->path);
-    return WKIM_OK;
+    const int rc = file_put(f, front, sizeof(front), err);
+    return rc == WKIM_OK ? file_put(f, f->packed.p, n, err) : rc;
 }
 
 int wk_backup_file_write_head(struct wk_backup_file *f, wkim_error *err)
@@ -180,14 +228,25 @@ int wk_backup_file_read(struct wk_backup_file *f, wkim_error *err)
     return WKIM_OK;
 }
 
-int wk_backup_file_open(struct wk_backup_file *f, const char *dir, const char *name,
-                        wkim_error *err)
+bool wk_backup_file_has_end(struct wk_backup_file *f)
+{
+    uint8_t end[9]; /* length 1, a checksum, and no bytes as Snappy writes them */
+
+    if (fseeko(f->stream, -(off_t)sizeof(end), SEEK_END) != 0 ||
+        fread(end, sizeof(end), 1, f->stream) != 1)
+        return false;
+    f->bytes = (uint64_t)ftello(f->stream);
+    return fgetc(f->stream) == EOF && memcmp(end, "\0\0\0\1", 4) == 0 && end[8] == 0;
+}
+
+static int file_read_head(struct wk_backup_file *f, wkim_error *err)
 {
     struct wk_backup_head *h = &f->head;
-    int rc = file_begin(f, dir, name, O_RDONLY, err);
+    const int rc = wk_backup_file_read(f, err);
 
-    if (rc == WKIM_OK)
-        rc = wk_backup_file_read(f, err);
+    if (rc == WKIM_ECORRUPT && !feof(f->stream))
+        return wk_fail(err, rc, "%s is damaged, still encrypted or compressed, or no backup",
+                       f->path);
     if (rc != WKIM_OK)
         return rc;
     struct wk_cursor c = wk_cursor(wk_buf_slice(&f->frame));
@@ -207,4 +266,20 @@ int wk_backup_file_open(struct wk_backup_file *f, const char *dir, const char *n
         h->applied[i].mark = wk_cursor_u64(&c);
     }
     return c.bad || wk_cursor_left(&c) ? wk_backup_file_damaged(f, err) : WKIM_OK;
+}
+
+int wk_backup_file_open(struct wk_backup_file *f, const char *dir, const char *name,
+                        wkim_error *err)
+{
+    const int rc = file_begin(f, dir, name, O_RDONLY, err);
+
+    return rc == WKIM_OK ? file_read_head(f, err) : rc;
+}
+
+int wk_backup_file_attach(struct wk_backup_file *f, int fd, const char *name, wkim_error *err)
+{
+    snprintf(f->path, sizeof(f->path), "%s", name);
+    const int rc = file_adopt(f, fcntl(fd, F_DUPFD_CLOEXEC, 0), "r", err);
+
+    return rc == WKIM_OK ? file_read_head(f, err) : rc;
 }

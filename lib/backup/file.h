@@ -4,21 +4,16 @@
 #include <limits.h>
 #include <stdio.h>
 #include "backup/backup.h"
-#include "base/limits.h"
 #include "store/level.h"
 
 #define WK_BACKUP_ENDING ".backup"
 #define WK_BACKUP_UNFINISHED WK_BACKUP_ENDING ".part"
 
-struct wk_backup_head {
-    uint8_t cluster[WK_BACKUP_CLUSTER_BYTES];
-    uint64_t unix_ms;
-    uint32_t slot_count;
-    uint32_t level; /* feature level of the store */
-    struct wk_row_applied applied[WK_SLOT_COUNT_MAX];
-};
 struct wk_backup_file {
     FILE *stream;
+    wk_backup_emit_fn emit; /* if set, it gets what is written instead */
+    void *user;
+    uint64_t reserve; /* writes leave this much of the disk free */
     char path[PATH_MAX];
     uint32_t crc;   /* of the frames so far */
     uint64_t bytes; /* likewise */
@@ -32,6 +27,9 @@ int wk_backup_file_create(struct wk_backup_file *f, const char *dir, const char 
                           wkim_error *err);
 int wk_backup_file_open(struct wk_backup_file *f, const char *dir, const char *name,
                         wkim_error *err);
+/* As open, for what follows in fd, which stays the caller's.  `name` is for messages. */
+int wk_backup_file_attach(struct wk_backup_file *f, int fd, const char *name, wkim_error *err);
+bool wk_backup_file_has_end(struct wk_backup_file *f); /* without reading what lies between */
 void wk_backup_file_close(struct wk_backup_file *f);
 int wk_backup_file_write_head(struct wk_backup_file *f, wkim_error *err);
 int wk_backup_file_write(struct wk_backup_file *f, wkim_error *err); /* f->frame, then empty */

@@ -1,10 +1,12 @@
 /* The files of a backup are read twice: to check them and to find the newest copy of each slot,
- * then to write these into a new store. */
+ * then to write these into a new store.  A stream is read once, and checked while it is
+ * written. */
 #include "backup/file.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include "base/cursor.h"
 #include "base/folder.h"
@@ -17,6 +19,11 @@
 
 struct restore {
     const char *dir;
+    enum { FROM_FOLDER, FROM_FILE, FROM_STREAM } from;
+    int fd;    /* of a file or stream */
+    bool skim; /* the rows are skipped */
+    wkim_backup_progress_fn progress;
+    void *user;
     wkim_error *err;
     struct wk_backup_file file;
     struct wk_backup_head newest; /* of all files, slot by slot; the time of the oldest */
@@ -76,6 +83,10 @@ static int restore_rows(struct restore *r)
 
     if (c.bad || slot >= r->file.head.slot_count)
         return wk_backup_file_damaged(&r->file, r->err);
+    const wkim_backup so_far = { sizeof(so_far), r->newest.unix_ms, r->bytes + r->file.bytes, slot,
+                                 r->newest.slot_count };
+    if (r->progress)
+        r->progress(r->user, &so_far, r->txn != NULL);
     if (!restore_takes(r, slot))
         return WKIM_OK;
     const int rc = wk_part_write(r->txn, slot, &nothing, wk_slice(NULL, 0), wk_cursor_rest(&c));
@@ -84,14 +95,17 @@ static int restore_rows(struct restore *r)
     return rc == WKIM_OK ? wk_txn_commit(r->txn, r->err) : rc;
 }
 
-static int restore_file(struct restore *r, const char *name)
+/* Reads the rest of r->file and closes it.  rc: the result of opening it. */
+static int restore_file(struct restore *r, int rc)
 {
     struct wk_backup_file *f = &r->file;
-    int rc = wk_backup_file_open(f, r->dir, name, r->err);
 
-    if (rc == WKIM_OK && !r->txn)
+    if (rc == WKIM_OK && (!r->txn || r->from == FROM_STREAM))
         rc = restore_compare_head(r);
-    while (rc == WKIM_OK && (rc = wk_backup_file_read(f, r->err)) == WKIM_OK && f->frame.n)
+    if (rc == WKIM_OK && r->skim && !wk_backup_file_has_end(f))
+        rc = wk_backup_file_damaged(f, r->err);
+    while (rc == WKIM_OK && !r->skim && (rc = wk_backup_file_read(f, r->err)) == WKIM_OK &&
+           f->frame.n)
         rc = restore_rows(r);
     if (rc == WKIM_OK && fgetc(f->stream) != EOF)
         rc = wk_backup_file_damaged(f, r->err);
@@ -118,26 +132,39 @@ static int restore_folder(struct restore *r)
 
     if (!d)
         return wk_backup_errno(r->err, r->dir);
-    r->bytes = 0;
     int error = 0;
     for (const struct dirent *e; rc == WKIM_OK && (e = wk_folder_next(d, &error));) {
         if (restore_ends_with(e->d_name, WK_BACKUP_UNFINISHED))
             rc = wk_fail(r->err, WKIM_ECORRUPT, "the backup is unfinished: %s/%s", r->dir,
                          e->d_name);
         else if (restore_ends_with(e->d_name, WK_BACKUP_ENDING))
-            rc = restore_file(r, e->d_name);
+            rc = restore_file(r, wk_backup_file_open(&r->file, r->dir, e->d_name, r->err));
     }
     closedir(d);
     if (error) {
         errno = error;
         return wk_backup_errno(r->err, r->dir);
     }
+    return rc;
+}
+
+/* Reads the whole backup once. */
+static int restore_pass(struct restore *r)
+{
+    r->bytes = 0;
+    if (r->from == FROM_FILE && lseek(r->fd, 0, SEEK_SET) != 0)
+        return wk_backup_errno(r->err, r->dir);
+    int rc = r->from == FROM_FOLDER
+                 ? restore_folder(r)
+                 : restore_file(r, wk_backup_file_attach(&r->file, r->fd, r->dir, r->err));
+
     if (rc == WKIM_OK && r->newest.slot_count == 0)
         return wk_fail(r->err, WKIM_ENOTFOUND, "there is no backup in %s", r->dir);
     for (uint32_t i = 0; rc == WKIM_OK && i < r->newest.slot_count; i++) {
         if (r->txn ? !r->written[i] : r->newest.applied[i].index == 0)
             rc = wk_fail(r->err, WKIM_ENOTFOUND,
-                         "the backup lacks slot %u: put files of more nodes into %s", i, r->dir);
+                         "the backup lacks slot %u: put files of more nodes into %s", i,
+                         r->from == FROM_FOLDER ? r->dir : "one folder with it");
     }
     return rc;
 }
@@ -158,8 +185,24 @@ bool wk_backup_is_in(const char *dir)
 
 static wkim_backup restore_found(const struct restore *r)
 {
-    return (wkim_backup){ sizeof(wkim_backup), r->newest.unix_ms, r->bytes, r->newest.slot_count,
-                          r->newest.slot_count };
+    return (wkim_backup){ sizeof(wkim_backup), r->newest.unix_ms, r->bytes,
+                          wk_backup_head_slots(&r->newest), r->newest.slot_count };
+}
+
+int wk_backup_skim(const char *dir, wkim_backup *out, wkim_error *err)
+{
+    struct restore *r = wk_calloc(1, sizeof(*r));
+
+    *out = (wkim_backup)WKIM_INIT(wkim_backup);
+    if (!r)
+        return WKIM_ENOMEM;
+    r->dir = dir;
+    r->err = err;
+    r->skim = true;
+    const int rc = restore_pass(r);
+    *out = restore_found(r);
+    wk_free(r);
+    return rc;
 }
 
 int wk_backup_unpack(const char *dir, struct wk_store *into, wkim_backup *out, wkim_error *err)
@@ -170,11 +213,11 @@ int wk_backup_unpack(const char *dir, struct wk_store *into, wkim_backup *out, w
         return WKIM_ENOMEM;
     r->dir = dir;
     r->err = err;
-    int rc = restore_folder(r);
+    int rc = restore_pass(r);
     if (rc == WKIM_OK)
         rc = wk_txn_new(&r->txn, into);
     if (rc == WKIM_OK)
-        rc = restore_folder(r);
+        rc = restore_pass(r);
     *out = restore_found(r);
     wk_txn_free(r->txn);
     wk_free(r);
@@ -203,15 +246,17 @@ static int restore_epoch(struct restore *r, struct wk_store *store)
 
 static int restore_store(struct restore *r, const char *path)
 {
+    /* Rows come in key order and are not read, so a node's large buffers would gain nothing. */
+    const struct wk_store_options small = { .cache_bytes = 8u << 20, .memtable_bytes = 16u << 20 };
     struct wk_store *store = NULL;
-    int rc = wk_store_open(&store, path, NULL, r->err);
+    int rc = wk_store_open(&store, path, &small, r->err);
 
-    if (rc == WKIM_OK)
-        rc = wk_store_raise_level(store, r->newest.level, r->err);
     if (rc == WKIM_OK)
         rc = wk_txn_new(&r->txn, store);
     if (rc == WKIM_OK)
-        rc = restore_folder(r);
+        rc = restore_pass(r);
+    if (rc == WKIM_OK)
+        rc = wk_store_raise_level(store, r->newest.level, r->err);
     if (rc == WKIM_OK && r->newest.level >= WK_LEVEL_2)
         rc = restore_epoch(r, store);
     if (rc == WKIM_OK) {
@@ -285,8 +330,11 @@ static int restore_locked(struct restore *r, const char *data_dir)
         rc = restore_absent(log, data_dir, "log", r->err);
     if (rc == WKIM_OK)
         rc = restore_mark(data_dir, true, r->err);
-    if (rc == WKIM_OK)
-        rc = restore_store(r, state);
+    if (rc != WKIM_OK)
+        return rc;
+    rc = restore_store(r, state);
+    if (rc != WKIM_OK && r->from == FROM_STREAM && wk_folder_remove(state))
+        (void)restore_mark(data_dir, false, NULL);
     if (rc == WKIM_OK)
         rc = restore_log(r, log);
     return rc == WKIM_OK ? restore_mark(data_dir, false, r->err) : rc;
@@ -314,37 +362,57 @@ static int restore_into(struct restore *r, const char *data_dir)
     return rc;
 }
 
-/* data_dir NULL: only check. */
-static int restore_run(const char *dir, const char *data_dir, wkim_backup *out, wkim_error *err)
+static int restore_open(struct restore *r)
+{
+    struct stat st;
+
+    r->fd = open(r->dir, O_RDONLY | O_CLOEXEC);
+    if (r->fd < 0 || fstat(r->fd, &st) != 0)
+        return wk_backup_errno(r->err, r->dir);
+    r->from = S_ISDIR(st.st_mode) ? FROM_FOLDER : S_ISREG(st.st_mode) ? FROM_FILE : FROM_STREAM;
+    return WKIM_OK;
+}
+
+int wkim_backup_load(const char *dir, int fd, const char *data_dir,
+                     wkim_backup_progress_fn progress, void *user, wkim_backup *out)
 {
     wkim_backup found = WKIM_INIT(wkim_backup);
-    int rc = dir && *dir ? WKIM_OK : wk_fail(err, WKIM_EINVAL, "dir is empty");
+    int rc = out ? WK_SIZED_OUT(out, &found, "wkim_backup") : WKIM_OK; /* before anything is done */
 
-    if (rc == WKIM_OK && out) /* a bad size is told before anything is done */
-        rc = WK_SIZED_OUT(out, &found, "wkim_backup");
     if (rc != WKIM_OK)
         return rc;
+    if (dir ? !*dir : fd < 0)
+        return wk_refuse(WKIM_EINVAL, "dir is empty");
+    if (data_dir && !*data_dir)
+        return wk_refuse(WKIM_EINVAL, "data_dir is empty");
     struct restore *r = wk_calloc(1, sizeof(*r));
     if (!r)
-        return WKIM_ENOMEM;
-    r->dir = dir;
-    r->err = err;
-    rc = restore_folder(r);
+        return wk_refuse(WKIM_ENOMEM, "no memory to read a backup");
+    r->dir = dir ? dir : "the input";
+    r->from = FROM_STREAM;
+    r->fd = fd;
+    r->progress = progress;
+    r->user = user;
+    r->err = wk_error_begin();
+    if (dir)
+        rc = restore_open(r);
+    if (rc == WKIM_OK && (!data_dir || r->from != FROM_STREAM))
+        rc = restore_pass(r);
     if (rc == WKIM_OK && data_dir)
         rc = restore_into(r, data_dir);
+    if (dir && r->fd >= 0)
+        close(r->fd);
     found = restore_found(r);
     wk_free(r);
-    return rc == WKIM_OK && out ? WK_SIZED_OUT(out, &found, "wkim_backup") : rc;
+    return (int)wk_error_end(rc == WKIM_OK && out ? WK_SIZED_OUT(out, &found, "wkim_backup") : rc);
 }
 
 int wkim_backup_check(const char *dir, wkim_backup *out)
 {
-    return (int)wk_error_end(restore_run(dir, NULL, out, wk_error_begin()));
+    return wkim_backup_load(dir, -1, NULL, NULL, NULL, out);
 }
 
 int wkim_backup_restore(const char *dir, const char *data_dir, wkim_backup *out)
 {
-    if (!data_dir || !*data_dir)
-        return wk_refuse(WKIM_EINVAL, "data_dir is empty");
-    return (int)wk_error_end(restore_run(dir, data_dir, out, wk_error_begin()));
+    return wkim_backup_load(dir, -1, data_dir ? data_dir : "", NULL, NULL, out);
 }

@@ -1,12 +1,15 @@
 #include "base/folder.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/mem.h"
+
+#define FOLDERS_OPEN_MAX 4
 
 char *wk_folder_absolute(const char *path)
 {
@@ -108,4 +111,17 @@ bool wk_folder_make(const char *path)
         }
     }
     return true;
+}
+
+static int folder_remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
+{
+    (void)st, (void)type, (void)at;
+    (void)remove(path);
+    return 0;
+}
+
+bool wk_folder_remove(const char *path)
+{
+    (void)nftw(path, folder_remove_entry, FOLDERS_OPEN_MAX, FTW_DEPTH | FTW_PHYS);
+    return rmdir(path) == 0 || errno == ENOENT;
 }

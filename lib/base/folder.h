@@ -7,6 +7,7 @@
 
 bool wk_folder_make(const char *path); /* with its parents; those that exist stay as they are */
 bool wk_folder_sync(const char *path); /* after a file in it was created, renamed or removed */
+bool wk_folder_remove(const char *path); /* with its content; links are not followed */
 /* A small file: after a crash it has the old bytes or the new.  <name>.new is used meanwhile. */
 bool wk_folder_put(const char *path, const char *name, wkim_slice bytes);
 bool wk_folder_get(const char *path, const char *name, struct wk_buf *out); /* appends */

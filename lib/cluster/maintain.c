@@ -5,12 +5,11 @@
 #include <stdlib.h>
 #include <sys/statvfs.h>
 #include "base/clock.h"
+#include "base/disk.h"
 #include "base/mem.h"
 #include "cluster/cluster.h"
 
 #define REMIND_MS 600000 /* between two lines about the same fault */
-#define SMALL_DISK_BYTES (UINT64_C(5) << 30)
-#define SMALL_DISK_SHARE 20 /* the reserve is at most this part of a small disk */
 #define BUSY_US 10000    /* a sync of the log takes longer on average */
 
 /* The core forgets the indexes of compacted entries on its own shard. */
@@ -165,8 +164,7 @@ static bool maintain_look_at_space(struct wk_cluster *c)
         (o->space ? o->space : maintain_ask_system)(o->data_dir, &left, &all) != WKIM_OK)
         return false;
     atomic_store_explicit(&c->free_bytes, left, memory_order_relaxed);
-    if (all < SMALL_DISK_BYTES && reserve > all / SMALL_DISK_SHARE)
-        reserve = all / SMALL_DISK_SHARE;
+    reserve = wk_disk_reserve(reserve, all);
     if (scarce)
         reserve += reserve / 4;
     atomic_store(&c->scarce, left < reserve);

@@ -26,6 +26,7 @@ struct wk_metrics_view {
     struct wk_wal_counters log;
     struct wk_wal_stats log_files;
     struct wk_store_stats store;
+    wkim_backup_status backup;
     struct wk_peer_metrics peer;
     struct wk_control_counts control;
     struct {
@@ -243,6 +244,8 @@ static void metric_look_at_storage(struct wkim_node *n, struct wk_metrics_view *
 
     wk_cluster_log_stats(n->cluster, &v->log_files);
     wk_store_stats(n->store, &v->store);
+    v->backup.size = sizeof(v->backup);
+    (void)wkim_node_backup_status(n, &v->backup);
     v->now.storage[0] = v->store.message_bytes;
     v->now.storage[1] = v->store.disk_bytes - v->store.message_bytes;
     v->now.storage[2] = v->log_files.live_bytes;

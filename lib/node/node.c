@@ -399,6 +399,8 @@ static int node_start(wkim_node *n, wkim_error *err)
     }
     if (rc == WKIM_OK)
         rc = wk_node_source_start(n, err);
+    if (rc == WKIM_OK)
+        rc = wk_node_backup_start(n);
     for (uint32_t i = 0; rc == WKIM_OK && i < n->n_shards; i++)
         rc = wk_conn_fence_start(&n->per[i]);
     for (uint32_t i = 0; rc == WKIM_OK && !n->world && i < n->n_shards; i++)
@@ -590,6 +592,7 @@ void wkim_node_free(wkim_node *n)
     wk_node_links_free(n);
     wk_node_hook_free(n);
     wk_node_source_free(n);
+    wk_node_backup_free(n);
     im_free(n->im);
     for (uint32_t i = 0; n->per && n->shards && i < n->n_shards; i++) {
         struct wk_node_shard *p = &n->per[i];

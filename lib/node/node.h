@@ -249,7 +249,7 @@ struct wkim_node {
     struct wk_log log;
     struct wk_events_target log_lines; /* of wkim_node_set_log_queue */
     _Atomic uint64_t log_dropped;
-    struct wk_backup_job *backup;  /* the latest; under api_lock */
+    struct wk_backups *backup;     /* NULL before the start, and in a simulation */
     struct wk_store *store;
     struct wk_readers *readers, *background;
     struct wk_fs fs;
@@ -417,7 +417,9 @@ void wk_node_event_online(void *user, wkim_slice uid, uint8_t device_flag, bool 
 void wk_node_events_start(struct wkim_node *n);
 void wk_node_events_free(struct wkim_node *n);
 void wk_node_events_stop(struct wkim_node *n); /* logs the drops that were not told yet */
-/* backup.c: waits for its thread, which ends soon once `stopping` is set. */
+/* backup.c: the stop waits for its threads, which end soon once `stopping` is set. */
+int wk_node_backup_start(struct wkim_node *n);
+void wk_node_backup_free(struct wkim_node *n);
 void wk_node_backup_stop(struct wkim_node *n);
 /* data.c: WKIM_EIO names the first file of state and log that may not be used (R_OK, W_OK). */
 int wk_data_usable(const char *data_dir, int mode, wkim_error *err);

@@ -6,7 +6,12 @@
 struct wk_relayed;
 
 /* The receiver of a request.  It is the first byte on the link. */
-enum wk_relay_service { WK_RELAY_HTTP = 0, WK_RELAY_PLUGINS = 1, WK_RELAY_SERVICES = 2 };
+enum wk_relay_service {
+    WK_RELAY_HTTP = 0,
+    WK_RELAY_PLUGINS = 1,
+    WK_RELAY_BACKUP = 2,
+    WK_RELAY_SERVICES = 3
+};
 
 /* Runs on a shard and must not block.  `request` is borrowed until the answer.  After WKIM_OK,
  * wk_node_relay_answer must follow exactly once, before the node stops. */

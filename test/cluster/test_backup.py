@@ -84,11 +84,10 @@ class Backup(three.Running, unittest.TestCase):
         copy = self.server(nodeId=5, joinToken="secret")
         folder = copy.root / "all"
         for node in cluster.nodes:
-            self.expect(0, "on other nodes", node, "backup", "one")
+            self.expect(0, "6 of 6 slots", node, "backup", "one")
             shutil.copytree(node.root / "data/backups/one", folder, dirs_exist_ok=True)
             if node is cluster.nodes[0]:
-                self.expect(1, "lacks slot", copy, "check-backup", folder)
-                self.fill(node)                 # the other files are newer, and have all slots
+                self.fill(node)                 # the other files are newer
         self.expect(0, "all 6 slots", copy, "restore", folder)
         copy.start(three.READY_S)
         other = self.server(nodeId=6, joinToken="secret", seed=["127.0.0.1:%d" % copy.ports["cluster"]])

@@ -1,6 +1,7 @@
 /* Making and listing backups.  The caller gives a name and no path: all stays below backup.dir. */
 #include "http/answer.h"
 
+#include "backup/backup.h"
 #include "base/folder.h"
 #include "http/decode.h"
 #include "http/operator/operator.h"
@@ -11,6 +12,7 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -44,6 +46,8 @@ static void backup_made(struct wk_http_call *c, const wkim_reply *reply)
     wk_jsonbuf_lit_u64(&b, "{\"bytes\":", made->bytes);
     wk_jsonbuf_member_u64(&b, "slots", made->slots);
     wk_jsonbuf_member_u64(&b, "slot_count", made->slot_count);
+    wk_jsonbuf_lit(&b, made->slots < made->slot_count ? ",\"complete\":false"
+                                                      : ",\"complete\":true");
     wk_jsonbuf_member_cstr(&b, "dir", c->req->state);
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(c->req, &b);
@@ -82,6 +86,26 @@ void wk_api_backup(struct wk_req *r)
         wk_answer_code(r, rc, wkim_last_error()->text);
 }
 
+static wkim_backup_status backup_status_of(struct wk_req *r)
+{
+    wkim_backup_status s = WKIM_INIT(wkim_backup_status);
+
+    (void)wkim_node_backup_status(wk_req_node(r), &s);
+    return s;
+}
+
+static json_t *backup_status_json(wkim_backup_status s)
+{
+    return json_pack("{s:b, s:I, s:i, s:i, s:I}", "running", (int)s.running, "bytes",
+                     (json_int_t)s.bytes, "slots", (int)s.slots, "slot_count", (int)s.slot_count,
+                     "last_good_ms", (json_int_t)s.last_good_ms);
+}
+
+void wk_api_backup_status(struct wk_req *r)
+{
+    wk_respond(r, 200, backup_status_json(backup_status_of(r)));
+}
+
 /* The console's last backup, updated with its result if that has come. */
 static struct wk_operator_backup *backup_poll(struct wk_req *r)
 {
@@ -90,8 +114,13 @@ static struct wk_operator_backup *backup_poll(struct wk_req *r)
 
     if (!b->queue || wkim_queue_next(b->queue, &reply, 0) != WKIM_OK)
         return b;
+    const wkim_backup *made = wkim_reply_backup(reply);
+
     if (wkim_reply_code(reply) != WKIM_OK)
         (void)snprintf(b->error, sizeof(b->error), "%s", wkim_reply_error(reply));
+    else if (made->slots < made->slot_count)
+        (void)snprintf(b->error, sizeof(b->error), WK_BACKUP_INCOMPLETE, made->slots,
+                       made->slot_count);
     wkim_reply_free(reply);
     wkim_queue_free(b->queue);
     b->queue = NULL;
@@ -125,32 +154,34 @@ void wk_api_backup_start(struct wk_req *r)
 
 struct listing {
     const char *dir;
-    unsigned node_id;
+    wkim_backup_status status;
     struct wk_operator_backup last;
 };
 
-/* Inserts this node's file in the folder `name`, if there is one, keeping the newest first. */
-static void backup_list_one(json_t *items, DIR *dir, const char *name, unsigned node_id)
+/* Inserts the backup in the folder `name`, if there is one, keeping the newest first. */
+static void backup_list_one(json_t *items, const char *dir, const char *name)
 {
-    for (int complete = 1; complete >= 0; complete--) {
-        char path[320];
-        struct stat st;
-        size_t at = 0;
+    char path[PATH_MAX];
+    wkim_error why = {0};
+    wkim_backup found;
+    struct stat st;
+    size_t at = 0;
 
-        (void)snprintf(path, sizeof(path), "%s/node-%u.backup%s", name, node_id,
-                       complete ? "" : ".part");
-        if (fstatat(dirfd(dir), path, &st, 0) != 0)
-            continue;
-        const json_int_t ms = (json_int_t)st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000;
-
-        while (at < json_array_size(items) &&
-               wk_doc_int(json_array_get(items, at), "time_ms") > ms)
-            at++;
-        json_array_insert_new(items, at,
-                              json_pack("{s:s, s:I, s:I, s:b}", "name", name, "time_ms", ms,
-                                        "bytes", (json_int_t)st.st_size, "complete", complete));
+    (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
+    if (!wk_backup_is_in(path))
         return;
-    }
+    const bool complete = wk_backup_skim(path, &found, &why) == WKIM_OK;
+    json_int_t ms = (json_int_t)found.unix_ms;
+
+    if (!ms && stat(path, &st) == 0)
+        ms = (json_int_t)st.st_mtime * 1000;
+    while (at < json_array_size(items) && wk_doc_int(json_array_get(items, at), "time_ms") > ms)
+        at++;
+    json_array_insert_new(items, at,
+                          json_pack("{s:o, s:I, s:I, s:b, s:o*}", "name",
+                                    wk_doc_text(wk_text_slice(name)), "time_ms", ms, "bytes",
+                                    (json_int_t)found.bytes, "complete", complete, "problem",
+                                    complete ? NULL : wk_doc_text(wk_text_slice(why.text))));
 }
 
 static json_t *backup_list(void *arg, int *status)
@@ -162,7 +193,7 @@ static json_t *backup_list(void *arg, int *status)
 
     for (const struct dirent *e; dir && (e = wk_folder_next(dir, &error));)
         if (e->d_name[0] != '.')
-            backup_list_one(items, dir, e->d_name, l->node_id);
+            backup_list_one(items, l->dir, e->d_name);
     if (dir)
         (void)closedir(dir);
     if (error) {
@@ -173,8 +204,9 @@ static json_t *backup_list(void *arg, int *status)
     if (*l->last.error)
         failed = json_pack("{s:s, s:o}", "name", l->last.name, "error",
                            wk_doc_text(wk_text_slice(l->last.error)));
-    return json_pack("{s:o, s:o, s:s*, s:o*}", "dir", wk_doc_text(wk_text_slice(l->dir)), "items",
-                     items, "running", l->last.queue ? l->last.name : NULL, "failed", failed);
+    return json_pack("{s:o, s:o, s:s*, s:o*, s:o}", "dir", wk_doc_text(wk_text_slice(l->dir)),
+                     "items", items, "running", l->last.queue ? l->last.name : NULL, "failed",
+                     failed, "progress", backup_status_json(l->status));
 }
 
 void wk_api_backup_list(struct wk_req *r)
@@ -185,7 +217,6 @@ void wk_api_backup_list(struct wk_req *r)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }
-    *l = (struct listing){wk_req_options(r)->backup_dir, (unsigned)wk_operator_of(r)->node_id,
-                          *backup_poll(r)};
+    *l = (struct listing){wk_req_options(r)->backup_dir, backup_status_of(r), *backup_poll(r)};
     wk_respond_later(r, WK_WORK_FILES, backup_list, l);
 }

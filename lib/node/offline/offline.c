@@ -204,7 +204,7 @@ void wkim_store_close(wkim_store *s)
         return;
     wk_store_close(s->rows);
     if (s->scratch[0])
-        wk_scratch_remove(s->scratch);
+        (void)wk_folder_remove(s->scratch);
     if (s->lock_fd >= 0) {
         (void)flock(s->lock_fd, LOCK_UN);
         close(s->lock_fd);

@@ -21,5 +21,4 @@ int wk_scratch_path(char out[PATH_MAX], const char *dir, const char *name, wkim_
 int wk_scratch_create(char out[PATH_MAX], const char *parent, wkim_error *err);
 /* Makes `scratch` a store with the content of the one in `state`, an absolute path. */
 int wk_scratch_link_store(const char *scratch, const char *state, wkim_error *err);
-void wk_scratch_remove(const char *scratch);
 #endif

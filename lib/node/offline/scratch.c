@@ -2,7 +2,6 @@
 #include "node/offline/offline.h"
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/sendfile.h>
@@ -11,7 +10,6 @@
 #include "base/folder.h"
 
 #define COPY_BYTES (1u << 20)
-#define FOLDERS_OPEN_MAX 4
 
 static int scratch_fail(wkim_error *err, const char *action, const char *path)
 {
@@ -115,16 +113,4 @@ int wk_scratch_link_store(const char *scratch, const char *state, wkim_error *er
         return scratch_fail(err, "create", to);
     const int rc = scratch_add_folder(scratch, state, err);
     return rc == WKIM_OK ? scratch_add_folder(to, from, err) : rc;
-}
-
-static int scratch_remove_entry(const char *path, const struct stat *st, int type, struct FTW *at)
-{
-    (void)st, (void)type, (void)at;
-    (void)remove(path);
-    return 0;
-}
-
-void wk_scratch_remove(const char *scratch)
-{
-    (void)nftw(scratch, scratch_remove_entry, FOLDERS_OPEN_MAX, FTW_DEPTH | FTW_PHYS);
 }

@@ -210,14 +210,62 @@ static void no_node_starts_on_a_restore_that_failed_half_way(void **state)
     wkim_config_free(cfg);
 }
 
+static int read_nothing(void *code, uint32_t slot, struct wk_part *p, wkim_error *err)
+{
+    (void)slot, (void)p, (void)err;
+    return *(int *)code;
+}
+
+static void a_stream_counts_when_it_is_stored_and_ends_without_a_reader(void **state)
+{
+    wkim_backup_status status = WKIM_INIT(wkim_backup_status);
+    uint64_t id, offset = 0;
+    int ends[2];
+    (void)state;
+
+    assert_int_equal(wkim_backup_stream_open(t.n, 1, &id), WKIM_OK);
+    for (int i = 0; i < 6000 && !status.failures; i++) {
+        usleep(10000);
+        assert_int_equal(wkim_node_backup_status(t.n, &status), WKIM_OK);
+    }
+    assert_int_equal(wkim_backup_stream_renew(t.n, id), WKIM_ETIMEOUT);
+
+    send_number(&t, 1, t.q);
+    assert_int_equal(take_code(t.q), WKIM_OK);
+    assert_int_equal(pipe(ends), 0);
+    assert_int_equal(wkim_backup_stream_open(t.n, 0, &id), WKIM_OK);
+    assert_int_equal(wkim_node_backup(t.n, dir, t.q, 0), WKIM_EBUSY);
+    assert_int_equal(wkim_backup_stream_read(t.n, id + 1, 0, t.q, 0), WKIM_ENOTFOUND);
+    for (size_t n = 1; n; offset += n) {
+        assert_int_equal(wkim_backup_stream_close(t.n, id, 1, t.q, 0), WKIM_EINVAL);
+        assert_int_equal(wkim_backup_stream_read(t.n, id, offset + 1, t.q, 0), WKIM_EINVAL);
+        assert_int_equal(wkim_backup_stream_read(t.n, id, offset, t.q, 0), WKIM_OK);
+        wkim_reply *r = take_reply(t.q);
+        n = wkim_reply_backup_bytes(r).n;
+        assert_true(n == 0 || write(ends[1], wkim_reply_backup_bytes(r).p, n) == (ssize_t)n);
+        wkim_reply_free(r);
+    }
+    assert_int_equal(wkim_node_backup_status(t.n, &status), WKIM_OK);
+    assert_true(status.running && status.bytes == offset && status.last_good_ms == 0);
+    assert_int_equal(wkim_backup_stream_close(t.n, id, 1, t.q, 0), WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_OK);
+    assert_int_equal(wkim_node_backup_status(t.n, &status), WKIM_OK);
+    assert_true(!status.running && status.last_good_ms > 0);
+    close(ends[1]);
+    assert_int_equal(wkim_backup_load(NULL, ends[0], data, NULL, NULL, NULL), WKIM_OK);
+    close(ends[0]);
+    node_start(&copy, (const char *[]){ NULL });
+    assert_int_equal(history_of(&copy), 1);
+    assert_int_equal(wkim_backup_stream_open(t.n, 0, &id), WKIM_OK); /* the stop ends it */
+}
+
 static void a_stop_or_a_failing_disk_leaves_no_file(void **state)
 {
-    const struct wk_row_applied at = { 5, 2, 0 };
-    _Atomic bool stop = true;
-    struct wk_backup_source from = { .slot_count = 1, .applied_min = &at.index, .stop = &stop };
-    struct wk_txn *txn;
+    static const struct wk_backup_head head = { .slot_count = 1, .applied = { { 5, 2, 0 } } };
+    struct wk_backup_progress progress = { 0 };
+    int result = WKIM_ESTOPPED;
+    const struct wk_backup_source from = { &head, read_nothing, &result, &progress };
     struct rlimit was;
-    wkim_backup made;
     (void)state;
 
     assert_int_equal(wkim_node_backup(t.n, data, t.q, 0), WKIM_OK);
@@ -228,21 +276,15 @@ static void a_stop_or_a_failing_disk_leaves_no_file(void **state)
     assert_int_equal(wkim_node_backup(t.n, dir, t.q, 0), WKIM_ESTOPPED);
     node_stop(&t);
 
-    assert_int_equal(wk_store_open(&from.store, NULL, NULL, NULL), WKIM_OK);
-    assert_int_equal(wk_txn_new(&txn, from.store), WKIM_OK);
-    wk_applied_put(txn, 0, &at);
-    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
-    wk_txn_free(txn);
-    assert_int_equal(wk_backup_save(&from, dir, &made, NULL), WKIM_ESTOPPED);
-    stop = false;
+    assert_int_equal(wk_backup_save(&from, dir, 7, 0, NULL), WKIM_ESTOPPED);
+    result = WKIM_OK;
     signal(SIGXFSZ, SIG_IGN);
     getrlimit(RLIMIT_FSIZE, &was);
     setrlimit(RLIMIT_FSIZE, &(struct rlimit){ 10, was.rlim_max });
-    const int full = wk_backup_save(&from, dir, &made, NULL);
+    const int full = wk_backup_save(&from, dir, 7, 0, NULL);
     setrlimit(RLIMIT_FSIZE, &was);
     assert_int_equal(full, WKIM_EIO);
     assert_int_equal(rmdir(dir), 0);
-    wk_store_close(from.store);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -254,6 +296,7 @@ int main(void)
         TEST(damaged_unfinished_and_mixed_backups_are_refused_before_a_write),
         TEST(what_a_killed_backup_left_is_written_over),
         TEST(no_node_starts_on_a_restore_that_failed_half_way),
+        TEST(a_stream_counts_when_it_is_stored_and_ends_without_a_reader),
         TEST(a_stop_or_a_failing_disk_leaves_no_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

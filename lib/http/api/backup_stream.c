@@ -1,0 +1,103 @@
+/* A backup that the caller pulls chunk by chunk, so that a slow reader costs no memory. */
+#include "http/answer.h"
+
+#include "http/decode.h"
+#include "http/operator/respond.h"
+#include "http/route.h"
+
+#include <wkim/backup.h>
+
+#define LEASE_MS 20000
+
+struct stream_body {
+    uint64_t stream_id, offset;
+    const json_t *stored;
+};
+
+static const struct wk_field renew_fields[] = {WK_FIELD(struct stream_body, stream_id, U64)};
+static const struct wk_field read_fields[] = {WK_FIELD(struct stream_body, stream_id, U64),
+                                              WK_FIELD(struct stream_body, offset, U64)};
+static const struct wk_field close_fields[] = {WK_FIELD(struct stream_body, stream_id, U64),
+                                               WK_FIELD(struct stream_body, stored, BOOL)};
+WK_BODY(backup_renew, "backupRenewReq", renew_fields);
+WK_BODY(backup_read, "backupReadReq", read_fields);
+WK_BODY(backup_close, "backupCloseReq", close_fields);
+
+/* True: the request has been answered. */
+static bool stream_failed(struct wk_req *r, int rc)
+{
+    if (rc != WKIM_OK)
+        wk_answer_code(r, rc, wkim_last_error()->text);
+    return rc != WKIM_OK;
+}
+
+void wk_api_backup_open(struct wk_req *r)
+{
+    uint64_t id;
+
+    if (!stream_failed(r, wkim_backup_stream_open(wk_req_node(r), LEASE_MS, &id)))
+        wk_respond(r, 200, json_pack("{s:I}", "stream_id", (json_int_t)id));
+}
+
+static void stream_send_chunk(struct wk_http_call *c, const wkim_reply *reply)
+{
+    const wkim_slice chunk = wkim_reply_backup_bytes(reply);
+    struct wk_jsonbuf b;
+
+    if (wk_answer_failed(c, reply))
+        return;
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_raw(&b, (const char *)chunk.p, chunk.n);
+    if (b.n == chunk.n)
+        wk_answer_buf(c->req, 200, "application/octet-stream", &b);
+    else
+        wk_answer_code(c->req, WKIM_ENOMEM, NULL);
+}
+
+void wk_api_backup_read(struct wk_req *r)
+{
+    struct stream_body b = {0};
+
+    if (wk_decode_object(r, &wk_body_backup_read, &b) != WKIM_OK)
+        return;
+    const int rc = wkim_backup_stream_read(wk_req_node(r), b.stream_id, b.offset, wk_req_queue(r),
+                                           WKIM_TAG(&r->call));
+
+    (void)stream_failed(r, wk_req_try(&r->call, stream_send_chunk, rc));
+}
+
+void wk_api_backup_renew(struct wk_req *r)
+{
+    struct stream_body b = {0};
+
+    if (wk_decode_object(r, &wk_body_backup_renew, &b) == WKIM_OK &&
+        !stream_failed(r, wkim_backup_stream_renew(wk_req_node(r), b.stream_id)))
+        wk_api_backup_status(r);
+}
+
+static void stream_closed(struct wk_http_call *c, const wkim_reply *reply)
+{
+    const wkim_backup *made = wkim_reply_backup(reply);
+
+    if (wk_answer_failed(c, reply))
+        return;
+    if (!made) {
+        wk_answer_ok(c->req);
+        return;
+    }
+    wk_respond(c->req, 200,
+               json_pack("{s:i, s:I, s:i, s:i}", "status", 200, "bytes", (json_int_t)made->bytes,
+                         "slots", (int)made->slots, "slot_count", (int)made->slot_count));
+}
+
+void wk_api_backup_close(struct wk_req *r)
+{
+    struct stream_body b = {0};
+
+    if (wk_decode_object(r, &wk_body_backup_close, &b) != WKIM_OK)
+        return;
+    const int rc = wkim_backup_stream_close(wk_req_node(r), b.stream_id, json_is_true(b.stored),
+                                            wk_req_queue(r), WKIM_TAG(&r->call));
+
+    (void)stream_failed(r, wk_req_try(&r->call, stream_closed, rc));
+}

@@ -250,6 +250,10 @@ abi-freeze: ## record the interface of this version in test/abi
 tidy: ## layers, sizes, banned calls, the feature table
 	@python3 test/tidy/tidy.py
 
+.PHONY: layers
+layers: $(filter $(B)/lib/%,$(LIB_OBJ)) ## the library's objects use symbols of lower layers only
+	@python3 test/tidy/layers.py $^
+
 examples: lib ## build examples/ against an installed copy
 	@$(MAKE) --no-print-directory install-lib DESTDIR=$(abspath $(B))/stage PREFIX=/usr >/dev/null
 	@mkdir -p $(B)/examples

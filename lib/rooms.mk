@@ -10,7 +10,7 @@ ROOMS := base quota crypto raft wal shard peer proto store members bundle foreig
 SERVICE_ROOMS := jwt config/load outbound registry plugin fulltext http service
 
 LAYER_base    := 0
-LAYER_net     := 0
+LAYER_net     := 2
 LAYER_crypto  := 1
 LAYER_raft    := 1
 LAYER_wal     := 1
@@ -64,8 +64,15 @@ LAYER_fulltext := 17
 LAYER_http     := 18
 LAYER_service  := 19
 
+# make layers also checks the symbols that each object uses.  These files have another layer than their folder:
+# all parts of the node send requests through api.c, and the eraser is a client of the API.
+PART_OF_node/api/api := node
+PART_OF_node/eraser  := node/api
+# The only upward calls: node.c creates, stops and frees these modules.
+OWNED_BY_node/node := node/conn listen
+
 USES_base    :=
-USES_net     :=
+USES_net     := config
 USES_crypto  := base
 USES_raft    := base
 USES_wal     := base

@@ -21,3 +21,7 @@ perf: server load $(PERF_BASELINE) ## speed as ratios to release 3ff2f577, Redis
 .PHONY: perf-growth
 perf-growth: server load ## one node with 100,000 and 1 million channels, and with 1 and 10 million messages (ARGS)
 	@WKIM_BUILD=$(B) python3 test/perf/growth.py $(ARGS)
+
+.PHONY: perf-memory
+perf-memory: server load ## resident memory per idle connection and per replica (CONNECTIONS=10000)
+	@sh test/network.sh python3 test/perf/memory.py

@@ -13,7 +13,7 @@ import sys
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "runner"))
 import table as suite_table
 
-ROOT = os.path.abspath(sys.argv[1] if len(sys.argv) > 1 else
+ROOT = os.path.abspath(sys.argv[1] if __name__ == "__main__" and len(sys.argv) > 1 else
                        os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
 FILE_LINES, FUNCTION_LINES, COLUMNS = 800, 70, 100
 SKIP_DIRS = {".git", "build", "node_modules", "__pycache__", ".pytest_cache"}

@@ -44,7 +44,7 @@ void wk_peers_hold(struct wk_slot *s, struct wk_buf *held, const struct wk_raft_
     if (!s->cluster->wire || wk_member_node(m->to) >= WK_NODES_MAX)
         return;
     wk_buf_u16(held, wk_member_node(m->to));
-    wk_buf_u8(held, peers_class(m));
+    wk_buf_u8(held, (uint8_t)peers_class(m));
     wk_buf_u32(held, 0);
     wk_raft_msg_encode(held, m);
     if (held->oom) {

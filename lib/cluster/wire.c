@@ -100,7 +100,7 @@ struct wk_buf *wk_wire_begin(struct wk_wire *w, struct wk_shard *s, uint16_t nod
     p->open = o;
     p->class = class;
     p->head = o->frame[class].n;
-    wk_buf_u8(&o->frame[class], kind);
+    wk_buf_u8(&o->frame[class], (uint8_t)kind);
     wk_buf_u32(&o->frame[class], slot);
     wk_buf_u32(&o->frame[class], 0);
     return &o->frame[class];

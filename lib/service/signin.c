@@ -77,7 +77,7 @@ static int signin_adopt(wkim_service *s, const struct signin_table *t)
         for (uint32_t id = 0; id < WK_NODES_MAX && s->signin.is_new[kind]; id++) {
             if (!t->member[id] || !*t->of[id].text[kind] || !*s->signin.keyring.own.text[kind])
                 continue;
-            wk_accounts_file_write(s->config, kind, t->of[id].text[kind]);
+            wk_accounts_file_write(s->config, (enum wk_credential)kind, t->of[id].text[kind]);
             s->signin.is_new[kind] = false;
             changed = true;
         }
@@ -164,7 +164,7 @@ static void *signin_run(void *user)
 void wk_signin_prepare(wkim_service *s)
 {
     for (int kind = 0; kind < WK_CREDENTIALS; kind++)
-        s->signin.is_new[kind] = !wk_accounts_file_exists(s->config, kind);
+        s->signin.is_new[kind] = !wk_accounts_file_exists(s->config, (enum wk_credential)kind);
 }
 
 int wk_signin_start(wkim_service *s)

@@ -92,7 +92,7 @@ static void trace_add_seen(struct story *s, uint32_t who, uint64_t wall_ms, enum
         s->seen = v;
         s->cap_seen = cap;
     }
-    s->seen[s->n_seen++] = (struct seen){ .who = who, .state = state, .wall_ms = wall_ms };
+    s->seen[s->n_seen++] = (struct seen){ .who = who, .state = (uint8_t)state, .wall_ms = wall_ms };
 }
 
 static void trace_add_refusal(struct story *s, struct refusal r)

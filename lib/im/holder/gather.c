@@ -121,7 +121,7 @@ static void gather_ask(struct im_slot *is, struct im_holder *h)
     struct wk_buf b = WK_BUF_INIT;
 
     wk_buf_u64(&b, is->login_no);
-    wk_buf_u8(&b, gather_what(h));
+    wk_buf_u8(&b, (uint8_t)gather_what(h));
     wk_buf_u64(&b, h->digest);
     im_cutoff_put(&b, is->im, gather_cutoff(h));
     struct wk_blob *in = q && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;

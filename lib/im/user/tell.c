@@ -27,7 +27,7 @@ static void tell_node(struct im_slot *is, const struct im_login *l, enum im_tell
 
     wk_buf_u64(&b, is->login_no);
     wk_buf_u64(&b, l->conn);
-    wk_buf_u8(&b, what);
+    wk_buf_u8(&b, (uint8_t)what);
     wk_buf_u32(&b, delay_ms);
     wk_buf_str(&b, text);
     struct wk_blob *in = c && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;

@@ -49,8 +49,8 @@ static int user_quit(wkim_node *n, enum im_op op, wkim_slice uid, int device_fla
     wk_buf_str(&in, uid);
     wk_buf_u32(&in, (uint32_t)device_flag);
     wk_buf_u64(&in, wk_clock_wall_ms(n->clock));
-    return wk_api_send(n, op, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q,
-                       tag);
+    return wk_api_send(n, (uint16_t)op, wk_api_slot(n, uid), &in, WK_REPLY_NONE, NULL,
+                       wk_slice(NULL, 0), q, tag);
 }
 
 int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q,

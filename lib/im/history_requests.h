@@ -31,5 +31,13 @@ IM_REQUEST(im_trim, IM_TRIM_FIELDS)
 
 #define IM_LIMITS_FIELDS(X) X(key, key) X(u8, set) X(u64, age_s) X(u64, messages) X(u64, bytes)
 IM_REQUEST(im_limits, IM_LIMITS_FIELDS)
+
+/* fingerprint: of the client_msg_no; 0: a retry need not be recognized. */
+#define IM_TOMBSTONE_FIELDS(X) \
+    X(varint, seq) X(flag, withdrawn) X(u32, fingerprint) X(u64, digest) X(u64, message_id)
+IM_REQUEST(im_tombstone, IM_TOMBSTONE_FIELDS)
+
+#define IM_WITHDRAWN_FIELDS(X) X(key, key) X(u64, seq) X(flag, expired)
+IM_REQUEST(im_withdrawn, IM_WITHDRAWN_FIELDS)
 /* clang-format on */
 #endif

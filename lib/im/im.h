@@ -293,6 +293,8 @@ enum im_send_bits {
     IM_SEND_ONCE = 64,   /* set by the leader: a repeated client_msg_no is stored once */
     IM_SEND_OFFLINE = 128 /* set by the leader: with a row of the offline queue; no bit is left */
 };
+/* False only if this node leads the slot and knows the copy to be current.  @shard of the slot */
+bool im_message_may_have_changed(const struct im *im, const struct wk_record *copy);
 /* Prefix of a SEND request; the record follows. */
 struct im_send_head {
     uint8_t bits;

@@ -173,6 +173,7 @@ struct im_slot {
     struct wk_list sent;       /* channels whose sent_uid is to be written */
 
     bool leads;                /* from lead() to unlead() */
+    uint64_t altered_ms;       /* Unix time; no stored message was changed or removed since */
     uint64_t login_no;         /* number of the newest login: term << 32 | count */
     struct wk_list holders;    /* struct im_holder */
     bool holders_known;        /* their rows were read */
@@ -289,6 +290,7 @@ struct im {
     _Atomic uint64_t keep_epoch, keep_unflushed; /* erased since the store was flushed for it */
     struct im_system *system;     /* user/system.c; NULL without other nodes */
     struct im_shard *shards;
+    struct im_zones *zones;       /* history/by_id.c */
     struct im_tap *_Atomic tap;   /* deliver/tap.h; NULL: none */
     struct im_owner *owners;      /* by slot: the clients of this node (owner/) */
     uint32_t n_owners;
@@ -300,6 +302,12 @@ struct im {
 static inline uint64_t im_wall_ms(const struct im *im)
 {
     return wk_clock_wall_ms(im->opt.clock);
+}
+
+/* In apply: copies of this slot's messages may be out of date from now on. */
+static inline void im_messages_altered(struct im_slot *is)
+{
+    is->altered_ms = wk_slot_shard(is->slot)->wall_ms;
 }
 
 /* A command of the log, in apply() and behind it. */
@@ -377,6 +385,7 @@ enum im_round_kind {
     IM_ROUND_PRESENT,
     IM_ROUND_ERASURE,
     IM_ROUND_EFFECTS,
+    IM_ROUND_TOMBSTONE,
     IM_ROUND_RECORD
 };
 int im_round_get(struct im_slot *is, enum im_round_kind kind, wkim_slice key, wkim_slice *value);

@@ -265,6 +265,16 @@ uint64_t im_pending_count(struct im *im, enum im_pending what, enum wk_class cls
     return rc < 0 && r.n == 0 ? 1 : r.n;
 }
 
+bool im_message_may_have_changed(const struct im *im, const struct wk_record *copy)
+{
+    const uint64_t skew_ms = 1000; /* an earlier leader may have stamped the message */
+    const struct wk_channel_key key = { copy->channel_type, copy->channel_id };
+    struct wk_cluster *cl = im->opt.cluster;
+    struct wk_slot *slot = wk_cluster_slot(cl, wk_cluster_slot_of(cl, im_key_id(&key).base));
+
+    return !wk_slot_term(slot) || im_slot_of(slot)->altered_ms + skew_ms >= copy->timestamp_ms;
+}
+
 void im_pending_given_up(struct im *im, uint32_t shard, enum im_pending what, int64_t message_id,
                          uint64_t wall_ms)
 {

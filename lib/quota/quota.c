@@ -43,7 +43,6 @@ const struct wk_quota wk_quotas[WK_CLASSES] = {
                            .pong_bytes = 2048,
                            .linger_ms = 5000,
                            .id_bytes = 255,
-                           .scan_bytes = 2 << 20,
                            .event_bytes = 1 << 20 },
     [WK_CLASS_USER] = { .cls = WK_CLASS_USER,
                         .input_bytes = (1024 + 64) << 10,

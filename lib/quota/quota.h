@@ -45,7 +45,6 @@ struct wk_quota {
     /* Its messages */
     uint32_t id_bytes, payload_bytes;
     uint32_t free_copy_bytes; /* of each copy are not charged */
-    uint32_t scan_bytes;      /* that a search by message id passes over, in each direction */
     uint32_t event_bytes;     /* of their events in one response */
 };
 

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <wkim/channel.h>
 #include "base/limits.h"
+#include "im/history_requests.h"
 #include "im/erasure/erasure.h"
 #include "im/answer.h"
 #include "im/feed/feed.h"
@@ -491,6 +492,18 @@ static void op_drop(struct commands *c, struct wk_buf *out)
     }
 }
 
+static void op_tombstones(struct commands *c, struct wk_buf *out)
+{
+    put_key(c, out);
+    const struct wk_row_channel row = known_row(c, out);
+    for (uint64_t n = roll(4); n; n--) {
+        struct im_tombstone t = { .seq = roll(row.retained_from + 3) };
+        t.withdrawn = roll(2);
+        t.fingerprint = t.seq < row.retained_from ? (uint32_t)roll(3) : 0;
+        im_tombstone_encode(out, &t);
+    }
+}
+
 static void op_over(struct commands *c, struct wk_buf *out)
 {
     for (uint64_t n = roll(3); n; n--) {
@@ -692,6 +705,7 @@ static const struct {
             { IM_TRIM, 2, 10, op_trim },
             { IM_ERASE, 3, 20, op_erase },
             { IM_DROP, 3, 20, op_drop },
+            { IM_TOMBSTONES, 2, 10, op_tombstones },
             { IM_OVER, 2, 1, op_over },
             { IM_RECORD_PUT, 5, 1, op_record },
             { IM_ERASURE_PUT, 2, 1, op_erasure },

@@ -13,17 +13,18 @@
  * sorting at flush. */
 #include "im/channel/msgno.h"
 #include "im/channel/bounds.h"
+#include "im/channel/revision.h"
 #include "store/txn.h"
 
 #define BLOCK 128u
-#define WINDOW 10240u /* a repeat is looked for among exactly so many numbers of a channel */
+#define WINDOW IM_MSGNO_WINDOW /* a repeat is looked for among exactly so many numbers */
 #define SLACK 2048u   /* beyond them in memory, dropped from the front at once */
 #define LONG_RECORD_BYTES 2048 /* decides which rows there are: the same on all replicas */
 #define BLOCK_COST 8u /* taking in a block costs as much as reading so many times its bytes */
 #define IN_VAIN_MAX 64 /* messages of non-owners that a look-up reads in vain; then it has none */
 #define FILTER_BITS 16u /* per entry: a new number is nearly always known to be new at once */
 
-static uint32_t msgno_fingerprint(wkim_slice client_msg_no)
+uint32_t im_msgno_fingerprint(wkim_slice client_msg_no)
 {
     if (client_msg_no.n == 0)
         return 0;
@@ -154,7 +155,7 @@ static int msgno_take_message(void *arg, uint64_t seq, wkim_slice record)
     im_count_read(m->is, record.n);
     if (rc == WKIM_OK && m->first_seq + m->n == seq)
         rc = msgno_append(
-            m, wk_record_decode(&r, record) == WKIM_OK ? msgno_fingerprint(r.client_msg_no) : 0);
+            m, wk_record_decode(&r, record) == WKIM_OK ? im_msgno_fingerprint(r.client_msg_no) : 0);
     return rc;
 }
 
@@ -179,11 +180,30 @@ static int msgno_load_block(struct im_msgnos *m, const struct wk_channel_key *ke
     return rc;
 }
 
+static bool msgno_in_window(const struct im_channel *ch, uint64_t seq)
+{
+    return seq && seq <= ch->last_seq && ch->last_seq - seq < WINDOW;
+}
+
+static int msgno_take_tombstone(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct im_msgnos *m = arg;
+    struct im_tombstone t;
+    (void)key;
+
+    if (im_tombstone_decode(&t, value) == WKIM_OK && t.seq - m->first_seq < m->n) {
+        m->fp[t.seq - m->first_seq] = t.fingerprint;
+        msgno_filter_add(m, t.fingerprint);
+    }
+    return WKIM_OK;
+}
+
 static int msgno_load(struct im_slot *is, struct im_channel *ch)
 {
     struct im_msgnos *m = &ch->msgnos;
     const struct wk_channel_key key = im_channel_key(ch);
     uint64_t block = ch->last_seq > WINDOW ? (ch->last_seq - WINDOW) / BLOCK : 0;
+    struct wk_key k;
     int rc = WKIM_OK;
 
     m->is = is;
@@ -193,6 +213,10 @@ static int msgno_load(struct im_slot *is, struct im_channel *ch)
         rc = msgno_load_block(m, &key, block, ch->last_seq);
     if (rc == WKIM_OK)
         rc = msgno_fill(m, ch->last_seq + 1);
+    if (rc == WKIM_OK && (ch->row.holed_to >= m->first_seq || ch->row.retained_from > m->first_seq))
+        rc = wk_row_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_TOMBSTONE,
+                         im_key_with_name(&k, &key, WK_LIT("")), WK_LIT(""), msgno_take_tombstone,
+                         m);
     m->loaded = rc == WKIM_OK;
     return rc;
 }
@@ -213,7 +237,7 @@ int im_msgno_find(struct im_slot *is, struct im_channel *ch, wkim_slice client_m
                   int (*each)(void *arg, uint64_t seq), void *arg)
 {
     struct im_msgnos *m = &ch->msgnos;
-    uint32_t want = msgno_fingerprint(client_msg_no);
+    uint32_t want = im_msgno_fingerprint(client_msg_no);
     int rc = msgno_ensure(is, ch), tries = 0;
 
     if (rc == WKIM_OK)
@@ -264,9 +288,59 @@ int im_msgno_add(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, 
     if (rc == WKIM_OK)
         rc = msgno_fill(m, seq);
     if (rc == WKIM_OK)
-        rc = msgno_append(m, msgno_fingerprint(client_msg_no));
+        rc = msgno_append(m, im_msgno_fingerprint(client_msg_no));
     if (rc == WKIM_OK && (seq % BLOCK == 0 || record_bytes > LONG_RECORD_BYTES))
         rc = msgno_block_put(is, txn, ch);
+    return rc;
+}
+
+/* The rows form a ring, so a channel never has more than WINDOW of them. */
+static wkim_slice msgno_tombstone_key(struct wk_key *k, const struct im_channel *ch, uint64_t seq)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+
+    return im_key_with_number(k, &key, seq % WINDOW);
+}
+
+int im_msgno_bury(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
+                  const struct im_tombstone *t)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_key k;
+
+    if (!t->fingerprint || !msgno_in_window(ch, t->seq))
+        return WKIM_OK;
+    const wkim_slice key = msgno_tombstone_key(&k, ch, t->seq);
+    im_tombstone_encode(&row, t);
+    int rc = row.oom ? WKIM_ENOMEM : msgno_ensure(is, ch);
+    if (rc == WKIM_OK)
+        rc = msgno_fill(&ch->msgnos, ch->last_seq + 1);
+    if (rc == WKIM_OK) {
+        (void)msgno_take_tombstone(&ch->msgnos, key, wk_buf_slice(&row));
+        wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_TOMBSTONE, key, wk_buf_slice(&row));
+        rc = im_round_put(is, IM_ROUND_TOMBSTONE, key, wk_buf_slice(&row));
+    }
+    wk_buf_fini(&row);
+    return rc;
+}
+
+int im_msgno_tombstone(struct im_slot *is, const struct im_channel *ch, uint64_t seq,
+                       struct im_tombstone *out)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    wkim_slice value = { NULL, 0 };
+    struct wk_key k;
+    const wkim_slice key = msgno_tombstone_key(&k, ch, seq);
+    int rc = im_round_get(is, IM_ROUND_TOMBSTONE, key, &value);
+
+    if (rc == WKIM_ENOTFOUND) {
+        rc = wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_TOMBSTONE, key,
+                        &row);
+        value = wk_buf_slice(&row);
+    }
+    if (rc == WKIM_OK && (im_tombstone_decode(out, value) != WKIM_OK || out->seq != seq))
+        rc = WKIM_ENOTFOUND;
+    wk_buf_fini(&row);
     return rc;
 }
 
@@ -278,6 +352,9 @@ int im_msgno_forget(struct im_slot *is, struct wk_txn *txn, struct im_channel *c
     if (rc == WKIM_OK)
         rc = msgno_fill(m, ch->last_seq + 1);
     if (rc != WKIM_OK || seq < m->first_seq || seq > ch->last_seq)
+        return rc;
+    struct im_tombstone t;
+    if ((rc = im_msgno_tombstone(is, ch, seq, &t)) != WKIM_ENOTFOUND)
         return rc;
     m->fp[seq - m->first_seq] = 0;
     /* This row will be written again, also by a replica that has loaded it meanwhile. */
@@ -406,7 +483,7 @@ int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_s
                         .key = key,
                         .no = client_msg_no,
                         .out = out,
-                        .want = msgno_fingerprint(client_msg_no),
+                        .want = im_msgno_fingerprint(client_msg_no),
                         .now_ms = now_ms,
                         .oldest = which == IM_MSGNO_OLDEST,
                         .owners_only = true };

@@ -1,8 +1,10 @@
 /* From a client_msg_no to the numbers of messages that have it.  @shard of the slot. */
 #ifndef WK_IM_CHANNEL_MSGNO_H
 #define WK_IM_CHANNEL_MSGNO_H
+#include "im/history_requests.h"
 #include "im/internal.h"
 
+#define IM_MSGNO_WINDOW 10240u
 #define IM_MSGNO_TRIES 16 /* candidates at most: a repeated number must stay cheap */
 /* Calls each() for candidates in the window, newest first, until it returns non-zero;
  * WKIM_ENOTFOUND: that message is gone, go on.  The same ones on every replica. */
@@ -10,6 +12,13 @@ int im_msgno_find(struct im_slot *is, struct im_channel *ch, wkim_slice client_m
                   int (*each)(void *arg, uint64_t seq), void *arg);
 int im_msgno_add(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t seq,
                  wkim_slice client_msg_no, size_t record_bytes);
+uint32_t im_msgno_fingerprint(wkim_slice client_msg_no); /* 0 if it is empty; any thread */
+/* Keeps a message among the candidates after its removal (im/message/tombstone.h). */
+int im_msgno_bury(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
+                  const struct im_tombstone *t);
+/* WKIM_ENOTFOUND: it has no tombstone. */
+int im_msgno_tombstone(struct im_slot *is, const struct im_channel *ch, uint64_t seq,
+                       struct im_tombstone *out);
 /* The message is deleted in this round: the store may still show it. */
 int im_msgno_forget(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t seq);
 /* The messages from..to, all below the floor, leave the store. */

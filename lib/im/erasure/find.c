@@ -2,6 +2,7 @@
 #include "im/erasure/erasure.h"
 #include <wkim/channel.h>
 #include "im/history/history.h"
+#include "im/message/tombstone.h"
 #include "im/update/update.h"
 #include "store/browse.h"
 
@@ -85,6 +86,9 @@ static int find_message(struct finding *f, const struct wk_browse_row *row)
         return rc;
     if (row->seq < channel.retained_from)
         return WKIM_EBUSY; /* IM_DROP would skip it: wait until the keeper has removed it */
+    im_tombstone_add(f->is->im, &f->request, &r, true);
+    if (f->request.n)
+        find_emit(f, IM_TOMBSTONES);
     im_channel_key_encode(&f->request, row->channel.type, row->channel.id);
     wk_buf_u64(&f->request, row->seq);
     im_drop_encode(f->is->im, &f->request, &r, row->u.record.n);

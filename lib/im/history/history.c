@@ -4,6 +4,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
 #include "im/event/event.h"
+#include "im/history/by_id.h"
 #include "im/history/internal.h"
 
 #define PAGE_QUICK 1000 /* messages; a longer page is a slow job */
@@ -177,80 +178,15 @@ static int history_append_seq(const struct find *f, uint64_t seq)
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
-/* message_ids carry their time and grow with message_seq up to the clock skew of their makers: find
- * the neighbourhood by halving, then look around. */
-#define ID_WINDOW 2048
 #define SEARCHES_QUICK 16           /* by id or client_msg_no, in one call */
-#define FINGERPRINTS_QUICK 262144   /* that those by client_msg_no may have to read */
-
-struct by_id {
-    const struct im *im;
-    int64_t id;
-    int64_t seen;
-    uint64_t seq, now_ms;
-    size_t scanned; /* bytes that count towards wk_quota.scan_bytes */
-    bool any;
-    struct wk_buf *out;
-};
-
-static int history_first_id(void *arg, uint64_t seq, wkim_slice record)
-{
-    struct by_id *b = arg;
-    struct wk_record r;
-
-    if (wk_record_decode(&r, record) != WKIM_OK)
-        return 0;
-    b->seen = r.message_id;
-    b->seq = seq;
-    b->any = true;
-    return 1;
-}
-
-static int history_match_id(void *arg, uint64_t seq, wkim_slice record)
-{
-    struct by_id *b = arg;
-    struct wk_record r;
-    (void)seq;
-
-    if (wk_record_decode(&r, record) != WKIM_OK)
-        return 0;
-    b->any = r.message_id == b->id;
-    if (!b->any) {
-        const uint32_t max = im_quota_of(b->im, r.from_uid)->scan_bytes;
-        b->scanned += max ? record.n : 0;
-        return wk_quota_exceeds(b->scanned, max);
-    }
-    if (!im_hidden(b->im, &r, b->now_ms))
-        wk_buf_str(b->out, record);
-    return 1;
-}
+#define FINGERPRINTS_QUICK 262144   /* or messages, that they may have to read */
 
 static int history_append_id(const struct find *f, int64_t id)
 {
-    struct wk_store *st = wk_slot_store(f->is->slot);
-    uint32_t slot = wk_slot_id(f->is->slot);
-    uint64_t lo = f->b.first, hi = f->b.last;
-    int rc = WKIM_OK;
+    uint64_t seq;
+    const int rc = im_find_id(f->is, &f->key, &f->b, id, &seq);
 
-    while (lo < hi) {
-        uint64_t mid = lo + (hi - lo) / 2;
-        struct by_id b = { .id = id };
-        rc = wk_message_scan(st, slot, &f->key, mid, hi, false, history_first_id, &b);
-        if (rc < 0)
-            return rc;
-        if (!b.any || b.seen >= id)
-            hi = mid;
-        else
-            lo = b.seq + 1;
-    }
-    struct by_id b = { .im = f->is->im, .id = id, .out = f->out, .now_ms = f->now_ms };
-    uint64_t low = lo > ID_WINDOW ? lo - ID_WINDOW : 1;
-    rc = wk_message_scan(st, slot, &f->key, lo, lo + ID_WINDOW, false, history_match_id, &b);
-    b.scanned = 0;
-    if (rc >= 0 && !b.any && lo > f->b.first)
-        rc = wk_message_scan(st, slot, &f->key, low > f->b.first ? low : f->b.first, lo - 1, true,
-                             history_match_id, &b);
-    return rc < 0 ? rc : WKIM_OK;
+    return rc == WKIM_OK ? history_append_seq(f, seq) : rc;
 }
 
 static int history_find_start(struct find *f, struct im_slot *is, struct wk_channel_key key,
@@ -373,8 +309,8 @@ bool im_history_each_is_slow(struct im_slot *is, wkim_slice in)
     struct im_lookup l;
 
     (void)im_lookup_decode(&l, in); /* bad bytes leave the lists empty */
-    const uint64_t numbers = l.client_msg_nos.n;
-    if (l.ids.n + numbers > SEARCHES_QUICK)
+    const uint64_t numbers = l.client_msg_nos.n + l.ids.n;
+    if (numbers > SEARCHES_QUICK)
         return true;
     if (!numbers || im_channel_get(is, l.key.type, l.key.id, &ch) != WKIM_OK)
         return false;

@@ -1,6 +1,8 @@
 /* One look of a keeper at the store, on a reader thread: which commands are due. */
 #include "im/history/internal.h"
 #include "im/channel/bounds.h"
+#include "im/channel/msgno.h"
+#include "im/message/tombstone.h"
 
 #define CHANNELS_ERASED 128     /* in one look */
 #define STREAMS_MAX 64          /* messages with events in one piece: each costs the shard reads */
@@ -24,6 +26,13 @@ static void look_emit(struct im_look *l, uint16_t op, struct wk_buf *body)
         l->rc = WKIM_ENOMEM;
 }
 
+static void look_emit_tombstones(struct im_look *l, struct wk_buf *request_take)
+{
+    if (request_take->n || request_take->oom)
+        look_emit(l, IM_TOMBSTONES, request_take);
+    wk_buf_fini(request_take);
+}
+
 static int look_channel_get(const struct im_look *l, const struct wk_channel_key *key,
                             struct wk_row_channel *row)
 {
@@ -40,6 +49,8 @@ struct piece {
     uint64_t to, sized_to, bytes, read;
     uint32_t rows, streams;
     bool full;
+    uint64_t last_seq; /* of the channel, at least */
+    struct wk_buf tombstones;
     struct wk_buf nos; /* repeated str */
 };
 
@@ -57,7 +68,11 @@ static int look_add_row(void *arg, uint64_t seq, wkim_slice record)
     p->read += record.n;
     if (seq <= p->sized_to)
         p->bytes += record.n;
-    if (wk_record_decode(&r, record) == WKIM_OK && im_drop_events(p->im, &r).n) {
+    if (wk_record_decode(&r, record) != WKIM_OK)
+        return 0;
+    if (r.version || seq + IM_MSGNO_WINDOW > p->last_seq)
+        im_tombstone_add(p->im, &p->tombstones, &r, false);
+    if (im_drop_events(p->im, &r).n) {
         p->streams++;
         wk_buf_str(&p->nos, r.client_msg_no);
     }
@@ -101,6 +116,7 @@ static void look_emit_piece(struct im_look *l, struct piece *p, uint64_t from)
     wk_buf_u64(&b, p->to);
     wk_buf_u64(&b, p->bytes);
     wk_buf_bytes(&b, p->nos.p, p->nos.n);
+    look_emit_tombstones(l, &p->tombstones);
     look_emit(l, IM_ERASE, &b);
     if (p->nos.n) {
         wk_buf_clear(&b);
@@ -128,9 +144,11 @@ static void look_erase_channel(struct im_look *l, const struct wk_channel_key *k
     uint64_t from = row.erased_to + 1, all = row.retained_from - from;
     p.to = all > *left ? from + *left - 1 : row.retained_from - 1;
     p.sized_to = row.sized_to;
+    p.last_seq = row.last_seq_floor;
     rc = look_has_events(l, key, &events);
-    /* Without events and sizes nobody needs to know what is erased. */
-    if (rc == WKIM_OK && (events || row.sized_to >= from))
+    /* Without events, sizes and tombstones nobody needs to know what is erased. */
+    if (rc == WKIM_OK &&
+        (events || row.sized_to >= from || im_tombstones_wanted(l->im, &row, p.to)))
         rc = wk_message_scan(l->store, l->slot, key, from, p.to, false, look_add_row, &p);
     if (rc >= 0 && p.nos.oom)
         rc = WKIM_ENOMEM;
@@ -144,6 +162,7 @@ static void look_erase_channel(struct im_look *l, const struct wk_channel_key *k
     if (p.to + 1 < row.retained_from)
         l->more = true;
     wk_buf_fini(&p.nos);
+    wk_buf_fini(&p.tombstones);
 }
 
 struct channels {
@@ -210,7 +229,7 @@ static int look_add_over(void *arg, wkim_slice key, wkim_slice value)
 
 static void look_over_one(struct im_look *l, struct wk_cursor *c, struct wk_buf *b)
 {
-    struct wk_buf row = WK_BUF_INIT;
+    struct wk_buf row = WK_BUF_INIT, tombstones = WK_BUF_INIT;
     struct wk_channel_key key;
     struct wk_record r;
 
@@ -225,6 +244,8 @@ static void look_over_one(struct im_look *l, struct wk_cursor *c, struct wk_buf 
         if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK &&
             im_hidden(l->im, &r, l->now_ms)) {
             im_drop_encode(l->im, b, &r, row.n);
+            im_tombstone_add(l->im, &tombstones, &r, false);
+            look_emit_tombstones(l, &tombstones);
             l->over++;
         } else { /* deleted before, or it stays: only the row goes */
             im_drop_encode(l->im, b, &(struct wk_record){ .setting = 0 }, 0);

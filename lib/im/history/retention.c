@@ -15,6 +15,7 @@
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
 #include "im/event/event.h"
+#include "im/message/tombstone.h"
 #include "store/txn.h"
 
 static void retention_channel_row(struct wk_txn *txn, uint32_t slot, uint8_t table,
@@ -54,6 +55,7 @@ void im_history_trim(struct im_slot *is, struct wk_txn *txn, struct im_channel *
         through = ch->last_seq;
     if (through == 0 || through < ch->row.retained_from)
         return;
+    im_messages_altered(is);
     ch->row.retained_from = through + 1;
     ch->row.last_seq_floor = ch->last_seq;
     retention_channel_row(txn, wk_slot_id(is->slot), IM_TABLE_ERASE, &key, true);
@@ -164,6 +166,7 @@ static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_chan
 
     if (seq < ch->row.retained_from || seq > ch->last_seq || seq == 0)
         return WKIM_OK;
+    im_messages_altered(is);
     wk_message_delete(txn, wk_slot_id(is->slot), &key, seq);
     IM_CHANGED(is, txn, .kind = IM_CHANGE_MESSAGE, .channel = key, .seq = seq);
     retention_hole(is, txn, &key, seq, true);
@@ -322,6 +325,7 @@ enum wk_call_result im_limits_get_handle(struct im_slot *is, struct wk_call *c)
 struct found {
     const struct im *im;
     struct wk_buf out;  /* of IM_DROP */
+    struct wk_buf tombstones;
     uint64_t *seqs;
     uint32_t n;
 };
@@ -356,7 +360,8 @@ static int retention_add_found(void *arg, wkim_slice record)
     f->seqs[f->n++] = r.message_seq;
     wk_buf_u64(&f->out, r.message_seq);
     im_drop_encode(f->im, &f->out, &r, record.n);
-    return f->out.oom ? WKIM_ENOMEM : WKIM_OK;
+    im_tombstone_add(f->im, &f->tombstones, &r, true);
+    return f->out.oom || f->tombstones.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
 static void retention_delete_read(struct im_slot *is, struct wk_call *c)
@@ -372,10 +377,10 @@ static void retention_delete_read(struct im_slot *is, struct wk_call *c)
         c->code = im_history_each(is, wk_blob_slice(c->in), true, retention_add_found, &f);
     }
     c->number[0] = c->code == WKIM_OK ? f.n : 0;
-    if (c->number[0])
-        c->out = f.out;
-    else
-        wk_buf_fini(&f.out);
+    wk_buf_str(&c->out, wk_buf_slice(&f.tombstones));
+    wk_buf_bytes(&c->out, f.out.p, f.out.n);
+    wk_buf_fini(&f.tombstones);
+    wk_buf_fini(&f.out);
     wk_free(f.seqs);
 }
 
@@ -385,6 +390,10 @@ static void retention_delete_found(struct im_slot *is, struct wk_call *c)
 
     c->out = (struct wk_buf)WK_BUF_INIT;
     if (c->code == WKIM_OK && c->number[0]) {
+        struct wk_cursor found = wk_cursor(wk_buf_slice(&in));
+
+        im_tombstones_propose(is, wk_cursor_str(&found));
+        wk_buf_consume(&in, in.n - wk_cursor_left(&found));
         im_propose_next(is, c, IM_DROP, &in);
         return;
     }

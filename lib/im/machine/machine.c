@@ -9,12 +9,14 @@
 #include "im/erasure/erasure.h"
 #include "im/event/event.h"
 #include "im/feed/feed.h"
+#include "im/history/by_id.h"
 #include "im/history/history.h"
 #include "im/holder/holder.h"
 #include "im/import/import.h"
 #include "im/line.h"
 #include "im/deliver/deliver.h"
 #include "im/message/message.h"
+#include "im/message/tombstone.h"
 #include "im/outbox.h"
 #include "im/owner/owner.h"
 #include "im/records/records.h"
@@ -361,7 +363,7 @@ int im_new(struct im **out, const struct im_options *opt)
         im_free(im);
         return WKIM_ENOMEM;
     }
-    if (im_keep_new(im) != WKIM_OK) {
+    if (im_keep_new(im) != WKIM_OK || im_zones_new(im, seed) != WKIM_OK) {
         im_free(im);
         return WKIM_ENOMEM;
     }
@@ -408,6 +410,7 @@ void im_free(struct im *im)
     }
     im_owners_free(im);
     im_lines_free(im);
+    im_zones_free(im);
     im_source_free(im);
     im_system_free(im);
     for (uint32_t i = 0; im->shards && i < im->opt.n_shards; i++) {

@@ -5,7 +5,9 @@
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
 #include "im/command/command.h"
+#include "im/level.h"
 #include "im/message/internal.h"
+#include "im/message/tombstone.h"
 #include "im/outbox.h"
 #include "store/txn.h"
 
@@ -50,6 +52,7 @@ struct known {
     const struct im_channel *ch;
     const struct wk_record *r;
     size_t compared; /* bytes */
+    uint64_t digest; /* im_tombstone_digest of r; 0: not needed yet */
     bool duplicate;
     uint64_t seq;
     int64_t message_id;
@@ -106,16 +109,28 @@ static bool message_is_same(struct known *k, wkim_slice record)
     return true;
 }
 
-static int message_compare(void *arg, uint64_t seq)
+static int message_compare_tombstone(struct known *k, uint64_t seq)
 {
-    struct known *k = arg;
+    struct im_tombstone t;
+    const int rc = im_msgno_tombstone(k->is, k->ch, seq, &t);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (!k->digest)
+        k->digest = im_tombstone_digest(k->r);
+    k->duplicate = t.digest == k->digest;
+    k->message_id = (int64_t)t.message_id;
+    k->seq = seq;
+    return k->duplicate;
+}
+
+static int message_compare_stored(struct known *k, uint64_t seq)
+{
     const struct wk_channel_key key = im_channel_key(k->ch);
     struct wk_buf row = WK_BUF_INIT;
     int rc = WKIM_OK;
 
-    if (seq < k->ch->row.retained_from)
-        return WKIM_ENOTFOUND;
-    const struct im_fresh *fresh = message_find_fresh(k, seq);
+    const struct im_fresh *fresh = k->txn ? message_find_fresh(k, seq) : NULL;
     if (fresh) {
         k->duplicate = message_is_same(k, wk_message_written(k->txn, fresh->at));
     } else {
@@ -127,6 +142,43 @@ static int message_compare(void *arg, uint64_t seq)
     if (rc != WKIM_OK)
         return rc;
     return k->duplicate || k->compared > COMPARED_BYTES + COMPARED_PAYLOADS * k->r->payload.n;
+}
+
+/* The tombstone comes first: the store still shows a message that this round has deleted. */
+static int message_compare(void *arg, uint64_t seq)
+{
+    struct known *k = arg;
+    const bool trimmed = seq < k->ch->row.retained_from;
+    const int rc =
+        trimmed || seq <= k->ch->row.holed_to ? message_compare_tombstone(k, seq) : WKIM_ENOTFOUND;
+
+    return rc != WKIM_ENOTFOUND || trimmed ? rc : message_compare_stored(k, seq);
+}
+
+static int message_compare_trimmed(void *arg, uint64_t seq)
+{
+    struct known *k = arg;
+    const int rc = seq < k->ch->row.retained_from ? message_compare_stored(k, seq) : WKIM_OK;
+
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc; /* only apply() may forget it */
+}
+
+/* A message below the floor gets its tombstone when its row is erased.  Until then the leader
+ * answers a retry from that row.  ch: of the id without the command suffix. */
+static bool message_repeats_trimmed(struct im_slot *is, struct wk_call *c, struct im_channel *ch,
+                                    const wkim_channel_id *id, const struct wk_record *r)
+{
+    if ((id->command && im_channel_get(is, r->channel_type, r->channel_id, &ch) != WKIM_OK) ||
+        ch->row.erased_to + 1 >= ch->row.retained_from || !is->im->opt.idempotent ||
+        im_level(is->im) < WK_LEVEL_3)
+        return false;
+    struct known k = { .is = is, .ch = ch, .r = r };
+    (void)im_msgno_find(is, ch, r->client_msg_no, message_compare_trimmed, &k);
+    if (k.duplicate) {
+        c->number[0] = (uint64_t)k.message_id;
+        c->number[1] = k.seq;
+    }
+    return k.duplicate;
 }
 
 /* ---- last numbers per sender: one row per sender and batch ----------------------------------- */
@@ -336,8 +388,9 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         return WK_CALL_DONE;
     }
     c->in->p[0] = message_leader_bits(is, h.bits, &r, known);
+    const bool repeated = message_repeats_trimmed(is, c, ch, &channel, &r);
     im_channel_trim(is);
-    return WK_CALL_PROPOSE;
+    return repeated ? WK_CALL_DONE : WK_CALL_PROPOSE;
 }
 
 /* ---- apply ----------------------------------------------------------------------------------- */

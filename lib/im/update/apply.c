@@ -78,6 +78,7 @@ static int apply_save_message(struct change *x)
     struct wk_row_channel *channel = &x->ch->row;
     struct wk_buf *b = apply_scratch(x);
 
+    im_messages_altered(x->is);
     wk_record_encode(b, &x->message);
     wk_message_put(x->txn, x->slot, &x->u.key, x->u.seq, wk_buf_slice(b));
     if (x->u.seq == x->ch->newest.seq)

@@ -157,6 +157,31 @@ static void ids_are_found_in_whatever_order_they_were_stored(void **state)
         assert_string_equal(lookup(0, 0, atoi(ids[i]), NULL), ids[i]);
 }
 
+/* Even, so that odd ids are absent.  Every 100th is far too old or far too new. */
+static int64_t scattered_id(int64_t i)
+{
+    return 2 * (i % 100 ? 10000 + i : i % 200 ? 9000 - i : 90000 - i);
+}
+
+static void ids_are_found_far_from_their_place_while_the_channel_grows(void **state)
+{
+    char text[16];
+    (void)state;
+
+    for (int n = 1; n <= 5100; n++) {
+        snprintf(text, sizeof(text), "%d", n);
+        c.next_id = scattered_id(n) - 1;
+        const struct cl_send s = { .from = "u1", .type = GROUP, .to = "g", .payload = text,
+                                   .api = true };
+        assert_int_equal(cl_send(&c, &s).reason, OK);
+        for (int i = n; n % 1700 == 0 && i > 0; i -= 50) {
+            snprintf(text, sizeof(text), "%d", i);
+            assert_string_equal(lookup(0, 0, scattered_id(i), NULL), text);
+            assert_string_equal(lookup(0, 0, scattered_id(i) + 1, NULL), "");
+        }
+    }
+}
+
 static void a_repeated_number_means_the_newest_or_the_oldest(void **state)
 {
     (void)state;
@@ -248,7 +273,7 @@ static void purge_deletes_everything_but_the_counter(void **state)
     const struct cl_answer a = cl_send(
         &c,
         &(struct cl_send){
-            .from = "u1", .type = GROUP, .to = "g", .no = "no3", .payload = "t3", .api = true });
+            .from = "u1", .type = GROUP, .to = "g", .no = "no3", .payload = "new", .api = true });
     assert_int_equal(a.number[1], 11);
     cl_restart(&c, true);
     assert_int_equal(last(), 11);
@@ -270,6 +295,7 @@ int main(void)
         T(an_unknown_channel_is_empty),
         TEN(messages_are_found_by_seq_id_and_number_in_this_order),
         TEN(ids_are_found_in_whatever_order_they_were_stored),
+        T(ids_are_found_far_from_their_place_while_the_channel_grows),
         TEN(a_repeated_number_means_the_newest_or_the_oldest),
         T(the_last_number_is_zero_for_an_unknown_channel),
         T(expired_messages_are_not_shown),

@@ -261,18 +261,18 @@ static void unread_does_not_count_the_deleted(void **state)
     assert_int_equal(cl_conversation(&c, "u2", GROUP, "g").unread, 1);
 }
 
-static void a_number_may_be_sent_again_after_its_message_was_deleted(void **state)
+static void a_retry_does_not_bring_back_a_deleted_message(void **state)
 {
     (void)state;
     put_many("g", 3);
     assert_int_equal(put("g", "n1", "t1"), 2); /* idempotent */
     remove_one("g", 2, 0, NULL);
-    assert_int_equal(put("g", "n1", "t1"), 4);
-    assert_int_equal(put("g", "n1", "t1"), 4);
+    assert_int_equal(put("g", "n1", "t1"), 2);
+    assert_int_equal(put("g", "n1", "t1"), 2);
     trim("g", 4);
-    assert_int_equal(put("g", "n1", "t1"), 5);
+    assert_int_equal(put("g", "n1", "t1"), 2);
     cl_restart(&c, true);
-    assert_int_equal(put("g", "n1", "t1"), 5);
+    assert_int_equal(put("g", "n1", "t1"), 2);
 }
 
 /* The rows must be the same whether the commands are applied one by one or all in one round. */
@@ -293,7 +293,7 @@ static void replayed_in_one_round_the_rows_are_the_same(void **state)
     cl_restart(&c, true);
     assert_true(cl_hash(&c) == before);
     uint64_t seq = put("g", "n121", "t121"); /* its first sending is below the floor */
-    assert_int_equal(seq, last("g", NULL));
+    assert_int_equal(seq, 122);
 }
 
 /* ---- up to a number -------------------------------------------------------------------------- */
@@ -336,7 +336,8 @@ static void numbers_go_on_when_everything_is_deleted(void **state)
         assert_int_equal(newest, 0);
         cl_restart(&c, wipe == 1);
     }
-    assert_int_equal(put("g", "n1", "t1"), 31);
+    assert_int_equal(put("g", "n1", "t1"), 2);
+    assert_int_equal(put("g", "n1", "new"), 31);
     assert_int_equal(trim("other", 9), 0); /* nothing was there */
 }
 
@@ -665,7 +666,7 @@ int main(void)
         T(pulling_goes_over_holes),
         T(the_highest_number_outlives_its_message),
         T(unread_does_not_count_the_deleted),
-        T(a_number_may_be_sent_again_after_its_message_was_deleted),
+        T(a_retry_does_not_bring_back_a_deleted_message),
         T(replayed_in_one_round_the_rows_are_the_same),
         T(a_history_is_cut_up_to_a_number),
         T(numbers_go_on_when_everything_is_deleted),

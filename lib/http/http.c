@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "http/api/status.h"
-#include "http/metrics/charts.h"
+#include "http/metrics/history.h"
 #include "http/conn.h"
 #include "http/listen.h"
 #include "http/memory.h"
@@ -248,7 +248,7 @@ static int http_thread_init(struct wk_http_thread *t, struct wk_http *h, int fir
         rc = http_open_listener(t, WK_SIDE_MANAGER, h->opt.manager_addr, err);
     if (rc == WKIM_OK && first && h->host.options.demo_dir)
         rc = http_open_listener(t, WK_SIDE_DEMO, h->opt.demo_addr, err);
-    if (rc == WKIM_OK && first && wk_charts_start(&h->charts, h, t->base) != WKIM_OK)
+    if (rc == WKIM_OK && first && !(h->history = wk_history_new(h)))
         rc = http_fail(err, WKIM_ENOMEM, "charts");
     return rc;
 }
@@ -419,7 +419,7 @@ void wk_http_stop(struct wk_http *h)
     wk_probe_stop(h->probe);
     /* The workers use memory of requests, so they end first. */
     wk_workers_stop(&h->workers);
-    wk_charts_free(h->charts); /* before the base of its timer */
+    wk_history_free(h->history); /* before the base of its timer */
     wk_operator_free(h);
     wk_robot_stop(h->robot);
     for (size_t i = 0; i < WK_HTTP_THREADS_MAX; i++)

@@ -148,11 +148,11 @@ struct wk_http {
     struct wk_attempts attempts;
     struct wk_workers workers;
     struct wk_http_retired *retired;      /* old values, freed at the end */
-    struct wk_charts *charts;     /* owned; of the first thread */
+    struct wk_history *history;   /* owned; of the first thread */
     const struct wk_http_middleware *middleware; /* may be NULL */
     struct wk_operator *ops;      /* owned */
     struct wk_probe *probe;       /* owned; NULL: there are no other nodes */
-    struct wk_robot *robot;       /* as charts; NULL: nobody asked for it */
+    struct wk_robot *robot;       /* as history; NULL: nobody asked for it */
     struct wk_http_thread threads[WK_HTTP_THREADS_MAX];
     struct wk_http_count *counts; /* owned; one per route and one for unknown paths */
     _Atomic uint64_t refused;     /* requests answered 503 because too many were under way */

@@ -6,7 +6,7 @@
 #include "http/decode.h"
 #include "http/operator/audit.h"
 #include "http/operator/respond.h"
-#include "http/operator/series.h"
+#include "http/metrics/history.h"
 #include "outbound/out.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -82,7 +82,7 @@ void wk_api_webhooks(struct wk_req *r)
     webhook_put_generated(&b);
     wk_jsonbuf_member_cstr(&b, "transport", *v.grpc_addr ? "grpc" : "http");
     wk_jsonbuf_member_cstr(&b, "endpoint", *v.grpc_addr ? v.grpc_addr : v.http_addr);
-    wk_series_gauges(r->thread->http, values);
+    wk_history_now(r->thread->http->history, 0, values);
     wk_jsonbuf_member_u64(&b, "lag_ms", (uint64_t)values[WK_VALUE_webhook_lag_ms]);
     wk_jsonbuf_member_u64(&b, "pending", (uint64_t)values[WK_VALUE_webhook_pending]);
     if (*v.last_error) {

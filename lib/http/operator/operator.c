@@ -4,7 +4,6 @@
 #include "base/mem.h"
 #include "http/operator/audit.h"
 #include "http/operator/relay.h"
-#include "http/operator/series.h"
 #include "node/eraser.h"
 #include "node/scrub.h"
 
@@ -39,10 +38,8 @@ int wk_operator_start(struct wk_http *h, const wkim_config *cfg)
     o->data_dir = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
     o->prometheus_url = wk_strdup(wkim_config_get(cfg, "trace.prometheusApiUrl"));
     o->settings = json_object();
-    o->series = wk_series_new(h);
     o->eraser = wk_eraser_new(h->node);
-    if (!o->audit_dir || !o->data_dir || !o->prometheus_url || !o->settings || !o->series ||
-        !o->eraser)
+    if (!o->audit_dir || !o->data_dir || !o->prometheus_url || !o->settings || !o->eraser)
         return WKIM_ENOMEM;
     h->middleware = &middleware;
     wk_node_relay_serve(h->node, WK_RELAY_HTTP, wk_relayed_arrive, h);
@@ -58,7 +55,6 @@ void wk_operator_free(struct wk_http *h)
     wk_node_relay_serve(h->node, WK_RELAY_HTTP, NULL, NULL);
     wk_eraser_free(o->eraser);
     wk_scrub_free(o->scrub);
-    wk_series_free(o->series);
     wkim_queue_free(o->backup.queue);
     json_decref(o->settings);
     pthread_mutex_destroy(&o->audit_lock);

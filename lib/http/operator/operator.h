@@ -10,7 +10,6 @@ struct wk_operator {
     uint64_t node_id;
     char *audit_dir, *data_dir, *prometheus_url;      /* owned, constant */
     struct wk_http_listener listeners[WK_HTTP_SIDES]; /* of relayed requests */
-    struct wk_series *series;
     struct wk_eraser *eraser;
     struct wk_scrub *scrub;     /* the latest, or NULL */
     pthread_mutex_t audit_lock; /* of audit_us and of writing the files */

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "http/operator/relay.h"
 #include "http/operator/respond.h"
-#include "http/operator/series.h"
+#include "http/metrics/history.h"
 #include "http/route.h"
 
 #define DISK_CRITICAL_PERCENT 5
@@ -30,7 +30,12 @@ void wk_operator_overview_node(struct wk_req *r)
     struct statvfs disk;
     struct rlimit files = { 0 };
     json_int_t free_percent = 100;
+    json_t *named = json_object();
+    double values[WK_VALUES];
 
+    wk_history_now(r->thread->http->history, 500, values);
+    for (int k = 0; k < WK_VALUES; k++)
+        json_object_set_new(named, wk_values[k].name, json_real(values[k]));
     if (statvfs(o->data_dir, &disk) == 0 && disk.f_blocks)
         free_percent = (json_int_t)(disk.f_bavail * 100 / disk.f_blocks);
     (void)getrlimit(RLIMIT_NOFILE, &files);
@@ -38,7 +43,7 @@ void wk_operator_overview_node(struct wk_req *r)
                json_pack("{s:b, s:I, s:I, s:I, s:o}", "ready", wk_req_ready(r), "uptime_ms",
                          (json_int_t)(wk_wall_ms() - r->thread->http->start_ms),
                          "disk_free_percent", free_percent, "max_files", (json_int_t)files.rlim_cur,
-                         "values", wk_series_now(o->series)));
+                         "values", named));
 }
 
 /* node 0: the reason is about the whole cluster. */

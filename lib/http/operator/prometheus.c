@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "http/operator/respond.h"
-#include "http/operator/series.h"
+#include "http/metrics/history.h"
 #include "http/route.h"
 #include "http/text.h"
 #include "outbound/curl_loop.h"

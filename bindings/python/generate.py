@@ -18,8 +18,9 @@ BYTES = {"payload", "json", "events", "value", "body"}
 FILLED = ["wkim_slot_info", "wkim_node_stats", "wkim_discovery_info"]
 # Dataclasses with methods written by hand in _extras.py.
 EXTRAS = {"Message", "Offer"}
-# Members added after a release have defaults, so that existing constructor calls keep working.
-ADDED = {"wkim_message": {"version": " = 0", "updated_ms": " = 0", "revoker": ' = ""'}}
+# Fields that 0.2.0 added to classes of 0.1.0.  Add no more: a released class keeps its fields.
+ADDED = {"wkim_message": {"version": " = 0", "updated_ms": " = 0", "revoker": ' = ""'},
+         "wkim_channel_name": {"deleted_to_seq": " = field(default=0, compare=False)"}}
 
 HEAD = '''"""The C interface of libwkim, made from its headers by generate.py."""
 from __future__ import annotations
@@ -28,10 +29,10 @@ import ctypes
 import enum
 from ctypes import (Structure, c_char, c_char_p, c_int, c_int32, c_int64, c_size_t, c_uint8,
                     c_uint16, c_uint32, c_uint64, c_void_p)
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Optional
 
-from . import _extras
+from . import _compat, _extras
 
 
 class Slice(Structure):
@@ -132,6 +133,8 @@ def dataclass_of(name, rows, defaults=None):
         camel(name), base, "\n".join(
             "    %s: %s%s" % (n, k, ADDED.get(name, {}).get(n) or (defaults or {}).get(k, ""))
             for (n, _), k in zip(rows, kinds)))
+    if name in ADDED:
+        yield "\n\n_compat.added_later(%s, *%r)\n" % (camel(name), list(ADDED[name]))
     yield "\n\ndef read_%s(address: int) -> %s:\n    c = _copy(%sC, address)\n    return %s(%s)\n" % (
         name[5:], camel(name), camel(name), camel(name),
         ", ".join(("_string(c.%s)" if t.startswith("c_char") else reads[k]) % n for (n, t), k in zip(rows, kinds)))

@@ -26,7 +26,7 @@ class Caller:
     """Starts a node, and gives each call its answer.  Used by one event loop."""
 
     def __init__(self, values: Mapping[str, Value], admission: Admission, hooks: Hooks) -> None:
-        self._values, self._admission, self._hooks = values, admission, hooks
+        self._values, self._admission, self.__hooks = values, admission, hooks
         self._native: Optional[Native] = None
         self._waiting: dict[int, tuple[asyncio.Future[Any], Callable[[int], Any]]] = {}
         self._streams: list[Events] = []
@@ -59,7 +59,7 @@ class Caller:
         self._loop.add_reader(self._queue.fd, self._answers)
         self._loop.add_reader(self._offers.fd, self._take_offers)
         self._admission.register(native, self._offers)
-        self._hooks.register(native, functools.partial(_hand_to_loop, self._loop, self._deciding))
+        self.__hooks.register(native, functools.partial(_hand_to_loop, self._loop, self._deciding))
         await self._aside(native.start, timeout)
 
     async def _stop(self) -> None:

@@ -27,7 +27,7 @@ class Caller:
     """Starts a node, and gives each call its answer.  Used by any number of threads."""
 
     def __init__(self, values: Mapping[str, Value], admission: Admission, hooks: Hooks) -> None:
-        self._values, self._admission, self._hooks = values, admission, hooks
+        self._values, self._admission, self.__hooks = values, admission, hooks
         self._native: Optional[Native] = None
         self._last: Optional[Native] = None  # also while it ends
         self._idle: list[Queue] = []
@@ -42,7 +42,7 @@ class Caller:
         self._native = self._last = native = self._new_native()
         if self._admission.handlers:
             _serve_offers(native, self._admission)
-        _serve_hooks(native, self._hooks)
+        _serve_hooks(native, self.__hooks)
         native.start(timeout)
 
     def _stop(self) -> None:

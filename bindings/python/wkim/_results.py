@@ -4,11 +4,12 @@ from __future__ import annotations
 import dataclasses
 import functools
 import typing
-from dataclasses import dataclass, field
+from dataclasses import InitVar, dataclass, field
 from typing import Any, NamedTuple, Optional, TypeVar
 
 from . import _abi
 from ._abi import ChannelType, Message
+from ._compat import added_later
 
 T = TypeVar("T")
 _type_hints: Any = functools.lru_cache(maxsize=None)(typing.get_type_hints)
@@ -29,13 +30,37 @@ def _convert(hint: Any, value: Any) -> Any:
     return from_json(hint, value) if isinstance(hint, type) and dataclasses.is_dataclass(hint) else value
 
 
+class _Recents:
+    """Holds `recents` in a slot, so that vars() and asdict() of a conversation contain JSON values only."""
+    __slots__ = ("recents",)
+    recents: tuple[Message, ...]
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**vars(self), "recents": self.recents}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        for name, value in state.items():
+            object.__setattr__(self, name, value)
+
+
 @dataclass(frozen=True)
-class Conversation(_abi.Conversation):
-    recents: tuple[Message, ...] = ()  # newest first
+class Conversation(_abi.Conversation, _Recents):
+    """`recents` has the newest messages first.  It is an attribute and an argument, but not a field."""
+    if typing.TYPE_CHECKING:
+        recents: tuple[Message, ...] = ()
+    else:
+        recents: InitVar[tuple[Message, ...]] = ()
+
+        def __post_init__(self, recents):
+            object.__setattr__(self, "recents", recents)
 
     @property
     def last_message(self) -> Optional[Message]:
         return self.recents[0] if self.recents else None
+
+
+del Conversation.recents  # the default would hide the slot
+added_later(Conversation, "recents")
 
 
 class ChannelPosition(NamedTuple):

@@ -24,6 +24,7 @@ from ._async_updates import Updates as Updates
 from ._async_users import UserCalls
 from ._batch import Outgoing
 from ._calls import _each, _kind, _messages, _nothing, _owned_text, _page, _slices
+from ._compat import Overridable
 from ._discovery import Provider
 from ._extras import SYSTEM_UID as SYSTEM_UID
 from ._extras import Payload
@@ -82,6 +83,8 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
     discovery maps names to blocking functions that list the cluster's addresses.
     """
 
+    addresses: list[str]
+
     def __init__(self, data_dir: Path, config: Optional[Mapping[str, Value]] = None, *,
                  listen: Union[str, Iterable[str]] = (), cert_file: Path = "", key_file: Path = "",
                  on_login: Optional[Handler] = None, on_send: Optional[Handler] = None, admit_timeout: float = 3,
@@ -92,7 +95,8 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
                  discovery: Optional[Mapping[str, Provider]] = None) -> None:
         if not os.fsdecode(data_dir).strip():
             raise Error(Err.EINVAL, 'data_dir is empty: name a folder for the data of the node, such as "data"')
-        self._setup({**(config or {}), "dataDir": os.fsdecode(data_dir)},
+        # Not self._setup: a subclass may have a method of that name.
+        Node._setup(self, {**(config or {}), "dataDir": os.fsdecode(data_dir)},
                     _admission(on_login, on_send, admit_timeout, admit_on_failure),
                     Hooks(on_offline, on_notify, on_online_status, on_dead_letter, data_source, discovery),
                     ready_timeout, listen, cert_file, key_file)
@@ -105,9 +109,9 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
         self._ready_timeout = ready_timeout
         self._reader: Optional[tuple[weakref.ref[Any], Events]] = None
         self._voices = {SYSTEM_UID}  # as whom `reply` has spoken in channels
-        self.addresses: list[str] = []
+        self.addresses = []
 
-    @property
+    @Overridable
     def store(self) -> Store:
         """The application's own replicated records."""
         return Store(self)
@@ -116,12 +120,12 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
         """Edits, recalls, reactions and read receipts in a channel, as this user."""
         return Updates(self, login_uid, channel_id, channel_type)
 
-    @property
+    @Overridable
     def feed(self) -> Feed:
         """The change feed."""
         return Feed(self)
 
-    @property
+    @Overridable
     def cluster(self) -> Cluster:
         """Status and changes of the cluster."""
         return Cluster(self)
@@ -342,7 +346,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
         self._running().call(LIB.wkim_node_stats_get, ctypes.byref(out))
         return _abi.read_node_stats(ctypes.addressof(out))
 
-    @property
+    @Overridable
     def ready(self) -> bool:
         """Whether the node can serve clients now, for a readiness probe."""
         try:

@@ -288,11 +288,14 @@ install-server: server load
 	for page in chatdemo console; do [ ! -d build/web/$$page ] || { rm -rf $(AT)/share/wkim/$$page && cp -R build/web/$$page $(AT)/share/wkim/; } || exit 1; done
 	[ -f $(DESTDIR)$(SYSCONFDIR)/wkim/wk.yaml ] || install -m 644 server/wk.yaml $(DESTDIR)$(SYSCONFDIR)/wkim/
 	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' server/wkim.service.in > $(AT)/lib/systemd/system/wkim.service
-	install -m 644 server/wkim-user.service $(AT)/lib/systemd/system/
+	sed -e 's|@PREFIX@|$(PREFIX)|' -e 's|@SYSCONFDIR@|$(SYSCONFDIR)|' server/wkim-backup.service.in > $(AT)/lib/systemd/system/wkim-backup.service
+	install -m 755 server/wkim-backup $(AT)/bin/
+	install -m 644 server/wkim-user.service server/wkim-backup.timer $(AT)/lib/systemd/system/
 
 uninstall: ## remove what install put there, but the configuration
 	rm -rf $(AT)/include/wkim $(AT)/lib/cmake/wkim $(AT)/share/wkim
 	rm -f $(AT)/lib/libwkim.* $(AT)/lib/pkgconfig/wkim.pc $(AT)/lib/systemd/system/wkim.service $(AT)/lib/systemd/system/wkim-user.service $(AT)/bin/wkim-server $(AT)/bin/wkload
+	rm -f $(AT)/bin/wkim-backup $(AT)/lib/systemd/system/wkim-backup.service $(AT)/lib/systemd/system/wkim-backup.timer
 	@[ -n "$(DESTDIR)" ] || [ "$$(id -u)" != 0 ] || ldconfig
 
 wheel: deps ## Python package with all libraries in it (build/wheels)

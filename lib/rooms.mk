@@ -125,14 +125,14 @@ USES_config/load := jwt base config net
 # stages.h, relay.h, eraser.h and scrub.h of node/.
 USES_outbound := base link crypto proto node
 USES_registry := base crypto outbound node
-USES_http     := jwt base quota net config config/load outbound node plugin fulltext
+USES_http     := jwt base quota net config config/load outbound node plugin fulltext backup
 USES_plugin   := base im/deliver node outbound
 USES_fulltext := base crypto
 USES_service  := jwt base net config node outbound registry http plugin fulltext
 
 # Third-party headers a room may include, beside libc and pthread (shell patterns).
 # Intrinsics stand behind a run-time check of the processor.
-THIRD_base   := nmmintrin.h immintrin.h jansson.h
+THIRD_base   := nmmintrin.h immintrin.h jansson.h ftw.h
 THIRD_crypto := openssl/* immintrin.h
 THIRD_proto  := jansson.h
 THIRD_hook   := jansson.h zlib.h
@@ -142,7 +142,7 @@ THIRD_bundle := jansson.h zlib.h openssl/evp.h
 THIRD_foreign := snappy-c.h jansson.h
 THIRD_node := jansson.h
 THIRD_node/api := jansson.h
-THIRD_node/offline := ftw.h sys/sendfile.h
+THIRD_node/offline := sys/sendfile.h
 THIRD_loop  := event2/*
 THIRD_listen := event2/* openssl/* libwebsockets.h zlib.h
 THIRD_link  := openssl/*

@@ -60,7 +60,7 @@ for script in postinst prerm postrm; do
     install -m 755 "$top/pkgconfig/debian/$script" $server/DEBIAN/
 done
 echo /etc/wkim/wk.yaml >$server/DEBIAN/conffiles
-pack wkim-server $server/usr/bin/*
+pack wkim-server $server/usr/bin/wkim-server $server/usr/bin/wkload
 pack wkim-mirror $mirror/usr/bin/*
 
 rm -r debian

@@ -75,3 +75,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has given up on webhooks; check its dead letters"
+      - alert: WkimBackupOld
+        expr: time() - (max by (job, namespace, cluster) (wkim_backup_last_success_timestamp_seconds) > 0) > 26 * 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last good backup is over 26 hours old; look for backup_failed in the logs"
+      - alert: WkimBackupMissing
+        expr: max by (job, namespace, cluster) (wkim_backup_last_success_timestamp_seconds) == 0
+        for: 26h
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has never had a complete backup; see docs/backup.md"

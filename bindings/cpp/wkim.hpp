@@ -8,6 +8,7 @@
 #ifndef WKIM_WKIM_HPP
 #define WKIM_WKIM_HPP
 
+#include "backup.hpp"
 #include "cluster.hpp"
 #include "conversation.hpp"
 #include "feed.hpp"

@@ -54,3 +54,23 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
             exp_annotations: {summary: "a has given up on webhooks; check its dead letters"}
+  # One node of `nightly` missed the backups at hours 1 and 30.
+  - interval: 5m
+    input_series:
+      - {series: 'wkim_backup_last_success_timestamp_seconds{job="nightly",instance="a"}', values: 0+0x11 3600+0x347 108000+0x24}
+      - {series: 'wkim_backup_last_success_timestamp_seconds{job="nightly",instance="b"}', values: 0+0x384}
+      - {series: 'wkim_backup_last_success_timestamp_seconds{job="never",instance="c"}', values: 0+0x384}
+    alert_rule_test:
+      - {alertname: WkimBackupOld, eval_time: 26h, exp_alerts: []}
+      - alertname: WkimBackupOld
+        eval_time: 28h
+        exp_alerts:
+          - exp_labels: {job: nightly, severity: warning}
+            exp_annotations: {summary: "The last good backup is over 26 hours old; look for backup_failed in the logs"}
+      - {alertname: WkimBackupOld, eval_time: 31h, exp_alerts: []}
+      - {alertname: WkimBackupMissing, eval_time: 25h, exp_alerts: []}
+      - alertname: WkimBackupMissing
+        eval_time: 27h
+        exp_alerts:
+          - exp_labels: {job: never, severity: warning}
+            exp_annotations: {summary: "The cluster has never had a complete backup; see docs/backup.md"}

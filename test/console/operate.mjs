@@ -32,13 +32,10 @@ export const operations = {
     assert.doesNotMatch(await page.content(), /signing-secret/);
   },
 
-  async every_node_is_backed_up({ ui, page }) {
+  async the_cluster_is_backed_up({ ui, page }) {
     await ui.go('/backups');
     await ui.act('Back up now', page, { name: 'monday' });
-    await ui
-      .row(/monday.*Complete/)
-      .nth(2)
-      .waitFor();
+    await ui.row(/monday.*Complete/).waitFor();
     await ui.screenshot('backed-up');
   },
 };

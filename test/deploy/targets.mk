@@ -22,3 +22,13 @@ image: ## build the container image with buildah, for image-test (root)
 
 image-test: $(if $(REUSE),,image) ## mounts, user and health check of the image (root; REUSE=1 skips the build)
 	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_image.py"
+
+export S3_TOOLS ?= build/s3
+
+.PHONY: backup-s3
+backup-s3: server ## back up seven nodes under load through age and rclone to SeaweedFS, and restore them
+	$(call install_deps,python3 iproute2 age time)
+	@[ -x $(S3_TOOLS)/bin/weed ] || { \
+	  command -v micromamba >/dev/null || { echo "install micromamba, or put weed and rclone in $(S3_TOOLS)/bin"; exit 1; }; \
+	  micromamba create -y -q -p $(abspath $(S3_TOOLS)) -c conda-forge seaweedfs rclone; }
+	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_backup_s3.py"

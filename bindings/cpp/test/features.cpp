@@ -183,6 +183,13 @@ static void offline_reader(Node &node)
 {
     node.add_members(group("team"), {"ann", "ben"}).get();
     node.backup("backup").get();
+    BackupStream stream(node);
+    uint64_t offset = 0;
+    stream.open().value();
+    while (const size_t n = stream.read(offset).get().bytes.size())
+        offset += n;
+    const wkim_backup made = stream.confirm().get();
+    CHECK(made.bytes == offset && backup_status(node).value().last_good_ms == made.unix_ms);
     CHECK(check_backup("backup") && StoreReader::open("data").error().code == WKIM_EBUSY);
     node.close().value();
     for (const char *dir : {"data", "backup"}) {

@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react';
-import { LIVE_MS, useApi } from '../lib/api';
-import { ALL_NODES, nodeName, postToAll, type PerNode } from '../lib/cluster';
+import { LIVE_MS, post, useApi } from '../lib/api';
+import { ALL_NODES, answers, nodeName, nodeOptions, postToAll, type PerNode } from '../lib/cluster';
 import { bytes, date, localTime } from '../lib/format';
 import { t } from '../lib/preferences';
 import { Action } from '../ui/Action';
@@ -12,7 +12,8 @@ import { NodeLink } from '../ui/values';
 
 interface Folder {
   dir: string;
-  items: { name: string; time_ms: number; bytes: number; complete: boolean }[];
+  items: { name: string; time_ms: number; bytes: number; complete: boolean; problem?: string }[];
+  progress?: { running: boolean; bytes: number; slots: number; slot_count: number; last_good_ms: number };
   running?: string;
   failed?: { name: string; error: string };
 }
@@ -29,6 +30,8 @@ function Status({ complete, running }: { complete: boolean; running: boolean }):
 export function Backups(): ReactNode {
   const query = useApi<PerNode<Folder>>('backups', ALL_NODES, { every: LIVE_MS });
   const timestamp = () => localTime(new Date()).slice(0, 19).replace(/\D/g, '-');
+  const online = answers(query.data);
+  const lastGood = Math.max(0, ...online.map((node) => node.progress?.last_good_ms ?? 0));
   return (
     <Page
       title={t('Backups', '备份')}
@@ -42,8 +45,8 @@ export function Backups(): ReactNode {
           label={t('Back up now', '立即备份')}
           grant="backup:w"
           effect={t(
-            'Every node writes its slots to a new folder in backup.dir and keeps serving. It needs room for a copy of its data.',
-            '每个节点把自己的槽写入 backup.dir 下的新目录，期间继续提供服务。磁盘需能容纳一份数据副本。',
+            'The node writes a backup of the whole cluster to a new folder in backup.dir and keeps serving. It needs room for all data.',
+            '所选节点把整个集群的备份写入 backup.dir 下的新目录，期间继续提供服务。磁盘需能容纳全部数据。',
           )}
           fields={[
             {
@@ -51,18 +54,31 @@ export function Backups(): ReactNode {
               label: t('Name', '名称'),
               placeholder: t('Default: the date and time', '默认使用当前日期和时间'),
             },
+            {
+              name: 'node',
+              label: t('Store on', '保存到'),
+              options: [...nodeOptions(online.map((node) => node.node_id)), ['all', t('Every node', '每个节点')]],
+            },
           ]}
-          run={({ name }) => postToAll('backups', { name: name || timestamp() })}
+          unavailable={!online.length && t('No node has answered yet.', '还没有节点响应。')}
+          run={({ name, node }) => {
+            const body = { name: name || timestamp() };
+            return node === 'all' ? postToAll('backups', body) : post(`backups?on_node=${node}`, body);
+          }}
         />
       }
     >
       <AllNodes query={query}>
         {(nodes) => (
           <>
-            {nodes.map(({ node_id, running, failed }) =>
-              running ? (
+            {lastGood > 0 && (
+              <Notice>{t(`Last good backup: ${date(lastGood)}`, `最近一次成功备份：${date(lastGood)}`)}</Notice>
+            )}
+            {nodes.map(({ node_id, running, failed, progress }) =>
+              running || progress?.running ? (
                 <Notice key={node_id}>
-                  {nodeName(node_id)}: {t(`writing ${running}…`, `正在写入 ${running}…`)}
+                  {nodeName(node_id)}: {t(`writing ${running ?? 'a backup'}…`, `正在写入 ${running ?? '备份'}…`)}{' '}
+                  {progress && `${progress.slots}/${progress.slot_count} ${t('slots', '槽')}, ${bytes(progress.bytes)}`}
                 </Notice>
               ) : (
                 failed && (
@@ -92,6 +108,7 @@ export function Backups(): ReactNode {
                     value: (b) => b.complete,
                     cell: (b) => <Status complete={b.complete} running={b.node.running === b.name} />,
                   },
+                  { title: t('Problem', '问题'), value: (b) => b.problem ?? '', wrap: true },
                   { title: t('Time', '时间'), value: (b) => date(b.time_ms) },
                   { title: t('Size', '大小'), value: (b) => b.bytes, format: bytes },
                   { title: t('Folder', '目录'), value: (b) => `${b.node.dir}/${b.name}`, wrap: true },

@@ -1,0 +1,59 @@
+// A backup of the cluster as a stream (wkim/backup.h).
+#ifndef WKIM_BACKUP_HPP
+#define WKIM_BACKUP_HPP
+
+#include "core.hpp"
+
+namespace wkim {
+
+struct BackupChunk {
+    std::string bytes; // empty at the end
+
+    static BackupChunk from_reply(const wkim_reply *r)
+    {
+        return {detail::text(wkim_reply_backup_bytes(r))};
+    }
+};
+
+// Read it to its end, store the bytes, then confirm(). The destructor cancels an open stream.
+class BackupStream {
+public:
+    explicit BackupStream(Caller &caller) : caller_(caller)
+    {
+    }
+    BackupStream(const BackupStream &) = delete;
+    BackupStream &operator=(const BackupStream &) = delete;
+    ~BackupStream()
+    {
+        if (caller_.native())
+            (void)wkim_backup_stream_close(caller_.native(), id_, 0, nullptr, 0);
+    }
+
+    Result<> open()
+    {
+        return caller_.now(wkim_backup_stream_open, 0U, &id_);
+    }
+    // offset: the number of bytes read so far.
+    Call<BackupChunk> read(uint64_t offset)
+    {
+        return caller_.call<BackupChunk>(wkim_backup_stream_read, id_, offset);
+    }
+    Call<wkim_backup> confirm()
+    {
+        return caller_.call<wkim_backup>(wkim_backup_stream_close, id_, 1);
+    }
+
+private:
+    Caller &caller_;
+    uint64_t id_ = 0;
+};
+
+inline Result<wkim_backup_status> backup_status(const Caller &caller)
+{
+    wkim_backup_status status = WKIM_INIT(wkim_backup_status);
+    const Result<> r = caller.now(wkim_node_backup_status, &status);
+    return r ? Result<wkim_backup_status>(status) : r.error();
+}
+
+} // namespace wkim
+#endif

@@ -138,6 +138,7 @@ struct wk_slot {
     _Atomic uint64_t pin, pin_ms;
     uint64_t applied_term;
     uint64_t mark, round_mark;  /* wk_slot_set_mark; before the round under way */
+    uint64_t opened_mark, opened_us; /* what the store held when the replica was opened, and when */
 };
 
 /* The replica begins with rows as of this index, which may be less than it had.  @shard */

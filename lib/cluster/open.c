@@ -191,7 +191,8 @@ static int open_core(struct wk_slot *s, const struct wk_wal_group_state *g,
     s->hard_term = g->hard_term;
     wk_slot_begin_at(s, a->index);
     s->applied_term = a->term;
-    s->mark = a->mark;
+    s->mark = s->opened_mark = a->mark;
+    s->opened_us = wk_clock_now_us(o->clock);
     return wk_raft_new(&s->raft, &ro, err);
 }
 

@@ -251,6 +251,13 @@ uint64_t wk_slot_mark(const struct wk_slot *s)
     return s->mark;
 }
 
+uint64_t wk_slot_mark_age_us(const struct wk_slot *s)
+{
+    if (!s->opened_us || s->mark != s->opened_mark)
+        return 0;
+    return wk_clock_now_us(s->cluster->opt.clock) - s->opened_us;
+}
+
 void wk_slot_set_mark(struct wk_slot *s, uint64_t mark)
 {
     s->mark = mark;

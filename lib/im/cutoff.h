@@ -1,5 +1,5 @@
-/* A cutoff limits which clients are closed for messages that cannot be delivered: those that began
- * to log in at or before it.  Later clients get these messages when they sync.
+/* A cutoff limits which clients are closed for messages that cannot be delivered: those that were
+ * let in at or before it.  Later clients get these messages when they sync.
  *
  * It is a time on this node's monotonic clock and travels between nodes as an age.  A delay on the
  * way moves it later, which closes more clients, never fewer. */
@@ -15,6 +15,13 @@ static inline uint64_t im_cutoff_now(const struct im *im)
     return wk_clock_now_us(im->opt.clock);
 }
 
+static inline uint64_t im_cutoff_ago(const struct im *im, uint64_t age_us)
+{
+    const uint64_t now = im_cutoff_now(im);
+
+    return age_us < now ? now - age_us : 0;
+}
+
 /* The last field of a request.  Below feature level 2 it is left out, which closes all clients. */
 static inline void im_cutoff_put(struct wk_buf *out, const struct im *im, uint64_t cutoff)
 {
@@ -28,7 +35,6 @@ static inline uint64_t im_cutoff_take(struct wk_cursor *in, const struct im *im)
 {
     if (wk_cursor_left(in) < sizeof(uint64_t))
         return IM_CUTOFF_ALL;
-    const uint64_t age = wk_cursor_u64(in), now = im_cutoff_now(im);
-    return age < now ? now - age : 0;
+    return im_cutoff_ago(im, wk_cursor_u64(in));
 }
 #endif

@@ -63,10 +63,11 @@ static void missed_tell(struct im_window *w, uint32_t slot)
     wk_call_send(w->im->opt.cluster, c);
 }
 
+/* A call that waited for an election would move its cutoff later by as long. */
 void im_missed_tell_all(struct im_window *w)
 {
     for (uint32_t i = 0; w->n_missed && i < w->im->n_owners; i++) {
-        if (w->reach[i].missed && !w->reach[i].asked)
+        if (w->reach[i].missed && !w->reach[i].asked && wk_cluster_leader(w->im->opt.cluster, i))
             missed_tell(w, i);
     }
 }

@@ -52,7 +52,7 @@ static int machine_slot_open(void *user, struct wk_slot *slot)
     wk_list_init(&is->window);
     wk_list_init(&is->kept);
     is->kept_from = is->kept_to = wk_slot_mark(slot);
-    is->kept_cutoff = im_cutoff_now(im);
+    is->kept_cutoff = im_cutoff_ago(im, wk_slot_mark_age_us(slot));
     wk_list_init(&is->window_link);
     im_source_open(is, seed + 4);
     wk_list_init(&is->keep.link);

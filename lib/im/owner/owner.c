@@ -208,6 +208,7 @@ static void owner_let_in(struct im_owner *o, struct im_conn *c, const struct wk_
     c->level = (uint8_t)answer[0];
     c->login_index = answer[0] >> 16;
     c->login_no = answer[1];
+    c->login_us = im_cutoff_now(o->im); /* the client syncs after its CONNACK */
     if (c->login_no >> 32 > o->asked_no >> 32)
         o->asked_no = c->login_no >> 32 << 32; /* an earlier leader does not know this client */
     /* A later change of the ban may have overtaken the answer. */
@@ -298,7 +299,6 @@ void im_owner_login(struct im *im, struct im_conn *c, wkim_slice token)
         return;
     }
     c->name = oc->name;
-    c->login_us = im_cutoff_now(im);
     c->recent = &im->shards[o->shard->index].recent;
     c->who = im_presence_hash(c->uid);
     atomic_fetch_add(&im->login_bytes, oc->call.in->n);

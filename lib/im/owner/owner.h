@@ -49,7 +49,7 @@ struct im_conn {
     struct wk_map_entry entry;    /* private, as those below */
     struct owner_name *name;
     uint64_t login_no;
-    uint64_t login_us;            /* im_cutoff_now when it asked to log in */
+    uint64_t login_us;            /* im_cutoff_now when it was let in */
     uint64_t ban_no;              /* login_no of the last im_owner_ban */
     uint64_t login_index;         /* of the slot's log, applied when it was let in */
 };

@@ -107,7 +107,7 @@ static void apply_first(const struct wk_members *m, struct wk_members_slot *s)
 static void apply_found_control(struct wk_members *m, uint8_t state)
 {
     struct wk_members_place *p = &m->control.place;
-    const uint32_t size = wk_members_control_size(m->n_nodes, 0); /* the planner adds more */
+    const uint32_t size = wk_members_control_size(m->n_nodes); /* the planner adds more */
 
     for (uint32_t i = 0; i < m->n_nodes && p->n_wanted < size; i++)
         if (m->nodes[i].state == state)

@@ -40,9 +40,9 @@ struct wk_members_slot *wk_members_slot_find(struct wk_members *m, uint32_t slot
 /* A new record, in the order of ids; takes what *n owns.  NULL: no memory. */
 struct wk_members_node *wk_members_node_add(struct wk_members *m, const struct wk_members_node *n);
 bool wk_members_uuid_none(const uint8_t *uuid);
-/* Nodes of the controller in a cluster of so many: it outlasts what the slots outlast. */
-static inline uint32_t wk_members_control_size(uint32_t members, uint32_t replicas)
+/* Nodes of the controller in a cluster of so many, unless the slots have more replicas. */
+static inline uint32_t wk_members_control_size(uint32_t members)
 {
-    return members >= (replicas >= 5 ? 5 : 7) ? 5 : members >= 3 ? 3 : members;
+    return members >= 7 ? 5 : members >= 3 ? 3 : members;
 }
 #endif

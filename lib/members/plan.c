@@ -23,13 +23,13 @@ static void plan_nodes(struct wk_planner *p, const struct wk_plan_view *v)
         to->takes = to->holds && !to->lost && v->nodes[i].answers;
         to->weight = n->weight ? n->weight : 1;
         to->zone = (uint16_t)i;
-        for (uint16_t k = 0; k < i; k++) {
+        for (uint16_t k = 0; *n->zone && k < i; k++) {
             if (strcmp(p->m->nodes[k].zone, n->zone) == 0) {
                 to->zone = k;
                 break;
             }
         }
-        p->zones |= to->zone != 0;
+        p->zones |= to->zone != i;
     }
 }
 
@@ -120,10 +120,9 @@ int wk_members_plan(const struct wk_members *m, const struct wk_plan_view *v, st
         plan_nodes(&p, v);
         plan_slots(&p, v);
         wk_planner_repair(&p);
-        rc = wk_planner_balance(&p) ? WKIM_OK : wk_planner_spread(&p);
-    }
-    if (rc == WKIM_OK)
+        wk_planner_balance(&p);
         rc = wk_planner_lead(&p);
+    }
     if (rc == WKIM_OK)
         rc = plan_write(&p, out);
     wk_free(p.nodes);

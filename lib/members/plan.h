@@ -6,8 +6,9 @@
  *   - nodes that leave, were removed or have been silent for long are replaced where another node
  * can take over; without one, who is silent keeps its place
  *   - a slot changes one replica at a time, and a node receives few at once
- *   - replicas and leaders are spread by weight: of nodes with the same weight none has two more
- * than another; where that leaves a choice, the replicas of a slot are in different zones
+ *   - the replicas of a slot, and the controller's, are spread over the zones as evenly as they can
+ *   - within that limit, replicas and leaders are spread by weight: of nodes with the same weight
+ *     and zone none has two more than another
  *   - with two members a slot has one voter, which stays where it is: a second one would make the
  *     slot stop with either node */
 #ifndef WK_MEMBERS_PLAN_H

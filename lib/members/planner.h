@@ -14,7 +14,7 @@ struct wk_planner_node {
     bool awaited; /* gets replicas of new slots, as the last */
     bool joins;   /* will hold replicas soon: no slot shrinks meanwhile */
     bool lost;
-    uint16_t zone;
+    uint16_t zone;   /* the first node in it; a node without a zone is alone in one */
     uint32_t weight; /* at least 1 */
     uint32_t copies; /* places that name it */
     uint32_t leads;
@@ -30,13 +30,14 @@ struct wk_planner_slot {
     bool placed; /* nor for balance */
     bool led;    /* nor its leader, unless it has to */
     bool open;   /* whoever leads becomes the first of `wanted`: all can vote */
+    bool crowded; /* it could be spread better over the zones */
 };
 
 struct wk_planner {
     const struct wk_members *m;
     uint32_t n_nodes, n_slots;
     uint32_t members; /* nodes that hold replicas, or will */
-    bool zones;       /* there are several */
+    bool zones;       /* some nodes share one */
     struct wk_planner_node *nodes;
     struct wk_planner_slot *slots;
     struct wk_planner_slot control;
@@ -54,13 +55,8 @@ static inline int wk_planner_gain(uint32_t from, uint32_t from_weight, uint32_t 
 
 void wk_planner_repair(
     struct wk_planner *p); /* replace.c: who goes, who is missing, who is too many */
-bool wk_planner_balance(struct wk_planner *p); /* balance.c; false: there was nothing to move */
-int wk_planner_spread(struct wk_planner *p);   /* spread.c; WKIM_OK or WKIM_ENOMEM */
+void wk_planner_balance(struct wk_planner *p); /* balance.c */
 int wk_planner_lead(struct wk_planner *p);     /* lead.c; WKIM_OK or WKIM_ENOMEM */
-/* Whether a replica of the slot may go to the node now, to even things out. */
-bool wk_planner_movable(const struct wk_planner *p, const struct wk_planner_slot *s, uint16_t to);
-/* Who leads goes on to lead from the new node. */
-void wk_planner_move(struct wk_planner *p, struct wk_planner_slot *s, uint32_t at, uint16_t to);
 bool wk_planner_has(const struct wk_planner_slot *s, uint16_t node);
 /* Replicas of the slot in the node's zone, besides `except`. */
 uint32_t wk_planner_near(const struct wk_planner *p, const struct wk_planner_slot *s, uint16_t node,

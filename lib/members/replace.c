@@ -1,6 +1,7 @@
 /* The planner, first part: every slot gets as many replicas as it should have, on nodes that stay.
  */
 #include "members/planner.h"
+#include "members/replication.h"
 
 bool wk_planner_has(const struct wk_planner_slot *s, uint16_t node)
 {
@@ -20,8 +21,8 @@ uint32_t wk_planner_near(const struct wk_planner *p, const struct wk_planner_slo
     return n;
 }
 
-/* The better node for one more replica: far from the others unless that costs balance, then with
- * the smaller load.  The controller's group looks at zones only. */
+/* The better node for one more replica: far from the others, then with the smaller load.
+ * The controller's group looks at zones only. */
 static bool replace_better(const struct wk_planner *p, const struct wk_planner_slot *s, uint16_t a,
                            uint16_t b, uint16_t except)
 {
@@ -31,9 +32,7 @@ static bool replace_better(const struct wk_planner *p, const struct wk_planner_s
     const uint32_t near_a = wk_planner_near(p, s, a, except),
                    near_b = wk_planner_near(p, s, b, except);
 
-    if (gain != 0)
-        return gain > 0;
-    return near_a < near_b;
+    return near_a != near_b ? near_a < near_b : gain > 0;
 }
 
 /* For one more replica, `except` being about to go.  *some: there are nodes, now or later. */
@@ -41,6 +40,7 @@ static uint16_t replace_candidate(const struct wk_planner *p, const struct wk_pl
                                   uint16_t except, bool *some)
 {
     uint16_t best = WK_PLANNER_NONE;
+    uint32_t least_near = UINT32_MAX;
 
     *some = false;
     for (uint16_t i = 0; i < p->n_nodes; i++) {
@@ -48,11 +48,18 @@ static uint16_t replace_candidate(const struct wk_planner *p, const struct wk_pl
         if (!(n->holds || n->joins) || n->lost || wk_planner_has(s, i))
             continue;
         *some = true;
-        if (!n->takes || (!s->fresh && s != &p->control && n->arriving >= WK_PLAN_ARRIVALS_MAX))
+        if (!n->takes)
+            continue;
+        const uint32_t near = wk_planner_near(p, s, i, except);
+        least_near = near < least_near ? near : least_near;
+        if (!s->fresh && s != &p->control && n->arriving >= WK_PLAN_ARRIVALS_MAX)
             continue;
         if (best == WK_PLANNER_NONE || replace_better(p, s, i, best, except))
             best = i;
     }
+    /* A busy node in a better zone is worth waiting for. */
+    if (best != WK_PLANNER_NONE && wk_planner_near(p, s, best, except) > least_near)
+        return WK_PLANNER_NONE;
     return best;
 }
 
@@ -101,13 +108,16 @@ static uint32_t replace_goer(const struct wk_planner *p, const struct wk_planner
     return s->n;
 }
 
-/* Of too many: not the leader; one that is near others or has much. */
+/* Of too many: one that does not answer; else not the leader, and one that is near others or has
+ * much. */
 static uint32_t replace_surplus(const struct wk_planner *p, const struct wk_planner_slot *s)
 {
     uint32_t worst = s->n;
 
     for (uint32_t i = 0; i < s->n; i++) {
         const uint16_t a = s->wanted[i];
+        if (!p->nodes[a].takes)
+            return i;
         if (a == s->leader)
             continue;
         if (worst == s->n || replace_better(p, s, s->wanted[worst], a, WK_PLANNER_NONE))
@@ -149,16 +159,30 @@ static void replace_slot(struct wk_planner *p, struct wk_planner_slot *s, uint32
         s->open = true;
 }
 
-static uint32_t replace_size(uint32_t replicas, uint32_t members)
+/* Whether a group of this size can be placed so that it survives the loss of any zone. */
+static bool replace_fits_zones(const struct wk_planner *p, uint32_t size)
 {
-    if (members <= 2 || replicas < 3)
-        return members < replicas ? members : replicas;
-    return members < replicas ? members - (members % 2 == 0) : replicas;
+    uint8_t in_zone[WK_NODE_ID_MAX + 1] = { 0 };
+    uint32_t placed = 0;
+
+    for (uint32_t i = 0; i < p->n_nodes; i++)
+        placed += !p->nodes[i].goes && in_zone[p->nodes[i].zone]++ < size / 2;
+    return placed >= size;
+}
+
+/* The controller survives what the slots survive, in nodes and in zones. */
+static uint32_t replace_control_size(const struct wk_planner *p, uint32_t slot_size)
+{
+    const uint32_t size = wk_members_control_size(p->members);
+
+    if (slot_size >= size || (replace_fits_zones(p, slot_size) && !replace_fits_zones(p, size)))
+        return slot_size;
+    return size;
 }
 
 void wk_planner_repair(struct wk_planner *p)
 {
-    const uint32_t size = replace_size(p->m->replicas, p->members);
+    const uint32_t size = wk_members_slot_size(p->m->replicas, p->members);
 
     if (size == 0)
         return; /* nobody may hold anything: all stays where it is */
@@ -166,7 +190,7 @@ void wk_planner_repair(struct wk_planner *p)
         if (!p->slots[i].fixed)
             replace_slot(p, &p->slots[i], size);
     if (!p->control.fixed)
-        replace_slot(p, &p->control, wk_members_control_size(p->members, p->m->replicas));
+        replace_slot(p, &p->control, replace_control_size(p, size));
     if (!wk_planner_has(&p->control, p->control.leader))
         p->control.leader = WK_PLANNER_NONE;
 }

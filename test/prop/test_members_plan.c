@@ -3,6 +3,7 @@
 #include "../unit/members/fixture.h"
 #include <stdlib.h>
 #include "base/clock.h"
+#include "members/replication.h"
 
 static struct view view;
 
@@ -273,7 +274,7 @@ static void who_is_lost_is_replaced_only_if_another_can_take_over(void **state)
     wk_members_fini(&r.m);
 }
 
-static void zones_of_the_same_size_share_every_slot(void **state)
+static void three_zones_share_every_slot(void **state)
 {
     static struct run r;
     (void)state;
@@ -284,12 +285,104 @@ static void zones_of_the_same_size_share_every_slot(void **state)
         for (uint32_t i = 0; i < r.m.n_nodes; i++)
             snprintf(r.m.nodes[i].zone, sizeof(r.m.nodes[i].zone), "zone %u", r.m.nodes[i].id % 3);
         run_settle(&r);
-        run_check(&r);
-        for (uint32_t i = 0; n % 3 == 0 && i < r.m.n_slots; i++) {
+        if (n % 3 == 0)
+            run_check(&r);
+        for (uint32_t i = 0; i < r.m.n_slots; i++) {
             const uint16_t *w = r.m.slots[i].place.wanted;
             assert_true(w[0] % 3 != w[1] % 3 && w[1] % 3 != w[2] % 3 && w[2] % 3 != w[0] % 3);
         }
     }
+    wk_members_fini(&r.m);
+}
+
+/* One letter for each node; '-': no zone. */
+static void run_set_zones(struct run *r, const char *zones)
+{
+    for (uint32_t i = 0; zones[i]; i++)
+        r->m.nodes[i].zone[0] = zones[i] == '-' ? 0 : zones[i];
+}
+
+static void run_set_replicas(struct run *r, uint32_t count)
+{
+    const struct wk_members_command c = { .op = WK_MEMBERS_REPLICAS, .replicas = count };
+
+    assert_int_equal(apply(&r->m, &c), WKIM_OK);
+}
+
+static struct wk_tolerance run_tolerance(const struct run *r)
+{
+    bool up[WK_NODE_ID_MAX + 1];
+
+    for (uint32_t i = 0; i <= WK_NODE_ID_MAX; i++)
+        up[i] = !r->lost[i];
+    struct wk_tolerance t = wk_members_place_tolerance(&r->m, &r->m.control.place, up);
+    for (uint32_t i = 0; i < r->m.n_slots; i++)
+        t = wk_tolerance_min(t, wk_members_place_tolerance(&r->m, &r->m.slots[i].place, up));
+    return t;
+}
+
+static void slots_and_controller_survive_what_replicas_and_zones_allow(void **state)
+{
+    static const struct {
+        const char *zones;
+        uint32_t replicas;
+        struct wk_tolerance survives;
+    } cases[] = {
+        { "--", 3, { 0, 0 } },        { "----", 5, { 1, 0 } },    { "-----", 1, { 0, 0 } },
+        { "-----", 5, { 2, 0 } },     { "-------", 7, { 3, 0 } }, { "---------", 9, { 4, 0 } },
+        { "aaa", 3, { 1, 0 } },       { "ab-", 3, { 1, 0 } },     { "aaabbb", 5, { 2, 0 } },
+        { "aabbc", 3, { 1, 1 } },     { "aabbcc", 3, { 1, 1 } },  { "aabbcc", 5, { 2, 1 } },
+        { "aaabbbccc", 5, { 2, 1 } }, { "aaaaabc", 3, { 1, 1 } }, { "aaaaabc", 5, { 2, 0 } },
+        { "aabbcde", 5, { 2, 2 } },   { "aaabbbccc", 7, { 3, 1 } },
+    };
+    static struct run r;
+    struct wk_rng slow;
+    (void)state;
+    wk_rng_seed(&slow, seed());
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        for (uint32_t before = 1; before <= WK_MEMBERS_REPLICAS_MAX; before += 2) {
+            printf("%s from %u to %u\n", cases[i].zones, before, cases[i].replicas);
+            run_new(&r, (uint32_t)strlen(cases[i].zones), 32, before, &slow);
+            run_set_zones(&r, cases[i].zones);
+            run_set_replicas(&r, cases[i].replicas);
+            run_settle(&r);
+            assert_int_equal(wk_members_replication(&r.m).pending, 0);
+            assert_int_equal(run_tolerance(&r).nodes, cases[i].survives.nodes);
+            assert_int_equal(run_tolerance(&r).zones, cases[i].survives.zones);
+            const struct loads l = loads_of(&r.m);
+            for (uint32_t k = 1; k < r.m.n_nodes; k++)
+                if (cases[i].zones[k - 1] == cases[i].zones[k])
+                    assert_true(abs((int)l.copies[k] - (int)l.copies[k + 1]) <= 1);
+            wk_members_fini(&r.m);
+        }
+    }
+}
+
+static void a_drain_never_puts_two_replicas_into_one_zone(void **state)
+{
+    static struct run r;
+    (void)state;
+    run_new(&r, 6, 64, 3, NULL);
+    run_set_zones(&r, "aabbcc");
+    run_settle(&r);
+    assert_int_equal(node_op(&r.m, WK_MEMBERS_LEAVE, 1), WKIM_OK);
+    while (plan_once(&r.m, &view))
+        assert_int_equal(run_tolerance(&r).zones, 1);
+    assert_int_equal(loads_of(&r.m).copies[2], 64);
+    wk_members_fini(&r.m);
+}
+
+static void a_lower_count_drops_the_replicas_of_silent_nodes(void **state)
+{
+    static struct run r;
+    (void)state;
+    run_new(&r, 5, 64, 5, NULL);
+    view.nodes[0].answers = view.nodes[3].answers = false;
+    r.lost[1] = r.lost[4] = true;
+    assert_int_equal(run_tolerance(&r).nodes, 0);
+    run_set_replicas(&r, 3);
+    assert_true(plan_once(&r.m, &view));
+    assert_int_equal(run_tolerance(&r).nodes, 1);
     wk_members_fini(&r.m);
 }
 
@@ -350,7 +443,10 @@ int main(void)
         cmocka_unit_test(clusters_of_every_size_are_even),
         cmocka_unit_test(a_node_more_or_less_moves_what_it_has_to_hold),
         cmocka_unit_test(who_is_lost_is_replaced_only_if_another_can_take_over),
-        cmocka_unit_test(zones_of_the_same_size_share_every_slot),
+        cmocka_unit_test(three_zones_share_every_slot),
+        cmocka_unit_test(slots_and_controller_survive_what_replicas_and_zones_allow),
+        cmocka_unit_test(a_drain_never_puts_two_replicas_into_one_zone),
+        cmocka_unit_test(a_lower_count_drops_the_replicas_of_silent_nodes),
         cmocka_unit_test(nodes_hold_and_lead_by_their_weight),
         cmocka_unit_test(a_hundred_nodes_with_4096_slots_move_one_share),
     };

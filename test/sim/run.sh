@@ -1,6 +1,6 @@
 #!/bin/sh
 # Named scenarios, seeds that once failed, then a range of seeds of the Raft core with its log, and one
-# of whole nodes.
+# of whole nodes, also while their replica count changes.
 # usage: test/sim/run.sh BUILD FIRST_SEED|fresh CORE_SEEDS NODE_SEEDS   (fresh: drawn and printed)
 set -u
 sim=$1/test/sim/sim nodes=$1/test/sim/nodes/nodes first=$2 passed=0 failed=0
@@ -26,5 +26,6 @@ for seed in $(sed -e 's/#.*//' -e 's/ .*//' "$here/nodes/regressions.txt"); do r
 echo "seeds from $first on: $3, of whole nodes $4"
 run "$sim" --seed "$first" --seeds "$3"
 run "$nodes" --seed "$first" --seeds "$4"
+run "$nodes" --seed "$first" --seeds $(($4 / 20 + 4)) --nodes 5 --moves 3 --length 15000
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

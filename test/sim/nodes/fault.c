@@ -382,7 +382,7 @@ static const struct kind *draw_kind(const struct world *w, struct wk_rng *r)
 
     world_rng(w, &mix, 'k', 0);
     const uint64_t in = wk_rng_next(&mix) | 1u << draw(&mix, 3);
-    const size_t n = w->plan.moves == 2 ? KINDS : KINDS - KINDS_OF_MOVES;
+    const size_t n = w->plan.moves >= 2 ? KINDS : KINDS - KINDS_OF_MOVES;
     do {
         k = &kinds[draw(r, n)];
     } while (!(in >> (k - kinds) & 1) || k->nodes == (w->plan.nodes == 1 ? MANY : ALONE));

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "planner.h"
 #include "trial.h"
 
 #define U(x) ((unsigned long long)(x))
@@ -26,7 +27,7 @@ static const struct number {
     { "--faults", offsetof(struct plan, faults), FAULTS_MAX },
     { "--without", offsetof(struct plan, without), UINT64_MAX },
     { "--length", offsetof(struct plan, length), 3600000 },
-    { "--moves", offsetof(struct plan, moves), 2 },
+    { "--moves", offsetof(struct plan, moves), MOVES_PLANNED },
     { "--level", offsetof(struct plan, level), 3 },
 };
 #define NUMBERS (sizeof(numbers) / sizeof(numbers[0]))
@@ -142,6 +143,12 @@ int main(int argc, char **argv)
     if (!failed && n >= QUIET_SEEDS && o.plan.nodes != 1 && o.plan.level != 1 &&
         c.quiet_faults * 100 < c.faults) {
         printf("FAILED: hardly any fault met a quiet group\n");
+        failed = 1;
+    }
+    if (o.plan.moves == MOVES_PLANNED)
+        printf("slots grew %llu times and shrank %llu times\n", U(c.grown), U(c.shrunk));
+    if (!failed && n > 1 && o.plan.moves == MOVES_PLANNED && !(c.grown && c.shrunk)) {
+        printf("FAILED: the replica count did not change both ways\n");
         failed = 1;
     }
     printf("%llu passed, %llu failed\n", U(n - failed), U(failed)); /* for test/suites.sh */

@@ -1,13 +1,14 @@
 #include "places.h"
 #include <stdlib.h>
 #include "members/step.h"
+#include "planner.h"
 #include "raft/internal.h"
 
 #define LOOK_MS 100
 
 bool places_move(const struct world *w)
 {
-    return w->plan.nodes > 2 && w->plan.moves == 2;
+    return w->plan.nodes > 2 && w->plan.moves >= 2;
 }
 
 static uint64_t places_member(const struct node *n)
@@ -17,14 +18,21 @@ static uint64_t places_member(const struct node *n)
 
 static bool places_want(const struct world *w, uint32_t slot, uint16_t node)
 {
+    if (w->planner)
+        return wk_members_place_has(planner_place(w->planner, slot), node);
     return !(w->leaves[slot] >> (node - 1) & 1);
 }
 
 static void places_wanted(const struct world *w, uint32_t slot, struct wk_raft_conf *out)
 {
+    const struct wk_members_place *p = w->planner ? planner_place(w->planner, slot) : NULL;
+    const uint16_t learner = p && p->n_wanted % 2 == 0 ? p->wanted[p->n_wanted - 1] : 0;
+
     *out = (struct wk_raft_conf){ 0 };
     for (uint16_t i = 1; i <= w->plan.nodes; i++)
-        if (places_want(w, slot, i))
+        if (i == learner)
+            out->learners[out->n_learners++] = places_member(w->nodes[i - 1]);
+        else if (places_want(w, slot, i))
             out->voters[out->n_voters++] = places_member(w->nodes[i - 1]);
 }
 
@@ -59,6 +67,8 @@ static void places_step(const struct node *n, struct wk_slot *s)
             places_member(w->nodes[(uint16_t)st.peers[i].id - 1]) == st.peers[i].id;
     places_wanted(w, s->id, &wanted);
     wk_members_step(&st, &wanted, 0, s->id, &step);
+    if (w->planner)
+        planner_report(w->planner, s->id, &step);
     if (step.kind == WK_STEP_CONF)
         (void)wk_slot_change(s, &step.conf);
     else if (step.kind == WK_STEP_TRANSFER)
@@ -103,6 +113,8 @@ const char *places_missing(const struct world *w, const struct wk_raft_status *s
 {
     if (!places_move(w))
         return NULL;
+    if (w->planner && !planner_is_full(w->planner))
+        return "the planner has not reached the replica count";
     return st->conf.n_voters == w->plan.nodes && st->conf.n_learners == 0
                ? NULL
                : "not every node has a vote";

@@ -6,6 +6,7 @@
 #include "book.h"
 #include "client.h"
 #include "fault.h"
+#include "planner.h"
 #include "quiet.h"
 #include "replicas.h"
 
@@ -138,6 +139,7 @@ struct world *world_new(const struct plan *p, bool trace)
     w->net = world_net(w);
     for (unsigned i = 0; i < p->clients; i++)
         w->clients[i] = client_new(w, i);
+    w->planner = planner_new(w);
     w->faults = faults_new(w);
     return w;
 }
@@ -152,6 +154,7 @@ void world_free(struct world *w)
         node_free(w->nodes[i]);
     for (unsigned i = 0; i < w->plan.clients; i++)
         client_free(w->clients[i]);
+    planner_free(w->planner);
     faults_free(w->faults);
     wk_sim_net_free(w->net);
     replicas_free(w->replicas);

@@ -18,7 +18,8 @@ struct plan {
     uint64_t nodes, shards, slots, clients, channels, faults;
     uint64_t without; /* bit k: fault k is left out */
     uint64_t length;  /* ms of faults and clients; then all is healed */
-    uint64_t moves;   /* 2: logs get short, disks are lost, slots leave nodes; 1: none of it */
+    uint64_t moves;   /* 2: logs get short, disks are lost, slots leave nodes; 1: none of it;
+                       * 3: as 2, but slots move because the replica count changes */
     uint64_t level;   /* feature level; 3: it rises from 1 to 2, at another moment on each node */
 };
 /* Numbers of *p that are not 0 stay. */
@@ -28,6 +29,7 @@ struct node;
 struct client;
 struct book;
 struct fault;
+struct planner;
 struct quiet;
 struct replicas;
 struct world {
@@ -39,6 +41,7 @@ struct world {
     struct book *book;
     struct replicas *replicas;
     struct quiet *quiet;
+    struct planner *planner;
     struct wk_sim_net *net;
     struct fault *faults;
     uint32_t leaves[SLOTS_MAX]; /* bit k: node k + 1 is to have no replica (places.h) */
@@ -52,6 +55,7 @@ struct world {
     struct tally {      /* to see that rare paths are reached */
         uint64_t kills, cuts, stops, faults, acked, refused, unknown, reads, links, leaders, seeded;
         uint64_t quiet_faults; /* that hit a node which led a quiet group */
+        uint64_t grown, shrunk; /* slots that reached another number of voters before the healing */
     } count;
 };
 

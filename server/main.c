@@ -1,4 +1,5 @@
 #include "server.h"
+#include "replicas.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -79,6 +80,9 @@ static int main_run(struct server *s, int argc, char **argv)
     case WK_COMMAND_MOVE:
         rc = main_judge(s);
         return rc ? rc : wk_change(s->config, s->options);
+    case WK_COMMAND_REPLICAS:
+        rc = main_judge(s);
+        return rc ? rc : wk_replicas(s->config, s->options->numbers[0]);
     case WK_COMMAND_UPGRADE:
         rc = main_judge(s);
         return rc ? rc : wk_upgrade(s->config);

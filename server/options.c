@@ -88,6 +88,8 @@ static const struct {
     {"discard NODE", WK_COMMAND_DISCARD, "remove a permanently lost node from the cluster"},
     {"lead SLOT NODE", WK_COMMAND_LEAD, "set the leader of a slot; node 0: automatic"},
     {"move SLOT FROM TO", WK_COMMAND_MOVE, "move a slot's replica or leadership to another node"},
+    {"replicas COUNT", WK_COMMAND_REPLICAS,
+     "set the replicas per slot (1, 3, 5, 7 or 9) and show progress"},
     {"upgrade", WK_COMMAND_UPGRADE,
      "enable new features once every node runs this release; no rollback afterwards"},
     {"backup NAME", WK_COMMAND_BACKUP,

@@ -1,5 +1,6 @@
 /* What the cluster waits for: `wkim-server status` asks the server with this configuration. */
 #include "server.h"
+#include "replicas.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -11,21 +12,22 @@ static long long status_number(const json_t *o, const char *name)
     return json_integer_value(json_object_get(o, name));
 }
 
-static void status_print_nodes(const json_t *nodes)
+static void status_print_nodes(const json_t *nodes, int zones)
 {
     json_t *node;
     size_t i;
 
     printf("%-6s %-8s %-10s %8s %8s  %-21s  %s\n", "node", "state", "answers", "replicas", "leads",
-           "address", "version");
+           "address", zones ? "version  zone" : "version");
     json_array_foreach (nodes, i, node) {
         const char *version = json_string_value(json_object_get(node, "app_version"));
 
-        printf("%-6lld %-8s %-10s %8lld %8lld  %-21s  %s\n", status_number(node, "id"),
+        printf("%-6lld %-8s %-10s %8lld %8lld  %-21s  %-*s%s\n", status_number(node, "id"),
                json_string_value(json_object_get(node, "state")),
                json_is_true(json_object_get(node, "linked")) ? "yes" : "no",
                status_number(node, "replicas"), status_number(node, "leads"),
-               json_string_value(json_object_get(node, "addresses")), version ? version : "?");
+               json_string_value(json_object_get(node, "addresses")), zones ? 9 : 0,
+               version ? version : "?", zones ? json_string_value(json_object_get(node, "zone")) : "");
     }
 }
 
@@ -89,7 +91,9 @@ int wk_status_print(const wkim_config *cfg)
     if (leader)
         snprintf(who, sizeof(who), "node %lld", leader);
     printf("%zu of %lld slots are served, %s leads the cluster\n", served, slots, who);
-    status_print_nodes(json_object_get(all, "nodes"));
+    status_print_nodes(json_object_get(all, "nodes"),
+                       status_number(json_object_get(all, "replication"), "zones") > 0);
+    wk_replicas_print(all);
     status_print_level(all);
     if (ready && !fine)
         printf("%s\n", json_is_true(ready) ? "this node still accepts clients (/health: ok)"

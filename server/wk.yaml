@@ -267,7 +267,9 @@ cluster:
   #  zookeeper:
   #    servers: ["10.0.0.9:2181"]
   #    path: /wkim/nodes          # one for each cluster
-  #slotReplicaCount: 3            # copies of everything, as far as there are nodes
+  #slotReplicaCount: 3            # copies of everything, as far as there are nodes; later: wkim-server replicas N
+  #channelReplicaCount: 3         # channels live in slots: another value only causes a warning
+  #zone: eu-west-1a               # replicas are spread over the zones
   #role: replica                  # proxy: serves clients and holds no data
   #apiUrl: http://10.0.0.1:5001   # where tools reach the HTTP API of this node
   #addr: tcp://0.0.0.0:11110      # listener for other nodes
@@ -277,6 +279,7 @@ cluster:
   #fenceTimeout: 10s              # a node that reaches no other for so long closes its clients: they go elsewhere
   #joinToken: ""                  # a secret that all nodes share
   #previousJoinToken: ""          # the old one, while the nodes change to a new joinToken
+  #joinTokenOptional: false       # true while a running cluster gets its first joinToken
   #tls:                           # between nodes; all three or none
   #  caFile: /etc/wukongim/nodes-ca.pem
   #  certFile: /etc/wukongim/node.pem

@@ -184,7 +184,10 @@ enum wkim_cluster_change {
     WKIM_CLUSTER_MOVE = 6,    /* the replica of the slot on node moves to another one, `to` */
     /* Raises the feature level to the newest of this release, also on a single node.  Every member
      * must be running and support it.  Afterwards older releases cannot open the data. */
-    WKIM_CLUSTER_UPGRADE = 7
+    WKIM_CLUSTER_UPGRADE = 7,
+    /* Every slot gets `to` replicas (1, 3, 5, 7 or 9), as far as there are nodes.  `replication` in
+     * wkim_node_cluster shows the progress and the failures that the cluster survives. */
+    WKIM_CLUSTER_REPLICAS = 8
 };
 WKIM_API int wkim_node_cluster_change(wkim_node *n, int what, uint32_t node, uint32_t slot,
                                       uint32_t to, wkim_queue *q, uint64_t tag);

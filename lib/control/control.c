@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include "base/mem.h"
 #include "control/internal.h"
+#include "control/tolerance.h"
 
 #define CONTROL_SOON_MS 200u /* between two beats of a node that belongs to no cluster */
 
@@ -62,12 +63,20 @@ static void control_tell_self(struct wk_control *k, uint16_t to)
     wk_control_wish(k, &c, to);
 }
 
-static void control_take_address(struct wk_control *k)
+static void control_take_location(struct wk_control *k)
 {
     pthread_mutex_lock(&k->lock);
     if (*k->reached)
         memcpy(k->opt.self.addresses, k->reached, sizeof(k->reached));
     *k->reached = 0;
+    memcpy(k->opt.self.zone, k->zone, sizeof(k->zone));
+    pthread_mutex_unlock(&k->lock);
+}
+
+void wk_control_set_zone(struct wk_control *k, const char *zone)
+{
+    pthread_mutex_lock(&k->lock);
+    snprintf(k->zone, sizeof(k->zone), "%s", zone);
     pthread_mutex_unlock(&k->lock);
 }
 
@@ -90,7 +99,7 @@ static void control_beat(struct wk_timer *t)
     if (wk_control_wants_restart(k))
         return;
     wk_control_position(k);
-    control_take_address(k);
+    control_take_location(k);
     if (!k->belongs) {
         wk_founding_beat(k);
         control_pulse_all(k);
@@ -133,6 +142,7 @@ int wk_control_new(struct wk_control **out, const struct wk_control_options *opt
     if (!k)
         return wk_fail(err, WKIM_ENOMEM, "control: out of memory");
     k->opt = *opt;
+    memcpy(k->zone, opt->self.zone, sizeof(k->zone));
     k->own = (struct wk_members_claim){ .id = opt->self.id, .level = opt->self.level };
     pthread_mutex_init(&k->lock, NULL);
     wk_control_machine_init(k);
@@ -180,7 +190,8 @@ int wk_control_start(struct wk_control *k, struct wk_cluster *c, struct wkim_err
         return wk_control_other_slots(n - 1, k->newest->m.n_slots, err);
     k->slots = wk_calloc(n, sizeof(*k->slots));
     k->reports = wk_calloc(n, sizeof(*k->reports));
-    if (!k->slots || !k->reports)
+    k->tolerances = wk_calloc(n, sizeof(*k->tolerances));
+    if (!k->slots || !k->reports || !k->tolerances)
         return wk_fail(err, WKIM_ENOMEM, "control: out of memory");
     k->cluster = c;
     wk_control_position(k);
@@ -221,6 +232,7 @@ void wk_control_free(struct wk_control *k)
     wk_free(k->met);
     wk_free(k->slots);
     wk_free(k->reports);
+    wk_free(k->tolerances);
     pthread_mutex_destroy(&k->lock);
     wk_free(k);
 }

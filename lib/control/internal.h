@@ -6,6 +6,7 @@
 #include "members/found.h"
 #include "members/note.h"
 #include "members/plan.h"
+#include "members/replication.h"
 
 #define WK_CONTROL_OWN 0xf001u /* the node's own rows: no other node gets them */
 #define WK_CONTROL_BEAT_MS 1000u
@@ -35,7 +36,13 @@ struct wk_control_report {
     uint64_t version;  /* of the document that it was compared with */
     uint16_t node, arriving;
     uint8_t percent; /* of the slot that is there */
-    bool busy;
+    uint8_t busy;    /* 0, or wk_control_busy_report */
+};
+
+/* The groups whose members are changing, as the controller's leader sees them. */
+struct wk_control_changes {
+    uint16_t groups;
+    struct wk_tolerance tolerance; /* the least among them */
 };
 
 /* What belongs to one shard. */
@@ -72,12 +79,14 @@ struct wk_control {
     struct wk_found *found;
     struct wk_buf stored; /* of the founding */
 
-    pthread_mutex_t lock;         /* of own, belongs, newest, met, waits and reached */
+    pthread_mutex_t lock;         /* of own, belongs, newest, met, waits, changes, reached, zone */
     char reached[WK_MEMBERS_ADDRESSES_BYTES]; /* for the next beat; "": there is no news */
     bool is_reached;                          /* wk_control_reached was called */
+    char zone[WK_MEMBERS_ZONE_BYTES];         /* for the next beat */
     struct wk_members_claim *met; /* by node: as it was linked last; id 0: never */
     struct wk_control_document *newest;
     struct wk_buf waits;          /* notes as JSON */
+    struct wk_control_changes changes;
 
     struct wk_control_peer *peers[WK_NODES_MAX];
     struct wk_control_shard *shards;
@@ -90,6 +99,7 @@ struct wk_control {
     bool leads;
     uint64_t leads_ms; /* since then */
     struct wk_control_report *reports;
+    struct wk_tolerance *tolerances; /* of each group, as last known */
     bool planning;          /* a plan is in the log and not applied yet */
     struct wk_list waiting; /* pulses that are answered when something changes */
 };
@@ -142,6 +152,12 @@ void wk_control_note_told(struct wk_control *k, wkim_slice json);
 /* A document is new before the leader's notes are: one with a node that joins must not look as if
  * nothing were waited for. */
 void wk_control_note_joining(struct wk_control *k, const struct wk_members *m);
+
+/* tolerance.c */
+/* What the leader of a changing group with these members reports; 1 to 127.  @shard */
+uint8_t wk_control_busy_report(const struct wk_control_shard *p, const struct wk_raft_conf *conf);
+void wk_control_sum_changes(struct wk_control *k, const struct wk_plan_view *v); /* the leader */
+void wk_control_set_changes(struct wk_control *k, struct wk_control_changes changes);
 
 /* machine.c: the controller's group */
 void wk_control_machine_init(struct wk_control *k);

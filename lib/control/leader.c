@@ -81,7 +81,7 @@ static void leader_own_reports(struct wk_control *k)
                                                         .node = k->own.id,
                                                         .arriving = (uint16_t)(s >> 16),
                                                         .percent = (uint8_t)(s >> 8 & 0xff),
-                                                        .busy = s >> 1 & 1 };
+                                                        .busy = s >> 1 & 0x7f };
     }
 }
 
@@ -126,6 +126,7 @@ static void leader_note(struct wk_control *k, const struct wk_members *m, struct
     }
     v->v.changing += k->planning;
     v->v.planning = k->planning;
+    wk_control_sum_changes(k, &v->v);
     wk_members_waits(m, &v->v, &list);
     wk_control_note(k, &list);
 }

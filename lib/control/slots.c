@@ -79,8 +79,9 @@ static bool slots_step(struct wk_control_shard *p, struct wk_slot *s, uint32_t s
         leader = NULL;
     wk_members_conf(m, &ms->place, &wanted);
     wk_members_step(&st, &wanted, leader ? wk_members_id(leader) : 0, slot, &step);
+    const uint32_t busy = step.busy ? wk_control_busy_report(p, &st.conf) : 0;
     atomic_store_explicit(told,
-                          1u | (uint32_t)step.busy << 1 | (uint32_t)step.percent << 8 |
+                          1u | busy << 1 | (uint32_t)step.percent << 8 |
                               (uint32_t)step.arriving << 16,
                           memory_order_relaxed);
     if (wk_slot_gives_up(s))

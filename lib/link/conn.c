@@ -253,6 +253,9 @@ static int conn_begin(struct wk_link_conn *c)
     o.previous_token = wk_buf_slice(&l->previous_token);
     o.token = c->dials && c->node->tries_previous && o.previous_token.n ? o.previous_token
                                                                         : wk_buf_slice(&l->token);
+    o.token_optional = l->token_optional;
+    if (o.token_optional && o.expects && c->node->lacks_token)
+        o.token = wk_slice(NULL, 0);
     rc = wk_peer_new(&c->peer, &o, c, c->at->shard->now_us);
     pthread_mutex_unlock(&l->lock);
     return rc == WKIM_OK ? rc : wk_fail(&c->why, rc, "no memory for a connection");

@@ -70,6 +70,7 @@ struct wk_link_node {
     uint32_t links; /* of the newest one */
     uint64_t up_us;
     bool tries_previous; /* it refused the current join token: dials prove the previous one */
+    bool lacks_token;    /* it had none when it last refused a dial */
     uint64_t in_bytes, out_bytes, failures; /* wk_count: any thread may look */
     uint64_t said_ms; /* since when `said` counts */
     uint64_t said;    /* reasons that the log has: 1 << -code */
@@ -108,6 +109,7 @@ struct wk_links {
     struct wk_peer_hello hello;
     char *addresses, *notes; /* of hello */
     struct wk_buf token, previous_token; /* under the lock */
+    bool token_optional;                 /* under the lock */
     struct wk_link_tls_files *tls; /* NULL: plain TCP */
     struct wk_resolver *resolver;  /* NULL once stopped */
     /* accept.c, on shard 0 */

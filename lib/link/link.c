@@ -123,7 +123,7 @@ int wk_links_say(struct wk_links *l, const struct wk_peer_hello *hello)
     return made ? WKIM_OK : WKIM_ENOMEM;
 }
 
-int wk_links_set_tokens(struct wk_links *l, wkim_slice token, wkim_slice previous)
+int wk_links_set_tokens(struct wk_links *l, wkim_slice token, wkim_slice previous, bool optional)
 {
     struct wk_buf copy[] = { WK_BUF_INIT, WK_BUF_INIT };
 
@@ -139,6 +139,7 @@ int wk_links_set_tokens(struct wk_links *l, wkim_slice token, wkim_slice previou
     wk_buf_fini(&l->previous_token);
     l->token = copy[0];
     l->previous_token = copy[1];
+    l->token_optional = optional;
     pthread_mutex_unlock(&l->lock);
     return WKIM_OK;
 }
@@ -247,7 +248,7 @@ int wk_links_new(struct wk_links **out, const struct wk_link_options *opt, struc
     wk_pool_init(&l->strangers[1]);
     wk_fair_init(&l->turns, 0);
     pthread_mutex_init(&l->lock, NULL);
-    int rc = wk_links_set_tokens(l, opt->token, opt->previous_token);
+    int rc = wk_links_set_tokens(l, opt->token, opt->previous_token, opt->token_optional);
     if (rc == WKIM_OK)
         rc = wk_links_say(l, opt->hello);
     if (rc == WKIM_OK)

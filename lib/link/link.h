@@ -45,6 +45,7 @@ struct wk_link_options {
     const struct wk_peer_hello *hello; /* copied; the room fills in clock, dial and joins */
     wkim_slice token; /* cluster.joinToken; copied; empty: only nodes at their own address speak */
     wkim_slice previous_token; /* cluster.previousJoinToken; copied; may be empty */
+    bool token_optional;       /* cluster.joinTokenOptional */
     const struct wk_link_certificates *tls; /* NULL: plain TCP */
     struct wk_shard *shards;
     struct wk_loop *const *loops; /* of the shards */
@@ -71,7 +72,7 @@ const struct wk_transport *wk_links_transport(const struct wk_links *l);
 /* What this node says of itself from the next connection on.  WKIM_OK or WKIM_ENOMEM */
 int wk_links_say(struct wk_links *l, const struct wk_peer_hello *hello);
 /* Replaces the join tokens for new connections; open links stay.  WKIM_OK or WKIM_ENOMEM */
-int wk_links_set_tokens(struct wk_links *l, wkim_slice token, wkim_slice previous);
+int wk_links_set_tokens(struct wk_links *l, wkim_slice token, wkim_slice previous, bool optional);
 /* Where a node can be dialled: "host:port" of names and addresses, separated by blanks.  Replaces
  * what was told before; addresses that worked are kept until new ones do.  Empty: it is not
  * dialled, but may dial.  WKIM_OK, WKIM_EINVAL or WKIM_ENOMEM */

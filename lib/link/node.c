@@ -525,8 +525,13 @@ void wk_link_node_ended(struct wk_link_conn *c)
 {
     struct wk_link_node *n = c->node;
 
-    if (c->dials && c->peer && wk_peer_refusal(c->peer) == WK_PEER_TOKEN)
+    if (c->dials && c->peer && wk_peer_refusal(c->peer) == WK_PEER_TOKEN) {
+        struct wk_peer_hello theirs;
+
+        wk_peer_theirs(c->peer, &theirs);
+        n->lacks_token = !theirs.token;
         n->tries_previous = !n->tries_previous;
+    }
     if (c == n->bulk) {
         n->bulk = NULL;
         if (c->opened) /* what was on its way is lost */

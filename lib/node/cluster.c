@@ -8,6 +8,7 @@
 #include "node/data.h"
 #include "node/level.h"
 #include "node/links.h"
+#include "node/replication.h"
 #include "node/reply.h"
 
 /* As if it had founded a cluster with all slots. */
@@ -201,8 +202,7 @@ static void cluster_own(struct wkim_node *n, const struct wk_members *m, struct 
     wk_buf_printf(out, "\"}");
 }
 
-/* The caller ends *m with wk_members_fini. */
-static int cluster_document(wkim_node *n, struct wk_members *m)
+int wk_node_document(wkim_node *n, struct wk_members *m)
 {
     const int rc = wk_api_started(n);
     if (rc != WKIM_OK)
@@ -217,7 +217,7 @@ static int cluster_document(wkim_node *n, struct wk_members *m)
 int wk_node_status(wkim_node *n, struct wk_status **out)
 {
     struct wk_members m;
-    const int rc = cluster_document(n, &m);
+    const int rc = wk_node_document(n, &m);
 
     *out = NULL;
     if (rc != WKIM_OK)
@@ -228,11 +228,37 @@ int wk_node_status(wkim_node *n, struct wk_status **out)
     return *out ? WKIM_OK : wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
 }
 
+/* Known from the document at once, while the controller's notes may be a second old. */
+static void cluster_pending(const wkim_node *n, const struct wk_members *m, struct wk_buf *out)
+{
+    const struct wk_note note = { .kind = WK_NOTE_REPLICAS_PENDING,
+                                  .n = wk_members_replication(m).pending };
+
+    if (note.n && !wk_control_is_out(n->control))
+        cluster_note(&note, out);
+}
+
+static void cluster_warnings(const wkim_node *n, const struct wk_members *m, struct wk_buf *out)
+{
+    struct wk_setting_warnings settings;
+    struct wk_buf list = WK_BUF_INIT;
+
+    wk_discovery_warnings(n, &list);
+    wk_node_setting_warnings(n, m, &settings);
+    for (uint32_t i = 0; i < settings.n; i++)
+        wk_buf_printf(&list, "%s\"%s\"", list.n ? "," : "", settings.of[i].text);
+    if (list.n)
+        wk_buf_printf(out, ",\"warnings\":[%.*s]", (int)list.n, (const char *)list.p);
+    out->oom |= list.oom;
+    wk_buf_fini(&list);
+}
+
 static void cluster_waits(wkim_node *n, const struct wk_members *m, struct wk_buf *out)
 {
     wk_buf_u8(out, '[');
     if (n->control && !out->oom) {
         wk_control_waits(n->control, out);
+        cluster_pending(n, m, out);
         cluster_listed(n, m, out);
         cluster_unreachable(n, m, out);
         cluster_sick(n, m, out);
@@ -249,7 +275,7 @@ json_t *wk_node_waits(wkim_node *n)
     struct wk_buf b = WK_BUF_INIT;
     struct wk_members m;
 
-    if (cluster_document(n, &m) != WKIM_OK)
+    if (wk_node_document(n, &m) != WKIM_OK)
         return NULL;
     cluster_waits(n, &m, &b);
     json_t *waits = b.oom ? NULL : json_loadb((const char *)b.p, b.n, 0, NULL);
@@ -268,7 +294,9 @@ int wkim_node_cluster(wkim_node *n, char **out)
         return rc;
     wk_buf_u8(&b, '{');
     wk_status_json(s, &b);
-    wk_discovery_warnings(n, &b);
+    wk_buf_printf(&b, ",\"replication\":");
+    wk_node_replication_json(n, &s->members, &b);
+    cluster_warnings(n, &s->members, &b);
     wk_buf_printf(&b, ",\"waits\":");
     cluster_waits(n, &s->members, &b);
     wk_buf_bytes(&b, "}", sizeof("}"));
@@ -337,7 +365,12 @@ int wkim_node_cluster_change(wkim_node *n, int what, uint32_t node, uint32_t slo
         return rc;
     if (what == WKIM_CLUSTER_UPGRADE)
         return wk_node_upgrade(n, q, tag);
-    if (!cluster_command(&c, what, node, slot, to))
+    if (what == WKIM_CLUSTER_REPLICAS && (to % 2 == 0 || to > WK_MEMBERS_REPLICAS_MAX))
+        return wk_refuse(WKIM_EINVAL, "the replica count must be 1, 3, 5, 7 or 9: 2n + 1 replicas "
+                                      "survive n failures");
+    if (what == WKIM_CLUSTER_REPLICAS)
+        c = (struct wk_members_command){ .op = WK_MEMBERS_REPLICAS, .replicas = to };
+    else if (!cluster_command(&c, what, node, slot, to))
         return wk_refuse(WKIM_EINVAL, "change %d of node %u, slot %u, to %u makes no sense", what,
                          node, slot, to);
     if (n->world)

@@ -6,6 +6,8 @@
 
 #include "control/status.h"
 
+/* The cluster metadata.  Owned: wk_members_fini. */
+int wk_node_document(wkim_node *n, struct wk_members *m);
 /* Owned: wk_status_free.  *out is NULL after a failure. */
 int wk_node_status(wkim_node *n, struct wk_status **out);
 /* The array `waits` of wkim_node_cluster; owned, NULL after a failure.  It stays JSON because the

@@ -425,7 +425,6 @@ void wk_discovery_warnings(const struct wkim_node *n, struct wk_buf *out)
 {
     struct wk_discovery *d = n->discovery;
     wkim_discovery_info info;
-    uint32_t count = 0;
 
     if (!d)
         return;
@@ -434,15 +433,13 @@ void wk_discovery_warnings(const struct wkim_node *n, struct wk_buf *out)
         discovery_describe(p, &info);
         if (p->code == WKIM_OK && !info.stale)
             continue;
-        wk_buf_printf(out, "%s", count++ ? "," : ",\"warnings\":[");
+        wk_buf_printf(out, "%s", out->n ? "," : "");
         if (p->code != WKIM_OK)
             wk_buf_printf(out, "\"discovery by %s failed: %s\"", p->name, p->reason);
         else
             wk_buf_printf(out, "\"%s\"", info.warning);
     }
     pthread_mutex_unlock(&d->lock);
-    if (count)
-        wk_buf_u8(out, ']');
 }
 
 void wk_discovery_metrics(struct wkim_node *n, struct wk_buf *out)

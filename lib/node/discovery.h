@@ -27,7 +27,7 @@ void wk_discovery_free(struct wkim_node *n);
 void wk_discovery_addresses(const struct wkim_node *n, uint16_t id, bool fixed, struct wk_buf *out);
 void wk_discovery_ids(const struct wkim_node *n, bool listed[WK_NODES_MAX]); /* sets, only */
 void wk_discovery_metrics(struct wkim_node *n, struct wk_buf *out);
-/* Appends ,"warnings":[...] to a JSON object if a provider has failed or is stale. */
+/* Appends a JSON string to a comma-separated list for each provider that has failed or is stale. */
 void wk_discovery_warnings(const struct wkim_node *n, struct wk_buf *out);
 
 /* providers.c: adds those that the configuration asks for */

@@ -5,6 +5,7 @@
 #include "link/link.h"
 #include "node/discovery.h"
 #include "node/level.h"
+#include "node/replication.h"
 
 #define LINKS_SHARDS_MAX 256 /* of limits.shards */
 #define LINKS_LISTENS_MS 6000u /* longer than the longest pause between two dials */
@@ -262,6 +263,8 @@ static int links_make(struct wkim_node *n, struct wkim_error *err)
                                            wk_str(wkim_config_get(n->cfg, "cluster.joinToken")),
                                        .previous_token = wk_str(
                                            wkim_config_get(n->cfg, "cluster.previousJoinToken")),
+                                       .token_optional =
+                                           wkim_config_int(n->cfg, "cluster.joinTokenOptional"),
                                        .tls = *tls.ca ? &tls : NULL,
                                        .shards = n->shards,
                                        .loops = loops,
@@ -281,6 +284,7 @@ static void links_changed(void *user, const struct wk_members *m)
     const struct wk_peer_hello hello = links_hello(n, m, used);
 
     wk_node_level_reached(n, m->level);
+    wk_node_log_settings(n, m);
     if (wk_links_say(n->links, &hello) != WKIM_OK)
         wk_log(&n->log, WK_LOG_ERROR, "node", "hello_not_kept", "code=ENOMEM");
     for (uint32_t i = 0; i < m->n_nodes; i++) {
@@ -311,6 +315,7 @@ void wk_node_links_self(const struct wkim_node *n, struct wk_members_node *out)
         .weight = strcmp(wkim_config_get(n->cfg, "cluster.role"), "proxy") != 0
     };
     snprintf(out->addresses, sizeof(out->addresses), "%s", at ? at + 3 : addr);
+    snprintf(out->zone, sizeof(out->zone), "%s", wkim_config_get(n->cfg, "cluster.zone"));
     links_api(n, out->addresses, out->api, sizeof(out->api));
 }
 
@@ -469,6 +474,7 @@ static int links_say_position(struct wkim_node *n)
 
 int wk_node_links_start(struct wkim_node *n, struct wkim_error *err)
 {
+    wk_node_replication_configure(n, n->cfg);
     if (!n->links)
         return WKIM_OK;
     wk_node_met_read(n);
@@ -484,7 +490,8 @@ int wk_node_links_start(struct wkim_node *n, struct wkim_error *err)
 int wk_node_links_set_tokens(struct wkim_node *n, const wkim_config *cfg)
 {
     return wk_links_set_tokens(n->links, wk_str(wkim_config_get(cfg, "cluster.joinToken")),
-                               wk_str(wkim_config_get(cfg, "cluster.previousJoinToken")));
+                               wk_str(wkim_config_get(cfg, "cluster.previousJoinToken")),
+                               wkim_config_int(cfg, "cluster.joinTokenOptional"));
 }
 
 bool wk_node_links_is_out(const struct wkim_node *n)

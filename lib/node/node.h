@@ -292,6 +292,8 @@ struct wkim_node {
     _Atomic uint32_t level;        /* level.c: wkim_node_level */
     bool lacks_id;                 /* id.c: it does nothing but ask for one ... */
     _Atomic bool has_new_id;       /* ... and counts when the node starts again */
+    _Atomic uint32_t slot_replicas, channel_replicas; /* replication.c: as configured; 0: not set */
+    _Atomic uint64_t logged_settings;                 /* digest of the warnings about them */
 };
 
 static inline uint64_t wk_node_now_ms(const struct wkim_node *n)

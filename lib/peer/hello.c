@@ -151,10 +151,11 @@ void wk_peer_explain(const struct wk_peer *p, enum wk_peer_refusal why, bool by_
                 node, other, ours, by);
         return;
     case WK_PEER_TOKEN:
-        wk_fail(out, WKIM_EDENIED, "cluster.joinToken %s: set the same on all nodes%s",
+        wk_fail(out, WKIM_EDENIED, "cluster.joinToken %s: set the same on all nodes%s%s",
                 own.token == h.token ? "differs"
                 : own.token          ? "is set on this node and not on the other"
                                      : "is set on the other node and not on this one",
+                own.token == h.token ? "" : ", with cluster.joinTokenOptional until all have it",
                 by);
         return;
     case WK_PEER_STRANGER:

@@ -66,6 +66,7 @@ struct wk_peer {
     bool dials;
     uint16_t expects;
     struct wk_buf token, previous_token;
+    struct wk_buf own_without_token; /* the hello for a dialler without one; empty: it is refused */
     struct wk_buf own, theirs; /* bodies of both HELLOs; theirs.n 0: it has not come */
     struct wk_peer_inbound in;
     struct wk_peer_outbound out;

@@ -92,6 +92,9 @@ int wk_peer_new(struct wk_peer **out, const struct wk_peer_options *opt, void *u
     if (own.token && !p->dials)
         wk_buf_bytes(&p->previous_token, opt->previous_token.p, opt->previous_token.n);
     int rc = wk_peer_hello_encode(&p->own, &own, opt->nonce);
+    own.token = false;
+    if (rc == WKIM_OK && opt->token_optional && !p->dials)
+        rc = wk_peer_hello_encode(&p->own_without_token, &own, opt->nonce);
     if (rc == WKIM_OK && (p->token.oom || p->previous_token.oom))
         rc = WKIM_ENOMEM;
     if (rc == WKIM_OK && p->dials) {
@@ -115,6 +118,7 @@ void wk_peer_free(struct wk_peer *p)
     wk_buf_fini(&p->token);
     wk_buf_fini(&p->previous_token);
     wk_buf_fini(&p->own);
+    wk_buf_fini(&p->own_without_token);
     wk_buf_fini(&p->theirs);
     wk_free(p);
 }
@@ -127,6 +131,16 @@ void wk_peer_rebind(struct wk_peer *p, const struct wk_peer_events *events, void
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
+static void peer_drop_token(struct wk_peer *p)
+{
+    const struct wk_buf with_token = p->own;
+
+    p->own = p->own_without_token;
+    p->own_without_token = with_token;
+    wk_buf_clear(&p->token);
+    wk_buf_clear(&p->previous_token);
+}
+
 static int peer_hello(struct wk_peer *p, const struct wk_blob *frame)
 {
     struct wk_peer_hello h;
@@ -137,6 +151,8 @@ static int peer_hello(struct wk_peer *p, const struct wk_blob *frame)
     wk_buf_bytes(&p->theirs, frame->p, frame->n);
     if (p->theirs.oom)
         return peer_fail(p, WKIM_ENOMEM, "no memory for a hello");
+    if (!h.token && p->own_without_token.n)
+        peer_drop_token(p);
     if (!p->dials) /* also before a refusal: both sides find words for it */
         peer_say(p, WK_PEER_KIND_HELLO, p->own.p, p->own.n);
     const enum wk_peer_refusal bad = wk_peer_hello_check(p);

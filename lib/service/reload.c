@@ -9,6 +9,7 @@
 #include "jwt/clients.h"
 #include "node/verifier.h"
 #include "node/links.h"
+#include "node/replication.h"
 #include "outbound/tls.h"
 
 /* Keys that take effect at once, beside those of the node. */
@@ -16,17 +17,23 @@ static const char *const live[] = { "logger.level",     "auth.users",        "jw
                                     "jwt.expire",       "jwt.issuer",        "clientJwt.keys",
                                     "clientJwt.issuer", "clientJwt.audience" };
 
-/* A reload can change the join token, but neither introduce nor remove it. */
+/* A reload can introduce or change the join token, but not remove it.  A single node has no links
+ * to give it to. */
 static bool reload_has_join_token(const struct wkim_service *s, const wkim_config *fresh)
 {
-    return *wkim_config_get(s->config, "cluster.joinToken") &&
-           *wkim_config_get(fresh, "cluster.joinToken");
+    return s->node->links && *wkim_config_get(fresh, "cluster.joinToken");
 }
 
 static int reload_is_live(const struct wkim_service *s, const wkim_config *fresh, const char *key)
 {
-    if (strcmp(key, "cluster.joinToken") == 0 || strcmp(key, "cluster.previousJoinToken") == 0)
+    if (strcmp(key, "cluster.joinToken") == 0 || strcmp(key, "cluster.previousJoinToken") == 0 ||
+        strcmp(key, "cluster.joinTokenOptional") == 0)
         return reload_has_join_token(s, fresh);
+    if (strcmp(key, "cluster.zone") == 0)
+        return s->node->control != NULL;
+    if (strcmp(key, "cluster.slotReplicaCount") == 0 ||
+        strcmp(key, "cluster.channelReplicaCount") == 0)
+        return 1; /* a restart would do no more than compare them with the cluster */
     for (size_t i = 0; i < sizeof(live) / sizeof(live[0]); i++)
         if (strcmp(key, live[i]) == 0)
             return 1;
@@ -106,6 +113,8 @@ int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
         wk_node_verifier_set(s->node, verifier);
     else
         im_verifier_free(verifier);
+    if (rc == WKIM_OK)
+        wk_node_replication_configure(s->node, cfg);
     return rc;
 }
 

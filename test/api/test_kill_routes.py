@@ -36,7 +36,7 @@ KEEPS_NOTHING = {
     "/cluster/upgrade",                             # changes only old data: test/compat kills after it
     "/slot/skip",                                   # refused without an entry that cannot be applied
     "/cluster/nodes/:id/leave", "/cluster/nodes/:id/stay", "/cluster/nodes/:id/remove",     # refused by a node alone
-    "/cluster/slots/:id/leader", "/cluster/slots/:id/migrate", "/cluster/slots/:id/election",
+    "/cluster/slots/:id/leader", "/cluster/slots/:id/migrate", "/cluster/slots/:id/election", "/cluster/replicas",
     "/cluster/message/eventsync", "/cluster/channel/status",
     "/cluster/channels/:id/:type/start", "/cluster/channels/:id/:type/stop", "/cluster/channels/:id/:type/migrate",  # 501
 }

@@ -4,6 +4,7 @@ import itertools
 import signal
 import threading
 import unittest
+import zlib
 from concurrent.futures import ThreadPoolExecutor
 
 import three
@@ -86,6 +87,27 @@ class Maintenance(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertTrue(ahead.ready()), 60)
         self.assertEqual(*[(node.root / "data/admin.password").read_text() for node in (ahead, nodes[0])])
 
+    def test_the_first_token_comes_by_restart_or_reload_and_fails_no_send(self):
+        nodes = self.serve(SMALL).nodes
+        self.settle(nodes)
+        with self.every_send_succeeds(nodes[1:]):
+            for times, optional in enumerate((True, False), 1):
+                for node in nodes:
+                    configure(node, joinToken="new", joinTokenOptional=optional)
+                nodes[0].stop()
+                nodes[0].start(three.READY_S)
+                self.settle(nodes)
+                for node in nodes[1:]:
+                    node.process.send_signal(signal.SIGHUP)
+                    self.logs(node, "key=cluster.joinTokenOptional", times)
+        nodes[0].stop()
+        configure(nodes[0], joinToken="")
+        nodes[0].launch()
+        self.logs(nodes[0], "joinToken is set on the other node and not on this one")
+        self.assertFalse(nodes[0].ready())
+        joiner = self.joiner(nodes[1], "new")
+        srv.eventually(lambda: self.assertTrue(joiner.ready()), 60)
+
     def test_nodes_dial_from_the_address_they_listen_on(self):
         self.settle(self.serve(SMALL, each=[{"host": f"127.0.0.{i}"} for i in (2, 3, 4)]).nodes)
 
@@ -103,6 +125,39 @@ class Maintenance(three.Running, unittest.TestCase):
         self.addCleanup(self.end, single)
         self.logs(self.joiner(single.start(), "t"), "lacks cluster.joinToken")
         self.logs(self.joiner(self.serve(SMALL).nodes[0], "t"), "joinToken is set on this node and not on the other")
+
+    def test_a_late_election_after_a_restart_closes_no_client_that_has_reconnected(self):
+        nodes = self.serve(SMALL, count=4).nodes
+        *early, late, gateway = nodes
+        self.settle(nodes)
+        slots = early[0].call("GET", "/cluster/status")[1]["slots"]
+
+        def name_in_slot(on):
+            return next(name for name in map("name{}".format, range(100))
+                        if on <= set(slots[zlib.crc32(name.encode()) % len(slots)]["replicas"]))
+        uid, room = name_in_slot({1001, 1002}), {"channel_id": name_in_slot({1003, 1004}), "channel_type": 2}
+
+        def say():
+            code, answer = early[0].post("/message/send", dict(room, from_uid="bot", payload="eA==", wait=1))
+            self.assertEqual(code, 200, answer)
+            return answer["data"]["message_id"]
+        self.assertEqual(early[0].post("/channel", dict(room, subscribers=[uid]))[0], 200)
+        self.addCleanup(wkproto.login(gateway.tcp, uid).close)
+        gateway.kill()  # so the cluster stops with a message that its client may lack
+        srv.eventually(say)
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(srv.Server.stop, nodes))
+        waited = (late.root / "out.log").read_text().count("unreachable")
+        late.launch()
+        self.logs(late, "unreachable", waited + 3)  # it has opened its replicas
+        late.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(late.process.send_signal, signal.SIGCONT)
+        early[1].launch()
+        client = self.enterContext(contextlib.closing(wkproto.login(early[0].start(three.READY_S).tcp, uid)))
+        late.process.send_signal(signal.SIGCONT)
+        message_id = srv.eventually(say, 60)
+        gateway.start(three.READY_S)
+        self.assertTrue(client.wait("RECV", 60, messageId=message_id), "the client was closed")
 
     def test_clients_stay_connected_after_a_restart_of_the_whole_cluster(self):
         cluster = self.serve(SMALL)

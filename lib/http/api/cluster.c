@@ -372,6 +372,8 @@ static void cluster_change(struct wk_req *r, int what, uint64_t node, uint64_t s
 
     if (rc == WKIM_EUNSUPPORTED)
         wk_answer_error(r, "this node is alone: with cluster.joinToken others can join it");
+    else if (rc == WKIM_EINVAL && what == WKIM_CLUSTER_REPLICAS)
+        wk_answer_error(r, wkim_last_error()->text);
     else
         wk_req_call(&r->call, wk_answer_then_ok, rc);
 }
@@ -416,6 +418,9 @@ struct remove_body {
 struct lead_body {
     uint64_t node_id;
 };
+struct replicas_body {
+    uint64_t count;
+};
 struct migrate_body {
     uint64_t migrate_from, migrate_to;
 };
@@ -423,11 +428,13 @@ struct migrate_body {
 #define F(body, name, kind) WK_FIELD(struct body, name, kind)
 static const struct wk_field remove_fields[] = {F(remove_body, force, U64)};
 static const struct wk_field lead_fields[] = {F(lead_body, node_id, U64)};
+static const struct wk_field replicas_fields[] = {F(replicas_body, count, U64)};
 static const struct wk_field migrate_fields[] = {F(migrate_body, migrate_from, U64),
                                                  F(migrate_body, migrate_to, U64)};
 #undef F
 WK_BODY(cluster_remove, "clusterRemoveReq", remove_fields);
 WK_BODY(cluster_lead, "clusterLeadReq", lead_fields);
+WK_BODY(cluster_replicas, "clusterReplicasReq", replicas_fields);
 WK_BODY(cluster_migrate, "clusterMigrateReq", migrate_fields);
 
 void wk_api_cluster_remove(struct wk_req *r)
@@ -436,6 +443,14 @@ void wk_api_cluster_remove(struct wk_req *r)
 
     if (wk_decode_object(r, &wk_body_cluster_remove, &b) == WKIM_OK)
         cluster_change_node(r, b.force ? WKIM_CLUSTER_DISCARD : WKIM_CLUSTER_REMOVE);
+}
+
+void wk_api_cluster_replicas(struct wk_req *r)
+{
+    struct replicas_body b = {0};
+
+    if (wk_decode_object(r, &wk_body_cluster_replicas, &b) == WKIM_OK)
+        cluster_change(r, WKIM_CLUSTER_REPLICAS, 0, 0, b.count < UINT32_MAX ? b.count : UINT32_MAX);
 }
 
 void wk_api_cluster_lead(struct wk_req *r)

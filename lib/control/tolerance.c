@@ -1,0 +1,89 @@
+/* Any node can judge a settled group from the metadata and its own links.  While a group changes,
+ * the metadata is ahead of it and only its leader knows the voters.  That leader reports the
+ * group's tolerance, and the controller passes the least of these reports on to all nodes. */
+#include "control/tolerance.h"
+#include "control/internal.h"
+
+static void tolerance_find_up(const struct wk_control *k, const struct wk_members *m,
+                              uint64_t now_ms, bool *up)
+{
+    for (uint32_t i = 0; i < m->n_nodes; i++) {
+        const uint16_t id = m->nodes[i].id;
+
+        up[id] = (id == k->opt.self.id || wk_cluster_member_link(k->cluster, id)) &&
+                 wk_cluster_health(k->cluster, id, now_ms) == WK_HEALTH_WELL;
+    }
+}
+
+static const struct wk_members_slot *tolerance_group(const struct wk_members *m, uint32_t i)
+{
+    return i < m->n_slots ? &m->slots[i] : &m->control;
+}
+
+/* Bit 0 is set, bits 1 to 3 hold the nodes and bits 4 to 6 the zones.  Releases before 0.3 send 1
+ * and only compare with 0. */
+uint8_t wk_control_busy_report(const struct wk_control_shard *p, const struct wk_raft_conf *conf)
+{
+    bool up[WK_NODES_MAX] = { false };
+
+    tolerance_find_up(p->k, &p->doc->m, p->shard->now_ms, up);
+    const struct wk_tolerance t = wk_members_tolerance(&p->doc->m, conf, up);
+    return (uint8_t)(1 | t.nodes << 1 | t.zones << 4);
+}
+
+static struct wk_tolerance tolerance_reported(uint8_t busy)
+{
+    return (struct wk_tolerance){ busy >> 1 & WK_TOLERANCE_MAX, busy >> 4 & WK_TOLERANCE_MAX };
+}
+
+void wk_control_set_changes(struct wk_control *k, struct wk_control_changes changes)
+{
+    pthread_mutex_lock(&k->lock);
+    k->changes = changes;
+    pthread_mutex_unlock(&k->lock);
+}
+
+void wk_control_sum_changes(struct wk_control *k, const struct wk_plan_view *v)
+{
+    const struct wk_members *m = wk_control_m(k);
+    struct wk_control_changes sum = { .tolerance = WK_TOLERANCE_UNLIMITED };
+    bool up[WK_NODES_MAX] = { false };
+
+    tolerance_find_up(k, m, k->home->now_ms, up);
+    for (uint32_t i = 0; i <= m->n_slots; i++) {
+        const struct wk_members_slot *group = tolerance_group(m, i);
+        const struct wk_control_report *r = &k->reports[i];
+        const bool busy = i < m->n_slots ? v->slots[i].busy : v->control.busy;
+
+        /* Until a group has seen its new placement, the previous value holds. */
+        if (!busy)
+            k->tolerances[i] = wk_members_place_tolerance(m, &group->place, up);
+        else if (r->busy)
+            k->tolerances[i] = tolerance_reported(r->busy);
+        if (busy || v->planning) /* the plan may change any group */
+            sum.tolerance = wk_tolerance_min(sum.tolerance, k->tolerances[i]);
+        sum.groups = (uint16_t)(sum.groups + busy);
+    }
+    if (!sum.groups)
+        sum.groups = v->planning;
+    wk_control_set_changes(k, sum);
+}
+
+struct wk_tolerance wk_control_tolerance(struct wk_control *k, const struct wk_members *m,
+                                         uint64_t now_ms, uint32_t *changing)
+{
+    bool up[WK_NODES_MAX] = { false };
+
+    pthread_mutex_lock(&k->lock);
+    struct wk_tolerance t = k->changes.groups ? k->changes.tolerance : WK_TOLERANCE_UNLIMITED;
+    *changing = k->changes.groups;
+    pthread_mutex_unlock(&k->lock);
+    tolerance_find_up(k, m, now_ms, up);
+    for (uint32_t i = 0; i <= m->n_slots; i++) {
+        /* Without a leader nobody vouches for the group's voters. */
+        if (!up[wk_cluster_leader(k->cluster, i < m->n_slots ? i : WK_SLOT_CONTROL)])
+            return (struct wk_tolerance){ 0 };
+        t = wk_tolerance_min(t, wk_members_place_tolerance(m, &tolerance_group(m, i)->place, up));
+    }
+    return t;
+}

@@ -14,6 +14,10 @@
 
 #define RESPONSE_BYTES 65536 /* or twice the request, so that a long payload can be rewritten */
 #define GRACE_MS 50          /* the node's timer decides a timeout; libcurl's only cleans up */
+/* A TLS handshake costs many checks. A burst therefore opens connections gradually and shares the
+ * first ones, and a late response keeps its connection. Otherwise timeouts would cause more. */
+#define TLS_FIRST_CONNECTIONS 4
+#define TLS_GRACE_MS 2000
 #define LOG_INTERVAL_MS 10000
 
 struct wk_before_send {
@@ -22,7 +26,9 @@ struct wk_before_send {
     const struct wk_log *log;
     char *url;
     char *secret; /* "": requests are not signed */
-    long timeout_ms;
+    long timeout_ms; /* of libcurl */
+    long active, window, window_max; /* requests under way, and how many may be */
+    wkim_reply *waiting; /* the first offer beyond the window; others stay in their queue */
     bool allow_on_error;
     struct wk_list idle; /* struct check, which keep their costly libcurl handle */
     uint64_t next_log_ms;
@@ -31,7 +37,7 @@ struct wk_before_send {
 /* One request. */
 struct check {
     struct wk_curl curl;
-    wkim_reply *offer;
+    wkim_reply *offer; /* NULL: it has expired */
     struct wk_buf request;
 };
 
@@ -56,6 +62,19 @@ static void before_send_free_check(struct check *c)
     wk_free(c);
 }
 
+// NOLINTNEXTLINE(readability-non-const-parameter): libcurl defines the type
+static int before_send_connected(void *user, char *peer, char *local, int peer_port, int local_port)
+{
+    const struct wk_curl *curl = user;
+    struct wk_before_send *hook = WK_CONTAINER(curl->loop, struct wk_before_send, loop);
+    long opened = 0;
+
+    (void)peer, (void)local, (void)peer_port, (void)local_port;
+    (void)curl_easy_getinfo(curl->easy, CURLINFO_NUM_CONNECTS, &opened);
+    hook->window += opened && hook->window < hook->window_max;
+    return CURL_PREREQFUNC_OK;
+}
+
 static struct check *before_send_get_check(struct wk_before_send *hook)
 {
     struct wk_list *idle = wk_list_pop(&hook->idle);
@@ -63,7 +82,7 @@ static struct check *before_send_get_check(struct wk_before_send *hook)
     if (idle)
         return WK_CONTAINER(idle, struct check, curl.link);
     struct check *c = wk_calloc(1, sizeof(*c));
-    if (!c || wk_curl_init(&c->curl, &hook->loop, hook->url, hook->timeout_ms + GRACE_MS))
+    if (!c || wk_curl_init(&c->curl, &hook->loop, hook->url, hook->timeout_ms))
         return c;
     before_send_free_check(c);
     return NULL;
@@ -72,6 +91,7 @@ static struct check *before_send_get_check(struct wk_before_send *hook)
 /* Its offer has been answered. */
 static void before_send_recycle(struct wk_before_send *hook, struct check *c)
 {
+    hook->active--;
     wk_curl_reset(&c->curl);
     wk_buf_fini(&c->request);
     wk_list_push(&hook->idle, &c->curl.link);
@@ -79,14 +99,13 @@ static void before_send_recycle(struct wk_before_send *hook, struct check *c)
 
 static void before_send_begin(struct wk_before_send *hook, wkim_reply *offer)
 {
-    if (wk_stage_expired(offer)) { /* libcurl can block this thread during a name lookup */
-        wkim_reply_free(offer);
-        return;
-    }
     struct check *c = before_send_get_check(hook);
 
     if (c) {
+        hook->active++;
         c->offer = offer;
+        (void)curl_easy_setopt(c->curl.easy, CURLOPT_PREREQFUNCTION, before_send_connected);
+        (void)curl_easy_setopt(c->curl.easy, CURLOPT_PREREQDATA, &c->curl);
         wk_before_send_request(&c->request, wkim_reply_offer(offer));
         c->curl.body_max = 2 * c->request.n > RESPONSE_BYTES ? 2 * c->request.n : RESPONSE_BYTES;
         if (!c->request.oom && wk_curl_post(&c->curl, wk_buf_slice(&c->request), hook->secret))
@@ -103,7 +122,8 @@ static void before_send_finish(struct wk_curl *curl)
     const char *problem = NULL;
     char text[64];
 
-    if (curl->result == CURLE_OPERATION_TIMEDOUT || curl->result == CURLE_ABORTED_BY_CALLBACK) {
+    if (!c->offer || curl->result == CURLE_OPERATION_TIMEDOUT ||
+        curl->result == CURLE_ABORTED_BY_CALLBACK) {
         wkim_reply_free(c->offer);
     } else if (curl->status && curl->status / 100 != 2) {
         (void)snprintf(text, sizeof(text), "HTTP status %ld, expected 2xx", curl->status);
@@ -120,17 +140,39 @@ static void before_send_finish(struct wk_curl *curl)
     before_send_recycle(hook, c);
 }
 
+/* Expired offers are released at once, because they count towards max_in_flight. */
+static void before_send_take_offers(struct wk_before_send *hook)
+{
+    for (struct wk_list *it = hook->loop.active.next; it != &hook->loop.active; it = it->next) {
+        struct check *c = WK_CONTAINER(it, struct check, curl.link);
+
+        if (c->offer && !wk_stage_expired(c->offer))
+            break;
+        wkim_reply_free(c->offer);
+        c->offer = NULL;
+    }
+    while (hook->waiting || wkim_queue_next(hook->offers, &hook->waiting, 0) == WKIM_OK) {
+        if (wk_stage_expired(hook->waiting))
+            wkim_reply_free(hook->waiting);
+        else if (hook->active < hook->window)
+            before_send_begin(hook, hook->waiting);
+        else
+            return;
+        hook->waiting = NULL;
+    }
+}
+
 static void *before_send_run(void *user)
 {
     struct wk_before_send *hook = user;
-    wkim_reply *offer;
 
     while (!atomic_load(&hook->loop.stop)) {
-        while (wkim_queue_next(hook->offers, &offer, 0) == WKIM_OK)
-            before_send_begin(hook, offer);
         wk_curl_loop_step(&hook->loop, before_send_finish);
-        wk_curl_loop_wait(&hook->loop, wkim_queue_fd(hook->offers), 60000);
+        before_send_take_offers(hook);
+        wk_curl_loop_wait(&hook->loop, hook->waiting ? -1 : wkim_queue_fd(hook->offers),
+                          hook->active ? GRACE_MS : 60000);
     }
+    wkim_reply_free(hook->waiting);
     wk_curl_loop_abort(&hook->loop, before_send_finish);
     return NULL;
 }
@@ -155,6 +197,11 @@ static bool before_send_init(struct wk_before_send *hook, wkim_node *node, const
     hook->timeout_ms = (long)wkim_config_int(cfg, "webhook.before_send.timeout");
     hook->allow_on_error = before_send_allows(cfg, "webhook.before_send.on_error");
     stage.timeout_ms = (uint32_t)hook->timeout_ms;
+    const bool https = hook->url && strncmp(hook->url, "https:", 6) == 0;
+    hook->timeout_ms += https ? TLS_GRACE_MS : GRACE_MS;
+    hook->window = hook->window_max = max_in_flight;
+    if (https && max_in_flight > TLS_FIRST_CONNECTIONS)
+        hook->window = TLS_FIRST_CONNECTIONS;
     if (before_send_allows(cfg, "webhook.before_send.on_timeout"))
         stage.fallback = WKIM_FALLBACK_ACCEPT;
     return hook->url && hook->secret && wkim_queue_new(&hook->offers) == WKIM_OK &&

@@ -30,6 +30,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         name = self.path.split("?")[0].split("/")[1]
         self.server.seen.add(name)
+        if name == "together":
+            self.server.together.wait(20)
         body = b"[]" if name == "source" else b'{"allow":true}'
         self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
 
@@ -47,6 +49,7 @@ class OutboundTls(srv.Running, unittest.TestCase):
         endpoint = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
         endpoint.socket = context.wrap_socket(endpoint.socket, server_side=True, do_handshake_on_connect=False)
         endpoint.socket.listen(64)
+        endpoint.together = threading.Barrier(12)
         self.seen = endpoint.seen = set()
         threading.Thread(target=endpoint.serve_forever, args=(0.02,), daemon=True).start()
         self.addCleanup(endpoint.shutdown)
@@ -78,9 +81,9 @@ class OutboundTls(srv.Running, unittest.TestCase):
         self.start({"webhook": {"httpAddr": self.url + "/hook"}, "datasource": {"addr": self.url + "/source"},
                     "trace": {"prometheusApiUrl": self.url + "/prometheus"},
                     "plugin": {"install": [self.url + "/plugin/a.wkp#sha256=" + "0" * 64]},
-                    "cluster": {"apiUrl": self.url + "/probe", "joinToken": "a token of some length",
-                                "discovery": {"etcd": {"endpoints": [self.url]}}}, **options},
-                   no_proxy="*", **environment)
+                    "cluster": {"apiUrl": self.url + "/probe"}, **options}, no_proxy="*", **environment)
+        joining = {"joinToken": "a token of some length", "discovery": {"etcd": {"endpoints": [self.url]}}}
+        self.serve({"cluster": joining, **options}, start=False, environment=environment).launch()
         self.assertEqual(self.send(), 200)
         self.node.call("GET", "/manager/v1/series/prometheus?name=connections")
         expected = {"check", "hook", "source", "prometheus", "plugin", "probe", "v3"}
@@ -102,6 +105,11 @@ class OutboundTls(srv.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertNotEqual(self.send(), 200))
         self.reload(self.ca, self.trusted)
         srv.eventually(lambda: self.assertEqual(self.send(), 200))
+
+    def test_a_slow_moderation_endpoint_gets_a_connection_for_each_check(self):
+        self.start({"webhook": {"before_send": {"http_addr": self.url + "/together"}}}, SSL_CERT_FILE=self.ca)
+        with concurrent.futures.ThreadPoolExecutor(12) as pool:
+            self.assertEqual(list(pool.map(self.send, range(12))), [200] * 12)
 
     def test_grpc_uses_the_renewed_client_certificate(self):
         client = self.issue("old", "-CA", self.ca)

@@ -167,6 +167,7 @@ struct wk_node_shard {
     struct wk_loop *loop;
     struct wk_crypto *crypto;
     struct wk_sealer *sealer;
+    uint32_t rereading; /* connections whose unacknowledged messages are being read again */
     struct wk_snowflake ids;
     struct wk_list conns;          /* struct wk_conn of this shard */
     struct wk_pool strangers;      /* of these, not logged in */

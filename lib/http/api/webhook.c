@@ -7,6 +7,7 @@
 #include "http/operator/audit.h"
 #include "http/operator/respond.h"
 #include "http/metrics/history.h"
+#include "outbound/dead_body.h"
 #include "outbound/out.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -169,35 +170,71 @@ void wk_api_webhook_dead(struct wk_req *r)
     wk_answer_json(r, &b);
 }
 
+/* A letter is read on a worker, because that waits for the leaders of its messages. */
+struct reading {
+    struct wk_work work;
+    struct wk_req *req;
+    uint64_t id;
+    struct wk_dead_item item;
+    char *body;
+    int rc;
+};
+
+static void webhook_read_letter(struct wk_work *w)
+{
+    struct reading *l = (struct reading *)w;
+    const struct wk_http *h = w->thread->http;
+
+    l->rc = wk_dead_get_current(wk_out_dead(h->host.webhooks), h->node, l->id, &l->item, &l->body);
+}
+
+static void webhook_drop_letter(struct wk_work *w)
+{
+    wk_free(((struct reading *)w)->body);
+}
+
+static void webhook_answer_letter(struct wk_work *w)
+{
+    const struct reading *l = (struct reading *)w;
+    struct wk_req *r = l->req;
+    struct wk_jsonbuf b;
+
+    if (l->rc == WKIM_ENOTFOUND) {
+        wk_respond_error(r, 404, "not_found", "there is no such letter");
+    } else if (l->rc != WKIM_OK) {
+        wk_respond_error(r, 503, "unreadable", wkim_strerror(l->rc));
+    } else {
+        wk_audit_mark(r);
+        wk_jsonbuf_init(&b);
+        webhook_put_item(&b, &l->item);
+        wk_jsonbuf_lit(&b, ",\"body\":");
+        wk_jsonbuf_raw(&b, l->body, l->item.bytes);
+        wk_jsonbuf_char(&b, '}');
+        wk_answer_json(r, &b);
+    }
+    webhook_drop_letter(w);
+    r->calls--;
+    wk_req_settle(r);
+}
+
 void wk_api_webhook_dead_one(struct wk_req *r)
 {
-    struct wk_out *out = webhook_enter(r);
-    struct wk_dead_item item;
-    struct wk_jsonbuf b;
-    char *body = NULL;
-    uint64_t id = 0;
-    int rc;
+    if (!webhook_enter(r))
+        return;
+    struct reading *l = wk_req_alloc(r, sizeof(*l));
+    uint64_t id;
 
-    if (!out)
-        return;
-    rc = wk_text_u64(r->params[0], &id) ? wk_dead_get(wk_out_dead(out), id, &item, &body)
-                                        : WKIM_ENOTFOUND;
-    if (rc == WKIM_ENOTFOUND) {
-        wk_respond_error(r, 404, "not_found", "there is no such letter");
-        return;
-    }
-    if (rc != WKIM_OK) {
-        wk_respond_error(r, 503, "unreadable", wkim_strerror(rc));
-        return;
-    }
-    wk_audit_mark(r);
-    wk_jsonbuf_init(&b);
-    webhook_put_item(&b, &item);
-    wk_jsonbuf_lit(&b, ",\"body\":");
-    wk_jsonbuf_raw(&b, body, item.bytes);
-    wk_jsonbuf_char(&b, '}');
-    wk_free(body);
-    wk_answer_json(r, &b);
+    if (l)
+        *l = (struct reading){ .work = { .thread = r->thread,
+                                         .run = webhook_read_letter,
+                                         .done = webhook_answer_letter,
+                                         .drop = webhook_drop_letter },
+                               .req = r,
+                               .id = wk_text_u64(r->params[0], &id) ? id : 0 };
+    if (l && wk_work_add(&r->thread->http->workers, WK_WORK_FILES, &l->work))
+        r->calls++;
+    else
+        wk_answer_code(r, l ? WKIM_EBUSY : WKIM_ENOMEM, NULL);
 }
 
 /* ---- replay and drop ------------------------------------------------------------------------- */

@@ -1,0 +1,114 @@
+#include "outbound/dead_body.h"
+
+#include <wkim/types.h>
+
+#include "base/json.h"
+#include "base/mem.h"
+#include "node/reread.h"
+#include "proto/id.h"
+
+static wkim_slice body_text(const json_t *message, const char *name)
+{
+    const json_t *text = json_object_get(message, name);
+
+    return wk_slice(json_string_value(text), json_string_length(text));
+}
+
+static json_int_t body_number(const json_t *message, const char *name)
+{
+    return json_integer_value(json_object_get(message, name));
+}
+
+/* Undoes what hook/body.c does to the sender and the channel. */
+static void body_add(struct wk_reread *reread, const json_t *message)
+{
+    const bool command = body_number(json_object_get(message, "header"), "sync_once");
+    const wkim_slice from = body_text(message, "from_uid"), to = body_text(message, "channel_id");
+    struct wk_buf channel = WK_BUF_INIT;
+    struct wk_record r = { .channel_type = (uint8_t)body_number(message, "channel_type"),
+                           .message_id = body_number(message, "message_id"),
+                           .message_seq = (uint64_t)body_number(message, "message_seq"),
+                           .timestamp_ms = (uint64_t)body_number(message, "timestamp") * 1000,
+                           .expire_s = (uint32_t)body_number(message, "expire"),
+                           .from_uid = from.n ? from : WK_LIT(WKIM_SYSTEM_UID) };
+
+    if (to.n)
+        wk_channel_id_put(&channel, r.channel_type, to, r.from_uid, command);
+    r.channel_id = wk_buf_slice(&channel);
+    if (!channel.oom)
+        wk_reread_add(reread, &r);
+    wk_buf_fini(&channel);
+}
+
+static bool body_set_payload(json_t *message, wkim_slice payload)
+{
+    struct wk_buf text = WK_BUF_INIT;
+
+    wk_json_base64(&text, payload);
+    wk_buf_u8(&text, 0);
+    const bool ok =
+        !text.oom && !json_object_set_new(message, "payload", json_string((char *)text.p));
+    wk_buf_fini(&text);
+    return ok;
+}
+
+/* 1: the array has changed, 0: not, or an error.  A recalled message is not worth a push. */
+static int body_update(wkim_node *node, json_t *messages, bool push)
+{
+    const size_t n = json_array_size(messages);
+    struct wk_reread *reread = wk_reread_new(node, n, true);
+    struct wk_blob *payload;
+
+    for (size_t i = 0; reread && i < n; i++)
+        body_add(reread, json_array_get(messages, i));
+    int rc = reread ? wk_reread_wait(reread) : WKIM_ENOMEM;
+    for (size_t i = n; rc >= 0 && i > 0; i--) {
+        json_t *message = json_array_get(messages, i - 1);
+        const enum wk_copy_state state =
+            wk_reread_state(reread, body_number(message, "message_id"), &payload);
+
+        if (state == WK_COPY_UNKNOWN)
+            rc = WKIM_ENOLEADER;
+        else if (state == WK_COPY_REMOVED || (push && state == WK_COPY_RECALLED))
+            rc = json_array_remove(messages, i - 1) == 0;
+        else if (payload)
+            rc = body_set_payload(message, wk_blob_slice(payload)) ? 1 : WKIM_ENOMEM;
+    }
+    wk_reread_free(reread);
+    return rc;
+}
+
+int wk_dead_get_current(struct wk_dead *d, wkim_node *node, uint64_t id,
+                        struct wk_dead_item *letter, char **body)
+{
+    struct wk_buf text = WK_BUF_INIT;
+
+    *body = NULL;
+    int rc = wk_dead_get(d, id, letter, body);
+    if (rc != WKIM_OK || strncmp(letter->event, "msg.", 4) != 0)
+        return rc;
+    json_t *root = wk_json_load(wk_slice(*body, letter->bytes), 0, NULL);
+    const bool push = !json_is_array(root); /* msg.offline has one message */
+    json_t *messages = push ? json_pack("[O]", root) : json_incref(root);
+
+    rc = messages ? body_update(node, messages, push) : WKIM_ECORRUPT;
+    if (rc == 1) {
+        if (!push || !json_array_size(messages))
+            letter->items = (uint32_t)json_array_size(messages);
+        if (push && !letter->items)
+            (void)json_object_clear(root);
+        wk_json_dump(&text, root, 0);
+        if (text.oom) {
+            wk_buf_fini(&text);
+            rc = WKIM_ENOMEM;
+        }
+    }
+    if (rc != 0) {
+        wk_free(*body);
+        *body = (char *)text.p;
+        letter->bytes = text.n;
+    }
+    json_decref(messages);
+    json_decref(root);
+    return rc < 0 ? rc : WKIM_OK;
+}

@@ -124,6 +124,38 @@ static int change_follow(struct change *c, const wkim_config *cfg)
     return 0;
 }
 
+static long long change_count_letters(const struct change *c, const wkim_config *cfg)
+{
+    json_t *all = NULL, *node;
+    long long letters = 0;
+    size_t i;
+
+    if (*wkim_config_get(cfg, "webhook.httpAddr") || *wkim_config_get(cfg, "webhook.grpcAddr"))
+        (void)wk_ask(cfg, "/manager/v1/webhooks?on_node=all", NULL, &all);
+    json_array_foreach (json_object_get(all, "nodes"), i, node) {
+        const json_t *dead = json_object_get(json_object_get(node, "body"), "dead");
+
+        if (change_number(node, "node_id") == c->node)
+            letters = change_number(dead, "letters");
+    }
+    json_decref(all);
+    return letters;
+}
+
+/* Waits for as long as the hand-over makes progress. */
+static void change_await_letters(const struct change *c, const wkim_config *cfg)
+{
+    long long before = 0, letters;
+
+    while ((letters = change_count_letters(c, cfg)) && letters != before) {
+        before = letters;
+        (void)sleep(3);
+    }
+    if (letters)
+        printf("node %u still has %lld dead letters: replay or drop them before you remove it\n",
+               c->node, letters);
+}
+
 int wk_change(const wkim_config *cfg, const struct wk_options *o)
 {
     struct change c = {.command = o->command, .node = o->numbers[0]};
@@ -148,6 +180,8 @@ int wk_change(const wkim_config *cfg, const struct wk_options *o)
         if (code)
             return code;
     }
+    if (c.command == WK_COMMAND_LEAVE)
+        change_await_letters(&c, cfg);
     printf("done\n");
     return 0;
 }

@@ -10,7 +10,8 @@ enum wk_relay_service {
     WK_RELAY_HTTP = 0,
     WK_RELAY_PLUGINS = 1,
     WK_RELAY_BACKUP = 2,
-    WK_RELAY_SERVICES = 3
+    WK_RELAY_LETTERS = 3,
+    WK_RELAY_SERVICES = 4
 };
 
 /* Runs on a shard and must not block.  `request` is borrowed until the answer.  After WKIM_OK,

@@ -12,7 +12,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "outbound/dead_body.h"
 #include "outbound/grpc.h"
+#include "outbound/handover.h"
 #include "outbound/http.h"
 
 #define TURN_DEAD_MAX 64
@@ -24,8 +26,10 @@ struct wk_out {
     struct wk_out_http *http; /* NULL: nothing goes by HTTP */
     struct wk_out_grpc *grpc; /* NULL: webhook.grpcAddr is not set */
     struct wk_dead *dead;
-    pthread_t thread;
-    int running;
+    struct wk_handover handover; /* its wake_fd and stop are those of letters_thread */
+    pthread_mutex_t writing;     /* so that a failed sync is reported to who added the letters */
+    pthread_t thread, letters_thread;
+    int running, letters_running;
     int wake_fd;
     _Atomic int stop;
     _Atomic int replaying; /* a dead letter is being sent */
@@ -106,10 +110,7 @@ struct replay {
 
 static void out_wake(struct wk_out *o)
 {
-    const uint64_t one = 1;
-    ssize_t n = write(o->wake_fd, &one, sizeof(one));
-
-    (void)n; /* an eventfd that takes no more is readable, too */
+    (void)eventfd_write(o->handover.wake_fd, 1);
 }
 
 static void out_note_replay(struct wk_out *o, uint64_t id, int ok, const char *why)
@@ -161,7 +162,8 @@ static struct wk_out_job *out_load(struct wk_out *o, uint64_t id)
 {
     static const char type[] = "application/json";
     struct replay *r = wk_calloc(1, sizeof(*r));
-    int rc = r ? wk_dead_get(o->dead, id, &r->letter, &r->body) : WKIM_ENOMEM;
+    int rc = r ? wk_dead_get_current(o->dead, o->handover.node, id, &r->letter, &r->body)
+               : WKIM_ENOMEM;
 
     if (rc != WKIM_OK) {
         out_note_replay(o, id, 0, wkim_strerror(rc));
@@ -198,11 +200,32 @@ static void out_replay_next(struct wk_out *o)
     atomic_store(&o->replaying, 1);
     job = out_load(o, id);
     if (job) {
-        out_dispatch(o, job);
+        if (job->request.items)
+            out_dispatch(o, job);
+        else /* all its messages were withdrawn */
+            out_replay_done(job, 1, "");
         return;
     }
     atomic_store(&o->replaying, 0);
     out_wake(o);
+}
+
+/* Waits for other nodes, which must not delay live requests. */
+static void *out_run_letters(void *user)
+{
+    struct wk_out *o = user;
+    struct pollfd wait = { .fd = o->handover.wake_fd, .events = POLLIN };
+    eventfd_t n;
+
+    wk_handover_open(&o->handover);
+    while (!o->handover.stop) {
+        wk_handover_run(&o->handover);
+        out_replay_next(o);
+        if (poll(&wait, 1, 1000) > 0)
+            (void)eventfd_read(wait.fd, &n);
+    }
+    wk_handover_close(&o->handover);
+    return NULL;
 }
 
 struct wk_dead *wk_out_dead(struct wk_out *o)
@@ -282,10 +305,11 @@ static void *out_run(void *user)
     uint64_t n;
 
     while (!atomic_load(&o->stop)) {
+        (void)pthread_mutex_lock(&o->writing);
         while (wkim_queue_next(o->queue, &reply, 0) == WKIM_OK)
             out_take(o, &turn, reply);
         out_end_turn(o, &turn);
-        out_replay_next(o);
+        (void)pthread_mutex_unlock(&o->writing);
         if (poll(wait, 2, -1) > 0 && wait[1].revents && read(o->wake_fd, &n, sizeof(n)) < 0)
             continue;
     }
@@ -356,7 +380,14 @@ int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
     o->log = log;
     (void)pthread_mutex_init(&o->lock, NULL);
     o->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    if (o->wake_fd < 0 || wkim_queue_new(&o->queue) != WKIM_OK ||
+    (void)pthread_mutex_init(&o->writing, NULL);
+    o->handover =
+        (struct wk_handover){ .node = node,
+                              .log = log,
+                              .bytes_max = (uint64_t)wkim_config_int(cfg, "webhook.deadMaxBytes"),
+                              .writing = &o->writing,
+                              .wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC) };
+    if (o->wake_fd < 0 || o->handover.wake_fd < 0 || wkim_queue_new(&o->queue) != WKIM_OK ||
         wkim_node_hooks(node, o->queue) != WKIM_OK)
         return out_fail(err, WKIM_ENOMEM, "out of memory");
     rc = out_open_dead(o, cfg, err);
@@ -370,13 +401,31 @@ int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
     return WKIM_OK;
 }
 
+int wk_out_letters_open(struct wk_out *o, wkim_error *err)
+{
+    if (!o)
+        return WKIM_OK;
+    o->handover.dead = o->dead;
+    o->letters_running = wk_thread_start(&o->letters_thread, out_run_letters, o) == 0;
+    return o->letters_running ? WKIM_OK : out_fail(err, WKIM_EBUSY, "no thread");
+}
+
+void wk_out_letters_close(struct wk_out *o)
+{
+    if (!o || !o->letters_running)
+        return;
+    o->handover.stop = true;
+    out_wake(o);
+    (void)pthread_join(o->letters_thread, NULL);
+}
+
 void wk_out_stop(struct wk_out *o)
 {
     if (!o)
         return;
     atomic_store(&o->stop, 1);
     if (o->running) {
-        out_wake(o);
+        (void)eventfd_write(o->wake_fd, 1);
         (void)pthread_join(o->thread, NULL);
     }
     wk_out_grpc_stop(o->grpc);
@@ -385,6 +434,9 @@ void wk_out_stop(struct wk_out *o)
     wkim_queue_free(o->queue);
     if (o->wake_fd >= 0)
         (void)close(o->wake_fd);
+    if (o->handover.wake_fd >= 0)
+        (void)close(o->handover.wake_fd);
+    (void)pthread_mutex_destroy(&o->writing);
     (void)pthread_mutex_destroy(&o->lock);
     wk_free(o);
 }

@@ -28,6 +28,10 @@ struct wk_out_view {
 /* *out stays NULL when no webhook is configured.  log is borrowed until stop. */
 int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
                  const struct wk_log *log, struct wk_out_tls *tls, wkim_error *err);
+/* Replays and hand-overs of dead letters need the running node: open after its start, and close
+ * before its stop.  NULL allowed. */
+int wk_out_letters_open(struct wk_out *o, wkim_error *err);
+void wk_out_letters_close(struct wk_out *o);
 void wk_out_stop(struct wk_out *o); /* NULL allowed */
 
 /* Any thread, until stop. */

@@ -159,6 +159,8 @@ static int service_open(wkim_service *s)
     if (rc == WKIM_OK)
         rc = wkim_node_start(s->node);
     if (rc == WKIM_OK)
+        rc = wk_out_letters_open(s->webhooks, err);
+    if (rc == WKIM_OK)
         rc = wk_registry_start(s->registries);
     if (rc == WKIM_OK)
         rc = wk_fulltext_new(&s->fulltext, s->node, s->config, s->log);
@@ -182,6 +184,7 @@ static int service_close(wkim_service *s, int timeout_ms)
     wk_fulltext_free(s->fulltext);
     s->fulltext = NULL;
     wk_registry_stop(s->registries);
+    wk_out_letters_close(s->webhooks);
     wk_plugins_close(s->plugins);
     const int rc = wkim_node_stop(s->node, timeout_ms);
     wk_plugins_free(s->plugins);

@@ -10,9 +10,9 @@ import gzip
 import json
 import os
 import re
-import time
 
 import server as srv
+from server import wait_for
 import test_scenarios as scenarios
 import wkproto
 
@@ -23,12 +23,6 @@ BETTER = {"offline empty receiver list": "not sent when empty",
 MASKS = ((r'"message_id":\d{6,}', '"message_id":N'), (r'"message_idstr":"\d{6,}"', '"message_idstr":"N"'),
          (r'"client_msg_no":"[0-9a-f]{16,}"', '"client_msg_no":"N"'), (r'"message_seq":[1-9]\d*', '"message_seq":N'),
          (r'"timestamp":\d{10}', '"timestamp":N'))
-
-
-def wait_for(what, seconds=30):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end and not what():
-        time.sleep(0.02)
 
 
 def vectors():

@@ -60,6 +60,15 @@ def eventually(check, seconds=20.0):
         time.sleep(0.05)
 
 
+def wait_for(condition, seconds=30.0, what="the condition"):
+    """The first true result of `condition`; an AssertionError after so many seconds."""
+    def check():
+        result = condition()
+        assert result, "timed out after %g s waiting for %s" % (seconds * PATIENCE, what)
+        return result
+    return eventually(check, seconds)
+
+
 def routes():
     """(side, method, path) of each row of the server's table of routes."""
     found = []
@@ -197,13 +206,13 @@ class Server:
         found = REPORT.search(text)
         return text[max(0, found.start() - 200):][:8000] if found else None
 
-    def call(self, method, path, body=None, headers=None, timeout=20, raw=None):
+    def call(self, method, path, body=None, headers=None, timeout=20, raw=None, port="http"):
         """One HTTP call: (status, decoded JSON or text)."""
         data = raw if raw is not None else None if body is None else json.dumps(body).encode()
         head = dict(self.headers, **(headers or {}))
         if data is not None:
             head.setdefault("Content-Type", "application/json")
-        conn = http.client.HTTPConnection(self.host, self.ports["http"], timeout=timeout)
+        conn = http.client.HTTPConnection(self.host, self.ports[port], timeout=timeout)
         try:
             conn.request(method, path, data, head)
             answer = conn.getresponse()

@@ -14,7 +14,7 @@ import urllib.parse
 
 import server as srv
 import wkproto
-from test_webhook import Receiver
+from receiver import Receiver
 
 GROUP = {"channel_id": "room", "channel_type": 2}
 HELLO = base64.b64encode(b'{"type":1,"content":"hello"}').decode()

@@ -4,12 +4,11 @@
 usage: python3 test/api/test_retention.py        (build/wkim-server; WKIM_SERVER: another one)
 """
 import base64
-import http.server
 import random
-import threading
 import time
 import unittest
 
+import receiver
 import server as srv
 import wkproto
 
@@ -49,14 +48,8 @@ class Retention(srv.Running, unittest.TestCase):
         self.assertEqual(status, 200, answer)
         return answer
 
-    def until(self, condition, seconds=20):
-        end = time.monotonic() + seconds
-        while not condition():
-            self.assertLess(time.monotonic(), end, "it does not come")
-            time.sleep(0.05)
-
     def removed(self, server, **more):
-        self.until(lambda: self.limits(server, **more)["removing"] == 0)
+        srv.wait_for(lambda: self.limits(server, **more)["removing"] == 0)
 
     # ---- single messages
     def test_a_message_is_deleted_for_every_route(self):
@@ -153,29 +146,19 @@ class Retention(srv.Running, unittest.TestCase):
         self.assertEqual(server.post("/message/event", {**event, "event_id": "e2"})[0], 404)
 
     def test_webhooks_go_on_when_their_message_is_gone(self):
-        got, lock = [], threading.Lock()
+        got = []
 
-        class Hook(http.server.BaseHTTPRequestHandler):
-            def do_POST(self):
-                body = self.rfile.read(int(self.headers["Content-Length"]))
-                with lock:
-                    got.append(body)
-                    first = len(got) == 1
-                self.send_response(500 if first else 200)
-                self.end_headers()
-
-            def log_message(self, *a):
-                pass
-        hook = http.server.ThreadingHTTPServer(("127.0.0.1", srv.free_ports(1)[0]), Hook)
-        self.addCleanup(hook.server_close)
-        self.addCleanup(hook.shutdown)
-        threading.Thread(target=hook.serve_forever, daemon=True).start()
-        server = self.ready({"webhook": {"httpAddr": "http://127.0.0.1:%d/" % hook.server_port,
+        def respond(path, headers, body):
+            got.append(body)
+            return 500 if got[0] is body else 200, {}, b""
+        hook = receiver.Endpoint(respond)
+        self.addCleanup(hook.close)
+        server = self.ready({"webhook": {"httpAddr": hook.url,
                                          "focusEvents": ["msg.notify"], "msgNotifyEventPushInterval": "100ms"}})
         self.send(server, 5)
         self.ok(server, "/message/delete", {**G, "message_seqs": [2, 3]})
         self.send(server, number="later")
-        self.until(lambda: any(b'"later0"' in b for b in got))
+        srv.wait_for(lambda: any(b'"later0"' in b for b in got))
 
     def test_killed_while_it_erases_it_goes_on(self):
         """Small steps, so that every kill finds some of the rows gone and others not."""
@@ -214,14 +197,14 @@ class Retention(srv.Running, unittest.TestCase):
                                                "max_age": 86400})
         self.send(server, 12)
         self.send(server, 12, channel_id="h")
-        self.until(lambda: self.limits(server)["first_message_seq"] == 8)
+        srv.wait_for(lambda: self.limits(server)["first_message_seq"] == 8)
         self.removed(server)
         self.assertEqual(self.seqs(server)[0], [8, 9, 10, 11, 12])
         kept = self.limits(server, "h")
         self.assertEqual((kept["first_message_seq"], kept["max_age"], kept["max_messages"], kept["effective"]),
                          (1, 86400, 0, {"max_age": 86400, "max_messages": 0, "max_bytes": 0}))
         self.ok(server, "/channel/retention", {"channel_id": "h", "channel_type": 2, "max_messages": 2})
-        self.until(lambda: self.limits(server, "h")["first_message_seq"] == 11)
+        srv.wait_for(lambda: self.limits(server, "h")["first_message_seq"] == 11)
         server.kill()
         server.start()
         self.assertEqual(self.limits(server, "h")["max_messages"], 2)
@@ -246,7 +229,7 @@ class Retention(srv.Running, unittest.TestCase):
         self.assertEqual(set(again), {1, 3})
         self.assertEqual(self.ok(server, "/messages", {**G, "message_ids": [data["message_id"]],
                                                        "client_msg_nos": ["short0"]})["messages"], [])
-        self.until(lambda: self.ok(server, "/conversation/sync", {"uid": "bob", "msg_count": 1})[0]["unread"] == 2)
+        srv.wait_for(lambda: self.ok(server, "/conversation/sync", {"uid": "bob", "msg_count": 1})[0]["unread"] == 2)
 
     # ---- bad input
     def test_checks(self):

@@ -7,7 +7,6 @@ usage: python3 test/api/test_scenarios.py [--only ID] [--quick]
 """
 import base64
 import concurrent.futures
-import http.server
 import json
 import os
 import re
@@ -17,6 +16,7 @@ import time
 import unittest
 import urllib.parse
 
+import receiver
 import server as srv
 import wkproto
 
@@ -41,25 +41,11 @@ class Hooks:
 
     def __init__(self):
         self.seen, self.raw, self.lock = [], [], threading.Lock()
-        hooks = self
+        self.http = receiver.Endpoint(self.respond)
 
-        class Handler(http.server.BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def log_message(self, *a):
-                pass
-
-            def do_POST(self):
-                body = self.rfile.read(int(self.headers["Content-Length"]))
-                event = urllib.parse.parse_qs(urllib.parse.urlsplit(self.path).query)["event"][0]
-                hooks.take(event, body)
-                self.send_response(200)
-                self.send_header("Content-Length", "0")
-                self.end_headers()
-
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", srv.free_ports(1)[0]), Handler)
-        self.server.daemon_threads = True
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+    def respond(self, path, headers, body):
+        self.take(urllib.parse.parse_qs(urllib.parse.urlsplit(path).query)["event"][0], body)
+        return 200, {}, b""
 
     def take(self, event, body):
         with self.lock:
@@ -68,11 +54,10 @@ class Hooks:
 
     @property
     def options(self):
-        return {"httpAddr": "http://127.0.0.1:%d/hook" % self.server.server_address[1]}
+        return {"httpAddr": self.http.url + "/hook"}
 
     def close(self):
-        self.server.shutdown()
-        self.server.server_close()
+        self.http.close()
 
     def items(self, event, prefix):
         """What concerns the uids and channels of one scenario, as the vectors show it."""

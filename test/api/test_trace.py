@@ -4,12 +4,11 @@
 usage: python3 test/api/test_trace.py
 """
 import base64
-import http.server
 import json
-import threading
 import unittest
 import urllib.parse
 
+import receiver
 import server as srv
 import wkproto
 
@@ -165,28 +164,12 @@ class Trace(srv.Running, unittest.TestCase):
                                           "client_msg_no": "no-1", "payload": b64("x")})
         answer = self.trace(server, {"offline": 1}, client_msg_no="no-1")
         self.assertEqual(answer["webhooks"], {"msg.notify": "queued", "msg.offline": "queued"})
-        receiver = http.server.HTTPServer(("127.0.0.1", port), Receiver)
-        self.addCleanup(receiver.server_close)
-        thread = threading.Thread(target=receiver.serve_forever)
-        thread.start()
-        self.addCleanup(thread.join)
-        self.addCleanup(receiver.shutdown)
+        self.addCleanup(receiver.Receiver(port).close)
 
         def done():
             hooks = self.trace(server, client_msg_no="no-1")["webhooks"]
             self.assertEqual(hooks, {"msg.notify": "done", "msg.offline": "done"})
         srv.eventually(done, 60)
-
-
-class Receiver(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        self.send_response(200)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
 
 
 class Refusals(srv.Running, unittest.TestCase):

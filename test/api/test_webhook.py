@@ -10,8 +10,6 @@ import contextlib
 import gzip
 import hashlib
 import hmac
-import http.client
-import http.server
 import json
 import os
 import re
@@ -27,9 +25,9 @@ import time
 import unittest
 
 import server as srv
+from receiver import Receiver
+from server import wait_for
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-SERVER = os.environ.get("WKIM_SERVER", os.path.join(ROOT, "build", "wkim-server"))
 SECRET = "hook-secret"
 
 
@@ -38,116 +36,24 @@ def read(path):
         return f.read()
 
 
-class Receiver:
-    """Keeps every request; answers `status`, but 500 to a body that holds `refuses`."""
-
-    def __init__(self):
-        self.status, self.requests, self.lock = 200, [], threading.Lock()
-        self.bytes_max, self.refuses, receiver = 1 << 40, None, self
-
-        class Handler(http.server.BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-
-            def log_message(self, *a):
-                pass
-
-            def do_POST(self):
-                body = self.rfile.read(int(self.headers["Content-Length"]))
-                with receiver.lock:
-                    status = 413 if len(body) > receiver.bytes_max else receiver.status
-                    status = 500 if receiver.refuses and receiver.refuses in body else status
-                    receiver.requests.append((self.path, dict(self.headers), body, status))
-                self.send_response(status)
-                self.send_header("Content-Length", "2")
-                self.end_headers()
-                self.wfile.write(b"ok")
-
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.server.daemon_threads = True
-        self.port = self.server.server_address[1]
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
-
-    def close(self):
-        self.server.shutdown()
-        self.server.server_close()
-
-    def all(self, event, accepted=True):
-        """(headers, decoded body) of requests of this event, in order of arrival."""
-        with self.lock:
-            return [(h, json.loads(b)) for p, h, b, s in self.requests
-                    if p.endswith("event=" + event) and (s == 200 or not accepted)]
-
-    def messages(self, accepted=True):
-        return [m for _, body in self.all("msg.notify", accepted) for m in body]
-
-    def entries(self):
-        return [e for _, body in self.all("user.onlinestatus") for e in body]
-
-
-class Server:
-    def __init__(self, root, hook, more="", scheme="http"):
-        self.tcp, self.ws, self.api, self.manager, self.cluster = srv.free_ports(5)
-        self.root = root
-        self.config = os.path.join(root, "wk.yaml")
-        with open(self.config, "w") as f:
-            f.write("mode: release\nrootDir: %s\naddr: tcp://127.0.0.1:%d\nwsAddr: ws://127.0.0.1:%d\n"
-                    "httpAddr: 127.0.0.1:%d\ndisableEncryption: true\nmanager:\n  addr: 127.0.0.1:%d\n"
-                    "demo:\n  on: false\ncluster:\n  addr: tcp://127.0.0.1:%d\n  nodeId: 1001\n"
-                    "webhook:\n  httpAddr: %s://127.0.0.1:%d/hook?key=v&event=x\n  secret: %s\n"
-                    "  msgNotifyEventPushInterval: 50ms\n%s"
-                    % (root, self.tcp, self.ws, self.api, self.manager, self.cluster, scheme, hook,
-                       SECRET, more))
-        self.process = None
+class Server(srv.Server):
+    def __init__(self, root, hook, more=None, scheme="http", **webhook):
+        super().__init__({"rootDir": root, **(more or {}), "webhook": {
+            "httpAddr": "%s://127.0.0.1:%d/hook?key=v&event=x" % (scheme, hook), "secret": SECRET,
+            "msgNotifyEventPushInterval": "50ms", **webhook}}, root=root)
         self.start()
-
-    def start(self):
-        self.log = open(os.path.join(self.root, "out.log"), "ab")
-        self.process = subprocess.Popen([SERVER, "--config", self.config], stdout=self.log,
-                                        stderr=self.log)
-        end = time.monotonic() + (120 if "WKIM_SANITIZED" in os.environ else 20)
-        while time.monotonic() < end:
-            try:
-                with socket.create_connection(("127.0.0.1", self.tcp), 1):
-                    return
-            except OSError:
-                if self.process.poll() is not None:
-                    break
-                time.sleep(0.05)
-        self.process.kill()
-        self.process.wait()
-        raise RuntimeError("no server: " + read(os.path.join(self.root, "out.log")))
-
-    def stop(self, how=signal.SIGTERM):
-        if self.process and self.process.poll() is None:
-            self.process.send_signal(how)
-            self.process.wait(30)
-        self.log.close()
-
-    def call(self, path, body):
-        c = http.client.HTTPConnection("127.0.0.1", self.api, timeout=10)
-        try:
-            c.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
-            r = c.getresponse()
-            return r.status, json.loads(r.read() or b"null")
-        finally:
-            c.close()
 
     def send(self, sender, channel, kind, payload, **more):
         body = {"from_uid": sender, "channel_id": channel, "channel_type": kind,
                 "payload": base64.b64encode(payload.encode()).decode()}
         body.update(more)
-        status, answer = self.call("/message/send", body)
+        status, answer = self.post("/message/send", body)
         if status != 200:
             raise AssertionError((status, answer))
         return answer["data"]["message_id"]
 
     def metrics(self):
-        c = http.client.HTTPConnection("127.0.0.1", self.manager, timeout=10)
-        try:
-            c.request("GET", "/metrics")
-            text = c.getresponse().read().decode()
-        finally:
-            c.close()
+        text = self.call("GET", "/metrics", port="manager")[1]
         return dict(line.rsplit(" ", 1) for line in text.splitlines() if line[:1] != "#" and " " in line)
 
 
@@ -156,21 +62,12 @@ def connect(server, uid, flag=0):
         return struct.pack(">H", len(s)) + s.encode()
     body = (bytes([4, flag]) + text("d") + text(uid) + text("") +
             struct.pack(">q", int(time.time() * 1000)) + text(""))
-    s = socket.create_connection(("127.0.0.1", server.tcp), 20)
+    s = socket.create_connection(server.tcp, 20)
     s.sendall(bytes([0x10, len(body)]) + body)
     s.settimeout(20)
     if s.recv(64)[0] >> 4 != 2:
         raise AssertionError("no CONNACK")
     return s
-
-
-def wait_for(what, seconds=30):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        if what():
-            return True
-        time.sleep(0.02)
-    return False
 
 
 class Webhook(unittest.TestCase):
@@ -181,12 +78,12 @@ class Webhook(unittest.TestCase):
 
     def tearDown(self):
         if self.server:
-            self.server.stop(signal.SIGKILL)
+            self.server.kill()
         self.hook.close()
         shutil.rmtree(self.root, ignore_errors=True)
 
-    def start(self, more=""):
-        self.server = Server(self.root, self.hook.port, more)
+    def start(self, more=None, **webhook):
+        self.server = Server(self.root, self.hook.port, more, **webhook)
         return self.server
 
     def test_requests_have_the_recorded_form_and_are_signed(self):
@@ -216,10 +113,10 @@ class Webhook(unittest.TestCase):
         self.assertEqual(offline, expected[1:-2] + ',"to_uids":["w2"],"source_id":1001}')
 
     def test_long_receiver_lists_are_whole_gzip_streams(self):
-        s = self.start("channel:\n  subscriberCompressOfCount: 3\n")
+        s = self.start({"channel": {"subscriberCompressOfCount": 3}})
         uids = ["list-member-%04d-\u00e9" % i for i in range(1500)]
-        s.call("/channel", {"channel_id": "gz", "channel_type": 2, "subscribers": uids})
-        s.call("/channel", {"channel_id": "small", "channel_type": 2, "subscribers": ["a", "b", "c"]})
+        s.post("/channel", {"channel_id": "gz", "channel_type": 2, "subscribers": uids})
+        s.post("/channel", {"channel_id": "small", "channel_type": 2, "subscribers": ["a", "b", "c"]})
         s.send("____system", "gz", 2, "x")
         s.send("____system", "small", 2, "x")
         self.assertTrue(wait_for(lambda: len(self.hook.all("msg.offline")) == 2))
@@ -235,7 +132,7 @@ class Webhook(unittest.TestCase):
         self.assertEqual([m["from_uid"] for m in self.hook.messages()], ["", ""])
 
     def test_only_focused_events_are_sent(self):
-        s = self.start("  focusEvents: [user.onlinestatus]\n")
+        s = self.start(focusEvents=["user.onlinestatus"])
         s.send("f1", "f2", 1, "x")
         connect(s, "f1").close()
         self.assertTrue(wait_for(lambda: len(self.hook.entries()) == 2))
@@ -246,7 +143,7 @@ class Webhook(unittest.TestCase):
 
     def outage(self, how):
         """Send before, during and after an outage with a restart in the middle."""
-        s = self.start("  msgNotifyEventRetryMaxCount: 0\n  msgNotifyEventCountPerPush: 7\n")
+        s = self.start(msgNotifyEventRetryMaxCount=0, msgNotifyEventCountPerPush=7)
         pairs = [("o%d" % i, "p%d" % i) for i in range(6)]
         sent = {p: [] for p in pairs}
 
@@ -259,7 +156,7 @@ class Webhook(unittest.TestCase):
         self.hook.status = 500
         burst(10)
         self.assertTrue(wait_for(lambda: len(self.hook.messages(False)) > 18))
-        s.stop(how)
+        s.kill() if how == signal.SIGKILL else s.stop()
         s.start()
         burst(5)
         self.assertTrue(wait_for(lambda: len(self.hook.all("msg.notify", False)) > 8))
@@ -298,7 +195,7 @@ class Webhook(unittest.TestCase):
         self.outage(signal.SIGKILL)
 
     def test_online_entries_survive_an_outage_in_order(self):
-        s = self.start("  msgNotifyEventRetryMaxCount: 0\n")
+        s = self.start(msgNotifyEventRetryMaxCount=0)
         self.hook.status = 503
         for i in range(4):
             c = connect(s, "on-%d" % (i % 2), i % 3)
@@ -325,7 +222,7 @@ class Webhook(unittest.TestCase):
         self.assertTrue(wait_for(lambda: len(self.hook.entries()) == 2))
         self.assertRegex(self.hook.entries()[1], r"^bye-0-0-\d+-0-0$")
 
-    def hostile(self, answers, more=""):
+    def hostile(self, answers):
         """One msg.notify per answer, whose first try gets that answer; the tries seen per message."""
         part = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
         listener = socket.create_server(("127.0.0.1", 0))
@@ -360,8 +257,8 @@ class Webhook(unittest.TestCase):
                     threading.Thread(target=serve, args=(listener.accept()[0],), daemon=True).start()
         threading.Thread(target=accept, daemon=True).start()
         self.server = s = Server(self.root, listener.getsockname()[1],
-                                 "  focusEvents: [msg.notify]\n  msgNotifyEventCountPerPush: 1\n"
-                                 "  requestTimeout: 1500ms\n  msgNotifyEventRetryMaxCount: 0\n" + more)
+                                 focusEvents=["msg.notify"], msgNotifyEventCountPerPush=1,
+                                 requestTimeout="1500ms", msgNotifyEventRetryMaxCount=0)
         for i in range(len(answers)):
             s.send("h%d" % i, "i%d" % i, 1, str(i))
         return tries, accepted
@@ -421,7 +318,7 @@ class Webhook(unittest.TestCase):
                     threading.Thread(target=serve, args=(listener.accept()[0],), daemon=True).start()
         threading.Thread(target=accept, daemon=True).start()
         self.server = s = Server(self.root, listener.getsockname()[1],
-                                 "  focusEvents: [msg.notify]\n  msgNotifyEventCountPerPush: 1\n")
+                                 focusEvents=["msg.notify"], msgNotifyEventCountPerPush=1)
         for i in range(6):
             s.send("k%d" % i, "l", 1, "x")
             self.assertTrue(wait_for(lambda i=i: len(taken) > i))
@@ -443,7 +340,7 @@ class Webhook(unittest.TestCase):
         self.assertEqual(self.hook.requests, [])
 
     def test_given_up_messages_become_dead_letters(self):
-        s = self.start("  msgNotifyEventRetryMaxCount: 2\n  focusEvents: [msg.notify]\n")
+        s = self.start(msgNotifyEventRetryMaxCount=2, focusEvents=["msg.notify"])
         self.hook.status = 400
         message_id = s.send("d1", "d2", 1, "dead")
         path = os.path.join(self.root, "data", "webhook-dead", "0000000000000001.jsonl")

@@ -10,7 +10,8 @@ import unittest
 
 import grpc_receiver as h2
 import server as srv
-from test_webhook import Receiver, wait_for
+from receiver import Receiver
+from server import wait_for
 
 DEAD = "/manager/v1/webhooks/dead"
 USERS = ["admin:pwd:*", "reader:pwd:[webhook:r]", "other:pwd:[channel:rw]"]

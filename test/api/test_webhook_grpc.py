@@ -16,15 +16,7 @@ import unittest
 
 import grpc_receiver as h2
 import server as srv
-
-
-def wait_for(what, seconds=30):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        if what():
-            return True
-        time.sleep(0.02)
-    return False
+from server import wait_for
 
 
 def once(bad):

@@ -2,13 +2,13 @@
 """Ordinary back-ends: any 2xx, redirects, size limits, slow answers and refused events."""
 import base64
 import contextlib
-import http.server
 import json
 import threading
 import unittest
 import uuid
 
 import grpc_receiver as h2
+import receiver
 import server as srv
 
 EVENTS = ("msg.notify", "msg.offline")
@@ -20,27 +20,16 @@ class Backend:
     def __init__(self, answer):
         self.answer, self.requests, self.accepted = answer, [], []
         self.credentials = set()
-        backend = self
-
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def log_message(self, *args):
-                pass
-
-            def do_POST(self):
-                backend.credentials.add(self.headers["Authorization"])
-                status, location = backend.take(self.path, self.rfile.read(int(self.headers["Content-Length"])))
-                with contextlib.suppress(OSError):
-                    self.send_response(status)
-                    if location:
-                        self.send_header("Location", location)
-                    self.end_headers()
-                    self.wfile.write(b"" if status == 204 else b'["member"]')
-
-        self.http = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.http.server_port}"
-        threading.Thread(target=self.http.serve_forever, args=(0.05,), daemon=True).start()
+        self.http = receiver.Endpoint(self.respond)
+        self.url = self.http.url
         self.grpc = h2.Receiver()
         self.grpc.behave = lambda *call: threading.Thread(target=self.call, args=call, daemon=True).start()
+
+    def respond(self, path, headers, body):
+        self.credentials.add(headers.get("Authorization"))
+        status, location = self.take(path, body)
+        fields = {"Connection": "close", **({"Location": location} if location else {})}
+        return status, fields, b"" if status == 204 else b'["member"]'
 
     def call(self, conn, stream, event, body):
         status, _ = self.take("?event=" + event, body)
@@ -60,8 +49,7 @@ class Backend:
         return [m["client_msg_no"] for body in bodies for m in (body if isinstance(body, list) else [body])]
 
     def close(self):
-        self.http.shutdown()
-        self.http.server_close()
+        self.http.close()
         self.grpc.close()
 
 

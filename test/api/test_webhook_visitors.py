@@ -8,7 +8,7 @@ import unittest
 
 import server as srv
 import wkproto
-from test_webhook import Receiver
+from receiver import Receiver
 
 PERSON, SERVICE, INFO = 1, 3, 6
 

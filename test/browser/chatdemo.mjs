@@ -232,7 +232,7 @@ export const chatdemo = {
     await eventually(() => badge(bob, 'alice'), '');
     assert.doesNotMatch(await bob.title(), /\(/);
     await eventually(async () => { // the read position is told to the server after a moment
-      const rows = await server.call('/conversation/sync', { uid: 'bob', msg_count: 1 });
+      const rows = await server.post('/conversation/sync', { uid: 'bob', msg_count: 1 });
       return rows.find((c) => c.channel_id === 'alice').unread;
     }, 0);
     await bob.reload();
@@ -317,7 +317,7 @@ export const chatdemo = {
   async long_history_loads_page_by_page_in_order(world) {
     const { server, pages: { alice } } = world;
     for (let i = 1; i <= 75; i++)
-      await server.call('/message/send', { header: { red_dot: 1 }, from_uid: 'news', channel_id: 'alice',
+      await server.post('/message/send', { header: { red_dot: 1 }, from_uid: 'news', channel_id: 'alice',
         channel_type: 1, client_msg_no: `news-${i}`, payload: payload(`News number ${i}`) });
     await eventually(() => badge(alice, 'news'), '75');
     await alice.reload();
@@ -339,7 +339,7 @@ export const chatdemo = {
   async scrolled_up_new_messages_do_not_move_the_page(world) {
     const { server, pages: { alice } } = world;
     await alice.$eval('.scroller', (e) => { e.scrollTop = 0; });
-    await server.call('/message/send', { header: { red_dot: 1 }, from_uid: 'news', channel_id: 'alice',
+    await server.post('/message/send', { header: { red_dot: 1 }, from_uid: 'news', channel_id: 'alice',
       channel_type: 1, client_msg_no: 'news-76', payload: payload('News number 76') });
     await alice.waitForSelector('.to-end:not([hidden])');
     assert.ok(await alice.$eval('.scroller', (e) => e.scrollTop < 100));
@@ -369,7 +369,7 @@ export const chatdemo = {
     await bob.waitForSelector('.link-line[data-state="waiting"]');
     const missed = Array.from({ length: 45 }, (_, i) => `Missed ${i + 1}`);
     for (const text of missed)
-      await server.call('/message/send', { header: { red_dot: 1 }, from_uid: 'alice', channel_id: 'bob',
+      await server.post('/message/send', { header: { red_dot: 1 }, from_uid: 'alice', channel_id: 'bob',
         channel_type: 1, client_msg_no: text, payload: payload(text) });
     blocked = false;
     await bob.click('.link-line button', { timeout: 1000 }).catch(() => {}); // "Try now", if it waits
@@ -414,7 +414,7 @@ export const chatdemo = {
 
   async a_kicked_user_stays_out_until_signing_in_again(world) {
     const { server, pages: { bob } } = world;
-    await server.call('/user/device_quit', { uid: 'bob', device_flag: 1 });
+    await server.post('/user/device_quit', { uid: 'bob', device_flag: 1 });
     await bob.waitForSelector('.link-line[data-state="kicked"]', { timeout: 15000 });
     await sleep(4000); // the SDK alone would be back after 3 s
     assert.equal(await bob.getAttribute('.link-line', 'data-state'), 'kicked');
@@ -425,7 +425,7 @@ export const chatdemo = {
 
   async a_wrong_token_is_named(world) {
     const { server, pages: { bob } } = world;
-    await server.call('/user/token', { uid: 'bob', token: 'another', device_flag: 1, device_level: 0 });
+    await server.post('/user/token', { uid: 'bob', token: 'another', device_flag: 1, device_level: 0 });
     await bob.reload();
     await bob.waitForSelector('.link-line[data-state="failed"]');
     assert.match(await bob.textContent('.link-text'), /wrong token/);
@@ -475,7 +475,7 @@ export const chatdemo = {
     await bob.setViewportSize({ width: 390, height: 780 });
     await bob.waitForSelector(row('team', 2));
     const long = 'A line that no phone has room for. '.repeat(5).trim();
-    await world.server.call('/message/send', { header: { red_dot: 1 }, from_uid: 'alice', channel_id: 'bob',
+    await world.server.post('/message/send', { header: { red_dot: 1 }, from_uid: 'alice', channel_id: 'bob',
       channel_type: 1, payload: payload(long) });
     await eventually(() => bob.textContent(`${row('alice')} .digest`), long);
     const beyond = () => bob.$$eval('#app *', (all) => all.filter((e) =>

@@ -1,7 +1,6 @@
 // Two people chat through the demo on a server with wsCompression.
 import assert from 'node:assert/strict';
-import { appendFile } from 'node:fs/promises';
-import { Server } from './server.mjs';
+import { demoServer } from './server.mjs';
 
 async function signIn(page, server, uid) {
   const extensions = [];
@@ -25,10 +24,9 @@ const sees = (page, text) => page.waitForSelector(`.message.theirs .text:text-is
 
 export const compression = {
   async people_chat_with_compression_negotiated({ context }) {
-    const server = await Server.make();
+    const server = await demoServer({ wsCompression: true });
     const [anna, ben] = [await context.newPage(), await context.newPage()];
     try {
-      await appendFile(server.config, 'wsCompression: true\n');
       await server.start();
       const handshakes = [await signIn(anna, server, 'anna'), await signIn(ben, server, 'ben')];
       await anna.click('#new-chat');
@@ -49,7 +47,7 @@ export const compression = {
     } finally {
       await Promise.all([anna.close(), ben.close()]);
       await server.stop();
-      await server.remove();
+      await server.end();
     }
   },
 };

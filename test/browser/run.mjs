@@ -8,7 +8,7 @@ import { chatdemo } from './chatdemo.mjs';
 import { compression } from './compression.mjs';
 import { operator } from './console.mjs';
 import { docs } from './docs.mjs';
-import { Server } from './server.mjs';
+import { demoServer } from './server.mjs';
 import { updates } from './updates.mjs';
 
 const pictures = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'build', 'test', 'browser');
@@ -48,7 +48,7 @@ async function story(server, context, counts) {
 
 async function main() {
   const counts = { passed: 0, failed: 0 };
-  const server = await Server.make();
+  const server = await demoServer();
   try {
     await mkdir(pictures, { recursive: true });
     await server.start();
@@ -62,7 +62,7 @@ async function main() {
       counts.failed++;
       console.log(`FAILED  the server ended with ${how}:\n${await server.tail()}`);
     }
-    await server.remove();
+    await server.end();
   }
   console.log(`${counts.passed} passed, ${counts.failed} failed`);
   process.exitCode = counts.failed || counts.passed === 0 ? 1 : 0;

@@ -1,9 +1,8 @@
 // Edit, recall, reactions, read receipts and search between two tabs of the demo.
 import assert from 'node:assert/strict';
-import { appendFile } from 'node:fs/promises';
 import { TEXTS } from '../../server/web/chatdemo/texts.js';
 import { eventually, online, picture, say, signIn, startChat, states, texts } from './chatdemo.mjs';
-import { Server } from './server.mjs';
+import { demoServer } from './server.mjs';
 
 const EDITED = '已添加为好友 <b>lunch</b>';
 const all = (page, selector) => page.locator(selector).allTextContents();
@@ -30,10 +29,9 @@ async function search(page, query) {
 }
 
 async function withTabs(world, settings, test) {
-  const server = await Server.make();
+  const server = await demoServer(settings);
   const errors = [];
   try {
-    await appendFile(server.config, settings);
     await server.start();
     for (const who of ['ann', 'ben']) {
       const page = world.pages[who] = await world.context.newPage();
@@ -49,7 +47,7 @@ async function withTabs(world, settings, test) {
     await world.pages.ben.close();
   } finally {
     await server.stop();
-    await server.remove();
+    await server.end();
   }
 }
 
@@ -107,7 +105,7 @@ async function searchFindsCurrentText(ben) {
 
 export const updates = {
   two_tabs_use_receipts_edits_reactions_recall_and_search: (world) =>
-    withTabs(world, 'search:\n  on: true\n', async ({ ann, ben }) => {
+    withTabs(world, { search: { on: true } }, async ({ ann, ben }) => {
       await readReceipts(ann, ben);
       await editsOnlineAndOffline(ann, ben);
       await reactions(ann, ben);
@@ -118,7 +116,7 @@ export const updates = {
       await eventually(() => all(ben, '.edited, .system'), ['已编辑', 'ann 的一条消息已撤回']);
     }),
 
-  search_that_is_off_is_explained: (world) => withTabs(world, '', async ({ ann }) => {
+  search_that_is_off_is_explained: (world) => withTabs(world, {}, async ({ ann }) => {
     await search(ann, 'anything');
     assert.equal(await ann.textContent('#search-status'), TEXTS.en.searchOff);
   }),

@@ -3,7 +3,7 @@ import signal
 import unittest
 
 import three
-import test_webhook
+import receiver
 import wkproto
 from three import srv
 
@@ -13,7 +13,7 @@ ROOMS = ["room%d" % i for i in range(12)]
 
 class Offline(three.Running, unittest.TestCase):
     def setUp(self):
-        self.hook = test_webhook.Receiver()
+        self.hook = receiver.Receiver()
         self.addCleanup(self.hook.close)
         self.cluster = self.serve({"cluster": {"slotCount": 8},
                                    "webhook": {"httpAddr": "http://127.0.0.1:%d/" % self.hook.port}})
@@ -45,7 +45,7 @@ class Connected(three.Running, unittest.TestCase):
     """Clients of a failed node are reported, and clients of the other nodes are not."""
 
     def reported_after(self, fault):
-        hook = test_webhook.Receiver()
+        hook = receiver.Receiver()
         self.addCleanup(hook.close)
         cluster = self.serve({"cluster": {"slotCount": 8}, "tokenAuthOn": True,
                               "webhook": {"httpAddr": "http://127.0.0.1:%d/" % hook.port}})

@@ -10,7 +10,7 @@ from three import srv
 # isort: split
 import wkproto
 from manager import ACCOUNTS, Manager, send
-from test_webhook import Receiver
+from receiver import Receiver
 
 SMALL = {"cluster": {"slotCount": 6}, **ACCOUNTS}
 IDS = [three.FIRST_ID + i for i in range(3)]

@@ -6,15 +6,18 @@ import shlex
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
-import time
 import unittest
 import urllib.error
 import urllib.request
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-SERVER = Path(os.environ.get("WKIM_SERVER", ROOT / "build/wkim-server")).resolve()
+sys.path.append(str(Path(__file__).resolve().parents[1] / "api"))
+import server as srv
+
+ROOT = srv.ROOT
+SERVER = Path(srv.PROGRAM).resolve()
 PATH = f"{SERVER.parent}:/usr/sbin:/usr/bin:/sbin:/bin"
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -27,16 +30,12 @@ def run(*command, **options):
 
 
 def eventually(condition, what):
-    deadline = time.monotonic() + 60
-    while time.monotonic() < deadline:
+    def check():
         try:
-            last = condition()
-            if last:
-                return
+            return condition()
         except (OSError, RuntimeError) as error:
-            last = error
-        time.sleep(0.2)
-    raise AssertionError(f"timed out waiting for {what}: {last}")
+            raise AssertionError(f"timed out waiting for {what}: {error}") from error
+    srv.wait_for(check, 60, what)
 
 
 def http(url, body=None, **headers):

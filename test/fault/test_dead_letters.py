@@ -7,7 +7,7 @@ import unittest
 
 import load
 from load import srv
-from test_webhook import Receiver
+from receiver import Receiver
 
 DEAD = "/manager/v1/webhooks/dead"
 NUMBERS = ["n%d" % i for i in range(3)]

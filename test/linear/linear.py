@@ -133,9 +133,7 @@ def add_records(partitions):
 
 
 def until(what, holds):
-    def check():
-        assert holds(), "not within %d s: %s" % (PROGRESS_S, what)
-    srv.eventually(check, PROGRESS_S)
+    srv.wait_for(holds, PROGRESS_S, what)
 
 
 def progress(clients):

@@ -5,6 +5,7 @@ Prints "ok NAME" or "not ok NAME: why".  Starts its own servers: WKIM_TEST_PORTS
 """
 import base64
 import concurrent.futures
+import functools
 import gzip
 import hashlib
 import hmac
@@ -87,13 +88,7 @@ class Hooks(scenarios.Hooks):
         self.server.stop(0).wait()
 
 
-def wait_for(what, seconds=60):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        if what():
-            return True
-        time.sleep(0.02)
-    return False
+wait_for = functools.partial(srv.wait_for, seconds=60)
 
 
 def same(what, got, want):
@@ -291,7 +286,7 @@ def tls():
             with Run(hooks, grpcAddr="%s:%d" % (host, hooks.port), grpcTls=options) as r:
                 r.send("b", "x" * 500000)
                 true("no %s with %s" % (error or "event", options),
-                     wait_for(lambda: error in r.server.tail() if error else hooks.payloads(), 20))
+                     wait_for(lambda: error in r.server.tail() if error else hooks.payloads(), seconds=20))
                 same("sizes", [len(text) for text in hooks.payloads()], [] if error else [500000])
 
 

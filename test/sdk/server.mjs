@@ -23,7 +23,7 @@ function listens(port) {
 
 const given = new Set(); // who asked for these may not listen yet
 
-async function freePorts(n) {
+export async function freePorts(n) {
   const [first, last] = (process.env.WKIM_TEST_PORTS ?? '29000-29999').split('-').map(Number);
   const found = [];
   for (let tries = 0; found.length < n && tries < 1000; tries++) {

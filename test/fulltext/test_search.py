@@ -59,6 +59,13 @@ class Search(fixture.Case):
             self.assertEqual(json.loads(base64.b64decode(hit["payload"])), {"type": 1, "content": marked})
             self.assertNotIn("<mark>", hit["payload_json"])
 
+    def test_payloads_with_half_an_emoji_or_a_huge_number(self):
+        self.begin()
+        self.finds("dinner", [self.say("dinner at six \ud83d")])
+        self.finds("parcel", [send(self.node, "ann", "room", json.dumps({"content": "parcel", "ref": 2**70}))])
+        hit, = self.search("parcel", highlights=["content"])["messages"]
+        self.assertEqual(json.loads(base64.b64decode(hit["payload"])), {"content": "<mark>parcel</mark>", "ref": 2**70})
+
     def test_filters_and_pages(self):
         self.begin()
         file = send(self.node, "bob", "room", '{"type":8,"name":"plan.pdf"}')

@@ -250,6 +250,20 @@ static const char *answer_english(const char *text)
     return NULL;
 }
 
+/* Below /manager/v1, an error has this object beside version 2's `msg` and `status`. */
+static void answer_put_error(struct wk_jsonbuf *b, int status, const char *message)
+{
+    wk_jsonbuf_lit(b, ",\"error\":{\"code\":");
+    wk_jsonbuf_cstr(b, status == 403   ? "forbidden"
+                       : status == 404 ? "not_found"
+                       : status == 409 ? "conflict"
+                       : status == 504 ? "timeout"
+                       : status >= 500 ? "unavailable"
+                                       : "bad_request");
+    wk_jsonbuf_member_cstr(b, "message", message);
+    wk_jsonbuf_char(b, '}');
+}
+
 void wk_answer_problem(struct wk_req *r, int status, const char *type, const char *text,
                        const char *detail)
 {
@@ -269,6 +283,8 @@ void wk_answer_problem(struct wk_req *r, int status, const char *type, const cha
     wk_jsonbuf_cstr(&b, text);
     wk_jsonbuf_lit(&b, ",\"status\":");
     wk_jsonbuf_i64(&b, status);
+    if (r->route && strncmp(r->route->path, "/manager/v1/", strlen("/manager/v1/")) == 0)
+        answer_put_error(&b, status, detail && *detail ? detail : text);
     wk_jsonbuf_char(&b, '}');
     wk_answer_buf(r, status, type, &b);
 }

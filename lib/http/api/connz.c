@@ -7,6 +7,7 @@
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "base/json.h"
 #include "node/cluster.h"
 
 #include <stddef.h>
@@ -112,12 +113,7 @@ void wk_connz_put(struct wk_jsonbuf *b, const wkim_reply *reply, int with_nodes)
         for (size_t m = 0; !with_nodes && m < WK_COUNT(of_nodes); m++)
             json_object_del(row, of_nodes[m]);
     }
-    char *text = rows ? json_dumps(rows, JSON_COMPACT) : NULL;
-    if (text)
-        wk_jsonbuf_lit(b, text);
-    else
-        b->failed = 1;
-    free(text);
+    wk_json_dump(&b->buf, rows, 0);
     json_decref(rows);
 }
 

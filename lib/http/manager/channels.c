@@ -48,7 +48,7 @@ void wk_manager_channels(struct wk_req *r)
 static void channels_answer_one(struct wk_page *page)
 {
     if (json_array_size(page->rows))
-        wk_page_answer(page->req, json_incref(json_array_get(page->rows, 0)));
+        wk_respond(page->req, 200, json_incref(json_array_get(page->rows, 0)));
     else
         wk_page_refuse(page->req, 404, "channel not found");
 }
@@ -156,7 +156,7 @@ static void channels_members_received(struct wk_http_call *c, const wkim_reply *
     if (wk_answer_failed(c, reply))
         return;
     for (size_t i = 0; (member = wkim_reply_member(reply, i)); i++) {
-        if (!wk_page_add(page, json_pack("{s:o, s:I}", "uid", wk_row_string(member->uid),
+        if (!wk_page_add(page, json_pack("{s:o, s:I}", "uid", wk_doc_text(member->uid),
                                          "created_ms", (json_int_t)member->created_ms)))
             return;
     }

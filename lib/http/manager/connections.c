@@ -120,7 +120,7 @@ static struct source *connections_first(struct listing *listing)
 
     for (size_t i = 0; i < listing->n_sources; i++) {
         const json_t *row = connections_head(&listing->sources[i]);
-        const json_int_t value = wk_row_number(row, order_members[listing->query.order]);
+        const json_int_t value = wk_doc_int(row, order_members[listing->query.order]);
 
         if (row && (!first || (listing->query.descending ? value > best : value < best))) {
             first = &listing->sources[i];
@@ -152,7 +152,7 @@ static void connections_answer(struct wk_page *page)
     for (size_t i = 0; i < json_array_size(page->rows); i++) {
         json_t *row = json_array_get(page->rows, i);
 
-        json_object_set_new(row, "id", json_sprintf("%lld", wk_row_number(row, "id")));
+        json_object_set_new(row, "id", json_sprintf("%lld", wk_doc_int(row, "id")));
         json_object_del(row, "device");
     }
     const bool more = connections_first(listing) != NULL;
@@ -202,14 +202,14 @@ static int connections_kick_row(struct wk_req *r, struct wk_http_call *c, size_t
     const json_t *row = json_array_get(page->rows, i);
 
     return wk_req_try(c, connections_kicked,
-                      wkim_node_conn_kick(wk_req_node(r), (uint64_t)wk_row_number(row, "node_id"),
-                                          wk_row_text(row, "uid"), wk_row_number(row, "id"), 0,
+                      wkim_node_conn_kick(wk_req_node(r), (uint64_t)wk_doc_int(row, "node_id"),
+                                          wk_doc_slice(row, "uid"), wk_doc_int(row, "id"), 0,
                                           wk_req_queue(r), WKIM_TAG(c)));
 }
 
 static void connections_all_kicked(struct wk_page *page)
 {
-    wk_page_answer(page->req, json_pack("{s:i, s:O}", "status", 200, "unreachable",
+    wk_respond(page->req, 200, json_pack("{s:i, s:O}", "status", 200, "unreachable",
                                         json_object_get(page->response, "unreachable")));
 }
 

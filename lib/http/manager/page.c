@@ -119,79 +119,16 @@ bool wk_page_has_more(const struct wk_page *page)
 void wk_page_answer_items(struct wk_page *page)
 {
     if (page_allocated(page->req, json_object_set(page->response, "items", page->rows) == 0))
-        wk_page_answer(page->req, json_incref(page->response));
-}
-
-static int page_write(const char *text, size_t n, void *body)
-{
-    wk_jsonbuf_raw(body, text, n);
-    return 0;
-}
-
-void wk_page_answer(struct wk_req *r, json_t *take)
-{
-    struct wk_jsonbuf body;
-
-    wk_jsonbuf_init(&body);
-    if (!take || json_dump_callback(take, page_write, &body, JSON_COMPACT) != 0)
-        body.failed = 1;
-    json_decref(take);
-    wk_answer_field(r, "Cache-Control", "no-store");
-    wk_answer_json(r, &body);
+        wk_respond(page->req, 200, json_incref(page->response));
 }
 
 void wk_page_refuse(struct wk_req *r, int status, const char *format, ...)
 {
-    static const char v1[] = "/manager/v1/";
-    struct wk_jsonbuf body;
     char message[256];
     va_list args;
 
     va_start(args, format);
     (void)vsnprintf(message, sizeof(message), format, args);
     va_end(args);
-    if (strncmp(r->route->path, v1, sizeof(v1) - 1) != 0) {
-        wk_answer_problem(r, status, WK_JSON_TYPE, message, NULL);
-        return;
-    }
-    wk_jsonbuf_init(&body);
-    wk_jsonbuf_lit(&body, "{\"error\":{\"code\":");
-    wk_jsonbuf_cstr(&body, status == 404   ? "not_found"
-                           : status == 503 ? "unavailable"
-                                           : "bad_request");
-    wk_jsonbuf_member_cstr(&body, "message", message);
-    wk_jsonbuf_lit(&body, "}}");
-    wk_answer_buf(r, status, WK_JSON_TYPE, &body);
-}
-
-json_int_t wk_row_number(const json_t *row, const char *name)
-{
-    return json_integer_value(json_object_get(row, name));
-}
-
-bool wk_row_flag(const json_t *row, const char *name)
-{
-    return json_is_true(json_object_get(row, name));
-}
-
-wkim_slice wk_row_text(const json_t *row, const char *name)
-{
-    const json_t *value = json_object_get(row, name);
-
-    return (wkim_slice){ (const uint8_t *)json_string_value(value), json_string_length(value) };
-}
-
-json_t *wk_row_string(wkim_slice text)
-{
-    struct wk_jsonbuf quoted;
-    json_t *value = json_stringn(text.n ? (const char *)text.p : "", text.n);
-
-    if (value)
-        return value;
-    wk_jsonbuf_init(&quoted);
-    wk_jsonbuf_str(&quoted, text);
-    if (!quoted.failed)
-        value = json_loadb(quoted.p, quoted.n, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-    wk_jsonbuf_fini(&quoted);
-    return value;
+    wk_answer_problem(r, status, WK_JSON_TYPE, message, NULL);
 }

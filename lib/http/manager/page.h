@@ -2,9 +2,9 @@
 #ifndef WK_HTTP_MANAGER_PAGE_H
 #define WK_HTTP_MANAGER_PAGE_H
 
-#include "http/answer.h"
 #include "http/api/cluster.h"
 #include "http/api/many.h"
+#include "http/operator/respond.h"
 #include "http/route.h"
 #include "http/text.h"
 
@@ -42,8 +42,6 @@ bool wk_page_add(struct wk_page *page, json_t *row_take);
 bool wk_page_set_cursor(struct wk_page *page, wkim_slice cursor);
 bool wk_page_has_more(const struct wk_page *page);
 void wk_page_answer_items(struct wk_page *page);
-void wk_page_answer(struct wk_req *r, json_t *take);
-/* An error in the format of the route's API version. */
 void wk_page_refuse(struct wk_req *r, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
@@ -56,12 +54,5 @@ bool wk_param_query(struct wk_req *r, enum wkim_search_kind kind, wkim_search_qu
 /* The same with the filters of one kind. */
 bool wk_param_channel_query(struct wk_req *r, wkim_search_query *out);
 bool wk_param_message_query(struct wk_req *r, wkim_search_query *out);
-
-/* Members of rows; zero or empty if absent. */
-json_int_t wk_row_number(const json_t *row, const char *name);
-bool wk_row_flag(const json_t *row, const char *name);
-wkim_slice wk_row_text(const json_t *row, const char *name);
-/* A JSON string in which invalid UTF-8 is replaced. */
-json_t *wk_row_string(wkim_slice text);
 
 #endif

@@ -1,15 +1,55 @@
-/* Query parameters of the data routes.  A bad filter is an error, since ignoring it would list the
+/* Query parameters of the manager API.  A bad filter is an error, since ignoring it would list the
  * wrong rows. */
 #include "http/manager/page.h"
 
-bool wk_param_number(struct wk_req *r, const char *name, uint64_t max, uint64_t *out)
+/* `code`: the route's released error code, or NULL if that is the usual one. */
+static bool params_number(struct wk_req *r, const char *code, const char *name, uint64_t max,
+                          uint64_t *out)
 {
     const wkim_slice text = wk_text_trim(wk_req_query(r, name));
+    char message[100];
 
     if (!text.n || (wk_text_u64(text, out) && *out <= max))
         return true;
-    wk_page_refuse(r, 400, "%s must be a number from 0 to %llu", name, (unsigned long long)max);
+    (void)snprintf(message, sizeof(message), "%s must be a number from 0 to %llu", name,
+                   (unsigned long long)max);
+    if (code)
+        wk_respond_error(r, 400, code, message);
+    else
+        wk_answer_error(r, message);
     return false;
+}
+
+bool wk_param_number(struct wk_req *r, const char *name, uint64_t max, uint64_t *out)
+{
+    return params_number(r, NULL, name, max, out);
+}
+
+bool wk_respond_number(struct wk_req *r, const char *name, uint64_t max, uint64_t *out)
+{
+    uint64_t value = 0;
+    const bool ok = params_number(r, "bad_parameter", name, max, &value);
+
+    if (ok && value)
+        *out = value;
+    return ok;
+}
+
+static uint32_t params_limit(uint64_t asked)
+{
+    if (!asked)
+        return WK_PAGE_LIMIT_DEFAULT;
+    return asked < WKIM_SEARCH_PAGE_MAX ? (uint32_t)asked : WKIM_SEARCH_PAGE_MAX;
+}
+
+bool wk_respond_page(struct wk_req *r, struct wk_respond_page *out)
+{
+    uint64_t asked = 0;
+
+    if (!wk_respond_number(r, "limit", INT64_MAX, &asked))
+        return false;
+    *out = (struct wk_respond_page){ params_limit(asked), UINT64_MAX, wk_req_query(r, "q") };
+    return wk_respond_number(r, "cursor", UINT64_MAX, &out->before);
 }
 
 bool wk_param_required(struct wk_req *r, const char *name, bool present)
@@ -50,9 +90,7 @@ bool wk_param_paging(struct wk_req *r, uint32_t *limit, wkim_slice *cursor)
 
     if (!wk_param_number(r, "limit", INT64_MAX, &asked))
         return false;
-    if (asked > WKIM_SEARCH_PAGE_MAX)
-        asked = WKIM_SEARCH_PAGE_MAX;
-    *limit = asked ? (uint32_t)asked : WK_PAGE_LIMIT_DEFAULT;
+    *limit = params_limit(asked);
     return params_cursor(r, cursor);
 }
 

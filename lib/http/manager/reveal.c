@@ -19,7 +19,7 @@ static void reveal_token_found(struct wk_page *page)
     json_t *token = json_object_get(json_array_get(page->rows, 0), "token");
 
     if (token)
-        wk_page_answer(page->req, json_pack("{s:O}", "token", token));
+        wk_respond(page->req, 200, json_pack("{s:O}", "token", token));
     else
         wk_page_refuse(page->req, 404, "device not found");
 }
@@ -46,8 +46,8 @@ static void reveal_payload_found(struct wk_page *page)
     const struct reveal_body *body = page->own;
     const json_t *message = json_array_get(page->rows, 0);
 
-    if ((uint64_t)wk_row_number(message, "message_seq") == body->message_seq)
-        wk_page_answer(page->req,
+    if ((uint64_t)wk_doc_int(message, "message_seq") == body->message_seq)
+        wk_respond(page->req, 200,
                        json_pack("{s:O}", "payload", json_object_get(message, "payload")));
     else
         wk_page_refuse(page->req, 404, "message not found");

@@ -93,16 +93,16 @@ static void search_box_next(struct wk_page *page)
     }
     if (box->is_user)
         json_array_append_new(json_object_get(page->response, "users"),
-                              json_pack("{s:o}", "uid", wk_row_string(box->text)));
+                              json_pack("{s:o}", "uid", wk_doc_text(box->text)));
     json_object_del(page->response, "next_cursor");
-    wk_page_answer(page->req, json_incref(page->response));
+    wk_respond(page->req, 200, json_incref(page->response));
 }
 
 static void search_box_online_counted(struct wk_page *page)
 {
     struct search_box *box = page->own;
 
-    box->is_user = wk_row_number(json_array_get(page->rows, 0), "conn_count") != 0;
+    box->is_user = wk_doc_int(json_array_get(page->rows, 0), "conn_count") != 0;
     search_box_next(page);
 }
 
@@ -117,6 +117,6 @@ void wk_manager_search(struct wk_req *r)
     if (json_object_update_new(
             page->response, json_pack("{s:[], s:[], s:[]}", "users", "channels", "messages")) != 0)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
-    else if (wk_page_add(page, json_pack("{s:o}", "uid", wk_row_string(text))))
+    else if (wk_page_add(page, json_pack("{s:o}", "uid", wk_doc_text(text))))
         wk_step_count_online(page, search_box_online_counted);
 }

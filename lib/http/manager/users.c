@@ -34,7 +34,7 @@ static void users_online_received(struct wk_http_call *c, const wkim_reply *repl
 static int users_ask_online(struct wk_req *r, struct wk_http_call *c, size_t i)
 {
     const struct wk_page *page = r->state;
-    const wkim_slice uid = wk_row_text(json_array_get(page->rows, i), "uid");
+    const wkim_slice uid = wk_doc_slice(json_array_get(page->rows, i), "uid");
 
     return wk_req_try(c, users_online_received,
                       wkim_user_online(wk_req_node(r), &uid, 1, wk_req_queue(r), WKIM_TAG(c)));
@@ -83,8 +83,8 @@ static void users_flags_received(struct wk_http_call *c, const wkim_reply *reply
         return;
     const json_int_t slots = c->req->cluster->slot_count;
 
-    wk_page_answer(c->req,
-                   json_pack("{s:o, s:I, s:b, s:b, s:O}", "uid", wk_row_string(uid), "slot",
+    wk_respond(c->req, 200,
+                   json_pack("{s:o, s:I, s:b, s:b, s:O}", "uid", wk_doc_text(uid), "slot",
                              slots ? wk_crc32_ieee(uid) % slots : 0, "banned",
                              (flags & WKIM_CHANNEL_FLAG_BAN) != 0, "send_banned",
                              (flags & WKIM_CHANNEL_FLAG_SEND_BAN) != 0, "devices", page->rows));
@@ -114,7 +114,7 @@ void wk_manager_user(struct wk_req *r)
 static json_t *users_conversation(const wkim_conversation *c)
 {
     return json_pack("{s:o, s:o, s:i, s:I, s:I, s:I, s:I}", "channel_id",
-                     wk_row_string(c->channel_id), "stored_channel_id", wk_row_string(c->stored_id),
+                     wk_doc_text(c->channel_id), "stored_channel_id", wk_doc_text(c->stored_id),
                      "channel_type", c->channel_type, "unread", (json_int_t)c->unread, "last_seq",
                      (json_int_t)c->last_msg_seq, "read_seq", (json_int_t)c->readed_to_msg_seq,
                      "last_message_ms", (json_int_t)c->timestamp_ms);

@@ -33,8 +33,8 @@ static void v2_convert_booleans(json_t *row)
 void wk_v2_answer_list(struct wk_page *page, bool (*convert)(struct wk_page *page, json_t *row))
 {
     const size_t n = json_array_size(page->rows);
-    const bool reverse = wk_row_number(json_array_get(page->rows, 0), "rank") <
-                         wk_row_number(json_array_get(page->rows, n - 1), "rank");
+    const bool reverse = wk_doc_int(json_array_get(page->rows, 0), "rank") <
+                         wk_doc_int(json_array_get(page->rows, n - 1), "rank");
     json_t *data = json_array();
     int failed = 0;
 
@@ -51,7 +51,7 @@ void wk_v2_answer_list(struct wk_page *page, bool (*convert)(struct wk_page *pag
     failed |=
         json_object_update_new(page->response, json_pack("{s:i, s:i, s:o}", "total", 0, "more",
                                                          wk_page_has_more(page), "data", data));
-    wk_page_answer(page->req, failed ? NULL : json_incref(page->response));
+    wk_respond(page->req, 200, failed ? NULL : json_incref(page->response));
 }
 
 bool wk_v2_path_channel(struct wk_req *r, wkim_slice *id, uint8_t *type)
@@ -90,7 +90,7 @@ void wk_v2_set_time(json_t *row, const char *name, json_int_t unix_ms)
 
 json_int_t wk_v2_take(json_t *row, const char *name)
 {
-    const json_int_t value = wk_row_number(row, name);
+    const json_int_t value = wk_doc_int(row, name);
 
     json_object_del(row, name);
     return value;
@@ -98,7 +98,7 @@ json_int_t wk_v2_take(json_t *row, const char *name)
 
 void wk_v2_convert_times(json_t *row)
 {
-    const json_int_t created_ns = wk_row_number(row, "rank");
+    const json_int_t created_ns = wk_doc_int(row, "rank");
     const json_int_t updated_ms = wk_v2_take(row, "updated_ms");
 
     wk_v2_set_number(row, "id", created_ns);
@@ -114,7 +114,7 @@ const char *wk_v2_channel_type(const json_t *row)
     static const char *const names[] = { "未知", "个人",   "群组",    "客服", "社区",
                                          "话题", "资讯",   "数据",    "临时", "直播",
                                          "访客", "智能体", "智能体群" };
-    const size_t type = (size_t)wk_row_number(row, "channel_type");
+    const size_t type = (size_t)wk_doc_int(row, "channel_type");
 
     return names[type < WK_COUNT(names) ? type : 0];
 }

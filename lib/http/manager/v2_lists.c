@@ -42,13 +42,13 @@ void wk_v2_users(struct wk_req *r)
 static bool lists_convert_device(struct wk_page *page, json_t *row)
 {
     static const char *const flags[] = { "APP", "WEB", "PC" };
-    const size_t flag = (size_t)wk_row_number(row, "device_flag");
+    const size_t flag = (size_t)wk_doc_int(row, "device_flag");
 
     wk_v2_set_text(row, "device_flag_format", flag < WK_COUNT(flags) ? flags[flag] : "未知");
     wk_v2_set_text(row, "device_level_format",
-                   wk_row_number(row, "device_level") ? "主设备" : "从设备");
+                   wk_doc_int(row, "device_level") ? "主设备" : "从设备");
     if (!json_object_get(row, "token"))
-        wk_v2_set_text(row, "token", wk_row_flag(row, "has_token") ? "******" : "");
+        wk_v2_set_text(row, "token", wk_doc_flag(row, "has_token") ? "******" : "");
     json_object_del(row, "has_token");
     json_object_del(row, "online_device_count");
     return lists_convert_user(page, row);
@@ -86,8 +86,8 @@ void wk_v2_devices(struct wk_req *r)
 
 static bool lists_convert_conversation(struct wk_page *page, json_t *row)
 {
-    const json_int_t created_ms = wk_row_number(row, "created_ms");
-    const json_int_t updated_ms = wk_row_number(row, "updated_ms");
+    const json_int_t created_ms = wk_doc_int(row, "created_ms");
+    const json_int_t updated_ms = wk_doc_int(row, "updated_ms");
 
     (void)page;
     wk_v2_convert_times(row);
@@ -130,12 +130,12 @@ static int lists_ask_unread(struct wk_req *r, struct wk_http_call *c, size_t i)
 {
     const struct wk_page *page = r->state;
     const json_t *row = json_array_get(page->rows, i);
-    const wkim_channel_pos channel = { .channel_id = wk_row_text(row, "channel_id"),
+    const wkim_channel_pos channel = { .channel_id = wk_doc_slice(row, "channel_id"),
                                        .channel_type =
-                                           (uint8_t)wk_row_number(row, "channel_type") };
+                                           (uint8_t)wk_doc_int(row, "channel_type") };
 
     return wk_req_try(c, lists_unread_received,
-                      wkim_conversation_retry(wk_req_node(r), wk_row_text(row, "uid"), &channel, 1,
+                      wkim_conversation_retry(wk_req_node(r), wk_doc_slice(row, "uid"), &channel, 1,
                                               wk_req_queue(r), WKIM_TAG(c)));
 }
 
@@ -165,8 +165,8 @@ static bool lists_convert_channel(struct wk_page *page, json_t *row)
     wk_v2_set_number(row, "last_msg_time", last_ms * WK_V2_NS_PER_MS);
     wk_v2_set_time(row, "last_msg_time_format", last_ms);
     wk_v2_set_text(row, "status_format",
-                   wk_row_flag(row, "disband") ? "已解散"
-                   : wk_row_flag(row, "ban")   ? "已封禁"
+                   wk_doc_flag(row, "disband") ? "已解散"
+                   : wk_doc_flag(row, "ban")   ? "已封禁"
                                                : "正常");
     wk_v2_convert_times(row);
     return true;

@@ -29,14 +29,14 @@ static const struct wk_status_slot *replicas_slot(const struct wk_page *page, co
 {
     static const struct wk_members_place nowhere;
     static const struct wk_status_slot none = { .place = &nowhere };
-    const json_int_t id = wk_row_number(channel, "slot");
+    const json_int_t id = wk_doc_int(channel, "slot");
 
     return id < page->req->cluster->n_slots ? &page->req->cluster->slots[id] : &none;
 }
 
 static void replicas_set_age(json_t *row, const char *name, const json_t *channel)
 {
-    const json_int_t stored_s = wk_row_number(channel, "last_message_ms") / 1000;
+    const json_int_t stored_s = wk_doc_int(channel, "last_message_ms") / 1000;
     const json_int_t age_s = time(NULL) - stored_s;
     char text[32] = "";
 
@@ -47,9 +47,9 @@ static void replicas_set_age(json_t *row, const char *name, const json_t *channe
 
 static void replicas_set_last(json_t *row, const json_t *channel)
 {
-    wk_v2_set_number(row, "last_msg_seq", wk_row_number(channel, "last_seq"));
+    wk_v2_set_number(row, "last_msg_seq", wk_doc_int(channel, "last_seq"));
     wk_v2_set_number(row, "last_msg_time",
-                     wk_row_number(channel, "last_message_ms") * WK_V2_NS_PER_MS);
+                     wk_doc_int(channel, "last_message_ms") * WK_V2_NS_PER_MS);
 }
 
 /* The slot has just answered the search, so its channels are running. */
@@ -145,11 +145,11 @@ static void replicas_answer_config(struct wk_page *page, const json_t *channel)
     wk_v2_set_number(config, "learder_id", slot->leader); /* sic */
     wk_v2_set_number(config, "term", (json_int_t)slot->term);
     wk_v2_set_number(config, "conf_version", (json_int_t)page->req->cluster->members.version);
-    wk_text_time((uint64_t)wk_row_number(channel, "created_ms") * WK_V2_NS_PER_MS, text);
+    wk_text_time((uint64_t)wk_doc_int(channel, "created_ms") * WK_V2_NS_PER_MS, text);
     wk_v2_set_text(config, "created_at", text);
-    wk_text_time((uint64_t)wk_row_number(channel, "updated_ms") * WK_V2_NS_PER_MS, text);
+    wk_text_time((uint64_t)wk_doc_int(channel, "updated_ms") * WK_V2_NS_PER_MS, text);
     wk_v2_set_text(config, "updated_at", text);
-    wk_page_answer(page->req, json_incref(config));
+    wk_respond(page->req, 200, json_incref(config));
 }
 
 void wk_v2_channel_config(struct wk_req *r)
@@ -169,7 +169,7 @@ static json_t *replicas_of_channel(const struct wk_page *page, const json_t *cha
         json_object_del(replica, "committed_index");
         json_object_del(replica, "applied_index");
         wk_v2_set_number(replica, "conf_version", (json_int_t)page->req->cluster->members.version);
-        if (wk_row_number(replica, "replica_id") == wk_row_number(replica, "leader_id")) {
+        if (wk_doc_int(replica, "replica_id") == wk_doc_int(replica, "leader_id")) {
             replicas_set_last(replica, channel);
             replicas_set_age(replica, "last_msg_time_format", channel);
         }
@@ -179,7 +179,7 @@ static json_t *replicas_of_channel(const struct wk_page *page, const json_t *cha
 
 static void replicas_answer_all(struct wk_page *page, const json_t *channel)
 {
-    wk_page_answer(page->req, replicas_of_channel(page, channel));
+    wk_respond(page->req, 200, replicas_of_channel(page, channel));
 }
 
 void wk_v2_channel_replicas(struct wk_req *r)
@@ -194,11 +194,11 @@ static void replicas_answer_local(struct wk_page *page, json_t *replicas_take)
     for (size_t i = 0; i < json_array_size(replicas_take); i++) {
         json_t *replica = json_array_get(replicas_take, i);
 
-        if (wk_row_number(replica, "replica_id") == page->req->cluster->node)
+        if (wk_doc_int(replica, "replica_id") == page->req->cluster->node)
             local = replica;
     }
     if (local)
-        wk_page_answer(page->req, json_incref(local));
+        wk_respond(page->req, 200, json_incref(local));
     else
         wk_answer_error(page->req, "this node has no replica of the slot");
     json_decref(replicas_take);
@@ -237,8 +237,8 @@ void wk_v2_slot_election(struct wk_req *r)
     for (size_t i = 0; i < json_array_size(replicas); i++) {
         const json_t *replica = json_array_get(replicas, i);
 
-        if (wk_text_equal(wk_row_text(replica, "role_format"), "follower"))
-            follower = (uint32_t)wk_row_number(replica, "replica_id");
+        if (wk_text_equal(wk_doc_slice(replica, "role_format"), "follower"))
+            follower = (uint32_t)wk_doc_int(replica, "replica_id");
     }
     json_decref(replicas);
     if (follower)
@@ -286,7 +286,7 @@ static int replicas_ask_status(struct wk_req *r, struct wk_http_call *c, size_t 
     const struct wk_page *page = r->state;
     const json_t *row = json_array_get(page->rows, i);
     const wkim_search_query query = wk_one_channel_query(
-        wk_row_text(row, "channel_id"), (uint8_t)wk_row_number(row, "channel_type"));
+        wk_doc_slice(row, "channel_id"), (uint8_t)wk_doc_int(row, "channel_type"));
 
     return wk_req_try(c, replicas_status_received,
                       wkim_search(wk_req_node(r), &query, wk_req_queue(r), WKIM_TAG(c)));
@@ -294,7 +294,7 @@ static int replicas_ask_status(struct wk_req *r, struct wk_http_call *c, size_t 
 
 static void replicas_answer_status(struct wk_page *page)
 {
-    wk_page_answer(page->req, json_incref(page->rows));
+    wk_respond(page->req, 200, json_incref(page->rows));
 }
 
 void wk_v2_channel_status(struct wk_req *r)
@@ -310,7 +310,7 @@ void wk_v2_channel_status(struct wk_req *r)
 
         if (!wk_param_required(r, "channel_id", one->channel_id.n) ||
             !wk_param_required(r, "channel_type", one->channel_type) ||
-            !wk_page_add(page, json_pack("{s:o, s:i}", "channel_id", wk_row_string(one->channel_id),
+            !wk_page_add(page, json_pack("{s:o, s:i}", "channel_id", wk_doc_text(one->channel_id),
                                          "channel_type", one->channel_type)))
             return;
     }

@@ -1,28 +1,19 @@
 #include "http/operator/respond.h"
 
-#include <string.h>
-
+#include "base/json.h"
 #include "http/text.h"
-
-#define PAGE_DEFAULT 20
-#define PAGE_MAX 1000
-
-static int respond_append(const char *text, size_t n, void *b)
-{
-    wk_jsonbuf_raw(b, text, n);
-    return 0;
-}
 
 void wk_doc_write(struct wk_jsonbuf *b, const json_t *value)
 {
-    if (json_dump_callback(value, respond_append, b, JSON_COMPACT | JSON_REAL_PRECISION(15)) != 0)
-        b->failed = 1;
+    wk_json_dump(&b->buf, value, JSON_REAL_PRECISION(15));
 }
 
 json_t *wk_doc_text(wkim_slice text)
 {
     struct wk_jsonbuf b = { 0 };
 
+    if (text.n && wk_slice_is_utf8(text))
+        return json_stringn_nocheck((const char *)text.p, text.n);
     wk_jsonbuf_str(&b, text);
     json_t *value = b.failed ? NULL : json_loadb(b.p, b.n, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
     wk_jsonbuf_fini(&b);
@@ -42,7 +33,21 @@ json_t *wk_doc_error(const char *code, const char *message)
 
 json_int_t wk_doc_int(const json_t *object, const char *name)
 {
-    return (json_int_t)json_number_value(json_object_get(object, name));
+    const json_t *v = json_object_get(object, name);
+
+    return json_is_real(v) ? (json_int_t)json_real_value(v) : json_integer_value(v);
+}
+
+bool wk_doc_flag(const json_t *object, const char *name)
+{
+    return json_is_true(json_object_get(object, name));
+}
+
+wkim_slice wk_doc_slice(const json_t *object, const char *name)
+{
+    const json_t *v = json_object_get(object, name);
+
+    return wk_slice(json_string_value(v), json_string_length(v));
 }
 
 const char *wk_doc_str(const json_t *object, const char *name)
@@ -55,7 +60,13 @@ const char *wk_doc_str(const json_t *object, const char *name)
 void wk_respond(struct wk_req *r, int status, json_t *take)
 {
     struct wk_jsonbuf b = { 0 };
+    json_t *message = json_object_get(json_object_get(take, "error"), "message");
 
+    if (message && status >= 400) {
+        json_object_set(take, "msg", message);
+        json_object_set_new(take, "status", json_integer(status));
+    }
+    wk_answer_field(r, "Cache-Control", "no-store");
     wk_doc_write(&b, take);
     json_decref(take);
     if (b.failed)
@@ -113,24 +124,4 @@ void wk_respond_later(struct wk_req *r, enum wk_work_kind kind,
         r->calls++;
     else
         wk_answer_code(r, l ? WKIM_EBUSY : WKIM_ENOMEM, NULL);
-}
-
-bool wk_respond_number(struct wk_req *r, const char *name, uint64_t max, uint64_t *out)
-{
-    const wkim_slice text = wk_req_query(r, name);
-    char message[100];
-
-    if (!text.n || (wk_text_u64(text, out) && *out >= 1 && *out <= max))
-        return true;
-    (void)snprintf(message, sizeof(message), "%s must be a number from 1 to %llu", name,
-                   (unsigned long long)max);
-    wk_respond_error(r, 400, "bad_parameter", message);
-    return false;
-}
-
-bool wk_respond_page(struct wk_req *r, struct wk_respond_page *out)
-{
-    *out = (struct wk_respond_page){ PAGE_DEFAULT, UINT64_MAX, wk_req_query(r, "q") };
-    return wk_respond_number(r, "limit", PAGE_MAX, &out->limit) &&
-           wk_respond_number(r, "cursor", UINT64_MAX, &out->before);
 }

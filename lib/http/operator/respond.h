@@ -13,7 +13,7 @@ void wk_respond_error(struct wk_req *r, int status, const char *code, const char
  * of the request. */
 void wk_respond_later(struct wk_req *r, enum wk_work_kind kind,
                       json_t *(*make)(void *arg, int *status), void *arg);
-/* Reads a query parameter from 1 to max; *out stays if it is absent.  False: answered with 400. */
+/* params.c.  *out stays if the query parameter is absent or 0.  False: answered with 400. */
 bool wk_respond_number(struct wk_req *r, const char *name, uint64_t max, uint64_t *out);
 
 struct wk_respond_page {
@@ -27,6 +27,8 @@ json_t *wk_doc_text(wkim_slice text); /* invalid UTF-8 becomes U+FFFD */
 json_t *wk_doc_id(uint64_t id);       /* a string, since JavaScript would round the number */
 json_int_t wk_doc_int(const json_t *object, const char *name);  /* 0 if absent */
 const char *wk_doc_str(const json_t *object, const char *name); /* "" if absent */
+wkim_slice wk_doc_slice(const json_t *object, const char *name);
+bool wk_doc_flag(const json_t *object, const char *name);
 void wk_doc_write(struct wk_jsonbuf *b, const json_t *value);
 
 #endif

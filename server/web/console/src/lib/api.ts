@@ -43,7 +43,7 @@ session.subscribe(() => queries.clear());
 
 async function errorText(response: Response): Promise<string> {
   const body = await response.json().catch(() => null);
-  const text: unknown = body?.error?.message ?? body?.error ?? t(body?.detail ?? body?.msg, body?.msg);
+  const text: unknown = t(body?.detail ?? body?.msg, body?.msg) ?? body?.error?.message ?? body?.error;
   return typeof text === 'string' ? text : `HTTP ${response.status} ${response.statusText}`;
 }
 

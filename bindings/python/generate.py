@@ -21,6 +21,8 @@ EXTRAS = {"Message", "Offer"}
 # Fields that 0.2.0 added to classes of 0.1.0.  Add no more: a released class keeps its fields.
 ADDED = {"wkim_message": {"version": " = 0", "updated_ms": " = 0", "revoker": ' = ""'},
          "wkim_channel_name": {"deleted_to_seq": " = field(default=0, compare=False)"}}
+# Members of C structs that came after their class was released.
+HIDDEN = {"wkim_offer": ["edited_message_id"]}
 
 HEAD = '''"""The C interface of libwkim, made from its headers by generate.py."""
 from __future__ import annotations
@@ -125,7 +127,7 @@ def structures(text):
 
 def dataclass_of(name, rows, defaults=None):
     """A class that owns its values, and how it is read from the memory of an answer."""
-    rows = [r for r in rows if r[0] not in ("size", "reserved")]
+    rows = [r for r in rows if r[0] not in ("size", "reserved", *HIDDEN.get(name, ()))]
     kinds = ["bytes" if n in BYTES else "str" if t.startswith(("Slice", "c_char")) else "int" for n, t in rows]
     reads = {"bytes": "_bytes(c.%s)", "str": "_text(c.%s)", "int": "c.%s"}
     base = "(_extras.%s)" % camel(name) if camel(name) in EXTRAS else ""

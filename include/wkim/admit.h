@@ -5,6 +5,7 @@
  * the channel).  Each node offers what its own clients do; messages that the program or the HTTP
  * API sends are not offered.  A SEND that a client repeats is offered again.  In a service, plugins
  * and the msg.before_send webhook check a SEND after the program has accepted it.
+ * An enforced edit is offered as a SEND, on the node that was asked for it.
  *
  * Offers may be answered in any order: the SENDs of one connection go on in the order they came.
  * A client with too many SENDs under way is not read until some are answered.
@@ -68,6 +69,7 @@ typedef struct wkim_offer {
     wkim_slice client_msg_no;
     wkim_slice topic;
     wkim_slice payload;   /* decrypted */
+    int64_t edited_message_id; /* not 0: an enforced edit (update.h), which has no connection */
 } wkim_offer;
 /* Owned by the reply.  NULL: it is no offer. */
 WKIM_API const wkim_offer *wkim_reply_offer(const wkim_reply *r);

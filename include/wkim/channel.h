@@ -15,7 +15,12 @@ enum wkim_channel_flag {
     WKIM_CHANNEL_FLAG_DISBAND = 2,
     WKIM_CHANNEL_FLAG_SEND_BAN = 4,
     WKIM_CHANNEL_FLAG_LARGE = 8,
-    WKIM_CHANNEL_FLAG_ALLOW_STRANGER = 16
+    WKIM_CHANNEL_FLAG_ALLOW_STRANGER = 16,
+    /* What members see in enforced reads and search (access.h; feature level 3).  Give at most one
+     * of these three; without any, the channel keeps its setting. */
+    WKIM_CHANNEL_FLAG_HISTORY_ALL = 256,
+    WKIM_CHANNEL_FLAG_HISTORY_JOINED = 512,  /* only messages since they joined */
+    WKIM_CHANNEL_FLAG_HISTORY_DEFAULT = 1024 /* follow channel.history again; never returned */
 };
 /* Create or overwrite all flags. */
 WKIM_API int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type,

@@ -54,6 +54,9 @@ typedef struct wkim_conversation_query {
     int32_t only_unread;
     int32_t page;       /* 0: no paging */
     int32_t page_size;
+    uint64_t enforce; /* 1: only what uid may read (access.h) */
+    const wkim_channel_pos *channels; /* if any: as wkim_conversation_sync_channels of these */
+    size_t n_channels;
 } wkim_conversation_query;
 /* Conversations, newest message first. */
 WKIM_API int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *c, wkim_queue *q,
@@ -102,6 +105,9 @@ typedef struct wkim_conversation_page {
     uint64_t coverage_ms; /* of a finished list: only what changed since; 0: everything */
     uint32_t limit;       /* 0: 100, at most WKIM_CONVERSATION_PAGE_MAX */
     uint32_t reserved;
+    uint64_t enforce; /* 1: only what uid may read (access.h) */
+    const wkim_channel_pos *channels; /* if any: as wkim_conversation_retry of these */
+    size_t n_channels;
 } wkim_conversation_page;
 
 /* What a client that keeps the list knows after this page. */

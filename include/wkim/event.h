@@ -40,6 +40,8 @@ typedef struct wkim_event_range {
     uint8_t channel_type;
     uint8_t include_private;
     uint8_t reserved[2];
+    wkim_slice login_uid; /* with enforce: the reader, for whom channel_id names the channel */
+    uint64_t enforce; /* 1: only what login_uid may read (access.h) */
 } wkim_event_range;
 /* JSON with the newest stored state of each lane. */
 WKIM_API int wkim_event_sync(wkim_node *n, const wkim_event_range *r, wkim_queue *q, uint64_t tag);

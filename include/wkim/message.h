@@ -82,6 +82,7 @@ typedef struct wkim_message_range {
     uint8_t reserved[6];
     uint64_t max_bytes;       /* of the page, which has one message at least; events may add half as
                                * much.  0, and at most: 32 MiB */
+    uint64_t enforce; /* 1: only what login_uid may read (access.h) */
 } wkim_message_range;
 /* Messages ascending by message_seq, and a page without a cursor. */
 WKIM_API int wkim_message_sync(wkim_node *n, const wkim_message_range *r, wkim_queue *q,
@@ -101,6 +102,7 @@ typedef struct wkim_message_find {
     uint8_t channel_type;
     uint8_t oldest;
     uint8_t reserved[6];
+    uint64_t enforce; /* 1: only what login_uid may read (access.h); wkim_message_get only */
 } wkim_message_find;
 /* Messages. */
 WKIM_API int wkim_message_get(wkim_node *n, const wkim_message_find *f, wkim_queue *q,

@@ -24,7 +24,7 @@ extern "C" {
 
 /* Why a call of this header was refused, as a constant string; NULL after success and other errors.
  *   WKIM_EINVAL        invalid_request
- *   WKIM_EDENIED       channel_not_accessible, not_author, window_over
+ *   WKIM_EDENIED       channel_not_accessible, not_author, window_over, moderation_refused
  *   WKIM_ENOTFOUND     message_not_found
  *   WKIM_ECONFLICT     version_conflict, content_epoch_conflict, idempotency_conflict
  *   WKIM_EUNSUPPORTED  message_not_updatable, channel_too_large
@@ -42,7 +42,7 @@ typedef struct wkim_edit {
     uint64_t window_ms;        /* with enforce: the greatest age of the message; 0: any */
     uint8_t channel_type;
     uint8_t check_epoch;
-    uint8_t enforce; /* 1: login_uid must be the author */
+    uint8_t enforce; /* 1: login_uid must be the author; an edit is checked like a SEND */
     uint8_t reserved[5];
 } wkim_edit;
 
@@ -67,6 +67,7 @@ typedef struct wkim_react {
     uint8_t channel_type;
     uint8_t on; /* wkim_reaction_set: 1 adds, 0 removes */
     uint8_t reserved[2];
+    uint64_t enforce; /* 1: from feature level 3, hide all that an enforced read hides */
 } wkim_react;
 /* Adds or removes a reaction of login_uid, who must be allowed to send.  Repeatable. */
 WKIM_API int wkim_reaction_set(wkim_node *n, const wkim_react *r, wkim_queue *q, uint64_t tag);
@@ -95,6 +96,7 @@ typedef struct wkim_updates_query {
     uint8_t channel_type;
     uint8_t include; /* WKIM_INCLUDE_* */
     uint8_t reserved[2];
+    uint64_t enforce; /* 1: from feature level 3, hide all that an enforced read hides */
 } wkim_updates_query;
 /* What changed since the cursor, for a member: the current messages (wkim_reply_message) and
  * wkim_updates. */

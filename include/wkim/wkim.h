@@ -20,6 +20,7 @@
 #include <wkim/message.h>
 #include <wkim/batch.h>
 #include <wkim/channel.h>
+#include <wkim/access.h>
 #include <wkim/user.h>
 #include <wkim/conversation.h>
 #include <wkim/directory.h>

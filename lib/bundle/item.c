@@ -90,6 +90,8 @@ static const struct field {
     OPTIONAL(all_devices, K(REVOCATION), BOOL),
     OPTIONAL(expires_ms, K(DEVICE), U64),
     OPTIONAL(implicit, K(CHANNEL), BOOL),
+    OPTIONAL(history_all, K(CHANNEL), BOOL),
+    OPTIONAL(history_joined, K(CHANNEL), BOOL),
     OPTIONAL(member_id, K(MEMBER), U64),
     OPTIONAL(join_seq, K(MEMBER) | K(CONVERSATION), U64),
     OPTIONAL(first_seq, K(LOG), U64),

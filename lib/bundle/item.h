@@ -43,6 +43,7 @@ struct wk_item {
     uint8_t level;         /* of a device */
     uint8_t command;       /* conversation: 1 for commands */
     bool ban, large, disband, send_ban, allow_stranger;
+    bool history_all, history_joined, renewed; /* as in wk_row_channel */
     bool implicit;         /* channel: it was not created through the API */
     bool conversations;    /* channel state: the conversations of its receivers were made */
     /* Conversation: it is hidden if deleted_seq is above 0, unless one of these says otherwise. */

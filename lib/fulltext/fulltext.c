@@ -102,7 +102,8 @@ static int fulltext_configure(struct wk_fulltext *f, const wkim_config *cfg)
     f->path = f->folder ? wk_format("%s/index.db", f->folder) : NULL;
     wk_free(data);
     f->external_members =
-        *wkim_config_get(cfg, "datasource.addr") || wkim_config_int(cfg, "datasource.inProcess");
+        wkim_config_int(cfg, "datasource.membersOn") &&
+        (*wkim_config_get(cfg, "datasource.addr") || wkim_config_int(cfg, "datasource.inProcess"));
     f->n_fields = wkim_config_list(cfg, "search.fields", 0, f->fields);
     if (f->n_fields > FT_FIELDS_MAX)
         return wk_refuse(WKIM_ECONFIG, "search.fields: more than %d fields", FT_FIELDS_MAX);

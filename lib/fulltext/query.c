@@ -1,4 +1,5 @@
 #include "fulltext/internal.h"
+#include "base/level.h"
 
 /* Adds the channel unless the request names another one. */
 static int query_add_channel(struct ft_query *q, wkim_slice id, uint8_t type, uint64_t cleared_seq)
@@ -39,6 +40,12 @@ static int query_on_conversations(void *user, size_t call, const wkim_reply *rep
 
         rc = query_add_channel(q, name->stored_id, name->channel_type, name->deleted_to_seq);
     }
+    /* Large groups and info channels are readable without a conversation. */
+    const wkim_slice named = ft_text(q->request, "channel_id");
+    const int64_t type = ft_number(q->request, "channel_type");
+    if (rc == WKIM_OK && !q->n_channels && named.n && type > WKIM_CHANNEL_PERSON &&
+        type <= UINT8_MAX && wkim_node_level(q->owner->node) >= WK_LEVEL_3)
+        rc = query_add_channel(q, named, (uint8_t)type, 0);
     return rc;
 }
 

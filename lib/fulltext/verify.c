@@ -1,12 +1,13 @@
 #include "fulltext/internal.h"
 
+#include "base/level.h"
 #include "crypto/crypto.h"
 
 #define PAGE_BYTES_MAX (32U << 20)
 
 struct access {
     struct ft_query *query;
-    size_t *channels;      /* those whose member list decides */
+    size_t *channels;      /* those that are asked */
     wkim_slice before_uid; /* sorts directly before the uid among UTF-8 names */
 };
 
@@ -38,14 +39,32 @@ static bool verify_is_own(const struct ft_channel *c, wkim_slice uid)
 {
     wkim_channel_id id;
 
-    if (c->type == WKIM_CHANNEL_VISITORS)
-        return wk_slice_eq(c->id, uid);
-    if (c->type == WKIM_CHANNEL_CUSTOMER_SERVICE)
-        return wk_slice_eq(verify_prefix(c->id, '|'), uid);
     wkim_channel_id_read(&id, c->type, c->id);
-    return wkim_channel_id_peer(&id, uid).n > 0;
+    return wk_slice_eq(id.uids[0], uid) || wk_slice_eq(id.uids[1], uid);
 }
 
+static int verify_ask_rule(void *user, size_t i, wkim_queue *queue)
+{
+    const struct access *a = user;
+    const struct ft_query *q = a->query;
+    const struct ft_channel *c = &q->channels[a->channels[i]];
+
+    return wkim_access_check(q->owner->node, q->uid, c->id, c->type, WKIM_ACTION_SEARCH, queue, i);
+}
+
+static int verify_on_rule(void *user, size_t i, const wkim_reply *reply)
+{
+    const struct access *a = user;
+    const wkim_access *access = wkim_reply_access(reply);
+    struct ft_channel *c = &a->query->channels[a->channels[i]];
+
+    c->denied = !access;
+    if (access && access->first_seq > c->cleared_seq)
+        c->cleared_seq = access->first_seq - 1;
+    return wkim_reply_code(reply) == WKIM_EDENIED ? WKIM_OK : wkim_reply_code(reply);
+}
+
+/* Below feature level 3 a leader may not know the access rule, so its member list has to do. */
 static int verify_ask_member(void *user, size_t i, wkim_queue *queue)
 {
     const struct access *a = user;
@@ -76,6 +95,7 @@ int ft_check_access(struct ft_query *q)
     struct access a = { q,
                         wk_arena_alloc(&q->arena, (q->n_channels + 1) * sizeof(size_t)),
                         { before, q->uid.n + 1 } };
+    const bool rule = wkim_node_level(q->owner->node) >= WK_LEVEL_3;
     size_t count = 0, kept = 0;
 
     if (!before || !a.channels)
@@ -89,11 +109,11 @@ int ft_check_access(struct ft_query *q)
         /* Conversation lists hide the chat with the system account. */
         c->denied = c->type == WKIM_CHANNEL_PERSON &&
                     wk_slice_eq(verify_name(c, q->uid), WK_LIT(WKIM_SYSTEM_UID));
-        if (c->has_hits && !c->denied && !verify_is_own(c, q->uid))
+        if (c->has_hits && !c->denied && (rule || !verify_is_own(c, q->uid)))
             a.channels[count++] = i;
     }
-    const int rc =
-        ft_calls(q->owner, count, verify_ask_member, verify_on_member, &a, q->deadline_ms);
+    const int rc = ft_calls(q->owner, count, rule ? verify_ask_rule : verify_ask_member,
+                            rule ? verify_on_rule : verify_on_member, &a, q->deadline_ms);
     for (size_t i = 0; i < q->n_hits; i++) {
         const struct ft_hit hit = q->hits[i];
 

@@ -6,11 +6,12 @@
 /* clang-format off */
 #define IM_RANGE_FIELDS(X) \
     X(key, key) X(u64, start) X(u64, end) X(u32, limit) X(flag, pull_up) \
-    X(opt_flag, events_basic) X(opt_u64, max_bytes)
+    X(opt_flag, events_basic) X(opt_u64, max_bytes) X(viewer, viewer)
 IM_REQUEST(im_range, IM_RANGE_FIELDS)
 
 #define IM_LOOKUP_FIELDS(X) \
-    X(key, key) X(flag, oldest) X(u64s, seqs) X(u64s, ids) X(strs, client_msg_nos)
+    X(key, key) X(flag, oldest) X(u64s, seqs) X(u64s, ids) X(strs, client_msg_nos) \
+    X(viewer, viewer)
 IM_REQUEST(im_lookup, IM_LOOKUP_FIELDS)
 
 #define IM_LAST_FIELDS(X) X(key, key) X(flag, with_message) X(opt_u64, count)

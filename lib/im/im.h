@@ -129,6 +129,7 @@ struct im_options {
     uint64_t recent_bytes;      /* of deliveries and refusals that IM_TRACE can tell of; 0: none */
     uint64_t user_connections_max; /* 0: no limit */
     bool channels_must_exist;   /* SENDs to groups that were not created are refused */
+    uint8_t history;            /* channel.history: enum wk_member_history */
     bool conversations_off;     /* none are kept, none are shown */
     uint64_t conversations_max; /* rows of a user a sync looks at */
     uint64_t tag_expire_ms;     /* a receiver list that was not sent to for this long is freed */

@@ -228,6 +228,14 @@ static uint64_t node_limit_of(const wkim_config *cfg, const char *key)
     return v ? v : UINT64_MAX;
 }
 
+static uint8_t node_history(const wkim_config *cfg)
+{
+    if (!wkim_config_is_set(cfg, "channel.history"))
+        return WK_HISTORY_UNSET;
+    return strcmp(wkim_config_get(cfg, "channel.history"), "all") == 0 ? WK_HISTORY_ALL
+                                                                       : WK_HISTORY_JOINED;
+}
+
 /* Channel objects kept per slot.  With fewer than a few, each use would read its channel from the
  * store. */
 static uint64_t node_idle_channels(const wkim_config *cfg)
@@ -270,6 +278,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .idle_channels_max = node_idle_channels(n->cfg),
         .user_connections_max = node_number(n->cfg, "limits.maxConnectionsPerUser"),
         .channels_must_exist = !wkim_config_int(n->cfg, "channel.createIfNoExist"),
+        .history = node_history(n->cfg),
         .conversations_off = !wkim_config_int(n->cfg, "conversation.on"),
         .tag_expire_ms = (uint64_t)wkim_config_int(n->cfg, "tag.expire"),
         .conversations_max = node_number(n->cfg, "conversation.userMaxCount"),

@@ -2,6 +2,7 @@
  * them. */
 #ifndef WK_NODE_REPLY_H
 #define WK_NODE_REPLY_H
+#include <wkim/access.h>
 #include "node/hook_request.h"
 #include "node/node.h"
 
@@ -15,6 +16,7 @@ enum wk_reply_answer {
     WK_ANSWER_BACKUP,
     WK_ANSWER_BACKUP_BYTES,
     WK_ANSWER_LOG,
+    WK_ANSWER_ACCESS,
     WK_ANSWER_NEWEST,
     WK_ANSWER_EDITED,
     WK_ANSWER_UPDATES,
@@ -54,6 +56,7 @@ struct wkim_reply {
         wkim_trace trace;
         wkim_backup backup;
         wkim_log_line log;
+        wkim_access access;
         wkim_newest newest;
         wkim_edited edited;
         wkim_updates updates;

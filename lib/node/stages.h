@@ -1,4 +1,4 @@
-/* The checks that a message passes before it is stored.
+/* The checks that a message passes before it is stored.  An enforced edit passes all of them.
  *
  * Stages run in the order of enum wk_send_stage.  Each sees the payload as the previous one left
  * it, and the first refusal is final.  A stage may answer in any order: the node releases the

@@ -22,6 +22,9 @@ void wk_before_send_request(struct wk_buf *out, const wkim_offer *message)
     wk_json_string(out, channel.base);
     wk_buf_printf(out, ",\"channel_type\":%u,\"client_msg_no\":", message->channel_type);
     wk_json_string(out, message->client_msg_no);
+    if (message->edited_message_id)
+        wk_buf_printf(out, ",\"edit\":true,\"message_id\":\"%lld\"",
+                      (long long)message->edited_message_id);
     wk_buf_printf(out, ",\"payload\":\"");
     wk_json_base64(out, message->payload);
     wk_buf_printf(out, "\",\"no_persist\":%s,\"sync_once\":%s}",

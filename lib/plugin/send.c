@@ -88,6 +88,7 @@ static bool send_ask(struct chain *chain, struct plugin_conn *c, uint64_t timeou
     conn.device_level = wk_stage_device_level(chain->offer);
     packet.channel_id = plugin_text(offer->channel_id);
     packet.channel_type = offer->channel_type;
+    packet.edited_message_id = offer->edited_message_id;
     packet.payload = plugin_bytes(chain->payload);
     packet.reason = chain->reason;
     packet.conn = &conn;

@@ -2,7 +2,7 @@
 #include "store/txn.h"
 #include "store/browse.h"
 
-#define FORMAT 2 /* 1: up to updated_ms */
+#define FORMAT 3 /* 1: up to updated_ms; 2: up to keep */
 
 enum {
     FLAG_BAN = 1,
@@ -36,7 +36,8 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
 
     channel_key(&k, slot, ch);
     struct wk_buf *b = wk_txn_put_begin(t, WK_COLUMN_METADATA, &k, 96);
-    wk_buf_u8(b, FORMAT);
+    const bool level_3 = row->history || row->renewed; /* earlier releases can read all others */
+    wk_buf_u8(b, level_3 ? FORMAT : 2);
     wk_buf_u8(b, channel_flags_of(row));
     wk_buf_varint(b, row->last_seq_floor);
     wk_buf_varint(b, row->retained_from);
@@ -54,6 +55,10 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
     wk_buf_varint(b, row->keep.age_s);
     wk_buf_varint(b, row->keep.messages);
     wk_buf_varint(b, row->keep.bytes);
+    if (level_3) {
+        wk_buf_u8(b, row->history);
+        wk_buf_u8(b, row->renewed);
+    }
     wk_txn_put_end(t);
 }
 
@@ -89,6 +94,10 @@ static int channel_decode(void *arg, wkim_slice value)
         row.keep.age_s = wk_cursor_varint(&c);
         row.keep.messages = wk_cursor_varint(&c);
         row.keep.bytes = wk_cursor_varint(&c);
+    }
+    if (format >= 3) {
+        row.history = wk_cursor_u8(&c);
+        row.renewed = wk_cursor_u8(&c);
     }
     if (c.bad || wk_cursor_left(&c) != 0 || (flags & ~FLAGS_KNOWN))
         return WKIM_ECORRUPT;

@@ -165,11 +165,14 @@ struct wk_keep {
     uint8_t set; /* enum wk_keep_bits */
     uint64_t age_s, messages, bytes;
 };
+enum wk_member_history { WK_HISTORY_UNSET, WK_HISTORY_ALL, WK_HISTORY_JOINED };
 struct wk_row_channel {
     bool ban, large, disband, send_ban, allow_stranger;
     /* created through the API (a log alone does not make a channel exist) */
     bool exists;
     bool conversations;       /* conversation rows of the pair were made */
+    bool renewed;             /* an erasure removed one: the next starts at the next message */
+    uint8_t history;          /* enum wk_member_history */
     uint64_t last_seq_floor;  /* numbers up to here were given out, also when rows are deleted */
     uint64_t retained_from;   /* numbers below are deleted: readers do not see them any more */
     uint64_t members_version; /* grows with every change of subscribers or lists */

@@ -227,7 +227,8 @@ void wk_api_channel_batch(struct wk_req *r)
     for (size_t i = 0; i < s->channels.n; i++) {
         struct wk_channel_body *b = &((struct wk_channel_body *)s->channels.p)[i];
 
-        if (!batch_check_item(r, "channels", i, wk_channel_body_problem(b)))
+        if (!batch_check_item(r, "channels", i, wk_channel_body_problem(b)) ||
+            !wk_channel_history_ready(r, b))
             return;
         wk_strs_drop_blank(&b->subscribers);
     }

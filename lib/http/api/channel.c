@@ -43,6 +43,8 @@ void wk_api_channel(struct wk_req *r)
         wk_answer_error(r, problem);
         return;
     }
+    if (!wk_channel_history_ready(r, b))
+        return;
     wk_strs_drop_blank(&b->subscribers);
     r->state = b;
     r->failed_text = "创建或更新频道失败";
@@ -69,6 +71,8 @@ void wk_api_channel_info(struct wk_req *r)
         wk_answer_error(r, wk_channel_owner_problem(b.channel_id));
         return;
     }
+    if (!wk_channel_history_ready(r, &b))
+        return;
     r->failed_text = "添加或更新频道信息失败！";
     wk_req_call(&r->call, wk_answer_then_ok,
                 wkim_channel_set(wk_req_node(r), b.channel_id, b.channel_type,
@@ -107,6 +111,9 @@ static void channel_on_info(struct wk_http_call *c, const wkim_reply *reply)
     channel_put_flag(&b, "disband", info->flags, WKIM_CHANNEL_FLAG_DISBAND);
     channel_put_flag(&b, "send_ban", info->flags, WKIM_CHANNEL_FLAG_SEND_BAN);
     channel_put_flag(&b, "allow_stranger", info->flags, WKIM_CHANNEL_FLAG_ALLOW_STRANGER);
+    if (info->flags & (WKIM_CHANNEL_FLAG_HISTORY_ALL | WKIM_CHANNEL_FLAG_HISTORY_JOINED))
+        wk_jsonbuf_member_cstr(&b, "history",
+                               info->flags & WKIM_CHANNEL_FLAG_HISTORY_ALL ? "all" : "joined");
     wk_jsonbuf_lit_u64(&b, ",\"subscriber_count\":", info->subscribers);
     wk_jsonbuf_char(&b, '}');
     wk_answer_json(r, &b);

@@ -2,6 +2,7 @@
 
 #include "http/answer.h"
 #include "http/text.h"
+#include "node/level.h"
 
 #include <wkim/channel.h>
 
@@ -9,11 +10,12 @@
 
 #define F(name, kind) WK_FIELD(struct wk_channel_body, name, kind)
 /* The flags come first, then members that only a creation has. */
-#define INFO_FIELDS 7
+#define INFO_FIELDS 8
 const struct wk_field wk_channel_fields[WK_CHANNEL_FIELDS] = {
     F(channel_id, STR),     F(channel_type, U8), F(large, I64),
     F(ban, I64),            F(disband, I64),     F(send_ban, I64),
-    F(allow_stranger, I64), F(reset, I64),       F(subscribers, STRS),
+    F(allow_stranger, I64), WK_FIELD_WITH(struct wk_channel_body, history, STR, WK_FIELD_ADDED),
+    F(reset, I64),          F(subscribers, STRS),
 };
 static const struct wk_field delete_fields[] = {
     F(channel_id, STR),
@@ -89,6 +91,25 @@ int wk_channel_is_pair(uint8_t channel_type, wkim_slice id)
     return channel_type == WKIM_CHANNEL_PERSON && name.n_uids;
 }
 
+static uint32_t body_history_flag(wkim_slice history)
+{
+    return wk_text_equal(history, "all")       ? WKIM_CHANNEL_FLAG_HISTORY_ALL
+           : wk_text_equal(history, "joined")  ? WKIM_CHANNEL_FLAG_HISTORY_JOINED
+           : wk_text_equal(history, "default") ? WKIM_CHANNEL_FLAG_HISTORY_DEFAULT
+                                               : 0;
+}
+
+bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b)
+{
+    if (b->history.n && !body_history_flag(b->history))
+        wk_answer_error(r, "history must be all, joined or default");
+    else if (b->history.n && wk_api_require_level(wk_req_node(r), WK_LEVEL_3, "history") != WKIM_OK)
+        wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
+    else
+        return true;
+    return false;
+}
+
 const char *wk_channel_body_problem(const struct wk_channel_body *b)
 {
     if (wk_text_blank(b->channel_id))
@@ -108,7 +129,8 @@ uint32_t wk_channel_body_flags(const struct wk_channel_body *b)
            (b->disband == 1 ? WKIM_CHANNEL_FLAG_DISBAND : 0u) |
            (b->send_ban == 1 ? WKIM_CHANNEL_FLAG_SEND_BAN : 0u) |
            (b->large == 1 ? WKIM_CHANNEL_FLAG_LARGE : 0u) |
-           (b->allow_stranger == 1 ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u);
+           (b->allow_stranger == 1 ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u) |
+           body_history_flag(b->history);
 }
 
 /* A channel that does not exist has no lists to change, so the answer is OK, too. */
@@ -139,9 +161,13 @@ void wk_channel_list_start(struct wk_req *r, int list, int op, const struct wk_c
 const struct wk_field wk_find_fields[WK_FIND_FIELDS] = {
     F(login_uid, STR),     F(channel_id, STR),   F(channel_type, U8),
     F(message_seqs, U32S), F(message_ids, I64S), F(client_msg_nos, STRS),
+    F(enforce, BOOL),
 };
 #undef F
-WK_BODY(message_find, "searchMessagesReq", wk_find_fields);
+/* Deleting takes no `enforce`. */
+const struct wk_body wk_body_message_find = {"searchMessagesReq", wk_find_fields,
+                                             WK_FIND_FIELDS - 1};
+WK_BODY(messages_read, "searchMessagesReq", wk_find_fields);
 
 size_t wk_find_body_names(const struct wk_find_body *b)
 {
@@ -154,6 +180,7 @@ wkim_message_find wk_find_body_of(const struct wk_find_body *b)
                                .login_uid = b->login_uid,
                                .channel_id = b->channel_id,
                                .channel_type = b->channel_type,
+                               .enforce = json_is_true(b->enforce),
                                .seqs = b->message_seqs.u.u64,
                                .n_seqs = b->message_seqs.n,
                                .ids = b->message_ids.u.i64,

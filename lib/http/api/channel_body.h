@@ -18,7 +18,7 @@
 #define WK_PERSON_NO "个人频道不支持添加订阅者！"
 
 struct wk_channel_body {
-    wkim_slice channel_id;
+    wkim_slice channel_id, history;
     struct wk_strs subscribers, uids;
     int64_t large, ban, disband, send_ban, allow_stranger, reset, temp_subscriber, purge;
     uint8_t channel_type;
@@ -60,9 +60,11 @@ const char *wk_channel_owner_problem(wkim_slice id);
 int wk_channel_is_pair(uint8_t channel_type, wkim_slice id);
 /* What is wrong with a channel to be created, NULL: nothing. */
 const char *wk_channel_body_problem(const struct wk_channel_body *b);
+/* Checks `history` and the feature level that it needs.  False: the request has been answered. */
+bool wk_channel_history_ready(struct wk_req *r, const struct wk_channel_body *b);
 uint32_t wk_channel_body_flags(const struct wk_channel_body *b); /* WKIM_CHANNEL_* */
 /* Of a channel that is created. */
-#define WK_CHANNEL_FIELDS 9
+#define WK_CHANNEL_FIELDS 10
 extern const struct wk_field wk_channel_fields[WK_CHANNEL_FIELDS];
 /* Start a change of a list; its answer is the OK object. */
 void wk_channel_list_start(struct wk_req *r, int list, int op, const struct wk_channel_body *b,
@@ -73,9 +75,10 @@ struct wk_find_body {
     wkim_slice login_uid, channel_id;
     struct wk_numbers message_seqs, message_ids;
     struct wk_strs client_msg_nos;
+    const json_t *enforce;
     uint8_t channel_type;
 };
-#define WK_FIND_FIELDS 6
+#define WK_FIND_FIELDS 7
 extern const struct wk_field wk_find_fields[WK_FIND_FIELDS];
 size_t wk_find_body_names(const struct wk_find_body *b);
 wkim_message_find wk_find_body_of(const struct wk_find_body *b); /* borrowed from b */

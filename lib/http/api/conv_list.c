@@ -1,5 +1,6 @@
 /* Conversations in pages and changes: /conversation/list, /conversation/retry. */
 #include "http/answer.h"
+#include "http/api/enforce.h"
 #include "http/api/epoch.h"
 #include "http/api/channel_body.h"
 #include "http/message_json.h"
@@ -14,18 +15,21 @@
 struct list_body {
     wkim_slice uid, cursor;
     int64_t limit, completed_coverage;
+    const json_t *enforce;
     struct wk_objects channels;
 };
 
 #define F(name, kind) WK_FIELD(struct list_body, name, kind)
 static const struct wk_field list_fields[] = {
     F(uid, STR),
+    F(enforce, BOOL),
     F(cursor, STR),
     F(completed_coverage, I64),
     F(limit, I64),
 };
 static const struct wk_field retry_fields[] = {
     F(uid, STR),
+    F(enforce, BOOL),
     WK_CHANNEL_NAMES(struct list_body, channels),
 };
 #undef F
@@ -131,7 +135,8 @@ void wk_api_conversation_list(struct wk_req *r)
 
     if (!wk_epoch_ready(r))
         return;
-    if (wk_decode_object(r, &wk_body_conversation_list, &b) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_conversation_list, &b) != WKIM_OK ||
+        !wk_enforce_ready(r, json_is_true(b.enforce), b.uid))
         return;
     if (wk_text_blank(b.uid)) {
         wk_answer_error(r, UID_EMPTY);
@@ -147,6 +152,7 @@ void wk_api_conversation_list(struct wk_req *r)
     }
     const wkim_conversation_page page = {.size = sizeof(page),
                                          .uid = b.uid,
+                                         .enforce = json_is_true(b.enforce),
                                          .cursor = b.cursor,
                                          .coverage_ms = (uint64_t)b.completed_coverage,
                                          .limit = (uint32_t)b.limit};
@@ -176,7 +182,8 @@ void wk_api_conversation_retry(struct wk_req *r)
 {
     struct list_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_conversation_retry, &b) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_conversation_retry, &b) != WKIM_OK ||
+        !wk_enforce_ready(r, json_is_true(b.enforce), b.uid))
         return;
     if (wk_text_blank(b.uid)) {
         wk_answer_error(r, UID_EMPTY);
@@ -197,9 +204,12 @@ void wk_api_conversation_retry(struct wk_req *r)
         }
     }
     wkim_channel_pos *p = wk_channel_positions(r, &b.channels);
+    const wkim_conversation_page page = {.size = sizeof(page), .uid = b.uid, .channels = p,
+                                         .n_channels = b.channels.n,
+                                         .enforce = json_is_true(b.enforce)};
 
     if (p)
         wk_req_call(&r->call, conv_on_retry,
-                    wkim_conversation_retry(wk_req_node(r), b.uid, p, b.channels.n, wk_req_queue(r),
-                                            WKIM_TAG(&r->call)));
+                    wkim_conversation_list(wk_req_node(r), &page, wk_req_queue(r),
+                                           WKIM_TAG(&r->call)));
 }

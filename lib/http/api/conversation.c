@@ -1,5 +1,6 @@
 /* Conversations: sync, syncByChannels, channels, unread positions, delete. */
 #include "http/answer.h"
+#include "http/api/enforce.h"
 #include "http/api/epoch.h"
 #include "http/api/channel_body.h"
 #include "http/render.h"
@@ -21,6 +22,7 @@ struct sync_body {
     wkim_slice uid, last_msg_seqs, exclude_channel_types;
     int64_t version, msg_count, page, page_size;
     uint8_t only_unread;
+    const json_t *enforce;
     struct wk_objects channels;
 };
 
@@ -35,11 +37,12 @@ struct channel_body {
 static const struct wk_field sync_fields[] = {
     F(uid, STR),       F(version, I64),    F(last_msg_seqs, STR),
     F(msg_count, I64), F(only_unread, U8), F(exclude_channel_types, BYTES),
-    F(page, I64),      F(page_size, I64),
+    F(page, I64),      F(page_size, I64),  F(enforce, BOOL),
 };
 static const struct wk_field sync_channels_fields[] = {
     F(uid, STR),
     F(msg_count, I64),
+    F(enforce, BOOL),
     WK_CHANNEL_NAMES(struct sync_body, channels),
 };
 #undef F
@@ -150,7 +153,8 @@ void wk_api_conversation_sync(struct wk_req *r)
 
     if (!wk_epoch_ready(r))
         return;
-    if (wk_decode_object(r, &wk_body_conversation_sync, &b) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_conversation_sync, &b) != WKIM_OK ||
+        !wk_enforce_ready(r, json_is_true(b.enforce), b.uid))
         return;
     if (b.uid.n == 0) {
         wk_answer_error(r, UID_EMPTY);
@@ -169,6 +173,7 @@ void wk_api_conversation_sync(struct wk_req *r)
     const wkim_conversation_query q = {
         .size = sizeof(q),
         .uid = b.uid,
+        .enforce = json_is_true(b.enforce),
         .version = b.version,
         .last_msg_seqs = positions,
         .n_last_msg_seqs = (size_t)n,
@@ -189,7 +194,8 @@ void wk_api_conversation_sync_channels(struct wk_req *r)
 {
     struct sync_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_conversation_sync_channels, &b) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_conversation_sync_channels, &b) != WKIM_OK ||
+        !wk_enforce_ready(r, json_is_true(b.enforce), b.uid))
         return;
     if (b.uid.n == 0) {
         wk_answer_error(r, UID_EMPTY);
@@ -206,12 +212,14 @@ void wk_api_conversation_sync_channels(struct wk_req *r)
     if (!p)
         return;
     int64_t count = b.msg_count > 0 ? b.msg_count : SYNC_CHANNELS_COUNT;
+    const wkim_conversation_query q = {
+        .size = sizeof(q), .uid = b.uid, .channels = p, .n_channels = b.channels.n,
+        .recents = (uint32_t)(count > MSG_COUNT_MAX ? MSG_COUNT_MAX : count),
+        .enforce = json_is_true(b.enforce)
+    };
 
-    wk_req_call(
-        &r->call, conversation_on_conversations,
-        wkim_conversation_sync_channels(wk_req_node(r), b.uid, p, b.channels.n,
-                                        (uint32_t)(count > MSG_COUNT_MAX ? MSG_COUNT_MAX : count),
-                                        wk_req_queue(r), WKIM_TAG(&r->call)));
+    wk_req_call(&r->call, conversation_on_conversations,
+                wkim_conversation_sync(wk_req_node(r), &q, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 static void conversation_on_channels(struct wk_http_call *c, const wkim_reply *reply)

@@ -1,5 +1,6 @@
 /* Reading messages: /channel/messagesync, /messages, /message and the like. */
 #include "http/answer.h"
+#include "http/api/enforce.h"
 #include "http/api/epoch.h"
 #include "http/api/channel_body.h"
 #include "http/api/reactions.h"
@@ -10,6 +11,7 @@
 #include "http/route.h"
 #include "http/text.h"
 
+#include <wkim/access.h>
 #include <wkim/message.h>
 
 #include <stddef.h>
@@ -24,6 +26,7 @@ struct range_body {
     uint64_t start_message_seq, end_message_seq;
     int64_t limit, pull_mode, include_event_meta;
     struct wk_strs include;
+    const json_t *enforce;
     uint8_t channel_type;
 };
 
@@ -31,7 +34,7 @@ struct range_body {
 static const struct wk_field range_fields[] = {
     F(login_uid, STR),         F(channel_id, STR),         F(channel_type, U8),
     F(start_message_seq, U64), F(end_message_seq, U64),    F(limit, I64),
-    F(pull_mode, I64),
+    F(pull_mode, I64),         F(enforce, BOOL),
     WK_FIELD_WITH(struct range_body, event_summary_mode, STR, WK_FIELD_TEXT),
     WK_FIELD_WITH(struct range_body, include_event_meta, I64, WK_FIELD_ADDED),
     WK_FIELD_WITH(struct range_body, include, STRS, WK_FIELD_ADDED),
@@ -75,6 +78,8 @@ static void read_on_range(struct wk_http_call *c, const wkim_reply *reply)
     int code = wkim_reply_code(reply);
     struct range_state *s = c->req->state;
 
+    if (wk_enforce_refused(c, reply))
+        return;
     if (code == WKIM_OK)
         code = wk_reactions_fetch(&s->reactions, c, &s->body.include, s->body.login_uid,
                                   s->body.channel_id, s->body.channel_type);
@@ -119,7 +124,8 @@ void wk_api_messagesync(struct wk_req *r)
 
     if (!wk_epoch_ready(r))
         return;
-    if (wk_decode_object(r, &wk_body_messagesync, &b) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_messagesync, &b) != WKIM_OK ||
+        !wk_enforce_ready(r, json_is_true(b.enforce), b.login_uid))
         return;
     if (wk_text_blank(b.channel_id)) {
         wk_answer_error(r, "channel_id不能为空！");
@@ -135,10 +141,11 @@ void wk_api_messagesync(struct wk_req *r)
         return;
     s->body = b;
     /* Here a person channel is named by its peer only, an agent channel by its stored id only. */
+    const bool enforce = json_is_true(b.enforce);
     int stored = wkim_channel_name_check(b.channel_id) == WKIM_ID_SPECIAL;
 
-    if ((b.channel_type == WKIM_CHANNEL_PERSON && stored) ||
-        (b.channel_type == WKIM_CHANNEL_AGENT && !stored)) {
+    if (!enforce && ((b.channel_type == WKIM_CHANNEL_PERSON && stored) ||
+                     (b.channel_type == WKIM_CHANNEL_AGENT && !stored))) {
         read_answer_empty_range(r);
         return;
     }
@@ -153,6 +160,7 @@ void wk_api_messagesync(struct wk_req *r)
                                        .end_seq = b.end_message_seq,
                                        .limit =
                                            (int32_t)(b.limit > LIMIT_MAX ? LIMIT_MAX : b.limit),
+                                       .enforce = enforce,
                                        .pull_up = b.pull_mode == 1 };
 
     wk_req_call(&r->call, read_on_range,
@@ -181,6 +189,8 @@ static void read_on_one(struct wk_http_call *c, const wkim_reply *reply)
     const wkim_message *m = wkim_reply_message(reply, 0);
     struct wk_jsonbuf b;
 
+    if (wk_enforce_refused(c, reply))
+        return;
     if (code != WKIM_OK && code != WKIM_ENOTFOUND) {
         wk_answer_code(c->req, code, wkim_reply_error(reply));
     } else if (code == WKIM_ENOTFOUND || !m) {
@@ -192,12 +202,43 @@ static void read_on_one(struct wk_http_call *c, const wkim_reply *reply)
     }
 }
 
+static void read_on_may_count(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_req *r = c->req;
+
+    if (!wk_enforce_refused(c, reply) && !wk_answer_failed(c, reply))
+        wk_req_call(c, read_on_max_seq,
+                    wkim_message_last(wk_req_node(r), wk_req_query(r, "login_uid"),
+                                      wk_req_query(r, "channel_id"),
+                                      wk_req_query_u8(r, "channel_type"), 0, wk_req_queue(r),
+                                      WKIM_TAG(c)));
+}
+
+static void read_last_enforced(struct wk_req *r, wkim_slice login_uid, wkim_slice channel_id,
+                               uint8_t type, int with_message)
+{
+    const wkim_message_range last = { .size = sizeof(last), .login_uid = login_uid,
+                                      .channel_id = channel_id, .channel_type = type, .limit = 1,
+                                      .enforce = 1 };
+
+    if (with_message)
+        wk_req_call(&r->call, read_on_one,
+                    wkim_message_sync(wk_req_node(r), &last, wk_req_queue(r), WKIM_TAG(&r->call)));
+    else
+        wk_req_call(&r->call, read_on_may_count,
+                    wkim_access_check(wk_req_node(r), login_uid, channel_id, type, WKIM_ACTION_READ,
+                                      wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
 static void read_last_of(struct wk_req *r, int with_message, int takes_pair)
 {
     wkim_slice channel_id = wk_req_query(r, "channel_id");
     wkim_slice login_uid = wk_req_query(r, "login_uid");
     uint8_t type = wk_req_query_u8(r, "channel_type");
+    bool enforce;
 
+    if (!wk_enforce_query(r, &enforce))
+        return;
     if (channel_id.n == 0) {
         wk_answer_error(r, CHANNEL_EMPTY);
         return;
@@ -205,6 +246,10 @@ static void read_last_of(struct wk_req *r, int with_message, int takes_pair)
     if (type == WKIM_CHANNEL_PERSON && wk_text_blank(login_uid) &&
         !(takes_pair && wk_channel_is_pair(type, channel_id))) {
         wk_answer_error(r, "login_uid不能为空");
+        return;
+    }
+    if (enforce) {
+        read_last_enforced(r, login_uid, channel_id, type, with_message);
         return;
     }
     wk_req_call(&r->call, with_message ? read_on_one : read_on_max_seq,
@@ -225,13 +270,14 @@ void wk_api_last_message(struct wk_req *r)
 struct find_one_body {
     wkim_slice login_uid, channel_id, client_msg_no;
     int64_t message_id;
+    const json_t *enforce;
     uint8_t channel_type;
 };
 
 #define F(name, kind) WK_FIELD(struct find_one_body, name, kind)
 static const struct wk_field find_one_fields[] = {
     F(login_uid, STR),  F(channel_id, STR),    F(channel_type, U8),
-    F(message_id, I64), F(client_msg_no, STR),
+    F(message_id, I64), F(client_msg_no, STR), F(enforce, BOOL),
 };
 #undef F
 WK_BODY(message_find_one, "searchMessageReq", find_one_fields);
@@ -242,7 +288,8 @@ void wk_api_messages(struct wk_req *r)
 
     if (!wk_epoch_ready(r))
         return;
-    if (wk_decode_object(r, &wk_body_message_find, &b) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_messages_read, &b) != WKIM_OK ||
+        !wk_enforce_ready(r, json_is_true(b.enforce), b.login_uid))
         return;
     if (wk_text_blank(b.channel_id)) {
         wk_answer_error(r, CHANNEL_EMPTY "！");
@@ -267,7 +314,8 @@ void wk_api_message(struct wk_req *r)
 {
     struct find_one_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_message_find_one, &b) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_message_find_one, &b) != WKIM_OK ||
+        !wk_enforce_ready(r, json_is_true(b.enforce), b.login_uid))
         return;
     if (wk_text_blank(b.channel_id)) {
         wk_answer_error(r, CHANNEL_EMPTY "！");
@@ -289,6 +337,7 @@ void wk_api_message(struct wk_req *r)
                                     .login_uid = b.login_uid,
                                     .channel_id = b.channel_id,
                                     .channel_type = b.channel_type,
+                                    .enforce = json_is_true(b.enforce),
                                     .ids = &b.message_id,
                                     .n_ids = b.message_id != 0,
                                     .client_msg_nos = &b.client_msg_no,
@@ -303,7 +352,10 @@ void wk_api_message_byclientmsgno(struct wk_req *r)
     wkim_slice channel_id = wk_req_query(r, "channel_id");
     wkim_slice no = wk_req_query(r, "client_msg_no");
     uint8_t type = wk_req_query_u8(r, "channel_type");
+    bool enforce;
 
+    if (!wk_enforce_query(r, &enforce))
+        return;
     if (wk_text_blank(channel_id)) {
         wk_answer_error(r, CHANNEL_EMPTY);
         return;
@@ -316,7 +368,7 @@ void wk_api_message_byclientmsgno(struct wk_req *r)
         wk_answer_error(r, "client_msg_no不能为空");
         return;
     }
-    if (type == WKIM_CHANNEL_PERSON && !wk_channel_is_pair(type, channel_id)) {
+    if (!enforce && type == WKIM_CHANNEL_PERSON && !wk_channel_is_pair(type, channel_id)) {
         wk_answer_soft(r, 404);
         return;
     }
@@ -325,6 +377,9 @@ void wk_api_message_byclientmsgno(struct wk_req *r)
                                     .channel_type = type,
                                     .client_msg_nos = &no,
                                     .n_client_msg_nos = 1,
+                                    .enforce = enforce,
+                                    .login_uid = enforce ? wk_req_query(r, "login_uid")
+                                                         : wkim_str(""),
                                     .oldest = 1};
 
     wk_req_call(&r->call, read_on_one,

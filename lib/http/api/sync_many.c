@@ -2,6 +2,7 @@
  * /channel/messagesyncbatch.  Some channels are asked at a time, each answer is written as it comes
  * and they are put together in request order. */
 #include "http/answer.h"
+#include "http/api/enforce.h"
 #include "http/api/epoch.h"
 #include "http/decode.h"
 #include "http/api/many.h"
@@ -11,6 +12,8 @@
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
+
+#include "base/slice.h"
 
 #include <wkim/message.h>
 
@@ -40,6 +43,7 @@ struct many {
     wkim_slice uid, login_uid;
     struct wk_objects channels, items;
     struct wk_strs include;
+    const json_t *enforce;
     int64_t msg_count, order_by_last;
     /* What follows is not decoded. */
     struct wk_many many;
@@ -63,6 +67,7 @@ static const struct wk_field item_fields[] = {
 };
 static const struct wk_field sync_fields[] = {
     WK_FIELD(struct many, uid, STR),
+    WK_FIELD(struct many, enforce, BOOL),
     WK_FIELD(struct many, msg_count, I64),
     WK_FIELD(struct many, order_by_last, I64),
     {"channels", WK_FIELD_OBJECTS, offsetof(struct many, channels), channel_fields,
@@ -70,6 +75,7 @@ static const struct wk_field sync_fields[] = {
 };
 static const struct wk_field batch_fields[] = {
     WK_FIELD(struct many, login_uid, STR),
+    WK_FIELD(struct many, enforce, BOOL),
     WK_FIELD_WITH(struct many, include, STRS, WK_FIELD_ADDED),
     {"items", WK_FIELD_OBJECTS, offsetof(struct many, items), item_fields, WK_COUNT(item_fields),
      sizeof(struct item), 0},
@@ -251,8 +257,8 @@ static void many_on_range(struct wk_http_call *c, const wkim_reply *reply)
         wk_render(c, reply, many_render, many_on_rendered);
         return;
     }
-    if (code == WKIM_ENOTFOUND)
-        many_put_empty(m, c->index, NULL);
+    if (code == WKIM_ENOTFOUND || wkim_reply_refusal(reply))
+        many_put_empty(m, c->index, wkim_reply_refusal(reply));
     else if (!m->own)
         many_put_empty(m, c->index, wkim_strerror(code));
     else if (!r->answered)
@@ -274,6 +280,7 @@ static int many_start_range(struct wk_req *r, struct wk_http_call *c)
                                 .end_seq = it->end_message_seq,
                                 .limit = many_limit(m, it),
                                 .max_bytes = WINDOW_BYTES / (m->n < WINDOW ? m->n : WINDOW),
+                                .enforce = json_is_true(m->enforce),
                                 .pull_up = it->pull_mode == 1};
 
     /* Start and end 0 mean the newest messages, which is what order_by_last asks for. */
@@ -325,9 +332,28 @@ static void many_not_started(struct wk_req *r, size_t i, int code)
         many_put_empty(r->state, i, wkim_strerror(code));
 }
 
+/* A back-end that passes a client's items on sets only the request's login_uid. */
+static bool many_has_one_reader(struct wk_req *r, const struct many *m,
+                                const struct wk_objects *list)
+{
+    const struct item *items = list->p;
+
+    for (size_t i = 0; i < list->n; i++) {
+        if (items[i].login_uid.n && !wk_slice_eq(items[i].login_uid, m->login_uid)) {
+            wk_answer_coded(r, 403, "channel_not_accessible",
+                            "with enforce, an item cannot name another login_uid");
+            return false;
+        }
+    }
+    return true;
+}
+
 static void many_start(struct wk_req *r, struct many *m, const struct wk_objects *list, int own)
 {
     if (!wk_decode_at_most(r, own ? "channels" : "items", list->n, CHANNELS_MAX))
+        return;
+    if (json_is_true(m->enforce) && (!wk_enforce_ready(r, true, own ? m->uid : m->login_uid) ||
+                                     !many_has_one_reader(r, m, list)))
         return;
     r->state = m;
     m->list = list->p;

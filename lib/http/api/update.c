@@ -33,9 +33,10 @@ BODY(message_update, F(message_id, DECIMAL), F(expected_version, DECIMAL),
      F(notify_cmd, BOOL));
 BODY(message_revoke, F(message_id, DECIMAL), F(payload, BYTES), F(enforce, BOOL),
      F(notify_cmd, BOOL));
-BODY(message_updates, F(update_cursor, STR), F(limit, U32), F(include, STRS));
-BODY(message_reaction, F(message_id, DECIMAL), F(emoji, STR), F(on, BOOL));
-BODY(message_reactions, F(message_id, DECIMAL), F(emoji, STR), F(after, STR), F(limit, U32));
+BODY(message_updates, F(update_cursor, STR), F(limit, U32), F(include, STRS), F(enforce, BOOL));
+BODY(message_reaction, F(message_id, DECIMAL), F(emoji, STR), F(on, BOOL), F(enforce, BOOL));
+BODY(message_reactions, F(message_id, DECIMAL), F(emoji, STR), F(after, STR), F(limit, U32),
+     F(enforce, BOOL));
 BODY(channel_read, F(message_seq, DECIMAL));
 BODY(channel_reads, );
 #undef BODY
@@ -148,7 +149,8 @@ static void update_on_notified(struct wk_http_call *c, const wkim_reply *reply)
 {
     const struct update_body *b = c->req->state;
 
-    if (wkim_reply_code(reply) == WKIM_OK)
+    /* A disbanded group has nobody to notify, and no repetition would change that. */
+    if (wkim_reply_code(reply) == WKIM_OK || wkim_reply_reason(reply) == WKIM_REASON_DISBAND)
         update_answer_edited(c->req, &b->edited);
     else
         wk_answer_coded(c->req, 503, "notification_failed", wkim_reply_error(reply));
@@ -252,6 +254,7 @@ static wkim_react update_react_of(const struct update_body *b)
                          .emoji = b->emoji,
                          .after = b->after,
                          .limit = (int32_t)b->limit,
+                         .enforce = json_is_true(b->enforce),
                          .on = json_is_true(b->on) };
 }
 
@@ -397,6 +400,7 @@ void wk_api_message_updates(struct wk_req *r)
                                        .login_uid = b->login_uid,
                                        .channel_id = b->channel_id,
                                        .channel_type = b->channel_type,
+                                       .enforce = json_is_true(b->enforce),
                                        .cursor = b->update_cursor,
                                        .limit = (int32_t)b->limit,
                                        .include = (uint8_t)wk_include_bits(&b->include) };

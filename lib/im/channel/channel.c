@@ -251,7 +251,24 @@ uint32_t im_channel_flags(const struct wk_row_channel *r)
     return (r->ban ? WKIM_CHANNEL_FLAG_BAN : 0u) | (r->disband ? WKIM_CHANNEL_FLAG_DISBAND : 0u) |
            (r->send_ban ? WKIM_CHANNEL_FLAG_SEND_BAN : 0u) |
            (r->large ? WKIM_CHANNEL_FLAG_LARGE : 0u) |
-           (r->allow_stranger ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u);
+           (r->allow_stranger ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u) |
+           (r->history == WK_HISTORY_ALL ? WKIM_CHANNEL_FLAG_HISTORY_ALL : 0u) |
+           (r->history == WK_HISTORY_JOINED ? WKIM_CHANNEL_FLAG_HISTORY_JOINED : 0u);
+}
+
+void im_channel_set_flags(struct wk_row_channel *r, uint64_t flags)
+{
+    r->ban = flags & WKIM_CHANNEL_FLAG_BAN;
+    r->disband = flags & WKIM_CHANNEL_FLAG_DISBAND;
+    r->send_ban = flags & WKIM_CHANNEL_FLAG_SEND_BAN;
+    r->large = flags & WKIM_CHANNEL_FLAG_LARGE;
+    r->allow_stranger = flags & WKIM_CHANNEL_FLAG_ALLOW_STRANGER;
+    if (flags & WKIM_CHANNEL_FLAG_HISTORY_DEFAULT)
+        r->history = WK_HISTORY_UNSET;
+    else if (flags & WKIM_CHANNEL_FLAG_HISTORY_JOINED)
+        r->history = WK_HISTORY_JOINED;
+    else if (flags & WKIM_CHANNEL_FLAG_HISTORY_ALL)
+        r->history = WK_HISTORY_ALL;
 }
 
 enum wk_call_result im_channel_get_handle(struct im_slot *is, struct wk_call *c)
@@ -286,11 +303,7 @@ int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im
     int rc = im_channel_get(is, key.type, key.id, &ch);
     if (rc != WKIM_OK)
         return rc;
-    ch->row.ban = flags & WKIM_CHANNEL_FLAG_BAN;
-    ch->row.disband = flags & WKIM_CHANNEL_FLAG_DISBAND;
-    ch->row.send_ban = flags & WKIM_CHANNEL_FLAG_SEND_BAN;
-    ch->row.large = flags & WKIM_CHANNEL_FLAG_LARGE;
-    ch->row.allow_stranger = flags & WKIM_CHANNEL_FLAG_ALLOW_STRANGER;
+    im_channel_set_flags(&ch->row, flags);
     ch->row.exists = true;
     if (!ch->row.created_ms)
         ch->row.created_ms = now;

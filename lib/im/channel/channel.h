@@ -21,6 +21,7 @@ int im_channel_look_up(struct im_slot *is, struct im_channel *ch, uint8_t list, 
 void im_channel_trim(struct im_slot *is); /* frees the least used of too many */
 void im_channel_drop_all(struct im_slot *is);
 uint32_t im_channel_flags(const struct wk_row_channel *r); /* WKIM_CHANNEL_FLAG_*; any thread */
+void im_channel_set_flags(struct wk_row_channel *r, uint64_t flags);
 /* The row as it is in memory now. */
 void im_channel_save(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch);
 enum wk_call_result im_channel_get_handle(struct im_slot *is, struct wk_call *c);

@@ -31,4 +31,6 @@ enum wk_call_result im_conv_list_handle(struct im_slot *is, struct wk_call *c);
 /* sync.c */
 enum wk_call_result im_conv_sync_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_conv_channels_handle(struct im_slot *is, struct wk_call *c);
+/* enforce.c */
+enum wk_call_result im_conv_hidden_handle(struct im_slot *is, struct wk_call *c);
 #endif

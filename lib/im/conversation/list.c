@@ -115,10 +115,10 @@ static uint8_t list_state_of(const struct list *l, const struct im_conv_item *it
     bool changed =
         !l->since_ms || it->row.updated_ms >= l->since_ms || it->head.newest_ms >= l->since_ms;
 
-    if (it->omit)
-        return 0;
     if (it->unresolved)
         return WKIM_CONVERSATION_UNRESOLVED;
+    if (it->omit)
+        return it->denied && (l->since_ms || l->n_named) ? WKIM_CONVERSATION_DELETED : 0;
     if (!changed)
         return 0;
     if (visible)
@@ -194,6 +194,11 @@ static void list_asked(struct im_conv_view *v)
     im_conv_view_answer(v, list_encode, list_done);
 }
 
+static void list_checked(struct im_conv_view *v)
+{
+    im_conv_view_ask(v, list_asked);
+}
+
 static void list_rows_read(struct im_slot *is, struct wk_call *c)
 {
     struct list *l = c->mark;
@@ -203,7 +208,7 @@ static void list_rows_read(struct im_slot *is, struct wk_call *c)
         l->view.rc = c->code;
     for (size_t i = 0; i < l->view.n; i++)
         list_choose(&l->view.items[i], &l->view);
-    im_conv_view_ask(&l->view, list_asked);
+    im_conv_view_check(&l->view, list_checked);
 }
 
 static int list_decode(struct list *l, wkim_slice in)
@@ -234,6 +239,7 @@ enum wk_call_result im_conv_list_handle(struct im_slot *is, struct wk_call *c)
     l->view.is = is;
     l->view.count = 1;
     l->view.partial = true;
+    l->view.enforce = c->op == IM_CONV_LIST_AS;
     l->view.call = c;
     l->wall_ms = wk_slot_shard(is->slot)->wall_ms;
     c->mark = l;

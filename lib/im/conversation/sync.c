@@ -270,6 +270,16 @@ static bool sync_ranking_pays(const struct sync *s)
            n > RANK_FROM_PAGES * sync_window(s, n, &first);
 }
 
+static void sync_checked(struct im_conv_view *v)
+{
+    const struct sync *s = WK_CONTAINER(v, struct sync, view);
+
+    if (!s->by_channels && im_conv_view_can_rank(v) && sync_ranking_pays(s))
+        im_conv_view_rank(v, sync_ranked);
+    else
+        im_conv_view_ask(v, sync_all_read);
+}
+
 static void sync_rows_read(struct im_slot *is, struct wk_call *c)
 {
     struct sync *s = c->mark;
@@ -278,10 +288,7 @@ static void sync_rows_read(struct im_slot *is, struct wk_call *c)
 
     if (v->rc == WKIM_OK)
         v->rc = c->code == WKIM_OK ? sync_choose_ranges(s) : c->code;
-    if (!s->by_channels && im_conv_view_can_rank(v) && sync_ranking_pays(s))
-        im_conv_view_rank(v, sync_ranked);
-    else
-        im_conv_view_ask(v, sync_all_read);
+    im_conv_view_check(v, sync_checked);
 }
 
 static int sync_decode(struct sync *s, wkim_slice in)
@@ -319,7 +326,8 @@ enum wk_call_result im_conv_sync_handle(struct im_slot *is, struct wk_call *c)
     s->view.max = ROWS_MAX;
     s->view.call = c;
     s->began_us = wk_slot_shard(is->slot)->now_us;
-    s->by_channels = c->op == IM_CONV_SYNC_CHANNELS;
+    s->by_channels = c->op == IM_CONV_SYNC_CHANNELS || c->op == IM_CONV_SYNC_CHANNELS_AS;
+    s->view.enforce = c->op == IM_CONV_SYNC_AS || c->op == IM_CONV_SYNC_CHANNELS_AS;
     c->code = sync_decode(s, wk_blob_slice(c->in));
     bool nothing = s->view.count == 0 || is->im->opt.conversations_off;
     if (c->code == WKIM_OK && !s->by_channels && nothing) {

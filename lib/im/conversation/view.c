@@ -82,7 +82,7 @@ static void view_asked(struct wk_scatter *heads)
     v->rc = v->partial ? WKIM_OK : wk_scatter_code(heads);
     for (size_t i = 0; v->rc == WKIM_OK && i < v->n; i++) {
         struct im_conv_item *it = &v->items[i];
-        it->unresolved = !it->omit && wk_scatter_code_of(heads, it->slot) != WKIM_OK;
+        it->unresolved |= !it->omit && wk_scatter_code_of(heads, it->slot) != WKIM_OK;
         if (it->omit || it->unresolved)
             continue;
         if (!im_head_take(&it->head, wk_scatter_answer(heads, it->slot)))
@@ -91,8 +91,7 @@ static void view_asked(struct wk_scatter *heads)
     v->done(v);
 }
 
-/* Prepares v->heads for a round of requests.  On failure done() has run. */
-static bool view_begin(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
+bool im_conv_view_begin(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
 {
     v->done = done;
     if (v->rc == WKIM_OK) {
@@ -110,7 +109,7 @@ void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *
     struct wk_cluster *cl = wk_slot_cluster(v->is->slot);
     const size_t half = IM_PAGE_BYTES_MAX / 2; /* one is for the slots, one for the items */
 
-    if (!view_begin(v, done))
+    if (!im_conv_view_begin(v, done))
         return;
     for (size_t i = 0; i < v->n; i++) {
         struct im_conv_item *it = &v->items[i];
@@ -119,7 +118,7 @@ void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *
         it->slot = im_channel_slot(cl, it->type, im_conv_view_id(v, it));
         view_request(v, it, v->heads, half / wk_cluster_slot_count(cl), half / v->n);
     }
-    wk_scatter_send(v->heads, IM_HEADS, view_asked, v);
+    wk_scatter_send(v->heads, v->enforce ? IM_HEADS_AS : IM_HEADS, view_asked, v);
 }
 
 static void view_ranked(struct wk_scatter *newest)
@@ -151,7 +150,7 @@ void im_conv_view_rank(struct im_conv_view *v, void (*done)(struct im_conv_view 
 {
     struct wk_cluster *cl = wk_slot_cluster(v->is->slot);
 
-    if (!view_begin(v, done))
+    if (!im_conv_view_begin(v, done))
         return;
     for (size_t i = 0; i < v->n; i++) {
         struct im_conv_item *it = &v->items[i];
@@ -246,7 +245,7 @@ void im_conv_view_answer(struct im_conv_view *v, void (*encode)(struct im_conv_v
         if (it->head.cut)
             view_request(v, it, v->again, 0, view_bytes_of(it) + (IM_PAGE_BYTES_MAX - used) / cut);
     }
-    wk_scatter_send(v->again, IM_HEADS, view_filled, v);
+    wk_scatter_send(v->again, v->enforce ? IM_HEADS_AS : IM_HEADS, view_filled, v);
 }
 
 void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *it,

@@ -11,6 +11,7 @@ struct im_conv_item {
     uint8_t type;
     bool listed, omit;         /* omit: its channel is not asked */
     bool unresolved;           /* the channel's slot did not answer (partial views) */
+    bool denied;               /* by the access rule */
     struct wk_row_conversation row;
     uint64_t from;             /* messages from this number on */
     struct im_head head;       /* borrows from im_conv_view.heads or .again */
@@ -23,6 +24,7 @@ struct im_conv_view {
     uint32_t count;            /* messages per channel */
     size_t max;                /* rows */
     bool partial;              /* a slot that fails leaves its items unresolved */
+    bool enforce;              /* the access rule applies */
     struct wk_buf text;
     struct im_conv_item *items;
     size_t n, cap;
@@ -41,6 +43,11 @@ wkim_slice im_conv_view_id(const struct im_conv_view *v, const struct im_conv_it
 wkim_slice im_conv_shown_id(const struct im_conv_view *v, const struct wk_channel_key *key);
 /* The pair with the system account is never shown. */
 bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it);
+/* Prepares v->heads for a round of requests.  On failure done() has run. */
+bool im_conv_view_begin(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
+/* With `enforce`, omits the items that the user may not read and raises the positions of the
+ * others.  done() as for im_conv_view_ask. */
+void im_conv_view_check(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
 /* Whether every node knows what im_conv_view_rank asks. */
 bool im_conv_view_can_rank(const struct im_conv_view *v);
 /* Like im_conv_view_ask, but much cheaper: of each head it sets newest_seq and newest_ms only. */

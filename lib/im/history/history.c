@@ -132,6 +132,8 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
     c->code = rc != WKIM_OK ? rc : im_bounds_get(is, &r.key, &b);
     if (c->code != WKIM_OK)
         return;
+    if (b.first < r.viewer.first_seq)
+        b.first = r.viewer.first_seq;
     struct collect col = { .im = is->im, .out = &c->out, .limit = r.limit,
                            .now_ms = im_wall_ms(is->im),
                            .room = room < most ? room : most };
@@ -150,6 +152,8 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
     c->code = rc < 0 ? rc : WKIM_OK;
     bool more = col.n >= r.limit || col.cut;
     if (more && col.n && !col.cut && (!r.pull_up ? col.first == end : col.last == end))
+        more = false;
+    if (r.viewer.uid.n && (r.pull_up && (start || end) ? col.last >= b.last : col.first <= b.first))
         more = false;
     c->number[0] = col.n;
     c->number[1] = more;
@@ -200,6 +204,7 @@ struct giving {
     struct wk_buf found; /* what one look-up brought */
     int (*each)(void *arg, wkim_slice record);
     void *arg;
+    uint64_t first_seq; /* of the viewer */
 };
 
 static int history_give(struct giving *g, int rc)
@@ -208,8 +213,12 @@ static int history_give(struct giving *g, int rc)
 
     if (rc == WKIM_OK && g->found.oom)
         rc = WKIM_ENOMEM;
-    while (rc == WKIM_OK && wk_cursor_left(&c))
-        rc = g->each(g->arg, wk_cursor_str(&c));
+    while (rc == WKIM_OK && wk_cursor_left(&c)) {
+        const wkim_slice record = wk_cursor_str(&c);
+        struct wk_record r;
+        if (wk_record_decode(&r, record) == WKIM_OK && r.message_seq >= g->first_seq)
+            rc = g->each(g->arg, record);
+    }
     wk_buf_clear(&g->found);
     return rc;
 }
@@ -223,6 +232,7 @@ int im_history_each(struct im_slot *is, wkim_slice in, bool over,
 
     if (im_lookup_decode(&l, in) != WKIM_OK)
         return WKIM_EPROTO;
+    g.first_seq = l.viewer.first_seq;
     int rc = history_find_start(&f, is, l.key, &g.found);
     if (over)
         f.now_ms = 0;

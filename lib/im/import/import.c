@@ -76,11 +76,7 @@ static int import_channel(struct import *i)
 
     if (rc != WKIM_OK || i->row.bad)
         return rc != WKIM_OK ? rc : WKIM_EPROTO;
-    ch->row.ban = flags & WKIM_CHANNEL_FLAG_BAN;
-    ch->row.disband = flags & WKIM_CHANNEL_FLAG_DISBAND;
-    ch->row.send_ban = flags & WKIM_CHANNEL_FLAG_SEND_BAN;
-    ch->row.large = flags & WKIM_CHANNEL_FLAG_LARGE;
-    ch->row.allow_stranger = flags & WKIM_CHANNEL_FLAG_ALLOW_STRANGER;
+    im_channel_set_flags(&ch->row, flags);
     ch->row.exists |= i->what == IM_IMPORT_CHANNEL;
     ch->row.created_ms = created_ms;
     ch->row.updated_ms = updated_ms;

@@ -1,15 +1,31 @@
 /* Inside im/message only. */
 #ifndef WK_IM_MESSAGE_INTERNAL_H
 #define WK_IM_MESSAGE_INTERNAL_H
+#include <wkim/access.h>
 #include "im/deliver/deliver.h"
 #include "im/message/message.h"
 #include "im/refusal.h"
 
 /* permission.c: known is what the data source says, NULL: only what is stored counts */
 struct im_known;
-enum im_refusal im_permit_channel(struct im_slot *is, struct im_channel *ch,
-                                  const wkim_channel_id *id, const struct wk_record *r, bool api,
-                                  const struct im_known *known);
+/* A user, and the channel whose flags and lists decide about that user. */
+struct im_actor {
+    struct im_slot *is;
+    struct im_channel *ch; /* NULL: the lists are read from the store, on any thread */
+    const wkim_channel_id *id;
+    const struct wk_row_channel *row;
+    const struct im_known *known;
+    wkim_slice uid;
+    bool trusted; /* a back-end or a system account, which sends past the lists */
+};
+/* The access rule.  The user's own flags and im_permit_peer are checked in other slots. */
+enum im_refusal im_may(const struct im_actor *a, enum wkim_action action);
+/* The sequence number from which a permitted user sees messages; 0: all.  Reader thread */
+int im_first_visible(const struct im_actor *a, enum wkim_action action, uint64_t *out);
+static inline bool im_action_writes(enum wkim_action action)
+{
+    return action == WKIM_ACTION_SEND || action == WKIM_ACTION_UPDATE;
+}
 enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice to,
                                const struct im_known *known);
 enum im_refusal im_permit_msgno(struct im_slot *is, struct im_channel *ch,
@@ -49,4 +65,27 @@ struct im_known {
     enum im_rows (*settle)(struct im_slot *is, struct im_channel *ch, const struct im_known *k,
                            const struct wk_quota *q);
 };
+void im_known_fini(struct im_known *k);
+#define IM_SETTLE_BYTES_MAX 4194304 /* uids of one command */
+/* Whether the subscribers that the data source names are stored as WK_LIST_SOURCE. */
+static inline bool im_known_is_recorded(const struct im_known *k, uint8_t type,
+                                        const struct wk_row_channel *row)
+{
+    return type != WKIM_CHANNEL_LIVE && !row->large && !(k->flags & IM_SOURCE_LARGE);
+}
+static inline bool im_known_fits(const struct im_members *m)
+{
+    return m->n <= WK_LIST_UIDS_MAX && im_members_text_bytes(m) <= IM_SETTLE_BYTES_MAX;
+}
+
+/* Waits in line with the channel's SENDs for what an action needs from the data source.  The call
+ * has the op IM_ACCESS and is never sent; its done() may run before im_source_ask returns. */
+struct im_source_ask {
+    struct wk_call call;
+    struct wk_channel_key key;
+    wkim_slice uid;
+    enum wkim_action action;
+    struct im_known known; /* the answer: im_known_fini */
+};
+void im_source_ask(struct im_slot *is, struct im_source_ask *ask);
 #endif

@@ -326,6 +326,16 @@ static uint64_t message_least_seq(struct im_slot *is, struct im_channel *ch,
     return ch->last_seq + 1;
 }
 
+static enum im_refusal message_permit(struct im_slot *is, struct im_channel *ch,
+                                      const wkim_channel_id *id, const struct wk_record *r,
+                                      bool api, const struct im_known *known)
+{
+    const bool trusted = api || im_is_system(is->im, wk_slot_shard(is->slot)->index, r->from_uid);
+
+    return im_may(&(struct im_actor){ is, ch, id, &ch->row, known, r->from_uid, trusted },
+                  WKIM_ACTION_SEND);
+}
+
 enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
                                   const struct im_known *known)
 {
@@ -345,7 +355,7 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
     /* Commands obey the flags and lists of the channel they belong to. */
     if (im_channel_get(is, r.channel_type, channel.base, &ch) != WKIM_OK)
         return message_refuse(c, IM_REFUSED_CHANNEL_UNREADABLE, r.message_id);
-    enum im_refusal why = im_permit_channel(is, ch, &channel, &r, h.bits & IM_SEND_API, known);
+    enum im_refusal why = message_permit(is, ch, &channel, &r, h.bits & IM_SEND_API, known);
     if (why == IM_PERMITTED && known && known->failed & 1u << IM_SOURCE_SUBSCRIBERS)
         why = IM_REFUSED_SOURCE_SILENT; /* nobody could be told of the message */
     const struct im_members *told = known ? known->lists[WK_LIST_SUBSCRIBER] : NULL;

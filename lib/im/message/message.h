@@ -14,8 +14,9 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
 void im_payload_digest(uint8_t out[IM_PAYLOAD_DIGEST_BYTES], wkim_slice payload);
 void im_fresh_clear(struct im_slot *is);
 void im_sent_write(struct im_slot *is, struct wk_txn *txn);
-/* permission.c: by the stored flags and lists; the data source is not asked */
-bool im_member_may_send(struct im_slot *is, struct im_channel *ch, wkim_slice uid);
+/* enforce.c */
+enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c);
+enum wk_call_result im_access_handle(struct im_slot *is, struct wk_call *c);
 /* source.c */
 enum wk_call_result im_send_peer_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_send_handle(struct im_slot *is, struct wk_call *c);

@@ -1,35 +1,40 @@
-/* Who may send where: the first refusal in the order of the code decides which reason is told. */
+/* Who may do what: the first refusal in the order of the code decides which reason is told. */
 #include "im/message/internal.h"
+#include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
 
 #define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
 
-/* A sender and the channel whose lists decide about it. */
-struct sender {
-    struct im_slot *is;
-    struct im_channel *ch;
-    const struct im_known *k;
-    wkim_slice uid;
-};
-
 /* The members of a list as the data source said it, or as it is stored. */
-static uint64_t permission_members(const struct sender *s, uint8_t list)
+static uint64_t permission_members(const struct im_actor *s, uint8_t list)
 {
-    const struct wk_row_channel *row = &s->ch->row;
+    const struct wk_row_channel *row = s->row;
 
-    if (s->k && s->k->members)
-        return s->k->lists[list] ? s->k->lists[list]->n : 0;
+    if (s->known && s->known->members)
+        return s->known->lists[list] ? s->known->lists[list]->n : 0;
     return list == WK_LIST_DENY    ? row->n_deny
            : list == WK_LIST_ALLOW ? row->n_allow
                                    : row->n_subscribers;
 }
 
+static int permission_member_row(const struct im_actor *s, uint8_t list, struct wk_row_member *out)
+{
+    const struct wk_channel_key key = { s->id->channel_type, s->id->base };
+
+    return wk_member_get(wk_slot_store(s->is->slot), wk_slot_id(s->is->slot), &key, list, s->uid,
+                         out);
+}
+
 /* 1: on the list, 0: not, or an error.  A visitor may name any channel, and has no list loaded. */
-static int permission_stored_has(const struct sender *s, uint8_t list)
+static int permission_stored_has(const struct im_actor *s, uint8_t list)
 {
     struct im_members *m;
 
+    if (!s->ch) {
+        const int rc = permission_member_row(s, list, &(struct wk_row_member){ 0 });
+        return rc == WKIM_OK ? 1 : rc == WKIM_ENOTFOUND ? 0 : rc;
+    }
     if (im_is_visitor(s->is->im, s->uid))
         return im_channel_look_up(s->is, s->ch, list, s->uid);
     const int rc = im_channel_list(s->is, s->ch, list, &m);
@@ -37,22 +42,22 @@ static int permission_stored_has(const struct sender *s, uint8_t list)
 }
 
 /* `refusal` if the sender is on the deny list, or missing from another. */
-static enum im_refusal permission_check(const struct sender *s, uint8_t list,
+static enum im_refusal permission_check(const struct im_actor *s, uint8_t list,
                                         enum im_refusal refusal)
 {
-    const bool told = s->k && s->k->members;
+    const bool told = s->known && s->known->members;
 
-    if (told && s->k->failed & 1u << list)
+    if (told && s->known->failed & 1u << list)
         return IM_REFUSED_SOURCE_SILENT;
     const int has = !permission_members(s, list) ? 0
-                    : told                       ? im_members_has(s->k->lists[list], s->uid)
+                    : told                       ? im_members_has(s->known->lists[list], s->uid)
                                                  : permission_stored_has(s, list);
     if (has < 0)
         return IM_REFUSED_LIST_UNREADABLE;
     return has == (list == WK_LIST_DENY) ? refusal : IM_PERMITTED;
 }
 
-static enum im_refusal permission_check_lists(const struct sender *s)
+static enum im_refusal permission_check_lists(const struct im_actor *s)
 {
     enum im_refusal why = permission_check(s, WK_LIST_DENY, IM_REFUSED_DENIED);
 
@@ -66,13 +71,17 @@ static enum im_refusal permission_check_lists(const struct sender *s)
 }
 
 /* Who is stopped here is stopped by either: the operator's flag or the data source's. */
-static enum im_refusal permission_check_flags(const struct im_channel *ch, const struct im_known *k)
+static enum im_refusal permission_check_flags(const struct im_actor *s, bool sends)
 {
-    if (ch->row.ban)
+    const struct im_known *k = s->known;
+
+    if (im_open_type(s->id->channel_type))
+        return IM_PERMITTED;
+    if (sends && s->row->ban)
         return IM_REFUSED_BAN;
-    if (k && k->flags & IM_SOURCE_BAN)
+    if (sends && k && k->flags & IM_SOURCE_BAN)
         return IM_REFUSED_BAN_OF_SOURCE;
-    if (ch->row.disband)
+    if (s->row->disband)
         return IM_REFUSED_DISBAND;
     if (k && k->flags & IM_SOURCE_DISBAND)
         return IM_REFUSED_DISBAND_OF_SOURCE;
@@ -86,57 +95,92 @@ static bool permission_is_made(uint8_t type)
            !im_open_type(type);
 }
 
-enum im_refusal im_permit_channel(struct im_slot *is, struct im_channel *ch,
-                                  const wkim_channel_id *id, const struct wk_record *r, bool api,
-                                  const struct im_known *k)
+/* Whether the channel's id names the user. */
+static bool permission_takes_part(const struct im_actor *s)
 {
-    enum im_refusal why =
-        im_open_type(r->channel_type) ? IM_PERMITTED : permission_check_flags(ch, k);
-
-    if (why != IM_PERMITTED)
-        return why;
-    if (is->im->opt.channels_must_exist && !ch->row.exists && !(k && k->members) &&
-        permission_is_made(r->channel_type))
-        return IM_REFUSED_NOT_CREATED;
-    bool trusted = api || im_is_system(is->im, wk_slot_shard(is->slot)->index, r->from_uid);
-    if (ch->row.send_ban && !trusted && r->channel_type != WKIM_CHANNEL_PERSON)
-        return IM_REFUSED_CHANNEL_SEND_BAN; /* everybody: those of the open types as well */
-    if (r->channel_type == WKIM_CHANNEL_INFO || r->channel_type == WKIM_CHANNEL_CUSTOMER_SERVICE)
-        return IM_PERMITTED;
-    if (r->channel_type == WKIM_CHANNEL_AGENT && wkim_channel_id_peer(id, r->from_uid).n)
-        return IM_PERMITTED;
-    if (r->channel_type == WKIM_CHANNEL_VISITORS && wk_slice_eq(r->channel_id, r->from_uid))
-        return IM_PERMITTED;
-    if (trusted)
-        return IM_PERMITTED;
-    if (r->channel_type == WKIM_CHANNEL_PERSON)
-        return IM_PERMITTED; /* the receiver's lists were checked in the receiver's slot */
-    if (r->channel_type == 0)
-        return IM_REFUSED_CHANNEL_TYPE;
-    return permission_check_lists(&(struct sender){ is, ch, k, r->from_uid });
+    for (uint8_t i = 0; i < s->id->n_uids; i++) {
+        if (wk_slice_eq(s->id->uids[i], s->uid))
+            return true;
+    }
+    return false;
 }
 
-bool im_member_may_send(struct im_slot *is, struct im_channel *ch, wkim_slice uid)
+static enum im_refusal permission_to_send(const struct im_actor *s)
 {
-    const struct wk_channel_key key = im_channel_key(ch);
-    const wkim_channel_id id = im_key_id(&key);
-    const struct wk_record r = { .channel_type = key.type, .channel_id = key.id, .from_uid = uid };
+    const uint8_t type = s->id->channel_type;
 
-    if (im_source_owns(is->im, key.type))
-        return !ch->row.ban && !ch->row.send_ban;
-    return im_permit_channel(is, ch, &id, &r, false, NULL) == IM_PERMITTED;
+    if (s->is->im->opt.channels_must_exist && !s->row->exists &&
+        !(s->known && s->known->members) && permission_is_made(type))
+        return IM_REFUSED_NOT_CREATED;
+    if (s->trusted)
+        return IM_PERMITTED;
+    if (type == WKIM_CHANNEL_PERSON) /* the receiver's lists are checked in the receiver's slot */
+        return IM_PERMITTED;
+    if (s->row->send_ban)
+        return IM_REFUSED_CHANNEL_SEND_BAN; /* everybody: those of the open types as well */
+    if (type == WKIM_CHANNEL_INFO || type == WKIM_CHANNEL_CUSTOMER_SERVICE)
+        return IM_PERMITTED;
+    if (type == WKIM_CHANNEL_AGENT && wkim_channel_id_peer(s->id, s->uid).n)
+        return IM_PERMITTED;
+    if (type == WKIM_CHANNEL_VISITORS && wk_slice_eq(s->id->stored, s->uid))
+        return IM_PERMITTED;
+    return type == 0 ? IM_REFUSED_CHANNEL_TYPE : permission_check_lists(s);
+}
+
+static enum im_refusal permission_to_read(const struct im_actor *s)
+{
+    if (s->id->channel_type == WKIM_CHANNEL_PERSON) /* blocking leaves the history readable */
+        return permission_takes_part(s) ? IM_PERMITTED : IM_REFUSED_NO_SUBSCRIBER;
+    const enum im_refusal why = permission_check(s, WK_LIST_DENY, IM_REFUSED_DENIED);
+    if (why != IM_PERMITTED || s->id->channel_type == WKIM_CHANNEL_INFO || permission_takes_part(s))
+        return why;
+    return permission_check(s, WK_LIST_SUBSCRIBER, IM_REFUSED_NO_SUBSCRIBER);
+}
+
+enum im_refusal im_may(const struct im_actor *a, enum wkim_action action)
+{
+    enum im_refusal why = permission_check_flags(a, im_action_writes(action));
+
+    if (why == IM_PERMITTED && action != WKIM_ACTION_SEND)
+        why = permission_to_read(a);
+    return why == IM_PERMITTED && im_action_writes(action) ? permission_to_send(a) : why;
+}
+
+int im_first_visible(const struct im_actor *a, enum wkim_action action, uint64_t *out)
+{
+    const struct wk_channel_key key = { a->id->channel_type, a->id->base };
+    const struct im_members *told = a->known->lists[WK_LIST_SUBSCRIBER];
+    const uint8_t history = a->row->history ? a->row->history : a->is->im->opt.history;
+    struct wk_row_member member = { 0 };
+    struct im_bounds bounds = { 0 };
+
+    *out = 0;
+    if (history ? history != WK_HISTORY_JOINED : action != WKIM_ACTION_SEARCH || told)
+        return WKIM_OK;
+    if (permission_takes_part(a))
+        return WKIM_OK;
+    int rc = permission_member_row(a, told ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER, &member);
+    *out = member.join_seq;
+    if (rc != WKIM_ENOTFOUND || key.type == WKIM_CHANNEL_INFO ||
+        (told && !(im_known_is_recorded(a->known, key.type, a->row) && im_known_fits(told))))
+        return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+    /* The next message will record this member of the data source; a stored one has just left. */
+    rc = im_bounds_get(a->is, &key, &bounds);
+    *out = bounds.last + 1;
+    return rc;
 }
 
 enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice to,
                                const struct im_known *k)
 {
     uint32_t shard = wk_slot_shard(is->slot)->index;
-    struct sender s = { .is = is, .k = k, .uid = from };
+    struct im_actor s = { .is = is, .known = k, .uid = from };
 
     if (im_is_system(is->im, shard, from) || im_is_system(is->im, shard, to))
         return IM_PERMITTED;
     if (im_channel_get(is, WKIM_CHANNEL_PERSON, to, &s.ch) != WKIM_OK)
         return IM_REFUSED_CHANNEL_UNREADABLE;
+    s.row = &s.ch->row;
     const enum im_refusal why = permission_check(&s, WK_LIST_DENY, IM_REFUSED_DENIED_BY_PEER);
     if (why != IM_PERMITTED || is->im->opt.allowlist_off_of_person || s.ch->row.allow_stranger)
         return why;

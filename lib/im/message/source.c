@@ -8,7 +8,6 @@
 
 #define WAITING_MAX 10000            /* SENDs of one shard */
 #define WAITING_BYTES_MAX 67108864   /* of them */
-#define SETTLE_BYTES_MAX 4194304     /* uids of one command */
 #define SETTLE_MAX 3                 /* times for one queue: the list changes while it is written */
 #define TURN_AGAIN_MS 20             /* other shards do not tell when they have their answers */
 
@@ -96,10 +95,27 @@ static void source_want_of_channel(const struct im_slot *is, const struct im_sen
         w->lists |= 1u << IM_SOURCE_INFO;
 }
 
+static void source_want_of_ask(const struct im_slot *is, const struct im_source_ask *ask,
+                               struct wants *w)
+{
+    w->record = (struct wk_record){ .channel_type = ask->key.type, .channel_id = ask->key.id,
+                                    .from_uid = ask->uid };
+    w->channel = im_key_id(&ask->key);
+    w->head.bits = im_action_writes(ask->action) ? 0 : IM_SEND_API; /* no allow list is needed */
+    source_want_of_channel(is, &w->head, &w->record, w);
+    w->head.bits = 0; /* the quota is the user's */
+    if (w->lists)
+        w->lists |= 1u << IM_SOURCE_DENY;
+}
+
 /* False: the call is malformed; message.c refuses it. */
 static bool source_want(const struct im_slot *is, const struct wk_call *c, struct wants *w)
 {
     *w = (struct wants){ 0 };
+    if (c->op == IM_ACCESS) {
+        source_want_of_ask(is, WK_CONTAINER(c, struct im_source_ask, call), w);
+        return true;
+    }
     if (im_send_read(&w->head, &w->record, &w->channel, wk_blob_slice(c->in)) != WKIM_OK)
         return false;
     if (c->op == IM_SEND_PEER)
@@ -257,10 +273,10 @@ static bool source_keeps_rows(struct im_slot *is, struct im_channel *ch, const s
 {
     const struct im_members *m = k->lists[WK_LIST_SUBSCRIBER];
 
-    if (!m || m->n == 0 || ch->type == WKIM_CHANNEL_LIVE || ch->row.large ||
-        k->flags & IM_SOURCE_LARGE || m->serial == ch->source_serial)
+    if (!m || m->n == 0 || !im_known_is_recorded(k, ch->type, &ch->row) ||
+        m->serial == ch->source_serial)
         return false; /* an empty answer may be a mistake: nobody's position is dropped for it */
-    if (m->n <= WK_LIST_UIDS_MAX && im_members_text_bytes(m) <= SETTLE_BYTES_MAX)
+    if (im_known_fits(m))
         return true;
     char id[160];
     wk_log(is->im->opt.log, WK_LOG_WARN, "im", "members_without_conversation",
@@ -295,7 +311,7 @@ static enum im_rows source_see_to_rows(struct im_slot *is, struct im_channel *ch
 
 /* ---- one SEND -------------------------------------------------------------------------------- */
 
-static void source_forget_known(struct im_known *k)
+void im_known_fini(struct im_known *k)
 {
     for (int i = 0; i < WK_LIST_KINDS; i++)
         im_members_unref(k->lists[i]);
@@ -372,11 +388,15 @@ static enum wk_call_result source_attempt(struct im_slot *is, struct wk_call *c,
     struct wants w;
     const int rc = source_want(is, c, &w) ? source_gather(is, &w, since, &k) : WKIM_OK;
 
+    if (rc == WKIM_OK && c->op == IM_ACCESS) {
+        WK_CONTAINER(c, struct im_source_ask, call)->known = k;
+        return WK_CALL_DONE;
+    }
     if (rc == WKIM_EBUSY)
         res = source_refuse(is, c, &w, IM_REFUSED_VISITORS_SOURCE);
     else if (rc == WKIM_OK)
         res = c->op == IM_SEND_PEER ? im_send_peer_admit(is, c, &k) : source_send(is, c, &k);
-    source_forget_known(&k);
+    im_known_fini(&k);
     return res;
 }
 
@@ -421,14 +441,16 @@ static void source_count_waiting(struct im_slot *is, const struct wk_call *c, bo
     struct im_shard *sh = source_shard_of(is);
 
     sh->waiting += more ? 1u : UINT32_MAX;
-    sh->waiting_bytes += more ? c->in->n : (size_t)0 - c->in->n;
+    sh->waiting_bytes += more ? wk_blob_slice(c->in).n : (size_t)0 - wk_blob_slice(c->in).n;
     atomic_fetch_add_explicit(&is->im->source_waiting, more ? 1u : UINT64_MAX,
                               memory_order_relaxed);
 }
 
 static void source_conclude(struct im_slot *is, struct wk_call *c, enum wk_call_result res)
 {
-    if (res == WK_CALL_DONE)
+    if (res == WK_CALL_DONE && c->op == IM_ACCESS)
+        c->done(c);
+    else if (res == WK_CALL_DONE)
         wk_call_finish(c);
     else if (res == WK_CALL_PROPOSE)
         wk_slot_propose(is->slot, c);
@@ -618,8 +640,10 @@ static enum wk_call_result source_admit(struct im_slot *is, struct wk_call *c)
         if (res != IM_SEND_WAITS)
             return res;
     }
-    if (sh->waiting >= wk_quota_share(WAITING_MAX, q->source_queue_share) ||
-        sh->waiting_bytes + c->in->n > wk_quota_share(WAITING_BYTES_MAX, q->source_queue_share))
+    const uint32_t most = c->op == IM_ACCESS ? WAITING_MAX / 2 : WAITING_MAX; /* SENDs go first */
+    if (sh->waiting >= wk_quota_share(most, q->source_queue_share) ||
+        sh->waiting_bytes + wk_blob_slice(c->in).n >
+            wk_quota_share(WAITING_BYTES_MAX, q->source_queue_share))
         return source_refuse(is, c, &w, IM_REFUSED_SOURCE_BEHIND);
     bool first = !src;
     if (first)
@@ -656,6 +680,14 @@ enum wk_call_result im_send_peer_handle(struct im_slot *is, struct wk_call *c)
 enum wk_call_result im_send_handle(struct im_slot *is, struct wk_call *c)
 {
     return is->im->opt.source.system ? source_admit(is, c) : source_send(is, c, NULL);
+}
+
+void im_source_ask(struct im_slot *is, struct im_source_ask *ask)
+{
+    const bool needed = im_action_writes(ask->action) ? is->im->opt.source.system
+                                                      : im_source_owns(is->im, ask->key.type);
+
+    source_conclude(is, &ask->call, needed ? source_admit(is, &ask->call) : WK_CALL_DONE);
 }
 
 void im_source_answered(struct im *im, uint32_t slot, uint8_t type, wkim_slice id)
@@ -707,7 +739,7 @@ void im_source_close(struct im_slot *is)
             struct wk_call *c = WK_CONTAINER(n, struct wk_call, link);
             c->number[1] = 0;
             c->code = WKIM_ENOTLEADER;
-            wk_call_finish(c);
+            source_conclude(is, c, WK_CALL_DONE);
         }
     }
     wk_map_fini(&is->sources);

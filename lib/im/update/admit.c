@@ -2,63 +2,38 @@
 #include "im/update/update.h"
 #include "im/channel/channel.h"
 #include "im/deliver/deliver.h"
-#include "im/message/message.h"
+#include "im/level.h"
+#include "im/message/check.h"
 #include "im/history_requests.h"
 
-int im_update_is_member(struct im_slot *is, struct im_channel *ch, wkim_slice uid)
+static void admit_refuse(struct wk_call *c, int result)
 {
-    const struct wk_channel_key key = im_channel_key(ch);
-    const wkim_channel_id id = im_key_id(&key);
-
-    for (uint8_t i = 0; i < id.n_uids; i++) {
-        if (wk_slice_eq(id.uids[i], uid))
-            return 1;
-    }
-    const int rc = im_channel_look_up(is, ch, WK_LIST_SUBSCRIBER, uid);
-    return rc ? rc : im_channel_look_up(is, ch, WK_LIST_SOURCE, uid);
+    im_update_result(c, result == WKIM_EDENIED ? IM_UPDATE_NO_ACCESS : result);
+    wk_call_finish(c);
 }
 
-static int admit_member(struct im_slot *is, struct im_channel *ch, wkim_slice uid)
+static void admit_read_done(struct im_slot *is, struct wk_call *c)
 {
-    const int member = im_update_is_member(is, ch, uid);
-    const int denied = ch->row.n_deny ? im_channel_look_up(is, ch, WK_LIST_DENY, uid) : 0;
+    struct im_update_view *view = c->mark;
+    (void)is;
 
-    if (member < 0 || denied < 0)
-        return member < 0 ? member : denied;
-    return (member || ch->type == WKIM_CHANNEL_INFO) && !denied ? WKIM_OK : IM_UPDATE_NO_ACCESS;
+    im_members_unref(view->from_source);
+    wk_free(view);
+    wk_call_finish(c);
 }
 
-static int admit_receipts(struct im_slot *is, struct im_channel *ch)
+/* Here and below, WKIM_OK means that the call has been taken. */
+static int admit_read(struct im_slot *is, struct wk_call *c, uint64_t first_seq,
+                      struct im_members *from_source)
 {
-    struct im_members *from_source;
-    const int rc = im_channel_list(is, ch, WK_LIST_SOURCE, &from_source);
+    struct im_update_view *view = c->mark = wk_malloc(sizeof(*view));
 
-    if (rc != WKIM_OK)
-        return rc;
-    return ch->row.n_subscribers > WKIM_RECEIPT_MEMBERS_MAX ||
-                   from_source->n > WKIM_RECEIPT_MEMBERS_MAX
-               ? IM_UPDATE_CHANNEL_LARGE
-               : WKIM_OK;
-}
-
-static int admit_check(struct im_slot *is, uint16_t op, const struct im_update *u)
-{
-    const bool replaces = op == IM_EDIT || op == IM_REVOKE;
-    struct im_channel *ch;
-    int rc = im_channel_get(is, u->key.type, u->key.id, &ch);
-
-    if (rc != WKIM_OK || op == IM_REACTION_COUNTS)
-        return rc;
-    if (im_key_id(&u->key).command)
-        return IM_UPDATE_NOT_UPDATABLE;
-    if (ch->row.disband && !im_open_type(ch->type))
-        return IM_UPDATE_NO_ACCESS;
-    if (replaces && !(u->flags & IM_UPDATE_ENFORCE))
-        return WKIM_OK;
-    rc = admit_member(is, ch, u->uid);
-    if (rc == WKIM_OK && op == IM_REACT && !im_member_may_send(is, ch, u->uid))
-        return IM_UPDATE_NO_ACCESS;
-    return rc == WKIM_OK && (op == IM_READ_MARK || op == IM_RECEIPTS) ? admit_receipts(is, ch) : rc;
+    if (!view)
+        return WKIM_ENOMEM;
+    *view = (struct im_update_view){ first_seq, from_source ? im_members_ref(from_source) : NULL };
+    if (im_read_then(is, c, im_update_read, admit_read_done) == WK_CALL_DONE)
+        admit_read_done(is, c);
+    return WKIM_OK;
 }
 
 /* A call that `waiting` needs the answer of. */
@@ -67,26 +42,18 @@ struct lookup {
     struct wk_call *waiting;
     struct im_slot *is;
     struct im_update u;
+    uint64_t first_seq;
 };
 
 static void admit_answered(struct wk_call *c);
 
-/* op: IM_SEND_PEER for the other person's lists, or IM_MESSAGE_GET. */
-static int admit_ask(struct im_slot *is, struct wk_call *c, const struct im_update *u, uint16_t op)
+static int admit_look_up(struct im_slot *is, struct wk_call *c, const struct im_update *u,
+                         uint64_t first_seq)
 {
-    struct wk_cluster *cluster = wk_slot_cluster(is->slot);
-    const wkim_channel_id id = im_key_id(&u->key);
+    const struct im_lookup by_id = { .key = u->key, .ids = { .n = 1, .array = &u->message_id } };
     struct wk_buf in = WK_BUF_INIT;
 
-    if (op == IM_SEND_PEER) {
-        const struct wk_record r = { .channel_type = u->key.type,
-                                     .channel_id = u->key.id,
-                                     .from_uid = u->uid };
-        im_send_encode(&in, &(struct im_send_head){ 0 }, &r);
-    } else {
-        const struct im_lookup by_id = { .key = u->key, .ids = { 1, .array = &u->message_id } };
-        im_lookup_encode(&in, &by_id);
-    }
+    im_lookup_encode(&in, &by_id);
     struct lookup *l = wk_malloc(sizeof(*l));
     struct wk_blob *blob = l && !in.oom ? wk_blob_copy(in.p, in.n) : NULL;
     wk_buf_fini(&in);
@@ -94,13 +61,11 @@ static int admit_ask(struct im_slot *is, struct wk_call *c, const struct im_upda
         wk_free(l);
         return WKIM_ENOMEM;
     }
-    *l = (struct lookup){ .waiting = c, .is = is, .u = *u };
-    wk_call_init(&l->call, op, blob, admit_answered);
-    l->call.slot = op == IM_SEND_PEER
-                       ? wk_cluster_slot_of(cluster, wkim_channel_id_peer(&id, u->uid))
-                       : c->slot;
+    *l = (struct lookup){ .waiting = c, .is = is, .u = *u, .first_seq = first_seq };
+    wk_call_init(&l->call, IM_MESSAGE_GET, blob, admit_answered);
+    l->call.slot = c->slot;
     l->call.origin = wk_slot_shard(is->slot);
-    wk_call_send(cluster, &l->call);
+    wk_call_send(wk_slot_cluster(is->slot), &l->call);
     return WKIM_OK;
 }
 
@@ -110,13 +75,12 @@ static int admit_found(struct lookup *l)
     struct wk_buf in = WK_BUF_INIT;
     struct wk_record r;
 
-    if (wk_record_decode(&r, wk_cursor_str(&records)) != WKIM_OK)
+    if (wk_record_decode(&r, wk_cursor_str(&records)) != WKIM_OK || r.message_seq < l->first_seq)
         return IM_UPDATE_NOT_FOUND;
     l->u.seq = r.message_seq;
     if (l->waiting->op == IM_REACTION_USERS) {
         l->waiting->number[0] = r.message_seq;
-        return im_read(l->is, l->waiting, im_update_read) == WK_CALL_PENDING ? WKIM_OK
-                                                                             : l->waiting->code;
+        return admit_read(l->is, l->waiting, l->first_seq, NULL);
     }
     l->u.now_ms = im_wall_ms(l->is->im);
     /* Otherwise the client_msg_no could be that of somebody else's stream. */
@@ -130,17 +94,50 @@ static int admit_found(struct lookup *l)
 static void admit_answered(struct wk_call *c)
 {
     struct lookup *l = WK_CONTAINER(c, struct lookup, call);
-    int rc = c->code == WKIM_EDENIED ? IM_UPDATE_NO_ACCESS : c->code;
+    const int rc = c->code == WKIM_OK ? admit_found(l) : c->code;
 
-    if (rc == WKIM_OK)
-        rc = c->op == IM_SEND_PEER ? admit_ask(l->is, l->waiting, &l->u, IM_MESSAGE_GET)
-                                   : admit_found(l);
-    if (rc != WKIM_OK) {
-        im_update_result(l->waiting, rc);
-        wk_call_finish(l->waiting);
-    }
+    if (rc != WKIM_OK)
+        admit_refuse(l->waiting, rc);
     wk_call_fini(c);
     wk_free(l);
+}
+
+static int admit_run(struct im_slot *is, struct wk_call *c, const struct im_verdict *v)
+{
+    struct wk_buf in = WK_BUF_INIT;
+    struct im_update u;
+
+    (void)im_update_decode(&u, wk_blob_slice(c->in));
+    if ((c->op == IM_READ_MARK || c->op == IM_RECEIPTS) && v->members > WKIM_RECEIPT_MEMBERS_MAX)
+        return IM_UPDATE_CHANNEL_LARGE;
+    if (c->op == IM_UPDATES || c->op == IM_RECEIPTS || c->op == IM_REACTION_COUNTS)
+        return admit_read(is, c, v->first_seq, v->from_source);
+    if (c->op != IM_READ_MARK) /* an author may also recall from before a rejoin */
+        return admit_look_up(is, c, &u, c->op == IM_REVOKE ? 0 : v->first_seq);
+    if (v->from_source && im_members_has(v->from_source, u.uid) && im_level(is->im) >= WK_LEVEL_3)
+        u.flags |= IM_UPDATE_MEMBER;
+    im_update_encode(&in, &u);
+    im_propose_next(is, c, IM_READ_MARK, &in);
+    return WKIM_OK;
+}
+
+static void admit_checked(struct im_slot *is, struct wk_call *c, const struct im_verdict *v,
+                          size_t n)
+{
+    const int rc = v->code == WKIM_OK ? admit_run(is, c, v) : v->code;
+    (void)n;
+
+    if (rc != WKIM_OK)
+        admit_refuse(c, rc);
+}
+
+/* A back-end acts for itself.  It may take text out of a disbanded group, but put none in. */
+static int admit_backend(struct im_slot *is, uint16_t op, const struct im_update *u)
+{
+    struct wk_row_channel row = { 0 };
+    const int rc = op == IM_EDIT ? im_channel_row(is, u->key.type, u->key.id, &row) : WKIM_OK;
+
+    return row.disband && !im_open_type(u->key.type) ? WKIM_EDENIED : rc;
 }
 
 enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c)
@@ -148,19 +145,23 @@ enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c)
     struct im_update u;
     int rc = im_update_parse(&u, wk_blob_slice(c->in));
 
-    if (rc == WKIM_OK)
-        rc = admit_check(is, c->op, &u);
-    im_channel_trim(is);
-    if (rc == WKIM_OK) {
-        if (c->op == IM_READ_MARK)
-            return WK_CALL_PROPOSE;
-        if (c->op == IM_UPDATES || c->op == IM_RECEIPTS || c->op == IM_REACTION_COUNTS)
-            return im_read(is, c, im_update_read);
-        const bool peer = c->op == IM_REACT && u.key.type == WKIM_CHANNEL_PERSON;
-        rc = admit_ask(is, c, &u, peer ? IM_SEND_PEER : IM_MESSAGE_GET);
+    if (rc == WKIM_OK && c->op != IM_REACTION_COUNTS && im_key_id(&u.key).command)
+        rc = IM_UPDATE_NOT_UPDATABLE;
+    if (rc != WKIM_OK) {
+        im_update_result(c, rc);
+        return WK_CALL_DONE;
     }
-    if (rc == WKIM_OK)
+    if (c->op == IM_REACTION_COUNTS ||
+        ((c->op == IM_EDIT || c->op == IM_REVOKE) && !(u.flags & IM_UPDATE_ENFORCE))) {
+        admit_checked(is, c, &(struct im_verdict){ .code = admit_backend(is, c->op, &u) }, 1);
         return WK_CALL_PENDING;
-    im_update_result(c, rc);
-    return WK_CALL_DONE;
+    }
+    const bool writes = c->op == IM_EDIT || c->op == IM_REACT;
+    const struct im_check check = { .uid = u.uid,
+                                    .keys = wk_blob_slice(c->in),
+                                    .n_keys = 1,
+                                    .action = writes ? WKIM_ACTION_UPDATE : WKIM_ACTION_READ,
+                                    .hide_deleted = u.flags & IM_UPDATE_AS_USER,
+                                    .then = admit_checked };
+    return im_check_start(is, c, &check);
 }

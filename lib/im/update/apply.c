@@ -253,12 +253,26 @@ static int apply_react(struct change *x, bool on)
     return apply_save_row(x);
 }
 
+/* 1, 0 or an error.  The user may have left since the leader checked. */
+static int apply_is_member(struct im_slot *is, struct im_channel *ch, wkim_slice uid)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+    const wkim_channel_id id = im_key_id(&key);
+
+    for (uint8_t i = 0; i < id.n_uids; i++) {
+        if (wk_slice_eq(id.uids[i], uid))
+            return 1;
+    }
+    const int rc = im_channel_look_up(is, ch, WK_LIST_SUBSCRIBER, uid);
+    return rc ? rc : im_channel_look_up(is, ch, WK_LIST_SOURCE, uid);
+}
+
 static int apply_read_mark(struct change *x)
 {
     const uint64_t seq = x->u.seq < x->ch->last_seq ? x->u.seq : x->ch->last_seq;
     struct wk_key k;
     const wkim_slice key = im_key_with_name(&k, &x->u.key, x->u.uid);
-    int rc = im_update_is_member(x->is, x->ch, x->u.uid);
+    int rc = x->u.flags & IM_UPDATE_MEMBER ? 1 : apply_is_member(x->is, x->ch, x->u.uid);
 
     if (rc <= 0)
         return rc < 0 ? rc : IM_UPDATE_NO_ACCESS;

@@ -105,6 +105,12 @@ static int read_user(struct reading *r, wkim_slice uid, wkim_slice value)
 
 static int read_receipt(struct reading *r, wkim_slice uid, wkim_slice value)
 {
+    const struct im_update_view *view = r->call->mark;
+
+    /* Members of a large group leave the data source without a command that removes the row. */
+    if (view->from_source && !im_members_has(view->from_source, uid) &&
+        !wk_slice_eq(im_key_id(&r->u.key).uids[0], uid))
+        return 0;
     r->found++;
     im_row_a(&r->items, uid, IM_ITEM_RECEIPT, read_number(value), 0);
     return 0;
@@ -224,6 +230,7 @@ static int read_run(struct reading *r)
 
 void im_update_read(struct im_slot *is, struct wk_call *c)
 {
+    const struct im_update_view *view = c->mark;
     struct reading r = { .is = is,
                          .call = c,
                          .store = wk_slot_store(is->slot),
@@ -235,6 +242,8 @@ void im_update_read(struct im_slot *is, struct wk_call *c)
         rc = im_epoch_get(r.store, r.slot, &r.epoch);
     if (rc == WKIM_OK)
         rc = im_bounds_get(is, &r.u.key, &r.bounds);
+    if (r.bounds.first < view->first_seq)
+        r.bounds.first = view->first_seq;
     if (rc == WKIM_OK)
         rc = read_run(&r);
     c->number[0] = c->out.n;

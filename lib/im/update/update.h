@@ -11,7 +11,10 @@ enum im_update_flag {
     IM_UPDATE_CHECK_EPOCH = 4,
     IM_UPDATE_PURGE_EVENTS = 8, /* set by the leader */
     IM_UPDATE_WITH_REACTIONS = 16,
-    IM_UPDATE_WITH_RECEIPTS = 32
+    IM_UPDATE_WITH_RECEIPTS = 32,
+    /* From feature level 3: */
+    IM_UPDATE_AS_USER = 64, /* as an enforced read */
+    IM_UPDATE_MEMBER = 128  /* the proposer has checked the membership, which may not be stored */
 };
 
 /* The request of every operation. */
@@ -21,7 +24,7 @@ enum im_update_flag {
     X(u64, epoch) \
     X(u64, window_ms /* EDIT, REVOKE */, last_seq /* REACTION_COUNTS */, page_size) \
     X(u8, flags) \
-    X(str, request_id /* EDIT, REVOKE */, emoji, name) \
+    X(str, request_id /* EDIT, REVOKE */, emoji) \
     X(bytes, payload /* EDIT, REVOKE */, cursor /* UPDATES */, after_uid /* REACTION_USERS */)
 /* clang-format on */
 IM_REQUEST(im_update, IM_UPDATE_FIELDS)
@@ -67,12 +70,14 @@ int im_update_of_row(struct im_update *out, uint8_t table, wkim_slice key, wkim_
 void im_update_result(struct wk_call *c, int result);
 const char *im_update_refusal_name(uint64_t refusal); /* NULL: it is none */
 /* admit.c */
-int im_update_is_member(struct im_slot *is, struct im_channel *ch,
-                        wkim_slice uid); /* 1, 0, error */
 enum wk_call_result im_update_handle(struct im_slot *is, struct wk_call *c);
 /* apply.c.  With op IM_IMPORT it enters an imported, edited message into the index. */
 int im_update_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
-/* read.c, on a reader thread */
+/* read.c, on a reader thread.  c->mark is the view. */
+struct im_update_view {
+    uint64_t first_seq;             /* earlier messages are hidden */
+    struct im_members *from_source; /* the subscribers, if a data source supplies them */
+};
 void im_update_read(struct im_slot *is, struct wk_call *c);
 /* hint.c */
 bool im_update_applied(struct im_slot *is, const struct im_command *cmd);

@@ -198,6 +198,8 @@ static void api_done(struct wk_call *c)
         wk_reply_result(r, c->code, c->reason);
         if (c->code == WKIM_OK)
             wk_reply_fill(r, &c->out, a->layout);
+        if (c->op == IM_READ_AS && c->code == WKIM_EDENIED)
+            r->refusal = "channel_not_accessible";
         if (a->fill)
             a->fill(a, r);
         first = wk_queue_put_quietly(a->queue, r);

@@ -2,6 +2,7 @@
 #include "base/limits.h"
 #include "im/answer.h"
 #include "node/node.h"
+#include "node/level.h"
 
 /* WKIM_OK with the key in *in and *slot, or why not. */
 static int channel_start(struct wkim_node *n, struct wk_buf *in, uint8_t type, wkim_slice id,
@@ -21,13 +22,29 @@ static int channel_start_change(struct wkim_node *n, struct wk_buf *in, uint8_t 
     return channel_start(n, in, type, id, slot);
 }
 
+static int channel_check_history(struct wkim_node *n, uint32_t flags)
+{
+    const uint32_t history = flags & (WKIM_CHANNEL_FLAG_HISTORY_ALL |
+                                      WKIM_CHANNEL_FLAG_HISTORY_JOINED |
+                                      WKIM_CHANNEL_FLAG_HISTORY_DEFAULT);
+    const int rc = wk_api_started(n);
+
+    if (rc != WKIM_OK || !history)
+        return rc;
+    return history & (history - 1)
+               ? wk_refuse(WKIM_EINVAL, "flags has more than one WKIM_CHANNEL_FLAG_HISTORY_*")
+               : wk_api_require_level(n, WK_LEVEL_3, "a channel's history setting");
+}
+
 int wkim_channel_set(wkim_node *n, wkim_slice channel_id, uint8_t channel_type, uint32_t flags,
                      wkim_queue *q, uint64_t tag)
 {
     struct wk_buf in = WK_BUF_INIT;
-    uint32_t slot;
-    int rc = channel_start_change(n, &in, channel_type, channel_id, &slot);
+    uint32_t slot = 0;
+    int rc = channel_check_history(n, flags);
 
+    if (rc == WKIM_OK)
+        rc = channel_start_change(n, &in, channel_type, channel_id, &slot);
     if (rc != WKIM_OK)
         return rc;
     wk_buf_u32(&in, flags);

@@ -11,7 +11,7 @@ static int conversation_put_channels(struct wkim_node *n, struct wk_buf *in,
                                      wkim_slice uid, bool numbers)
 {
     uint32_t slot;
-    int rc = WKIM_OK;
+    int rc = wk_api_check_given("channels", channels, n_channels);
 
     wk_buf_varint(in, n_channels);
     for (size_t i = 0; rc == WKIM_OK && i < n_channels; i++) {
@@ -31,6 +31,26 @@ static uint32_t conversation_recents(uint32_t v)
     return v == 0 ? 1 : v > 10000 ? 10000 : v;
 }
 
+static int conversation_sync_named(wkim_node *n, uint16_t op, wkim_slice uid,
+                                   const wkim_channel_pos *channels, size_t n_channels,
+                                   uint32_t recents, wkim_queue *q, uint64_t tag)
+{
+    struct wk_buf in = WK_BUF_INIT;
+    int rc = wk_api_ready_uid(n, uid);
+
+    if (rc == WKIM_OK)
+        rc = wk_api_check_count("channels", n_channels, 10000);
+    if (rc != WKIM_OK)
+        return rc;
+    wk_buf_str(&in, uid);
+    wk_buf_u32(&in, conversation_recents(recents));
+    rc = conversation_put_channels(n, &in, channels, n_channels, uid, false);
+    if (rc != WKIM_OK)
+        return rc;
+    return wk_api_send(n, op, wk_api_slot(n, uid), &in, WK_REPLY_CONVERSATIONS,
+                       NULL, wk_slice(NULL, 0), q, tag);
+}
+
 int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *given, wkim_queue *q,
                            uint64_t tag)
 {
@@ -39,6 +59,10 @@ int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *given, w
     const wkim_conversation_query *c = &query;
     int rc = WK_SIZED_IN(&query, given, "wkim_conversation_query");
 
+    if (rc == WKIM_OK && c->n_channels)
+        return conversation_sync_named(
+            n, c->enforce ? IM_CONV_SYNC_CHANNELS_AS : IM_CONV_SYNC_CHANNELS, c->uid, c->channels,
+            c->n_channels, c->recents, q, tag);
     if (rc == WKIM_OK)
         rc = wk_api_ready_uid(n, c->uid);
     if (rc == WKIM_OK)
@@ -58,8 +82,8 @@ int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *given, w
     rc = conversation_put_channels(n, &in, c->last_msg_seqs, c->n_last_msg_seqs, c->uid, true);
     if (rc != WKIM_OK)
         return rc;
-    return wk_api_send(n, IM_CONV_SYNC, wk_api_slot(n, c->uid), &in, WK_REPLY_CONVERSATIONS, NULL,
-                       wk_slice(NULL, 0), q, tag);
+    return wk_api_send(n, c->enforce ? IM_CONV_SYNC_AS : IM_CONV_SYNC, wk_api_slot(n, c->uid), &in,
+                       WK_REPLY_CONVERSATIONS, NULL, wk_slice(NULL, 0), q, tag);
 }
 
 static void conversation_fill_unread(struct wk_api_call *a, struct wkim_reply *r)
@@ -98,20 +122,8 @@ int wkim_conversation_sync_channels(wkim_node *n, wkim_slice uid, const wkim_cha
                                     size_t n_channels, uint32_t recents, wkim_queue *q,
                                     uint64_t tag)
 {
-    struct wk_buf in = WK_BUF_INIT;
-    int rc = wk_api_ready_uid(n, uid);
-
-    if (rc == WKIM_OK)
-        rc = wk_api_check_count("channels", n_channels, 10000);
-    if (rc != WKIM_OK)
-        return rc;
-    wk_buf_str(&in, uid);
-    wk_buf_u32(&in, conversation_recents(recents));
-    rc = conversation_put_channels(n, &in, channels, n_channels, uid, false);
-    if (rc != WKIM_OK)
-        return rc;
-    return wk_api_send(n, IM_CONV_SYNC_CHANNELS, wk_api_slot(n, uid), &in, WK_REPLY_CONVERSATIONS,
-                       NULL, wk_slice(NULL, 0), q, tag);
+    return conversation_sync_named(n, IM_CONV_SYNC_CHANNELS, uid, channels, n_channels, recents, q,
+                                   tag);
 }
 
 int wkim_conversation_channels(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
@@ -310,24 +322,25 @@ static void conversation_fill_list(struct wk_api_call *a, struct wkim_reply *r)
                     .coverage_ms = more || reset ? 0 : covered_ms);
 }
 
-static int conversation_send_list(wkim_node *n, wkim_slice uid, uint32_t limit,
-                                  const struct cursor *t, const wkim_channel_pos *channels,
-                                  size_t n_channels, wkim_queue *q, uint64_t tag)
+static int conversation_send_list(wkim_node *n, const wkim_conversation_page *p,
+                                  const struct cursor *t, wkim_queue *q, uint64_t tag)
 {
+    const uint16_t op = p->enforce ? IM_CONV_LIST_AS : IM_CONV_LIST;
+    const wkim_slice uid = p->uid;
     struct wk_buf in = WK_BUF_INIT, text = WK_BUF_INIT;
 
     wk_buf_str(&in, uid);
-    wk_buf_u32(&in, limit);
+    wk_buf_u32(&in, p->limit);
     wk_buf_u64(&in, t->since_ms);
     im_channel_key_encode(&in, t->after.type, t->after.id);
-    int rc = conversation_put_channels(n, &in, channels, n_channels, uid, false);
+    int rc = conversation_put_channels(n, &in, p->channels, p->n_channels, uid, false);
     if (rc != WKIM_OK)
         return rc;
     wk_buf_u32(&text, wk_crc32c(0, uid.p, uid.n));
     wk_buf_u64(&text, t->since_ms);
     wk_buf_u64(&text, t->start_ms);
     in.oom |= text.oom;
-    rc = wk_api_send(n, IM_CONV_LIST, wk_api_slot(n, uid), &in, WK_REPLY_CONVERSATION_PAGE,
+    rc = wk_api_send(n, op, wk_api_slot(n, uid), &in, WK_REPLY_CONVERSATION_PAGE,
                      conversation_fill_list, wk_buf_slice(&text), q, tag);
     wk_buf_fini(&text);
     return rc;
@@ -345,13 +358,17 @@ int wkim_conversation_list(wkim_node *n, const wkim_conversation_page *given, wk
     if (rc == WKIM_OK)
         rc = wk_api_ready_uid(n, p->uid);
     if (rc == WKIM_OK)
+        rc = wk_api_check_count("channels", p->n_channels, WKIM_CONVERSATION_PAGE_MAX);
+    for (size_t i = 0; rc == WKIM_OK && p->channels && i < p->n_channels; i++)
+        rc = wk_api_check_id("channel_id", p->channels[i].channel_id);
+    if (rc == WKIM_OK)
         rc = conversation_read_cursor(&cursor, p->cursor, p->uid, &memory);
     if (rc == WKIM_OK && p->cursor.n == 0) { /* later pages have it in their cursor */
         const bool ours = p->coverage_ms <= wk_clock_wall_ms(n->clock);
         cursor.since_ms = ours ? p->coverage_ms : 1; /* a cursor of another server */
     }
     if (rc == WKIM_OK)
-        rc = conversation_send_list(n, p->uid, p->limit, &cursor, NULL, 0, q, tag);
+        rc = conversation_send_list(n, p, &cursor, q, tag);
     wk_buf_fini(&memory);
     return rc;
 }
@@ -359,15 +376,11 @@ int wkim_conversation_list(wkim_node *n, const wkim_conversation_page *given, wk
 int wkim_conversation_retry(wkim_node *n, wkim_slice uid, const wkim_channel_pos *channels,
                             size_t n_channels, wkim_queue *q, uint64_t tag)
 {
-    struct cursor none = { 0 };
+    const wkim_conversation_page page = { .size = sizeof(page), .uid = uid, .channels = channels,
+                                          .n_channels = n_channels };
     int rc = wk_api_ready_uid(n, uid);
 
     if (rc == WKIM_OK && n_channels == 0)
         rc = wk_refuse(WKIM_EINVAL, "channels is empty");
-    if (rc == WKIM_OK)
-        rc = wk_api_check_count("channels", n_channels, WKIM_CONVERSATION_PAGE_MAX);
-    for (size_t i = 0; rc == WKIM_OK && i < n_channels; i++)
-        rc = wk_api_check_id("channel_id", channels[i].channel_id);
-    return rc == WKIM_OK ? conversation_send_list(n, uid, 0, &none, channels, n_channels, q, tag)
-                         : rc;
+    return rc == WKIM_OK ? wkim_conversation_list(n, &page, q, tag) : rc;
 }

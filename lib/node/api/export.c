@@ -137,7 +137,8 @@ static int export_channel(void *arg, const struct wk_browse_row *k)
         .updated_ms = r.updated_ms, .conversations = r.conversations,
         .members_version = r.members_version, .subscribers = r.n_subscribers,
         .keep_set = r.keep.set, .keep_age_s = r.keep.age_s, .keep_messages = r.keep.messages,
-        .keep_bytes = r.keep.bytes
+        .keep_bytes = r.keep.bytes, .history_all = r.history == WK_HISTORY_ALL,
+        .history_joined = r.history == WK_HISTORY_JOINED
     };
 
     if (r.exists || r.ban || r.large || r.disband || r.send_ban || r.allow_stranger ||
@@ -299,7 +300,7 @@ static int export_response(void *arg, const struct wk_browse_row *at)
     const struct wk_item item = { .kind = reaction ? WK_ITEM_REACTION : WK_ITEM_RECEIPT,
                                   .channel_type = u.key.type,
                                   .channel_id = u.key.id, .uid = u.uid, .seq = u.seq,
-                                  .emoji = u.name, .updated_ms = u.now_ms };
+                                  .emoji = u.emoji, .updated_ms = u.now_ms };
 
     if (rc == WKIM_OK && reaction)
         rc = export_channel_row(e, &u.key, &row);

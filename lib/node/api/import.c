@@ -173,6 +173,8 @@ static int import_check_item(void *node, const struct wk_item *item)
 {
     const bool is_new = item->kind >= WK_ITEM_RECORD || item->expires_ms || item->version;
 
+    if ((item->history_all || item->history_joined) && wkim_node_level(node) < WK_LEVEL_3)
+        return WKIM_EUNSUPPORTED;
     return is_new && wkim_node_level(node) < WK_LEVEL_2 ? WKIM_EUNSUPPORTED : WKIM_OK;
 }
 
@@ -187,7 +189,7 @@ static int import_ignore_line(void *user, wkim_slice line)
 static int import_check_bundles(const struct importing *i, struct wk_bundle **all, wkim_error *err)
 {
     const struct wk_bundle_reader reader = { import_check_item, import_ignore_line, i->node };
-    const bool check = i->node && (!i->fresh || wkim_node_level(i->node) < WK_LEVEL_2);
+    const bool check = i->node && (!i->fresh || wkim_node_level(i->node) < WK_LEVEL_3);
     int rc = WKIM_OK;
 
     if (i->fresh && i->opt->fresh && wk_bundle_scope(all[0]) == WK_BUNDLE_DELTA)
@@ -195,7 +197,9 @@ static int import_check_bundles(const struct importing *i, struct wk_bundle **al
                        "ones cannot be added later: import those first, or merge to do without");
     for (size_t k = 0; check && rc == WKIM_OK && k < i->opt->n_dirs; k++)
         rc = wk_bundle_read(all[k], &reader, err);
-    if (rc == WKIM_EUNSUPPORTED) /* for its message, which names the remedy */
+    if (rc == WKIM_EUNSUPPORTED && wkim_node_level(i->node) >= WK_LEVEL_2)
+        (void)wk_api_require_level(i->node, WK_LEVEL_3, "this bundle");
+    else if (rc == WKIM_EUNSUPPORTED) /* for its message, which names the remedy */
         (void)wk_api_require_level(i->node, WK_LEVEL_2,
                                    "a bundle with records, expiring tokens, revocations or "
                                    "message updates");

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "im/answer.h"
 #include "im/update/update.h"
+#include "base/level.h"
 
 #define ROW_BYTES_MAX (WK_WAL_RECORD_BYTES_MAX / 2)
 #define K(kind) (1u << WK_ITEM_##kind)
@@ -135,6 +136,8 @@ static int import_channel(struct importing *i, const struct wk_item *item)
                             (item->disband ? WKIM_CHANNEL_FLAG_DISBAND : 0u) |
                             (item->send_ban ? WKIM_CHANNEL_FLAG_SEND_BAN : 0u) |
                             (item->large ? WKIM_CHANNEL_FLAG_LARGE : 0u) |
+                            (item->history_all ? WKIM_CHANNEL_FLAG_HISTORY_ALL : 0u) |
+                            (item->history_joined ? WKIM_CHANNEL_FLAG_HISTORY_JOINED : 0u) |
                             (item->allow_stranger ? WKIM_CHANNEL_FLAG_ALLOW_STRANGER : 0u));
     import_times(i, item);
     return import_put(i, item, item->implicit ? IM_IMPORT_FLAGS : IM_IMPORT_CHANNEL);
@@ -172,10 +175,14 @@ static int import_message_again(struct importing *i, const struct wk_item *item,
 /* A reaction, a receipt, or the index entry of an edited message. */
 static int import_update(struct importing *i, const struct wk_item *item)
 {
+    /* The members of a large group of a data source have receipts, but are not stored. */
+    const bool member =
+        item->kind == WK_ITEM_RECEIPT && i->node && wkim_node_level(i->node) >= WK_LEVEL_3;
     const struct im_update u = { .key = { item->channel_type, item->channel_id },
                                  .uid = item->uid.n ? item->uid : WK_LIT(WKIM_SYSTEM_UID),
                                  .seq = item->seq, .now_ms = item->updated_ms,
-                                 .flags = IM_UPDATE_ON, .name = item->emoji };
+                                 .flags = member ? IM_UPDATE_MEMBER : IM_UPDATE_ON,
+                                 .emoji = item->emoji };
 
     wk_buf_clear(&i->row);
     im_update_encode(&i->row, &u);

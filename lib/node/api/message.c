@@ -354,6 +354,8 @@ int wkim_message_sync(wkim_node *n, const wkim_message_range *given, wkim_queue 
 
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, r.channel_type, r.channel_id, r.login_uid);
+    if (rc == WKIM_OK && r.enforce)
+        rc = wk_api_target_enforce(&t, r.login_uid, WKIM_ACTION_READ, IM_MESSAGE_SYNC);
     if (rc != WKIM_OK)
         return rc;
     const uint32_t limit = r.limit > 0 ? (uint32_t)r.limit : WKIM_SYNC_LIMIT_DEFAULT;
@@ -404,6 +406,8 @@ static int message_put_find(struct wkim_node *n, const wkim_message_find *f, siz
         rc = message_check_lists(f);
     if (rc == WKIM_OK)
         rc = wk_api_target(t, n, f->channel_type, f->channel_id, f->login_uid);
+    if (rc == WKIM_OK && f->enforce)
+        rc = wk_api_target_enforce(t, f->login_uid, WKIM_ACTION_READ, IM_MESSAGE_GET);
     if (rc == WKIM_OK)
         message_put_names(f, t);
     return rc;
@@ -436,6 +440,8 @@ int wkim_message_trace(wkim_node *n, const wkim_message_find *given, wkim_queue 
 
     if (rc == WKIM_OK)
         rc = WK_SIZED_IN(&find, given, "wkim_message_find");
+    if (rc == WKIM_OK && find.enforce)
+        rc = wk_refuse(WKIM_EINVAL, "enforce is for wkim_message_get only");
     if (rc == WKIM_OK && (f->n_seqs || f->n_ids + f->n_client_msg_nos != 1))
         rc = wk_refuse(WKIM_EINVAL, "one message is traced, by one of ids or client_msg_nos");
     if (rc == WKIM_OK)
@@ -525,6 +531,8 @@ int wkim_message_delete(wkim_node *n, const wkim_message_find *given, wkim_queue
     wkim_message_find f;
     int rc = WK_SIZED_IN(&f, given, "wkim_message_find");
 
+    if (rc == WKIM_OK && f.enforce)
+        rc = wk_refuse(WKIM_EINVAL, "enforce is for wkim_message_get only");
     if (rc == WKIM_OK)
         rc = message_put_find(n, &f, IM_DELETE_MAX, &t);
     return rc ? rc : wk_api_target_send(&t, IM_DELETE, WK_REPLY_NONE, message_fill_deleted, q, tag);

@@ -1,7 +1,10 @@
-/* Sends of the HTTP API on their way through the stages (node/stages.h).  They wait on the shard of
- * their slot, in one lane per channel, so a slow verdict delays only its own channel. */
+/* Sends of the HTTP API and enforced edits on their way through the stages (node/stages.h).  They
+ * wait on the shard of their slot, in one lane per channel, so a slow verdict delays only its own
+ * channel. */
 #include "node/admit.h"
 #include "node/reply.h"
+
+#include "im/update/update.h"
 
 #include <string.h>
 
@@ -17,6 +20,7 @@ struct staged_send {
     struct lane *lane;
     struct im_send_head head; /* this and the record borrow from the call's request */
     struct wk_record record;
+    struct im_update edit; /* of IM_EDIT, instead of the head */
 };
 
 const char *wk_stages_refusal(const wkim_reply *sent)
@@ -70,11 +74,17 @@ static enum im_refusal staged_set_payload(struct wk_node_shard *ns, struct stage
 {
     if (wk_slice_eq(payload, s->record.payload))
         return IM_PERMITTED;
-    s->record.payload = payload;
-    if (!wk_node_recv_fits(ns->node, &s->record, s->record.channel_id))
-        return IM_REFUSED_RECV_LONG;
+    s->record.payload = s->edit.payload = payload;
     wk_buf_clear(&ns->scratch);
-    im_send_encode(&ns->scratch, &s->head, &s->record);
+    if (s->api->call.op == IM_EDIT) {
+        if (payload.n > WKIM_EDIT_BYTES_MAX)
+            return IM_REFUSED_PAYLOAD_LONG;
+        im_update_encode(&ns->scratch, &s->edit);
+    } else {
+        if (!wk_node_recv_fits(ns->node, &s->record, s->record.channel_id))
+            return IM_REFUSED_RECV_LONG;
+        im_send_encode(&ns->scratch, &s->head, &s->record);
+    }
     struct wk_blob *in = ns->scratch.oom ? NULL : wk_blob_copy(ns->scratch.p, ns->scratch.n);
     if (!in)
         return IM_REFUSED_MEMORY;
@@ -105,13 +115,33 @@ static void staged_on_verdict(struct wk_offer *o)
     staged_drop_empty_lane(ns, lane);
 }
 
+/* An edit is shown as its author would send it. */
+static bool staged_decode(struct staged_send *s)
+{
+    const wkim_slice in = wk_blob_slice(s->api->call.in);
+
+    if (s->api->call.op != IM_EDIT)
+        return im_send_decode(&s->head, in) == WKIM_OK &&
+               wk_record_decode(&s->record, s->head.record) == WKIM_OK;
+    if (im_update_decode(&s->edit, in) != WKIM_OK)
+        return false;
+    const wkim_channel_id id = im_key_id(&s->edit.key);
+    const wkim_slice peer = wkim_channel_id_peer(&id, s->edit.uid);
+    s->record = (struct wk_record){
+        .channel_type = id.channel_type,
+        .channel_id = peer.n && id.channel_type == WKIM_CHANNEL_PERSON ? peer : id.stored,
+        .from_uid = s->edit.uid,
+        .payload = s->edit.payload
+    };
+    return true;
+}
+
 static enum im_refusal staged_offer(struct wk_node_shard *ns, struct staged_send *s)
 {
     struct wk_record *r = &s->record;
     struct wk_offer *o = NULL;
 
-    if (im_send_decode(&s->head, wk_blob_slice(s->api->call.in)) != WKIM_OK ||
-        wk_record_decode(r, s->head.record) != WKIM_OK)
+    if (!staged_decode(s))
         return IM_REFUSED_MALFORMED;
     s->lane = staged_open_lane(ns, r);
     if (!s->lane)
@@ -127,8 +157,10 @@ static enum im_refusal staged_offer(struct wk_node_shard *ns, struct staged_send
                               .channel_id = r->channel_id,
                               .client_msg_no = r->client_msg_no,
                               .topic = r->topic,
-                              .payload = r->payload };
-    const struct wk_sender sender = { .stages = WK_STAGES_HTTP };
+                              .payload = r->payload,
+                              .edited_message_id = (int64_t)s->edit.message_id };
+    const bool edit = s->api->call.op == IM_EDIT;
+    const struct wk_sender sender = { .stages = edit ? WK_STAGES_CLIENT : WK_STAGES_HTTP };
     const enum im_refusal why = wk_lane_offer(&o, &s->lane->offers, ns, &what, sender);
     if (why == IM_PERMITTED) {
         o->done = staged_on_verdict;

@@ -23,5 +23,6 @@ int wk_api_target_send(struct wk_api_target *t, uint16_t op, uint8_t layout,
                        uint64_t tag)
 {
     wk_buf_fini(&t->id);
-    return wk_api_send(t->node, op, t->slot, &t->request, layout, fill, wk_slice(NULL, 0), q, tag);
+    return wk_api_send(t->node, t->enforced ? IM_READ_AS : op, t->slot, &t->request, layout, fill,
+                       wk_slice(NULL, 0), q, tag);
 }

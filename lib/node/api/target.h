@@ -8,12 +8,16 @@ struct wk_api_target {
     struct wk_channel_key key; /* as stored; borrows from id */
     struct wk_buf id, request;
     uint32_t slot;
+    bool enforced;
 };
 
 /* Checks the node and resolves login_uid's name for the channel.  A failure leaves nothing to free.
  */
 int wk_api_target(struct wk_api_target *t, struct wkim_node *n, uint8_t type, wkim_slice channel_id,
                   wkim_slice login_uid);
+/* access.c: puts the access rule in front of `op`.  Call it before encoding the request.  A failure
+ * frees the target. */
+int wk_api_target_enforce(struct wk_api_target *t, wkim_slice login_uid, int action, uint16_t op);
 /* wk_api_send of t->request; frees the buffers. */
 int wk_api_target_send(struct wk_api_target *t, uint16_t op, uint8_t layout,
                        void (*fill)(struct wk_api_call *a, struct wkim_reply *r), wkim_queue *q,

@@ -2,6 +2,8 @@
 #include "node/api/target.h"
 #include <stdio.h>
 #include "im/update/update.h"
+#include "node/admit.h"
+#include "node/level.h"
 
 #define PAGE_DEFAULT 100
 #define PLACEHOLDER "{\"type\":1006,\"content\":\"This message was recalled\"}"
@@ -82,7 +84,12 @@ static void update_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
     const struct wk_call *c = &a->call;
 
-    if (r->code != WKIM_OK) {
+    if (a->refusal) {
+        const bool failed = c->reason == WKIM_REASON_SYSTEM_ERROR;
+        wk_reply_result(r, failed ? WKIM_EBUSY : WKIM_EDENIED, c->reason);
+        r->refusal = failed ? NULL : "moderation_refused";
+        snprintf(r->text, sizeof(r->text), "%s (reason %d)", a->refusal, c->reason);
+    } else if (r->code != WKIM_OK) {
         r->refusal = wkim_err_retryable(r->code) ? NULL : im_update_refusal_name(c->number[1]);
         if (r->refusal)
             snprintf(r->text, sizeof(r->text), "%s", r->refusal);
@@ -110,6 +117,19 @@ static int update_page_size(int32_t limit, uint64_t *out)
     return WKIM_OK;
 }
 
+static int update_send_staged(struct wk_api_target *t, wkim_queue *q, uint64_t tag)
+{
+    struct wk_api_call *a = NULL;
+    const int rc = wk_api_prepare(&a, t->node, IM_EDIT, t->slot, &t->request, WK_LIT(""), q, tag);
+
+    wk_buf_fini(&t->id);
+    if (a) {
+        a->fill = update_fill;
+        wk_api_send_staged(a);
+    }
+    return rc;
+}
+
 /* u.key has the channel's name as the user gives it. */
 static int update_send(wkim_node *n, uint16_t op, struct im_update u, wkim_queue *q, uint64_t tag)
 {
@@ -127,7 +147,11 @@ static int update_send(wkim_node *n, uint16_t op, struct im_update u, wkim_queue
     u.key = t.key;
     u.uid = u.uid.n ? u.uid : WK_LIT(WKIM_SYSTEM_UID);
     u.now_ms = wk_clock_wall_ms(n->clock);
+    if (wkim_node_level(n) < WK_LEVEL_3) /* release 0.2.0 accepts `enforce` on these routes */
+        u.flags &= (uint8_t)~IM_UPDATE_AS_USER;
     im_update_encode(&t.request, &u);
+    if (op == IM_EDIT && u.flags & IM_UPDATE_ENFORCE && wk_stages_enabled(n))
+        return update_send_staged(&t, q, tag);
     return wk_api_target_send(&t, op, WK_REPLY_NONE, update_fill, q, tag);
 }
 
@@ -185,7 +209,8 @@ static int update_reaction(wkim_node *n, uint16_t op, const wkim_react *given, w
                                  .uid = r.login_uid,
                                  .message_id = (uint64_t)r.message_id,
                                  .page_size = limit,
-                                 .flags = r.on ? IM_UPDATE_ON : 0,
+                                 .flags = (uint8_t)((r.on ? IM_UPDATE_ON : 0) |
+                                                    (r.enforce ? IM_UPDATE_AS_USER : 0)),
                                  .emoji = r.emoji,
                                  .after_uid = r.after };
     return update_send(n, op, u, q, tag);
@@ -248,6 +273,7 @@ int wkim_updates_sync(wkim_node *n, const wkim_updates_query *u, wkim_queue *q, 
         .uid = query.login_uid,
         .page_size = limit,
         .flags = (uint8_t)((query.include & WKIM_INCLUDE_REACTIONS ? IM_UPDATE_WITH_REACTIONS : 0) |
+                           (query.enforce ? IM_UPDATE_AS_USER : 0) |
                            (query.include & WKIM_INCLUDE_RECEIPTS ? IM_UPDATE_WITH_RECEIPTS : 0)),
         .cursor = query.cursor
     };

@@ -1,0 +1,43 @@
+/* The access rule: what a user may do in a channel.  Call rules: node.h.  Channels are named as in
+ * message.h.  All of this needs feature level 3.
+ *
+ * Participants and subscribers may read a channel, and anyone an info channel, unless they are on
+ * its deny list or it is disbanded.  They do not see messages from before they last deleted the
+ * conversation, nor, with WKIM_CHANNEL_FLAG_HISTORY_JOINED, from before they joined.
+ *
+ * Reads follow the rule when their `enforce` is not 0, and then also leave out other people's
+ * private stream lanes.  A refusal is WKIM_EDENIED with the wkim_reply_refusal
+ * "channel_not_accessible"; lists of conversations leave the channel out instead.  WKIM_EBUSY: the
+ * data source has given no answer. */
+#ifndef WKIM_ACCESS_H
+#define WKIM_ACCESS_H
+
+#include <wkim/node.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+enum wkim_action {
+    WKIM_ACTION_READ = 0,   /* also read receipts, and recalling one's own message */
+    WKIM_ACTION_SEND = 1,   /* as a client */
+    WKIM_ACTION_UPDATE = 2, /* editing and reacting, which need both of the above */
+    /* As reading, but where no history setting applies, stored members start at their join.  Its
+     * first_seq ignores deleted_to_seq, which wkim_conversation_channels gives for all channels. */
+    WKIM_ACTION_SEARCH = 3
+};
+
+typedef struct wkim_access {
+    size_t size;
+    uint64_t first_seq; /* earlier messages are hidden from the user; at least 1 */
+} wkim_access;
+/* Owned by the reply; NULL unless wkim_access_check has succeeded. */
+WKIM_API const wkim_access *wkim_reply_access(const wkim_reply *r);
+/* Asks whether login_uid may do this (enum wkim_action).  Answers wkim_access or WKIM_EDENIED. */
+WKIM_API int wkim_access_check(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                               uint8_t channel_type, int action, wkim_queue *q, uint64_t tag);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

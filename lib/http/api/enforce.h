@@ -1,0 +1,14 @@
+/* What the routes share that take `enforce`. */
+#ifndef WK_HTTP_API_ENFORCE_H
+#define WK_HTTP_API_ENFORCE_H
+
+#include "http/request.h"
+
+/* With `enforce`, checks the user and the feature level.  False: the request has been answered. */
+bool wk_enforce_ready(struct wk_req *r, bool enforce, wkim_slice uid);
+/* The same for the parameters `enforce` and `login_uid` of a query. */
+bool wk_enforce_query(struct wk_req *r, bool *enforce);
+/* Answers 403 and returns true if the access rule has refused the call. */
+bool wk_enforce_refused(struct wk_http_call *c, const wkim_reply *reply);
+
+#endif

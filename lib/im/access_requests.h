@@ -1,0 +1,19 @@
+/* The requests of the access rule; ops.def says which operation takes which. */
+#ifndef WK_IM_ACCESS_REQUESTS_H
+#define WK_IM_ACCESS_REQUESTS_H
+#include <wkim/access.h>
+#include "im/request.h"
+
+/* `request` starts with the channel's key, and lacks its last field, the viewer. */
+#define IM_READ_AS_FIELDS(X) X(uid, uid) X(u8, action) X(u16, op) X(bytes, request)
+IM_REQUEST(im_read_as, IM_READ_AS_FIELDS)
+
+#define IM_ACCESS_FIELDS(X) X(uid, uid) X(bytes, keys)
+IM_REQUEST(im_access, IM_ACCESS_FIELDS)
+/* One channel in its answer.  error: a negated WKIM_E..., or 0. */
+#define IM_ACCESS_ITEM_FIELDS(X) X(u8, error) X(varint, first_seq)
+IM_REQUEST(im_access_item, IM_ACCESS_ITEM_FIELDS)
+
+#define IM_CONV_HIDDEN_FIELDS(X) X(uid, uid) X(key, key)
+IM_REQUEST(im_conv_hidden, IM_CONV_HIDDEN_FIELDS)
+#endif

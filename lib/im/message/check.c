@@ -1,0 +1,218 @@
+#include "im/message/check.h"
+#include <wkim/channel.h>
+#include "im/message/internal.h"
+
+#define QUESTIONS_AT_ONCE 4 /* to the data source, whose queue SENDs share */
+#define CHANNELS_QUICK 32
+
+/* The questions to other slots.  They come first, so that the verdict is fresh when it is used. */
+enum step { STEP_DELETED, STEP_USER, STEP_PEER, STEPS };
+
+struct checking {
+    struct im_check check;
+    struct im_slot *is;
+    struct wk_call *call;
+    struct wk_call other;
+    unsigned step;
+    uint64_t deleted_seq;
+    size_t asked, answered;
+    bool asking, trusted;
+    struct im_verdict *verdicts;
+    struct im_source_ask asks[];
+};
+
+static void check_end(struct im_slot *is, struct wk_call *c)
+{
+    struct checking *x = c->mark;
+
+    if (c->code == WKIM_OK)
+        x->check.then(is, c, x->verdicts, x->check.n_keys);
+    else
+        wk_call_finish(c);
+    for (size_t i = 0; i < x->check.n_keys; i++)
+        im_known_fini(&x->asks[i].known);
+    wk_free(x->verdicts);
+    wk_free(x);
+}
+
+/* A refusal that only says that the lists are not known must not look final. */
+static int check_code_of(int reason)
+{
+    if (reason == WKIM_REASON_SYSTEM_ERROR || reason == WKIM_REASON_RATE_LIMIT)
+        return WKIM_EBUSY;
+    return reason == WKIM_REASON_SUCCESS ? WKIM_OK : WKIM_EDENIED;
+}
+
+static int check_judge(const struct checking *x, const struct im_source_ask *ask,
+                       struct im_verdict *v)
+{
+    const wkim_channel_id id = im_key_id(&ask->key);
+    struct wk_row_channel row = { 0 };
+    const struct im_actor actor = { .is = x->is,
+                                    .id = &id,
+                                    .row = &row,
+                                    .known = &ask->known,
+                                    .uid = x->check.uid,
+                                    .trusted = x->trusted };
+
+    if (ask->call.code != WKIM_OK)
+        return WKIM_EBUSY;
+    if (id.command ||
+        (id.channel_type == WKIM_CHANNEL_PERSON && !wkim_channel_id_peer(&id, actor.uid).n))
+        return WKIM_EDENIED;
+    int rc = wk_channel_get(wk_slot_store(x->is->slot), wk_slot_id(x->is->slot), &ask->key, &row);
+    if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
+        rc = check_code_of(im_refusal_reason(im_may(&actor, x->check.action)));
+    if (rc == WKIM_OK)
+        rc = im_first_visible(&actor, x->check.action, &v->first_seq);
+    if (v->first_seq <= x->deleted_seq)
+        v->first_seq = x->deleted_seq + 1;
+    v->from_source = ask->known.lists[WK_LIST_SUBSCRIBER];
+    v->members = v->from_source ? v->from_source->n : row.n_subscribers;
+    return rc;
+}
+
+/* On a reader thread, so that cold channels neither block the shard nor evict busy ones. */
+static void check_read(struct im_slot *is, struct wk_call *c)
+{
+    struct checking *x = c->mark;
+    (void)is;
+
+    for (size_t i = 0; i < x->check.n_keys; i++)
+        x->verdicts[i].code = check_judge(x, &x->asks[i], &x->verdicts[i]);
+}
+
+/* Answers from the cache come back while the loop runs. */
+static void check_ask_source(struct checking *x)
+{
+    struct im_slot *is = x->is;
+    struct wk_call *c = x->call;
+
+    if (x->asking)
+        return;
+    x->asking = true;
+    if (!is->leads && !is->im->alone)
+        c->code = WKIM_ENOTLEADER;
+    while (c->code == WKIM_OK && x->asked < x->check.n_keys &&
+           x->asked - x->answered < QUESTIONS_AT_ONCE)
+        im_source_ask(is, &x->asks[x->asked++]);
+    x->asking = false;
+    if (x->answered < x->asked)
+        return;
+    x->trusted = im_is_system(is->im, wk_slot_shard(is->slot)->index, x->check.uid);
+    if (c->code != WKIM_OK ||
+        im_read_for_user(is, c, x->check.uid, x->check.n_keys > CHANNELS_QUICK, check_read,
+                         check_end) == WK_CALL_DONE)
+        check_end(is, c);
+}
+
+static void check_source_answered(struct wk_call *c)
+{
+    struct checking *x = c->mark;
+
+    if (c->code == WKIM_ENOTLEADER)
+        x->call->code = c->code;
+    x->answered++;
+    check_ask_source(x);
+}
+
+/* Writes the question of a step, for the slot of *whom.  Returns its operation, or 0 for none. */
+static uint16_t check_question(const struct checking *x, unsigned step, struct wk_buf *in,
+                               wkim_slice *whom)
+{
+    const struct wk_channel_key key = x->asks[0].key;
+    const wkim_channel_id id = im_key_id(&key);
+    const wkim_slice uid = *whom = x->check.uid;
+
+    if (step == STEP_DELETED && x->check.hide_deleted) {
+        im_conv_hidden_encode(in, &(struct im_conv_hidden){ .uid = uid, .key = key });
+        return IM_CONV_HIDDEN;
+    }
+    if (step == STEP_DELETED || !im_action_writes(x->check.action))
+        return 0;
+    if (step == STEP_USER) {
+        im_channel_key_encode(in, WKIM_CHANNEL_PERSON, uid);
+        return IM_CHANNEL_GET;
+    }
+    *whom = wkim_channel_id_peer(&id, uid);
+    if (key.type != WKIM_CHANNEL_PERSON || !whom->n)
+        return 0;
+    const struct wk_record r = { .channel_type = key.type, .channel_id = key.id, .from_uid = uid };
+    im_send_encode(in, &(struct im_send_head){ 0 }, &r);
+    return IM_SEND_PEER;
+}
+
+static void check_slot_answered(struct wk_call *c);
+
+static void check_ask_slots(struct checking *x)
+{
+    struct wk_cluster *cluster = wk_slot_cluster(x->is->slot);
+    struct wk_buf in = WK_BUF_INIT;
+    wkim_slice whom = WK_LIT("");
+    uint16_t op = 0;
+
+    while (!op && x->step < STEPS)
+        op = check_question(x, x->step++, &in, &whom);
+    if (!op) {
+        check_ask_source(x);
+        return;
+    }
+    wk_call_init(&x->other, op, in.oom ? NULL : wk_blob_copy(in.p, in.n), check_slot_answered);
+    wk_buf_fini(&in);
+    if (!x->other.in) {
+        x->call->code = WKIM_ENOMEM;
+        check_end(x->is, x->call);
+        return;
+    }
+    x->other.slot = wk_cluster_slot_of(cluster, whom);
+    x->other.origin = wk_slot_shard(x->is->slot);
+    wk_call_send(cluster, &x->other);
+}
+
+static void check_slot_answered(struct wk_call *c)
+{
+    struct checking *x = WK_CONTAINER(c, struct checking, other);
+    int rc = c->code == WKIM_EDENIED ? check_code_of(c->reason) : c->code;
+
+    if (c->op == IM_CONV_HIDDEN)
+        x->deleted_seq = c->number[0];
+    if (c->op == IM_CHANNEL_GET && (rc == WKIM_OK || rc == WKIM_ENOTFOUND))
+        rc = c->number[1] & (WKIM_CHANNEL_FLAG_BAN | WKIM_CHANNEL_FLAG_SEND_BAN) ? WKIM_EDENIED
+                                                                                 : WKIM_OK;
+    wk_call_fini(c);
+    x->verdicts[0].code = rc;
+    if (rc == WKIM_OK)
+        check_ask_slots(x);
+    else
+        check_end(x->is, x->call);
+}
+
+enum wk_call_result im_check_start(struct im_slot *is, struct wk_call *c,
+                                   const struct im_check *check)
+{
+    struct checking *x = wk_calloc(1, sizeof(*x) + check->n_keys * sizeof(x->asks[0]));
+    struct im_verdict *verdicts = wk_calloc(check->n_keys, sizeof(*verdicts));
+    struct wk_cursor keys = wk_cursor(check->keys);
+
+    for (size_t i = 0; x && i < check->n_keys; i++) {
+        struct im_source_ask *ask = &x->asks[i];
+        wk_call_init(&ask->call, IM_ACCESS, NULL, check_source_answered);
+        ask->call.mark = x;
+        ask->uid = check->uid;
+        ask->action = check->action;
+        im_channel_key_decode(&keys, &ask->key);
+    }
+    if (!x || !verdicts || keys.bad) {
+        wk_free(x);
+        wk_free(verdicts);
+        c->code = keys.bad ? WKIM_EPROTO : WKIM_ENOMEM;
+        return WK_CALL_DONE;
+    }
+    x->check = *check;
+    x->is = is;
+    x->call = c;
+    x->verdicts = verdicts;
+    c->mark = x;
+    check_ask_slots(x);
+    return WK_CALL_PENDING;
+}

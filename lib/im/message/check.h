@@ -1,0 +1,27 @@
+/* Applies the access rule (im_may) to anything but a SEND.  It collects what the rule needs from
+ * the user's slot, the peer's slot, the data source and the store.  @shard of the channels' slot */
+#ifndef WK_IM_MESSAGE_CHECK_H
+#define WK_IM_MESSAGE_CHECK_H
+#include "im/access_requests.h"
+#include "im/internal.h"
+
+struct im_verdict {
+    int code;           /* WKIM_OK, WKIM_EDENIED, or why it is not known */
+    uint64_t first_seq; /* earlier messages are hidden */
+    uint64_t members;
+    struct im_members *from_source; /* the subscribers, if a data source supplies them */
+};
+
+struct im_check {
+    wkim_slice uid;
+    wkim_slice keys; /* starts with n_keys encoded keys; like uid, it borrows from the call */
+    size_t n_keys;   /* more than one only for reading without hide_deleted */
+    enum wkim_action action;
+    bool hide_deleted; /* also hide what the user deleted with the conversation (level 3) */
+    /* Takes the call back, and borrows one verdict for each key. */
+    void (*then)(struct im_slot *is, struct wk_call *c, const struct im_verdict *v, size_t n);
+};
+/* Returns what the handler of c returns.  A failure of the whole check finishes the call. */
+enum wk_call_result im_check_start(struct im_slot *is, struct wk_call *c,
+                                   const struct im_check *check);
+#endif

@@ -1,0 +1,68 @@
+/* The operations that put the access rule in front of a read. */
+#include "im/message/check.h"
+#include "im/message/message.h"
+
+static void enforce_read(struct im_slot *is, struct wk_call *c, const struct im_verdict *v,
+                         size_t n)
+{
+    struct wk_buf in = WK_BUF_INIT;
+    struct im_read_as r;
+    (void)n;
+
+    (void)im_read_as_decode(&r, wk_blob_slice(c->in));
+    if (v->code != WKIM_OK || !r.op) {
+        c->code = v->code;
+        c->number[0] = v->first_seq;
+        wk_call_finish(c);
+        return;
+    }
+    wk_buf_bytes(&in, r.request.p, r.request.n);
+    im_viewer_encode(&in, (struct im_viewer){ r.uid, v->first_seq });
+    im_ask_for(is, c, c->slot, r.op, &in);
+}
+
+enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c)
+{
+    struct im_read_as r;
+
+    /* Any other operation would ignore the viewer. */
+    if (im_read_as_decode(&r, wk_blob_slice(c->in)) != WKIM_OK || r.action > WKIM_ACTION_SEARCH ||
+        (r.op && r.op != IM_MESSAGE_SYNC && r.op != IM_MESSAGE_GET)) {
+        c->code = WKIM_EPROTO;
+        return WK_CALL_DONE;
+    }
+    const struct im_check check = { .uid = r.uid,
+                                    .keys = r.request,
+                                    .n_keys = 1,
+                                    .action = r.action,
+                                    .hide_deleted = r.action != WKIM_ACTION_SEARCH,
+                                    .then = enforce_read };
+    return im_check_start(is, c, &check);
+}
+
+static void enforce_list(struct im_slot *is, struct wk_call *c, const struct im_verdict *v,
+                         size_t n)
+{
+    (void)is;
+    for (size_t i = 0; i < n; i++)
+        im_access_item_encode(&c->out, &(struct im_access_item){ .error = (uint8_t)-v[i].code,
+                                                                 .first_seq = v[i].first_seq });
+    c->code = c->out.oom ? WKIM_ENOMEM : WKIM_OK;
+    wk_call_finish(c);
+}
+
+enum wk_call_result im_access_handle(struct im_slot *is, struct wk_call *c)
+{
+    struct wk_channel_key key;
+    struct im_access r;
+
+    c->code = im_access_decode(&r, wk_blob_slice(c->in));
+    struct im_check check = { .uid = r.uid, .keys = r.keys, .then = enforce_list };
+    for (struct wk_cursor keys = wk_cursor(r.keys); wk_cursor_left(&keys) && !keys.bad;) {
+        im_channel_key_decode(&keys, &key);
+        check.n_keys++;
+    }
+    if (check.n_keys > WK_LIST_UIDS_MAX)
+        c->code = WKIM_ETOOBIG;
+    return c->code == WKIM_OK && check.n_keys ? im_check_start(is, c, &check) : WK_CALL_DONE;
+}

@@ -174,7 +174,7 @@ void wk_ws_deflater_free(struct wk_ws_deflater *d)
         return;
     (void)close(d->frames_fd);
     for (int i = 0; i < SERVICE_ROUNDS; i++)
-        deflate_service(d, POLLHUP);
+        deflate_service(d, LWS_POLLHUP); /* two bits, and libwebsockets 4.3 wants both */
     if (d->wsi)
         lws_set_opaque_user_data(d->wsi, NULL);
     wk_free(d);

@@ -355,7 +355,7 @@ faults-short: all test-deps $(B)/test/fault/shim.so ## short forms of make fault
 	  "sh test/network.sh python3 test/nemesis/nemesis.py --rounds 5 kill stop freeze cut_off mute bridge"
 
 KILLS ?= 100
-api-long: all test-deps ## the API suites that make check runs in a shorter form (KILLS=100 rounds of kill -9)
+api-long: all test-deps ## the API suites that make check shortens or leaves out (KILLS=100 rounds of kill -9)
 	@sh test/network.sh python3 test/api/run.py --long --kills $(KILLS)
 
 .PHONY: nodes

@@ -4,7 +4,7 @@
 usage: python3 test/api/run.py [--quick | --long] [--slow] [--kills N] [--jobs N] [NAME...]
 
 --quick is what make check runs: fewer kill -9 rounds, no slow scenarios.
---long runs only the suites that --quick shortens, in full.
+--long runs only the suites that --quick shortens or leaves out, in full.
 --slow is for sanitized servers: fewer kill -9 rounds, more time for all.
 Each suite is a process of its own with its own ports and starts its own servers; a suite that needs a
 server from outside is given one.  WKIM_SERVER names another program than build/wkim-server.
@@ -26,8 +26,13 @@ import results
 HERE = pathlib.Path(__file__).resolve().parent
 FIRST_PORT, PORTS = 27000, 80
 PATIENCE = 6                                # times the seconds below, with --slow
-# Slowest first.  (name, arguments of the quick run, arguments of the whole run, seconds)
+# Slowest first.  (name, arguments of the quick run or None if it leaves the suite out, arguments of the whole run, seconds)
 SUITES = [
+    ("test_export", None, [], 600),
+    ("test_datasource", [], [], 600),
+    ("test_visitors", [], [], 600),
+    ("test_strangers", [], [], 600),
+    ("test_damage", None, [], 600),
     ("test_wire", [], [], 300),
     ("test_kill", ["--rounds", "5"], ["--rounds", "100"], 1200),
     ("test_kill_routes", ["--rounds", "12"], ["--rounds", "100"], 600),
@@ -62,7 +67,7 @@ def run(place, suite, quick, slow):
             server = srv.Server(ports=ports).start()
             env["WKIM_API"] = server.base
         done = subprocess.run([sys.executable, "-W", "ignore", HERE / (name + ".py"), "-v",
-                               *(fast if quick else full)],
+                               *(fast or [] if quick else full)],
                               env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               timeout=limit, check=False, errors="replace")
         text, code = done.stdout + done.stderr, done.returncode
@@ -103,6 +108,8 @@ def main():
     unknown = set(a.name) - {s[0] for s in chosen}
     if unknown:
         parser.error("no such suite: " + ", ".join(sorted(unknown)))
+    if a.quick and not a.name:
+        chosen = [s for s in chosen if s[1] is not None]
     if a.long:
         chosen = [s for s in chosen if s[1] != s[2]]
     if a.kills:

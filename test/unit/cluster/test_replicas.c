@@ -132,7 +132,7 @@ static void a_leader_that_others_have_left_answers_no_read(void **state)
     begin(&before, old, OP_GET, 0, 0);
     nodes_rest(&n);
     assert_false(before.done);
-    for (unsigned ms = 0; nodes_leader(&n, 0) == (int)old; ms += 10)
+    while (nodes_leader(&n, 0) == (int)old)
         nodes_pass(&n, 10);
     assert_int_equal(add(0, 1), 2);
     begin(&after, old, OP_GET, 0, 0);

@@ -88,9 +88,11 @@ static uint64_t rest_after(unsigned clients, unsigned rapid, uint64_t delay_ms, 
 {
     static struct wk_conn conns[1001];
     static struct wkim_node node;
-    struct wk_node_shard per = { .node = &node };
-    struct wk_shard s = { .user = &per };
+    static struct wk_node_shard per;
+    static struct wk_shard s;
 
+    per = (struct wk_node_shard){ .node = &node };
+    s = (struct wk_shard){ .user = &per };
     node.per = &per;
     node.set.coalesce_ms = delay_ms;
     for (unsigned i = 0; i <= 1000; i++)

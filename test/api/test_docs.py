@@ -137,6 +137,11 @@ class Docs(srv.Running, unittest.TestCase):
         if isinstance(whole, dict) and isinstance(whole.get("message_id"), str):    # no example can know an id
             sent = self.ok("POST", "/message/send", {"from_uid": "alice", **GROUP, "payload": HELLO})
             whole = {**whole, "message_id": str(sent["data"]["message_id"])}
+        if path == "/cluster/backup/stream":
+            status, self.stream = self.server.call(method, where)
+            return status, self.stream
+        if body is None and path.startswith("/cluster/backup/stream/"):
+            whole = {**whole, **self.stream}
         if without:
             query = {k: v for k, v in query.items() if k != without}
         return self.server.call(method, where + "?" + urllib.parse.urlencode(query), whole if body is None else body,

@@ -33,6 +33,8 @@ KEEPS_NOTHING = {
     "/plugins/wk.plugin.search/usersearch", "/plugins/wk.plugin.search/search",
     "/pluginconfig/:no", "/plugin/uninstall",       # need a running plugin: test/plugin
     "/cluster/backup",                              # changes nothing in the node
+    "/cluster/backup/stream", "/cluster/backup/stream/read", "/cluster/backup/stream/renew",
+    "/cluster/backup/stream/close",
     "/cluster/upgrade",                             # changes only old data: test/compat kills after it
     "/slot/skip",                                   # refused without an entry that cannot be applied
     "/cluster/nodes/:id/leave", "/cluster/nodes/:id/stay", "/cluster/nodes/:id/remove",     # refused by a node alone

@@ -444,6 +444,15 @@ class Threads(Folder):
             self.assertRaisesRegex(wkim.Error, "EEXIST", node.backup, saved)
         self.assertRaisesRegex(wkim.Error, "EEXIST", wkim.restore, saved, data)
 
+    def test_a_backup_stream_counts_when_it_is_read_to_its_end(self):
+        with wkim.sync.Node(self.data + "/data") as node:
+            for _ in node.backup_stream():
+                break
+            self.assertEqual((node.backup_status().failures, node.backup_status().last_good_ms), (1, 0))
+            with open(self.data + "/saved", "wb") as file:
+                file.writelines(node.backup_stream())
+            self.assertEqual(wkim.restore(file.name, self.data + "/copy").unix_ms, node.backup_status().last_good_ms)
+
     def test_calls_after_the_end_raise(self):
         with wkim.sync.Node(self.data) as node:
             node.close()

@@ -1,6 +1,7 @@
 """A node inside your program, for asyncio: one event loop uses a node."""
 from __future__ import annotations
 
+import contextlib
 import ctypes
 import json
 import math
@@ -191,6 +192,27 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
         """Saves the data into a folder while the node goes on serving; wkim.restore brings them back."""
         return await self._call(lambda r: _abi.read_backup(LIB.wkim_reply_backup(r)), LIB.wkim_node_backup,
                                 terminated(folder))
+
+    async def backup_stream(self) -> AsyncIterator[bytes]:
+        """Yields a backup of the whole cluster in chunks.  It counts as good when the loop runs to its end."""
+        stream, offset = ctypes.c_uint64(), 0
+        self._running().call(LIB.wkim_backup_stream_open, 0, ctypes.byref(stream))
+        try:
+            while chunk := await self._call(lambda r: _abi._bytes(LIB.wkim_reply_backup_bytes(r)),
+                                            LIB.wkim_backup_stream_read, stream.value, offset):
+                yield chunk
+                offset += len(chunk)
+            await self._call(lambda _: None, LIB.wkim_backup_stream_close, stream.value, 1)
+        except BaseException:
+            with contextlib.suppress(Error):
+                await self._call(lambda _: None, LIB.wkim_backup_stream_close, stream.value, 0)
+            raise
+
+    def backup_status(self) -> _abi.BackupStatus:
+        """The progress of this node's latest backup, and the time of the cluster's last good one."""
+        out = struct(_abi.BackupStatusC)
+        self._running().call(LIB.wkim_node_backup_status, ctypes.byref(out))
+        return _abi.read_backup_status(ctypes.addressof(out))
 
     # ---- messages ----
 

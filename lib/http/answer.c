@@ -254,7 +254,8 @@ static const char *answer_english(const char *text)
 static void answer_put_error(struct wk_jsonbuf *b, int status, const char *message)
 {
     wk_jsonbuf_lit(b, ",\"error\":{\"code\":");
-    wk_jsonbuf_cstr(b, status == 403   ? "forbidden"
+    wk_jsonbuf_cstr(b, status == 401   ? "unauthorized"
+                       : status == 403 ? "forbidden"
                        : status == 404 ? "not_found"
                        : status == 409 ? "conflict"
                        : status == 504 ? "timeout"

@@ -43,6 +43,7 @@ struct term {
 struct doc {
     const char *section, *section_zh; /* both set and nothing else: a heading */
     const char *method, *path;
+    wk_handler handler;
     const struct wk_body *body;
     const char *en, *zh;   /* what it is for; the first sentence stands in lists */
     const char *required;  /* required names of the body and the query */
@@ -65,9 +66,9 @@ struct doc {
 
 static const struct doc docs[] = {
 #define WK_SECTION(en, zh) {.section = en, .section_zh = zh},
-#define WK_ROUTE(side_, method_, path_, handler, decode, needs_, body_, ...)                       \
+#define WK_ROUTE(side_, method_, path_, handler_, decode, needs_, body_, ...)                      \
     {.side = WK_SIDE_##side_, .method = method_, .path = path_, .needs = needs_,                   \
-     .body = &wk_body_##body_, __VA_ARGS__},
+     .handler = handler_, .body = &wk_body_##body_, __VA_ARGS__},
 #include "http/routes.def"
 #undef WK_ROUTE
 };
@@ -95,6 +96,7 @@ static const struct object {
 /* The place of a schema, which decides what its names mean. */
 struct place {
     struct wk_jsonbuf *b;
+    enum wk_http_side side;
     const char *scope; /* first segment of the path, or an object; without end */
     size_t scope_n;
     const struct term *names; /* those of the route */
@@ -491,13 +493,30 @@ static void openapi_put_responses(const struct place *at, const struct doc *d)
     wk_jsonbuf_lit(b, "},");
 }
 
-static void openapi_put_operation(struct place *at, const struct doc *d, const char *method,
+/* The row that describes d: itself, or one with its handler and preferably its path.  NULL for the
+ * console's pages. */
+static const struct doc *openapi_described(const struct doc *d)
+{
+    const struct doc *found = d->en ? d : NULL;
+
+    for (const struct doc *k = docs; !d->en && k < docs + WK_COUNT(docs); k++) {
+        if (k->en && k->handler == d->handler && (!found || strcmp(k->path, d->path) == 0))
+            found = k;
+    }
+    return found;
+}
+
+static void openapi_put_operation(struct place *at, const struct doc *row, const char *method,
                                   const char *section)
 {
     struct wk_jsonbuf *b = at->b;
-    const char *en = d->en ? d->en : "", *end = strstr(en, ". ");
+    const struct doc *described = openapi_described(row);
+    struct doc merged = *described, *d = &merged;
+    const char *en = d->en, *end = strstr(en, ". ");
 
-    at->scope = d->path + 1;
+    merged.path = row->path;
+    merged.needs = row->needs;
+    at->scope = described->path + 1;
     at->scope_n = strcspn(at->scope, "/");
     at->names = d->names;
     at->maybe = d->maybe;
@@ -513,7 +532,11 @@ static void openapi_put_operation(struct place *at, const struct doc *d, const c
     wk_jsonbuf_lit(b, "\",\"summary\":");
     wk_jsonbuf_str(b, (wkim_slice){(const uint8_t *)en, end ? (size_t)(end - en) + 1 : strlen(en)});
     openapi_put_text(b, en, d->zh ? d->zh : "");
+    if (d->needs && *d->needs)
+        wk_jsonbuf_member_cstr(b, "x-grant", d->needs);
     wk_jsonbuf_lit(b, openapi_is_open(d) ? ",\"security\":[]"
+                      : at->side == WK_SIDE_MANAGER
+                          ? ",\"security\":[{\"managerToken\":[]},{\"account\":[]}]"
                       : openapi_is_for_accounts(d)
                           ? ",\"security\":[{\"managerToken\":[],\"account\":[]}]"
                           : ",\"security\":[{\"managerToken\":[]}]");
@@ -530,18 +553,18 @@ static void openapi_put_operation(struct place *at, const struct doc *d, const c
 
 /* ---- all of it ------------------------------------------------------------------------------- */
 
-static int openapi_is_shown(const struct doc *d)
+static int openapi_is_shown(const struct place *at, const struct doc *d)
 {
-    return d->path && d->side == WK_SIDE_API;
+    return d->path && d->side == at->side && openapi_described(d);
 }
 
-static int openapi_is_first(size_t i)
+static int openapi_is_first(const struct place *at, size_t i)
 {
     for (size_t k = 0; k < i; k++) {
-        if (openapi_is_shown(&docs[k]) && strcmp(docs[k].path, docs[i].path) == 0)
+        if (openapi_is_shown(at, &docs[k]) && strcmp(docs[k].path, docs[i].path) == 0)
             return 0;
     }
-    return openapi_is_shown(&docs[i]);
+    return openapi_is_shown(at, &docs[i]);
 }
 
 static void openapi_put_paths(struct place *at)
@@ -551,7 +574,7 @@ static void openapi_put_paths(struct place *at)
     for (size_t i = 0; i < WK_COUNT(docs); i++) {
         if (docs[i].section)
             section = docs[i].section;
-        else if (!openapi_is_first(i))
+        else if (!openapi_is_first(at, i))
             continue;
         if (docs[i].section)
             continue;
@@ -559,7 +582,7 @@ static void openapi_put_paths(struct place *at)
         openapi_put_path(at->b, docs[i].path);
         wk_jsonbuf_lit(at->b, "\":{");
         for (size_t k = i; k < WK_COUNT(docs); k++) {
-            if (!openapi_is_shown(&docs[k]) || strcmp(docs[k].path, docs[i].path) != 0)
+            if (!openapi_is_shown(at, &docs[k]) || strcmp(docs[k].path, docs[i].path) != 0)
                 continue;
             if (strcmp(docs[k].method, "ANY") == 0)
                 openapi_put_operation(at, &docs[k], "GET", section);
@@ -572,10 +595,10 @@ static void openapi_put_paths(struct place *at)
     wk_jsonbuf_chop(at->b, ',');
 }
 
-static void openapi_put_tags(struct wk_jsonbuf *b)
+static void openapi_put_tags(struct wk_jsonbuf *b, enum wk_http_side side)
 {
-    for (size_t i = 0; i < WK_COUNT(docs); i++) {
-        if (!docs[i].section)
+    for (size_t i = 0; i + 1 < WK_COUNT(docs); i++) {
+        if (!docs[i].section || docs[i + 1].side != side)
             continue;
         wk_jsonbuf_lit(b, "{\"name\":");
         wk_jsonbuf_cstr(b, docs[i].section);
@@ -622,9 +645,9 @@ static void openapi_put_components(struct place *at)
     wk_jsonbuf_char(b, '}');
 }
 
-void wk_openapi_put(struct wk_jsonbuf *b)
+void wk_openapi_put(struct wk_jsonbuf *b, enum wk_http_side side)
 {
-    struct place at = {.b = b};
+    struct place at = {.b = b, .side = side};
 
     for (size_t i = 0; i < WK_COUNT(objects); i++) {
         at.known[i] = json_loads(objects[i].example, 0, NULL);
@@ -634,7 +657,7 @@ void wk_openapi_put(struct wk_jsonbuf *b)
                       "{\"name\":\"Apache-2.0\",\"identifier\":\"Apache-2.0\"}");
     wk_jsonbuf_member_cstr(b, "version", wkim_version());
     wk_jsonbuf_lit(b, "},\"servers\":[{\"url\":\"/\"}],\"tags\":[");
-    openapi_put_tags(b);
+    openapi_put_tags(b, side);
     wk_jsonbuf_lit(b, "],\"paths\":{");
     openapi_put_paths(&at);
     wk_jsonbuf_lit(b, "},\"components\":{");

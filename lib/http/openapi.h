@@ -3,9 +3,9 @@
 #ifndef WK_HTTP_OPENAPI_H
 #define WK_HTTP_OPENAPI_H
 
-#include "http/jsonbuf.h"
+#include "http/server.h"
 
-/* OpenAPI 3.1.  Texts are English; x-description-zh and x-name-zh have the Chinese. */
-void wk_openapi_put(struct wk_jsonbuf *b);
+/* OpenAPI 3.1 for one port.  Texts are English; x-description-zh and x-name-zh have the Chinese. */
+void wk_openapi_put(struct wk_jsonbuf *b, enum wk_http_side side);
 
 #endif

@@ -34,18 +34,19 @@ static int doc_refused(struct wk_req *r)
 }
 
 /* The same for every request: written by the first one, kept until the process ends. */
-static void doc_put_description(struct wk_jsonbuf *b)
+static void doc_put_description(struct wk_jsonbuf *b, enum wk_http_side side)
 {
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-    static struct wk_jsonbuf kept;
+    static struct wk_jsonbuf sides[WK_SIDE_MANAGER + 1];
+    struct wk_jsonbuf *kept = &sides[side];
 
     pthread_mutex_lock(&lock);
-    if (kept.n == 0)
-        wk_openapi_put(&kept);
-    if (kept.failed)
-        wk_jsonbuf_fini(&kept);
-    b->failed |= kept.n == 0;
-    wk_jsonbuf_raw(b, kept.p, kept.n);
+    if (kept->n == 0)
+        wk_openapi_put(kept, side);
+    if (kept->failed)
+        wk_jsonbuf_fini(kept);
+    b->failed |= kept->n == 0;
+    wk_jsonbuf_raw(b, kept->p, kept->n);
     pthread_mutex_unlock(&lock);
 }
 
@@ -56,7 +57,7 @@ void wk_api_openapi(struct wk_req *r)
     if (doc_refused(r))
         return;
     wk_jsonbuf_init(&b);
-    doc_put_description(&b);
+    doc_put_description(&b, r->listener->side);
     wk_answer_json(r, &b);
 }
 

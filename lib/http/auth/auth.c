@@ -43,21 +43,14 @@ const char *wk_auth_user(struct wk_req *r)
     return wk_accounts_of_token(r->thread->http->accounts, wk_text_trim(token), time(NULL));
 }
 
-/* {"error":{"code","message"}} with the real status, as routes below /manager/v1 answer. */
+/* With the real status, as routes below /manager/v1 answer. */
 static void auth_refuse_v1(struct wk_req *r, const char *user, const char *grant)
 {
-    struct wk_jsonbuf b;
+    char text[80] = "Authorization header is required";
 
-    wk_jsonbuf_init(&b);
-    if (user) {
-        wk_jsonbuf_lit(&b, "{\"error\":{\"code\":\"forbidden\",\"message\":\"needs the grant ");
-        wk_jsonbuf_lit(&b, grant);
-        wk_jsonbuf_lit(&b, "\"}}");
-    } else {
-        wk_jsonbuf_lit(&b, "{\"error\":{\"code\":\"unauthorized\","
-                           "\"message\":\"Authorization header is required\"}}");
-    }
-    wk_answer_buf(r, user ? 403 : 401, WK_JSON_TYPE, &b);
+    if (user)
+        (void)snprintf(text, sizeof(text), "needs the grant %s", grant);
+    wk_answer_problem(r, user ? 403 : 401, WK_JSON_TYPE, text, NULL);
 }
 
 /* Version 2's clients sign out on 401, and expect HTTP 400 for a missing grant. */

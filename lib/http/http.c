@@ -7,7 +7,7 @@
 #include "http/conn.h"
 #include "http/listen.h"
 #include "http/memory.h"
-#include "http/operator/operator.h"
+#include "http/manager/operator.h"
 #include "http/probe.h"
 #include "http/robot.h"
 #include "http/route.h"

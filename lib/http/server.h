@@ -132,7 +132,7 @@ struct wk_top_sample {
     uint64_t in_msgs, out_msgs, in_bytes, out_bytes, log_syncs;
 };
 
-/* How operator/ takes part in every request, for the audit log and for relaying. */
+/* How manager/ takes part in every request, for the audit log and for relaying. */
 struct wk_http_middleware {
     void (*arrived)(struct wk_req *r);
     bool (*divert)(struct wk_req *r); /* true: it runs instead of the handler */

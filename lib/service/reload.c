@@ -5,7 +5,7 @@
 #include "base/error.h"
 #include "config/config.h"
 #include "http/http.h"
-#include "http/operator/operator.h"
+#include "http/manager/operator.h"
 #include "jwt/clients.h"
 #include "node/verifier.h"
 #include "node/links.h"

@@ -15,7 +15,7 @@
 #include "fulltext/fulltext.h"
 #include "http/http.h"
 #include "jwt/clients.h"
-#include "http/operator/logs.h"
+#include "http/manager/logs.h"
 #include "net/net.h"
 #include "node/cluster.h"
 #include "node/node.h"

@@ -4,8 +4,8 @@
 #include "backup/backup.h"
 #include "base/folder.h"
 #include "http/decode.h"
-#include "http/operator/operator.h"
-#include "http/operator/respond.h"
+#include "http/manager/operator.h"
+#include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
 

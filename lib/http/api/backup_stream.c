@@ -2,7 +2,7 @@
 #include "http/answer.h"
 
 #include "http/decode.h"
-#include "http/operator/respond.h"
+#include "http/manager/respond.h"
 #include "http/route.h"
 
 #include <wkim/backup.h>

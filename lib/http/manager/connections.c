@@ -209,8 +209,9 @@ static int connections_kick_row(struct wk_req *r, struct wk_http_call *c, size_t
 
 static void connections_all_kicked(struct wk_page *page)
 {
-    wk_respond(page->req, 200, json_pack("{s:i, s:O}", "status", 200, "unreachable",
-                                        json_object_get(page->response, "unreachable")));
+    wk_respond(page->req, 200,
+               json_pack("{s:i, s:O}", "status", 200, "unreachable",
+                         json_object_get(page->response, "unreachable")));
 }
 
 static void connections_kick_all(struct wk_page *page)

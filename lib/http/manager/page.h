@@ -4,7 +4,7 @@
 
 #include "http/api/cluster.h"
 #include "http/api/many.h"
-#include "http/operator/respond.h"
+#include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
 

@@ -2,7 +2,7 @@
 #include "http/manager/steps.h"
 
 #include "http/auth/auth.h"
-#include "http/operator/audit.h"
+#include "http/manager/audit.h"
 
 #include <wkim/id.h>
 

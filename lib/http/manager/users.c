@@ -84,10 +84,10 @@ static void users_flags_received(struct wk_http_call *c, const wkim_reply *reply
     const json_int_t slots = c->req->cluster->slot_count;
 
     wk_respond(c->req, 200,
-                   json_pack("{s:o, s:I, s:b, s:b, s:O}", "uid", wk_doc_text(uid), "slot",
-                             slots ? wk_crc32_ieee(uid) % slots : 0, "banned",
-                             (flags & WKIM_CHANNEL_FLAG_BAN) != 0, "send_banned",
-                             (flags & WKIM_CHANNEL_FLAG_SEND_BAN) != 0, "devices", page->rows));
+               json_pack("{s:o, s:I, s:b, s:b, s:O}", "uid", wk_doc_text(uid), "slot",
+                         slots ? wk_crc32_ieee(uid) % slots : 0, "banned",
+                         (flags & WKIM_CHANNEL_FLAG_BAN) != 0, "send_banned",
+                         (flags & WKIM_CHANNEL_FLAG_SEND_BAN) != 0, "devices", page->rows));
 }
 
 static void users_devices_found(struct wk_page *page)

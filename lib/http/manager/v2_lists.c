@@ -2,7 +2,7 @@
 #include "http/manager/v2.h"
 
 #include "http/auth/auth.h"
-#include "http/operator/audit.h"
+#include "http/manager/audit.h"
 
 #include <wkim/conversation.h>
 
@@ -131,8 +131,7 @@ static int lists_ask_unread(struct wk_req *r, struct wk_http_call *c, size_t i)
     const struct wk_page *page = r->state;
     const json_t *row = json_array_get(page->rows, i);
     const wkim_channel_pos channel = { .channel_id = wk_doc_slice(row, "channel_id"),
-                                       .channel_type =
-                                           (uint8_t)wk_doc_int(row, "channel_type") };
+                                       .channel_type = (uint8_t)wk_doc_int(row, "channel_type") };
 
     return wk_req_try(c, lists_unread_received,
                       wkim_conversation_retry(wk_req_node(r), wk_doc_slice(row, "uid"), &channel, 1,

@@ -243,9 +243,8 @@ void wk_v2_slot_election(struct wk_req *r)
     json_decref(replicas);
     if (follower)
         wk_page_call(r, wk_answer_then_ok,
-                     wkim_node_cluster_change(wk_req_node(r), WKIM_CLUSTER_LEAD, follower,
-                                              slot->id, 0,
-                                              wk_req_queue(r), WKIM_TAG(&r->call)));
+                     wkim_node_cluster_change(wk_req_node(r), WKIM_CLUSTER_LEAD, follower, slot->id,
+                                              0, wk_req_queue(r), WKIM_TAG(&r->call)));
     else if (slot->place->n_wanted > 1)
         wk_answer_error(r, "no follower of the slot can be reached");
     else
@@ -285,8 +284,8 @@ static int replicas_ask_status(struct wk_req *r, struct wk_http_call *c, size_t 
 {
     const struct wk_page *page = r->state;
     const json_t *row = json_array_get(page->rows, i);
-    const wkim_search_query query = wk_one_channel_query(
-        wk_doc_slice(row, "channel_id"), (uint8_t)wk_doc_int(row, "channel_type"));
+    const wkim_search_query query = wk_one_channel_query(wk_doc_slice(row, "channel_id"),
+                                                         (uint8_t)wk_doc_int(row, "channel_type"));
 
     return wk_req_try(c, replicas_status_received,
                       wkim_search(wk_req_node(r), &query, wk_req_queue(r), WKIM_TAG(c)));

@@ -1,10 +1,10 @@
-#include "http/operator/relay.h"
+#include "http/manager/relay.h"
 
 #include "base/buf.h"
 #include "base/cursor.h"
-#include "http/operator/audit.h"
-#include "http/operator/operator.h"
-#include "http/operator/respond.h"
+#include "http/manager/audit.h"
+#include "http/manager/operator.h"
+#include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
 

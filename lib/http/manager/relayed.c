@@ -1,11 +1,11 @@
 /* Runs a request that another node has relayed, as if it had come to the same port here. */
-#include "http/operator/relay.h"
+#include "http/manager/relay.h"
 
 #include "base/buf.h"
 #include "base/cursor.h"
 #include "base/mem.h"
 #include "http/memory.h"
-#include "http/operator/operator.h"
+#include "http/manager/operator.h"
 
 struct arrival {
     struct wk_work work;

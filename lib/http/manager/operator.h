@@ -1,6 +1,6 @@
 /* State of the operator routes.  It belongs to the first HTTP thread, unless a lock is named. */
-#ifndef WK_HTTP_OPERATOR_OPERATOR_H
-#define WK_HTTP_OPERATOR_OPERATOR_H
+#ifndef WK_HTTP_MANAGER_OPERATOR_H
+#define WK_HTTP_MANAGER_OPERATOR_H
 
 #include "http/request.h"
 

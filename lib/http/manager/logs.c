@@ -1,10 +1,10 @@
-#include "http/operator/logs.h"
+#include "http/manager/logs.h"
 
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "http/operator/respond.h"
+#include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
 

@@ -1,6 +1,6 @@
 /* The newest log lines of a service, kept in memory for the console. */
-#ifndef WK_HTTP_OPERATOR_LOGS_H
-#define WK_HTTP_OPERATOR_LOGS_H
+#ifndef WK_HTTP_MANAGER_LOGS_H
+#define WK_HTTP_MANAGER_LOGS_H
 
 #include "base/logger.h"
 

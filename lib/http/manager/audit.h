@@ -1,6 +1,6 @@
 /* The audit log: sign-ins, requests that need a write grant, and marked requests. */
-#ifndef WK_HTTP_OPERATOR_AUDIT_H
-#define WK_HTTP_OPERATOR_AUDIT_H
+#ifndef WK_HTTP_MANAGER_AUDIT_H
+#define WK_HTTP_MANAGER_AUDIT_H
 
 #include "http/request.h"
 

@@ -1,6 +1,6 @@
 /* Building and sending the answers of routes below /manager/v1. */
-#ifndef WK_HTTP_OPERATOR_RESPOND_H
-#define WK_HTTP_OPERATOR_RESPOND_H
+#ifndef WK_HTTP_MANAGER_RESPOND_H
+#define WK_HTTP_MANAGER_RESPOND_H
 
 #include <stdbool.h>
 

@@ -1,8 +1,8 @@
 /* Routes that erase a user and scrub deleted data from a node's files. */
-#include "http/operator/operator.h"
+#include "http/manager/operator.h"
 #include "fulltext/fulltext.h"
 
-#include "http/operator/respond.h"
+#include "http/manager/respond.h"
 #include "http/route.h"
 #include "node/eraser.h"
 #include "node/scrub.h"

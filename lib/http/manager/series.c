@@ -1,9 +1,9 @@
 /* The charts of the console. */
-#include "http/operator/operator.h"
+#include "http/manager/operator.h"
 
 #include "base/clock.h"
 #include "http/metrics/history.h"
-#include "http/operator/respond.h"
+#include "http/manager/respond.h"
 #include "http/route.h"
 
 void wk_operator_series(struct wk_req *r)

@@ -1,9 +1,9 @@
 /* Charts from Prometheus.  The caller picks a figure of values.def and never writes the query. */
-#include "http/operator/operator.h"
+#include "http/manager/operator.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "http/operator/respond.h"
+#include "http/manager/respond.h"
 #include "http/metrics/history.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -140,7 +140,7 @@ void wk_operator_prometheus(struct wk_req *r)
                          "name must be one of those in /manager/v1/series");
     } else if (wk_respond_number(r, "range_s", RANGE_S_MAX, &range_s)) {
         *q = (struct query){ url, &wk_values[k], range_s, (range_s + POINTS - 1) / POINTS,
- r->thread->http->host.tls };
+                             r->thread->http->host.tls };
         wk_respond_later(r, WK_WORK_PROMETHEUS, prometheus_ask, q);
     }
 }

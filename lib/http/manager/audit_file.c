@@ -1,6 +1,6 @@
 /* Audit entries as JSON lines in <rootDir>/audit, and the routes that read them.  An id is the time
  * in microseconds followed by the node id, so one cursor orders the entries of all nodes. */
-#include "http/operator/audit.h"
+#include "http/manager/audit.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,9 +11,9 @@
 #include "base/buf.h"
 #include "base/folder.h"
 #include "base/logger.h"
-#include "http/operator/operator.h"
-#include "http/operator/relay.h"
-#include "http/operator/respond.h"
+#include "http/manager/operator.h"
+#include "http/manager/relay.h"
+#include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
 

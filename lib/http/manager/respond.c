@@ -1,4 +1,4 @@
-#include "http/operator/respond.h"
+#include "http/manager/respond.h"
 
 #include "base/json.h"
 #include "http/text.h"

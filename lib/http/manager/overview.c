@@ -1,13 +1,13 @@
 /* The verdict on the cluster, its reasons and its figures.  Guests can read all of it. */
-#include "http/operator/operator.h"
+#include "http/manager/operator.h"
 
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/statvfs.h>
 
 #include "base/clock.h"
-#include "http/operator/relay.h"
-#include "http/operator/respond.h"
+#include "http/manager/relay.h"
+#include "http/manager/respond.h"
 #include "http/metrics/history.h"
 #include "http/route.h"
 
@@ -210,10 +210,9 @@ static void overview_merge(struct wk_req *r, json_t *answers)
     wk_respond(r, 200,
                json_pack("{s:s, s:o, s:I, s:i, s:i, s:I, s:I, s:o, s:o}", "verdict", verdict,
                          "reasons", sorted, "level", (json_int_t)cluster->members.level,
-                         "nodes_total",
-                         (int)json_array_size(answers), "nodes_online", online, "slots_total",
-                         (json_int_t)cluster->slot_count, "slots_with_leader", led, "tiles",
-                         tiles, "nodes", nodes));
+                         "nodes_total", (int)json_array_size(answers), "nodes_online", online,
+                         "slots_total", (json_int_t)cluster->slot_count, "slots_with_leader", led,
+                         "tiles", tiles, "nodes", nodes));
 }
 
 void wk_operator_overview(struct wk_req *r)

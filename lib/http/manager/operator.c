@@ -1,9 +1,9 @@
-#include "http/operator/operator.h"
+#include "http/manager/operator.h"
 
 #include "base/folder.h"
 #include "base/mem.h"
-#include "http/operator/audit.h"
-#include "http/operator/relay.h"
+#include "http/manager/audit.h"
+#include "http/manager/relay.h"
 #include "node/eraser.h"
 #include "node/scrub.h"
 

@@ -2,8 +2,8 @@
  *
  * Request: u8 enum wk_http_side, str client address, str HTTP head, body.  Answer: u16 status, body
  * (JSON). */
-#ifndef WK_HTTP_OPERATOR_RELAY_H
-#define WK_HTTP_OPERATOR_RELAY_H
+#ifndef WK_HTTP_MANAGER_RELAY_H
+#define WK_HTTP_MANAGER_RELAY_H
 
 #include <stdbool.h>
 

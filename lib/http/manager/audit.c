@@ -1,10 +1,10 @@
-#include "http/operator/audit.h"
+#include "http/manager/audit.h"
 
 #include <string.h>
 #include <strings.h>
 
 #include "http/auth/auth.h"
-#include "http/operator/respond.h"
+#include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
 

@@ -1,12 +1,12 @@
 /* The configuration in effect, with secrets masked, and its differences between nodes. */
-#include "http/operator/operator.h"
+#include "http/manager/operator.h"
 
 #include <fnmatch.h>
 #include <string.h>
 
 #include "config/config.h"
-#include "http/operator/relay.h"
-#include "http/operator/respond.h"
+#include "http/manager/relay.h"
+#include "http/manager/respond.h"
 #include "http/route.h"
 #include "http/text.h"
 

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include "base/slice.h"
 
 struct report {
     const wkim_config *c;
@@ -218,25 +217,12 @@ static bool check_discovery(struct report *r)
     return any;
 }
 
-/* The cluster metadata holds no other names. */
-static void check_zone(struct report *r)
-{
-    const wkim_slice zone = wk_str(wkim_config_get(r->c, "cluster.zone"));
-    bool valid = zone.n <= 63 && wk_slice_is_utf8(zone);
-
-    for (size_t i = 0; i < zone.n; i++)
-        valid &= zone.p[i] >= 0x20 && zone.p[i] != 0x7f;
-    if (!valid)
-        check_say(r, 1, "cluster.zone", "must be at most 63 bytes of UTF-8 without control characters");
-}
-
 static void check_cluster(struct report *r)
 {
     const bool joins = check_filled(r, "cluster.seed");
     const bool discovers = check_discovery(r);
 
     check_founders(r);
-    check_zone(r);
     if (wkim_config_int(r->c, "cluster.joinTokenOptional"))
         check_say(r, 0, "cluster.joinTokenOptional",
                   "any program at the address of a node may speak as that node: remove this key "

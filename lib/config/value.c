@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 #include "base/error.h"
+#include "base/slice.h"
 
 #define SHOWN 96 /* bytes of a bad value that an error message shows */
 
@@ -308,6 +309,21 @@ static int value_check_range(const struct wk_config_key *k, const char *text, in
     return WKIM_ECONFIG;
 }
 
+static int value_parse_name(const struct wk_config_key *k, const char *text, char *reason,
+                            size_t cap)
+{
+    const wkim_slice name = wk_str(text);
+    bool valid = name.n <= (size_t)k->max && wk_slice_is_utf8(name);
+
+    for (size_t i = 0; i < name.n; i++)
+        valid &= name.p[i] >= 0x20 && name.p[i] != 0x7f;
+    if (valid)
+        return WKIM_OK;
+    (void)snprintf(reason, cap, "must be at most %lld bytes of UTF-8 without control characters",
+                   (long long)k->max);
+    return WKIM_ECONFIG;
+}
+
 int wk_config_value_parse(const struct wk_config_key *k, const char *text, int64_t *num,
                           char *reason, size_t cap)
 {
@@ -337,7 +353,7 @@ int wk_config_value_parse(const struct wk_config_key *k, const char *text, int64
             return value_refuse(reason, cap, text, "is not host:port (for example 0.0.0.0:5001)");
         return WKIM_OK;
     case WK_CONFIG_URL: return value_parse_url(text, reason, cap);
-    case WK_CONFIG_TEXT:
+    case WK_CONFIG_TEXT: return k->max ? value_parse_name(k, text, reason, cap) : WKIM_OK;
     case WK_CONFIG_SECRET:
     case WK_CONFIG_PATH:
     case WK_CONFIG_LIST:

@@ -9,6 +9,20 @@ replicas: 3
 # The first pods create the cluster, and the others join them. Fixed after installation.
 initialNodes: 3
 
+# cluster.zone comes from the pod's label topology.kubernetes.io/zone. If your Kubernetes does not copy
+# that label from the node, set zoneLookup: it adds a ClusterRole and reads the label from the node.
+zoneLookup: false
+# If true, a pod stays pending rather than make the zones uneven.
+requireZoneSpread: false
+
+# How long a terminating pod keeps serving before it gets SIGTERM.
+preStopSeconds: 10
+
+# If true, the platform chooses user and groups, as OpenShift does. Otherwise they are 10001.
+assignedUid: false
+# Overrides fields of the pods' securityContext, such as runAsUser, runAsGroup and fsGroup.
+podSecurityContext: {}
+
 # A Secret with the keys joinToken and managerToken. If empty, the chart generates one.
 existingSecret: ""
 

@@ -14,6 +14,7 @@ deployment: server web kubernetes-tools ## examples/cluster with real nginx, Pro
 	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_compose.py"
 
 chart: server kubernetes-tools ## the Helm chart against a real API server; its pods' commands form a cluster (root)
+	$(call install_deps,wget)
 	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_chart.py"
 
 image: ## build the container image with buildah, for image-test (root)

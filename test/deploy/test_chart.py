@@ -2,6 +2,8 @@
 
 import base64
 import json
+import os
+import shutil
 import unittest
 
 from hosts import PATH, ROOT, HostsTest, eventually, http, run, send, stored
@@ -9,12 +11,13 @@ from kubernetes_api import TOOLS, KubernetesApi
 
 CHART = ROOT / "examples/kubernetes"
 CORE = "/api/v1/namespaces/chat"
+ZONE = "topology.kubernetes.io/zone"
 
 
 class Chart(HostsTest):
     @classmethod
     def setUpClass(cls):
-        cls.api = cls.enterClassContext(KubernetesApi())
+        cls.api = cls.enterClassContext(KubernetesApi("--feature-gates=PodTopologyLabelsAdmission=true"))
         labels = {"pod-security.kubernetes.io/enforce": "restricted"}
         cls.api.call("POST", "/api/v1/namespaces", {"metadata": {"name": "chat", "labels": labels}})
         cls.api.call("POST", f"{CORE}/serviceaccounts", {"metadata": {"name": "default"}})
@@ -30,13 +33,14 @@ class Chart(HostsTest):
         data = self.api.call("GET", f"{CORE}/secrets/{name}")["data"]
         return {key: base64.b64decode(value).decode() for key, value in data.items()}
 
-    def environment(self, container, pod):
+    def environment(self, container, pod, zone=""):
         def value(variable):
             if "value" in variable:
                 return variable["value"]
             if reference := variable["valueFrom"].get("secretKeyRef"):
                 return self.secret(reference["name"])[reference["key"]]
-            return {"metadata.name": pod}[variable["valueFrom"]["fieldRef"]["fieldPath"]]
+            fields = {"metadata.name": pod, f"metadata.labels['{ZONE}']": zone}
+            return fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]
 
         return {variable["name"]: value(variable) for variable in container["env"]}
 
@@ -44,7 +48,7 @@ class Chart(HostsTest):
         pods = []
         for name in names:
             pod = name.split(".")[0]
-            env = self.environment(container, pod)
+            env = self.environment(container, pod, zone=f"zone-of-{pod}")
             env["WK_ROOTDIR"] = env["WK_ROOTDIR"].replace("/var/lib/wkim", str(self.dir / pod))
             command = [word.replace("/etc/wkim", str(self.dir)) for word in container["command"]]
             pods.append(self.start_host(name, command, env))
@@ -67,6 +71,57 @@ class Chart(HostsTest):
             service = self.api.call("GET", f"{CORE}/services/{name}")["spec"]
             self.assertEqual((service["selector"], service["type"]), (labels, kind))
             self.assertEqual("publishNotReadyAddresses" in service, name == spec["serviceName"])
+
+    def zones(self, address, token):
+        return [node["zone"] for node in json.loads(http(f"http://{address}:5001/cluster/status", token=token)[1])["nodes"]]
+
+    def schedule(self, name, pod, zone):
+        """Creates the pod on a new node of the same name."""
+        self.api.call("POST", "/api/v1/nodes", {"metadata": {"name": name, "labels": {ZONE: zone}}})
+        pod["metadata"]["name"] = name
+        pod["spec"]["volumes"].append({"name": "data", "emptyDir": {}})
+        self.api.call("POST", f"{CORE}/pods", pod)
+        self.api.call("POST", f"{CORE}/pods/{name}/binding", {"metadata": {"name": name}, "target": {"name": name}})
+        return self.api.call("GET", f"{CORE}/pods/{name}")
+
+    def test_a_pod_has_its_zone_its_ids_and_time_to_stop(self):
+        spec = self.install("plain", "preStopSeconds=25", "podSecurityContext.runAsUser=1000650000")
+        pod = self.schedule("plain-0", spec["template"], "west-1a")
+        self.assertEqual(pod["metadata"]["labels"][ZONE], "west-1a")
+        self.assertEqual(pod["spec"]["containers"][0]["lifecycle"]["preStop"]["exec"]["command"], ["sleep", "25"])
+        self.assertEqual(pod["spec"]["terminationGracePeriodSeconds"], 85)
+        self.assertEqual([pod["spec"]["securityContext"][key] for key in ("runAsUser", "fsGroup")], [1000650000, 10001])
+        self.assertRaisesRegex(RuntimeError, "whole number", self.install, "plain", "preStopSeconds=5s")
+
+    def test_a_pod_looks_up_its_zone_and_runs_under_an_assigned_uid(self):
+        spec = self.install("up", "zoneLookup=true", "assignedUid=true", "replicas=1", "initialNodes=1")
+        pod = self.schedule("up-0", spec["template"], "west-1b")["spec"]
+        self.assertFalse({"runAsUser", "runAsGroup", "fsGroup"} & set(pod["securityContext"]))
+        account = self.api.call("POST", f"{CORE}/serviceaccounts/{pod['serviceAccountName']}/token", {"spec": {}})
+        (self.dir / "token").write_text(account["status"]["token"])
+        (self.dir / "wk.yaml").write_text(self.secret("up-config")["wk.yaml"])
+        shutil.copy(self.api.ca_file, self.dir / "ca.crt")
+        shutil.copy(shutil.which("wkim-server", path=PATH), self.dir)
+        os.chmod(self.dir, 0o770)
+
+        def command(container):
+            *shell, script = container["command"]
+            for mount in ("/tmp", "/run/zone", "/etc/wkim"):
+                script = script.replace(mount, str(self.dir))
+            return ["setpriv", "--reuid=1000650000", "--clear-groups", *shell, script]
+
+        (init,), (server,) = pod["initContainers"], pod["containers"]
+        env = {"PATH": PATH, "KUBERNETES_SERVICE_HOST": "127.0.0.1", "KUBERNETES_SERVICE_PORT": str(self.api.port)}
+        self.api.call("POST", "/api/v1/nodes", {"metadata": {"name": "bare"}})
+        self.assertRaisesRegex(RuntimeError, "node bare has no", run, *command(init), env={**env, "NODE_NAME": "bare"})
+        run(*command(init), env={**env, "NODE_NAME": pod["nodeName"]})
+        name = "up-0.up-nodes.chat.svc.cluster.local"
+        self.create_network("10.244.0.1")
+        self.set_names({name: "10.244.0.30"})
+        env = {**self.environment(server, "up-0"), "WK_ROOTDIR": str(self.dir / "up-0"), "PATH": f"{self.dir}:{PATH}"}
+        self.start_host(name, command(server), env)
+        eventually(lambda: send("http://10.244.0.30:5001", token=env["WK_MANAGERTOKEN"]) == 200, "a message")
+        self.assertEqual(self.zones("10.244.0.30", env["WK_MANAGERTOKEN"]), ["west-1b"])
 
     def test_tokens_survive_upgrade_and_reinstallation(self):
         before = self.install("kept")
@@ -100,6 +155,7 @@ class Chart(HostsTest):
         pods = self.start_pods(container, names[:3])
         self.assert_tokens_required("http://10.244.0.10:5001", ("10.244.0.11", 5100), token)
         self.assertEqual(send("http://10.244.0.10:5001", token=token), 200)
+        self.assertEqual(self.zones("10.244.0.10", token)[0], "zone-of-im-0")
 
         self.assertEqual([pod.stop() for pod in pods], [0, 0, 0])
         self.set_names({name: f"10.244.0.2{n}" for n, name in enumerate(names)})

@@ -21,3 +21,14 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- fail (printf "initialNodes must stay %v: change replicas to add nodes" $installed) }}
 {{- end }}
 {{- end }}
+
+{{- define "wkim.podSecurityContext" -}}
+{{- $context := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- if not .Values.assignedUid }}
+{{- $_ := merge $context (dict "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001) }}
+{{- end }}
+{{- range $key, $value := .Values.podSecurityContext }}
+{{- $_ := set $context $key $value }}
+{{- end }}
+{{- toJson $context }}
+{{- end }}

@@ -1,5 +1,10 @@
 {{- include "wkim.validate" . }}
 {{- $tokens := .Values.existingSecret | default (printf "%s-tokens" .Release.Name) }}
+{{- /* --reuse-values from an older chart lacks the key. */}}
+{{- $delay := ternary .Values.preStopSeconds 10 (hasKey .Values "preStopSeconds") | toString }}
+{{- if not (regexMatch "^[0-9]+$" $delay) }}
+{{- fail "preStopSeconds must be a whole number of seconds" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -28,17 +33,17 @@ spec:
       automountServiceAccountToken: false
       # The variables of a service named wk-* would be read as settings.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: {{ add 60 (atoi $delay) }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      securityContext: {{ include "wkim.podSecurityContext" . }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: {{ if .Values.requireZoneSpread }}DoNotSchedule{{ else }}ScheduleAnyway{{ end }}
+          labelSelector:
+            matchLabels: {{- include "wkim.labels" . | nindent 14 }}
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -47,6 +52,35 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {{- include "wkim.labels" . | nindent 20 }}
+      {{- if .Values.zoneLookup }}
+      serviceAccountName: {{ .Release.Name }}-zone
+      # Only this container gets the token.
+      initContainers:
+        - name: zone
+          image: {{ quote .Values.image }}
+          command:
+            - sh
+            - -ec
+            - |
+              host=$KUBERNETES_SERVICE_HOST
+              case $host in *:*) host="[$host]" ;; esac
+              node=$(wget -nv -O - --no-proxy --timeout 10 --tries 3 --ca-certificate /run/zone/ca.crt \
+                --header "Authorization: Bearer $(cat /run/zone/token)" \
+                "https://$host:$KUBERNETES_SERVICE_PORT/api/v1/nodes/$NODE_NAME?pretty=true")
+              printf '%s\n' "$node" | sed -n 's|^ *"topology.kubernetes.io/zone": "\(.*\)",*$|\1|p' | head -n 1 >/tmp/zone
+              [ -s /tmp/zone ] || { echo "node $NODE_NAME has no label topology.kubernetes.io/zone" >&2; exit 1; }
+          env:
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: zone, mountPath: /run/zone, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      {{- end }}
       containers:
         - name: wkim
           image: {{ required "set image to the image that you built from pkgconfig/Dockerfile" .Values.image | quote }}
@@ -61,10 +95,16 @@ spec:
               else
                 export WK_CLUSTER_SEED="$INITIAL_NODES"
               fi
+              {{- if .Values.zoneLookup }}
+              ZONE=$(cat /tmp/zone)
+              {{- end }}
+              [ -z "$ZONE" ] || export WK_CLUSTER_ZONE="${WK_CLUSTER_ZONE:-$ZONE}"
               exec wkim-server --config /etc/wkim/wk.yaml
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - name: INITIAL_NODES
               value: {{ include "wkim.initialNodes" . | trim | quote }}
             - name: WK_ROOTDIR
@@ -82,6 +122,10 @@ spec:
             - {name: websocket, containerPort: 5200}
             - {name: manager, containerPort: 5300}
             - {name: cluster, containerPort: 11110}
+          # The node serves until the services and load balancers have stopped sending it traffic.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, {{ quote $delay }}]}
           # /livez does not depend on the other nodes, so a lost majority causes no restarts.
           startupProbe:
             httpGet: {path: /livez, port: 5001}
@@ -113,6 +157,13 @@ spec:
           secret: {secretName: {{ .Release.Name }}-config}
         - name: tmp
           emptyDir: {}
+        {{- if .Values.zoneLookup }}
+        - name: zone
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+        {{- end }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}

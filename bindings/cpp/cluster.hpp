@@ -31,6 +31,15 @@ struct ClusterStatus {
     std::vector<Wait> waits{};
 };
 
+struct Replication {
+    uint32_t count;
+    uint32_t per_slot; // the count, limited by the number of nodes
+    uint32_t pending;  // replicas yet to be added or removed
+    uint32_t changing; // Raft groups whose members are changing
+    uint32_t zones;
+    uint32_t survives_nodes, survives_zones; // how many more can fail now
+};
+
 class Cluster {
 public:
     explicit Cluster(Caller &caller) : caller_(caller) {}
@@ -43,6 +52,16 @@ public:
         if (!text)
             return r.error();
         return parse(detail::Json(text));
+    }
+    Result<Replication> replication() const
+    {
+        const Result<ClusterStatus> all = status();
+        if (!all)
+            return all.error();
+        const detail::Json object = detail::Json(all->json)["replication"];
+        const auto get = [&](const char *name) { return object[name].number<uint32_t>(); };
+        return Replication{get("count"), get("per_slot"), get("pending"), get("changing"),
+                           get("zones"), get("survives_nodes"), get("survives_zones")};
     }
     // Whether this node can serve clients, for use in a readiness probe.
     bool ready() const { return caller_.native() && wkim_node_ready(caller_.native()); }
@@ -77,6 +96,7 @@ public:
     {
         return change(WKIM_CLUSTER_MOVE, from, slot, to);
     }
+    Call<> set_replicas(uint32_t count) { return change(WKIM_CLUSTER_REPLICAS, 0, 0, count); }
     Call<> upgrade() { return change(WKIM_CLUSTER_UPGRADE, 0); }
 
     // Asks all discovery providers now, for example after a watch saw a change.

@@ -64,6 +64,27 @@ func (n *Node) Cluster(ctx context.Context) (Cluster, error) {
 	return cluster, err
 }
 
+// Replication is the replica count and what it achieves.
+type Replication struct {
+	Count         int `json:"count"`
+	PerSlot       int `json:"per_slot"` // Count, limited by the number of nodes
+	Pending       int `json:"pending"`  // replicas yet to be added or removed
+	Changing      int `json:"changing"` // Raft groups whose members are changing
+	Zones         int `json:"zones"`
+	SurvivesNodes int `json:"survives_nodes"` // how many more nodes can fail now
+	SurvivesZones int `json:"survives_zones"`
+}
+
+// Replication returns the progress of SetReplicas and the failures that the cluster survives now.
+func (n *Node) Replication(ctx context.Context) (Replication, error) {
+	var status struct{ Replication Replication }
+	cluster, err := n.Cluster(ctx)
+	if err == nil {
+		err = json.Unmarshal(cluster.JSON, &status)
+	}
+	return status.Replication, err
+}
+
 func (n *Node) changeCluster(ctx context.Context, change C.int, node NodeID, slot uint32, to NodeID) error {
 	return n.exec(ctx, func(a *arguments) C.int {
 		return C.wkim_node_cluster_change(n.c, change, C.uint32_t(node), C.uint32_t(slot), C.uint32_t(to),
@@ -100,6 +121,11 @@ func (n *Node) SetSlotLeader(ctx context.Context, slot uint32, node NodeID) erro
 // MoveReplica moves a slot's replica from one node to another.
 func (n *Node) MoveReplica(ctx context.Context, slot uint32, from, to NodeID) error {
 	return n.changeCluster(ctx, C.WKIM_CLUSTER_MOVE, from, slot, to)
+}
+
+// SetReplicas gives every slot 1, 3, 5, 7 or 9 replicas, as far as there are nodes.
+func (n *Node) SetReplicas(ctx context.Context, count uint32) error {
+	return n.changeCluster(ctx, C.WKIM_CLUSTER_REPLICAS, 0, 0, NodeID(count))
 }
 
 // UpgradeCluster raises the feature level to that of this release. Every member must be running and

@@ -117,6 +117,8 @@ func TestServiceJoinsByDiscoveryAndIsDrained(t *testing.T) {
 		return func() bool { return ok(first.Cluster(ctx)).Nodes[1].State == state }
 	}
 	eventually(t, stateIs("active"))
+	must(t, second.SetReplicas(ctx, 3))
+	eventually(t, func() bool { return ok(first.Replication(ctx)) == wkim.Replication{Count: 3, PerSlot: 2} })
 	same(t, first.RemoveNode(ctx, id) != nil, true)
 	must(t, second.DrainNode(ctx, id))
 	eventually(t, stateIs("leaving"))

@@ -84,7 +84,8 @@ export class Driver {
     const dialog = this.page.getByRole('dialog');
     for (const [name, value] of Object.entries(fields)) {
       const field = dialog.locator(`[name=${name}]`);
-      await (typeof value === 'boolean' ? field.setChecked(value) : field.fill(value));
+      if (await dialog.locator(`select[name=${name}]`).count()) await field.selectOption(value);
+      else await (typeof value === 'boolean' ? field.setChecked(value) : field.fill(value));
     }
     const said = await dialog.innerText();
     await this.button(label, dialog).click();

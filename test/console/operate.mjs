@@ -82,6 +82,18 @@ export const membership = {
     await ui.row(/^1004/).waitFor();
   },
 
+  async the_replica_count_goes_down_and_up({ ui }) {
+    for (const [count, text] of [['1', /Survives 0 node failures/], ['3', /Survives 1 node failure /]]) {
+      await ui.go('/nodes');
+      await ui.act('Change replica count', ui.card('Replication'), { count });
+      await ui.sees(text, ui.card('Replication'));
+      await ui.card('Activity').waitFor({ state: 'hidden' });
+      await ui.screenshot(`replicas-${count}`);
+      await ui.go('/');
+      await ui.sees(text);
+    }
+  },
+
   async a_node_is_drained_and_removed({ site, ui }) {
     await ui.go('/nodes');
     const row = ui.row(/^1003/);

@@ -278,6 +278,8 @@ static void services_form_a_cluster()
     Cluster cluster(first);
     const uint32_t id = Cluster(second).status()->self;
     EVENTUALLY(first, cluster.status()->nodes.at(1).state == "active");
+    cluster.set_replicas(3).get();
+    EVENTUALLY(first, cluster.replication()->count == 3 && cluster.replication()->per_slot == 2);
     cluster.drain(id).get();
     EVENTUALLY(first, cluster.remove(id).result());
     CHECK(second.close() && !listens(7022) && second.reload().error().code == WKIM_ESTOPPED);

@@ -13,7 +13,8 @@ from ._ids import is_valid_channel_id, is_valid_uid
 from ._library import Conflict, Error, LIB, Refused
 from ._reader import Reader
 from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
-                       EventState, MessageEvent, Trace, TraceReceiver, TraceReceivers, TraceRefusal, TraceStored)
+                       EventState, MessageEvent, Replication, Trace, TraceReceiver, TraceReceivers, TraceRefusal,
+                       TraceStored)
 from ._updates import Reaction, UpdatePage
 from .node import Cluster, Node, Service, Store, StreamWriter, Updates
 
@@ -27,4 +28,4 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "Refused", "Replace", "Sent", "Service", "Setting", "SlotInfo", "SlotState", "Store", "StoreChannel",
            "StoreConversation", "StoreInfo", "StoreMember", "StreamWriter", "Trace", "TraceReceiver", "TraceReceivers",
            "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
-           "is_valid_uid", "restore", "Edited", "Reaction", "UpdatePage", "Updates"]
+           "is_valid_uid", "restore", "Edited", "Reaction", "Replication", "UpdatePage", "Updates"]

@@ -10,7 +10,7 @@ from ._abi import ClusterChange, DiscoveryInfo, Err, SlotInfo
 from ._aio import Caller
 from ._calls import _nothing, _owned_text
 from ._library import LIB, Error, struct
-from ._results import ClusterStatus, from_json
+from ._results import ClusterStatus, Replication, from_json
 
 
 class Cluster:
@@ -22,6 +22,11 @@ class Cluster:
     def status(self) -> ClusterStatus:
         """The cluster as this node sees it.  A single node is a cluster of one."""
         return from_json(ClusterStatus, json.loads(_owned_text(self._node._running(), LIB.wkim_node_cluster)))
+
+    def replication(self) -> Replication:
+        """The replica count, the progress of a change, and the failures that the cluster survives now."""
+        status = json.loads(_owned_text(self._node._running(), LIB.wkim_node_cluster))
+        return from_json(Replication, status["replication"])
 
     def level(self) -> int:
         """The cluster's feature level.  The store needs level 2."""
@@ -64,6 +69,10 @@ class Cluster:
 
     async def move_replica(self, slot: int, from_node: int, to_node: int) -> None:
         await self._change(ClusterChange.MOVE, from_node, slot, to_node)
+
+    async def set_replicas(self, count: int) -> None:
+        """Gives every slot 1, 3, 5, 7 or 9 replicas, as far as there are nodes."""
+        await self._change(ClusterChange.REPLICAS, 0, to=count)
 
     async def upgrade(self) -> None:
         """Raises the feature level.  After that no node can go back to an earlier release."""

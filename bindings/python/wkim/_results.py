@@ -147,6 +147,17 @@ class ClusterWait:
 
 
 @dataclass(frozen=True)
+class Replication:
+    count: int  # the cluster's replica count
+    per_slot: int  # the count, limited by the number of nodes
+    pending: int  # replicas yet to be added or removed
+    changing: int  # Raft groups whose members are changing
+    zones: int
+    survives_nodes: int  # how many more nodes can fail now
+    survives_zones: int
+
+
+@dataclass(frozen=True)
 class ClusterStatus:
     node: int  # the node that answers
     cluster_id: str

@@ -32,11 +32,19 @@ export interface Slot {
   applied?: number;
 }
 
+export interface Tolerance {
+  survives_nodes: number;
+  survives_zones: number;
+}
+
 export interface Cluster {
   controller: number;
   level: number;
   slot_count: number;
   slot_replicas: number;
+  /** Missing if a node of an older release answers. */
+  replication?: Tolerance & { count: number; per_slot: number; pending: number };
+  warnings?: string[];
   nodes: Node[];
   slots: Slot[];
   waits: Reason[];
@@ -49,6 +57,7 @@ export interface Health {
   nodes_online: number;
   slots_total: number;
   slots_with_leader: number;
+  replication?: Tolerance;
   tiles: Metrics;
   nodes: { id: number; online: boolean; uptime_ms?: number; values?: Metrics }[];
 }

@@ -58,6 +58,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   slot_leaderless: (r) => `槽 ${r.slot} 没有领导者：节点 ${r.nodes?.join('、')} 中的多数必须响应`,
   slot_copies: (r) => `节点 ${r.node} 正在复制槽 ${r.slot}，已完成 ${r.n ?? 0} %`,
   slot_changes: (r) => `槽 ${r.slot} 的副本正在变更`,
+  replicas_pending: (r) => `还有 ${r.n} 个副本要添加或删除`,
   controller_changes: () => '正在调整副本或领导者',
   slots_more: (r) => `还有 ${r.n ?? 0} 个槽在等待`,
 };

@@ -13,6 +13,7 @@ import { Card, Facts, Page } from '../ui/layout';
 import { Table } from '../ui/Table';
 import { NodeLink } from '../ui/values';
 import { Activity } from './Activity';
+import { Replicas } from './Replicas';
 
 function isDrained(node: Node, cluster: Cluster): boolean {
   return cluster.waits.some((wait) => wait.key === 'node_left' && wait.node === node.id);
@@ -137,7 +138,7 @@ function Upgrade({ cluster }: { cluster: Cluster }): ReactNode {
   );
 }
 
-function Warnings({ nodes }: { nodes: Node[] }): ReactNode {
+function Warnings({ nodes }: { nodes: Pick<Node, 'warnings'>[] }): ReactNode {
   return nodes
     .flatMap((node) => node.warnings ?? [])
     .map((text, i) => (
@@ -161,7 +162,8 @@ export function Nodes(): ReactNode {
         {(cluster) => (
           <>
             <Upgrade cluster={cluster} />
-            <Warnings nodes={cluster.nodes} />
+            <Warnings nodes={[cluster, ...cluster.nodes]} />
+            <Replicas cluster={cluster} />
             <Card>
               <Table
                 rows={cluster.nodes}

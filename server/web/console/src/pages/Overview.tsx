@@ -13,6 +13,7 @@ import { Card, Page } from '../ui/layout';
 import { LineChart, seriesColor } from '../ui/LineChart';
 import { Table } from '../ui/Table';
 import { NodeLink } from '../ui/values';
+import { toleranceText } from './Replicas';
 import { SlotMap } from './Slots';
 
 type Level = Health['verdict'] | 'notice';
@@ -73,6 +74,7 @@ function Verdict({ health, stale }: { health: Health; stale: boolean }): ReactNo
             `${nodes_online}/${nodes_total} 个节点在线 · ${slots_with_leader}/${slots_total} 个槽可用`,
           )}
         </p>
+        {health.replication && <p className="dim">{toleranceText(health.replication)}</p>}
         <ul className="reasons">
           {health.reasons.map((reason, i) => {
             const [grant, path] = reasonPage(reason);

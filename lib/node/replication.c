@@ -67,7 +67,7 @@ static bool replication_check_count(const wkim_node *n, const struct wk_members 
                          "to %u, or choose another count with `wkim-server replicas`",
                          key, configured, odd, odd);
     else
-        replication_warn(out, key, configured > m->replicas,
+        replication_warn(out, key, m->replicas == 1 && wk_members_replication(m).nodes > 1,
                          "%s is %u, but the cluster's replica count is %u: run `wkim-server "
                          "replicas %u`, or set the key to %u",
                          key, configured, m->replicas, odd, m->replicas);
@@ -92,7 +92,7 @@ void wk_node_setting_warnings(const wkim_node *n, const struct wk_members *m,
         return;
     if (!replication_check_count(n, m, SLOT_REPLICAS_KEY, replicas, out) && r.nodes < m->replicas &&
         (replicas || m->replicas > DEFAULT_REPLICAS))
-        replication_warn(out, SLOT_REPLICAS_KEY, true,
+        replication_warn(out, SLOT_REPLICAS_KEY, false,
                          "the replica count (" SLOT_REPLICAS_KEY ") is %u, but there are nodes for "
                          "only %u: add nodes with `wkim-server --join`, or run `wkim-server "
                          "replicas %u`",
@@ -106,7 +106,7 @@ void wk_node_setting_warnings(const wkim_node *n, const struct wk_members *m,
                                    "`import`",
                          slots, m->n_slots, m->n_slots);
     if (r.zones && !*self->zone && wk_members_stores(self))
-        replication_warn(out, "cluster.zone", true,
+        replication_warn(out, "cluster.zone", false,
                          "node %u has no cluster.zone, unlike other nodes: set it and reload the "
                          "configuration (SIGHUP)",
                          self->id);

@@ -54,6 +54,7 @@ static void leader_view_node(const struct wk_control *k, const struct wk_members
     const uint64_t silent = k->home->now_ms - heard;
 
     out->answers = n->id == k->own.id || (p && p->heard_ms && silent < WK_CONTROL_SILENT_MS);
+    out->unlinked = n->id != k->own.id && !wk_cluster_linked(k->cluster, n->id);
     out->lost = !out->answers && silent >= WK_PLAN_SILENT_MS;
 }
 

@@ -20,7 +20,7 @@ static void plan_nodes(struct wk_planner *p, const struct wk_plan_view *v)
         to->lost = v->nodes[i].lost;
         to->joins = n->state == WK_MEMBERS_JOINING && n->weight > 0 && !to->lost;
         to->holds = n->state == WK_MEMBERS_ACTIVE && n->weight > 0;
-        to->takes = to->holds && !to->lost && v->nodes[i].answers;
+        to->takes = to->holds && !to->lost && v->nodes[i].answers && !v->nodes[i].unlinked;
         to->weight = n->weight ? n->weight : 1;
         to->zone = (uint16_t)i;
         for (uint16_t k = 0; *n->zone && k < i; k++) {
@@ -31,6 +31,16 @@ static void plan_nodes(struct wk_planner *p, const struct wk_plan_view *v)
         }
         p->zones |= to->zone != i;
     }
+}
+
+/* A group that shrinks towards such nodes keeps other voters, and would never finish. */
+static bool plan_lacks_majority(const struct wk_planner *p, const struct wk_planner_slot *s)
+{
+    uint32_t lost = 0;
+
+    for (uint32_t i = 0; i < wk_members_voters(s->n); i++)
+        lost += p->nodes[s->wanted[i]].lost;
+    return lost > wk_members_voters(s->n) / 2;
 }
 
 static void plan_slot(struct wk_planner *p, const struct wk_members_slot *s,
@@ -47,8 +57,9 @@ static void plan_slot(struct wk_planner *p, const struct wk_members_slot *s,
     to->led = s->led;
     /* Who was to arrive and cannot any more is replaced like others; the slot would wait for ever.
      */
-    const bool hopeless =
-        arriving != WK_PLANNER_NONE && (p->nodes[arriving].goes || p->nodes[arriving].lost);
+    const bool hopeless = arriving != WK_PLANNER_NONE
+                              ? p->nodes[arriving].goes || p->nodes[arriving].lost
+                              : v->leads && plan_lacks_majority(p, to);
     to->fixed = !to->fresh && !hopeless && (v->busy || !v->leads);
     if (v->busy && arriving != WK_PLANNER_NONE)
         p->nodes[arriving].arriving++;

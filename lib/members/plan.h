@@ -22,6 +22,7 @@
 struct wk_plan_node {
     bool answers; /* heard in the last seconds */
     bool lost;    /* silent for WK_PLAN_SILENT_MS */
+    bool unlinked; /* which shows a crash sooner than silence does */
 };
 struct wk_plan_slot {
     bool leads;        /* a leader is known and has told what follows */

@@ -129,6 +129,7 @@ class Replicas(three.Running, unittest.TestCase):
             self.survives(nodes[2:], 0, 0, settled=False)
         with self.nothing_is_lost(nodes):
             self.set_replicas(nodes[2], 3)  # which needs the controller's majority
+            self.survives(nodes[2:], 1, 0, settled=False)
         self.assertIn("alone", history(nodes[2], ROOMS[0]))
 
     def test_six_running_nodes_get_three_zones_and_survive_the_loss_of_one(self):

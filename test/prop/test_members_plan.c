@@ -377,12 +377,28 @@ static void a_lower_count_drops_the_replicas_of_silent_nodes(void **state)
     static struct run r;
     (void)state;
     run_new(&r, 5, 64, 5, NULL);
-    view.nodes[0].answers = view.nodes[3].answers = false;
+    view.nodes[0].answers = false;
+    view.nodes[3].unlinked = true;
     r.lost[1] = r.lost[4] = true;
     assert_int_equal(run_tolerance(&r).nodes, 0);
     run_set_replicas(&r, 3);
     assert_true(plan_once(&r.m, &view));
     assert_int_equal(run_tolerance(&r).nodes, 1);
+    wk_members_fini(&r.m);
+}
+
+static void a_slot_that_shrinks_towards_a_lost_node_gets_another(void **state)
+{
+    static struct run r;
+    (void)state;
+    run_new(&r, 3, 1, 3, NULL);
+    run_set_replicas(&r, 1);
+    assert_true(plan_once(&r.m, &view));
+    const uint16_t chosen = r.m.slots[0].place.wanted[0];
+    view.nodes[chosen - 1] = (struct wk_plan_node){ .lost = true };
+    view.slots[0].busy = true;
+    assert_true(plan_once(&r.m, &view));
+    assert_int_not_equal(r.m.slots[0].place.wanted[0], chosen);
     wk_members_fini(&r.m);
 }
 
@@ -447,6 +463,7 @@ int main(void)
         cmocka_unit_test(slots_and_controller_survive_what_replicas_and_zones_allow),
         cmocka_unit_test(a_drain_never_puts_two_replicas_into_one_zone),
         cmocka_unit_test(a_lower_count_drops_the_replicas_of_silent_nodes),
+        cmocka_unit_test(a_slot_that_shrinks_towards_a_lost_node_gets_another),
         cmocka_unit_test(nodes_hold_and_lead_by_their_weight),
         cmocka_unit_test(a_hundred_nodes_with_4096_slots_move_one_share),
     };

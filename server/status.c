@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 static long long status_number(const json_t *o, const char *name)
 {
@@ -56,34 +57,47 @@ static void status_print_warnings(const json_t *nodes)
     }
 }
 
-static int status_lacks_majority(const json_t *waits)
+static const char *status_text(const json_t *o, const char *name)
 {
-    json_t *wait;
-    size_t i;
+    const char *text = json_string_value(json_object_get(o, name));
 
-    json_array_foreach (waits, i, wait) {
-        const char *key = json_string_value(json_object_get(wait, "key"));
+    return text ? text : "";
+}
 
-        if (key && (!strcmp(key, "slot_leaderless") || !strcmp(key, "controller_leaderless")))
-            return 1;
-    }
-    return 0;
+static void status_print_problem(const json_t *problem)
+{
+    const time_t since = (time_t)(status_number(problem, "since_ms") / 1000);
+    char date[32];
+    struct tm tm;
+
+    printf("- %s", status_text(problem, "text"));
+    if (since && gmtime_r(&since, &tm) && strftime(date, sizeof(date), "%F %T UTC", &tm))
+        printf(" (%s since %s)", status_text(problem, "severity"), date);
+    if (*status_text(problem, "advice"))
+        printf("\n  %s See %s", status_text(problem, "advice"), status_text(problem, "manual"));
+    printf("\n");
 }
 
 int wk_status_print(const wkim_config *cfg)
 {
-    json_t *all, *item;
+    json_t *all, *item, *health = NULL;
     size_t i, served = 0;
 
     if (wk_ask(cfg, "/cluster/status", NULL, &all) != 0)
         return 2;
+    /* Servers before release 0.3, which added `replication`, give no verdict here. */
+    if (json_object_get(all, "replication") && wk_ask(cfg, "/cluster/health", NULL, &health) != 0) {
+        json_decref(all);
+        return 2;
+    }
     json_array_foreach (json_object_get(all, "slots"), i, item)
         served += status_number(item, "leader") != 0;
     const json_t *waits = json_object_get(all, "waits");
     const long long slots = status_number(all, "slot_count");
     const json_t *ready = json_object_get(all, "ready"); /* release 0.1 does not report it */
     const int fine =
-        json_array_size(waits) == 0 && (long long)served == slots && !json_is_false(ready);
+        json_array_size(waits) == 0 && (long long)served == slots && !json_is_false(ready) &&
+        (!health || strcmp(status_text(health, "verdict"), "healthy") == 0);
 
     const long long leader = status_number(all, "controller");
     char who[32] = "no node";
@@ -95,17 +109,18 @@ int wk_status_print(const wkim_config *cfg)
                        status_number(json_object_get(all, "replication"), "zones") > 0);
     wk_replicas_print(all);
     status_print_level(all);
+    if (health)
+        printf("verdict: %s\n", status_text(health, "verdict"));
     if (ready && !fine)
-        printf("%s\n", json_is_true(ready) ? "this node still accepts clients (/health: ok)"
-                                           : "this node cannot serve clients (/health: error)");
+        printf("this node %s clients (/health: %s)\n",
+               json_is_true(ready) || json_is_true(json_object_get(health, "ready"))
+                   ? "still accepts" : "cannot serve", json_is_true(ready) ? "ok" : "error");
     status_print_warnings(json_object_get(all, "nodes"));
     json_array_foreach (json_object_get(all, "warnings"), i, item)
         printf("warning: %s\n", json_string_value(item));
-    json_array_foreach (waits, i, item)
-        printf("- %s\n", json_string_value(json_object_get(item, "text")));
-    if (status_lacks_majority(waits))
-        printf("if those nodes or their data are permanently lost, delete nothing and see "
-               "docs/operations.md#the-majority-is-lost\n");
+    json_array_foreach (health ? json_object_get(health, "reasons") : waits, i, item)
+        status_print_problem(item);
+    json_decref(health);
     json_decref(all);
     return fine ? 0 : 1;
 }

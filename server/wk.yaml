@@ -52,6 +52,7 @@ external:
 manager:
   on: true
   addr: 0.0.0.0:5300              # console, its API, /metrics
+  certificateWarning: 336h        # a certificate that expires sooner degrades the verdict
 demo:
   on: true
   addr: 0.0.0.0:5172

@@ -298,6 +298,8 @@ struct wk_slot_look {
     uint64_t lag; /* on the leader: applied entries that its slowest follower has not confirmed */
 };
 void wk_cluster_look(const struct wk_cluster *c, uint32_t slot, struct wk_slot_look *out);
+/* The commit index that a leader last sent with entries or a snapshot.  Any thread */
+uint64_t wk_cluster_announced(const struct wk_cluster *c, uint32_t slot);
 /* The leader with a number that grows with every change.  Two nodes that have the same one mean the
  * same leadership. */
 uint64_t wk_cluster_route(const struct wk_cluster *c, uint32_t slot, uint16_t *node);

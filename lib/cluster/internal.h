@@ -130,6 +130,7 @@ struct wk_slot {
     struct wk_buf skips;           /* (u64 index, u16 operation) to be left out (skip.c) */
     _Atomic uint64_t applied;   /* in the store; read by maintenance */
     _Atomic uint64_t committed; /* read by metrics */
+    _Atomic uint64_t announced; /* see wk_cluster_announced */
     _Atomic uint64_t all_have;  /* every member has the log up to here; read by maintenance */
     _Atomic uint64_t lag;       /* wk_slot_look.lag */
     _Atomic bool went_back;     /* `applied` did; maintenance takes note and clears it */

@@ -120,6 +120,8 @@ static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
     if (rc == WKIM_OK && m.to == s->member) { /* else for who this node was before */
         const struct wk_raft_event ev = { .type = WK_RAFT_RECEIVE, .u.msg = &m };
         wk_retire_void(s);
+        if (m.type == WK_RAFT_MSG_APPEND || m.type == WK_RAFT_MSG_SNAPSHOT)
+            atomic_store_explicit(&s->announced, m.commit, memory_order_relaxed);
         if (m.type == WK_RAFT_MSG_PREVOTE || m.type == WK_RAFT_MSG_VOTE)
             wk_quiet_wake(s); /* without ticks it would stay loyal to its leader for ever */
         rc = wk_replica_try(s, &ev);

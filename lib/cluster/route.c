@@ -52,6 +52,11 @@ void wk_cluster_look(const struct wk_cluster *c, uint32_t slot, struct wk_slot_l
     };
 }
 
+uint64_t wk_cluster_announced(const struct wk_cluster *c, uint32_t slot)
+{
+    return atomic_load_explicit(&wk_slot_at(c, slot)->announced, memory_order_relaxed);
+}
+
 uint64_t wk_cluster_route(const struct wk_cluster *c, uint32_t slot, uint16_t *node)
 {
     const uint64_t route = wk_route(wk_slot_at(c, slot));

@@ -406,6 +406,7 @@ void wk_http_stop(struct wk_http *h)
 
     if (!h)
         return;
+    atomic_store(&h->stopping, 1);
     for (size_t i = 0; i < WK_HTTP_THREADS_MAX; i++) {
         /* A full eventfd counter is readable too, so a failed write wakes the thread as well. */
         if (h->threads[i].running && write(h->threads[i].stop_fd, &one, sizeof(one)) < 0)

@@ -42,10 +42,6 @@ static void options_read_texts(struct wk_http_options *o, const wkim_config *cfg
     o->manager_uid = wk_strdup(options_text_of(cfg, "managerUID"));
     o->mode = wk_strdup(options_text_of(cfg, "mode"));
     o->backup_dir = wk_strdup(options_text_of(cfg, "backup.dir"));
-    o->tls_cert = wk_strdup(
-        *options_text_of(cfg, "tlsAddr") ? options_text_of(cfg, "tlsConfig.certFile") : "");
-    o->wss_cert = wk_strdup(
-        *options_text_of(cfg, "wssAddr") ? options_text_of(cfg, "wssConfig.certFile") : "");
 }
 
 /* [{"key","type","value","set","effect"}, ...], with a NUL behind it; NULL without memory. */
@@ -134,8 +130,7 @@ int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim
     int rc = wk_advertise_read(&o->advertise, cfg);
 
     if (rc == WKIM_OK && (!o->debug_on || o->config_json) && o->api_addr && o->manager_addr &&
-        o->demo_addr && o->token && o->manager_uid && o->mode && o->tls_cert &&
-        o->wss_cert && o->backup_dir)
+        o->demo_addr && o->token && o->manager_uid && o->mode && o->backup_dir)
         return WKIM_OK;
     wk_http_options_fini(o);
     err->code = WKIM_ENOMEM;
@@ -154,7 +149,5 @@ void wk_http_options_fini(struct wk_http_options *o)
     wk_free(o->manager_uid);
     wk_free(o->mode);
     wk_free(o->backup_dir);
-    wk_free(o->tls_cert);
-    wk_free(o->wss_cert);
     *o = (struct wk_http_options){0};
 }

@@ -12,6 +12,7 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "node/cluster.h"
+#include "node/ready.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -91,6 +92,13 @@ void wk_req_client_gone(struct wk_req *r)
 wkim_node *wk_req_node(const struct wk_req *r)
 {
     return r->thread->http->node;
+}
+
+const char *wk_http_unready(struct wk_http *h)
+{
+    const char *why = atomic_load(&h->stopping) ? "is stopping" : wk_node_unready(h->node);
+
+    return why || atomic_load(&h->serving) ? why : "is starting";
 }
 
 int wk_req_ready(const struct wk_req *r)

@@ -84,6 +84,7 @@ void wk_req_drop(struct wk_req *r);
 
 wkim_node *wk_req_node(const struct wk_req *r);
 int wk_req_ready(const struct wk_req *r); /* every slot serves and clients can connect */
+const char *wk_http_unready(struct wk_http *h); /* why /readyz fails, as wk_node_unready says it */
 wkim_queue *wk_req_queue(const struct wk_req *r);
 const struct wk_http_options *wk_req_options(const struct wk_req *r);
 

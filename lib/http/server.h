@@ -32,7 +32,6 @@ struct wk_http_options {
     char *mode;
     struct wk_advertise_options advertise;
     char *backup_dir;
-    char *tls_cert, *wss_cert;                 /* files; "": not served */
     char *config_json;    /* every key with its value, secrets masked; only with debug_on */
     int64_t tag_expire_ms;
     int64_t edit_window_ms, revoke_window_ms;
@@ -162,8 +161,10 @@ struct wk_http {
     _Atomic uint64_t late;        /* requests whose clients were too slow */
     _Atomic int64_t memory;       /* bytes of requests under way, beside their bodies */
     _Atomic uint64_t bytes_in, bytes_out; /* bodies */
+    _Atomic uint64_t failed_sends;
     struct wk_http_cpu cpu;
     _Atomic int serving;          /* clients can connect */
+    _Atomic int stopping;
     _Atomic uint64_t epoch;       /* the content epoch, api/epoch.c */
     _Atomic bool epoch_known;
     uint64_t start_ms;            /* Unix time */

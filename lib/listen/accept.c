@@ -26,6 +26,7 @@ struct wk_accept {
     int clients_below; /* sockets of clients have smaller numbers: the kernel takes the lowest */
     uint64_t said_ms;
     const struct wk_log *log;
+    _Atomic uint64_t *refused;
     char key[64], address[256];
     struct event *readable;
     struct event *again; /* timer: accepts again after the process ran out of descriptors */
@@ -39,7 +40,7 @@ static int accept_fail(const struct wk_accept *a, wkim_error *err)
 }
 
 int wk_accept_bind(struct wk_accept **out, const char *key, const char *address,
-                   const struct wk_log *log, wkim_error *err)
+                   const struct wk_log *log, _Atomic uint64_t *refused, wkim_error *err)
 {
     struct wk_accept *a = wk_calloc(1, sizeof(*a));
     struct sockaddr_storage sa;
@@ -50,6 +51,7 @@ int wk_accept_bind(struct wk_accept **out, const char *key, const char *address,
         return wk_fail(err, WKIM_ENOMEM, "%s: out of memory", key);
     (void)snprintf(a->key, sizeof(a->key), "%s", key);
     a->log = log;
+    a->refused = refused;
     a->fd = -1;
     (void)snprintf(a->address, sizeof(a->address), "%s", address);
     a->fd = wk_net_socket(address, WK_NET_ZEROS_IPV4, &sa, &len);
@@ -92,6 +94,7 @@ static int accept_fits(struct wk_accept *a, int fd)
 {
     if (fd < a->clients_below)
         return 1;
+    ++*a->refused;
     if (a->said_ms == 0 || wk_now_ms() - a->said_ms >= SAY_MS) {
         a->said_ms = wk_now_ms();
         wk_log(a->log, WK_LOG_WARN, "listen", "connections_full",

@@ -13,9 +13,10 @@
 
 struct wk_accept;
 
-/* `key` names the address in errors.  Owned: wk_accept_free. */
+/* `key` names the address in errors.  *refused counts the clients that are closed for lack of
+ * descriptors.  Owned: wk_accept_free. */
 int wk_accept_bind(struct wk_accept **out, const char *key, const char *address,
-                   const struct wk_log *log, wkim_error *err);
+                   const struct wk_log *log, _Atomic uint64_t *refused, wkim_error *err);
 uint16_t wk_accept_port(const struct wk_accept *a);
 /* fn takes each socket whose client has said what `kind` waits for, within login_ms of its accept:
  * non-blocking, close-on-exec, TCP_NODELAY. */

@@ -155,7 +155,8 @@ static int listen_add_port(struct wk_listen *l, const struct scheme *scheme, con
     p->scheme = scheme;
     int rc = listen_set_certificate(p, opt);
     if (rc == WKIM_OK)
-        rc = wk_accept_bind(&p->accept, opt->name, address, &l->node->log, wk_error_last());
+        rc = wk_accept_bind(&p->accept, opt->name, address, &l->node->log, &l->node->refused_full,
+                            wk_error_last());
     if (rc == WKIM_OK && !opt->deferred)
         rc = listen_open_port(p);
     if (rc != WKIM_OK) {

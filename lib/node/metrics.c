@@ -1,6 +1,7 @@
 /* /metrics: what the rooms count becomes one view, the table says what is shown of it. */
 #include "node/hook.h"
 #include "node/links.h"
+#include "node/ready.h"
 #include "node/source.h"
 #include <stdio.h>
 #include <sys/statvfs.h>
@@ -33,7 +34,7 @@ struct wk_metrics_view {
         uint64_t connections, start_ms, ready, peer_in_bytes, peer_out_bytes;
         uint64_t slots, slots_led, slots_read_only, apply_gap, leader_changes;
         uint64_t refused, disk_used, disk_free, disk_total, conversation_reads;
-        uint64_t clients[WK_CLIENT_KINDS];
+        uint64_t clients[WK_CLIENT_KINDS], refused_connections[WK_REFUSED_KINDS];
         uint64_t messages_in[SOURCES * IM_TYPES], messages_in_bytes[SOURCES], messages_out[2];
         uint64_t storage[3], memory[3];
         uint64_t depth[QUEUES], capacity[QUEUE_BOUNDED], rejected[QUEUE_BOUNDED];
@@ -62,6 +63,7 @@ static const char *metric_fixed(unsigned i, const char *const *texts)
 FIXED(SOURCE, "source=\"client\"", "source=\"api\"")
 FIXED(SCOPE, "scope=\"connect\"", "scope=\"ip\"", "scope=\"user\"", "scope=\"send\"",
       "scope=\"memory\"", "scope=\"places\"", "scope=\"clients\"", "scope=\"visitors\"")
+FIXED(REFUSED, "reason=\"full\"", "reason=\"unavailable\"", "reason=\"limit\"", "reason=\"login\"")
 FIXED(OUT_KIND, "kind=\"first\"", "kind=\"retry\"")
 FIXED(CHANNEL_KIND, "channel_type=\"person\"", "channel_type=\"group\"",
       "channel_type=\"other\"")
@@ -330,7 +332,8 @@ static int metric_look(struct wkim_node *n, struct wk_metrics_view *v)
     metric_look_at_messages(v);
     v->now.connections = atomic_load(&n->connections);
     v->now.start_ms = n->start_unix_ms;
-    v->now.ready = (uint64_t)wkim_node_ready(n);
+    v->now.ready = !wk_node_unready(n);
+    wk_node_refused(n, v->now.refused_connections);
     v->now.depth[QUEUE_CALLS] = atomic_load(&n->api_calls);
     v->now.capacity[QUEUE_CALLS] = WK_API_CALLS_MAX;
     v->now.rejected[QUEUE_CALLS] = atomic_load(&n->api_refused);

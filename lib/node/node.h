@@ -103,6 +103,7 @@ struct wk_node_counters {
     uint64_t in_msgs, out_msgs, in_bytes, out_bytes, in_packets, out_packets;
     uint64_t connections, retry_queue, slow_clients, resends, refused_sends;
     uint64_t logins, refused_logins, kicks, flood_closes;
+    uint64_t failed_logins; /* closed without a CONNACK, because the slot gave no verdict */
     uint64_t retries_exhausted;
     uint64_t send_checks[WK_SEND_STAGES * WK_CHECK_RESULTS];
     uint64_t rate_limited[WK_LIMIT_SCOPES];
@@ -273,6 +274,9 @@ struct wkim_node {
     _Atomic uint64_t connections;
     _Atomic bool stopping;
     _Atomic uint64_t api_calls, api_refused; /* under way; answered EBUSY */
+    _Atomic uint64_t refused_full; /* connections for which there was no place or descriptor */
+    _Atomic uint64_t ready_ms;     /* ready.c: when the node was first ready; 0: not yet */
+    _Atomic bool caught_up;        /* ready.c: its start is over */
     pthread_mutex_t api_lock;      /* ids of API messages, event target */
     struct wk_snowflake api_ids;
     struct wk_events_target events;

@@ -11,7 +11,8 @@ enum wk_relay_service {
     WK_RELAY_PLUGINS = 1,
     WK_RELAY_BACKUP = 2,
     WK_RELAY_LETTERS = 3,
-    WK_RELAY_SERVICES = 4
+    WK_RELAY_HISTORY = 4,
+    WK_RELAY_SERVICES = 5
 };
 
 /* Runs on a shard and must not block.  `request` is borrowed until the answer.  After WKIM_OK,

@@ -47,9 +47,8 @@ int wk_record_make(struct wk_record *out, const struct wk_registry_host *host,
         return rc;
     const char *address = record_address(host->config, status);
     const int length = (int)strcspn(address, " ");
-    json_t *value =
-        json_pack("{sssiss#ss}", "cluster_id", status->cluster_id, "node_id", status->node,
-                  "address", address, length, "version", wkim_version());
+    json_t *value = json_pack("{sssiss#ss}", "cluster_id", status->cluster_id, "node_id",
+                              status->node, "address", address, length, "version", wkim_version());
 
     *out = (struct wk_record){ .complete = length && *status->cluster_id };
     if (length)

@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "config/config.h"
+#include "http/health/monitor.h"
 #include "http/http.h"
 #include "http/manager/operator.h"
 #include "jwt/clients.h"
@@ -182,6 +183,7 @@ int wkim_service_reload(wkim_service *s, const wkim_config *cfg)
     const wkim_error cause = *wkim_last_error();
     int rc = reload_log_certificate(s, wkim_node_listen_reload(s->node));
 
+    wk_monitor_reloaded(s->http->ops->monitor, rc == WKIM_OK, outgoing == WKIM_OK);
     if (rc == WKIM_OK && outgoing != WKIM_OK)
         rc = wk_refuse(outgoing, "%s", cause.text);
     if (cfg && (rc = reload_config(s, cfg)) != WKIM_OK)

@@ -19,6 +19,7 @@
 #include "net/net.h"
 #include "node/cluster.h"
 #include "node/node.h"
+#include "node/ready.h"
 #include "outbound/before_send.h"
 #include "outbound/out.h"
 #include "outbound/source.h"
@@ -278,6 +279,8 @@ static int service_advance(wkim_service *s, int wait_ms)
         return service_restart(s);
     if (rc == WKIM_EDENIED)
         return service_refuse_with_waits(s, rc, "");
+    if (rc == WKIM_ETIMEOUT && wk_node_reaches_enough(s->node))
+        rc = WKIM_OK;
     if (rc == WKIM_ETIMEOUT) {
         if (limit_ms && wk_now_ms() - s->started_ms >= limit_ms)
             return service_refuse_with_waits(s, rc, "cluster.startTimeout: ");

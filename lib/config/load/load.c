@@ -135,7 +135,8 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
 {
     struct wk_problems problems = {.report = report, .user = user}, *p = &problems;
 
-    if (!cfg || (flags & ~(uint32_t)(WKIM_LOAD_ENV | WKIM_LOAD_OPTIONAL)))
+    if (!cfg ||
+        (flags & ~(uint32_t)(WKIM_LOAD_ENV | WKIM_LOAD_OPTIONAL | WKIM_LOAD_NO_CERTIFICATES)))
         return wk_refuse(WKIM_EINVAL, "the configuration is NULL, or a flag is unknown");
     if (path && *path)
         wk_config_file(cfg, path, (flags & WKIM_LOAD_OPTIONAL) != 0, p);
@@ -147,8 +148,10 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
     load_check_folder(cfg, "rootDir", p);
     load_check_folder(cfg, "dataDir", p);
     load_check_version_2(cfg, path, p);
-    load_check_pair(cfg, "wssConfig.certFile", "wssConfig.keyFile", p);
-    load_check_pair(cfg, "tlsConfig.certFile", "tlsConfig.keyFile", p);
+    if (!(flags & WKIM_LOAD_NO_CERTIFICATES)) {
+        load_check_pair(cfg, "wssConfig.certFile", "wssConfig.keyFile", p);
+        load_check_pair(cfg, "tlsConfig.certFile", "tlsConfig.keyFile", p);
+    }
     load_check_jwt_keys(cfg, p);
     return p->errors ? wk_refuse(WKIM_ECONFIG, "%s", p->first.text) : WKIM_OK;
 }

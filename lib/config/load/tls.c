@@ -76,17 +76,20 @@ done:
     return level;
 }
 
-int64_t wk_tls_expiry(const char *cert_file)
+int64_t wk_tls_expiry(const char *cert_file, int authorities)
 {
     FILE *f = fopen(cert_file, "re");
-    X509 *cert = f ? PEM_read_X509(f, NULL, NULL, NULL) : NULL;
     struct tm end;
     int64_t until = -1;
 
+    for (X509 *cert; f && (cert = PEM_read_X509(f, NULL, NULL, NULL)); X509_free(cert)) {
+        const int64_t at = ASN1_TIME_to_tm(X509_get0_notAfter(cert), &end) ? timegm(&end) : until;
+
+        if (until < 0 || (authorities ? at > until : at < until))
+            until = at;
+    }
     if (f)
         (void)fclose(f);
-    if (cert && ASN1_TIME_to_tm(X509_get0_notAfter(cert), &end) == 1)
-        until = timegm(&end);
-    X509_free(cert);
+    ERR_clear_error();
     return until;
 }

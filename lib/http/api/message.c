@@ -180,6 +180,8 @@ static void message_on_sent(struct wk_http_call *c, const wkim_reply *reply)
     int code = wkim_reply_code(reply);
     struct wk_jsonbuf b;
 
+    if (c->req->answered && code != WKIM_OK) /* the others are counted by their HTTP status */
+        c->req->thread->http->failed_sends++;
     if (c->req->answered)
         return;
     if (code == WKIM_OK) {
@@ -367,6 +369,7 @@ static void message_batch_answer(struct wk_req *r)
     for (size_t i = 0; i < s->body.subscribers.n; i++) {
         if (!s->items[i].failed)
             continue;
+        r->thread->http->failed_sends++;
         wk_jsonbuf_str(&b, s->body.subscribers.p[i]);
         wk_jsonbuf_char(&b, ',');
     }

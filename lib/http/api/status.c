@@ -130,11 +130,14 @@ static void status_put_warnings(struct wk_jsonbuf *b, wkim_node *n)
 void wk_api_readyz(struct wk_req *r)
 {
     uint32_t total = 0, ready = wkim_node_slots_ready(wk_req_node(r), &total);
-    int ok = wk_req_ready(r);
+    const char *why = wk_http_unready(r->thread->http);
+    const int ok = !why;
     struct wk_jsonbuf b;
 
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, ok ? "{\"ready\":true" : "{\"ready\":false");
+    if (why)
+        wk_jsonbuf_member_cstr(&b, "reason", why);
     wk_jsonbuf_lit_u64(&b, ",\"slots\":{\"ready\":", ready);
     wk_jsonbuf_member_u64(&b, "total", total);
     wk_jsonbuf_char(&b, '}');

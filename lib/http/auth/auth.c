@@ -27,6 +27,8 @@ int wk_auth_operator(const struct wk_req *r)
         is_one |= strncmp(r->route->path, paths[i], strlen(paths[i])) == 0;
     if (r->route->side != WK_SIDE_API || !is_one)
         return 1;
+    if (r->relayed && strcmp(r->route->path, "/cluster/health") == 0)
+        return 1; /* the node that collects the reports has checked where its caller is */
     /* If managerToken is set, wk_auth_allows has already checked it.  A browser on this host
      * connects from here for every site that it shows. */
     return *wk_req_options(r)->token || (wk_req_is_local(r) && wk_origin_is_local(&r->head));

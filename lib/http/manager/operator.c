@@ -2,8 +2,10 @@
 
 #include "base/folder.h"
 #include "base/mem.h"
+#include "http/health/monitor.h"
 #include "http/manager/audit.h"
 #include "http/manager/relay.h"
+#include "http/metrics/copies.h"
 #include "node/eraser.h"
 #include "node/scrub.h"
 
@@ -38,8 +40,11 @@ int wk_operator_start(struct wk_http *h, const wkim_config *cfg)
     o->data_dir = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
     o->prometheus_url = wk_strdup(wkim_config_get(cfg, "trace.prometheusApiUrl"));
     o->settings = json_object();
+    o->monitor = wk_monitor_new(h, cfg);
+    o->copies = wk_copies_new(h, (uint16_t)o->node_id);
     o->eraser = wk_eraser_new(h->node);
-    if (!o->audit_dir || !o->data_dir || !o->prometheus_url || !o->settings || !o->eraser)
+    if (!o->audit_dir || !o->data_dir || !o->prometheus_url || !o->settings || !o->eraser ||
+        !o->monitor || !o->copies)
         return WKIM_ENOMEM;
     h->middleware = &middleware;
     wk_node_relay_serve(h->node, WK_RELAY_HTTP, wk_relayed_arrive, h);
@@ -53,6 +58,8 @@ void wk_operator_free(struct wk_http *h)
     if (!o)
         return;
     wk_node_relay_serve(h->node, WK_RELAY_HTTP, NULL, NULL);
+    wk_copies_free(o->copies);
+    wk_monitor_free(o->monitor);
     wk_eraser_free(o->eraser);
     wk_scrub_free(o->scrub);
     wkim_queue_free(o->backup.queue);

@@ -10,6 +10,8 @@ struct wk_operator {
     uint64_t node_id;
     char *audit_dir, *data_dir, *prometheus_url;      /* owned, constant */
     struct wk_http_listener listeners[WK_HTTP_SIDES]; /* of relayed requests */
+    struct wk_monitor *monitor;
+    struct wk_copies *copies;
     struct wk_eraser *eraser;
     struct wk_scrub *scrub;     /* the latest, or NULL */
     pthread_mutex_t audit_lock; /* of audit_us and of writing the files */
@@ -26,6 +28,8 @@ struct wk_operator {
 int wk_operator_start(struct wk_http *h, const wkim_config *cfg);
 /* Call when the threads and workers have ended, before their event bases are freed. */
 void wk_operator_free(struct wk_http *h);
+/* series.c: completes the relayed answers of /series with the copies of nodes that gave none. */
+void wk_operator_series_complete(struct wk_req *r, json_t *nodes, int with_removed);
 /* settings.c: takes over the value of one key (NULL: all).  Any thread. */
 int wk_operator_settings_update(struct wk_http *h, const wkim_config *cfg, const char *only);
 

@@ -27,10 +27,9 @@ static char *prometheus_expression(const struct query *q)
 {
     const struct wk_value *v = q->value;
     const unsigned long long window = q->step_s > WINDOW_S_MIN ? q->step_s : WINDOW_S_MIN;
-    char rows[200], value[300];
+    const char *rows = v->metric;
+    char value[300];
 
-    (void)snprintf(rows, sizeof(rows), "%s{%s%s}", v->metric, *v->without ? "reason!=" : "",
-                   v->without);
     if (v->kind == WK_KIND_GAUGE)
         (void)snprintf(value, sizeof(value), "sum by(instance)(%s)", rows);
     else if (v->kind == WK_KIND_RATE)

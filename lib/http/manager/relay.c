@@ -74,6 +74,10 @@ static void relay_finish(evutil_socket_t fd, short what, void *arg)
     (void)what;
     if (r->answered)
         return;
+    if (r->route->handler == wk_operator_series)
+        wk_operator_series_complete(r, s->nodes, s->merge != NULL);
+    if (r->answered)
+        return;
     if (s->merge)
         s->merge(r, s->nodes);
     else if (first)

@@ -3,6 +3,10 @@
 
 #include "http/route.h"
 
+#include <string.h>
+
+#define SEND "/message/send" /* and sendbatch */
+
 const uint32_t wk_http_bounds_us[WK_HTTP_BUCKETS - 1] = {
     500,    1000,   2500,   5000,    10000,   25000,   50000,
     100000, 250000, 500000, 1000000, 2500000, 5000000, 10000000};
@@ -34,4 +38,6 @@ void wk_http_count(const struct wk_req *r, int status, size_t bytes_out)
     count_add(&c->bucket[i], 1);
     count_add(&c->sum_us, us);
     count_add(&h->bytes_out, bytes_out);
+    if (status >= 400 && r->route && strncmp(r->route->path, SEND, strlen(SEND)) == 0)
+        count_add(&h->failed_sends, 1);
 }

@@ -107,8 +107,7 @@ static void history_sample(struct wk_http *h, struct sample *out)
         for (int k = 0; k < WK_VALUES; k++) {
             const struct wk_value *v = &wk_values[k];
 
-            if (strncmp(v->metric, line, n) == 0 && !v->metric[n] &&
-                !(*v->without && strstr(line, v->without)))
+            if (strncmp(v->metric, line, n) == 0 && !v->metric[n])
                 history_add_line(&out->of[k], line);
         }
     }
@@ -134,7 +133,7 @@ static double history_p99(const struct reading *now, const struct reading *then)
 }
 
 static void history_compute(const struct sample *now, const struct sample *then,
-                           double out[WK_VALUES])
+                            double out[WK_VALUES])
 {
     const double seconds = then->at_ms ? (double)(now->at_ms - then->at_ms) / 1000 : 0;
 

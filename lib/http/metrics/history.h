@@ -20,7 +20,7 @@ struct wk_value {
     enum { WK_KIND_GAUGE, WK_KIND_RATE, WK_KIND_P99 } kind;
     enum { WK_TOTAL_SUM, WK_TOTAL_MAX, WK_TOTAL_MIN } total;
     int scale;
-    const char *metric, *without;
+    const char *metric;
 };
 extern const struct wk_value wk_values[WK_VALUES];
 

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "base/folder.h"
-#include "config/load/tls.h"
 
 #define CPU_PERIOD_S 2.0
 
@@ -149,18 +148,6 @@ void wk_metric_f64(struct wk_jsonbuf *b, double v)
     wk_jsonbuf_lit(b, text);
 }
 
-static void process_put_certificate(struct wk_jsonbuf *b, const char *listener, const char *file)
-{
-    int64_t until = *file ? wk_tls_expiry(file) : -1;
-
-    if (until < 0)
-        return;
-    wk_jsonbuf_lit(b, "wkim_tls_cert_expiry_seconds{listener=\"");
-    wk_jsonbuf_lit(b, listener);
-    wk_jsonbuf_lit(b, "\"} ");
-    wk_metric_f64(b, (double)until);
-}
-
 void wk_metrics_process(struct wk_jsonbuf *b, struct wk_http *h)
 {
     struct wk_process_view v = {0};
@@ -176,8 +163,4 @@ void wk_metrics_process(struct wk_jsonbuf *b, struct wk_http *h)
     wk_jsonbuf_lit(b, "wkim_build_info{version=\"");
     wk_jsonbuf_lit(b, wkim_version());
     wk_jsonbuf_lit(b, "\",commit=\"" WKIM_COMMIT "\"} 1\n");
-    wk_metric_head(b, "wkim_tls_cert_expiry_seconds", "gauge",
-                   "When the certificate file of a listener ends, Unix time.");
-    process_put_certificate(b, "tls", h->opt.tls_cert);
-    process_put_certificate(b, "wss", h->opt.wss_cert);
 }

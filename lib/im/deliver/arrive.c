@@ -17,6 +17,8 @@ static void arrive_answer(struct im_report *r)
     }
     im_delivery_put_refused(d, &c->out);
     wk_buf_str(&c->out, wk_buf_slice(&away));
+    if (atomic_load(&d->held_us))
+        wk_buf_u64(&c->out, wk_clock_now_us(r->im->opt.clock) - atomic_load(&d->held_us));
     if (c->out.oom || away.oom)
         c->code = WKIM_ENOMEM;
     wk_buf_fini(&away);

@@ -122,6 +122,7 @@ static void away_decide(const struct im_posts *ps, const struct im_walk *w, bool
 
 void im_away_hold(struct im_posts *ps, struct im_walk *w)
 {
+    atomic_store(&w->delivery->held_us, wk_clock_now_us(ps->im->opt.clock));
     w->ended_ms = ps->shard->now_ms;
     w->ended_wall_ms = ps->shard->wall_ms;
     w->last_push = ps->pushed;

@@ -93,6 +93,7 @@ struct im_delivery {
     struct wk_post post;
     _Atomic uint32_t refs;
     _Atomic uint32_t unsettled; /* walks that are not settled */
+    _Atomic uint64_t held_us;   /* when away.c began to hold the last walk; 0: it held none */
     struct im *im;
     struct wk_shard *home;  /* where the call came */
     struct wk_call *call;   /* NULL: it is answered */

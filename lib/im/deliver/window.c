@@ -178,14 +178,19 @@ static void window_move_owed(struct part *p, enum owed from, enum owed to)
     }
 }
 
-/* Nodes share no clock, so the latency ends here, with the last answer. */
-static void window_measure(const struct im_sent *s)
+/* Nodes share no clock, so the latency ends here, with the slowest answer.  The time for which a
+ * node held its answer to find out who is away does not count: no client waited for that. */
+static void window_measure(struct im_sent *s, uint64_t held_us)
 {
     const struct im_options *opt = &s->window->im->opt;
+    const uint64_t now_us = s->window->shard->now_us, taken_us = now_us - s->parcel->stored_us;
 
-    if (opt->on_delivered && s->parcel->stored_us && !s->parcel->quiet && !s->told &&
-        !window_owes(s, OWED_ALL))
-        opt->on_delivered(opt->user, s->window->shard, s->parcel->stored_us);
+    if (!opt->on_delivered || !s->parcel->stored_us || s->parcel->quiet || s->told)
+        return;
+    if (taken_us > held_us && taken_us - held_us > s->latency_us)
+        s->latency_us = taken_us - held_us;
+    if (!window_owes(s, OWED_ALL))
+        opt->on_delivered(opt->user, s->window->shard, now_us - s->latency_us);
 }
 
 static void window_answered(struct wk_call *c)
@@ -202,7 +207,7 @@ static void window_answered(struct wk_call *c)
         window_move_owed(p, OWED_ALL, s->parcel->quiet ? OWED_NOTHING : OWED_WORD);
         if (!s->told)
             wk_buf_bytes(&s->away, away.p, away.n);
-        window_measure(s);
+        window_measure(s, wk_cursor_u64(&out));
         window_tell_away(s);
     } else if (!p->over && !w->im->ending) {
         window_way_fails(w, c->node);

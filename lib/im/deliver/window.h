@@ -25,6 +25,7 @@ struct im_sent {
     bool asks, told;           /* somebody wants to know who is away; was told */
     bool resent;
     uint64_t deadline_ms;      /* of a lookup */
+    uint64_t latency_us;       /* of the slowest node that has answered */
     struct wk_buf away;        /* repeated str */
     uint32_t parts;
     uint32_t n;

@@ -109,6 +109,8 @@ void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cau
         login_tell_refused(c, c->im.uid, c->im.device_flag, cause, code);
     if (code == WKIM_EBUSY) /* too many logins are under way */
         wk_limit_reached(c, WK_LIMIT_CONNECT);
+    else if (code != WKIM_OK)
+        wk_count(&wk_conn_per(c)->count.failed_logins, 1);
     if (code != WKIM_OK) {
         wk_conn_why(c, WK_CLOSE_ERROR);
         wk_session_close(c->session); /* not ready: after such a close the SDK tries again */

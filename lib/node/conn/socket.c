@@ -167,9 +167,10 @@ int wk_conn_room(struct wkim_node *n)
 {
     const int rc = wk_api_started(n);
 
-    if (rc == WKIM_OK && wk_limit_full(n))
-        return wk_refuse(WKIM_EBUSY, "limits.maxConnections clients are logged in");
-    return rc;
+    if (rc != WKIM_OK || !wk_limit_full(n))
+        return rc;
+    atomic_fetch_add(&n->refused_full, 1);
+    return wk_refuse(WKIM_EBUSY, "limits.maxConnections clients are logged in");
 }
 
 int wkim_node_attach(wkim_node *n, int fd, int proxy, const char *remote, uint64_t waited_ms)

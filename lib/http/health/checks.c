@@ -1,0 +1,164 @@
+/* The problems that only a node itself can see. */
+#include "http/health/monitor.h"
+
+#include <time.h>
+
+#include "base/clock.h"
+#include "http/manager/respond.h"
+#include "node/node.h"
+
+#define DISK_CRITICAL_PERCENT 5
+#define DISK_LOW_PERCENT 10
+#define FILES_HIGH_PERCENT 80
+#define ACK_SLOW_MS 500
+#define WEBHOOK_LAG_S 60
+#define REFUSALS_END_MS 20000 /* after the last one */
+
+bool wk_check_covers(const json_t *wait)
+{
+    return wk_problem_is(wait, "node_removed") || wk_problem_is(wait, "cluster_apart") ||
+           wk_problem_is(wait, "state_damaged") || wk_problem_is(wait, "replicas_in_trouble");
+}
+
+static enum wk_problem_kind checks_slot_trouble(wkim_node *n, const struct wk_status *s,
+                                                enum wk_problem_kind damaged)
+{
+    wkim_slot_info slot = { .size = sizeof(slot) };
+
+    if (wk_cluster_is_outdated(n->cluster))
+        return WK_PROBLEM_DATA_OUTDATED;
+    for (uint32_t i = 0; i < s->slot_count && wkim_node_slot(n, i, &slot) == WKIM_OK; i++)
+        if (slot.code != WKIM_OK && slot.code != WKIM_ENOLEADER)
+            break;
+    if (slot.entry)
+        return WK_PROBLEM_ENTRY_STUCK;
+    return slot.code == WKIM_ECORRUPT ? damaged : WK_PROBLEM_DISK_FAILING;
+}
+
+static void checks_storage(wkim_node *n, const struct wk_status *s, const json_t *waits,
+                           json_t *list)
+{
+    const enum wk_problem_kind damaged =
+        s->n_nodes > 1 ? WK_PROBLEM_DAMAGED : WK_PROBLEM_DAMAGED_ALONE;
+    const json_t *outside = wk_problem_find(waits, "node_removed", 0);
+    const json_t *trouble = wk_problem_find(waits, "replicas_in_trouble", 0);
+
+    if (!outside)
+        outside = wk_problem_find(waits, "cluster_apart", 0);
+    if (outside) {
+        json_object_set_new(wk_problem_add_wait(list, outside), "node", json_integer(s->node));
+    } else if (trouble) {
+        const long long slots = wk_doc_int(trouble, "n");
+        json_t *problem = wk_problem_add(list, checks_slot_trouble(n, s, damaged), s->node, slots,
+                                         "%lld slots are in trouble on node %u: %s", slots, s->node,
+                                         wk_doc_str(trouble, "reason"));
+
+        json_object_set(problem, "reason", json_object_get(trouble, "reason"));
+    }
+    if (wk_problem_find(waits, "state_damaged", 0) &&
+        !wk_problem_find(list, "state_damaged", s->node))
+        wk_problem_add(list, damaged, s->node, 0, "a table of node %u is damaged", s->node);
+}
+
+static void checks_certificates(struct wk_certificates *all, long long id, json_t *list)
+{
+    const int64_t now_s = (int64_t)(wk_wall_ms() / 1000);
+
+    wk_certificates_read(all, false, false);
+    for (const struct wk_certificate_file *c = all->of; c < all->of + WK_CERTIFICATES; c++) {
+        const time_t end = (time_t)c->expires_s;
+        const bool expired = end <= now_s;
+        char date[32] = "";
+        struct tm tm;
+
+        if (!end || end > now_s + all->warning_s)
+            continue;
+        if (gmtime_r(&end, &tm))
+            (void)strftime(date, sizeof(date), "%F %R UTC", &tm);
+        json_t *problem = wk_problem_add(
+            list, expired ? WK_PROBLEM_CERTIFICATE_EXPIRED : WK_PROBLEM_CERTIFICATE_EXPIRING, id,
+            expired ? 0 : (end - now_s) / 86400,
+            "the certificate that node %lld loaded from %s %s on %s", id, c->key,
+            expired ? "expired" : "expires", date);
+
+        json_object_set_new(problem, "subject", json_string(c->key));
+        if (expired)
+            json_object_set_new(problem, "since_ms", json_integer((json_int_t)end * 1000));
+    }
+}
+
+static void checks_refusals(struct wk_monitor *m, long long id, json_t *list)
+{
+    static const struct {
+        enum wk_problem_kind kind;
+        const char *cause;
+    } causes[] = {
+        [WK_REFUSED_FULL] = { WK_PROBLEM_CONNECTIONS_REFUSED, "it is full" },
+        [WK_REFUSED_UNAVAILABLE] = { WK_PROBLEM_LOGINS_FAILING, "their slots were unavailable" },
+        [WK_REFUSED_LIMIT] = { WK_PROBLEM_CONNECTIONS_LIMITED, "they exceeded a limit" },
+    };
+    uint64_t totals[WK_REFUSED_KINDS];
+
+    wk_node_refused(m->http->node, totals);
+    for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++) {
+        struct wk_refusals *r = &m->refusals[i];
+
+        if (totals[i] != r->total)
+            r->last_ms = wk_now_ms();
+        r->total = totals[i];
+        if (wk_now_ms() - r->last_ms >= REFUSALS_END_MS)
+            r->before = r->total;
+        const long long count = (long long)(r->total - r->before);
+
+        if (count)
+            wk_problem_add(list, causes[i].kind, id, count,
+                           "node %lld has refused connections (%lld) because %s", id, count,
+                           causes[i].cause);
+    }
+}
+
+void wk_check_figures(const json_t *report, long long id, json_t *list)
+{
+    const json_t *values = json_object_get(report, "values");
+    const long long disk = wk_doc_int(report, "disk_free_percent");
+    const long long max_files = wk_doc_int(report, "max_files");
+    const long long files = max_files > 0 ? wk_doc_int(values, "open_files") * 100 / max_files : 0;
+    const long long ack = wk_doc_int(values, "ack_p99_ms");
+    const long long lag = wk_doc_int(values, "webhook_lag_ms") / 1000;
+    const long long dead = wk_doc_int(values, "dead_letters");
+    const bool storage_listed = wk_problem_find(list, "replicas_in_trouble", id) != NULL;
+
+    if (disk < DISK_LOW_PERCENT && !storage_listed)
+        wk_problem_set_severity(wk_problem_add(list, WK_PROBLEM_DISK_LOW, id, disk,
+                                               "node %lld has %lld%% of its disk free", id, disk),
+                                disk < DISK_CRITICAL_PERCENT ? WK_SEVERITY_CRITICAL
+                                                             : WK_SEVERITY_DEGRADED);
+    if (ack > ACK_SLOW_MS && !storage_listed)
+        wk_problem_add(list, WK_PROBLEM_ACKS_SLOW, id, ack,
+                       "node %lld acknowledges messages in %lld ms (p99)", id, ack);
+    if (files > FILES_HIGH_PERCENT && !wk_problem_find(list, "connections_refused", id))
+        wk_problem_add(list, WK_PROBLEM_FILES_LOW, id, files,
+                       "node %lld uses %lld%% of its open-file limit", id, files);
+    if (lag > WEBHOOK_LAG_S)
+        wk_problem_add(list, WK_PROBLEM_WEBHOOK_LAG, id, lag,
+                       "the webhooks of node %lld are %lld s behind", id, lag);
+    if (dead > 0)
+        wk_problem_add(list, WK_PROBLEM_DEAD_LETTERS, id, dead, "dead letters on node %lld: %lld",
+                       id, dead);
+}
+
+void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,
+                   json_t *list)
+{
+    json_t *waits = wk_node_waits(m->http->node);
+    const char *unready = wk_doc_str(report, "reason");
+
+    checks_storage(m->http->node, s, waits, list);
+    json_decref(waits);
+    if (*unready && !json_array_size(list))
+        wk_problem_add(list, WK_PROBLEM_NODE_NOT_READY, s->node, 0, "node %u is not ready: it %s",
+                       s->node, unready);
+    checks_certificates(&m->certificates, s->node, list);
+    checks_refusals(m, s->node, list);
+    wk_check_figures(report, s->node, list);
+}

@@ -1,0 +1,44 @@
+/* Watches the node and its cluster.  Any thread, unless noted. */
+#ifndef WK_HTTP_HEALTH_MONITOR_H
+#define WK_HTTP_HEALTH_MONITOR_H
+
+#include "http/health/certificates.h"
+#include "http/health/problem.h"
+#include "http/request.h"
+#include "node/cluster.h"
+#include "node/ready.h"
+
+struct wk_monitor {
+    struct wk_http *http;
+    struct event *timer;
+    pthread_mutex_t lock; /* of what follows */
+    /* The latest problems: of this node, in its view of the cluster, and in collected reports. */
+    json_t *own, *shared, *collected;
+    uint64_t collected_ms;
+    struct wk_certificates certificates;
+    struct wk_refusals {
+        uint64_t total, before; /* now, and when the present run of refusals began */
+        uint64_t last_ms;
+    } refusals[WK_REFUSED_KINDS];
+};
+
+/* Call these two while the HTTP threads do not run.  NULL: no memory. */
+struct wk_monitor *wk_monitor_new(struct wk_http *h, const wkim_config *cfg);
+void wk_monitor_free(struct wk_monitor *m);
+/* Call when the listeners, or the outgoing connections, have reloaded their certificates. */
+void wk_monitor_reloaded(struct wk_monitor *m, bool listeners, bool outgoing);
+/* This node's figures and problems; owned.  The figures are younger than age_ms. */
+json_t *wk_monitor_report(struct wk_monitor *m, const struct wk_status *s, uint64_t age_ms);
+/* The problems in this node's view of the cluster; owned. */
+json_t *wk_monitor_cluster(struct wk_monitor *m, const struct wk_status *s);
+
+/* checks.c: appends this node's problems.  Under the lock. */
+void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t *report,
+                   json_t *list);
+/* The part that needs only figures, which is all that a node of release 0.2 reports. */
+void wk_check_figures(const json_t *report, long long id, json_t *list);
+bool wk_check_covers(const json_t *wait); /* wk_check_node reports this entry of `waits` */
+/* verdict.c */
+void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list);
+
+#endif

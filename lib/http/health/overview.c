@@ -1,0 +1,196 @@
+/* Merges the reports of all nodes into the verdict, for the console and `wkim-server status`. */
+#include "http/health/monitor.h"
+
+#include "base/clock.h"
+#include "http/metrics/history.h"
+#include "http/manager/operator.h"
+#include "http/manager/relay.h"
+#include "http/manager/respond.h"
+#include "http/route.h"
+
+#define FRESH_MS 500     /* for this long, all callers share one sample */
+#define FORGET_MS 120000 /* without a collection, nobody knows whether its problems have lasted */
+
+/* An effect is left out while its cause is listed, for the same node or for the whole cluster. */
+static const struct {
+    const char *effect, *cause;
+} effects[] = {
+    { "node_silent", "node_offline" },
+    { "node_unreachable", "node_offline" },
+    { "node_awaited", "node_offline" },
+    { "slot_waits_for_node", "node_offline" },
+    { "figures_missing", "node_offline" },
+    { "node_sick", "node_offline" },
+    { "node_silent", "node_has_other_data" },
+    { "node_unreachable", "node_has_other_data" },
+    { "node_awaited", "node_has_other_data" },
+    { "node_sick", "replicas_in_trouble" },
+    { "node_sick", "state_damaged" },
+    { "logins_failing", "replicas_in_trouble" },
+    { "logins_failing", "slots_without_leader" },
+    { "acks_slow", "slots_without_leader" },
+    { "slot_leaderless", "slots_without_leader" },
+    { "slots_more", "slots_without_leader" },
+    { "controller_changes", "slots_without_leader" },
+    { "controller_leaderless", "slots_without_leader" },
+    { "node_not_ready", "slots_without_leader" },
+    { "node_not_ready", "no_cluster" },
+};
+
+static bool overview_is_effect(const json_t *problem, const json_t *all)
+{
+    for (size_t i = 0; i < sizeof(effects) / sizeof(effects[0]); i++)
+        if (wk_problem_is(problem, effects[i].effect) &&
+            (wk_problem_find(all, effects[i].cause, wk_doc_int(problem, "node")) ||
+             wk_problem_find(all, effects[i].cause, 0)))
+            return true;
+    return false;
+}
+
+static void overview_judge_answer(const json_t *answer, json_t *list)
+{
+    const long long id = wk_doc_int(answer, "node_id"), status = wk_doc_int(answer, "status");
+    const json_t *body = json_object_get(answer, "body");
+    const char *message = wk_doc_str(json_object_get(body, "error"), "message");
+
+    if (status != 200) {
+        wk_problem_add(list, status == 504 ? WK_PROBLEM_NODE_HANGS : WK_PROBLEM_FIGURES_MISSING, id,
+                       0, "the figures of node %lld are missing (%s)", id,
+                       *message ? message : "it is busy or runs an older release");
+    } else if (json_array_extend(list, json_object_get(body, "problems")) != 0) {
+        wk_check_figures(body, id, list);
+        if (!json_is_true(json_object_get(body, "ready")))
+            wk_problem_add(list, WK_PROBLEM_NODE_NOT_READY, id, 0, "node %lld is not ready", id);
+    }
+}
+
+/* A node that is no member is not among the answers, so this node always reports directly. */
+static json_t *overview_problems(struct wk_monitor *m, const struct wk_status *s,
+                                 const json_t *answers)
+{
+    json_t *all = wk_monitor_cluster(m, s);
+
+    for (size_t i = 0; i < json_array_size(answers); i++) {
+        const json_int_t id = wk_doc_int(json_array_get(answers, i), "node_id");
+
+        if (id != s->node && wk_status_linked(s, (uint64_t)id))
+            overview_judge_answer(json_array_get(answers, i), all);
+    }
+    pthread_mutex_lock(&m->lock);
+    if (wk_now_ms() - m->collected_ms > FORGET_MS)
+        json_array_clear(m->collected);
+    m->collected_ms = wk_now_ms();
+    wk_problem_track(all, &m->collected);
+    pthread_mutex_unlock(&m->lock);
+    return all;
+}
+
+/* {verdict, ready, reasons}, or NULL after answering.  Takes a new r->cluster, since collecting the
+ * answers may have taken seconds. */
+static json_t *overview_verdict(struct wk_req *r, const json_t *answers)
+{
+    struct wk_monitor *m = wk_operator_of(r)->monitor;
+    const char *verdict = "healthy";
+
+    wk_status_free(r->cluster);
+    r->cluster = NULL;
+    if (!wk_req_cluster(r))
+        return NULL;
+    json_t *own = wk_monitor_report(m, r->cluster, FRESH_MS), *sorted = json_array();
+    json_t *all = overview_problems(m, r->cluster, answers), *out = NULL;
+    const bool complete = json_array_extend(all, json_object_get(own, "problems")) == 0;
+
+    for (enum wk_severity s = WK_SEVERITY_CRITICAL; s < WK_SEVERITIES; s++) {
+        for (size_t i = 0; i < json_array_size(all); i++) {
+            json_t *problem = json_array_get(all, i);
+
+            if (!wk_problem_has_severity(problem, s) || overview_is_effect(problem, all))
+                continue;
+            if (s != WK_SEVERITY_NOTICE && !json_array_size(sorted))
+                verdict = wk_severity_names[s];
+            json_array_append(sorted, problem);
+        }
+    }
+    if (complete)
+        out = json_pack("{s:s, s:O, s:O}", "verdict", verdict, "ready",
+                        json_object_get(own, "ready"), "reasons", sorted);
+    if (!out)
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+    json_decref(sorted);
+    json_decref(all);
+    json_decref(own);
+    return out;
+}
+
+static void overview_total(json_t *tiles, const json_t *values)
+{
+    for (int k = 0; values && k < WK_VALUES; k++) {
+        const struct wk_value *v = &wk_values[k];
+        const json_t *before = json_object_get(tiles, v->name);
+        const double total = json_number_value(before);
+        const double own = json_number_value(json_object_get(values, v->name));
+
+        if (v->total == WK_TOTAL_SUM)
+            json_object_set_new(tiles, v->name, json_real(total + own));
+        else if (!before || (v->total == WK_TOTAL_MAX ? own > total : own < total))
+            json_object_set_new(tiles, v->name, json_real(own));
+    }
+}
+
+static void overview_merge(struct wk_req *r, json_t *answers)
+{
+    json_t *out = overview_verdict(r, answers);
+    const struct wk_status *s = r->cluster;
+    int online = 0, led = 0;
+
+    if (!out)
+        return;
+    json_t *nodes = json_array(), *tiles = json_object();
+
+    for (uint32_t i = 0; i < s->n_slots; i++)
+        led += s->slots[i].leader != 0;
+    for (size_t i = 0; i < json_array_size(answers); i++) {
+        const json_t *body = json_object_get(json_array_get(answers, i), "body");
+        const json_int_t id = wk_doc_int(json_array_get(answers, i), "node_id");
+        const bool linked = wk_status_linked(s, (uint64_t)id);
+
+        online += linked;
+        overview_total(tiles, json_object_get(body, "values"));
+        json_array_append_new(nodes, json_pack("{s:I, s:b, s:O*, s:O*}", "id", id, "online", linked,
+                                               "uptime_ms", json_object_get(body, "uptime_ms"),
+                                               "values", json_object_get(body, "values")));
+    }
+    json_object_update_new(out, json_pack("{s:i, s:i, s:i, s:i, s:i, s:o, s:o}", "level",
+                                          (int)s->members.level, "nodes_total",
+                                          (int)json_array_size(answers), "nodes_online", online,
+                                          "slots_total", (int)s->slot_count, "slots_with_leader",
+                                          led, "tiles", tiles, "nodes", nodes));
+    wk_respond(r, 200, out);
+}
+
+void wk_operator_overview_node(struct wk_req *r)
+{
+    if (wk_req_cluster(r))
+        wk_respond(r, 200, wk_monitor_report(wk_operator_of(r)->monitor, r->cluster, FRESH_MS));
+}
+
+void wk_operator_overview(struct wk_req *r)
+{
+    wk_relay_gather(r, "/manager/v1/overview/node", overview_merge);
+}
+
+static void overview_merge_verdict(struct wk_req *r, json_t *answers)
+{
+    json_t *out = overview_verdict(r, answers);
+
+    if (out)
+        wk_respond(r, 200, out);
+}
+
+void wk_api_cluster_health(struct wk_req *r)
+{
+    if (r->relayed)
+        wk_operator_overview_node(r);
+    else
+        wk_relay_gather(r, NULL, overview_merge_verdict);
+}

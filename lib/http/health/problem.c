@@ -1,0 +1,102 @@
+#include "http/health/problem.h"
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "http/manager/respond.h"
+
+const char *const wk_severity_names[WK_SEVERITIES] = { "critical", "degraded", "notice" };
+
+static const struct kind {
+    const char *key;
+    enum wk_severity severity;
+    const char *manual, *advice, *advice_zh;
+} kinds[WK_PROBLEM_KINDS] = {
+#define WK_PROBLEM(id, key, severity, ...) { key, WK_SEVERITY_##severity, "docs/" __VA_ARGS__ },
+#include "http/health/problems.def"
+};
+
+void wk_problem_set_severity(json_t *problem, enum wk_severity severity)
+{
+    json_object_set_new(problem, "severity", json_string(wk_severity_names[severity]));
+}
+
+bool wk_problem_has_severity(const json_t *problem, enum wk_severity severity)
+{
+    return strcmp(wk_doc_str(problem, "severity"), wk_severity_names[severity]) == 0;
+}
+
+bool wk_problem_is(const json_t *problem, const char *key)
+{
+    return strcmp(wk_doc_str(problem, "key"), key) == 0;
+}
+
+static json_t *problem_append(json_t *list, const struct kind *kind, json_t *take)
+{
+    wk_problem_set_severity(take, kind ? kind->severity : WK_SEVERITY_NOTICE);
+    if (kind)
+        json_object_update_new(take,
+                               json_pack("{s:s, s:s, s:s}", "advice", kind->advice, "advice_zh",
+                                         kind->advice_zh, "manual", kind->manual));
+    return json_array_append_new(list, take) == 0 ? take : NULL;
+}
+
+json_t *wk_problem_add(json_t *list, enum wk_problem_kind kind, long long node, long long n,
+                       const char *format, ...)
+{
+    char text[600];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    return problem_append(
+        list, &kinds[kind],
+        json_pack("{s:s, s:o, s:o*, s:I}", "key", kinds[kind].key, "text",
+                  wk_doc_text((wkim_slice){ (const uint8_t *)text, strlen(text) }), "node",
+                  node ? json_integer(node) : NULL, "n", (json_int_t)n));
+}
+
+json_t *wk_problem_add_wait(json_t *list, const json_t *wait)
+{
+    int i = 0;
+
+    while (i < WK_PROBLEM_KINDS && !wk_problem_is(wait, kinds[i].key))
+        i++;
+    return problem_append(list, i < WK_PROBLEM_KINDS ? &kinds[i] : NULL, json_deep_copy(wait));
+}
+
+json_t *wk_problem_find(const json_t *list, const char *key, long long node)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *problem = json_array_get(list, i);
+
+        if (wk_problem_is(problem, key) && wk_doc_int(problem, "node") == node)
+            return problem;
+    }
+    return NULL;
+}
+
+static bool problem_is_same(const json_t *a, const json_t *b)
+{
+    return wk_problem_is(a, wk_doc_str(b, "key")) &&
+           wk_doc_int(a, "node") == wk_doc_int(b, "node") &&
+           wk_doc_int(a, "slot") == wk_doc_int(b, "slot") &&
+           strcmp(wk_doc_str(a, "subject"), wk_doc_str(b, "subject")) == 0;
+}
+
+void wk_problem_track(json_t *list, json_t **before)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        json_t *problem = json_array_get(list, i);
+        json_int_t since = wk_doc_int(problem, "since_ms");
+
+        for (size_t k = 0; !since && k < json_array_size(*before); k++)
+            if (problem_is_same(problem, json_array_get(*before, k)))
+                since = wk_doc_int(json_array_get(*before, k), "since_ms");
+        json_object_set_new(problem, "since_ms",
+                            json_integer(since ? since : (json_int_t)wk_wall_ms()));
+    }
+    json_decref(*before);
+    *before = json_deep_copy(list);
+}

@@ -67,6 +67,7 @@ struct wk_webhook_request {
     bool refused;     /* the same: it failed although the receiver was reached */
     uint32_t attempt; /* 1: the first */
     uint32_t n_items;
+    uint32_t n_withdrawn; /* of them, left out of this try; if that is all, nothing was sent */
     uint64_t due_ms, born_ms, sent_ms;
     uint64_t event_ms; /* wall clock: the oldest thing it tells of */
     uint64_t accepted; /* requests that the receiver had accepted before the first try */

@@ -90,16 +90,19 @@ static void webhook_hurry(struct wk_webhook *w, uint8_t target, uint64_t now_ms)
 void wk_webhook_answer(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms)
 {
     struct wk_webhook_counts *c = &w->counts[r->event];
+    const bool withdrawn = r->n_withdrawn && r->n_withdrawn == r->n_items;
     enum wk_webhook_why why;
 
     r->out = false;
     wk_webhook_refused_changed(w, r);
-    if (!r->dead) {
+    if (!r->dead && !withdrawn) {
         wk_histogram_add(&c->duration, WK_BOUNDS_SECONDS, (now_ms - r->sent_ms) * 1000);
         *(r->ok ? &c->ok : &c->failed) += 1;
         w->opt.accepted[r->target] += r->ok;
     }
-    if (r->ok) {
+    if (withdrawn) {
+        webhook_finish(w, r, true);
+    } else if (r->ok) {
         if (!r->dead)
             wk_webhook_refused_accepted(w, r, now_ms);
         if (r->attempt > 1 && !r->dead)

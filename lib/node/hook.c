@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include "hook/hook.h"
 #include "config/config.h"
+#include "node/hook_late.h"
 #include "node/hook_request.h"
 #include "node/hook_rows.h"
 
@@ -52,7 +53,7 @@ static int hook_describe(void *request, wkim_hook_request *out)
                                 .target = r->target,
                                 .dead = r->dead,
                                 .attempt = r->attempt,
-                                .items = r->n_items };
+                                .items = r->n_items - r->n_withdrawn };
     return WKIM_OK;
 }
 
@@ -75,14 +76,19 @@ static void hook_release(void *request)
     wk_shard_post(h->shard, &r->post);
 }
 
-static void hook_send(void *user, struct wk_webhook_request *r)
+static void hook_refreshed(struct wk_webhook_request *r, bool send)
 {
     static const struct wk_hook_request_ops ops = { hook_describe, hook_answer, hook_release };
-    struct wk_node_hook_machine *h = user;
+    const struct wk_node_hook_machine *h = r->owner;
 
-    r->owner = h;
-    if (wk_hook_request_put(h->node->hook_queue, &ops, r) != WKIM_OK)
-        hook_release(r); /* not sent: it failed and is tried again */
+    if (!send || wk_hook_request_put(h->node->hook_queue, &ops, r) != WKIM_OK)
+        hook_release(r); /* not sent: what is left of it is tried again */
+}
+
+static void hook_send(void *user, struct wk_webhook_request *r)
+{
+    r->owner = user;
+    wk_node_hook_refresh(user, r, hook_refreshed);
 }
 
 int wkim_node_hooks(wkim_node *n, wkim_queue *q)

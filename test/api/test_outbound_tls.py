@@ -67,7 +67,7 @@ class OutboundTls(srv.Running, unittest.TestCase):
     def start(self, options=None, **environment):
         moderation = {"enabled": True, "http_addr": self.url + "/check", "timeout": "20s"}
         options = srv.merged({"webhook": {"before_send": moderation}, "cluster": {"slotCount": 2}}, options or {})
-        self.node = self.serve(options, environment=environment)
+        self.node = self.serve({**options, "managerToken": "secret"}, token="secret", environment=environment)
 
     def send(self, to="bob"):
         message = {"from_uid": "ann", "channel_id": str(to), "channel_type": 1, "payload": "aGk="}
@@ -78,14 +78,16 @@ class OutboundTls(srv.Running, unittest.TestCase):
         self.node.process.send_signal(signal.SIGHUP)
 
     def check_every_connection(self, options, **environment):
-        self.start({"webhook": {"httpAddr": self.url + "/hook"}, "datasource": {"addr": self.url + "/source"},
+        self.start({"webhook": {"httpAddr": self.url + "/hook"},
+                    "datasource": {"addr": self.url + "/source", "membersOn": True},
                     "trace": {"prometheusApiUrl": self.url + "/prometheus"},
                     "plugin": {"install": [self.url + "/plugin/a.wkp#sha256=" + "0" * 64]},
                     "cluster": {"apiUrl": self.url + "/probe"}, **options}, no_proxy="*", **environment)
         joining = {"joinToken": "a token of some length", "discovery": {"etcd": {"endpoints": [self.url]}}}
         self.serve({"cluster": joining, **options}, start=False, environment=environment).launch()
         self.assertEqual(self.send(), 200)
-        self.node.call("GET", "/manager/v1/series/prometheus?name=connections")
+        self.node.call("GET", "/manager/v1/series/prometheus?name=connections", port="manager")
+        self.node.post("/message/send", {"from_uid": "ann", "channel_id": "g", "channel_type": 2, "payload": "aGk="})
         expected = {"check", "hook", "source", "prometheus", "plugin", "probe", "v3"}
         srv.eventually(lambda: self.assertEqual(self.seen, expected))
 

@@ -77,6 +77,7 @@ struct wk_conn {
     uint32_t waiting;               /* bytes of its buffers and ring, as in wk_client_memory */
     uint32_t fixed_bytes;           /* what it costs before its login, whatever it sends */
     uint8_t listener, why;          /* enum wkim_listener, enum wk_close_reason */
+    bool rereading;                 /* retry.c; holds a reference */
     bool counted;                   /* among those logged in */
     char *text;                     /* uid and device id: one allocation */
     char *remote;

@@ -1,7 +1,11 @@
 /* RECVs that wait for their RECVACK: a ring per connection, bounded. */
 #include "node/conn/conn.h"
+#include "base/hash.h"
 #include "im/recent.h"
+#include "node/reread.h"
 
+#define REREADING_MAX 32 /* connections of a shard, which leaves the readers to other calls */
+#define TURN_MS 512      /* others try again within this time */
 #define BURST_MS 2000 /* a client has so long for the oldest RECV while it is beyond its quota */
 
 static struct wk_unacked *retry_at(const struct wk_conn *c, uint32_t i)
@@ -122,17 +126,21 @@ static bool retry_record(const struct wk_unacked *u, struct wk_record *r)
            wk_record_decode(r, h.record) == WKIM_OK;
 }
 
-static void retry_resend(struct wk_conn *c, struct wk_unacked *u)
+static void retry_resend(struct wk_conn *c, struct wk_unacked *u, const struct wk_blob *edited)
 {
     struct wk_record r;
 
     u->due_ms = (uint32_t)(c->shard->now_ms + c->node->set.retry_ms);
     if (!retry_record(u, &r))
         return;
+    if (edited)
+        r.payload = wk_blob_slice(edited);
     wkim_slice from =
         wk_slice_eq(r.from_uid, WK_LIT(WKIM_SYSTEM_UID)) ? wk_slice(NULL, 0) : r.from_uid;
     wk_sealer_hold(wk_node_shard(c->node, c->shard)->sealer, u->kept->blob);
     (void)wk_session_recv(c->session, &r, from, u->channel_id, u->flags | WKIM_FLAG_DUP);
+    if (edited) /* the sealer does not hold that payload */
+        wk_sealer_run(wk_conn_per(c)->sealer);
     wk_count(&wk_conn_per(c)->count.resends, 1);
 }
 
@@ -142,33 +150,72 @@ static bool retry_is_exhausted(struct wk_conn *c, const struct wk_unacked *u)
     return u->count >= c->node->set.retry_max || !wk_limit_resend(c, u->kept->blob->n);
 }
 
-static bool retry_over(const struct wk_conn *c, const struct wk_unacked *u)
+/* A message whose leader did not answer stays due. */
+static void retry_reread(struct wk_reread *reread, void *user)
 {
-    struct wk_record r;
+    struct wk_conn *c = user;
+    struct wk_blob *edited;
 
-    return !retry_record(u, &r) || im_expired(&r, c->shard->wall_ms);
+    c->rereading = false;
+    wk_conn_per(c)->rereading--;
+    for (uint32_t i = 0; i < c->unacked_n && wk_session_state(c->session) == WK_SESSION_OPEN;) {
+        struct wk_unacked *u = retry_at(c, i);
+        const enum wk_copy_state state = wk_reread_state(reread, u->message_id, &edited);
+
+        if (state == WK_COPY_RECALLED || state == WK_COPY_REMOVED) {
+            retry_drop(c, i);
+            continue;
+        }
+        if (state != WK_COPY_UNKNOWN) {
+            u->count++;
+            retry_resend(c, u, edited);
+        }
+        i++;
+    }
+    wk_reread_free(reread);
+    if (!c->closed) {
+        retry_arm(c);
+        wk_conn_wake(c);
+    }
+    wk_conn_unref(c);
 }
 
 void wk_conn_retry(struct wk_timer *t)
 {
     struct wk_conn *c = WK_CONTAINER(t, struct wk_conn, retry);
     uint32_t now = (uint32_t)c->shard->now_ms;
+    struct wk_reread *reread = NULL;
+    struct wk_record r;
 
+    if (c->rereading)
+        return;
+    if (wk_conn_per(c)->rereading == REREADING_MAX) {
+        (void)wk_timer_arm(&c->shard->timers, t,
+                           c->shard->now_ms + 1 + wk_hash64(&c->im.id, 8, now) % TURN_MS);
+        return;
+    }
     for (uint32_t i = 0; i < c->unacked_n && !c->closed;) {
         struct wk_unacked *u = retry_at(c, i);
         if ((int32_t)(u->due_ms - now) > 0 || wk_session_state(c->session) != WK_SESSION_OPEN) {
             i++;
-        } else if (retry_over(c, u)) {
+        } else if (!retry_record(u, &r) || im_expired(&r, c->shard->wall_ms)) {
             retry_drop(c, i);
         } else if (retry_is_exhausted(c, u)) {
             wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);
             retry_drop(c, i);
         } else {
-            retry_resend(c, u);
-            u->count++;
+            if (reread || (reread = wk_reread_new(c->node, c->unacked_n, false)))
+                wk_reread_add(reread, &r);
             i++;
         }
     }
-    retry_arm(c);
+    if (reread) {
+        c->refs++;
+        c->rereading = true;
+        wk_conn_per(c)->rereading++;
+        wk_reread_start(reread, c->shard, retry_reread, c);
+    } else {
+        retry_arm(c);
+    }
     wk_conn_wake(c);
 }

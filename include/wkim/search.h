@@ -32,7 +32,8 @@ enum wkim_search_kind {
     /* Including hidden ones: uid, channel_id, channel_type, created_ms, updated_ms */
     WKIM_SEARCH_CONVERSATIONS = 4,
     /* message_id (a string), message_seq, client_msg_no, from_uid, channel_id, channel_type, topic,
-     * timestamp_ms, expire, payload_bytes, is_stream */
+     * timestamp_ms, expire, payload_bytes, is_stream; after an edit or recall also version,
+     * updated_ms and revoker */
     WKIM_SEARCH_MESSAGES = 5
 };
 

@@ -55,7 +55,7 @@ class Access(srv.Running, unittest.TestCase):
                 self.assertRegex(grant, r":[rw]$" if method == "GET" or path in READING_POSTS else r":w$", path)
 
     def test_without_a_valid_token(self):
-        client = Manager([self.serve({"managerToken": "secret"})])
+        client = Manager([self.serve({"managerToken": "secret", "mode": "debug"})])
         for headers in ({}, {"Authorization": "Bearer abc"}, {"token": "wrong"}):
             client.headers = headers
             for method, path, _ in protected():
@@ -71,7 +71,7 @@ class Access(srv.Running, unittest.TestCase):
         self.assertEqual(guest.call("GET", "/varz", show="conn")[0], 403)
 
     def test_as_a_read_only_account(self):
-        reader = Manager([self.serve_private_data(ACCOUNTS)], "reader")
+        reader = Manager([self.serve_private_data({**ACCOUNTS, "mode": "debug"})], "reader")
         seen = self.check(reader, lambda grant: grant.endswith(":r"), 400)
         self.assertIn("private-uid", seen)
         self.assertNotIn("private-token", seen)

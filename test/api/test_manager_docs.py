@@ -27,13 +27,15 @@ class ManagerApi(srv.Running, unittest.TestCase):
              if side == "MANAGER" and not re.fullmatch(r"/|/web.*", path)})
         self.server.post("/channel", {**docs.GROUP, "subscribers": ["alice"]})
         self.server.post("/user/token", {"uid": "alice", "token": "secret"})
-        send(self.server, "alice", "room", "hello", client_msg_no="hello-1")
+        sent = send(self.server, "alice", "room", "hello", client_msg_no="hello-1")
         for path, method, op in docs.operations(spec):
             with self.subTest(f"{method} {path}"):
                 self.assertEqual([p for p in [op, *op["parameters"]] if not p.get("x-description-zh")], [])
                 self.assertIn(op["tags"][0], [tag["name"] for tag in spec["tags"]])
                 if path.startswith("/manager/v1/") and not NEED_MORE.search(path):
                     where, query, body = docs.request(path, op)
+                    if body and "message_id" in body:
+                        body["message_id"] = sent
                     status, answer = self.admin.call(method, where, **(body or query))
                     shown, response = next(iter(op["responses"].items()))
                     content = response["content"]["application/json"]
@@ -41,6 +43,18 @@ class ManagerApi(srv.Running, unittest.TestCase):
                     self.assertEqual(docs.differences(spec, content["schema"], answer), [])
                     if content["schema"].get("additionalProperties"):
                         self.assertLessEqual(content["example"].keys(), answer.keys())
+
+    def test_a_transcript_needs_the_grant_for_payloads(self):
+        pair = {"channel_id": "ann@ben", "channel_type": 1}
+        first, _, _ = (send(self.server, "ann", "ben", text, kind=1) for text in "abc")
+        self.admin.post("message/recall", **pair, message_id=first)
+        self.admin.post("message/delete", **pair, message_seqs=[2])
+        self.assertEqual(self.admin.call("POST", "message/recall", **pair, message_id="7")[0], 404)
+        kept, recalled = self.admin.get("messages", **pair, reveal=1)["items"]
+        self.assertEqual((kept["payload"], recalled["revoker"]), ("Yw==", "____system"))
+        reader = Manager([self.server], "reader")
+        self.assertEqual(reader.call("GET", "messages", **pair, reveal=1)[0], 403)
+        self.assertNotIn("payload", reader.get("messages", **pair)["items"][0])
 
     def test_all_lists_take_the_same_limits(self):
         for path in ("users", "channels", "connections", "logs", "audit"):

@@ -88,6 +88,35 @@ export const data = {
 };
 
 export const removal = {
+  async a_transcript_marks_edits_and_can_recall_and_delete({ site, ui, page }) {
+    const channel = { channel_id: 'review', channel_type: GROUP };
+    const entry = (hasText) => page.locator('.transcript li', { hasText });
+    await site.cluster.group('review', ['dora']);
+    for (const content of ['at 5', 'rude', 'spam', MARKUP])
+      await site.cluster.send('dora', 'review', GROUP, { content });
+    await site.cluster.post('/message/update', {
+      ...channel,
+      login_uid: 'dora',
+      message_id: (await site.cluster.history('dora', 'review', GROUP)).messages[0].message_idstr,
+      expected_version: '0',
+      expected_content_epoch: '0',
+      request_id: 'edit',
+      payload: btoa('at 6'),
+    });
+    await ui.go(`/channel?${new URLSearchParams(channel)}`);
+    await ui.link('Transcript').click();
+    await ui.sees('Edited', entry('#1'));
+    assert.doesNotMatch(await page.content(), /rude/);
+    await ui.button('Reveal text (audited)').click();
+    await ui.act('Recall', entry('rude'), { confirmation: '2' });
+    await ui.sees('Recalled by', entry('#2'));
+    await ui.act('Delete', entry('spam'), { confirmation: '3' });
+    await entry('spam').waitFor({ state: 'detached' });
+    const texts = await page.locator('.transcript p').allInnerTexts();
+    assert.deepEqual(texts, ['at 6', 'This message was recalled', MARKUP]);
+    await ui.screenshots('transcript-revealed');
+  },
+
   async a_connection_is_closed_and_a_user_is_banned({ site, ui }) {
     await ui.go('/connections');
     await ui.act('Disconnect', ui.row('eve'));

@@ -11,6 +11,7 @@ async function visitAll({ site, ui, page }, variant) {
     '/user?uid=alice',
     `/channel?${channel}`,
     `/message?message_id=${site.messageId}&${channel}`,
+    `/transcript?${channel}`,
     '/search?q=support',
   ];
   const faults = [];

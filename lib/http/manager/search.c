@@ -10,11 +10,14 @@ void wk_manager_messages(struct wk_req *r)
 {
     struct wk_page *page = wk_page_new(r, 0);
     wkim_search_query query;
+    uint64_t reveal = 0;
 
-    if (!page || !wk_param_message_query(r, &query))
+    if (!page || !wk_param_message_query(r, &query) || !wk_param_number(r, "reveal", 1, &reveal))
         return;
+    if (reveal)
+        query.options |= WKIM_SEARCH_SECRETS;
     query.text = wk_req_query(r, "text");
-    if (query.text.n) { /* matches disclose what payloads contain */
+    if (reveal || query.text.n) { /* matches also disclose what payloads contain */
         if (!wk_auth_require(r, WK_GRANT_PAYLOAD))
             return;
         wk_audit_mark(r);

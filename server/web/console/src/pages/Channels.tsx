@@ -138,6 +138,11 @@ export function ChannelPage(): ReactNode {
               {t('View messages', '查看消息')}
             </Link>
           )}
+          {can('message:r') && (
+            <Link className="button" href={url('/transcript', { channel_id, channel_type })}>
+              {t('Transcript', '聊天记录')}
+            </Link>
+          )}
           {query.data && !isPair && <EditFlags channel={query.data} />}
         </>
       }

@@ -14,6 +14,7 @@ import { Reveal } from '../ui/Reveal';
 import type { Column } from '../ui/Table';
 import { channelKey, ChannelLink, Time, UserLink, type ChannelKey } from '../ui/values';
 import { channelTypeField } from './Channels';
+import { MessageState, RecallOrDelete, stateName } from './MessageState';
 import { Timeline, type Trace } from './Trace';
 
 export interface Message extends ChannelKey {
@@ -25,6 +26,13 @@ export interface Message extends ChannelKey {
   timestamp_ms: number;
   expire: number;
   payload_bytes: number;
+  /** Present after an edit or recall. */
+  version?: number;
+  updated_ms?: number;
+  revoker?: string;
+  /** Base64, present only when revealed. */
+  payload?: string;
+  stream_data?: string;
 }
 
 function Payload({ message }: { message: Message }): ReactNode {
@@ -50,6 +58,7 @@ export function messageColumns(): Column<Message>[] {
     { title: t('Type', '类型'), value: (m) => channelTypeName(m.channel_type) },
     { title: t('Sequence', '序号'), value: (m) => m.message_seq, format: count },
     { title: t('Size', '大小'), value: (m) => m.payload_bytes, format: bytes },
+    { title: t('State', '状态'), value: stateName, cell: (m) => <MessageState message={m} /> },
   ];
 }
 
@@ -127,11 +136,14 @@ function Details({ channel, id }: { channel: ChannelKey; id: string }): ReactNod
           [t('Topic', '话题'), message.topic],
           [t('Expires after', '有效期'), message.expire ? duration(message.expire * 1000) : ''],
           [t('Size', '大小'), bytes(message.payload_bytes)],
+          [t('State', '状态'), stateName(message)],
         ]}
       />
       <footer>
         <span className="dim">{t('Payload', '消息内容')}</span>
-        <Payload key={id} message={message} />
+        <Payload key={`${id}/${message.version}`} message={message} />
+        <span className="grow" />
+        <RecallOrDelete message={message} />
       </footer>
     </Card>
   );

@@ -30,6 +30,7 @@ import { Overview } from '../pages/Overview';
 import { PluginPage, Plugins } from '../pages/Plugins';
 import { Search } from '../pages/Search';
 import { SlotPage, Slots } from '../pages/Slots';
+import { TranscriptPage } from '../pages/Transcript';
 import { UserPage } from '../pages/User';
 import { Users } from '../pages/Users';
 import { DeadLetterPage, Webhooks } from '../pages/Webhooks';
@@ -105,7 +106,7 @@ export function menu(): { title?: string; entries: Entry[] }[] {
           icon: ChatBubbleLeftRightIcon,
           grant: 'message:r',
           page: Messages,
-          details: { '/message': MessagePage },
+          details: { '/message': MessagePage, '/transcript': TranscriptPage },
         },
       ],
     },

@@ -1,0 +1,105 @@
+import { useInfiniteQuery } from '@tanstack/react-query';
+import { useState, type ReactNode } from 'react';
+import { Link } from 'wouter';
+import { get, type Paged } from '../lib/api';
+import { bytes, date, payloadText } from '../lib/format';
+import { t } from '../lib/preferences';
+import { can } from '../lib/session';
+import { url, useParams, type Params } from '../lib/url';
+import { missingGrant } from '../ui/Action';
+import { Empty, Failure, Loading } from '../ui/feedback';
+import { Card, Page } from '../ui/layout';
+import { channelKey, UserLink } from '../ui/values';
+import type { Message } from './Messages';
+import { MessageState, RecallOrDelete } from './MessageState';
+
+const PAGE_MESSAGES = 30;
+
+/** The text of a text message, or else the whole payload. */
+function content(base64: string): string {
+  const text = payloadText(base64);
+  try {
+    const value: unknown = JSON.parse(text).content;
+    return typeof value === 'string' ? value : text;
+  } catch {
+    return text;
+  }
+}
+
+function Entry({ message }: { message: Message }): ReactNode {
+  const { message_id, payload, stream_data } = message;
+  return (
+    <li>
+      <div className="row">
+        <UserLink uid={message.from_uid} />
+        <Link className="dim" href={url('/message', { message_id, ...channelKey(message) })}>
+          #{message.message_seq} · {date(message.timestamp_ms)}
+        </Link>
+        <MessageState message={message} />
+        <span className="grow" />
+        <RecallOrDelete message={message} />
+      </div>
+      {payload === undefined ? (
+        <p className="dim">
+          {t('Hidden', '已隐藏')} · {bytes(message.payload_bytes)}
+        </p>
+      ) : (
+        <p dir="auto">{content(payload)}</p>
+      )}
+      {stream_data && <p dir="auto">{payloadText(stream_data)}</p>}
+    </li>
+  );
+}
+
+function Transcript({ channel }: { channel: Params }): ReactNode {
+  const [revealed, setRevealed] = useState(false);
+  const params = { ...channel, reveal: Number(revealed), limit: PAGE_MESSAGES };
+  const { data, error, hasNextPage, isFetching, isPending, fetchNextPage, refetch } = useInfiniteQuery({
+    queryKey: ['transcript', params],
+    queryFn: ({ pageParam }) => get<Paged<Message>>('messages', { ...params, cursor: pageParam }),
+    initialPageParam: undefined as Paged<Message>['next_cursor'],
+    getNextPageParam: (page) => page.next_cursor || undefined,
+    gcTime: 0,
+  });
+  const messages = data?.pages.flatMap((page) => page.items).reverse();
+  return (
+    <Page
+      title={String(channel.channel_id ?? '')}
+      hint={t('Transcript, with the newest message last', '聊天记录，最新的在最后')}
+      actions={
+        <>
+          {hasNextPage && (
+            <button disabled={isFetching} onClick={() => fetchNextPage()}>
+              {t('Load earlier', '加载更早的消息')}
+            </button>
+          )}
+          <button onClick={() => refetch()}>{t('Refresh', '刷新')}</button>
+          <button
+            disabled={!can('payload:w')}
+            title={missingGrant('payload:w')}
+            onClick={() => setRevealed(!revealed)}
+          >
+            {revealed ? t('Hide text', '隐藏内容') : t('Reveal text (audited)', '查看内容（记入审计）')}
+          </button>
+        </>
+      }
+    >
+      <Card>
+        <Failure error={error} />
+        {isPending && <Loading />}
+        {messages?.length === 0 && !hasNextPage && <Empty>{t('No stored messages.', '没有已存储的消息。')}</Empty>}
+        <ol className="transcript">
+          {messages?.map((message) => (
+            <Entry key={message.message_id} message={message} />
+          ))}
+        </ol>
+      </Card>
+    </Page>
+  );
+}
+
+export function TranscriptPage(): ReactNode {
+  const [{ channel_id, channel_type }] = useParams();
+  // The key hides the text again when another channel is opened.
+  return <Transcript key={`${channel_type}/${channel_id}`} channel={{ channel_id, channel_type }} />;
+}

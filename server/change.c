@@ -124,36 +124,19 @@ static int change_follow(struct change *c, const wkim_config *cfg)
     return 0;
 }
 
-static long long change_count_letters(const struct change *c, const wkim_config *cfg)
+static void change_mention_letters(const struct change *c, const wkim_config *cfg)
 {
-    json_t *all = NULL, *node;
-    long long letters = 0;
-    size_t i;
+    json_t *all;
 
-    if (*wkim_config_get(cfg, "webhook.httpAddr") || *wkim_config_get(cfg, "webhook.grpcAddr"))
-        (void)wk_ask(cfg, "/manager/v1/webhooks?on_node=all", NULL, &all);
-    json_array_foreach (json_object_get(all, "nodes"), i, node) {
-        const json_t *dead = json_object_get(json_object_get(node, "body"), "dead");
-
-        if (change_number(node, "node_id") == c->node)
-            letters = change_number(dead, "letters");
-    }
+    if ((!*wkim_config_get(cfg, "webhook.httpAddr") &&
+         !*wkim_config_get(cfg, "webhook.grpcAddr")) ||
+        wk_ask(cfg, "/cluster/status", NULL, &all) != 0)
+        return;
+    printf(change_number(all, "level") < 3
+               ? "replay or drop the dead letters of node %u: below feature level 3 they stay\n"
+               : "remove node %u before you stop it: that confirms its dead letters have moved\n",
+           c->node);
     json_decref(all);
-    return letters;
-}
-
-/* Waits for as long as the hand-over makes progress. */
-static void change_await_letters(const struct change *c, const wkim_config *cfg)
-{
-    long long before = 0, letters;
-
-    while ((letters = change_count_letters(c, cfg)) && letters != before) {
-        before = letters;
-        (void)sleep(3);
-    }
-    if (letters)
-        printf("node %u still has %lld dead letters: replay or drop them before you remove it\n",
-               c->node, letters);
 }
 
 int wk_change(const wkim_config *cfg, const struct wk_options *o)
@@ -181,7 +164,7 @@ int wk_change(const wkim_config *cfg, const struct wk_options *o)
             return code;
     }
     if (c.command == WK_COMMAND_LEAVE)
-        change_await_letters(&c, cfg);
+        change_mention_letters(&c, cfg);
     printf("done\n");
     return 0;
 }

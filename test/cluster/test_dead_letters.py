@@ -45,7 +45,7 @@ class DeadLetters(three.Running, Scene):
         User(self.server, "ann", channel_id="away", channel_type=1).send("x" * 760_000)
         srv.eventually(lambda: self.assertTrue(any(map(self.letters, self.nodes))))
         leaver, number = self.choose_leaver()
-        self.assertIn("dead letters", self.command("leave", number).stdout)
+        self.assertIn("before you stop it", self.command("leave", number).stdout)
         self.assertIn("dead letters", self.command("remove", number).stderr)
         leaver.post(DEAD + "/drop", {"all": 1})
         self.assertEqual(self.command("remove", number).returncode, 0)

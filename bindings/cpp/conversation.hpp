@@ -63,22 +63,7 @@ public:
     Conversations(Caller &caller, std::string_view uid) : caller_(caller), uid_(uid) {}
 
     // Newest first.
-    Call<Details> sync(const ConversationQuery &query = {})
-    {
-        const auto known = positions(query.known);
-        wkim_conversation_query q = WKIM_INIT(wkim_conversation_query);
-        q.uid = slice(uid_);
-        q.version = query.since_version;
-        q.last_msg_seqs = known.data();
-        q.n_last_msg_seqs = known.size();
-        q.exclude_types = query.exclude_types.data();
-        q.n_exclude_types = query.exclude_types.size();
-        q.recents = query.recents;
-        q.only_unread = query.only_unread;
-        q.page = query.page;
-        q.page_size = query.page_size;
-        return caller_.call<Details>(wkim_conversation_sync, &q);
-    }
+    Call<Details> sync(const ConversationQuery &query = {}) { return sync_as(query, {}, false); }
     // One per channel, in the order given. An unknown one is empty.
     Call<Details> find(const std::vector<ChannelPosition> &wanted, uint32_t recents = 1)
     {
@@ -89,12 +74,7 @@ public:
     Call<ConversationPage> list(std::string_view cursor = {}, uint32_t limit = 0,
                                 uint64_t since_ms = 0)
     {
-        wkim_conversation_page page = WKIM_INIT(wkim_conversation_page);
-        page.uid = slice(uid_);
-        page.cursor = slice(cursor);
-        page.coverage_ms = since_ms;
-        page.limit = limit;
-        return caller_.call<ConversationPage>(wkim_conversation_list, &page);
+        return list_as(cursor, limit, since_ms, {}, false);
     }
     // Reads the entries again that list() left unresolved.
     Call<Details> retry(const std::vector<ChannelPosition> &wanted)
@@ -124,6 +104,42 @@ public:
     }
 
 private:
+    friend class Viewer;
+    Call<Details> sync_as(const ConversationQuery &query, const std::vector<ChannelPosition> &only,
+                          bool enforce)
+    {
+        const auto named = positions(only);
+        const auto known = positions(query.known);
+        wkim_conversation_query q = WKIM_INIT(wkim_conversation_query);
+        q.uid = slice(uid_);
+        q.version = query.since_version;
+        q.last_msg_seqs = known.data();
+        q.n_last_msg_seqs = known.size();
+        q.exclude_types = query.exclude_types.data();
+        q.n_exclude_types = query.exclude_types.size();
+        q.recents = query.recents;
+        q.only_unread = query.only_unread;
+        q.page = query.page;
+        q.page_size = query.page_size;
+        q.channels = named.data();
+        q.n_channels = named.size();
+        q.enforce = enforce;
+        return caller_.call<Details>(wkim_conversation_sync, &q);
+    }
+    Call<ConversationPage> list_as(std::string_view cursor, uint32_t limit, uint64_t since_ms,
+                                   const std::vector<ChannelPosition> &only, bool enforce)
+    {
+        const auto named = positions(only);
+        wkim_conversation_page page = WKIM_INIT(wkim_conversation_page);
+        page.uid = slice(uid_);
+        page.cursor = slice(cursor);
+        page.coverage_ms = since_ms;
+        page.limit = limit;
+        page.channels = named.data();
+        page.n_channels = named.size();
+        page.enforce = enforce;
+        return caller_.call<ConversationPage>(wkim_conversation_list, &page);
+    }
     static std::vector<wkim_channel_pos> positions(const std::vector<ChannelPosition> &all)
     {
         std::vector<wkim_channel_pos> out;

@@ -209,6 +209,7 @@ public:
     std::string_view token() const { return view(native().token); }
     std::string_view remote() const { return view(native().remote); }
     std::string_view payload() const { return view(native().payload); }
+    int64_t edited_message_id() const { return native().edited_message_id; } // 0: not an edit
     Channel to() const { return {view(native().channel_id), native().channel_type}; }
 
     // false: the answer did not count, for instance it came too late; wkim_last_error says why.

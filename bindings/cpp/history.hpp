@@ -90,11 +90,12 @@ public:
     Call<wkim_history> retention() { return call<wkim_history>(wkim_limits_get); }
 
 private:
+    friend class Viewer;
     template <class T, class F, class... A> Call<T> call(F function, A... arguments)
     {
         return caller_.call<T>(function, as_, id_, type_, arguments...);
     }
-    template <class T, class F> Call<T> select(F function, const Selection &s)
+    template <class T, class F> Call<T> select(F function, const Selection &s, bool enforce = false)
     {
         const Uids numbers(s.client_msg_nos);
         wkim_message_find f = WKIM_INIT(wkim_message_find);
@@ -108,6 +109,7 @@ private:
         f.client_msg_nos = numbers.slices.data();
         f.n_client_msg_nos = numbers.slices.size();
         f.oldest = s.oldest;
+        f.enforce = enforce;
         return caller_.call<T>(function, &f);
     }
     Caller &caller_;

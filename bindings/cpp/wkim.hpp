@@ -8,6 +8,7 @@
 #ifndef WKIM_WKIM_HPP
 #define WKIM_WKIM_HPP
 
+#include "access.hpp"
 #include "backup.hpp"
 #include "cluster.hpp"
 #include "conversation.hpp"

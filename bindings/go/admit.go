@@ -110,7 +110,7 @@ func (n *Node) decide(ctx context.Context, o *Options, r *C.wkim_reply) {
 	}
 	draft = Draft{client, Channel{text(offer.channel_id), ChannelType(offer.channel_type)},
 		text(offer.client_msg_no), text(offer.topic), uint8(offer.flags), copyOf(offer.payload)}
-	verdict = o.OnSend(limited, &draft)
+	verdict = o.OnSend(context.WithValue(limited, editedKey{}, int64(offer.edited_message_id)), &draft)
 }
 
 // answer gives the offer back to the library with what its handler returned.

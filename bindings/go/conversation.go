@@ -80,6 +80,10 @@ type ConversationQuery struct {
 
 // SyncConversations returns uid's conversations with their recent messages, newest first.
 func (n *Node) SyncConversations(ctx context.Context, uid string, q ConversationQuery) ([]ConversationDetail, error) {
+	return n.syncConversations(ctx, uid, q, nil, 0)
+}
+
+func (n *Node) syncConversations(ctx context.Context, uid string, q ConversationQuery, only []Position, enforce C.uint64_t) ([]ConversationDetail, error) {
 	for name, value := range map[string]int{"Recents": q.Recents, "Page": q.Page, "PageSize": q.PageSize} {
 		if err := checkCount(name, value); err != nil {
 			return nil, err
@@ -90,7 +94,8 @@ func (n *Node) SyncConversations(ctx context.Context, uid string, q Conversation
 			version: C.int64_t(q.SinceVersion), recents: C.uint32_t(q.Recents), only_unread: flag(q.OnlyUnread),
 			last_msg_seqs: a.positions(q.Known), n_last_msg_seqs: C.size_t(len(q.Known)),
 			exclude_types: (*C.uint8_t)(array(a, q.ExcludeTypes)), n_exclude_types: C.size_t(len(q.ExcludeTypes)),
-			page: C.int32_t(q.Page), page_size: C.int32_t(q.PageSize)}
+			page: C.int32_t(q.Page), page_size: C.int32_t(q.PageSize),
+			channels: a.positions(only), n_channels: C.size_t(len(only)), enforce: enforce}
 		return C.wkim_conversation_sync(n.c, &query, a.queue, a.tag)
 	}), each(readConversation))
 }
@@ -117,12 +122,17 @@ type ConversationPage struct {
 // ListConversations pages, in a stable order, through the conversations that changed after since
 // (the zero Time selects all). cursor is empty at first. limit is at most 1000; 0 means 100.
 func (n *Node) ListConversations(ctx context.Context, uid string, since time.Time, cursor string, limit int) (ConversationPage, error) {
+	return n.listConversations(ctx, uid, since, cursor, limit, nil, 0)
+}
+
+func (n *Node) listConversations(ctx context.Context, uid string, since time.Time, cursor string, limit int, only []Position, enforce C.uint64_t) (ConversationPage, error) {
 	if err := checkCount("limit", limit); err != nil {
 		return ConversationPage{}, err
 	}
 	return call(ctx, n, request(func(a *arguments) C.int {
 		page := C.wkim_conversation_page{size: C.sizeof_wkim_conversation_page, uid: a.text(uid),
-			cursor: a.text(cursor), coverage_ms: unixMs(since), limit: C.uint32_t(limit)}
+			cursor: a.text(cursor), coverage_ms: unixMs(since), limit: C.uint32_t(limit),
+			channels: a.positions(only), n_channels: C.size_t(len(only)), enforce: enforce}
 		return C.wkim_conversation_list(n.c, &page, a.queue, a.tag)
 	}), func(r *C.wkim_reply) ConversationPage {
 		coverage := C.wkim_reply_coverage(r)

@@ -103,6 +103,10 @@ type Range struct {
 
 // History gives messages of a channel by rising number.
 func (n *Node) History(ctx context.Context, c Channel, r Range) ([]*Message, error) {
+	return n.history(ctx, c, r, 0)
+}
+
+func (n *Node) history(ctx context.Context, c Channel, r Range, enforce C.uint64_t) ([]*Message, error) {
 	if r.As == "" && (c.Type == 0 || c.Type == PersonType) {
 		return nil, invalid("Range.As is empty: say who has this chat with the person")
 	}
@@ -111,7 +115,7 @@ func (n *Node) History(ctx context.Context, c Channel, r Range) ([]*Message, err
 		r.Limit = C.WKIM_SYNC_LIMIT_DEFAULT
 	}
 	for all := []*Message{}; ; { // the library cuts a page at 32 MiB
-		page, more, err := n.historyPage(ctx, c, r)
+		page, more, err := n.historyPage(ctx, c, r, enforce)
 		if err != nil {
 			return nil, err
 		} else if len(page) == 0 {
@@ -128,9 +132,9 @@ func (n *Node) History(ctx context.Context, c Channel, r Range) ([]*Message, err
 	}
 }
 
-func (n *Node) historyPage(ctx context.Context, c Channel, r Range) (page []*Message, more bool, err error) {
+func (n *Node) historyPage(ctx context.Context, c Channel, r Range, enforce C.uint64_t) (page []*Message, more bool, err error) {
 	q := C.wkim_message_range{channel_type: c.kind(), start_seq: C.uint64_t(r.Start),
-		end_seq: C.uint64_t(r.End), limit: C.int32_t(r.Limit)}
+		end_seq: C.uint64_t(r.End), limit: C.int32_t(r.Limit), enforce: enforce}
 	if r.Forward {
 		q.pull_up = 1
 	}

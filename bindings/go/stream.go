@@ -117,6 +117,10 @@ type EventQuery struct {
 // Events returns the newest stored event of each lane. next is the AfterSeq of the following page,
 // or 0 on the last.
 func (s *Stream) Events(ctx context.Context, q EventQuery) (events []StreamEvent, next uint64, err error) {
+	return s.events(ctx, q, "", 0)
+}
+
+func (s *Stream) events(ctx context.Context, q EventQuery, reader string, enforce C.uint64_t) (events []StreamEvent, next uint64, err error) {
 	if err := checkCount("Limit", q.Limit); err != nil {
 		return nil, 0, err
 	}
@@ -132,7 +136,7 @@ func (s *Stream) Events(ctx context.Context, q EventQuery) (events []StreamEvent
 		query := C.wkim_event_range{size: C.sizeof_wkim_event_range, channel_id: a.text(s.to.ID),
 			channel_type: s.to.kind(), from_uid: a.text(s.from), client_msg_no: a.text(s.ClientMsgNo),
 			event_key: a.text(q.Key), from_seq: C.uint64_t(q.AfterSeq), limit: C.uint32_t(q.Limit),
-			include_private: C.uint8_t(flag(q.IncludePrivate))}
+			include_private: C.uint8_t(flag(q.IncludePrivate)), login_uid: a.text(reader), enforce: enforce}
 		return C.wkim_event_sync(s.node.c, &query, a.queue, a.tag)
 	}), replyJSON))
 	for _, e := range page.Events {

@@ -97,6 +97,24 @@ class BeforeSend(srv.Running, unittest.TestCase):
     def assert_logged(self, text):
         srv.eventually(lambda: self.assertIn(text, self.node.tail()))
 
+    def test_an_enforced_edit_is_checked_and_marked(self):
+        sent = self.post(b"first")
+        self.request().answer(allow=True)
+        edit = {"login_uid": "ann", "message_id": str(sent()[1]["data"]["message_id"]), "expected_version": "0",
+                "expected_content_epoch": "0", "request_id": "r", "enforce": True}
+        for verdict, expected, stored in [({"allow": False}, (403, "moderation_refused"), b"first"),
+                                          ({}, (503, "unavailable"), b"first"),
+                                          ({"allow": True, "payload": b64(b"***")}, (200, None), b"***")]:
+            edited = self.post(b"insult", "/message/update", **edit)
+            request = self.request()
+            self.assertEqual([request.body[name] for name in ("edit", "message_id", "from_uid", "payload")],
+                             [True, edit["message_id"], "ann", b64(b"insult")])
+            request.answer(**verdict)
+            status, answer = edited()
+            self.assertEqual(((status, answer.get("code")), self.stored()), (expected, [stored]))
+        edit.update(enforce=False, expected_version="1", request_id="by the back-end")
+        self.assertEqual(self.post(b"unchecked", "/message/update", **edit)()[0], 200)
+
     def test_request_is_signed_and_the_same_for_clients_and_http(self):
         self.start()
         number = 'a"\\\n好'

@@ -17,7 +17,7 @@ from pathlib import Path
 import guides
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = ["cluster", "operations", "backup", "security", "backend", "migration", "embedding", "message-updates"]
+PAGES = ["cluster", "operations", "backup", "security", "backend", "migration", "embedding", "message-updates", "access"]
 STEP = re.compile(r"^<!-- (test|save): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
 guides.SECONDS = 120
 

@@ -95,6 +95,21 @@ static void streams(Node &node)
     CHECK(stream_text(node.history(person("bot"), {.as = "dan"}).get().at(0)) == awkward + "!");
 }
 
+static void enforced_reads(Node &node)
+{
+    const Channel wes = person("wes");
+    Viewer xia(node, "xia");
+    say(node, "wes", person("xia"), "deleted");
+    Conversations(node, "xia").remove(wes).get();
+    say(node, "wes", person("xia"), "shown");
+    CHECK(xia.check(wes).get().first_seq == 2);
+    CHECK(xia.history(wes).get().at(0).payload == "shown");
+    CHECK(xia.find(wes, {.seqs = {1, 2}}).get().size() == 1);
+    CHECK(xia.conversations().get().size() == 1 && xia.list().get().size() == 1);
+    CHECK(xia.updates(wes).get().reset_required);
+    CHECK(xia.events(group("closed"), "no").result().error().refusal == "channel_not_accessible");
+}
+
 static void updates(Node &node)
 {
     const int64_t id = say(node, "una", person("vic"), "old").id;
@@ -303,6 +318,7 @@ int main()
     streams(node);
     history(node);
     updates(node);
+    enforced_reads(node);
     devices(node);
     records(node);
     offline_reader(node);

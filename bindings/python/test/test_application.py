@@ -56,6 +56,29 @@ class Calls(Folder):
         self.assertEqual([c.channel_id for c in chats if c.state == wkim.ConversationState.LIVE], ["carol"])
         self.assertFalse(page.more)
 
+    def test_enforced_reads_hide_what_the_user_deleted(self):
+        node, alice, bob = self.node, [wkim.ChannelPosition("alice")], {"login_uid": "bob", "enforce": True}
+        self.say("deleted")
+        node.conversation_delete("bob", "alice")
+        self.say("shown")
+        self.assertEqual(node.check_access("alice", login_uid="bob", action=wkim.Action.SEND), 2)
+        for messages in (node.history("alice", **bob), node.find("alice", seqs=[1, 2], **bob),
+                         node.conversations_get("bob", alice, recents=5, enforce=True)[0].recents,
+                         node.conversations_retry("bob", alice, enforce=True)[0].recents):
+            self.assertEqual([m.text for m in messages], ["shown"])
+        with self.assertRaises(wkim.Refused) as refused:
+            node.message_events("closed", "no", channel_type=GROUP, **bob)
+        self.assertEqual(refused.exception.refusal, "channel_not_accessible")
+
+    def test_an_enforced_edit_is_offered(self):
+        def on_send(offer):
+            return wkim.Replace("%s to %s: %d" % (offer.text, offer.channel_id, offer.message_id))
+
+        with wkim.sync.Node(self.data + "/moderated", SMALL, listen=ANY_PORT, on_send=on_send) as node:
+            message_id = node.send("bob", "old", from_uid="alice").message_id
+            node.updates("bob", login_uid="alice").edit(message_id, "new", enforce=True)
+            self.assertEqual(node.history("alice", login_uid="bob")[0].text, "new to bob: %d" % message_id)
+
     def test_a_stream_is_closed_or_ends_with_an_error(self):
         with self.node.send_stream("bob", from_uid="bot") as stream:
             stream.write("Hello ")

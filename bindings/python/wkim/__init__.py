@@ -3,9 +3,9 @@ from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, C
                    Deleted, Device, DeviceFlag, DeviceLevel, DiscoveryInfo, Flag, History, HookRequest, List, ListOp,
                    Listener, Member, Message, Newest, NodeStats, Offer, PacketType, Page, Presence, Reason, Record,
                    Sent, Setting, SlotInfo, SlotState, StoreChannel, StoreConversation, StoreInfo, StoreMember,
-                   UNLIMITED, Unread, Edited)
+                   UNLIMITED, Unread, Edited, Action)
 from ._abi import Err as ErrorCode
-from ._admit import Replace, Verdict
+from ._admit import EditOffer, Replace, Verdict
 from ._backup import check_backup, restore
 from ._batch import Outgoing
 from ._hooks import DataSource, HookMessage, Offline
@@ -28,4 +28,4 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "Refused", "Replace", "Sent", "Service", "Setting", "SlotInfo", "SlotState", "Store", "StoreChannel",
            "StoreConversation", "StoreInfo", "StoreMember", "StreamWriter", "Trace", "TraceReceiver", "TraceReceivers",
            "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
-           "is_valid_uid", "restore", "Edited", "Reaction", "Replication", "UpdatePage", "Updates"]
+           "is_valid_uid", "restore", "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer"]

@@ -23,6 +23,12 @@ class Replace:
     payload: Payload
 
 
+@dataclass(frozen=True)
+class EditOffer(Offer):
+    """What on_send gets for an enforced edit.  It has no connection."""
+    message_id: int
+
+
 # True accepts, False refuses, a Reason or a number of your own (2 to 255) refuses with it.
 Verdict = Union[bool, int, Replace]
 
@@ -53,6 +59,9 @@ class Decision:
         self._source = source
         self._reply: Optional[int] = reply
         self.offer = _abi.read_offer(LIB.wkim_reply_offer(reply))
+        edited = _abi._copy(_abi.OfferC, LIB.wkim_reply_offer(reply)).edited_message_id
+        if edited:
+            self.offer = EditOffer(**vars(self.offer), message_id=edited)
         self.handler = admission.handlers[self.offer.kind]
         self.deadline = time.monotonic() + admission.timeout
 

@@ -38,30 +38,41 @@ def _positions(channels: Sequence[ChannelPosition]) -> Any:
 class ConversationCalls(Caller):
     async def conversations(self, uid: str, *, only_unread: bool = False, recents: int = 1, version: int = 0,
                             known: Sequence[ChannelPosition] = (), exclude_types: Sequence[int] = (), page: int = 0,
-                            page_size: int = 100) -> list[Conversation]:
+                            page_size: int = 100, enforce: bool = False) -> list[Conversation]:
         """The chats of uid, newest first, each with up to `recents` messages.
 
         version and known leave out what a client already has.  Pages count from 1, and 0 means all."""
         request = struct(_abi.ConversationQueryC, uid=put(uid), only_unread=int(only_unread), recents=recents,
                          version=version, last_msg_seqs=_positions(known), n_last_msg_seqs=len(known),
                          exclude_types=_numbers("exclude_types", ctypes.c_uint8, exclude_types),
-                         n_exclude_types=len(exclude_types), page=page, page_size=page_size)
+                         n_exclude_types=len(exclude_types), page=page, page_size=page_size, enforce=int(enforce))
         return await self._call(_conversations, LIB.wkim_conversation_sync, ctypes.byref(request))
 
     async def conversations_get(self, uid: str, channels: Sequence[ChannelPosition], *,
-                                recents: int = 1) -> list[Conversation]:
+                                recents: int = 1, enforce: bool = False) -> list[Conversation]:
         """One conversation for each channel, in this order.  Unknown ones are empty."""
+        if enforce and channels:
+            request = struct(_abi.ConversationQueryC, uid=put(uid), channels=_positions(channels),
+                             n_channels=len(channels), recents=recents, enforce=1)
+            return await self._call(_conversations, LIB.wkim_conversation_sync, ctypes.byref(request))
         return await self._call(_conversations, LIB.wkim_conversation_sync_channels, put(uid), _positions(channels),
                                 len(channels), recents)
 
     async def conversation_changes(self, uid: str, *, cursor: str = "", coverage_ms: int = 0,
-                                   limit: int = 100) -> tuple[list[Conversation], Page, Coverage]:
+                                   limit: int = 100,
+                                   enforce: bool = False) -> tuple[list[Conversation], Page, Coverage]:
         """One page of the conversations that changed since an earlier Coverage, deleted ones included."""
-        request = struct(_abi.ConversationPageC, uid=put(uid), cursor=put(cursor), coverage_ms=coverage_ms, limit=limit)
+        request = struct(_abi.ConversationPageC, uid=put(uid), cursor=put(cursor), coverage_ms=coverage_ms, limit=limit,
+                         enforce=int(enforce))
         return await self._call(_changes, LIB.wkim_conversation_list, ctypes.byref(request))
 
-    async def conversations_retry(self, uid: str, channels: Sequence[ChannelPosition]) -> list[Conversation]:
+    async def conversations_retry(self, uid: str, channels: Sequence[ChannelPosition], *,
+                                  enforce: bool = False) -> list[Conversation]:
         """Reads again what conversation_changes gave as UNRESOLVED."""
+        if enforce and channels:
+            request = struct(_abi.ConversationPageC, uid=put(uid), channels=_positions(channels),
+                             n_channels=len(channels), enforce=1)
+            return await self._call(_conversations, LIB.wkim_conversation_list, ctypes.byref(request))
         return await self._call(_conversations, LIB.wkim_conversation_retry, put(uid), _positions(channels),
                                 len(channels))
 

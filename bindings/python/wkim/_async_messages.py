@@ -8,7 +8,7 @@ import uuid
 from typing import Any, AsyncIterator, Optional, Sequence
 
 from . import _abi
-from ._abi import ChannelType, Deleted, Err, Flag, History, Message, Reason, Sent, Setting
+from ._abi import Action, ChannelType, Deleted, Err, Flag, History, Message, Reason, Sent, Setting
 from ._aio import Caller
 from ._batch import read_sent
 from ._calls import _json, _kind, _messages, _nothing, _numbers, _slices
@@ -18,11 +18,11 @@ from ._results import EventState, MessageEvent, Trace, from_json
 
 
 def _selection(channel_id: str, channel_type: int, login_uid: str, seqs: Sequence[int], ids: Sequence[int],
-               client_msg_nos: Sequence[str]) -> Any:
+               client_msg_nos: Sequence[str], enforce: bool = False) -> Any:
     return ctypes.byref(struct(
         _abi.MessageFindC, login_uid=put(login_uid), channel_id=put(channel_id), channel_type=_kind(channel_type),
         seqs=_numbers("message_seq", ctypes.c_uint64, seqs), n_seqs=len(seqs),
-        ids=_numbers("message_id", ctypes.c_int64, ids), n_ids=len(ids),
+        ids=_numbers("message_id", ctypes.c_int64, ids), n_ids=len(ids), enforce=int(enforce),
         client_msg_nos=_slices(client_msg_nos, "client_msg_nos"), n_client_msg_nos=len(client_msg_nos)))
 
 
@@ -111,13 +111,15 @@ class MessageCalls(Caller):
 
     async def message_events(self, channel_id: str, client_msg_no: str, *, from_uid: str = "",
                              channel_type: int = ChannelType.PERSON, event_key: str = "", after_seq: int = 0,
-                             include_private: bool = False) -> list[MessageEvent]:
+                             include_private: bool = False, login_uid: str = "",
+                             enforce: bool = False) -> list[MessageEvent]:
         """The newest state of each lane of a message, or of the lane event_key."""
         found: list[MessageEvent] = []
         while True:
             request = struct(_abi.EventRangeC, channel_id=put(channel_id), from_uid=put(from_uid),
                              client_msg_no=put(client_msg_no), event_key=put(event_key), from_seq=after_seq,
-                             channel_type=_kind(channel_type), include_private=int(include_private))
+                             channel_type=_kind(channel_type), include_private=int(include_private),
+                             login_uid=put(login_uid), enforce=int(enforce))
             page = await self._call(_json, LIB.wkim_event_sync, ctypes.byref(request))
             found += [from_json(MessageEvent, event) for event in page["events"]]
             if not page["more"]:
@@ -126,10 +128,16 @@ class MessageCalls(Caller):
 
     async def find(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
                    seqs: Sequence[int] = (), ids: Sequence[int] = (),
-                   client_msg_nos: Sequence[str] = ()) -> list[Message]:
+                   client_msg_nos: Sequence[str] = (), enforce: bool = False) -> list[Message]:
         """Messages of one channel in the order asked for.  Missing ones are left out."""
         return await self._call(_messages, LIB.wkim_message_get,
-                                _selection(channel_id, channel_type, login_uid, seqs, ids, client_msg_nos))
+                                _selection(channel_id, channel_type, login_uid, seqs, ids, client_msg_nos, enforce))
+
+    async def check_access(self, channel_id: str, *, login_uid: str, channel_type: int = ChannelType.PERSON,
+                           action: int = Action.READ) -> int:
+        """The first message_seq that the user sees.  Raises Refused if the action is not allowed."""
+        return await self._call(lambda r: _abi.read_access(LIB.wkim_reply_access(r)).first_seq, LIB.wkim_access_check,
+                                put(login_uid), put(channel_id), _kind(channel_type), action)
 
     async def trace(self, *, message_id: int = 0, client_msg_no: str = "", channel_id: str = "", login_uid: str = "",
                     channel_type: int = ChannelType.PERSON) -> Trace:

@@ -40,15 +40,15 @@ class Updates:
             _abi.EditC, message_id=message_id, payload=put_bytes(encode(placeholder)), enforce=int(enforce),
             window_ms=window_ms))
 
-    async def react(self, message_id: int, emoji: str, on: bool = True) -> None:
+    async def react(self, message_id: int, emoji: str, on: bool = True, *, enforce: bool = False) -> None:
         await self._node._call(_nothing, LIB.wkim_reaction_set, self._request(
-            _abi.ReactC, message_id=message_id, emoji=put(emoji), on=int(on)))
+            _abi.ReactC, message_id=message_id, emoji=put(emoji), on=int(on), enforce=int(enforce)))
 
-    async def reaction_users(self, message_id: int, emoji: str) -> AsyncIterator[str]:
+    async def reaction_users(self, message_id: int, emoji: str, *, enforce: bool = False) -> AsyncIterator[str]:
         after, more = "", True
         while more:
             uids, more = await self._node._call(read_users, LIB.wkim_reaction_users, self._request(
-                _abi.ReactC, message_id=message_id, emoji=put(emoji), after=put(after)))
+                _abi.ReactC, message_id=message_id, emoji=put(emoji), after=put(after), enforce=int(enforce)))
             for uid in uids:
                 after = uid
                 yield uid
@@ -66,8 +66,8 @@ class Updates:
         return (await self._node._call(read_page, LIB.wkim_receipts_get, *self._channel)).receipts
 
     async def sync(self, cursor: str = "", *, limit: int = 100, reactions: bool = False,
-                   receipts: bool = False) -> UpdatePage:
+                   receipts: bool = False, enforce: bool = False) -> UpdatePage:
         """What changed since the cursor.  An empty cursor starts now."""
         include = (Include.REACTIONS if reactions else 0) | (Include.RECEIPTS if receipts else 0)
         return await self._node._call(read_page, LIB.wkim_updates_sync, self._request(
-            _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=include))
+            _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=include, enforce=int(enforce)))

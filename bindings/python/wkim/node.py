@@ -228,8 +228,11 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
         return await self.send(message.to, payload, from_uid=from_uid, channel_type=message.channel_type)
 
     async def history(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
-                      start_seq: int = 0, end_seq: int = 0, limit: int = 100, forward: bool = False) -> list[Message]:
-        """Messages by rising number: the newest ones; with start_seq those up to it, or forward from it."""
+                      start_seq: int = 0, end_seq: int = 0, limit: int = 100, forward: bool = False,
+                      enforce: bool = False) -> list[Message]:
+        """Messages by rising number: the newest ones; with start_seq those up to it, or forward from it.
+
+        With enforce, here and in other reads, only what the user may read."""
         if not login_uid and _kind(channel_type) == ChannelType.PERSON:
             raise Error(Err.EINVAL, "login_uid is empty: say who has this chat with %r" % channel_id)
         forward = forward and bool(start_seq or end_seq)
@@ -238,7 +241,7 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
         while True:  # the library cuts a page at 32 MiB
             request = struct(_abi.MessageRangeC, login_uid=put(login_uid), channel_id=put(channel_id),
                              start_seq=start_seq, end_seq=end_seq, limit=limit - len(found), pull_up=int(forward),
-                             channel_type=_kind(channel_type))
+                             channel_type=_kind(channel_type), enforce=int(enforce))
             part, page = await self._call(_page(_messages), LIB.wkim_message_sync, ctypes.byref(request))
             found = found + part if forward else part + found
             if not page.more or not part or len(found) >= limit:

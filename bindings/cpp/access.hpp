@@ -1,0 +1,88 @@
+// Enforced reads (wkim/access.h).
+#ifndef WKIM_ACCESS_HPP
+#define WKIM_ACCESS_HPP
+
+#include "conversation.hpp"
+#include "history.hpp"
+#include "stream.hpp"
+#include "update.hpp"
+
+namespace wkim {
+
+struct Access {
+    uint64_t first_seq = 1; // earlier messages are hidden from the user
+
+    static Access read(const wkim_reply *r) { return {wkim_reply_access(r)->first_seq}; }
+};
+
+// Reads only what one user may read. A refused call has the refusal "channel_not_accessible".
+class Viewer {
+public:
+    Viewer(Caller &caller, std::string_view uid) : caller_(caller), uid_(uid) {}
+
+    Call<Access> check(Channel c, wkim_action action = WKIM_ACTION_READ)
+    {
+        return caller_.call<Access>(wkim_access_check, uid_, c.id, c.kind(), int{action});
+    }
+    // Oldest first; from_seq 0 selects the newest messages.
+    Call<Page<Message>> history(Channel c, uint64_t from_seq = 0, int32_t limit = 0)
+    {
+        auto r = request<wkim_message_range>(c);
+        r.start_seq = from_seq;
+        r.pull_up = from_seq != 0;
+        r.limit = limit;
+        return caller_.call<Page<Message>>(wkim_message_sync, &r);
+    }
+    Call<Page<Message>> find(Channel c, const Selection &s)
+    {
+        return History(caller_, c, uid_).select<Page<Message>>(wkim_message_get, s, true);
+    }
+    Call<StreamEvents> events(Channel c, std::string_view client_msg_no, const EventQuery &q = {})
+    {
+        auto r = request<wkim_event_range>(c);
+        r.client_msg_no = slice(client_msg_no);
+        r.event_key = slice(q.key);
+        r.from_seq = q.after_seq;
+        r.limit = q.limit;
+        r.include_private = q.include_private;
+        return caller_.call<StreamEvents>(wkim_event_sync, &r);
+    }
+    // As Updates::sync.
+    Call<UpdatePage> updates(Channel c, std::string_view cursor = {}, uint8_t include = 0)
+    {
+        auto r = request<wkim_updates_query>(c);
+        r.cursor = slice(cursor);
+        r.include = include;
+        return caller_.call<UpdatePage>(wkim_updates_sync, &r);
+    }
+    // As Conversations::sync, or with `only` as Conversations::find.
+    Call<Conversations::Details> conversations(const ConversationQuery &query = {},
+                                               const std::vector<ChannelPosition> &only = {})
+    {
+        return Conversations(caller_, uid_).sync_as(query, only, true);
+    }
+    // As Conversations::list, or with `only` as Conversations::retry.
+    Call<ConversationPage> list(std::string_view cursor = {}, uint32_t limit = 0,
+                                uint64_t since_ms = 0,
+                                const std::vector<ChannelPosition> &only = {})
+    {
+        return Conversations(caller_, uid_).list_as(cursor, limit, since_ms, only, true);
+    }
+
+private:
+    template <class T> T request(Channel c) const
+    {
+        T out{};
+        out.size = sizeof(out);
+        out.login_uid = slice(uid_);
+        out.channel_id = slice(c.id);
+        out.channel_type = c.kind();
+        out.enforce = 1;
+        return out;
+    }
+    Caller &caller_;
+    std::string uid_;
+};
+
+} // namespace wkim
+#endif

@@ -160,6 +160,8 @@ channel:
   #cacheCount: 262144             # channels kept in memory, at least 16 per slot; one with a long history
                                   # counts as up to 24
   #createIfNoExist: true          # false: a SEND to a group nobody created gets reason 5
+  #history: all                   # joined: enforced reads and search hide what was sent before a member
+                                  # joined; search also does so while this is not set
   #subscriberCompressOfCount: 0   # gzip the receivers of msg.offline above this; 0: never
   #onlineCmdChannelId: systemcmdonline   # channel of commands to all online users
 customerService:

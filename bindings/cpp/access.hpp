@@ -12,7 +12,7 @@ namespace wkim {
 struct Access {
     uint64_t first_seq = 1; // earlier messages are hidden from the user
 
-    static Access read(const wkim_reply *r) { return {wkim_reply_access(r)->first_seq}; }
+    static Access from_reply(const wkim_reply *r) { return {wkim_reply_access(r)->first_seq}; }
 };
 
 // Reads only what one user may read. A refused call has the refusal "channel_not_accessible".

@@ -63,6 +63,16 @@ static int main_data_command(const struct wk_options *o, const char *dir)
     return bad ? 1 : 0;
 }
 
+static int main_restore(const struct server *s)
+{
+    const int rc = wk_restore_command(s->options->word, wkim_config_get(s->config, "dataDir"));
+
+    if (rc == 0 && wkim_config_list(s->config, "cluster.initNodes", 0, NULL) > 1)
+        fprintf(stderr, "warning: restore on this node only, and remove cluster.initNodes on every "
+                        "node before it starts. Otherwise the others form a second cluster\n");
+    return rc;
+}
+
 static int main_run(struct server *s, int argc, char **argv)
 {
     int rc;
@@ -91,8 +101,7 @@ static int main_run(struct server *s, int argc, char **argv)
         return rc ? rc : wk_backup_command(s->config, s->options);
     case WK_COMMAND_RESTORE:
         rc = main_judge(s);
-        return rc ? rc
-                  : wk_restore_command(s->options->word, wkim_config_get(s->config, "dataDir"));
+        return rc ? rc : main_restore(s);
     case WK_COMMAND_CHECK_DATA:
     case WK_COMMAND_REPAIR_DATA:
         rc = main_judge(s);

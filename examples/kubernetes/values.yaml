@@ -49,6 +49,14 @@ storage:
   size: 20Gi
   className: ""
 
+# A CronJob that backs up the whole cluster to a volume of its own. See docs/backup.md.
+backup:
+  schedule: ""  # such as "0 3 * * *"; empty: off
+  keep: 7
+  size: 100Gi
+  className: ""
+  existingClaim: ""
+
 resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 2Gi}

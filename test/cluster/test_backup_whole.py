@@ -67,6 +67,8 @@ class Whole(Backups, unittest.TestCase):
             for command in ("check-backup", "restore"):
                 self.assertIn(reason, self.shell(copy, f"{source} | wk {command} -", 1))
         self.shell(copy, "wk check-backup <(cat saved); wk restore saved; wk check-data")
+        listing = self.empty_node(1, initNodes=["1@127.0.0.1:1", "2@127.0.0.1:2"])
+        self.assertIn("remove cluster.initNodes", self.shell(listing, f"wk restore {copy.root}/saved"))
         self.shell(node, "wk backup whole; cp -r data/backups/{whole,cut}; truncate -s -100 data/backups/cut/*")
         self.assertEqual(listed(node), {"whole": True, "cut": False})
         good = last_good(node)

@@ -132,6 +132,36 @@ class Chart(HostsTest):
         self.install("kept")
         self.assertEqual(self.secret("kept-tokens"), tokens)
 
+    def test_the_cron_job_backs_up_and_its_backup_starts_a_new_cluster(self):
+        spec = self.install("saved", "initialNodes=1", "replicas=2", "config.cluster.slotCount=4",
+                            "backup.schedule=@daily", "backup.keep=1")
+        cron = self.api.call("GET", "/apis/batch/v1/namespaces/chat/cronjobs/saved-backup")
+        pod = cron["spec"]["jobTemplate"]["spec"]["template"]
+        self.assertFalse(spec["selector"]["matchLabels"].items() <= pod["metadata"]["labels"].items())
+        pod["metadata"]["name"] = "saved-backup-1"
+        (job,) = self.api.call("POST", f"{CORE}/pods", pod)["spec"]["containers"]
+        (container,) = spec["template"]["spec"]["containers"]
+        (self.dir / "wk.yaml").write_text(self.secret("saved-config")["wk.yaml"])
+        token = self.secret("saved-tokens")["managerToken"]
+        names = [f"saved-{n}.{spec['serviceName']}.chat.svc.cluster.local" for n in range(2)]
+        self.create_network("10.245.0.1")
+        self.set_names({name: f"10.245.0.1{n}" for n, name in enumerate(names)})
+        (first,) = self.start_pods(container, names[:1])
+        self.assertEqual(send("http://10.245.0.10:5001", token=token), 200)
+
+        command = [word.replace("/backups", f"{self.dir}/backups") for word in job["command"]]
+        env = {"PATH": f"{PATH}:{ROOT}/server", **self.environment(job, "saved-backup-1")}
+        for _ in range(2):
+            first.execute(*command, env=env)
+        with self.assertRaisesRegex(RuntimeError, "401"):
+            first.execute(*command, env={**env, "WK_MANAGERTOKEN": "wrong"})
+        (backup,) = self.dir.glob("backups/auto-*")
+        first.stop()
+        (self.dir / "saved-0").rename(self.dir / "lost")
+        run("wkim-server", "restore", backup, env={"PATH": PATH, "HOME": self.dir / "saved-0"})
+        self.start_pods(container, names)
+        self.assertEqual(stored("http://10.245.0.11:5001", token=token), 1)
+
     def test_existing_secret_is_used(self):
         tokens = {"joinToken": "join", "managerToken": "manager"}
         self.api.call("POST", f"{CORE}/secrets", {"metadata": {"name": "mine"}, "stringData": tokens})

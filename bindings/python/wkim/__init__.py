@@ -4,6 +4,7 @@ from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, C
                    Listener, Member, Message, Newest, NodeStats, Offer, PacketType, Page, Presence, Reason, Record,
                    Sent, Setting, SlotInfo, SlotState, StoreChannel, StoreConversation, StoreInfo, StoreMember,
                    UNLIMITED, Unread, Edited, Action)
+from ._abi import BackupStatus
 from ._abi import Err as ErrorCode
 from ._admit import EditOffer, Replace, Verdict
 from ._backup import check_backup, restore
@@ -28,4 +29,5 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "Refused", "Replace", "Sent", "Service", "Setting", "SlotInfo", "SlotState", "Store", "StoreChannel",
            "StoreConversation", "StoreInfo", "StoreMember", "StreamWriter", "Trace", "TraceReceiver", "TraceReceivers",
            "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
-           "is_valid_uid", "restore", "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer"]
+           "is_valid_uid", "restore", "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
+           "BackupStatus"]

@@ -2,6 +2,22 @@
 groups:
   - name: wkim-cluster
     rules:
+      # A target counts as a node if its job's name says so, or if it has been seen as one in the last week.
+      - alert: WkimNodeDown
+        expr: up{job=~".*(wkim|wukongim).*"} == 0 or (up == 0 and on (job, instance) last_over_time(wkim_ready[7d]))
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer Prometheus"
+      # Also fires when the targets have vanished, as deleted pods do.
+      - alert: WkimClusterDown
+        expr: >-
+          group by (job, namespace, cluster) (up{job=~".*(wkim|wukongim).*"} or last_over_time(wkim_ready[7d]))
+          unless on (job, namespace, cluster) wkim_ready == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.job }} is ready"
       - alert: WkimPeerDown
         expr: wkim_peer_links{state="down"} == 1
         for: 1m
@@ -52,6 +68,36 @@ groups:
           summary: "{{ $labels.instance }} has not applied {{ $value }} committed entries of a slot"
   - name: wkim-node
     rules:
+      - alert: WkimNodeNotReady
+        expr: wkim_ready == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready; /readyz says why"
+      - alert: WkimStorageFault
+        expr: wkim_problem{key=~"replicas_in_trouble|state_damaged"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.key }}; wkim-server status says what to do"
+      - alert: WkimConnectionsRefused
+        expr: rate(wkim_connections_refused_total{reason=~"full|unavailable"}[2m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing connections ({{ $labels.reason }})"
+      - alert: WkimCertificateExpiring
+        expr: wkim_tls_cert_expiry_seconds - time() > 0 < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses a {{ $labels.listener }} certificate that expires within 14 days"
+      - alert: WkimCertificateExpired
+        expr: wkim_tls_cert_expiry_seconds <= time()
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} uses an expired {{ $labels.listener }} certificate"
       - alert: WkimDiskLow
         expr: wkim_disk_free_bytes / wkim_disk_size_bytes < 0.15
         for: 5m

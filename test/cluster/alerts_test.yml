@@ -74,3 +74,106 @@ tests:
         exp_alerts:
           - exp_labels: {job: never, severity: warning}
             exp_annotations: {summary: "The cluster has never had a complete backup; see docs/backup.md"}
+  # Links, readiness, storage, connections and certificates.
+  - interval: 1m
+    input_series:
+      - {series: 'wkim_peer_links{instance="a",peer="2",state="down"}', values: 0+0x9 1 0 0 1+0x30}
+      - {series: 'wkim_peer_links{instance="a",peer="2",state="up"}', values: 1+0x9 0 1 1 0+0x30}
+      - {series: 'wkim_discovery_stale{instance="a",provider="dns"}', values: 0+0x9 1 0 0 1+0x30}
+      - {series: 'wkim_presence_reregister_total{instance="a"}', values: 0+0x9 9 9 9 9+9x30}
+      - {series: 'wkim_peer_api_url_wrong{instance="a",peer="2"}', values: 0+0x9 1 0 0 1+0x30}
+      - {series: 'wkim_ready{instance="a"}', values: 1+0x9 0 1 1 0+0x30}
+      - {series: 'wkim_problem{instance="a",key="state_damaged"}', values: 0+0x9 1 0 0 1+0x30}
+      - {series: 'wkim_problem{instance="a",key="dead_letters"}', values: 0+0x9 1 0 0 1+0x30}
+      - {series: 'wkim_connections_refused_total{instance="a",reason="full"}', values: 0+0x9 9 9 9 9+9x30}
+      - {series: 'wkim_connections_refused_total{instance="a",reason="login"}', values: 0+0x9 9 9 9 9+9x30}
+      - {series: 'wkim_tls_cert_expiry_seconds{instance="a",listener="wss"}', values: 1210380+0x40}
+      - {series: 'wkim_tls_cert_expiry_seconds{instance="a",listener="tls"}', values: 9000000+0x12 700+0x30}
+    alert_rule_test:
+      - {alertname: WkimPeerDown, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimPeerDown
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, peer: "2", state: down, severity: warning}
+            exp_annotations: {summary: "a has no link to node 2; wkim-server status says why"}
+      - {alertname: WkimNodeCutOff, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimNodeCutOff
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, severity: critical}
+            exp_annotations: {summary: "a reaches no other node"}
+      - {alertname: WkimDiscoveryStale, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimDiscoveryStale
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, provider: dns, severity: warning}
+            exp_annotations: {summary: "Discovery by dns finds no node; known addresses stay in use, new ones are missed"}
+      - {alertname: WkimPresenceUnsettled, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimPresenceUnsettled
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations: {summary: "Leaders on a ask for clients again and again: leaders or links keep changing"}
+      - {alertname: WkimApiUrlWrong, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimApiUrlWrong
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, peer: "2", severity: warning}
+            exp_annotations: {summary: "cluster.apiUrl of node 2 does not lead to it; /cluster/nodes says why"}
+      - {alertname: WkimNodeNotReady, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimNodeNotReady
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations: {summary: "a is not ready; /readyz says why"}
+      - {alertname: WkimStorageFault, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimStorageFault
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, key: state_damaged, severity: critical}
+            exp_annotations: {summary: "a reports state_damaged; wkim-server status says what to do"}
+      - {alertname: WkimConnectionsRefused, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimConnectionsRefused
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, reason: full, severity: warning}
+            exp_annotations: {summary: "a keeps refusing connections (full)"}
+      - {alertname: WkimCertificateExpiring, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimCertificateExpiring
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, listener: wss, severity: warning}
+            exp_annotations: {summary: "a uses a wss certificate that expires within 14 days"}
+      - {alertname: WkimCertificateExpired, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimCertificateExpired
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, listener: tls, severity: critical}
+            exp_annotations: {summary: "a uses an expired tls certificate"}
+  # `chat` loses one of two nodes, the target of `pods` vanishes, `wkim` never starts, `db` is another program.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="chat",instance="a"}', values: 1+0x9 0 1 1 0+0x30}
+      - {series: 'wkim_ready{job="chat",instance="a"}', values: 1+0x12 stale}
+      - {series: 'up{job="chat",instance="b"}', values: 1+0x40}
+      - {series: 'wkim_ready{job="chat",instance="b"}', values: 1+0x40}
+      - {series: 'wkim_ready{job="pods",instance="c"}', values: 1+0x12 stale}
+      - {series: 'up{job="wkim",instance="d"}', values: _x13 0+0x30}
+      - {series: 'up{job="db",instance="e"}', values: 1+0x9 0 1 1 0+0x30}
+    alert_rule_test:
+      - {alertname: WkimNodeDown, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimNodeDown
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: chat, instance: a, severity: warning}
+            exp_annotations: {summary: "a does not answer Prometheus"}
+          - exp_labels: {job: wkim, instance: d, severity: warning}
+            exp_annotations: {summary: "d does not answer Prometheus"}
+      - {alertname: WkimClusterDown, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimClusterDown
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {job: pods, severity: critical}
+            exp_annotations: {summary: "No node of pods is ready"}
+          - exp_labels: {job: wkim, severity: critical}
+            exp_annotations: {summary: "No node of wkim is ready"}

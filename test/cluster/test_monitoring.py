@@ -1,6 +1,7 @@
 """Metrics, status, health, alert rules and the dashboard, against clusters whose state is known."""
 import json
 import math
+import re
 import shutil
 import socket
 import subprocess
@@ -116,6 +117,11 @@ class Monitoring(three.Running, unittest.TestCase):
         done = run("promtool", "test", "rules", three.ROOT / "test/cluster/alerts_test.yml")
         self.assertEqual(done.returncode, 0, done.stdout)
 
+    def test_every_alert_is_tested_and_documented(self):
+        alerts = set(re.findall(r"- alert: (\w+)", RULES.read_text()))
+        self.assertEqual(set(re.findall(r"- alertname: (\w+)", (three.ROOT / "test/cluster/alerts_test.yml").read_text())), alerts)
+        self.assertEqual(set(re.findall(r"`(Wkim\w+)`", (three.ROOT / "docs/operations.md").read_text())), alerts)
+
     def prometheus(self, nodes):
         """Starts Prometheus, and returns a function that evaluates a dashboard query to a list of numbers."""
         port, root = srv.free_ports(1)[0], nodes[0].root
@@ -165,3 +171,5 @@ class Monitoring(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(tiles(), [[0], [2], [SLOTS]]))
         srv.eventually(lambda: self.assertEqual(query('ALERTS{alertname="WkimSlotsWithoutLeader"}'), [1]))
         nodes[0].kill()
+        srv.eventually(lambda: self.assertEqual(
+            [query(f'ALERTS{{alertname="Wkim{what}Down"}}') for what in ("Node", "Cluster")], [[1] * 3, [1]]))

@@ -51,7 +51,7 @@ export const membership = {
   async a_killed_node_is_explained_on_the_overview({ site, ui, page }) {
     await ui.go('/');
     await site.cluster.nodes[1].stop('SIGKILL');
-    await ui.sees(/Node 1002 .*Check its process/, page.locator('.verdict.warn'));
+    await ui.sees(/Node 1002 .*Check its process.*Since .*\d/, page.locator('.verdict.warn'));
     await ui.sees('2 of 3 nodes online · 16 of 16 slots served');
     await ui.screenshot('killed');
     await ui.button('中文').click();

@@ -13,6 +13,8 @@ export interface Metric {
 
 export interface Series {
   prometheus: boolean;
+  /** The node did not answer, and this is another node's copy. */
+  offline?: boolean;
   time_ms: number[];
   series: Record<string, (number | null)[] | undefined>;
 }
@@ -26,6 +28,7 @@ export function metrics(): Metric[] {
     { name: 'ack_p99_ms', title: t('Send latency, p99', '发送延迟 p99'), format: duration, combine: Math.max },
     { name: 'delivery_p99_ms', title: t('Delivery latency, p99', '投递延迟 p99'), format: duration, combine: Math.max },
     { name: 'send_failures_rate', title: t('Failed sends / s', '每秒发送失败'), format: count },
+    { name: 'connections_refused_rate', title: t('Refused connections / s', '每秒拒绝连接'), format: count },
     { name: 'bytes_in_rate', title: t('Traffic in / s', '每秒流入'), format: bytes },
     { name: 'bytes_out_rate', title: t('Traffic out / s', '每秒流出'), format: bytes },
     { name: 'webhook_lag_ms', title: t('Webhook lag', 'Webhook 延迟'), format: duration, combine: Math.max },

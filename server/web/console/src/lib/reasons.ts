@@ -12,6 +12,15 @@ export interface Reason {
   n?: number;
   address?: string;
   reason?: string;
+  subject?: string;
+  since_ms?: number;
+  advice?: string;
+  advice_zh?: string;
+  manual?: string;
+}
+
+function whichNode({ node }: Reason): string {
+  return node ? `节点 ${node} ` : '本节点';
 }
 
 const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
@@ -23,6 +32,11 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   acks_slow: (r) => `节点 ${r.node} 的发送延迟 p99 为 ${r.n} 毫秒`,
   webhook_lag: (r) => `节点 ${r.node} 的 Webhook 已延迟 ${r.n} 秒`,
   dead_letters: (r) => `节点 ${r.node} 有 ${r.n} 封 Webhook 死信`,
+  certificate_expiring: (r) => `节点 ${r.node} 从 ${r.subject} 加载的证书将在 ${(r.n ?? 0) + 1} 天内过期`,
+  certificate_expired: (r) => `节点 ${r.node} 从 ${r.subject} 加载的证书已过期`,
+  connections_refused: (r) => `节点 ${r.node} 已满，拒绝了 ${r.n} 个连接`,
+  logins_failing: (r) => `节点 ${r.node} 因槽不可用拒绝了 ${r.n} 个连接`,
+  connections_limited: (r) => `节点 ${r.node} 拒绝了 ${r.n} 个超出限制的连接`,
   figures_missing: (r) => `无法获取节点 ${r.node} 的指标`,
   no_cluster: () => '本节点尚未加入集群',
   upgrade_available: () => '所有节点都支持更高的功能级别，可以升级',
@@ -50,9 +64,9 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   node_left: (r) => `节点 ${r.node} 已迁出，可以移除`,
   node_unreachable: (r) => `等待节点 ${r.node}（${r.address}）：${r.reason}`,
   node_sick: (r) => `节点 ${r.node} 的存储出现故障：详情见该节点的状态`,
-  state_damaged: () => '本节点有数据表损坏：请运行 wkim-server check-data',
+  state_damaged: (r) => `${whichNode(r)}的数据已损坏`,
   node_removed: () => '本节点已从集群中移除：请停止它',
-  replicas_in_trouble: (r) => `本节点有 ${r.n ?? 0} 个槽出现故障：${r.reason}`,
+  replicas_in_trouble: (r) => `${whichNode(r)}有 ${r.n ?? 0} 个槽出现故障：${r.reason}`,
   seed_unreachable: (r) => `cluster.seed ${r.address}：${r.reason}`,
   controller_leaderless: (r) => `集群暂时不能变更或自我修复：节点 ${r.nodes?.join('、')} 中的多数必须响应`,
   slot_leaderless: (r) => `槽 ${r.slot} 没有领导者：节点 ${r.nodes?.join('、')} 中的多数必须响应`,
@@ -70,17 +84,8 @@ export function reasonText(reason: Reason): string {
   return chinese && !chinese.includes('undefined') ? t(sentence, chinese) : sentence;
 }
 
-export function reasonAdvice({ key }: Reason): string | undefined {
-  return {
-    node_offline: t(
-      'Check its process and network. If it is lost for good, remove it on the Nodes page.',
-      '请检查其进程和网络。如果已永久丢失，请在节点页面将其移除。',
-    ),
-    slots_without_leader: t(
-      'A slot is served only while a majority of its replicas is online.',
-      '只有多数副本在线时，槽才能提供服务。',
-    ),
-  }[key];
+export function reasonAdvice({ advice, advice_zh, manual }: Reason): string | undefined {
+  return advice && t(`${advice} See ${manual}`, `${advice_zh}参见 ${manual}`);
 }
 
 /** The page that tells more. */

@@ -53,7 +53,7 @@ export function Charts(): ReactNode {
     if (by !== 'node') return [{ label: metric.title, color: seriesColor(0), points: points(metric, nodes) }];
     const members = query.data?.nodes.map((node) => node.node_id) ?? [];
     return nodes.map((node) => ({
-      label: nodeName(node.node_id),
+      label: nodeName(node.node_id) + (node.offline ? t(' (offline)', '（离线）') : ''),
       color: seriesColor(members.indexOf(node.node_id)),
       points: points(metric, [node]),
     }));

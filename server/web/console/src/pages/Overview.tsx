@@ -12,7 +12,7 @@ import { Badge, Loaded, type Tone } from '../ui/feedback';
 import { Card, Page } from '../ui/layout';
 import { LineChart, seriesColor } from '../ui/LineChart';
 import { Table } from '../ui/Table';
-import { NodeLink } from '../ui/values';
+import { NodeLink, Time } from '../ui/values';
 import { toleranceText } from './Replicas';
 import { SlotMap } from './Slots';
 
@@ -29,6 +29,7 @@ const TILES: Record<string, [Grant, string]> = {
   ack_p99_ms: ['metrics:r', '/charts'],
   delivery_p99_ms: ['metrics:r', '/charts'],
   send_failures_rate: ['metrics:r', '/charts'],
+  connections_refused_rate: ['metrics:r', '/charts'],
   webhook_lag_ms: ['webhook:r', '/webhooks'],
 };
 const NODE_METRICS = [
@@ -84,6 +85,9 @@ function Verdict({ health, stale }: { health: Health; stale: boolean }): ReactNo
                 <div>
                   {reasonText(reason)} {can(grant) && <Link href={path}>{t('Details', '详情')} →</Link>}
                   <p className="dim">{reasonAdvice(reason)}</p>
+                  <p className="dim">
+                    {t('Since', '开始于')} <Time ms={reason.since_ms} />
+                  </p>
                 </div>
               </li>
             );

@@ -4,6 +4,7 @@
  * the controller's leader, whose text comes to the others with each pulse. */
 #include "control/status.h"
 #include <stdio.h>
+#include "base/json_write.h"
 #include "base/level.h"
 #include "base/mem.h"
 #include "control/internal.h"
@@ -76,14 +77,8 @@ static const char *status_state(uint8_t state)
 /* Zones and addresses are the operator's words. */
 static void status_text(struct wk_buf *out, const char *name, const char *text)
 {
-    wk_buf_printf(out, ",\"%s\":\"", name);
-    for (; *text; text++) {
-        if (*text == '"' || *text == '\\' || (uint8_t)*text < 0x20)
-            wk_buf_printf(out, "\\u%04x", (uint8_t)*text);
-        else
-            wk_buf_u8(out, (uint8_t)*text);
-    }
-    wk_buf_u8(out, '"');
+    wk_buf_printf(out, ",\"%s\":", name);
+    wk_json_quote(out, wk_str(text), WK_JSON_CODES);
 }
 
 /* Who led when it was heard last may be gone, or back without its data. */

@@ -1,6 +1,7 @@
 /* The cluster as this node sees it, for people and tools.  A node alone is a cluster of one. */
 #include "node/cluster.h"
 #include <stdio.h>
+#include "base/json_write.h"
 #include "control/control.h"
 #include "link/link.h"
 #include "members/note.h"
@@ -36,14 +37,6 @@ static int cluster_of_one(const struct wkim_node *n, struct wk_members *out)
     return rc;
 }
 
-/* Reasons are ours or the system's; addresses are numbers. */
-static void cluster_quote(struct wk_buf *out, const char *text)
-{
-    for (; *text; text++)
-        wk_buf_u8(out,
-                  *text == '"' || *text == '\\' || (uint8_t)*text < ' ' ? '\'' : (uint8_t)*text);
-}
-
 /* In front of the next element of the list that `out` ends with. */
 static const char *cluster_comma(const struct wk_buf *out)
 {
@@ -65,9 +58,9 @@ static void cluster_unreachable(const struct wkim_node *n, const struct wk_membe
         wk_buf_printf(out, "{\"key\":\"node_unreachable\",\"node\":%u,\"address\":\"%s\"", id,
                       s.address);
         wk_buf_printf(out, ",\"reason\":\"");
-        cluster_quote(out, s.why.text);
+        wk_json_escape(out, wk_str(s.why.text));
         wk_buf_printf(out, "\",\"text\":\"waits for node %u at %s: ", id, s.address);
-        cluster_quote(out, s.why.text);
+        wk_json_escape(out, wk_str(s.why.text));
         wk_buf_printf(out, "\"}");
     }
 }
@@ -142,10 +135,10 @@ static void cluster_seeds(const struct wkim_node *n, const struct wk_members *m,
         wk_buf_printf(out, "%s", cluster_comma(out));
         wk_buf_printf(out, "{\"key\":\"seed_unreachable\",\"address\":\"%s\",\"reason\":\"",
                       s.address);
-        cluster_quote(out, s.why.text);
+        wk_json_escape(out, wk_str(s.why.text));
         wk_buf_printf(out, "\",\"text\":\"%s %s: ", s.discovered ? "discovered" : "cluster.seed",
                       s.address);
-        cluster_quote(out, s.why.text);
+        wk_json_escape(out, wk_str(s.why.text));
         wk_buf_printf(out, "\"}");
     }
 }
@@ -159,7 +152,7 @@ static void cluster_providers(struct wkim_node *n, const struct wk_members *m, s
         if (!p.stale || wk_members_founded(m))
             continue;
         wk_buf_printf(out, "%s{\"key\":\"discovery_stale\",\"text\":\"", cluster_comma(out));
-        cluster_quote(out, p.warning);
+        wk_json_escape(out, wk_str(p.warning));
         wk_buf_printf(out, "\"}");
     }
 }
@@ -196,9 +189,9 @@ static void cluster_own(struct wkim_node *n, const struct wk_members *m, struct 
         return;
     wk_buf_printf(out, "%s{\"key\":\"replicas_in_trouble\",\"n\":%u,\"reason\":\"",
                   cluster_comma(out), count);
-    cluster_quote(out, first.reason);
+    wk_json_escape(out, wk_str(first.reason));
     wk_buf_printf(out, "\",\"text\":\"%u slots are in trouble on this node: ", count);
-    cluster_quote(out, first.reason);
+    wk_json_escape(out, wk_str(first.reason));
     wk_buf_printf(out, "\"}");
 }
 

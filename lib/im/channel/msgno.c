@@ -393,6 +393,8 @@ struct lookup {
     bool oldest;
     bool owners_only, passed_other;
     uint32_t in_vain; /* of IN_VAIN_MAX */
+    im_msgno_each each;
+    void *arg;
 };
 
 static bool msgno_is_wanted(struct lookup *l, wkim_slice record)
@@ -402,6 +404,8 @@ static bool msgno_is_wanted(struct lookup *l, wkim_slice record)
     if (wk_record_decode(&r, record) != WKIM_OK || !wk_slice_eq(r.client_msg_no, l->no) ||
         im_hidden(l->is->im, &r, l->now_ms))
         return false;
+    if (l->each)
+        return l->each(l->arg, &r, record);
     if (!l->owners_only || im_owns_msgno(l->is->im, r.from_uid))
         return true;
     l->passed_other = true;
@@ -417,7 +421,8 @@ static int msgno_take_if_same(struct lookup *l, uint64_t seq)
         return WKIM_OK;
     int rc = wk_message_get(wk_slot_store(l->is->slot), wk_slot_id(l->is->slot), l->key, seq, &row);
     if (rc == WKIM_OK && msgno_is_wanted(l, wk_buf_slice(&row))) {
-        wk_buf_str(l->out, wk_buf_slice(&row));
+        if (l->out)
+            wk_buf_str(l->out, wk_buf_slice(&row));
         l->found = true;
     } else if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK) {
         l->in_vain += !im_owns_msgno(l->is->im, r.from_uid);
@@ -492,11 +497,24 @@ int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_s
 
     if (rc != WKIM_OK || !l.want)
         return rc;
-    const bool cut = which == IM_MSGNO_RECENT && b.last >= b.first + IM_MSGNO_RECENT_MAX;
-    l.first = cut ? b.last - IM_MSGNO_RECENT_MAX + 1 : b.first;
+    l.first = b.first;
     rc = msgno_look_in_all(&l, b.last);
-    if (rc == WKIM_OK && cut && !l.found)
-        return WKIM_EAGAIN;
     l.owners_only = false;
     return rc == WKIM_OK && !l.found && l.passed_other ? msgno_look_in_all(&l, b.last) : rc;
+}
+
+int im_msgno_visit(struct im_slot *is, const struct wk_channel_key *key, wkim_slice client_msg_no,
+                   bool recent, im_msgno_each each, void *arg)
+{
+    struct lookup l = { .is = is, .key = key, .no = client_msg_no, .each = each, .arg = arg,
+                        .want = im_msgno_fingerprint(client_msg_no) };
+    struct im_bounds b;
+    int rc = l.want ? im_bounds_get(is, key, &b) : WKIM_OK;
+
+    if (rc != WKIM_OK || !l.want)
+        return rc;
+    const bool cut = recent && b.last >= b.first + IM_MSGNO_RECENT_MAX;
+    l.first = cut ? b.last - IM_MSGNO_RECENT_MAX + 1 : b.first;
+    rc = msgno_look_in_all(&l, b.last);
+    return rc == WKIM_OK && cut && !l.found ? WKIM_EAGAIN : rc;
 }

@@ -26,14 +26,16 @@ void im_msgno_erase(struct im_slot *is, struct wk_txn *txn, struct im_channel *c
                     uint64_t to);
 size_t im_msgnos_bytes(const struct im_msgnos *m);
 void im_msgnos_fini(struct im_msgnos *m);
-enum im_msgno_which {
-    IM_MSGNO_NEWEST,
-    IM_MSGNO_OLDEST,
-    IM_MSGNO_RECENT /* the newest, if it is among IM_MSGNO_RECENT_MAX; else WKIM_EAGAIN */
-};
+enum im_msgno_which { IM_MSGNO_NEWEST, IM_MSGNO_OLDEST };
 #define IM_MSGNO_RECENT_MAX 16384 /* for a shard: a million messages take 30 ms */
 /* Append the record (str) with this client_msg_no, from the store only; any thread.  A sender that
  * owns its numbers (im_owns_msgno) takes precedence. */
 int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_slice client_msg_no,
                     enum im_msgno_which which, uint64_t now_ms, struct wk_buf *out);
+/* Shows each() the stored messages with this client_msg_no, expired ones too, in blocks from the
+ * newest, until it returns true.  One may come twice.  Any thread.
+ * recent: WKIM_EAGAIN instead of going beyond IM_MSGNO_RECENT_MAX messages. */
+typedef bool (*im_msgno_each)(void *arg, const struct wk_record *r, wkim_slice bytes);
+int im_msgno_visit(struct im_slot *is, const struct wk_channel_key *key, wkim_slice client_msg_no,
+                   bool recent, im_msgno_each each, void *arg);
 #endif

@@ -8,6 +8,7 @@ struct room {
     size_t left;
     size_t charged; /* to wk_quota.event_bytes: many messages may name one long stream */
     bool cut;
+    wkim_slice reader;
 };
 
 static size_t annotate_cost(const struct im_stream *st)
@@ -20,9 +21,9 @@ static size_t annotate_cost(const struct im_stream *st)
 }
 
 /* The stream if the store may know less of it; rendering all again would hold up the shard. */
-static const struct im_stream *annotate_find_newer(struct im_slot *is, wkim_slice key)
+static const struct im_stream *annotate_find_newer(struct im_slot *is, const struct wk_record *r)
 {
-    const struct im_stream *st = im_stream_find(is, key);
+    const struct im_stream *st = im_cache_of(is, r);
 
     return st && im_cache_clean(st) && wk_slot_shard(is->slot)->now_ms - st->used_ms > SAVED_MS
                ? NULL
@@ -45,7 +46,7 @@ static bool annotate_fits(struct room *room, size_t block, size_t before)
 static int annotate_put_block(struct im_slot *is, const struct wk_record *r, bool basic,
                               bool memory, wkim_slice before, struct room *room, struct wk_buf *out)
 {
-    struct wk_buf key = WK_BUF_INIT, block = WK_BUF_INIT;
+    struct wk_buf block = WK_BUF_INIT;
     const uint32_t max = im_quota_of(is->im, r->from_uid)->event_bytes;
     const bool wanted = !max || room->charged < max;
     const struct im_stream *st = NULL;
@@ -53,31 +54,28 @@ static int annotate_put_block(struct im_slot *is, const struct wk_record *r, boo
     bool fits = false;
     int rc = WKIM_OK;
 
-    im_stream_key(&key, r->channel_type, r->channel_id, r->client_msg_no);
-    if (wanted && !key.oom && memory)
-        st = annotate_find_newer(is, wk_buf_slice(&key));
-    else if (wanted && !key.oom)
-        rc = im_stream_load(is, wk_buf_slice(&key), &read);
+    if (wanted && memory)
+        st = annotate_find_newer(is, r);
+    else if (wanted)
+        rc = im_stream_of(is, r, &read);
     const struct im_stream *shown = st ? st : read;
     room->charged += max ? annotate_cost(shown) : 0;
     if (shown && shown->n_lanes) {
         wk_buf_u8(&block, IM_EVENTS_ENTRY);
-        im_view_message(&block, shown, r->client_msg_no, basic);
+        im_view_message(&block, shown, r->client_msg_no, room->reader, basic);
         fits = annotate_fits(room, block.n, before.n);
         if (!fits) { /* /message/eventsync has the rest */
             wk_buf_clear(&block);
             wk_buf_u8(&block, IM_EVENTS_ENTRY);
-            im_view_message(&block, shown, r->client_msg_no, true);
+            im_view_message(&block, shown, r->client_msg_no, room->reader, true);
             fits = annotate_fits(room, block.n, before.n);
         }
     }
     if (fits || before.n)
         wk_buf_str(out, fits ? wk_buf_slice(&block) : before);
-    if (rc == WKIM_OK && (key.oom || block.oom || out->oom))
+    if (rc == WKIM_OK && (block.oom || out->oom))
         rc = WKIM_ENOMEM;
-    if (read)
-        im_stream_free(read);
-    wk_buf_fini(&key);
+    im_stream_free(read);
     wk_buf_fini(&block);
     return rc;
 }
@@ -85,7 +83,13 @@ static int annotate_put_block(struct im_slot *is, const struct wk_record *r, boo
 int im_events_annotate(struct im_slot *is, struct wk_buf *records, bool basic, bool memory,
                        size_t room)
 {
-    struct room rest = { .left = room > records->n ? room - records->n : 0 };
+    return im_events_annotate_for(is, records, WK_LIT(""), basic, memory, room);
+}
+
+int im_events_annotate_for(struct im_slot *is, struct wk_buf *records, wkim_slice reader,
+                           bool basic, bool memory, size_t room)
+{
+    struct room rest = { .left = room > records->n ? room - records->n : 0, .reader = reader };
     struct wk_cursor c = wk_cursor(wk_buf_slice(records));
     struct wk_buf out = WK_BUF_INIT;
     bool any = false;

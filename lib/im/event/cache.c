@@ -1,8 +1,9 @@
 /* The streams of a slot that are in memory: found or read when an event comes, dropped when nobody
  * writes to them any more.  streamCache.* in the configuration bounds them for the whole node. */
 #include "im/event/internal.h"
-#include "im/channel/msgno.h"
+#include "im/channel/channel.h"
 #include "im/deliver/deliver.h"
+#include "im/level.h"
 
 #define SWEEP_MS 10000 /* at most between two looks at idle streams */
 
@@ -16,7 +17,7 @@ static void cache_account(struct im_slot *is, struct im_stream *st, size_t bytes
 
 void im_cache_recount(struct im_slot *is, struct im_stream *st)
 {
-    size_t n = sizeof(*st) + st->key_n;
+    size_t n = sizeof(*st) + st->key_n + st->address.cap;
 
     for (size_t i = 0; i < st->n_lanes; i++)
         n += sizeof(struct im_lane) + st->lanes[i]->snapshot.cap + st->lanes[i]->kept.cap +
@@ -28,6 +29,8 @@ void im_cache_drop(struct im_slot *is, struct im_stream *st)
 {
     cache_account(is, st, 0);
     atomic_fetch_sub(&is->im->event_streams, 1);
+    if (wk_map_get(&is->events->addresses, wk_buf_slice(&st->address)) == &st->by_address)
+        wk_map_remove(&is->events->addresses, &st->by_address);
     wk_map_remove(&is->events->streams, &st->entry);
     im_stream_free(st);
 }
@@ -96,8 +99,16 @@ void im_cache_unsaved(struct im_events *ev)
         atomic_fetch_sub(&ev->is->im->event_unsaved, 1);
 }
 
+static uint64_t cache_writer(wkim_slice address, wkim_slice uid)
+{
+    return wk_hash64(uid.p, uid.n, wk_hash64(address.p, address.n, 0));
+}
+
 void im_cache_gone(struct im_slot *is, struct im_stream *st)
 {
+    if (st->anchored)
+        is->events->ended[is->events->n_ended++ % IM_ENDED_KEPT] =
+            cache_writer(wk_buf_slice(&st->address), wk_buf_slice(&st->from_uid));
     st->gone = true;
     wk_list_remove(&st->dirty);
     im_cache_unsaved(is->events);
@@ -105,90 +116,199 @@ void im_cache_gone(struct im_slot *is, struct im_stream *st)
         im_cache_drop(is, st);
 }
 
-/* Looks for the message of the stream: in the store, then among those that are never stored. */
-static int cache_find_anchor(struct im_slot *is, struct im_stream *st, const struct im_event *e)
+/* A writer whose message was deleted must not go on in another one with its client_msg_no. */
+static bool cache_has_ended(const struct im_events *ev, const struct im_event_target *t)
 {
-    const struct wk_channel_key key = { e->channel_type, e->stored_id };
-    struct wk_buf row = WK_BUF_INIT;
-    struct wk_record r;
-    int rc = im_msgno_lookup(is, &key, e->client_msg_no, IM_MSGNO_RECENT, im_wall_ms(is->im), &row);
-    struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
-    wkim_slice record = wk_cursor_str(&c);
+    struct wk_key k;
+    const uint64_t writer = cache_writer(im_stream_key(&k, &t->key, t->client_msg_no), t->from_uid);
 
-    if (rc == WKIM_EAGAIN && e->bits & IM_EVENT_SEARCHED) {
-        rc = wk_message_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, e->old_seq, &row);
-        record = wk_buf_slice(&row);
+    for (size_t i = 0; i < IM_ENDED_KEPT; i++) {
+        if (ev->ended[i] == writer)
+            return true;
     }
-    if (rc == WKIM_OK && row.n && wk_record_decode(&r, record) == WKIM_OK) {
-        st->anchored = true;
-        st->message_id = r.message_id;
-        wk_buf_clear(&st->from_uid);
-        wk_buf_bytes(&st->from_uid, r.from_uid.p, r.from_uid.n);
-        rc = st->from_uid.oom ? WKIM_ENOMEM : WKIM_OK;
-    }
-    wk_buf_fini(&row);
-    struct im_anchor a;
-    if ((rc == WKIM_OK || rc == WKIM_ENOTFOUND || rc == WKIM_EAGAIN) &&
-        (!st->anchored || !im_owns_msgno(is->im, wk_buf_slice(&st->from_uid))) &&
-        im_anchor_find(is, &key, e->client_msg_no, &a)) {
-        st->anchored = st->passing = true;
-        st->message_id = a.message_id;
-        wk_buf_clear(&st->from_uid);
-        wk_buf_bytes(&st->from_uid, a.from_uid.p, a.from_uid.n);
-        rc = st->from_uid.oom ? WKIM_ENOMEM : WKIM_OK;
-    }
-    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+    return false;
 }
 
-int im_cache_open(struct im_slot *is, const struct im_event *e, struct im_stream **out)
+static uint64_t cache_hints(const struct im_event_target *t)
+{
+    return wk_hash64(t->from_uid.p, t->from_uid.n, (uint64_t)t->message_id);
+}
+
+struct im_stream *im_cache_of(struct im_slot *is, const struct wk_record *r)
+{
+    const struct wk_channel_key key = { r->channel_type, r->channel_id };
+    uint8_t name[IM_STREAM_NAME_BYTES];
+    struct im_stream *st = im_stream_find(is, &key, im_stream_name(name, r->message_seq));
+
+    if (st)
+        return st;
+    st = im_stream_find(is, &key, r->client_msg_no);
+    return st && im_stream_belongs(is, st, r) == 1 ? st : NULL;
+}
+
+struct im_stream *im_cache_running(struct im_slot *is, const struct im_event_target *t)
+{
+    struct wk_row_channel row;
+    struct wk_key k;
+    struct wk_map_entry *e =
+        wk_map_get(&is->events->addresses, im_stream_key(&k, &t->key, t->client_msg_no));
+
+    if (!e)
+        return NULL;
+    struct im_stream *st = WK_CONTAINER(e, struct im_stream, by_address);
+    const struct im_lane *answer = im_stream_lane(st, WK_LIT("main"));
+    const bool meant = st->hints == cache_hints(t) ||
+                       (t->message_id ? t->message_id == st->message_id
+                                      : !t->from_uid.n ||
+                                            wk_slice_eq(t->from_uid, wk_buf_slice(&st->from_uid)));
+    if (!meant || !st->anchored || st->gone || st->stale)
+        return NULL;
+    if (st->passing)
+        return st;
+    if ((answer && im_lane_terminal(answer)) || im_stream_lane(st, WK_LIT(IM_LANE_FINISH)) ||
+        (st->expires_ms && st->expires_ms <= im_wall_ms(is->im)) ||
+        im_channel_row(is, t->key.type, t->key.id, &row) != WKIM_OK)
+        return NULL;
+    return st->message_seq >= row.retained_from ? st : NULL;
+}
+
+/* The event's message: a stored one, else one that is never stored, which has no message_seq.
+ * Without either, *r is zero. */
+static int cache_find_message(struct im_slot *is, const struct im_event *e,
+                              const struct im_event_target *t, struct wk_buf *row,
+                              struct wk_record *r)
+{
+    const struct im_stream *open = im_stream_find(is, &t->key, t->client_msg_no);
+    int rc = im_owner_of_events(is, t, true, row, r);
+    struct im_anchor a;
+
+    if (rc == WKIM_EAGAIN && e->bits & IM_EVENT_SEARCHED) {
+        wk_buf_clear(row);
+        rc = wk_message_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &t->key, e->old_seq,
+                            row);
+        rc = rc == WKIM_OK ? wk_record_decode(r, wk_buf_slice(row)) : rc;
+    } else if (rc == WKIM_EAGAIN && !row->n && open && !open->anchored) {
+        rc = WKIM_ENOTFOUND; /* older ones were searched when it was opened */
+    }
+    if (rc != WKIM_OK && rc != WKIM_ENOTFOUND && rc != WKIM_EAGAIN)
+        return rc;
+    const bool named = rc == WKIM_OK && wk_slice_eq(r->from_uid, t->from_uid);
+    if (!named && im_anchor_find(is, &t->key, t->client_msg_no, &a) &&
+        (rc != WKIM_OK || !im_owns_msgno(is->im, r->from_uid) ||
+         wk_slice_eq(a.from_uid, t->from_uid))) {
+        *r = (struct wk_record){ .message_id = a.message_id, .from_uid = a.from_uid };
+        return WKIM_OK;
+    }
+    if (rc == WKIM_EAGAIN)
+        return rc;
+    if (im_events_ended(is->im, r) || (!named && cache_has_ended(is->events, t)))
+        return WKIM_ENOTFOUND;
+    return WKIM_OK;
+}
+
+static int cache_load(struct im_slot *is, const struct im_event_target *t,
+                      const struct wk_record *r, struct im_stream **out)
+{
+    int rc = r->message_seq ? im_stream_of(is, r, out) : WKIM_OK;
+
+    if (rc != WKIM_OK || (*out && ((*out)->n_lanes || im_level(is->im) >= WK_LEVEL_3)))
+        return rc;
+    im_stream_free(*out);
+    rc = im_stream_load(is, &t->key, t->client_msg_no, out);
+    if (rc == WKIM_OK && r->message_seq && (*out)->n_lanes)
+        return WKIM_ECONFLICT;
+    if (rc == WKIM_OK && !r->from_uid.n && !im_stream_stands_alone(is->im, *out))
+        return WKIM_ENOTFOUND;
+    return rc;
+}
+
+static int cache_add(struct im_slot *is, const struct im_event_target *t, const struct wk_record *r,
+                     struct im_stream **out)
 {
     struct im_events *ev = is->events;
-    struct wk_shard *s = wk_slot_shard(is->slot);
-    struct wk_buf key = WK_BUF_INIT;
     struct im_stream *st = NULL;
-    int rc = WKIM_OK;
+    struct wk_key k;
 
-    im_stream_key(&key, e->channel_type, e->stored_id, e->client_msg_no);
-    if (key.oom)
-        rc = WKIM_ENOMEM;
-    else
-        st = im_stream_find(is, wk_buf_slice(&key));
+    im_cache_evict(is, 0, im_cache_room);
+    if (!im_cache_room(is) && ev->streams.count >= IM_STREAMS_ALWAYS)
+        return WKIM_EBUSY;
+    int rc = cache_load(is, t, r, &st);
+    if (rc == WKIM_OK) {
+        const wkim_slice address = im_stream_key(&k, &t->key, t->client_msg_no);
+        const wkim_slice key = wk_slice(st->key, st->key_n);
+        wk_buf_bytes(&st->address, address.p, address.n);
+        rc = st->address.oom                 ? WKIM_ENOMEM
+             : wk_map_get(&ev->streams, key) ? WKIM_ECONFLICT
+                                             : wk_map_put(&ev->streams, &st->entry, key);
+    }
+    if (rc != WKIM_OK) {
+        im_stream_free(st);
+        return rc;
+    }
+    wk_list_push(&ev->lru, &st->lru);
+    atomic_fetch_add(&is->im->event_streams, 1);
+    im_cache_recount(is, st);
+    *out = st;
+    return WKIM_OK;
+}
+
+/* Finds or loads the stream of r, and lets the next events of this target find it at once. */
+static int cache_attach(struct im_slot *is, const struct im_event_target *t,
+                        const struct wk_record *r, struct im_stream **out)
+{
+    struct wk_map *addresses = &is->events->addresses;
+    struct im_stream *st =
+        r->message_seq ? im_cache_of(is, r) : im_stream_find(is, &t->key, t->client_msg_no);
+
     if (st && st->stale && im_cache_clean(st)) {
         im_cache_drop(is, st);
         st = NULL;
     }
-    if (st && st->gone)
-        rc = WKIM_ENOTFOUND; /* its message is deleted; it waits for what is still under way */
-    if (rc == WKIM_OK && !st) {
-        im_cache_evict(is, 0, im_cache_room);
-        if (!im_cache_room(is) && ev->streams.count >= IM_STREAMS_ALWAYS)
-            rc = WKIM_EBUSY;
-        if (rc == WKIM_OK)
-            rc = im_stream_load(is, wk_buf_slice(&key), &st);
-        if (rc == WKIM_OK)
-            rc = cache_find_anchor(is, st, e);
-        if (rc == WKIM_OK && !st->anchored && st->n_lanes == 0 && !is->im->opt.event_allow_orphan)
-            rc = WKIM_ENOTFOUND;
-        if (rc == WKIM_OK)
-            rc = wk_map_put(&ev->streams, &st->entry, wk_slice(st->key, st->key_n));
-        if (rc == WKIM_OK) {
-            atomic_fetch_add(&is->im->event_streams, 1);
-            im_cache_recount(is, st);
-        } else if (st) {
-            im_stream_free(st);
-        }
-    } else if (rc == WKIM_OK) {
-        wk_list_remove(&st->lru);
-        if (!st->anchored)
-            rc = cache_find_anchor(is, st, e);
-        rc = rc == WKIM_EAGAIN ? WKIM_OK : rc; /* older ones were searched when it was opened */
-    }
-    wk_buf_fini(&key);
+    if (st && (st->gone || (st->message_seq && !r->message_seq)))
+        return WKIM_ENOTFOUND;
+    const int rc = st ? WKIM_OK : cache_add(is, t, r, &st);
     if (rc != WKIM_OK)
         return rc;
-    st->used_ms = s->now_ms;
-    wk_list_push(&ev->lru, &st->lru);
-    cache_arm_sweep(ev);
+    if (!st->anchored && (r->message_seq || r->from_uid.n)) {
+        wk_buf_clear(&st->from_uid);
+        wk_buf_bytes(&st->from_uid, r->from_uid.p, r->from_uid.n);
+        if (st->from_uid.oom)
+            return WKIM_ENOMEM;
+        st->anchored = true;
+        st->passing = !r->message_seq;
+        st->message_id = r->message_id;
+        st->message_seq = r->message_seq;
+        if (r->expire_s && im_may_expire(is->im, r->from_uid))
+            st->expires_ms = r->timestamp_ms + (uint64_t)r->expire_s * 1000;
+    }
+    st->hints = cache_hints(t);
+    struct wk_map_entry *before = wk_map_get(addresses, wk_buf_slice(&st->address));
+    if (before)
+        wk_map_remove(addresses, before);
+    *out = st;
+    return wk_map_put(addresses, &st->by_address, wk_buf_slice(&st->address));
+}
+
+int im_cache_open(struct im_slot *is, const struct im_event *e, struct im_stream **out)
+{
+    const struct im_event_target t = im_event_target_of(e);
+    struct im_stream *st = im_cache_running(is, &t);
+
+    if (!st) {
+        struct wk_buf row = WK_BUF_INIT;
+        struct wk_record r = { 0 };
+        int rc = im_stream_name_seq(t.client_msg_no) ? WKIM_EINVAL
+                                                     : cache_find_message(is, e, &t, &row, &r);
+        if (rc == WKIM_OK)
+            rc = cache_attach(is, &t, &r, &st);
+        wk_buf_fini(&row);
+        if (rc != WKIM_OK)
+            return rc;
+    }
+    st->used_ms = wk_slot_shard(is->slot)->now_ms;
+    wk_list_remove(&st->lru);
+    wk_list_push(&is->events->lru, &st->lru);
+    cache_arm_sweep(is->events);
     *out = st;
     return WKIM_OK;
 }

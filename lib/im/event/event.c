@@ -3,12 +3,9 @@
  * answered. */
 #include "im/event/event.h"
 #include "im/event/internal.h"
-#include "im/channel/msgno.h"
 #include "im/deliver/deliver.h"
 
 #define LANES_MAX 1000 /* of one message */
-#define SYNC_LIMIT 200
-#define SYNC_LIMIT_MAX 2000
 
 int im_events_open(struct im_slot *is, uint64_t seed)
 {
@@ -18,6 +15,7 @@ int im_events_open(struct im_slot *is, uint64_t seed)
         return WKIM_ENOMEM;
     ev->is = is;
     wk_map_init(&ev->streams, seed);
+    wk_map_init(&ev->addresses, seed);
     wk_list_init(&ev->lru);
     wk_list_init(&ev->dirty);
     wk_list_init(&ev->flushing);
@@ -179,7 +177,9 @@ static void event_put_done(struct wk_call *c)
         struct im_stream *st = p->st;
         WK_ASSERT(st->in_flight > 0);
         st->in_flight--;
-        if (rc == WKIM_OK) {
+        if (rc == WKIM_OK && st->gone) {
+            rc = WKIM_ENOTFOUND;
+        } else if (rc == WKIM_OK) {
             struct im_lane shown = { .seq = p->seq, .status = p->status };
             event_push(p->is, &p->e, &shown);
         } else {
@@ -296,33 +296,37 @@ static enum wk_call_result event_store(struct im_slot *is, struct wk_call *c, st
 static bool event_fits(const struct im_event *e)
 {
     const size_t lane = e->key.n > strlen(IM_LANE_FINISH) ? e->key.n : strlen(IM_LANE_FINISH);
+    const size_t name =
+        e->client_msg_no.n > IM_STREAM_NAME_BYTES ? e->client_msg_no.n : IM_STREAM_NAME_BYTES;
     wkim_channel_id id;
 
     wkim_channel_id_read(&id, e->channel_type, e->stored_id);
     return wk_channel_id_fits(&id) &&
-           1 + 3 + e->stored_id.n + 3 + e->client_msg_no.n + 3 + lane + 8 <= WK_ROW_KEY_BYTES_MAX;
+           1 + 3 + e->stored_id.n + 3 + name + 3 + lane + 8 <= WK_ROW_KEY_BYTES_MAX;
 }
 
 /* Reader thread: the record of the event's message, wherever it is in the history. */
 static void event_search(struct im_slot *is, struct wk_call *c)
 {
     struct im_event e;
+    struct wk_record r;
 
     c->code = im_event_decode(&e, wk_blob_slice(c->in));
+    const struct im_event_target target = im_event_target_of(&e);
     if (c->code == WKIM_OK)
-        c->code = im_msgno_lookup(is, &(struct wk_channel_key){ e.channel_type, e.stored_id },
-                                  e.client_msg_no, IM_MSGNO_NEWEST, im_wall_ms(is->im), &c->out);
+        c->code = im_owner_of_events(is, &target, false, &c->out, &r);
+    if (c->code == WKIM_ENOTFOUND)
+        c->code = WKIM_OK;
 }
 
 /* The event goes to the slot once more, whoever leads it by now. */
 static void event_searched(struct im_slot *is, struct wk_call *c)
 {
-    struct wk_cursor found = wk_cursor(wk_buf_slice(&c->out));
     struct wk_buf in = WK_BUF_INIT;
     struct im_event e;
     struct wk_record r;
 
-    const uint64_t seq = wk_record_decode(&r, wk_cursor_str(&found)) == WKIM_OK ? r.message_seq : 0;
+    const uint64_t seq = wk_record_decode(&r, wk_buf_slice(&c->out)) == WKIM_OK ? r.message_seq : 0;
     wk_buf_fini(&c->out);
     if (c->code != WKIM_OK || im_event_decode(&e, wk_blob_slice(c->in)) != WKIM_OK) {
         wk_call_finish(c);
@@ -387,38 +391,8 @@ void im_events_close(struct im_slot *is)
         return;
     im_events_drop_all(is);
     wk_map_fini(&ev->streams);
+    wk_map_fini(&ev->addresses);
     wk_buf_fini(&ev->round_keys);
     wk_free(ev);
     is->events = NULL;
-}
-
-/* ---- /message/eventsync ---------------------------------------------------------------------- */
-
-enum wk_call_result im_event_sync_handle(struct im_slot *is, struct wk_call *c)
-{
-    struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
-    struct wk_channel_key channel;
-    struct im_event_query q;
-    struct wk_buf key = WK_BUF_INIT;
-
-    im_channel_key_decode(&cur, &channel);
-    q.client_msg_no = wk_cursor_str(&cur);
-    q.key = wk_cursor_str(&cur);
-    q.from = wk_cursor_u64(&cur);
-    q.limit = wk_cursor_u32(&cur);
-    q.include_private = wk_cursor_u8(&cur);
-    q.room = im_page_room(c);
-    q.limit = q.limit == 0 ? SYNC_LIMIT : q.limit > SYNC_LIMIT_MAX ? SYNC_LIMIT_MAX : q.limit;
-    if (cur.bad)
-        return event_refuse(c, WKIM_EPROTO);
-    im_stream_key(&key, channel.type, channel.id, q.client_msg_no);
-    struct im_stream *st = key.oom ? NULL : im_stream_find(is, wk_buf_slice(&key)), *read = NULL;
-    int rc = key.oom ? WKIM_ENOMEM : st ? WKIM_OK : im_stream_load(is, wk_buf_slice(&key), &read);
-    if (rc == WKIM_OK)
-        im_view_sync(&c->out, st ? st : read, &q);
-    if (read)
-        im_stream_free(read);
-    wk_buf_fini(&key);
-    c->code = rc == WKIM_OK && c->out.oom ? WKIM_ENOMEM : rc;
-    return WK_CALL_DONE;
 }

@@ -2,6 +2,7 @@
 #ifndef WK_IM_EVENT_EVENT_H
 #define WK_IM_EVENT_EVENT_H
 #include "im/internal.h"
+#include "im/event/requests.h"
 
 /* event.c */
 int im_events_open(struct im_slot *is, uint64_t seed);
@@ -11,14 +12,28 @@ void im_events_close(struct im_slot *is);
 void im_events_drop_all(struct im_slot *is);
 bool im_events_save(struct im_slot *is); /* deltas go to the log now; true: all are there */
 enum wk_call_result im_event_handle(struct im_slot *is, struct wk_call *c);
+/* sync.c, sweep.c */
+enum wk_call_result im_event_sweep_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_event_sync_handle(struct im_slot *is, struct wk_call *c);
 /* peer.c: events on messages of a person channel whose sender is not named */
 enum wk_call_result im_event_peer_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_event_find_handle(struct im_slot *is, struct wk_call *c);
+/* owner.c, any thread */
+/* The client_msg_no if the events under it go with this message, else empty. */
+wkim_slice im_events_shared_name(const struct im *im, const struct wk_record *r);
+/* The message of the events under a client_msg_no.  WKIM_ENOTFOUND. */
+int im_events_message_seq(struct im_slot *is, const struct wk_channel_key *key,
+                          wkim_slice client_msg_no, uint64_t *seq);
+/* Sets *text to the saved text of the message's lane "main"; empty if there is none. */
+int im_events_answer(struct im_slot *is, const struct wk_record *r, struct wk_buf *text);
 /* rows.c */
+int im_lane_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+/* Deletes the streams that are named after these sequence numbers. */
+int im_events_purge_messages(struct im_slot *is, struct wk_txn *txn,
+                             const struct wk_channel_key *key, uint64_t first, uint64_t last);
 int im_event_put_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_event_chunks_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
-/* Delete what came of events for a message; for all messages of a channel. */
+/* Delete the events under a client_msg_no; those of all messages of a channel. */
 int im_events_purge(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *key,
                     wkim_slice client_msg_no);
 void im_events_purge_channel(struct im_slot *is, struct wk_txn *txn,
@@ -29,5 +44,8 @@ void im_events_round_end(struct im_slot *is);
  * deltas.  The records grow to `room` bytes at most.  1: something had no room; < 0: an error. */
 int im_events_annotate(struct im_slot *is, struct wk_buf *records, bool basic, bool memory,
                        size_t room);
+/* The same without the private lanes of others than `reader`.  An empty one is a back-end. */
+int im_events_annotate_for(struct im_slot *is, struct wk_buf *records, wkim_slice reader,
+                           bool basic, bool memory, size_t room);
 bool im_events_in_memory(const struct im_slot *is);
 #endif

@@ -3,6 +3,7 @@
 #define WK_IM_EVENT_INTERNAL_H
 #include "im/event/event.h"
 #include "im/event/lane.h"
+#include "store/key.h"
 
 /* The events on one message.  In memory while it is written to; everything but the newest deltas
  * can be read again from the store. */
@@ -15,6 +16,11 @@ struct im_stream {
     size_t n_lanes, cap_lanes;
     struct wk_buf from_uid; /* of the message, else of its first event */
     int64_t message_id;
+    uint64_t message_seq;   /* 0: it has no stored message, or is not in the cache */
+    uint64_t expires_ms;    /* of the message; 0: never */
+    struct wk_buf address;  /* im_stream_key with the client_msg_no, by which events name it */
+    struct wk_map_entry by_address; /* im_events.addresses, unless another has taken its place */
+    uint64_t hints;         /* hash of the from_uid and message_id that last led to it */
     uint64_t seq;           /* highest number given to a stored event; no lane has a higher one */
     uint64_t deltas, used_ms;
     size_t bytes;           /* counted in im.event_bytes */
@@ -27,10 +33,13 @@ struct im_stream {
     uint8_t key[];          /* im_stream_key */
 };
 
+#define IM_ENDED_KEPT 64
 struct im_flush;
 struct im_events {
     struct im_slot *is;
     struct wk_map streams;
+    struct wk_map addresses;  /* the stream that was last written to under each */
+    uint64_t ended[IM_ENDED_KEPT], n_ended; /* ring: hashes of address and sender of deleted ones */
     struct wk_list lru;       /* of streams, longest unused first */
     struct wk_list dirty, flushing;
     struct wk_list puts;      /* stored events on their way (event.c) */
@@ -42,22 +51,55 @@ struct im_events {
     struct wk_buf round_keys; /* rows.c: written in this round, repeated (u8 table, str key) */
 };
 
-/* stream.c.  The key is also the prefix of the rows. */
-void im_stream_key(struct wk_buf *out, uint8_t type, wkim_slice stored_id,
-                   wkim_slice client_msg_no);
+/* stream.c.  The key is also the prefix of the rows; it is empty if no row could have it. */
+wkim_slice im_stream_key(struct wk_key *k, const struct wk_channel_key *channel, wkim_slice name);
+#define IM_STREAM_NAME_BYTES 12
+wkim_slice im_stream_name(uint8_t out[IM_STREAM_NAME_BYTES], uint64_t message_seq);
+uint64_t im_stream_name_seq(wkim_slice name); /* 0: it is a client_msg_no */
 /* From the store; any thread.  WKIM_OK also when there are no lanes. */
-int im_stream_load(struct im_slot *is, wkim_slice key, struct im_stream **out);
-void im_stream_free(struct im_stream *st);
-struct im_stream *im_stream_find(struct im_slot *is, wkim_slice key); /* in memory, NULL: not */
+int im_stream_load(struct im_slot *is, const struct wk_channel_key *channel, wkim_slice name,
+                   struct im_stream **out);
+void im_stream_free(struct im_stream *st); /* may be NULL */
+struct im_stream *im_stream_find(struct im_slot *is, const struct wk_channel_key *channel,
+                                 wkim_slice name); /* in memory, NULL: not */
 struct im_lane *im_stream_lane(const struct im_stream *st, wkim_slice key);
 /* When the message is complete no lane stays open.  WKIM_ENOMEM: to be read again. */
 int im_stream_settle(struct im_stream *st);
 struct im_lane *im_stream_add_lane(struct im_stream *st, wkim_slice key); /* NULL: out of memory */
+void im_stream_remove_lane(struct im_stream *st, struct im_lane *l);
+
+/* owner.c */
+struct im_event_target {
+    struct wk_channel_key key;
+    wkim_slice client_msg_no, from_uid; /* from_uid and message_id are optional */
+    int64_t message_id;
+};
+static inline struct im_event_target im_event_target_of(const struct im_event *e)
+{
+    return (struct im_event_target){ { e->channel_type, e->stored_id }, e->client_msg_no,
+                                     e->from_uid, e->message_id };
+}
+/* The message, which may have ended, in *bytes.  WKIM_ENOTFOUND; with `recent`, WKIM_EAGAIN. */
+int im_owner_of_events(struct im_slot *is, const struct im_event_target *t, bool recent,
+                       struct wk_buf *bytes, struct wk_record *out);
+/* These three are about a stream under a client_msg_no. */
+int im_owner_of_stream(struct im_slot *is, const struct im_stream *st, struct wk_buf *bytes,
+                       struct wk_record *out);
+int im_stream_belongs(struct im_slot *is, const struct im_stream *st,
+                      const struct wk_record *r); /* 1, 0, or an error */
+bool im_stream_stands_alone(const struct im *im, const struct im_stream *st); /* needs no message */
+/* The message's stream from the store; without events, an empty one under its own name. */
+int im_stream_of(struct im_slot *is, const struct wk_record *r, struct im_stream **out);
+bool im_events_ended(const struct im *im, const struct wk_record *r); /* recalled or expired */
 
 /* cache.c */
+/* In memory, or NULL: the stream of a message; the unfinished one that the target means. */
+struct im_stream *im_cache_of(struct im_slot *is, const struct wk_record *r);
+struct im_stream *im_cache_running(struct im_slot *is, const struct im_event_target *t);
 #define IM_STREAMS_ALWAYS 4 /* a slot may have so many, however much memory other slots hold */
 /* The stream of the event, found or read.  WKIM_ENOTFOUND: there is no such message; WKIM_EBUSY: no
- * room; WKIM_EAGAIN: it is not a recent message, and the history was not searched. */
+ * room; WKIM_EAGAIN: it is not a recent message, and the history was not searched;
+ * WKIM_ECONFLICT: below feature level 3, another message has events under the client_msg_no. */
 int im_cache_open(struct im_slot *is, const struct im_event *e, struct im_stream **out);
 void im_cache_recount(struct im_slot *is, struct im_stream *st); /* after each change of its size */
 bool im_cache_clean(const struct im_stream *st); /* nothing of it is under way or unsaved */
@@ -88,13 +130,8 @@ void im_view_answer(struct wk_buf *out, const struct im_event *e, uint64_t seq, 
 void im_view_push(struct wk_buf *out, const struct im_event *e, uint64_t seq, uint8_t status);
 /* Members of a message object, without braces; nothing when no event came. */
 void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice client_msg_no,
-                     bool basic);
-struct im_event_query {
-    wkim_slice client_msg_no, key;
-    uint64_t from;
-    uint32_t limit;
-    size_t room; /* bytes; one event always fits */
-    bool include_private;
-};
-void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct im_event_query *q);
+                     wkim_slice reader, bool basic);
+/* room: bytes; one event always fits. */
+void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct im_event_query *q,
+                  size_t room);
 #endif

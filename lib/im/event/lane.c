@@ -77,6 +77,12 @@ bool im_lane_terminal(const struct im_lane *l)
     return l->status >= IM_LANE_CLOSED;
 }
 
+bool im_lane_private(const struct im_lane *l)
+{
+    wkim_slice v = wk_buf_slice(&l->visibility);
+    return wk_slice_eq(v, WK_LIT("private")) || wk_slice_eq(v, WK_LIT("restricted"));
+}
+
 const char *im_lane_status_name(uint8_t status)
 {
     static const char *const names[] = { "", "open", "closed", "error", "cancelled" };
@@ -163,9 +169,11 @@ int im_lane_store(struct im_lane *l, const struct im_event *e, enum im_event_kin
         rc = lane_set(&l->event_id, e->event_id);
     if (rc == WKIM_OK)
         rc = lane_set(&l->type, e->type);
-    if (rc == WKIM_OK)
+    /* Ending a private lane neither publishes it nor gives it to somebody else. */
+    const bool kept = im_lane_private(l);
+    if (rc == WKIM_OK && (!kept || e->visibility.n))
         rc = lane_set(&l->visibility, e->visibility);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK && (!l->from_uid.n || (!kept && kind < IM_EVENT_CLOSE)))
         rc = lane_set(&l->from_uid, e->from_uid);
     if (rc == WKIM_OK)
         rc = lane_set(&l->kept, kind == IM_EVENT_CUSTOM ? e->payload : wk_slice(NULL, 0));

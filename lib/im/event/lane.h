@@ -67,6 +67,7 @@ struct im_lane {
 };
 void im_lane_fini(struct im_lane *l);
 bool im_lane_terminal(const struct im_lane *l);
+bool im_lane_private(const struct im_lane *l);
 const char *im_lane_status_name(uint8_t status);
 /* A delta on a lane that is not terminal.  WKIM_ETOOBIG, WKIM_ENOMEM: nothing changed. */
 int im_lane_delta(struct im_lane *l, const struct im_event *e);

@@ -39,7 +39,7 @@ static wkim_slice quiet_shown_channel(const struct wk_channel_key *key, wkim_sli
 static void quiet_close_lane(struct im_slot *is, const struct im_stream *st, struct im_lane *l)
 {
     struct wk_shard *s = wk_slot_shard(is->slot);
-    struct wk_cursor k = wk_cursor(wk_slice(st->key, st->key_n));
+    struct wk_cursor k = wk_cursor(wk_buf_slice(&st->address));
     struct wk_channel_key key;
     struct wk_buf b = WK_BUF_INIT;
 

@@ -1,14 +1,34 @@
 /* The lanes of one message and the rows they are read from. */
 #include "im/event/internal.h"
+#include "im/channel/revision.h"
 
-void im_stream_key(struct wk_buf *out, uint8_t type, wkim_slice stored_id, wkim_slice client_msg_no)
+/* No text starts like this.  A client_msg_no that imitates it is never used as a name. */
+static const uint8_t name_mark[] = { 0, 0xff, 's', 0xfe };
+
+wkim_slice im_stream_name(uint8_t out[IM_STREAM_NAME_BYTES], uint64_t message_seq)
 {
-    im_channel_key_encode(out, type, stored_id);
-    wk_buf_str(out, client_msg_no);
+    const uint64_t bytes = htobe64(message_seq);
+
+    memcpy(out, name_mark, sizeof(name_mark));
+    memcpy(out + sizeof(name_mark), &bytes, sizeof(bytes));
+    return wk_slice(out, IM_STREAM_NAME_BYTES);
+}
+
+uint64_t im_stream_name_seq(wkim_slice name)
+{
+    struct wk_cursor c = wk_cursor(name);
+
+    if (name.n != IM_STREAM_NAME_BYTES || memcmp(name.p, name_mark, sizeof(name_mark)) != 0)
+        return 0;
+    (void)wk_cursor_bytes(&c, sizeof(name_mark));
+    return wk_cursor_u64(&c);
 }
 
 void im_stream_free(struct im_stream *st)
 {
+    if (!st)
+        return;
+    wk_buf_fini(&st->address);
     wk_list_remove(&st->lru);
     wk_list_remove(&st->dirty);
     wk_list_remove(&st->flushing);
@@ -21,9 +41,25 @@ void im_stream_free(struct im_stream *st)
     wk_free(st);
 }
 
-struct im_stream *im_stream_find(struct im_slot *is, wkim_slice key)
+wkim_slice im_stream_key(struct wk_key *k, const struct wk_channel_key *channel, wkim_slice name)
 {
-    struct wk_map_entry *e = is->events ? wk_map_get(&is->events->streams, key) : NULL;
+    size_t length = name.n;
+
+    (void)im_key_with_name(k, channel, WK_LIT(""));
+    for (; length >= 0x80; length >>= 7)
+        wk_key_u8(k, (uint8_t)(length | 0x80));
+    wk_key_u8(k, (uint8_t)length);
+    wk_key_tail(k, name);
+    return wk_slice(k->p, k->rc == WKIM_OK && k->n <= WK_ROW_KEY_BYTES_MAX ? k->n : 0);
+}
+
+struct im_stream *im_stream_find(struct im_slot *is, const struct wk_channel_key *channel,
+                                 wkim_slice name)
+{
+    struct wk_key k;
+    struct wk_map_entry *e =
+        is->events ? wk_map_get(&is->events->streams, im_stream_key(&k, channel, name)) : NULL;
+
     return e ? WK_CONTAINER(e, struct im_stream, entry) : NULL;
 }
 
@@ -56,6 +92,16 @@ struct im_lane *im_stream_add_lane(struct im_stream *st, wkim_slice key)
     }
     st->lanes[st->n_lanes++] = l;
     return l;
+}
+
+void im_stream_remove_lane(struct im_stream *st, struct im_lane *l)
+{
+    for (size_t i = 0; i < st->n_lanes; i++) {
+        if (st->lanes[i] == l)
+            st->lanes[i] = st->lanes[--st->n_lanes];
+    }
+    im_lane_fini(l);
+    wk_free(l);
 }
 
 int im_stream_settle(struct im_stream *st)
@@ -98,11 +144,17 @@ static int stream_chunk_row(void *arg, wkim_slice key, wkim_slice value)
     struct im_lane *l = im_stream_lane(st, name);
     if (!l)
         l = im_stream_add_lane(st, name);
-    return l ? im_lane_chunk_apply(l, number, value) : WKIM_ENOMEM;
+    const int rc = l ? im_lane_chunk_apply(l, number, value) : WKIM_ENOMEM;
+    if (rc == WKIM_OK && st->from_uid.n == 0)
+        wk_buf_bytes(&st->from_uid, l->from_uid.p, l->from_uid.n);
+    return rc;
 }
 
-int im_stream_load(struct im_slot *is, wkim_slice key, struct im_stream **out)
+int im_stream_load(struct im_slot *is, const struct wk_channel_key *channel, wkim_slice name,
+                   struct im_stream **out)
 {
+    struct wk_key k;
+    const wkim_slice key = im_stream_key(&k, channel, name);
     struct wk_store *store = wk_slot_store(is->slot);
     uint32_t slot = wk_slot_id(is->slot);
     struct im_stream *st = wk_calloc(1, sizeof(*st) + key.n);
@@ -116,7 +168,7 @@ int im_stream_load(struct im_slot *is, wkim_slice key, struct im_stream **out)
     st->key_n = key.n;
     memcpy(st->key, key.p, key.n);
     /* A client_msg_no may be longer than what events can be kept for. */
-    const bool any = key.n <= WK_ROW_KEY_BYTES_MAX;
+    const bool any = key.n != 0;
     int rc =
         any ? wk_row_scan(store, slot, IM_TABLE_LANE, key, wk_slice(NULL, 0), stream_lane_row, st)
             : WKIM_OK;

@@ -112,6 +112,7 @@ static void view_legacy(struct wk_buf *out, const struct im_lane *l)
         view_lit(out, ",\"stream_data\":\"");
         wk_json_base64(out, wk_buf_slice(&l->snapshot));
         view_lit(out, "\"");
+        view_nonzero(out, ",\"stream_private\":", im_lane_private(l));
     }
     view_nonzero(out, ",\"end\":", im_lane_terminal(l));
     view_nonzero(out, ",\"end_reason\":", l->end_reason);
@@ -119,8 +120,13 @@ static void view_legacy(struct wk_buf *out, const struct im_lane *l)
         view_member(out, ",\"error\":", wk_buf_slice(&l->error));
 }
 
+static bool view_hidden(const struct im_lane *l, wkim_slice reader)
+{
+    return reader.n && im_lane_private(l) && !wk_slice_eq(wk_buf_slice(&l->from_uid), reader);
+}
+
 void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice client_msg_no,
-                     bool basic)
+                     wkim_slice reader, bool basic)
 {
     const struct im_lane *main = im_stream_lane(st, WK_LIT("main"));
     uint64_t count = 0, open = 0, seq = 0;
@@ -135,6 +141,8 @@ void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice 
             completed = im_lane_terminal(l);
             continue;
         }
+        if (view_hidden(l, reader))
+            continue;
         count++;
         open += l->status == IM_LANE_OPEN;
         seq = l->seq > seq ? l->seq : seq;
@@ -149,7 +157,7 @@ void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice 
         view_lit(out, ",\"events\":");
     bool first = true;
     for (size_t i = 0; i < st->n_lanes; i++) {
-        if (view_is_finish(st->lanes[i]))
+        if (view_is_finish(st->lanes[i]) || view_hidden(st->lanes[i], reader))
             continue;
         view_lit(out, first ? "[" : ",");
         first = false;
@@ -158,14 +166,8 @@ void im_view_message(struct wk_buf *out, const struct im_stream *st, wkim_slice 
     view_lit(out, count ? "]}" : "}");
     view_member(out, ",\"event_sync_hint\":{\"client_msg_no\":", client_msg_no);
     view_lit(out, ",\"from_msg_event_seq\":0}");
-    if (main)
+    if (main && !view_hidden(main, reader))
         view_legacy(out, main);
-}
-
-static bool view_hidden(const struct im_lane *l)
-{
-    wkim_slice v = wk_buf_slice(&l->visibility);
-    return wk_slice_eq(v, WK_LIT("private")) || wk_slice_eq(v, WK_LIT("restricted"));
 }
 
 static void view_one_event(struct wk_buf *out, const struct im_lane *l)
@@ -191,9 +193,10 @@ static void view_one_event(struct wk_buf *out, const struct im_lane *l)
     view_lit(out, "}");
 }
 
-void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct im_event_query *q)
+void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct im_event_query *q,
+                  size_t room)
 {
-    uint64_t next = q->from;
+    uint64_t next = q->after;
     uint32_t n = 0;
     bool more = false;
 
@@ -203,11 +206,11 @@ void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct i
     view_lit(out, ",\"events\":[");
     for (size_t i = 0; i < st->n_lanes && !more; i++) {
         const struct im_lane *l = st->lanes[i];
-        if (l->seq <= q->from || (q->key.n && !wk_slice_eq(wk_buf_slice(&l->key), q->key)) ||
-            (view_hidden(l) && !q->include_private))
+        if (l->seq <= q->after || (q->lane.n && !wk_slice_eq(wk_buf_slice(&l->key), q->lane)) ||
+            (im_lane_private(l) && !q->include_private) || view_hidden(l, q->viewer.uid))
             continue;
         /* Lanes that ended together have one number. */
-        if (l->seq != next && (n >= q->limit || (n && out->n > q->room))) {
+        if (l->seq != next && (n >= q->limit || (n && out->n > room))) {
             more = true;
             break;
         }
@@ -216,8 +219,8 @@ void im_view_sync(struct wk_buf *out, const struct im_stream *st, const struct i
         view_one_event(out, l);
         next = l->seq;
     }
-    view_member(out, "],\"filtered_by_event_key\":", q->key);
-    view_number(out, ",\"from_msg_event_seq\":", q->from);
+    view_member(out, "],\"filtered_by_event_key\":", q->lane);
+    view_number(out, ",\"from_msg_event_seq\":", q->after);
     view_number(out, ",\"more\":", more);
     view_number(out, ",\"next_msg_event_seq\":", next);
     view_lit(out, "}");

@@ -2,7 +2,6 @@
 #include "im/feed/internal.h"
 #include "base/hash.h"
 #include "im/channel/bounds.h"
-#include "im/channel/msgno.h"
 #include "im/event/event.h"
 #include "proto/jsonrpc.h"
 
@@ -301,20 +300,9 @@ static int change_put(struct im_feed_page *p, const struct im_change *c)
 static int change_stream(struct im_feed_page *p, const struct im_change *c)
 {
     struct im_change message = { .kind = IM_CHANGE_MESSAGE, .channel = c->channel };
-    struct wk_record r;
+    const int rc = im_events_message_seq(p->is, &c->channel, c->text, &message.seq);
 
-    wk_buf_clear(&p->value);
-    int rc = im_msgno_lookup(p->is, &c->channel, c->text, IM_MSGNO_NEWEST, p->now_ms, &p->value);
-    if (p->value.oom)
-        return WKIM_ENOMEM;
-    if (rc != WKIM_OK || !p->value.n)
-        return rc;
-    struct wk_cursor found = wk_cursor(wk_buf_slice(&p->value));
-    rc = wk_record_decode(&r, wk_cursor_str(&found));
-    if (rc != WKIM_OK)
-        return rc;
-    message.seq = r.message_seq;
-    return change_put(p, &message);
+    return rc == WKIM_OK ? change_put(p, &message) : rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
 int im_feed_put_change(struct im_feed_page *p, const struct im_change *change)

@@ -41,6 +41,4 @@ struct wk_keep im_limits_of(const struct im_options *o, const struct wk_keep *ow
  * events. */
 void im_drop_encode(const struct im *im, struct wk_buf *out, const struct wk_record *r,
                     size_t bytes);
-/* The client_msg_no whose events go with the message; empty: none do.  Any thread */
-wkim_slice im_drop_events(const struct im *im, const struct wk_record *r);
 #endif

@@ -3,6 +3,7 @@
 #include "im/channel/bounds.h"
 #include "im/channel/msgno.h"
 #include "im/message/tombstone.h"
+#include "im/event/event.h"
 
 #define CHANNELS_ERASED 128     /* in one look */
 #define STREAMS_MAX 64          /* messages with events in one piece: each costs the shard reads */
@@ -44,6 +45,7 @@ static int look_channel_get(const struct im_look *l, const struct wk_channel_key
 /* ---- rows below floors ----------------------------------------------------------------------- */
 
 struct piece {
+    bool events; /* the channel has some */
     const struct im *im;
     const struct wk_channel_key *key;
     uint64_t to, sized_to, bytes, read;
@@ -72,7 +74,7 @@ static int look_add_row(void *arg, uint64_t seq, wkim_slice record)
         return 0;
     if (r.version || seq + IM_MSGNO_WINDOW > p->last_seq)
         im_tombstone_add(p->im, &p->tombstones, &r, false);
-    if (im_drop_events(p->im, &r).n) {
+    if ((p->events || r.setting & WKIM_SETTING_STREAM) && im_events_shared_name(p->im, &r).n) {
         p->streams++;
         wk_buf_str(&p->nos, r.client_msg_no);
     }
@@ -134,7 +136,6 @@ static void look_erase_channel(struct im_look *l, const struct wk_channel_key *k
 {
     struct wk_row_channel row;
     struct piece p = { .im = l->im, .key = key };
-    bool events = false;
 
     int rc = look_channel_get(l, key, &row);
     if (rc != WKIM_OK || row.erased_to + 1 >= row.retained_from) {
@@ -145,10 +146,10 @@ static void look_erase_channel(struct im_look *l, const struct wk_channel_key *k
     p.to = all > *left ? from + *left - 1 : row.retained_from - 1;
     p.sized_to = row.sized_to;
     p.last_seq = row.last_seq_floor;
-    rc = look_has_events(l, key, &events);
+    rc = look_has_events(l, key, &p.events);
     /* Without events, sizes and tombstones nobody needs to know what is erased. */
     if (rc == WKIM_OK &&
-        (events || row.sized_to >= from || im_tombstones_wanted(l->im, &row, p.to)))
+        (p.events || row.sized_to >= from || im_tombstones_wanted(l->im, &row, p.to)))
         rc = wk_message_scan(l->store, l->slot, key, from, p.to, false, look_add_row, &p);
     if (rc >= 0 && p.nos.oom)
         rc = WKIM_ENOMEM;

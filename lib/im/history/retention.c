@@ -156,6 +156,8 @@ int im_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comma
         retention_channel_row(txn, slot, IM_TABLE_ERASE, &key, false);
     im_channel_save(is, txn, ch);
     rc = im_revision_forget_messages(is, txn, &key, from, to);
+    if (rc == WKIM_OK)
+        rc = im_events_purge_messages(is, txn, &key, from, to);
     return rc == WKIM_OK ? retention_purge_events(is, txn, &key, &c) : rc;
 }
 
@@ -178,6 +180,8 @@ static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_chan
     int rc = im_msgno_forget(is, txn, ch, seq);
     if (rc == WKIM_OK)
         rc = im_revision_forget_messages(is, txn, &key, seq, seq);
+    if (rc == WKIM_OK)
+        rc = im_events_purge_messages(is, txn, &key, seq, seq);
     if (rc == WKIM_OK && event_no.n)
         rc = im_events_purge(is, txn, &key, event_no);
     return rc;
@@ -330,18 +334,11 @@ struct found {
     uint32_t n;
 };
 
-wkim_slice im_drop_events(const struct im *im, const struct wk_record *r)
-{
-    const bool own = r->setting & WKIM_SETTING_STREAM && im_owns_msgno(im, r->from_uid);
-
-    return own ? r->client_msg_no : wk_slice(NULL, 0);
-}
-
 void im_drop_encode(const struct im *im, struct wk_buf *out, const struct wk_record *r,
                     size_t bytes)
 {
     wk_buf_u32(out, bytes < UINT32_MAX ? (uint32_t)bytes : UINT32_MAX);
-    wk_buf_str(out, im_drop_events(im, r));
+    wk_buf_str(out, im_events_shared_name(im, r));
 }
 
 static int retention_add_found(void *arg, wkim_slice record)

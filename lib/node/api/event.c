@@ -1,7 +1,9 @@
 #include "node/reply.h"
 #include <wkim/event.h>
 #include "base/limits.h"
+#include <stdio.h>
 #include "im/event/lane.h"
+#include "im/event/requests.h"
 #include "node/node.h"
 #include "proto/event_payload.h"
 
@@ -104,6 +106,14 @@ static bool event_put_peer(struct wk_buf *in, uint16_t op, uint8_t type, wkim_sl
     return true;
 }
 
+static void event_fill_put(struct wk_api_call *a, struct wkim_reply *r)
+{
+    (void)a;
+    if (r->code == WKIM_ECONFLICT)
+        snprintf(r->text, sizeof(r->text),
+                 "another message with this client_msg_no has events: both can from level 3 on");
+}
+
 int wkim_event_put(wkim_node *n, const wkim_event *given, wkim_queue *q, uint64_t tag)
 {
     wkim_event event;
@@ -146,7 +156,7 @@ int wkim_event_put(wkim_node *n, const wkim_event *given, wkim_queue *q, uint64_
         wk_buf_fini(&in);
         return rc;
     }
-    return wk_api_send(n, peer ? IM_EVENT_PEER : IM_EVENT, slot, &in, WK_REPLY_JSON, NULL,
+    return wk_api_send(n, peer ? IM_EVENT_PEER : IM_EVENT, slot, &in, WK_REPLY_JSON, event_fill_put,
                        wk_slice(NULL, 0), q, tag);
 }
 
@@ -154,7 +164,7 @@ int wkim_event_sync(wkim_node *n, const wkim_event_range *given, wkim_queue *q, 
 {
     wkim_event_range range;
     const wkim_event_range *r = &range;
-    struct wk_buf in = WK_BUF_INIT;
+    struct wk_buf in = WK_BUF_INIT, sid = WK_BUF_INIT;
 
     int rc = WK_SIZED_IN(&range, given, "wkim_event_range");
     if (rc != WKIM_OK)
@@ -171,20 +181,24 @@ int wkim_event_sync(wkim_node *n, const wkim_event_range *given, wkim_queue *q, 
     const bool peer =
         event_put_peer(&in, IM_EVENT_SYNC, r->channel_type, r->channel_id, from, r->client_msg_no);
     uint32_t slot = wk_api_slot(n, r->channel_id);
-    if (peer)
-        im_channel_key_encode(&in, r->channel_type, wk_slice(NULL, 0));
+    if (!peer)
+        wk_channel_id_put(&sid, r->channel_type, r->channel_id,
+                          from.n ? from : WK_LIT(WKIM_SYSTEM_UID), false);
     rc = peer ? wk_api_check_uid("channel_id", r->channel_id)
-              : wk_api_put_channel(n, &in, r->channel_type, r->channel_id,
-                                   from.n ? from : WK_LIT(WKIM_SYSTEM_UID), &slot);
+              : wk_api_channel_slot(n, r->channel_type, &sid, &slot);
+    const struct im_event_query query = { .key = { r->channel_type, wk_buf_slice(&sid) },
+                                          .client_msg_no = r->client_msg_no,
+                                          .lane = event_trimmed(r->event_key),
+                                          .after = r->from_seq,
+                                          .limit = r->limit,
+                                          .include_private = r->include_private == 1,
+                                          .from_uid = from };
+    im_event_query_encode(&in, &query);
+    wk_buf_fini(&sid);
     if (rc != WKIM_OK) {
         wk_buf_fini(&in);
         return rc;
     }
-    wk_buf_str(&in, r->client_msg_no);
-    wk_buf_str(&in, event_trimmed(r->event_key));
-    wk_buf_u64(&in, r->from_seq);
-    wk_buf_u32(&in, r->limit);
-    wk_buf_u8(&in, r->include_private == 1);
     return wk_api_send(n, peer ? IM_EVENT_PEER : IM_EVENT_SYNC, slot, &in, WK_REPLY_JSON, NULL,
                        wk_slice(NULL, 0), q, tag);
 }

@@ -81,13 +81,28 @@ static bool create_schema(struct database *db, const char *schema)
     return ok;
 }
 
+void database_update_view(struct database *db)
+{
+    PGresult *outdated = database_query(db,
+                                        "SELECT FROM pg_attribute WHERE attrelid = "
+                                        "to_regclass('messages_text') "
+                                        "HAVING bool_and(attname <> 'stream_text')",
+                                        0, NULL);
+    if (PQntuples(outdated) &&
+        !database_run(db, strstr(mirror_schema, "CREATE OR REPLACE VIEW"), 0, NULL))
+        report("the view messages_text stays without stream_text: %s", db->error);
+    PQclear(outdated);
+}
+
+/* A cluster with more slots is another one, and must not change cursors that are in use. */
 static bool create_cursors(struct database *db, int slots)
 {
     char count[16];
     snprintf(count, sizeof(count), "%d", slots);
     return database_run(db,
                         "INSERT INTO cursors (slot) SELECT generate_series(0, $1::int - 1) "
-                        "EXCEPT SELECT slot FROM cursors",
+                        "WHERE (SELECT max(slot) = $1::int - 1 OR bool_and(cursor = '') "
+                        "FROM cursors) IS NOT FALSE EXCEPT SELECT slot FROM cursors",
                         1, (const char *[]){ count });
 }
 

@@ -171,6 +171,8 @@ int main(int argc, char **argv)
         return EXIT_FAILURE;
     }
     const bool usable = database_open(&db, &options, slots) && changes_prepare(&db);
+    if (usable)
+        database_update_view(&db);
     database_close(&db);
     if (!usable) {
         report("cannot use the database: %s", db.error);

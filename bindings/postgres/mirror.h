@@ -48,6 +48,7 @@ struct database {
 };
 /* Connects, and creates the tables and the slots' cursors if they are missing. */
 bool database_open(struct database *db, const struct options *options, int slots);
+void database_update_view(struct database *db); /* Of an older schema; a failure is reported. */
 void database_close(struct database *db);
 /* Returns a successful result; frees any other and returns NULL. */
 PGresult *database_check(struct database *db, PGresult *result);

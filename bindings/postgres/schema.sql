@@ -99,9 +99,11 @@ EXCEPTION WHEN data_exception OR program_limit_exceeded OR feature_not_supported
     RETURN NULL;
 END $$;
 
-CREATE VIEW messages_text AS
+-- The mirror also runs this last statement on schemas whose view lacks stream_text.
+CREATE OR REPLACE VIEW messages_text AS
 SELECT as_text(channel_id) AS channel_id, channel_type, message_seq, message_id,
        as_text(client_msg_no) AS client_msg_no, as_text(from_uid) AS from_uid,
        as_text(topic) AS topic, to_timestamp(timestamp_ms / 1000.0) AS sent_at, version,
-       recalled, as_text(payload) AS payload, as_json(payload) AS payload_json
+       recalled, as_text(payload) AS payload, as_json(payload) AS payload_json,
+       as_text(stream_data) AS stream_text
 FROM messages;

@@ -7,12 +7,13 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { WAIT_MS = 1000, RETRY_S = 2, ACK_S = 5, PROGRESS_S = 2, GATHER_US = 20000 };
+enum { WAIT_MS = 1000, RETRY_S = 2, ACK_S = 5, PROGRESS_S = 2, GATHER_US = 20000, SOURCE_SIZE = 48 };
 
 struct slot {
     char number[16];
     char *cursor;
     bool expired; /* The stored cursor stays until the first page of the new copy replaces it. */
+    char source[SOURCE_SIZE]; /* The epoch and history in which it expired. */
     bool unacknowledged, unavailable, rejected, caught_up;
     time_t retry_at;
 };
@@ -54,9 +55,9 @@ static bool load_cursors(struct worker *w)
     if (!rows)
         return false;
     if (PQntuples(rows) != w->slot_count) {
-        report("the schema has %d cursors, but the cluster has %d slots", PQntuples(rows),
+        report("the schema has %d cursors, but the cluster has %d slots: it is another cluster", PQntuples(rows),
                w->slot_count);
-        stop(EXIT_FAILURE);
+        stop(EXIT_EPOCH);
     }
     for (int i = w->index; running() && i < w->slot_count; i += w->options->jobs)
         set_cursor(&w->slots[i], PQgetvalue(rows, i, 0));
@@ -128,15 +129,31 @@ static bool commit_page(struct worker *w, struct slot *slot, const struct value 
     return false;
 }
 
+/* Returns whether the source differs from the one that was noted before. */
+static bool note_source(struct slot *slot, const struct value *page)
+{
+    char *epoch = value_copy(value_member(page, "epoch"));
+    char *history = value_copy(value_member(page, "history"));
+    char source[SOURCE_SIZE];
+
+    snprintf(source, sizeof(source), "%s %s", epoch ? epoch : "", history ? history : "0");
+    free(epoch);
+    free(history);
+    const bool differs = strcmp(source, slot->source) != 0;
+    memcpy(slot->source, source, sizeof(source));
+    return differs;
+}
+
 static void take_page(struct worker *w, struct slot *slot, const struct value *page)
 {
     char *error = value_copy(value_member(page, "error"));
     char *cursor = value_copy(value_member(page, "cursor"));
 
     if (flag(page, "epoch_changed")) {
-        char advice[256];
+        char advice[ERROR_SIZE];
         snprintf(advice, sizeof(advice),
-                 "the server was restored from a backup. Save the newer messages that these "
+                 "the server was restored from a backup, or holds other data. "
+                 "Save the messages that only these "
                  "tables may hold, then run: UPDATE \"%s\".cursors SET cursor = ''",
                  w->options->schema);
         slot->rejected = false;
@@ -145,12 +162,16 @@ static void take_page(struct worker *w, struct slot *slot, const struct value *p
     } else if (flag(page, "expired")) {
         report("slot %s: the feed has expired; copying the slot again", slot->number);
         slot->expired = true;
+        note_source(slot, page);
     } else if (error || !cursor) {
         if (!slot->unavailable)
             report("slot %s is unavailable: %s", slot->number, error ? error : "no cursor");
         slot->retry_at = now() + RETRY_S;
         /* This node may be cut off from the slot's leader. */
         w->feed.move_on = true;
+    } else if (slot->expired && note_source(slot, page)) {
+        /* Any server accepts an empty cursor, so this one has to judge the stored one first. */
+        slot->expired = false;
     } else if (!strcmp(cursor, slot->cursor) || commit_page(w, slot, page, cursor)) {
         if (slot->rejected || slot->unavailable)
             report("slot %s continues", slot->number);

@@ -30,7 +30,7 @@ enum form {
      K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES)
 #define OF_SOMEBODY \
     (K(USER) | K(DEVICE) | K(MEMBER) | K(CONVERSATION) | K(SYSTEM_UID) | K(PLUGIN_USER) | \
-     K(SENT) | USER_ROWS | K(REVOCATION) | RESPONSES)
+     K(SENT) | USER_ROWS | K(REVOCATION) | K(ERASURE) | RESPONSES)
 #define TIMED (K(USER) | K(DEVICE) | K(CHANNEL) | K(MEMBER) | K(CONVERSATION) | K(PLUGIN_USER))
 
 static const struct field {
@@ -117,7 +117,7 @@ static const char *const names[WK_ITEM_KINDS] = {
     "user",         "device",     "channel", "member",      "log",  "message", "orphan",
     "conversation", "system_uid", "plugin",  "plugin_user", "event", "channel_state",
     "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left",
-    "record", "revocation", "reaction", "receipt"
+    "record", "revocation", "reaction", "receipt", "erasure"
 };
 /* By enum wk_list_kind. */
 static const char *const lists[] = { "", "subscriber", "allow", "deny", "source" };

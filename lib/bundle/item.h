@@ -30,6 +30,7 @@ enum wk_item_kind {
     WK_ITEM_REVOCATION,    /* of JWTs: uid, device_flag or all_devices, updated_ms */
     WK_ITEM_REACTION,      /* channel, seq, uid, emoji, updated_ms; after its message */
     WK_ITEM_RECEIPT,       /* channel, seq, uid, updated_ms; after its member */
+    WK_ITEM_ERASURE,       /* uid: its erasure had not finished */
     WK_ITEM_KINDS
 };
 

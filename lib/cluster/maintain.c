@@ -248,6 +248,9 @@ void wk_maintain_run(struct wk_cluster *c, uint64_t now_ms)
     const bool release = atomic_exchange(&c->upkeep.release, false);
     while (release && c->upkeep.n_flushes)
         maintain_let_go(&c->upkeep, c->n_groups);
+    /* Who has finished a copy is then like any other replica that lags. */
+    for (uint32_t i = 0; release && !atomic_load(&c->cuts) && i < c->n_groups; i++)
+        atomic_store(&c->slots[i].pin, 0);
     if (release || give_room || maintain_log_is_long(c, &st)) {
         maintain_flush(c, now_ms);
         c->upkeep.flushed_at = st.bytes_written;

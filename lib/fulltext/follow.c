@@ -35,7 +35,9 @@ static wkim_slice follow_decode(struct round *r, wkim_slice base64)
 static void follow_add(struct round *r, int64_t slot, int64_t channel, int64_t seq,
                        const json_t *data)
 {
-    const wkim_slice bytes = follow_decode(r, ft_text(data, "payload"));
+    struct wk_buf copy = WK_BUF_INIT;
+    const wkim_slice bytes =
+        ft_searched(r->owner, &copy, follow_decode(r, ft_text(data, "payload")), ft_answer(data));
     const int64_t time_ms = ft_number(data, "timestamp_ms"), expire = ft_number(data, "expire");
     json_t *payload = ft_parse(bytes);
     struct wk_buf terms = WK_BUF_INIT;
@@ -54,6 +56,9 @@ static void follow_add(struct round *r, int64_t slot, int64_t channel, int64_t s
             r->db->error = SQLITE_NOMEM;
         ft_add(r->db, slot, channel, seq, &row, wk_buf_slice(&terms));
     }
+    if (copy.oom)
+        r->db->error = SQLITE_NOMEM;
+    wk_buf_fini(&copy);
     wk_buf_fini(&terms);
     json_decref(payload);
 }

@@ -163,4 +163,11 @@ int ft_request_read(struct ft_query *q, int scope, wkim_slice body);
 /* verify.c: both remove the hits that fail. */
 int ft_check_access(struct ft_query *q);
 int ft_read_page(struct ft_query *q, json_t *messages);
+
+/* answer.c */
+/* The finished public answer among a message's event members, in base64; empty without one. */
+wkim_slice ft_answer(const json_t *events);
+/* The payload, or with an answer a copy in *out that includes it. */
+wkim_slice ft_searched(const struct wk_fulltext *f, struct wk_buf *out, wkim_slice payload,
+                       wkim_slice answer);
 #endif

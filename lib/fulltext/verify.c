@@ -143,13 +143,13 @@ static json_t *verify_base64(wkim_slice bytes)
 }
 
 /* The payload in base64, with the requested highlights.  NULL: no memory. */
-static json_t *verify_payload(const struct ft_query *q, wkim_slice bytes)
+static json_t *verify_payload(const struct ft_query *q, wkim_slice bytes, wkim_slice searched)
 {
     const json_t *names = json_object_get(q->request, "highlights");
 
     if (!json_array_size(names))
         return verify_base64(bytes);
-    json_t *payload = ft_parse(bytes), *marked = json_object(), *value = NULL;
+    json_t *payload = ft_parse(searched), *marked = json_object(), *value = NULL;
     struct wk_buf text = WK_BUF_INIT;
     bool ok = true;
 
@@ -191,14 +191,10 @@ static int verify_ask_message(void *user, size_t i, wkim_queue *queue)
     return wkim_message_get(p->query->owner->node, &find, queue, i);
 }
 
-static int verify_on_message(void *user, size_t i, const wkim_reply *reply)
+static int verify_result(struct page *p, size_t i, const wkim_message *m, wkim_slice searched,
+                         wkim_slice answer)
 {
-    struct page *p = user;
-    const wkim_message *m = wkim_reply_message(reply, 0);
-
-    if (!m || ft_digest(m->payload) != p->hits[i].digest)
-        return wkim_reply_code(reply);
-    p->bytes += m->payload.n;
+    p->bytes += searched.n;
     if (p->bytes > PAGE_BYTES_MAX)
         return wk_refuse(WKIM_EINVAL, "the page has more than 32 MiB of payloads: lower limit");
     p->messages[i] =
@@ -209,8 +205,32 @@ static int verify_on_message(void *user, size_t i, const wkim_reply *reply)
                   verify_string(verify_name(p->hits[i].channel, p->query->uid)), "channel_type",
                   m->channel_type, "topic", verify_string(m->topic), "timestamp",
                   (json_int_t)(m->timestamp_ms / 1000), "payload",
-                  verify_payload(p->query, m->payload), "payload_json", verify_string(m->payload));
+                  verify_payload(p->query, m->payload, searched), "payload_json", verify_string(m->payload));
+    if (answer.n && json_object_set_new(p->messages[i], "stream_data", verify_string(answer)) != 0)
+        return WKIM_ENOMEM;
     return p->messages[i] ? WKIM_OK : WKIM_ENOMEM;
+}
+
+static int verify_on_message(void *user, size_t i, const wkim_reply *reply)
+{
+    struct page *p = user;
+    const wkim_message *m = wkim_reply_message(reply, 0);
+    struct wk_buf text = WK_BUF_INIT, copy = WK_BUF_INIT;
+
+    if (!m)
+        return wkim_reply_code(reply);
+    wk_buf_u8(&text, '{');
+    wk_buf_bytes(&text, m->events.p, m->events.n);
+    wk_buf_u8(&text, '}');
+    json_t *events = ft_parse(wk_buf_slice(&text));
+    const wkim_slice searched = ft_searched(p->query->owner, &copy, m->payload, ft_answer(events));
+    int rc = text.oom || copy.oom ? WKIM_ENOMEM : WKIM_OK;
+    if (rc == WKIM_OK && ft_digest(searched) == p->hits[i].digest)
+        rc = verify_result(p, i, m, searched, ft_answer(events));
+    json_decref(events);
+    wk_buf_fini(&text);
+    wk_buf_fini(&copy);
+    return rc;
 }
 
 int ft_read_page(struct ft_query *q, json_t *messages)

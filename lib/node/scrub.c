@@ -1,4 +1,6 @@
 #include "node/scrub.h"
+#include "im/event/requests.h"
+#include "node/level.h"
 #include "node/task.h"
 
 #define POLL_MS 100
@@ -36,6 +38,31 @@ static bool scrub_has_rows(struct wk_store *store, uint32_t slot)
     wk_buf_fini(&id);
     return rc != WKIM_ENOTFOUND ||
            wk_device_scan(store, slot, wk_slice(NULL, 0), scrub_found, NULL) != 0;
+}
+
+/* Below level 3, a stream could outlive its message. */
+static int scrub_streams(struct wk_scrub *s, uint32_t slot, bool chunks)
+{
+    struct im_event_sweep step = { .chunks = chunks };
+    struct wk_buf answer = WK_BUF_INIT;
+    int rc;
+
+    do {
+        struct wk_buf in = WK_BUF_INIT, purge = WK_BUF_INIT;
+
+        im_event_sweep_encode(&in, &(struct im_event_sweep){ .chunks = chunks, .from = step.from });
+        wk_task_send(&s->task, IM_EVENT_SWEEP, slot, &in);
+        rc = wk_task_wait(&s->task, &answer);
+        if (rc == WKIM_OK)
+            rc = im_event_sweep_decode(&step, wk_buf_slice(&answer));
+        if (rc == WKIM_OK && step.purge_request.n) {
+            wk_buf_bytes(&purge, step.purge_request.p, step.purge_request.n);
+            wk_task_send(&s->task, IM_EVENTS_PURGE, slot, &purge);
+            rc = wk_task_wait(&s->task, NULL);
+        }
+    } while (rc == WKIM_OK && step.from.n);
+    wk_buf_fini(&answer);
+    return rc == WKIM_OK ? rc : wk_fail(&s->error, rc, "slot %u: %s", slot, wkim_strerror(rc));
 }
 
 /* A follower may not have applied the deletions yet. */
@@ -103,8 +130,12 @@ static void *scrub_run(void *arg)
     const struct wkim_node *n = s->task.node;
     int rc = WKIM_OK;
 
-    for (uint32_t slot = 0; rc == WKIM_OK && slot < wk_cluster_slot_count(n->cluster); slot++)
-        rc = scrub_catch_up(s, slot);
+    for (uint32_t slot = 0; rc == WKIM_OK && slot < wk_cluster_slot_count(n->cluster); slot++) {
+        for (int i = 0; rc == WKIM_OK && i < 2 && wkim_node_level(n) >= WK_LEVEL_3; i++)
+            rc = scrub_streams(s, slot, i == 1);
+        if (rc == WKIM_OK)
+            rc = scrub_catch_up(s, slot);
+    }
     if (rc == WKIM_OK)
         rc = scrub_log(s);
     if (rc == WKIM_OK)

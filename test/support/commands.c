@@ -568,6 +568,8 @@ static void op_sent_forget(struct commands *c, struct wk_buf *out)
 static void op_feed_copy(struct commands *c, struct wk_buf *out)
 {
     wk_buf_u32(out, one_of(c, 16));
+    if (one_of(c, 4))
+        wk_buf_u64(out, roll(3));
 }
 
 static void op_feed_ack(struct commands *c, struct wk_buf *out)
@@ -694,6 +696,7 @@ static const struct {
             { IM_CMD_READ, 3, 1, op_read },
             { IM_EVENT_PUT, 3, 1, op_event_put },
             { IM_EVENT_CHUNKS, 3, 1, op_event_chunks },
+            { IM_LANE_FORGET, 1, 1, lane_key },
             { IM_EVENTS_PURGE, 2, 1, op_events_purge },
             { IM_EDIT, 4, 1, op_update },
             { IM_REVOKE, 1, 1, op_update },

@@ -61,6 +61,10 @@ static void conv_put_last_message(struct wk_jsonbuf *b, const wkim_reply *reply,
     if (at_payload)
         wk_jsonbuf_used(b, wk_json_put_base64(at_payload, m->payload));
     wk_message_json_version(b, m);
+    if (m->events.n) {
+        wk_jsonbuf_char(b, ',');
+        wk_jsonbuf_raw(b, (const char *)m->events.p, m->events.n);
+    }
     wk_jsonbuf_char(b, '}');
 }
 

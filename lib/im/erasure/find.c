@@ -1,6 +1,8 @@
 /* One step of an erasure, on a reader thread of the slot's leader. */
 #include "im/erasure/erasure.h"
 #include <wkim/channel.h>
+#include "im/event/lane.h"
+#include "im/event/requests.h"
 #include "im/history/history.h"
 #include "im/message/tombstone.h"
 #include "im/update/update.h"
@@ -93,6 +95,19 @@ static int find_message(struct finding *f, const struct wk_browse_row *row)
     wk_buf_u64(&f->request, row->seq);
     im_drop_encode(f->is->im, &f->request, &r, row->u.record.n);
     find_emit(f, IM_DROP);
+    return WKIM_OK;
+}
+
+/* What the user has written on other people's messages, or on none. */
+static int find_lane(struct finding *f, const struct wk_browse_row *row)
+{
+    struct im_lane_key k;
+
+    if (wk_slice_eq(im_lane_writer(row->u.record, row->table == IM_TABLE_CHUNK), f->uid) &&
+        im_lane_key_decode(&k, row->key) == WKIM_OK) {
+        im_lane_key_encode(&f->request, &k);
+        find_emit(f, IM_LANE_FORGET);
+    }
     return WKIM_OK;
 }
 

@@ -282,3 +282,13 @@ int im_lane_chunk_apply(struct im_lane *l, uint64_t number, wkim_slice in)
         rc = lane_set(&l->from_uid, from);
     return l->snapshot.oom ? WKIM_ENOMEM : rc;
 }
+
+wkim_slice im_lane_writer(wkim_slice row, bool chunk)
+{
+    struct wk_cursor c = wk_cursor(row);
+
+    (void)wk_cursor_bytes(&c, chunk ? 2 : 4 + 4 * sizeof(uint64_t));
+    for (int texts = chunk ? 1 : 4; texts; texts--)
+        (void)wk_cursor_str(&c);
+    return wk_cursor_str(&c);
+}

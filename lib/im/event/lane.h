@@ -84,4 +84,5 @@ void im_lane_row_encode(struct wk_buf *out, const struct im_lane *l);
 int im_lane_row_decode(struct im_lane *l, wkim_slice in);
 void im_lane_chunk_encode(struct wk_buf *out, const struct im_lane *l);
 int im_lane_chunk_apply(struct im_lane *l, uint64_t number, wkim_slice in);
+wkim_slice im_lane_writer(wkim_slice row, bool chunk); /* its from_uid, borrowed */
 #endif

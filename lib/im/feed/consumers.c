@@ -51,15 +51,18 @@ int im_feed_ack_apply(struct im_slot *is, struct wk_txn *txn, const struct im_co
     const uint32_t slot = wk_slot_id(is->slot);
     struct im_feed_cursor cursor = { 0 };
     struct wk_buf list = WK_BUF_INIT;
+    struct im_feed_history history;
     uint64_t epoch;
 
     if (in.bad || !im_feed_consumer_is_valid(name) ||
         (bytes.n && !im_feed_cursor_decode(&cursor, slot, bytes)))
         return WKIM_EPROTO;
     int rc = im_epoch_get(wk_slot_store(is->slot), slot, &epoch);
+    if (rc == WKIM_OK)
+        rc = im_feed_history_get(is, &history);
     if (rc != WKIM_OK)
         return rc;
-    if (bytes.n && cursor.epoch != epoch)
+    if (bytes.n && (cursor.epoch != epoch || !im_feed_history_has(&history, &cursor)))
         return consumers_refuse(cmd, WKIM_ECONFLICT);
     const int others = consumers_except(is, name, &list);
     if (others < 0) {

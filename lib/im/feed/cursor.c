@@ -3,11 +3,14 @@
 #include "base/hex.h"
 
 #define FORMAT 1
+#define FORMAT_WITH_HISTORY 2
 #define TEXT_MAX 20000 /* above that of a cursor with the longest row key */
 
 void im_feed_cursor_encode(struct wk_buf *out, const struct im_feed_cursor *cursor)
 {
-    wk_buf_u8(out, FORMAT);
+    wk_buf_u8(out, cursor->history ? FORMAT_WITH_HISTORY : FORMAT);
+    if (cursor->history)
+        wk_buf_u64(out, cursor->history);
     wk_buf_varint(out, cursor->slot);
     wk_buf_varint(out, cursor->epoch);
     wk_buf_varint(out, cursor->position);
@@ -23,7 +26,10 @@ bool im_feed_cursor_decode(struct im_feed_cursor *out, uint32_t slot, wkim_slice
     struct wk_cursor c = wk_cursor(in);
 
     *out = (struct im_feed_cursor){ .slot = slot };
-    if (wk_cursor_u8(&c) != FORMAT || wk_cursor_varint(&c) != slot)
+    const uint8_t format = wk_cursor_u8(&c);
+    if (format == FORMAT_WITH_HISTORY)
+        out->history = wk_cursor_u64(&c);
+    if ((format != FORMAT && !out->history) || wk_cursor_varint(&c) != slot)
         return false;
     out->epoch = wk_cursor_varint(&c);
     out->position = wk_cursor_varint(&c);

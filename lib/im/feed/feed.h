@@ -17,6 +17,7 @@ enum im_feed_stage {
 
 struct im_feed_cursor {
     uint32_t slot;
+    uint64_t history; /* 0: it was issued below feature level 3 */
     uint64_t epoch, position;
     uint8_t stage;
     uint64_t generation; /* during a copy */

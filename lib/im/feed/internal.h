@@ -22,6 +22,7 @@ struct im_feed_page {
     uint32_t changes_left, rows_left; /* rows also count when they yield no change */
     size_t max_bytes;
     uint64_t now_ms;
+    uint64_t history, last; /* of the feed, when the page began */
     bool expired, epoch_changed;
     struct wk_buf json;   /* the changes, separated by commas */
     struct wk_buf resume; /* the memory of the next cursor's `from` */
@@ -46,6 +47,19 @@ void im_feed_put_marker(struct im_feed_page *p, const char *kind);
 
 /* copy.c: WKIM_OK when the copy has ended, IM_FEED_FULL, or an error. */
 int im_feed_copy(struct im_feed_page *p);
+
+/* history.c */
+struct im_feed_history {
+    uint64_t id;            /* 0: none yet */
+    uint64_t unnamed_below; /* cursors without an id were issued for lower positions only */
+};
+int im_feed_history_stored(struct wk_store *s, uint32_t slot, struct im_feed_history *out);
+int im_feed_history_get(struct im_slot *is, struct im_feed_history *out); /* on the shard */
+/* In apply, with the head loaded: the first id that is not 0 stays. */
+int im_feed_history_name(struct im_slot *is, struct wk_txn *txn, uint64_t id,
+                         struct im_feed_history *out);
+bool im_feed_history_has(const struct im_feed_history *h, const struct im_feed_cursor *cursor);
+void im_feed_copy_request(const struct im_slot *is, struct wk_buf *out); /* of IM_FEED_COPY */
 
 /* state.c: rows of IM_TABLE_FEED_STATE, including this round's writes.  A missing row is empty. */
 int im_feed_state_get(struct im_slot *is, wkim_slice key, struct wk_buf *out);

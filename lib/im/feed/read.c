@@ -24,6 +24,7 @@ static int read_answer(const struct im_feed_page *p, uint64_t last, struct wk_ca
     im_feed_cursor_print(&c->out, cursor);
     c->number[0] = valid && (copying || lag);
     c->number[1] = c->out.n;
+    wk_buf_printf(&c->out, "\",\"history\":\"%" PRIu64, p->history);
     wk_buf_printf(&c->out,
                   "\",\"slot\":%u,\"epoch\":\"%" PRIu64 "\",\"lag\":%" PRIu64 ",\"copying\":%s,"
                   "\"more\":%s,\"expired\":%s,\"epoch_changed\":%s,\"changes\":[",
@@ -40,7 +41,7 @@ static int read_change(void *arg, uint64_t position, const struct im_change *cha
     struct im_feed_page *p = arg;
 
     /* After a gap, which only trimming leaves, the next read finds the cursor expired. */
-    if (position != p->cursor.position + 1 || !im_feed_take_row(p))
+    if (position != p->cursor.position + 1 || position > p->last || !im_feed_take_row(p))
         return IM_FEED_FULL;
     p->cursor.position = position;
     return im_feed_put_change(p, change);
@@ -49,19 +50,27 @@ static int read_change(void *arg, uint64_t position, const struct im_change *cha
 static int read_fill(struct im_feed_page *p, struct wk_call *c)
 {
     const struct im_feed_cursor *cursor = &p->cursor;
+    struct im_feed_history history;
     struct im_feed_head head;
     uint64_t epoch;
     int rc = im_changes_head(p->store, cursor->slot, &head);
 
     if (rc == WKIM_OK)
         rc = im_epoch_get(p->store, cursor->slot, &epoch);
+    /* After the head, so that no cursor without an id passes `unnamed_below`. */
+    if (rc == WKIM_OK)
+        rc = im_feed_history_stored(p->store, cursor->slot, &history);
     if (rc != WKIM_OK)
         return rc;
-    /* A position that was never reached also comes from data that the slot no longer has. */
-    p->epoch_changed = cursor->epoch != epoch || cursor->position > head.last;
+    p->history = history.id;
+    p->last = head.last;
+    /* Nor has this feed issued a cursor before its first copy, or beyond its end. */
+    p->epoch_changed = cursor->epoch != epoch || !im_feed_history_has(&history, cursor) ||
+                       !head.generation || cursor->position > head.last;
     p->expired = !p->epoch_changed && (!head.on || cursor->position < head.floor);
     if (p->epoch_changed || p->expired)
         return read_answer(p, head.last, c);
+    p->cursor.history = history.id;
     if (cursor->stage != IM_FEED_FOLLOWING)
         rc = im_feed_copy(p);
     else if (cursor->position < head.last)
@@ -110,7 +119,7 @@ static void read_done(struct im_slot *is, struct wk_call *c)
 
     if (c->op == IM_FEED_START && c->code == WKIM_ENOTFOUND) {
         c->code = WKIM_OK;
-        wk_buf_u32(&request, wk_slot_id(is->slot));
+        im_feed_copy_request(is, &request);
         im_propose_next(is, c, IM_FEED_COPY, &request);
     } else {
         wk_call_finish(c);
@@ -129,10 +138,15 @@ int im_feed_copy_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
 {
     struct im_feed_head *head = &is->changes.head;
     struct wk_cursor in = wk_cursor(cmd->in);
+    const uint32_t slot = wk_cursor_u32(&in);
+    const uint64_t id = wk_cursor_left(&in) ? wk_cursor_u64(&in) : 0;
+    struct im_feed_history history;
 
-    if (wk_cursor_u32(&in) != wk_slot_id(is->slot) || in.bad || wk_cursor_left(&in))
+    if (slot != wk_slot_id(is->slot) || in.bad || wk_cursor_left(&in))
         return WKIM_EPROTO;
     int rc = im_changes_load(is);
+    if (rc == WKIM_OK)
+        rc = im_feed_history_name(is, txn, id, &history);
     if (rc != WKIM_OK)
         return rc;
     head->on = true;
@@ -146,6 +160,7 @@ int im_feed_copy_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
                                         .position = head->last,
                                         .stage = IM_FEED_CHANNELS,
                                         .generation = head->generation };
+    p.history = p.cursor.history = history.id;
     im_feed_put_marker(&p, "copy_begin");
     rc = im_epoch_get(p.store, p.cursor.slot, &p.cursor.epoch);
     if (rc == WKIM_OK)

@@ -4,6 +4,7 @@
  * trimming reads no change.  The leader computes the command's effect once a second, and proposes
  * it only if there is one. */
 #include "im/feed/internal.h"
+#include "im/level.h"
 
 #define CHECK_MS 1000
 #define ERASE_PAUSE_MS 5
@@ -150,24 +151,42 @@ static void upkeep_done(struct wk_call *c)
 }
 
 /* After a failure, the next check proposes it again. */
+static void upkeep_send(struct im_slot *is, enum im_op op, struct wk_buf *request_take)
+{
+    struct wk_call *c = request_take->oom ? NULL : wk_calloc(1, sizeof(*c));
+    struct wk_blob *in = c ? wk_blob_copy(request_take->p, request_take->n) : NULL;
+
+    wk_buf_fini(request_take);
+    if (!in) {
+        wk_free(c);
+        return;
+    }
+    wk_call_init(c, op, in, upkeep_done);
+    c->origin = wk_slot_shard(is->slot);
+    wk_slot_send(is->slot, c);
+}
+
 static void upkeep_propose(struct im_slot *is, const struct trim *t)
 {
-    struct wk_call *c = wk_calloc(1, sizeof(*c));
     struct wk_buf b = WK_BUF_INIT;
 
     wk_buf_u8(&b, t->limits.on);
     wk_buf_u64(&b, t->now_ms);
     wk_buf_u64(&b, t->limits.max_age_ms);
     wk_buf_u64(&b, t->limits.max_bytes);
-    struct wk_blob *in = c && !b.oom ? wk_blob_copy(b.p, b.n) : NULL;
-    wk_buf_fini(&b);
-    if (!in) {
-        wk_free(c);
+    upkeep_send(is, IM_FEED_TRIM, &b);
+}
+
+/* A feed that began below level 3 gets its id from a copy that nobody reads. */
+static void upkeep_name_history(struct im_slot *is)
+{
+    struct im_feed_history history;
+    struct wk_buf b = WK_BUF_INIT;
+
+    if (im_level(is->im) < WK_LEVEL_3 || im_feed_history_get(is, &history) != WKIM_OK || history.id)
         return;
-    }
-    wk_call_init(c, IM_FEED_TRIM, in, upkeep_done);
-    c->origin = wk_slot_shard(is->slot);
-    wk_slot_send(is->slot, c);
+    im_feed_copy_request(is, &b);
+    upkeep_send(is, IM_FEED_COPY, &b);
 }
 
 static bool upkeep_needed(struct im_slot *is)
@@ -189,6 +208,8 @@ static void upkeep_check(struct wk_timer *timer)
     upkeep_later(is, CHECK_MS);
     if (upkeep_load(is, &t) == WKIM_OK && upkeep_plan(&t))
         upkeep_propose(is, &t);
+    if (t.limits.on && t.head.on)
+        upkeep_name_history(is);
 }
 
 bool im_feed_trim_applied(struct im_slot *is, const struct im_command *cmd)

@@ -3,6 +3,7 @@
 #include "im/search/internal.h"
 
 #include "im/channel/bounds.h"
+#include "im/event/event.h"
 #include "proto/jsonrpc.h"
 
 /* Ids and timestamps grow with message_seq only roughly, so skipping leaves a margin. */
@@ -17,6 +18,7 @@ struct messages {
     struct im_scan *scan;
     uint64_t now_ms;
     bool by_seq; /* ranks are sequence numbers of one channel */
+    struct wk_buf answer; /* the streamed text of the message being read */
     /* The channel being read: */
     struct wk_buf id;
     uint8_t type;
@@ -152,7 +154,6 @@ static bool messages_match(const struct messages *m, const struct wk_record *rec
            (!query->client_msg_no.n || wk_slice_eq(record->client_msg_no, query->client_msg_no)) &&
            record->timestamp_ms >= query->since_ms &&
            (!query->until_ms || record->timestamp_ms <= query->until_ms) &&
-           im_scan_text_matches(m->scan, record->payload) &&
            !im_hidden(m->scan->is->im, record, m->now_ms);
 }
 
@@ -160,7 +161,12 @@ static int messages_add(struct messages *m, const struct wk_browse_row *row,
                         const struct wk_record *record)
 {
     struct im_scan *scan = m->scan;
+    const int loaded = im_events_answer(scan->is, record, &m->answer);
 
+    scan->cost += m->answer.n / BYTES_PER_COST;
+    if (loaded != WKIM_OK || (!im_scan_text_matches(scan, record->payload) &&
+                              !im_scan_text_matches(scan, wk_buf_slice(&m->answer))))
+        return loaded;
     if (!im_result_begin(scan, m->by_seq ? record->message_seq : (uint64_t)record->message_id,
                          row->key))
         return WKIM_OK;
@@ -187,6 +193,10 @@ static int messages_add(struct messages *m, const struct wk_browse_row *row,
     if (scan->query.options & WKIM_SEARCH_SECRETS) {
         wk_buf_printf(&scan->json, ",\"payload\":\"");
         wk_json_base64(&scan->json, record->payload);
+        if (m->answer.n) {
+            wk_buf_printf(&scan->json, "\",\"stream_data\":\"");
+            wk_json_base64(&scan->json, wk_buf_slice(&m->answer));
+        }
         wk_buf_u8(&scan->json, '"');
     }
     return im_result_end(scan);
@@ -238,5 +248,6 @@ int im_scan_for_messages(struct im_scan *scan)
     if (rc != SCAN_PAUSE)
         wk_buf_clear(&scan->resume);
     wk_buf_fini(&m.id);
+    wk_buf_fini(&m.answer);
     return rc;
 }

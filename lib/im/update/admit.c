@@ -3,6 +3,7 @@
 #include "im/channel/channel.h"
 #include "im/deliver/deliver.h"
 #include "im/level.h"
+#include "im/event/event.h"
 #include "im/message/check.h"
 #include "im/history_requests.h"
 
@@ -84,7 +85,7 @@ static int admit_found(struct lookup *l)
     }
     l->u.now_ms = im_wall_ms(l->is->im);
     /* Otherwise the client_msg_no could be that of somebody else's stream. */
-    if (r.setting & WKIM_SETTING_STREAM && im_owns_msgno(l->is->im, r.from_uid))
+    if (l->waiting->op == IM_REVOKE && im_events_shared_name(l->is->im, &r).n)
         l->u.flags |= IM_UPDATE_PURGE_EVENTS;
     im_update_encode(&in, &l->u);
     im_propose_next(l->is, l->waiting, l->waiting->op, &in);

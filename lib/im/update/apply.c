@@ -176,7 +176,9 @@ static int apply_revoke(struct change *x)
     x->row.counts.n = 0;
     m->revoker = x->u.uid;
     m->setting &= (uint8_t)~WKIM_SETTING_STREAM;
-    const int rc = apply_replace(x);
+    int rc = apply_replace(x);
+    if (rc == WKIM_OK)
+        rc = im_events_purge_messages(x->is, x->txn, &x->u.key, x->u.seq, x->u.seq);
     return rc == WKIM_OK && x->u.flags & IM_UPDATE_PURGE_EVENTS
                ? im_events_purge(x->is, x->txn, &x->u.key, m->client_msg_no)
                : rc;

@@ -2,6 +2,7 @@
 #include "node/api/import.h"
 #include <stdio.h>
 #include "bundle/bundle.h"
+#include "im/erasure/erasure.h"
 #include "im/update/update.h"
 #include "node/data.h"
 #include "store/browse.h"
@@ -305,6 +306,16 @@ static int export_response(void *arg, const struct wk_browse_row *at)
     if (rc == WKIM_OK && reaction)
         rc = export_channel_row(e, &u.key, &row);
     return rc == WKIM_OK && u.seq >= row.retained_from ? export_put(e, &item) : rc;
+}
+
+static int export_erasure(void *arg, const struct wk_browse_row *at)
+{
+    const struct wk_item item = { .kind = WK_ITEM_ERASURE, .uid = at->key };
+    struct im_erasure state;
+
+    if (im_erasure_decode(&state, at->u.record) != WKIM_OK)
+        return WKIM_ECORRUPT;
+    return state.finished_ms ? WKIM_OK : export_put(arg, &item);
 }
 
 static int export_count_waiting(void *arg, const struct wk_browse_row *at)

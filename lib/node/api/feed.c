@@ -88,7 +88,8 @@ static void feed_fill_ack(struct wk_api_call *a, struct wkim_reply *r)
     (void)a;
     if (r->code == WKIM_ECONFLICT)
         snprintf(r->text, sizeof(r->text),
-                 "the cursor is from another content epoch: a backup was restored");
+                 "the cursor is from another content epoch or history: a backup was restored, "
+                 "or this is another cluster");
     else if (r->code == WKIM_ETOOBIG)
         snprintf(r->text, sizeof(r->text), "the slot already has %d consumers",
                  WKIM_FEED_CONSUMERS_MAX);

@@ -232,6 +232,11 @@ static int import_bundles(struct importing *i, wkim_error *err)
         i->fresh = false;
         import_seen_fini(&i->seen);
     }
+    if (rc == WKIM_OK)
+        rc = import_start_erasures(i);
+    if (rc == WKIM_OK)
+        rc = import_flush(i);
+    wk_buf_fini(&i->erasures);
     for (size_t k = 0; all && k < n; k++)
         wk_bundle_close(all[k]);
     wk_free(all);

@@ -74,6 +74,7 @@ struct importing {
     struct import_lanes lanes;
     wkim_import_counts counts;
     struct wk_buf row, text;
+    struct wk_buf erasures; /* (str uid)*: they start when all rows are there */
     uint64_t now_ms, told_ms, records;
     /* The log whose messages come now; its end is told behind them. */
     bool in_log;
@@ -85,6 +86,7 @@ struct importing {
     struct import_seen forked;   /* channels that have another history here */
 };
 int import_item(struct importing *i, const struct wk_item *item);
+int import_start_erasures(struct importing *i);
 int import_end_log(struct importing *i);
 const char *import_judge(const struct wk_item *item); /* NULL, or why no row has room for it */
 void import_count(wkim_import_counts *c, uint8_t kind);

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "im/answer.h"
+#include "im/erasure/erasure.h"
 #include "im/update/update.h"
 #include "base/level.h"
 
@@ -423,6 +424,32 @@ static int import_record(struct importing *i, const struct wk_item *item)
 
     im_record_write_encode(&i->row, &w);
     return import_put(i, item, IM_IMPORT_RECORD);
+}
+
+static int import_erasure(struct importing *i, const struct wk_item *item)
+{
+    if (wkim_uid_check(item->uid) != WKIM_ID_FINE)
+        return import_leave_out(i, item, "no user can have this uid");
+    wk_buf_str(&i->erasures, item->uid);
+    return i->erasures.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
+/* From the beginning, because the slots here may be others. */
+int import_start_erasures(struct importing *i)
+{
+    struct wk_cursor uids = wk_cursor(wk_buf_slice(&i->erasures));
+    int rc = WKIM_OK;
+
+    while (rc == WKIM_OK && wk_cursor_left(&uids)) {
+        wk_buf_clear(&i->row);
+        wk_buf_str(&i->row, wk_cursor_str(&uids));
+        wk_buf_u8(&i->row, true);
+        im_erasure_encode(&i->row, &(struct im_erasure){ .started_ms = wk_wall_ms() });
+        rc = i->row.oom ? WKIM_ENOMEM
+                        : import_lane_send(&i->lanes, IM_ERASURE_SLOT, IM_ERASURE_PUT,
+                                           wk_buf_slice(&i->row));
+    }
+    return rc;
 }
 
 /* ---- any record ------------------------------------------------------------------------------ */

@@ -1,0 +1,64 @@
+/* The identity of a slot's feed.  Positions start at 0 in every cluster, so without it a cursor
+ * would also fit a cluster that was imported or started empty. */
+#include "im/feed/internal.h"
+#include "im/level.h"
+
+#define HISTORY_KEY WK_LIT("i")
+
+static int history_decode(struct im_feed_history *out, struct wk_buf *row_take, int rc)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(row_take));
+
+    out->id = wk_cursor_u64(&c);
+    out->unnamed_below = wk_cursor_u64(&c);
+    wk_buf_fini(row_take);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+int im_feed_history_stored(struct wk_store *s, uint32_t slot, struct im_feed_history *out)
+{
+    struct wk_buf row = WK_BUF_INIT;
+
+    return history_decode(out, &row, wk_row_get(s, slot, IM_TABLE_FEED_STATE, HISTORY_KEY, &row));
+}
+
+int im_feed_history_get(struct im_slot *is, struct im_feed_history *out)
+{
+    struct wk_buf row = WK_BUF_INIT;
+
+    return history_decode(out, &row, im_feed_state_get(is, HISTORY_KEY, &row));
+}
+
+int im_feed_history_name(struct im_slot *is, struct wk_txn *txn, uint64_t id,
+                         struct im_feed_history *out)
+{
+    const struct im_feed_head *head = &is->changes.head;
+    struct wk_buf row = WK_BUF_INIT;
+    int rc = im_feed_history_get(is, out);
+
+    if (rc != WKIM_OK || out->id || !id)
+        return rc;
+    *out = (struct im_feed_history){ id, head->generation ? head->last + 1 : 0 };
+    wk_buf_u64(&row, out->id);
+    wk_buf_u64(&row, out->unnamed_below);
+    rc = im_feed_state_put(is, txn, HISTORY_KEY, &row);
+    wk_buf_fini(&row);
+    return rc;
+}
+
+bool im_feed_history_has(const struct im_feed_history *h, const struct im_feed_cursor *cursor)
+{
+    return cursor->history == h->id || (!cursor->history && cursor->position < h->unnamed_below);
+}
+
+void im_feed_copy_request(const struct im_slot *is, struct wk_buf *out)
+{
+    uint64_t id = 0;
+
+    wk_buf_u32(out, wk_slot_id(is->slot));
+    if (im_level(is->im) < WK_LEVEL_3)
+        return;
+    if (wk_clock_random(is->im->opt.clock, &id, sizeof(id)) != WKIM_OK)
+        id = im_wall_ms(is->im);
+    wk_buf_u64(out, id | 1);
+}

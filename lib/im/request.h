@@ -33,39 +33,39 @@ struct im_viewer im_viewer_decode(struct wk_cursor *c);
 #define IM_KIND(kind, type, put, get) \
     typedef type im_##kind##_field; \
     static inline void im_field_put_##kind(struct wk_buf *b, im_##kind##_field v) { put; } \
-    static inline void im_field_get_##kind(struct wk_cursor *c, im_##kind##_field *v) { get; }
-IM_KIND(flag, bool, wk_buf_u8(b, v), *v = wk_cursor_u8(c))
-IM_KIND(u8, uint8_t, wk_buf_u8(b, v), *v = wk_cursor_u8(c))
-IM_KIND(u16, uint16_t, wk_buf_u16(b, v), *v = wk_cursor_u16(c))
-IM_KIND(u32, uint32_t, wk_buf_u32(b, v), *v = wk_cursor_u32(c))
-IM_KIND(u64, uint64_t, wk_buf_u64(b, v), *v = wk_cursor_u64(c))
-IM_KIND(varint, uint64_t, wk_buf_varint(b, v), *v = wk_cursor_varint(c))
-IM_KIND(str, wkim_slice, wk_buf_str(b, v), *v = wk_cursor_str(c))
-IM_KIND(uid, wkim_slice, wk_buf_str(b, v), *v = wk_cursor_str(c); c->bad |= !wk_uid_fits(*v))
+    static inline void im_field_get_##kind(struct wk_cursor *at, im_##kind##_field *v) { get; }
+IM_KIND(flag, bool, wk_buf_u8(b, v), *v = wk_cursor_u8(at))
+IM_KIND(u8, uint8_t, wk_buf_u8(b, v), *v = wk_cursor_u8(at))
+IM_KIND(u16, uint16_t, wk_buf_u16(b, v), *v = wk_cursor_u16(at))
+IM_KIND(u32, uint32_t, wk_buf_u32(b, v), *v = wk_cursor_u32(at))
+IM_KIND(u64, uint64_t, wk_buf_u64(b, v), *v = wk_cursor_u64(at))
+IM_KIND(varint, uint64_t, wk_buf_varint(b, v), *v = wk_cursor_varint(at))
+IM_KIND(str, wkim_slice, wk_buf_str(b, v), *v = wk_cursor_str(at))
+IM_KIND(uid, wkim_slice, wk_buf_str(b, v), *v = wk_cursor_str(at); at->bad |= !wk_uid_fits(*v))
 IM_KIND(key, struct wk_channel_key, im_channel_key_encode(b, v.type, v.id),
-        im_channel_key_decode(c, v))
-IM_KIND(u64s, struct im_list, im_list_encode(b, &v, false), *v = im_list_decode(c, false))
-IM_KIND(strs, struct im_list, im_list_encode(b, &v, true), *v = im_list_decode(c, true))
+        im_channel_key_decode(at, v))
+IM_KIND(u64s, struct im_list, im_list_encode(b, &v, false), *v = im_list_decode(at, false))
+IM_KIND(strs, struct im_list, im_list_encode(b, &v, true), *v = im_list_decode(at, true))
 /* Last fields only: all remaining bytes, and fields that are 0 if the sender left them out. */
-IM_KIND(bytes, wkim_slice, wk_buf_bytes(b, v.p, v.n), *v = wk_cursor_rest(c))
-IM_KIND(opt_flag, bool, wk_buf_u8(b, v), *v = wk_cursor_left(c) && wk_cursor_u8(c))
-IM_KIND(opt_u64, uint64_t, wk_buf_u64(b, v), *v = wk_cursor_left(c) ? wk_cursor_u64(c) : 0)
-IM_KIND(viewer, struct im_viewer, im_viewer_encode(b, v), *v = im_viewer_decode(c))
+IM_KIND(bytes, wkim_slice, wk_buf_bytes(b, v.p, v.n), *v = wk_cursor_rest(at))
+IM_KIND(opt_flag, bool, wk_buf_u8(b, v), *v = wk_cursor_left(at) && wk_cursor_u8(at))
+IM_KIND(opt_u64, uint64_t, wk_buf_u64(b, v), *v = wk_cursor_left(at) ? wk_cursor_u64(at) : 0)
+IM_KIND(viewer, struct im_viewer, im_viewer_encode(b, v), *v = im_viewer_decode(at))
 
 #define IM_FIELD_NAME(first, ...) first
 #define IM_FIELD(kind, ...) union { im_##kind##_field __VA_ARGS__; };
 #define IM_FIELD_PUT(kind, ...) im_field_put_##kind(out, r->IM_FIELD_NAME(__VA_ARGS__, 0));
-#define IM_FIELD_GET(kind, ...) im_field_get_##kind(c, &r->IM_FIELD_NAME(__VA_ARGS__, 0));
+#define IM_FIELD_GET(kind, ...) im_field_get_##kind(at, &r->IM_FIELD_NAME(__VA_ARGS__, 0));
 #define IM_GENERATED __attribute__((unused)) static inline
 #define IM_REQUEST(name, FIELDS) \
     struct name { FIELDS(IM_FIELD) }; \
     IM_GENERATED void name##_encode(struct wk_buf *out, const struct name *r) \
     { FIELDS(IM_FIELD_PUT) } \
-    IM_GENERATED bool name##_take(struct name *r, struct wk_cursor *c) \
-    { FIELDS(IM_FIELD_GET) return !c->bad; } \
-    IM_GENERATED bool name##_next(struct name *r, struct wk_cursor *c) \
-    { return wk_cursor_left(c) && name##_take(r, c); } \
+    IM_GENERATED bool name##_take(struct name *r, struct wk_cursor *at) \
+    { FIELDS(IM_FIELD_GET) return !at->bad; } \
+    IM_GENERATED bool name##_next(struct name *r, struct wk_cursor *at) \
+    { return wk_cursor_left(at) && name##_take(r, at); } \
     IM_GENERATED int name##_decode(struct name *r, wkim_slice in) \
-    { struct wk_cursor c = wk_cursor(in); return name##_take(r, &c) ? WKIM_OK : WKIM_EPROTO; }
+    { struct wk_cursor at = wk_cursor(in); return name##_take(r, &at) ? WKIM_OK : WKIM_EPROTO; }
 /* clang-format on */
 #endif

@@ -6,6 +6,7 @@
 #include "im/history_requests.h"
 #include "im/erasure/erasure.h"
 #include "im/answer.h"
+#include "im/event/internal.h"
 #include "im/feed/feed.h"
 #include "im/im.h"
 #include "im/import/import.h"
@@ -398,7 +399,10 @@ static void op_read(struct commands *c, struct wk_buf *out)
 static void lane_key(struct commands *c, struct wk_buf *key)
 {
     put_key(c, key);
-    put_word(c, key, "n", 60);
+    if (one_of(c, 2))
+        put_word(c, key, "n", 60);
+    else
+        wk_buf_str(key, im_stream_name((uint8_t[IM_STREAM_NAME_BYTES]){ 0 }, 1 + roll(40)));
     put_word(c, key, "lane", 2);
 }
 

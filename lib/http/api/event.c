@@ -1,5 +1,6 @@
 /* Events on messages: /message/event, /message/eventsync. */
 #include "http/answer.h"
+#include "http/api/enforce.h"
 #include "http/decode.h"
 #include "http/route.h"
 #include "base/json.h"
@@ -20,7 +21,8 @@ struct event_body {
     int64_t message_id, occurred_at, limit;
     uint64_t from_msg_event_seq;
     uint8_t channel_type, include_private;
-    const json_t *payload;
+    wkim_slice login_uid;
+    const json_t *payload, *enforce;
 };
 
 #define F(name, kind) WK_FIELD(struct event_body, name, kind)
@@ -32,7 +34,8 @@ static const struct wk_field event_fields[] = {
 static const struct wk_field sync_fields[] = {
     F(channel_id, STR), F(channel_type, U8), F(from_uid, STR),
     F(client_msg_no, STR), F(event_key, STR), F(from_msg_event_seq, U64),
-    F(limit, I64), F(include_private, U8),
+    F(limit, I64), F(include_private, U8), F(enforce, BOOL),
+    WK_FIELD_WITH(struct event_body, login_uid, STR, WK_FIELD_ADDED),
 };
 #undef F
 WK_BODY(event, "messageEventReq", event_fields);
@@ -59,12 +62,18 @@ static void event_on(struct wk_http_call *c, const wkim_reply *reply)
     int code = wkim_reply_code(reply);
     struct wk_jsonbuf b;
 
+    if (wk_enforce_refused(c, reply))
+        return;
     if (code == WKIM_EDENIED) {
         wk_answer_error(c->req, "stream closed");
         return;
     }
     if (code == WKIM_ENOTFOUND) {
         wk_answer_problem(c->req, 404, WK_JSON_TYPE, "message not found", NULL);
+        return;
+    }
+    if (code == WKIM_ECONFLICT) {
+        wk_answer_problem(c->req, 409, WK_JSON_TYPE, wkim_reply_error(reply), NULL);
         return;
     }
     if (code != WKIM_OK) {
@@ -129,7 +138,8 @@ void wk_api_message_eventsync(struct wk_req *r)
 {
     struct event_body b = {0};
 
-    if (wk_decode_object(r, &wk_body_event_sync, &b) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_event_sync, &b) != WKIM_OK ||
+        !wk_enforce_ready(r, json_is_true(b.enforce), b.login_uid))
         return;
     if (wk_text_blank(b.channel_id)) {
         wk_answer_error(r, CHANNEL_EMPTY);
@@ -153,6 +163,8 @@ void wk_api_message_eventsync(struct wk_req *r)
         .limit = b.limit > LIMIT_MAX ? LIMIT_MAX : (uint32_t)b.limit,
         .channel_type = b.channel_type,
         .include_private = b.include_private == 1,
+        .login_uid = b.login_uid,
+        .enforce = json_is_true(b.enforce),
     };
 
     wk_req_call(&r->call, event_on,

@@ -48,7 +48,8 @@ static void reveal_payload_found(struct wk_page *page)
 
     if ((uint64_t)wk_doc_int(message, "message_seq") == body->message_seq)
         wk_respond(page->req, 200,
-                   json_pack("{s:O}", "payload", json_object_get(message, "payload")));
+                   json_pack("{s:O s:O*}", "payload", json_object_get(message, "payload"),
+                             "stream_data", json_object_get(message, "stream_data")));
     else
         wk_page_refuse(page->req, 404, "message not found");
 }

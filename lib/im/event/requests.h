@@ -5,7 +5,7 @@
 
 /* clang-format off */
 IM_KIND(opt_sender, wkim_slice, wk_buf_str(b, v),
-        *v = wk_cursor_left(c) ? wk_cursor_str(c) : wk_slice(NULL, 0))
+        *v = wk_cursor_left(at) ? wk_cursor_str(at) : wk_slice(NULL, 0))
 
 /* An empty `lane` means all lanes; `after` is a msg_event_seq. */
 #define IM_EVENT_QUERY_FIELDS(X) \

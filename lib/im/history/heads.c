@@ -14,11 +14,20 @@
 
 struct scan {
     struct im_head head;
+    wkim_slice reader;
     struct wk_buf rows, no;
     struct im_expired_counter expired;
     uint64_t limit, now_ms;
     size_t room; /* for rows */
 };
+
+/* The user of an enforced read, else empty. */
+static wkim_slice heads_reader(const struct wk_call *c)
+{
+    struct wk_cursor request = wk_cursor(wk_blob_slice(c->in));
+
+    return c->op == IM_HEADS_AS ? wk_cursor_str(&request) : WK_LIT("");
+}
 
 static bool head_take(void *arg, const struct wk_record *r, wkim_slice record)
 {
@@ -40,9 +49,10 @@ static bool head_take(void *arg, const struct wk_record *r, wkim_slice record)
 
 /* Writes the head with rows and their events as its recents, and takes these from *room. */
 static int head_put(struct im_slot *is, struct im_head *h, struct wk_buf *rows, bool memory,
-                    size_t *room, struct wk_buf *out)
+                    wkim_slice reader, size_t *room, struct wk_buf *out)
 {
-    const int rc = rows->oom ? WKIM_ENOMEM : im_events_annotate(is, rows, false, memory, *room);
+    const int rc =
+        rows->oom ? WKIM_ENOMEM : im_events_annotate_for(is, rows, reader, false, memory, *room);
 
     if (rc < 0)
         return rc;
@@ -85,7 +95,8 @@ static int head_one(struct im_slot *is, wkim_slice uid, const struct im_heads_it
     if (rc != WKIM_OK)
         return rc;
     s->head.newest_no = wk_buf_slice(&s->no);
-    return s->no.oom ? WKIM_ENOMEM : head_put(is, &s->head, &s->rows, false, &s->room, out);
+    return s->no.oom ? WKIM_ENOMEM
+                     : head_put(is, &s->head, &s->rows, false, s->reader, &s->room, out);
 }
 
 /* Between its jobs c->number[0] is the room that is left, number[1] the bytes of lines to come. */
@@ -99,6 +110,7 @@ static void heads_read(struct im_slot *is, struct wk_call *c)
     struct scan s = { .now_ms = im_wall_ms(is->im), .room = request.spare };
     uint64_t channels = 0, messages = 0;
 
+    s.reader = heads_reader(c);
     s.expired.now_ms = s.now_ms;
     if (c->number[1]) {
         s.room = (size_t)c->number[0];
@@ -134,7 +146,7 @@ static void heads_annotate(struct im_slot *is, struct wk_call *c)
         wk_buf_clear(&rows);
         wk_buf_bytes(&rows, h.recents.p, h.recents.n);
         room += rows.n;
-        c->code = head_put(is, &h, &rows, true, &room, &out);
+        c->code = head_put(is, &h, &rows, true, heads_reader(c), &room, &out);
     }
     wk_buf_fini(&rows);
     wk_buf_fini(&c->out);

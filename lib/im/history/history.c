@@ -148,7 +148,7 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
     else if (end <= start)
         rc = history_scan_down(is, &r.key, &b, start, end, &col);
     if (rc >= 0)
-        rc = im_events_annotate(is, &c->out, r.events_basic, false, with_events);
+        rc = im_events_annotate_for(is, &c->out, r.viewer.uid, r.events_basic, false, with_events);
     c->code = rc < 0 ? rc : WKIM_OK;
     bool more = col.n >= r.limit || col.cut;
     if (more && col.n && !col.cut && (!r.pull_up ? col.first == end : col.last == end))
@@ -262,7 +262,12 @@ static int history_add_answer(void *arg, wkim_slice record)
 
 static void history_get_read(struct im_slot *is, struct wk_call *c)
 {
-    c->code = im_history_each(is, wk_blob_slice(c->in), false, history_add_answer, c);
+    struct im_lookup l;
+    int rc = im_history_each(is, wk_blob_slice(c->in), false, history_add_answer, c);
+
+    if (rc == WKIM_OK && im_lookup_decode(&l, wk_blob_slice(c->in)) == WKIM_OK)
+        rc = im_events_annotate_for(is, &c->out, l.viewer.uid, false, false, im_page_room(c));
+    c->code = rc < 0 ? rc : WKIM_OK;
 }
 
 /* The highest number stays when its message is gone; the newest message is then another one. */
@@ -298,6 +303,8 @@ static void history_last_read(struct im_slot *is, struct wk_call *c)
     if (rc == WKIM_OK && gaps.wanted && f.b.first <= f.b.last)
         rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &f.key, f.b.first,
                              f.b.last, true, history_count_gaps, &gaps);
+    if (rc >= 0)
+        rc = im_events_annotate(is, &c->out, false, false, im_page_room(c));
     c->number[0] = rc >= 0 ? f.b.last : 0;
     c->number[1] = gaps.count;
     c->code = rc < 0 ? rc : WKIM_OK;
@@ -306,8 +313,12 @@ static void history_last_read(struct im_slot *is, struct wk_call *c)
 /* What only the shard knows of the events. */
 static void history_sync_done(struct im_slot *is, struct wk_call *c)
 {
-    if (c->code == WKIM_OK && im_events_in_memory(is)) {
-        const int rc = im_events_annotate(is, &c->out, c->stage, true, (uintptr_t)c->mark);
+    struct im_range r;
+
+    if (c->code == WKIM_OK && im_events_in_memory(is) &&
+        im_range_decode(&r, wk_blob_slice(c->in)) == WKIM_OK) {
+        const int rc =
+            im_events_annotate_for(is, &c->out, r.viewer.uid, c->stage, true, (uintptr_t)c->mark);
         c->code = rc < 0 ? rc : WKIM_OK;
     }
     wk_call_finish(c);

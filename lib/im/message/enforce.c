@@ -27,7 +27,7 @@ enum wk_call_result im_read_as_handle(struct im_slot *is, struct wk_call *c)
 
     /* Any other operation would ignore the viewer. */
     if (im_read_as_decode(&r, wk_blob_slice(c->in)) != WKIM_OK || r.action > WKIM_ACTION_SEARCH ||
-        (r.op && r.op != IM_MESSAGE_SYNC && r.op != IM_MESSAGE_GET)) {
+        (r.op && r.op != IM_MESSAGE_SYNC && r.op != IM_MESSAGE_GET && r.op != IM_EVENT_SYNC)) {
         c->code = WKIM_EPROTO;
         return WK_CALL_DONE;
     }

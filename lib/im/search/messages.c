@@ -190,6 +190,11 @@ static int messages_add(struct messages *m, const struct wk_browse_row *row,
     im_result_number(scan, "expire", record->expire_s);
     im_result_number(scan, "payload_bytes", record->payload.n);
     im_result_bool(scan, "is_stream", record->setting & WKIM_SETTING_STREAM);
+    if (record->version) {
+        im_result_number(scan, "version", record->version);
+        im_result_number(scan, "updated_ms", record->updated_ms);
+        im_result_text(scan, "revoker", record->revoker);
+    }
     if (scan->query.options & WKIM_SEARCH_SECRETS) {
         wk_buf_printf(&scan->json, ",\"payload\":\"");
         wk_json_base64(&scan->json, record->payload);

@@ -200,7 +200,9 @@ static int read_updates(struct reading *r, wkim_slice prefix)
         rc = read_scan(r, IM_TABLE_REVISION_INDEX, prefix,
                        im_key_with_number(&k, &r->u.key, given[0] + 1), read_change, &reached);
     if (rc == WKIM_OK)
-        rc = im_events_annotate(r->is, &r->call->out, false, false, IM_PAGE_BYTES_MAX);
+        rc = im_events_annotate_for(r->is, &r->call->out,
+                                    r->u.flags & IM_UPDATE_AS_USER ? r->u.uid : WK_LIT(""), false,
+                                    false, IM_PAGE_BYTES_MAX);
     snprintf(r->cursor, sizeof(r->cursor), "%016" PRIx64 "%016" PRIx64, r->more ? reached : r->last,
              scope);
     return rc < 0 ? rc : WKIM_OK;

@@ -1,3 +1,4 @@
+#include "node/api/target.h"
 #include "node/reply.h"
 #include <wkim/event.h>
 #include "base/limits.h"
@@ -160,6 +161,21 @@ int wkim_event_put(wkim_node *n, const wkim_event *given, wkim_queue *q, uint64_
                        wk_slice(NULL, 0), q, tag);
 }
 
+static int event_sync_enforced(wkim_node *n, const wkim_event_range *r,
+                               struct im_event_query *query, wkim_queue *q, uint64_t tag)
+{
+    struct wk_api_target t;
+    int rc = wk_api_target(&t, n, r->channel_type, r->channel_id, r->login_uid);
+
+    if (rc == WKIM_OK)
+        rc = wk_api_target_enforce(&t, r->login_uid, WKIM_ACTION_READ, IM_EVENT_SYNC);
+    if (rc != WKIM_OK)
+        return rc;
+    query->key = t.key;
+    im_event_query_encode(&t.request, query);
+    return wk_api_target_send(&t, IM_EVENT_SYNC, WK_REPLY_JSON, NULL, q, tag);
+}
+
 int wkim_event_sync(wkim_node *n, const wkim_event_range *given, wkim_queue *q, uint64_t tag)
 {
     wkim_event_range range;
@@ -178,6 +194,14 @@ int wkim_event_sync(wkim_node *n, const wkim_event_range *given, wkim_queue *q, 
     if (rc != WKIM_OK)
         return rc;
     wkim_slice from = event_trimmed(r->from_uid);
+    struct im_event_query query = { .client_msg_no = r->client_msg_no,
+                                    .lane = event_trimmed(r->event_key),
+                                    .after = r->from_seq,
+                                    .limit = r->limit,
+                                    .include_private = r->include_private == 1,
+                                    .from_uid = from };
+    if (r->enforce)
+        return event_sync_enforced(n, r, &query, q, tag);
     const bool peer =
         event_put_peer(&in, IM_EVENT_SYNC, r->channel_type, r->channel_id, from, r->client_msg_no);
     uint32_t slot = wk_api_slot(n, r->channel_id);
@@ -186,13 +210,7 @@ int wkim_event_sync(wkim_node *n, const wkim_event_range *given, wkim_queue *q, 
                           from.n ? from : WK_LIT(WKIM_SYSTEM_UID), false);
     rc = peer ? wk_api_check_uid("channel_id", r->channel_id)
               : wk_api_channel_slot(n, r->channel_type, &sid, &slot);
-    const struct im_event_query query = { .key = { r->channel_type, wk_buf_slice(&sid) },
-                                          .client_msg_no = r->client_msg_no,
-                                          .lane = event_trimmed(r->event_key),
-                                          .after = r->from_seq,
-                                          .limit = r->limit,
-                                          .include_private = r->include_private == 1,
-                                          .from_uid = from };
+    query.key = (struct wk_channel_key){ r->channel_type, wk_buf_slice(&sid) };
     im_event_query_encode(&in, &query);
     wk_buf_fini(&sid);
     if (rc != WKIM_OK) {

@@ -1,7 +1,7 @@
 /* Events on messages in their slot: what is pushed, what reaches the log when, what survives. */
 #include "../im_test.h"
 #include "im/channel/msgno.h"
-#include "im/event/lane.h"
+#include "im/event/internal.h"
 #include "im/internal.h"
 
 static struct cl_conn bob;
@@ -467,8 +467,9 @@ static void an_old_message_is_searched_for_on_a_reader(void **state)
             assert_int_equal(cl_take(&c, &calls[i]).reason, OK);
     }
     assert_int_equal(cl_login(&c, &bob, "bob", "d", 0, ""), OK);
-    assert_int_equal(im_msgno_lookup(im_slot_of(wk_cluster_slot(c.cluster, cl_slot(&c, "g"))), &key,
-                                     WK_LIT("m1"), IM_MSGNO_RECENT, 0, &row),
+    assert_int_equal(im_owner_of_events(im_slot_of(wk_cluster_slot(c.cluster, cl_slot(&c, "g"))),
+                                        &(struct im_event_target){ key, WK_LIT("m1"), { 0 }, 0 },
+                                        true, &row, &(struct wk_record){ 0 }),
                      WKIM_EAGAIN);
     assert_int_equal(event_on("none", "e1", "stream.delta", "main", "a"), WKIM_ENOTFOUND);
     for (int i = 0; i < 2; i++) {

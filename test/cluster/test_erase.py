@@ -1,6 +1,7 @@
 """Erasing a user, and scrubbing the bytes from the data folders."""
 import contextlib
 import mmap
+import shutil
 import unittest
 
 import three
@@ -138,6 +139,20 @@ class OneNode(srv.Running, Erasing):
 
 
 class ThreeNodes(three.Running, Erasing):
+    def test_a_scrub_ends_right_after_a_slot_was_copied(self):
+        cluster = self.server = self.serve(srv.merged(OPTIONS, {"cluster": {"slotCount": 2}}))
+        self.populate()
+        self.scrub(cluster.nodes)  # empties the logs, so that the replaced node needs copies
+        replaced = cluster.nodes[2]
+        replaced.stop()
+        shutil.rmtree(replaced.root / "data")
+        replaced.start(60)
+        srv.wait_for(lambda: files_with(replaced, KEPT), 90)
+        admin = Manager(cluster.nodes[:2], "admin")
+        self.assertEqual(admin.call("POST", "user/erase", uid="ann")[0], 202)
+        self.expect_erased(admin)
+        self.expect_scrubbed(cluster.nodes[:2])
+
     def test_the_task_survives_the_loss_of_its_leader(self):
         cluster = self.server = self.serve(OPTIONS)
         admin = Manager(cluster.nodes, "admin")

@@ -365,6 +365,30 @@ class MirrorTest(srv.Running, unittest.TestCase):
         self.once(restored)
         self.expect(query, [("before",)])
 
+    def test_another_cluster_stops_the_mirror_and_changes_no_row(self):
+        server, *others = (self.serve(srv.merged(OPTIONS, {"cluster": {"slotCount": n}})) for n in (2, 2, 3))
+        Chat(server).send(GROUPS[0], b"kept")
+        self.once(server)
+        for other in others:
+            self.once(other, status=3)
+            other.post("/feed/read", {})
+            Chat(other).send(GROUPS[0], b"foreign")
+            self.once(other, status=3)
+            self.expect("SELECT payload FROM wkim.messages_text", [("kept",)])
+        self.once(server)
+
+    def test_an_older_view_gains_the_streamed_answer(self):
+        server, message = self.serve(OPTIONS), {"channel_id": "ann", "channel_type": 1, "client_msg_no": "m"}
+        server.post("/message/send", {**message, "is_stream": 1, "payload": "e30="})
+        self.once(server)
+        self.db.run("DROP VIEW wkim.messages_text; CREATE VIEW wkim.messages_text AS "
+                    "SELECT wkim.as_text(channel_id) AS channel_id FROM wkim.messages")
+        for kind in ("stream.delta", "stream.finish"):
+            server.post("/message/event", {**message, "event_id": kind, "event_type": kind,
+                                           "payload": {"kind": "text", "delta": "answer"}})
+        self.once(server)
+        self.expect("SELECT stream_text FROM wkim.messages_text", [("answer",)])
+
     def test_the_view_shows_text_and_survives_binary_payloads(self):
         server = self.serve(OPTIONS)
         chat, group = Chat(server), GROUPS[-1]

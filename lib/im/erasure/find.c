@@ -88,7 +88,7 @@ static int find_message(struct finding *f, const struct wk_browse_row *row)
         return rc;
     if (row->seq < channel.retained_from)
         return WKIM_EBUSY; /* IM_DROP would skip it: wait until the keeper has removed it */
-    im_tombstone_add(f->is->im, &f->request, &r, true);
+    im_tombstone_add(f->is->im, &f->request, &r, true, 0);
     if (f->request.n)
         find_emit(f, IM_TOMBSTONES);
     im_channel_key_encode(&f->request, row->channel.type, row->channel.id);

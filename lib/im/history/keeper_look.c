@@ -48,7 +48,7 @@ struct piece {
     bool events; /* the channel has some */
     const struct im *im;
     const struct wk_channel_key *key;
-    uint64_t to, sized_to, bytes, read;
+    uint64_t to, sized_to, bytes, read, now_ms;
     uint32_t rows, streams;
     bool full;
     uint64_t last_seq; /* of the channel, at least */
@@ -73,7 +73,7 @@ static int look_add_row(void *arg, uint64_t seq, wkim_slice record)
     if (wk_record_decode(&r, record) != WKIM_OK)
         return 0;
     if (r.version || seq + IM_MSGNO_WINDOW > p->last_seq)
-        im_tombstone_add(p->im, &p->tombstones, &r, false);
+        im_tombstone_add(p->im, &p->tombstones, &r, false, p->now_ms);
     if ((p->events || r.setting & WKIM_SETTING_STREAM) && im_events_shared_name(p->im, &r).n) {
         p->streams++;
         wk_buf_str(&p->nos, r.client_msg_no);
@@ -245,7 +245,7 @@ static void look_over_one(struct im_look *l, struct wk_cursor *c, struct wk_buf 
         if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK &&
             im_hidden(l->im, &r, l->now_ms)) {
             im_drop_encode(l->im, b, &r, row.n);
-            im_tombstone_add(l->im, &tombstones, &r, false);
+            im_tombstone_add(l->im, &tombstones, &r, false, l->now_ms);
             look_emit_tombstones(l, &tombstones);
             l->over++;
         } else { /* deleted before, or it stays: only the row goes */

@@ -357,7 +357,7 @@ static int retention_add_found(void *arg, wkim_slice record)
     f->seqs[f->n++] = r.message_seq;
     wk_buf_u64(&f->out, r.message_seq);
     im_drop_encode(f->im, &f->out, &r, record.n);
-    im_tombstone_add(f->im, &f->tombstones, &r, true);
+    im_tombstone_add(f->im, &f->tombstones, &r, true, 0);
     return f->out.oom || f->tombstones.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 

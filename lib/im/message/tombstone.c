@@ -35,13 +35,13 @@ uint64_t im_tombstone_digest(const struct wk_record *r)
 }
 
 void im_tombstone_add(const struct im *im, struct wk_buf *request, const struct wk_record *r,
-                      bool deleted)
+                      bool deleted, uint64_t now_ms)
 {
     struct im_tombstone t = { .seq = r->message_seq,
                               .message_id = (uint64_t)r->message_id,
                               .withdrawn = (deleted || r->version) && tombstone_marks_wanted(im) };
 
-    if (im->opt.idempotent && (deleted || r->timestamp_ms + RETRIED_MS > im_wall_ms(im)))
+    if (im->opt.idempotent && (deleted || r->timestamp_ms + RETRIED_MS > now_ms))
         t.fingerprint = im_msgno_fingerprint(r->client_msg_no);
     if (im_level(im) < WK_LEVEL_3 || (!t.fingerprint && !t.withdrawn))
         return;

@@ -13,9 +13,10 @@
 #include "im/internal.h"
 
 /* Adds a message, if it needs a tombstone, to the request for its channel, which starts empty.
- * deleted: it is not removed by retention or expiry.  These three run on any thread. */
+ * deleted: it is not removed by retention or expiry, and now_ms does not matter.
+ * These three run on any thread. */
 void im_tombstone_add(const struct im *im, struct wk_buf *request, const struct wk_record *r,
-                      bool deleted);
+                      bool deleted, uint64_t now_ms);
 /* Whether messages up to `to`, which are below the floor, may need tombstones. */
 bool im_tombstones_wanted(const struct im *im, const struct wk_row_channel *row, uint64_t to);
 uint64_t im_tombstone_digest(const struct wk_record *r); /* of sender, number and payload as sent */

@@ -14,6 +14,7 @@ fi
 echo "building release $commit"
 mkdir -p "$tree"
 git archive "$commit" | tar -x -C "$tree"
+PATH=/usr/lib/ccache:$PATH
 # -O0 builds fastest.  Warnings are off because a release cannot be fixed for newer compilers.
 MAKEFLAGS='' make -s -C "$tree" -j"${JOBS:-2}" SAN= OPT='-O0 -w' COMMIT="$commit" "$@"
 touch "$tree/built"

@@ -1,4 +1,4 @@
-"""Run by test_programs.py on a data folder of the previous release: a new feature waits for the upgrade."""
+"""Run by test_programs.py on a data folder of feature level 1: a new feature waits for the upgrade."""
 import sys
 
 import wkim.sync

@@ -36,7 +36,7 @@ class Planted(unittest.TestCase):
         self.plant("lib/cluster/remote.c", "wk_buf_u16(b, c->op);", "wk_buf_u32(b, c->op);")
         self.plant("lib/cluster/serve.c", "op = wk_cursor_u16(&cur);", "op = (uint16_t)wk_cursor_u32(&cur);")
         self.build()
-        self.compat("test_rolling.Rolling.test_a_new_cluster_is_at_level_2_and_refuses_an_old_node", 0)
+        self.compat("test_rolling.Mixed.test_a_new_cluster_is_at_the_new_level_and_refuses_an_old_node", 0)
         self.assertRegex(self.compat("test_rolling.Rolling.test_upgrade_and_rollback_under_load_lose_nothing", 1),
                          "Error: (writes have stalled|the server is not ready)")
 
@@ -44,9 +44,22 @@ class Planted(unittest.TestCase):
         self.plant("lib/store/device.c", "wk_buf_varint(b, row->created_ms);", "wk_buf_u64(b, row->created_ms);")
         self.plant("lib/store/device.c", "created_ms = wk_cursor_varint(&c);", "created_ms = wk_cursor_u64(&c);")
         self.build()
-        self.compat("test_data.Copies.test_a_level_2_backup_needs_the_new_release", 0)
-        self.assertRegex(self.compat("test_data.Folders.test_previous_release_after_sigterm", 1),
+        self.compat("test_data.Copies.test_a_backup_of_the_new_level_needs_the_new_release", 0)
+        self.assertRegex(self.compat("test_data.Folders.test_after_sigterm", 1),
                          "the releases read the rows differently")
+
+    def test_a_new_python_field_is_found(self):
+        self.plant("bindings/python/wkim/_results.py", "    stream_status: str\n", "    stream_status: str\n    planted: int = 0\n")
+        self.assertRegex(self.compat("test_bindings.Python.test_classes", 1), "EventState.*planted")
+
+    def test_a_new_go_field_is_found(self):
+        (self.tree / "build/libwkim.so").symlink_to(BUILD / "libwkim.so")
+        self.plant("bindings/go/record.go", "grows with each write\n", "grows with each write\n\tPlanted int\n")
+        self.assertRegex(self.compat("test_bindings.Go", 1), r"cannot convert .*wkim\.Record")
+
+    def test_a_new_cpp_field_is_found(self):
+        self.plant("bindings/cpp/store.hpp", "struct Record {", "struct Record { int planted = 0;")
+        self.assertRegex(self.compat("test_bindings.Cpp", 1), "wkim::Record' decomposes into")
 
     def test_a_changed_public_signature_is_found(self):
         test = "test_programs.Programs.test_public_signatures"

@@ -1,24 +1,38 @@
 """The released builds, and test servers that can switch between them and the current build."""
 import importlib.util
+import os
 import pathlib
 import subprocess
 import sys
+import tempfile
 import unittest
 from unittest import mock
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path += [str(ROOT / "test" / folder) for folder in ("api", "cluster", "abi")]
+sys.path += [str(ROOT / "test" / folder) for folder in ("api", "cluster", "abi", "mirror", "lint")]
 import console  # noqa: E402, F401
 import server as srv  # noqa: E402
 import three  # noqa: E402
 import wkproto  # noqa: E402, F401
 
 BUILD = ROOT / "build"
-FIRST, PREVIOUS = ROOT / "build/compat/9114ef45", ROOT / "build/compat/3ff2f577"
-OLD, NEW = PREVIOUS / "build/wkim-server", BUILD / "wkim-server"
+NEW, LEVEL = BUILD / "wkim-server", 3
 OPTIONS = {"tokenAuthOn": True, "auth": {"users": ["root:root-pw:*"]}, "jwt": {"secret": "secret-of-the-compat-tests"},
            "event": {"allowOrphan": True}, "message": {"idempotent": True}, "cluster": {"slotCount": 6},
            "api": {"metrics": True}}
+
+
+class Release:
+    def __init__(self, commit, version, level, **options):
+        self.tree, self.version, self.level = BUILD / "compat" / commit, version, level
+        self.server = self.tree / "build/wkim-server"
+        self.options = srv.merged(OPTIONS, options)
+
+
+FIRST = Release("9114ef45", "", 1)
+V0_1 = Release("3ff2f577", "0.1.0", 1)
+V0_2 = Release("69c2cc8b", "0.2.0", 2, feed={"on": True})
+NUMBERED = [V0_1, V0_2]
 
 
 def run(*argv, code=0, **more):
@@ -27,6 +41,12 @@ def run(*argv, code=0, **more):
                           check=False, **more)
     assert done.returncode == code, f"{argv} exited with {done.returncode}\n{done.stdout}"
     return done.stdout
+
+
+def go(folder, *words, **more):
+    """Runs the go command with the current library and C headers."""
+    return run("sh", "-ec", '. "$root/bindings/go/env.sh"; exec go "$@"', "go", *words,
+               cwd=folder, env=dict(os.environ, root=str(ROOT)), **more)
 
 
 def command(program, node, *words, code=0):
@@ -53,21 +73,32 @@ def status(node):
 
 
 class Case(srv.Running, unittest.TestCase):
-    def node(self, **options):
-        return self.serve(srv.merged(OPTIONS, options), start=False)
+    old = NUMBERED[-1]
 
-    def cluster(self, *programs, options=OPTIONS):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def python_environment(self, tree=ROOT):
+        """The environment in which `import wkim` finds the package and the library of this tree."""
+        path = self.folder / tree.name
+        run("sh", tree / "bindings/python/stage.sh", tree / "build", path / "wkim")
+        return dict(os.environ, PYTHONPATH=str(path))
+
+    def node(self, **options):
+        return self.serve(srv.merged(self.old.options, options), start=False)
+
+    def cluster(self, *programs, options=None):
         """Three nodes, of which as many are started as there are programs."""
-        cluster = three.Cluster(options)
+        cluster = three.Cluster(options or self.old.options)
         self.addCleanup(self.end, cluster)
         for program, node in zip(programs, cluster.nodes, strict=False):
             launch(program, node)
         cluster.wait()
         return cluster
 
-    def fill(self, server, prefix="k", release=PREVIOUS):
+    def fill(self, server, prefix="k"):
         """Writes through every mutating route of the release.  Returns a function that verifies it all, once."""
-        spec = importlib.util.spec_from_file_location("cases", release / "test/api/test_kill_routes.py")
+        spec = importlib.util.spec_from_file_location("cases", self.old.tree / "test/api/test_kill_routes.py")
         module = importlib.util.module_from_spec(spec)
         spec.loader.exec_module(module)
         cases = module.Calls(self, server).all()
@@ -91,5 +122,6 @@ class Case(srv.Running, unittest.TestCase):
         before = files()
         self.assertTrue(before)
         for word, code in (("server", 1), ("repair-data", 2)):
-            self.assertIn("format 4 is newer than 3", command(OLD, node, word, code=code))
+            self.assertIn(f"format {LEVEL + 2} is newer than {self.old.level + 2}",
+                          command(self.old.server, node, word, code=code))
         self.assertTrue(files() == before, "the old release changed the data")

@@ -2,7 +2,7 @@
 import gzip
 import shutil
 
-from releases import FIRST, NEW, OLD, PREVIOUS, Case, command, start, status
+from releases import FIRST, LEVEL, NEW, V0_1, V0_2, Case, command, start, status
 
 
 def export(program, node, name):
@@ -12,53 +12,55 @@ def export(program, node, name):
     return {line for path in (node.root / name).glob("*.gz") for line in gzip.decompress(path.read_bytes()).splitlines()}
 
 
-class Folders(Case):
-    def reopen(self, release, how):
-        node = start(release / "build/wkim-server", self.node())
-        verify = self.fill(node, release=release)
+class FirstRelease(Case):
+    old = FIRST
+
+    def reopen(self, how):
+        node = start(self.old.server, self.node())
+        verify = self.fill(node)
         getattr(node, how)()
         start(NEW, node)
         verify()
-        self.assertEqual(status(node)["level"], 1)
+        self.assertEqual(status(node)["level"], self.old.level)
         # Exports also show the fields that no route returns.
-        self.assertEqual(export(OLD, node, "old"), export(NEW, node, "new"), "the releases read the rows differently")
+        exporter = V0_1 if self.old is FIRST else self.old
+        self.assertEqual(export(exporter.server, node, "old"), export(NEW, node, "new"),
+                         "the releases read the rows differently")
         command(NEW, node, "check-data")
 
-    def test_first_release_after_sigterm(self):
-        self.reopen(FIRST, "stop")
+    def test_after_sigterm(self):
+        self.reopen("stop")
 
-    def test_first_release_after_kill(self):
-        self.reopen(FIRST, "kill")
+    def test_after_kill(self):
+        self.reopen("kill")
 
-    def test_previous_release_after_sigterm(self):
-        self.reopen(PREVIOUS, "stop")
 
-    def test_previous_release_after_kill(self):
-        self.reopen(PREVIOUS, "kill")
+class Folders(FirstRelease):
+    old = V0_2
 
     def test_rollback_reads_new_rows_and_log_entries(self):
-        node = start(OLD, self.node())
+        node = start(self.old.server, self.node())
         for how in ("stop", "kill"):
             verify = self.fill(start(NEW, node), how)
             getattr(node, how)()
-            start(OLD, node)
+            start(self.old.server, node)
             verify()
-        self.assertEqual(export(OLD, node, "old"), export(NEW, node, "new"))
+        self.assertEqual(export(self.old.server, node, "old"), export(NEW, node, "new"))
 
     def test_upgrade_survives_a_kill_and_locks_the_old_release_out(self):
-        node = start(OLD, self.node())
+        node = start(self.old.server, self.node())
         verify = self.fill(node)
         start(NEW, node)
-        self.assertIn("feature level 1; `wkim-server upgrade`", command(NEW, node, "status"))
+        self.assertIn(f"feature level {self.old.level}; `wkim-server upgrade`", command(NEW, node, "status"))
         for _ in range(2):
-            self.assertIn("feature level 2", command(NEW, node, "upgrade"))
+            self.assertIn(f"feature level {LEVEL}", command(NEW, node, "upgrade"))
         node.kill()
         self.assert_old_release_refuses(node)
-        self.assertEqual(status(start(NEW, node))["level"], 2)
+        self.assertEqual(status(start(NEW, node))["level"], LEVEL)
         verify()
 
     def test_repair_keeps_the_level(self):
-        for program, level in ((OLD, 1), (NEW, 2)):
+        for program, level in ((self.old.server, self.old.level), (NEW, LEVEL)):
             node = start(program, self.node())
             verify = self.fill(node)
             node.stop()
@@ -68,7 +70,7 @@ class Folders(Case):
             verify()
 
     def test_a_single_node_keeps_its_level_when_it_becomes_a_cluster(self):
-        for program, level in ((OLD, 1), (NEW, 2)):
+        for program, level in ((self.old.server, self.old.level), (NEW, LEVEL)):
             node = start(program, self.node())
             verify = self.fill(node)
             node.options["cluster"]["joinToken"] = "token-of-the-compat-tests"
@@ -89,27 +91,27 @@ class Copies(Case):
         shutil.rmtree(node.root / "data")
         return node.root / "backups/saved", verify
 
-    def test_level_1_backups_restore_in_both_directions(self):
-        for writer, reader in ((OLD, NEW), (NEW, OLD)):
-            node = start(OLD, self.node())
+    def test_backups_of_the_old_level_restore_in_both_directions(self):
+        for writer, reader in ((self.old.server, NEW), (NEW, self.old.server)):
+            node = start(self.old.server, self.node())
             folder, verify = self.backup(writer, node)
             command(reader, node, "restore", folder)
-            self.assertEqual(status(start(reader, node))["level"], 1)
+            self.assertEqual(status(start(reader, node))["level"], self.old.level)
             verify()
 
-    def test_a_level_2_backup_needs_the_new_release(self):
+    def test_a_backup_of_the_new_level_needs_the_new_release(self):
         node = self.node()
         folder, verify = self.backup(NEW, node)
-        self.assertIn("a newer version wrote", command(OLD, node, "restore", folder, code=1))
+        self.assertIn("a newer version wrote", command(self.old.server, node, "restore", folder, code=1))
         command(NEW, node, "restore", folder)
         self.assert_old_release_refuses(node)
-        self.assertEqual(status(start(NEW, node))["level"], 2)
+        self.assertEqual(status(start(NEW, node))["level"], LEVEL)
         verify()
 
-    def test_a_bundle_of_the_previous_release_imports_whole(self):
-        node = start(OLD, self.node())
+    def test_a_bundle_of_the_old_release_imports_whole(self):
+        node = start(self.old.server, self.node())
         verify = self.fill(node)
-        records = export(OLD, node, "old")
+        records = export(self.old.server, node, "old")
         self.assertGreater(len(records), 100)
         self.assertEqual(export(NEW, node, "same"), records)
         shutil.rmtree(node.root / "data")
@@ -117,3 +119,11 @@ class Copies(Case):
         self.assertEqual(export(NEW, node, "new"), records)
         start(NEW, node)
         verify()
+
+
+class FoldersOfLevel1(Folders):
+    old = V0_1
+
+
+class CopiesOfLevel1(Copies):
+    old = V0_1

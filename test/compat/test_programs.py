@@ -1,61 +1,83 @@
-"""Programs written for the previous release run unchanged with the current library and bindings."""
+"""Programs written for a release run unchanged with the current library, and with its bindings or their own."""
 import os
-import pathlib
 import re
 import shutil
 import subprocess
 import sys
-import tempfile
 
-from releases import BUILD, OLD, PREVIOUS, ROOT, Case, run, srv, start, wkproto
+from releases import BUILD, ROOT, V0_1, V0_2, Case, go, run, srv, start, wkproto
 
 # isort: split
 import frozen
 
 
 class Programs(Case):
-    def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-
     def test_public_signatures(self):
-        library = frozen.probe(frozen.declarations(PREVIOUS / "include"), self.folder,
-                               (PREVIOUS / "lib/libwkim.map").read_text())
+        library = frozen.probe(frozen.declarations(self.old.tree / "include"), self.folder,
+                               (self.old.tree / "lib/libwkim.map").read_text())
         run("abidw", "--out-file", self.folder / frozen.DUMP, library)
         changes = frozen.difference(self.folder, frozen.declarations(frozen.INCLUDE), self.folder, frozen.MAP.read_text())
         self.assertFalse(changes)
 
     def test_exported_symbols(self):
         old, new = (set(re.findall(r"(wkim_\w+)@+(\S+)", run("nm", "-D", "--defined-only", build / "libwkim.so")))
-                    for build in (PREVIOUS / "build", BUILD))
+                    for build in (self.old.tree / "build", BUILD))
         self.assertGreater(len(old), 100)
         self.assertEqual(old - new, set())
 
-    def test_the_frozen_abi_is_untouched(self):
-        run("diff", "-r", PREVIOUS / "test/abi/0.1", ROOT / "test/abi/0.1")
+    def test_the_frozen_abi_is_that_of_the_release(self):
+        self.assertEqual(frozen.declarations(ROOT / "test/abi" / self.old.version.rpartition(".")[0]).split(),
+                         frozen.declarations(self.old.tree / "include").split())
+        run("diff", "-r", self.old.tree / "test/abi/0.1", ROOT / "test/abi/0.1")
 
     def test_c_binaries(self):
         env = dict(os.environ, LD_LIBRARY_PATH=str(BUILD), LD_BIND_NOW="1")
         for name in ("embed_node", "feed_session", "moderate", "simulate"):
-            binary = PREVIOUS / "build/examples" / name
+            binary = self.old.tree / "build/examples" / name
             self.assertIn(str(BUILD / "libwkim.so.0"), run("ldd", binary, env=env))
             run(binary, self.folder / name, env=env)
 
+    def test_its_own_cpp_headers(self):
+        cpp = self.old.tree / "bindings/cpp"
+        (self.folder / "wkim").symlink_to(cpp)
+        run("c++", "-std=c++20", "-pthread", "-I", self.folder, "-I", ROOT / "include", cpp / "test/rules.cpp",
+            "-o", self.folder / "rules", "-L", BUILD, "-lwkim", f"-Wl,-rpath,{BUILD}")
+        run(self.folder / "rules", cwd=self.folder)
+
+    def test_its_own_go_package(self):
+        output = go(self.old.tree / "bindings/go", "test", "-vet=off", "-count=1", "-v", "-run=Example|Record|Feed|Edit")
+        self.assertEqual(output.count("--- PASS: Example"), 10, output)
+
+
+class ProgramsOfLevel2(Case):
+    old = V0_2
+
+    def test_cpp_sources(self):
+        (self.folder / "wkim").symlink_to(ROOT / "bindings/cpp")
+        run("c++", "-std=c++20", "-fsyntax-only", "-I", self.folder, "-I", ROOT / "include",
+            self.old.tree / "bindings/cpp/test/features.cpp")
+
+    def test_python_calls(self):
+        output = run(sys.executable, "-m", "unittest", "test_application.Calls",
+                     cwd=self.old.tree / "bindings/python/test", env=self.python_environment())
+        self.assertRegex(output, r"Ran [1-9]\d* tests")
+
+
+class ProgramsOfLevel1(Programs):
+    old = V0_1
+
     def test_cpp_examples(self):
         # The release's own tests of its examples, in a tree whose installed library is the current one.
-        cpp = shutil.copytree(PREVIOUS / "bindings/cpp", self.folder / "bindings/cpp",
+        cpp = shutil.copytree(self.old.tree / "bindings/cpp", self.folder / "bindings/cpp",
                               ignore=shutil.ignore_patterns("wkim.hpp", "rules.cpp", "exit.cpp"))
-        (self.folder / "test").symlink_to(PREVIOUS / "test")
+        (self.folder / "test").symlink_to(self.old.tree / "test")
         (self.folder / "build").mkdir()
         (self.folder / "build/stage").symlink_to(BUILD / "stage")
         tests = [f"-ktest_{name}" for name in ("embed", "send", "metrics", "receive", "authentication", "moderation", "bot")]
         self.assertIn("7 passed, 0 failed", run(sys.executable, cpp / "test/run.py", *tests))
 
-    def python_environment(self):
-        run("sh", ROOT / "bindings/python/stage.sh", BUILD, self.folder / "wkim")
-        return dict(os.environ, PYTHONPATH=str(self.folder))
-
     def test_a_new_feature_on_old_data_names_the_upgrade_command(self):
-        node = start(OLD, self.node())
+        node = start(self.old.server, self.node())
         node.stop()
         output = run(sys.executable, ROOT / "test/compat/embedded.py", node.root / "data/data",
                      env=self.python_environment())
@@ -64,10 +86,10 @@ class Programs(Case):
 
     def test_python_examples(self):
         env = self.python_environment()
-        output = run(sys.executable, PREVIOUS / "bindings/python/test/test_wkim.py", "-ktest_example", env=env)
+        output = run(sys.executable, self.old.tree / "bindings/python/test/test_wkim.py", "-ktest_example", env=env)
         self.assertIn("4 passed, 0 failed", output)
 
-        bot = self.enterContext(subprocess.Popen([sys.executable, PREVIOUS / "bindings/python/examples/bot.py"],
+        bot = self.enterContext(subprocess.Popen([sys.executable, self.old.tree / "bindings/python/examples/bot.py"],
                                                  cwd=self.folder, env=env))
         self.addCleanup(bot.kill)
 
@@ -83,9 +105,8 @@ class Programs(Case):
 
     def test_go_examples(self):
         for name in ("example_test.go", "client_test.go"):
-            shutil.copy(PREVIOUS / "bindings/go" / name, self.folder)
+            shutil.copy(self.old.tree / "bindings/go" / name, self.folder)
         (self.folder / "go.mod").write_text(
             f'module examples\ngo 1.19\nrequire wkim v0.0.0\nreplace wkim => "{ROOT}/bindings/go"\n')
-        output = run("sh", "-ec", '. "$root/bindings/go/env.sh"; go test -mod=mod -vet=off -count=1 -v .',
-                     cwd=self.folder, env=dict(os.environ, root=str(ROOT)))
+        output = go(self.folder, "test", "-mod=mod", "-vet=off", "-count=1", "-v")
         self.assertEqual(output.count("--- PASS: Example"), 10, output)

@@ -1,13 +1,13 @@
-"""Nodes of the previous release and of the current build form one cluster."""
+"""Nodes of a release and of the current build form one cluster."""
 import contextlib
 import re
 import shutil
 
 from load import Load
-from releases import NEW, OLD, Case, command, console, launch, run, srv, start, status, wkproto
+from releases import LEVEL, NEW, V0_1, Case, command, console, launch, run, srv, start, status, wkproto
 
 
-class Rolling(Case):
+class Clusters(Case):
     def settle(self, cluster, level):
         def settled():
             for node in cluster.nodes:
@@ -41,39 +41,25 @@ class Rolling(Case):
         self.assertEqual(code, 400, answer)
         self.assertIn(reason, answer["msg"])
 
-    def test_passwords_survive_an_upgrade_that_also_rotates_the_join_token(self):
-        cluster = self.cluster(OLD, OLD, OLD, options={"cluster": {"slotCount": 6, "joinToken": "old"}})
-        nodes = cluster.nodes
-        passwords, tokens = [console.password(n) for n in nodes], [console.admin(n) for n in nodes]
-        for i, node in enumerate(nodes):
-            node.options["cluster"].update(joinToken="new", previousJoinToken="old")
-            node.write_config()
-            start(NEW, node)
-            self.settle(cluster, 1)
-            self.chat(cluster, f"step{i}-")
-            self.assertEqual(console.statuses(nodes, console.admin(node)), [200 if n is node else 401 for n in nodes])
-        srv.eventually(lambda: self.assertEqual(nodes[0].post("/cluster/upgrade", {})[0], 200))
-        srv.eventually(lambda: self.assertEqual([console.statuses(nodes, t) for t in tokens], [[200] * 3] * 3))
-        self.assertEqual([console.password(n) for n in nodes], passwords)
-        for password in passwords:
-            console.login(nodes[0].ports["manager"], "admin", password)
 
+class Rolling(Clusters):
     def test_upgrade_and_rollback_under_load_lose_nothing(self):
-        cluster = self.cluster(OLD, OLD, OLD)
-        self.settle(cluster, 1)
+        cluster = self.cluster(*[self.old.server] * 3)
+        self.settle(cluster, self.old.level)
         load, verify = self.load(cluster), self.fill(cluster)
-        steps = [(NEW, 0), (NEW, 1), (NEW, 2), (OLD, 1), (OLD, 0), (OLD, 2), (NEW, 2), (NEW, 1), (NEW, 0)]
+        old = self.old.server
+        steps = [(NEW, 0), (NEW, 1), (NEW, 2), (old, 1), (old, 0), (old, 2), (NEW, 2), (NEW, 1), (NEW, 0)]
         for step, (program, index) in enumerate(steps):
             if step % 2:
                 cluster.nodes[index].kill()
             start(program, cluster.nodes[index])
             load.wait_for_progress()
-            self.settle(cluster, 1)
+            self.settle(cluster, self.old.level)
             verify()
             verify = self.fill(cluster, f"step{step}-")
             self.chat(cluster, f"chat{step}-")
         command(NEW, cluster.nodes[1], "upgrade")
-        self.settle(cluster, 2)
+        self.settle(cluster, LEVEL)
         load.wait_for_progress()
         load.verify()
         verify()
@@ -83,37 +69,94 @@ class Rolling(Case):
         for node in cluster.nodes:
             launch(NEW, node)
         cluster.wait()
-        self.settle(cluster, 2)
+        self.settle(cluster, LEVEL)
         load.verify()
 
+    def test_upgrade_names_the_member_that_prevents_it(self):
+        cluster = self.cluster(NEW, self.old.server)
+        first, second, third = cluster.nodes
+        version, level = re.search(r"\d+\.\d+\.\d+", run(NEW, "version"))[0], self.old.level
+        start(NEW, third)
+        self.settle(cluster, self.old.level)
+        listed = first.call("GET", "/cluster/nodes")[1]
+        self.assertEqual((listed["level"], [(n["app_version"], n["level"]) for n in listed["data"]]),
+                         (level, [(version, LEVEL), (self.old.version, level), (version, LEVEL)]))
+        self.assertRegex(srv.eventually(lambda: command(NEW, first, "status")),
+                         rf"1002 .* {self.old.version}\n1003 .* {version}\nfeature level {level}\n")
+        self.assertIn(f"node 1002 supports only feature level {level}", command(NEW, first, "upgrade", code=1))
+        self.assertIn(f"node 1002 still runs release {self.old.version[:3]}", command(NEW, second, "upgrade", code=1))
+
+        start(NEW, second)
+        srv.eventually(lambda: self.assertEqual([n["level"] for n in status(first)["nodes"]], [LEVEL] * 3))
+        third.stop()
+        srv.eventually(lambda: self.assertEqual([n["linked"] for n in status(first)["nodes"]], [True, True, False]))
+        self.refused(first, "node 1003 is not reachable")
+        start(self.old.server, third)
+        self.refused(first, "node 1003")
+        start(NEW, third)
+        self.assertIn(f"feature level {LEVEL}", command(NEW, third, "upgrade"))
+        self.settle(cluster, LEVEL)
+
+
+class Mixed(Clusters):
     def test_a_mixed_cluster_restarts_and_replaces_lost_nodes(self):
-        cluster = self.cluster(NEW, OLD)
+        cluster = self.cluster(NEW, self.old.server)
         first, second, third = cluster.nodes
         start(NEW, third)
-        self.settle(cluster, 1)
+        self.settle(cluster, self.old.level)
         verify = self.fill(cluster)
-        for order in ([(OLD, second), (NEW, third), (NEW, first)], [(NEW, third), (NEW, first), (OLD, second)]):
+        for order in ([(self.old.server, second), (NEW, third), (NEW, first)],
+                      [(NEW, third), (NEW, first), (self.old.server, second)]):
             for node in cluster.nodes:
                 node.kill()
             launch(*order[0])
             start(*order[1])
             start(*order[2])
             cluster.wait()
-            self.settle(cluster, 1)
-        for program, node in ((NEW, third), (OLD, second), (OLD, first)):
+            self.settle(cluster, self.old.level)
+        for program, node in ((NEW, third), (self.old.server, second), (self.old.server, first)):
             node.kill()
             shutil.rmtree(node.root / "data")
             start(program, node)
-            self.settle(cluster, 1)
-        start(OLD, third)   # its data folder was created by the new release
-        self.settle(cluster, 1)
+            self.settle(cluster, self.old.level)
+        start(self.old.server, third)   # its data folder was created by the new release
+        self.settle(cluster, self.old.level)
         verify()
 
+    def test_a_new_cluster_is_at_the_new_level_and_refuses_an_old_node(self):
+        cluster = self.cluster(NEW, NEW)
+        late = cluster.nodes[2]
+        launch(self.old.server, late)
+        srv.eventually(lambda: self.assertIn(f"the cluster is at {LEVEL}: install a newer release", late.tail()))
+        start(NEW, late)
+        self.settle(cluster, LEVEL)
+
+
+class FromLevel1(Rolling):
+    old = V0_1
+
+    def test_passwords_survive_an_upgrade_that_also_rotates_the_join_token(self):
+        cluster = self.cluster(*[self.old.server] * 3, options={"cluster": {"slotCount": 6, "joinToken": "old"}})
+        nodes = cluster.nodes
+        passwords, tokens = [console.password(n) for n in nodes], [console.admin(n) for n in nodes]
+        for i, node in enumerate(nodes):
+            node.options["cluster"].update(joinToken="new", previousJoinToken="old")
+            node.write_config()
+            start(NEW, node)
+            self.settle(cluster, self.old.level)
+            self.chat(cluster, f"step{i}-")
+            self.assertEqual(console.statuses(nodes, console.admin(node)), [200 if n is node else 401 for n in nodes])
+        srv.eventually(lambda: self.assertEqual(nodes[0].post("/cluster/upgrade", {})[0], 200))
+        srv.eventually(lambda: self.assertEqual([console.statuses(nodes, t) for t in tokens], [[200] * 3] * 3))
+        self.assertEqual([console.password(n) for n in nodes], passwords)
+        for password in passwords:
+            console.login(nodes[0].ports["manager"], "admin", password)
+
     def test_relaying_and_erasure_wait_for_the_upgrade(self):
-        cluster = self.cluster(OLD, OLD, OLD)
+        cluster = self.cluster(*[self.old.server] * 3)
         node = cluster.nodes[0]
         start(NEW, node)
-        self.settle(cluster, 1)
+        self.settle(cluster, self.old.level)
         port, token = node.ports["manager"], console.login(node.ports["manager"], "root", "root-pw")
         for path, body in (("logs?on_node=1002", None), ("user/erase", {"uid": "ann"})):
             code, answer = console.call(port, "/manager/v1/" + path, body, token)
@@ -121,36 +164,3 @@ class Rolling(Case):
             self.assertIn("wkim-server upgrade", answer["error"]["message"])
         nodes = console.call(port, "/manager/v1/overview", token=token)[1]["nodes"]
         self.assertEqual([(n["online"], "values" in n) for n in nodes], [(True, True), (True, False), (True, False)])
-
-    def test_upgrade_names_the_member_that_prevents_it(self):
-        cluster = self.cluster(NEW, OLD)
-        first, second, third = cluster.nodes
-        version = re.search(r"\d+\.\d+\.\d+", run(NEW, "version"))[0]
-        start(NEW, third)
-        self.settle(cluster, 1)
-        listed = first.call("GET", "/cluster/nodes")[1]
-        self.assertEqual((listed["level"], [(n["app_version"], n["level"]) for n in listed["data"]]),
-                         (1, [(version, 2), ("0.1.0", 1), (version, 2)]))
-        self.assertRegex(srv.eventually(lambda: command(NEW, first, "status")),
-                         rf"1002 .* 0\.1\.0\n1003 .* {version}\nfeature level 1\n")
-        self.assertIn("node 1002 supports only feature level 1", command(NEW, first, "upgrade", code=1))
-        self.assertIn("node 1002 still runs release 0.1", command(NEW, second, "upgrade", code=1))
-
-        start(NEW, second)
-        srv.eventually(lambda: self.assertEqual([n["level"] for n in status(first)["nodes"]], [2, 2, 2]))
-        third.stop()
-        srv.eventually(lambda: self.assertEqual([n["linked"] for n in status(first)["nodes"]], [True, True, False]))
-        self.refused(first, "node 1003 is not reachable")
-        start(OLD, third)
-        self.refused(first, "node 1003")
-        start(NEW, third)
-        self.assertIn("feature level 2", command(NEW, third, "upgrade"))
-        self.settle(cluster, 2)
-
-    def test_a_new_cluster_is_at_level_2_and_refuses_an_old_node(self):
-        cluster = self.cluster(NEW, NEW)
-        late = cluster.nodes[2]
-        launch(OLD, late)
-        srv.eventually(lambda: self.assertIn("the cluster is at 2: install a newer release", late.tail()))
-        start(NEW, late)
-        self.settle(cluster, 2)

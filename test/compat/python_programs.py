@@ -1,0 +1,75 @@
+"""What programs do with the released Python classes.  Run by test_bindings.py."""
+import asyncio
+import copy
+import dataclasses
+import json
+import pickle
+import tempfile
+import unittest
+
+import wkim
+import wkim.sync
+
+SMALL = {"cluster.slotCount": 2}
+
+
+class Inbox(unittest.TestCase):
+    def setUp(self):
+        self.data = self.enterContext(tempfile.TemporaryDirectory())
+        with wkim.sync.Node(self.data, SMALL) as node:
+            node.send("bob", "hello", from_uid="ann")
+            [self.chat] = node.conversations("bob")
+
+
+class Level1(Inbox):
+    def test_a_conversation_is_json(self):
+        for form in (dataclasses.asdict, vars):
+            self.assertEqual(wkim.Conversation(**json.loads(json.dumps(form(self.chat)))), self.chat)
+        self.assertEqual(wkim.Conversation(*dataclasses.astuple(self.chat)), self.chat)
+
+    def test_a_channel_name_has_two_arguments(self):
+        self.assertEqual(wkim.ChannelName("team", 2).channel_type, 2)
+
+    def test_derived_dataclasses_have_required_fields(self):
+        for value in (self.chat, wkim.ChannelName("team", 2), wkim.Message(*[0] * 7, *"abcd", b"", b"")):
+            derived = dataclasses.make_dataclass("Derived", [("note", str)], bases=(type(value),), frozen=True)
+            self.assertEqual(derived(**vars(value), note="mine").note, "mine")
+
+    def application(self, base):
+        class Application(base):
+            def __init__(self, *arguments):
+                super().__init__(*arguments)
+                self._setup()
+
+            def _setup(self):
+                self.store = self.ready = self.feed = self.cluster = self.stats = self.updates = self._hooks = "mine"
+        return Application(self.data, SMALL)
+
+    def test_a_subclass_of_node_keeps_its_own_names(self):
+        with self.application(wkim.sync.Node) as node:
+            self.assertEqual((node.send("bob", "hi", from_uid="ann").message_seq, node.store), (2, "mine"))
+
+        async def main():
+            async with self.application(wkim.Node) as node:
+                self.assertEqual(((await node.send("bob", "hi", from_uid="ann")).message_seq, node.ready), (3, "mine"))
+        asyncio.run(main())
+
+
+class Level2(Inbox):
+    def test_copies_of_a_conversation_keep_its_messages(self):
+        for chat in (self.chat, copy.copy(self.chat), copy.deepcopy(self.chat), pickle.loads(pickle.dumps(self.chat)),
+                     dataclasses.replace(self.chat, unread=7)):
+            self.assertEqual((chat.last_message.text, [m.version for m in chat.recents]), ("hello", [0]))
+        self.assertIsNone(dataclasses.replace(self.chat, recents=()).last_message)
+
+    def test_a_channel_name_has_three_arguments(self):
+        self.assertEqual(wkim.ChannelName("team", 2, 5).deleted_to_seq, 5)
+
+    def test_ready_follows_the_node(self):
+        with wkim.sync.Node(self.data, SMALL) as node:
+            self.assertIs(node.ready, True)
+        self.assertIs(node.ready, False)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -11,6 +11,7 @@ import random
 import re
 import sys
 import urllib.parse
+import zlib
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
@@ -152,7 +153,35 @@ def bundle():
             {*members, *kinds, "_b64", "18446744073709551615"})
 
 
-MAKERS = {"fuzz_bundle": bundle,
+def http_head():
+    return ([b"GET http://h/a?b=c#d HTTP/1.0\r\nConnection: x, keep-alive\r\n\r\n", b"OPTIONS * HTTP/1.1\nHost: h\n\n",
+             b"POST /a HTTP/1.1\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n{}",
+             b"POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2;x=y\r\n{}\r\n0\r\nA: b\r\n\r\n"],
+            {"Content-Length: 1\r\n", "Transfer-Encoding: chunked\r\n", "Host: h\r\n", "close", "\r\n"})
+
+
+def plugin_wire():
+    """The recorded frames."""
+    frames = map(json.loads, (ROOT / "test/vectors/plugin-wire.jsonl").read_text(encoding="utf-8").splitlines())
+    return [bytes.fromhex(frame["hex"]) for frame in frames if "hex" in frame], {"WUKONG"}
+
+
+def ws_inflate():
+    """Stored, fixed and dynamic blocks, as binary and as text; and a message just within the limit."""
+    blocks = [zlib.compress(data, level)[2:-4] for level in (0, 9)
+              for data in ("é你".encode() * 9, str(list(range(200))).encode())]
+    return ([first + block * 2 + b"\0" for first in (b"\0", b"\x21") for block in blocks]
+            + [b"\xfe" + zlib.compress(bytes(1 << 20))[2:-4]], {"\\x00\\x00\\xFF\\xFF", "\\x03\\x00"})
+
+
+def mirror_json():
+    page = {"changes": [{"id": "7", "seq": 12, "payload": "AQI=", "uid": 'é"\\\0😀', "x": [[], {}, None, -1.5e30]}], "more": True}
+    return ([json.dumps(page).encode(), json.dumps(page, ensure_ascii=False, indent=1).encode()],
+            {"true", "false", "null", "\\x5Cud800", "==", "18446744073709551615"})
+
+
+MAKERS = {"fuzz_bundle": bundle, "fuzz_http_head": http_head, "fuzz_plugin_wire": plugin_wire,
+          "fuzz_ws_inflate": ws_inflate, "fuzz_mirror_json": mirror_json,
           "fuzz_foreign": foreign, "fuzz_members": members, "fuzz_apply": apply, "fuzz_peer": peer, "fuzz_ws": ws, "fuzz_grpc": grpc,
           "fuzz_http_body": http_body, "fuzz_jwt": jwt, "fuzz_config_file": config_file}
 

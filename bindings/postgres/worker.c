@@ -7,7 +7,14 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { WAIT_MS = 1000, RETRY_S = 2, ACK_S = 5, PROGRESS_S = 2, GATHER_US = 20000, SOURCE_SIZE = 48 };
+enum {
+    WAIT_MS = 1000,
+    RETRY_S = 2,
+    ACK_S = 5,
+    PROGRESS_S = 2,
+    GATHER_US = 20000,
+    SOURCE_SIZE = 48
+};
 
 struct slot {
     char number[16];
@@ -55,8 +62,8 @@ static bool load_cursors(struct worker *w)
     if (!rows)
         return false;
     if (PQntuples(rows) != w->slot_count) {
-        report("the schema has %d cursors, but the cluster has %d slots: it is another cluster", PQntuples(rows),
-               w->slot_count);
+        report("the schema has %d cursors, but the cluster has %d slots: it is another cluster",
+               PQntuples(rows), w->slot_count);
         stop(EXIT_EPOCH);
     }
     for (int i = w->index; running() && i < w->slot_count; i += w->options->jobs)

@@ -176,6 +176,8 @@ class Events(srv.Running, unittest.TestCase):
         server = self.ready({"event": {"pushPrivate": False}})
         ann, bob = self.connect(server, "ann"), self.connect(server, "bob")
         self.delta(server, "e1", "secret", visibility="private", event_key="p")
+        self.delta(server, "e1", "more", event_key="p")
+        self.assertEqual(ann.wait("EVENT")["id"], "e1")
         self.delta(server, "e2", "all")
         self.assertEqual([ann.wait("EVENT")["id"], ann.wait("EVENT")["id"]], ["e1", "e2"])
         self.assertEqual(bob.wait("EVENT")["id"], "e2")

@@ -124,6 +124,14 @@ class Streams(Case):
         self.assertEqual(self.texts(), ["old new"])
         self.assertIn(b"old new", self.scrubbed_files())
 
+    def test_rows_with_the_id_of_a_newer_message_belong_to_their_writer(self):
+        self.begin(level=2)
+        self.open("m", "ann")
+        self.write("m", "hers", from_uid="ann", message_id=int(self.open("m", "bob")))  # as 0.2.0 stored it
+        self.assertEqual(self.server.stop(), 0)
+        self.server.start()
+        self.assertEqual(self.texts(), ["hers", ""])
+
     def test_erasure_and_scrub_remove_stray_lanes(self):
         self.begin(event={"allowOrphan": True})
         self.write("deleted", "swordfish", message_id=7, from_uid="gone")  # as 0.2.0 left them

@@ -29,16 +29,20 @@ int im_events_open(struct im_slot *is, uint64_t seed)
 
 /* ---- one event ------------------------------------------------------------------------------- */
 
-static void event_push(struct im_slot *is, const struct im_event *e, const struct im_lane *l)
+static void event_push(struct im_slot *is, const struct im_stream *st, const struct im_event *e,
+                       const struct im_lane *l)
 {
+    const struct im_lane *lane = im_stream_lane(st, e->key);
+    const bool inherited = !e->visibility.n && lane && im_lane_private(lane);
+    const wkim_slice to = inherited ? wk_buf_slice(&lane->from_uid) : e->from_uid;
     struct wk_buf data = WK_BUF_INIT;
     bool owner = !is->im->opt.event_push_private &&
-                 (wk_slice_eq(e->visibility, WK_LIT("private")) ||
+                 (inherited || wk_slice_eq(e->visibility, WK_LIT("private")) ||
                   wk_slice_eq(e->visibility, WK_LIT("restricted")));
 
     im_view_push(&data, e, l->seq, l->status);
     if (!data.oom)
-        im_fanout_event(is, e->channel_type, e->stored_id, owner ? e->from_uid : wk_slice(NULL, 0),
+        im_fanout_event(is, e->channel_type, e->stored_id, owner ? to : wk_slice(NULL, 0),
                         &(struct wk_event){ .timestamp = (int64_t)e->occurred_ms, .id = e->event_id,
                                             .type = e->given_type.n ? e->given_type : e->type,
                                             .data = wk_buf_slice(&data) });
@@ -133,7 +137,7 @@ static enum wk_call_result event_delta(struct im_slot *is, struct wk_call *c, st
         if (wk_list_empty(&st->dirty))
             wk_list_push(&is->events->dirty, &st->dirty);
     }
-    event_push(is, e, l);
+    event_push(is, st, e, l);
     enum wk_call_result res = event_answer(c, e, l->seq, l->status);
     im_flush_want(is->events);
     return res;
@@ -181,7 +185,7 @@ static void event_put_done(struct wk_call *c)
             rc = WKIM_ENOTFOUND;
         } else if (rc == WKIM_OK) {
             struct im_lane shown = { .seq = p->seq, .status = p->status };
-            event_push(p->is, &p->e, &shown);
+            event_push(p->is, st, &p->e, &shown);
         } else {
             event_put_failed(p->is->events, st, p->e.key);
         }
@@ -234,7 +238,7 @@ static enum wk_call_result event_keep(struct im_slot *is, struct wk_call *c, str
     }
     st->seq++;
     im_cache_recount(is, st);
-    event_push(is, e, l);
+    event_push(is, st, e, l);
     return event_answer(c, e, l->seq, l->status);
 }
 

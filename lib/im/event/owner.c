@@ -55,6 +55,25 @@ bool im_events_ended(const struct im *im, const struct wk_record *r)
     return r->revoker.n || im_hidden(im, r, im_wall_ms(im));
 }
 
+/* Releases up to 0.2.0 stored the id of the newest message, even if the writer had an older one. */
+static int owner_prefer_sender(struct im_slot *is, struct im_event_target t, struct wk_buf *bytes,
+                               struct wk_record *out)
+{
+    struct wk_buf other = WK_BUF_INIT;
+    struct wk_record r = { 0 };
+
+    t.message_id = 0;
+    const int rc = im_owner_of_events(is, &t, false, &other, &r);
+    if (rc == WKIM_OK && wk_slice_eq(r.from_uid, t.from_uid) && r.message_seq < out->message_seq) {
+        wk_buf_fini(bytes);
+        *bytes = other;
+        *out = r;
+    } else {
+        wk_buf_fini(&other);
+    }
+    return rc;
+}
+
 /* The rows name a message id and a sender, but callers may have set either to anything. */
 int im_owner_of_stream(struct im_slot *is, const struct im_stream *st, struct wk_buf *bytes,
                        struct wk_record *out)
@@ -66,10 +85,11 @@ int im_owner_of_stream(struct im_slot *is, const struct im_stream *st, struct wk
     im_channel_key_decode(&key, &t.key);
     t.client_msg_no = wk_cursor_str(&key);
     const int rc = im_owner_of_events(is, &t, false, bytes, out);
-    if (rc == WKIM_OK && t.message_id && t.message_id != out->message_id &&
-        !wk_slice_eq(t.from_uid, out->from_uid))
+    if (rc != WKIM_OK || !t.message_id || wk_slice_eq(t.from_uid, out->from_uid))
+        return rc;
+    if (t.message_id != out->message_id)
         return WKIM_ENOTFOUND; /* they were left by another sender's message */
-    return rc;
+    return owner_prefer_sender(is, t, bytes, out);
 }
 
 int im_stream_belongs(struct im_slot *is, const struct im_stream *st, const struct wk_record *r)
@@ -77,12 +97,13 @@ int im_stream_belongs(struct im_slot *is, const struct im_stream *st, const stru
     const bool sender = wk_slice_eq(wk_buf_slice(&st->from_uid), r->from_uid);
     struct wk_buf bytes = WK_BUF_INIT;
     struct wk_record owner;
+    const bool id = st->message_id == r->message_id;
 
-    if (st->anchored || st->message_id == r->message_id)
-        return st->message_id == r->message_id;
-    if (!st->n_lanes || (sender && !st->message_id))
+    if (st->anchored)
+        return id;
+    if (!st->n_lanes || (sender && (id || !st->message_id)))
         return 1;
-    if (!sender && (st->message_id || !im_owns_msgno(is->im, r->from_uid)))
+    if (!sender && !id && (st->message_id || !im_owns_msgno(is->im, r->from_uid)))
         return 0;
     int rc = im_owner_of_stream(is, st, &bytes, &owner);
     if (rc == WKIM_OK)

@@ -40,7 +40,10 @@ function Payload({ message }: { message: Message }): ReactNode {
   return (
     <Reveal
       grant="payload:w"
-      load={async () => payloadText((await post<{ payload: string }>('message/reveal', key)).payload)}
+      load={async () => {
+        const { payload, stream_data } = await post<{ payload: string; stream_data?: string }>('message/reveal', key);
+        return stream_data ? `${payloadText(payload)}\n${payloadText(stream_data)}` : payloadText(payload);
+      }}
     />
   );
 }

@@ -64,6 +64,23 @@ static const char *status_text(const json_t *o, const char *name)
     return text ? text : "";
 }
 
+/* Scripts wait for the exit code, so a warning of what will fail some day does not count. */
+static int status_has_fault(const json_t *health)
+{
+    json_t *problem;
+    size_t i;
+
+    json_array_foreach (json_object_get(health, "reasons"), i, problem) {
+        const char *key = status_text(problem, "key");
+
+        if (strcmp(status_text(problem, "severity"), "notice") != 0 &&
+            strcmp(key, "certificate_expiring") != 0 && strcmp(key, "disk_low") != 0 &&
+            strcmp(key, "files_low") != 0)
+            return 1;
+    }
+    return 0;
+}
+
 static void status_print_problem(const json_t *problem)
 {
     const time_t since = (time_t)(status_number(problem, "since_ms") / 1000);
@@ -97,7 +114,7 @@ int wk_status_print(const wkim_config *cfg)
     const json_t *ready = json_object_get(all, "ready"); /* release 0.1 does not report it */
     const int fine =
         json_array_size(waits) == 0 && (long long)served == slots && !json_is_false(ready) &&
-        (!health || strcmp(status_text(health, "verdict"), "healthy") == 0);
+        !status_has_fault(health);
 
     const long long leader = status_number(all, "controller");
     char who[32] = "no node";

@@ -345,6 +345,11 @@ struct wk_readers *wk_cluster_readers(const struct wk_cluster *c)
     return c->opt.readers;
 }
 
+uint64_t wk_cluster_log_delay_ms(const struct wk_cluster *c)
+{
+    return wk_wal_writer_delay_ms(c->writer);
+}
+
 void wk_cluster_log_stats(struct wk_cluster *c, struct wk_wal_stats *out)
 {
     wk_wal_writer_stats(c->writer, out);

@@ -316,6 +316,7 @@ int wk_cluster_keep_slot_count(struct wk_store *store, struct wk_txn *txn, uint3
 uint32_t wk_cluster_ready(const struct wk_cluster *c);
 struct wk_store *wk_cluster_store(const struct wk_cluster *c);
 struct wk_readers *wk_cluster_readers(const struct wk_cluster *c);
+uint64_t wk_cluster_log_delay_ms(const struct wk_cluster *c); /* as wk_wal_writer_delay_ms */
 void wk_cluster_log_stats(struct wk_cluster *c, struct wk_wal_stats *out);
 /* As wk_wal_writer_scrub and wk_wal_writer_scrubbed.  Any thread */
 void wk_cluster_log_scrub(struct wk_cluster *c);

@@ -5,6 +5,8 @@
 #include "wal/internal.h"
 
 #define BATCHES_AT_ONCE 1024
+#define STUCK_US 2000000
+#define RECENT_US 20000000
 #define PAUSE_MIN_MS 10
 #define PAUSE_MAX_MS 1000
 
@@ -12,6 +14,9 @@ struct wk_wal_writer {
     struct wk_wal *log;
     struct wk_wal_writer_options opt;
     _Atomic(struct wk_wal_submit *) head; /* newest first */
+    _Atomic uint64_t busy_us; /* when the running round began; 0: idle */
+    _Atomic uint64_t took_us, ended_us; /* the quicker of the last two rounds, and their end */
+    uint64_t last_took_us;
     struct wk_wal_submit *held, **held_end; /* taken and not reported yet, in order */
     unsigned pause_ms;                      /* between two attempts; 0: all is well */
     uint64_t retry_ms;                      /* not before; 0 without a pause */
@@ -141,6 +146,10 @@ static void writer_count_round(struct wk_wal_writer *w, uint64_t n, uint64_t beg
 {
     const uint64_t now = wk_now_us();
 
+    w->took_us = now - begun_us < w->last_took_us ? now - begun_us : w->last_took_us;
+    w->last_took_us = now - begun_us;
+    w->ended_us = now;
+    w->busy_us = 0;
     wk_histogram_add(&w->count.records, WK_BOUNDS_SIZES, n);
     wk_histogram_add(&w->count.round, WK_BOUNDS_SECONDS, now - begun_us);
     if (w->opt.sync)
@@ -179,6 +188,7 @@ static int writer_round_run(struct wk_wal_writer *w)
     if (rc || !w->held)
         return rc;
     const uint64_t begun = wk_now_us();
+    w->busy_us = begun;
     rc = writer_append_all(w);
     const uint64_t written = wk_now_us();
     if (w->log->failed == WKIM_OK && w->opt.sync) {
@@ -400,6 +410,15 @@ bool wk_wal_writer_scrubbed(struct wk_wal_writer *w)
 int wk_wal_writer_prepare(struct wk_wal_writer *w)
 {
     return wk_wal_prepare(w->log);
+}
+
+uint64_t wk_wal_writer_delay_ms(const struct wk_wal_writer *w)
+{
+    const uint64_t busy = w->busy_us, ended = w->ended_us, now = wk_now_us();
+
+    if (busy && now - busy >= STUCK_US)
+        return (now - busy) / 1000;
+    return now - ended < RECENT_US ? w->took_us / 1000 : 0;
 }
 
 void wk_wal_writer_stats(struct wk_wal_writer *w, struct wk_wal_stats *out)

@@ -78,6 +78,8 @@ void wk_wal_writer_scrub(struct wk_wal_writer *w);
 bool wk_wal_writer_scrubbed(struct wk_wal_writer *w); /* they are gone */
 /* wk_wal_prepare; beside the writing thread, by one thread at a time. */
 int wk_wal_writer_prepare(struct wk_wal_writer *w);
+/* How long writes take at present.  A single slow one counts only while it is stuck. */
+uint64_t wk_wal_writer_delay_ms(const struct wk_wal_writer *w);
 void wk_wal_writer_stats(struct wk_wal_writer *w, struct wk_wal_stats *out);
 const struct wk_wal_counters *wk_wal_writer_counters(const struct wk_wal_writer *w);
 #endif

@@ -68,8 +68,8 @@ static int met(enum operation op, const char *path)
     const int32_t delay = f->delay_ms, error = f->error;
     if (delay || error)
         f->met++;
-    if (delay) {
-        const struct timespec t = {delay / 1000, delay % 1000 * 1000000L};
+    for (int32_t left = delay; left > 0 && f->delay_ms; left -= 100) { /* ends with the fault */
+        const struct timespec t = {0, (left < 100 ? left : 100) * 1000000L};
         nanosleep(&t, NULL);
     }
     if (error)

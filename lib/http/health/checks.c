@@ -9,6 +9,8 @@
 
 #define DISK_CRITICAL_PERCENT 5
 #define DISK_LOW_PERCENT 10
+#define DISK_SLOW_MS 500
+#define DISK_STUCK_MS 8000 /* writes time out by then */
 #define FILES_HIGH_PERCENT 80
 #define ACK_SLOW_MS 500
 #define WEBHOOK_LAG_S 60
@@ -58,6 +60,16 @@ static void checks_storage(wkim_node *n, const struct wk_status *s, const json_t
     if (wk_problem_find(waits, "state_damaged", 0) &&
         !wk_problem_find(list, "state_damaged", s->node))
         wk_problem_add(list, damaged, s->node, 0, "a table of node %u is damaged", s->node);
+}
+
+static void checks_disk_speed(wkim_node *n, long long id, json_t *list)
+{
+    const long long ms = (long long)wk_cluster_log_delay_ms(n->cluster);
+
+    if (ms > DISK_SLOW_MS)
+        wk_problem_set_severity(wk_problem_add(list, WK_PROBLEM_DISK_SLOW, id, ms,
+                                               "node %lld waits %lld ms for its disk", id, ms),
+                                ms > DISK_STUCK_MS ? WK_SEVERITY_CRITICAL : WK_SEVERITY_DEGRADED);
 }
 
 static void checks_certificates(struct wk_certificates *all, long long id, json_t *list)
@@ -126,17 +138,16 @@ void wk_check_figures(const json_t *report, long long id, json_t *list)
     const long long ack = wk_doc_int(values, "ack_p99_ms");
     const long long lag = wk_doc_int(values, "webhook_lag_ms") / 1000;
     const long long dead = wk_doc_int(values, "dead_letters");
-    const bool storage_listed = wk_problem_find(list, "replicas_in_trouble", id) != NULL;
 
-    if (disk < DISK_LOW_PERCENT && !storage_listed)
+    if (disk < DISK_LOW_PERCENT)
         wk_problem_set_severity(wk_problem_add(list, WK_PROBLEM_DISK_LOW, id, disk,
                                                "node %lld has %lld%% of its disk free", id, disk),
                                 disk < DISK_CRITICAL_PERCENT ? WK_SEVERITY_CRITICAL
                                                              : WK_SEVERITY_DEGRADED);
-    if (ack > ACK_SLOW_MS && !storage_listed)
+    if (ack > ACK_SLOW_MS)
         wk_problem_add(list, WK_PROBLEM_ACKS_SLOW, id, ack,
                        "node %lld acknowledges messages in %lld ms (p99)", id, ack);
-    if (files > FILES_HIGH_PERCENT && !wk_problem_find(list, "connections_refused", id))
+    if (files > FILES_HIGH_PERCENT)
         wk_problem_add(list, WK_PROBLEM_FILES_LOW, id, files,
                        "node %lld uses %lld%% of its open-file limit", id, files);
     if (lag > WEBHOOK_LAG_S)
@@ -158,6 +169,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     if (*unready && !json_array_size(list))
         wk_problem_add(list, WK_PROBLEM_NODE_NOT_READY, s->node, 0, "node %u is not ready: it %s",
                        s->node, unready);
+    checks_disk_speed(m->http->node, s->node, list);
     checks_certificates(&m->certificates, s->node, list);
     checks_refusals(m, s->node, list);
     wk_check_figures(report, s->node, list);

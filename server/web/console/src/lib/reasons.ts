@@ -28,6 +28,7 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   node_not_ready: (r) => `节点 ${r.node} 尚未就绪`,
   slots_without_leader: (r) => `${r.n} 个槽没有领导者`,
   disk_low: (r) => `节点 ${r.node} 的磁盘仅剩 ${r.n ?? 0}%`,
+  disk_slow: (r) => `节点 ${r.node} 的磁盘写入耗时 ${r.n} 毫秒`,
   files_low: (r) => `节点 ${r.node} 已使用 ${r.n}% 的文件描述符`,
   acks_slow: (r) => `节点 ${r.node} 的发送延迟 p99 为 ${r.n} 毫秒`,
   webhook_lag: (r) => `节点 ${r.node} 的 Webhook 已延迟 ${r.n} 秒`,

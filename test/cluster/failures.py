@@ -1,0 +1,302 @@
+"""Ways to break running nodes. Each function may return one that repairs the damage."""
+import errno
+import random
+import shutil
+import signal
+import subprocess
+import sys
+import time
+
+import three
+from three import srv
+
+# isort: split
+sys.path.append(str(three.ROOT / "test/fault"))
+import load
+import wkproto
+
+MESSAGE = {"from_uid": "ann", "channel_id": "bob", "channel_type": 1, "payload": "aGk=", "wait": 1}
+
+
+def command(node, *words):
+    return subprocess.run([srv.PROGRAM, *words, "-c", node.config], text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, timeout=120, check=False)
+
+
+def configure(node, options):
+    node.options = srv.merged(node.options, options)
+    node.write_config()
+
+
+def certify(folder, seconds):
+    """Writes a certificate that expires after so many seconds, and returns its configuration."""
+    (folder / "index").write_text("")
+    (folder / "ca.cnf").write_text("[ca]\ndefault_ca=own\n[own]\ndatabase=index\nserial=serial\nnew_certs_dir=.\n"
+                                   "default_md=sha256\npolicy=any\n[any]\ncommonName=supplied\n")
+    end = time.strftime("%y%m%d%H%M%SZ", time.gmtime(time.time() + seconds))
+    for words in ("req -newkey ed25519 -nodes -subj /CN=test -keyout key.pem -out csr",
+                  f"ca -batch -config ca.cnf -rand_serial -selfsign -keyfile key.pem -in csr -out cert.pem -enddate {end}"):
+        subprocess.run(["openssl", *words.split()], cwd=folder, check=True, capture_output=True)
+    return {"certFile": str(folder / "cert.pem"), "keyFile": str(folder / "key.pem")}
+
+
+def faults(node):
+    control = load.Faults(node.root)
+    node.environment = control.environment
+    return control
+
+
+def small_disks(site):
+    """Gives every node a disk of 400 MiB, and returns a function that leaves so many MiB of each free."""
+    for node in site.nodes:
+        disk = node.root / "data"
+        disk.mkdir()
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=400m", "none", disk], check=False).returncode:
+            site.skipTest("mounting a small disk needs root")
+        site.addCleanup(subprocess.run, ["umount", disk], check=True)
+        site.addCleanup(node.stop)
+        configure(node, {"storage": {**load.OPTIONS["storage"], "reserve": "16MiB"}})
+
+    def leave(mebibytes):
+        for disk in (node.root / "data" for node in site.nodes):
+            (disk / "filler").unlink(missing_ok=True)
+            size = shutil.disk_usage(disk).free - (mebibytes << 20)
+            subprocess.run(["fallocate", "-l", str(size), disk / "filler"], check=True)
+    return leave
+
+
+def kill_last(site):
+    site.start()
+    site.nodes[-1].kill()
+    return site.nodes[-1].launch
+
+
+def kill_two(site):
+    site.start()
+    for node in site.nodes[-2:]:
+        node.kill()
+    return lambda: [node.launch() for node in site.nodes[-2:]]
+
+
+def kill_two_that_share_a_slot(site):
+    """A survivor that restarts during the outage has to become ready, too."""
+    site.start()
+    ids = site.nodes[0].call("GET", "/cluster/status")[1]["slots"][0]["replicas"][:2]
+    site.nodes.sort(key=lambda node: node.options["cluster"]["nodeId"] in ids)
+    for node in site.nodes[-3:]:
+        node.kill()
+    restarted = site.nodes[-3]
+    restarted.launch()
+
+    def serves_in_part():
+        status, answer = site.readyz(restarted)
+        site.assertEqual(status, 200, answer)
+        site.assertEqual((answer["faults"][0]["first_slot"], answer["faults"][0]["code"]), (0, "ENOLEADER"))
+        site.assertEqual(restarted.call("GET", "/health")[0], 500)
+        slots = restarted.call("GET", "/cluster/status")[1]["slots"]
+        site.assertTrue(site.logs_in(restarted, next(uid for uid in load.ROOMS if slots[load.slot_of(uid)]["leader"])))
+    srv.eventually(serves_in_part, 50)
+    return lambda: [node.launch() for node in site.nodes[-2:]]
+
+
+def freeze(site):
+    site.start()
+    process = site.nodes[-1].process
+    process.send_signal(signal.SIGSTOP)
+    site.addCleanup(process.send_signal, signal.SIGCONT)
+    return lambda: process.send_signal(signal.SIGCONT)
+
+
+def lose_disk(site):
+    repair = kill_last(site)
+    shutil.rmtree(site.nodes[-1].root / "data")
+    return repair
+
+
+def return_far_behind(site):
+    first, _, last = site.nodes
+    control = faults(last)
+    kill_last(site)
+    for _ in range(400):
+        srv.eventually(lambda: site.assertEqual(first.post("/message/send", MESSAGE)[0], 200))
+    for node in site.nodes[:2]:
+        node.process.send_signal(signal.SIGSTOP)
+    try:
+        last.launch()
+        srv.eventually(lambda: site.readyz(last))
+        control.set("log", "sync", delay_ms=600_000)
+        site.addCleanup(control.end)
+    finally:
+        for node in site.nodes[:2]:
+            node.process.send_signal(signal.SIGCONT)
+    srv.eventually(lambda: site.assertEqual(site.readyz(last)[1].get("reason"), "is catching up"), 60)
+    return control.end
+
+
+def start_alone(site):
+    site.nodes[0].launch()
+    return lambda: [node.launch() for node in site.nodes[1:]]
+
+
+def start_on_old_copy(site):
+    site.start()
+    node = site.nodes[-1]
+    node.stop()
+    shutil.copytree(node.root / "data", node.root / "copy")
+    node.launch()
+    site.await_healthy()
+    node.stop()
+    shutil.rmtree(node.root / "data")
+    (node.root / "copy").rename(node.root / "data")
+    node.launch()
+    site.asked = node
+
+
+def form_two_clusters(site):
+    first, *others = site.nodes
+    listed = first.options["cluster"].pop("initNodes")
+    first.write_config()
+    first.start().post("/message/send", MESSAGE)
+    first.stop()
+    configure(first, {"cluster": {"initNodes": listed}})
+    others[0].launch()
+    others[1].start(three.READY_S)
+    first.launch()
+
+
+def fill_disks(site):
+    """Logins write to the log: a node's first one in each slot, and all with a webhook. They must go on."""
+    leave = small_disks(site)
+    site.webhook(200)
+    site.start()
+    leave(10)
+    for node in site.nodes:
+        srv.eventually(lambda node=node: site.assertIn("storage.reserve", str(site.readyz(node))))
+    for node in site.nodes:
+        for uid in load.ROOMS:
+            srv.eventually(lambda node=node, uid=uid: site.assertTrue(site.logs_in(node, uid)))
+    return lambda: leave(300)
+
+
+def nearly_fill_disk(site):
+    leave = small_disks(site)
+    site.start()
+    leave(30)
+    return lambda: leave(300)
+
+
+def fail_disk(site):
+    control = faults(site.nodes[-1])
+    site.start()
+    control.set("log", "sync", errno.EIO)
+    site.addCleanup(control.end)
+    site.traffic = lambda: site.nodes[0].post("/message/send", MESSAGE)
+    return control.end
+
+
+def slow_disk(site):
+    control = faults(site.nodes[0])
+    site.start()
+    client = wkproto.login(site.nodes[0].tcp, "ann")
+    site.addCleanup(client.close)
+    control.set("log", "sync", delay_ms=800)
+    site.traffic = lambda: client.say("bob", 1, "x")
+    return control.end
+
+
+def hang_disk(site):
+    control = faults(site.nodes[-1])
+    site.start()
+    control.set("log", "sync", delay_ms=600_000)
+    site.addCleanup(control.end)
+    site.nodes[0].post("/message/send", MESSAGE)
+    return control.end
+
+
+def damage_table(site):
+    node = site.nodes[-1]
+    configure(node, {"storage": load.OPTIONS["storage"]})
+    site.start()
+    site.traffic = lambda: [load.post_message(site.nodes[0], room, random.randbytes(20000)) for room in load.ROOMS * 4]
+    for room in load.ROOMS:
+        node.post("/channel", {"channel_id": room, "channel_type": 2, "subscribers": ["reader"]})
+    site.traffic()
+    node.stop()
+    with open(max(node.root.rglob("*.sst"), key=lambda path: path.stat().st_size), "r+b") as table:
+        table.seek(20)
+        table.write(b"wrong")
+    node.start(three.READY_S)
+
+
+def log_unknown_command(site):
+    """Changes a command's operation in the log, and four bytes of its uid so that the CRC-32C still fits."""
+    site.start()
+    node, uid = site.nodes[0], b"marked-user"
+    site.assertEqual(node.post("/user/token", {"uid": uid.decode(), "token": "t"})[0], 200)
+    node.kill()
+    path, = [path for path in node.root.glob("data/**/log/*") if uid in path.read_bytes()]
+    data, crc = bytearray(path.read_bytes()), 0x70
+    for _ in range(32):
+        crc = crc >> 1 ^ 0x82f63b78 * (crc & 1)
+    for at, change in enumerate(b"\x70\0\0\0" + crc.to_bytes(4, "little"), data.index(uid) - 4):
+        data[at] ^= change
+    path.write_bytes(data)
+    node.launch()
+
+    def skip():
+        fault, = site.readyz(node)[1]["faults"]
+        node.post("/slot/skip", {"slot": fault["first_slot"], "entry": fault["entry"], "operation": fault["operation"]})
+    return skip
+
+
+def expiring_certificate(site):
+    """On another node than the one that is asked. A renewed file does not help until it is loaded."""
+    node = site.nodes[-1]
+    configure(node, {"wssAddr": f"wss://127.0.0.1:{node.ports['wss']}", "wssConfig": certify(node.root, 86400)})
+    site.cluster.start()
+    certify(node.root, 90 * 86400)
+    return lambda: node.process.send_signal(signal.SIGHUP)
+
+
+def expired_certificate(site):
+    node, control = site.nodes[0], faults(site.nodes[0])
+    reload = expiring_certificate(site)
+    certify(node.root, -60)
+    control.step_clock(2 * 86400)
+    done = command(node, "backup", "nightly")
+    site.assertEqual(done.returncode, 0, done.stdout)
+    return lambda: (certify(node.root, 90 * 86400), reload())
+
+
+def expiring_cluster_certificate(site):
+    files = certify(site.nodes[0].root, 86400)
+    for node in site.nodes:
+        configure(node, {"cluster": {"tls": {**files, "caFile": files["certFile"]}}})
+    configure(site.nodes[0], {"manager": {"certificateWarning": "1h"}})
+    site.cluster.start()
+    return lambda: certify(site.nodes[0].root, 90 * 86400)
+
+
+def connect_until_refused(site):
+    site.start()
+    site.assertFalse(all(site.logs_in(site.nodes[0], f"user{i}") for i in range(600)))
+    site.traffic = lambda: site.logs_in(site.nodes[0], "late")
+    srv.eventually(lambda: site.assertGreater(site.overview()["tiles"]["connections_refused_rate"], 0))
+
+
+def use_up_descriptors(site):
+    site.nodes[0].files = 512
+    connect_until_refused(site)
+
+
+def stall_webhooks(site):
+    receiver = site.webhook(503)
+    site.start()
+    site.nodes[0].post("/message/send", MESSAGE)
+    return lambda: setattr(receiver, "status", 200)
+
+
+def reject_webhooks(site):
+    site.webhook(400)
+    site.start()
+    site.nodes[0].post("/message/send", MESSAGE)

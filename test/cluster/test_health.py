@@ -1,0 +1,202 @@
+"""Causes each failure of docs/operations.md, and checks the verdict, `status` and /readyz.
+
+The quick rows run by default, and all with WKIM_ALL_FAILURES=1 (`make failures`).
+"""
+import collections
+import os
+import re
+import time
+import unittest
+
+import failures as f
+import three
+from three import srv
+
+# isort: split
+import wkproto
+from manager import ACCOUNTS, Manager
+from receiver import Receiver
+from test_metrics import scrape
+
+OPTIONS = {"cluster": {"slotCount": f.load.SLOTS}, **ACCOUNTS}
+DOWN, MAJORITY, DISK = "one-node-is-down", "the-majority-is-lost", "the-disk-is-full-failing-or-slow"
+CERTIFICATE, REFUSED = "a-certificate-expires", "connections-are-refused"
+EARLY = {"certificate_expiring", "disk_low"}  # `status` still exits with 0
+OUTAGE = "slots_without_leader node_offline:-1 node_offline:-2"
+
+# ready: /readyz of each node: + is 200, - is 503, x is not asked. problems: key, or key:index of its node.
+Row = collections.namedtuple("Row", "cause ready verdict problems section options", defaults=[{}])
+QUICK = {
+    "partial_outage": Row(f.kill_two_that_share_a_slot, "+++xx", "critical", OUTAGE, MAJORITY),
+    "all_disks_full": Row(f.fill_disks, "+++", "critical",
+                          "replicas_in_trouble:0 replicas_in_trouble:1 replicas_in_trouble:2", DISK),
+    "unknown_command": Row(f.log_unknown_command, "+", "critical", "replicas_in_trouble:0", "a-slot-cannot-apply-a-log-entry"),
+    "certificate_expiring": Row(f.expiring_certificate, "++", "degraded", "certificate_expiring:1", CERTIFICATE),
+    "certificate_expired": Row(f.expired_certificate, "+", "critical", "certificate_expired:0", CERTIFICATE),
+    "node_full": Row(f.connect_until_refused, "+", "degraded", "connections_refused:0", REFUSED,
+                     {"limits": {"maxConnections": 3}}),
+}
+SLOW = {
+    "one_node_down": Row(f.kill_last, "++x", "degraded", "node_offline:2", DOWN),
+    "node_hangs": Row(f.freeze, "++x", "degraded", "node_offline:2", DOWN),
+    "disk_lost": Row(f.lose_disk, "++x", "degraded", "node_offline:2", DOWN),
+    "majority_lost": Row(f.kill_two, "-xx", "critical", OUTAGE, MAJORITY),
+    "cut_off_with_own_slots": Row(f.kill_two, "-xx", "critical", OUTAGE, MAJORITY, {"cluster": {"slotReplicaCount": 1}}),
+    "two_of_seven_down": Row(f.kill_two_that_share_a_slot, "+++++xx", "critical", OUTAGE, MAJORITY),
+    "catching_up": Row(f.return_far_behind, "++-", "critical", "node_not_ready:2 disk_slow:2", "readiness"),
+    "no_cluster_yet": Row(f.start_alone, "-xx", "critical", "no_cluster", "a-node-does-not-start"),
+    "outdated_data": Row(f.start_on_old_copy, "++-", "critical", "replicas_in_trouble:2", "a-node-has-outdated-data"),
+    "two_clusters": Row(f.form_two_clusters, "-++", "critical", "cluster_apart:0", "the-nodes-formed-two-clusters"),
+    "disk_low": Row(f.nearly_fill_disk, "+", "degraded", "disk_low:0", DISK),
+    "disk_fails": Row(f.fail_disk, "+++", "critical", "replicas_in_trouble:2", DISK),
+    "disk_slow": Row(f.slow_disk, "+", "degraded", "disk_slow:0", DISK),
+    "disk_hangs": Row(f.hang_disk, "+++", "critical", "disk_slow:2", DISK),
+    "corrupt_in_cluster": Row(f.damage_table, "+++", "critical", "state_damaged:2", "corrupt-data-in-a-cluster"),
+    "corrupt_alone": Row(f.damage_table, "+", "critical", "state_damaged:0", "corrupt-data-on-a-single-node"),
+    "cluster_certificate": Row(f.expiring_cluster_certificate, "++", "degraded",
+                               "certificate_expiring:1 certificate_expiring:1", CERTIFICATE),
+    "no_descriptors": Row(f.use_up_descriptors, "+", "degraded", "connections_refused:0", REFUSED),
+    "address_limited": Row(f.connect_until_refused, "+", "healthy", "connections_limited:0", REFUSED,
+                           {"limits": {"maxConnectionsPerIp": 3}}),
+    "webhooks_stall": Row(f.stall_webhooks, "+", "degraded", "webhook_lag:0", "webhook-failures"),
+    "webhooks_rejected": Row(f.reject_webhooks, "+", "healthy", "dead_letters:0", "webhook-failures",
+                             {"webhook": {"msgNotifyEventRetryMaxCount": 1}}),
+}
+
+
+class Site(three.Running, unittest.TestCase):
+    def plan(self, count, options=None):
+        self.cluster = self.serve(srv.merged(OPTIONS, options or {}), start=False, count=count)
+        self.nodes, self.asked, self.admin, self.traffic = self.cluster.nodes, None, None, lambda: None
+
+    def start(self):
+        self.cluster.start()
+        self.await_healthy()
+
+    def webhook(self, status):
+        receiver = Receiver()
+        receiver.status = status
+        self.addCleanup(receiver.close)
+        for node in self.nodes:
+            f.configure(node, {"webhook": {"httpAddr": f"http://127.0.0.1:{receiver.port}/"}})
+        return receiver
+
+    def readyz(self, node):
+        try:
+            return node.call("GET", "/readyz")
+        except ConnectionError as error:
+            raise AssertionError(node.tail(5)) from error
+
+    def overview(self):
+        self.admin = self.admin or Manager([self.asked or self.nodes[0]], "admin")
+        return self.admin.get("overview")
+
+    def logs_in(self, node, uid):
+        try:
+            self.addCleanup(wkproto.login(node.tcp, uid).close)
+        except (OSError, RuntimeError):
+            return False
+        return True
+
+    def await_healthy(self):
+        def check():
+            self.traffic()
+            for node in self.nodes:
+                self.assertEqual(self.readyz(node), (200, {"ready": True, "slots": dict.fromkeys(("ready", "total"), f.load.SLOTS)}))
+            self.assertEqual(self.nodes[0].call("GET", "/cluster/health")[1]["reasons"], [])
+            self.assertEqual(f.command(self.nodes[0], "status").returncode, 0)
+        srv.eventually(check, 90)
+
+
+class Failures(Site):
+    def explained(self, row):
+        """Returns the start times of the problems."""
+        self.traffic()
+        for node, mark in zip(self.nodes, row.ready, strict=True):
+            if mark != "x":
+                status, answer = self.readyz(node)
+                self.assertEqual(status, 200 if mark == "+" else 503, answer)
+        overview = self.overview()
+        problems = [reason for reason in overview["reasons"] if "advice" in reason]
+        wanted = [(key, self.nodes[int(index)].options["cluster"]["nodeId"] if index else None)
+                  for key, _, index in (word.partition(":") for word in row.problems.split())]
+        self.assertCountEqual([(p["key"], p.get("node")) for p in problems], wanted, overview["reasons"])
+        self.assertEqual([r for r in overview["reasons"] if r not in problems and r.get("node", 0) in dict(wanted).values()], [])
+        self.assertEqual((overview["verdict"], problems[0]["manual"].split("#")[1]), (row.verdict, row.section))
+        status = f.command(self.asked or self.nodes[0], "status")
+        self.assertEqual(status.returncode, int(row.verdict != "healthy" and problems[0]["key"] not in EARLY), status.stdout)
+        self.assertIn(f"verdict: {row.verdict}\n", status.stdout)
+        self.assertEqual(re.findall(r"\((\w+) since .*\)\n  (.*) See (.*)", status.stdout),
+                         [(p["severity"], p["advice"], p["manual"]) for p in problems])
+        return [p["since_ms"] for p in problems]
+
+    def check(self, row):
+        began_ms = time.time() * 1000
+        self.plan(len(row.ready), row.options)
+        repair = row.cause(self)
+
+        def lasting():
+            since = self.explained(row)
+            self.assertGreater(min(since), began_ms)
+            self.assertEqual(self.explained(row), since)
+        srv.eventually(lasting, 100)
+        if repair:
+            repair()
+            self.await_healthy()
+
+    def test_the_rows_and_the_advice_follow_the_manual(self):
+        symptoms = (three.ROOT / "docs/operations.md").read_text().split("Routine work")[0]
+        procedures = {"check-the-cluster", "replace-a-dead-node", "restore-a-backup", "a-message-did-not-arrive"}
+        self.assertEqual(set(re.findall(r"#([\w-]+)\)", symptoms)) - {row.section for row in (QUICK | SLOW).values()}, procedures)
+        for page, anchor in re.findall(r'"([\w-]+\.md)#([\w-]+)"', (three.ROOT / "lib/http/health/problems.def").read_text()):
+            headings = re.findall(r"^#+ (.*)", (three.ROOT / "docs" / page).read_text(), re.MULTILINE)
+            self.assertIn(anchor, [heading.lower().replace(",", "").replace(" ", "-") for heading in headings])
+
+
+for name, case in (QUICK | SLOW if os.environ.get("WKIM_ALL_FAILURES") else QUICK).items():
+    setattr(Failures, f"test_{name}", lambda self, row=case: self.check(row))
+
+
+class Figures(Site):
+    def test_failed_sends_include_every_form_of_http(self):
+        self.plan(1)
+        self.start()
+        node, banned = self.nodes[0], {**f.MESSAGE, "channel_id": "room", "channel_type": 2, "wait": 0}
+        node.post("/channel", {"channel_id": "room", "channel_type": 2, "subscribers": ["ann"], "ban": 1})
+        client = wkproto.login(node.tcp, "ann")
+        self.addCleanup(client.close)
+        client.say("room", 2, "x")
+        for path, body, status in (("send", f.MESSAGE, 200), ("send", banned, 400), ("send?async=1", banned, 200), ("send", {}, 400),
+                                   ("sendbatch", {**f.MESSAGE, "subscribers": ["bob", "a@b", "c@d"]}, 200)):
+            self.assertEqual(node.post(f"/message/{path}", body)[0], status)
+        srv.eventually(lambda: self.assertEqual(
+            [scrape(node).get("wkim_send_failures_total", source=source) for source in ("client", "api")], [1, 5]))
+        srv.eventually(lambda: self.assertGreater(self.overview()["tiles"]["send_failures_rate"], 0))
+
+    def test_delivery_latency_leaves_out_the_wait_for_the_offline_webhook(self):
+        """That wait takes at least 100 ms, so one shorter measurement is proof."""
+        self.plan(3)
+        self.webhook(200)
+        self.start()
+        self.assertTrue(self.logs_in(self.nodes[1], "bob"))
+
+        def measured():
+            self.nodes[0].post("/message/send", f.MESSAGE)
+            self.assertTrue(sum(scrape(node).sum("wkim_deliver_duration_seconds_bucket", le="0.05") for node in self.nodes))
+        srv.eventually(measured)
+
+    def test_charts_outlive_a_node(self):
+        self.plan(3)
+        self.start()
+        admin, victim = Manager(self.nodes[:1], "admin"), self.nodes[2]
+
+        def charted(times, offline):
+            answer = admin.get("series", on_node="all")["nodes"][2]
+            self.assertEqual((answer["status"], answer["body"].get("offline", False)), (200, offline))
+            self.assertGreaterEqual(len(answer["body"]["time_ms"]), times)
+            return answer["body"]["time_ms"][0], answer["body"]["series"]["memory_bytes"][0]
+        oldest = srv.eventually(lambda: charted(3, False), 40)
+        victim.kill()
+        srv.eventually(lambda: self.assertEqual(charted(1, True), oldest))
+        victim.launch()
+        srv.eventually(lambda: self.assertEqual(charted(1, False), oldest), 60)

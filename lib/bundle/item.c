@@ -103,6 +103,7 @@ static const struct field {
     OPTIONAL(activated, K(CONVERSATION), BOOL),
     OPTIONAL(unread_shift, K(CONVERSATION), U64),
     OPTIONAL(conversations, K(CHANNEL_STATE), BOOL),
+    OPTIONAL(renewed, K(CHANNEL_STATE), BOOL),
     OPTIONAL(members_version, K(CHANNEL_STATE), U64),
     OPTIONAL(subscribers, K(CHANNEL_STATE), U64),
     OPTIONAL(keep_set, K(CHANNEL_STATE), U8),

@@ -18,6 +18,9 @@ enum im_conv_move {
     IM_CONV_DROP = 5  /* the row goes */
 };
 
+#define IM_CONV_ERASE_FIELDS(X) X(uid, uid) X(key, key) X(u64, now_ms)
+IM_REQUEST(im_conv_erase, IM_CONV_ERASE_FIELDS)
+
 enum im_plugin_bind {
     IM_PLUGIN_ADD = 1,
     IM_PLUGIN_UNBIND = 2,

@@ -8,7 +8,8 @@
 /* Bits of an effect: the channel is a person, each uid means the pair with it; also the other
  * side. */
 enum { IM_ENSURE_PAIR = 1, IM_ENSURE_OWNER = 2 };
-enum im_effect { IM_EFFECT_ENSURE = 1, IM_EFFECT_REMOVE = 2 };
+/* RENEW (feature level 3) goes to the channel's slot: its one "uid" is the channel's id. */
+enum im_effect { IM_EFFECT_ENSURE = 1, IM_EFFECT_REMOVE = 2, IM_EFFECT_RENEW = 3 };
 struct im_effect_spec {
     uint8_t kind;
     uint8_t bits;

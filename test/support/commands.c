@@ -240,7 +240,7 @@ static void op_send(struct commands *c, struct wk_buf *out)
 static void op_channel_set(struct commands *c, struct wk_buf *out)
 {
     put_key(c, out);
-    wk_buf_u32(out, (uint32_t)roll(256));
+    wk_buf_u32(out, (uint32_t)roll(2048));
     wk_buf_u64(out, c->now_ms);
 }
 
@@ -255,7 +255,7 @@ static void op_list(struct commands *c, struct wk_buf *out)
 {
     put_key(c, out);
     wk_buf_u8(out, (uint8_t)(one_of(c, 20) ? roll(256) : 1 + roll(3)));
-    wk_buf_u8(out, (uint8_t)(1 + roll(4) + (one_of(c, 4) ? 0x80 : 0)));
+    wk_buf_u8(out, (uint8_t)(1 + roll(4) + (one_of(c, 4) ? 0x80 : 0) + (c->drawn % 2 ? 0x40 : 0)));
     wk_buf_u64(out, c->now_ms);
     put_uids(c, out);
 }
@@ -342,7 +342,7 @@ static void op_effects(struct commands *c, struct wk_buf *out)
         wk_buf_u64(out, c->drawn / 32 + roll(3));
         wk_buf_u32(out, (uint32_t)roll(3));
         wk_buf_u64(out, one_of(c, 4) ? c->now_ms : 0);
-        wk_buf_u16(out, leave ? IM_CONV_LEAVE : IM_CONV_ENSURE);
+        wk_buf_u16(out, !leave ? IM_CONV_ENSURE : n % 2 ? IM_CONV_LEAVE : IM_CONV_ERASE);
         wk_buf_str(out, wk_buf_slice(&request));
     }
     wk_buf_fini(&request);
@@ -682,6 +682,7 @@ static const struct {
             { IM_DEVICE_REVOKE, 1, 1, op_device_quit },
             { IM_SYSTEM_CHANGE, 1, 1, op_system },
             { IM_CONV_POSITION, 4, 1, op_position },
+            { IM_CONV_ERASE, 1, 1, op_position }, /* it starts with the same fields */
             { IM_CONV_ENSURE, 4, 1, op_ensure },
             { IM_CONV_REMOVE, 1, 1, op_remove },
             { IM_CONV_LEAVE, 2, 1, op_leave },

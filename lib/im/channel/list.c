@@ -2,6 +2,7 @@
 #include "im/channel/channel.h"
 #include <wkim/channel.h>
 #include "im/channel/revision.h"
+#include "im/level.h"
 #include "im/outbox.h"
 
 /* *n: how many uids. */
@@ -16,7 +17,8 @@ static int list_decode(struct im_list_change *ch, wkim_slice in, bool source, si
     ch->op_at = (size_t)(c.p - in.p);
     ch->op = wk_cursor_u8(&c);
     ch->quiet = ch->op & IM_LIST_QUIET;
-    ch->op &= (uint8_t)~IM_LIST_QUIET;
+    ch->exact = ch->op & IM_LIST_EXACT;
+    ch->op &= (uint8_t)~(IM_LIST_QUIET | IM_LIST_EXACT);
     ch->now_ms = wk_cursor_u64(&c);
     ch->uids = wk_cursor_rest(&c);
     if (c.bad || ch->list < first || ch->list > last)
@@ -56,7 +58,8 @@ enum wk_call_result im_list_change_handle(struct im_slot *is, struct wk_call *c)
         return im_list_split(is, c, &ch);
     /* In the command, so that every replica writes the same rows whatever its configuration. */
     ch.quiet |= is->im->opt.conversations_off;
-    c->in->p[ch.op_at] = (uint8_t)(ch.op | (ch.quiet ? IM_LIST_QUIET : 0));
+    c->in->p[ch.op_at] = (uint8_t)(ch.op | (ch.quiet ? IM_LIST_QUIET : 0) |
+                                   (im_level(is->im) >= WK_LEVEL_3 ? IM_LIST_EXACT : 0));
     return WK_CALL_PROPOSE;
 }
 
@@ -162,65 +165,74 @@ static bool list_is_visitor(const wkim_channel_id *id, wkim_slice uid)
            id->channel_type != WKIM_CHANNEL_AGENT && wk_slice_eq(id->uids[0], uid);
 }
 
-/* Who leaves the deny list gets the conversation back only when taking part: it shows messages. */
-static int list_keep_members(struct lists *l)
+/* Keeps those of *uids who should have the conversation, or those who should not.  It shows
+ * messages, so it is for members who are not denied. */
+static int list_filter(struct lists *l, struct wk_buf *uids, bool entitled)
 {
-    struct im_members *subscribers, *named;
+    struct im_members *subscribers, *named, *denied;
     struct wk_buf kept = WK_BUF_INIT;
-    struct wk_cursor u = wk_cursor(wk_buf_slice(&l->removed));
+    struct wk_cursor u = wk_cursor(wk_buf_slice(uids));
     const wkim_channel_id id = im_key_id(&l->change->key);
-    int rc = im_channel_list(l->is, l->channel, WK_LIST_SUBSCRIBER, &subscribers);
+    const uint8_t list = l->change->list;
 
+    if (!uids->n)
+        return WKIM_OK;
+    /* A data source's members replace the stored ones, which an import may have left. */
+    int rc = im_channel_list(l->is, l->channel, list == WK_LIST_DENY ? WK_LIST_SUBSCRIBER : list,
+                             &subscribers);
     if (rc == WKIM_OK)
         rc = im_channel_list(l->is, l->channel, WK_LIST_SOURCE, &named);
+    if (rc == WKIM_OK)
+        rc = im_channel_list(l->is, l->channel, WK_LIST_DENY, &denied);
     while (rc == WKIM_OK && wk_cursor_left(&u)) {
         wkim_slice uid = wk_cursor_str(&u);
-        if (im_members_has(subscribers, uid) || im_members_has(named, uid) ||
-            list_is_visitor(&id, uid))
+        const bool member = im_members_has(subscribers, uid) || list_is_visitor(&id, uid) ||
+                            (list == WK_LIST_DENY && im_members_has(named, uid));
+        if ((member && (list == WK_LIST_SOURCE || !im_members_has(denied, uid))) == entitled)
             wk_buf_str(&kept, uid);
     }
-    wk_buf_fini(&l->removed);
-    l->removed = kept;
-    return rc;
+    wk_buf_fini(uids);
+    *uids = kept;
+    return kept.oom ? WKIM_ENOMEM : rc;
 }
 
-static void list_effects(struct lists *l, uint64_t id, struct wk_call *call)
+/* A set may remove and add: the removals get the second row, which comes first. */
+static void list_put_effect(struct lists *l, const struct im_command *cmd, bool second,
+                            uint8_t kind, const struct wk_buf *uids)
 {
     const struct im_list_change *c = l->change;
-    struct im_effect_spec e = { .key = c->key,
-                                .now_ms = c->now_ms,
-                                .read_seq = l->channel->last_seq };
-    wkim_slice uids = wk_slice(NULL, 0);
-    bool person = c->key.type == WKIM_CHANNEL_PERSON;
+    const struct im_effect_spec e = {
+        .kind = kind, .key = c->key, .now_ms = c->now_ms, .read_seq = l->channel->last_seq,
+        .bits = c->list == WK_LIST_ALLOW ? IM_ENSURE_PAIR | IM_ENSURE_OWNER : 0
+    };
 
-    if (c->key.type == WKIM_CHANNEL_LIVE)
+    if (uids->n == 0 || (c->quiet && kind == IM_EFFECT_ENSURE))
         return;
-    if (c->list == WK_LIST_SUBSCRIBER || c->list == WK_LIST_SOURCE) {
-        /* A set may remove and add: the removals get the next id. */
-        if (l->removed.n) {
-            e.kind = IM_EFFECT_REMOVE;
-            im_outbox_put(l->is, l->txn, id | 0x8000, &e, wk_buf_slice(&l->removed));
-            if (call)
-                call->stage |= 2;
-        }
-        e.kind = IM_EFFECT_ENSURE;
-        uids = wk_buf_slice(&l->added);
-    } else if (c->list == WK_LIST_DENY) {
-        /* A list as a whole only ever grows or shrinks in one command, except set. */
-        if (person) /* who may not write may still be written to and must find it */
-            return;
-        e.kind = l->added.n ? IM_EFFECT_REMOVE : IM_EFFECT_ENSURE;
-        uids = l->added.n ? wk_buf_slice(&l->added) : wk_buf_slice(&l->removed);
-    } else if (person) {
-        e.kind = IM_EFFECT_ENSURE;
-        e.bits = IM_ENSURE_PAIR | IM_ENSURE_OWNER;
-        uids = wk_buf_slice(&l->added);
-    }
-    if (uids.n == 0 || (c->quiet && e.kind == IM_EFFECT_ENSURE))
-        return;
-    im_outbox_put(l->is, l->txn, id, &e, uids);
-    if (call)
-        call->stage |= 1;
+    im_outbox_put(l->is, l->txn, cmd->id | (second ? 0x8000 : 0), &e, wk_buf_slice(uids));
+    if (cmd->call)
+        cmd->call->stage |= second ? 2 : 1;
+}
+
+static int list_effects(struct lists *l, const struct im_command *cmd)
+{
+    const struct im_list_change *c = l->change;
+    const bool person = c->key.type == WKIM_CHANNEL_PERSON, deny = c->list == WK_LIST_DENY;
+    struct wk_buf *gain = deny ? &l->removed : &l->added, *lose = deny ? &l->added : &l->removed;
+
+    if (c->list == WK_LIST_ALLOW && person)
+        list_put_effect(l, cmd, false, IM_EFFECT_ENSURE, gain);
+    /* Who may not write to a person may still be written to and must find it. */
+    if (c->list == WK_LIST_ALLOW || c->key.type == WKIM_CHANNEL_LIVE || (deny && person))
+        return WKIM_OK;
+    int rc = c->exact || deny ? list_filter(l, gain, true) : WKIM_OK;
+    if (rc == WKIM_OK && c->exact && !deny)
+        rc = list_filter(l, lose, false);
+    /* Below feature level 3, a change of the deny list has one row, as in release 0.2.0. */
+    const bool two_rows = c->exact || !deny;
+    list_put_effect(l, cmd, two_rows, IM_EFFECT_REMOVE, lose);
+    if (two_rows || !lose->n)
+        list_put_effect(l, cmd, false, IM_EFFECT_ENSURE, gain);
+    return rc;
 }
 
 int im_list_change_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
@@ -244,9 +256,8 @@ int im_list_change_apply(struct im_slot *is, struct wk_txn *txn, const struct im
         rc = list_remove_listed(&l, slot);
     if (rc == WKIM_OK && (c.op == WKIM_LIST_OP_ADD || c.op == WKIM_LIST_OP_SET))
         rc = list_add_all(&l, slot);
-    if (rc == WKIM_OK && c.list == WK_LIST_DENY && c.key.type != WKIM_CHANNEL_PERSON &&
-        l.removed.n && !l.removed.oom)
-        rc = list_keep_members(&l);
+    if (c.list == WK_LIST_SOURCE)
+        l.channel->source_serial = 0; /* an erasure removes members that the source still names */
     if (rc == WKIM_OK && (l.added.oom || l.removed.oom))
         rc = WKIM_ENOMEM;
     if (rc == WKIM_OK) {
@@ -257,7 +268,7 @@ int im_list_change_apply(struct im_slot *is, struct wk_txn *txn, const struct im
         if (c.list == WK_LIST_SUBSCRIBER && c.op == WKIM_LIST_OP_ADD)
             row->exists = true;
         im_channel_save(is, txn, l.channel);
-        list_effects(&l, cmd->id, cmd->call);
+        rc = list_effects(&l, cmd);
     }
     wk_buf_fini(&l.added);
     wk_buf_fini(&l.removed);

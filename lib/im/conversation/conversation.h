@@ -33,4 +33,7 @@ enum wk_call_result im_conv_sync_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_conv_channels_handle(struct im_slot *is, struct wk_call *c);
 /* enforce.c */
 enum wk_call_result im_conv_hidden_handle(struct im_slot *is, struct wk_call *c);
+/* erase.c: in the user's slot, then in the channel's */
+int im_conv_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+int im_conv_renew_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 #endif

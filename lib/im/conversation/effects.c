@@ -83,6 +83,8 @@ int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_com
             rc = im_conv_ensure_apply(is, txn, &part);
         else if (part.op == IM_CONV_LEAVE)
             rc = im_conv_remove_apply(is, txn, &part);
+        else if (part.op == IM_CONV_ERASE)
+            rc = im_conv_renew_apply(is, txn, &part);
     }
     return rc == WKIM_OK && moved ? effects_put_mark(is, txn, source, &last) : rc;
 }

@@ -7,6 +7,7 @@
 #include "im/message/tombstone.h"
 #include "im/update/update.h"
 #include "store/browse.h"
+#include "im/level.h"
 
 /* A step ends when it reaches one of these. */
 #define SCANNED_BYTES_MAX (8u << 20)
@@ -123,6 +124,14 @@ static int find_sent(struct finding *f, const struct wk_browse_row *row)
 
 static int find_conversation(struct finding *f, const struct wk_browse_row *row)
 {
+    if (im_level(f->is->im) >= WK_LEVEL_3) {
+        const struct im_conv_erase erase = { .uid = f->uid,
+                                             .key = row->channel,
+                                             .now_ms = im_wall_ms(f->is->im) };
+        im_conv_erase_encode(&f->request, &erase);
+        find_emit(f, IM_CONV_ERASE);
+        return WKIM_OK;
+    }
     wk_buf_str(&f->request, f->uid);
     im_channel_key_encode(&f->request, row->channel.type, row->channel.id);
     wk_buf_u8(&f->request, IM_CONV_DROP);

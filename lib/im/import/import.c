@@ -177,6 +177,7 @@ static int import_state(struct import *i)
     if (rc != WKIM_OK || i->row.bad)
         return rc != WKIM_OK ? rc : WKIM_EPROTO;
     ch->row.conversations |= conversations;
+    ch->row.renewed |= wk_cursor_left(&i->row) && wk_cursor_u8(&i->row);
     if (keep.set)
         ch->row.keep = keep;
     /* With subscribers of its own the list is another one than its command channel has seen. */

@@ -18,7 +18,8 @@ enum im_import {
     IM_IMPORT_FLAGS = 8,     /* as CHANNEL, but the channel does not come to exist */
     IM_IMPORT_MEMBER_ID = 9, /* as MEMBER, then its id; also the list of the data source */
     IM_IMPORT_STATE = 10,    /* key, u8 conversations, u8 enum wk_keep_bits, age_s, messages, bytes,
-                              * members_version, subscribers; behind the members */
+                              * members_version, subscribers, from level 3 perhaps u8 renewed;
+                              * behind the members */
     IM_IMPORT_HOLE = 11,     /* key, number of a deleted message; behind the log */
     IM_IMPORT_SENT = 12,     /* key, str uid, number of its last message; behind the log */
     IM_IMPORT_EVENT = 13,    /* request of IM_EVENT_PUT */

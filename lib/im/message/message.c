@@ -417,6 +417,7 @@ static void message_first(struct im_slot *is, struct wk_txn *txn, uint64_t id,
     if (ch->row.conversations || ch->type == WKIM_CHANNEL_AGENT || name->n_uids == 0)
         return;
     im_named_put(&uids, name);
+    e.read_seq = ch->row.renewed ? r->message_seq - 1 : 0;
     ch->row.conversations = true;
     im_channel_save(is, txn, ch);
     if (uids.n) {

@@ -382,6 +382,8 @@ static int import_state(struct importing *i, const struct wk_item *item)
     wk_buf_u64(&i->row, item->keep_bytes);
     wk_buf_u64(&i->row, item->members_version);
     wk_buf_u64(&i->row, item->subscribers);
+    if (item->renewed && i->node && wkim_node_level(i->node) >= WK_LEVEL_3)
+        wk_buf_u8(&i->row, 1);
     return import_put(i, item, IM_IMPORT_STATE);
 }
 

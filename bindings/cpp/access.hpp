@@ -47,13 +47,13 @@ public:
         r.include_private = q.include_private;
         return caller_.call<StreamEvents>(wkim_event_sync, &r);
     }
-    // As Updates::sync.
-    Call<UpdatePage> updates(Channel c, std::string_view cursor = {}, uint8_t include = 0)
+    // As Updates::catch_up.
+    Call<CatchUpPage> catch_up(Channel c, std::string_view cursor = {})
     {
         auto r = request<wkim_updates_query>(c);
         r.cursor = slice(cursor);
-        r.include = include;
-        return caller_.call<UpdatePage>(wkim_updates_sync, &r);
+        r.include = CatchUpPage::everything;
+        return caller_.call<CatchUpPage>(wkim_updates_sync, &r);
     }
     // As Conversations::sync, or with `only` as Conversations::find.
     Call<Conversations::Details> conversations(const ConversationQuery &query = {},

@@ -162,6 +162,11 @@ public:
                 g(detail::message(*m));
         });
     }
+    void on_change(std::invocable<const wkim_change &> auto f) // valid during the call
+    {
+        subscribe(WKIM_EVENT_CHANGE,
+                  [g = std::move(f)](Reply r) mutable { g(*wkim_reply_change(r.get())); });
+    }
     void on_presence(std::invocable<Presence> auto f)
     {
         subscribe(WKIM_EVENT_ONLINE, [g = std::move(f)](Reply r) mutable {

@@ -58,6 +58,19 @@ struct UpdatePage {
     }
 };
 
+struct CatchUpPage : UpdatePage {
+    std::vector<uint64_t> deleted{}; // the seq of removed messages
+    uint64_t deleted_to_seq = 0;     // all up to this one are gone too
+
+    static constexpr uint8_t everything = WKIM_INCLUDE_REACTIONS | WKIM_INCLUDE_RECEIPTS |
+                                          WKIM_INCLUDE_DELETIONS | WKIM_INCLUDE_STREAMS;
+    static CatchUpPage from_reply(const wkim_reply *r)
+    {
+        const wkim_deletions &gone = *wkim_reply_deletions(r);
+        return {UpdatePage::from_reply(r), {gone.seqs, gone.seqs + gone.n_seqs}, gone.through_seq};
+    }
+};
+
 // One user's view of a channel. When a call is refused, Error::refusal names the cause.
 class Updates {
 public:
@@ -108,6 +121,14 @@ public:
         q.include = include;
         q.limit = limit;
         return caller_.call<UpdatePage>(wkim_updates_sync, &q);
+    }
+    // Like sync(), with every kind of change. It lists deletions, after which sync() resets.
+    Call<CatchUpPage> catch_up(std::string_view cursor = {})
+    {
+        auto q = request<wkim_updates_query>();
+        q.cursor = slice(cursor);
+        q.include = CatchUpPage::everything;
+        return caller_.call<CatchUpPage>(wkim_updates_sync, &q);
     }
 
 private:

@@ -66,9 +66,9 @@ func (v Viewer) Events(ctx context.Context, c Channel, clientMsgNo string, q Eve
 	return s.events(ctx, q, v.uid, 1)
 }
 
-// SyncUpdates is Updates.Sync.
-func (v Viewer) SyncUpdates(ctx context.Context, c Channel, q UpdateQuery) (UpdatePage, error) {
-	return v.node.Updates(c, v.uid).sync(ctx, q, 1)
+// CatchUp is Updates.CatchUp.
+func (v Viewer) CatchUp(ctx context.Context, c Channel, cursor string) (CatchUpPage, error) {
+	return v.node.Updates(c, v.uid).catchUp(ctx, cursor, 1)
 }
 
 // SyncConversations is Node.SyncConversations, or with channels Node.ConversationsIn.

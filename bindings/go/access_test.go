@@ -22,7 +22,7 @@ func TestAViewerSeesNothingFromBeforeTheJoin(t *testing.T) {
 	same(t, ok(bob.History(ctx, room, wkim.Range{}))[0].Text(), "after")
 	same(t, len(ok(bob.FindMessages(ctx, room, wkim.Selection{Seqs: []uint64{1, 2}}))), 1)
 	same(t, len(ok(bob.SyncConversations(ctx, wkim.ConversationQuery{Recents: 9}))[0].Recents), 1)
-	same(t, ok(bob.SyncUpdates(ctx, room, wkim.UpdateQuery{})).ResetRequired, true)
+	same(t, ok(bob.CatchUp(ctx, room, "")).ResetRequired, true)
 	must(t, node.SetChannel(ctx, room, wkim.ChannelDisband))
 	same(t, len(ok(bob.ListConversations(ctx, time.Time{}, "", 0)).Conversations), 0)
 }

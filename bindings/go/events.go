@@ -65,7 +65,7 @@ func (e *events) change(n *Node, r *reader, add bool) bool {
 		delete(e.readers, r)
 	}
 	if has := len(e.readers) > 0; has && !had {
-		C.wkim_node_events(n.c, e.queue.c, 1<<C.WKIM_EVENT_MESSAGE|1<<C.WKIM_EVENT_ONLINE, eventLimit)
+		C.wkim_node_events(n.c, e.queue.c, 1<<C.WKIM_EVENT_MESSAGE|1<<C.WKIM_EVENT_ONLINE|1<<C.WKIM_EVENT_CHANGE, eventLimit)
 	} else if !has {
 		C.wkim_node_events(n.c, nil, 0, 0)
 	}
@@ -124,6 +124,9 @@ func readEvent(r C.native_reply) any {
 	if r.kind == C.WKIM_EVENT_MESSAGE {
 		return readMessage(C.wkim_reply_message(r.reply, 0))
 	}
+	if r.kind == C.WKIM_EVENT_CHANGE {
+		return readChange(C.wkim_reply_change(r.reply))
+	}
 	p := C.wkim_reply_presence(r.reply)
 	return &Presence{text(p.uid), uint8(p.device_flag), p.online != 0, int(p.user_count)}
 }
@@ -135,7 +138,10 @@ func readEvent(r C.native_reply) any {
 //
 // The slowest reader sets the pace of all: who stops reading ends ctx.
 func (n *Node) Events(ctx context.Context) <-chan any {
-	return read(ctx, n, func(event any) (any, bool) { return event, true })
+	return read(ctx, n, func(event any) (any, bool) {
+		_, change := event.(*Change)
+		return event, !change
+	})
 }
 
 // Messages are those of Events that others write to this uid or channel; to "": all messages.

@@ -148,10 +148,6 @@ func (u Updates) Receipts(ctx context.Context) (map[string]uint64, error) {
 
 // Sync returns what changed since the cursor.
 func (u Updates) Sync(ctx context.Context, q UpdateQuery) (UpdatePage, error) {
-	return u.sync(ctx, q, 0)
-}
-
-func (u Updates) sync(ctx context.Context, q UpdateQuery, enforce C.uint64_t) (UpdatePage, error) {
 	if err := checkCount("UpdateQuery.Limit", q.Limit); err != nil {
 		return UpdatePage{}, err
 	}
@@ -159,7 +155,6 @@ func (u Updates) sync(ctx context.Context, q UpdateQuery, enforce C.uint64_t) (U
 		c := C.wkim_updates_query{size: C.sizeof_wkim_updates_query, login_uid: a.text(u.uid),
 			channel_id: a.text(u.channel.ID), channel_type: u.channel.kind(), cursor: a.text(q.Cursor),
 			limit:   C.int32_t(q.Limit),
-			enforce: enforce,
 			include: C.uint8_t(flag(q.Reactions)*C.WKIM_INCLUDE_REACTIONS | flag(q.Receipts)*C.WKIM_INCLUDE_RECEIPTS)}
 		return C.wkim_updates_sync(u.node.c, &c, a.queue, a.tag)
 	}), readUpdatePage)

@@ -34,7 +34,8 @@ enum wkim_reply_kind {
     WKIM_EVENT_HOOK = 5,     /* a webhook request, wkim/hook.h */
     WKIM_EVENT_ADMIT = 6,    /* a login or a SEND is offered, wkim/admit.h */
     WKIM_EVENT_LOG = 8,      /* a line of the log: wkim_reply_log */
-    WKIM_EVENT_SESSION = 9   /* the session with this tag is ready, wkim/session.h */
+    WKIM_EVENT_SESSION = 9,  /* the session with this tag is ready, wkim/session.h */
+    WKIM_EVENT_CHANGE = 10   /* a stored message has changed: wkim_reply_change, wkim/update.h */
 };
 
 /* What each answer holds is said at its call; these functions read it.  They return NULL, or an

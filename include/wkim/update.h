@@ -87,7 +87,13 @@ WKIM_API int wkim_receipt_set(wkim_node *n, wkim_slice login_uid, wkim_slice cha
 WKIM_API int wkim_receipts_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                                uint8_t channel_type, wkim_queue *q, uint64_t tag);
 
-enum wkim_include { WKIM_INCLUDE_REACTIONS = 1, WKIM_INCLUDE_RECEIPTS = 2 };
+enum wkim_include {
+    WKIM_INCLUDE_REACTIONS = 1,
+    WKIM_INCLUDE_RECEIPTS = 2,
+    /* These two need feature level 3. */
+    WKIM_INCLUDE_DELETIONS = 4, /* the caller applies wkim_deletions; otherwise a deletion resets */
+    WKIM_INCLUDE_STREAMS = 8    /* also messages of which a stream lane has ended */
+};
 typedef struct wkim_updates_query {
     size_t size;
     wkim_slice login_uid, channel_id;
@@ -132,6 +138,38 @@ typedef struct wkim_updates {
                              * one, then load the history again */
 } wkim_updates;
 WKIM_API const wkim_updates *wkim_reply_updates(const wkim_reply *r);
+
+typedef struct wkim_deletions {
+    size_t size;
+    const uint64_t *seqs; /* messages that were deleted or erased, or have expired */
+    size_t n_seqs;
+    uint64_t through_seq; /* not 0: all messages up to this one are gone */
+} wkim_deletions;
+/* What a page of wkim_updates_sync removes.  Owned by the reply. */
+WKIM_API const wkim_deletions *wkim_reply_deletions(const wkim_reply *r);
+
+enum wkim_change_kind {
+    WKIM_CHANGE_EDITED = 1,
+    WKIM_CHANGE_RECALLED = 2,
+    WKIM_CHANGE_DELETED = 3, /* also by an erasure */
+    WKIM_CHANGE_EXPIRED = 4,
+    WKIM_CHANGE_TRIMMED = 5, /* all messages up to message_seq are gone */
+    WKIM_CHANGE_STREAM = 6,  /* a lane has ended or was erased; from feature level 3 */
+    WKIM_CHANGE_REACTION = 7,
+    WKIM_CHANGE_READ = 8 /* a member has read up to message_seq */
+};
+typedef struct wkim_change {
+    size_t size;
+    wkim_slice channel_id; /* as stored */
+    uint64_t message_seq;
+    int32_t kind; /* enum wkim_change_kind */
+    uint8_t channel_type;
+    uint8_t reserved[3];
+} wkim_change;
+/* Of WKIM_EVENT_CHANGE (wkim_node_events; a mask of all bits leaves it out), else NULL.  It comes
+ * on the slot's leader once the change is durable, and has no text: read the message.  Events can
+ * be lost with a leader; wkim_updates_sync and the change feed are reliable. */
+WKIM_API const wkim_change *wkim_reply_change(const wkim_reply *r);
 
 #ifdef __cplusplus
 }

@@ -26,6 +26,10 @@ IM_REQUEST(im_heads_item, IM_HEADS_ITEM_FIELDS)
 #define IM_NEWEST_ITEM_FIELDS(X) X(key, key) X(varint, from) X(varint, hidden)
 IM_REQUEST(im_newest_item, IM_NEWEST_ITEM_FIELDS)
 
+/* with_settings: a change of flags or lists counts too. */
+#define IM_REVISED_FIELDS(X) X(u64, since_ms) X(flag, with_settings) X(bytes, keys)
+IM_REQUEST(im_revised, IM_REVISED_FIELDS)
+
 #define IM_TRIM_FIELDS(X) \
     X(key, key) X(u64, through) X(u64, sized_after) X(u64, sized_to) X(u64, sized_bytes)
 IM_REQUEST(im_trim, IM_TRIM_FIELDS)

@@ -30,7 +30,8 @@ enum im_op_bits {
     IM_READS = 2,
     IM_ASKS = 4,
     IM_REPEATS = 8,
-    IM_REPEATS_NO = 16
+    IM_REPEATS_NO = 16,
+    IM_TIMED = 128
 };
 uint32_t im_op_level(uint16_t op);   /* the feature level that it needs */
 const char *im_op_name(uint16_t op); /* "SEND"; "unknown": of a newer version */
@@ -161,6 +162,8 @@ struct im_options {
     bool (*on_stored)(void *user, const struct wk_record *r);
     void (*on_online)(void *user, wkim_slice uid, uint8_t device_flag, bool online,
                       uint64_t conn_id, uint64_t device_count, uint64_t user_count);
+    /* kind: enum wkim_change_kind.  @shard of the slot; may be NULL. */
+    void (*on_changed)(void *user, const struct wk_channel_key *key, uint64_t seq, uint8_t kind);
     /* Webhooks.  pending: bits 1 << enum im_pending of the queues that somebody empties; the others
      * get no rows.  on_pending: one more row is in the store; on_lead: the slot's rows are ours to
      * send, until on_close.  @shard of the slot. */

@@ -3,6 +3,7 @@
 #include "im/internal.h"
 #include "base/hash.h"
 #include "cluster/wire.h"
+#include "im/log_time.h"
 
 _Static_assert(IM_ANSWER_BYTES_MAX < WK_WIRE_ITEM_BYTES_MAX, "every node gives the same answer");
 
@@ -199,6 +200,7 @@ void im_propose_next(struct im_slot *is, struct wk_call *c, enum im_op op, struc
     wk_blob_unref(c->in);
     c->in = in;
     c->op = (uint16_t)op;
+    im_log_time_propose(is, c->op);
     wk_slot_propose(is->slot, c);
 }
 

@@ -70,6 +70,8 @@ int wkim_node_events(wkim_node *n, wkim_queue *q, uint32_t mask, size_t max)
 {
     if (!n)
         return wk_refuse(WKIM_EINVAL, "node is NULL");
+    if (mask >> (WKIM_EVENT_CHANGE + 1)) /* "all", in programs older than this kind */
+        mask &= ~(1u << WKIM_EVENT_CHANGE);
     pthread_mutex_lock(&n->api_lock);
     wk_queue_unref(n->events.queue);
     n->events = (struct wk_events_target){ wk_queue_ref(q), q ? mask : 0, max };
@@ -168,6 +170,24 @@ void wk_node_event_online(void *user, wkim_slice uid, uint8_t device_flag, bool 
     WK_REPLY_ANSWER(r, PRESENCE, presence, .uid = wk_buf_slice(&r->bytes),
                     .device_flag = device_flag, .online = online, .conn_id = (int64_t)conn_id,
                     .device_count = device_count, .user_count = user_count);
+    event_emit(n, r);
+}
+
+void wk_node_event_change(void *user, const struct wk_channel_key *key, uint64_t seq, uint8_t kind)
+{
+    struct wkim_node *n = user;
+
+    if (!(atomic_load_explicit(&n->event_mask, memory_order_relaxed) & 1u << WKIM_EVENT_CHANGE))
+        return;
+    struct wkim_reply *r = wk_reply_new(WKIM_EVENT_CHANGE, 0);
+    if (r)
+        wk_buf_bytes(&r->bytes, key->id.p, key->id.n);
+    if (!r || r->bytes.oom) {
+        wkim_reply_free(r);
+        return;
+    }
+    WK_REPLY_ANSWER(r, CHANGE, change, .channel_id = wk_buf_slice(&r->bytes),
+                    .channel_type = key->type, .message_seq = seq, .kind = kind);
     event_emit(n, r);
 }
 

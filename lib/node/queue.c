@@ -109,7 +109,8 @@ void wkim_queue_wake(wkim_queue *q)
 
 static bool queue_may_drop(const struct wkim_reply *r)
 {
-    return r->kind == WKIM_EVENT_MESSAGE || r->kind == WKIM_EVENT_ONLINE;
+    return r->kind == WKIM_EVENT_MESSAGE || r->kind == WKIM_EVENT_ONLINE ||
+           r->kind == WKIM_EVENT_CHANGE;
 }
 
 static size_t queue_event_bytes(const struct wkim_reply *r)

@@ -17,6 +17,7 @@ enum wk_reply_answer {
     WK_ANSWER_BACKUP_BYTES,
     WK_ANSWER_LOG,
     WK_ANSWER_ACCESS,
+    WK_ANSWER_CHANGE,
     WK_ANSWER_NEWEST,
     WK_ANSWER_EDITED,
     WK_ANSWER_UPDATES,
@@ -57,6 +58,7 @@ struct wkim_reply {
         wkim_backup backup;
         wkim_log_line log;
         wkim_access access;
+        wkim_change change;
         wkim_newest newest;
         wkim_edited edited;
         wkim_updates updates;

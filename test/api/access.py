@@ -1,12 +1,11 @@
 """The table of user states and actions, for tests of the access rule on one node and on several."""
 import collections
-import http.server
 import json
-import threading
 import urllib.parse
 
 import server as srv
 import wkproto
+from receiver import Endpoint
 from updates import User, b64, edit
 
 ALL, NOTHING = [1, 2, 3], []
@@ -43,28 +42,16 @@ def seqs(messages):
     return sorted(int(m["message_seq"]) for m in messages or [])
 
 
-class Source(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        question = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        channel = (question.get("data") or {}).get("channel_id")
-        body = json.dumps(self.server.lists.get((question["cmd"], channel), [])).encode()
-        self.send_response(500 if channel == "unanswered" else 200)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_):
-        pass
-
-
 def data_source(test):
     """(options for a server, its lists by command and channel)"""
-    source = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Source)
-    source.lists = {}
-    threading.Thread(target=source.serve_forever, args=(0.02,), daemon=True).start()
-    test.addCleanup(source.server_close)
-    test.addCleanup(source.shutdown)
-    return {"addr": f"http://127.0.0.1:{source.server_port}", "membersOn": True}, source.lists
+    def respond(_path, _headers, body):
+        question = json.loads(body)
+        channel = (question.get("data") or {}).get("channel_id")
+        return 500 if channel == "unanswered" else 200, {}, json.dumps(lists.get((question["cmd"], channel), [])).encode()
+
+    lists, source = {}, Endpoint(respond)
+    test.addCleanup(source.close)
+    return {"addr": source.url, "membersOn": True}, lists
 
 
 class Reader(User):
@@ -204,6 +191,7 @@ def check_table(test, server, lists=None, large=0):
                              [len(sees)] if sees else [])
             last, member = user.ids[-1], bool(sees) and "stranger" not in state
             test.assertEqual({
+                "events": user.may("/message/eventsync", client_msg_no="no3"),
                 "mark": user.may("/channel/read", message_seq="3"),
                 "receipts": user.read("/channel/reads", lambda a: [seqs(a["reads"])]),
                 "react": user.may("/message/reaction", message_id=last, emoji="+", on=True),
@@ -211,6 +199,6 @@ def check_table(test, server, lists=None, large=0):
                 "recall": user.may("/message/revoke", message_id=last),
                 "send": user.sends(),
             }, {"mark": member, "receipts": [[3] if member else []] if sees else [], "react": updates,
-                "edit": updates, "recall": bool(sees), "send": sends})
+                "edit": updates, "recall": bool(sees), "send": sends, "events": bool(sees)})
             user.ok("/message/revoke", message_id=user.ids[0], payload=b64("moderated"))
             test.assertEqual(user.history()[0]["payload"], b64("moderated"))

@@ -1,9 +1,10 @@
 """The access rule: each user state against each action, and the history setting."""
 import subprocess
+import tarfile
 import unittest
 
 import server as srv
-from access import ALL, Reader, check_table, data_source, seqs, text
+from access import ALL, SEARCH, Reader, check_table, data_source, seqs, text
 from updates import ROOM
 
 OPTIONS = {"search": {"on": True}, "cluster": {"slotCount": 4}, "message": {"revokeWindow": "1h"}}
@@ -88,6 +89,47 @@ class Access(srv.Running, unittest.TestCase):
         for start, up, expected in (0, 0, ([4], 1)), (3, 0, ([3], 0)), (2, 0, ([], 0)), (1, 1, ([3], 1)), (4, 1, ([4], 0)):
             page = self.cleo.ok("/channel/messagesync", start_message_seq=start, pull_mode=up, limit=1, enforce=True)
             self.assertEqual((seqs(page["messages"]), page["more"]), expected)
+
+    def test_streams_hide_private_lanes_and_earlier_messages(self):
+        def lanes(user, **more):
+            return {path: [lane for lane in ("earlier", "open", "secret")
+                           if f"'{lane}-lane'" in str(user.ok(path, uid=user.uid, **body, **more))]
+                    for path, body in reads.items()}
+
+        def event(number, lane, kind, **more):
+            self.ann.ok("/message/event", from_uid="ann", client_msg_no=number, event_id=lane + kind, event_type=kind,
+                        event_key=lane + "-lane", payload={"kind": "text", "delta": "words"}, **more)
+
+        self.start()
+        self.ann.ok("/channel", subscribers=["ann"], history="joined")
+        self.ann.send("x", is_stream=1, client_msg_no="first")
+        event("first", "earlier", "stream.close")
+        self.ann.ok("/channel/subscriber_add", subscribers=["cleo"])
+        cursor = self.cleo.page()["next_update_cursor"]
+        self.ann.ok("/message/reaction", message_id=self.ann.send("x", is_stream=1, client_msg_no="s"), emoji="+", on=True)
+        reads = {"/channel/messagesync": {"limit": 1}, "/conversation/sync": {"msg_count": 1}}
+        stored = {"/messages": {"message_seqs": [2]},
+                  "/message/eventsync": {"client_msg_no": "s", "from_uid": "ann", "include_private": 1}}
+        for kind in "stream.delta", "stream.close":
+            event("s", "open", kind)
+            event("s", "secret", kind, visibility="private")
+            self.assertEqual(lanes(self.ann, enforce=True), dict.fromkeys(reads, ["open", "secret"]))
+            self.assertEqual(lanes(self.cleo, enforce=True), dict.fromkeys(reads, ["open"]))
+            reads.update(stored)
+        reads = {"/channel/messageupdates": {"update_cursor": cursor, "include": ["reactions"]},
+                 "/message/eventsync": {"client_msg_no": "first"}}
+        self.assertEqual(list(lanes(self.cleo).values()), [["open", "secret"], ["earlier"]])
+        self.assertEqual(list(lanes(self.cleo, enforce=True).values()), [["open"], []])
+
+    def test_members_from_version_2_find_all_that_they_received(self):
+        server = self.serve({**OPTIONS, "channel": {"history": "joined"}}, start=False)
+        with tarfile.open(srv.VECTORS / "import-v2" / "single.tar.gz") as archive:
+            archive.extractall(server.root)
+        self.assertEqual(self.command(server, "import", "--from-v2", server.root / "single")[0], 0)
+        ann = Reader(server.start(), "ann", channel_id="team", channel_type=2)
+        self.assertEqual(ann.sees(), seqs(ann.history()))
+        srv.eventually(lambda: self.assertIn(1, ann.read(SEARCH, lambda a: seqs(a["messages"]), limit=100,
+                                                         payload={"content": "team"})))
 
     def test_other_names_and_bad_input_reveal_nothing(self):
         self.start()

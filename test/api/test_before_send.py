@@ -98,6 +98,7 @@ class BeforeSend(srv.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertIn(text, self.node.tail()))
 
     def test_an_enforced_edit_is_checked_and_marked(self):
+        self.start()
         sent = self.post(b"first")
         self.request().answer(allow=True)
         edit = {"login_uid": "ann", "message_id": str(sent()[1]["data"]["message_id"]), "expected_version": "0",

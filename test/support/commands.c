@@ -539,6 +539,11 @@ static void op_update(struct commands *c, struct wk_buf *out)
     put_word(c, out, "edited", 2);
 }
 
+static void op_time(struct commands *c, struct wk_buf *out)
+{
+    wk_buf_u64(out, c->now_ms);
+}
+
 static void op_holder(struct commands *c, struct wk_buf *out)
 {
     wk_buf_u16(out, (uint16_t)roll(4));
@@ -708,6 +713,7 @@ static const struct {
             { IM_REACT, 5, 1, op_update },
             { IM_READ_MARK, 3, 1, op_update },
             { IM_UPDATE_FORGET, 2, 1, op_update },
+            { IM_LOG_TIME, 1, 1, op_time },
             { IM_HINTS_DONE, 1, 1, op_done },
             { IM_LIMITS_SET, 1, 1, op_limits },
             { IM_TRIM, 2, 10, op_trim },

@@ -106,7 +106,7 @@ static void enforced_reads(Node &node)
     CHECK(xia.history(wes).get().at(0).payload == "shown");
     CHECK(xia.find(wes, {.seqs = {1, 2}}).get().size() == 1);
     CHECK(xia.conversations().get().size() == 1 && xia.list().get().size() == 1);
-    CHECK(xia.updates(wes).get().reset_required);
+    CHECK(xia.catch_up(wes).get().reset_required);
     CHECK(xia.events(group("closed"), "no").result().error().refusal == "channel_not_accessible");
 }
 
@@ -125,6 +125,13 @@ static void updates(Node &node)
     CHECK(vic.sync(cursor).get().messages.at(0).payload == "new");
     una.revoke({id}).get();
     CHECK(vic.sync(cursor).get().messages.at(0).revoker == "una");
+    static int kind = 0;
+    node.on_change([](const wkim_change &c) { kind = c.kind; });
+    History(node, person("vic"), "una").remove({.seqs = {1}}).get();
+    CHECK(vic.catch_up(cursor).get().deleted.at(0) == 1);
+    for (int i = 0; i < 1000 && !kind; i++)
+        node.poll(std::chrono::milliseconds(10));
+    CHECK(kind == WKIM_CHANGE_DELETED);
 }
 
 static void history(Node &node)

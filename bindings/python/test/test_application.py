@@ -79,6 +79,24 @@ class Calls(Folder):
             node.updates("bob", login_uid="alice").edit(message_id, "new", enforce=True)
             self.assertEqual(node.history("alice", login_uid="bob")[0].text, "new to bob: %d" % message_id)
 
+    def test_changes_reach_subscribers_and_the_cursor(self):
+        node, kind = self.node, wkim.ChangeKind
+        alice = node.updates("bob", login_uid="alice")
+        message_id = self.say("one", "two", "three")[2].message_id
+        cursor, changes = alice.catch_up().cursor, node.changes()
+        alice.edit(message_id, "new")
+        alice.react(message_id, "+")
+        alice.mark_read(2)
+        alice.revoke(message_id)
+        node.delete(node.history("bob", login_uid="alice")[1])
+        node.history_delete("bob", 1, login_uid="alice")
+        for expected in [(kind.EDITED, 3), (kind.REACTION, 3), (kind.READ, 2), (kind.RECALLED, 3), (kind.DELETED, 2),
+                         (kind.TRIMMED, 1)]:
+            change = next(changes)
+            self.assertEqual((change.kind, change.message_seq), expected)
+        page = alice.catch_up(cursor)
+        self.assertEqual((page.deleted, page.deleted_to_seq, len(page.messages)), ([2], 1, 1))
+
     def test_a_stream_is_closed_or_ends_with_an_error(self):
         with self.node.send_stream("bob", from_uid="bot") as stream:
             stream.write("Hello ")

@@ -3,7 +3,7 @@ from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, C
                    Deleted, Device, DeviceFlag, DeviceLevel, DiscoveryInfo, Flag, History, HookRequest, List, ListOp,
                    Listener, Member, Message, Newest, NodeStats, Offer, PacketType, Page, Presence, Reason, Record,
                    Sent, Setting, SlotInfo, SlotState, StoreChannel, StoreConversation, StoreInfo, StoreMember,
-                   UNLIMITED, Unread, Edited, Action)
+                   UNLIMITED, Unread, Edited, Action, Change, ChangeKind)
 from ._abi import BackupStatus
 from ._abi import Err as ErrorCode
 from ._admit import EditOffer, Replace, Verdict
@@ -16,7 +16,7 @@ from ._reader import Reader
 from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
                        EventState, MessageEvent, Replication, Trace, TraceReceiver, TraceReceivers, TraceRefusal,
                        TraceStored)
-from ._updates import Reaction, UpdatePage
+from ._updates import CatchUpPage, Reaction, UpdatePage
 from .node import Cluster, Node, Service, Store, StreamWriter, Updates
 
 __version__: str = LIB.wkim_version().decode()
@@ -30,4 +30,5 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "StoreConversation", "StoreInfo", "StoreMember", "StreamWriter", "Trace", "TraceReceiver", "TraceReceivers",
            "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
            "is_valid_uid", "restore", "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
+           "CatchUpPage", "Change", "ChangeKind",
            "BackupStatus"]

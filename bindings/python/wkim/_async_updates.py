@@ -10,7 +10,7 @@ from ._aio import Caller
 from ._calls import _kind, _nothing
 from ._extras import Payload, encode
 from ._library import LIB, put, put_bytes, struct
-from ._updates import Reaction, UpdatePage, read_edited, read_page, read_users
+from ._updates import CatchUpPage, Reaction, UpdatePage, read_catch_up, read_edited, read_page, read_users
 
 
 class Updates:
@@ -71,3 +71,8 @@ class Updates:
         include = (Include.REACTIONS if reactions else 0) | (Include.RECEIPTS if receipts else 0)
         return await self._node._call(read_page, LIB.wkim_updates_sync, self._request(
             _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=include, enforce=int(enforce)))
+
+    async def catch_up(self, cursor: str = "", *, limit: int = 100, enforce: bool = False) -> CatchUpPage:
+        """Like sync, with every kind of change.  It lists deletions, after which sync requires a reset."""
+        return await self._node._call(read_catch_up, LIB.wkim_updates_sync, self._request(
+            _abi.UpdatesQueryC, cursor=put(cursor), limit=limit, include=sum(Include), enforce=int(enforce)))

@@ -18,7 +18,7 @@ from ._library import LIB, Error, call, check, reply_error, terminated
 
 T = TypeVar("T")
 Value = Union[str, int, bool, Iterable[str]]
-Event = Union[_abi.Message, _abi.Presence]
+Event = Union[_abi.Message, _abi.Presence, _abi.Change]
 STOP_MS = 10000
 # A start waits this long before it looks for signals and for a stop again.
 LOOK_MS = 50
@@ -135,6 +135,8 @@ def event(reply: int) -> Event:
     try:
         if LIB.wkim_reply_kind(reply) == ReplyKind.EVENT_MESSAGE:
             return _abi.read_message(LIB.wkim_reply_message(reply, 0))
+        if LIB.wkim_reply_kind(reply) == ReplyKind.EVENT_CHANGE:
+            return _abi.read_change(LIB.wkim_reply_change(reply))
         return _abi.read_presence(LIB.wkim_reply_presence(reply))
     finally:
         LIB.wkim_reply_free(reply)

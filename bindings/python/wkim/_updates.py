@@ -30,6 +30,13 @@ class UpdatePage:
     reset_required: bool
 
 
+@dataclass(frozen=True)
+class CatchUpPage(UpdatePage):
+    """Also the message_seq of removed messages; all up to deleted_to_seq are gone too."""
+    deleted: list[int]
+    deleted_to_seq: int
+
+
 def _items(kind: Any, address: int, count: int) -> list[Any]:
     stride = ctypes.c_size_t.from_address(address).value if count else 0
     return [_abi._copy(kind, address + i * stride) for i in range(count)]
@@ -46,6 +53,12 @@ def read_page(reply: int) -> UpdatePage:
     receipts = {_abi._text(r.uid): r.message_seq for r in _items(_abi.ReceiptC, page.receipts, page.n_receipts)}
     return UpdatePage(_messages(reply), reactions, receipts, page.cursor, page.epoch, bool(page.more),
                       bool(page.reset_required))
+
+
+def read_catch_up(reply: int) -> CatchUpPage:
+    gone = _abi.read_deletions(LIB.wkim_reply_deletions(reply))
+    seqs = (ctypes.c_uint64 * gone.n_seqs).from_address(gone.seqs)
+    return CatchUpPage(**vars(read_page(reply)), deleted=list(seqs), deleted_to_seq=gone.through_seq)
 
 
 def read_users(reply: int) -> tuple[list[str], bool]:

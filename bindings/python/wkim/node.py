@@ -361,6 +361,10 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
         """Messages, and clients that come and go."""
         return self._stream(1 << ReplyKind.EVENT_MESSAGE | 1 << ReplyKind.EVENT_ONLINE, limit, lambda _: True)
 
+    def changes(self, *, messages: bool = False, limit: int = 100000) -> Stream[Union[_abi.Change, Message]]:
+        """Changes to stored messages from now on; with `messages` also new messages, as a node has one reader."""
+        return self._stream(1 << ReplyKind.EVENT_CHANGE | messages << ReplyKind.EVENT_MESSAGE, limit, lambda _: True)
+
     def metrics(self) -> str:
         """All figures in the text form of Prometheus."""
         return _owned_text(self._running(), LIB.wkim_node_metrics)

@@ -12,6 +12,10 @@ unsigned wk_include_bits(const struct wk_strs *include)
             bits |= WKIM_INCLUDE_REACTIONS;
         else if (wk_text_equal(include->p[i], "reads"))
             bits |= WKIM_INCLUDE_RECEIPTS;
+        else if (wk_text_equal(include->p[i], "deletions"))
+            bits |= WKIM_INCLUDE_DELETIONS;
+        else if (wk_text_equal(include->p[i], "streams"))
+            bits |= WKIM_INCLUDE_STREAMS;
         else
             bits |= WK_INCLUDE_UNKNOWN;
     }

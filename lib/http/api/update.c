@@ -86,7 +86,9 @@ static bool update_failed(struct wk_http_call *c, const wkim_reply *reply)
 static void update_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
                         int rc)
 {
-    if (wk_req_try(&r->call, then, rc) != WKIM_OK)
+    if (rc == WKIM_EUNSUPPORTED) /* the feature level */
+        wk_answer_coded(r, 503, "unavailable", wkim_last_error()->text);
+    else if (wk_req_try(&r->call, then, rc) != WKIM_OK)
         update_refuse(r, rc == WKIM_ETOOBIG ? WKIM_EINVAL : rc, NULL, wkim_last_error()->text);
 }
 
@@ -350,6 +352,18 @@ void wk_api_channel_reads(struct wk_req *r)
 
 /* ---- catching up ----------------------------------------------------------------------------- */
 
+static void update_put_deletions(struct wk_jsonbuf *b, const wkim_deletions *gone)
+{
+    for (size_t i = 0; i < gone->n_seqs; i++) {
+        wk_jsonbuf_lit_u64(b, i ? ",\"" : ",\"deleted\":[\"", gone->seqs[i]);
+        wk_jsonbuf_lit(b, i + 1 < gone->n_seqs ? "\"" : "\"]");
+    }
+    if (gone->through_seq) {
+        wk_jsonbuf_lit_u64(b, ",\"deleted_to_seq\":\"", gone->through_seq);
+        wk_jsonbuf_char(b, '"');
+    }
+}
+
 static void update_render_page(struct wk_jsonbuf *b, const struct wk_http_call *c,
                                const wkim_reply *reply)
 {
@@ -372,6 +386,7 @@ static void update_render_page(struct wk_jsonbuf *b, const struct wk_http_call *
     wk_jsonbuf_lit(b, page->more ? ",\"more\":true" : ",\"more\":false");
     wk_jsonbuf_lit(b,
                    page->reset_required ? ",\"reset_required\":true" : ",\"reset_required\":false");
+    update_put_deletions(b, wkim_reply_deletions(reply));
     if (include & WKIM_INCLUDE_RECEIPTS) {
         wk_jsonbuf_char(b, ',');
         update_put_reads(b, page);
@@ -394,7 +409,7 @@ void wk_api_message_updates(struct wk_req *r)
     const struct update_body *b = update_decode(r);
 
     if (!b || !update_require(r, !(wk_include_bits(&b->include) & WK_INCLUDE_UNKNOWN),
-                              "include may contain only \"reactions\" and \"reads\""))
+                              "include may contain only reactions, reads, deletions and streams"))
         return;
     const wkim_updates_query query = { .size = sizeof(query),
                                        .login_uid = b->login_uid,

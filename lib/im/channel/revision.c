@@ -1,4 +1,5 @@
 #include "im/channel/revision.h"
+#include "im/log_time.h"
 #include "store/pending.h"
 
 /* The prefix has the bytes of im_channel_key_encode; the length needs two bytes at most. */
@@ -82,6 +83,47 @@ int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_
     wk_row_put(txn, slot, IM_TABLE_REVISION, key, value);
     rc = entry.oom ? WKIM_ENOMEM : im_round_put(is, IM_ROUND_REVISION, key, value);
     wk_buf_fini(&entry);
+    return rc;
+}
+
+void im_revision_announce(struct im_slot *is, const struct wk_channel_key *ch, uint64_t seq,
+                          enum wkim_change_kind kind)
+{
+    const struct im_announcement a = { .key = *ch, .seq = seq, .kind = (uint8_t)kind };
+
+    if (is->announces)
+        im_announcement_encode(&is->announcements, &a);
+}
+
+int im_revision_note(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
+                     uint64_t seq, enum wkim_change_kind kind)
+{
+    const bool removed = kind == WKIM_CHANGE_DELETED || kind == WKIM_CHANGE_EXPIRED;
+    const uint64_t entry = kind == WKIM_CHANGE_TRIMMED ? 0 : seq;
+    struct wk_buf old = WK_BUF_INIT, row = WK_BUF_INIT;
+    struct wk_key k;
+    uint64_t now_ms;
+    int rc = im_log_time(is, &now_ms);
+
+    im_revision_announce(is, ch, seq, kind);
+    if (rc != WKIM_OK || !now_ms || im_key_id(ch).command)
+        return rc;
+    const wkim_slice key = im_key_with_number(&k, ch, entry);
+    if (!removed)
+        rc = wk_pending_row_get(txn, wk_slot_id(is->slot), IM_TABLE_UPDATE, key, &old);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&old));
+    uint64_t revision = wk_cursor_u64(&c);
+    if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
+        rc = im_revision_advance(is, txn, ch, entry, WK_LIT(""), now_ms, &revision);
+    wk_buf_u64(&row, revision);
+    wk_buf_str(&row, wk_cursor_str(&c));
+    wk_buf_bytes(&row, c.p, wk_cursor_left(&c));
+    if (removed)
+        wk_buf_u8(&row, (uint8_t)kind);
+    wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_UPDATE, key, wk_buf_slice(&row));
+    rc = row.oom ? WKIM_ENOMEM : rc;
+    wk_buf_fini(&old);
+    wk_buf_fini(&row);
     return rc;
 }
 

@@ -2,6 +2,7 @@
  * layouts are in im/update/README. */
 #ifndef WK_IM_CHANNEL_REVISION_H
 #define WK_IM_CHANNEL_REVISION_H
+#include <wkim/update.h>
 #include "im/internal.h"
 #include "store/key.h"
 
@@ -17,6 +18,15 @@ int im_revision_stored(struct im_slot *is, const struct wk_channel_key *ch, uint
 /* Moves the index entry of a message (uid empty) or receipt from *revision to a new revision. */
 int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
                         uint64_t seq, wkim_slice uid, uint64_t now_ms, uint64_t *revision);
+#define IM_ANNOUNCEMENT_FIELDS(X) X(key, key) X(u64, seq) X(u8, kind)
+IM_REQUEST(im_announcement, IM_ANNOUNCEMENT_FIELDS)
+/* Notes a change for those whom the leader tells once it is in the store. */
+void im_revision_announce(struct im_slot *is, const struct wk_channel_key *ch, uint64_t seq,
+                          enum wkim_change_kind kind);
+/* Announces a deletion, expiry, trim or ended lane, and gives it a revision at the time of the log.
+ * A removed message must have been forgotten first. */
+int im_revision_note(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,
+                     uint64_t seq, enum wkim_change_kind kind);
 int im_revision_forget_messages(struct im_slot *is, struct wk_txn *txn,
                                 const struct wk_channel_key *ch, uint64_t first, uint64_t last);
 /* An empty uid means all receipts of the channel. */

@@ -35,19 +35,9 @@ void im_conv_view_check(struct im_conv_view *v, void (*done)(struct im_conv_view
         done(v);
         return;
     }
-    if (!im_conv_view_begin(v, done))
-        return;
-    for (size_t i = 0; i < v->n; i++) {
-        struct im_conv_item *it = &v->items[i];
-        if (it->omit)
-            continue;
-        it->slot = im_channel_slot(wk_slot_cluster(v->is->slot), it->type, im_conv_view_id(v, it));
-        struct wk_buf *request = wk_scatter_request(v->heads, it->slot);
-        if (!request->n)
-            im_access_encode(request, &(struct im_access){ .uid = v->uid });
-        im_channel_key_encode(request, it->type, im_conv_view_id(v, it));
-    }
-    wk_scatter_send(v->heads, IM_ACCESS, enforce_checked, v);
+    struct wk_buf head = WK_BUF_INIT;
+    im_access_encode(&head, &(struct im_access){ .uid = v->uid });
+    im_conv_view_ask_keys(v, IM_ACCESS, &head, enforce_checked, done);
 }
 
 static void enforce_read_hidden(struct im_slot *is, struct wk_call *c)

@@ -2,6 +2,8 @@
  * page boundary stays where it is whatever is sent meanwhile.  With `since` only what changed. */
 #include "im/conversation/view.h"
 #include <wkim/conversation.h>
+#include "im/history_requests.h"
+#include "im/level.h"
 
 #define LIMIT_DEFAULT 100
 #define LIMIT_MAX WKIM_CONVERSATION_PAGE_MAX
@@ -112,8 +114,8 @@ static void list_choose(struct im_conv_item *it, const struct im_conv_view *v)
 static uint8_t list_state_of(const struct list *l, const struct im_conv_item *it)
 {
     bool visible = it->head.newest_seq || (it->row.activated && !it->row.deleted);
-    bool changed =
-        !l->since_ms || it->row.updated_ms >= l->since_ms || it->head.newest_ms >= l->since_ms;
+    bool changed = !l->since_ms || it->revised || it->row.updated_ms >= l->since_ms ||
+                   it->head.newest_ms >= l->since_ms;
 
     if (it->unresolved)
         return WKIM_CONVERSATION_UNRESOLVED;
@@ -124,7 +126,9 @@ static uint8_t list_state_of(const struct list *l, const struct im_conv_item *it
     if (visible)
         return WKIM_CONVERSATION_LIVE;
     /* A first list has nothing to take back. */
-    return (l->since_ms && it->row.deleted) || l->n_named ? WKIM_CONVERSATION_DELETED : 0;
+    return (l->since_ms && it->row.deleted) || (it->revised && it->head.last) || l->n_named
+               ? WKIM_CONVERSATION_DELETED
+               : 0;
 }
 
 static void list_put_gone(const struct list *l, struct wk_buf *out)
@@ -199,6 +203,39 @@ static void list_checked(struct im_conv_view *v)
     im_conv_view_ask(v, list_asked);
 }
 
+static void list_check(struct im_conv_view *v)
+{
+    im_conv_view_check(v, list_checked);
+}
+
+static void list_revised(struct wk_scatter *answers)
+{
+    struct im_conv_view *v = wk_scatter_user(answers);
+
+    for (size_t i = 0; i < v->n; i++) {
+        struct im_conv_item *it = &v->items[i];
+        if (it->omit)
+            continue;
+        it->omit = it->unresolved = wk_scatter_code_of(answers, it->slot) != WKIM_OK;
+        it->revised = !it->omit && wk_cursor_u8(wk_scatter_answer(answers, it->slot));
+    }
+    v->done(v);
+}
+
+static void list_ask_revised(struct list *l)
+{
+    const struct im_revised request = { .since_ms = l->since_ms, .with_settings = l->view.enforce };
+    const struct im *im = l->view.is->im;
+    struct wk_buf head = WK_BUF_INIT;
+
+    if (!l->since_ms || (!im->alone && im_level(im) < WK_LEVEL_3)) {
+        list_check(&l->view);
+        return;
+    }
+    im_revised_encode(&head, &request);
+    im_conv_view_ask_keys(&l->view, IM_REVISED, &head, list_revised, list_check);
+}
+
 static void list_rows_read(struct im_slot *is, struct wk_call *c)
 {
     struct list *l = c->mark;
@@ -208,7 +245,7 @@ static void list_rows_read(struct im_slot *is, struct wk_call *c)
         l->view.rc = c->code;
     for (size_t i = 0; i < l->view.n; i++)
         list_choose(&l->view.items[i], &l->view);
-    im_conv_view_check(&l->view, list_checked);
+    list_ask_revised(l);
 }
 
 static int list_decode(struct list *l, wkim_slice in)

@@ -91,7 +91,8 @@ static void view_asked(struct wk_scatter *heads)
     v->done(v);
 }
 
-bool im_conv_view_begin(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
+/* Prepares v->heads for a round of requests.  On failure done() has run. */
+static bool view_begin(struct im_conv_view *v, void (*done)(struct im_conv_view *v))
 {
     v->done = done;
     if (v->rc == WKIM_OK) {
@@ -109,7 +110,7 @@ void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *
     struct wk_cluster *cl = wk_slot_cluster(v->is->slot);
     const size_t half = IM_PAGE_BYTES_MAX / 2; /* one is for the slots, one for the items */
 
-    if (!im_conv_view_begin(v, done))
+    if (!view_begin(v, done))
         return;
     for (size_t i = 0; i < v->n; i++) {
         struct im_conv_item *it = &v->items[i];
@@ -119,6 +120,28 @@ void im_conv_view_ask(struct im_conv_view *v, void (*done)(struct im_conv_view *
         view_request(v, it, v->heads, half / wk_cluster_slot_count(cl), half / v->n);
     }
     wk_scatter_send(v->heads, v->enforce ? IM_HEADS_AS : IM_HEADS, view_asked, v);
+}
+
+void im_conv_view_ask_keys(struct im_conv_view *v, uint16_t op, struct wk_buf *head,
+                           void (*answered)(struct wk_scatter *answers),
+                           void (*done)(struct im_conv_view *v))
+{
+    if (head->oom)
+        v->rc = WKIM_ENOMEM;
+    const bool begun = view_begin(v, done);
+    for (size_t i = 0; begun && i < v->n; i++) {
+        struct im_conv_item *it = &v->items[i];
+        if (it->omit)
+            continue;
+        it->slot = im_channel_slot(wk_slot_cluster(v->is->slot), it->type, im_conv_view_id(v, it));
+        struct wk_buf *request = wk_scatter_request(v->heads, it->slot);
+        if (!request->n)
+            wk_buf_bytes(request, head->p, head->n);
+        im_channel_key_encode(request, it->type, im_conv_view_id(v, it));
+    }
+    wk_buf_fini(head);
+    if (begun)
+        wk_scatter_send(v->heads, op, answered, v);
 }
 
 static void view_ranked(struct wk_scatter *newest)
@@ -150,7 +173,7 @@ void im_conv_view_rank(struct im_conv_view *v, void (*done)(struct im_conv_view 
 {
     struct wk_cluster *cl = wk_slot_cluster(v->is->slot);
 
-    if (!im_conv_view_begin(v, done))
+    if (!view_begin(v, done))
         return;
     for (size_t i = 0; i < v->n; i++) {
         struct im_conv_item *it = &v->items[i];

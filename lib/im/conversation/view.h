@@ -12,6 +12,7 @@ struct im_conv_item {
     bool listed, omit;         /* omit: its channel is not asked */
     bool unresolved;           /* the channel's slot did not answer (partial views) */
     bool denied;               /* by the access rule */
+    bool revised;              /* stored messages have changed since the last list */
     struct wk_row_conversation row;
     uint64_t from;             /* messages from this number on */
     struct im_head head;       /* borrows from im_conv_view.heads or .again */
@@ -43,8 +44,11 @@ wkim_slice im_conv_view_id(const struct im_conv_view *v, const struct im_conv_it
 wkim_slice im_conv_shown_id(const struct im_conv_view *v, const struct wk_channel_key *key);
 /* The pair with the system account is never shown. */
 bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it);
-/* Prepares v->heads for a round of requests.  On failure done() has run. */
-bool im_conv_view_begin(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
+/* Sends `op` to the slots of the items that are not omitted: *head, which it frees, then their
+ * keys.  answered() reads v->heads and calls v->done. */
+void im_conv_view_ask_keys(struct im_conv_view *v, uint16_t op, struct wk_buf *head,
+                           void (*answered)(struct wk_scatter *answers),
+                           void (*done)(struct im_conv_view *v));
 /* With `enforce`, omits the items that the user may not read and raises the positions of the
  * others.  done() as for im_conv_view_ask. */
 void im_conv_view_check(struct im_conv_view *v, void (*done)(struct im_conv_view *v));

@@ -55,6 +55,7 @@ static int find_update(struct finding *f, const struct wk_browse_row *row)
         return rc;
     if (row->table == IM_TABLE_RECEIPT)
         u.seq = 0;
+    u.now_ms = im_wall_ms(f->is->im);
     im_update_encode(&f->request, &u);
     find_emit(f, IM_UPDATE_FORGET);
     return WKIM_OK;
@@ -65,7 +66,8 @@ static int find_revoker(struct finding *f, const struct wk_record *r)
 {
     const struct im_update u = { .key = { r->channel_type, r->channel_id },
                                  .uid = f->uid,
-                                 .seq = r->message_seq };
+                                 .seq = r->message_seq,
+                                 .now_ms = im_wall_ms(f->is->im) };
 
     if (wk_slice_eq(r->revoker, f->uid)) {
         im_update_encode(&f->request, &u);

@@ -76,7 +76,7 @@ int im_event_chunks_apply(struct im_slot *is, struct wk_txn *txn, const struct i
     return rows_put_chunks(is, txn, cmd->in);
 }
 
-/* Tells the change feed about a lane that has ended or is deleted. */
+/* Tells the change feed and the update cursor about a lane that has ended or is deleted. */
 static int rows_report(struct im_slot *is, struct wk_txn *txn, wkim_slice key)
 {
     struct wk_cursor c = wk_cursor(key);
@@ -91,7 +91,7 @@ static int rows_report(struct im_slot *is, struct wk_txn *txn, wkim_slice key)
         IM_CHANGED(is, txn, .kind = IM_CHANGE_MESSAGE, .channel = channel, .seq = seq);
     else
         IM_CHANGED(is, txn, .kind = IM_CHANGE_STREAM, .channel = channel, .text = name);
-    return WKIM_OK;
+    return seq ? im_revision_note(is, txn, &channel, seq, WKIM_CHANGE_STREAM) : WKIM_OK;
 }
 
 int im_event_put_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)

@@ -8,6 +8,7 @@
 enum wk_call_result im_history_handle(struct im_slot *is, struct wk_call *c);
 enum wk_call_result im_heads_handle(struct im_slot *is, struct wk_call *c); /* heads.c */
 enum wk_call_result im_newest_handle(struct im_slot *is, struct wk_call *c); /* newest.c */
+enum wk_call_result im_revised_handle(struct im_slot *is, struct wk_call *c); /* revised.c */
 enum wk_call_result im_trace_handle(struct im_slot *is, struct wk_call *c); /* trace.c */
 enum wk_call_result im_recall_handle(struct im *im, struct wk_call *c);      /* recall.c */
 /* purge.c */

@@ -59,6 +59,9 @@ void im_history_trim(struct im_slot *is, struct wk_txn *txn, struct im_channel *
     ch->row.retained_from = through + 1;
     ch->row.last_seq_floor = ch->last_seq;
     retention_channel_row(txn, wk_slot_id(is->slot), IM_TABLE_ERASE, &key, true);
+    const int rc = im_revision_note(is, txn, &key, through, WKIM_CHANGE_TRIMMED);
+    if (rc != WKIM_OK)
+        wk_txn_fail(txn, rc);
     im_channel_save(is, txn, ch);
 }
 
@@ -162,7 +165,8 @@ int im_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comma
 }
 
 static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
-                          uint64_t seq, uint32_t bytes, wkim_slice event_no)
+                          uint64_t seq, uint32_t bytes, wkim_slice event_no,
+                          enum wkim_change_kind kind)
 {
     struct wk_channel_key key = im_channel_key(ch);
 
@@ -180,6 +184,8 @@ static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_chan
     int rc = im_msgno_forget(is, txn, ch, seq);
     if (rc == WKIM_OK)
         rc = im_revision_forget_messages(is, txn, &key, seq, seq);
+    if (rc == WKIM_OK)
+        rc = im_revision_note(is, txn, &key, seq, kind);
     if (rc == WKIM_OK)
         rc = im_events_purge_messages(is, txn, &key, seq, seq);
     if (rc == WKIM_OK && event_no.n)
@@ -202,7 +208,7 @@ int im_drop_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
         uint32_t bytes = wk_cursor_u32(&c);
         wkim_slice no = wk_cursor_str(&c);
         if (!c.bad)
-            rc = retention_drop(is, txn, ch, seq, bytes, no);
+            rc = retention_drop(is, txn, ch, seq, bytes, no, WKIM_CHANGE_DELETED);
     }
     if (rc == WKIM_OK)
         im_channel_save(is, txn, ch);
@@ -235,7 +241,7 @@ int im_over_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
         if (rc == WKIM_OK)
             rc = im_channel_get(is, key.type, key.id, &ch);
         if (rc == WKIM_OK && bytes) { /* 0: the message had gone before */
-            rc = retention_drop(is, txn, ch, seq, bytes, no);
+            rc = retention_drop(is, txn, ch, seq, bytes, no, WKIM_CHANGE_EXPIRED);
             im_channel_save(is, txn, ch);
         }
     }

@@ -14,6 +14,7 @@
 #include "im/holder/holder.h"
 #include "im/import/import.h"
 #include "im/line.h"
+#include "im/log_time.h"
 #include "im/deliver/deliver.h"
 #include "im/message/message.h"
 #include "im/message/tombstone.h"
@@ -114,6 +115,7 @@ static void machine_slot_close(void *user, struct wk_slot *slot)
     wk_map_fini(&is->channels);
     wk_map_fini(&is->users);
     wk_map_fini(&is->conv_overlay);
+    wk_buf_fini(&is->announcements);
     wk_free(is->fresh);
     wk_free(is);
     wk_slot_set_state(slot, NULL);
@@ -175,6 +177,8 @@ static enum wk_call_result machine_handle(void *user, struct wk_slot *slot, stru
     }
     const enum wk_call_result res = ops[c->op].handle(is, c);
     WK_ASSERT(res != WK_CALL_PROPOSE || im_op_in_log(c->op));
+    if (res == WK_CALL_PROPOSE && c->op != IM_SEND)
+        im_log_time_propose(is, c->op);
     return res;
 }
 
@@ -201,6 +205,7 @@ static int machine_apply(void *user, struct wk_slot *slot, struct wk_txn *txn, u
         c->stage = 0;
     if (op == IM_LIST_CHANGE)
         im_kept_before_change(im_slot_of(slot), in);
+    im_slot_of(slot)->announces = c && op != IM_IMPORT;
     const int rc = ops[op].apply(im_slot_of(slot), txn, &cmd);
     if (rc != WKIM_EPROTO)
         return rc;
@@ -215,6 +220,8 @@ static bool machine_applied(void *user, struct wk_slot *slot, uint64_t id, uint1
     const struct im_command cmd = { .id = id, .op = op, .in = in, .call = c };
     (void)user;
 
+    if (im_slot_of(slot)->announcements.n)
+        im_hints_announce(im_slot_of(slot));
     if (c->code != WKIM_OK || !ops[op].applied)
         return true; /* it was left out, or the rows are all */
     return ops[op].applied(im_slot_of(slot), &cmd);
@@ -287,6 +294,7 @@ static void machine_undo(void *user, struct wk_slot *slot)
     (void)user;
 
     machine_forget_round(is);
+    wk_buf_fini(&is->announcements);
     im_kept_undo(is);
     is->changes = (struct im_changes){ 0 };
     im_channel_drop_all(is);

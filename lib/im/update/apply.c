@@ -89,6 +89,8 @@ static int apply_save_message(struct change *x)
         im_channel_save(x->is, x->txn, x->ch);
     }
     IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_MESSAGE, .channel = x->u.key, .seq = x->u.seq);
+    im_revision_announce(x->is, &x->u.key, x->u.seq,
+                         x->message.revoker.n ? WKIM_CHANGE_RECALLED : WKIM_CHANGE_EDITED);
     return apply_save_row(x);
 }
 
@@ -252,6 +254,7 @@ static int apply_react(struct change *x, bool on)
     x->row.counts = wk_buf_slice(&x->list);
     IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_REACTION, .channel = x->u.key, .seq = x->u.seq,
                .uid = x->u.uid, .text = x->u.emoji);
+    im_revision_announce(x->is, &x->u.key, x->u.seq, WKIM_CHANGE_REACTION);
     return apply_save_row(x);
 }
 
@@ -287,6 +290,7 @@ static int apply_read_mark(struct change *x)
     const uint64_t value[] = { htobe64(seq), htobe64(revision) };
     wk_row_put(x->txn, x->slot, IM_TABLE_RECEIPT, key, wk_slice(value, sizeof(value)));
     x->effective = true;
+    im_revision_announce(x->is, &x->u.key, seq, WKIM_CHANGE_READ);
     IM_CHANGED(x->is, x->txn, .kind = IM_CHANGE_READ, .channel = x->u.key, .uid = x->u.uid);
     return rc;
 }

@@ -6,6 +6,7 @@
 #include "im/channel/revision.h"
 #include "im/deliver/deliver.h"
 #include "proto/jsonrpc.h"
+#include "im/level.h"
 
 #define INTERVAL_MS 1000
 #define BATCH_BYTES (1u << 20)
@@ -184,6 +185,24 @@ bool im_update_applied(struct im_slot *is, const struct im_command *cmd)
         hint_delay(h, &u.key);
     hint_arm(h);
     return true;
+}
+
+void im_hints_announce(struct im_slot *is)
+{
+    const struct im_options *o = &is->im->opt;
+    struct wk_cursor all = wk_cursor(wk_buf_slice(&is->announcements));
+    struct im_announcement a;
+
+    while (!is->announcements.oom && im_announcement_next(&a, &all)) {
+        if (o->on_changed)
+            o->on_changed(o->user, &a.key, a.seq, a.kind);
+        if (a.kind == WKIM_CHANGE_DELETED && !im_key_id(&a.key).command &&
+            im_level(is->im) >= WK_LEVEL_3 && (is->leads || is->im->alone) && hint_state(is)) {
+            hint_delay(is->hints, &a.key);
+            hint_arm(is->hints);
+        }
+    }
+    wk_buf_fini(&is->announcements);
 }
 
 int im_hints_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)

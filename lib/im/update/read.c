@@ -116,6 +116,32 @@ static int read_receipt(struct reading *r, wkim_slice uid, wkim_slice value)
     return 0;
 }
 
+static int read_trim(struct reading *r)
+{
+    struct im_bounds now; /* r->bounds may be older than the entry */
+    const int rc = im_bounds_get(r->is, &r->u.key, &now);
+
+    if (rc == WKIM_OK)
+        im_row_a(&r->items, WK_LIT(""), IM_ITEM_TRIMMED, now.first - 1, 0);
+    return rc;
+}
+
+/* A client that does not know of deletions has to load the history again.  It knows of expiry. */
+static int read_removal(struct reading *r, uint64_t seq)
+{
+    struct wk_key k;
+    const int rc = wk_row_get(r->store, r->slot, IM_TABLE_UPDATE,
+                              im_key_with_number(&k, &r->u.key, seq), &r->row);
+    const wkim_slice kind = im_update_row_decode(wk_buf_slice(&r->row)).edits;
+
+    if (rc != WKIM_OK || kind.n != 1 || seq < r->bounds.first)
+        return rc;
+    r->found++;
+    r->reset |= kind.p[0] == WKIM_CHANGE_DELETED && !(r->u.include & WKIM_INCLUDE_DELETIONS);
+    im_row_a(&r->items, WK_LIT(""), IM_ITEM_DELETED, seq, 0);
+    return WKIM_OK;
+}
+
 static int read_message(struct reading *r, wkim_slice entry)
 {
     const bool reactions = r->u.flags & IM_UPDATE_WITH_REACTIONS;
@@ -125,9 +151,14 @@ static int read_message(struct reading *r, wkim_slice entry)
 
     wk_buf_clear(&r->row);
     int rc = wk_message_get(r->store, r->slot, &r->u.key, seq, &r->row);
+    if (rc == WKIM_ENOTFOUND)
+        return seq ? read_removal(r, seq) : read_trim(r);
     if (rc == WKIM_OK)
         rc = wk_record_decode(&m, wk_buf_slice(&r->row));
-    if (rc != WKIM_OK || seq < r->bounds.first || (!m.version && !reactions) ||
+    if (rc != WKIM_OK)
+        return rc;
+    const bool stream = m.setting & WKIM_SETTING_STREAM && r->u.include & WKIM_INCLUDE_STREAMS;
+    if (seq < r->bounds.first || (!m.version && !reactions && !stream) ||
         im_hidden(r->is->im, &m, im_wall_ms(r->is->im)))
         return rc;
     r->found++;
@@ -199,6 +230,10 @@ static int read_updates(struct reading *r, wkim_slice prefix)
     if (rc == WKIM_OK && !r->reset)
         rc = read_scan(r, IM_TABLE_REVISION_INDEX, prefix,
                        im_key_with_number(&k, &r->u.key, given[0] + 1), read_change, &reached);
+    if (r->reset) {
+        r->more = false;
+        r->call->out.n = r->items.n = 0;
+    }
     if (rc == WKIM_OK)
         rc = im_events_annotate_for(r->is, &r->call->out,
                                     r->u.flags & IM_UPDATE_AS_USER ? r->u.uid : WK_LIT(""), false,

@@ -20,8 +20,8 @@ enum im_update_flag {
 /* The request of every operation. */
 /* clang-format off */
 #define IM_UPDATE_FIELDS(X) \
-    X(key, key) X(uid, uid) X(u64, message_id) X(u64, seq) X(u64, now_ms) X(u64, version) \
-    X(u64, epoch) \
+    X(key, key) X(uid, uid) X(u64, message_id) X(u64, seq) X(u64, now_ms) \
+    X(u64, version, include /* UPDATES: the WKIM_INCLUDE_* of level 3 */) X(u64, epoch) \
     X(u64, window_ms /* EDIT, REVOKE */, last_seq /* REACTION_COUNTS */, page_size) \
     X(u8, flags) \
     X(str, request_id /* EDIT, REVOKE */, emoji) \
@@ -59,6 +59,8 @@ enum im_update_item {
     IM_ITEM_REACTION, /* emoji; b: seq, c: count << 1 | mine */
     IM_ITEM_RECEIPT,  /* uid; b: seq */
     IM_ITEM_USER,     /* uid */
+    IM_ITEM_DELETED,  /* b: seq */
+    IM_ITEM_TRIMMED,  /* b: the last seq that is gone */
 };
 
 /* codec.c */
@@ -82,6 +84,7 @@ void im_update_read(struct im_slot *is, struct wk_call *c);
 /* hint.c */
 bool im_update_applied(struct im_slot *is, const struct im_command *cmd);
 int im_hints_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+void im_hints_announce(struct im_slot *is); /* empties is->announcements */
 void im_hints_lead(struct im_slot *is);
 void im_hints_close(struct im_slot *is);
 #endif

@@ -23,6 +23,16 @@ const wkim_updates *wkim_reply_updates(const wkim_reply *r)
     return r->answer == WK_ANSWER_UPDATES ? &r->u.updates : NULL;
 }
 
+const wkim_deletions *wkim_reply_deletions(const wkim_reply *r)
+{
+    return r->answer == WK_ANSWER_UPDATES ? r->items : NULL;
+}
+
+const wkim_change *wkim_reply_change(const wkim_reply *r)
+{
+    return r->answer == WK_ANSWER_CHANGE ? &r->u.change : NULL;
+}
+
 static int update_fill_edited(struct wkim_reply *r, uint64_t version)
 {
     struct wk_cursor c = wk_cursor(wk_buf_slice(&r->bytes));
@@ -40,10 +50,14 @@ static int update_fill_items(struct wkim_reply *r, struct wk_cursor rows)
     const size_t most = wk_cursor_left(&rows) / (3 * sizeof(uint64_t)) + 1;
     wkim_updates *u = &r->u.updates;
 
-    r->items = wk_calloc(most, sizeof(wkim_reaction) + sizeof(wkim_receipt) + sizeof(wkim_slice));
+    const size_t each =
+        sizeof(uint64_t) + sizeof(wkim_reaction) + sizeof(wkim_receipt) + sizeof(wkim_slice);
+    wkim_deletions *deletions = r->items = wk_calloc(1, sizeof(*deletions) + most * each);
     if (!r->items)
         return WKIM_ENOMEM;
-    wkim_reaction *reactions = r->items;
+    uint64_t *deleted = (uint64_t *)(deletions + 1);
+    *deletions = (wkim_deletions){ .size = sizeof(*deletions), .seqs = deleted };
+    wkim_reaction *reactions = (wkim_reaction *)(deleted + most);
     wkim_receipt *receipts = (wkim_receipt *)(reactions + most);
     wkim_slice *uids = (wkim_slice *)(receipts + most);
     WK_REPLY_ANSWER(r, UPDATES, updates, .reactions = reactions, .receipts = receipts,
@@ -59,6 +73,10 @@ static int update_fill_items(struct wkim_reply *r, struct wk_cursor rows)
             receipts[u->n_receipts++] = (wkim_receipt){ sizeof(wkim_receipt), text, b };
         } else if (kind == IM_ITEM_USER) {
             uids[u->n_uids++] = text;
+        } else if (kind == IM_ITEM_DELETED) {
+            deleted[deletions->n_seqs++] = b;
+        } else if (kind == IM_ITEM_TRIMMED) {
+            deletions->through_seq = b;
         } else if (kind == IM_ITEM_PAGE) {
             u->cursor = text;
             u->epoch = b;
@@ -140,6 +158,8 @@ static int update_send(wkim_node *n, uint16_t op, struct im_update u, wkim_queue
 
     if (rc == WKIM_OK)
         rc = update_check("login_uid", u.uid, !anonymous, WK_UID_BYTES_MAX);
+    if (rc == WKIM_OK && op == IM_UPDATES && u.include)
+        rc = wk_api_require_level(n, WK_LEVEL_3, "including deletions or streams");
     if (rc == WKIM_OK)
         rc = wk_api_target(&t, n, u.key.type, u.key.id, u.uid);
     if (rc != WKIM_OK)
@@ -275,6 +295,7 @@ int wkim_updates_sync(wkim_node *n, const wkim_updates_query *u, wkim_queue *q, 
         .flags = (uint8_t)((query.include & WKIM_INCLUDE_REACTIONS ? IM_UPDATE_WITH_REACTIONS : 0) |
                            (query.enforce ? IM_UPDATE_AS_USER : 0) |
                            (query.include & WKIM_INCLUDE_RECEIPTS ? IM_UPDATE_WITH_RECEIPTS : 0)),
+        .include = query.include & (WKIM_INCLUDE_DELETIONS | WKIM_INCLUDE_STREAMS),
         .cursor = query.cursor
     };
     return update_send(n, IM_UPDATES, request, q, tag);

@@ -25,8 +25,8 @@ struct wk_before_send {
     struct wk_curl_loop loop;
     const struct wk_log *log;
     char *url;
-    char *secret; /* "": requests are not signed */
-    long timeout_ms; /* of libcurl */
+    char *secret;                    /* "": requests are not signed */
+    long timeout_ms;                 /* of libcurl */
     long active, window, window_max; /* requests under way, and how many may be */
     wkim_reply *waiting; /* the first offer beyond the window; others stay in their queue */
     bool allow_on_error;

@@ -1,5 +1,6 @@
 /* A leaving node moves its dead letters to an active one, from feature level 3 on.  It removes a
- * letter only after the other node has synced it, so a failure can duplicate letters but loses none.
+ * letter only after the other node has synced it, so a failure can duplicate letters but loses
+ * none.
  *
  * A request to WK_RELAY_LETTERS is a batch of letters.  An empty one asks whether the node can be
  * removed: WKIM_ECONFLICT if it is leaving and has letters that it could not hand over.
@@ -25,7 +26,8 @@ struct wk_handover {
     pthread_mutex_t lock;
     struct wk_list requests; /* under lock */
     uint64_t next_warning_ms;
-    bool unwritable; /* moved letters could not be removed: another try would only copy them again */
+    bool
+        unwritable; /* moved letters could not be removed: another try would only copy them again */
 };
 
 void wk_handover_open(struct wk_handover *h);

@@ -85,8 +85,7 @@ static int rest_refuse(const struct wk_rest *r, const struct wk_curl *t)
     return WKIM_EDENIED;
 }
 
-static int rest_request(struct wk_rest *r, struct wk_curl *t, const char *path,
-                        const json_t *body)
+static int rest_request(struct wk_rest *r, struct wk_curl *t, const char *path, const json_t *body)
 {
     const uint64_t deadline =
         wk_now_ms() + (r->closing ? CLOSING_TIMEOUT_MS : WK_REGISTRY_TIMEOUT_MS);

@@ -165,7 +165,7 @@ static int service_open(wkim_service *s)
         rc = wk_registry_start(s->registries);
     if (rc == WKIM_OK)
         rc = wk_fulltext_new(&s->fulltext, s->node, s->config, s->log);
-    const struct wk_http_host host = { s->log,      s->webhooks, s->options, &s->signin.keyring,
+    const struct wk_http_host host = { s->log,      s->webhooks, s->options,  &s->signin.keyring,
                                        s->log_ring, s->plugins,  s->fulltext, s->tls };
     if (rc == WKIM_OK)
         rc = wk_http_start(&s->http, s->node, s->config, &host, err);

@@ -128,7 +128,8 @@ static void by_id_remember(const struct search *s)
     pthread_mutex_unlock(&cache->lock);
 }
 
-/* Appends (u64 first, u64 last) of the zones that can hold the id.  Without a map, *covered stays. */
+/* Appends (u64 first, u64 last) of the zones that can hold the id.  Without a map, *covered stays.
+ */
 static void by_id_candidates(const struct search *s, struct zone *covered, struct wk_buf *out)
 {
     struct im_zones *cache = s->is->im->zones;
@@ -168,7 +169,8 @@ static int by_id_visit(void *arg, uint64_t seq, wkim_slice record)
     return s->found || --s->messages_left == 0 || s->bytes >= ZONE_BYTES;
 }
 
-/* Reads one zone from one end of first..last.  0: it has reached the other end; 1: not; an error. */
+/* Reads one zone from one end of first..last.  0: it has reached the other end; 1: not; an error.
+ */
 static int by_id_read(struct search *s, uint64_t first, uint64_t last, bool down, uint32_t messages)
 {
     s->zone = (struct zone){ first, last, INT64_MAX, INT64_MIN };

@@ -1,10 +1,10 @@
 /* Finds a message of a channel by its id, without an index row per message.
  *
- * Ids carry their time, so a binary search usually ends next to the message.  Queues, clock skew and
- * imports can put it anywhere, though.  A search that misses therefore reads the channel from its
- * end, and caches the lowest and highest id of each run of messages (a zone map).  Later searches
- * read only the zones that can hold their id, and what has been appended since.  A zone stays true,
- * because messages keep their ids and none is inserted among older ones. */
+ * Ids carry their time, so a binary search usually ends next to the message.  Queues, clock skew
+ * and imports can put it anywhere, though.  A search that misses therefore reads the channel from
+ * its end, and caches the lowest and highest id of each run of messages (a zone map).  Later
+ * searches read only the zones that can hold their id, and what has been appended since.  A zone
+ * stays true, because messages keep their ids and none is inserted among older ones. */
 #ifndef WK_IM_HISTORY_BY_ID_H
 #define WK_IM_HISTORY_BY_ID_H
 #include "im/channel/bounds.h"

@@ -135,7 +135,7 @@ static void look_emit_piece(struct im_look *l, struct piece *p, uint64_t from)
 static void look_erase_channel(struct im_look *l, const struct wk_channel_key *key, uint64_t *left)
 {
     struct wk_row_channel row;
-    struct piece p = { .im = l->im, .key = key };
+    struct piece p = { .im = l->im, .key = key, .now_ms = l->now_ms };
 
     int rc = look_channel_get(l, key, &row);
     if (rc != WKIM_OK || row.erased_to + 1 >= row.retained_from) {

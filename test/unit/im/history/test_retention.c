@@ -341,6 +341,17 @@ static void numbers_go_on_when_everything_is_deleted(void **state)
     assert_int_equal(trim("other", 9), 0); /* nothing was there */
 }
 
+static void retention_leaves_tombstones_of_recent_messages_only(void **state)
+{
+    (void)state;
+    put_many("g", 5);
+    cl_advance(&c, 3600001);
+    put("g", "recent", "x");
+    trim("g", UINT64_MAX);
+    erased("g");
+    assert_int_equal(rows_of("g", IM_TABLE_TOMBSTONE), 1);
+}
+
 static void erasing_goes_on_after_a_crash(void **state)
 {
     (void)state;
@@ -670,6 +681,7 @@ int main(void)
         T(replayed_in_one_round_the_rows_are_the_same),
         T(a_history_is_cut_up_to_a_number),
         T(numbers_go_on_when_everything_is_deleted),
+        T(retention_leaves_tombstones_of_recent_messages_only),
         T(erasing_goes_on_after_a_crash),
         T(holes_go_with_the_history_around_them),
         T(a_purged_channel_loses_its_commands_too),

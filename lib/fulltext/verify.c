@@ -197,15 +197,15 @@ static int verify_result(struct page *p, size_t i, const wkim_message *m, wkim_s
     p->bytes += searched.n;
     if (p->bytes > PAGE_BYTES_MAX)
         return wk_refuse(WKIM_EINVAL, "the page has more than 32 MiB of payloads: lower limit");
-    p->messages[i] =
-        json_pack("{sI so sI so so so si so sI so so}", "message_id", (json_int_t)m->message_id,
-                  "message_idstr", json_sprintf("%lld", (long long)m->message_id), "message_seq",
-                  (json_int_t)m->message_seq, "client_msg_no", verify_string(m->client_msg_no),
-                  "from_uid", verify_string(m->from_uid), "channel_id",
-                  verify_string(verify_name(p->hits[i].channel, p->query->uid)), "channel_type",
-                  m->channel_type, "topic", verify_string(m->topic), "timestamp",
-                  (json_int_t)(m->timestamp_ms / 1000), "payload",
-                  verify_payload(p->query, m->payload, searched), "payload_json", verify_string(m->payload));
+    p->messages[i] = json_pack(
+        "{sI so sI so so so si so sI so so}", "message_id", (json_int_t)m->message_id,
+        "message_idstr", json_sprintf("%lld", (long long)m->message_id), "message_seq",
+        (json_int_t)m->message_seq, "client_msg_no", verify_string(m->client_msg_no), "from_uid",
+        verify_string(m->from_uid), "channel_id",
+        verify_string(verify_name(p->hits[i].channel, p->query->uid)), "channel_type",
+        m->channel_type, "topic", verify_string(m->topic), "timestamp",
+        (json_int_t)(m->timestamp_ms / 1000), "payload",
+        verify_payload(p->query, m->payload, searched), "payload_json", verify_string(m->payload));
     if (answer.n && json_object_set_new(p->messages[i], "stream_data", verify_string(answer)) != 0)
         return WKIM_ENOMEM;
     return p->messages[i] ? WKIM_OK : WKIM_ENOMEM;

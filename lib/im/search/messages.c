@@ -17,7 +17,7 @@ enum { SCAN_PAUSE = 1, SCAN_SEEK = 2 };
 struct messages {
     struct im_scan *scan;
     uint64_t now_ms;
-    bool by_seq; /* ranks are sequence numbers of one channel */
+    bool by_seq;          /* ranks are sequence numbers of one channel */
     struct wk_buf answer; /* the streamed text of the message being read */
     /* The channel being read: */
     struct wk_buf id;

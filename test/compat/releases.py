@@ -96,14 +96,14 @@ class Case(srv.Running, unittest.TestCase):
         cluster.wait()
         return cluster
 
-    def fill(self, server, prefix="k"):
+    def fill(self, server, prefix="k", without=()):
         """Writes through every mutating route of the release.  Returns a function that verifies it all, once."""
         spec = importlib.util.spec_from_file_location("cases", self.old.tree / "test/api/test_kill_routes.py")
         module = importlib.util.module_from_spec(spec)
         spec.loader.exec_module(module)
         cases = module.Calls(self, server).all()
         self.assertGreater(len(cases), 30)
-        checks = {path: case(f"{prefix}{i}") for i, (path, case) in enumerate(cases.items())}
+        checks = {path: case(f"{prefix}{i}") for i, (path, case) in enumerate(cases.items()) if path not in without}
 
         def verify():
             for path, check in checks.items():

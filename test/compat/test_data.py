@@ -81,11 +81,13 @@ class Folders(FirstRelease):
 
 
 class Copies(Case):
+    FEED = ("/feed/read", "/feed/ack")  # a restore or an import invalidates feed cursors
+
     def backup(self, program, node):
         """Leaves nothing of the node's data but a backup."""
         node.options["backup"] = {"dir": str(node.root / "backups")}
         node.write_config()
-        verify = self.fill(start(program, node))
+        verify = self.fill(start(program, node), without=self.FEED)
         command(program, node, "backup", "saved")
         node.stop()
         shutil.rmtree(node.root / "data")
@@ -110,7 +112,7 @@ class Copies(Case):
 
     def test_a_bundle_of_the_old_release_imports_whole(self):
         node = start(self.old.server, self.node())
-        verify = self.fill(node)
+        verify = self.fill(node, without=self.FEED)
         records = export(self.old.server, node, "old")
         self.assertGreater(len(records), 100)
         self.assertEqual(export(NEW, node, "same"), records)

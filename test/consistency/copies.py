@@ -1,0 +1,35 @@
+"""Backups and exports.  Each is loaded into a new node, on which all views without a memory run."""
+import copy
+import gzip
+import json
+
+from world import OPTIONS, TOKEN, command, srv, words_in
+
+
+def load(w, *words):
+    """A world with the same model and a single node that this command fills."""
+    other = copy.copy(w)
+    other.server = srv.Server(OPTIONS, token=TOKEN)
+    other.nodes = [other.server]
+    w.case.addCleanup(other.server.close)
+    command(other.server, *words)
+    other.server.start(120)
+    return other
+
+
+def backup(w):
+    return load(w, "restore", w.ok("/cluster/backup", {"name": "model"})["dir"])
+
+
+def export(w):
+    """Stops the servers."""
+    for node in w.nodes:
+        assert node.stop() == 0, node.tail()
+    bundles = [node.root / "bundle" for node in w.nodes]
+    for node, bundle in zip(w.nodes, bundles, strict=True):
+        command(node, "export", "--out", bundle)
+    found = words_in([json.loads(line) for bundle in bundles for path in bundle.glob("*.gz")
+                      for line in gzip.decompress(path.read_bytes()).splitlines()])
+    removed = found - {word for m in w.model.messages if m.intact for word in (m.word, *m.answer)}
+    assert not removed, f"the bundle has removed text: {sorted(removed)}"
+    return load(w, "import", *bundles)

@@ -1,0 +1,139 @@
+"""What the server should hold, as plain data.  No I/O."""
+from dataclasses import dataclass, field
+
+USERS = ["ann", "ben", "cat", "dan"]
+WATCHER = "watcher"     # in every group from its start; never sends and never acknowledges a RECV
+PERSON, GROUP = 1, 2
+
+
+@dataclass(eq=False)
+class Message:
+    channel: "Channel"
+    seq: int
+    id: str
+    sender: str
+    request: dict           # the body of its send
+    word: str
+    version: int = 0
+    recalled: bool = False
+    gone: str = ""          # deleted, trimmed, expired or erased
+    streaming: bool = False
+    answer: list = field(default_factory=list)      # the words of its stream
+    reactions: set = field(default_factory=set)     # (emoji, uid)
+
+    @property
+    def number(self):
+        return self.request["client_msg_no"]
+
+    @property
+    def namesakes(self):
+        return [m for m in self.channel.messages if m.number == self.number and m is not self]
+
+    @property
+    def is_stream(self):
+        return "is_stream" in self.request
+
+    @property
+    def intact(self):
+        return not self.gone and not self.recalled
+
+    @property
+    def words(self):
+        """What a reader must see.  Pieces of a running stream are optional."""
+        return sorted([self.word, *([] if self.streaming else self.answer)]) if self.intact else []
+
+    @property
+    def state(self):
+        return self.words, self.version, self.recalled
+
+
+@dataclass
+class Conversation:
+    read: int = 0
+    deleted: int = 0
+
+
+@dataclass(eq=False)
+class Channel:
+    id: str
+    type: int
+    members: dict = field(default_factory=dict)     # uid: the last sequence number before joining
+    denied: set = field(default_factory=set)
+    disbanded: bool = False
+    messages: list = field(default_factory=list)
+    reads: dict = field(default_factory=dict)
+    conversations: dict = field(default_factory=dict)
+
+    @property
+    def last(self):
+        return len(self.messages)
+
+    @property
+    def live(self):
+        return [m for m in self.messages if not m.gone]
+
+    @property
+    def reader(self):
+        return WATCHER if self.type == GROUP else min(self.members)
+
+    def name(self, uid):
+        return self.id if self.type == GROUP else min(set(self.members) - {uid})
+
+    def address(self, uid=None):
+        uid = uid or self.reader
+        return {"login_uid": uid, "channel_id": self.name(uid), "channel_type": self.type}
+
+    def admits(self, uid):
+        return uid in self.members and uid not in self.denied and not self.disbanded
+
+    def shown(self, uid):
+        """The messages of the user's conversation."""
+        return [m for m in self.live if uid in self.conversations and m.seq > self.conversations[uid].deleted]
+
+    def unread(self, uid):
+        return sum(m.seq > self.conversations[uid].read for m in self.shown(uid))
+
+    def searchable(self, uid):
+        return [m for m in self.shown(uid) if self.admits(uid) and m.intact and m.seq > self.members[uid]]
+
+    def follow_membership(self):
+        self.conversations = {uid: self.conversations.get(uid, Conversation(read=self.last))
+                              for uid in self.members if uid not in self.denied}
+        self.reads = {uid: seq for uid, seq in self.reads.items() if uid in self.members}
+
+    def append(self, message):
+        if self.type == PERSON:
+            self.follow_membership()
+        self.messages.append(message)
+        self.conversations[message.sender].read = self.last
+
+
+@dataclass
+class Model:
+    channels: list = field(default_factory=list)
+    muted: set = field(default_factory=set)
+    erased: list = field(default_factory=list)
+
+    @property
+    def messages(self):
+        return [m for channel in self.channels for m in channel.messages]
+
+    @property
+    def groups(self):
+        return [c for c in self.channels if c.type == GROUP and not c.disbanded]
+
+    def may_send(self, uid, channel):
+        return channel.admits(uid) and uid not in self.muted
+
+    def erase(self, uid):
+        self.erased.append(uid)
+        for channel in self.channels:
+            channel.conversations.pop(uid, None)
+            channel.reads.pop(uid, None)
+            channel.denied.discard(uid)
+            if channel.type == GROUP:
+                channel.members.pop(uid, None)
+        for message in self.messages:
+            message.reactions = {r for r in message.reactions if r[1] != uid}
+            if message.sender == uid:
+                message.gone = "erased"

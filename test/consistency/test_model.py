@@ -1,0 +1,107 @@
+"""Applies random changes to real servers and to a model, and compares every view with the model.  See README."""
+import contextlib
+import os
+import pathlib
+import sys
+import time
+import unittest
+import zlib
+
+import actions
+import copies
+import followers
+import late
+from model import PERSON, Channel
+from views import VIEWS
+from world import NotNow, World
+
+FOLLOWERS = [followers.UpdateCursors, followers.ConversationLists, followers.Feed, followers.MirrorTables,
+             late.RepeatedRecvs, late.Webhooks]
+LONG = bool(os.environ.get("LONG"))
+ROUNDS, STEPS = int(os.environ.get("ROUNDS", "12" if LONG else "3")), 40
+SEED = int(os.environ.get("SEED") or (time.time() if LONG else 1))
+WITHOUT = os.environ.get("WITHOUT", "").split()
+LIST_OVERLAP_S = 31     # an incremental conversation list repeats the last 30 s, which would hide a missed change
+
+
+def chosen(parts):
+    return [part for part in parts if part.__name__ not in WITHOUT]
+
+
+def shuffled(w, deck):
+    while True:
+        yield from w.random.sample(deck, len(deck))
+
+
+def pair(first, second):
+    """The stored id has the uid with the higher CRC-32 first."""
+    uids = sorted([first, second], key=lambda uid: zlib.crc32(uid.encode()), reverse=True)
+    return Channel("@".join(uids), PERSON, dict.fromkeys(uids, 0))
+
+
+class Consistency(unittest.TestCase):
+    def step(self, w, deck):
+        for action in deck:
+            w.log.append(action.__name__)
+            with contextlib.suppress(NotNow):
+                return action(w)
+            w.log.pop()
+        return None
+
+    def compare(self, w, when, following=()):
+        checks = {view.__name__: lambda view=view: view(w) for view in chosen(VIEWS)}
+        checks.update({type(follower).__name__: follower.check for follower in following})
+        problems = []
+        for name, check in checks.items():
+            try:
+                check()
+            except AssertionError as error:
+                problems.append(f"{name}: {error}")
+        if problems:
+            self.fail("\n".join([f"SEED={SEED}, {when}:", *problems]))
+
+    def play(self, w):
+        following = [follower(w) for follower in chosen(FOLLOWERS)]
+        w.server.start()
+        w.settle()
+        w.model.channels += [pair("ann", "ben"), pair("cat", "dan")]
+        for _ in range(2):
+            actions.create_group(w)
+        changes, disruptions = shuffled(w, chosen(actions.ACTIONS)), shuffled(w, chosen(actions.DISRUPTIONS))
+        for number in range(1, ROUNDS + 1):
+            w.log.append(f"---- round {number}")
+            for follower in following:
+                follower.prepare()
+            # Every third round is undisturbed, so that connections last through it.  After a pause, a round is
+            # short, so that new messages do not hide the other changes.
+            decks = [changes] * (8 if number % 6 == 0 else STEPS) + [disruptions] * (0, 2, 3)[(number - 1) % 3]
+            for deck in w.random.sample(decks, len(decks)):
+                self.step(w, deck)
+            w.settle()
+            time.sleep(LIST_OVERLAP_S if number % 6 == 5 else max(0, w.expiry - time.time()))
+            self.compare(w, f"round {number}", following)
+        for make in chosen([copies.backup, copies.export]):
+            self.compare(make(w), f"after {make.__name__}")
+
+    def run_model(self, offset, count, replicas):
+        w = World(self, SEED + offset, count, replicas)
+        try:
+            self.play(w)
+        except Exception:
+            print(f"SEED={SEED} ROUNDS={ROUNDS} {self.id()}", *w.log, w.server.tail(10), sep="\n")
+            raise
+
+    def test_one_node(self):
+        self.run_model(0, count=1, replicas=1)
+
+    def test_three_replicas(self):
+        self.run_model(1, count=3, replicas=3)
+
+    def test_three_nodes_with_one_replica(self):
+        self.run_model(2, count=3, replicas=1)
+
+
+if __name__ == "__main__":
+    sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "runner"))
+    import results
+    sys.exit(results.finish_unittest(unittest.main(exit=False, verbosity=2).result))

@@ -1,0 +1,146 @@
+"""Views without a memory: each reads the server in one way and compares the result with the model."""
+from urllib.parse import urlencode
+
+from model import GROUP, USERS, WATCHER
+from world import eventually, same
+
+VIEWS = []
+
+
+def view(function):
+    VIEWS.append(function)
+    return function
+
+
+def states(w, messages):
+    return {int(m["message_seq"]): w.state(m) for m in messages}
+
+
+def expected(messages):
+    return {m.seq: m.state for m in messages}
+
+
+def read_history(w, channel, start=1, **more):
+    found = []
+    while page := w.ok("/channel/messagesync", {**channel.address(), "pull_mode": 1, "limit": 20,
+                                                "start_message_seq": start, **more})["messages"]:
+        found += page
+        start = page[-1]["message_seq"] + 1
+    return found
+
+
+def reactions_of(message):
+    return {r["emoji"]: r["count"] for r in message.get("reactions") or []}
+
+
+def expected_reactions(channel):
+    return {m.seq: {emoji: sum(e == emoji for e, _ in m.reactions) for emoji, _ in m.reactions} for m in channel.live}
+
+
+@view
+def history(w):
+    for channel in w.model.channels:
+        found = read_history(w, channel, include=["reactions"])
+        same(states(w, found), expected(channel.live), channel.id)
+        same({m["message_seq"]: reactions_of(m) for m in found}, expected_reactions(channel), f"reactions in {channel.id}")
+
+
+@view
+def enforced_history(w):
+    for channel in w.model.channels:
+        for uid in USERS if channel.type == GROUP else channel.members:
+            status, answer = w.call("/channel/messagesync", {**channel.address(uid), "limit": 10000, "enforce": True})
+            assert status == (200 if channel.admits(uid) else 403), f"{uid} gets {status} in {channel.id}"
+            if status == 200:
+                visible = channel.shown(uid) if uid in channel.conversations else channel.live
+                same(states(w, answer["messages"]), expected(visible), f"{uid} in {channel.id}")
+
+
+@view
+def lookups(w):
+    for channel in w.model.channels:
+        for selector, keys in (("message_ids", {m: int(m.id) for m in channel.messages}),
+                               ("message_seqs", {m: m.seq for m in channel.messages}),
+                               ("client_msg_nos", {m: m.number for m in channel.messages if not m.namesakes})):
+            if keys:
+                found = w.ok("/messages", {**channel.address(), selector: list(keys.values())})["messages"]
+                same(states(w, found), expected(m for m in keys if not m.gone), f"{selector} in {channel.id}")
+
+
+@view
+def streams(w):
+    for m in w.model.messages:
+        if m.is_stream:
+            _, answer = w.call("/message/eventsync", {**m.channel.address(m.sender), "from_uid": m.sender,
+                                                      "client_msg_no": m.number})
+            # The number of a removed message names the others that have it.
+            others = {word for other in m.namesakes for word in other.words if m.gone}
+            same({m.seq: set(w.words(answer)) - others}, {m.seq: set(m.words) - {m.word}}, m.channel.id)
+
+
+@view
+def receipts(w):
+    for channel in w.model.channels:
+        if not channel.disbanded:
+            reads = w.ok("/channel/reads", channel.address())["reads"]
+            same({r["uid"]: int(r["message_seq"]) for r in reads}, channel.reads, channel.id)
+
+
+def refresh_list(w, uid, copy, coverage):
+    """Updates a client's copy of /conversation/list, compares it, and returns the new coverage."""
+    page = {"done": False, "next_cursor": ""}
+    while not page["done"]:
+        page = w.ok("/conversation/list", {"uid": uid, "completed_coverage": coverage, "cursor": page["next_cursor"],
+                                           "limit": 5})
+        if page["reset_required"]:
+            copy.clear()
+            return refresh_list(w, uid, copy, 0)
+        for row in page["deletes"]:
+            copy.pop(row["channel_id"], None)
+        copy.update({row["channel_id"]: row for row in page["conversations"]})
+    same({name: (row["last_message"]["message_seq"], w.state(row["last_message"]), row["unread"])
+          for name, row in copy.items() if row.get("last_message")},
+         {c.name(uid): (c.live[-1].seq, c.live[-1].state, c.unread(uid)) for c in w.model.channels if c.shown(uid)}, uid)
+    return page["coverage"]
+
+
+@view
+def previews(w):
+    for uid in USERS:
+        refresh_list(w, uid, {}, 0)
+
+
+@view
+def recents_and_unread(w):
+    for uid in USERS:
+        rows = w.ok("/conversation/sync", {"uid": uid, "msg_count": 3})
+        same({row["channel_id"]: (row["unread"], states(w, row["recents"])) for row in rows},
+             {c.name(uid): (c.unread(uid), expected(c.shown(uid)[-3:])) for c in w.model.channels if c.shown(uid)}, uid)
+
+
+@view
+def search(w):
+    def finds(node, uid, word):
+        answer = w.ok("/plugins/wk.plugin.search/usersearch", {"uid": uid, "payload": {"content": word}, "limit": 1000}, node)
+        found = {(m["channel_id"], m["message_seq"]): set(w.words(m)) for m in answer["messages"]}
+        wanted = {(c.name(uid), m.seq): m for c in w.model.channels for m in c.searchable(uid) if word in ("all", *m.words)}
+        same(dict.fromkeys(found, "a hit"), dict.fromkeys(wanted, "a hit"), f"{uid} searches {word}")
+        for key, words in found.items():
+            assert words and words <= set(wanted[key].words), f"{key} has {words}"
+
+    changed = [m for m in w.model.messages if m.version or (m.answer and not m.streaming)][-8:]
+    queries = [(uid, "all") for uid in [*USERS, WATCHER]] + [(m.channel.reader, [m.word, *m.words][-1]) for m in changed]
+    for node in w.nodes:
+        for query in queries:
+            eventually(lambda node=node, query=query: finds(node, *query))
+
+
+@view
+def console(w):
+    for channel in w.model.channels:
+        address = {"channel_id": channel.id, "channel_type": channel.type}
+        items = w.ok("/manager/v1/messages?" + urlencode({**address, "limit": 1000}))["items"]
+        same({m["message_seq"]: w.state(m)[1:] for m in items}, {m.seq: m.state[1:] for m in channel.live}, channel.id)
+        for m in channel.messages[-20:]:
+            _, answer = w.call("/manager/v1/message/reveal", {**address, "message_seq": m.seq})
+            same({m.seq: w.words(answer)}, {m.seq: m.words}, f"revealed in {channel.id}")

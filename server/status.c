@@ -75,9 +75,20 @@ static int status_has_fault(const json_t *health)
 
         if (strcmp(status_text(problem, "severity"), "notice") != 0 &&
             strcmp(key, "certificate_expiring") != 0 && strcmp(key, "disk_low") != 0 &&
-            strcmp(key, "files_low") != 0)
+            strcmp(key, "files_low") != 0 && strcmp(key, "setting_not_used") != 0)
             return 1;
     }
+    return 0;
+}
+
+static int status_lists(const json_t *health, const char *text)
+{
+    json_t *problem;
+    size_t i;
+
+    json_array_foreach (json_object_get(health, "reasons"), i, problem)
+        if (strstr(status_text(problem, "text"), text))
+            return 1;
     return 0;
 }
 
@@ -134,7 +145,8 @@ int wk_status_print(const wkim_config *cfg)
                    ? "still accepts" : "cannot serve", json_is_true(ready) ? "ok" : "error");
     status_print_warnings(json_object_get(all, "nodes"));
     json_array_foreach (json_object_get(all, "warnings"), i, item)
-        printf("warning: %s\n", json_string_value(item));
+        if (!status_lists(health, json_string_value(item)))
+            printf("warning: %s\n", json_string_value(item));
     json_array_foreach (health ? json_object_get(health, "reasons") : waits, i, item)
         status_print_problem(item);
     json_decref(health);

@@ -33,9 +33,9 @@ void wk_node_replication_json(wkim_node *n, const struct wk_members *m, struct w
 
 /* ---- settings that the cluster does not use -------------------------------------------------- */
 
-__attribute__((format(printf, 4, 5))) static void
-replication_warn(struct wk_setting_warnings *out, const char *key, bool unsafe, const char *format,
-                 ...)
+__attribute__((format(printf, 4, 5))) static void replication_warn(struct wk_setting_warnings *out,
+                                                                   const char *key, bool unsafe,
+                                                                   const char *format, ...)
 {
     va_list args;
 
@@ -67,7 +67,7 @@ static bool replication_check_count(const wkim_node *n, const struct wk_members 
                          "to %u, or choose another count with `wkim-server replicas`",
                          key, configured, odd, odd);
     else
-        replication_warn(out, key, m->replicas == 1 && wk_members_replication(m).nodes > 1,
+        replication_warn(out, key, configured > m->replicas,
                          "%s is %u, but the cluster's replica count is %u: run `wkim-server "
                          "replicas %u`, or set the key to %u",
                          key, configured, m->replicas, odd, m->replicas);
@@ -107,9 +107,8 @@ void wk_node_setting_warnings(const wkim_node *n, const struct wk_members *m,
                          slots, m->n_slots, m->n_slots);
     if (r.zones && !*self->zone && wk_members_stores(self))
         replication_warn(out, "cluster.zone", false,
-                         "node %u has no cluster.zone, unlike other nodes: set it and reload the "
-                         "configuration (SIGHUP)",
-                         self->id);
+                         "cluster.zone is missing, although other nodes have one: set it and "
+                         "reload the configuration (SIGHUP)");
 }
 
 void wk_node_log_settings(wkim_node *n, const struct wk_members *m)

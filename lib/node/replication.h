@@ -17,7 +17,7 @@ struct wk_setting_warnings {
     uint32_t n;
     struct wk_setting_warning {
         const char *key; /* of the configuration */
-        bool unsafe;     /* there is one copy of the data, although more are asked for */
+        bool unsafe;     /* the cluster's replica count is lower than configured */
         char text[240];  /* names the remedy, and needs no escaping in JSON */
     } of[WK_SETTING_WARNINGS_MAX];
 };

@@ -152,8 +152,14 @@ class Maintenance(three.Running, unittest.TestCase):
         self.logs(late, "unreachable", waited + 3)  # it has opened its replicas
         late.process.send_signal(signal.SIGSTOP)
         self.addCleanup(late.process.send_signal, signal.SIGCONT)
-        early[1].launch()
-        client = self.enterContext(contextlib.closing(wkproto.login(early[0].start(three.READY_S).tcp, uid)))
+        for node in early:
+            node.launch()
+
+        def login():
+            with contextlib.suppress(OSError, RuntimeError):
+                return wkproto.login(early[0].tcp, uid)
+            return self.fail("no login")
+        client = self.enterContext(contextlib.closing(srv.eventually(login, 60)))
         late.process.send_signal(signal.SIGCONT)
         message_id = srv.eventually(say, 60)
         gateway.start(three.READY_S)

@@ -25,6 +25,10 @@ def status(node):
     return node.call("GET", "/cluster/status")[1]
 
 
+def overview(node):
+    return node.call("GET", "/manager/v1/overview", port="manager")[1]
+
+
 def node_id(node):
     return node.options["cluster"]["nodeId"]
 
@@ -54,7 +58,8 @@ def history(node, room):
 
 class Replicas(three.Running, unittest.TestCase):
     def server(self, number, **cluster):
-        node = srv.Server({"cluster": {"nodeId": number, "slotCount": SLOTS, **cluster}})
+        node = srv.Server({"managerToken": "operator", "cluster": {"nodeId": number, "slotCount": SLOTS, **cluster}},
+                          token="operator")
         self.addCleanup(self.end, node)
         return node
 
@@ -116,9 +121,12 @@ class Replicas(three.Running, unittest.TestCase):
                                          seed=f"127.0.0.1:{first.ports['cluster']}").start(three.READY_S))
             self.assertIn("`wkim-server replicas 5`", command(nodes[1], "status")[1])
             self.assertIn("`wkim-server replicas 5`", (nodes[1].root / "out.log").read_text())
+            srv.eventually(lambda: self.assertIn(("setting_not_used", "degraded", 5), [
+                (reason["key"], reason["severity"], reason.get("node")) for reason in overview(first)["reasons"]]))
             self.assertIn("replicas have yet to be", self.set_replicas(nodes[1], 5))
             self.survives(nodes, 2, 0)
-            self.assertIn("survives 2 node failures and 0 zone failures", command(first, "status")[1])
+            srv.eventually(lambda: self.assertIn("survives 2 node failures and 0 zone", command(first, "status")[1]))
+            srv.eventually(lambda: self.assertEqual(overview(first)["replication"]["survives_nodes"], 2))
             self.assertIn("cluster.slotReplicaCount is 1", command(first, "status")[1])
             reload(first, slotReplicaCount=5)
             srv.eventually(lambda: self.assertNotIn("slotReplicaCount", command(first, "status")[1]))
@@ -139,7 +147,7 @@ class Replicas(three.Running, unittest.TestCase):
             zones = dict(zip(nodes, ["a", "a", '机房 "b"', '机房 "b"', "c", "c"]))
             for node in nodes[:-1]:
                 reload(node, zone=zones[node])
-            srv.eventually(lambda: self.assertIn("has no cluster.zone", command(nodes[-1], "status")[1]))
+            srv.eventually(lambda: self.assertIn("node 1006, cluster.zone is missing", command(nodes[0], "status")[1]))
             reload(nodes[-1], zone="c")
             self.survives(nodes, 1, 1)
             seen = status(nodes[0])
@@ -153,7 +161,7 @@ class Replicas(three.Running, unittest.TestCase):
 
     def test_a_single_node_names_the_settings_that_it_does_not_use(self):
         node = self.server(1).start()
-        self.assertNotIn("warning", command(node, "status")[1])
+        self.assertNotIn("Count", command(node, "status")[1])
         for count, text in ((0, "1, 3, 5, 7 or 9"), (4, "1, 3, 5, 7 or 9"), (11, "1, 3, 5, 7 or 9"), (3, "alone")):
             code, said = command(node, "replicas", count)
             self.assertEqual(code, 1)

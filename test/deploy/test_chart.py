@@ -21,6 +21,8 @@ class Chart(HostsTest):
         labels = {"pod-security.kubernetes.io/enforce": "restricted"}
         cls.api.call("POST", "/api/v1/namespaces", {"metadata": {"name": "chat", "labels": labels}})
         cls.api.call("POST", f"{CORE}/serviceaccounts", {"metadata": {"name": "default"}})
+        for zone in ("west-1a", "west-1b"):
+            cls.api.call("POST", "/api/v1/nodes", {"metadata": {"name": f"in-{zone}", "labels": {ZONE: zone}}})
 
     def helm(self, *arguments):
         return run(TOOLS / "helm", "-n", "chat", *arguments, env={"KUBECONFIG": self.api.kubeconfig, "HOME": self.dir})
@@ -75,18 +77,16 @@ class Chart(HostsTest):
     def zones(self, address, token):
         return [node["zone"] for node in json.loads(http(f"http://{address}:5001/cluster/status", token=token)[1])["nodes"]]
 
-    def schedule(self, name, pod, zone):
-        """Creates the pod on a new node of the same name."""
-        self.api.call("POST", "/api/v1/nodes", {"metadata": {"name": name, "labels": {ZONE: zone}}})
+    def schedule(self, name, pod, node):
         pod["metadata"]["name"] = name
         pod["spec"]["volumes"].append({"name": "data", "emptyDir": {}})
         self.api.call("POST", f"{CORE}/pods", pod)
-        self.api.call("POST", f"{CORE}/pods/{name}/binding", {"metadata": {"name": name}, "target": {"name": name}})
+        self.api.call("POST", f"{CORE}/pods/{name}/binding", {"metadata": {"name": name}, "target": {"kind": "Node", "name": node}})
         return self.api.call("GET", f"{CORE}/pods/{name}")
 
     def test_a_pod_has_its_zone_its_ids_and_time_to_stop(self):
         spec = self.install("plain", "preStopSeconds=25", "podSecurityContext.runAsUser=1000650000")
-        pod = self.schedule("plain-0", spec["template"], "west-1a")
+        pod = self.schedule("plain-0", spec["template"], "in-west-1a")
         self.assertEqual(pod["metadata"]["labels"][ZONE], "west-1a")
         self.assertEqual(pod["spec"]["containers"][0]["lifecycle"]["preStop"]["exec"]["command"], ["sleep", "25"])
         self.assertEqual(pod["spec"]["terminationGracePeriodSeconds"], 85)
@@ -95,7 +95,7 @@ class Chart(HostsTest):
 
     def test_a_pod_looks_up_its_zone_and_runs_under_an_assigned_uid(self):
         spec = self.install("up", "zoneLookup=true", "assignedUid=true", "replicas=1", "initialNodes=1")
-        pod = self.schedule("up-0", spec["template"], "west-1b")["spec"]
+        pod = self.schedule("up-0", spec["template"], "in-west-1b")["spec"]
         self.assertFalse({"runAsUser", "runAsGroup", "fsGroup"} & set(pod["securityContext"]))
         account = self.api.call("POST", f"{CORE}/serviceaccounts/{pod['serviceAccountName']}/token", {"spec": {}})
         (self.dir / "token").write_text(account["status"]["token"])

@@ -1,11 +1,13 @@
 /* The problems that only a node itself can see. */
 #include "http/health/monitor.h"
 
+#include <string.h>
 #include <time.h>
 
 #include "base/clock.h"
 #include "http/manager/respond.h"
 #include "node/node.h"
+#include "node/replication.h"
 
 #define DISK_CRITICAL_PERCENT 5
 #define DISK_LOW_PERCENT 10
@@ -129,6 +131,23 @@ static void checks_refusals(struct wk_monitor *m, long long id, json_t *list)
     }
 }
 
+static void checks_settings(const wkim_node *n, const struct wk_status *s, json_t *list)
+{
+    struct wk_setting_warnings all;
+
+    wk_node_setting_warnings(n, &s->members, &all);
+    for (const struct wk_setting_warning *w = all.of; w < all.of + all.n; w++) {
+        const bool zone = strcmp(w->key, "cluster.zone") == 0;
+        json_t *problem =
+            wk_problem_add(list, zone ? WK_PROBLEM_ZONE_MISSING : WK_PROBLEM_SETTING_NOT_USED,
+                           s->node, 0, "on node %u, %s", s->node, w->text);
+
+        json_object_set_new(problem, "subject", json_string(w->key));
+        if (w->unsafe)
+            wk_problem_set_severity(problem, WK_SEVERITY_DEGRADED);
+    }
+}
+
 void wk_check_figures(const json_t *report, long long id, json_t *list)
 {
     const json_t *values = json_object_get(report, "values");
@@ -171,6 +190,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
                        s->node, unready);
     checks_disk_speed(m->http->node, s->node, list);
     checks_certificates(&m->certificates, s->node, list);
+    checks_settings(m->http->node, s, list);
     checks_refusals(m, s->node, list);
     wk_check_figures(report, s->node, list);
 }

@@ -7,6 +7,7 @@
 #include "http/manager/relay.h"
 #include "http/manager/respond.h"
 #include "http/route.h"
+#include "node/replication.h"
 
 #define FRESH_MS 500     /* for this long, all callers share one sample */
 #define FORGET_MS 120000 /* without a collection, nobody knows whether its problems have lasted */
@@ -142,6 +143,14 @@ static void overview_total(json_t *tiles, const json_t *values)
     }
 }
 
+static json_t *overview_replication(struct wk_req *r)
+{
+    uint32_t changing;
+    const struct wk_tolerance t = wk_node_tolerance(wk_req_node(r), &r->cluster->members, &changing);
+
+    return json_pack("{s:i, s:i}", "survives_nodes", t.nodes, "survives_zones", t.zones);
+}
+
 static void overview_merge(struct wk_req *r, json_t *answers)
 {
     json_t *out = overview_verdict(r, answers);
@@ -170,6 +179,7 @@ static void overview_merge(struct wk_req *r, json_t *answers)
                                           (int)json_array_size(answers), "nodes_online", online,
                                           "slots_total", (int)s->slot_count, "slots_with_leader",
                                           led, "tiles", tiles, "nodes", nodes));
+    json_object_set_new(out, "replication", overview_replication(r));
     wk_respond(r, 200, out);
 }
 

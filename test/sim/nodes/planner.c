@@ -80,12 +80,13 @@ struct planner *planner_new(struct world *w)
     for (uint32_t id = 1; id <= w->plan.nodes; id++)
         nodes[id - 1] =
             (struct wk_members_node){ .id = (uint16_t)id, .weight = 1, .uuid = { (uint8_t)id } };
-    wk_members_command(&command, &(struct wk_members_command){ .op = WK_MEMBERS_FOUND,
-                                                               .cluster = { 1 },
-                                                               .n_slots = (uint32_t)w->plan.slots,
-                                                               .replicas = (uint32_t)w->plan.nodes,
-                                                               .nodes = nodes,
-                                                               .n_nodes = (uint32_t)w->plan.nodes });
+    wk_members_command(&command,
+                       &(struct wk_members_command){ .op = WK_MEMBERS_FOUND,
+                                                     .cluster = { 1 },
+                                                     .n_slots = (uint32_t)w->plan.slots,
+                                                     .replicas = (uint32_t)w->plan.nodes,
+                                                     .nodes = nodes,
+                                                     .n_nodes = (uint32_t)w->plan.nodes });
     planner_apply(p, &command);
     planner_plan(p);
     wk_sim_arm(&w->time, &p->timer, PLAN_US);
@@ -108,7 +109,8 @@ void planner_report(struct planner *p, uint32_t slot, const struct wk_step *step
 {
     struct report *r = &p->reports[slot];
 
-    r->slot = (struct wk_plan_slot){ .leads = true, .busy = step->busy, .arriving = step->arriving };
+    r->slot =
+        (struct wk_plan_slot){ .leads = true, .busy = step->busy, .arriving = step->arriving };
     r->version = p->m.version;
     r->at_us = p->world->time.now_us;
     if (step->busy || p->world->calm)

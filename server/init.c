@@ -175,7 +175,7 @@ static bool init_save(const char *path, const wkim_config *cfg, const struct set
 static bool init_check_and_save(const struct init *in, const struct node *n,
                                 const struct setting *settings)
 {
-    struct wk_settings_problems problems = {0};
+    struct wk_settings_problems problems = { 0 };
     wkim_config *cfg = wk_settings_from_flags(in->options, &problems);
     bool ok = cfg != NULL;
 
@@ -201,27 +201,30 @@ static bool init_write(const struct init *in, const struct node *n)
     const bool cluster = in->count > 0, shares = n->shares;
     char root[32], tcp[40], ws[40], api[40], manager[40], peers[320] = "";
     const struct setting settings[] = {
-        {"rootDir", shares ? root : NULL, "Data and logs.", shares},
-        {"dataDir", NULL, NULL, shares},
-        {"mode", "release", NULL, false},
-        {"addr", tcp, "Clients. Serve them over TLS: tlsAddr and wssAddr, or a proxy.", shares},
-        {"wsAddr", ws, NULL, shares},
-        {"tokenAuthOn", "true", "Clients need a token from your back-end.", false},
-        {"customerService.visitorsOn", "false", "Visitors would need no token.", false},
-        {"demo.on", "false", NULL, false},
-        {"httpAddr", api, "HTTP API. Use a private address if the back-end is elsewhere.", shares},
-        {"managerToken", in->manager_token, "The back-end sends it in the header `token`.", false},
-        {"manager.addr", manager, "Console and metrics.", shares},
-        {"proxyProtocol.trusted", "127.0.0.1", "List your load balancers here.", false},
-        {"limits.maxConnectionsPerUser", "10", NULL, false},
-        {"limits.maxConnectionsPerIp", "200", "Trusted proxies are exempt.", false},
-        {"limits.sendPerSecond", "50", NULL, false},
-        {"cluster.nodeId", cluster ? n->id : NULL, NULL, true},
-        {"cluster.initNodes", cluster ? in->members : NULL, NULL, false},
-        {"cluster.joinToken", cluster ? in->join_token : NULL, "The same on all nodes.", false},
-        {"cluster.addr", cluster ? peers : NULL, NULL, true},
-        {"cluster.serverAddr", cluster ? n->address : NULL, NULL, true},
-        {0}};
+        { "rootDir", shares ? root : NULL, "Data and logs.", shares },
+        { "dataDir", NULL, NULL, shares },
+        { "mode", "release", NULL, false },
+        { "addr", tcp, "Clients. Serve them over TLS: tlsAddr and wssAddr, or a proxy.", shares },
+        { "wsAddr", ws, NULL, shares },
+        { "tokenAuthOn", "true", "Clients need a token from your back-end.", false },
+        { "customerService.visitorsOn", "false", "Visitors would need no token.", false },
+        { "demo.on", "false", NULL, false },
+        { "httpAddr", api, "HTTP API. Use a private address if the back-end is elsewhere.",
+          shares },
+        { "managerToken", in->manager_token, "The back-end sends it in the header `token`.",
+          false },
+        { "manager.addr", manager, "Console and metrics.", shares },
+        { "proxyProtocol.trusted", "127.0.0.1", "List your load balancers here.", false },
+        { "limits.maxConnectionsPerUser", "10", NULL, false },
+        { "limits.maxConnectionsPerIp", "200", "Trusted proxies are exempt.", false },
+        { "limits.sendPerSecond", "50", NULL, false },
+        { "cluster.nodeId", cluster ? n->id : NULL, NULL, true },
+        { "cluster.initNodes", cluster ? in->members : NULL, NULL, false },
+        { "cluster.joinToken", cluster ? in->join_token : NULL, "The same on all nodes.", false },
+        { "cluster.addr", cluster ? peers : NULL, NULL, true },
+        { "cluster.serverAddr", cluster ? n->address : NULL, NULL, true },
+        { 0 }
+    };
     const char *any = *n->host == '[' ? "[::]" : "0.0.0.0";
 
     (void)snprintf(root, sizeof(root), "node%s", n->id);

@@ -18,9 +18,7 @@ struct BackupChunk {
 // Read it to its end, store the bytes, then confirm(). The destructor cancels an open stream.
 class BackupStream {
 public:
-    explicit BackupStream(Caller &caller) : caller_(caller)
-    {
-    }
+    explicit BackupStream(Caller &caller) : caller_(caller) {}
     BackupStream(const BackupStream &) = delete;
     BackupStream &operator=(const BackupStream &) = delete;
     ~BackupStream()
@@ -29,10 +27,7 @@ public:
             (void)wkim_backup_stream_close(caller_.native(), id_, 0, nullptr, 0);
     }
 
-    Result<> open()
-    {
-        return caller_.now(wkim_backup_stream_open, 0U, &id_);
-    }
+    Result<> open() { return caller_.now(wkim_backup_stream_open, 0U, &id_); }
     // offset: the number of bytes read so far.
     Call<BackupChunk> read(uint64_t offset)
     {

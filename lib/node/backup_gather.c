@@ -4,10 +4,10 @@
 #include "node/backup_source.h"
 #include "node/reply.h"
 
-#define LEADER_MS 10000   /* for an election, or for a link to come back */
-#define OWN_LAG_MS 10000  /* then a slot whose replica lags here is read from its leader */
-#define LAG_MS 30000      /* without another slot catching up */
-#define ANSWER_MS 60000   /* of a node with a slow disk */
+#define LEADER_MS 10000  /* for an election, or for a link to come back */
+#define OWN_LAG_MS 10000 /* then a slot whose replica lags here is read from its leader */
+#define LAG_MS 30000     /* without another slot catching up */
+#define ANSWER_MS 60000  /* of a node with a slow disk */
 #define RELEASE_MS 5000
 #define POLL_MS 50
 #define LEADER_CALLS_MAX 256
@@ -25,7 +25,7 @@ static int gather_check(const struct wk_gather *g)
 
 static bool gather_pause(const struct wk_gather *g, uint64_t until_ms)
 {
-    nanosleep(&(struct timespec){0, POLL_MS * 1000000L}, NULL);
+    nanosleep(&(struct timespec){ 0, POLL_MS * 1000000L }, NULL);
     return gather_check(g) == WKIM_OK && wk_now_ms() < until_ms;
 }
 
@@ -38,11 +38,10 @@ static int gather_send(struct wk_gather *g, uint16_t node, struct wk_snapshot_re
     q.asker = gather_self(g);
     q.backup_id = g->id;
     wk_snapshot_request_encode(&bytes, &q);
-    const int rc = bytes.oom
-                       ? WKIM_ENOMEM
-                       : wk_node_relay_send(g->node, WK_RELAY_BACKUP, node, wk_buf_slice(&bytes),
-                                            await ? g->answers : NULL,
-                                            g->round << ROUND_SHIFT | node);
+    const int rc =
+        bytes.oom ? WKIM_ENOMEM
+                  : wk_node_relay_send(g->node, WK_RELAY_BACKUP, node, wk_buf_slice(&bytes),
+                                       await ? g->answers : NULL, g->round << ROUND_SHIFT | node);
 
     g->pending += await && rc == WKIM_OK;
     wk_buf_fini(&bytes);
@@ -51,11 +50,11 @@ static int gather_send(struct wk_gather *g, uint16_t node, struct wk_snapshot_re
 
 static void gather_send_to_sources(struct wk_gather *g, uint8_t action, bool await)
 {
-    bool asked[WK_NODES_MAX] = {[0] = true};
+    bool asked[WK_NODES_MAX] = { [0] = true };
 
     for (uint32_t i = 0; i < g->head.slot_count; i++) {
         if (!asked[g->source[i]])
-            (void)gather_send(g, g->source[i], (struct wk_snapshot_request){.action = action},
+            (void)gather_send(g, g->source[i], (struct wk_snapshot_request){ .action = action },
                               await);
         asked[g->source[i]] = true;
     }
@@ -103,9 +102,9 @@ static int gather_ask_leaders(struct wk_gather *g, wkim_error *err)
             struct wk_buf in = WK_BUF_INIT;
 
             if (g->wanted[i] == UINT64_MAX)
-                g->pending += wk_api_send(g->node, IM_APPLIED_GET, i, &in, WK_REPLY_NUMBERS, NULL,
-                                          WK_LIT(""), g->answers,
-                                          g->round << ROUND_SHIFT | i) == WKIM_OK;
+                g->pending +=
+                    wk_api_send(g->node, IM_APPLIED_GET, i, &in, WK_REPLY_NUMBERS, NULL, WK_LIT(""),
+                                g->answers, g->round << ROUND_SHIFT | i) == WKIM_OK;
         }
         for (wkim_reply *r; (r = gather_next(g, until_ms + LAG_MS)); wkim_reply_free(r)) {
             if (r->code == WKIM_OK && r->n_rows == 1)
@@ -148,7 +147,7 @@ static void gather_note_snapshot(struct wk_gather *g, const wkim_reply *r, bool 
     for (uint32_t i = 0; i < g->head.slot_count && wk_snapshot_slot_next(&s, &c); i++) {
         if (g->source[i] == (uint16_t)r->tag && s.index >= g->wanted[i] &&
             (!effects || s.first_effect > g->wanted[i]))
-            g->head.applied[i] = (struct wk_row_applied){s.index, s.term, s.mark};
+            g->head.applied[i] = (struct wk_row_applied){ s.index, s.term, s.mark };
     }
 }
 
@@ -220,10 +219,10 @@ int wk_gather_begin(struct wk_gather *g, wkim_error *err)
 
 static int gather_read_once(struct wk_gather *g, uint32_t slot, struct wk_part *p)
 {
-    const struct wk_snapshot_request q = {.action = WK_SNAPSHOT_READ,
-                                          .slot = slot,
-                                          .column = p->column,
-                                          .after = wk_buf_slice(&p->after)};
+    const struct wk_snapshot_request q = { .action = WK_SNAPSHOT_READ,
+                                           .slot = slot,
+                                           .column = p->column,
+                                           .after = wk_buf_slice(&p->after) };
     struct wk_snapshot_part part;
     int rc = gather_send(g, g->source[slot], q, true);
     wkim_reply *r = gather_next(g, wk_now_ms() + ANSWER_MS);
@@ -265,8 +264,8 @@ int wk_gather_read(struct wk_gather *g, uint32_t slot, struct wk_part *p, wkim_e
 
 void wk_gather_end(struct wk_gather *g, bool good)
 {
-    const struct wk_snapshot_request q = {.action = WK_SNAPSHOT_RELEASE,
-                                          .good_ms = good ? g->head.unix_ms : 0};
+    const struct wk_snapshot_request q = { .action = WK_SNAPSHOT_RELEASE,
+                                           .good_ms = good ? g->head.unix_ms : 0 };
     const uint64_t until_ms = wk_now_ms() + RELEASE_MS;
 
     for (uint16_t node = 1; g->answers && node < WK_NODES_MAX; node++) {

@@ -32,7 +32,8 @@ static void source_expire(struct wk_snapshots *s, uint64_t idle_ms)
 {
     struct wk_list *it, *next;
 
-    WK_LIST_EACH(it, next, &s->held) {
+    WK_LIST_EACH(it, next, &s->held)
+    {
         struct snapshot *snapshot = WK_CONTAINER(it, struct snapshot, link);
 
         if (wk_now_ms() >= snapshot->used_ms + idle_ms)
@@ -74,13 +75,14 @@ static int source_take(struct wk_snapshots *s, const struct wk_snapshot_request 
     wk_list_push(&s->held, &snapshot->link);
     wk_buf_u32(out, wk_store_level(store));
     for (uint32_t i = 0; i < wk_cluster_slot_count(s->node->cluster); i++) {
-        struct wk_snapshot_slot slot = {0};
+        struct wk_snapshot_slot slot = { 0 };
         struct wk_row_applied at;
         int found = wk_slot_stored(snapshot->cut, i, &at);
 
         if (found == WKIM_OK) {
             slot = (struct wk_snapshot_slot){
-                .index = at.index, .term = at.term, .mark = at.mark, .first_effect = UINT64_MAX};
+                .index = at.index, .term = at.term, .mark = at.mark, .first_effect = UINT64_MAX
+            };
             found = wk_outbox_scan(store, i, 0, source_first_effect, &slot.first_effect);
         }
         if (found < 0 && found != WKIM_ENOTFOUND)
@@ -93,11 +95,12 @@ static int source_take(struct wk_snapshots *s, const struct wk_snapshot_request 
 static int source_read(struct wk_store *cut, const struct wk_snapshot_request *q,
                        struct wk_buf *out)
 {
-    struct wk_part p = {.column = q->column};
+    struct wk_part p = { .column = q->column };
 
     wk_buf_bytes(&p.after, q->after.p, q->after.n);
     const int rc = p.after.oom ? WKIM_ENOMEM : wk_part_read(&p, cut, q->slot);
-    const struct wk_snapshot_part part = {.to = wk_buf_slice(&p.to), .rows = wk_buf_slice(&p.rows)};
+    const struct wk_snapshot_part part = { .to = wk_buf_slice(&p.to),
+                                           .rows = wk_buf_slice(&p.rows) };
 
     wk_snapshot_part_encode(out, &part);
     wk_part_fini(&p);

@@ -14,11 +14,11 @@ struct stream_body {
     const json_t *stored;
 };
 
-static const struct wk_field renew_fields[] = {WK_FIELD(struct stream_body, stream_id, U64)};
-static const struct wk_field read_fields[] = {WK_FIELD(struct stream_body, stream_id, U64),
-                                              WK_FIELD(struct stream_body, offset, U64)};
-static const struct wk_field close_fields[] = {WK_FIELD(struct stream_body, stream_id, U64),
-                                               WK_FIELD(struct stream_body, stored, BOOL)};
+static const struct wk_field renew_fields[] = { WK_FIELD(struct stream_body, stream_id, U64) };
+static const struct wk_field read_fields[] = { WK_FIELD(struct stream_body, stream_id, U64),
+                                               WK_FIELD(struct stream_body, offset, U64) };
+static const struct wk_field close_fields[] = { WK_FIELD(struct stream_body, stream_id, U64),
+                                                WK_FIELD(struct stream_body, stored, BOOL) };
 WK_BODY(backup_renew, "backupRenewReq", renew_fields);
 WK_BODY(backup_read, "backupReadReq", read_fields);
 WK_BODY(backup_close, "backupCloseReq", close_fields);
@@ -56,7 +56,7 @@ static void stream_send_chunk(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_backup_read(struct wk_req *r)
 {
-    struct stream_body b = {0};
+    struct stream_body b = { 0 };
 
     if (wk_decode_object(r, &wk_body_backup_read, &b) != WKIM_OK)
         return;
@@ -68,7 +68,7 @@ void wk_api_backup_read(struct wk_req *r)
 
 void wk_api_backup_renew(struct wk_req *r)
 {
-    struct stream_body b = {0};
+    struct stream_body b = { 0 };
 
     if (wk_decode_object(r, &wk_body_backup_renew, &b) == WKIM_OK &&
         !stream_failed(r, wkim_backup_stream_renew(wk_req_node(r), b.stream_id)))
@@ -92,7 +92,7 @@ static void stream_closed(struct wk_http_call *c, const wkim_reply *reply)
 
 void wk_api_backup_close(struct wk_req *r)
 {
-    struct stream_body b = {0};
+    struct stream_body b = { 0 };
 
     if (wk_decode_object(r, &wk_body_backup_close, &b) != WKIM_OK)
         return;

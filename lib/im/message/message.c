@@ -1,6 +1,5 @@
 /* A SEND on its way: permission, number, row, answer. */
 #include "im/message/message.h"
-#include "crypto/crypto.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
@@ -66,14 +65,6 @@ static const struct im_fresh *message_find_fresh(const struct known *k, uint64_t
             return f;
     }
     return NULL;
-}
-
-void im_payload_digest(uint8_t out[IM_PAYLOAD_DIGEST_BYTES], wkim_slice payload)
-{
-    const uint32_t length = htobe32((uint32_t)payload.n);
-
-    memcpy(out, &length, sizeof(length));
-    wk_hmac_sha256(out + sizeof(length), WK_LIT("payload"), &payload, 1);
 }
 
 static bool message_was_sent_with(const struct wk_record *old, wkim_slice payload)

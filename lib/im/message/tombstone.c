@@ -23,6 +23,14 @@ bool im_tombstones_wanted(const struct im *im, const struct wk_row_channel *row,
             (im->opt.idempotent && to + IM_MSGNO_WINDOW > row->last_seq_floor));
 }
 
+void im_payload_digest(uint8_t out[IM_PAYLOAD_DIGEST_BYTES], wkim_slice payload)
+{
+    const uint32_t length = htobe32((uint32_t)payload.n);
+
+    memcpy(out, &length, sizeof(length));
+    wk_hmac_sha256(out + sizeof(length), WK_LIT("payload"), &payload, 1);
+}
+
 uint64_t im_tombstone_digest(const struct wk_record *r)
 {
     uint8_t payload[IM_PAYLOAD_DIGEST_BYTES], digest[32];

@@ -23,22 +23,22 @@ const (
 	ChangeRead     ChangeKind = C.WKIM_CHANGE_READ
 )
 
-// Change names a stored message that has changed.
-type Change struct {
+// MessageChange names a stored message that has changed.
+type MessageChange struct {
 	Kind    ChangeKind
 	Channel Channel // as stored: a person channel is "a@b"
 	Seq     uint64
 }
 
-func readChange(c *C.wkim_change) *Change {
-	return &Change{ChangeKind(c.kind), Channel{text(c.channel_id), ChannelType(c.channel_type)}, uint64(c.message_seq)}
+func readChange(c *C.wkim_change) *MessageChange {
+	return &MessageChange{ChangeKind(c.kind), Channel{text(c.channel_id), ChannelType(c.channel_type)}, uint64(c.message_seq)}
 }
 
 // Changes gives the changes in the slots that this node leads, under the rules of Events.
 // They can be lost with a leader; Updates.CatchUp and the change feed are reliable.
-func (n *Node) Changes(ctx context.Context) <-chan *Change {
-	return read(ctx, n, func(event any) (*Change, bool) {
-		change, ok := event.(*Change)
+func (n *Node) Changes(ctx context.Context) <-chan *MessageChange {
+	return read(ctx, n, func(event any) (*MessageChange, bool) {
+		change, ok := event.(*MessageChange)
 		return change, ok
 	})
 }

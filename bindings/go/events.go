@@ -139,7 +139,7 @@ func readEvent(r C.native_reply) any {
 // The slowest reader sets the pace of all: who stops reading ends ctx.
 func (n *Node) Events(ctx context.Context) <-chan any {
 	return read(ctx, n, func(event any) (any, bool) {
-		_, change := event.(*Change)
+		_, change := event.(*MessageChange)
 		return event, !change
 	})
 }

@@ -5,7 +5,7 @@
  * The leader puts into the log, once a second, up to which command all messages are settled and
  * announced.  What a replica does not remember, because it has just started or there were too many,
  * cannot be delivered again: then clients that may lack it are closed, and sync. */
-#include "im/deliver/internal.h"
+#include "im/deliver/current.h"
 #include "im/cutoff.h"
 #include "base/hash.h"
 #include "im/channel/channel.h"
@@ -203,15 +203,21 @@ static void kept_deliver(struct im_slot *is, const struct kept *k)
     struct wk_record r;
     wkim_channel_id id;
     struct im_channel *ch;
+    struct wk_blob *send;
+    int rc = im_current_send(is, k->blob, &send);
 
-    const int rc = im_send_read(&h, &r, &id, wk_blob_slice(k->blob));
+    if (rc == WKIM_ENOTFOUND)
+        return;
+    if (rc == WKIM_OK)
+        rc = im_send_read(&h, &r, &id, wk_blob_slice(send));
     if (rc == WKIM_OK)
         im_kept_announce(is, k->id, &r);
-    if (rc == WKIM_OK && im_channel_get(is, r.channel_type, id.base, &ch) == WKIM_OK)
-        im_fanout(is, ch, k->members, k->blob, &h, &id, &(struct im_offline_row){ .id = k->id },
-                  false);
-    else
+    if (rc != WKIM_OK || im_channel_get(is, r.channel_type, id.base, &ch) != WKIM_OK)
         im_window_missed(is, IM_CUTOFF_ALL);
+    else if (!r.revoker.n)
+        im_fanout(is, ch, k->members, send, &h, &id, &(struct im_offline_row){ .id = k->id },
+                  false);
+    wk_blob_unref(send);
 }
 
 void im_kept_lead(struct im_slot *is)

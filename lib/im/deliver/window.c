@@ -6,6 +6,7 @@
  * anything new.  Who gets a message twice knows it (im/had.h). */
 #include "im/deliver/window.h"
 #include "im/cutoff.h"
+#include "im/deliver/current.h"
 
 #define DELIVERED_MS 1000 /* between two commands that say what is settled */
 #define REFUSED_MS 1000 /* a node that does not lead is asked again */
@@ -110,8 +111,7 @@ static void window_sweep(struct wk_shard *sh, struct wk_deferred *h)
     while ((n = wk_list_pop(&w->ended))) {
         struct part *p = WK_CONTAINER(n, struct part, link);
         struct im_sent *s = p->sent;
-        atomic_fetch_sub_explicit(&w->im->backlog_bytes, window_backlog_bytes(p),
-                                  memory_order_relaxed);
+        atomic_fetch_sub_explicit(&w->im->backlog_bytes, p->backlog_bytes, memory_order_relaxed);
         wk_call_fini(&p->call);
         wk_free(p);
         s->parts--;
@@ -300,7 +300,8 @@ static void window_send_part(struct im_window *w, struct im_sent *s, uint16_t no
     p->call.origin = w->shard;
     s->parts++;
     wk_list_push(&way->parts, &p->link);
-    atomic_fetch_add_explicit(&w->im->backlog_bytes, window_backlog_bytes(p), memory_order_relaxed);
+    p->backlog_bytes = window_backlog_bytes(p);
+    atomic_fetch_add_explicit(&w->im->backlog_bytes, p->backlog_bytes, memory_order_relaxed);
     wk_call_send_node(w->im->opt.cluster, &p->call, node);
 }
 
@@ -338,17 +339,58 @@ static bool window_turn(struct im_window *w, uint32_t slot)
     return r->due;
 }
 
+static void window_note_missed(struct im_window *w, const struct im_sent *s)
+{
+    for (uint32_t i = 0; i < s->n; i++) {
+        if (s->owed[i].what != OWED_NOTHING)
+            im_missed_note(w, s->owed[i].slot, IM_CUTOFF_ALL);
+    }
+}
+
+/* Sends the message as it is now.  False: it is recalled, removed or unreadable. */
+static bool window_resend(struct im_window *w, struct im_sent *s)
+{
+    struct im_parcel *now;
+    bool goes = false;
+
+    for (uint32_t i = 0; !goes && i < s->n; i++)
+        goes = window_goes(w, s, i, w->reach[s->owed[i].slot].node, true);
+    if (!goes)
+        return true;
+    const int rc = im_current_parcel(s->is, s->parcel, &now);
+    if (rc != WKIM_OK) {
+        if (rc != WKIM_ENOTFOUND)
+            window_note_missed(w, s);
+        return false;
+    }
+    w->bytes -= window_bytes(s);
+    im_parcel_unref(s->parcel);
+    s->parcel = now;
+    w->bytes += window_bytes(s);
+    window_send(w, s, true);
+    return true;
+}
+
 static void window_send_due(struct im_window *w)
 {
+    struct wk_list gone, *m, *tmp;
+
+    wk_list_init(&gone);
     for (struct wk_list *n = w->slots.next; n != &w->slots; n = n->next) {
-        const struct im_slot *is = WK_CONTAINER(n, struct im_slot, window_link);
-        for (struct wk_list *m = is->window.next; m != &is->window; m = m->next)
-            window_send(w, WK_CONTAINER(m, struct im_sent, link), true);
+        struct im_slot *is = WK_CONTAINER(n, struct im_slot, window_link);
+        WK_LIST_EACH(m, tmp, &is->window) {
+            if (window_resend(w, WK_CONTAINER(m, struct im_sent, link)))
+                continue;
+            wk_list_remove(m);
+            wk_list_push(&gone, m);
+        }
     }
     for (struct wk_list *n = w->lookups.next; n != &w->lookups; n = n->next)
         window_send(w, WK_CONTAINER(n, struct im_sent, link), true);
     for (uint32_t i = 0; i < w->im->n_owners; i++)
         w->reach[i].due = false;
+    while ((m = wk_list_pop(&gone)))
+        window_end_sent(WK_CONTAINER(m, struct im_sent, link));
 }
 
 static bool window_can_try(const struct im_window *w, uint16_t node)
@@ -399,10 +441,7 @@ static void window_trim(struct im_window *w)
 {
     while (w->bytes > WK_KEPT_BYTES_MAX) {
         struct im_sent *s = WK_CONTAINER(w->age.next, struct im_sent, age);
-        for (uint32_t i = 0; i < s->n; i++) {
-            if (s->owed[i].what != OWED_NOTHING)
-                im_missed_note(w, s->owed[i].slot, IM_CUTOFF_ALL);
-        }
+        window_note_missed(w, s);
         window_end_sent(s);
     }
 }

@@ -41,6 +41,7 @@ struct part {
     struct wk_list link;       /* way.parts or im_window.ended */
     struct im_sent *sent;
     uint64_t row, number;
+    size_t backlog_bytes;      /* its share of im.backlog_bytes */
     bool answered;
     bool over;                 /* it is in `ended`, or goes there when it is answered */
     uint32_t n;

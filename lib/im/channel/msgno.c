@@ -14,6 +14,7 @@
 #include "im/channel/msgno.h"
 #include "im/channel/bounds.h"
 #include "im/channel/revision.h"
+#include "im/log_time.h"
 #include "store/txn.h"
 
 #define BLOCK 128u
@@ -260,6 +261,64 @@ int im_msgno_find(struct im_slot *is, struct im_channel *ch, wkim_slice client_m
     return rc;
 }
 
+/* A tombstone or a floor as this round has left it.  Their keys differ in length. */
+static int msgno_row_get(struct im_slot *is, uint8_t table, wkim_slice key, struct wk_buf *row,
+                         wkim_slice *value)
+{
+    int rc = im_round_get(is, IM_ROUND_TOMBSTONE, key, value);
+
+    if (rc == WKIM_ENOTFOUND) {
+        rc = wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), table, key, row);
+        *value = wk_buf_slice(row);
+    }
+    return rc;
+}
+
+int im_msgno_floor(struct im_slot *is, const struct im_channel *ch, uint64_t *seq)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+    const uint64_t stored_from = ch->row.erased_to + 1;
+    struct wk_buf k = WK_BUF_INIT, row = WK_BUF_INIT;
+    wkim_slice value = WK_LIT("");
+
+    *seq = ch->row.retained_from;
+    if (stored_from >= *seq)
+        return WKIM_OK;
+    im_channel_key_encode(&k, key.type, key.id);
+    const int rc =
+        k.oom ? WKIM_ENOMEM : msgno_row_get(is, IM_TABLE_ERASE, wk_buf_slice(&k), &row, &value);
+    if (rc == WKIM_OK && value.n) {
+        struct wk_cursor c = wk_cursor(value);
+        const uint64_t from = wk_cursor_u64(&c);
+
+        *seq = from > stored_from ? from : stored_from;
+    }
+    wk_buf_fini(&k);
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+int im_msgno_trim(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+    struct wk_buf k = WK_BUF_INIT;
+    uint64_t from = 0, log_ms = 0; /* the log has a time from level 3 on */
+
+    im_channel_key_encode(&k, key.type, key.id);
+    int rc = k.oom ? WKIM_ENOMEM : im_log_time(is, &log_ms);
+    if (rc == WKIM_OK)
+        rc = im_msgno_floor(is, ch, &from);
+    if (rc == WKIM_OK) {
+        const uint64_t bytes = htobe64(from);
+        const wkim_slice value = wk_slice(&bytes, log_ms ? sizeof(bytes) : 0);
+
+        wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_ERASE, wk_buf_slice(&k), value);
+        rc = im_round_put(is, IM_ROUND_TOMBSTONE, wk_buf_slice(&k), value);
+    }
+    wk_buf_fini(&k);
+    return rc;
+}
+
 /* The row of the newest block, as far as it goes. */
 static int msgno_block_put(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch)
 {
@@ -267,11 +326,13 @@ static int msgno_block_put(struct im_slot *is, struct wk_txn *txn, const struct 
     const struct wk_channel_key key = im_channel_key(ch);
     const uint64_t last = m->first_seq + m->n - 1, block = (last - 1) / BLOCK;
     struct wk_buf k = WK_BUF_INIT, row = WK_BUF_INIT;
+    uint64_t from = ch->row.retained_from;
+    int rc = block * BLOCK + 1 < from ? im_msgno_floor(is, ch, &from) : WKIM_OK;
 
     msgno_block_key(&k, &key, block);
     for (uint64_t seq = block * BLOCK + 1; seq <= last; seq++) /* whoever knows erased ones still */
-        wk_buf_u32(&row, seq < ch->row.retained_from ? 0 : m->fp[seq - m->first_seq]);
-    const int rc = k.oom || row.oom ? WKIM_ENOMEM : WKIM_OK;
+        wk_buf_u32(&row, seq < from ? 0 : m->fp[seq - m->first_seq]);
+    rc = k.oom || row.oom ? WKIM_ENOMEM : rc;
     if (rc == WKIM_OK)
         wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_MSGNO, wk_buf_slice(&k), wk_buf_slice(&row));
     wk_buf_fini(&k);
@@ -330,14 +391,8 @@ int im_msgno_tombstone(struct im_slot *is, const struct im_channel *ch, uint64_t
     struct wk_buf row = WK_BUF_INIT;
     wkim_slice value = { NULL, 0 };
     struct wk_key k;
-    const wkim_slice key = msgno_tombstone_key(&k, ch, seq);
-    int rc = im_round_get(is, IM_ROUND_TOMBSTONE, key, &value);
+    int rc = msgno_row_get(is, IM_TABLE_TOMBSTONE, msgno_tombstone_key(&k, ch, seq), &row, &value);
 
-    if (rc == WKIM_ENOTFOUND) {
-        rc = wk_row_get(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_TOMBSTONE, key,
-                        &row);
-        value = wk_buf_slice(&row);
-    }
     if (rc == WKIM_OK && (im_tombstone_decode(out, value) != WKIM_OK || out->seq != seq))
         rc = WKIM_ENOTFOUND;
     wk_buf_fini(&row);

@@ -19,6 +19,11 @@ int im_msgno_bury(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
 /* WKIM_ENOTFOUND: it has no tombstone. */
 int im_msgno_tombstone(struct im_slot *is, const struct im_channel *ch, uint64_t seq,
                        struct im_tombstone *out);
+/* The first number whose row a retry is compared with.  It lies below the floor while messages that
+ * were trimmed at feature level 3 wait to be erased, which gives them their tombstones. */
+int im_msgno_floor(struct im_slot *is, const struct im_channel *ch, uint64_t *seq);
+/* Before the floor rises: writes the row of IM_TABLE_ERASE, whose value is that number or empty. */
+int im_msgno_trim(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch);
 /* The message is deleted in this round: the store may still show it. */
 int im_msgno_forget(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t seq);
 /* The messages from..to, all below the floor, leave the store. */

@@ -18,18 +18,15 @@
 #include "im/message/tombstone.h"
 #include "store/txn.h"
 
-static void retention_channel_row(struct wk_txn *txn, uint32_t slot, uint8_t table,
-                                  const struct wk_channel_key *key, bool put)
+static void retention_erased(struct wk_txn *txn, uint32_t slot, const struct wk_channel_key *key)
 {
     struct wk_buf b = WK_BUF_INIT;
 
     im_channel_key_encode(&b, key->type, key->id);
     if (b.oom)
         wk_txn_fail(txn, WKIM_ENOMEM);
-    else if (put)
-        wk_row_put(txn, slot, table, wk_buf_slice(&b), wk_slice(NULL, 0));
     else
-        wk_row_delete(txn, slot, table, wk_buf_slice(&b));
+        wk_row_delete(txn, slot, IM_TABLE_ERASE, wk_buf_slice(&b));
     wk_buf_fini(&b);
 }
 
@@ -56,10 +53,11 @@ void im_history_trim(struct im_slot *is, struct wk_txn *txn, struct im_channel *
     if (through == 0 || through < ch->row.retained_from)
         return;
     im_messages_altered(is);
+    int rc = im_msgno_trim(is, txn, ch);
     ch->row.retained_from = through + 1;
     ch->row.last_seq_floor = ch->last_seq;
-    retention_channel_row(txn, wk_slot_id(is->slot), IM_TABLE_ERASE, &key, true);
-    const int rc = im_revision_note(is, txn, &key, through, WKIM_CHANGE_TRIMMED);
+    if (rc == WKIM_OK)
+        rc = im_revision_note(is, txn, &key, through, WKIM_CHANGE_TRIMMED);
     if (rc != WKIM_OK)
         wk_txn_fail(txn, rc);
     im_channel_save(is, txn, ch);
@@ -156,7 +154,7 @@ int im_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comma
     retention_less_bytes(r, to >= r->sized_to ? UINT64_MAX : bytes);
     r->erased_to = to;
     if (r->erased_to + 1 == r->retained_from)
-        retention_channel_row(txn, slot, IM_TABLE_ERASE, &key, false);
+        retention_erased(txn, slot, &key);
     im_channel_save(is, txn, ch);
     rc = im_revision_forget_messages(is, txn, &key, from, to);
     if (rc == WKIM_OK)

@@ -4,7 +4,6 @@
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
 #include "im/command/command.h"
-#include "im/level.h"
 #include "im/message/internal.h"
 #include "im/message/tombstone.h"
 #include "im/outbox.h"
@@ -121,7 +120,7 @@ static int message_compare_stored(struct known *k, uint64_t seq)
     struct wk_buf row = WK_BUF_INIT;
     int rc = WKIM_OK;
 
-    const struct im_fresh *fresh = k->txn ? message_find_fresh(k, seq) : NULL;
+    const struct im_fresh *fresh = message_find_fresh(k, seq);
     if (fresh) {
         k->duplicate = message_is_same(k, wk_message_written(k->txn, fresh->at));
     } else {
@@ -140,36 +139,13 @@ static int message_compare(void *arg, uint64_t seq)
 {
     struct known *k = arg;
     const bool trimmed = seq < k->ch->row.retained_from;
-    const int rc =
+    uint64_t from = 0;
+    int rc =
         trimmed || seq <= k->ch->row.holed_to ? message_compare_tombstone(k, seq) : WKIM_ENOTFOUND;
 
-    return rc != WKIM_ENOTFOUND || trimmed ? rc : message_compare_stored(k, seq);
-}
-
-static int message_compare_trimmed(void *arg, uint64_t seq)
-{
-    struct known *k = arg;
-    const int rc = seq < k->ch->row.retained_from ? message_compare_stored(k, seq) : WKIM_OK;
-
-    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc; /* only apply() may forget it */
-}
-
-/* A message below the floor gets its tombstone when its row is erased.  Until then the leader
- * answers a retry from that row.  ch: of the id without the command suffix. */
-static bool message_repeats_trimmed(struct im_slot *is, struct wk_call *c, struct im_channel *ch,
-                                    const wkim_channel_id *id, const struct wk_record *r)
-{
-    if ((id->command && im_channel_get(is, r->channel_type, r->channel_id, &ch) != WKIM_OK) ||
-        ch->row.erased_to + 1 >= ch->row.retained_from || !is->im->opt.idempotent ||
-        im_level(is->im) < WK_LEVEL_3)
-        return false;
-    struct known k = { .is = is, .ch = ch, .r = r };
-    (void)im_msgno_find(is, ch, r->client_msg_no, message_compare_trimmed, &k);
-    if (k.duplicate) {
-        c->number[0] = (uint64_t)k.message_id;
-        c->number[1] = k.seq;
-    }
-    return k.duplicate;
+    if (rc != WKIM_ENOTFOUND || (trimmed && (rc = im_msgno_floor(k->is, k->ch, &from)) != WKIM_OK))
+        return rc;
+    return seq < from ? WKIM_ENOTFOUND : message_compare_stored(k, seq);
 }
 
 /* ---- last numbers per sender: one row per sender and batch ----------------------------------- */
@@ -389,9 +365,8 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         return WK_CALL_DONE;
     }
     c->in->p[0] = message_leader_bits(is, h.bits, &r, known);
-    const bool repeated = message_repeats_trimmed(is, c, ch, &channel, &r);
     im_channel_trim(is);
-    return repeated ? WK_CALL_DONE : WK_CALL_PROPOSE;
+    return WK_CALL_PROPOSE;
 }
 
 /* ---- apply ----------------------------------------------------------------------------------- */

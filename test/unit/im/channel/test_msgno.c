@@ -79,6 +79,37 @@ static void the_window_is_the_same_after_a_restart(void **state)
     assert_int_equal(send_number(last - WINDOW), last + 1);
 }
 
+static void trim_all(void)
+{
+    struct wk_buf b = WK_BUF_INIT;
+    struct rp_answer a;
+
+    im_trim_encode(&b, &(struct im_trim){ .key = { WKIM_CHANNEL_GROUP, WK_LIT("g") },
+                                          .through = UINT64_MAX });
+    assert_int_equal(rp_apply(&r, IM_TRIM, wk_buf_slice(&b), &a), WKIM_OK);
+    wk_buf_fini(&b);
+}
+
+static void a_repeat_right_behind_a_trim_is_known_from_level_3_on(void **state)
+{
+    const uint64_t now_ms = htobe64(1);
+    struct rp_answer a;
+    (void)state;
+
+    assert_int_equal(send("n", WK_LIT("x")), 1);
+    trim_all();
+    assert_int_equal(send("n", WK_LIT("x")), 2); /* as older releases apply it */
+    assert_int_equal(rp_apply(&r, IM_LOG_TIME, wk_slice(&now_ms, sizeof(now_ms)), &a), WKIM_OK);
+    trim_all();
+    assert_int_equal(send("n", WK_LIT("x")), 2);
+    for (uint64_t i = 3; i < 200; i++) /* the row of its block is written */
+        assert_int_equal(send_number(i), i);
+    rp_restart(&r);
+    trim_all();
+    assert_int_equal(send("n", WK_LIT("x")), 2);
+    assert_int_equal(send("n", WK_LIT("other")), 200);
+}
+
 /* The inside of wk_hash64 when its seed is known: behind this number the next eight bytes of a text
  * are free, the hash stays. */
 static void begin_blind(uint8_t text[24], uint64_t seed)
@@ -164,6 +195,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_repeat_is_known_within_the_window_and_not_beyond_it,
                                         fresh, gone),
         cmocka_unit_test_setup_teardown(the_window_is_the_same_after_a_restart, fresh, gone),
+        cmocka_unit_test_setup_teardown(a_repeat_right_behind_a_trim_is_known_from_level_3_on,
+                                        fresh, gone),
         cmocka_unit_test_setup_teardown(two_texts_of_one_hash_are_two_messages_also_within_a_round,
                                         fresh, gone),
         cmocka_unit_test_setup_teardown(a_short_repeat_is_not_looked_for_behind_long_messages,

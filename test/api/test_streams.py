@@ -108,6 +108,20 @@ class Streams(Case):
         self.assertEqual([self.lanes("m", from_uid=uid) for uid in ("ann", "bob")], [["annann!"], []])
         self.assertEqual(sink.drain().of("message", "g")[("1",)]["stream_data"], b64("annann!"))
 
+    def test_events_for_a_removed_message_reach_no_other_after_a_restart(self):
+        self.begin()
+        ids = {uid: int(self.open("m", uid)) for uid in ("bob", "ann", "bot")}
+        self.ok("/message/delete", message_ids=[ids["bot"]])
+        self.ok("/messages/retention", through_seq=1)
+        for _ in range(2):
+            for uid in ("bob", "bot"):
+                self.assertEqual(self.event("m", "stray", from_uid=uid), 404)
+                self.assertEqual(self.event("m", "stray", message_id=ids[uid]), 404)
+            self.assertEqual(self.server.stop(), 0)
+            self.server.start()
+        self.write("m", "guest", from_uid="cat")
+        self.assertEqual(self.texts(), ["guest"])
+
     def test_a_stream_of_level_2_stays_with_its_sender(self):
         self.begin(level=2)
         self.open("m", "ann")

@@ -4,6 +4,7 @@
 #include "im/channel/channel.h"
 #include "im/deliver/deliver.h"
 #include "im/level.h"
+#include "im/message/tombstone.h"
 
 #define SWEEP_MS 10000 /* at most between two looks at idle streams */
 
@@ -129,6 +130,24 @@ static bool cache_has_ended(const struct im_events *ev, const struct im_event_ta
     return false;
 }
 
+/* The same from the store, which a new leader has too.  WKIM_ENOTFOUND: the target means a removed
+ * message rather than r. */
+static int cache_check_removed(struct im_slot *is, const struct im_event_target *t,
+                               const struct wk_record *r)
+{
+    const bool sender = wk_slice_eq(r->from_uid, t->from_uid);
+    const struct wk_record named = { .channel_type = t->key.type,
+                                     .channel_id = t->key.id,
+                                     .client_msg_no = t->client_msg_no,
+                                     .from_uid = sender ? WK_LIT("") : t->from_uid,
+                                     .message_id = t->message_id };
+
+    if (!r->message_seq || (t->message_id ? t->message_id == r->message_id : !named.from_uid.n))
+        return WKIM_OK;
+    const int rc = im_tombstone_find(is, &named);
+    return rc == 1 ? WKIM_ENOTFOUND : rc;
+}
+
 static uint64_t cache_hints(const struct im_event_target *t)
 {
     return wk_hash64(t->from_uid.p, t->from_uid.n, (uint64_t)t->message_id);
@@ -203,7 +222,7 @@ static int cache_find_message(struct im_slot *is, const struct im_event *e,
         return rc;
     if (im_events_ended(is->im, r) || (!named && cache_has_ended(is->events, t)))
         return WKIM_ENOTFOUND;
-    return WKIM_OK;
+    return cache_check_removed(is, t, r);
 }
 
 static int cache_load(struct im_slot *is, const struct im_event_target *t,

@@ -10,6 +10,8 @@
 #define RETRIED_MS 3600000
 /* As a sequence number: all messages that the channel has when the command is applied. */
 #define WHOLE_CHANNEL 0
+/* These bits of a digest depend on the sender and the client_msg_no only. */
+#define SENDER_BITS UINT64_C(0xffffff)
 
 static bool tombstone_marks_wanted(const struct im *im)
 {
@@ -31,15 +33,65 @@ void im_payload_digest(uint8_t out[IM_PAYLOAD_DIGEST_BYTES], wkim_slice payload)
     wk_hmac_sha256(out + sizeof(length), WK_LIT("payload"), &payload, 1);
 }
 
+static uint64_t tombstone_hash(wkim_slice from_uid, wkim_slice sent, wkim_slice client_msg_no)
+{
+    uint8_t digest[32];
+
+    wk_hmac_sha256(digest, from_uid, (const wkim_slice[]){ sent, client_msg_no }, 2);
+    struct wk_cursor c = wk_cursor(wk_slice(digest, sizeof(digest)));
+    return wk_cursor_u64(&c);
+}
+
 uint64_t im_tombstone_digest(const struct wk_record *r)
 {
-    uint8_t payload[IM_PAYLOAD_DIGEST_BYTES], digest[32];
+    uint8_t payload[IM_PAYLOAD_DIGEST_BYTES];
 
     im_payload_digest(payload, r->payload);
     const wkim_slice sent = r->version ? r->original_digest : wk_slice(payload, sizeof(payload));
-    wk_hmac_sha256(digest, r->from_uid, (const wkim_slice[]){ sent, r->client_msg_no }, 2);
-    struct wk_cursor c = wk_cursor(wk_slice(digest, sizeof(digest)));
-    return wk_cursor_u64(&c);
+    return (tombstone_hash(r->from_uid, sent, r->client_msg_no) & ~SENDER_BITS) |
+           (tombstone_hash(r->from_uid, WK_LIT(""), r->client_msg_no) & SENDER_BITS);
+}
+
+struct search {
+    struct im_slot *is;
+    struct im_channel *ch;
+    const struct wk_record *named;
+};
+
+/* A trimmed message has its row until it gets its tombstone. */
+static int tombstone_matches(void *arg, uint64_t seq)
+{
+    const struct search *s = arg;
+    const struct wk_record *named = s->named;
+    const struct wk_channel_key key = im_channel_key(s->ch);
+    struct wk_buf row = WK_BUF_INIT;
+    struct im_tombstone t;
+    struct wk_record r;
+    int rc = im_msgno_tombstone(s->is, s->ch, seq, &t);
+
+    if (rc == WKIM_OK) {
+        const uint64_t sender = tombstone_hash(named->from_uid, WK_LIT(""), named->client_msg_no);
+
+        return t.message_id == (uint64_t)named->message_id ||
+               (named->from_uid.n && !((t.digest ^ sender) & SENDER_BITS));
+    }
+    if (rc == WKIM_ENOTFOUND && seq < s->ch->row.retained_from)
+        rc = wk_message_get(wk_slot_store(s->is->slot), wk_slot_id(s->is->slot), &key, seq, &row);
+    if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK)
+        rc = r.message_id == named->message_id || wk_slice_eq(r.from_uid, named->from_uid);
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND ? 0 : rc; /* only apply() may forget it */
+}
+
+int im_tombstone_find(struct im_slot *is, const struct wk_record *named)
+{
+    struct search s = { .is = is, .named = named };
+    int rc = im_channel_get(is, named->channel_type, named->channel_id, &s.ch);
+
+    if (rc == WKIM_OK && (s.ch->row.holed_to || s.ch->row.retained_from))
+        rc = im_msgno_find(is, s.ch, named->client_msg_no, tombstone_matches, &s);
+    im_channel_trim(is);
+    return rc;
 }
 
 void im_tombstone_add(const struct im *im, struct wk_buf *request, const struct wk_record *r,
@@ -49,7 +101,8 @@ void im_tombstone_add(const struct im *im, struct wk_buf *request, const struct 
                               .message_id = (uint64_t)r->message_id,
                               .withdrawn = (deleted || r->version) && tombstone_marks_wanted(im) };
 
-    if (im->opt.idempotent && (deleted || r->timestamp_ms + RETRIED_MS > now_ms))
+    if ((im->opt.idempotent || r->setting & WKIM_SETTING_STREAM) &&
+        (deleted || r->timestamp_ms + RETRIED_MS > now_ms))
         t.fingerprint = im_msgno_fingerprint(r->client_msg_no);
     if (im_level(im) < WK_LEVEL_3 || (!t.fingerprint && !t.withdrawn))
         return;

@@ -1,7 +1,7 @@
 /* What outlives a removed message, from feature level 3 on:
  *
  * - its identity, while it is in the deduplication window, so that a retried SEND is recognized
- *   (im/channel/msgno.c keeps these rows);
+ *   and its events reach no other message (im/channel/msgno.c keeps these rows);
  * - a mark if it was deleted, recalled or edited, so that a dead letter can tell that from mere
  *   retention.  Marks are written only where webhooks are configured.
  *
@@ -21,6 +21,9 @@ void im_tombstone_add(const struct im *im, struct wk_buf *request, const struct 
 bool im_tombstones_wanted(const struct im *im, const struct wk_row_channel *row, uint64_t to);
 uint64_t im_tombstone_digest(const struct wk_record *r); /* of sender, number and payload as sent */
 
+/* Whether a removed message of this channel and client_msg_no had this message_id or this from_uid:
+ * 1, 0, or an error. */
+int im_tombstone_find(struct im_slot *is, const struct wk_record *named);
 void im_tombstones_propose(struct im_slot *is, wkim_slice request); /* nothing if it is empty */
 int im_tombstones_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 enum wk_call_result im_channel_delete_handle(struct im_slot *is, struct wk_call *c);

@@ -154,6 +154,11 @@ static int body_offline(struct wk_webhook_request *q)
         body_put_lit(b, ",\"to_uids\":");
         body_put_texts(b, wk_buf_slice(&q->items));
     }
+    if (q->dead && q->list && q->record.message_seq) { /* for outbound/dead_body.c */
+        body_put_lit(b, ",\"stored_channel_id\":\"");
+        wk_json_escape(b, q->record.channel_id);
+        wk_buf_u8(b, '"');
+    }
     if (q->node_id)
         body_put_number(b, ",\"source_id\":", q->node_id);
     wk_buf_u8(b, '}');

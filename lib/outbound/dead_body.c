@@ -7,6 +7,9 @@
 #include "node/reread.h"
 #include "proto/id.h"
 
+/* Only in the letter of a command to a subscriber list, which has no channel_id.  Never sent. */
+#define STORED_CHANNEL "stored_channel_id"
+
 static wkim_slice body_text(const json_t *message, const char *name)
 {
     const json_t *text = json_object_get(message, name);
@@ -34,7 +37,7 @@ static void body_add(struct wk_reread *reread, const json_t *message)
 
     if (to.n)
         wk_channel_id_put(&channel, r.channel_type, to, r.from_uid, command);
-    r.channel_id = wk_buf_slice(&channel);
+    r.channel_id = to.n ? wk_buf_slice(&channel) : body_text(message, STORED_CHANNEL);
     if (!channel.oom)
         wk_reread_add(reread, &r);
     wk_buf_fini(&channel);
@@ -92,6 +95,8 @@ int wk_dead_get_current(struct wk_dead *d, wkim_node *node, uint64_t id,
     json_t *messages = push ? json_pack("[O]", root) : json_incref(root);
 
     rc = messages ? body_update(node, messages, push) : WKIM_ECORRUPT;
+    if (rc >= 0 && json_object_del(root, STORED_CHANNEL) == 0)
+        rc = 1;
     if (rc == 1) {
         if (!push || !json_array_size(messages))
             letter->items = (uint32_t)json_array_size(messages);

@@ -131,6 +131,27 @@ class LateSends(Scene):
         self.ann.ok("/channel/delete", purge=1)
         self.assertEqual(self.shown(), ["direct", "direct"])
 
+    def test_a_deleted_command_to_a_subscriber_list_is_not_sent(self):
+        for dead in (True, False):
+            with self.subTest(dead=dead):
+                self.start(self.options(msgNotifyEventRetryMaxCount=1) if dead else self.options())
+                for text in (b"deleted", b"kept"):
+                    self.assertEqual(self.server.post("/message/send", {
+                        "from_uid": "ann", "subscribers": ["a"], "header": {"sync_once": 1},
+                        "payload": base64.b64encode(text).decode()})[0], 200)
+                if dead:
+                    srv.eventually(lambda: self.assertEqual(len(self.shown()), 4))
+                channel = f"{0xaf63dc4c8601ec8c}____cmd"  # FNV-1a of the list
+                answer = self.server.post("/message/delete",
+                                          {"channel_id": channel, "channel_type": 8, "message_seqs": [1]})
+                self.assertEqual(answer[0], 200, answer)
+                if not dead:  # An attempt that was under way must still fail.
+                    self.assertEqual(self.server.stop(), 0)
+                    self.server.start()
+                self.replay()
+                srv.eventually(lambda: self.assert_taken(["kept"], ["kept"]))
+                self.assertNotIn("stored_channel_id", self.hook.all("msg.offline")[0][1])
+
     def test_a_retried_send_gets_its_first_answer_and_stores_nothing(self):
         def retry_all(history):
             for text in ("recalled", "deleted", "draft", "erased", "kept"):

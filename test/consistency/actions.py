@@ -93,6 +93,18 @@ def delete_history(w):
         message.gone = message.gone or "trimmed"
 
 
+@action(1)
+def limit_history(w):
+    """The limit is lifted again once retention has applied it."""
+    channel = w.pick(c for c in w.model.groups if len(c.live) > 3 and c.live[-3:] == c.messages[-3:])
+    w.change("/channel/retention", {**channel.address(), "max_messages": 3})
+    path = f"/channel/retention?channel_id={channel.id}&channel_type={GROUP}"
+    srv.wait_for(lambda: w.ok(path)["first_message_seq"] == channel.last - 2, 120, "retention")
+    w.change("/channel/retention", channel.address())
+    for message in channel.live[:-3]:
+        message.gone = "trimmed"
+
+
 @action(2)
 def expire(w):
     """The model drops the message at once; views are compared after its time."""
@@ -106,7 +118,7 @@ def expire(w):
 def react(w):
     message = target(w)
     uid = w.pick(USERS if message.channel.type == GROUP else message.channel.members)
-    allowed, emoji = w.model.may_send(uid, message.channel) and not message.recalled, w.pick(["+1", "🙂"])
+    allowed, emoji = w.model.may_react(uid, message), w.pick(["+1", "🙂"])
     w.change("/message/reaction", {**message.channel.address(uid), "message_id": message.id, "emoji": emoji, "on": True},
              allowed)
     if allowed:
@@ -116,7 +128,7 @@ def react(w):
 @action(1)
 def unreact(w):
     message = target(w, lambda m: m.reactions)
-    emoji, uid = w.pick(r for r in sorted(message.reactions) if w.model.may_send(r[1], message.channel))
+    emoji, uid = w.pick(r for r in sorted(message.reactions) if w.model.may_react(r[1], message))
     w.change("/message/reaction", {**message.channel.address(uid), "message_id": message.id, "emoji": emoji, "on": False})
     message.reactions.remove((emoji, uid))
 
@@ -250,6 +262,13 @@ def deny(w):
     w.change(f"/channel/blacklist_{how}", {**channel.address(), "uids": [uid]})
     channel.denied = {uid} if how == "set" else channel.denied ^ {uid}
     channel.follow_membership()
+
+
+@action(1)
+def set_history(w):
+    channel = w.pick(w.model.groups)
+    channel.history = w.pick(choice for choice in ("all", "joined", "default") if choice != channel.history)
+    w.change("/channel/info", {**channel.address(), "history": channel.history})
 
 
 @action(2)

@@ -27,7 +27,7 @@ def export(w):
         assert node.stop() == 0, node.tail()
     bundles = [node.root / "bundle" for node in w.nodes]
     for node, bundle in zip(w.nodes, bundles, strict=True):
-        command(node, "export", "--out", bundle)
+        command(node, "export", "--out", bundle, codes=(0, 1) if w.replicas < len(w.nodes) else (0,))  # 1: not all slots
     found = words_in([json.loads(line) for bundle in bundles for path in bundle.glob("*.gz")
                       for line in gzip.decompress(path.read_bytes()).splitlines()])
     removed = found - {word for m in w.model.messages if m.intact for word in (m.word, *m.answer)}

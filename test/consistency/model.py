@@ -60,6 +60,7 @@ class Channel:
     members: dict = field(default_factory=dict)     # uid: the last sequence number before joining
     denied: set = field(default_factory=set)
     disbanded: bool = False
+    history: str = "default"
     messages: list = field(default_factory=list)
     reads: dict = field(default_factory=dict)
     conversations: dict = field(default_factory=dict)
@@ -93,8 +94,12 @@ class Channel:
     def unread(self, uid):
         return sum(m.seq > self.conversations[uid].read for m in self.shown(uid))
 
+    def hides(self, message, uid):
+        return self.history == "joined" and message.seq <= self.members[uid]
+
     def searchable(self, uid):
-        return [m for m in self.shown(uid) if self.admits(uid) and m.intact and m.seq > self.members[uid]]
+        return [m for m in self.shown(uid)
+                if self.admits(uid) and m.intact and (self.history == "all" or m.seq > self.members[uid])]
 
     def follow_membership(self):
         self.conversations = {uid: self.conversations.get(uid, Conversation(read=self.last))
@@ -124,6 +129,9 @@ class Model:
 
     def may_send(self, uid, channel):
         return channel.admits(uid) and uid not in self.muted
+
+    def may_react(self, uid, message):
+        return self.may_send(uid, message.channel) and message.intact and not message.channel.hides(message, uid)
 
     def erase(self, uid):
         self.erased.append(uid)

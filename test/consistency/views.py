@@ -53,7 +53,8 @@ def enforced_history(w):
             assert status == (200 if channel.admits(uid) else 403), f"{uid} gets {status} in {channel.id}"
             if status == 200:
                 visible = channel.shown(uid) if uid in channel.conversations else channel.live
-                same(states(w, answer["messages"]), expected(visible), f"{uid} in {channel.id}")
+                same(states(w, answer["messages"]), expected(m for m in visible if not channel.hides(m, uid)),
+                     f"{uid} in {channel.id}")
 
 
 @view

@@ -50,15 +50,15 @@ def eventually(check):
     return srv.eventually(check, WAIT_S)
 
 
-def command(node, *words):
+def command(node, *words, codes=(0,)):
     done = subprocess.run([srv.PROGRAM, *words, "--config", node.config], capture_output=True, text=True,
                           timeout=300, check=False)
-    assert done.returncode == 0, f"{words} exited with {done.returncode}: {done.stdout}{done.stderr}"
+    assert done.returncode in codes, f"{words} exited with {done.returncode}: {done.stdout}{done.stderr}"
 
 
 class World:
     def __init__(self, case, seed, count, replicas):
-        self.case, self.seed, self.random = case, seed, random.Random(seed)
+        self.case, self.seed, self.random, self.replicas = case, seed, random.Random(seed), replicas
         self.model, self.counter, self.log = Model(), itertools.count(1), []
         self.expiry = 0     # when the last expiring message is over
         options = srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": replicas}})

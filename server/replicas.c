@@ -1,6 +1,6 @@
 /* `wkim-server replicas COUNT`: changes the replica count and shows the progress. */
-#include "server.h"
 #include "replicas.h"
+#include "server.h"
 
 #include <jansson.h>
 #include <stdbool.h>

@@ -28,7 +28,8 @@ static void status_print_nodes(const json_t *nodes, int zones)
                json_is_true(json_object_get(node, "linked")) ? "yes" : "no",
                status_number(node, "replicas"), status_number(node, "leads"),
                json_string_value(json_object_get(node, "addresses")), zones ? 9 : 0,
-               version ? version : "?", zones ? json_string_value(json_object_get(node, "zone")) : "");
+               version ? version : "?",
+               zones ? json_string_value(json_object_get(node, "zone")) : "");
     }
 }
 

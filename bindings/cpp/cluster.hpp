@@ -60,8 +60,9 @@ public:
             return all.error();
         const detail::Json object = detail::Json(all->json)["replication"];
         const auto get = [&](const char *name) { return object[name].number<uint32_t>(); };
-        return Replication{get("count"), get("per_slot"), get("pending"), get("changing"),
-                           get("zones"), get("survives_nodes"), get("survives_zones")};
+        return Replication{get("count"),         get("per_slot"), get("pending"),
+                           get("changing"),      get("zones"),    get("survives_nodes"),
+                           get("survives_zones")};
     }
     // Whether this node can serve clients, for use in a readiness probe.
     bool ready() const { return caller_.native() && wkim_node_ready(caller_.native()); }

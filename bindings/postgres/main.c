@@ -159,7 +159,7 @@ int main(int argc, char **argv)
     struct database db;
 
     signal(SIGPIPE, SIG_IGN);
-    if (!options.once) { /* With --once, success means that the tables are complete. */
+    if (!options.once) {         /* With --once, success means that the tables are complete. */
         signal(SIGHUP, SIG_IGN); /* New connections read the certificates anyway. */
         signal(SIGINT, on_signal);
         signal(SIGTERM, on_signal);

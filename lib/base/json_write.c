@@ -3,8 +3,9 @@
 #include "base/error.h"
 #include "base/hex.h"
 
-#define PIECE_BYTES 256 /* of text escaped at a time, so that no buffer grows for the worst case   \
-                         */
+#define PIECE_BYTES                                                                                \
+    256 /* of text escaped at a time, so that no buffer grows for the worst case                   \
+         */
 
 static char *write_code(char *p, uint8_t high, uint8_t low)
 {

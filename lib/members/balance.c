@@ -14,7 +14,8 @@ struct balance_move {
     bool fits;     /* the leadership is where it should be afterwards */
 };
 
-static bool balance_movable(const struct wk_planner *p, const struct wk_planner_slot *s, uint16_t to)
+static bool balance_movable(const struct wk_planner *p, const struct wk_planner_slot *s,
+                            uint16_t to)
 {
     /* Of two replicas one votes, and all members have them. */
     return !s->fixed && !s->placed && s->n != 2 && !wk_planner_has(s, to) &&

@@ -374,3 +374,14 @@ int wkim_node_cluster_change(wkim_node *n, int what, uint32_t node, uint32_t slo
     return wk_api_send(n, WK_CONTROL_CHANGE, WK_SLOT_CONTROL, &in, WK_REPLY_NONE,
                        cluster_say_refused, wk_slice(NULL, 0), q, tag);
 }
+
+void wk_node_cluster_configure(wkim_node *n, const wkim_config *cfg)
+{
+    struct wk_members m;
+
+    wk_node_replication_configure(n, cfg);
+    if (n->world || wk_node_document(n, &m) != WKIM_OK)
+        return;
+    wk_node_log_settings(n, &m);
+    wk_members_fini(&m);
+}

@@ -8,6 +8,8 @@
 
 /* The cluster metadata.  Owned: wk_members_fini. */
 int wk_node_document(wkim_node *n, struct wk_members *m);
+/* wk_node_replication_configure, and logs the settings that the cluster does not use. */
+void wk_node_cluster_configure(wkim_node *n, const wkim_config *cfg);
 /* Owned: wk_status_free.  *out is NULL after a failure. */
 int wk_node_status(wkim_node *n, struct wk_status **out);
 /* The array `waits` of wkim_node_cluster; owned, NULL after a failure.  It stays JSON because the

@@ -474,7 +474,6 @@ static int links_say_position(struct wkim_node *n)
 
 int wk_node_links_start(struct wkim_node *n, struct wkim_error *err)
 {
-    wk_node_replication_configure(n, n->cfg);
     if (!n->links)
         return WKIM_OK;
     wk_node_met_read(n);

@@ -1,5 +1,6 @@
 /* Building, starting and stopping a node. */
 #include "node/node.h"
+#include "node/cluster.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -421,6 +422,7 @@ static int node_start(wkim_node *n, wkim_error *err)
         n->world->started(n->world->user);
     n->started = true;
     wk_cluster_start(n->cluster);
+    wk_node_cluster_configure(n, n->cfg);
     return wk_node_links_start(n, err);
 }
 

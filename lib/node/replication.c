@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include "base/hash.h"
 #include "control/tolerance.h"
-#include "node/cluster.h"
 #include "node/node.h"
 
 #define SLOT_REPLICAS_KEY "cluster.slotReplicaCount"
@@ -128,14 +127,8 @@ void wk_node_log_settings(wkim_node *n, const struct wk_members *m)
 
 void wk_node_replication_configure(wkim_node *n, const wkim_config *cfg)
 {
-    struct wk_members m;
-
     atomic_store(&n->slot_replicas, replication_configured(cfg, SLOT_REPLICAS_KEY));
     atomic_store(&n->channel_replicas, replication_configured(cfg, CHANNEL_REPLICAS_KEY));
     if (n->control)
         wk_control_set_zone(n->control, wkim_config_get(cfg, "cluster.zone"));
-    if (n->world || wk_node_document(n, &m) != WKIM_OK)
-        return;
-    wk_node_log_settings(n, &m);
-    wk_members_fini(&m);
 }

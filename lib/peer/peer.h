@@ -83,7 +83,7 @@ struct wk_peer_options {
     const struct wk_peer_hello *own; /* copied */
     wkim_slice token;                /* cluster.joinToken; copied; empty: none */
     wkim_slice previous_token;       /* the side that answers accepts it too; copied */
-    bool token_optional;             /* the side that answers goes without if the dialler has none */
+    bool token_optional;             /* accept a dialler that has no token */
     bool dials;
     uint16_t expects;                    /* node that is dialled; 0: whoever answers */
     uint8_t nonce[16];                   /* random, never used before */

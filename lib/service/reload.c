@@ -10,7 +10,7 @@
 #include "jwt/clients.h"
 #include "node/verifier.h"
 #include "node/links.h"
-#include "node/replication.h"
+#include "node/cluster.h"
 #include "outbound/tls.h"
 
 /* Keys that take effect at once, beside those of the node. */
@@ -115,7 +115,7 @@ int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
     else
         im_verifier_free(verifier);
     if (rc == WKIM_OK)
-        wk_node_replication_configure(s->node, cfg);
+        wk_node_cluster_configure(s->node, cfg);
     return rc;
 }
 

@@ -4,6 +4,7 @@ import subprocess
 from pathlib import Path
 
 BASELINE = "3ff2f577"
+FROZEN = re.compile(r"test/abi/\d")  # copies of released headers
 
 
 def git(*arguments):
@@ -32,7 +33,8 @@ def old_files(baseline):
 
 def new_files(baseline=BASELINE):
     present = set(git("ls-files", "-z", "--cached", "--others", "--exclude-standard"))
-    return [Path(name) for name in sorted(present - old_files(baseline)) if Path(name).is_file()]
+    return [Path(name) for name in sorted(present - old_files(baseline))
+            if Path(name).is_file() and not FROZEN.match(name)]
 
 
 def is_test(path):

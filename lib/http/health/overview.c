@@ -146,7 +146,8 @@ static void overview_total(json_t *tiles, const json_t *values)
 static json_t *overview_replication(struct wk_req *r)
 {
     uint32_t changing;
-    const struct wk_tolerance t = wk_node_tolerance(wk_req_node(r), &r->cluster->members, &changing);
+    const struct wk_tolerance t =
+        wk_node_tolerance(wk_req_node(r), &r->cluster->members, &changing);
 
     return json_pack("{s:i, s:i}", "survives_nodes", t.nodes, "survives_zones", t.zones);
 }

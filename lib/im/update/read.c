@@ -260,8 +260,7 @@ static int read_run(struct reading *r)
                          read_counts, NULL);
     }
     return read_scan(
-        r, IM_TABLE_REACTION,
-        im_key_of_reaction(&prefix, &u->key, found_seq, u->emoji, WK_LIT("")),
+        r, IM_TABLE_REACTION, im_key_of_reaction(&prefix, &u->key, found_seq, u->emoji, WK_LIT("")),
         im_key_of_reaction(&from, &u->key, found_seq, u->emoji, u->after_uid), read_user, NULL);
 }
 

@@ -127,12 +127,12 @@ static bool staged_decode(struct staged_send *s)
         return false;
     const wkim_channel_id id = im_key_id(&s->edit.key);
     const wkim_slice peer = wkim_channel_id_peer(&id, s->edit.uid);
-    s->record = (struct wk_record){
-        .channel_type = id.channel_type,
-        .channel_id = peer.n && id.channel_type == WKIM_CHANNEL_PERSON ? peer : id.stored,
-        .from_uid = s->edit.uid,
-        .payload = s->edit.payload
-    };
+    s->record =
+        (struct wk_record){ .channel_type = id.channel_type,
+                            .channel_id =
+                                peer.n && id.channel_type == WKIM_CHANNEL_PERSON ? peer : id.stored,
+                            .from_uid = s->edit.uid,
+                            .payload = s->edit.payload };
     return true;
 }
 

@@ -9,6 +9,7 @@
 #include "node/data.h"
 #include "node/level.h"
 #include "node/links.h"
+#include "node/relay.h"
 #include "node/replication.h"
 #include "node/reply.h"
 
@@ -347,6 +348,57 @@ static void cluster_say_refused(struct wk_api_call *a, struct wkim_reply *r)
         snprintf(r->text, sizeof(r->text), "%.*s", (int)a->call.out.n, (const char *)a->call.out.p);
 }
 
+struct removal {
+    struct wk_call check;
+    struct wk_api_call *change;
+};
+
+/* A node that is down, or has no webhook, does not object. */
+static void cluster_letters_checked(struct wk_call *c)
+{
+    static const char why[] = "the node has dead letters that no other node can take: replay or "
+                              "drop them there, or raise webhook.deadMaxBytes elsewhere";
+    struct removal *r = WK_CONTAINER(c, struct removal, check);
+    struct wk_api_call *a = r->change;
+
+    a->call.code = c->code == WKIM_ECONFLICT ? WKIM_ECONFLICT : wk_api_started(a->node);
+    wk_call_fini(c);
+    wk_free(r);
+    if (a->call.code == WKIM_ECONFLICT)
+        wk_buf_bytes(&a->call.out, why, sizeof(why) - 1);
+    if (a->call.code == WKIM_OK)
+        wk_call_send(a->node->cluster, &a->call);
+    else
+        a->call.done(&a->call);
+}
+
+/* First asks the node whether it has handed over its dead letters. */
+static int cluster_remove(wkim_node *n, uint16_t node, struct wk_buf *in_take, wkim_queue *q,
+                          uint64_t tag)
+{
+    const uint8_t service = WK_RELAY_LETTERS;
+    struct removal *r = wk_calloc(1, sizeof(*r));
+    struct wk_blob *request = r ? wk_blob_copy(&service, sizeof(service)) : NULL;
+
+    if (!request) {
+        wk_free(r);
+        wk_buf_fini(in_take);
+        return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
+    }
+    const int rc = wk_api_prepare(&r->change, n, WK_CONTROL_CHANGE, WK_SLOT_CONTROL, in_take,
+                                  wk_slice(NULL, 0), q, tag);
+    if (rc != WKIM_OK) {
+        wk_blob_unref(request);
+        wk_free(r);
+        return rc;
+    }
+    r->change->layout = WK_REPLY_NONE;
+    r->change->fill = cluster_say_refused;
+    wk_call_init(&r->check, IM_RELAY, request, cluster_letters_checked);
+    wk_call_send_node(n->cluster, &r->check, node);
+    return WKIM_OK;
+}
+
 int wkim_node_cluster_change(wkim_node *n, int what, uint32_t node, uint32_t slot, uint32_t to,
                              wkim_queue *q, uint64_t tag)
 {
@@ -371,6 +423,8 @@ int wkim_node_cluster_change(wkim_node *n, int what, uint32_t node, uint32_t slo
     if (!n->control)
         return wk_refuse(WKIM_EUNSUPPORTED, "the node is alone, without a cluster");
     wk_members_command(&in, &c);
+    if (what == WKIM_CLUSTER_REMOVE && node && wkim_node_level(n) >= WK_LEVEL_3)
+        return cluster_remove(n, c.node, &in, q, tag);
     return wk_api_send(n, WK_CONTROL_CHANGE, WK_SLOT_CONTROL, &in, WK_REPLY_NONE,
                        cluster_say_refused, wk_slice(NULL, 0), q, tag);
 }

@@ -7,8 +7,6 @@
 #include "http/probe.h"
 #include "http/route.h"
 #include "http/text.h"
-#include "base/level.h"
-#include "node/relay.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -439,28 +437,11 @@ WK_BODY(cluster_lead, "clusterLeadReq", lead_fields);
 WK_BODY(cluster_replicas, "clusterReplicasReq", replicas_fields);
 WK_BODY(cluster_migrate, "clusterMigrateReq", migrate_fields);
 
-/* A node that is down, or has no webhook, does not object. */
-static void cluster_letters_checked(struct wk_http_call *c, const wkim_reply *reply)
-{
-    if (wkim_reply_code(reply) == WKIM_ECONFLICT)
-        wk_answer_error(c->req, "the node has dead letters that no other node can take: replay or "
-                                "drop them there, or raise webhook.deadMaxBytes elsewhere");
-    else
-        cluster_change_node(c->req, WKIM_CLUSTER_REMOVE);
-}
-
 void wk_api_cluster_remove(struct wk_req *r)
 {
     struct remove_body b = {0};
-    wkim_node *n = wk_req_node(r);
-    uint64_t node;
 
-    if (wk_decode_object(r, &wk_body_cluster_remove, &b) != WKIM_OK)
-        return;
-    if (b.force || wkim_node_level(n) < WK_LEVEL_3 || !wk_text_u64(r->params[0], &node) ||
-        wk_req_try(&r->call, cluster_letters_checked,
-                   wk_node_relay_send(n, WK_RELAY_LETTERS, node, wk_text_slice(""), wk_req_queue(r),
-                                      WKIM_TAG(&r->call))) != WKIM_OK)
+    if (wk_decode_object(r, &wk_body_cluster_remove, &b) == WKIM_OK)
         cluster_change_node(r, b.force ? WKIM_CLUSTER_DISCARD : WKIM_CLUSTER_REMOVE);
 }
 

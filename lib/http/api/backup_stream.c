@@ -34,8 +34,11 @@ static bool stream_failed(struct wk_req *r, int rc)
 void wk_api_backup_open(struct wk_req *r)
 {
     uint64_t id;
+    const int rc = wkim_backup_stream_open(wk_req_node(r), LEASE_MS, &id);
 
-    if (!stream_failed(r, wkim_backup_stream_open(wk_req_node(r), LEASE_MS, &id)))
+    if (rc == WKIM_EBUSY)
+        wk_answer_coded(r, 409, "backup_running", wkim_last_error()->text);
+    else if (!stream_failed(r, rc))
         wk_respond(r, 200, json_pack("{s:I}", "stream_id", (json_int_t)id));
 }
 

@@ -64,12 +64,11 @@ int wk_accounts_allow(const struct wk_accounts *a, wkim_slice user, const char *
     return 0;
 }
 
-void wk_answer_buf(struct wk_req *r, int status, const char *type, struct wk_jsonbuf *b)
+void wk_answer_problem(struct wk_req *r, int status, const char *type, const char *text,
+                       const char *detail)
 {
-    (void)r;
-    (void)status;
-    (void)type;
-    wk_jsonbuf_fini(b);
+    (void)detail;
+    wk_answer_text(r, status, type, text);
 }
 
 void wk_answer_text(struct wk_req *r, int status, const char *type, const char *text)

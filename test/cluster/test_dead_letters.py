@@ -2,6 +2,7 @@
 
 import subprocess
 import unittest
+from collections import Counter
 
 import three
 from three import srv
@@ -28,13 +29,17 @@ class DeadLetters(three.Running, Scene):
         self.check_queued_copies()
 
     def test_letters_outlive_their_node(self):
-        self.make_letters()
+        self.start(self.options(msgNotifyEventRetryMaxCount=1))
+        self.send_all()
+        # Delivery is at least once: a slot whose leader changes may give up on a message twice.
+        srv.wait_for(lambda: Counter(self.shown()) >= Counter(list(self.ids) * 2))
+        before = Counter(self.shown())
         leaver, number = self.choose_leaver()
         for verb in ("leave", "remove"):
             done = self.command(verb, number)
             self.assertEqual(done.returncode, 0, done)
         self.server.lose(leaver)
-        self.assertEqual(self.shown(), sorted(list(self.ids) * 2))
+        self.assertGreaterEqual(Counter(self.shown()), before)
         self.change()
         self.erase()
         self.replay()

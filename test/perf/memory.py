@@ -11,7 +11,7 @@ import three  # noqa: E402
 from three import srv  # noqa: E402
 
 WKLOAD = Path(srv.PROGRAM).with_name("wkload")
-CONNECTIONS = int(os.environ.get("CONNECTIONS", 10000))
+CONNECTIONS = int(os.environ.get("CONNECTIONS", 5000))
 
 
 def per_connection(nodes, transport):

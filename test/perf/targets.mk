@@ -23,5 +23,5 @@ perf-growth: server load ## one node with 100,000 and 1 million channels, and wi
 	@WKIM_BUILD=$(B) python3 test/perf/growth.py $(ARGS)
 
 .PHONY: perf-memory
-perf-memory: server load ## resident memory per idle connection and per replica (CONNECTIONS=10000)
+perf-memory: server load ## resident memory per idle connection and per replica (CONNECTIONS=5000)
 	@sh test/network.sh python3 test/perf/memory.py

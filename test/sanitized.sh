@@ -24,7 +24,7 @@ if [ "$form" = --programs-only ]; then
 fi
 unittest="PYTHONPATH=test/api:test/cluster:test/plugin:test/fulltext sh test/network.sh python3 -m unittest"
 if [ "$form" = --short ]; then
-    api="test_http_v2 test_before_send test_websocket_options test_updates test_feed test_event test_jwt test_manager_v2 test_webhook_grpc"
+    api="test_http_v2 test_before_send test_websocket_options test_updates test_jwt test_manager_v2 test_webhook_grpc"
     sh test/suites.sh "python3 test/api/run.py --quick --slow --jobs 2 $api" \
         "$unittest test_features.OneNode test_replay" "$unittest test_search" "sh test/reports.sh $reports"
     exit

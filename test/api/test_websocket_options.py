@@ -35,9 +35,10 @@ def compressed(data, opcode=BINARY):
     return frame(COMPRESSED | opcode, deflate(data))
 
 
-def send_packet(to, payload):
+def send_packet(to, payload, client_seq=0):
     empty = wkproto.text("")
-    return wkproto.frame(wkproto.SEND, 0, bytes(5) + empty + wkproto.text(to) + b"\1" + bytes(4) + empty + payload)
+    return wkproto.frame(wkproto.SEND, 0, client_seq.to_bytes(5, "big") + empty + wkproto.text(to)
+                         + b"\1" + bytes(4) + empty + payload)
 
 
 class Socket(Client):
@@ -148,9 +149,11 @@ class Compression(Ports):
     def test_a_burst_waits_for_a_busy_session(self):
         self.start(wsCompression=True)
         ann = self.login("ann", OFFER)
-        ann.send(compressed(send_packet("bob", b"a" * 500000)) * 40)
+        ann.send(b"".join(compressed(send_packet("bob", b"a" * 500000, i)) for i in range(1, 41)))
         acks = [ann.message() for _ in range(40)]
-        self.assertEqual([ack["messageSeq"] for ack in wkproto.Splitter().feed(b"".join(acks))], list(range(1, 41)))
+        # They are stored in order, but a SENDACK that takes over 500 ms may be overtaken.
+        self.assertEqual({ack["clientSeq"]: ack["messageSeq"] for ack in wkproto.Splitter().feed(b"".join(acks))},
+                         {i: i for i in range(1, 41)})
 
     def test_context_is_dropped_on_request(self):
         self.start(wsCompression=True)

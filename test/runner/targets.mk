@@ -37,6 +37,6 @@ sanitized-unit: $(UNIT_BIN)
 
 server-asan: KIND = address
 server-tsan: KIND = thread
-server-asan server-tsan: test-deps ## a short pass of API, plugin and search tests against a sanitized server
+server-asan server-tsan: test-deps load ## a short pass of API, plugin and search tests against a sanitized server
 	@$(MAKE) -s -j$(JOBS) --no-print-directory SAN=$(KIND) build/$(KIND)/wkim-server
 	@sh test/network.sh sh test/sanitized.sh --short build/$(KIND)

@@ -58,7 +58,7 @@ static void replicas_observe(struct progress *p, const json_t *status)
     const json_int_t changing = replicas_figure(status, "changing");
     const char *obstacle = replicas_find_wait(status, "_leaderless");
     const bool busy = pending || changing || obstacle || replicas_find_wait(status, "slot_");
-    char line[sizeof(p->said)];
+    char line[sizeof(p->said)], work[80] = "waiting for the last changes to take effect";
 
     p->other = replicas_figure(status, "count") == p->count ? 0 : p->other + 1;
     p->settled = busy || p->other ? 0 : p->settled + 1;
@@ -66,9 +66,14 @@ static void replicas_observe(struct progress *p, const json_t *status)
         obstacle = replicas_find_wait(status, "node_");
     if (!obstacle)
         obstacle = replicas_find_wait(status, "slot_copies");
-    (void)snprintf(line, sizeof(line),
-                   "%lld replicas have yet to be added or removed, %lld groups are changing%s%s",
-                   pending, changing, obstacle ? "; " : "", obstacle ? obstacle : "");
+    if (pending)
+        (void)snprintf(work, sizeof(work), "%lld %s yet to be added or removed", pending,
+                       pending == 1 ? "replica has" : "replicas have");
+    else if (changing) /* the controller's group counts too, so this is no number of slots */
+        (void)snprintf(work, sizeof(work), "finishing %lld change%s to slots and the controller",
+                       changing, changing == 1 ? "" : "s");
+    (void)snprintf(line, sizeof(line), "%s%s%s", work, obstacle ? "; " : "",
+                   obstacle ? obstacle : "");
     if (!busy || strcmp(line, p->said) == 0)
         return;
     memcpy(p->said, line, sizeof(line));
@@ -105,6 +110,9 @@ int wk_replicas(const wkim_config *cfg, unsigned count)
     int rc = wk_ask(cfg, "/cluster/replicas", body, &status);
     if (rc != 0)
         return rc < 0 ? 2 : 1;
+    if (count == 1)
+        printf("warning: 1 replica removes all redundancy: a stopped node stops its "
+               "slots, and a lost disk loses their data\n");
     while (p.settled < SETTLED_POLLS && p.other < OTHER_POLLS) {
         json_decref(status);
         (void)usleep(POLL_US);

@@ -16,6 +16,7 @@ struct wk_backup_head {
     uint8_t cluster[WK_BACKUP_CLUSTER_BYTES]; /* zeros: a node alone */
     uint64_t unix_ms;
     uint32_t slot_count;
+    uint32_t replicas; /* the replica count; 0: not recorded */
     uint32_t level;                                   /* feature level of the store */
     struct wk_row_applied applied[WK_SLOT_COUNT_MAX]; /* index 0: the slot is left out */
 };
@@ -45,4 +46,6 @@ bool wk_backup_is_in(const char *dir); /* the folder has a backup file, finished
 int wk_backup_unpack(const char *dir, struct wk_store *into, wkim_backup *out, wkim_error *err);
 /* WKIM_ECORRUPT: a restore into data_dir has begun and not ended. */
 int wk_backup_refuse_unfinished(const char *data_dir, wkim_error *err);
+/* The replica count of the backup that the store was restored from.  Without one, *count stays. */
+int wk_backup_restored_replicas(struct wk_store *store, uint32_t *count, wkim_error *err);
 #endif

@@ -16,6 +16,7 @@
 #include "im/directory.h"
 
 #define MARKER "RESTORING" /* a file in the data directory, until all is on disk */
+#define REPLICAS_NAME WK_LIT("restored_replicas") /* a node row of one byte */
 
 struct restore {
     const char *dir;
@@ -44,6 +45,21 @@ int wk_backup_refuse_unfinished(const char *data_dir, wkim_error *err)
                    "dataDir: a restore did not finish; empty \"%s\" and restore again", data_dir);
 }
 
+int wk_backup_restored_replicas(struct wk_store *store, uint32_t *count, wkim_error *err)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    int rc = wk_value_get(store, WK_NODE_ROWS, REPLICAS_NAME, &row);
+
+    if (rc == WKIM_OK && row.n != 1)
+        rc = WKIM_ECORRUPT;
+    if (rc == WKIM_OK)
+        *count = row.p[0];
+    wk_buf_fini(&row);
+    if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
+        return WKIM_OK;
+    return wk_fail(err, rc, "cannot read the restored replica count: %s", wkim_strerror(rc));
+}
+
 /* ---- one file -------------------------------------------------------------------------------- */
 
 static int restore_compare_head(struct restore *r)
@@ -60,6 +76,8 @@ static int restore_compare_head(struct restore *r)
                        r->file.path);
     if (h->level > all->level)
         all->level = h->level;
+    if (h->replicas > all->replicas)
+        all->replicas = h->replicas;
     if (h->unix_ms < all->unix_ms)
         all->unix_ms = h->unix_ms;
     for (uint32_t i = 0; i < h->slot_count; i++) {
@@ -264,6 +282,9 @@ static int restore_store(struct restore *r, const char *path)
             wk_slot_store_alone(r->txn, i, &r->newest.applied[i]);
             im_forget_nodes(r->txn, i);
         }
+        const uint8_t replicas = (uint8_t)r->newest.replicas;
+        if (replicas)
+            wk_value_put(r->txn, WK_NODE_ROWS, REPLICAS_NAME, wk_slice(&replicas, 1));
         wk_slot_count_put(r->txn, r->newest.slot_count);
         rc = wk_txn_commit(r->txn, r->err);
     }

@@ -244,7 +244,7 @@ static void fault_reach_reason(const struct wk_slot *s, char *out, size_t cap)
     else if (!atomic_load(&s->cluster->belongs))
         snprintf(out, cap, "this node belongs to no cluster yet");
     else if (leader && leader != s->cluster->opt.node_id)
-        snprintf(out, cap, "node %u leads it, and there is no link to that node", leader);
+        snprintf(out, cap, "node %u led it last, and there is no link to that node", leader);
     else if (missing[0])
         snprintf(out, cap, "no node leads it: there is no link to the nodes%s, which have it too",
                  missing);

@@ -2,6 +2,7 @@
 #include "base/level.h"
 #include "control/control.h"
 #include "node/backup_source.h"
+#include "node/cluster.h"
 #include "node/reply.h"
 
 #define LEADER_MS 10000  /* for an election, or for a link to come back */
@@ -191,6 +192,21 @@ static int gather_catch_up(struct wk_gather *g, bool effects, wkim_error *err)
                    g->source[slot], rc == WKIM_ETIMEOUT ? "timed out" : wkim_strerror(rc));
 }
 
+/* A node without a cluster passes on the count that it was restored with. */
+static int gather_replica_count(struct wk_gather *g, wkim_error *err)
+{
+    struct wk_status *s = NULL;
+
+    if (!g->node->control)
+        return wk_backup_restored_replicas(g->node->store, &g->head.replicas, err);
+    const int rc = wk_node_status(g->node, &s);
+
+    if (rc == WKIM_OK)
+        g->head.replicas = s->members.replicas;
+    wk_status_free(s);
+    return rc;
+}
+
 int wk_gather_begin(struct wk_gather *g, wkim_error *err)
 {
     struct wkim_node *n = g->node;
@@ -205,6 +221,8 @@ int wk_gather_begin(struct wk_gather *g, wkim_error *err)
         rc = gather_catch_up(g, true, err);
     if (rc == WKIM_OK)
         rc = gather_catch_up(g, false, err);
+    if (rc == WKIM_OK)
+        rc = gather_replica_count(g, err);
     if (n->control) {
         struct wk_members_claim self;
 

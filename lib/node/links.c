@@ -1,6 +1,8 @@
 #include "node/links.h"
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
+#include "backup/backup.h"
 #include "control/control.h"
 #include "link/link.h"
 #include "node/discovery.h"
@@ -293,14 +295,24 @@ static void links_changed(void *user, const struct wk_members *m)
     }
 }
 
-/* Where tools reach the HTTP API of this node, whose address is `self`. */
+static bool links_is_loopback(const char *address)
+{
+    return !strncmp(address, "127.", 4) || !strncasecmp(address, "localhost:", 10) ||
+           !strncmp(address, "[::1]:", 6);
+}
+
+/* Where tools reach the HTTP API of this node, whose address is `self`.  Empty if it listens on
+ * loopback and the cluster does not: on another machine that address leads to another node. */
 static void links_api(const struct wkim_node *n, const char *self, char *out, size_t max)
 {
     const char *url = wkim_config_get(n->cfg, "cluster.apiUrl"), *end = strrchr(self, ':');
     const char *http = wkim_config_get(n->cfg, "httpAddr"), *port = strrchr(http, ':');
+    const char *scheme = strstr(http, "://"), *host = scheme ? scheme + 3 : http;
 
-    if (*url || !end || !port)
+    if (*url || !end || !port || (links_is_loopback(host) && !links_is_loopback(self)))
         snprintf(out, max, "%s", url);
+    else if (host + strspn(host, "0.:[]*") < port) /* not a wildcard */
+        snprintf(out, max, "http://%s", host);
     else
         snprintf(out, max, "http://%.*s%s", (int)(end - self), self, port);
 }
@@ -347,7 +359,9 @@ static int links_control(struct wkim_node *n, struct wkim_error *err)
         !wk_providers_join(n))
         list[o.n_list++] = o.self.id; /* others may join it */
     o.listens_ms = o.n_list == 1 ? LINKS_LISTENS_MS : 0;
-    const int rc = wk_control_new(&n->control, &o, err);
+    int rc = wk_backup_restored_replicas(n->store, &o.replicas, err);
+    if (rc == WKIM_OK)
+        rc = wk_control_new(&n->control, &o, err);
     if (rc == WKIM_OK && seed && wk_control_holds(n->control))
         return wk_fail(err, WKIM_EDENIED,
                        "%.100s has data of a server of its own, which cannot join the cluster of "

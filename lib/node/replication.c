@@ -91,8 +91,8 @@ void wk_node_setting_warnings(const wkim_node *n, const struct wk_members *m,
         return;
     if (!replication_check_count(n, m, SLOT_REPLICAS_KEY, replicas, out) && r.nodes < m->replicas &&
         (replicas || m->replicas > DEFAULT_REPLICAS))
-        replication_warn(out, SLOT_REPLICAS_KEY, false,
-                         "the replica count (" SLOT_REPLICAS_KEY ") is %u, but there are nodes for "
+        replication_warn(out, WK_SETTING_REPLICAS, false,
+                         "the cluster's replica count is %u, but there are nodes for "
                          "only %u: add nodes with `wkim-server --join`, or run `wkim-server "
                          "replicas %u`",
                          m->replicas, r.per_slot, wk_members_voters(r.per_slot));

@@ -51,6 +51,17 @@ class Whole(Backups, unittest.TestCase):
         node.kill()
         self.assert_restores(f"cat {node.root}/saved", before)
 
+    def test_a_restored_cluster_keeps_the_replica_count(self):
+        old, first, *others = (self.empty_node(i, joinToken="secret", slotCount=2) for i in range(1, 7))
+        self.shell(old.start(60), f"wk replicas 5; wk backup - > {first.root}/saved")
+        self.shell(first, "wk restore saved; wk check-data")
+        first.start(60)
+        for node in others:
+            node.options["cluster"]["seed"] = f"127.0.0.1:{first.ports['cluster']}"
+            node.write_config()
+            node.start(60)
+        srv.eventually(lambda: self.assertIn("5 replicas per slot", self.shell(first, "wk status")), 120)
+
     def test_only_a_whole_stream_counts_or_restores(self):
         node, copy = self.empty_node(1).start(), self.empty_node(2)
         self.assertIn("Broken pipe", self.shell(node, "wk backup - | head -c 1 > /dev/null", 1))

@@ -12,6 +12,7 @@ START = """
 trap 'kill $pids; wait' EXIT
 for file; do "$SERVER" --strict-config --noStdout -c "$file" & pids="$pids $!"; done
 for file; do timeout 120 sh -c 'until "$SERVER" status -c "$0"; do sleep 0.3; done' "$file" || exit 1; done
+curl -s -H "token: $(sed -n 's/^managerToken: //p' "$1")" --noproxy '*' 127.0.0.1:5001/cluster/status
 curl -s -o /dev/null -w 'anonymous=%{http_code}\n' --noproxy '*' 127.0.0.1:5001/route
 """
 
@@ -39,7 +40,8 @@ class Init(unittest.TestCase):
         logs = list(self.dir.glob("*/logs/*.log"))
         self.assertTrue(logs)
         for log in logs:
-            self.assertNotRegex(log.read_text(), "unprotected|config_warning")
+            self.assertNotRegex(log.read_text(), "unprotected|config_warning|api_url_wrong")
+        return re.findall(r'"api": ?"([^"]+)"', said)
 
     def test_one_node(self):
         self.init()
@@ -52,7 +54,12 @@ class Init(unittest.TestCase):
         self.init("127.0.0.1,127.0.0.1", "7@127.0.0.2:12000", "--set", "cluster.slotCount=3")
         self.assertEqual(len(set(self.secrets("node1.yaml"))), 2)
         self.assertEqual(self.secrets("node1.yaml"), self.secrets("node7.yaml"))
-        self.assert_starts("node1.yaml", "node2.yaml", "node7.yaml")
+        self.assertEqual(self.assert_starts("node1.yaml", "node2.yaml", "node7.yaml"),
+                         [f"http://127.0.0.1:{port}" for port in (5001, 5002, 5003)])
+
+    def test_an_api_on_loopback_is_not_advertised_to_other_machines(self):
+        self.init("192.0.2.1", "--set", "cluster.slotCount=1")
+        self.assertEqual(self.assert_starts("node1.yaml"), [])
 
     def test_nodes_on_their_own_machines_keep_the_default_ports(self):
         self.init("a.example", "[2001:db8::2]", "--out", "all", "--set", 'rootDir=a: "b" #c')

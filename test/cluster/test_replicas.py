@@ -106,7 +106,24 @@ class Replicas(three.Running, unittest.TestCase):
         code, said = command(node, "replicas", count)
         self.assertEqual((code, said.splitlines()[-1]), (0, "done"), said)
         self.assertEqual({len(slot["replicas"]) for slot in status(node)["slots"]}, {count})
+        self.assertNotRegex(said, r"\b0 replicas|groups")
+        self.assertEqual("removes all redundancy" in said, count == 1, said)
         return said
+
+    def test_a_problem_that_all_nodes_share_is_listed_once(self):
+        nodes = self.serve({"cluster": {"slotCount": SLOTS}}).nodes
+
+        def listed_once(text):
+            said = command(nodes[1], "status")[1]
+            self.assertEqual((said.count(text), said.count("replica count is 7")), (1, 1), said)
+            return said
+
+        self.assertEqual(command(nodes[0], "replicas", 7)[0], 0)
+        self.assertNotIn("slotReplicaCount", srv.eventually(lambda: listed_once("Add nodes, or lower")))
+        for node in nodes:
+            reload(node, slotReplicaCount=1)
+        srv.eventually(lambda: listed_once("on nodes 1001, 1002, 1003, cluster.slotReplicaCount is 1"))
+        self.set_replicas(nodes[0], 1)
 
     def test_one_node_grows_to_five_replicas_loses_two_nodes_and_shrinks(self):
         first = self.server(1, slotReplicaCount=1).start()
@@ -121,9 +138,9 @@ class Replicas(three.Running, unittest.TestCase):
                                          seed=f"127.0.0.1:{first.ports['cluster']}").start(three.READY_S))
             self.assertIn("`wkim-server replicas 5`", command(nodes[1], "status")[1])
             self.assertIn("`wkim-server replicas 5`", (nodes[1].root / "out.log").read_text())
-            srv.eventually(lambda: self.assertIn(("setting_not_used", "degraded", 5), [
-                (reason["key"], reason["severity"], reason.get("node")) for reason in overview(first)["reasons"]]))
-            self.assertIn("replicas have yet to be", self.set_replicas(nodes[1], 5))
+            srv.eventually(lambda: self.assertIn(("setting_not_used", "degraded", "on nodes 2, 3, 4, 5"), [
+                (reason["key"], reason["severity"], reason["text"][:19]) for reason in overview(first)["reasons"]]))
+            self.assertRegex(self.set_replicas(nodes[1], 5), "yet to be added|finishing")
             self.survives(nodes, 2, 0)
             srv.eventually(lambda: self.assertIn("survives 2 node failures and 0 zone", command(first, "status")[1]))
             srv.eventually(lambda: self.assertEqual(overview(first)["replication"]["survives_nodes"], 2))

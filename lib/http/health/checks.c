@@ -137,6 +137,10 @@ static void checks_settings(const wkim_node *n, const struct wk_status *s, json_
 
     wk_node_setting_warnings(n, &s->members, &all);
     for (const struct wk_setting_warning *w = all.of; w < all.of + all.n; w++) {
+        if (strcmp(w->key, WK_SETTING_REPLICAS) == 0) {
+            wk_problem_add(list, WK_PROBLEM_TOO_FEW_NODES, 0, 0, "%s", w->text);
+            continue;
+        }
         const bool zone = strcmp(w->key, "cluster.zone") == 0;
         json_t *problem =
             wk_problem_add(list, zone ? WK_PROBLEM_ZONE_MISSING : WK_PROBLEM_SETTING_NOT_USED,

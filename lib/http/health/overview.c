@@ -1,6 +1,8 @@
 /* Merges the reports of all nodes into the verdict, for the console and `wkim-server status`. */
 #include "http/health/monitor.h"
 
+#include <string.h>
+
 #include "base/clock.h"
 #include "http/metrics/history.h"
 #include "http/manager/operator.h"
@@ -91,6 +93,50 @@ static json_t *overview_problems(struct wk_monitor *m, const struct wk_status *s
     return all;
 }
 
+/* The text of a problem with a setting, without its "on node N, ". */
+static const char *overview_finding(const json_t *problem)
+{
+    const char *text = wk_doc_str(problem, "text"), *comma = strstr(text, ", ");
+
+    return comma && wk_doc_int(problem, "node") ? comma + 2 : text;
+}
+
+/* Replaces list[first] and its repeats from other nodes by one problem that names all of them. */
+static void overview_fold_setting(json_t *list, size_t first)
+{
+    const json_t *problem = json_array_get(list, first);
+    json_int_t since = wk_doc_int(problem, "since_ms");
+    bool named[WK_NODE_ID_MAX + 1] = { false };
+    struct wk_buf text = WK_BUF_INIT;
+    int count = 0;
+
+    for (size_t i = json_array_size(list); i-- > first;) {
+        const json_t *other = json_array_get(list, i);
+
+        if (strcmp(overview_finding(other), overview_finding(problem)) != 0)
+            continue;
+        named[(uint64_t)wk_doc_int(other, "node") % (WK_NODE_ID_MAX + 1)] = true;
+        if (wk_doc_int(other, "since_ms") < since)
+            since = wk_doc_int(other, "since_ms");
+        if (i != first)
+            json_array_remove(list, i);
+    }
+    for (unsigned id = 1; id <= WK_NODE_ID_MAX; id++)
+        if (named[id])
+            wk_buf_printf(&text, "%s%u, ", count++ ? "" : "on nodes ", id);
+    wk_buf_printf(&text, "%s", overview_finding(problem));
+    json_t *folded = json_deep_copy(problem);
+
+    json_object_set_new(folded, "since_ms", json_integer(since));
+    if (count > 1 && !text.oom) {
+        json_object_set_new(folded, "text", wk_doc_text(wk_buf_slice(&text)));
+        json_object_set_new(folded, "n", json_integer(count));
+        json_object_del(folded, "node");
+    }
+    json_array_set_new(list, first, folded);
+    wk_buf_fini(&text);
+}
+
 /* {verdict, ready, reasons}, or NULL after answering.  Takes a new r->cluster, since collecting the
  * answers may have taken seconds. */
 static json_t *overview_verdict(struct wk_req *r, const json_t *answers)
@@ -106,6 +152,10 @@ static json_t *overview_verdict(struct wk_req *r, const json_t *answers)
     json_t *all = overview_problems(m, r->cluster, answers), *out = NULL;
     const bool complete = json_array_extend(all, json_object_get(own, "problems")) == 0;
 
+    for (size_t i = 0; i < json_array_size(all); i++)
+        if (wk_problem_is(json_array_get(all, i), "setting_not_used") ||
+            wk_problem_is(json_array_get(all, i), "zone_missing"))
+            overview_fold_setting(all, i);
     for (enum wk_severity s = WK_SEVERITY_CRITICAL; s < WK_SEVERITIES; s++) {
         for (size_t i = 0; i < json_array_size(all); i++) {
             json_t *problem = json_array_get(all, i);

@@ -46,8 +46,8 @@ static void who_is_cut_off_names_the_nodes_that_it_misses(void **state)
         assert_int_equal(t.code, WKIM_ENOLEADER);
         assert_true(t.since_ms != 0);
         assert_non_null(strstr(t.reason, s % 3 == 0   ? "no link to the nodes 2, 3"
-                                         : s % 3 == 1 ? "node 2 leads it"
-                                                      : "node 3 leads it"));
+                                         : s % 3 == 1 ? "node 2 led it last"
+                                                      : "node 3 led it last"));
     }
     assert_all_is_well(1);
     assert_all_is_well(2);
@@ -67,7 +67,7 @@ static void a_leader_without_a_link_is_named(void **state)
     nodes_cut(&n, leader, other);
     nodes_pass(&n, 6000);
     assert_int_equal(nodes_leader(&n, 0), leader);
-    snprintf(name, sizeof(name), "node %u leads it", leader + 1);
+    snprintf(name, sizeof(name), "node %u led it last", leader + 1);
     const struct wk_slot_trouble t = told_of(other, 0);
     assert_int_equal(t.code, WKIM_ENOLEADER);
     assert_non_null(strstr(t.reason, name));

@@ -137,6 +137,9 @@ class Docs(srv.Running, unittest.TestCase):
         if isinstance(whole, dict) and isinstance(whole.get("message_id"), str):    # no example can know an id
             sent = self.ok("POST", "/message/send", {"from_uid": "alice", **GROUP, "payload": HELLO})
             whole = {**whole, "message_id": str(sent["data"]["message_id"])}
+        if path == "/feed/ack":    # nor a cursor of this cluster
+            [page] = self.ok("POST", "/feed/read", {"cursors": [{"slot": whole["slot"], "cursor": ""}]})["slots"]
+            whole = {**whole, "cursor": page["cursor"]}
         if path == "/cluster/backup/stream":
             status, self.stream = self.server.call(method, where)
             return status, self.stream

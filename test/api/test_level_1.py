@@ -53,6 +53,9 @@ class Level1(srv.Running, unittest.TestCase):
         self.assertEqual({key[:2] for key in sink.rows}, {(kind, "room") for kind in ("channel", "member", "message")})
         indexes = self.log_indexes()
         for path, body in self.requests:
+            if path == "/feed/ack":  # Only a cursor that this cluster issued is accepted.
+                [page] = self.ann.ok("/feed/read", cursors=[{"slot": 0, "cursor": ""}])["slots"]
+                body["cursor"] = page["cursor"]
             self.ann.ok(path, **body)
         self.assertGreater(sum(self.log_indexes()), sum(indexes))
 

@@ -3,6 +3,7 @@
 import base64
 import itertools
 import subprocess
+import time
 import unittest
 
 import server as srv
@@ -137,6 +138,29 @@ class Streams(Case):
         self.ok("/message/delete", message_ids=[int(second)])
         self.assertEqual(self.texts(), ["old new"])
         self.assertIn(b"old new", self.scrubbed_files())
+
+    def test_catching_up_sees_the_end_of_a_stream_of_level_2(self):
+        def updates(cursor):
+            return self.ok("/channel/messageupdates", login_uid="ann", update_cursor=cursor,
+                           include=["deletions", "streams"])
+
+        def listed(since):
+            page = self.ok("/conversation/list", uid="ann", completed_coverage=since)
+            return [c["channel_id"] for c in page["conversations"]]
+        self.begin(level=2)
+        for kind in ("close", "finish"):
+            self.open(kind)
+            self.assertEqual(self.event(kind, kind), 200)
+        self.open("later", is_stream=0)
+        self.command(self.server, "upgrade")
+        for kind in ("close", "finish"):
+            cursor = updates("")["next_update_cursor"]
+            since = int(time.time() * 1000)
+            self.assertEqual(self.event(kind, kind=kind), 200)
+            self.assertEqual(listed(since), ["g"])
+            self.assertEqual([m["stream_data"] for m in updates(cursor)["updates"]], [b64(kind)])
+            self.assertEqual(self.server.stop(), 0)  # The next stream is read from the store.
+            self.server.start()
 
     def test_rows_with_the_id_of_a_newer_message_belong_to_their_writer(self):
         self.begin(level=2)

@@ -4,6 +4,7 @@
 #include "im/event/event.h"
 #include "im/event/internal.h"
 #include "im/deliver/deliver.h"
+#include "im/level.h"
 
 #define LANES_MAX 1000 /* of one message */
 
@@ -203,7 +204,7 @@ static void event_put_done(struct wk_call *c)
 
 /* With the end of the message go the newest pieces of its lanes: what is complete has its text. */
 static struct wk_blob *event_put_request(struct im_stream *st, const struct im_lane *l,
-                                         uint64_t first)
+                                         uint64_t first, bool name_owner)
 {
     struct wk_buf key = WK_BUF_INIT, row = WK_BUF_INIT, b = WK_BUF_INIT;
 
@@ -214,6 +215,10 @@ static struct wk_blob *event_put_request(struct im_stream *st, const struct im_l
     wk_buf_str(&b, wk_buf_slice(&row));
     wk_buf_u64(&b, first);
     wk_buf_u64(&b, l->chunk_next);
+    if (name_owner) { /* for rows_take_owner */
+        wk_buf_str(&b, WK_LIT(""));
+        wk_buf_u64(&b, st->message_seq);
+    }
     if (wk_slice_eq(wk_buf_slice(&l->key), WK_LIT(IM_LANE_FINISH)))
         (void)im_flush_gather(st, &b); /* what finds no room comes with the next pieces */
     struct wk_blob *in = key.oom || row.oom || b.oom ? NULL : wk_blob_copy(b.p, b.n);
@@ -270,7 +275,8 @@ static enum wk_call_result event_store(struct im_slot *is, struct wk_call *c, st
     rc = im_lane_store(l, e, kind, st->seq + 1);
     if (rc == WKIM_OK)
         rc = im_stream_settle(st);
-    struct wk_blob *in = rc == WKIM_OK ? event_put_request(st, l, first) : NULL;
+    const bool name_owner = im_level(is->im) >= WK_LEVEL_3;
+    struct wk_blob *in = rc == WKIM_OK ? event_put_request(st, l, first, name_owner) : NULL;
     if (!in) {
         st->stale = true;
         wk_buf_fini(&p->from_uid);

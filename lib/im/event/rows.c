@@ -35,13 +35,15 @@ void im_events_round_end(struct im_slot *is)
 /* ---- events are stored ----------------------------------------------------------------------- */
 
 /* A recall or deletion can overtake events on their way through the log.  1, 0, or an error. */
-static int rows_wanted(struct im_slot *is, struct wk_txn *txn, wkim_slice key)
+static int rows_wanted(struct im_slot *is, struct wk_txn *txn, wkim_slice key, uint64_t owner)
 {
     struct wk_buf bytes = WK_BUF_INIT;
     struct im_lane_key k;
     struct wk_record r;
-    const uint64_t seq = im_lane_key_decode(&k, key) == WKIM_OK ? im_stream_name_seq(k.stream) : 0;
 
+    if (im_lane_key_decode(&k, key) != WKIM_OK)
+        return 1;
+    const uint64_t seq = owner ? owner : im_stream_name_seq(k.stream);
     if (!seq)
         return 1;
     int rc = wk_pending_message_get(txn, wk_slot_id(is->slot), &k.key, seq, &bytes);
@@ -59,7 +61,7 @@ static int rows_put_chunks(struct im_slot *is, struct wk_txn *txn, wkim_slice in
         wkim_slice key = wk_cursor_str(&c), row = wk_cursor_str(&c);
         if (c.bad)
             break;
-        const int wanted = key.n > WK_ROW_KEY_BYTES_MAX ? 0 : rows_wanted(is, txn, key);
+        const int wanted = key.n > WK_ROW_KEY_BYTES_MAX ? 0 : rows_wanted(is, txn, key, 0);
         if (wanted < 0)
             return wanted;
         if (!wanted)
@@ -77,14 +79,14 @@ int im_event_chunks_apply(struct im_slot *is, struct wk_txn *txn, const struct i
 }
 
 /* Tells the change feed and the update cursor about a lane that has ended or is deleted. */
-static int rows_report(struct im_slot *is, struct wk_txn *txn, wkim_slice key)
+static int rows_report(struct im_slot *is, struct wk_txn *txn, wkim_slice key, uint64_t owner)
 {
     struct wk_cursor c = wk_cursor(key);
     struct wk_channel_key channel;
 
     im_channel_key_decode(&c, &channel);
     const wkim_slice name = wk_cursor_str(&c);
-    const uint64_t seq = im_stream_name_seq(name);
+    const uint64_t seq = owner ? owner : im_stream_name_seq(name);
     if (c.bad)
         return WKIM_OK;
     if (seq)
@@ -94,21 +96,34 @@ static int rows_report(struct im_slot *is, struct wk_txn *txn, wkim_slice key)
     return seq ? im_revision_note(is, txn, &channel, seq, WKIM_CHANGE_STREAM) : WKIM_OK;
 }
 
+/* From feature level 3, an empty key before the pieces introduces the sequence number of the
+ * message, which the name of an older stream does not tell.  0: unknown. */
+static uint64_t rows_take_owner(struct wk_cursor *c)
+{
+    struct wk_cursor rest = *c;
+
+    if (!wk_cursor_left(c) || wk_cursor_str(&rest).n)
+        return 0;
+    *c = rest;
+    return wk_cursor_u64(c);
+}
+
 int im_event_put_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     struct wk_cursor c = wk_cursor(cmd->in);
     wkim_slice key = wk_cursor_str(&c), row = wk_cursor_str(&c);
     const uint64_t first = wk_cursor_u64(&c), end = wk_cursor_u64(&c);
+    const uint64_t owner = rows_take_owner(&c);
     struct wk_buf lo = WK_BUF_INIT, hi = WK_BUF_INIT;
     const struct im_lane lane = { .status = row.n > 1 ? row.p[1] : IM_LANE_NONE };
-    int rc = c.bad || key.n + 8 > WK_ROW_KEY_BYTES_MAX ? 0 : rows_wanted(is, txn, key);
+    int rc = c.bad || key.n + 8 > WK_ROW_KEY_BYTES_MAX ? 0 : rows_wanted(is, txn, key, owner);
 
     if (rc != 1)
         return rc;
     wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_LANE, key, row);
     rc = rows_note(is, IM_TABLE_LANE, key);
     if (rc == WKIM_OK && im_lane_terminal(&lane))
-        rc = rows_report(is, txn, key);
+        rc = rows_report(is, txn, key, owner);
     if (rc == WKIM_OK)
         rc = rows_put_chunks(is, txn, wk_cursor_rest(&c));
     if (rc == WKIM_OK && first < end) {
@@ -228,7 +243,7 @@ int im_lane_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im
         im_cache_recount(is, st);
     }
     const int rc = rows_delete(is, txn, cmd->in, cmd->in);
-    return rc == WKIM_OK ? rows_report(is, txn, cmd->in) : rc;
+    return rc == WKIM_OK ? rows_report(is, txn, cmd->in, 0) : rc;
 }
 
 void im_events_purge_channel(struct im_slot *is, struct wk_txn *txn,

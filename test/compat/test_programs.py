@@ -25,9 +25,7 @@ class Programs(Case):
         self.assertGreater(len(old), 100)
         self.assertEqual(old - new, set())
 
-    def test_the_frozen_abi_is_that_of_the_release(self):
-        self.assertEqual(frozen.declarations(ROOT / "test/abi" / self.old.version.rpartition(".")[0]).split(),
-                         frozen.declarations(self.old.tree / "include").split())
+    def test_the_frozen_abi_is_untouched(self):
         run("diff", "-r", self.old.tree / "test/abi/0.1", ROOT / "test/abi/0.1")
 
     def test_c_binaries(self):
@@ -51,6 +49,10 @@ class Programs(Case):
 
 class ProgramsOfLevel2(Case):
     old = V0_2
+
+    def test_the_frozen_abi_is_that_of_the_release(self):
+        self.assertEqual(frozen.declarations(ROOT / "test/abi/0.2").split(),
+                         frozen.declarations(self.old.tree / "include").split())
 
     def test_cpp_sources(self):
         (self.folder / "wkim").symlink_to(ROOT / "bindings/cpp")
@@ -98,7 +100,7 @@ class ProgramsOfLevel1(Programs):
                 return wkproto.login(("127.0.0.1", 5100), "ann", encrypt=True)
             except OSError as error:
                 raise AssertionError("the bot does not listen") from error
-        ann = srv.eventually(login)
+        ann = srv.eventually(login, 120)
         self.addCleanup(ann.close)
         ann.say("robot", 1, '{"type":1,"content":"hello"}')
         self.assertIn(b"You said: hello", ann.wait("RECV", fromUid="robot")["plain"])

@@ -6,13 +6,13 @@ import json
 from world import OPTIONS, TOKEN, command, srv, words_in
 
 
-def load(w, *words):
+def load(w, *words, codes=(0,)):
     """A world with the same model and a single node that this command fills."""
     other = copy.copy(w)
     other.server = srv.Server(OPTIONS, token=TOKEN)
     other.nodes = [other.server]
     w.case.addCleanup(other.server.close)
-    command(other.server, *words)
+    command(other.server, *words, codes=codes)
     other.server.start(120)
     return other
 
@@ -25,11 +25,12 @@ def export(w):
     """Stops the servers."""
     for node in w.nodes:
         assert node.stop() == 0, node.tail()
+    codes = (0, 1) if w.replicas < len(w.nodes) else (0,)   # 1: a bundle has only some of the slots
     bundles = [node.root / "bundle" for node in w.nodes]
     for node, bundle in zip(w.nodes, bundles, strict=True):
-        command(node, "export", "--out", bundle, codes=(0, 1) if w.replicas < len(w.nodes) else (0,))  # 1: not all slots
+        command(node, "export", "--out", bundle, codes=codes)
     found = words_in([json.loads(line) for bundle in bundles for path in bundle.glob("*.gz")
                       for line in gzip.decompress(path.read_bytes()).splitlines()])
     removed = found - {word for m in w.model.messages if m.intact for word in (m.word, *m.answer)}
     assert not removed, f"the bundle has removed text: {sorted(removed)}"
-    return load(w, "import", *bundles)
+    return load(w, "import", *bundles, codes=codes)

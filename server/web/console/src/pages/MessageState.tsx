@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react';
 import { post } from '../lib/api';
-import { date } from '../lib/format';
+import { localTime } from '../lib/format';
 import { t } from '../lib/preferences';
 import { Action } from '../ui/Action';
 import { Badge } from '../ui/feedback';
@@ -15,7 +15,7 @@ export function stateName({ revoker, version }: Message): string {
 export function MessageState({ message }: { message: Message }): ReactNode {
   if (!message.updated_ms) return null;
   return (
-    <span title={date(message.updated_ms)}>
+    <span title={localTime(new Date(message.updated_ms))}>
       <Badge tone={message.revoker ? 'warn' : 'neutral'}>{stateName(message)}</Badge>
     </span>
   );

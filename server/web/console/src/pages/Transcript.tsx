@@ -2,14 +2,14 @@ import { useInfiniteQuery } from '@tanstack/react-query';
 import { useState, type ReactNode } from 'react';
 import { Link } from 'wouter';
 import { get, type Paged } from '../lib/api';
-import { bytes, date, payloadText } from '../lib/format';
+import { bytes, payloadText } from '../lib/format';
 import { t } from '../lib/preferences';
 import { can } from '../lib/session';
 import { url, useParams, type Params } from '../lib/url';
 import { missingGrant } from '../ui/Action';
 import { Empty, Failure, Loading } from '../ui/feedback';
 import { Card, Page } from '../ui/layout';
-import { channelKey, UserLink } from '../ui/values';
+import { channelKey, Time, UserLink } from '../ui/values';
 import type { Message } from './Messages';
 import { MessageState, RecallOrDelete } from './MessageState';
 
@@ -33,7 +33,7 @@ function Entry({ message }: { message: Message }): ReactNode {
       <div className="row">
         <UserLink uid={message.from_uid} />
         <Link className="dim" href={url('/message', { message_id, ...channelKey(message) })}>
-          #{message.message_seq} · {date(message.timestamp_ms)}
+          #{message.message_seq} · <Time ms={message.timestamp_ms} />
         </Link>
         <MessageState message={message} />
         <span className="grow" />

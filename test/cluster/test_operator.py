@@ -102,7 +102,8 @@ class Cluster(three.Running, unittest.TestCase):
             self.assertNotIn(secret, json.dumps(config))
         ids = admin.column("id", "logs", on_node=IDS[0], limit=2)
         self.assertEqual(ids, list(range(ids[0], 0, -1)))
-        for query, status in (({"on_node": 7}, 404), ({"on_node": "x"}, 400), ({"limit": 0}, 400), ({"level": "x"}, 400)):
+        for query, status in (({"on_node": 7}, 404), ({"on_node": "x"}, 400), ({"limit": -1}, 400),
+                              ({"level": "x"}, 400)):
             self.assertEqual(admin.call("GET", "logs", **query)[0], status)
 
         source = admin.get("cluster")["slots"][0]["replicas"][0]

@@ -89,8 +89,12 @@ class SignIn(three.Running, unittest.TestCase):
         self.assertEqual(statuses(nodes[:1], login(port, "guest", "two")), [200])
 
     def test_the_secrets_are_neither_exported_nor_logged(self):
-        node = self.serve(dict(SMALL, logger={"level": "debug"})).nodes[0]
+        nodes = self.serve(dict(SMALL, logger={"level": "debug"})).nodes
+        node = nodes[0]
         self.assertEqual(node.post("/user/token", {"uid": "exported-user", "token": "t"})[0], 200)
+        for slot in range(SMALL["cluster"]["slotCount"]):  # An export has only what this replica has applied.
+            path = f"/cluster/slots/{slot}/localReplica"
+            srv.wait_for(lambda path=path: len({n.call("GET", path)[1]["applied_index"] for n in nodes}) == 1)
         node.stop()
         subprocess.run([srv.PROGRAM, "export", "--out", node.root / "bundle", "-c", node.config], check=True,
                        stdout=subprocess.DEVNULL)

@@ -20,7 +20,8 @@ void wk_jsonbuf_fini(struct wk_jsonbuf *b)
 char *wk_jsonbuf_room(struct wk_jsonbuf *b, size_t n)
 {
     if (!b->failed && b->cap - b->n < n)
-        b->failed = wk_buf_reserve(&b->buf, n < FIRST_CAP ? FIRST_CAP : n) != WKIM_OK;
+        b->failed = n > SIZE_MAX / 4 ||
+                    wk_buf_reserve(&b->buf, n < FIRST_CAP ? FIRST_CAP : n) != WKIM_OK;
     return b->failed ? NULL : b->p + b->n;
 }
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 #include "base/hash.h"
 #include "base/mem.h"
+#include "im/internal.h"
 #include "store/key.h"
 
 #define WAIT_S 20
@@ -693,6 +694,8 @@ static int hash_row(void *arg, wkim_slice key, wkim_slice value)
 
     if (key.p[2] == WK_TABLE_APPLIED || (key.p[0] << 8 | key.p[1]) == WK_NODE_ROWS)
         return 0; /* every start of a slot adds an entry; the node's own rows */
+    if (key.n == 4 && key.p[2] == IM_TABLE_REVISION)
+        return 0; /* the time of the log (im/log_time.c) follows the real clock */
     *h = wk_hash64(key.p, key.n, *h);
     *h = wk_hash64(value.p, value.n, *h);
     return 0;

@@ -18,6 +18,7 @@ static int setup(void **state)
     assert_int_equal(a.code, WKIM_OK);
     cl_answer_fini(&a);
     assert_int_equal(cl_login(&c, &bob, "bob", "d", 0, ""), OK);
+    cl_settle(&c);
     return 0;
 }
 

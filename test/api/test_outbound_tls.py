@@ -61,6 +61,7 @@ class OutboundTls(srv.Running, unittest.TestCase):
         path = str(self.folder / f"{name}.pem")
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                         "-subj", f"/CN={name}", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", path,
+                        "-addext", "keyUsage=critical,digitalSignature,keyCertSign",  # Python 3.13 requires it.
                         "-out", path, *more], check=True, capture_output=True)
         return path
 

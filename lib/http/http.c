@@ -265,6 +265,8 @@ static void http_thread_fini(struct wk_http_thread *t)
 {
     if (!t->http)
         return; /* it has not been begun */
+    if (t->queue_event)
+        event_free(t->queue_event);
     wkim_queue_free(t->queue);
     wk_work_drop(&t->done.list);
     wk_conn_free_all(t);
@@ -277,8 +279,6 @@ static void http_thread_fini(struct wk_http_thread *t)
         if (t->listeners[i].retry)
             event_free(t->listeners[i].retry);
     }
-    if (t->queue_event)
-        event_free(t->queue_event);
     if (t->stop_event)
         event_free(t->stop_event);
     if (t->round_event)

@@ -5,14 +5,18 @@
 
 #include <cmocka.h>
 #include <curl/curl.h>
+#include <dlfcn.h>
+#include <errno.h>
 #include <event2/buffer.h>
 #include <event2/event.h>
 #include <event2/http.h>
 #include <jansson.h>
 #include <netinet/in.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <unistd.h>
 #include <wkim/wkim.h>
 
@@ -34,6 +38,20 @@ struct host {
     struct evbuffer *events; /* the bodies that it has received */
     char *answer;            /* body of the last HTTP response */
 };
+
+static atomic_int used_after_close;
+
+/* Interposed, because libevent ignores EBADF.  The host may have reused a closed descriptor. */
+__attribute__((visibility("default"))) int epoll_ctl(int epfd, int op, int fd,
+                                                     struct epoll_event *event)
+{
+    int (*next)(int, int, int, struct epoll_event *);
+
+    *(void **)&next = dlsym(RTLD_NEXT, "epoll_ctl");
+    const int rc = next(epfd, op, fd, event);
+    used_after_close += rc != 0 && errno == EBADF;
+    return rc;
+}
 
 /* A bound socket that does not listen keeps the port from other tests. */
 static int reserve_port(int *fd)
@@ -106,6 +124,7 @@ static int teardown(void **state)
         tmpdir_remove(&h->dir);
     }
     assert_int_equal(oom_live(), 0);
+    assert_int_equal(atomic_exchange(&used_after_close, 0), 0);
     return 0;
 }
 

@@ -194,6 +194,12 @@ static int verify_ask_message(void *user, size_t i, wkim_queue *queue)
     return wkim_message_get(p->query->owner->node, &find, queue, i);
 }
 
+static json_t *verify_version(const wkim_message *m)
+{
+    return json_pack("{so sI}", "version", json_sprintf("%llu", (unsigned long long)m->version),
+                     "updated_at_ms", (json_int_t)m->updated_ms);
+}
+
 static int verify_result(struct page *p, size_t i, const wkim_message *m, wkim_slice searched,
                          wkim_slice answer)
 {
@@ -212,6 +218,8 @@ static int verify_result(struct page *p, size_t i, const wkim_message *m, wkim_s
         (json_int_t)(m->timestamp_ms / 1000), "payload",
         verify_payload(p->query, m->payload, searched), "payload_json", verify_string(m->payload));
     if (answer.n && json_object_set_new(p->messages[i], "stream_data", verify_string(answer)) != 0)
+        return WKIM_ENOMEM;
+    if (m->version && json_object_update_new(p->messages[i], verify_version(m)) != 0)
         return WKIM_ENOMEM;
     return p->messages[i] ? WKIM_OK : WKIM_ENOMEM;
 }

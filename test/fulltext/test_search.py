@@ -95,6 +95,15 @@ class Search(Case):
         self.finds("note", [binary[-1], *ids[1:]])
         self.assertEqual(self.search("note", limit=1)["total"], 3)
 
+    def test_an_edited_result_has_its_version(self):
+        self.begin()
+        first, second = self.say("note"), self.say("note")
+        edit = self.post("/message/update", **ROOM, login_uid="ann", message_id=first, expected_version="0",
+                         expected_content_epoch="0", request_id="1", payload=b64('{"content":"new note"}'))["data"]
+        self.finds("note", [second, first])
+        self.assertEqual([(m.get("version"), m.get("updated_at_ms")) for m in self.search("note")["messages"]],
+                         [(None, None), ("1", edit["updated_at_ms"])])
+
     def test_users_find_only_what_they_may_read(self):
         self.begin()
         early = self.say("news")

@@ -60,6 +60,8 @@ static void request_free(struct wk_req *r)
         request_leave(r);
     if (r->state && r->state_free)
         r->state_free(r->state);
+    if (r->timer)
+        event_free(r->timer);
     wk_status_free(r->cluster);
     wk_json_body_free(r);
     wk_req_free_memory(r);
@@ -76,6 +78,33 @@ void wk_req_settle(struct wk_req *r)
     if (!r->answered)
         wk_answer_problem(r, 500, WK_JSON_TYPE, "the request was not handled", NULL);
     request_free(r);
+}
+
+static void request_on_timer(evutil_socket_t fd, short what, void *arg)
+{
+    struct wk_req *r = arg;
+    (void)fd;
+    (void)what;
+
+    r->calls--;
+    r->on_timer(r);
+    wk_req_settle(r);
+}
+
+int wk_req_after(struct wk_req *r, uint64_t pause_us, void (*then)(struct wk_req *r))
+{
+    const struct timeval pause = { (time_t)(pause_us / 1000000),
+                                   (suseconds_t)(pause_us % 1000000) };
+
+    if (!r->conn || r->thread->stopping)
+        return 0;
+    if (!r->timer)
+        r->timer = evtimer_new(r->thread->base, request_on_timer, r);
+    if (!r->timer || evtimer_add(r->timer, &pause) != 0)
+        return 0;
+    r->on_timer = then;
+    r->calls++;
+    return 1;
 }
 
 void wk_req_drop(struct wk_req *r)

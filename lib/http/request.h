@@ -48,6 +48,8 @@ struct wk_req {
     struct wk_http_call call; /* for handlers with one call at a time */
     void *state;             /* the handler's, in memory of wk_req_alloc */
     void (*state_free)(void *state);
+    struct event *timer; /* owned; wk_req_after */
+    void (*on_timer)(struct wk_req *r);
     struct wk_status *cluster; /* owned; set by wk_req_cluster */
     const char *failed_text; /* text for a failed call whose code has none */
     wkim_slice params[2];    /* path parameters, decoded */
@@ -81,6 +83,9 @@ void wk_req_refuse(struct wk_req *r, int status, const char *text);
 void wk_req_client_gone(struct wk_req *r);
 /* Frees the request if it is answered and no call is under way. */
 void wk_req_settle(struct wk_req *r);
+/* Keeps the request and calls `then` after the pause.  0: the request must be answered now, because
+ * its client is gone, its thread is stopping or there is no memory. */
+int wk_req_after(struct wk_req *r, uint64_t pause_us, void (*then)(struct wk_req *r));
 /* Frees a request whose calls will not be answered any more.  Call when its thread ends. */
 void wk_req_drop(struct wk_req *r);
 

@@ -31,7 +31,6 @@ struct reading {
     /* What follows is not decoded. */
     struct wk_many many;
     struct wk_jsonbuf *pages; /* one per cursor */
-    struct event *timer;
     uint64_t deadline_us, pause_us;
     size_t bytes;
     uint32_t slot_count;
@@ -82,11 +81,7 @@ static void feed_clear(struct reading *s)
 
 static void feed_free(void *state)
 {
-    struct reading *s = state;
-
-    feed_clear(s);
-    if (s->timer)
-        event_free(s->timer);
+    feed_clear(state);
 }
 
 static void feed_put_error(struct reading *s, size_t i, const char *text)
@@ -137,22 +132,26 @@ static void feed_not_started(struct wk_req *r, size_t i, int code)
     feed_refuse(r, code, wkim_last_error()->text);
 }
 
+static void feed_read_again(struct wk_req *r)
+{
+    struct reading *s = r->state;
+
+    feed_clear(s);
+    wk_many_start(r, &s->many, s->cursors.n, WINDOW);
+}
+
 /* Whether the slots will be read again. */
 static int feed_wait(struct wk_req *r)
 {
     struct reading *s = r->state;
     const uint64_t now_us = wk_now_us();
 
-    if (s->has_news || !s->cursors.n || now_us >= s->deadline_us || !r->conn || r->thread->stopping)
+    if (s->has_news || !s->cursors.n || now_us >= s->deadline_us)
         return 0;
     const uint64_t left_us = s->deadline_us - now_us;
-    const struct timeval pause = { .tv_usec = (suseconds_t)(left_us < s->pause_us ? left_us
-                                                                                  : s->pause_us) };
+    const uint64_t pause_us = left_us < s->pause_us ? left_us : s->pause_us;
     s->pause_us = 2 * s->pause_us < POLL_US_MAX ? 2 * s->pause_us : POLL_US_MAX;
-    if (evtimer_add(s->timer, &pause) != 0)
-        return 0;
-    r->calls++; /* the timer keeps the request alive */
-    return 1;
+    return wk_req_after(r, pause_us, feed_read_again);
 }
 
 static void feed_end(struct wk_req *r)
@@ -173,19 +172,6 @@ static void feed_end(struct wk_req *r)
     wk_jsonbuf_chop(&b, ',');
     wk_jsonbuf_lit(&b, "]}");
     wk_answer_json(r, &b);
-}
-
-static void feed_on_timer(evutil_socket_t fd, short what, void *arg)
-{
-    struct wk_req *r = arg;
-    struct reading *s = r->state;
-    (void)fd;
-    (void)what;
-
-    r->calls--;
-    feed_clear(s);
-    wk_many_start(r, &s->many, s->cursors.n, WINDOW);
-    wk_req_settle(r);
 }
 
 static void feed_all_slots(struct wk_req *r, struct reading *s)
@@ -221,8 +207,7 @@ void wk_api_feed_read(struct wk_req *r)
     r->state = s;
     r->state_free = feed_free;
     s->pages = wk_req_alloc(r, (s->cursors.n + 1) * sizeof(*s->pages));
-    s->timer = evtimer_new(r->thread->base, feed_on_timer, r);
-    if (!s->pages || !s->timer || (s->cursors.n && !s->cursors.p)) {
+    if (!s->pages || (s->cursors.n && !s->cursors.p)) {
         wk_answer_code(r, WKIM_ENOMEM, NULL);
         return;
     }

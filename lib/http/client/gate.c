@@ -93,36 +93,11 @@ static void gate_pass(struct wk_req *r)
 
 static void gate_check(struct wk_req *r);
 
-static void gate_free_timer(void *timer)
-{
-    event_free(timer);
-}
-
-static void gate_on_timer(evutil_socket_t fd, short what, void *arg)
-{
-    struct wk_req *r = arg;
-    (void)fd;
-    (void)what;
-
-    event_free(r->state);
-    r->state = NULL;
-    r->state_free = NULL;
-    r->calls--;
-    gate_check(r);
-    wk_req_settle(r);
-}
-
 /* The slot's leader is fetching the identity provider's keys.  True: it will be asked again. */
 static bool gate_await_keys(struct wk_req *r)
 {
-    if (!r->conn || r->thread->stopping || wk_http_clock_us(r->thread) - r->began_us > KEYS_WAIT_US)
-        return false;
-    r->state = evtimer_new(r->thread->base, gate_on_timer, r);
-    r->state_free = r->state ? gate_free_timer : NULL;
-    if (!r->state || evtimer_add(r->state, &(struct timeval){ .tv_usec = KEYS_PAUSE_US }) != 0)
-        return false;
-    r->calls++; /* the timer keeps the request alive */
-    return true;
+    return wk_http_clock_us(r->thread) - r->began_us <= KEYS_WAIT_US &&
+           wk_req_after(r, KEYS_PAUSE_US, gate_check);
 }
 
 static void gate_on_checked(struct wk_http_call *c, const wkim_reply *reply)

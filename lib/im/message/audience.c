@@ -57,9 +57,7 @@ int im_audience_may_read(const struct im_audience *a, const struct wk_row_channe
         .is = a->is, .id = &a->id, .row = row, .known = &a->ask.known, .uid = uid
     };
     uint64_t first = 0;
-    int rc = im_code_of_reason(im_refusal_reason(im_may(&actor, WKIM_ACTION_READ)));
+    const int rc = im_may_from(&actor, WKIM_ACTION_READ, &first);
 
-    if (rc == WKIM_OK)
-        rc = im_first_visible(&actor, WKIM_ACTION_READ, &first);
     return rc == WKIM_OK && seq < first ? WKIM_EDENIED : rc;
 }

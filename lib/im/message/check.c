@@ -35,14 +35,6 @@ static void check_end(struct im_slot *is, struct wk_call *c)
     wk_free(x);
 }
 
-/* A refusal that only says that the lists are not known must not look final. */
-int im_code_of_reason(int reason)
-{
-    if (reason == WKIM_REASON_SYSTEM_ERROR || reason == WKIM_REASON_RATE_LIMIT)
-        return WKIM_EBUSY;
-    return reason == WKIM_REASON_SUCCESS ? WKIM_OK : WKIM_EDENIED;
-}
-
 static int check_judge(const struct checking *x, const struct im_source_ask *ask,
                        struct im_verdict *v)
 {
@@ -62,9 +54,7 @@ static int check_judge(const struct checking *x, const struct im_source_ask *ask
         return WKIM_EDENIED;
     int rc = wk_channel_get(wk_slot_store(x->is->slot), wk_slot_id(x->is->slot), &ask->key, &row);
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
-        rc = im_code_of_reason(im_refusal_reason(im_may(&actor, x->check.action)));
-    if (rc == WKIM_OK)
-        rc = im_first_visible(&actor, x->check.action, &v->first_seq);
+        rc = im_may_from(&actor, x->check.action, &v->first_seq);
     if (v->first_seq <= x->deleted_seq)
         v->first_seq = x->deleted_seq + 1;
     v->from_source = ask->known.lists[WK_LIST_SUBSCRIBER];

@@ -20,8 +20,9 @@ struct im_actor {
 };
 /* The access rule.  The user's own flags and im_permit_peer are checked in other slots. */
 enum im_refusal im_may(const struct im_actor *a, enum wkim_action action);
-/* The sequence number from which a permitted user sees messages; 0: all.  Reader thread */
-int im_first_visible(const struct im_actor *a, enum wkim_action action, uint64_t *out);
+int im_code_of_reason(int reason); /* WKIM_OK, WKIM_EDENIED or WKIM_EBUSY */
+/* im_may as an error code, with the first sequence number the user sees (0: all).  Reader thread */
+int im_may_from(const struct im_actor *a, enum wkim_action action, uint64_t *first_seq);
 static inline bool im_action_writes(enum wkim_action action)
 {
     return action == WKIM_ACTION_SEND || action == WKIM_ACTION_UPDATE;
@@ -30,9 +31,6 @@ enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice t
                                const struct im_known *known);
 enum im_refusal im_permit_msgno(struct im_slot *is, struct im_channel *ch,
                                 const struct wk_record *r);
-
-/* check.c */
-int im_code_of_reason(int reason); /* WKIM_OK, WKIM_EDENIED or WKIM_EBUSY */
 
 /* message.c: the check of a SEND when everything about it is known.  im_send_admit may also return
  * IM_SEND_WAITS. */

@@ -146,7 +146,7 @@ enum im_refusal im_may(const struct im_actor *a, enum wkim_action action)
     return why == IM_PERMITTED && im_action_writes(action) ? permission_to_send(a) : why;
 }
 
-int im_first_visible(const struct im_actor *a, enum wkim_action action, uint64_t *out)
+static int permission_first_seq(const struct im_actor *a, enum wkim_action action, uint64_t *out)
 {
     const struct wk_channel_key key = { a->id->channel_type, a->id->base };
     const struct im_members *told = a->known->lists[WK_LIST_SUBSCRIBER];
@@ -168,6 +168,21 @@ int im_first_visible(const struct im_actor *a, enum wkim_action action, uint64_t
     rc = im_bounds_get(a->is, &key, &bounds);
     *out = bounds.last + 1;
     return rc;
+}
+
+/* A refusal that only says that the lists are not known must not look final. */
+int im_code_of_reason(int reason)
+{
+    if (reason == WKIM_REASON_SYSTEM_ERROR || reason == WKIM_REASON_RATE_LIMIT)
+        return WKIM_EBUSY;
+    return reason == WKIM_REASON_SUCCESS ? WKIM_OK : WKIM_EDENIED;
+}
+
+int im_may_from(const struct im_actor *a, enum wkim_action action, uint64_t *first_seq)
+{
+    const int rc = im_code_of_reason(im_refusal_reason(im_may(a, action)));
+
+    return rc == WKIM_OK ? permission_first_seq(a, action, first_seq) : rc;
 }
 
 enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice to,

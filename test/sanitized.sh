@@ -11,7 +11,8 @@ shift
 reports=$(mktemp -d) || exit 1
 trap 'rm -rf "$reports"' EXIT
 common=log_path=$reports/report:handle_abort=1
-ASAN_OPTIONS=$common:detect_leaks=1:detect_stack_use_after_return=1
+# Fault injection preloads libraries, which then come before the ASan runtime.
+ASAN_OPTIONS=$common:detect_leaks=1:detect_stack_use_after_return=1:verify_asan_link_order=0
 LSAN_OPTIONS=suppressions=$PWD/test/support/lsan.supp:print_suppressions=0
 UBSAN_OPTIONS=$common:print_stacktrace=1
 TSAN_OPTIONS=$common:suppressions=$PWD/test/support/tsan.supp:second_deadlock_stack=1

@@ -57,8 +57,7 @@ class ManyCores(srv.Running, unittest.TestCase):
         shim = f"{folder.name}/host.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", shim, "-"], input=LARGE_HOST, text=True, check=True)
         cls.certificate = srv.certificate(pathlib.Path(folder.name))
-        cls.environment = {"LD_PRELOAD": shim,
-                           "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        cls.environment = {"LD_PRELOAD": shim}
 
     def large(self, options=None):
         return self.serve(options, wss=self.certificate, environment=self.environment)

@@ -49,8 +49,7 @@ class Hosts(srv.Running, unittest.TestCase):
         server = self.serve(start=False, prefix=["taskset", "-c", str(min(os.sched_getaffinity(0)))])
         shim = server.root / "cores.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", shim, "-"], input=MANY_CORES, text=True, check=True)
-        server.environment = {"LD_PRELOAD": str(shim),
-                              "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        server.environment = {"LD_PRELOAD": str(shim)}
         threads = {p.read_text().strip() for p in pathlib.Path(f"/proc/{server.start().process.pid}/task").glob("*/comm")}
         self.assertEqual({name for name in threads if name.startswith("wk-shard")}, {"wk-shard-0"})
 

@@ -132,6 +132,9 @@ static char *memory_map(struct wk_bytes *b, size_t cap)
 
 int wk_bytes_grow(struct wk_bytes *b, size_t cap, int whole)
 {
+#ifdef __SANITIZE_THREAD__
+    whole = 1; /* TSan does not see mremap, and takes a reused address for a race */
+#endif
     char *p = b->mapped ? mremap(b->p, b->cap, cap, MREMAP_MAYMOVE)
               : whole   ? wk_realloc(b->p, cap)
                         : memory_map(b, cap);

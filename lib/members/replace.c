@@ -63,15 +63,20 @@ static uint16_t replace_candidate(const struct wk_planner *p, const struct wk_pl
     return best;
 }
 
-/* A slot that does not exist yet takes who is awaited when nobody else is left. */
-static uint16_t replace_awaited(const struct wk_planner *p, const struct wk_planner_slot *s)
+/* A new slot starts with all its replicas.  If too few nodes answer, it takes those that have been
+ * seen before those that are awaited, which may never come. */
+static uint16_t replace_absent(const struct wk_planner *p, const struct wk_planner_slot *s)
 {
     uint16_t best = WK_PLANNER_NONE;
 
     for (uint16_t i = 0; i < p->n_nodes && s->fresh; i++) {
         const struct wk_planner_node *n = &p->nodes[i];
-        if (n->awaited && !n->lost && !wk_planner_has(s, i) &&
-            (best == WK_PLANNER_NONE || n->copies < p->nodes[best].copies))
+        const bool listed = p->m->nodes[i].generation == 0;
+        if (!listed || n->goes || n->lost || wk_planner_has(s, i))
+            continue;
+        if (best == WK_PLANNER_NONE ||
+            (n->awaited != p->nodes[best].awaited ? !n->awaited
+                                                  : replace_better(p, s, i, best, WK_PLANNER_NONE)))
             best = i;
     }
     return best;
@@ -149,7 +154,7 @@ static void replace_slot(struct wk_planner *p, struct wk_planner_slot *s, uint32
     while (s->n < size && !s->fixed) {
         uint16_t to = replace_candidate(p, s, WK_PLANNER_NONE, &some);
         if (to == WK_PLANNER_NONE)
-            to = replace_awaited(p, s);
+            to = replace_absent(p, s);
         if (to == WK_PLANNER_NONE)
             break;
         replace_add(p, s, to);

@@ -86,7 +86,7 @@ static bool backup_flush(void)
     struct stat st;
     int unread, gone = 0;
 
-    if (fflush(stdout) != 0 || fstat(STDOUT_FILENO, &st) != 0)
+    if (fstat(STDOUT_FILENO, &st) != 0)
         return false;
     while (S_ISFIFO(st.st_mode) && ioctl(STDOUT_FILENO, FIONREAD, &unread) == 0 && unread > 0) {
         errno = EPIPE;
@@ -97,12 +97,25 @@ static bool backup_flush(void)
     return !S_ISREG(st.st_mode) || fsync(STDOUT_FILENO) == 0;
 }
 
+/* Without stdio: under TSan, _exit waits for the lock of a stream whose reader has stalled. */
+static bool backup_put(const char *p, size_t n)
+{
+    for (size_t done = 0; done < n;) {
+        const ssize_t written = write(STDOUT_FILENO, p + done, n - done);
+
+        if (written < 0 && errno != EINTR)
+            return false;
+        done += written > 0 ? (size_t)written : 0;
+    }
+    return true;
+}
+
 static int backup_write(const wkim_config *cfg, const struct wk_asked *chunk)
 {
     const uint64_t reserve = (uint64_t)wkim_config_int(cfg, "storage.reserve");
     const bool fits = wkim_backup_check_space(STDOUT_FILENO, chunk->n, reserve) == WKIM_OK;
 
-    if (fits && (chunk->n ? fwrite(chunk->text, chunk->n, 1, stdout) == 1 : backup_flush()))
+    if (fits && (chunk->n ? backup_put(chunk->text, chunk->n) : backup_flush()))
         return 0;
     fprintf(stderr, "backup: standard output: %s\n",
             fits ? strerror(errno) : wkim_last_error()->text);

@@ -23,7 +23,7 @@
 #define SEEN_BITS 24
 
 struct control {
-    _Atomic uint64_t reads, shard_reads; /* of those files, cached or not; without compactions */
+    _Atomic uint64_t reads, shard_reads; /* of all tables, cached or not; without compactions */
     _Atomic uint64_t frozen;             /* they wait until it is 0 */
 };
 
@@ -45,18 +45,24 @@ __attribute__((constructor)) static void begin(void)
     clock_gettime(CLOCK_REALTIME, &started);
 }
 
-/* 0 for any other file. */
-static uint64_t inode_of_old_table(int fd)
+static bool is_table(int fd)
 {
     char link[32], path[PATH_MAX];
+
+    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    const ssize_t n = readlink(link, path, sizeof(path));
+    return n > 4 && memcmp(path + n - 4, ".sst", 4) == 0;
+}
+
+/* 0 for a table that was written after the start, and so is in the page cache. */
+static uint64_t inode_of_old_table(int fd)
+{
     struct stat st;
 
     if (fstat(fd, &st) != 0 || st.st_mtim.tv_sec > started.tv_sec ||
         (st.st_mtim.tv_sec == started.tv_sec && st.st_mtim.tv_nsec > started.tv_nsec))
         return 0;
-    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-    const ssize_t n = readlink(link, path, sizeof(path));
-    return n > 4 && memcmp(path + n - 4, ".sst", 4) == 0 ? st.st_ino : 0;
+    return st.st_ino;
 }
 
 static atomic_bool *seen_page(uint64_t inode, uint64_t page)
@@ -74,6 +80,8 @@ static void wait_for_pages(uint64_t inode, uint64_t first, uint64_t last)
     control->shard_reads += strncmp(thread, "wk-shard", 8) == 0;
     while (control->frozen)
         usleep(10 * READ_US);
+    if (!inode)
+        return;
     for (uint64_t page = first; page <= last; page++)
         cached &= *seen_page(inode, page);
     if (!cached)
@@ -84,10 +92,10 @@ static void wait_for_pages(uint64_t inode, uint64_t first, uint64_t last)
 
 ssize_t pread64(int fd, void *buf, size_t nbytes, off64_t offset)
 {
-    const uint64_t inode = control && nbytes ? inode_of_old_table(fd) : 0, at = (uint64_t)offset;
+    const uint64_t at = (uint64_t)offset;
 
-    if (inode)
-        wait_for_pages(inode, at / PAGE_BYTES, (at + nbytes - 1) / PAGE_BYTES);
+    if (control && nbytes && is_table(fd))
+        wait_for_pages(inode_of_old_table(fd), at / PAGE_BYTES, (at + nbytes - 1) / PAGE_BYTES);
     return syscall(SYS_pread64, fd, buf, nbytes, offset);
 }
 

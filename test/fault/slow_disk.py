@@ -9,7 +9,7 @@ BUILD = pathlib.Path(__file__).resolve().parents[2] / "build"
 
 
 class SlowDisk:
-    """Start the server with `environment`. The counts cover the table files that existed then."""
+    """Start the server with `environment`. The counts cover all table files, since a compaction may replace the old ones."""
 
     def __init__(self, folder: pathlib.Path, build: pathlib.Path = BUILD) -> None:
         library, path = build / "test/fault/slow_disk.so", folder / "slow-disk"

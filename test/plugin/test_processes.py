@@ -73,7 +73,8 @@ class Processes(fixture.Case):
         state.parent.mkdir()
         state.write_text("{")
         self.logs(node.start(), "plugins.json is unreadable")
-        self.logs(node, "Exec format error")
+        # TSan turns vfork into fork, so the child cannot pass on its errno.
+        self.logs(node, "plugin_failed plugin=empty.wkp" if srv.SANITIZED else "Exec format error")
         self.assertEqual(state.read_text(), "{")
 
     def test_install_from_urls(self):

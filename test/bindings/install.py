@@ -156,7 +156,9 @@ class Hosts(Installed):
             host.terminate()
 
     def test_go_with_its_own_sqlite(self):
-        self.shell(f"cd go && go mod edit -replace 'wkim={ROOT}/bindings/go' && "
+        # Go caches pkg-config's output by the package's folder, and each run has another prefix.
+        shutil.copytree(ROOT / "bindings/go", self.folder / "wkim")
+        self.shell("cd go && go mod edit -replace wkim=../wkim && "
                    "CGO_ENABLED=1 CGO_CFLAGS='-O0 -w' go build -tags driver -o ../app")
         with self.running("app") as host:
             self.chat_and_search()

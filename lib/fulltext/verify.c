@@ -2,6 +2,7 @@
 
 #include "base/level.h"
 #include "crypto/crypto.h"
+#include "node/reply.h"
 
 #define PAGE_BYTES_MAX (32U << 20)
 
@@ -45,6 +46,12 @@ static bool verify_is_own(const struct ft_channel *c, wkim_slice uid)
     return wk_slice_eq(id.uids[0], uid) || wk_slice_eq(id.uids[1], uid);
 }
 
+static void verify_hide_before(struct ft_channel *c, uint64_t first_seq)
+{
+    if (first_seq > c->cleared_seq)
+        c->cleared_seq = first_seq - 1;
+}
+
 static int verify_ask_rule(void *user, size_t i, wkim_queue *queue)
 {
     const struct access *a = user;
@@ -61,8 +68,8 @@ static int verify_on_rule(void *user, size_t i, const wkim_reply *reply)
     struct ft_channel *c = &a->query->channels[a->channels[i]];
 
     c->denied = !access;
-    if (access && access->first_seq > c->cleared_seq)
-        c->cleared_seq = access->first_seq - 1;
+    if (access)
+        verify_hide_before(c, access->first_seq);
     return wkim_reply_code(reply) == WKIM_EDENIED ? WKIM_OK : wkim_reply_code(reply);
 }
 
@@ -84,10 +91,12 @@ static int verify_on_member(void *user, size_t i, const wkim_reply *reply)
     const wkim_member *member = wkim_reply_member(reply, 0);
     struct ft_channel *c = &q->channels[a->channels[i]];
 
-    if (member && wk_slice_eq(member->uid, q->uid))
-        c->joined_ms = member->created_ms;
-    else
+    if (!member || !wk_slice_eq(member->uid, q->uid))
         c->denied = !q->owner->external_members;
+    else if (reply->u.join_seq)
+        verify_hide_before(c, reply->u.join_seq);
+    else /* The leader runs release 0.2.0, or the member was imported from WuKongIM. */
+        c->joined_ms = member->created_ms;
     return wkim_reply_code(reply);
 }
 

@@ -8,6 +8,8 @@ import unittest
 import load
 from load import srv, wkproto
 
+from access import Reader, text
+
 STILL_S = 5 if load.SHORT else 60
 DAY_S = 86400
 
@@ -38,6 +40,25 @@ class Process(srv.Running, unittest.TestCase):
             self.assertEqual(load.readyz(server), (200, []))
         self.assertEqual(dict(senders.refused), {})
         self.assertEqual(load.missing(server, senders.acked), {})
+
+    def test_search_starts_at_the_join_whatever_the_clock_said(self):
+        for level in 2, 3:
+            server = self.serve({**load.OPTIONS, "search": {"on": True}})
+            server.stop()
+            if level == 2:
+                next(server.root.glob("data/**/state/FORMAT")).write_text("wkim store 4\n")
+            faults = load.Faults(server.root)
+            server.environment = faults.environment
+            ann = Reader(server.start(), "ann")
+            ann.ok("/channel", subscribers=["ann"])
+            ann.send(text("plan"))
+            for uid, seconds in ("behind", -60), ("ahead", 60):
+                faults.step_clock(seconds)
+                ann.ok("/channel/subscriber_add", subscribers=[uid])
+            faults.step_clock(0)
+            ann.send(text("plan"))
+            srv.eventually(lambda: self.assertEqual(ann.finds(), [1, 2]))
+            self.assertEqual([Reader(server, uid).finds() for uid in ("behind", "ahead")], [[2], [2]], level)
 
     def test_a_clock_that_is_stepped(self):
         server = self.serve(load.OPTIONS, start=False)

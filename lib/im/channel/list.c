@@ -278,6 +278,7 @@ int im_list_change_apply(struct im_slot *is, struct wk_txn *txn, const struct im
 struct get_list {
     struct wk_buf *out;
     uint32_t limit, n;
+    uint64_t join_seq;
     bool more;
 };
 
@@ -290,6 +291,7 @@ static int list_get_row(void *arg, wkim_slice uid, const struct wk_row_member *r
         return 1;
     }
     g->n++;
+    g->join_seq = row->join_seq;
     im_row_a(g->out, uid, row->id, row->created_ms, row->updated_ms);
     return 0;
 }
@@ -313,6 +315,7 @@ static void list_get_read(struct im_slot *is, struct wk_call *c)
     int rc = wk_member_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, list, after,
                             list_get_row, &g);
     c->code = rc < 0 ? rc : WKIM_OK;
+    c->number[0] = g.join_seq;
     c->number[1] = g.more;
 }
 

@@ -132,6 +132,7 @@ static void channel_fill_page(struct wk_api_call *a, struct wkim_reply *r)
 {
     const bool more = r->code == WKIM_OK && r->n_rows && a->call.number[1];
 
+    r->u.join_seq = a->call.number[0];
     if (r->code == WKIM_OK)
         WK_REPLY_PAGE(r, .more = more,
                       .cursor = more ? r->rows[r->n_rows - 1].text : wk_slice(NULL, 0));

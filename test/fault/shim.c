@@ -240,15 +240,11 @@ static int passed(const struct timespec *end, const struct timespec *now)
     return now->tv_sec != end->tv_sec ? now->tv_sec > end->tv_sec : now->tv_nsec >= end->tv_nsec;
 }
 
-/* As with the clock of the system, a step moves the end of waits that have begun. Times since the
- * boot are told by their size. */
-int pthread_cond_timedwait(pthread_cond_t *restrict c, pthread_mutex_t *restrict m,
-                           const struct timespec *restrict end)
+/* As with the clock of the system, a step moves the end of waits that have begun. */
+static int wait_by_wall_clock(pthread_cond_t *c, pthread_mutex_t *m, const struct timespec *end)
 {
     struct timespec now, slice;
 
-    if (end->tv_sec < WALL_S)
-        return pthread_cond_clockwait(c, m, CLOCK_MONOTONIC, end);
     for (;;) {
         (void)clock_gettime(CLOCK_REALTIME, &now);
         if (passed(end, &now))
@@ -261,4 +257,12 @@ int pthread_cond_timedwait(pthread_cond_t *restrict c, pthread_mutex_t *restrict
         if (rc != ETIMEDOUT)
             return rc;
     }
+}
+
+/* Times since the boot are told by their size. */
+int pthread_cond_timedwait(pthread_cond_t *restrict c, pthread_mutex_t *restrict m,
+                           const struct timespec *restrict end)
+{
+    return end->tv_sec < WALL_S ? pthread_cond_clockwait(c, m, CLOCK_MONOTONIC, end)
+                                : wait_by_wall_clock(c, m, end);
 }

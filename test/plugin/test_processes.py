@@ -74,7 +74,8 @@ class Processes(fixture.Case):
         state.write_text("{")
         self.logs(node.start(), "plugins.json is unreadable")
         # TSan turns vfork into fork, so the child cannot pass on its errno.
-        self.logs(node, "plugin_failed plugin=empty.wkp" if srv.SANITIZED else "Exec format error")
+        tsan = b"__tsan_init" in pathlib.Path(srv.PROGRAM).read_bytes()
+        self.logs(node, "exited with status 127" if tsan else "Exec format error")
         self.assertEqual(state.read_text(), "{")
 
     def test_install_from_urls(self):

@@ -1,7 +1,6 @@
 """Push and conversation hints on five nodes, where a group and its members have different leaders."""
 import json
 import unittest
-import zlib
 
 import three  # isort: split
 
@@ -19,8 +18,7 @@ class Notify(three.Running, unittest.TestCase):
     def start(self, **options):
         cluster = self.serve({"cluster": {"slotCount": SLOTS}, "managerToken": "manager-token", **options},
                              count=5, token="manager-token")
-        srv.wait_for(lambda: not cluster.call("GET", "/cluster/status")[1]["waits"], 120, "the leaders to settle")
-        return cluster
+        return cluster.settle()
 
     def test_a_new_leader_skips_denied_departed_and_erased_members(self):
         pushed, source = Pushed(self), Source()
@@ -35,8 +33,7 @@ class Notify(three.Running, unittest.TestCase):
         source.group("room", ["ann", *(uid for uid in MEMBERS if uid != departed)], deny=[denied])
         cluster.call("POST", "/manager/v1/user/erase", {"uid": erased}, port="manager")
         srv.eventually(lambda: self.assertEqual(devices(cluster, erased), {}), 60)
-        slot = cluster.call("GET", "/cluster/status")[1]["slots"][zlib.crc32(b"room") % SLOTS]
-        cluster.lose(cluster.nodes[slot["leader"] - three.FIRST_ID])
+        cluster.lose(cluster.leader_of("room"))
         pushed.recover()
         self.assertEqual(sorted(device["uid"] for device in pushed.wait(sent)["devices"]), others)
 

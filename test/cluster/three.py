@@ -5,6 +5,7 @@ import os
 import pathlib
 import sys
 import time
+import zlib
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "test" / "api"))      # behind: names of this folder count
@@ -53,6 +54,16 @@ class Cluster:
     @property
     def up(self):
         return [n for n in self.nodes if n.alive()]
+
+    def settle(self):
+        """Waits until no replica or leader has to move."""
+        srv.wait_for(lambda: not self.call("GET", "/cluster/status")[1]["waits"], 120, "the leaders to settle")
+        return self
+
+    def leader_of(self, name):
+        """The node that leads the slot of a group or uid."""
+        slots = self.call("GET", "/cluster/status")[1]["slots"]
+        return self.nodes[slots[zlib.crc32(name.encode()) % len(slots)]["leader"] - FIRST_ID]
 
     def lose(self, node):
         """kill -9, and nobody asks it any more."""

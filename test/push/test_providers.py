@@ -9,7 +9,6 @@ import tempfile
 import unittest
 import urllib.error
 import urllib.request
-import zlib
 
 sys.path += [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("cluster", "api", "runner")]
 import providers
@@ -55,9 +54,8 @@ class Providers(three.Running, unittest.TestCase):
         url = f"http://127.0.0.1:{port}"
         cluster = self.serve({"push": {"httpAddr": url}, "webhook": {"secret": "shared"}, "cluster": {"slotCount": SLOTS},
                               "managerToken": "manager-token"}, token="manager-token")
-        srv.wait_for(lambda: not cluster.call("GET", "/cluster/status")[1]["waits"], 120, "the leaders to settle")
-        slot = cluster.call("GET", "/cluster/status")[1]["slots"][zlib.crc32(b"room") % SLOTS]
-        leader, survivor = (cluster.nodes[slot["leader"] - three.FIRST_ID - i] for i in (0, 1))
+        leader = cluster.settle().leader_of("room")
+        survivor = next(node for node in cluster.nodes if node is not leader)
         ann = User(survivor, "ann")
         ann.ok("/channel", subscribers=["ann", *providers.USERS])
         for uid in providers.USERS:

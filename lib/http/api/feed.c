@@ -70,18 +70,15 @@ static struct item *feed_item(const struct reading *s, size_t i)
     return (struct item *)s->cursors.p + i;
 }
 
-static void feed_clear(struct reading *s)
+static void feed_clear(void *state)
 {
+    struct reading *s = state;
+
     for (size_t i = 0; s->pages && i < s->cursors.n; i++) {
         wk_jsonbuf_fini(&s->pages[i]);
         wk_jsonbuf_init(&s->pages[i]);
     }
     s->bytes = 0;
-}
-
-static void feed_free(void *state)
-{
-    feed_clear(state);
 }
 
 static void feed_put_error(struct reading *s, size_t i, const char *text)
@@ -205,7 +202,7 @@ void wk_api_feed_read(struct wk_req *r)
     if (!wk_decode_at_most(r, "cursors", s->cursors.n, s->slot_count))
         return;
     r->state = s;
-    r->state_free = feed_free;
+    r->state_free = feed_clear;
     s->pages = wk_req_alloc(r, (s->cursors.n + 1) * sizeof(*s->pages));
     if (!s->pages || (s->cursors.n && !s->cursors.p)) {
         wk_answer_code(r, WKIM_ENOMEM, NULL);

@@ -63,8 +63,8 @@ static uint16_t replace_candidate(const struct wk_planner *p, const struct wk_pl
     return best;
 }
 
-/* A new slot starts with all its replicas.  If too few nodes answer, it takes those that have been
- * seen before those that are awaited, which may never come. */
+/* A new slot starts with all its replicas.  If too few nodes answer, it prefers nodes that have
+ * been seen to awaited nodes, which may never come. */
 static uint16_t replace_absent(const struct wk_planner *p, const struct wk_planner_slot *s)
 {
     uint16_t best = WK_PLANNER_NONE;

@@ -391,9 +391,10 @@ flood: all $(B)/test/flood/strangers ## thousands of strangers on each port besi
 	@python3 test/flood/flood.py
 
 # Preloaded into servers: it has to be found before libc and nothing else.
+# With the tail calls of -O2, TSan still recognizes the calls from RocksDB, which it has to ignore.
 $(B)/test/fault/%.so: test/fault/%.c
 	@mkdir -p $(@D)
-	$(Q)$(CC) -std=gnu11 -O1 -g $(WARN) -D_GNU_SOURCE -fPIC -shared -pthread -o $@ $< -ldl
+	$(Q)$(CC) -std=gnu11 -O2 -g $(WARN) -D_GNU_SOURCE -fPIC -shared -pthread -o $@ $< -ldl
 FAULT ?=
 fault: all $(B)/test/fault/shim.so ## full disk, failing storage, damaged files, clocks (FAULT="--long", or names)
 	@python3 test/fault/fault.py $(FAULT)

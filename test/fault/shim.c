@@ -8,7 +8,6 @@
 #include <fcntl.h>
 #include <dlfcn.h>
 #include <pthread.h>
-#include <stdarg.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -115,12 +114,17 @@ OF_FD(SYNC, int, fdatasync, (int fd), (fd))
 OF_FD(ALLOCATE, int, fallocate, (int fd, int mode, off_t at, off_t n), (fd, mode, at, n))
 OF_FD(ALLOCATE, int, fallocate64, (int fd, int mode, off64_t at, off64_t n), (fd, mode, at, n))
 
-int fsync(int fd)
+static int is_folder(int fd)
 {
     struct stat st;
 
+    return fstat(fd, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+int fsync(int fd)
+{
     REAL(fsync);
-    if (fd_met(SYNC, fd) || (fstat(fd, &st) == 0 && S_ISDIR(st.st_mode) && fd_met(SYNC_FOLDER, fd)))
+    if (fd_met(SYNC, fd) || (is_folder(fd) && fd_met(SYNC_FOLDER, fd)))
         return -1;
     return real(fd);
 }
@@ -160,36 +164,26 @@ int renameat(int from_dir, const char *from, int to_dir, const char *to)
     return fd_met(RENAME, to_dir) ? -1 : real(from_dir, from, to_dir, to);
 }
 
-static int mode_of(int flags, va_list ap)
-{
-    return flags & (O_CREAT | O_TMPFILE) ? va_arg(ap, int) : 0;
-}
-
-#define OPENS(name)                                             \
-    int name(const char *path, int flags, ...)                  \
-    {                                                           \
-        REAL(name);                                             \
-        va_list ap;                                             \
-        va_start(ap, flags);                                    \
-        const int mode = mode_of(flags, ap);                    \
-        va_end(ap);                                             \
-        return path_met(OPEN, path) ? -1 : real(path, flags, mode); \
+/* A variadic function makes no tail call.  Linux passes mode in the same register either way. */
+#define OPENS(name)                                                        \
+    int shim_##name(const char *path, int flags, int mode) __asm__(#name); \
+    int shim_##name(const char *path, int flags, int mode)                 \
+    {                                                                      \
+        REAL(name);                                                        \
+        return path_met(OPEN, path) ? -1 : real(path, flags, mode);        \
     }
 
 OPENS(open)
 OPENS(open64)
 
 /* The log opens names relative to its folder. */
-#define OPENS_AT(name)                                                             \
-    int name(int dir, const char *path, int flags, ...)                            \
-    {                                                                              \
-        REAL(name);                                                                \
-        va_list ap;                                                                \
-        va_start(ap, flags);                                                       \
-        const int mode = mode_of(flags, ap);                                       \
-        va_end(ap);                                                                \
+#define OPENS_AT(name)                                                               \
+    int shim_##name(int dir, const char *path, int flags, int mode) __asm__(#name);  \
+    int shim_##name(int dir, const char *path, int flags, int mode)                  \
+    {                                                                                \
+        REAL(name);                                                                  \
         const int fails = path[0] == '/' ? path_met(OPEN, path) : fd_met(OPEN, dir); \
-        return fails ? -1 : real(dir, path, flags, mode);                          \
+        return fails ? -1 : real(dir, path, flags, mode);                            \
     }
 
 OPENS_AT(openat)

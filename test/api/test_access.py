@@ -33,8 +33,7 @@ class Access(srv.Running, unittest.TestCase):
 
     def at_level_2(self, server):
         server.stop()
-        next(server.root.glob("data/**/state/FORMAT")).write_text("wkim store 4\n")
-        return server
+        return server.at_level_2()
 
     def test_stored_members(self):
         check_table(self, self.start())

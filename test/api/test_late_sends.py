@@ -32,7 +32,7 @@ class Scene(srv.Running, unittest.TestCase):
         self.nodes = getattr(self.server, "nodes", [self.server])
         if level == 2:
             self.server.stop()
-            next(self.server.root.glob("data/**/state/FORMAT")).write_text("wkim store 4\n")
+            self.server.at_level_2()
             self.server.start()
         self.ann, self.cat = User(self.server, "ann"), User(self.server, "cat")
         self.direct = User(self.server, "ann", channel_id="away", channel_type=1)

@@ -20,7 +20,7 @@ class Case(srv.Running, unittest.TestCase):
         self.server = self.serve({**OPTIONS, **options})
         if level == 2:
             self.assertEqual(self.server.stop(), 0)
-            next(self.server.root.glob("data/**/state/FORMAT")).write_text("wkim store 4\n")
+            self.server.at_level_2()
             self.server.start()
         self.ok("/channel", subscribers=["ann", "bob", "bot"])
 

@@ -46,7 +46,7 @@ class Process(srv.Running, unittest.TestCase):
             server = self.serve({**load.OPTIONS, "search": {"on": True}})
             server.stop()
             if level == 2:
-                next(server.root.glob("data/**/state/FORMAT")).write_text("wkim store 4\n")
+                server.at_level_2()
             faults = load.Faults(server.root)
             server.environment = faults.environment
             ann = Reader(server.start(), "ann")

@@ -68,15 +68,19 @@ class Backup(three.Running, unittest.TestCase):
 
     def test_the_command_tells_the_detail_of_a_refusal(self):
         class Late(http.server.BaseHTTPRequestHandler):     # a real node takes 30 s to say so
+            def do_GET(self):       # the command polls for progress, before or after its POST
+                self.wfile.write(b'HTTP/1.0 200 OK\r\n\r\n{"running":false}')
+
             def do_POST(self):
                 self.rfile.read(int(self.headers["Content-Length"]))
                 self.wfile.write(b'HTTP/1.0 504 X\r\n\r\n{"detail":"slot 3 lags","msg":"request timeout"}')
 
         node = self.server().start()
         node.stop()
-        with http.server.HTTPServer(("127.0.0.1", node.ports["http"]), Late) as late:
-            threading.Thread(target=late.handle_request, daemon=True).start()
-            self.expect(1, "request timeout: slot 3 lags", node, "backup", "one")
+        late = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", node.ports["http"]), Late))
+        threading.Thread(target=late.serve_forever, daemon=True).start()
+        self.addCleanup(late.shutdown)
+        self.expect(1, "request timeout: slot 3 lags", node, "backup", "one")
 
     def test_files_of_several_nodes_make_one_node_that_others_join(self):
         cluster = self.serve({"cluster": {"slotCount": SLOTS, "slotReplicaCount": 3}}, count=4)

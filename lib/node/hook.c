@@ -7,6 +7,7 @@
 #include "node/hook_push.h"
 #include "node/hook_request.h"
 #include "node/hook_rows.h"
+#include "node/reply.h"
 
 #define FOCUS_MAX 64
 #define FOCUS_PUSH (1u << WK_WEBHOOK_PUSH)
@@ -106,6 +107,14 @@ static void hook_send(void *user, struct wk_webhook_request *r)
         wk_node_push_refresh(user, r, hook_refreshed);
     else
         wk_node_hook_refresh(user, r, hook_refreshed);
+}
+
+bool wk_node_hook_low_priority(const wkim_reply *reply)
+{
+    const struct wk_webhook_request *r = reply->request;
+    const struct wk_node_hook_machine *h = r->owner;
+
+    return h->node->set.quotas[h->cls].low_priority;
 }
 
 int wkim_node_hooks(wkim_node *n, wkim_queue *q)

@@ -10,5 +10,7 @@ void wk_node_hook_free(struct wkim_node *n);
 /* Everything in memory is tried once more.  Any thread. */
 void wk_node_hook_drain(struct wkim_node *n);
 int wk_node_hook_idle(const struct wkim_node *n);
+/* Whether a webhook or push request is of a class with low priority.  Any thread. */
+bool wk_node_hook_low_priority(const wkim_reply *reply);
 void wk_node_hook_metrics(const struct wkim_node *n, struct wk_buf *b);
 #endif

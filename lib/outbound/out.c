@@ -1,5 +1,6 @@
 #include "outbound/out.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
@@ -13,11 +14,14 @@
 #include <unistd.h>
 #include <wkim/push.h>
 
+#include "node/hook.h"
 #include "outbound/dead_body.h"
+#include "outbound/gate.h"
 #include "outbound/grpc.h"
 #include "outbound/handover.h"
 #include "outbound/http.h"
 
+#define TARGETS (WKIM_HOOK_PUSH + 1)
 #define TURN_DEAD_MAX 64
 #define SAY_AGAIN_S 10 /* the same failure is logged once in this time */
 
@@ -27,6 +31,8 @@ struct wk_out {
     struct wk_out_http *http; /* NULL: nothing goes by HTTP */
     struct wk_out_http *push; /* with connections of its own; NULL: push.httpAddr is not set */
     struct wk_out_grpc *grpc; /* NULL: webhook.grpcAddr is not set */
+    struct wk_out_gate gates[TARGETS];
+    uint64_t timeout_ms;
     struct wk_dead *dead;
     struct wk_handover handover; /* its wake_fd and stop are those of letters_thread */
     pthread_mutex_t writing;     /* so that a failed sync is reported to who added the letters */
@@ -49,6 +55,8 @@ struct sent {
     struct wk_out_job job;
     struct wk_out *out;
     wkim_reply *reply;
+    struct wk_out_gate *gate; /* NULL unless it has low priority */
+    uint64_t queued_ms;       /* at the gate */
 };
 
 /* The log says why requests fail, but not for each try. */
@@ -81,6 +89,8 @@ static void out_sent_done(struct wk_out_job *job, int ok, const char *why)
 {
     struct sent *s = (struct sent *)job;
 
+    if (s->gate && wk_out_gate_leave(s->gate))
+        (void)eventfd_write(s->out->wake_fd, 1);
     if (!ok)
         out_tell_failure(s->out, &job->request, why);
     if (!ok)
@@ -100,6 +110,23 @@ static void out_dispatch(struct wk_out *o, struct wk_out_job *job)
         wk_out_http_send(http, job);
     else
         job->done(job, 0, "no address is configured for it");
+}
+
+/* A request that has waited too long fails, so that its retry carries the current messages. */
+static void out_pump_gates(struct wk_out *o)
+{
+    struct wk_out_job *job;
+
+    for (int target = 0; target < TARGETS; target++) {
+        while ((job = wk_out_gate_next(&o->gates[target]))) {
+            if (atomic_load(&o->stop))
+                job->done(job, 0, "the server stops");
+            else if (wk_now_ms() - ((struct sent *)job)->queued_ms > o->timeout_ms)
+                job->done(job, 0, "timed out behind other requests of visitors");
+            else
+                out_dispatch(o, job);
+        }
+    }
 }
 
 /* ---- dead letters ---------------------------------------------------------------------------- */
@@ -296,7 +323,13 @@ static void out_take(struct wk_out *o, struct turn *t, wkim_reply *reply)
     s->job.done = out_sent_done;
     s->out = o;
     s->reply = reply;
-    out_dispatch(o, &s->job);
+    if (wk_node_hook_low_priority(reply)) {
+        s->gate = &o->gates[r->target];
+        s->queued_ms = wk_now_ms();
+        wk_out_gate_put(s->gate, &s->job);
+    } else {
+        out_dispatch(o, &s->job);
+    }
 }
 
 static void *out_run(void *user)
@@ -310,8 +343,11 @@ static void *out_run(void *user)
 
     while (!atomic_load(&o->stop)) {
         (void)pthread_mutex_lock(&o->writing);
-        while (wkim_queue_next(o->queue, &reply, 0) == WKIM_OK)
+        out_pump_gates(o);
+        while (wkim_queue_next(o->queue, &reply, 0) == WKIM_OK) {
             out_take(o, &turn, reply);
+            out_pump_gates(o);
+        }
         out_end_turn(o, &turn);
         (void)pthread_mutex_unlock(&o->writing);
         if (poll(wait, 2, -1) > 0 && wait[1].revents && read(o->wake_fd, &n, sizeof(n)) < 0)
@@ -387,6 +423,7 @@ int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
         return out_fail(err, WKIM_ENOMEM, "out of memory");
     *out = o;
     o->log = log;
+    o->timeout_ms = (uint64_t)wkim_config_int(cfg, "webhook.requestTimeout");
     (void)pthread_mutex_init(&o->lock, NULL);
     o->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     (void)pthread_mutex_init(&o->writing, NULL);
@@ -441,6 +478,7 @@ void wk_out_stop(struct wk_out *o)
     wk_out_grpc_stop(o->grpc);
     wk_out_http_stop(o->http);
     wk_out_http_stop(o->push);
+    out_pump_gates(o);
     wk_dead_close(o->dead);
     wkim_queue_free(o->queue);
     if (o->wake_fd >= 0)

@@ -3,14 +3,16 @@
 
 usage: python3 test/api/test_webhook_visitors.py        (build/wkim-server; WKIM_SERVER: another one)
 """
-import socket
+import threading
 import unittest
 
+import grpc_receiver
 import server as srv
 import wkproto
-from receiver import Receiver
+from receiver import Endpoint, Receiver
 
 PERSON, SERVICE, INFO = 1, 3, 6
+CROWD, VISITOR_REQUESTS = 300, 48
 
 
 class Visitors(srv.Running, unittest.TestCase):
@@ -82,23 +84,59 @@ class Visitors(srv.Running, unittest.TestCase):
             self.assertEqual([n for n in self.notified() if n.endswith("-%d" % kind)],
                              ["poison-%d" % kind, "answer-%d" % kind])
 
-    def test_on_many_shards_visitors_leave_connections_to_the_receiver(self):
-        silent = socket.create_server(("127.0.0.1", 0), backlog=256)
-        self.addCleanup(silent.close)
-        self.server = self.serve({"tokenAuthOn": True, "limits": {"shards": 8}, "webhook": {
-            "httpAddr": "http://127.0.0.1:%d/" % silent.getsockname()[1], "focusEvents": ["msg.offline"]}})
-        visitor, heard = self.login("eve___vstr"), []
-        for i in range(300):
+    def hanging_receiver(self):
+        """Its URL, the bodies it got, and the event that it awaits before it answers those of visitors."""
+        heard, recovered = [], threading.Event()
+
+        def respond(path, headers, body):
+            heard.append(body)
+            if b"___vstr" in body:
+                recovered.wait(120)
+            return 200, {}, b""
+
+        endpoint = Endpoint(respond)
+        endpoint.server.socket.listen(256)
+        self.addCleanup(endpoint.close)
+        self.addCleanup(recovered.set)
+        return endpoint.url, heard, recovered
+
+    def crowd(self, **webhook):
+        """Makes more requests of visitors than a transport carries at once, as many shards would."""
+        self.server = self.serve({"tokenAuthOn": True, "webhook": {
+            "focusEvents": ["msg.offline"], "workers": 1024, "requestTimeout": "120s", **webhook}})
+        visitor = self.login("eve___vstr")
+        for i in range(CROWD):
             self.say(visitor, "away-%d" % i, PERSON, "")
+
+    def assert_a_user_passes(self, heard):
         self.say(self.login("ann"), "away", PERSON, "")
-        silent.settimeout(20)
-        while not heard or b"___vstr" in heard[-1]:
-            sock = silent.accept()[0]
-            self.addCleanup(sock.close)
-            heard.append(b"")
-            while b"to_uids" not in heard[-1]:
-                heard[-1] += sock.recv(4096) or self.fail("a request was cut off")
-        self.assertLessEqual(len(heard), 17)
+        srv.eventually(lambda: self.assertEqual(sum(b"___vstr" not in body for body in heard()), 1))
+        srv.eventually(lambda: self.assertEqual(len(heard()), VISITOR_REQUESTS + 1))
+
+    def test_visitors_leave_http_connections_to_users(self):
+        url, heard, recovered = self.hanging_receiver()
+        self.crowd(httpAddr=url)
+        self.assert_a_user_passes(lambda: heard)
+        recovered.set()
+        srv.eventually(lambda: self.assertEqual(len(set(heard)), CROWD + 1))
+
+    def test_visitors_leave_grpc_calls_to_users_and_the_rest_survives_a_stop(self):
+        receiver = grpc_receiver.Receiver()
+        self.addCleanup(receiver.close)
+        receiver.behave = lambda *call: None
+        self.crowd(grpcAddr="127.0.0.1:%d" % receiver.port)
+        self.assert_a_user_passes(lambda: receiver.bodies("msg.offline", accepted=False))
+        self.assertEqual(self.server.stop(), 0)
+        receiver.behave = None
+        self.server.start()
+        srv.eventually(lambda: self.assertEqual(len(set(receiver.bodies("msg.offline"))), CROWD + 1))
+
+    def test_a_request_that_times_out_in_the_queue_is_retried(self):
+        url, heard, recovered = self.hanging_receiver()
+        self.crowd(httpAddr=url, requestTimeout="2s")
+        srv.eventually(lambda: self.assertIn("timed out behind other requests", self.server.tail(1000)))
+        recovered.set()
+        srv.eventually(lambda: self.assertEqual(len(set(heard)), CROWD), 70)
 
 
 if __name__ == "__main__":

@@ -53,8 +53,11 @@ class Frames(srv.Running, unittest.TestCase):
             kind = data[0] >> 4
             if expect == "error":
                 bye = c.wait("DISCONNECT", 20 if kind in CLIENT_TYPES or kind in (0, 13, 14, 15) else 0.3)
+                if bye is None and kind not in CLIENT_TYPES and c.ping():
+                    return None
+                bye = bye or c.wait("DISCONNECT", 0)    # it came instead of the PONG
                 if bye is None:
-                    return None if kind not in CLIENT_TYPES and c.ping() else "no DISCONNECT"
+                    return "no DISCONNECT"
                 if bye["reasonCode"] not in (9, 20) or not bye["reason"]:
                     return "DISCONNECT %r" % bye
                 return None if c.closed.wait(20) else "not closed"
@@ -75,7 +78,7 @@ class Frames(srv.Running, unittest.TestCase):
         c = wkproto.Client(self.server.tcp, "", login=False)
         try:
             c.raw(data)
-            ack = c.wait("CONNACK", 0.3 if expect != "error" else 20)
+            ack = c.wait("CONNACK", 20 if expect == "error" or name == "trailing/connect-ignored" else 0.3)
             if name == "trailing/connect-ignored":
                 return None if ack and ack["reasonCode"] == 1 else "not accepted"
             if ack:

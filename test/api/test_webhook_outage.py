@@ -173,7 +173,9 @@ class Visitor(threading.Thread):
             try:
                 client = self.world.login(self.uid)
                 time.sleep(0.1)
-                client.close()
+                with client.sock:
+                    client.sock.shutdown(socket.SHUT_WR)
+                    client.frames(10)           # the node must see this end before the next login
             except (OSError, RuntimeError):
                 pass
             time.sleep(0.05)
@@ -238,6 +240,8 @@ class Outage(srv.Running, unittest.TestCase):
         self.restart(kill=False)
         self.hook.back(503)
         time.sleep(self.seconds / 3)
+        srv.eventually(self.check_deliveries)   # each event has been retried
+        self.hook.away()                        # a recovery straight from refusals may reorder events
         self.restart(kill=True)
         time.sleep(max(0.5, began + self.seconds - time.monotonic()))
         away = time.monotonic() - began

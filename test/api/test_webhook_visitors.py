@@ -3,6 +3,7 @@
 
 usage: python3 test/api/test_webhook_visitors.py        (build/wkim-server; WKIM_SERVER: another one)
 """
+import socket
 import threading
 import unittest
 
@@ -83,6 +84,25 @@ class Visitors(srv.Running, unittest.TestCase):
         for kind in (SERVICE, PERSON):
             self.assertEqual([n for n in self.notified() if n.endswith("-%d" % kind)],
                              ["poison-%d" % kind, "answer-%d" % kind])
+
+    def test_on_many_shards_visitors_leave_connections_to_the_receiver(self):
+        silent = socket.create_server(("127.0.0.1", 0), backlog=256)
+        self.addCleanup(silent.close)
+        self.server = self.serve({"tokenAuthOn": True, "limits": {"shards": 8}, "webhook": {
+            "httpAddr": "http://127.0.0.1:%d/" % silent.getsockname()[1], "focusEvents": ["msg.offline"]}})
+        visitor, heard = self.login("eve___vstr"), []
+        # Pipelined, because more requests go out once the first have waited for 8 s.
+        for seq in [visitor.send("away-%d" % i, PERSON, "x") for i in range(CROWD)]:
+            self.assertEqual(visitor.wait("SENDACK", clientSeq=seq)["reasonCode"], 1)
+        self.say(self.login("ann"), "away", PERSON, "")
+        silent.settimeout(20)
+        while not heard or b"___vstr" in heard[-1]:
+            sock = silent.accept()[0]
+            self.addCleanup(sock.close)
+            heard.append(b"")
+            while b"to_uids" not in heard[-1]:
+                heard[-1] += sock.recv(4096) or self.fail("a request was cut off")
+        self.assertLessEqual(len(heard), 17)
 
     def hanging_receiver(self):
         """Its URL, the bodies it got, and the event that it awaits before it answers those of visitors."""

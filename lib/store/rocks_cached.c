@@ -36,7 +36,7 @@ static int cached_scan(void *self, enum wk_column c, const struct wk_range *rang
     const struct cached *v = self;
     const int rc = wk_rocks_scan_tier(v->db, v->family[c], WK_ROCKS_TIER_CACHE, range, fn, arg);
 
-    return rc == WKIM_EIO ? WKIM_EAGAIN : rc; /* the status "Incomplete" */
+    return rc == WKIM_EIO ? WKIM_EAGAIN : rc; /* the status "Incomplete" or "TimedOut" */
 }
 
 static void cached_close(void *self)
@@ -54,6 +54,6 @@ struct wk_store *wk_rocks_cached(rocksdb_t *db, rocksdb_column_family_handle_t *
     if (!v)
         return NULL;
     *v = (struct cached){ { .ops = &ops, .self = v }, db, family, rocksdb_readoptions_create() };
-    rocksdb_readoptions_set_read_tier(v->read, WK_ROCKS_TIER_CACHE);
+    wk_rocks_set_tier(v->read, WK_ROCKS_TIER_CACHE);
     return &v->view;
 }

@@ -49,6 +49,7 @@ const rocksdb_livefiles_t *wk_look_files(struct wk_store *s);
 int wk_rocks_scan(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                   const struct wk_range *range, wk_backend_each fn, void *arg);
 enum wk_rocks_tier { WK_ROCKS_TIER_ALL, WK_ROCKS_TIER_CACHE }; /* rocksdb::ReadTier */
+void wk_rocks_set_tier(rocksdb_readoptions_t *o, enum wk_rocks_tier tier);
 int wk_rocks_scan_tier(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                        enum wk_rocks_tier tier, const struct wk_range *range, wk_backend_each fn,
                        void *arg);

@@ -62,13 +62,21 @@ int wk_rocks_scan(rocksdb_t *db, rocksdb_column_family_handle_t *family,
     return wk_rocks_scan_tier(db, family, WK_ROCKS_TIER_ALL, range, fn, arg);
 }
 
+/* RocksDB reads index partitions from the disk in any tier, but not after the deadline. */
+void wk_rocks_set_tier(rocksdb_readoptions_t *o, enum wk_rocks_tier tier)
+{
+    rocksdb_readoptions_set_read_tier(o, (int)tier);
+    if (tier == WK_ROCKS_TIER_CACHE)
+        rocksdb_readoptions_set_deadline(o, 1);
+}
+
 int wk_rocks_scan_tier(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                        enum wk_rocks_tier tier, const struct wk_range *range, wk_backend_each fn,
                        void *arg)
 {
     rocksdb_readoptions_t *o = rocksdb_readoptions_create();
 
-    rocksdb_readoptions_set_read_tier(o, (int)tier);
+    wk_rocks_set_tier(o, tier);
     rocksdb_readoptions_set_iterate_lower_bound(o, (const char *)range->lo.p, range->lo.n);
     rocksdb_readoptions_set_iterate_upper_bound(o, (const char *)range->hi.p, range->hi.n);
     rocksdb_readoptions_set_total_order_seek(o, !range->one_prefix);

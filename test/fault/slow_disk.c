@@ -25,6 +25,7 @@
 struct control {
     _Atomic uint64_t reads, shard_reads; /* of all tables, cached or not; without compactions */
     _Atomic uint64_t frozen;             /* they wait until it is 0 */
+    _Atomic uint64_t compactions_held;   /* the same for the reads of compactions */
 };
 
 static struct control *control;
@@ -78,7 +79,8 @@ static void wait_for_pages(uint64_t inode, uint64_t first, uint64_t last)
     prctl(PR_GET_NAME, thread);
     control->reads += strncmp(thread, "rocksdb", 7) != 0;
     control->shard_reads += strncmp(thread, "wk-shard", 8) == 0;
-    while (control->frozen)
+    const bool compaction = strncmp(thread, "rocksdb:low", 11) == 0;
+    while (control->frozen || (compaction && control->compactions_held))
         usleep(10 * READ_US);
     if (!inode)
         return;

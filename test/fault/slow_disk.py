@@ -31,6 +31,13 @@ class SlowDisk:
     def reset_counts(self) -> None:
         self.control[0] = self.control[1] = 0
 
+    def hold_compactions(self) -> None:
+        """Keeps the old tables: a compaction can replace one between a prefetch and its read. Release before a stop."""
+        self.control[3] = 1
+
+    def release_compactions(self) -> None:
+        self.control[3] = 0
+
     @contextlib.contextmanager
     def frozen(self) -> Iterator[None]:
         """No such read ends meanwhile."""

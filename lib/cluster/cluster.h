@@ -73,6 +73,7 @@ enum wk_prefetch_for {
     WK_PREFETCH_CALL,        /* handle() */
     WK_PREFETCH_COMMAND,     /* apply() */
     WK_PREFETCH_OWN_COMMAND, /* apply() of what this leader has proposed */
+    WK_PREFETCH_ANSWER,      /* using the answer to a call of the machine's own */
     WK_PREFETCH_LEAD         /* lead(); there is no operation */
 };
 /* Calls of the first two have nothing to prefetch. */

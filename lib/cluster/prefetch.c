@@ -10,6 +10,7 @@
 #define ENTRIES_MAX 1024      /* looked at in one pass */
 #define ENTRY_FETCHES_MAX 256 /* a pass ends with the entry that reaches this */
 #define OWNER_CALLS 1         /* of jobs: those for entries have none, and so every other turn */
+#define OWNER_ANSWERS 2
 
 /* ---- fetches ---- */
 
@@ -265,6 +266,14 @@ void wk_prefetch_take_calls(struct wk_slot *s, struct wk_list *out)
     for (struct wk_list *n = s->prefetch.waiting.next; n != &s->prefetch.waiting; n = n->next)
         wk_list_move(&WK_CONTAINER(n, struct queue, link)->calls, out);
     wk_list_move(&s->prefetch.held, out);
+}
+
+bool wk_prefetch_answer(struct wk_fetch_wait *w, const struct wk_call *c)
+{
+    if (!prefetch_is_on(w->slot))
+        return false;
+    prefetch_ask(w->slot, WK_PREFETCH_ANSWER, c->op, wk_buf_slice(&c->out));
+    return prefetch_start(w->slot, w, OWNER_ANSWERS);
 }
 
 /* ---- committed entries ---- */

@@ -25,14 +25,18 @@ void wk_prefetch_add(struct wk_slot *s, struct wk_fetch *f);
 struct wk_txn *wk_prefetch_txn(const struct wk_slot *s); /* discarded afterwards */
 uint32_t wk_prefetch_running(const struct wk_slot *s);   /* fetches of the slot's shard */
 
-/* ---- inside the module ---- */
+/* ---- for the machine's own calls ---- */
 
-/* A call or a range of entries that waits for fetches. */
+/* A call, an answer or a range of entries that waits for fetches. */
 struct wk_fetch_wait {
     struct wk_slot *slot;
     void (*resume)(struct wk_fetch_wait *w);
     uint32_t running, passes;
 };
+/* Makes one pass for the answer in c.  True: rows are missing, and w->resume will be called. */
+bool wk_prefetch_answer(struct wk_fetch_wait *w, const struct wk_call *c);
+
+/* ---- inside the module ---- */
 
 /* The steps of the slot that follow a prefetch. */
 struct wk_pending;

@@ -18,6 +18,7 @@ from slow_disk import SlowDisk
 from updates import User, b64, edit
 
 STRICT = "WKIM_STABLE_LEADERS" in os.environ  # a busy machine causes elections by itself
+SEND_BAN = 25
 USERS = [f"user{i}-{'x' * 60}" for i in range(200)]  # long names and texts keep rows in blocks of their own
 
 
@@ -43,8 +44,10 @@ def fill(server, senders):
         assert not answer["fail_uids"], answer
 
 
-def use_slow_disk(node):
+def use_slow_disk(test, node):
     disk = SlowDisk(node.root)
+    disk.hold_compactions()
+    test.addCleanup(disk.release_compactions)
     node.environment = disk.environment
     return disk
 
@@ -58,10 +61,15 @@ class OneNode(srv.Running, unittest.TestCase):
         self.member.ok("/channel", subscribers=USERS)
         self.member.ok("/channel/blacklist_add", uids=USERS[-1:])
         self.ids = [self.member.send("." * 1000, client_msg_no=f"n{i}", is_stream=int(i == 60)) for i in range(140)]
-        self.disk = use_slow_disk(self.node)
+        self.disk = use_slow_disk(self, self.node)
+
+    def stop(self):
+        self.disk.release_compactions()
+        self.assertEqual(self.node.stop(), 0)
+        self.disk.hold_compactions()
 
     def restart(self):
-        self.assertEqual(self.node.stop(), 0)
+        self.stop()
         self.node.start()
         self.disk.reset_counts()
 
@@ -141,7 +149,7 @@ class OneNode(srv.Running, unittest.TestCase):
 
     def test_a_replay_reads_no_more_on_the_shard_than_opening_the_slot(self):
         self.restart()
-        self.node.stop()
+        self.stop()
         self.node.start()
         opening = self.disk.shard_reads
         fill(self.node, ["ann"])
@@ -167,13 +175,37 @@ class Failover(three.Running, unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
+    def restart_on_slow_disks(self, cluster):
+        self.assertEqual(in_parallel(srv.Server.stop, cluster.nodes), [0] * 3)
+        disks = {node: use_slow_disk(self, node) for node in cluster.nodes}
+        cluster.start()
+        return disks
+
+    def test_a_new_leader_takes_over_the_users_who_stay_connected(self):
+        cluster = self.serve({"cluster": {"slotCount": 1}, "tokenAuthOn": True})
+        api = Retrying(cluster)
+        fill(api, self.SENDERS[:1])
+        in_parallel(lambda uid: chat(api, uid, uid).ok("/channel/info", send_ban=1), USERS)
+        member = User(api, "ann")
+        member.ok("/channel", subscribers=USERS)
+        disks = self.restart_on_slow_disks(cluster)
+        victim = cluster.settle().leader_of("room")
+        api.nodes = others = [node for node in cluster.nodes if node is not victim]
+        clients = in_parallel(lambda i: self.connect(USERS[i], others[i % 2]), range(len(USERS)))
+        for disk in disks.values():
+            disk.reset_counts()
+        cluster.lose(victim)
+        member.send("after", client_msg_no="after")
+        for client in clients:
+            self.assertEqual(client.wait("RECV")["payload"], b"after")
+        self.assertEqual(clients[0].say("room", 2, b"banned")["reasonCode"], SEND_BAN)
+        self.assertEqual([disks[node].shard_reads for node in others], [0, 0])
+
     def test_a_leader_is_killed_under_sends_to_old_chats_and_a_reconnect_storm(self):
         cluster = self.serve({"cluster": {"slotCount": self.SLOTS}, "tokenAuthOn": True})
         api = Retrying(cluster)
         fill(api, self.SENDERS)
-        self.assertEqual(in_parallel(srv.Server.stop, cluster.nodes), [0] * 3)
-        disks = {node: use_slow_disk(node) for node in cluster.nodes}
-        cluster.start()
+        disks = self.restart_on_slow_disks(cluster)
         if STRICT:  # moves that balance the leaders count as elections too
             srv.wait_for(lambda: values(cluster.nodes, "wkim_slot_leaders") == [self.SLOTS // 3] * 3, 120)
         victim = max(cluster.nodes, key=lambda node: values([node], "wkim_slot_leaders"))

@@ -1,6 +1,7 @@
 /* The leader asks the nodes of a slot for their clients: at once when it begins to lead or a node
  * was not reached, and now and then whether both sides still mean the same ones. */
 #include "im/holder/holder.h"
+#include "cluster/prefetch.h"
 #include "im/cutoff.h"
 #include "im/deliver/deliver.h"
 #include "im/owner/owner.h"
@@ -15,7 +16,11 @@ struct question {
     struct wk_call call;
     uint64_t login_no;
     uint64_t cutoff; /* of IM_GATHER_CLOSE */
+    struct wk_fetch_wait fetches;
+    bool repeated; /* after a prefetch; its answer is used in any case */
 };
+
+static void gather_ask(struct im_slot *is, struct im_holder *h, bool repeated);
 
 /* ---- answers --------------------------------------------------------------------------------- */
 
@@ -82,14 +87,39 @@ static void gather_closed(struct im_slot *is, struct im_holder *h, uint64_t cuto
         gather_end_missed(is, WKIM_OK);
 }
 
+/* NULL if the term of the question is over. */
+static struct im_holder *gather_holder(struct im_slot *is, const struct question *q)
+{
+    const bool ours = is && is->leads && is->login_no >> 32 == q->login_no >> 32;
+
+    return ours ? im_holder_find(is, q->call.node) : NULL;
+}
+
+/* Clients on the list may have left while their rows were loaded, so the node is asked again. */
+static void gather_prefetched(struct wk_fetch_wait *w)
+{
+    struct question *q = WK_CONTAINER(w, struct question, fetches);
+    struct im_slot *is = im_slot_of(w->slot);
+    struct im_holder *h = gather_holder(is, q);
+
+    wk_call_fini(&q->call);
+    wk_free(q);
+    if (h) {
+        h->asked = false;
+        gather_ask(is, h, true);
+    }
+}
+
 static void gather_answered(struct wk_call *c)
 {
     struct question *q = WK_CONTAINER(c, struct question, call);
     struct im_slot *is = im_slot_of(wk_cluster_slot(c->cluster, c->slot));
-    const bool ours = is && is->leads && is->login_no >> 32 == q->login_no >> 32;
-    struct im_holder *h = ours ? im_holder_find(is, c->node) : NULL;
+    struct im_holder *h = gather_holder(is, q);
     int code = c->code;
 
+    if (h && code == WKIM_OK && c->number[0] == IM_GATHER_LIST && !q->repeated &&
+        wk_prefetch_answer(&q->fetches, c))
+        return;
     if (h) {
         h->asked = false;
         if (code == WKIM_OK && c->number[0] == IM_GATHER_LIST)
@@ -115,7 +145,7 @@ static enum im_gather gather_what(const struct im_holder *h)
     return h->off || h->missed ? IM_GATHER_CLOSE : h->unlisted ? IM_GATHER_LIST : IM_GATHER_COMPARE;
 }
 
-static void gather_ask(struct im_slot *is, struct im_holder *h)
+static void gather_ask(struct im_slot *is, struct im_holder *h, bool repeated)
 {
     struct question *q = wk_calloc(1, sizeof(*q));
     struct wk_buf b = WK_BUF_INIT;
@@ -135,6 +165,8 @@ static void gather_ask(struct im_slot *is, struct im_holder *h)
     q->call.origin = wk_slot_shard(is->slot);
     q->login_no = is->login_no;
     q->cutoff = gather_cutoff(h);
+    q->fetches = (struct wk_fetch_wait){ .slot = is->slot, .resume = gather_prefetched };
+    q->repeated = repeated;
     h->asked = true;
     h->next_ms = 0;
     wk_call_send_node(is->im->opt.cluster, &q->call, h->node);
@@ -151,7 +183,7 @@ static void gather_look_at(struct im_slot *is, struct im_holder *h, uint64_t now
         im_holder_propose(is, h->node, IM_HOLDER_OFF);
     }
     if (!h->asked && now_ms >= h->next_ms)
-        gather_ask(is, h);
+        gather_ask(is, h, false);
 }
 
 static void gather_look(struct wk_timer *t)

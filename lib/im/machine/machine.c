@@ -277,6 +277,8 @@ static void machine_prefetch(void *user, struct wk_slot *slot, enum wk_prefetch_
         im_prefetch_call(is, op, in);
     else if (what == WK_PREFETCH_LEAD)
         im_prefetch_lead(is);
+    else if (what == WK_PREFETCH_ANSWER) /* only of IM_GATHER */
+        im_logins_prefetch(is, in);
     else if (op == IM_SEND && what == WK_PREFETCH_COMMAND)
         im_send_apply_prefetch(is, in);
     else if (op != IM_SEND && op != IM_CHECKPOINT && op != IM_IMPORT && im_op_in_log(op))

@@ -516,6 +516,20 @@ int im_logins_heard(struct im_slot *is, struct im_holder *h, uint64_t login_no, 
     return rc;
 }
 
+void im_logins_prefetch(struct im_slot *is, wkim_slice rows)
+{
+    struct wk_cursor c = wk_cursor(rows);
+    struct wk_row_channel person;
+    struct comer who;
+
+    while (presence_next_row(&c, &who)) {
+        const struct im_user *u = im_user_find(is, who.uid);
+
+        if (!u || !presence_find_login(u, who.conn))
+            (void)im_channel_row(is, WKIM_CHANNEL_PERSON, who.uid, &person);
+    }
+}
+
 void im_logins_lost(struct im_slot *is, struct im_holder *h)
 {
     presence_end_all_unheard(is, h, UINT64_MAX);

@@ -33,6 +33,7 @@ void im_users_drop_all(struct im_slot *is);
 /* What a node says of its clients: rows as in ops.def at GATHER.  Logins behind login_no are not
  * among them.  WKIM_EPROTO, WKIM_ENOMEM: ask again. */
 int im_logins_heard(struct im_slot *is, struct im_holder *h, uint64_t login_no, wkim_slice rows);
+void im_logins_prefetch(struct im_slot *is, wkim_slice rows); /* what that will read */
 void im_logins_lost(struct im_slot *is, struct im_holder *h); /* all of the node */
 /* user.c */
 /* Seen by the commands of the round at once. */

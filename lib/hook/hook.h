@@ -59,6 +59,7 @@ struct wk_webhook_request {
     struct wk_list link, age; /* private */
     struct wk_post post;      /* of the composition root, for the way back */
     void *owner;              /* of the composition root */
+    void *requeued;           /* the same: its reply, while that is brought up to date */
     _Atomic uint32_t refs;    /* the machine's and the sender's */
     uint8_t event, target;
     bool out;

@@ -95,9 +95,15 @@ static void hook_refreshed(struct wk_webhook_request *r, bool send)
     static const struct wk_hook_request_ops ops = { hook_describe, hook_answer, hook_release };
     const struct wk_node_hook_machine *h = r->owner;
     wkim_queue *q = h->push ? h->node->hook->push_queue : h->node->hook_queue;
+    wkim_reply *reply = r->requeued;
 
-    if (!send || wk_hook_request_put(q, &ops, r) != WKIM_OK)
+    r->requeued = NULL;
+    if (reply) {
+        reply->code = send ? WKIM_OK : WKIM_EAGAIN;
+        wk_queue_put(q, reply);
+    } else if (!send || wk_hook_request_put(q, &ops, r) != WKIM_OK) {
         hook_release(r); /* not sent: what is left of it is tried again */
+    }
 }
 
 static void hook_send(void *user, struct wk_webhook_request *r)
@@ -107,6 +113,30 @@ static void hook_send(void *user, struct wk_webhook_request *r)
         wk_node_push_refresh(user, r, hook_refreshed);
     else
         wk_node_hook_refresh(user, r, hook_refreshed);
+}
+
+static void hook_send_again(struct wk_shard *s, struct wk_post *p)
+{
+    struct wk_webhook_request *r = WK_CONTAINER(p, struct wk_webhook_request, post);
+    struct wk_node_hook_machine *h = r->owner;
+    (void)s;
+
+    if (h->node->started)
+        hook_send(h, r);
+    else
+        wkim_reply_free(r->requeued);
+}
+
+void wk_node_hook_requeue(wkim_reply *reply, uint64_t tag)
+{
+    struct wk_webhook_request *r = reply->request;
+    const struct wk_node_hook_machine *h = r->owner;
+
+    reply->tag = tag;
+    reply->answer = WK_ANSWER_NONE;
+    r->requeued = reply;
+    r->post.run = hook_send_again;
+    wk_shard_post(h->shard, &r->post);
 }
 
 bool wk_node_hook_low_priority(const wkim_reply *reply)

@@ -12,5 +12,8 @@ void wk_node_hook_drain(struct wkim_node *n);
 int wk_node_hook_idle(const struct wkim_node *n);
 /* Whether a webhook or push request is of a class with low priority.  Any thread. */
 bool wk_node_hook_low_priority(const wkim_reply *reply);
+/* Takes back such a request that has waited, and queues it again with its current messages and this
+ * tag.  If the reply's code is not WKIM_OK then, it must be freed unsent.  Any thread. */
+void wk_node_hook_requeue(wkim_reply *reply, uint64_t tag);
 void wk_node_hook_metrics(const struct wkim_node *n, struct wk_buf *b);
 #endif

@@ -112,17 +112,27 @@ static void out_dispatch(struct wk_out *o, struct wk_out_job *job)
         job->done(job, 0, "no address is configured for it");
 }
 
-/* A request that has waited too long fails, so that its retry carries the current messages. */
+/* The request keeps its place meanwhile: the tag names the gate. */
+static void out_refresh(struct sent *s)
+{
+    wk_node_hook_requeue(s->reply, 1 + (uint64_t)s->job.request.target);
+    wk_free(s);
+}
+
 static void out_pump_gates(struct wk_out *o)
 {
     struct wk_out_job *job;
 
     for (int target = 0; target < TARGETS; target++) {
         while ((job = wk_out_gate_next(&o->gates[target]))) {
+            const uint64_t waited_ms = wk_now_ms() - ((struct sent *)job)->queued_ms;
+
             if (atomic_load(&o->stop))
                 job->done(job, 0, "the server stops");
-            else if (wk_now_ms() - ((struct sent *)job)->queued_ms > o->timeout_ms)
+            else if (waited_ms > o->timeout_ms)
                 job->done(job, 0, "timed out behind other requests of visitors");
+            else if (waited_ms)
+                out_refresh((struct sent *)job);
             else
                 out_dispatch(o, job);
         }
@@ -295,14 +305,12 @@ static void out_end_turn(struct wk_out *o, struct turn *t)
 
 static void out_take(struct wk_out *o, struct turn *t, wkim_reply *reply)
 {
-    const wkim_hook_request *r = wkim_reply_hook(reply);
+    const wkim_hook_request *r = wkim_reply_code(reply) == WKIM_OK ? wkim_reply_hook(reply) : NULL;
+    const uint64_t tag = wkim_reply_tag(reply);
+    struct wk_out_gate *passed = tag ? &o->gates[tag - 1] : NULL; /* out_refresh */
     struct sent *s;
 
-    if (!r) {
-        wkim_hook_answer(reply, 0);
-        return;
-    }
-    if (r->dead) {
+    if (r && r->dead) {
         int rc = wk_dead_add(o->dead, r, (uint64_t)time(NULL));
 
         if (rc != WKIM_OK && rc != WKIM_ETOOBIG) { /* there may be room later */
@@ -314,8 +322,10 @@ static void out_take(struct wk_out *o, struct turn *t, wkim_reply *reply)
             out_end_turn(o, t);
         return;
     }
-    s = wk_calloc(1, sizeof(*s));
+    s = r ? wk_calloc(1, sizeof(*s)) : NULL;
     if (!s) {
+        if (passed)
+            (void)wk_out_gate_leave(passed);
         wkim_hook_answer(reply, 0);
         return;
     }
@@ -323,7 +333,8 @@ static void out_take(struct wk_out *o, struct turn *t, wkim_reply *reply)
     s->job.done = out_sent_done;
     s->out = o;
     s->reply = reply;
-    if (wk_node_hook_low_priority(reply)) {
+    s->gate = passed;
+    if (!passed && wk_node_hook_low_priority(reply)) {
         s->gate = &o->gates[r->target];
         s->queued_ms = wk_now_ms();
         wk_out_gate_put(s->gate, &s->job);

@@ -3,6 +3,7 @@
 
 usage: python3 test/api/test_webhook_visitors.py        (build/wkim-server; WKIM_SERVER: another one)
 """
+import json
 import socket
 import threading
 import unittest
@@ -11,6 +12,7 @@ import grpc_receiver
 import server as srv
 import wkproto
 from receiver import Endpoint, Receiver
+from updates import User, b64, edit
 
 PERSON, SERVICE, INFO = 1, 3, 6
 CROWD, VISITOR_REQUESTS = 300, 48
@@ -150,6 +152,23 @@ class Visitors(srv.Running, unittest.TestCase):
         receiver.behave = None
         self.server.start()
         srv.eventually(lambda: self.assertEqual(len(set(receiver.bodies("msg.offline"))), CROWD + 1))
+
+    def test_a_request_that_has_waited_carries_the_current_message(self):
+        url, heard, recovered = self.hanging_receiver()
+        self.crowd(httpAddr=url)
+        visitor, edited = self.login("zed___vstr"), range(190, 200)
+        for i in range(200):  # enough recalls to take every place, if they kept theirs
+            message_id = str(visitor.say("peer-%d" % i, PERSON, "secret")["messageId"])
+            chat = User(self.server, "zed___vstr", channel_id="peer-%d" % i, channel_type=PERSON)
+            if i in edited:
+                chat.ok("/message/update", **edit(message_id, "edited"))
+            else:
+                chat.ok("/message/revoke", message_id=message_id)
+        recovered.set()
+        srv.eventually(lambda: self.assertGreaterEqual(len(heard), CROWD + len(edited)))
+        self.assertEqual(self.server.stop(), 0)
+        self.assertEqual([json.loads(body)["payload"] for body in heard if b"zed___vstr" in body],
+                         [b64("edited")] * len(edited))
 
     def test_a_request_that_times_out_in_the_queue_is_retried(self):
         url, heard, recovered = self.hanging_receiver()

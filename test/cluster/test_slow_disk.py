@@ -191,13 +191,15 @@ class Failover(three.Running, unittest.TestCase):
         disks = self.restart_on_slow_disks(cluster)
         victim = cluster.settle().leader_of("room")
         api.nodes = others = [node for node in cluster.nodes if node is not victim]
-        clients = in_parallel(lambda i: self.connect(USERS[i], others[i % 2]), range(len(USERS)))
+        # The new leader's own users must not share all their blocks with those of the other node.
+        first_half = USERS[:len(USERS) // 2]
+        clients = in_parallel(lambda uid: self.connect(uid, others[uid in first_half]), USERS)
         for disk in disks.values():
             disk.reset_counts()
         cluster.lose(victim)
         member.send("after", client_msg_no="after")
         for client in clients:
-            self.assertEqual(client.wait("RECV")["payload"], b"after")
+            self.assertTrue(client.wait("RECV", payload=b"after"), client.kept)
         self.assertEqual(clients[0].say("room", 2, b"banned")["reasonCode"], SEND_BAN)
         self.assertEqual([disks[node].shard_reads for node in others], [0, 0])
 

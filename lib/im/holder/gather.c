@@ -17,7 +17,7 @@ struct question {
     uint64_t login_no;
     uint64_t cutoff; /* of IM_GATHER_CLOSE */
     struct wk_fetch_wait fetches;
-    bool repeated; /* after a prefetch; its answer is used in any case */
+    bool may_prefetch; /* otherwise the answer is used at once */
 };
 
 static void gather_ask(struct im_slot *is, struct im_holder *h, bool repeated);
@@ -117,7 +117,7 @@ static void gather_answered(struct wk_call *c)
     struct im_holder *h = gather_holder(is, q);
     int code = c->code;
 
-    if (h && code == WKIM_OK && c->number[0] == IM_GATHER_LIST && !q->repeated &&
+    if (h && code == WKIM_OK && c->number[0] == IM_GATHER_LIST && q->may_prefetch &&
         wk_prefetch_answer(&q->fetches, c))
         return;
     if (h) {
@@ -166,7 +166,8 @@ static void gather_ask(struct im_slot *is, struct im_holder *h, bool repeated)
     q->login_no = is->login_no;
     q->cutoff = gather_cutoff(h);
     q->fetches = (struct wk_fetch_wait){ .slot = is->slot, .resume = gather_prefetched };
-    q->repeated = repeated;
+    /* Delivery must know this node's clients from the start: im_prefetch_lead loads their rows. */
+    q->may_prefetch = !repeated && !h->here;
     h->asked = true;
     h->next_ms = 0;
     wk_call_send_node(is->im->opt.cluster, &q->call, h->node);

@@ -10,6 +10,7 @@
 #include "im/event/lane.h"
 #include "im/history_requests.h"
 #include "im/message/message.h"
+#include "im/owner/owner.h"
 #include "im/user/user.h"
 
 #define SCAN_ROWS_MAX 4096
@@ -289,6 +290,15 @@ static int need_count_effect(void *rows_left, uint64_t id, wkim_slice body)
     return need_count_row(rows_left, body, body);
 }
 
+static void need_local_users(struct im_slot *is)
+{
+    struct wk_buf rows = WK_BUF_INIT;
+
+    im_owner_list(is->im, wk_slot_id(is->slot), &rows);
+    im_logins_prefetch(is, wk_buf_slice(&rows));
+    wk_buf_fini(&rows);
+}
+
 void im_prefetch_lead(struct im_slot *is)
 {
     static const uint8_t always[] = { IM_TABLE_HINT, IM_TABLE_FEED_STATE, IM_TABLE_PRESENT };
@@ -303,5 +313,6 @@ void im_prefetch_lead(struct im_slot *is)
     (void)wk_outbox_scan(n.store, n.slot, 0, need_count_effect, &effects);
     if (n.slot == 0)
         need_system_uids(&n);
+    need_local_users(is);
     im_kept_each(is, im_send_apply_prefetch); /* finds each as its own duplicate, and so its row */
 }

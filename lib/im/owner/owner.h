@@ -89,6 +89,7 @@ enum im_tell {
     IM_TELL_REFUSE
 };
 enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c);
+void im_owner_list(const struct im *im, uint32_t slot, struct wk_buf *out); /* IM_GATHER_LIST */
 /* Whether a later leader than that of login_no has asked for the clients of the slot. */
 bool im_owner_is_over(const struct im *im, uint32_t slot, uint64_t login_no);
 enum wk_call_result im_tell_handle(struct im *im, struct wk_call *c);

@@ -4,8 +4,10 @@
 
 /* ---- who is here ----------------------------------------------------------------------------- */
 
-static void serve_list(const struct im_owner *o, struct wk_buf *out)
+void im_owner_list(const struct im *im, uint32_t slot, struct wk_buf *out)
 {
+    const struct im_owner *o = &im->owners[slot];
+
     for (struct wk_map_entry *e = NULL; (e = wk_map_next(&o->conns, e));) {
         const struct im_conn *c = WK_CONTAINER(e, struct im_conn, entry);
         if (!c->online)
@@ -58,7 +60,7 @@ enum wk_call_result im_gather_handle(struct im *im, struct wk_call *c)
     if (how == IM_GATHER_CLOSE)
         serve_close_all(o, im_cutoff_take(&cur, im));
     else if (how == IM_GATHER_LIST)
-        serve_list(o, &c->out);
+        im_owner_list(im, c->slot, &c->out);
     else
         c->number[1] = digest == o->digest;
     if (c->out.oom)

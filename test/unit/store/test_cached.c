@@ -87,8 +87,8 @@ static void a_scan_reads_no_block_of_an_old_file(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_get_reads_no_block_of_an_old_file, setup_disk, teardown),
-        cmocka_unit_test_setup_teardown(a_scan_reads_no_block_of_an_old_file, setup_disk, teardown),
+        DISK(a_get_reads_no_block_of_an_old_file),
+        DISK(a_scan_reads_no_block_of_an_old_file),
     };
     return cmocka_run_group_tests_name("cached", tests, NULL, NULL);
 }

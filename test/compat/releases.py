@@ -16,7 +16,7 @@ import three  # noqa: E402
 import wkproto  # noqa: E402, F401
 
 BUILD = ROOT / "build"
-NEW, LEVEL = BUILD / "wkim-server", 3
+NEW, LEVEL = BUILD / "wkim-server", 4
 OPTIONS = {"tokenAuthOn": True, "auth": {"users": ["root:root-pw:*"]}, "jwt": {"secret": "secret-of-the-compat-tests"},
            "event": {"allowOrphan": True}, "message": {"idempotent": True}, "cluster": {"slotCount": 6},
            "api": {"metrics": True}}

@@ -1,7 +1,7 @@
 """Search and the spellings of a reaction, beside nodes of 0.2.0 and after the upgrade."""
 import json
 
-from releases import NEW, Case, command, launch, srv, start, status, three
+from releases import LEVEL, NEW, Case, command, launch, srv, start, status, three
 
 # isort: split
 from updates import User
@@ -35,7 +35,7 @@ class SearchLevels(Case):
                 start(NEW, node)
             chat()
         srv.eventually(lambda: command(NEW, cluster.nodes[0], "upgrade"), 60)
-        srv.wait_for(lambda: all(status(node)["level"] == 3 for node in cluster.nodes))
+        srv.wait_for(lambda: all(status(node)["level"] == LEVEL for node in cluster.nodes))
         chat()
 
     def test_spellings_of_an_emoji_become_one_reaction(self):

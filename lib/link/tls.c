@@ -251,8 +251,3 @@ int wk_link_tls_write(struct wk_link_tls *t, wkim_slice in, size_t *n, struct wk
     const int rc = SSL_write_ex(t->ssl, in.p, in.n, n);
     return rc == 1 ? WKIM_OK : tls_code(t, rc, err);
 }
-
-bool wk_link_tls_agreed(const struct wk_link_tls *t)
-{
-    return SSL_is_init_finished(t->ssl);
-}

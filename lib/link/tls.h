@@ -14,7 +14,6 @@ struct wk_link_tls;
 int wk_link_tls_new(struct wk_link_tls **out, struct wk_link_tls_files *f, bool dials,
                     uint64_t now_ms); /* WKIM_OK or WKIM_ENOMEM */
 void wk_link_tls_free(struct wk_link_tls *t);
-bool wk_link_tls_agreed(const struct wk_link_tls *t); /* both certificates are accepted */
 
 /* Bytes that came; then read until *n is 0.  An error ends the connection. */
 int wk_link_tls_take(struct wk_link_tls *t, wkim_slice in, struct wkim_error *err);

@@ -123,12 +123,6 @@ void wk_peer_free(struct wk_peer *p)
     wk_free(p);
 }
 
-void wk_peer_rebind(struct wk_peer *p, const struct wk_peer_events *events, void *user)
-{
-    p->events = events;
-    p->user = user;
-}
-
 /* ---- opening --------------------------------------------------------------------------------- */
 
 static void peer_drop_token(struct wk_peer *p)

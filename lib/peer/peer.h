@@ -92,8 +92,6 @@ struct wk_peer_options {
 int wk_peer_new(struct wk_peer **out, const struct wk_peer_options *opt, void *user,
                 uint64_t now_us);
 void wk_peer_free(struct wk_peer *p);
-/* The connection moves to another owner. */
-void wk_peer_rebind(struct wk_peer *p, const struct wk_peer_events *events, void *user);
 
 /* WKIM_OK; an error when the connection ended because of it. */
 int wk_peer_feed(struct wk_peer *p, wkim_slice in, uint64_t now_us);

@@ -9,7 +9,7 @@
  * side. */
 enum { IM_ENSURE_PAIR = 1, IM_ENSURE_OWNER = 2 };
 /* RENEW (feature level 3) goes to the channel's slot: its one "uid" is the channel's id.  The
- * "uids" of PUSH (level 3) are the effects of registry.c; the first str of each names its slot. */
+ * "uids" of PUSH (level 3) are the effects of push_store.c; their first str names their slot. */
 enum im_effect {
     IM_EFFECT_ENSURE = 1,
     IM_EFFECT_REMOVE = 2,

@@ -1,6 +1,6 @@
 #include "im/channel/revision.h"
 #include "im/log_time.h"
-#include "store/pending.h"
+#include "store/uncommitted.h"
 
 /* The prefix has the bytes of im_channel_key_encode; the length needs two bytes at most. */
 wkim_slice im_key_with_name(struct wk_key *k, const struct wk_channel_key *ch, wkim_slice name)
@@ -110,7 +110,7 @@ int im_revision_note(struct im_slot *is, struct wk_txn *txn, const struct wk_cha
         return rc;
     const wkim_slice key = im_key_with_number(&k, ch, entry);
     if (!removed)
-        rc = wk_pending_row_get(txn, wk_slot_id(is->slot), IM_TABLE_UPDATE, key, &old);
+        rc = wk_uncommitted_row_get(txn, wk_slot_id(is->slot), IM_TABLE_UPDATE, key, &old);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&old));
     uint64_t revision = wk_cursor_u64(&c);
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
@@ -140,7 +140,7 @@ static int revision_forget(struct im_slot *is, struct wk_txn *txn, const struct 
 
     if (rc != WKIM_OK || !last)
         return rc;
-    rc = wk_pending_row_versions(txn, slot, table, from, end, &rows);
+    rc = wk_uncommitted_row_versions(txn, slot, table, from, end, &rows);
     for (struct wk_cursor c = wk_cursor(wk_buf_slice(&rows));
          rc == WKIM_OK && wk_cursor_left(&c);) {
         wk_row_delete(txn, slot, table, wk_cursor_str(&c));

@@ -5,7 +5,7 @@
  * row also has the newest time of all effects so far: one with a newer time is none of them, and
  * counting goes on from its position.  No wrong clock lets an effect count twice. */
 #include "im/conversation/conversation.h"
-#include "im/registry.h"
+#include "im/push_store.h"
 
 struct mark {
     uint64_t position;
@@ -69,7 +69,7 @@ int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_com
     struct wk_cursor c = wk_cursor(cmd->in);
     const wkim_slice source = wk_cursor_bytes(&c, sizeof(uint32_t));
     struct mark last = { 0 };
-    struct im_registry registry = { .is = is, .txn = txn };
+    struct im_push_store registry = { .is = is, .txn = txn };
     bool moved = false;
     int rc = c.bad ? WKIM_OK : effects_get_mark(is, source, &last);
 
@@ -88,8 +88,8 @@ int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_com
         else if (part.op == IM_CONV_ERASE)
             rc = im_conv_renew_apply(is, txn, &part);
         else if (part.op == IM_PUSH_REGISTER)
-            rc = im_registry_effects(&registry, part.in);
+            rc = im_push_store_effects(&registry, part.in);
     }
-    rc = im_registry_end(&registry, cmd, rc);
+    rc = im_push_store_end(&registry, cmd, rc);
     return rc == WKIM_OK && moved ? effects_put_mark(is, txn, source, &last) : rc;
 }

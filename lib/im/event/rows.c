@@ -5,7 +5,7 @@
 #include "im/event/internal.h"
 #include "im/channel/revision.h"
 #include "store/browse.h"
-#include "store/pending.h"
+#include "store/uncommitted.h"
 #include "store/txn.h"
 
 static int rows_note(struct im_slot *is, uint8_t table, wkim_slice key)
@@ -46,7 +46,7 @@ static int rows_wanted(struct im_slot *is, struct wk_txn *txn, wkim_slice key, u
     const uint64_t seq = owner ? owner : im_stream_name_seq(k.stream);
     if (!seq)
         return 1;
-    int rc = wk_pending_message_get(txn, wk_slot_id(is->slot), &k.key, seq, &bytes);
+    int rc = wk_uncommitted_message_get(txn, wk_slot_id(is->slot), &k.key, seq, &bytes);
     if (rc == WKIM_OK)
         rc = wk_record_decode(&r, wk_buf_slice(&bytes)) == WKIM_OK && !r.revoker.n;
     wk_buf_fini(&bytes);

@@ -9,7 +9,7 @@
 #include "im/event/event.h"
 #include "im/message/message.h"
 #include "im/records/records.h"
-#include "im/registry.h"
+#include "im/push_store.h"
 #include "im/update/update.h"
 #include "im/user/user.h"
 
@@ -18,7 +18,7 @@ struct import {
     struct wk_txn *txn;
     uint8_t what;
     struct wk_cursor row;
-    struct im_registry *registry;
+    struct im_push_store *registry;
 };
 
 static int import_channel_of(struct import *i, struct im_channel **out)
@@ -276,7 +276,7 @@ static int import_update(struct import *i)
 
 static int import_push_device(struct import *i)
 {
-    return im_registry_add(i->registry, wk_cursor_rest(&i->row));
+    return im_push_store_add(i->registry, wk_cursor_rest(&i->row));
 }
 
 /* What follows a row that makes no sense is left out, too. */
@@ -306,7 +306,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_EDITED] = import_update,
         [IM_IMPORT_PUSH_DEVICE] = import_push_device,
     };
-    struct im_registry registry = { .is = is, .txn = txn };
+    struct im_push_store registry = { .is = is, .txn = txn };
     struct wk_cursor c = wk_cursor(cmd->in);
     int rc = WKIM_OK;
 
@@ -318,5 +318,5 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         else
             rc = rows[what](&i);
     }
-    return im_registry_end(&registry, cmd, rc);
+    return im_push_store_end(&registry, cmd, rc);
 }

@@ -26,7 +26,7 @@
 #include "im/owner/owner.h"
 #include "im/push/push.h"
 #include "im/records/records.h"
-#include "im/registry.h"
+#include "im/push_store.h"
 #include "im/search/search.h"
 #include "im/update/update.h"
 #include "im/user/user.h"

@@ -6,7 +6,7 @@
 #include "im/event/event.h"
 #include "im/message/message.h"
 #include "im/update/spelling.h"
-#include "store/pending.h"
+#include "store/uncommitted.h"
 
 /* A recent edit: digest of the request id, digest of the request, u64 version, u64 time. */
 enum { DIGEST_BYTES = 16, EDIT_BYTES = 2 * DIGEST_BYTES + 16, EDITS_KEPT = 8 };
@@ -29,7 +29,7 @@ struct change {
 /* 1: found, 0: not, or an error. */
 static int apply_get(struct change *x, uint8_t table, wkim_slice key, struct wk_buf *out)
 {
-    const int rc = wk_pending_row_get(x->txn, x->slot, table, key, out);
+    const int rc = wk_uncommitted_row_get(x->txn, x->slot, table, key, out);
 
     return rc == WKIM_OK ? 1 : rc == WKIM_ENOTFOUND ? 0 : rc;
 }
@@ -47,7 +47,7 @@ static int apply_load(struct change *x)
 
     if (x->u.seq < x->ch->row.retained_from && x->cmd->op != IM_UPDATE_FORGET)
         return IM_UPDATE_NOT_FOUND;
-    int rc = wk_pending_message_get(x->txn, x->slot, &x->u.key, x->u.seq, &x->record);
+    int rc = wk_uncommitted_message_get(x->txn, x->slot, &x->u.key, x->u.seq, &x->record);
     if (rc != WKIM_OK)
         return rc == WKIM_ENOTFOUND ? IM_UPDATE_NOT_FOUND : rc;
     if (wk_record_decode(&x->message, wk_buf_slice(&x->record)) != WKIM_OK ||

@@ -1,7 +1,7 @@
 /* Tokens and devices. */
 #include "im/user/user.h"
 #include "im/outbox.h"
-#include "im/registry.h"
+#include "im/push_store.h"
 #include <wkim/channel.h>
 #include "im/channel/channel.h"
 
@@ -190,8 +190,8 @@ int im_device_quit_apply(struct im_slot *is, struct wk_txn *txn, const struct im
         if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
             return rc;
     }
-    struct im_registry registry = { .is = is, .txn = txn, .now_ms = now };
-    return im_registry_end(&registry, cmd, im_registry_sign_out(&registry, uid, flag));
+    struct im_push_store registry = { .is = is, .txn = txn, .now_ms = now };
+    return im_push_store_end(&registry, cmd, im_push_store_sign_out(&registry, uid, flag));
 }
 
 /* Clients with a JWT have no device row, so their kicks are noted here. */

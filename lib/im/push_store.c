@@ -1,4 +1,4 @@
-#include "im/registry.h"
+#include "im/push_store.h"
 #include "crypto/crypto.h"
 #include "im/outbox.h"
 #include "im/push_requests.h"
@@ -12,17 +12,17 @@ IM_REQUEST(effect, EFFECT_FIELDS)
 #define OWNER_FIELDS(X) X(uid, uid) X(u64, registered_ms)
 IM_REQUEST(owner, OWNER_FIELDS)
 
-static enum im_round_kind registry_round(enum im_table table)
+static enum im_round_kind push_round(enum im_table table)
 {
     return table == IM_TABLE_PUSH ? IM_ROUND_PUSH : IM_ROUND_PUSH_OWNER;
 }
 
-/* Here and in registry_save, an empty value stands for no row. */
-static int registry_load(const struct im_registry *r, enum im_table table, wkim_slice key,
-                         struct wk_buf *out)
+/* Here and in push_save, an empty value stands for no row. */
+static int push_load(const struct im_push_store *r, enum im_table table, wkim_slice key,
+                     struct wk_buf *out)
 {
     wkim_slice value;
-    int rc = im_round_get(r->is, registry_round(table), key, &value);
+    int rc = im_round_get(r->is, push_round(table), key, &value);
 
     if (rc == WKIM_OK)
         wk_buf_bytes(out, value.p, value.n);
@@ -33,8 +33,8 @@ static int registry_load(const struct im_registry *r, enum im_table table, wkim_
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
-static int registry_save(const struct im_registry *r, enum im_table table, wkim_slice key,
-                         const struct wk_buf *value)
+static int push_save(const struct im_push_store *r, enum im_table table, wkim_slice key,
+                     const struct wk_buf *value)
 {
     if (value->oom)
         return WKIM_ENOMEM;
@@ -42,10 +42,10 @@ static int registry_save(const struct im_registry *r, enum im_table table, wkim_
         wk_row_put(r->txn, wk_slot_id(r->is->slot), table, key, wk_buf_slice(value));
     else
         wk_row_delete(r->txn, wk_slot_id(r->is->slot), table, key);
-    return im_round_put(r->is, registry_round(table), key, wk_buf_slice(value));
+    return im_round_put(r->is, push_round(table), key, wk_buf_slice(value));
 }
 
-static wkim_slice registry_digest(uint8_t out[DIGEST_BYTES], const struct im_registration *d)
+static wkim_slice push_digest(uint8_t out[DIGEST_BYTES], const struct im_registration *d)
 {
     const wkim_slice address[] = { d->token, d->fid, d->endpoint };
 
@@ -53,7 +53,7 @@ static wkim_slice registry_digest(uint8_t out[DIGEST_BYTES], const struct im_reg
     return wk_slice(out, DIGEST_BYTES);
 }
 
-static void registry_emit(struct im_registry *r, struct effect e)
+static void push_emit(struct im_push_store *r, struct effect e)
 {
     struct wk_buf bytes = WK_BUF_INIT;
 
@@ -64,18 +64,17 @@ static void registry_emit(struct im_registry *r, struct effect e)
     wk_buf_fini(&bytes);
 }
 
-static void registry_tell_owner(struct im_registry *r, uint8_t kind,
-                                const struct im_registration *d)
+static void push_tell_owner(struct im_push_store *r, uint8_t kind, const struct im_registration *d)
 {
     uint8_t digest[DIGEST_BYTES];
 
-    registry_emit(r, (struct effect){ .kind = kind,
-                                      .uid = d->uid,
-                                      .digest = registry_digest(digest, d),
-                                      .registered_ms = d->registered_ms });
+    push_emit(r, (struct effect){ .kind = kind,
+                                  .uid = d->uid,
+                                  .digest = push_digest(digest, d),
+                                  .registered_ms = d->registered_ms });
 }
 
-int im_registry_end(struct im_registry *r, const struct im_command *cmd, int rc)
+int im_push_store_end(struct im_push_store *r, const struct im_command *cmd, int rc)
 {
     const struct im_effect_spec spec = { .kind = IM_EFFECT_PUSH, .now_ms = r->now_ms };
 
@@ -101,50 +100,50 @@ struct edit {
     struct im_registration *add; /* may be NULL */
 };
 
-static bool registry_matches(const struct edit *e, const struct im_registration *d)
+static bool push_matches(const struct edit *e, const struct im_registration *d)
 {
     uint8_t digest[DIGEST_BYTES];
 
     return d->registered_ms <= e->until_ms &&
            (e->all || (e->by_flag && d->device_flag == e->device_flag) ||
             wk_slice_eq(d->device_id, e->device_id) ||
-            (e->digest.n && wk_slice_eq(registry_digest(digest, d), e->digest)));
+            (e->digest.n && wk_slice_eq(push_digest(digest, d), e->digest)));
 }
 
-static int registry_edit(struct im_registry *r, const struct edit *e)
+static int push_edit(struct im_push_store *r, const struct edit *e)
 {
     struct im_registration kept[WKIM_PUSH_DEVICES_MAX + 1];
     struct wk_buf old = WK_BUF_INIT, row = WK_BUF_INIT;
-    int rc = registry_load(r, IM_TABLE_PUSH, e->uid, &old);
+    int rc = push_load(r, IM_TABLE_PUSH, e->uid, &old);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&old));
     size_t n = 0, first = 0;
 
     while (n < WKIM_PUSH_DEVICES_MAX && im_registration_next(&kept[n], &c)) {
-        if (!registry_matches(e, &kept[n])) {
+        if (!push_matches(e, &kept[n])) {
             n++;
             continue;
         }
-        registry_tell_owner(r, RELEASE, &kept[n]);
+        push_tell_owner(r, RELEASE, &kept[n]);
         /* A late removal of the former registration must not take this one. */
         if (e->add && e->add->registered_ms <= kept[n].registered_ms)
             e->add->registered_ms = kept[n].registered_ms + 1;
     }
     if (e->add) {
         if (n == WKIM_PUSH_DEVICES_MAX)
-            registry_tell_owner(r, RELEASE, &kept[first++]);
-        registry_tell_owner(r, CLAIM, e->add);
+            push_tell_owner(r, RELEASE, &kept[first++]);
+        push_tell_owner(r, CLAIM, e->add);
         kept[n++] = *e->add;
     }
     for (size_t i = first; i < n; i++)
         im_registration_encode(&row, &kept[i]);
     if (rc == WKIM_OK && (e->add || row.n != old.n))
-        rc = registry_save(r, IM_TABLE_PUSH, e->uid, &row);
+        rc = push_save(r, IM_TABLE_PUSH, e->uid, &row);
     wk_buf_fini(&old);
     wk_buf_fini(&row);
     return rc;
 }
 
-int im_registry_add(struct im_registry *r, wkim_slice registration)
+int im_push_store_add(struct im_push_store *r, wkim_slice registration)
 {
     uint8_t digest[DIGEST_BYTES];
     struct im_registration d;
@@ -152,32 +151,32 @@ int im_registry_add(struct im_registry *r, wkim_slice registration)
     if (im_registration_decode(&d, registration) != WKIM_OK || !d.device_id.n)
         return WKIM_EPROTO;
     r->now_ms = d.registered_ms;
-    return registry_edit(r, &(struct edit){ .uid = d.uid,
-                                            .device_id = d.device_id,
-                                            .digest = registry_digest(digest, &d),
-                                            .until_ms = UINT64_MAX,
-                                            .add = &d });
+    return push_edit(r, &(struct edit){ .uid = d.uid,
+                                        .device_id = d.device_id,
+                                        .digest = push_digest(digest, &d),
+                                        .until_ms = UINT64_MAX,
+                                        .add = &d });
 }
 
-int im_registry_sign_out(struct im_registry *r, wkim_slice uid, int device_flag)
+int im_push_store_sign_out(struct im_push_store *r, wkim_slice uid, int device_flag)
 {
-    return registry_edit(r, &(struct edit){ .uid = uid,
-                                            .all = device_flag == -1,
-                                            .by_flag = true,
-                                            .device_flag = device_flag,
-                                            .until_ms = UINT64_MAX });
+    return push_edit(r, &(struct edit){ .uid = uid,
+                                        .all = device_flag == -1,
+                                        .by_flag = true,
+                                        .device_flag = device_flag,
+                                        .until_ms = UINT64_MAX });
 }
 
 int im_push_register_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
-    struct im_registry r = { .is = is, .txn = txn };
+    struct im_push_store r = { .is = is, .txn = txn };
 
-    return im_registry_end(&r, cmd, im_registry_add(&r, cmd->in));
+    return im_push_store_end(&r, cmd, im_push_store_add(&r, cmd->in));
 }
 
 int im_push_unregister_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
-    struct im_registry r = { .is = is, .txn = txn };
+    struct im_push_store r = { .is = is, .txn = txn };
     struct im_unregister u;
 
     if (im_unregister_decode(&u, cmd->in) != WKIM_OK)
@@ -185,16 +184,16 @@ int im_push_unregister_apply(struct im_slot *is, struct wk_txn *txn, const struc
     const struct edit e = {
         .uid = u.uid, .device_id = u.device_id, .all = !u.device_id.n, .until_ms = u.until_ms
     };
-    return im_registry_end(&r, cmd, registry_edit(&r, &e));
+    return im_push_store_end(&r, cmd, push_edit(&r, &e));
 }
 
 /* ---- in the digest's slot -------------------------------------------------------------------- */
 
-static int registry_change_owner(struct im_registry *r, const struct effect *e)
+static int push_change_owner(struct im_push_store *r, const struct effect *e)
 {
     const struct owner asker = { .uid = e->uid, .registered_ms = e->registered_ms };
     struct wk_buf old = WK_BUF_INIT, row = WK_BUF_INIT;
-    int rc = registry_load(r, IM_TABLE_PUSH_OWNER, e->digest, &old);
+    int rc = push_load(r, IM_TABLE_PUSH_OWNER, e->digest, &old);
     struct owner owner;
     const bool contested =
         owner_decode(&owner, wk_buf_slice(&old)) == WKIM_OK && !wk_slice_eq(owner.uid, e->uid);
@@ -202,20 +201,20 @@ static int registry_change_owner(struct im_registry *r, const struct effect *e)
     const struct owner *loser = wins ? &owner : &asker;
 
     if (e->kind == CLAIM && contested)
-        registry_emit(r, (struct effect){ .kind = EVICT,
-                                          .uid = loser->uid,
-                                          .digest = e->digest,
-                                          .registered_ms = loser->registered_ms });
+        push_emit(r, (struct effect){ .kind = EVICT,
+                                      .uid = loser->uid,
+                                      .digest = e->digest,
+                                      .registered_ms = loser->registered_ms });
     if (e->kind == CLAIM)
         owner_encode(&row, &asker);
     if (rc == WKIM_OK && wins)
-        rc = registry_save(r, IM_TABLE_PUSH_OWNER, e->digest, &row);
+        rc = push_save(r, IM_TABLE_PUSH_OWNER, e->digest, &row);
     wk_buf_fini(&old);
     wk_buf_fini(&row);
     return rc;
 }
 
-int im_registry_effects(struct im_registry *r, wkim_slice part)
+int im_push_store_effects(struct im_push_store *r, wkim_slice part)
 {
     struct wk_cursor c = wk_cursor(part);
     struct wk_channel_key unused;
@@ -227,7 +226,7 @@ int im_registry_effects(struct im_registry *r, wkim_slice part)
     while (rc == WKIM_OK && effect_decode(&e, wk_cursor_str(&c)) == WKIM_OK &&
            e.digest.n == DIGEST_BYTES) {
         const struct edit evict = { .uid = e.uid, .digest = e.digest, .until_ms = e.registered_ms };
-        rc = e.kind == EVICT ? registry_edit(r, &evict) : registry_change_owner(r, &e);
+        rc = e.kind == EVICT ? push_edit(r, &evict) : push_change_owner(r, &e);
     }
     return rc;
 }

@@ -1,22 +1,22 @@
-#include "store/pending.h"
+#include "store/uncommitted.h"
 #include "store/txn.h"
 
 #define VALUE_FORMAT 1 /* of messages and generic rows */
 
-static bool pending_less(wkim_slice a, wkim_slice b)
+static bool uncommitted_less(wkim_slice a, wkim_slice b)
 {
     const int order = memcmp(a.p, b.p, a.n < b.n ? a.n : b.n);
 
     return order ? order < 0 : a.n < b.n;
 }
 
-static bool pending_within(wkim_slice key, wkim_slice from, wkim_slice end)
+static bool uncommitted_within(wkim_slice key, wkim_slice from, wkim_slice end)
 {
-    return !pending_less(key, from) && pending_less(key, end);
+    return !uncommitted_less(key, from) && uncommitted_less(key, end);
 }
 
-static int pending_get(const struct wk_txn *t, enum wk_column column, const struct wk_key *k,
-                       struct wk_buf *out)
+static int uncommitted_get(const struct wk_txn *t, enum wk_column column, const struct wk_key *k,
+                           struct wk_buf *out)
 {
     wkim_slice ops = wk_buf_slice(&t->ops), key, value, last = { NULL, 0 };
     const int rc = k->rc != WKIM_OK ? k->rc : wk_txn_rc(t);
@@ -27,7 +27,7 @@ static int pending_get(const struct wk_txn *t, enum wk_column column, const stru
         return rc;
     while (wk_op_next(&ops, &op, &key, &value)) {
         if (op.column == column &&
-            (op.kind == WK_OP_DELETE_RANGE ? pending_within(wk_key_slice(k), key, value)
+            (op.kind == WK_OP_DELETE_RANGE ? uncommitted_within(wk_key_slice(k), key, value)
                                            : wk_slice_eq(wk_key_slice(k), key))) {
             written = true;
             last = op.kind == WK_OP_PUT ? value : wk_slice(NULL, 0);
@@ -41,27 +41,27 @@ static int pending_get(const struct wk_txn *t, enum wk_column column, const stru
     return out->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
-int wk_pending_message_get(const struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch,
-                           uint64_t seq, struct wk_buf *out)
+int wk_uncommitted_message_get(const struct wk_txn *t, uint32_t slot,
+                               const struct wk_channel_key *ch, uint64_t seq, struct wk_buf *out)
 {
     struct wk_key k;
 
     wk_key_messages(&k, slot, ch);
     wk_key_u64(&k, seq);
-    return pending_get(t, WK_COLUMN_MESSAGES, &k, out);
+    return uncommitted_get(t, WK_COLUMN_MESSAGES, &k, out);
 }
 
-int wk_pending_row_get(const struct wk_txn *t, uint32_t slot, uint8_t table, wkim_slice key,
-                       struct wk_buf *out)
+int wk_uncommitted_row_get(const struct wk_txn *t, uint32_t slot, uint8_t table, wkim_slice key,
+                           struct wk_buf *out)
 {
     struct wk_key k;
 
     wk_key_init(&k, slot, table);
     wk_key_tail(&k, key);
-    return pending_get(t, WK_COLUMN_QUEUES, &k, out);
+    return uncommitted_get(t, WK_COLUMN_QUEUES, &k, out);
 }
 
-static int pending_append(void *arg, wkim_slice key, wkim_slice value)
+static int uncommitted_append(void *arg, wkim_slice key, wkim_slice value)
 {
     struct wk_buf *out = arg;
 
@@ -72,8 +72,8 @@ static int pending_append(void *arg, wkim_slice key, wkim_slice value)
     return out->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
-int wk_pending_row_versions(const struct wk_txn *t, uint32_t slot, uint8_t table, wkim_slice from,
-                            wkim_slice end, struct wk_buf *out)
+int wk_uncommitted_row_versions(const struct wk_txn *t, uint32_t slot, uint8_t table,
+                                wkim_slice from, wkim_slice end, struct wk_buf *out)
 {
     wkim_slice ops = wk_buf_slice(&t->ops), key, value;
     struct wk_key lo, hi;
@@ -86,11 +86,11 @@ int wk_pending_row_versions(const struct wk_txn *t, uint32_t slot, uint8_t table
     if (lo.rc != WKIM_OK || hi.rc != WKIM_OK)
         return WKIM_ETOOBIG;
     const struct wk_range range = { wk_key_slice(&lo), wk_key_slice(&hi), false, false };
-    int rc = t->store->ops->scan(t->store->self, WK_COLUMN_QUEUES, &range, pending_append, out);
+    int rc = t->store->ops->scan(t->store->self, WK_COLUMN_QUEUES, &range, uncommitted_append, out);
     while (rc == WKIM_OK && wk_op_next(&ops, &op, &key, &value)) {
         if (op.column == WK_COLUMN_QUEUES && op.kind == WK_OP_PUT &&
-            pending_within(key, wk_key_slice(&lo), wk_key_slice(&hi)))
-            rc = pending_append(out, key, value);
+            uncommitted_within(key, wk_key_slice(&lo), wk_key_slice(&hi)))
+            rc = uncommitted_append(out, key, value);
     }
     return rc;
 }

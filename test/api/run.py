@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Runs the suites of this folder; ends with "N passed, N failed".
 
-usage: python3 test/api/run.py [--quick | --long] [--slow] [--kills N] [--jobs N] [NAME...]
+usage: python3 test/api/run.py [--quick | --long | --timed] [OPTION...] [NAME...]
 
---quick is what make check runs: fewer kill -9 rounds, no slow scenarios.
+--quick is what make check runs: fewer kill -9 rounds, no slow scenarios, no privileged tests.
 --long runs only the suites that --quick shortens or leaves out, in full.
+--timed runs the suites with timed tests or assertions, one at a time; it needs an idle machine.
 --slow is for sanitized servers: fewer kill -9 rounds, more time for all.
 Each suite is a process of its own with its own ports and starts its own servers; a suite that needs a
 server from outside is given one.  WKIM_SERVER names another program than build/wkim-server.
@@ -13,6 +14,7 @@ import argparse
 import concurrent.futures
 import os
 import pathlib
+import queue
 import re
 import subprocess
 import sys
@@ -24,7 +26,8 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "runner"))
 import results
 
 HERE = pathlib.Path(__file__).resolve().parent
-FIRST_PORT, PORTS = 27000, 80
+FIRST_PORT, PORTS = 27000, 1000             # shared out among the workers
+MAX_JOBS = 12
 PATIENCE = 6                                # times the seconds below, with --slow
 # Slowest first.  (name, arguments of the quick run or None if it leaves the suite out, arguments of the whole run, seconds)
 SUITES = [
@@ -38,6 +41,8 @@ SUITES = [
     ("test_kill_routes", ["--rounds", "12"], ["--rounds", "100"], 600),
     ("test_scenarios", ["--quick"], [], 300),
     ("test_abuse", [], [], 300),
+    ("test_defaults", None, [], 300),       # these two need a network namespace throughout
+    ("test_webhook_dns", None, [], 300),
     ("test_webhook_outage", [], ["--seconds", "60"], 600),
     ("test_webhook_receivers", ["Answers"], [], 300),
     ("test_webhook", [], [], 300),
@@ -54,12 +59,30 @@ def others():
     return [(p.stem, [], [], 300) for p in sorted(HERE.glob("test_*.py")) if p.stem not in known]
 
 
-def run(place, suite, quick, slow):
+def mentions(suite, pattern):
+    return re.search(pattern, (HERE / (suite[0] + ".py")).read_text())
+
+
+def port_ranges(jobs):
+    """A range for each worker, which its suites use one after the other."""
+    ranges, size = queue.SimpleQueue(), PORTS // jobs
+    for first in range(FIRST_PORT, FIRST_PORT + jobs * size, size):
+        ranges.put("%d-%d" % (first, first + size - 1))
+    return ranges
+
+
+def run_on_free_range(ranges, *arguments):
+    ports = ranges.get()
+    try:
+        return run(ports, *arguments)
+    finally:
+        ranges.put(ports)
+
+
+def run(ports, suite, quick, slow):
     name, fast, full, limit = suite
     if slow:
         limit, full = limit * PATIENCE, fast if name.startswith("test_kill") else full
-    first = FIRST_PORT + place * PORTS
-    ports = "%d-%d" % (first, first + PORTS - 1)
     env, server = dict(os.environ, WKIM_TEST_PORTS=ports), None
     began = time.monotonic()
     try:
@@ -91,34 +114,48 @@ def notes(text):
         and not line.startswith("{")]
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--quick", action="store_true")
-    parser.add_argument("--long", action="store_true")
+def arguments():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    form = parser.add_mutually_exclusive_group()
+    for name in ("--quick", "--long", "--timed"):
+        form.add_argument(name, action="store_true")
     parser.add_argument("--kills", type=int, help="rounds of the kill -9 suites in their full form")
     parser.add_argument("--slow", action="store_true")
-    parser.add_argument("--jobs", type=int, default=4, help="suites at a time; they mostly wait")
+    parser.add_argument("--jobs", type=int, default=6, choices=range(1, MAX_JOBS + 1), metavar="N",
+                        help="suites at a time; they mostly wait")
     parser.add_argument("name", nargs="*")
     a = parser.parse_args()
+    unknown = set(a.name) - {s[0] for s in SUITES + others()}
+    if unknown:
+        parser.error("no such suite: " + ", ".join(sorted(unknown)))
+    if a.timed and srv.SANITIZED:
+        parser.error("--timed measures nothing under a sanitizer")
+    return a
+
+
+def main():
+    a = arguments()
     if not os.access(srv.PROGRAM, os.X_OK):
         print("there is no %s: run make first" % srv.PROGRAM)
         print("0 passed, 1 failed")
         return 1
     chosen = [s for s in SUITES + others() if not a.name or s[0] in a.name]
-    unknown = set(a.name) - {s[0] for s in chosen}
-    if unknown:
-        parser.error("no such suite: " + ", ".join(sorted(unknown)))
     if a.quick and not a.name:
         chosen = [s for s in chosen if s[1] is not None]
     if a.long:
-        chosen = [s for s in chosen if s[1] != s[2]]
+        chosen = [s for s in chosen if s[1] != s[2] or mentions(s, r"@srv\.privileged")]
+    if a.timed:
+        chosen, a.jobs = [s for s in chosen if mentions(s, r"srv\.(timed|TIMED)\b")], 1
     if a.kills:
         chosen = [(name, fast, ["--rounds", str(a.kills)] if "--rounds" in full else full, limit)
                   for name, fast, full, limit in chosen]
-    total = results.Counts()
+    print("WKIM_TEST_SEED=%d WKIM_TEST_SHARDS=%d" % (srv.SEED, srv.SHARDS), flush=True)
+    os.environ.update(WKIM_TEST_SEED=str(srv.SEED),
+                      WKIM_TEST_TAGS="" if a.quick else "timed" if a.timed else "privileged")
+    total, ranges = results.Counts(), port_ranges(a.jobs)
     with concurrent.futures.ThreadPoolExecutor(a.jobs) as pool:
         for one in concurrent.futures.as_completed(
-                pool.submit(run, i, s, a.quick, a.slow) for i, s in enumerate(chosen)):
+                pool.submit(run_on_free_range, ranges, s, a.quick or a.timed, a.slow) for s in chosen):
             name, counts, seconds, text = one.result()
             total += counts
             print("%s %-18s %s, %.1f s" % (counts.label, name, counts, seconds), *results.skip_notes(text),

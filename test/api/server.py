@@ -1,6 +1,7 @@
 """Starts wkim-server for a test: ports of its own, a temporary rootDir, ended by process id.
 
 WKIM_SERVER names another program, WKIM_TEST_PORTS the first and last port to take ("27000-27999").
+The README explains WKIM_TEST_SHARDS, WKIM_TEST_SEED and WKIM_TEST_TAGS.
 """
 import contextlib
 import http.client
@@ -21,10 +22,25 @@ PROGRAM = os.environ.get("WKIM_SERVER", str(ROOT / "build" / "wkim-server"))
 VECTORS = ROOT / "test" / "vectors"
 SANITIZED = "WKIM_SANITIZED" in os.environ  # slow, and its memory is not ours alone
 PATIENCE = 6 if SANITIZED else 1            # times the seconds until a server is up
+SHARDS = int(os.environ.get("WKIM_TEST_SHARDS", 1))     # benchmarks set 0: all threads follow the cores
+SEED = os.environ.get("WKIM_TEST_SEED", "1")
+SEED = random.randrange(1 << 30) if SEED == "fresh" else int(SEED)
+TAGS = os.environ.get("WKIM_TEST_TAGS", "privileged").split(",")
+TIMED = "timed" in TAGS and not SANITIZED   # the machine is idle: time, rates and resident memory count
 # What a broken invariant and the sanitizers say.
 REPORT = re.compile(r"invariant broken|ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|: runtime error: ")
 LISTENERS = ("tcp", "http", "ws", "wss", "manager", "cluster")
 given = []      # ports of this process, oldest first: who asked may not listen yet
+
+
+def timed(test):
+    """Tags a test or class that needs an idle machine. For a single assertion, use `if TIMED`."""
+    return test if TIMED else None
+
+
+def privileged(test):
+    """Tags a test or class that needs root, namespaces or IPv6: CI runs it, make check does not."""
+    return test if "privileged" in TAGS else None
 
 
 def free_ports(count, span=None):
@@ -97,10 +113,11 @@ def certificate(root):
 
 class Server:
     """One wkim-server. `options` is merged over a quiet single node; JSON text is a valid wk.yaml.
-    `host`: its address, another one when `prefix` puts it into a network of its own."""
+    `host`: its address, another one when `prefix` puts it into a network of its own.
+    `pinned`: its numbers of threads are the same on every machine."""
 
     def __init__(self, options=None, root=None, token="", wss=None, ports=None, files=None,
-                 environment=None, prefix=(), host="127.0.0.1"):
+                 environment=None, prefix=(), host="127.0.0.1", pinned=True):
         self.own_root, self.host = root is None, host
         self.root = pathlib.Path(root or tempfile.mkdtemp(prefix="wkim-api-"))
         self.ports = dict(zip(LISTENERS, free_ports(len(LISTENERS), ports)))
@@ -108,6 +125,8 @@ class Server:
         self.process, self.log, self.files = None, None, files     # files: limit of open ones
         self.environment, self.prefix = environment or {}, prefix   # prefix: a command that runs it
         self.options = merged(self.defaults(wss), options or {})
+        if pinned and SHARDS:
+            self.pin_threads()
         self.config = self.root / "wk.json"
         self.write_config()
 
@@ -121,6 +140,11 @@ class Server:
             out["wssAddr"] = "wss://" + at["wss"]
             out["wssConfig"] = {"certFile": str(wss[0]), "keyFile": str(wss[1])}
         return out
+
+    def pin_threads(self):
+        self.options = merged({"limits": {"shards": SHARDS, "wsThreads": 1, "httpThreads": 1}}, self.options)
+        if self.options["limits"]["shards"] != 1:   # one shard has one writer, and 0.1.0 lacks the key
+            self.options = merged({"storage": {"writeThreads": SHARDS}}, self.options)
 
     def write_config(self):
         self.config.write_text(json.dumps(self.options, indent=1))

@@ -275,6 +275,7 @@ class Bodies(srv.Running, unittest.TestCase):
         self.assertEqual(page["subscribers"], ["a", "b"])
 
 
+@srv.privileged
 class Disk(srv.Running, unittest.TestCase):
     def setUp(self):
         if os.geteuid() != 0:

@@ -60,7 +60,7 @@ class ManyCores(srv.Running, unittest.TestCase):
         cls.environment = {"LD_PRELOAD": shim}
 
     def large(self, options=None):
-        return self.serve(options, wss=self.certificate, environment=self.environment)
+        return self.serve(options, wss=self.certificate, environment=self.environment, pinned=False)
 
     def expect_threads(self, server, **counts):
         srv.eventually(lambda: self.assertEqual({role: len(threads(server)["wk-" + role]) for role in counts}, counts))

@@ -33,12 +33,14 @@ class Hosts(srv.Running, unittest.TestCase):
             socket.create_connection((host, server.ports[name]), timeout=20).close()
         self.assertEqual(server.call("GET", "/cluster/status")[0], 200)  # only for callers on this host
 
+    @srv.privileged
     def test_wildcards_take_ipv4_and_ipv6(self):
         for host, http_host in (("", "0.0.0.0"), ("[::]", "[::]")):
             server = self.listening_on(host, http_host).start()
             self.expect_served(server, "127.0.0.1")
             self.expect_served(server, "::1")
 
+    @srv.privileged
     def test_a_host_name_is_resolved(self):
         server = self.listening_on("node1", "node1")
         (server.root / "hosts").write_text("127.0.0.1 localhost node1\n")
@@ -46,7 +48,7 @@ class Hosts(srv.Running, unittest.TestCase):
         self.expect_served(server.start(), "127.0.0.1")
 
     def test_pinned_to_one_core_of_64_it_starts_one_shard(self):
-        server = self.serve(start=False, prefix=["taskset", "-c", str(min(os.sched_getaffinity(0)))])
+        server = self.serve(start=False, pinned=False, prefix=["taskset", "-c", str(min(os.sched_getaffinity(0)))])
         shim = server.root / "cores.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", shim, "-"], input=MANY_CORES, text=True, check=True)
         server.environment = {"LD_PRELOAD": str(shim)}
@@ -70,7 +72,8 @@ class Hosts(srv.Running, unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if "WKIM_HOSTS_ISOLATED" not in os.environ:  # wildcard listeners stay in a network namespace
+    # Wildcard listeners stay in a network namespace.
+    if "privileged" in srv.TAGS and "WKIM_HOSTS_ISOLATED" not in os.environ:
         os.environ["WKIM_HOSTS_ISOLATED"] = "1"
         os.execvp("sh", ["sh", str(srv.ROOT / "test" / "network.sh"), sys.executable, *sys.argv])
     unittest.main()

@@ -343,7 +343,7 @@ class Kill(srv.Running, unittest.TestCase):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 30))
+    parser.add_argument("--seed", type=int, default=srv.SEED)
     known, rest = parser.parse_known_args()
     Kill.rounds, Kill.seed = known.rounds, known.seed
     print("seed %d" % Kill.seed)

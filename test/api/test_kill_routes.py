@@ -453,7 +453,7 @@ class KillRoutes(srv.Running, unittest.TestCase):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--rounds", type=int, default=0)
-    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 30))
+    parser.add_argument("--seed", type=int, default=srv.SEED)
     known, rest = parser.parse_known_args()
     KillRoutes.rounds, KillRoutes.seed = known.rounds, known.seed
     print("seed %d" % KillRoutes.seed)

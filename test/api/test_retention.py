@@ -171,9 +171,9 @@ class Retention(srv.Running, unittest.TestCase):
                 self.assertEqual({a["reasonCode"] for a in acks}, {1})
         ann.close()
         self.ok(server, "/messages/retention", {**G, "through_seq": 3990})
-        left, rounds = [], 0
+        left, rounds, chance = [], 0, random.Random(srv.SEED)
         while self.limits(server)["removing"] and rounds < 8:
-            time.sleep(random.uniform(0.01, 0.2))
+            time.sleep(chance.uniform(0.01, 0.2))
             left.append(self.limits(server)["removing"])
             server.kill()
             server.start()

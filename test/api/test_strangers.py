@@ -187,7 +187,7 @@ class Bytes(Strangers):
 
     def test_any_order_of_pieces_is_survived(self):
         s = self.serve({"limits": {"maxHttpMemory": "1MiB", "maxHttpBody": "64KiB", "httpRequestTimeout": "1s"}})
-        seed = random.randrange(1 << 32)
+        seed = srv.SEED
         print("seed %d" % seed)
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             list(pool.map(lambda i: self.disturb(s, random.Random(seed + i)), range(600)))

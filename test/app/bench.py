@@ -46,6 +46,7 @@ def main(server):
 
 
 if __name__ == "__main__":
+    srv.SHARDS = 0
     servers = Servers()
     try:
         main(client_api.serve(servers, {"search": {"on": False}, "clientApi": {"requestsPerSecond": 1_000_000}}))

@@ -122,6 +122,7 @@ def measure_freshness(node):
 
 
 if __name__ == "__main__":
+    srv.SHARDS = 0
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--messages", type=int, default=1000000)
     parser.add_argument("--folder", type=pathlib.Path, help="keep the data here; if it exists, search it without loading")

@@ -111,4 +111,5 @@ def main():
 
 
 if __name__ == "__main__":
+    srv.SHARDS = 0
     main()

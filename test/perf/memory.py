@@ -52,4 +52,5 @@ def main():
 
 
 if __name__ == "__main__":
+    srv.SHARDS = 0
     main()

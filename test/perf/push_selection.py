@@ -63,4 +63,5 @@ def main(members):
 
 
 if __name__ == "__main__":
+    srv.SHARDS = 0
     main(int(sys.argv[1]) if sys.argv[1:] else 10000)

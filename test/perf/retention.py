@@ -241,4 +241,5 @@ def main():
 
 
 if __name__ == "__main__":
+    srv.SHARDS = 0
     sys.exit(main())

@@ -62,7 +62,7 @@ def queries(run: Run) -> Figures:
     folder = pathlib.Path(KEPT or run.folder).resolve() / f"{run.side}-{MESSAGES}"
     loaded = folder.exists()
     folder.mkdir(parents=True, exist_ok=True)
-    node = srv.Server({"search": {"on": True}}, root=folder)
+    node = srv.Server({"search": {"on": True}}, root=folder, pinned=False)
     try:
         with mock.patch.object(srv, "PROGRAM", str(run.program)):
             node.start(300)

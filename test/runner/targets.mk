@@ -20,6 +20,10 @@ ci-build:
 release-check: test-deps ## the long suites to pass before a release, besides CI (root; STEPS="asan soak")
 	@CI=true KEEP_GOING=$(or $(KEEP_GOING),1) python3 test/runner/steps.py release $(STEPS)
 
+.PHONY: timed
+timed: all examples test-deps ## assertions on time, rates and resident memory; needs an idle machine (ONLY="test_wire ...")
+	@python3 test/api/run.py --timed $(ONLY)
+
 test-tools: lint-deps test-deps ## tests of the test runner and of make lint
 	@sh test/suites.sh "python3 test/runner/test_runner.py" "python3 test/runner/test_steps.py" "python3 test/lint/test_lint.py"
 

@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <time.h>
 #include "fixture.h"
+#include "tags.h"
 
 #define ROWS 200
 #define ROW_BYTES 4096
@@ -155,5 +156,7 @@ int main(void)
         DISK(no_descriptors),
         cmocka_unit_test_setup_teardown(a_full_disk, setup_small, teardown_small),
     };
+    if (!test_tagged("privileged"))
+        cmocka_set_skip_filter("a_full_disk");
     return cmocka_run_group_tests_name("rocks_fault", tests, NULL, NULL);
 }

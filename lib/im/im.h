@@ -31,6 +31,7 @@ enum im_op_bits {
     IM_ASKS = 4,
     IM_REPEATS = 8,
     IM_REPEATS_NO = 16,
+    IM_NO_DRY_RUN = 32,
     IM_TIMED = 128
 };
 uint32_t im_op_level(uint16_t op);   /* the feature level that it needs */

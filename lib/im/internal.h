@@ -172,8 +172,7 @@ struct im_slot {
     /* Of the round under way; empty between rounds. */
     struct im_fresh *fresh;
     size_t n_fresh, cap_fresh;
-    struct wk_map conv_overlay; /* rows of conversations */
-    struct wk_map round;        /* other rows, round.c */
+    struct wk_map round;       /* rows, round.c */
     struct wk_list sent;       /* channels whose sent_uid is to be written */
 
     bool leads;                /* from lead() to unlead() */
@@ -396,6 +395,7 @@ enum im_round_kind {
     IM_ROUND_TOMBSTONE,
     IM_ROUND_PUSH,
     IM_ROUND_PUSH_OWNER,
+    IM_ROUND_CONVERSATION,
     IM_ROUND_RECORD
 };
 int im_round_get(struct im_slot *is, enum im_round_kind kind, wkim_slice key, wkim_slice *value);

@@ -4,91 +4,44 @@
 #include "im/conversation/state.h"
 #include "im/history_requests.h"
 
-/* ---- rows changed in the round under way: the store does not show them yet ------------------- */
+/* ---- rows; in the round under way, an empty value is a deleted row --------------------------- */
 
-struct overlay {
-    struct wk_map_entry entry;
-    struct wk_row_conversation row;
-    bool gone;
-    size_t n;
-    uint8_t key[];
-};
-
-static size_t conversation_overlay_key(struct wk_buf *out, wkim_slice uid,
-                                       const struct wk_channel_key *ch)
+static int conversation_round_key(struct wk_buf *out, wkim_slice uid,
+                                  const struct wk_channel_key *ch)
 {
     wk_buf_str(out, uid);
     im_channel_key_encode(out, ch->type, ch->id);
-    return out->n;
-}
-
-void im_conv_overlay_clear(struct im_slot *is)
-{
-    struct wk_map_entry *e;
-
-    while (is->conv_overlay.count && (e = wk_map_next(&is->conv_overlay, NULL))) {
-        wk_map_remove(&is->conv_overlay, e);
-        wk_free(WK_CONTAINER(e, struct overlay, entry));
-    }
-}
-
-static int conversation_overlay_set(struct im_slot *is, wkim_slice uid,
-                                    const struct wk_channel_key *ch,
-                                    const struct wk_row_conversation *row)
-{
-    struct wk_buf key = WK_BUF_INIT;
-    size_t n = conversation_overlay_key(&key, uid, ch);
-    struct wk_map_entry *e = key.oom ? NULL : wk_map_get(&is->conv_overlay, wk_buf_slice(&key));
-    struct overlay *o = e ? WK_CONTAINER(e, struct overlay, entry) : NULL;
-    int rc = key.oom ? WKIM_ENOMEM : WKIM_OK;
-
-    if (rc == WKIM_OK && !o) {
-        o = wk_calloc(1, sizeof(*o) + n);
-        rc = o ? WKIM_OK : WKIM_ENOMEM;
-        if (o) {
-            memcpy(o->key, key.p, n);
-            rc = wk_map_put(&is->conv_overlay, &o->entry, wk_slice(o->key, n));
-            if (rc != WKIM_OK)
-                wk_free(o);
-        }
-    }
-    wk_buf_fini(&key);
-    if (rc != WKIM_OK)
-        return rc;
-    o->gone = row == NULL;
-    if (row)
-        o->row = *row;
-    return WKIM_OK;
+    return out->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
 int im_conv_get(struct im_slot *is, wkim_slice uid, const struct wk_channel_key *ch,
                 struct wk_row_conversation *out)
 {
-    if (is->conv_overlay.count) {
-        struct wk_buf key = WK_BUF_INIT;
-        conversation_overlay_key(&key, uid, ch);
-        if (key.oom) {
-            wk_buf_fini(&key);
-            return WKIM_ENOMEM;
-        }
-        struct wk_map_entry *e = wk_map_get(&is->conv_overlay, wk_buf_slice(&key));
-        wk_buf_fini(&key);
-        if (e) {
-            const struct overlay *o = WK_CONTAINER(e, struct overlay, entry);
-            if (o->gone)
-                return WKIM_ENOTFOUND;
-            *out = o->row;
-            return WKIM_OK;
-        }
-    }
-    return wk_conversation_get(wk_slot_store(is->slot), wk_slot_id(is->slot), uid, ch, out);
+    struct wk_buf key = WK_BUF_INIT;
+    wkim_slice row;
+    int rc = is->round.count ? conversation_round_key(&key, uid, ch) : WKIM_ENOTFOUND;
+
+    if (rc == WKIM_OK)
+        rc = im_round_get(is, IM_ROUND_CONVERSATION, wk_buf_slice(&key), &row);
+    wk_buf_fini(&key);
+    if (rc == WKIM_ENOTFOUND)
+        return wk_conversation_get(wk_slot_store(is->slot), wk_slot_id(is->slot), uid, ch, out);
+    if (rc != WKIM_OK || !row.n)
+        return rc != WKIM_OK ? rc : WKIM_ENOTFOUND;
+    memcpy(out, row.p, sizeof(*out));
+    return WKIM_OK;
 }
 
 int im_conv_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
                 const struct wk_channel_key *ch, const struct wk_row_conversation *row)
 {
-    int rc = conversation_overlay_set(is, uid, ch, row);
+    struct wk_buf key = WK_BUF_INIT;
+    int rc = conversation_round_key(&key, uid, ch);
 
+    if (rc == WKIM_OK)
+        rc = im_round_put(is, IM_ROUND_CONVERSATION, wk_buf_slice(&key),
+                          row ? wk_slice(row, sizeof(*row)) : WK_LIT(""));
+    wk_buf_fini(&key);
     if (rc != WKIM_OK)
         return rc;
     if (row)

@@ -11,7 +11,6 @@ int im_conv_get(struct im_slot *is, wkim_slice uid, const struct wk_channel_key 
 int im_conv_ensure_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_conv_remove_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 int im_conv_position_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
-void im_conv_overlay_clear(struct im_slot *is);
 enum wk_call_result im_conv_move_handle(struct im_slot *is, struct wk_call *c);
 /* row NULL: delete.  Seen by im_conv_get at once. */
 int im_conv_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,

@@ -41,7 +41,6 @@ static int machine_state_init(struct im_slot *is, struct im *im, struct wk_slot 
     wk_map_init(&is->channels, seed);
     wk_map_init(&is->loads, seed);
     wk_map_init(&is->users, seed + 1);
-    wk_map_init(&is->conv_overlay, seed + 2);
     wk_map_init(&is->round, seed + 4);
     wk_map_init(&is->anchors, seed + 5);
     wk_list_init(&is->anchor_age);
@@ -66,13 +65,11 @@ static void machine_state_fini(struct im_slot *is)
 {
     im_events_close(is);
     im_channel_drop_all(is);
-    im_conv_overlay_clear(is);
     im_round_clear(is);
     wk_map_fini(&is->round);
     wk_map_fini(&is->channels);
     wk_map_fini(&is->loads);
     wk_map_fini(&is->users);
-    wk_map_fini(&is->conv_overlay);
     wk_buf_fini(&is->announcements);
     wk_buf_fini(&is->departures);
     wk_free(is->fresh);
@@ -171,9 +168,10 @@ static const struct {
     int (*apply)(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
     bool (*applied)(struct im_slot *is, const struct im_command *cmd);
 } ops[IM_OPS] = {
-#define IM_CALL(name, number, level, bits, handle, ...) [number] = { handle, NULL, NULL, NULL },
+#define IM_CALL(name, number, level, bits, subject, need, handle, ...) \
+    [number] = { handle, NULL, NULL, NULL },
 #define IM_NODE_CALL(name, number, level, handle, ...) [number] = { NULL, handle, NULL, NULL },
-#define IM_COMMAND(name, number, level, bits, handle, apply, applied, ...) \
+#define IM_COMMAND(name, number, level, bits, subject, need, handle, apply, applied, ...) \
     [number] = { handle, NULL, apply, applied },
 #include "im/ops.def"
 #undef IM_CALL
@@ -266,7 +264,6 @@ static void machine_dry_run(struct im_slot *is, uint16_t op, wkim_slice in)
     machine_state_fini(&dry.state);
 }
 
-/* A checkpoint reads what its SEND does, and an import makes new channels. */
 static void machine_prefetch(void *user, struct wk_slot *slot, enum wk_prefetch_for what,
                              uint16_t op, wkim_slice in)
 {
@@ -281,7 +278,7 @@ static void machine_prefetch(void *user, struct wk_slot *slot, enum wk_prefetch_
         im_logins_prefetch(is, in);
     else if (op == IM_SEND && what == WK_PREFETCH_COMMAND)
         im_send_apply_prefetch(is, in);
-    else if (op != IM_SEND && op != IM_CHECKPOINT && op != IM_IMPORT && im_op_in_log(op))
+    else if (im_op_in_log(op) && !(im_op_bits(op) & IM_NO_DRY_RUN))
         machine_dry_run(is, op, in);
 }
 
@@ -330,7 +327,6 @@ static void machine_forget_round(struct im_slot *is)
 {
     im_fresh_clear(is);
     im_events_round_end(is);
-    im_conv_overlay_clear(is);
     im_round_clear(is);
 }
 

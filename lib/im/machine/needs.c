@@ -17,7 +17,7 @@
 #define STREAM_ROWS_MAX 64
 
 /* Where a request names its subject.  That of a user is the person channel with the uid. */
-enum subject { UNLISTED, NO_SUBJECT, OWN_KIND, KEY, UID, SEND, PEER, EVENT, READ_AS };
+enum subject { SLOT, NONE, OWN_KIND, KEY, UID, SEND, PEER, EVENT, READ_AS };
 
 struct need {
     struct im_slot *is;
@@ -153,56 +153,27 @@ static void need_event(struct need *n)
     im_event_prefetch(n->is, n->in);
 }
 
-/* An operation without a row has no subject if it only reads.  Otherwise it keeps its place among
- * all calls of its slot, which is always right, but slow while channels are being loaded. */
+static void need_send(struct need *n)
+{
+    im_send_prefetch(n->is, n->in);
+}
+
+static void need_peer(struct need *n)
+{
+    im_send_peer_prefetch(n->is, n->in);
+}
+
 static const struct {
     enum subject subject;
     void (*need)(struct need *n);
 } calls[IM_OPS] = {
-    [IM_SEND] = { SEND, NULL }, /* these two: im_prefetch_call */
-    [IM_SEND_PEER] = { PEER, NULL },
-    [IM_EVENT] = { EVENT, need_event },
-    [IM_EVENT_PEER] = { NO_SUBJECT, NULL },
-    [IM_MESSAGE_GET] = { KEY, need_lookup },
-    [IM_TRACE] = { KEY, need_lookup },
-    [IM_READ_AS] = { READ_AS, need_read_as },
-    [IM_EDIT] = { KEY, need_receivers },
-    [IM_REVOKE] = { KEY, need_streams },
-    [IM_REACT] = { KEY, need_receivers },
-    [IM_READ_MARK] = { KEY, need_receivers },
-    [IM_HINTS_DONE] = { NO_SUBJECT, NULL },
-    [IM_DELETE] = { KEY, need_receivers },
-    [IM_TRIM] = { KEY, need_receivers },
-    [IM_LIMITS_SET] = { KEY, need_channel },
-    [IM_CHANNEL_SET] = { KEY, need_channel },
-    [IM_CHANNEL_GET] = { KEY, need_channel },
-    [IM_CHANNEL_DELETE] = { KEY, need_receivers },
-    [IM_LIST_CHANGE] = { KEY, need_lists },
-    [IM_LOGIN] = { UID, need_login },
-    [IM_TOKEN_CHECK] = { UID, need_credentials },
-    [IM_GONE] = { UID, NULL },
-    [IM_TOKEN_SET] = { UID, need_channel },
-    [IM_TOKEN_SET_EXPIRING] = { UID, need_channel },
-    [IM_DEVICE_QUIT] = { UID, need_quit },
-    [IM_DEVICE_REVOKE] = { UID, need_quit },
-    [IM_USER_KICK] = { UID, need_quit },
-    [IM_CONN_KICK] = { UID, NULL },
-    [IM_DEVICES] = { UID, need_devices },
-    [IM_SYSTEM_LIST] = { OWN_KIND, need_system_uids },
-    [IM_EPOCH_GET] = { OWN_KIND, need_epoch },
-    [IM_CONV_MOVE] = { UID, need_channel }, /* for the hint */
-    [IM_CONV_STATE] = { UID, need_channel },
-    [IM_CMD_SYNC] = { UID, NULL },
-    [IM_CMD_SYNC_AS] = { UID, NULL },
-    [IM_PUSH_REGISTER] = { UID, NULL },
-    [IM_PUSH_UNREGISTER] = { UID, NULL },
-    [IM_CMD_ACK] = { UID, NULL },
-    [IM_EFFECTS] = { NO_SUBJECT, NULL },
-    [IM_EFFECTS_LEAVE] = { NO_SUBJECT, NULL },
-    [IM_FEED_START] = { OWN_KIND, NULL },
-    [IM_FEED_ACK] = { OWN_KIND, NULL },
-    [IM_RECORD_PUT] = { OWN_KIND, NULL },
-    [IM_RECORD_DELETE] = { OWN_KIND, NULL },
+#define IM_CALL(name, number, level, bits, subject, need, ...) [number] = { subject, need },
+#define IM_COMMAND IM_CALL
+#define IM_NODE_CALL(name, number, ...) [number] = { SLOT, NULL },
+#include "im/ops.def"
+#undef IM_CALL
+#undef IM_COMMAND
+#undef IM_NODE_CALL
 };
 
 static bool need_find_send_key(struct need *n, bool of_peer)
@@ -250,12 +221,12 @@ static bool need_find_key(struct need *n, enum subject subject)
 
 uint64_t im_call_subject(uint16_t op, wkim_slice in)
 {
-    const enum subject subject = op < IM_OPS ? calls[op].subject : UNLISTED;
+    const enum subject subject = op < IM_OPS ? calls[op].subject : SLOT;
     struct need n = { .in = in };
 
-    if (subject == UNLISTED)
-        return im_op_bits(op) & IM_READS ? WK_SUBJECT_NONE : WK_SUBJECT_ALL;
-    if (subject == NO_SUBJECT || !need_find_key(&n, subject))
+    if (subject == SLOT)
+        return WK_SUBJECT_ALL;
+    if (subject == NONE || !need_find_key(&n, subject))
         return WK_SUBJECT_NONE;
     if (subject == OWN_KIND)
         return WK_SUBJECT_FIRST + op;
@@ -272,16 +243,14 @@ static struct need need_of(struct im_slot *is, wkim_slice in)
 
 void im_prefetch_call(struct im_slot *is, uint16_t op, wkim_slice in)
 {
-    if (op == IM_SEND) {
-        im_send_prefetch(is, in);
-    } else if (op == IM_SEND_PEER) {
-        im_send_peer_prefetch(is, in);
-    } else if (op < IM_OPS && calls[op].need) {
-        struct need n = need_of(is, in);
+    if (op >= IM_OPS || !calls[op].need)
+        return;
+    const enum subject subject = calls[op].subject;
+    struct need n = need_of(is, in);
 
-        if (need_find_key(&n, calls[op].subject))
-            calls[op].need(&n);
-    }
+    /* The prefetch of a message reads the request itself. */
+    if (subject == SEND || subject == PEER || need_find_key(&n, subject))
+        calls[op].need(&n);
 }
 
 static int need_count_effect(void *rows_left, uint64_t id, wkim_slice body)

@@ -111,20 +111,7 @@ static void restrict_on_access(struct wk_http_call *c, const wkim_reply *reply)
         c->req->route->handler(c->req);
 }
 
-/* A handler that takes a channel but no `enforce` trusts its caller, unless it is listed here. */
-static bool restrict_needs_access_check(const struct wk_req *r)
-{
-    static const wk_handler always_enforced[] = { wk_api_channel_read, wk_api_channel_reads,
-                                                  wk_api_file_upload, wk_api_file_links,
-                                                  wk_client_search };
-
-    for (size_t i = 0; i < WK_COUNT(always_enforced); i++)
-        if (r->route->handler == always_enforced[i])
-            return false;
-    return restrict_route_has(r, "channel_id") && !restrict_route_has(r, "enforce");
-}
-
-static void restrict_check_access(struct wk_req *r)
+static void restrict_reader(struct wk_req *r)
 {
     const wkim_slice id = restrict_text(json_object_get(r->root, "channel_id"));
     const json_int_t type = json_integer_value(json_object_get(r->root, "channel_type"));
@@ -137,20 +124,43 @@ static void restrict_check_access(struct wk_req *r)
                                       wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
+static void restrict_by_handler(struct wk_req *r)
+{
+    r->route->handler(r);
+}
+#define restrict_own restrict_by_handler
+
+/* A placeholder of the client's would be an edit without moderation. */
+static void restrict_recall(struct wk_req *r)
+{
+    const json_t *payload = json_object_get(r->root, "payload");
+
+    if (json_string_length(payload) || json_array_size(payload))
+        (void)restrict_refuse(r, 403, "clients cannot choose the payload of a recall");
+    else
+        r->route->handler(r);
+}
+
+/* A row without WK_ACCESS does not compile. */
+static const struct {
+    wk_handler handler, rule;
+} rules[] = {
+#define WK_SECTION(en, zh)
+#define RULE_WK_ACCESS(rule) restrict_##rule
+#define WK_ROUTE(side, method, path, handler, decode, needs, ...) { handler, RULE_##needs },
+#include "http/client/client.def"
+#undef WK_ROUTE
+};
+
 void wk_client_restrict(struct wk_req *r)
 {
+    size_t i = 0;
+
     if (wk_decode_root(r) != WKIM_OK ||
         !restrict_object(r, r->root, r->route->body->fields, r->route->body->n) ||
         !restrict_set_fields(r))
         return;
-    const json_t *payload = json_object_get(r->root, "payload");
-
-    /* A placeholder of the client's would be an edit without moderation. */
-    if (r->route->handler == wk_api_message_revoke &&
-        (json_string_length(payload) || json_array_size(payload)))
-        (void)restrict_refuse(r, 403, "clients cannot choose the payload of a recall");
-    else if (restrict_needs_access_check(r))
-        restrict_check_access(r);
-    else
-        r->route->handler(r);
+    while (rules[i].handler != r->route->handler)
+        i++;
+    rules[i].rule(r);
 }

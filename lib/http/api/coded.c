@@ -5,28 +5,34 @@
 
 #include <wkim/update.h>
 
+void wk_refuse_by(struct wk_req *r, const struct wk_error_row *rows, int rc, const char *refusal,
+                  const char *text)
+{
+    while (rows->rc != rc && rows->rc != WKIM_OK)
+        rows++;
+    if (!rows->status)
+        wk_answer_code(r, rc, text);
+    else if (!rows->code)
+        wk_answer_problem(r, rows->status, WK_JSON_TYPE, text, NULL);
+    else
+        wk_answer_coded(r, rows->status, refusal && rows->rc != WKIM_OK ? refusal : rows->code,
+                        text);
+}
+
 void wk_coded_refuse(struct wk_req *r, int rc, const char *refusal, const char *text)
 {
-    static const struct {
-        int rc, status;
-        const char *code;
-    } errors[] = {
+    static const struct wk_error_row errors[] = {
         { WKIM_EINVAL, 400, "invalid_request" },
         { WKIM_EDENIED, 403, "channel_not_accessible" },
         { WKIM_ENOTFOUND, 404, "message_not_found" },
         { WKIM_ECONFLICT, 409, "version_conflict" },
         { WKIM_EUNSUPPORTED, 422, "message_not_updatable" },
         { WKIM_ETOOBIG, 429, "resource_exhausted" },
+        /* This includes an unknown outcome: all these requests are safe to repeat. */
+        { WKIM_OK, 503, "unavailable" },
     };
 
-    for (size_t i = 0; i < WK_COUNT(errors); i++) {
-        if (errors[i].rc == rc) {
-            wk_answer_coded(r, errors[i].status, refusal ? refusal : errors[i].code, text);
-            return;
-        }
-    }
-    /* This includes an unknown outcome: all these requests are safe to repeat. */
-    wk_answer_coded(r, 503, "unavailable", text);
+    wk_refuse_by(r, errors, rc, refusal, text);
 }
 
 bool wk_coded_require(struct wk_req *r, bool valid, const char *text)

@@ -4,6 +4,17 @@
 
 #include "http/request.h"
 
+/* What a route answers for a library code.  Without `code` the body has none. */
+struct wk_error_row {
+    int rc, status;
+    const char *code;
+};
+/* Answers by the row of rc.  The rows end with one for WKIM_OK, which stands for all other codes;
+ * if its status is 0, they are answered by wk_answer_code.  `refusal` replaces the code of a row
+ * before it, and may be NULL. */
+void wk_refuse_by(struct wk_req *r, const struct wk_error_row *rows, int rc, const char *refusal,
+                  const char *text);
+
 /* Answers with the error of a library code; `refusal` may be NULL. */
 void wk_coded_refuse(struct wk_req *r, int rc, const char *refusal, const char *text);
 /* Returns `valid`, and answers 400 if it is false. */

@@ -1,6 +1,7 @@
 /* /feed/read and /feed/ack.  A waiting read polls its slots, so a send never has to wake it. */
 #include "http/answer.h"
 #include "base/clock.h"
+#include "http/api/coded.h"
 #include "http/api/many.h"
 #include "http/decode.h"
 #include "http/route.h"
@@ -57,13 +58,11 @@ static const struct wk_field ack_fields[] = {
 };
 WK_BODY(feed_ack, "feedAckReq", ack_fields);
 
-static void feed_refuse(struct wk_req *r, int code, const char *text)
-{
-    if (code == WKIM_EUNSUPPORTED || code == WKIM_ECONFLICT)
-        wk_answer_problem(r, code == WKIM_ECONFLICT ? 409 : 503, WK_JSON_TYPE, text, NULL);
-    else
-        wk_answer_code(r, code, text);
-}
+static const struct wk_error_row errors[] = {
+    { WKIM_EUNSUPPORTED, 503, NULL },
+    { WKIM_ECONFLICT, 409, NULL },
+    { WKIM_OK, 0, NULL },
+};
 
 static struct item *feed_item(const struct reading *s, size_t i)
 {
@@ -126,7 +125,7 @@ static int feed_start_slot(struct wk_req *r, struct wk_http_call *c, size_t i)
 static void feed_not_started(struct wk_req *r, size_t i, int code)
 {
     (void)i;
-    feed_refuse(r, code, wkim_last_error()->text);
+    wk_refuse_by(r, errors, code, NULL, wkim_last_error()->text);
 }
 
 static void feed_read_again(struct wk_req *r)
@@ -193,7 +192,7 @@ void wk_api_feed_read(struct wk_req *r)
     /* Checked here too, because an empty list of cursors asks no slot. */
     const int rc = wk_node_feed_ready(wk_req_node(r));
     if (rc != WKIM_OK) {
-        feed_refuse(r, rc, wkim_last_error()->text);
+        wk_refuse_by(r, errors, rc, NULL, wkim_last_error()->text);
         return;
     }
     (void)wkim_node_slots_ready(wk_req_node(r), &s->slot_count);
@@ -221,7 +220,7 @@ static void feed_on_ack(struct wk_http_call *c, const wkim_reply *reply)
     if (wkim_reply_code(reply) == WKIM_OK)
         wk_answer_ok(c->req);
     else
-        feed_refuse(c->req, wkim_reply_code(reply), wkim_reply_error(reply));
+        wk_refuse_by(c->req, errors, wkim_reply_code(reply), NULL, wkim_reply_error(reply));
 }
 
 void wk_api_feed_ack(struct wk_req *r)
@@ -238,5 +237,5 @@ void wk_api_feed_ack(struct wk_req *r)
                               wkim_feed_ack(wk_req_node(r), it.slot, it.consumer, it.cursor,
                                             wk_req_queue(r), WKIM_TAG(&r->call)));
     if (rc != WKIM_OK)
-        feed_refuse(r, rc, wkim_last_error()->text);
+        wk_refuse_by(r, errors, rc, NULL, wkim_last_error()->text);
 }

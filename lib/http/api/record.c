@@ -3,6 +3,7 @@
 
 #include <wkim/store.h>
 
+#include "http/api/coded.h"
 #include "http/decode.h"
 #include "http/route.h"
 
@@ -25,15 +26,11 @@ WK_BODY(record_put, "recordReq", put_fields);
 WK_BODY(record_delete, "recordReq", delete_fields);
 WK_BODY(record_scan, "recordScanReq", scan_fields);
 
-static void record_refuse(struct wk_req *r, int code, const char *text)
-{
-    if (code == WKIM_ENOTFOUND)
-        wk_answer_coded(r, 404, "record_not_found", text);
-    else if (code == WKIM_ECONFLICT)
-        wk_answer_coded(r, 409, "version_conflict", text);
-    else
-        wk_answer_code(r, code, text);
-}
+static const struct wk_error_row errors[] = {
+    { WKIM_ENOTFOUND, 404, "record_not_found" },
+    { WKIM_ECONFLICT, 409, "version_conflict" },
+    { WKIM_OK, 0, NULL },
+};
 
 static void record_write(struct wk_jsonbuf *b, const wkim_record *record, bool with_value)
 {
@@ -66,7 +63,7 @@ static void record_on_reply(struct wk_http_call *c, const wkim_reply *reply)
     struct wk_jsonbuf b = { 0 };
 
     if (wkim_reply_code(reply) != WKIM_OK) {
-        record_refuse(c->req, wkim_reply_code(reply), wkim_reply_error(reply));
+        wk_refuse_by(c->req, errors, wkim_reply_code(reply), NULL, wkim_reply_error(reply));
         return;
     }
     if (wkim_reply_page(reply))
@@ -105,5 +102,5 @@ void wk_api_record(struct wk_req *r)
         return;
     const int rc = wk_req_try(&r->call, record_on_reply, record_call(r, &b));
     if (rc != WKIM_OK)
-        record_refuse(r, rc, wkim_last_error()->text);
+        wk_refuse_by(r, errors, rc, NULL, wkim_last_error()->text);
 }

@@ -1,7 +1,8 @@
 """Runs the make targets that test/suites.txt assigns to a run, and prints the time of each.
 
 KEEP_GOING=1 goes on after a failed step. STEP_JOBS (default 2) limits the steps that run at a time, besides one
-idle step. The output of a running step is in build/logs.
+idle step. The output of a running step is in build/logs. A release run leaves out the steps that have passed on
+this commit, unless AGAIN=1.
 """
 import argparse
 import os
@@ -25,12 +26,40 @@ class Job:
     began: float
 
 
+def clean_commit() -> str:
+    """HEAD, or "" if there is none or the tree differs from it."""
+    try:
+        if subprocess.check_output(["git", "status", "--porcelain"], stderr=subprocess.DEVNULL):
+            return ""
+        return subprocess.check_output(["git", "rev-parse", "HEAD"], text=True, stderr=subprocess.DEVNULL).strip()
+    except (OSError, subprocess.CalledProcessError):
+        return ""
+
+
+def prepares(step: Step) -> bool:
+    return bool(re.search(r"-(builds?|deps)$", step.target))
+
+
+def file_name(step: Step) -> str:
+    return "-".join((step.run, step.target, *step.arguments))
+
+
 class Run:
-    def __init__(self, steps: list[Step], limit: int) -> None:
-        self.steps, self.limit = steps, limit
+    def __init__(self, steps: list[Step], limit: int, commit: str) -> None:
+        """With a commit, it records the steps that pass."""
+        self.steps, self.limit, self.commit = steps, limit, commit
         self.running: dict[int, Job] = {}
         self.ended: dict[Step, Counts] = {}
         self.summary: dict[Step, str] = {}
+
+    def record(self, step: Step) -> Path:
+        return Path("build/passed", self.commit, file_name(step))
+
+    def resume(self) -> None:
+        for step in self.steps:
+            if self.commit and self.record(step).exists():
+                self.ended[step] = count(self.record(step).read_text(), 0)
+                self.summary[step] = f"{'passed earlier':27} {step}"
 
     def can_start(self, step: Step) -> bool:
         running = [job.step for job in self.running.values()]
@@ -46,8 +75,10 @@ class Run:
         return step.mode == "idle" or sum(other.mode != "idle" for other in running) < self.limit
 
     def start(self, step: Step) -> None:
-        log = Path("build/logs", "-".join((step.run, step.target, *step.arguments)) + ".log")
+        log = Path("build/logs", file_name(step) + ".log")
         log.parent.mkdir(parents=True, exist_ok=True)
+        if self.commit:
+            self.record(step).unlink(missing_ok=True)
         print(f"==== {step} starts (output in {log})", flush=True)
         priority = ["nice", "-n", "19"] if step.mode == "idle" else []
         with log.open("w") as output:
@@ -62,12 +93,14 @@ class Run:
             return
         job.process.returncode = os.waitstatus_to_exitcode(status)
         output = job.log.read_text(errors="replace")
-        prepares = re.search(r"-(builds?|deps)$", job.step.target)
         reports = re.search(r"^\d+ passed, \d+ failed", output, re.M)
-        counts = count(output, status) if status or reports else Counts(passed=0 if prepares else 1)
+        counts = count(output, status) if status or reports else Counts(passed=0 if prepares(job.step) else 1)
         line = (f"{counts.label} {time.monotonic() - job.began:5.0f} s {usage.ru_utime + usage.ru_stime:5.0f} s CPU  "
                 f"{job.step}" + (f" ({counts})" if reports else ""))
         self.ended[job.step] = counts
+        if self.commit and counts.passed and not counts.failed and self.commit == clean_commit():
+            self.record(job.step).parent.mkdir(parents=True, exist_ok=True)
+            self.record(job.step).write_text(f"{counts}\n")
         self.summary[job.step] = "\n".join([line, *dict.fromkeys(skip_notes(output))])
         print(f"==== {job.step}\n{output}==== {line}", flush=True)
 
@@ -109,7 +142,10 @@ def main() -> int:
     limit = os.environ.get("STEP_JOBS") or "2"
     if not limit.isdecimal() or int(limit) < 1:
         parser.error(f"STEP_JOBS must be a positive number, not {limit}")
-    return Run(steps, int(limit)).complete(os.environ.get("KEEP_GOING") == "1")
+    run = Run(steps, int(limit), clean_commit() if arguments.run == "release" else "")
+    if os.environ.get("AGAIN") != "1":
+        run.resume()
+    return run.complete(os.environ.get("KEEP_GOING") == "1")
 
 
 if __name__ == "__main__":

@@ -22,6 +22,10 @@ writer:
 \t@timeout 60 sh -c 'echo >meet'
 first:
 \t@sleep 0.5; touch ready
+counted:
+\t@echo >>build/runs; echo 2 passed, 0 failed
+mended:
+\t@test -f build/mended
 second:
 \t@test -f ready
 """
@@ -33,9 +37,9 @@ class Steps(unittest.TestCase):
         (self.root / "test").mkdir()
         (self.root / "Makefile").write_text(MAKEFILE)
 
-    def run_rows(self, rows, *names, **env):
-        (self.root / table.TABLE).write_text("".join(f"ci {row}\n" for row in rows))
-        done = subprocess.run([sys.executable, STEPS, "ci", *names], cwd=self.root, timeout=300, text=True,
+    def run_rows(self, rows, *names, run="ci", **env):
+        (self.root / table.TABLE).write_text("".join(f"{run} {row}\n" for row in rows))
+        done = subprocess.run([sys.executable, STEPS, run, *names], cwd=self.root, timeout=300, text=True,
                               env={"PATH": os.environ["PATH"], **env}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         return done.returncode, done.stdout.splitlines()[-1]
 
@@ -59,6 +63,29 @@ class Steps(unittest.TestCase):
         for one, other in (("host", "host -"), ("alone", "idle -"), ("own", "alone -"), ("idle", "own first")):
             self.assertEqual(self.run_rows([f"{one} - first", f"{other} second"]), (0, "2 passed, 0 failed"))
             (self.root / "ready").unlink()
+
+    def test_a_release_run_goes_on_after_what_has_passed_on_this_commit(self):
+        def commit():
+            for words in (["init"], ["add", "."], ["commit", "--allow-empty", "-m", "A change"]):
+                subprocess.run(["git", "-c", "user.name=Test", "-c", "user.email=test@example.com", *words],
+                               cwd=self.root, check=True, capture_output=True)
+
+        def run(**env):
+            result = self.run_rows(["host - counted", "host - mended"], run="release", **env)
+            return *result, len((self.root / "build/runs").read_text())
+        (self.root / ".gitignore").write_text("build\nsuites.txt\n")
+        commit()
+        self.assertEqual(run(), (1, "2 passed, 1 failed", 1))
+        self.assertEqual(run(), (1, "2 passed, 1 failed", 1))
+        (self.root / "build/mended").touch()
+        self.assertEqual(run(), (0, "3 passed, 0 failed", 1))
+        self.assertEqual(run(AGAIN="1"), (0, "3 passed, 0 failed", 2))
+        (self.root / "changed").touch()
+        self.assertEqual([run()[2], run()[2]], [3, 4])
+        commit()
+        self.assertEqual([run()[2], run()[2]], [5, 5])
+        (self.root / "build/mended").unlink()
+        self.assertEqual([run(AGAIN="1")[0], run()[0]], [1, 1])
 
     def test_a_malformed_row_is_named(self):
         for row in ("fast - good", "own good", "own later good"):

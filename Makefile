@@ -1,6 +1,6 @@
 # One non-recursive Makefile.  Rooms and layers come from lib/rooms.mk; everything made is in build/.
 #   make            library, server and command line      make run      install what is missing, build, start
-#   make check      install what is missing, build, test  make help     the other targets
+#   make check      install what is missing, build, test  make help-all all targets
 # SAN=address (with undefined behaviour) or thread builds a sanitized tree in build/<SAN>.  V=1 shows commands.
 
 include lib/rooms.mk
@@ -57,7 +57,7 @@ EXAMPLES := $(sort $(wildcard examples/*.c))
 # What a bare Debian 12, Debian 13 or Ubuntu 24.04 needs; `make deps` installs only what is missing.
 DEPS_BUILD := gcc g++ make pkg-config libc6-dev libevent-dev libnghttp2-dev libwebsockets-dev librocksdb-dev libsnappy-dev \
 	libprotobuf-c-dev protobuf-c-compiler libjansson-dev libssl-dev libcurl4-openssl-dev libyaml-dev libcjose-dev libsqlite3-dev libutf8proc-dev zlib1g-dev libjemalloc-dev
-DEPS_TEST := python3-jwt python3-cryptography iproute2 abigail-tools libcmocka-dev mold python3 openssl
+DEPS_TEST := iproute2 abigail-tools libcmocka-dev python3 openssl
 DEPS_WEB := $(if $(shell command -v npm),,nodejs npm) ca-certificates
 DEPS_SDK := $(if $(shell command -v go),,golang-go) python3-pip
 DEPS_GUIDES := systemd-container
@@ -75,10 +75,11 @@ server: $(B)/wkim-server $(B)/defaults
 load: $(B)/wkload
 
 # test/suites.txt groups the other targets.
-HELP_EVERYDAY := all run run-cluster check lint format install uninstall clean help
-HELP_BUILDING := deps web examples mirror docs wheel npm sdist deb dist image abi-freeze release-check release
-help: ## this list
-	@awk -v everyday="$(HELP_EVERYDAY)" -v building="$(HELP_BUILDING)" -f test/runner/help.awk \
+HELP_EVERYDAY := all deps run run-cluster check lint format install uninstall clean
+HELP_BUILDING := help help-all web examples mirror docs wheel npm sdist deb dist image abi-freeze release-check release
+.PHONY: help-all
+help help-all: ## the everyday targets; help-all: every target
+	@awk -v goal=$@ -v everyday="$(HELP_EVERYDAY)" -v building="$(HELP_BUILDING)" -f test/runner/help.awk \
 	  test/suites.txt $(filter-out %.d,$(MAKEFILE_LIST))
 
 # ---- objects -------------------------------------------------------------------------------------
@@ -166,16 +167,17 @@ test: $(TEST_BIN) ## unit, property, scenario and allocation-failure tests (no i
 
 
 # ---- what people type ------------------------------------------------------------------------------
-# Installs a list of packages if one is missing; needs root or sudo only then.
-# Steps of CI run side by side, so apt runs under a lock.
+# Installs those of a list of packages that are missing; needs root or sudo only then.
 APT_LOCK := flock -o Makefile
-install_deps = @missing=""; for p in $(1); do command -v $$p >/dev/null 2>&1 || \
-	  [ "$$(dpkg-query -W -f '$${db:Status-Status}' $$p 2>/dev/null)" = installed ] || missing="$$missing $$p"; done; \
-	if [ -n "$$missing" ]; then echo "installing:$$missing"; \
-	  command -v apt-get >/dev/null 2>&1 || { echo "there is no apt-get: install these by hand"; exit 1; }; \
-	  as=; [ "$$(id -u)" = 0 ] || as="$(SUDO)"; \
-	  [ -z "$$as" ] || command -v $${as%% *} >/dev/null || { echo "there is no $${as%% *}, so do this as root first: apt-get install -y$$missing"; exit 1; }; \
-	  $(APT_LOCK) $$as apt-get update -q && DEBIAN_FRONTEND=noninteractive $(APT_LOCK) $$as apt-get install -y -q --no-install-recommends $$missing || exit 1; fi
+PROBE = CC='$(CC)' CXX='$(CXX)' CFLAGS='$(CFLAGS)' LDFLAGS='$(LDFLAGS)' SUDO='$(SUDO)' sh lib/deps.sh
+install_deps = @OPTIONAL='$(2)' $(PROBE) install $(1)
+
+# A plain make installs nothing, and says what is missing before the compiler does.  Only the server needs jemalloc.
+PLAIN_GOALS := $(filter all lib server load,$(or $(MAKECMDGOALS),all))
+$(LIB_OBJ) $(SERVER_OBJ) $(B)/gen/wkhook.pb-c.h $(B)/gen/pdk.pb-c.h: | $(if $(PLAIN_GOALS),$(B)/probed)
+$(B)/probed: | $(filter deps,$(MAKECMDGOALS))
+	@$(PROBE) check $(filter-out pkg-config $(if $(filter all server,$(PLAIN_GOALS)),,libjemalloc-dev),$(DEPS_BUILD))
+	@mkdir -p $(@D) && touch $@
 
 deps: ## install the packages the build needs, if missing
 	$(call install_deps,$(DEPS_BUILD))
@@ -209,7 +211,7 @@ api: all examples test-deps ## one real server, over its sockets (ONLY="test_wir
 	@python3 test/api/run.py --quick $(ONLY)
 
 references: ## the bindings and the manual cover the whole API
-	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 test/bindings/remote_tables.py" "python3 test/guides/pages.py"
+	@sh test/suites.sh "python3 test/bindings/completeness.py" "python3 lib/remote/tables.py" "python3 test/guides/pages.py"
 
 sim-short: $(SIMS) ## simulator: named scenarios, seeds that once failed, and seeds 1 to 200
 	@sh test/sim/run.sh $(B) 1 200 200

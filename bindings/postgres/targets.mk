@@ -1,7 +1,6 @@
 MIRROR_OBJ := $(patsubst %.c,$(B)/%.o,$(sort $(wildcard bindings/postgres/*.c)))
-DEPS_BUILD += libpq-dev
 
-$(MIRROR_OBJ): $(B)/%.o: %.c | deps
+$(MIRROR_OBJ): $(B)/%.o: %.c | mirror-deps
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(filter-out -Ilib,$(CFLAGS_ALL)) $$(pkg-config --cflags libpq) -c -o $@ $<
 $(B)/bindings/postgres/schema.o: bindings/postgres/schema.sql
@@ -9,8 +8,10 @@ $(B)/wkim-mirror: $(MIRROR_OBJ)
 	$(Q)$(CC) -o $@ $^ $(LDFLAGS_ALL) -lpq -lcurl -ljansson -lcrypto
 -include $(MIRROR_OBJ:.o=.d)
 
-.PHONY: mirror install-mirror uninstall-mirror
+.PHONY: mirror mirror-deps install-mirror uninstall-mirror
 mirror: $(B)/wkim-mirror ## wkim-mirror, which copies the change feed into PostgreSQL
+mirror-deps: deps
+	$(call install_deps,libpq-dev)
 install: install-mirror
 uninstall: uninstall-mirror
 

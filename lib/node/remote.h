@@ -1,5 +1,5 @@
 /* Where the public functions branch off for a remote node (wkim/remote.h, lib/remote).
- * test/bindings/remote_tables.py inserts and checks the lines that use these macros. */
+ * lib/remote/tables.py inserts and checks the lines that use these macros. */
 #ifndef WK_NODE_REMOTE_H
 #define WK_NODE_REMOTE_H
 #include <stdbool.h>

@@ -1,5 +1,7 @@
+DEPS_IDENTITY := python3-jwt python3-cryptography
+
 .PHONY: identity
 identity: server ## sign-in with a real OpenID provider, and with the key formats of others
-	$(call install_deps,$(DEPS_TEST))
+	$(call install_deps,$(DEPS_TEST) $(DEPS_IDENTITY))
 	@cd test/identity && { [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --loglevel=error; }
 	@PYTHONPATH=test/api:test/cluster sh test/suites.sh "/usr/bin/python3 -m unittest discover -s test/identity"

@@ -1,5 +1,5 @@
-# make help: prints each documented target once, in the first group that names it.
-# usage: awk -v everyday=NAMES -v building=NAMES -f help.awk test/suites.txt MAKEFILE...
+# make help and help-all: prints each documented target once, in the first group that names it.
+# usage: awk -v goal=help|help-all -v everyday=NAMES -v building=NAMES -f help.awk test/suites.txt MAKEFILE...
 function group(title, list,    names, count, i) {
     printf "%s%s\n", groups++ ? "\n" : "", title
     count = split(list, names, " ")
@@ -19,6 +19,10 @@ NR == FNR { run[$1] = run[$1] " " $4; next }
 
 END {
     group("Everyday", everyday)
+    if (goal == "help") {
+        print "\nmake help-all also lists the targets for packages, longer suites and benchmarks."
+        exit
+    }
     group("Building and releasing", building)
     group("Parts of make check", run["check"])
     group("Further suites of CI (.ci/run)", run["ci"])

@@ -1,7 +1,7 @@
 # Steps of test/suites.txt that prepare what the steps after them share.
 .PHONY: test-deps check-build unit-build ci-deps ci-build
 test-deps: deps
-	$(call install_deps,$(DEPS_TEST))
+	$(call install_deps,$(DEPS_TEST),mold)
 
 check-build:
 	@$(MAKE) -j$(JOBS) --no-print-directory all $(B)/libwkim-internal.a
@@ -10,14 +10,14 @@ unit-build:
 
 ci-deps:
 	$(call install_deps,$(sort $(DEPS_BUILD) $(DEPS_PUSH) $(DEPS_TEST) $(DEPS_LINT) $(DEPS_GUIDES) $(DEPS_FUZZ) $(DEPS_BROWSER) \
-	  $(DEPS_HOSTS) $(DEPS_DOCS) ccache cmake curl fonts-wqy-microhei libnginx-mod-stream nginx pgbouncer postgresql prometheus python3-botocore wget))
+	  $(DEPS_HOSTS) $(DEPS_DOCS) $(DEPS_IDENTITY) libpq-dev mold ccache cmake curl fonts-wqy-microhei libnginx-mod-stream nginx pgbouncer postgresql prometheus python3-botocore wget))
 ci-build:
 	@$(MAKE) -s -j$(JOBS) --no-print-directory web app-packages mirror etcd-program $(B)/test/flood/strangers $(B)/test/fault/shim.so
 	@sh test/sdk/npm.sh
 	@sh test/browser/run.sh --version >/dev/null
 
 .PHONY: release-check test-tools
-release-check: test-deps ## the long suites to pass before a release, besides CI (root; STEPS="asan soak")
+release-check: test-deps ## the long suites to pass before a release, besides CI (root; STEPS="asan soak", AGAIN=1)
 	@CI=true KEEP_GOING=$(or $(KEEP_GOING),1) python3 test/runner/steps.py release $(STEPS)
 
 .PHONY: timed
@@ -25,7 +25,8 @@ timed: all examples test-deps ## assertions on time, rates and resident memory; 
 	@python3 test/api/run.py --timed $(ONLY)
 
 test-tools: lint-deps test-deps ## tests of the test runner and of make lint
-	@sh test/suites.sh "python3 test/runner/test_runner.py" "python3 test/runner/test_steps.py" "python3 test/lint/test_lint.py"
+	@sh test/suites.sh "python3 test/runner/test_runner.py" "python3 test/runner/test_steps.py" "python3 test/runner/test_deps.py" \
+	  "python3 test/lint/test_lint.py"
 
 .PHONY: asan-build tsan-build unit-asan sanitized-unit server-asan server-tsan
 UNIT_BIN := $(filter $(addprefix $(B)/test/unit/,$(or $(addsuffix %,$(ONLY)),%)),$(TEST_BIN))

@@ -1,6 +1,6 @@
 """Every call with a queue works on a remote node or is listed here, and lib/remote/interface.def matches the headers.
 
-usage: remote_tables.py [--write]
+usage: lib/remote/tables.py [--write]
 
 --write regenerates interface.def, and gives new calls and accessors their first line (lib/node/remote.h).
 A new call gets WK_REMOTE_WRITE: change that to WK_REMOTE_READ if it is safe to repeat.
@@ -10,6 +10,7 @@ import pathlib
 import re
 import sys
 import textwrap
+from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TABLE = ROOT / "lib/remote/interface.def"
@@ -28,20 +29,21 @@ CALL = r"int (wkim_\w+)\(\s*wkim_node \*\w+,([^()]*?)\s*wkim_queue \*\w+,\s*uint
 ACCESSOR = r"(?:const )?(wkim_\w+) \*?(wkim_reply_\w+)\(const wkim_reply \*r(,\s*size_t i)?\)"
 
 
-def is_local(name):
+def is_local(name: str) -> bool:
     return any(fnmatch.fnmatch(name, pattern) for pattern in LOCAL)
 
 
-def variables(declarations):
+def variables(declarations: list[str]) -> Iterator[tuple[str, bool, str]]:
     """(type, is a pointer, name) of each."""
     for declaration in filter(str.strip, declarations):
         kind, names = declaration.replace("const ", "").split(None, 1)
         yield from ((kind, "*" in name, name.strip("* \n")) for name in names.split(","))
 
 
-def fields(rows, members, numbered):
+def fields(rows: dict[str, str], members: list[tuple[str, bool, str]], numbered: bool) -> str:
     """The fields of a row.  Adds the structs that they need to rows."""
-    found, counts = [], set()
+    found = []
+    counts: set[int] = set()
     for i, (kind, pointer, name) in enumerate(members):
         if i in counts or name.startswith("reserved") or (i, kind, name) == (0, "size_t", "size"):
             continue
@@ -56,18 +58,18 @@ def fields(rows, members, numbered):
     return " ".join(found)
 
 
-def add_struct(rows, name):
+def add_struct(rows: dict[str, str], name: str) -> None:
     if name not in PLAIN and name not in rows:
         members = list(variables(STRUCTS[name].split(";")))
         rows[name] = f"WK_STRUCT({name},{int(members[0][2] == 'size')}, {fields(rows, members, False)})"
 
 
-def wrapped(line, indent):
+def wrapped(line: str, indent: int) -> str:
     return textwrap.fill(line, 92, subsequent_indent=" " * indent, break_long_words=False)
 
 
-def table():
-    rows = {}
+def table() -> str:
+    rows: dict[str, str] = {}
     add_struct(rows, "wkim_node_stats")
     for name, parameters in re.findall("WKIM_API " + CALL, HEADERS):
         if not is_local(name):
@@ -76,20 +78,20 @@ def table():
         if not is_local(name):
             add_struct(rows, kind)
             rows[name] = f"WK_PART({name},{kind},{'SLICE' if kind == 'wkim_slice' else 'ITEM'}{'S' if index else ''})"
-    return ("/* Generated from include/wkim by test/bindings/remote_tables.py --write. */\n"
+    return ("/* Generated from include/wkim by lib/remote/tables.py --write. */\n"
             + "".join(re.sub(r",(?=\S)", ", ", wrapped(row, 4)) + "\n" for row in rows.values())
             + "#undef WK_STRUCT\n#undef WK_CALL\n#undef WK_PART\n")
 
 
-def with_branches(source, seen):
-    def call(match):
+def with_branches(source: str, seen: set[str]) -> str:
+    def call(match: re.Match[str]) -> str:
         seen.add(match[2])
         arguments = ", ".join("&" + name for _, _, name in variables(match[3].split(","))) or "NULL"
         if is_local(match[2]) or " ".join((match[5] or "").split()) == arguments:
             return match[0]
         return match[1] + wrapped(f"    WK_REMOTE_{match[4] or 'WRITE'}({arguments});", 20) + "\n"
 
-    def accessor(match):
+    def accessor(match: re.Match[str]) -> str:
         seen.add(match[3])
         line = f"    WK_REMOTE_{'SLICE' if match[2] == 'wkim_slice' else 'PART'}({'i' if match[4] else 0});\n"
         return match[0] if is_local(match[3]) else match[1] + line
@@ -98,8 +100,8 @@ def with_branches(source, seen):
     return re.sub(rf"^({ACCESSOR}\n{{\n)(?:    WK_REMOTE_.*\n)?", accessor, source, flags=re.M)
 
 
-def main():
-    seen = set()
+def main() -> bool:
+    seen: set[str] = set()
     wanted = {path: with_branches(path.read_text(), seen) for path in ROOT.glob("lib/node/**/*.c")}
     wanted[TABLE] = table()
     problems = [f"{name} is neither defined in lib/node nor listed as local"
@@ -110,7 +112,7 @@ def main():
         if "--write" in sys.argv:
             path.write_text(text)
         else:
-            problems.append(f"{path.relative_to(ROOT)} is outdated: run test/bindings/remote_tables.py --write")
+            problems.append(f"{path.relative_to(ROOT)} is outdated: run lib/remote/tables.py --write")
     for problem in problems:
         print("FAIL", problem)
     print(f"{int(not problems)} passed, {len(problems)} failed")

@@ -15,6 +15,7 @@
 #define STOP_MS 60000
 #define LINE_MS 5000 /* between lines about the progress when nobody sits at a terminal */
 #define SHOWN 20     /* records that are left out, on the terminal */
+#define DISCOVERY "cluster.discovery."
 
 struct import {
     const struct wk_options *options;
@@ -174,12 +175,40 @@ static int import_read(struct import *i, wkim_node *n, wkim_import_counts *c)
     return 2;
 }
 
-static int import_write(struct import *i, const wkim_config *cfg, wkim_import_counts *c)
+/* The node of an import serves nobody, so it calls no back-end and looks for no other node. */
+static int import_isolate(wkim_config *cfg)
+{
+    static const char *const off[][2] = {
+        {"datasource.addr", ""}, {"datasource.inProcess", "false"},
+        {"webhook.httpAddr", ""}, {"webhook.grpcAddr", ""}, {"webhook.inProcess", "false"},
+        {"push.httpAddr", ""}, {"push.inProcess", "false"},
+        {DISCOVERY "dns", ""}, {DISCOVERY "etcd.endpoints", ""},
+        {DISCOVERY "kubernetes.service", ""}, {DISCOVERY "zookeeper.servers", ""},
+    };
+
+    for (size_t k = 0; k < sizeof(off) / sizeof(off[0]); k++) {
+        if (strstr(off[k][0], DISCOVERY) && *wkim_config_get(cfg, off[k][0]) &&
+            !wkim_config_list(cfg, "cluster.initNodes", 0, NULL)) {
+            fprintf(stderr, "import: with %s, the node joins a cluster and cannot bring data: put "
+                            "this node alone into cluster.initNodes\n", off[k][0]);
+            return -1;
+        }
+        if (wkim_config_set(cfg, off[k][0], off[k][1], WKIM_SOURCE_FLAG, NULL) != WKIM_OK) {
+            fprintf(stderr, "import: %s\n", wkim_last_error()->text);
+            return -1;
+        }
+    }
+    return 0;
+}
+
+static int import_write(struct import *i, wkim_config *cfg, wkim_import_counts *c)
 {
     wkim_error err = {0};
     wkim_node *n = NULL;
     int lock = -1, rc = 2;
 
+    if (import_isolate(cfg) != 0)
+        return 2;
     if (wk_process_folders(cfg, &err) != WKIM_OK || wk_process_lock(cfg, &lock, &err) != WKIM_OK) {
         fprintf(stderr, "import: %s\n", err.text);
         return 2;
@@ -207,7 +236,7 @@ static void import_init(struct import *i, const char *name, const struct wk_opti
     i->began_ms = i->line_ms = import_now_ms();
 }
 
-int wk_import(const wkim_config *cfg, const struct wk_options *o)
+int wk_import(wkim_config *cfg, const struct wk_options *o)
 {
     wkim_import_counts c = {.size = sizeof(c)};
     struct import i;

@@ -65,20 +65,32 @@ static const char *status_text(const json_t *o, const char *name)
     return text ? text : "";
 }
 
-/* Scripts wait for the exit code, so a warning of what will fail some day does not count. */
+/* Scripts restart the next node once the exit code is 0.  So a problem counts only if it is an
+ * outage, or if the loss of a node would make it worse.  The others change the verdict alone. */
+static int status_forbids_restart(const json_t *problem)
+{
+    static const char *const degraded[] = {
+        "node_offline", "figures_missing", "controller_leaderless", "disk_slow",
+        "acks_slow",    "delivery_behind", "connections_refused",   "logins_failing",
+    };
+    const char *key = status_text(problem, "key"), *severity = status_text(problem, "severity");
+
+    if (strcmp(severity, "critical") == 0)
+        return strcmp(key, "disk_low") != 0;
+    for (size_t i = 0; i < sizeof(degraded) / sizeof(degraded[0]); i++)
+        if (strcmp(key, degraded[i]) == 0)
+            return strcmp(severity, "degraded") == 0;
+    return 0;
+}
+
 static int status_has_fault(const json_t *health)
 {
     json_t *problem;
     size_t i;
 
-    json_array_foreach (json_object_get(health, "reasons"), i, problem) {
-        const char *key = status_text(problem, "key");
-
-        if (strcmp(status_text(problem, "severity"), "notice") != 0 &&
-            strcmp(key, "certificate_expiring") != 0 && strcmp(key, "disk_low") != 0 &&
-            strcmp(key, "files_low") != 0 && strcmp(key, "setting_not_used") != 0)
+    json_array_foreach (json_object_get(health, "reasons"), i, problem)
+        if (status_forbids_restart(problem))
             return 1;
-    }
     return 0;
 }
 

@@ -3,8 +3,11 @@
 The quick rows run by default, and all with WKIM_ALL_FAILURES=1 (`make failures`).
 """
 import collections
+import http.server
+import json
 import os
 import re
+import threading
 import time
 import unittest
 
@@ -21,7 +24,7 @@ from test_metrics import scrape
 OPTIONS = {"cluster": {"slotCount": f.load.SLOTS}, **ACCOUNTS}
 DOWN, MAJORITY, DISK = "one-node-is-down", "the-majority-is-lost", "the-disk-is-full-failing-or-slow"
 CERTIFICATE, REFUSED = "a-certificate-expires", "connections-are-refused"
-EARLY = {"certificate_expiring", "disk_low"}  # `status` still exits with 0
+EARLY = {"certificate_expiring", "disk_low", "webhook_lag"}  # `status` still exits with 0
 OUTAGE = "slots_without_leader node_offline:-1 node_offline:-2"
 
 # ready: /readyz of each node: + is 200, - is 503, x is not asked. problems: key, or key:index of its node.
@@ -156,6 +159,34 @@ class Failures(Site):
 
 for name, case in (QUICK | SLOW if os.environ.get("WKIM_ALL_FAILURES") else QUICK).items():
     setattr(Failures, f"test_{name}", lambda self, row=case: self.check(row))
+
+
+class ExitCode(Site):
+    def test_only_what_a_restart_affects_holds_up_an_upgrade(self):
+        """A relay in front of a healthy node adds one problem at a time, since some take minutes to cause."""
+        self.plan(1)
+        self.start()
+        node, problem = self.nodes[0], {}
+
+        class Relay(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                answer = node.call("GET", self.path)[1]
+                if self.path == "/cluster/health":
+                    answer.update(verdict=problem["severity"], reasons=[problem])
+                self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps(answer).encode())
+        relay = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Relay))
+        threading.Thread(target=relay.serve_forever, args=(0.05,), daemon=True).start()
+        self.addCleanup(relay.shutdown)
+        for code, severity, keys in (
+                (0, "degraded", "webhook_lag jwks_unavailable search_index_stopped files_low of_a_later_release"),
+                (0, "critical", "disk_low"),
+                (1, "degraded", "node_offline figures_missing disk_slow connections_refused"),
+                (1, "critical", "certificate_expired of_a_later_release")):
+            for key in keys.split():
+                problem.update(key=key, severity=severity, text="it has " + key)
+                status = f.command(node, "status", "--set", f"httpAddr=127.0.0.1:{relay.server_port}")
+                self.assertEqual(status.returncode, code, status.stdout)
+                self.assertRegex(status.stdout, f"(?s)verdict: {severity}\n.*it has {key}")
 
 
 class Figures(Site):

@@ -3,6 +3,8 @@
 
 static struct wk_histogram *measure_histogram(struct wk_node_shard *ns, uint32_t what)
 {
+    if (what == WK_API_SENT)
+        return &ns->count.api_send_time;
     return what < WK_ACK_KINDS ? &ns->count.sendack_time[what] : &ns->count.deliver_time;
 }
 

@@ -24,13 +24,14 @@
 #include "session/sealer.h"
 #include "session/session.h"
 
-/* Latencies that are measured: SENDACKs by kind of channel, and deliveries. */
+/* Latencies that are measured: SENDACKs by kind of channel, deliveries, and sends of the API. */
 enum wk_measured {
     WK_ACK_PERSON,
     WK_ACK_GROUP,
     WK_ACK_OTHER,
     WK_ACK_KINDS,
-    WK_DELIVERED = WK_ACK_KINDS
+    WK_DELIVERED = WK_ACK_KINDS,
+    WK_API_SENT
 };
 
 enum wk_close_reason {
@@ -115,7 +116,7 @@ struct wk_node_counters {
     uint64_t in_type[IM_TYPES], in_payload, out_payload;
     struct wk_session_counts frames;
     struct wk_histogram auth_time;          /* us from CONNECT read to the verdict */
-    struct wk_histogram sendack_time[WK_ACK_KINDS], deliver_time;
+    struct wk_histogram sendack_time[WK_ACK_KINDS], deliver_time, api_send_time;
 };
 
 /* Measurements that end with the round, so that the clock is not read for each message. */
@@ -387,6 +388,7 @@ struct wk_api_call {
     void (*fill)(struct wk_api_call *a, struct wkim_reply *r);
     struct wk_buf text;   /* scratch of fill: client_msg_no of a send */
     const char *refusal;  /* of a send: wk_stages_refusal */
+    uint64_t began_us;    /* of a send that is measured; otherwise 0 */
     struct wk_deferred signal;
 };
 /* Take *in and send.  WKIM_OK, or an error without an answer. */

@@ -274,6 +274,7 @@ class Truth(srv.Running, unittest.TestCase):
         self.assertGreater(m.get("wkim_send_ack_duration_seconds_sum", channel_type="person"), 0)
         self.assertLess(m.get("wkim_send_ack_duration_seconds_sum", channel_type="person"), 7 * 5)
         self.assertGreaterEqual(m.get("wkim_deliver_duration_seconds_count"), 16)
+        self.assertEqual(m.get("wkim_api_send_duration_seconds_count"), 4)
         self.assertEqual(m.get("wkim_http_requests_total", method="POST", route="/message/send", code="2xx"), 4)
         self.assertEqual(m.get("wkim_http_request_duration_seconds_count", method="POST",
                                route="/message/send"), 4)

@@ -99,6 +99,7 @@ class Monitoring(three.Running, unittest.TestCase):
             for name, wanted in {"wkim_connections": [1, 1, 0], "app_conn_count_total": [1, 1, 0],
                                  "wkim_auth_total": [1, 1, 0], "wkim_send_ack_total": [5, 0, 0],
                                  "wkim_send_ack_duration_seconds_count": [5, 0, 0],
+                                 "wkim_api_send_duration_seconds_count": [1, 1, 1],
                                  "wkim_messages_out_total": [0, 8, 0], "wkim_messages_out_bytes_total": [0, 23, 0],
                                  "wkim_messages_stored_total": [8] * 3, "wkim_recvack_pending": [0] * 3,
                                  "wkim_slot_apply_gap": [0] * 3, "wkim_append_errors_total": [0] * 3,

@@ -27,13 +27,18 @@ static char *prometheus_expression(const struct query *q)
 {
     const struct wk_value *v = q->value;
     const unsigned long long window = q->step_s > WINDOW_S_MIN ? q->step_s : WINDOW_S_MIN;
-    const char *rows = v->metric;
+    const char *rows = v->metrics[0];
     char value[300];
 
     if (v->kind == WK_KIND_GAUGE)
         (void)snprintf(value, sizeof(value), "sum by(instance)(%s)", rows);
     else if (v->kind == WK_KIND_RATE)
         (void)snprintf(value, sizeof(value), "sum by(instance)(rate(%s[%llus]))", rows, window);
+    else if (v->metrics[1]) /* their labels differ, so `or` keeps all rows */
+        (void)snprintf(
+            value, sizeof(value),
+            "histogram_quantile(0.99, sum by(instance,le)(rate(%s[%llus]) or rate(%s[%llus])))",
+            rows, window, v->metrics[1], window);
     else
         (void)snprintf(value, sizeof(value),
                        "histogram_quantile(0.99, sum by(instance,le)(rate(%s[%llus])))", rows,

@@ -21,7 +21,8 @@ static const char *const chart_metrics[] = {
 #define CHARTS (sizeof(chart_metrics) / sizeof(chart_metrics[0]))
 
 const struct wk_value wk_values[WK_VALUES] = {
-#define WK_VALUE(name, kind, total, ...) { #name, WK_KIND_##kind, WK_TOTAL_##total, __VA_ARGS__ },
+#define WK_VALUE(name, kind, total, scale, ...)                                                    \
+    { #name, WK_KIND_##kind, WK_TOTAL_##total, scale, { __VA_ARGS__ } },
 #include "http/metrics/values.def"
 #undef WK_VALUE
 };
@@ -107,8 +108,9 @@ static void history_sample(struct wk_http *h, struct sample *out)
         for (int k = 0; k < WK_VALUES; k++) {
             const struct wk_value *v = &wk_values[k];
 
-            if (strncmp(v->metric, line, n) == 0 && !v->metric[n])
-                history_add_line(&out->of[k], line);
+            for (size_t i = 0; i < WK_VALUE_METRICS && v->metrics[i]; i++)
+                if (strncmp(v->metrics[i], line, n) == 0 && !v->metrics[i][n])
+                    history_add_line(&out->of[k], line);
         }
     }
     wk_jsonbuf_fini(&b);

@@ -15,12 +15,13 @@ enum {
     WK_VALUES
 };
 
+#define WK_VALUE_METRICS 2
 struct wk_value {
     const char *name;
     enum { WK_KIND_GAUGE, WK_KIND_RATE, WK_KIND_P99 } kind;
     enum { WK_TOTAL_SUM, WK_TOTAL_MAX, WK_TOTAL_MIN } total;
     int scale;
-    const char *metric;
+    const char *metrics[WK_VALUE_METRICS]; /* added up; the second may be NULL */
 };
 extern const struct wk_value wk_values[WK_VALUES];
 

@@ -177,15 +177,23 @@ static void api_signal(struct wk_shard *s, struct wk_deferred *d)
     api_free(a);
 }
 
-/* The caller is woken once for all answers of a round, not for each of them. */
-static void api_signal_soon(struct wk_api_call *a)
+/* The shard in whose round the call ends; NULL: it ends outside of one. */
+static struct wk_shard *api_shard(const struct wk_api_call *a)
 {
     struct wk_shard *s = atomic_load(&a->node->stopping)
                              ? NULL
                              : wk_cluster_shard_of(a->node->cluster, a->call.slot);
 
+    return s && wk_shard_is_owner(s) ? s : NULL;
+}
+
+/* The caller is woken once for all answers of a round, not for each of them. */
+static void api_signal_soon(struct wk_api_call *a)
+{
+    struct wk_shard *s = api_shard(a);
+
     a->signal.run = api_signal;
-    if (s && wk_shard_is_owner(s))
+    if (s)
         wk_shard_defer(s, WK_STAGE_END, &a->signal);
     else
         api_signal(s, &a->signal);
@@ -195,8 +203,11 @@ static void api_done(struct wk_call *c)
 {
     struct wk_api_call *a = WK_CONTAINER(c, struct wk_api_call, call);
     struct wkim_reply *r = a->queue ? wk_reply_new(WKIM_REPLY_CALL, a->tag) : NULL;
+    struct wk_shard *measuring = a->began_us ? api_shard(a) : NULL;
     bool first = false;
 
+    if (measuring)
+        wk_node_measure(wk_node_shard(a->node, measuring), WK_API_SENT, a->began_us);
     if (r) {
         wk_reply_result(r, c->code, c->reason);
         if (c->code == WKIM_OK)

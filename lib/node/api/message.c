@@ -74,6 +74,7 @@ static int message_send(wkim_node *n, const wkim_send *given, bool http, wkim_qu
         return rc;
     }
     a->fill = message_fill_send;
+    a->began_us = wk_clock_now_us(n->clock);
     if (http && wk_stages_enabled(n) & WK_STAGES_HTTP)
         wk_api_send_staged(a);
     else

@@ -259,6 +259,19 @@ def expiring_certificate(site):
     return lambda: node.process.send_signal(signal.SIGHUP)
 
 
+def change_token(site):
+    """The node with the new credentials has a problem that only it can see."""
+    for node in site.nodes:
+        configure(node, {"managerToken": "old"})
+        node.headers = {"token": "old"}
+    repair, node = expiring_certificate(site), site.nodes[-1]
+    certify(node.root, 86400)
+    configure(node, {"managerToken": "new", "jwt": {"secret": "another-secret-for-manager-tests"}})
+    node.process.send_signal(signal.SIGHUP)
+    srv.eventually(lambda: site.assertEqual(node.call("GET", "/cluster/health")[0], 401))
+    return lambda: (certify(node.root, 90 * 86400), repair())
+
+
 def expired_certificate(site):
     node, control = site.nodes[0], faults(site.nodes[0])
     reload = expiring_certificate(site)

@@ -35,6 +35,7 @@ QUICK = {
                           "replicas_in_trouble:0 replicas_in_trouble:1 replicas_in_trouble:2", DISK),
     "unknown_command": Row(f.log_unknown_command, "+", "critical", "replicas_in_trouble:0", "a-slot-cannot-apply-a-log-entry"),
     "certificate_expiring": Row(f.expiring_certificate, "++", "degraded", "certificate_expiring:1", CERTIFICATE),
+    "token_changes": Row(f.change_token, "++", "degraded", "certificate_expiring:1", CERTIFICATE),
     "certificate_expired": Row(f.expired_certificate, "+", "critical", "certificate_expired:0", CERTIFICATE),
     "node_full": Row(f.connect_until_refused, "+", "degraded", "connections_refused:0", REFUSED,
                      {"limits": {"maxConnections": 3}}),
@@ -150,7 +151,8 @@ class Failures(Site):
 
     def test_the_rows_and_the_advice_follow_the_manual(self):
         symptoms = (three.ROOT / "docs/operations.md").read_text().split("Routine work")[0]
-        procedures = {"check-the-cluster", "replace-a-dead-node", "restore-a-backup", "a-message-did-not-arrive"}
+        procedures = {"check-the-cluster", "replace-a-dead-node", "restore-a-backup", "a-message-did-not-arrive",
+                      "the-nodes-have-different-tokens"}
         self.assertEqual(set(re.findall(r"#([\w-]+)\)", symptoms)) - {row.section for row in (QUICK | SLOW).values()}, procedures)
         for page, anchor in re.findall(r'"([\w-]+\.md)#([\w-]+)"', (three.ROOT / "lib/http/health/problems.def").read_text()):
             headings = re.findall(r"^#+ (.*)", (three.ROOT / "docs" / page).read_text(), re.MULTILINE)
@@ -204,6 +206,16 @@ class Figures(Site):
         srv.eventually(lambda: self.assertEqual(
             [scrape(node).get("wkim_send_failures_total", source=source) for source in ("client", "api")], [1, 5]))
         srv.eventually(lambda: self.assertGreater(self.overview()["tiles"]["send_failures_rate"], 0))
+
+    def test_send_latency_includes_the_http_api(self):
+        self.plan(1)
+        node, control = self.nodes[0], f.faults(self.nodes[0])
+        self.start()
+        control.set("log", "sync", delay_ms=600)
+        self.addCleanup(control.end)
+        self.assertEqual(node.post("/message/send", f.MESSAGE)[0], 200)
+        srv.eventually(lambda: self.assertGreater(self.overview()["tiles"]["ack_p99_ms"], 500))
+        self.assertIn("acks_slow", [problem["key"] for problem in self.admin.get("overview/node")["problems"]])
 
     def test_delivery_latency_leaves_out_the_wait_for_the_offline_webhook(self):
         """That wait takes at least 100 ms, so one shorter measurement is proof."""

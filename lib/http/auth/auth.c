@@ -27,8 +27,6 @@ int wk_auth_operator(const struct wk_req *r)
         is_one |= strncmp(r->route->path, paths[i], strlen(paths[i])) == 0;
     if (r->route->side != WK_SIDE_API || !is_one)
         return 1;
-    if (r->relayed && strcmp(r->route->path, "/cluster/health") == 0)
-        return 1; /* the node that collects the reports has checked where its caller is */
     return wk_auth_is_operator(r);
 }
 

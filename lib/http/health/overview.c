@@ -63,8 +63,11 @@ static void overview_judge_answer(const json_t *answer, json_t *list)
     const char *message = wk_doc_str(json_object_get(body, "error"), "message");
 
     if (status != 200) {
-        wk_problem_add(list, status == 504 ? WK_PROBLEM_NODE_HANGS : WK_PROBLEM_FIGURES_MISSING, id,
-                       0, "the figures of node %lld are missing (%s)", id,
+        const enum wk_problem_kind kind = status == 504   ? WK_PROBLEM_NODE_HANGS
+                                          : status == 502 ? WK_PROBLEM_REPORT_REFUSED
+                                                          : WK_PROBLEM_FIGURES_MISSING;
+
+        wk_problem_add(list, kind, id, 0, "the figures of node %lld are missing (%s)", id,
                        *message ? message : "it is busy or runs an older release");
     } else if (json_array_extend(list, json_object_get(body, "problems")) != 0) {
         wk_check_figures(body, id, list);

@@ -6,12 +6,23 @@
 #include "base/mem.h"
 #include "http/memory.h"
 #include "http/manager/operator.h"
+#include "http/route.h"
 
 struct arrival {
     struct wk_work work;
     struct wk_relayed *handle;
     wkim_slice request;
 };
+
+/* The link has proved that a member asks, and that member has checked its caller.  So neither this
+ * node's own credentials nor its load can keep its problems out of the verdict. */
+static bool relayed_admit_report(struct wk_req *r)
+{
+    r->route = wk_route_find(r, r->head.path);
+    return r->route && !r->thread->stopping &&
+           (r->route->handler == wk_api_cluster_health ||
+            r->route->handler == wk_operator_overview_node);
+}
 
 /* After WKIM_OK, the request owns the handle. */
 static int relayed_start(const struct arrival *a)
@@ -40,7 +51,7 @@ static int relayed_start(const struct arrival *a)
         memcpy(r->body.p, body.p, body.n);
     r->body.n = body.n;
     r->relayed = a->handle;
-    if (wk_req_admit(r))
+    if (relayed_admit_report(r) || wk_req_admit(r))
         wk_req_handle(r);
     return WKIM_OK;
 }

@@ -23,8 +23,11 @@ class Push(srv.Running, unittest.TestCase):
         for uid in "ann", *members:
             register(self.server, uid)
 
-    def connect(self, uid, flag):
-        self.addCleanup(wkproto.login(self.server.tcp, uid, flag=flag).close)
+    def connect(self, uid, flag, **more):
+        self.addCleanup(wkproto.login(self.server.tcp, uid, flag=flag, **more).close)
+
+    def notified(self, message_id):
+        return sorted(device["token"] for device in self.pushed.wait(message_id)["devices"])
 
     def test_registrations(self):
         self.start(["bob"])
@@ -87,19 +90,54 @@ class Push(srv.Running, unittest.TestCase):
             event = self.pushed.wait(say(User(self.server, f"new{n}", channel_id="muted", channel_type=1)))
             self.assertEqual(event["devices"][0]["badge"], n + 1)
 
+    def test_a_replaced_token_takes_its_registrations_along(self):
+        self.start(["bob", "eve"])
+        register(self.server, "bob", "browser", device_flag=1)
+        for uid, level in ("bob", 1), ("eve", 0):
+            for token in "first", "first":
+                self.ann.ok("/user/token", uid=uid, token=token, device_level=level)
+        self.assertEqual(self.notified(say(self.ann)), ["bob-browser", "bob-phone", "eve-phone"])
+        self.pushed.status = 500
+        waiting = say(self.ann)
+        self.ann.ok("/user/token", uid="bob", token="second", device_level=1)
+        self.ann.ok("/user/token/batch", users=[{"uid": "eve", "token": "second"}])
+        register(self.server, "bob", "new")
+        self.pushed.recover()
+        self.assertLessEqual(set(self.notified(waiting)), {"bob-browser", "bob-new"})
+        self.assertEqual(self.notified(say(self.ann)), ["bob-browser", "bob-new"])
+
+    def test_a_message_is_shown_only_to_its_visibles(self):
+        self.start(["bob", "eve"])
+        say(self.ann, visibles=[None])
+        self.ann.send('{content: "lenient", "visibles": ["bob"]}', header={"red_dot": 1})
+        self.assertEqual(self.notified(say(self.ann, visibles=["bob", "stranger"], mention={"uids": ["eve"]})), ["bob-phone"])
+        for everybody in [], None:
+            self.assertEqual(self.notified(say(self.ann, visibles=everybody)), ["bob-phone", "eve-phone"])
+        self.assertEqual(len(self.pushed.accepted), 3)
+
+    def test_device_ids_tell_browsers_apart(self):
+        self.start(["bob", "eve"])
+        for uid in "bob", "eve":
+            for browser in "home", "work":
+                register(self.server, uid, browser, device_flag=1)
+        self.connect("bob", 1, device="work")
+        self.connect("eve", 1, device="unknown")
+        self.assertEqual(self.notified(say(self.ann)), ["bob-home", "bob-phone", "eve-phone"])
+
     def test_a_retry_is_selected_again_and_delays_no_other_webhook(self):
         others = Pushed(self)
-        self.start(["away", "read", "cleared", "left", "online", "gone", "answered"],
+        self.start(["away", "read", "cleared", "left", "online", "gone", "answered", "back"],
                    {"httpAddr": others.url, "focusEvents": ["msg.offline"]})
         ann, self.pushed.status = self.ann, 500
         recalled, edited = say(ann), say(ann)
-        self.assertEqual(len(others.wait(edited)["to_uids"]), 7)
+        self.assertEqual(len(others.wait(edited)["to_uids"]), 8)
         srv.eventually(lambda: self.assertTrue(self.pushed.refused))
         ann.ok("/message/revoke", message_id=recalled)
         ann.ok("/message/update", **edit(edited, "new"))
         ann.ok("/conversations/read", uid="read", message_seq=2)
         ann.ok("/conversations/clear", uid="cleared", message_seq=2)
-        ann.ok("/channel/subscriber_remove", subscribers=["left"])
+        ann.ok("/channel/subscriber_remove", subscribers=["left", "back"])
+        ann.ok("/channel/subscriber_add", subscribers=["back"])
         ann.ok("/push/unregister", uid="gone", device_id="phone")
         self.connect("online", 0)
         User(self.server, "answered").send("seen")
@@ -178,6 +216,19 @@ class WithDataSource(srv.Running, unittest.TestCase):
         self.pushed.status = 200
         self.assertEqual([self.notified(one) for one in sent], [["bob"]] * 4)
         self.assertEqual(len(self.pushed.accepted), 4)
+
+    def test_a_later_member_is_not_notified(self):
+        self.pushed.status = 500
+        sent = [self.send("quiet"), self.send("busy")]
+        self.server.kill()
+        for channel in "quiet", "busy":
+            self.source.group(channel, ["ann", "bob", "new"])
+        self.source.say(("getBlacklist", "busy"), 500)
+        self.server.start()
+        sent.append(say(User(self.server, "ann", channel_id="busy", channel_type=2)))
+        self.source.say(("getBlacklist", "busy"), [])
+        self.pushed.status = 200
+        self.assertEqual([self.notified(one) for one in sent], [["bob"], ["bob"], ["bob", "new"]])
 
     def test_a_message_waits_for_the_source_and_delays_no_other(self):
         self.source.group("room", ["ann", "bob", "eve"])

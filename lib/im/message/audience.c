@@ -50,7 +50,40 @@ int im_audience_subscribers(const struct im_audience *a, const struct im_members
     return a->ask.call.code != WKIM_OK || a->ask.known.failed ? WKIM_EBUSY : WKIM_OK;
 }
 
-int im_audience_may_read(const struct im_audience *a, const struct wk_row_channel *row,
+static int audience_stop(void *arg, wkim_slice uid, const struct wk_row_member *row)
+{
+    (void)arg;
+    (void)uid;
+    (void)row;
+    return WKIM_EDENIED;
+}
+
+/* The members that a data source names are put on record before each message, unless the channel
+ * is large.  Without a record, those of now count. */
+static int audience_had_joined(const struct im_audience *a, const struct wk_row_channel *row,
+                               wkim_slice uid, uint64_t seq)
+{
+    const struct im_members *told = a->ask.known.lists[WK_LIST_SUBSCRIBER];
+    const uint8_t list = told ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER;
+    struct wk_store *store = wk_slot_store(a->is->slot);
+    const uint32_t slot = wk_slot_id(a->is->slot);
+    struct wk_row_member member;
+
+    for (uint8_t i = 0; i < a->id.n_uids; i++) {
+        if (wk_slice_eq(uid, a->id.uids[i]))
+            return WKIM_OK;
+    }
+    const int rc = wk_member_get(store, slot, &a->ask.key, list, uid, &member);
+    if (rc != WKIM_ENOTFOUND)
+        return rc == WKIM_OK && member.join_seq > seq ? WKIM_EDENIED : rc;
+    if (!told || !im_members_has(told, uid))
+        return WKIM_EDENIED;
+    if (!im_known_is_recorded(&a->ask.known, a->ask.key.type, row) || !im_known_fits(told))
+        return WKIM_OK;
+    return wk_member_scan(store, slot, &a->ask.key, list, WK_LIT(""), audience_stop, NULL);
+}
+
+int im_audience_receives(const struct im_audience *a, const struct wk_row_channel *row,
                          wkim_slice uid, uint64_t seq)
 {
     const struct im_actor actor = {
@@ -59,5 +92,7 @@ int im_audience_may_read(const struct im_audience *a, const struct wk_row_channe
     uint64_t first = 0;
     const int rc = im_may_from(&actor, WKIM_ACTION_READ, &first);
 
-    return rc == WKIM_OK && seq < first ? WKIM_EDENIED : rc;
+    if (rc != WKIM_OK)
+        return rc;
+    return seq < first ? WKIM_EDENIED : audience_had_joined(a, row, uid, seq);
 }

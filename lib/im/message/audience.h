@@ -14,7 +14,8 @@ void im_audience_free(struct im_audience *a);
 /* The rest is for a reader thread. */
 /* Borrows the data source's subscribers, or NULL if they are stored.  Fails without its answer. */
 int im_audience_subscribers(const struct im_audience *a, const struct im_members **out);
-/* WKIM_OK, WKIM_EDENIED, or why it is not known. */
-int im_audience_may_read(const struct im_audience *a, const struct wk_row_channel *row,
+/* Whether uid was a recipient of the message and may still read it.  WKIM_OK, WKIM_EDENIED, or why
+ * it is not known. */
+int im_audience_receives(const struct im_audience *a, const struct wk_row_channel *row,
                          wkim_slice uid, uint64_t seq);
 #endif

@@ -7,14 +7,16 @@
 #define BADGES_MS 1000 /* after this, devices get no badge, so that the call does not time out */
 #define QUICK_BYTES 256
 
-#define FOUND_FIELDS(X) X(str, uid) X(str, device_id) X(u8, device_flag) X(str, open_json)
+/* others: (str device_id)* of the user's other registrations with this flag. */
+#define FOUND_FIELDS(X)                                                                            \
+    X(str, uid) X(str, device_id) X(u8, device_flag) X(str, others) X(str, open_json)
 IM_REQUEST(found, FOUND_FIELDS)
 
 struct filter {
     struct im_slot *is;
     struct wk_call *call;
     struct im_push_filter request;
-    struct wk_buf row, json;
+    struct wk_buf row, others, json;
     struct wk_buf found; /* (found)* */
     struct wk_cursor next;
     struct wk_call unread;
@@ -23,6 +25,18 @@ struct filter {
 };
 
 /* ---- on a reader thread ---------------------------------------------------------------------- */
+
+static void filter_list_others(struct filter *f, const struct im_registration *own)
+{
+    struct wk_cursor devices = wk_cursor(wk_buf_slice(&f->row));
+    struct im_registration d;
+
+    wk_buf_clear(&f->others);
+    while (im_registration_next(&d, &devices)) {
+        if (d.device_flag == own->device_flag && !wk_slice_eq(d.device_id, own->device_id))
+            wk_buf_str(&f->others, d.device_id);
+    }
+}
 
 static int filter_read_user(struct filter *f, const struct im_push_candidate *user, uint64_t now_ms)
 {
@@ -45,14 +59,16 @@ static int filter_read_user(struct filter *f, const struct im_push_candidate *us
     while (rc == WKIM_OK && !account.ban && im_registration_next(&d, &devices)) {
         if (user->device_id.n && !wk_slice_eq(user->device_id, d.device_id))
             continue;
+        filter_list_others(f, &d);
         wk_buf_clear(&f->json);
         im_registration_json(&f->json, &d);
         wk_buf_printf(&f->json, ",\"mentioned\":%s", user->mentioned ? "true" : "false");
         found_encode(&f->found, &(struct found){ .uid = d.uid,
                                                  .device_id = d.device_id,
                                                  .device_flag = d.device_flag,
+                                                 .others = wk_buf_slice(&f->others),
                                                  .open_json = wk_buf_slice(&f->json) });
-        rc = f->json.oom || f->found.oom ? WKIM_ENOMEM : WKIM_OK;
+        rc = f->others.oom || f->json.oom || f->found.oom ? WKIM_ENOMEM : WKIM_OK;
     }
     return rc;
 }
@@ -80,6 +96,18 @@ static bool filter_knows_clients(const struct im_slot *is)
     return is->leads || is->im->alone;
 }
 
+/* An app need not register with the device id of its connection, so a connection stands for every
+ * registration of its flag unless it has the id of one. */
+static bool filter_is_login_of(const struct im_login *l, const struct found *d)
+{
+    struct wk_cursor others = wk_cursor(d->others);
+    bool is_other = l->flag != d->device_flag;
+
+    while (!is_other && wk_cursor_left(&others))
+        is_other = wk_slice_eq(wk_cursor_str(&others), im_login_device(l));
+    return !is_other;
+}
+
 static bool filter_is_connected(struct im_slot *is, const struct found *d)
 {
     const struct im_user *u = im_user_find(is, d->uid);
@@ -88,7 +116,7 @@ static bool filter_is_connected(struct im_slot *is, const struct found *d)
         return false;
     for (const struct wk_list *n = u->logins.next; n != &u->logins; n = n->next) {
         const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        if (l->flag == d->device_flag && !l->kicked &&
+        if (filter_is_login_of(l, d) && !l->kicked &&
             (!l->holder || l->holder->here || l->holder->whole))
             return true;
     }
@@ -165,6 +193,7 @@ static void filter_continue(struct filter *f)
     }
     wk_call_fini(&f->unread);
     wk_buf_fini(&f->row);
+    wk_buf_fini(&f->others);
     wk_buf_fini(&f->json);
     wk_buf_fini(&f->found);
     wk_free(f);

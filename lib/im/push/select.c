@@ -1,5 +1,5 @@
 /* IM_PUSH_SELECT: reads the message and its recipients, asks their slots, and drops those who have
- * answered or are denied.  That comes last, as it costs reads and few recipients get so far. */
+ * answered, left or are denied.  That comes last, as it costs reads and few get so far. */
 #include "im/push/push.h"
 #include "base/json.h"
 #include "cluster/scatter.h"
@@ -19,6 +19,7 @@ struct selection {
     struct im_audience *audience;
     const struct im_members *subscribers; /* from the data source, or NULL */
     struct im_members *mentioned;
+    struct im_members *visibles; /* NULL: the message is for all recipients */
     struct wk_scatter *filters;
 };
 
@@ -29,6 +30,7 @@ static void select_end(struct im_slot *is, struct wk_call *c)
 
     im_audience_free(s->audience);
     im_members_unref(s->mentioned);
+    im_members_unref(s->visibles);
     wk_scatter_free(s->filters);
     wk_buf_fini(&s->record);
     wk_free(s);
@@ -56,10 +58,9 @@ static int select_read_message(struct selection *s)
     return WKIM_OK;
 }
 
-static int select_read_mentions(struct selection *s)
+/* *out stays NULL unless the array has items. */
+static int select_read_uids(const struct selection *s, const json_t *uids, struct im_members **out)
 {
-    json_t *payload = wk_json_load(s->message.payload, 0, NULL);
-    const json_t *uids = json_object_get(json_object_get(payload, "mention"), "uids");
     struct wk_buf list = WK_BUF_INIT;
 
     for (size_t i = 0; i < json_array_size(uids); i++) {
@@ -69,16 +70,38 @@ static int select_read_mentions(struct selection *s)
             wk_buf_str(&list, uid);
     }
     int rc = list.oom ? WKIM_ENOMEM : WKIM_OK;
-    if (rc == WKIM_OK && list.n)
-        rc = im_members_build(&s->mentioned, wk_slot_cluster(s->is->slot), wk_buf_slice(&list));
+    if (rc == WKIM_OK && json_array_size(uids))
+        rc = im_members_build(out, wk_slot_cluster(s->is->slot), wk_buf_slice(&list));
     wk_buf_fini(&list);
+    return rc;
+}
+
+/* The SDKs take JSON that is refused here, so such a payload may hide itself from anybody. */
+static bool select_may_be_hidden(wkim_slice payload)
+{
+    const wkim_slice name = WK_LIT("\"visibles\"");
+
+    return payload.n && memmem(payload.p, payload.n, name.p, name.n);
+}
+
+static int select_read_payload(struct selection *s)
+{
+    json_t *payload = wk_json_load(s->message.payload, 0, NULL);
+    const json_t *mention = json_object_get(payload, "mention");
+
+    if (!payload)
+        return select_may_be_hidden(s->message.payload) ? WKIM_ENOTFOUND : WKIM_OK;
+    int rc = select_read_uids(s, json_object_get(mention, "uids"), &s->mentioned);
+    if (rc == WKIM_OK)
+        rc = select_read_uids(s, json_object_get(payload, "visibles"), &s->visibles);
     json_decref(payload);
     return rc;
 }
 
 static void select_add(struct selection *s, wkim_slice uid, wkim_slice device_id)
 {
-    if (!uid.n || wk_slice_eq(uid, s->message.from_uid))
+    if (!uid.n || wk_slice_eq(uid, s->message.from_uid) ||
+        (s->visibles && !im_members_has(s->visibles, uid)))
         return;
     const struct im_push_candidate candidate = {
         .uid = uid,
@@ -129,31 +152,13 @@ static int select_add_recipients(struct selection *s)
                           select_add_member, s);
 }
 
-/* WKIM_OK, WKIM_ENOTFOUND or an error. */
-static int select_is_recipient(const struct selection *s, wkim_slice uid)
-{
-    struct wk_row_member row;
-
-    if (select_id_names(s, uid))
-        return WKIM_OK;
-    if (s->subscribers)
-        return im_members_has(s->subscribers, uid) ? WKIM_OK : WKIM_ENOTFOUND;
-    return wk_member_get(s->store, s->call->slot, &s->request.key, WK_LIST_SUBSCRIBER, uid, &row);
-}
-
-static int select_add_again(struct selection *s)
+static void select_add_again(struct selection *s)
 {
     struct wk_cursor only = wk_cursor(s->request.only);
     struct im_push_target t;
 
-    while (im_push_target_decode(&t, wk_cursor_str(&only)) == WKIM_OK) {
-        const int rc = select_is_recipient(s, t.uid);
-        if (rc == WKIM_OK)
-            select_add(s, t.uid, t.device_id);
-        else if (rc != WKIM_ENOTFOUND)
-            return rc;
-    }
-    return WKIM_OK;
+    while (im_push_target_decode(&t, wk_cursor_str(&only)) == WKIM_OK)
+        select_add(s, t.uid, t.device_id);
 }
 
 static void select_read_candidates(struct im_slot *is, struct wk_call *c)
@@ -165,9 +170,11 @@ static void select_read_candidates(struct im_slot *is, struct wk_call *c)
     if (rc == WKIM_OK)
         rc = im_audience_subscribers(s->audience, &s->subscribers);
     if (rc == WKIM_OK)
-        rc = select_read_mentions(s);
-    if (rc == WKIM_OK)
-        rc = s->request.only.n ? select_add_again(s) : select_add_recipients(s);
+        rc = select_read_payload(s);
+    if (rc == WKIM_OK && s->request.only.n)
+        select_add_again(s);
+    else if (rc == WKIM_OK)
+        rc = select_add_recipients(s);
     c->code = im_push_optional(rc);
 }
 
@@ -180,7 +187,7 @@ static int select_keep(struct selection *s, wkim_slice target)
     int rc = im_push_target_decode(&t, target);
 
     if (rc == WKIM_OK)
-        rc = im_audience_may_read(s->audience, &s->channel, t.uid, s->request.seq);
+        rc = im_audience_receives(s->audience, &s->channel, t.uid, s->request.seq);
     if (rc != WKIM_OK)
         return rc == WKIM_EDENIED ? WKIM_OK : rc;
     rc = wk_sent_get(s->store, s->call->slot, &s->request.key, t.uid, &own_seq);

@@ -9,6 +9,7 @@ struct token {
     wkim_slice uid, token;
     uint8_t flag, level;
     uint64_t now_ms, expires_ms;
+    bool signs_out; /* from level 4: a replaced token takes its push registrations along */
 };
 
 static int user_decode_token(struct token *t, unsigned op, wkim_slice in)
@@ -21,6 +22,7 @@ static int user_decode_token(struct token *t, unsigned op, wkim_slice in)
     t->token = wk_cursor_str(&c);
     t->now_ms = wk_cursor_u64(&c);
     t->expires_ms = op == IM_TOKEN_SET_EXPIRING ? wk_cursor_u64(&c) : 0;
+    t->signs_out = wk_cursor_left(&c) && wk_cursor_u8(&c);
     const bool bad = c.bad || wkim_uid_check(t->uid) != WKIM_ID_FINE;
     return bad || t->token.n > WK_PROTO_STRING_BYTES_MAX ? WKIM_EINVAL : WKIM_OK;
 }
@@ -126,11 +128,17 @@ int im_token_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
     int rc = user_device_get(is, t.uid, t.flag, &old, &text);
     if (rc == WKIM_OK)
         row.created_ms = old.created_ms;
+    const bool replaces = rc == WKIM_OK && old.token.n && !wk_slice_eq(old.token, t.token);
     wk_buf_fini(&text);
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
         return rc;
     rc = t.level == WKIM_DEVICE_MASTER ? im_kick_note(is, txn, cmd, t.uid, t.flag) : WKIM_OK;
-    return rc == WKIM_OK ? im_device_put(is, txn, t.uid, &row) : rc;
+    if (rc == WKIM_OK)
+        rc = im_device_put(is, txn, t.uid, &row);
+    if (rc != WKIM_OK || !replaces || !t.signs_out)
+        return rc;
+    struct im_push_store registry = { .is = is, .txn = txn, .now_ms = t.now_ms };
+    return im_push_store_end(&registry, cmd, im_push_store_sign_out(&registry, t.uid, t.flag));
 }
 
 bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd)
@@ -139,7 +147,7 @@ bool im_token_set_applied(struct im_slot *is, const struct im_command *cmd)
 
     if (user_decode_token(&t, cmd->op, cmd->in) == WKIM_OK && t.level == WKIM_DEVICE_MASTER)
         im_user_kick(is, t.uid, t.flag, &im_token_kick);
-    return true;
+    return im_outbox_start(is, cmd);
 }
 
 static int user_decode_quit(wkim_slice in, wkim_slice *uid, int *flag, uint64_t *now)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs fuzzers, SECONDS each, and ends with the counts. Findings stay in build/fuzz/findings.
-# usage: test/fuzz/run.sh SECONDS PROGRAM...      (make fuzz builds them)
+# usage: test/fuzz/run.sh SECONDS PROGRAM...      (make fuzz builds them; FUZZ_SEED=0 draws a seed)
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 seconds=${1:-10}
@@ -18,7 +18,7 @@ for program in "$@"; do
     [ ! -s "$out/seeds/$name.dict" ] || words=-dict=$out/seeds/$name.dict
     # The limit of one input is time of the wall: a busy machine must not look like a hang.
     # shellcheck disable=SC2086
-    if "$program" -max_total_time="$seconds" -timeout=90 -rss_limit_mb=2048 -max_len=8192 \
+    if "$program" -max_total_time="$seconds" -seed="${FUZZ_SEED:-0}" -timeout=90 -rss_limit_mb=2048 -max_len=8192 \
         -artifact_prefix="$out/findings/$name-" -print_final_stats=1 $words \
         "$out/corpus/$name" "$out/seeds/$name" \
         >"$out/$name.log" 2>&1; then

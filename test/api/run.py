@@ -28,7 +28,7 @@ import results
 HERE = pathlib.Path(__file__).resolve().parent
 FIRST_PORT, PORTS = 27000, 1000             # shared out among the workers
 MAX_JOBS = 12
-PATIENCE = 6                                # times the seconds below, with --slow
+PATIENCE, SLOW_PATIENCE = 3, 6              # times the seconds below: the limit is for a hang, not a busy machine
 # Slowest first.  (name, arguments of the quick run or None if it leaves the suite out, arguments of the whole run, seconds)
 SUITES = [
     ("test_export", None, [], 600),
@@ -81,8 +81,9 @@ def run_on_free_range(ranges, *arguments):
 
 def run(ports, suite, quick, slow):
     name, fast, full, limit = suite
-    if slow:
-        limit, full = limit * PATIENCE, fast if name.startswith("test_kill") else full
+    limit *= SLOW_PATIENCE if slow else PATIENCE
+    if slow and name.startswith("test_kill"):
+        full = fast
     env, server = dict(os.environ, WKIM_TEST_PORTS=ports), None
     began = time.monotonic()
     try:

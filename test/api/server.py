@@ -10,6 +10,7 @@ import os
 import pathlib
 import random
 import re
+import resource
 import shutil
 import signal
 import socket
@@ -31,6 +32,9 @@ TIMED = "timed" in TAGS and not SANITIZED   # the machine is idle: time, rates a
 REPORT = re.compile(r"invariant broken|ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|: runtime error: ")
 LISTENERS = ("tcp", "http", "ws", "wss", "manager", "cluster")
 given = []      # ports of this process, oldest first: who asked may not listen yet
+# Some tests open more sockets than the 1024 that a login shell allows at first.
+SOFT_FILES, HARD_FILES = resource.getrlimit(resource.RLIMIT_NOFILE)
+resource.setrlimit(resource.RLIMIT_NOFILE, (max(SOFT_FILES, min(HARD_FILES, 16384)), HARD_FILES))
 
 
 def timed(test):
@@ -204,6 +208,16 @@ class Server:
         self.process.send_signal(signal.SIGKILL)
         self.process.wait()
 
+    @contextlib.contextmanager
+    def paused(self):
+        """The server finds all that is sent meanwhile at once, however slowly the test sends it."""
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED)
+        try:
+            yield
+        finally:
+            self.process.send_signal(signal.SIGCONT)
+
     def stop(self, wait=60.0):
         """Orderly; the exit status, or -9 when it had to be killed."""
         if self.alive():
@@ -256,13 +270,11 @@ class Server:
         return self.call("POST", path, body, timeout=timeout)
 
     def memory(self):
-        """Resident bytes; 0 of a sanitized server, which keeps what is freed."""
-        if SANITIZED:
-            return 0
+        """Resident bytes. Assert on them only if TIMED: they depend on the allocator and the host."""
         for line in pathlib.Path("/proc/%d/status" % self.process.pid).read_text().splitlines():
             if line.startswith("VmRSS:"):
                 return int(line.split()[1]) * 1024
-        return 0
+        raise AssertionError("the server has ended\n" + self.tail())
 
     def tail(self, lines=30):
         out = []

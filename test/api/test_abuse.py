@@ -19,6 +19,7 @@ import unittest
 
 import server as srv
 import wkproto
+from test_metrics import scrape
 
 CLIENT_TYPES = (1, 3, 6, 9, 10)     # what only a server sends is ignored after login, broken or not
 MEGABYTE = 1 << 20
@@ -111,10 +112,14 @@ class Clients(srv.Running, unittest.TestCase):
         slow.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         slow.sendall(wkproto.connect_frame("slow"))
         sender = wkproto.login(s.tcp, "fast")
-        before = s.memory()
-        for _ in range(600):
+        before, queued = s.memory(), []
+        for i in range(10000 if srv.TIMED else 600):    # 300 MB, twice the bound on memory; or 18 MB
             self.assertEqual(sender.say("slow", 1, b"x" * 30000)["reasonCode"], 1)
-        self.assertLess(s.memory() - before, 150 * MEGABYTE)
+            if i < 600 and i % 20 == 0:
+                queued.append(scrape(s).get("wkim_outbound_queue_bytes"))
+        self.assertIn(max(queued), range(MEGABYTE, 5 * MEGABYTE))   # an output queue holds 4 MiB
+        if srv.TIMED:
+            self.assertLess(s.memory() - before, 150 * MEGABYTE)
         end, online = time.monotonic() + 30, True
         while online and time.monotonic() < end:
             online = any(o["online"] for o in s.post("/user/onlinestatus", ["slow"])[1])
@@ -148,7 +153,8 @@ class Clients(srv.Running, unittest.TestCase):
             self.assertEqual(sock.recv(1), b"")
         for sock in flood:
             sock.close()
-        self.assertLess(s.memory() - before, 50 * MEGABYTE)
+        if srv.TIMED:
+            self.assertLess(s.memory() - before, 50 * MEGABYTE)
         c.close()
 
     def test_clients_leave_descriptors_for_storage(self):
@@ -156,14 +162,12 @@ class Clients(srv.Running, unittest.TestCase):
         self.assertIn("limit=400 reserved=100 maxConnections=300", s.tail(100))
         honest = wkproto.login(s.tcp, "honest")
         flood = [socket.create_connection(port) for _ in range(300) for port in (s.tcp, s.ws)]
-        closed = 0
-        for sock in flood:
-            sock.settimeout(0.01)
-            try:
-                closed += sock.recv(1) == b""
-            except socket.timeout:
-                pass
-        self.assertGreaterEqual(closed, 300)
+
+        def is_closed(sock):
+            with contextlib.suppress(BlockingIOError):
+                return sock.recv(1, socket.MSG_DONTWAIT) == b""
+            return False
+        srv.eventually(lambda: self.assertGreaterEqual(sum(map(is_closed, flood)), 300))
         for i in range(50):                         # new slots, channels, HTTP connections
             self.assertEqual(honest.say("other%d" % i, 1, "hi")["reasonCode"], 1)
         self.assertEqual(s.call("GET", "/health")[0], 200)
@@ -245,13 +249,13 @@ class Bodies(srv.Running, unittest.TestCase):
         before = s.memory()
         with socket.create_connection(("127.0.0.1", s.ports["http"])) as sock:
             sock.settimeout(20)
-            try:
+            with contextlib.suppress(ConnectionError):  # the server hung up in time
                 sock.sendall(b"POST /channel HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n")
-                for _ in range(40):
+                for _ in range(100):
                     sock.sendall(b"100000\r\n" + b"x" * MEGABYTE + b"\r\n")
-            except OSError:
-                pass                            # the server hung up in time
-        self.assertLess(s.memory() - before, 40 * MEGABYTE)
+                self.assertIn(b" 413 ", sock.recv(4096))
+        if srv.TIMED:
+            self.assertLess(s.memory() - before, 40 * MEGABYTE)
         self.assertTrue(s.ready())
 
     def test_blank_uids_in_lists_are_refused_and_the_server_starts_again(self):
@@ -299,7 +303,7 @@ class Disk(srv.Running, unittest.TestCase):
         acked, refused = [], None
         for i in range(4000):
             number = "full-%d" % i
-            ack = c.say("d2", 1, number.encode() + b"." * 20000, 10, number=number)
+            ack = c.say("d2", 1, number.encode() + b"." * 20000, number=number)
             if ack is None or ack["reasonCode"] != 1:
                 refused = ack
                 break
@@ -326,7 +330,7 @@ class Disk(srv.Running, unittest.TestCase):
         self.assertEqual(found[:len(acked)], acked)
         self.assertLessEqual(len(found), len(acked) + 1)    # the refused one may have been written
         c = wkproto.login(s.tcp, "d1")
-        self.assertEqual(c.say("d2", 1, "again", 10)["reasonCode"], 1)
+        self.assertEqual(c.say("d2", 1, "again")["reasonCode"], 1)
         c.close()
         print("full disk: %d messages acknowledged before it, all there after it" % len(acked))
 

@@ -27,7 +27,7 @@ class Clients(srv.Running, unittest.TestCase):
         self.assertEqual([c.wait("RECV")["plain"] for c in (old, new)], [b"both", b"both"])
         ack = old.say("bob", 1, "ghost")
         self.assertEqual((ack["reasonCode"], ack["messageSeq"]), (KICKED, 0))
-        self.assertIsNotNone(old.wait("CLOSED", 4))
+        self.assertIsNotNone(old.wait("CLOSED", 4 if srv.TIMED else 20))
         self.assertEqual(bob.say("ann", 1, "later")["messageSeq"], 2)   # the ghost was not stored
         self.assertEqual(new.wait("RECV")["plain"], b"later")
         self.assertIsNone(bob.wait("RECV", 0.2))

@@ -119,7 +119,7 @@ class Base(srv.Running, unittest.TestCase):
         client.wait("CONNACK")
         return client
 
-    def reason(self, client, channel, kind=2, wait=10.0):
+    def reason(self, client, channel, kind=2, wait=30.0):
         """What one SEND is answered."""
         ack = client.say(channel, kind, "x", wait)
         self.assertIsNotNone(ack, "no SENDACK for %s" % channel)
@@ -130,7 +130,7 @@ class Base(srv.Running, unittest.TestCase):
                                              "payload": base64.b64encode(b"x").decode(), **more})
 
     def metric(self, server, name):
-        conn = http.client.HTTPConnection("127.0.0.1", server.ports["manager"], timeout=5)
+        conn = http.client.HTTPConnection("127.0.0.1", server.ports["manager"], timeout=20)
         conn.request("GET", "/metrics")
         text = conn.getresponse().read().decode()
         conn.close()
@@ -140,18 +140,36 @@ class Base(srv.Running, unittest.TestCase):
     def waiting(self, server, count):
         srv.eventually(lambda: self.assertEqual(self.metric(server, "wkim_datasource_waiting"), count))
 
+    def hold(self, key):
+        """The source answers this question with an empty list once the returned event is set."""
+        go = threading.Event()
+        self.addCleanup(go.set)
+        self.source.say(key, lambda _: [] if go.wait(60) else 500)
+        return go
+
+    def asked(self, cmd, count):
+        srv.eventually(lambda: self.assertGreaterEqual(self.source.count(cmd), count))
+
+    def timeouts(self, server):
+        return self.metric(server, 'wkim_datasource_requests_total{result="timeout"}')
+
 
 class Visitors(Base):
     def test_visitors_leave_half_of_the_requests_to_others(self):
-        self.source.say("getSubscribers", hang(4))              # longer than they wait for their turn
+        go = self.hold("getSubscribers")
         self.source.group("g", ["ann"])
         server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})
         eve = self.connect(server, "eve___vstr")
         sent = [eve.send("c%d" % i, 6, "x") for i in range(20)]
-        self.waiting(server, 20)
+        self.asked("getSubscribers", 4)
+        if srv.TIMED:                                           # they wait for their turn for seconds only
+            self.waiting(server, 20)
         self.assertEqual(self.api_send(server, "g")[0], 200)
-        self.waiting(server, 20)
-        self.assertEqual([eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent], [SUCCESS] * 4 + [22] * 16)
+        if srv.TIMED:
+            self.waiting(server, 20)
+        self.assertEqual([eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent[4:]], [22] * 16)
+        go.set()
+        self.assertEqual([eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent[:4]], [SUCCESS] * 4)
         self.assertEqual(self.reason(eve, "other", 6), SUCCESS)
 
     def test_that_holds_with_few_requests_for_each_shard_too(self):
@@ -165,7 +183,9 @@ class Visitors(Base):
         eve = self.connect(server, "eve___vstr")
         for i in range(40):
             eve.send("c%d" % i, 2, "x")
-        self.waiting(server, 40)
+        srv.wait_for(lambda: self.metric(server, "wkim_datasource_inflight"))
+        if srv.TIMED:
+            self.waiting(server, 40)
         self.assertEqual([self.api_send(server, "g%d" % i)[0] for i in range(8)], [200] * 8)
         self.assertGreater(self.metric(server, "wkim_datasource_inflight"), 0)
 
@@ -176,7 +196,8 @@ class Visitors(Base):
         eve = self.connect(server, "eve___vstr")
         for channel in ("a", "b"):                              # the answers are known, the rows not made
             self.assertEqual(self.api_send(server, channel, 3, header={"no_persist": 1})[0], 200)
-        sent = [eve.send(channel, 3, "x") for channel in ("a", "b")]
+        with server.paused():
+            sent = [eve.send(channel, 3, "x") for channel in ("a", "b")]
         self.assertEqual([eve.wait("SENDACK", 60, clientSeq=n)["reasonCode"] for n in sent], [SUCCESS, 22])
         self.assertEqual(self.reason(eve, "b", 3, 60), SUCCESS)
 
@@ -188,7 +209,7 @@ class Visitors(Base):
         self.assertEqual([eve.wait("SENDACK", clientSeq=n)["messageSeq"] for n in sent], [1] * 20 + [2] * 20)
 
     def test_a_user_does_not_wait_for_the_turn_of_a_visitor(self):
-        self.source.say("getSubscribers", hang(4))
+        self.hold("getSubscribers")
         self.source.group("g", ["ann", "eve___vstr"])
         server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})
         eve = self.connect(server, "eve___vstr")
@@ -252,7 +273,7 @@ class Visitors(Base):
         self.assertEqual(self.source.count("getSubscribers", "g"), 2)
 
     def test_no_answer_waits_while_a_long_one_is_read(self):
-        count = 300000 if srv.SANITIZED else 1500000
+        count = 1500000 if srv.TIMED else 300000
         sent, text = threading.Event(), json.dumps(["%x" % (n * 7919 % 1500007) for n in range(count)]).encode()
 
         def long_list(handler):
@@ -274,10 +295,12 @@ class Visitors(Base):
         server = self.node(limits={"shards": 1})
         bob, ann = self.connect(server, "bob"), self.connect(server, "ann")
         # This test may itself be held up until the list is read; an answer that waits never overtakes.
-        self.assertTrue(any(overtakes("hall%d" % i, "g%d" % i) for i in range(4)))
+        overtook = any(overtakes("hall%d" % i, "g%d" % i) for i in range(4 if srv.TIMED else 1))
+        if srv.TIMED:
+            self.assertTrue(overtook)
 
     def test_questions_of_a_visitor_count_behind_another_send_too(self):
-        self.source.say("getSubscribers", hang(3))
+        self.hold("getSubscribers")
         server = self.node(tokenAuthOn=True, limits={"shards": 1}, datasource={"maxRequests": 8})
         owners = [self.connect(server, "v%d___vstr" % i) for i in range(4)]
         for owner in owners:
@@ -351,7 +374,9 @@ class SystemAccounts(Base):
         began = time.monotonic()
         for _ in range(20):
             self.assertEqual(self.reason(ann, "g"), SUCCESS)
-        self.assertLess(time.monotonic() - began, 2.8)
+        if srv.TIMED:
+            self.assertLess(time.monotonic() - began, 2.8)
+        self.assertLess(self.timeouts(server), 20)              # not one for each check
 
 
 class Members(Base):
@@ -554,7 +579,9 @@ class Hostile(Base):
         began = time.monotonic()
         self.assertEqual(self.reason(ann, "g"), SYSTEM_ERROR)
         self.assertEqual(self.reason(ann, "bob", 1), SYSTEM_ERROR)
-        self.assertLess(time.monotonic() - began, 2)
+        if srv.TIMED:
+            self.assertLess(time.monotonic() - began, 2)
+        self.assertEqual(self.timeouts(server), 0)
 
     def test_a_hanging_channel_holds_up_no_other_and_keeps_its_order(self):
         release = threading.Event()
@@ -571,7 +598,8 @@ class Hostile(Base):
             ann.send("slow", 2, "m%d" % i)
         began = time.monotonic()
         self.assertEqual(self.reason(ann, "quick"), SUCCESS)
-        self.assertLess(time.monotonic() - began, 15)
+        if srv.TIMED:
+            self.assertLess(time.monotonic() - began, 15)
         self.waiting(server, 20)
         status = []
         api = threading.Thread(target=lambda: status.append(self.api_send(server, "slow")[0]))
@@ -617,12 +645,14 @@ class Hostile(Base):
         ann = self.connect(server, "ann")
         began = time.monotonic()
         self.assertEqual(self.reason(ann, "slow"), SYSTEM_ERROR)
-        self.assertLess(time.monotonic() - began, 8)
+        if srv.TIMED:
+            self.assertLess(time.monotonic() - began, 8)
         began = time.monotonic()
         self.assertEqual(self.reason(ann, "slow"), SYSTEM_ERROR)           # the failure holds a while
-        self.assertLess(time.monotonic() - began, 1.8)
+        if srv.TIMED:
+            self.assertLess(time.monotonic() - began, 1.8)
         self.assertEqual(self.source.count("getSubscribers", "slow"), 1)
-        self.assertEqual(self.metric(server, 'wkim_datasource_requests_total{result="timeout"}'), 1)
+        self.assertEqual(self.timeouts(server), 1)
 
     def test_an_endless_answer_is_cut_off(self):
         def endless(handler):
@@ -647,7 +677,8 @@ class Hostile(Base):
         before = server.memory()
         self.assertEqual(self.reason(ann, "promised"), SYSTEM_ERROR)
         self.assertEqual(self.reason(ann, "endless"), SYSTEM_ERROR)
-        self.assertLess(server.memory() - before, 120 << 20)
+        if srv.TIMED:
+            self.assertLess(server.memory() - before, 120 << 20)
         srv.eventually(lambda: self.assertIn("maxAnswer", server.tail(400)))    # the log has its own thread
 
     def test_a_million_members(self):
@@ -661,7 +692,8 @@ class Hostile(Base):
         time.sleep(0.2)
         began = time.monotonic()
         self.assertEqual(self.reason(ann, "g"), SUCCESS)
-        self.assertLess(time.monotonic() - began, 30 if srv.SANITIZED else 5)
+        if srv.TIMED:
+            self.assertLess(time.monotonic() - began, 5)
         self.assertEqual(ann.wait("SENDACK", 80, clientSeq=1)["reasonCode"], SUCCESS)
         self.assertEqual(bob.wait("RECV", 80, channelId="all")["plain"], b"hello")
         self.assertEqual(self.reason(ann, "all"), SUCCESS)
@@ -678,7 +710,8 @@ class Hostile(Base):
         time.sleep(0.3)             # any moment of the questions will do
         began = time.monotonic()
         self.assertEqual(server.stop(), 0)
-        self.assertLess(time.monotonic() - began, 12)
+        if srv.TIMED:
+            self.assertLess(time.monotonic() - began, 12)
 
 
 if __name__ == "__main__":

@@ -101,11 +101,20 @@ class Events(srv.Running, unittest.TestCase):
             eve.say("alice", 1, "", number="n%d" % i, setting=stream, flags=no_persist)
         self.assertEqual(self.sender_found(server, "passing"), "bot")
 
+    def wait_until_logged(self, server, text):
+        def logged(path):
+            with open(path, "rb") as segment:
+                return text.encode() in segment.read(1 << 20)
+        if srv.TIMED:
+            time.sleep(1.2)                      # the promise: in the log within a second
+        else:
+            srv.wait_for(lambda: any(map(logged, server.root.glob("data/**/log/*"))), what="the text in the log")
+
     def test_text_survives_kill(self):
         server = self.ready()
         self.delta(server, "e1", "Hel")
         self.delta(server, "e2", "lo ☃\n\"")
-        time.sleep(1.2)                          # the promise: in the log within a second
+        self.wait_until_logged(server, "lo ☃")
         server.kill()
         server.start()
         seen = self.message(server)
@@ -263,14 +272,14 @@ class Events(srv.Running, unittest.TestCase):
         server = self.ready()
         bob = self.connect(server, "bob")
         self.to_bob(server, "p1")
-        self.tell_bob(server, "p1", "He")
+        self.tell_bob(server, "p1", "Hello there")
         self.assertEqual(json.loads(bob.wait("EVENT")["data"])["from_uid"], "robot")
-        time.sleep(1.2)
+        self.wait_until_logged(server, "Hello there")
         server.kill()                            # what was in memory is gone, the message is not
         server.start()
         self.tell_bob(server, "p1", "y", kind="stream.close")
         events = server.post("/message/eventsync", {"channel_id": "bob", "channel_type": 1, "client_msg_no": "p1"})
-        self.assertEqual(events[1]["data"]["events"][0]["payload"], {"kind": "text", "text": "He"})
+        self.assertEqual(events[1]["data"]["events"][0]["payload"], {"kind": "text", "text": "Hello there"})
         status, _ = server.post("/message/event", {"channel_id": "bob", "channel_type": 1, "client_msg_no": "nosuch",
                                                    "event_id": "e", "event_type": "note"})
         self.assertEqual(status, 404)

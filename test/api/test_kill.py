@@ -60,7 +60,8 @@ class Book:
             return m
 
     def acked(self):
-        return [m for m in self.messages.values() if m.seq]
+        with self.lock:
+            return [m for m in self.messages.values() if m.seq]
 
     def open(self):
         return [m for m in self.messages.values() if not m.seq]
@@ -220,6 +221,8 @@ class Kill(srv.Running, unittest.TestCase):
         for t in self.threads:
             t.start()
         time.sleep(self.random.uniform(0.02, 0.8))
+        if n == self.rounds - 1:                # a slow machine makes up for the earlier rounds
+            srv.wait_for(lambda: len(self.book.acked()) > self.rounds * 20, 120, "enough messages")
 
     def history(self, key, viewer):
         """Reads on where the last reading ended; new rows only."""

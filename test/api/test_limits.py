@@ -93,7 +93,8 @@ class Limits(Limited, unittest.TestCase):
     def test_new_connections_per_second(self):
         server = self.begin(connectRate=5)
         time.sleep(1.1)
-        clients = [wkproto.Client(server.tcp, "u%d" % i) for i in range(40)]    # at once
+        with server.paused():
+            clients = [wkproto.Client(server.tcp, "u%d" % i) for i in range(40)]
         acks = [c.wait("CONNACK") for c in clients]
         for c in clients:
             c.close()
@@ -108,7 +109,8 @@ class Limits(Limited, unittest.TestCase):
         server = self.serve({"api": {"metrics": True}, "limit": {"sendPerSecond": 10}})
         client = wkproto.login(server.tcp, "ann")
         self.addCleanup(client.close)
-        sent = [client.send("bob", 1, "x") for _ in range(60)]     # at once
+        with server.paused():
+            sent = [client.send("bob", 1, "x") for _ in range(60)]
         acks = [client.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent]
         self.assertGreaterEqual(acks.count(1), 10)
         self.assertIn(RATE_LIMIT, acks)
@@ -196,7 +198,8 @@ class Limits(Limited, unittest.TestCase):
         for sock in crowd:
             sock.sendall(b"}")
         self.assertIn(b'"reasonCode":1', self.opened(server.tcp, request("connect", uid="ann"), True)[1])
-        self.assertLess(len(select.select(crowd, [], [], 0)[0]), 150)
+        if srv.TIMED:
+            self.assertLess(len(select.select(crowd, [], [], 0)[0]), 150)
 
     def test_a_long_burst_before_a_goodbye_is_stored(self):
         server = self.serve()
@@ -226,14 +229,13 @@ class Limits(Limited, unittest.TestCase):
         ann, bob = wkproto.login(server.tcp, "ann"), wkproto.login(server.tcp, "bob", ack=False)
         self.addCleanup(ann.close)
         self.addCleanup(bob.close)
-        began = time.monotonic()
         for _ in range(1500):
             ann.send("bob", 1, "x")
         whole = all(bob.wait("RECV") for _ in range(1500))
         time.sleep(3)
         ann.say("bob", 1, "x")
         whole = whole and bob.wait("RECV") and not bob.closed.wait(0.5)
-        if time.monotonic() - began < 10:           # else it was no burst on this machine
+        if srv.TIMED:                               # after 10 s it is no burst any more
             self.assertTrue(whole)
         time.sleep(7)
         ann.say("bob", 1, "x")

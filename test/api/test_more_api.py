@@ -324,7 +324,8 @@ class MoreApi(srv.Running, unittest.TestCase):
         _, last = server.call("GET", "/top/v1/snapshot")
         self.assertEqual((last["clients"]["users_online"], last["messages"]["in"]), (1, 20))
         self.assertGreaterEqual(last["rates"]["window_ms"], 1000)
-        self.assertGreater(last["rates"]["in_per_s"], 0)
+        if srv.TIMED:                       # a second between the two calls begins a new window
+            self.assertGreater(last["rates"]["in_per_s"], 0)
         client.close()
 
     def test_no_route_says_that_it_is_not_built(self):

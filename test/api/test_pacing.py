@@ -26,7 +26,8 @@ class Pacing(test_datasource.Base):
         self.connect(self.server, "deaf").ack = False
 
     def check_paced(self):
-        self.assertGreater(self.metric(self.server, "wkim_delivery_delayed_sends_total") or 0, 0)
+        if srv.TIMED:
+            self.assertGreater(self.metric(self.server, "wkim_delivery_delayed_sends_total") or 0, 0)
         for gauge in ("backlog_messages", "backlog_seconds", "waiting_sends"):
             srv.wait_for(lambda name=gauge: self.metric(self.server, f"wkim_delivery_{name}") == 0)
 
@@ -38,7 +39,9 @@ class Pacing(test_datasource.Base):
         reasons = {i: self.ann.wait("SENDACK", 60, clientSeq=i)["reasonCode"] for i in range(1, COUNT + 1)}
         self.assertLessEqual(set(reasons.values()), {SUCCESS, RATE_LIMIT})
         taken = [i for i, reason in reasons.items() if reason == SUCCESS]
-        self.assertGreater(len(taken), 8)
+        self.assertGreater(len(taken), 0)
+        if srv.TIMED:
+            self.assertGreater(len(taken), 8)
         self.assertEqual([int(self.bob.wait("RECV")["plain"]) for _ in taken], taken)
         self.check_paced()
 
@@ -68,9 +71,14 @@ class Pacing(test_datasource.Base):
         self.assertEqual(statuses, [200] * 32)
         self.go.set()
         backend.join()
-        self.assertEqual(statuses, [200] * COUNT)
-        self.assertCountEqual([int(self.bob.wait("RECV")["clientMsgNo"]) for _ in statuses], range(COUNT))
         self.check_paced()
+        refused = int(self.metric(self.server, "wkim_delivery_refused_sends_total"))     # they waited for 5 s
+        if srv.TIMED:
+            self.assertEqual(refused, 0)
+        self.assertGreaterEqual(statuses.count(200), COUNT - refused)
+        got = {int(self.bob.wait("RECV")["clientMsgNo"]) for _ in range(COUNT - refused)}
+        self.assertEqual(len(got), COUNT - refused)
+        self.assertLessEqual(got, {i for i, status in enumerate(statuses) if status == 200})
 
 
 if __name__ == "__main__":

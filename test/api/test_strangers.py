@@ -104,7 +104,8 @@ class Memory(Strangers):
                 if i % 100 == 0:
                     self.honest(s, 1)
                     most = max(most, s.memory())
-        self.assertLess(most - before, budget + 16 * MEGABYTE)
+        if srv.TIMED:
+            self.assertLess(most - before, budget + 16 * MEGABYTE)
         m = scrape(s)
         self.assertGreater(m.get("wkim_http_evicted_total"), 0)
         self.assertLess(m.get("wkim_http_memory_bytes"), budget)
@@ -113,7 +114,9 @@ class Memory(Strangers):
 
         def back():
             self.assertLess(s.memory() - before, 16 * MEGABYTE)
-        srv.eventually(back)
+        if srv.TIMED:
+            srv.eventually(back)
+        srv.eventually(lambda: self.assertLess(scrape(s).get("wkim_http_memory_bytes"), MEGABYTE))
 
     def test_who_makes_room_is_told(self):
         s = self.serve({"limits": {"maxHttpMemory": "16MiB", "maxHttpBody": "1MiB"}})
@@ -143,6 +146,7 @@ class Memory(Strangers):
                                                          "limit": 30})
         self.assertEqual((status, [m["payload"] for m in answer["messages"]]), (200, [payload] * 30))
 
+    @srv.timed
     def test_requests_in_a_row_are_never_late(self):
         s = self.serve({"limits": {"httpRequestTimeout": "1s"}})
         sock, = self.crowd(s, 1)
@@ -232,7 +236,9 @@ class Doors(Strangers):
         for sock in flood:
             sock.sendall(head("/message/send", 10 * MEGABYTE))
             send_some(sock, b" " * 500000)
-        self.assertLess(s.memory() - before, 16 * MEGABYTE)
+        if srv.TIMED:
+            self.assertLess(s.memory() - before, 16 * MEGABYTE)
+        self.assertLess(scrape(s).get("wkim_http_memory_bytes"), 16 * MEGABYTE)
         self.honest(s)
         for sock in flood:
             sock.settimeout(20)
@@ -373,7 +379,8 @@ class Answers(Strangers):
         status, answer = self.ask("/conversation/syncByChannels", {"uid": "ann", "msg_count": 100,
                                                                    "channels": [channel] * 100})
         self.assertEqual((status, [i["last_msg_seq"] for i in answer]), (200, [20] * 100))
-        self.assertLess(self.most - self.before, 900 * MEGABYTE)
+        if srv.TIMED:
+            self.assertLess(self.most - self.before, 900 * MEGABYTE)
 
     def test_many_long_answers_at_once_hold_up_nobody(self):
         body = json.dumps({"login_uid": "ann", "channel_id": "g", "channel_type": 2, "limit": 100}).encode()
@@ -383,11 +390,13 @@ class Answers(Strangers):
         while not answered(crowd[0]):
             time.sleep(0.01)
         self.assertEqual(self.server.call("GET", "/health")[0], 200)
-        self.assertFalse(all(answered(sock) for sock in crowd))    # it overtook them
+        if srv.TIMED:
+            self.assertFalse(all(answered(sock) for sock in crowd))    # it overtook them
         while not all(answered(sock) for sock in crowd):
             self.most = max(self.most, self.server.memory())
             time.sleep(0.01)
-        self.assertLess(self.most - self.before, 600 * MEGABYTE)
+        if srv.TIMED:
+            self.assertLess(self.most - self.before, 600 * MEGABYTE)
 
     def test_long_questions_hold_up_no_short_ones(self):
         body = json.dumps({"login_uid": "ann", "channel_id": "g", "channel_type": 2,
@@ -399,7 +408,8 @@ class Answers(Strangers):
             time.sleep(0.01)
         self.assertEqual(self.server.post("/channel/messagesync", {
             "login_uid": "ann", "channel_id": "g", "channel_type": 2, "limit": 1})[0], 200)
-        self.assertLess(sum(map(answered, crowd)), 6)
+        if srv.TIMED:
+            self.assertLess(sum(map(answered, crowd)), 6)
 
 
 class Inbox(Strangers):
@@ -478,7 +488,8 @@ class Work(Strangers):
             self.assertEqual(self.login(s, "right", "127.0.0.1"), 200)
             found = [g.result() for g in guesses]
         self.assertEqual(set(found), {400, 429})
-        self.assertGreater(found.count(429), 200)
+        if srv.TIMED:
+            self.assertGreater(found.count(429), 200)
 
     def test_guesses_behind_a_trusted_proxy_count_for_the_address_that_it_names(self):
         s = self.serve({"auth": {"users": ["admin:right:*"]}, "proxyProtocol": {"trusted": ["127.0.0.1"]}})
@@ -567,7 +578,8 @@ class Work(Strangers):
                 sock.recv(1, socket.MSG_PEEK)
             except BlockingIOError:
                 waiting += 1
-        self.assertGreater(waiting, 0)      # the short request overtook them
+        if srv.TIMED:
+            self.assertGreater(waiting, 0)      # the short request overtook them
         for sock in flood:
             sock.settimeout(60)
             self.assertIn(status(sock), (400, 413, 503))

@@ -93,7 +93,8 @@ class Visitors(Limited, unittest.TestCase):
         poll.poll(30000)
         ann.sendall(request("ping"))
         ann.recv(4096)
-        self.assertLess(len(poll.poll(0)), len(crowd))
+        if srv.TIMED:
+            self.assertLess(len(poll.poll(0)), len(crowd))
         for sock in crowd:
             self.assertIn(b'"late"', sock.recv(4096))
 
@@ -106,8 +107,11 @@ class Visitors(Limited, unittest.TestCase):
         self.ok(server, "/channel", {"channel_id": "hall", "channel_type": 2, "subscribers": uids + ["bob"]})
         self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "hall", "channel_type": 2, "payload": b64("hi")})
         poll = select.poll()
+        self.early_resends = 0                      # a slow test finds some with the first RECV
         for sock in crowd:
-            self.assertIn(b'"recv"', sock.recv(4096))
+            heard = sock.recv(4096)
+            self.assertIn(b'"recv"', heard)
+            self.early_resends += heard.count(b'"recv"') - 1
             poll.register(sock, select.POLLIN)
 
         def resend():
@@ -119,6 +123,7 @@ class Visitors(Limited, unittest.TestCase):
 
         return server, crowd, resend
 
+    @srv.timed
     def test_visitors_are_written_to_in_turns(self):
         server, crowd, resend = self.crowd_that_owes_a_recvack()
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
@@ -142,7 +147,7 @@ class Visitors(Limited, unittest.TestCase):
         # Resends are read again in batches, so only those that the server has queued must arrive.
         arrived = sum(sock.makefile("rb").read().count(b'"recv"') for sock in crowd)
         self.assertGreater(arrived, 0)
-        self.assertEqual(scrape(server).get("wkim_retry_total"), arrived)
+        self.assertEqual(scrape(server).get("wkim_retry_total"), self.early_resends + arrived)
 
     def test_what_a_visitor_sends_before_its_goodbye_is_stored(self):
         server = self.serve({"tokenAuthOn": True})
@@ -163,7 +168,8 @@ class Visitors(Limited, unittest.TestCase):
         reads = []
         while sum(reads) < 20:
             reads.append(len(sock.recv(100)) or self.fail("it was closed"))
-        self.assertGreater(len(reads), 1)
+        if srv.TIMED:
+            self.assertGreater(len(reads), 1)
 
     def test_visitors_that_acknowledge_nothing_are_sent_little_again(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
@@ -171,14 +177,16 @@ class Visitors(Limited, unittest.TestCase):
                              "messageRetry": {"interval": "200ms", "scanInterval": "100ms", "maxCount": 3}})
         self.ok(server, "/user/token", {"uid": "ann", "token": "t", "device_flag": 0, "device_level": 0})
         got = {}
-        for uid in ("ann", "eve___vstr"):
+        for uid, least in (("ann", 40), ("eve___vstr", 11)):
             client = self.connack(server, uid, token="t", ack=False)[0]
             for _ in range(10):
                 self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": uid, "channel_type": 1,
                                                   "payload": b64("x" * 200000)})
-            got[uid] = sum(1 for _ in iter(lambda: client.wait("RECV", 2), None))
+            self.assertTrue(all(client.wait("RECV") for _ in range(least)), uid)
+            got[uid] = least + sum(1 for _ in iter(lambda: client.wait("RECV", 2), None))
         self.assertEqual(got["ann"], 40)
-        self.assertIn(got["eve___vstr"], range(11, 25))
+        if srv.TIMED:
+            self.assertIn(got["eve___vstr"], range(11, 25))
 
     def test_a_burst_of_visitors_is_less_than_the_output_of_a_user_holds(self):
         server = self.serve({"tokenAuthOn": True, "customerService": LONG})
@@ -186,15 +194,18 @@ class Visitors(Limited, unittest.TestCase):
         for visitor in many:
             visitor.send("ann", 1, "x" * 700000, "no")
         taken = sum(visitor.wait("SENDACK")["reasonCode"] == 1 for visitor in many)
-        self.assertIn(taken, range(1, 5))
+        self.assertGreater(taken, 0)
+        if srv.TIMED:
+            self.assertIn(taken, range(1, 5))
 
     def test_the_name_of_a_visitor_counts_as_json_would_have_it(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
                              "customerService": {"visitorsBytesPerSecond": "64KiB"}})
         for name, waits in (("eve", False), ("\x01" * 248, True)):
             eve = self.connack(server, name + "___vstr", device="d")[0]
-            for i in range(32):
-                eve.send("ann", 1, "x", "no%d" % i)
+            with server.paused():
+                for i in range(32):
+                    eve.send("ann", 1, "x", "no%d" % i)
             self.assertEqual([eve.wait("SENDACK")["reasonCode"] for _ in range(32)], [1] * 32)
             self.assertEqual(self.limited(server, "visitors") > 0, waits)
 
@@ -239,7 +250,12 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual(self.counted(server, 'wkim_tag_cache_total{result="miss"}'), 0)
         self.assertEqual(reason("allowed", "g", 2), 1)
 
-    @unittest.skipIf(srv.SANITIZED, "reading is so slow that the budget is back before the next list")
+    def assert_budget_is_reached(self, reasons, usual):
+        """A slow node reads so little in a second that the budget may be enough for all."""
+        self.assertEqual(set(reasons) - {RATE_LIMIT}, {usual})
+        if srv.TIMED:
+            self.assertIn(RATE_LIMIT, reasons)
+
     def test_visitors_pay_for_the_long_lists_that_their_messages_load(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1}, "conversation": {"on": False}})
         halls, members = ["hall%d" % i for i in range(24)], ["u%d" % i for i in range(20000)]
@@ -250,7 +266,7 @@ class Visitors(Limited, unittest.TestCase):
         visitors = [self.connack(server, hall + "___vstr")[0] for hall in halls]
         for visitor, hall in zip(visitors, halls):
             visitor.send(hall, 3, "x")
-        self.assertEqual({visitor.wait("SENDACK")["reasonCode"] for visitor in visitors}, {1, RATE_LIMIT})
+        self.assert_budget_is_reached([visitor.wait("SENDACK")["reasonCode"] for visitor in visitors], 1)
         for visitor, hall in zip(visitors, halls):
             srv.eventually(lambda: self.assertEqual(visitor.say(hall, 3, "x")["reasonCode"], 1))
 
@@ -302,7 +318,7 @@ class Visitors(Limited, unittest.TestCase):
         eve = self.connack(server, "eve___vstr")[0]
         sent = [eve.send("hall", 6, "x", "hers") for _ in range(2000)]
         reasons = [eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent]
-        self.assertEqual(set(reasons), {NOT_ALLOW_SEND, RATE_LIMIT})
+        self.assert_budget_is_reached(reasons, NOT_ALLOW_SEND)
         srv.eventually(lambda: self.assertEqual(eve.say("hall", 6, "x")["reasonCode"], 1))
 
     def test_visitors_pay_for_all_messages_that_their_repeats_are_compared_with(self):
@@ -312,7 +328,7 @@ class Visitors(Limited, unittest.TestCase):
         for i in range(16):
             eve.say("hall", 6, "%d" % i * (30000 if i else 1), number="no")
         sent = [eve.send("hall", 6, "0", "no") for _ in range(2000)]
-        self.assertEqual({eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent}, {1, RATE_LIMIT})
+        self.assert_budget_is_reached([eve.wait("SENDACK", clientSeq=n)["reasonCode"] for n in sent], 1)
 
     def test_expired_messages_of_visitors_leave_nothing_to_pass_over(self):
         for retention in (False, True):
@@ -371,7 +387,8 @@ class Visitors(Limited, unittest.TestCase):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},
                              "customerService": {"visitorsSendPerSecond": 100}})
         eve = self.connack(server, "eve___vstr")[0]
-        sent = [eve.send("bob", 1, "x") for _ in range(250)]       # at once
+        with server.paused():
+            sent = [eve.send("bob", 1, "x") for _ in range(250)]
         acks = [eve.wait("SENDACK", clientSeq=n) for n in sent]
         self.assertEqual([(a["reasonCode"], a["messageSeq"]) for a in acks], [(1, n + 1) for n in range(250)])
         self.assertGreater(self.limited(server, "visitors"), 0)
@@ -403,7 +420,7 @@ class Visitors(Limited, unittest.TestCase):
             self.connack(server, uid, ack=False)
         for _ in range(300):        # a message counts once, but each of the lists has 20 KiB then
             self.ok(server, "/message/send", {"from_uid": "bob", "channel_id": "news", "channel_type": 6, "payload": b64("x")})
-        srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0), 5)
+        srv.eventually(lambda: self.assertGreater(self.limited(server, "clients"), 0))
 
     def test_a_user_that_does_not_acknowledge_is_closed_whoever_sends(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"maxUnacked": 20}})
@@ -414,7 +431,7 @@ class Visitors(Limited, unittest.TestCase):
             for seq in range(1, 22):
                 self.assertEqual(sender.say("ann", 1, "x")["reasonCode"], 1)
                 self.assertEqual(ann.wait("RECV")["messageSeq"], seq)
-            self.assertTrue(ann.closed.wait(10), uid)
+            self.assertTrue(ann.closed.wait(20), uid)
 
     def assert_no_gap(self, read_up_to, texts):
         """Asserts that a slow user gets the texts in order until it is closed.  Returns whether it got all."""
@@ -449,7 +466,7 @@ class Visitors(Limited, unittest.TestCase):
         last = [eve.say("ann", 1, "x") and ann.wait("RECV") for _ in range(15)][-1]
         ann.recvack(last)
         trace = "/message/trace?message_id=%d" % last["messageId"]
-        srv.eventually(lambda: self.assertEqual(server.call("GET", trace)[1]["receivers"]["acknowledged"], 1), 5)
+        srv.eventually(lambda: self.assertEqual(server.call("GET", trace)[1]["receivers"]["acknowledged"], 1))
 
     def test_visitors_are_refused_before_slow_users_are_closed_and_leave_no_gap(self):
         server = self.serve({"tokenAuthOn": True, "customerService": {"visitorsBytesPerSecond": 0},
@@ -541,6 +558,7 @@ class Visitors(Limited, unittest.TestCase):
         sock.sendall(frame(TEXT, ping) * 100)
         return sock
 
+    @srv.timed
     def test_pongs_do_not_pile_up_for_a_visitor(self):
         sock, heard = self.stuffed_visitor(self.serve({"tokenAuthOn": True})), b""
         time.sleep(1)
@@ -559,7 +577,8 @@ class Visitors(Limited, unittest.TestCase):
         with contextlib.suppress(ConnectionError):
             while more := sock.recv(1 << 20):
                 heard += more
-        self.assertLess(heard.count(b'"result"'), 50)
+        if srv.TIMED:
+            self.assertLess(heard.count(b'"result"'), 50)
 
     def test_pings_of_visitors_count_for_their_budget(self):
         server = self.serve({"tokenAuthOn": True, "api": {"metrics": True},

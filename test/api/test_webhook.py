@@ -231,7 +231,7 @@ class Webhook(unittest.TestCase):
 
         def serve(c):
             with c, contextlib.suppress(OSError):
-                c.settimeout(5)
+                c.settimeout(20)
                 data = b""
                 while b"\r\n\r\n" not in data:
                     data += c.recv(65536) or c.close() or b"\r\n\r\n"
@@ -249,7 +249,7 @@ class Webhook(unittest.TestCase):
                 answer = answers[int(text)][0]
                 c.sendall(answer[:-3] if answer.endswith(b"...") else answer)
                 if answer.endswith(b"..."):
-                    time.sleep(3)
+                    time.sleep(10)
 
         def accept():
             with contextlib.suppress(OSError):
@@ -258,7 +258,7 @@ class Webhook(unittest.TestCase):
         threading.Thread(target=accept, daemon=True).start()
         self.server = s = Server(self.root, listener.getsockname()[1],
                                  focusEvents=["msg.notify"], msgNotifyEventCountPerPush=1,
-                                 requestTimeout="1500ms", msgNotifyEventRetryMaxCount=0)
+                                 requestTimeout="4s", msgNotifyEventRetryMaxCount=0)
         for i in range(len(answers)):
             s.send("h%d" % i, "i%d" % i, 1, str(i))
         return tries, accepted
@@ -286,14 +286,14 @@ class Webhook(unittest.TestCase):
                    (b"HTTP/1.1 100 Continue\r\n\r\n" + head + b"Content-Length: 0\r\n\r\n", "")]
         tries, _ = self.hostile(answers)
         sent = 'wkim_webhook_requests_total{event="msg.notify",result="ok"}'
-        self.assertTrue(wait_for(lambda: float(self.server.metrics().get(sent, 0)) >= len(answers), 15), tries)
+        self.assertTrue(wait_for(lambda: float(self.server.metrics().get(sent, 0)) >= len(answers)), tries)
         self.assertEqual(tries, {str(i): 1 for i in range(len(answers))})
 
     def test_a_kept_connection_that_is_dead_costs_no_try(self):
         """The receiver resets every connection when its second request comes, as a balancer does."""
         listener = socket.create_server(("127.0.0.1", 0))
         self.addCleanup(listener.close)
-        taken, resets = [], []
+        taken, resets, sent = [], [], 'wkim_webhook_requests_total{event="msg.notify",result="ok"}'
 
         def request(c):
             data = b""
@@ -322,7 +322,7 @@ class Webhook(unittest.TestCase):
         for i in range(6):
             s.send("k%d" % i, "l", 1, "x")
             self.assertTrue(wait_for(lambda i=i: len(taken) > i))
-            time.sleep(0.1)
+            self.assertTrue(wait_for(lambda i=i: float(s.metrics()[sent]) > i))     # the connection is free again
         self.assertGreaterEqual(len(resets), 2)
         self.assertEqual(s.metrics()['wkim_webhook_requests_total{event="msg.notify",result="error"}'], "0")
 

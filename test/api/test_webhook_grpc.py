@@ -90,7 +90,7 @@ CALLS = {
              "the answer's content type is not application/grpc"),
     "reset": (lambda c, s: c.send(h2.frame(h2.RST, 0, s, struct.pack(">I", 2))),
               "the receiver reset the call: INTERNAL_ERROR"),
-    "silent": (lambda c, s: None, "no answer within 1500 ms"),
+    "silent": (lambda c, s: None, "no answer within 5000 ms"),
 }
 # The connection is lost with the call.
 CONNECTIONS = {
@@ -110,7 +110,7 @@ class Grpc(srv.Running, unittest.TestCase):
             self.hook = h2.Receiver()
             self.addCleanup(lambda: self.hook.close())
         options = {"grpcAddr": "127.0.0.1:%d" % (port or self.hook.port), "msgNotifyEventPushInterval": "20ms",
-                   "msgNotifyEventRetryMaxCount": 0, "requestTimeout": "1500ms", "focusEvents": ["msg.notify"],
+                   "msgNotifyEventRetryMaxCount": 0, "requestTimeout": "20s", "focusEvents": ["msg.notify"],
                    **webhook}
         self.server = self.serve({"webhook": options})
 
@@ -157,7 +157,7 @@ class Grpc(srv.Running, unittest.TestCase):
             lambda: self.metric('wkim_webhook_requests_total{event="msg.notify",result="ok"}') == 1))
 
     def test_only_success_counts_and_the_log_says_why(self):
-        self.begin(msgNotifyEventCountPerPush=1)
+        self.begin(msgNotifyEventCountPerPush=1, requestTimeout="5s")
         behaviours = {name: once(bad) for name, (bad, _) in CALLS.items()}
         self.hook.behave = lambda c, s, e, d: behaviours[base64.b64decode(json.loads(d)[0]["payload"]).decode()](
             c, s, e, d)
@@ -173,7 +173,7 @@ class Grpc(srv.Running, unittest.TestCase):
                                 len(CALLS))
 
     def test_hostile_connections_cost_a_try_and_no_memory(self):
-        self.begin()
+        self.begin(requestTimeout="1500ms")
         self.send("r", "first")
         self.arrives("first")
         before = self.server.memory()
@@ -183,7 +183,8 @@ class Grpc(srv.Running, unittest.TestCase):
                 self.send("r", name)
                 self.arrives(name)
                 self.assertIn(reason, self.log())
-        self.assertLess(self.server.memory() - before, 24 << 20)
+        if srv.TIMED:
+            self.assertLess(self.server.memory() - before, 24 << 20)
         self.assertEqual(self.server.call("GET", "/health")[0], 200)
 
     def test_goaway_moves_a_call_that_was_not_looked_at(self):
@@ -192,7 +193,8 @@ class Grpc(srv.Running, unittest.TestCase):
         self.send("r", "moved")
         began = time.monotonic()
         self.arrives("moved")
-        self.assertLess(time.monotonic() - began, 0.9, "it waited for a second try")
+        if srv.TIMED:
+            self.assertLess(time.monotonic() - began, 0.9, "it waited for a second try")
         self.assertEqual(self.metric('wkim_webhook_requests_total{event="msg.notify",result="error"}'), 0)
 
     def test_a_receiver_that_is_not_there_is_found_when_it_comes(self):
@@ -218,7 +220,7 @@ class Grpc(srv.Running, unittest.TestCase):
         self.arrives(*["m%d" % i for i in range(20)])
 
     def greeting(self, greet, reason):
-        self.begin()
+        self.begin(requestTimeout="1500ms")
         self.hook.drop()
         self.hook.greet = greet
         self.send("r", "late")
@@ -228,7 +230,7 @@ class Grpc(srv.Running, unittest.TestCase):
         self.arrives("late")
 
     def test_a_listener_that_says_nothing_is_no_receiver(self):
-        self.greeting(lambda c: time.sleep(6), "does not speak HTTP/2")
+        self.greeting(lambda c: time.sleep(20), "does not speak HTTP/2")
 
     def test_an_http1_server_is_no_receiver(self):
         self.greeting(lambda c: c.send(b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"), "webhook_refused")

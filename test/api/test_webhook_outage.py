@@ -224,10 +224,15 @@ class Outage(srv.Running, unittest.TestCase):
                 if line.startswith(name)}
 
     def wait_until_all_is_told(self):
-        end = time.monotonic() + (60 + self.seconds) * srv.PATIENCE
+        """A busy machine may take longer, as long as the queues shrink."""
+        patience, least = (60 + self.seconds) * srv.PATIENCE, float("inf")
+        end = time.monotonic() + patience
         while time.monotonic() < end:
-            if not any(self.metrics("wkim_webhook_queue_depth").values()):
+            depth = sum(self.metrics("wkim_webhook_queue_depth").values())
+            if not depth:
                 return
+            if depth < least and not srv.TIMED:
+                least, end = depth, time.monotonic() + patience
             time.sleep(0.2)
         self.fail("still waiting: %r" % self.metrics("wkim_webhook"))
 
@@ -247,12 +252,13 @@ class Outage(srv.Running, unittest.TestCase):
         away = time.monotonic() - began
         self.hook.back(200)
         time.sleep(1)
+        srv.wait_for(lambda: sum(len(s.acked) for s in senders) > self.seconds * 20, 60, "enough messages")
         self.over = True
         for t in senders + visitors:
             t.join(30 * srv.PATIENCE)
             self.assertFalse(t.is_alive())
         back = time.monotonic()
-        time.sleep(0.5)                         # the last connections end
+        srv.wait_for(lambda: not self.server.call("GET", "/connz")[1]["connections"])
         self.wait_until_all_is_told()
         acked = sum(len(s.acked) for s in senders)
         print("%d messages acknowledged, %d logins, receiver away %.1f s; all told %.1f s after it was back"
@@ -260,7 +266,7 @@ class Outage(srv.Running, unittest.TestCase):
         self.assertGreater(acked, self.seconds * 20)
         for event in ("msg.notify", "msg.offline"):
             self.check_messages(event, senders)
-        self.check_connections()
+        srv.eventually(self.check_connections)  # the last ends may still be on their way into the queue
         self.check_deliveries()
         self.assertFalse(any(self.metrics("wkim_webhook_dropped_total").values()))
         self.check_rest()

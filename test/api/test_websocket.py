@@ -159,7 +159,7 @@ class WebSocket(srv.Running, unittest.TestCase):
             client.send(frame(BINARY, b"\x70" * 64))    # as much as a SEND: it is read no more
             client.frame()
             client.send(more)
-        srv.eventually(lambda: self.assertIn('"scope":"clients"', server.tail(100)), 5)
+        srv.eventually(lambda: self.assertIn('"scope":"clients"', server.tail(100)))
 
     def test_a_frame_without_mask_ends_the_connection_with_1002(self):
         bare = frame(PING, b"", masked=False)       # nothing is on its way when the server closes

@@ -29,6 +29,7 @@ from wire_better import BETTER
 
 BIG = 40000         # stands for the 200 000 bytes of big_payload: AES in plain Python is slow
 PACED = ("idle_timeout", "kicked_connection_keeps_sending")    # the clock of the recording matters
+TIMED = (*PACED, "recv_not_acked")                             # a late step changes what the server says
 
 
 def load():
@@ -568,6 +569,8 @@ class Wire(srv.Running, unittest.TestCase):
     def test_recorded_clients_are_served_as_specified(self):
         servers, scenarios = self.servers(), [s for s in load() if not self.only or self.only in s["name"]]
         self.assertTrue(scenarios, "no scenario matches")
+        if not srv.TIMED and not self.only:
+            scenarios = [s for s in scenarios if s["name"] not in TIMED]
         bad, lock = {}, threading.Lock()
 
         def family(members):

@@ -72,6 +72,7 @@ static int status_forbids_restart(const json_t *problem)
     static const char *const degraded[] = {
         "node_offline", "figures_missing", "controller_leaderless", "disk_slow",
         "acks_slow",    "delivery_behind", "connections_refused",   "logins_failing",
+        "link_down",
     };
     const char *key = status_text(problem, "key"), *severity = status_text(problem, "severity");
 

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "cluster/remote.h"
 #include "cluster/seed.h"
+#include "cluster/survey.h"
 
 #define REQUEST_MS 10000
 #define TIMERS_MIN 64 /* of a shard: arming so many never fails */
@@ -127,7 +128,7 @@ static int cluster_hear_nodes(struct wk_cluster *c)
     wk_handover_listen(c);
     wk_retire_listen(c);
     wk_seed_listen(c);
-    return WKIM_OK;
+    return wk_survey_new(c);
 }
 
 static const struct wk_prefetch_steps prefetch_steps = { .run = wk_slot_run,
@@ -282,6 +283,7 @@ void wk_cluster_free(struct wk_cluster *c)
     if (!c)
         return;
     wk_maintain_stop(c);
+    wk_survey_free(c);
     for (uint32_t i = 0; c->runners && i < c->opt.n_shards; i++) {
         wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].look);
         wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].tick);

@@ -194,12 +194,21 @@ struct wk_transport {
     void *user;
 };
 
+/* A tunnel (tunnel.h) has no hello, so its ends check each other with these.  NULL: every node is
+ * admitted.  Any shard */
+struct wk_identity {
+    void (*introduce)(void *user, struct wk_buf *out);
+    bool (*admits)(void *user, uint16_t node, wkim_slice introduction);
+    void *user;
+};
+
 #define WK_NODES_MAX 1024u /* node ids are below */
 #define WK_SLOT_CONTROL 0xf000u /* the group that keeps the cluster's document: also a slot */
 
 struct wk_cluster_options {
     uint64_t node_id;
     const struct wk_transport *transport; /* borrowed; NULL: there are no other nodes */
+    struct wk_identity identity;
     /* The members of slots that do not exist yet, as generation << 16 | node id; empty: this node
      * alone.  Afterwards the configuration counts that was stored with the slot. */
     struct wk_raft_conf founders;
@@ -277,8 +286,8 @@ void wk_cluster_free(struct wk_cluster *c);
 
 /* There is a link to the node, told before anything arrives over it: `link` is a number that no
  * earlier one to this node had, so that nothing which was meant for the old link overtakes what was
- * lost with it.  0: there is none.  Nothing of an old link arrives once a new one is told.  Any
- * thread */
+ * lost with it.  It is below 2^31; 0: there is none.  Nothing of an old link arrives once a new one
+ * is told.  Any thread */
 void wk_cluster_link(struct wk_cluster *c, uint16_t node, uint32_t link);
 /* Who is no member of the cluster, whatever its id says, may ask; nothing else that it says counts.
  * Told before its link is; everybody is a member until then.  Any thread */

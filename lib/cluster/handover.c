@@ -5,8 +5,8 @@
  * follow the leadership.  When nothing comes of it, they are handled here.
  *
  * Who asks is a planner (wk_slot_hand_over), a node that is about to stop (wk_cluster_leave), or
- * the leader itself when its disk keeps others waiting.  Such a node tells the others, or they
- * would hand the leadership back at once. */
+ * the leader itself when its disk keeps others waiting or is slow (survey.c).  Such a node tells
+ * the others, or they would hand the leadership back at once. */
 #include "cluster/internal.h"
 #include "base/cores.h"
 #include "cluster/cluster.h"
@@ -35,7 +35,12 @@ enum wk_health wk_cluster_health(const struct wk_cluster *c, uint16_t node, uint
 bool wk_cluster_declines_lead(const struct wk_cluster *c, uint16_t node, uint64_t now_ms)
 {
     return wk_cluster_health(c, node, now_ms) != WK_HEALTH_WELL ||
-           now_ms < atomic_load(&c->slow_ms[node]);
+           now_ms < atomic_load(&c->slow_ms[node]) || atomic_load(&c->slow_disk[node]);
+}
+
+static bool handover_disk_is_slow(const struct wk_cluster *c)
+{
+    return atomic_load(&c->slow_disk[c->opt.node_id]);
 }
 
 /* An entry that cannot be applied parks every replica: another leader would not help. */
@@ -125,7 +130,8 @@ static uint64_t handover_rank(const struct wk_slot *s, uint64_t member, uint64_t
 
     if (wk_cluster_health(s->cluster, node, s->shard->now_ms) != WK_HEALTH_WELL)
         return (uint16_t)(s->handover.fled_to - node);
-    return 1ull << 63 | (uint64_t)steady << 62 | match;
+    const bool quick = !atomic_load(&s->cluster->slow_disk[node]);
+    return 1ull << 63 | (uint64_t)quick << 62 | (uint64_t)steady << 61 | match;
 }
 
 /* The voter on the node, or, with node 0, the best one.  0: none answers.  One that is still probed
@@ -340,6 +346,29 @@ static void handover_flee(struct wk_slot *s, bool sick)
            s->id, sick ? "fails or is damaged" : "keeps its slots waiting");
 }
 
+/* A voter that is fit to lead; 0: none.  The start varies so that slots spread over the others. */
+static uint16_t handover_find_quick(const struct wk_slot *s)
+{
+    const uint8_t n = s->conf.n_voters;
+    uint16_t fit[sizeof(s->conf.voters) / sizeof(s->conf.voters[0])];
+    uint32_t count = 0;
+
+    for (uint8_t i = 0; i < n; i++) {
+        const uint16_t node = wk_member_node(s->conf.voters[i]);
+        if (handover_find(s, node) && !wk_cluster_declines_lead(s->cluster, node, s->shard->now_ms))
+            fit[count++] = node;
+    }
+    return count ? fit[s->id / n % count] : 0;
+}
+
+static void handover_relieve_disk(struct wk_slot *s)
+{
+    const uint16_t heir = handover_find_quick(s);
+
+    if (heir && wk_slot_settle(s, heir, SICK_MS) && handover_begin(s, heir, true) == WKIM_OK)
+        s->handover.fled_ms = s->shard->now_ms;
+}
+
 static void handover_tick_slot(struct wk_slot *s, bool sick)
 {
     const struct wk_cluster *c = s->cluster;
@@ -350,6 +379,8 @@ static void handover_tick_slot(struct wk_slot *s, bool sick)
         handover_look(s);
     else if (atomic_load(&c->leaving) && wk_slot_settle(s, 0, c->leave_settle_ms))
         (void)handover_begin(s, 0, true);
+    else if (!sick && s->led && since_ms >= SICK_MS && handover_disk_is_slow(c))
+        handover_relieve_disk(s);
     else if (sick ? since_ms >= SICK_MS : s->led && since_ms >= AGAIN_MS && handover_log_is_slow(s))
         handover_flee(s, sick);
 }
@@ -361,7 +392,7 @@ void wk_handover_tick(struct wk_slot_runner *r)
     const bool all_sick = health != WK_HEALTH_WELL;
     uint32_t leads = 0;
 
-    wk_quiet_review(r, all_sick || atomic_load(&c->leaving));
+    wk_quiet_review(r, all_sick || atomic_load(&c->leaving) || handover_disk_is_slow(c));
     for (uint32_t i = r->shard->index; i < c->n_groups; i = wk_slot_after(i, c->opt.n_shards)) {
         struct wk_slot *s = &c->slots[i];
         if (c->quiet[i] >= WK_QUIET_YES)

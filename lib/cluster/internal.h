@@ -233,6 +233,8 @@ struct wk_cluster {
     struct wk_wire *wire;        /* NULL without a transport, as the next two */
     struct wk_remote *remote;    /* calls that other nodes have, by shard */
     struct wk_serve *serve;      /* calls of other nodes, by shard */
+    struct wk_tunnels *tunnels;  /* NULL without a transport, as the next */
+    struct wk_survey *survey;
     _Atomic uint32_t phases[WK_SLOT_PHASES]; /* slots in each */
     _Atomic bool refusing;
     _Atomic bool belongs;       /* wk_cluster_belong */
@@ -243,6 +245,7 @@ struct wk_cluster {
     _Atomic uint32_t stops[WK_NODES_MAX]; /* the link over which the node said that it stops */
     _Atomic uint64_t sick_ms[WK_NODES_MAX][WK_HEALTHS]; /* what a node said of itself holds until */
     _Atomic uint64_t slow_ms[WK_NODES_MAX];             /* the same: it is well, but slow */
+    _Atomic bool slow_disk[WK_NODES_MAX]; /* by its latest report (survey.c); of this node too */
     _Atomic bool log_is_busy;   /* copies of slots go slower */
     _Atomic int seeds, cuts;    /* copies under way, in and out */
     struct {

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "cluster/remote.h"
 #include "cluster/seed.h"
+#include "cluster/tunnel.h"
 
 #define ITEM_HEAD_BYTES 9u
 
@@ -31,6 +32,7 @@ struct wire_shard {
 
 struct wk_wire {
     struct wk_cluster *cluster;
+    const struct wk_transport *transport; /* of the tunnels */
     wk_wire_taker takers[WK_WIRE_KINDS];
     _Atomic uint32_t links[WK_NODES_MAX]; /* their numbers; 0: there is none */
     _Atomic uint64_t lost_ms[WK_NODES_MAX];
@@ -43,7 +45,7 @@ struct wk_wire {
 
 static void wire_send(struct wire_shard *p, struct outbox *o, unsigned class)
 {
-    const struct wk_transport *t = p->wire->cluster->opt.transport;
+    const struct wk_transport *t = p->wire->transport;
     const uint32_t link = p->links[o->node];
     struct wk_buf *b = &o->frame[class];
     struct wk_blob *frame = b->oom || !b->n ? NULL : wk_blob_copy(b->p, b->n);
@@ -85,7 +87,7 @@ static struct outbox *wire_outbox(struct wire_shard *p, uint16_t node)
 struct wk_buf *wk_wire_begin(struct wk_wire *w, struct wk_shard *s, uint16_t node,
                              enum wk_link_class class, enum wk_wire_kind kind, uint32_t slot)
 {
-    const struct wk_transport *t = w->cluster->opt.transport;
+    const struct wk_transport *t = w->transport;
     struct wire_shard *p = &w->per[s->index];
     struct outbox *o = wire_outbox(p, node);
 
@@ -171,16 +173,21 @@ static void wire_hear_links(struct wk_shard *s, struct wk_post *post)
     }
 }
 
-void wk_cluster_link(struct wk_cluster *cl, uint16_t node, uint32_t link)
+static void wire_link(struct wk_cluster *cl, uint16_t node, uint32_t link)
 {
     struct wk_wire *w = cl->wire;
 
-    WK_ASSERT(node < WK_NODES_MAX);
     atomic_store(&w->links[node], link);
     for (uint32_t i = 0; i < w->n_shards; i++) {
         if (!atomic_exchange(&w->per[i].told, true))
             wk_shard_post(&cl->opt.shards[i], &w->per[i].news);
     }
+}
+
+void wk_cluster_link(struct wk_cluster *cl, uint16_t node, uint32_t link)
+{
+    WK_ASSERT(node < WK_NODES_MAX);
+    wk_tunnels_connected(cl->tunnels, node, link);
 }
 
 void wk_cluster_set_standing(struct wk_cluster *cl, uint16_t node, enum wk_standing standing)
@@ -195,7 +202,7 @@ enum wk_standing wk_cluster_standing(const struct wk_cluster *cl, uint16_t node)
 
 static void wire_end_links(struct wk_cluster *cl)
 {
-    const struct wk_transport *t = cl->opt.transport;
+    const struct wk_transport *t = cl->wire->transport;
 
     for (uint16_t node = 0; node < WK_NODES_MAX; node++) {
         const uint32_t link = atomic_load(&cl->wire->links[node]);
@@ -289,7 +296,7 @@ static void wire_arrive(struct wk_shard *s, struct wk_post *post)
     wk_free(a);
 }
 
-int wk_cluster_receive(struct wk_cluster *cl, uint16_t node, struct wk_blob *frame)
+static int wire_receive(struct wk_cluster *cl, uint16_t node, struct wk_blob *frame)
 {
     struct wk_cursor c = wk_cursor(wk_blob_slice(frame));
     uint64_t shards = 0;
@@ -316,6 +323,11 @@ int wk_cluster_receive(struct wk_cluster *cl, uint16_t node, struct wk_blob *fra
     return WKIM_OK;
 }
 
+int wk_cluster_receive(struct wk_cluster *cl, uint16_t node, struct wk_blob *frame)
+{
+    return wk_tunnels_receive(cl->tunnels, node, frame);
+}
+
 void wk_wire_take(struct wk_wire *w, enum wk_wire_kind kind, wk_wire_taker taker)
 {
     w->takers[kind] = taker;
@@ -323,11 +335,16 @@ void wk_wire_take(struct wk_wire *w, enum wk_wire_kind kind, wk_wire_taker taker
 
 int wk_wire_new(struct wk_wire **out, struct wk_cluster *c)
 {
+    static const struct wk_tunnel_events events = { wire_link, wire_receive, wk_cluster_standing };
     struct wk_wire *w = wk_calloc(1, sizeof(*w) + c->opt.n_shards * sizeof(w->per[0]));
 
-    if (!w)
+    c->tunnels = w ? wk_tunnels_new(c, &c->opt, &events) : NULL;
+    if (!c->tunnels) {
+        wk_free(w);
         return WKIM_ENOMEM;
+    }
     w->cluster = c;
+    w->transport = wk_tunnels_transport(c->tunnels);
     w->n_shards = c->opt.n_shards;
     for (uint32_t i = 0; i < w->n_shards; i++) {
         w->per[i].wire = w;
@@ -350,5 +367,6 @@ void wk_wire_free(struct wk_wire *w)
         }
         wk_buf_fini(&w->per[i].lost);
     }
+    wk_tunnels_free(w->cluster->tunnels);
     wk_free(w);
 }

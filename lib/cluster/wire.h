@@ -23,6 +23,8 @@ enum wk_wire_kind {
     WK_WIRE_SICK = 11,  /* u8 enum wk_health of the sender; well: it is slow; again each second */
     WK_WIRE_ALL_HAVE = 12, /* u64 index up to which every member has the log */
     WK_WIRE_BEAT = 13,  /* empty: all shards of the sender tick (quiet.c); feature level 2 */
+    WK_WIRE_REPORT = 14, /* the sender's links and sync time (survey.c); feature level 4 */
+    WK_WIRE_TUNNEL = 15, /* a whole frame to or from a relay (tunnel.c); feature level 4 */
     WK_WIRE_KINDS
 };
 

@@ -2,6 +2,7 @@
  * the metadata is ahead of it and only its leader knows the voters.  That leader reports the
  * group's tolerance, and the controller passes the least of these reports on to all nodes. */
 #include "control/tolerance.h"
+#include "cluster/survey.h"
 #include "control/internal.h"
 
 static void tolerance_find_up(const struct wk_control *k, const struct wk_members *m,
@@ -69,6 +70,23 @@ void wk_control_sum_changes(struct wk_control *k, const struct wk_plan_view *v)
     wk_control_set_changes(k, sum);
 }
 
+/* A broken link also depends on the nodes that can relay it, and they may share a zone. */
+static struct wk_tolerance tolerance_of_links(const struct wk_control *k)
+{
+    struct wk_tolerance t = WK_TOLERANCE_UNLIMITED;
+    struct wk_survey_faults faults;
+
+    wk_survey_faults(k->cluster, &faults);
+    for (uint32_t i = 0; i < faults.n_links; i++) {
+        const uint16_t relays = faults.links[i].relays;
+
+        t.zones = 0;
+        if (relays <= t.nodes)
+            t.nodes = (uint8_t)(relays ? relays - 1 : 0);
+    }
+    return t;
+}
+
 struct wk_tolerance wk_control_tolerance(struct wk_control *k, const struct wk_members *m,
                                          uint64_t now_ms, uint32_t *changing)
 {
@@ -78,6 +96,7 @@ struct wk_tolerance wk_control_tolerance(struct wk_control *k, const struct wk_m
     struct wk_tolerance t = k->changes.groups ? k->changes.tolerance : WK_TOLERANCE_UNLIMITED;
     *changing = k->changes.groups;
     pthread_mutex_unlock(&k->lock);
+    t = wk_tolerance_min(t, tolerance_of_links(k));
     tolerance_find_up(k, m, now_ms, up);
     for (uint32_t i = 0; i <= m->n_slots; i++) {
         /* Without a leader nobody vouches for the group's voters. */

@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <wkim/node.h>
 
+#include "cluster/survey.h"
 #include "control/status.h"
 
 /* The cluster metadata.  Owned: wk_members_fini. */

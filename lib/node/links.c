@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <strings.h>
 #include "backup/backup.h"
+#include "base/cursor.h"
 #include "control/control.h"
 #include "link/link.h"
 #include "node/discovery.h"
@@ -245,6 +246,43 @@ static struct wk_peer_hello links_hello(const struct wkim_node *n, const struct 
     return h;
 }
 
+/* What links_meet reads of a hello, for a node that is reached through a relay. */
+static void links_introduce(void *user, struct wk_buf *out)
+{
+    const struct wk_peer_hello h = links_hello(user, NULL, NULL);
+
+    wk_buf_u32(out, h.level);
+    wk_buf_u32(out, h.release);
+    wk_buf_u64(out, h.boot);
+    wk_buf_u64(out, h.log_position);
+    for (size_t i = 0; i < WK_PEER_EARLIER_BOOTS; i++)
+        wk_buf_u64(out, h.earlier[i]);
+    wk_buf_bytes(out, h.cluster, sizeof(h.cluster));
+    wk_buf_bytes(out, h.uuid, sizeof(h.uuid));
+}
+
+/* An introduction may be late, so one that looks outdated is refused without telling the node. */
+static bool links_admits(void *user, uint16_t node, wkim_slice introduction)
+{
+    struct wk_cursor c = wk_cursor(introduction);
+    struct wk_peer_hello h = { .node = node };
+    struct wkim_error why;
+
+    h.level = wk_cursor_u32(&c);
+    h.release = wk_cursor_u32(&c);
+    h.boot = wk_cursor_u64(&c);
+    h.log_position = wk_cursor_u64(&c);
+    for (size_t i = 0; i < WK_PEER_EARLIER_BOOTS; i++)
+        h.earlier[i] = wk_cursor_u64(&c);
+    const wkim_slice cluster = wk_cursor_bytes(&c, sizeof(h.cluster));
+    const wkim_slice uuid = wk_cursor_bytes(&c, sizeof(h.uuid));
+    if (c.bad)
+        return false;
+    memcpy(h.cluster, cluster.p, cluster.n);
+    memcpy(h.uuid, uuid.p, uuid.n);
+    return links_meet(user, &h, true, &why) == WKIM_OK;
+}
+
 static int links_make(struct wkim_node *n, struct wkim_error *err)
 {
     const char *addr = wkim_config_get(n->cfg, "cluster.addr"), *at = strstr(addr, "://");
@@ -466,6 +504,7 @@ int wk_node_links_new(struct wkim_node *n, struct wk_cluster_options *o, struct 
         return rc;
     rc = links_name_configured(n, err);
     o->transport = wk_links_transport(n->links);
+    o->identity = (struct wk_identity){ links_introduce, links_admits, n };
     o->control = wk_control_machine(n->control);
     return rc;
 }

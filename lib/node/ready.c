@@ -68,7 +68,9 @@ static const char *ready_obstacle(const wkim_node *n, const struct wk_status *s)
         return "has not joined a cluster";
     if (unserved && linked == 1 && s->n_nodes > 2)
         return "reaches no other node";
-    return unserved >= s->slot_count ? "can serve no slot" : NULL;
+    if (unserved >= s->slot_count)
+        return "can serve no slot";
+    return wk_survey_is_cut_off(n->cluster) ? "cannot reach slots that other nodes serve" : NULL;
 }
 
 bool wk_node_reaches_enough(wkim_node *n)

@@ -121,6 +121,7 @@ static void host_writer_turn(struct wk_timer *t)
 
     if (host_put_off(h, t))
         return;
+    wk_wal_writer_set_round_us(wk_cluster_writer(h->cluster), h->sync_us);
     wk_wal_writer_run(wk_cluster_writer(h->cluster), host_now_us(h) / 1000);
     wk_sim_host_touch(h);
 }

@@ -18,12 +18,15 @@ struct wk_wal_writer {
     _Atomic uint64_t busy_us; /* when the running round began; 0: idle */
     _Atomic uint64_t took_us, ended_us; /* the quicker of the last two rounds, and their end */
     uint64_t last_took_us;
+    struct wk_wal_syncs syncs; /* under mu */
+    uint64_t driven_us;
+    struct wk_wal_submit probe;
     struct wk_wal_submit *held, **held_end; /* taken and not reported yet, in order */
     unsigned pause_ms;                      /* between two attempts; 0: all is well */
     uint64_t retry_ms;                      /* not before; 0 without a pause */
-    atomic_bool asleep, marks, stop;
+    atomic_bool asleep, marks, probes, stop;
     atomic_int fault; /* nothing can be written at present, and why */
-    pthread_mutex_t mu; /* only for going to sleep and waking */
+    pthread_mutex_t mu; /* for going to sleep and waking */
     pthread_cond_t wake;
     pthread_t thread;
     struct wk_wal_counters count;
@@ -46,7 +49,8 @@ uint64_t wk_wal_writer_due_ms(const struct wk_wal_writer *w)
 {
     if (w->retry_ms)
         return w->retry_ms;
-    return atomic_load(&w->head) || atomic_load(&w->marks) ? 0 : UINT64_MAX;
+    return atomic_load(&w->head) || atomic_load(&w->marks) || atomic_load(&w->probes) ? 0
+                                                                                      : UINT64_MAX;
 }
 
 static void writer_sleep(struct wk_wal_writer *w)
@@ -82,6 +86,39 @@ static void writer_take_all(struct wk_wal_writer *w)
         return;
     *w->held_end = first;
     w->held_end = &last->next;
+}
+
+static void writer_probed(struct wk_wal_submit *s)
+{
+    (void)s;
+}
+
+/* Repeats the hard state of some group.  No submission is held, so it is the newest. */
+static void writer_hold_probe(struct wk_wal_writer *w)
+{
+    for (size_t i = 0; i < w->log->n_groups && !w->held; i++) {
+        const struct wk_wal_group *g = w->log->groups[i];
+        if (!g->known || g->code || !g->hard_term)
+            continue;
+        w->probe = (struct wk_wal_submit){ .batch = { .group = g->id,
+                                                      .has_hard = true,
+                                                      .hard_term = g->hard_term,
+                                                      .hard_vote = g->hard_vote,
+                                                      .hard_commit = g->hard_commit },
+                                           .done = writer_probed };
+        w->held = &w->probe;
+        w->held_end = &w->probe.next;
+    }
+}
+
+static void writer_count_sync(struct wk_wal_writer *w, uint64_t begun_us)
+{
+    const uint64_t us = w->opt.driven ? w->driven_us : wk_now_us() - begun_us;
+
+    pthread_mutex_lock(&w->mu);
+    w->syncs.count++;
+    w->syncs.us += us;
+    pthread_mutex_unlock(&w->mu);
 }
 
 /* May the same call succeed later?  Then what follows waits, too: it may build on it. */
@@ -186,6 +223,8 @@ static int writer_round_run(struct wk_wal_writer *w)
     writer_take_all(w);
     int rc = wk_wal_heal(w->log, NULL);
 
+    if (atomic_exchange(&w->probes, false) && rc == WKIM_OK)
+        writer_hold_probe(w);
     if (rc || !w->held)
         return rc;
     const uint64_t begun = wk_now_us();
@@ -199,6 +238,8 @@ static int writer_round_run(struct wk_wal_writer *w)
         wk_wal_trust(w->log);
     if (rc == WKIM_OK && w->log->failed == WKIM_OK) /* who hears of it may write on at once */
         atomic_store_explicit(&w->fault, WKIM_OK, memory_order_relaxed);
+    if (rc == WKIM_OK)
+        writer_count_sync(w, begun);
     writer_count_round(w, writer_report(w, begun), begun, written);
     return rc;
 }
@@ -420,6 +461,25 @@ uint64_t wk_wal_writer_delay_ms(const struct wk_wal_writer *w)
     if (busy && now - busy >= STUCK_US)
         return (now - busy) / 1000;
     return now - ended < RECENT_US ? w->took_us / 1000 : 0;
+}
+
+struct wk_wal_syncs wk_wal_writer_syncs(struct wk_wal_writer *w)
+{
+    pthread_mutex_lock(&w->mu);
+    const struct wk_wal_syncs syncs = w->syncs;
+    pthread_mutex_unlock(&w->mu);
+    return syncs;
+}
+
+void wk_wal_writer_probe(struct wk_wal_writer *w)
+{
+    atomic_store(&w->probes, true);
+    wk_wal_writer_wake(w);
+}
+
+void wk_wal_writer_set_round_us(struct wk_wal_writer *w, uint64_t us)
+{
+    w->driven_us = us;
 }
 
 void wk_wal_writer_stats(struct wk_wal_writer *w, struct wk_wal_stats *out)

@@ -80,6 +80,15 @@ bool wk_wal_writer_scrubbed(struct wk_wal_writer *w); /* they are gone */
 int wk_wal_writer_prepare(struct wk_wal_writer *w);
 /* How long writes take at present.  A single slow one counts only while it is stuck. */
 uint64_t wk_wal_writer_delay_ms(const struct wk_wal_writer *w);
+/* The rounds so far, and the time that they spent writing and syncing. */
+struct wk_wal_syncs {
+    uint64_t count, us;
+};
+struct wk_wal_syncs wk_wal_writer_syncs(struct wk_wal_writer *w);
+/* Asynchronous: an idle writer syncs a record that changes nothing, to measure the disk. */
+void wk_wal_writer_probe(struct wk_wal_writer *w);
+/* With options.driven: the virtual time that the next round takes. */
+void wk_wal_writer_set_round_us(struct wk_wal_writer *w, uint64_t us);
 void wk_wal_writer_stats(struct wk_wal_writer *w, struct wk_wal_stats *out);
 const struct wk_wal_counters *wk_wal_writer_counters(const struct wk_wal_writer *w);
 #endif

@@ -8,7 +8,9 @@ import subprocess
 import sys
 import time
 
+import gray
 import three
+from cables import Cables
 from three import srv
 
 # isort: split
@@ -108,6 +110,46 @@ def freeze(site):
     return lambda: process.send_signal(signal.SIGCONT)
 
 
+def cabled(site):
+    cables = Cables(site.nodes)
+    site.addCleanup(cables.close)
+    site.start()
+    return cables
+
+
+def lose_link_one_way(site):
+    """The controller's leader is one end. Users on both ends get messages from every slot."""
+    cables = cabled(site)
+    controller = gray.status(site.nodes[0])["controller"]
+    site.nodes.sort(key=lambda node: gray.node_id(node) != controller)
+    ends = site.nodes[:2]
+    clients = [wkproto.login(node.tcp, f"user{i}") for i, node in enumerate(ends)]
+    for client in clients:
+        site.addCleanup(client.close)
+    cables.lose(*ends)
+    srv.eventually(lambda: gray.check_links(site.nodes, [ends]), 60)
+    gray.check_served(site.nodes)
+    for room in load.ROOMS:
+        ends[0].post("/channel", {"channel_id": room, "channel_type": 2, "subscribers": ["user0", "user1"]})
+        load.post_message(ends[1], room, room.encode())
+        for client in clients:
+            site.assertTrue(client.wait("RECV", payload=room.encode()), client.kept)
+    site.assertEqual(gray.status(ends[0])["replication"]["survives_nodes"], 0 if len(site.nodes) == 3 else 1)
+    return cables.heal
+
+
+def form_a_chain(site):
+    """Each of four nodes reaches only its neighbours, and each slot has a single replica."""
+    cables = cabled(site)
+    a, b, c, d = site.nodes
+    broken = [(a, c), (a, d), (b, d)]
+    for pair in broken:
+        cables.cut(*pair)
+    srv.eventually(lambda: gray.check_links(site.nodes, broken), 60)
+    gray.check_served([b, c])
+    return cables.heal
+
+
 def lose_disk(site):
     repair = kill_last(site)
     shutil.rmtree(site.nodes[-1].root / "data")
@@ -203,6 +245,21 @@ def slow_disk(site):
     control.set("log", "sync", delay_ms=800)
     site.traffic = lambda: client.say("bob", 1, "x")
     return control.end
+
+
+def slow_one_disk(site):
+    """The node notices its recovery without any traffic."""
+    slow, control = site.nodes[-1], faults(site.nodes[-1])
+    site.start()
+    before = gray.leads(slow)
+    control.set("log", "sync", delay_ms=300)
+    site.addCleanup(control.end)
+    srv.eventually(lambda: (gray.check_served(site.nodes[:1]), gray.check_slow(site.nodes, slow)), 60)
+
+    def repair():
+        control.end()
+        srv.wait_for(lambda: gray.leads(slow) == before, 120, "the node to lead again")
+    return repair
 
 
 def hang_disk(site):

@@ -23,6 +23,7 @@ from test_metrics import scrape
 
 OPTIONS = {"cluster": {"slotCount": f.load.SLOTS}, **ACCOUNTS}
 DOWN, MAJORITY, DISK = "one-node-is-down", "the-majority-is-lost", "the-disk-is-full-failing-or-slow"
+LINK = "a-link-between-two-nodes-is-down"
 CERTIFICATE, REFUSED = "a-certificate-expires", "connections-are-refused"
 EARLY = {"certificate_expiring", "disk_low", "webhook_lag"}  # `status` still exits with 0
 OUTAGE = "slots_without_leader node_offline:-1 node_offline:-2"
@@ -31,6 +32,7 @@ OUTAGE = "slots_without_leader node_offline:-1 node_offline:-2"
 Row = collections.namedtuple("Row", "cause ready verdict problems section options", defaults=[{}])
 QUICK = {
     "partial_outage": Row(f.kill_two_that_share_a_slot, "+++xx", "critical", OUTAGE, MAJORITY),
+    "link_down": Row(f.lose_link_one_way, "+++", "degraded", "link_down", LINK),
     "all_disks_full": Row(f.fill_disks, "+++", "critical",
                           "replicas_in_trouble:0 replicas_in_trouble:1 replicas_in_trouble:2", DISK),
     "unknown_command": Row(f.log_unknown_command, "+", "critical", "replicas_in_trouble:0", "a-slot-cannot-apply-a-log-entry"),
@@ -44,6 +46,9 @@ SLOW = {
     "one_node_down": Row(f.kill_last, "++x", "degraded", "node_offline:2", DOWN),
     "node_hangs": Row(f.freeze, "++x", "degraded", "node_offline:2", DOWN),
     "disk_lost": Row(f.lose_disk, "++x", "degraded", "node_offline:2", DOWN),
+    "link_down_of_five": Row(f.lose_link_one_way, "+++++", "degraded", "link_down", LINK),
+    "link_without_relay": Row(f.form_a_chain, "-++-", "critical", "link_not_relayed link_down link_down", LINK,
+                              {"cluster": {"slotReplicaCount": 1}}),
     "majority_lost": Row(f.kill_two, "-xx", "critical", OUTAGE, MAJORITY),
     "cut_off_with_own_slots": Row(f.kill_two, "-xx", "critical", OUTAGE, MAJORITY, {"cluster": {"slotReplicaCount": 1}}),
     "two_of_seven_down": Row(f.kill_two_that_share_a_slot, "+++++xx", "critical", OUTAGE, MAJORITY),
@@ -54,6 +59,7 @@ SLOW = {
     "disk_low": Row(f.nearly_fill_disk, "+", "degraded", "disk_low:0", DISK),
     "disk_fails": Row(f.fail_disk, "+++", "critical", "replicas_in_trouble:2", DISK),
     "disk_slow": Row(f.slow_disk, "+", "degraded", "disk_slow:0", DISK),
+    "one_disk_slow": Row(f.slow_one_disk, "+++", "degraded", "disk_slow:2", "one-disk-is-slower-than-the-others"),
     "disk_hangs": Row(f.hang_disk, "+++", "critical", "disk_slow:2", DISK),
     "corrupt_in_cluster": Row(f.damage_table, "+++", "critical", "state_damaged:2", "corrupt-data-in-a-cluster"),
     "corrupt_alone": Row(f.damage_table, "+", "critical", "state_damaged:0", "corrupt-data-on-a-single-node"),
@@ -182,7 +188,7 @@ class ExitCode(Site):
         for code, severity, keys in (
                 (0, "degraded", "webhook_lag jwks_unavailable search_index_stopped files_low of_a_later_release"),
                 (0, "critical", "disk_low"),
-                (1, "degraded", "node_offline figures_missing disk_slow connections_refused"),
+                (1, "degraded", "node_offline link_down figures_missing disk_slow connections_refused"),
                 (1, "critical", "certificate_expired of_a_later_release")):
             for key in keys.split():
                 problem.update(key=key, severity=severity, text="it has " + key)

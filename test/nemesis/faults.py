@@ -6,6 +6,7 @@ import signal
 import time
 
 FAULTS = {}
+WHILE_SERVED = set()        # every client must have all its messages before the fault ends
 CHANGE_MEMBERS = ("damage", "grow", "new_address", "new_addresses")     # by themselves
 
 

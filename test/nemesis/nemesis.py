@@ -17,6 +17,7 @@ import three  # noqa: E402
 from three import srv  # noqa: E402
 import check  # noqa: E402
 import faults  # noqa: E402
+import lasting  # noqa: E402, F401 (it registers its faults)
 import load  # noqa: E402
 import network  # noqa: E402
 import people  # noqa: E402
@@ -155,6 +156,9 @@ def play(field, chat, checker, name, replace):
     happens = faults.FAULTS[name](field)
     next(happens)
     time.sleep(lasts)
+    before = checker.messages
+    if name in faults.WHILE_SERVED and (wrong := checker.look()):
+        return wrong
     for _ in happens:
         pass
     field.cluster.wait()
@@ -162,7 +166,6 @@ def play(field, chat, checker, name, replace):
         field.leave(goes)
     time.sleep(1)
     pause, answer = longest_pause(chat, began, time.monotonic()), longest_answer(chat)
-    before = checker.messages
     chat.closed[:] = [process for process in chat.closed if process.poll() is None]
     wrong = checker.look()
     print("%-13s %3.1f s: %4d messages, no answer for %.2f s, none in a group for %.2f s, %d closed, refused %s" % (

@@ -71,7 +71,8 @@ static void checks_disk_speed(wkim_node *n, long long id, json_t *list)
 {
     const long long ms = (long long)wk_cluster_log_delay_ms(n->cluster);
 
-    if (ms > DISK_SLOW_MS)
+    /* Every node lists a disk that is slower than the others (verdict.c). */
+    if (ms > (wk_survey_disk_is_slow(n->cluster) ? DISK_STUCK_MS : DISK_SLOW_MS))
         wk_problem_set_severity(wk_problem_add(list, WK_PROBLEM_DISK_SLOW, id, ms,
                                                "node %lld waits %lld ms for its disk", id, ms),
                                 ms > DISK_STUCK_MS ? WK_SEVERITY_CRITICAL : WK_SEVERITY_DEGRADED);

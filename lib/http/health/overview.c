@@ -44,6 +44,11 @@ static const struct {
     { "controller_leaderless", "slots_without_leader" },
     { "node_not_ready", "slots_without_leader" },
     { "node_not_ready", "no_cluster" },
+    { "node_not_ready", "link_not_relayed" },
+    { "controller_leaderless", "link_not_relayed" },
+    { "slot_leaderless", "link_not_relayed" },
+    { "slots_more", "link_not_relayed" },
+    { "logins_failing", "link_not_relayed" },
 };
 
 static bool overview_is_effect(const json_t *problem, const json_t *all)

@@ -6,13 +6,51 @@
 #include "http/manager/respond.h"
 #include "node/node.h"
 
-static void verdict_nodes(const struct wk_status *s, const json_t *waits, json_t *list)
+static void verdict_links(const struct wk_survey_faults *f, json_t *list)
+{
+    for (const struct wk_broken_link *l = f->links; l < f->links + f->n_links; l++) {
+        json_t *problem =
+            l->relay ? wk_problem_add(list, WK_PROBLEM_LINK_DOWN, 0, l->relay,
+                                      "the link between nodes %u and %u is down; node %u relays "
+                                      "their traffic",
+                                      l->low, l->high, l->relay)
+                     : wk_problem_add(list, WK_PROBLEM_LINK_NOT_RELAYED, 0, 0,
+                                      "the link between nodes %u and %u is down, and no node can "
+                                      "relay their traffic",
+                                      l->low, l->high);
+
+        json_object_set_new(problem, "nodes", json_pack("[i, i]", l->low, l->high));
+        json_object_set_new(problem, "subject", json_sprintf("%u-%u", l->low, l->high));
+    }
+}
+
+static void verdict_disks(const struct wk_survey_faults *f, json_t *list)
+{
+    for (const struct wk_slow_disk *d = f->disks; d < f->disks + f->n_disks; d++)
+        wk_problem_add(list, WK_PROBLEM_NODE_SLOW, d->node, d->own_us / 1000,
+                       "the disk of node %u is far slower than the others: a sync took %u ms, "
+                       "against %u ms",
+                       d->node, d->own_us / 1000, d->peers_us / 1000);
+}
+
+/* A node that another one reaches is not offline. */
+static bool verdict_is_link_end(const struct wk_survey_faults *f, long long node)
+{
+    for (const struct wk_broken_link *l = f->links; l < f->links + f->n_links; l++)
+        if (l->low == node || l->high == node)
+            return true;
+    return false;
+}
+
+static void verdict_nodes(const struct wk_status *s, const json_t *waits,
+                          const struct wk_survey_faults *faults, json_t *list)
 {
     for (const struct wk_status_node *n = s->nodes; n < s->nodes + s->n_nodes; n++) {
         const json_t *dial = wk_problem_find(waits, "node_unreachable", n->id);
 
         if ((n->linked && !wk_problem_find(waits, "node_silent", n->id)) ||
-            wk_problem_find(waits, "node_has_other_data", n->id))
+            wk_problem_find(waits, "node_has_other_data", n->id) ||
+            verdict_is_link_end(faults, n->id))
             continue;
         if (dial)
             wk_problem_add(list, WK_PROBLEM_NODE_OFFLINE, n->id, 0,
@@ -67,17 +105,29 @@ static void verdict_versions(const struct wk_status *s, json_t *list)
                        "every node supports a higher feature level than the cluster uses");
 }
 
+static bool verdict_covers(const struct wk_survey_faults *faults, const json_t *wait)
+{
+    return wk_check_covers(wait) ||
+           ((wk_problem_is(wait, "node_unreachable") || wk_problem_is(wait, "node_silent")) &&
+            verdict_is_link_end(faults, wk_doc_int(wait, "node")));
+}
+
 void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
 {
     json_t *waits = wk_node_waits(n);
+    struct wk_survey_faults faults;
 
+    wk_survey_faults(n->cluster, &faults);
     /* A node that the others have shut out knows nothing about them. */
     if (!wk_cluster_is_outdated(n->cluster) && !wk_problem_find(waits, "node_removed", 0)) {
-        verdict_slots(n, s, list);
-        verdict_nodes(s, waits, list);
+        if (!faults.n_links || !wk_survey_is_cut_off(n->cluster)) /* else they do have leaders */
+            verdict_slots(n, s, list);
+        verdict_links(&faults, list);
+        verdict_disks(&faults, list);
+        verdict_nodes(s, waits, &faults, list);
         verdict_versions(s, list);
         for (size_t i = 0; i < json_array_size(waits); i++)
-            if (!wk_check_covers(json_array_get(waits, i)))
+            if (!verdict_covers(&faults, json_array_get(waits, i)))
                 wk_problem_add_wait(list, json_array_get(waits, i));
     }
     json_decref(waits);

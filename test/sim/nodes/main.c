@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "gray.h"
 #include "planner.h"
 #include "trial.h"
 
@@ -28,7 +29,8 @@ static const struct number {
     { "--without", offsetof(struct plan, without), UINT64_MAX },
     { "--length", offsetof(struct plan, length), 3600000 },
     { "--moves", offsetof(struct plan, moves), MOVES_PLANNED },
-    { "--level", offsetof(struct plan, level), 3 },
+    { "--level", offsetof(struct plan, level), 4 },
+    { "--gray", offsetof(struct plan, gray), GRAY_ON },
 };
 #define NUMBERS (sizeof(numbers) / sizeof(numbers[0]))
 

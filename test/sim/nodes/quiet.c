@@ -18,7 +18,7 @@ struct quiet *quiet_new(const struct world *w)
     world_rng(w, &r, 'q', 0);
     for (unsigned i = 0; i < NODES_MAX; i++)
         q->level_2_us[i] = w->plan.level == 1   ? UINT64_MAX
-                           : w->plan.level == 2 ? 0
+                           : w->plan.level != 3 ? 0
                                                 : draw(&r, w->plan.length * WK_SIM_MS);
     return q;
 }
@@ -57,7 +57,7 @@ void quiet_look(struct node *n, const struct wk_shard *sh)
     const uint32_t ticks = c->runners[sh->index].ticks;
     const bool allowed = w->time.now_us >= w->quiet->level_2_us[n->id - 1];
 
-    atomic_store(&n->level, allowed ? WK_LEVEL_2 : WK_LEVEL_1);
+    atomic_store(&n->level, w->plan.level == 4 ? WK_LEVEL_4 : allowed ? WK_LEVEL_2 : WK_LEVEL_1);
     for (uint32_t i = sh->index; i < w->plan.slots; i = wk_slot_after(i, sh->count)) {
         const bool quiet = c->quiet[i] >= WK_QUIET_YES;
         uint32_t *right_at = &w->quiet->right_at[n->id - 1][i];

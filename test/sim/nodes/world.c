@@ -6,6 +6,7 @@
 #include "book.h"
 #include "client.h"
 #include "fault.h"
+#include "gray.h"
 #include "planner.h"
 #include "quiet.h"
 #include "replicas.h"
@@ -46,6 +47,8 @@ void plan_draw(struct plan *p)
     plan_number(&p->faults, draw(&r, 12) ? 1 + draw(&r, 24) : 1);
     plan_number(&p->length, 500 + draw(&r, 10000));
     plan_number(&p->moves, p->seed % 3 == 2 ? 2 : 1);
+    if (p->gray == GRAY_ON)
+        plan_number(&p->level, 4);
     plan_number(&p->level, p->seed % 7 == 3 ? 1 : p->seed % 7 == 5 ? 3 : 2);
 }
 
@@ -188,6 +191,7 @@ bool world_play(struct world *w)
 {
     for (unsigned i = 0; i < w->plan.nodes; i++)
         node_start(w->nodes[i]);
+    gray_begin(w);
     (void)world_run(w, w->plan.length * WK_SIM_MS, NULL);
     w->calm = true;
     world_trace(w, "all is healed");
@@ -200,5 +204,6 @@ bool world_play(struct world *w)
         book_compare(w->book, w->nodes[i]);
     if (!w->rule)
         book_compare_order(w->book);
+    gray_play(w);
     return !w->rule;
 }

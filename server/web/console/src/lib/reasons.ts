@@ -25,6 +25,8 @@ function whichNode({ node }: Reason): string {
 
 const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
   node_offline: (r) => `节点 ${r.node} 已离线`,
+  link_down: (r) => `节点 ${r.nodes?.join(' 与 ')} 之间的连接已中断，流量由节点 ${r.n} 中转`,
+  link_not_relayed: (r) => `节点 ${r.nodes?.join(' 与 ')} 之间的连接已中断，且没有节点可以中转`,
   node_not_ready: (r) => `节点 ${r.node} 尚未就绪`,
   slots_without_leader: (r) => `${r.n} 个槽没有领导者`,
   disk_low: (r) => `节点 ${r.node} 的磁盘仅剩 ${r.n ?? 0}%`,

@@ -1,0 +1,321 @@
+#include "gray.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/survey.h"
+#include "node.h"
+#include "places.h"
+
+#define LIMIT_S 15
+#define WATCH_S 6     /* then the rules must hold for so long */
+#define ANSWER_S 11   /* every call is answered by then */
+#define RECOVERY_S 90 /* a disk may have relapsed before */
+#define SLOW_SYNC_US 300000
+
+struct gray {
+    struct world *world;
+    struct wk_rng rng;
+    unsigned nodes;
+    bool down[NODES_MAX][NODES_MAX];
+    unsigned slow; /* id of the only slow node; 0: none */
+    bool watching;
+    unsigned owed; /* answers to sends that must succeed */
+};
+
+struct send {
+    struct wk_call call;
+    struct gray *gray; /* NULL: the outcome does not matter */
+    const struct node *node;
+};
+
+static struct wk_cluster *cluster_of(const struct gray *g, unsigned node)
+{
+    return g->world->nodes[node]->host.cluster;
+}
+
+/* ---- the network as it is -------------------------------------------------------------------- */
+
+/* The nodes within so many hops, as bits. */
+static unsigned within(const struct gray *g, unsigned node, unsigned hops)
+{
+    unsigned set = 1u << node;
+
+    while (hops-- > 0) {
+        const unsigned before = set;
+
+        for (unsigned a = 0; a < g->nodes; a++)
+            for (unsigned b = 0; b < g->nodes; b++)
+                set |= (unsigned)(before >> a & 1 && !g->down[a][b]) << b;
+    }
+    return set;
+}
+
+static bool reaches_all(const struct gray *g, unsigned node, unsigned hops)
+{
+    return within(g, node, hops) == (1u << g->nodes) - 1;
+}
+
+/* Of nodes that are connected, directly or through one relay. */
+static bool has_majority(const struct gray *g, uint32_t slot)
+{
+    const unsigned voters = ((1u << g->nodes) - 1) & ~g->world->leaves[slot];
+
+    for (unsigned i = 0; i < g->nodes; i++)
+        if (voters >> i & 1 &&
+            2 * __builtin_popcount(within(g, i, 2) & voters) > __builtin_popcount(voters))
+            return true;
+    return false;
+}
+
+/* ---- traffic --------------------------------------------------------------------------------- */
+
+static void send_done(struct wk_call *call)
+{
+    struct send *s = WK_CONTAINER(call, struct send, call);
+
+    if (s->gray && !s->node->ending) {
+        s->gray->owed--;
+        if (call->code != WKIM_OK)
+            world_fail(s->gray->world, "served", "n%u is ready, but a send to slot %u gets %s",
+                       s->node->id, call->slot, wkim_err_name(call->code));
+    }
+    wk_call_fini(call);
+    free(s);
+}
+
+static void send_to(struct gray *g, unsigned node, uint32_t slot)
+{
+    struct wk_cluster *c = cluster_of(g, node);
+    struct send *s = wk_sim_must(calloc(1, sizeof(*s)));
+    struct wk_buf b = WK_BUF_INIT;
+    const int64_t id = ++g->world->ids;
+    char channel[24], number[24];
+    unsigned i = 0;
+
+    do
+        (void)snprintf(channel, sizeof(channel), "gray%u", i++);
+    while (im_channel_slot(c, WKIM_CHANNEL_GROUP, wk_str(channel)) != slot);
+    (void)snprintf(number, sizeof(number), "g%lld", (long long)id);
+    im_send_encode(&b, &(struct im_send_head){ .bits = IM_SEND_API },
+                   &(struct wk_record){ .channel_type = WKIM_CHANNEL_GROUP,
+                                        .message_id = id,
+                                        .channel_id = wk_str(channel),
+                                        .from_uid = wk_str("gray"),
+                                        .client_msg_no = wk_str(number),
+                                        .payload = wk_str(number) });
+    wk_call_init(&s->call, IM_SEND, wk_sim_must(wk_blob_copy(b.p, b.n)), send_done);
+    wk_buf_fini(&b);
+    s->call.slot = slot;
+    s->node = g->world->nodes[node];
+    if (g->watching && !wk_survey_is_cut_off(c) && has_majority(g, slot)) {
+        s->gray = g;
+        g->owed++;
+    }
+    wk_call_send(c, &s->call);
+}
+
+static void pass(const struct gray *g, uint64_t us)
+{
+    const uint64_t until = g->world->time.now_us + us;
+
+    while (!g->world->rule && wk_sim_step(&g->world->time, until))
+        ;
+}
+
+/* One second in which every slot gets a message; from every node while the rules are watched. */
+static void chat(struct gray *g)
+{
+    for (uint32_t slot = 0; slot < g->world->plan.slots; slot++) {
+        const unsigned drawn = (unsigned)draw(&g->rng, g->nodes);
+
+        for (unsigned node = 0; node < g->nodes; node++)
+            if (g->watching || node == drawn)
+                send_to(g, node, slot);
+    }
+    pass(g, WK_SIM_S);
+}
+
+/* ---- rules ----------------------------------------------------------------------------------- */
+
+/* A node that is more than two hops from some other cannot know of every fault. */
+static bool verdict_is_right(const struct gray *g, unsigned node)
+{
+    struct wk_survey_faults f;
+    unsigned down = 0;
+
+    wk_survey_faults(cluster_of(g, node), &f);
+    for (unsigned a = 0; a < g->nodes; a++)
+        for (unsigned b = 0; b < a; b++)
+            down += g->down[a][b] && (within(g, node, 2) & (1u << a | 1u << b));
+    for (const struct wk_broken_link *l = f.links; l < f.links + f.n_links; l++) {
+        const bool has_relay = within(g, l->low - 1u, 2) >> (l->high - 1) & 1;
+
+        if (!g->down[l->low - 1][l->high - 1] || has_relay != (l->relay != 0))
+            return false;
+    }
+    return f.n_links == down && f.n_disks == (g->slow != 0) &&
+           (!g->slow || f.disks[0].node == g->slow);
+}
+
+static void check_nodes(const struct gray *g)
+{
+    struct world *w = g->world;
+
+    for (unsigned i = 0; i < g->nodes; i++) {
+        if (wk_survey_is_cut_off(cluster_of(g, i)) && reaches_all(g, i, 2))
+            world_fail(w, "ready", "n%u reaches every node and is not ready", i + 1);
+        if (!verdict_is_right(g, i))
+            world_fail(w, "verdict", "n%u does not name exactly the faults that exist", i + 1);
+    }
+}
+
+static void check_leaders(const struct gray *g)
+{
+    for (uint32_t slot = 0; g->slow && slot < g->world->plan.slots; slot++)
+        if (wk_cluster_slot(cluster_of(g, g->slow - 1), slot)->leading)
+            world_fail(g->world, "leaders", "n%u is slow and leads slot %u", g->slow, slot);
+}
+
+static void watch(struct gray *g)
+{
+    for (unsigned s = 0; s < LIMIT_S; s++)
+        chat(g);
+    g->watching = true;
+    for (unsigned s = 0; s < WATCH_S && !g->world->rule; s++) {
+        chat(g);
+        check_leaders(g);
+    }
+    g->watching = false;
+    for (unsigned s = 0; s < ANSWER_S && g->owed; s++)
+        pass(g, WK_SIM_S);
+    if (g->owed)
+        world_fail(g->world, "served", "%u sends have no answer", g->owed);
+    check_nodes(g);
+}
+
+/* Without traffic. */
+static void heal(struct gray *g)
+{
+    struct world *w = g->world;
+    unsigned right = 0;
+
+    memset(g->down, 0, sizeof(g->down));
+    g->slow = 0;
+    for (unsigned a = 0; a < g->nodes; a++) {
+        node_disk_speed(w->nodes[a], 0);
+        for (unsigned b = 0; b < a; b++) {
+            wk_sim_net_cut(w->net, a, b, false);
+            wk_sim_net_mute(w->net, a, b, false);
+            wk_sim_net_mute(w->net, b, a, false);
+        }
+    }
+    for (unsigned s = 0; s < RECOVERY_S && right < g->nodes; s++) {
+        pass(g, WK_SIM_S);
+        for (right = 0; right < g->nodes && verdict_is_right(g, right);)
+            right++;
+    }
+    check_nodes(g);
+    for (unsigned i = 1; i < g->nodes; i++)
+        if (atomic_load(&cluster_of(g, 0)->slow_disk[i + 1]))
+            world_fail(w, "leaders", "n%u has recovered and gets no leaders back", i + 1);
+}
+
+/* ---- faults ---------------------------------------------------------------------------------- */
+
+/* No node is cut off altogether. */
+static void break_links(struct gray *g, unsigned count)
+{
+    while (count-- > 0) {
+        const unsigned a = (unsigned)draw(&g->rng, g->nodes);
+        const unsigned b = (a + 1 + (unsigned)draw(&g->rng, g->nodes - 1)) % g->nodes;
+        const bool one_way = draw(&g->rng, 2);
+
+        if (g->down[a][b])
+            continue;
+        g->down[a][b] = g->down[b][a] = true;
+        if (!reaches_all(g, a, NODES_MAX)) {
+            g->down[a][b] = g->down[b][a] = false;
+            continue;
+        }
+        world_trace(g->world, "gray: link n%u n%u is down%s", a + 1, b + 1,
+                    one_way ? " one way" : "");
+        (one_way ? wk_sim_net_mute : wk_sim_net_cut)(g->world->net, a, b, true);
+    }
+}
+
+static void slow_one_disk(struct gray *g)
+{
+    g->slow = wk_cluster_leader(cluster_of(g, 0), 0);
+    world_trace(g->world, "gray: the disk of n%u is slow", g->slow);
+    if (g->slow)
+        node_disk_speed(g->world->nodes[g->slow - 1], SLOW_SYNC_US);
+}
+
+static uint64_t terms(const struct gray *g)
+{
+    uint64_t sum = 0;
+
+    for (uint32_t slot = 0; slot < g->world->plan.slots; slot++)
+        sum += wk_route_term(wk_route(wk_cluster_slot(cluster_of(g, 0), slot)));
+    return sum;
+}
+
+/* Slow enough to count, while no single sync stalls for the seconds that make a leader flee. */
+static void play_all_disks_slow(struct gray *g)
+{
+    const uint64_t before = terms(g);
+
+    world_trace(g->world, "gray: all disks are slow");
+    for (unsigned i = 0; i < g->nodes; i++)
+        node_disk_speed(g->world->nodes[i], SLOW_SYNC_US / 5);
+    watch(g);
+    if (terms(g) != before)
+        world_fail(g->world, "leaders", "all disks are slow, and a leader has moved");
+}
+
+/* Five nodes with three replicas: a slot may live on both ends of a link, or on neither. */
+static void keep_three_replicas(struct gray *g)
+{
+    struct world *w = g->world;
+
+    if (g->nodes != 5 || !places_move(w) || w->planner)
+        return;
+    for (uint32_t slot = 0; slot < w->plan.slots; slot++)
+        while (__builtin_popcount(w->leaves[slot]) < 2)
+            w->leaves[slot] |= 1u << draw(&g->rng, g->nodes);
+    pass(g, LIMIT_S * WK_SIM_S);
+}
+
+void gray_begin(struct world *w)
+{
+    struct gray g = { .world = w, .nodes = (unsigned)w->plan.nodes };
+
+    world_rng(w, &g.rng, 'g', 0);
+    if (w->plan.gray == GRAY_ON && g.nodes > 2)
+        break_links(&g, (unsigned)draw(&g.rng, 2));
+}
+
+void gray_play(struct world *w)
+{
+    struct gray g = { .world = w, .nodes = (unsigned)w->plan.nodes };
+
+    if (w->plan.gray != GRAY_ON || g.nodes < 3 || w->rule)
+        return;
+    world_rng(w, &g.rng, 'g', 1);
+    heal(&g);
+    keep_three_replicas(&g);
+    const uint64_t kind = draw(&g.rng, 6);
+
+    if (kind == 0) {
+        play_all_disks_slow(&g);
+    } else {
+        if (kind <= 2)
+            slow_one_disk(&g);
+        if (kind >= 2)
+            break_links(&g, kind == 5 ? 12 : 1);
+        watch(&g);
+    }
+    if (!w->rule)
+        heal(&g);
+}

@@ -1,0 +1,88 @@
+/* When a disk counts as slow, and when no more. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "cluster/slow.h"
+
+#define MS 1000u
+#define NEVER 5000u
+
+static uint64_t now_ms;
+
+/* Samples until the state changes. */
+static unsigned until_change(struct wk_slow *s, uint32_t own_us, uint32_t peers_us)
+{
+    const bool was = s->is;
+    unsigned n = 0;
+
+    for (; s->is == was && n < NEVER; n++)
+        wk_slow_sample(s, own_us, peers_us, now_ms += 1000);
+    return n;
+}
+
+static void only_a_disk_far_slower_than_its_peers_is_slow(void **state)
+{
+    struct wk_slow s = { 0 };
+
+    (void)state;
+    assert_int_equal(until_change(&s, 40 * MS, 100), NEVER);
+    assert_int_equal(until_change(&s, 300 * MS, 300 * MS), NEVER);
+    assert_int_equal(until_change(&s, 300 * MS, 100 * MS), NEVER);
+    assert_int_equal(until_change(&s, 300 * MS, 2 * MS), 5);
+    assert_int_equal(s.own_us, 300 * MS);
+}
+
+static void short_stalls_change_nothing(void **state)
+{
+    struct wk_slow s = { 0 };
+
+    (void)state;
+    for (unsigned i = 0; i < 100; i++) {
+        wk_slow_sample(&s, i % 5 ? 2000 * MS : MS, MS, now_ms += 1000);
+        assert_false(s.is);
+    }
+}
+
+static void a_disk_near_the_limit_does_not_flap(void **state)
+{
+    struct wk_slow s = { 0 };
+
+    (void)state;
+    assert_int_equal(until_change(&s, 50 * MS, MS), 5);
+    assert_int_equal(until_change(&s, 30 * MS, MS), NEVER);
+    for (unsigned i = 0; i < 100; i++) {
+        wk_slow_sample(&s, i % 4 ? MS : 300 * MS, MS, now_ms += 1000);
+        assert_true(s.is);
+    }
+}
+
+static void each_relapse_doubles_the_wait_until_the_disk_has_been_well_for_long(void **state)
+{
+    static const unsigned waits[] = { 15, 30, 60, 120, 240, 480, 960, 960 };
+    struct wk_slow s = { 0 };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(waits) / sizeof(waits[0]); i++) {
+        assert_int_equal(until_change(&s, 300 * MS, MS), 5);
+        assert_int_equal(until_change(&s, MS, MS), waits[i]);
+    }
+    assert_int_equal(until_change(&s, MS, MS), NEVER);
+    assert_int_equal(until_change(&s, 300 * MS, MS), 5);
+    assert_int_equal(until_change(&s, MS, MS), waits[0]);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_disk_far_slower_than_its_peers_is_slow),
+        cmocka_unit_test(short_stalls_change_nothing),
+        cmocka_unit_test(a_disk_near_the_limit_does_not_flap),
+        cmocka_unit_test(each_relapse_doubles_the_wait_until_the_disk_has_been_well_for_long),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -515,8 +515,19 @@ void cl_until(struct cl *c, bool (*cond)(void *arg), void *arg)
     }
 }
 
-/* What readers have in hand is posted when it is done, however late they get to run. */
-static bool reading(const struct cl *c)
+bool cl_logging(const struct cl *c)
+{
+    if (!c->cluster || atomic_load(&c->dead) || atomic_load(&c->stuck))
+        return false;
+    for (uint32_t i = 0; i < c->cluster->n_groups; i++) {
+        const struct wk_slot *s = &c->cluster->slots[i];
+        if ((s->newest_persist || s->log_moves) && !(c->halted >> s->shard->index & 1))
+            return true;
+    }
+    return false;
+}
+
+bool cl_reading(const struct cl *c)
 {
     struct wk_readers_stats s = { 0 };
 
@@ -534,11 +545,13 @@ void cl_settle(struct cl *c)
     for (;;) {
         while (poll_all(c))
             ;
-        bool calls = c->cluster && wk_cluster_calls(c->cluster) != 0, reads = reading(c);
+        bool calls = c->cluster && wk_cluster_calls(c->cluster) != 0, reads = cl_reading(c);
+        const bool logs = cl_logging(c);
         if (!wait_post(c, calls ? 20 : 2) && !poll_all(c)) {
-            if (!calls && !reads)
+            if (calls || reads)
+                let_heal(c);
+            else if (!logs)
                 return;
-            let_heal(c);
         }
         clock_gettime(CLOCK_MONOTONIC, &now);
         if (now.tv_sec - start.tv_sec > WAIT_S)

@@ -89,6 +89,9 @@ void cl_crash(struct cl *c);
 void cl_renew(struct cl *c); /* it is down: its disk is replaced by an empty one */
 
 bool cl_poll(struct cl *c, uint32_t shard); /* one round of one shard; true: it has more to do */
+/* What the log and the readers have in hand is posted when it is done, however late they run. */
+bool cl_logging(const struct cl *c);
+bool cl_reading(const struct cl *c);
 /* Until nothing moves any more; waits for disk and readers.  Here and in all that waits the clock
  * goes on by itself while a slot is in trouble, so that it can try again. */
 void cl_settle(struct cl *c);

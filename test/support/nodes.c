@@ -160,27 +160,14 @@ void nodes_hold(struct nodes *n, unsigned node, bool hold)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-/* What the log and the readers have in hand comes back at this same moment of the test's clock. */
-static bool in_hand(const struct cl *c)
-{
-    struct wk_readers_stats s = { 0 };
-
-    if (atomic_load(&c->dead) || atomic_load(&c->stuck))
-        return false;
-    for (uint32_t i = 0; i < c->cluster->n_groups; i++) {
-        if (c->cluster->slots[i].newest_persist || c->cluster->slots[i].log_moves)
-            return true;
-    }
-    wk_readers_stats(c->readers, &s);
-    return s.queued || s.running;
-}
-
-static bool poll_node(struct cl *c)
+/* A reader posts before it counts as done, so the inboxes are looked at last. */
+static bool poll_node(struct cl *c, bool *waits)
 {
     bool more = false;
 
     for (uint32_t i = 0; i < c->opt.shards; i++)
         more |= cl_poll(c, i);
+    *waits |= !atomic_load(&c->dead) && !atomic_load(&c->stuck) && (cl_logging(c) || cl_reading(c));
     for (uint32_t i = 0; i < c->opt.shards; i++)
         more |= !(c->halted >> i & 1) && atomic_load(&c->shards[i].inbox) != NULL;
     return more;
@@ -219,10 +206,8 @@ void nodes_rest(struct nodes *n)
     while (more) {
         bool waits = false;
         more = false;
-        for (unsigned i = 0; i < n->n; i++) {
-            more |= n->up[i] && poll_node(&n->node[i]);
-            waits |= n->up[i] && in_hand(&n->node[i]);
-        }
+        for (unsigned i = 0; i < n->n; i++)
+            more |= n->up[i] && poll_node(&n->node[i], &waits);
         while (deliver(n)) /* also what those rounds have sent */
             more = true;
         if (!more && waits) {

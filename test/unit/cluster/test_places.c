@@ -265,7 +265,19 @@ static void a_damaged_voter_stays_until_its_removal_is_committed(void **state)
     assert_true(asks_and_leaves());
 }
 
-/* Asked again and again, as by a busy shard, on a line where the answer takes longer. */
+static bool has_left_or_asked_enough(struct nodes *all, void *arg)
+{
+    unsigned *questions = arg;
+
+    if (!wk_slot_is_open(slot_on(2)))
+        return true;
+    *questions += wk_cluster_leader(all->node[2].cluster, 0) != 0;
+    wk_slot_retire(slot_on(2));
+    return *questions > 600;
+}
+
+/* Asked again and again, as by a busy shard, on a line where the answer takes longer.  Such a line
+ * may cost the slot its leader for seconds, and then there is nobody to ask. */
 static void a_replica_leaves_also_when_answers_are_slow(void **state)
 {
     struct change to_two = { .to = { .voters = { 1, 2 }, .n_voters = 2 } };
@@ -275,10 +287,7 @@ static void a_replica_leaves_also_when_answers_are_slow(void **state)
     grow(2);
     nodes_until(&n, is_changed, &to_two);
     n.delay_ms = 400;
-    for (unsigned i = 0; i < 600 && wk_slot_is_open(slot_on(2)); i++) {
-        wk_slot_retire(slot_on(2));
-        nodes_pass(&n, 10);
-    }
+    nodes_until(&n, has_left_or_asked_enough, &(unsigned){ 0 });
     assert_false(wk_slot_is_open(slot_on(2)));
 }
 

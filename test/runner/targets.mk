@@ -21,8 +21,10 @@ release-check: test-deps ## the long suites to pass before a release, besides CI
 	@CI=true KEEP_GOING=$(or $(KEEP_GOING),1) python3 test/runner/steps.py release $(STEPS)
 
 .PHONY: timed
+TIMED_BIN = $(patsubst %.c,$(B)/%,$(shell grep -l 'test_tagged("timed")' $(TEST_SRC)))
 timed: all examples test-deps ## assertions on time, rates and resident memory; needs an idle machine (ONLY="test_wire ...")
-	@python3 test/api/run.py --timed $(ONLY)
+	@$(MAKE) -s -j$(JOBS) --no-print-directory $(TIMED_BIN)
+	@sh test/suites.sh "WKIM_TEST_TAGS=timed JOBS=1 sh test/run.sh $(TIMED_BIN)" "python3 test/api/run.py --timed $(ONLY)"
 
 test-tools: lint-deps test-deps ## tests of the test runner and of make lint
 	@sh test/suites.sh "python3 test/runner/test_runner.py" "python3 test/runner/test_steps.py" "python3 test/runner/test_deps.py" \

@@ -203,18 +203,18 @@ static void an_unacknowledged_message_is_sent_again_with_the_dup_flag(void **sta
 
     node_start(&t, fast_retry);
     client_login(&b, &t, "bob", "d", "");
+    const uint64_t first_ms = wk_now_us() / 1000;
     assert_int_equal(call_send(&t, "alice", "bob", "", NULL), WKIM_OK);
     assert_int_equal(take_code(t.q), WKIM_OK);
     client_expect(&b, WKIM_PACKET_RECV);
     const int64_t id = b.p.message_id;
-    const uint64_t first_ms = wk_now_us() / 1000;
     assert_int_equal(b.p.flags & WKIM_FLAG_DUP, 0);
     for (int i = 0; i < 2; i++) { /* maxCount, then no more */
         client_expect(&b, WKIM_PACKET_RECV);
         assert_int_equal(b.p.message_id, id);
         assert_int_equal(b.p.flags & WKIM_FLAG_DUP, WKIM_FLAG_DUP);
     }
-    assert_true(wk_now_us() / 1000 - first_ms >= 1900); /* not before its second is over */
+    assert_true(wk_now_us() / 1000 - first_ms >= 1990); /* not before its second is over */
     assert_int_equal(client_get(&b, 2), WKIM_ETIMEOUT);
     client_close(&b);
     node_stop(&t);

@@ -45,7 +45,7 @@ static int setup_one_shard(void **state)
 static int setup_hasty(void **state)
 {
     (void)state;
-    start("100ms", "2");
+    start("3s", "2");
     return 0;
 }
 

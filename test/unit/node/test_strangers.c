@@ -40,7 +40,7 @@ static int end_of(struct client *c)
 static void bytes_do_not_earn_time_before_the_login(void **state)
 {
     (void)state;
-    const char *const settings[] = { "limits.loginTimeout", "200ms", NULL };
+    const char *const settings[] = { "limits.loginTimeout", "3s", NULL };
     const struct timespec pause = { 0, 20000000 };
     struct client c;
     int rc = WKIM_OK;

@@ -413,6 +413,12 @@ struct Loop {
             return Error{WKIM_EIO, 0, "epoll: no descriptor or no memory is left"};
         return Done{};
     }
+    // Tells the library which thread takes the offers, as a Node may move between threads.
+    void claim_offers() const
+    {
+        if (offers && node)
+            wkim_queue_take(offers.get(), nullptr, 0, 0);
+    }
     bool take_answers(int timeout_ms)
     {
         wkim_reply *taken[turn];
@@ -483,6 +489,7 @@ struct Loop {
         epoll_event ready;
         if (!node)
             return run_rest(); // those behind one that threw in close()
+        claim_offers();
         if (timeout_ms != 0)
             epoll_wait(fd, &ready, 1, timeout_ms);
         if (end->came) {
@@ -681,6 +688,7 @@ public:
     {
         if (!native())
             return {loop_, detail::closed()};
+        loop_->claim_offers();
         const int code = function(native(), detail::argument(arguments)..., loop_->answers.get(),
                                   loop_->next_tag);
         return {loop_, code == WKIM_OK ? Error{} : Error::last(code)};

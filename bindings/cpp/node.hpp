@@ -223,7 +223,7 @@ private:
             const bool login = wkim_reply_offer(r.get())->kind == WKIM_ADMIT_LOGIN;
             (login ? on_login : on_send)(Offer(std::move(r)));
         });
-        return a.kinds ? wkim_node_admit(native(), loop_->offers.get(), &a) : WKIM_OK;
+        return a.kinds ? wkim_node_admit_v2(native(), loop_->offers.get(), &a) : WKIM_OK;
     }
     int set_hooks(detail::Runtime &runtime, const Options &o)
     {

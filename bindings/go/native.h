@@ -240,7 +240,7 @@ static inline wkim_error native_configure(wkim_node *n, const char *key, const c
 
 static inline wkim_error native_admit(wkim_node *n, wkim_queue *q, wkim_admit_options o)
 {
-    return native_result(wkim_node_admit(n, q, &o));
+    return native_result(wkim_node_admit_v2(n, q, &o));
 }
 
 static inline wkim_error native_admit_accept(wkim_reply *r)

@@ -1,6 +1,8 @@
 package wkim_test
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
 
 	"wkim"
@@ -39,4 +41,23 @@ func TestADeletionIsAChange(t *testing.T) {
 	changes := node.Changes(ctx)
 	ok(node.DeleteMessages(ctx, room, wkim.Selection{Seqs: []uint64{1}}))
 	same(t, (<-changes).Kind, wkim.ChangeDeleted)
+}
+
+func TestOnSendChecksOwnEditsAndMayMakeOne(t *testing.T) {
+	var id atomic.Int64
+	edit := func(ctx context.Context, node *wkim.Node, text string) error {
+		return errorOf(node.Updates(wkim.Person("bob"), "ann").Edit(ctx, wkim.Edit{ID: id.Load(), Payload: wkim.Text(text), Enforce: true}))
+	}
+	ctx, node := startWith(t, wkim.Options{OnSend: func(ctx context.Context, d *wkim.Draft) error {
+		if d.Text() == "inner" {
+			return nil
+		}
+		if err := edit(ctx, d.Node, "inner"); err != nil {
+			return err
+		}
+		return wkim.Reason(200)
+	}})
+	id.Store(say(ctx, node, "ann", wkim.Person("bob"), "old").ID)
+	same(t, edit(ctx, node, "outer").(*wkim.Error).Refusal, "moderation_refused")
+	same(t, ok(node.FindMessages(ctx, wkim.Person("bob"), wkim.Selection{As: "ann", Seqs: []uint64{1}}))[0].Text(), "inner")
 }

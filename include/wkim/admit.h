@@ -5,7 +5,9 @@
  * the channel).  Each node offers what its own clients do; messages that the program or the HTTP
  * API sends are not offered.  A SEND that a client repeats is offered again.  In a service, plugins
  * and the msg.before_send webhook check a SEND after the program has accepted it.
- * An enforced edit is offered as a SEND, on the node that was asked for it.
+ * An enforced edit is offered as a SEND, on the node that was asked for it.  But if the thread that
+ * takes the offers makes the edit, and then blocks for a second or more on another queue that has
+ * no other call under way, the offer is withdrawn and counts as accepted.
  *
  * Offers may be answered in any order: the SENDs of one connection go on in the order they came.
  * A client with too many SENDs under way is not read until some are answered.
@@ -49,6 +51,10 @@ typedef struct wkim_admit_options {
  * SENDs can have different options.  WKIM_EINVAL: the node is started, there is neither a queue nor
  * a callback or there are both, or an option is unknown. */
 WKIM_API int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *opt);
+/* The name under which these headers link it.  The other one serves older binaries, which may not
+ * expect edits (docs/upgrade.md). */
+WKIM_API int wkim_node_admit_v2(wkim_node *n, wkim_queue *q, const wkim_admit_options *opt);
+#define wkim_node_admit wkim_node_admit_v2
 
 typedef struct wkim_offer {
     size_t size;

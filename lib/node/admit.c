@@ -1,7 +1,11 @@
 #include "node/admit.h"
+#include "node/headers.h"
 #include "node/reply.h"
 
+#undef wkim_node_admit
+
 #define TIMEOUT_MS 3000
+#define PATIENCE_MS 1000 /* a shorter wait is taken for a turn of an event loop */
 #define MAX_BYTES (64u << 20)
 #define KINDS ((uint32_t)(WKIM_ADMIT_LOGIN | WKIM_ADMIT_SEND))
 
@@ -24,6 +28,7 @@ struct wk_admit {
     _Atomic uint64_t bytes, logged_ms;
     _Atomic uint32_t refs;
     enum wk_send_stage stage;
+    bool without_edits;
     uint32_t max_pending;     /* 0: no limit */
     _Atomic uint32_t pending; /* offers that are not settled */
 };
@@ -98,7 +103,7 @@ void wk_stage_enable(wkim_node *n, enum wk_send_stage stage, bool enabled)
         atomic_fetch_and(&n->stages_enabled, ~(1u << stage));
 }
 
-int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *given)
+int wkim_node_admit_v2(wkim_node *n, wkim_queue *q, const wkim_admit_options *given)
 {
     wkim_admit_options opt = { 0 };
     int rc = admit_read_options(&opt, n, q, given);
@@ -108,12 +113,44 @@ int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *given
     if (opt.kinds & WKIM_ADMIT_SEND) {
         rc = wk_stage_install(n, WK_SEND_STAGE_PROGRAM, q, given, 0);
         wk_stage_enable(n, WK_SEND_STAGE_PROGRAM, true);
+        wk_queue_assume_taker(q);
     }
     if (opt.timeout_ms > n->set.connect_ms) /* the fallback comes before the connection's end */
         opt.timeout_ms = (uint32_t)n->set.connect_ms;
     if (rc == WKIM_OK && opt.kinds & WKIM_ADMIT_LOGIN)
         rc = admit_set(&n->admit_login, q, &opt);
     return rc;
+}
+
+/* Binaries of 0.2.0 and of 0.3.0 make the same call, but only the latter expect edits.  So they go
+ * to a program that uses something of 0.3.0: a function, or the port on which clients edit. */
+int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *given)
+{
+    const int rc = wkim_node_admit_v2(n, q, given);
+
+    if (rc != WKIM_OK || !n->stages[WK_SEND_STAGE_PROGRAM])
+        return rc;
+    const char *client_api = wkim_config_get(n->cfg, "clientApi.addr");
+
+    n->stages[WK_SEND_STAGE_PROGRAM]->without_edits =
+        !(client_api && *client_api) && !wk_program_imports("WKIM_0.3");
+    return WKIM_OK;
+}
+
+struct wk_sender wk_admit_editor(const struct wkim_node *n, struct wkim_queue *q)
+{
+    const struct wk_admit *a = n->stages[WK_SEND_STAGE_PROGRAM];
+    struct wk_sender sender = { .stages = WK_STAGES_CLIENT };
+
+    if (!a || a->without_edits) {
+        sender.stages &= ~(1u << WK_SEND_STAGE_PROGRAM);
+        return sender;
+    }
+    const uint32_t half = a->opt.timeout_ms / 2;
+
+    if (wk_queue_expect_offer(q, a->queue, half < PATIENCE_MS ? half : PATIENCE_MS))
+        sender.awaited_on = q;
+    return sender;
 }
 
 /* ---- the verdict ----------------------------------------------------------------------------- */
@@ -311,6 +348,8 @@ static void admit_show(struct wk_offer *o, struct wk_node_shard *ns)
     atomic_fetch_add(&o->refs, 1);
     r->request_ops = &ops;
     r->request = o;
+    r->awaited_on = a->stage == WK_SEND_STAGE_PROGRAM ? o->sender.awaited_on : NULL;
+    r->withdraw = wkim_admit_accept;
     if (a->queue)
         wk_queue_put(a->queue, r);
     else

@@ -6,6 +6,9 @@
 #include <unistd.h>
 #include "node/node.h"
 
+#define LOOK_MS 2    /* between looks for offers that their own taker waits for */
+#define ASSUME_MS 200 /* an assumed taker leaves this long for another thread to take them */
+
 struct wkim_queue {
     pthread_mutex_t lock;
     struct wkim_reply *head, **tail;
@@ -14,6 +17,12 @@ struct wkim_queue {
     int fd;
     bool closed, woken, signalled;
     _Atomic uint32_t refs;
+    _Atomic uint32_t calls; /* under way; falls under the lock */
+    pthread_t taker;
+    enum { TAKER_NONE, TAKER_ASSUMED, TAKER_SEEN } taker_is;
+    /* Set by wk_queue_expect_offer until no call is under way. */
+    struct wkim_queue *offers;
+    uint64_t offered_ms, patience_ms;
 };
 
 int wkim_queue_new(wkim_queue **out)
@@ -48,6 +57,7 @@ void wk_queue_unref(struct wkim_queue *q)
 {
     if (!q || atomic_fetch_sub(&q->refs, 1) != 1)
         return;
+    wk_queue_unref(q->offers);
     pthread_mutex_destroy(&q->lock);
     close(q->fd);
     wk_free(q);
@@ -155,6 +165,7 @@ static struct wkim_reply *queue_make_room(struct wkim_queue *q, const struct wki
 static size_t queue_put(struct wkim_queue *q, struct wkim_reply *r, size_t max, bool *first)
 {
     struct wkim_reply *old = NULL;
+    struct wkim_queue *offers = NULL;
     bool closed;
 
     r->next = NULL;
@@ -162,6 +173,10 @@ static size_t queue_put(struct wkim_queue *q, struct wkim_reply *r, size_t max, 
     closed = q->closed;
     if (first)
         *first = q->head == NULL;
+    if (first && atomic_fetch_sub(&q->calls, 1) == 1) {
+        offers = q->offers;
+        q->offers = NULL;
+    }
     if (!closed) {
         old = queue_make_room(q, r, max);
         *q->tail = r;
@@ -173,6 +188,7 @@ static size_t queue_put(struct wkim_queue *q, struct wkim_reply *r, size_t max, 
             queue_signal_fd(q);
     }
     pthread_mutex_unlock(&q->lock);
+    wk_queue_unref(offers);
     if (closed)
         wkim_reply_free(r);
     size_t dropped = 0;
@@ -213,13 +229,131 @@ size_t wk_queue_put_event(struct wkim_queue *q, struct wkim_reply *r, size_t max
     return queue_put(q, r, max, NULL);
 }
 
+/* Under the lock. */
+static void queue_clear_fd(struct wkim_queue *q)
+{
+    eventfd_t signals;
+
+    if (!q->head && !q->woken && q->signalled) {
+        (void)eventfd_read(q->fd, &signals);
+        q->signalled = false;
+    }
+}
+
+void wk_queue_expect(struct wkim_queue *q)
+{
+    if (q)
+        atomic_fetch_add(&q->calls, 1);
+}
+
+void wk_queue_assume_taker(struct wkim_queue *q)
+{
+    if (!q)
+        return;
+    pthread_mutex_lock(&q->lock);
+    if (q->taker_is == TAKER_NONE) {
+        q->taker = pthread_self();
+        q->taker_is = TAKER_ASSUMED;
+    }
+    pthread_mutex_unlock(&q->lock);
+}
+
+/* Under the lock. */
+static bool queue_is_mine(const struct wkim_queue *q)
+{
+    return q->taker_is != TAKER_NONE && pthread_equal(q->taker, pthread_self());
+}
+
+bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint32_t patience_ms)
+{
+    if (!q || !offers || q == offers)
+        return false;
+    pthread_mutex_lock(&offers->lock);
+    const bool mine = queue_is_mine(offers);
+    pthread_mutex_unlock(&offers->lock);
+    if (!mine)
+        return false;
+    pthread_mutex_lock(&q->lock);
+    struct wkim_queue *before = q->offers;
+    q->offers = wk_queue_ref(offers);
+    q->offered_ms = wk_now_ms();
+    q->patience_ms = patience_ms;
+    pthread_mutex_unlock(&q->lock);
+    wk_queue_unref(before);
+    return true;
+}
+
+/* Takes out the offers of the calls of `answers` as a list, if there is one for each of the calls.
+ * Under the lock. */
+static struct wkim_reply *queue_withdraw(struct wkim_queue *q, const struct wkim_queue *answers,
+                                         uint32_t calls)
+{
+    struct wkim_reply *list = NULL, **at = &q->head;
+    uint32_t found = 0;
+
+    for (const struct wkim_reply *r = q->head; r; r = r->next)
+        found += r->awaited_on == answers;
+    if (!found || found != calls)
+        return NULL;
+    for (struct wkim_reply *r; (r = *at);) {
+        if (r->awaited_on == answers) {
+            *at = r->next;
+            r->next = list;
+            list = r;
+        } else {
+            at = &r->next;
+        }
+    }
+    q->tail = at;
+    q->n -= found;
+    q->taker_is = TAKER_SEEN;
+    queue_clear_fd(q);
+    return list;
+}
+
+/* This thread is about to wait on q until `until`.  If only offers that it would have to take
+ * itself can end the wait, they are accepted.  True: that may yet be so, look again. */
+static bool queue_unblock(struct wkim_queue *q, uint64_t now, uint64_t until)
+{
+    struct wkim_reply *list = NULL;
+
+    pthread_mutex_lock(&q->lock);
+    const uint64_t offered_ms = q->offered_ms, patience_ms = q->patience_ms;
+    const uint32_t calls = q->head ? 0 : atomic_load(&q->calls);
+    struct wkim_queue *offers = until >= offered_ms + patience_ms ? wk_queue_ref(q->offers) : NULL;
+    pthread_mutex_unlock(&q->lock);
+    if (!offers)
+        return false;
+    pthread_mutex_lock(&offers->lock);
+    const bool mine = queue_is_mine(offers);
+    if (mine && (offers->taker_is == TAKER_SEEN ||
+                 now >= offered_ms + (patience_ms < ASSUME_MS ? patience_ms : ASSUME_MS)))
+        list = queue_withdraw(offers, q, calls);
+    pthread_mutex_unlock(&offers->lock);
+    wk_queue_unref(offers);
+    for (struct wkim_reply *r; (r = list);) {
+        list = r->next;
+        (void)r->withdraw(r);
+    }
+    return mine;
+}
+
+static void queue_claim(struct wkim_queue *q)
+{
+    pthread_mutex_lock(&q->lock);
+    q->taker = pthread_self();
+    q->taker_is = TAKER_SEEN;
+    pthread_mutex_unlock(&q->lock);
+}
+
 /* woken: somebody ended the wait, and there is no answer. */
 static size_t queue_take(struct wkim_queue *q, struct wkim_reply **out, size_t max, bool *woken)
 {
-    eventfd_t signals;
     size_t n = 0;
 
     pthread_mutex_lock(&q->lock);
+    q->taker = pthread_self();
+    q->taker_is = TAKER_SEEN;
     for (*out = NULL; n < max && q->head; q->head = out[n++]->next) {
         out[n] = q->head;
         q->event_bytes -= queue_event_bytes(q->head);
@@ -231,10 +365,7 @@ static size_t queue_take(struct wkim_queue *q, struct wkim_reply **out, size_t m
         q->woken = false;
     if (!q->head)
         q->tail = &q->head;
-    if (!q->head && !q->woken && q->signalled) {
-        (void)eventfd_read(q->fd, &signals);
-        q->signalled = false;
-    }
+    queue_clear_fd(q);
     pthread_mutex_unlock(&q->lock);
     return n;
 }
@@ -243,8 +374,11 @@ wkim_ssize wkim_queue_take(wkim_queue *q, wkim_reply **out, size_t max, int time
 {
     const uint64_t until = timeout_ms > 0 ? wk_now_ms() + (uint64_t)timeout_ms : 0;
 
-    if (max == 0)
+    if (max == 0) {
+        if (q)
+            queue_claim(q);
         return 0;
+    }
     if (!q || !out)
         return wk_refuse(WKIM_EINVAL, "queue or out is NULL");
     for (;;) {
@@ -256,7 +390,10 @@ wkim_ssize wkim_queue_take(wkim_queue *q, wkim_reply **out, size_t max, int time
         if (woken || (timeout_ms >= 0 && now >= until))
             return WKIM_EAGAIN;
         struct pollfd p = { .fd = q->fd, .events = POLLIN };
-        if (poll(&p, 1, timeout_ms < 0 ? -1 : (int)(until - now)) < 0 && errno != EINTR)
+        int wait_ms = timeout_ms < 0 ? -1 : (int)(until - now);
+        if (queue_unblock(q, now, timeout_ms < 0 ? UINT64_MAX : until))
+            wait_ms = LOOK_MS;
+        if (poll(&p, 1, wait_ms) < 0 && errno != EINTR)
             return wk_refuse(WKIM_EIO, "poll: %s", strerror(errno));
     }
 }

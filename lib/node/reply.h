@@ -78,8 +78,18 @@ struct wkim_reply {
     } u;
     const struct wk_hook_request_ops *request_ops; /* of a hook or an offer, else NULL */
     void *request;
+    const struct wkim_queue *awaited_on; /* of the offer of an own edit: wk_sender */
+    int (*withdraw)(struct wkim_reply *r); /* takes such an offer, if nobody else will */
     const struct wk_remote_reply *remote; /* NULL: from a node in this process */
 };
+
+/* queue.c: a call will answer into q, with wk_queue_put_quietly.  NULL allowed. */
+void wk_queue_expect(struct wkim_queue *q);
+/* Assumes that this thread takes from q, until one does. */
+void wk_queue_assume_taker(struct wkim_queue *q);
+/* The call that q expects waits for an offer in `offers`.  True: this thread takes those, so its
+ * wait on q withdraws the offer once it would last for patience_ms. */
+bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint32_t patience_ms);
 
 wkim_message wk_reply_message_of(const struct wk_record *rec); /* borrows its bytes */
 

@@ -50,6 +50,14 @@ class Programs(Case):
 class ProgramsOfLevel2(Case):
     old = V0_2
 
+    def test_edits_are_offered_only_to_binaries_that_expect_them(self):
+        for i, (headers, settings, offers) in enumerate((
+                ("test/abi/0.2", (), "0"), ("test/abi/0.2", ("clientApi.addr", "127.0.0.1:0", "tokenAuthOn", "true"), "1"),
+                ("test/abi/0.3", (), "1"), ("include", (), "1"))):
+            run("cc", ROOT / "test/compat/edit_offers.c", "-I", ROOT / headers, "-o", self.folder / "edit",
+                "-L", BUILD, "-lwkim", f"-Wl,-rpath,{BUILD}")
+            self.assertEqual(run(self.folder / "edit", self.folder / str(i), *settings).split()[-1], offers, headers)
+
     def test_the_frozen_abi_is_that_of_the_release(self):
         self.assertEqual(frozen.declarations(ROOT / "test/abi/0.2").split(),
                          frozen.declarations(self.old.tree / "include").split())

@@ -363,6 +363,22 @@ static void services_form_a_cluster()
     CHECK(!listens(7010));
 }
 
+static void own_edits()
+{
+    int offers = 0;
+    const auto refuse = [&](Offer offer) { offers++, offer.refuse(); };
+    Node node = Node::start({.data_dir = "edits", .on_send = refuse}).value();
+    const int64_t id = node.send({.from = "ann", .to = person("bob"), .payload = "helo"}).get().id;
+    Updates updates(node, person("bob"), "ann");
+    CHECK(updates.edit({.id = id, .payload = "hello", .enforce = true}).result() && offers == 0);
+    std::optional<int> code;
+    updates.edit({.id = id, .payload = "spam", .version = 1, .enforce = true})
+        .then([&](const Result<Edited> &r) { code = r ? 0 : r.error().code; });
+    node.send({.from = "ann", .to = person("bob"), .payload = "meanwhile"}).get();
+    EVENTUALLY(node, code);
+    CHECK(code == WKIM_EDENIED && offers == 1);
+}
+
 int main()
 {
     Node node = Node::start({.data_dir = "data"}).value();
@@ -370,6 +386,7 @@ int main()
     streams(node);
     history(node);
     updates(node);
+    own_edits();
     enforced_reads(node);
     tokens_and_attachments();
     devices(node);

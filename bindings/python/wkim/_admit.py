@@ -49,7 +49,7 @@ class Admission:
                          fallback=AdmitFallback.ACCEPT if self.on_failure else AdmitFallback.REFUSE,
                          max_bytes=MAX_BYTES)
         if self.handlers:
-            node.on_prepare.append(lambda at: check(LIB.wkim_node_admit(at, queue.address, ctypes.byref(options))))
+            node.on_prepare.append(lambda at: check(LIB.wkim_node_admit_v2(at, queue.address, ctypes.byref(options))))
 
 
 class Decision:

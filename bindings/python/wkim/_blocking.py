@@ -9,8 +9,8 @@ import time
 from typing import Any, Callable, Mapping, Optional, Sequence, TypeVar, Union
 
 from . import _native
-from ._abi import Err, HookTarget, Offer, Sent
-from ._admit import Admission, Decision, Verdict
+from ._abi import AdmitKind, Err, HookTarget, Offer, Sent
+from ._admit import Admission, Decision, EditOffer, Verdict
 from ._batch import Batch, Outgoing
 from ._hooks import Hooks, Request
 from ._library import LIB, Error, call, check
@@ -21,6 +21,8 @@ Handler = Callable[[Offer], Verdict]
 Hook = Callable[[T], object]
 # Threads of each handler; logins have their own, so that they cannot hold up messages.
 WORKERS = 16
+EDITS = 0  # the line of enforced edits, beside those of each AdmitKind
+_worker = threading.local()  # `line`: on a thread that decides on edits
 
 
 class Caller:
@@ -82,6 +84,10 @@ class Caller:
     def _call(self, read: Callable[[int], T], function: Any, *arguments: Any) -> T:
         idle, node = self._idle, self._running()
         answers = _borrow(idle)
+        # An edit may be offered to the very threads that wait here, so another one stands in meanwhile.
+        line = getattr(_worker, "line", None) if function.__name__ == "wkim_message_edit" else None
+        if line is not None:
+            _start_deciding(node, line, True)
         try:
             answers.tag += 1
             with node:
@@ -95,6 +101,8 @@ class Caller:
                 LIB.wkim_reply_free(reply)  # of a call that an exception ended
         finally:
             idle.append(answers)
+            if line is not None:
+                line.put(None)
 
     def _send_many(self, messages: Sequence[Outgoing]) -> list[Union[Sent, Error]]:
         idle, node = self._idle, self._running()
@@ -121,10 +129,12 @@ def _serve_offers(node: Native, admission: Admission) -> None:
     """Runs the handlers on threads of our own: an executor takes no work once the main thread has returned.
     Nobody waits for their end, since a handler may close the node."""
     lines: dict[int, queue.SimpleQueue[Optional[Decision]]] = {kind: queue.SimpleQueue() for kind in admission.handlers}
+    if AdmitKind.SEND in lines:  # a handler of messages may wait for an edit
+        lines[EDITS] = queue.SimpleQueue()
 
     def hand_over(reply: int) -> None:
         decision = Decision(admission, offers, reply)
-        lines[decision.offer.kind].put(decision)
+        lines[EDITS if isinstance(decision.offer, EditOffer) else decision.offer.kind].put(decision)
 
     def end() -> None:
         for line in [*lines.values()] * WORKERS:
@@ -134,11 +144,16 @@ def _serve_offers(node: Native, admission: Admission) -> None:
     offers = pump.queue
     admission.register(node, offers)
     node.run(pump)
-    for line in [*lines.values()] * WORKERS:
-        threading.Thread(target=_decide, args=(node, line), name="wkim-handler", daemon=True).start()
+    for kind in [*lines] * WORKERS:
+        _start_deciding(node, lines[kind], kind == EDITS)
 
 
-def _decide(node: Native, line: queue.SimpleQueue[Optional[Decision]]) -> None:
+def _start_deciding(node: Native, line: queue.SimpleQueue[Optional[Decision]], edits: bool) -> None:
+    threading.Thread(target=_decide, args=(node, line, edits), name="wkim-handler", daemon=True).start()
+
+
+def _decide(node: Native, line: queue.SimpleQueue[Optional[Decision]], edits: bool) -> None:
+    _worker.line = line if edits else None
     while (decision := line.get()) is not None:
         try:
             if node.address is None:

@@ -1,6 +1,7 @@
 /* Sends of the HTTP API and enforced edits on their way through the stages (node/stages.h).  They
- * wait on the shard of their slot, in one lane per channel, so a slow verdict delays only its own
- * channel. */
+ * wait on the shard of their slot.  Sends have one lane per channel, so a slow verdict delays only
+ * its own channel.  An edit waits only for edits of earlier versions of its message, so a handler
+ * that makes one does not wait for its own verdict. */
 #include "node/admit.h"
 #include "node/reply.h"
 
@@ -11,6 +12,7 @@
 struct lane {
     struct wk_map_entry entry;
     struct wk_list offers;
+    uint64_t version; /* that its last edit expects */
     uint8_t key[];
 };
 
@@ -18,6 +20,7 @@ struct staged_send {
     struct wk_post post;
     struct wk_api_call *api;
     struct lane *lane;
+    struct wk_sender sender;
     struct im_send_head head; /* this and the record borrow from the call's request */
     struct wk_record record;
     struct im_update edit; /* of IM_EDIT, instead of the head */
@@ -39,11 +42,15 @@ static void staged_refuse(struct wk_api_call *a, enum im_refusal why, uint8_t re
     a->call.done(&a->call);
 }
 
-/* The channel's lane, created if necessary; NULL without memory. */
-static struct lane *staged_open_lane(struct wk_node_shard *ns, const struct wk_record *r)
+/* The lane of s, created if necessary; NULL without memory.  `owner` keeps lanes apart. */
+static struct lane *staged_open_lane(struct wk_node_shard *ns, const struct staged_send *s,
+                                     const void *owner)
 {
+    const uint64_t prefix[] = { (uintptr_t)owner, s->edit.message_id };
+
     wk_buf_clear(&ns->scratch);
-    im_channel_key_encode(&ns->scratch, r->channel_type, r->channel_id);
+    wk_buf_bytes(&ns->scratch, prefix, sizeof(prefix));
+    im_channel_key_encode(&ns->scratch, s->record.channel_type, s->record.channel_id);
     if (ns->scratch.oom)
         return NULL;
     const wkim_slice key = wk_buf_slice(&ns->scratch);
@@ -143,9 +150,14 @@ static enum im_refusal staged_offer(struct wk_node_shard *ns, struct staged_send
 
     if (!staged_decode(s))
         return IM_REFUSED_MALFORMED;
-    s->lane = staged_open_lane(ns, r);
+    /* The thread that takes the offers must not wait behind one that it has yet to take. */
+    s->lane = staged_open_lane(ns, s, s->sender.awaited_on);
+    if (s->lane && s->edit.message_id && !wk_list_empty(&s->lane->offers) &&
+        s->lane->version >= s->edit.version)
+        s->lane = staged_open_lane(ns, s, s);
     if (!s->lane)
         return IM_REFUSED_MEMORY;
+    s->lane->version = s->edit.version;
     const wkim_offer what = { .size = sizeof(what),
                               .kind = WKIM_ADMIT_SEND,
                               .uid = r->from_uid,
@@ -159,9 +171,7 @@ static enum im_refusal staged_offer(struct wk_node_shard *ns, struct staged_send
                               .topic = r->topic,
                               .payload = r->payload,
                               .edited_message_id = (int64_t)s->edit.message_id };
-    const bool edit = s->api->call.op == IM_EDIT;
-    const struct wk_sender sender = { .stages = edit ? WK_STAGES_CLIENT : WK_STAGES_HTTP };
-    const enum im_refusal why = wk_lane_offer(&o, &s->lane->offers, ns, &what, sender);
+    const enum im_refusal why = wk_lane_offer(&o, &s->lane->offers, ns, &what, s->sender);
     if (why == IM_PERMITTED) {
         o->done = staged_on_verdict;
         o->user = s;
@@ -190,6 +200,8 @@ void wk_api_send_staged(struct wk_api_call *a)
         return;
     }
     s->api = a;
+    s->sender = a->call.op == IM_EDIT ? wk_admit_editor(a->node, a->queue)
+                                      : (struct wk_sender){ .stages = WK_STAGES_HTTP };
     s->post.run = staged_arrive;
     wk_shard_post(wk_cluster_shard_of(a->node->cluster, a->call.slot), &s->post);
 }

@@ -2,6 +2,8 @@
 #include "node_test.h"
 #include "node/stages.h"
 #include "oom.h"
+#include <pthread.h>
+#include <unistd.h>
 
 static struct test_node t;
 static wkim_queue *offers;
@@ -323,6 +325,63 @@ static void http_sends_pass_only_the_webhook_and_end_with_the_node(void **state)
     assert_int_equal(wkim_admit_accept(held), WKIM_ETIMEOUT);
 }
 
+static void edit_own_message(const char *client_msg_no)
+{
+    assert_int_equal(call_send(&t, "ann", "bob", client_msg_no, NULL), WKIM_OK);
+    wkim_reply *sent = take_reply(t.q);
+    const wkim_edit e = { .size = sizeof(e), .login_uid = text("ann"), .channel_id = text("bob"),
+                          .channel_type = 1, .payload = text("edited"), .enforce = 1,
+                          .message_id = wkim_reply_sent(sent)->message_id };
+
+    wkim_reply_free(sent);
+    assert_int_equal(wkim_message_edit(t.n, &e, t.q, 0), WKIM_OK);
+}
+
+static void a_thread_never_waits_for_the_offer_of_its_own_edit(void **state)
+{
+    wkim_reply *none;
+
+    (void)state;
+    start((wkim_admit_options){ .kinds = WKIM_ADMIT_SEND });
+    for (int i = 0; i < 2; i++) { /* before and after it has first taken from `offers` */
+        edit_own_message(i ? "second" : "first");
+        assert_int_equal(take_code(t.q), WKIM_OK);
+        assert_int_equal(wkim_queue_next(offers, &none, 0), WKIM_EAGAIN);
+    }
+    edit_own_message("third"); /* a wait for another call leaves the offer alone */
+    assert_int_equal(call_send(&t, "ann", "bob", "other", NULL), WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_OK);
+    assert_int_equal(wkim_admit_refuse(take_reply(offers), 0), WKIM_OK);
+    assert_int_equal(take_code(t.q), WKIM_EDENIED);
+}
+
+static void *refuse_late(void *ready)
+{
+    wkim_reply *r;
+
+    (void)wkim_queue_next(offers, &r, 0);
+    sem_post(ready);
+    usleep(300000); /* longer than an assumed taker waits */
+    if (wkim_queue_next(offers, &r, 20000) == WKIM_OK)
+        (void)wkim_admit_refuse(r, 0);
+    return NULL;
+}
+
+static void a_blocking_edit_waits_for_another_thread_that_takes_the_offers(void **state)
+{
+    pthread_t taker;
+    sem_t ready;
+
+    (void)state;
+    start((wkim_admit_options){ .kinds = WKIM_ADMIT_SEND });
+    sem_init(&ready, 0, 0);
+    assert_int_equal(pthread_create(&taker, NULL, refuse_late, &ready), 0);
+    sem_wait(&ready);
+    edit_own_message("one");
+    assert_int_equal(take_code(t.q), WKIM_EDENIED);
+    pthread_join(taker, NULL);
+}
+
 int main(void)
 {
 #define TEST(name, state) cmocka_unit_test_prestate_setup_teardown(name, NULL, teardown, state)
@@ -332,6 +391,8 @@ int main(void)
         TEST(without_an_answer_in_time_the_fallback_counts, NULL),
         TEST(without_an_answer_in_time_the_fallback_counts, "accept"),
         TEST(neither_a_wrong_answer_nor_a_flood_gets_past_the_program, NULL),
+        TEST(a_thread_never_waits_for_the_offer_of_its_own_edit, NULL),
+        TEST(a_blocking_edit_waits_for_another_thread_that_takes_the_offers, NULL),
         TEST(offers_outlive_the_node, NULL),
         TEST(a_callback_may_answer_at_once, NULL),
         TEST(stages_run_in_turn_and_keep_the_order, NULL),

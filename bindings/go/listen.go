@@ -20,7 +20,8 @@ type ports struct {
 	certFile, keyFile string
 	mu                sync.Mutex
 	addresses         []string
-	http              []string // of a service; CloseListeners leaves them open
+	configured        []string // a service's client listeners, until Listen opens one
+	http              []string // the same for HTTP; CloseListeners leaves them open
 }
 
 // Listen serves clients at "tcp://host:port", "tls://host:port", "ws://host:port" or "wss://host:port".
@@ -41,15 +42,16 @@ func (n *Node) Listen(ctx context.Context, address string) (string, error) {
 	n.ports.mu.Lock()
 	defer n.ports.mu.Unlock()
 	n.ports.addresses = append(n.ports.addresses, address)
+	n.ports.configured, n.ports.http = nil, nil
 	return address, nil
 }
 
-// Addresses are those of Options.Listen and of Listen, with the ports that were chosen. A service adds
-// the listeners of its configuration.
+// Addresses are those of Options.Listen and of Listen, with the ports that were chosen. A service that
+// has opened none in this way gives the listeners of its configuration; Address always has those.
 func (n *Node) Addresses() []string {
 	n.ports.mu.Lock()
 	defer n.ports.mu.Unlock()
-	return append(append([]string(nil), n.ports.addresses...), n.ports.http...)
+	return append(append(append([]string(nil), n.ports.addresses...), n.ports.configured...), n.ports.http...)
 }
 
 // ReloadCertificates reads certificates and keys again; connections keep theirs.
@@ -211,7 +213,7 @@ func (n *Node) CloseListeners(ctx context.Context) error {
 		n.ports.mu.Lock()
 		defer n.ports.mu.Unlock()
 		C.wkim_node_listen_close(n.c)
-		n.ports.addresses = nil
+		n.ports.addresses, n.ports.configured = nil, nil
 		return C.WKIM_OK
 	})
 }

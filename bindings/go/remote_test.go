@@ -126,3 +126,12 @@ func TestAStartWaitsForTheLock(t *testing.T) {
 	time.AfterFunc(200*time.Millisecond, func() { check(old.Close()) })
 	must(t, ok(wkim.Start(ctx, options)).Close())
 }
+
+func TestAddressesOfAServiceAreThoseThatItWasToldToOpen(t *testing.T) {
+	ctx := context.Background()
+	service := startOnFreePorts(ctx, t, wkim.Options{})
+	mine := ok(service.Listen(ctx, "ws://127.0.0.1:0"))
+	same(t, service.Addresses(), []string{mine})
+	service = startOnFreePorts(ctx, t, wkim.Options{Listen: []string{"tcp://127.0.0.1:0"}})
+	same(t, []any{len(service.Addresses()), service.Address("wsAddr") != ""}, []any{1, true})
+}

@@ -93,10 +93,11 @@ func (s *Service) readAddresses() C.int {
 		switch {
 		case url == "":
 			return C.WKIM_OK
+		case len(s.ports.addresses) > 0: // Addresses gives those of Options.Listen
 		case strings.HasPrefix(url, "http"):
 			s.ports.http = append(s.ports.http, url)
 		default:
-			s.ports.addresses = append(s.ports.addresses, url)
+			s.ports.configured = append(s.ports.configured, url)
 		}
 		s.urls[C.GoString(key)] = url
 	}

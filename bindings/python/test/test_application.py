@@ -38,6 +38,17 @@ class Calls(Folder):
     def say(self, *texts):
         return [self.node.send("bob", text, from_uid="alice", flags=wkim.Flag.RED_DOT) for text in texts]
 
+    def test_conversations_differ_if_their_recents_do(self):
+        [sent] = self.say("at 5")
+        [before] = self.node.conversations("bob")
+        self.assertEqual({before}, set(self.node.conversations("bob")))
+        self.node.updates("bob", login_uid="alice").revoke(sent.message_id)
+        [after] = self.node.conversations("bob")
+        self.assertNotEqual(before, after)
+        self.assertNotEqual(hash(before), hash(after))
+        self.assertEqual(wkim.Conversation(**vars(after)), after)
+        self.assertNotEqual(wkim.Conversation(**vars(after), recents=()), after)
+
     def test_conversations_have_recents_and_are_marked_read(self):
         node, alice = self.node, [wkim.ChannelPosition("alice")]
         self.say("one", "two", "three")

@@ -30,6 +30,10 @@ def _convert(hint: Any, value: Any) -> Any:
     return from_json(hint, value) if isinstance(hint, type) and dataclasses.is_dataclass(hint) else value
 
 
+class _Omitted(tuple[Message, ...]):
+    """The `recents` of a conversation that was made without them, as from its JSON form."""
+
+
 class _Recents:
     """Holds `recents` in a slot, so that vars() and asdict() of a conversation contain JSON values only."""
     __slots__ = ("recents",)
@@ -39,20 +43,30 @@ class _Recents:
         return {**vars(self), "recents": self.recents}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        for name, value in state.items():
+        for name, value in {"recents": _Omitted(), **state}.items():
             object.__setattr__(self, name, value)
 
 
 @dataclass(frozen=True)
 class Conversation(_abi.Conversation, _Recents):
-    """`recents` has the newest messages first.  It is an attribute and an argument, but not a field."""
+    """`recents` has the newest messages first.  It is an attribute and an argument, but not a field.
+    It counts for the hash, and for == unless one of the two was made without it."""
     if typing.TYPE_CHECKING:
         recents: tuple[Message, ...] = ()
     else:
-        recents: InitVar[tuple[Message, ...]] = ()
+        recents: InitVar[tuple[Message, ...]] = _Omitted()
 
         def __post_init__(self, recents):
             object.__setattr__(self, "recents", recents)
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Conversation) or type(other) is not type(self):
+            return NotImplemented
+        omitted = isinstance(self.recents, _Omitted) or isinstance(other.recents, _Omitted)
+        return super().__eq__(other) and (omitted or self.recents == other.recents)
+
+    def __hash__(self) -> int:
+        return hash((super().__hash__(), *self.recents))
 
     @property
     def last_message(self) -> Optional[Message]:

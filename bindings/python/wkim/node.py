@@ -430,6 +430,7 @@ class Service(ServiceCalls):
                  on_dead_letter: Optional[Hook[HookRequest]] = None, data_source: Optional[DataSource] = None,
                  discovery: Optional[Mapping[str, Provider]] = None, console_dir: Optional[Path] = None,
                  on_push: Optional[Hook[Push]] = None) -> None:
+        self.__configured: set[str] = set()
         self._console_dir = None if console_dir is None else terminated(os.path.abspath(console_dir))
         self._file = ConfigFile(None if path is None else os.path.abspath(path), env)
         self._setup(config or {}, _admission(on_login, on_send, admit_timeout, admit_on_failure),
@@ -442,9 +443,17 @@ class Service(ServiceCalls):
     async def _join(self) -> None:
         await super()._join()
         self.addresses = list(cast(NativeService, self._running()).addresses().values())
+        self.__configured = set(self.addresses)
+
+    async def listen(self, address: str) -> str:
+        """As Node.listen.  From then on `addresses` has only what this method has opened."""
+        address = await super().listen(address)
+        configured, self.__configured = self.__configured - {address}, set()
+        self.addresses = [one for one in self.addresses if one not in configured]
+        return address
 
     def address(self, key: str) -> str:
-        """The URL of a listener, as in address("wsAddr"), with the port that was chosen for 0.  `addresses` has all."""
+        """The URL of a listener, as in address("wsAddr"), with the port that was chosen for 0."""
         urls = cast(NativeService, self._running()).addresses()
         if key not in urls:
             raise Error(Err.ENOTFOUND, "the service has no listener %r, only %s" % (key, ", ".join(urls)))

@@ -423,6 +423,9 @@ int wk_transport_new(struct wk_rpc_transport **out, const wkim_remote_options *o
     const int rc = transport_read_urls(t, options->urls ? options->urls : "");
     if (rc != WKIM_OK)
         return rc;
+    if (wk_random_bytes(&t->node, sizeof(t->node)) != WKIM_OK) /* workers spread over the nodes */
+        t->node = 0;
+    t->node %= t->n_urls;
     return wk_curl_loop_start(&t->loop, transport_run, t, "remote node", wk_error_last());
 }
 

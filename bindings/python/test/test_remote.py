@@ -7,6 +7,7 @@ import http.server
 import inspect
 import os
 import pathlib
+import select
 import socket
 import ssl
 import sys
@@ -152,6 +153,49 @@ class Remote(Served):
                 await node.unread("bob")
         test_application.run(main())
 
+    def test_asyncio_moves_to_another_loop_unless_its_own_is_running(self):
+        self.serve()
+        node, first = wkim.RemoteNode(self.url, token="secret"), asyncio.new_event_loop()
+        self.addCleanup(first.close)
+        first.run_until_complete(node.send("bob", "one"))
+        second = self.enter(contextlib.closing(asyncio.new_event_loop()))
+        self.assertEqual(second.run_until_complete(node.send("bob", "two")).message_seq, 2)
+
+        async def main():
+            await node.send("bob", "three")
+            with self.assertRaisesRegex(wkim.Error, "another event loop"):
+                await asyncio.to_thread(asyncio.run, node.send("bob", "refused"))
+            self.assertEqual((await node.send("bob", "four")).message_seq, 4)
+            await node.close()
+        first.run_until_complete(main())
+
+    def test_workers_start_on_different_urls(self):
+        self.serve()
+        proxies = [self.enter(Proxy(self.url)) for _ in range(2)]
+        for _ in range(40):
+            self.connect([proxy.url for proxy in proxies]).close()
+            if all(proxy.calls for proxy in proxies):
+                return
+        self.fail("all used one URL")
+
+    def test_handlers_that_edit_do_not_wait_for_each_other(self):
+        everyone = threading.Barrier(wkim._blocking.WORKERS, timeout=60)
+
+        def edit(uid, text):
+            return service.updates("bob", login_uid=uid).edit(ids[uid], text, enforce=True).version
+
+        def on_send(offer):
+            if offer.text == "outer":
+                everyone.wait()
+                edit(offer.uid, "inner")
+            return offer.text == "inner"
+        service = self.serve(on_send=on_send, admit_timeout=20)
+        ids = {uid: service.send("bob", "old", from_uid=uid).message_id for uid in map(str, range(everyone.parties))}
+        with concurrent.futures.ThreadPoolExecutor(everyone.parties) as pool:
+            for outer in [pool.submit(edit, uid, "outer") for uid in ids]:
+                self.assertRaisesRegex(wkim.Error, "EDENIED", outer.result)
+        self.assertEqual({service.history("bob", login_uid=uid)[0].text for uid in ids}, {"inner"})
+
     def test_https_with_a_private_ca_a_prefix_and_wrong_settings(self):
         self.serve()
         certificate = srv.certificate(pathlib.Path(self.data))
@@ -190,7 +234,12 @@ class Remote(Served):
     def test_a_silent_server_is_passed_over_and_a_restart_is_waited_for(self):
         self.serve()
         silent = self.enter(socket.create_server(("127.0.0.1", 0)))
-        self.assertTrue(self.connect(["http://127.0.0.1:%d" % silent.getsockname()[1], self.url], timeout=8).ready)
+        for _ in range(40):  # until one has started on the silent server
+            self.assertTrue(self.connect(["http://127.0.0.1:%d" % silent.getsockname()[1], self.url], timeout=8).ready)
+            if select.select([silent], [], [], 0)[0]:
+                break
+        else:
+            self.fail("none started there")
         node = self.connect()
         self.service.close()
         self.assertFalse(node.ready)
@@ -211,10 +260,11 @@ class Remote(Served):
                 os._exit(0)
         os.waitpid(child, 0)
         self.assertEqual(len(node.history("child", login_uid="ann")), 1)
+        in_use = next(one for one in cluster.nodes if one.options["cluster"]["nodeId"] == node.stats().node_id)
 
         def send(i):
             if i == 50:
-                cluster.nodes[0].kill()
+                in_use.kill()
             return node.send("team%d" % (i % 8), str(i), channel_type=2).message_seq
 
         with concurrent.futures.ThreadPoolExecutor(8) as pool:

@@ -43,10 +43,11 @@ class Caller:
 
     def _aside(self, function: Callable[..., object], *arguments: Any) -> asyncio.Future[Any]:
         """Runs what blocks.  It is no task, so the end of asyncio.run waits for it instead of cancelling it."""
+        loop = asyncio.get_running_loop()
         try:
-            return self._loop.run_in_executor(None, function, *arguments)
+            return loop.run_in_executor(None, function, *arguments)
         except RuntimeError:  # executors take no work once the main thread has returned
-            done = self._loop.create_future()
+            done = loop.create_future()
         function(*arguments)
         done.set_result(None)
         return done
@@ -64,6 +65,21 @@ class Caller:
             asyncio.get_running_loop()  # raises before anything is created
             self._waiting = {}
             self.__attach()
+        elif not self._loop.is_running() and all(future.done() for future, _ in self._waiting.values()):
+            with contextlib.suppress(RuntimeError):  # methods that are no coroutines need no loop
+                self.__move_to(asyncio.get_running_loop())
+
+    def __move_to(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop.remove_reader(self._queue.fd)
+        self._loop.remove_reader(self._offers.fd)
+        self._loop = loop
+        loop.add_reader(self._queue.fd, self._answers)
+
+    def __own_loop(self) -> asyncio.AbstractEventLoop:
+        """Raises before a call does anything whose answer would go to another loop."""
+        if asyncio.get_running_loop() is not self._loop:
+            raise Error(Err.EINVAL, "another event loop is using this node: call it from there, or use wkim.sync")
+        return self._loop
 
     def __attach(self) -> Native:
         native = self._new_native()
@@ -77,6 +93,8 @@ class Caller:
         return native
 
     async def _stop(self) -> None:
+        if self._native is not None and not self._native.embedded:
+            self.__own_loop()
         native, self._native = self._native, None
         if native is not None:
             self._loop.remove_reader(self._offers.fd)
@@ -141,18 +159,18 @@ class Caller:
         return self._native
 
     async def _call(self, read: Callable[[int], T], function: Any, *arguments: Any) -> T:
-        node = self._running()
+        node, loop = self._running(), self.__own_loop()
         self._queue.tag = tag = self._queue.tag + 1
         with node:
             call(function, node.address, *arguments, self._queue.address, tag)
-        future: asyncio.Future[T] = self._loop.create_future()
+        future: asyncio.Future[T] = loop.create_future()
         self._waiting[tag] = future, read
         return await future
 
     async def _send_many(self, messages: Sequence[Outgoing]) -> list[Union[Sent, Error]]:
-        node, queue = self._running(), Queue()
+        node, loop, queue = self._running(), self.__own_loop(), Queue()
         ready = asyncio.Event()
-        self._loop.add_reader(queue.fd, ready.set)
+        loop.add_reader(queue.fd, ready.set)
         try:
             batch = Batch(node, queue, messages)
             while not batch.done:
@@ -172,7 +190,7 @@ class Caller:
             return batch.results
         finally:
             if queue.address:  # a forked child shares the selector
-                self._loop.remove_reader(queue.fd)
+                loop.remove_reader(queue.fd)
             queue.free()
 
     def _answers(self) -> int:

@@ -48,14 +48,32 @@ type Client struct {
 	err     error // why it has ended; set before done is closed
 	unread  chan *Message
 	outbox  chan outgoingFrame
+	catchUp *catchUp // nil: off
+
+	inbox   sync.Mutex
 	seen    [2]map[int64]bool // recent message ids, and the generation before
+	fetched map[int64]bool    // ids of the latest catch-up, however many
+	behind  bool              // a catch-up is due
+	held    []*Message        // what has arrived meanwhile
 
 	mu      sync.Mutex
 	waiting map[string]chan frame // by request id
 }
 
 // Dial returns when the user is logged in. It tries each URL once; ctx only limits that.
-func Dial(ctx context.Context, o Options) (*Client, error) {
+func Dial(ctx context.Context, o Options) (*Client, error) { return dial(ctx, o, nil) }
+
+// DialWithCatchUp is Dial for a client that misses no stored message. After each reconnect it fetches
+// them from the client API at apiURLs, and Receive returns them before newer ones.
+func DialWithCatchUp(ctx context.Context, o Options, apiURLs ...string) (*Client, error) {
+	catchUp, err := newCatchUp(o, apiURLs)
+	if err != nil {
+		return nil, err
+	}
+	return dial(ctx, o, catchUp)
+}
+
+func dial(ctx context.Context, o Options, catchUp *catchUp) (*Client, error) {
 	if o.DeviceID == "" {
 		o.DeviceID = randomID()
 	}
@@ -63,10 +81,16 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 		o.Log = log.Default()
 	}
 	c := &Client{options: o, done: make(chan struct{}), unread: make(chan *Message, unreadMax),
-		outbox: make(chan outgoingFrame), waiting: map[string]chan frame{}}
+		outbox: make(chan outgoingFrame), waiting: map[string]chan frame{}, catchUp: catchUp}
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if catchUp != nil {
+		if err := catchUp.start(ctx); err != nil {
+			_ = conn.Close()
+			return nil, err
+		}
 	}
 	life, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel
@@ -134,9 +158,9 @@ func (c *Client) exchange(ctx context.Context, request outgoingFrame) (frame, er
 	}
 }
 
-// Reply answers in the chat of m.
+// Reply answers in the chat of m; a notice without a sender is answered to the system account.
 func (c *Client) Reply(ctx context.Context, m *Message, payload []byte) (Sent, error) {
-	return c.Send(ctx, Outgoing{Channel: m.Channel, Payload: payload, Header: Header{RedDot: true}})
+	return c.Send(ctx, Outgoing{Channel: m.chat(), Payload: payload, Header: Header{RedDot: true}})
 }
 
 // Receive returns the next message. Once the client has ended and all are read, it returns the cause.
@@ -153,22 +177,5 @@ func (c *Client) Receive(ctx context.Context) (*Message, error) {
 		return m, nil
 	default:
 		return nil, c.err
-	}
-}
-
-// keep queues a message, unless it is a retransmission.
-func (c *Client) keep(m *Message) error {
-	if c.seen[0][m.ID] || c.seen[1][m.ID] {
-		return nil
-	}
-	if c.seen[0] == nil || len(c.seen[0]) >= rememberedIDs {
-		c.seen = [2]map[int64]bool{{}, c.seen[0]}
-	}
-	c.seen[0][m.ID] = true
-	select {
-	case c.unread <- m:
-		return nil
-	default:
-		return fmt.Errorf("wkim: %d messages are unread: call Receive", unreadMax)
 	}
 }

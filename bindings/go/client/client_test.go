@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -31,7 +33,7 @@ func freeAddress() string {
 
 type server struct {
 	*testing.T
-	dir, ws, api string
+	dir, ws, api, clientAPI string
 }
 
 // start returns a function that kills the server.
@@ -39,7 +41,8 @@ func (s server) start() func() {
 	process := exec.Command(ok(filepath.Abs("../../../build/wkim-server")))
 	process.Dir = s.dir
 	process.Env = []string{"WK_ROOTDIR=" + s.dir, "WK_ADDR=tcp://127.0.0.1:0", "WK_WSADDR=" + s.ws, "WK_HTTPADDR=" + s.api,
-		"WK_MANAGER_ON=false", "WK_DEMO_ON=false", "WK_TOKENAUTHON=true", "WK_CLUSTER_SLOTCOUNT=4"}
+		"WK_MANAGER_ON=false", "WK_DEMO_ON=false", "WK_TOKENAUTHON=true", "WK_CLUSTER_SLOTCOUNT=4",
+		"WK_CLIENTAPI_ADDR=" + s.clientAPI}
 	ok(0, process.Start())
 	kill := func() { _, _ = process.Process.Kill(), process.Wait() }
 	s.Cleanup(kill)
@@ -65,7 +68,7 @@ func (s server) await(method, path, body, want string) {
 func TestClientsChatReconnectAndEnd(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	s := server{t, t.TempDir(), "ws://" + freeAddress(), freeAddress()}
+	s := server{t, t.TempDir(), "ws://" + freeAddress(), freeAddress(), freeAddress()}
 	kill, logins := s.start(), make(chan bool, 9)
 	dial := func(uid string) *client.Client {
 		s.await("POST", "/user/token", fmt.Sprintf(`{"uid": %q, "token": "t"}`, uid), "")
@@ -107,4 +110,60 @@ func TestClientsChatReconnectAndEnd(t *testing.T) {
 	failsWith(client.ReasonKick)(bob.Receive(ctx))
 	ok(0, ann.Close())
 	failsWith(client.ErrClosed)(ann.Receive(ctx))
+}
+
+func TestABotAnswersTheSystemAndCatchesUp(t *testing.T) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	s := server{t, t.TempDir(), "ws://" + freeAddress(), freeAddress(), freeAddress()}
+	kill := s.start()
+	say := func(from string, to client.Channel, text string) {
+		s.await("POST", "/message/send", fmt.Sprintf(`{"from_uid": %q, "channel_id": %q, "channel_type": %d, "payload": %q}`,
+			from, to.ID, to.Type, base64.StdEncoding.EncodeToString(client.Text(text))), "")
+	}
+	me, team := client.Person("bot"), client.Group("team")
+	s.await("POST", "/user/token", `{"uid": "bot", "token": "t"}`, "")
+	s.await("POST", "/channel", `{"channel_id": "team", "channel_type": 2, "subscribers": ["ann"]}`, "")
+	say("ann", me, "before the first login")
+	say("ann", team, "before the join")
+	var offline sync.Mutex
+	options := client.Options{URLs: []string{s.ws}, UID: "bot", TokenFunc: func(context.Context) (string, error) {
+		offline.Lock()
+		defer offline.Unlock()
+		return "t", nil
+	}}
+	if _, err := client.DialWithCatchUp(ctx, options, "http://"+s.clientAPI+"/wrong"); !strings.Contains(fmt.Sprint(err), "404") {
+		t.Fatal(err)
+	}
+	bot := ok(client.DialWithCatchUp(ctx, options, "http://"+s.clientAPI))
+	defer bot.Close()
+	say("", me, "notice")
+	if sent := ok(bot.Reply(ctx, ok(bot.Receive(ctx)), client.Text("noted"))); sent.Seq != 2 {
+		t.Fatal(sent)
+	}
+
+	offline.Lock()
+	kill()
+	s.start()
+	s.await("POST", "/channel/subscriber_add", `{"channel_id": "team", "channel_type": 2, "subscribers": ["bot"]}`, "")
+	want := map[string][]string{"": {"missed"}, "team": {"missed"}, "cat": {"missed"}}
+	say("", me, "missed")
+	say("ann", team, "missed")
+	say("cat", me, "missed")
+	for i := 0; i < 300; i++ {
+		if i == 210 { // more than a page; the rest races with the catch-up
+			offline.Unlock()
+		}
+		say("ann", me, fmt.Sprint(i))
+		want["ann"] = append(want["ann"], fmt.Sprint(i))
+	}
+	got := map[string][]string{}
+	for i := 0; i < 303; i++ {
+		m := ok(bot.Receive(ctx))
+		got[m.Channel.ID] = append(got[m.Channel.ID], m.Text())
+	}
+	say("ann", me, "end")
+	if last := ok(bot.Receive(ctx)).Text(); last != "end" || fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Fatal(last, got)
+	}
 }

@@ -137,6 +137,7 @@ func (c *Client) run(ctx context.Context, conn *websocket.Conn) (err error) {
 			go c.options.OnConnect()
 		}
 		if err = c.serve(ctx, conn); err == nil {
+			c.fallBehind()
 			conn, err = c.reconnect(ctx)
 		}
 	}
@@ -155,6 +156,17 @@ func (c *Client) serve(ctx context.Context, conn *websocket.Conn) error {
 		defer close(written)
 		c.write(ctx, conn, receipts)
 	}()
+	caughtUp := make(chan error, 1)
+	go func(behind bool) {
+		defer close(caughtUp)
+		if !behind {
+			return
+		}
+		if err := c.fetchMissed(ctx); err != nil {
+			caughtUp <- err
+			cancel()
+		}
+	}(c.behind)
 	err := c.read(conn, func(receipt []byte) {
 		select {
 		case receipts <- receipt:
@@ -163,6 +175,9 @@ func (c *Client) serve(ctx context.Context, conn *websocket.Conn) error {
 	})
 	cancel()
 	<-written
+	if failed := <-caughtUp; err == nil {
+		err = failed
+	}
 	for id, response := range c.waiting {
 		close(response)
 		delete(c.waiting, id)
@@ -214,7 +229,7 @@ func (c *Client) handle(f frame, acknowledge func([]byte)) error {
 		}
 		acknowledge(encode("", "recvack",
 			map[string]any{"header": m.Header, "messageId": fmt.Sprint(m.ID), "messageSeq": m.Seq}))
-		return c.keep(&m)
+		return c.arrived(&m)
 	case "event":
 		var event Event
 		if c.options.OnEvent != nil && json.Unmarshal(f.Params, &event) == nil {

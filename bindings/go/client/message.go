@@ -5,6 +5,8 @@ import (
 	"fmt"
 )
 
+const systemUID = "____system"
+
 // Channel is a chat as this client names it.
 type Channel struct {
 	ID   string `json:"channelId"`
@@ -51,6 +53,14 @@ type Message struct {
 	Topic       string `json:"topic"`
 	Header      Header `json:"header"`
 	Payload     []byte `json:"payload"`
+}
+
+// chat is the channel under its full name: the server leaves that of the system account out.
+func (m *Message) chat() Channel {
+	if m.Channel == Person("") {
+		return systemChat
+	}
+	return m.Channel
 }
 
 // Event is a piece of a streamed message, or another notice from the server.

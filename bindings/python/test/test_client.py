@@ -1,8 +1,10 @@
 """wkim.client, against a service on ports that the system chooses."""
 import asyncio
+import inspect
 import json
 import pathlib
 import queue
+import threading
 import urllib.request
 
 import test_application
@@ -71,3 +73,59 @@ class Clients(Served):
                     self.assertEqual((message.text, logins), ("stop", [1, 1]))
                     await bot.close()
         test_application.run(main())
+
+    def test_addresses_are_those_of_listen_once_it_was_called(self):
+        service = self.serve()
+        mine = [service.listen("ws://127.0.0.1:0"), service.listen("tcp://127.0.0.1:0")]
+        self.assertEqual(service.addresses, mine)
+        service.stop_listening()
+        self.assertEqual((service.addresses, service.address("httpAddr")), ([], self.url))
+
+    def test_both_clients_declare_the_same_arguments(self):
+        for name in ("__init__", "send", "reply", "receive"):
+            self.assertEqual(inspect.signature(getattr(SyncClient, name)), inspect.signature(getattr(Client, name)))
+
+    def test_a_notice_without_a_sender_is_answered_to_the_system_account(self):
+        bot = self.enter(SyncClient(self.serve().address("wsAddr"), "bot"))
+        self.service.send("bot", "notice")
+        bot.reply(bot.receive(LIMIT), "noted")
+        self.assertEqual([m.text for m in self.service.history(wkim.node.SYSTEM_UID, login_uid="bot")], ["notice", "noted"])
+
+    def test_a_bot_catches_up_once_and_in_order(self):
+        config = {"tokenAuthOn": True, "clientApi.addr": "127.0.0.1:0"}
+        service, online, uid = self.serve(config), threading.Event(), "机器 bot"
+        url, api = service.address("wsAddr"), service.address("clientApi.addr")
+        service.token_set(uid, "t")
+        service.members_change("team", wkim.ListOp.ADD, ["ann"])
+        service.members_change("left", wkim.ListOp.ADD, ["ann", uid])
+        service.send(uid, "before the first login", from_uid="ann")
+        service.send(uid, "before the first login")
+        service.send("team", "before the join", from_uid="ann", channel_type=2)
+        self.assertRaisesRegex(wkim.Error, "404", self.enter, SyncClient(url, uid, token="t", catch_up=api + "/wrong"))
+        online.set()
+        bot = self.enter(SyncClient(url, uid, token=lambda: online.wait(LIMIT) and "t", catch_up=api))
+        service.send("left", "live", from_uid="ann", channel_type=2)
+        self.assertEqual(bot.receive(LIMIT).text, "live")
+        bot.send("ann", "its own")
+
+        online.clear()
+        service.close()
+        service = self.serve({**config, "wsAddr": url, "clientApi.addr": api.removeprefix("http://")})
+        service.members_change("team", wkim.ListOp.ADD, [uid])
+        service.members_change("left", wkim.ListOp.REMOVE, [uid])
+        service.send("team", "missed", from_uid="ann", channel_type=2)
+        service.send("left", "not for it", from_uid="ann", channel_type=2)
+        service.send(uid, "missed")
+        service.send(uid, "missed", from_uid="cat")
+        service.send_many([wkim.Outgoing(uid, str(i), "ann") for i in range(450)])
+        online.set()
+        for i in range(450, 550):  # these race with the catch-up
+            service.send(uid, str(i), from_uid="ann")
+        got = {}
+        for _ in range(553):
+            message = bot.receive(LIMIT)
+            got.setdefault((message.from_uid, message.to), []).append(message.text)
+        self.assertEqual(got, {("ann", uid): [str(i) for i in range(550)], ("ann", "team"): ["missed"],
+                               ("", uid): ["missed"], ("cat", uid): ["missed"]})
+        service.send(uid, "end", from_uid="ann")
+        self.assertEqual(bot.receive(LIMIT).text, "end")

@@ -14,7 +14,8 @@ import uuid
 from typing import Any, AsyncIterator, Callable, Coroutine, Iterable, Iterator, NamedTuple, Optional, TypeVar, Union
 
 from ._abi import ChannelType, Err, Flag, Message, Reason, Sent
-from ._extras import Payload, encode
+from ._catch_up import CatchUp, stored_id
+from ._extras import SYSTEM_UID, Payload, encode
 from ._library import Error, Path, Refused
 from ._native import LOGGER
 
@@ -62,7 +63,7 @@ def _message(uid: str, m: dict[str, Any]) -> Message:
         message_id=int(m["messageId"]), message_seq=m["messageSeq"], timestamp_ms=m["timestamp"] * 1000,
         expire_s=m.get("expire", 0), flags=sum(FLAGS.get(name, 0) for name in m["header"]),
         setting=sum(SETTINGS.get(name, 0) for name in m.get("setting", ())), channel_type=m["channelType"],
-        channel_id=(uid + "@" if m["channelType"] == ChannelType.PERSON else "") + m["channelId"],
+        channel_id=stored_id(uid, m["channelId"], m["channelType"]),
         from_uid=m["fromUid"], client_msg_no=m.get("clientMsgNo", ""), topic=m.get("topic", ""),
         payload=base64.b64decode(m["payload"]), events=b"")
 
@@ -77,24 +78,33 @@ class Client:
     After a lost connection it tries the urls in turn and repeats unanswered sends.  A kick or a refused login ends it.
     token may be a function, which is called for each login.  on_connect runs after each login, and on_event gets the
     pieces of streamed messages; neither may block.  timeout limits a send.
+
+    catch_up is the URL of the client API, or several.  After each reconnect the client fetches there the stored
+    messages that it has missed, and delivers them before newer ones.
     """
 
     def __init__(self, urls: Union[str, Iterable[str]], uid: str, *, token: Union[str, Callable[[], str]] = "",
                  device_flag: int = 0, device_id: str = "", ca_file: Path = "", timeout: float = 30,
                  on_connect: Optional[Callable[[], object]] = None,
-                 on_event: Optional[Callable[[dict[str, Any]], object]] = None) -> None:
+                 on_event: Optional[Callable[[dict[str, Any]], object]] = None,
+                 catch_up: Union[str, Iterable[str], None] = None) -> None:
         self.uid = uid
         self._urls = [urls] if isinstance(urls, str) else list(urls)
         if not self._urls or not all(url.startswith(("ws://", "wss://")) for url in self._urls):
             raise Error(Err.EINVAL, "urls must start with ws:// or wss://, as in ws://127.0.0.1:5200")
-        self._tls = ssl.create_default_context() if any(url.startswith("wss") for url in self._urls) else None
+        apis = [catch_up] if isinstance(catch_up, str) else list(catch_up or ())
+        secure = any(url.startswith(("wss", "https")) for url in self._urls + apis)
+        self._tls = ssl.create_default_context() if secure else None
         if self._tls and ca_file:
             self._tls.load_verify_locations(ca_file)
         self._device = {"uid": uid, "deviceId": device_id or uuid.uuid4().hex, "deviceFlag": device_flag}
         self._token, self._timeout, self._on_connect, self._on_event = token, timeout, on_connect, on_event
+        self._catch_up = CatchUp(apis, uid, device_flag, self._current_token, self._tls) if apis else None
+        self._held: Optional[list[Message]] = None  # what arrives while a catch-up is due
+        self._fetched: set[int] = set()  # ids of the latest catch-up, however many
         self._ids = itertools.count(1)
         self._requests: dict[str, _Request] = {}
-        self._seen: collections.OrderedDict[str, None] = collections.OrderedDict()
+        self._seen: collections.OrderedDict[int, None] = collections.OrderedDict()
         self._unread: collections.deque[Message] = collections.deque()
         self._outbox: Optional[asyncio.Queue[str]] = None  # of the current connection
         self._task: Optional[asyncio.Task[None]] = None
@@ -108,6 +118,13 @@ class Client:
         if self._ended is None:
             raise Error(Err.EEXIST, "the client is open already")
         socket = await self._connect()
+        try:
+            if self._catch_up is not None:
+                await self._catch_up.start()
+        except BaseException:
+            await socket.close()
+            raise
+        self._held = None
         self._ended, self._news = None, asyncio.Event()
         self._task = asyncio.create_task(self._run(socket))
         await asyncio.sleep(0)  # the task takes the socket over
@@ -133,9 +150,9 @@ class Client:
         return Sent(int(result["messageId"]), result["messageSeq"], client_msg_no)
 
     async def reply(self, message: Message, payload: Payload) -> Sent:
-        """Answers in the chat of the message."""
+        """Answers in the chat of the message; a notice without a sender is answered to the system account."""
         to_sender = message.channel_type == ChannelType.PERSON and message.to == self.uid
-        return await self.send(message.from_uid if to_sender else message.to, payload,
+        return await self.send((message.from_uid if to_sender else message.to) or SYSTEM_UID, payload,
                                channel_type=message.channel_type)
 
     async def receive(self, timeout: Optional[float] = None) -> Message:
@@ -172,8 +189,11 @@ class Client:
         finally:
             del self._requests[key]
 
+    def _current_token(self) -> str:
+        return self._token() if callable(self._token) else self._token
+
     async def _log_in(self, url: str) -> ClientConnection:
-        token = self._token() if callable(self._token) else self._token
+        token = self._current_token()
         socket = await connect(url, ssl=self._tls if url.startswith("wss") else None, proxy=None, max_size=None,
                                ping_interval=None, close_timeout=1)
         try:
@@ -216,10 +236,36 @@ class Client:
                 for request in self._requests.values():
                     if not request.repeatable and not request.response.done():
                         request.response.set_exception(Error(Err.EUNKNOWN, "the connection was lost"))
+                if self._catch_up is not None and self._held is None:
+                    self._held, self._fetched = [], set()
                 socket = await self._reconnect()
             await socket.close()
         except Exception as error:
-            self._end(error if isinstance(error, Error) else Error(Err.EPROTO, "the client failed: %r" % error))
+            self._fail(error)
+
+    async def _fetch_missed(self, catch_up: CatchUp, socket: ClientConnection) -> None:
+        pause = 0.1
+        while self._held is not None:
+            try:
+                async for message in catch_up.missed():
+                    while len(self._unread) >= UNREAD_MAX // 2:
+                        await asyncio.sleep(0.1)
+                    self._keep(message)
+                    self._fetched.add(message.message_id)
+                held, self._held = self._held, None
+                for message in held:
+                    self._keep(message)
+            except Exception as error:
+                if not isinstance(error, Error) or error.code != Err.EAGAIN:
+                    self._fail(error)
+                    socket.transport.abort()
+                    return
+                LOGGER.warning("client %r: %s", self.uid, error.text)
+                await asyncio.sleep(pause)
+                pause = min(pause * 2, PAUSE_S_MAX)
+
+    def _fail(self, error: Exception) -> None:
+        self._end(error if isinstance(error, Error) else Error(Err.EPROTO, "the client failed: %r" % error))
 
     def _end(self, error: Error) -> None:
         self._ended = self._ended or error
@@ -234,6 +280,8 @@ class Client:
         for request in self._requests.values():
             outbox.put_nowait(request.text)
         tasks = [asyncio.create_task(_write(socket, outbox)), asyncio.create_task(self._ping(socket))]
+        if self._catch_up is not None:
+            tasks.append(asyncio.create_task(self._fetch_missed(self._catch_up, socket)))
         try:
             if self._on_connect is not None:
                 asyncio.get_running_loop().call_soon(self._on_connect)
@@ -255,7 +303,7 @@ class Client:
     def _handle(self, frame: dict[str, Any], outbox: asyncio.Queue[str]) -> None:
         method, params = frame.get("method"), frame.get("params", {})
         if method == "recv":
-            self._keep(params)
+            self._arrived(_message(self.uid, params))
             receipt = {name: params[name] for name in ("header", "messageId", "messageSeq")}
             outbox.put_nowait(json.dumps({"method": "recvack", "params": receipt}))
         elif method == "disconnect":
@@ -265,15 +313,25 @@ class Client:
         elif (request := self._requests.get(frame.get("id", ""))) and not request.response.done():
             request.response.set_result(frame)
 
-    def _keep(self, params: dict[str, Any]) -> None:
-        if params["messageId"] in self._seen:
+    def _arrived(self, message: Message) -> None:
+        if self._held is None:
+            self._keep(message)
+        elif len(self._held) < UNREAD_MAX:
+            self._held.append(message)
+        else:
+            raise Error(Err.EBUSY, "%d messages wait for the client to catch up" % UNREAD_MAX)
+
+    def _keep(self, message: Message) -> None:
+        if message.message_id in self._seen or message.message_id in self._fetched:
             return
         if len(self._unread) >= UNREAD_MAX:
             raise Error(Err.EBUSY, "%d messages are unread: call receive()" % UNREAD_MAX)
-        self._seen[params["messageId"]] = None
+        self._seen[message.message_id] = None
         if len(self._seen) > REMEMBERED_IDS:
             self._seen.popitem(last=False)
-        self._unread.append(_message(self.uid, params))
+        if self._catch_up is not None:
+            self._catch_up.delivered(message)
+        self._unread.append(message)
         self._news.set()
 
 
@@ -295,9 +353,14 @@ def _until_closed() -> Iterator[None]:
 class SyncClient:
     """Client for threads, with the same arguments.  It runs on a thread of its own, as do its callbacks."""
 
-    def __init__(self, urls: Union[str, Iterable[str]], uid: str, **options: Any) -> None:
+    def __init__(self, urls: Union[str, Iterable[str]], uid: str, *, token: Union[str, Callable[[], str]] = "",
+                 device_flag: int = 0, device_id: str = "", ca_file: Path = "", timeout: float = 30,
+                 on_connect: Optional[Callable[[], object]] = None,
+                 on_event: Optional[Callable[[dict[str, Any]], object]] = None,
+                 catch_up: Union[str, Iterable[str], None] = None) -> None:
         self.uid = uid
-        self._client = Client(urls, uid, **options)
+        self._client = Client(urls, uid, token=token, device_flag=device_flag, device_id=device_id, ca_file=ca_file,
+                              timeout=timeout, on_connect=on_connect, on_event=on_event, catch_up=catch_up)
         self._loop: Optional[asyncio.AbstractEventLoop] = None
         self._lock = threading.RLock()
 
@@ -349,8 +412,10 @@ class SyncClient:
         finally:
             future.cancel()
 
-    def send(self, channel_id: str, payload: Payload, **options: Any) -> Sent:
-        return self._wait(self._client.send(channel_id, payload, **options))
+    def send(self, channel_id: str, payload: Payload, *, channel_type: int = ChannelType.PERSON,
+             client_msg_no: str = "", flags: int = Flag.RED_DOT, expire_s: int = 0) -> Sent:
+        return self._wait(self._client.send(channel_id, payload, channel_type=channel_type,
+                                            client_msg_no=client_msg_no, flags=flags, expire_s=expire_s))
 
     def reply(self, message: Message, payload: Payload) -> Sent:
         return self._wait(self._client.reply(message, payload))

@@ -2,6 +2,7 @@
 import importlib.util
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -9,30 +10,38 @@ import unittest
 from unittest import mock
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path += [str(ROOT / "test" / folder) for folder in ("api", "cluster", "abi", "mirror", "lint")]
+sys.path += [str(ROOT / "test" / folder) for folder in ("api", "cluster", "abi", "mirror", "lint", "runner")]
 import console  # noqa: E402, F401
 import server as srv  # noqa: E402
 import three  # noqa: E402
 import wkproto  # noqa: E402, F401
 
 BUILD = ROOT / "build"
-NEW, LEVEL = BUILD / "wkim-server", 4
+NEW = BUILD / "wkim-server"
+LEVEL = int(re.findall(r"WKIM_FEATURE_LEVEL (\d+)", (ROOT / "include/wkim/version.h").read_text())[0])
 OPTIONS = {"tokenAuthOn": True, "auth": {"users": ["root:root-pw:*"]}, "jwt": {"secret": "secret-of-the-compat-tests"},
            "event": {"allowOrphan": True}, "message": {"idempotent": True}, "cluster": {"slotCount": 6},
            "api": {"metrics": True}}
 
 
 class Release:
-    def __init__(self, commit, version, level, **options):
+    def __init__(self, commit, version, level, targets="all examples mirror"):
+        self.commit, self.targets = commit, targets.split()
         self.tree, self.version, self.level = BUILD / "compat" / commit, version, level
         self.server = self.tree / "build/wkim-server"
-        self.options = srv.merged(OPTIONS, options)
+        self.options = srv.merged(OPTIONS, {"feed": {"on": True}} if level >= 2 else {})
+
+    def build(self):
+        subprocess.run(["sh", ROOT / "test/compat/build.sh", self.commit, *self.targets], check=True)
 
 
-FIRST = Release("9114ef45", "", 1)
-V0_1 = Release("3ff2f577", "0.1.0", 1)
-V0_2 = Release("69c2cc8b", "0.2.0", 2, feed={"on": True})
-NUMBERED = [V0_1, V0_2]
+FIRST = Release("9114ef45", "", 1, "server")
+NUMBERED = [
+    Release("3ff2f577", "0.1.0", 1, "server examples"),
+    Release("69c2cc8b", "0.2.0", 2, "server examples mirror"),
+    Release("1e9a0660", "0.3.0", 3),
+]
+V0_1, V0_2, PREVIOUS = NUMBERED[0], NUMBERED[1], NUMBERED[-1]
 
 
 def run(*argv, code=0, **more):
@@ -73,7 +82,7 @@ def status(node):
 
 
 class Case(srv.Running, unittest.TestCase):
-    old = NUMBERED[-1]
+    old = PREVIOUS
 
     def setUp(self):
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -125,3 +134,8 @@ class Case(srv.Running, unittest.TestCase):
             self.assertIn(f"format {LEVEL + 2} is newer than {self.old.level + 2}",
                           command(self.old.server, node, word, code=code))
         self.assertTrue(files() == before, "the old release changed the data")
+
+
+if __name__ == "__main__":  # make compat-builds
+    for release in (FIRST, *NUMBERED):
+        release.build()

@@ -1,19 +1,19 @@
-COMPAT_TESTS := test_rolling test_programs test_data test_bindings test_consumers test_names test_backup_levels test_search_levels
+COMPAT_TESTS := test_rolling test_programs test_data test_bindings test_consumers test_names test_backup_levels \
+  test_search_levels test_level_3 $(if $(LONG),test_between)
 
 .PHONY: compat compat-planted compat-builds
 compat-builds: deps
-	$(call install_deps,$(DEPS_TEST) $(DEPS_SDK) git iproute2 ccache clang postgresql python3-venv)
-	@$(MAKE) -j$(JOBS) --no-print-directory lib server mirror
-	@JOBS=$(JOBS) sh test/compat/build.sh 9114ef45 server
-	@JOBS=$(JOBS) sh test/compat/build.sh 3ff2f577 server examples
-	@JOBS=$(JOBS) sh test/compat/build.sh 69c2cc8b server examples mirror
+	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) git iproute2 ccache clang postgresql python3-venv)
+	@$(MAKE) -j$(JOBS) --no-print-directory all mirror
+	@JOBS=$(JOBS) python3 test/compat/releases.py
 	@python3 test/compat/test_bindings.py
 	@cd test/compat/goapi && go build -buildvcs=false -o ../../../build/compat/goapi
 
-compat: compat-builds ## data, programs and clusters of earlier releases work with this build (ONLY=test_data)
+compat: compat-builds ## data, programs and clusters of earlier releases work with this build (ONLY=test_data, LONG=1)
 	@$(MAKE) --no-print-directory install-lib DESTDIR=$(abspath $(B))/stage PREFIX=/usr >/dev/null
-	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh --parallel \
+	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh \
+	  $(if $(ONLY),,"python3 test/compat/previous.py $(if $(LONG),--long)") --parallel \
 	  $(foreach t,$(or $(ONLY),$(COMPAT_TESTS)),"sh test/network.sh python3 test/compat/compat.py $(t)")
 
-compat-planted: compat-builds ## make compat finds a changed peer frame, stored row, signature and field of a binding
+compat-planted: compat-builds ## make compat finds a changed peer frame, stored row, signature, field and behaviour
 	@sh test/suites.sh "sh test/network.sh python3 test/compat/compat.py planted"

@@ -1,4 +1,4 @@
-"""Records, feed cursors, the search index and the mirror's tables of 0.2.0 survive a rollback and the upgrade."""
+"""Records, feed cursors, the search index and the mirror's tables of a release survive a rollback and the upgrade."""
 import json
 import shutil
 import sys

@@ -2,7 +2,7 @@
 import gzip
 import shutil
 
-from releases import FIRST, LEVEL, NEW, V0_1, V0_2, Case, command, start, status
+from releases import FIRST, LEVEL, NEW, PREVIOUS, V0_1, V0_2, Case, command, start, status
 
 
 def export(program, node, name):
@@ -35,8 +35,12 @@ class FirstRelease(Case):
         self.reopen("kill")
 
 
-class Folders(FirstRelease):
+class Level2(FirstRelease):
     old = V0_2
+
+
+class Folders(FirstRelease):
+    old = PREVIOUS
 
     def test_rollback_reads_new_rows_and_log_entries(self):
         node = start(self.old.server, self.node())

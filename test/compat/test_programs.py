@@ -5,7 +5,7 @@ import shutil
 import subprocess
 import sys
 
-from releases import BUILD, ROOT, V0_1, V0_2, Case, go, run, srv, start, wkproto
+from releases import BUILD, NUMBERED, ROOT, V0_1, V0_2, Case, go, run, srv, start, wkproto
 
 # isort: split
 import frozen
@@ -26,7 +26,10 @@ class Programs(Case):
         self.assertEqual(old - new, set())
 
     def test_the_frozen_abi_is_untouched(self):
-        run("diff", "-r", self.old.tree / "test/abi/0.1", ROOT / "test/abi/0.1")
+        folders = list(self.old.tree.glob("test/abi/[0-9]*"))
+        self.assertTrue(folders)
+        for folder in folders:
+            run("diff", "-r", folder, ROOT / "test/abi" / folder.name)
 
     def test_c_binaries(self):
         env = dict(os.environ, LD_LIBRARY_PATH=str(BUILD), LD_BIND_NOW="1")
@@ -47,6 +50,13 @@ class Programs(Case):
         self.assertEqual(output.count("--- PASS: Example"), 10, output)
 
 
+class Frozen(Case):
+    def test_the_frozen_abi_is_that_of_the_release(self):
+        for release in NUMBERED[1:]:
+            self.assertEqual(frozen.declarations(ROOT / "test/abi" / release.version.rpartition(".")[0]).split(),
+                             frozen.declarations(release.tree / "include").split())
+
+
 class ProgramsOfLevel2(Case):
     old = V0_2
 
@@ -57,10 +67,6 @@ class ProgramsOfLevel2(Case):
             run("cc", ROOT / "test/compat/edit_offers.c", "-I", ROOT / headers, "-o", self.folder / "edit",
                 "-L", BUILD, "-lwkim", f"-Wl,-rpath,{BUILD}")
             self.assertEqual(run(self.folder / "edit", self.folder / str(i), *settings).split()[-1], offers, headers)
-
-    def test_the_frozen_abi_is_that_of_the_release(self):
-        self.assertEqual(frozen.declarations(ROOT / "test/abi/0.2").split(),
-                         frozen.declarations(self.old.tree / "include").split())
 
     def test_cpp_sources(self):
         (self.folder / "wkim").symlink_to(ROOT / "bindings/cpp")

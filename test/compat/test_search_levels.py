@@ -1,7 +1,7 @@
 """Search and the spellings of a reaction, beside nodes of 0.2.0 and after the upgrade."""
 import json
 
-from releases import LEVEL, NEW, Case, command, launch, srv, start, status, three
+from releases import LEVEL, NEW, V0_2, Case, command, launch, srv, start, status, three
 
 # isort: split
 from updates import User
@@ -10,6 +10,8 @@ PLAIN, STYLED = "❤", "❤\ufe0f"
 
 
 class SearchLevels(Case):
+    old = V0_2
+
     def test_every_node_finds_everything_at_each_stage(self):
         cluster = three.Cluster(srv.merged(self.old.options, {"search": {"on": True}}), 4)
         self.addCleanup(self.end, cluster)

@@ -1,0 +1,153 @@
+"""The previous release's test suites: the trees in which they run, their commands and their results."""
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from dataclasses import dataclass
+
+from releases import BUILD, PREVIOUS, ROOT, run
+
+# isort: split
+from results import Counts, count
+
+WHOLE = ""  # in place of a test's name: the whole suite
+SECONDS = 1200
+SLOWEST_FIRST = ("python", "cpp", "go", "api/test_datasource", "api/test_visitors", "api/test_jwt", "api/test_access", "go/client")
+# Left out of the short run, or cut down to one class: slow suites, and those that apply load.
+LONG = {"api/test_export": None, "api/test_damage": None, "api/test_strangers": None, "api/test_abuse": None,
+        "api/test_cores": None, "api/test_webhook_outage": None, "api/test_webhook_receivers": "Answers"}
+WITHOUT_A_SERVER = ("api/test_harness", "api/test_table_rules")
+SEED = {"api/test_kill": ["--seed", "1"], "api/test_kill_routes": ["--seed", "1"]}
+SHORT = {"api/test_kill": ["--rounds", "2"], "api/test_kill_routes": ["--rounds", "12"], "api/test_scenarios": ["--quick"]}
+WITH_A_SERVER = """
+import os, subprocess, sys, server
+node = server.Server().start()
+code = subprocess.call(sys.argv[1:], env=dict(os.environ, WKIM_API=node.base))
+node.close()
+sys.exit(code)
+"""
+
+
+def all_suites(long: bool) -> list[str]:
+    api = sorted(f"api/{path.stem}" for path in (PREVIOUS.tree / "test/api").glob("test_*.py"))
+    suites = [suite for suite in dict.fromkeys([*SLOWEST_FIRST, *api]) if suite not in WITHOUT_A_SERVER]
+    return suites if long else [f"{suite}:{part}" for suite in suites if (part := LONG.get(suite, WHOLE)) is not None]
+
+
+@dataclass
+class Run:
+    suite: str
+    test: str
+    output: str
+    counts: Counts
+    seconds: float
+    failures: dict[str, list[str]]
+
+    def covers(self, test: str) -> bool:
+        return self.test in (WHOLE, test) or test.startswith(self.test + ".")
+
+    def failures_of(self, test: str) -> list[str]:
+        return self.failures.get(WHOLE) or self.failures.get(test, [])
+
+
+def failures_in(output: str, counts: Counts) -> dict[str, list[str]]:
+    """The reports of unittest or `go test -v` by test.  A failure that no test explains is that of the whole."""
+    found: dict[str, list[str]] = {}
+    for report, name in re.findall(r"^={70}\n((?:FAIL|ERROR): \w+ \(([\w.]+)\).*?)(?=^={70}$|^-{70}\nRan )", output, re.M | re.S):
+        found.setdefault(name.removeprefix("__main__").lstrip("."), []).append(report)
+    for name in re.findall(r"^--- FAIL: (\w+)", output, re.M):
+        found[name] = re.findall(rf"^=== RUN +{name}\n.*?(?=^=== RUN +\w+$|\Z)", output, re.M | re.S)[:1]
+    ended = re.search(r"^(Ran \d+ tests? in |FAIL$)", output, re.M)
+    if counts.failed and (WHOLE in found or not found or not ended):
+        return {WHOLE: [output or "no output"]}
+    return found
+
+
+def install_packages(suites: set[str]) -> None:
+    """What the release's binding tests need, in its own tree and at its own versions."""
+    tree = PREVIOUS.tree
+    done = tree / "build/packages-installed"
+    if done.exists() or not suites & {"python", "go", "go/client"}:
+        return
+    run(sys.executable, "-m", "pip", "install", "--quiet", "--upgrade", "--target", tree / "build/packages",
+        "-r", tree / "bindings/python/test/requirements.txt")
+    run("go", "build", "-buildvcs=false", "-mod=readonly", "-o", tree / "build/say", "./say", cwd=tree / "test/sdk/go")
+    run("go", "mod", "download", cwd=tree / "bindings/go/client")
+    run("sh", tree / "test/sdk/npm.sh")
+    done.touch()
+
+
+def graft(tree: pathlib.Path) -> None:
+    """Copies the release, and replaces its server, library, headers and bindings with the current ones."""
+    old = PREVIOUS.tree
+    shutil.rmtree(tree, ignore_errors=True)
+    shutil.copytree(old, tree, symlinks=True, ignore=lambda folder, _: (
+        ["build", "include"] if folder == str(old) else ["node_modules"]))
+    for path in (tree / "bindings/go").rglob("*"):
+        if path.suffix in (".go", ".h", ".c") and not path.name.endswith("_test.go"):
+            path.unlink()
+    shutil.copytree(ROOT / "bindings/go", tree / "bindings/go", dirs_exist_ok=True,
+                    ignore=shutil.ignore_patterns("*_test.go", "README.md"))
+    (tree / "build").mkdir()
+    for name in ("include", "build/wkim-server", "build/wkload", "build/libwkim.so", "build/libwkim.so.0", "build/stage"):
+        (tree / name).symlink_to(ROOT / name)
+    for name in ("build/examples", "build/packages", "build/say", "test/sdk/node_modules"):
+        (tree / name).symlink_to(old / name)
+
+
+class Trees:
+    """The release as it was, and a copy with the current product under its tests and examples."""
+
+    def __init__(self, suites: set[str], long: bool) -> None:
+        self.grafted, self.long = BUILD / "previous", long
+        install_packages(suites)
+        graft(self.grafted)
+        for tree, product in ((self.grafted, ROOT), (PREVIOUS.tree, PREVIOUS.tree)):
+            (tree / "build/python").mkdir(exist_ok=True)
+            (tree / "build/python/sitecustomize.py").write_text("import random\nrandom.seed(1)\n")
+            if "python" in suites:
+                run("sh", product / "bindings/python/stage.sh", product / "build", tree / "build/python/wkim")
+
+    def command(self, suite: str, test: str) -> tuple[str, list[str]]:
+        """The folder in the tree, and what to run there."""
+        python, only = [sys.executable, "-W", "ignore"], [test] if test else []
+        if suite == "python":
+            return "bindings/python/test", [*python, "-m", "unittest", "-v", test or "test_wkim"]
+        if suite == "cpp":
+            return ".", [*python, "bindings/cpp/test/run.py", "-v", *only]
+        if suite.startswith("go"):
+            return f"bindings/{suite}", ["sh", "-ec", '. "$root/bindings/go/env.sh"; exec go "$@"', "go", "test", "-vet=off",
+                                         "-count=1", "-v", f"-run=^{test or '.*'}$"]
+        words = [*python, f"{suite.removeprefix('api/')}.py", "-v", *SEED.get(suite, []),
+                 *([] if self.long else SHORT.get(suite, [])), *only]
+        return "test/api", [*python, "-c", WITH_A_SERVER, *words] if suite == "api/test_http_protocol" else words
+
+    def run(self, suite: str, test: str, own: bool = False, place: int = 0) -> Run:
+        """Runs a test in a network of its own, with fixed seeds.  Two cores give the same threads on any machine."""
+        tree = PREVIOUS.tree if own else self.grafted
+        folder, words = self.command(suite, test)
+        cores = sorted(os.sched_getaffinity(0))
+        pair = ",".join(str(cores[(2 * place + i) % len(cores)]) for i in range(2))
+        env = dict(os.environ, root=str(tree), SAY=str(tree / "build/say"), JOBS="2", PYTHONHASHSEED="0",
+                   PYTHONPATH=f"{tree}/build/python:{tree}/build/packages", GOFLAGS="-buildvcs=false")
+        began = time.monotonic()
+        with tempfile.TemporaryFile("w+", errors="replace") as log, subprocess.Popen(
+                ["taskset", "-c", pair, "sh", str(ROOT / "test/network.sh"), *words], cwd=tree / folder, env=env,
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True) as process:
+            try:
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    process.wait(SECONDS)
+            finally:
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)  # also the servers of a suite that broke off
+            status = process.wait()
+            log.seek(0)
+            output = log.read()
+        counts = count(output, status)
+        return Run(suite, test, output, counts, time.monotonic() - began, failures_in(output, counts))

@@ -113,12 +113,14 @@ class Clients(srv.Running, unittest.TestCase):
         slow.sendall(wkproto.connect_frame("slow"))
         sender = wkproto.login(s.tcp, "fast")
         before, queued = s.memory(), []
-        for i in range(10000 if srv.TIMED else 600):    # 300 MB, twice the bound on memory; or 18 MB
+        for i in range(600):
             self.assertEqual(sender.say("slow", 1, b"x" * 30000)["reasonCode"], 1)
-            if i < 600 and i % 20 == 0:
+            if i % 20 == 0:
                 queued.append(scrape(s).get("wkim_outbound_queue_bytes"))
         self.assertIn(max(queued), range(MEGABYTE, 5 * MEGABYTE))   # an output queue holds 4 MiB
         if srv.TIMED:
+            for _ in range(400):                    # twice the bound
+                self.assertEqual(sender.say("slow", 1, b"x" * 750000, flags=1)["reasonCode"], 1)    # not stored
             self.assertLess(s.memory() - before, 150 * MEGABYTE)
         end, online = time.monotonic() + 30, True
         while online and time.monotonic() < end:

@@ -80,6 +80,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} reports {{ $labels.key }}; wkim-server status says what to do"
+      - alert: WkimClockOffset
+        expr: abs(wkim_clock_offset_seconds) > 2
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
+      - alert: WkimClockInDoubt
+        expr: wkim_problem{key=~"clock_stepped|clock_undecided"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} delays deletion by age ({{ $labels.key }}); check its clock"
       - alert: WkimConnectionsRefused
         expr: rate(wkim_connections_refused_total{reason=~"full|unavailable"}[2m]) > 0
         for: 5m

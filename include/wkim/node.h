@@ -62,7 +62,7 @@ WKIM_API int wkim_node_configure(wkim_node *n, const char *key, const char *valu
 /* 1: wkim_node_configure takes the key.  Those are managerToken (for later logins of managerUID),
  * connIdleTime, messageRetry.interval, .maxCount, .scanInterval, and limits.connectRate,
  * .coalesceDelay, .maxPayload, .sendPerSecond, .maxConnectionsPerIp (which does not count
- * connections that came while it was 0). */
+ * connections that came while it was 0), and retention.clockStepDelay. */
 WKIM_API int wkim_config_is_live(const char *key);
 /* With storage.lockTimeout, wkim_node_start waits while another process uses the data directory.
  * Call this before it to wait in steps of timeout_ms (negative: without limit).  WKIM_OK: the start

@@ -28,6 +28,19 @@ uint64_t wk_wall_ms(void)
     return clock_read_us(CLOCK_REALTIME) / 1000;
 }
 
+uint64_t wk_wall_us(void)
+{
+    return clock_read_us(CLOCK_REALTIME);
+}
+
+/* A delay between the two readings makes it too small, never too large. */
+uint64_t wk_asleep_us(void)
+{
+    const uint64_t since_boot = clock_read_us(CLOCK_BOOTTIME), awake = wk_now_us();
+
+    return since_boot > awake ? since_boot - awake : 0;
+}
+
 void wk_cond_init(pthread_cond_t *c)
 {
     pthread_condattr_t monotonic;
@@ -69,6 +82,11 @@ uint64_t wk_clock_now_us(const struct wk_clock *c)
 uint64_t wk_clock_wall_ms(const struct wk_clock *c)
 {
     return c ? c->wall_ms(c->user) : wk_wall_ms();
+}
+
+uint64_t wk_clock_age_ms(const struct wk_clock *c)
+{
+    return c && c->age_ms ? c->age_ms(c->user) : wk_clock_wall_ms(c);
 }
 
 int wk_clock_random(const struct wk_clock *c, void *p, size_t n)

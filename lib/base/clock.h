@@ -9,7 +9,9 @@
 
 uint64_t wk_now_ms(void);       /* monotonic */
 uint64_t wk_now_us(void);       /* monotonic */
-uint64_t wk_wall_ms(void);      /* Unix time */
+uint64_t wk_wall_ms(void);      /* Unix time by the system clock; a node reads its wk_clock */
+uint64_t wk_wall_us(void);
+uint64_t wk_asleep_us(void);    /* how long the machine has been suspended since it booted */
 
 /* Timed waits on the monotonic clock, so that a change of the wall clock does not lengthen them.
  * lib/ uses no others.  Returns false when wk_now_ms() has reached `at_ms`.  True may be a spurious
@@ -26,9 +28,12 @@ struct wk_clock {
     uint64_t (*wall_ms)(void *user); /* Unix time */
     int (*random)(void *user, void *p, size_t n); /* WKIM_OK or WKIM_EIO */
     void *user;
+    uint64_t (*age_ms)(void *user); /* NULL: as wall_ms */
 };
 uint64_t wk_clock_now_us(const struct wk_clock *c);
 uint64_t wk_clock_wall_ms(const struct wk_clock *c);
+/* The time for deleting by age: never after wall_ms, and before it while that is in doubt. */
+uint64_t wk_clock_age_ms(const struct wk_clock *c);
 int wk_clock_random(const struct wk_clock *c, void *p, size_t n);
 
 /* Seeded generator for pure rooms and simulations (xoshiro256**). */

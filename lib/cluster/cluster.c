@@ -22,6 +22,7 @@ static void cluster_runner_start(struct wk_shard *s, struct wk_post *p)
         c->slots[i].open = true;
         wk_replica_open(&c->slots[i]);
     }
+    wk_clocks_start(r->cluster, s);
 }
 
 static void cluster_commit_stage(struct wk_shard *s, struct wk_deferred *h)
@@ -220,6 +221,7 @@ int wk_cluster_new(struct wk_cluster **out, const struct wk_cluster_options *opt
         wk_cluster_free(c);
         return rc;
     }
+    wk_clocks_listen(c);
     *out = c;
     return WKIM_OK;
 }
@@ -290,6 +292,8 @@ void wk_cluster_free(struct wk_cluster *c)
         wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].seeding);
         wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].follow);
     }
+    if (c->clocks_tick.pos)
+        wk_timer_disarm(&c->slots[0].shard->timers, &c->clocks_tick);
     if (c->slots)
         cluster_come_to_rest(c);
     for (uint32_t i = 0; c->slots && i < c->n_groups; i++) {

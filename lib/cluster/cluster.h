@@ -22,6 +22,7 @@
 #include "store/reader.h"
 #include "store/store.h"
 
+struct wk_clocks;
 struct wk_cluster;
 struct wk_slot;
 
@@ -243,6 +244,7 @@ struct wk_cluster_options {
      * wk_maintain_run (driven.h). */
     bool driven;
     const struct wk_clock *clock; /* borrowed; NULL: the system's */
+    struct wk_clocks *clocks;     /* borrowed; NULL: the nodes do not compare theirs */
 };
 
 /* Of one shard's slots; summed by wk_cluster_count. */

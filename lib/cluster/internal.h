@@ -230,6 +230,7 @@ struct wk_cluster {
     uint8_t *quiet;             /* enum wk_quiet of each; apart, so that ticks skip them cheaply */
     _Atomic uint16_t beats[WK_NODES_MAX]; /* counts those of each node */
     struct wk_slot_runner *runners;
+    struct wk_timer clocks_tick; /* on the shard of slot 0 */
     struct wk_wire *wire;        /* NULL without a transport, as the next two */
     struct wk_remote *remote;    /* calls that other nodes have, by shard */
     struct wk_serve *serve;      /* calls of other nodes, by shard */
@@ -313,6 +314,10 @@ void wk_peers_tell_over(struct wk_slot *s, uint16_t node, uint64_t term); /* one
 void wk_peers_link(struct wk_cluster *c, struct wk_shard *sh, uint16_t node, bool went, bool came);
 void wk_peers_tick(struct wk_timer *t);            /* of a runner */
 void wk_peers_listen(struct wk_cluster *c);
+
+/* clocks_probe.c: these do nothing without options.clocks, or on another shard than slot 0's */
+void wk_clocks_listen(struct wk_cluster *c);
+void wk_clocks_start(struct wk_cluster *c, const struct wk_shard *s);
 
 /* quiet.c: idle groups get no ticks.  @shard */
 bool wk_quiet_is_enabled(const struct wk_cluster *c); /* by the feature level */

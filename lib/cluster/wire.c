@@ -1,6 +1,7 @@
 #include "cluster/wire.h"
 #include "base/cursor.h"
 #include "base/mem.h"
+#include "cluster/clocks.h"
 #include "cluster/remote.h"
 #include "cluster/seed.h"
 #include "cluster/tunnel.h"
@@ -34,6 +35,7 @@ struct wk_wire {
     struct wk_cluster *cluster;
     const struct wk_transport *transport; /* of the tunnels */
     wk_wire_taker takers[WK_WIRE_KINDS];
+    wk_wire_watcher watcher;
     _Atomic uint32_t links[WK_NODES_MAX]; /* their numbers; 0: there is none */
     _Atomic uint64_t lost_ms[WK_NODES_MAX];
     _Atomic uint8_t standing[WK_NODES_MAX]; /* enum wk_standing */
@@ -156,6 +158,8 @@ static void wire_link_changed(struct wk_shard *s, struct wire_shard *p, uint16_t
         wk_remote_lost(p->wire->cluster, s, node);
         wk_cut_lost(p->wire->cluster, s, node);
     }
+    if (p->wire->watcher)
+        p->wire->watcher(p->wire->cluster, s, node);
     wk_peers_link(p->wire->cluster, s, node, old != 0, link != 0);
 }
 
@@ -177,6 +181,9 @@ static void wire_link(struct wk_cluster *cl, uint16_t node, uint32_t link)
 {
     struct wk_wire *w = cl->wire;
 
+    if (cl->opt.clocks) /* the hello counts before any frame does */
+        (void)wk_clocks_link(cl->opt.clocks, node,
+                             link && wk_cluster_standing(cl, node) == WK_STANDING_MEMBER);
     atomic_store(&w->links[node], link);
     for (uint32_t i = 0; i < w->n_shards; i++) {
         if (!atomic_exchange(&w->per[i].told, true))
@@ -331,6 +338,11 @@ int wk_cluster_receive(struct wk_cluster *cl, uint16_t node, struct wk_blob *fra
 void wk_wire_take(struct wk_wire *w, enum wk_wire_kind kind, wk_wire_taker taker)
 {
     w->takers[kind] = taker;
+}
+
+void wk_wire_watch(struct wk_wire *w, wk_wire_watcher watcher)
+{
+    w->watcher = watcher;
 }
 
 int wk_wire_new(struct wk_wire **out, struct wk_cluster *c)

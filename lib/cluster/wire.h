@@ -25,6 +25,7 @@ enum wk_wire_kind {
     WK_WIRE_BEAT = 13,  /* empty: all shards of the sender tick (quiet.c); feature level 2 */
     WK_WIRE_REPORT = 14, /* the sender's links and sync time (survey.c); feature level 4 */
     WK_WIRE_TUNNEL = 15, /* a whole frame to or from a relay (tunnel.c); feature level 4 */
+    WK_WIRE_CLOCK = 16, /* clocks_probe.c; only to nodes that support feature level 4 */
     WK_WIRE_KINDS
 };
 
@@ -49,4 +50,7 @@ uint32_t wk_wire_link(const struct wk_wire *w, const struct wk_shard *s, uint16_
 typedef void (*wk_wire_taker)(struct wk_cluster *c, uint32_t slot, uint16_t node,
                               wkim_slice bytes);
 void wk_wire_take(struct wk_wire *w, enum wk_wire_kind kind, wk_wire_taker taker);
+/* Who hears, before the slots do, that a link came or went.  @every shard */
+typedef void (*wk_wire_watcher)(struct wk_cluster *c, struct wk_shard *s, uint16_t node);
+void wk_wire_watch(struct wk_wire *w, wk_wire_watcher watcher);
 #endif

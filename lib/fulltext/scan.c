@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#include "node/node.h"
+
 #define ROW_BYTES_MAX 64
 #define QUOTA_EXTRA 8
 #define PROGRESS_STEPS 1000
@@ -226,7 +228,7 @@ void ft_scan(struct ft_db *db, struct ft_query *q, wkim_slice expression)
                       .expression = expression,
                       .start_s = ft_number(q->request, "start_time"),
                       .end_s = ft_number(q->request, "end_time"),
-                      .now_ms = (int64_t)wk_wall_ms(),
+                      .now_ms = (int64_t)wk_clock_wall_ms(q->owner->node->clock),
                       .sender = ft_digest(ft_text(q->request, "from_uid")),
                       .topic = ft_digest(ft_text(q->request, "topic")),
                       .types = json_object_get(q->request, "payload_types") };

@@ -13,6 +13,7 @@
 #include <wkim/hook.h>
 #include "base/blob.h"
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/list.h"
 #include "base/logger.h"
 #include "base/metric.h"
@@ -148,7 +149,7 @@ struct wk_webhook_options {
     uint32_t notify_max;     /* messages per request */
     uint32_t tries_max;      /* 0: no limit, but see WK_WEBHOOK_REFUSALS_MAX */
     uint64_t age_max_ms;     /* what is older is given up when a try fails; 0: no limit */
-    uint64_t wall_ms;        /* wall clock at 0 of the machine's clock, for ages */
+    const struct wk_clock *clock; /* for ages; borrowed */
     uint32_t compress_above; /* 0: never */
     uint32_t uids_max;       /* per msg.offline; 0: all in one */
     uint32_t in_flight_max;  /* requests per event */

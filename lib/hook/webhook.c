@@ -49,7 +49,6 @@ static bool webhook_is_durable(const struct wk_webhook_request *r)
 static enum wk_webhook_why webhook_ends(const struct wk_webhook *w,
                                         const struct wk_webhook_request *r, uint64_t now_ms)
 {
-    const uint64_t wall_ms = w->opt.wall_ms + now_ms;
     const uint32_t tries = r->attempt - r->probes;
 
     if (webhook_is_durable(r) && wk_webhook_rows_over(w, r->event))
@@ -62,8 +61,9 @@ static enum wk_webhook_why webhook_ends(const struct wk_webhook *w,
         now_ms >= r->born_ms + WK_WEBHOOK_REFUSED_MS &&
         w->opt.accepted[r->target] - r->accepted >= WK_WEBHOOK_REFUSALS_MAX)
         return WK_WEBHOOK_REFUSED;
-    return w->opt.age_max_ms && r->event_ms + w->opt.age_max_ms <= wall_ms ? WK_WEBHOOK_AGE
-                                                                           : WK_WEBHOOK_GOES_ON;
+    if (w->opt.age_max_ms && r->event_ms + w->opt.age_max_ms <= wk_clock_age_ms(w->opt.clock))
+        return WK_WEBHOOK_AGE;
+    return WK_WEBHOOK_GOES_ON;
 }
 
 /* A receiver that was away has answered again: waiting requests are sent now, not after their

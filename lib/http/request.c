@@ -13,6 +13,7 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "node/cluster.h"
+#include "node/node.h"
 #include "node/ready.h"
 
 #include <stdio.h>
@@ -122,6 +123,11 @@ void wk_req_client_gone(struct wk_req *r)
 wkim_node *wk_req_node(const struct wk_req *r)
 {
     return r->thread->http->node;
+}
+
+int64_t wk_req_time_s(const struct wk_req *r)
+{
+    return (int64_t)(wk_clock_wall_ms(wk_req_node(r)->clock) / 1000);
 }
 
 const char *wk_http_unready(struct wk_http *h)

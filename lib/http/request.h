@@ -90,6 +90,7 @@ int wk_req_after(struct wk_req *r, uint64_t pause_us, void (*then)(struct wk_req
 void wk_req_drop(struct wk_req *r);
 
 wkim_node *wk_req_node(const struct wk_req *r);
+int64_t wk_req_time_s(const struct wk_req *r); /* the cluster's time, in Unix seconds */
 int wk_req_ready(const struct wk_req *r); /* every slot serves and clients can connect */
 const char *wk_http_unready(struct wk_http *h); /* why /readyz fails, as wk_node_unready says it */
 wkim_queue *wk_req_queue(const struct wk_req *r);

@@ -246,7 +246,7 @@ static int conn_begin(struct wk_link_conn *c)
         return wk_fail(&c->why, WKIM_ENOMEM, "no memory for TLS");
     pthread_mutex_lock(&l->lock);
     struct wk_peer_hello own = l->hello;
-    own.clock_ms = c->at->shard->wall_ms;
+    own.clock_ms = wk_wall_ms(); /* a vote, so not the corrected time */
     own.dial = c->dial;
     own.joins = c->joins;
     o.own = &own;

@@ -130,7 +130,7 @@ static void *loop_run(void *arg)
     while (!atomic_load_explicit(&l->stop, memory_order_relaxed)) {
         s->now_us = wk_now_us();
         uint64_t now = s->now_us / 1000;
-        uint64_t next = wk_shard_poll(s, now, wk_wall_ms());
+        uint64_t next = wk_shard_poll(s, now, wk_clock_wall_ms(s->clock));
 
         if (next > now && now < s->rest_until_ms)
             loop_rest(l);
@@ -206,7 +206,7 @@ static void loop_look_at_clock(struct wk_loop *l)
     l->slept = false;
     l->shard->now_us = wk_now_us();
     l->shard->now_ms = l->shard->now_us / 1000;
-    l->shard->wall_ms = wk_wall_ms();
+    l->shard->wall_ms = wk_clock_wall_ms(l->shard->clock);
 }
 
 static void loop_on_read(evutil_socket_t fd, short what, void *user)

@@ -214,7 +214,7 @@ int wk_gather_begin(struct wk_gather *g, wkim_error *err)
 
     g->remote = n->control && wkim_node_level(n) >= WK_LEVEL_3;
     g->head.slot_count = wk_cluster_slot_count(n->cluster);
-    g->head.unix_ms = wk_wall_ms();
+    g->head.unix_ms = wk_clock_wall_ms(n->clock);
     /* Replicas lag independently: one may have deleted an effect that another does not have yet.
      * So the first pass waits for the effects, and the second for what they wrote. */
     if (rc == WKIM_OK && n->control)

@@ -27,7 +27,7 @@ static int eraser_put(wkim_node *n, wkim_slice uid, bool start, const struct im_
 
 int wk_erasure_start(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
 {
-    const struct im_erasure state = { .started_ms = wk_wall_ms() };
+    const struct im_erasure state = { .started_ms = wk_clock_wall_ms(n->clock) };
 
     /* A uid with a separator could name the channel of two other users. */
     if (wkim_uid_check(uid) != WKIM_ID_FINE)
@@ -125,7 +125,7 @@ static int eraser_step(struct wk_eraser *e)
     if (rc != WKIM_OK)
         return rc;
     if (!s->position.n && !im_erasure_advance(s, slots, wkim_node_level(t->node)))
-        s->finished_ms = wk_wall_ms();
+        s->finished_ms = wk_clock_wall_ms(t->node->clock);
     if (busy || s->slots_done != slot)
         wk_task_note(t, eraser_put(t->node, uid, false, s, t->queue, 0));
     return wk_task_wait(t, NULL);

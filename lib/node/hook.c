@@ -366,7 +366,7 @@ static struct wk_webhook_options hook_options(struct wk_node_hook_machine *h)
     const uint64_t workers =
         hook_number(n, "webhook.workers") / (quota->low_priority ? n->n_shards : 1);
     uint64_t per_push = hook_number(n, "webhook.msgNotifyEventCountPerPush");
-    uint64_t queue = hook_number(n, "webhook.queueMaxBytes"), now_ms = wk_node_now_ms(n);
+    uint64_t queue = hook_number(n, "webhook.queueMaxBytes");
     const uint64_t rows = queue / WK_WEBHOOK_ROW_BYTES / n->n_shards;
 
     return (struct wk_webhook_options){
@@ -384,7 +384,7 @@ static struct wk_webhook_options hook_options(struct wk_node_hook_machine *h)
         .notify_max = per_push ? (uint32_t)per_push : 20,
         .tries_max = (uint32_t)hook_number(n, "webhook.msgNotifyEventRetryMaxCount"),
         .age_max_ms = hook_number(n, "webhook.maxAge"),
-        .wall_ms = wk_clock_wall_ms(n->clock) - now_ms,
+        .clock = n->clock,
         .compress_above = (uint32_t)hook_number(n, "channel.subscriberCompressOfCount"),
         .push = h->push,
         .uids_max = h->push ? WK_WEBHOOK_DEVICES_MAX

@@ -6,6 +6,7 @@
 #include "base/cursor.h"
 #include "control/control.h"
 #include "link/link.h"
+#include "node/clock.h"
 #include "node/discovery.h"
 #include "node/level.h"
 #include "node/replication.h"
@@ -132,8 +133,10 @@ static int links_meet(void *user, const struct wk_peer_hello *h, bool proved,
     const enum wk_members_verdict v = wk_control_meet(n->control, &claim, proved, why);
     if (v != WK_MEMBERS_KNOWN && v != WK_MEMBERS_NEW && v != WK_MEMBERS_REPLACES)
         return v == WK_MEMBERS_ROLLED_BACK ? WKIM_ECORRUPT : WKIM_EDENIED;
-    if (proved)
+    if (proved) {
+        wk_clocks_hello(n->time.clocks, h->node, h->clock_ms, h->level >= WK_LEVEL_4);
         wk_node_met_write(n, &claim);
+    }
     return WKIM_OK;
 }
 
@@ -324,6 +327,7 @@ static void links_changed(void *user, const struct wk_members *m)
     const struct wk_peer_hello hello = links_hello(n, m, used);
 
     wk_node_level_reached(n, m->level);
+    wk_node_clock_members(n, m);
     wk_node_log_settings(n, m);
     if (wk_links_say(n->links, &hello) != WKIM_OK)
         wk_log(&n->log, WK_LOG_ERROR, "node", "hello_not_kept", "code=ENOMEM");
@@ -520,6 +524,7 @@ static int links_say_position(struct wkim_node *n)
         return rc;
     const struct wk_peer_hello hello = links_hello(n, &m, used);
     wk_node_level_reached(n, m.level);
+    wk_node_clock_members(n, &m);
     rc = wk_links_say(n->links, &hello);
     wk_members_fini(&m);
     return rc;

@@ -17,6 +17,7 @@ static const struct live_key {
     { "limits.maxConnectionsPerIp", offsetof(struct wk_node_settings, per_address_max) },
     { "limits.maxPayload", offsetof(struct wk_node_settings, payload_max) },
     { "limits.sendPerSecond", offsetof(struct wk_node_settings, send_rate) },
+    { "retention.clockStepDelay", offsetof(struct wk_node_settings, clock_delay_ms) },
 };
 #define LIVE_KEYS (sizeof(live_keys) / sizeof(live_keys[0]))
 

@@ -1,5 +1,6 @@
 /* /metrics: what the rooms count becomes one view, the table says what is shown of it. */
 #include "node/hook.h"
+#include "node/clock.h"
 #include "node/links.h"
 #include "node/ready.h"
 #include "node/source.h"
@@ -361,6 +362,7 @@ int wkim_node_metrics(wkim_node *n, char **out)
         wk_metric_put(&b, &table[i], v);
     wk_free(v);
     wk_node_links_metrics(n, &b);
+    wk_node_clock_metrics(n, &b);
     wk_node_hook_metrics(n, &b);
     wk_node_source_metrics(n, &b);
     if (n->started)

@@ -14,6 +14,7 @@
 #include "crypto/login.h"
 #include "config/config.h"
 #include "node/admit.h"
+#include "node/clock.h"
 #include "node/data.h"
 #include "node/hook.h"
 #include "node/level.h"
@@ -312,6 +313,7 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .loaders = n->loaders,
                                     .log = &n->log,
                                     .clock = n->clock,
+                                    .clocks = n->time.clocks,
                                     .machine = im_machine(n->im),
                                     .level = &n->level,
                                     .log_segment_bytes = node_number(n->cfg, "storage.segmentSize"),
@@ -337,8 +339,8 @@ static int node_make_shards(struct wkim_node *n, wkim_error *err)
 {
     for (uint32_t i = 0; i < n->n_shards; i++) {
         struct wk_node_shard *p = &n->per[i];
-        /* One lane more than shards: the last is for API calls. */
-        wk_snowflake_init(&p->ids, (uint32_t)n->set.node_id, i, n->n_shards + 1);
+        /* Two lanes more than shards: the last are for API calls. */
+        wk_snowflake_init(&p->ids, (uint32_t)n->set.node_id, i, n->n_shards + 2);
         p->read_buf = wk_malloc(WK_READ_BYTES);
         if (!p->read_buf || wk_crypto_new(&p->crypto) != WKIM_OK ||
             (!n->world && wk_login_make_keys_ahead(p->crypto) != WKIM_OK) ||
@@ -350,7 +352,8 @@ static int node_make_shards(struct wkim_node *n, wkim_error *err)
         if (rc != WKIM_OK)
             return rc;
     }
-    wk_snowflake_init(&n->api_ids, (uint32_t)n->set.node_id, n->n_shards, n->n_shards + 1);
+    wk_snowflake_init(&n->api_ids, (uint32_t)n->set.node_id, n->n_shards, n->n_shards + 2);
+    wk_snowflake_init(&n->early_ids, (uint32_t)n->set.node_id, n->n_shards + 1, n->n_shards + 2);
     return WKIM_OK;
 }
 
@@ -375,6 +378,8 @@ static int node_start(wkim_node *n, wkim_error *err)
     for (uint32_t i = 0; i < n->n_shards; i++)
         n->per[i].next_conn = node_first_conn(n);
     int rc = n->world ? node_open_simulated(n, err) : node_open_storage(n, err);
+    if (rc == WKIM_OK)
+        rc = wk_node_clock_open(n, err);
     if (rc == WKIM_OK)
         rc = wk_node_id_read(n, err);
     if (rc == WKIM_OK)
@@ -566,6 +571,7 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
     node_drain_shards(n);
     wk_node_events_stop(n);
     wk_plain_stop(n);
+    wk_node_clock_save(n);
     n->started = false;
     if (wk_store_flush(n->store, &err) != WKIM_OK)
         wk_log(&n->log, WK_LOG_WARN, "node", "flush_at_stop_failed", "reason=\"%s\"", err.text);
@@ -624,6 +630,7 @@ void wkim_node_free(wkim_node *n)
         wk_admit_unref(n->stages[i]);
     wk_node_events_free(n);
     wk_queue_unref(n->log_lines.queue);
+    wk_clocks_free(n->time.clocks);
     wkim_config_free(n->cfg);
     wk_free(n->data_dir);
     wk_free(n->manager_uid);

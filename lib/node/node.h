@@ -196,6 +196,7 @@ struct wk_node_shard {
 #define WK_READ_BYTES 65536
 
 struct wk_node_settings {
+    _Atomic uint64_t clock_delay_ms;
     bool encrypt, allow_json, token_auth, client_jwt, close_on_expiry;
     uint8_t version_max;
     uint64_t connect_ms, auth_ms;
@@ -243,7 +244,13 @@ struct wk_node_world {
 struct wkim_node {
     const struct wk_node_world *world; /* NULL: the real one */
     struct wk_remote *remote;          /* NULL: the node runs in this process */
-    const struct wk_clock *clock;      /* NULL: the system's */
+    const struct wk_clock *clock;      /* NULL: the system's; from the start on, that of `time` */
+    struct {
+        struct wk_clocks *clocks;
+        struct wk_read_job job; /* writes the file */
+        _Atomic bool saving;
+        bool failing;
+    } time;                            /* clock.h */
     struct wk_node_settings set;
     struct wk_limits limits;
     struct wkim_config *cfg;       /* our copy of what im borrows from */
@@ -284,6 +291,7 @@ struct wkim_node {
     _Atomic bool caught_up;        /* ready.c: its start is over */
     pthread_mutex_t api_lock;      /* ids of API messages, event target */
     struct wk_snowflake api_ids;
+    struct wk_snowflake early_ids; /* while the time is a guess, which api_ids would keep */
     struct wk_events_target events;
     struct wk_early_events early; /* under api_lock */
     struct { uint64_t total, told, next_ms; } event_drops; /* under api_lock */

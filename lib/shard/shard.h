@@ -14,6 +14,7 @@
 #include "base/list.h"
 #include "base/timer.h"
 
+struct wk_clock;
 struct wk_shard;
 
 struct wk_post {
@@ -43,6 +44,7 @@ struct wk_shard {
     uint64_t now_ms;  /* monotonic, as of this round */
     uint64_t wall_ms; /* Unix time, as of this round */
     uint64_t now_us;  /* now_ms in microseconds; exact when the driver set it before the poll */
+    const struct wk_clock *clock; /* where the driver reads wall_ms; NULL: the system's */
     struct wk_timers timers;
     void *crypto;     /* struct wk_crypto of this thread, set by node */
     void *user;       /* per-shard state of the node */

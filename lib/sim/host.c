@@ -91,7 +91,8 @@ uint64_t wk_sim_host_poll(struct wk_sim_host *h, struct wk_shard *s)
 
     s->now_us = us;
     wk_shard_own(s);
-    const uint64_t next = wk_shard_poll(s, us / 1000, host_wall_ms(h));
+    const uint64_t next =
+        wk_shard_poll(s, us / 1000, wk_clock_wall_ms(s->clock ? s->clock : &h->clock));
     s->owner_thread = 0;
     return next;
 }
@@ -156,7 +157,7 @@ void wk_sim_host_init(struct wk_sim_host *h, struct wk_sim_time *time, uint16_t 
     *h = (struct wk_sim_host){ .time = time,
                                .id = id,
                                .clock = { host_clock_now_us, host_clock_wall_ms, host_clock_random,
-                                          h },
+                                          h, NULL },
                                .dir = "data",
                                .writes.fire = host_writer_turn,
                                .reads.fire = host_reader_turn,

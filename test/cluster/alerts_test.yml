@@ -85,6 +85,8 @@ tests:
       - {series: 'wkim_ready{instance="a"}', values: 1+0x9 0 1 1 0+0x30}
       - {series: 'wkim_problem{instance="a",key="state_damaged"}', values: 0+0x9 1 0 0 1+0x30}
       - {series: 'wkim_problem{instance="a",key="dead_letters"}', values: 0+0x9 1 0 0 1+0x30}
+      - {series: 'wkim_problem{instance="a",key="clock_stepped"}', values: 0+0x9 1 0 0 1+0x30}
+      - {series: 'wkim_clock_offset_seconds{instance="a"}', values: 1+0x9 -600 1 1 -600+0x30}
       - {series: 'wkim_connections_refused_total{instance="a",reason="full"}', values: 0+0x9 9 9 9 9+9x30}
       - {series: 'wkim_connections_refused_total{instance="a",reason="login"}', values: 0+0x9 9 9 9 9+9x30}
       - {series: 'wkim_tls_cert_expiry_seconds{instance="a",listener="wss"}', values: 1210380+0x40}
@@ -132,6 +134,18 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, key: state_damaged, severity: critical}
             exp_annotations: {summary: "a reports state_damaged; wkim-server status says what to do"}
+      - {alertname: WkimClockOffset, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimClockOffset
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations: {summary: "The clock of a is off by 10m 0s"}
+      - {alertname: WkimClockInDoubt, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimClockInDoubt
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {instance: a, key: clock_stepped, severity: warning}
+            exp_annotations: {summary: "a delays deletion by age (clock_stepped); check its clock"}
       - {alertname: WkimConnectionsRefused, eval_time: 10m, exp_alerts: []}
       - alertname: WkimConnectionsRefused
         eval_time: 35m

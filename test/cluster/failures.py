@@ -329,14 +329,20 @@ def change_token(site):
     return lambda: (certify(node.root, 90 * 86400), repair())
 
 
+def await_step(node):
+    """A manager token from before a single node has followed its clock would be expired."""
+    srv.wait_for(lambda: "clock" in str(node.call("GET", "/cluster/health")[1]["reasons"]), what="the step to be seen")
+
+
 def expired_certificate(site):
     node, control = site.nodes[0], faults(site.nodes[0])
     reload = expiring_certificate(site)
     certify(node.root, -60)
     control.step_clock(2 * 86400)
+    await_step(node)
     done = command(node, "backup", "nightly")
     site.assertEqual(done.returncode, 0, done.stdout)
-    return lambda: (certify(node.root, 90 * 86400), reload())
+    return lambda: (certify(node.root, 90 * 86400), reload(), control.step_clock(0))
 
 
 def expiring_cluster_certificate(site):
@@ -346,6 +352,38 @@ def expiring_cluster_certificate(site):
     configure(site.nodes[0], {"manager": {"certificateWarning": "1h"}})
     site.cluster.start()
     return lambda: certify(site.nodes[0].root, 90 * 86400)
+
+
+def step_clock(site, seconds):
+    control = faults(site.nodes[-1])
+    site.start()
+    control.step_clock(seconds)
+    await_step(site.nodes[0])
+    return lambda: control.step_clock(0)
+
+
+def clock_ahead(site):
+    return step_clock(site, 365 * 86400)
+
+
+def clock_behind(site):
+    return step_clock(site, -600)
+
+
+def start_with_clock_behind(site):
+    control = faults(site.nodes[-1])
+    control.step_clock(-600)
+    site.cluster.start()
+    return lambda: control.step_clock(0)
+
+
+def restart_with_clock_ahead(site):
+    control = faults(site.nodes[0])
+    site.start()
+    site.nodes[0].stop()
+    control.step_clock(365 * 86400)
+    site.nodes[0].start()
+    return lambda: control.step_clock(0)
 
 
 def connect_until_refused(site):

@@ -24,8 +24,9 @@ from test_metrics import scrape
 OPTIONS = {"cluster": {"slotCount": f.load.SLOTS}, **ACCOUNTS}
 DOWN, MAJORITY, DISK = "one-node-is-down", "the-majority-is-lost", "the-disk-is-full-failing-or-slow"
 LINK = "a-link-between-two-nodes-is-down"
-CERTIFICATE, REFUSED = "a-certificate-expires", "connections-are-refused"
-EARLY = {"certificate_expiring", "disk_low", "webhook_lag"}  # `status` still exits with 0
+CERTIFICATE, REFUSED, CLOCK = "a-certificate-expires", "connections-are-refused", "a-clock-is-wrong"
+# `status` still exits with 0
+EARLY = {"certificate_expiring", "disk_low", "webhook_lag", "clock_offset", "clock_undecided", "clock_stepped"}
 OUTAGE = "slots_without_leader node_offline:-1 node_offline:-2"
 
 # ready: /readyz of each node: + is 200, - is 503, x is not asked. problems: key, or key:index of its node.
@@ -38,7 +39,7 @@ QUICK = {
     "unknown_command": Row(f.log_unknown_command, "+", "critical", "replicas_in_trouble:0", "a-slot-cannot-apply-a-log-entry"),
     "certificate_expiring": Row(f.expiring_certificate, "++", "degraded", "certificate_expiring:1", CERTIFICATE),
     "token_changes": Row(f.change_token, "++", "degraded", "certificate_expiring:1", CERTIFICATE),
-    "certificate_expired": Row(f.expired_certificate, "+", "critical", "certificate_expired:0", CERTIFICATE),
+    "certificate_expired": Row(f.expired_certificate, "+", "critical", "certificate_expired:0 clock_stepped:0", CERTIFICATE),
     "node_full": Row(f.connect_until_refused, "+", "degraded", "connections_refused:0", REFUSED,
                      {"limits": {"maxConnections": 3}}),
 }
@@ -65,6 +66,12 @@ SLOW = {
     "corrupt_alone": Row(f.damage_table, "+", "critical", "state_damaged:0", "corrupt-data-on-a-single-node"),
     "cluster_certificate": Row(f.expiring_cluster_certificate, "++", "degraded",
                                "certificate_expiring:1 certificate_expiring:1", CERTIFICATE),
+    "clock_ahead": Row(f.clock_ahead, "+++", "degraded", "clock_offset:2", CLOCK),
+    "clock_behind": Row(f.clock_behind, "+++", "degraded", "clock_offset:2", CLOCK),
+    "clock_wrong_at_start": Row(f.start_with_clock_behind, "+++", "degraded", "clock_offset:2", CLOCK),
+    "two_clocks_differ": Row(f.start_with_clock_behind, "++", "degraded", "clock_undecided:0 clock_undecided:1", CLOCK),
+    "single_clock_steps": Row(f.clock_ahead, "+", "degraded", "clock_stepped:0", CLOCK),
+    "single_clock_steps_while_down": Row(f.restart_with_clock_ahead, "+", "healthy", "clock_stepped:0", CLOCK),
     "no_descriptors": Row(f.use_up_descriptors, "+", "degraded", "connections_refused:0", REFUSED),
     "address_limited": Row(f.connect_until_refused, "+", "healthy", "connections_limited:0", REFUSED,
                            {"limits": {"maxConnectionsPerIp": 3}}),

@@ -9,6 +9,7 @@ import load
 from load import srv, wkproto
 
 from access import Reader, text
+from test_metrics import scrape
 
 STILL_S = 5 if load.SHORT else 60
 DAY_S = 86400
@@ -54,8 +55,10 @@ class Process(srv.Running, unittest.TestCase):
             ann.send(text("plan"))
             for uid, seconds in ("behind", -60), ("ahead", 60):
                 faults.step_clock(seconds)
+                srv.eventually(lambda: self.assertEqual(scrape(server).get("wkim_clock_offset_seconds"), 0))
                 ann.ok("/channel/subscriber_add", subscribers=[uid])
             faults.step_clock(0)
+            srv.eventually(lambda: self.assertEqual(scrape(server).get("wkim_clock_offset_seconds"), 0))
             ann.send(text("plan"))
             srv.eventually(lambda: self.assertEqual(ann.finds(), [1, 2]))
             self.assertEqual([Reader(server, uid).finds() for uid in ("behind", "ahead")], [[2], [2]], level)

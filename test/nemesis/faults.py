@@ -5,6 +5,8 @@ import pathlib
 import signal
 import time
 
+from three import srv
+
 FAULTS = {}
 WHILE_SERVED = set()        # every client must have all its messages before the fault ends
 CHANGE_MEMBERS = ("damage", "grow", "new_address", "new_addresses")     # by themselves
@@ -135,6 +137,30 @@ def clock_step(field):
     node.faults.step_clock(field.rng.choice((-3600, 3600)))
     yield
     node.faults.step_clock(0)
+
+
+def await_clock_problems(field, wanted):
+    def check():
+        for node in field.nodes:
+            reasons = node.call("GET", "/cluster/health")[1]["reasons"]
+            assert [(r["key"], r["node"]) for r in reasons if "clock" in r["key"]] == wanted, reasons
+    srv.eventually(check, 30)
+
+
+@fault
+def wrong_clock(field):
+    """The clock of one node is months off, perhaps from its start.  Every node's verdict names it, and
+    retention takes no message."""
+    node = field.any()
+    node.faults.step_clock(86400 * field.rng.choice((-60, 365)))
+    if field.rng.random() < 0.5:
+        node.kill()
+        node.launch()
+        field.cluster.wait()
+    await_clock_problems(field, [("clock_offset", node.options["cluster"]["nodeId"])])
+    yield
+    node.faults.step_clock(0)
+    await_clock_problems(field, [])
 
 
 def move(field, nodes):

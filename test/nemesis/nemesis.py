@@ -23,6 +23,7 @@ import network  # noqa: E402
 import people  # noqa: E402
 
 OPTIONS = {"cluster": {"slotCount": 16, "joinToken": "secret"}, "whitelistOffOfPerson": True,
+           "retention": {"on": True, "maxAge": "30d", "scanInterval": "1s"},
            "managerToken": "boss"}      # who asks is on another host
 SPREAD_S, WHOLE_S = 90, 6           # slots move within this time; so long there is nothing to do
 

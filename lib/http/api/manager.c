@@ -25,7 +25,7 @@ static void manager_answer_token(struct wk_req *r, wkim_slice name)
 {
     const struct wk_accounts *a = r->thread->http->accounts;
     int64_t expires_s = 0;
-    char *token = wk_accounts_token(a, name, time(NULL), &expires_s);
+    char *token = wk_accounts_token(a, name, wk_req_time_s(r), &expires_s);
     struct wk_jsonbuf b;
 
     if (!token) {
@@ -99,7 +99,7 @@ void wk_api_manager_login(struct wk_req *r)
         wk_answer_error(r, "密码不能为空");
     else if (wk_text_blank(l->body.username))
         wk_answer_error(r, "用户名不能为空");
-    else if (!wk_attempts_take(&h->attempts, l->address, l->body.username, time(NULL)) ||
+    else if (!wk_attempts_take(&h->attempts, l->address, l->body.username, wk_req_time_s(r)) ||
              !wk_work_add(&h->workers, WK_WORK_PASSWORD, &l->work))
         wk_answer_problem(r, 429, WK_JSON_TYPE, "too many attempts", NULL);
     else

@@ -45,7 +45,7 @@ const char *wk_auth_user(struct wk_req *r)
         token = wk_req_query(r, "Authorization");
     if (token.n > 7 && memcmp(token.p, "Bearer ", 7) == 0)
         token = (wkim_slice){token.p + 7, token.n - 7};
-    return wk_accounts_of_token(r->thread->http->accounts, wk_text_trim(token), time(NULL));
+    return wk_accounts_of_token(r->thread->http->accounts, wk_text_trim(token), wk_req_time_s(r));
 }
 
 /* With the real status, as routes below /manager/v1 answer. */

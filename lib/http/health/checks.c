@@ -225,6 +225,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
         wk_problem_add(list, WK_PROBLEM_NODE_NOT_READY, s->node, 0, "node %u is not ready: it %s",
                        s->node, unready);
     checks_disk_speed(m->http->node, s->node, list);
+    wk_check_clock(m->http->node, s, list);
     checks_certificates(&m->certificates, s->node, list);
     checks_settings(m->http->node, s, list);
     checks_identity_provider(m->http->node, s->node, list);

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "http/metrics/history.h"
 #include "http/manager/operator.h"
+#include "node/node.h"
 
 #define TICK_S 2
 #define SAMPLE_AGE_MS 15000 /* the timer makes do with the history's samples */
@@ -34,7 +35,7 @@ json_t *wk_monitor_report(struct wk_monitor *m, const struct wk_status *s, uint6
 
     pthread_mutex_lock(&m->lock);
     wk_check_node(m, s, report, problems);
-    wk_problem_track(problems, &m->own);
+    wk_problem_track(problems, &m->own, wk_clock_wall_ms(m->http->node->clock));
     pthread_mutex_unlock(&m->lock);
     json_object_set_new(report, "problems", problems);
     return report;
@@ -46,7 +47,7 @@ json_t *wk_monitor_cluster(struct wk_monitor *m, const struct wk_status *s)
 
     wk_check_cluster(m->http->node, s, problems);
     pthread_mutex_lock(&m->lock);
-    wk_problem_track(problems, &m->shared);
+    wk_problem_track(problems, &m->shared, wk_clock_wall_ms(m->http->node->clock));
     pthread_mutex_unlock(&m->lock);
     return problems;
 }

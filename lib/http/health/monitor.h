@@ -38,6 +38,9 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
 /* The part that needs only figures, which is all that a node of release 0.2 reports. */
 void wk_check_figures(const json_t *report, long long id, json_t *list);
 bool wk_check_covers(const json_t *wait); /* wk_check_node reports this entry of `waits` */
+/* clock.c: this node's clock, and those of peers whose release does not check its own */
+void wk_check_clock(wkim_node *n, const struct wk_status *s, json_t *list);
+void wk_check_old_clocks(wkim_node *n, const struct wk_status *s, json_t *list);
 /* verdict.c */
 void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list);
 

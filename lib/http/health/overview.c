@@ -9,6 +9,7 @@
 #include "http/manager/relay.h"
 #include "http/manager/respond.h"
 #include "http/route.h"
+#include "node/node.h"
 #include "node/replication.h"
 
 #define FRESH_MS 500     /* for this long, all callers share one sample */
@@ -97,7 +98,7 @@ static json_t *overview_problems(struct wk_monitor *m, const struct wk_status *s
     if (wk_now_ms() - m->collected_ms > FORGET_MS)
         json_array_clear(m->collected);
     m->collected_ms = wk_now_ms();
-    wk_problem_track(all, &m->collected);
+    wk_problem_track(all, &m->collected, wk_clock_wall_ms(m->http->node->clock));
     pthread_mutex_unlock(&m->lock);
     return all;
 }

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/clock.h"
 #include "http/manager/respond.h"
 
 const char *const wk_severity_names[WK_SEVERITIES] = { "critical", "degraded", "notice" };
@@ -85,7 +84,7 @@ static bool problem_is_same(const json_t *a, const json_t *b)
            strcmp(wk_doc_str(a, "subject"), wk_doc_str(b, "subject")) == 0;
 }
 
-void wk_problem_track(json_t *list, json_t **before)
+void wk_problem_track(json_t *list, json_t **before, uint64_t now_ms)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *problem = json_array_get(list, i);
@@ -94,8 +93,7 @@ void wk_problem_track(json_t *list, json_t **before)
         for (size_t k = 0; !since && k < json_array_size(*before); k++)
             if (problem_is_same(problem, json_array_get(*before, k)))
                 since = wk_doc_int(json_array_get(*before, k), "since_ms");
-        json_object_set_new(problem, "since_ms",
-                            json_integer(since ? since : (json_int_t)wk_wall_ms()));
+        json_object_set_new(problem, "since_ms", json_integer(since ? since : (json_int_t)now_ms));
     }
     json_decref(*before);
     *before = json_deep_copy(list);

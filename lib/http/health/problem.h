@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 enum wk_severity { WK_SEVERITY_CRITICAL, WK_SEVERITY_DEGRADED, WK_SEVERITY_NOTICE, WK_SEVERITIES };
 extern const char *const wk_severity_names[WK_SEVERITIES];
@@ -25,6 +26,6 @@ bool wk_problem_has_severity(const json_t *problem, enum wk_severity severity);
 bool wk_problem_is(const json_t *problem, const char *key);
 json_t *wk_problem_find(const json_t *list, const char *key, long long node); /* borrowed */
 /* Gives each problem the start time that it had in *before, which then becomes a copy of list. */
-void wk_problem_track(json_t *list, json_t **before);
+void wk_problem_track(json_t *list, json_t **before, uint64_t now_ms);
 
 #endif

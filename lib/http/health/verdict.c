@@ -126,6 +126,7 @@ void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
         verdict_disks(&faults, list);
         verdict_nodes(s, waits, &faults, list);
         verdict_versions(s, list);
+        wk_check_old_clocks(n, s, list);
         for (size_t i = 0; i < json_array_size(waits); i++)
             if (!verdict_covers(&faults, json_array_get(waits, i)))
                 wk_problem_add_wait(list, json_array_get(waits, i));

@@ -206,6 +206,9 @@ static void upkeep_check(struct wk_timer *timer)
     if (atomic_load(&is->im->keep_stopped) || !upkeep_needed(is))
         return;
     upkeep_later(is, CHECK_MS);
+    const uint64_t age_ms = wk_clock_age_ms(is->im->opt.clock);
+    if (age_ms < t.now_ms) /* the time is in doubt */
+        t.limits.max_age_ms += t.now_ms - age_ms;
     if (upkeep_load(is, &t) == WKIM_OK && upkeep_plan(&t))
         upkeep_propose(is, &t);
     if (t.limits.on && t.head.on)

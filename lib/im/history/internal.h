@@ -31,6 +31,7 @@ struct im_look {
     uint32_t slot;
     const struct im *im;
     uint64_t now_ms;        /* wall clock */
+    uint64_t age_ms;        /* wk_clock_age_ms */
     bool behind;            /* this channel, else from the start; afterwards where it stopped */
     uint8_t cursor_type;
     struct wk_buf cursor;

@@ -243,7 +243,7 @@ static void look_over_one(struct im_look *l, struct wk_cursor *c, struct wk_buf 
         im_channel_key_encode(b, key.type, key.id);
         wk_buf_u64(b, seq);
         if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK &&
-            im_hidden(l->im, &r, l->now_ms)) {
+            im_hidden(l->im, &r, l->age_ms)) {
             im_drop_encode(l->im, b, &r, row.n);
             im_tombstone_add(l->im, &tombstones, &r, false, l->now_ms);
             look_emit_tombstones(l, &tombstones);
@@ -260,7 +260,7 @@ static void look_over_one(struct im_look *l, struct wk_cursor *c, struct wk_buf 
 
 static void look_over(struct im_look *l)
 {
-    struct over o = { .now_ms = l->now_ms };
+    struct over o = { .now_ms = l->age_ms };
     struct wk_buf b = WK_BUF_INIT;
     int rc = wk_row_scan(l->store, l->slot, IM_TABLE_EXPIRY, wk_slice(NULL, 0), wk_slice(NULL, 0),
                          look_add_over, &o);
@@ -318,7 +318,7 @@ static void look_lift(struct history *h, uint64_t target)
 static int look_by_age(const struct im_look *l, struct history *h)
 {
     uint64_t age_ms = h->keep.age_s < UINT64_MAX / 1000 ? h->keep.age_s * 1000 : UINT64_MAX;
-    uint64_t border = l->now_ms > age_ms ? l->now_ms - age_ms : 0; /* older ones go */
+    uint64_t border = l->age_ms > age_ms ? l->age_ms - age_ms : 0; /* older ones go */
     struct oldest o;
 
     int rc = look_oldest_of(l, h, h->first, &o);

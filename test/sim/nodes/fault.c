@@ -1,5 +1,6 @@
 #include "fault.h"
 #include <stdlib.h>
+#include "clock.h"
 #include "node.h"
 #include "places.h"
 #include "quiet.h"
@@ -105,6 +106,9 @@ static void pause_node(struct fault *f)
 
 static void step_wall_clock(struct fault *f)
 {
+    if (clock_goes_wrong(f->world)) /* one wrong clock is all that its rules allow */
+        return;
+    f->world->clocks_stepped = true;
     f->node->host.wall_ms += (int64_t)(f->amount % 7200000) - 3600000;
 }
 

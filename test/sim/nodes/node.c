@@ -1,4 +1,5 @@
 #include "node.h"
+#include "clock.h"
 #include "feed.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,6 +21,7 @@ static void on_log(void *user, int level, const char *room, const char *event, c
     n->world->count.seeded += strcmp(event, "slot_seeded") == 0;
     world_trace(n->world, "n%u %s %s %s %s", n->id, level >= WK_LOG_ERROR ? "ERROR" : "log", room,
                 event, fields);
+    clock_logged(n, event, fields);
     for (size_t i = 0; i < sizeof(never) / sizeof(never[0]); i++) {
         /* A file that was not begun is kept, should the log have forgotten that. */
         if (strcmp(event, never[i]) == 0 && !strstr(fields, "is kept as"))
@@ -128,6 +130,7 @@ void node_renew(struct node *n)
 {
     world_trace(n->world, "n%u gets an empty disk", n->id);
     node_new_disk(n);
+    n->last_time = (struct wk_clocks_state){ 0 };
     n->generation++;
 }
 
@@ -160,6 +163,7 @@ static void init_shards(struct node *n)
         t->shard = &n->shards[i];
         t->look = (struct wk_timer){ .fire = places_look };
         wk_shard_init(&n->shards[i], i, count);
+        n->shards[i].clock = wk_clocks_clock(n->clocks);
     }
     wk_sim_host_adopt(&n->host, n->shards, count);
 }
@@ -170,7 +174,8 @@ static int make_im(struct node *n)
                                   .n_shards = (uint32_t)n->world->plan.shards,
                                   .node_id = n->id,
                                   .log = &n->log,
-                                  .clock = &n->host.clock,
+                                  .clock = wk_clocks_clock(n->clocks),
+                                  .retention = clock_retention(n->world),
                                   .allowlist_off_of_person = true,
                                   .idempotent = true,
                                   .feed = feed_options(n->world),
@@ -210,7 +215,8 @@ static int make_cluster(struct node *n)
                                     .readers = n->host.readers,
                                     .loaders = n->host.readers,
                                     .log = &n->log,
-                                    .clock = &n->host.clock,
+                                    .clock = wk_clocks_clock(n->clocks),
+                                    .clocks = n->clocks,
                                     .machine = im_machine(n->im),
                                     .level = &n->level,
                                     .log_segment_bytes = segment,
@@ -270,6 +276,7 @@ static void tear_down(struct node *n, enum node_end how)
     n->host.readers = NULL;
     for (uint32_t i = 0; i < n->world->plan.shards; i++)
         wk_shard_fini(&n->shards[i]);
+    wk_clocks_free(n->clocks);
     wk_sim_host_disarm(&n->host);
     wk_sim_disarm(&n->world->time, &n->start);
     wk_sim_disarm(&n->world->time, &n->stop);
@@ -291,6 +298,7 @@ void node_start(struct node *n)
     n->host.clock_us = (1 + draw(&n->host.rng, 1000)) * WK_SIM_S;
     n->host.paused_until = 0;
     world_trace(n->world, "n%u starts, life %u", n->id, n->life);
+    clock_start(n);
     init_shards(n);
     if (node_make(n) != WKIM_OK) { /* its disk fails now, too */
         tear_down(n, NODE_IS_KILLED);

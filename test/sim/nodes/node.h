@@ -1,6 +1,7 @@
 /* One whole node: real shards, log, cluster and im, driven on virtual time. */
 #ifndef NODES_NODE_H
 #define NODES_NODE_H
+#include "cluster/clocks.h"
 #include "cluster/internal.h"
 #include "im/im.h"
 #include "world.h"
@@ -30,6 +31,8 @@ struct node {
     struct node_turns turns[SHARDS_MAX];
     struct wk_transport transport;
     struct im *im;
+    struct wk_clocks *clocks;
+    struct wk_clocks_state last_time; /* on its disk */
     struct wk_slot_machine control; /* nobody opens its slot */
     struct wk_timer start, stop;
     uint64_t hash[SLOTS_MAX + 1]; /* sums over the rows of each slot, and over those of the node */

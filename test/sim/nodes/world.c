@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "book.h"
 #include "client.h"
+#include "clock.h"
 #include "fault.h"
 #include "gray.h"
 #include "planner.h"
@@ -144,6 +145,7 @@ struct world *world_new(const struct plan *p, bool trace)
         w->clients[i] = client_new(w, i);
     w->planner = planner_new(w);
     w->faults = faults_new(w);
+    w->clock_fault = clock_fault_new(w);
     return w;
 }
 
@@ -159,6 +161,7 @@ void world_free(struct world *w)
         client_free(w->clients[i]);
     planner_free(w->planner);
     faults_free(w->faults);
+    free(w->clock_fault);
     wk_sim_net_free(w->net);
     replicas_free(w->replicas);
     quiet_free(w->quiet);
@@ -198,6 +201,8 @@ bool world_play(struct world *w)
     faults_heal(w);
     if (!world_run(w, HEAL_S * WK_SIM_S, world_rests))
         world_tell_unrest(w);
+    if (clock_goes_wrong(w) && world_run(w, 6 * WK_SIM_S, NULL))
+        clock_check(w);
     if (!w->rule && !world_run(w, HEAL_S * WK_SIM_S, world_is_quiet))
         world_fail(w, "quiet", "an idle group does not become quiet");
     for (unsigned i = 0; i < w->plan.nodes && !w->rule; i++)

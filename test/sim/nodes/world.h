@@ -29,6 +29,7 @@ void plan_draw(struct plan *p);
 struct node;
 struct client;
 struct book;
+struct clock_fault;
 struct fault;
 struct planner;
 struct quiet;
@@ -45,6 +46,8 @@ struct world {
     struct planner *planner;
     struct wk_sim_net *net;
     struct fault *faults;
+    struct clock_fault *clock_fault;
+    bool clocks_stepped; /* at random, perhaps on most nodes */
     uint32_t leaves[SLOTS_MAX]; /* bit k: node k + 1 is to have no replica (places.h) */
     bool was_slow;      /* the net was: frames may be many seconds late */
     bool calm;          /* the faults are over, clients only end what they began */

@@ -157,14 +157,20 @@ static void when_the_receiver_is_back_nothing_waits_for_its_pause(void **state)
     world_free(w);
 }
 
+static uint64_t wall_ms(void *user)
+{
+    return EVENT_MS - 1000 + ((struct world *)user)->now_ms; /* the world's clock begins at 1000 */
+}
+
 static void what_is_too_old_is_given_up_when_a_try_fails(void **state)
 {
     struct world *w = world_new();
+    const struct wk_clock clock = { .wall_ms = wall_ms, .user = w };
     (void)state;
 
     w->opt.tries_max = 0;
     w->opt.age_max_ms = 600000;
-    w->opt.wall_ms = EVENT_MS - 1000; /* the world's clock begins at 1000 */
+    w->opt.clock = &clock;
     started(w);
     store(w, 0);
     pass(w, 500);

@@ -1,0 +1,132 @@
+"""Nodes with a wrong clock lose nothing, use the cluster's time and say so."""
+import time
+import unittest
+
+import failures as f
+import three
+from three import srv
+
+# isort: split
+from test_metrics import scrape
+
+DAY_S = 86400
+OPTIONS = {"cluster": {"slotCount": f.load.SLOTS},
+           "retention": {"on": True, "maxAge": "30d", "scanInterval": "1s"}}
+
+
+class Site(three.Running, unittest.TestCase):
+    def plan(self, count):
+        self.cluster = self.serve(OPTIONS, start=False, count=count)
+        self.nodes, self.sent = self.cluster.nodes, 0
+        self.clock = f.faults(self.nodes[-1])
+
+    def post(self, node, path, body):
+        status, answer = node.post(path, body)
+        self.assertEqual(status, 200, answer)
+        return answer
+
+    def send(self, node, room, **more):
+        body = {**f.MESSAGE, "channel_id": room, "channel_type": 2, "client_msg_no": f"{room}-{self.sent}", **more}
+        srv.eventually(lambda: self.post(node, "/message/send", body))
+
+    def history(self, room):
+        body = {"login_uid": "ann", "channel_id": room, "channel_type": 2, "limit": 100}
+        return srv.eventually(lambda: self.post(self.nodes[0], "/channel/messagesync", body))["messages"]
+
+    def send_everywhere(self, **more):
+        """Through the node with the wrong clock, to every slot."""
+        for room in f.load.ROOMS:
+            self.send(self.nodes[-1], room, **more)
+        self.sent += 1
+
+    def assert_all_kept_with_true_times(self, began_s):
+        for room in f.load.ROOMS:
+            messages = self.history(room)
+            self.assertEqual(len(messages), self.sent)
+            for message in messages:
+                for stamp_s in message["timestamp"], ((message["message_id"] >> 22) + 1288834974657) / 1000:
+                    self.assertTrue(began_s - 15 <= stamp_s <= time.time() + 2, message)
+
+    def await_problems(self, *wanted):
+        """(key, node) of the problems with clocks, in every node's verdict."""
+        def check():
+            for node in self.nodes:
+                reasons = node.call("GET", "/cluster/health")[1]["reasons"]
+                self.assertCountEqual([(r["key"], r["node"] - three.FIRST_ID) for r in reasons if "clock" in r["key"]], wanted)
+        srv.eventually(check, 60)
+
+    def await_retention_pass(self):
+        """Limits by count do not depend on the time. The second trim shows that a whole pass has ended."""
+        for _ in range(2):
+            for room in f.load.ROOMS:
+                twin = next(name for name in (f"{room}-{i}" for i in range(999)) if f.load.slot_of(name) == f.load.slot_of(room))
+                self.post(self.nodes[0], "/channel/retention", {"channel_id": twin, "channel_type": 2, "max_messages": 1})
+                self.twins[room] = twin
+                for _ in range(2):
+                    self.send(self.nodes[0], twin, client_msg_no="")
+            for twin in self.twins.values():
+                srv.eventually(lambda twin=twin: self.assertEqual(len(self.history(twin)), 1), 60)
+
+    def setUp(self):
+        self.twins = {}
+
+
+class Cluster(Site):
+    def test_one_wrong_clock_of_three(self):
+        self.plan(3)
+        began_s, wrong = time.time(), self.nodes[-1]
+        self.clock.step_clock(365 * DAY_S)
+        self.cluster.start().settle()
+        self.assertGreater(scrape(wrong).get("wkim_slot_leaders"), 0)
+        for offset_s in 365 * DAY_S, -60 * DAY_S:
+            self.clock.step_clock(offset_s)
+            self.send_everywhere(expire=3600)
+            self.await_problems(("clock_offset", 2))
+            self.assertAlmostEqual(scrape(wrong).get("wkim_clock_offset_seconds"), offset_s, delta=10)
+            self.await_retention_pass()
+            self.assert_all_kept_with_true_times(began_s)
+        wrong.kill()
+        wrong.start(three.READY_S)
+        self.send_everywhere()
+        self.clock.step_clock(0)
+        self.await_problems()
+        self.await_retention_pass()
+        self.assert_all_kept_with_true_times(began_s)
+
+    def test_two_nodes_that_start_with_different_clocks(self):
+        self.plan(2)
+        began_s = time.time()
+        self.clock.step_clock(-60 * DAY_S)
+        self.cluster.start()
+        self.await_problems(("clock_undecided", 0), ("clock_undecided", 1))
+        self.send_everywhere()
+        self.clock.step_clock(0)
+        self.await_problems()
+        self.clock.step_clock(365 * DAY_S)
+        self.await_problems(("clock_offset", 1))
+        self.await_retention_pass()
+        self.assert_all_kept_with_true_times(began_s)
+
+
+class Single(Site):
+    def test_a_step_delays_deletion_also_across_a_restart(self):
+        self.plan(1)
+        began_s, node = time.time(), self.cluster.start().nodes[0]
+        self.clock.step_clock(-60 * DAY_S)
+        self.await_problems(("clock_offset", 0))
+        self.send_everywhere()
+        self.clock.step_clock(0)
+        self.await_problems()
+        node.stop()
+        self.clock.step_clock(365 * DAY_S)
+        for end in node.stop, node.kill:
+            node.start()
+            self.await_problems(("clock_stepped", 0))
+            self.await_retention_pass()
+            self.assert_all_kept_with_true_times(began_s)
+            end()
+        node.start()
+        f.configure(node, {"retention": {"clockStepDelay": 0}})
+        node.process.send_signal(f.signal.SIGHUP)
+        self.await_problems()
+        srv.eventually(lambda: self.assertEqual([self.history(room) for room in f.load.ROOMS], [[]] * len(f.load.ROOMS)))

@@ -109,7 +109,7 @@ USES_im/history      := base shard proto store cluster im im/channel im/deliver 
 USES_im/push         := base shard proto store cluster im im/conversation im/user im/deliver im/message
 USES_im/feed         := base shard proto store cluster im im/channel im/event
 USES_im/holder       := base shard proto store cluster im im/channel im/owner im/user im/deliver
-USES_im/update       := base crypto shard proto store cluster im im/channel im/deliver im/message im/event im/user
+USES_im/update       := base crypto shard proto store cluster im im/channel im/deliver im/message im/event im/user im/conversation
 USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event \
 	im/records im/update
 USES_im/erasure      := base shard proto store cluster im im/event im/user im/message im/history im/update

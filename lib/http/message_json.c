@@ -4,6 +4,7 @@
 
 #include <wkim/id.h>
 
+#include <jansson.h>
 #include <string.h>
 
 wkim_slice wk_message_json_from(wkim_slice from_uid)
@@ -35,6 +36,8 @@ wkim_slice wk_message_json_channel(wkim_slice stored, uint8_t channel_type, wkim
 
 /* Upper bound of the fixed texts, numbers and quotes of one message. */
 #define FIXED_MAX 448u
+/* content_edit repeats the payload.  Beyond this it could make a full page too large to send. */
+#define EDITS_BYTES_MAX (2u << 20)
 
 static char *json_put_flags(char *p, uint8_t flags)
 {
@@ -138,9 +141,42 @@ void wk_message_json(struct wk_jsonbuf *b, const wkim_message *m)
     json_put_message(b, m, (wkim_slice){NULL, 0}, 0);
 }
 
+static bool json_is_an_object(wkim_slice text)
+{
+    json_t *parsed = text.n ? json_loadb((const char *)text.p, text.n, JSON_ALLOW_NUL, NULL) : NULL;
+    const bool is_object = json_is_object(parsed);
+
+    json_decref(parsed);
+    return is_object;
+}
+
+void wk_message_json_add_extra(struct wk_jsonbuf *b, const wkim_message *m)
+{
+    if (m->version == 0)
+        return;
+    wk_jsonbuf_chop(b, '}');
+    wk_jsonbuf_lit_u64(b, ",\"message_extra\":{\"message_id\":\"", (uint64_t)m->message_id);
+    wk_jsonbuf_lit_u64(b, "\",\"message_id_str\":\"", (uint64_t)m->message_id);
+    wk_jsonbuf_lit_u64(b, "\",\"extra_version\":", m->updated_ms);
+    wk_jsonbuf_lit_u64(b, ",\"revoke\":", m->revoker.n != 0);
+    if (m->revoker.n) {
+        wk_jsonbuf_lit(b, ",\"revoker\":");
+        wk_jsonbuf_str(b, m->revoker);
+    } else {
+        wk_jsonbuf_lit_u64(b, ",\"edited_at\":", m->updated_ms / 1000);
+    }
+    if (!m->revoker.n && b->n + m->payload.n <= EDITS_BYTES_MAX && json_is_an_object(m->payload)) {
+        wk_jsonbuf_lit(b, ",\"content_edit\":");
+        wk_jsonbuf_raw(b, (const char *)m->payload.p, m->payload.n);
+    }
+    wk_jsonbuf_lit(b, "}}");
+}
+
 void wk_message_json_for(struct wk_jsonbuf *b, const wkim_message *m, wkim_slice reader)
 {
     json_put_message(b, m, reader, 0);
+    if (reader.n)
+        wk_message_json_add_extra(b, m);
 }
 
 void wk_message_json_update(struct wk_jsonbuf *b, const wkim_message *m, wkim_slice reader)

@@ -23,4 +23,8 @@ void wk_message_json_version(struct wk_jsonbuf *b, const wkim_message *m);
 void wk_message_json_add_reactions(struct wk_jsonbuf *b, const wkim_message *m,
                                    const wkim_updates *counts, size_t *next);
 
+/* Adds message_extra, the mobile SDKs' form of an edit or recall, to the message just written.
+ * wk_message_json_for does it if there is a reader. */
+void wk_message_json_add_extra(struct wk_jsonbuf *b, const wkim_message *m);
+
 #endif

@@ -30,11 +30,12 @@
                       "from_uid": "alice", "client_msg_no": "hello-1",                             \
                       "server_timestamp_ms": 1767225600000,                                        \
                       "payload": "eyJ0eXBlIjoxLCJjb250ZW50IjoiaGVsbG8ifQ=="}}
-#define CONVERSATION                                                                               \
-    {"channel_id": "room", "channel_type": 2, "unread": 1, "timestamp": 1767225600,                \
+#define CONVERSATION_MEMBERS                                                                       \
+     "channel_id": "room", "channel_type": 2, "unread": 1, "timestamp": 1767225600,                \
      "last_msg_seq": 1, "last_client_msg_no": "hello-1", "offset_msg_seq": 0,                      \
      "mute_until": -1, "pinned": true, "extra": "draft",                                           \
-     "readed_to_msg_seq": 0, "version": 1767225600000000000, "recents": [MESSAGE]}
+     "readed_to_msg_seq": 0, "version": 1767225600000000000, "recents": [MESSAGE]
+#define CONVERSATION {CONVERSATION_MEMBERS}
 
 /* What a name means. */
 struct term {

@@ -5,6 +5,7 @@
 
 #define HEAD_KEY WK_LIT("h")
 #define EPOCH_KEY WK_LIT("e")
+#define IMPORTED_KEY WK_LIT("m")
 #define ROW_KEY_BYTES 16 /* about what the store adds to a row */
 
 static wkim_slice changes_number(uint8_t bytes[8], uint64_t number)
@@ -168,10 +169,10 @@ int im_changes_scan(struct wk_store *s, uint32_t slot, uint64_t after, im_change
                        changes_each, &scan);
 }
 
-int im_epoch_get(struct wk_store *s, uint32_t slot, uint64_t *epoch)
+static int changes_get_epoch(struct wk_store *s, uint32_t slot, wkim_slice key, uint64_t *epoch)
 {
     struct wk_buf row = WK_BUF_INIT;
-    int rc = wk_row_get(s, slot, IM_TABLE_FEED_STATE, EPOCH_KEY, &row);
+    int rc = wk_row_get(s, slot, IM_TABLE_FEED_STATE, key, &row);
 
     *epoch = 0;
     if (rc == WKIM_OK) {
@@ -181,6 +182,29 @@ int im_epoch_get(struct wk_store *s, uint32_t slot, uint64_t *epoch)
     }
     wk_buf_fini(&row);
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+int im_feed_epoch_get(struct wk_store *s, uint32_t slot, uint64_t *epoch)
+{
+    return changes_get_epoch(s, slot, EPOCH_KEY, epoch);
+}
+
+int im_epoch_get(struct wk_store *s, uint32_t slot, uint64_t *epoch)
+{
+    uint64_t imported = 0;
+    int rc = changes_get_epoch(s, slot, EPOCH_KEY, epoch);
+
+    if (rc == WKIM_OK)
+        rc = changes_get_epoch(s, slot, IMPORTED_KEY, &imported);
+    *epoch = imported > *epoch ? imported : *epoch;
+    return rc;
+}
+
+void im_epoch_put_imported(struct wk_txn *txn, uint32_t slot, uint64_t epoch)
+{
+    uint8_t value[8];
+
+    wk_row_put(txn, slot, IM_TABLE_FEED_STATE, IMPORTED_KEY, changes_number(value, epoch));
 }
 
 void im_epoch_put(struct wk_txn *txn, uint32_t slot, uint64_t epoch)

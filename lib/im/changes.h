@@ -70,4 +70,8 @@ int im_changes_scan(struct wk_store *s, uint32_t slot, uint64_t after, im_change
 /* 0 until a restore sets it, to the same value in all slots.  No command changes it. */
 int im_epoch_get(struct wk_store *s, uint32_t slot, uint64_t *epoch);
 void im_epoch_put(struct wk_txn *txn, uint32_t slot, uint64_t epoch);
+/* From feature level 4 an import starts a content epoch, too.  The feed carries what is imported,
+ * so its cursors keep the epoch of the last restore. */
+void im_epoch_put_imported(struct wk_txn *txn, uint32_t slot, uint64_t epoch);
+int im_feed_epoch_get(struct wk_store *s, uint32_t slot, uint64_t *epoch);
 #endif

@@ -32,7 +32,7 @@ struct run {
     struct wk_list link;
     struct wk_map_entry entry;
     uint64_t id, now_ms;
-    uint16_t op;          /* IM_CONV_ENSURE, IM_CONV_LEAVE, IM_CONV_ERASE or IM_PUSH_REGISTER */
+    uint16_t op;          /* of its parts in IM_EFFECTS */
     bool late;            /* a part has failed: the command's answer does not wait for it */
     uint32_t owed;        /* parts without an answer */
     struct wk_list parts; /* until they are in their queues */
@@ -260,10 +260,11 @@ static int outbox_cut(struct cutter *c, wkim_slice body)
     im_channel_key_decode(&in, &c->e.key);
     c->e.read_seq = wk_cursor_u64(&in);
     r->now_ms = c->e.now_ms = wk_cursor_u64(&in);
-    r->op = c->e.kind == IM_EFFECT_ENSURE  ? IM_CONV_ENSURE
-            : c->e.kind == IM_EFFECT_RENEW ? IM_CONV_ERASE
-            : c->e.kind == IM_EFFECT_PUSH  ? IM_PUSH_REGISTER
-                                           : IM_CONV_LEAVE;
+    r->op = c->e.kind == IM_EFFECT_ENSURE    ? IM_CONV_ENSURE
+            : c->e.kind == IM_EFFECT_RENEW   ? IM_CONV_ERASE
+            : c->e.kind == IM_EFFECT_PUSH    ? IM_PUSH_REGISTER
+            : c->e.kind == IM_EFFECT_SUSPEND ? IM_CONV_SUSPEND
+                                             : IM_CONV_LEAVE;
     for (uint32_t n = 0; rc == WKIM_OK && wk_cursor_left(&in); n++) {
         const wkim_slice uid = wk_cursor_str(&in);
         if (in.bad)

@@ -14,7 +14,8 @@ enum im_effect {
     IM_EFFECT_ENSURE = 1,
     IM_EFFECT_REMOVE = 2,
     IM_EFFECT_RENEW = 3,
-    IM_EFFECT_PUSH = 4
+    IM_EFFECT_PUSH = 4,
+    IM_EFFECT_SUSPEND = 5 /* from level 4 */
 };
 struct im_effect_spec {
     uint8_t kind;

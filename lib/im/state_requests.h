@@ -3,6 +3,10 @@
 #define WK_IM_STATE_REQUESTS_H
 #include "im/request.h"
 
+/* A change has the time at which it was asked for, and clocks of nodes differ.  So changes shortly
+ * before the start of a list may be reported twice, but never missed. */
+#define IM_CONV_OVERLAP_MS 30000
+
 enum im_conv_action { IM_CONV_CONFIGURE = 1, IM_CONV_CLEAR_TO = 2, IM_CONV_READ_TO = 3 };
 
 /* clang-format off */
@@ -16,6 +20,11 @@ IM_REQUEST(im_conv_state, IM_CONV_STATE_FIELDS)
 #define IM_CONV_HAS_SETTINGS 0x80
 #define IM_CONV_SETTINGS_FIELDS(X) X(u64, mute_until) X(flag, pinned) X(str, extra)
 IM_REQUEST(im_conv_settings, IM_CONV_SETTINGS_FIELDS)
+
+#define IM_CONV_WITHHELD_FIELDS(X) X(uid, uid) X(u64, now_ms) X(bytes, items)
+IM_REQUEST(im_conv_withheld, IM_CONV_WITHHELD_FIELDS)
+#define IM_CONV_WITHHELD_ITEM_FIELDS(X) X(key, key) X(flag, withheld)
+IM_REQUEST(im_conv_withheld_item, IM_CONV_WITHHELD_ITEM_FIELDS)
 
 /* Unless new_seq is 0, that message counts even if its conversation has no row yet. */
 #define IM_CONV_UNREAD_FIELDS(X) X(uid, uid) X(flag, enforce) X(key, new_key) X(u64, new_seq)

@@ -27,6 +27,13 @@ int wk_node_epoch_get(wkim_node *n, uint64_t start, wkim_queue *q, uint64_t tag)
     return WKIM_ENOLEADER;
 }
 
+uint64_t wk_node_epoch_now(const wkim_node *n, uint64_t read)
+{
+    const uint64_t imported = atomic_load(&n->imported_epoch);
+
+    return imported > read ? imported : read;
+}
+
 uint64_t wk_reply_epoch(const wkim_reply *r)
 {
     return wkim_reply_newest(r)->message_seq;

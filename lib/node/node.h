@@ -309,6 +309,7 @@ struct wkim_node {
     pthread_mutex_t metrics_lock;  /* what follows */
     uint64_t busy_at_us, busy_cpu_us, busy_permille; /* of the shard threads, metrics.c */
     _Atomic bool started;
+    _Atomic uint64_t imported_epoch; /* the content epoch of an import since the start, or 0 */
     _Atomic uint32_t level;        /* level.c: wkim_node_level */
     bool lacks_id;                 /* id.c: it does nothing but ask for one ... */
     _Atomic bool has_new_id;       /* ... and counts when the node starts again */

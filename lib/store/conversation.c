@@ -6,6 +6,7 @@
 #define FORMAT 2
 #define FLAG_DELETED 1
 #define FLAG_ACTIVATED 2
+#define FLAG_WITHHELD 4
 #define SETTING_PINNED 1
 #define SETTING_EXTRA 2
 
@@ -37,7 +38,8 @@ void wk_conversation_put(struct wk_txn *t, uint32_t slot, wkim_slice uid,
     wk_buf_u8(b, row->state_ms ? FORMAT : 1);
     wk_buf_u8(b, row->kind);
     wk_buf_u8(b, (uint8_t)((row->deleted ? FLAG_DELETED : 0) |
-                           (row->activated ? FLAG_ACTIVATED : 0)));
+                           (row->activated ? FLAG_ACTIVATED : 0) |
+                           (row->withheld ? FLAG_WITHHELD : 0)));
     wk_buf_varint(b, row->read_seq);
     wk_buf_varint(b, row->deleted_seq);
     wk_buf_varint(b, row->join_seq);
@@ -72,6 +74,7 @@ static int conversation_decode(void *arg, wkim_slice value)
     uint8_t flags = wk_cursor_u8(&c);
     row.deleted = flags & FLAG_DELETED;
     row.activated = flags & FLAG_ACTIVATED;
+    row.withheld = flags & FLAG_WITHHELD;
     row.read_seq = wk_cursor_varint(&c);
     row.deleted_seq = wk_cursor_varint(&c);
     row.join_seq = wk_cursor_varint(&c);
@@ -85,7 +88,8 @@ static int conversation_decode(void *arg, wkim_slice value)
         row.pinned = settings & SETTING_PINNED;
         row.has_extra = settings & SETTING_EXTRA;
     }
-    if (c.bad || wk_cursor_left(&c) != 0 || (flags & ~(FLAG_DELETED | FLAG_ACTIVATED)))
+    if (c.bad || wk_cursor_left(&c) != 0 ||
+        (flags & ~(FLAG_DELETED | FLAG_ACTIVATED | FLAG_WITHHELD)))
         return WKIM_ECORRUPT;
     *(struct wk_row_conversation *)arg = row;
     return WKIM_OK;

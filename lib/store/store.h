@@ -245,13 +245,16 @@ int wk_system_uid_scan(struct wk_store *s, uint32_t slot, int (*each)(void *arg,
                        void *arg);
 
 /* ---- conversations --------------------------------------------------------------------------- */
+/* From feature level 4, the kind of a chat whose user is on the deny list: it is not shown. */
+#define WK_CONVERSATION_SUSPENDED 2
 struct wk_row_conversation {
-    uint8_t kind;              /* 0 chat, 1 command */
+    uint8_t kind;              /* 0 chat, 1 command, or WK_CONVERSATION_SUSPENDED */
     bool deleted;              /* row removed by the user; hidden until a newer message */
     uint64_t read_seq, deleted_seq, join_seq;
     int64_t unread_shift;      /* setUnread upward beyond what positions say; normally 0 */
     uint64_t created_ms, updated_ms;
     bool activated;            /* shown also without a message */
+    bool withheld;             /* from feature level 4: a data source denied the last list */
     /* From feature level 3; stored only if state_ms is set. */
     bool pinned, has_extra;
     int64_t mute_until;        /* Unix time in seconds; -1: always */

@@ -116,6 +116,9 @@ class State(srv.Running, unittest.TestCase):
             self.assertEqual(json.loads(web.wait("EVENT", event="conversation_updated")["data"]), bob.channel)
             self.assertEqual(json.loads(phone.wait("RECV")["payload"]),
                              {"type": 99, "cmd": "conversationUpdated", "param": bob.channel})
+            if name != "settings":
+                self.assertEqual(json.loads(phone.wait("RECV")["payload"])["cmd"],
+                                 "conversationDelete" if name == "delete" else "unreadClear")
         self.assertEqual(bob.ok("/message/sync", limit=10), [])
 
     def test_a_removed_member_gets_the_event(self):

@@ -67,6 +67,7 @@ class Channel:
     messages: list = field(default_factory=list)
     reads: dict = field(default_factory=dict)
     conversations: dict = field(default_factory=dict)
+    suspended: dict = field(default_factory=dict)   # the conversations of denied members
 
     @property
     def last(self):
@@ -113,8 +114,11 @@ class Channel:
                 if self.admits(uid) and m.intact and (self.history == "all" or m.seq > self.members[uid])]
 
     def follow_membership(self):
-        self.conversations = {uid: self.conversations.get(uid, Conversation(read=self.last))
-                              for uid in self.members if uid not in self.denied}
+        for row in self.suspended.values():
+            row.read = self.last
+        rows = self.conversations | self.suspended
+        self.conversations = {uid: rows.get(uid, Conversation(read=self.last)) for uid in self.members if uid not in self.denied}
+        self.suspended = {uid: row for uid, row in rows.items() if uid in self.members and uid in self.denied}
         self.reads = {uid: seq for uid, seq in self.reads.items() if uid in self.members}
 
     def append(self, message):
@@ -153,6 +157,7 @@ class Model:
         self.erased.append(uid)
         for channel in self.channels:
             channel.conversations.pop(uid, None)
+            channel.suspended.pop(uid, None)
             channel.reads.pop(uid, None)
             channel.denied.discard(uid)
             if channel.type == GROUP:

@@ -349,6 +349,16 @@ static void op_leave(struct commands *c, struct wk_buf *out)
     put_uids(c, out);
 }
 
+static void op_withheld(struct commands *c, struct wk_buf *out)
+{
+    put_uid(c, out);
+    wk_buf_u64(out, c->now_ms);
+    for (uint64_t n = roll(4); n; n--) {
+        put_key(c, out);
+        wk_buf_u8(out, (uint8_t)roll(2));
+    }
+}
+
 /* Positions and times around those of before: some parts are new, some are not. */
 static void op_effects(struct commands *c, struct wk_buf *out)
 {

@@ -33,6 +33,8 @@ interface Page {
 export interface Observer {
   changed(channel: wk.Channel, row: ConversationRow): void;
   unresolved(channel: wk.Channel): void;
+  /** The server may have gone back to a backup. */
+  reset(): void;
 }
 
 export function lastSeq(row?: ConversationRow): number {
@@ -79,9 +81,11 @@ export class Conversations {
         { limit: PAGE, completed_coverage: this.coverage, cursor: page?.next_cursor });
       for (const row of [...page.conversations, ...page.unresolved]) unlisted.delete(this.channel(row).getChannelKey());
     } while (page.next_cursor && !page.reset_required);
-    unlisted.forEach((row) => this.remove(row));
+    unlisted.forEach((row) => this.remove({ ...row, last_message: null }));
     this.coverage = page.coverage;
-    if (page.reset_required) await this.list();
+    if (!page.reset_required) return;
+    this.observer.reset();
+    await this.list();
   }
 
   async refresh(channels: wk.Channel[]): Promise<void> {

@@ -17,6 +17,8 @@ interface Position {
   deletedTo: number;
   /** The update cursor, once the app has loaded history. */
   cursor?: string;
+  /** `through` may be ahead of the server, until the channel is listed again. */
+  ahead?: boolean;
 }
 
 interface UpdatePage {
@@ -60,9 +62,16 @@ export class History {
     const position = this.position(channel, this.started ? row.read_seq ?? 0 : lastSeq(row));
     const deletedToSeq = row.deleted_to_seq ?? 0;
     position.newest = row.last_message ? lastSeq(row) : undefined;
+    if (position.ahead) position.through = Math.min(position.through, lastSeq(row));
+    position.ahead = false;
     position.through = Math.max(position.through, deletedToSeq);
     if (deletedToSeq > position.deletedTo) this.announce(position, { deletedToSeq });
     position.deletedTo = deletedToSeq;
+  }
+
+  /** After a restore, new messages reuse the sequence numbers of lost ones. */
+  rewind(): void {
+    this.positions.forEach((position) => { position.ahead = true; });
   }
 
   /** Loaded channels that the list of conversations says nothing about. */

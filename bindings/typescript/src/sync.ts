@@ -53,6 +53,7 @@ export class Sync {
         this.unresolved = true;
         this.staleRows.add(channel);
       },
+      reset: () => this.history.rewind(),
     });
     context.replace(config.provider, 'syncConversationsCallback', async () => {
       await this.serial(() => this.list());

@@ -7,6 +7,7 @@
 #include "http/reply_json.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/catch_up.h"
 
 #include <stddef.h>
 
@@ -186,7 +187,8 @@ void wk_api_conversation_sync(struct wk_req *r)
     };
 
     wk_req_call(&r->call, conversation_on_conversations,
-                wkim_conversation_sync(wk_req_node(r), &q, wk_req_queue(r), WKIM_TAG(&r->call)));
+                (r->user.n ? wk_node_catch_up : wkim_conversation_sync)(
+                    wk_req_node(r), &q, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 void wk_api_conversation_sync_channels(struct wk_req *r)

@@ -39,7 +39,7 @@ bool wk_epoch_ready(struct wk_req *r)
     const bool asked = r->call.then == epoch_on_reply;
 
     if (atomic_load(&http->epoch_known) || wkim_node_level(http->node) == WK_LEVEL_1) {
-        wk_epoch_header(r, atomic_load(&http->epoch));
+        wk_epoch_header(r, wk_node_epoch_now(http->node, atomic_load(&http->epoch)));
         return true;
     }
     if (asked)

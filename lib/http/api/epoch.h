@@ -1,4 +1,4 @@
-/* The X-WK-Content-Epoch header, by which clients notice that a backup was restored. */
+/* The X-WK-Content-Epoch header, by which clients notice a restore or an import. */
 #ifndef WK_HTTP_API_EPOCH_H
 #define WK_HTTP_API_EPOCH_H
 

@@ -321,6 +321,8 @@ static void update_render_page(struct wk_jsonbuf *b, const struct wk_http_call *
     wk_jsonbuf_lit(b, "{\"updates\":[");
     for (size_t i = 0; (m = wkim_reply_message(reply, i)); i++) {
         wk_message_json_update(b, m, body->login_uid);
+        if (c->req->user.n)
+            wk_message_json_add_extra(b, m);
         if (include & WKIM_INCLUDE_REACTIONS)
             wk_message_json_add_reactions(b, m, page, &next_reaction);
         wk_jsonbuf_char(b, ',');

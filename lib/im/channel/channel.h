@@ -48,11 +48,13 @@ enum wk_call_result im_list_has_handle(struct im_slot *is, struct wk_call *c);
 #define IM_LIST_PIECE 512
 #define IM_LIST_QUIET 0x80 /* of the op in a command, set by the leader */
 #define IM_LIST_EXACT 0x40 /* likewise, from feature level 3 */
+#define IM_LIST_SUSPENDS 0x20 /* likewise, from level 4 */
 struct im_list_change {
     struct wk_channel_key key;
     uint8_t list, op;
     bool quiet;      /* no conversations come of it: IM_LIST_QUIET */
     bool exact;      /* conversations follow all lists together: IM_LIST_EXACT */
+    bool suspends;   /* a denied member's conversation is kept: IM_LIST_SUSPENDS */
     size_t op_at;    /* offset of the op in the request */
     uint64_t now_ms;
     wkim_slice uids; /* repeated str */

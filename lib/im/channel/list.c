@@ -18,7 +18,8 @@ static int list_decode(struct im_list_change *ch, wkim_slice in, bool source, si
     ch->op = wk_cursor_u8(&c);
     ch->quiet = ch->op & IM_LIST_QUIET;
     ch->exact = ch->op & IM_LIST_EXACT;
-    ch->op &= (uint8_t)~(IM_LIST_QUIET | IM_LIST_EXACT);
+    ch->suspends = ch->op & IM_LIST_SUSPENDS;
+    ch->op &= (uint8_t)~(IM_LIST_QUIET | IM_LIST_EXACT | IM_LIST_SUSPENDS);
     ch->now_ms = wk_cursor_u64(&c);
     ch->uids = wk_cursor_rest(&c);
     if (c.bad || ch->list < first || ch->list > last)
@@ -59,7 +60,8 @@ enum wk_call_result im_list_change_handle(struct im_slot *is, struct wk_call *c)
     /* In the command, so that every replica writes the same rows whatever its configuration. */
     ch.quiet |= is->im->opt.conversations_off;
     c->in->p[ch.op_at] = (uint8_t)(ch.op | (ch.quiet ? IM_LIST_QUIET : 0) |
-                                   (im_level(is->im) >= WK_LEVEL_3 ? IM_LIST_EXACT : 0));
+                                   (im_level(is->im) >= WK_LEVEL_3 ? IM_LIST_EXACT : 0) |
+                                   (im_level(is->im) >= WK_LEVEL_4 ? IM_LIST_SUSPENDS : 0));
     return WK_CALL_PROPOSE;
 }
 
@@ -229,7 +231,8 @@ static int list_effects(struct lists *l, const struct im_command *cmd)
         rc = list_filter(l, lose, false);
     /* Below feature level 3, a change of the deny list has one row, as in release 0.2.0. */
     const bool two_rows = c->exact || !deny;
-    list_put_effect(l, cmd, two_rows, IM_EFFECT_REMOVE, lose);
+    list_put_effect(l, cmd, two_rows, deny && c->suspends ? IM_EFFECT_SUSPEND : IM_EFFECT_REMOVE,
+                    lose);
     if (two_rows || !lose->n)
         list_put_effect(l, cmd, false, IM_EFFECT_ENSURE, gain);
     return rc;

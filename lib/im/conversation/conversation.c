@@ -81,6 +81,14 @@ int im_conv_ensure_apply(struct im_slot *is, struct wk_txn *txn, const struct im
             rc = im_conv_put(is, txn, uid, &key, row.read_seq > read_seq ? NULL : &row);
             continue;
         }
+        if (rc == WKIM_OK && row.kind == WK_CONVERSATION_SUSPENDED) {
+            row.kind = 0;
+            row.read_seq = read_seq > row.read_seq ? read_seq : row.read_seq;
+            row.unread_shift = 0;
+            row.updated_ms = now;
+            rc = im_conv_put(is, txn, uid, &key, &row);
+            continue;
+        }
         if (rc != WKIM_ENOTFOUND)
             continue; /* an existing row keeps its positions */
         row = (struct wk_row_conversation){ .kind = command, .read_seq = read_seq,
@@ -93,7 +101,7 @@ int im_conv_ensure_apply(struct im_slot *is, struct wk_txn *txn, const struct im
 
 int im_conv_remove_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
-    const bool leave = cmd->op == IM_CONV_LEAVE;
+    const bool leave = cmd->op != IM_CONV_REMOVE;
     struct wk_cursor c = wk_cursor(cmd->in);
     struct wk_channel_key key;
     int rc = WKIM_OK;
@@ -120,8 +128,10 @@ int im_conv_remove_apply(struct im_slot *is, struct wk_txn *txn, const struct im
             wk_buf_str(&is->departures, uid);
             im_channel_key_encode(&is->departures, key.type, key.id);
         }
+        const bool keep = rc == WKIM_OK && cmd->op == IM_CONV_SUSPEND && !id.command;
+        row.kind = WK_CONVERSATION_SUSPENDED;
         if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
-            rc = im_conv_put(is, txn, uid, &key, NULL);
+            rc = im_conv_put(is, txn, uid, &key, keep ? &row : NULL);
         /* who left has no right to later commands */
         if (rc == WKIM_OK && key.type != WKIM_CHANNEL_PERSON && !id.command)
             rc = im_conv_put(is, txn, uid, &command, NULL);
@@ -162,12 +172,11 @@ static void conversation_show(struct wk_row_conversation *row, const struct posi
 }
 
 /* A device that repeats its request after each hint must not cause another one. */
-static bool conversation_differs(const struct wk_row_conversation *a,
-                                 const struct wk_row_conversation *b)
+bool im_conv_differs(const struct wk_row_conversation *a, const struct wk_row_conversation *b)
 {
     return a->read_seq != b->read_seq || a->unread_shift != b->unread_shift ||
            a->deleted_seq != b->deleted_seq || a->deleted != b->deleted ||
-           a->activated != b->activated;
+           a->activated != b->activated || a->kind != b->kind;
 }
 
 int im_conv_position_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
@@ -190,6 +199,8 @@ int im_conv_position_apply(struct im_slot *is, struct wk_txn *txn, const struct 
     if (p.kind == IM_CONV_DROP)
         return im_conv_put(is, txn, p.uid, &p.key, NULL);
     const struct wk_row_conversation before = row;
+    if (p.kind != IM_CONV_HIDE)
+        im_conv_resume(&row);
     if (p.kind == IM_CONV_HIDE) {
         row.deleted_seq = p.last;
         row.deleted = true;
@@ -208,7 +219,7 @@ int im_conv_position_apply(struct im_slot *is, struct wk_txn *txn, const struct 
     }
     row.updated_ms = p.now_ms;
     if (cmd->call && row.kind == 0)
-        cmd->call->stage = fresh || conversation_differs(&before, &row);
+        cmd->call->stage = fresh || im_conv_differs(&before, &row);
     return im_conv_put(is, txn, p.uid, &p.key, &row);
 }
 

@@ -15,6 +15,16 @@ enum wk_call_result im_conv_move_handle(struct im_slot *is, struct wk_call *c);
 /* row NULL: delete.  Seen by im_conv_get at once. */
 int im_conv_put(struct im_slot *is, struct wk_txn *txn, wkim_slice uid,
                 const struct wk_channel_key *ch, const struct wk_row_conversation *row);
+/* Whether the positions or the visibility differ. */
+bool im_conv_differs(const struct wk_row_conversation *a, const struct wk_row_conversation *b);
+/* What would create a conversation brings a suspended one back. */
+static inline void im_conv_resume(struct wk_row_conversation *row)
+{
+    if (row->kind == WK_CONVERSATION_SUSPENDED)
+        row->kind = 0;
+}
+/* withheld.c */
+int im_conv_withheld_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 /* effects.c */
 int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 /* left.c */

@@ -83,7 +83,7 @@ int im_effects_apply(struct im_slot *is, struct wk_txn *txn, const struct im_com
         moved = true;
         if (part.op == IM_CONV_ENSURE)
             rc = im_conv_ensure_apply(is, txn, &part);
-        else if (part.op == IM_CONV_LEAVE)
+        else if (part.op == IM_CONV_LEAVE || part.op == IM_CONV_SUSPEND)
             rc = im_conv_remove_apply(is, txn, &part);
         else if (part.op == IM_CONV_ERASE)
             rc = im_conv_renew_apply(is, txn, &part);

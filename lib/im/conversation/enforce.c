@@ -26,7 +26,10 @@ static void enforce_checked(struct wk_scatter *answers)
         if (access.first_seq > it->from)
             it->from = access.first_seq;
     }
-    v->done(v);
+    if (v->followed && v->rc == WKIM_OK)
+        im_conv_view_mark_withheld(v);
+    else
+        v->done(v);
 }
 
 void im_conv_view_check(struct im_conv_view *v, void (*done)(struct im_conv_view *v))

@@ -2,8 +2,6 @@
  * page boundary stays where it is whatever is sent meanwhile.  With `since` only what changed. */
 #include "im/conversation/view.h"
 #include <wkim/conversation.h>
-#include "im/history_requests.h"
-#include "im/level.h"
 
 #define LIMIT_DEFAULT 100
 #define LIMIT_MAX WKIM_CONVERSATION_PAGE_MAX
@@ -12,7 +10,7 @@
 struct list {
     struct im_conv_view view;
     uint32_t limit;
-    uint64_t since_ms, wall_ms, kept_since_ms;
+    uint64_t kept_since_ms;
     struct wk_channel_key after; /* borrowed from call->in; empty id: from the first */
     uint64_t n_named;
     wkim_slice named;            /* repeated key */
@@ -43,12 +41,10 @@ static int list_gone_found(void *arg, const struct wk_channel_key *key, uint64_t
 {
     struct list *l = arg;
     struct wk_row_conversation row;
-    struct im_slot *is = l->view.is;
 
-    if (left_ms < l->since_ms)
+    if (left_ms < l->view.since_ms)
         return 0;
-    int rc = wk_conversation_get(wk_slot_store(is->slot), wk_slot_id(is->slot), l->view.uid, key,
-                                 &row);
+    int rc = im_conv_view_get(&l->view, key, &row);
     if (rc == WKIM_ENOTFOUND) { /* else it came back */
         im_channel_key_encode(&l->gone, key->type, key->id);
         wk_buf_u64(&l->gone, left_ms);
@@ -57,7 +53,7 @@ static int list_gone_found(void *arg, const struct wk_channel_key *key, uint64_t
     return rc;
 }
 
-static int list_read_named(struct list *l, struct wk_store *st, uint32_t slot)
+static int list_read_named(struct list *l)
 {
     struct wk_cursor cur = wk_cursor(l->named);
     int rc = WKIM_OK;
@@ -68,7 +64,7 @@ static int list_read_named(struct list *l, struct wk_store *st, uint32_t slot)
         im_channel_key_decode(&cur, &key);
         if (cur.bad)
             break;
-        rc = wk_conversation_get(st, slot, l->view.uid, &key, &row);
+        rc = im_conv_view_get(&l->view, &key, &row);
         if (rc == WKIM_OK)
             rc = im_conv_view_add(&l->view, &key, &row);
         else if (rc == WKIM_ENOTFOUND) {
@@ -89,14 +85,18 @@ static void list_read_rows(struct im_slot *is, struct wk_call *c)
     int rc;
 
     if (l->n_named)
-        rc = list_read_named(l, st, slot);
+        rc = list_read_named(l);
     else
         rc = wk_conversation_scan_after(st, slot, l->view.uid, l->after.id.n ? &l->after : NULL,
                                         list_row_found, l);
     if (rc >= 0 && !l->n_named)
         rc = im_left_read(is, l->view.uid, &l->kept_since_ms,
-                          l->since_ms && !l->after.id.n ? list_gone_found : NULL, l);
-    if (l->since_ms && l->kept_since_ms >= l->since_ms) { /* deletions are missing: begin anew */
+                          l->view.since_ms && !l->after.id.n ? list_gone_found : NULL, l);
+    if (rc >= 0 && !l->n_named)
+        rc = im_conv_view_date(&l->view);
+    if (l->view.stale && l->kept_since_ms < l->view.since_ms)
+        l->kept_since_ms = l->view.since_ms;
+    if (l->view.since_ms && l->kept_since_ms >= l->view.since_ms) { /* changes are missing */
         l->view.n = 0;
         l->more = false;
         wk_buf_clear(&l->gone);
@@ -114,19 +114,17 @@ static void list_choose(struct im_conv_item *it, const struct im_conv_view *v)
 static uint8_t list_state_of(const struct list *l, const struct im_conv_item *it)
 {
     bool visible = it->head.newest_seq || (it->row.activated && !it->row.deleted);
-    bool changed = !l->since_ms || it->revised || it->row.updated_ms >= l->since_ms ||
-                   it->head.newest_ms >= l->since_ms;
 
     if (it->unresolved)
         return WKIM_CONVERSATION_UNRESOLVED;
     if (it->omit)
-        return it->denied && (l->since_ms || l->n_named) ? WKIM_CONVERSATION_DELETED : 0;
-    if (!changed)
+        return it->denied && (l->view.since_ms || l->n_named) ? WKIM_CONVERSATION_DELETED : 0;
+    if (!im_conv_view_changed(&l->view, it))
         return 0;
     if (visible)
         return WKIM_CONVERSATION_LIVE;
     /* A first list has nothing to take back. */
-    return (l->since_ms && it->row.deleted) || (it->revised && it->head.last) || l->n_named
+    return (l->view.since_ms && it->row.deleted) || (it->revised && it->head.last) || l->n_named
                ? WKIM_CONVERSATION_DELETED
                : 0;
 }
@@ -180,7 +178,7 @@ static void list_encode(struct im_conv_view *v)
                               im_conv_view_id(v, &v->items[looked - 1]));
     wk_buf_str(&c->out, wk_buf_slice(&next));
     wk_buf_bytes(&c->out, rows.p, rows.n);
-    c->number[0] = l->wall_ms;
+    c->number[0] = l->view.start_ms;
     c->number[1] = l->kept_since_ms;
     if (rows.oom || next.oom)
         v->rc = WKIM_ENOMEM;
@@ -208,34 +206,6 @@ static void list_check(struct im_conv_view *v)
     im_conv_view_check(v, list_checked);
 }
 
-static void list_revised(struct wk_scatter *answers)
-{
-    struct im_conv_view *v = wk_scatter_user(answers);
-
-    for (size_t i = 0; i < v->n; i++) {
-        struct im_conv_item *it = &v->items[i];
-        if (it->omit)
-            continue;
-        it->omit = it->unresolved = wk_scatter_code_of(answers, it->slot) != WKIM_OK;
-        it->revised = !it->omit && wk_cursor_u8(wk_scatter_answer(answers, it->slot));
-    }
-    v->done(v);
-}
-
-static void list_ask_revised(struct list *l)
-{
-    const struct im_revised request = { .since_ms = l->since_ms, .with_settings = l->view.enforce };
-    const struct im *im = l->view.is->im;
-    struct wk_buf head = WK_BUF_INIT;
-
-    if (!l->since_ms || (!im->alone && im_level(im) < WK_LEVEL_3)) {
-        list_check(&l->view);
-        return;
-    }
-    im_revised_encode(&head, &request);
-    im_conv_view_ask_keys(&l->view, IM_REVISED, &head, list_revised, list_check);
-}
-
 static void list_rows_read(struct im_slot *is, struct wk_call *c)
 {
     struct list *l = c->mark;
@@ -245,7 +215,7 @@ static void list_rows_read(struct im_slot *is, struct wk_call *c)
         l->view.rc = c->code;
     for (size_t i = 0; i < l->view.n; i++)
         list_choose(&l->view.items[i], &l->view);
-    list_ask_revised(l);
+    im_conv_view_revise(&l->view, list_check);
 }
 
 static int list_decode(struct list *l, wkim_slice in)
@@ -255,13 +225,13 @@ static int list_decode(struct list *l, wkim_slice in)
     l->view.uid = wk_cursor_str(&c);
     l->limit = wk_cursor_u32(&c);
     l->limit = !l->limit ? LIMIT_DEFAULT : l->limit > LIMIT_MAX ? LIMIT_MAX : l->limit;
-    l->since_ms = wk_cursor_u64(&c);
+    l->view.since_ms = wk_cursor_u64(&c);
     im_channel_key_decode(&c, &l->after);
     l->n_named = wk_cursor_varint(&c);
     l->named = wk_cursor_rest(&c);
     if (l->n_named) /* all of them in one page */
         l->limit = LIMIT_MAX;
-    l->view.max = l->n_named ? LIMIT_MAX : l->since_ms ? LOOK_MAX : l->limit;
+    l->view.max = l->n_named ? LIMIT_MAX : l->view.since_ms ? LOOK_MAX : l->limit;
     return c.bad || l->n_named > LIMIT_MAX ? WKIM_EPROTO : WKIM_OK;
 }
 
@@ -275,10 +245,10 @@ enum wk_call_result im_conv_list_handle(struct im_slot *is, struct wk_call *c)
     }
     l->view.is = is;
     l->view.count = 1;
-    l->view.partial = true;
+    l->view.partial = l->view.followed = true;
     l->view.enforce = c->op == IM_CONV_LIST_AS;
     l->view.call = c;
-    l->wall_ms = wk_slot_shard(is->slot)->wall_ms;
+    l->view.start_ms = wk_slot_shard(is->slot)->wall_ms;
     c->mark = l;
     c->code = list_decode(l, wk_blob_slice(c->in));
     enum wk_call_result res = WK_CALL_DONE;

@@ -38,6 +38,7 @@ int im_conv_state_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
         row = (struct wk_row_conversation){ .created_ms = r.now_ms };
     else if (rc != WKIM_OK)
         return rc;
+    im_conv_resume(&row);
 
     if (r.action == IM_CONV_CONFIGURE) {
         if (rc == WKIM_ENOTFOUND)

@@ -1,8 +1,12 @@
 /* /conversation/sync and its kin: the rows of a user from the uid's slot, then the newest messages
  * of each channel from the channels' slots, then one answer.  When most rows will not be in
- * the answer, a cheap round ranks them first, and messages are read for the page only. */
+ * the answer, a cheap round ranks them first, and messages are read for the page only.
+ *
+ * A catch-up (view.followed) shows what a list of changes would, in the form of a sync.  Its
+ * version is the start of the answer, and it always ranks. */
 #include "im/conversation/choice.h"
 #include <stdlib.h>
+#include <wkim/conversation.h>
 
 #define ROWS_MAX 20000 /* conversations of one user that are looked at */
 #define CHANNELS_MAX 100000 /* that /conversation/channels names */
@@ -11,6 +15,7 @@
 /* Ranking channels that are not in memory costs over half as much as reading their messages. */
 #define RANK_FROM_PAGES 3
 #define RANK_FROM_ROWS 64
+#define NS_PER_MS 1000000u
 
 struct sync {
     struct im_conv_view view;
@@ -21,6 +26,7 @@ struct sync {
     wkim_slice listed; /* repeated (key, u64) */
     uint64_t n_listed;
     size_t n_shown;    /* items of all pages; those of the chosen one come first */
+    bool more;         /* pages follow the chosen one */
     uint64_t began_us; /* of the round */
 };
 
@@ -40,23 +46,24 @@ static int sync_row_found(void *arg, const struct wk_channel_key *key,
 static void sync_read_rows(struct im_slot *is, struct wk_call *c)
 {
     struct sync *s = c->mark;
-    struct wk_store *st = wk_slot_store(is->slot);
-    uint32_t slot = wk_slot_id(is->slot);
     int rc = WKIM_OK;
+    (void)is;
 
     if (!s->by_channels) {
         rc = im_conv_choose(&s->view, sync_row_found, &s->view.text);
+        if (rc >= 0 && s->view.followed)
+            rc = im_conv_catch_up_rows(&s->view, s->listed);
         s->view.rc = rc < 0 ? rc : WKIM_OK;
         return;
     }
     struct wk_cursor cur = wk_cursor(s->listed);
     while (rc == WKIM_OK && wk_cursor_left(&cur) && !cur.bad) {
         struct wk_channel_key key;
-        struct wk_row_conversation row = { 0 };
+        struct wk_row_conversation row;
         im_channel_key_decode(&cur, &key);
         if (cur.bad)
             break;
-        rc = wk_conversation_get(st, slot, s->view.uid, &key, &row);
+        rc = im_conv_view_get(&s->view, &key, &row);
         if (rc == WKIM_ENOTFOUND)
             rc = WKIM_OK;
         if (rc == WKIM_OK)
@@ -112,8 +119,11 @@ static void sync_choose_range(const struct sync *s, struct im_conv_item *it,
     const uint64_t seq = named ? WK_CONTAINER(named, struct position, entry)->seq : 0;
 
     it->listed = named != NULL;
+    it->known = seq;
     it->from = 1;
-    if (sync_state_is_new(s, it)) /* clients expect a conversation to have its last message */
+    if (s->view.followed) /* until it is ranked */
+        it->from = it->row.deleted_seq + 1;
+    else if (sync_state_is_new(s, it)) /* clients expect a conversation to have its last message */
         it->from = seq ? seq : 1;
     else if (seq)
         it->from = seq + 1;
@@ -152,6 +162,8 @@ static int sync_newest_first(const void *a, const void *b)
 {
     const struct im_conv_item *x = a, *y = b;
 
+    if (x->removed != y->removed) /* first, so that no limit cuts them off */
+        return x->removed ? -1 : 1;
     if (x->head.newest_ms != y->head.newest_ms)
         return x->head.newest_ms < y->head.newest_ms ? 1 : -1;
     if (x->type != y->type)
@@ -161,9 +173,17 @@ static int sync_newest_first(const void *a, const void *b)
 
 static void sync_encode(struct im_conv_view *v)
 {
+    const struct sync *s = WK_CONTAINER(v, struct sync, view);
+    /* Clients keep the highest version, so only the last page may advance it. */
+    const uint64_t version = !s->more ? v->start_ms * NS_PER_MS : s->version ? s->version : 1;
+
     for (size_t i = 0; i < v->n; i++) {
         struct im_conv_row row;
         im_conv_view_row(v, &v->items[i], &row);
+        if (v->followed) {
+            row.version = version;
+            row.state = v->items[i].removed ? WKIM_CONVERSATION_DELETED : WKIM_CONVERSATION_LIVE;
+        }
         im_conv_view_put(v, &v->items[i], row, &v->call->out);
     }
 }
@@ -179,6 +199,8 @@ static void sync_done(struct im_conv_view *v)
 
 static bool sync_shows(const struct sync *s, const struct im_conv_item *it)
 {
+    if (s->view.followed)
+        return it->removed || !it->omit;
     if (it->omit || im_conv_view_hidden(&s->view, it))
         return false;
     if (!it->head.newest_seq)
@@ -222,6 +244,7 @@ static void sync_choose_page(struct sync *s)
     v->n = s->n_shown;
     sync_sort(v);
     v->n = sync_window(s, s->n_shown, &first);
+    s->more = first + v->n < s->n_shown && first + v->n < v->is->im->opt.conversations_max;
     for (size_t i = 0; first && i < v->n; i++) {
         const struct im_conv_item other = v->items[i];
         v->items[i] = v->items[first + i];
@@ -264,6 +287,8 @@ static void sync_page_read(struct im_conv_view *v)
 
 static void sync_ranked(struct im_conv_view *v)
 {
+    for (size_t i = 0; v->followed && i < v->n; i++)
+        im_conv_catch_up_choose(v, &v->items[i]);
     sync_choose_page(WK_CONTAINER(v, struct sync, view));
     im_conv_view_ask(v, sync_page_read);
 }
@@ -284,10 +309,15 @@ static void sync_checked(struct im_conv_view *v)
 {
     const struct sync *s = WK_CONTAINER(v, struct sync, view);
 
-    if (!s->by_channels && im_conv_view_can_rank(v) && sync_ranking_pays(s))
+    if (v->followed || (!s->by_channels && im_conv_view_can_rank(v) && sync_ranking_pays(s)))
         im_conv_view_rank(v, sync_ranked);
     else
         im_conv_view_ask(v, sync_all_read);
+}
+
+static void sync_revised(struct im_conv_view *v)
+{
+    im_conv_view_check(v, sync_checked);
 }
 
 static void sync_rows_read(struct im_slot *is, struct wk_call *c)
@@ -298,7 +328,7 @@ static void sync_rows_read(struct im_slot *is, struct wk_call *c)
 
     if (v->rc == WKIM_OK)
         v->rc = c->code == WKIM_OK ? sync_choose_ranges(s) : c->code;
-    im_conv_view_check(v, sync_checked);
+    im_conv_view_revise(v, sync_revised);
 }
 
 static int sync_decode(struct sync *s, wkim_slice in)
@@ -337,8 +367,11 @@ enum wk_call_result im_conv_sync_handle(struct im_slot *is, struct wk_call *c)
     s->view.call = c;
     s->began_us = wk_slot_shard(is->slot)->now_us;
     s->by_channels = c->op == IM_CONV_SYNC_CHANNELS || c->op == IM_CONV_SYNC_CHANNELS_AS;
-    s->view.enforce = c->op == IM_CONV_SYNC_AS || c->op == IM_CONV_SYNC_CHANNELS_AS;
+    s->view.followed = c->op == IM_CONV_CATCH_UP;
+    s->view.enforce = c->op != IM_CONV_SYNC && c->op != IM_CONV_SYNC_CHANNELS;
     c->code = sync_decode(s, wk_blob_slice(c->in));
+    if (s->view.followed) /* rounded, because JavaScript's numbers lose the last digits */
+        im_conv_catch_up_begin(&s->view, (s->version + NS_PER_MS / 2) / NS_PER_MS);
     bool nothing = s->view.count == 0 || is->im->opt.conversations_off;
     if (c->code == WKIM_OK && !s->by_channels && nothing) {
         sync_free(s); /* version 2 answers nothing without msg_count */

@@ -49,6 +49,19 @@ int im_conv_view_add(struct im_conv_view *v, const struct wk_channel_key *key,
     return 0;
 }
 
+int im_conv_view_get(const struct im_conv_view *v, const struct wk_channel_key *key,
+                     struct wk_row_conversation *out)
+{
+    int rc =
+        wk_conversation_get(wk_slot_store(v->is->slot), wk_slot_id(v->is->slot), v->uid, key, out);
+
+    if (rc == WKIM_OK && out->kind == WK_CONVERSATION_SUSPENDED)
+        rc = WKIM_ENOTFOUND;
+    if (rc != WKIM_OK)
+        *out = (struct wk_row_conversation){ 0 };
+    return rc;
+}
+
 wkim_slice im_conv_shown_id(const struct im_conv_view *v, const struct wk_channel_key *key)
 {
     const wkim_channel_id id = im_key_id(key);

@@ -4,6 +4,7 @@
 #define WK_IM_CONVERSATION_VIEW_H
 #include "cluster/scatter.h"
 #include "im/conversation/conversation.h"
+#include "im/state_requests.h"
 
 struct im_conv_item {
     uint32_t key_off, key_len; /* stored id in im_conv_view.text */
@@ -13,8 +14,11 @@ struct im_conv_item {
     bool listed, omit;         /* omit: its channel is not asked */
     bool unresolved;           /* the channel's slot did not answer (partial views) */
     bool denied;               /* by the access rule */
-    bool revised;              /* stored messages have changed since the last list */
+    bool revised;              /* stored messages or the access have changed since since_ms */
+    bool absent;               /* the user has no row */
+    bool removed;              /* a sync tells that the conversation is gone */
     struct wk_row_conversation row;
+    uint64_t known;            /* the last message that the client has; 0: none */
     uint64_t from;             /* messages from this number on */
     struct im_head head;       /* borrows from im_conv_view.heads or .again */
 };
@@ -27,6 +31,10 @@ struct im_conv_view {
     size_t max;                /* rows */
     bool partial;              /* a slot that fails leaves its items unresolved */
     bool enforce;              /* the access rule applies */
+    bool followed;             /* its reader will ask for the changes after it */
+    bool stale;                /* since_ms is of another content epoch */
+    uint64_t since_ms;         /* changes from this time on; 0: everything */
+    uint64_t start_ms;         /* the next since_ms, plus IM_CONV_OVERLAP_MS */
     struct wk_buf text;
     struct im_conv_item *items;
     size_t n, cap;
@@ -40,6 +48,9 @@ void im_conv_view_fini(struct im_conv_view *v);
 /* 0: taken, 1: there are max already, < 0 WKIM_ENOMEM: as a scan's callback returns. */
 int im_conv_view_add(struct im_conv_view *v, const struct wk_channel_key *key,
                      const struct wk_row_conversation *row);
+/* Reader thread.  The user's row; WKIM_ENOTFOUND, and zeros, also if it is suspended. */
+int im_conv_view_get(const struct im_conv_view *v, const struct wk_channel_key *key,
+                     struct wk_row_conversation *out);
 wkim_slice im_conv_view_id(const struct im_conv_view *v, const struct im_conv_item *it);
 /* As the user calls the channel. */
 wkim_slice im_conv_shown_id(const struct im_conv_view *v, const struct wk_channel_key *key);
@@ -70,4 +81,20 @@ void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *i
 /* Writes that row, followed by the item's settings if it has any. */
 void im_conv_view_put(const struct im_conv_view *v, const struct im_conv_item *it,
                       struct im_conv_row row, struct wk_buf *out);
+
+/* since.c */
+/* Reader thread.  Fits start_ms, the wall time, to the content epoch, and sets `stale`. */
+int im_conv_view_date(struct im_conv_view *v);
+/* Sets `revised` of the items.  done() as for im_conv_view_ask. */
+void im_conv_view_revise(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
+/* After the item is revised, checked, and ranked or asked for. */
+bool im_conv_view_changed(const struct im_conv_view *v, const struct im_conv_item *it);
+/* catch_up.c.  version_ms: the start_ms of the client's last answer, or 0. */
+void im_conv_catch_up_begin(struct im_conv_view *v, uint64_t version_ms);
+/* Reader thread.  Adds absent items for what the client may still show.  named: (key, u64)*. */
+int im_conv_catch_up_rows(struct im_conv_view *v, wkim_slice named);
+/* Of a ranked item: omits it, marks it as removed, or sets the messages to read. */
+void im_conv_catch_up_choose(const struct im_conv_view *v, struct im_conv_item *it);
+/* withheld.c: the end of im_conv_view_check, if the view is followed.  Calls v->done. */
+void im_conv_view_mark_withheld(struct im_conv_view *v);
 #endif

@@ -57,7 +57,7 @@ int im_feed_ack_apply(struct im_slot *is, struct wk_txn *txn, const struct im_co
     if (in.bad || !im_feed_consumer_is_valid(name) ||
         (bytes.n && !im_feed_cursor_decode(&cursor, slot, bytes)))
         return WKIM_EPROTO;
-    int rc = im_epoch_get(wk_slot_store(is->slot), slot, &epoch);
+    int rc = im_feed_epoch_get(wk_slot_store(is->slot), slot, &epoch);
     if (rc == WKIM_OK)
         rc = im_feed_history_get(is, &history);
     if (rc != WKIM_OK)

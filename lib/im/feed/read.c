@@ -17,7 +17,7 @@ static int read_answer(const struct im_feed_page *p, uint64_t last, struct wk_ca
     const bool copying = cursor->stage != IM_FEED_FOLLOWING;
     const uint64_t lag = last > cursor->position ? last - cursor->position : 0;
     uint64_t epoch = cursor->epoch;
-    const int rc = p->epoch_changed ? im_epoch_get(p->store, cursor->slot, &epoch) : WKIM_OK;
+    const int rc = p->epoch_changed ? im_feed_epoch_get(p->store, cursor->slot, &epoch) : WKIM_OK;
 
     wk_buf_clear(&c->out);
     wk_buf_printf(&c->out, IM_FEED_PAGE_START);
@@ -56,7 +56,7 @@ static int read_fill(struct im_feed_page *p, struct wk_call *c)
     int rc = im_changes_head(p->store, cursor->slot, &head);
 
     if (rc == WKIM_OK)
-        rc = im_epoch_get(p->store, cursor->slot, &epoch);
+        rc = im_feed_epoch_get(p->store, cursor->slot, &epoch);
     /* After the head, so that no cursor without an id passes `unnamed_below`. */
     if (rc == WKIM_OK)
         rc = im_feed_history_stored(p->store, cursor->slot, &history);
@@ -192,7 +192,7 @@ int im_feed_copy_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
                                         .generation = head->generation };
     p.history = p.cursor.history = history.id;
     im_feed_put_marker(&p, "copy_begin");
-    rc = im_epoch_get(p.store, p.cursor.slot, &p.cursor.epoch);
+    rc = im_feed_epoch_get(p.store, p.cursor.slot, &p.cursor.epoch);
     if (rc == WKIM_OK)
         rc = read_answer(&p, head->last, cmd->call);
     wk_buf_fini(&p.json);

@@ -1,6 +1,7 @@
 /* Rows that come from elsewhere: messages keep their numbers, ids and times, positions stay. */
 #include "im/import/import.h"
 #include <wkim/channel.h>
+#include "im/changes.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/command/command.h"
@@ -279,6 +280,16 @@ static int import_push_device(struct import *i)
     return im_push_store_add(i->registry, wk_cursor_rest(&i->row));
 }
 
+static int import_epoch(struct import *i)
+{
+    const uint64_t epoch = wk_cursor_u64(&i->row);
+
+    if (i->row.bad || epoch > INT64_MAX)
+        return WKIM_EPROTO;
+    im_epoch_put_imported(i->txn, wk_slot_id(i->is->slot), epoch);
+    return WKIM_OK;
+}
+
 /* What follows a row that makes no sense is left out, too. */
 int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
@@ -305,6 +316,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_RECEIPT] = import_update,
         [IM_IMPORT_EDITED] = import_update,
         [IM_IMPORT_PUSH_DEVICE] = import_push_device,
+        [IM_IMPORT_EPOCH] = import_epoch,
     };
     struct im_push_store registry = { .is = is, .txn = txn };
     struct wk_cursor c = wk_cursor(cmd->in);

@@ -32,7 +32,8 @@ enum im_import {
     IM_IMPORT_REACTION = 19,   /* these three: struct im_update; need feature level 2 */
     IM_IMPORT_RECEIPT = 20,
     IM_IMPORT_EDITED = 21,
-    IM_IMPORT_PUSH_DEVICE = 22 /* im_registration; needs feature level 3 */
+    IM_IMPORT_PUSH_DEVICE = 22, /* im_registration; needs feature level 3 */
+    IM_IMPORT_EPOCH = 23        /* the new content epoch; needs feature level 4 */
 };
 int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 #endif

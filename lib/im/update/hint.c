@@ -8,6 +8,7 @@
 #include "im/user/user.h"
 #include "proto/jsonrpc.h"
 #include "im/level.h"
+#include "im/state_requests.h"
 
 #define INTERVAL_MS 1000
 #define BATCH_BYTES (1u << 20)
@@ -193,8 +194,9 @@ bool im_update_applied(struct im_slot *is, const struct im_command *cmd)
     return true;
 }
 
-/* Reads a uid and a channel key, and sends that user conversation_updated. */
-static void hint_conversation(struct im_slot *is, struct wk_cursor *in)
+/* Reads a uid and a channel key, and sends that user conversation_updated.  moved: its unread
+ * count or its visibility may have changed. */
+static void hint_conversation(struct im_slot *is, struct wk_cursor *in, bool moved)
 {
     const wkim_slice uid = wk_cursor_str(in);
     struct wk_buf command = WK_BUF_INIT;
@@ -218,14 +220,20 @@ static void hint_conversation(struct im_slot *is, struct wk_cursor *in)
             is->im->opt.on_hint_command(is->im->opt.user, uid, wk_buf_slice(&command));
     }
     wk_buf_fini(&command);
+    if (moved && is->im->opt.on_hint_command)
+        im_sdk_command_send(is, uid, &key);
 }
 
 bool im_conv_hint_applied(struct im_slot *is, const struct im_command *cmd)
 {
     struct wk_cursor in = wk_cursor(wk_blob_slice(cmd->call->in));
+    struct im_conv_state state;
+    const bool configured = cmd->op == IM_CONV_STATE &&
+                            im_conv_state_decode(&state, wk_blob_slice(cmd->call->in)) == WKIM_OK &&
+                            state.action == IM_CONV_CONFIGURE;
 
     if (cmd->call->stage)
-        hint_conversation(is, &in);
+        hint_conversation(is, &in, !configured);
     return true;
 }
 
@@ -247,7 +255,7 @@ void im_hints_announce(struct im_slot *is)
     wk_buf_fini(&is->announcements);
     all = wk_cursor(wk_buf_slice(&is->departures));
     while (!is->departures.oom && !all.bad && wk_cursor_left(&all))
-        hint_conversation(is, &all);
+        hint_conversation(is, &all, true);
     wk_buf_fini(&is->departures);
 }
 

@@ -84,6 +84,8 @@ struct im_update_view {
 void im_update_read(struct im_slot *is, struct wk_call *c);
 /* conversation.c */
 enum wk_call_result im_conv_state_handle(struct im_slot *is, struct wk_call *c);
+/* sdk_command.c: tells the user's mobile SDKs the state that the conversation has now. */
+void im_sdk_command_send(struct im_slot *is, wkim_slice uid, const struct wk_channel_key *key);
 /* hint.c */
 /* For a command that starts with a uid and a key, and whose apply sets the call's stage. */
 bool im_conv_hint_applied(struct im_slot *is, const struct im_command *cmd);

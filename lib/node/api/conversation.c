@@ -1,7 +1,10 @@
 #include "node/reply.h"
 #include "base/hash.h"
+#include "base/level.h"
 #include "base/limits.h"
 #include "im/answer.h"
+#include "im/state_requests.h"
+#include "node/catch_up.h"
 #include "node/node.h"
 
 /* Writes the number of keys, then each key, with `seq` behind it where wanted.  On failure *in is
@@ -51,21 +54,12 @@ static int conversation_sync_named(wkim_node *n, uint16_t op, wkim_slice uid,
                        NULL, wk_slice(NULL, 0), q, tag);
 }
 
-int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *given, wkim_queue *q,
-                           uint64_t tag)
+static int conversation_sync_all(wkim_node *n, uint16_t op, const wkim_conversation_query *c,
+                                 wkim_queue *q, uint64_t tag)
 {
-    WK_REMOTE_READ(&given);
     struct wk_buf in = WK_BUF_INIT;
-    wkim_conversation_query query;
-    const wkim_conversation_query *c = &query;
-    int rc = WK_SIZED_IN(&query, given, "wkim_conversation_query");
+    int rc = wk_api_ready_uid(n, c->uid);
 
-    if (rc == WKIM_OK && c->n_channels)
-        return conversation_sync_named(
-            n, c->enforce ? IM_CONV_SYNC_CHANNELS_AS : IM_CONV_SYNC_CHANNELS, c->uid, c->channels,
-            c->n_channels, c->recents, q, tag);
-    if (rc == WKIM_OK)
-        rc = wk_api_ready_uid(n, c->uid);
     if (rc == WKIM_OK)
         rc = wk_api_check_count("last_msg_seqs", c->n_last_msg_seqs, WK_LIST_UIDS_MAX);
     if (rc == WKIM_OK)
@@ -83,8 +77,32 @@ int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *given, w
     rc = conversation_put_channels(n, &in, c->last_msg_seqs, c->n_last_msg_seqs, c->uid, true);
     if (rc != WKIM_OK)
         return rc;
-    return wk_api_send(n, c->enforce ? IM_CONV_SYNC_AS : IM_CONV_SYNC, wk_api_slot(n, c->uid), &in,
-                       WK_REPLY_CONVERSATIONS, NULL, wk_slice(NULL, 0), q, tag);
+    return wk_api_send(n, op, wk_api_slot(n, c->uid), &in, WK_REPLY_CONVERSATIONS, NULL,
+                       wk_slice(NULL, 0), q, tag);
+}
+
+int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *given, wkim_queue *q,
+                           uint64_t tag)
+{
+    WK_REMOTE_READ(&given);
+    wkim_conversation_query query;
+    const wkim_conversation_query *c = &query;
+    const int rc = WK_SIZED_IN(&query, given, "wkim_conversation_query");
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (c->n_channels)
+        return conversation_sync_named(
+            n, c->enforce ? IM_CONV_SYNC_CHANNELS_AS : IM_CONV_SYNC_CHANNELS, c->uid, c->channels,
+            c->n_channels, c->recents, q, tag);
+    return conversation_sync_all(n, c->enforce ? IM_CONV_SYNC_AS : IM_CONV_SYNC, c, q, tag);
+}
+
+int wk_node_catch_up(wkim_node *n, const wkim_conversation_query *c, wkim_queue *q, uint64_t tag)
+{
+    const bool all = !c->only_unread && wkim_node_level(n) >= WK_LEVEL_4;
+
+    return conversation_sync_all(n, all ? IM_CONV_CATCH_UP : IM_CONV_SYNC_AS, c, q, tag);
 }
 
 static void conversation_fill_unread(struct wk_api_call *a, struct wkim_reply *r)
@@ -240,10 +258,6 @@ int wkim_command_bind(wkim_node *n, wkim_slice uid, wkim_slice channel_id, uint8
 
 /* ---- list in pages --------------------------------------------------------------------------- */
 
-/* A change has the time at which it was asked for, and clocks of nodes differ.  So changes shortly
- * before the start of a list may be reported twice, but never missed. */
-#define OVERLAP_MS 30000
-
 #define CURSOR_FORMAT 1
 
 /* Base64 of: u8 format, u32 crc of the uid, u64 since_ms, u64 start_ms, key. */
@@ -313,7 +327,8 @@ static void conversation_fill_list(struct wk_api_call *a, struct wkim_reply *r)
     next.start_ms = wk_cursor_u64(&c);
     if (!next.start_ms)
         next.start_ms = a->call.number[0];
-    const uint64_t covered_ms = next.start_ms > OVERLAP_MS ? next.start_ms - OVERLAP_MS : 1;
+    const uint64_t covered_ms =
+        next.start_ms > IM_CONV_OVERLAP_MS ? next.start_ms - IM_CONV_OVERLAP_MS : 1;
     bool reset = next.since_ms && kept_ms >= next.since_ms;
     struct wk_cursor key = wk_cursor(r->rows[0].text);
     bool more = wk_cursor_left(&key) != 0;

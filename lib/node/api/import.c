@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "bundle/bundle.h"
 #include "foreign/foreign.h"
+#include "im/changes.h"
 #include "node/data.h"
 #include "node/level.h"
 
@@ -137,6 +138,27 @@ static int import_flush(struct importing *i)
     return rc == WKIM_OK ? import_lanes_flush(&i->lanes) : rc;
 }
 
+/* Imported rows keep their times and leave no revisions, so incremental readers start anew. */
+static int import_new_epoch(struct importing *i)
+{
+    struct wkim_node *n = i->node;
+    uint64_t epoch = wk_wall_ms(), before = 0;
+    int rc = WKIM_OK;
+
+    for (uint32_t slot = 0; rc == WKIM_OK && slot < i->lanes.n; slot++) {
+        rc = im_epoch_get(n->store, slot, &before);
+        epoch = epoch > before ? epoch : before + 1;
+    }
+    const uint64_t row = htobe64(epoch);
+    for (uint32_t slot = 0; rc == WKIM_OK && slot < i->lanes.n; slot++)
+        rc = import_lane_put(&i->lanes, slot, IM_IMPORT_EPOCH, wk_slice(&row, sizeof(row)));
+    if (rc == WKIM_OK)
+        rc = import_lanes_flush(&i->lanes);
+    if (rc == WKIM_OK)
+        atomic_store(&n->imported_epoch, epoch);
+    return rc;
+}
+
 static void import_tell(struct importing *i, const char *why, const char *record)
 {
     i->counts.left_out++;
@@ -173,6 +195,8 @@ static int import_check_item(void *node, const struct wk_item *item)
 {
     const bool is_new = item->kind >= WK_ITEM_RECORD || item->expires_ms || item->version;
 
+    if (item->command == WK_CONVERSATION_SUSPENDED && wkim_node_level(node) < WK_LEVEL_4)
+        return WKIM_EUNSUPPORTED;
     if ((item->history_all || item->history_joined || import_has_settings(item) ||
          item->kind == WK_ITEM_PUSH_DEVICE) && wkim_node_level(node) < WK_LEVEL_3)
         return WKIM_EUNSUPPORTED;
@@ -190,7 +214,7 @@ static int import_ignore_line(void *user, wkim_slice line)
 static int import_check_bundles(const struct importing *i, struct wk_bundle **all, wkim_error *err)
 {
     const struct wk_bundle_reader reader = { import_check_item, import_ignore_line, i->node };
-    const bool check = i->node && (!i->fresh || wkim_node_level(i->node) < WK_LEVEL_3);
+    const bool check = i->node && (!i->fresh || wkim_node_level(i->node) < WK_LEVEL_4);
     int rc = WKIM_OK;
 
     if (i->fresh && i->opt->fresh && wk_bundle_scope(all[0]) == WK_BUNDLE_DELTA)
@@ -199,7 +223,7 @@ static int import_check_bundles(const struct importing *i, struct wk_bundle **al
     for (size_t k = 0; check && rc == WKIM_OK && k < i->opt->n_dirs; k++)
         rc = wk_bundle_read(all[k], &reader, err);
     if (rc == WKIM_EUNSUPPORTED && wkim_node_level(i->node) >= WK_LEVEL_2)
-        (void)wk_api_require_level(i->node, WK_LEVEL_3, "this bundle");
+        (void)wk_api_require_level(i->node, wkim_node_level(i->node) + 1, "this bundle");
     else if (rc == WKIM_EUNSUPPORTED) /* for its message, which names the remedy */
         (void)wk_api_require_level(i->node, WK_LEVEL_2,
                                    "a bundle with records, expiring tokens, revocations or "
@@ -371,6 +395,8 @@ static int import_all(struct importing *i, wkim_error *err)
     rc = import_lanes_init(&i->lanes, i->node ? i->node->cluster : NULL);
     if (rc == WKIM_OK)
         rc = i->bundles ? import_bundles(i, err) : import_run(i, err);
+    if (rc == WKIM_OK && i->node && wkim_node_level(i->node) >= WK_LEVEL_4)
+        rc = import_new_epoch(i);
     import_lanes_fini(&i->lanes);
     import_seen_fini(&i->seen);
     import_seen_fini(&i->forked);

@@ -329,6 +329,9 @@ static void bundles_carry_versions_reactions_and_receipts(void **state)
     const wkim_import_options in = { .size = sizeof(in), .dirs = dirs, .n_dirs = 1 };
     assert_int_equal(wkim_import_bundle(t.n, &in, NULL), WKIM_OK);
     const wkim_updates *u = follow(0, ALL);
+    assert_true(u->reset_required && u->epoch);
+    memset(cursor, '0', 16); /* the new epoch's cursor, from the first revision */
+    u = follow(0, ALL);
     assert_int_equal(wkim_reply_count(last), 2);
     assert_int_equal(u->n_receipts, 1);
     assert_int_equal(u->reactions[0].count, 1);

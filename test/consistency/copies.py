@@ -6,10 +6,10 @@ import json
 from world import OPTIONS, TOKEN, command, srv, words_in
 
 
-def load(w, *words, codes=(0,)):
+def load(w, *words, codes=(0,), options=None):
     """A world with the same model and a single node that this command fills."""
     other = copy.copy(w)
-    other.server = srv.Server(OPTIONS, token=TOKEN)
+    other.server = srv.Server(srv.merged(OPTIONS, options or {}), token=TOKEN)
     other.nodes = [other.server]
     w.case.addCleanup(other.server.close)
     command(other.server, *words, codes=codes)
@@ -21,7 +21,7 @@ def backup(w):
     return load(w, "restore", w.ok("/cluster/backup", {"name": "model"})["dir"])
 
 
-def export(w):
+def export(w, options=None):
     """Stops the servers."""
     for node in w.nodes:
         assert node.stop() == 0, node.tail()
@@ -33,4 +33,4 @@ def export(w):
                       for line in gzip.decompress(path.read_bytes()).splitlines()])
     removed = found - {word for m in w.model.messages if m.intact for word in (m.word, *m.answer)}
     assert not removed, f"the bundle has removed text: {sorted(removed)}"
-    return load(w, "import", *bundles, codes=codes)
+    return load(w, "import", *bundles, codes=codes, options=options)

@@ -8,14 +8,17 @@ import unittest
 import zlib
 
 import actions
+import apps
 import copies
 import followers
 import late
+import outages
 from model import PERSON, Channel
 from views import VIEWS
 from world import NotNow, World
 
-FOLLOWERS = [followers.UpdateCursors, followers.ConversationLists, followers.Feed, followers.MirrorTables,
+APPS = [apps.Adapters, apps.Phones]
+FOLLOWERS = [*APPS, followers.UpdateCursors, followers.ConversationLists, followers.Feed, followers.MirrorTables,
              late.RepeatedRecvs, late.Webhooks]
 LONG = bool(os.environ.get("LONG"))
 ROUNDS, STEPS = int(os.environ.get("ROUNDS", "12" if LONG else "3")), 40
@@ -48,8 +51,8 @@ class Consistency(unittest.TestCase):
             w.log.pop()
         return None
 
-    def compare(self, w, when, following=()):
-        checks = {view.__name__: lambda view=view: view(w) for view in chosen(VIEWS)}
+    def compare(self, w, when, following=(), views=VIEWS):
+        checks = {view.__name__: lambda view=view: view(w) for view in chosen(views)}
         checks.update({type(follower).__name__: follower.check for follower in following})
         problems = []
         for name, check in checks.items():
@@ -83,10 +86,16 @@ class Consistency(unittest.TestCase):
         for make in chosen([copies.backup, copies.export]):
             self.compare(make(w), f"after {make.__name__}")
 
-    def run_model(self, offset, count, replicas):
+    def play_outages(self, w):
+        w.model.channels += [pair("ann", "ben"), pair("cat", "dan")]
+        deck = shuffled(w, chosen(outages.DECK))
+        outages.play(w, chosen(APPS), lambda count: [self.step(w, deck) for _ in range(count)],
+                     lambda when, following: self.compare(w, when, following, views=()), ROUNDS)
+
+    def run_model(self, offset, count, replicas, play=None):
         w = World(self, SEED + offset, count, replicas)
         try:
-            self.play(w)
+            (play or self.play)(w)
         except Exception:
             print(f"SEED={SEED} ROUNDS={ROUNDS} {self.id()}", *w.log, w.server.tail(10), sep="\n")
             raise
@@ -99,6 +108,9 @@ class Consistency(unittest.TestCase):
 
     def test_three_nodes_with_one_replica(self):
         self.run_model(2, count=3, replicas=1)
+
+    def test_apps_through_outages(self):
+        self.run_model(3, count=3, replicas=3, play=self.play_outages)
 
 
 if __name__ == "__main__":

@@ -91,7 +91,11 @@ class World:
             status, answer = caller.call(path, body)
             assert status < 500, (path, body, status, answer)
             return status, answer
-        return lambda path, body: srv.eventually(lambda: answered(path, body), 60)
+
+        def call(path, body):
+            return srv.eventually(lambda: answered(path, body), 60)
+        call.caller = caller
+        return call
 
     def settle(self):
         def settled():

@@ -2,7 +2,7 @@
  *
  * A report (WK_WIRE_REPORT) is:
  *   u32 slots whose leader the node reaches
- *   u32 us of its latest syncs, u8 their age in seconds
+ *   u32 us of its latest syncs, u8 their age in seconds, u8 whether it wants fresh ones from all
  *   u8 whether its disk is slow, u32 own us and u32 peers' us when it was found so
  *   u8 bytes left out, str rest of the bitmap of the members to which it has a connection
  *   str for each member that it cannot connect to: u16 node, u16 relay, u8 whether that lasts */
@@ -23,7 +23,7 @@
 #define TUNNEL_TICKS 3   /* without a connection; the next dial usually succeeds sooner */
 #define BROKEN_TICKS 20  /* longer than a report about a dead node can outlive it */
 #define CUT_OFF_TICKS 12 /* nodes learn of a leader's loss at different times */
-#define FRESH_S 10       /* older sync times cannot show that this disk is the only slow one */
+#define FRESH_S 10       /* older sync times are not compared */
 #define SET_BYTES (WK_NODES_MAX / 8)
 
 struct report {
@@ -31,6 +31,7 @@ struct report {
     uint32_t reached;
     uint32_t sync_us; /* 0: it has not written yet */
     uint8_t sync_age_s;
+    bool compares;            /* its disk is slow, or looks so */
     struct wk_slow_disk slow; /* node 0: it is not */
     uint8_t connected[SET_BYTES];
     struct wk_buf missing; /* as on the wire */
@@ -46,6 +47,7 @@ struct wk_survey {
     uint8_t missing_ticks[WK_NODES_MAX]; /* others reach the node, and this one cannot connect */
     uint16_t tried[WK_NODES_MAX];        /* the relay of the latest attempt */
     struct wk_wal_syncs syncs;           /* as of the last sample */
+    uint32_t stalled_s;                  /* for so long, one sync has been under way */
     struct wk_slow slow;
     uint8_t behind_ticks;
     _Atomic bool cut_off;
@@ -75,6 +77,7 @@ static void survey_write_report(const struct report *r, struct wk_buf *out)
     wk_buf_u32(out, r->reached);
     wk_buf_u32(out, r->sync_us);
     wk_buf_u8(out, r->sync_age_s);
+    wk_buf_u8(out, r->compares);
     wk_buf_u8(out, r->slow.node != 0);
     wk_buf_u32(out, r->slow.own_us);
     wk_buf_u32(out, r->slow.peers_us);
@@ -91,6 +94,7 @@ static bool survey_read_report(struct report *r, uint16_t node, wkim_slice bytes
     r->reached = wk_cursor_u32(&c);
     r->sync_us = wk_cursor_u32(&c);
     r->sync_age_s = wk_cursor_u8(&c);
+    r->compares = wk_cursor_u8(&c);
     r->slow.node = wk_cursor_u8(&c) ? node : 0;
     r->slow.own_us = wk_cursor_u32(&c);
     r->slow.peers_us = wk_cursor_u32(&c);
@@ -304,7 +308,7 @@ static uint32_t survey_peers_us(const struct wk_survey *s)
     for (uint16_t node = 1; node < WK_NODES_MAX; node++) {
         const struct report *r = survey_report(s, node);
 
-        if (r && r->sync_us && (s->slow.is || r->sync_age_s <= FRESH_S))
+        if (r && r->sync_us && r->sync_age_s <= FRESH_S)
             all[n++] = r->sync_us;
     }
     qsort(all, n, sizeof(*all), survey_compare_us);
@@ -317,8 +321,6 @@ static void survey_judge_disk(struct wk_survey *s)
     const uint32_t peers_us = survey_peers_us(s);
     const bool was = s->slow.is;
 
-    if (!peers_us && !was)
-        return;
     /* Without peers there is nobody to be slower than. */
     wk_slow_sample(&s->slow, s->own.sync_us, peers_us ? peers_us : s->own.sync_us,
                    s->shard->now_ms);
@@ -331,26 +333,43 @@ static void survey_judge_disk(struct wk_survey *s)
            s->own.sync_us / 1000, peers_us / 1000);
 }
 
-/* A sample is judged a second late, when the peers have reported theirs of the same writes. */
+/* 0: nothing was written in the last second. */
+static uint64_t survey_sample_us(struct wk_survey *s)
+{
+    const struct wk_wal_syncs before = s->syncs;
+
+    s->syncs = wk_wal_writer_syncs(s->cluster->writer);
+    const uint64_t count = s->syncs.count - before.count;
+
+    s->stalled_s = !count && before.busy && s->syncs.busy ? s->stalled_s + 1 : 0;
+    return count ? 1 + (s->syncs.us - before.us) / count : s->stalled_s * 1000000ull;
+}
+
+static bool survey_anyone_compares(const struct wk_survey *s)
+{
+    for (uint16_t node = 1; node < WK_NODES_MAX; node++)
+        if (survey_report(s, node) && s->reports[node]->compares)
+            return true;
+    return s->own.compares;
+}
+
+/* A sample is judged a second late, when the peers have reported theirs of the same writes.  While
+ * any disk is in doubt all nodes measure theirs, so the outcome does not depend on traffic. */
 static void survey_disk(struct wk_survey *s)
 {
-    struct wk_wal_writer *writer = s->cluster->writer;
-    const struct wk_wal_syncs now = wk_wal_writer_syncs(writer);
-    const uint64_t count = now.count - s->syncs.count;
+    const uint64_t us = survey_sample_us(s);
 
     if (s->own.sync_us && s->own.sync_age_s == 0)
         survey_judge_disk(s);
-    if (count) {
-        const uint64_t mean_us = (now.us - s->syncs.us) / count;
-
-        s->own.sync_us = mean_us < UINT32_MAX ? (uint32_t)mean_us + 1 : UINT32_MAX;
+    if (us) {
+        s->own.sync_us = us < UINT32_MAX ? (uint32_t)us : UINT32_MAX;
         s->own.sync_age_s = 0;
-        s->syncs = now;
     } else if (s->own.sync_age_s < UINT8_MAX) {
         s->own.sync_age_s++;
     }
-    if (s->slow.is) /* an idle node must notice its recovery too */
-        wk_wal_writer_probe(writer);
+    s->own.compares = s->slow.is || s->slow.score > 0;
+    if (survey_anyone_compares(s))
+        wk_wal_writer_probe(s->cluster->writer);
 }
 
 /* ---- faults ---------------------------------------------------------------------------------- */
@@ -415,11 +434,6 @@ void wk_survey_faults(struct wk_cluster *c, struct wk_survey_faults *out)
 bool wk_survey_is_cut_off(const struct wk_cluster *c)
 {
     return c->survey && atomic_load(&c->survey->cut_off);
-}
-
-bool wk_survey_disk_is_slow(const struct wk_cluster *c)
-{
-    return c->survey && atomic_load(&c->slow_disk[c->survey->self]);
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */

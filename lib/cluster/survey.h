@@ -29,7 +29,6 @@ void wk_survey_faults(struct wk_cluster *c, struct wk_survey_faults *out);
 
 /* For some seconds, another node has reached the leaders of more slots than this one. */
 bool wk_survey_is_cut_off(const struct wk_cluster *c);
-bool wk_survey_disk_is_slow(const struct wk_cluster *c); /* this node's */
 
 /* For cluster.c.  WKIM_OK or WKIM_ENOMEM */
 int wk_survey_new(struct wk_cluster *c);

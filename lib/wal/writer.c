@@ -466,8 +466,9 @@ uint64_t wk_wal_writer_delay_ms(const struct wk_wal_writer *w)
 struct wk_wal_syncs wk_wal_writer_syncs(struct wk_wal_writer *w)
 {
     pthread_mutex_lock(&w->mu);
-    const struct wk_wal_syncs syncs = w->syncs;
+    struct wk_wal_syncs syncs = w->syncs;
     pthread_mutex_unlock(&w->mu);
+    syncs.busy = w->opt.driven ? wk_wal_writer_due_ms(w) == 0 : w->busy_us != 0;
     return syncs;
 }
 

@@ -138,6 +138,21 @@ def lose_link_one_way(site):
     return cables.heal
 
 
+def start_without_a_link(site):
+    """Both ends restart, too: a node must be able to join and to return through a relay."""
+    cables = Cables(site.nodes)
+    site.addCleanup(cables.close)
+    ends = site.nodes[:2]
+    cables.cut(*ends)
+    site.cluster.start()
+    for node in ends:
+        node.kill()
+        node.start(three.READY_S)
+    srv.eventually(lambda: gray.check_links(site.nodes, [ends]), 60)
+    gray.check_served(site.nodes)
+    return cables.heal
+
+
 def form_a_chain(site):
     """Each of four nodes reaches only its neighbours, and each slot has a single replica."""
     cables = cabled(site)

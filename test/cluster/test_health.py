@@ -48,6 +48,7 @@ SLOW = {
     "node_hangs": Row(f.freeze, "++x", "degraded", "node_offline:2", DOWN),
     "disk_lost": Row(f.lose_disk, "++x", "degraded", "node_offline:2", DOWN),
     "link_down_of_five": Row(f.lose_link_one_way, "+++++", "degraded", "link_down", LINK),
+    "link_down_at_start": Row(f.start_without_a_link, "+++", "degraded", "link_down", LINK),
     "link_without_relay": Row(f.form_a_chain, "-++-", "critical", "link_not_relayed link_down link_down", LINK,
                               {"cluster": {"slotReplicaCount": 1}}),
     "majority_lost": Row(f.kill_two, "-xx", "critical", OUTAGE, MAJORITY),

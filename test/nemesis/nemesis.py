@@ -157,16 +157,18 @@ def play(field, chat, checker, name, replace):
     happens = faults.FAULTS[name](field)
     next(happens)
     time.sleep(lasts)
-    before = checker.messages
-    if name in faults.WHILE_SERVED and (wrong := checker.look()):
-        return wrong
+    before, waits = checker.messages, None
+    if name in faults.WHILE_SERVED:             # a look silences the chat and forgets its messages
+        waits = longest_pause(chat, began, time.monotonic()), longest_answer(chat)
+        if wrong := checker.look():
+            return wrong
     for _ in happens:
         pass
     field.cluster.wait()
     if goes:
         field.leave(goes)
     time.sleep(1)
-    pause, answer = longest_pause(chat, began, time.monotonic()), longest_answer(chat)
+    pause, answer = waits or (longest_pause(chat, began, time.monotonic()), longest_answer(chat))
     chat.closed[:] = [process for process in chat.closed if process.poll() is None]
     wrong = checker.look()
     print("%-13s %3.1f s: %4d messages, no answer for %.2f s, none in a group for %.2f s, %d closed, refused %s" % (

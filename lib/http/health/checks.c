@@ -67,12 +67,30 @@ static void checks_storage(wkim_node *n, const struct wk_status *s, const json_t
         wk_problem_add(list, damaged, s->node, 0, "a table of node %u is damaged", s->node);
 }
 
+static bool checks_disk_lags(wkim_node *n, long long id, json_t *list)
+{
+    struct wk_survey_faults f;
+
+    wk_survey_faults(n->cluster, &f);
+    for (const struct wk_slow_disk *d = f.disks; d < f.disks + f.n_disks; d++) {
+        if (d->node != id)
+            continue;
+        wk_problem_add(list, WK_PROBLEM_NODE_SLOW, id, d->own_us / 1000,
+                       "the disk of node %lld is far slower than the others: a sync took %u ms, "
+                       "against %u ms",
+                       id, d->own_us / 1000, d->peers_us / 1000);
+        return true;
+    }
+    return false;
+}
+
 static void checks_disk_speed(wkim_node *n, long long id, json_t *list)
 {
     const long long ms = (long long)wk_cluster_log_delay_ms(n->cluster);
 
-    /* Every node lists a disk that is slower than the others (verdict.c). */
-    if (ms > (wk_survey_disk_is_slow(n->cluster) ? DISK_STUCK_MS : DISK_SLOW_MS))
+    if (ms <= DISK_STUCK_MS && checks_disk_lags(n, id, list))
+        return;
+    if (ms > DISK_SLOW_MS)
         wk_problem_set_severity(wk_problem_add(list, WK_PROBLEM_DISK_SLOW, id, ms,
                                                "node %lld waits %lld ms for its disk", id, ms),
                                 ms > DISK_STUCK_MS ? WK_SEVERITY_CRITICAL : WK_SEVERITY_DEGRADED);

@@ -24,15 +24,6 @@ static void verdict_links(const struct wk_survey_faults *f, json_t *list)
     }
 }
 
-static void verdict_disks(const struct wk_survey_faults *f, json_t *list)
-{
-    for (const struct wk_slow_disk *d = f->disks; d < f->disks + f->n_disks; d++)
-        wk_problem_add(list, WK_PROBLEM_NODE_SLOW, d->node, d->own_us / 1000,
-                       "the disk of node %u is far slower than the others: a sync took %u ms, "
-                       "against %u ms",
-                       d->node, d->own_us / 1000, d->peers_us / 1000);
-}
-
 /* A node that another one reaches is not offline. */
 static bool verdict_is_link_end(const struct wk_survey_faults *f, long long node)
 {
@@ -123,7 +114,6 @@ void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list)
         if (!faults.n_links || !wk_survey_is_cut_off(n->cluster)) /* else they do have leaders */
             verdict_slots(n, s, list);
         verdict_links(&faults, list);
-        verdict_disks(&faults, list);
         verdict_nodes(s, waits, &faults, list);
         verdict_versions(s, list);
         wk_check_old_clocks(n, s, list);

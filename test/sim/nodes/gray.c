@@ -11,6 +11,7 @@
 #define WATCH_S 6     /* then the rules must hold for so long */
 #define ANSWER_S 11   /* every call is answered by then */
 #define RECOVERY_S 90 /* a disk may have relapsed before */
+#define RESTART_S 10  /* of a node that was still stopping */
 #define SLOW_SYNC_US 300000
 
 struct gray {
@@ -303,6 +304,9 @@ void gray_play(struct world *w)
     if (w->plan.gray != GRAY_ON || g.nodes < 3 || w->rule)
         return;
     world_rng(w, &g.rng, 'g', 1);
+    for (unsigned i = 0; i < g.nodes; i++) /* a planted death may still be waiting for a write */
+        wk_sim_disk_stop_at(w->nodes[i]->host.disk, 0, false);
+    pass(&g, RESTART_S * WK_SIM_S);
     heal(&g);
     keep_three_replicas(&g);
     const uint64_t kind = draw(&g.rng, 6);

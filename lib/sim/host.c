@@ -72,7 +72,9 @@ void wk_sim_host_touch(struct wk_sim_host *h)
     const uint64_t due = wk_wal_writer_due_ms(wk_cluster_writer(h->cluster));
     if (due != UINT64_MAX && !h->writes.pos)
         wk_sim_arm(h->time, &h->writes,
-                   due == 0 ? wk_sim_delay(&h->rng, h->sync_us) : host_until_ms(h, due));
+                   due != 0    ? host_until_ms(h, due)
+                   : h->steady ? h->sync_us
+                               : wk_sim_delay(&h->rng, h->sync_us));
     const bool jobs = h->background && wk_readers_queued(h->background) > 0;
     if ((jobs || wk_readers_queued(h->readers) > 0) && !h->reads.pos)
         wk_sim_arm(h->time, &h->reads, wk_sim_delay(&h->rng, h->read_us));

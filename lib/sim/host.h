@@ -25,6 +25,7 @@ struct wk_sim_host {
     int64_t wall_ms;           /* its wall clock, too */
     uint64_t paused_until;     /* as by SIGSTOP */
     uint64_t sync_us, read_us; /* mean times of the disk at present */
+    bool steady;               /* every sync takes exactly sync_us */
     bool scarce;               /* the disk says that there is hardly room left */
     char dir[8];               /* the argument of wk_sim_host_space */
     struct wk_sim_disk *disk;

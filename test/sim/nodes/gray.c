@@ -262,14 +262,13 @@ static uint64_t terms(const struct gray *g)
     return sum;
 }
 
-/* Slow enough to count, while no single sync stalls for the seconds that make a leader flee. */
 static void play_all_disks_slow(struct gray *g)
 {
     const uint64_t before = terms(g);
 
     world_trace(g->world, "gray: all disks are slow");
     for (unsigned i = 0; i < g->nodes; i++)
-        node_disk_speed(g->world->nodes[i], SLOW_SYNC_US / 5);
+        node_disk_speed(g->world->nodes[i], SLOW_SYNC_US);
     watch(g);
     if (terms(g) != before)
         world_fail(g->world, "leaders", "all disks are slow, and a leader has moved");
@@ -304,8 +303,11 @@ void gray_play(struct world *w)
     if (w->plan.gray != GRAY_ON || g.nodes < 3 || w->rule)
         return;
     world_rng(w, &g.rng, 'g', 1);
-    for (unsigned i = 0; i < g.nodes; i++) /* a planted death may still be waiting for a write */
+    /* No other fault may interfere: a death that still waits for a write, or a drawn stall. */
+    for (unsigned i = 0; i < g.nodes; i++) {
         wk_sim_disk_stop_at(w->nodes[i]->host.disk, 0, false);
+        w->nodes[i]->host.steady = true;
+    }
     pass(&g, RESTART_S * WK_SIM_S);
     heal(&g);
     keep_three_replicas(&g);

@@ -84,7 +84,8 @@ static void on_send(void *user, uint16_t to, uint32_t link, enum wk_link_class c
     struct nodes_link *l = &n->link[e->node][to - 1];
     const bool lost = n->mute[e->node] || n->mute[to - 1] ||
                       (n->loss && wk_rng_below(&n->rng, n->loss) == 0);
-    if (link != l->number || (class == WK_LINK_RAFT && lost)) {
+    if (link != l->number || (class == WK_LINK_RAFT && lost) ||
+        (!n->relays && blob->p[0] == WK_WIRE_TUNNEL)) {
         wk_blob_unref(blob);
         return;
     }

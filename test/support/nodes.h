@@ -34,6 +34,7 @@ struct nodes {
     unsigned n;
     unsigned delay_ms;         /* the most that a frame takes; 0 */
     unsigned loss;             /* one of so many frames of class RAFT is lost; 0: none */
+    bool relays;               /* a third node may relay for a link that is cut; false */
     uint64_t now_ms, steps;
     uint32_t links;            /* made so far */
     uint64_t sent[WK_LINK_CLASSES]; /* bytes, over all links */

@@ -7,6 +7,7 @@
 #define CALM_MS 2500 /* until groups are quiet, also beside a member that has to time out */
 #define FAILOVER_MS 3000
 #define BEAT_BYTES 9 /* an item without content */
+#define REPORT_BYTES 32 /* once a second (survey.c) */
 
 static struct wk_slot *replica(unsigned node, uint32_t slot)
 {
@@ -65,13 +66,14 @@ static void assert_replaced(unsigned old)
     assert_int_equal(add(0, 1), 1);
 }
 
-static void idle_nodes_send_nothing_but_beats(void **state)
+static void idle_nodes_send_nothing_but_beats_and_reports(void **state)
 {
     (void)state;
     become_quiet();
     const uint64_t bytes = n.sent[WK_LINK_RAFT] + n.sent[WK_LINK_CALL], won = elections();
     nodes_pass(&n, 10000);
-    assert_int_equal(n.sent[WK_LINK_RAFT] + n.sent[WK_LINK_CALL] - bytes, 100 * 6 * BEAT_BYTES);
+    assert_int_equal(n.sent[WK_LINK_RAFT] + n.sent[WK_LINK_CALL] - bytes,
+                     6 * (100 * BEAT_BYTES + 10 * REPORT_BYTES));
     assert_int_equal(elections(), won);
 }
 
@@ -355,7 +357,7 @@ static void heartbeats_go_on_until_all_nodes_have_level_2(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        THREE(idle_nodes_send_nothing_but_beats),
+        THREE(idle_nodes_send_nothing_but_beats_and_reports),
         THREE(a_write_costs_one_round_of_heartbeats),
         THREE(a_killed_leader_is_replaced_and_the_rest_is_quiet_again),
         THREE(an_isolated_leader_steps_down_and_is_replaced),

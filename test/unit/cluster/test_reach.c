@@ -1,5 +1,6 @@
 /* Slots whose leader a node cannot reach: it says so when that lasts longer than an election. */
 #include "three.h"
+#include "cluster/survey.h"
 
 #define SLOTS 4u
 
@@ -72,6 +73,24 @@ static void a_leader_without_a_link_is_named(void **state)
     assert_int_equal(t.code, WKIM_ENOLEADER);
     assert_non_null(strstr(t.reason, name));
     assert_all_is_well((leader + 2) % 3);
+    nodes_pass(&n, 4000);
+    assert_true(wk_survey_is_cut_off(n.node[other].cluster));
+    assert_false(wk_survey_is_cut_off(n.node[(leader + 2) % 3].cluster));
+}
+
+static void a_relay_takes_over_before_anybody_worries(void **state)
+{
+    (void)state;
+    const unsigned leader = (unsigned)nodes_leader(&n, 0), other = (leader + 1) % 3;
+
+    n.relays = true;
+    nodes_cut(&n, leader, other);
+    for (unsigned ms = 0; ms < 8000; ms += 100) {
+        nodes_pass(&n, 100);
+        for (unsigned node = 0; node < 3; node++)
+            assert_all_is_well(node);
+    }
+    assert_int_equal(nodes_leader(&n, 0), leader);
 }
 
 int main(void)
@@ -80,6 +99,7 @@ int main(void)
         THREE(an_election_worries_nobody),
         THREE(who_is_cut_off_names_the_nodes_that_it_misses),
         THREE(a_leader_without_a_link_is_named),
+        THREE(a_relay_takes_over_before_anybody_worries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -55,6 +55,15 @@ struct wk_webhook_row {
     uint64_t id;
 };
 
+/* The row of one message, shared by its requests. */
+struct wk_webhook_origin {
+    uint64_t id;
+    uint32_t slot, epoch;
+    uint32_t left; /* its requests and other references; it is freed with the last */
+    bool keep;     /* a request was not delivered, so the row stays */
+    bool dead;     /* it is given up, and counted in backlog.dead */
+};
+
 /* One HTTP or gRPC request.  While `out` it belongs to its sender, until wk_webhook_answer. */
 struct wk_webhook_request {
     struct wk_list link, age; /* private */
@@ -128,8 +137,8 @@ struct wk_webhook_ops {
     void (*send)(void *user, struct wk_webhook_request *r);
     /* The row has been dealt with and can be removed. */
     void (*remove)(void *user, int event, uint32_t slot, uint64_t id);
-    /* Find out who is offline now and answer with wk_webhook_offline or wk_webhook_offline_lost.
-     * *members: how many are looked up.  An error: there will be no answer. */
+    /* Find out who is offline now and answer with wk_webhook_offline or wk_webhook_offline_lost,
+     * or call wk_webhook_row_take.  *members: how many are looked up.  An error: none of these. */
     int (*receivers)(void *user, uint32_t slot, uint32_t epoch, uint64_t id, wkim_slice value,
                      uint64_t *members);
     /* Asks for a call of wk_webhook_run at that time.  The earliest time counts; a later call may
@@ -200,6 +209,19 @@ void wk_webhook_offline(struct wk_webhook *w, const struct wk_webhook_offline *o
 /* Its receivers could not be computed: the row will be read later. */
 void wk_webhook_offline_lost(struct wk_webhook *w, uint32_t slot, uint32_t epoch, uint64_t id,
                              uint64_t now_ms);
+/* A row whose receivers become known in parts.  It stays stored while it has references, and holds
+ * up no other row.  Call wk_webhook_run after these.  take is NULL without memory. */
+struct wk_webhook_origin *wk_webhook_row_take(struct wk_webhook *w, uint32_t slot, uint32_t epoch,
+                                              uint64_t id);
+void wk_webhook_row_ref(struct wk_webhook_origin *o);
+void wk_webhook_row_unref(struct wk_webhook *w, struct wk_webhook_origin *o, bool done);
+/* As unref, and the slot is read again from this row on. */
+void wk_webhook_row_again(struct wk_webhook *w, struct wk_webhook_origin *o, uint64_t now_ms);
+bool wk_webhook_row_is_ours(const struct wk_webhook *w, const struct wk_webhook_origin *o);
+void wk_webhook_row_add(struct wk_webhook *w, struct wk_webhook_origin *o,
+                        const struct wk_webhook_offline *list, uint64_t now_ms);
+/* What the caller holds for a row has changed.  Beyond offline_bytes_max in all, none are read. */
+void wk_webhook_row_bytes(struct wk_webhook *w, size_t before, size_t now);
 /* The answer to a request: r->ok tells whether it was accepted.  The request belongs to the machine
  * again. */
 void wk_webhook_answer(struct wk_webhook *w, struct wk_webhook_request *r, uint64_t now_ms);

@@ -62,15 +62,6 @@ struct wk_webhook_offline_slot {
     bool reading;       /* one read at a time */
 };
 
-/* The row of one message, shared by its requests. */
-struct wk_webhook_origin {
-    uint64_t id;
-    uint32_t slot, epoch;
-    uint32_t left; /* its requests; this is freed with the last one */
-    bool keep;     /* a request was not delivered, so the row stays */
-    bool dead;     /* it is given up, and counted in backlog.dead */
-};
-
 /* Requests of one lane go one after the other. */
 struct wk_webhook_lane {
     struct wk_list queue;
@@ -90,6 +81,7 @@ struct wk_webhook_offline_state {
      * that who makes room among the ones need not pass all the others. */
     struct wk_list age[2];
     size_t bytes[2];
+    size_t row_bytes; /* wk_webhook_row_bytes */
 };
 
 /* ---- refused.c: requests that the receiver does not take ------------------------------------- */

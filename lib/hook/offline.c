@@ -176,7 +176,8 @@ bool wk_webhook_has_room(const struct wk_webhook *w)
 static void offline_slots_pump(struct wk_webhook *w, uint64_t now_ms)
 {
     while (w->offline.n_behind && !w->draining && w->offline.reads < READS_MAX &&
-           w->offline.computing < COMPUTING_MAX && wk_webhook_has_room(w)) {
+           w->offline.computing < COMPUTING_MAX && wk_webhook_has_room(w) &&
+           w->offline.row_bytes <= w->opt.offline_bytes_max) {
         struct wk_webhook_offline_slot *s = offline_next_slot(w, now_ms);
         if (!s)
             return;
@@ -324,13 +325,13 @@ static void offline_end_origin(struct wk_webhook *w, struct wk_webhook_origin *o
     wk_free(o);
 }
 
-static void offline_lost(struct wk_webhook *w, const struct wk_webhook_offline *o,
-                         struct wk_webhook_origin *origin, uint32_t n, uint64_t now_ms)
+static void offline_lost(struct wk_webhook *w, struct wk_webhook_origin *origin, uint32_t n,
+                         uint64_t now_ms)
 {
     if (origin) {
         origin->keep = true;
-        offline_fall_behind(w, &w->offline.slots[o->slot], o->id);
-        w->offline.slots[o->slot].due_ms = now_ms + AGAIN_MS;
+        offline_fall_behind(w, &w->offline.slots[origin->slot], origin->id);
+        w->offline.slots[origin->slot].due_ms = now_ms + AGAIN_MS;
         return;
     }
     w->counts[w->lane_event].overflow_dropped += n;
@@ -363,8 +364,8 @@ static size_t offline_list_room(const struct wk_record *m)
                : LIST_BYTES_MIN;
 }
 
-static void offline_add_lists(struct wk_webhook *w, const struct wk_webhook_offline *o,
-                              struct wk_webhook_origin *origin, uint64_t now_ms)
+void wk_webhook_row_add(struct wk_webhook *w, struct wk_webhook_origin *origin,
+                        const struct wk_webhook_offline *o, uint64_t now_ms)
 {
     struct wk_cursor c = wk_cursor(o->uids);
     const size_t room = offline_list_room(o->record);
@@ -377,8 +378,48 @@ static void offline_add_lists(struct wk_webhook *w, const struct wk_webhook_offl
             bytes += w->opt.push ? wk_cursor_str(&c).n : offline_json_bytes(wk_cursor_str(&c));
         if (offline_one_list(w, o, origin, wk_slice(from, (size_t)(c.p - from)), n, now_ms) !=
             WKIM_OK)
-            offline_lost(w, o, origin, n, now_ms);
+            offline_lost(w, origin, n, now_ms);
     }
+}
+
+struct wk_webhook_origin *wk_webhook_row_take(struct wk_webhook *w, uint32_t slot, uint32_t epoch,
+                                              uint64_t id)
+{
+    struct wk_webhook_origin *o = wk_malloc(sizeof(*o));
+
+    if (!o)
+        return NULL;
+    offline_computed(w, &w->offline.slots[slot]);
+    *o = (struct wk_webhook_origin){ .id = id, .slot = slot, .epoch = epoch, .left = 1 };
+    return o;
+}
+
+void wk_webhook_row_ref(struct wk_webhook_origin *o)
+{
+    o->left++;
+}
+
+void wk_webhook_row_unref(struct wk_webhook *w, struct wk_webhook_origin *o, bool done)
+{
+    o->keep |= !done;
+    if (--o->left == 0)
+        offline_end_origin(w, o);
+}
+
+void wk_webhook_row_again(struct wk_webhook *w, struct wk_webhook_origin *o, uint64_t now_ms)
+{
+    offline_lost(w, o, 0, now_ms);
+    wk_webhook_row_unref(w, o, false);
+}
+
+bool wk_webhook_row_is_ours(const struct wk_webhook *w, const struct wk_webhook_origin *o)
+{
+    return w->offline.slots[o->slot].epoch == o->epoch;
+}
+
+void wk_webhook_row_bytes(struct wk_webhook *w, size_t before, size_t now)
+{
+    w->offline.row_bytes += now - before;
 }
 
 bool wk_webhook_lanes_add(struct wk_webhook *w, const struct wk_webhook_offline *o, uint64_t now_ms)
@@ -397,15 +438,13 @@ bool wk_webhook_lanes_add(struct wk_webhook *w, const struct wk_webhook_offline 
         return w->offline.n_behind != 0;
     }
     if (o->epoch) {
-        origin = wk_calloc(1, sizeof(*origin));
+        origin = wk_webhook_row_take(w, o->slot, o->epoch, o->id);
         if (!origin)
             return wk_webhook_lanes_postpone(w, o->slot, o->epoch, o->id, now_ms);
-        offline_computed(w, s);
-        *origin = (struct wk_webhook_origin){.id = o->id, .slot = o->slot, .epoch = o->epoch};
     }
-    offline_add_lists(w, o, origin, now_ms);
-    if (origin && !origin->left)
-        offline_end_origin(w, origin); /* none of its requests could be made */
+    wk_webhook_row_add(w, origin, o, now_ms);
+    if (origin)
+        wk_webhook_row_unref(w, origin, true);
     offline_make_room(w);
     return true;
 }
@@ -538,11 +577,8 @@ static void offline_leave_lane(struct wk_webhook *w, struct wk_webhook_request *
 
     offline_forget(w, r);
     r->origin = NULL;
-    if (!o)
-        return;
-    o->keep |= !remove;
-    if (--o->left == 0)
-        offline_end_origin(w, o);
+    if (o)
+        wk_webhook_row_unref(w, o, remove);
 }
 
 void wk_webhook_lanes_finish(struct wk_webhook *w, struct wk_webhook_request *r, bool remove)

@@ -111,6 +111,8 @@ struct im_holder {
     uint64_t cutoff;          /* with `missed`: which clients it closes (cutoff.h) */
     uint64_t silent_ms;       /* since when it is not whole */
     uint64_t next_ms;         /* when it is asked again */
+    uint64_t resent;          /* number of the last push when it became whole (deliver/post.c) */
+    struct im_question *question; /* for it, while that is made (deliver/written.c) */
 };
 
 static inline void im_holder_fails(struct im_holder *h, uint64_t now_ms)
@@ -121,6 +123,15 @@ static inline void im_holder_fails(struct im_holder *h, uint64_t now_ms)
     h->next_ms = 0; /* its clients wait until it is asked */
 }
 
+/* What is known of a login's socket (deliver/written.c).  Numbers are those of im_posts.pushed. */
+struct im_written {
+    uint64_t number;           /* it has taken the messages up to this one */
+    uint64_t mark, mark_bytes; /* and those up to mark, once it has taken so many bytes; 0: none */
+    uint64_t missed_ms;        /* when the newest message was stored that it did not take in time */
+    bool asked;                /* the answer is under way */
+    bool behind;               /* output was waiting at the last answer */
+};
+
 /* A connection that is logged in, as the leader of its uid's slot knows it. */
 struct im_login {
     struct wk_list link;      /* im_user.logins */
@@ -130,6 +141,7 @@ struct im_login {
     uint64_t number;          /* grows from login to login, whoever leads */
     uint64_t since_ms;        /* Unix time of the login; 0: it was under an earlier leader */
     struct im_status *status; /* status.c */
+    struct im_written written;
     uint8_t flag, level;      /* of the device */
     bool kicked, send_ban;
     bool coming;              /* IM_LOGIN is not answered yet: nothing is delivered */

@@ -24,9 +24,16 @@ IM_REQUEST(im_unregister, IM_UNREGISTER_FIELDS)
  * Without `only`, this is also a row of the push queue. */
 #define IM_PUSH_SELECT_FIELDS(X) X(key, key) X(u64, seq) X(bytes, only)
 IM_REQUEST(im_push_select, IM_PUSH_SELECT_FIELDS)
+/* id: of the row, and so of the message's delivery. */
+#define IM_PUSH_SELECT_ROW_FIELDS(X) X(u64, id) X(bytes, select)
+IM_REQUEST(im_push_select_row, IM_PUSH_SELECT_ROW_FIELDS)
+#define IM_PUSH_ASKS_SOURCE 1 /* the stage of its call while it waits for the data source */
 
 #define IM_PUSH_FILTER_FIELDS(X) X(key, key) X(u64, seq) X(flag, badge) X(bytes, candidates)
 IM_REQUEST(im_push_filter, IM_PUSH_FILTER_FIELDS)
+/* answered: the slot has answered the message's IM_DELIVER. */
+#define IM_PUSH_FILTER_AT_FIELDS(X) X(u64, stored_ms) X(flag, answered) X(bytes, filter)
+IM_REQUEST(im_push_filter_at, IM_PUSH_FILTER_AT_FIELDS)
 /* An empty device_id means all devices. */
 #define IM_PUSH_CANDIDATE_FIELDS(X) X(str, uid) X(str, device_id) X(flag, mentioned)
 IM_REQUEST(im_push_candidate, IM_PUSH_CANDIDATE_FIELDS)

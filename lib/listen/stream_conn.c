@@ -227,6 +227,7 @@ static int conn_gather(struct wk_stream *c, int *gone)
     wkim_slice frame;
     int text, rc;
 
+    wk_foreign_written(c->session);
     while ((rc = wkim_session_drain(c->session, &frame, &text)) == 1) {
         const int deflates = conn_deflates(c, frame.n);
 
@@ -271,6 +272,8 @@ static int conn_pump_out(struct wk_stream *c)
         if (gone)
             return -1;
     }
+    if (c->out.n == 0)
+        wk_foreign_written(c->session);
     if (rc == 1 && c->out.n == 0)
         wk_ready_push(&c->thread->ready, &c->link);
     if (rc >= 0)

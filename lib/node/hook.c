@@ -407,7 +407,8 @@ static int hook_add_machine(struct wkim_node *n)
     h->shard = &n->shards[i % n->n_shards];
     h->cls = (enum wk_class)(i / n->n_shards % n->hook->n_classes);
     h->push = i / n->n_shards >= n->hook->n_classes;
-    wk_node_push_init(h);
+    if (wk_node_push_init(h) != WKIM_OK)
+        return WKIM_EIO;
     h->timer.fire = hook_on_timer;
     const struct wk_webhook_options o = hook_options(h);
     if (wk_node_hook_rows_init(h, o.n_slots) == WKIM_OK && wk_webhook_new(&h->hook, &o) == WKIM_OK)

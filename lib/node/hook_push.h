@@ -3,7 +3,7 @@
 #define WK_NODE_HOOK_PUSH_H
 #include "node/hook_rows.h"
 
-void wk_node_push_init(struct wk_node_hook_machine *h);
+int wk_node_push_init(struct wk_node_hook_machine *h);
 void wk_node_push_fini(struct wk_node_hook_machine *h);
 /* `receivers` of wk_webhook_ops; user is the machine. */
 int wk_node_push_select(void *user, uint32_t slot, uint32_t epoch, uint64_t id, wkim_slice row,

@@ -1,6 +1,7 @@
 /* Webhooks of one class in one shard: the machine, and reading and removing its rows. */
 #ifndef WK_NODE_HOOK_ROWS_H
 #define WK_NODE_HOOK_ROWS_H
+#include "base/map.h"
 #include "hook/hook.h"
 #include "node/node.h"
 
@@ -22,8 +23,9 @@ struct wk_node_hook_machine {
     uint32_t n_slots;
     bool draining;
     bool push, pumping;                    /* it is for msg.push; see hook_push.c */
-    struct wk_list unselected, selecting;  /* rows that wait for their devices */
-    uint32_t n_selecting;
+    struct wk_map chats;                   /* with rows that wait for their devices */
+    struct wk_list ready;                  /* of them, those that may begin a selection */
+    uint32_t n_selecting, n_slow;
     struct wk_post drain;
     _Atomic bool idle; /* while draining: no work is left */
 };

@@ -444,6 +444,7 @@ void wk_listen_stop(struct wkim_node *n);     /* its threads end, within two sec
 void wk_listen_free(struct wkim_node *n);
 /* conn/foreign.c: known once the session has given its first frame.  Any thread */
 const struct wk_quota *wk_foreign_quota(wkim_session *s);
+void wk_foreign_written(wkim_session *s); /* by the transport: its socket took all it drained */
 /* events.c: on_hint_command, on_changed, on_stored and on_online of im */
 void wk_node_hint_command(void *user, wkim_slice uid, wkim_slice payload);
 void wk_node_event_change(void *user, const struct wk_channel_key *key, uint64_t seq, uint8_t kind);

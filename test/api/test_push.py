@@ -1,12 +1,13 @@
 """Push registrations, and which devices msg.push names. test/push has the providers."""
 import base64
 import json
+import threading
 import time
 import unittest
 
 import server as srv
 import wkproto
-from pushed import Pushed, devices, register, say
+from pushed import Pushed, Stalled, devices, fill_sockets, register, say
 from test_datasource import Source
 from updates import User, edit
 
@@ -124,6 +125,18 @@ class Push(srv.Running, unittest.TestCase):
         self.connect("eve", 1, device="unknown")
         self.assertEqual(self.notified(say(self.ann)), ["bob-home", "bob-phone", "eve-phone"])
 
+    def test_a_client_whose_socket_is_full_is_notified(self):
+        self.start(["tcp", "ws", "reader"])
+        self.connect("reader", 0)
+        clients = {uid: Stalled(self, self.server, uid, uid == "ws") for uid in ("tcp", "ws")}
+        sent = fill_sockets(self.ann)
+        srv.wait_for(lambda: all(sent[-1] in self.pushed.named(uid) for uid in clients), what="the last notification")
+        self.server.kill()
+        self.server.start()
+        missed = {uid: set(sent) - client.written(sent) for uid, client in clients.items()}
+        srv.eventually(lambda: self.assertEqual([ids - self.pushed.named(uid) for uid, ids in missed.items()], [set()] * 2))
+        self.assertNotIn(sent[0], self.pushed.named("reader"))
+
     def test_a_retry_is_selected_again_and_delays_no_other_webhook(self):
         others = Pushed(self)
         self.start(["away", "read", "cleared", "left", "online", "gone", "answered", "back"],
@@ -237,6 +250,40 @@ class WithDataSource(srv.Running, unittest.TestCase):
         self.assertEqual(self.notified(self.send("other")), ["bob", "eve"])
         self.source.say(("getBlacklist", "room"), ["eve"])
         self.assertEqual(self.notified(sent), ["bob"])
+
+    def check_a_stuck_group(self, sent):
+        direct = say(User(self.server, "ann", channel_id="bob", channel_type=1))
+        self.assertEqual(self.notified(direct), ["bob"])
+        self.assertEqual(self.notified(self.send("other")), ["bob", "eve"])
+        self.assertEqual(self.pushed.named("bob") & set(sent), set())
+
+    def test_many_messages_of_a_stuck_group_delay_no_other_and_keep_their_order(self):
+        self.source.group("room", ["ann", "bob", "eve"])
+        self.source.say(("getBlacklist", "room"), 500)
+        sent = [say(User(self.server, "ann")) for _ in range(300)]
+        self.check_a_stuck_group(sent)
+        self.source.say(("getBlacklist", "room"), [])
+        self.pushed.wait(sent[-1])
+        self.assertEqual([e["message_idstr"] for e in self.pushed.accepted if e["channel_id"] == "room"], sent)
+
+    def test_a_source_that_hangs_for_many_groups_delays_no_other(self):
+        self.server.stop()
+        self.server.options["datasource"]["requestTimeout"] = "60s"
+        self.server.write_config()
+        self.server.start()
+        self.pushed.status = 500
+        rooms = [f"room{i}" for i in range(4)]
+        sent = [self.send(room) for room in rooms for _ in range(40)]
+        self.server.kill()
+        repaired = threading.Event()
+        self.addCleanup(repaired.set)
+        for room in rooms:
+            self.source.say(("getBlacklist", room), lambda _: repaired.wait() and [])
+        self.pushed.status = 200
+        self.server.start()
+        self.check_a_stuck_group(sent)
+        repaired.set()
+        srv.eventually(lambda: self.assertLessEqual(set(sent), self.pushed.named("eve")))
 
 
 if __name__ == "__main__":

@@ -284,9 +284,16 @@ static void on_login(struct im_conn *im, int code, int32_t reason, uint16_t caus
     conn->answered = true;
 }
 
+static struct im_output on_output(const struct im_conn *c)
+{
+    (void)c;
+    return (struct im_output){ 0 };
+}
+
 static const struct im_conn_ops ops = { .login = on_login,
                                         .push = on_push,
                                         .event = on_event,
+                                        .output = on_output,
                                         .kick = on_kick,
                                         .close = on_close,
                                         .describe = on_describe };

@@ -158,16 +158,16 @@ enum wk_call_result im_deliver_handle(struct im *im, struct wk_call *c)
 /* ---- IM_PUSH: for clients of this node that the leader of their slots names ------------------ */
 
 static int arrive_make_pushed(struct im_parcel **out, const struct wk_call *c,
-                              struct wk_cursor *cur)
+                              struct wk_cursor *cur, bool *walked)
 {
     const uint32_t from = wk_cursor_u32(cur);
     const uint64_t id = wk_cursor_u64(cur);
-    const bool is_event = wk_cursor_u8(cur);
+    const uint8_t bits = wk_cursor_u8(cur);
     const wkim_slice slots = wk_cursor_str(cur), conns = wk_cursor_str(cur);
     const wkim_slice bytes = wk_cursor_rest(cur);
     const int rc = cur->bad || conns.n % IM_PUSHED_CONN_BYTES
                        ? WKIM_EPROTO
-                       : im_parcel_from_bytes(out, bytes, is_event);
+                       : im_parcel_from_bytes(out, bytes, bits & IM_PUSH_EVENT);
 
     if (rc != WKIM_OK)
         return rc;
@@ -178,6 +178,7 @@ static int arrive_make_pushed(struct im_parcel **out, const struct wk_call *c,
     p->slots = slots;
     p->conns = conns;
     p->also = wk_blob_ref(c->in);
+    *walked = bits & IM_PUSH_WALKED;
     return WKIM_OK;
 }
 
@@ -189,11 +190,12 @@ static void arrive_answer_push(struct im_report *r)
     wk_call_finish(c);
 }
 
-/* A heavy parcel is answered when it was walked, so that its sender is slowed down.  *waits: that
- * is later. */
-static int arrive_start_push(struct im *im, struct wk_call *c, struct im_parcel *p, bool *waits)
+/* A heavy parcel is answered when it was walked, so that its sender is slowed down; any other if
+ * the sender asks for that.  *waits: that is later. */
+static int arrive_start_push(struct im *im, struct wk_call *c, struct im_parcel *p, bool walked,
+                             bool *waits)
 {
-    const uint32_t walks = im_parcel_is_heavy(p) ? im_walks(im, p, NULL) : 0;
+    const uint32_t walks = walked || im_parcel_is_heavy(p) ? im_walks(im, p, NULL) : 0;
     struct wk_shard *home = wk_cluster_shard_of(im->opt.cluster, c->slot);
     struct im_report *r = walks ? im_report_new(im, home, p, arrive_answer_push) : NULL;
 
@@ -216,15 +218,15 @@ enum wk_call_result im_push_handle(struct im *im, struct wk_call *c)
     struct wk_cursor cur = wk_cursor(wk_blob_slice(c->in));
     struct im_line *line = im_line_take(im, c, &cur);
     struct im_parcel *p = NULL;
-    bool waits = false;
+    bool walked = false, waits = false;
 
     if (!line) {
         c->code = cur.bad ? WKIM_EPROTO : WKIM_EAGAIN;
         return WK_CALL_DONE;
     }
-    c->code = arrive_make_pushed(&p, c, &cur);
+    c->code = arrive_make_pushed(&p, c, &cur, &walked);
     if (c->code == WKIM_OK)
-        c->code = arrive_start_push(im, c, p, &waits);
+        c->code = arrive_start_push(im, c, p, walked, &waits);
     im_parcel_unref(p);
     if (c->code != WKIM_OK)
         im_line_refuse(line);

@@ -1,79 +1,100 @@
-/* Decides, in a cluster, which receivers of a stored message are reported by msg.offline.
+/* Decides, in a cluster, which logins have missed a stored message: for msg.offline and msg.push.
  *
  * The logins that a leader knows during the walk can be wrong in both directions: a new leader has
  * not heard of all clients yet, and a client's node may be dead.  So the answer to IM_DELIVER is
- * held back until the clients' nodes have taken the message or have been silent for too long.  A
- * receiver is online if a login from before the message still exists then, on a node that answers.
- * Delivery does not wait for this. */
+ * held back until each login's node has said that its socket took the message (written.c), or has
+ * failed to for too long.  The answer names the users without such a login, and a login that missed
+ * the message keeps a mark for push/filter.c.  Delivery does not wait for this. */
 #include "im/deliver/post.h"
+#include "im/deliver/written.h"
+#include "im/level.h"
 #include "im/user/user.h"
 
-/* A node acknowledges a push before its TLS and WebSocket threads have written it, so it has to
- * survive the push by this long. */
-#define GRACE_MS 100
+#define GRACE_MS 100   /* below level 4, a node that survives a push by this long has written it */
 #define SILENT_MS 5000 /* then the clients of a node count as away */
 /* Per node.  Unanswered calls take room that deliveries need, so beyond this nothing waits. */
 #define HELD_BYTES_MAX (16u << 20)
+#define TRUSTED_MS 300 /* then a message counts as written if it is too young to have an answer */
+
+/* One pass over held walks. */
+struct review {
+    struct im_posts *ps;
+    const uint64_t *walked; /* by node: the last push that it has walked; NULL: nobody is asked */
+    bool hurried;           /* nothing may stay undecided */
+};
 
 static size_t away_bytes(const struct im_walk *w)
 {
-    return sizeof(*w) + w->delivery->in->n + w->unsure.n;
+    return sizeof(*w) + w->delivery->in->n + w->unsure.cap;
 }
 
-/* NULL if this node no longer leads the slot: the answer says so, and the next leader is asked. */
-static struct im_slot *away_slot(const struct im_walk *w, uint32_t slot)
+static size_t away_cell(const struct im_walk *w)
 {
-    if (w->delivery->part[slot] == IM_SLOT_REFUSED)
-        return NULL;
-    return im_slot_of(wk_cluster_slot(w->im->opt.cluster, slot));
+    const struct wk_record *r = &w->parcel->record;
+
+    return wk_hash64(r->channel_id.p, r->channel_id.n, r->channel_type) % IM_AWAY_CELLS;
 }
+
+static uint64_t away_age_ms(const struct review *r, const struct im_walk *w)
+{
+    return r->ps->shard->now_ms - w->ended_ms;
+}
+
+static bool away_is_last_call(const struct review *r, const struct im_walk *w)
+{
+    return r->hurried || away_age_ms(r, w) >= SILENT_MS;
+}
+
+/* ---- a login --------------------------------------------------------------------------------- */
 
 static bool away_is_linked(const struct im *im, const struct im_holder *h)
 {
     return h->here || wk_cluster_linked(im->opt.cluster, h->node);
 }
 
+/* The question must not overtake the message, also where that was pushed a second time. */
+static void away_ask(const struct review *r, const struct im_walk *w, uint32_t slot,
+                     struct im_login *l)
+{
+    const struct im_holder *h = l->holder;
+    const uint64_t walked = r->walked[h->node];
+
+    if (l->written.asked || !h->whole || walked < w->last_push || walked < h->resent)
+        return;
+    if (h->here || im_level(w->im) >= WK_LEVEL_4)
+        im_written_ask(r->ps, slot, l, walked);
+    else if (away_age_ms(r, w) >= GRACE_MS && away_is_linked(w->im, h))
+        l->written.number = w->last_push;
+}
+
+static enum im_receipt away_receipt(const struct review *r, const struct im_walk *w, uint32_t slot,
+                                    struct im_login *l)
+{
+    const struct im_holder *h = l->holder;
+    const uint64_t age_ms = away_age_ms(r, w);
+
+    if (r->walked && l->written.number < w->last_push)
+        away_ask(r, w, slot, l);
+    if (l->written.number >= w->last_push)
+        return IM_RECEIPT_WRITTEN;
+    if ((l->written.behind && age_ms >= IM_WRITTEN_SLOW_MS) ||
+        (!h->whole && r->ps->shard->now_ms >= h->silent_ms + SILENT_MS))
+        return IM_RECEIPT_MISSED;
+    if (!away_is_last_call(r, w))
+        return IM_RECEIPT_PENDING;
+    return age_ms < TRUSTED_MS && h->whole ? IM_RECEIPT_WRITTEN : IM_RECEIPT_MISSED;
+}
+
+/* ---- a receiver ------------------------------------------------------------------------------ */
+
 static bool away_awaits_holder(const struct im_slot *is, uint64_t now_ms)
 {
     for (const struct wk_list *n = is->holders.next; n != &is->holders; n = n->next) {
         const struct im_holder *h = WK_CONTAINER(n, struct im_holder, link);
-        if (!h->off && (h->whole ? !away_is_linked(is->im, h) : now_ms < h->silent_ms + SILENT_MS))
+        if (!h->off && !h->whole && now_ms < h->silent_ms + SILENT_MS)
             return true;
     }
     return !is->holders_known;
-}
-
-static bool away_must_wait(const struct im_posts *ps, const struct im_walk *w)
-{
-    const uint64_t now_ms = ps->shard->now_ms;
-    struct wk_cursor at = wk_cursor(w->delivery->slots_asked);
-    uint32_t slot;
-    uint64_t route;
-
-    if (!w->unsure.n || ps->undecided_bytes > HELD_BYTES_MAX / ps->im->opt.n_shards)
-        return false;
-    if (!w->parcel->quiet && now_ms < w->ended_ms + GRACE_MS)
-        return true;
-    if (!wk_list_empty(&ps->pushes) &&
-        WK_CONTAINER(ps->pushes.next, struct push, link)->number <= w->last_push)
-        return true;
-    while (im_next_slot_of(w->im, ps->shard, &at, &slot, &route)) {
-        const struct im_slot *is = away_slot(w, slot);
-        if (is && away_awaits_holder(is, now_ms))
-            return true;
-    }
-    return false;
-}
-
-/* Marks the nodes that have left a push unanswered for SILENT_MS, up to the walk's last one. */
-static void away_find_silent(const struct im_posts *ps, const struct im_walk *w, bool *silent)
-{
-    for (const struct wk_list *n = ps->pushes.next; n != &ps->pushes; n = n->next) {
-        const struct push *p = WK_CONTAINER(n, struct push, link);
-        if (p->number > w->last_push)
-            return;
-        silent[p->call.node] = true;
-    }
 }
 
 /* The latest login that has the message for sure.  A node skips a message that it has had before,
@@ -87,37 +108,108 @@ static uint64_t away_latest_login_ms(const struct im_walk *w, uint32_t slot)
     return repeated && stored_ms < w->ended_wall_ms ? stored_ms : w->ended_wall_ms;
 }
 
-static bool away_has_missed(const struct im_walk *w, wkim_slice uid, const bool *silent)
+/* False: it is not known yet. */
+static bool away_decide_user(const struct review *r, const struct im_walk *w, wkim_slice uid)
 {
     const uint32_t slot = wk_cluster_slot_of(w->im->opt.cluster, uid);
-    struct im_slot *is = away_slot(w, slot);
-    const struct im_user *u = is ? im_user_find(is, uid) : NULL;
+    const uint64_t stored_ms = w->parcel->record.timestamp_ms;
 
-    if (!u)
-        return is != NULL;
-    for (const struct wk_list *n = u->logins.next; n != &u->logins; n = n->next) {
-        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        if (im_report_counts_login(w->im, l) && l->since_ms <= away_latest_login_ms(w, slot) &&
-            away_is_linked(w->im, l->holder) && !silent[l->holder->node])
-            return false;
+    if (w->delivery->part[slot] == IM_SLOT_REFUSED)
+        return true; /* the answer says so, and the next leader is asked */
+    struct im_slot *is = im_slot_of(wk_cluster_slot(w->im->opt.cluster, slot));
+    const struct im_user *u = im_user_find(is, uid);
+    bool online = false, pending = w->logins_unknown && !away_is_last_call(r, w) &&
+                                   away_awaits_holder(is, r->ps->shard->now_ms);
+
+    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
+        struct im_login *l = WK_CONTAINER(n, struct im_login, link);
+        if (l->kicked || l->coming || l->since_ms > w->ended_wall_ms)
+            continue;
+        const enum im_receipt receipt = away_receipt(r, w, slot, l);
+        pending |= receipt == IM_RECEIPT_PENDING;
+        online |= receipt == IM_RECEIPT_WRITTEN && im_report_counts_login(w->im, l) &&
+                  l->since_ms <= away_latest_login_ms(w, slot);
+        if (receipt == IM_RECEIPT_MISSED && l->written.missed_ms < stored_ms)
+            l->written.missed_ms = stored_ms;
     }
+    if (pending && (w->parcel->notifies || !online))
+        return false;
+    if (!online && w->report->asks)
+        wk_buf_str(&w->report->away[r->ps->shard->index], uid);
     return true;
 }
 
-static void away_decide(const struct im_posts *ps, const struct im_walk *w, bool timed_out)
-{
-    struct wk_buf *away = &w->report->away[ps->shard->index];
-    struct wk_cursor c = wk_cursor(wk_buf_slice(&w->unsure));
-    bool silent[WK_NODES_MAX] = { false };
+/* ---- walks ----------------------------------------------------------------------------------- */
 
-    if (timed_out)
-        away_find_silent(ps, w, silent);
-    away->oom |= w->unsure.oom;
-    while (!away->oom && wk_cursor_left(&c) && !c.bad) {
-        const wkim_slice uid = wk_cursor_str(&c);
-        if (away_has_missed(w, uid, silent))
-            wk_buf_str(away, uid);
+/* Leaves those in w->unsure who are still undecided. */
+static void away_decide(const struct review *r, struct im_walk *w)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&w->unsure));
+    size_t kept = 0;
+
+    w->report->away[r->ps->shard->index].oom |= w->unsure.oom;
+    while (!w->unsure.oom && wk_cursor_left(&c) && !c.bad) {
+        const uint8_t *from = c.p;
+        if (away_decide_user(r, w, wk_cursor_str(&c)))
+            continue;
+        memmove(w->unsure.p + kept, from, (size_t)(c.p - from));
+        kept += (size_t)(c.p - from);
     }
+    w->unsure.n = kept;
+}
+
+static void away_let_go(struct im_posts *ps, struct im_walk *w)
+{
+    w->report = NULL;
+    ps->undecided_bytes -= away_bytes(w);
+    ps->held[away_cell(w)]--;
+    wk_list_remove(&w->link);
+    wk_buf_fini(&w->unsure);
+}
+
+static void away_answer(struct im_posts *ps, struct im_walk *w)
+{
+    im_report_done(w->report);
+    away_let_go(ps, w);
+    wk_list_push(&ps->decided, &w->link);
+}
+
+/* The walks of a channel are answered in order, so that its lists stay in order. */
+static void away_decide_all(const struct review *r)
+{
+    bool waits[IM_AWAY_CELLS] = { false };
+    struct wk_list *it, *tmp;
+
+    WK_LIST_EACH(it, tmp, &r->ps->undecided)
+    {
+        struct im_walk *w = WK_CONTAINER(it, struct im_walk, link);
+        bool *channel_waits = &waits[away_cell(w)];
+        away_decide(r, w);
+        *channel_waits |= w->unsure.n != 0;
+        if (!*channel_waits)
+            away_answer(r->ps, w);
+    }
+}
+
+void im_away_review(struct im_posts *ps)
+{
+    away_decide_all(&(struct review){ .ps = ps });
+}
+
+void im_away_look(struct im_posts *ps)
+{
+    uint64_t walked[WK_NODES_MAX];
+
+    if (wk_list_empty(&ps->undecided))
+        return;
+    for (size_t node = 0; node < WK_NODES_MAX; node++)
+        walked[node] = ps->pushed;
+    for (const struct wk_list *n = ps->pushes.prev; n != &ps->pushes; n = n->prev) {
+        const struct push *p = WK_CONTAINER(n, struct push, link);
+        walked[p->call.node] = p->number - 1;
+    }
+    away_decide_all(&(struct review){ .ps = ps, .walked = walked });
+    im_written_send(ps);
 }
 
 void im_away_hold(struct im_posts *ps, struct im_walk *w)
@@ -125,31 +217,21 @@ void im_away_hold(struct im_posts *ps, struct im_walk *w)
     atomic_store(&w->delivery->held_us, wk_clock_now_us(ps->im->opt.clock));
     w->ended_ms = ps->shard->now_ms;
     w->ended_wall_ms = ps->shard->wall_ms;
-    w->last_push = ps->pushed;
+    w->last_push = ++ps->pushed; /* a number of its own, also where nothing was pushed */
     ps->undecided_bytes += away_bytes(w);
     wk_list_push(&ps->undecided, &w->link);
-}
-
-/* Walks are decided in order, so that the lists of a channel stay in order. */
-struct im_walk *im_away_decide_next(struct im_posts *ps)
-{
-    if (wk_list_empty(&ps->undecided))
-        return NULL;
-    struct im_walk *w = WK_CONTAINER(ps->undecided.next, struct im_walk, link);
-    const bool timed_out = ps->shard->now_ms >= w->ended_ms + SILENT_MS;
+    const bool first = ps->held[away_cell(w)]++ == 0;
     if (ps->stopped) {
-        im_report_skipped(w->report, ps->shard->index);
-    } else if (timed_out || !away_must_wait(ps, w)) {
-        away_decide(ps, w, timed_out);
-        im_report_done(w->report);
-    } else {
-        return NULL;
+        im_away_stop(ps->im, ps->shard->index);
+        return;
     }
-    w->report = NULL;
-    ps->undecided_bytes -= away_bytes(w);
-    wk_list_remove(&w->link);
-    wk_buf_fini(&w->unsure);
-    return w;
+    if (first && !w->unsure.n && !w->unsure.oom)
+        away_answer(ps, w);
+    while (ps->undecided_bytes > HELD_BYTES_MAX / ps->im->opt.n_shards) {
+        struct im_walk *oldest = WK_CONTAINER(ps->undecided.next, struct im_walk, link);
+        away_decide(&(struct review){ .ps = ps, .hurried = true }, oldest);
+        away_answer(ps, oldest);
+    }
 }
 
 void im_away_stop(struct im *im, uint32_t shard)
@@ -159,6 +241,9 @@ void im_away_stop(struct im *im, uint32_t shard)
     if (!ps)
         return;
     ps->stopped = true;
-    while (!wk_list_empty(&ps->undecided))
-        (void)im_away_decide_next(ps); /* im_posts_free frees the walk */
+    while (!wk_list_empty(&ps->undecided)) {
+        struct im_walk *w = WK_CONTAINER(ps->undecided.next, struct im_walk, link);
+        im_report_skipped(w->report, shard);
+        away_let_go(ps, w); /* im_posts_free frees the walk */
+    }
 }

@@ -1,7 +1,7 @@
 /* Delivery of messages and events after their commit.  @shard of the slot. */
 #ifndef WK_IM_DELIVER_DELIVER_H
 #define WK_IM_DELIVER_DELIVER_H
-#include "im/internal.h"
+#include "im/deliver/written.h"
 
 /* A list beyond this is long.  A walk is heavy, and goes in pieces, when its list is long or its
  * copies are large (im_walk_is_heavy). */
@@ -55,6 +55,8 @@ enum wk_call_result im_settled_handle(struct im *im, struct wk_call *c);
 /* c: a SEND that is not stored and has just gone out.  True: deliveries are behind, and it is
  * answered when its own are. */
 bool im_window_holds(struct im_slot *is, struct wk_call *c);
+/* Marks the slots that have yet to answer the IM_DELIVER of the message with this command id. */
+void im_window_unanswered(const struct im_slot *is, uint64_t id, bool *slots);
 void im_window_lead(struct im_slot *is); /* before im_kept_lead */
 /* Whether the log says that messages up to `id` are settled; if not, it will once they are. */
 bool im_window_settle(struct im_slot *is, uint64_t id);

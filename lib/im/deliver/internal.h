@@ -15,6 +15,7 @@ struct im_parcel {
     bool named;                 /* the sender named the receivers: there are no members */
     bool api;                   /* a back-end sent it */
     bool quiet;                 /* nothing is pushed: it only looks who is away */
+    bool notifies;              /* it has a row for msg.push */
     bool is_event;
     struct wk_event event;
     uint64_t skip_conn;           /* the sender's connection and device get no copy */
@@ -143,7 +144,7 @@ struct im_walk { /* on one shard */
     bool logins_unknown;  /* some node had not listed its clients when the walk began */
     struct wk_buf unsure; /* repeated str: receivers who are looked up again */
     uint64_t ended_ms, ended_wall_ms;
-    uint64_t last_push; /* number of the last push that may carry it */
+    uint64_t last_push; /* its number, after those of the pushes that may carry it */
     bool takes[];       /* of a pushed parcel, by slot: its clients get it */
 };
 uint64_t im_walk_copy_work(size_t bytes); /* of one copy, in the unit of walk.c */
@@ -190,10 +191,16 @@ bool im_post_slows(const struct wk_shard *s, const struct im_walk *w);
 bool im_post_leaves_out(struct im *im, const struct wk_shard *s, const struct im_parcel *p,
                         uint16_t node);
 
-/* away.c: with other nodes, who is away for a stored message.  @shard of the walk */
+enum im_push_bits {
+    IM_PUSH_EVENT = 1,
+    IM_PUSH_WALKED = 2 /* from level 4: it is answered when the connections have it */
+};
+
+/* away.c: with other nodes, who has missed a stored message.  @shard of the walk */
 static inline bool im_away_is_deferred(const struct im_walk *w)
 {
-    return w->report && w->report->asks && w->delivery && (w->parcel->id || w->parcel->quiet);
+    return w->report && (w->report->asks || w->parcel->notifies) && w->delivery &&
+           (w->parcel->id || w->parcel->quiet);
 }
 void im_away_stop(struct im *im, uint32_t shard); /* fails the reports that are still deferred */
 

@@ -27,6 +27,32 @@ void im_window_missed(struct im_slot *is, uint64_t cutoff)
         im_missed_note(w, i, cutoff);
 }
 
+/* The window is in the order of the ids, and most questions are about one of its ends. */
+static const struct im_sent *missed_find(const struct im_slot *is, uint64_t id)
+{
+    const struct wk_list *oldest = is->window.next, *newest = is->window.prev;
+
+    for (; oldest != &is->window; oldest = oldest->next, newest = newest->prev) {
+        const struct im_sent *a = WK_CONTAINER(oldest, struct im_sent, link);
+        const struct im_sent *b = WK_CONTAINER(newest, struct im_sent, link);
+        if (a->parcel->id >= id || b->parcel->id <= id)
+            return a->parcel->id == id ? a : b->parcel->id == id ? b : NULL;
+    }
+    return NULL;
+}
+
+/* A slot whose clients are to be closed will never answer: their logins end instead. */
+void im_window_unanswered(const struct im_slot *is, uint64_t id, bool *slots)
+{
+    const struct im_window *w = is->im->shards[wk_slot_shard(is->slot)->index].window;
+    const struct im_sent *s = w ? missed_find(is, id) : NULL;
+
+    for (uint32_t i = 0; s && i < s->n; i++)
+        slots[s->owed[i].slot] = s->owed[i].what == OWED_ALL;
+    for (uint32_t i = 0; w && w->n_missed && i < w->im->n_owners; i++)
+        slots[i] |= w->reach[i].missed;
+}
+
 static void missed_told(struct wk_call *c)
 {
     struct im_window *w = c->mark;

@@ -50,6 +50,7 @@ void im_parcel_set_head(struct im_parcel *p, const struct im_send_head *h)
 {
     p->named = h->bits & IM_SEND_LIST;
     p->api = h->bits & IM_SEND_API;
+    p->notifies = h->push;
     p->uids = h->uids;
     p->skip_conn = h->conn;
     p->skip_device = h->device_id;

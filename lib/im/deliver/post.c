@@ -6,6 +6,7 @@
  * settles all that waits. */
 #include "im/deliver/post.h"
 #include "base/cores.h"
+#include "im/level.h"
 #include "im/owner/owner.h"
 #include "im/user/user.h"
 
@@ -96,6 +97,13 @@ static void post_follow_link(struct im_posts *ps, uint16_t node)
     im_line_break(&ps->lines[node]);
 }
 
+static uint8_t post_bits(const struct im_walk *w)
+{
+    if (w->parcel->is_event)
+        return IM_PUSH_EVENT;
+    return im_away_is_deferred(w) && im_level(w->im) >= WK_LEVEL_4 ? IM_PUSH_WALKED : 0;
+}
+
 /* The call goes by the first slot of the shard, so that all of them keep their order. */
 static void post_send(struct im_posts *ps, const struct im_walk *w, uint16_t node,
                       const struct im_slot *only, const struct wk_buf *conns)
@@ -109,7 +117,7 @@ static void post_send(struct im_posts *ps, const struct im_walk *w, uint16_t nod
     im_line_put(b, &ps->lines[node]);
     wk_buf_u32(b, w->parcel->from);
     wk_buf_u64(b, w->parcel->id);
-    wk_buf_u8(b, w->parcel->is_event);
+    wk_buf_u8(b, post_bits(w));
     post_put_slots(ps, w, node, only);
     wk_buf_str(b, wk_buf_slice(conns));
     wk_buf_bytes(b, w->parcel->blob->p, w->parcel->blob->n);
@@ -267,12 +275,19 @@ bool im_post_leaves_out(struct im *im, const struct wk_shard *s, const struct im
     return true;
 }
 
-static void post_decide_away(struct im_posts *ps)
+static void post_end_decided(struct im_posts *ps)
 {
-    for (struct im_walk *w; (w = im_away_decide_next(ps));) {
+    for (struct wk_list *n; (n = wk_list_pop(&ps->decided));) {
+        struct im_walk *w = WK_CONTAINER(n, struct im_walk, link);
         if (!w->parcel->id)
             post_settle(ps, w);
     }
+}
+
+static void post_review(struct im_posts *ps)
+{
+    im_away_review(ps);
+    post_end_decided(ps);
 }
 
 void im_post_end(struct wk_shard *s, struct im_walk *w)
@@ -291,7 +306,7 @@ void im_post_end(struct wk_shard *s, struct im_walk *w)
     if (im_away_is_deferred(w)) {
         post_arm(ps);
         im_away_hold(ps, w);
-        post_decide_away(ps);
+        post_end_decided(ps);
         return;
     }
     if (w->report)
@@ -355,7 +370,7 @@ void im_post_again(struct im_slot *is, struct im_holder *h)
     if (h->whole)
         post_list_again(ps, &ps->open, &a);
     wk_buf_fini(&a.conns);
-    ps->settle_to = ps->pushed;
+    h->resent = ps->settle_to = ps->pushed;
 }
 
 /* ---- settling -------------------------------------------------------------------------------- */
@@ -469,7 +484,8 @@ static void post_look(struct wk_timer *t)
 
     if (atomic_load_explicit(&ps->im->held_bytes, memory_order_relaxed) > WK_KEPT_BYTES_MAX)
         post_give_up(ps);
-    post_decide_away(ps);
+    im_away_look(ps);
+    post_end_decided(ps);
     if (!ps->confirming && wk_list_empty(&ps->settling))
         post_begin_settling(ps);
     if (!ps->confirming && !wk_list_empty(&ps->settling) && post_is_answered(ps))
@@ -517,6 +533,9 @@ int im_posts_new(struct im *im)
         wk_list_init(&ps->settling);
         wk_list_init(&ps->pushes);
         wk_list_init(&ps->undecided);
+        wk_list_init(&ps->questions);
+        wk_list_init(&ps->decided);
+        ps->all_answered = post_review;
         for (uint32_t node = 0; node < WK_NODES_MAX; node++)
             im_line_begin(&ps->lines[node], wall_ms);
     }

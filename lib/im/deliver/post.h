@@ -1,8 +1,10 @@
-/* The state that post.c and away.c share.  @shard */
+/* The state that post.c, away.c and written.c share.  @shard */
 #ifndef WK_IM_DELIVER_POST_H
 #define WK_IM_DELIVER_POST_H
 #include "im/line.h"
 #include "im/deliver/internal.h"
+
+#define IM_AWAY_CELLS 1024
 
 /* Of a shard. */
 struct im_posts {
@@ -19,7 +21,12 @@ struct im_posts {
     bool unsure;              /* one of them was not answered well */
     struct wk_list undecided; /* struct im_walk (by link) that away.c holds, oldest first */
     size_t undecided_bytes;
-    bool stopped; /* away.c holds no more walks */
+    uint32_t held[IM_AWAY_CELLS]; /* how many of them, by a hash of the channel */
+    bool stopped;                 /* away.c holds no more walks */
+    struct wk_list questions;     /* struct im_question that are being made */
+    uint32_t asking;              /* those without an answer */
+    void (*all_answered)(struct im_posts *ps);
+    struct wk_list decided; /* struct im_walk (by link) whose reports away.c has completed */
     struct wk_timer look;
     struct wk_buf request, request_slots; /* of the call that is made; scratch */
     struct im_line lines[WK_NODES_MAX];
@@ -37,6 +44,11 @@ struct push {
 
 /* away.c */
 void im_away_hold(struct im_posts *ps, struct im_walk *w); /* the walk has ended, with its report */
-/* Completes the report of the oldest held walk and returns the walk, or NULL if it has to wait. */
-struct im_walk *im_away_decide_next(struct im_posts *ps);
+void im_away_review(struct im_posts *ps); /* completes the reports of those that are decided */
+void im_away_look(struct im_posts *ps);   /* the same, and asks the nodes about the others */
+
+/* written.c */
+/* number: the last push that the login's node has walked.  Send before the holders can change. */
+void im_written_ask(struct im_posts *ps, uint32_t slot, struct im_login *l, uint64_t number);
+void im_written_send(struct im_posts *ps);
 #endif

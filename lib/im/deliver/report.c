@@ -34,9 +34,7 @@ bool im_report_concerns(const struct im_parcel *p, wkim_slice uid)
 
 bool im_report_counts_login(const struct im *im, const struct im_login *l)
 {
-    const bool reachable = !l->holder || l->holder->here || l->holder->whole;
-
-    return reachable && !l->kicked && !l->coming &&
+    return im_login_is_reachable(l) && !l->kicked && !l->coming &&
            (l->level == WKIM_DEVICE_MASTER || im->opt.any_device_counts);
 }
 

@@ -116,7 +116,7 @@ static void walk_give(struct wk_shard *s, struct im_walk *w, struct walk_receive
 }
 
 /* A DELIVER has a report for its answer, also when nobody wants to know who is away. */
-static bool walk_asks(const struct im_walk *w)
+static bool walk_lists_away(const struct im_walk *w)
 {
     return w->report && (w->report->asks || !w->delivery);
 }
@@ -124,17 +124,19 @@ static bool walk_asks(const struct im_walk *w)
 static void walk_report(const struct wk_shard *s, struct im_walk *w, wkim_slice uid,
                         const struct im_user *u)
 {
-    if (!im_away_is_deferred(w) || (!u && !w->logins_unknown))
+    if (im_away_is_deferred(w) && (u || w->logins_unknown)) {
+        if (im_report_concerns(w->parcel, uid))
+            wk_buf_str(&w->unsure, uid);
+    } else if (walk_lists_away(w)) {
         im_report_note(w->report, s->index, uid, u);
-    else if (im_report_concerns(w->parcel, uid))
-        wk_buf_str(&w->unsure, uid);
+    }
 }
 
 static void walk_to(struct wk_shard *s, struct im_walk *w, struct walk_receiver *to)
 {
     if (w->over)
         return;
-    if (walk_asks(w))
+    if (w->report)
         walk_report(s, w, to->uid, to->user);
     walk_give(s, w, to);
 }
@@ -409,7 +411,7 @@ static void walk_form_convoy(struct wk_shard *s, struct walk_queue *q)
         walk_begin(s, w);
         walk_head_of(q)->batch = ++q->convoy;
         walk_head_of(q)->batch_bytes += (uint32_t)w->parcel->blob->n;
-        q->asks |= walk_asks(w);
+        q->asks |= walk_lists_away(w) || w->logins_unknown;
         q->copies_work += im_walk_copy_work(w->parcel->blob->n);
     }
 }

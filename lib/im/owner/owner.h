@@ -16,6 +16,13 @@ struct im_push {
     uint32_t batch, batch_bytes; /* the pushes that begin with this one, and their blobs; or 0 */
 };
 
+/* Bytes for a client since it connected: all of them, and those that its socket has taken. */
+struct im_output {
+    uint64_t queued, written;
+};
+/* Of a connection that takes no messages: it is closing, or not open yet. */
+#define IM_OUTPUT_LOST ((struct im_output){ UINT64_MAX, 0 })
+
 struct im_conn;
 struct im_conn_ops {
     /* The answer to im_owner_login.  code: WKIM_OK, or why the leader of the slot did not decide;
@@ -23,6 +30,7 @@ struct im_conn_ops {
     void (*login)(struct im_conn *c, int code, int32_t reason, uint16_t cause);
     void (*push)(struct im_conn *c, const struct im_push *p);
     void (*event)(struct im_conn *c, const struct wk_event *e);
+    struct im_output (*output)(const struct im_conn *c);
     /* DISCONNECT with text unless silent; the socket closes after delay_ms. */
     void (*kick)(struct im_conn *c, uint8_t reason, wkim_slice text, uint32_t delay_ms,
                  bool silent);

@@ -1,6 +1,8 @@
-/* IM_PUSH_FILTER: one job reads the rows of all candidates, then the shard drops the connected. */
+/* IM_PUSH_FILTER: one job reads the rows of all candidates, then the shard drops the devices
+ * whose connection has the message. */
 #include "im/push/push.h"
 #include "im/conversation/state.h"
+#include "im/deliver/written.h"
 #include "im/user/user.h"
 
 #define GATHER_MS 2000 /* a new leader waits this long for nodes to name their clients */
@@ -15,6 +17,7 @@ IM_REQUEST(found, FOUND_FIELDS)
 struct filter {
     struct im_slot *is;
     struct wk_call *call;
+    struct im_push_filter_at at;
     struct im_push_filter request;
     struct wk_buf row, others, json;
     struct wk_buf found; /* (found)* */
@@ -108,19 +111,30 @@ static bool filter_is_login_of(const struct im_login *l, const struct found *d)
     return !is_other;
 }
 
-static bool filter_is_connected(struct im_slot *is, const struct found *d)
+/* The best of the device's logins. */
+static enum im_receipt filter_receipt(const struct filter *f, const struct found *d)
 {
-    const struct im_user *u = im_user_find(is, d->uid);
+    const struct im_user *u = im_user_find(f->is, d->uid);
+    enum im_receipt best = IM_RECEIPT_MISSED;
 
-    if (!u)
-        return false;
-    for (const struct wk_list *n = u->logins.next; n != &u->logins; n = n->next) {
-        const struct im_login *l = WK_CONTAINER(n, struct im_login, link);
-        if (filter_is_login_of(l, d) && !l->kicked &&
-            (!l->holder || l->holder->here || l->holder->whole))
-            return true;
+    for (const struct wk_list *n = u ? u->logins.next : NULL; n && n != &u->logins; n = n->next) {
+        struct im_login *l = WK_CONTAINER(n, struct im_login, link);
+        if (best == IM_RECEIPT_WRITTEN || !filter_is_login_of(l, d))
+            continue;
+        const enum im_receipt one = im_written_receipt(f->is, l, f->at.stored_ms, f->at.answered);
+        best = one == IM_RECEIPT_MISSED ? best : one;
     }
-    return false;
+    return best;
+}
+
+static void filter_put_undecided(const struct filter *f, const struct found *d)
+{
+    struct wk_call *c = f->call;
+
+    im_push_target_add(&c->out,
+                       &(struct im_push_target){ .uid = d->uid, .device_id = d->device_id });
+    c->number[0]++;
+    c->code = c->out.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
 static void filter_continue(struct filter *f);
@@ -185,7 +199,10 @@ static void filter_continue(struct filter *f)
     if (c->code == WKIM_OK && f->found.n && !filter_knows_clients(f->is))
         c->code = WKIM_EBUSY;
     for (struct wk_cursor at = f->next; c->code == WKIM_OK && found_next(&d, &at); f->next = at) {
-        if (filter_is_connected(f->is, &d))
+        const enum im_receipt receipt = filter_receipt(f, &d);
+        if (receipt == IM_RECEIPT_PENDING)
+            filter_put_undecided(f, &d);
+        if (receipt != IM_RECEIPT_MISSED)
             continue;
         if (filter_count_unread(f, d.uid))
             return;
@@ -209,12 +226,23 @@ static void filter_rows_read(struct im_slot *is, struct wk_call *c)
     filter_continue(f);
 }
 
+/* The older request does not say which delivery it means, so a connection is enough. */
+static int filter_decode(struct filter *f, const struct wk_call *c)
+{
+    f->at = (struct im_push_filter_at){ .stored_ms = UINT64_MAX,
+                                        .answered = true,
+                                        .filter = wk_blob_slice(c->in) };
+    const int rc =
+        c->op == IM_PUSH_FILTER ? WKIM_OK : im_push_filter_at_decode(&f->at, f->at.filter);
+    return rc == WKIM_OK ? im_push_filter_decode(&f->request, f->at.filter) : rc;
+}
+
 enum wk_call_result im_push_filter_handle(struct im_slot *is, struct wk_call *c)
 {
     struct filter *f = c->mark = wk_calloc(1, sizeof(*f));
 
     c->number[0] = 0;
-    c->code = f ? im_push_filter_decode(&f->request, wk_blob_slice(c->in)) : WKIM_ENOMEM;
+    c->code = f ? filter_decode(f, c) : WKIM_ENOMEM;
     if (c->code == WKIM_OK) {
         const bool slow = f->request.candidates.n > QUICK_BYTES;
         f->is = is;

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "cluster/scatter.h"
 #include "im/deliver/deliver.h"
+#include "im/level.h"
 #include "im/message/audience.h"
 
 struct selection {
@@ -21,6 +22,11 @@ struct selection {
     struct im_members *mentioned;
     struct im_members *visibles; /* NULL: the message is for all recipients */
     struct wk_scatter *filters;
+    uint16_t filter_op;
+    bool filtered, any_failed;
+    struct wk_buf undecided; /* (str im_push_target)* */
+    bool *failed;            /* by slot: it was not reached, or could not answer */
+    bool unanswered[];       /* by slot: im_window_unanswered */
 };
 
 static void select_end(struct im_slot *is, struct wk_call *c)
@@ -33,6 +39,7 @@ static void select_end(struct im_slot *is, struct wk_call *c)
     im_members_unref(s->visibles);
     wk_scatter_free(s->filters);
     wk_buf_fini(&s->record);
+    wk_buf_fini(&s->undecided);
     wk_free(s);
     wk_call_finish(c);
 }
@@ -98,24 +105,53 @@ static int select_read_payload(struct selection *s)
     return rc;
 }
 
+/* A call would wait for a leader, and the other slots' recipients with it. */
+static bool select_reaches(const struct selection *s, uint32_t slot)
+{
+    const struct im_options *o = &s->is->im->opt;
+    const uint16_t leader = wk_cluster_leader(o->cluster, slot);
+
+    return s->is->im->alone || leader == o->node_id ||
+           (leader && wk_cluster_linked(o->cluster, leader));
+}
+
+static void select_begin_filter(const struct selection *s, uint32_t slot, struct wk_buf *filter)
+{
+    if (s->filter_op == IM_PUSH_FILTER_AT)
+        im_push_filter_at_encode(filter,
+                                 &(struct im_push_filter_at){ .stored_ms = s->message.timestamp_ms,
+                                                              .answered = !s->unanswered[slot] });
+    im_push_filter_encode(filter, &(struct im_push_filter){ .key = s->request.key,
+                                                            .seq = s->request.seq,
+                                                            .badge = s->is->im->opt.push_badge });
+}
+
+/* The candidates are gone through twice if a slot fails: then its own are left undecided. */
 static void select_add(struct selection *s, wkim_slice uid, wkim_slice device_id)
 {
     if (!uid.n || wk_slice_eq(uid, s->message.from_uid) ||
         (s->visibles && !im_members_has(s->visibles, uid)))
         return;
+    const uint32_t slot = wk_cluster_slot_of(wk_slot_cluster(s->is->slot), uid);
+    if (s->filtered) {
+        if (s->failed[slot])
+            im_push_target_add(&s->undecided,
+                               &(struct im_push_target){ .uid = uid, .device_id = device_id });
+        return;
+    }
+    if (!wk_scatter_answer(s->filters, slot) && (s->failed[slot] || !select_reaches(s, slot))) {
+        s->failed[slot] = s->any_failed = true;
+        return;
+    }
     const struct im_push_candidate candidate = {
         .uid = uid,
         .device_id = device_id,
         .mentioned = s->mentioned && im_members_has(s->mentioned, uid),
     };
-    struct wk_buf *filter =
-        wk_scatter_request(s->filters, wk_cluster_slot_of(wk_slot_cluster(s->is->slot), uid));
+    struct wk_buf *filter = wk_scatter_request(s->filters, slot);
 
     if (!filter->n)
-        im_push_filter_encode(filter,
-                              &(struct im_push_filter){ .key = s->request.key,
-                                                        .seq = s->request.seq,
-                                                        .badge = s->is->im->opt.push_badge });
+        select_begin_filter(s, slot, filter);
     im_push_candidate_encode(filter, &candidate);
 }
 
@@ -152,13 +188,16 @@ static int select_add_recipients(struct selection *s)
                           select_add_member, s);
 }
 
-static void select_add_again(struct selection *s)
+static int select_add_candidates(struct selection *s)
 {
     struct wk_cursor only = wk_cursor(s->request.only);
     struct im_push_target t;
 
+    if (!s->request.only.n)
+        return select_add_recipients(s);
     while (im_push_target_decode(&t, wk_cursor_str(&only)) == WKIM_OK)
         select_add(s, t.uid, t.device_id);
+    return WKIM_OK;
 }
 
 static void select_read_candidates(struct im_slot *is, struct wk_call *c)
@@ -171,10 +210,8 @@ static void select_read_candidates(struct im_slot *is, struct wk_call *c)
         rc = im_audience_subscribers(s->audience, &s->subscribers);
     if (rc == WKIM_OK)
         rc = select_read_payload(s);
-    if (rc == WKIM_OK && s->request.only.n)
-        select_add_again(s);
-    else if (rc == WKIM_OK)
-        rc = select_add_recipients(s);
+    if (rc == WKIM_OK)
+        rc = select_add_candidates(s);
     c->code = im_push_optional(rc);
 }
 
@@ -186,6 +223,10 @@ static int select_keep(struct selection *s, wkim_slice target)
     uint64_t own_seq = 0;
     int rc = im_push_target_decode(&t, target);
 
+    if (rc == WKIM_OK && !t.json.n) {
+        wk_buf_str(&s->undecided, target);
+        return WKIM_OK;
+    }
     if (rc == WKIM_OK)
         rc = im_audience_receives(s->audience, &s->channel, t.uid, s->request.seq);
     if (rc != WKIM_OK)
@@ -205,9 +246,17 @@ static void select_read_answer(struct im_slot *is, struct wk_call *c)
     wk_buf_str(&c->out, wk_buf_slice(&s->record));
     for (uint32_t slot = 0; slot < wk_cluster_slot_count(wk_slot_cluster(is->slot)); slot++) {
         struct wk_cursor *targets = wk_scatter_answer(s->filters, slot);
-        while (c->code == WKIM_OK && targets && wk_cursor_left(targets))
+        while (c->code == WKIM_OK && !s->failed[slot] && targets && wk_cursor_left(targets))
             c->code = select_keep(s, wk_cursor_str(targets));
     }
+    if (c->code == WKIM_OK && s->any_failed)
+        c->code = select_add_candidates(s);
+    wk_buf_bytes(&c->out, s->undecided.p, s->undecided.n);
+    c->number[1] = s->undecided.n;
+    if (s->undecided.oom || c->out.oom)
+        c->code = WKIM_ENOMEM;
+    else if (s->undecided.n && c->op == IM_PUSH_SELECT)
+        c->code = WKIM_EBUSY;
 }
 
 /* ---- on the shard ---------------------------------------------------------------------------- */
@@ -223,8 +272,12 @@ static void select_filtered(struct wk_scatter *filters)
 {
     struct selection *s = wk_scatter_user(filters);
 
-    s->call->code = wk_scatter_code(filters);
-    if (s->call->code == WKIM_OK && wk_scatter_sum(filters))
+    s->filtered = true;
+    for (uint32_t slot = 0; slot < s->is->im->n_owners; slot++) {
+        s->failed[slot] |= wk_scatter_code_of(filters, slot) != WKIM_OK;
+        s->any_failed |= s->failed[slot];
+    }
+    if (s->any_failed || wk_scatter_sum(filters))
         select_read(s, select_read_answer, select_end);
     else
         select_end(s->is, s->call);
@@ -235,13 +288,14 @@ static void select_ask(struct im_slot *is, struct wk_call *c)
     struct selection *s = c->mark;
 
     if (c->code == WKIM_OK)
-        wk_scatter_send(s->filters, IM_PUSH_FILTER, select_filtered, s);
+        wk_scatter_send(s->filters, s->filter_op, select_filtered, s);
     else
         select_end(is, c);
 }
 
 static void select_begin(struct im_slot *is, struct wk_call *c)
 {
+    c->stage = 0;
     if (c->code == WKIM_OK)
         select_read(c->mark, select_read_candidates, select_ask);
     else
@@ -250,10 +304,15 @@ static void select_begin(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_push_select_handle(struct im_slot *is, struct wk_call *c)
 {
-    struct selection *s = c->mark = wk_calloc(1, sizeof(*s));
+    struct selection *s = c->mark = wk_calloc(1, sizeof(*s) + (size_t)2 * is->im->n_owners);
+    struct im_push_select_row row = { .select = wk_blob_slice(c->in) };
 
-    c->number[0] = 0;
-    c->code = s ? im_push_select_decode(&s->request, wk_blob_slice(c->in)) : WKIM_ENOMEM;
+    c->number[0] = c->number[1] = 0;
+    c->code = s ? WKIM_OK : WKIM_ENOMEM;
+    if (c->code == WKIM_OK && c->op == IM_PUSH_SELECT_ROW)
+        c->code = im_push_select_row_decode(&row, row.select);
+    if (c->code == WKIM_OK)
+        c->code = im_push_select_decode(&s->request, row.select);
     if (c->code == WKIM_OK)
         c->code = wk_scatter_new(&s->filters, wk_slot_cluster(is->slot), wk_slot_shard(is->slot));
     if (c->code != WKIM_OK) {
@@ -265,6 +324,12 @@ enum wk_call_result im_push_select_handle(struct im_slot *is, struct wk_call *c)
     s->store = wk_slot_store(is->slot);
     s->id = im_key_id(&s->request.key);
     s->group = s->request.key.type != WKIM_CHANNEL_PERSON;
+    s->filter_op =
+        is->im->alone || im_level(is->im) >= WK_LEVEL_4 ? IM_PUSH_FILTER_AT : IM_PUSH_FILTER;
+    s->failed = s->unanswered + is->im->n_owners;
+    if (row.id)
+        im_window_unanswered(is, row.id, s->unanswered);
+    c->stage = IM_PUSH_ASKS_SOURCE;
     const int rc = im_audience_start(&s->audience, is, c, &s->request.key, select_begin);
     if (rc != WKIM_OK) {
         c->code = rc;

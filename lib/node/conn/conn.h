@@ -14,6 +14,7 @@ struct wk_transport_ops {
     /* Writes the output that waits.  WKIM_OK; WKIM_EAGAIN: some is left, and the transport calls
      * flush again when it can; WKIM_EIO: the transport is gone. */
     int (*flush)(struct wk_conn *c);
+    uint64_t (*written)(const struct wk_conn *c); /* of out_bytes, those that reached the socket */
     void (*read)(struct wk_conn *c);             /* reads what waited for the connection's turn */
     void (*want_input)(struct wk_conn *c, bool on);
     void (*detach)(struct wk_conn *c);           /* the connection leaves this shard */

@@ -24,6 +24,9 @@ struct wkim_session {
     uint32_t in_max;
     struct wk_buf current;       /* transport side: frames being drained */
     size_t current_at;
+    uint64_t drained;            /* transport side: bytes of all frames so far */
+    _Atomic uint64_t written;    /* of these; all, unless the transport calls wk_foreign_written */
+    bool tells_written;
     size_t draining;             /* bytes of current, under the lock */
     uint32_t in_held;            /* memory of in, counted while it is no client yet */
     bool posted;                 /* notification under way */
@@ -230,6 +233,17 @@ static int foreign_flush(struct wk_conn *c)
     return rc;
 }
 
+/* Output for a transport that has gone is dropped without being counted. */
+static uint64_t foreign_written(const struct wk_conn *c)
+{
+    struct wkim_session *s = c->foreign;
+
+    pthread_mutex_lock(&s->lock);
+    const bool gone = s->closing;
+    pthread_mutex_unlock(&s->lock);
+    return gone ? 0 : atomic_load_explicit(&s->written, memory_order_relaxed);
+}
+
 static void foreign_want_input(struct wk_conn *c, bool on)
 {
     struct wkim_session *s = c->foreign;
@@ -290,6 +304,7 @@ static void foreign_close(struct wk_conn *c)
 static const struct wk_transport_ops foreign_ops = {
     .flush = foreign_flush, .read = foreign_read, .want_input = foreign_want_input,
     .detach = foreign_detach, .attach = foreign_attach, .close = foreign_close,
+    .written = foreign_written,
 };
 
 /* ---- transport side -------------------------------------------------------------------------- */
@@ -405,9 +420,18 @@ int wkim_session_drain(wkim_session *s, wkim_slice *out, int *text)
     uint8_t is_text = wk_cursor_u8(&c);
     *out = wk_cursor_bytes(&c, n);
     s->current_at = s->current.n - wk_cursor_left(&c);
+    s->drained += n;
+    if (!s->tells_written)
+        atomic_store_explicit(&s->written, s->drained, memory_order_relaxed);
     if (text)
         *text = is_text;
     return 1;
+}
+
+void wk_foreign_written(wkim_session *s)
+{
+    s->tells_written = true;
+    atomic_store_explicit(&s->written, s->drained, memory_order_relaxed);
 }
 
 const struct wk_quota *wk_foreign_quota(wkim_session *s)

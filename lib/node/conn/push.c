@@ -54,6 +54,15 @@ static void push_event(struct im_conn *ic, const struct wk_event *e)
     wk_conn_wake(c);
 }
 
+static struct im_output push_output(const struct im_conn *ic)
+{
+    const struct wk_conn *c = WK_CONTAINER(ic, struct wk_conn, im);
+
+    if (c->closed || wk_session_state(c->session) != WK_SESSION_OPEN)
+        return IM_OUTPUT_LOST;
+    return (struct im_output){ c->out_bytes + wk_session_out(c->session).n, c->tr->written(c) };
+}
+
 static void push_kick(struct im_conn *ic, uint8_t reason, wkim_slice text, uint32_t delay_ms,
                       bool silent)
 {
@@ -139,6 +148,7 @@ static uint64_t push_weigh(const struct im_conn *ic, uint8_t order)
 const struct im_conn_ops wk_conn_im_ops = { .login = wk_conn_on_login,
                                             .push = push_one,
                                             .event = push_event,
+                                            .output = push_output,
                                             .kick = push_kick,
                                             .close = push_close,
                                             .describe = push_describe,

@@ -118,6 +118,11 @@ static int socket_flush(struct wk_conn *c)
     return WKIM_OK;
 }
 
+static uint64_t socket_written(const struct wk_conn *c)
+{
+    return c->out_bytes;
+}
+
 /* The socket stays polled until it is readable while no input is wanted: during a login it hardly
  * ever is, which saves two system calls. */
 static void socket_want_input(struct wk_conn *c, bool on)
@@ -156,6 +161,7 @@ static void socket_close(struct wk_conn *c)
 static const struct wk_transport_ops socket_ops = {
     .flush = socket_flush, .read = socket_read, .want_input = socket_want_input,
     .detach = socket_detach, .attach = socket_attach, .close = socket_close,
+    .written = socket_written,
 };
 
 static void socket_adopt(struct wk_shard *s, struct wk_post *p)

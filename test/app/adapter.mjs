@@ -1,5 +1,6 @@
 // wkim-client with the published SDKs, against a real node.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { install } from '../../examples/app/node_modules/wkim-client/dist/index.js';
 import { JsClient } from '../sdk/js_client.mjs';
 import { Server } from '../sdk/server.mjs';
@@ -121,6 +122,24 @@ try {
     const put = async (body, more) => (await fetch(url, { method: 'PUT', body, headers: { ...headers, ...more } })).status;
     assert.deepEqual([await put('abc'), await put('ab', { 'Content-Type': 'text/html' }), await put('ab'), await put('cd'),
       (await fetch(url.split('?')[0])).status], [403, 403, 200, 412, 403]);
+  });
+  await test('after a restore, lost conversations go and their numbers are used again', async () => {
+    const say = (content) => server.send('eve', 'dan', 1, { type: 1, content });
+    const dan = await open('1.3.5', 'dan');
+    await say('kept');
+    const { dir } = await server.post('/cluster/backup', { name: 'adapter' });
+    await away(dan, () => Promise.all([say('lost'), server.send('fay', 'dan', 1, { type: 1, content: 'lost' })]));
+    await away(dan, async () => {
+      await server.stop();
+      server.options.rootDir += '-restored';
+      await server.configure();
+      execFileSync(server.binary, ['restore', dir, '--config', server.config], { stdio: 'pipe' });
+      await server.start();
+    });
+    assert.deepEqual(dan.sdk.conversationManager.conversations.map((c) => [c.channel.channelID, c.unread]), [['eve', 1]]);
+    await away(dan, () => say('new'));
+    assert.deepEqual(dan.texts('eve'), ['kept', 'lost', 'new']);
+    dan.chat.close();
   });
 } finally {
   await Promise.all([server.end(), site.end()]);

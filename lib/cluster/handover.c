@@ -126,7 +126,9 @@ static uint64_t handover_rank(const struct wk_slot *s, uint64_t member, uint64_t
 {
     const uint16_t node = wk_member_node(member);
     const uint64_t lost_ms = wk_cluster_link_lost_ms(s->cluster, node);
-    const bool steady = !lost_ms || s->shard->wall_ms >= lost_ms + STEADY_MS;
+    /* It may lie in the future, if the time has been corrected since. */
+    const bool steady = !lost_ms || s->shard->wall_ms >= lost_ms + STEADY_MS ||
+                        s->shard->wall_ms + STEADY_MS < lost_ms;
 
     if (wk_cluster_health(s->cluster, node, s->shard->now_ms) != WK_HEALTH_WELL)
         return (uint16_t)(s->handover.fled_to - node);

@@ -315,6 +315,7 @@ struct im {
     uint32_t n_owners;
     struct im_recent refused;     /* SENDs; apart: a flood of them pushes out nothing else */
     pthread_mutex_t refused_lock; /* of its writers */
+    uint64_t began_us;            /* monotonic */
 };
 
 /* Unix time; for reads on other threads than the shard's. */

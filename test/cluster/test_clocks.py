@@ -7,11 +7,13 @@ import three
 from three import srv
 
 # isort: split
+import wkproto
 from test_metrics import scrape
 
 DAY_S = 86400
 OPTIONS = {"cluster": {"slotCount": f.load.SLOTS},
-           "retention": {"on": True, "maxAge": "30d", "scanInterval": "1s"}}
+           "retention": {"on": True, "maxAge": "30d", "scanInterval": "1s"}, "tokenAuthOn": True}
+TWINS = {f.load.slot_of(name): name for name in (f"twin{i}" for i in range(200))}.values()  # one in each slot
 
 
 class Site(three.Running, unittest.TestCase):
@@ -47,6 +49,17 @@ class Site(three.Running, unittest.TestCase):
                 for stamp_s in message["timestamp"], ((message["message_id"] >> 22) + 1288834974657) / 1000:
                     self.assertTrue(began_s - 15 <= stamp_s <= time.time() + 2, message)
 
+    def assert_tokens_and_mutes_last(self):
+        """Set through the node with the wrong clock for an hour, and judged by the leader of every slot."""
+        wrong = self.nodes[-1]
+        for uid in f.load.ROOMS:
+            self.post(wrong, "/user/token", {"uid": uid, "token": "t", "device_flag": 0, "expire": 3600})
+            wkproto.login(self.nodes[0].tcp, uid, token="t").close()
+            chat = {"channel_id": "ann", "channel_type": 1}
+            self.post(wrong, "/message/send", {**f.MESSAGE, "channel_id": uid})
+            self.post(wrong, "/conversations/settings", {"uid": uid, "mute_until": int(time.time()) + 3600, **chat})
+            self.assertEqual(self.post(wrong, "/conversations/unread", {"uid": uid})["total"], 0)
+
     def await_problems(self, *wanted):
         """(key, node) of the problems with clocks, in every node's verdict."""
         def check():
@@ -58,17 +71,12 @@ class Site(three.Running, unittest.TestCase):
     def await_retention_pass(self):
         """Limits by count do not depend on the time. The second trim shows that a whole pass has ended."""
         for _ in range(2):
-            for room in f.load.ROOMS:
-                twin = next(name for name in (f"{room}-{i}" for i in range(999)) if f.load.slot_of(name) == f.load.slot_of(room))
+            for twin in TWINS:
                 self.post(self.nodes[0], "/channel/retention", {"channel_id": twin, "channel_type": 2, "max_messages": 1})
-                self.twins[room] = twin
                 for _ in range(2):
                     self.send(self.nodes[0], twin, client_msg_no="")
-            for twin in self.twins.values():
+            for twin in TWINS:
                 srv.eventually(lambda twin=twin: self.assertEqual(len(self.history(twin)), 1), 60)
-
-    def setUp(self):
-        self.twins = {}
 
 
 class Cluster(Site):
@@ -83,8 +91,12 @@ class Cluster(Site):
             self.send_everywhere(expire=3600)
             self.await_problems(("clock_offset", 2))
             self.assertAlmostEqual(scrape(wrong).get("wkim_clock_offset_seconds"), offset_s, delta=10)
+            self.assert_tokens_and_mutes_last()
             self.await_retention_pass()
             self.assert_all_kept_with_true_times(began_s)
+        trace = wrong.call("GET", f"/message/trace?client_msg_no={f.load.ROOMS[0]}-0")[1]
+        self.assertIn("known_since_ms", trace)
+        self.assertLess(trace["known_since_ms"], time.time() * 1000)
         wrong.kill()
         wrong.start(three.READY_S)
         self.send_everywhere()

@@ -1,10 +1,10 @@
 COMPAT_TESTS := test_rolling test_programs test_data test_bindings test_consumers test_names test_backup_levels \
-  test_search_levels test_level_3 $(if $(LONG),test_between)
+  test_search_levels test_level_3 test_wrong_clock $(if $(LONG),test_between)
 
 .PHONY: compat compat-planted compat-builds
 compat-builds: deps
 	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_SDK) git iproute2 ccache clang postgresql python3-venv)
-	@$(MAKE) -j$(JOBS) --no-print-directory all mirror
+	@$(MAKE) -j$(JOBS) --no-print-directory all mirror $(B)/test/fault/shim.so
 	@JOBS=$(JOBS) python3 test/compat/releases.py
 	@python3 test/compat/test_bindings.py
 	@cd test/compat/goapi && go build -buildvcs=false -o ../../../build/compat/goapi

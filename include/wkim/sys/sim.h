@@ -52,7 +52,9 @@ enum wkim_sim_fault_kind {
     WKIM_SIM_FULL_DISK = 6,
     /* These happen once. */
     WKIM_SIM_PAUSE = 7,     /* the node stands still for `value` ms, as by SIGSTOP */
-    WKIM_SIM_CLOCK_STEP = 8 /* the wall clock jumps by `value` ms; only this may be negative */
+    /* The wall clock jumps by `value` ms; only this may be negative.  Nodes follow a majority's
+     * clocks within 3 s; see also retention.clockStepDelay. */
+    WKIM_SIM_CLOCK_STEP = 8
 };
 WKIM_API int wkim_sim_fault(wkim_sim *s, uint32_t host, int kind, int32_t value);
 WKIM_API void wkim_sim_heal(wkim_sim *s); /* all links and disks work again */

@@ -111,8 +111,11 @@ static void recall_read(struct im *im, struct wk_call *c)
         const uint64_t since_ms = im_recent_each(&im->shards[i].recent, recall_take, &s);
         c->number[0] = since_ms > c->number[0] ? since_ms : c->number[0];
     }
-    if (s.cut)
-        c->number[0] = im_wall_ms(im);
+    const uint64_t now_ms = im_wall_ms(im);
+    if (s.cut || !im->opt.recent_bytes)
+        c->number[0] = now_ms;
+    else if (c->number[0] > now_ms) /* the node started with a clock that was ahead */
+        c->number[0] = now_ms - (wk_clock_now_us(im->opt.clock) - im->began_us) / 1000;
     wk_buf_fini(&s.rest);
 }
 

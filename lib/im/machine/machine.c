@@ -402,6 +402,7 @@ int im_new(struct im **out, const struct im_options *opt)
     if (!im)
         return WKIM_ENOMEM;
     im->opt = *opt;
+    im->began_us = wk_clock_now_us(opt->clock);
     im->opt.quotas = opt->quotas ? opt->quotas : wk_quotas;
     im->shards = wk_calloc(opt->n_shards, sizeof(*im->shards));
     int rc = im->shards ? wk_clock_random(opt->clock, &seed, sizeof(seed)) : WKIM_ENOMEM;

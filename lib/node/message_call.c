@@ -22,7 +22,8 @@ static int message_make_msg_no(const struct wkim_node *n, char out[34])
 int64_t wk_message_next_id(struct wkim_node *n)
 {
     pthread_mutex_lock(&n->api_lock);
-    struct wk_snowflake *ids = wk_clocks_is_settled(n->time.clocks) ? &n->api_ids : &n->early_ids;
+    const bool settled = n->time.clocks && wk_clocks_is_settled(n->time.clocks);
+    struct wk_snowflake *ids = settled ? &n->api_ids : &n->early_ids;
     int64_t id = wk_snowflake_next(ids, wk_clock_wall_ms(n->clock));
     pthread_mutex_unlock(&n->api_lock);
     return id;

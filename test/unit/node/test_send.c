@@ -60,6 +60,13 @@ static void an_id_made_before_is_the_id_of_the_message(void **state)
     s.message_id = -1;
     assert_int_not_equal(wkim_message_send(t.n, &s, t.q, 0), WKIM_OK);
     assert_int_equal(wkim_message_id_make(NULL), 0);
+    wkim_config *cfg;
+    wkim_node *unstarted;
+    assert_int_equal(wkim_config_new(&cfg), WKIM_OK);
+    assert_int_equal(wkim_node_new(&unstarted, cfg), WKIM_OK);
+    assert_true(wkim_message_id_make(unstarted) > 0);
+    wkim_node_free(unstarted);
+    wkim_config_free(cfg);
 }
 
 static void a_caller_of_the_older_struct_gets_an_id_made(void **state)

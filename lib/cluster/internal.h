@@ -106,6 +106,7 @@ struct wk_slot {
     uint64_t read_lo, read_hi, read_bytes; /* that question */
     uint64_t hard_term;
     uint64_t lead_term;         /* since which it leads without a break; 0: others may lead */
+    uint64_t ended_term;        /* of its latest leadership that is over; 0: none */
     struct wk_persist *newest_persist; /* of those in flight */
     bool log_moves;             /* the log is told to begin behind the state */
     struct wk_buf batch;        /* commands of the next entry */

@@ -420,6 +420,8 @@ static void peers_link_came(struct wk_slot *s, uint16_t node)
     wk_slot_count(s);
     if (s->leading)
         atomic_store(&s->all_have, 0); /* it is told again: the node may have started anew */
+    if (s->ended_term && !s->leading) /* the node may have no link to the next leader */
+        peers_send_led(s, node, s->ended_term, false);
     if (s->serving)
         peers_send_led(s, node, s->lead_term, true);
     else if (!s->leader && s->raft && s->cure != WK_CURE_OPEN && wk_replica_begins(s))

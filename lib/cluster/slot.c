@@ -64,6 +64,7 @@ void wk_slot_lead_ends(struct wk_slot *s)
 {
     s->leading = s->serving = false;
     wk_peers_tell(s, false); /* before the calls come back, so that they go elsewhere */
+    s->ended_term = s->lead_term;
     s->lead_term = 0;
     wk_count(&wk_slot_runner(s)->count.leaders_lost, 1);
     wk_slot_count(s);

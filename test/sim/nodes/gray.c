@@ -178,10 +178,14 @@ static void check_leaders(const struct gray *g)
             world_fail(g->world, "leaders", "n%u is slow and leads slot %u", g->slow, slot);
 }
 
+/* Nodes must not depend on failed calls to learn of a fault, so half the runs are nearly idle. */
 static void watch(struct gray *g)
 {
-    for (unsigned s = 0; s < LIMIT_S; s++)
+    const unsigned busy_s = draw(&g->rng, 2) ? LIMIT_S : g->slow != 0;
+
+    for (unsigned s = 0; s < busy_s; s++)
         chat(g);
+    pass(g, (LIMIT_S - busy_s) * WK_SIM_S);
     g->watching = true;
     for (unsigned s = 0; s < WATCH_S && !g->world->rule; s++) {
         chat(g);

@@ -93,6 +93,24 @@ static void a_relay_takes_over_before_anybody_worries(void **state)
     assert_int_equal(nodes_leader(&n, 0), leader);
 }
 
+/* The next leader cannot announce itself there, so only the former one can correct the route. */
+static void a_node_that_missed_the_end_of_a_leadership_is_told(void **state)
+{
+    (void)state;
+    const unsigned leader = (unsigned)nodes_leader(&n, 0), other = (leader + 1) % 3;
+    const unsigned heir = (leader + 2) % 3;
+    struct wk_slot *s = wk_cluster_slot(n.node[leader].cluster, 0);
+
+    nodes_cut(&n, other, leader);
+    nodes_cut(&n, other, heir);
+    assert_int_equal(wk_slot_hand_over(s, (uint16_t)(heir + 1)), WKIM_OK);
+    nodes_pass(&n, 500);
+    assert_int_equal(nodes_leader(&n, 0), heir);
+    nodes_join(&n, other, leader);
+    nodes_pass(&n, 6000);
+    assert_int_equal(told_of(other, 0).code, WKIM_ENOLEADER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -100,6 +118,7 @@ int main(void)
         THREE(who_is_cut_off_names_the_nodes_that_it_misses),
         THREE(a_leader_without_a_link_is_named),
         THREE(a_relay_takes_over_before_anybody_worries),
+        THREE(a_node_that_missed_the_end_of_a_leadership_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

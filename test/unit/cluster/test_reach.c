@@ -103,6 +103,7 @@ static void a_node_that_missed_the_end_of_a_leadership_is_told(void **state)
 
     nodes_cut(&n, other, leader);
     nodes_cut(&n, other, heir);
+    (void)cl_poll(&n.node[leader], wk_slot_shard(s)->index);
     assert_int_equal(wk_slot_hand_over(s, (uint16_t)(heir + 1)), WKIM_OK);
     nodes_pass(&n, 500);
     assert_int_equal(nodes_leader(&n, 0), heir);

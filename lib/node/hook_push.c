@@ -315,7 +315,7 @@ static void push_selected(struct wk_call *c)
     push_count_in(s, NULL);
     s->done = true;
     s->done_ms = h->shard->now_ms;
-    if (h->draining || !h->node->started)
+    if (h->draining)
         return; /* its row stays for the next leader */
     chat->window += c->code == WKIM_OK && !s->slow && chat->window < WINDOW_MAX;
     push_advance(chat);

@@ -36,7 +36,11 @@ class Notify(three.Running, unittest.TestCase):
         srv.eventually(lambda: self.assertEqual(devices(cluster, erased), {}), 60)
         cluster.lose(cluster.leader_of("room"))
         pushed.recover()
-        self.assertEqual(sorted(device["uid"] for device in pushed.wait(sent)["devices"]), others)
+        pushed.wait(sent)       # those whose slot had no leader come in a later event
+        for node in cluster.up:
+            srv.eventually(lambda node=node: self.assertIn('wkim_webhook_queue_depth{event="msg.push"} 0',
+                                                           node.call("GET", "/metrics", port="manager")[1]), 60)
+        self.assertEqual(sorted(device["uid"] for event in pushed.accepted for device in event["devices"]), others)
 
     def test_removed_members_get_a_hint_on_every_node(self):
         cluster = self.start()

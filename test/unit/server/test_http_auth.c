@@ -25,6 +25,12 @@ int wk_req_is_local(const struct wk_req *r)
     return local;
 }
 
+int64_t wk_req_time_s(const struct wk_req *r)
+{
+    (void)r;
+    return 0;
+}
+
 wkim_slice wk_req_query(struct wk_req *r, const char *key)
 {
     (void)r;

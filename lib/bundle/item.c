@@ -284,7 +284,7 @@ static bool item_take_base64(struct wk_buf *b, const json_t *v, wkim_slice *out)
 
     if (!json_is_string(v) || s.n > b->cap - b->n)
         return false;
-    const wkim_ssize n = s.n ? wk_base64_decode(b->p + b->n, s.p, s.n) : 0;
+    const wkim_ssize n = s.n ? wk_base64_decode_lines(b->p + b->n, s) : 0;
     *out = wk_slice(b->p + b->n, n < 0 ? 0 : (size_t)n);
     b->n += out->n;
     return n >= 0;

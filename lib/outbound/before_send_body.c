@@ -41,7 +41,7 @@ static const char *body_rewrite(wkim_reply *offer, const json_t *payload)
 
     if (!bytes)
         return "out of memory";
-    const wkim_ssize n = text.n ? wk_base64_decode(bytes, text.p, text.n) : 0;
+    const wkim_ssize n = text.n ? wk_base64_decode_lines(bytes, text) : 0;
     if (n > 0)
         (void)wkim_admit_replace(offer, wk_slice(bytes, (size_t)n));
     wk_free(bytes);

@@ -158,6 +158,14 @@ class BeforeSend(srv.Running, unittest.TestCase):
         self.assertEqual(result()[0], 200)
         self.assertEqual(self.stored(), [b"****", long])
 
+    def test_a_rewrite_may_have_line_breaks(self):
+        self.start()
+        for end in "\n", "\r\n":
+            result = self.post(b"darn")
+            self.request().answer(allow=True, payload=base64.encodebytes(b"*" * 200).decode().replace("\n", end))
+            self.assertEqual(result()[0], 200)
+        self.assertEqual(self.stored(), [b"*" * 200] * 2)
+
     def test_rewrite_beyond_the_payload_limit_is_refused(self):
         self.start(on_error="allow")
         result = self.post(b"x" * 700_000)

@@ -34,7 +34,7 @@ static int event_snapshot(struct im_lane *l, wkim_slice base64)
         return WKIM_OK;
     if (wk_buf_reserve(&l->snapshot, base64.n / 4 * 3 + 1) != WKIM_OK)
         return WKIM_ENOMEM;
-    const wkim_ssize n = wk_base64_decode(l->snapshot.p, base64.p, base64.n);
+    const wkim_ssize n = wk_base64_decode_lines(l->snapshot.p, base64);
     if (n < 0 || n > IM_SNAPSHOT_BYTES_MAX)
         return WKIM_EPROTO;
     l->snapshot.n = (size_t)n;

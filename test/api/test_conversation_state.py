@@ -87,6 +87,14 @@ class State(srv.Running, unittest.TestCase):
         bob.ok(READ, message_seq=4)
         self.assertEqual(bob.totals(), (0, 0))
 
+    def test_mute_until_in_finer_units_means_that_moment(self):
+        self.ann.send("a")
+        moment = 4_000_000_000
+        for given, kept in [(moment, moment), (moment * 1000 - 999, moment), (moment * 10**6, moment), (moment * 10**9, moment),
+                            (253402300799, 253402300799), (10**12, 10**12), (2**63 - 1, 2**63 - 1)]:
+            self.bob.ok(SETTINGS, mute_until=given)
+            srv.eventually(lambda kept=kept: self.assertEqual([entry["mute_until"] for entry in self.bob.sync()], [kept]))
+
     def test_refusals(self):
         for path, body in [(SETTINGS, {}), (SETTINGS, {"extra": "x" * 1025}), (SETTINGS, {"mute_until": -2}),
                            (SETTINGS, {"pinned": "yes"}), (READ, {}), (CLEAR, {"message_seq": -1}), (UNREAD, {"uid": ""}),

@@ -9,6 +9,7 @@
 
 #define KEYS_MAX 16
 #define SKEW_MS 60000
+#define ENTRA_BACKDATES_MS 300000
 #define LATEST_S 253402300800.0 /* the year 10000; a later time is one in milliseconds */
 
 struct clients {
@@ -75,6 +76,24 @@ static bool clients_time(const json_t *claim, uint64_t *ms)
     return !claim || json_is_null(claim) || json_is_number(claim);
 }
 
+/* Microsoft Entra dates iat and nbf five minutes back.  Azure AD B2C (b2clogin.com) does not. */
+static bool clients_is_backdated(const json_t *claims)
+{
+    static const char *const hosts[] = {
+        "login.microsoftonline.com",        "sts.windows.net",      "login.microsoftonline.us",
+        "login.partner.microsoftonline.cn", "sts.chinacloudapi.cn",
+    };
+    const char *issuer = json_string_value(json_object_get(claims, "iss"));
+
+    if (!issuer || strncmp(issuer, "https://", 8) != 0)
+        return false;
+    const wkim_slice host = wk_slice(issuer + 8, strcspn(issuer + 8, "/"));
+    for (size_t i = 0; i < sizeof(hosts) / sizeof(hosts[0]); i++)
+        if (wk_slice_eq(host, wk_str(hosts[i])))
+            return true;
+    return wk_slice_ends_with(host, WK_LIT(".ciamlogin.com"));
+}
+
 static enum im_refusal clients_check_claims(const struct clients *c, const struct wk_jwt *token,
                                             const struct im_credentials *login,
                                             struct im_grant *out)
@@ -99,6 +118,10 @@ static enum im_refusal clients_check_claims(const struct clients *c, const struc
         return IM_REFUSED_JWT_AUDIENCE;
     if (start_ms > login->now_ms + SKEW_MS || out->issued_ms > login->now_ms + SKEW_MS)
         return IM_REFUSED_JWT_EARLY;
+    /* A token cannot come from the future, so a younger one was not dated back. */
+    if (out->issued_ms && out->issued_ms + ENTRA_BACKDATES_MS <= login->now_ms + SKEW_MS &&
+        clients_is_backdated(claims))
+        out->issued_ms += ENTRA_BACKDATES_MS;
     out->expires_ms += SKEW_MS;
     return out->expires_ms <= login->now_ms ? IM_REFUSED_TOKEN_EXPIRED : IM_PERMITTED;
 }

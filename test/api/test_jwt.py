@@ -132,6 +132,16 @@ class SignIn(Keys, srv.Running, unittest.TestCase):
         self.refused(s, token, "revoked", flag=9)
         self.assertEqual(self.reason(s, sign(), flag=1), ACCEPTED)
 
+    def test_a_token_that_entra_dated_back_counts_from_its_real_issue(self):
+        s, before = self.start(), time.time() - 300
+        self.quit(s, -1)
+        after = time.time() - 299.99
+        for issuer in "login.microsoftonline.com/tenant/v2.0", "sts.windows.net/tenant/", "tenant.ciamlogin.com/tenant/v2.0":
+            self.refused(s, sign(iss="https://" + issuer, iat=before, nbf=before), "revoked")
+            self.assertEqual(self.reason(s, sign(iss="https://" + issuer, iat=after, nbf=after)), ACCEPTED)
+        for issuer in None, "https://tenant.b2clogin.com/", "https://sts.windows.net.example.com/":
+            self.refused(s, sign(iss=issuer, iat=after, nbf=after), "revoked")
+
     def test_keys_rotate_on_sighup_and_a_bad_file_changes_nothing(self):
         s, newer = self.start(), "the next secret, also 32 bytes or more"
         old, new = sign(), sign(newer)

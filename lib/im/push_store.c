@@ -97,8 +97,21 @@ struct edit {
     bool all, by_flag;
     int device_flag;
     uint64_t until_ms;
+    struct wk_cursor spellings;  /* of the token of `add` */
     struct im_registration *add; /* may be NULL */
 };
+
+static bool push_is_spelling(const struct edit *e, const struct im_registration *d)
+{
+    struct wk_cursor c = e->spellings;
+
+    if (!e->add || !wk_slice_eq(d->provider, e->add->provider))
+        return false;
+    for (wkim_slice token; (token = wk_cursor_str(&c)).n;)
+        if (wk_slice_eq(token, d->token))
+            return true;
+    return false;
+}
 
 static bool push_matches(const struct edit *e, const struct im_registration *d)
 {
@@ -106,7 +119,7 @@ static bool push_matches(const struct edit *e, const struct im_registration *d)
 
     return d->registered_ms <= e->until_ms &&
            (e->all || (e->by_flag && d->device_flag == e->device_flag) ||
-            wk_slice_eq(d->device_id, e->device_id) ||
+            wk_slice_eq(d->device_id, e->device_id) || push_is_spelling(e, d) ||
             (e->digest.n && wk_slice_eq(push_digest(digest, d), e->digest)));
 }
 
@@ -143,18 +156,27 @@ static int push_edit(struct im_push_store *r, const struct edit *e)
     return rc;
 }
 
+/* From level 4, other spellings of the token may follow the registration: (str token)*. */
 int im_push_store_add(struct im_push_store *r, wkim_slice registration)
 {
     uint8_t digest[DIGEST_BYTES];
+    struct wk_cursor c = wk_cursor(registration);
     struct im_registration d;
 
-    if (im_registration_decode(&d, registration) != WKIM_OK || !d.device_id.n)
+    if (!im_registration_next(&d, &c) || !d.device_id.n)
         return WKIM_EPROTO;
     r->now_ms = d.registered_ms;
+    const struct wk_cursor spellings = c;
+    /* Takes them from other users. */
+    for (struct im_registration other = d; (other.token = wk_cursor_str(&c)).n;) {
+        push_tell_owner(r, CLAIM, &other);
+        push_tell_owner(r, RELEASE, &other);
+    }
     return push_edit(r, &(struct edit){ .uid = d.uid,
                                         .device_id = d.device_id,
                                         .digest = push_digest(digest, &d),
                                         .until_ms = UINT64_MAX,
+                                        .spellings = spellings,
                                         .add = &d });
 }
 

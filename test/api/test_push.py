@@ -5,6 +5,7 @@ import threading
 import time
 import unittest
 
+import client_api
 import server as srv
 import wkproto
 from pushed import Pushed, Stalled, devices, fill_sockets, register, say
@@ -12,6 +13,9 @@ from test_datasource import Source
 from updates import User, edit
 
 WEB = {"provider": "web", "token": "", "endpoint": "https://push.example/1", "p256dh": "key", "auth": "secret"}
+APNS = bytes(range(160, 192))
+KEYS = {"auth": "-_" * 10 + "AA",  # p256dh is the curve's base point
+        "p256dh": "BGsX0fLhLEJH-Lzm5WOkQPJ3A32BLeszoPShOUXYmMKWT-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU"}
 
 
 class Push(srv.Running, unittest.TestCase):
@@ -54,6 +58,44 @@ class Push(srv.Running, unittest.TestCase):
             status, answer = server.post("/push/register", {**old, **bad})
             self.assertEqual(status, 400, bad)
             self.assertIn(word, answer["msg"])
+
+    def test_spellings_of_an_apns_token_are_one_device(self):
+        self.start(["bob"])
+        for n, token in enumerate([APNS.hex().upper(), f"<{APNS.hex(' ', 4)}>", APNS.hex("-").upper(), f" 0x{APNS.hex()}\n"]):
+            register(self.server, "eve", f"d{n}", provider="apns", token=token)
+            self.assertEqual({name: d["token"] for name, d in devices(self.server, "eve").items()}, {f"d{n}": APNS.hex()})
+        register(self.server, "bob", provider="apns", token=APNS.hex().upper())
+        srv.eventually(lambda: self.assertEqual(devices(self.server, "eve"), {}))
+        self.assertEqual(self.notified(say(self.ann)), [APNS.hex()])
+
+    def test_a_subscription_is_taken_as_the_browser_gives_it(self):
+        self.start([])
+        whole = {"endpoint": WEB["endpoint"], "expirationTime": None, "keys": KEYS}
+        for n, form in enumerate([whole, {"subscription": whole}, {"subscription": json.dumps(whole)}, {"token": json.dumps(whole)}]):
+            register(self.server, "eve", f"d{n}", **{"provider": "web" if n % 2 else "", "token": "", **form})
+            self.assertLessEqual({**KEYS, "provider": "web", "endpoint": WEB["endpoint"]}.items(),
+                                 devices(self.server, "eve")[f"d{n}"].items())
+
+    def test_a_registration_that_cannot_work_is_refused(self):
+        server = client_api.serve(self)
+        apns, web = {"provider": "apns"}, {**WEB, **KEYS}
+        for bad, words in [({**apns, "token": base64.b64encode(APNS).decode()}, "token is not hexadecimal"),
+                           ({**apns, "token": "{length = 32, bytes = 0xa0a1 ... bebf}"}, "token is the description"),
+                           ({**apns, "token": APNS.hex()[:-2]}, "token has the wrong length"),
+                           ({**apns, "token": APNS.hex() + "0"}, "token has the wrong length"),
+                           ({"provider": "fcm", "token": "undefined"}, "token is blank or"),
+                           ({"provider": "fcm", "fid": 'Optional("abc")'}, "fid has white space"),
+                           ({**web, "endpoint": "https:///path"}, "endpoint must"),
+                           ({**web, "p256dh": "B" + "A" * 86}, "p256dh is not"), ({**web, "p256dh": KEYS["auth"]}, "p256dh is not"),
+                           ({**web, "auth": KEYS["p256dh"] * 2}, "auth is not")]:
+            status, answer = server.post("/push/register", {"uid": "bob", "device_id": "phone", **bad})
+            self.assertEqual(status, 400, bad)
+            self.assertIn(words, answer["msg"])
+        bob = client_api.Caller(server, "bob")
+        for stand_in in {**apns, "token": "bob-phone"}, WEB:
+            self.assertEqual(bob.refusal("/push/register", device_id="phone", **stand_in), (400, "invalid_request"))
+        self.assertEqual(devices(server, "bob"), {})
+        bob.ok("/push/register", device_id="phone", **web)
 
     def test_erasure_removes_registrations_and_settings(self):
         self.start(["bob"])

@@ -54,6 +54,18 @@ class Level3(Case):
         command(NEW, node, "upgrade")
         self.step(node, 5)
 
+    def test_an_apns_token_replaces_the_spellings_that_were_stored(self):
+        node, token = start(self.old.server, self.node()), bytes(range(160, 192))
+        mixed = token.hex().replace("a", "A")
+        for uid, spelling in ("ann", token.hex().upper()), ("bob", f"<{token.hex(' ', 4)}>"), ("eve", token.hex().upper()), ("cy", mixed):
+            pushed.register(node, uid, "old", provider="apns", token=spelling)
+        pushed.register(start(NEW, node), "bob", "older", provider="apns", token=token.hex().upper())
+        srv.eventually(lambda: self.assertEqual(pushed.devices(node, "eve"), {}))
+        command(NEW, node, "upgrade")
+        pushed.register(node, "bob", "new", provider="apns", token=mixed)
+        srv.eventually(lambda: self.assertEqual([(d["uid"], d["device_id"], d["token"]) for uid in ("ann", "bob", "cy")
+                                                 for d in pushed.devices(node, uid).values()], [("bob", "new", token.hex())]))
+
     def test_either_release_backs_up_a_mixed_cluster_and_either_restores_it(self):
         old = self.old.server
         cluster = three.Cluster(self.old.options, count=4)

@@ -21,7 +21,7 @@ def register(server, uids):
     api = http.client.HTTPConnection("127.0.0.1", server.ports["http"])
     for uid in uids:
         api.request("POST", "/push/register", json.dumps({"uid": uid, "device_id": "phone", "provider": "apns",
-                                                          "token": uid.zfill(64)}))
+                                                          "token": uid.encode().hex().zfill(64)}))
         assert json.load(api.getresponse()) == {"status": 200}
     api.close()
 

@@ -140,7 +140,7 @@ class Providers(three.Running, unittest.TestCase):
         async def scenario(node, pusher, send):
             for token in "away", "throttled", "unavailable", "invalid", "lost":
                 await node.push.register("away", token, "fcm", token)
-            await node.push.register("away", "apple", "apns", "not/a token")
+            await node.push.register("away", "apple", "apns", "not-a-token")
             await node.push.register("away", "vendor", "huawei", "h")
             for name, change in {"moved": {"endpoint": web.url + "/moved"}, "unlisted": {"endpoint": unlisted + "/other"},
                                  "garbled": {"p256dh": "AAAA"}}.items():

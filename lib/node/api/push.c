@@ -2,12 +2,32 @@
 #include "node/reply.h"
 #include "im/push_requests.h"
 #include "node/level.h"
+#include "node/push_address.h"
 
 static int push_ready(const wkim_node *n, wkim_slice uid)
 {
     const int rc = wk_api_ready_uid(n, uid);
 
     return rc == WKIM_OK ? wk_api_require_level(n, WK_LEVEL_3, "push") : rc;
+}
+
+/* Below level 4, a slot cannot be told that two spellings are one device.  Capitals then stay, so
+ * that the token still replaces its stored self. */
+static void push_encode(const wkim_node *n, struct wk_buf *in, struct im_registration r)
+{
+    const wkim_slice given = r.token;
+    const bool fold = wk_api_require_level(n, WK_LEVEL_4, "push") == WKIM_OK;
+    struct wk_buf digits = WK_BUF_INIT;
+    const bool apns =
+        wk_slice_eq(r.provider, WK_LIT("apns")) && wk_push_apns_digits(&digits, given, fold);
+
+    if (apns)
+        r.token = wk_buf_slice(&digits);
+    im_registration_encode(in, &r);
+    if (apns && fold)
+        wk_push_apns_spellings(in, r.token, given);
+    in->oom |= digits.oom;
+    wk_buf_fini(&digits);
 }
 
 int wkim_push_register(wkim_node *n, const wkim_push_device *d, wkim_queue *q, uint64_t tag)
@@ -24,9 +44,11 @@ int wkim_push_register(wkim_node *n, const wkim_push_device *d, wkim_queue *q, u
     const struct im_registration r = { .registered_ms = wk_clock_wall_ms(n->clock),
                                        IM_PUSH_MEMBERS_OF(device) };
     const char *problem = im_registration_problem(&r);
+    if (!problem)
+        problem = wk_push_address_problem(&device, true);
     if (problem)
         return wk_refuse(WKIM_EINVAL, "%s", problem);
-    im_registration_encode(&in, &r);
+    push_encode(n, &in, r);
     return wk_api_send(n, IM_PUSH_REGISTER, wk_api_slot(n, r.uid), &in, WK_REPLY_NONE, NULL,
                        WK_LIT(""), q, tag);
 }

@@ -61,6 +61,8 @@ static void retire_give_up(struct wk_slot *s, uint64_t member)
 {
     struct wk_raft_conf to = s->conf;
 
+    if (to.joint) /* the slot has to leave that configuration first */
+        return;
     s->unfit_ms = s->shard->now_ms;
     to.n_voters = retire_without(to.voters, to.n_voters, member);
     to.n_learners = retire_without(to.learners, to.n_learners, member);

@@ -79,7 +79,7 @@ static bool slots_step(struct wk_control_shard *p, struct wk_slot *s, uint32_t s
     if (leader && wk_cluster_declines_lead(p->k->cluster, leader->id, p->shard->now_ms))
         leader = NULL;
     wk_members_conf(m, &ms->place, &wanted);
-    wk_members_step(&st, &wanted, leader ? wk_members_id(leader) : 0, slot, &step);
+    wk_members_step(&st, &wanted, leader ? wk_members_id(leader) : 0, slot, m->level, &step);
     const uint32_t busy = step.busy ? wk_control_busy_report(p, &st.conf) : 0;
     atomic_store_explicit(told,
                           1u | busy << 1 | (uint32_t)step.percent << 8 |

@@ -91,7 +91,7 @@ struct wk_tolerance wk_members_tolerance(const struct wk_members *m,
         if (n && n->state != WK_MEMBERS_REMOVED && wk_members_id(n) == conf->voters[i] && up[n->id])
             replication_count_vote(&v, n->zone);
     }
-    if (v.total <= majority)
+    if (v.total <= majority || conf->joint)
         return t;
     t.nodes = (uint8_t)(v.total - majority);
     for (uint32_t lost = v.without_zone + replication_take_largest_zone(&v); lost <= t.nodes;

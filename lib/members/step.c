@@ -1,11 +1,12 @@
 #include "members/step.h"
 #include "base/error.h"
+#include "base/level.h"
 
 struct step {
     const struct wk_raft_status *now;
     const struct wk_raft_conf *wanted;
     uint64_t leader;
-    uint32_t slot;
+    uint32_t slot, level;
     struct wk_step *out;
 };
 
@@ -187,6 +188,18 @@ static bool step_promote(struct step *s, uint64_t id)
     return true;
 }
 
+static void step_promote_two(struct step *s, uint64_t first, uint64_t second)
+{
+    struct wk_raft_conf *c = &s->out->conf;
+
+    step_take(c->learners, &c->n_learners, first);
+    step_take(c->learners, &c->n_learners, second);
+    c->voters[c->n_voters++] = first;
+    c->voters[c->n_voters++] = second;
+    c->joint = true;
+    step_say(s, WK_STEP_CONF, WK_NOTE_SLOT_PROMOTES, first);
+}
+
 /* Waits for a learner that copies or for a voter that does not answer. */
 static void step_wait(struct step *s)
 {
@@ -216,7 +229,7 @@ static bool step_voters(struct step *s)
 {
     const struct wk_raft_conf *c = &s->now->conf;
     uint32_t surplus = 0, silent = 0, missing = 0, ready = 0;
-    uint64_t next = 0;
+    uint64_t next = 0, last = 0;
 
     for (uint32_t i = 0; i < c->n_voters; i++) {
         const bool stays = step_votes(s->wanted, c->voters[i]);
@@ -230,9 +243,17 @@ static bool step_voters(struct step *s)
             continue;
         ready++;
         next = next ? next : id;
+        last = id;
     }
     if (surplus == 0 && missing == 0)
         return false;
+    if (c->n_voters == 1 && missing > 1 && s->level >= WK_LEVEL_4) {
+        if (ready > 1)
+            step_promote_two(s, next, last);
+        else
+            step_wait(s);
+        return true;
+    }
     const bool even = c->n_voters % 2 == 0;
     const bool twice = next && step_has_old_vote(s, next);
     if (surplus > 0 && (even || twice || missing == 0 || silent > 1) && step_drop(s))
@@ -264,9 +285,9 @@ static uint64_t step_copying(const struct step *s)
 }
 
 void wk_members_step(const struct wk_raft_status *now, const struct wk_raft_conf *wanted,
-                     uint64_t leader, uint32_t slot, struct wk_step *out)
+                     uint64_t leader, uint32_t slot, uint32_t level, struct wk_step *out)
 {
-    struct step s = { now, wanted, leader, slot, out };
+    struct step s = { now, wanted, leader, slot, level, out };
 
     *out = (struct wk_step){ .kind = WK_STEP_NONE, .conf = now->conf };
     if (now->role != WK_RAFT_LEADER || wanted->n_voters == 0)
@@ -277,6 +298,11 @@ void wk_members_step(const struct wk_raft_status *now, const struct wk_raft_conf
     out->busy = true;
     if (now->transferring) {
         step_say(&s, WK_STEP_WAIT, WK_NOTE_SLOT_TRANSFERS, now->transferee);
+        return;
+    }
+    if (now->conf.joint) {
+        out->conf.joint = false;
+        step_say(&s, WK_STEP_CONF, WK_NOTE_SLOT_CHANGES, 0);
         return;
     }
     if (step_learners(&s) || step_voters(&s))

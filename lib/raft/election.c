@@ -183,7 +183,10 @@ void wk_raft_votes_count(struct wk_raft *r)
         granted += r->peers[i].vote == 1;
         rejected += r->peers[i].vote == 2;
     }
-    const enum wk_raft_vote v = wk_raft_quorum_votes(granted, rejected, r->conf.n_voters);
+    enum wk_raft_vote v = wk_raft_quorum_votes(granted, rejected, r->conf.n_voters);
+    const uint8_t needed = r->conf.joint ? wk_raft_peer(r, r->conf.voters[0])->vote : 1;
+    if (v == WK_RAFT_VOTE_WON && needed != 1)
+        v = needed ? WK_RAFT_VOTE_LOST : WK_RAFT_VOTE_PENDING;
     if (v == WK_RAFT_VOTE_LOST) {
         wk_raft_become_follower(r, r->term, 0);
     } else if (v == WK_RAFT_VOTE_WON && r->role == WK_RAFT_PRECANDIDATE) {
@@ -253,14 +256,10 @@ void wk_raft_vote_response(struct wk_raft *r, const struct wk_raft_msg *m)
 
 static bool election_quorum_active(struct wk_raft *r)
 {
-    uint64_t seen[WK_RAFT_PEERS_MAX];
-    uint32_t n = 0;
-    for (uint8_t i = 0; i < r->n_peers; i++) {
-        const struct wk_raft_progress *p = &r->peers[i];
-        if (!p->learner)
-            seen[n++] = p->id == r->opt.id ? r->now : p->active_tick;
-    }
-    return wk_raft_quorum_reached(seen, n) + r->opt.election_ticks > r->now;
+    uint64_t seen[WK_RAFT_PEERS_MAX] = { 0 };
+    for (uint8_t i = 0; i < r->n_peers; i++)
+        seen[i] = r->peers[i].id == r->opt.id ? r->now : r->peers[i].active_tick;
+    return wk_raft_quorum_of(r, seen) + r->opt.election_ticks > r->now;
 }
 
 static void election_tick_leader(struct wk_raft *r)

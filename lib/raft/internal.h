@@ -25,10 +25,12 @@ int wk_raft_guarded(struct wk_raft *r, int (*call)(struct wk_raft *, const void 
 
 enum wk_raft_vote { WK_RAFT_VOTE_PENDING, WK_RAFT_VOTE_WON, WK_RAFT_VOTE_LOST };
 
-/* ---- quorum.c: arithmetic over voters, no state ---- */
+/* ---- quorum.c: arithmetic over voters ---- */
 /* Highest value that a majority of v[0..n) has reached; 0 for n == 0.  Reorders v. */
 uint64_t wk_raft_quorum_reached(uint64_t *v, uint32_t n);
 enum wk_raft_vote wk_raft_quorum_votes(uint32_t granted, uint32_t rejected, uint32_t n);
+/* The same for the group's configuration, which may be joint.  `of` has a value for each peer. */
+uint64_t wk_raft_quorum_of(const struct wk_raft *r, const uint64_t *of);
 
 /* ---- growable queues: a vector with a head ---- */
 struct wk_raft_fifo {

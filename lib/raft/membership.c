@@ -2,11 +2,12 @@
 #include "base/cursor.h"
 
 #define CONF_VERSION 1
+#define CONF_VERSION_JOINT 2 /* the same layout */
 
 void wk_raft_conf_encode(struct wk_buf *out, const struct wk_raft_conf *c)
 {
     /* With too many peers the count is written as it is, so that decoding refuses it. */
-    wk_buf_u8(out, CONF_VERSION);
+    wk_buf_u8(out, c->joint ? CONF_VERSION_JOINT : CONF_VERSION);
     wk_buf_u8(out, c->n_voters);
     wk_buf_u8(out, c->n_learners);
     for (uint8_t i = 0; i < c->n_voters && i < WK_RAFT_PEERS_MAX; i++)
@@ -22,7 +23,9 @@ int wk_raft_conf_decode(struct wk_raft_conf *out, wkim_slice in)
     const uint8_t version = wk_cursor_u8(&cur);
     c.n_voters = wk_cursor_u8(&cur);
     c.n_learners = wk_cursor_u8(&cur);
-    if (cur.bad || version != CONF_VERSION || c.n_voters + c.n_learners > WK_RAFT_PEERS_MAX)
+    c.joint = version == CONF_VERSION_JOINT;
+    if (cur.bad || (version != CONF_VERSION && !c.joint) ||
+        c.n_voters + c.n_learners > WK_RAFT_PEERS_MAX)
         return WKIM_EPROTO;
     for (uint8_t i = 0; i < c.n_voters; i++)
         c.voters[i] = wk_cursor_u64(&cur);
@@ -57,7 +60,7 @@ bool wk_raft_conf_valid(const struct wk_raft_conf *c)
 {
     uint64_t all[2 * WK_RAFT_PEERS_MAX];
     uint32_t n = 0;
-    if (c->n_voters + c->n_learners > WK_RAFT_PEERS_MAX)
+    if (c->n_voters + c->n_learners > WK_RAFT_PEERS_MAX || (c->joint && c->n_voters != 3))
         return false;
     for (uint8_t i = 0; i < c->n_voters; i++)
         all[n++] = c->voters[i];
@@ -73,21 +76,16 @@ bool wk_raft_conf_valid(const struct wk_raft_conf *c)
     return true;
 }
 
-/* WKIM_OK for: one learner added, one learner promoted, one voter demoted, one peer removed.
- * *promoted is the learner that becomes a voter, 0 if none. */
-static int membership_change_check(const struct wk_raft_conf *from, const struct wk_raft_conf *to,
-                                   uint64_t *promoted)
+/* WKIM_OK for: one learner added, one learner promoted, one voter demoted, one peer removed;
+ * or the way into or out of a joint configuration (R17). */
+static int membership_change_check(const struct wk_raft_conf *from, const struct wk_raft_conf *to)
 {
     uint32_t changes = 0;
     bool was_learner = false, is_learner = false;
-    *promoted = 0;
     for (uint8_t i = 0; i < to->n_voters; i++) {
         if (!wk_raft_conf_has(from, to->voters[i], &was_learner))
             return WKIM_EINVAL; /* a new peer begins as a learner (R9) */
-        if (was_learner) {
-            *promoted = to->voters[i];
-            changes++;
-        }
+        changes += was_learner;
     }
     for (uint8_t i = 0; i < to->n_learners; i++)
         changes += !wk_raft_conf_has(from, to->learners[i], &was_learner) || !was_learner;
@@ -95,25 +93,26 @@ static int membership_change_check(const struct wk_raft_conf *from, const struct
         changes += !wk_raft_conf_has(to, from->voters[i], &is_learner);
     for (uint8_t i = 0; i < from->n_learners; i++)
         changes += !wk_raft_conf_has(to, from->learners[i], &is_learner);
-    return changes == 1 ? WKIM_OK : WKIM_EINVAL;
+    if (to->joint && (from->n_voters != 1 || to->voters[0] != from->voters[0]))
+        return WKIM_EINVAL;
+    return changes == (to->joint ? 2u : from->joint ? 0u : 1u) ? WKIM_OK : WKIM_EINVAL;
 }
 
 int wk_raft_propose_conf(struct wk_raft *r, const struct wk_raft_conf *conf)
 {
-    uint64_t promoted;
     if (r->role != WK_RAFT_LEADER)
         return WKIM_ENOTLEADER;
     if (!conf || !wk_raft_conf_valid(conf) || conf->n_voters == 0 ||
-        membership_change_check(&r->conf, conf, &promoted) != WKIM_OK)
+        membership_change_check(&r->conf, conf) != WKIM_OK)
         return WKIM_EINVAL;
     if (r->transferee || r->pending_conf > r->applied || r->commit < r->own_first)
         return WKIM_EBUSY;
-    if (promoted) {
+    for (uint8_t i = 0; i < conf->n_voters; i++) {
         /* A voter that is silent or far behind raises the quorum without helping to reach it. */
-        const struct wk_raft_progress *p = wk_raft_peer(r, promoted);
-        WK_RAFT_HOLDS(p && p->learner);
-        if (p->active_tick + r->opt.election_ticks <= r->now ||
-            p->match + WK_RAFT_TRANSFER_LAG_MAX < r->log.last)
+        const struct wk_raft_progress *p = wk_raft_peer(r, conf->voters[i]);
+        WK_RAFT_HOLDS(p != NULL);
+        if (p->learner && (p->active_tick + r->opt.election_ticks <= r->now ||
+                           p->match + WK_RAFT_TRANSFER_LAG_MAX < r->log.last))
             return WKIM_EBUSY;
     }
     struct wk_buf b = WK_BUF_INIT;

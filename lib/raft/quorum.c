@@ -24,3 +24,17 @@ enum wk_raft_vote wk_raft_quorum_votes(uint32_t granted, uint32_t rejected, uint
     /* Lost when the votes that are still missing cannot make a majority. */
     return n - rejected < need ? WK_RAFT_VOTE_LOST : WK_RAFT_VOTE_PENDING;
 }
+
+uint64_t wk_raft_quorum_of(const struct wk_raft *r, const uint64_t *of)
+{
+    uint64_t voters[WK_RAFT_PEERS_MAX], most = UINT64_MAX;
+    uint32_t n = 0;
+    for (uint8_t i = 0; i < r->n_peers; i++) {
+        if (!r->peers[i].learner)
+            voters[n++] = of[i];
+        if (r->conf.joint && r->peers[i].id == r->conf.voters[0])
+            most = of[i];
+    }
+    const uint64_t reached = wk_raft_quorum_reached(voters, n);
+    return reached < most ? reached : most;
+}

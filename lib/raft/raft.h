@@ -52,11 +52,13 @@ struct wk_raft_hard_state {
     uint64_t term, vote /* node id, 0 none */, commit;
 };
 
-/* The members of a group.  Changes are by one peer at a time; there is no joint consensus. */
+/* The members of a group.  Changes are by one peer at a time, except that a sole voter can promote
+ * two learners at once, through a joint configuration (R17). */
 struct wk_raft_conf {
     uint64_t voters[WK_RAFT_PEERS_MAX];
     uint64_t learners[WK_RAFT_PEERS_MAX];
     uint8_t n_voters, n_learners;
+    bool joint; /* every quorum includes voters[0], the former sole voter; from feature level 4 */
 };
 void wk_raft_conf_encode(struct wk_buf *out, const struct wk_raft_conf *c);
 int wk_raft_conf_decode(struct wk_raft_conf *out, wkim_slice in); /* WKIM_OK or WKIM_EPROTO */

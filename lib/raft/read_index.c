@@ -26,12 +26,10 @@ void wk_raft_heartbeat_broadcast(struct wk_raft *r)
 
 static uint64_t read_quorum_round(const struct wk_raft *r)
 {
-    uint64_t round[WK_RAFT_PEERS_MAX];
-    uint32_t n = 0;
+    uint64_t round[WK_RAFT_PEERS_MAX] = { 0 };
     for (uint8_t i = 0; i < r->n_peers; i++)
-        if (!r->peers[i].learner)
-            round[n++] = r->peers[i].id == r->opt.id ? r->round : r->peers[i].acked_round;
-    return wk_raft_quorum_reached(round, n);
+        round[i] = r->peers[i].id == r->opt.id ? r->round : r->peers[i].acked_round;
+    return wk_raft_quorum_of(r, round);
 }
 
 static bool read_lease_held(const struct wk_raft *r)

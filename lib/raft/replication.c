@@ -209,12 +209,10 @@ bool wk_raft_commit_follow(struct wk_raft *r)
 bool wk_raft_commit_advance(struct wk_raft *r)
 {
     WK_RAFT_HOLDS(r->role == WK_RAFT_LEADER);
-    uint64_t match[WK_RAFT_PEERS_MAX];
-    uint32_t n = 0;
+    uint64_t match[WK_RAFT_PEERS_MAX] = { 0 };
     for (uint8_t i = 0; i < r->n_peers; i++)
-        if (!r->peers[i].learner)
-            match[n++] = r->peers[i].match;
-    const uint64_t reached = wk_raft_quorum_reached(match, n);
+        match[i] = r->peers[i].match;
+    const uint64_t reached = wk_raft_quorum_of(r, match);
     const uint64_t before = r->commit;
     if (reached < r->own_first)
         return false;

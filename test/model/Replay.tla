@@ -20,7 +20,7 @@ Step(e) ==
       [] e[1] = "Reconfigure" -> Reconfigure(n, e[3])
       [] e[1] = "Accept" -> Accept(n, e[3], e[4], e[5]) /\ End(node'[n].log) = <<e[6], e[5]>>
       [] e[1] = "Commit" -> Commit(n, e[3]) \/ Learn(n, e[3]) \/ Holds(node[n].commit = e[3])
-      [] e[1] = "Apply" -> Apply(n, e[3]) /\ Voters(node'[n]) = e[4]
+      [] e[1] = "Apply" -> Apply(n, e[3]) /\ Conf(node'[n]) = e[4]
       [] e[1] = "Offer" -> Offer(n, e[3]) \/ Holds(pull[n] = e[3])
       [] e[1] = "Seed" -> Seed(n, e[3])
       [] e[1] = "Restart" -> \E k \in 0..Len(queue[n]) : Restart(n, k, IF pull[n] = 0 THEN e[3] ELSE 0)

@@ -35,9 +35,17 @@ AtLeast(a, b) == a[1] > b[1] \/ (a[1] = b[1] /\ a[2] >= b[2])
 Entry(t, voters) == [term |-> t, voters |-> voters]
 Confs(log, i) == {k \in 1..i : log[k].voters # {}}
 LastConf(log, i) == Max(Confs(log, i))
-Voters(s) == LET k == LastConf(s.log, s.applied) IN IF k = 0 THEN Founders ELSE s.log[k].voters
-Quorum(s, S) == 2 * Cardinality(IF Fault = "counts_learners" THEN S ELSE S \cap Voters(s))
-                    > Cardinality(Voters(s))
+Conf(s) == LET k == LastConf(s.log, s.applied) IN IF k = 0 THEN Founders ELSE s.log[k].voters
+Voters(s) == Conf(s) \cap Nodes
+\* R17: a joint configuration also holds this mark for the former sole voter.
+Needs(n) == 100 + n
+Quorum(s, S) == /\ 2 * Cardinality(IF Fault = "counts_learners" THEN S ELSE S \cap Voters(s))
+                       > Cardinality(Voters(s))
+                /\ Fault # "joint_is_a_majority" => \A n \in Nodes : Needs(n) \in Conf(s) => n \in S
+MayFollow(old, new) ==
+    IF ~(old \subseteq Nodes) THEN new = old \cap Nodes
+    ELSE IF new \subseteq Nodes THEN Cardinality((new \ old) \cup (old \ new)) <= 1
+    ELSE \E n \in new : old = {n} /\ new \ Nodes = {Needs(n)} /\ Cardinality(new) = 4
 \* A configuration is proposed after the one before is committed, and appends say so.
 Implied(log) == LastConf(log, LastConf(log, Len(log)) - 1)
 
@@ -141,7 +149,7 @@ Reconfigure(n, voters) ==
     /\ s.role = "leader" /\ voters # {}
     /\ s.commit > 0 /\ s.log[s.commit].term = s.term
     /\ LastConf(s.log, Len(s.log)) <= s.applied
-    /\ Fault # "changes_two_voters" => Cardinality((voters \ Voters(s)) \cup (Voters(s) \ voters)) <= 1
+    /\ Fault # "changes_two_voters" => MayFollow(Conf(s), voters)
     /\ Extend(n, voters)
 
 \* Entries from..to of the leader of term t arrive; the first is new here.

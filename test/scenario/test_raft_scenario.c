@@ -148,6 +148,7 @@ static void cmd_conf(struct cluster *c, const struct args *a)
     struct wk_raft_status st;
     wk_raft_status(node_at(c, a, 1)->r, &st);
     struct wk_raft_conf to = st.conf;
+    to.joint = strcmp(a->v[a->n - 1], "joint") == 0;
     for (int i = 2; i + 1 < a->n; i += 2) {
         const uint64_t id = num(a, i + 1);
         id_remove(to.voters, &to.n_voters, id);
@@ -347,7 +348,7 @@ static void conf_print(struct cluster *c, const struct node *n)
     wk_buf_printf(&c->out, " learners");
     for (uint8_t i = 0; i < st.conf.n_learners; i++)
         wk_buf_printf(&c->out, " %" PRIu64, st.conf.learners[i]);
-    wk_buf_printf(&c->out, "\n");
+    wk_buf_printf(&c->out, "%s\n", st.conf.joint ? " joint" : "");
 }
 
 static void cmd_show(struct cluster *c, const struct args *a)
@@ -426,7 +427,7 @@ static const struct {
 } commands[] = {
     { "nodes", cmd_nodes, 2 },      { "campaign", cmd_simple, 2 }, { "transfer", cmd_simple, 3 },
     { "read", cmd_simple, 3 },      { "compact", cmd_simple, 3 },  { "tick", cmd_simple, 2 },
-    { "unreachable", cmd_simple, 3 }, { "propose", cmd_propose, 3 }, { "conf", cmd_conf, 4 },
+    { "unreachable", cmd_simple, 3 }, { "propose", cmd_propose, 3 }, { "conf", cmd_conf, 2 },
     { "deliver", cmd_queue, 1 },    { "drop", cmd_queue, 1 },      { "hold", cmd_queue, 2 },
     { "release", cmd_queue, 1 },    { "duplicate", cmd_queue, 1 },
     { "stabilize", cmd_stabilize, 1 },

@@ -284,7 +284,7 @@ static bool core_shrinks(const struct wk_raft *r, uint64_t applied)
     for (uint32_t i = 0; r && i < r->log.confs.n; i++) {
         const struct wk_raft_pending_conf *p =
             WK_RAFT_FIFO_AT(&r->log.confs, struct wk_raft_pending_conf, i);
-        if (p->index > applied && p->conf.n_voters < 3)
+        if (p->index > applied && (p->conf.n_voters < 3 || p->conf.joint))
             return true;
     }
     return false;
@@ -304,7 +304,7 @@ static bool shrinks(struct sim *s, uint32_t g, uint64_t applied)
              n->up && wk_wal_entries(n->log, g, at, at + 1, 1, &e, 1) == 1; at++) {
             small = small || (e.type == WK_RAFT_ENTRY_CONF &&
                               wk_raft_conf_decode(&c, wk_blob_slice(e.data)) == WKIM_OK &&
-                              c.n_voters < 3);
+                              (c.n_voters < 3 || c.joint));
             wk_blob_unref(e.data);
         }
     }
@@ -326,7 +326,7 @@ static void retire_group(struct sim *s, uint32_t g)
     for (unsigned i = 0; i < s->opt.nodes && done; i++)
         if (!sim_member(&c, s->nodes[i].id))
             s->nodes[i].groups[g].retired = true;
-    if (done && c.n_voters >= 3 && !shrinks(s, g, newest->now.applied))
+    if (done && c.n_voters >= 3 && !c.joint && !shrinks(s, g, newest->now.applied))
         newest->retired = true;
 }
 

@@ -121,7 +121,8 @@ bool sim_member(const struct wk_raft_conf *c, uint64_t id)
     return list_has(c->voters, c->n_voters, id) || list_has(c->learners, c->n_learners, id);
 }
 
-/* One peer comes, goes, or changes its role; often the leader itself. */
+/* One peer comes, goes, or changes its role; often the leader itself.  Or a sole voter promotes two
+ * learners at once. */
 void sim_conf_change(struct sim *s, uint32_t group)
 {
     struct sim_node *n = sim_leader(s, group);
@@ -136,6 +137,14 @@ void sim_conf_change(struct sim *s, uint32_t group)
     struct wk_raft_conf c = st.conf;
     const bool voter = list_has(c.voters, c.n_voters, id);
     const bool learner = list_has(c.learners, c.n_learners, id);
+    const struct wk_raft_event ev = {.type = WK_RAFT_PROPOSE_CONF, .u.conf = &c};
+    if (c.joint || (c.n_voters == 1 && c.n_learners > 1 && !learner)) {
+        c.joint = !c.joint;
+        while (c.n_voters < 3)
+            c.voters[c.n_voters++] = c.learners[--c.n_learners];
+        sim_node_step(n, group, &ev);
+        return;
+    }
     if (voter && c.n_voters == 1)
         return;
     list_drop(c.voters, &c.n_voters, id);
@@ -144,7 +153,6 @@ void sim_conf_change(struct sim *s, uint32_t group)
         c.voters[c.n_voters++] = id;
     else if (!learner && (!voter || sim_rand(s, 4) == 0))
         c.learners[c.n_learners++] = id;
-    const struct wk_raft_event ev = {.type = WK_RAFT_PROPOSE_CONF, .u.conf = &c};
     sim_node_step(n, group, &ev);
 }
 

@@ -23,6 +23,8 @@ static void model_print(const char *name, const struct wk_raft_conf *conf, const
         printf(", %llu", (unsigned long long)numbers[i]);
     for (unsigned i = 0; conf && i < conf->n_voters; i++)
         printf(", %s%llu", i ? "" : "{", (unsigned long long)conf->voters[i]);
+    if (conf && conf->joint)
+        printf(", Needs(%llu)", (unsigned long long)conf->voters[0]);
     puts(conf ? "}>>" : ">>");
 }
 #define STEP(name, conf, ...)                                                                      \

@@ -443,7 +443,7 @@ const char *wk_cluster_refusal_reason(const struct wk_cluster *c)
            : wk_wal_writer_fault(c->writer)   ? "the log cannot be written"
            : wk_store_fault(c->opt.store)     ? "the state cannot be written"
            : atomic_load(&c->scarce)          ? "less than storage.reserve is free on the disk"
-           : wk_cluster_is_apart(c)           ? "most of cluster.initNodes are another cluster"
+           : wk_cluster_is_apart(c)           ? "this node's peers are another cluster"
            : wk_store_stalled(c->opt.store)   ? "the disk is too slow for so many writes"
                                               : "";
 }

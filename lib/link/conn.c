@@ -239,6 +239,7 @@ static int conn_begin(struct wk_link_conn *c)
 
     (void)setsockopt(c->io.fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
     (void)setsockopt(c->io.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof(unsent));
+    o.member = o.expects && l->events->counts && l->events->counts(l->user, o.expects);
     int rc = wk_random_bytes(o.nonce, sizeof(o.nonce));
     if (rc != WKIM_OK)
         return wk_fail(&c->why, rc, "the system has no random bytes");
@@ -341,6 +342,18 @@ static void conn_tell_outdated(const struct wk_link_conn *c)
         l->events->outdated(l->user, h.node);
 }
 
+static void conn_tell_claimed(const struct wk_link_conn *c)
+{
+    const struct wk_links *l = c->at->links;
+    struct wk_peer_hello h;
+
+    if (!l->events->claimed || !c->peer || !wk_peer_is_claimed(c->peer))
+        return;
+    wk_peer_theirs(c->peer, &h);
+    if (h.node && h.node < WK_NODES_MAX)
+        l->events->claimed(l->user, h.node);
+}
+
 /* Follows every event of a connection. */
 static void conn_after(struct wk_link_conn *c)
 {
@@ -354,6 +367,7 @@ static void conn_after(struct wk_link_conn *c)
         return;
     wk_link_conn_end(c);
     conn_tell_outdated(c);
+    conn_tell_claimed(c);
     if (c->node)
         wk_link_node_ended(c);
     else

@@ -24,6 +24,10 @@ struct wk_link_events {
     void (*outdated)(void *user, uint16_t by);
     /* wk_link_status.foreign of a node is set, again or anew, or is so no more.  May be NULL */
     void (*foreign)(void *user);
+    /* Whether this node's cluster counts the node as a member.  May be NULL */
+    bool (*counts)(void *user, uint16_t node);
+    /* wk_peer_is_claimed, by this node of another cluster.  Any shard; may be NULL */
+    void (*claimed)(void *user, uint16_t by);
     /* Others reach this node here: the address that it listens on or, if it listens on all, that of
      * a link.  Before `link`; NULL: nobody cares. */
     void (*here)(void *user, const char *address);

@@ -107,7 +107,9 @@ static void cluster_listed(const struct wkim_node *n, const struct wk_members *m
         if (!node && id < WK_NODES_MAX && wk_cluster_linked(n->cluster, id))
             cluster_note(&note, out);
     }
-    if (wk_cluster_is_apart(n->cluster))
+    if (atomic_load(&n->displaced))
+        cluster_note(&(struct wk_note){ .kind = WK_NOTE_SECOND_CLUSTER, .n = apart.n }, out);
+    else if (wk_cluster_is_apart(n->cluster))
         cluster_note(&apart, out);
 }
 

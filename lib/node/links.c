@@ -183,7 +183,9 @@ static void links_foreign(void *user)
         foreign += !seen[id] && wk_node_is_foreign(n, &m, id);
         seen[id] = true;
     }
-    wk_cluster_set_apart(n->cluster, foreign > listed / 2);
+    wk_cluster_set_apart(n->cluster, foreign > listed / 2 || atomic_load(&n->displaced));
+    if (atomic_load(&n->displaced)) /* another shard may just have set it */
+        wk_cluster_set_apart(n->cluster, true);
     wk_members_fini(&m);
 }
 
@@ -216,6 +218,8 @@ static bool links_found(void *user, const char *address, const struct wk_peer_he
 static const struct wk_link_events links_events = { .meet = links_meet,
                                                     .outdated = links_outdated,
                                                     .foreign = links_foreign,
+                                                    .counts = wk_node_counts,
+                                                    .claimed = wk_node_claimed,
                                                     .here = links_here,
                                                     .found = links_found,
                                                     .link = links_link,
@@ -532,10 +536,12 @@ static int links_say_position(struct wkim_node *n)
 
 int wk_node_links_start(struct wkim_node *n, struct wkim_error *err)
 {
-    if (!n->links)
-        return WKIM_OK;
+    int rc = wk_node_claims_read(n, err);
+
+    if (rc != WKIM_OK || !n->links)
+        return rc;
     wk_node_met_read(n);
-    int rc = links_say_position(n);
+    rc = links_say_position(n);
     rc = rc == WKIM_OK ? wk_control_start(n->control, n->cluster, err)
                        : wk_fail(err, rc, "links: out of memory");
     if (rc != WKIM_OK)
@@ -561,6 +567,25 @@ bool wk_node_links_want_restart(const struct wkim_node *n)
     return n->control && (wk_control_wants_restart(n->control) || atomic_load(&n->has_new_id));
 }
 
+/* A seed answers for another cluster.  That must not keep this node from starting if one of its own
+ * members has founded that cluster, which shows once the members have been dialled. */
+static int links_judge_foreign_seed(const struct wkim_node *n, bool young)
+{
+    int rc = WKIM_EDENIED;
+    struct wk_members m;
+
+    if (wk_control_document(n->control, &m) != WKIM_OK)
+        return WKIM_EAGAIN;
+    for (uint32_t i = 0; i < m.n_nodes && rc != WKIM_OK; i++) {
+        if (wk_node_is_foreign(n, &m, m.nodes[i].id))
+            rc = WKIM_OK;
+        else if (young && m.nodes[i].id != n->set.node_id)
+            rc = WKIM_EAGAIN;
+    }
+    wk_members_fini(&m);
+    return rc;
+}
+
 int wk_node_links_seeds(const struct wkim_node *n)
 {
     const bool young = wk_wall_ms() - n->start_unix_ms < LINKS_SEEDS_MS;
@@ -569,7 +594,7 @@ int wk_node_links_seeds(const struct wkim_node *n)
 
     for (uint32_t i = 0; n->links && wk_links_sought(n->links, i, &s) && !s.discovered; i++) {
         if (s.foreign)
-            return WKIM_EDENIED;
+            return links_judge_foreign_seed(n, young);
         if (!s.node && s.why.code == WKIM_OK && young)
             rc = WKIM_EAGAIN;
     }

@@ -38,6 +38,11 @@ void wk_node_id_tell(const struct wk_members *m, uint8_t used[WK_NODE_IDS_BYTES]
 /* False: try again later. */
 bool wk_node_id_take(struct wkim_node *n, wkim_slice used);
 
+/* claims.c: the events `counts` and `claimed` of the links.  Read before the links start. */
+bool wk_node_counts(void *node, uint16_t id);
+void wk_node_claimed(void *node, uint16_t by);
+int wk_node_claims_read(struct wkim_node *n, struct wkim_error *err);
+
 /* met.c: what this node remembers of the starts of others.  Read before the links start. */
 void wk_node_met_read(const struct wkim_node *n);
 void wk_node_met_write(const struct wkim_node *n, const struct wk_members_claim *claim);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "base/hash.h"
 #include "control/tolerance.h"
+#include "node/discovery.h"
 #include "node/node.h"
 
 #define SLOT_REPLICAS_KEY "cluster.slotReplicaCount"
@@ -78,6 +79,17 @@ static uint32_t replication_configured(const wkim_config *cfg, const char *key)
     return wkim_config_is_set(cfg, key) ? (uint32_t)wkim_config_int(cfg, key) : 0;
 }
 
+/* With an empty data directory, this member of a larger cluster would look for no other node. */
+static bool replication_would_found(const wkim_node *n, const struct wk_members *m)
+{
+    bool others = false;
+
+    for (uint32_t i = 0; i < m->n_nodes; i++)
+        others |= m->nodes[i].id != n->set.node_id && m->nodes[i].state != WK_MEMBERS_REMOVED;
+    return others && wkim_config_list(n->cfg, "cluster.initNodes", 0, NULL) <= 1 &&
+           wkim_config_list(n->cfg, "cluster.seed", 0, NULL) == 0 && !wk_discovery_is_dynamic(n);
+}
+
 void wk_node_setting_warnings(const wkim_node *n, const struct wk_members *m,
                               struct wk_setting_warnings *out)
 {
@@ -108,6 +120,10 @@ void wk_node_setting_warnings(const wkim_node *n, const struct wk_members *m,
         replication_warn(out, "cluster.zone", false,
                          "cluster.zone is missing, although other nodes have one: set it and "
                          "reload the configuration (SIGHUP)");
+    if (replication_would_found(n, m))
+        replication_warn(out, "cluster.seed", false,
+                         "cluster.seed is missing, so the node would found a second cluster after "
+                         "losing its data: list other nodes there, and remove cluster.initNodes");
 }
 
 void wk_node_log_settings(wkim_node *n, const struct wk_members *m)

@@ -13,7 +13,7 @@ struct wk_tolerance wk_node_tolerance(wkim_node *n, const struct wk_members *m, 
 void wk_node_replication_json(wkim_node *n, const struct wk_members *m, struct wk_buf *out);
 
 #define WK_SETTING_REPLICAS "replicas" /* as a key: the count that the cluster itself holds */
-#define WK_SETTING_WARNINGS_MAX 4
+#define WK_SETTING_WARNINGS_MAX 5
 struct wk_setting_warnings {
     uint32_t n;
     struct wk_setting_warning {

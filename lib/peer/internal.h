@@ -65,6 +65,7 @@ struct wk_peer {
     void *user;
     bool dials;
     uint16_t expects;
+    bool member; /* wk_peer_options */
     struct wk_buf token, previous_token;
     struct wk_buf own_without_token; /* the hello for a dialler without one; empty: it is refused */
     struct wk_buf own, theirs; /* bodies of both HELLOs; theirs.n 0: it has not come */
@@ -81,6 +82,7 @@ struct wk_peer {
     char words[200]; /* of a refusal as WK_PEER_DATA or WK_PEER_OUTDATED */
     bool proved;     /* by the other side */
     bool outdated;   /* wk_peer_is_outdated */
+    bool claimed;    /* wk_peer_is_claimed */
 };
 
 /* hello.c */

@@ -86,6 +86,7 @@ int wk_peer_new(struct wk_peer **out, const struct wk_peer_options *opt, void *u
     p->user = user;
     p->dials = opt->dials;
     p->expects = opt->expects;
+    p->member = opt->member;
     p->began_us = p->heard_us = p->ticked_us = now_us;
     own.token = opt->token.n > 0;
     wk_buf_bytes(&p->token, opt->token.p, opt->token.n);
@@ -135,6 +136,8 @@ static void peer_drop_token(struct wk_peer *p)
     wk_buf_clear(&p->previous_token);
 }
 
+static void peer_send_proof(struct wk_peer *p, uint64_t voids);
+
 static int peer_hello(struct wk_peer *p, const struct wk_blob *frame)
 {
     struct wk_peer_hello h;
@@ -150,7 +153,11 @@ static int peer_hello(struct wk_peer *p, const struct wk_blob *frame)
     if (!p->dials) /* also before a refusal: both sides find words for it */
         peer_say(p, WK_PEER_KIND_HELLO, p->own.p, p->own.n);
     const enum wk_peer_refusal bad = wk_peer_hello_check(p);
-    if (bad != WK_PEER_FINE)
+    /* A proof in front of this refusal says that the dialler misses the node in its own cluster. */
+    const bool may_claim = bad == WK_PEER_CLUSTER && h.token && p->token.n;
+    if (may_claim && p->dials && p->member && p->expects == h.node)
+        peer_send_proof(p, 0);
+    if (bad != WK_PEER_FINE && (p->dials || !may_claim))
         wk_peer_refuse(p, bad);
     else if (p->state != WK_PEER_CLOSED)
         p->state = p->dials ? WK_PEER_ASKED : WK_PEER_PROOF;
@@ -214,11 +221,13 @@ static int peer_proof(struct wk_peer *p, const struct wk_blob *frame)
         p->previous_token = current;
         wk_peer_prove(p, !p->dials, p->voids, right);
     }
-    if (!wk_slice_eq_ct(told, wk_slice(right, sizeof(right)))) {
-        wk_peer_refuse(p, WK_PEER_TOKEN);
+    const bool foreign = wk_peer_hello_check(p) == WK_PEER_CLUSTER;
+    p->proved = wk_slice_eq_ct(told, wk_slice(right, sizeof(right)));
+    if (!p->proved || foreign) {
+        p->claimed = p->proved;
+        wk_peer_refuse(p, foreign ? WK_PEER_CLUSTER : WK_PEER_TOKEN);
         return p->why.code;
     }
-    p->proved = true;
     if (p->dials) {
         memcpy(&p->id, right, sizeof(p->id));
         peer_open(p);
@@ -401,4 +410,8 @@ enum wk_peer_refusal wk_peer_refusal(const struct wk_peer *p)
 bool wk_peer_is_outdated(const struct wk_peer *p)
 {
     return p->outdated;
+}
+bool wk_peer_is_claimed(const struct wk_peer *p)
+{
+    return p->claimed;
 }

@@ -222,6 +222,52 @@ def form_two_clusters(site):
     first.launch()
 
 
+def replace_founder(site):
+    """It starts empty while the others are down. Only those with its join token can stop it."""
+    first, *others = site.nodes
+    for node in site.nodes:
+        del node.options["cluster"]["initNodes"]
+        configure(node, {"cluster": {"joinToken": "ours", "serverAddr": f"{node.host}:{node.ports['cluster']}"}})
+    for node in others:
+        configure(node, {"cluster": {"seed": [first.options["cluster"]["serverAddr"]]}})
+    site.cluster.start()
+    site.cluster.settle()
+
+    def health():
+        return first.call("GET", "/cluster/health")[1]
+    srv.eventually(lambda: site.assertEqual([(r["key"], r.get("node")) for r in health()["reasons"]], [("seed_missing", three.FIRST_ID)]))
+    for node in site.nodes:
+        node.kill()
+    shutil.rmtree(first.root / "data")
+    site.assertEqual(first.start(three.READY_S).post("/message/send", MESSAGE)[0], 200)
+
+    configure(others[0], {"cluster": {"joinToken": "a stranger's"}})
+    others[0].launch()
+    srv.eventually(lambda: site.readyz(others[0]), 30)
+    srv.eventually(lambda: site.assertIn("belongs to cluster", str(others[0].call("GET", "/cluster/status"))), 30)
+    others[0].kill()
+    site.assertEqual((first.post("/message/send", MESSAGE)[0], health()["verdict"]), (200, "healthy"))
+
+    configure(others[0], {"cluster": {"joinToken": "ours"}})
+    others[0].launch()
+    srv.eventually(lambda: site.assertEqual(health()["verdict"], "critical"), 30)
+    others[0].kill()
+    first.stop()
+    first.launch()
+    srv.eventually(lambda: site.readyz(first), 30)
+    srv.eventually(lambda: site.assertEqual(first.post("/channel/messagesync", {**MESSAGE, "login_uid": "ann"})[0], 200), 30)
+    site.assertEqual(first.post("/message/send", MESSAGE)[0], 503)
+    site.assertEqual(len(first.post("/channel/messagesync", {**MESSAGE, "login_uid": "ann", "limit": 9})[1]["messages"]), 2)
+
+    def rejoin():
+        first.stop()
+        (first.root / "data").rename(first.root / "data.second")
+        configure(first, {"cluster": {"seed": [others[0].options["cluster"]["serverAddr"]]}})
+        for node in site.nodes:
+            node.launch()
+    return rejoin
+
+
 def fill_disks(site):
     """Logins write to the log: a node's first one in each slot, and all with a webhook. They must go on."""
     leave = small_disks(site)

@@ -58,6 +58,7 @@ SLOW = {
     "no_cluster_yet": Row(f.start_alone, "-xx", "critical", "no_cluster", "a-node-does-not-start"),
     "outdated_data": Row(f.start_on_old_copy, "++-", "critical", "replicas_in_trouble:2", "a-node-has-outdated-data"),
     "two_clusters": Row(f.form_two_clusters, "-++", "critical", "cluster_apart:0", "the-nodes-formed-two-clusters"),
+    "founder_replaced": Row(f.replace_founder, "-xx", "critical", "second_cluster:0", "a-replaced-node-founded-a-second-cluster"),
     "disk_low": Row(f.nearly_fill_disk, "+", "degraded", "disk_low:0", DISK),
     "disk_fails": Row(f.fail_disk, "+++", "critical", "replicas_in_trouble:2", DISK),
     "disk_slow": Row(f.slow_disk, "+", "degraded", "disk_slow:0", DISK),

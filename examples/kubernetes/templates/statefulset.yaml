@@ -92,6 +92,10 @@ spec:
               export WK_CLUSTER_SERVERADDR="$POD_NAME.{{ include "wkim.domain" . }}:11110"
               if [ "$WK_CLUSTER_NODEID" -le {{ .Values.initialNodes }} ]; then
                 export WK_CLUSTER_INITNODES="$INITIAL_NODES"
+                {{- if eq (int .Values.initialNodes) 1 }}
+                # After losing its volume, the only founder has to find the pods that joined it.
+                export WK_CLUSTER_DISCOVERY_DNS="${WK_CLUSTER_DISCOVERY_DNS:-{{ include "wkim.domain" . }}:11110}"
+                {{- end }}
               else
                 export WK_CLUSTER_SEED="$INITIAL_NODES"
               fi

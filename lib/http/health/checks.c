@@ -24,7 +24,8 @@
 bool wk_check_covers(const json_t *wait)
 {
     return wk_problem_is(wait, "node_removed") || wk_problem_is(wait, "cluster_apart") ||
-           wk_problem_is(wait, "state_damaged") || wk_problem_is(wait, "replicas_in_trouble");
+           wk_problem_is(wait, "second_cluster") || wk_problem_is(wait, "state_damaged") ||
+           wk_problem_is(wait, "replicas_in_trouble");
 }
 
 static enum wk_problem_kind checks_slot_trouble(wkim_node *n, const struct wk_status *s,
@@ -52,6 +53,8 @@ static void checks_storage(wkim_node *n, const struct wk_status *s, const json_t
 
     if (!outside)
         outside = wk_problem_find(waits, "cluster_apart", 0);
+    if (!outside)
+        outside = wk_problem_find(waits, "second_cluster", 0);
     if (outside) {
         json_object_set_new(wk_problem_add_wait(list, outside), "node", json_integer(s->node));
     } else if (trouble) {
@@ -172,10 +175,12 @@ static void checks_settings(const wkim_node *n, const struct wk_status *s, json_
             wk_problem_add(list, WK_PROBLEM_TOO_FEW_NODES, 0, 0, "%s", w->text);
             continue;
         }
-        const bool zone = strcmp(w->key, "cluster.zone") == 0;
+        const enum wk_problem_kind kind =
+            strcmp(w->key, "cluster.zone") == 0   ? WK_PROBLEM_ZONE_MISSING
+            : strcmp(w->key, "cluster.seed") == 0 ? WK_PROBLEM_SEED_MISSING
+                                                  : WK_PROBLEM_SETTING_NOT_USED;
         json_t *problem =
-            wk_problem_add(list, zone ? WK_PROBLEM_ZONE_MISSING : WK_PROBLEM_SETTING_NOT_USED,
-                           s->node, 0, "on node %u, %s", s->node, w->text);
+            wk_problem_add(list, kind, s->node, 0, "on node %u, %s", s->node, w->text);
 
         json_object_set_new(problem, "subject", json_string(w->key));
         if (w->unsafe)

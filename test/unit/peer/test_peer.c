@@ -81,6 +81,36 @@ static void another_token_is_refused_before_anything_is_proved_to_its_owner(void
     assert_int_equal(wk_peer_refusal(b.p), WK_PEER_TOKEN);
 }
 
+static void another_cluster_claims_a_node_only_as_its_member_and_with_the_token(void **state)
+{
+    (void)state;
+    const struct {
+        const char *token_a, *token_b;
+        uint16_t expects;
+        bool member, claimed;
+    } cases[] = { { "secret", "secret", 2, true, true },  { "guess", "secret", 2, true, false },
+                  { "", "secret", 2, true, false },       { "", "", 2, true, false },
+                  { "secret", "secret", 3, true, false }, { "secret", "secret", 2, false, false } };
+
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        ends_new(&a, &b, cases[i].token_a);
+        b.token = cases[i].token_b;
+        a.own.cluster[0] = 1;
+        b.own.cluster[0] = 2;
+        a.expects = cases[i].expects;
+        a.member = cases[i].member;
+        end_new(&a, SECOND);
+        end_new(&b, SECOND);
+        ends_talk(&a, &b, 1 << 20, NULL, SECOND);
+        assert_why(&a, WKIM_EDENIED, "node 2 belongs to cluster 02");
+        assert_why(&b, WKIM_EDENIED, "node 1 belongs to cluster 01");
+        assert_int_equal(wk_peer_is_claimed(b.p), cases[i].claimed);
+        assert_false(wk_peer_is_claimed(a.p));
+        if (i + 1 < sizeof(cases) / sizeof(cases[0]))
+            teardown(NULL);
+    }
+}
+
 static void hellos_that_do_not_fit_are_explained_on_both_sides(void **state)
 {
     (void)state;
@@ -454,6 +484,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(both_sides_learn_of_each_other),
         T(another_token_is_refused_before_anything_is_proved_to_its_owner),
+        T(another_cluster_claims_a_node_only_as_its_member_and_with_the_token),
         T(hellos_that_do_not_fit_are_explained_on_both_sides),
         T(the_caller_may_refuse_and_both_sides_have_words),
         T(words_of_the_refusing_side_reach_the_other_one_on_one_line),

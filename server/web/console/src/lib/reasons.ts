@@ -61,6 +61,10 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
     `节点 ${r.node} 属于由其他节点创建的集群：请改正 cluster.initNodes，或清空数据后重新开始`,
   cluster_apart: (r) =>
     `cluster.initNodes 中的节点 ${r.nodes?.join('、')} 属于另一个集群，本节点因此拒绝写入；本节点的槽共有过 ${r.n ?? 0} 条日志。如果它们的状态显示是从空数据创建的，而且日志不比本节点多，就应保留本节点：请先备份它们，全部停止，再用空的 dataDir 启动`,
+  second_cluster: (r) =>
+    `本节点创建了第二个集群，但另一个集群把它列为成员，本节点因此拒绝写入；本节点的槽共有过 ${r.n ?? 0} 条日志。请停止它，移走 dataDir，用 cluster.seed 代替 cluster.initNodes 后再启动`,
+  seed_missing: (r) =>
+    `节点 ${r.node} 没有设置 cluster.seed，丢失数据后会创建第二个集群：请在其中列出其他节点，并删除 cluster.initNodes`,
   node_has_other_data: (r) =>
     `节点 ${r.node} 有自己的数据，而本集群是在它缺席时从空数据创建的；本节点的槽共有过 ${r.n ?? 0} 条日志。查看节点 ${r.node} 的状态之前不要清空它`,
   joining_waits_for_seed: () => 'cluster.seed 中没有节点响应',

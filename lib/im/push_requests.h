@@ -45,6 +45,7 @@ IM_REQUEST(im_push_target, IM_PUSH_TARGET_FIELDS)
 
 /* registration.c; any thread */
 const char *im_registration_problem(const struct im_registration *r); /* NULL: it is valid */
+wkim_slice im_provider_service(wkim_slice provider); /* "apns" of "apns:shop", which names an app */
 /* Appends a JSON object without its closing brace. */
 void im_registration_json(struct wk_buf *out, const struct im_registration *r);
 void im_push_target_add(struct wk_buf *list, const struct im_push_target *t);

@@ -16,6 +16,13 @@ static wkim_slice registration_text(const struct im_registration *r, const struc
     return *(const wkim_slice *)(const void *)((const char *)r + t->at);
 }
 
+wkim_slice im_provider_service(wkim_slice provider)
+{
+    const uint8_t *colon = provider.n ? memchr(provider.p, ':', provider.n) : NULL;
+
+    return colon ? wk_slice(provider.p, (size_t)(colon - provider.p)) : provider;
+}
+
 const char *im_registration_problem(const struct im_registration *r)
 {
     const wkim_slice https = WK_LIT("https://");
@@ -33,9 +40,11 @@ const char *im_registration_problem(const struct im_registration *r)
         return "device_id and provider are required";
     if (!!r->token.n + !!r->fid.n + !!r->endpoint.n != 1)
         return "give exactly one of token, fid and endpoint";
-    if (r->fid.n && !wk_slice_eq(r->provider, WK_LIT("fcm")))
+    const wkim_slice service = im_provider_service(r->provider);
+    if (r->fid.n && !wk_slice_eq(service, WK_LIT("fcm")))
         return "fid needs the provider \"fcm\"";
-    if (!wk_slice_eq(r->provider, WK_LIT("web")))
+    /* With a token, "web:x" is a name of the app's own. */
+    if (!wk_slice_eq(r->endpoint.n ? service : r->provider, WK_LIT("web")))
         return r->endpoint.n ? "endpoint needs the provider \"web\"" : NULL;
     if (r->endpoint.n <= https.n || memcmp(r->endpoint.p, https.p, https.n) != 0)
         return "the provider \"web\" needs an endpoint that starts with https://";

@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "base/base64.h"
+#include "im/push_requests.h"
 #include "crypto/p256.h"
 
 #define STAND_IN_BYTES_MAX 20 /* the shortest real value, auth, has 22 */
@@ -153,13 +154,18 @@ static const char *address_web_problem(const wkim_push_device *d, bool stand_ins
     return NULL;
 }
 
+bool wk_push_is_web(wkim_slice provider)
+{
+    return wk_slice_eq(im_provider_service(provider), WK_LIT("web"));
+}
+
 const char *wk_push_address_problem(const wkim_push_device *d, bool stand_ins)
 {
     const wkim_slice id = d->fid.n ? d->fid : d->token;
 
-    if (wk_slice_eq(d->provider, WK_LIT("web")))
-        return d->endpoint.n ? address_web_problem(d, stand_ins) : NULL;
-    if (!id.n)
+    if (d->endpoint.n && wk_push_is_web(d->provider))
+        return address_web_problem(d, stand_ins);
+    if (!id.n || wk_slice_eq(d->provider, WK_LIT("web")))
         return NULL;
     if (wk_slice_blank(id) || address_is_nothing(id))
         return d->fid.n ? "fid is blank or a word such as \"null\": register when it has arrived"

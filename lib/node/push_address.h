@@ -13,4 +13,6 @@ const char *wk_push_address_problem(const wkim_push_device *d, bool stand_ins);
 bool wk_push_apns_digits(struct wk_buf *out, wkim_slice token, bool fold);
 /* Appends (str token)*: the other spellings in which `digits` may be stored. */
 void wk_push_apns_spellings(struct wk_buf *out, wkim_slice digits, wkim_slice given);
+/* "web", or "web:" and the name of an app. */
+bool wk_push_is_web(wkim_slice provider);
 #endif

@@ -50,7 +50,8 @@ static json_t *push_take_subscription(struct push_body *b)
     const wkim_slice text =
         wk_slice(json_string_value(b->subscription), json_string_length(b->subscription));
 
-    if (d->provider.n && !wk_slice_eq(d->provider, WK_LIT("web")))
+    if (d->provider.n &&
+        !(d->token.n ? wk_slice_eq(d->provider, WK_LIT("web")) : wk_push_is_web(d->provider)))
         return NULL;
     json_t *parsed = text.n || d->token.n ? wk_json_load(text.n ? text : d->token, 0, NULL) : NULL;
     const json_t *subscription = parsed ? parsed : b->subscription;
@@ -58,7 +59,7 @@ static json_t *push_take_subscription(struct push_body *b)
 
     if (json_is_object(parsed) && !text.n)
         d->token = WK_LIT("");
-    if (keys)
+    if (keys && !d->provider.n)
         d->provider = WK_LIT("web");
     push_default(&d->endpoint, subscription, "endpoint");
     push_default(&d->p256dh, keys, "p256dh");

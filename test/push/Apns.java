@@ -7,9 +7,10 @@ import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import java.util.*;
 
-/** Prints the path and payload of each accepted notification. Arguments: port cert key public-key dead-token token... */
+/** Prints the path, collapse id and payload of each accepted notification.
+ *  Arguments: port cert key public-key shop-token dead-token token... */
 public class Apns {
-    static final String TOPIC = "org.example.chat";
+    static final String TOPIC = "org.example.chat", SHOP = "org.example.shop";
 
     /** Pushy verifies DER signatures, but a JWT has r and s side by side. */
     static String withDerSignature(String jwt) {
@@ -25,8 +26,8 @@ public class Apns {
     public static void main(String[] args) throws Exception {
         var key = ApnsVerificationKey.loadFromPkcs8File(new File(args[3]), "TEAM", "KEY");
         var validating = new ValidatingPushNotificationHandlerFactory(
-                Map.of(TOPIC, Set.of(Arrays.copyOfRange(args, 4, args.length))),
-                Map.of(args[4], Instant.now().plusSeconds(3600)), Map.of("KEY", key), Map.of(key, Set.of(TOPIC)));
+                Map.of(TOPIC, Set.of(Arrays.copyOfRange(args, 5, args.length)), SHOP, Set.of(args[4])),
+                Map.of(args[5], Instant.now().plusSeconds(3600)), Map.of("KEY", key), Map.of(key, Set.of(TOPIC, SHOP)));
         new MockApnsServerBuilder()
                 .setServerCredentials(new File(args[1]), new File(args[2]), null)
                 .setUseAlpn(true)
@@ -35,7 +36,8 @@ public class Apns {
                     return (headers, payload) -> {
                         headers.set("authorization", withDerSignature(headers.get("authorization").toString()));
                         handler.handlePushNotification(headers, payload);
-                        String line = headers.path() + " " + payload.toString(StandardCharsets.UTF_8) + "\n";
+                        String line = headers.path() + " " + headers.get("apns-collapse-id", "-") + " "
+                                + payload.toString(StandardCharsets.UTF_8) + "\n";
                         System.out.writeBytes(line.getBytes(StandardCharsets.UTF_8));
                         System.out.flush();
                     };

@@ -1,5 +1,6 @@
 """wkim-push beside three nodes, and inside an embedding program. See README."""
 import asyncio
+import base64
 import json
 import os
 import pathlib
@@ -17,12 +18,23 @@ import server as srv
 import three
 import wkim
 import wkproto
+from cryptography.hazmat.primitives import serialization
 from pushed import Pushed, devices, register, say
-from updates import User
-from wkim.push import ConfigError, Pusher
+from updates import User, edit
+from wkim.push import ConfigError, Pusher, _config, _web
 
 PROGRAM = [sys.executable, "-m", "wkim.push", "--config"]
 SLOTS = 3
+
+
+async def until(condition):
+    while not condition():
+        await asyncio.sleep(0.05)
+
+
+async def start(config):
+    async with Pusher(config):
+        pass
 
 
 class Providers(three.Running, unittest.TestCase):
@@ -93,8 +105,8 @@ class Providers(three.Running, unittest.TestCase):
                 await pusher.send(push, node.push.unregister)
                 tried.put_nowait(push)
 
-            async def send(payload):
-                await node.send("away", json.dumps(payload).encode(), from_uid="ann", flags=wkim.Flag.RED_DOT)
+            async def send(payload, to="away", sender="ann"):
+                await node.send(to, json.dumps(payload).encode(), from_uid=sender, flags=wkim.Flag.RED_DOT)
                 return await tried.get()
 
             node = wkim.Node(folder, {"push.badge": True, "cluster.slotCount": SLOTS}, on_push=on_push)
@@ -158,14 +170,173 @@ class Providers(three.Running, unittest.TestCase):
         self.assertEqual(fcm.tries, {"away": 1, "throttled": 2, "unavailable": 2, "invalid": 1, "lost": 1})
         self.assertEqual((fcm.shown("away"), web.paths), (["Psst"], ["/moved"]))
 
-    def test_a_bad_configuration_names_its_key(self):
-        async def start(config):
-            async with Pusher(config):
-                pass
+    def beside_a_node(self, **config):
+        (port,) = srv.free_ports(1)
+        node = srv.Server({"push": {"httpAddr": f"http://127.0.0.1:{port}", "badge": True}, "cluster": {"slotCount": SLOTS}})
+        self.addCleanup(node.close)
+        node.start()
+        self.file.write_text(json.dumps({**self.config, **config, "addr": f"127.0.0.1:{port}", "apiUrl": node.base}))
+        providers.launch(self.addCleanup, port, *PROGRAM, self.file)
 
+        def counts():
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/stats", timeout=60) as stats:
+                return json.load(stats)
+
+        return node, counts
+
+    def test_a_retry_asks_the_node_first(self):
+        fcm, vendor = self.mocks["fcm"], Pushed(self)
+        node, counts = self.beside_a_node(forwardUrl=vendor.url)
+        users = ["signed-out", "replaced", "reader", "muter", "leaver", "restarted"]
+        fcm.down, vendor.status = True, 503
+        ann, to_peer = User(node, "ann"), User(node, "ann", channel_id="peer", channel_type=1)
+        ann.ok("/channel", subscribers=["ann", *users])
+        for uid in [*users, "peer"]:
+            register(node, uid, token=uid)
+        for uid in "reader", "restarted":
+            register(node, uid, "other", provider="huawei")
+        edited, recalled = say(ann, "first text"), say(to_peer, "recalled")
+        srv.wait_for(lambda: len(fcm.tries) == 7 and vendor.refused, 60, "the first tries")
+        to_peer.ok("/message/revoke", message_id=recalled)
+        ann.ok("/message/update", **edit(edited, '{"content": "second text"}'))
+        ann.ok("/push/unregister", uid="signed-out", device_id="phone")
+        register(node, "next", token="replaced")
+        register(node, "restarted", token="restarted")
+        ann.ok("/conversations/clearUnread", uid="reader")
+        ann.ok("/conversations/settings", uid="muter", mute_until=-1)
+        ann.ok("/channel/subscriber_remove", subscribers=["leaver"])
+        srv.eventually(lambda: self.assertEqual(devices(node, "replaced"), {}))
+        fcm.down, vendor.status = False, 200
+        srv.eventually(lambda: self.assertEqual([counts().get(name) for name in ("fcm.obsolete", "fcm.sent", "forward.sent")],
+                                                [6, 1, 1]), 120)
+        self.assertEqual({uid: fcm.shown(uid) for uid in fcm.messages}, {"restarted": ["second text"]})
+        self.assertEqual([device["uid"] for event in vendor.accepted for device in event["devices"]], ["restarted"])
+
+    def test_an_embedded_retry_asks_the_node_first(self):
+        fcm, users = self.mocks["fcm"], ["signed-out", "reader", "recalled", "away"]
+        fcm.down = True
+
+        async def scenario(node, pusher, send):
+            for uid in users:
+                await node.push.register(uid, "phone", "fcm", uid)
+            pushes = {uid: await send({"content": "hello"}, uid) for uid in users}
+            await node.push.unregister("signed-out", "phone")
+            await node.conversation_read("reader", "ann", 1)
+            await node.updates("recalled", login_uid="ann").revoke(pushes["recalled"].message.message_id)
+            fcm.down = False
+            await until(lambda: pusher.counts["fcm.obsolete"] + pusher.counts["fcm.sent"] == len(users))
+
+        with self.assertLogs("wkim.push"):
+            self.embed(scenario)
+        self.assertEqual(list(fcm.messages), ["away"])
+
+    def test_chats_are_grouped_and_follow_reads_and_recalls(self):
+        apns, fcm, web = self.mocks.values()
+        node, counts = self.beside_a_node(updateBadge=True, withdraw=True, withdrawnText="gone")
+        ann, cleo = User(node, "ann"), User(node, "cleo", channel_id="away", channel_type=1)
+        ann.ok("/channel", subscribers=["ann", "away"])
+        for name, mock in self.mocks.items():
+            register(node, "away", name, provider=name, **mock.device("away"))
+        subscription = web.device("shopper")
+        ann.ok("/push/register", uid="shopper", device_id="browser", provider="web:shop", endpoint=subscription["endpoint"],
+               keys=subscription)
+        self.assertEqual(devices(node, "shopper")["browser"]["provider"], "web:shop")
+        ids = {}
+        for number, (user, text) in enumerate([(ann, "a1"), (ann, "a2"), (cleo, "c1"), (ann, "a3"), (cleo, "c2")], 1):
+            ids[text] = say(user, text)
+            srv.eventually(lambda n=number: self.assertEqual(counts(), {f"{name}.sent": n for name in self.mocks}), 60)
+
+        def expect(*state):
+            srv.eventually(lambda: self.assertEqual([apns.iphone("away"), fcm.iphone("away")], [state] * 2), 60)
+
+        expect([["a1", "a2", "a3"], ["c1", "c2"]], 5, 5)
+        self.assertEqual(fcm.android("away"), (["a3", "c2"], 5))
+        ann.ok("/conversations/clearUnread", uid="away")
+        expect([["a1", "a2", "a3"], ["c1", "c2"]], 2, 5)
+        cleo.ok("/conversations/read", uid="away", channel_id="cleo", message_seq=2)
+        ann.ok("/message/revoke", message_id=ids["a2"])
+        cleo.ok("/message/revoke", message_id=ids["c2"])
+        expect([["a1", "gone", "a3"], ["c1", "gone"]], 0, 5)
+        self.assertEqual(fcm.android("away")[0], ["a3", "gone"])
+        srv.eventually(lambda: self.assertEqual(counts().get("web.withdrawn"), 2), 60)
+        tags = {payload["tag"]: payload["body"] for payload in web.payloads("away")}
+        self.assertEqual(tags, {"2:room": "a3", "1:cleo": "gone", ids["a2"]: "gone"})
+
+    def test_a_burst_keeps_within_the_stream_limit(self):
+        server = providers.ApnsStreams(self.site)
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        tokens = [f"{'wrong' if n % 10 == 5 else 'right'}{n}" for n in range(40)]
+
+        async def scenario(node, pusher, send):
+            await node.push.register("away", "phone", "apns", "first")
+            event = (await send({"content": "hello"})).event
+            burst = {**event, "devices": [{**event["devices"][0], "device_id": token, "token": token} for token in tokens]}
+            async with Pusher({**self.config, "apns.url": server.url}) as fresh:
+                await fresh.send(wkim._hooks.read_push(burst), node.push.unregister)
+            self.assertEqual(fresh.counts, {"apns.sent": 36, "apns.rejected": 4})
+
+        with self.assertLogs("wkim.push") as log:
+            self.embed(scenario)
+        self.assertEqual(sorted(server.tokens), sorted(token for token in tokens if "right" in token))
+        self.assertTrue(server.refused and server.peak > 1, (server.refused, server.peak))
+        self.assertIn("sandbox does not match", log.output[-1])
+
+    def test_several_apps(self):
+        apns, fcm, web = self.mocks.values()
+        apps = {"shop": {"apns": {"topic": "org.example.shop"}, "fcm": fcm.config, "web": {"subject": "mailto:shop@chat.example"}}}
+
+        async def scenario(node, pusher, send):
+            await node.push.register("away", "chat", "apns", **apns.device("away"))
+            await node.push.register("away", "shop", "apns:shop", **apns.device("shop"))
+            await node.push.register("away", "android", "fcm:shop", fid="shop")
+            await node.push.register("away", "browser", "web:shop", **web.device("shop"))
+            await node.push.register("away", "refused", "web", **{**web.device("away"), "endpoint": web.url + "/refused"})
+            await send({"content": "hello"})
+            self.assertEqual(pusher.counts, dict.fromkeys(
+                ["apns.sent", "apns:shop.sent", "fcm:shop.sent", "web:shop.sent", "web.rejected"], 1))
+
+        with self.assertLogs("wkim.push") as log:
+            self.embed(scenario, apps=apps)
+        self.assertEqual([mock.shown("shop") for mock in self.mocks.values()], [["hello"]] * 3)
+        self.assertRegex(log.output[0], "403.*BadJwtToken")
+
+    def test_keys_as_people_have_them(self):
+        text, file = pathlib.Path(self.config["web"]["keyFile"]).read_text(), self.site.folder / "given"
+        key, public = serialization.load_pem_private_key(text.encode(), None), self.mocks["web"].public_key
+        private = base64.urlsafe_b64encode(key.private_numbers().private_value.to_bytes(32, "big")).decode().rstrip("=")
+        printed = f"\n=====\n\nPublic Key:\n{public}\n\nPrivate Key:\n{private}\n\n=====\n"
+        body = "".join(text.splitlines()[1:-1])
+
+        def given(content):
+            file.write_bytes(content if isinstance(content, bytes) else content.encode())
+            return str(file)
+
+        for form in (private, printed, printed.encode("utf-16"), json.dumps({"publicKey": public, "privateKey": private}),
+                     f"VAPID_PUBLIC_KEY={public}\nVAPID_PRIVATE_KEY='{private}'", json.dumps(text), text.replace("\n", "\\n"),
+                     text.replace("\n", " "), body, base64.b64decode(body), base64.b64encode(text.encode())):
+            with self.subTest(form):
+                config = {**self.config, "web.keyFile": given(form), "apns.keyFile": str(file)}
+                self.assertEqual(_web.public_key(_config.load(config, _config.DEFAULTS)), public)
+                asyncio.run(start(config))
+        locked = key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8,
+                                   serialization.BestAvailableEncryption(b"word"))
+        for name, form, cause in (("web.keyFile", public, "a public key"), ("apns.keyFile", text[:-40], "cut off"),
+                                  ("web.keyFile", printed.replace(private, "B" * 43), "not a pair"),
+                                  ("apns.keyFile", locked, "encrypted"), ("apns.keyFile", b"\x30\x82\xff", "no private key"),
+                                  ("apns.keyFile", self.site.cert.read_text(), "a certificate"), ("caFile", text, "no cert"),
+                                  ("fcm.credentialsFile", '{"project_info": {}}', "google-services.json"),
+                                  ("apps.shop.apns.keyFile", "", "no private key")):
+            with self.subTest(cause), self.assertRaisesRegex(ConfigError, f"^{name}: .*{cause}"):
+                asyncio.run(start({**self.config, name: given(form)}))
+        with self.assertRaisesRegex(ConfigError, "^apns.keyFile: must be the path of a file, not the key itself$"):
+            asyncio.run(start({**self.config, "apns.keyFile": text}))
+
+    def test_a_bad_configuration_names_its_key(self):
         for key, value in {"apns.keyFile": self.site.cert, "apns.topic": "", "apns.keyId": 7, "fcm.credentialsFile": self.file,
                            "web.keyFile": self.mocks["fcm"].key, "web.subject": "me", "caFile": self.site.folder / "absent",
-                           "preveiw": False, "preview": "no", "forwardUrl": "nowhere"}.items():
+                           "preveiw": False, "preview": "no", "forwardUrl": "nowhere", "apps.shop": "x",
+                           "apps.shop.apns.topik": "x", "apps.shop.apns.topic": ""}.items():
             with self.subTest(key), self.assertRaisesRegex(ConfigError, f"^{key}: "):
                 asyncio.run(start({**self.config, key: value}))
 

@@ -1,14 +1,16 @@
 """wkim-push: sends a server's push notifications through APNs, FCM and Web Push."""
 # mypy: disable-error-code="import-not-found,import-untyped"
+from __future__ import annotations
+
 import argparse
 import asyncio
 import logging
 import sys
 
-from ._config import SERVER_DEFAULTS, ConfigError, blame, load
+from ._config import SERVER_DEFAULTS, ConfigError, blame, in_app, load, providers
 
 
-def _run(path: str, print_web_key: bool) -> None:
+def _run(path: str, web_key_of: str | None) -> None:
     import yaml
 
     from ._server import serve
@@ -18,9 +20,12 @@ def _run(path: str, print_web_key: bool) -> None:
         if not isinstance(values, dict):
             raise TypeError("must hold keys and their values")
     config = load(values, SERVER_DEFAULTS)
-    if print_web_key:
+    if web_key_of is not None:
         from ._web import public_key
-        print(public_key(config))
+        with in_app(web_key_of):
+            if not (own := providers(config).get(f"web:{web_key_of}" if web_key_of else "web")):
+                raise ConfigError("web.keyFile: must be set")
+            print(public_key(own))
     else:
         asyncio.run(serve(config))
 
@@ -28,7 +33,7 @@ def _run(path: str, print_web_key: bool) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="wkim-push", description=__doc__)
     parser.add_argument("-c", "--config", default="push.yaml", help="the configuration (default: push.yaml)")
-    parser.add_argument("--web-key", action="store_true", help="print the public key for Web Push and exit")
+    parser.add_argument("--web-key", nargs="?", const="", metavar="APP", help="print the public key for Web Push and exit")
     arguments = parser.parse_args()
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s %(message)s")
     try:

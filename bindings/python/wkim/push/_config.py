@@ -1,8 +1,10 @@
 """The keys of wkim-push."""
 from __future__ import annotations
 
+import codecs
 import contextlib
 import os
+import re
 import ssl
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -14,13 +16,17 @@ DEFAULTS: Config = {
     "apns.keyFile": "", "apns.keyId": "", "apns.teamId": "", "apns.topic": "", "apns.url": "",
     "fcm.credentialsFile": "", "fcm.url": "",
     "web.keyFile": "", "web.subject": "",
-    "web.allowedHosts": ["fcm.googleapis.com", "*.push.services.mozilla.com", "*.push.apple.com", "*.notify.windows.com"],
+    "web.allowedHosts": ["fcm.googleapis.com", "jmt17.google.com", "*.push.services.mozilla.com", "*.push.apple.com",
+                         "*.notify.windows.com"],
     "caFile": "", "proxy": "", "preview": True, "text": "New message", "forwardUrl": "", "secret": "",
+    "updateBadge": False, "withdraw": False, "withdrawnText": "Message recalled",
 }
 SERVER_DEFAULTS: Config = {**DEFAULTS, "addr": "127.0.0.1:5500", "apiUrl": "", "managerToken": ""}
 REQUIRED = {"apns": ["keyFile", "keyId", "teamId", "topic"], "fcm": ["credentialsFile"], "web": ["keyFile", "subject"]}
 SCHEMES = {"apns.url": ["https"], "fcm.url": ["https", "http"], "proxy": ["http"], "forwardUrl": ["https", "http"],
            "apiUrl": ["https", "http"]}
+APP_KEY = re.compile(r"apps\.(.+)\.((?:apns|fcm|web)\.\w+)")
+PATH_CHARS = 200
 KINDS = {str: "text (put numbers in quotes)", bool: "true or false", list: "a list of texts"}
 
 
@@ -57,25 +63,72 @@ def _check(key: str, value: Any, defaults: Config) -> None:
             raise ValueError(f"must be an {' or '.join(SCHEMES[key])} URL")
 
 
+@contextlib.contextmanager
+def in_app(app: str) -> Iterator[None]:
+    """Adds the app to the key that an error names."""
+    try:
+        yield
+    except ConfigError as error:
+        raise ConfigError(f"apps.{app}.{error}" if app else str(error)) from error
+
+
+def _require(config: Config, used: set[str]) -> None:
+    if missing := [f"{name}.{key}" for name in sorted(used) for key in REQUIRED[name] if not config[f"{name}.{key}"]]:
+        raise ConfigError(f"{', '.join(missing)}: must be set")
+
+
 def load(values: Mapping[str, Any], defaults: Config) -> Config:
     """Checks nested or dotted keys, and adds the defaults."""
     config = {**defaults, **dict(_flatten(values))}
     for key, value in config.items():
         with blame(key):
-            _check(key, value, defaults)
-    used = REQUIRED.keys() & {key.partition(".")[0] for key in config if config[key] != defaults[key]}
-    if missing := [f"{name}.{key}" for name in sorted(used) for key in REQUIRED[name] if not config[f"{name}.{key}"]]:
-        raise ConfigError(f"{', '.join(missing)}: must be set")
-    if not used and not config["forwardUrl"]:
+            if match := APP_KEY.fullmatch(key):
+                _check(match[2], value, {name: DEFAULTS[name] for name in DEFAULTS if "." in name})
+            elif key.partition(".")[0] == "apps":
+                raise ValueError("apps must map the name of each app to its apns, fcm and web keys")
+            else:
+                _check(key, value, defaults)
+    if not config["withdrawnText"]:
+        raise ConfigError("withdrawnText: must not be empty")
+    _require(config, REQUIRED.keys() & {key.partition(".")[0] for key in defaults if config[key] != defaults[key]})
+    for name, own in (found := providers(config)).items():
+        provider, _, app = name.partition(":")
+        with in_app(app):
+            _require(own, {provider})
+    if not found and not config["forwardUrl"]:
         raise ConfigError("configure at least one of apns, fcm, web and forwardUrl")
     return config
 
 
-def read_file(config: Config, key: str) -> str:
-    with open(config[key], encoding="utf-8-sig") as file:
-        return file.read().strip()
+def providers(config: Config) -> dict[str, Config]:
+    """The keys of each provider by the name that registrations use.  An app inherits those that it does not set."""
+    found = {name: config for name, keys in REQUIRED.items() if config[f"{name}.{keys[0]}"]}
+    for key, value in config.items():
+        if match := APP_KEY.fullmatch(key):
+            found.setdefault(f"{match[2].partition('.')[0]}:{match[1]}", dict(config))[match[2]] = value
+    return found
+
+
+def read_bytes(config: Config, key: str) -> bytes:
+    path = config[key]
+    try:
+        with open(path, "rb") as file:
+            return file.read()
+    except OSError as error:
+        if len(path) > PATH_CHARS or "PRIVATE KEY" in path or re.fullmatch(r"[\w-]{43}=?", path):  # keep it out of the log
+            raise ValueError("must be the path of a file, not the key itself") from None
+        raise ValueError(f"cannot read {os.path.abspath(path)}: {error.strerror}") from None
+
+
+def decode(data: bytes) -> str:
+    """PowerShell redirects output as UTF-16."""
+    wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    return data.decode("utf-16" if wide else "utf-8-sig", errors="replace").strip()
 
 
 def tls_context(config: Config) -> ssl.SSLContext:
     with blame("caFile"):
-        return ssl.create_default_context(cafile=config["caFile"] or None)
+        try:
+            return ssl.create_default_context(cafile=config["caFile"] or None)
+        except ssl.SSLError:
+            raise ValueError("holds no certificates in PEM format") from None

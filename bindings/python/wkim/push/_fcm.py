@@ -6,22 +6,51 @@ import asyncio
 import json
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import firebase_admin
 from firebase_admin import credentials, exceptions, messaging
 from requests.adapters import HTTPAdapter
 
-from ._config import Config, blame, read_file
+from . import _keys
+from ._config import Config, blame, decode, read_bytes
 from ._note import Note
 from ._provider import CONCURRENCY, TIMEOUT_S, Gone, Json, check_status
 
-BYTES_MAX = 3900  # of 4096; the rest is for the tag and the badge
+BYTES_MAX = 3900  # of 4096; the rest is for the keys that FCM adds
+WHERE = "create one in the Firebase console, under Project settings, Service accounts"
+
+
+def _read_account(config: Config) -> Json:
+    text = decode(read_bytes(config, "fcm.credentialsFile"))
+    try:
+        account = json.loads(text, strict=False)
+    except ValueError:
+        account = None
+    if isinstance(account, dict) and "project_info" in account:
+        raise ValueError(f"is the app's google-services.json, not the key of a service account; {WHERE}")
+    if not isinstance(account, dict) or account.get("type") != "service_account":
+        raise ValueError(f"is not the JSON key of a service account; {WHERE}")
+    if missing := [name for name in ("project_id", "client_email", "token_uri", "private_key") if not account.get(name)]:
+        raise ValueError(f"the service account's key lacks {', '.join(missing)}")
+    if not (key := _keys.parse(str(account["private_key"]))):
+        raise ValueError("its private_key is not a private key")
+    return {**account, "private_key": _keys.pem(key)}
+
+
+def _apple(note: Note, aps: Json, **headers: str) -> Any:
+    """FCM gives an iPhone nothing of the `android` block."""
+    named = {"alert": "alert", "badge": "badge", "sound": "sound", "thread-id": "thread_id"}
+    block = messaging.Aps(**{named[key]: aps[key] for key in aps if key in named},
+                          custom_data={key: aps[key] for key in aps if key not in named})
+    return messaging.APNSConfig({"apns-push-type": "alert", "apns-expiration": str(int(note.expires)), **headers},
+                                messaging.APNSPayload(block))
 
 
 class Fcm:
     def __init__(self, config: Config) -> None:
         with blame("fcm.credentialsFile"):
-            account = credentials.Certificate(json.loads(read_file(config, "fcm.credentialsFile")))
+            account = credentials.Certificate(_read_account(config))
             self._app = firebase_admin.initialize_app(account, {"httpTimeout": TIMEOUT_S}, f"wkim-{uuid.uuid4()}")
             # The library has no public options for the URL, certificates, a proxy or its own retries.
             service = messaging._get_messaging_service(self._app)
@@ -36,11 +65,27 @@ class Fcm:
         self._threads = ThreadPoolExecutor(CONCURRENCY, "wkim-fcm")
 
     async def send(self, device: Json, note: Note) -> None:
-        shown = note.fit(BYTES_MAX, lambda alert: {"notification": alert, "data": note.data})["notification"]
-        android = messaging.AndroidNotification(tag=note.id, notification_count=device.get("badge"))
-        message = messaging.Message(token=device.get("token"), fid=device.get("fid"), data=note.data,
-                                    notification=messaging.Notification(**shown),
-                                    android=messaging.AndroidConfig(priority="high", ttl=note.ttl, notification=android))
+        aps = note.aps(device)
+        shown = note.fit(BYTES_MAX, lambda alert: {"notification": alert, "data": note.data, "aps": aps})["notification"]
+        collapse = {"apns-collapse-id": note.id}
+        if note.covered:  # Android and browsers show only the newest of a chat, which must stay
+            await self._post(device, data=note.data, apns=_apple(note, {**aps, "alert": messaging.ApsAlert(**shown)}, **collapse),
+                             android=messaging.AndroidConfig(ttl=note.ttl))
+            return
+        # Launchers add up the counts in the tray, so each chat has one notification with its own count.
+        android = messaging.AndroidNotification(tag=note.thread, notification_count=device.get("unread"),
+                                                priority="low" if note.withdrawn else None)
+        browser = messaging.WebpushNotification(tag=note.thread, renotify=not note.withdrawn, silent=note.withdrawn)
+        await self._post(device, data=note.data, notification=messaging.Notification(**shown), apns=_apple(note, aps, **collapse),
+                         android=messaging.AndroidConfig(priority="high", ttl=note.ttl, notification=android),
+                         webpush=messaging.WebpushConfig({"TTL": str(note.ttl), "Urgency": "high"}, notification=browser))
+
+    async def send_badge(self, device: Json, note: Note) -> None:
+        await self._post(device, apns=_apple(note, {"badge": device["badge"]}),
+                         android=messaging.AndroidConfig("badge", ttl=note.ttl, data={"badge": str(device["badge"])}))
+
+    async def _post(self, device: Json, **blocks: Any) -> None:
+        message = messaging.Message(token=device.get("token"), fid=device.get("fid"), **blocks)
         try:
             await asyncio.wrap_future(self._threads.submit(messaging.send, message, app=self._app))
         except messaging.UnregisteredError as error:

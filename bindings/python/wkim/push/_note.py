@@ -2,16 +2,17 @@
 from __future__ import annotations
 
 import base64
+import hashlib
 import json
 import time
-from dataclasses import dataclass
-from typing import Any, Callable
+from dataclasses import dataclass, replace
+from typing import Any, Callable, NamedTuple
 
 from ._config import Config
 from ._provider import Json, Rejected
 
 PERSON = 1
-TITLE_CHARS, BODY_CHARS = 100, 4096
+TITLE_CHARS, BODY_CHARS, THREAD_CHARS = 100, 4096, 64
 TTL_S = 86400  # how long a provider keeps trying a device that is switched off
 
 
@@ -28,28 +29,59 @@ def _object(value: Any) -> Json:
     return value if isinstance(value, dict) else {}
 
 
+def read_payload(payload: bytes) -> Json:
+    try:
+        return _object(json.loads(payload))
+    except (ValueError, RecursionError):
+        return {}
+
+
+class Chat(NamedTuple):
+    id: str  # as the recipient names it
+    type: int
+
+
 @dataclass(frozen=True)
 class Note:
     id: str
-    title: str
-    body: str
+    chat: Chat
+    seq: int
     data: dict[str, str]  # lets the app open the conversation
     expires: float  # Unix time
+    title: str = ""
+    body: str = ""
+    withdrawn: bool = False  # it replaces the notification of the same id, without a sound
+    covered: bool = False  # the device has had a later notification of this chat
 
     @classmethod
     def of(cls, event: Json, config: Config) -> Note:
-        try:
-            payload = _object(json.loads(base64.b64decode(event["payload"]))) if config["preview"] else {}
-        except (ValueError, RecursionError):
-            payload = {}
-        own = _object(payload.get("push"))
-        body = _text(own.get("body"), BODY_CHARS) or _text(payload.get("content"), BODY_CHARS) or config["text"]
         data = {name: _text(str(event[name]), BODY_CHARS)
                 for name in ("message_id", "message_seq", "channel_id", "channel_type", "from_uid")}
         if event["channel_type"] == PERSON:
-            data["channel_id"] = data["from_uid"]  # as the recipient names it
+            data["channel_id"] = data["from_uid"]
         expires = min(time.time() + TTL_S, event["timestamp"] + (event["expire"] or float("inf")))
-        return cls(data["message_id"], _text(own.get("title"), TITLE_CHARS), body, data, expires)
+        note = cls(data["message_id"], Chat(data["channel_id"], event["channel_type"]), event["message_seq"], data, expires)
+        return note.showing(base64.b64decode(event["payload"]), config)
+
+    def showing(self, payload: bytes, config: Config) -> Note:
+        content = read_payload(payload) if config["preview"] else {}
+        own = _object(content.get("push"))
+        body = _text(own.get("body"), BODY_CHARS) or _text(content.get("content"), BODY_CHARS) or config["text"]
+        return replace(self, title=_text(own.get("title"), TITLE_CHARS), body=body)
+
+    def withdrawal(self, text: str, covered: bool) -> Note:
+        return replace(self, title="", body=text, data={**self.data, "recalled": "1"}, withdrawn=True, covered=covered)
+
+    @property
+    def thread(self) -> str:
+        """Groups the notifications of a chat."""
+        name = f"{self.chat.type}:{self.chat.id}"
+        return name if len(name) <= THREAD_CHARS else hashlib.sha256(name.encode()).hexdigest()
+
+    def aps(self, device: Json) -> Json:
+        """What Apple's devices need beside the alert."""
+        return {"thread-id": self.thread, **({"interruption-level": "passive"} if self.withdrawn else {"sound": "default"}),
+                **({"badge": device["badge"]} if "badge" in device else {})}
 
     @property
     def ttl(self) -> int:

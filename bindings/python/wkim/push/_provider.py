@@ -35,7 +35,18 @@ class Later(Exception):
 class Provider(Protocol):
     async def send(self, device: Json, note: Note) -> None: ...
 
+    async def send_badge(self, device: Json, note: Note) -> None: ...
+
     def close(self) -> None: ...
+
+
+def kind(provider: str) -> str:
+    """Without the name of an app, as in "apns:shop"."""
+    return provider.partition(":")[0]
+
+
+def address(device: Json) -> tuple[str, str]:
+    return device["provider"], device.get("token") or device.get("fid") or device.get("endpoint", "")
 
 
 def _retry_after(value: str) -> float:

@@ -12,20 +12,16 @@ from urllib.parse import urlsplit
 from aiohttp import web
 
 from .._hooks import read_push
-from ._config import DEFAULTS, Config, ConfigError, blame
+from ._config import DEFAULTS, SERVER_DEFAULTS, Config, ConfigError, blame
 from ._pusher import LOGGER, Overloaded, Pusher, signature
+from ._source import Api
 
 BODY_BYTES_MAX = 64 << 20
 
 
 class Receiver:
     def __init__(self, config: Config, pusher: Pusher) -> None:
-        self._config, self._pusher = config, pusher
-
-    async def _unregister(self, uid: str, device_id: str, registered_ms: int) -> None:
-        body = json.dumps({"uid": uid, "device_id": device_id, "registered_ms": registered_ms}).encode()
-        await self._pusher.post(self._config["apiUrl"].rstrip("/") + "/push/unregister", body,
-                                {"token": self._config["managerToken"]})
+        self._config, self._pusher, self._api = config, pusher, Api(config, pusher._session)
 
     async def event(self, request: Any) -> Any:
         body, secret = await request.read(), self._config["secret"]
@@ -36,7 +32,7 @@ class Receiver:
         if request.content_type != "application/json":  # which a web page cannot send to a local port
             return web.Response(status=415, text="the body must be application/json")
         try:
-            await self._pusher.send(read_push(json.loads(body.decode(errors="replace"))), self._unregister)
+            await self._pusher.send(read_push(json.loads(body.decode(errors="replace"))), self._api.unregister)
         except Overloaded as error:
             return web.Response(status=503, text=str(error))
         except (ValueError, LookupError, TypeError, AttributeError) as error:
@@ -60,7 +56,7 @@ async def serve(config: Config) -> None:
     stop = asyncio.Event()
     for number in signal.SIGINT, signal.SIGTERM:
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
-    async with Pusher({key: config[key] for key in DEFAULTS}) as pusher:
+    async with Pusher({key: config[key] for key in config if key in DEFAULTS or key not in SERVER_DEFAULTS}) as pusher:
         receiver, app = Receiver(config, pusher), web.Application(client_max_size=BODY_BYTES_MAX)
         app.add_routes([web.get("/stats", receiver.stats), web.post("/{path:.*}", receiver.event)])
         runner = web.AppRunner(app, access_log=None)

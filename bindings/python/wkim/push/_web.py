@@ -2,48 +2,57 @@
 # mypy: disable-error-code="import-not-found,import-untyped"
 from __future__ import annotations
 
+import contextlib
 import fnmatch
 import functools
+import re
 import time
 from http import HTTPStatus
 from typing import Any
 
-from cryptography.hazmat.primitives import serialization
+import aiohttp
 from py_vapid import Vapid02
 from py_vapid.utils import b64urlencode
 from pywebpush import WebPusher
 from yarl import URL
 
-from ._config import Config, blame, read_file
+from ._config import Config, ConfigError
+from ._keys import public_point, read_p256
 from ._note import Note, encode
-from ._provider import Gone, Json, Rejected, check_status
+from ._provider import THROTTLED_S, Gone, Json, Later, Rejected, check_status
 
 BYTES_MAX = 3993
 RENEWAL_S = 6 * 3600
+REASON_BYTES = 300
+SUBJECT = re.compile(r"mailto:.+@.+|https://[^\s/?#]+\S*", re.IGNORECASE)
 
 
 def _load_key(config: Config) -> Any:
-    with blame("web.keyFile"):
-        text = read_file(config, "web.keyFile")
-        key = (Vapid02(serialization.load_pem_private_key(text.encode(), None)) if "-----BEGIN" in text
-               else Vapid02.from_string(text))
-        if getattr(getattr(key.private_key, "curve", None), "name", "") != "secp256r1":
-            raise ValueError("must hold a P-256 private key")
-        return key
+    return read_p256(config, "web.keyFile", "a PEM file or the output of `web-push generate-vapid-keys`")
 
 
 def public_key(config: Config) -> str:
     """The applicationServerKey with which browsers subscribe."""
-    return str(b64urlencode(_load_key(config).public_key.public_bytes(serialization.Encoding.X962,
-                                                                      serialization.PublicFormat.UncompressedPoint)))
+    return str(b64urlencode(public_point(_load_key(config))))
+
+
+async def _reason(response: Any) -> str:
+    """Mozilla, Google and Apple explain a refusal in the body, Microsoft in a header."""
+    body = b""
+    with contextlib.suppress(aiohttp.ClientError):
+        while len(body) < REASON_BYTES and (part := await response.content.read(REASON_BYTES - len(body))):
+            body += part
+    words = f"{response.headers.get('X-WNS-Error-Description', '')} {body.decode(errors='replace')}".split()
+    return " ".join([f"from {response.url.host}", *words])
 
 
 class Web:
     def __init__(self, config: Config, session: Any) -> None:
-        self._config, self._session, self._key = config, session, _load_key(config)
+        self._config, self._session = config, session
+        self._key = Vapid02(_load_key(config), conf={"no-strict": True})  # its own check refuses a URL with a path
         self._authorization = functools.lru_cache(256)(self._sign)
-        with blame("web.subject"):
-            self._sign("https://push.example", 0)
+        if not SUBJECT.fullmatch(config["web.subject"]):
+            raise ConfigError("web.subject: must be your contact, such as mailto:ops@example.com or https://example.com/contact")
 
     def _sign(self, origin: str, period: int) -> Any:
         return self._key.sign({"aud": origin, "sub": self._config["web.subject"], "exp": (period + 2) * RENEWAL_S})
@@ -60,7 +69,8 @@ class Web:
 
     async def send(self, device: Json, note: Note) -> None:
         badge = {"badge": device["badge"]} if "badge" in device else {}
-        text = encode(note.fit(BYTES_MAX, lambda alert: {**alert, **badge, "data": note.data}))
+        grouping = {"tag": note.id if note.covered else note.thread, "silent" if note.withdrawn else "renotify": True}
+        text = encode(note.fit(BYTES_MAX, lambda alert: {**alert, **badge, **grouping, "data": note.data}))
         try:
             url = self._allowed(device["endpoint"])
             body = WebPusher({"endpoint": device["endpoint"], "keys": device}).encode(text)["body"]
@@ -72,7 +82,13 @@ class Web:
                                       proxy=self._config["proxy"] or None) as response:
             if response.status in (HTTPStatus.NOT_FOUND, HTTPStatus.GONE):
                 raise Gone
-            check_status(response.status, response.headers)
+            if response.status == HTTPStatus.NOT_ACCEPTABLE:  # Microsoft's 429
+                raise Later(f"HTTP 406 {await _reason(response)}", THROTTLED_S)
+            if response.status >= HTTPStatus.MULTIPLE_CHOICES:
+                check_status(response.status, response.headers, await _reason(response))
+
+    async def send_badge(self, device: Json, note: Note) -> None:
+        raise Rejected("browsers must show a notification for every push")
 
     def close(self) -> None:
         self._authorization.cache_clear()

@@ -25,8 +25,11 @@ import time
 import unittest
 
 import server as srv
+import wkproto
+from pushed import Pushed, Stalled, fill_sockets, say
 from receiver import Receiver
 from server import wait_for
+from updates import User
 
 SECRET = "hook-secret"
 
@@ -353,6 +356,53 @@ class Webhook(unittest.TestCase):
         s.send("d1", "d2", 1, "alive")
         self.assertTrue(wait_for(lambda: self.hook.messages()))
         self.assertEqual([m["message_seq"] for m in self.hook.messages()], [2])
+
+
+class Offline(srv.Running, unittest.TestCase):
+    """Whom msg.offline names on a single node."""
+
+    def start(self, *members):
+        self.hook = Pushed(self)
+        self.server = self.serve({"webhook": {"httpAddr": self.hook.url, "focusEvents": ["msg.offline"]},
+                                  "tokenAuthOn": True, "cluster": {"slotCount": 4}, "managerToken": "manager-token"},
+                                 token="manager-token")
+        self.ann = User(self.server, "ann")
+        self.ann.ok("/channel", subscribers=["ann", *members])
+        for uid in members:
+            self.ann.ok("/user/token", uid=uid, token="token", device_flag=0, device_level=1)
+
+    def test_a_client_that_does_not_read_is_named_in_order(self):
+        self.start("tcp", "ws", "reader", "away")
+        self.addCleanup(wkproto.login(self.server.tcp, "reader", flag=0, token="token").close)
+        clients = {uid: Stalled(self, self.server, uid, uid == "ws", "token") for uid in ("tcp", "ws")}
+        sent = fill_sockets(self.ann)
+        self.assertLessEqual(set(clients), set(self.hook.wait(sent[-1])["to_uids"]))
+        self.server.kill()
+        self.assertEqual([e["message_idstr"] for e in self.hook.accepted], sent)
+        self.assertEqual(self.hook.wait(sent[0])["to_uids"], ["away"])
+        for uid, client in clients.items():
+            self.assertEqual(set(sent) - client.written(sent) - self.hook.named(uid), set())
+        self.server.start()
+
+    def test_a_connection_that_ends_before_the_write_is_named(self):
+        self.start("bob")
+        client = Stalled(self, self.server, "bob", False, "token")
+        sent = fill_sockets(self.ann)
+        client.input.close()
+        client.sock.close()
+        self.assertEqual(self.hook.wait(sent[-1])["to_uids"], ["bob"])
+
+    def test_a_list_that_is_made_again_names_nobody_who_joined_later(self):
+        self.start("bob")
+        self.hook.status = 500
+        before = say(self.ann)
+        self.ann.ok("/channel/subscriber_add", subscribers=["eve"])
+        after = say(self.ann)
+        self.server.kill()
+        self.hook.status = 200
+        self.server.start()
+        self.assertEqual(sorted(self.hook.wait(after)["to_uids"]), ["bob", "eve"])
+        self.assertEqual(self.hook.wait(before)["to_uids"], ["bob"])
 
 
 if __name__ == "__main__":

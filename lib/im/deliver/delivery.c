@@ -69,7 +69,7 @@ void im_walk_free(struct im_walk *w)
         wk_buf_fini(&w->outs[i].conns);
     wk_free(w->outs);
     wk_buf_fini(&w->unsure);
-    if (w->parcel->paced)
+    if (w->parcel->paced && !w->walked)
         w->parcel->undelivered--;
     im_parcel_unref(w->parcel);
     im_delivery_unref(w->delivery);

@@ -12,6 +12,28 @@ uint64_t im_fanout_size(const struct im_channel *ch, const struct im_members *to
     return n || !on_record ? n : on_record->n;
 }
 
+static int fanout_drop_if_later(void *arg, wkim_slice uid, const struct wk_row_member *row)
+{
+    struct im_parcel *p = arg;
+    const int rc = row->join_seq > p->record.message_seq ? im_members_remove(&p->members, uid) : 0;
+
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+/* For a list that is made again from its row.  Commands have numbers of their own, which do not
+ * tell who had joined. */
+static int fanout_drop_later_members(struct im_slot *is, const struct im_channel *ch,
+                                     struct im_parcel *p)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+    const uint8_t list = im_source_owns(is->im, key.type) ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER;
+
+    if (!p->members || p->channel.command)
+        return WKIM_OK;
+    return wk_member_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, list, WK_LIT(""),
+                          fanout_drop_if_later, p);
+}
+
 /* Receivers beside those whom the parcel names, unless it names all of them. */
 static int fanout_find_members(struct im_slot *is, struct im_channel *ch,
                                struct im_members *subscribers, struct im_parcel *p)
@@ -88,7 +110,8 @@ uint64_t im_fanout(struct im_slot *is, struct im_channel *ch, struct im_members 
     p->stored_us = wk_slot_shard(is->slot)->now_us;
     p->quiet = quiet;
     p->id = quiet ? 0 : row->id;
-    if (fanout_find_members(is, ch, subscribers, p) != WKIM_OK) {
+    if (fanout_find_members(is, ch, subscribers, p) != WKIM_OK ||
+        (quiet && fanout_drop_later_members(is, ch, p) != WKIM_OK)) {
         im_offline_none(is, row, true);
     } else {
         receivers = fanout_receivers(p);

@@ -139,7 +139,7 @@ struct im_walk { /* on one shard */
     struct wk_list posted;        /* im_posts.open or settling */
     struct im_out *outs;          /* what is for clients of other nodes */
     uint32_t n_outs;
-    bool walked;
+    bool walked; /* it has ended, and counts no more in im_parcel.undelivered */
     /* While its report is deferred (away.c). */
     bool logins_unknown;  /* some node had not listed its clients when the walk began */
     struct wk_buf unsure; /* repeated str: receivers who are looked up again */
@@ -196,12 +196,13 @@ enum im_push_bits {
     IM_PUSH_WALKED = 2 /* from level 4: it is answered when the connections have it */
 };
 
-/* away.c: with other nodes, who has missed a stored message.  @shard of the walk */
+/* away.c: who has missed a stored message.  @shard of the walk */
 static inline bool im_away_is_deferred(const struct im_walk *w)
 {
-    return w->report && (w->report->asks || w->parcel->notifies) && w->delivery &&
-           (w->parcel->id || w->parcel->quiet);
+    return w->report && (w->report->asks || w->parcel->notifies) &&
+           (w->delivery || w->im->alone) && (w->parcel->id || w->parcel->quiet);
 }
+void im_away_hold_alone(struct wk_shard *s, struct im_walk *w); /* takes it, with its report */
 void im_away_stop(struct im *im, uint32_t shard); /* fails the reports that are still deferred */
 
 /* window.c: with other nodes, a parcel to the nodes that lead its receivers' slots.  row: of

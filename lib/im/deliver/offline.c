@@ -115,6 +115,7 @@ struct im_report *im_offline_ask(struct im_slot *is, struct im_parcel *p,
 
     if (!r)
         return NULL;
+    r->asks = true;
     r->row = *row;
     r->slot = wk_slot_id(is->slot);
     r->wanted = row->ticket != 0;

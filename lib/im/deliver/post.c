@@ -302,7 +302,7 @@ void im_post_end(struct wk_shard *s, struct im_walk *w)
     wk_free(w->outs);
     w->outs = NULL;
     w->n_outs = 0;
-    w->walked = true;
+    im_walk_set_walked(w);
     if (im_away_is_deferred(w)) {
         post_arm(ps);
         im_away_hold(ps, w);
@@ -521,7 +521,7 @@ int im_posts_new(struct im *im)
 {
     const uint64_t wall_ms = im_wall_ms(im);
 
-    for (uint32_t i = 0; !im->alone && i < im->opt.n_shards; i++) {
+    for (uint32_t i = 0; i < im->opt.n_shards; i++) {
         struct im_posts *ps = wk_calloc(1, sizeof(*ps));
         if (!ps)
             return WKIM_ENOMEM;

@@ -28,6 +28,8 @@ struct im_posts {
     void (*all_answered)(struct im_posts *ps);
     struct wk_list decided; /* struct im_walk (by link) whose reports away.c has completed */
     struct wk_timer look;
+    struct wk_deferred first_look; /* on a single node, when the round's output is written */
+    uint64_t looked;               /* number of the last walk that has had it */
     struct wk_buf request, request_slots; /* of the call that is made; scratch */
     struct im_line lines[WK_NODES_MAX];
     uint32_t links[WK_NODES_MAX]; /* of the last push */
@@ -42,6 +44,13 @@ struct push {
     uint64_t row;
 };
 
+static inline void im_walk_set_walked(struct im_walk *w)
+{
+    if (w->parcel->paced)
+        w->parcel->undelivered--;
+    w->walked = true;
+}
+
 /* away.c */
 void im_away_hold(struct im_posts *ps, struct im_walk *w); /* the walk has ended, with its report */
 void im_away_review(struct im_posts *ps); /* completes the reports of those that are decided */
@@ -51,4 +60,6 @@ void im_away_look(struct im_posts *ps);   /* the same, and asks the nodes about 
 /* number: the last push that the login's node has walked.  Send before the holders can change. */
 void im_written_ask(struct im_posts *ps, uint32_t slot, struct im_login *l, uint64_t number);
 void im_written_send(struct im_posts *ps);
+/* On a single node: whether the socket has taken what the connection was given up to wall_ms. */
+enum im_receipt im_written_look(struct im_slot *is, struct im_login *l, uint64_t wall_ms);
 #endif

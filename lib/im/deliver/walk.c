@@ -118,7 +118,7 @@ static void walk_give(struct wk_shard *s, struct im_walk *w, struct walk_receive
 /* A DELIVER has a report for its answer, also when nobody wants to know who is away. */
 static bool walk_lists_away(const struct im_walk *w)
 {
-    return w->report && (w->report->asks || !w->delivery);
+    return w->report && w->report->asks;
 }
 
 static void walk_report(const struct wk_shard *s, struct im_walk *w, wkim_slice uid,
@@ -175,6 +175,10 @@ static void walk_end(struct wk_shard *s, struct im_walk *w)
     const bool posts = w->delivery && !w->im->ending;
 
     wk_list_remove(&w->link);
+    if (w->report && w->im->alone && !w->im->ending) {
+        im_away_hold_alone(s, w);
+        return;
+    }
     if (w->report && !(posts && (im_post_slows(s, w) || im_away_is_deferred(w)))) {
         im_report_done(w->report);
         w->report = NULL;
@@ -649,13 +653,12 @@ static struct im_walk *walk_new(struct im *im, struct im_parcel *p, struct im_re
     return w;
 }
 
-/* Most walks are over before anybody else has a turn, and need no memory. */
-static void walk_at_once(struct wk_shard *s, struct im *im, struct im_parcel *p,
-                         struct im_report *report)
+/* Most walks without a report are over before anybody else has a turn, and need no memory. */
+static void walk_at_once(struct wk_shard *s, struct im *im, struct im_parcel *p)
 {
     struct im_walk w = { .lent = true };
 
-    walk_init(&w, im, p, report);
+    walk_init(&w, im, p, NULL);
     walk_all(s, &w);
 }
 
@@ -673,8 +676,8 @@ void im_walk(struct im *im, struct im_parcel *p, struct im_report *report)
         struct wk_shard *to = &im->opt.shards[i];
         if (!walk_concerns(im, p, NULL, to))
             continue;
-        if (wk_shard_is_owner(to) && !walk_waits_in(&im->shards[i], p)) {
-            walk_at_once(to, im, p, report);
+        if (!report && wk_shard_is_owner(to) && !walk_waits_in(&im->shards[i], p)) {
+            walk_at_once(to, im, p);
             continue;
         }
         struct im_walk *w = walk_new(im, p, report, NULL);

@@ -143,14 +143,14 @@ void im_written_send(struct im_posts *ps)
         ps->all_answered(ps);
 }
 
-/* A single node holds no answers back, and looks at the connection now.  Its numbers are times. */
-static enum im_receipt written_look(struct im_slot *is, struct im_login *l, uint64_t stored_ms)
+/* A single node has nobody to ask, and looks at the connection now.  Its numbers are times. */
+enum im_receipt im_written_look(struct im_slot *is, struct im_login *l, uint64_t wall_ms)
 {
     const uint64_t now_ms = wk_slot_shard(is->slot)->wall_ms;
     const struct im_output out = written_output(is->im, wk_slot_id(is->slot), l->conn);
 
     written_note(&l->written, now_ms, out);
-    if (!l->written.behind || l->written.number > stored_ms)
+    if (!l->written.behind || l->written.number > wall_ms)
         return IM_RECEIPT_WRITTEN;
     return out.queued == IM_OUTPUT_LOST.queued || now_ms >= l->written.mark + IM_WRITTEN_SLOW_MS
                ? IM_RECEIPT_MISSED
@@ -163,6 +163,6 @@ enum im_receipt im_written_receipt(struct im_slot *is, struct im_login *l, uint6
     if (l->kicked || !im_login_is_reachable(l) || l->written.missed_ms >= stored_ms)
         return IM_RECEIPT_MISSED;
     if (is->im->alone && !l->coming)
-        return written_look(is, l, stored_ms);
+        return im_written_look(is, l, stored_ms);
     return answered ? IM_RECEIPT_WRITTEN : IM_RECEIPT_PENDING;
 }

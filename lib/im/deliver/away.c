@@ -28,8 +28,8 @@ struct review {
 
 static size_t away_bytes(const struct im_walk *w)
 {
-    const size_t message = w->delivery ? w->delivery->in->n
-                                       : w->parcel->blob->n / w->im->opt.n_shards;
+    const size_t message =
+        w->delivery ? w->delivery->in->n : w->parcel->blob->n / w->im->opt.n_shards;
 
     return sizeof(*w) + message + w->unsure.cap;
 }

@@ -28,8 +28,8 @@ struct im_posts {
     void (*all_answered)(struct im_posts *ps);
     struct wk_list decided; /* struct im_walk (by link) whose reports away.c has completed */
     struct wk_timer look;
-    struct wk_deferred first_look; /* on a single node, when the round's output is written */
-    uint64_t looked;               /* number of the last walk that has had it */
+    struct wk_deferred first_look;        /* on a single node, when the round's output is written */
+    uint64_t looked;                      /* number of the last walk that has had it */
     struct wk_buf request, request_slots; /* of the call that is made; scratch */
     struct im_line lines[WK_NODES_MAX];
     uint32_t links[WK_NODES_MAX]; /* of the last push */

@@ -159,6 +159,7 @@ class Monitoring(three.Running, unittest.TestCase):
 
         def all_have_data():
             ann.say("bob", 1, "x")
+            nodes[0].post("/message/send", {"from_uid": "cy", "channel_id": "bob", "channel_type": 1, "payload": "eA=="})
             self.assertEqual(tiles(), [[3], [0], [0]])
             self.assertGreater(max(query(panels["Webhook lag"][0])), 0)
             for queries in panels.values():

@@ -199,8 +199,8 @@ enum im_push_bits {
 /* away.c: who has missed a stored message.  @shard of the walk */
 static inline bool im_away_is_deferred(const struct im_walk *w)
 {
-    return w->report && (w->report->asks || w->parcel->notifies) &&
-           (w->delivery || w->im->alone) && (w->parcel->id || w->parcel->quiet);
+    return w->report && (w->report->asks || w->parcel->notifies) && (w->delivery || w->im->alone) &&
+           (w->parcel->id || w->parcel->quiet);
 }
 void im_away_hold_alone(struct wk_shard *s, struct im_walk *w); /* takes it, with its report */
 void im_away_stop(struct im *im, uint32_t shard); /* fails the reports that are still deferred */

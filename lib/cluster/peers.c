@@ -6,6 +6,7 @@
 #include "cluster/remote.h"
 #include "base/cores.h"
 #include "base/cursor.h"
+#include "base/level.h"
 #include "cluster/wire.h"
 
 #define TICK_MS 100
@@ -383,8 +384,11 @@ void wk_slot_find_leader(struct wk_slot *s, const uint16_t *nodes, uint32_t n)
 static void peers_receive_who(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
 {
     struct wk_slot *s = wk_slot_at(c, slot);
-    (void)bytes;
+    struct wk_cursor cur = wk_cursor(bytes);
+    const uint64_t term = wk_cursor_u64(&cur);
 
+    if (!cur.bad && term != s->lead_term)
+        wk_peers_tell_over(s, node, term);
     if (!s->serving)
         return;
     wk_quiet_wake(s);
@@ -411,6 +415,20 @@ static void peers_link_went(struct wk_slot *s, uint16_t node)
     peers_unreachable(s, c.learners, c.n_learners, node);
 }
 
+/* A node that has restarted does not know what it led, and a slot without a majority gets no
+ * successor that would correct the route. */
+static void peers_check_route(struct wk_slot *s, uint16_t node)
+{
+    const struct wk_cluster *c = s->cluster;
+    const uint64_t route = wk_route(s);
+
+    if (wk_route_node(route) != node || !c->opt.level || atomic_load(c->opt.level) < WK_LEVEL_4)
+        return;
+    wk_buf_u64(wk_wire_begin(c->wire, s->shard, node, WK_LINK_RAFT, WK_WIRE_WHO, s->id),
+               wk_route_term(route));
+    wk_wire_end(c->wire, s->shard);
+}
+
 /* A group that has nobody to lead it may find a majority now. */
 static void peers_link_came(struct wk_slot *s, uint16_t node)
 {
@@ -418,6 +436,7 @@ static void peers_link_came(struct wk_slot *s, uint16_t node)
 
     wk_dispatch_wake(s);
     wk_slot_count(s);
+    peers_check_route(s, node);
     if (s->leading)
         atomic_store(&s->all_have, 0); /* it is told again: the node may have started anew */
     if (s->ended_term && !s->leading) /* the node may have no link to the next leader */

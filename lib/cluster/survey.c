@@ -268,7 +268,17 @@ static bool survey_links(struct wk_survey *s)
     return changed;
 }
 
-/* The node that reaches the most slots is never cut off, so trouble that all share stops none. */
+/* Whether a node that others reach has been out of this one's reach, even through a relay. */
+static bool survey_lacks_link(const struct wk_survey *s)
+{
+    for (uint16_t node = 1; node < WK_NODES_MAX; node++)
+        if (s->missing_ticks[node] == BROKEN_TICKS && !wk_cluster_linked(s->cluster, node))
+            return true;
+    return false;
+}
+
+/* The node that reaches the most slots is never cut off, so trouble that all share stops none.
+ * Counts also differ while news of a leader is late, so they prove nothing without a lost link. */
 static void survey_reach(struct wk_survey *s)
 {
     const struct wk_cluster *c = s->cluster;
@@ -287,7 +297,7 @@ static void survey_reach(struct wk_survey *s)
         s->behind_ticks = 0;
     else if (s->behind_ticks < CUT_OFF_TICKS)
         s->behind_ticks++;
-    atomic_store(&s->cut_off, s->behind_ticks == CUT_OFF_TICKS);
+    atomic_store(&s->cut_off, s->behind_ticks == CUT_OFF_TICKS && survey_lacks_link(s));
 }
 
 /* ---- disks ----------------------------------------------------------------------------------- */

@@ -27,7 +27,8 @@ struct wk_survey_faults {
 };
 void wk_survey_faults(struct wk_cluster *c, struct wk_survey_faults *out);
 
-/* For some seconds, another node has reached the leaders of more slots than this one. */
+/* For some seconds, this node has lacked a link to a running node, and another node has reached the
+ * leaders of more slots. */
 bool wk_survey_is_cut_off(const struct wk_cluster *c);
 
 /* For cluster.c.  WKIM_OK or WKIM_ENOMEM */

@@ -18,7 +18,8 @@ enum wk_wire_kind {
     WK_WIRE_OUT = 6,    /* the same, u64 entry by which it was none any more */
     WK_WIRE_SEED = 7,   /* a question for the rows of the slot (seed.h) */
     WK_WIRE_PART = 8,
-    WK_WIRE_WHO = 9,    /* empty: if the receiver leads the slot, it wakes and sends LED */
+    WK_WIRE_WHO = 9,    /* if the receiver leads the slot, it wakes and sends LED.  Empty, or from
+                         * level 4 a u64 term: if it no longer leads in that one, LED says so */
     WK_WIRE_STOPS = 10, /* empty: the sender stops, and wants no leadership while this link lasts */
     WK_WIRE_SICK = 11,  /* u8 enum wk_health of the sender; well: it is slow; again each second */
     WK_WIRE_ALL_HAVE = 12, /* u64 index up to which every member has the log */

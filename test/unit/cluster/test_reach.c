@@ -112,6 +112,41 @@ static void a_node_that_missed_the_end_of_a_leadership_is_told(void **state)
     assert_int_equal(told_of(other, 0).code, WKIM_ENOLEADER);
 }
 
+static int five(void **state)
+{
+    (void)state;
+    nodes_new(&n, 5, &(struct cl_options){ .shards = 2, .slots = SLOTS, .machine = &machine }, 1);
+    return 0;
+}
+
+/* Without a majority, no successor replaces the route to it. */
+static void a_leader_that_restarted_is_not_taken_for_one(void **state)
+{
+    (void)state;
+    const unsigned leader = (unsigned)nodes_leader(&n, 0), survivor = (leader + 4) % 5;
+
+    for (unsigned i = 0; i < 4; i++)
+        nodes_kill(&n, (leader + i) % 5, false);
+    nodes_start(&n, leader);
+    nodes_pass(&n, 12000);
+    assert_false(wk_survey_is_cut_off(n.node[leader].cluster));
+    assert_int_equal(wk_cluster_leader(n.node[survivor].cluster, 0), 0);
+    assert_int_equal(told_of(survivor, 0).code, WKIM_ENOLEADER);
+}
+
+static void a_node_that_hears_of_leaders_late_is_not_cut_off(void **state)
+{
+    (void)state;
+    nodes_kill(&n, 0, false);
+    nodes_pass(&n, 8000);
+    n.late_ms[nodes_leader(&n, 0)] = 20000;
+    nodes_start(&n, 0);
+    nodes_pass(&n, 12000);
+    assert_all_is_well(2);
+    assert_int_equal(told_of(0, 0).code, WKIM_ENOLEADER);
+    assert_false(wk_survey_is_cut_off(n.node[0].cluster));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -120,6 +155,9 @@ int main(void)
         THREE(a_leader_without_a_link_is_named),
         THREE(a_relay_takes_over_before_anybody_worries),
         THREE(a_node_that_missed_the_end_of_a_leadership_is_told),
+        cmocka_unit_test_setup_teardown(a_leader_that_restarted_is_not_taken_for_one, five, gone),
+        cmocka_unit_test_setup_teardown(a_node_that_hears_of_leaders_late_is_not_cut_off, five,
+                                        gone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -175,6 +175,7 @@ struct wk_webhook_counts {
     _Atomic uint64_t waiting;   /* messages, lists, entries */
     _Atomic uint64_t unsaved;   /* of these, those without a row */
     _Atomic uint64_t oldest_ms; /* when the oldest request under way was made; 0: none */
+    _Atomic uint64_t event_ms;  /* wall clock: the oldest event in those requests; 0: none */
     struct wk_histogram duration; /* of answered requests, WK_BOUNDS_SECONDS */
 };
 

@@ -102,6 +102,7 @@ struct wk_webhook_refused {
     uint64_t refusals;  /* since the last accepted request */
     uint64_t next_ms;   /* nothing to do before; 0: the lists have changed */
     uint64_t oldest_ms; /* born_ms; UINT64_MAX: both lists are empty */
+    uint64_t event_ms;  /* the same of event_ms */
 };
 
 struct wk_webhook {
@@ -203,6 +204,7 @@ void wk_webhook_lanes_hurry(struct wk_webhook *w, uint64_t now_ms);
 void wk_webhook_lanes_drain(struct wk_webhook *w, uint64_t now_ms); /* all are due now */
 bool wk_webhook_lanes_idle(const struct wk_webhook *w);
 uint64_t wk_webhook_lanes_oldest(const struct wk_webhook *w); /* born_ms; 0: none waits */
+uint64_t wk_webhook_lanes_event_ms(const struct wk_webhook *w); /* UINT64_MAX: none waits */
 void wk_webhook_lanes_pump(struct wk_webhook *w, uint64_t now_ms);
 void wk_webhook_lanes_finish(struct wk_webhook *w, struct wk_webhook_request *r, bool remove);
 uint64_t wk_webhook_lanes_next(const struct wk_webhook *w, uint64_t now_ms);

@@ -529,6 +529,18 @@ uint64_t wk_webhook_lanes_oldest(const struct wk_webhook *w)
     return ms;
 }
 
+/* Rows are read slot by slot, so the first request need not have the oldest event. */
+uint64_t wk_webhook_lanes_event_ms(const struct wk_webhook *w)
+{
+    uint64_t ms = UINT64_MAX;
+
+    for (uint32_t i = 0; i < w->offline.n_lanes; i++) {
+        const struct wk_webhook_request *r = offline_head(&w->offline.lanes[i]);
+        ms = r && r->event_ms < ms ? r->event_ms : ms;
+    }
+    return ms;
+}
+
 static void offline_pump_lane(struct wk_webhook *w, struct wk_webhook_lane *l, uint64_t now_ms)
 {
     struct wk_webhook_request *r;

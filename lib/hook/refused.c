@@ -191,6 +191,7 @@ static struct tally refused_review(struct wk_webhook *w, struct wk_list *list, u
         if (!r->out && refused_retire(w, r, now_ms))
             continue;
         refused_lower(&wk_refused_of(w, r)->oldest_ms, r->born_ms);
+        refused_lower(&wk_refused_of(w, r)->event_ms, r->event_ms);
         /* A dead letter that cannot be stored must still count against the queue's bound. */
         if (r->dead && r->place == WK_WEBHOOK_ISOLATED)
             continue;
@@ -290,7 +291,7 @@ static void refused_begin_round(struct wk_webhook_refused *f, uint64_t now_ms)
 
 static void refused_pump(struct wk_webhook *w, struct wk_webhook_refused *f, uint64_t now_ms)
 {
-    f->next_ms = f->oldest_ms = UINT64_MAX;
+    f->next_ms = f->oldest_ms = f->event_ms = UINT64_MAX;
     refused_retry_isolated(w, f, now_ms);
     struct tally t = refused_review(w, &f->queued, now_ms);
     f->keys = t.keys;

@@ -226,6 +226,19 @@ static uint64_t webhook_oldest(const struct wk_webhook *w, const struct wk_webho
     return ms == UINT64_MAX ? 0 : ms;
 }
 
+static uint64_t webhook_oldest_event(const struct wk_webhook *w, int event)
+{
+    const struct wk_list *l = &w->queues[event].requests;
+    const bool lanes = event == w->lane_event;
+    uint64_t ms = lanes ? wk_webhook_lanes_event_ms(w) : UINT64_MAX;
+
+    for (const struct wk_list *it = l->next; !lanes && it != l; it = it->next)
+        ms = webhook_min(ms, WK_CONTAINER(it, struct wk_webhook_request, link)->event_ms);
+    for (int target = 0; target < WK_WEBHOOK_TARGETS; target++)
+        ms = webhook_min(ms, w->refused[event][target].event_ms);
+    return ms == UINT64_MAX ? 0 : ms;
+}
+
 /* A node that has stood still may have lost its slots, and needs a moment to hear of that. */
 static bool webhook_rests(struct wk_webhook *w, uint64_t now_ms)
 {
@@ -258,9 +271,11 @@ void wk_webhook_run(struct wk_webhook *w, uint64_t now_ms)
     while ((q = webhook_next_queue(w, q))) {
         w->counts[q->event].waiting = q->backlog->rows;
         w->counts[q->event].oldest_ms = webhook_oldest(w, q);
+        w->counts[q->event].event_ms = webhook_oldest_event(w, q->event);
     }
     next = webhook_min(next, wk_webhook_lanes_next(w, now_ms));
     w->counts[w->lane_event].oldest_ms = wk_webhook_lanes_oldest(w);
+    w->counts[w->lane_event].event_ms = webhook_oldest_event(w, w->lane_event);
     w->running = false;
     if (next == UINT64_MAX)
         return;

@@ -497,7 +497,7 @@ void wk_node_hook_free(struct wkim_node *n)
 struct totals {
     struct wk_webhook_counts c[WK_WEBHOOK_EVENTS];
     struct wk_histogram duration[WK_WEBHOOK_EVENTS];
-    uint64_t oldest_ms;
+    uint64_t lag_ms;
 };
 
 static uint64_t hook_look(const _Atomic uint64_t *v)
@@ -505,20 +505,28 @@ static uint64_t hook_look(const _Atomic uint64_t *v)
     return atomic_load_explicit(v, memory_order_relaxed);
 }
 
+static void hook_raise_lag(struct totals *t, uint64_t since_ms, uint64_t now_ms)
+{
+    if (since_ms && now_ms > since_ms + t->lag_ms)
+        t->lag_ms = now_ms - since_ms;
+}
+
+/* An event's time survives a restart; its request's time survives a clock that is set back. */
 static void hook_add_up(const struct wkim_node *n, struct totals *t)
 {
+    const uint64_t now_ms = wk_node_now_ms(n), wall_ms = wk_clock_wall_ms(n->clock);
+
     for (int e = 0; e < WK_WEBHOOK_EVENTS; e++) {
         for (uint32_t i = 0; i < hook_machines(n); i++) {
             const struct wk_webhook_counts *c = wk_webhook_counts(n->hook->machines[i].hook, e);
-            uint64_t oldest = hook_look(&c->oldest_ms);
             t->c[e].ok += hook_look(&c->ok);
             t->c[e].failed += hook_look(&c->failed);
             t->c[e].retry_dropped += hook_look(&c->retry_dropped);
             t->c[e].overflow_dropped += hook_look(&c->overflow_dropped);
             t->c[e].waiting += hook_look(&c->waiting);
             wk_metric_sum(&t->duration[e], &c->duration, sizeof(c->duration));
-            if (oldest && (!t->oldest_ms || oldest < t->oldest_ms))
-                t->oldest_ms = oldest;
+            hook_raise_lag(t, hook_look(&c->oldest_ms), now_ms);
+            hook_raise_lag(t, hook_look(&c->event_ms), wall_ms);
         }
     }
 }
@@ -557,7 +565,6 @@ static const struct wk_metric duration_family = {
 void wk_node_hook_metrics(const struct wkim_node *n, struct wk_buf *b)
 {
     struct totals t = {0};
-    uint64_t now = wk_node_now_ms(n);
 
     hook_add_up(n, &t);
     hook_head(b, "wkim_webhook_queue_depth", "gauge",
@@ -578,8 +585,6 @@ void wk_node_hook_metrics(const struct wkim_node *n, struct wk_buf *b)
     }
     wk_metric_put(b, &duration_family, &t);
     hook_head(b, "wkim_webhook_oldest_seconds", "gauge",
-              "age of the oldest webhook request not yet delivered");
-    wk_buf_printf(
-        b, "wkim_webhook_oldest_seconds %llu\n",
-        (unsigned long long)(t.oldest_ms && now > t.oldest_ms ? (now - t.oldest_ms) / 1000 : 0));
+              "age of the oldest webhook event not yet delivered");
+    wk_buf_printf(b, "wkim_webhook_oldest_seconds %llu\n", (unsigned long long)(t.lag_ms / 1000));
 }

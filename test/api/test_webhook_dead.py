@@ -131,6 +131,21 @@ class Dead(srv.Running, unittest.TestCase):
         self.assertEqual(self.call("POST", DEAD + "/drop", {"all": 1})[1]["dropped"], 2)
         self.assertEqual(self.items(), [])
 
+    def test_the_lag_survives_a_restart_and_ends_with_the_delivery(self):
+        def lag():
+            return self.call("GET", "/manager/v1/webhooks")[1]["lag_ms"]
+        for event in "msg.notify", "msg.offline":
+            with self.subTest(event):
+                self.begin(msgNotifyEventRetryMaxCount=0, focusEvents=[event])
+                self.hook.status = 500
+                self.send("bob", "waits")
+                wait_for(lambda: lag() >= 3000)
+                self.assertEqual(self.server.stop(), 0)
+                self.server.start()
+                self.assertGreaterEqual(wait_for(lag), 3000)
+                self.hook.status = 200
+                wait_for(lambda: lag() == 0)
+
     def test_pages_and_bad_questions(self):
         self.begin()
         self.die(5)

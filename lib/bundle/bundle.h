@@ -16,6 +16,8 @@ struct wk_bundle_source {
     const char *version;
     uint64_t created_ms;
     uint32_t slot_count;
+    const bool *slots;      /* by slot: the bundle has all of it; NULL: it does not say */
+    const char *cluster_id; /* only with slots */
 };
 
 /* ---- write.c --------------------------------------------------------------------------------- */
@@ -47,6 +49,10 @@ struct wk_bundle_reader {
 /* Every record in its order.  What a callback returned, or as open. */
 int wk_bundle_read(struct wk_bundle *b, const struct wk_bundle_reader *r, wkim_error *err);
 enum wk_bundle_scope wk_bundle_scope(const struct wk_bundle *b);
+/* The slot count of its source; 0: it does not say which slots it has. */
+uint32_t wk_bundle_slot_count(const struct wk_bundle *b);
+/* If b is of the same cluster and slot count as `like`: true, and its slots are set in `have`. */
+bool wk_bundle_add_slots(const struct wk_bundle *b, const struct wk_bundle *like, bool *have);
 uint64_t wk_bundle_bytes(const struct wk_bundle *b);
 uint64_t wk_bundle_permille(const struct wk_bundle *b); /* of the records are read */
 

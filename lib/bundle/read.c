@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include <zlib.h>
+#include "base/limits.h"
 
 #define MANIFEST_BYTES_MAX (4u << 20) /* 20,000 files */
 #define STEP_BYTES 65536u
@@ -144,6 +145,36 @@ void wk_bundle_close(struct wk_bundle *b)
 enum wk_bundle_scope wk_bundle_scope(const struct wk_bundle *b)
 {
     return (enum wk_bundle_scope)b->scope;
+}
+
+static const json_t *read_source(const struct wk_bundle *b, const char *key)
+{
+    return json_object_get(json_object_get(b->manifest, "source"), key);
+}
+
+uint32_t wk_bundle_slot_count(const struct wk_bundle *b)
+{
+    const json_int_t count = json_integer_value(read_source(b, "slot_count"));
+    const bool says = json_is_array(json_object_get(b->manifest, "slots")) &&
+                      json_is_string(read_source(b, "cluster_id"));
+
+    return says && count > 0 && count <= WK_SLOT_COUNT_MAX ? (uint32_t)count : 0;
+}
+
+bool wk_bundle_add_slots(const struct wk_bundle *b, const struct wk_bundle *like, bool *have)
+{
+    const json_t *slots = json_object_get(b->manifest, "slots");
+    const uint32_t count = wk_bundle_slot_count(b);
+
+    if (count != wk_bundle_slot_count(like) ||
+        !json_equal(read_source(b, "cluster_id"), read_source(like, "cluster_id")))
+        return false;
+    for (size_t i = 0; i < json_array_size(slots); i++) {
+        const json_t *slot = json_array_get(slots, i);
+        if (json_is_integer(slot) && (uint64_t)json_integer_value(slot) < count)
+            have[json_integer_value(slot)] = true;
+    }
+    return true;
 }
 
 uint64_t wk_bundle_bytes(const struct wk_bundle *b)

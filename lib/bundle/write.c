@@ -128,6 +128,17 @@ int wk_bundle_put(struct wk_bundle_writer *w, const struct wk_item *item, wkim_e
     return w->bytes < w->file_bytes ? WKIM_OK : write_end_file(w, err);
 }
 
+static bool write_slots(json_t *manifest, const struct wk_bundle_source *source)
+{
+    json_t *slots = json_array();
+    int failed = json_object_set_new(manifest, "slots", slots);
+
+    for (uint32_t i = 0; !failed && i < source->slot_count; i++)
+        failed = source->slots[i] && json_array_append_new(slots, json_integer(i));
+    return !failed && !json_object_set_new(json_object_get(manifest, "source"), "cluster_id",
+                                           json_string(source->cluster_id));
+}
+
 int wk_bundle_finish(struct wk_bundle_writer *w, const struct wk_bundle_source *source,
                      uint64_t *bytes, wkim_error *err)
 {
@@ -141,8 +152,9 @@ int wk_bundle_finish(struct wk_bundle_writer *w, const struct wk_bundle_source *
         "scope", wk_bundle_scope_name(source->scope), "source", "product", "libwkim", "version",
         source->version, "slot_count", (json_int_t)source->slot_count, "created_ms",
         (json_int_t)source->created_ms, "files", w->files);
+    const bool packed = manifest && (!source->slots || write_slots(manifest, source));
     /* Not by json_dumpfd: that overlooks a failed write of a key. */
-    const size_t n = manifest ? json_dumpb(manifest, NULL, 0, JSON_INDENT(1)) : 0;
+    const size_t n = packed ? json_dumpb(manifest, NULL, 0, JSON_INDENT(1)) : 0;
     char *text = n ? wk_malloc(n) : NULL;
     const bool made = text && json_dumpb(manifest, text, n, JSON_INDENT(1)) == n;
     json_decref(manifest);

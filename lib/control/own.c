@@ -1,7 +1,9 @@
 /* Rows that belong to this node alone: who it is, when it has started, its copy of the
  * document, what it promised while a cluster was being founded. */
-#include "control/internal.h"
+#include "control/own.h"
+#include <stdio.h>
 #include "base/cursor.h"
+#include "control/internal.h"
 
 int wk_control_own_put(struct wk_control *k, const char *name, wkim_slice value, bool flush,
                        struct wkim_error *err)
@@ -33,6 +35,21 @@ int wk_control_belonged(struct wk_store *store, bool *out, struct wkim_error *er
                ? WKIM_OK
                : wk_fail(err, rc, "the copy of the cluster's document cannot be read: %s",
                          wkim_strerror(rc));
+}
+
+void wk_control_stored_cluster(struct wk_store *store, char out[2 * WK_MEMBERS_UUID_BYTES + 1])
+{
+    struct wk_buf b = WK_BUF_INIT;
+    struct wk_members m;
+
+    out[0] = 0;
+    if (wk_value_get(store, WK_CONTROL_OWN, WK_LIT("document"), &b) == WKIM_OK &&
+        wk_members_decode(&m, NULL, wk_buf_slice(&b), NULL) == WKIM_OK) {
+        for (size_t i = 0; wk_members_founded(&m) && i < sizeof(m.cluster); i++)
+            snprintf(out + 2 * i, 3, "%02x", m.cluster[i]);
+        wk_members_fini(&m);
+    }
+    wk_buf_fini(&b);
 }
 
 int wk_control_kept_id(struct wk_store *store, uint16_t *out, struct wkim_error *err)

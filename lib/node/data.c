@@ -19,6 +19,7 @@
 #include "base/limits.h"
 #include "cluster/cluster.h"
 #include "control/control.h"
+#include "control/own.h"
 #include "wal/wal.h"
 #include "store/store.h"
 
@@ -408,12 +409,14 @@ static int data_find_slots(const struct data *d, bool *here, struct wk_data_rows
         rc = wk_slot_stored(d->look, i, &at);
         here[i] = rc == WKIM_OK;
         rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
-        if (data_is_behind(d, i, here[i] ? at.index : 0, rows->member))
+        if (data_is_behind(d, i, here[i] ? at.index : 0, rows->member)) {
             behind++;
-        else if (!here[i] && clustered)
+        } else if (!here[i] && clustered) {
             data_say(d, "slot %u is not on this node: export a node that has it, too", i);
-        else if (rows->member)
+            rows->elsewhere++;
+        } else if (rows->member) {
             rows->unconfirmed += data_is_behind(d, i, at.index, false);
+        }
     }
     if (behind)
         data_say(d, "the newest changes of %u slots are only in the log, or lost with it (see "
@@ -426,6 +429,7 @@ int wk_data_read(const char *data_dir, wkim_data_fn tell,
                  wkim_error *err)
 {
     bool here[WK_SLOT_COUNT_MAX];
+    char cluster[2 * WK_MEMBERS_UUID_BYTES + 1];
     struct data d;
     int rc = data_begin(&d, data_dir, false, tell, user, err);
 
@@ -434,7 +438,10 @@ int wk_data_read(const char *data_dir, wkim_data_fn tell,
     if (rc == WKIM_OK && (!d.look || d.slots == 0))
         rc = wk_fail(err, WKIM_ECORRUPT, "%.150s has no state that can be read; see \"check-data\"",
                      data_dir);
-    struct wk_data_rows rows = { .store = d.look, .slots = d.slots, .here = here };
+    struct wk_data_rows rows = { .store = d.look, .slots = d.slots, .here = here,
+                                 .cluster = cluster };
+    if (rc == WKIM_OK)
+        wk_control_stored_cluster(d.look, cluster);
     if (rc == WKIM_OK)
         rc = data_find_slots(&d, here, &rows, err);
     if (rc == WKIM_OK)

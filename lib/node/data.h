@@ -42,6 +42,8 @@ struct wk_data_rows {
     const bool *here; /* by slot: the folder has a replica of it */
     bool member;      /* of a cluster with other nodes, which may have more */
     uint32_t unconfirmed; /* its slots whose log goes on behind what it knows as committed */
+    const char *cluster;  /* its id; "": none */
+    uint32_t elsewhere;   /* slots that only other nodes have: tell() got a sentence for each */
 };
 /* Calls read() while the folder is locked, and changes nothing.  Before that tell() gets a sentence
  * for everything that the rows lack.  What read() returned, or as wkim_data_check. */

@@ -273,8 +273,33 @@ class Export(srv.Running, unittest.TestCase):
                        capture_output=True, check=False)
         self.assertIn("one of several", run(first, "import", whole, "--merge", code=2))
         alone = self.serve(start=False)
-        self.assertIn("only a part", run(alone, "import", part, first.root / "part", code=1))
+        run(alone, "import", part, first.root / "part")
         same_records(whole, export(alone))
+        lacks = sorted(set(range(4)) - set(json.loads((part / "manifest.json").read_text())["slots"]))
+        self.assertIn("missing slots: %d, %d\n" % tuple(lacks), run(self.serve(start=False), "import", part, code=1))
+
+    def test_parts_are_whole_only_if_they_have_every_slot_of_one_cluster(self):
+        server = self.serve(start=False)
+
+        def part(slots, cluster="aa", count=4):
+            folder = write(pathlib.Path(tempfile.mkdtemp(dir=server.root)), [])
+            manifest = json.loads((folder / "manifest.json").read_text())
+            manifest.update(scope="node", source={"slot_count": count})
+            if slots is not None:
+                manifest.update(slots=slots, source={"slot_count": count, "cluster_id": cluster})
+            (folder / "manifest.json").write_text(json.dumps(manifest))
+            return folder
+
+        def missing(*parts, code=1):
+            said = run(server, "import", "--dry-run", *parts, code=code)
+            return [line.split("missing slots: ")[-1] for line in said.splitlines() if "missing slots" in line]
+        self.assertEqual(missing(part([0, 1]), part([1, 2]), part([3]), code=0), [])
+        self.assertEqual(missing(part([0]), part([2])), ["1, 3"])
+        self.assertEqual(missing(part([0, 1]), part([2, 3], cluster="bb")), ["2, 3", "0, 1"])
+        self.assertEqual(missing(part([0, 1]), part([2, 3], count=5)), ["2, 3", "0, 1, 4"])
+        self.assertEqual(missing(part([-1, "0", 1, 2, 3, 1 << 40])), ["0"])
+        for unknown in part(None), part([0], count=1 << 40):
+            self.assertIn("its export said which", run(server, "import", "--dry-run", part([0, 1, 2, 3]), unknown, code=1))
 
 
 if __name__ == "__main__":

@@ -6,13 +6,13 @@ import json
 from world import OPTIONS, TOKEN, command, srv, words_in
 
 
-def load(w, *words, codes=(0,), options=None):
+def load(w, *words, options=None):
     """A world with the same model and a single node that this command fills."""
     other = copy.copy(w)
     other.server = srv.Server(srv.merged(OPTIONS, options or {}), token=TOKEN)
     other.nodes = [other.server]
     w.case.addCleanup(other.server.close)
-    command(other.server, *words, codes=codes)
+    command(other.server, *words)
     other.start(120)
     return other
 
@@ -33,4 +33,4 @@ def export(w, options=None):
                       for line in gzip.decompress(path.read_bytes()).splitlines()])
     removed = found - {word for m in w.model.messages if m.intact for word in (m.word, *m.answer)}
     assert not removed, f"the bundle has removed text: {sorted(removed)}"
-    return load(w, "import", *bundles, codes=codes, options=options)
+    return load(w, "import", *bundles, options=options)

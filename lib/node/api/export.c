@@ -408,12 +408,15 @@ static void export_warn_member(const struct exporting *e, const struct wk_data_r
 static int export_all(void *user, const struct wk_data_rows *d)
 {
     struct exporting *e = user;
+    const bool whole_slots = *d->cluster && !e->opt.since_ms && e->counts.left_out == d->elsewhere;
     const struct wk_bundle_source source = { .scope = e->opt.since_ms      ? WK_BUNDLE_DELTA
                                                       : e->counts.left_out ? WK_BUNDLE_NODE
                                                                            : WK_BUNDLE_FULL,
                                              .version = wkim_version(),
                                              .created_ms = wk_wall_ms(),
-                                             .slot_count = d->slots };
+                                             .slot_count = d->slots,
+                                             .cluster_id = d->cluster,
+                                             .slots = whole_slots ? d->here : NULL };
     char text[200];
     int rc = e->opt.dir ? wk_bundle_create(&e->writer, e->opt.dir, FILE_BYTES, e->err) : WKIM_OK;
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "base/folder.h"
 #include "base/hash.h"
+#include "base/limits.h"
 #include "bundle/bundle.h"
 #include "foreign/foreign.h"
 #include "im/changes.h"
@@ -231,6 +232,34 @@ static int import_check_bundles(const struct importing *i, struct wk_bundle **al
     return rc;
 }
 
+/* What the bundles of one cluster lack together is told with the first of them. */
+static int import_tell_missing(struct importing *i, struct wk_bundle **all, size_t k)
+{
+    const uint32_t slots = wk_bundle_slot_count(all[k]);
+    const char *before = "the bundles of a cluster have only a part of its data; missing slots: ";
+    bool have[WK_SLOT_COUNT_MAX] = { false };
+    struct wk_buf text = WK_BUF_INIT;
+
+    if (!slots && wk_bundle_scope(all[k]) == WK_BUNDLE_NODE)
+        import_tell(i, "a bundle has only a part of the data; its export said which", "{}");
+    for (size_t other = 0; other < i->opt->n_dirs; other++) {
+        if (wk_bundle_add_slots(all[other], all[k], have) && other < k)
+            return WKIM_OK;
+    }
+    for (uint32_t slot = 0; slot < slots; slot++) {
+        if (have[slot])
+            continue;
+        wk_buf_printf(&text, "%s%u", before, slot);
+        before = ", ";
+    }
+    wk_buf_u8(&text, 0);
+    const int rc = text.oom ? WKIM_ENOMEM : WKIM_OK;
+    if (rc == WKIM_OK && text.n > 1)
+        import_tell(i, (const char *)text.p, "{}");
+    wk_buf_fini(&text);
+    return rc;
+}
+
 static int import_bundles(struct importing *i, wkim_error *err)
 {
     const struct wk_bundle_reader reader = { import_take, import_on_unknown, i };
@@ -249,9 +278,9 @@ static int import_bundles(struct importing *i, wkim_error *err)
     for (size_t k = 0; rc == WKIM_OK && k < n; k++) {
         i->bundle = all[k];
         i->counts.bytes += wk_bundle_bytes(all[k]);
-        if (wk_bundle_scope(all[k]) == WK_BUNDLE_NODE)
-            import_tell(i, "a bundle has only a part of the data; its export said which", "{}");
-        rc = wk_bundle_read(all[k], &reader, err);
+        rc = import_tell_missing(i, all, k);
+        if (rc == WKIM_OK)
+            rc = wk_bundle_read(all[k], &reader, err);
         if (rc == WKIM_OK)
             rc = import_flush(i);
         i->fresh = false;

@@ -530,7 +530,7 @@ static int rocks_flush(void *self, struct wkim_error *err)
 
     pthread_mutex_lock(&r->flush_lock);
     rock_await_compaction_flush(r);
-    char *text = atomic_load(r->fault) ? wk_rocks_resume(r->db) : NULL;
+    char *text = *r->fault ? wk_rocks_resume(r->db, r->family, WK_ROCKS_FAMILIES) : NULL;
     int rc = text ? rocks_fail(err, text, "flush") : rock_flush_locked(r, err);
     if (rc == WKIM_OK)
         atomic_store(r->fault, WKIM_OK);

@@ -46,6 +46,7 @@ class Guard {
 
     const wk_rocks_watcher watcher;
     std::atomic<bool> stopped{ false }; // RocksDB has an error that only a resume ends
+    std::recursive_mutex resuming;      // the error of a merge waits for the end of a resume
 
     // In front of each table of a flush; false: it is to fail now.
     bool begin_table()
@@ -183,6 +184,9 @@ class Listener : public rocksdb::EventListener {
             *error = Status::OK();
             return;
         }
+        if (!flushes) {
+            const std::lock_guard<std::recursive_mutex> after(guard.resuming);
+        }
         if (error->IsIOError()) // a soft one would reach a flush that is under way
             *error = Status(*error, Status::Severity::kHardError);
         guard.stopped = true;
@@ -260,6 +264,37 @@ __attribute__((constructor(101))) void make_statics()
         rocks_timer();
 }
 
+Status flush(rocksdb::DB *db, const rocksdb::FlushOptions &options,
+             rocksdb_column_family_handle_t *const *family, int n)
+{
+    std::vector<rocksdb::ColumnFamilyHandle *> all;
+
+    for (int i = 0; i < n; i++)
+        all.push_back(*reinterpret_cast<rocksdb::ColumnFamilyHandle *const *>(family[i]));
+    return db->Flush(options, all);
+}
+
+// Returns when the thread for flushes has run the jobs that it has now.
+void await_flush_jobs(rocksdb::Env *env)
+{
+    struct Mark {
+        std::mutex lock;
+        std::condition_variable changed;
+        bool reached = false;
+    } mark;
+    const auto reach = [](void *arg) {
+        Mark &m = *static_cast<Mark *>(arg);
+        const std::lock_guard<std::mutex> hold(m.lock);
+
+        m.reached = true;
+        m.changed.notify_all();
+    };
+
+    env->Schedule(reach, &mark, rocksdb::Env::Priority::HIGH);
+    std::unique_lock<std::mutex> hold(mark.lock);
+    mark.changed.wait(hold, [&mark] { return mark.reached; });
+}
+
 } // namespace
 
 void wk_rocks_watch(rocksdb_options_t *db, const wk_rocks_watcher *w)
@@ -275,12 +310,8 @@ void wk_rocks_watch(rocksdb_options_t *db, const wk_rocks_watcher *w)
 
 char *wk_rocks_flush(rocksdb_t *db, rocksdb_column_family_handle_t *const *family, int n)
 {
-    std::vector<rocksdb::ColumnFamilyHandle *> all;
-    rocksdb::FlushOptions options;
+    const Status s = flush(*reinterpret_cast<rocksdb::DB **>(db), {}, family, n);
 
-    for (int i = 0; i < n; i++)
-        all.push_back(*reinterpret_cast<rocksdb::ColumnFamilyHandle *const *>(family[i]));
-    const Status s = (*reinterpret_cast<rocksdb::DB **>(db))->Flush(options, all);
     return s.ok() ? nullptr : strdup(s.ToString().c_str());
 }
 
@@ -307,8 +338,14 @@ void wk_rocks_limit_files(rocksdb_readoptions_t *read, int64_t *left)
 
 // The failure of a merge would reach the flush of the resume.  So those under way end first; no new
 // one begins while RocksDB has an error.
-char *wk_rocks_resume(rocksdb_t *db)
+//
+// Each flush is a request in a queue and a job that takes the oldest request.  A job that begins
+// after an error ends without taking one (7.8).  Then every later request is served one job late,
+// and the resume would wait for its own for ever.  So it gets spare jobs: one for the job that may
+// be lost, and one that finds nothing to flush, which makes it empty the queue.
+char *wk_rocks_resume(rocksdb_t *db, rocksdb_column_family_handle_t *const *family, int n)
 {
+    constexpr int SPARE_JOBS = 2;
     auto *rep = *reinterpret_cast<rocksdb::DB **>(db);
     Guard &guard = static_cast<Listener &>(*rep->GetDBOptions().listeners.front()).guard;
 
@@ -316,12 +353,20 @@ char *wk_rocks_resume(rocksdb_t *db)
         return nullptr;
     if (rep->PauseBackgroundWork().ok())
         (void)rep->ContinueBackgroundWork();
+    const std::lock_guard<std::recursive_mutex> hold(guard.resuming);
+    rocksdb::FlushOptions at_once;
+    at_once.allow_write_stall = true;
+    for (int i = 0; i < SPARE_JOBS; i++)
+        (void)flush(rep, at_once, family, n); // is queued, and returns the error
     guard.stopped = false;
     const Status s = rep->Resume();
-    if (s.ok())
-        return nullptr;
-    guard.stopped = true;
-    return strdup(s.ToString().c_str());
+    if (!s.ok()) {
+        guard.stopped = true;
+        return strdup(s.ToString().c_str());
+    }
+    await_flush_jobs(rep->GetEnv()); // the last flush, whose end schedules the next job
+    await_flush_jobs(rep->GetEnv()); // that job, before there is something to flush again
+    return nullptr;
 }
 
 char *wk_rocks_table_open(wk_rocks_table *t, const char *path)

@@ -25,7 +25,7 @@ struct wk_rocks_watcher {
 /* Before open; w is copied.  RocksDB then writes no log file. */
 void wk_rocks_watch(rocksdb_options_t *db, const struct wk_rocks_watcher *w);
 /* Writes the memtables and takes writes again.  NULL, or what is still wrong (rocksdb_free). */
-char *wk_rocks_resume(rocksdb_t *db);
+char *wk_rocks_resume(rocksdb_t *db, rocksdb_column_family_handle_t *const *family, int n);
 /* Of all these families at once, as atomic_flush promises.  NULL or the error (rocksdb_free). */
 char *wk_rocks_flush(rocksdb_t *db, rocksdb_column_family_handle_t *const *family, int n);
 /* Flushes, then rewrites all tables of the family.  `cancel` points to an atomic bool.  NULL or the

@@ -2,9 +2,13 @@
  * reason, and the store goes on by itself when the disk does. */
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include "fixture.h"
 #include "tags.h"
@@ -91,6 +95,113 @@ static void no_descriptors(void **state)
     refuses_and_heals(f, ROWS, WKIM_EIO, give_descriptors, &real);
 }
 
+/* ---- a merge fails while a flush waits for its thread ---------------------------------------- */
+
+enum gate { OPEN, CLOSED, REACHED };
+static _Atomic enum gate merge_gate, flush_gate;
+
+static void rest(void)
+{
+    nanosleep(&(struct timespec){ 0, 1000000 }, NULL);
+}
+
+/* Whether the caller was held. */
+static bool pass(_Atomic enum gate *gate)
+{
+    enum gate closed = CLOSED;
+
+    if (!atomic_compare_exchange_strong(gate, &closed, REACHED))
+        return false;
+    while (*gate == REACHED)
+        rest();
+    return true;
+}
+
+static bool is_table(int fd)
+{
+    char link[64], path[512] = "";
+
+    snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
+    return readlink(link, path, sizeof(path) - 1) > 0 && strstr(path, ".sst");
+}
+
+/* RocksDB calls this one.  A merge that was held fails; a flush goes on. */
+__attribute__((visibility("default"))) int fdatasync(int fd)
+{
+    char thread[16] = "";
+
+    prctl(PR_GET_NAME, thread);
+    if (strstr(thread, "rocksdb:high"))
+        pass(&flush_gate);
+    if (strstr(thread, "rocksdb:low") && is_table(fd) && pass(&merge_gate)) {
+        errno = EIO;
+        return -1;
+    }
+    return (int)syscall(SYS_fdatasync, fd);
+}
+
+static void *flush_main(void *store)
+{
+    return wk_store_flush(store, NULL) == WKIM_OK ? store : NULL;
+}
+
+static uint64_t memtables(struct fixture *f)
+{
+    struct wk_store_stats stats;
+
+    wk_store_stats(f->store, &stats);
+    return stats.memtables;
+}
+
+/* All stores of a process share the thread for flushes, so another store can keep it busy. */
+static void a_merge_fails_before_a_flush_begins(void **state)
+{
+    struct fixture *f = *state, other;
+    const uint64_t usual = memtables(f);
+    pthread_t busy, waiting;
+    void *flushed;
+    int n = 0;
+
+    alarm(120); /* a store that hangs cannot be closed */
+    fixture_init(&other, true);
+    merge_gate = CLOSED;
+    while (merge_gate != REACHED) {
+        put(f, n++);
+        commit(f);
+        assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+    }
+    flush_gate = CLOSED;
+    assert_int_equal(pthread_create(&busy, NULL, flush_main, other.store), 0);
+    while (flush_gate != REACHED)
+        rest();
+    assert_int_equal(pthread_create(&waiting, NULL, flush_main, f->store), 0);
+    while (memtables(f) == usual)
+        rest();
+    put(f, n++); /* not part of the flush that waits */
+    commit(f);
+    assert_int_equal(rows(f), n);
+
+    merge_gate = OPEN;
+    pthread_join(waiting, &flushed);
+    assert_null(flushed);
+    flush_gate = OPEN;
+    pthread_join(busy, &flushed);
+    assert_non_null(flushed);
+    fixture_fini(&other);
+
+    until_fault(f, false);
+    for (int i = 0; i < 3; i++) {
+        put(f, n++);
+        commit(f);
+        assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
+        assert_int_equal(memtables(f), usual);
+    }
+    fixture_close(f);
+    fixture_open(f);
+    assert_int_equal(rows(f), n);
+    alarm(0);
+}
+
 /* ---- a small file system --------------------------------------------------------------------- */
 
 static int setup_small(void **state)
@@ -154,6 +265,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         DISK(no_descriptors),
+        DISK(a_merge_fails_before_a_flush_begins),
         cmocka_unit_test_setup_teardown(a_full_disk, setup_small, teardown_small),
     };
     if (!test_tagged("privileged"))

@@ -250,9 +250,10 @@ static int keeper_start(struct im_keeper *k, enum step_kind kind, struct im_slot
     if (!st)
         return WKIM_ENOMEM;
     *st = (struct step){ .k = k, .kind = kind, .began_ms = k->shard->now_ms };
+    const struct wk_clock *clock = k->im->opt.clock;
     st->look = (struct im_look){ .store = wk_cluster_store(cl), .im = k->im,
                                  .now_ms = k->shard->wall_ms,
-                                 .age_ms = wk_clock_age_ms(k->im->opt.clock) };
+                                 .age_ms = clock ? wk_clock_age_ms(clock) : k->shard->wall_ms };
     if (is) {
         is->keep.woken = false;
         st->epoch = is->keep.epoch;

@@ -7,6 +7,8 @@
 
 #include <cmocka.h>
 
+#include "node/node.h"
+
 #define CHANNELS 12
 #define SEQS 3000
 #define MESSAGES ((size_t)CHANNELS * SEQS)
@@ -105,9 +107,13 @@ static int newest_first(const void *a, const void *b)
 static struct ft_query scan(struct world *w, unsigned channels, const char *expression,
                             json_t *request, uint64_t deadline_ms)
 {
-    struct ft_query q = {
-        .request = request, .channels = w->channels, .hits = w->hits, .deadline_ms = deadline_ms
-    };
+    static wkim_node node; /* with the system's clock */
+    static struct wk_fulltext owner = { .node = &node };
+    struct ft_query q = { .owner = &owner,
+                          .request = request,
+                          .channels = w->channels,
+                          .hits = w->hits,
+                          .deadline_ms = deadline_ms };
 
     for (int i = 0; i < CHANNELS; i++)
         if (channels >> i & 1)

@@ -475,6 +475,8 @@ class Work(Strangers):
 
     def login(self, server, password, source, *fields):
         with opened(server, "manager", source) as sock:
+            if not srv.TIMED:   # the hashes of other logins come first
+                sock.settimeout(300)
             body = json.dumps({"username": "admin", "password": password}).encode()
             sock.sendall(head("/manager/login", len(body), *fields) + body)
             return status(sock)

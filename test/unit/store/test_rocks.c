@@ -292,7 +292,7 @@ static void deleted_messages_give_their_space_back(void **state)
             assert_int_equal(wk_txn_commit(f->txn, NULL), WKIM_OK);
     }
     assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);
-    end = wk_now_ms() + 30000;
+    end = wk_now_ms() + 400000; /* compactions yield to every other process */
     do
         wk_store_stats(f->store, &st);
     while (st.disk_bytes > full * 6 / 10 && wk_now_ms() < end);

@@ -80,7 +80,8 @@ class Run:
         if self.commit:
             self.record(step).unlink(missing_ok=True)
         print(f"==== {step} starts (output in {log})", flush=True)
-        priority = ["nice", "-n", "19"] if step.mode == "idle" else []
+        # make check must also end beside other programs, which would starve such a step.
+        priority = ["nice", "-n", "19"] if step.mode == "idle" and step.run != "check" else []
         with log.open("w") as output:
             process = subprocess.Popen([*priority, "make", "--no-print-directory", step.target, *step.arguments],
                                        stdin=subprocess.DEVNULL, stdout=output, stderr=output)

@@ -57,7 +57,7 @@ EXAMPLES := $(sort $(wildcard examples/*.c))
 # What a bare Debian 12, Debian 13 or Ubuntu 24.04 needs; `make deps` installs only what is missing.
 DEPS_BUILD := gcc g++ make pkg-config libc6-dev libevent-dev libnghttp2-dev libwebsockets-dev librocksdb-dev libsnappy-dev \
 	libprotobuf-c-dev protobuf-c-compiler libjansson-dev libssl-dev libcurl4-openssl-dev libyaml-dev libcjose-dev libsqlite3-dev libutf8proc-dev zlib1g-dev libjemalloc-dev
-DEPS_TEST := iproute2 abigail-tools libcmocka-dev python3 openssl
+DEPS_TEST := python3-jwt python3-cryptography iproute2 abigail-tools libcmocka-dev python3 openssl
 DEPS_WEB := $(if $(shell command -v npm),,nodejs npm) ca-certificates
 DEPS_SDK := $(if $(shell command -v go),,golang-go) python3-pip
 DEPS_GUIDES := systemd-container

@@ -61,6 +61,8 @@ has() {
         $all_link || links "$1"
     elif [ -n "$(program "$1")" ]; then
         PATH=$PATH:/usr/sbin:/sbin command -v "$(program "$1")" >/dev/null
+    elif [ "$1" = python3-jwt ] || [ "$1" = python3-cryptography ]; then
+        /usr/bin/python3 -c "import ${1#python3-}" 2>/dev/null
     elif command -v "$1" >/dev/null; then
         true
     elif command -v dpkg-query >/dev/null; then

@@ -2,7 +2,7 @@ DEPS_PUSH := $(if $(shell command -v mvn),,maven) $(if $(shell command -v javac)
 
 .PHONY: push-test push-bench
 push-test: lib server ## wkim-push against test servers of APNs, FCM and Web Push
-	$(call install_deps,$(DEPS_TEST) $(DEPS_IDENTITY) $(DEPS_WEB) $(DEPS_PUSH))
+	$(call install_deps,$(DEPS_TEST) $(DEPS_WEB) $(DEPS_PUSH))
 	@sh test/suites.sh "sh test/push/run.sh"
 
 push-bench: server ## the time to select the devices of a group of 10,000

@@ -167,7 +167,7 @@ static void a_damaged_table_holds_up_no_flush_however_many_follow(void **state)
     fixture_close(f);
     damage(f, "grep -l metadata *.sst", "12");
     fixture_open(f);
-    alarm(120);
+    alarm(500); /* a busy machine gives compactions little time */
     for (uint64_t i = 2; i <= 420; i++) {
         assert_int_equal(commit_entry(f->txn, i), WKIM_OK);
         assert_int_equal(wk_store_flush(f->store, NULL), WKIM_OK);

@@ -37,6 +37,9 @@ class Python(Case):
     def test_griffe(self):
         venv, new = install_griffe(), self.sources(ROOT)
         breaks = [run(venv / "bin/python", HERE / "python_api.py", self.sources(r.tree), new) for r in NUMBERED]
+        # These passed **options to Client, which is compared here.  test_client.py checks that they have its signatures.
+        spelled_out = r"(?m)^wkim\.client\.SyncClient\.(__init__|send): Parameter was removed: \[variadic keyword\] .*\n"
+        breaks = [re.sub(spelled_out, "", text) for text in breaks]
         self.assertFalse(any(breaks), "\n".join(breaks))
 
     def test_classes(self):

@@ -22,7 +22,8 @@ export class ApiError extends Error {
   }
 
   get temporary(): boolean {
-    return this.status === 0 || this.status >= 500 || this.code === 'rate_limited';
+    const conflict = this.status === 409 && this.code === 'upload_failed'; // S3: concurrent writes of one object
+    return this.status === 0 || this.status >= 500 || this.code === 'rate_limited' || conflict;
   }
 }
 

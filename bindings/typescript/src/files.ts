@@ -23,9 +23,10 @@ export async function upload(context: Context, channel: wk.Channel, file: Blob, 
 }
 
 // Senders choose the text of a payload, so anything but a file id is refused.
-export async function fileUrl(context: Context, channel: wk.Channel, fileId: string): Promise<string> {
+export async function fileUrl(context: Context, channel: wk.Channel, fileId: string, name?: string): Promise<string> {
   if (!FILE_ID.test(fileId)) throw new ApiError(400, 'invalid_request', 'this is not a file id');
-  return (await context.post<{ links: { url: string }[] }>('/file/links', channel, { file_ids: [fileId] })).links[0].url;
+  const body = { file_ids: [fileId], names: name ? [name] : undefined };
+  return (await context.post<{ links: { url: string }[] }>('/file/links', channel, body)).links[0].url;
 }
 
 export function uploadTask(context: Context, message: wk.Message): wk.MessageTask {

@@ -168,9 +168,9 @@ class Chat {
     return upload(this.context, channel, file);
   }
 
-  /** An expiring URL for the file id in a message's `content.url`. */
-  fileUrl(channel: wk.Channel, fileId: string): Promise<string> {
-    return fileUrl(this.context, channel, fileId);
+  /** An expiring URL for the file id in a message's `content.url`. A download is saved as `name`. */
+  fileUrl(channel: wk.Channel, fileId: string, name?: string): Promise<string> {
+    return fileUrl(this.context, channel, fileId, name);
   }
 
   /** Registers a browser's Web Push subscription. */

@@ -18,6 +18,7 @@ struct wk_bundle_source {
     uint32_t slot_count;
     const bool *slots;      /* by slot: the bundle has all of it; NULL: it does not say */
     const char *cluster_id; /* only with slots */
+    const uint64_t *applied; /* only with slots, by slot: the last log index in its rows */
 };
 
 /* ---- write.c --------------------------------------------------------------------------------- */
@@ -53,6 +54,8 @@ enum wk_bundle_scope wk_bundle_scope(const struct wk_bundle *b);
 uint32_t wk_bundle_slot_count(const struct wk_bundle *b);
 /* If b is of the same cluster and slot count as `like`: true, and its slots are set in `have`. */
 bool wk_bundle_add_slots(const struct wk_bundle *b, const struct wk_bundle *like, bool *have);
+/* Sets in `stale` the slots of b of which `other`, of the same cluster, has a later state. */
+void wk_bundle_find_stale(const struct wk_bundle *b, const struct wk_bundle *other, bool *stale);
 uint64_t wk_bundle_bytes(const struct wk_bundle *b);
 uint64_t wk_bundle_permille(const struct wk_bundle *b); /* of the records are read */
 

@@ -161,13 +161,31 @@ uint32_t wk_bundle_slot_count(const struct wk_bundle *b)
     return says && count > 0 && count <= WK_SLOT_COUNT_MAX ? (uint32_t)count : 0;
 }
 
+static bool read_same_cluster(const struct wk_bundle *a, const struct wk_bundle *b)
+{
+    return wk_bundle_slot_count(a) == wk_bundle_slot_count(b) &&
+           json_equal(read_source(a, "cluster_id"), read_source(b, "cluster_id"));
+}
+
+static json_int_t read_applied(const struct wk_bundle *b, uint32_t slot)
+{
+    return json_integer_value(json_array_get(json_object_get(b->manifest, "applied"), slot));
+}
+
+void wk_bundle_find_stale(const struct wk_bundle *b, const struct wk_bundle *other, bool *stale)
+{
+    const uint32_t count = read_same_cluster(b, other) ? wk_bundle_slot_count(b) : 0;
+
+    for (uint32_t slot = 0; slot < count; slot++)
+        stale[slot] |= read_applied(other, slot) > read_applied(b, slot);
+}
+
 bool wk_bundle_add_slots(const struct wk_bundle *b, const struct wk_bundle *like, bool *have)
 {
     const json_t *slots = json_object_get(b->manifest, "slots");
     const uint32_t count = wk_bundle_slot_count(b);
 
-    if (count != wk_bundle_slot_count(like) ||
-        !json_equal(read_source(b, "cluster_id"), read_source(like, "cluster_id")))
+    if (!read_same_cluster(b, like))
         return false;
     for (size_t i = 0; i < json_array_size(slots); i++) {
         const json_t *slot = json_array_get(slots, i);

@@ -322,9 +322,14 @@ void wk_cluster_free(struct wk_cluster *c)
     wk_free(c);
 }
 
+uint32_t wk_slot_among(uint32_t count, wkim_slice key)
+{
+    return wk_crc32_ieee(key) % count;
+}
+
 uint32_t wk_cluster_slot_of(const struct wk_cluster *c, wkim_slice key)
 {
-    return wk_crc32_ieee(key) % c->opt.slot_count;
+    return wk_slot_among(c->opt.slot_count, key);
 }
 
 struct wk_shard *wk_cluster_shard_of(const struct wk_cluster *c, uint32_t slot)

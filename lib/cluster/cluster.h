@@ -338,6 +338,7 @@ uint64_t wk_cluster_announced(const struct wk_cluster *c, uint32_t slot);
 uint64_t wk_cluster_route(const struct wk_cluster *c, uint32_t slot, uint16_t *node);
 bool wk_cluster_is_alone(const struct wk_cluster *c); /* there can be no other nodes */
 
+uint32_t wk_slot_among(uint32_t count, wkim_slice key); /* in a cluster of `count` slots */
 uint32_t wk_cluster_slot_of(const struct wk_cluster *c, wkim_slice key); /* crc32 mod slotCount */
 struct wk_shard *wk_cluster_shard_of(const struct wk_cluster *c, uint32_t slot);
 uint32_t wk_cluster_slot_count(const struct wk_cluster *c);

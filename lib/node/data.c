@@ -396,8 +396,8 @@ static bool data_is_behind(const struct data *d, uint32_t slot, uint64_t applied
     return behind;
 }
 
-static int data_find_slots(const struct data *d, bool *here, struct wk_data_rows *rows,
-                           wkim_error *err)
+static int data_find_slots(const struct data *d, bool *here, uint64_t *applied,
+                           struct wk_data_rows *rows, wkim_error *err)
 {
     bool clustered = false;
     unsigned behind = 0;
@@ -409,7 +409,8 @@ static int data_find_slots(const struct data *d, bool *here, struct wk_data_rows
         rc = wk_slot_stored(d->look, i, &at);
         here[i] = rc == WKIM_OK;
         rc = rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
-        if (data_is_behind(d, i, here[i] ? at.index : 0, rows->member)) {
+        applied[i] = here[i] ? at.index : 0;
+        if (data_is_behind(d, i, applied[i], rows->member)) {
             behind++;
         } else if (!here[i] && clustered) {
             data_say(d, "slot %u is not on this node: export a node that has it, too", i);
@@ -429,6 +430,7 @@ int wk_data_read(const char *data_dir, wkim_data_fn tell,
                  wkim_error *err)
 {
     bool here[WK_SLOT_COUNT_MAX];
+    uint64_t applied[WK_SLOT_COUNT_MAX];
     char cluster[2 * WK_MEMBERS_UUID_BYTES + 1];
     struct data d;
     int rc = data_begin(&d, data_dir, false, tell, user, err);
@@ -439,11 +441,11 @@ int wk_data_read(const char *data_dir, wkim_data_fn tell,
         rc = wk_fail(err, WKIM_ECORRUPT, "%.150s has no state that can be read; see \"check-data\"",
                      data_dir);
     struct wk_data_rows rows = { .store = d.look, .slots = d.slots, .here = here,
-                                 .cluster = cluster };
+                                 .applied = applied, .cluster = cluster };
     if (rc == WKIM_OK)
         wk_control_stored_cluster(d.look, cluster);
     if (rc == WKIM_OK)
-        rc = data_find_slots(&d, here, &rows, err);
+        rc = data_find_slots(&d, here, applied, &rows, err);
     if (rc == WKIM_OK)
         rc = read(user, &rows);
     data_end(&d);

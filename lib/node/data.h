@@ -40,6 +40,7 @@ struct wk_data_rows {
     struct wk_store *store; /* for gets and scans */
     uint32_t slots;
     const bool *here; /* by slot: the folder has a replica of it */
+    const uint64_t *applied; /* by slot: the last log index in its rows; 0: none */
     bool member;      /* of a cluster with other nodes, which may have more */
     uint32_t unconfirmed; /* its slots whose log goes on behind what it knows as committed */
     const char *cluster;  /* its id; "": none */

@@ -13,6 +13,7 @@ import tarfile
 import tempfile
 import time
 import unittest
+import zlib
 
 import server as srv
 import test_http_v2
@@ -275,8 +276,31 @@ class Export(srv.Running, unittest.TestCase):
         alone = self.serve(start=False)
         run(alone, "import", part, first.root / "part")
         same_records(whole, export(alone))
-        lacks = sorted(set(range(4)) - set(json.loads((part / "manifest.json").read_text())["slots"]))
+        manifest = json.loads((part / "manifest.json").read_text())
+        lacks = sorted(set(range(4)) - set(manifest["slots"]))
+        self.assertEqual([slot for slot, index in enumerate(manifest["applied"]) if not index], lacks)
         self.assertIn("missing slots: %d, %d\n" % tuple(lacks), run(self.serve(start=False), "import", part, code=1))
+
+    def test_a_replica_that_was_behind_brings_nothing_back(self):
+        server = self.serve(start=False)
+        users = ["u%d" % n for n in range(16)]
+
+        def replica(newest):
+            """It has the new tokens in these slots only."""
+            folder = write(pathlib.Path(tempfile.mkdtemp(dir=server.root)), [
+                {"t": "device", "uid": uid, "token": "new" if slot_of(uid) in newest else "old"}
+                for uid in users])
+            manifest = json.loads((folder / "manifest.json").read_text())
+            manifest.update(slots=[0, 1], source={"slot_count": 2, "cluster_id": "aa"},
+                            applied=[9 if slot in newest else 8 for slot in (0, 1)])
+            (folder / "manifest.json").write_text(json.dumps(manifest))
+            return folder
+
+        def slot_of(uid):
+            return zlib.crc32(uid.encode()) % 2
+        run(server, "import", replica([]), replica([0]), replica([1]), replica([]))
+        self.assertEqual({r["uid"]: r["token"] for r in records(export(server.start())) if r["t"] == "device"},
+                         dict.fromkeys(users, "new"))
 
     def test_parts_are_whole_only_if_they_have_every_slot_of_one_cluster(self):
         server = self.serve(start=False)

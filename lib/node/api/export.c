@@ -416,6 +416,7 @@ static int export_all(void *user, const struct wk_data_rows *d)
                                              .created_ms = wk_wall_ms(),
                                              .slot_count = d->slots,
                                              .cluster_id = d->cluster,
+                                             .applied = d->applied,
                                              .slots = whole_slots ? d->here : NULL };
     char text[200];
     int rc = e->opt.dir ? wk_bundle_create(&e->writer, e->opt.dir, FILE_BYTES, e->err) : WKIM_OK;

@@ -124,12 +124,20 @@ static void import_tell_progress(struct importing *i)
     i->opt->progress(i->opt->user, &i->counts);
 }
 
+/* A replica that was behind would bring back old tokens, members and texts.  Erasures are kept:
+ * one may be under way in any slot. */
+static bool import_is_stale(const struct importing *i, const struct wk_item *item)
+{
+    return i->bundle_slots && item->kind != WK_ITEM_ERASURE &&
+           i->stale[import_slot_among(i->bundle_slots, item)];
+}
+
 static int import_take(void *user, const struct wk_item *item)
 {
     struct importing *i = user;
 
     import_tell_progress(i);
-    return i->rc != WKIM_OK ? i->rc : import_item(i, item);
+    return i->rc != WKIM_OK || import_is_stale(i, item) ? i->rc : import_item(i, item);
 }
 
 static int import_flush(struct importing *i)
@@ -277,6 +285,10 @@ static int import_bundles(struct importing *i, wkim_error *err)
         rc = import_mark(i, err);
     for (size_t k = 0; rc == WKIM_OK && k < n; k++) {
         i->bundle = all[k];
+        i->bundle_slots = wk_bundle_slot_count(all[k]);
+        memset(i->stale, 0, sizeof(i->stale));
+        for (size_t other = 0; other < n; other++)
+            wk_bundle_find_stale(all[k], all[other], i->stale);
         i->counts.bytes += wk_bundle_bytes(all[k]);
         rc = import_tell_missing(i, all, k);
         if (rc == WKIM_OK)

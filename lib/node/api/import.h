@@ -3,6 +3,7 @@
 #define WK_NODE_API_IMPORT_H
 #include <pthread.h>
 #include <wkim/import.h>
+#include "base/limits.h"
 #include "bundle/item.h"
 #include "im/import/import.h"
 #include "im/records/records.h"
@@ -60,6 +61,7 @@ int import_limits_cut(const struct wkim_node *n, const struct wk_item *item);
 enum import_stored { IMPORT_ABSENT, IMPORT_SAME, IMPORT_OTHER };
 /* What stands in the place of the record, or an error.  ABSENT for kinds that cannot conflict. */
 int import_compare(const struct wkim_node *n, const struct wk_item *item);
+uint32_t import_slot_among(uint32_t count, const struct wk_item *item);
 uint32_t import_slot(const struct wkim_node *n, const struct wk_item *item); /* 0 without a node */
 void import_event_key(struct wk_buf *out, const struct wk_item *item); /* of a state or a delta */
 
@@ -71,6 +73,8 @@ struct importing {
     bool fresh;             /* the node was empty: nothing has to be compared */
     struct wk_foreign *source;
     struct wk_bundle *bundle;
+    uint32_t bundle_slots;         /* of its cluster; 0: it does not say */
+    bool stale[WK_SLOT_COUNT_MAX]; /* by such a slot: another bundle has a later state of it */
     struct import_lanes lanes;
     wkim_import_counts counts;
     struct wk_buf row, text;

@@ -4,16 +4,24 @@
 #include "im/push_requests.h"
 #include "store/browse.h"
 
-uint32_t import_slot(const struct wkim_node *n, const struct wk_item *item)
+uint32_t import_slot_among(uint32_t count, const struct wk_item *item)
 {
-    if (!n || item->kind == WK_ITEM_SYSTEM_UID)
+    wkim_channel_id id;
+
+    if (item->kind == WK_ITEM_SYSTEM_UID)
         return 0;
     if (item->kind == WK_ITEM_RECORD)
-        return wk_cluster_slot_of(n->cluster, item->partition);
+        return wk_slot_among(count, item->partition);
     if (wk_item_has_uid(item->kind) && item->kind != WK_ITEM_MEMBER && item->kind != WK_ITEM_SENT &&
         item->kind != WK_ITEM_REACTION && item->kind != WK_ITEM_RECEIPT)
-        return wk_cluster_slot_of(n->cluster, item->uid);
-    return im_channel_slot(n->cluster, item->channel_type, item->channel_id);
+        return wk_slot_among(count, item->uid);
+    wkim_channel_id_read(&id, item->channel_type, item->channel_id);
+    return wk_slot_among(count, id.base);
+}
+
+uint32_t import_slot(const struct wkim_node *n, const struct wk_item *item)
+{
+    return n ? import_slot_among(wk_cluster_slot_count(n->cluster), item) : 0;
 }
 
 void import_event_key(struct wk_buf *out, const struct wk_item *item)

@@ -14,7 +14,7 @@ from typing import Any
 
 import redis_stream
 from paired import Figures, Run
-from programs import ROOT, Api, Failed, Node, NodeOfVersion2, Wkim, srv
+from programs import ROOT, Api, Failed, Nats, Node, NodeOfVersion2, Wkim, srv
 
 PAYLOAD_BYTES = 256
 
@@ -37,6 +37,7 @@ SIDES = {
     "wss": Side("wss"),
     "jsonrpc": Side("ws", ("--jsonrpc",)),
     "single": Side(nodes=1),
+    "nats": Side("nats", node=Nats),
     "version2": Side(node=NodeOfVersion2, start_s=5),
 }
 
@@ -55,9 +56,9 @@ def servers(run: Run, nodes: int = 1, settings: Mapping[str, object] = {}) -> It
         server.stop()  # fails unless every node exits with 0
 
 
-def warm_up(server: Wkim) -> None:
+def warm_up(server: Wkim, listener: str = "tcp") -> None:
     """A new log writes a spare file when it is first used; that should not fall into the measurement."""
-    server.load("pairs", 0.5, "--pairs", 20, "--window", 16)
+    server.load("pairs", 0.5, "--pairs", 20, "--window", 16, listener=listener)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -66,12 +67,13 @@ class Wkload:
     counted: str  # the rate in wkload's report that counts as operations
     options: str = ""
     nodes: int = 1
+    synced: bool = True
 
     def __call__(self, run: Run) -> Figures:
         side = SIDES[run.side]
-        with servers(run, self.nodes) as server:
+        with servers(run, self.nodes, {} if self.synced else {"storage.sync": "false"}) as server:
             if self.scenario != "connect":
-                warm_up(server)
+                warm_up(server, side.listener)
             report = server.load(self.scenario, run.seconds, "--size", PAYLOAD_BYTES, *self.options.split(),
                                  *side.client_options, listener=side.listener)
         rate = report[self.counted]

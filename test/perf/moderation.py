@@ -1,7 +1,7 @@
 """Paired benchmark of the checks before delivery, at window 1.
 
 Each round starts every server anew and loads them in turn, in rotating order:
-  baseline   a release without plugins and msg.before_send
+  baseline   a release, with nothing configured
   control    the same release again, which shows the noise
   plain      this build, with nothing configured
   moderated  this build, with a local endpoint that allows every message
@@ -49,7 +49,7 @@ def compare(rounds, side, reference):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("baseline", type=pathlib.Path, help="wkim-server of release 69c2cc8b")
+    parser.add_argument("baseline", type=pathlib.Path, help="wkim-server of release 1e9a0660")
     parser.add_argument("--rounds", type=int, default=8)
     parser.add_argument("--seconds", type=float, default=3)
     parser.add_argument("--pairs", type=int, default=20)

@@ -29,6 +29,10 @@ class Run:
     side: str
     program: pathlib.Path
     nodes: int  # 0: as many as the load asks for
+    size: float = 1
+
+    def scaled(self, full: int) -> int:
+        return max(1, round(full * self.size))
 
 
 Load = Callable[[Run], Figures]
@@ -50,9 +54,9 @@ class Rounds:
     """Measures rows. Those that share a load and a side share the measurement."""
 
     def __init__(self, rows: Mapping[str, Row], programs: Mapping[str, pathlib.Path], seconds: float,
-                 nodes: int = 0) -> None:
+                 nodes: int = 0, size: float = 1) -> None:
         """`programs` are by side; a side without one runs that of "build"."""
-        self.rows, self.programs, self.seconds, self.nodes = rows, programs, seconds, nodes
+        self.rows, self.programs, self.seconds, self.nodes, self.size = rows, programs, seconds, nodes, size
         self.rounds: list[dict[tuple[Load, str], Figures]] = []
         self.failures: list[str] = []
         self.others_cores: list[float] = []
@@ -62,7 +66,7 @@ class Rounds:
         with tempfile.TemporaryDirectory(prefix="wkim-perf-") as folder:
             try:
                 return load(Run(pathlib.Path(folder), self.seconds, side,
-                                self.programs.get(side, self.programs["build"]), self.nodes))
+                                self.programs.get(side, self.programs["build"]), self.nodes, self.size))
             finally:
                 stop_all()
                 self.others_cores.append(others.cores())

@@ -1,17 +1,18 @@
-"""Measures this build against a release, Redis Streams and its own TCP listener, and reports ratios.
+"""Measures this build against a release, Redis Streams, NATS and its own TCP listener, and reports ratios.
 
 Each ratio is the median of paired rounds, followed by its range. Absolute figures are medians, for
 orientation. Targets are printed, not enforced: the exit code is 0 unless a measurement failed.
 The report is also written to build/perf.json.
 
-WKIM_BUILD names another build folder, WKIM_TEST_PORTS the range of ports, and WKIM_REFERENCE a
-program of WuKongIM 2, which adds the row cluster16-version2.
+WKIM_BUILD names another build folder, WKIM_TEST_PORTS the range of ports, NATS_SERVER another
+nats-server, and WKIM_REFERENCE a program of WuKongIM 2, which adds the row cluster16-version2.
 """
 
 import argparse
 import json
 import os
 import pathlib
+import shutil
 import signal
 import statistics
 import sys
@@ -31,14 +32,17 @@ def parse_arguments() -> tuple[argparse.Namespace, dict[str, paired.Row], dict[s
     parser = argparse.ArgumentParser(description=__doc__, epilog="rows (* by default):\n" + listing,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("rows", nargs="*", metavar="ROW", help="rows to measure, or all")
-    parser.add_argument("--baseline", type=pathlib.Path, default=BUILD / "baseline-69c2cc8b/build/wkim-server",
+    parser.add_argument("--baseline", type=pathlib.Path, default=BUILD / "baseline-1e9a0660/build/wkim-server",
                         help="wkim-server of the release")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=2, help="of each measurement, after its warm-up")
+    parser.add_argument("--size", type=float, default=1,
+                        help="scales the data of the rows in rows_app.py, rows_pages.py and rows_cold.py")
     args = parser.parse_intermixed_args()
-    if args.rounds < 1 or args.seconds <= 0:
-        parser.error("--rounds and --seconds must be positive")
-    programs = {"build": SERVER, "release": args.baseline}
+    if args.rounds < 1 or args.seconds <= 0 or args.size <= 0:
+        parser.error("--rounds, --seconds and --size must be positive")
+    nats = os.environ.get("NATS_SERVER") or shutil.which("nats-server") or "/usr/sbin/nats-server"
+    programs = {"build": SERVER, "release": args.baseline, "nats": pathlib.Path(nats)}
     if os.environ.get("WKIM_REFERENCE"):
         programs["version2"] = pathlib.Path(os.environ["WKIM_REFERENCE"])
     names = args.rows
@@ -75,7 +79,9 @@ def main() -> int:
         about = machine.describe(pathlib.Path(folder))
     if any(row.reference == "redis" for row in rows.values()):
         about["redis"] = machine.first_line(["redis-server", "--version"])
-    rounds = paired.Rounds(rows, programs, args.seconds)
+    if any(row.reference == "nats" for row in rows.values()):
+        about["nats"] = machine.first_line([str(programs["nats"]), "--version"])
+    rounds = paired.Rounds(rows, programs, args.seconds, size=args.size)
     rounds.run(args.rounds, verbose=True)
     results = {}
     for name, row in rows.items():
@@ -84,8 +90,8 @@ def main() -> int:
         results[name] = {"title": row.title, "side": row.side, "reference": row.reference, "figures": figures}
     others = {"median": statistics.median(rounds.others_cores), "max": max(rounds.others_cores)}
     report = {"machine": about, "programs": {side: str(path) for side, path in programs.items()},
-              "rounds": args.rounds, "seconds": args.seconds, "others_cores": others, "rows": results,
-              "failures": rounds.failures, "duration_s": round(time.monotonic() - began)}
+              "rounds": args.rounds, "seconds": args.seconds, "size": args.size, "others_cores": others,
+              "rows": results, "failures": rounds.failures, "duration_s": round(time.monotonic() - began)}
     (BUILD / "perf.json").write_text(json.dumps(report, indent=1) + "\n")
     print("\nother programs used {median:.1f} cores (median; at most {max:.1f})".format(**others))
     print(f"{len(rounds.failures)} measurements failed; {report['duration_s']} s; also in {BUILD / 'perf.json'}")

@@ -5,7 +5,9 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -76,11 +78,12 @@ class Program:
 class Api:
     """One kept connection to an HTTP port."""
 
-    def __init__(self, port):
+    def __init__(self, port, token=""):
         self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=60)
+        self.headers = {"Content-Type": "application/json", **({"token": token} if token else {})}
 
     def request(self, method, path, body=None):
-        self.connection.request(method, path, body, {"Content-Type": "application/json"})
+        self.connection.request(method, path, body, self.headers)
         response = self.connection.getresponse()
         text = response.read()
         if response.status != 200:
@@ -114,6 +117,10 @@ class Node(Program):
         if "wssConfig.certFile" in options:
             self.listeners["wss"] = "127.0.0.1:%d" % srv.free_ports(1, PORTS)[0]
             options["wssAddr"] = "wss://" + self.listeners["wss"]
+        if "clientApi.addr" in options:  # each node needs its own
+            (self.client_api,) = srv.free_ports(1, PORTS)
+            options["clientApi.addr"] = "127.0.0.1:%d" % self.client_api
+        self.program = program
         super().__init__([str(program), *self.arguments(folder, options)], folder.with_suffix(".log"))
 
     def arguments(self, folder, options):
@@ -155,6 +162,34 @@ class NodeOfVersion2(Node):
             (tree.setdefault(group, {}) if group else tree)[name] = value
         folder.with_suffix(".yaml").write_text(json.dumps(tree, default=str))
         return ["--config", str(folder.with_suffix(".yaml"))]
+
+
+class Nats(Node):
+    """One nats-server with the stream that `wkload --nats` expects.  It follows the key storage.sync."""
+    READY = "/healthz"
+    STREAM = {"name": "chat", "subjects": ["in.>"], "storage": "file", "republish": {"src": "in.>", "dest": "to.>"}}
+
+    def arguments(self, folder, options):
+        self.listeners["nats"] = self.address
+        jetstream = {"store_dir": str(folder)}
+        if options.get("storage.sync") != "false":
+            version = subprocess.run([self.program, "--version"], capture_output=True, text=True).stdout.strip()
+            if [int(part) for part in re.findall(r"\d+", version)[:2]] < [2, 10]:
+                raise Failed("%s cannot sync each message: set NATS_SERVER to version 2.10 or later" % version)
+            jetstream["sync_interval"] = "always"
+        config = {"listen": self.address, "http": options["httpAddr"], "jetstream": jetstream}
+        folder.with_suffix(".conf").write_text(json.dumps(config, indent=1) + "\n")
+        return ["--config", str(folder.with_suffix(".conf"))]
+
+    def wait(self, seconds=20):
+        super().wait(seconds)
+        body = json.dumps(self.STREAM).encode()
+        with socket.create_connection(self.address.split(":"), seconds) as link:
+            link.sendall(b'CONNECT {"verbose":false}\r\nSUB created 1\r\n'
+                         b"PUB $JS.API.STREAM.CREATE.chat created %d\r\n%b\r\n" % (len(body), body))
+            answer = next((line for line in link.makefile("rb") if line.startswith(b"{")), b"")
+        if b'"republish"' not in answer:
+            raise Failed("nats-server has not created the stream: %s" % answer)
 
 
 class Wkim:

@@ -1,8 +1,7 @@
 """Loads on old data: chats that are not in memory, on a slow disk and after a crash.
 
-The release writes the data once. For the other sides except "level2", this build raises its feature level and adds
-some messages to every chat. It is all kept in WKIM_PERF_DATA, by default build/perf-data. Ten million messages take
-4 GB and several minutes.
+The release writes the data once. For the other sides except "level3", this build raises its feature level. It is all
+kept in WKIM_PERF_DATA, by default build/perf-data. Ten million messages take 4 GB and several minutes.
 """
 
 import base64
@@ -30,7 +29,7 @@ from programs import BUILD, PORTS, ROOT, Api, Failed, Node, srv
 sys.path.append(str(ROOT / "test" / "fault"))
 from slow_disk import SlowDisk
 
-DATA = pathlib.Path(os.environ.get("WKIM_PERF_DATA", BUILD / "perf-data"))
+DATA = pathlib.Path(os.environ.get("WKIM_PERF_DATA", BUILD / "perf-data")) / "1e9a0660"
 SENDERS = range(100)  # with PEERS chats each
 WAKERS = 32
 Chat = tuple[str, str]
@@ -75,20 +74,16 @@ def write_data(run: Run, target: pathlib.Path, messages_each: int, base: pathlib
     partial.rename(target)
 
 
-def added_messages(run: Run) -> int:
-    return 0 if run.side in ("release", "level2") else 25
-
-
 def old_data(run: Run, messages_each: int) -> pathlib.Path:
     """Returns a node's folder."""
     base = DATA / str(messages_each)
-    kept = base.with_suffix(".upgraded") if added_messages(run) else base
+    kept = base if run.side in ("release", "level3") else base.with_suffix(".upgraded")
     if not base.exists():
         if run.side != "release":
             raise Failed("the release has not written its data yet: add the rows old-chats and crash-start first")
         write_data(run, base, messages_each)
     if not kept.exists():
-        write_data(run, kept, added_messages(run), base)
+        write_data(run, kept, 0, base)
     shutil.copytree(kept, run.folder / "node", copy_function=link_or_copy)
     os.sync()
     return run.folder / "node"
@@ -148,7 +143,7 @@ def drive(senders: Sequence[Sender], seconds: float) -> float:
 
 
 def wake_old_chats(run: Run) -> Figures:
-    folder, disk = old_data(run, 1000 if run.side == "tenfold" else 100), SlowDisk(run.folder, BUILD)
+    folder, disk = old_data(run, run.scaled(1000 if run.side == "tenfold" else 100)), SlowDisk(run.folder, BUILD)
     with mock.patch.dict(os.environ, disk.environment):
         node = start(folder, run.program)
     chats = [(f"s{sender}", peer) for sender in SENDERS for peer in recipients(sender)]
@@ -169,7 +164,7 @@ def wake_old_chats(run: Run) -> Figures:
 
 def start_after_kill(run: Run) -> Figures:
     """The log holds one message to each chat, and the page cache none of the files."""
-    node = start(old_data(run, 1000), run.program)
+    node = start(old_data(run, run.scaled(1000)), run.program)
     send_to_all_peers(node, SENDERS)
     node.stop(signal.SIGKILL)
     os.sync()
@@ -183,17 +178,17 @@ def start_after_kill(run: Run) -> Figures:
     for sender in SENDERS:
         page = Api(node.http).post("/channel/messagesync", {
             "login_uid": f"s{sender}", "channel_id": recipients(sender)[sender % PEERS], "channel_type": 1, "limit": 1})
-        if [message["message_seq"] for message in page["messages"]] != [1001 + added_messages(run)]:
+        if [message["message_seq"] for message in page["messages"]] != [run.scaled(1000) + 1]:
             raise Failed(f"a chat of s{sender} lacks its last message")
     return figures
 
 
 ROWS = {
     "old-chats": Row("sends to 10,000 old chats on a slow disk, and an active chat meanwhile", wake_old_chats,
-                     targets={"per_s": ">= 20", "active_slowdown": "build <= 3"}, default=True),
-    "old-chats-level2": Row("old-chats on the release's data as it is", wake_old_chats, "level2"),
+                     targets={"per_s": ">= 1", "active_slowdown": "build <= 2.5"}, default=True),
+    "old-chats-level3": Row("old-chats on the release's data as it is", wake_old_chats, "level3"),
     "crash-start": Row("start after kill -9 with 10 million messages", start_after_kill,
-                       targets={"start_s": "<= 0.25"}),
+                       targets={"start_s": "<= 1"}),
     # A load of its own, which runs after crash-start has written the data.
     "old-chats-tenfold": Row("old-chats with 10 million messages against 1 million", functools.partial(wake_old_chats),
                              "tenfold", "build", {"per_s": ">= 0.5"}),

@@ -3,19 +3,19 @@ manager-bench: server ## the first page of each manager list, with a million mes
 	@sh test/network.sh python3 test/perf/manager_lists.py
 
 # The release that perf and perf-moderation compare with, built with the same optimisation as this tree.
-PERF_BASELINE ?= $(B)/baseline-69c2cc8b/build/wkim-server
+PERF_BASELINE ?= $(B)/baseline-1e9a0660/build/wkim-server
 
-$(B)/baseline-69c2cc8b/build/wkim-server:
-	@mkdir -p $(B)/baseline-69c2cc8b
-	@git archive 69c2cc8b | tar -x -C $(B)/baseline-69c2cc8b
-	@$(MAKE) -s -C $(B)/baseline-69c2cc8b -j$(JOBS) SAN= OPT='$(OPT) -w' COMMIT=69c2cc8b server
+$(B)/baseline-1e9a0660/build/wkim-server:
+	@mkdir -p $(B)/baseline-1e9a0660
+	@git archive 1e9a0660 | tar -x -C $(B)/baseline-1e9a0660
+	@$(MAKE) -s -C $(B)/baseline-1e9a0660 -j$(JOBS) SAN= OPT='$(OPT) -w' COMMIT=1e9a0660 server
 
 .PHONY: perf-moderation
 perf-moderation: all $(B)/test/perf/allow_endpoint $(PERF_BASELINE) ## cost of the checks before delivery (ARGS="--rounds 8 --pairs 20")
 	@sh test/network.sh python3 test/perf/moderation.py $(PERF_BASELINE) $(ARGS)
 
-perf: server load $(PERF_BASELINE) ## speed as ratios to release 69c2cc8b, Redis and TCP (ARGS="--rounds 5 logins"; --help lists the rows)
-	$(call install_deps,$(DEPS_PERF))
+perf: server load $(PERF_BASELINE) ## speed as ratios to release 1e9a0660, Redis, NATS and TCP (ARGS="--rounds 5 logins"; --help lists the rows)
+	$(call install_deps,$(DEPS_PERF) nats-server)
 	@WKIM_BUILD=$(B) sh test/perf/run.sh --baseline $(PERF_BASELINE) $(ARGS)
 
 .PHONY: perf-growth

@@ -133,6 +133,10 @@ void conn_put(struct worker *w, struct conn *c, const wkim_packet *p)
 
     if (c->state == CONN_CLOSED)
         return;
+    if (w->load->options.n_nats) {
+        nats_put(w, c, p);
+        return;
+    }
     bytes_reserve(&c->out, 256);
     wkim_ssize n = encode(w, c, p, gap);
     if (n > 0 && gap + (size_t)n > c->out.cap - c->out.n) {
@@ -241,6 +245,8 @@ static size_t feed(struct worker *w, struct conn *c, const uint8_t *p, size_t n)
             took = websocket_take_answer(w, c, p + used, n - used);
         else if (w->load->options.n_ws)
             took = websocket_take_frame(w, c, p + used, n - used);
+        else if (w->load->options.n_nats)
+            took = nats_take(w, c, p + used, n - used);
         else
             took = conn_take_packet(w, c, p + used, n - used);
     }

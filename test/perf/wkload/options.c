@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, WS_ADDRESS, WSS_ADDRESS, PID };
+enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, WS_ADDRESS, WSS_ADDRESS, NATS, PID };
 
 /* X(name, kind, field, low, high, text) */
 #define OPTION_MAP(X)                                                                              \
@@ -13,6 +13,7 @@ enum kind { TEXT, COUNT32, SECONDS, FLAG, UNFLAG, ADDRESS, WS_ADDRESS, WSS_ADDRE
       "host:port of the client listener (127.0.0.1:5100); again for each other node of a cluster") \
     X("ws", WS_ADDRESS, tcp, 0, 0, "host:port of the WebSocket listener, instead of --tcp")        \
     X("wss", WSS_ADDRESS, tcp, 0, 0, "the same with TLS; the certificate is not verified")         \
+    X("nats", NATS, tcp, 0, 0, "host:port of a nats-server, to compare with")                      \
     X("jsonrpc", FLAG, jsonrpc, 0, 0, "speak JSON-RPC, which never encrypts payloads")             \
     X("http", TEXT, http, 0, 0, "URL of the HTTP API; groups and --token need it")                 \
     X("pairs", COUNT32, pairs, 1, 1000000, "pairs: how many (100)")                                \
@@ -114,6 +115,9 @@ static int set(struct options *o, const struct option_row *r, const char *text)
         return 0;
     case ADDRESS:
         return add_address(o, text);
+    case NATS:
+        o->n_nats++;
+        return add_address(o, text);
     case WS_ADDRESS:
     case WSS_ADDRESS: {
         const char *scheme = r->kind == WSS_ADDRESS ? "wss://" : "ws://";
@@ -145,6 +149,10 @@ static const char *contradiction(const struct options *o)
         return "--duration must be more than 0";
     if ((o->n_ws && o->n_ws != o->n_tcp) || (o->n_wss && o->n_wss != o->n_tcp))
         return "--tcp, --ws and --wss cannot be combined";
+    if (o->n_nats && (o->n_nats != o->n_tcp || o->jsonrpc || o->token))
+        return "--nats cannot be combined with other listeners, --jsonrpc or --token";
+    if (o->n_nats && o->persist && (o->both || strcmp(o->scenario, "pairs") != 0))
+        return "--nats needs --no-persist, except for pairs without --both";
     if (o->jsonrpc && (strpbrk(o->prefix, "\"\\<>&") || (o->token && strpbrk(o->token, "\"\\"))))
         return "--jsonrpc needs a --prefix and a --token that JSON writes without escapes";
     if (o->apart && o->threads < 2)
@@ -194,7 +202,7 @@ int options_parse(struct options *o, const struct scenario *const *all, int argc
     o->scenario = argv[optind];
     if (!o->n_tcp)
         (void)add_address(o, "127.0.0.1:5100");
-    o->encrypt &= !o->jsonrpc;
+    o->encrypt &= !o->jsonrpc && !o->n_nats;
     wrong = contradiction(o);
     if (wrong)
         fprintf(stderr, "wkload: %s\n", wrong);

@@ -100,7 +100,7 @@ static int build(struct load *l)
         s->target_n = s->channel->id_n;
         memcpy(s->target, s->channel->id, sizeof(s->target));
     }
-    return make_groups(l);
+    return o->n_nats ? 0 : make_groups(l);
 }
 
 static int build_fanout(struct load *l)

@@ -63,6 +63,7 @@ struct options {
     int pids[NODES_MAX]; /* their figures are summed */
     uint32_t n_pids;     /* 0: no server figures */
     bool both, apart, encrypt, persist, quiet, no_source_spread, jsonrpc;
+    uint32_t n_nats; /* listeners that are nats-server's */
 };
 
 /* What the main thread shows while the workers run. */
@@ -251,6 +252,10 @@ wkim_ssize jsonrpc_encode(const wkim_packet *p, uint8_t *out, size_t cap);
 wkim_ssize jsonrpc_decode(wkim_packet *out, const uint8_t *in, size_t n);
 /* Decodes a payload of `size` bytes into out, which has size + 2.  Empty: it is something else. */
 wkim_slice jsonrpc_payload(wkim_slice text, uint8_t *out, size_t size);
+
+/* nats.c: in the place of the codec */
+void nats_put(struct worker *w, struct conn *c, const wkim_packet *p);
+size_t nats_take(struct worker *w, struct conn *c, const uint8_t *p, size_t n);
 
 /* outbound.c, inbound.c */
 void conn_send(struct worker *w, struct sender *s, uint64_t intended_us);

@@ -1,0 +1,192 @@
+"""One device of a user, on asyncio: an encrypted connection for messages, and another to the client API."""
+
+import asyncio
+import base64
+import collections
+import contextlib
+import json
+import os
+import ssl
+import struct
+import time
+from collections.abc import Iterator
+from typing import Any
+
+from programs import Failed, Node
+
+import wkproto  # programs.py has put test/api on the path
+
+Json = dict[str, Any]
+TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+TLS.check_hostname, TLS.verify_mode = False, ssl.CERT_NONE
+KEY = os.urandom(32)
+PUBLIC_KEY = base64.b64encode(wkproto.public_key(KEY))
+UPGRADE = (b"GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+           b"Sec-WebSocket-Key: MDEyMzQ1Njc4OWFiY2RlZg==\r\nSec-WebSocket-Version: 13\r\n\r\n")
+VERSION = 5
+
+
+class Unavailable(Failed):
+    """A real client would try again."""
+
+
+class Times(collections.defaultdict[str, list[float]]):
+    """The milliseconds of each successful request, by kind."""
+
+    def __init__(self) -> None:
+        super().__init__(list)
+
+    @contextlib.contextmanager
+    def of(self, kind: str) -> Iterator[None]:
+        began = time.monotonic()
+        yield
+        self[kind].append(1000 * (time.monotonic() - began))
+
+
+class Link:
+    """The binary protocol over WSS, or over TCP if the node has no certificate."""
+
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, websocket: bool) -> None:
+        self.reader, self.writer, self.websocket = reader, writer, websocket
+        self.splitter = wkproto.Splitter(VERSION)
+
+    @classmethod
+    async def open(cls, node: Node) -> "Link":
+        secure = "wss" in node.listeners
+        host, port = node.listeners["wss" if secure else "tcp"].split(":")
+        link = cls(*await asyncio.open_connection(host, port, ssl=TLS if secure else None), secure)
+        if secure:
+            link.writer.write(UPGRADE)
+            await link.reader.readuntil(b"\r\n\r\n")
+        return link
+
+    def write(self, packet: bytes) -> None:
+        if self.websocket:
+            size = bytes([0x80 | len(packet)]) if len(packet) < 126 else struct.pack(">BH", 0xFE, len(packet))
+            packet = b"\x82" + size + bytes(4) + packet
+        self.writer.write(packet)
+
+    async def read(self) -> list[Json]:
+        """Raises EOFError or OSError at the end."""
+        if self.websocket:
+            first, size = await self.reader.readexactly(2)
+            if size >= 126:
+                size = int.from_bytes(await self.reader.readexactly(2 if size == 126 else 8), "big")
+            data = await self.reader.readexactly(size) if first == 0x82 else b""
+        else:
+            data = await self.reader.read(65536)
+        if not data:
+            raise EOFError
+        return list(self.splitter.feed(data))
+
+
+class Device:
+    def __init__(self, uid: str, token: str, times: Times) -> None:
+        self.uid, self.token, self.times = uid, token, times
+        self.coverage = 0
+        self.conversations: dict[str, Json] = {}  # rows of /conversation/list
+        self.received: set[str] = set()  # the client_msg_no of each message, live or from history
+        self.news = asyncio.Event()  # a message has come, or the connection has ended
+        self.answers: asyncio.Queue[Json] = asyncio.Queue()
+        self.listener: asyncio.Task[None] | None = None
+        self.writers: list[asyncio.StreamWriter] = []
+
+    @property
+    def online(self) -> bool:
+        return self.listener is not None and not self.listener.done()
+
+    async def connect(self, node: Node) -> None:
+        self.disconnect()
+        with self.times.of("login"):
+            self.link, self.answers = await Link.open(node), asyncio.Queue()
+            self.writers.append(self.link.writer)
+            self.listener = asyncio.create_task(self.listen())
+            self.connack = await self.ask(wkproto.connect_frame(self.uid, VERSION, 0, "phone", self.token,
+                                                                key=PUBLIC_KEY))
+        self.keys: wkproto.Keys | None = None  # derived at the first send: that takes longer than the login
+        self.api = await asyncio.open_connection("127.0.0.1", node.client_api)
+        self.writers.append(self.api[1])
+
+    def disconnect(self) -> None:
+        if self.listener:
+            self.listener.cancel()
+        while self.writers:
+            self.writers.pop().transport.abort()
+        self.listener = None
+
+    async def listen(self) -> None:
+        with contextlib.suppress(EOFError, OSError):
+            while True:
+                for packet in await self.link.read():
+                    if packet["type"] == "RECV":
+                        self.link.write(wkproto.frame(wkproto.RECVACK, packet["flags"],
+                                                      struct.pack(">qI", packet["messageId"], packet["messageSeq"])))
+                        self.received.add(packet["clientMsgNo"])
+                        self.news.set()
+                    elif packet["type"] in ("CONNACK", "SENDACK"):
+                        self.answers.put_nowait(packet)
+        self.answers.put_nowait({"type": "the end of the connection"})
+        self.news.set()
+
+    async def ask(self, packet: bytes) -> Json:
+        self.link.write(packet)
+        answer = await self.answers.get()
+        if answer.get("reasonCode") != 1:
+            raise Unavailable(f"{self.uid} got {answer}")
+        return answer
+
+    async def send(self, channel: Json, payload: bytes) -> None:
+        number, name, kind = os.urandom(16).hex(), channel["channel_id"], channel["channel_type"]
+        self.keys = self.keys or wkproto.Keys(KEY, self.connack["serverKey"], self.connack["salt"])
+        sealed = self.keys.seal(payload)
+        signature = self.keys.sign(1, number, name, kind, sealed)
+        body = (struct.pack(">BI", 0, 1) + wkproto.text(number) + wkproto.text(name) + struct.pack(">BI", kind, 0) +
+                wkproto.text(signature) + sealed)
+        with self.times.of("send" if kind == 1 else "group_send"):
+            await self.ask(wkproto.frame(wkproto.SEND, wkproto.RED_DOT, body))
+
+    async def call(self, kind: str, path: str, body: Json) -> Json:
+        reader, writer = self.api
+        text = json.dumps(body)
+        with self.times.of(kind):
+            writer.write(f"POST {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer {self.token}\r\n"
+                         f"X-WK-Uid: {self.uid}\r\nX-WK-Device-Flag: 0\r\nContent-Type: application/json\r\n"
+                         f"Content-Length: {len(text)}\r\n\r\n{text}".encode())
+            head = await reader.readuntil(b"\r\n\r\n")
+            answer = await reader.readexactly(int(head.lower().partition(b"content-length:")[2].split()[0]))
+            status = int(head.split()[1])
+            if status != 200:
+                raise (Unavailable if status in (429, 503) else Failed)(f"{path}: {status} {answer[:300]!r}")
+        return dict(json.loads(answer))
+
+    async def list_changes(self) -> list[Json]:
+        """The conversations that have changed since the last call; all of them the first time."""
+        changed: list[Json] = []
+        page: Json = {"done": False}
+        while not page["done"]:
+            page = await self.call("list", "/conversation/list", {"completed_coverage": self.coverage, "limit": 200,
+                                                                  "cursor": page.get("next_cursor", "")})
+            if page["unresolved"]:
+                raise Unavailable(f"{len(page['unresolved'])} conversations of {self.uid} are unresolved")
+            changed += page["conversations"]
+        self.coverage = page["coverage"]
+        self.conversations |= {row["channel_id"]: row for row in changed}
+        return changed
+
+    async def total(self) -> int:
+        answer = await self.call("total", "/conversations/unread", {})
+        if answer["partial"]:
+            raise Unavailable(f"the total of {self.uid} is partial")
+        return int(answer["total"])
+
+    async def history(self, channel: Json) -> list[Json]:
+        """The newest page."""
+        page = await self.call("history", "/channel/messagesync", {**channel, "limit": 20, "include": ["reactions"]})
+        if not page["messages"]:
+            raise Failed(f"{self.uid} gets no history of {channel}")
+        self.received.update(message["client_msg_no"] for message in page["messages"])
+        return list(page["messages"])
+
+
+def channel_of(row: Json) -> Json:
+    return {"channel_id": row["channel_id"], "channel_type": row["channel_type"]}

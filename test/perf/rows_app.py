@@ -1,0 +1,279 @@
+"""A whole app, and two of its parts alone: reconnects and badges. The README describes the loads."""
+
+import asyncio
+import collections
+import contextlib
+import functools
+import json
+import math
+import queue
+import random
+import signal
+import statistics
+import time
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+from app_cluster import (GROUP_SIZES, OVERLAP_S, PEERS, SEARCH, AppCluster, T, in_parallel, message, payload, post_all,
+                         registration, words)
+from device import Device, Times, Unavailable, channel_of
+from growth import settle
+from loads import servers
+from paired import Figures, Row, Run
+from programs import Api, Failed, Node
+
+from receiver import Endpoint  # programs.py has put test/api on the path
+
+USERS = 2000
+SESSIONS, SESSIONS_PER_S = 1000, 20
+SESSION_EVERY_S = 600  # how often a user opens the app, for users_per_core
+OPENED = 3  # conversations in a session
+SEARCH_EVERY = 5  # sessions
+LIMIT_S = 300  # of each step, beyond its schedule
+AFTER_KILL = "after-kill"
+
+aged_cluster = functools.cache(AppCluster)
+
+
+@contextlib.contextmanager
+def back_end(take: Callable[[str, Any], None]) -> Iterator[str]:
+    """Yields the URL of a receiver that passes each event's name and body to `take`."""
+    def respond(path: str, _headers: object, body: bytes) -> tuple[int, Mapping[str, str], bytes]:
+        take(path.partition("event=")[2], json.loads(body))
+        return 200, {}, b""
+
+    with contextlib.closing(Endpoint(respond)) as endpoint:
+        yield endpoint.url
+
+
+async def finish(what: str, work: Iterable[Awaitable[T]], seconds: float = 0) -> list[T]:
+    try:
+        return await asyncio.wait_for(asyncio.gather(*work), seconds + LIMIT_S)
+    except asyncio.TimeoutError:
+        raise Failed(f"{what}: not done after {seconds + LIMIT_S:.0f} s") from None
+    except EOFError:
+        raise Failed(f"{what}: a node has closed a connection") from None
+
+
+async def for_each(what: str, devices: Sequence[Device], step: Callable[[Device], Coroutine[Any, Any, None]]) -> None:
+    """A few at a time."""
+    async def part(first: int) -> None:
+        for device in devices[first::8]:
+            await step(device)
+
+    await finish(what, map(part, range(8)))
+
+
+class App:
+    def __init__(self, cluster: AppCluster) -> None:
+        self.cluster, self.times, self.random = cluster, Times(), random.Random(1)
+        self.devices = [Device(uid, cluster.jwts[uid], self.times) for uid in cluster.uids]
+        self.random.shuffle(self.devices)
+        self.home = {device: cluster.nodes[i % len(cluster.nodes)] for i, device in enumerate(self.devices)}
+
+    async def open(self, device: Device) -> None:
+        await device.connect(self.home[device])
+        await device.list_changes()
+        await device.total()
+        if len(device.conversations) != PEERS + len(GROUP_SIZES):
+            raise Failed(f"{device.uid} has {len(device.conversations)} conversations")
+
+    async def session(self, device: Device, number: int) -> None:
+        choice = random.Random(number)
+        await self.open(device)
+        for name in choice.sample(sorted(device.conversations), OPENED):
+            channel = channel_of(device.conversations[name])
+            newest = max(found["message_seq"] for found in await device.history(channel))
+            await device.call("read", "/conversations/read", {**channel, "message_seq": newest})
+            await device.call("receipts", "/channel/reads", channel)
+            await device.send(channel, payload())
+        if number % SEARCH_EVERY == 0:
+            await device.call("search", SEARCH, {"text": words(2)})
+        device.disconnect()
+
+    async def sessions(self, devices: Sequence[Device], count: int) -> None:
+        """On a schedule, so that slow answers do not lower the load."""
+        idle: asyncio.Queue[Device] = asyncio.Queue()
+        for device in devices:
+            idle.put_nowait(device)
+
+        async def one(number: int) -> None:
+            await asyncio.sleep(number / SESSIONS_PER_S)
+            device = await idle.get()
+            await self.session(device, number)
+            idle.put_nowait(device)
+
+        await finish("sessions", map(one, range(count)), count / SESSIONS_PER_S)
+
+    async def catch_up(self, device: Device, survivors: Sequence[Node]) -> None:
+        """Until it has the message that follows the kill, live or from history."""
+        coverage = device.coverage
+        while not device.online or AFTER_KILL not in device.received:
+            device.news.clear()
+            if device.online:
+                await device.news.wait()
+                continue
+            try:
+                device.coverage = coverage
+                await device.connect(self.random.choice(survivors))
+                for row in await device.list_changes():
+                    if row["last_message"]["client_msg_no"] not in device.received:
+                        await device.history(channel_of(row))
+                await device.total()
+            except (Unavailable, EOFError, OSError):
+                device.disconnect()
+                await asyncio.sleep(0.25)
+
+    def announce(self, node: Node) -> None:
+        """One message for every user."""
+        def send(api: Api, group: str) -> None:
+            for _ in range(LIMIT_S):
+                with contextlib.suppress(Failed):
+                    api.post("/message/send", body | {"channel_id": group})
+                    return
+                time.sleep(0.1)
+            raise Failed(f"{group} takes no message after the kill")
+
+        body = message("announcer", "", client_msg_no=AFTER_KILL)
+        largest = [name for name, members in self.cluster.groups.items() if len(members) == max(GROUP_SIZES)]
+        in_parallel(node, largest, send, self.cluster.token)
+
+    async def failover(self) -> Figures:
+        """The controller's node is killed while all users are online."""
+        await for_each("logins", [device for device in self.devices if not device.online], self.open)
+        nodes = self.cluster.nodes
+        victim = nodes[json.loads(self.cluster.api(nodes[0]).request("GET", "/cluster/status"))["controller"] - 1]
+        survivors = [node for node in nodes if node is not victim]
+        for device in self.devices:
+            device.received.update(row["last_message"]["client_msg_no"] for row in device.conversations.values())
+        began, cpu = time.monotonic(), sum(node.cpu_s() for node in survivors)
+        victim.stop(signal.SIGKILL)
+        await finish("catching up", [asyncio.to_thread(self.announce, survivors[0]),
+                                     *(self.catch_up(device, survivors) for device in self.devices)])
+        return {"caught_up_s": time.monotonic() - began, "failover_cpu_s": sum(node.cpu_s() for node in survivors) - cpu}
+
+    async def settle(self) -> None:
+        for node in self.cluster.nodes:
+            await asyncio.to_thread(settle, node)
+
+    async def measure(self, sessions: int) -> Figures:
+        server, online = self.cluster.server, len(self.devices) // 4
+        cpu = server.cpu_s()
+        await for_each("first lists", self.devices, self.open)
+        figures = {"first_open_us": 1e6 * (server.cpu_s() - cpu) / len(self.devices)}
+        for device in self.devices[online:]:
+            device.disconnect()
+        await self.settle()
+        self.times.clear()
+        began, cpu, own = time.monotonic(), server.cpu_s(), time.process_time()
+        await self.sessions(self.devices[online:], sessions)
+        figures["client_cores"] = (time.process_time() - own) / (time.monotonic() - began)
+        await asyncio.to_thread(settle, self.cluster.nodes[0])  # the last webhooks and notifications
+        each_s = (server.cpu_s() - cpu) / sessions
+        figures = {"us_each": 1e6 * each_s, "users_per_core": SESSION_EVERY_S / each_s, **figures}
+        figures |= {f"{kind}_p99_ms": sorted(ms)[math.ceil(0.99 * len(ms)) - 1] for kind, ms in sorted(self.times.items())}
+        return figures | await self.failover()
+
+
+def whole_app(run: Run) -> Figures:
+    counts: collections.Counter[str] = collections.Counter()
+
+    def take(event: str, body: Any) -> None:
+        counts[event] += 1
+        if event == "msg.push":
+            counts["devices"] += len(body["devices"])
+            counts["badges"] += sum("badge" in device for device in body["devices"])
+
+    async def main() -> Figures:
+        app = App(cluster)
+        try:
+            return await app.measure(run.scaled(SESSIONS))
+        finally:
+            for device in app.devices:
+                device.disconnect()
+
+    random.seed(1)
+    cluster = aged_cluster(run.program, max(GROUP_SIZES) * run.scaled(USERS // max(GROUP_SIZES)))
+    with back_end(take) as url:
+        try:
+            cluster.start({"webhook.httpAddr": url, "push.httpAddr": url, "push.badge": "true"})
+            figures = asyncio.run(main())
+            cluster.server.check()
+        finally:
+            for node in cluster.nodes:  # without a majority, an orderly stop would wait for its time limit
+                node.stop(signal.SIGKILL)
+    if not all(counts[event] for event in ("msg.notify", "msg.offline", "user.onlinestatus", "msg.push")):
+        raise Failed(f"some events have not come: {dict(counts)}")
+    return figures | {"badge_percent": 100 * counts["badges"] / counts["devices"]}
+
+
+def reconnects(run: Run, nodes: int) -> Figures:
+    uids, peers = [f"user{i}" for i in range(run.scaled(100))], [f"peer{i}" for i in range(200)]
+
+    async def reconnect(device: Device, node: Node, listed: int) -> None:
+        await device.connect(node)
+        found = len(await device.list_changes()), await device.total()
+        device.disconnect()
+        if found != (listed, len(peers)):
+            raise Failed(f"{device.uid} has {found[0]} changed conversations and {found[1]} unread messages")
+
+    async def main() -> Figures:
+        devices = [Device(uid, "secret", Times()) for uid in uids]
+        cpu = server.cpu_s()
+        await for_each("first lists", devices, lambda device: reconnect(device, server.nodes[0], len(peers)))
+        first_us = 1e6 * (server.cpu_s() - cpu) / len(devices)
+        count, began, cpu = 0, time.monotonic(), server.cpu_s()
+        while time.monotonic() - began < run.seconds:
+            await for_each("reconnects", devices, lambda device: reconnect(device, random.choice(server.nodes), 0))
+            count += len(devices)
+        return {"us_each": 1e6 * (server.cpu_s() - cpu) / count, "first_us": first_us}
+
+    with servers(run, nodes, {"tokenAuthOn": "true", "clientApi.addr": "", "clientApi.requestsPerSecond": 0}) as server:
+        post_all(server.nodes[0], "/user/token", ({"uid": uid, "token": "secret"} for uid in uids))
+        in_parallel(server.nodes[0], peers, lambda api, peer: api.send_batch(peer, uids, payload()))
+        time.sleep(OVERLAP_S)
+        return asyncio.run(main())
+
+
+def badges(run: Run) -> Figures:
+    uids, peers = [f"user{i}" for i in range(run.scaled(1000))], [f"peer{i}" for i in range(49)]
+    arrivals: queue.Queue[Any] = queue.Queue()
+
+    def notify(messages: int) -> tuple[float, list[int | None]]:
+        """The CPU time until every device is notified of each message, and their badges."""
+        cpu = server.cpu_s()
+        found: list[int | None] = []
+        post_all(node, "/message/send", (message("sender", "room") for _ in range(messages)))
+        while len(found) < messages * len(uids):
+            try:
+                found += [device.get("badge") for device in arrivals.get(timeout=LIMIT_S)["devices"]]
+            except queue.Empty:
+                raise Failed(f"only {len(found)} notifications have come") from None
+        return 1e6 * (server.cpu_s() - cpu), found
+
+    with back_end(lambda _, body: arrivals.put(body)) as url, \
+            servers(run, 1, {"push.httpAddr": url, "push.badge": "true"}) as server:
+        node = server.nodes[0]
+        in_parallel(node, peers, lambda api, peer: api.send_batch(peer, uids, payload()))
+        Api(node.http).post("/channel", {"channel_id": "room", "channel_type": 2, "subscribers": ["sender", *uids]})
+        settle(node)  # these messages find no device
+        post_all(node, "/push/register", map(registration, uids))
+        singles = [notify(1) for _ in range(6)]
+        burst_us, burst = notify(20)
+    for unread, (_, found) in enumerate(singles, len(peers) + 1):
+        if set(found) - {unread, None}:
+            raise Failed(f"badges of {set(found)} in place of {unread}")
+    return {"us_each": statistics.median(us for us, _ in singles[1:]), "first_us": singles[0][0], "burst_us": burst_us,
+            "badge_percent": 100 - 100 * burst.count(None) / len(burst)}
+
+
+RECONNECT = "login, list and total with 200 conversations and nothing new"
+ROWS = {
+    "app": Row("a whole app on three nodes, then kill -9 of one", whole_app,
+               targets={"us_each": "<= 0.5", "badge_percent": "build 100"}),
+    "reconnect": Row(RECONNECT, functools.partial(reconnects, nodes=1), targets={"us_each": "<= 0.2"}),
+    "reconnect-cluster": Row("three nodes, " + RECONNECT, functools.partial(reconnects, nodes=3),
+                             targets={"us_each": "<= 0.2"}),
+    "badges": Row("a message to 1,000 offline members with 50 conversations each, then a burst of 20", badges,
+                  targets={"us_each": "<= 0.1", "badge_percent": "build 100"}),
+}

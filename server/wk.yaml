@@ -83,6 +83,12 @@ clientJwt:                        # clients may sign in with a JWT (docs/sign-in
   uidClaim: sub
   closeOnExpiry: false            # close a connection when its token expires
 
+# ---- what clients may send (docs/access.md) ---------------------------------------------------
+clients:
+  #channelTypes: [1, 2]           # once set, lists and blocks hold for all of these types
+  systemContent: true             # false: no commands, system notices or push titles
+  newChatsPerHour: 0              # first messages to other people, per user; 0: no limit
+
 # ---- client API and attachments ---------------------------------------------------------------
 clientApi:                        # clients call it with their own token (docs/client-api.md)
   #addr: 127.0.0.1:5400           # needs tokenAuthOn
@@ -96,6 +102,7 @@ push:                             # notifications for offline devices (docs/push
   badge: false                    # add the user's unread total
 files:                            # the node signs S3 URLs (docs/attachments.md)
   maxSize: 100MiB
+  bytesPerDay: 0                  # signed upload bytes per user; 0: no limit
   linkExpire: 15m
   #s3:
   #  publicUrl: https://s3.example.com

@@ -114,6 +114,11 @@ static bool item_origin(const char *item)
     return host[3] && !strpbrk(host + 3, "/?#*@ ");
 }
 
+static bool item_channel_type(const char *item)
+{
+    return item[0] > '0' && !item[strspn(item, "0123456789")] && strtoul(item, NULL, 10) <= 255;
+}
+
 int wk_config_item_parse(const struct wk_config_key *k, const char *item, size_t index,
                          char *reason, size_t cap)
 {
@@ -131,6 +136,8 @@ int wk_config_item_parse(const struct wk_config_key *k, const char *item, size_t
         form = "must be an address or address/bits (for example 10.0.0.0/8)";
     else if (strcmp(k->extra, "origin") == 0 && !item_origin(item))
         form = "must be * or scheme://host[:port], without a path, a final slash or a default port";
+    else if (strcmp(k->extra, "type") == 0 && !item_channel_type(item))
+        form = "must be the number of a channel type, 1 to 255";
     else if (strcmp(k->extra, "url") == 0 && strncasecmp(item, "http://", 7) != 0 &&
              strncasecmp(item, "https://", 8) != 0)
         form = "must be a URL";

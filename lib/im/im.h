@@ -109,6 +109,13 @@ struct im_secret {
     char *text; /* "": none is asked for */
 };
 
+/* clients.channelTypes and clients.systemContent; all zero restricts nothing. */
+struct im_client_rules {
+    bool listed;        /* there is a list of types, and so no type is open to everybody */
+    bool plain_content; /* no commands and no system notices */
+    bool types[UINT8_MAX + 1];
+};
+
 struct im;
 struct im_options {
     struct wk_cluster *cluster; /* set by im_set_cluster when it exists */
@@ -121,6 +128,7 @@ struct im_options {
     bool token_auth;            /* tokenAuthOn */
     bool any_device_counts;     /* as online for msg.offline; false: only a master device does */
     bool allowlist_off_of_person;
+    struct im_client_rules clients;
     bool idempotent;
     uint64_t idle_channels_max; /* cached channel objects per slot */
     uint64_t fanout_bytes_max;  /* waiting for long lists; 0: WK_FANOUT_BACKLOG_BYTES_MAX */

@@ -239,6 +239,21 @@ static struct im_retention node_retention_of(const wkim_config *cfg)
                                             .bytes = node_number(cfg, "retention.maxBytes") } };
 }
 
+static struct im_client_rules node_client_rules(const wkim_config *cfg)
+{
+    const size_t n = wkim_config_list(cfg, "clients.channelTypes", 0, NULL);
+    struct im_client_rules rules = { .listed = n > 0,
+                                     .plain_content =
+                                         !wkim_config_int(cfg, "clients.systemContent") };
+    const char *item;
+
+    for (size_t i = 0; i < n; i++) {
+        (void)wkim_config_list(cfg, "clients.channelTypes", i, &item);
+        rules.types[(uint8_t)strtoul(item, NULL, 10)] = true;
+    }
+    return rules;
+}
+
 static int node_make_im(struct wkim_node *n, wkim_error *err)
 {
     struct im_options o = {
@@ -250,6 +265,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .level = &n->level,
         .token_auth = n->set.token_auth,
         .allowlist_off_of_person = wkim_config_int(n->cfg, "whitelistOffOfPerson"),
+        .clients = node_client_rules(n->cfg),
         .idempotent = wkim_config_int(n->cfg, "message.idempotent"),
         .quotas = n->set.quotas,
         .recent_bytes = node_number(n->cfg, "limits.traceMemory"),

@@ -48,6 +48,9 @@ struct wk_quota {
     uint32_t page_items, page_bytes; /* before base64; a page always holds one item */
     uint32_t response_bytes;         /* a longer one that cannot be cut is refused */
 
+    /* One user, in the whole cluster */
+    uint64_t new_chats_per_hour, upload_bytes_per_day;
+
     /* Its messages */
     uint32_t id_bytes, payload_bytes;
     uint32_t free_copy_bytes; /* of each copy are not charged */

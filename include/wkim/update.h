@@ -24,7 +24,8 @@ extern "C" {
 
 /* Why a call of this header was refused, as a constant string; NULL after success and other errors.
  *   WKIM_EINVAL        invalid_request
- *   WKIM_EDENIED       channel_not_accessible, not_author, window_over, moderation_refused
+ *   WKIM_EDENIED       channel_not_accessible, not_author, window_over, moderation_refused,
+ *                      content_not_allowed
  *   WKIM_ENOTFOUND     message_not_found
  *   WKIM_ECONFLICT     version_conflict, content_epoch_conflict, idempotency_conflict
  *   WKIM_EUNSUPPORTED  message_not_updatable, channel_too_large

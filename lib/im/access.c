@@ -28,6 +28,23 @@ bool im_open_type(uint8_t type)
            type == WKIM_CHANNEL_VISITORS || type == WKIM_CHANNEL_AGENT;
 }
 
+bool im_open_to_users(const struct im *im, uint8_t type)
+{
+    return im_open_type(type) && !im->opt.clients.listed;
+}
+
+bool im_type_is_offered(const struct im *im, uint8_t type)
+{
+    return !im->opt.clients.listed || im->opt.clients.types[type];
+}
+
+wkim_slice im_addressee(const wkim_channel_id *id, wkim_slice from)
+{
+    if (id->channel_type == WKIM_CHANNEL_PERSON || id->channel_type == WKIM_CHANNEL_AGENT)
+        return wkim_channel_id_peer(id, from);
+    return id->n_uids && !wk_slice_eq(id->uids[0], from) ? id->uids[0] : wk_slice(NULL, 0);
+}
+
 /* All messages of a channel have one class, whoever wrote them, so that its webhooks stay in order.
  * The class is not stored: the leader decides. */
 enum wk_class im_class_of_channel(const struct im *im, uint8_t type, const wkim_channel_id *id)

@@ -58,6 +58,10 @@ static inline struct im_newest im_newest_of(const struct wk_record *r)
 }
 
 /* A channel in memory, on the shard of its slot.  Everything can be read again from the store. */
+/* Counted lists, which therefore stay as they are: rest is `all` without `denied`. */
+struct im_undenied {
+    struct im_members *all, *denied, *rest;
+};
 struct im_channel {
     struct wk_map_entry entry;
     struct wk_list lru;
@@ -67,6 +71,7 @@ struct im_channel {
     struct im_newest newest;     /* the last one stored; row says if it was deleted since */
     uint64_t tag_uses, tag_made_ms, tag_used_ms; /* tag.c; uses 0: no tag */
     struct im_members *lists[WK_LIST_KINDS]; /* by enum wk_list_kind; NULL: not loaded */
+    struct im_undenied *undenied; /* NULL unless a delivery has left out denied members */
     uint64_t source_serial;      /* answer of the data source that WK_LIST_SOURCE agrees with */
     struct wk_bucket copies;     /* its share of im_shard.copies */
     struct im_msgnos msgnos;
@@ -361,6 +366,11 @@ int im_event_push_decode(struct im_event_push *e, wkim_slice in); /* borrowed; W
 
 /* codec.c: channels that need no membership, and whose ban and disband flags are ignored */
 bool im_open_type(uint8_t type);
+/* The same for what a user writes, unless clients.channelTypes has closed them. */
+bool im_open_to_users(const struct im *im, uint8_t type);
+bool im_type_is_offered(const struct im *im, uint8_t type); /* by clients.channelTypes */
+/* The other person whom the id names: a peer, or the customer.  Empty: there is none. */
+wkim_slice im_addressee(const wkim_channel_id *id, wkim_slice from);
 /* A row that the shard's thread has read, which keeps all its slots waiting. */
 static inline void im_count_read(struct im_slot *is, size_t bytes)
 {

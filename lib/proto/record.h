@@ -18,7 +18,7 @@ struct wk_record {
     int64_t message_id;
     uint64_t message_seq, timestamp_ms;
     uint32_t expire_s;
-    uint32_t client_seq; /* of the SEND, 0 otherwise */
+    uint32_t client_seq; /* of the SEND, and then at least 1; 0: a back-end sent it */
     wkim_slice channel_id, from_uid, client_msg_no, topic, stream_no, payload;
     uint64_t version, updated_ms; /* version 0: unchanged since it was sent */
     wkim_slice revoker;           /* empty: not recalled */

@@ -1,11 +1,12 @@
 /* Any bytes as a message record: refused, or encoded again to the same bytes. */
 #include "base/error.h"
-#include "proto/record.h"
+#include "proto/content.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct wk_record r;
+    (void)wk_content_may_be_system(wk_slice(data, size));
     if (wk_record_decode(&r, wk_slice(data, size)))
         return 0;
     struct wk_buf out = WK_BUF_INIT;

@@ -96,7 +96,7 @@ class Providers(three.Running, unittest.TestCase):
         program.terminate()
         self.assertEqual(program.wait(60), 0)
 
-    def embed(self, scenario, **config):
+    def embed(self, scenario, options=None, **config):
         """Runs scenario(node, pusher, send); send returns the Push once its devices have been tried."""
         async def run(folder):
             pusher, tried = Pusher({**self.config, **config}), asyncio.Queue()
@@ -109,7 +109,7 @@ class Providers(three.Running, unittest.TestCase):
                 await node.send(to, json.dumps(payload).encode(), from_uid=sender, flags=wkim.Flag.RED_DOT)
                 return await tried.get()
 
-            node = wkim.Node(folder, {"push.badge": True, "cluster.slotCount": SLOTS}, on_push=on_push)
+            node = wkim.Node(folder, {"push.badge": True, "cluster.slotCount": SLOTS, **(options or {})}, on_push=on_push)
             async with pusher, node:
                 await asyncio.wait_for(scenario(node, pusher, send), 90)
 
@@ -229,6 +229,22 @@ class Providers(three.Running, unittest.TestCase):
         with self.assertLogs("wkim.push"):
             self.embed(scenario)
         self.assertEqual(list(fcm.messages), ["away"])
+
+    def test_the_title_that_the_node_gives_replaces_that_of_the_payload(self):
+        fcm = self.mocks["fcm"]
+        fcm.down = True
+
+        async def scenario(node, pusher, send):
+            await node.push.register("away", "phone", "fcm", "away")
+            push = await send({"content": "first", "push": {"title": "Ann"}})
+            edited = json.dumps({"content": "edited", "push": {"title": "Support"}}).encode()
+            await node.updates("away", login_uid="ann").edit(push.message.message_id, edited)
+            fcm.down = False
+            await until(lambda: pusher.counts["fcm.sent"])
+
+        with self.assertLogs("wkim.push"):
+            self.embed(scenario, {"clients.systemContent": False})
+        self.assertEqual([m["notification"] for m in fcm.messages["away"]], [{"title": "Ann", "body": "edited"}])
 
     def test_chats_are_grouped_and_follow_reads_and_recalls(self):
         apns, fcm, web = self.mocks.values()

@@ -17,8 +17,20 @@ static uint64_t channel_weight(const struct im_channel *ch)
     return 1u + ch->id_len / ID_BYTES_PER_WEIGHT;
 }
 
+void im_channel_forget_undenied(struct im_channel *ch)
+{
+    if (!ch->undenied)
+        return;
+    im_members_unref(ch->undenied->all);
+    im_members_unref(ch->undenied->denied);
+    im_members_unref(ch->undenied->rest);
+    wk_free(ch->undenied);
+    ch->undenied = NULL;
+}
+
 void im_channel_free(struct im_channel *ch)
 {
+    im_channel_forget_undenied(ch);
     for (int i = 0; i < WK_LIST_KINDS; i++)
         im_members_unref(ch->lists[i]);
     wk_list_remove(&ch->sent_link);

@@ -30,6 +30,7 @@ int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im
  * that has an im_slot of its own. */
 struct im_channel *im_channel_new(const struct wk_channel_key *key); /* NULL: no memory */
 void im_channel_free(struct im_channel *ch);
+void im_channel_forget_undenied(struct im_channel *ch);
 int im_channel_read(struct im_slot *is, struct im_channel *ch); /* row, last_seq and newest */
 void im_channel_copy_head(struct im_channel *to, const struct im_channel *from); /* the same */
 int im_channel_read_list(struct im_slot *is, struct im_channel *ch, uint8_t list);

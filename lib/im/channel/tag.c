@@ -35,6 +35,7 @@ static void tag_drop(struct im_channel *ch)
 {
     im_members_unref(ch->lists[WK_LIST_SUBSCRIBER]); /* loaded again when it is needed */
     ch->lists[WK_LIST_SUBSCRIBER] = NULL;
+    im_channel_forget_undenied(ch);
     ch->tag_uses = 0;
 }
 

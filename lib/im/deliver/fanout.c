@@ -48,9 +48,11 @@ static int fanout_find_members(struct im_slot *is, struct im_channel *ch,
         m = im_source_receivers(is, ch);
     else if (m || (rc = im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &m)) == WKIM_OK)
         (void)im_members_ref(m);
+    if (rc == WKIM_OK)
+        rc = im_receivers_drop_denied(is, ch, &m);
     if (m && m->n)
         p->members = m;
-    else if (rc == WKIM_OK)
+    else
         im_members_unref(m);
     return rc;
 }

@@ -222,4 +222,7 @@ enum im_deliver_bits {
 /* receivers.c */
 /* The members as the data source says, counted; NULL: nobody, or not known. */
 struct im_members *im_source_receivers(struct im_slot *is, struct im_channel *ch);
+/* With clients.channelTypes, replaces the counted list *m, which may be NULL, by one without the
+ * channel's denied members. */
+int im_receivers_drop_denied(struct im_slot *is, struct im_channel *ch, struct im_members **m);
 #endif

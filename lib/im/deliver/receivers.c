@@ -35,6 +35,67 @@ struct im_members *im_source_receivers(struct im_slot *is, struct im_channel *ch
     return NULL;
 }
 
+/* *out is counted, or stays NULL.  Every SEND has asked the data source for this list. */
+static int receivers_denied(struct im_slot *is, struct im_channel *ch, struct im_members **out)
+{
+    const struct im_options *o = &is->im->opt;
+    struct im_source_known got;
+
+    if (im_source_owns(is->im, ch->type)) {
+        if (o->source.peek(o->user, wk_slot_id(is->slot), IM_SOURCE_DENY, ch->type,
+                           im_channel_id(ch), &got))
+            *out = got.members;
+        return WKIM_OK;
+    }
+    const int rc = ch->row.n_deny ? im_channel_list(is, ch, WK_LIST_DENY, out) : WKIM_OK;
+    if (*out)
+        (void)im_members_ref(*out);
+    return rc;
+}
+
+/* The result is kept until either list changes, so that a message costs nothing for each denied
+ * member, and other nodes are sent no new list (mirror.h). */
+static int receivers_subtract(struct im_channel *ch, struct im_members *all,
+                              struct im_members *denied)
+{
+    struct im_members_at at = { 0 };
+    wkim_slice uid;
+
+    if (ch->undenied && ch->undenied->all == all && ch->undenied->denied == denied)
+        return WKIM_OK;
+    im_channel_forget_undenied(ch);
+    struct im_undenied *u = ch->undenied = wk_malloc(sizeof(*u));
+    if (!u)
+        return WKIM_ENOMEM;
+    *u = (struct im_undenied){ im_members_ref(all), im_members_ref(denied), im_members_ref(all) };
+    while (im_members_next(all->n < denied->n ? all : denied, &at, &uid)) {
+        if (im_members_has(denied, uid) && im_members_remove(&u->rest, uid) < 0) {
+            im_channel_forget_undenied(ch);
+            return WKIM_ENOMEM;
+        }
+    }
+    return WKIM_OK;
+}
+
+int im_receivers_drop_denied(struct im_slot *is, struct im_channel *ch, struct im_members **m)
+{
+    struct im_members *all = *m, *denied = NULL;
+
+    if (!is->im->opt.clients.listed || !all)
+        return WKIM_OK;
+    int rc = receivers_denied(is, ch, &denied);
+    if (rc == WKIM_OK && denied && denied->n)
+        rc = receivers_subtract(ch, all, denied);
+    else
+        im_channel_forget_undenied(ch);
+    if (ch->undenied) {
+        *m = im_members_ref(ch->undenied->rest);
+        im_members_unref(all);
+    }
+    im_members_unref(denied);
+    return rc;
+}
+
 int im_receivers(struct im_slot *is, const struct wk_channel_key *key, struct im_members **out)
 {
     const wkim_channel_id id = im_key_id(key);
@@ -51,6 +112,8 @@ int im_receivers(struct im_slot *is, const struct wk_channel_key *key, struct im
         rc = im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &m);
     if (rc == WKIM_OK && m)
         *out = im_members_ref(m);
+    if (rc == WKIM_OK)
+        rc = im_receivers_drop_denied(is, ch, out);
     im_channel_trim(is);
     return rc;
 }

@@ -1,5 +1,6 @@
 #include "im/message/check.h"
 #include <wkim/channel.h>
+#include "im/client.h"
 #include "im/message/internal.h"
 
 #define QUESTIONS_AT_ONCE 4 /* to the data source, whose queue SENDs share */
@@ -124,8 +125,8 @@ static uint16_t check_question(const struct checking *x, unsigned step, struct w
         im_channel_key_encode(in, WKIM_CHANNEL_PERSON, uid);
         return IM_CHANNEL_GET;
     }
-    *whom = wkim_channel_id_peer(&id, uid);
-    if (key.type != WKIM_CHANNEL_PERSON || !whom->n)
+    *whom = im_client_addressee(x->is->im, &id, uid);
+    if (!whom->n)
         return 0;
     const struct wk_record r = { .channel_type = key.type, .channel_id = key.id, .from_uid = uid };
     im_send_encode(in, &(struct im_send_head){ 0 }, &r);

@@ -27,7 +27,7 @@ static inline bool im_action_writes(enum wkim_action action)
 {
     return action == WKIM_ACTION_SEND || action == WKIM_ACTION_UPDATE;
 }
-enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice to,
+enum im_refusal im_permit_peer(struct im_slot *is, const wkim_channel_id *id, wkim_slice from,
                                const struct im_known *known);
 enum im_refusal im_permit_msgno(struct im_slot *is, struct im_channel *ch,
                                 const struct wk_record *r);

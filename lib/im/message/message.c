@@ -219,8 +219,7 @@ enum wk_call_result im_send_peer_admit(struct im_slot *is, struct wk_call *c,
     int rc = im_send_read(&h, &r, &channel, wk_blob_slice(c->in));
     if (rc != WKIM_OK)
         return message_refuse_unread(c, rc, &r);
-    wkim_slice to = wkim_channel_id_peer(&channel, r.from_uid);
-    const enum im_refusal why = im_permit_peer(is, r.from_uid, to, known);
+    const enum im_refusal why = im_permit_peer(is, &channel, r.from_uid, known);
     im_channel_trim(is);
     if (why != IM_PERMITTED)
         return message_refuse(c, why, r.message_id);

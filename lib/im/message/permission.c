@@ -57,17 +57,20 @@ static enum im_refusal permission_check(const struct im_actor *s, uint8_t list,
     return has == (list == WK_LIST_DENY) ? refusal : IM_PERMITTED;
 }
 
-static enum im_refusal permission_check_lists(const struct im_actor *s)
+/* takes_part: the sender need not be a subscriber. */
+static enum im_refusal permission_check_lists(const struct im_actor *s, bool takes_part)
 {
+    const bool announces = s->id->channel_type == WKIM_CHANNEL_INFO;
     enum im_refusal why = permission_check(s, WK_LIST_DENY, IM_REFUSED_DENIED);
 
-    if (why == IM_PERMITTED)
+    if (why == IM_PERMITTED && !takes_part && !announces)
         why = permission_check(s, WK_LIST_SUBSCRIBER, IM_REFUSED_NO_SUBSCRIBER);
     if (why != IM_PERMITTED)
         return why;
-    return permission_check(s, WK_LIST_ALLOW, /* an empty one allows all */
-                            permission_members(s, WK_LIST_ALLOW) ? IM_REFUSED_NOT_ALLOWED
-                                                                 : IM_PERMITTED);
+    return permission_check(s, WK_LIST_ALLOW, /* an empty one allows all, but no announcement */
+                            announces || permission_members(s, WK_LIST_ALLOW)
+                                ? IM_REFUSED_NOT_ALLOWED
+                                : IM_PERMITTED);
 }
 
 /* Who is stopped here is stopped by either: the operator's flag or the data source's. */
@@ -75,7 +78,8 @@ static enum im_refusal permission_check_flags(const struct im_actor *s, bool sen
 {
     const struct im_known *k = s->known;
 
-    if (im_open_type(s->id->channel_type))
+    if (sends && !s->trusted ? im_open_to_users(s->is->im, s->id->channel_type)
+                             : im_open_type(s->id->channel_type))
         return IM_PERMITTED;
     if (sends && s->row->ban)
         return IM_REFUSED_BAN;
@@ -114,17 +118,21 @@ static enum im_refusal permission_to_send(const struct im_actor *s)
         return IM_REFUSED_NOT_CREATED;
     if (s->trusted)
         return IM_PERMITTED;
+    if (!im_type_is_offered(s->is->im, type))
+        return IM_REFUSED_CHANNEL_TYPE;
     if (type == WKIM_CHANNEL_PERSON) /* the receiver's lists are checked in the receiver's slot */
         return IM_PERMITTED;
     if (s->row->send_ban)
         return IM_REFUSED_CHANNEL_SEND_BAN; /* everybody: those of the open types as well */
+    if (s->is->im->opt.clients.listed)
+        return permission_check_lists(s, permission_takes_part(s));
     if (type == WKIM_CHANNEL_INFO || type == WKIM_CHANNEL_CUSTOMER_SERVICE)
         return IM_PERMITTED;
     if (type == WKIM_CHANNEL_AGENT && wkim_channel_id_peer(s->id, s->uid).n)
         return IM_PERMITTED;
     if (type == WKIM_CHANNEL_VISITORS && wk_slice_eq(s->id->stored, s->uid))
         return IM_PERMITTED;
-    return type == 0 ? IM_REFUSED_CHANNEL_TYPE : permission_check_lists(s);
+    return type == 0 ? IM_REFUSED_CHANNEL_TYPE : permission_check_lists(s, false);
 }
 
 static enum im_refusal permission_to_read(const struct im_actor *s)
@@ -185,9 +193,10 @@ int im_may_from(const struct im_actor *a, enum wkim_action action, uint64_t *fir
     return rc == WKIM_OK ? permission_first_seq(a, action, first_seq) : rc;
 }
 
-enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice to,
+enum im_refusal im_permit_peer(struct im_slot *is, const wkim_channel_id *id, wkim_slice from,
                                const struct im_known *k)
 {
+    const wkim_slice to = im_addressee(id, from);
     uint32_t shard = wk_slot_shard(is->slot)->index;
     struct im_actor s = { .is = is, .known = k, .uid = from };
 
@@ -197,7 +206,9 @@ enum im_refusal im_permit_peer(struct im_slot *is, wkim_slice from, wkim_slice t
         return IM_REFUSED_CHANNEL_UNREADABLE;
     s.row = &s.ch->row;
     const enum im_refusal why = permission_check(&s, WK_LIST_DENY, IM_REFUSED_DENIED_BY_PEER);
-    if (why != IM_PERMITTED || is->im->opt.allowlist_off_of_person || s.ch->row.allow_stranger)
+    /* Whoever answers a customer was chosen by the back-end, and is no stranger. */
+    if (why != IM_PERMITTED || is->im->opt.allowlist_off_of_person || s.ch->row.allow_stranger ||
+        !wkim_channel_id_peer(id, from).n)
         return why;
     return permission_check(&s, WK_LIST_ALLOW, IM_REFUSED_NOT_ALLOWED_BY_PEER);
 }

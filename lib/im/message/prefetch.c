@@ -11,7 +11,9 @@ uint32_t im_receiver_parts(const struct im *im, uint8_t type)
 {
     if (type == WKIM_CHANNEL_PERSON || type == WKIM_CHANNEL_AGENT)
         return 0;
-    return 1u << (im_source_owns(im, type) ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER);
+    if (im_source_owns(im, type))
+        return 1u << WK_LIST_SOURCE;
+    return 1u << WK_LIST_SUBSCRIBER | (im->opt.clients.listed ? IM_PART_RULES : 0);
 }
 
 struct send {
@@ -80,12 +82,12 @@ void im_send_peer_prefetch(struct im_slot *is, wkim_slice in)
     if (im_send_read(&s.head, &s.record, &s.id, in) != WKIM_OK)
         return;
     const wkim_slice from = s.record.from_uid;
-    const struct wk_channel_key to = { WKIM_CHANNEL_PERSON, wkim_channel_id_peer(&s.id, from) };
+    const struct wk_channel_key to = { WKIM_CHANNEL_PERSON, im_addressee(&s.id, from) };
     if (!im_is_visitor(is->im, from))
         (void)im_channel_want(is, &to, IM_PART_RULES);
     else if (prefetch_is_allowed(is, im_quota_of_send(is->im, &s.head, &s.record)) &&
              im_channel_want(is, &to, 0))
-        (void)im_permit_peer(is, from, to.id, NULL);
+        (void)im_permit_peer(is, &s.id, from, NULL);
 }
 
 void im_send_apply_prefetch(struct im_slot *is, wkim_slice in)

@@ -64,7 +64,7 @@ static void source_want_of_peer(const struct im_slot *is, const struct wk_record
                                 struct wants *w)
 {
     w->type = WKIM_CHANNEL_PERSON;
-    w->id = wkim_channel_id_peer(&w->channel, r->from_uid);
+    w->id = im_addressee(&w->channel, r->from_uid);
     w->uid[0] = r->from_uid;
     w->uid[1] = w->id;
     if (!is->im->opt.source.members)
@@ -77,7 +77,8 @@ static void source_want_of_peer(const struct im_slot *is, const struct wk_record
 static void source_want_of_channel(const struct im_slot *is, const struct im_send_head *h,
                                    const struct wk_record *r, struct wants *w)
 {
-    bool open = im_open_type(r->channel_type);
+    bool open = h->bits & IM_SEND_API ? im_open_type(r->channel_type)
+                                      : im_open_to_users(is->im, r->channel_type);
     bool own = r->channel_type == WKIM_CHANNEL_VISITORS &&
                wk_slice_eq(r->channel_id, r->from_uid);
     bool checked = !(h->bits & IM_SEND_API) && r->channel_type != WKIM_CHANNEL_PERSON &&
@@ -92,6 +93,8 @@ static void source_want_of_channel(const struct im_slot *is, const struct im_sen
     w->lists = 1u << IM_SOURCE_SUBSCRIBERS;
     if (checked)
         w->lists |= 1u << IM_SOURCE_ALLOW | 1u << IM_SOURCE_DENY;
+    if (is->im->opt.clients.listed) /* denied members get no copy */
+        w->lists |= 1u << IM_SOURCE_DENY;
     if (is->im->opt.source.info && !open)
         w->lists |= 1u << IM_SOURCE_INFO;
 }
@@ -340,8 +343,10 @@ static int source_gather(struct im_slot *is, struct wants *w, uint64_t since, st
     bool all = source_system_known(is, w, since), busy = false;
 
     k->members = w->lists != 0;
+    const bool for_delivery = is->im->opt.clients.listed && w->lists & 1u << IM_SOURCE_SUBSCRIBERS;
     if (all && source_any_system(is, w)) /* they are on no list */
-        w->lists &= 1u << IM_SOURCE_SUBSCRIBERS | 1u << IM_SOURCE_INFO;
+        w->lists &= 1u << IM_SOURCE_SUBSCRIBERS | 1u << IM_SOURCE_INFO |
+                    (for_delivery ? 1u << IM_SOURCE_DENY : 0);
     for (int cmd = IM_SOURCE_SUBSCRIBERS; cmd <= IM_SOURCE_INFO; cmd++) {
         struct im_source_known got = { 0 };
         if (!(w->lists & 1u << cmd))

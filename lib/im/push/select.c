@@ -7,6 +7,8 @@
 #include "im/level.h"
 #include "im/message/audience.h"
 
+#define TITLE_BYTES_MAX 400
+
 struct selection {
     struct im_slot *is;
     struct wk_call *call;
@@ -21,6 +23,7 @@ struct selection {
     const struct im_members *subscribers; /* from the data source, or NULL */
     struct im_members *mentioned;
     struct im_members *visibles; /* NULL: the message is for all recipients */
+    struct wk_buf title;         /* the payload's push.title, without clients.systemContent */
     struct wk_scatter *filters;
     uint16_t filter_op;
     bool filtered, any_failed;
@@ -39,6 +42,7 @@ static void select_end(struct im_slot *is, struct wk_call *c)
     im_members_unref(s->visibles);
     wk_scatter_free(s->filters);
     wk_buf_fini(&s->record);
+    wk_buf_fini(&s->title);
     wk_buf_fini(&s->undecided);
     wk_free(s);
     wk_call_finish(c);
@@ -91,6 +95,18 @@ static bool select_may_be_hidden(wkim_slice payload)
     return payload.n && memmem(payload.p, payload.n, name.p, name.n);
 }
 
+static int select_read_title(struct selection *s, const json_t *payload)
+{
+    const json_t *title = json_object_get(json_object_get(payload, "push"), "title");
+    const wkim_slice text = wk_slice(json_string_value(title), json_string_length(title));
+    size_t n = text.n < TITLE_BYTES_MAX ? text.n : TITLE_BYTES_MAX;
+
+    while (n && n < text.n && (text.p[n] & 0xc0) == 0x80)
+        n--;
+    wk_buf_bytes(&s->title, text.p, n);
+    return s->title.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
 static int select_read_payload(struct selection *s)
 {
     json_t *payload = wk_json_load(s->message.payload, 0, NULL);
@@ -101,6 +117,8 @@ static int select_read_payload(struct selection *s)
     int rc = select_read_uids(s, json_object_get(mention, "uids"), &s->mentioned);
     if (rc == WKIM_OK)
         rc = select_read_uids(s, json_object_get(payload, "visibles"), &s->visibles);
+    if (rc == WKIM_OK && s->is->im->opt.clients.plain_content)
+        rc = select_read_title(s, payload);
     json_decref(payload);
     return rc;
 }
@@ -217,6 +235,25 @@ static void select_read_candidates(struct im_slot *is, struct wk_call *c)
 
 /* ---- on a reader thread: the answer ---------------------------------------------------------- */
 
+/* Without clients.systemContent, each device has the title, which replaces that of the payload. */
+static int select_put(struct selection *s, struct im_push_target t)
+{
+    struct wk_buf json = WK_BUF_INIT;
+
+    if (s->is->im->opt.clients.plain_content) {
+        wk_buf_bytes(&json, t.json.p, t.json.n - 1);
+        wk_buf_printf(&json, ",\"title\":");
+        wk_json_string(&json, wk_buf_slice(&s->title));
+        wk_buf_u8(&json, '}');
+        t.json = wk_buf_slice(&json);
+    }
+    im_push_target_add(&s->call->out, &t);
+    s->call->number[0]++;
+    const int rc = json.oom ? WKIM_ENOMEM : WKIM_OK;
+    wk_buf_fini(&json);
+    return rc;
+}
+
 static int select_keep(struct selection *s, wkim_slice target)
 {
     struct im_push_target t;
@@ -231,12 +268,9 @@ static int select_keep(struct selection *s, wkim_slice target)
         rc = im_audience_receives(s->audience, &s->channel, t.uid, s->request.seq);
     if (rc != WKIM_OK)
         return rc == WKIM_EDENIED ? WKIM_OK : rc;
-    rc = wk_sent_get(s->store, s->call->slot, &s->request.key, t.uid, &own_seq);
-    if (own_seq < s->request.seq) { /* whoever has written since has read it */
-        wk_buf_str(&s->call->out, target);
-        s->call->number[0]++;
-    }
-    return im_push_optional(rc);
+    rc = im_push_optional(wk_sent_get(s->store, s->call->slot, &s->request.key, t.uid, &own_seq));
+    /* Whoever has written since has read it. */
+    return rc == WKIM_OK && own_seq < s->request.seq ? select_put(s, t) : rc;
 }
 
 static void select_read_answer(struct im_slot *is, struct wk_call *c)
@@ -287,6 +321,10 @@ static void select_ask(struct im_slot *is, struct wk_call *c)
 {
     struct selection *s = c->mark;
 
+    /* An edit does not record whether a client made it. */
+    if (s->title.n && (s->message.client_seq || s->message.version) &&
+        !im_is_system(is->im, wk_slot_shard(is->slot)->index, s->message.from_uid))
+        wk_buf_clear(&s->title);
     if (c->code == WKIM_OK)
         wk_scatter_send(s->filters, s->filter_op, select_filtered, s);
     else

@@ -5,6 +5,7 @@
 #include "node/admit.h"
 #include "node/reply.h"
 
+#include "im/client.h"
 #include "im/update/update.h"
 
 #include <string.h>
@@ -21,6 +22,7 @@ struct staged_send {
     struct wk_api_call *api;
     struct lane *lane;
     struct wk_sender sender;
+    bool unstaged;            /* an edit that is here only for im_client_may */
     struct im_send_head head; /* this and the record borrow from the call's request */
     struct wk_record record;
     struct im_update edit; /* of IM_EDIT, instead of the head */
@@ -148,8 +150,6 @@ static enum im_refusal staged_offer(struct wk_node_shard *ns, struct staged_send
     struct wk_record *r = &s->record;
     struct wk_offer *o = NULL;
 
-    if (!staged_decode(s))
-        return IM_REFUSED_MALFORMED;
     /* The thread that takes the offers must not wait behind one that it has yet to take. */
     s->lane = staged_open_lane(ns, s, s->sender.awaited_on);
     if (s->lane && s->edit.message_id && !wk_list_empty(&s->lane->offers) &&
@@ -182,12 +182,19 @@ static enum im_refusal staged_offer(struct wk_node_shard *ns, struct staged_send
 static void staged_arrive(struct wk_shard *shard, struct wk_post *p)
 {
     struct staged_send *s = WK_CONTAINER(p, struct staged_send, post);
-    const enum im_refusal why = staged_offer(shard->user, s);
+    struct wk_node_shard *ns = shard->user;
+    enum im_refusal why = staged_decode(s) ? IM_PERMITTED : IM_REFUSED_MALFORMED;
 
-    if (why == IM_PERMITTED)
+    if (why == IM_PERMITTED && s->api->call.op == IM_EDIT)
+        why = ns->offers_stopped ? IM_REFUSED_STOPPING
+                                 : im_client_may(ns->node->im, shard->index, &s->record);
+    if (why == IM_PERMITTED && !s->unstaged && (why = staged_offer(ns, s)) == IM_PERMITTED)
         return;
-    staged_drop_empty_lane(shard->user, s->lane);
-    staged_refuse(s->api, why, 0);
+    staged_drop_empty_lane(ns, s->lane);
+    if (why == IM_PERMITTED)
+        wk_call_send(ns->node->cluster, &s->api->call);
+    else
+        staged_refuse(s->api, why, 0);
     wk_free(s);
 }
 
@@ -200,6 +207,7 @@ void wk_api_send_staged(struct wk_api_call *a)
         return;
     }
     s->api = a;
+    s->unstaged = a->call.op == IM_EDIT && !wk_stages_enabled(a->node);
     s->sender = a->call.op == IM_EDIT ? wk_admit_editor(a->node, a->queue)
                                       : (struct wk_sender){ .stages = WK_STAGES_HTTP };
     s->post.run = staged_arrive;

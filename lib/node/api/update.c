@@ -1,6 +1,7 @@
 /* The calls of wkim/update.h. */
 #include "node/api/target.h"
 #include <stdio.h>
+#include "im/client.h"
 #include "im/update/update.h"
 #include "node/admit.h"
 #include "node/level.h"
@@ -108,7 +109,10 @@ static void update_fill(struct wk_api_call *a, struct wkim_reply *r)
     if (a->refusal) {
         const bool failed = c->reason == WKIM_REASON_SYSTEM_ERROR;
         wk_reply_result(r, failed ? WKIM_EBUSY : WKIM_EDENIED, c->reason);
-        r->refusal = failed ? NULL : "moderation_refused";
+        r->refusal = failed                                  ? NULL
+                     : c->cause == IM_REFUSED_CHANNEL_TYPE   ? "channel_not_accessible"
+                     : c->cause == IM_REFUSED_CLIENT_CONTENT ? "content_not_allowed"
+                                                             : "moderation_refused";
         snprintf(r->text, sizeof(r->text), "%s (reason %d)", a->refusal, c->reason);
     } else if (r->code != WKIM_OK) {
         r->refusal = wkim_err_retryable(r->code) ? NULL : im_update_refusal_name(c->number[1]);
@@ -173,7 +177,8 @@ static int update_send(wkim_node *n, uint16_t op, struct im_update u, wkim_queue
     if (wkim_node_level(n) < WK_LEVEL_3) /* release 0.2.0 accepts `enforce` on these routes */
         u.flags &= (uint8_t)~IM_UPDATE_AS_USER;
     im_update_encode(&t.request, &u);
-    if (op == IM_EDIT && u.flags & IM_UPDATE_ENFORCE && wk_stages_enabled(n))
+    if (op == IM_EDIT && u.flags & IM_UPDATE_ENFORCE &&
+        (wk_stages_enabled(n) || im_client_is_restricted(n->im)))
         return update_send_staged(&t, q, tag);
     return wk_api_target_send(&t, op, WK_REPLY_NONE, update_fill, q, tag);
 }

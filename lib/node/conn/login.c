@@ -1,7 +1,7 @@
 /* From CONNECT to CONNACK: checks, the move to the shard of the uid's slot, the result. */
 #include "node/conn/conn.h"
 #include "base/limits.h"
-#include "im/refusal.h"
+#include "im/client.h"
 
 #define KEYS_PAUSE_MS 25
 
@@ -151,6 +151,7 @@ void wk_conn_on_login(struct im_conn *ic, int code, int32_t reason, uint16_t cau
         wk_count(&wk_conn_per(c)->count.logins, 1);
         login_count_verdict(c, WKIM_REASON_SUCCESS);
         c->quota = im_quota_of(c->node->im, c->im.uid);
+        im_client_expect(c->node->im, c->shard->index);
         wk_conn_count_login(c);
         if (wk_session_accept(c->session, c->shard->wall_ms) == WKIM_OK) {
             c->out_packets++;

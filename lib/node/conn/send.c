@@ -1,7 +1,7 @@
 /* SENDs of a connection: checks, the call into the slots, SENDACK, credit. */
 #include "node/conn/conn.h"
 #include "base/limits.h"
-#include "im/refusal.h"
+#include "im/client.h"
 
 /* Of SENDs that are not yet answered.  Later ones wait behind them: when the clients of a shard
  * have so many under way, each is read only while it has few. */
@@ -218,7 +218,7 @@ static enum im_refusal send_check_sender(const struct wk_conn *c)
     return c->im.send_ban ? IM_REFUSED_SENDER_SEND_BAN : IM_PERMITTED;
 }
 
-static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send *s,
+static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send *s, uint8_t flags,
                                         wkim_slice plain)
 {
     const enum im_refusal gate = send_check_sender(c);
@@ -228,7 +228,16 @@ static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send 
     if (wkim_channel_name_check(s->channel_id) != WKIM_ID_FINE ||
         !wk_name_is_unambiguous(s->channel_id))
         return IM_REFUSED_CHANNEL_NAME;
-    return plain.n > c->node->set.payload_max ? IM_REFUSED_PAYLOAD_LONG : IM_PERMITTED;
+    if (plain.n > c->node->set.payload_max)
+        return IM_REFUSED_PAYLOAD_LONG;
+    if (!im_client_is_restricted(c->node->im))
+        return IM_PERMITTED;
+    return im_client_may(c->node->im, c->shard->index,
+                         &(struct wk_record){ .flags = flags,
+                                              .channel_type = s->channel_type,
+                                              .channel_id = s->channel_id,
+                                              .from_uid = c->im.uid,
+                                              .payload = plain });
 }
 
 /* From now on op waits for its SENDACK.  When too many wait, the client is not read. */
@@ -289,6 +298,20 @@ static void send_refuse(struct wk_conn *c, const struct wk_send *s, uint64_t ack
     send_wait_in_order(c);
 }
 
+/* Whose personal lists come before those of the channel; empty: nobody's. */
+static wkim_slice send_addressee(const struct wk_conn *c, const struct wk_send *s,
+                                 wkim_slice stored_id)
+{
+    wkim_channel_id id;
+
+    if (s->channel_type == WKIM_CHANNEL_PERSON)
+        return s->channel_id;
+    if (s->channel_type == WKIM_CHANNEL_GROUP)
+        return wk_slice(NULL, 0);
+    wkim_channel_id_read(&id, s->channel_type, stored_id);
+    return im_client_addressee(c->node->im, &id, c->im.uid);
+}
+
 static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,
                                       const struct wk_send *s, uint8_t flags, wkim_slice plain,
                                       int64_t id)
@@ -304,7 +327,7 @@ static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,
                            .channel_type = s->channel_type,
                            .message_id = id,
                            .expire_s = s->expire,
-                           .client_seq = s->client_seq,
+                           .client_seq = s->client_seq ? s->client_seq : 1,
                            .channel_id = wk_buf_slice(&sid),
                            .from_uid = c->im.uid,
                            .client_msg_no = s->client_msg_no,
@@ -324,9 +347,10 @@ static enum im_refusal send_make_call(struct wk_conn *c, struct send_op *op,
         return IM_REFUSED_MEMORY;
     }
     bool person = s->channel_type == WKIM_CHANNEL_PERSON;
-    wk_call_init(&op->call, person ? IM_SEND_PEER : IM_SEND, in, send_done);
+    const wkim_slice to = send_addressee(c, s, r.channel_id);
+    wk_call_init(&op->call, to.n ? IM_SEND_PEER : IM_SEND, in, send_done);
     /* No uid ends with the suffix of command channels, so the id alone tells a command. */
-    op->call.slot = wk_cluster_slot_of(c->node->cluster, person ? s->channel_id : r.channel_id);
+    op->call.slot = wk_cluster_slot_of(c->node->cluster, to.n ? to : r.channel_id);
     wk_buf_fini(&sid);
     op->call.origin = c->shard;
     op->called = true;
@@ -425,7 +449,7 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
     wk_count(&ns->count.in_type[im_type_index(s->channel_type)], 1);
     wk_count(&ns->count.in_payload, plain.n);
     int64_t id = wk_snowflake_next(&ns->ids, c->shard->wall_ms);
-    enum im_refusal why = wk_limit_send(c, s, plain, send_check_rules(c, s, plain));
+    enum im_refusal why = wk_limit_send(c, s, plain, send_check_rules(c, s, flags, plain));
     struct send_op *op = why == IM_PERMITTED ? send_new(ns) : NULL;
     if (!op) {
         send_refuse(c, s, ack, id, why == IM_PERMITTED ? IM_REFUSED_MEMORY : why);

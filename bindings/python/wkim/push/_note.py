@@ -69,6 +69,10 @@ class Note:
         body = _text(own.get("body"), BODY_CHARS) or _text(content.get("content"), BODY_CHARS) or config["text"]
         return replace(self, title=_text(own.get("title"), TITLE_CHARS), body=body)
 
+    def titled(self, device: Json, config: Config) -> Note:
+        """A node that does not trust its clients' titles gives each device the title to show."""
+        return replace(self, title=_text(device["title"], TITLE_CHARS)) if config["preview"] and "title" in device else self
+
     def withdrawal(self, text: str, covered: bool) -> Note:
         return replace(self, title="", body=text, data={**self.data, "recalled": "1"}, withdrawn=True, covered=covered)
 

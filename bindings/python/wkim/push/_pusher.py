@@ -147,6 +147,7 @@ class Pusher:
             if not (now := await source.recheck(device, note)):
                 return "obsolete"
             device, note = now[0], note.showing(now[1], self._config)
+        note = note.titled(device, self._config)
         if source and kind(device["provider"]) == "fcm" and "badge" in device:
             device = {**device, "unread": await _count(source, device, note)}
         try:

@@ -58,7 +58,8 @@ class Source(abc.ABC):
             return None
         badge = {"badge": await self.total(uid)} if "badge" in device else {}
         now = await self.registration(device)  # last, so that it is the freshest answer
-        return ({**now, **badge}, payload) if now else None
+        title = {"title": device["title"]} if "title" in device else {}
+        return ({**now, **badge, **title}, payload) if now else None
 
 
 class Embedded(Source):

@@ -1,0 +1,58 @@
+#include "im/client.h"
+
+#include "im/level.h"
+#include "proto/content.h"
+
+bool im_client_is_restricted(const struct im *im)
+{
+    return im->opt.clients.listed || im->opt.clients.plain_content;
+}
+
+static enum im_refusal client_check(const struct im *im, const struct wk_record *r)
+{
+    if (!im_type_is_offered(im, r->channel_type))
+        return IM_REFUSED_CHANNEL_TYPE;
+    if (!im->opt.clients.plain_content)
+        return IM_PERMITTED;
+    const enum im_refusal why = r->flags & WKIM_FLAG_SYNC_ONCE         ? IM_REFUSED_CLIENT_COMMAND
+                                : wk_content_may_be_system(r->payload) ? IM_REFUSED_CLIENT_CONTENT
+                                                                       : IM_PERMITTED;
+    const bool typing =
+        why != IM_PERMITTED && r->flags & WKIM_FLAG_NO_PERSIST && wk_content_is_typing(r);
+
+    return typing ? IM_PERMITTED : why;
+}
+
+void im_client_expect(struct im *im, uint32_t shard)
+{
+    struct im_shard *sh = &im->shards[shard];
+
+    if (!im_client_is_restricted(im) || !im->opt.source.system || sh->system_source ||
+        sh->system_asked)
+        return;
+    sh->system_asked = true;
+    im->opt.source.ask_system(im->opt.user, shard);
+}
+
+enum im_refusal im_client_may(struct im *im, uint32_t shard, const struct wk_record *r)
+{
+    const struct im_shard *sh = &im->shards[shard];
+    const enum im_refusal why = client_check(im, r);
+
+    if (why == IM_PERMITTED || im_is_system(im, shard, r->from_uid))
+        return IM_PERMITTED;
+    im_client_expect(im, shard);
+    /* The first answer may name the sender.  After a failure, all count as ordinary users. */
+    return sh->system_asked && !sh->system_source && !sh->system_failed_at
+               ? IM_REFUSED_SOURCE_SILENT
+               : why;
+}
+
+wkim_slice im_client_addressee(const struct im *im, const wkim_channel_id *id, wkim_slice from)
+{
+    /* Older releases expect IM_SEND_PEER only for two persons. */
+    const bool asks = id->channel_type == WKIM_CHANNEL_PERSON ||
+                      (im->opt.clients.listed && (im->alone || im_level(im) >= WK_LEVEL_4));
+
+    return asks ? im_addressee(id, from) : wk_slice(NULL, 0);
+}

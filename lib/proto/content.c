@@ -1,0 +1,247 @@
+/* The SDKs disagree about anything but plain JSON.  Android takes comments, single quotes, bare
+ * keys, octal and hexadecimal numbers, and wraps long ones; iOS takes UTF-16 and "99 bottles";
+ * JavaScript compares [1000] and "1e3" as numbers; and either of two equal keys may win.  So this
+ * file imitates none of them.  It lets a payload pass if all must read it alike and its type is
+ * plain, or if none can find a type in it. */
+#include "proto/content.h"
+
+#include "base/cursor.h"
+#include "base/json.h"
+
+enum { COMMAND = 99, NOTICE_FIRST = 1000, NOTICE_LAST = 2000, TYPING_BYTES_MAX = 1024 };
+enum { END = -1, ANY = -2, BYTE_ORDER_MARK = 0xfeff, CJK_FIRST = 0x3040, CJK_LAST = 0x9fff };
+
+/* ---- characters, as the most lenient decoder sees them --------------------------------------- */
+
+/* Skips NULs, which pad ASCII in UTF-16 and UTF-32, and accepts overlong UTF-8. */
+static int32_t content_char(struct wk_cursor *c)
+{
+    while (c->p != c->end && !*c->p)
+        c->p++;
+    if (c->p == c->end)
+        return END;
+    const uint8_t lead = *c->p++;
+    if (lead < 0xc0 || lead >= 0xfe)
+        return lead < 0xc0 ? lead : BYTE_ORDER_MARK;
+    int more = 1;
+    while (lead & 0x40 >> more)
+        more++;
+    int32_t v = lead & 0x3f >> more;
+    for (; more && c->p != c->end && (*c->p & 0xc0) == 0x80; more--)
+        v = v << 6 | (*c->p++ & 0x3f);
+    return more ? 0xfffd : v;
+}
+
+static bool content_is_digit(int32_t ch)
+{
+    return ch >= '0' && ch <= '9';
+}
+
+static int32_t content_lower(int32_t ch)
+{
+    return ch >= 'A' && ch <= 'Z' ? ch - 'A' + 'a' : ch;
+}
+
+/* A character of a string, with its escape resolved.  Java also takes a sign and the digits of
+ * other scripts after \u, which gives ANY. */
+static int32_t content_letter(struct wk_cursor *c)
+{
+    int32_t ch = content_char(c), v = 0;
+
+    if (ch != '\\')
+        return ch;
+    ch = content_char(c);
+    if (ch != 'u')
+        return ch == 'b' || ch == 'f' || ch == 'n' || ch == 'r' || ch == 't' ? ' ' : ch;
+    for (int i = 0; i < 4; i++) {
+        ch = content_lower(content_char(c));
+        if (v != ANY && content_is_digit(ch))
+            v = v << 4 | (ch - '0');
+        else
+            v = v != ANY && ch >= 'a' && ch <= 'f' ? v << 4 | (ch - 'a' + 10) : ANY;
+    }
+    return v;
+}
+
+/* In either case, which Go's decoder ignores. */
+static bool content_spells_type(struct wk_cursor *c)
+{
+    for (const char *wanted = "type"; *wanted; wanted++) {
+        const int32_t ch = content_letter(c);
+        if (ch != ANY && content_lower(ch) != *wanted)
+            return false;
+    }
+    return true;
+}
+
+/* Whether the text begins with an object or a comment, and spells "type" after a brace. */
+static bool content_may_have_type(wkim_slice text)
+{
+    struct wk_cursor c = wk_cursor(text);
+    int32_t ch = content_char(&c);
+
+    while (ch != END && (ch <= ' ' || ch == BYTE_ORDER_MARK))
+        ch = content_char(&c);
+    if (ch == '/') {
+        ch = content_char(&c);
+        if (ch != '/' && ch != '*')
+            return false;
+    } else if (ch != '{' && ch != '#') {
+        return false;
+    }
+    while (ch != END && ch != '{')
+        ch = content_char(&c);
+    for (; ch != END; ch = content_char(&c)) {
+        struct wk_cursor rest = c;
+        if (content_spells_type(&rest))
+            return true;
+    }
+    return false;
+}
+
+/* ---- plain JSON ------------------------------------------------------------------------------ */
+
+/* A decimal of 32 bits, without leading zeros or a fraction, that is not reserved. */
+static bool content_is_ordinary_number(wkim_slice s)
+{
+    const bool negative = s.n && s.p[0] == '-';
+    size_t i = negative;
+    int64_t v = 0;
+
+    for (; i < s.n && content_is_digit(s.p[i]) && v <= INT32_MAX; i++)
+        v = v * 10 + (s.p[i] - '0');
+    if (i == negative || v > INT32_MAX || (v && s.p[negative] == '0'))
+        return false;
+    if (i < s.n && s.p[i] == '.')
+        i++;
+    while (i < s.n && s.p[i] == '0')
+        i++;
+    return i == s.n && (negative || (v != COMMAND && (v < NOTICE_FIRST || v > NOTICE_LAST)));
+}
+
+/* The inside of a string token; any other token as it is. */
+static wkim_slice content_unquoted(wkim_slice token)
+{
+    return token.n >= 2 && token.p[0] == '"' ? wk_slice(token.p + 1, token.n - 2) : token;
+}
+
+/* token: the first of the value.  No SDK makes a number of an object or of a word. */
+static bool content_is_ordinary_type(wkim_slice token)
+{
+    const wkim_slice value = content_unquoted(token);
+    struct wk_cursor c = wk_cursor(value);
+    const int32_t first = content_letter(&c);
+
+    if (first == END || (first > '9' && first <= '~') || (first >= CJK_FIRST && first <= CJK_LAST))
+        return token.p[0] != '[';
+    return content_is_ordinary_number(value);
+}
+
+static bool content_is_type_key(wkim_slice token)
+{
+    struct wk_cursor c = wk_cursor(content_unquoted(token));
+
+    return content_spells_type(&c) && content_char(&c) == END;
+}
+
+static bool content_is_in_word(uint8_t c)
+{
+    const int32_t lower = content_lower(c);
+
+    return content_is_digit(c) || (lower >= 'a' && lower <= 'z') || c == '+' || c == '-' ||
+           c == '.';
+}
+
+static size_t content_token_length(const uint8_t *p, size_t left)
+{
+    size_t n = 0;
+
+    if (*p == '"')
+        return wk_json_string_length(p, left);
+    while (n < left && content_is_in_word(p[n]))
+        n++;
+    return n ? n : 1;
+}
+
+/* Enough of the grammar that every parser finds the same strings, keys and depths, or fails. */
+static bool content_may_follow(uint8_t last, uint8_t next)
+{
+    if (next == '"' || next == '{' || next == '[' || content_is_in_word(next))
+        return last == '{' || last == '[' || last == ',' || last == ':';
+    return next == ':' ? last == '"' : next == ',' || next == '}' || next == ']';
+}
+
+/* Whether the text is one plain JSON object, all of whose keys `type` have an ordinary value. */
+static bool content_is_plainly_ordinary(wkim_slice text)
+{
+    wkim_slice last = wk_slice(NULL, 0);
+    bool type_follows = false;
+    size_t depth = 0;
+
+    for (size_t i = 0, n; i < text.n; i += n) {
+        const uint8_t c = text.p[i];
+
+        n = content_token_length(text.p + i, text.n - i);
+        if (c == ' ' || c == '\t' || c == '\r' || c == '\n')
+            continue;
+        const wkim_slice token = wk_slice(text.p + i, n);
+        if (!last.p ? c != '{' : !depth || !content_may_follow(last.p[0], c))
+            return false;
+        if (type_follows && !content_is_ordinary_type(token))
+            return false;
+        type_follows = c == ':' && depth == 1 && content_is_type_key(last);
+        depth += c == '{' || c == '[';
+        depth -= c == '}' || c == ']';
+        last = token;
+    }
+    return last.p && !depth && wk_slice_is_utf8(text);
+}
+
+bool wk_content_may_be_system(wkim_slice payload)
+{
+    const wkim_slice mark = WK_LIT("\xef\xbb\xbf");
+    wkim_slice text = payload;
+
+    if (text.n >= mark.n && memcmp(text.p, mark.p, mark.n) == 0)
+        text = wk_slice(text.p + mark.n, text.n - mark.n);
+    while (text.n && !text.p[text.n - 1]) /* the terminator of a C string */
+        text.n--;
+    return !content_is_plainly_ordinary(text) && content_may_have_type(text);
+}
+
+/* ---- typing ---------------------------------------------------------------------------------- */
+
+static bool content_says(const json_t *value, wkim_slice text)
+{
+    return json_is_string(value) &&
+           wk_slice_eq(wk_slice(json_string_value(value), json_string_length(value)), text);
+}
+
+/* Apps take the typist and the chat from here.  The other person names a chat by its sender. */
+static bool content_param_is_true(const json_t *param, const struct wk_record *r)
+{
+    const json_t *channel = json_object_get(param, "channel_id");
+    const json_t *type = json_object_get(param, "channel_type");
+    size_t true_fields = content_says(json_object_get(param, "from_uid"), r->from_uid);
+
+    true_fields += content_says(channel, r->channel_id) ||
+                   (r->channel_type == WKIM_CHANNEL_PERSON && content_says(channel, r->from_uid));
+    true_fields += json_is_integer(type) && json_integer_value(type) == r->channel_type;
+    return json_is_null(param) || (json_is_object(param) && json_object_size(param) == true_fields);
+}
+
+bool wk_content_is_typing(const struct wk_record *r)
+{
+    if (!r->payload.n || r->payload.n > TYPING_BYTES_MAX)
+        return false;
+    json_t *root =
+        json_loadb((const char *)r->payload.p, r->payload.n, JSON_REJECT_DUPLICATES, NULL);
+    const json_t *param = json_object_get(root, "param");
+    const bool typing = json_object_size(root) == (param ? 3 : 2) &&
+                        json_integer_value(json_object_get(root, "type")) == COMMAND &&
+                        content_says(json_object_get(root, "cmd"), WK_LIT("typing")) &&
+                        (!param || content_param_is_true(param, r));
+
+    json_decref(root);
+    return typing;
+}

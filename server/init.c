@@ -116,7 +116,9 @@ static bool init_print(FILE *f, const wkim_config *cfg, const char *key, const c
 
     for (size_t i = 0; ok && i < items; i++) {
         (void)wkim_config_list(cfg, key, i, &item);
-        ok = json_array_append_new(value, json_string(item)) == 0;
+        json_t *number =
+            item[strspn(item, "0123456789")] ? NULL : json_loads(item, JSON_DECODE_ANY, NULL);
+        ok = json_array_append_new(value, number ? number : json_string(item)) == 0;
     }
     fprintf(f, "%s: %s", name, plain ? text : "");
     ok = ok && (plain || json_dumpf(value, f, JSON_ENCODE_ANY) == 0);
@@ -220,6 +222,10 @@ static bool init_write(const struct init *in, const struct node *n)
         { "limits.maxConnectionsPerUser", "10", NULL, false },
         { "limits.maxConnectionsPerIp", "200", "Trusted proxies are exempt.", false },
         { "limits.sendPerSecond", "50", NULL, false },
+        { "clients.channelTypes", "1 2", "Clients write only to people and groups.", false },
+        { "clients.systemContent", "false", "No commands or notices from clients.", false },
+        { "clients.newChatsPerHour", "30", NULL, false },
+        { "files.bytesPerDay", "1GiB", "Uploads of one user.", false },
         { "cluster.nodeId", cluster ? n->id : NULL, NULL, true },
         { "cluster.initNodes", cluster ? in->members : NULL, NULL, false },
         { "cluster.joinToken", cluster ? in->join_token : NULL, "The same on all nodes.", false },

@@ -33,6 +33,12 @@ config:
   tokenAuthOn: true
   customerService:
     visitorsOn: false
+  clients:
+    channelTypes: [1, 2]
+    systemContent: false
+    newChatsPerHour: 30
+  files:
+    bytesPerDay: 1GiB
   demo:
     "on": false
   proxyProtocol:

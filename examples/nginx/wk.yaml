@@ -11,6 +11,12 @@ demo:
 tokenAuthOn: true                 # clients need a token from your back-end
 customerService:
   visitorsOn: false               # visitors would need no token
+clients:
+  channelTypes: [1, 2]            # they write only to people and groups
+  systemContent: false            # and send no commands or notices
+  newChatsPerHour: 30
+files:
+  bytesPerDay: 1GiB
 managerToken: change-me           # whoever uses /api/ shows it
 external:
   wssAddr: wss://localhost        # what /route tells clients

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "base/level.h"
 #include "http/auth/accounts.h"
 #include "net/net.h"
 
@@ -79,6 +80,29 @@ static void banner_say_external(struct wkim_service *s)
         ip, alone ? ", which other machines cannot reach" : "");
 }
 
+/* A token says who a user is, not what that user may do to others. */
+static void banner_say_client_rules(struct wkim_service *s)
+{
+    const wkim_config *c = s->config;
+    const bool types = wkim_config_list(c, "clients.channelTypes", 0, NULL) > 0;
+    const bool content = !wkim_config_int(c, "clients.systemContent");
+    const bool chats = wkim_config_int(c, "clients.newChatsPerHour") > 0;
+    const bool bytes = wkim_config_int(c, "files.bytesPerDay") > 0;
+    const uint32_t level = wkim_node_level(s->node);
+
+    if (wkim_config_int(c, "tokenAuthOn") && !(types && content && chats && bytes))
+        wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected",
+                        "text=\"users can abuse each other if anyone can sign up; set:%s%s%s%s\"",
+                        types ? "" : " clients.channelTypes",
+                        content ? "" : " clients.systemContent=false",
+                        chats ? "" : " clients.newChatsPerHour", bytes ? "" : " files.bytesPerDay");
+    if ((types || content) && level && level < WK_LEVEL_4)
+        wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected",
+                        "text=\"clients.channelTypes and clients.systemContent hold in full only "
+                        "from feature level 4: update every node, then run `wkim-server "
+                        "upgrade`\"");
+}
+
 /* Who asks for tokens does not expect these ways past them, which version 2 has, too. */
 static void banner_say_unprotected(struct wkim_service *s)
 {
@@ -126,6 +150,7 @@ void wk_banner_ready(struct wkim_service *s)
     }
     banner_say_external(s);
     banner_say_unprotected(s);
+    banner_say_client_rules(s);
     wk_service_logf(s->log, WKIM_LOG_INFO, "ready", "version=%s slots=%u/%u", wkim_version(), ready,
                     total);
     banner_say_pages(s);

@@ -212,9 +212,9 @@ class Webhook(unittest.TestCase):
             self.assertEqual([e[2] for e in mine], ["1", "0", "1", "0"])
             self.assertEqual(mine[0][3], mine[1][3])
             self.assertEqual(mine[2][3], mine[3][3])
-        tries = self.hook.all("user.onlinestatus", False)
-        self.assertEqual(tries[0][1], tries[1][1])
-        self.assertEqual(tries[0][0]["X-WK-Delivery"], tries[1][0]["X-WK-Delivery"])
+        head, refused = self.hook.all("user.onlinestatus", False)[0]    # other slots may come before its retry
+        self.assertEqual([body for h, body in self.hook.all("user.onlinestatus")
+                          if h["X-WK-Delivery"] == head["X-WK-Delivery"]], [refused])
 
     def test_entries_of_connections_closed_by_a_stop_are_sent(self):
         s = self.start()

@@ -3,7 +3,7 @@
 
 usage: python3 test/api/run.py [--quick | --long | --timed] [OPTION...] [NAME...]
 
---quick is what make check runs: fewer kill -9 rounds, no slow scenarios, no privileged tests.
+--quick is what make check runs: fewer kill -9 rounds, no slow suites or scenarios, no privileged tests.
 --long runs only the suites that --quick shortens or leaves out, in full.
 --timed runs the suites with timed tests or assertions, one at a time; it needs an idle machine.
 --slow is for sanitized servers: fewer kill -9 rounds, more time for all.
@@ -34,7 +34,7 @@ SUITES = [
     ("test_export", None, [], 600),
     ("test_datasource", [], [], 600),
     ("test_visitors", [], [], 600),
-    ("test_strangers", [], [], 600),
+    ("test_strangers", None, [], 600),
     ("test_damage", None, [], 600),
     ("test_wire", [], [], 300),
     ("test_kill", ["--rounds", "5"], ["--rounds", "100"], 1200),
@@ -43,7 +43,10 @@ SUITES = [
     ("test_abuse", [], [], 300),
     ("test_defaults", None, [], 300),       # these two need a network namespace throughout
     ("test_webhook_dns", None, [], 300),
-    ("test_webhook_outage", [], ["--seconds", "60"], 600),
+    ("test_webhook_outage", None, ["--seconds", "60"], 600),
+    ("test_webhook_visitors", None, [], 300),
+    ("test_readers", None, [], 300),
+    ("test_offline_commands", None, [], 300),
     ("test_webhook_receivers", ["Answers"], [], 300),
     ("test_webhook", [], [], 300),
     ("test_http_v2", [], [], 300),

@@ -4,7 +4,6 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include "base/clock.h"
 #include "base/mem.h"
@@ -50,6 +49,7 @@ struct rocks {
     _Atomic uint32_t failures; /* of the background's writes */
     _Atomic uint64_t stall_checked_ms;
     _Atomic bool stalled;
+    _Atomic uint64_t rows_read;
 };
 
 /* Takes RocksDB's message and turns it into a code. */
@@ -90,6 +90,7 @@ static int rocks_get(void *self, enum wk_column c, wkim_slice key, wk_backend_va
 {
     struct rocks *r = self;
 
+    atomic_fetch_add_explicit(&r->rows_read, 1, memory_order_relaxed);
     return rock_get_by(r, r->read, c, key, fn, arg);
 }
 
@@ -106,7 +107,10 @@ static int rocks_scan(void *self, enum wk_column c, const struct wk_range *range
 {
     struct rocks *r = self;
 
-    return rocks_note_damage(r, wk_rocks_scan(r->db, r->family[c], range, fn, arg));
+    wk_rocks_steps_begin();
+    const int rc = wk_rocks_scan(r->db, r->family[c], range, fn, arg);
+    atomic_fetch_add_explicit(&r->rows_read, 1 + wk_rocks_steps_take(), memory_order_relaxed);
+    return rocks_note_damage(r, rc);
 }
 
 /* ---- a cut ----------------------------------------------------------------------------------- */
@@ -453,11 +457,7 @@ static int rock_put_markers(struct rocks *r, uint64_t no, struct wkim_error *err
 
 static uint64_t rock_property(struct rocks *r, int family, const char *name)
 {
-    uint64_t v = 0;
-
-    if (rocksdb_property_int_cf(r->db, r->family[family], name, &v) != 0)
-        return 0;
-    return v;
+    return wk_rocks_property(r->db, r->family[family], name);
 }
 
 /* The family holds flush `no` on disk.  After a fault RocksDB 7.8 returns from a flush before it is
@@ -659,36 +659,13 @@ static bool rocks_stalled(void *self)
     return atomic_load_explicit(&r->stalled, memory_order_relaxed);
 }
 
-/* RocksDB's C API tells the bytes of flushes and compactions in its statistics text only, in GB
- * with two digits. */
-static uint64_t rock_bytes_written(struct rocks *r, int family)
-{
-    static const char label[] = "Cumulative compaction: ";
-    char *text = rocksdb_property_value_cf(r->db, r->family[family], "rocksdb.cfstats");
-    const char *at = text ? strstr(text, label) : NULL;
-    double gb = at ? strtod(at + sizeof(label) - 1, NULL) : 0;
-
-    rocksdb_free(text);
-    return (uint64_t)(gb * 1024 * 1024 * 1024);
-}
-
 static void rocks_stats(void *self, struct wk_store_stats *out)
 {
     struct rocks *r = self;
 
-    for (int i = 0; i < WK_ROCKS_FAMILIES; i++) {
-        out->compaction_debt_bytes +=
-            rock_property(r, i, "rocksdb.estimate-pending-compaction-bytes");
-        out->memtables += rock_property(r, i, "rocksdb.num-immutable-mem-table") + 1;
-        out->memtable_bytes += rock_property(r, i, "rocksdb.cur-size-all-mem-tables");
-        out->disk_bytes += rock_property(r, i, "rocksdb.total-sst-files-size");
-        out->bytes_written += rock_bytes_written(r, i);
-    }
-    out->message_bytes = rock_property(r, WK_COLUMN_MESSAGES, "rocksdb.total-sst-files-size");
-    out->compactions = rock_property(r, WK_COLUMN_MESSAGES, "rocksdb.num-running-compactions");
-    out->flushes = rock_property(r, WK_COLUMN_MESSAGES, "rocksdb.num-running-flushes");
-    out->snapshots = rock_property(r, WK_COLUMN_MESSAGES, "rocksdb.num-snapshots");
+    wk_rocks_stats(r->db, r->family, out);
     out->cache_bytes = rocksdb_cache_get_usage(r->options.cache);
+    out->rows_read = atomic_load_explicit(&r->rows_read, memory_order_relaxed);
 }
 
 static void rocks_close(void *self)

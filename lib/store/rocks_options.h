@@ -53,6 +53,14 @@ void wk_rocks_set_tier(rocksdb_readoptions_t *o, enum wk_rocks_tier tier);
 int wk_rocks_scan_tier(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                        enum wk_rocks_tier tier, const struct wk_range *range, wk_backend_each fn,
                        void *arg);
+/* rocks_stats.c */
+uint64_t wk_rocks_property(rocksdb_t *db, rocksdb_column_family_handle_t *family, const char *name);
+void wk_rocks_stats(rocksdb_t *db, rocksdb_column_family_handle_t **family,
+                    struct wk_store_stats *out);
+/* The entries that this thread's iterators have stepped over since the last take: rows, their
+ * older versions and tombstones. */
+void wk_rocks_steps_begin(void);
+uint64_t wk_rocks_steps_take(void);
 /* rocks_cached.c: for wk_store.cached.  Both are borrowed until wk_store_close.  NULL: no memory */
 struct wk_store *wk_rocks_cached(rocksdb_t *db, rocksdb_column_family_handle_t **family);
 #endif

@@ -77,6 +77,7 @@ struct wk_store_stats {
     uint64_t compaction_debt_bytes;
     uint64_t compactions, flushes; /* under way */
     uint64_t memtables, snapshots; /* not written out yet, held open */
+    uint64_t rows_read;            /* on disk: gets, seeks, and the entries that scans passed */
 };
 void wk_store_stats(struct wk_store *s, struct wk_store_stats *out);
 

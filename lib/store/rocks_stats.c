@@ -1,0 +1,62 @@
+/* What RocksDB tells about itself. */
+#include <stdlib.h>
+#include "store/rocks_options.h"
+
+uint64_t wk_rocks_property(rocksdb_t *db, rocksdb_column_family_handle_t *family, const char *name)
+{
+    uint64_t v = 0;
+
+    if (rocksdb_property_int_cf(db, family, name, &v) != 0)
+        return 0;
+    return v;
+}
+
+/* RocksDB's C API tells the bytes of flushes and compactions in its statistics text only, in GB
+ * with two digits. */
+static uint64_t stats_bytes_written(rocksdb_t *db, rocksdb_column_family_handle_t *family)
+{
+    static const char label[] = "Cumulative compaction: ";
+    char *text = rocksdb_property_value_cf(db, family, "rocksdb.cfstats");
+    const char *at = text ? strstr(text, label) : NULL;
+    double gb = at ? strtod(at + sizeof(label) - 1, NULL) : 0;
+
+    rocksdb_free(text);
+    return (uint64_t)(gb * 1024 * 1024 * 1024);
+}
+
+void wk_rocks_stats(rocksdb_t *db, rocksdb_column_family_handle_t **family,
+                    struct wk_store_stats *out)
+{
+    rocksdb_column_family_handle_t *messages = family[WK_COLUMN_MESSAGES];
+
+    for (int i = 0; i < WK_ROCKS_FAMILIES; i++) {
+        out->compaction_debt_bytes +=
+            wk_rocks_property(db, family[i], "rocksdb.estimate-pending-compaction-bytes");
+        out->memtables += wk_rocks_property(db, family[i], "rocksdb.num-immutable-mem-table") + 1;
+        out->memtable_bytes += wk_rocks_property(db, family[i], "rocksdb.cur-size-all-mem-tables");
+        out->disk_bytes += wk_rocks_property(db, family[i], "rocksdb.total-sst-files-size");
+        out->bytes_written += stats_bytes_written(db, family[i]);
+    }
+    out->message_bytes = wk_rocks_property(db, messages, "rocksdb.total-sst-files-size");
+    out->compactions = wk_rocks_property(db, messages, "rocksdb.num-running-compactions");
+    out->flushes = wk_rocks_property(db, messages, "rocksdb.num-running-flushes");
+    out->snapshots = wk_rocks_property(db, messages, "rocksdb.num-snapshots");
+}
+
+/* Newer versions of RocksDB count nothing by default. */
+void wk_rocks_steps_begin(void)
+{
+    rocksdb_set_perf_level(rocksdb_enable_count);
+}
+
+uint64_t wk_rocks_steps_take(void)
+{
+    rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create();
+    const uint64_t steps =
+        rocksdb_perfcontext_metric(counters, rocksdb_internal_key_skipped_count) +
+        rocksdb_perfcontext_metric(counters, rocksdb_internal_delete_skipped_count);
+
+    rocksdb_perfcontext_reset(counters);
+    rocksdb_perfcontext_destroy(counters);
+    return steps;
+}

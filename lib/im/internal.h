@@ -191,6 +191,7 @@ struct im_slot {
     size_t n_fresh, cap_fresh;
     struct wk_map round;       /* rows, round.c */
     struct wk_list sent;       /* channels whose sent_uid is to be written */
+    _Atomic bool new_holes;    /* messages were deleted (channel/gaps.c); read by any thread */
 
     bool leads;                /* from lead() to unlead() */
     uint64_t altered_ms;       /* Unix time; no stored message was changed or removed since */
@@ -230,6 +231,7 @@ struct im_slot {
         uint64_t scan_at_ms;
         bool erasing;           /* rows may wait to be erased */
         bool woken;             /* ... since the step under way began, which may not see them */
+        bool loading;           /* the expiry index into its filter (channel/expiring.h) */
         bool scanning;          /* in the middle of a pass */
         bool behind;            /* it goes on behind the channel of cursor */
         uint8_t cursor_type;
@@ -314,7 +316,8 @@ struct im {
     struct im_system *system;     /* user/system.c; NULL without other nodes */
     struct im_shard *shards;
     struct im_paces *paces;       /* deliver/pace.c */
-    struct im_zones *zones;       /* history/by_id.c */
+    struct im_cache *zones, *gaps; /* history/by_id.c, channel/gaps.c */
+    struct im_expiring *expiring; /* channel/expiring.c */
     struct im_tap *_Atomic tap;   /* deliver/tap.h; NULL: none */
     struct im_owner *owners;      /* by slot: the clients of this node (owner/) */
     uint32_t n_owners;

@@ -1,6 +1,6 @@
 /* What RocksDB tells about itself. */
-#include <stdlib.h>
 #include "store/rocks_options.h"
+#include <stdlib.h>
 
 uint64_t wk_rocks_property(rocksdb_t *db, rocksdb_column_family_handle_t *family, const char *name)
 {

@@ -13,9 +13,6 @@ int im_bounds_get(struct im_slot *is, const struct wk_channel_key *key,
 /* What counts as read to a user whose last own message is `own`: own messages count from the number
  * on that was the last when a number of unread ones was set (`forced`). */
 uint64_t im_read_to(uint64_t read, uint64_t forced, uint64_t own);
-/* Messages with after < seq <= last that were deleted by themselves; any thread. */
-int im_holes_count(struct im_slot *is, const struct wk_channel_key *key,
-                   const struct im_bounds *b, uint64_t after, uint64_t *n);
 void im_hole_key(struct wk_buf *out, const struct wk_channel_key *key, uint64_t seq);
 /* Whether the message is expired and leaves the history (im_may_expire).  Any thread */
 bool im_hidden(const struct im *im, const struct wk_record *r, uint64_t now_ms);

@@ -26,6 +26,12 @@ static int tail_take(void *arg, uint64_t seq, wkim_slice record)
     return 0;
 }
 
+/* Every deletion raises last_seq_floor, so this leaves out the tombstones. */
+static uint64_t tail_from(const struct wk_row_channel *row)
+{
+    return row->last_seq_floor > row->retained_from ? row->last_seq_floor : row->retained_from;
+}
+
 /* Messages are written in their order, so the newest file with one of them has the last.  Edits
  * are the exception, and are recognized.  False: the caller has to scan. */
 static bool tail_find_in_newest(struct im_slot *is, const struct im_channel *ch, struct end *end)
@@ -36,12 +42,12 @@ static bool tail_find_in_newest(struct im_slot *is, const struct im_channel *ch,
     struct wk_buf next = WK_BUF_INIT;
 
     if (!store->cached || !ch->row_stored ||
-        wk_message_scan_newest(store, slot, &key, ch->row.retained_from, UINT64_MAX, tail_take,
+        wk_message_scan_newest(store, slot, &key, tail_from(&ch->row), UINT64_MAX, tail_take,
                                end) != WKIM_OK)
         return false;
     if (!end->seq)
         return true;
-    if (!end->newest.seq || end->newest.changed || end->seq < ch->row.last_seq_floor)
+    if (!end->newest.seq || end->newest.changed)
         return false;
     const int rc = wk_message_get(store, slot, &key, end->seq + 1, &next); /* a snapshot's repair */
     wk_buf_fini(&next);
@@ -57,7 +63,7 @@ int im_tail_find(struct im_slot *is, struct im_channel *ch)
     if (!tail_find_in_newest(is, ch, &end)) {
         end = (struct end){ .bytes_left = 0 };
         rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &key,
-                             ch->row.retained_from, UINT64_MAX, true, tail_take, &end);
+                             tail_from(&ch->row), UINT64_MAX, true, tail_take, &end);
     }
     ch->newest = end.newest;
     ch->last_seq = end.seq > ch->row.last_seq_floor ? end.seq : ch->row.last_seq_floor;

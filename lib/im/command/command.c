@@ -3,8 +3,8 @@
 #include "im/command/command.h"
 #include "cluster/scatter.h"
 #include "im/access_requests.h"
-#include "im/channel/bounds.h"
 #include "im/channel/channel.h"
+#include "im/channel/gaps.h"
 #include "im/conversation/conversation.h"
 #include "im/outbox.h"
 
@@ -457,10 +457,8 @@ static void command_heads_read(struct im_slot *is, struct wk_call *c)
         wk_buf_clear(&rows);
         struct oldest o = { .out = &rows, .limit = limit, .now_ms = im_wall_ms(is->im) };
         o.room = c->out.n < room ? room - c->out.n : 0;
-        if (from < bounds.first)
-            from = bounds.first;
-        rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &key, from, UINT64_MAX,
-                             false, command_take, &o);
+        rc = im_gaps_scan(&(struct im_gaps){ is, key, bounds, o.now_ms }, from, UINT64_MAX, false,
+                          command_take, &o);
         rc = rc > 0 ? WKIM_OK : rc == WKIM_OK && rows.oom ? WKIM_ENOMEM : rc;
         wk_buf_str(&c->out, wk_buf_slice(&rows));
         wk_buf_u8(&c->out, o.cut);

@@ -1,8 +1,8 @@
 /* Newest numbers and messages of many channels of one slot at once (IM_HEADS), on a reader
  * thread. */
 #include "im/history/history.h"
+#include "im/channel/gaps.h"
 #include "im/event/event.h"
-#include "im/history/expired.h"
 #include "im/history/shown.h"
 
 /* A sync asks all slots at once.  One that is longer than these for each is a slow job. */
@@ -16,7 +16,7 @@ struct scan {
     struct im_head head;
     wkim_slice reader;
     struct wk_buf rows, no;
-    struct im_expired_counter expired;
+    uint64_t scanned; /* messages read to count expired ones */
     uint64_t limit, now_ms;
     size_t room; /* for rows */
 };
@@ -89,9 +89,10 @@ static int head_one(struct im_slot *is, wkim_slice uid, const struct im_heads_it
     uint64_t seen = im_read_to(w->read, w->forced, h->own);
     seen = seen > w->hidden ? seen : w->hidden;
     seen = seen > h->floor ? seen : h->floor;
-    rc = im_holes_count(is, &w->key, &b, seen, &h->holes);
-    if (rc == WKIM_OK)
-        rc = im_expired_count(is, &s->expired, &w->key, seen, b.last, &h->holes);
+    struct im_gap_count count;
+    rc = im_gaps_count(&(struct im_gaps){ is, w->key, b, s->now_ms }, seen, &count);
+    h->holes = count.gaps;
+    s->scanned += count.scanned;
     if (rc != WKIM_OK)
         return rc;
     s->head.newest_no = wk_buf_slice(&s->no);
@@ -111,13 +112,12 @@ static void heads_read(struct im_slot *is, struct wk_call *c)
     uint64_t channels = 0, messages = 0;
 
     s.reader = heads_reader(c);
-    s.expired.now_ms = s.now_ms;
     if (c->number[1]) {
         s.room = (size_t)c->number[0];
         cur = wk_cursor(wk_slice(in.p + in.n - c->number[1], (size_t)c->number[1]));
     }
     while (rc == WKIM_OK && channels++ < CHANNELS_JOB &&
-           messages + s.expired.scanned < MESSAGES_JOB && im_heads_item_next(&w, &cur)) {
+           messages + s.scanned < MESSAGES_JOB && im_heads_item_next(&w, &cur)) {
         s.room += w.share;
         if (c->out.n + s.room > IM_ANSWER_BYTES_MAX) /* no node of ours asks for that */
             rc = WKIM_ETOOBIG;
@@ -127,7 +127,6 @@ static void heads_read(struct im_slot *is, struct wk_call *c)
     }
     wk_buf_fini(&s.rows);
     wk_buf_fini(&s.no);
-    im_expired_counter_fini(&s.expired);
     c->code = cur.bad ? WKIM_EPROTO : rc;
     c->number[0] = s.room;
     c->number[1] = c->code == WKIM_OK ? wk_cursor_left(&cur) : 0;

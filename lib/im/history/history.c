@@ -1,7 +1,7 @@
 /* Reading messages of one channel.  Runs on reader threads. */
 #include "im/history/history.h"
-#include "im/channel/bounds.h"
 #include "im/channel/channel.h"
+#include "im/channel/gaps.h"
 #include "im/channel/msgno.h"
 #include "im/event/event.h"
 #include "im/history/by_id.h"
@@ -41,7 +41,7 @@ static int history_take(void *arg, uint64_t seq, wkim_slice record)
     c->last = seq;
     c->n++;
     wk_buf_str(c->out, record);
-    return 0;
+    return c->n == c->limit;
 }
 
 /* Records were collected newest first; the answer is ascending. */
@@ -66,11 +66,10 @@ static int history_reverse(struct wk_buf *b)
     return WKIM_OK;
 }
 
-static int history_scan_backwards(struct im_slot *is, const struct wk_channel_key *key,
-                                  uint64_t low, uint64_t to, struct collect *col)
+static int history_scan_backwards(const struct im_gaps *g, uint64_t low, uint64_t to,
+                                  struct collect *col)
 {
-    int rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), key, low, to, true,
-                             history_take, col);
+    int rc = im_gaps_scan(g, low, to, true, history_take, col);
 
     if (rc >= 0 && !col->out->oom)
         rc = history_reverse(col->out);
@@ -83,29 +82,28 @@ static int history_scan_backwards(struct im_slot *is, const struct wk_channel_ke
 /* The newest messages of low..to.  Going forward costs the storage far less per message than going
  * backwards, so the start is guessed from the numbers; where some are missing, or they are too many
  * bytes, the way back is gone after all. */
-static int history_scan_newest(struct im_slot *is, const struct wk_channel_key *key, uint64_t low,
-                               uint64_t to, struct collect *col)
+static int history_scan_newest(const struct im_gaps *g, uint64_t low, uint64_t to,
+                               struct collect *col)
 {
     const struct collect fresh = *col;
 
     if (low > to)
         return WKIM_OK;
     uint64_t from = to - low >= col->limit ? to - col->limit + 1 : low;
-    int rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), key, from, to, false,
-                             history_take, col);
+    int rc = im_gaps_scan(g, from, to, false, history_take, col);
     if (rc < 0 || col->out->oom || (!col->cut && (col->n == col->limit || from == low)))
         return rc;
     wk_buf_clear(col->out);
     *col = fresh;
-    return history_scan_backwards(is, key, low, to, col);
+    return history_scan_backwards(g, low, to, col);
 }
 
 /* Messages up to start and above end.  The window counts numbers, also those that are not given out
  * yet, but not those of deleted messages: paging must not end at a hole. */
-static int history_scan_down(struct im_slot *is, const struct wk_channel_key *key,
-                             const struct im_bounds *b, uint64_t start, uint64_t end,
+static int history_scan_down(const struct im_gaps *g, uint64_t start, uint64_t end,
                              struct collect *col)
 {
+    const struct im_bounds *b = &g->bounds;
     uint64_t low = end + 1 > b->first ? end + 1 : b->first;
 
     if (start > b->last) {
@@ -115,7 +113,7 @@ static int history_scan_down(struct im_slot *is, const struct wk_channel_key *ke
         col->limit -= ahead;
         start = b->last;
     }
-    return history_scan_newest(is, key, low, start, col);
+    return history_scan_newest(g, low, start, col);
 }
 
 static void history_sync_read(struct im_slot *is, struct wk_call *c)
@@ -137,16 +135,15 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
     struct collect col = { .im = is->im, .out = &c->out, .limit = r.limit,
                            .now_ms = im_wall_ms(is->im),
                            .room = room < most ? room : most };
+    const struct im_gaps g = { is, r.key, b, col.now_ms };
     if (r.limit == 0)
         rc = WKIM_OK; /* none */
     else if (start == 0 && end == 0)
-        rc = history_scan_newest(is, &r.key, b.first, b.last, &col);
+        rc = history_scan_newest(&g, b.first, b.last, &col);
     else if (r.pull_up)
-        rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &r.key,
-                             start > b.first ? start : b.first, end ? end - 1 : UINT64_MAX, false,
-                             history_take, &col);
+        rc = im_gaps_scan(&g, start, end ? end - 1 : UINT64_MAX, false, history_take, &col);
     else if (end <= start)
-        rc = history_scan_down(is, &r.key, &b, start, end, &col);
+        rc = history_scan_down(&g, start, end, &col);
     if (rc >= 0)
         rc = im_events_annotate_for(is, &c->out, r.viewer.uid, r.events_basic, false, with_events);
     c->code = rc < 0 ? rc : WKIM_OK;
@@ -281,10 +278,13 @@ struct gaps {
 static int history_count_gaps(void *arg, uint64_t seq, wkim_slice record)
 {
     struct gaps *g = arg;
+    const bool shown = history_shown(g->f->is->im, record, g->f->now_ms);
+    const bool ends = ++g->rows == GAPS_ROWS_MAX;
 
-    g->visible += history_shown(g->f->is->im, record, g->f->now_ms);
-    g->count = g->f->b.last - seq + 1 - g->visible;
-    return g->visible == g->wanted || ++g->rows == GAPS_ROWS_MAX;
+    g->visible += shown;
+    if (shown || ends) /* the scan may leave out the others */
+        g->count = g->f->b.last - seq + 1 - g->visible;
+    return g->visible == g->wanted || ends;
 }
 
 static void history_last_read(struct im_slot *is, struct wk_call *c)
@@ -298,11 +298,11 @@ static void history_last_read(struct im_slot *is, struct wk_call *c)
     int rc = history_find_start(&f, is, request.key, &c->out);
     struct gaps gaps = { .f = &f, .wanted = request.count };
     struct collect col = { .im = is->im, .out = &c->out, .limit = 1, .now_ms = f.now_ms };
+    const struct im_gaps g = { is, f.key, f.b, f.now_ms };
     if (rc == WKIM_OK && request.with_message)
-        rc = history_scan_newest(is, &f.key, f.b.first, f.b.last, &col);
+        rc = history_scan_newest(&g, f.b.first, f.b.last, &col);
     if (rc == WKIM_OK && gaps.wanted && f.b.first <= f.b.last)
-        rc = wk_message_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), &f.key, f.b.first,
-                             f.b.last, true, history_count_gaps, &gaps);
+        rc = im_gaps_scan(&g, f.b.first, f.b.last, true, history_count_gaps, &gaps);
     if (rc >= 0)
         rc = im_events_annotate(is, &c->out, false, false, im_page_room(c));
     c->number[0] = rc >= 0 ? f.b.last : 0;

@@ -5,11 +5,13 @@
  * to the slot, then a pause that leaves the threads and the disk to the users. */
 #include "im/history/internal.h"
 #include "base/clock.h"
+#include "im/channel/expiring.h"
 
 #define PAUSE_TIMES 2         /* a step is followed by so many times its own duration of rest */
 #define PAUSE_MIN_MS 2
 #define PAUSE_MAX_MS 1000
 #define RETRY_MS 500
+#define EXPIRY_ROWS 65536     /* that a step loads into the filter of expiring channels */
 #define FLUSH_MESSAGES 20000  /* erased: the store is flushed, so that their space comes back */
 
 struct im_keeper {
@@ -31,6 +33,7 @@ struct step {
     uint64_t began_ms;
     struct im_look look;
     bool second;              /* sending what follows the commands */
+    bool loading;             /* the expiry index is not all in the filter yet */
     uint32_t waiting;
     int rc;
 };
@@ -122,6 +125,8 @@ static void keeper_finish(struct step *st)
     keeper_count(st);
     if (is && st->kind == STEP_ERASE && st->rc == WKIM_OK && !st->look.more && !is->keep.woken)
         keeper_set_erasing(is, false);
+    if (is)
+        is->keep.loading = st->loading;
     if (is && st->kind == STEP_PASS && st->rc == WKIM_OK)
         keeper_take_position(&is->keep, &st->look, now, k->im->opt.retention.scan_ms);
     if (is) { /* the others first */
@@ -209,6 +214,8 @@ static void keeper_run(struct wk_read_job *j)
 {
     struct step *st = WK_CONTAINER(j, struct step, job);
 
+    if (st->kind != STEP_FLUSH) /* after a failure, readers go on with it */
+        st->loading = im_expiring_load(st->look.im, st->look.slot, EXPIRY_ROWS) > 0;
     if (st->kind == STEP_ERASE)
         im_look_erase(&st->look);
     else if (st->kind == STEP_PASS)
@@ -290,7 +297,7 @@ static void keeper_next(struct im_keeper *k)
         return;
     WK_LIST_EACH(n, tmp, &k->slots) {
         struct im_slot *is = WK_CONTAINER(n, struct im_slot, keep.link);
-        if (is->keep.erasing && !erase)
+        if ((is->keep.erasing || is->keep.loading) && !erase)
             erase = is;
         if (!k->im->opt.retention.on)
             continue;

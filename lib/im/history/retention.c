@@ -12,6 +12,7 @@
 #include "im/history/internal.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
+#include "im/channel/gaps.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
 #include "im/event/event.h"
@@ -174,6 +175,7 @@ static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_chan
     wk_message_delete(txn, wk_slot_id(is->slot), &key, seq);
     IM_CHANGED(is, txn, .kind = IM_CHANGE_MESSAGE, .channel = key, .seq = seq);
     retention_hole(is, txn, &key, seq, true);
+    im_gaps_note_hole(is, &key, seq);
     if (seq > ch->row.holed_to)
         ch->row.holed_to = seq;
     if (seq > ch->row.erased_to && seq <= ch->row.sized_to)

@@ -1,4 +1,5 @@
 #include "im/history/shown.h"
+#include "im/channel/gaps.h"
 
 struct scan {
     const struct im *im;
@@ -22,6 +23,18 @@ static int shown_take(void *arg, uint64_t seq, wkim_slice bytes)
     return (visible && s->each(s->arg, &r, bytes)) || seq <= s->from;
 }
 
+static int shown_scan_with_gaps(struct im_gaps *g, struct scan *scan)
+{
+    const struct im_shown *s = scan->shown;
+    const int rc = im_bounds_get(g->is, &g->key, &g->bounds);
+    const uint64_t last = g->bounds.last;
+
+    *scan->bounds = g->bounds;
+    if (rc != WKIM_OK || !s->each)
+        return rc;
+    return im_gaps_scan(g, s->from < last ? s->from : last, last, true, shown_take, scan);
+}
+
 int im_shown_scan(struct im_slot *is, const struct im_shown *shown, struct im_bounds *bounds)
 {
     struct wk_store *store = wk_slot_store(is->slot);
@@ -35,7 +48,11 @@ int im_shown_scan(struct im_slot *is, const struct im_shown *shown, struct im_bo
     *bounds = (struct im_bounds){ .first = row.retained_from ? row.retained_from : 1,
                                   .last = row.last_seq_floor,
                                   .holed_to = row.holed_to };
-    rc = wk_message_scan(store, slot, &shown->key, bounds->first, UINT64_MAX, true, shown_take,
-                         &scan);
+    struct im_gaps g = { is, shown->key, *bounds, shown->now_ms };
+    if (im_gaps_possible(&g))
+        rc = shown_scan_with_gaps(&g, &scan);
+    else /* one scan finds the last number and the messages */
+        rc = wk_message_scan(store, slot, &shown->key, bounds->first, UINT64_MAX, true, shown_take,
+                             &scan);
     return rc < 0 ? rc : WKIM_OK;
 }

@@ -15,6 +15,6 @@ struct im_shown {
 
 /* Calls each() for the unexpired messages from `from` on, newest first.  If `from` is beyond the
  * last message, that one is still shown when it was edited or recalled, because the client may lack
- * the change.  Fills *bounds like im_bounds_get, from the same scan. */
+ * the change.  Fills *bounds like im_bounds_get. */
 int im_shown_scan(struct im_slot *is, const struct im_shown *shown, struct im_bounds *bounds);
 #endif

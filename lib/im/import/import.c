@@ -4,6 +4,7 @@
 #include "im/changes.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
+#include "im/channel/gaps.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
 #include "im/conversation/state.h"
@@ -212,6 +213,7 @@ static int import_hole(struct import *i)
     if (seq == 0 || seq < ch->row.retained_from || seq > ch->last_seq)
         return WKIM_OK;
     const struct wk_channel_key key = im_channel_key(ch);
+    im_gaps_note_hole(i->is, &key, seq);
     im_hole_key(&b, &key, seq);
     const bool oom = b.oom;
     if (!oom)

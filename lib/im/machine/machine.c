@@ -3,7 +3,10 @@
 #include "im/cutoff.h"
 #include "base/clock.h"
 #include "cluster/prefetch.h"
+#include "im/channel/cache.h"
 #include "im/channel/channel.h"
+#include "im/channel/expiring.h"
+#include "im/channel/gaps.h"
 #include "im/channel/load.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
@@ -326,6 +329,7 @@ static void machine_batch_end(void *user, struct wk_slot *slot, struct wk_txn *t
 static void machine_forget_round(struct im_slot *is)
 {
     im_fresh_clear(is);
+    atomic_store_explicit(&is->new_holes, false, memory_order_release);
     im_events_round_end(is);
     im_round_clear(is);
 }
@@ -429,7 +433,9 @@ int im_new(struct im **out, const struct im_options *opt)
         im_free(im);
         return WKIM_ENOMEM;
     }
-    if (im_keep_new(im) != WKIM_OK || im_zones_new(im, seed) != WKIM_OK ||
+    if (im_keep_new(im) != WKIM_OK || im_expiring_new(im, seed) != WKIM_OK ||
+        im_cache_new(&im->zones, seed, IM_ZONES_CACHE_BYTES) != WKIM_OK ||
+        im_cache_new(&im->gaps, seed, IM_GAPS_CACHE_BYTES) != WKIM_OK ||
         im_paces_new(im, seed, im_send_handle) != WKIM_OK) {
         im_free(im);
         return WKIM_ENOMEM;
@@ -477,7 +483,9 @@ void im_free(struct im *im)
     }
     im_owners_free(im);
     im_lines_free(im);
-    im_zones_free(im);
+    im_cache_free(im->zones);
+    im_cache_free(im->gaps);
+    im_expiring_free(im);
     im_paces_free(im);
     im_source_free(im);
     im_system_free(im);

@@ -19,6 +19,7 @@ struct reading {
     struct wk_call *call;
     struct wk_store *store;
     uint32_t slot, scanned, found;
+    uint32_t chunk, chunk_left; /* rows that one scan collects */
     struct im_update u;
     struct im_bounds bounds;
     size_t prefix_bytes;
@@ -49,28 +50,43 @@ static int read_collect(void *arg, wkim_slice key, wkim_slice value)
         return 1;
     wk_buf_str(&r->entries, rest);
     wk_buf_str(&r->entries, value);
-    return r->entries.oom ? WKIM_ENOMEM : 0;
+    return r->entries.oom ? WKIM_ENOMEM : --r->chunk_left == 0;
 }
 
-/* visit() runs after the scan, so that it may read the store; it returns 1 when the page is full.
+/* visit() runs between scans, so that it may read the store; it returns 1 when the page is full.
  * *reached, if given, is set to the number in the key of each visited row. */
 static int read_scan(struct reading *r, uint8_t table, wkim_slice prefix, wkim_slice from,
                      int (*visit)(struct reading *r, wkim_slice key, wkim_slice value),
                      uint64_t *reached)
 {
+    struct wk_key next = { 0 };
+    int rc;
+
     r->prefix_bytes = prefix.n;
-    int rc = wk_row_scan(r->store, r->slot, table, prefix, from, read_collect, r);
-    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&r->entries));
-         rc >= 0 && wk_cursor_left(&c);) {
-        const wkim_slice key = wk_cursor_str(&c);
-        rc = visit(r, key, wk_cursor_str(&c));
-        if (rc == 1) {
-            r->more = true;
-            break;
+    do {
+        wkim_slice key = WK_LIT("");
+
+        wk_buf_clear(&r->entries);
+        r->chunk_left = r->chunk;
+        rc = wk_row_scan(r->store, r->slot, table, prefix, from, read_collect, r);
+        for (struct wk_cursor c = wk_cursor(wk_buf_slice(&r->entries));
+             rc >= 0 && wk_cursor_left(&c);) {
+            key = wk_cursor_str(&c);
+            rc = visit(r, key, wk_cursor_str(&c));
+            if (rc == 1) {
+                r->more = true;
+                break;
+            }
+            if (reached)
+                *reached = read_number(key);
         }
-        if (reached)
-            *reached = read_number(key);
-    }
+        next.n = 0;
+        wk_key_tail(&next, prefix);
+        wk_key_tail(&next, key);
+        wk_key_u8(&next, 0);
+        from = wk_key_slice(&next);
+        r->chunk *= 2; /* visit() has passed over rows */
+    } while (rc >= 0 && !r->more && !r->chunk_left);
     return rc < 0 ? rc : WKIM_OK;
 }
 
@@ -78,7 +94,7 @@ static int read_scan(struct reading *r, uint8_t table, wkim_slice prefix, wkim_s
 static int read_spellings(struct reading *r, uint64_t seq, wkim_slice counts, wkim_slice emoji)
 {
     struct wk_cursor c = wk_cursor(counts);
-    struct im_reactors all;
+    struct im_reactors all = { .per_spelling = SIZE_MAX };
     bool mine = false;
 
     if (im_level(r->is->im) < WK_LEVEL_3)
@@ -134,7 +150,7 @@ static int read_user(struct reading *r, wkim_slice uid, wkim_slice value)
 
 static int read_reactors(struct reading *r, uint64_t seq)
 {
-    struct im_reactors all;
+    struct im_reactors all = { .from = r->u.after_uid, .per_spelling = r->chunk };
     struct wk_key k;
     int rc = wk_row_get(r->store, r->slot, IM_TABLE_UPDATE, im_key_with_number(&k, &r->u.key, seq),
                         &r->row);
@@ -298,6 +314,9 @@ static int read_run(struct reading *r)
     struct wk_key prefix, from;
     const wkim_slice channel = im_key_with_name(&prefix, &u->key, WK_LIT(""));
 
+    /* The row of the cursor itself and the one that proves `more` come on top of a page. */
+    const bool paged = r->call->op == IM_UPDATES || r->call->op == IM_REACTION_USERS;
+    r->chunk = 2 + (paged && u->page_size < SCAN_ROWS_MAX ? (uint32_t)u->page_size : SCAN_ROWS_MAX);
     if (r->call->op == IM_UPDATES)
         return read_updates(r, channel);
     if (r->call->op == IM_RECEIPTS)

@@ -47,7 +47,7 @@ static int spelling_collect(void *arg, wkim_slice key, wkim_slice value)
         return rc;
     u.uid.p = wk_arena_dup(&r->arena, u.uid.p, u.uid.n);
     wk_buf_bytes(&r->memory, &u.uid, sizeof(u.uid));
-    return u.uid.p && !r->memory.oom ? WKIM_OK : WKIM_ENOMEM;
+    return u.uid.p && !r->memory.oom ? --r->left == 0 : WKIM_ENOMEM;
 }
 
 static int spelling_compare(const void *a, const void *b)
@@ -59,24 +59,24 @@ int im_reactors_load(struct im_reactors *out, struct im_slot *is, const struct w
                      uint64_t seq, wkim_slice counts, wkim_slice emoji)
 {
     struct wk_cursor c = wk_cursor(counts);
-    struct wk_key k;
+    struct wk_key prefix, from;
     int rc = WKIM_OK;
 
-    *out = (struct im_reactors){ 0 };
-    for (wkim_slice spelling; rc == WKIM_OK && (spelling = im_spelling_next(&c, emoji)).n;) {
-        const wkim_slice prefix = im_key_of_reaction(&k, key, seq, spelling, WK_LIT(""));
-
-        rc = wk_row_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_REACTION, prefix,
-                         prefix, spelling_collect, out);
+    for (wkim_slice spelling; rc >= 0 && (spelling = im_spelling_next(&c, emoji)).n;) {
+        out->left = out->per_spelling;
+        rc = wk_row_scan(wk_slot_store(is->slot), wk_slot_id(is->slot), IM_TABLE_REACTION,
+                         im_key_of_reaction(&prefix, key, seq, spelling, WK_LIT("")),
+                         im_key_of_reaction(&from, key, seq, spelling, out->from), spelling_collect,
+                         out);
     }
-    const size_t n = rc == WKIM_OK ? out->memory.n / sizeof(wkim_slice) : 0;
+    const size_t n = rc >= 0 ? out->memory.n / sizeof(wkim_slice) : 0;
     out->uids = (void *)out->memory.p;
     if (n)
         qsort(out->uids, n, sizeof(wkim_slice), spelling_compare);
     for (size_t i = 0; i < n; i++)
         if (!out->n || !wk_slice_eq(out->uids[i], out->uids[out->n - 1]))
             out->uids[out->n++] = out->uids[i];
-    return rc;
+    return rc < 0 ? rc : WKIM_OK;
 }
 
 void im_reactors_fini(struct im_reactors *r)

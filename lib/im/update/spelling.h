@@ -7,9 +7,12 @@
 /* Reads a message's counts up to the next spelling of the emoji; empty at their end. */
 wkim_slice im_spelling_next(struct wk_cursor *counts, wkim_slice emoji);
 
+/* Start with the first two set and the rest zeroed. */
 struct im_reactors {
-    wkim_slice *uids; /* sorted, each once */
-    size_t n;
+    wkim_slice from;     /* the first uid that is wanted */
+    size_t per_spelling; /* so many are read of each, so as many of the result have no gap */
+    wkim_slice *uids;    /* sorted, each once */
+    size_t n, left;
     struct wk_arena arena;
     struct wk_buf memory;
 };

@@ -1,0 +1,89 @@
+#include "im/channel/cache.h"
+
+int im_cache_new(struct im_cache **out, uint64_t seed, size_t bytes_max)
+{
+    struct im_cache *cache = *out = wk_calloc(1, sizeof(*cache));
+
+    if (!cache)
+        return WKIM_ENOMEM;
+    pthread_mutex_init(&cache->lock, NULL);
+    wk_map_init(&cache->entries, seed);
+    wk_list_init(&cache->lru);
+    cache->bytes_max = bytes_max;
+    return WKIM_OK;
+}
+
+static void cache_evict(struct im_cache *cache)
+{
+    struct im_cached *e = WK_CONTAINER(wk_list_pop(&cache->lru), struct im_cached, lru);
+
+    cache->bytes -= e->bytes;
+    wk_map_remove(&cache->entries, &e->entry);
+    wk_buf_fini(&e->list);
+    wk_free(e);
+}
+
+void im_cache_free(struct im_cache *cache)
+{
+    if (!cache)
+        return;
+    while (cache->entries.count)
+        cache_evict(cache);
+    wk_map_fini(&cache->entries);
+    pthread_mutex_destroy(&cache->lock);
+    wk_free(cache);
+}
+
+wkim_slice im_cache_name(struct wk_key *k, const struct im_slot *is,
+                         const struct wk_channel_key *key)
+{
+    uint16_t leader;
+
+    wk_key_init(k, wk_slot_id(is->slot), 0);
+    wk_key_channel(k, key);
+    wk_key_u64(k, wk_cluster_route(wk_slot_cluster(is->slot), wk_slot_id(is->slot), &leader));
+    return wk_key_slice(k);
+}
+
+static struct im_cached *cache_add(struct im_cache *cache, wkim_slice name, size_t value_bytes)
+{
+    const size_t bytes = sizeof(struct im_cached) + value_bytes + name.n;
+    struct im_cached *e = wk_calloc(1, bytes);
+
+    if (!e)
+        return NULL;
+    uint8_t *copy = (uint8_t *)e->value + value_bytes;
+    memcpy(copy, name.p, name.n);
+    if (wk_map_put(&cache->entries, &e->entry, wk_slice(copy, name.n)) != WKIM_OK) {
+        wk_free(e);
+        return NULL;
+    }
+    e->fixed_bytes = bytes;
+    e->serial = ++cache->serial;
+    wk_list_push(&cache->lru, &e->lru);
+    return e;
+}
+
+struct im_cached *im_cache_enter(struct im_cache *cache, wkim_slice name, size_t value_bytes)
+{
+    pthread_mutex_lock(&cache->lock);
+    struct wk_map_entry *found = wk_map_get(&cache->entries, name);
+    if (!found)
+        return value_bytes ? cache_add(cache, name, value_bytes) : NULL;
+    struct im_cached *e = WK_CONTAINER(found, struct im_cached, entry);
+    wk_list_remove(&e->lru);
+    wk_list_push(&cache->lru, &e->lru);
+    return e;
+}
+
+void im_cache_leave(struct im_cache *cache, struct im_cached *entered)
+{
+    if (entered) {
+        cache->bytes -= entered->bytes;
+        entered->bytes = entered->fixed_bytes + entered->list.cap;
+        cache->bytes += entered->bytes;
+    }
+    while (cache->bytes > cache->bytes_max && cache->entries.count > 1)
+        cache_evict(cache);
+    pthread_mutex_unlock(&cache->lock);
+}

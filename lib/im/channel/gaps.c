@@ -1,0 +1,388 @@
+/* A reader copies a block out of the cache, adds what it sees, and merges it back.  Every bit is a
+ * lasting fact, because no message is inserted among older ones and none changes its time limit.
+ *
+ * Only "these are all the holes" can become false.  Apply therefore marks a new hole in the block
+ * if that is cached, and a reader makes the claim only if the entry was there before it read the
+ * holes, and no deletion was then on its way to the store. */
+#include "im/channel/gaps.h"
+#include "im/channel/cache.h"
+#include "im/channel/expiring.h"
+#include "im/channel/revision.h"
+
+#define WORDS 32
+#define BLOCK (WORDS * 64)
+#define BLOCKS_MAX 4096 /* of one call: imported sequence numbers can be far apart */
+#define SEEK_ROWS 16    /* cost as much as a seek */
+#define FEW_ROWS 32     /* are not worth an entry */
+#define VISIBLE_MAX 10000
+#define VISIBLE_BYTES_MAX (32U << 20)
+
+/* A bit for each of 64 sequence numbers. */
+struct word {
+    uint64_t deleted, expired;
+    uint64_t checked; /* these are expired, missing, or visible before until_ms */
+    uint64_t until_ms;
+};
+
+struct block {
+    uint64_t expired_ms; /* the latest expiry of those that are marked as expired */
+    bool all_holes;
+    struct word words[WORDS];
+};
+
+struct walk {
+    const struct im_gaps *g;
+    uint64_t from, to;
+    uint64_t expiring_ms; /* im_expiring_from */
+    bool descending, expiring, few;
+    wk_message_each each;
+    void *arg;
+    /* The block under way: */
+    uint64_t base;
+    uint64_t serial; /* of its entry; 0: it has none */
+    struct block block;
+    uint64_t wanted[WORDS];
+};
+
+/* ---- blocks ---------------------------------------------------------------------------------- */
+
+static uint64_t gaps_bit(uint64_t seq)
+{
+    return UINT64_C(1) << (seq % 64);
+}
+
+static struct word *gaps_word(struct block *b, uint64_t seq)
+{
+    return &b->words[seq / 64 % WORDS];
+}
+
+static wkim_slice gaps_name(struct wk_key *k, const struct im_slot *is,
+                            const struct wk_channel_key *key, uint64_t seq)
+{
+    (void)im_cache_name(k, is, key);
+    wk_key_u64(k, seq / BLOCK);
+    return wk_key_slice(k);
+}
+
+void im_gaps_note_hole(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq)
+{
+    struct wk_key k;
+
+    if (is->original)
+        return;
+    atomic_store(&is->new_holes, true);
+    struct im_cached *e = im_cache_enter(is->im->gaps, gaps_name(&k, is, key, seq), 0);
+    if (e)
+        gaps_word((struct block *)e->value, seq)->deleted |= gaps_bit(seq);
+    im_cache_leave(is->im->gaps, e);
+}
+
+/* Forgets what does not hold at this time.  A clock that is set back brings messages back. */
+static void gaps_refresh(struct block *b, uint64_t now_ms)
+{
+    const bool set_back = now_ms < b->expired_ms;
+
+    for (struct word *w = b->words; w < b->words + WORDS; w++) {
+        if (set_back || w->until_ms <= now_ms)
+            *w = (struct word){ w->deleted, set_back ? 0 : w->expired, 0, UINT64_MAX };
+    }
+    if (set_back)
+        b->expired_ms = 0;
+}
+
+static bool gaps_has_holes(const struct walk *w)
+{
+    return w->g->bounds.holed_to >= w->base && w->g->bounds.holed_to >= w->from;
+}
+
+static void gaps_open(struct walk *w, uint64_t seq)
+{
+    struct im_cache *cache = w->g->is->im->gaps;
+    struct wk_key k;
+
+    w->base = seq - seq % (uint64_t)BLOCK;
+    w->serial = 0;
+    w->block = (struct block){ 0 };
+    if (w->expiring)
+        gaps_refresh(&w->block, w->g->now_ms);
+    if (w->few || !(w->expiring || gaps_has_holes(w)))
+        return;
+    struct im_cached *e =
+        im_cache_enter(cache, gaps_name(&k, w->g->is, &w->g->key, seq), sizeof(w->block));
+    if (e && w->expiring)
+        gaps_refresh((struct block *)e->value, w->g->now_ms);
+    if (e) {
+        w->block = *(struct block *)e->value;
+        w->serial = e->serial;
+    }
+    im_cache_leave(cache, e);
+}
+
+/* Also takes the holes that have come meanwhile: their messages were missed by the scan. */
+static void gaps_close(struct walk *w)
+{
+    struct im_cache *cache = w->g->is->im->gaps;
+    struct wk_key k;
+
+    if (!w->serial)
+        return;
+    struct im_cached *e = im_cache_enter(cache, gaps_name(&k, w->g->is, &w->g->key, w->base), 0);
+    struct block *b = e && e->serial == w->serial ? (struct block *)e->value : NULL;
+    for (int i = 0; b && i < WORDS; i++) {
+        struct word *theirs = &b->words[i], *ours = &w->block.words[i];
+
+        ours->deleted = theirs->deleted |= ours->deleted;
+        theirs->expired |= ours->expired;
+        theirs->checked |= ours->checked;
+        if (ours->until_ms < theirs->until_ms)
+            theirs->until_ms = ours->until_ms;
+    }
+    if (b) {
+        b->all_holes |= w->block.all_holes;
+        if (w->block.expired_ms > b->expired_ms)
+            b->expired_ms = w->block.expired_ms;
+    }
+    im_cache_leave(cache, e);
+}
+
+/* The bits of word i that are within from..to. */
+static uint64_t gaps_range(const struct walk *w, int i)
+{
+    const uint64_t low = w->base + (uint64_t)i * 64, high = low + 63;
+
+    if (w->from > high || w->to < low)
+        return 0;
+    return (w->from > low ? UINT64_MAX << (w->from - low) : UINT64_MAX) &
+           (w->to < high ? UINT64_MAX >> (high - w->to) : UINT64_MAX);
+}
+
+/* ---- holes ----------------------------------------------------------------------------------- */
+
+struct holes {
+    uint64_t to, n, n_max;
+    struct block *block; /* may be NULL */
+};
+
+static int gaps_take_hole(void *arg, wkim_slice key, wkim_slice value)
+{
+    struct holes *h = arg;
+    struct wk_cursor c = wk_cursor(wk_slice(key.p + key.n - 8, 8));
+    const uint64_t seq = wk_cursor_u64(&c);
+    (void)value;
+
+    if (seq > h->to)
+        return 1;
+    if (h->block)
+        gaps_word(h->block, seq)->deleted |= gaps_bit(seq);
+    return ++h->n == h->n_max;
+}
+
+static int gaps_read_holes(const struct im_gaps *g, uint64_t from, struct holes *h)
+{
+    struct wk_key prefix, start;
+
+    if (from > g->bounds.holed_to || from > h->to)
+        return WKIM_OK;
+    const int rc = wk_row_scan(wk_slot_store(g->is->slot), wk_slot_id(g->is->slot), IM_TABLE_HOLE,
+                               im_key_with_name(&prefix, &g->key, WK_LIT("")),
+                               im_key_with_number(&start, &g->key, from), gaps_take_hole, h);
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+static int gaps_load_holes(struct walk *w)
+{
+    struct holes h = { .to = w->base + (BLOCK - 1), .block = &w->block };
+
+    if (w->block.all_holes || !gaps_has_holes(w))
+        return WKIM_OK;
+    if (w->few && w->to < h.to)
+        h.to = w->to;
+    const bool settled = !atomic_load(&w->g->is->new_holes);
+    const int rc = gaps_read_holes(w->g, w->few && w->from > w->base ? w->from : w->base, &h);
+    w->block.all_holes = settled && rc == WKIM_OK;
+    return rc;
+}
+
+/* ---- messages -------------------------------------------------------------------------------- */
+
+static int gaps_take_message(void *arg, uint64_t seq, wkim_slice record)
+{
+    struct walk *w = arg;
+    struct word *word = gaps_word(&w->block, seq);
+    struct wk_record r;
+
+    if (!w->expiring || word->checked & gaps_bit(seq))
+        return w->each(w->arg, seq, record);
+    word->checked |= gaps_bit(seq);
+    if (wk_record_decode(&r, record) == WKIM_OK && im_hidden(w->g->is->im, &r, UINT64_MAX)) {
+        const uint64_t ms = r.timestamp_ms + (uint64_t)r.expire_s * 1000;
+
+        if (ms > w->g->now_ms) {
+            word->until_ms = ms < word->until_ms ? ms : word->until_ms;
+        } else {
+            word->expired |= gaps_bit(seq);
+            w->block.expired_ms = ms > w->block.expired_ms ? ms : w->block.expired_ms;
+        }
+    }
+    return w->each(w->arg, seq, record);
+}
+
+static int gaps_read_between(struct walk *w, int a, int b)
+{
+    return wk_message_scan(wk_slot_store(w->g->is->slot), wk_slot_id(w->g->is->slot), &w->g->key,
+                           w->base + (uint64_t)(a < b ? a : b), w->base + (uint64_t)(a < b ? b : a),
+                           w->descending, gaps_take_message, w);
+}
+
+/* Reads the wanted messages of the block, with one scan for those that are close together. */
+static int gaps_read_wanted(struct walk *w)
+{
+    const int step = w->descending ? -1 : 1;
+    int first = -1, last = -1, rc = WKIM_OK;
+
+    for (int i = w->descending ? BLOCK - 1 : 0; rc == WKIM_OK && i >= 0 && i < BLOCK; i += step) {
+        if (!w->wanted[i / 64])
+            i += 63 * step;
+        if (!(w->wanted[i / 64] & gaps_bit((uint64_t)i)))
+            continue;
+        if (first >= 0 && (i - last) * step > SEEK_ROWS) {
+            rc = gaps_read_between(w, first, last);
+            first = -1;
+        }
+        first = first < 0 ? i : first;
+        last = i;
+    }
+    return rc == WKIM_OK && first >= 0 ? gaps_read_between(w, first, last) : rc;
+}
+
+/* ---- walks ----------------------------------------------------------------------------------- */
+
+static void gaps_begin(struct walk *w, const struct im_gaps *g, uint64_t from, uint64_t to)
+{
+    w->g = g;
+    w->from = from > g->bounds.first ? from : g->bounds.first;
+    w->to = to < g->bounds.last ? to : g->bounds.last;
+    w->few = w->from > w->to || w->to - w->from < FEW_ROWS;
+    w->expiring_ms = g->now_ms && w->from <= w->to ? im_expiring_from(g->is, &g->key) : UINT64_MAX;
+    w->expiring = w->expiring_ms <= g->now_ms;
+}
+
+/* Takes the block under way off the range. */
+static void gaps_advance(struct walk *w)
+{
+    if (w->descending)
+        w->to = w->base ? w->base - 1 : 0;
+    else
+        w->from = w->base + (uint64_t)BLOCK;
+}
+
+static bool gaps_ahead(const struct walk *w)
+{
+    return w->from <= w->to && (w->expiring || w->g->bounds.holed_to >= w->from);
+}
+
+bool im_gaps_possible(const struct im_gaps *g)
+{
+    return g->bounds.holed_to >= g->bounds.first || im_expiring_from(g->is, &g->key) <= g->now_ms;
+}
+
+int im_gaps_scan(const struct im_gaps *g, uint64_t from, uint64_t to, bool descending,
+                 wk_message_each each, void *arg)
+{
+    struct walk w = { .descending = descending, .each = each, .arg = arg };
+    int rc = WKIM_OK;
+
+    gaps_begin(&w, g, from, to);
+    for (int n = 0; rc == WKIM_OK && !w.few && n < BLOCKS_MAX && gaps_ahead(&w); n++) {
+        gaps_open(&w, descending ? w.to : w.from);
+        rc = gaps_load_holes(&w);
+        for (int i = 0; i < WORDS; i++) {
+            const struct word *word = &w.block.words[i];
+
+            w.wanted[i] = gaps_range(&w, i) & ~word->deleted & ~(w.expiring ? word->expired : 0);
+        }
+        if (rc == WKIM_OK)
+            rc = gaps_read_wanted(&w);
+        gaps_close(&w);
+        gaps_advance(&w);
+    }
+    if (rc != WKIM_OK)
+        return rc;
+    return wk_message_scan(wk_slot_store(g->is->slot), wk_slot_id(g->is->slot), &g->key, w.from,
+                           w.to, descending, each, arg);
+}
+
+struct tally {
+    struct walk walk;
+    struct im_gap_count *count;
+    uint64_t visible, visible_bytes;
+};
+
+static int gaps_tally_message(void *arg, uint64_t seq, wkim_slice record)
+{
+    struct tally *t = arg;
+
+    t->count->scanned++;
+    if (!(gaps_word(&t->walk.block, seq)->expired & gaps_bit(seq)))
+        t->visible_bytes += record.n;
+    return t->visible_bytes > VISIBLE_BYTES_MAX;
+}
+
+/* Messages before holes: one that is deleted in between is then still counted. */
+static int gaps_tally_block(struct tally *t)
+{
+    struct walk *w = &t->walk;
+
+    gaps_open(w, w->to);
+    for (int i = 0; i < WORDS; i++) {
+        const struct word *word = &w->block.words[i];
+
+        w->wanted[i] = gaps_range(w, i) & ~(word->deleted | word->expired | word->checked);
+    }
+    const int read = w->expiring ? gaps_read_wanted(w) : WKIM_OK;
+    for (int i = 0; w->expiring && read == WKIM_OK && i < WORDS; i++)
+        w->block.words[i].checked |= w->wanted[i];
+    const int rc = read < 0 ? read : gaps_load_holes(w);
+    gaps_close(w);
+    for (int i = 0; i < WORDS; i++) {
+        const struct word *word = &w->block.words[i];
+        const uint64_t gone = word->deleted | (w->expiring ? word->expired : 0);
+        const uint64_t range = gaps_range(w, i);
+
+        t->count->gaps += (uint64_t)__builtin_popcountll(range & gone);
+        t->visible += (uint64_t)__builtin_popcountll(range & ~gone);
+        if (w->expiring && range & ~gone && word->until_ms < t->count->until_ms)
+            t->count->until_ms = word->until_ms;
+    }
+    w->expiring = w->expiring && read == WKIM_OK && t->visible <= VISIBLE_MAX;
+    gaps_advance(w);
+    return rc;
+}
+
+int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *out)
+{
+    struct tally t = { .walk = { .descending = true, .each = gaps_tally_message, .arg = &t },
+                       .count = out };
+    struct walk *w = &t.walk;
+    int rc = WKIM_OK, blocks = 0;
+
+    gaps_begin(w, g, after < g->bounds.last ? after + 1 : UINT64_MAX, UINT64_MAX);
+    *out = (struct im_gap_count){ .until_ms = w->expiring ? UINT64_MAX : w->expiring_ms };
+    while (rc == WKIM_OK && w->expiring && w->from <= w->to && blocks++ < BLOCKS_MAX)
+        rc = gaps_tally_block(&t);
+    /* Below that only holes count, and a few of them are cheaper to read than their blocks. */
+    w->expiring = false;
+    w->to = w->to < g->bounds.holed_to ? w->to : g->bounds.holed_to;
+    struct holes h = { .to = w->to, .n_max = FEW_ROWS + 1 };
+    if (rc == WKIM_OK)
+        rc = gaps_read_holes(g, w->from, &h);
+    if (h.n > FEW_ROWS) {
+        while (rc == WKIM_OK && w->from <= w->to && blocks++ < BLOCKS_MAX)
+            rc = gaps_tally_block(&t);
+        h = (struct holes){ .to = w->to };
+        if (rc == WKIM_OK)
+            rc = gaps_read_holes(g, w->from, &h);
+    }
+    out->gaps += h.n;
+    return rc;
+}

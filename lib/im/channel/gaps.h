@@ -1,0 +1,37 @@
+/* Scans and counts that do not pay again for deleted or expired messages.
+ *
+ * A deleted message leaves a tombstone, and an expired one stays until retention removes it, so a
+ * plain scan steps over both.  Readers cache what they have seen as bitmaps, one entry for each
+ * block of sequence numbers, and seek past the gaps.  Channels without gaps get no entries.
+ * Reader threads. */
+#ifndef WK_IM_CHANNEL_GAPS_H
+#define WK_IM_CHANNEL_GAPS_H
+#include "im/channel/bounds.h"
+
+#define IM_GAPS_CACHE_BYTES (16U << 20) /* about 28 million sequence numbers */
+
+/* One channel at one time. */
+struct im_gaps {
+    struct im_slot *is;
+    struct wk_channel_key key;
+    struct im_bounds bounds;
+    uint64_t now_ms; /* 0: nothing counts as expired */
+};
+
+/* Whether the channel may have any.  Of the bounds, it needs only first and holed_to. */
+bool im_gaps_possible(const struct im_gaps *g);
+/* As wk_message_scan within the bounds.  It may leave out messages that are im_hidden. */
+int im_gaps_scan(const struct im_gaps *g, uint64_t from, uint64_t to, bool descending,
+                 wk_message_each each, void *arg);
+
+struct im_gap_count {
+    uint64_t gaps;
+    uint64_t until_ms; /* none of the others expires before this time */
+    uint64_t scanned;  /* messages that had to be read */
+};
+/* Counts the deleted and the hidden messages above `after`.  The search for hidden ones runs from
+ * the newest message, and covers at least 10,000 visible messages or 32 MiB of them. */
+int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *out);
+/* In apply, with each row of IM_TABLE_HOLE. */
+void im_gaps_note_hole(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq);
+#endif

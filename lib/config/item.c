@@ -107,8 +107,10 @@ static bool item_origin(const char *item)
 {
     const char *host = strstr(item, "://"), *port = strrchr(item, ':');
 
+    if (strcmp(item, "*") == 0 || strcasecmp(item, "null") == 0 || strcasecmp(item, "file://") == 0)
+        return true;
     if (!host || host == item)
-        return strcmp(item, "*") == 0;
+        return false;
     if (strcmp(port, strncasecmp(item, "https:", 6) == 0 ? ":443" : ":80") == 0)
         return false;
     return host[3] && !strpbrk(host + 3, "/?#*@ ");
@@ -135,7 +137,8 @@ int wk_config_item_parse(const struct wk_config_key *k, const char *item, size_t
     else if (strcmp(k->extra, "cidr") == 0 && !item_cidr(item))
         form = "must be an address or address/bits (for example 10.0.0.0/8)";
     else if (strcmp(k->extra, "origin") == 0 && !item_origin(item))
-        form = "must be * or scheme://host[:port], without a path, a final slash or a default port";
+        form = "must be *, null, file:// or scheme://host[:port], without a path, a final slash or "
+               "a default port";
     else if (strcmp(k->extra, "type") == 0 && !item_channel_type(item))
         form = "must be the number of a channel type, 1 to 255";
     else if (strcmp(k->extra, "url") == 0 && strncasecmp(item, "http://", 7) != 0 &&

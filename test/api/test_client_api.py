@@ -119,6 +119,17 @@ class ClientApi(srv.Running, unittest.TestCase):
         self.server.post("/message/send", {"subscribers": ["bob"], "header": {"sync_once": 1}, "payload": b64("to bob")})
         self.assertEqual([m["payload"] for m in bob.ok("/message/sync")], [b64("to bob")])
 
+    def test_hybrid_apps_can_be_listed_and_may_send_any_header(self):
+        apps = ["capacitor://localhost", "ionic://localhost", "app://.", "tauri://localhost", "file://", "null"]
+        ann = self.start(clientApi={"origins": [*apps[:-1], None]})  # YAML reads an unquoted null as None.
+        asked = "authorization,baggage,content-type,sentry-trace,traceparent,x-wk-device-flag,x-wk-uid"
+        for origin in *apps, "capacitor://other", "https://localhost":
+            status, _ = ann.call("/messages", None, "OPTIONS", {"Origin": origin, "Access-Control-Request-Headers": asked})
+            self.assertEqual((status, ann.headers["Access-Control-Allow-Origin"], ann.headers["Access-Control-Allow-Headers"]),
+                             (204, origin, asked) if origin in apps else (403, None, None))
+        unlisted = self.start(clientApi={"origins": ["file://"]})
+        self.assertEqual(unlisted.call("/messages", None, "OPTIONS", {"Origin": "null"})[0], 403)
+
     def test_attachments_follow_the_access_rule(self):
         ann = self.start(files={"maxSize": 1000})
         upload = {"channel_id": "bob", "channel_type": 1, "size": 1000, "content_type": "text/plain; charset=utf-8"}

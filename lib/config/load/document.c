@@ -57,6 +57,12 @@ static bool document_is_null(const yaml_node_t *node)
            document_is_word(node, "null");
 }
 
+/* In a list of origins, null is the origin of a page from a file. */
+static bool document_is_null_origin(int key, const yaml_node_t *node)
+{
+    return strcmp(wk_config_keys[key].extra, "origin") == 0 && document_is_word(node, "null");
+}
+
 static const yaml_node_t *document_visit(struct walk *w, int index)
 {
     const yaml_node_t *node = yaml_document_get_node(w->document, index);
@@ -102,7 +108,7 @@ static void document_read_list(struct walk *w, const yaml_node_t *list)
         w->cost += bytes / 32; /* adding an item copies the list */
         if (item->type != YAML_SCALAR_NODE)
             document_refuse(w, item, "items of a list must be plain values");
-        else if (!document_is_null(item))
+        else if (!document_is_null(item) || document_is_null_origin(key, item))
             document_put(w, item, true);
     }
 }

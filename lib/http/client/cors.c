@@ -31,6 +31,15 @@ static bool cors_allows(struct wk_req *r, const char *origin)
     return cors_is_demo(r, origin);
 }
 
+/* Only the token grants access, so an allowed page may add any header, as tracing libraries do. */
+static void cors_allow_headers(struct wk_req *r)
+{
+    const char *asked = wk_req_field(r, "Access-Control-Request-Headers");
+
+    wk_answer_field(r, "Access-Control-Allow-Headers",
+                    *asked ? asked : "Authorization, Content-Type, X-WK-Uid, X-WK-Device-Flag");
+}
+
 bool wk_client_cors(struct wk_req *r)
 {
     const char *origin = wk_req_field(r, "Origin");
@@ -45,8 +54,7 @@ bool wk_client_cors(struct wk_req *r)
         return true;
     }
     wk_answer_field(r, "Access-Control-Allow-Methods", "GET, POST");
-    wk_answer_field(r, "Access-Control-Allow-Headers",
-                    "Authorization, Content-Type, X-WK-Uid, X-WK-Device-Flag");
+    cors_allow_headers(r);
     wk_answer_field(r, "Access-Control-Max-Age", "7200");
     return true;
 }

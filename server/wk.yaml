@@ -110,7 +110,10 @@ files:                            # the node signs S3 URLs (docs/attachments.md)
   #  bucket: chat
   #  accessKey: change-me
   #  secretKey: change-me
+  #  sessionToken: change-me      # only with temporary credentials
   #  pathStyle: true
+  #  proxyStripsPath: false
+  #  conditionalWrites: true
 
 # ---- logs -------------------------------------------------------------------------------------
 logger:

@@ -57,6 +57,13 @@ public:
         return caller_.call<Page<FileLink>>(wkim_file_links, uid_, c.id, c.kind(),
                                             ids.slices.data(), ids.slices.size());
     }
+    // For each id, the name under which browsers save the file.
+    Call<Page<FileLink>> named_file_links(Channel c, const Uids &ids, const Uids &names)
+    {
+        return caller_.call<Page<FileLink>>(wkim_file_links_named, uid_, c.id, c.kind(),
+                                            ids.slices.data(), ids.slices.size(),
+                                            names.slices.data(), names.slices.size());
+    }
     // Oldest first; from_seq 0 selects the newest messages.
     Call<Page<Message>> history(Channel c, uint64_t from_seq = 0, int32_t limit = 0)
     {

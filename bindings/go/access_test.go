@@ -1,6 +1,7 @@
 package wkim_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -37,4 +38,6 @@ func TestTokensAndAttachments(t *testing.T) {
 	file := ok(ann.FileUpload(ctx, wkim.Person("bob"), 3, "image/png"))
 	same(t, file.ID[:33], wkim.FilePrefix("ann"))
 	same(t, ok(node.Viewer("bob").FileLinks(ctx, wkim.Person("ann"), file.ID))[0].ID, file.ID)
+	named := ok(ann.NamedFileLinks(ctx, wkim.Person("bob"), []string{file.ID}, []string{"cat.png"}))
+	same(t, strings.Contains(named[0].URL, "cat.png"), true)
 }

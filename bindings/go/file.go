@@ -20,8 +20,8 @@ func fileAt(r *C.wkim_reply, i C.size_t) FileLink {
 	return FileLink{text(f.file_id), text(f.url), timeOf(f.expires_ms)}
 }
 
-// FileUpload signs one PUT of exactly size bytes, with that Content-Type and "If-None-Match: *".
-// The user must be allowed to send.
+// FileUpload signs one PUT of exactly size bytes, with that Content-Type and, unless
+// files.s3.conditionalWrites is off, "If-None-Match: *". The user must be allowed to send.
 func (v Viewer) FileUpload(ctx context.Context, c Channel, size uint64, contentType string) (FileLink, error) {
 	return call(ctx, v.node, request(func(a *arguments) C.int {
 		return C.wkim_file_upload(v.node.c, a.text(v.uid), a.text(c.ID), c.kind(), C.uint64_t(size), a.text(contentType), a.queue, a.tag)
@@ -32,6 +32,13 @@ func (v Viewer) FileUpload(ctx context.Context, c Channel, size uint64, contentT
 func (v Viewer) FileLinks(ctx context.Context, c Channel, ids ...string) ([]FileLink, error) {
 	return call(ctx, v.node, request(func(a *arguments) C.int {
 		return C.wkim_file_links(v.node.c, a.text(v.uid), a.text(c.ID), c.kind(), a.texts(ids), C.size_t(len(ids)), a.queue, a.tag)
+	}), each(fileAt))
+}
+
+// NamedFileLinks is FileLinks with, for each id, the name under which browsers save the file.
+func (v Viewer) NamedFileLinks(ctx context.Context, c Channel, ids, names []string) ([]FileLink, error) {
+	return call(ctx, v.node, request(func(a *arguments) C.int {
+		return C.wkim_file_links_named(v.node.c, a.text(v.uid), a.text(c.ID), c.kind(), a.texts(ids), C.size_t(len(ids)), a.texts(names), C.size_t(len(names)), a.queue, a.tag)
 	}), each(fileAt))
 }
 

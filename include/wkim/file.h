@@ -11,6 +11,7 @@ extern "C" {
 #endif
 
 #define WKIM_FILE_LINKS_MAX 100
+#define WKIM_FILE_NAME_BYTES_MAX 1024
 #define WKIM_FILE_PREFIX_BYTES 34 /* with the NUL */
 
 typedef struct wkim_file {
@@ -23,17 +24,23 @@ typedef struct wkim_file {
 WKIM_API const wkim_file *wkim_reply_file(const wkim_reply *r, size_t i);
 
 /* Answers a new wkim_file, or WKIM_EDENIED unless login_uid may send to the channel.  Its URL takes
- * one PUT of exactly `bytes` bytes with that Content-Type and "If-None-Match: *".
- * WKIM_ETOOBIG: more than files.maxSize. */
+ * one PUT of exactly `bytes` bytes with that Content-Type and, unless
+ * files.s3.conditionalWrites is off, "If-None-Match: *".  WKIM_ETOOBIG: more than files.maxSize. */
 WKIM_API int wkim_file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                               uint8_t channel_type, uint64_t bytes, wkim_slice content_type,
                               wkim_queue *q, uint64_t tag);
 /* Answers a wkim_file with a GET URL for each id, or WKIM_EDENIED unless login_uid may read the
- * channel.  Returns WKIM_EDENIED for an id of another channel, and WKIM_EINVAL for a malformed one.
- */
+ * channel, or if a file belongs to a message from before the user joined (feature level 4).
+ * Returns WKIM_EDENIED for an id of another channel, and WKIM_EINVAL for a malformed one. */
 WKIM_API int wkim_file_links(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                              uint8_t channel_type, const wkim_slice *file_ids, size_t n_file_ids,
                              wkim_queue *q, uint64_t tag);
+/* The same, with the names under which browsers save the files: one for each id, or none at all.
+ * A name is UTF-8 of at most WKIM_FILE_NAME_BYTES_MAX bytes, and may be empty. */
+WKIM_API int wkim_file_links_named(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                                   uint8_t channel_type, const wkim_slice *file_ids,
+                                   size_t n_file_ids, const wkim_slice *names, size_t n_names,
+                                   wkim_queue *q, uint64_t tag);
 /* Writes the prefix of all objects that uid has uploaded.  out has WKIM_FILE_PREFIX_BYTES. */
 WKIM_API void wkim_file_prefix(wkim_slice uid, char *out);
 

@@ -495,20 +495,70 @@ static void check_client_api(struct report *r)
             check_say(r, 0, keys[i], "has no effect without clientApi.addr");
 }
 
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._"
+
+/* Whether clients and proxies leave the path as it is, so that its signature holds. */
+static bool check_plain_path(const char *path)
+{
+    while (*path == '/' && path[1]) {
+        const size_t n = strspn(++path, NAME_CHARACTERS "~");
+
+        if (n == strspn(path, "."))
+            return false;
+        path += n;
+    }
+    return !*path || *path == '/';
+}
+
+/* The bucket's name in a host or path can be a coincidence, so there it is added all the same. */
+static void check_bucket_url(struct report *r, const char *key, const char *host, const char *path)
+{
+    const char *bucket = wkim_config_get(r->c, "files.s3.bucket");
+    const size_t n = strlen(bucket);
+    const bool path_style = check_on(r, "files.s3.pathStyle");
+    const bool in_host = strncasecmp(host, bucket, n) == 0 && !strcspn(host + n, ".:/");
+    bool in_path = false, last = false;
+    unsigned segments = 0;
+
+    for (const char *p = path; *p && p[1]; p += 1 + strcspn(p + 1, "/"), segments++) {
+        last = strncmp(p + 1, bucket, n) == 0 && !strcspn(p + 1 + n, "/");
+        in_path |= last;
+    }
+    if (!last && path_style && in_host)
+        check_say(r, 0, key,
+                  "the host begins with the bucket's name, which is also added to the path. If the "
+                  "host is the bucket's own, set files.s3.pathStyle: false; otherwise end the URL "
+                  "with /%s", bucket);
+    else if (!last && in_path && (path_style || !in_host))
+        check_say(r, 0, key, "the bucket is added again, because the path does not end with /%s",
+                  bucket);
+    if (segments == (last ? 1u : 0u) && check_on(r, "files.s3.proxyStripsPath"))
+        check_say(r, 0, "files.s3.proxyStripsPath", "has no effect: %s has no path prefix", key);
+}
+
 static void check_files(struct report *r)
 {
-    static const char name[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
     const char *url = "files.s3.publicUrl", *host = strstr(wkim_config_get(r->c, url), "://");
     const char *bucket = wkim_config_get(r->c, "files.s3.bucket");
     const char *rest = host ? host + 3 + strcspn(host + 3, "/?#@") : "";
+    const char *token = "files.s3.sessionToken";
 
     check_pair(r, url, "files.s3.bucket");
     check_pair(r, url, "files.s3.accessKey");
     check_pair(r, url, "files.s3.secretKey");
-    if (*rest && strcmp(rest, "/") != 0)
-        check_say(r, 1, url, "must be scheme://host[:port]; the bucket goes in files.s3.bucket");
-    if (bucket[strspn(bucket, name)])
+    if (!check_plain_path(rest))
+        check_say(r, 1, url, "must be scheme://host[:port][/path], with a path of letters, digits "
+                             "and -._~");
+    else if (!*bucket && *rest && rest[1])
+        check_say(r, 1, url, "the bucket goes in files.s3.bucket, even if the URL names it");
+    else if (host && *bucket)
+        check_bucket_url(r, url, host + 3, rest);
+    if (bucket[strspn(bucket, NAME_CHARACTERS)])
         check_say(r, 1, "files.s3.bucket", "must be the bucket's name, without s3:// or a folder");
+    if (strpbrk(wkim_config_get(r->c, token), " \t\r\n"))
+        check_say(r, 1, token, "contains a space or a line break");
+    if (!host && check_filled(r, token))
+        check_say(r, 0, token, "has no effect without %s", url);
 }
 
 int wkim_config_check(const wkim_config *c, void (*report)(void *user, int level, const char *text),

@@ -1,6 +1,7 @@
 #include "crypto/sigv4.h"
 
 #include <inttypes.h>
+#include <strings.h>
 #include <time.h>
 
 #include "base/hex.h"
@@ -11,18 +12,23 @@
 struct request {
     const char *method;
     const char *header_names;
-    const char *more_query;   /* sorts after the X-Amz- parameters */
+    wkim_slice more_query;    /* sorts after the X-Amz- parameters */
     wkim_slice before, after; /* the canonical headers around `host` */
     wkim_slice object;
 };
 
-static void sigv4_escape(struct wk_buf *out, const char *text)
+static bool sigv4_is_unreserved(uint8_t c)
 {
-    for (const uint8_t *p = (const uint8_t *)text; *p; p++) {
-        if (((*p | 0x20) >= 'a' && (*p | 0x20) <= 'z') || strchr("0123456789-._~", *p))
-            wk_buf_u8(out, *p);
+    return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c && strchr("0123456789-._~", c));
+}
+
+static void sigv4_escape(struct wk_buf *out, wkim_slice text)
+{
+    for (size_t i = 0; i < text.n; i++) {
+        if (sigv4_is_unreserved(text.p[i]))
+            wk_buf_u8(out, text.p[i]);
         else
-            wk_buf_printf(out, "%%%02X", *p);
+            wk_buf_printf(out, "%%%02X", text.p[i]);
     }
 }
 
@@ -31,38 +37,65 @@ static bool sigv4_is_https(const struct wk_s3 *s3)
     return s3->endpoint[4] != ':';
 }
 
+/* Sets *prefix to the endpoint's path without the bucket.  True: the bucket follows it. */
+static bool sigv4_split_path(const struct wk_s3 *s3, wkim_slice *prefix)
+{
+    const wkim_slice bucket = wk_str(s3->bucket);
+
+    *prefix = wk_str(strchr(strstr(s3->endpoint, "://") + 3, '/'));
+    if (wk_slice_ends_with(*prefix, WK_LIT("/")))
+        prefix->n--;
+    if (prefix->n <= bucket.n || !wk_slice_ends_with(*prefix, bucket) ||
+        prefix->p[prefix->n - bucket.n - 1] != '/')
+        return s3->path_style;
+    prefix->n -= bucket.n + 1;
+    return true;
+}
+
 /* As browsers send it: in lower case, and without the default port. */
 static void sigv4_host(struct wk_buf *out, const struct wk_s3 *s3)
 {
     const char *start = strstr(s3->endpoint, "://") + 3;
     const wkim_slice usual = wk_str(sigv4_is_https(s3) ? ":443" : ":80");
-    wkim_slice host = wk_slice(start, strcspn(start, "/"));
+    const size_t n = strlen(s3->bucket);
+    const bool has_bucket = strncasecmp(start, s3->bucket, n) == 0 && !strcspn(start + n, ".:/");
+    wkim_slice host = wk_slice(start, strcspn(start, "/")), prefix;
 
     if (wk_slice_ends_with(host, usual))
         host.n -= usual.n;
-    if (!s3->path_style)
+    if (!sigv4_split_path(s3, &prefix) && !has_bucket)
         wk_buf_printf(out, "%s.", s3->bucket);
     for (size_t i = 0; i < host.n; i++)
         wk_buf_u8(out, host.p[i] >= 'A' && host.p[i] <= 'Z' ? host.p[i] | 0x20 : host.p[i]);
 }
 
-/* The path and the query, with `separator` between them. */
+/* The path and the query, for the canonical request or for the URL. */
 static void sigv4_target(struct wk_buf *out, const struct wk_s3 *s3, const struct request *r,
-                         const char *stamp, char separator)
+                         const char *stamp, bool canonical)
 {
-    if (s3->path_style)
+    wkim_slice prefix;
+    const bool bucket_follows = sigv4_split_path(s3, &prefix);
+
+    if (prefix.n && !(canonical && s3->proxy_strips_path))
+        wk_buf_bytes(out, prefix.p, prefix.n);
+    if (bucket_follows)
         wk_buf_printf(out, "/%s", s3->bucket);
     wk_buf_u8(out, '/');
     wk_buf_bytes(out, r->object.p, r->object.n);
-    wk_buf_printf(out, "%cX-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=", separator);
-    sigv4_escape(out, s3->access_key);
+    wk_buf_u8(out, canonical ? '\n' : '?');
+    wk_buf_printf(out, "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=");
+    sigv4_escape(out, wk_str(s3->access_key));
     wk_buf_printf(out, "%%2F%.*s%%2F", DATE_BYTES, stamp);
-    sigv4_escape(out, s3->region);
+    sigv4_escape(out, wk_str(s3->region));
     wk_buf_printf(out, "%%2Fs3%%2Faws4_request&X-Amz-Date=%s&X-Amz-Expires=%" PRIu64, stamp,
                   s3->expires_s);
+    if (*s3->session_token) {
+        wk_buf_printf(out, "&X-Amz-Security-Token=");
+        sigv4_escape(out, wk_str(s3->session_token));
+    }
     wk_buf_printf(out, "&X-Amz-SignedHeaders=");
-    sigv4_escape(out, r->header_names);
-    wk_buf_bytes(out, r->more_query, strlen(r->more_query));
+    sigv4_escape(out, wk_str(r->header_names));
+    wk_buf_bytes(out, r->more_query.p, r->more_query.n);
 }
 
 static void sigv4_signature(struct wk_buf *out, const struct wk_s3 *s3, const char *stamp,
@@ -93,14 +126,14 @@ static void sigv4_signature(struct wk_buf *out, const struct wk_s3 *s3, const ch
 static void sigv4_url(struct wk_buf *out, const struct wk_s3 *s3, const struct request *r)
 {
     struct wk_buf canonical = WK_BUF_INIT;
-    const time_t now = (time_t)s3->now_s;
+    const time_t now = (time_t)s3->signed_s;
     char stamp[32] = "";
     struct tm tm;
 
     if (gmtime_r(&now, &tm))
         (void)strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ", &tm);
     wk_buf_printf(&canonical, "%s\n", r->method);
-    sigv4_target(&canonical, s3, r, stamp, '\n');
+    sigv4_target(&canonical, s3, r, stamp, true);
     wk_buf_u8(&canonical, '\n');
     wk_buf_bytes(&canonical, r->before.p, r->before.n);
     wk_buf_printf(&canonical, "host:");
@@ -111,7 +144,7 @@ static void sigv4_url(struct wk_buf *out, const struct wk_s3 *s3, const struct r
 
     wk_buf_printf(out, "%s://", sigv4_is_https(s3) ? "https" : "http");
     sigv4_host(out, s3);
-    sigv4_target(out, s3, r, stamp, '?');
+    sigv4_target(out, s3, r, stamp, false);
     sigv4_signature(out, s3, stamp, wk_buf_slice(&canonical));
     out->oom |= canonical.oom;
     wk_buf_fini(&canonical);
@@ -125,10 +158,12 @@ void wk_sigv4_put(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
     wk_buf_printf(&headers, "content-length:%" PRIu64 "\ncontent-type:%.*s\n", bytes,
                   (int)content_type.n, (const char *)content_type.p);
     const struct request r = { .method = "PUT",
-                               .header_names = "content-length;content-type;host;if-none-match",
-                               .more_query = "",
+                               .header_names =
+                                   s3->conditional
+                                       ? "content-length;content-type;host;if-none-match"
+                                       : "content-length;content-type;host",
                                .before = wk_buf_slice(&headers),
-                               .after = WK_LIT("if-none-match:*\n"),
+                               .after = wk_str(s3->conditional ? "if-none-match:*\n" : ""),
                                .object = object };
 
     sigv4_url(out, s3, &r);
@@ -136,12 +171,54 @@ void wk_sigv4_put(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object,
     wk_buf_fini(&headers);
 }
 
-void wk_sigv4_get(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object)
+/* Control characters, path separators, and the characters that reorder text, with which a program
+ * could pose as a picture (U+202A to U+202E, U+2066 to U+2069). */
+static bool sigv4_is_unsafe(wkim_slice c)
 {
+    if (c.n == 1)
+        return c.p[0] < ' ' || c.p[0] >= 0x7f || c.p[0] == '/' || c.p[0] == '\\';
+    if (c.n == 2)
+        return c.p[0] == 0xc2 && c.p[1] < 0xa0;
+    return c.p[0] == 0xe2 && ((c.p[1] == 0x80 && c.p[2] >= 0xaa && c.p[2] <= 0xae) ||
+                              (c.p[1] == 0x81 && c.p[2] >= 0xa6 && c.p[2] <= 0xa9));
+}
+
+/* One of the two forms of RFC 6266: percent-encoded, or plain ASCII for clients that lack it. */
+static void sigv4_name(struct wk_buf *out, wkim_slice name, bool encoded)
+{
+    for (size_t at = 0; at < name.n;) {
+        const size_t n = wk_utf8_length(name.p + at, name.n - at);
+        const wkim_slice c = wk_slice(name.p + at, n ? n : 1);
+
+        if (encoded)
+            sigv4_escape(out, sigv4_is_unsafe(c) ? WK_LIT("_") : c);
+        else
+            wk_buf_u8(out, sigv4_is_unreserved(c.p[0]) || c.p[0] == ' ' ? c.p[0] : '_');
+        at += c.n;
+    }
+}
+
+void wk_sigv4_get(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object, wkim_slice name)
+{
+    struct wk_buf disposition = WK_BUF_INIT, query = WK_BUF_INIT;
+
+    wk_buf_printf(&disposition, "attachment");
+    if (name.n) {
+        wk_buf_printf(&disposition, "; filename=\"");
+        sigv4_name(&disposition, name, false);
+        wk_buf_printf(&disposition, "\"; filename*=UTF-8''");
+        sigv4_name(&disposition, name, true);
+    }
+    wk_buf_printf(&query, "&response-cache-control=private%%2Cmax-age%%3D%" PRIu64, s3->expires_s);
+    wk_buf_printf(&query, "&response-content-disposition=");
+    sigv4_escape(&query, wk_buf_slice(&disposition));
     const struct request r = { .method = "GET",
                                .header_names = "host",
-                               .more_query = "&response-content-disposition=attachment",
+                               .more_query = wk_buf_slice(&query),
                                .object = object };
 
     sigv4_url(out, s3, &r);
+    out->oom |= disposition.oom || query.oom;
+    wk_buf_fini(&disposition);
+    wk_buf_fini(&query);
 }

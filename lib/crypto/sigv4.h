@@ -3,11 +3,18 @@
 #define WK_CRYPTO_SIGV4_H
 #include "base/buf.h"
 
+#define WK_SIGV4_EXPIRES_S_MAX 604800
+
 struct wk_s3 {
-    const char *endpoint; /* http[s]://host[:port][/] */
+    /* http[s]://host[:port][/path], whose path needs no escaping.  The bucket is added unless the
+     * path ends with it or, without path_style, the host begins with it. */
+    const char *endpoint;
     const char *region, *bucket, *access_key, *secret_key;
+    const char *session_token; /* empty: none */
     bool path_style;
-    uint64_t now_s, expires_s;
+    bool proxy_strips_path; /* the server does not see the path before the bucket */
+    bool conditional;       /* a PUT has "If-None-Match: *" */
+    uint64_t signed_s, expires_s;
 };
 
 /* Append a URL, or set out->oom.  `object` must need no escaping, and content_type must have no
@@ -15,6 +22,6 @@ struct wk_s3 {
 void wk_sigv4_put(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object, uint64_t bytes,
                   wkim_slice content_type);
 /* The object is served as a download, so that an uploaded page cannot run on the bucket's origin.
- * <img> and <video> still show it. */
-void wk_sigv4_get(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object);
+ * <img> and <video> still show it.  `name` is any UTF-8 text, or empty. */
+void wk_sigv4_get(struct wk_buf *out, const struct wk_s3 *s3, wkim_slice object, wkim_slice name);
 #endif

@@ -1,6 +1,7 @@
 /* Keys of the configuration that can change while the node runs. */
 #include "node/node.h"
 #include "config/config.h"
+#include "node/s3_keys.h"
 
 /* A new row: make the member _Atomic, see that its readers bear a change between two reads, and
  * name the key in wkim/node.h. */
@@ -45,7 +46,6 @@ void wk_node_live_read(struct wkim_node *n, const wkim_config *cfg)
         live_set(n, &live_keys[i], cfg);
 }
 
-/* The one live key that is a text. */
 static bool live_is_token(const char *key)
 {
     return key && wk_config_find(key, NULL) == wk_config_find("managerToken", NULL);
@@ -66,7 +66,7 @@ static int live_set_token(struct im_secret *secret, const char *value)
 
 int wkim_config_is_live(const char *key)
 {
-    return live_find(key) || live_is_token(key);
+    return live_find(key) || live_is_token(key) || wk_s3_keys_include(key);
 }
 
 int wkim_node_configure(wkim_node *n, const char *key, const char *value)
@@ -85,6 +85,8 @@ int wkim_node_configure(wkim_node *n, const char *key, const char *value)
         live_set(n, k, parsed);
     else if (rc == WKIM_OK && live_is_token(key))
         rc = live_set_token(&n->manager_token, wkim_config_get(parsed, key));
+    else if (rc == WKIM_OK && wk_s3_keys_include(key))
+        rc = wk_s3_keys_set(n, parsed, key);
     else if (rc == WKIM_OK)
         rc = wk_refuse(WKIM_EUNSUPPORTED, "%s is read at the start only: restart the node", key);
     wkim_config_free(parsed);

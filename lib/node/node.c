@@ -18,6 +18,7 @@
 #include "node/data.h"
 #include "node/hook.h"
 #include "node/level.h"
+#include "node/s3_keys.h"
 #include "node/links.h"
 #include "node/plain.h"
 #include "node/reply.h"
@@ -92,6 +93,7 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     int limits_rc = wk_limits_init(&n->limits, cfg);
     pthread_mutex_init(&n->report_lock, NULL);
     pthread_mutex_init(&n->metrics_lock, NULL);
+    pthread_mutex_init(&n->s3_lock, NULL);
     node_read_settings(n, cfg);
     n->n_shards = (uint32_t)node_number(cfg, "limits.shards");
     if (n->n_shards == 0) /* one core is left to the log, the merging of tables and the listeners */
@@ -108,7 +110,8 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     n->per = wk_calloc(n->n_shards, sizeof(*n->per));
     if (limits_rc != WKIM_OK || wk_config_clone(&n->cfg, cfg) != WKIM_OK || !n->data_dir ||
         !n->manager_uid || !n->manager_token.text || !n->visitor_suffix || !n->online_cmd ||
-        !n->shards || !n->per || wk_listen_new(n) != WKIM_OK) {
+        !n->shards || !n->per || wk_s3_keys_set(n, cfg, NULL) != WKIM_OK ||
+        wk_listen_new(n) != WKIM_OK) {
         wkim_node_free(n);
         return wk_fail(err, WKIM_ENOMEM, "node: out of memory");
     }
@@ -651,6 +654,7 @@ void wkim_node_free(wkim_node *n)
     wk_free(n->data_dir);
     wk_free(n->manager_uid);
     wk_free(n->manager_token.text);
+    wk_buf_fini(&n->s3_keys);
     im_verifier_free(n->verifier.current);
     wk_free(n->visitor_suffix);
     wk_free(n->online_cmd);
@@ -660,6 +664,7 @@ void wkim_node_free(wkim_node *n)
     pthread_mutex_destroy(&n->api_lock);
     pthread_mutex_destroy(&n->report_lock);
     pthread_mutex_destroy(&n->metrics_lock);
+    pthread_mutex_destroy(&n->s3_lock);
     wk_free(n);
 }
 

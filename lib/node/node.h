@@ -256,6 +256,8 @@ struct wkim_node {
     struct wkim_config *cfg;       /* our copy of what im borrows from */
     char *data_dir;
     struct im_secret manager_token;
+    pthread_mutex_t s3_lock;
+    struct wk_buf s3_keys; /* s3_keys.h */
     struct wk_node_verifier verifier;
     char *manager_uid, *visitor_suffix, *online_cmd;
     struct wk_log log;

@@ -9,6 +9,7 @@
 #include "http/manager/operator.h"
 #include "node/links.h"
 #include "node/cluster.h"
+#include "node/s3_keys.h"
 #include "outbound/tls.h"
 #include "service/jwks.h"
 
@@ -23,11 +24,24 @@ static bool reload_has_join_token(const struct wkim_service *s, const wkim_confi
     return s->node->links && *wkim_config_get(fresh, "cluster.joinToken");
 }
 
+/* The keys of another bucket wait for the restart that the bucket itself needs. */
+static bool reload_has_same_bucket(const struct wkim_service *s, const wkim_config *fresh)
+{
+    static const char *const keys[] = { "files.s3.publicUrl", "files.s3.bucket" };
+
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+        if (strcmp(wkim_config_get(s->config, keys[i]), wkim_config_get(fresh, keys[i])) != 0)
+            return false;
+    return true;
+}
+
 static int reload_is_live(const struct wkim_service *s, const wkim_config *fresh, const char *key)
 {
     if (strcmp(key, "cluster.joinToken") == 0 || strcmp(key, "cluster.previousJoinToken") == 0 ||
         strcmp(key, "cluster.joinTokenOptional") == 0)
         return reload_has_join_token(s, fresh);
+    if (wk_s3_keys_include(key))
+        return reload_has_same_bucket(s, fresh);
     if (strncmp(key, "clientJwt.", 10) == 0)
         return strcmp(key, "clientJwt.closeOnExpiry") != 0;
     if (strcmp(key, "cluster.zone") == 0)
@@ -88,8 +102,10 @@ static int reload_keys(struct wkim_service *s, const wkim_config *cfg)
         return rc == WKIM_ENOMEM ? wk_refuse(rc, "out of memory") : rc;
     if (reload_has_join_token(s, cfg) && wk_node_links_set_tokens(s->node, cfg) != WKIM_OK)
         return wk_refuse(WKIM_ENOMEM, "out of memory");
+    if (reload_has_same_bucket(s, cfg)) /* together, so that no URL is signed with a mixture */
+        rc = wk_s3_keys_set(s->node, cfg, NULL);
     for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
-        if (wkim_config_is_live(key))
+        if (wkim_config_is_live(key) && !wk_s3_keys_include(key))
             rc = wkim_node_configure(s->node, key, wkim_config_get(cfg, key));
     for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
         if (reload_is_live(s, cfg, key))

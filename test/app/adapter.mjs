@@ -5,6 +5,7 @@ import { install } from '../../examples/app/node_modules/wkim-client/dist/index.
 import { JsClient } from '../sdk/js_client.mjs';
 import { Server } from '../sdk/server.mjs';
 import { eventually, summary, test } from '../sdk/suite.mjs';
+import { behindProxy } from './bucket.mjs';
 import { Site } from './site.mjs';
 
 const site = await Site.make();
@@ -122,6 +123,17 @@ try {
     const put = async (body, more) => (await fetch(url, { method: 'PUT', body, headers: { ...headers, ...more } })).status;
     assert.deepEqual([await put('abc'), await put('ab', { 'Content-Type': 'text/html' }), await put('ab'), await put('cd'),
       (await fetch(url.split('?')[0])).status], [403, 403, 200, 412, 403]);
+  });
+  await behindProxy(site);
+  await test('an upload is repeated after 409, and a download has its name', async () => {
+    const gil = await open('1.3.5', 'gil');
+    const [chat, channel, real, statuses] = [gil.chat, gil.channel('hal', 1), fetch, [409]];
+    globalThis.fetch = async (url, init) =>
+      (init?.method === 'PUT' && statuses.length ? new Response('', { status: statuses.pop() }) : real(url, init));
+    const file = await chat.upload(channel, new Blob(['text'])).finally(() => { globalThis.fetch = real; });
+    const got = await fetch(await chat.fileUrl(channel, file, 'é.txt'));
+    assert.deepEqual([statuses, await got.text(), got.headers.get('Content-Disposition').split("''")[1]], [[], 'text', '%C3%A9.txt']);
+    chat.close();
   });
   await test('after a restore, lost conversations go and their numbers are used again', async () => {
     const say = (content) => server.send('eve', 'dan', 1, { type: 1, content });

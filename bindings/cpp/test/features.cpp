@@ -126,6 +126,8 @@ static void tokens_and_attachments()
     const FileLink file = ann.file_upload(person("bob"), 3, "image/png").get();
     CHECK(file.id.find(file_prefix("ann")) == 0);
     CHECK(Viewer(node, "bob").file_links(person("ann"), {file.id}).get().at(0).id == file.id);
+    const auto named = ann.named_file_links(person("bob"), {file.id}, {"cat.png"}).get();
+    CHECK(named.at(0).url.find("cat.png") != std::string::npos);
 }
 
 static void updates(Node &node)

@@ -93,6 +93,10 @@ class Calls(Folder):
             file = node.file_upload("bob", 3, "image/png", login_uid="ann")
             self.assertEqual(file.file_id[:33], wkim.file_prefix("ann"))
             self.assertIn(file.file_id, node.file_links("ann", [file.file_id], login_uid="bob")[0].url)
+            self.assertIn("cat.png", node.file_links("ann", [file.file_id], login_uid="bob", names=["cat.png"])[0].url)
+            node.configure("files.s3.sessionToken", "renewed")
+            self.assertIn("X-Amz-Security-Token=renewed&", node.file_links("ann", [file.file_id], login_uid="bob")[0].url)
+            self.assertRaises(wkim.Error, node.configure, "files.s3.secretKey", "")
 
     def test_an_enforced_edit_is_offered(self):
         def on_send(offer):

@@ -145,16 +145,22 @@ class MessageCalls(Caller):
 
     async def file_upload(self, channel_id: str, size: int, content_type: str, *, login_uid: str,
                           channel_type: int = ChannelType.PERSON) -> File:
-        """Signs one PUT of `size` bytes with that Content-Type and "If-None-Match: *", if the user may send."""
+        """Signs one PUT of `size` bytes with that Content-Type and "If-None-Match: *", if the user may send.
+
+        Leave out If-None-Match if files.s3.conditionalWrites is off."""
         files = await self._call(_each(LIB.wkim_reply_file, _abi.read_file), LIB.wkim_file_upload, put(login_uid),
                                  put(channel_id), _kind(channel_type), size, put(content_type))
         return files[0]
 
     async def file_links(self, channel_id: str, file_ids: Sequence[str], *, login_uid: str,
-                         channel_type: int = ChannelType.PERSON) -> list[File]:
-        """Signs downloads of up to 100 files of the channel, if the user may read it."""
-        return await self._call(_each(LIB.wkim_reply_file, _abi.read_file), LIB.wkim_file_links, put(login_uid),
-                                put(channel_id), _kind(channel_type), _slices(file_ids, "file_ids"), len(file_ids))
+                         channel_type: int = ChannelType.PERSON, names: Sequence[str] = ()) -> list[File]:
+        """Signs downloads of up to 100 files of the channel, if the user may read it.
+
+        `names` has, for each id, the name under which browsers save the file."""
+        call = LIB.wkim_file_links_named if names else LIB.wkim_file_links  # A server of 0.3.0 has only the second.
+        named = (_slices(names, "names"), len(names)) if names else ()
+        return await self._call(_each(LIB.wkim_reply_file, _abi.read_file), call, put(login_uid), put(channel_id),
+                                _kind(channel_type), _slices(file_ids, "file_ids"), len(file_ids), *named)
 
     async def trace(self, *, message_id: int = 0, client_msg_no: str = "", channel_id: str = "", login_uid: str = "",
                     channel_type: int = ChannelType.PERSON) -> Trace:

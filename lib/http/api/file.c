@@ -2,12 +2,13 @@
 #include "http/answer.h"
 #include "http/api/coded.h"
 #include "http/route.h"
+#include "node/node.h"
 
 #include <wkim/file.h>
 
 struct file_body {
     wkim_slice login_uid, uid, channel_id, content_type;
-    struct wk_strs file_ids;
+    struct wk_strs file_ids, names;
     uint64_t size;
     uint8_t channel_type;
 };
@@ -15,7 +16,7 @@ struct file_body {
 #define F(name, kind) WK_FIELD(struct file_body, name, kind)
 #define CHANNEL F(login_uid, STR), F(uid, STR), F(channel_id, STR), F(channel_type, U8)
 static const struct wk_field upload_fields[] = { CHANNEL, F(size, U64), F(content_type, STR) };
-static const struct wk_field links_fields[] = { CHANNEL, F(file_ids, STRS) };
+static const struct wk_field links_fields[] = { CHANNEL, F(file_ids, STRS), F(names, STRS) };
 WK_BODY(file_upload, "file_upload", upload_fields);
 WK_BODY(file_links, "file_links", links_fields);
 
@@ -69,7 +70,9 @@ static void file_on_upload(struct wk_http_call *c, const wkim_reply *reply)
     file_put(&b, wkim_reply_file(reply, 0));
     wk_jsonbuf_lit(&b, ",\"headers\":{\"Content-Type\":");
     wk_jsonbuf_str(&b, body->content_type);
-    wk_jsonbuf_lit(&b, ",\"If-None-Match\":\"*\"}}");
+    if (wkim_config_int(wk_req_node(c->req)->cfg, "files.s3.conditionalWrites"))
+        wk_jsonbuf_lit(&b, ",\"If-None-Match\":\"*\"");
+    wk_jsonbuf_lit(&b, "}}");
     wk_answer_json(c->req, &b);
 }
 
@@ -106,7 +109,7 @@ void wk_api_file_links(struct wk_req *r)
 
     if (b)
         file_call(r, file_on_links,
-                  wkim_file_links(wk_req_node(r), b->login_uid, b->channel_id, b->channel_type,
-                                  b->file_ids.p, b->file_ids.n, wk_req_queue(r),
-                                  WKIM_TAG(&r->call)));
+                  wkim_file_links_named(wk_req_node(r), b->login_uid, b->channel_id,
+                                        b->channel_type, b->file_ids.p, b->file_ids.n, b->names.p,
+                                        b->names.n, wk_req_queue(r), WKIM_TAG(&r->call)));
 }

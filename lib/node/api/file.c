@@ -1,38 +1,49 @@
-/* The calls of wkim/file.h.  URLs are signed on the caller's thread, and released once the access
- * rule has agreed.  A file id is three parts of 32 hexadecimal digits: uploader/channel/random.
- * Messages hold ids for good, so the digests must never change. */
+/* The calls of wkim/file.h.  Links are signed on the caller's thread, and released once the access
+ * rule has agreed.  An upload is signed afterwards, because the answer completes its id. */
 #include "node/api/target.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <wkim/file.h>
 
 #include "base/hex.h"
+#include "base/level.h"
 #include "crypto/crypto.h"
 #include "crypto/sigv4.h"
 #include "im/answer.h"
+#include "im/file_requests.h"
+#include "node/s3_keys.h"
 
-enum { PART = 32, CHANNEL_AT = PART + 1, RANDOM_AT = 2 * (PART + 1), ID_BYTES = RANDOM_AT + PART };
 #define CONTENT_TYPE_BYTES_MAX 255
 
-struct signing {
+struct asking {
     struct wk_api_target target;
-    struct wk_s3 s3;
-    char channel[PART];
-    struct wk_buf rows, url;
+    uint16_t op;
+    char channel[IM_FILE_PART];
+    struct wk_buf kept; /* for the answer */
 };
 
-static void file_digest(char out[PART], const wkim_slice *parts, size_t n)
+struct signing {
+    struct wk_s3 s3;
+    struct wk_s3_keys keys;
+    struct wk_buf url;
+};
+
+#define UPLOAD_FIELDS(X) X(str, id) X(u64, bytes) X(str, content_type)
+IM_REQUEST(upload, UPLOAD_FIELDS)
+
+static void file_digest(char out[IM_FILE_PART], const wkim_slice *parts, size_t n)
 {
     uint8_t digest[32];
 
     wk_sha256(digest, parts, n);
-    wk_hex_lower(out, digest, PART / 2);
+    wk_hex_lower(out, digest, IM_FILE_PART / 2);
 }
 
 void wkim_file_prefix(wkim_slice uid, char *out)
 {
     file_digest(out, &uid, 1);
-    memcpy(out + PART, "/", 2);
+    memcpy(out + IM_FILE_PART, "/", 2);
 }
 
 static int file_ready(const wkim_node *n)
@@ -44,59 +55,138 @@ static int file_ready(const wkim_node *n)
     return rc;
 }
 
-static int file_begin(struct signing *s, wkim_node *n, wkim_slice uid, wkim_slice channel_id,
+/* Below level 4 the access rule knows only the channel. */
+static int file_begin(struct asking *s, wkim_node *n, wkim_slice uid, wkim_slice channel_id,
                       uint8_t type, int action)
 {
-    int rc = wk_api_target(&s->target, n, type, channel_id, uid);
+    struct wk_api_target *t = &s->target;
+    int rc = wk_api_target(t, n, type, channel_id, uid);
 
     if (rc == WKIM_OK)
-        rc = wk_api_target_enforce(&s->target, uid, action, 0);
+        rc = wk_api_target_enforce(t, uid, action, 0);
     if (rc != WKIM_OK)
         return rc;
-    im_channel_key_encode(&s->target.request, type, s->target.key.id);
-    file_digest(s->channel, (wkim_slice[]){ wk_slice(&type, 1), s->target.key.id }, 2);
+    s->op = wkim_node_level(n) >= WK_LEVEL_4 ? IM_FILES : IM_READ_AS;
+    if (s->op == IM_FILES) {
+        const struct im_files request = { .key = t->key,
+                                          .uid = uid,
+                                          .upload = action == WKIM_ACTION_SEND };
+
+        wk_buf_clear(&t->request);
+        im_files_encode(&t->request, &request);
+    } else {
+        im_channel_key_encode(&t->request, type, t->key.id);
+    }
+    file_digest(s->channel, (wkim_slice[]){ wk_slice(&type, 1), t->key.id }, 2);
+    return WKIM_OK;
+}
+
+/* Asks the access rule unless rc is a failure, and frees s. */
+static int file_end(struct asking *s, int rc, void (*fill)(struct wk_api_call *, wkim_reply *),
+                    wkim_queue *q, uint64_t tag)
+{
+    struct wk_api_target *t = &s->target;
+
+    t->request.oom |= s->kept.oom;
+    if (rc == WKIM_OK)
+        rc = wk_api_send(t->node, s->op, t->slot, &t->request, WK_REPLY_NONE, fill,
+                         wk_buf_slice(&s->kept), q, tag);
+    wk_buf_fini(&t->request);
+    wk_buf_fini(&t->id);
+    wk_buf_fini(&s->kept);
+    return rc;
+}
+
+/* False without memory.  Call file_signing_fini in either case. */
+static bool file_signing_init(struct signing *s, wkim_node *n)
+{
+    const bool copied = wk_s3_keys_get(n, &s->keys);
+
+    s->url = (struct wk_buf)WK_BUF_INIT;
     s->s3 = (struct wk_s3){
         .endpoint = wkim_config_get(n->cfg, "files.s3.publicUrl"),
         .region = wkim_config_get(n->cfg, "files.s3.region"),
         .bucket = wkim_config_get(n->cfg, "files.s3.bucket"),
-        .access_key = wkim_config_get(n->cfg, "files.s3.accessKey"),
-        .secret_key = wkim_config_get(n->cfg, "files.s3.secretKey"),
+        .access_key = s->keys.text[WK_S3_ACCESS_KEY],
+        .secret_key = s->keys.text[WK_S3_SECRET_KEY],
+        .session_token = s->keys.text[WK_S3_SESSION_TOKEN],
         .path_style = wkim_config_int(n->cfg, "files.s3.pathStyle"),
-        .now_s = wk_clock_wall_ms(n->clock) / 1000,
+        .proxy_strips_path = wkim_config_int(n->cfg, "files.s3.proxyStripsPath"),
+        .conditional = wkim_config_int(n->cfg, "files.s3.conditionalWrites"),
+        .signed_s = wk_clock_wall_ms(n->clock) / 1000,
         .expires_s = (uint64_t)wkim_config_int(n->cfg, "files.linkExpire") / 1000,
     };
-    return WKIM_OK;
+    return copied;
 }
 
-/* Moves s->url into the answer. */
-static void file_add(struct signing *s, wkim_slice id)
+static void file_signing_fini(struct signing *s)
 {
-    im_row_a(&s->rows, id, (s->s3.now_s + s->s3.expires_s) * 1000, 0, 0);
-    im_row_a(&s->rows, wk_buf_slice(&s->url), 0, 0, 0);
-    s->rows.oom |= s->url.oom;
+    wk_buf_fini(&s->keys.bytes);
+    wk_buf_fini(&s->url);
+}
+
+/* Dates a link at the start of a period, so that all nodes give the same one during that period and
+ * caches can find it.  It is valid for longer by as much, within the limit of S3. */
+static void file_keep_stable(struct wk_s3 *s3)
+{
+    const uint64_t spare = WK_SIGV4_EXPIRES_S_MAX - s3->expires_s;
+    const uint64_t period = s3->expires_s / 2 < spare ? s3->expires_s / 2 : spare;
+
+    if (period > 1) {
+        s3->signed_s -= s3->signed_s % period;
+        s3->expires_s += period;
+    }
+}
+
+/* Moves s->url into the rows of an answer. */
+static void file_add(struct wk_buf *rows, struct signing *s, wkim_slice id)
+{
+    im_row_a(rows, id, (s->s3.signed_s + s->s3.expires_s) * 1000, 0, 0);
+    im_row_a(rows, wk_buf_slice(&s->url), 0, 0, 0);
+    rows->oom |= s->url.oom;
     wk_buf_clear(&s->url);
 }
 
+/* a->text has the rows. */
 static void file_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
     if (r->code == WKIM_OK)
         wk_reply_fill(r, &a->text, WK_REPLY_FILES);
+    if (r->code != WKIM_EDENIED || a->call.op != IM_FILES)
+        return;
+    r->refusal = "channel_not_accessible";
+    if (a->call.number[1])
+        (void)snprintf(r->text, sizeof(r->text),
+                       "file_ids[%" PRIu64 "] is from before the user joined",
+                       a->call.number[1] - 1);
 }
 
-/* Asks the access rule unless rc is a failure, and frees s. */
-static int file_end(struct signing *s, int rc, wkim_queue *q, uint64_t tag)
+/* a->text has the upload. */
+static void file_fill_upload(struct wk_api_call *a, struct wkim_reply *r)
 {
-    struct wk_api_target *t = &s->target;
+    struct wk_buf rows = WK_BUF_INIT;
+    struct signing s;
+    struct upload u;
+    char seq[24];
 
-    t->request.oom |= s->rows.oom;
-    if (rc == WKIM_OK)
-        rc = wk_api_send(t->node, IM_READ_AS, t->slot, &t->request, WK_REPLY_NONE, file_fill,
-                         wk_buf_slice(&s->rows), q, tag);
-    wk_buf_fini(&t->request);
-    wk_buf_fini(&t->id);
-    wk_buf_fini(&s->rows);
-    wk_buf_fini(&s->url);
-    return rc;
+    if (r->code != WKIM_OK || upload_decode(&u, wk_buf_slice(&a->text)) != WKIM_OK) {
+        file_fill(a, r);
+        return;
+    }
+    if (a->call.op == IM_FILES && snprintf(seq, sizeof(seq), "%0*" PRIx64, IM_FILE_SEQ_DIGITS,
+                                           a->call.number[0]) == IM_FILE_SEQ_DIGITS)
+        memcpy(a->text.p + (u.id.p - a->text.p) + IM_FILE_RANDOM_AT, seq, IM_FILE_SEQ_DIGITS);
+    rows.oom = !file_signing_init(&s, a->node);
+    if (!rows.oom) {
+        wk_sigv4_put(&s.url, &s.s3, u.id, u.bytes, u.content_type);
+        file_add(&rows, &s, u.id);
+    }
+    if (rows.oom)
+        wk_reply_result(r, WKIM_ENOMEM, 0);
+    else
+        wk_reply_fill(r, &rows, WK_REPLY_FILES);
+    wk_buf_fini(&rows);
+    file_signing_fini(&s);
 }
 
 /* It becomes a signed header, in which S3 would collapse blanks. */
@@ -119,9 +209,9 @@ int wkim_file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                      uint64_t tag)
 {
     WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &bytes, &content_type);
-    struct signing s = { 0 };
-    uint8_t random[PART / 2];
-    char id[ID_BYTES];
+    struct asking s = { 0 };
+    uint8_t random[IM_FILE_PART / 2];
+    char id[IM_FILE_ID_BYTES];
     int rc = file_ready(n);
 
     if (rc != WKIM_OK)
@@ -140,45 +230,87 @@ int wkim_file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
     if (rc != WKIM_OK)
         return rc;
     wkim_file_prefix(login_uid, id);
-    memcpy(id + CHANNEL_AT, s.channel, PART);
-    id[RANDOM_AT - 1] = '/';
-    wk_hex_lower(id + RANDOM_AT, random, sizeof(random));
-    wk_sigv4_put(&s.url, &s.s3, wk_slice(id, sizeof(id)), bytes, content_type);
-    file_add(&s, wk_slice(id, sizeof(id)));
-    return file_end(&s, WKIM_OK, q, tag);
+    memcpy(id + IM_FILE_CHANNEL_AT, s.channel, IM_FILE_PART);
+    id[IM_FILE_RANDOM_AT - 1] = '/';
+    wk_hex_lower(id + IM_FILE_RANDOM_AT, random, sizeof(random));
+    const struct upload upload = { .id = wk_slice(id, sizeof(id)),
+                                   .bytes = bytes,
+                                   .content_type = content_type };
+
+    upload_encode(&s.kept, &upload);
+    return file_end(&s, WKIM_OK, file_fill_upload, q, tag);
 }
 
-static int file_check_id(const struct signing *s, wkim_slice id, size_t index)
+static int file_check_link(const struct asking *s, wkim_slice id, wkim_slice name, size_t index)
 {
-    bool valid = id.p && id.n == ID_BYTES;
+    bool valid = id.p && id.n == IM_FILE_ID_BYTES;
 
     for (size_t i = 0; valid && i < id.n; i++)
-        valid = i % (PART + 1) == PART ? id.p[i] == '/' : !!memchr("0123456789abcdef", id.p[i], 16);
+        valid = i % (IM_FILE_PART + 1) == IM_FILE_PART ? id.p[i] == '/'
+                                                       : !!memchr("0123456789abcdef", id.p[i], 16);
     if (!valid)
         return wk_refuse(WKIM_EINVAL, "file_ids[%zu] is not a file id", index);
-    if (memcmp(id.p + CHANNEL_AT, s->channel, PART) != 0)
+    if (memcmp(id.p + IM_FILE_CHANNEL_AT, s->channel, IM_FILE_PART) != 0)
         return wk_refuse(WKIM_EDENIED, "file_ids[%zu] belongs to another channel", index);
+    if (name.n && (!name.p || name.n > WKIM_FILE_NAME_BYTES_MAX || !wk_slice_is_utf8(name)))
+        return wk_refuse(WKIM_EINVAL, "names[%zu] must be UTF-8 of at most %d bytes", index,
+                         WKIM_FILE_NAME_BYTES_MAX);
     return WKIM_OK;
+}
+
+/* names may be NULL. */
+static int file_sign_links(struct asking *a, const wkim_slice *ids, const wkim_slice *names,
+                           size_t n)
+{
+    struct signing s;
+    int rc =
+        file_signing_init(&s, a->target.node) ? WKIM_OK : wk_refuse(WKIM_ENOMEM, "out of memory");
+
+    file_keep_stable(&s.s3);
+    for (size_t i = 0; rc == WKIM_OK && i < n; i++) {
+        const wkim_slice name = names ? names[i] : WK_LIT("");
+
+        rc = file_check_link(a, ids[i], name, i);
+        if (rc != WKIM_OK)
+            break;
+        wk_sigv4_get(&s.url, &s.s3, ids[i], name);
+        file_add(&a->kept, &s, ids[i]);
+        if (a->op == IM_FILES)
+            wk_buf_bytes(&a->target.request, ids[i].p, ids[i].n);
+    }
+    file_signing_fini(&s);
+    return rc;
+}
+
+int wkim_file_links_named(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                          uint8_t channel_type, const wkim_slice *file_ids, size_t n_file_ids,
+                          const wkim_slice *names, size_t n_names, wkim_queue *q, uint64_t tag)
+{
+    WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &file_ids, &n_file_ids, &names,
+                   &n_names);
+    struct asking s = { 0 };
+    int rc = file_ready(n);
+
+    if (rc == WKIM_OK)
+        rc = wk_api_check_given("file_ids", file_ids, n_file_ids);
+    if (rc == WKIM_OK)
+        rc = wk_api_check_given("names", names, n_names);
+    if (rc == WKIM_OK)
+        rc = wk_api_check_count("file_ids", n_file_ids, WKIM_FILE_LINKS_MAX);
+    if (rc == WKIM_OK && n_names && n_names != n_file_ids)
+        rc = wk_refuse(WKIM_EINVAL, "names must have one entry for each of file_ids");
+    if (rc == WKIM_OK)
+        rc = file_begin(&s, n, login_uid, channel_id, channel_type, WKIM_ACTION_READ);
+    if (rc != WKIM_OK)
+        return rc;
+    rc = file_sign_links(&s, file_ids, n_names ? names : NULL, n_file_ids);
+    return file_end(&s, rc, file_fill, q, tag);
 }
 
 int wkim_file_links(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, uint8_t channel_type,
                     const wkim_slice *file_ids, size_t n_file_ids, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &file_ids, &n_file_ids);
-    struct signing s = { 0 };
-    int rc = file_ready(n);
-
-    if (rc == WKIM_OK)
-        rc = wk_api_check_given("file_ids", file_ids, n_file_ids);
-    if (rc == WKIM_OK)
-        rc = wk_api_check_count("file_ids", n_file_ids, WKIM_FILE_LINKS_MAX);
-    if (rc == WKIM_OK)
-        rc = file_begin(&s, n, login_uid, channel_id, channel_type, WKIM_ACTION_READ);
-    if (rc != WKIM_OK)
-        return rc;
-    for (size_t i = 0; i < n_file_ids && (rc = file_check_id(&s, file_ids[i], i)) == WKIM_OK; i++) {
-        wk_sigv4_get(&s.url, &s.s3, file_ids[i]);
-        file_add(&s, file_ids[i]);
-    }
-    return file_end(&s, rc, q, tag);
+    return wkim_file_links_named(n, login_uid, channel_id, channel_type, file_ids, n_file_ids, NULL,
+                                 0, q, tag);
 }

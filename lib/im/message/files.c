@@ -1,0 +1,141 @@
+/* The access rule for attachments.  Nothing is stored about a file, but its id says where in the
+ * channel it was uploaded, and the message that carries it follows soon after.  The upload alone
+ * cannot decide: a user may join while it is under way, and a group's picture is in no message. */
+#include "im/message/message.h"
+
+#include <stdlib.h>
+
+#include "base/hex.h"
+#include "crypto/crypto.h"
+#include "im/channel/bounds.h"
+#include "im/file_requests.h"
+#include "im/message/check.h"
+
+#define SCAN_MESSAGES 1000
+#define REQUEST_BYTES_MAX ((size_t)16 << 20) /* ids can be made up, so all share this */
+
+enum { FOUND = 1, EXHAUSTED };
+
+struct search {
+    struct im_slot *is;
+    struct wk_channel_key key;
+    const uint8_t *id;
+    bool uploader_only;
+    size_t bytes;
+};
+
+static uint64_t files_upload_seq(const uint8_t *id)
+{
+    char digits[IM_FILE_SEQ_DIGITS + 1] = "";
+
+    memcpy(digits, id + IM_FILE_RANDOM_AT, IM_FILE_SEQ_DIGITS);
+    return strtoull(digits, NULL, 16);
+}
+
+static bool files_is_uploader(const uint8_t *id, wkim_slice uid)
+{
+    uint8_t digest[32];
+    char hex[IM_FILE_PART];
+
+    wk_sha256(digest, &uid, 1);
+    wk_hex_lower(hex, digest, sizeof(hex) / 2);
+    return memcmp(id, hex, sizeof(hex)) == 0;
+}
+
+/* Looks for the last part only, since JSON may escape the slashes. */
+static int files_match(void *arg, uint64_t seq, wkim_slice record)
+{
+    struct search *s = arg;
+    struct wk_record r;
+    (void)seq;
+
+    s->bytes += record.n;
+    if (s->bytes > REQUEST_BYTES_MAX)
+        return EXHAUSTED;
+    if (wk_record_decode(&r, record) != WKIM_OK || !r.payload.n ||
+        !memmem(r.payload.p, r.payload.n, s->id + IM_FILE_RANDOM_AT, IM_FILE_PART))
+        return 0;
+    return !s->uploader_only || files_is_uploader(s->id, r.from_uid) ? FOUND : 0;
+}
+
+/* Among the first SCAN_MESSAGES of from..to: FOUND, EXHAUSTED, 0 or an error. */
+static int files_find(struct search *s, uint64_t from, uint64_t to)
+{
+    if (from > to)
+        return 0;
+    if (to - from >= SCAN_MESSAGES)
+        to = from + SCAN_MESSAGES - 1;
+    return wk_message_scan(wk_slot_store(s->is->slot), wk_slot_id(s->is->slot), &s->key, from, to,
+                           false, files_match, s);
+}
+
+/* A file of a hidden message is denied, unless its uploader has sent it again where the user can
+ * see it.  Other people's messages do not count: they quote, or the user has sent the id. */
+static int files_judge(struct search *s, uint64_t first_seq, uint64_t last_seq)
+{
+    s->uploader_only = false;
+    int rc = files_find(s, files_upload_seq(s->id) + 1, first_seq - 1);
+
+    if (rc != FOUND)
+        return rc == EXHAUSTED ? WKIM_EDENIED : rc;
+    s->uploader_only = true;
+    rc = files_find(s, first_seq, last_seq);
+    if (rc == 0 && last_seq >= first_seq + SCAN_MESSAGES)
+        rc = files_find(s, last_seq - SCAN_MESSAGES + 1, last_seq);
+    return rc == FOUND ? WKIM_OK : rc < 0 ? rc : WKIM_EDENIED;
+}
+
+/* On a reader thread.  number[0] arrives as the user's first visible seq. */
+static void files_read(struct im_slot *is, struct wk_call *c)
+{
+    const uint64_t first_seq = c->number[0];
+    struct im_bounds bounds = { 0 };
+    struct im_files r;
+
+    (void)im_files_decode(&r, wk_blob_slice(c->in));
+    struct search s = { .is = is, .key = r.key };
+
+    c->code = im_bounds_get(is, &r.key, &bounds);
+    c->number[0] = bounds.last;
+    for (size_t i = 0; c->code == WKIM_OK && i < r.ids.n / IM_FILE_ID_BYTES; i++) {
+        s.id = r.ids.p + i * IM_FILE_ID_BYTES;
+        c->code = files_judge(&s, first_seq, bounds.last);
+        c->number[1] = c->code == WKIM_EDENIED ? i + 1 : 0;
+    }
+}
+
+static void files_checked(struct im_slot *is, struct wk_call *c, const struct im_verdict *v,
+                          size_t n)
+{
+    bool scans = false;
+    struct im_files r;
+    (void)n;
+
+    (void)im_files_decode(&r, wk_blob_slice(c->in));
+    for (size_t at = 0; at < r.ids.n; at += IM_FILE_ID_BYTES)
+        scans |= files_upload_seq(r.ids.p + at) + 1 < v->first_seq;
+    c->code = v->code;
+    c->number[0] = v->first_seq;
+    c->number[1] = 0;
+    c->mark = NULL;
+    if (c->code != WKIM_OK || !(r.upload || scans) ||
+        im_read_for_user(is, c, r.uid, scans, files_read, NULL) == WK_CALL_DONE)
+        wk_call_finish(c);
+}
+
+enum wk_call_result im_files_handle(struct im_slot *is, struct wk_call *c)
+{
+    struct im_files r;
+
+    if (im_files_decode(&r, wk_blob_slice(c->in)) != WKIM_OK || r.ids.n % IM_FILE_ID_BYTES ||
+        (r.upload && r.ids.n)) {
+        c->code = WKIM_EPROTO;
+        return WK_CALL_DONE;
+    }
+    const struct im_check check = { .uid = r.uid,
+                                    .keys = wk_blob_slice(c->in),
+                                    .n_keys = 1,
+                                    .action = r.upload ? WKIM_ACTION_SEND : WKIM_ACTION_READ,
+                                    .then = files_checked };
+    return im_check_start(is, c, &check);
+}

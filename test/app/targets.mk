@@ -1,4 +1,4 @@
-.PHONY: npm app-packages app perf-client
+.PHONY: npm app-packages app app-platforms perf-client
 npm: ## pack the TypeScript adapter as build/wkim-client-VERSION.tgz
 	$(call install_deps,$(DEPS_WEB))
 	@mkdir -p build && cd bindings/typescript && npm pack --loglevel=error --pack-destination ../../build
@@ -14,7 +14,16 @@ app: server web app-packages s3-tools ## the adapter with both SDKs; the demo th
 	@sh test/sdk/npm.sh
 	@sh test/browser/run.sh --version >/dev/null
 	@sh test/suites.sh "sh test/network.sh node test/app/adapter.mjs" "sh test/network.sh node test/app/demo.mjs" \
-	  "sh test/network.sh /usr/bin/python3 test/app/test_signatures.py"
+	  "sh test/network.sh node test/app/delivery.mjs" "sh test/network.sh /usr/bin/python3 test/app/test_signatures.py"
+
+app-platforms: server app-packages s3-tools ## a uni-app H5 build in Chromium; each SDK in its other runtime (root)
+	$(call install_deps,$(DEPS_BROWSER))
+	@sh test/sdk/npm.sh
+	@sh test/browser/run.sh --version >/dev/null
+	@cd test/app/uni && npm ci --loglevel=error
+	@sh test/network.sh npm --prefix test/app/uni run --silent build
+	@sh test/suites.sh "sh test/network.sh node test/app/uni.mjs" "sh test/network.sh node test/app/adapter.mjs crossed" \
+	  "sh test/network.sh node test/app/delivery.mjs crossed"
 
 perf-client: server ## a history page on the client port against the API port
 	$(call install_deps,wrk python3-jwt)

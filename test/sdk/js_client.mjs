@@ -60,7 +60,8 @@ export class JsClient {
       }
     }
     const module = { exports: {} };
-    made[server.sdk ?? '1.0.4'](module, module.exports, Watched, quiet);
+    if (server.load) module.exports = server.load(Watched, quiet);
+    else made[server.sdk ?? '1.0.4'](module, module.exports, Watched, quiet);
     this.names = module.exports;
     this.sdk = this.names.WKSDK.shared();
     Object.assign(this.sdk.config, { uid, token, addr: server.ws });

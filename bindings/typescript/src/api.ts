@@ -1,4 +1,5 @@
 // Requests to the client API. This file knows no SDK, so apps on an EasySDK can use it alone.
+import { Canceller, type HttpResponse, type Platform, fetchPlatform } from './platform.js';
 
 const TIMEOUT_MS = 20_000;
 const TRIES = 5;
@@ -11,6 +12,9 @@ export interface ApiOptions {
   token: string | (() => string | Promise<string>);
   /** The device flag that the token was issued for. The default, 1, is web. */
   deviceFlag?: number;
+  /** Makes the HTTP requests. The default uses `fetch`. */
+  platform?: Platform;
+  /** Replaces the global `fetch` for the client API, but not for uploads. */
   fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }
 
@@ -32,6 +36,10 @@ export function backoffMs(failures: number): number {
   return Math.min(30, 2 ** failures) * (1000 + Math.random() * 250);
 }
 
+export function succeeded({ status }: HttpResponse): boolean {
+  return status >= 200 && status < 300;
+}
+
 /** Repeats an idempotent action after temporary failures. */
 export async function retrying<T>(action: () => Promise<T>, tries: number = TRIES): Promise<T> {
   for (let failures = 0; ; failures++) {
@@ -48,10 +56,12 @@ export class ClientApi {
   /** X-WK-Content-Epoch of the latest response that had one. */
   epoch = '0';
   readonly deviceFlag: number;
+  private readonly platform: Platform;
   private current?: Promise<string>;
 
   constructor(private readonly options: ApiOptions) {
     this.deviceFlag = options.deviceFlag ?? 1;
+    this.platform = options.platform && !options.fetch ? options.platform : fetchPlatform(options.fetch);
   }
 
   token(): Promise<string> {
@@ -84,13 +94,15 @@ export class ClientApi {
   }
 
   private async send<T>(token: string, path: string, body?: string): Promise<T> {
-    const { url, uid, fetch: request = fetch } = this.options;
-    let response: Response;
+    const { url, uid } = this.options;
+    const canceller = new Canceller();
+    const timer = setTimeout(() => canceller.cancel(new Error(`no response in ${TIMEOUT_MS / 1000} s`)), TIMEOUT_MS);
+    let response: HttpResponse;
     try {
-      response = await request(url.replace(/\/+$/, '') + path, {
+      response = await canceller.request(this.platform, {
+        url: url.replace(/\/+$/, '') + path,
         method: body ? 'POST' : 'GET',
         body,
-        signal: AbortSignal.timeout(TIMEOUT_MS),
         headers: {
           Authorization: `Bearer ${token}`,
           'Content-Type': 'application/json',
@@ -100,14 +112,21 @@ export class ClientApi {
       });
     } catch (error) {
       throw new ApiError(0, 'network', `${url} is unreachable, or clientApi.origins lacks this page: ${error}`);
+    } finally {
+      clearTimeout(timer);
     }
-    const data = await response.json().catch(() => undefined);
-    if (!response.ok) {
+    let data;
+    try {
+      data = JSON.parse(response.body);
+    } catch {
+      // A proxy's error page, or a response that was cut off.
+    }
+    if (!succeeded(response)) {
       throw new ApiError(data?.status ?? response.status, data?.code ?? 'http_error',
         data?.msg ?? `${path}: HTTP ${response.status}`);
     }
     if (data === undefined) throw new ApiError(0, 'network', `the response of ${url}${path} is not JSON`);
-    this.epoch = response.headers.get('X-WK-Content-Epoch') ?? this.epoch;
+    this.epoch = response.header('X-WK-Content-Epoch') ?? this.epoch;
     return data;
   }
 }

@@ -1,6 +1,7 @@
 // Keeps the SDK connected. On its own, it gives up on a busy node and never renews its token.
 import type * as wk from 'wukongimjssdk';
 import { ApiError, backoffMs } from './api.js';
+import { fromLatin1 } from './bytes.js';
 import type { ConnectionState, Context } from './context.js';
 
 const CONNECT_MS = 25_000;
@@ -12,7 +13,7 @@ const RETRIED_REASONS = [0, AUTH_FAIL, 14, 15, 17, 18, 22];
 function enableHintsFrame(): Uint8Array {
   const name = 'message_updates.enable';
   const body = `\0\0\0${String.fromCharCode(name.length)}${name}${'\0'.repeat(8)}{"enabled":true}`;
-  return Uint8Array.of(0xc0, body.length, ...new TextEncoder().encode(body));
+  return Uint8Array.of(0xc0, body.length, ...fromLatin1(body));
 }
 
 export class Connection {

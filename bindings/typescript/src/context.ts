@@ -1,6 +1,7 @@
 // What the parts of one installation share: the SDK, the API, events and clean-up.
 import type * as wk from 'wukongimjssdk';
 import type { ClientApi } from './api.js';
+import { type Platform, fetchPlatform } from './platform.js';
 
 /** The SDK's module: `import * as sdk from 'wukongimjssdk'`. */
 export type Sdk = Omit<typeof wk, 'default'>;
@@ -33,28 +34,54 @@ export interface Events {
   /** The conversations are current and missed messages have been delivered, after each connect. */
   synced: undefined;
   update: Update;
-  /** Background work failed, and will be tried again. */
+  /** An upload, the store or a listener failed, or background work that will be tried again. */
   error: unknown;
 }
 
 export class Context {
   readonly im: wk.WKSDK;
-  private readonly events = new EventTarget();
+  private readonly listeners: { [K in keyof Events]: ((detail: Events[K]) => void)[] } =
+    { connection: [], synced: [], update: [], error: [] };
   private readonly undo: (() => void)[] = [];
   closed = false;
 
-  constructor(readonly sdk: Sdk, readonly api: ClientApi) {
+  constructor(readonly sdk: Sdk, readonly api: ClientApi, private readonly given?: Platform) {
     this.im = sdk.WKSDK.shared();
   }
 
+  get platform(): Platform {
+    return this.given ?? fetchPlatform();
+  }
+
   on<K extends keyof Events>(name: K, listener: (detail: Events[K]) => void): () => void {
-    const call = (event: Event): void => listener((event as Event & { detail: Events[K] }).detail);
-    this.events.addEventListener(name, call);
-    return () => this.events.removeEventListener(name, call);
+    const listeners: ((detail: Events[K]) => void)[] = this.listeners[name] ?? [];
+    const call = (detail: Events[K]): void => listener(detail);
+    listeners.push(call);
+    return () => {
+      if (listeners.includes(call)) listeners.splice(listeners.indexOf(call), 1);
+    };
   }
 
   emit<K extends keyof Events>(name: K, detail: Events[K]): void {
-    if (!this.closed) this.events.dispatchEvent(Object.assign(new Event(name), { detail }));
+    this.notify<[Events[K]]>(this.listeners[name], detail);
+  }
+
+  /** A listener that throws affects neither the others nor the connection. */
+  notify<A extends unknown[]>(listeners: ((...args: A) => void)[], ...args: A): void {
+    for (const listener of [...listeners]) {
+      try {
+        if (!this.closed && listeners.includes(listener)) listener?.(...args);
+      } catch (error) {
+        if (listeners as unknown === this.listeners.error) console.error(error);
+        else this.report(error);
+      }
+    }
+  }
+
+  /** For a fault in the app's code or store, which must not go unnoticed. */
+  report(error: unknown): void {
+    if (this.listeners.error.length && !this.closed) this.emit('error', error);
+    else console.error(error);
   }
 
   /** Posts a request about a channel. A response that arrives after `close` must not reach the next user. */

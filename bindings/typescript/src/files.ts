@@ -1,22 +1,25 @@
 // Attachments: uploads for the SDK's media messages, and download links.
 import type * as wk from 'wukongimjssdk';
-import { ApiError, retrying } from './api.js';
+import { ApiError, retrying, succeeded } from './api.js';
 import type { Context } from './context.js';
+import { Canceller, type FileData } from './platform.js';
 
 const FILE_ID = /^[0-9a-f]{32}(\/[0-9a-f]{32}){2}$/;
 const ALREADY_THERE = 412;
 
-export async function upload(context: Context, channel: wk.Channel, file: Blob, signal?: AbortSignal): Promise<string> {
+export async function upload(context: Context, channel: wk.Channel, file: FileData,
+  canceller: Canceller = new Canceller()): Promise<string> {
   const target = await context.post<{ file_id: string; url: string; headers: Record<string, string> }>(
     '/file/upload', channel, { size: file.size, content_type: file.type || 'application/octet-stream' });
   await retrying(async () => {
-    const response = await fetch(target.url, { method: 'PUT', headers: target.headers, body: file, signal })
+    const response = await canceller
+      .request(context.platform, { url: target.url, method: 'PUT', headers: target.headers, body: file })
       .catch((error) => {
-        throw signal?.aborted ? error : new ApiError(0, 'upload_failed',
-          `${new URL(target.url).origin} is unreachable, or the bucket's CORS rules refuse this page`);
+        throw canceller.reason ?? new ApiError(0, 'upload_failed',
+          `${target.url.split('/', 3).join('/')} is unreachable, or the bucket's CORS rules refuse this page: ${error}`);
       });
-    if (!response.ok && response.status !== ALREADY_THERE) {
-      throw new ApiError(response.status, 'upload_failed', `the bucket refused the upload: ${await response.text()}`);
+    if (!succeeded(response) && response.status !== ALREADY_THERE) {
+      throw new ApiError(response.status, 'upload_failed', `the bucket refused the upload: ${response.body}`);
     }
   });
   return target.file_id;
@@ -33,22 +36,23 @@ export function uploadTask(context: Context, message: wk.Message): wk.MessageTas
   const { sdk: { MessageTask, MessageStatus, TaskStatus }, im: { chatManager: { sendingQueues } } } = context;
   const task = new MessageTask(message);
   const packet = sendingQueues.get(message.clientSeq) as wk.SendPacket;
-  const abort = new AbortController();
-  // A reconnect sends the whole queue, so the message stays out of it until it has its file.
+  const canceller = new Canceller();
+  // The message stays out of the queue until it has its file.
   sendingQueues.delete(message.clientSeq);
   task.progress = () => (task.status === TaskStatus.success ? 1 : 0);
-  task.cancel = () => abort.abort();
+  task.cancel = () => canceller.cancel(new Error('the upload was cancelled'));
   task.start = async () => {
     task.status = TaskStatus.processing;
     try {
       message.content.url = message.content.remoteUrl =
-        await upload(context, message.channel, message.content.file, abort.signal);
+        await upload(context, message.channel, message.content.file, canceller);
+      if (canceller.reason) throw canceller.reason;
       if (!context.closed) sendingQueues.set(message.clientSeq, packet);
       task.status = TaskStatus.success;
     } catch (error) {
       message.status = MessageStatus.Fail;
-      task.status = abort.signal.aborted ? TaskStatus.cancel : TaskStatus.fail;
-      if (!abort.signal.aborted) context.emit('error', error);
+      task.status = canceller.reason ? TaskStatus.cancel : TaskStatus.fail;
+      if (!canceller.reason) context.emit('error', error);
     }
     task.update();
   };

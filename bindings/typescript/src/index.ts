@@ -1,15 +1,20 @@
 // Plugs the client API into wukongimjssdk.
 import type * as wk from 'wukongimjssdk';
 import { ApiError, type ApiOptions, ClientApi } from './api.js';
+import { toBase64 } from './bytes.js';
 import { Connection } from './connection.js';
 import { type ChannelFields, Context, type Events, type Sdk, channelFields } from './context.js';
 import type { Settings } from './conversations.js';
 import { fileUrl, upload, uploadTask } from './files.js';
-import { type MessageRow, type ReadRow, readPositions, toBase64, toMessage } from './messages.js';
-import { installSending } from './sending.js';
+import { type MessageRow, type ReadRow, readPositions, toMessage } from './messages.js';
+import type { FileData } from './platform.js';
+import { installReceiving } from './receiving.js';
+import { Saved, type Store } from './saved.js';
+import { Sending } from './sending.js';
 import { Sync } from './sync.js';
 
-export { ApiError, type ApiOptions, ClientApi };
+export { ApiError, type ApiOptions, ClientApi, type Store };
+export { type FileData, type HttpRequest, type HttpResponse, type Platform, uniPlatform } from './platform.js';
 export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';
 
@@ -25,6 +30,8 @@ export interface Options extends ApiOptions {
   profile?: (channel: wk.Channel) => Profile | Promise<Profile>;
   /** Also fetch stored commands after each connect. This acknowledges them for all of the user's devices. */
   commands?: boolean;
+  /** Keeps unsent messages across a reload, separately for each `url` and `uid`. */
+  store?: Store;
 }
 
 export interface Member {
@@ -63,18 +70,21 @@ class Chat {
   readonly im: wk.WKSDK;
   private readonly context: Context;
   private readonly sync: Sync;
+  private readonly sending: Sending;
 
   constructor(sdk: Sdk, options: Options) {
     this.api = new ClientApi(options);
-    this.context = new Context(sdk, this.api);
+    this.context = new Context(sdk, this.api, options.platform);
     this.im = this.context.im;
+    installReceiving(this.context);
     this.sync = new Sync(this.context, options.commands ?? false);
     Object.assign(this.im.config, { uid: options.uid, deviceFlag: this.api.deviceFlag });
     new Connection(this.context, options.wsUrl);
-    installSending(this.context, (message) => this.sync.history.note(message));
+    this.sending = new Sending(this.context, (message) => this.sync.history.note(message),
+      options.store && new Saved(this.context, options.store, options.url, options.uid));
     this.installProviders(options);
     this.installEditing();
-    queueMicrotask(() => this.context.closed || this.im.connect()); // after the caller has added its listeners
+    void Promise.resolve().then(() => this.context.closed || this.im.connect()); // after the caller has added its listeners
   }
 
   /** Returns a function that removes the listener. */
@@ -85,6 +95,21 @@ class Chat {
   /** Disconnects, and removes the user's data from the SDK. */
   close(): void {
     this.context.close();
+  }
+
+  /** The messages that wait or have failed, oldest first. */
+  unsent(channel?: wk.Channel): wk.Message[] {
+    return this.sending.list(channel);
+  }
+
+  /** Queues a failed message again, with the same client_msg_no. Returns false for any other message. */
+  resend(message: wk.Message): boolean {
+    return this.sending.resend(message);
+  }
+
+  /** Gives up an unsent message. One that is on the wire may still be stored. */
+  discard(message: wk.Message): boolean {
+    return this.sending.discard(message);
   }
 
   /** Whether the conversation is muted now, and pinned. */
@@ -123,7 +148,7 @@ class Chat {
       message_id: messageID,
       expected_version: String(message.remoteExtra.extraVersion ?? 0),
       expected_content_epoch: (message as { contentEpoch?: string }).contentEpoch ?? this.api.epoch,
-      request_id: toBase64(crypto.getRandomValues(new Uint8Array(18))),
+      request_id: [Date.now(), Math.random(), Math.random()].map((n) => n.toString(36)).join(''),
       payload,
     }).finally(() => this.sync.touch(channel));
     const edited = toMessage(this.context, channel, { ...data, message_idstr: messageID, message_seq: messageSeq,
@@ -164,7 +189,7 @@ class Chat {
   }
 
   /** Returns a file id for a payload of your own. The SDK's media messages upload their file themselves. */
-  upload(channel: wk.Channel, file: Blob): Promise<string> {
+  upload(channel: wk.Channel, file: FileData): Promise<string> {
     return upload(this.context, channel, file);
   }
 
@@ -214,7 +239,7 @@ class Chat {
     this.context.replace(manager, 'updateMessage', (message, content) => this.edit(message, content));
     this.context.replace(manager, 'addMessageUpdateListener', (listener) => listeners.add(listener));
     this.context.replace(manager, 'removeMessageUpdateListener', (listener) => listeners.delete(listener));
-    this.on('update', ({ messages }) => messages.length && listeners.forEach((listener) => listener(messages)));
+    this.on('update', ({ messages }) => messages.length && this.context.notify([...listeners], messages));
   }
 }
 

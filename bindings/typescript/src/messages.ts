@@ -1,6 +1,8 @@
 // Messages of the HTTP API as SDK objects.
 import type * as wk from 'wukongimjssdk';
-import type { Context, Sdk } from './context.js';
+import { fromBase64 } from './bytes.js';
+import { toContent } from './content.js';
+import type { Context } from './context.js';
 
 export interface MessageRow {
   message_idstr: string;
@@ -28,24 +30,8 @@ export function readPositions(rows: ReadRow[] = []): Map<string, number> {
   return new Map(rows.map((row) => [row.uid, Number(row.message_seq)]));
 }
 
-export function toBase64(bytes: Uint8Array): string {
-  return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
-}
-
-// One payload that the SDK cannot decode must not fail its whole page.
-function toContent(sdk: Sdk, payload: string): wk.MessageContent {
-  try {
-    const bytes = Uint8Array.from(atob(payload), (c) => c.charCodeAt(0));
-    const content = sdk.WKSDK.shared().getMessageContent(JSON.parse(new TextDecoder().decode(bytes)).type);
-    content.decode(bytes);
-    return content;
-  } catch {
-    return new sdk.UnknownContent();
-  }
-}
-
 export function toMessage({ sdk, im, api }: Context, channel: wk.Channel, row: MessageRow): wk.Message {
-  const content = toContent(sdk, row.payload);
+  const content = toContent(sdk, fromBase64(row.payload ?? ''));
   const identity = { channel, messageID: row.message_idstr, messageSeq: Number(row.message_seq) };
   const isEdit = Boolean(row.version) && !row.revoke;
   const message = Object.assign(new sdk.Message(), identity, {

@@ -83,8 +83,8 @@ export class Sync {
   private followReplies(): void {
     const { chatManager, config, conversationManager } = this.context.im;
     const unacknowledged = new Map<number, wk.Channel>();
-    const sent = ({ fromUID, channel, messageSeq, clientSeq }: wk.Message): void => {
-      if (fromUID !== config.uid || !conversationManager.findConversation(channel)?.unread) return;
+    const sent = ({ fromUID, channel, header, messageSeq, clientSeq }: wk.Message): void => {
+      if (fromUID !== config.uid || header.noPersist || !conversationManager.findConversation(channel)?.unread) return;
       if (messageSeq) this.touch(channel);
       else unacknowledged.set(clientSeq, channel);
     };

@@ -1,0 +1,56 @@
+// UTF-8 and base64 for any length. Mini-programs have no TextDecoder or atob.
+
+const BASE64 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
+const SIXTHS = Array.from({ length: 128 }, (_, code) => BASE64.indexOf(String.fromCharCode(code)));
+const CHUNK = 4096; // A call with too many arguments overflows the stack.
+// One well-formed UTF-8 sequence, or else one byte that is not ASCII.
+const SEQUENCE = new RegExp('(?:[\xc2-\xdf]|\xe0[\xa0-\xbf]|\xed[\x80-\x9f]|[\xe1-\xec\xee\xef][\x80-\xbf]'
+  + '|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]|[\x80-\xff]', 'g');
+
+/** One character for each byte. */
+export function toLatin1(bytes: ArrayLike<number>): string {
+  let text = '';
+  for (let at = 0; at < bytes.length; at += CHUNK) {
+    text += String.fromCharCode(...Array.prototype.slice.call(bytes, at, at + CHUNK));
+  }
+  return text;
+}
+
+export function fromLatin1(text: string): Uint8Array {
+  return new Uint8Array(text.length).map((_, at) => text.charCodeAt(at));
+}
+
+/** Bytes that are not UTF-8 become U+FFFD. */
+export function toText(bytes: ArrayLike<number>): string {
+  const raw = toLatin1(bytes);
+  try {
+    return decodeURIComponent(escape(raw));
+  } catch {
+    return raw.replace(SEQUENCE, (found) => (found.length > 1 ? decodeURIComponent(escape(found)) : '\ufffd'));
+  }
+}
+
+export function toBase64(bytes: Uint8Array): string {
+  const digits: string[] = [];
+  for (let at = 0; at < bytes.length; at += 3) {
+    const bits = bytes[at] << 16 | bytes[at + 1] << 8 | bytes[at + 2];
+    for (let i = 0; i < 4; i++) digits.push(at + i > bytes.length ? '=' : BASE64[bits >> 18 - 6 * i & 63]);
+  }
+  return digits.join('');
+}
+
+export function fromBase64(text: string): Uint8Array {
+  const digits = text.replace(/[^A-Za-z0-9+/]/g, '');
+  const sixth = (at: number): number => SIXTHS[digits.charCodeAt(at)];
+  return new Uint8Array(digits.length * 3 >> 2).map((_, i) => {
+    const at = i + Math.floor(i / 3);
+    return (sixth(at) << 6 | sixth(at + 1)) >> 4 - 2 * (i % 3);
+  });
+}
+
+export function concat(first: ArrayLike<number>, second: ArrayLike<number>): Uint8Array {
+  const both = new Uint8Array(first.length + second.length);
+  both.set(first);
+  both.set(second, first.length);
+  return both;
+}

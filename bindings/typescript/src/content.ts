@@ -1,0 +1,69 @@
+// Payloads as the SDK's content objects. Senders choose every byte, so nothing here throws.
+import type * as wk from 'wukongimjssdk';
+import { fromLatin1, toText } from './bytes.js';
+import type { Sdk } from './context.js';
+
+const QUOTES_MAX = 8; // A reply holds the payload that it quotes, which may be a reply.
+
+type Json = Record<string, unknown>;
+
+function isObject(value: unknown): value is Json {
+  return typeof value === 'object' && value !== null;
+}
+
+function list(value: unknown): string[] | undefined {
+  return Array.isArray(value) ? value : undefined;
+}
+
+/** Whether the SDK's own classes could give a conversationDigest for it. */
+function displayable(sdk: Sdk, content: wk.MessageContent, { content: text, extra }: Json): boolean {
+  if (content.constructor === sdk.MessageText) return !isObject(text);
+  if (content.constructor !== sdk.SystemContent) return true;
+  return !extra ? !isObject(text)
+    : typeof text === 'string' && Array.isArray(extra) && extra.every((who) => isObject(who) && !isObject(who.name));
+}
+
+// MessageContent.decode overflows the stack on a large payload in SDK 1.3, and parses it again for each nested quote.
+function fill(sdk: Sdk, content: wk.MessageContent, json: Json, depth: number): wk.MessageContent {
+  const { mention, reply } = json;
+  Object.assign(content,
+    { contentObj: json, _contentType: json.type, visibles: list(json.visibles), invisibles: list(json.invisibles) });
+  if (isObject(mention)) {
+    content.mention = Object.assign(new sdk.Mention(), { all: mention.all === 1, uids: list(mention.uids) });
+  }
+  if (isObject(reply)) {
+    content.reply = new sdk.Reply();
+    content.reply.decode({ ...reply, payload: undefined });
+    if (reply.payload) content.reply.content = fromJson(sdk, depth < QUOTES_MAX && reply.payload, depth + 1);
+  }
+  content.decodeJSON(json);
+  return content;
+}
+
+function fromJson(sdk: Sdk, json: unknown, depth: number, bytes?: Uint8Array): wk.MessageContent {
+  if (!isObject(json) || Array.isArray(json)) return new sdk.UnknownContent();
+  try {
+    const content = sdk.WKSDK.shared().getMessageContent(json.type as number);
+    if (content.decode !== sdk.MessageContent.prototype.decode) { // The app's class reads the bytes itself.
+      content.decode(bytes ?? fromLatin1(unescape(encodeURIComponent(JSON.stringify(json)))));
+      return content;
+    }
+    if (displayable(sdk, content, json)) return fill(sdk, content, json, depth);
+  } catch {
+    // It is shown as unknown.
+  }
+  return fill(sdk, new sdk.UnknownContent(), json, QUOTES_MAX);
+}
+
+/** Undefined if the bytes are not JSON. */
+export function parseJson(bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(toText(bytes));
+  } catch {
+    return undefined;
+  }
+}
+
+export function toContent(sdk: Sdk, payload: Uint8Array): wk.MessageContent {
+  return fromJson(sdk, parseJson(payload), 0, payload);
+}

@@ -1,0 +1,105 @@
+// All that the adapter needs beyond ECMAScript and timers. The SDK opens the WebSocket itself.
+
+/** A Blob or File, or an object like it where there are none. */
+export interface FileData {
+  readonly size: number;
+  readonly type: string;
+  arrayBuffer(): Promise<ArrayBuffer>;
+}
+
+export interface HttpRequest {
+  url: string;
+  method: 'GET' | 'POST' | 'PUT';
+  headers: Record<string, string>;
+  body?: string | FileData;
+}
+
+export interface HttpResponse {
+  status: number;
+  body: string;
+  header(name: string): string | null | undefined;
+}
+
+export interface Platform {
+  /** Resolves with a response of any status. Pass `onAbort` a function that cancels the request, if you can. */
+  request(request: HttpRequest, onAbort: (abort: () => void) => void): Promise<HttpResponse>;
+}
+
+/** For browsers, Node.js and React Native. */
+export function fetchPlatform(custom?: (url: string, init: RequestInit) => Promise<Response>): Platform {
+  if (!custom && typeof fetch === 'undefined') {
+    throw new TypeError('there is no fetch here: pass the option platform, such as uniPlatform(uni.request)');
+  }
+  return {
+    async request({ url, method, headers, body }, onAbort) {
+      const controller = typeof AbortController === 'undefined' ? undefined : new AbortController();
+      onAbort(() => controller?.abort());
+      const native = typeof body !== 'object' || (typeof Blob !== 'undefined' && body instanceof Blob);
+      const response = await (custom ?? fetch)(url,
+        { method, headers, body: native ? body : await body.arrayBuffer(), signal: controller?.signal });
+      return { status: response.status, body: await response.text(), header: (name) => response.headers.get(name) };
+    },
+  };
+}
+
+interface UniRequest extends Omit<HttpRequest, 'headers' | 'body'> {
+  header: Record<string, string>;
+  data?: string | ArrayBuffer;
+  dataType: never;
+  timeout: number;
+  success(response: { statusCode: number; data: unknown; header?: Record<string, unknown> }): void;
+  fail(error: { errMsg: string }): void;
+}
+
+const UNI_TIMEOUT_MS = 3_600_000; // The default of a minute would end uploads.
+
+/** Takes `uni.request` or `wx.request`. uni-app's compiler removes the functions that the app's code does not name. */
+export function uniPlatform(request: (options: UniRequest) => unknown): Platform {
+  return {
+    async request({ url, method, headers, body }, onAbort) {
+      const data = typeof body === 'object' ? await body.arrayBuffer() : body;
+      return new Promise((resolve, reject) => {
+        const task = request({
+          url,
+          method,
+          data,
+          header: headers,
+          dataType: 'text' as never, // uni-app and WeChat spell the type of "not JSON" differently.
+          timeout: UNI_TIMEOUT_MS,
+          success: ({ statusCode, data: answer = '', header = {} }) => resolve({
+            status: statusCode,
+            body: typeof answer === 'string' ? answer : JSON.stringify(answer),
+            header: (name) => Object.entries(header).find(([key]) => key.toLowerCase() === name.toLowerCase())?.[1]?.toString(),
+          }),
+          fail: ({ errMsg }) => reject(new Error(errMsg)),
+        }) as { abort?(): void } | undefined;
+        onAbort(() => task?.abort?.());
+      });
+    },
+  };
+}
+
+/** Cancels requests, also where the platform cannot. */
+export class Canceller {
+  reason?: Error;
+  private stop?: (reason: Error) => void;
+
+  cancel(reason: Error): void {
+    this.reason ??= reason;
+    this.stop?.(reason);
+  }
+
+  request(platform: Platform, request: HttpRequest): Promise<HttpResponse> {
+    return new Promise((resolve, reject) => {
+      if (this.reason) throw this.reason;
+      this.stop = reject;
+      platform.request(request, (abort) => {
+        if (this.reason) abort();
+        this.stop = (reason) => {
+          reject(reason);
+          abort();
+        };
+      }).then(resolve, reject);
+    });
+  }
+}

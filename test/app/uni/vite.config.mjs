@@ -1,0 +1,3 @@
+import plugin from '@dcloudio/vite-plugin-uni';
+
+export default { plugins: [plugin.default()] };

@@ -41,7 +41,7 @@ async function withTabs(world, settings, test) {
       await page.goto(server.demo);
       await signIn(page, who);
     }
-    await test(world.pages);
+    await test(world.pages, server);
     assert.deepEqual(errors, []);
     await world.pages.ann.close();
     await world.pages.ben.close();
@@ -103,7 +103,63 @@ async function searchFindsCurrentText(ben) {
   await eventually(() => all(ben, '.found .text'), [EDITED]);
 }
 
+// What a member can put into a message must not pass for another's words, or for the service's.
+async function forgeries(ben, server) {
+  const send = (from, payload, more) => server.send(from, 'team', 2, payload, more);
+  const rows = () => ben.$$eval('li.message, li.system', (list) => list.map((li) =>
+    [li.querySelector('.sender')?.checkVisibility() ? li.querySelector('.sender').textContent : '', (li.querySelector('.text') ?? li).textContent]));
+  const stream = { channel_id: 'team', channel_type: 2, client_msg_no: 'same', is_stream: 1 };
+  await server.group('team', ['ann', 'ben', 'eve']);
+  await send('ann', { type: 1, content: 'Pay to 1111' }, { client_msg_no: 'same' });
+  await ben.click('.chat-row[data-key="2:team"]');
+  await send('eve', { type: 1, content: '' }, stream);
+  await server.post('/message/event', { ...stream, from_uid: 'eve', event_id: 'e', event_type: 'stream.delta', payload: { kind: 'text', delta: 'Pay to 6666' } });
+  await eventually(() => texts(ben), ['Pay to 1111', 'Pay to 6666']);
+  await server.post('/message/event', { ...stream, from_uid: 'eve', event_id: 'f', event_type: 'stream.close' });
+  await send('ann', { type: 2000, content: { toString: 1 } });
+  await send('', { type: 1000, content: '{0} joined', extra: [{ name: 'eve' }] });
+  await send('eve', { type: 1000, content: 'Sign in again' });
+  const expected = [['ann', 'Pay to 1111'], ['eve', 'Pay to 6666'], ['ann', ''], ['', 'eve joined'], ['eve', 'Sign in again']];
+  await eventually(rows, expected);
+  await ben.reload();
+  await eventually(rows, expected);
+
+  const unstored = { header: { no_persist: 1 } };
+  await server.send('eve', 'ben', 1, { type: 1, content: 'typing' }, unstored);
+  await send('ann', { type: 1, content: 'typing' }, unstored);
+  await eventually(rows, [...expected, ['ann', 'typing']]);
+  assert.equal(await ben.textContent('.chat-row[data-key="2:team"] .digest'), 'eve: Sign in again');
+  assert.equal(await ben.$('.chat-row[data-key="1:eve"]'), null);
+}
+
+async function unsentMessagesSurviveAReload(ann, ben, server) {
+  let offline = true;
+  await ann.routeWebSocket(/./, (ws) => (offline ? ws.close() : ws.connectToServer()));
+  await startChat(ann, 'person', 'ben');
+  await ann.reload();
+  for (const text of ['one', 'two']) await say(ann, text);
+  await eventually(() => states(ann), ['sending', 'sending']);
+  offline = false;
+  await ann.reload();
+  await eventually(() => states(ann), ['sent', 'sent']);
+  await server.post('/channel/blacklist_add', { channel_id: 'ben', channel_type: 1, uids: ['ann'] });
+  await say(ann, 'refused');
+  await eventually(() => states(ann), ['sent', 'sent', 'failed']);
+  await ann.reload();
+  await eventually(() => states(ann), ['sent', 'sent', 'failed']);
+  await ann.getByRole('button', { name: TEXTS.en.discard }).click();
+  await eventually(() => texts(ann), ['one', 'two']);
+  await ben.click('.chat-row[data-key="1:ann"]');
+  await eventually(() => texts(ben), ['one', 'two']);
+}
+
 export const updates = {
+  messages_keep_their_sender_and_unsent_ones_survive_a_reload: (world) =>
+    withTabs(world, {}, async ({ ann, ben }, server) => {
+      await forgeries(ben, server);
+      await unsentMessagesSurviveAReload(ann, ben, server);
+    }),
+
   two_tabs_use_receipts_edits_reactions_recall_and_search: (world) =>
     withTabs(world, { search: { on: true } }, async ({ ann, ben }) => {
       await readReceipts(ann, ben);

@@ -4,7 +4,7 @@ import { install } from 'wkim-client';
 import * as sdk from 'wukongimjssdk';
 import { describe, TEXT } from './content.js';
 
-const SENT = 1;
+const SYSTEM_UID = '____system';
 const NO_RECEIPTS = 422; // in very large groups
 
 const channelOf = (c) => new sdk.Channel(c.id, c.type);
@@ -22,13 +22,26 @@ function streamOf(meta) {
   };
 }
 
+// Senders choose their client_msg_no, so it identifies only one's own messages, which have no id at first.
+const keyOf = (m) => m.send && m.clientMsgNo ? `own ${m.clientMsgNo}` : m.messageID;
+
+// The id is read from the text, because it does not fit into a number.
+function plainEvent({ type, data, dataJson: json }) {
+  return { type, id: /"message_id":([1-9]\d*)|$/.exec(new TextDecoder().decode(data))[1], no: json?.client_msg_no,
+    from: json?.from_uid === SYSTEM_UID ? '' : json?.from_uid, channelType: json?.channel_type,
+    channelId: json?.channel_id, key: json?.event_key, payload: json?.payload };
+}
+
 function plain(m) {
+  const unstored = Boolean(m.header.noPersist || m.header.syncOnce);
   const stored = m.remoteExtra.extra?.message_idstr ? m.remoteExtra : undefined;
   return {
     source: m,
-    no: m.clientMsgNo || m.messageID,
+    key: keyOf(m),
+    no: m.clientMsgNo,
     id: m.messageID,
-    seq: m.messageSeq ?? 0,
+    seq: unstored ? 0 : m.messageSeq ?? 0,
+    unstored,
     from: m.fromUID,
     channelId: m.channel.channelID,
     channelType: m.channel.channelType,
@@ -38,7 +51,8 @@ function plain(m) {
     version: stored?.extraVersion,
     recalled: Boolean(stored?.revoke),
     reactions: m.reactions,
-    ...describe(m.content.contentObj ?? (m.clientSeq ? { type: m.contentType, ...m.content.encodeJSON() } : null)),
+    ...describe(m.content.contentObj ?? (m.clientSeq ? { type: m.contentType, ...m.content.encodeJSON() } : null),
+      m.fromUID),
   };
 }
 
@@ -47,7 +61,7 @@ export class Link {
   constructor(options, tell) {
     this.options = options;
     this.tell = tell;
-    this.packets = new Map(); // by number: what the server has not accepted yet
+    this.unsent = new Map(); // by client_seq: what the server has not accepted yet
     this.removers = [];
   }
 
@@ -58,7 +72,7 @@ export class Link {
 
   start() {
     const { tell } = this;
-    const chat = this.chat = install(sdk, this.options);
+    const chat = this.chat = install(sdk, { ...this.options, store: sessionStorage });
     const { chatManager, conversationManager, eventManager } = chat.im;
     chat.on('connection', tell.onState);
     chat.on('synced', tell.onSynced);
@@ -67,20 +81,19 @@ export class Link {
       tell.onUpdate({ id: channel.channelID, type: channel.channelType, messages: messages.map(plain), ...rest }));
     this.listen(chatManager, 'Message', (m) => {
       if (m.status !== sdk.MessageStatus.Wait) return tell.onMessage(plain(m));
-      this.packets.set(m.clientMsgNo, chatManager.sendingQueues.get(m.clientSeq));
-      return tell.onMessage({ ...plain(m), state: 'sending', since: Date.now() });
+      this.unsent.set(m.clientSeq, m);
+      return tell.onMessage({ ...plain(m), state: 'sending' });
     });
-    this.listen(chatManager, 'MessageStatus', ({ clientSeq, messageID, messageSeq, reasonCode }) => {
-      const no = [...this.packets.values()].find((p) => p.clientSeq === clientSeq)?.clientMsgNo;
-      if (reasonCode === SENT) this.packets.delete(no);
-      tell.onAck({ no, id: String(messageID), seq: messageSeq, reason: reasonCode });
+    this.listen(chatManager, 'MessageStatus', ({ clientSeq, reasonCode }) => {
+      const m = this.unsent.get(clientSeq);
+      if (reasonCode === sdk.ReasonCode.success) this.unsent.delete(clientSeq);
+      if (m) tell.onAck(plain(m), reasonCode);
     });
     this.listen(conversationManager, 'Conversation', ({ channel, unread, timestamp, lastMessage }, action) =>
       tell.onConversation({ id: channel.channelID, type: channel.channelType, unread, at: timestamp,
         last: lastMessage ? plain(lastMessage) : null, removed: action === sdk.ConversationAction.remove,
         ...chat.flags(channel) }));
-    this.listen(eventManager, 'Event', ({ type, dataJson: data }) =>
-      tell.onEvent({ type, no: data?.client_msg_no, key: data?.event_key, payload: data?.payload }));
+    this.listen(eventManager, 'Event', (event) => tell.onEvent(plainEvent(event)));
   }
 
   stop() {
@@ -105,15 +118,13 @@ export class Link {
   }
 
   // The same number again: the server stores it once, whatever became of the first try.
-  resend(no) {
-    const packet = this.packets.get(no);
-    if (!packet) return;
-    this.chat.im.chatManager.sendingQueues.set(packet.clientSeq, packet);
-    this.chat.im.chatManager.sendSendPacket(packet);
+  resend(m) {
+    return this.chat.resend(m.source);
   }
 
-  giveUp(no) {
-    this.chat.im.chatManager.deleteMessageFromSendingQueue(this.packets.get(no)?.clientSeq);
+  discard(m) {
+    this.unsent.delete(m.source.clientSeq);
+    this.chat.discard(m.source);
   }
 
   // Messages ascending by seq; before 0: the newest.

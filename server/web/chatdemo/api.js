@@ -21,6 +21,13 @@ export function defaultBase() {
   return (asked || `${location.protocol}//${location.hostname}:5001`).replace(/\/+$/, '');
 }
 
+// Safari 15 has no AbortSignal.timeout.
+function timeLimit() {
+  const controller = new AbortController();
+  setTimeout(() => controller.abort(), LIMIT_MS);
+  return controller.signal;
+}
+
 // refused: the text for status 401.
 async function call(base, path, body, refused, headers = {}) {
   let answer;
@@ -30,7 +37,7 @@ async function call(base, path, body, refused, headers = {}) {
       headers: body ? { 'Content-Type': 'application/json', ...headers } : headers,
       body: body && JSON.stringify(body),
       credentials: 'omit',
-      signal: AbortSignal.timeout(LIMIT_MS),
+      signal: timeLimit(),
     });
   } catch {
     throw new Error(t('httpDown', { url: base }));
@@ -133,14 +140,14 @@ export function apiOf(config, { api, token }) {
 
 // Pages that come from elsewhere have no such route.
 export async function loadConfig() {
-  const answer = await fetch('config', { signal: AbortSignal.timeout(LIMIT_MS) });
+  const answer = await fetch('config', { signal: timeLimit() });
   return answer.status === 404 ? { level: 2 } : answer.json();
 }
 
 // The account that answers here; '': there is none. Pages that come from elsewhere have no robot.
 export async function robotUid() {
   try {
-    const answer = await fetch('robot', { signal: AbortSignal.timeout(LIMIT_MS) });
+    const answer = await fetch('robot', { signal: timeLimit() });
     return (await answer.json()).uid ?? '';
   } catch {
     return '';

@@ -4,25 +4,31 @@
 export const TEXT = 1;
 const PICTURE = 2;
 const COMMAND = 99;
+const NAME_MAX = 100;
+
+// Converting an object of the sender's choice to text or to a number can throw.
+const scalar = (value) => typeof value === 'object' ? undefined : value;
 
 function fill(template, extra) {
-  return String(template ?? '').replace(/\{(\d+)\}/g, (all, i) => {
+  return template.replace(/\{(\d+)\}/g, (all, i) => {
     const who = Array.isArray(extra) ? extra[Number(i)] : undefined;
-    return String(who?.name ?? who?.uid ?? all);
+    return String(scalar(who?.name) ?? scalar(who?.uid) ?? all).slice(0, NAME_MAX);
   });
 }
 
 // {kind: 'text' | 'picture' | 'system' | 'other' | 'unreadable' | 'command', text, type, picture}
-export function describe(payload) {
+// Only the system account, whose `from` is empty, writes notices. A user's notice is that user's text.
+export function describe(payload, from) {
   if (payload === null || typeof payload !== 'object') return { kind: 'unreadable', text: '', type: 0 };
-  const type = Number(payload.type) || 0;
-  if (type === TEXT) return { kind: 'text', text: String(payload.content ?? ''), type };
+  const type = Number(scalar(payload.type)) || 0;
+  const text = String(scalar(payload.content) ?? '');
+  if (type === TEXT) return { kind: 'text', text, type };
   if (type === PICTURE) {
-    const [width, height] = [payload.width, payload.height].map((px) => px > 0 ? Number(px) : 200);
-    return { kind: 'picture', text: '', type, picture: { file: String(payload.url), width, height } };
+    const [width, height] = [payload.width, payload.height].map((px) => scalar(px) > 0 ? Number(px) : 200);
+    return { kind: 'picture', text: '', type, picture: { file: String(scalar(payload.url)), width, height } };
   }
   if (type === COMMAND) return { kind: 'command', text: '', type };
   if (type >= 1000 && type <= 2000)
-    return { kind: 'system', text: fill(payload.content, payload.extra), type };
+    return { kind: from ? 'text' : 'system', text: fill(text, payload.extra), type };
   return { kind: 'other', text: '', type };
 }

@@ -67,12 +67,14 @@ export function avatar(id, group, size = '', sign = '') {
 }
 
 const LINK = /https?:\/\/[^\s<>"'`]+[^\s<>"'`.,;:!?)\]}，。；：！？）】]/g;
+const LINK_PARTS_MAX = 1000; // they become the arguments of one call
 
 // Text with its web addresses as links; everything else stays text.
 export function linked(text) {
   const parts = [];
   let at = 0;
   for (const found of text.matchAll(LINK)) {
+    if (parts.length >= LINK_PARTS_MAX) break;
     if (found.index > at) parts.push(text.slice(at, found.index));
     parts.push(h('a', { href: found[0], target: '_blank', rel: 'noopener noreferrer' }, found[0]));
     at = found.index + found[0].length;

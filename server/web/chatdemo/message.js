@@ -34,6 +34,8 @@ export function messageRow(store, c, m) {
   const state = h('span', { class: 'state', role: 'img' });
   const retry = h('button', { class: 'link', type: 'button', onclick: () => store.retry(c, m) },
     t('retry'));
+  const discard = h('button', { class: 'link', type: 'button', onclick: () => store.discard(c, m) },
+    t('discard'));
   const text = h('span', { class: 'text' }, m.picture ? pictureView(store, c, m.picture) : bodyOf(m));
   const bubble = h('div', { class: `bubble ${textOf(m) === null ? 'odd' : ''}` }, text,
     h('span', { class: 'meta' }, m.version ? h('span', { class: 'edited' }, t('edited')) : null,
@@ -42,7 +44,7 @@ export function messageRow(store, c, m) {
   const reactions = reactionBar(store, m);
   const receipt = h('p', { class: 'receipt soft small' });
   const actions = actionsButton(store, m);
-  const node = h('li', { class: `message ${mine ? 'mine' : 'theirs'}`, 'data-no': m.no },
+  const node = h('li', { class: `message ${mine ? 'mine' : 'theirs'}`, 'data-key': m.key },
     mine ? null : pictureOf(store, m.from, 1, 'small'),
     h('div', { class: 'stack' },
       !mine && c.type === GROUP ? h('span', { class: 'sender' }, nameOf(store, m.from)) : null,
@@ -65,8 +67,7 @@ export function messageRow(store, c, m) {
     state.setAttribute('aria-label', t(now));
     state.title = t(now);
     if (mine) why.replaceChildren(...(now === 'failed'
-      ? [t('notSent', { why: m.reason === undefined ? t('noAnswer') : reasonText(m.reason) }),
-        ' ', retry] : []));
+      ? [t('notSent', { why: reasonText(m.reason) }), ' ', retry, ' · ', discard] : []));
   };
   return {
     node,

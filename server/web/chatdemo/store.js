@@ -8,7 +8,6 @@ import { applyEvent, endSilent, replaceStream } from './stream.js';
 import { applyUpdate, Updates } from './updates.js';
 
 const PAGE = 30;
-const NO_ANSWER_S = 20;
 
 export const keyOf = (id, type) => `${type}:${id}`;
 
@@ -36,7 +35,7 @@ export class Store extends EventTarget {
         const c = this.conversations.get(keyOf(update.id, update.type));
         if (c) this.attempt(this.updates.apply(c, update));
       },
-      onAck: (a) => this.acknowledged(a),
+      onAck: (m, reason) => this.acknowledged(m, reason),
       onProblem: (e) => e.temporary || this.problem(e),
     });
   }
@@ -77,7 +76,6 @@ export class Store extends EventTarget {
     this.link = link;
     this.emit('link');
     if (link.state !== 'online') return;
-    this.onlineSince = Date.now();
     for (const c of this.conversations.values()) {
       for (const m of c.messages) if (m.stream && !m.stream.done) m.stream.whole = false;
     }
@@ -97,7 +95,7 @@ export class Store extends EventTarget {
     const key = keyOf(id, type);
     let c = this.conversations.get(key);
     if (!c) {
-      c = { key, id, type, unread: 0, at: 0, last: null, messages: [], byNo: new Map(),
+      c = { key, id, type, unread: 0, at: 0, last: null, messages: [], byKey: new Map(),
         mute: false, top: false, reads: new Map(),
         read: 0, readTo: 0, known: true, loaded: false, older: false, loading: null };
       this.conversations.set(key, c);
@@ -109,7 +107,7 @@ export class Store extends EventTarget {
   listed({ removed, last, ...row }) {
     const c = Object.assign(this.conversation(row.id, row.type), row, { last: null });
     if (removed && c !== this.open) this.conversations.delete(c.key);
-    const shown = c.byNo.get(last?.no);
+    const shown = c.byKey.get(last?.key);
     if (!removed) c.last = shown?.stream ? shown : last;
     this.markRead(c);
     this.emit('list');
@@ -117,21 +115,22 @@ export class Store extends EventTarget {
 
   keep(c, wanted) {
     c.messages = c.messages.filter(wanted);
-    c.byNo = new Map(c.messages.map((m) => [m.no, m]));
+    c.byKey = new Map(c.messages.map((m) => [m.key, m]));
   }
 
   newestSeq(c) {
-    return c.messages.findLast((m) => m.seq > 0)?.seq ?? 0;
+    return c.messages.reduce((seq, m) => Math.max(seq, m.seq), 0);
   }
 
-  // Adds what is new; a message known by its number takes over what the server says about it.
+  // Adds what is new; a message known by its key takes over what the server says about it.
   merge(c, messages) {
     let changed = false;
     for (const m of messages) {
-      const known = c.byNo.get(m.no);
+      const known = c.byKey.get(m.key);
       if (known) {
         if (known.seq === 0 && m.seq > 0) {
-          Object.assign(known, { id: m.id, seq: m.seq, state: 'sent' });
+          this.connection.discard(known);
+          Object.assign(known, { source: m.source, id: m.id, seq: m.seq, state: 'sent' });
           changed = true;
         }
         if (applyUpdate(known, m)) changed = true;
@@ -140,7 +139,7 @@ export class Store extends EventTarget {
       }
       if (m.kind === 'command') continue;
       const row = { state: 'sent', ...m };
-      c.byNo.set(m.no, row);
+      c.byKey.set(m.key, row);
       c.messages.push(row);
       changed = true;
     }
@@ -150,7 +149,7 @@ export class Store extends EventTarget {
   // By message_seq. What waits for its number is at the end; what never gets one (it is not stored)
   // stays behind the message it came after.
   sort(c) {
-    const newest = Math.max(0, ...c.messages.map((m) => m.seq));
+    const newest = this.newestSeq(c);
     const order = (m) => {
       if (m.seq) return m.seq;
       if (m.state !== 'sent') return Infinity;
@@ -159,7 +158,7 @@ export class Store extends EventTarget {
     };
     c.messages.forEach((m, i) => { m.place = i; });
     c.messages.sort((a, b) => order(a) === order(b) ? a.place - b.place : order(a) - order(b));
-    const last = c.messages[c.messages.length - 1];
+    const last = c.messages.filter((m) => !m.unstored).pop();
     if (last) {
       c.last = last;
       c.at = Math.max(c.at, last.at);
@@ -211,11 +210,11 @@ export class Store extends EventTarget {
   }
 
   // Loads history back to a search hit, and has the thread scroll to it.
-  async reveal(c, { no, seq }) {
+  async reveal(c, { key, seq }) {
     await c.loading;
     while (c === this.open && c.older && c.messages.find((m) => m.seq > 0)?.seq > seq)
       await (c.loading ?? this.loadOlder(c));
-    this.emit('reveal', c.byNo.get(no));
+    this.emit('reveal', c.byKey.get(key));
   }
 
   openConversation(id, type) {
@@ -247,7 +246,7 @@ export class Store extends EventTarget {
   }
 
   received(m) {
-    if (m.kind === 'command') return;
+    if (m.kind === 'command' || (m.unstored && !this.conversations.has(keyOf(m.channelId, m.channelType)))) return;
     const c = this.conversation(m.channelId, m.channelType);
     this.merge(c, [m]);
     this.people.wrote(c, m);
@@ -256,7 +255,7 @@ export class Store extends EventTarget {
 
   // An event on a message; of one that is not here the text is read with it later.
   changed(event) {
-    const [c, m] = this.find(event.no);
+    const [c, m] = this.find(event);
     if (!m) return;
     m.stream ??= { text: '', done: false, whole: true };
     if (!applyEvent(m.stream, event)) return;
@@ -270,40 +269,42 @@ export class Store extends EventTarget {
   }
 
   retry(c, m) {
-    Object.assign(m, { state: 'sending', since: Date.now(), reason: undefined });
-    this.connection.resend(m.no);
+    if (this.connection.resend(m)) Object.assign(m, { state: 'sending', reason: undefined });
     this.emit('messages', c);
   }
 
-  find(no) {
-    for (const c of this.conversations.values())
-      if (c.byNo.has(no)) return [c, c.byNo.get(no)];
+  discard(c, m) {
+    this.connection.discard(m);
+    this.keep(c, (other) => other !== m);
+    if (c.last === m) c.last = null;
+    this.sort(c);
+  }
+
+  // The message that an event means. The last event of a stream may have no id.
+  find({ id, from, no, channelId, channelType }) {
+    for (const c of this.conversations.values()) {
+      if (c.type !== channelType || (c.type !== PERSON && c.id !== channelId)) continue;
+      const m = c.messages.find((one) => id ? one.id === id : one.from === from && one.no === no);
+      if (m) return [c, m];
+    }
     return [null, null];
   }
 
-  acknowledged({ no, id, seq, reason }) {
-    const [c, m] = this.find(no);
+  acknowledged({ channelId, channelType, key, id, seq, source }, reason) {
+    const c = this.conversations.get(keyOf(channelId, channelType));
+    const m = c?.byKey.get(key);
     if (!m) return;
-    Object.assign(m.source, { messageID: id, messageSeq: seq });
     if (reason === 1) Object.assign(m, { id, seq, state: 'sent' });
+    else if (m.seq) this.connection.discard({ source }); // An earlier try was stored.
     else Object.assign(m, { state: 'failed', reason });
     this.sort(c);
   }
 
-  // What an open connection does not answer or go on with is not left spinning.
+  // A stream that does not go on is not left spinning.
   failSilent() {
     if (this.link.state !== 'online') return;
     for (const m of this.open?.messages ?? [])
       if (m.stream && !m.stream.done && endSilent(m.stream)) this.emit('messages', this.open);
-    for (const c of this.conversations.values())
-      for (let i = c.messages.length - 1; i >= 0 && c.messages[i].seq === 0; i--) {
-        const m = c.messages[i];
-        const since = Math.max(m.since ?? 0, this.onlineSince);
-        if (m.state !== 'sending' || Date.now() - since < NO_ANSWER_S * 1000) continue;
-        m.state = 'failed';
-        this.connection.giveUp(m.no);
-        this.emit('messages', c);
-      }
   }
 
   unreadTotal() {

@@ -27,10 +27,10 @@ function rowsOf(store, c, made) {
       nodes.push(made.get(key).node);
     }
     const version = m.version ?? 0;
-    if (made.get(m.no)?.version !== version) made.set(m.no, { ...messageRow(store, c, m), version });
-    const row = made.get(m.no);
+    if (made.get(m.key)?.version !== version) made.set(m.key, { ...messageRow(store, c, m), version });
+    const row = made.get(m.key);
     row.draw(before !== null && before.from === m.from && m.at - before.at < TOGETHER_S &&
-      before.kind !== 'system');
+      before.kind !== 'system' && !before.recalled);
     nodes.push(row.node);
     before = m;
   }
@@ -164,7 +164,7 @@ export function thread({ store, c, onBack, onOpen, onSignOut }) {
   });
   const onMessages = (e) => { if (!e.detail || e.detail === c) draw(); };
   const onReveal = (e) => {
-    const node = made.get(e.detail?.no)?.node;
+    const node = made.get(e.detail?.key)?.node;
     node?.classList.add('found');
     node?.scrollIntoView({ block: 'center' });
     stick = atEnd();

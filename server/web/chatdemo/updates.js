@@ -20,7 +20,7 @@ export class Updates {
     // History that was requested earlier must not overwrite these updates.
     await c.loading?.catch(() => {});
     this.store.keep(c, (m) => m.seq === 0 || !(reset || m.seq <= deletedToSeq || deletedSeqs.includes(m.seq)));
-    this.store.merge(c, messages.filter((m) => c.byNo.has(m.no)));
+    this.store.merge(c, messages.filter((m) => c.byKey.has(m.key)));
     this.addReads(c, reads);
     c.loaded &&= !reset;
     if (reset && c === this.store.open) await this.store.loadNewest(c);

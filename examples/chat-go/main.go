@@ -65,7 +65,7 @@ func admit(_ context.Context, login *wkim.Login) error {
 // push stands in for APNs or FCM. If it fails, the node calls it again.
 func push(_ context.Context, _ *wkim.Node, m *wkim.Message, uids []string) error {
 	for _, uid := range uids {
-		line, _ := json.Marshal(object{"uid": uid, "client_msg_no": m.ClientMsgNo, "preview": m.Text()})
+		line, _ := json.Marshal(object{"uid": uid, "from_uid": m.From, "client_msg_no": m.ClientMsgNo, "preview": m.Text()})
 		if _, err := fmt.Printf("push %s\n", line); err != nil {
 			return err
 		}

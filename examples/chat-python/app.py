@@ -88,7 +88,8 @@ async def push(offline: wkim.Offline) -> None:
     """Call APNs or FCM here.  If this raises, the node calls it again later."""
     message = offline.message
     for uid in offline.uids:
-        notification = {"uid": uid, "client_msg_no": message.client_msg_no, "preview": message.text[:200]}
+        notification = {"uid": uid, "from_uid": message.from_uid, "client_msg_no": message.client_msg_no,
+                        "preview": message.text[:200]}
         print("push " + json.dumps(notification), flush=True)
 
 

@@ -26,7 +26,7 @@ PAYLOADS = [TEXT, TYPING, '{"type":99}', '{"type":1000}', '{"type":2000}']
 
 
 def from_init():
-    """What `wkim-server init` writes, without its addresses and its limit on a sender's rate."""
+    """What `wkim-server init` writes, without its addresses and its limits on a sender's rate."""
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run([srv.PROGRAM, "init"], cwd=folder, check=True, capture_output=True)
         lines = (pathlib.Path(folder) / "wk.yaml").read_text().splitlines()
@@ -35,7 +35,7 @@ def from_init():
         key, _, value = line.strip().partition(":")
         if not value:
             section = options.setdefault(key, {}) if key[0] != "#" else section
-        elif key[0] != "#" and not key.lower().endswith("addr") and key not in ("managerToken", "sendPerSecond"):
+        elif key[0] != "#" and not key.lower().endswith("addr") and not key.startswith(("managerToken", "sendPerSecond")):
             (section if line[0] == " " else options)[key] = "release" if key == "mode" else json.loads(value)
     return options
 

@@ -14,7 +14,8 @@ const pictures = path.join(repository, 'build/test/app');
 const site = await Site.make();
 process.env.WKIM_NODES = '3';
 const cluster = await Server.make({ managerToken: 'manager', customerService: { visitorsOn: false }, search: { on: true },
-  clientJwt: { keys: [`app:HS256:${site.folder}/app.key`], audience: 'chat' }, files: { s3: site.bucket },
+  clientJwt: { keys: [`app:HS256:${site.folder}/app.key`], audience: 'chat' }, files: { s3: site.bucket, bytesPerDay: '1GiB' },
+  clients: { channelTypes: [1, 2], systemContent: false, newChatsPerHour: 30 },
   external: { wsAddr: 'ws://127.0.0.1:8080/ws' } });
 const problems = [];
 const ANNA = '.chat-row[data-key="1:anna"]';

@@ -112,7 +112,7 @@ USES_im/holder       := base shard proto store cluster im im/channel im/owner im
 USES_im/update       := base crypto shard proto store cluster im im/channel im/deliver im/message im/event im/user im/conversation
 USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event \
 	im/records im/update
-USES_im/erasure      := base shard proto store cluster im im/event im/user im/message im/history im/update
+USES_im/erasure      := base shard proto store cluster im im/channel im/event im/user im/message im/history im/update
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
 	im/event im/feed im/update im/history im/holder im/import im/records im/erasure im/search
 USES_hook    := base quota shard proto store

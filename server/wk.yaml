@@ -197,6 +197,8 @@ tag:
 conversation:
   #on: true                       # false: none are created, none are shown
   userMaxCount: 1000
+  #countQuiet: true               # false: messages without red_dot raise no unread count, total or badge
+  #cacheSize: 64MiB               # cache for unread totals, badges and incremental lists; 0: none
 channel:
   #cacheCount: 262144             # channels kept in memory, at least 16 per slot; one with a long history
                                   # counts as up to 24

@@ -30,6 +30,19 @@ IM_REQUEST(im_newest_item, IM_NEWEST_ITEM_FIELDS)
 #define IM_REVISED_FIELDS(X) X(u64, since_ms) X(flag, with_settings) X(bytes, keys)
 IM_REQUEST(im_revised, IM_REVISED_FIELDS)
 
+#define IM_UNCHANGED_FIELDS(X) X(uid, uid) X(flag, enforce) X(u64, since_ms) X(bytes, keys)
+IM_REQUEST(im_unchanged, IM_UNCHANGED_FIELDS)
+
+/* uids: (str)*, of which an item names one by its index.  background: no user waits for it. */
+#define IM_UNREAD_USERS_MAX 64
+#define IM_UNREAD_FIELDS(X) X(flag, enforce) X(flag, background) X(str, uids) X(bytes, items)
+IM_REQUEST(im_unread, IM_UNREAD_FIELDS)
+#define IM_UNREAD_ITEM_FIELDS(X) \
+    X(u8, user) X(key, key) X(varint, read) X(varint, forced) X(varint, hidden)
+IM_REQUEST(im_unread_item, IM_UNREAD_ITEM_FIELDS)
+/* In the answer to either: ask IM_REVISED, IM_ACCESS and IM_HEADS instead. */
+#define IM_UNDECIDED UINT64_MAX
+
 #define IM_TRIM_FIELDS(X) \
     X(key, key) X(u64, through) X(u64, sized_after) X(u64, sized_to) X(u64, sized_bytes)
 IM_REQUEST(im_trim, IM_TRIM_FIELDS)

@@ -141,6 +141,8 @@ struct im_options {
     bool channels_must_exist;   /* SENDs to groups that were not created are refused */
     uint8_t history;            /* channel.history: enum wk_member_history */
     bool conversations_off;     /* none are kept, none are shown */
+    bool quiet_uncounted;       /* conversation.countQuiet is off */
+    uint64_t summary_bytes;     /* the cache of im/channel/summary.h, all shards together */
     uint64_t conversations_max; /* rows of a user a sync looks at */
     uint64_t tag_expire_ms;     /* a receiver list that was not sent to for this long is freed */
     wkim_slice manager_uid, visitor_suffix; /* borrowed for the life of im */
@@ -214,6 +216,7 @@ struct im_counters {
     uint64_t api_in[IM_TYPES];        /* SENDs of the API by channel type */
     uint64_t api_in_bytes;            /* payload */
     uint64_t lists[2];                /* member lists found in memory, read from the store */
+    uint64_t summaries[2];            /* channels answered from their summaries, or after a read */
     uint64_t members_added;
     uint64_t reregistered;            /* lists of clients that nodes gave to leaders here */
     uint64_t effects;                 /* of other slots, under way */

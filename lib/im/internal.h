@@ -224,6 +224,11 @@ struct im_slot {
     bool status_scan;          /* connections of an earlier leader are still to be told of */
     struct im_events *events;
     struct im_changes changes;
+    struct im_summaries {
+        uint64_t epoch;         /* channel/summary.c; 0: the slot has none */
+        struct wk_list waiting; /* background requests that need a job (history/summaries.c) */
+        bool busy;              /* one of them has its job */
+    } summaries;
     struct wk_timer feed_timer; /* armed while we lead, unless the feed is off (feed/upkeep.c) */
     struct im_keep {
         struct wk_list link;    /* im_shard.keeper, while we lead */
@@ -294,6 +299,8 @@ struct im_shard {
     struct wk_map lines;       /* line.c */
     struct im_counters count;
     struct im_keeper *keeper;
+    struct im_cache *summaries; /* channel/summary.c */
+    uint64_t summary_serial;
     struct im_recent recent;
 };
 

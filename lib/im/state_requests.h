@@ -26,8 +26,10 @@ IM_REQUEST(im_conv_withheld, IM_CONV_WITHHELD_FIELDS)
 #define IM_CONV_WITHHELD_ITEM_FIELDS(X) X(key, key) X(flag, withheld)
 IM_REQUEST(im_conv_withheld_item, IM_CONV_WITHHELD_ITEM_FIELDS)
 
-/* Unless new_seq is 0, that message counts even if its conversation has no row yet. */
-#define IM_CONV_UNREAD_FIELDS(X) X(uid, uid) X(flag, enforce) X(key, new_key) X(u64, new_seq)
+/* Unless new_seq is 0, that message counts even if its conversation has no row yet.
+ * others: (str uid)* of the same slot, of whom the answer covers the first few or none. */
+#define IM_CONV_UNREAD_FIELDS(X) \
+    X(uid, uid) X(flag, enforce) X(key, new_key) X(u64, new_seq) X(bytes, others)
 IM_REQUEST(im_conv_unread, IM_CONV_UNREAD_FIELDS)
 #define IM_CONV_TOTAL_FIELDS(X) X(u64, total) X(u64, muted) X(flag, partial)
 IM_REQUEST(im_conv_total, IM_CONV_TOTAL_FIELDS)

@@ -278,6 +278,8 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .history = node_history(n->cfg),
         .conversations_off = !wkim_config_int(n->cfg, "conversation.on"),
         .tag_expire_ms = (uint64_t)wkim_config_int(n->cfg, "tag.expire"),
+        .quiet_uncounted = !wkim_config_int(n->cfg, "conversation.countQuiet"),
+        .summary_bytes = node_number(n->cfg, "conversation.cacheSize"),
         .conversations_max = node_number(n->cfg, "conversation.userMaxCount"),
         .manager_uid = wk_str(n->manager_uid),
         .manager_token = &n->manager_token,

@@ -1,11 +1,13 @@
 """Mute, pin, clear, read and the unread total, and the hints that keep a user's devices in step."""
 import json
+import re
 import time
 import unittest
 
 import server as srv
 import wkproto
-from updates import ROOM, User, enable_hints
+from test_datasource import Source
+from updates import ROOM, User, edit, enable_hints
 
 SETTINGS, CLEAR, READ, UNREAD = (f"/conversations/{name}" for name in ("settings", "clear", "read", "unread"))
 
@@ -137,6 +139,147 @@ class State(srv.Running, unittest.TestCase):
         self.assertEqual(json.loads(web.wait("EVENT", event="conversation_updated")["data"]), ROOM)
         page = self.bob.ok("/conversation/retry", channels=[ROOM], enforce=True)
         self.assertEqual([row["channel_id"] for row in page["deletes"]], ["room"])
+
+
+def now_ms():
+    """A position that is later than all changes so far, and not later than the next."""
+    moment = int(time.time() * 1000) + 1
+    srv.wait_for(lambda: time.time() * 1000 > moment + 20)
+    return moment
+
+
+class Cached(srv.Running, unittest.TestCase):
+    """Every question comes twice, so that the second answer is from the cache."""
+
+    def start(self, **options):
+        self.server = self.serve(srv.merged({"cluster": {"slotCount": 4}}, options))
+        self.ann, self.bob = Reader(self.server, "ann"), Reader(self.server, "bob")
+
+    def loud(self, **more):
+        return self.ann.send("loud", header={"red_dot": 1}, **more)
+
+    def expect(self, total):
+        self.assertEqual([self.bob.totals(enforce=True)[0] for _ in range(2)], [total] * 2)
+
+    def news(self, since):
+        pages = [self.bob.ok("/conversation/list", completed_coverage=since, enforce=True) for _ in range(2)]
+        found = [[row["channel_id"] for row in page["conversations"] + page["deletes"]] for page in pages]
+        self.assertEqual(found[0], found[1])
+        return found[0]
+
+    def misses(self):
+        text = self.server.call("GET", "/metrics", port="manager")[1]
+        return int(re.search(r'wkim_conversation_cache_total\{.*result="miss".*\} (\d+)', str(text))[1])
+
+    def test_only_what_has_changed_is_read(self):
+        self.start()
+        for i in range(40):
+            self.ann.ok("/channel", channel_id=f"g{i}", subscribers=["ann", "bob"])
+            self.loud(channel_id=f"g{i}")
+        since = now_ms()
+        self.expect(40)
+        self.assertEqual(self.news(since), [])
+        before = self.misses()
+        self.loud(channel_id="g7")
+        self.expect(41)
+        self.assertEqual((self.news(since), self.misses()), (["g7"], before))
+        self.bob.send("answer", channel_id="g7")
+        self.expect(39)
+        self.assertEqual(self.misses(), before + 1)
+
+    def follow_changes(self):
+        ann = self.ann
+        ann.ok("/channel", subscribers=["ann", "bob"])
+        ids = [self.loud() for _ in range(6)]
+        for path, body, total in [
+            ("/message/update", edit(ids[5], "edited"), 6),
+            ("/message/revoke", {"message_id": ids[4]}, 6),
+            ("/message/delete", {"message_seqs": [3]}, 5),
+            ("/messages/retention", {"through_seq": 1}, 4),
+            (READ, {"uid": "bob", "message_seq": 4}, 2),
+            ("/conversations/setUnread", {"uid": "bob", "unread": 4}, 4),
+            ("/channel/info", {"disband": 1}, 0),
+        ]:
+            since = now_ms()
+            self.assertEqual(self.news(since), [], path)
+            ann.ok(path, **body)
+            self.assertEqual(self.news(since), ["room"], path)
+            self.expect(total)
+
+    def test_changes_show_at_once(self):
+        self.start()
+        self.follow_changes()
+
+    def test_changes_show_without_a_cache(self):
+        self.start(conversation={"cacheSize": 0})
+        self.follow_changes()
+
+    def test_expiry_needs_no_command(self):
+        self.start()
+        self.ann.ok("/channel", subscribers=["ann", "bob"])
+        self.loud()
+        for cached_before in False, True, False:
+            if cached_before:
+                self.expect(1)
+            else:
+                self.ann.ok("/channel/info")  # drops the summary
+            self.loud(expire=1)
+            (stored,) = [m["timestamp"] for m in self.ann.history(limit=1)]
+            since = min(now_ms(), (stored + 1) * 1000)
+            self.bob.totals(enforce=True)
+            self.bob.ok("/conversation/list", completed_coverage=since, enforce=True)
+            srv.wait_for(lambda: len(self.ann.history()) == 1)
+            self.expect(1)
+            self.assertEqual((self.news(since), self.news(now_ms())), (["room"], []))
+
+    def test_a_data_source_decides(self):
+        source = Source()
+        self.addCleanup(source.close)
+        source.group("room", ["ann", "bob"])
+        self.start(datasource={"addr": source.url, "membersOn": True, "channelInfoOn": True, "cacheExpire": "300ms"})
+        self.loud()
+        for change in {"members": ["ann", "bob"], "deny": ["bob"]}, {"members": ["ann"]}, {"members": ["bob"], "disband": 1}:
+            self.expect(1)
+            since = now_ms()
+            self.assertEqual(self.news(since), [])
+            source.group("room", **change)
+            srv.eventually(lambda: self.expect(0))
+            self.assertEqual(self.news(since), ["room"])
+            since = now_ms()
+            source.group("room", ["ann", "bob"])
+            srv.eventually(lambda: self.expect(1))
+            self.assertEqual(self.news(since), ["room"])
+
+    def counts(self):
+        return [self.bob.totals()[0], self.bob.totals(enforce=True)[0], *self.bob.shown("unread"), self.bob.sync()[0]["unread"],
+                self.bob.ok("/conversation/list")["conversations"][0]["unread"],
+                self.bob.ok("/conversation/syncByChannels", channels=[ROOM])[0]["unread"]]
+
+    def test_quiet_messages_count_unless_that_is_off(self):
+        self.start()
+        self.ann.ok("/channel", subscribers=["ann", "bob"])
+        for _ in range(3):
+            self.loud()
+            for _ in range(20):
+                self.ann.send("quiet")
+        self.assertEqual(self.counts(), [63] * 6)
+        self.assertEqual(self.server.stop(), 0)
+        self.server.options["conversation"] = {"countQuiet": False}
+        self.server.write_config()
+        self.server.start()
+        self.assertEqual(self.counts(), [3] * 6)
+        for change, unread in [
+            (lambda: self.ann.send("quiet"), 3),
+            (self.loud, 4),
+            (lambda: self.ann.ok("/message/delete", message_seqs=[2, 22]), 3),
+            (lambda: self.bob.ok(READ, message_seq=5), 2),
+            (lambda: self.ann.send("quiet", expire=1), 2),
+            (lambda: srv.wait_for(lambda: self.ann.history(limit=1)[0]["message_seq"] == 65), 2),
+            (lambda: self.bob.ok("/conversations/setUnread", unread=3), 3),
+            (lambda: self.bob.send("quiet"), 0),
+        ]:
+            change()
+            self.assertEqual(self.counts(), [unread] * 6)
 
 
 if __name__ == "__main__":

@@ -133,6 +133,22 @@ class Push(srv.Running, unittest.TestCase):
             event = self.pushed.wait(say(User(self.server, f"new{n}", channel_id="muted", channel_type=1)))
             self.assertEqual(event["devices"][0]["badge"], n + 1)
 
+    def test_every_device_of_a_burst_has_its_badge(self):
+        members = [f"u{i}" for i in range(300)]
+        self.start(members, badge=True)
+        register(self.server, "u8", "tablet")
+        for i in range(10):  # user n has n % 11 other unread messages
+            self.ann.ok("/channel", channel_id=f"g{i}", subscribers=[uid for uid in members if int(uid[1:]) % 11 > i])
+            self.ann.send("quiet", channel_id=f"g{i}")
+        sent = [say(self.ann) for _ in range(5)]
+
+        def notified():
+            found = [(sent.index(e["message_idstr"]) + 1, d) for e in self.pushed.accepted for d in e["devices"]]
+            return found if len(found) == 5 * 301 else None
+
+        for number, device in srv.wait_for(notified, 60):
+            self.assertIn(device["badge"] - int(device["uid"][1:]) % 11, range(number, 6), device)
+
     def test_a_replaced_token_takes_its_registrations_along(self):
         self.start(["bob", "eve"])
         register(self.server, "bob", "browser", device_flag=1)

@@ -27,13 +27,14 @@ def speaker(w):
 
 
 def post(w, channel, uid, **more):
-    word = w.word()
-    request = {**channel.address(uid), "from_uid": uid, "client_msg_no": f"no{next(w.counter)}", "wait": 1,
-               "header": {"red_dot": 1}, "payload": payload(word), **more}
+    word, number = w.word(), next(w.counter)
+    request = {**channel.address(uid), "from_uid": uid, "client_msg_no": f"no{number}", "wait": 1,
+               "header": {"red_dot": int(number % 3 > 0)}, "payload": payload(word), **more}
     sent = w.change("/message/send", request)["data"]
     w.log[-1] += f" -> {channel.id} {sent['message_seq']} {sent['message_id']}"
     assert sent["message_seq"] == channel.last + 1, f"{sent} follows {channel.last}"
-    channel.append(Message(channel, channel.last + 1, sent["message_idstr"], uid, request, word))
+    counts = w.conversation["countQuiet"] or bool(request["header"]["red_dot"])
+    channel.append(Message(channel, channel.last + 1, sent["message_idstr"], uid, request, word, counts))
     return channel.messages[-1]
 
 
@@ -208,7 +209,7 @@ def mark_read(w):
 @action(1)
 def mark_unread(w):
     channel, row, address = conversation(w)
-    if channel.messages[-1].gone:
+    if channel.messages[-1].gone or not channel.messages[-1].counts:
         raise NotNow
     w.change("/conversations/setUnread", {**address, "unread": 1})
     row.read = channel.last - 1

@@ -160,7 +160,8 @@ class Apps(Follower):
         for c in self.w.model.channels:
             row = c.conversations.get(uid)
             if row and c.admits(uid) and ((messages := views.readable(c, uid)) or row.listed):
-                wanted[c.name(uid), "row"] = sum(m.seq > row.read for m in messages), max((m.seq for m in messages), default=0), row.settings
+                unread = sum(m.seq > row.read and m.counts for m in messages)
+                wanted[c.name(uid), "row"] = unread, max((m.seq for m in messages), default=0), row.settings
                 reactions = views.expected_reactions(c)
                 wanted.update({(c.name(uid), str(m.seq)): ([m.word] * m.intact, m.recalled, reactions[m.seq]) for m in messages})
         same(found, wanted, uid)

@@ -9,7 +9,7 @@ from world import OPTIONS, TOKEN, command, srv, words_in
 def load(w, *words, options=None):
     """A world with the same model and a single node that this command fills."""
     other = copy.copy(w)
-    other.server = srv.Server(srv.merged(OPTIONS, options or {}), token=TOKEN)
+    other.server = srv.Server(srv.merged(OPTIONS, {"conversation": w.conversation, **(options or {})}), token=TOKEN)
     other.nodes = [other.server]
     w.case.addCleanup(other.server.close)
     command(other.server, *words)

@@ -14,6 +14,7 @@ class Message:
     sender: str
     request: dict           # the body of its send
     word: str
+    counts: bool            # as unread
     version: int = 0
     recalled: bool = False
     gone: str = ""          # deleted, trimmed, expired or erased
@@ -32,6 +33,10 @@ class Message:
     @property
     def is_stream(self):
         return "is_stream" in self.request
+
+    @property
+    def is_quiet(self):
+        return not self.request["header"]["red_dot"]
 
     @property
     def intact(self):
@@ -101,10 +106,11 @@ class Channel:
     def notifies(self, uid, message):
         row = self.conversations.get(uid, Conversation())
         return (message.intact and self.admits(uid) and uid != message.sender and not row.settings["mute_until"]
-                and message.seq > max(row.read, row.deleted))
+                and not message.is_quiet and message.seq > max(row.read, row.deleted))
 
-    def unread(self, uid):
-        return sum(m.seq > self.conversations[uid].read for m in self.shown(uid))
+    def unread(self, uid, enforce=False):
+        return sum(m.seq > self.conversations[uid].read and m.counts
+                   and (not enforce or (self.admits(uid) and not self.hides(m, uid))) for m in self.shown(uid))
 
     def hides(self, message, uid):
         return self.history == "joined" and message.seq <= self.members[uid]

@@ -14,7 +14,7 @@ import followers
 import late
 import outages
 from model import PERSON, Channel
-from views import VIEWS
+from views import VIEWS, unread_totals
 from world import NotNow, World
 
 APPS = [apps.Adapters, apps.Phones]
@@ -23,8 +23,10 @@ FOLLOWERS = [*APPS, followers.UpdateCursors, followers.ConversationLists, follow
 LONG = bool(os.environ.get("LONG"))
 ROUNDS, STEPS = int(os.environ.get("ROUNDS", "12" if LONG else "3")), 40
 SEED = int(os.environ.get("SEED") or (time.time() if LONG else 1))
+CACHE = {"cacheSize": os.environ["CACHE"]} if os.environ.get("CACHE") else {}
 WITHOUT = os.environ.get("WITHOUT", "").split()
 LIST_OVERLAP_S = 31     # an incremental conversation list repeats the last 30 s, which would hide a missed change
+TINY = {"cacheSize": "1KiB"}     # four or five entries
 
 
 def chosen(parts):
@@ -47,9 +49,11 @@ class Consistency(unittest.TestCase):
         for action in deck:
             w.log.append(action.__name__)
             with contextlib.suppress(NotNow):
-                return action(w)
+                action(w)
+                if time.time() > w.expiry:      # each change meets a warm cache
+                    self.compare(w, "after a change", views=[unread_totals])
+                return
             w.log.pop()
-        return None
 
     def compare(self, w, when, following=(), views=VIEWS):
         checks = {view.__name__: lambda view=view: view(w) for view in chosen(views)}
@@ -92,8 +96,8 @@ class Consistency(unittest.TestCase):
         outages.play(w, chosen(APPS), lambda count: [self.step(w, deck) for _ in range(count)],
                      lambda when, following: self.compare(w, when, following, views=()), ROUNDS)
 
-    def run_model(self, offset, count, replicas, play=None):
-        w = World(self, SEED + offset, count, replicas)
+    def run_model(self, offset, count, replicas, play=None, **conversation):
+        w = World(self, SEED + offset, count, replicas, conversation | CACHE)
         try:
             (play or self.play)(w)
         except Exception:
@@ -101,13 +105,13 @@ class Consistency(unittest.TestCase):
             raise
 
     def test_one_node(self):
-        self.run_model(0, count=1, replicas=1)
+        self.run_model(0, count=1, replicas=1, countQuiet=False)
 
     def test_three_replicas(self):
         self.run_model(1, count=3, replicas=3)
 
     def test_three_nodes_with_one_replica(self):
-        self.run_model(2, count=3, replicas=1)
+        self.run_model(2, count=3, replicas=1, countQuiet=False, **TINY)
 
     def test_apps_through_outages(self):
         self.run_model(3, count=3, replicas=3, play=self.play_outages)

@@ -1,4 +1,5 @@
 """Views without a memory: each reads the server in one way and compares the result with the model."""
+import itertools
 from urllib.parse import urlencode
 
 from model import GROUP, USERS, WATCHER
@@ -146,12 +147,12 @@ def recents_and_unread(w):
 
 @view
 def unread_totals(w):
-    for uid in USERS:
+    for uid, enforce in itertools.product(USERS, [False, True]):
         totals = {"total": 0, "muted": 0, "partial": False}
         for c in w.model.channels:
             if uid in c.conversations:
-                totals["muted" if c.conversations[uid].settings["mute_until"] else "total"] += c.unread(uid)
-        same(w.ok("/conversations/unread", {"uid": uid}), totals, uid)
+                totals["muted" if c.conversations[uid].settings["mute_until"] else "total"] += c.unread(uid, enforce)
+        same(w.ok("/conversations/unread", {"uid": uid, "enforce": enforce}), totals, f"{uid}, enforce {enforce}")
 
 
 @view

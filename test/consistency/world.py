@@ -60,11 +60,12 @@ def command(node, *words, codes=(0,)):
 
 
 class World:
-    def __init__(self, case, seed, count, replicas):
+    def __init__(self, case, seed, count, replicas, conversation):
         self.case, self.seed, self.random, self.replicas = case, seed, random.Random(seed), replicas
         self.model, self.counter, self.log = Model(), itertools.count(1), []
+        self.conversation = {"countQuiet": True, **conversation}    # the keys of that section
         self.expiry = 0     # when the last expiring message is over
-        options = srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": replicas}})
+        options = srv.merged(OPTIONS, {"cluster": {"slotReplicaCount": replicas}, "conversation": self.conversation})
         self.server = Cluster(options, count, token=TOKEN) if count > 1 else srv.Server(options, token=TOKEN)
         self.nodes = self.server.nodes if count > 1 else [self.server]
         case.addCleanup(self.server.close)

@@ -3,6 +3,7 @@
 #include <wkim/channel.h>
 #include "im/channel/load.h"
 #include "im/channel/msgno.h"
+#include "im/channel/summary.h"
 #include "im/channel/tail.h"
 #include "im/channel/watch.h"
 
@@ -281,6 +282,7 @@ void im_channel_save(struct im_slot *is, struct wk_txn *txn, struct im_channel *
     wk_channel_put(txn, wk_slot_id(is->slot), &key, &ch->row);
     IM_CHANGED(is, txn, .kind = IM_CHANGE_CHANNEL, .channel = key);
     ch->row_stored = true;
+    im_summary_drop(is, &key);
     im_watches_end(is, ch);
 }
 

@@ -20,6 +20,7 @@
 /* A bit for each of 64 sequence numbers. */
 struct word {
     uint64_t deleted, expired;
+    uint64_t quiet;   /* im_is_quiet: scans show these, and counts leave them out */
     uint64_t checked; /* these are expired, missing, or visible before until_ms */
     uint64_t until_ms;
 };
@@ -84,7 +85,7 @@ static void gaps_refresh(struct block *b, uint64_t now_ms)
 
     for (struct word *w = b->words; w < b->words + WORDS; w++) {
         if (set_back || w->until_ms <= now_ms)
-            *w = (struct word){ w->deleted, set_back ? 0 : w->expired, 0, UINT64_MAX };
+            *w = (struct word){ w->deleted, set_back ? 0 : w->expired, w->quiet, 0, UINT64_MAX };
     }
     if (set_back)
         b->expired_ms = 0;
@@ -133,6 +134,7 @@ static void gaps_close(struct walk *w)
 
         ours->deleted = theirs->deleted |= ours->deleted;
         theirs->expired |= ours->expired;
+        theirs->quiet |= ours->quiet;
         theirs->checked |= ours->checked;
         if (ours->until_ms < theirs->until_ms)
             theirs->until_ms = ours->until_ms;
@@ -214,7 +216,10 @@ static int gaps_take_message(void *arg, uint64_t seq, wkim_slice record)
     if (!w->expiring || word->checked & gaps_bit(seq))
         return w->each(w->arg, seq, record);
     word->checked |= gaps_bit(seq);
-    if (wk_record_decode(&r, record) == WKIM_OK && im_hidden(w->g->is->im, &r, UINT64_MAX)) {
+    const bool valid = wk_record_decode(&r, record) == WKIM_OK;
+    if (valid && im_is_quiet(w->g->is->im, &r))
+        word->quiet |= gaps_bit(seq);
+    if (valid && im_hidden(w->g->is->im, &r, UINT64_MAX)) {
         const uint64_t ms = r.timestamp_ms + (uint64_t)r.expire_s * 1000;
 
         if (ms > w->g->now_ms) {
@@ -337,7 +342,8 @@ static int gaps_tally_block(struct tally *t)
     for (int i = 0; i < WORDS; i++) {
         const struct word *word = &w->block.words[i];
 
-        w->wanted[i] = gaps_range(w, i) & ~(word->deleted | word->expired | word->checked);
+        w->wanted[i] =
+            gaps_range(w, i) & ~(word->deleted | word->expired | word->quiet | word->checked);
     }
     const int read = w->expiring ? gaps_read_wanted(w) : WKIM_OK;
     for (int i = 0; w->expiring && read == WKIM_OK && i < WORDS; i++)
@@ -346,7 +352,7 @@ static int gaps_tally_block(struct tally *t)
     gaps_close(w);
     for (int i = 0; i < WORDS; i++) {
         const struct word *word = &w->block.words[i];
-        const uint64_t gone = word->deleted | (w->expiring ? word->expired : 0);
+        const uint64_t gone = word->deleted | (w->expiring ? word->expired | word->quiet : 0);
         const uint64_t range = gaps_range(w, i);
 
         t->count->gaps += (uint64_t)__builtin_popcountll(range & gone);
@@ -354,6 +360,8 @@ static int gaps_tally_block(struct tally *t)
         if (w->expiring && range & ~gone && word->until_ms < t->count->until_ms)
             t->count->until_ms = word->until_ms;
     }
+    if (read > 0) /* the next count gets further */
+        t->count->until_ms = 0;
     w->expiring = w->expiring && read == WKIM_OK && t->visible <= VISIBLE_MAX;
     gaps_advance(w);
     return rc;
@@ -367,6 +375,7 @@ int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *
     int rc = WKIM_OK, blocks = 0;
 
     gaps_begin(w, g, after < g->bounds.last ? after + 1 : UINT64_MAX, UINT64_MAX);
+    w->expiring |= g->is->im->opt.quiet_uncounted; /* only a message says whether it is quiet */
     *out = (struct im_gap_count){ .until_ms = w->expiring ? UINT64_MAX : w->expiring_ms };
     while (rc == WKIM_OK && w->expiring && w->from <= w->to && blocks++ < BLOCKS_MAX)
         rc = gaps_tally_block(&t);

@@ -1,4 +1,5 @@
 #include "im/channel/revision.h"
+#include "im/channel/summary.h"
 #include "im/log_time.h"
 #include "store/uncommitted.h"
 
@@ -73,6 +74,7 @@ int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_
         wk_row_delete(txn, slot, IM_TABLE_REVISION_INDEX, im_key_with_number(&k, ch, *revision));
     /* Following the clock lets a conversation list find the channels that have changed. */
     *revision = now_ms < INT64_MAX / 1000 && now_ms * 1000 > last ? now_ms * 1000 : last + 1;
+    im_summary_revised(is, ch, *revision / 1000);
     wk_buf_u64(&entry, seq);
     wk_buf_bytes(&entry, uid.p, uid.n);
     wk_row_put(txn, slot, IM_TABLE_REVISION_INDEX, im_key_with_number(&k, ch, *revision),

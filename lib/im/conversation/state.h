@@ -9,6 +9,12 @@ static inline bool im_conv_is_muted(const struct wk_row_conversation *row, uint6
     return row->mute_until < 0 || (uint64_t)row->mute_until > now_ms / 1000;
 }
 
+/* `forced` of im_read_to. */
+static inline uint64_t im_conv_forced(const struct wk_row_conversation *row)
+{
+    return row->unread_shift > 0 ? (uint64_t)row->unread_shift : 0;
+}
+
 /* extra.c.  get appends to *out, on any thread; put deletes the row if `extra` is empty. */
 int im_conv_extra_get(struct wk_store *store, uint32_t slot, wkim_slice uid,
                       const struct wk_channel_key *channel, struct wk_buf *out);

@@ -69,17 +69,15 @@ wkim_slice im_conv_shown_id(const struct im_conv_view *v, const struct wk_channe
     return key->type == WKIM_CHANNEL_PERSON ? wkim_channel_id_peer(&id, v->uid) : key->id;
 }
 
-bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it)
+bool im_conv_key_hidden(const struct im_conv_view *v, const struct wk_channel_key *key)
 {
-    const struct wk_channel_key key = { it->type, im_conv_view_id(v, it) };
-
-    return it->type == WKIM_CHANNEL_PERSON &&
-           wk_slice_eq(im_conv_shown_id(v, &key), WK_LIT(WKIM_SYSTEM_UID));
+    return key->type == WKIM_CHANNEL_PERSON &&
+           wk_slice_eq(im_conv_shown_id(v, key), WK_LIT(WKIM_SYSTEM_UID));
 }
 
-static uint64_t view_forced_of(const struct im_conv_item *it)
+bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it)
 {
-    return it->row.unread_shift > 0 ? (uint64_t)it->row.unread_shift : 0;
+    return im_conv_key_hidden(v, &(struct wk_channel_key){ it->type, im_conv_view_id(v, it) });
 }
 
 static void view_request(const struct im_conv_view *v, const struct im_conv_item *it,
@@ -88,7 +86,8 @@ static void view_request(const struct im_conv_view *v, const struct im_conv_item
     struct wk_buf *b = wk_scatter_request(to, it->slot);
     const struct im_heads_item item = { .key = { it->type, im_conv_view_id(v, it) },
                                         .from = it->from, .count = v->count,
-                                        .read = it->row.read_seq, .forced = view_forced_of(it),
+                                        .read = it->row.read_seq,
+                                        .forced = im_conv_forced(&it->row),
                                         .hidden = it->row.deleted_seq, .share = (uint32_t)share };
 
     if (!b->n)
@@ -297,7 +296,7 @@ void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *i
                       struct im_conv_row *out)
 {
     wkim_slice id = im_conv_view_id(v, it);
-    uint64_t read = im_read_to(it->row.read_seq, view_forced_of(it), it->head.own);
+    uint64_t read = im_read_to(it->row.read_seq, im_conv_forced(&it->row), it->head.own);
 
     if (read > it->head.last)
         read = it->head.last;

@@ -55,6 +55,7 @@ wkim_slice im_conv_view_id(const struct im_conv_view *v, const struct im_conv_it
 /* As the user calls the channel. */
 wkim_slice im_conv_shown_id(const struct im_conv_view *v, const struct wk_channel_key *key);
 /* The pair with the system account is never shown. */
+bool im_conv_key_hidden(const struct im_conv_view *v, const struct wk_channel_key *key);
 bool im_conv_view_hidden(const struct im_conv_view *v, const struct im_conv_item *it);
 /* Sends `op` to the slots of the items that are not omitted: *head, which it frees, then their
  * keys.  answered() reads v->heads and calls v->done. */
@@ -85,7 +86,8 @@ void im_conv_view_put(const struct im_conv_view *v, const struct im_conv_item *i
 /* since.c */
 /* Reader thread.  Fits start_ms, the wall time, to the content epoch, and sets `stale`. */
 int im_conv_view_date(struct im_conv_view *v);
-/* Sets `revised` of the items.  done() as for im_conv_view_ask. */
+/* Omits items that have no news, and sets `revised` of the others.  done() as for
+ * im_conv_view_ask. */
 void im_conv_view_revise(struct im_conv_view *v, void (*done)(struct im_conv_view *v));
 /* After the item is revised, checked, and ranked or asked for. */
 bool im_conv_view_changed(const struct im_conv_view *v, const struct im_conv_item *it);

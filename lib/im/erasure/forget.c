@@ -1,4 +1,5 @@
 #include "im/erasure/erasure.h"
+#include "im/channel/summary.h"
 #include "im/message/message.h"
 #include "im/user/user.h"
 
@@ -28,5 +29,6 @@ int im_sent_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im
         return WKIM_EPROTO;
     im_sent_write(is, txn); /* or the end of the round could bring the row back */
     wk_sent_delete(txn, wk_slot_id(is->slot), &key, uid);
+    im_summary_drop(is, &key);
     return WKIM_OK;
 }

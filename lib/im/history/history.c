@@ -278,7 +278,10 @@ struct gaps {
 static int history_count_gaps(void *arg, uint64_t seq, wkim_slice record)
 {
     struct gaps *g = arg;
-    const bool shown = history_shown(g->f->is->im, record, g->f->now_ms);
+    const struct im *im = g->f->is->im;
+    struct wk_record r;
+    const bool shown = wk_record_decode(&r, record) == WKIM_OK &&
+                       !im_hidden(im, &r, g->f->now_ms) && !im_is_quiet(im, &r);
     const bool ends = ++g->rows == GAPS_ROWS_MAX;
 
     g->visible += shown;

@@ -75,22 +75,28 @@ static int revised_since(struct im_slot *is, const struct im_revised *r,
     return revision / 1000 >= r->since_ms || row.updated_ms >= r->since_ms;
 }
 
-static void revised_read(struct im_slot *is, struct wk_call *c)
+int im_revised_read(struct im_slot *is, const struct im_revised *r, struct wk_buf *out)
 {
     struct due due = { .now_ms = im_wall_ms(is->im) };
-    struct im_revised r;
-    int rc = im_revised_decode(&r, wk_blob_slice(c->in));
+    int rc = revised_find_due(is, r, &due);
 
-    if (rc == WKIM_OK)
-        rc = revised_find_due(is, &r, &due);
-    for (struct wk_cursor keys = wk_cursor(r.keys); rc >= 0 && wk_cursor_left(&keys);) {
+    for (struct wk_cursor keys = wk_cursor(r->keys); rc >= 0 && wk_cursor_left(&keys);) {
         struct wk_channel_key key;
         im_channel_key_decode(&keys, &key);
-        rc = keys.bad ? WKIM_EPROTO : revised_since(is, &r, &key);
+        rc = keys.bad ? WKIM_EPROTO : revised_since(is, r, &key);
         const uint8_t cell = *revised_cell(&due, &key);
-        wk_buf_u8(&c->out, rc > 0 || cell == DUE || (cell == ASKED && due.rows == DUE_MAX));
+        wk_buf_u8(out, rc > 0 || cell == DUE || (cell == ASKED && due.rows == DUE_MAX));
     }
-    c->code = rc < 0 ? rc : WKIM_OK;
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+static void revised_read(struct im_slot *is, struct wk_call *c)
+{
+    struct im_revised r;
+
+    c->code = im_revised_decode(&r, wk_blob_slice(c->in));
+    if (c->code == WKIM_OK)
+        c->code = im_revised_read(is, &r, &c->out);
 }
 
 enum wk_call_result im_revised_handle(struct im_slot *is, struct wk_call *c)

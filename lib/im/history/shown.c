@@ -37,17 +37,25 @@ static int shown_scan_with_gaps(struct im_gaps *g, struct scan *scan)
 
 int im_shown_scan(struct im_slot *is, const struct im_shown *shown, struct im_bounds *bounds)
 {
+    struct wk_row_channel row;
+
+    return im_shown_scan_row(is, shown, &row, bounds);
+}
+
+int im_shown_scan_row(struct im_slot *is, const struct im_shown *shown, struct wk_row_channel *row,
+                      struct im_bounds *bounds)
+{
     struct wk_store *store = wk_slot_store(is->slot);
     const uint32_t slot = wk_slot_id(is->slot);
     struct scan scan = { is->im, shown, bounds };
-    struct wk_row_channel row = { 0 };
 
-    int rc = wk_channel_get(store, slot, &shown->key, &row);
+    *row = (struct wk_row_channel){ 0 };
+    int rc = wk_channel_get(store, slot, &shown->key, row);
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
         return rc;
-    *bounds = (struct im_bounds){ .first = row.retained_from ? row.retained_from : 1,
-                                  .last = row.last_seq_floor,
-                                  .holed_to = row.holed_to };
+    *bounds = (struct im_bounds){ .first = row->retained_from ? row->retained_from : 1,
+                                  .last = row->last_seq_floor,
+                                  .holed_to = row->holed_to };
     struct im_gaps g = { is, shown->key, *bounds, shown->now_ms };
     if (im_gaps_possible(&g))
         rc = shown_scan_with_gaps(&g, &scan);

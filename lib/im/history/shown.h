@@ -17,4 +17,7 @@ struct im_shown {
  * last message, that one is still shown when it was edited or recalled, because the client may lack
  * the change.  Fills *bounds like im_bounds_get. */
 int im_shown_scan(struct im_slot *is, const struct im_shown *shown, struct im_bounds *bounds);
+/* The same, and also fills the channel's row. */
+int im_shown_scan_row(struct im_slot *is, const struct im_shown *shown, struct wk_row_channel *row,
+                      struct im_bounds *bounds);
 #endif

@@ -5,6 +5,7 @@
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/gaps.h"
+#include "im/channel/summary.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
 #include "im/conversation/state.h"
@@ -237,6 +238,7 @@ static int import_sent(struct import *i)
         return WKIM_EPROTO;
     im_sent_write(i->is, i->txn); /* or an earlier message would overwrite it at the batch's end */
     wk_sent_put(i->txn, wk_slot_id(i->is->slot), &key, uid, seq);
+    im_summary_drop(i->is, &key);
     return WKIM_OK;
 }
 

@@ -8,6 +8,7 @@
 #include "im/channel/expiring.h"
 #include "im/channel/gaps.h"
 #include "im/channel/load.h"
+#include "im/channel/summary.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
 #include "im/conversation/state.h"
@@ -60,6 +61,7 @@ static int machine_state_init(struct im_slot *is, struct im *im, struct wk_slot 
     wk_list_init(&is->window_link);
     im_source_open(is, seed + 4);
     wk_list_init(&is->keep.link);
+    wk_list_init(&is->summaries.waiting);
     return im_events_open(is, seed + 3);
 }
 
@@ -109,6 +111,7 @@ static void machine_slot_unlead(void *user, struct wk_slot *slot)
     im_pace_unlead(is);
     im_outbox_drop_all(is);
     im_hints_close(is);
+    im_summaries_reset(is);
     if (is->im->alone)
         return; /* whoever is online stays */
     if (wk_slot_id(slot) == 0)
@@ -356,6 +359,7 @@ static void machine_undo(void *user, struct wk_slot *slot)
     wk_buf_fini(&is->departures);
     im_kept_undo(is);
     is->changes = (struct im_changes){ 0 };
+    im_summaries_reset(is);
     im_channel_drop_all(is);
 }
 
@@ -423,6 +427,7 @@ int im_new(struct im **out, const struct im_options *opt)
         sh->system_news.im = im;
         sh->presence = wk_calloc(IM_PRESENCE_CELLS, 1);
         if (!sh->presence ||
+            im_cache_new(&sh->summaries, seed + i, opt->summary_bytes / opt->n_shards) != WKIM_OK ||
             im_recent_init(&sh->recent, opt->recent_bytes / opt->n_shards, now_ms) != WKIM_OK)
             rc = WKIM_ENOMEM;
     }
@@ -493,6 +498,7 @@ void im_free(struct im *im)
         wk_map_fini(&im->shards[i].walks);
         im_had_free(&im->shards[i].had);
         wk_free(im->shards[i].presence);
+        im_cache_free(im->shards[i].summaries);
         im_recent_fini(&im->shards[i].recent);
     }
     im_recent_fini(&im->refused);

@@ -63,6 +63,53 @@ static int check_judge(const struct checking *x, const struct im_source_ask *ask
     return rc;
 }
 
+int im_check_stored(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
+                    uint64_t *first_seq)
+{
+    const struct checking x = { .check = { .uid = uid, .action = WKIM_ACTION_READ }, .is = is };
+    struct im_verdict v = { .first_seq = 0 };
+    const int rc = check_judge(&x, &(struct im_source_ask){ .key = *key }, &v);
+
+    *first_seq = v.first_seq;
+    return rc;
+}
+
+int im_check_cached(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid)
+{
+    static const int questions[] = { IM_SOURCE_SUBSCRIBERS, IM_SOURCE_DENY, IM_SOURCE_INFO };
+    const struct im_options *o = &is->im->opt;
+    const wkim_channel_id id = im_key_id(key);
+    const uint32_t slot = wk_slot_id(is->slot);
+    const struct im_asker who = { o->source.mark(o->user, wk_slot_shard(is->slot)->index),
+                                  im_quota_of(is->im, uid)->cls };
+    const size_t n = o->source.info && !im_open_type(key->type) ? 3 : 2;
+    struct im_known known = { .members = true };
+    int rc = id.command ? WKIM_EDENIED : WKIM_OK;
+
+    for (const int *q = questions; rc == WKIM_OK && q < questions + n; q++) {
+        struct im_source_known got = { 0 };
+        if (!o->source.knows(o->user, slot, *q, key->type, id.base) ||
+            o->source.get(o->user, slot, *q, key->type, id.base, &who, &got) != WKIM_OK)
+            rc = WKIM_EAGAIN;
+        else if (*q == IM_SOURCE_INFO)
+            known.flags = got.flags;
+        else
+            known.lists[*q] = got.members;
+    }
+    const struct im_actor actor = {
+        .is = is, .id = &id, .row = &(struct wk_row_channel){ 0 }, .known = &known, .uid = uid
+    };
+    if (rc == WKIM_OK)
+        rc = im_code_of_reason(im_refusal_reason(im_may(&actor, WKIM_ACTION_READ)));
+    im_known_fini(&known);
+    return rc;
+}
+
+bool im_check_row_is_neutral(const struct im *im, const struct wk_row_channel *row)
+{
+    return !row->disband && (row->history ? row->history : im->opt.history) != WK_HISTORY_JOINED;
+}
+
 /* On a reader thread, so that cold channels neither block the shard nor evict busy ones. */
 static void check_read(struct im_slot *is, struct wk_call *c)
 {

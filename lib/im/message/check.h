@@ -24,4 +24,14 @@ struct im_check {
 /* Returns what the handler of c returns.  A failure of the whole check finishes the call. */
 enum wk_call_result im_check_start(struct im_slot *is, struct wk_call *c,
                                    const struct im_check *check);
+
+/* Whether uid may read a channel that no data source owns: WKIM_OK, WKIM_EDENIED or an error.
+ * Reader thread. */
+int im_check_stored(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
+                    uint64_t *first_seq);
+/* The same for one that the data source owns, from its cached answers alone; WKIM_EAGAIN without
+ * them.  WKIM_OK is final only if the channel's row is neutral. */
+int im_check_cached(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid);
+/* Whether the row neither denies reading nor hides history.  Any thread. */
+bool im_check_row_is_neutral(const struct im *im, const struct wk_row_channel *row);
 #endif

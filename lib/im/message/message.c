@@ -3,6 +3,7 @@
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
+#include "im/channel/summary.h"
 #include "im/command/command.h"
 #include "im/deliver/pace.h"
 #include "im/level.h"
@@ -442,6 +443,7 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
         return rc;
     ch->last_seq = r->message_seq;
     ch->newest = im_newest_of(r);
+    im_summary_appended(is, &key, r);
     wk_count(&is->count->stored, 1);
     wk_count(&is->count->stored_bytes, r->payload.n);
     return WKIM_OK;

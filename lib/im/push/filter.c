@@ -3,10 +3,13 @@
 #include "im/push/push.h"
 #include "im/conversation/state.h"
 #include "im/deliver/written.h"
+#include "im/history_requests.h"
 #include "im/user/user.h"
 
-#define GATHER_MS 2000 /* a new leader waits this long for nodes to name their clients */
-#define BADGES_MS 1000 /* after this, devices get no badge, so that the call does not time out */
+#define GATHER_MS 2000      /* a new leader waits this long for nodes to name their clients */
+#define BADGES_MS 1000      /* no count begins after this, so that the call does not time out */
+#define BADGE_WAIT_MS 30000 /* a younger message waits for another selection to get its badges */
+#define BATCH_BYTES 4096    /* of the uids that are counted together */
 #define QUICK_BYTES 256
 
 /* others: (str device_id)* of the user's other registrations with this flag. */
@@ -23,8 +26,12 @@ struct filter {
     struct wk_buf found; /* (found)* */
     struct wk_cursor next;
     struct wk_call unread;
-    wkim_slice counted; /* the uid that `unread` is about */
-    uint64_t badges_until_ms;
+    wkim_slice batch[IM_UNREAD_USERS_MAX]; /* the uids that `unread` is about, in their order */
+    struct wk_cursor totals;               /* of those from `n_passed` on */
+    size_t n_passed, n_asked, n_wanted;
+    wkim_slice counted; /* the uid whose total is `badge` */
+    uint64_t badge;
+    uint64_t badges_until_ms; /* 0: none are wanted, or a count has failed */
 };
 
 /* ---- on a reader thread ---------------------------------------------------------------------- */
@@ -142,47 +149,82 @@ static void filter_continue(struct filter *f);
 static void filter_counted(struct wk_call *c)
 {
     struct filter *f = WK_CONTAINER(c, struct filter, unread);
+    struct im_conv_total sum;
+    size_t answered = 0;
 
-    if (c->code != WKIM_OK)
+    f->totals = wk_cursor(c->code == WKIM_OK ? wk_buf_slice(&c->out) : WK_LIT(""));
+    for (struct wk_cursor at = f->totals; im_conv_total_next(&sum, &at);)
+        answered++;
+    if (!answered)
         f->badges_until_ms = 0;
+    f->n_passed = 0;
+    f->n_wanted = 2 * answered; /* the rows of those who get no answer are read in vain */
     filter_continue(f);
 }
 
-/* True: filter_continue will be called. */
+/* Sets f->badge.  False: uid is not among those who were counted last. */
+static bool filter_find_badge(struct filter *f, wkim_slice uid)
+{
+    struct im_conv_total sum;
+
+    while (!wk_slice_eq(uid, f->counted)) {
+        if (f->n_passed == f->n_asked || !im_conv_total_next(&sum, &f->totals))
+            return false;
+        f->counted = f->batch[f->n_passed++];
+        f->badge = sum.total;
+    }
+    return true;
+}
+
+/* Counts for uid and the users after it.  True: filter_continue will be called. */
 static bool filter_count_unread(struct filter *f, wkim_slice uid)
 {
-    struct wk_shard *shard = wk_slot_shard(f->is->slot);
     struct wk_buf in = WK_BUF_INIT;
+    struct found d;
 
-    if (shard->now_ms >= f->badges_until_ms || wk_slice_eq(uid, f->counted))
-        return false;
     im_conv_unread_encode(&in, &(struct im_conv_unread){ .uid = uid,
                                                          .enforce = true,
                                                          .new_key = f->request.key,
                                                          .new_seq = f->request.seq });
+    f->batch[0] = uid;
+    f->n_asked = f->n_passed = 1;
+    for (struct wk_cursor at = f->next; f->n_asked < f->n_wanted &&
+                                        f->n_asked < IM_UNREAD_USERS_MAX && in.n < BATCH_BYTES &&
+                                        found_next(&d, &at);) {
+        if (wk_slice_eq(d.uid, f->batch[f->n_asked - 1]) ||
+            filter_receipt(f, &d) != IM_RECEIPT_MISSED)
+            continue;
+        wk_buf_str(&in, d.uid);
+        f->batch[f->n_asked++] = d.uid;
+    }
+    f->totals = wk_cursor(WK_LIT(""));
     struct wk_blob *blob = in.oom ? NULL : wk_blob_copy(in.p, in.n);
     wk_buf_fini(&in);
     if (!blob)
         return false;
-    f->counted = uid;
     wk_call_fini(&f->unread);
     wk_call_init(&f->unread, IM_CONV_UNREAD, blob, filter_counted);
     f->unread.slot = f->call->slot;
-    f->unread.origin = shard;
+    f->unread.origin = wk_slot_shard(f->is->slot);
     wk_call_send(wk_slot_cluster(f->is->slot), &f->unread);
     return true;
+}
+
+/* Whether a device for whose badge there was no time is left to the next selection. */
+static bool filter_badge_may_wait(const struct filter *f)
+{
+    return f->badges_until_ms && f->call->op == IM_PUSH_FILTER_AT &&
+           wk_slot_shard(f->is->slot)->wall_ms < f->at.stored_ms + BADGE_WAIT_MS;
 }
 
 static void filter_put(struct filter *f, const struct found *d)
 {
     struct wk_call *c = f->call;
-    struct im_conv_total sum;
 
     wk_buf_clear(&f->json);
     wk_buf_bytes(&f->json, d->open_json.p, d->open_json.n);
-    if (wk_slice_eq(d->uid, f->counted) && f->unread.code == WKIM_OK &&
-        im_conv_total_decode(&sum, wk_buf_slice(&f->unread.out)) == WKIM_OK)
-        wk_buf_printf(&f->json, ",\"badge\":%llu", (unsigned long long)sum.total);
+    if (wk_slice_eq(d->uid, f->counted))
+        wk_buf_printf(&f->json, ",\"badge\":%llu", (unsigned long long)f->badge);
     wk_buf_u8(&f->json, '}');
     im_push_target_add(&c->out, &(struct im_push_target){ .uid = d->uid,
                                                           .device_id = d->device_id,
@@ -204,9 +246,14 @@ static void filter_continue(struct filter *f)
             filter_put_undecided(f, &d);
         if (receipt != IM_RECEIPT_MISSED)
             continue;
-        if (filter_count_unread(f, d.uid))
+        const bool lacks_badge = !filter_find_badge(f, d.uid);
+        if (lacks_badge && wk_slot_shard(f->is->slot)->now_ms < f->badges_until_ms &&
+            filter_count_unread(f, d.uid))
             return;
-        filter_put(f, &d);
+        if (lacks_badge && filter_badge_may_wait(f))
+            filter_put_undecided(f, &d);
+        else
+            filter_put(f, &d);
     }
     wk_call_fini(&f->unread);
     wk_buf_fini(&f->row);
@@ -222,6 +269,7 @@ static void filter_rows_read(struct im_slot *is, struct wk_call *c)
     struct filter *f = c->mark;
 
     f->next = wk_cursor(wk_buf_slice(&f->found));
+    f->n_wanted = IM_UNREAD_USERS_MAX;
     f->badges_until_ms = f->request.badge ? wk_slot_shard(is->slot)->now_ms + BADGES_MS : 0;
     filter_continue(f);
 }

@@ -1,0 +1,103 @@
+/* A channel's key starts with the epoch of its slot, and a user's with the serial of the channel's
+ * summary.  No number is used twice, so what was dropped is never found again, and gets evicted. */
+#include "im/channel/summary.h"
+#include "im/channel/cache.h"
+
+static struct im_shard *summary_shard(const struct im_slot *is)
+{
+    return &is->im->shards[wk_slot_shard(is->slot)->index];
+}
+
+static void *summary_find(struct im_slot *is, uint64_t number, uint8_t type, wkim_slice name,
+                          size_t size_to_add)
+{
+    struct im_cache *cache = summary_shard(is)->summaries;
+    struct wk_key k;
+
+    k.n = 0;
+    k.rc = WKIM_OK;
+    wk_key_u64(&k, number);
+    wk_key_u8(&k, type);
+    wk_key_tail(&k, name);
+    if (k.rc != WKIM_OK)
+        return NULL;
+    struct im_cached *e = im_cache_enter(cache, wk_key_slice(&k), size_to_add);
+    im_cache_leave(cache, e); /* it stays, as the newest entry of a cache that one thread uses */
+    return e ? e->value : NULL;
+}
+
+void im_summary_clear(struct im_slot *is, struct im_summary *s)
+{
+    *s = (struct im_summary){ .serial = ++summary_shard(is)->summary_serial,
+                              .appended_ms = UINT64_MAX };
+}
+
+/* The epoch begins with the first summary, so a follower and a dry run have none to look for. */
+struct im_summary *im_summary_get(struct im_slot *is, const struct wk_channel_key *key, bool add)
+{
+    if (!is->summaries.epoch && !add)
+        return NULL;
+    if (!is->summaries.epoch)
+        is->summaries.epoch = ++summary_shard(is)->summary_serial;
+    struct im_summary *s =
+        summary_find(is, is->summaries.epoch, key->type, key->id, add ? sizeof(*s) : 0);
+    if (s && !s->serial)
+        im_summary_clear(is, s);
+    return s;
+}
+
+struct im_user_summary *im_user_summary_get(struct im_slot *is, uint64_t serial, wkim_slice uid,
+                                            bool add)
+{
+    return summary_find(is, serial, 0, uid, add ? sizeof(struct im_user_summary) : 0);
+}
+
+void im_summaries_reset(struct im_slot *is)
+{
+    is->summaries.epoch = 0;
+}
+
+void im_summary_drop(struct im_slot *is, const struct wk_channel_key *key)
+{
+    struct im_summary *s = im_summary_get(is, key, false);
+
+    if (s)
+        im_summary_clear(is, s);
+}
+
+static struct im_summary *summary_change(struct im_slot *is, const struct wk_channel_key *key,
+                                         uint64_t at_ms)
+{
+    struct im_summary *s = im_summary_get(is, key, false);
+
+    if (s) {
+        s->version++;
+        s->changed_ms = at_ms > s->changed_ms ? at_ms : s->changed_ms;
+    }
+    return s;
+}
+
+void im_summary_revised(struct im_slot *is, const struct wk_channel_key *key, uint64_t at_ms)
+{
+    (void)summary_change(is, key, at_ms);
+}
+
+void im_summary_appended(struct im_slot *is, const struct wk_channel_key *key,
+                         const struct wk_record *r)
+{
+    const uint64_t expires_ms = r->timestamp_ms + (uint64_t)r->expire_s * 1000;
+    struct im_summary *s = summary_change(is, key, r->timestamp_ms);
+
+    if (!s)
+        return;
+    if (r->expire_s && expires_ms < s->appended_ms)
+        s->appended_ms = expires_ms;
+    s->bounds.last = s->newest_seq = r->message_seq;
+    if (im_is_quiet(is->im, r)) {
+        s->serial = ++summary_shard(is)->summary_serial;
+        return;
+    }
+    struct im_user_summary *sender = im_user_summary_get(is, s->serial, r->from_uid, false);
+    if (sender)
+        sender->has_own = false;
+}

@@ -54,6 +54,8 @@ int wk_browse_decode(struct wk_browse_row *row);
 void wk_browse_position(struct wk_buf *out, const struct wk_browse_row *row);
 /* The same for the messages below `seq` in the channel of this message; 0 skips the channel. */
 void wk_browse_position_below(struct wk_buf *out, const struct wk_browse_row *row, uint64_t seq);
+/* The number in the position of a message.  An empty one leaves *seq unchanged; false: invalid. */
+bool wk_browse_position_seq(wkim_slice position, uint64_t *seq);
 
 /* The part of wk_browse for messages. */
 int wk_browse_messages(struct wk_store *s, const struct wk_browse_range *range, wk_browse_each each,

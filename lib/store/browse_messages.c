@@ -109,20 +109,26 @@ static int browse_forwards(struct walk *w, struct wk_key *lo, const struct wk_ke
     return rc;
 }
 
+bool wk_browse_position_seq(wkim_slice position, uint64_t *seq)
+{
+    if (position.n < POSITION_BYTES_MIN)
+        return position.n == 0;
+    struct wk_cursor in = wk_cursor(wk_slice(position.p + position.n - SEQ_BYTES, SEQ_BYTES));
+
+    *seq = wk_cursor_u64(&in);
+    return true;
+}
+
 /* Splits a position.  An empty one gives the prefix of the table and leaves *seq unchanged. */
 static bool browse_read_position(struct wk_key *channel, uint64_t *seq, uint32_t slot,
                                  wkim_slice position)
 {
     wk_key_init(channel, slot, WK_TABLE_MESSAGE);
-    if (position.n < POSITION_BYTES_MIN)
-        return position.n == 0;
-    struct wk_cursor in = wk_cursor(position);
-    const wkim_slice prefix = wk_cursor_bytes(&in, position.n - SEQ_BYTES);
-
-    memcpy(channel->p + channel->n, position.p, prefix.n);
-    channel->n += prefix.n;
-    *seq = wk_cursor_u64(&in);
-    return true;
+    if (position.n >= POSITION_BYTES_MIN) {
+        memcpy(channel->p + channel->n, position.p, position.n - SEQ_BYTES);
+        channel->n += position.n - SEQ_BYTES;
+    }
+    return wk_browse_position_seq(position, seq);
 }
 
 int wk_browse_messages(struct wk_store *s, const struct wk_browse_range *range, wk_browse_each each,

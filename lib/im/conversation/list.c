@@ -255,7 +255,7 @@ enum wk_call_result im_conv_list_handle(struct im_slot *is, struct wk_call *c)
     if (c->code == WKIM_OK && l->n_named)
         res = im_read_then(is, c, list_read_rows, list_rows_read);
     else if (c->code == WKIM_OK)
-        res = im_scan_conversations(is, c, l->view.uid, list_read_rows, list_rows_read);
+        res = im_read_for_user(is, c, l->view.uid, false, list_read_rows, list_rows_read);
     if (res == WK_CALL_DONE)
         list_free(l);
     return res;

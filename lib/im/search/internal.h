@@ -44,5 +44,5 @@ struct im_stamp {
     uint64_t seq, id, timestamp_ms;
 };
 int im_scan_newest(struct im_scan *scan, const struct wk_channel_key *channel, uint64_t first,
-                   uint64_t last, struct im_stamp *out);
+                   uint64_t last, bool holes, struct im_stamp *out);
 #endif

@@ -2,7 +2,7 @@
  * messages that are too new or too old for the page. */
 #include "im/search/internal.h"
 
-#include "im/channel/bounds.h"
+#include "im/channel/gaps.h"
 #include "im/event/event.h"
 #include "im/search/text.h"
 #include "proto/jsonrpc.h"
@@ -19,6 +19,7 @@ struct messages {
     struct im_scan *scan;
     uint64_t now_ms;
     bool by_seq;          /* ranks are sequence numbers of one channel */
+    bool holes;           /* which has deleted messages */
     struct wk_buf answer; /* the streamed text of the message being read */
     struct im_text_filter filter;
     /* The channel being read: */
@@ -46,13 +47,15 @@ static int messages_take_stamp(void *arg, uint64_t seq, wkim_slice bytes)
 }
 
 int im_scan_newest(struct im_scan *scan, const struct wk_channel_key *channel, uint64_t first,
-                   uint64_t last, struct im_stamp *out)
+                   uint64_t last, bool holes, struct im_stamp *out)
 {
+    struct im_gaps g = { .is = scan->is, .key = *channel, .bounds = { 1, UINT64_MAX, 0 } };
+    int rc = holes ? im_bounds_get(scan->is, channel, &g.bounds) : WKIM_OK;
+
     *out = (struct im_stamp){ 0 };
     scan->cost += IM_SCAN_SEEK_COST;
-    const int rc = wk_message_scan(scan->store, scan->slot, channel, first, last, true,
-                                   messages_take_stamp, out);
-
+    if (rc == WKIM_OK)
+        rc = im_gaps_scan(&g, first, last, true, messages_take_stamp, out);
     return rc < 0 ? rc : WKIM_OK;
 }
 
@@ -108,7 +111,7 @@ static int messages_bisect(struct messages *m, const struct wk_browse_row *row, 
     for (uint64_t low = 1; low < high;) {
         const uint64_t middle = low + (high - low) / 2;
         struct im_stamp at;
-        const int rc = im_scan_newest(m->scan, &row->channel, low, middle, &at);
+        const int rc = im_scan_newest(m->scan, &row->channel, low, middle, m->holes, &at);
 
         if (rc != WKIM_OK)
             return rc;
@@ -242,6 +245,37 @@ static int messages_row(void *arg, const struct wk_browse_row *row)
     return messages_match(m, &record) ? messages_add(m, row, &record) : 0;
 }
 
+static int messages_row_of_channel(void *arg, uint64_t seq, wkim_slice record)
+{
+    struct messages *m = arg;
+    const wkim_search_query *query = &m->scan->query;
+    struct wk_browse_row row = { .table = WK_TABLE_MESSAGE,
+                                 .channel = { query->channel_type, query->channel_id },
+                                 .seq = seq,
+                                 .u.record = record };
+    struct wk_key key;
+
+    wk_key_messages(&key, m->scan->slot, &row.channel);
+    wk_key_u64(&key, seq);
+    row.key = wk_slice(key.p + WK_KEY_HEAD_BYTES, key.n - WK_KEY_HEAD_BYTES);
+    return messages_row(m, &row);
+}
+
+/* As wk_browse for one channel, but it seeks past deleted and expired messages. */
+static int messages_browse_channel(struct messages *m, const struct wk_browse_range *range)
+{
+    struct im_gaps g = { .is = m->scan->is, .key = range->channel, .now_ms = m->now_ms };
+    uint64_t below = UINT64_MAX, first = 0;
+
+    if (!wk_browse_position_seq(range->from, &below) || !wk_browse_position_seq(range->to, &first))
+        return WKIM_EINVAL;
+    const int rc = im_bounds_get(g.is, &g.key, &g.bounds);
+    if (rc != WKIM_OK || !below)
+        return rc;
+    m->holes = g.bounds.holed_to >= g.bounds.first;
+    return im_gaps_scan(&g, first, below - 1, true, messages_row_of_channel, m);
+}
+
 int im_scan_for_messages(struct im_scan *scan)
 {
     struct messages m = { .scan = scan,
@@ -253,7 +287,8 @@ int im_scan_for_messages(struct im_scan *scan)
 
     if (m.by_seq)
         range.channel = (struct wk_channel_key){ scan->query.channel_type, scan->query.channel_id };
-    while ((rc = wk_browse(scan->store, &range, messages_row, &m)) == SCAN_SEEK)
+    while ((rc = m.by_seq ? messages_browse_channel(&m, &range)
+                          : wk_browse(scan->store, &range, messages_row, &m)) == SCAN_SEEK)
         range.from = wk_buf_slice(&scan->resume);
     if (rc != SCAN_PAUSE)
         wk_buf_clear(&scan->resume);

@@ -165,7 +165,8 @@ static int metadata_add_channel(struct im_scan *scan, const struct wk_browse_row
         !im_scan_text_matches(scan, found->channel.id) ||
         !metadata_begin(scan, found->key, row->created_ms, row->updated_ms))
         return WKIM_OK;
-    const int rc = im_scan_newest(scan, &found->channel, row->retained_from, UINT64_MAX, &last);
+    const int rc = im_scan_newest(scan, &found->channel, row->retained_from, UINT64_MAX,
+                                  row->holed_to != 0, &last);
 
     if (rc != WKIM_OK || (!stored && !last.seq))
         return rc;

@@ -57,7 +57,7 @@ int im_expiry_put(struct im_slot *is, struct wk_txn *txn, const struct wk_record
     struct wk_buf b = WK_BUF_INIT;
 
     if (!is->original)
-        im_expiring_add(is->im, &key, over_ms);
+        im_expiring_add(is, &key, over_ms);
     im_expiry_key(&b, over_ms, &key, r->message_seq);
     int rc = b.oom ? WKIM_ENOMEM : WKIM_OK;
     if (rc == WKIM_OK)

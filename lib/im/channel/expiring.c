@@ -1,24 +1,30 @@
 #include "im/channel/expiring.h"
 
-#define CELLS (1U << 18)
+#define CELLS (1U << 17)
 #define ROWS_IN_PASSING 64 /* that a read loads if it comes before the retention worker */
 
-/* Both are a route plus one, so that 0 is none. */
+/* Two passes run over a slot's index: one to its end, and one that follows the clock. */
+enum pass { ALL, DUE, PASSES };
+
 struct progress {
-    _Atomic uint64_t loaded_for;
-    uint64_t begun_for, next_ms;
+    _Atomic uint64_t loaded_for; /* a route plus one, so that 0 is none; as the next */
+    uint64_t begun_for;
+    _Atomic uint64_t next_ms[PASSES];
 };
 
 struct im_expiring {
     uint64_t seed;
-    pthread_mutex_t lock; /* of begun_for and next_ms */
+    pthread_mutex_t lock; /* for changes of a progress */
     struct progress slots[WK_SLOT_COUNT_MAX];
-    _Atomic uint32_t cells[CELLS]; /* inverted Unix seconds, so that untouched memory means never */
+    /* The greatest value of the channels that hash to a cell; untouched memory means none.
+     * ALL: the inverted expiry times.  DUE: those that have passed. */
+    _Atomic uint64_t cells[PASSES][CELLS];
 };
 
 struct loading {
-    const struct im *im;
-    uint64_t ms;
+    struct im_expiring *filter;
+    enum pass pass;
+    uint64_t ms, to_ms;
     uint32_t rows_left;
 };
 
@@ -39,25 +45,46 @@ void im_expiring_free(struct im *im)
     wk_free(im->expiring);
 }
 
-static _Atomic uint32_t *expiring_cell(struct im_expiring *e, const struct wk_channel_key *key,
-                                       int which)
+static _Atomic uint64_t *expiring_cell(struct im_expiring *e, enum pass pass,
+                                       const struct wk_channel_key *key, int which)
 {
     const uint64_t hash = wk_hash64(key->id.p, key->id.n, e->seed + key->type);
 
-    return &e->cells[(hash >> (32 * which)) % CELLS];
+    return &e->cells[pass][(hash >> (32 * which)) % CELLS];
 }
 
-void im_expiring_add(const struct im *im, const struct wk_channel_key *key, uint64_t expires_ms)
+static void expiring_put(struct im_expiring *e, enum pass pass, const struct wk_channel_key *key,
+                         uint64_t ms)
 {
-    const uint32_t value = expires_ms / 1000 < UINT32_MAX ? ~(uint32_t)(expires_ms / 1000) : 1;
+    const uint64_t value = pass == ALL ? ~ms : ms;
 
     for (int which = 0; which < 2; which++) {
-        _Atomic uint32_t *cell = expiring_cell(im->expiring, key, which);
-        uint32_t old = atomic_load(cell);
+        _Atomic uint64_t *cell = expiring_cell(e, pass, key, which);
+        uint64_t old = atomic_load(cell);
 
         while (old < value && !atomic_compare_exchange_weak(cell, &old, value))
             continue;
     }
+}
+
+static uint64_t expiring_get(struct im_expiring *e, enum pass pass,
+                             const struct wk_channel_key *key)
+{
+    const uint64_t a = atomic_load(expiring_cell(e, pass, key, 0));
+    const uint64_t b = atomic_load(expiring_cell(e, pass, key, 1));
+    const uint64_t value = a < b ? a : b;
+
+    return pass == ALL ? ~value : value;
+}
+
+void im_expiring_add(const struct im_slot *is, const struct wk_channel_key *key,
+                     uint64_t expires_ms)
+{
+    struct im_expiring *e = is->im->expiring;
+
+    expiring_put(e, ALL, key, expires_ms);
+    if (expires_ms < atomic_load(&e->slots[wk_slot_id(is->slot)].next_ms[DUE]))
+        expiring_put(e, DUE, key, expires_ms); /* imported, or the clock was set back */
 }
 
 /* Stops only where the time changes, so that a time is enough to resume. */
@@ -70,48 +97,62 @@ static int expiring_take_row(void *arg, wkim_slice row_key, wkim_slice value)
     (void)value;
 
     l->ms = wk_cursor_u64(&c);
-    if (!l->rows_left && l->ms != before)
+    if (l->ms > l->to_ms || (!l->rows_left && l->ms != before))
         return 1;
     l->rows_left -= l->rows_left > 0;
     im_channel_key_decode(&c, &key);
     if (!c.bad)
-        im_expiring_add(l->im, &key, l->ms);
+        expiring_put(l->filter, l->pass, &key, l->ms);
     return 0;
 }
 
-int im_expiring_load(const struct im *im, uint32_t slot, uint32_t rows)
+/* 0: the pass has reached its end; 1: not; an error. */
+static int expiring_advance(const struct im *im, uint32_t slot, enum pass pass, uint32_t rows)
 {
     struct progress *p = &im->expiring->slots[slot];
-    struct loading l = { .im = im, .rows_left = rows };
     uint16_t leader;
     const uint64_t route = wk_cluster_route(im->opt.cluster, slot, &leader) + 1;
 
-    if (atomic_load(&p->loaded_for) == route)
+    if (pass == ALL && atomic_load(&p->loaded_for) == route)
         return 0;
     pthread_mutex_lock(&im->expiring->lock);
     if (p->begun_for < route) {
         p->begun_for = route;
-        p->next_ms = 0;
+        p->next_ms[ALL] = p->next_ms[DUE] = 0;
     }
-    const uint64_t from = htobe64(p->next_ms);
+    const uint64_t from = htobe64(p->next_ms[pass]);
     pthread_mutex_unlock(&im->expiring->lock);
+    struct loading l = { im->expiring, pass, 0, pass == ALL ? UINT64_MAX : im_wall_ms(im), rows };
     const int rc = wk_row_scan(wk_cluster_store(im->opt.cluster), slot, IM_TABLE_EXPIRY, WK_LIT(""),
                                wk_slice(&from, sizeof(from)), expiring_take_row, &l);
+    if (rc < 0)
+        return rc;
+    const bool more = rc == 1 && l.ms <= l.to_ms;
+    const uint64_t next_ms = more || pass == ALL ? l.ms : l.to_ms + 1;
     pthread_mutex_lock(&im->expiring->lock);
-    if (p->begun_for == route && rc == 0)
+    if (p->begun_for == route && pass == ALL && !more)
         atomic_store(&p->loaded_for, route);
-    if (p->begun_for == route && rc == 1 && l.ms > p->next_ms)
-        p->next_ms = l.ms;
+    if (p->begun_for == route && next_ms > p->next_ms[pass])
+        p->next_ms[pass] = next_ms;
     pthread_mutex_unlock(&im->expiring->lock);
-    return rc;
+    return more;
+}
+
+int im_expiring_load(const struct im *im, uint32_t slot, uint32_t rows)
+{
+    const int rc = expiring_advance(im, slot, ALL, rows);
+
+    return rc == 0 ? expiring_advance(im, slot, DUE, rows) : rc;
 }
 
 uint64_t im_expiring_from(const struct im_slot *is, const struct wk_channel_key *key)
 {
-    if (im_expiring_load(is->im, wk_slot_id(is->slot), ROWS_IN_PASSING) != 0)
+    if (expiring_advance(is->im, wk_slot_id(is->slot), ALL, ROWS_IN_PASSING) != 0)
         return 0;
-    const uint32_t a = atomic_load(expiring_cell(is->im->expiring, key, 0));
-    const uint32_t b = atomic_load(expiring_cell(is->im->expiring, key, 1));
+    return expiring_get(is->im->expiring, ALL, key);
+}
 
-    return a && b ? (uint64_t)(UINT32_MAX - (a < b ? a : b)) * 1000 : UINT64_MAX;
+uint64_t im_expiring_latest(const struct im_slot *is, const struct wk_channel_key *key)
+{
+    return expiring_get(is->im->expiring, DUE, key);
 }

@@ -236,12 +236,16 @@ static void a_new_leader_learns_which_channels_expire(void **state)
     for (int i = 0; i < 8; i++) /* the retention worker rests between slots */
         pass(1000);
     const struct im_slot *is = im_slot_of(wk_cluster_slot(c.cluster, cl_slot(&c, "g")));
-    assert_int_equal(im_expiring_from(is, &g), model.expires_ms[model.last] / 1000 * 1000);
+    assert_int_equal(im_expiring_from(is, &g), model.expires_ms[model.last]);
     assert_int_equal(im_expiring_from(is, &other), UINT64_MAX);
     check_conversation();
     assert_int_equal(c.im->gaps->entries.count, 0);
     pass(90000);
     check_conversation();
+    assert_int_equal(im_expiring_load(c.im, cl_slot(&c, "g"), 10), 1);
+    assert_int_equal(im_expiring_load(c.im, cl_slot(&c, "g"), 100), 0);
+    assert_int_equal(im_expiring_latest(is, &g), now_ms);
+    assert_int_equal(im_expiring_latest(is, &other), 0);
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, gone)

@@ -38,6 +38,7 @@ SUITES = [
     ("test_damage", None, [], 600),
     ("test_wire", [], [], 300),
     ("test_kill", ["--rounds", "5"], ["--rounds", "100"], 1200),
+    ("test_growth", None, [], 300),
     ("test_kill_routes", ["--rounds", "12"], ["--rounds", "100"], 600),
     ("test_scenarios", ["--quick"], [], 300),
     ("test_abuse", [], [], 300),

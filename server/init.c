@@ -222,6 +222,7 @@ static bool init_write(const struct init *in, const struct node *n)
         { "limits.maxConnectionsPerUser", "10", NULL, false },
         { "limits.maxConnectionsPerIp", "200", "Trusted proxies are exempt.", false },
         { "limits.sendPerSecond", "50", NULL, false },
+        { "limits.sendPerSecondPerUser", "100", NULL, false },
         { "clients.channelTypes", "1 2", "Clients write only to people and groups.", false },
         { "clients.systemContent", "false", "No commands or notices from clients.", false },
         { "clients.newChatsPerHour", "30", NULL, false },

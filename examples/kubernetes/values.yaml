@@ -37,6 +37,8 @@ config:
     channelTypes: [1, 2]
     systemContent: false
     newChatsPerHour: 30
+  limits:
+    sendPerSecondPerUser: 100
   files:
     bytesPerDay: 1GiB
   demo:

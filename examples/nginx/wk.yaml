@@ -15,6 +15,8 @@ clients:
   channelTypes: [1, 2]            # they write only to people and groups
   systemContent: false            # and send no commands or notices
   newChatsPerHour: 30
+limits:
+  sendPerSecondPerUser: 100
 files:
   bytesPerDay: 1GiB
 managerToken: change-me           # whoever uses /api/ shows it

@@ -25,7 +25,9 @@ WKIM_API const wkim_file *wkim_reply_file(const wkim_reply *r, size_t i);
 
 /* Answers a new wkim_file, or WKIM_EDENIED unless login_uid may send to the channel.  Its URL takes
  * one PUT of exactly `bytes` bytes with that Content-Type and, unless
- * files.s3.conditionalWrites is off, "If-None-Match: *".  WKIM_ETOOBIG: more than files.maxSize. */
+ * files.s3.conditionalWrites is off, "If-None-Match: *".  WKIM_ETOOBIG: more than files.maxSize.
+ * The bytes count against the user's files.bytesPerDay; beyond it the answer is WKIM_EDENIED with
+ * the wkim_reply_refusal "budget_exceeded". */
 WKIM_API int wkim_file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                               uint8_t channel_type, uint64_t bytes, wkim_slice content_type,
                               wkim_queue *q, uint64_t tag);

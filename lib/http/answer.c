@@ -158,7 +158,7 @@ static void answer_client(struct wk_req *r, int status, struct wk_jsonbuf *b)
         wk_answer_coded(r, 413, "too_large", "the response would be too long: ask for fewer items");
         return;
     }
-    if (status == 429 || status == 503)
+    if ((status == 429 || status == 503) && !wk_answer_has_field(r, "Retry-After: "))
         wk_answer_field(r, "Retry-After", "1");
     if (status == 401)
         wk_answer_field(r, "WWW-Authenticate", "Bearer");

@@ -225,6 +225,7 @@ struct im_counters {
     uint64_t trims;                   /* histories that were over a limit */
     uint64_t keep_failed;             /* steps in the background that are tried again */
     uint64_t erasing;                 /* slots with rows to be erased */
+    uint64_t over_budget[WK_BUDGETS]; /* refused requests; of the node, added by im_count */
     struct wk_histogram recipients;   /* receivers of a message, online or not */
     struct wk_histogram conv_sync;    /* us */
 };

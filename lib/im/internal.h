@@ -28,6 +28,7 @@
 #include "im/had.h"
 #include "im/members.h"
 #include "quota/bucket.h"
+#include "quota/rates.h"
 
 enum im_table {
 #define IM_TABLE(name, number, export, import, erasure, deletion, feed) IM_TABLE_##name = (number),
@@ -79,6 +80,7 @@ struct im_channel {
     uint64_t sent_seq;
     struct wk_list sent_link;    /* im_slot.sent, exactly while sent_uid counts */
     uint32_t spared;             /* times by im_channel_trim, since it was last used */
+    uint32_t paid_until_s;       /* monotonic; its first message is charged (new_chat.c) */
     bool list_unpaid;            /* a loader has read the subscribers for a visitor */
     uint8_t type;
     uint16_t id_len;
@@ -318,6 +320,9 @@ struct im {
     _Atomic uint64_t backlog_bytes; /* of messages in heavy deliveries */
     _Atomic uint64_t held_bytes; /* of those that clients elsewhere may lack (post.c) */
     struct wk_bucket member_bytes[IM_MEMBER_CELLS]; /* message/budget.c, by a hash of the uid */
+    struct wk_rates budgets[WK_BUDGETS][WK_UID_CLASSES]; /* message/charge.c, as the next two */
+    _Atomic uint64_t over_budget[WK_BUDGETS];
+    _Atomic bool budgets_logged;
     _Atomic bool keep_stopped;
     _Atomic uint64_t keep_epoch, keep_unflushed; /* erased since the store was flushed for it */
     struct im_system *system;     /* user/system.c; NULL without other nodes */

@@ -74,6 +74,7 @@ struct wkim_reply {
         wkim_unread unread;
         wkim_unread_total unread_total;
         wkim_hook_request hook;
+        uint64_t retry_s;  /* wk_reply_over_budget */
         uint64_t join_seq; /* of the last member of a page; 0: not known */
     } u;
     const struct wk_hook_request_ops *request_ops; /* of a hook or an offer, else NULL */

@@ -73,8 +73,12 @@ void wk_quota_configure(struct wk_quota table[WK_CLASSES], const wkim_config *cf
 
     q = &table[WK_CLASS_USER];
     q->requests_per_s = (uint32_t)wkim_config_int(cfg, "clientApi.requestsPerSecond");
-    q->new_chats_per_hour = (uint64_t)wkim_config_int(cfg, "clients.newChatsPerHour");
-    q->upload_bytes_per_day = (uint64_t)wkim_config_int(cfg, "files.bytesPerDay");
+
+    for (q = table; q < table + WK_UID_CLASSES; q++) {
+        q->budgets[WK_BUDGET_SENDS] = (uint64_t)wkim_config_int(cfg, "limits.sendPerSecondPerUser");
+        q->budgets[WK_BUDGET_NEW_CHATS] = (uint64_t)wkim_config_int(cfg, "clients.newChatsPerHour");
+        q->budgets[WK_BUDGET_UPLOAD_BYTES] = (uint64_t)wkim_config_int(cfg, "files.bytesPerDay");
+    }
 
     q = &table[WK_CLASS_BACKEND];
     q->payload_bytes = (uint32_t)wkim_config_int(cfg, "limits.maxHttpBody");

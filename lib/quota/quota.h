@@ -14,6 +14,9 @@ enum wk_class {
 };
 #define WK_UID_CLASSES 2 /* the first classes are those that a uid can have */
 
+/* What is counted for each user in the whole cluster (im/charge.h).  Peers see the numbers. */
+enum wk_budget { WK_BUDGET_SENDS, WK_BUDGET_NEW_CHATS, WK_BUDGET_UPLOAD_BYTES, WK_BUDGETS };
+
 /* One row of the table. 0 means no limit, and a share of n is 1/n of the resource. */
 struct wk_quota {
     enum wk_class cls;
@@ -49,7 +52,7 @@ struct wk_quota {
     uint32_t response_bytes;         /* a longer one that cannot be cut is refused */
 
     /* One user, in the whole cluster */
-    uint64_t new_chats_per_hour, upload_bytes_per_day;
+    uint64_t budgets[WK_BUDGETS]; /* each in its period */
 
     /* Its messages */
     uint32_t id_bytes, payload_bytes;

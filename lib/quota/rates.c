@@ -2,75 +2,74 @@
 
 #include <wkim/error.h>
 
+#include "base/hash.h"
 #include "base/mem.h"
 #include "quota/bucket.h"
 
-struct rate {
-    struct wk_map_entry entry;
-    struct wk_list link;
+struct wk_rate {
+    uint64_t hash;
     struct wk_bucket bucket;
-    uint8_t key[];
 };
 
-void wk_rates_init(struct wk_rates *r, uint64_t per_s, uint64_t burst_s, uint64_t seed)
+void wk_rates_init(struct wk_rates *r, uint32_t keys, uint64_t seed)
 {
+    *r = (struct wk_rates){ .sets = keys / WK_RATES_WAYS, .seed = seed };
     pthread_mutex_init(&r->lock, NULL);
-    wk_map_init(&r->keys, seed);
-    wk_list_init(&r->by_use);
-    r->cost_us = wk_bucket_cost(1, per_s);
-    r->burst_us = burst_s * WK_BURST_US;
-}
-
-static void rates_drop_full(struct wk_rates *r, uint64_t now_us)
-{
-    struct wk_list *it, *next;
-
-    WK_LIST_EACH(it, next, &r->by_use)
-    {
-        struct rate *x = WK_CONTAINER(it, struct rate, link);
-
-        if (wk_bucket_debt(&x->bucket, now_us))
-            return;
-        wk_list_remove(it);
-        wk_map_remove(&r->keys, &x->entry);
-        wk_free(x);
-    }
 }
 
 void wk_rates_fini(struct wk_rates *r)
 {
-    rates_drop_full(r, UINT64_MAX);
-    wk_map_fini(&r->keys);
+    wk_free(r->buckets);
     pthread_mutex_destroy(&r->lock);
 }
 
-static int rates_charge(struct wk_rates *r, wkim_slice key, uint64_t now_us)
+/* The key's bucket, or the one that it would take over. */
+static struct wk_rate *rates_find(const struct wk_rates *r, uint64_t hash)
 {
-    struct rate *x = (struct rate *)wk_map_get(&r->keys, key);
+    struct wk_rate *set = r->buckets + hash % r->sets * WK_RATES_WAYS, *fullest = set;
 
-    if (x && wk_bucket_debt(&x->bucket, now_us) + r->cost_us > r->burst_us)
-        return WKIM_EBUSY;
-    if (x) {
-        wk_list_remove(&x->link);
-    } else {
-        x = wk_calloc(1, sizeof(*x) + key.n);
-        if (!x || wk_map_put(&r->keys, &x->entry, wk_slice(memcpy(x->key, key.p, key.n), key.n))) {
-            wk_free(x);
-            return WKIM_ENOMEM;
-        }
+    for (struct wk_rate *x = set; x < set + WK_RATES_WAYS; x++) {
+        if (x->hash == hash)
+            return x;
+        if (x->bucket.full_at_us < fullest->bucket.full_at_us)
+            fullest = x;
     }
-    wk_list_push(&r->by_use, &x->link);
-    wk_bucket_charge(&x->bucket, now_us, r->cost_us);
+    return fullest;
+}
+
+static int rates_charge(struct wk_rates *r, uint64_t hash, uint64_t cost_us, uint64_t period_us,
+                        uint64_t now_us, uint64_t *wait_us)
+{
+    if (!r->buckets)
+        r->buckets = wk_calloc((size_t)r->sets * WK_RATES_WAYS, sizeof(*r->buckets));
+    if (!r->buckets)
+        return WKIM_ENOMEM;
+    struct wk_rate *x = rates_find(r, hash);
+    const uint64_t debt_us = wk_bucket_debt(&x->bucket, now_us) + cost_us;
+    if (debt_us > period_us) {
+        *wait_us = debt_us - period_us;
+        return WKIM_EBUSY;
+    }
+    x->hash = hash;
+    wk_bucket_charge(&x->bucket, now_us, cost_us);
     return WKIM_OK;
 }
 
-int wk_rates_take(struct wk_rates *r, wkim_slice key, uint64_t now_us)
+int wk_rates_take(struct wk_rates *r, wkim_slice key, struct wk_rate_limit rate, uint64_t count,
+                  uint64_t now_us, uint64_t *wait_us)
 {
-    if (!r->cost_us)
+    *wait_us = 0;
+    if (!rate.limit)
         return WKIM_OK;
+    if (count > rate.limit)
+        return WKIM_ETOOBIG;
+    /* Gigabytes times the microseconds of a day exceed 64 bits. */
+    const uint64_t cost_us =
+        (uint64_t)((double)count * (double)rate.period_us / (double)rate.limit);
+    const uint64_t hash = wk_hash64(key.p, key.n, r->seed);
+
     pthread_mutex_lock(&r->lock);
-    rates_drop_full(r, now_us);
-    const int rc = rates_charge(r, key, now_us);
+    const int rc = rates_charge(r, hash, cost_us, rate.period_us, now_us, wait_us);
     pthread_mutex_unlock(&r->lock);
     return rc;
 }

@@ -96,6 +96,11 @@ static void banner_say_client_rules(struct wkim_service *s)
                         types ? "" : " clients.channelTypes",
                         content ? "" : " clients.systemContent=false",
                         chats ? "" : " clients.newChatsPerHour", bytes ? "" : " files.bytesPerDay");
+    if (wkim_config_int(c, "limits.sendPerSecond") &&
+        !wkim_config_int(c, "limits.sendPerSecondPerUser"))
+        wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected",
+                        "text=\"each connection of a user has its own limits.sendPerSecond; set "
+                        "limits.sendPerSecondPerUser\"");
     if ((types || content) && level && level < WK_LEVEL_4)
         wk_service_logf(s->log, WKIM_LOG_WARN, "unprotected",
                         "text=\"clients.channelTypes and clients.systemContent hold in full only "

@@ -2,7 +2,10 @@
 
 #include "http/answer.h"
 #include "http/decode.h"
+#include "node/charged.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <wkim/update.h>
 
 void wk_refuse_by(struct wk_req *r, const struct wk_error_row *rows, int rc, const char *refusal,
@@ -42,11 +45,27 @@ bool wk_coded_require(struct wk_req *r, bool valid, const char *text)
     return valid;
 }
 
+static void coded_refuse_over_budget(struct wk_req *r, const wkim_reply *reply, uint64_t retry_s)
+{
+    char seconds[24];
+
+    if (!retry_s) {
+        wk_answer_coded(r, 413, "too_large", wkim_reply_error(reply));
+        return;
+    }
+    (void)snprintf(seconds, sizeof(seconds), "%" PRIu64, retry_s);
+    wk_answer_field(r, "Retry-After", seconds);
+    wk_answer_coded(r, 429, wkim_reply_refusal(reply), wkim_reply_error(reply));
+}
+
 bool wk_coded_failed(struct wk_http_call *c, const wkim_reply *reply)
 {
     const int rc = wkim_reply_code(reply);
+    uint64_t retry_s;
 
-    if (rc != WKIM_OK)
+    if (wk_reply_over_budget(reply, &retry_s))
+        coded_refuse_over_budget(c->req, reply, retry_s);
+    else if (rc != WKIM_OK)
         wk_coded_refuse(c->req, rc, wkim_reply_refusal(reply), wkim_reply_error(reply));
     return rc != WKIM_OK;
 }

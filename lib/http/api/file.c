@@ -2,6 +2,7 @@
 #include "http/answer.h"
 #include "http/api/coded.h"
 #include "http/route.h"
+#include "node/charged.h"
 #include "node/node.h"
 
 #include <wkim/file.h>
@@ -11,11 +12,13 @@ struct file_body {
     struct wk_strs file_ids, names;
     uint64_t size;
     uint8_t channel_type;
+    const json_t *enforce;
 };
 
 #define F(name, kind) WK_FIELD(struct file_body, name, kind)
 #define CHANNEL F(login_uid, STR), F(uid, STR), F(channel_id, STR), F(channel_type, U8)
-static const struct wk_field upload_fields[] = { CHANNEL, F(size, U64), F(content_type, STR) };
+static const struct wk_field upload_fields[] = { CHANNEL, F(size, U64), F(content_type, STR),
+                                                 F(enforce, BOOL) };
 static const struct wk_field links_fields[] = { CHANNEL, F(file_ids, STRS), F(names, STRS) };
 WK_BODY(file_upload, "file_upload", upload_fields);
 WK_BODY(file_links, "file_links", links_fields);
@@ -82,8 +85,9 @@ void wk_api_file_upload(struct wk_req *r)
 
     if (b)
         file_call(r, file_on_upload,
-                  wkim_file_upload(wk_req_node(r), b->login_uid, b->channel_id, b->channel_type,
-                                   b->size, b->content_type, wk_req_queue(r), WKIM_TAG(&r->call)));
+                  (json_is_true(b->enforce) ? wkim_file_upload : wk_file_upload_uncharged)(
+                      wk_req_node(r), b->login_uid, b->channel_id, b->channel_type, b->size,
+                      b->content_type, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 static void file_on_links(struct wk_http_call *c, const wkim_reply *reply)

@@ -13,6 +13,7 @@ struct wk_client_api {
     void (*handle)(struct wk_req *r);
     wkim_config *config; /* owned */
     struct wk_rates rates;
+    struct wk_rate_limit rate;
     bool notify_cmd;
 };
 

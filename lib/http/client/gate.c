@@ -15,6 +15,7 @@
 
 #define KEYS_PAUSE_US 100000
 #define KEYS_WAIT_US 5000000
+#define RATED_USERS 65536 /* with requests in the last few seconds */
 
 static wkim_slice gate_token(const struct wk_req *r)
 {
@@ -77,7 +78,9 @@ static void gate_admit(struct wk_req *r)
 /* Only authenticated requests are charged, so that nobody can use up another user's rate. */
 static void gate_pass(struct wk_req *r)
 {
-    const int rc = wk_rates_take(&r->thread->http->client_api->rates, r->user, wk_now_us());
+    struct wk_client_api *api = r->thread->http->client_api;
+    uint64_t wait_us;
+    const int rc = wk_rates_take(&api->rates, r->user, api->rate, 1, wk_now_us(), &wait_us);
 
     if (r->conn)
         wk_conn_trust(r->conn);
@@ -144,7 +147,9 @@ int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg)
         return rc;
     }
     wk_quota_configure(quotas, cfg);
-    wk_rates_init(&c->rates, user->requests_per_s, user->request_burst_s, seed);
+    wk_rates_init(&c->rates, RATED_USERS, seed);
+    c->rate = (struct wk_rate_limit){ (uint64_t)user->requests_per_s * user->request_burst_s,
+                                      UINT64_C(1000000) * user->request_burst_s };
     c->notify_cmd = wkim_config_int(cfg, "clientApi.notifyCmd");
     c->admit = gate_admit;
     c->handle = gate_handle;

@@ -9,6 +9,7 @@
 #include "im/channel/gaps.h"
 #include "im/channel/load.h"
 #include "im/channel/summary.h"
+#include "im/charge.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
 #include "im/conversation/state.h"
@@ -432,6 +433,7 @@ int im_new(struct im **out, const struct im_options *opt)
             rc = WKIM_ENOMEM;
     }
     pthread_mutex_init(&im->refused_lock, NULL);
+    im_charges_init(im, seed);
     if (im_recent_init(&im->refused, opt->recent_bytes ? WK_REFUSED_BYTES : 0, now_ms) != WKIM_OK)
         rc = WKIM_ENOMEM;
     if (rc != WKIM_OK) {
@@ -453,6 +455,8 @@ void im_count(const struct im *im, struct im_counters *out)
 {
     for (uint32_t i = 0; i < im->opt.n_shards; i++)
         wk_metric_sum(out, &im->shards[i].count, sizeof(*out));
+    for (int i = 0; i < WK_BUDGETS; i++)
+        out->over_budget[i] += im->over_budget[i];
 }
 
 int im_set_cluster(struct im *im, struct wk_cluster *c)
@@ -501,6 +505,7 @@ void im_free(struct im *im)
         im_cache_free(im->shards[i].summaries);
         im_recent_fini(&im->shards[i].recent);
     }
+    im_charges_fini(im);
     im_recent_fini(&im->refused);
     pthread_mutex_destroy(&im->refused_lock);
     wk_free(im->shards);

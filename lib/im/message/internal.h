@@ -50,6 +50,20 @@ bool im_budget_takes_rows(struct im_slot *is, const struct wk_quota *q, uint32_t
 enum im_refusal im_budget_pay(struct im_slot *is, const struct wk_quota *q, struct im_channel *ch,
                               const struct im_members *told, const struct wk_record *r);
 
+/* new_chat.c: for a SEND that is permitted so far and has that budget.  True: it waits in the
+ * channel's queue for its charge; otherwise *why is set if it is refused. */
+bool im_new_chat_waits(const struct im_actor *sender, const struct wk_quota *q,
+                       enum im_refusal *why);
+/* The last charge for the SENDs of a queue. */
+struct im_chat_charge {
+    enum { IM_CHAT_UNASKED, IM_CHAT_ASKED, IM_CHAT_ANSWERED } state;
+    int code;       /* of im_charge_send */
+    uint64_t payer; /* hash of the uid */
+};
+/* Hands the answer to the channel's queue, if that is still there. */
+typedef void (*im_charged_fn)(struct im *im, uint32_t slot, struct wk_channel_key key,
+                              struct im_chat_charge answer);
+
 /* source.c: what the data source says about one SEND */
 #define IM_SEND_WAITS ((enum wk_call_result)-1) /* a result of im_send_admit: try it again later */
 enum im_rows {
@@ -59,6 +73,8 @@ enum im_rows {
 };
 struct im_known {
     struct im_source *source;      /* NULL: the first attempt, nothing waits yet */
+    struct im_chat_charge *chat;   /* NULL likewise */
+    im_charged_fn charged;
     struct im_members *lists[WK_LIST_KINDS];
     bool members;                  /* these lists count instead of the stored ones */
     uint32_t failed;               /* bits 1 << im_source_cmd: there was no answer */

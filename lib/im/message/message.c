@@ -202,6 +202,21 @@ static enum wk_call_result message_refuse(struct wk_call *c, enum im_refusal why
     return WK_CALL_DONE;
 }
 
+/* Below level 4 the sender's node may run release 0.3, which must not be told a cause that it has
+ * no row for.  Such a refusal is recorded here instead. */
+static enum wk_call_result message_refuse_sender(struct im_slot *is, struct wk_call *c,
+                                                 const struct im_send_head *h, enum im_refusal why,
+                                                 int64_t message_id)
+{
+    (void)message_refuse(c, why, message_id);
+    if (why > IM_REFUSED_JWT_PROVIDER && im_level(is->im) < WK_LEVEL_4 &&
+        im_conn_node(h->conn) != is->im->opt.node_id) {
+        im_send_call_refused(is->im, c);
+        c->cause = 0;
+    }
+    return WK_CALL_DONE;
+}
+
 /* What im_send_read did not let pass. */
 static enum wk_call_result message_refuse_unread(struct wk_call *c, int code,
                                                  const struct wk_record *r)
@@ -321,6 +336,24 @@ static enum im_refusal message_permit(struct im_slot *is, struct im_channel *ch,
                   WKIM_ACTION_SEND);
 }
 
+/* Whether a permitted SEND waits for its charge or for conversation rows.  Both may refuse it. */
+static bool message_waits(struct im_slot *is, struct im_channel *ch, const wkim_channel_id *id,
+                          const struct wk_record *r, const struct im_known *known,
+                          const struct wk_quota *q, enum im_refusal *why)
+{
+    const struct im_actor sender = { .is = is, .ch = ch, .id = id, .known = known,
+                                     .uid = r->from_uid };
+
+    if (q->budgets[WK_BUDGET_NEW_CHATS] && im_new_chat_waits(&sender, q, why))
+        return true;
+    if (*why != IM_PERMITTED || r->flags & WKIM_FLAG_NO_PERSIST)
+        return false;
+    const enum im_rows rows = known->settle(is, ch, known, q);
+    if (rows == IM_ROWS_REFUSED)
+        *why = IM_REFUSED_VISITORS_ROWS;
+    return rows == IM_ROWS_COMING;
+}
+
 enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
                                   const struct im_known *known)
 {
@@ -351,12 +384,9 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         return WK_CALL_PENDING;
     if (pace == IM_PACE_FULL)
         why = IM_REFUSED_FANOUT_BEHIND;
-    const enum im_rows rows = why == IM_PERMITTED && known && !(r.flags & WKIM_FLAG_NO_PERSIST)
-                                  ? known->settle(is, ch, known, quota)
-                                  : IM_ROWS_THERE;
-    if (rows == IM_ROWS_REFUSED)
-        why = IM_REFUSED_VISITORS_ROWS;
-    const bool pays = quota->shed_first && rows == IM_ROWS_THERE;
+    const bool waits =
+        why == IM_PERMITTED && known && message_waits(is, ch, &channel, &r, known, quota, &why);
+    const bool pays = quota->shed_first && !waits;
     if (why == IM_PERMITTED && pays)
         why = im_permit_msgno(is, ch, &r);
     if (why == IM_PERMITTED && pays)
@@ -366,12 +396,12 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         im_budget_has_read(is, quota, is->read_bytes - read_before,
                            wk_clock_now_us(is->im->opt.clock) - began_us);
     }
-    if (rows == IM_ROWS_COMING)
+    if (waits)
         return IM_SEND_WAITS;
     message_count_api(is, &h, &r);
     if (why != IM_PERMITTED) {
         im_channel_trim(is);
-        return message_refuse(c, why, r.message_id);
+        return message_refuse_sender(is, c, &h, why, r.message_id);
     }
     c->reason = WKIM_REASON_SUCCESS;
     wk_record_patch(c->in->p + (h.record.p - c->in->p), message_least_seq(is, ch, &channel, &r),

@@ -1,7 +1,7 @@
 /* SENDs to channels that an outside data source knows.  A SEND waits until the source has answered
  * what it needs; those of one channel keep their order.  apply() never asks.  The members that an
  * answer names get their conversation rows by a command of their own, which is in the log before
- * the message that made them known. */
+ * the message that made them known.  First messages wait here for their charge (new_chat.c). */
 #include "im/message/internal.h"
 #include <wkim/channel.h>
 #include "im/channel/channel.h"
@@ -27,6 +27,7 @@ struct im_source {
     bool unsettled;             /* it failed: the SENDs that wait go without the rows */
     const struct wk_quota *quota; /* of the class that is charged for charged_lists */
     uint32_t charged_lists;     /* as wants.lists; in im.questions once it has its turn */
+    struct im_chat_charge chat;
     uint8_t settles;            /* at most SETTLE_MAX */
     uint8_t type;
     uint16_t id_len;
@@ -40,7 +41,7 @@ static struct im_shard *source_shard_of(const struct im_slot *is)
 
 static uint64_t source_mark(const struct im *im, uint32_t shard)
 {
-    return im->opt.source.mark(im->opt.user, shard);
+    return im->opt.source.system ? im->opt.source.mark(im->opt.user, shard) : 0;
 }
 
 static wkim_slice source_id(const struct im_source *src)
@@ -140,7 +141,7 @@ static bool source_system_known(struct im_slot *is, const struct wants *w, uint6
     struct im_shard *sh = source_shard_of(is);
 
     if (sh->system_source || !w->uid[0].p || wk_slice_eq(w->uid[0], WK_LIT(WKIM_SYSTEM_UID)) ||
-        sh->system_failed_at > since)
+        sh->system_failed_at > since || !is->im->opt.source.system)
         return true;
     if (!sh->system_asked) {
         sh->system_asked = true;
@@ -391,10 +392,22 @@ static enum wk_call_result source_send(struct im_slot *is, struct wk_call *c,
     return res;
 }
 
+static void source_charged(struct im *im, uint32_t slot, struct wk_channel_key key,
+                           struct im_chat_charge answer)
+{
+    struct im_source *src = source_find_in(im, slot, key.type, key.id);
+
+    if (src && src->chat.state == IM_CHAT_ASKED && src->chat.payer == answer.payer) {
+        src->chat = answer;
+        source_run(src);
+    }
+}
+
 static enum wk_call_result source_attempt(struct im_slot *is, struct wk_call *c,
                                           struct im_source *src, uint64_t since)
 {
-    struct im_known k = { .source = src, .settle = source_see_to_rows };
+    struct im_known k = { .source = src, .chat = src ? &src->chat : NULL,
+                          .charged = source_charged, .settle = source_see_to_rows };
     enum wk_call_result res = IM_SEND_WAITS;
     struct wants w;
     const int rc = source_want(is, c, &w) ? source_gather(is, &w, since, &k) : WKIM_OK;
@@ -690,7 +703,10 @@ enum wk_call_result im_send_peer_handle(struct im_slot *is, struct wk_call *c)
 
 enum wk_call_result im_send_handle(struct im_slot *is, struct wk_call *c)
 {
-    return is->im->opt.source.system ? source_admit(is, c) : source_send(is, c, NULL);
+    const struct im_options *o = &is->im->opt;
+    const bool may_wait = o->source.system || o->quotas[WK_CLASS_USER].budgets[WK_BUDGET_NEW_CHATS];
+
+    return may_wait ? source_admit(is, c) : source_send(is, c, NULL);
 }
 
 void im_source_ask(struct im_slot *is, struct im_source_ask *ask)

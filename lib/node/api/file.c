@@ -12,6 +12,7 @@
 #include "crypto/sigv4.h"
 #include "im/answer.h"
 #include "im/file_requests.h"
+#include "node/charged.h"
 #include "node/s3_keys.h"
 
 #define CONTENT_TYPE_BYTES_MAX 255
@@ -21,6 +22,8 @@ struct asking {
     uint16_t op;
     char channel[IM_FILE_PART];
     struct wk_buf kept; /* for the answer */
+    wkim_slice payer;
+    uint64_t charged_bytes;
 };
 
 struct signing {
@@ -86,11 +89,16 @@ static int file_end(struct asking *s, int rc, void (*fill)(struct wk_api_call *,
                     wkim_queue *q, uint64_t tag)
 {
     struct wk_api_target *t = &s->target;
+    struct wk_api_call *a = NULL;
 
     t->request.oom |= s->kept.oom;
     if (rc == WKIM_OK)
-        rc = wk_api_send(t->node, s->op, t->slot, &t->request, WK_REPLY_NONE, fill,
-                         wk_buf_slice(&s->kept), q, tag);
+        rc = wk_api_prepare(&a, t->node, s->op, t->slot, &t->request, wk_buf_slice(&s->kept), q,
+                            tag);
+    if (a) {
+        a->fill = fill;
+        wk_api_send_charged(a, s->payer, WK_BUDGET_UPLOAD_BYTES, s->charged_bytes);
+    }
     wk_buf_fini(&t->request);
     wk_buf_fini(&t->id);
     wk_buf_fini(&s->kept);
@@ -204,12 +212,11 @@ static bool file_is_content_type(wkim_slice type)
     return true;
 }
 
-int wkim_file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
-                     uint8_t channel_type, uint64_t bytes, wkim_slice content_type, wkim_queue *q,
-                     uint64_t tag)
+static int file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                       uint8_t channel_type, uint64_t bytes, wkim_slice content_type, bool charged,
+                       wkim_queue *q, uint64_t tag)
 {
-    WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &bytes, &content_type);
-    struct asking s = { 0 };
+    struct asking s = { .payer = login_uid, .charged_bytes = charged ? bytes : 0 };
     uint8_t random[IM_FILE_PART / 2];
     char id[IM_FILE_ID_BYTES];
     int rc = file_ready(n);
@@ -239,6 +246,21 @@ int wkim_file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
 
     upload_encode(&s.kept, &upload);
     return file_end(&s, WKIM_OK, file_fill_upload, q, tag);
+}
+
+int wkim_file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                     uint8_t channel_type, uint64_t bytes, wkim_slice content_type, wkim_queue *q,
+                     uint64_t tag)
+{
+    WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &bytes, &content_type);
+    return file_upload(n, login_uid, channel_id, channel_type, bytes, content_type, true, q, tag);
+}
+
+int wk_file_upload_uncharged(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                             uint8_t channel_type, uint64_t bytes, wkim_slice content_type,
+                             wkim_queue *q, uint64_t tag)
+{
+    return file_upload(n, login_uid, channel_id, channel_type, bytes, content_type, false, q, tag);
 }
 
 static int file_check_link(const struct asking *s, wkim_slice id, wkim_slice name, size_t index)

@@ -1,6 +1,7 @@
 /* SENDs of a connection: checks, the call into the slots, SENDACK, credit. */
 #include "node/conn/conn.h"
 #include "base/limits.h"
+#include "im/charge.h"
 #include "im/client.h"
 
 /* Of SENDs that are not yet answered.  Later ones wait behind them: when the clients of a shard
@@ -188,6 +189,53 @@ static void send_done(struct wk_call *call)
     if (op->reason != WKIM_REASON_SUCCESS)
         im_send_call_refused(c->node->im, call);
     send_op_known(c, op);
+}
+
+struct send_charge {
+    struct wk_call call;
+    struct send_op *op;
+};
+
+static void send_go_unless(struct send_op *op, enum im_refusal why)
+{
+    if (why == IM_PERMITTED) {
+        wk_call_send(op->conn->node->cluster, &op->call);
+        return;
+    }
+    im_refuse(&op->call, why);
+    op->call.code = WKIM_EDENIED;
+    op->call.number[0] = (uint64_t)op->message_id;
+    send_done(&op->call);
+}
+
+static void send_on_charged(struct wk_call *call)
+{
+    struct send_charge *charge = WK_CONTAINER(call, struct send_charge, call);
+    struct send_op *op = charge->op;
+    struct wkim_node *n = op->conn->node;
+    const bool late = op->conn->closed && atomic_load(&n->stopping);
+    const enum im_refusal why = im_charge_verdict(n->im, WK_BUDGET_SENDS, call->code);
+
+    wk_call_fini(call);
+    wk_free(charge);
+    send_go_unless(op, late ? IM_REFUSED_STOPPING : why);
+}
+
+/* Sends op->call, after the charge for limits.sendPerSecondPerUser. */
+static void send_start(struct wk_conn *c, struct send_op *op)
+{
+    const uint64_t limit = c->quota->budgets[WK_BUDGET_SENDS];
+    struct send_charge *charge = limit ? wk_malloc(sizeof(*charge)) : NULL;
+
+    if (!charge) {
+        send_go_unless(op, limit ? IM_REFUSED_MEMORY : IM_PERMITTED);
+        return;
+    }
+    const struct im_charge one = {
+        .uid = c->im.uid, .budget = WK_BUDGET_SENDS, .count = 1, .limit = limit
+    };
+    charge->op = op;
+    im_charge_send(c->node->im, c->shard, &charge->call, &one, send_on_charged);
 }
 
 void wk_conn_free_pool(struct wk_node_shard *ns)
@@ -386,7 +434,7 @@ static void send_follow_verdict(struct wk_conn *c, struct wk_offer *o)
     wk_blob_unref(op->stream_no);
     wk_offer_unref(o);
     if (op->called)
-        wk_call_send(c->node->cluster, &op->call);
+        send_start(c, op);
     else
         send_op_known(c, op);
 }
@@ -457,6 +505,7 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
     }
     op->called = false;
     op->known = false;
+    op->message_id = id;
     op->read_us = c->last_in_us;
     /* After the last stage was disabled, a SEND still queues behind those that are in a stage. */
     why = wk_stages_enabled(c->node) || !wk_list_empty(&c->offers)
@@ -467,7 +516,7 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
         send_refuse(c, s, ack, id, why);
     } else if (op->called) {
         send_op_put(c, op, ack, op->call.in->n);
-        wk_call_send(c->node->cluster, &op->call);
+        send_start(c, op);
     }
 }
 

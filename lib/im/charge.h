@@ -1,0 +1,28 @@
+/* Charges against a user's budgets (enum wk_budget), which hold in the whole cluster.
+ *
+ * The node that leads the user's slot keeps the buckets, in memory.  Below feature level 4 each
+ * node charges its own.  Nothing is refunded, so charge a request after its other checks. */
+#ifndef WK_IM_CHARGE_H
+#define WK_IM_CHARGE_H
+#include "im/refusal.h"
+#include "im/request.h"
+
+/* budget: enum wk_budget.  limit: not 0, from the quota of the node that asks. */
+#define IM_CHARGE_FIELDS(X) X(uid, uid) X(u8, budget) X(varint, count) X(varint, limit)
+IM_REQUEST(im_charge, IM_CHARGE_FIELDS)
+
+/* Initialises c and sends it; done() runs on s, maybe before this returns, and owes wk_call_fini.
+ * Charges of one shard for one user are answered in order.  System accounts pay nothing.
+ *
+ * c->code is WKIM_OK; WKIM_EDENIED, with the seconds until the charge fits in number[0], or 0 if it
+ * never does; or why there is no verdict.  @shard s */
+void im_charge_send(struct im *im, struct wk_shard *s, struct wk_call *c,
+                    const struct im_charge *charge, void (*done)(struct wk_call *c));
+/* What that code means for a request.  Counts refusals, so call it once for each.  Any thread */
+enum im_refusal im_charge_verdict(struct im *im, enum wk_budget budget, int code);
+
+struct im_slot;
+enum wk_call_result im_charge_handle(struct im_slot *is, struct wk_call *c);
+void im_charges_init(struct im *im, uint64_t seed);
+void im_charges_fini(struct im *im);
+#endif

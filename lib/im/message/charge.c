@@ -1,0 +1,115 @@
+/* The buckets behind im/charge.h. */
+#include "im/charge.h"
+#include "im/level.h"
+
+#define USERS_MAX 262144u /* with a bucket that is not full, per budget and class: 4 MiB */
+#define SECOND_US UINT64_C(1000000)
+
+static const struct {
+    uint64_t period_us;
+    enum im_refusal refusal;
+} budgets[WK_BUDGETS] = {
+    [WK_BUDGET_SENDS] = { SECOND_US, IM_REFUSED_USER_SEND_RATE },
+    [WK_BUDGET_NEW_CHATS] = { SECOND_US * 3600, IM_REFUSED_NEW_CHATS },
+    [WK_BUDGET_UPLOAD_BYTES] = { SECOND_US * 86400, IM_REFUSED_UPLOAD_BYTES },
+};
+
+/* Anybody can make visitors, so they cannot crowd the tables of users. */
+void im_charges_init(struct im *im, uint64_t seed)
+{
+    for (int budget = 0; budget < WK_BUDGETS; budget++) {
+        for (int cls = 0; cls < WK_UID_CLASSES; cls++)
+            wk_rates_init(&im->budgets[budget][cls], USERS_MAX, seed);
+    }
+}
+
+void im_charges_fini(struct im *im)
+{
+    for (int budget = 0; budget < WK_BUDGETS; budget++) {
+        for (int cls = 0; cls < WK_UID_CLASSES; cls++)
+            wk_rates_fini(&im->budgets[budget][cls]);
+    }
+}
+
+static void charge_take(struct im *im, const struct wk_shard *s, struct wk_call *c,
+                        const struct im_charge *charge)
+{
+    struct wk_rates *rates = &im->budgets[charge->budget][im_quota_of(im, charge->uid)->cls];
+    const struct wk_rate_limit rate = { charge->limit, budgets[charge->budget].period_us };
+    uint64_t wait_us = 0;
+    const int rc = wk_rates_take(rates, charge->uid, rate, charge->count, s->now_us, &wait_us);
+
+    c->code = rc == WKIM_EBUSY || rc == WKIM_ETOOBIG ? WKIM_EDENIED : rc;
+    c->number[0] = (wait_us + SECOND_US - 1) / SECOND_US;
+}
+
+enum wk_call_result im_charge_handle(struct im_slot *is, struct wk_call *c)
+{
+    struct im_charge charge;
+
+    c->confirmed = true; /* no leader inherits the buckets of another */
+    c->code = im_charge_decode(&charge, wk_blob_slice(c->in));
+    if (c->code == WKIM_OK && charge.budget >= WK_BUDGETS)
+        c->code = WKIM_EUNSUPPORTED;
+    if (c->code == WKIM_OK)
+        charge_take(is->im, wk_slot_shard(is->slot), c, &charge);
+    return WK_CALL_DONE;
+}
+
+/* A node that has checked no SEND yet has not asked the data source for the system accounts. */
+static bool charge_is_waived(struct im *im, const struct wk_shard *s, wkim_slice uid)
+{
+    struct im_shard *sh = &im->shards[s->index];
+
+    if (im->opt.source.system && !sh->system_source && !sh->system_asked) {
+        sh->system_asked = true;
+        im->opt.source.ask_system(im->opt.user, s->index);
+    }
+    return im_is_system(im, s->index, uid);
+}
+
+static void charge_take_here(struct im *im, const struct wk_shard *s, struct wk_call *c,
+                             const struct im_charge *charge)
+{
+    if (!im->alone && !atomic_exchange(&im->budgets_logged, true))
+        wk_log(im->opt.log, WK_LOG_WARN, "im", "budgets_per_node",
+               "text=\"below feature level 4, each node counts a user's budgets by itself: update "
+               "every node, then run `wkim-server upgrade`\"");
+    charge_take(im, s, c, charge);
+}
+
+void im_charge_send(struct im *im, struct wk_shard *s, struct wk_call *c,
+                    const struct im_charge *charge, void (*done)(struct wk_call *c))
+{
+    struct wk_buf in = WK_BUF_INIT;
+
+    wk_call_init(c, IM_CHARGE, NULL, done);
+    if (charge_is_waived(im, s, charge->uid)) {
+        done(c);
+        return;
+    }
+    if (im_level(im) < im_op_level(IM_CHARGE)) {
+        charge_take_here(im, s, c, charge);
+        done(c);
+        return;
+    }
+    im_charge_encode(&in, charge);
+    c->in = in.oom ? NULL : wk_blob_copy(in.p, in.n);
+    wk_buf_fini(&in);
+    if (!c->in) {
+        c->code = WKIM_ENOMEM;
+        done(c);
+        return;
+    }
+    c->slot = wk_cluster_slot_of(im->opt.cluster, charge->uid);
+    c->origin = s;
+    wk_call_send(im->opt.cluster, c);
+}
+
+enum im_refusal im_charge_verdict(struct im *im, enum wk_budget budget, int code)
+{
+    if (code != WKIM_EDENIED)
+        return code == WKIM_OK ? IM_PERMITTED : IM_REFUSED_BUDGET_SILENT;
+    atomic_fetch_add_explicit(&im->over_budget[budget], 1, memory_order_relaxed);
+    return budgets[budget].refusal;
+}

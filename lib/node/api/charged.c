@@ -1,0 +1,104 @@
+/* Calls that are charged to a user's budget (im/charge.h) once their check has passed. */
+#include "node/charged.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "im/charge.h"
+#include "node/reply.h"
+
+static const char over_budget[] = "budget_exceeded";
+
+struct charged {
+    struct wk_call call; /* the check, then the charge */
+    struct wk_api_call *api;
+    struct im_charge charge;
+    uint8_t uid[];
+};
+
+bool wk_reply_over_budget(const wkim_reply *r, uint64_t *retry_s)
+{
+    *retry_s = r->refusal == over_budget ? r->u.retry_s : 0;
+    return r->refusal == over_budget;
+}
+
+static void charged_fill_refusal(struct wk_api_call *a, struct wkim_reply *r)
+{
+    const char *cause = im_refused_cause(&(struct im_refused){ .why = a->call.cause });
+
+    r->refusal = over_budget;
+    r->u.retry_s = a->call.number[0];
+    if (r->u.retry_s)
+        (void)snprintf(r->text, sizeof(r->text), "%s: try again in %" PRIu64 " s", cause,
+                       r->u.retry_s);
+    else
+        (void)snprintf(r->text, sizeof(r->text), "%s with this request alone", cause);
+}
+
+static void charged_end(struct charged *x)
+{
+    struct wk_call *answer = &x->api->call;
+
+    wk_call_fini(&x->call);
+    wk_free(x);
+    answer->done(answer);
+}
+
+static void charged_on_verdict(struct wk_call *c)
+{
+    struct charged *x = WK_CONTAINER(c, struct charged, call);
+    struct wk_call *answer = &x->api->call;
+
+    answer->code = c->code;
+    if (c->code == WKIM_EDENIED) {
+        im_refuse(answer, im_charge_verdict(x->api->node->im, x->charge.budget, c->code));
+        answer->number[0] = c->number[0];
+        x->api->fill = charged_fill_refusal;
+    }
+    charged_end(x);
+}
+
+/* A check that has passed ends on the shard of its slot. */
+static void charged_on_checked(struct wk_call *c)
+{
+    struct charged *x = WK_CONTAINER(c, struct charged, call);
+    struct wkim_node *n = x->api->node;
+    struct wk_call *answer = &x->api->call;
+
+    answer->code = c->code == WKIM_OK && atomic_load(&n->stopping) ? WKIM_ESTOPPED : c->code;
+    answer->reason = c->reason;
+    answer->cause = c->cause;
+    memcpy(answer->number, c->number, sizeof(c->number));
+    if (answer->code != WKIM_OK) {
+        charged_end(x);
+        return;
+    }
+    wk_call_fini(c);
+    im_charge_send(n->im, wk_cluster_shard_of(n->cluster, c->slot), c, &x->charge,
+                   charged_on_verdict);
+}
+
+void wk_api_send_charged(struct wk_api_call *a, wkim_slice uid, enum wk_budget budget,
+                         uint64_t count)
+{
+    const uint64_t limit = im_quota_of(a->node->im, uid)->budgets[budget];
+
+    if (!limit || !count) {
+        wk_call_send(a->node->cluster, &a->call);
+        return;
+    }
+    struct charged *x = wk_calloc(1, sizeof(*x) + uid.n);
+    if (!x) {
+        a->call.code = WKIM_ENOMEM;
+        a->call.done(&a->call);
+        return;
+    }
+    memcpy(x->uid, uid.p, uid.n);
+    x->api = a;
+    x->charge = (struct im_charge){
+        .uid = wk_slice(x->uid, uid.n), .budget = (uint8_t)budget, .count = count, .limit = limit
+    };
+    wk_call_init(&x->call, a->call.op, wk_blob_ref(a->call.in), charged_on_checked);
+    x->call.slot = a->call.slot;
+    wk_call_send(a->node->cluster, &x->call);
+}

@@ -123,7 +123,7 @@ USES_node/api  := base crypto shard proto store cluster im im/erasure im/event i
 USES_node/offline := base wal store cluster backup im im/channel im/records node
 USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim
-USES_jwt := base im
+USES_jwt := base crypto im
 USES_config/load := jwt base config net
 # HTTP and the outbound transports reach the node through the public API, and through
 # stages.h, relay.h, eraser.h and scrub.h of node/.

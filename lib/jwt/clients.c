@@ -1,16 +1,26 @@
 #include "jwt/clients.h"
 
+#include <pthread.h>
 #include <stdio.h>
 
 #include "base/error.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "crypto/crypto.h"
 #include "jwt/provider.h"
 
 #define KEYS_MAX 16
 #define SKEW_MS 60000
 #define ENTRA_BACKDATES_MS 300000
 #define LATEST_S 253402300800.0 /* the year 10000; a later time is one in milliseconds */
+#define VERIFIED_MAX 16384
+#define DIGEST_BYTES 32
+
+/* Digests of tokens with a valid signature.  A client repeats its token in each HTTP request. */
+struct verified {
+    pthread_mutex_t lock;
+    uint8_t digests[VERIFIED_MAX][DIGEST_BYTES];
+};
 
 struct clients {
     struct im_verifier base;
@@ -18,6 +28,7 @@ struct clients {
     char *uid_claim, *audience_claim;
     struct wk_jwt_keyset set;
     struct wk_jwt_provider *provider; /* borrowed, or NULL */
+    struct verified *verified;
 };
 
 /* A name may be a URL with dots, so the whole of it is tried before it is taken for a path. */
@@ -146,6 +157,31 @@ static enum im_refusal clients_check_signature(const struct clients *c, const st
                                                      : IM_REFUSED_JWT_KEY;
 }
 
+/* The digest covers the generation of the provider's keys, so that a withdrawn key stops working.
+ * A reload of the other keys makes a new verifier. */
+static enum im_refusal clients_check_signature_once(const struct clients *c,
+                                                    const struct wk_jwt *token)
+{
+    const uint64_t generation = c->provider ? wk_jwt_provider_generation(c->provider) : 0;
+    const wkim_slice parts[] = { wk_slice(&generation, sizeof(generation)), token->text };
+    uint8_t digest[DIGEST_BYTES];
+
+    wk_sha256(digest, parts, 2);
+    uint8_t *entry = c->verified->digests[(digest[0] << 8 | digest[1]) % VERIFIED_MAX];
+    pthread_mutex_lock(&c->verified->lock);
+    const bool known = memcmp(entry, digest, sizeof(digest)) == 0;
+    pthread_mutex_unlock(&c->verified->lock);
+    if (known)
+        return IM_PERMITTED;
+    const enum im_refusal why = clients_check_signature(c, token);
+    if (why == IM_PERMITTED) {
+        pthread_mutex_lock(&c->verified->lock);
+        memcpy(entry, digest, sizeof(digest));
+        pthread_mutex_unlock(&c->verified->lock);
+    }
+    return why;
+}
+
 /* The claims come first, so that expired and foreign tokens cause no fetch. */
 static enum im_refusal clients_check(const struct im_verifier *v,
                                      const struct im_credentials *login, struct im_grant *out)
@@ -158,7 +194,7 @@ static enum im_refusal clients_check(const struct im_verifier *v,
                               : IM_REFUSED_JWT_MALFORMED;
 
     if (why == IM_PERMITTED)
-        why = clients_check_signature(c, &token);
+        why = clients_check_signature_once(c, &token);
     if (why == IM_PERMITTED)
         *out = grant;
     wk_jwt_fini(&token);
@@ -181,6 +217,7 @@ static void clients_destroy(struct im_verifier *v)
     json_decref(c->audiences);
     wk_free(c->uid_claim);
     wk_free(c->audience_claim);
+    wk_free(c->verified);
     wk_free(c);
 }
 
@@ -216,10 +253,12 @@ static int clients_read(struct clients *c, const wkim_config *cfg, size_t n_item
 {
     c->uid_claim = wk_strdup(wkim_config_get(cfg, "clientJwt.uidClaim"));
     c->audience_claim = wk_strdup(wkim_config_get(cfg, "clientJwt.audienceClaim"));
-    if (!c->uid_claim || !c->audience_claim ||
+    c->verified = wk_calloc(1, sizeof(*c->verified));
+    if (!c->uid_claim || !c->audience_claim || !c->verified ||
         !clients_read_values(&c->issuers, cfg, "clientJwt.issuer", "clientJwt.otherIssuers") ||
         !clients_read_values(&c->audiences, cfg, "clientJwt.audience", "clientJwt.otherAudiences"))
         return wk_refuse(WKIM_ENOMEM, "out of memory");
+    c->verified->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     for (size_t i = 0; i < n_items; i++) {
         const char *item;
 

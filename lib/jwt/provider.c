@@ -16,6 +16,7 @@
 struct wk_jwt_provider {
     pthread_rwlock_t keys_lock;
     struct wk_jwt_keyset set;
+    uint64_t generation;
     unsigned algorithms;
     uint64_t seed;
 
@@ -70,6 +71,14 @@ int wk_jwt_provider_verify(struct wk_jwt_provider *p, const struct wk_jwt *token
     const int rc = wk_jwt_verify(token, p->set.keys, p->set.n);
     pthread_rwlock_unlock(&p->keys_lock);
     return rc;
+}
+
+uint64_t wk_jwt_provider_generation(struct wk_jwt_provider *p)
+{
+    pthread_rwlock_rdlock(&p->keys_lock);
+    const uint64_t generation = p->generation;
+    pthread_rwlock_unlock(&p->keys_lock);
+    return generation;
 }
 
 static void provider_fetch_by(struct wk_jwt_provider *p, uint64_t at_ms)
@@ -165,6 +174,7 @@ void wk_jwt_provider_end(struct wk_jwt_provider *p, struct wk_jwt_keyset *keys, 
         const struct wk_jwt_keyset old = p->set;
         p->set = *keys;
         *keys = old;
+        p->generation++;
         pthread_rwlock_unlock(&p->keys_lock);
     }
     wk_jwt_keyset_fini(keys);

@@ -109,6 +109,18 @@ class SignIn(Keys, srv.Running, unittest.TestCase):
                 self.refused(s, sign(**good | claims), cause)
         self.refused(s, "", "no token")
 
+    def test_an_accepted_token_is_remembered_only_for_its_signature(self):
+        s, token = self.start(), sign(device_flag=0)
+        signed, _, signature = token.rpartition(".")
+        other_signature = sign("another secret, also 32 bytes or more").rpartition(".")[2]
+        other_claims = sign(device_flag=0, device_level=1).rpartition(".")[0]
+        for _ in range(2):
+            self.assertEqual(self.reason(s, token), ACCEPTED)
+            self.assertEqual(self.reason(s, token, uid="bob"), REFUSED)
+            self.assertEqual(self.reason(s, token, flag=1), REFUSED)
+            self.assertEqual(self.reason(s, f"{signed}.{other_signature}"), REFUSED)
+            self.assertEqual(self.reason(s, f"{other_claims}.{signature}"), REFUSED)
+
     def test_a_master_token_replaces_the_other_connection(self):
         s = self.start()
         first = self.connect(s, sign(), device="phone")

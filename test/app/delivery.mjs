@@ -103,6 +103,16 @@ async function sending(check, open, uid) {
     same([previews(c), previews(peer), peer.sdk.conversationManager.getAllUnreadCount()],
       [[[peer.uid, 'hello']], [[c.uid, 'hello']], 1]);
   });
+  await check('the preview follows the queue after the list was read in between', async () => {
+    const c = await open('preview');
+    await settled(c, [await c.send('a', 1, 'first')]);
+    outages.set('held', Infinity);
+    const sent = await Promise.all(['held', 'last'].map((text) => c.send('a', 1, text)));
+    await c.sdk.conversationManager.sync();
+    outages.delete('held');
+    await settled(c, sent);
+    same(previews(c), [['a', 'last']]);
+  });
   await check('the queue survives a reload: once, in order, and for its own user only', async () => {
     const store = asyncStore();
     const saved = (n) => eventually(`${n} are saved`, () => JSON.parse([...store.items.values()][0] ?? '[]').length === n);

@@ -66,6 +66,13 @@ export class Conversations {
     return { mute: until < 0 || until * 1000 > Date.now(), top: pinned };
   }
 
+  /** The server has stored an own message. A page that was read while it waited has replaced its preview. */
+  stored(message: wk.Message): void {
+    const shown = this.manager.findConversation(message.channel)?.lastMessage;
+    if (shown && (shown === message || !shown.messageSeq)) this.meanwhile?.push(message);
+    else if (!shown || shown.messageSeq < message.messageSeq) this.manager.updateOrAddConversation(message);
+  }
+
   /** Pinned conversations first, then the newest. */
   sorted(): wk.Conversation[] {
     const top = (c: wk.Conversation): number => Number(this.flags(c.channel).top);

@@ -80,8 +80,10 @@ class Chat {
     this.sync = new Sync(this.context, options.commands ?? false);
     Object.assign(this.im.config, { uid: options.uid, deviceFlag: this.api.deviceFlag });
     new Connection(this.context, options.wsUrl);
-    this.sending = new Sending(this.context, (message) => this.sync.history.note(message),
-      options.store && new Saved(this.context, options.store, options.url, options.uid));
+    this.sending = new Sending(this.context, (message) => {
+      this.sync.history.note(message);
+      this.sync.conversations.stored(message);
+    }, options.store && new Saved(this.context, options.store, options.url, options.uid));
     this.installProviders(options);
     this.installEditing();
     void Promise.resolve().then(() => this.context.closed || this.im.connect()); // after the caller has added its listeners

@@ -145,6 +145,18 @@ class Attachments(srv.Running, unittest.TestCase):
         ann.send(hidden)
         cleo.ok("/file/links", file_ids=[hidden, resent])
 
+    def test_a_recall_does_not_open_a_hidden_file(self):
+        ann = self.start()
+        cleo = User(self.server, "cleo")
+        file = upload(ann)["file_id"]
+        ann.ok("/message/revoke", message_id=ann.send(file))
+        ann.ok("/channel/subscriber_add", subscribers=["cleo"])
+        self.assertEqual(cleo.refusal("/file/links", file_ids=[file]), HIDDEN)
+        ann.ok("/message/revoke", message_id=ann.send("something else"))
+        self.assertEqual(cleo.refusal("/file/links", file_ids=[file]), HIDDEN)
+        ann.send(file)
+        link(cleo, file)
+
     def test_made_up_ids_cannot_make_a_request_read_without_end(self):
         ann, cleo = self.start(), User(self.server, "cleo")
         file = upload(ann)["file_id"]

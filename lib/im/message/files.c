@@ -42,7 +42,8 @@ static bool files_is_uploader(const uint8_t *id, wkim_slice uid)
     return memcmp(id, hex, sizeof(hex)) == 0;
 }
 
-/* Looks for the last part only, since JSON may escape the slashes. */
+/* Looks for the last part only, since JSON may escape the slashes.  A hidden message that the
+ * uploader has recalled may have carried it. */
 static int files_match(void *arg, uint64_t seq, wkim_slice record)
 {
     struct search *s = arg;
@@ -52,8 +53,11 @@ static int files_match(void *arg, uint64_t seq, wkim_slice record)
     s->bytes += record.n;
     if (s->bytes > REQUEST_BYTES_MAX)
         return EXHAUSTED;
-    if (wk_record_decode(&r, record) != WKIM_OK || !r.payload.n ||
-        !memmem(r.payload.p, r.payload.n, s->id + IM_FILE_RANDOM_AT, IM_FILE_PART))
+    if (wk_record_decode(&r, record) != WKIM_OK)
+        return 0;
+    if (r.revoker.n)
+        return !s->uploader_only && files_is_uploader(s->id, r.from_uid) ? FOUND : 0;
+    if (!r.payload.n || !memmem(r.payload.p, r.payload.n, s->id + IM_FILE_RANDOM_AT, IM_FILE_PART))
         return 0;
     return !s->uploader_only || files_is_uploader(s->id, r.from_uid) ? FOUND : 0;
 }

@@ -49,14 +49,17 @@ void wk_rocks_steps_begin(void)
     rocksdb_set_perf_level(rocksdb_enable_count);
 }
 
+/* The thread's counters are not reset: an embedder's own RocksDB shares them. */
 uint64_t wk_rocks_steps_take(void)
 {
+    static _Thread_local uint64_t taken;
     rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create();
     const uint64_t steps =
         rocksdb_perfcontext_metric(counters, rocksdb_internal_key_skipped_count) +
         rocksdb_perfcontext_metric(counters, rocksdb_internal_delete_skipped_count);
+    const uint64_t more = steps >= taken ? steps - taken : steps;
 
-    rocksdb_perfcontext_reset(counters);
     rocksdb_perfcontext_destroy(counters);
-    return steps;
+    taken = steps;
+    return more;
 }

@@ -2,7 +2,9 @@ package wkim_test
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,8 +39,16 @@ func receive[T any](t *testing.T, from <-chan T) (value T) {
 	return value
 }
 
+var portsTried atomic.Int32
+
+// freeAddress stays below the ports that the kernel hands out, and gives none twice.
 func freeAddress() string {
-	listener := ok(net.Listen("tcp", "127.0.0.1:0"))
-	defer listener.Close()
-	return listener.Addr().String()
+	for portsTried.Load() < 1000 {
+		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 26000+portsTried.Add(1)))
+		if err == nil {
+			_ = listener.Close()
+			return listener.Addr().String()
+		}
+	}
+	panic("no free port")
 }

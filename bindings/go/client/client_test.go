@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -25,10 +26,18 @@ func ok[T any](value T, err error) T {
 	return value
 }
 
+var portsTried atomic.Int32
+
+// freeAddress stays below the ports that the kernel hands out, and gives none twice.
 func freeAddress() string {
-	listener := ok(net.Listen("tcp", "127.0.0.1:0"))
-	defer listener.Close()
-	return listener.Addr().String()
+	for portsTried.Load() < 1000 {
+		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 26000+portsTried.Add(1)))
+		if err == nil {
+			_ = listener.Close()
+			return listener.Addr().String()
+		}
+	}
+	panic("no free port")
 }
 
 type server struct {

@@ -120,7 +120,7 @@ static void slow_jobs_leave_a_thread_to_the_others(void **state)
         accepted++;
     quick = (struct job){ .job = { .run = run, .done = done }, .total = &total };
     assert_int_equal(wk_readers_submit(r, &quick.job), WKIM_OK);
-    while (!atomic_load(&quick.done))
+    while (!atomic_load(&quick.done) || !atomic_load(&total))
         sched_yield();
     assert_int_equal(total, 1);
     pthread_mutex_unlock(&gate);

@@ -106,11 +106,37 @@ static void wire_keep(void *arena, void *p)
     (void)p;
 }
 
+/* protobuf-c takes field number 0 in an overlong tag, and packs it so that nobody can read it. */
+static bool wire_has_field_0(const ProtobufCMessage *m)
+{
+    for (unsigned i = 0; m && i < m->n_unknown_fields; i++) {
+        if (m->unknown_fields[i].tag == 0)
+            return true;
+    }
+    for (unsigned i = 0; m && i < m->descriptor->n_fields; i++) {
+        const ProtobufCFieldDescriptor *f = &m->descriptor->fields[i];
+        const void *member = (const char *)m + f->offset;
+        const ProtobufCMessage *const *inner = member;
+        size_t n = f->type == PROTOBUF_C_TYPE_MESSAGE;
+
+        if (n && f->label == PROTOBUF_C_LABEL_REPEATED) {
+            memcpy(&n, (const char *)m + f->quantifier_offset, sizeof(n));
+            memcpy(&inner, member, sizeof(inner));
+        }
+        while (n--) {
+            if (wire_has_field_0(inner[n]))
+                return true;
+        }
+    }
+    return false;
+}
+
 void *plugin_unpack(struct wk_arena *arena, const ProtobufCMessageDescriptor *type,
                     wkim_slice bytes)
 {
     ProtobufCAllocator allocator = { wire_alloc, wire_keep, arena };
 
     wk_arena_init(arena, bytes.n + UNPACKED_EXTRA);
-    return protobuf_c_message_unpack(type, &allocator, bytes.n, bytes.p);
+    ProtobufCMessage *message = protobuf_c_message_unpack(type, &allocator, bytes.n, bytes.p);
+    return wire_has_field_0(message) ? NULL : message;
 }

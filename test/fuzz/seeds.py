@@ -9,6 +9,7 @@ import json
 import pathlib
 import random
 import re
+import struct
 import sys
 import urllib.parse
 import zlib
@@ -161,9 +162,11 @@ def http_head():
 
 
 def plugin_wire():
-    """The recorded frames."""
+    """The recorded frames, and requests with field number 0 in an overlong tag, outside and inside a header."""
     frames = map(json.loads, (ROOT / "test/vectors/plugin-wire.jsonl").read_text(encoding="utf-8").splitlines())
-    return [bytes.fromhex(frame["hex"]) for frame in frames if "hex" in frame], {"WUKONG"}
+    requests = [bytes(10) + struct.pack("<I", len(body)) + body for body in (b"\x80\0\1", b"\x0a\3\x80\0\1")]
+    return ([bytes.fromhex(frame["hex"]) for frame in frames if "hex" in frame]
+            + [b"WUKONG\3" + struct.pack(">I", len(request)) + request for request in requests], {"WUKONG"})
 
 
 def ws_inflate():

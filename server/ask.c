@@ -53,6 +53,20 @@ static int ask_fetch(CURL *e, const char *url, const char *token, const char *bo
     return rc == CURLE_OK ? 0 : -1;
 }
 
+/* The file can be ahead of the node, which knows only the previous token until it has reloaded.
+ * Its 401 has no body, so `out` stays empty. */
+static int ask_fetch_with_tokens(CURL *e, const char *url, const wkim_config *cfg, const char *body,
+                                 FILE *out, long *status, bool quiet)
+{
+    const char *token = wkim_config_get(cfg, "managerToken");
+    const char *previous = wkim_config_get(cfg, "previousManagerToken");
+    const int rc = ask_fetch(e, url, token, body, out, status, quiet);
+
+    if (rc != 0 || *status != 401 || !*previous)
+        return rc;
+    return ask_fetch(e, url, previous, body, out, status, quiet);
+}
+
 /* The reason as the API gives it, else all of the answer. */
 static void ask_say_refused(const char *url, long status, const char *text, size_t n)
 {
@@ -71,7 +85,6 @@ static void ask_say_refused(const char *url, long status, const char *text, size
 
 int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, struct wk_asked *a)
 {
-    const char *token = wkim_config_get(cfg, "managerToken");
     char url[400];
     long status = 0;
     int rc = -1;
@@ -83,7 +96,7 @@ int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, str
         (void)curl_easy_setopt(e, CURLOPT_TIMEOUT, a->seconds);
     if (!e || !f || ask_url(cfg, path, url, sizeof(url)) != 0) {
         fprintf(stderr, "wkim-server: no memory, or httpAddr is empty\n");
-    } else if (ask_fetch(e, url, token, body, f, &status, a->quiet) == 0) {
+    } else if (ask_fetch_with_tokens(e, url, cfg, body, f, &status, a->quiet) == 0) {
         rc = fflush(f) != 0 || status != 200;
         if (rc && !a->quiet)
             ask_say_refused(url, status, a->text, a->n);

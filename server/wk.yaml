@@ -32,6 +32,7 @@ wsAddr: ws://0.0.0.0:5200         # browsers
 #  keyFile: /etc/wukongim/key.pem
 httpAddr: 0.0.0.0:5001            # HTTP API for your back-end; keep it private or set managerToken
 #managerToken: change-me          # then all but health and /docs needs the header "token: change-me"
+#previousManagerToken: ""         # the old one, while callers change to a new managerToken
 #managerUID: ____manager          # the name that managerToken acts as
 proxyProtocol:
   # Load balancers whose PROXY header and X-Forwarded-For are believed.  Empty: anyone's.
@@ -69,6 +70,7 @@ auth:
   #  - "viewer:change-me:[*:r]"
 jwt:
   #secret: change-me              # default: made at the first start, kept in <rootDir>/jwt.secret
+  #previousSecret: ""             # the old one, whose sessions stay valid
   expire: 30d
   #issuer: wukongim
 clientJwt:                        # clients may sign in with a JWT (docs/sign-in.md)
@@ -235,6 +237,7 @@ webhook:
   #focusEvents: [msg.offline, msg.notify, user.onlinestatus]   # default: all; msg.push: see push
   # A message that is deleted before its msg.notify has left is not told.
   #secret: change-me              # adds X-WK-Signature (HMAC-SHA256 of the body) and X-WK-Delivery
+  #previousSecret: ""             # the old one: it signs X-WK-Signature, and secret X-WK-Signature-Next
   #requestTimeout: 30s
   #workers: 16                    # requests under way per event and shard
   #queueMaxBytes: 1GB             # waiting records; beyond: <dataDir>/webhook-dead

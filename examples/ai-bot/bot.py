@@ -104,7 +104,8 @@ class Webhook(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", "0")))
         signature = "sha256=" + hmac.new(WEBHOOK_SECRET.encode(), body, hashlib.sha256).hexdigest()
-        signed = hmac.compare_digest(signature.encode(), self.headers.get("X-WK-Signature", "").encode())
+        signed = any(hmac.compare_digest(signature.encode(), self.headers.get(name, "").encode())
+                     for name in ("X-WK-Signature", "X-WK-Signature-Next"))
         if signed and self.path.endswith("event=msg.notify"):
             for message in json.loads(body):
                 on_message(message)

@@ -64,7 +64,8 @@ class Handler(BaseHTTPRequestHandler):
 
     def is_signed(self, body):
         wanted = "sha256=" + hmac.new(WEBHOOK_SECRET.encode(), body, hashlib.sha256).hexdigest()
-        return hmac.compare_digest(wanted, self.headers.get("X-WK-Signature", ""))
+        return any(hmac.compare_digest(wanted, self.headers.get(name, ""))
+                   for name in ("X-WK-Signature", "X-WK-Signature-Next"))
 
     def answer(self, status, body):
         self.send_response(status)

@@ -62,9 +62,9 @@ WKIM_API int wkim_node_configure(wkim_node *n, const char *key, const char *valu
 /* 1: wkim_node_configure takes the key.  Those are managerToken (for later logins of managerUID),
  * connIdleTime, messageRetry.interval, .maxCount, .scanInterval, and limits.connectRate,
  * .coalesceDelay, .maxPayload, .sendPerSecond, .maxConnectionsPerIp (which does not count
- * connections that came while it was 0), retention.clockStepDelay, and files.s3.accessKey,
- * .secretKey and .sessionToken (change these while no call of file.h is pending, or all at once
- * with wkim_service_reload). */
+ * connections that came while it was 0), retention.clockStepDelay, previousManagerToken,
+ * webhook.secret, .previousSecret, and files.s3.accessKey, .secretKey and .sessionToken (change
+ * these while no call of file.h is pending, or all at once with wkim_service_reload). */
 WKIM_API int wkim_config_is_live(const char *key);
 /* With storage.lockTimeout, wkim_node_start waits while another process uses the data directory.
  * Call this before it to wait in steps of timeout_ms (negative: without limit).  WKIM_OK: the start

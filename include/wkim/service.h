@@ -65,8 +65,8 @@ WKIM_API wkim_node *wkim_service_node(const wkim_service *s);
  * borrowed until wkim_service_free. */
 WKIM_API const char *wkim_service_address(const wkim_service *s, size_t i, const char **key);
 /* Reads the certificates again and, unless cfg is NULL, applies its keys that can change at run
- * time: those of wkim_config_is_live, logger.level, auth.users, jwt.* and clientJwt.keys (whose
- * files are read again), .issuer and .audience.  The log names each changed key, as config_changed
+ * time: those of wkim_config_is_live, logger.level, auth.users, jwt.*, clientJwt.* (whose files are
+ * read again), the join tokens and etcd's login.  The log names each changed key, as config_changed
  * or config_change_needs_restart.  WKIM_ECONFIG, and no key changes, if cfg is invalid or would
  * remove managerToken.  If a certificate cannot be read, the old one stays in use and the log says
  * certificate_not_reloaded; with cfg NULL that error is also returned. */

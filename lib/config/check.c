@@ -395,6 +395,10 @@ static void check_exposure(struct report *r)
                   "is on: load test routes are open and tokenAuthOn counts as false");
     if (strcmp(wkim_config_get(r->c, "mode"), "release") == 0 && !check_on(r, "tokenAuthOn"))
         check_say(r, 0, "tokenAuthOn", "tokenAuthOn is false: any client may connect as any uid");
+    if (check_filled(r, "previousManagerToken") && !check_filled(r, "managerToken"))
+        check_say(r, 1, "previousManagerToken", "needs the new token in managerToken");
+    if (check_filled(r, "webhook.previousSecret") && !check_filled(r, "webhook.secret"))
+        check_say(r, 1, "webhook.previousSecret", "needs the new secret in webhook.secret");
     if (!check_filled(r, "managerToken") && !check_loopback(wkim_config_get(r->c, "httpAddr")))
         check_say(r, 0, "managerToken",
                   "is empty: the HTTP API on %s is open to everybody who reaches it",

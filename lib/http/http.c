@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "http/api/status.h"
+#include "http/auth/auth.h"
 #include "http/metrics/history.h"
 #include "http/client/client.h"
 #include "http/conn.h"
@@ -388,7 +389,7 @@ static void http_free_retired(struct wk_http *h)
 int wk_http_reload(struct wk_http *h, const wkim_config *cfg)
 {
     struct wk_http_retired *old = wk_calloc(1, sizeof(*old));
-    char *token = wk_strdup(wkim_config_get(cfg, "managerToken"));
+    char *token = wk_auth_tokens(cfg);
     struct wk_accounts *accounts = NULL;
     const int rc = old && token ? wk_accounts_new(&accounts, cfg) : WKIM_ENOMEM;
 

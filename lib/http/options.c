@@ -3,6 +3,7 @@
 #include "base/cores.h"
 #include "base/mem.h"
 #include "config/load/show.h"
+#include "http/auth/auth.h"
 #include "http/jsonbuf.h"
 #include "http/text.h"
 #include "quota/quota.h"
@@ -39,7 +40,7 @@ static void options_read_texts(struct wk_http_options *o, const wkim_config *cfg
     o->manager_addr = wk_strdup(o->manager_on ? options_text_of(cfg, "manager.addr") : "");
     o->demo_addr =
         wk_strdup(options_is_on(cfg, "demo.on") ? options_text_of(cfg, "demo.addr") : "");
-    o->token = wk_strdup(options_text_of(cfg, "managerToken"));
+    o->token = wk_auth_tokens(cfg);
     o->manager_uid = wk_strdup(options_text_of(cfg, "managerUID"));
     o->mode = wk_strdup(options_text_of(cfg, "mode"));
     o->backup_dir = wk_strdup(options_text_of(cfg, "backup.dir"));

@@ -27,7 +27,7 @@
 /* Texts are owned. */
 struct wk_http_options {
     char *api_addr, *manager_addr, *demo_addr; /* "": not served */
-    char *_Atomic token;                       /* managerToken, "": open; see wk_http_reload */
+    char *_Atomic token;                       /* of wk_auth_tokens, "": open; see wk_http_reload */
     char *manager_uid;
     char *mode;
     struct wk_advertise_options advertise;

@@ -103,10 +103,10 @@ struct im_offline_list {
     wkim_slice uids;                /* repeated str; with a row also empty */
 };
 
-/* A text that any thread may replace while shards compare with it. */
+/* A secret that any thread may replace while others use it. */
 struct im_secret {
     pthread_mutex_t lock;
-    char *text; /* "": none is asked for */
+    char *text, *previous; /* "": there is none; previous counts only beside a text */
 };
 
 /* clients.channelTypes and clients.systemContent; all zero restricts nothing. */

@@ -251,6 +251,9 @@ static int clients_check_jwks(const char *location)
 
 static int clients_read(struct clients *c, const wkim_config *cfg, size_t n_items)
 {
+    const char *const console_secrets[] = { wkim_config_get(cfg, "jwt.secret"),
+                                            wkim_config_get(cfg, "jwt.previousSecret") };
+
     c->uid_claim = wk_strdup(wkim_config_get(cfg, "clientJwt.uidClaim"));
     c->audience_claim = wk_strdup(wkim_config_get(cfg, "clientJwt.audienceClaim"));
     c->verified = wk_calloc(1, sizeof(*c->verified));
@@ -263,8 +266,7 @@ static int clients_read(struct clients *c, const wkim_config *cfg, size_t n_item
         const char *item;
 
         (void)wkim_config_list(cfg, "clientJwt.keys", i, &item);
-        const char *problem =
-            wk_jwt_keyset_add_item(&c->set, item, wkim_config_get(cfg, "jwt.secret"));
+        const char *problem = wk_jwt_keyset_add_item(&c->set, item, console_secrets);
         /* The item is not quoted: someone may have written the secret in place of its file. */
         if (problem)
             return wk_refuse(WKIM_ECONFIG, "config: clientJwt.keys[%zu] (id:algorithm:file): %s", i,

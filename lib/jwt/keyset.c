@@ -110,7 +110,8 @@ const char *wk_jwt_keyset_add_json_file(struct wk_jwt_keyset *set, const char *p
 /* The issuer may sign with what was typed, or with the bytes of the same file, which may be random
  * ones that only look like white space or UTF-16.  So both are keys. */
 static const char *keyset_add_secret(struct wk_jwt_keyset *set, const struct wk_secret_file *file,
-                                     unsigned algorithm, const char *id, wkim_slice console)
+                                     unsigned algorithm, const char *id,
+                                     const char *const console[2])
 {
     const wkim_slice typed = file->text;
     wkim_slice bytes = wk_secret_skip_bom(file->raw);
@@ -123,8 +124,12 @@ static const char *keyset_add_secret(struct wk_jwt_keyset *set, const struct wk_
         return "a PEM file is no HS secret: use the key's algorithm, such as RS256 or ES256";
     if (memmem(typed.p, typed.n, "\"kty\"", 5))
         return wk_jwt_keyset_add_json(set, typed, algorithm, id);
-    if (wk_slice_eq(bytes, console) || (console.n && wk_slice_eq(typed, console)))
-        return "the secret must differ from jwt.secret, which signs console tokens";
+    for (int i = 0; i < 2; i++)
+        if (*console[i] &&
+            (wk_slice_eq(bytes, wk_str(console[i])) || wk_slice_eq(typed, wk_str(console[i]))))
+            return i ? "the secret must differ from jwt.previousSecret, which verifies console "
+                       "tokens"
+                     : "the secret must differ from jwt.secret, which signs console tokens";
     bool ok = keyset_add(set, wk_jwt_key_of_secret(bytes), algorithm, id);
     if (typed.n >= WK_JWT_SECRET_BYTES_MIN && !wk_slice_eq(typed, bytes))
         ok &= keyset_add(set, wk_jwt_key_of_secret(typed), algorithm, id);
@@ -146,7 +151,7 @@ static const char *keyset_add_public(struct wk_jwt_keyset *set, const struct wk_
 }
 
 const char *wk_jwt_keyset_add_item(struct wk_jwt_keyset *set, const char *item,
-                                   const char *console_secret)
+                                   const char *const console_secrets[2])
 {
     char *copy = wk_strdup(item), *path = copy;
     const char *id = strsep(&path, ":"), *problem;
@@ -162,7 +167,7 @@ const char *wk_jwt_keyset_add_item(struct wk_jwt_keyset *set, const char *item,
     else if (!wk_secret_file_read(&file, path))
         problem = strerror(errno);
     else if (algorithm & WK_JWT_HMAC)
-        problem = keyset_add_secret(set, &file, algorithm, id, wk_str(console_secret));
+        problem = keyset_add_secret(set, &file, algorithm, id, console_secrets);
     else
         problem = keyset_add_public(set, &file, algorithm, id);
     wk_secret_file_fini(&file);

@@ -15,9 +15,9 @@ struct wk_jwt_keyset { /* zeroed: empty */
 const char *wk_jwt_keyset_add_json(struct wk_jwt_keyset *set, wkim_slice text, unsigned algorithms,
                                    const char *id);
 const char *wk_jwt_keyset_add_json_file(struct wk_jwt_keyset *set, const char *path);
-/* An item of clientJwt.keys.  A secret must differ from console_secret. */
+/* An item of clientJwt.keys.  A secret must differ from the two console secrets. */
 const char *wk_jwt_keyset_add_item(struct wk_jwt_keyset *set, const char *item,
-                                   const char *console_secret);
+                                   const char *const console_secrets[2]);
 void wk_jwt_keyset_fini(struct wk_jwt_keyset *set);
 
 #endif

@@ -1,6 +1,7 @@
 /* Keys of the configuration that can change while the node runs. */
 #include "node/node.h"
 #include "config/config.h"
+#include "node/rotation.h"
 #include "node/s3_keys.h"
 
 /* A new row: make the member _Atomic, see that its readers bear a change between two reads, and
@@ -46,27 +47,9 @@ void wk_node_live_read(struct wkim_node *n, const wkim_config *cfg)
         live_set(n, &live_keys[i], cfg);
 }
 
-static bool live_is_token(const char *key)
-{
-    return key && wk_config_find(key, NULL) == wk_config_find("managerToken", NULL);
-}
-
-static int live_set_token(struct im_secret *secret, const char *value)
-{
-    char *text = wk_strdup_n(value, strlen(value));
-
-    if (!text)
-        return wk_refuse(WKIM_ENOMEM, "managerToken: out of memory");
-    pthread_mutex_lock(&secret->lock);
-    wk_free(secret->text);
-    secret->text = text;
-    pthread_mutex_unlock(&secret->lock);
-    return WKIM_OK;
-}
-
 int wkim_config_is_live(const char *key)
 {
-    return live_find(key) || live_is_token(key) || wk_s3_keys_include(key);
+    return live_find(key) || wk_rotation_includes(key) || wk_s3_keys_include(key);
 }
 
 int wkim_node_configure(wkim_node *n, const char *key, const char *value)
@@ -83,8 +66,8 @@ int wkim_node_configure(wkim_node *n, const char *key, const char *value)
         rc = wkim_config_set(parsed, key, value, WKIM_SOURCE_FLAG, NULL);
     if (rc == WKIM_OK && k)
         live_set(n, k, parsed);
-    else if (rc == WKIM_OK && live_is_token(key))
-        rc = live_set_token(&n->manager_token, wkim_config_get(parsed, key));
+    else if (rc == WKIM_OK && wk_rotation_includes(key))
+        rc = wk_rotation_set_key(n, parsed, key);
     else if (rc == WKIM_OK && wk_s3_keys_include(key))
         rc = wk_s3_keys_set(n, parsed, key);
     else if (rc == WKIM_OK)

@@ -255,7 +255,7 @@ struct wkim_node {
     struct wk_limits limits;
     struct wkim_config *cfg;       /* our copy of what im borrows from */
     char *data_dir;
-    struct im_secret manager_token;
+    struct im_secret manager_token, webhook_secret; /* rotation.h */
     pthread_mutex_t s3_lock;
     struct wk_buf s3_keys; /* s3_keys.h */
     struct wk_node_verifier verifier;

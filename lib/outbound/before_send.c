@@ -7,6 +7,7 @@
 #include "base/error.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "node/node.h"
 #include "node/stages.h"
 #include "outbound/before_send_body.h"
 #include "outbound/curl_loop.h"
@@ -25,7 +26,7 @@ struct wk_before_send {
     struct wk_curl_loop loop;
     const struct wk_log *log;
     char *url;
-    char *secret;                    /* "": requests are not signed */
+    struct im_secret *secret;        /* the node's */
     long timeout_ms;                 /* of libcurl */
     long active, window, window_max; /* requests under way, and how many may be */
     wkim_reply *waiting; /* the first offer beyond the window; others stay in their queue */
@@ -108,7 +109,11 @@ static void before_send_begin(struct wk_before_send *hook, wkim_reply *offer)
         (void)curl_easy_setopt(c->curl.easy, CURLOPT_PREREQDATA, &c->curl);
         wk_before_send_request(&c->request, wkim_reply_offer(offer));
         c->curl.body_max = 2 * c->request.n > RESPONSE_BYTES ? 2 * c->request.n : RESPONSE_BYTES;
-        if (!c->request.oom && wk_curl_post(&c->curl, wk_buf_slice(&c->request), hook->secret))
+        const wkim_slice body = wk_buf_slice(&c->request);
+        struct wk_out_signatures signatures;
+
+        if (!c->request.oom && wk_out_sign(&signatures, hook->secret, body) == 0 &&
+            wk_curl_post(&c->curl, body, &signatures))
             return;
         before_send_recycle(hook, c);
     }
@@ -193,7 +198,7 @@ static bool before_send_init(struct wk_before_send *hook, wkim_node *node, const
         return false;
     hook->url =
         wk_out_url(wkim_config_get(cfg, "webhook.before_send.http_addr"), "msg.before_send");
-    hook->secret = wk_strdup(wkim_config_get(cfg, "webhook.secret"));
+    hook->secret = &node->webhook_secret;
     hook->timeout_ms = (long)wkim_config_int(cfg, "webhook.before_send.timeout");
     hook->allow_on_error = before_send_allows(cfg, "webhook.before_send.on_error");
     stage.timeout_ms = (uint32_t)hook->timeout_ms;
@@ -204,7 +209,7 @@ static bool before_send_init(struct wk_before_send *hook, wkim_node *node, const
         hook->window = TLS_FIRST_CONNECTIONS;
     if (before_send_allows(cfg, "webhook.before_send.on_timeout"))
         stage.fallback = WKIM_FALLBACK_ACCEPT;
-    return hook->url && hook->secret && wkim_queue_new(&hook->offers) == WKIM_OK &&
+    return hook->url && wkim_queue_new(&hook->offers) == WKIM_OK &&
            wk_stage_install(node, WK_SEND_STAGE_WEBHOOK, hook->offers, &stage,
                             (uint32_t)max_in_flight) == WKIM_OK;
 }
@@ -234,6 +239,5 @@ void wk_before_send_stop(struct wk_before_send *hook)
     wkim_queue_free(hook->offers);
     wk_curl_loop_fini(&hook->loop);
     wk_free(hook->url);
-    wk_free(hook->secret);
     wk_free(hook);
 }

@@ -161,12 +161,20 @@ bool wk_curl_start(struct wk_curl *c)
     return curl_multi_add_handle(c->loop->multi, c->easy) == CURLM_OK;
 }
 
-bool wk_curl_post(struct wk_curl *c, wkim_slice json, const char *secret)
+static bool curl_loop_add_signature(struct wk_curl *c, const char *name, const char *signature)
 {
-    char line[32 + WK_OUT_SIGNATURE_MAX] = "X-WK-Signature: ";
+    char line[32 + WK_OUT_SIGNATURE_MAX];
 
-    if (*secret &&
-        (wk_out_sign(line + strlen(line), secret, json) != 0 || !wk_curl_header(c, line)))
+    if (!*signature)
+        return true;
+    (void)snprintf(line, sizeof(line), "%s: %s", name, signature);
+    return wk_curl_header(c, line);
+}
+
+bool wk_curl_post(struct wk_curl *c, wkim_slice json, const struct wk_out_signatures *signatures)
+{
+    if (signatures && (!curl_loop_add_signature(c, "X-WK-Signature", signatures->current) ||
+                       !curl_loop_add_signature(c, "X-WK-Signature-Next", signatures->next)))
         return false;
     (void)curl_easy_setopt(c->easy, CURLOPT_POSTFIELDS, json.p);
     (void)curl_easy_setopt(c->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)json.n);

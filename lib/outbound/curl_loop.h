@@ -12,6 +12,7 @@
 #include "base/buf.h"
 #include "base/list.h"
 
+struct wk_out_signatures;
 struct wk_out_tls;
 
 struct wk_curl_loop { /* zeroed: nothing to end */
@@ -56,8 +57,8 @@ void wk_curl_loop_abort(struct wk_curl_loop *l, wk_curl_done *done); /* all requ
 bool wk_curl_init(struct wk_curl *c, struct wk_curl_loop *l, const char *url, long timeout_ms);
 bool wk_curl_header(struct wk_curl *c, const char *line);
 bool wk_curl_start(struct wk_curl *c);
-/* Starts a POST, signed unless secret is empty.  json is borrowed until it is done. */
-bool wk_curl_post(struct wk_curl *c, wkim_slice json, const char *secret);
+/* Starts a POST; signatures may be NULL.  json is borrowed until it is done. */
+bool wk_curl_post(struct wk_curl *c, wkim_slice json, const struct wk_out_signatures *signatures);
 CURLcode wk_curl_perform(struct wk_curl *c); /* blocks until it is done or the loop stops */
 void wk_curl_reset(struct wk_curl *c); /* drops headers and response, keeps the costly handle */
 void wk_curl_fini(struct wk_curl *c);

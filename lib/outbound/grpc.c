@@ -32,7 +32,8 @@ struct call {
     struct event *timer;
     int64_t taken_ms;
     uint8_t *frame;
-    char signature[WK_OUT_SIGNATURE_MAX], delivery[64];
+    struct wk_out_signatures signatures;
+    char delivery[64];
     bool again; /* the peer refused it once without processing it */
 };
 
@@ -40,7 +41,7 @@ struct wk_out_grpc {
     struct wk_out_inbox inbox;
     const struct wk_log *log;
     struct wk_grpc_target target;
-    char *secret; /* "": nothing is signed */
+    struct im_secret *secret; /* the node's */
     int64_t call_ms;
     struct event_base *base;
     struct event *wake, *pump, *tick;
@@ -182,14 +183,15 @@ static void grpc_take(struct wk_out_grpc *o, struct wk_out_job *job)
     c->taken_ms = grpc_now_ms();
     c->rpc.tls = o->target.tls != NULL;
     c->rpc.timeout_ms = o->call_ms;
-    if (*o->secret) {
+    if (wk_out_sign(&c->signatures, o->secret, job->request.body) != 0) {
+        grpc_finish(c, 0, "it cannot be signed");
+        return;
+    }
+    if (*c->signatures.current) {
         (void)snprintf(c->delivery, sizeof(c->delivery), "%.*s", (int)id.n, (const char *)id.p);
         c->rpc.delivery = c->delivery;
-        c->rpc.signature = c->signature;
-        if (wk_out_sign(c->signature, o->secret, job->request.body) != 0) {
-            grpc_finish(c, 0, "it cannot be signed");
-            return;
-        }
+        c->rpc.signature = c->signatures.current;
+        c->rpc.next_signature = *c->signatures.next ? c->signatures.next : NULL;
     }
     grpc_wait_for_link(c, false);
 }
@@ -424,7 +426,7 @@ static int grpc_make_events(struct wk_out_grpc *o)
 }
 
 int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, const struct wk_log *log,
-                      struct wk_out_tls *tls, wkim_error *err)
+                      struct wk_out_tls *tls, struct im_secret *secret, wkim_error *err)
 {
     const char *addr = wkim_config_get(cfg, "webhook.grpcAddr");
     const char *name = wkim_config_get(cfg, "webhook.grpcTls.serverName");
@@ -443,9 +445,9 @@ int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, const st
     o->log = log;
     o->waiting_tail = &o->waiting;
     o->call_ms = timeout_ms;
-    o->secret = wk_strdup(wkim_config_get(cfg, "webhook.secret"));
+    o->secret = secret;
     grpc_split_address(&o->target, addr);
-    if (!o->secret || grpc_make_events(o) != 0)
+    if (grpc_make_events(o) != 0)
         return grpc_fail(err, WKIM_ENOMEM, "out of memory");
     if (*name)
         (void)snprintf(o->target.host, sizeof(o->target.host), "%s", name);
@@ -476,6 +478,5 @@ void wk_out_grpc_stop(struct wk_out_grpc *o)
         event_base_free(o->base);
     if (o->wake_fd >= 0)
         (void)close(o->wake_fd);
-    wk_free(o->secret);
     wk_free(o);
 }

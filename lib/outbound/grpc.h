@@ -13,7 +13,7 @@ struct wk_out_grpc;
 
 /* *out stays NULL when webhook.grpcAddr is not set.  log is borrowed until stop. */
 int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, const struct wk_log *log,
-                      struct wk_out_tls *tls, wkim_error *err);
+                      struct wk_out_tls *tls, struct im_secret *secret, wkim_error *err);
 void wk_out_grpc_stop(struct wk_out_grpc *o); /* jobs under way fail; NULL allowed */
 void wk_out_grpc_send(struct wk_out_grpc *o, struct wk_out_job *job_take);
 

@@ -342,7 +342,7 @@ int wk_grpc_conn_start(struct wk_grpc_conn *g, struct wk_grpc_call *c)
 {
     nghttp2_data_provider body = { .source.ptr = c, .read_callback = conn_on_read };
     char timeout[32], agent[64];
-    nghttp2_nv h[10];
+    nghttp2_nv h[11];
     size_t n = 0;
 
     /* At most eight digits are allowed. */
@@ -359,6 +359,8 @@ int wk_grpc_conn_start(struct wk_grpc_conn *g, struct wk_grpc_call *c)
     h[n++] = conn_header("grpc-timeout", timeout);
     if (c->signature)
         h[n++] = conn_header("x-wk-signature", c->signature);
+    if (c->next_signature)
+        h[n++] = conn_header("x-wk-signature-next", c->next_signature);
     if (c->delivery)
         h[n++] = conn_header("x-wk-delivery", c->delivery);
     c->sent = c->answer_n = 0;

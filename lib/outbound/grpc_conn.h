@@ -23,10 +23,10 @@ enum wk_grpc_result {
 };
 
 struct wk_grpc_call {
-    /* The caller's.  Borrowed until done; signature and delivery may be NULL. */
+    /* The caller's.  Borrowed until done; the signatures and delivery may be NULL. */
     const uint8_t *request; /* wk_grpc_request */
     size_t request_n;
-    const char *signature, *delivery;
+    const char *signature, *next_signature, *delivery;
     int64_t timeout_ms; /* sent to the peer; the caller must watch the time itself */
     bool tls;           /* selects the scheme */
     /* Private. */

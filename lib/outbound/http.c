@@ -18,7 +18,7 @@ struct wk_out_http {
     struct wk_out_inbox inbox;
     struct wk_curl_loop loop;
     char *url[2]; /* by target; the second may be NULL */
-    char *secret; /* "": nothing is signed */
+    struct im_secret *secret; /* the node's */
     long timeout_ms;
     struct transfer *spare[SPARE_MAX]; /* handles that are set up but for the request */
     unsigned n_spare;
@@ -118,10 +118,13 @@ static void http_take(struct wk_out_http *o, struct wk_out_job *job)
     t->redirects = (struct wk_redirects){ .left_ms = o->timeout_ms };
     (void)snprintf(delivery, sizeof(delivery), "X-WK-Delivery: %.*s", (int)r->delivery.n,
                    (const char *)r->delivery.p);
-    if (!http_aim(t, r) || !wk_curl_header(&t->curl, "Accept-Encoding: gzip") ||
+    struct wk_out_signatures signatures;
+
+    if (wk_out_sign(&signatures, o->secret, r->body) != 0 || !http_aim(t, r) ||
+        !wk_curl_header(&t->curl, "Accept-Encoding: gzip") ||
         !wk_curl_header(&t->curl, "Accept:") ||
-        (*o->secret && !wk_curl_header(&t->curl, delivery)) ||
-        !wk_curl_post(&t->curl, r->body, o->secret))
+        (*signatures.current && !wk_curl_header(&t->curl, delivery)) ||
+        !wk_curl_post(&t->curl, r->body, &signatures))
         http_finish(t, 0, "out of memory");
 }
 
@@ -185,13 +188,12 @@ static int http_read_config(struct wk_out_http *o, const wkim_config *cfg, const
     o->url[0] = http_copy(cfg, key);
     if (*agent)
         o->url[1] = wk_strdup(agent);
-    o->secret = http_copy(cfg, "webhook.secret");
     o->timeout_ms = (long)wkim_config_int(cfg, "webhook.requestTimeout");
-    return o->url[0] && (!*agent || o->url[1]) && o->secret ? 0 : -1;
+    return o->url[0] && (!*agent || o->url[1]) ? 0 : -1;
 }
 
 int wk_out_http_start(struct wk_out_http **out, const wkim_config *cfg, struct wk_out_tls *tls,
-                      bool push, wkim_error *err)
+                      struct im_secret *secret, bool push, wkim_error *err)
 {
     const char *key = push ? "push.httpAddr" : "webhook.httpAddr";
     struct wk_out_http *o;
@@ -200,8 +202,10 @@ int wk_out_http_start(struct wk_out_http **out, const wkim_config *cfg, struct w
         return WKIM_OK;
     o = wk_calloc(1, sizeof(*o));
     *out = o;
-    if (o)
+    if (o) {
         wk_out_inbox_init(&o->inbox);
+        o->secret = secret;
+    }
     if (!o || wk_curl_loop_init(&o->loop, tls, HOST_CONNECTIONS_MAX) != 0 ||
         http_read_config(o, cfg, key) != 0) {
         err->code = WKIM_ENOMEM;
@@ -222,6 +226,5 @@ void wk_out_http_stop(struct wk_out_http *o)
     wk_curl_loop_fini(&o->loop);
     wk_free(o->url[0]);
     wk_free(o->url[1]);
-    wk_free(o->secret);
     wk_free(o);
 }

@@ -13,7 +13,7 @@ struct wk_out_http;
 
 /* *out stays NULL when no address for HTTP is configured.  push: for push.httpAddr instead. */
 int wk_out_http_start(struct wk_out_http **out, const wkim_config *cfg, struct wk_out_tls *tls,
-                      bool push, wkim_error *err);
+                      struct im_secret *secret, bool push, wkim_error *err);
 void wk_out_http_stop(struct wk_out_http *o); /* jobs under way fail; NULL allowed */
 void wk_out_http_send(struct wk_out_http *o, struct wk_out_job *job_take);
 

@@ -29,8 +29,15 @@ void wk_out_inbox_fini(struct wk_out_inbox *b); /* its jobs fail */
 int wk_out_inbox_put(struct wk_out_inbox *b, struct wk_out_job *job);
 struct wk_out_job *wk_out_inbox_take(struct wk_out_inbox *b); /* in order, by `next` */
 
-/* webhook.secret: "sha256=<hex>" of the body; 0, or -1. */
+/* Each is "sha256=<hex>" of the body, or "" if it is not sent.  While webhook.previousSecret is
+ * set, it signs `current`, the only header that some receivers read, and webhook.secret signs
+ * `next`. */
 #define WK_OUT_SIGNATURE_MAX 80
-int wk_out_sign(char out[WK_OUT_SIGNATURE_MAX], const char *secret, wkim_slice body);
+struct wk_out_signatures {
+    char current[WK_OUT_SIGNATURE_MAX], next[WK_OUT_SIGNATURE_MAX];
+};
+struct im_secret;
+/* Any thread.  0, or -1. */
+int wk_out_sign(struct wk_out_signatures *out, struct im_secret *secret, wkim_slice body);
 
 #endif

@@ -15,6 +15,7 @@
 #include <wkim/push.h>
 
 #include "node/hook.h"
+#include "node/node.h"
 #include "outbound/dead_body.h"
 #include "outbound/gate.h"
 #include "outbound/grpc.h"
@@ -404,9 +405,9 @@ static void out_show_address(char *out, size_t cap, const char *address)
 }
 
 static int out_start_transports(struct wk_out *o, const wkim_config *cfg, struct wk_out_tls *tls,
-                                wkim_error *err)
+                                struct im_secret *secret, wkim_error *err)
 {
-    int rc = wk_out_grpc_start(&o->grpc, cfg, o->log, tls, err);
+    int rc = wk_out_grpc_start(&o->grpc, cfg, o->log, tls, secret, err);
 
     out_show_address(o->view.http_addr, sizeof(o->view.http_addr),
                      wkim_config_get(cfg, "webhook.httpAddr"));
@@ -414,8 +415,8 @@ static int out_start_transports(struct wk_out *o, const wkim_config *cfg, struct
                      wkim_config_get(cfg, "webhook.grpcAddr"));
 
     if (rc == WKIM_OK)
-        rc = wk_out_http_start(&o->push, cfg, tls, true, err);
-    return rc == WKIM_OK ? wk_out_http_start(&o->http, cfg, tls, false, err) : rc;
+        rc = wk_out_http_start(&o->push, cfg, tls, secret, true, err);
+    return rc == WKIM_OK ? wk_out_http_start(&o->http, cfg, tls, secret, false, err) : rc;
 }
 
 int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
@@ -450,7 +451,7 @@ int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
         return out_fail(err, WKIM_ENOMEM, "out of memory");
     rc = out_open_dead(o, cfg, err);
     if (rc == WKIM_OK)
-        rc = out_start_transports(o, cfg, tls, err);
+        rc = out_start_transports(o, cfg, tls, &node->webhook_secret, err);
     if (rc != WKIM_OK)
         return rc;
     if (wk_thread_start(&o->thread, out_run, o) != 0)

@@ -67,7 +67,7 @@ static bool source_post(struct transfer *t, const wkim_hook_request *r)
     c->body_max = (size_t)r->answer_max; /* limits the decoded size */
     (void)curl_easy_setopt(c->easy, CURLOPT_ACCEPT_ENCODING, "gzip");
     (void)curl_easy_setopt(c->easy, CURLOPT_MAXFILESIZE_LARGE, (curl_off_t)c->body_max);
-    return wk_curl_header(c, "Accept:") && wk_curl_post(c, r->body, "");
+    return wk_curl_header(c, "Accept:") && wk_curl_post(c, r->body, NULL);
 }
 
 static void source_take(struct wk_out_source *o, wkim_reply *reply)

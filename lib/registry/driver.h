@@ -13,6 +13,7 @@
 struct wk_registry_host {
     wkim_node *node;
     const wkim_config *config;
+    const wkim_config *credentials; /* config, or those of the last reload; valid during a sync */
     struct wk_curl_loop loop; /* the registry's thread; every wait ends when loop.stop is set */
 };
 

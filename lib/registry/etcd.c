@@ -17,7 +17,6 @@ struct etcd {
     const struct wk_registry_host *host;
     struct wk_rest rest;
     size_t endpoint;
-    const char *username, *password;
     char prefix[WK_RECORD_DIRECTORY_BYTES];
     json_int_t lease;         /* 0: none */
     struct wk_record written; /* under that lease */
@@ -55,13 +54,14 @@ static int etcd_call(struct etcd *e, const char *path, json_t *body, json_t **ou
 
 static int etcd_authenticate(struct etcd *e)
 {
+    const char *username = wkim_config_get(e->host->credentials, "cluster.discovery.etcd.username");
+    const char *password = wkim_config_get(e->host->credentials, "cluster.discovery.etcd.password");
     json_t *response;
 
-    if (!*e->username || e->rest.authorization)
+    if (!*username || e->rest.authorization)
         return WKIM_OK;
-    int rc =
-        etcd_call(e, "/v3/auth/authenticate",
-                  json_pack("{ssss}", "name", e->username, "password", e->password), &response);
+    int rc = etcd_call(e, "/v3/auth/authenticate",
+                       json_pack("{ssss}", "name", username, "password", password), &response);
     if (rc == WKIM_OK)
         rc = wk_rest_authorize(&e->rest, "", json_string_value(json_object_get(response, "token")));
     else if (rc == WKIM_EDENIED && strstr(wkim_last_error()->text, "authentication is not enabled"))
@@ -211,8 +211,6 @@ static int etcd_init(void *state, struct wk_registry_host *host)
     struct etcd *e = state;
 
     e->host = host;
-    e->username = wkim_config_get(host->config, "cluster.discovery.etcd.username");
-    e->password = wkim_config_get(host->config, "cluster.discovery.etcd.password");
     e->rest.loop = &host->loop;
     e->rest.ca_file = wkim_config_get(host->config, "cluster.discovery.etcd.caFile");
     e->rest.cert_file = wkim_config_get(host->config, "cluster.discovery.etcd.certFile");

@@ -1,5 +1,6 @@
 #include "registry/registry.h"
 
+#include <stdatomic.h>
 #include <string.h>
 #include <wkim/discovery.h>
 
@@ -21,7 +22,9 @@ struct wk_registry {
     const struct wk_log *log;
     wkim_error logged;
     uint64_t logged_ms;
-    pthread_mutex_t lock; /* protects the result of the last sync, below */
+    wkim_config *_Atomic offered; /* owned; of a reload, until the thread takes it */
+    wkim_config *reloaded;        /* owned; the one that it has taken */
+    pthread_mutex_t lock;         /* protects the result of the last sync, below */
     json_t *addresses;
     wkim_error failure;
 };
@@ -90,6 +93,16 @@ static void registry_pause(struct wk_curl_loop *loop, uint64_t ms)
     }
 }
 
+static void registry_take_reload(struct wk_registry *r)
+{
+    wkim_config *fresh = atomic_exchange(&r->offered, NULL);
+
+    if (!fresh)
+        return;
+    wkim_config_free(r->reloaded);
+    r->host.credentials = r->reloaded = fresh;
+}
+
 static void *registry_run(void *user)
 {
     struct wk_registry *r = user;
@@ -98,6 +111,7 @@ static void *registry_run(void *user)
         json_t *addresses = json_array();
         wkim_error result = { 0 };
 
+        registry_take_reload(r);
         (void)wk_error_begin();
         if (wk_error_end(addresses ? r->driver->sync(r->state, addresses) : WKIM_ENOMEM) != WKIM_OK)
             result = *wkim_last_error();
@@ -130,11 +144,12 @@ int wk_registry_new(struct wk_registry **out, wkim_node *node, const wkim_config
         struct wk_registry *r = wk_malloc(sizeof(*r));
         if (!r)
             return wk_refuse(WKIM_ENOMEM, "%s: out of memory", drivers[i]->key);
-        *r = (struct wk_registry){ .next = *out,
-                                   .driver = drivers[i],
-                                   .state = wk_calloc(1, drivers[i]->state_bytes),
-                                   .host = { .node = node, .config = config },
-                                   .log = log };
+        *r =
+            (struct wk_registry){ .next = *out,
+                                  .driver = drivers[i],
+                                  .state = wk_calloc(1, drivers[i]->state_bytes),
+                                  .host = { .node = node, .config = config, .credentials = config },
+                                  .log = log };
         pthread_mutex_init(&r->lock, NULL);
         *out = r;
         if (!r->state || wk_curl_loop_init(&r->host.loop, tls, 2) != 0)
@@ -155,6 +170,35 @@ int wk_registry_start(struct wk_registry *all)
     return rc;
 }
 
+static int registry_copy_credentials(wkim_config **out, const wkim_config *config)
+{
+    static const char *const keys[] = { "cluster.discovery.etcd.username",
+                                        "cluster.discovery.etcd.password" };
+    wkim_config *copy = NULL;
+    int rc = wkim_config_new(&copy);
+
+    for (size_t i = 0; rc == WKIM_OK && i < sizeof(keys) / sizeof(keys[0]); i++)
+        rc = wkim_config_set(copy, keys[i], wkim_config_get(config, keys[i]), WKIM_SOURCE_FLAG,
+                             NULL);
+    if (rc != WKIM_OK)
+        wkim_config_free(copy);
+    *out = rc == WKIM_OK ? copy : NULL;
+    return rc;
+}
+
+int wk_registry_reload(struct wk_registry *all, const wkim_config *config)
+{
+    for (struct wk_registry *r = all; r; r = r->next) {
+        wkim_config *copy;
+        const int rc = registry_copy_credentials(&copy, config);
+
+        if (rc != WKIM_OK)
+            return rc;
+        wkim_config_free(atomic_exchange(&r->offered, copy));
+    }
+    return WKIM_OK;
+}
+
 void wk_registry_stop(struct wk_registry *all)
 {
     for (struct wk_registry *r = all; r; r = r->next)
@@ -170,6 +214,8 @@ void wk_registry_free(struct wk_registry *all)
         wk_curl_loop_fini(&r->host.loop);
         pthread_mutex_destroy(&r->lock);
         json_decref(r->addresses);
+        wkim_config_free(r->offered);
+        wkim_config_free(r->reloaded);
         wk_free(r->state);
         wk_free(r);
     }

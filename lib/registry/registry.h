@@ -14,6 +14,8 @@ int wk_registry_new(struct wk_registry **out, wkim_node *node, const wkim_config
                     const struct wk_log *log, struct wk_out_tls *tls);
 /* Call after the node has started. */
 int wk_registry_start(struct wk_registry *all);
+/* The registries take their credentials from `config` at their next sign-in.  It is copied. */
+int wk_registry_reload(struct wk_registry *all, const wkim_config *config);
 /* Removes the node's registrations.  Call before the node stops. */
 void wk_registry_stop(struct wk_registry *all);
 /* Call after the node has stopped. */

@@ -4,18 +4,21 @@
 
 #include "base/error.h"
 #include "config/config.h"
+#include "http/auth/accounts.h"
 #include "http/health/monitor.h"
 #include "http/http.h"
 #include "http/manager/operator.h"
 #include "node/links.h"
 #include "node/cluster.h"
+#include "node/rotation.h"
 #include "node/s3_keys.h"
 #include "outbound/tls.h"
+#include "registry/registry.h"
 #include "service/jwks.h"
 
 /* Keys that take effect at once, beside those of the node. */
-static const char *const live[] = { "logger.level", "auth.users", "jwt.secret", "jwt.expire",
-                                    "jwt.issuer" };
+static const char *const live[] = { "logger.level",       "auth.users", "jwt.secret",
+                                    "jwt.previousSecret", "jwt.expire", "jwt.issuer" };
 
 /* A reload can introduce or change the join token, but not remove it.  A single node has no links
  * to give it to. */
@@ -24,15 +27,22 @@ static bool reload_has_join_token(const struct wkim_service *s, const wkim_confi
     return s->node->links && *wkim_config_get(fresh, "cluster.joinToken");
 }
 
+static bool reload_keeps(const struct wkim_service *s, const wkim_config *fresh, const char *key)
+{
+    return strcmp(wkim_config_get(s->config, key), wkim_config_get(fresh, key)) == 0;
+}
+
 /* The keys of another bucket wait for the restart that the bucket itself needs. */
 static bool reload_has_same_bucket(const struct wkim_service *s, const wkim_config *fresh)
 {
-    static const char *const keys[] = { "files.s3.publicUrl", "files.s3.bucket" };
+    return reload_keeps(s, fresh, "files.s3.publicUrl") &&
+           reload_keeps(s, fresh, "files.s3.bucket");
+}
 
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-        if (strcmp(wkim_config_get(s->config, keys[i]), wkim_config_get(fresh, keys[i])) != 0)
-            return false;
-    return true;
+/* So does the login to another etcd. */
+static bool reload_has_same_etcd(const struct wkim_service *s, const wkim_config *fresh)
+{
+    return reload_keeps(s, fresh, "cluster.discovery.etcd.endpoints");
 }
 
 static int reload_is_live(const struct wkim_service *s, const wkim_config *fresh, const char *key)
@@ -42,6 +52,9 @@ static int reload_is_live(const struct wkim_service *s, const wkim_config *fresh
         return reload_has_join_token(s, fresh);
     if (wk_s3_keys_include(key))
         return reload_has_same_bucket(s, fresh);
+    if (strcmp(key, "cluster.discovery.etcd.username") == 0 ||
+        strcmp(key, "cluster.discovery.etcd.password") == 0)
+        return reload_has_same_etcd(s, fresh);
     if (strncmp(key, "clientJwt.", 10) == 0)
         return strcmp(key, "clientJwt.closeOnExpiry") != 0;
     if (strcmp(key, "cluster.zone") == 0)
@@ -102,10 +115,14 @@ static int reload_keys(struct wkim_service *s, const wkim_config *cfg)
         return rc == WKIM_ENOMEM ? wk_refuse(rc, "out of memory") : rc;
     if (reload_has_join_token(s, cfg) && wk_node_links_set_tokens(s->node, cfg) != WKIM_OK)
         return wk_refuse(WKIM_ENOMEM, "out of memory");
-    if (reload_has_same_bucket(s, cfg)) /* together, so that no URL is signed with a mixture */
+    rc = wk_rotation_set_all(s->node, cfg);
+    if (rc == WKIM_OK && reload_has_same_etcd(s, cfg))
+        rc = wk_registry_reload(s->registries, cfg);
+    /* Together, so that no URL is signed with a mixture. */
+    if (rc == WKIM_OK && reload_has_same_bucket(s, cfg))
         rc = wk_s3_keys_set(s->node, cfg, NULL);
     for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
-        if (wkim_config_is_live(key) && !wk_s3_keys_include(key))
+        if (wkim_config_is_live(key) && !wk_s3_keys_include(key) && !wk_rotation_includes(key))
             rc = wkim_node_configure(s->node, key, wkim_config_get(cfg, key));
     for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
         if (reload_is_live(s, cfg, key))
@@ -113,7 +130,16 @@ static int reload_keys(struct wkim_service *s, const wkim_config *cfg)
     return rc;
 }
 
-/* The JWT key files are read even if no key has changed: their content may have. */
+/* Whether the console's credentials can be read again without generating one. */
+static bool reload_has_console_files(const wkim_config *cfg)
+{
+    return (*wkim_config_get(cfg, "jwt.secret") ||
+            wk_accounts_file_exists(cfg, WK_CREDENTIAL_SIGNING_KEY)) &&
+           (wkim_config_list(cfg, "auth.users", 0, NULL) ||
+            wk_accounts_file_exists(cfg, WK_CREDENTIAL_PASSWORD));
+}
+
+/* Files with secrets are read even if no key has changed: their content may have. */
 int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
 {
     struct im_verifier *verifier;
@@ -124,6 +150,8 @@ int wk_reload_apply(struct wkim_service *s, const wkim_config *cfg)
                        "clientJwt.keys or .jwks switches tokenAuthOn on, which needs a restart");
     if (rc == WKIM_OK && (cfg == s->reloaded || reload_changes(s, cfg, 0)))
         rc = reload_keys(s, cfg);
+    else if (rc == WKIM_OK && reload_keeps(s, cfg, "rootDir") && reload_has_console_files(cfg))
+        rc = wk_http_reload(s->http, cfg);
     if (rc == WKIM_OK)
         rc = wk_jwks_install(s, verifier, cfg);
     else
@@ -148,6 +176,20 @@ static int reload_log_level(const wkim_config *cfg)
     return strcmp(wkim_config_get(cfg, "mode"), "debug") ? WKIM_LOG_INFO : WKIM_LOG_DEBUG;
 }
 
+/* A file that is half written must not switch signatures off.  As that needs a restart, `fresh`
+ * gets the secrets that stay in use. */
+static int reload_keep_webhook_secrets(wkim_config *fresh, const wkim_config *before)
+{
+    static const char *const keys[] = { "webhook.secret", "webhook.previousSecret" };
+    int rc = WKIM_OK;
+
+    for (size_t i = 0; rc == WKIM_OK && i < sizeof(keys) / sizeof(keys[0]); i++)
+        if (*wkim_config_get(before, keys[i]))
+            rc = wkim_config_set(fresh, keys[i], wkim_config_get(before, keys[i]), WKIM_SOURCE_FLAG,
+                                 NULL);
+    return rc;
+}
+
 static int reload_config(struct wkim_service *s, const wkim_config *fresh)
 {
     const wkim_config *before = s->reloaded ? s->reloaded : s->config;
@@ -161,8 +203,12 @@ static int reload_config(struct wkim_service *s, const wkim_config *fresh)
                          "managerToken is gone: set it again, or restart to run without one");
     if (wk_config_clone(&copy, fresh) != WKIM_OK)
         return wk_refuse(WKIM_ENOMEM, "out of memory");
-    const int rc = wk_reload_apply(s, fresh);
+    const bool unsigns =
+        *wkim_config_get(before, "webhook.secret") && !*wkim_config_get(fresh, "webhook.secret");
+    int rc = unsigns ? reload_keep_webhook_secrets(copy, before) : WKIM_OK;
 
+    if (rc == WKIM_OK)
+        rc = wk_reload_apply(s, copy);
     if (rc != WKIM_OK) {
         wkim_config_free(copy);
         return rc;
@@ -170,7 +216,9 @@ static int reload_config(struct wkim_service *s, const wkim_config *fresh)
     /* The level that the program has set stays until the configuration changes it. */
     if (reload_log_level(before) != reload_log_level(fresh))
         wkim_node_set_log_level(s->node, reload_log_level(fresh));
-    (void)reload_changes(s, fresh, 1);
+    (void)reload_changes(s, copy, 1);
+    if (unsigns)
+        wk_service_logf(s->log, WKIM_LOG_WARN, "config_change_needs_restart", "key=webhook.secret");
     wkim_config_free(s->reloaded);
     s->reloaded = copy;
     return WKIM_OK;

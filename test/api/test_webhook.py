@@ -89,6 +89,24 @@ class Webhook(unittest.TestCase):
         self.server = Server(self.root, self.hook.port, more, **webhook)
         return self.server
 
+    def test_a_reload_without_the_secret_keeps_signing(self):
+        s = self.start({"logger": {"level": "info"}}, previousSecret="previous")
+        for times, text in enumerate(("", json.dumps(srv.merged(s.options, {"webhook": {"secret": ""}})), None), 1):
+            if text is None:
+                s.config.unlink()
+            else:
+                s.config.write_text(text)
+            s.process.send_signal(signal.SIGHUP)
+            wait_for(lambda times=times: (s.root / "out.log").read_text().count("log_files_reopened") == times)
+            s.send("w1", "w2", 1, "hi")
+            wait_for(lambda times=times: len(self.hook.messages()) == times)
+        for _, headers, body, _ in list(self.hook.requests):
+            for name, secret in ("X-WK-Signature", "previous"), ("X-WK-Signature-Next", SECRET):
+                self.assertEqual(headers[name], "sha256=" + hmac.digest(secret.encode(), body, "sha256").hex())
+        log = (s.root / "out.log").read_text()
+        self.assertRegex(log, "config_change_needs_restart.*webhook.secret")
+        self.assertIn("needs the new secret in webhook.secret", log)
+
     def test_requests_have_the_recorded_form_and_are_signed(self):
         s = self.start()
         message_id = s.send("w1", "w2", 1, "hi <&> \u00fc", header={"red_dot": 1})

@@ -1,6 +1,7 @@
 """wkim-push beside three nodes, and inside an embedding program. See README."""
 import asyncio
 import base64
+import hmac
 import json
 import os
 import pathlib
@@ -91,6 +92,10 @@ class Providers(three.Running, unittest.TestCase):
 
         with self.assertRaisesRegex(urllib.error.HTTPError, "401"):
             urllib.request.urlopen(url, b"{}", 60)
+        changing = {"X-WK-Signature": "sha256=00", "Content-Type": "application/json",
+                    "X-WK-Signature-Next": "sha256=" + hmac.digest(b"shared", b"{}", "sha256").hex()}
+        with self.assertRaisesRegex(urllib.error.HTTPError, "400"):  # The signature counts, but this is no event.
+            urllib.request.urlopen(urllib.request.Request(url, b"{}", changing), timeout=60)
         with urllib.request.urlopen(url + "/stats", timeout=60) as stats:
             self.assertEqual(json.load(stats)["apns.unregistered"], 1)
         program.terminate()

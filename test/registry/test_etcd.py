@@ -21,7 +21,7 @@ ALL_NODES = {"key": encode("/wkim/nodes/"), "range_end": encode("/wkim/nodes0")}
 
 class Etcd(scenario.Program):
     def start(self, *flags, scheme="http"):
-        self.url = f"{scheme}://127.0.0.1:{self.port}"
+        self.url, self.headers = f"{scheme}://127.0.0.1:{self.port}", {}
         self.spawn(
             "etcd",
             "--data-dir=data",
@@ -34,7 +34,7 @@ class Etcd(scenario.Program):
 
     def call(self, path, **body):
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=20)) as connection:
-            connection.request("POST", "/v3/" + path, json.dumps(body))
+            connection.request("POST", "/v3/" + path, json.dumps(body), self.headers)
             response = connection.getresponse()
             assert response.status == 200, response.read()
             return json.load(response)
@@ -117,6 +117,24 @@ class EtcdTest(scenario.RegistryTest):
         self.await_failure(node, "")
         etcd.start(*flags, scheme="https")
         self.await_healthy(node, 1)
+
+    def test_a_reload_changes_the_user(self):
+        etcd = Etcd(self).start("--bcrypt-cost=4")
+        for name in "root", "old", "new":
+            etcd.call("auth/user/add", name=name, password=name + "-password")
+            etcd.call("auth/user/grant", user=name, role="root")
+        etcd.call("auth/enable")
+        etcd.headers = {"Authorization": etcd.call("auth/authenticate", name="root", password="root-password")["token"]}
+        node = self.node(1, {"endpoints": [etcd.url], "username": "old", "password": "old-password"}).start()
+        self.await_healthy(node, 1)
+        node.options["cluster"]["discovery"]["etcd"].update(username="new", password="new-password")
+        node.write_config()
+        node.process.send_signal(signal.SIGHUP)
+        srv.eventually(lambda: self.assertRegex(node.tail(1000), "config_changed.*etcd.password"))
+        etcd.call("auth/user/delete", name="old")
+        etcd.call("kv/deleterange", **ALL_NODES)
+        srv.wait_for(etcd.entries, what="the node to register again")
+        self.assertNotIn("registry_failed", node.tail(1000))
 
     def test_configuration_errors_name_the_key(self):
         settings = {"endpoints": [f"http://127.0.0.1:{srv.free_ports(1)[0]}"]}

@@ -36,7 +36,7 @@ struct account {
 struct wk_accounts {
     struct account *users;
     size_t n, cap;
-    char *secret, *issuer;
+    char *secret, *previous_secret, *issuer;
     const char *nobody; /* what passwords of unknown names are compared with; of users, or fixed */
     int64_t expire_s;
     const char *generated[WK_CREDENTIALS]; /* borrowed; NULL: it is configured */
@@ -234,10 +234,12 @@ int wk_accounts_new(struct wk_accounts **out, const wkim_config *cfg)
         rc = account_find_secret(a, cfg, WK_CREDENTIAL_SIGNING_KEY, &a->secret);
         a->generated[WK_CREDENTIAL_SIGNING_KEY] = a->secret;
     }
+    a->previous_secret = wk_strdup(wkim_config_get(cfg, "jwt.previousSecret"));
     a->issuer = wk_strdup(issuer ? issuer : "");
     a->expire_s = wkim_config_int(cfg, "jwt.expire") / 1000;
     if (rc == WKIM_OK)
-        rc = a->secret && a->issuer ? account_read_accounts(a, cfg) : WKIM_ENOMEM;
+        rc = a->secret && a->previous_secret && a->issuer ? account_read_accounts(a, cfg)
+                                                          : WKIM_ENOMEM;
     if (rc == WKIM_OK && a->cap == 0)
         rc = account_add_default(a, cfg);
     if (rc != WKIM_OK) {
@@ -266,6 +268,7 @@ void wk_accounts_free(struct wk_accounts *a)
         wk_free(a->other_reading[kind]);
     wk_free(a->users);
     wk_free(a->secret);
+    wk_free(a->previous_secret);
     wk_free(a->issuer);
     wk_free(a);
 }
@@ -377,6 +380,8 @@ const char *wk_accounts_of_token(const struct wk_accounts *a, wkim_slice token, 
     char other[WK_CREDENTIAL_CHARS + 1];
     int valid = wk_jwt_read(token, wk_text_slice(a->secret), now_s, &c);
 
+    if (!valid && *a->previous_secret)
+        valid = wk_jwt_read(token, wk_str(a->previous_secret), now_s, &c);
     if (!valid && a->other_reading[WK_CREDENTIAL_SIGNING_KEY])
         valid = wk_jwt_read(token, wk_str(a->other_reading[WK_CREDENTIAL_SIGNING_KEY]), now_s, &c);
     for (size_t at = 0; !valid && account_next_shared(a, WK_CREDENTIAL_SIGNING_KEY, &at, other);)

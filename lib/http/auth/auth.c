@@ -1,5 +1,6 @@
 #include "http/auth/auth.h"
 
+#include "base/mem.h"
 #include "http/answer.h"
 #include "http/auth/origin.h"
 #include "http/route.h"
@@ -9,13 +10,31 @@
 #include <string.h>
 #include <time.h>
 
+char *wk_auth_tokens(const wkim_config *cfg)
+{
+    const char *token = wkim_config_get(cfg, "managerToken");
+    const char *previous = wkim_config_get(cfg, "previousManagerToken");
+    const size_t first = strlen(token) + 1, second = strlen(previous) + 1;
+    char *both = wk_malloc(first + second);
+
+    if (both) {
+        memcpy(both, token, first);
+        memcpy(both + first, previous, second);
+    }
+    return both;
+}
+
 int wk_auth_allows(const struct wk_req *r)
 {
     const char *token = wk_req_options(r)->token;
 
     if (!*token)
         return 1;
-    return wk_text_same_secret(wk_head_field(&r->head, "token"), wk_text_slice(token));
+    const wkim_slice given = wk_head_field(&r->head, "token");
+    const char *previous = token + strlen(token) + 1;
+
+    return wk_text_same_secret(given, wk_text_slice(token)) ||
+           (*previous && wk_text_same_secret(given, wk_text_slice(previous)));
 }
 
 int wk_auth_operator(const struct wk_req *r)

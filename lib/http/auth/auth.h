@@ -4,7 +4,10 @@
 
 #include "http/request.h"
 
-/* managerToken is not set, or the request carries it in its `token` header. */
+/* managerToken and then previousManagerToken, each with its NUL, so that a reload replaces both at
+ * once.  Owned (wk_free); NULL without memory. */
+char *wk_auth_tokens(const wkim_config *cfg);
+/* managerToken is not set, or the request carries it or the previous one in its `token` header. */
 int wk_auth_allows(const struct wk_req *r);
 /* An admitted request on the API port has the token, or comes from this host. */
 int wk_auth_is_operator(const struct wk_req *r);

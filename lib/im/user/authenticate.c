@@ -6,7 +6,8 @@ static bool authenticate_manager(struct im_secret *secret, wkim_slice token)
     if (!secret)
         return true;
     pthread_mutex_lock(&secret->lock);
-    const bool knows = !*secret->text || wk_slice_eq_ct(token, wk_str(secret->text));
+    const bool knows = !*secret->text || wk_slice_eq_ct(token, wk_str(secret->text)) ||
+                       (*secret->previous && wk_slice_eq_ct(token, wk_str(secret->previous)));
     pthread_mutex_unlock(&secret->lock);
     return knows;
 }

@@ -15,7 +15,7 @@ struct peer {
     nghttp2_session *session;
     uint8_t body[1 << 20];
     size_t n_body;
-    char path[64], signature[16], authority[32], timeout[16];
+    char path[64], signature[16], next_signature[16], authority[32], timeout[16];
     int32_t stream;
     bool whole;
     const uint8_t *answer;
@@ -29,6 +29,7 @@ static int peer_header(nghttp2_session *s, const nghttp2_frame *f, const uint8_t
     struct peer *p = user;
     char *to = conn_is(name, name_n, ":path")            ? p->path
                : conn_is(name, name_n, "x-wk-signature") ? p->signature
+               : conn_is(name, name_n, "x-wk-signature-next") ? p->next_signature
                : conn_is(name, name_n, ":authority")     ? p->authority
                : conn_is(name, name_n, "grpc-timeout")   ? p->timeout
                                                     : NULL;
@@ -175,7 +176,7 @@ static const uint8_t success[] = { 0, 0, 0, 0, 2, 8, 1 };
 
 static struct wk_grpc_call new_call(uint8_t **frame, const char *body)
 {
-    struct wk_grpc_call c = { .timeout_ms = 10000, .signature = "sig" };
+    struct wk_grpc_call c = { .timeout_ms = 10000, .signature = "sig", .next_signature = "next" };
 
     *frame = wk_grpc_request("msg.notify", (wkim_slice){ (const uint8_t *)body, strlen(body) },
                              &c.request_n);
@@ -207,6 +208,7 @@ static void a_call_is_the_recorded_bytes_and_success_ends_it(void **state)
         assert_memory_equal(p->peer.body, want, sizeof(want) - 1);
         assert_string_equal(p->peer.path, "/wkhook.WebhookService/SendWebhook");
         assert_string_equal(p->peer.signature, "sig");
+        assert_string_equal(p->peer.next_signature, "next");
         assert_string_equal(p->peer.authority, "host:1");
         assert_string_equal(p->peer.timeout, "10000m");
         peer_answer(&p->peer, success, sizeof(success), "0");

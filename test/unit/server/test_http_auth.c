@@ -95,7 +95,7 @@ static int allowed(const char *path)
 
 static void what_an_operator_does_is_not_for_strangers(void **state)
 {
-    static char none[] = "", token[] = "t";
+    static char none[] = "", token[] = "t\0";
     static const char *const operators[] = {"/cluster/*", "/manager/v1/webhooks", "/slot/skip"};
 
     (void)state;

@@ -281,6 +281,19 @@ static void a_reload_adds_the_manager_token_but_never_drops_it(void **state)
     assert_int_equal(send_message(h, "still-closed"), 401);
 }
 
+static void a_previous_secret_needs_the_new_one(void **state)
+{
+    struct host *h = *state;
+
+    assert_int_equal(start(h, WAIT_MS), WKIM_OK);
+    set(h, "previousManagerToken", "old");
+    assert_int_equal(wkim_service_reload(h->service, h->config), WKIM_ECONFIG);
+    assert_non_null(strstr(wkim_last_error()->text, "needs the new token in managerToken"));
+    assert_true(wkim_config_is_live("webhook.previousSecret"));
+    assert_int_equal(wkim_node_configure(wkim_service_node(h->service), "webhook.secret", "new"),
+                     WKIM_OK);
+}
+
 static void a_failed_start_names_its_cause_and_leaves_no_port_open(void **state)
 {
     struct host *a = *state, *b = a + 1;
@@ -355,6 +368,7 @@ int main(void)
         TEST(two_services_have_their_own_http_and_webhooks),
         TEST(a_joining_service_restarts_its_node_by_itself),
         TEST(a_reload_adds_the_manager_token_but_never_drops_it),
+        TEST(a_previous_secret_needs_the_new_one),
         TEST(a_failed_start_names_its_cause_and_leaves_no_port_open),
         TEST(a_plain_node_opens_no_port_of_the_service),
         TEST(bodies_are_bounded_without_replacing_the_json_allocator),

@@ -17,6 +17,7 @@ from ._pusher import LOGGER, Overloaded, Pusher, signature
 from ._source import Api
 
 BODY_BYTES_MAX = 64 << 20
+SIGNATURE_HEADERS = ("X-WK-Signature", "X-WK-Signature-Next")  # A node sends both while its secret changes.
 
 
 class Receiver:
@@ -25,8 +26,9 @@ class Receiver:
 
     async def event(self, request: Any) -> Any:
         body, secret = await request.read(), self._config["secret"]
-        given = request.headers.get("X-WK-Signature", "").encode(errors="replace")
-        if secret and not hmac.compare_digest(given, signature(secret, body).encode()):
+        given = [request.headers.get(name, "").encode(errors="replace") for name in SIGNATURE_HEADERS]
+        wanted = signature(secret, body).encode() if secret else b""
+        if secret and not any(hmac.compare_digest(one, wanted) for one in given):
             LOGGER.warning("refused a request with a wrong signature: secret must equal the node's webhook.secret")
             return web.Response(status=401, text="wrong signature")
         if request.content_type != "application/json":  # which a web page cannot send to a local port

@@ -11,6 +11,7 @@ x-node: &node
     WK_FILES_BYTESPERDAY: 1GiB
     WK_CLIENTAPI_ADDR: 0.0.0.0:5400
     WK_CLIENTAPI_ORIGINS: ${APP_ORIGINS:-}
+    WK_CLIENTAPI_SELFSERVICE: "true"
     WK_DEMO_ON: "false"
     WK_MANAGERTOKEN: ${MANAGER_TOKEN:?set it to a random secret}
     WK_CLUSTER_JOINTOKEN: ${JOIN_TOKEN:?set it to a random secret}

@@ -48,6 +48,7 @@ config:
   # What /route gives to clients: tcpAddr, wsAddr, wssAddr.
   external: {}
   # With addr: 0.0.0.0:5400, the service of the client ports also has the client API.
+  # Add selfService: true to let users manage their profiles and groups there.
   clientApi: {}
 
 # The service of the client ports. The HTTP API and the console stay inside Kubernetes.

@@ -4,6 +4,7 @@ wsAddr: ws://127.0.0.1:5200
 httpAddr: 127.0.0.1:5001
 clientApi:
   addr: 127.0.0.1:5400
+  selfService: true               # users manage their profiles and groups
 manager:
   addr: 127.0.0.1:5300
 demo:

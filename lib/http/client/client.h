@@ -14,7 +14,7 @@ struct wk_client_api {
     wkim_config *config; /* owned */
     struct wk_rates rates;
     struct wk_rate_limit rate;
-    bool notify_cmd;
+    bool notify_cmd, self_service;
 };
 
 int wk_client_api_new(struct wk_client_api **out, const wkim_config *cfg);
@@ -29,6 +29,8 @@ static inline bool wk_req_is_client(const struct wk_req *r)
 bool wk_client_cors(struct wk_req *r);
 /* restrict.c: rewrites the body of an authenticated request, and runs the handler. */
 void wk_client_restrict(struct wk_req *r);
+/* For a request that needs clientApi.selfService on the client port.  False: it is answered. */
+bool wk_client_self_service(struct wk_req *r);
 /* Whether the server supplies this field of a body, so that clients leave it out. */
 bool wk_client_field_is_set(const char *name);
 #endif

@@ -141,6 +141,20 @@ static void restrict_recall(struct wk_req *r)
         r->route->handler(r);
 }
 
+bool wk_client_self_service(struct wk_req *r)
+{
+    if (!wk_req_is_client(r) || r->thread->http->client_api->self_service)
+        return true;
+    wk_answer_coded(r, 404, "not_configured", "clientApi.selfService is off");
+    return false;
+}
+
+__attribute__((unused)) static void restrict_self_service(struct wk_req *r)
+{
+    if (wk_client_self_service(r))
+        r->route->handler(r);
+}
+
 /* A row without WK_ACCESS does not compile. */
 static const struct {
     wk_handler handler, rule;

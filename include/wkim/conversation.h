@@ -35,6 +35,14 @@ WKIM_API const wkim_conversation *wkim_reply_conversation(const wkim_reply *r, s
 /* The i-th recent message of a conversation. */
 WKIM_API const wkim_message *wkim_reply_recent(const wkim_reply *r, size_t conversation, size_t i);
 
+typedef struct wkim_mention {
+    size_t size;
+    uint64_t message_seq; /* the first unread message that mentions the user or all; 0: none */
+} wkim_mention;
+/* Of wkim_reply_conversation(r, i); owned by the reply.  NULL from a remote node of release 0.3.
+ * Messages that were stored below feature level 4 mention nobody. */
+WKIM_API const wkim_mention *wkim_reply_conversation_mention(const wkim_reply *r, size_t i);
+
 typedef struct wkim_channel_pos {
     wkim_slice channel_id; /* person: the peer's uid */
     uint64_t message_seq;  /* newest the client has */

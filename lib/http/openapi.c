@@ -25,6 +25,7 @@
 #define LISTED                                                                                     \
     {"channel_id": "room", "channel_type": 2, "active_at": 1767225600000, "read_seq": 0,           \
      "deleted_to_seq": 0, "unread": 1, "mute_until": 0, "pinned": false, "extra": "",              \
+     "mention_seq": 1,                                                                             \
      "last_message": {"message_id": 2133612670618000000,                                           \
                       "message_idstr": "2133612670618000000", "message_seq": 1,                    \
                       "from_uid": "alice", "client_msg_no": "hello-1",                             \

@@ -130,6 +130,7 @@ int wk_http_options_read(struct wk_http_options *o, const wkim_config *cfg, wkim
     o->send_async = options_is_on(cfg, "api.sendAsync");
     o->metrics_on_api = options_is_on(cfg, "api.metrics");
     o->tag_expire_ms = wkim_config_int(cfg, "tag.expire");
+    o->shows_mentions = wkim_config_int(cfg, "clientApi.selfService") != 0;
     o->edit_window_ms = wkim_config_int(cfg, "message.editWindow");
     o->revoke_window_ms = wkim_config_int(cfg, "message.revokeWindow");
     o->batch_on = options_is_on(cfg, "api.batch");

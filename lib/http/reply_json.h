@@ -9,6 +9,8 @@
 #include <wkim/conversation.h>
 #include <wkim/update.h>
 
+struct wk_req;
+
 /* All messages of the answer as an array; with their reactions unless counts is NULL. */
 void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wkim_updates *counts,
                             wkim_slice reader);
@@ -16,7 +18,11 @@ void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wki
 void wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end, const wkim_reply *r,
                          const wkim_updates *counts, wkim_slice reader);
 /* All conversations of the answer as an array, each with its recent messages. */
-void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r, wkim_slice reader);
+void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r,
+                                 const struct wk_req *req);
+/* The members of conversation i that depend on the configuration or the request.  Any thread */
+void wk_reply_json_optional(struct wk_jsonbuf *b, const wkim_reply *r, size_t i,
+                            const struct wk_req *req);
 /* All devices of the answer as an array of objects; `more` is the text of further members. */
 void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, const char *more);
 

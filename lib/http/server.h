@@ -34,6 +34,7 @@ struct wk_http_options {
     char *backup_dir;
     char *config_json;    /* every key with its value, secrets masked; only with debug_on */
     int64_t tag_expire_ms;
+    int shows_mentions; /* conversations have mention_seq */
     int64_t edit_window_ms, revoke_window_ms;
     int64_t body_max;     /* bytes */
     int64_t requests_max; /* under way, per thread */

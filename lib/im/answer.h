@@ -29,7 +29,8 @@ enum im_plugin_bind {
 
 /* recents: records; state: enum wkim_conversation_state */
 #define IM_CONV_ROW_FIELDS(X) \
-    X(u8, type) X(str, stored_id) X(str, channel_id) X(u64, unread) X(u64, timestamp_ms) \
+    X(u8, type) X(str, stored_id) X(str, channel_id) X(tagged, mention_seq) \
+    X(u64, unread) X(u64, timestamp_ms) \
     X(u64, last_seq) X(u64, read_seq) X(u64, version) X(u64, updated_ms) \
     X(str, last_client_msg_no) X(varint, n_recents) X(str, recents) X(u8, state) \
     X(varint, deleted_seq) X(varint, active_ms)
@@ -38,6 +39,7 @@ void im_row_a(struct wk_buf *out, wkim_slice s, uint64_t a, uint64_t b, uint64_t
 
 /* One channel in the answer of IM_HEADS; the slices are borrowed from it. */
 #define IM_HEAD_FIELDS(X) \
+    X(tagged, mention_seq) /* the first unread one; there is none below feature level 4 */ \
     X(u64, last) X(u64, own) X(u64, floor) \
     X(u64, holes)      /* deleted ones above what is read, hidden or below the floor */ \
     X(u64, newest_seq) /* of those asked for, also if it had no room; 0: none */ \

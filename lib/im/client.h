@@ -9,6 +9,8 @@
 bool im_client_is_restricted(const struct im *im);
 /* About a SEND or an edit, whose channel_id is the sender's name for the channel.  @shard */
 enum im_refusal im_client_may(struct im *im, uint32_t shard, const struct wk_record *r);
+/* Whether the rules for typing signals hold for it; r as above.  Any thread */
+bool im_client_is_typing(const struct im *im, const struct wk_record *r);
 /* Has a data source name the system accounts before im_client_may needs them.  @shard */
 void im_client_expect(struct im *im, uint32_t shard);
 /* Whose personal lists a message must pass, with IM_SEND_PEER; empty: nobody's.  Any thread */

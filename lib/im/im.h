@@ -93,6 +93,7 @@ struct im_offline_row {
     uint32_t ticket;
     enum wk_class cls;
     uint64_t id;
+    bool unwanted; /* a typing signal: no list is made */
 };
 struct im_offline_list {
     struct im_offline_row row;
@@ -113,6 +114,7 @@ struct im_secret {
 struct im_client_rules {
     bool listed;        /* there is a list of types, and so no type is open to everybody */
     bool plain_content; /* no commands and no system notices */
+    bool self_service;  /* clientApi.selfService: typing and mentions have limits */
     bool types[UINT8_MAX + 1];
 };
 

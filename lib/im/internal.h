@@ -196,6 +196,7 @@ struct im_slot {
     _Atomic bool new_holes;    /* messages were deleted (channel/gaps.c); read by any thread */
 
     bool leads;                /* from lead() to unlead() */
+    bool has_mentions;         /* the index is known to be on (channel/mention.h) */
     uint64_t altered_ms;       /* Unix time; no stored message was changed or removed since */
     uint64_t login_no;         /* number of the newest login: term << 32 | count */
     struct wk_list holders;    /* struct im_holder */
@@ -323,6 +324,7 @@ struct im {
     struct wk_rates budgets[WK_BUDGETS][WK_UID_CLASSES]; /* message/charge.c, as the next two */
     _Atomic uint64_t over_budget[WK_BUDGETS];
     _Atomic bool budgets_logged;
+    struct wk_rates typists[WK_UID_CLASSES]; /* message/typing.c */
     _Atomic bool keep_stopped;
     _Atomic uint64_t keep_epoch, keep_unflushed; /* erased since the store was flushed for it */
     struct im_system *system;     /* user/system.c; NULL without other nodes */
@@ -431,6 +433,7 @@ enum im_round_kind {
     IM_ROUND_ERASURE,
     IM_ROUND_EFFECTS,
     IM_ROUND_TOMBSTONE,
+    IM_ROUND_MENTIONS,
     IM_ROUND_PUSH,
     IM_ROUND_PUSH_OWNER,
     IM_ROUND_CONVERSATION,
@@ -475,6 +478,9 @@ enum wk_call_result im_propose_handle(struct im_slot *is, struct wk_call *c);
 /* The call goes on as command `op` with these bytes; without memory it ends with WKIM_ENOMEM.  It
  * is not the caller's any more. */
 void im_propose_next(struct im_slot *is, struct wk_call *c, enum im_op op, struct wk_buf *in_take);
+/* Proposes a command for which nobody waits.  It joins the log entry of the command that follows,
+ * and so shares its fate.  Without memory it is left out. */
+void im_propose_ahead(struct im_slot *is, enum im_op op, wkim_slice request);
 /* Another slot is asked, and its answer is that of the held call. */
 void im_ask_for(struct im_slot *is, struct wk_call *c, uint32_t slot, enum im_op op,
                 struct wk_buf *in_take);

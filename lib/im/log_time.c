@@ -3,27 +3,12 @@
 
 #define KEY WK_LIT("t") /* in IM_TABLE_REVISION, where the key of any channel is longer */
 
-static void time_proposed(struct wk_call *c)
-{
-    wk_call_fini(c);
-    wk_free(c);
-}
-
 void im_log_time_propose(struct im_slot *is, uint16_t op)
 {
     if (!(im_op_bits(op) & IM_TIMED) || im_level(is->im) < WK_LEVEL_3)
         return;
     const uint64_t now_ms = htobe64(im_wall_ms(is->im));
-    struct wk_call *c = wk_malloc(sizeof(*c));
-    struct wk_blob *in = c ? wk_blob_copy(&now_ms, sizeof(now_ms)) : NULL;
-    if (!in) {
-        wk_free(c); /* the command gets the previous time */
-        return;
-    }
-    wk_call_init(c, IM_LOG_TIME, in, time_proposed);
-    c->origin = wk_slot_shard(is->slot);
-    c->saves = c->settles = true; /* the command does not wait for a hand-over or a stop either */
-    wk_slot_send(is->slot, c);
+    im_propose_ahead(is, IM_LOG_TIME, wk_slice(&now_ms, sizeof(now_ms)));
 }
 
 int im_log_time_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)

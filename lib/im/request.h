@@ -46,6 +46,10 @@ IM_KIND(key, struct wk_channel_key, im_channel_key_encode(b, v.type, v.id),
         im_channel_key_decode(at, v))
 IM_KIND(u64s, struct im_list, im_list_encode(b, &v, false), *v = im_list_decode(at, false))
 IM_KIND(strs, struct im_list, im_list_encode(b, &v, true), *v = im_list_decode(at, true))
+/* Has no bytes while it is 0, so a released layout can gain it in front of a u64 below 2^63. */
+#define IM_TAG 0xff
+IM_KIND(tagged, uint64_t, if (v) { wk_buf_u8(b, IM_TAG); wk_buf_varint(b, v); },
+        *v = wk_cursor_left(at) && *at->p == IM_TAG && wk_cursor_u8(at) ? wk_cursor_varint(at) : 0)
 /* Last fields only: all remaining bytes, and fields that are 0 if the sender left them out. */
 IM_KIND(bytes, wkim_slice, wk_buf_bytes(b, v.p, v.n), *v = wk_cursor_rest(at))
 IM_KIND(opt_flag, bool, wk_buf_u8(b, v), *v = wk_cursor_left(at) && wk_cursor_u8(at))

@@ -246,6 +246,7 @@ static struct im_client_rules node_client_rules(const wkim_config *cfg)
 {
     const size_t n = wkim_config_list(cfg, "clients.channelTypes", 0, NULL);
     struct im_client_rules rules = { .listed = n > 0,
+                                     .self_service = wkim_config_int(cfg, "clientApi.selfService"),
                                      .plain_content =
                                          !wkim_config_int(cfg, "clients.systemContent") };
     const char *item;

@@ -33,6 +33,7 @@ void wkim_reply_free(wkim_reply *r)
     wk_free(r->messages);
     wk_free(r->convs);
     wk_free(r->settings);
+    wk_free(r->mentions);
     wk_free(r->first);
     wk_free(r->cursor);
     wk_free(r);
@@ -121,6 +122,8 @@ static int reply_add_conversation(struct wkim_reply *r, struct wk_cursor *c)
     int rc = c->bad ? WKIM_EPROTO
                     : reply_room((void **)&r->settings, r->n_convs, sizeof(*r->settings));
     if (rc == WKIM_OK)
+        rc = reply_room((void **)&r->mentions, r->n_convs, sizeof(*r->mentions));
+    if (rc == WKIM_OK)
         rc = reply_room((void **)&r->convs, r->n_convs, sizeof(*r->convs));
     if (rc == WKIM_OK)
         rc = reply_room((void **)&r->first, r->n_convs, sizeof(*r->first));
@@ -131,6 +134,7 @@ static int reply_add_conversation(struct wkim_reply *r, struct wk_cursor *c)
     while (rc == WKIM_OK && wk_cursor_left(&m) && !m.bad)
         rc = reply_add_message(r, wk_cursor_str(&m));
     r->first[at] = (uint32_t)first;
+    r->mentions[at] = (wkim_mention){ sizeof(wkim_mention), row.mention_seq };
     r->settings[at] = (wkim_conversation_settings){ .size = sizeof(r->settings[at]),
                                                     .mute_until = (int64_t)set.mute_until,
                                                     .extra = set.extra,

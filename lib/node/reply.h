@@ -50,6 +50,7 @@ struct wkim_reply {
     size_t n_messages;
     wkim_conversation *convs;
     wkim_conversation_settings *settings; /* of each */
+    wkim_mention *mentions;               /* likewise */
     uint32_t *first; /* of the recents of each in messages */
     size_t n_convs;
     wkim_page page; /* size 0: none */

@@ -5,8 +5,11 @@
  * plain, or if none can find a type in it. */
 #include "proto/content.h"
 
+#include <stdlib.h>
+
 #include "base/cursor.h"
 #include "base/json.h"
+#include "proto/id.h"
 
 enum { COMMAND = 99, NOTICE_FIRST = 1000, NOTICE_LAST = 2000, TYPING_BYTES_MAX = 1024 };
 enum { END = -1, ANY = -2, BYTE_ORDER_MARK = 0xfeff, CJK_FIRST = 0x3040, CJK_LAST = 0x9fff };
@@ -244,4 +247,131 @@ bool wk_content_is_typing(const struct wk_record *r)
 
     json_decref(root);
     return typing;
+}
+
+/* ---- mentions: shards read them, so no tree is built of a payload ---------------------------- */
+
+enum { VISIBLES_MAX = 10000 }; /* those that are compared with the names */
+
+/* The next key or value, with all that it contains; empty at the end of its object or array. */
+static wkim_slice content_next(struct wk_cursor *c)
+{
+    size_t depth = 0;
+
+    while (c->p != c->end && (*c->p <= ' ' || *c->p == ',' || *c->p == ':'))
+        c->p++;
+    const uint8_t *start = c->p;
+    while (c->p != c->end && (depth || (c->p == start && *c->p != '}' && *c->p != ']'))) {
+        depth += *c->p == '{' || *c->p == '[';
+        depth -= *c->p == '}' || *c->p == ']';
+        c->p += content_token_length(c->p, wk_cursor_left(c));
+    }
+    return wk_slice(start, (size_t)(c->p - start));
+}
+
+static struct wk_cursor content_inside(wkim_slice value, uint8_t bracket)
+{
+    return wk_cursor(value.n && value.p[0] == bracket ? wk_slice(value.p + 1, value.n - 1)
+                                                      : WK_LIT(""));
+}
+
+/* The last of equal keys counts, as in JavaScript. */
+static wkim_slice content_member(wkim_slice object, const char *name)
+{
+    struct wk_cursor c = content_inside(object, '{');
+    wkim_slice key, found = WK_LIT("");
+
+    while ((key = content_next(&c)).n) {
+        const wkim_slice value = content_next(&c);
+        if (wk_slice_eq(content_unquoted(key), wk_str(name)))
+            found = value;
+    }
+    return found;
+}
+
+/* Appends (str uid)* for the strings among the first `max` items.  True: more items follow. */
+static bool content_uids(struct wk_buf *out, wkim_slice array, size_t max)
+{
+    struct wk_cursor c = content_inside(array, '[');
+    wkim_slice item;
+
+    for (; (item = content_next(&c)).n && max; max--) {
+        wkim_slice uid = item.p[0] == '"' ? content_unquoted(item) : WK_LIT("");
+        json_t *text = NULL;
+        json_error_t error;
+
+        if (memchr(uid.p, '\\', uid.n)) {
+            text = json_loadb((const char *)item.p, item.n, JSON_DECODE_ANY, &error);
+            uid = wk_slice(json_string_value(text), json_string_length(text));
+            out->oom |= !text && !error.text[0]; /* a syntax error has a text */
+        }
+        if (uid.n && wk_uid_fits(uid))
+            wk_buf_str(out, uid);
+        json_decref(text);
+    }
+    return item.n != 0;
+}
+
+static int content_compare(const void *a, const void *b)
+{
+    return wk_slice_cmp(*(const wkim_slice *)a, *(const wkim_slice *)b);
+}
+
+static const wkim_slice *content_find(const struct wk_mentions *m, wkim_slice uid)
+{
+    return bsearch(&uid, m->uids, m->n, sizeof(uid), content_compare);
+}
+
+/* Keeps one of each name that is among the (str uid)*. */
+static void content_keep(struct wk_mentions *m, wkim_slice uids)
+{
+    bool kept[WK_MENTIONS_MAX] = { false };
+    size_t n = 0;
+
+    for (struct wk_cursor c = wk_cursor(uids); wk_cursor_left(&c) && !c.bad;) {
+        const wkim_slice *name = content_find(m, wk_cursor_str(&c));
+        if (name)
+            kept[name - m->uids] = true;
+    }
+    for (size_t i = 0; i < m->n; i++) {
+        if (kept[i])
+            m->uids[n++] = m->uids[i];
+    }
+    m->n = n;
+}
+
+bool wk_content_may_mention(wkim_slice bytes)
+{
+    const wkim_slice key = WK_LIT("\"mention\"");
+
+    return bytes.n > key.n && memmem(bytes.p, bytes.n, key.p, key.n);
+}
+
+int wk_content_mentions(struct wk_mentions *out, wkim_slice payload)
+{
+    struct wk_cursor c = wk_cursor(payload.n ? payload : WK_LIT(""));
+    const wkim_slice root = content_next(&c), mention = content_member(root, "mention");
+    const wkim_slice all = content_unquoted(content_member(mention, "all"));
+    const wkim_slice visibles = content_member(root, "visibles");
+    const bool to_all = wk_slice_eq(all, WK_LIT("1")) || wk_slice_eq(all, WK_LIT("true"));
+    struct wk_buf admitted = WK_BUF_INIT;
+
+    c = content_inside(visibles, '[');
+    const bool hidden = content_next(&c).n != 0;
+    *out = (struct wk_mentions){ .all = to_all && !hidden };
+    out->too_many = content_uids(
+        &out->text, to_all && hidden ? visibles : content_member(mention, "uids"), WK_MENTIONS_MAX);
+    for (c = wk_cursor(wk_buf_slice(&out->text)); !out->text.oom && wk_cursor_left(&c);)
+        out->uids[out->n++] = wk_cursor_str(&c);
+    qsort(out->uids, out->n, sizeof(*out->uids), content_compare);
+    (void)content_uids(&admitted, visibles, out->n ? VISIBLES_MAX : 0);
+    content_keep(out, wk_buf_slice(hidden ? &admitted : &out->text));
+    const int rc = out->text.oom || admitted.oom ? WKIM_ENOMEM : WKIM_OK;
+    wk_buf_fini(&admitted);
+    return rc;
+}
+
+void wk_mentions_fini(struct wk_mentions *m)
+{
+    wk_buf_fini(&m->text);
 }

@@ -1,4 +1,5 @@
-/* What the SDKs make of a payload's `type`: 99 is a command, 1000 to 2000 a system notice. */
+/* What the SDKs make of a payload: `type` 99 is a command, 1000 to 2000 a system notice, and
+ * `mention` names users. */
 #ifndef WK_PROTO_CONTENT_H
 #define WK_PROTO_CONTENT_H
 #include "proto/record.h"
@@ -9,4 +10,21 @@ bool wk_content_may_be_system(wkim_slice payload);
 /* Whether the payload is the command `typing`, and names no other sender or channel than those of
  * r.  r->channel_id is the sender's name for the channel. */
 bool wk_content_is_typing(const struct wk_record *r);
+
+/* Whom `mention` names, of those that `visibles` admits.  With both `mention.all` and `visibles`,
+ * the latter are the names. */
+#define WK_MENTIONS_MAX 100
+struct wk_mentions {
+    bool all;
+    bool too_many; /* further names were left out */
+    size_t n;
+    wkim_slice uids[WK_MENTIONS_MAX]; /* sorted, each once; they borrow from text */
+    struct wk_buf text;
+};
+/* A quick test, also for bytes that contain payloads. */
+bool wk_content_may_mention(wkim_slice bytes);
+/* Replicas index the result, so it must never change for the same bytes.  Takes linear time.
+ * WKIM_OK or WKIM_ENOMEM; call wk_mentions_fini after either. */
+int wk_content_mentions(struct wk_mentions *out, wkim_slice payload);
+void wk_mentions_fini(struct wk_mentions *m);
 #endif

@@ -1,9 +1,16 @@
 """What the server should hold, as plain data.  No I/O."""
+import zlib
 from dataclasses import dataclass, field
 
 USERS = ["ann", "ben", "cat", "dan"]
 WATCHER = "watcher"     # in every group from its start; never sends and never acknowledges a RECV
 PERSON, GROUP = 1, 2
+MENTIONS = [{}, {}, {"mention": {"all": 1}}, *({"mention": {"uids": USERS[i:i + 2]}} for i in range(3))]
+
+
+def mention_of(word):
+    """Part of the payload with this word, so an edit changes it too."""
+    return MENTIONS[zlib.crc32(word.encode()) % len(MENTIONS)]
 
 
 @dataclass(eq=False)
@@ -111,6 +118,11 @@ class Channel:
     def unread(self, uid, enforce=False):
         return sum(m.seq > self.conversations[uid].read and m.counts
                    and (not enforce or (self.admits(uid) and not self.hides(m, uid))) for m in self.shown(uid))
+
+    def mention(self, uid):
+        unread = (m for m in self.shown(uid) if m.seq > self.conversations[uid].read and m.counts and m.intact)
+        return next((m.seq for m in unread if m.sender != uid and (named := mention_of(m.word).get("mention"))
+                     and uid in named.get("uids", [uid])), None)
 
     def hides(self, message, uid):
         return self.history == "joined" and message.seq <= self.members[uid]

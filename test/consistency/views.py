@@ -111,6 +111,11 @@ def receipts(w):
             same({r["uid"]: int(r["message_seq"]) for r in reads}, channel.reads, channel.id)
 
 
+def same_mentions(w, uid, rows):
+    same({row["channel_id"]: row["mention_seq"] for row in rows if "mention_seq" in row},
+         {c.name(uid): c.mention(uid) for c in w.model.channels if c.mention(uid)}, f"mentions of {uid}")
+
+
 def refresh_list(w, uid, copy, coverage):
     """Updates a client's copy of /conversation/list, compares it, and returns the new coverage."""
     page = {"done": False, "next_cursor": ""}
@@ -126,6 +131,7 @@ def refresh_list(w, uid, copy, coverage):
     same({name: (row["last_message"]["message_seq"], w.state(row["last_message"]), row["unread"])
           for name, row in copy.items() if row.get("last_message")},
          {c.name(uid): (c.live[-1].seq, c.live[-1].state, c.unread(uid)) for c in w.model.channels if c.shown(uid)}, uid)
+    same_mentions(w, uid, copy.values())
     settings = {c.name(uid): c.conversations[uid].settings for c in w.model.channels if c.lists(uid)}
     same({name: {key: row[key] for key in settings[name]} for name, row in copy.items() if name in settings}, settings, uid)
     return page["coverage"]
@@ -141,6 +147,7 @@ def previews(w):
 def recents_and_unread(w):
     for uid in USERS:
         rows = w.ok("/conversation/sync", {"uid": uid, "msg_count": 3})
+        same_mentions(w, uid, rows)
         same({row["channel_id"]: (row["unread"], states(w, row["recents"])) for row in rows},
              {c.name(uid): (c.unread(uid), expected(c.shown(uid)[-3:])) for c in w.model.channels if c.lists(uid)}, uid)
 

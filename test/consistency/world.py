@@ -10,7 +10,7 @@ import re
 import subprocess
 import sys
 
-from model import Model
+from model import Model, mention_of
 
 sys.path += [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("cluster", "mirror")]
 from three import FIRST_ID, Cluster, srv
@@ -21,7 +21,8 @@ import client_api
 SLOTS, TOKEN = 4, "token-of-the-model-test"
 WAIT_S = float(os.environ.get("WAIT", "60"))
 OPTIONS = {"managerToken": TOKEN, "search": {"on": True}, "cluster": {"slotCount": SLOTS},
-           "retention": {"on": True, "scanInterval": "1s"}, "files": client_api.FILES, "clientApi": {"requestsPerSecond": 0},
+           "retention": {"on": True, "scanInterval": "1s"}, "files": client_api.FILES,
+           "clientApi": {"requestsPerSecond": 0, "selfService": True},
            "messageRetry": {"interval": "1s", "scanInterval": "1s", "maxCount": 1000}}
 
 
@@ -30,7 +31,7 @@ class NotNow(Exception):
 
 
 def payload(word):
-    return base64.b64encode(json.dumps({"type": 1, "content": f"all {word}"}).encode()).decode()
+    return base64.b64encode(json.dumps({"type": 1, "content": f"all {word}", **mention_of(word)}).encode()).decode()
 
 
 def words_in(value):

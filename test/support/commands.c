@@ -221,6 +221,8 @@ static void op_send(struct commands *c, struct wk_buf *out)
     static const uint8_t long_payload[2100]; /* writes a row of fingerprints */
     if (r.message_id % 16 == 0)
         r.payload = wk_slice(long_payload, sizeof(long_payload));
+    if (r.message_id % 16 > 12)
+        r.payload = WK_LIT("{\"mention\":{\"uids\":[\"u0\",\"u1\"]}}");
     if (!plain && one_of(c, 100)) /* as behind entries that a repair has left out */
         r.message_seq = roll(3000);
     if (one_of(c, 5))
@@ -566,7 +568,10 @@ static void op_update(struct commands *c, struct wk_buf *out)
     wk_buf_u64(out, roll(100000));
     wk_buf_u8(out, (uint8_t)(one_of(c, 3) ? roll(256) : IM_UPDATE_ON));
     put_word(c, out, "name", 3);
-    put_word(c, out, "edited", 2);
+    if (c->drawn % 3)
+        put_word(c, out, "edited", 2);
+    else
+        wk_buf_printf(out, "{\"mention\":{\"all\":1}}");
 }
 
 static void op_time(struct commands *c, struct wk_buf *out)

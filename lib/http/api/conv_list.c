@@ -70,7 +70,7 @@ static void conv_put_last_message(struct wk_jsonbuf *b, const wkim_reply *reply,
 }
 
 static void conv_put_one(struct wk_jsonbuf *b, const wkim_reply *reply, size_t i,
-                         const wkim_conversation *c)
+                         const wkim_conversation *c, const struct wk_req *r)
 {
     wk_jsonbuf_lit(b, "{\"channel_id\":");
     wk_jsonbuf_str(b, c->channel_id);
@@ -82,6 +82,7 @@ static void conv_put_one(struct wk_jsonbuf *b, const wkim_reply *reply, size_t i
         wk_jsonbuf_lit(b, ",\"unread\":");
         wk_jsonbuf_i64(b, c->unread);
         wk_reply_json_settings(b, wkim_reply_conversation_settings(reply, i));
+        wk_reply_json_optional(b, reply, i, r);
         conv_put_last_message(b, reply, i);
     } else if (c->state == WKIM_CONVERSATION_DELETED) {
         wk_jsonbuf_lit_u64(b, ",\"deleted_to_seq\":", c->deleted_to_seq);
@@ -91,24 +92,24 @@ static void conv_put_one(struct wk_jsonbuf *b, const wkim_reply *reply, size_t i
 }
 
 static void conv_put_state(struct wk_jsonbuf *b, const wkim_reply *reply, const char *name,
-                           uint8_t state)
+                           uint8_t state, const struct wk_req *r)
 {
     wk_jsonbuf_lit(b, name);
     for (size_t i = 0; i < wkim_reply_count(reply); i++) {
         const wkim_conversation *c = wkim_reply_conversation(reply, i);
 
         if (c->state == state)
-            conv_put_one(b, reply, i, c);
+            conv_put_one(b, reply, i, c, r);
     }
     wk_jsonbuf_chop(b, ',');
     wk_jsonbuf_char(b, ']');
 }
 
-static void conv_put_states(struct wk_jsonbuf *b, const wkim_reply *reply)
+static void conv_put_states(struct wk_jsonbuf *b, const wkim_reply *reply, const struct wk_req *r)
 {
-    conv_put_state(b, reply, "{\"conversations\":[", WKIM_CONVERSATION_LIVE);
-    conv_put_state(b, reply, ",\"deletes\":[", WKIM_CONVERSATION_DELETED);
-    conv_put_state(b, reply, ",\"unresolved\":[", WKIM_CONVERSATION_UNRESOLVED);
+    conv_put_state(b, reply, "{\"conversations\":[", WKIM_CONVERSATION_LIVE, r);
+    conv_put_state(b, reply, ",\"deletes\":[", WKIM_CONVERSATION_DELETED, r);
+    conv_put_state(b, reply, ",\"unresolved\":[", WKIM_CONVERSATION_UNRESOLVED, r);
 }
 
 static void conv_render_list(struct wk_jsonbuf *b, const struct wk_http_call *c,
@@ -117,8 +118,7 @@ static void conv_render_list(struct wk_jsonbuf *b, const struct wk_http_call *c,
     const wkim_coverage *coverage = wkim_reply_coverage(reply);
     const wkim_slice cursor = wkim_reply_page(reply)->cursor;
 
-    (void)c;
-    conv_put_states(b, reply);
+    conv_put_states(b, reply, c->req);
     if (cursor.n) {
         wk_jsonbuf_lit(b, ",\"next_cursor\":");
         wk_jsonbuf_str(b, cursor);
@@ -173,8 +173,7 @@ void wk_api_conversation_list(struct wk_req *r)
 static void conv_render_retry(struct wk_jsonbuf *b, const struct wk_http_call *c,
                               const wkim_reply *reply)
 {
-    (void)c;
-    conv_put_states(b, reply);
+    conv_put_states(b, reply, c->req);
     wk_jsonbuf_char(b, '}');
 }
 

@@ -78,7 +78,7 @@ WK_BODY(set_unread, "setUnreadReq", unread_fields);
 static void conversation_render(struct wk_jsonbuf *b, const struct wk_http_call *c,
                                 const wkim_reply *reply)
 {
-    wk_reply_json_conversations(b, reply, c->req->user);
+    wk_reply_json_conversations(b, reply, c->req);
 }
 
 static void conversation_on_conversations(struct wk_http_call *c, const wkim_reply *reply)

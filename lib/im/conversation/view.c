@@ -307,6 +307,7 @@ void im_conv_view_row(const struct im_conv_view *v, const struct im_conv_item *i
     *out = (struct im_conv_row){ .type = it->type, .stored_id = id };
     out->channel_id = im_conv_shown_id(v, &key);
     out->unread = it->head.last > floor ? it->head.last - floor : 0;
+    out->mention_seq = it->head.mention_seq;
     out->read_seq = read;
     out->deleted_seq = it->row.deleted_seq;
     out->timestamp_ms = it->head.newest_ms;

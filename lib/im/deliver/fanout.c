@@ -73,7 +73,7 @@ static bool fanout_asks_offline(const struct im_slot *is, const struct im_parcel
 {
     return row->ticket ||
            (p->record.flags & WKIM_FLAG_NO_PERSIST && !p->is_event && is->im->opt.on_offline &&
-            p->record.channel_type != WKIM_CHANNEL_AGENT);
+            p->record.channel_type != WKIM_CHANNEL_AGENT && !row->unwanted);
 }
 
 static void fanout_send(struct im_slot *is, struct im_parcel *p, const struct im_offline_row *row)

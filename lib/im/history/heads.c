@@ -2,6 +2,7 @@
  * thread. */
 #include "im/history/history.h"
 #include "im/channel/gaps.h"
+#include "im/channel/mention.h"
 #include "im/event/event.h"
 #include "im/history/shown.h"
 
@@ -93,6 +94,10 @@ static int head_one(struct im_slot *is, wkim_slice uid, const struct im_heads_it
     rc = im_gaps_count(&(struct im_gaps){ is, w->key, b, s->now_ms }, seen, &count);
     h->holes = count.gaps;
     s->scanned += count.scanned;
+    if (rc == WKIM_OK && w->count && seen + h->holes < h->last)
+        rc = im_mention_first(is, &w->key, uid, seen, &h->mention_seq);
+    if (h->mention_seq > h->last) /* it was stored during this read */
+        h->mention_seq = 0;
     if (rc != WKIM_OK)
         return rc;
     s->head.newest_no = wk_buf_slice(&s->no);

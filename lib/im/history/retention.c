@@ -13,6 +13,7 @@
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/gaps.h"
+#include "im/channel/mention.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
 #include "im/event/event.h"
@@ -159,6 +160,8 @@ int im_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comma
     im_channel_save(is, txn, ch);
     rc = im_revision_forget_messages(is, txn, &key, from, to);
     if (rc == WKIM_OK)
+        rc = im_mentions_forget(is, txn, &key, from, to);
+    if (rc == WKIM_OK)
         rc = im_events_purge_messages(is, txn, &key, from, to);
     return rc == WKIM_OK ? retention_purge_events(is, txn, &key, &c) : rc;
 }
@@ -184,6 +187,8 @@ static int retention_drop(struct im_slot *is, struct wk_txn *txn, struct im_chan
     int rc = im_msgno_forget(is, txn, ch, seq);
     if (rc == WKIM_OK)
         rc = im_revision_forget_messages(is, txn, &key, seq, seq);
+    if (rc == WKIM_OK)
+        rc = im_mentions_forget(is, txn, &key, seq, seq);
     if (rc == WKIM_OK)
         rc = im_revision_note(is, txn, &key, seq, kind);
     if (rc == WKIM_OK)

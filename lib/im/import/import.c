@@ -5,6 +5,7 @@
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/gaps.h"
+#include "im/channel/mention.h"
 #include "im/channel/summary.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
@@ -292,6 +293,12 @@ static int import_epoch(struct import *i)
         return WKIM_EPROTO;
     im_epoch_put_imported(i->txn, wk_slot_id(i->is->slot), epoch);
     return WKIM_OK;
+}
+
+enum wk_call_result im_import_handle(struct im_slot *is, struct wk_call *c)
+{
+    im_mentions_expect(is, wk_blob_slice(c->in));
+    return im_propose_handle(is, c);
 }
 
 /* What follows a row that makes no sense is left out, too. */

@@ -35,5 +35,6 @@ enum im_import {
     IM_IMPORT_PUSH_DEVICE = 22, /* im_registration; needs feature level 3 */
     IM_IMPORT_EPOCH = 23        /* the new content epoch; needs feature level 4 */
 };
+enum wk_call_result im_import_handle(struct im_slot *is, struct wk_call *c);
 int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 #endif

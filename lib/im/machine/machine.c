@@ -8,6 +8,7 @@
 #include "im/channel/expiring.h"
 #include "im/channel/gaps.h"
 #include "im/channel/load.h"
+#include "im/channel/mention.h"
 #include "im/channel/summary.h"
 #include "im/charge.h"
 #include "im/command/command.h"
@@ -359,6 +360,7 @@ static void machine_undo(void *user, struct wk_slot *slot)
     wk_buf_fini(&is->announcements);
     wk_buf_fini(&is->departures);
     im_kept_undo(is);
+    is->has_mentions = false;
     is->changes = (struct im_changes){ 0 };
     im_summaries_reset(is);
     im_channel_drop_all(is);

@@ -21,6 +21,8 @@ void im_charges_init(struct im *im, uint64_t seed)
         for (int cls = 0; cls < WK_UID_CLASSES; cls++)
             wk_rates_init(&im->budgets[budget][cls], USERS_MAX, seed);
     }
+    for (int cls = 0; cls < WK_UID_CLASSES; cls++)
+        wk_rates_init(&im->typists[cls], USERS_MAX, seed);
 }
 
 void im_charges_fini(struct im *im)
@@ -29,6 +31,8 @@ void im_charges_fini(struct im *im)
         for (int cls = 0; cls < WK_UID_CLASSES; cls++)
             wk_rates_fini(&im->budgets[budget][cls]);
     }
+    for (int cls = 0; cls < WK_UID_CLASSES; cls++)
+        wk_rates_fini(&im->typists[cls]);
 }
 
 static void charge_take(struct im *im, const struct wk_shard *s, struct wk_call *c,

@@ -50,6 +50,11 @@ bool im_budget_takes_rows(struct im_slot *is, const struct wk_quota *q, uint32_t
 enum im_refusal im_budget_pay(struct im_slot *is, const struct wk_quota *q, struct im_channel *ch,
                               const struct im_members *told, const struct wk_record *r);
 
+/* typing.c */
+bool im_typing_is(const struct im *im, const wkim_channel_id *id, const struct wk_record *stored);
+/* Counts a client's signal.  False: the last one that was delivered is too recent. */
+bool im_typing_is_due(struct im_slot *is, const struct im_channel *ch, wkim_slice uid);
+
 /* new_chat.c: for a SEND that is permitted so far and has that budget.  True: it waits in the
  * channel's queue for its charge; otherwise *why is set if it is refused. */
 bool im_new_chat_waits(const struct im_actor *sender, const struct wk_quota *q,

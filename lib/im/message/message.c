@@ -2,6 +2,7 @@
 #include "im/message/message.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
+#include "im/channel/mention.h"
 #include "im/channel/msgno.h"
 #include "im/channel/summary.h"
 #include "im/command/command.h"
@@ -354,6 +355,20 @@ static bool message_waits(struct im_slot *is, struct im_channel *ch, const wkim_
     return rows == IM_ROWS_COMING;
 }
 
+/* Delivers an unstored message. */
+static void message_pass(struct im_slot *is, struct im_channel *ch, struct wk_blob *send,
+                         const struct im_send_head *h, const wkim_channel_id *id,
+                         const struct wk_record *r, bool typing)
+{
+    const struct im_offline_row row = { .cls = im_class_of_channel(is->im, r->channel_type, id),
+                                        .unwanted = typing };
+
+    if (r->setting & WKIM_SETTING_STREAM && !typing)
+        im_anchor_passed(is, r, h->bits & IM_SEND_API);
+    message_note_sent(is, r, 0);
+    im_fanout(is, ch, NULL, send, h, id, &row, false);
+}
+
 enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
                                   const struct im_known *known)
 {
@@ -384,8 +399,9 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         return WK_CALL_PENDING;
     if (pace == IM_PACE_FULL)
         why = IM_REFUSED_FANOUT_BEHIND;
-    const bool waits =
-        why == IM_PERMITTED && known && message_waits(is, ch, &channel, &r, known, quota, &why);
+    const bool typing = r.flags & WKIM_FLAG_NO_PERSIST && im_typing_is(is->im, &channel, &r);
+    const bool waits = why == IM_PERMITTED && known && !typing &&
+                       message_waits(is, ch, &channel, &r, known, quota, &why);
     const bool pays = quota->shed_first && !waits;
     if (why == IM_PERMITTED && pays)
         why = im_permit_msgno(is, ch, &r);
@@ -410,14 +426,12 @@ enum wk_call_result im_send_admit(struct im_slot *is, struct wk_call *c,
         c->number[0] = (uint64_t)r.message_id;
         c->number[1] = 0;
         c->confirmed = true; /* it was sent, whoever leads */
-        if (r.setting & WKIM_SETTING_STREAM)
-            im_anchor_passed(is, &r, h.bits & IM_SEND_API);
-        message_note_sent(is, &r, 0);
-        const enum wk_class cls = im_class_of_channel(is->im, r.channel_type, &channel);
-        im_fanout(is, ch, NULL, c->in, &h, &channel, &(struct im_offline_row){ .cls = cls }, false);
+        if (!typing || h.bits & IM_SEND_API || im_typing_is_due(is, ch, r.from_uid))
+            message_pass(is, ch, c->in, &h, &channel, &r, typing);
         im_channel_trim(is);
         return WK_CALL_DONE;
     }
+    im_mentions_expect(is, r.payload);
     message_mark(is, c->in->p, &h, &r, known);
     im_pace_propose(is, &send);
     const struct wk_channel_key stored = { r.channel_type, r.channel_id };
@@ -467,6 +481,8 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
         rc = message_fresh_add(is, ch, r->message_seq, at);
     if (rc == WKIM_OK && r->expire_s)
         rc = im_expiry_put(is, txn, r);
+    if (rc == WKIM_OK)
+        rc = im_mentions_put(is, txn, ch, r);
     if (rc == WKIM_OK && r->from_uid.n && !wk_slice_eq(r->from_uid, WK_LIT(WKIM_SYSTEM_UID)))
         rc = message_sent_note(is, txn, ch, r->from_uid, r->message_seq);
     if (rc != WKIM_OK)

@@ -2,6 +2,7 @@
 #include "im/message/internal.h"
 #include "cluster/prefetch.h"
 #include "im/channel/load.h"
+#include "im/channel/mention.h"
 #include "im/channel/msgno.h"
 
 /* With more fetches under way, a class with a read budget reads on the shard and pays for it. */
@@ -100,6 +101,7 @@ void im_send_apply_prefetch(struct im_slot *is, wkim_slice in)
     const bool delivers = !is->im->alone && wk_slot_term(is->slot);
     (void)prefetch_channels(
         is, &s, delivers || s.id.command ? im_receiver_parts(is->im, s.record.channel_type) : 0);
+    im_mentions_prefetch(is, s.record.payload);
     if (!is->changes.loaded)
         (void)im_changes_head(wk_slot_store(is->slot), wk_slot_id(is->slot),
                               &(struct im_feed_head){ 0 });

@@ -112,26 +112,10 @@ void im_tombstone_add(const struct im *im, struct wk_buf *request, const struct 
     im_tombstone_encode(request, &t);
 }
 
-static void tombstone_proposed(struct wk_call *c)
-{
-    wk_call_fini(c);
-    wk_free(c);
-}
-
-/* It joins the log entry of the removal that follows, and so shares its fate. */
 void im_tombstones_propose(struct im_slot *is, wkim_slice request)
 {
-    struct wk_call *c = request.n ? wk_malloc(sizeof(*c)) : NULL;
-    struct wk_blob *in = c ? wk_blob_copy(request.p, request.n) : NULL;
-
-    if (!in) {
-        wk_free(c);
-        return;
-    }
-    wk_call_init(c, IM_TOMBSTONES, in, tombstone_proposed);
-    c->origin = wk_slot_shard(is->slot);
-    c->saves = c->settles = true; /* the removal does not wait for a hand-over or a stop either */
-    wk_slot_send(is->slot, c);
+    if (request.n)
+        im_propose_ahead(is, IM_TOMBSTONES, request);
 }
 
 int im_tombstones_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)

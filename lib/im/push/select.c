@@ -6,6 +6,7 @@
 #include "im/deliver/deliver.h"
 #include "im/level.h"
 #include "im/message/audience.h"
+#include "proto/content.h"
 
 #define TITLE_BYTES_MAX 400
 
@@ -70,11 +71,12 @@ static int select_read_message(struct selection *s)
 }
 
 /* *out stays NULL unless the array has items. */
-static int select_read_uids(const struct selection *s, const json_t *uids, struct im_members **out)
+static int select_read_uids(const struct selection *s, const json_t *uids, size_t max,
+                            struct im_members **out)
 {
     struct wk_buf list = WK_BUF_INIT;
 
-    for (size_t i = 0; i < json_array_size(uids); i++) {
+    for (size_t i = 0; i < json_array_size(uids) && i < max; i++) {
         const json_t *item = json_array_get(uids, i);
         const wkim_slice uid = wk_slice(json_string_value(item), json_string_length(item));
         if (uid.n && wk_uid_fits(uid))
@@ -114,9 +116,10 @@ static int select_read_payload(struct selection *s)
 
     if (!payload)
         return select_may_be_hidden(s->message.payload) ? WKIM_ENOTFOUND : WKIM_OK;
-    int rc = select_read_uids(s, json_object_get(mention, "uids"), &s->mentioned);
+    const size_t names = s->is->im->opt.clients.self_service ? WK_MENTIONS_MAX : SIZE_MAX;
+    int rc = select_read_uids(s, json_object_get(mention, "uids"), names, &s->mentioned);
     if (rc == WKIM_OK)
-        rc = select_read_uids(s, json_object_get(payload, "visibles"), &s->visibles);
+        rc = select_read_uids(s, json_object_get(payload, "visibles"), SIZE_MAX, &s->visibles);
     if (rc == WKIM_OK && s->is->im->opt.clients.plain_content)
         rc = select_read_title(s, payload);
     json_decref(payload);

@@ -1,6 +1,7 @@
 /* On the leader, before the log: permission, then the sequence number of the message. */
 #include "im/update/update.h"
 #include "im/channel/channel.h"
+#include "im/channel/mention.h"
 #include "im/deliver/deliver.h"
 #include "im/level.h"
 #include "im/event/event.h"
@@ -89,6 +90,7 @@ static int admit_found(struct lookup *l)
     /* Otherwise the client_msg_no could be that of somebody else's stream. */
     if (l->waiting->op == IM_REVOKE && im_events_shared_name(l->is->im, &r).n)
         l->u.flags |= IM_UPDATE_PURGE_EVENTS;
+    im_mentions_expect(l->is, l->u.payload);
     im_update_encode(&in, &l->u);
     im_propose_next(l->is, l->waiting, l->waiting->op, &in);
     return WKIM_OK;

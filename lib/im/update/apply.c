@@ -2,6 +2,7 @@
 #include "im/update/update.h"
 #include "crypto/crypto.h"
 #include "im/channel/channel.h"
+#include "im/channel/mention.h"
 #include "im/channel/revision.h"
 #include "im/event/event.h"
 #include "im/message/message.h"
@@ -115,7 +116,10 @@ static int apply_replace(struct change *x)
     im_update_encode(apply_scratch(x), &hint);
     wk_row_put(x->txn, x->slot, IM_TABLE_HINT, wk_slice(&id, sizeof(id)),
                wk_buf_slice(&x->scratch));
-    return apply_save_message(x);
+    int rc = im_mentions_forget(x->is, x->txn, &x->u.key, x->u.seq, x->u.seq);
+    if (rc == WKIM_OK)
+        rc = im_mentions_put(x->is, x->txn, x->ch, m);
+    return rc == WKIM_OK ? apply_save_message(x) : rc;
 }
 
 static bool apply_too_late(const struct change *x)

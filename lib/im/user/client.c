@@ -5,13 +5,26 @@
 
 bool im_client_is_restricted(const struct im *im)
 {
-    return im->opt.clients.listed || im->opt.clients.plain_content;
+    return im->opt.clients.listed || im->opt.clients.plain_content || im->opt.clients.self_service;
+}
+
+static bool client_mentions_too_many(wkim_slice payload)
+{
+    struct wk_mentions m;
+
+    if (!wk_content_may_mention(payload))
+        return false;
+    (void)wk_content_mentions(&m, payload); /* counting needs no memory */
+    wk_mentions_fini(&m);
+    return m.too_many;
 }
 
 static enum im_refusal client_check(const struct im *im, const struct wk_record *r)
 {
     if (!im_type_is_offered(im, r->channel_type))
         return IM_REFUSED_CHANNEL_TYPE;
+    if (im->opt.clients.self_service && client_mentions_too_many(r->payload))
+        return IM_REFUSED_MENTIONS;
     if (!im->opt.clients.plain_content)
         return IM_PERMITTED;
     const enum im_refusal why = r->flags & WKIM_FLAG_SYNC_ONCE         ? IM_REFUSED_CLIENT_COMMAND

@@ -11,6 +11,12 @@ const wkim_conversation_settings *wkim_reply_conversation_settings(const wkim_re
     return wkim_reply_conversation(r, i) ? &r->settings[i] : NULL;
 }
 
+const wkim_mention *wkim_reply_conversation_mention(const wkim_reply *r, size_t i)
+{
+    WK_REMOTE_PART(i);
+    return wkim_reply_conversation(r, i) ? &r->mentions[i] : NULL;
+}
+
 const wkim_unread_total *wkim_reply_unread_total(const wkim_reply *r)
 {
     WK_REMOTE_PART(0);

@@ -266,6 +266,16 @@ static enum im_refusal send_check_sender(const struct wk_conn *c)
     return c->im.send_ban ? IM_REFUSED_SENDER_SEND_BAN : IM_PERMITTED;
 }
 
+static struct wk_record send_as_written(const struct wk_conn *c, const struct wk_send *s,
+                                        uint8_t flags, wkim_slice plain)
+{
+    return (struct wk_record){ .flags = flags,
+                               .channel_type = s->channel_type,
+                               .channel_id = s->channel_id,
+                               .from_uid = c->im.uid,
+                               .payload = plain };
+}
+
 static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send *s, uint8_t flags,
                                         wkim_slice plain)
 {
@@ -280,12 +290,8 @@ static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send 
         return IM_REFUSED_PAYLOAD_LONG;
     if (!im_client_is_restricted(c->node->im))
         return IM_PERMITTED;
-    return im_client_may(c->node->im, c->shard->index,
-                         &(struct wk_record){ .flags = flags,
-                                              .channel_type = s->channel_type,
-                                              .channel_id = s->channel_id,
-                                              .from_uid = c->im.uid,
-                                              .payload = plain });
+    const struct wk_record r = send_as_written(c, s, flags, plain);
+    return im_client_may(c->node->im, c->shard->index, &r);
 }
 
 /* From now on op waits for its SENDACK.  When too many wait, the client is not read. */
@@ -468,7 +474,10 @@ static enum im_refusal send_offer(struct wk_conn *c, struct send_op *op, const s
     op->stream_no = s->stream_no.n ? wk_blob_copy(s->stream_no.p, s->stream_no.n) : NULL;
     if (s->stream_no.n && !op->stream_no)
         return IM_REFUSED_MEMORY;
-    const struct wk_sender sender = { .stages = WK_STAGES_CLIENT, .device_level = c->im.level };
+    struct wk_sender sender = { .stages = WK_STAGES_CLIENT, .device_level = c->im.level };
+    const struct wk_record r = send_as_written(c, s, flags, plain);
+    if (im_client_is_typing(c->node->im, &r))
+        sender.stages &= ~(1u << WK_SEND_STAGE_WEBHOOK);
     const enum im_refusal why = wk_lane_offer(&o, &c->offers, wk_conn_per(c), &what, sender);
     if (why != IM_PERMITTED) {
         wk_blob_unref(op->stream_no);

@@ -204,6 +204,47 @@ static void typing_has_one_form(void **state)
     }
 }
 
+static void mentions_are_read(void **state)
+{
+    static const char *const cases[][2] = {
+        { "{'mention':{'uids':['b','a','b',7,'',['c'],{'d':'e'}]}}", "a b " },
+        { " { 'x' : [ '}' , { } ] , 'mention' : { 'uids' : [ 'a' ] } } ", "a " },
+        { "{'mention':{'uids':['\\u5f20\\ud83d\\ude00','a\\/b','\\ud83d','\\q']}}", "a/b 张😀 " },
+        { "{'mention':{'all':1}}", "*" },
+        { "{'mention':{'all':true},'visibles':[]}", "*" },
+        { "{'mention':{'all':0,'uids':'a'}}", "" },
+        { "{'mention':{'all':1},'mention':null}", "" },
+        { "{'mention':{'all':1},'visibles':['b','a']}", "a b " },
+        { "{'visibles':['b','c'],'mention':{'uids':['a','b']}}", "b " },
+        { "{'visibles':[7],'mention':{'uids':['a']}}", "" },
+        { "{'reply':{'payload':{'mention':{'all':1}}}}", "" },
+        { "{'content':'mention','x':{'all':1}}", "" },
+        { "['mention',{'all':1}]", "" },
+    };
+    struct wk_mentions m;
+    char text[256];
+    (void)state;
+
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        const wkim_slice payload = payload_of(text, cases[i][0]);
+        struct wk_buf names = WK_BUF_INIT;
+
+        for (size_t n = 0; n < payload.n; n++) {
+            assert_int_equal(wk_content_mentions(&m, wk_slice(text, n)), WKIM_OK);
+            wk_mentions_fini(&m);
+        }
+        assert_int_equal(wk_content_mentions(&m, payload), WKIM_OK);
+        if (m.all)
+            wk_buf_u8(&names, '*');
+        for (size_t k = 0; k < m.n; k++)
+            wk_buf_printf(&names, "%.*s ", (int)m.uids[k].n, (const char *)m.uids[k].p);
+        if (!wk_slice_eq(wk_buf_slice(&names), wk_str(cases[i][1])))
+            fail_msg("%s", cases[i][0]);
+        wk_buf_fini(&names);
+        wk_mentions_fini(&m);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -212,6 +253,7 @@ int main(void)
         cmocka_unit_test(wide_encodings_are_found),
         cmocka_unit_test(ordinary_payloads_pass),
         cmocka_unit_test(typing_has_one_form),
+        cmocka_unit_test(mentions_are_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

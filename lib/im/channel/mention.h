@@ -1,0 +1,29 @@
+/* The index of mentions.  A message has one entry for each user that it names, or one for all.
+ *
+ *   Table     Key                             Value
+ *   MENTION   digest, u8 red_dot, u64 seq     u64 expires_ms (0: never), u64 hash of the sender
+ *   MENTIONS  channel, u64 seq                (key of MENTION)*, for their removal
+ *             channel, u64 0                  u64 seq: no later message has an entry
+ *             "i"                             empty: the slot keeps the index
+ *
+ * A digest stands for the channel and a uid, so long ids make no long rows.  A SEND has no bit left
+ * for the feature level, so the leader switches the index on with a command, IM_MENTIONS_ON. */
+#ifndef WK_IM_CHANNEL_MENTION_H
+#define WK_IM_CHANNEL_MENTION_H
+#include "im/internal.h"
+
+/* The first message after `seen` that mentions uid and counts as unread; 0: none.  Reader thread */
+int im_mention_first(struct im_slot *is, const struct wk_channel_key *key, wkim_slice uid,
+                     uint64_t seen, uint64_t *seq);
+
+/* The rest: @shard of the slot. */
+/* Call it just before a command is proposed that stores the payloads among these bytes. */
+void im_mentions_expect(struct im_slot *is, wkim_slice bytes);
+void im_mentions_prefetch(struct im_slot *is, wkim_slice payload); /* for im_mentions_put */
+int im_mentions_on_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+/* For apply.  An edited message is forgotten first. */
+int im_mentions_put(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch,
+                    const struct wk_record *r);
+int im_mentions_forget(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *key,
+                       uint64_t first, uint64_t last);
+#endif

@@ -3,7 +3,7 @@
 # A folder without a layer of its own (http/api) belongs to the room above it.
 # A room includes only rooms listed here for it (all of a lower layer) and its own headers.
 ROOMS := base quota crypto raft wal shard peer proto store members bundle foreign loop session cluster backup control link config \
-	im im/channel im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/import im/search im/push im/erasure im/machine \
+	im im/channel im/owner im/records im/user im/conversation im/command im/deliver im/message im/event im/history im/holder im/feed im/update im/group im/import im/search im/push im/erasure im/machine \
 	hook node node/conn node/api node/offline net listen sim sim/api \
 	jwt config/load outbound remote registry plugin fulltext http http/api http/auth http/client http/health http/manager http/metrics service
 # Only wkim_service and wkim_config_load need these.  libwkim-node lacks them.
@@ -46,6 +46,7 @@ LAYER_im/holder       := 9
 LAYER_im/update       := 10
 LAYER_im/push         := 10
 LAYER_im/feed         := 10
+LAYER_im/group        := 11
 LAYER_im/import       := 11
 LAYER_im/erasure      := 11
 LAYER_im/machine      := 12
@@ -110,16 +111,17 @@ USES_im/push         := base shard proto store cluster im im/conversation im/use
 USES_im/feed         := base shard proto store cluster im im/channel im/event
 USES_im/holder       := base shard proto store cluster im im/channel im/owner im/user im/deliver
 USES_im/update       := base crypto shard proto store cluster im im/channel im/deliver im/message im/event im/user im/conversation
+USES_im/group        := base shard proto store cluster im im/channel im/deliver im/message im/history im/update
 USES_im/import       := base shard proto store cluster im im/channel im/user im/conversation im/command im/message im/event \
 	im/records im/update
 USES_im/erasure      := base shard proto store cluster im im/channel im/event im/user im/message im/history im/update
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
-	im/event im/feed im/update im/history im/holder im/import im/records im/erasure im/search
+	im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/search
 USES_hook    := base quota shard proto store
 USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/event im/feed im/erasure hook backup
 USES_listen  := base quota proto net node
 USES_node/conn := base net crypto shard proto loop session cluster im im/owner node
-USES_node/api  := base crypto shard proto store cluster im im/erasure im/event im/feed im/update im/import im/records im/search bundle foreign node im/conversation
+USES_node/api  := base crypto shard proto store cluster im im/erasure im/event im/feed im/update im/import im/records im/search bundle foreign node im/conversation im/channel
 USES_node/offline := base wal store cluster backup im im/channel im/records node
 USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim

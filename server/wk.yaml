@@ -235,7 +235,7 @@ webhook:
   msgNotifyEventCountPerPush: 100
   #msgNotifyEventRetryMaxCount: 5 # tries per request; default 0: see maxAge
   #maxAge: 72h                    # requests that still fail then go to <dataDir>/webhook-dead
-  #focusEvents: [msg.offline, msg.notify, user.onlinestatus]   # default: all; msg.push: see push
+  #focusEvents: [msg.offline, msg.notify, user.onlinestatus, group.change]   # default: all; msg.push: see push
   # A message that is deleted before its msg.notify has left is not told.
   #secret: change-me              # adds X-WK-Signature (HMAC-SHA256 of the body) and X-WK-Delivery
   #previousSecret: ""             # the old one: it signs X-WK-Signature, and secret X-WK-Signature-Next

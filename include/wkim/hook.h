@@ -30,7 +30,8 @@ enum wkim_hook_target {
     X(NOTIFY, "msg.notify")                                                                        \
     X(OFFLINE, "msg.offline")                                                                      \
     X(ONLINESTATUS, "user.onlinestatus")                                                           \
-    X(PUSH, "msg.push")
+    X(PUSH, "msg.push")                                                                            \
+    X(GROUP, "group.change")
 /* Their names as one text, a blank before each. */
 #define WKIM_HOOK_EVENT_NAMES WKIM_HOOK_EVENTS(WKIM_HOOK_EVENT_NAME)
 #define WKIM_HOOK_EVENT_NAME(name, text) " " text

@@ -23,6 +23,7 @@
 #include <wkim/batch.h>
 #include <wkim/channel.h>
 #include <wkim/access.h>
+#include <wkim/group.h>
 #include <wkim/file.h>
 #include <wkim/user.h>
 #include <wkim/conversation.h>

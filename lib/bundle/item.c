@@ -27,7 +27,7 @@ enum form {
 #define RESPONSES (K(REACTION) | K(RECEIPT))
 #define IN_CHANNEL \
     (K(CHANNEL) | K(MEMBER) | K(LOG) | MESSAGES | K(CONVERSATION) | K(CHANNEL_STATE) | \
-     K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES)
+     K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES | K(GROUP))
 #define OF_SOMEBODY \
     (K(USER) | K(DEVICE) | K(MEMBER) | K(CONVERSATION) | K(SYSTEM_UID) | K(PLUGIN_USER) | \
      K(SENT) | USER_ROWS | K(REVOCATION) | K(ERASURE) | RESPONSES | K(PUSH_DEVICE))
@@ -80,7 +80,7 @@ static const struct field {
     FIELD("partition", K(RECORD), TEXT, partition),
     FIELD("key", K(RECORD), TEXT, key),
     FIELD("version", K(RECORD), U64, version),
-    FIELD("value", EVENT_ROWS | USER_ROWS | K(RECORD), BASE64, value),
+    FIELD("value", EVENT_ROWS | USER_ROWS | K(RECORD) | K(GROUP), BASE64, value),
     FIELD("revoked_ms", K(REVOCATION), U64, updated_ms),
     FIELD("emoji", K(REACTION), TEXT, emoji),
     OPTIONAL(version, MESSAGES, U64),
@@ -130,7 +130,7 @@ static const char *const names[WK_ITEM_KINDS] = {
     "user",         "device",     "channel", "member",      "log",  "message", "orphan",
     "conversation", "system_uid", "plugin",  "plugin_user", "event", "channel_state",
     "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left",
-    "record", "revocation", "reaction", "receipt", "erasure", "push_device"
+    "record", "revocation", "reaction", "receipt", "erasure", "push_device", "group"
 };
 /* By enum wk_list_kind. */
 static const char *const lists[] = { "", "subscriber", "allow", "deny", "source" };

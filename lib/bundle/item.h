@@ -32,6 +32,7 @@ enum wk_item_kind {
     WK_ITEM_RECEIPT,       /* channel, seq, uid, updated_ms; after its member */
     WK_ITEM_ERASURE,       /* uid: its erasure had not finished */
     WK_ITEM_PUSH_DEVICE,   /* a push registration, made at created_ms */
+    WK_ITEM_GROUP,         /* channel, value: its settings, roles and mutes; after its members */
     WK_ITEM_KINDS
 };
 

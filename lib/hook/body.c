@@ -191,6 +191,20 @@ static int body_texts(struct wk_webhook_request *q)
     return q->body.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
+/* An item is a JSON object. */
+static int body_objects(struct wk_webhook_request *q)
+{
+    wk_buf_u8(&q->body, '[');
+    for (struct wk_cursor c = wk_cursor(wk_buf_slice(&q->items)); wk_cursor_left(&c) && !c.bad;) {
+        const wkim_slice object = wk_cursor_str(&c);
+        wk_buf_bytes(&q->body, object.p, object.n);
+        if (wk_cursor_left(&c))
+            wk_buf_u8(&q->body, ',');
+    }
+    wk_buf_u8(&q->body, ']');
+    return q->body.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
 int wk_webhook_body(struct wk_webhook_request *r)
 {
     static int (*const writers[WK_WEBHOOK_EVENTS])(struct wk_webhook_request *) = {

@@ -59,6 +59,7 @@ static void request_free(struct wk_req *r)
         r->thread->http->middleware->ended(r, 0, NULL);
     if (r->started)
         request_leave(r);
+    wkim_reply_free(r->group);
     if (r->state && r->state_free)
         r->state_free(r->state);
     if (r->timer)

@@ -51,6 +51,7 @@ struct wk_req {
     struct event *timer; /* owned; wk_req_after */
     void (*on_timer)(struct wk_req *r);
     struct wk_status *cluster; /* owned; set by wk_req_cluster */
+    wkim_reply *group;         /* owned; set by wk_group_load */
     const char *failed_text; /* text for a failed call whose code has none */
     wkim_slice params[2];    /* path parameters, decoded */
     size_t calls;            /* under way */

@@ -72,6 +72,7 @@ struct im_channel {
     struct im_newest newest;     /* the last one stored; row says if it was deleted since */
     uint64_t tag_uses, tag_made_ms, tag_used_ms; /* tag.c; uses 0: no tag */
     struct im_members *lists[WK_LIST_KINDS]; /* by enum wk_list_kind; NULL: not loaded */
+    struct wk_blob *roles;       /* channel/roles.h; NULL unless row.has_roles */
     struct im_undenied *undenied; /* NULL unless a delivery has left out denied members */
     uint64_t source_serial;      /* answer of the data source that WK_LIST_SOURCE agrees with */
     struct wk_bucket copies;     /* its share of im_shard.copies */
@@ -221,7 +222,7 @@ struct im_slot {
     struct wk_timer status_retry;
     bool announces;            /* the command in apply was proposed here */
     struct wk_buf announcements; /* (im_announcement)*, until the round is in the store */
-    struct wk_buf departures;  /* (str uid, key)* of removed conversations, likewise */
+    struct wk_buf departures;  /* (str uid, key)* of conversations that went or came, likewise */
     struct im_hints *hints;    /* update/hint.c; may be NULL */
     struct im_noted *noted;    /* connections of earlier leaders; NULL: none (user/noted.h) */
     bool status_scan;          /* connections of an earlier leader are still to be told of */

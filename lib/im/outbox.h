@@ -6,8 +6,8 @@
 #include "im/internal.h"
 
 /* Bits of an effect: the channel is a person, each uid means the pair with it; also the other
- * side. */
-enum { IM_ENSURE_PAIR = 1, IM_ENSURE_OWNER = 2 };
+ * side; from level 4, a new conversation is listed and announced without a message. */
+enum { IM_ENSURE_PAIR = 1, IM_ENSURE_OWNER = 2, IM_ENSURE_SHOWN = 4 };
 /* RENEW (feature level 3) goes to the channel's slot: its one "uid" is the channel's id.  The
  * "uids" of PUSH (level 3) are the effects of push_store.c; their first str names their slot. */
 enum im_effect {

@@ -24,6 +24,8 @@ enum wk_reply_answer {
     WK_ANSWER_DELETED,
     WK_ANSWER_HISTORY,
     WK_ANSWER_CHANNEL_INFO,
+    WK_ANSWER_GROUP,
+    WK_ANSWER_GROUP_RESULT,
     WK_ANSWER_COVERAGE,
     WK_ANSWER_PRESENCE,
     WK_ANSWER_CONNECTIONS,
@@ -69,6 +71,8 @@ struct wkim_reply {
         wkim_deleted deleted;
         wkim_history history;
         wkim_channel_info channel_info;
+        wkim_group group;
+        wkim_group_result group_result;
         wkim_coverage coverage;
         wkim_presence presence;
         wkim_connections connections;

@@ -24,5 +24,6 @@ bool wk_event_is_hint(const struct wk_event *e)
 {
     return wk_slice_eq(e->type, wk_str("message_updated")) ||
            wk_slice_eq(e->type, wk_str("channel_updated")) ||
+           wk_slice_eq(e->type, wk_str("group_updated")) ||
            wk_slice_eq(e->type, wk_str("conversation_updated"));
 }

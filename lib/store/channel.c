@@ -2,7 +2,7 @@
 #include "store/txn.h"
 #include "store/browse.h"
 
-#define FORMAT 3 /* 1: up to updated_ms; 2: up to keep */
+#define FORMAT 4 /* 1: up to updated_ms; 2: up to keep; 3: up to renewed */
 
 enum {
     FLAG_BAN = 1,
@@ -36,8 +36,9 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
 
     channel_key(&k, slot, ch);
     struct wk_buf *b = wk_txn_put_begin(t, WK_COLUMN_METADATA, &k, 96);
-    const bool level_3 = row->history || row->renewed; /* earlier releases can read all others */
-    wk_buf_u8(b, level_3 ? FORMAT : 2);
+    /* The oldest that holds the row, so that earlier releases can read it. */
+    const uint8_t format = row->has_roles ? FORMAT : row->history || row->renewed ? 3 : 2;
+    wk_buf_u8(b, format);
     wk_buf_u8(b, channel_flags_of(row));
     wk_buf_varint(b, row->last_seq_floor);
     wk_buf_varint(b, row->retained_from);
@@ -55,10 +56,12 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
     wk_buf_varint(b, row->keep.age_s);
     wk_buf_varint(b, row->keep.messages);
     wk_buf_varint(b, row->keep.bytes);
-    if (level_3) {
+    if (format >= 3) {
         wk_buf_u8(b, row->history);
         wk_buf_u8(b, row->renewed);
     }
+    if (format >= 4)
+        wk_buf_u8(b, row->has_roles);
     wk_txn_put_end(t);
 }
 
@@ -99,6 +102,8 @@ static int channel_decode(void *arg, wkim_slice value)
         row.history = wk_cursor_u8(&c);
         row.renewed = wk_cursor_u8(&c);
     }
+    if (format >= 4)
+        row.has_roles = wk_cursor_u8(&c);
     if (c.bad || wk_cursor_left(&c) != 0 || (flags & ~FLAGS_KNOWN))
         return WKIM_ECORRUPT;
     *(struct wk_row_channel *)arg = row;

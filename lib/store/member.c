@@ -2,6 +2,7 @@
  * list sorts by its bytes. */
 #include "store/txn.h"
 #include "store/browse.h"
+#include "store/uncommitted.h"
 
 #define FORMAT 1
 
@@ -116,4 +117,30 @@ int wk_member_scan(struct wk_store *s, uint32_t slot, const struct wk_channel_ke
         return lo.rc;
     struct wk_range r = { wk_key_slice(&lo), wk_key_slice(&hi), false, false };
     return s->ops->scan(s->self, WK_COLUMN_METADATA, &r, member_scan_row, &scan);
+}
+
+int wk_uncommitted_member_versions(const struct wk_txn *t, uint32_t slot,
+                                   const struct wk_channel_key *ch, uint8_t list,
+                                   wk_member_each each, void *arg)
+{
+    wkim_slice ops = wk_buf_slice(&t->ops), row[2];
+    struct wk_buf puts = WK_BUF_INIT;
+    struct wk_key prefix;
+    struct wk_op op;
+
+    member_list_key(&prefix, slot, ch, list);
+    struct member_scan scan = { each, arg, prefix.n };
+    int rc = prefix.rc != WKIM_OK ? prefix.rc : wk_txn_rc(t);
+    while (rc == WKIM_OK && wk_op_next(&ops, &op, &row[0], &row[1])) {
+        if (op.column == WK_COLUMN_METADATA && op.kind == WK_OP_PUT && row[0].n >= prefix.n &&
+            wk_slice_eq(wk_slice(row[0].p, prefix.n), wk_key_slice(&prefix)))
+            wk_buf_bytes(&puts, row, sizeof(row));
+        rc = puts.oom ? WKIM_ENOMEM : WKIM_OK;
+    }
+    for (size_t end = puts.n; rc == WKIM_OK && end; end -= sizeof(row)) {
+        memcpy(row, puts.p + end - sizeof(row), sizeof(row));
+        rc = member_scan_row(&scan, row[0], row[1]);
+    }
+    wk_buf_fini(&puts);
+    return rc == WKIM_OK ? wk_member_scan(t->store, slot, ch, list, WK_LIT(""), each, arg) : rc;
 }

@@ -13,4 +13,8 @@ int wk_uncommitted_row_get(const struct wk_txn *t, uint32_t slot, uint8_t table,
  * those that the transaction has since replaced or deleted. */
 int wk_uncommitted_row_versions(const struct wk_txn *t, uint32_t slot, uint8_t table,
                                 wkim_slice from, wkim_slice end, struct wk_buf *out);
+/* Likewise calls each() for the puts of a list, the newest first, and then for its stored rows. */
+int wk_uncommitted_member_versions(const struct wk_txn *t, uint32_t slot,
+                                   const struct wk_channel_key *ch, uint8_t list,
+                                   wk_member_each each, void *arg);
 #endif

@@ -138,6 +138,9 @@ class Docs(srv.Running, unittest.TestCase):
         if isinstance(whole, dict) and isinstance(whole.get("message_id"), str):    # no example can know an id
             sent = self.ok("POST", "/message/send", {"from_uid": "alice", **GROUP, "payload": HELLO})
             whole = {**whole, "message_id": str(sent["data"]["message_id"])}
+        if path.startswith("/group/") and "channel_id" in whole:
+            made = self.ok("POST", "/group/create", {"login_uid": "alice", "uids": ["bob", "carol"]})
+            whole = {**whole, "channel_id": made["channel_id"]}
         if path == "/feed/ack":    # nor a cursor of this cluster
             [page] = self.ok("POST", "/feed/read", {"cursors": [{"slot": whole["slot"], "cursor": ""}]})["slots"]
             whole = {**whole, "cursor": page["cursor"]}

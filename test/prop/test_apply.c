@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <cmocka.h>
 #include "commands.h"
+#include "im/channel/roles.h"
+#include "im/import/import.h"
 #include "replica.h"
 #include "tmpdir.h"
 
@@ -206,6 +208,73 @@ static void the_store_on_disk_has_the_same_rows(void **state)
     check(1, 2 * EPOCH, ON_DISK);
 }
 
+/* Checks the stored rows of a group, and returns whether it has an owner. */
+static bool check_owner(struct replica *r, struct wk_channel_key key, struct wk_buf *row)
+{
+    struct wk_row_channel channel = { 0 };
+    struct wk_row_member member;
+    struct im_standing s;
+
+    wk_buf_clear(row);
+    (void)wk_channel_get(r->store, 0, &key, &channel);
+    assert_int_equal(im_roles_read(r->store, 0, &key, row), WKIM_OK);
+    assert_int_equal(channel.has_roles, im_roles_valid(wk_buf_slice(row)));
+    const struct im_roles roles = im_roles_from(wk_buf_slice(row));
+    assert_int_equal(im_roles_owner(roles).n > 0, roles.owned && channel.n_subscribers);
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+        assert_int_equal(wk_member_get(r->store, 0, &key, WK_LIST_SUBSCRIBER, s.uid, &member),
+                         s.absent ? WKIM_ENOTFOUND : WKIM_OK);
+        assert_true(!s.absent || s.role == WKIM_ROLE_MEMBER);
+    }
+    return im_roles_owner(roles).n;
+}
+
+static void import_roles(struct run *x, struct wk_channel_key key, wkim_slice roles)
+{
+    struct wk_buf row = WK_BUF_INIT, body = WK_BUF_INIT;
+
+    im_channel_key_encode(&row, key.type, key.id);
+    wk_buf_bytes(&row, roles.p, roles.n);
+    wk_buf_u8(&body, IM_IMPORT_GROUP);
+    wk_buf_str(&body, wk_buf_slice(&row));
+    apply_everywhere(x, IM_IMPORT, wk_buf_slice(&body));
+    wk_buf_fini(&row);
+    wk_buf_fini(&body);
+}
+
+static void a_group_with_members_has_one_owner(void **state)
+{
+    static struct run x;
+    struct wk_buf body = WK_BUF_INIT, row = WK_BUF_INIT;
+    struct commands c;
+    unsigned owned = 0;
+    (void)state;
+
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        run_new(&x, seed);
+        commands_init(&c, seed);
+        for (int i = 0; i < 5000; i++) {
+            const uint16_t op = commands_next(&c, &body);
+            if (op != IM_GROUP_CHANGE && op != IM_GROUP_FORGET && op != IM_LIST_CHANGE &&
+                op != IM_IMPORT)
+                continue;
+            apply_everywhere(&x, op, wk_buf_slice(&body));
+            for (const char *id = "g0g1g2g3"; *id; id += 2) {
+                const struct wk_channel_key key = { WKIM_CHANNEL_GROUP, wk_slice(id, 2) };
+                if (commands_roll(&c, 100) == 0) /* the roles of the previous group */
+                    import_roles(&x, key, wk_buf_slice(&row));
+                owned += check_owner(&x.r[0], key, &row);
+            }
+            if (x.r[1].round == 0)
+                assert_false(rows_differ(&x));
+        }
+        run_free(&x);
+    }
+    assert_true(owned > 5000);
+    wk_buf_fini(&body);
+    wk_buf_fini(&row);
+}
+
 static void every_operation_of_the_log_is_drawn(void **state)
 {
     static struct replica r;
@@ -228,6 +297,7 @@ int main(void)
         cmocka_unit_test(ids_of_every_length_leave_the_same_rows),
         cmocka_unit_test(the_same_commands_leave_the_same_rows),
         cmocka_unit_test(an_import_that_leaves_out_numbers_is_one_of_them),
+        cmocka_unit_test(a_group_with_members_has_one_owner),
         cmocka_unit_test(the_store_on_disk_has_the_same_rows),
     };
     return cmocka_run_group_tests(all, NULL, NULL);

@@ -22,6 +22,7 @@ void commands_init(struct commands *c, uint64_t seed);
 uint64_t commands_roll(struct commands *c, uint64_t n); /* 0 .. n-1 */
 /* Clears *body and writes the next command into it; returns its operation. */
 uint16_t commands_next(struct commands *c, struct wk_buf *body);
+void commands_group_change(struct commands *c, struct wk_buf *out); /* appends an im_group_change */
 bool commands_has(uint16_t op); /* it is among those that are drawn */
 /* One after the other: every operation with ids of every length around the limits, with every end
  * an id can have, in every type of channel.  0: those were all. */

@@ -9,6 +9,7 @@
 #include "http/api/channel_body.h"
 #include "http/api/enforce.h"
 #include "http/api/fulltext.h"
+#include "http/api/group.h"
 #include "http/memory.h"
 #include "http/route.h"
 #include "node/client.h"
@@ -69,11 +70,18 @@ static void handlers_answer_members(struct wk_req *r, const wkim_reply *online)
     wk_jsonbuf_lit(&b, "{\"subscribers\":[");
     for (size_t i = 0; (m = wkim_reply_member(members, i)); i++) {
         const size_t first = next;
+        int64_t mute_until;
+        const char *role = wk_group_role(r, m->uid, &mute_until);
 
         while ((d = wkim_reply_device(online, next)) && wk_slice_eq(d->uid, m->uid))
             next++;
         wk_jsonbuf_lit(&b, "{\"uid\":");
         wk_jsonbuf_str(&b, m->uid);
+        if (role) {
+            wk_jsonbuf_member_cstr(&b, "role", role);
+            wk_jsonbuf_lit(&b, ",\"mute_until\":");
+            wk_jsonbuf_i64(&b, mute_until);
+        }
         wk_jsonbuf_lit(&b, next > first ? ",\"online\":true}," : ",\"online\":false},");
     }
     wk_jsonbuf_chop(&b, ',');
@@ -116,7 +124,7 @@ static void handlers_on_members(struct wk_http_call *c, const wkim_reply *reply)
                          : WKIM_ENOMEM);
 }
 
-void wk_client_subscribers(struct wk_req *r)
+static void handlers_list_members(struct wk_req *r)
 {
     const uint32_t max = wk_quotas[WK_CLASS_USER].page_items;
     const int64_t limit = wk_req_query_i64(r, "limit");
@@ -128,4 +136,9 @@ void wk_client_subscribers(struct wk_req *r)
                     wk_members_as(wk_req_node(r), r->user, id, type, wk_req_query(r, "cursor"),
                                   limit > 0 && limit < max ? (uint32_t)limit : max, wk_req_queue(r),
                                   WKIM_TAG(&r->call)));
+}
+
+void wk_client_subscribers(struct wk_req *r)
+{
+    wk_group_load(r, handlers_list_members);
 }

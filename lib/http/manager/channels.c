@@ -2,6 +2,9 @@
 #include "http/manager/steps.h"
 
 #include <wkim/directory.h>
+#include <wkim/group.h>
+
+#include "http/api/group.h"
 
 struct channel_body {
     wkim_slice channel_id, list;
@@ -47,13 +50,19 @@ void wk_manager_channels(struct wk_req *r)
 
 static void channels_answer_one(struct wk_page *page)
 {
-    if (json_array_size(page->rows))
-        wk_respond(page->req, 200, json_incref(json_array_get(page->rows, 0)));
-    else
+    const wkim_group *g = page->req->group ? wkim_reply_group(page->req->group) : NULL;
+    json_t *row = json_array_get(page->rows, 0);
+    const bool managed = g && (g->owner.n || g->max_members || g->who_sends != WKIM_GROUP_ALL);
+
+    if (!row)
         wk_page_refuse(page->req, 404, "channel not found");
+    else if (managed && json_object_update_new(row, json_pack("{s:o, s:s, s:s, s:I}", "owner", wk_doc_text(g->owner), "who_adds", wk_group_who(g->who_adds), "who_sends", wk_group_who(g->who_sends), "max_members", (json_int_t)g->max_members)) != 0)
+        wk_answer_code(page->req, WKIM_ENOMEM, NULL);
+    else
+        wk_respond(page->req, 200, json_incref(row));
 }
 
-void wk_manager_channel(struct wk_req *r)
+static void channels_find_one(struct wk_req *r)
 {
     struct wk_page *page = wk_page_new(r, 0);
     wkim_search_query query;
@@ -63,6 +72,11 @@ void wk_manager_channel(struct wk_req *r)
         return;
     query = wk_one_channel_query(query.channel_id, query.channel_type);
     wk_page_search(page, &query, channels_answer_one);
+}
+
+void wk_manager_channel(struct wk_req *r)
+{
+    wk_group_load(r, channels_find_one);
 }
 
 bool wk_flag_change_add(struct wk_page *page, const char *name, const json_t *value, uint32_t flag)
@@ -156,15 +170,18 @@ static void channels_members_received(struct wk_http_call *c, const wkim_reply *
     if (wk_answer_failed(c, reply))
         return;
     for (size_t i = 0; (member = wkim_reply_member(reply, i)); i++) {
-        if (!wk_page_add(page, json_pack("{s:o, s:I}", "uid", wk_doc_text(member->uid),
-                                         "created_ms", (json_int_t)member->created_ms)))
+        int64_t mute_until = 0;
+        const char *role = wk_group_role(c->req, member->uid, &mute_until);
+
+        if (!wk_page_add(page, json_pack("{s:o, s:I, s:s*, s:o*}", "uid", wk_doc_text(member->uid),
+                                         "created_ms", (json_int_t)member->created_ms, "role", role, "mute_until", role ? json_integer(mute_until) : NULL)))
             return;
     }
     if (!rest || wk_page_set_cursor(page, rest->cursor))
         wk_page_answer_items(page);
 }
 
-void wk_manager_members(struct wk_req *r)
+static void channels_read_members(struct wk_req *r)
 {
     const int list = channels_list(r, wk_req_query(r, "list"));
     wkim_search_query query;
@@ -180,6 +197,16 @@ void wk_manager_members(struct wk_req *r)
         rc = wkim_channel_list_get(wk_req_node(r), list, query.channel_id, query.channel_type,
                                    query.cursor, query.limit, wk_req_queue(r), WKIM_TAG(&r->call));
     wk_page_call(r, channels_members_received, rc);
+}
+
+void wk_manager_members(struct wk_req *r)
+{
+    const int list = channels_list(r, wk_req_query(r, "list"));
+
+    if (list == WKIM_LIST_SUBSCRIBER)
+        wk_group_load(r, channels_read_members);
+    else if (list)
+        channels_read_members(r);
 }
 
 static void channels_change_members(struct wk_req *r, int op)

@@ -3,6 +3,7 @@
 #include <wkim/channel.h>
 #include "im/channel/load.h"
 #include "im/channel/msgno.h"
+#include "im/channel/roles.h"
 #include "im/channel/summary.h"
 #include "im/channel/tail.h"
 #include "im/channel/watch.h"
@@ -34,6 +35,7 @@ void im_channel_free(struct im_channel *ch)
     im_channel_forget_undenied(ch);
     for (int i = 0; i < WK_LIST_KINDS; i++)
         im_members_unref(ch->lists[i]);
+    wk_blob_unref(ch->roles);
     wk_list_remove(&ch->sent_link);
     im_msgnos_fini(&ch->msgnos);
     wk_buf_fini(&ch->sent_uid);
@@ -100,6 +102,15 @@ int im_channel_read(struct im_slot *is, struct im_channel *ch)
 
     int rc = wk_channel_get(st, slot, &key, &ch->row);
     ch->row_stored = rc == WKIM_OK;
+    if (ch->row.has_roles) {
+        struct wk_buf row = WK_BUF_INIT;
+
+        rc = im_roles_read(st, slot, &key, &row);
+        im_count_read(is, row.n);
+        if (rc == WKIM_OK && !(ch->roles = wk_blob_copy(row.p, row.n)))
+            rc = WKIM_ENOMEM;
+        wk_buf_fini(&row);
+    }
     return rc == WKIM_OK || rc == WKIM_ENOTFOUND ? im_tail_find(is, ch) : rc;
 }
 
@@ -144,6 +155,7 @@ struct im_channel *im_channel_new(const struct wk_channel_key *key)
 void im_channel_copy_head(struct im_channel *to, const struct im_channel *from)
 {
     to->row = from->row;
+    to->roles = from->roles ? wk_blob_ref(from->roles) : NULL;
     to->row_stored = from->row_stored;
     to->last_seq = from->last_seq;
     to->newest = from->newest;

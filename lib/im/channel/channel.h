@@ -31,7 +31,7 @@ int im_channel_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im
 struct im_channel *im_channel_new(const struct wk_channel_key *key); /* NULL: no memory */
 void im_channel_free(struct im_channel *ch);
 void im_channel_forget_undenied(struct im_channel *ch);
-int im_channel_read(struct im_slot *is, struct im_channel *ch); /* row, last_seq and newest */
+int im_channel_read(struct im_slot *is, struct im_channel *ch); /* row, roles, last_seq, newest */
 void im_channel_copy_head(struct im_channel *to, const struct im_channel *from); /* the same */
 int im_channel_read_list(struct im_slot *is, struct im_channel *ch, uint8_t list);
 int im_channel_insert(struct im_slot *is, struct im_channel *ch);
@@ -50,18 +50,24 @@ enum wk_call_result im_list_has_handle(struct im_slot *is, struct wk_call *c);
 #define IM_LIST_QUIET 0x80 /* of the op in a command, set by the leader */
 #define IM_LIST_EXACT 0x40 /* likewise, from feature level 3 */
 #define IM_LIST_SUSPENDS 0x20 /* likewise, from level 4 */
+#define IM_LIST_WEBHOOK 0x10  /* likewise */
 struct im_list_change {
     struct wk_channel_key key;
     uint8_t list, op;
     bool quiet;      /* no conversations come of it: IM_LIST_QUIET */
     bool exact;      /* conversations follow all lists together: IM_LIST_EXACT */
     bool suspends;   /* a denied member's conversation is kept: IM_LIST_SUSPENDS */
+    bool webhook;    /* a new owner is a group.change: IM_LIST_WEBHOOK */
     size_t op_at;    /* offset of the op in the request */
     uint64_t now_ms;
     wkim_slice uids; /* repeated str */
 };
 enum wk_call_result im_list_split(struct im_slot *is, struct wk_call *c,
                                   const struct im_list_change *ch);
+/* list.c.  *n: how many uids.  Without a cmd, the change leaves conversations alone. */
+int im_list_parse(struct im_list_change *ch, wkim_slice in, bool source, size_t *n);
+int im_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
+                  const struct im_list_change *change);
 /* tag.c */
 void im_tag_used(struct im_slot *is, struct im_channel *ch);
 void im_tags_expire(struct im_slot *is); /* between commands */

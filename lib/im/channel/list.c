@@ -5,8 +5,7 @@
 #include "im/level.h"
 #include "im/outbox.h"
 
-/* *n: how many uids. */
-static int list_decode(struct im_list_change *ch, wkim_slice in, bool source, size_t *n)
+int im_list_parse(struct im_list_change *ch, wkim_slice in, bool source, size_t *n)
 {
     struct wk_cursor c = wk_cursor(in);
     uint8_t first = source ? WK_LIST_SOURCE : WK_LIST_SUBSCRIBER;
@@ -19,7 +18,8 @@ static int list_decode(struct im_list_change *ch, wkim_slice in, bool source, si
     ch->quiet = ch->op & IM_LIST_QUIET;
     ch->exact = ch->op & IM_LIST_EXACT;
     ch->suspends = ch->op & IM_LIST_SUSPENDS;
-    ch->op &= (uint8_t)~(IM_LIST_QUIET | IM_LIST_EXACT | IM_LIST_SUSPENDS);
+    ch->webhook = ch->op & IM_LIST_WEBHOOK;
+    ch->op &= (uint8_t)~(IM_LIST_QUIET | IM_LIST_EXACT | IM_LIST_SUSPENDS | IM_LIST_WEBHOOK);
     ch->now_ms = wk_cursor_u64(&c);
     ch->uids = wk_cursor_rest(&c);
     if (c.bad || ch->list < first || ch->list > last)
@@ -41,7 +41,7 @@ enum wk_call_result im_list_change_handle(struct im_slot *is, struct wk_call *c)
     struct im_members *m;
     size_t n;
 
-    if (list_decode(&ch, wk_blob_slice(c->in), c->op == IM_SOURCE_SET, &n) != WKIM_OK) {
+    if (im_list_parse(&ch, wk_blob_slice(c->in), c->op == IM_SOURCE_SET, &n) != WKIM_OK) {
         c->code = WKIM_EINVAL;
         return WK_CALL_DONE;
     }
@@ -62,6 +62,8 @@ enum wk_call_result im_list_change_handle(struct im_slot *is, struct wk_call *c)
     c->in->p[ch.op_at] = (uint8_t)(ch.op | (ch.quiet ? IM_LIST_QUIET : 0) |
                                    (im_level(is->im) >= WK_LEVEL_3 ? IM_LIST_EXACT : 0) |
                                    (im_level(is->im) >= WK_LEVEL_4 ? IM_LIST_SUSPENDS : 0));
+    if (im_level(is->im) >= WK_LEVEL_4 && im_pending_wanted(is->im, IM_PENDING_GROUP))
+        c->in->p[ch.op_at] |= IM_LIST_WEBHOOK;
     return WK_CALL_PROPOSE;
 }
 
@@ -205,7 +207,8 @@ static void list_put_effect(struct lists *l, const struct im_command *cmd, bool 
     const struct im_list_change *c = l->change;
     const struct im_effect_spec e = {
         .kind = kind, .key = c->key, .now_ms = c->now_ms, .read_seq = l->channel->last_seq,
-        .bits = c->list == WK_LIST_ALLOW ? IM_ENSURE_PAIR | IM_ENSURE_OWNER : 0
+        .bits = c->list == WK_LIST_ALLOW ? IM_ENSURE_PAIR | IM_ENSURE_OWNER
+                : l->channel->row.has_roles ? IM_ENSURE_SHOWN : 0
     };
 
     if (uids->n == 0 || (c->quiet && kind == IM_EFFECT_ENSURE))
@@ -242,11 +245,19 @@ int im_list_change_apply(struct im_slot *is, struct wk_txn *txn, const struct im
 {
     struct im_list_change c;
     size_t n;
+
+    if (im_list_parse(&c, cmd->in, cmd->op == IM_SOURCE_SET, &n) != WKIM_OK)
+        return WKIM_EPROTO;
+    return im_list_apply(is, txn, cmd, &c);
+}
+
+int im_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
+                  const struct im_list_change *change)
+{
+    const struct im_list_change c = *change;
     struct lists l = { .is = is, .txn = txn, .change = &c };
     struct im_members *m;
 
-    if (list_decode(&c, cmd->in, cmd->op == IM_SOURCE_SET, &n) != WKIM_OK)
-        return WKIM_EPROTO;
     int rc = im_channel_get(is, c.key.type, c.key.id, &l.channel);
     if (rc == WKIM_OK)
         rc = im_channel_list(is, l.channel, c.list, &m);
@@ -271,7 +282,7 @@ int im_list_change_apply(struct im_slot *is, struct wk_txn *txn, const struct im
         if (c.list == WK_LIST_SUBSCRIBER && c.op == WKIM_LIST_OP_ADD)
             row->exists = true;
         im_channel_save(is, txn, l.channel);
-        rc = list_effects(&l, cmd);
+        rc = cmd ? list_effects(&l, cmd) : WKIM_OK;
     }
     wk_buf_fini(&l.added);
     wk_buf_fini(&l.removed);

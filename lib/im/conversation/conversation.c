@@ -3,6 +3,7 @@
 #include "im/conversation/conversation.h"
 #include "im/conversation/state.h"
 #include "im/history_requests.h"
+#include "im/outbox.h"
 
 /* ---- rows; in the round under way, an empty value is a deleted row --------------------------- */
 
@@ -63,7 +64,7 @@ int im_conv_ensure_apply(struct im_slot *is, struct wk_txn *txn, const struct im
 
     im_channel_key_decode(&c, &key);
     uint64_t read_seq = wk_cursor_u64(&c);
-    (void)wk_cursor_u8(&c);
+    const bool shown = wk_cursor_u8(&c) & IM_ENSURE_SHOWN;
     uint64_t now = wk_cursor_u64(&c);
     bool command = !c.bad && im_key_id(&key).command;
     /* Rows of commands to a list remember the newest number, so that the last ack removes them. */
@@ -75,6 +76,10 @@ int im_conv_ensure_apply(struct im_slot *is, struct wk_txn *txn, const struct im
             break;
         if (!wk_uid_fits(uid))
             continue;
+        if (shown && is->announces) {
+            wk_buf_str(&is->departures, uid);
+            im_channel_key_encode(&is->departures, key.type, key.id);
+        }
         rc = im_conv_get(is, uid, &key, &row);
         if (rc == WKIM_OK && listed && row.join_seq <= read_seq) {
             row.join_seq = read_seq + 1;
@@ -93,7 +98,8 @@ int im_conv_ensure_apply(struct im_slot *is, struct wk_txn *txn, const struct im
             continue; /* an existing row keeps its positions */
         row = (struct wk_row_conversation){ .kind = command, .read_seq = read_seq,
                                             .join_seq = listed ? read_seq + 1 : read_seq,
-                                            .created_ms = now, .updated_ms = now };
+                                            .created_ms = now, .updated_ms = now,
+                                            .activated = shown, .state_ms = shown ? now : 0 };
         rc = im_conv_put(is, txn, uid, &key, &row);
     }
     return rc;

@@ -46,6 +46,7 @@ void im_kept_add(struct im_slot *is, uint64_t id, struct wk_blob *blob);        
 void im_kept_announce(struct im_slot *is, uint64_t id, const struct wk_record *r); /* on_stored */
 int im_delivered_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 void im_kept_before_change(struct im_slot *is, wkim_slice change); /* an IM_LIST_CHANGE, in apply */
+void im_kept_before_members(struct im_slot *is, struct wk_channel_key key); /* any other change */
 void im_kept_undo(struct im_slot *is);
 void im_kept_drop_all(struct im_slot *is);
 void im_kept_lead(struct im_slot *is);

@@ -128,13 +128,18 @@ static size_t kept_members_bytes(const struct im_members *m)
 void im_kept_before_change(struct im_slot *is, wkim_slice change)
 {
     struct wk_cursor c = wk_cursor(change);
-    struct im_members *members = NULL;
     struct wk_channel_key key;
-    struct im_channel *ch;
 
     im_channel_key_decode(&c, &key);
-    if (wk_cursor_u8(&c) != WK_LIST_SUBSCRIBER || c.bad)
-        return;
+    if (wk_cursor_u8(&c) == WK_LIST_SUBSCRIBER && !c.bad)
+        im_kept_before_members(is, key);
+}
+
+void im_kept_before_members(struct im_slot *is, struct wk_channel_key key)
+{
+    struct im_members *members = NULL;
+    struct im_channel *ch;
+
     const uint64_t sum = kept_channel_sum(key.type, key.id);
     for (struct wk_list *n = is->kept.prev; n != &is->kept; n = n->prev) {
         struct kept *k = WK_CONTAINER(n, struct kept, link);

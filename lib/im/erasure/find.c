@@ -1,6 +1,7 @@
 /* One step of an erasure, on a reader thread of the slot's leader. */
 #include "im/erasure/erasure.h"
 #include <wkim/channel.h>
+#include "im/channel/roles.h"
 #include "im/event/lane.h"
 #include "im/event/requests.h"
 #include "im/history/history.h"
@@ -44,6 +45,19 @@ static int find_member(struct finding *f, const struct wk_browse_row *row)
     wk_buf_u64(&f->request, im_wall_ms(f->is->im));
     wk_buf_str(&f->request, row->uid);
     find_emit(f, row->list == WK_LIST_SOURCE ? IM_SOURCE_SET : IM_LIST_CHANGE);
+    return WKIM_OK;
+}
+
+static int find_mute(struct finding *f, const struct wk_browse_row *row)
+{
+    struct wk_cursor key = wk_cursor(row->key);
+    struct im_group_user r = { .uid = f->uid };
+
+    im_channel_key_decode(&key, &r.key);
+    if (im_roles_find(im_roles_from(row->u.record), f->uid).absent) {
+        im_group_user_encode(&f->request, &r);
+        find_emit(f, IM_GROUP_FORGET);
+    }
     return WKIM_OK;
 }
 

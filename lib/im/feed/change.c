@@ -2,6 +2,7 @@
 #include "im/feed/internal.h"
 #include "base/hash.h"
 #include "im/channel/bounds.h"
+#include "im/channel/roles.h"
 #include "im/event/event.h"
 #include "proto/jsonrpc.h"
 
@@ -217,6 +218,39 @@ static int change_read(struct im_feed_page *p, const struct im_change *c)
     return rc;
 }
 
+/* *roles borrows from p->value. */
+static int change_roles(struct im_feed_page *p, const struct im_change *c, struct im_roles *roles)
+{
+    wk_buf_clear(&p->value);
+    const int rc = im_roles_read(p->store, p->cursor.slot, &c->channel, &p->value);
+
+    *roles = im_roles_from(wk_buf_slice(&p->value));
+    return rc;
+}
+
+static int change_standing(struct im_feed_page *p, const struct im_change *c)
+{
+    struct im_roles roles;
+    const int rc = change_roles(p, c, &roles);
+    const struct im_standing s = im_roles_find(roles, c->uid);
+
+    if (s.role > WKIM_ROLE_MEMBER)
+        change_text(&p->json, "role", wk_str(im_role_name(s.role)));
+    if (s.mute_until)
+        wk_buf_printf(&p->json, ",\"mute_until\":%lld", (long long)s.mute_until);
+    return rc;
+}
+
+static int change_group(struct im_feed_page *p, const struct im_change *c)
+{
+    struct im_roles roles;
+    const int rc = change_roles(p, c, &roles);
+
+    change_text(&p->json, "owner", im_roles_owner(roles));
+    im_roles_settings_json(&p->json, roles);
+    return rc;
+}
+
 static int change_member(struct im_feed_page *p, const struct im_change *c)
 {
     struct wk_row_member row;
@@ -224,7 +258,7 @@ static int change_member(struct im_feed_page *p, const struct im_change *c)
 
     if (rc == WKIM_OK)
         change_number(&p->json, "created_ms", row.created_ms);
-    return rc;
+    return rc == WKIM_OK && c->list == WK_LIST_SUBSCRIBER ? change_standing(p, c) : rc;
 }
 
 static int change_channel(struct im_feed_page *p, const struct im_change *c)
@@ -239,7 +273,7 @@ static int change_channel(struct im_feed_page *p, const struct im_change *c)
     change_bool(&p->json, "large", row.large);
     change_bool(&p->json, "allow_stranger", row.allow_stranger);
     change_decimal(&p->json, "floor", row.retained_from ? row.retained_from - 1 : 0);
-    return rc;
+    return row.has_roles ? change_group(p, c) : rc;
 }
 
 static const struct {

@@ -15,6 +15,9 @@ enum wk_call_result im_summaries_handle(struct im_slot *is, struct wk_call *c); 
 enum wk_call_result im_trace_handle(struct im_slot *is, struct wk_call *c); /* trace.c */
 enum wk_call_result im_recall_handle(struct im *im, struct wk_call *c);      /* recall.c */
 /* purge.c */
+/* Disbands a channel and removes its members, but keeps its messages. */
+int im_channel_dissolve(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
+                        struct im_channel *ch, uint64_t now_ms);
 int im_channel_delete_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 /* keeper.c: the leader's work on histories in the background */
 int im_keep_new(struct im *im); /* a keeper per shard */

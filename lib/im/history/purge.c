@@ -29,6 +29,18 @@ static int purge_add_uids(struct im_slot *is, struct im_channel *ch, uint8_t lis
     return uids->oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
+static void purge_roles(const struct purge *p)
+{
+    struct wk_key k;
+
+    if (p->ch->roles)
+        wk_row_delete(p->txn, wk_slot_id(p->is->slot), IM_TABLE_GROUP,
+                      im_key_with_name(&k, &p->key, WK_LIT("")));
+    wk_blob_unref(p->ch->roles);
+    p->ch->roles = NULL;
+    p->ch->row.has_roles = false;
+}
+
 /* The store still has them until the round ends: in memory they are empty, not unknown. */
 static int purge_lists(const struct purge *p)
 {
@@ -46,6 +58,7 @@ static int purge_lists(const struct purge *p)
     }
     ch->row.n_subscribers = ch->row.n_allow = ch->row.n_deny = 0;
     ch->source_serial = 0;
+    purge_roles(p);
     IM_CHANGED(p->is, p->txn, .kind = IM_CHANGE_MEMBERS_CLEARED, .channel = p->key);
     return rc;
 }
@@ -113,6 +126,20 @@ static int (*const steps[])(const struct purge *p) = {
 #define RULES(table, export, import, erasure, deletion, feed) COLUMN deletion
 #include "im/tables.def"
 };
+
+int im_channel_dissolve(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
+                        struct im_channel *ch, uint64_t now_ms)
+{
+    const struct purge p = { is, txn, cmd, ch, im_channel_key(ch), now_ms };
+    int rc = purge_conversations(&p);
+
+    if (rc == WKIM_OK)
+        rc = purge_lists(&p);
+    ch->row.disband = ch->row.exists = true;
+    ch->row.updated_ms = now_ms;
+    im_channel_save(is, txn, ch);
+    return rc == WKIM_OK ? purge_receipts(&p) : rc;
+}
 
 int im_channel_delete_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {

@@ -6,6 +6,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/gaps.h"
 #include "im/channel/mention.h"
+#include "im/channel/roles.h"
 #include "im/channel/summary.h"
 #include "im/command/command.h"
 #include "im/conversation/conversation.h"
@@ -120,7 +121,27 @@ static int import_member(struct import *i)
     im_list_count(&ch->row, list, ch->lists[list]->n);
     ch->row.members_version++;
     im_channel_save(i->is, i->txn, ch);
-    return WKIM_OK;
+    rc = im_roles_settle(&(struct im_roles_edit){ i->is, i->txn, ch, 0 });
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+/* A group that has an owner here keeps one, also if the row names none. */
+static int import_group(struct import *i)
+{
+    struct im_roles_edit e = { .is = i->is, .txn = i->txn };
+    int rc = import_channel_of(i, &e.ch);
+    const wkim_slice row = wk_cursor_rest(&i->row);
+
+    if (rc != WKIM_OK || e.ch->type != WKIM_CHANNEL_GROUP || !im_roles_valid(row))
+        return rc != WKIM_OK ? rc : WKIM_EPROTO;
+    const struct im_roles here = im_roles_of(e.ch);
+    struct im_roles roles = im_roles_from(row);
+    roles.owned |= here.owned;
+    rc = im_roles_store(
+        &e, roles, im_roles_find(here, im_roles_owner(roles).n ? WK_LIT("") : im_roles_owner(here)));
+    if (rc == WKIM_OK)
+        rc = im_roles_settle(&e);
+    return rc < 0 ? rc : WKIM_OK;
 }
 
 static int import_device(struct import *i)
@@ -309,6 +330,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_LOG] = import_log,
         [IM_IMPORT_CHANNEL] = import_channel,
         [IM_IMPORT_MEMBER] = import_member,
+        [IM_IMPORT_GROUP] = import_group,
         [IM_IMPORT_DEVICE] = import_device,
         [IM_IMPORT_CONVERSATION] = import_conversation,
         [IM_IMPORT_RANGE] = import_log,
@@ -336,7 +358,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
     while (rc == WKIM_OK && wk_cursor_left(&c)) {
         const uint8_t what = wk_cursor_u8(&c);
         struct import i = { is, txn, what, wk_cursor(wk_cursor_str(&c)), &registry };
-        if (c.bad || what == 0 || what >= sizeof(rows) / sizeof(rows[0]))
+        if (c.bad || what >= sizeof(rows) / sizeof(rows[0]) || !rows[what])
             rc = WKIM_EPROTO;
         else
             rc = rows[what](&i);

@@ -1,8 +1,8 @@
 /* What a change of a channel means to several parts, once it is durable. */
 #include "im/machine/internal.h"
+#include "im/group/group.h"
 #include "im/history/history.h"
 #include "im/message/message.h"
-#include "im/outbox.h"
 #include "im/user/user.h"
 
 bool im_channel_set_applied(struct im_slot *is, const struct im_command *cmd)
@@ -14,7 +14,7 @@ bool im_channel_set_applied(struct im_slot *is, const struct im_command *cmd)
 bool im_list_change_applied(struct im_slot *is, const struct im_command *cmd)
 {
     im_source_forget(is, cmd->in);
-    return im_outbox_applied(is, cmd);
+    return im_group_applied(is, cmd);
 }
 
 bool im_channel_delete_applied(struct im_slot *is, const struct im_command *cmd)

@@ -18,6 +18,7 @@
 #include "im/erasure/erasure.h"
 #include "im/event/event.h"
 #include "im/feed/feed.h"
+#include "im/group/group.h"
 #include "im/history/by_id.h"
 #include "im/history/history.h"
 #include "im/holder/holder.h"

@@ -8,6 +8,7 @@
 #include "im/deliver/deliver.h"
 #include "im/event/event.h"
 #include "im/event/lane.h"
+#include "im/group_requests.h"
 #include "im/history_requests.h"
 #include "im/message/message.h"
 #include "im/owner/owner.h"
@@ -66,6 +67,17 @@ static void need_lists(struct need *n)
 
     (void)im_channel_want(n->is, &n->key,
                           wk_cursor_u8(&n->rest) == WK_LIST_ALLOW ? 1u << WK_LIST_ALLOW : members);
+}
+
+static void need_group(struct need *n)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    struct im_group_change r;
+
+    (void)im_channel_want(n->is, &n->key, 1u << WK_LIST_SUBSCRIBER | 1u << WK_LIST_DENY);
+    if (im_group_change_decode(&r, n->in) == WKIM_OK && r.request.n)
+        (void)wk_row_get(n->store, n->slot, IM_TABLE_GROUP_REQUEST, r.request, &row);
+    wk_buf_fini(&row);
 }
 
 /* im_history_each_is_slow */

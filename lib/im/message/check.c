@@ -56,6 +56,8 @@ static int check_judge(const struct checking *x, const struct im_source_ask *ask
     int rc = wk_channel_get(wk_slot_store(x->is->slot), wk_slot_id(x->is->slot), &ask->key, &row);
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
         rc = im_may_from(&actor, x->check.action, &v->first_seq);
+    v->forbidden = rc == WKIM_EDENIED && x->check.action == IM_ACTION_ADMINISTER &&
+                   im_may(&actor, WKIM_ACTION_READ) == IM_PERMITTED;
     if (v->first_seq <= x->deleted_seq)
         v->first_seq = x->deleted_seq + 1;
     v->from_source = ask->known.lists[WK_LIST_SUBSCRIBER];

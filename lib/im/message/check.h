@@ -4,9 +4,18 @@
 #define WK_IM_MESSAGE_CHECK_H
 #include "im/access_requests.h"
 #include "im/internal.h"
+#include "im/refusal.h"
+
+/* Not a public action: changing what belongs to a group with an owner, such as its profile. */
+#define IM_ACTION_ADMINISTER ((enum wkim_action)(WKIM_ACTION_SEARCH + 1))
+/* im_may from the stored lists.  Apply may ask for reading and IM_ACTION_ADMINISTER, and must fail
+ * on IM_REFUSED_LIST_UNREADABLE.  IM_REFUSED_ROLE: a reader lacks the role. */
+enum im_refusal im_may_here(struct im_slot *is, struct im_channel *ch, wkim_slice uid,
+                            enum wkim_action action);
 
 struct im_verdict {
     int code;           /* WKIM_OK, WKIM_EDENIED, or why it is not known */
+    bool forbidden;     /* IM_ACTION_ADMINISTER is denied to a user who may read */
     uint64_t first_seq; /* earlier messages are hidden */
     uint64_t members;
     struct im_members *from_source; /* the subscribers, if a data source supplies them */

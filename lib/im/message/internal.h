@@ -3,6 +3,7 @@
 #define WK_IM_MESSAGE_INTERNAL_H
 #include <wkim/access.h>
 #include "im/deliver/deliver.h"
+#include "im/message/check.h"
 #include "im/message/message.h"
 #include "im/refusal.h"
 
@@ -25,7 +26,8 @@ int im_code_of_reason(int reason); /* WKIM_OK, WKIM_EDENIED or WKIM_EBUSY */
 int im_may_from(const struct im_actor *a, enum wkim_action action, uint64_t *first_seq);
 static inline bool im_action_writes(enum wkim_action action)
 {
-    return action == WKIM_ACTION_SEND || action == WKIM_ACTION_UPDATE;
+    return action == WKIM_ACTION_SEND || action == WKIM_ACTION_UPDATE ||
+           action == IM_ACTION_ADMINISTER;
 }
 enum im_refusal im_permit_peer(struct im_slot *is, const wkim_channel_id *id, wkim_slice from,
                                const struct im_known *known);

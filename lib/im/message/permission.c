@@ -3,6 +3,7 @@
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
+#include "im/channel/roles.h"
 
 #define NEIGHBOURS_BYTES 81920 /* read with a message: its block may end in a long one */
 
@@ -145,13 +146,58 @@ static enum im_refusal permission_to_read(const struct im_actor *s)
     return permission_check(s, WK_LIST_SUBSCRIBER, IM_REFUSED_NO_SUBSCRIBER);
 }
 
+static enum im_refusal permission_of_role(const struct im_actor *a, struct im_roles roles,
+                                          enum wkim_action action)
+{
+    const struct im_standing s = im_roles_find(roles, a->uid);
+
+    if (action == IM_ACTION_ADMINISTER)
+        return roles.owned && s.role >= WKIM_ROLE_ADMIN ? IM_PERMITTED : IM_REFUSED_ROLE;
+    if (s.mute_until && im_is_muted(s, im_wall_ms(a->is->im)))
+        return IM_REFUSED_MUTED;
+    return roles.admins_send && s.role < WKIM_ROLE_ADMIN ? IM_REFUSED_ROLE : IM_PERMITTED;
+}
+
+static enum im_refusal permission_check_roles(const struct im_actor *a, enum wkim_action action)
+{
+    const struct wk_channel_key key = { a->id->channel_type, a->id->base };
+    struct wk_buf row = WK_BUF_INIT;
+
+    if (a->known && a->known->members) /* roles belong to the stored members */
+        return permission_of_role(a, im_roles_from(WK_LIT("")), action);
+    if (a->ch)
+        return permission_of_role(a, im_roles_of(a->ch), action);
+    const enum im_refusal why =
+        im_roles_read(wk_slot_store(a->is->slot), wk_slot_id(a->is->slot), &key, &row) == WKIM_OK
+            ? permission_of_role(a, im_roles_from(wk_buf_slice(&row)), action)
+            : IM_REFUSED_LIST_UNREADABLE;
+    wk_buf_fini(&row);
+    return why;
+}
+
 enum im_refusal im_may(const struct im_actor *a, enum wkim_action action)
 {
     enum im_refusal why = permission_check_flags(a, im_action_writes(action));
 
     if (why == IM_PERMITTED && action != WKIM_ACTION_SEND)
         why = permission_to_read(a);
-    return why == IM_PERMITTED && im_action_writes(action) ? permission_to_send(a) : why;
+    if (why != IM_PERMITTED || !im_action_writes(action))
+        return why;
+    if (action == IM_ACTION_ADMINISTER)
+        return permission_check_roles(a, action);
+    why = permission_to_send(a);
+    return why == IM_PERMITTED && a->row->has_roles && !a->trusted
+               ? permission_check_roles(a, action)
+               : why;
+}
+
+enum im_refusal im_may_here(struct im_slot *is, struct im_channel *ch, wkim_slice uid,
+                            enum wkim_action action)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+    const wkim_channel_id id = im_key_id(&key);
+
+    return im_may(&(struct im_actor){ is, ch, &id, &ch->row, NULL, uid, false }, action);
 }
 
 static int permission_first_seq(const struct im_actor *a, enum wkim_action action, uint64_t *out)

@@ -77,8 +77,12 @@ static int admit_found(struct lookup *l)
     struct wk_buf in = WK_BUF_INIT;
     struct wk_record r;
 
-    if (wk_record_decode(&r, wk_cursor_str(&records)) != WKIM_OK || r.message_seq < l->first_seq)
+    if (wk_record_decode(&r, wk_cursor_str(&records)) != WKIM_OK ||
+        (r.message_seq < l->first_seq && l->waiting->op != IM_REVOKE))
         return IM_UPDATE_NOT_FOUND;
+    /* An author may also recall from before a rejoin; an admin only what they can see. */
+    if (r.message_seq < l->first_seq && !wk_slice_eq(r.from_uid, l->u.uid))
+        return IM_UPDATE_NOT_AUTHOR;
     l->u.seq = r.message_seq;
     if (l->waiting->op == IM_REACTION_USERS) {
         l->waiting->number[0] = r.message_seq;
@@ -117,8 +121,8 @@ static int admit_run(struct im_slot *is, struct wk_call *c, const struct im_verd
         return IM_UPDATE_CHANNEL_LARGE;
     if (c->op == IM_UPDATES || c->op == IM_RECEIPTS || c->op == IM_REACTION_COUNTS)
         return admit_read(is, c, v->first_seq, v->from_source);
-    if (c->op != IM_READ_MARK) /* an author may also recall from before a rejoin */
-        return admit_look_up(is, c, &u, c->op == IM_REVOKE ? 0 : v->first_seq);
+    if (c->op != IM_READ_MARK)
+        return admit_look_up(is, c, &u, v->first_seq);
     if (v->from_source && im_members_has(v->from_source, u.uid) && im_level(is->im) >= WK_LEVEL_3)
         u.flags |= IM_UPDATE_MEMBER;
     im_update_encode(&in, &u);

@@ -4,6 +4,7 @@
 #include "im/channel/channel.h"
 #include "im/channel/mention.h"
 #include "im/channel/revision.h"
+#include "im/channel/roles.h"
 #include "im/event/event.h"
 #include "im/message/message.h"
 #include "im/update/spelling.h"
@@ -353,6 +354,9 @@ static int apply_to_message(struct change *x)
         rc = apply_load(x);
     if (rc != WKIM_OK)
         return rc;
+    if (x->cmd->op == IM_REVOKE && !wk_slice_eq(x->u.uid, x->message.from_uid) &&
+        im_roles_find(im_roles_of(x->ch), x->u.uid).role >= WKIM_ROLE_ADMIN)
+        x->u.flags &= (uint8_t)~IM_UPDATE_ENFORCE; /* admins moderate without a time limit */
     if (x->u.flags & IM_UPDATE_ENFORCE && !wk_slice_eq(x->u.uid, x->message.from_uid))
         return IM_UPDATE_NOT_AUTHOR;
     if (x->cmd->op == IM_EDIT)

@@ -12,6 +12,7 @@
 
 #define INTERVAL_MS 1000
 #define BATCH_BYTES (1u << 20)
+#define OF_GROUP UINT64_MAX /* as the version of a hint */
 
 struct im_hints {
     struct wk_timer timer;
@@ -33,27 +34,32 @@ static void hint_begin(struct wk_buf *data, wkim_slice channel_id, uint8_t chann
     wk_buf_printf(data, ",\"channel_type\":%u", channel_type);
 }
 
+static const char *hint_type(const struct im_update *u)
+{
+    if (u->version == OF_GROUP)
+        return "group_updated";
+    return u->version ? "message_updated" : "channel_updated";
+}
+
 static void hint_push(struct im_slot *is, const struct im_update *u, wkim_slice name, wkim_slice to)
 {
     struct wk_buf data = WK_BUF_INIT;
 
     hint_begin(&data, name, u->key.type);
-    if (u->version)
+    if (u->version && u->version != OF_GROUP)
         wk_buf_printf(&data,
                       ",\"message_id\":\"%" PRId64 "\",\"message_seq\":\"%" PRIu64
                       "\",\"version\":\"%" PRIu64 "\"",
                       (int64_t)u->message_id, u->seq, u->version);
     wk_buf_u8(&data, '}');
     const struct wk_event event = { .timestamp = (int64_t)im_wall_ms(is->im),
-                                    .type =
-                                        wk_str(u->version ? "message_updated" : "channel_updated"),
+                                    .type = wk_str(hint_type(u)),
                                     .data = wk_buf_slice(&data) };
     if (!data.oom)
         im_fanout_event(is, u->key.type, u->key.id, to, &event);
     wk_buf_fini(&data);
 }
 
-/* With a version it is message_updated, otherwise channel_updated. */
 static void hint_send(struct im_slot *is, const struct im_update *u)
 {
     const wkim_channel_id id = im_key_id(&u->key);
@@ -192,6 +198,33 @@ bool im_update_applied(struct im_slot *is, const struct im_command *cmd)
         hint_delay(h, &u.key);
     hint_arm(h);
     return true;
+}
+
+int im_group_hint_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
+                      const struct wk_channel_key *key)
+{
+    const struct im_update u = { .key = *key, .uid = WK_LIT(WKIM_SYSTEM_UID), .version = OF_GROUP };
+    const uint64_t row_key = htobe64(id);
+    struct wk_buf row = WK_BUF_INIT;
+
+    im_update_encode(&row, &u);
+    wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_HINT, wk_slice(&row_key, sizeof(row_key)),
+               wk_buf_slice(&row));
+    const int rc = row.oom ? WKIM_ENOMEM : WKIM_OK;
+    wk_buf_fini(&row);
+    return rc;
+}
+
+void im_group_hint(struct im_slot *is, uint64_t id, const struct wk_channel_key *key)
+{
+    struct im_hints *h = is->leads || is->im->alone ? hint_state(is) : NULL;
+
+    if (!h)
+        return;
+    if (!h->first_own)
+        h->first_own = id;
+    hint_send(is, &(struct im_update){ .key = *key, .version = OF_GROUP });
+    hint_arm(h);
 }
 
 /* Reads a uid and a channel key, and sends that user conversation_updated.  moved: its unread

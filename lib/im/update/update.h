@@ -90,6 +90,10 @@ void im_sdk_command_send(struct im_slot *is, wkim_slice uid, const struct wk_cha
 /* For a command that starts with a uid and a key, and whose apply sets the call's stage. */
 bool im_conv_hint_applied(struct im_slot *is, const struct im_command *cmd);
 bool im_update_applied(struct im_slot *is, const struct im_command *cmd);
+/* group_updated, for the command with this id: in apply, and then in applied. */
+int im_group_hint_put(struct im_slot *is, struct wk_txn *txn, uint64_t id,
+                      const struct wk_channel_key *key);
+void im_group_hint(struct im_slot *is, uint64_t id, const struct wk_channel_key *key);
 int im_hints_done_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 void im_hints_announce(struct im_slot *is); /* empties is->announcements and is->departures */
 void im_hints_lead(struct im_slot *is);

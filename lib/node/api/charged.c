@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "im/charge.h"
-#include "node/reply.h"
+#include "node/api/target.h"
 
 static const char over_budget[] = "budget_exceeded";
 
@@ -22,7 +22,7 @@ bool wk_reply_over_budget(const wkim_reply *r, uint64_t *retry_s)
     return r->refusal == over_budget;
 }
 
-static void charged_fill_refusal(struct wk_api_call *a, struct wkim_reply *r)
+void wk_api_fill_over_budget(struct wk_api_call *a, struct wkim_reply *r)
 {
     const char *cause = im_refused_cause(&(struct im_refused){ .why = a->call.cause });
 
@@ -53,7 +53,7 @@ static void charged_on_verdict(struct wk_call *c)
     if (c->code == WKIM_EDENIED) {
         im_refuse(answer, im_charge_verdict(x->api->node->im, x->charge.budget, c->code));
         answer->number[0] = c->number[0];
-        x->api->fill = charged_fill_refusal;
+        x->api->fill = wk_api_fill_over_budget;
     }
     charged_end(x);
 }

@@ -45,7 +45,7 @@ static int state_check_settings(const wkim_conversation_change *c)
 
 /* A time between 2017 and 2106 in milliseconds, microseconds or nanoseconds means that moment.
  * Other large numbers stay: programs use them for "always". */
-static int64_t state_seconds(int64_t time)
+int64_t wk_api_seconds(int64_t time)
 {
     for (int64_t unit = 1000; unit <= 1000000000; unit *= 1000)
         if (time / unit >= 1500000000 && time / unit <= UINT32_MAX)
@@ -89,7 +89,7 @@ static int state_send(wkim_node *n, enum im_conv_action action,
                                      .seq = c.message_seq,
                                      .enforce = c.enforce != 0,
                                      .fields = c.fields,
-                                     .mute_until = (uint64_t)state_seconds(c.mute_until),
+                                     .mute_until = (uint64_t)wk_api_seconds(c.mute_until),
                                      .pinned = c.pinned != 0,
                                      .extra = action == IM_CONV_CONFIGURE ? c.extra : WK_LIT("") };
     im_conv_state_encode(&t.request, &r);

@@ -166,6 +166,16 @@ static int export_member(void *arg, const struct wk_browse_row *k)
     return export_put(arg, &item);
 }
 
+static int export_group(void *arg, const struct wk_browse_row *at)
+{
+    struct wk_cursor c = wk_cursor(at->key);
+    struct wk_channel_key key;
+
+    im_channel_key_decode(&c, &key);
+    return export_put(arg, &(struct wk_item){ .kind = WK_ITEM_GROUP, .channel_type = key.type,
+                                              .channel_id = key.id, .value = at->u.record });
+}
+
 /* A user is who has a device. */
 static int export_device(void *arg, const struct wk_browse_row *k)
 {

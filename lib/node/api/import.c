@@ -204,7 +204,8 @@ static int import_check_item(void *node, const struct wk_item *item)
 {
     const bool is_new = item->kind >= WK_ITEM_RECORD || item->expires_ms || item->version;
 
-    if (item->command == WK_CONVERSATION_SUSPENDED && wkim_node_level(node) < WK_LEVEL_4)
+    if ((item->command == WK_CONVERSATION_SUSPENDED || item->kind > WK_ITEM_PUSH_DEVICE) &&
+        wkim_node_level(node) < WK_LEVEL_4)
         return WKIM_EUNSUPPORTED;
     if ((item->history_all || item->history_joined || import_has_settings(item) ||
          item->kind == WK_ITEM_PUSH_DEVICE) && wkim_node_level(node) < WK_LEVEL_3)

@@ -158,6 +158,7 @@ static int compare_row(struct place *p, const struct wk_item *item)
 {
     const uint8_t table = item->kind == WK_ITEM_EVENT_STATE       ? IM_TABLE_LANE
                           : item->kind == WK_ITEM_EVENT_DELTA     ? IM_TABLE_CHUNK
+                          : item->kind == WK_ITEM_GROUP           ? IM_TABLE_GROUP
                           : item->kind == WK_ITEM_COMMANDS_HANDED ? IM_TABLE_HANDED
                                                                   : IM_TABLE_LEFT;
     struct wk_buf event = WK_BUF_INIT;
@@ -199,6 +200,7 @@ int import_compare(const struct wkim_node *n, const struct wk_item *item)
     static int (*const kinds[WK_ITEM_KINDS])(struct place *p, const struct wk_item *item) = {
         [WK_ITEM_DEVICE] = compare_device,
         [WK_ITEM_CHANNEL] = compare_channel,
+        [WK_ITEM_GROUP] = compare_row,
         [WK_ITEM_MESSAGE] = compare_message,
         [WK_ITEM_CONVERSATION] = compare_conversation,
         [WK_ITEM_DELETED] = compare_message,

@@ -3,6 +3,7 @@
 #include <wkim/channel.h>
 #include "base/hash.h"
 #include "base/limits.h"
+#include "im/channel/roles.h"
 #include "im/answer.h"
 #include "im/erasure/erasure.h"
 #include "im/push_requests.h"
@@ -160,6 +161,15 @@ static int import_member(struct importing *i, const struct wk_item *item)
         return import_put(i, item, IM_IMPORT_MEMBER);
     wk_buf_u64(&i->row, item->member_id);
     return import_put(i, item, IM_IMPORT_MEMBER_ID);
+}
+
+static int import_group(struct importing *i, const struct wk_item *item)
+{
+    if (item->channel_type != WKIM_CHANNEL_GROUP || !im_roles_valid(item->value))
+        return import_leave_out(i, item, "its value is not the roles of a group");
+    im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
+    wk_buf_bytes(&i->row, item->value.p, item->value.n);
+    return import_put(i, item, IM_IMPORT_GROUP);
 }
 
 /* The node has given out the number of this message. */

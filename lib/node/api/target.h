@@ -22,4 +22,9 @@ int wk_api_target_enforce(struct wk_api_target *t, wkim_slice login_uid, int act
 int wk_api_target_send(struct wk_api_target *t, uint16_t op, uint8_t layout,
                        void (*fill)(struct wk_api_call *a, struct wkim_reply *r), wkim_queue *q,
                        uint64_t tag);
+
+/* charged.c: the reply to a call that has the cause and number[0] of a refused charge. */
+void wk_api_fill_over_budget(struct wk_api_call *a, struct wkim_reply *r);
+/* conversation_state.c: a mute_until in seconds, whichever unit it was given in. */
+int64_t wk_api_seconds(int64_t time);
 #endif

@@ -1,0 +1,97 @@
+/* Groups (channel type 2) with an owner, admins and muted members; docs/groups.md has the rules.
+ * Call rules: node.h.  All of this needs feature level 4, and fails with WKIM_ECONFIG if a data
+ * source supplies the members.
+ *
+ * A call with a login_uid is judged as that user.  Without one it acts as the back-end, which may
+ * do everything.  A refusal has a wkim_reply_refusal:
+ *   WKIM_EDENIED    "channel_not_accessible" (no member, or no such group), "forbidden" (the role),
+ *                   "budget_exceeded" (clients.newChatsPerHour), "moderation_refused" (the name)
+ *   WKIM_ENOTFOUND  "member_not_found"
+ *   WKIM_ECONFLICT  "group_full", "limit_reached", "owner_required", "idempotency_conflict" */
+#ifndef WKIM_GROUP_H
+#define WKIM_GROUP_H
+
+#include <wkim/node.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define WKIM_GROUP_UIDS_MAX 500 /* in one call */
+
+enum wkim_role { WKIM_ROLE_MEMBER = 1, WKIM_ROLE_ADMIN = 2, WKIM_ROLE_OWNER = 3 };
+enum wkim_group_who { WKIM_GROUP_ALL = 1, WKIM_GROUP_ADMINS = 2 };
+
+/* With the members of wkim_group_request that each reads, beside login_uid and channel_id. */
+enum wkim_group_action {
+    WKIM_GROUP_CREATE = 1,   /* name, uids, request_id; no channel_id.  login_uid is the owner */
+    WKIM_GROUP_ADD = 2,      /* uids */
+    WKIM_GROUP_REMOVE = 3,   /* uids, ban */
+    WKIM_GROUP_LEAVE = 4,    /* needs login_uid */
+    WKIM_GROUP_ROLE = 5,     /* member, role.  A new owner makes the previous one an admin */
+    WKIM_GROUP_MUTE = 6,     /* member, mute_until */
+    WKIM_GROUP_SETTINGS = 7, /* who_adds, who_sends, max_members; 0 keeps the value */
+    WKIM_GROUP_DISBAND = 8
+};
+
+typedef struct wkim_group_request {
+    size_t size;
+    wkim_slice login_uid;
+    wkim_slice channel_id;
+    wkim_slice name;
+    wkim_slice request_id; /* optional; a repeat answers with the group of the first call */
+    const wkim_slice *uids;
+    size_t n_uids;
+    wkim_slice member;
+    int64_t mute_until;   /* Unix time in seconds; 0 unmutes, -1 is for always */
+    int32_t action;       /* enum wkim_group_action */
+    int32_t role;         /* enum wkim_role */
+    int32_t who_adds;     /* enum wkim_group_who */
+    int32_t who_sends;    /* likewise */
+    uint32_t max_members; /* the back-end only */
+    int32_t ban;          /* not 0: also puts them on the deny list */
+} wkim_group_request;
+
+typedef struct wkim_group_result {
+    size_t size;
+    wkim_slice channel_id;
+    const wkim_slice *skipped; /* not added: they are banned, or login_uid may not write to them */
+    size_t n_skipped;
+} wkim_group_result;
+
+typedef struct wkim_group_member {
+    size_t size;
+    wkim_slice uid;
+    int64_t mute_until; /* 0: not muted now */
+    int32_t role;
+    uint32_t reserved;
+} wkim_group_member;
+
+typedef struct wkim_group {
+    size_t size;
+    wkim_slice owner; /* empty: the group belongs to the back-end */
+    uint64_t member_count;
+    int64_t mute_until; /* of login_uid */
+    int32_t role;       /* of login_uid; 0 without one */
+    int32_t who_adds;
+    int32_t who_sends;
+    uint32_t max_members; /* 0: no limit */
+} wkim_group;
+
+/* Answers wkim_group_result.  A change happens as a whole or not at all. */
+WKIM_API int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queue *q,
+                               uint64_t tag);
+/* Answers wkim_group, and a wkim_group_member for the owner, each admin and each muted member.
+ * wkim_channel_list_get lists all members. */
+WKIM_API int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
+                            wkim_queue *q, uint64_t tag);
+
+/* Owned by the reply; NULL if it has no such part. */
+WKIM_API const wkim_group_result *wkim_reply_group_result(const wkim_reply *r);
+WKIM_API const wkim_group *wkim_reply_group(const wkim_reply *r);
+WKIM_API const wkim_group_member *wkim_reply_group_member(const wkim_reply *r, size_t i);
+
+#ifdef __cplusplus
+}
+#endif
+#endif

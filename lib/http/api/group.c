@@ -1,0 +1,257 @@
+/* The routes below /group. */
+#include "http/api/group.h"
+
+#include "http/answer.h"
+#include "http/api/coded.h"
+#include "http/route.h"
+#include "http/text.h"
+
+#include <wkim/group.h>
+
+#define ABSENT INT64_MIN
+
+struct group_body {
+    wkim_slice login_uid, channel_id, name, request_id, member, role, who_adds, who_sends;
+    struct wk_strs uids;
+    int64_t mute_until, max_members;
+    const json_t *ban;
+    uint8_t channel_type;
+};
+
+#define F(name, kind) WK_FIELD(struct group_body, name, kind)
+#define GROUP F(login_uid, STR), F(channel_id, STR), F(channel_type, U8)
+static const struct wk_field name_fields[] = { GROUP };
+static const struct wk_field create_fields[] = { F(login_uid, STR), F(name, STR), F(uids, STRS),
+                                                 F(request_id, STR) };
+static const struct wk_field add_fields[] = { GROUP, F(uids, STRS) };
+static const struct wk_field remove_fields[] = { GROUP, F(uids, STRS), F(ban, BOOL) };
+static const struct wk_field member_fields[] = { GROUP, F(member, STR), F(role, STR),
+                                                 F(mute_until, I64) };
+static const struct wk_field settings_fields[] = { GROUP, F(who_adds, STR), F(who_sends, STR),
+                                                   F(max_members, I64) };
+WK_BODY(group_name, "group", name_fields);
+WK_BODY(group_create, "group_create", create_fields);
+WK_BODY(group_add, "group_add", add_fields);
+WK_BODY(group_remove, "group_remove", remove_fields);
+WK_BODY(group_member, "group_member", member_fields);
+WK_BODY(group_settings, "group_settings", settings_fields);
+
+/* By enum wkim_role and enum wkim_group_who. */
+static const char *const roles[] = { "", "member", "admin", "owner", NULL };
+static const char *const whos[] = { "", "all", "admins", NULL };
+
+const char *wk_group_who(int who)
+{
+    return whos[who];
+}
+
+/* 0 if the field is absent; -1, which the library refuses, if it has no such value. */
+static int32_t group_choice(const char *const *names, wkim_slice given)
+{
+    for (int32_t i = 1; names[i]; i++) {
+        if (wk_text_equal(given, names[i]))
+            return i;
+    }
+    return given.p ? -1 : 0;
+}
+
+/* A back-end that meant to name a user must not get its own rights by mistake. */
+static bool group_decode(struct wk_req *r, struct group_body *b)
+{
+    *b = (struct group_body){ .channel_type = WKIM_CHANNEL_GROUP,
+                              .mute_until = ABSENT,
+                              .max_members = ABSENT };
+    return wk_decode_root(r) == WKIM_OK && wk_decode_object(r, r->route->body, b) == WKIM_OK &&
+           wk_coded_require(r,
+                            b->login_uid.n || !(json_object_get(r->root, "login_uid") ||
+                                                json_object_get(r->root, "uid")),
+                            "login_uid must name the acting user; the back-end leaves it out") &&
+           wk_coded_require(r, b->channel_type == WKIM_CHANNEL_GROUP, "channel_type must be 2");
+}
+
+static void group_call(struct wk_req *r, void (*then)(struct wk_http_call *, const wkim_reply *),
+                       int rc)
+{
+    if (rc == WKIM_ECONFIG)
+        wk_answer_coded(r, 404, "not_configured", wkim_last_error()->text);
+    else
+        wk_coded_call(r, then, rc);
+}
+
+static void group_on_added(struct wk_http_call *c, const wkim_reply *reply)
+{
+    const wkim_group_result *result = wkim_reply_group_result(reply);
+    struct wk_jsonbuf b;
+
+    if (wk_coded_failed(c, reply))
+        return;
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_char(&b, '{');
+    if (c->req->route->body == &wk_body_group_create) {
+        wk_jsonbuf_lit(&b, "\"channel_id\":");
+        wk_jsonbuf_str(&b, result->channel_id);
+        wk_jsonbuf_lit(&b, ",\"channel_type\":2,");
+    }
+    wk_jsonbuf_lit(&b, "\"skipped\":[");
+    for (size_t i = 0; i < result->n_skipped; i++) {
+        wk_jsonbuf_str(&b, result->skipped[i]);
+        wk_jsonbuf_char(&b, ',');
+    }
+    wk_jsonbuf_chop(&b, ',');
+    wk_jsonbuf_lit(&b, "]}");
+    wk_answer_json(c->req, &b);
+}
+
+static void group_change(struct wk_req *r, enum wkim_group_action action)
+{
+    const bool adds = action == WKIM_GROUP_CREATE || action == WKIM_GROUP_ADD;
+    struct group_body b;
+
+    if (!group_decode(r, &b))
+        return;
+    const bool mutes = b.mute_until != ABSENT, limits = b.max_members != ABSENT;
+    if (!wk_coded_require(r, action != WKIM_GROUP_ROLE || mutes == !b.role.p,
+                          "give either role or mute_until") ||
+        !wk_coded_require(r, !limits || (b.max_members > 0 && b.max_members <= UINT32_MAX),
+                          "max_members must be 1 to 4294967295"))
+        return;
+    const wkim_group_request request = {
+        .size = sizeof(request),
+        .action = mutes ? WKIM_GROUP_MUTE : (int32_t)action,
+        .login_uid = b.login_uid,
+        .channel_id = b.channel_id,
+        .name = b.name,
+        .request_id = b.request_id,
+        .uids = b.uids.p,
+        .n_uids = b.uids.n,
+        .member = b.member,
+        .mute_until = mutes ? b.mute_until : 0,
+        .role = group_choice(roles, b.role),
+        .who_adds = group_choice(whos, b.who_adds),
+        .who_sends = group_choice(whos, b.who_sends),
+        .max_members = limits ? (uint32_t)b.max_members : 0,
+        .ban = json_is_true(b.ban),
+    };
+
+    group_call(r, adds ? group_on_added : wk_coded_then_ok,
+               wkim_group_change(wk_req_node(r), &request, wk_req_queue(r), WKIM_TAG(&r->call)));
+}
+
+void wk_api_group_create(struct wk_req *r)
+{
+    group_change(r, WKIM_GROUP_CREATE);
+}
+
+void wk_api_group_add(struct wk_req *r)
+{
+    group_change(r, WKIM_GROUP_ADD);
+}
+
+void wk_api_group_remove(struct wk_req *r)
+{
+    group_change(r, WKIM_GROUP_REMOVE);
+}
+
+void wk_api_group_leave(struct wk_req *r)
+{
+    group_change(r, WKIM_GROUP_LEAVE);
+}
+
+void wk_api_group_member(struct wk_req *r)
+{
+    group_change(r, WKIM_GROUP_ROLE);
+}
+
+void wk_api_group_settings(struct wk_req *r)
+{
+    group_change(r, WKIM_GROUP_SETTINGS);
+}
+
+void wk_api_group_disband(struct wk_req *r)
+{
+    group_change(r, WKIM_GROUP_DISBAND);
+}
+
+static void group_on_info(struct wk_http_call *c, const wkim_reply *reply)
+{
+    const wkim_group *g = wkim_reply_group(reply);
+    struct wk_jsonbuf b;
+
+    if (wk_coded_failed(c, reply))
+        return;
+    wk_jsonbuf_init(&b);
+    wk_jsonbuf_lit(&b, "{\"owner\":");
+    wk_jsonbuf_str(&b, g->owner);
+    wk_jsonbuf_member_cstr(&b, "who_adds", whos[g->who_adds]);
+    wk_jsonbuf_member_cstr(&b, "who_sends", whos[g->who_sends]);
+    wk_jsonbuf_member_u64(&b, "max_members", g->max_members);
+    wk_jsonbuf_member_u64(&b, "member_count", g->member_count);
+    wk_jsonbuf_member_cstr(&b, "role", roles[g->role]);
+    wk_jsonbuf_lit(&b, ",\"mute_until\":");
+    wk_jsonbuf_i64(&b, g->mute_until);
+    wk_jsonbuf_char(&b, '}');
+    wk_answer_json(c->req, &b);
+}
+
+void wk_api_group_info(struct wk_req *r)
+{
+    struct group_body b;
+
+    if (group_decode(r, &b))
+        group_call(r, group_on_info,
+                   wkim_group_get(wk_req_node(r), b.login_uid, b.channel_id, wk_req_queue(r),
+                                  WKIM_TAG(&r->call)));
+}
+
+/* ---- roles in member lists ------------------------------------------------------------------- */
+
+struct loading {
+    struct wk_http_call call; /* first */
+    void (*then)(struct wk_req *r);
+};
+
+static void group_on_loaded(struct wk_http_call *c, const wkim_reply *reply)
+{
+    struct wk_req *r = c->req;
+
+    if (wkim_reply_code(reply) != WKIM_EDENIED) {
+        if (wk_answer_failed(c, reply))
+            return;
+        r->group = r->thread->reply;
+        r->thread->reply = NULL;
+    }
+    ((struct loading *)c)->then(r);
+}
+
+void wk_group_load(struct wk_req *r, void (*then)(struct wk_req *r))
+{
+    struct loading *l = wk_req_alloc(r, sizeof(*l));
+
+    if (!l) {
+        wk_answer_code(r, WKIM_ENOMEM, NULL);
+        return;
+    }
+    *l = (struct loading){ .call.req = r, .then = then };
+    const int rc = wk_req_query_u8(r, "channel_type") != WKIM_CHANNEL_GROUP
+                       ? WKIM_EUNSUPPORTED
+                       : wkim_group_get(wk_req_node(r), r->user, wk_req_query(r, "channel_id"), wk_req_queue(r),
+                                        WKIM_TAG(&l->call));
+    /* What is wrong with the channel's name is for the route to say. */
+    if (rc == WKIM_EUNSUPPORTED || rc == WKIM_ECONFIG || rc == WKIM_EINVAL || rc == WKIM_ETOOBIG)
+        then(r);
+    else
+        wk_req_call(&l->call, group_on_loaded, rc);
+}
+
+const char *wk_group_role(const struct wk_req *r, wkim_slice uid, int64_t *mute_until)
+{
+    const wkim_group_member *m;
+    size_t i = 0;
+
+    if (!r->group || !wkim_reply_count(r->group))
+        return NULL;
+    while ((m = wkim_reply_group_member(r->group, i)) && !wk_slice_eq(m->uid, uid))
+        i++;
+    *mute_until = m ? m->mute_until : 0;
+    return roles[m ? m->role : WKIM_ROLE_MEMBER];
+}

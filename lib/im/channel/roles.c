@@ -1,0 +1,232 @@
+#include "im/channel/roles.h"
+#include "im/channel/channel.h"
+#include "im/channel/revision.h"
+#include "store/uncommitted.h"
+
+struct im_roles im_roles_from(wkim_slice row)
+{
+    struct im_roles roles;
+
+    return row.n && im_roles_decode(&roles, row) == WKIM_OK ? roles
+                                                            : (struct im_roles){ .owned = false };
+}
+
+bool im_roles_valid(wkim_slice row)
+{
+    wkim_slice previous = WK_LIT("");
+    struct im_standing s;
+    struct im_roles roles;
+    unsigned owners = 0;
+
+    if (row.n > (size_t)2 * IM_ROLES_BYTES_MAX || im_roles_decode(&roles, row) != WKIM_OK)
+        return false;
+    struct wk_cursor c = wk_cursor(roles.entries);
+    for (; im_standing_next(&s, &c); previous = s.uid) {
+        if (s.role < WKIM_ROLE_MEMBER || s.role > WKIM_ROLE_OWNER ||
+            wk_slice_cmp(previous, s.uid) >= 0)
+            return false;
+        owners += s.role == WKIM_ROLE_OWNER;
+    }
+    return !c.bad && owners <= roles.owned;
+}
+
+int im_roles_read(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
+                  struct wk_buf *row)
+{
+    struct wk_key k;
+    const int rc =
+        wk_row_get(store, slot, IM_TABLE_GROUP, im_key_with_name(&k, key, WK_LIT("")), row);
+
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+struct im_standing im_roles_find(struct im_roles roles, wkim_slice uid)
+{
+    struct im_standing s;
+
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+        if (wk_slice_eq(s.uid, uid))
+            return s;
+    }
+    return (struct im_standing){ .uid = uid, .role = WKIM_ROLE_MEMBER };
+}
+
+wkim_slice im_roles_owner(struct im_roles roles)
+{
+    struct im_standing s;
+
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+        if (s.role == WKIM_ROLE_OWNER)
+            return s.uid;
+    }
+    return WK_LIT("");
+}
+
+void im_roles_settings_json(struct wk_buf *out, struct im_roles roles)
+{
+    wk_buf_printf(out, ",\"who_adds\":\"%s\",\"who_sends\":\"%s\",\"max_members\":%u",
+                  roles.all_add ? "all" : "admins", roles.admins_send ? "admins" : "all",
+                  roles.max_members);
+}
+
+/* ---- storing --------------------------------------------------------------------------------- */
+
+/* Tells the feed of each user whose entry differs.  Entries are sorted by uid. */
+static void roles_feed(const struct im_roles_edit *e, wkim_slice before, wkim_slice after)
+{
+    struct wk_cursor old = wk_cursor(before), new = wk_cursor(after);
+    struct im_standing a = { .role = 0 }, b = { .role = 0 };
+    bool has_a = im_standing_next(&a, &old), has_b = im_standing_next(&b, &new);
+
+    while (has_a || has_b) {
+        const int order = !has_a ? 1 : !has_b ? -1 : wk_slice_cmp(a.uid, b.uid);
+        if (order || a.role != b.role || a.mute_until != b.mute_until)
+            IM_CHANGED(e->is, e->txn, .kind = IM_CHANGE_MEMBER, .channel = im_channel_key(e->ch),
+                       .list = WK_LIST_SUBSCRIBER, .uid = order <= 0 ? a.uid : b.uid);
+        if (order <= 0)
+            has_a = im_standing_next(&a, &old);
+        if (order >= 0)
+            has_b = im_standing_next(&b, &new);
+    }
+}
+
+static int roles_save(const struct im_roles_edit *e, struct im_roles roles)
+{
+    const struct wk_channel_key key = im_channel_key(e->ch);
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_key k;
+
+    im_roles_encode(&row, &roles);
+    const bool same = !row.oom && wk_slice_eq(wk_buf_slice(&row), wk_blob_slice(e->ch->roles));
+    struct wk_blob *blob = same || row.oom ? NULL : wk_blob_copy(row.p, row.n);
+    wk_buf_fini(&row);
+    if (!blob)
+        return same ? WKIM_OK : WKIM_ENOMEM;
+    roles_feed(e, im_roles_of(e->ch).entries, roles.entries);
+    wk_row_put(e->txn, wk_slot_id(e->is->slot), IM_TABLE_GROUP,
+               im_key_with_name(&k, &key, WK_LIT("")), wk_blob_slice(blob));
+    wk_blob_unref(e->ch->roles);
+    e->ch->roles = blob;
+    e->ch->row.has_roles = true;
+    im_channel_save(e->is, e->txn, e->ch);
+    return WKIM_OK;
+}
+
+/* A mute outlasts the membership while there is room, so that rejoining does not end it. */
+static void roles_keep(const struct im_roles_edit *e, struct wk_buf *out, struct im_standing s,
+                       bool crowded)
+{
+    s.absent = !im_members_has(e->ch->lists[WK_LIST_SUBSCRIBER], s.uid);
+    if (s.absent)
+        s.role = WKIM_ROLE_MEMBER;
+    if (!im_is_muted(s, e->now_ms) || (s.absent && crowded))
+        s.mute_until = 0;
+    if (s.role > WKIM_ROLE_MEMBER || s.mute_until)
+        im_standing_encode(out, &s);
+}
+
+int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_standing change)
+{
+    const bool crowded = roles.entries.n > IM_ROLES_BYTES_MAX;
+    struct wk_buf entries = WK_BUF_INIT;
+    bool placed = !change.uid.n;
+    struct im_members *members;
+    struct im_standing s;
+    int rc = im_channel_list(e->is, e->ch, WK_LIST_SUBSCRIBER, &members);
+
+    if (rc != WKIM_OK)
+        return rc;
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+        if (!placed && wk_slice_cmp(change.uid, s.uid) <= 0) {
+            roles_keep(e, &entries, change, crowded);
+            placed = true;
+        }
+        if (s.role == WKIM_ROLE_OWNER && change.role == WKIM_ROLE_OWNER)
+            s.role = WKIM_ROLE_ADMIN;
+        if (!wk_slice_eq(s.uid, change.uid))
+            roles_keep(e, &entries, s, crowded);
+    }
+    if (!placed)
+        roles_keep(e, &entries, change, crowded);
+    roles.owned |= change.role == WKIM_ROLE_OWNER;
+    roles.entries = wk_buf_slice(&entries);
+    rc = entries.oom ? WKIM_ENOMEM : roles_save(e, roles);
+    wk_buf_fini(&entries);
+    return rc;
+}
+
+/* ---- the next owner -------------------------------------------------------------------------- */
+
+struct election {
+    struct im_members *unseen, *admins, *denied;
+    struct wk_buf heir;
+    unsigned rank; /* of the heir: the lowest wins, then the earliest to join, then the first uid */
+    uint64_t joined_ms;
+};
+
+static int roles_consider(void *arg, wkim_slice uid, const struct wk_row_member *row)
+{
+    struct election *v = arg;
+    const int current = im_members_remove(&v->unseen, uid);
+
+    if (current <= 0)
+        return current;
+    const unsigned rank = 2u * im_members_has(v->denied, uid) + !im_members_has(v->admins, uid);
+    const bool wins = rank != v->rank ? rank < v->rank
+                      : row->created_ms != v->joined_ms
+                          ? row->created_ms < v->joined_ms
+                          : wk_slice_cmp(uid, wk_buf_slice(&v->heir)) < 0;
+    if (wins) {
+        v->rank = rank;
+        v->joined_ms = row->created_ms;
+        wk_buf_clear(&v->heir);
+        wk_buf_bytes(&v->heir, uid.p, uid.n);
+    }
+    return v->heir.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
+static int roles_elect(const struct im_roles_edit *e, struct election *v)
+{
+    const struct wk_channel_key key = im_channel_key(e->ch);
+    struct wk_cursor c = wk_cursor(im_roles_of(e->ch).entries);
+    struct im_standing s;
+    int rc = im_members_new(&v->admins);
+
+    while (rc >= 0 && im_standing_next(&s, &c)) {
+        if (s.role > WKIM_ROLE_MEMBER)
+            rc = im_members_add(&v->admins, wk_slot_cluster(e->is->slot), s.uid);
+    }
+    v->unseen = im_members_ref(e->ch->lists[WK_LIST_SUBSCRIBER]);
+    if (rc >= 0)
+        rc = wk_uncommitted_member_versions(e->txn, wk_slot_id(e->is->slot), &key,
+                                            WK_LIST_SUBSCRIBER, roles_consider, v);
+    im_members_unref(v->unseen);
+    im_members_unref(v->admins);
+    return rc;
+}
+
+int im_roles_settle(const struct im_roles_edit *e)
+{
+    const struct im_roles roles = im_roles_of(e->ch);
+    const wkim_slice owner = im_roles_owner(roles);
+    struct election v = { .rank = UINT32_MAX };
+    struct im_standing heir = { .role = 0 };
+    struct im_members *members = NULL;
+
+    if (!e->ch->roles)
+        return WKIM_OK;
+    int rc = im_channel_list(e->is, e->ch, WK_LIST_SUBSCRIBER, &members);
+    if (rc == WKIM_OK)
+        rc = im_channel_list(e->is, e->ch, WK_LIST_DENY, &v.denied);
+    if (rc != WKIM_OK)
+        return rc;
+    const bool vacant = !im_members_has(members, owner);
+    if (roles.owned && (vacant || im_members_has(v.denied, owner)))
+        rc = roles_elect(e, &v);
+    if (v.heir.n && (vacant || !im_members_has(v.denied, wk_buf_slice(&v.heir))))
+        heir = (struct im_standing){ .uid = wk_buf_slice(&v.heir), .role = WKIM_ROLE_OWNER };
+    if (rc == WKIM_OK)
+        rc = im_roles_store(e, roles, heir);
+    wk_buf_fini(&v.heir);
+    return rc == WKIM_OK ? heir.role != 0 : rc;
+}

@@ -1,0 +1,42 @@
+/* The settings, roles and mutes of a group: one row, which is in memory whenever its channel is. */
+#ifndef WK_IM_CHANNEL_ROLES_H
+#define WK_IM_CHANNEL_ROLES_H
+#include "im/group_requests.h"
+#include "im/internal.h"
+
+#define IM_ROLES_BYTES_MAX (256u << 10) /* of the entries */
+
+/* Any thread.  Results borrow from the row; an empty row gives the defaults. */
+struct im_roles im_roles_from(wkim_slice row);
+bool im_roles_valid(wkim_slice row);
+/* Appends the stored row, if there is one. */
+int im_roles_read(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
+                  struct wk_buf *row);
+struct im_standing im_roles_find(struct im_roles roles, wkim_slice uid);
+wkim_slice im_roles_owner(struct im_roles roles); /* empty: none */
+/* Appends who_adds, who_sends and max_members to an open JSON object that has members. */
+void im_roles_settings_json(struct wk_buf *out, struct im_roles roles);
+static inline bool im_is_muted(struct im_standing s, uint64_t now_ms)
+{
+    return s.mute_until > now_ms / 1000;
+}
+
+/* Valid until the next change. */
+static inline struct im_roles im_roles_of(const struct im_channel *ch)
+{
+    return im_roles_from(wk_blob_slice(ch->roles));
+}
+
+/* In apply.  These two also bring the entries in line with the members, and drop the mutes that
+ * have ended by now_ms. */
+struct im_roles_edit {
+    struct im_slot *is;
+    struct wk_txn *txn;
+    struct im_channel *ch;
+    uint64_t now_ms;
+};
+/* Stores `roles`, with `change` in place of its user's entry unless the uid is empty. */
+int im_roles_store(const struct im_roles_edit *e, struct im_roles roles, struct im_standing change);
+/* Must follow every change of the subscribers or the deny list.  1: the group has a new owner. */
+int im_roles_settle(const struct im_roles_edit *e);
+#endif

@@ -1,0 +1,235 @@
+/* The commands. */
+#include "im/group/internal.h"
+#include <wkim/channel.h>
+#include "im/deliver/deliver.h"
+#include "im/history/history.h"
+#include "store/uncommitted.h"
+
+struct change {
+    struct im_roles_edit e;
+    const struct im_command *cmd;
+    struct im_group_change r;
+    struct wk_buf affected; /* (str uid)* */
+    struct wk_buf request;  /* the row of IM_TABLE_GROUP_REQUEST */
+};
+
+static int apply_list(struct change *x, uint8_t list, uint8_t op)
+{
+    const struct im_list_change change = { .key = x->r.key,
+                                           .list = list,
+                                           .op = op,
+                                           .quiet = x->r.quiet,
+                                           .exact = true,
+                                           .now_ms = x->r.now_ms,
+                                           .uids = wk_buf_slice(&x->affected) };
+
+    if (x->affected.oom || !x->affected.n)
+        return x->affected.oom ? WKIM_ENOMEM : WKIM_OK;
+    if (list == WK_LIST_DENY) /* the removal has taken the conversations */
+        return im_list_apply(x->e.is, x->e.txn, NULL, &change);
+    im_kept_before_members(x->e.is, x->r.key);
+    return im_list_apply(x->e.is, x->e.txn, x->cmd, &change);
+}
+
+static int apply_add(struct change *x)
+{
+    wkim_slice uid;
+
+    for (struct wk_cursor c = wk_cursor(x->r.admitted); im_uid_next(&uid, &c);) {
+        if (im_group_may_join(x->e.ch, uid))
+            wk_buf_str(&x->affected, uid);
+    }
+    return apply_list(x, WK_LIST_SUBSCRIBER, WKIM_LIST_OP_ADD);
+}
+
+static int apply_create(struct change *x)
+{
+    const struct im_roles roles = { .max_members = x->r.actor.n ? IM_GROUP_MEMBERS_DEFAULT : 0 };
+    const struct im_standing owner = { .uid = x->r.actor,
+                                       .role = x->r.actor.n ? WKIM_ROLE_OWNER : 0 };
+
+    x->e.ch->row = (struct wk_row_channel){ .exists = true,
+                                            .has_roles = true,
+                                            .history = WK_HISTORY_JOINED,
+                                            .created_ms = x->r.now_ms,
+                                            .updated_ms = x->r.now_ms };
+    wk_buf_u64(&x->request, x->r.content);
+    wk_buf_bytes(&x->request, x->r.key.id.p, x->r.key.id.n);
+    wk_row_put(x->e.txn, wk_slot_id(x->e.is->slot), IM_TABLE_GROUP_REQUEST, x->r.request,
+               wk_buf_slice(&x->request));
+    const int rc = apply_add(x);
+    return rc == WKIM_OK ? im_roles_store(&x->e, roles, owner) : rc;
+}
+
+static int apply_remove(struct change *x)
+{
+    wkim_slice uid;
+
+    for (struct wk_cursor c = wk_cursor(x->r.uids); im_uid_next(&uid, &c);) {
+        if (im_members_has(x->e.ch->lists[WK_LIST_SUBSCRIBER], uid) ||
+            (x->r.ban && im_group_may_join(x->e.ch, uid)))
+            wk_buf_str(&x->affected, uid);
+    }
+    const int rc = apply_list(x, WK_LIST_SUBSCRIBER, WKIM_LIST_OP_REMOVE);
+    return rc == WKIM_OK && x->r.ban ? apply_list(x, WK_LIST_DENY, WKIM_LIST_OP_ADD) : rc;
+}
+
+static int apply_member(struct change *x)
+{
+    const struct im_roles roles = im_roles_of(x->e.ch);
+    const struct im_standing old = im_roles_find(roles, im_group_subject(&x->r));
+    struct im_standing s = old;
+
+    if (x->r.action == WKIM_GROUP_MUTE)
+        s.mute_until = x->r.mute_until;
+    else
+        s.role = x->r.role;
+    if (s.role == old.role && s.mute_until == old.mute_until)
+        return WKIM_OK;
+    if (s.role == WKIM_ROLE_OWNER && old.role != WKIM_ROLE_OWNER)
+        s.mute_until = 0; /* no user could lift it */
+    wk_buf_str(&x->affected, s.uid);
+    return im_roles_store(&x->e, roles, s);
+}
+
+static int apply_settings(struct change *x)
+{
+    struct im_roles roles = im_roles_of(x->e.ch);
+
+    if (x->r.who_adds)
+        roles.all_add = x->r.who_adds == WKIM_GROUP_ALL;
+    if (x->r.who_sends)
+        roles.admins_send = x->r.who_sends == WKIM_GROUP_ADMINS;
+    if (x->r.max_members)
+        roles.max_members = x->r.max_members;
+    return im_roles_store(&x->e, roles, (struct im_standing){ .role = 0 });
+}
+
+static int apply_disband(struct change *x)
+{
+    im_kept_before_members(x->e.is, x->r.key);
+    return im_channel_dissolve(x->e.is, x->e.txn, x->cmd, x->e.ch, x->r.now_ms);
+}
+
+static int apply_judged(struct change *x)
+{
+    static const struct {
+        int (*apply)(struct change *x);
+        bool of_users; /* it has no effect unless it affects one */
+    } actions[] = {
+        [WKIM_GROUP_CREATE] = { apply_create, false },
+        [WKIM_GROUP_ADD] = { apply_add, true },
+        [WKIM_GROUP_REMOVE] = { apply_remove, true },
+        [WKIM_GROUP_LEAVE] = { apply_remove, true },
+        [WKIM_GROUP_ROLE] = { apply_member, true },
+        [WKIM_GROUP_MUTE] = { apply_member, true },
+        [WKIM_GROUP_SETTINGS] = { apply_settings, false },
+        [WKIM_GROUP_DISBAND] = { apply_disband, false },
+    };
+    struct im_group_change done = x->r;
+    int rc = im_group_open(x->e.is, &x->r.key, &x->e.ch);
+
+    if (rc == WKIM_OK)
+        rc = im_group_judge(x->e.is, x->e.ch, &x->r);
+    if (rc == WKIM_OK)
+        rc = actions[x->r.action].apply(x);
+    if (rc != WKIM_OK || (actions[x->r.action].of_users && !x->affected.n))
+        return rc;
+    done.uids = wk_buf_slice(&x->affected);
+    rc = im_roles_settle(&x->e);
+    return rc < 0 ? rc : im_group_notify(&x->e, x->cmd, &done);
+}
+
+static int apply_unless_repeated(struct change *x)
+{
+    const int rc = wk_uncommitted_row_get(x->e.txn, wk_slot_id(x->e.is->slot),
+                                          IM_TABLE_GROUP_REQUEST, x->r.request, &x->request);
+    struct wk_cursor row = wk_cursor(wk_buf_slice(&x->request));
+
+    if (rc != WKIM_OK)
+        return rc == WKIM_ENOTFOUND ? apply_judged(x) : rc;
+    if (wk_cursor_u64(&row) != x->r.content)
+        return IM_GROUP_OTHER_REQUEST;
+    x->r.key.id = wk_cursor_rest(&row);
+    return im_group_open(x->e.is, &x->r.key, &x->e.ch);
+}
+
+static int apply_answer(const struct change *x, struct wk_buf *out)
+{
+    const bool adds = x->r.action == WKIM_GROUP_CREATE || x->r.action == WKIM_GROUP_ADD;
+    wkim_slice uid;
+
+    wk_buf_clear(out);
+    wk_buf_str(out, x->r.key.id);
+    for (struct wk_cursor c = wk_cursor(x->r.uids); adds && im_uid_next(&uid, &c);) {
+        if (!im_members_has(x->e.ch->lists[WK_LIST_SUBSCRIBER], uid) ||
+            im_members_has(x->e.ch->lists[WK_LIST_DENY], uid))
+            wk_buf_str(out, uid);
+    }
+    return out->oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
+int im_group_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    struct change x = { .cmd = cmd };
+    int rc = im_group_parse(&x.r, cmd->in);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (cmd->call)
+        cmd->call->number[0] = 0;
+    x.e = (struct im_roles_edit){ is, txn, NULL, x.r.now_ms };
+    rc = x.r.action == WKIM_GROUP_CREATE ? apply_unless_repeated(&x) : apply_judged(&x);
+    if (x.affected.oom || x.request.oom)
+        rc = WKIM_ENOMEM;
+    if (rc == WKIM_OK && cmd->call)
+        rc = apply_answer(&x, &cmd->call->out);
+    if (rc >= 0 && cmd->call)
+        im_group_result(cmd->call, rc);
+    wk_buf_fini(&x.affected);
+    wk_buf_fini(&x.request);
+    return rc < 0 ? rc : WKIM_OK;
+}
+
+int im_group_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    struct im_roles_edit e = { .is = is, .txn = txn };
+    struct im_group_user r;
+    int rc = im_group_user_decode(&r, cmd->in);
+
+    if (rc == WKIM_OK)
+        rc = im_channel_get(is, r.key.type, r.key.id, &e.ch);
+    if (rc != WKIM_OK || !im_roles_find(im_roles_of(e.ch), r.uid).absent)
+        return rc;
+    return im_roles_store(&e, im_roles_of(e.ch),
+                          (struct im_standing){ .uid = r.uid, .role = WKIM_ROLE_MEMBER });
+}
+
+int im_group_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    struct im_roles_edit e = { .is = is, .txn = txn };
+    struct wk_buf heir = WK_BUF_INIT;
+    struct im_list_change c;
+    size_t n;
+    int rc = im_list_parse(&c, cmd->in, false, &n);
+
+    if (rc == WKIM_OK)
+        rc = im_list_apply(is, txn, cmd, &c);
+    if (rc == WKIM_OK)
+        rc = im_channel_get(is, c.key.type, c.key.id, &e.ch);
+    if (rc != WKIM_OK || !e.ch->roles || c.list == WK_LIST_ALLOW)
+        return rc;
+    e.now_ms = c.now_ms;
+    const int handed_over = im_roles_settle(&e);
+    if (handed_over < 0)
+        return handed_over;
+    wk_buf_str(&heir, im_roles_owner(im_roles_of(e.ch)));
+    const struct im_group_change done = { .key = c.key,
+                                          .action = WKIM_GROUP_ROLE,
+                                          .role = WKIM_ROLE_OWNER,
+                                          .uids = wk_buf_slice(&heir),
+                                          .webhook = c.webhook && handed_over };
+    rc = heir.oom ? WKIM_ENOMEM : im_group_notify(&e, cmd, &done);
+    wk_buf_fini(&heir);
+    return rc;
+}

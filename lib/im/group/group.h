@@ -1,0 +1,17 @@
+/* Groups that their members manage; see the README.  @shard of the slot */
+#ifndef WK_IM_GROUP_GROUP_H
+#define WK_IM_GROUP_GROUP_H
+#include "im/internal.h"
+
+/* admit.c */
+enum wk_call_result im_group_handle(struct im_slot *is, struct wk_call *c);
+/* apply.c */
+int im_group_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+int im_group_forget_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+/* IM_LIST_CHANGE, and what it means for the roles. */
+int im_group_list_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
+/* notify.c */
+bool im_group_applied(struct im_slot *is, const struct im_command *cmd);
+/* read.c */
+enum wk_call_result im_group_get_handle(struct im_slot *is, struct wk_call *c);
+#endif

@@ -1,0 +1,139 @@
+/* Who may change what.  Apply uses it, so it depends on neither the clock nor the configuration. */
+#include "im/group/internal.h"
+#include "im/message/check.h"
+
+#define BANS_MAX 10000 /* that users can put on a deny list */
+#define ENTRY_BYTES 14 /* at most, beside the uid */
+
+static bool judge_uids_valid(wkim_slice uids)
+{
+    struct wk_cursor c = wk_cursor(uids);
+    wkim_slice uid;
+
+    for (unsigned n = 0; wk_cursor_left(&c); n++) {
+        if (n > WKIM_GROUP_UIDS_MAX || !im_uid_next(&uid, &c) || !wk_uid_fits(uid) ||
+            wk_slice_blank(uid))
+            return false;
+    }
+    return true;
+}
+
+int im_group_parse(struct im_group_change *out, wkim_slice in)
+{
+    const struct im_group_change *r = out;
+
+    if (im_group_change_decode(out, in) != WKIM_OK || r->key.type != WKIM_CHANNEL_GROUP ||
+        r->action < WKIM_GROUP_CREATE || r->action > WKIM_GROUP_DISBAND ||
+        r->actor.n > WK_UID_BYTES_MAX || !judge_uids_valid(r->uids) ||
+        !judge_uids_valid(r->admitted))
+        return WKIM_EPROTO;
+    if (r->action == WKIM_GROUP_ROLE && (r->role < WKIM_ROLE_MEMBER || r->role > WKIM_ROLE_OWNER))
+        return WKIM_EPROTO;
+    return r->action == WKIM_GROUP_CREATE && r->request.n != IM_GROUP_DIGEST_BYTES ? WKIM_EPROTO
+                                                                                   : WKIM_OK;
+}
+
+int im_group_open(struct im_slot *is, const struct wk_channel_key *key, struct im_channel **out)
+{
+    struct im_members *list;
+    int rc = im_channel_get(is, key->type, key->id, out);
+
+    if (rc == WKIM_OK)
+        rc = im_channel_list(is, *out, WK_LIST_SUBSCRIBER, &list);
+    return rc == WKIM_OK ? im_channel_list(is, *out, WK_LIST_DENY, &list) : rc;
+}
+
+void im_group_result(struct wk_call *c, int result)
+{
+    c->code = result > 0 ? WKIM_EDENIED : result;
+    c->number[1] = result > 0 ? (uint64_t)result : 0;
+}
+
+/* The lowest role that may make the change.  Above the owner: only the back-end. */
+static int judge_role_needed(struct im_roles roles, const struct im_group_change *r)
+{
+    int needed = WKIM_ROLE_ADMIN;
+    wkim_slice uid;
+
+    switch (r->action) {
+    case WKIM_GROUP_ADD: return roles.all_add ? WKIM_ROLE_MEMBER : WKIM_ROLE_ADMIN;
+    case WKIM_GROUP_SETTINGS: return r->max_members ? WKIM_ROLE_OWNER + 1 : WKIM_ROLE_ADMIN;
+    case WKIM_GROUP_REMOVE:
+    case WKIM_GROUP_MUTE:
+        for (struct wk_cursor c = wk_cursor(r->uids); im_uid_next(&uid, &c);) {
+            const int role = im_roles_find(roles, uid).role;
+            needed = role >= needed ? role + 1 : needed;
+        }
+        return needed;
+    default: return WKIM_ROLE_OWNER;
+    }
+}
+
+static int judge_actor(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r)
+{
+    const struct im_roles roles = im_roles_of(ch);
+    const struct im_standing actor = im_roles_find(roles, r->actor);
+
+    if (im_may_here(is, ch, r->actor, WKIM_ACTION_READ) != IM_PERMITTED)
+        return IM_GROUP_NO_ACCESS;
+    if (!roles.owned)
+        return IM_GROUP_UNOWNED;
+    if (r->action == WKIM_GROUP_LEAVE)
+        return WKIM_OK;
+    if (ch->row.ban || (r->action == WKIM_GROUP_ADD && im_is_muted(actor, r->now_ms)))
+        return IM_GROUP_SILENCED;
+    return actor.role >= judge_role_needed(roles, r) ? WKIM_OK : IM_GROUP_ROLE_TOO_LOW;
+}
+
+static int judge_joins(const struct im_channel *ch, const struct im_group_change *r)
+{
+    const uint32_t max = im_roles_of(ch).max_members;
+    uint64_t n = 0;
+    wkim_slice uid;
+
+    for (struct wk_cursor c = wk_cursor(r->admitted); im_uid_next(&uid, &c);)
+        n += im_group_may_join(ch, uid);
+    return n && max && ch->row.n_subscribers + n > max ? IM_GROUP_FULL : WKIM_OK;
+}
+
+static int judge_entry(const struct im_channel *ch, const struct im_group_change *r)
+{
+    const struct im_roles roles = im_roles_of(ch);
+    const wkim_slice uid = im_group_subject(r);
+    const bool mutes = r->action == WKIM_GROUP_MUTE;
+    size_t bytes = uid.n + ENTRY_BYTES;
+    struct im_standing s;
+
+    if (!im_members_has(ch->lists[WK_LIST_SUBSCRIBER], uid) ||
+        (!mutes && r->role == WKIM_ROLE_OWNER && im_members_has(ch->lists[WK_LIST_DENY], uid)))
+        return IM_GROUP_NO_MEMBER;
+    if (!mutes && r->role != WKIM_ROLE_OWNER && wk_slice_eq(uid, im_roles_owner(roles)))
+        return IM_GROUP_OWNER_REQUIRED;
+    if (mutes ? !r->mute_until : r->role == WKIM_ROLE_MEMBER)
+        return WKIM_OK;
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+        if (wk_slice_eq(s.uid, uid))
+            return WKIM_OK;
+        if (!s.absent && (s.role > WKIM_ROLE_MEMBER || im_is_muted(s, r->now_ms)))
+            bytes += s.uid.n + ENTRY_BYTES;
+    }
+    return bytes > IM_ROLES_BYTES_MAX ? IM_GROUP_MANY_ENTRIES : WKIM_OK;
+}
+
+int im_group_judge(struct im_slot *is, struct im_channel *ch, const struct im_group_change *r)
+{
+    if (im_key_id(&r->key).command)
+        return IM_GROUP_NO_ACCESS;
+    if (r->action == WKIM_GROUP_CREATE)
+        return ch->row_stored || ch->last_seq ? IM_GROUP_NO_ACCESS : WKIM_OK;
+    if (ch->row.disband || !(ch->row.exists || ch->row.n_subscribers))
+        return IM_GROUP_NO_ACCESS;
+    const int rc = r->actor.n ? judge_actor(is, ch, r) : WKIM_OK;
+    if (rc != WKIM_OK)
+        return rc;
+    if (r->action == WKIM_GROUP_ROLE || r->action == WKIM_GROUP_MUTE)
+        return judge_entry(ch, r);
+    if (r->ban && r->actor.n && ch->row.n_deny >= BANS_MAX)
+        return IM_GROUP_MANY_BANS;
+    return judge_joins(ch, r);
+}

@@ -1,0 +1,53 @@
+/* The requests, answers and rows of groups with roles; ops.def says which operation takes which. */
+#ifndef WK_IM_GROUP_REQUESTS_H
+#define WK_IM_GROUP_REQUESTS_H
+#include <wkim/group.h>
+#include "im/request.h"
+
+/* clang-format off */
+/* actor: empty for the back-end.  uids and admitted are (str uid)*; ROLE, MUTE and LEAVE have one
+ * uid.  request and content are digests of a CREATE.  The leader sets the fields from now_ms on. */
+#define IM_GROUP_CHANGE_FIELDS(X) \
+    X(key, key) X(str, actor) X(u8, action) X(str, uids) X(u8, role) X(u64, mute_until) \
+    X(flag, ban) X(u8, who_adds) X(u8, who_sends) X(u32, max_members) X(str, name) \
+    X(str, request) X(u64, content) \
+    X(u64, now_ms) X(flag, quiet) X(flag, webhook) X(str, admitted)
+IM_REQUEST(im_group_change, IM_GROUP_CHANGE_FIELDS)
+#define IM_GROUP_DIGEST_BYTES 16
+
+#define IM_GROUP_USER_FIELDS(X) X(key, key) X(str, uid)
+IM_REQUEST(im_group_user, IM_GROUP_USER_FIELDS)
+
+/* A row of IM_TABLE_GROUP.  owned: it has had an owner, so it has one whenever it has members. */
+#define IM_ROLES_FIELDS(X) \
+    X(flag, owned) X(flag, all_add) X(flag, admins_send) X(u32, max_members) X(str, entries)
+IM_REQUEST(im_roles, IM_ROLES_FIELDS)
+/* An entry, for each user with a higher role or a mute.  absent: not a member at present. */
+#define IM_STANDING_FIELDS(X) X(uid, uid) X(u8, role) X(flag, absent) X(varint, mute_until)
+IM_REQUEST(im_standing, IM_STANDING_FIELDS)
+/* clang-format on */
+
+/* In number[1] of a failed call; the numbers travel between nodes. */
+enum im_group_refusal {
+    IM_GROUP_ACCEPTED,
+    IM_GROUP_NO_ACCESS,
+    IM_GROUP_ROLE_TOO_LOW,
+    IM_GROUP_UNOWNED,
+    IM_GROUP_SILENCED,
+    IM_GROUP_NOT_OFFERED,
+    IM_GROUP_NO_MEMBER,
+    IM_GROUP_FULL,
+    IM_GROUP_MANY_ENTRIES,
+    IM_GROUP_MANY_BANS,
+    IM_GROUP_OWNER_REQUIRED,
+    IM_GROUP_OTHER_REQUEST,
+    IM_GROUP_OVER_BUDGET, /* number[0]: as charge.h says */
+    IM_GROUP_REFUSALS
+};
+
+/* role: a valid enum wkim_role. */
+static inline const char *im_role_name(int role)
+{
+    return role == WKIM_ROLE_OWNER ? "owner" : role == WKIM_ROLE_ADMIN ? "admin" : "member";
+}
+#endif

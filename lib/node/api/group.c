@@ -1,0 +1,301 @@
+/* The calls of wkim/group.h. */
+#include "node/api/target.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include "base/hex.h"
+#include "crypto/crypto.h"
+#include "im/channel/roles.h"
+#include "node/level.h"
+
+#define ID_BYTES 24 /* hexadecimal digits */
+
+static const struct {
+    int code;
+    const char *name, *text;
+} refusals[IM_GROUP_REFUSALS] = {
+    [IM_GROUP_NO_ACCESS] = { WKIM_EDENIED, "channel_not_accessible",
+                             "there is no such group, or the user is not a member" },
+    [IM_GROUP_ROLE_TOO_LOW] = { WKIM_EDENIED, "forbidden", "the user's role does not allow this" },
+    [IM_GROUP_UNOWNED] = { WKIM_EDENIED, "forbidden",
+                           "the group has no owner, so only the back-end can change it" },
+    [IM_GROUP_SILENCED] = { WKIM_EDENIED, "forbidden",
+                            "the user is muted or banned, or the group is banned" },
+    [IM_GROUP_NOT_OFFERED] = { WKIM_EDENIED, "forbidden",
+                               "clients.channelTypes leaves out groups" },
+    [IM_GROUP_NO_MEMBER] = { WKIM_ENOTFOUND, "member_not_found", "member is not in the group" },
+    [IM_GROUP_FULL] = { WKIM_ECONFLICT, "group_full",
+                        "uids would take the group above its max_members" },
+    [IM_GROUP_MANY_ENTRIES] = { WKIM_ECONFLICT, "limit_reached",
+                                "the group has too many admins and muted members" },
+    [IM_GROUP_MANY_BANS] = { WKIM_ECONFLICT, "limit_reached", "the group has too many bans" },
+    [IM_GROUP_OWNER_REQUIRED] = { WKIM_ECONFLICT, "owner_required",
+                                  "member is the owner: give that role to another member first" },
+    [IM_GROUP_OTHER_REQUEST] = { WKIM_ECONFLICT, "idempotency_conflict",
+                                 "request_id was used with another name or other uids" },
+};
+
+const wkim_group_result *wkim_reply_group_result(const wkim_reply *r)
+{
+    WK_REMOTE_PART(0);
+    return r->answer == WK_ANSWER_GROUP_RESULT ? &r->u.group_result : NULL;
+}
+
+const wkim_group *wkim_reply_group(const wkim_reply *r)
+{
+    WK_REMOTE_PART(0);
+    return r->answer == WK_ANSWER_GROUP ? &r->u.group : NULL;
+}
+
+const wkim_group_member *wkim_reply_group_member(const wkim_reply *r, size_t i)
+{
+    WK_REMOTE_PART(i);
+    return r->answer == WK_ANSWER_GROUP && i < r->n_items ? (wkim_group_member *)r->items + i
+                                                          : NULL;
+}
+
+static int group_fill_result(struct wkim_reply *r)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&r->bytes));
+    const wkim_slice id = wk_cursor_str(&c);
+    wkim_slice *skipped = r->items = wk_calloc(WKIM_GROUP_UIDS_MAX, sizeof(*skipped));
+    size_t n = 0;
+
+    if (!skipped)
+        return WKIM_EUNKNOWN;
+    while (wk_cursor_left(&c) && !c.bad && n < WKIM_GROUP_UIDS_MAX)
+        skipped[n++] = wk_cursor_str(&c);
+    WK_REPLY_ANSWER(r, GROUP_RESULT, group_result, .channel_id = id, .skipped = skipped,
+                    .n_skipped = n);
+    return WKIM_OK;
+}
+
+static wkim_group_member group_member(struct im_standing s, uint64_t now_ms)
+{
+    return (wkim_group_member){ .size = sizeof(wkim_group_member),
+                                .uid = s.uid,
+                                .role = s.role,
+                                .mute_until = im_is_muted(s, now_ms) ? (int64_t)s.mute_until : 0 };
+}
+
+/* a->text has the login_uid. */
+static int group_fill_info(const struct wk_api_call *a, struct wkim_reply *r)
+{
+    const struct im_roles roles = im_roles_from(wk_buf_slice(&r->bytes));
+    const uint64_t now_ms = wk_clock_wall_ms(a->node->clock);
+    const wkim_group_member own =
+        group_member(im_roles_find(roles, wk_buf_slice(&a->text)), now_ms);
+    struct wk_buf members = WK_BUF_INIT;
+    struct im_standing s;
+
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+        const wkim_group_member m = group_member(s, now_ms);
+        if (!s.absent && (m.role > WKIM_ROLE_MEMBER || m.mute_until))
+            wk_buf_bytes(&members, &m, sizeof(m));
+    }
+    r->items = members.p;
+    if (members.oom)
+        return WKIM_ENOMEM;
+    r->n_items = members.n / sizeof(own);
+    WK_REPLY_ANSWER(r, GROUP, group, .owner = im_roles_owner(roles),
+                    .member_count = a->call.number[0], .mute_until = own.mute_until,
+                    .role = a->text.n ? own.role : 0, .max_members = roles.max_members,
+                    .who_adds = roles.all_add ? WKIM_GROUP_ALL : WKIM_GROUP_ADMINS,
+                    .who_sends = roles.admins_send ? WKIM_GROUP_ADMINS : WKIM_GROUP_ALL);
+    return WKIM_OK;
+}
+
+static void group_fill(struct wk_api_call *a, struct wkim_reply *r)
+{
+    const uint64_t why = r->code == WKIM_EDENIED ? a->call.number[1] : 0;
+
+    if (r->code == WKIM_OK) {
+        wk_reply_result(
+            r, a->call.op == IM_GROUP_GET ? group_fill_info(a, r) : group_fill_result(r), 0);
+    } else if (why == IM_GROUP_OVER_BUDGET) {
+        wk_api_fill_over_budget(a, r);
+    } else if (why && why < IM_GROUP_REFUSALS) {
+        wk_reply_result(r, refusals[why].code, 0);
+        r->refusal = refusals[why].name;
+        (void)snprintf(r->text, sizeof(r->text), "%s", refusals[why].text);
+    }
+}
+
+/* ---- arguments ------------------------------------------------------------------------------- */
+
+static int group_check_user(const char *name, wkim_slice uid)
+{
+    const int rc = wk_api_check_uid(name, uid);
+
+    return rc == WKIM_OK && (wkim_uid_check(uid) != WKIM_ID_FINE || wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID)))
+               ? wk_refuse(WKIM_EINVAL, "%s has a uid that no user can have", name)
+               : rc;
+}
+
+static int group_ready(const wkim_node *n, wkim_slice login_uid)
+{
+    const int rc = wk_api_require_level(n, WK_LEVEL_4, "managing groups");
+
+    if (rc == WKIM_OK && n->im->opt.source.members)
+        return wk_refuse(WKIM_ECONFIG, "a data source supplies the members (datasource.membersOn)");
+    return rc == WKIM_OK && login_uid.n ? group_check_user("login_uid", login_uid) : rc;
+}
+
+static int group_by_uid(const void *a, const void *b)
+{
+    return wk_slice_cmp(*(const wkim_slice *)a, *(const wkim_slice *)b);
+}
+
+/* Sorted, and each once. */
+static int group_put_uids(struct wk_buf *out, const wkim_group_request *g)
+{
+    wkim_slice uids[WKIM_GROUP_UIDS_MAX];
+    int rc = wk_api_check_count("uids", g->n_uids, WKIM_GROUP_UIDS_MAX);
+
+    if (!g->n_uids && g->action != WKIM_GROUP_CREATE)
+        return wk_refuse(WKIM_EINVAL, "uids is empty");
+    if (rc == WKIM_OK)
+        rc = wk_api_check_uids("uids", g->uids, g->n_uids);
+    if (rc != WKIM_OK || !g->n_uids)
+        return rc;
+    memcpy(uids, g->uids, g->n_uids * sizeof(*uids));
+    qsort(uids, g->n_uids, sizeof(*uids), group_by_uid);
+    for (size_t i = 0; rc == WKIM_OK && i < g->n_uids; i++) {
+        if (g->action != WKIM_GROUP_REMOVE)
+            rc = group_check_user("uids", uids[i]);
+        if (!i || !wk_slice_eq(uids[i - 1], uids[i]))
+            wk_buf_str(out, uids[i]);
+    }
+    return rc;
+}
+
+static int group_put_uid(struct wk_buf *out, const char *name, wkim_slice uid)
+{
+    const int rc = group_check_user(name, uid);
+
+    if (rc == WKIM_OK)
+        wk_buf_str(out, uid);
+    return rc;
+}
+
+/* Checks and copies what the action reads. */
+static int group_take(struct im_group_change *r, struct wk_buf *uids, const wkim_group_request *g)
+{
+    switch (g->action) {
+    case WKIM_GROUP_CREATE:
+    case WKIM_GROUP_ADD: return group_put_uids(uids, g);
+    case WKIM_GROUP_REMOVE: r->ban = g->ban != 0; return group_put_uids(uids, g);
+    case WKIM_GROUP_LEAVE: return group_put_uid(uids, "login_uid", g->login_uid);
+    case WKIM_GROUP_ROLE:
+        if (g->role < WKIM_ROLE_MEMBER || g->role > WKIM_ROLE_OWNER)
+            return wk_refuse(WKIM_EINVAL, "role must be owner, admin or member");
+        r->role = (uint8_t)g->role;
+        return group_put_uid(uids, "member", g->member);
+    case WKIM_GROUP_MUTE:
+        if (g->mute_until < WKIM_MUTE_ALWAYS)
+            return wk_refuse(WKIM_EINVAL, "mute_until must be a Unix time, 0 (off) or -1 (always)");
+        r->mute_until = (uint64_t)wk_api_seconds(g->mute_until);
+        return group_put_uid(uids, "member", g->member);
+    case WKIM_GROUP_SETTINGS:
+        if ((uint32_t)g->who_adds > WKIM_GROUP_ADMINS)
+            return wk_refuse(WKIM_EINVAL, "who_adds must be all or admins");
+        if ((uint32_t)g->who_sends > WKIM_GROUP_ADMINS)
+            return wk_refuse(WKIM_EINVAL, "who_sends must be all or admins");
+        r->who_adds = (uint8_t)g->who_adds;
+        r->who_sends = (uint8_t)g->who_sends;
+        r->max_members = g->max_members;
+        return g->who_adds || g->who_sends || g->max_members
+                   ? WKIM_OK
+                   : wk_refuse(WKIM_EINVAL, "name who_adds, who_sends or max_members");
+    case WKIM_GROUP_DISBAND: return WKIM_OK;
+    default:
+        return wk_refuse(WKIM_EINVAL, "action is %d, not one of enum wkim_group_action", g->action);
+    }
+}
+
+/* ---- the calls ------------------------------------------------------------------------------- */
+
+struct identity {
+    uint8_t request[32];
+    char id[ID_BYTES];
+};
+
+/* The id is random, so that nobody can claim it in advance, but lies in the slot of the request,
+ * where a repeat looks for it.  r borrows from *out. */
+static int group_identify(wkim_node *n, struct im_group_change *r, struct identity *out,
+                          const wkim_group_request *g)
+{
+    uint8_t random[32] = { 0 }, next[32];
+    const wkim_slice seed = wk_slice(random, sizeof(random));
+    int rc = wk_api_check_given("request_id", g->request_id.p, g->request_id.n);
+
+    if (rc == WKIM_OK)
+        rc = wk_api_check_bytes("request_id", g->request_id.n, WKIM_REQUEST_ID_BYTES_MAX);
+    if (rc != WKIM_OK)
+        return rc;
+    if (g->channel_id.n)
+        return wk_refuse(WKIM_EINVAL, "channel_id of a new group is chosen by the server");
+    if (wk_clock_random(n->clock, random, sizeof(random)) != WKIM_OK)
+        return wk_refuse(WKIM_EIO, "the system gives no random numbers");
+    wk_hmac_sha256(out->request, r->actor.n ? r->actor : WK_LIT(WKIM_SYSTEM_UID),
+                   g->request_id.n ? &g->request_id : &seed, 1);
+    r->name = g->name;
+    r->request = wk_slice(out->request, IM_GROUP_DIGEST_BYTES);
+    r->content = wk_hash64(r->uids.p, r->uids.n, wk_hash64(r->name.p, r->name.n, 0));
+    r->key.id = wk_slice(out->id, ID_BYTES);
+    do {
+        wk_sha256(next, &seed, 1);
+        memcpy(random, next, sizeof(random));
+        wk_hex_lower(out->id, random, ID_BYTES / 2);
+    } while (wk_api_slot(n, r->key.id) != wk_api_slot(n, r->request));
+    return WKIM_OK;
+}
+
+int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queue *q, uint64_t tag)
+{
+    WK_REMOTE_WRITE(&request);
+    struct wk_buf uids = WK_BUF_INIT;
+    struct identity identity;
+    struct wk_api_target t;
+    wkim_group_request g;
+    int rc = WK_SIZED_IN(&g, request, "wkim_group_request");
+
+    if (rc == WKIM_OK)
+        rc = group_ready(n, g.login_uid);
+    if (rc != WKIM_OK)
+        return rc;
+    const bool creates = g.action == WKIM_GROUP_CREATE;
+    struct im_group_change r = { .key = { WKIM_CHANNEL_GROUP, g.channel_id },
+                                 .actor = g.login_uid,
+                                 .action = (uint8_t)g.action };
+    rc = group_take(&r, &uids, &g);
+    r.uids = wk_buf_slice(&uids);
+    if (rc == WKIM_OK && creates)
+        rc = group_identify(n, &r, &identity, &g);
+    if (rc == WKIM_OK)
+        rc = wk_api_target(&t, n, r.key.type, r.key.id, r.actor);
+    if (rc == WKIM_OK) {
+        im_group_change_encode(&t.request, &r);
+        t.request.oom |= uids.oom;
+        rc = wk_api_target_send(&t, creates ? IM_GROUP_CREATE : IM_GROUP_CHANGE, WK_REPLY_NONE,
+                                group_fill, q, tag);
+    }
+    wk_buf_fini(&uids);
+    return rc;
+}
+
+int wkim_group_get(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, wkim_queue *q,
+                   uint64_t tag)
+{
+    WK_REMOTE_READ(&login_uid, &channel_id);
+    struct wk_api_target t;
+    int rc = group_ready(n, login_uid);
+
+    if (rc == WKIM_OK)
+        rc = wk_api_target(&t, n, WKIM_CHANNEL_GROUP, channel_id, login_uid);
+    if (rc != WKIM_OK)
+        return rc;
+    im_group_user_encode(&t.request, &(struct im_group_user){ .key = t.key, .uid = login_uid });
+    wk_buf_fini(&t.id);
+    return wk_api_send(n, IM_GROUP_GET, t.slot, &t.request, WK_REPLY_NONE, group_fill, login_uid, q,
+                       tag);
+}

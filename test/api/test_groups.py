@@ -1,0 +1,197 @@
+"""Groups that their members manage.  Races, restarts, backups and exports are in test/consistency."""
+import json
+import time
+import unittest
+
+import client_api
+import server as srv
+import wkproto
+from access import data_source
+from client_api import Caller
+from receiver import Endpoint, Receiver
+from updates import User, edit, enable_hints
+
+SENT, NOT_A_MEMBER, MUTED = 1, 3, 25
+FORBIDDEN, NO_ACCESS = (403, "forbidden"), (403, "channel_not_accessible")
+
+
+class Groups(srv.Running, unittest.TestCase):
+    maxDiff = None
+
+    def start(self, **options):
+        self.server = client_api.serve(self, srv.merged({"clientApi": {"selfService": True}, "search": {"on": False}}, options))
+        self.ann, self.bob, self.cat, self.dan = (Caller(self.server, uid) for uid in ("ann", "bob", "cat", "dan"))
+
+    def create(self, *uids):
+        self.group = {"channel_id": self.ann.ok("/group/create", uids=uids)["channel_id"], "channel_type": 2}
+        return self.group
+
+    def backend(self, path, **body):
+        status, answer = self.server.post(path, {**self.group, **body})
+        self.assertEqual(status, 200, answer)
+        return answer
+
+    def connect(self, caller):
+        client = wkproto.login(self.server.tcp, caller.uid, flag=1, token=caller.token)
+        self.addCleanup(client.close)
+        enable_hints(client)
+        return client
+
+    def say(self, client):
+        return client.say(self.group["channel_id"], 2, b"hi")["reasonCode"]
+
+    def roles(self):
+        path = "/manager/v1/channel/members?limit=1000&channel_type=2&channel_id=" + self.group["channel_id"]
+        return {m["uid"]: m.get("role") for m in self.server.call("GET", path, port="manager")[1]["items"]}
+
+    def test_members_and_the_back_end_learn_of_each_change(self):
+        hook = Receiver()
+        self.addCleanup(hook.close)
+        self.start(webhook={"httpAddr": f"http://127.0.0.1:{hook.port}/hook"})
+        device = self.connect(self.bob)
+        g = self.create("bob", "bob", "ann")
+        for event in "conversation_updated", "group_updated":
+            self.assertEqual(json.loads(device.wait("EVENT", event=event)["data"]), g)
+        for rows in self.bob.ok("/conversation/list")["conversations"], self.bob.ok("/conversation/sync", msg_count=1):
+            self.assertEqual([row["channel_id"] for row in rows], [g["channel_id"]])
+        for path, body in (("add", {"uids": ["bob", "cat", 'd"n']}), ("member", {"member": "cat", "role": "admin"}),
+                           ("member", {"member": "bob", "mute_until": -1}), ("settings", {"who_adds": "all"}),
+                           ("remove", {"uids": ['d"n'], "ban": True}), ("leave", {})):
+            self.ann.ok("/group/" + path, **g, **body)
+            self.assertTrue(device.wait("EVENT", event="group_updated"), path)
+        self.assertEqual(self.cat.ok("/group/add", uids=['d"n', "bob"], **g), {"skipped": ['d"n']})
+        self.backend("/channel/subscriber_remove", subscribers=["cat"])
+        self.assertTrue(device.wait("EVENT", event="group_updated"))
+        self.bob.ok("/group/disband", **g)
+        self.assertTrue(device.wait("EVENT", event="conversation_updated"))
+        self.assertEqual(self.bob.ok("/conversation/list")["conversations"], [])
+        self.assertEqual(self.bob.refusal("/group/info", **g), NO_ACCESS)
+        srv.eventually(lambda: self.assertEqual(
+            [(e["action"], e["operator"], sorted(e["uids"]), e["owner"]) for _, body in hook.all("group.change") for e in body],
+            [("create", "ann", ["ann", "bob"], "ann"), ("add", "ann", ["cat", 'd"n'], "ann"), ("role", "ann", ["cat"], "ann"),
+             ("mute", "ann", ["bob"], "ann"), ("settings", "ann", [], "ann"), ("remove", "ann", ['d"n'], "ann"),
+             ("leave", "ann", ["ann"], "cat"), ("role", "", ["bob"], "bob"), ("disband", "bob", [], "")]))
+
+    def test_a_muted_member_reads_but_does_not_write(self):
+        self.start()
+        g = self.create("bob", "cat")
+        message = User(self.server, "bob", **g).send("before")
+        self.ann.ok("/group/settings", who_adds="all", **g)
+        self.ann.ok("/group/member", member="bob", mute_until=4_000_000_000_000, **g)
+        self.assertEqual(self.server.stop(), 0)
+        self.server.start()
+        device = self.connect(self.bob)
+        self.assertEqual(self.say(device), MUTED)
+        self.assertEqual(self.bob.ok("/group/info", **g)["mute_until"], 4_000_000_000)
+        self.assertEqual(len(self.bob.ok("/channel/messagesync", **g)["messages"]), 1)
+        self.assertEqual(self.bob.refusal("/message/update", **edit(message, "after"), **g), NO_ACCESS)
+        self.assertEqual(self.bob.refusal("/group/add", uids=["dan"], **g), FORBIDDEN)
+        self.bob.ok("/group/leave", **g)
+        self.assertEqual(self.say(device), NOT_A_MEMBER)
+        self.cat.ok("/group/add", uids=["bob"], **g)
+        self.assertEqual(self.say(device), MUTED)
+        self.ann.ok("/group/member", member="bob", mute_until=int(time.time()) + 1, **g)
+        srv.wait_for(lambda: self.say(device) == SENT)
+        self.ann.ok("/group/settings", who_sends="admins", **g)
+        self.assertEqual((self.say(device), self.say(self.connect(self.ann))), (MUTED, SENT))
+
+    def test_admins_recall_what_they_see_but_edit_nothing(self):
+        self.start(message={"revokeWindow": "1ms"})
+        g = self.create("bob")
+        hidden = User(self.server, "bob", **g).send("early")
+        self.ann.ok("/group/add", uids=["cat"], **g)
+        seen = User(self.server, "bob", **g).send("late")
+        self.assertEqual(self.cat.refusal("/message/revoke", message_id=seen, **g), (403, "not_author"))
+        self.ann.ok("/group/member", member="cat", role="admin", **g)
+        self.assertEqual(self.cat.refusal("/message/update", **edit(seen, "x"), **g), (403, "not_author"))
+        self.assertEqual(self.cat.refusal("/message/revoke", message_id=hidden, **g), (403, "not_author"))
+        self.cat.ok("/message/revoke", message_id=seen, **g)
+        self.assertEqual([m.get("revoker") for m in self.bob.ok("/channel/messagesync", **g)["messages"]], [None, "cat"])
+
+    def test_the_channel_routes_leave_one_owner(self):
+        self.start()
+        g = self.group = {"channel_id": "room", "channel_type": 2}
+        self.backend("/channel", subscribers=["ann", "bob"])
+        self.assertEqual(self.roles(), {"ann": None, "bob": None})
+        self.assertEqual(self.ann.refusal("/group/leave", **g), FORBIDDEN)
+        self.backend("/group/member", member="bob", role="owner")
+        self.backend("/channel/blacklist_add", uids=["ann", "bob"])
+        self.assertEqual(self.roles(), {"ann": "member", "bob": "owner"})
+        self.backend("/channel/blacklist_remove", uids=["ann"])
+        self.assertEqual(self.roles(), {"ann": "owner", "bob": "admin"})
+        many = [f"u{i:03}" for i in range(600)]     # more than one command
+        self.backend("/channel/subscriber_add", subscribers=many, reset=1)
+        self.assertEqual(self.roles(), dict.fromkeys(many, "member") | {"u000": "owner"})
+
+    def test_a_repeat_finds_the_same_group_and_is_free(self):
+        self.start(clients={"newChatsPerHour": 4})
+        request = {"uids": ["bob", "cat"], "request_id": "1"}
+        self.assertEqual(self.ann.refusal("/group/create", uids=list("abcd")), (413, "too_large"))
+        first = self.ann.ok("/group/create", **request)
+        self.assertEqual(self.ann.ok("/group/create", **request), first)
+        self.assertEqual(self.ann.refusal("/group/create", request_id="1"), (409, "idempotency_conflict"))
+        self.assertNotEqual(self.dan.ok("/group/create", **request, **first)["channel_id"], first["channel_id"])
+        self.ann.ok("/group/add", uids=["bob", "dan"], **first)
+        self.assertEqual(self.ann.refusal("/group/add", uids=["eve"], **first), (429, "budget_exceeded"))
+        self.assertGreater(int(self.ann.headers["Retry-After"]), 0)
+        self.start()    # the id does not follow from the request
+        self.assertNotEqual(self.ann.ok("/group/create", **request), first)
+
+    def test_people_decide_who_adds_them(self):
+        self.start()
+        self.bob.ok("/user/block", uids=["ann"])
+        for caller in self.cat, self.dan:
+            caller.ok("/user/privacy", who_may_write="known")
+        User(self.server, "dan", channel_id="ann", channel_type=1).send("hello")
+        self.group = self.ann.ok("/group/create", uids=["bob", "cat", "dan"])
+        self.assertEqual((self.group["skipped"], self.roles()), (["bob", "cat"], {"ann": "owner", "dan": "member"}))
+        self.assertEqual(self.ann.ok("/group/add", uids=["bob", "eve"], **self.group), {"skipped": ["bob"]})
+        self.backend("/channel/info", channel_id="ann", channel_type=1, send_ban=1)
+        self.assertEqual(self.ann.refusal("/group/create"), FORBIDDEN)
+
+    def test_the_name_passes_moderation(self):
+        verdict = {"allow": False}
+        hook = Endpoint(lambda *_: (200, {}, json.dumps(verdict).encode()))
+        self.addCleanup(hook.close)
+        self.start(webhook={"before_send": {"enabled": True, "http_addr": hook.url, "timeout": "20s"}})
+        self.assertEqual(self.ann.refusal("/group/create", name="rude"), (403, "moderation_refused"))
+        self.assertEqual(self.ann.ok("/conversation/list")["conversations"], [])
+        verdict["allow"] = True
+        g = self.ann.ok("/group/create", name="徒步 <b>", uids=["bob"])
+        self.assertEqual(self.bob.ok("/profiles", channels=[g])["channels"][0]["name"], "徒步 <b>")
+        self.assertIn("name", self.ann.call("/group/create", {"name": "x" * 101})[1]["msg"])
+
+    def test_limits_and_bad_requests(self):
+        self.start(storage={"sync": False})
+        g = self.create(*(long := [f"{i:03}" + "x" * 2031 for i in range(199)]))
+        for path, body, field in (("add", {}, "uids"), ("add", {"uids": ["a@b"]}, "uids"), ("add", {"uids": [" "]}, "uids"),
+                                  ("add", {"uids": ["____system"]}, "uids"), ("member", {"role": "admin"}, "member"),
+                                  ("member", {"member": "ann"}, "role"), ("member", {"member": "ann", "role": "king"}, "role"),
+                                  ("member", {"member": "ann", "mute_until": -2}, "mute_until"), ("settings", {}, "who_adds"),
+                                  ("settings", {"who_sends": ""}, "who_sends"), ("settings", {"max_members": 0}, "max_members"),
+                                  ("info", {"channel_type": 1}, "channel_type"), ("disband", {"channel_id": ""}, "channel_id"),
+                                  ("create", {"request_id": "x" * 999}, "request_id"), ("leave", {}, "login_uid"),
+                                  ("disband", {"login_uid": None}, "login_uid"), ("disband", {"uid": "bob"}, "login_uid")):
+            status, answer = self.server.post("/group/" + path, {**g, **body})
+            self.assertEqual((status, answer["code"], field in answer["msg"]), (400, "invalid_request", True), (body, answer))
+        self.assertEqual(self.ann.refusal("/group/member", member="ann", role="admin", **g), (409, "owner_required"))
+        self.assertEqual(self.ann.refusal("/group/member", member="bob", role="owner", **g), (404, "member_not_found"))
+        for part in range(4):
+            self.ann.ok("/group/add", uids=[f"u{part}-{i}" for i in range(200)], **g)
+        self.assertEqual(self.ann.refusal("/group/add", uids=["bob"], **g), (409, "group_full"))
+        self.assertEqual(self.ann.refusal("/group/settings", max_members=1001, **g), FORBIDDEN)
+        self.backend("/group/settings", max_members=1001)
+        self.ann.ok("/group/add", uids=["bob"], **g)
+        for uid in long[:127]:
+            self.ann.ok("/group/member", member=uid, mute_until=-1, **g)
+        self.assertEqual(self.ann.refusal("/group/member", member=long[127], mute_until=-1, **g), (409, "limit_reached"))
+        self.ann.ok("/group/remove", uids=long[:9], **g)
+        self.ann.ok("/group/member", member=long[127], mute_until=-1, **g)
+
+    def test_a_data_source_keeps_the_members(self):
+        self.start(datasource=data_source(self)[0])
+        self.assertEqual(self.ann.refusal("/group/create"), (404, "not_configured"))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,35 @@
+#include "commands.h"
+#include "im/group_requests.h"
+
+#define roll(n) commands_roll(c, n)
+
+static wkim_slice any_uid(struct commands *c)
+{
+    return wk_slice(&"u0u1u2u3u4"[2 * roll(5)], 2);
+}
+
+void commands_group_change(struct commands *c, struct wk_buf *out)
+{
+    struct im_group_change r = { .now_ms = c->now_ms };
+    uint8_t request[IM_GROUP_DIGEST_BYTES] = { (uint8_t)roll(4) };
+    struct wk_buf uids = WK_BUF_INIT;
+
+    r.key = (struct wk_channel_key){ WKIM_CHANNEL_GROUP, wk_slice(&"g0g1g2g3"[2 * roll(4)], 2) };
+    if (c->named.id.p)
+        r.key = c->named;
+    r.actor = roll(3) ? any_uid(c) : WK_LIT("");
+    r.action = (uint8_t)(roll(40) ? 1 + roll(WKIM_GROUP_SETTINGS) : WKIM_GROUP_DISBAND);
+    for (uint64_t n = 1 + roll(3); n; n--)
+        wk_buf_str(&uids, any_uid(c));
+    r.uids = r.admitted = wk_buf_slice(&uids);
+    r.request = wk_slice(request, sizeof(request));
+    r.role = (uint8_t)(1 + roll(3));
+    r.mute_until = roll(3) ? c->now_ms / 1000 + roll(100) : 0;
+    r.ban = !roll(10);
+    r.who_adds = (uint8_t)roll(3);
+    r.who_sends = (uint8_t)roll(3);
+    r.max_members = roll(4) ? 0 : (uint32_t)(3 + roll(9));
+    r.webhook = roll(2);
+    im_group_change_encode(out, &r);
+    wk_buf_fini(&uids);
+}

@@ -10,7 +10,7 @@
 #define ANSWER_S 15
 
 /* Sockets that listen everywhere are asked on this machine. */
-static int ask_url(const wkim_config *cfg, const char *path, char *out, size_t cap)
+int wk_ask_url(const wkim_config *cfg, const char *path, char *out, size_t cap)
 {
     static const char *const any[][2] = {
         {":", "127.0.0.1"}, {"*:", "127.0.0.1"}, {"0.0.0.0:", "127.0.0.1"}, {"[::]:", "[::1]"}};
@@ -94,7 +94,7 @@ int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, str
     FILE *f = open_memstream(&a->text, &a->n);
     if (e)
         (void)curl_easy_setopt(e, CURLOPT_TIMEOUT, a->seconds);
-    if (!e || !f || ask_url(cfg, path, url, sizeof(url)) != 0) {
+    if (!e || !f || wk_ask_url(cfg, path, url, sizeof(url)) != 0) {
         fprintf(stderr, "wkim-server: no memory, or httpAddr is empty\n");
     } else if (ask_fetch_with_tokens(e, url, cfg, body, f, &status, a->quiet) == 0) {
         rc = fflush(f) != 0 || status != 200;

@@ -1,4 +1,4 @@
-/* `wkim-server backup NAME` asks the server that runs; check-backup and restore need none. */
+/* `wkim-server backup NAME` asks the server that runs; so does `restore --online`. */
 #include "server.h"
 
 #include <errno.h>
@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include <wkim/remote.h>
 
 #define STREAM "/cluster/backup/stream"
 #define READ_S 600
@@ -224,12 +225,16 @@ static void backup_show_loading(void *user, const wkim_backup *b, int restoring)
                     (long long)b->bytes);
 }
 
-int wk_restore_command(const char *dir, const char *data_dir)
+int wk_restore_command(const struct wk_options *o, const char *data_dir, wkim_node *node)
 {
     wkim_backup b = WKIM_INIT(wkim_backup);
-    const char *command = data_dir ? "restore" : "check-backup";
+    const char *dir = o->word, *command = data_dir || node ? "restore" : "check-backup";
     const bool piped = strcmp(dir, "-") == 0;
     time_t began = time(NULL);
+    const wkim_restore_options how = {.size = sizeof(how), .dir = piped ? NULL : dir,
+                                      .fd = STDIN_FILENO, .data_dir = data_dir, .node = node,
+                                      .skip_seq = o->skip_seq ? strtoull(o->skip_seq, NULL, 10) : 0,
+                                      .progress = backup_show_loading, .user = &began};
     char when[40] = "";
     struct tm tm;
 
@@ -237,8 +242,8 @@ int wk_restore_command(const char *dir, const char *data_dir)
         fprintf(stderr, "%s: redirect standard input from a file or a pipe\n", command);
         return 1;
     }
-    if (wkim_backup_load(piped ? NULL : dir, STDIN_FILENO, data_dir, backup_show_loading, &began,
-                         &b) < 0) {
+    if (data_dir || node ? wkim_restore(&how, &b)
+                         : wkim_backup_load(how.dir, STDIN_FILENO, NULL, how.progress, &began, &b)) {
         fprintf(stderr, "%s: %s\n", command, wkim_last_error()->text);
         return 1;
     }
@@ -247,8 +252,35 @@ int wk_restore_command(const char *dir, const char *data_dir)
     if (gmtime_r(&seconds, &tm))
         (void)strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S UTC", &tm);
     printf("%s: %s has all %u slots as of %s\n", command,
-           data_dir ? data_dir : piped ? "the input" : dir, b.slots, when);
+           node ? "the cluster" : data_dir ? data_dir : piped ? "the input" : dir, b.slots, when);
     if (data_dir)
         printf("restore: start it as a node alone; empty nodes may then --join it\n");
+    if (node)
+        printf("restore: %.1f MiB in %lld s; the cluster serves clients\n",
+               (double)b.bytes / (1 << 20), (long long)(time(NULL) - began));
+    if (how.skip_seq)
+        printf("restore: every channel continues %s sequence numbers later\n", o->skip_seq);
+    else if (data_dir || node)
+        printf("restore: without --skip-seq, the numbers of lost messages are used again. Clients "
+               "that have cached those miss new messages until they drop their history\n");
     return 0;
+}
+
+int wk_restore_online(const wkim_config *cfg, const struct wk_options *o)
+{
+    char url[400];
+    const wkim_remote_options remote = {.size = sizeof(remote), .urls = url,
+                                        .token = wkim_config_get(cfg, "managerToken")};
+    wkim_node *node = NULL;
+    json_t *answer;
+    int rc = wk_ask(cfg, "/cluster/backup", NULL, &answer);
+
+    json_decref(answer);
+    if (rc != 0 || wk_ask_url(cfg, "", url, sizeof(url)) != 0)
+        return rc > 0 ? 1 : 2;
+    if (wkim_remote_new(&node, &remote) != WKIM_OK)
+        fprintf(stderr, "restore: %s\n", wkim_last_error()->text);
+    rc = node ? wk_restore_command(o, NULL, node) : 1;
+    wkim_node_free(node);
+    return rc;
 }

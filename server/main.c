@@ -65,7 +65,9 @@ static int main_data_command(const struct wk_options *o, const char *dir)
 
 static int main_restore(const struct server *s)
 {
-    const int rc = wk_restore_command(s->options->word, wkim_config_get(s->config, "dataDir"));
+    if (s->options->online)
+        return wk_restore_online(s->config, s->options);
+    const int rc = wk_restore_command(s->options, wkim_config_get(s->config, "dataDir"), NULL);
 
     if (rc == 0 && wkim_config_list(s->config, "cluster.initNodes", 0, NULL) > 1)
         fprintf(stderr, "warning: restore on this node only, and remove cluster.initNodes on every "
@@ -169,9 +171,9 @@ int main(int argc, char **argv)
     if (options.command == WK_COMMAND_HASH)
         return main_hash_password();
     if (options.command == WK_COMMAND_CHECK_BACKUP)
-        return wk_restore_command(options.word, NULL);
+        return wk_restore_command(&options, NULL, NULL);
     if (options.command == WK_COMMAND_RESTORE && options.data)
-        return wk_restore_command(options.word, options.data);
+        return wk_restore_command(&options, options.data, NULL);
     if (options.data &&
         (options.command == WK_COMMAND_CHECK_DATA || options.command == WK_COMMAND_REPAIR_DATA))
         return main_data_command(&options, options.data);

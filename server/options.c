@@ -19,6 +19,8 @@ enum option_id {
     O_FROM_V2,
     O_OUT,
     O_SINCE,
+    O_ONLINE,
+    O_SKIP_SEQ,
     O_DRY_RUN,
     O_FOLLOW,
     O_LOSSY,
@@ -55,6 +57,8 @@ static const struct {
     {"verbose", 'v', 0, O_VERBOSE, "           check-config: print every value"},
     {"timeout", 0, 1, O_TIMEOUT, "SECONDS    stop: wait this long before killing (30)"},
     {"data", 0, 1, O_DATA, "DIR        check-data, repair-data, restore, export: the dataDir"},
+    {"online", 0, 0, O_ONLINE, "           restore: into the running, empty cluster of this node"},
+    {"skip-seq", 0, 1, O_SKIP_SEQ, "N          restore: every channel continues N numbers later"},
     {"from-v2", 0, 1, O_FROM_V2, "DIR        import: data of a WuKongIM 2 node; once for each"},
     {"out", 0, 1, O_OUT, "DIR        export: the new bundle; init: where the files go"},
     {"since", 0, 1, O_SINCE, "WHEN       export: only messages since \"import\" or a Unix second"},
@@ -97,7 +101,7 @@ static const struct {
     {"check-backup DIR", WK_COMMAND_CHECK_BACKUP,
      "verify a backup: a folder, a file, or - for standard input; exit 1 if it is unusable"},
     {"restore DIR", WK_COMMAND_RESTORE,
-     "restore a backup (folder, file or -) into an empty dataDir"},
+     "restore a backup (folder, file or -) into an empty dataDir, or cluster (--online)"},
     {"check-config", WK_COMMAND_CHECK, "check the configuration; exit 78 if it is invalid"},
     {"hash-password", WK_COMMAND_HASH, "read a password and print its hash for auth.users"},
     {"check-data", WK_COMMAND_CHECK_DATA,
@@ -194,6 +198,11 @@ static int options_take_value(struct wk_options *o, enum option_id id, const cha
     case O_SINCE:
         o->since = value;
         return 0;
+    case O_SKIP_SEQ:
+        o->skip_seq = value;
+        return *value && !value[strspn(value, "0123456789")]
+                   ? 0
+                   : options_bad("--skip-seq needs a number, not", value);
     case O_TIMEOUT:
         seconds = strtol(value, &end, 10);
         if (end == value || (*end && strcmp(end, "s") != 0) || seconds < 0 || seconds > 86400)
@@ -223,6 +232,9 @@ static int options_take_switch(struct wk_options *o, enum option_id id, const ch
         return 0;
     case O_DRY_RUN:
         o->dry_run = on;
+        return 0;
+    case O_ONLINE:
+        o->online = on;
         return 0;
     case O_FOLLOW:
         o->follow = on;
@@ -325,7 +337,9 @@ static int options_check_command(const struct wk_options *o)
         const char *name;
         int given, taken;
     } all[] = {{"--dry-run", o->dry_run, imports || exports},
-               {"--data", o->data != NULL, on_folder},
+               {"--data", o->data != NULL, on_folder && !o->online},
+               {"--online", o->online, o->command == WK_COMMAND_RESTORE},
+               {"--skip-seq", o->skip_seq != NULL, o->command == WK_COMMAND_RESTORE},
                {"--from-v2", o->n_from_v2 > 0, imports},
                {"--follow", o->follow, imports},
                {"--lossy", o->lossy, imports || o->command == WK_COMMAND_REPAIR_DATA},

@@ -53,6 +53,8 @@ struct wk_options {
     const char *out, *since;                      /* export; NULL: not given */
     int dry_run, follow, lossy, merge;            /* import */
     int partial;                                  /* backup */
+    int online;                                   /* restore */
+    const char *skip_seq;                         /* restore: digits; NULL: not given */
     int ignore_missing, daemon, no_stdout, strict, verbose;
     int stop_timeout_s;
 };

@@ -55,11 +55,13 @@ struct wk_asked {
     size_t n;
 };
 int wk_ask_bytes(const wkim_config *cfg, const char *path, const char *body, struct wk_asked *a);
+int wk_ask_url(const wkim_config *cfg, const char *path, char *out, size_t cap); /* 0 or -1 */
 /* init.c: the exit code. */
 int wk_init_command(const struct wk_options *o);
-/* backup.c: exit codes.  data_dir NULL: the backup is only checked. */
+/* backup.c: exit codes.  Without data_dir and node, the backup is only checked. */
 int wk_backup_command(const wkim_config *cfg, const struct wk_options *o);
-int wk_restore_command(const char *dir, const char *data_dir);
+int wk_restore_command(const struct wk_options *o, const char *data_dir, wkim_node *node);
+int wk_restore_online(const wkim_config *cfg, const struct wk_options *o);
 
 /* signals.c */
 int wk_signals_start(struct server *s);

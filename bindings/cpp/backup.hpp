@@ -50,5 +50,14 @@ inline Result<wkim_backup_status> backup_status(const Caller &caller)
     return r ? Result<wkim_backup_status>(status) : r.error();
 }
 
+// Restores into options.data_dir, or into the running, empty cluster of options.node. Blocks.
+inline Result<wkim_backup> restore_with(wkim_restore_options options)
+{
+    wkim_backup found = WKIM_INIT(wkim_backup);
+    options.size = sizeof(options);
+    const Result<> r = check(wkim_restore(&options, &found));
+    return r ? Result<wkim_backup>(found) : r.error();
+}
+
 } // namespace wkim
 #endif

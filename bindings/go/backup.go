@@ -47,6 +47,26 @@ func Restore(ctx context.Context, dir, dataDir string) (Backup, error) {
 	}, dir, dataDir)
 }
 
+// RestoreSkipping is Restore, after which every channel continues skipSeq sequence numbers later.
+func RestoreSkipping(ctx context.Context, dir, dataDir string, skipSeq uint64) (Backup, error) {
+	return withBackup(ctx, func(c []*C.char, out *C.wkim_backup) C.wkim_error {
+		return C.native_restore(c[0], c[1], nil, C.uint64_t(skipSeq), out)
+	}, dir, dataDir)
+}
+
+// Restore restores the backup in dir into the node's running, empty cluster, where every channel continues
+// skipSeq sequence numbers later.  ErrExists: the cluster has data.  Once begun it runs to its end.
+func (n *Node) Restore(ctx context.Context, dir string, skipSeq uint64) (Backup, error) {
+	out := C.wkim_backup{size: C.sizeof_wkim_backup}
+	err := n.direct(ctx, func(c []*C.char) C.wkim_error {
+		return C.native_restore(c[0], nil, n.c, C.uint64_t(skipSeq), &out)
+	}, dir)
+	if err != nil {
+		return Backup{}, err
+	}
+	return readBackup(&out), nil
+}
+
 func withBackup(ctx context.Context, do func([]*C.char, *C.wkim_backup) C.wkim_error, paths ...string) (Backup, error) {
 	out := C.wkim_backup{size: C.sizeof_wkim_backup}
 	c, err := terminated(paths...)

@@ -273,6 +273,15 @@ static inline wkim_error native_backup_restore(const char *dir, const char *data
     return native_result(wkim_backup_restore(dir, data, out));
 }
 
+static inline wkim_error native_restore(const char *dir, const char *data, wkim_node *n,
+                                        uint64_t skip_seq, wkim_backup *out)
+{
+    const wkim_restore_options o = {
+        .size = sizeof(o), .dir = dir, .data_dir = data, .node = n, .skip_seq = skip_seq
+    };
+    return native_result(wkim_restore(&o, out));
+}
+
 static inline wkim_error native_channels(wkim_node *n, _GoString_ cursor, uint32_t limit,
                                          wkim_queue *q, uint64_t tag)
 {

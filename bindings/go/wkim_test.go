@@ -430,6 +430,9 @@ func TestABackupIsCheckedAndOverwritesNothing(t *testing.T) {
 	is(t, errorOf(node.Backup(ctx, dir)), wkim.ErrExists)
 	must(t, errorOf(wkim.Restore(ctx, dir, data)))
 	is(t, errorOf(wkim.Restore(ctx, dir, data)), wkim.ErrExists)
+	must(t, errorOf(wkim.RestoreSkipping(ctx, dir, data+"2", 10)))
+	restored, err := node.Restore(ctx, dir, 10)
+	same(t, []any{restored, err}, []any{made, nil})
 }
 
 func TestAStartEndsWithItsContext(t *testing.T) {

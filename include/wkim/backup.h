@@ -91,6 +91,26 @@ typedef void (*wkim_backup_progress_fn)(void *user, const wkim_backup *so_far, i
 WKIM_API int wkim_backup_load(const char *dir, int fd, const char *data_dir,
                               wkim_backup_progress_fn progress, void *user, wkim_backup *out);
 
+/* Set either data_dir or node. */
+typedef struct wkim_restore_options {
+    size_t size;
+    const char *dir; /* the backup; NULL: it is read from fd */
+    int64_t fd;
+    const char *data_dir;
+    wkim_node *node; /* a started or remote node of an empty cluster with the backup's slot count */
+    /* Every channel continues so many sequence numbers later, so that clients which have cached
+     * lost messages still get new ones.  At most 1,000,000,000 over all restores. */
+    uint64_t skip_seq;
+    wkim_backup_progress_fn progress; /* may be NULL */
+    void *user;
+} wkim_restore_options;
+/* Restores into a data directory as wkim_backup_load does, or into a running cluster.  Until that
+ * is whole, its calls fail with WKIM_EAGAIN; repeat an interrupted restore through any node.
+ *   WKIM_EEXIST     the cluster has data
+ *   WKIM_ECONFIG    it has another slot count
+ *   WKIM_ECONFLICT  a later restore has taken over */
+WKIM_API int wkim_restore(const wkim_restore_options *options, wkim_backup *out);
+
 #ifdef __cplusplus
 }
 #endif

@@ -8,6 +8,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "backup/restore.h"
 #include "base/cursor.h"
 #include "base/folder.h"
 #include "base/mem.h"
@@ -30,6 +31,10 @@ struct restore {
     struct wk_backup_head newest; /* of all files, slot by slot; the time of the oldest */
     uint64_t bytes;
     struct wk_txn *txn;           /* NULL: nothing is written */
+    const struct wk_backup_sink *sink;
+    bool sinks;                   /* this pass gives its rows to the sink */
+    uint64_t skip_seq;
+    struct im_restore_state state; /* the backup's index_offset and skip */
     bool written[WK_SLOT_COUNT_MAX];
 };
 
@@ -87,9 +92,38 @@ static int restore_compare_head(struct restore *r)
     return WKIM_OK;
 }
 
+static bool restore_writes(const struct restore *r)
+{
+    return r->txn || r->sinks;
+}
+
+static int restore_check_skip(const struct restore *r)
+{
+    if (r->state.skip <= IM_SKIP_MAX && r->skip_seq <= IM_SKIP_MAX - r->state.skip)
+        return WKIM_OK;
+    return wk_fail(r->err, WKIM_EINVAL, "skip_seq: all restores together may skip %u numbers",
+                   IM_SKIP_MAX);
+}
+
+static int restore_note_state(struct restore *r, uint8_t column, wkim_slice rows)
+{
+    struct im_restore_state s;
+    const int found = im_restored_find(column, rows, &s);
+
+    if (found <= 0)
+        return found ? wk_backup_file_damaged(&r->file, r->err) : WKIM_OK;
+    if (s.phase == IM_RESTORE_LOADING)
+        return wk_fail(r->err, WKIM_ECORRUPT, "%s was made during a restore", r->file.path);
+    if (s.index_offset > r->state.index_offset)
+        r->state.index_offset = s.index_offset;
+    if (s.skip > r->state.skip)
+        r->state.skip = s.skip;
+    return restore_check_skip(r);
+}
+
 static bool restore_takes(const struct restore *r, uint32_t slot)
 {
-    return r->txn && slot < r->newest.slot_count && !r->written[slot] &&
+    return restore_writes(r) && slot < r->newest.slot_count && !r->written[slot] &&
            r->file.head.applied[slot].index == r->newest.applied[slot].index;
 }
 
@@ -104,22 +138,30 @@ static int restore_rows(struct restore *r)
     const wkim_backup so_far = { sizeof(so_far), r->newest.unix_ms, r->bytes + r->file.bytes, slot,
                                  r->newest.slot_count };
     if (r->progress)
-        r->progress(r->user, &so_far, r->txn != NULL);
-    if (!restore_takes(r, slot))
-        return WKIM_OK;
-    const int rc = wk_part_write(r->txn, slot, &nothing, wk_slice(NULL, 0), wk_cursor_rest(&c));
+        r->progress(r->user, &so_far, restore_writes(r));
+    const wkim_slice rows = wk_cursor_rest(&c);
+    int rc = restore_note_state(r, nothing.column, rows);
+    if (rc != WKIM_OK || !restore_takes(r, slot))
+        return rc;
+    rc = r->sinks ? r->sink->rows(r->sink->user, slot, nothing.column, rows)
+                  : wk_part_write(r->txn, slot, &nothing, wk_slice(NULL, 0), rows);
     if (rc == WKIM_EPROTO)
         return wk_backup_file_damaged(&r->file, r->err);
-    return rc == WKIM_OK ? wk_txn_commit(r->txn, r->err) : rc;
+    return rc == WKIM_OK && r->txn ? wk_txn_commit(r->txn, r->err) : rc;
 }
 
 /* Reads the rest of r->file and closes it.  rc: the result of opening it. */
 static int restore_file(struct restore *r, int rc)
 {
     struct wk_backup_file *f = &r->file;
+    const bool first = r->newest.slot_count == 0;
 
-    if (rc == WKIM_OK && (!r->txn || r->from == FROM_STREAM))
+    if (rc == WKIM_OK && (!restore_writes(r) || r->from == FROM_STREAM))
         rc = restore_compare_head(r);
+    if (rc == WKIM_OK && first && r->sinks) /* a stream that lacks slots is only read */
+        r->sinks = wk_backup_head_slots(&r->newest) == r->newest.slot_count;
+    if (rc == WKIM_OK && first && r->sink)
+        rc = (r->sinks ? r->sink->begin : r->sink->check)(r->sink->user, &r->newest);
     if (rc == WKIM_OK && r->skim && !wk_backup_file_has_end(f))
         rc = wk_backup_file_damaged(f, r->err);
     while (rc == WKIM_OK && !r->skim && (rc = wk_backup_file_read(f, r->err)) == WKIM_OK &&
@@ -179,7 +221,7 @@ static int restore_pass(struct restore *r)
     if (rc == WKIM_OK && r->newest.slot_count == 0)
         return wk_fail(r->err, WKIM_ENOTFOUND, "there is no backup in %s", r->dir);
     for (uint32_t i = 0; rc == WKIM_OK && i < r->newest.slot_count; i++) {
-        if (r->txn ? !r->written[i] : r->newest.applied[i].index == 0)
+        if (restore_writes(r) ? !r->written[i] : r->newest.applied[i].index == 0)
             rc = wk_fail(r->err, WKIM_ENOTFOUND,
                          "the backup lacks slot %u: put files of more nodes into %s", i,
                          r->from == FROM_FOLDER ? r->dir : "one folder with it");
@@ -273,6 +315,9 @@ static int restore_store(struct restore *r, const char *path)
         rc = wk_txn_new(&r->txn, store);
     if (rc == WKIM_OK)
         rc = restore_pass(r);
+    r->state.skip += r->skip_seq;
+    if (r->skip_seq && r->newest.level < WK_LEVEL_4)
+        r->newest.level = WK_LEVEL_4;
     if (rc == WKIM_OK)
         rc = wk_store_raise_level(store, r->newest.level, r->err);
     if (rc == WKIM_OK && r->newest.level >= WK_LEVEL_2)
@@ -281,6 +326,8 @@ static int restore_store(struct restore *r, const char *path)
         for (uint32_t i = 0; i < r->newest.slot_count; i++) {
             wk_slot_store_alone(r->txn, i, &r->newest.applied[i]);
             im_forget_nodes(r->txn, i);
+            if (r->newest.level >= WK_LEVEL_4)
+                im_restored_put(r->txn, i, &r->state);
         }
         const uint8_t replicas = (uint8_t)r->newest.replicas;
         if (replicas)
@@ -394,9 +441,22 @@ static int restore_open(struct restore *r)
     return WKIM_OK;
 }
 
-int wkim_backup_load(const char *dir, int fd, const char *data_dir,
-                     wkim_backup_progress_fn progress, void *user, wkim_backup *out)
+static int restore_into_sink(struct restore *r)
 {
+    int rc = r->from == FROM_STREAM ? WKIM_OK : r->sink->begin(r->sink->user, &r->newest);
+
+    r->sinks = true;
+    if (rc == WKIM_OK)
+        rc = restore_pass(r);
+    r->state.skip += r->skip_seq;
+    return rc == WKIM_OK ? r->sink->end(r->sink->user, &r->newest, &r->state) : rc;
+}
+
+int wk_backup_read(const wkim_restore_options *o, const struct wk_backup_sink *sink,
+                   wkim_backup *out)
+{
+    const char *dir = o->dir, *data_dir = o->data_dir;
+    const int fd = dir || o->fd < 0 || o->fd > INT_MAX ? -1 : (int)o->fd;
     wkim_backup found = WKIM_INIT(wkim_backup);
     int rc = out ? WK_SIZED_OUT(out, &found, "wkim_backup") : WKIM_OK; /* before anything is done */
 
@@ -412,20 +472,34 @@ int wkim_backup_load(const char *dir, int fd, const char *data_dir,
     r->dir = dir ? dir : "the input";
     r->from = FROM_STREAM;
     r->fd = fd;
-    r->progress = progress;
-    r->user = user;
+    r->progress = o->progress;
+    r->user = o->user;
+    r->sink = sink;
+    r->skip_seq = o->skip_seq;
     r->err = wk_error_begin();
-    if (dir)
+    rc = restore_check_skip(r);
+    if (rc == WKIM_OK && dir)
         rc = restore_open(r);
-    if (rc == WKIM_OK && (!data_dir || r->from != FROM_STREAM))
+    if (rc == WKIM_OK && (!(data_dir || sink) || r->from != FROM_STREAM))
         rc = restore_pass(r);
     if (rc == WKIM_OK && data_dir)
         rc = restore_into(r, data_dir);
+    if (rc == WKIM_OK && sink)
+        rc = restore_into_sink(r);
     if (dir && r->fd >= 0)
         close(r->fd);
     found = restore_found(r);
     wk_free(r);
     return (int)wk_error_end(rc == WKIM_OK && out ? WK_SIZED_OUT(out, &found, "wkim_backup") : rc);
+}
+
+int wkim_backup_load(const char *dir, int fd, const char *data_dir,
+                     wkim_backup_progress_fn progress, void *user, wkim_backup *out)
+{
+    const wkim_restore_options o = { .dir = dir, .fd = fd, .data_dir = data_dir,
+                                     .progress = progress, .user = user };
+
+    return wk_backup_read(&o, NULL, out);
 }
 
 int wkim_backup_check(const char *dir, wkim_backup *out)

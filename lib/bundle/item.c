@@ -27,7 +27,7 @@ enum form {
 #define RESPONSES (K(REACTION) | K(RECEIPT))
 #define IN_CHANNEL \
     (K(CHANNEL) | K(MEMBER) | K(LOG) | MESSAGES | K(CONVERSATION) | K(CHANNEL_STATE) | \
-     K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES | K(GROUP))
+     K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES | K(GROUP) | K(SKIPPED))
 #define OF_SOMEBODY \
     (K(USER) | K(DEVICE) | K(MEMBER) | K(CONVERSATION) | K(SYSTEM_UID) | K(PLUGIN_USER) | \
      K(SENT) | USER_ROWS | K(REVOCATION) | K(ERASURE) | RESPONSES | K(PUSH_DEVICE))
@@ -58,7 +58,8 @@ static const struct field {
     FIELD("send_ban", K(CHANNEL), BOOL, send_ban),
     FIELD("allow_stranger", K(CHANNEL), BOOL, allow_stranger),
     FIELD("last_seq", K(LOG), U64, last_seq),
-    FIELD("seq", MESSAGES | K(DELETED) | K(SENT) | RESPONSES, U64, seq),
+    FIELD("seq", MESSAGES | K(SKIPPED) | K(DELETED) | K(SENT) | RESPONSES, U64, seq),
+    FIELD("count", K(SKIPPED), U64, skipped),
     FIELD("message_id", MESSAGES, ID, message_id),
     FIELD("from_uid", MESSAGES, TEXT, from_uid),
     FIELD("term", MESSAGES, U64, term),
@@ -130,7 +131,7 @@ static const char *const names[WK_ITEM_KINDS] = {
     "user",         "device",     "channel", "member",      "log",  "message", "orphan",
     "conversation", "system_uid", "plugin",  "plugin_user", "event", "channel_state",
     "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left",
-    "record", "revocation", "reaction", "receipt", "erasure", "push_device", "group"
+    "record", "revocation", "reaction", "receipt", "erasure", "push_device", "group", "skipped"
 };
 /* By enum wk_list_kind. */
 static const char *const lists[] = { "", "subscriber", "allow", "deny", "source" };

@@ -33,6 +33,7 @@ enum wk_item_kind {
     WK_ITEM_ERASURE,       /* uid: its erasure had not finished */
     WK_ITEM_PUSH_DEVICE,   /* a push registration, made at created_ms */
     WK_ITEM_GROUP,         /* channel, value: its settings, roles and mutes; after its members */
+    WK_ITEM_SKIPPED,       /* channel, seq, skipped; with seq 0, what every channel has to skip */
     WK_ITEM_KINDS
 };
 
@@ -60,6 +61,7 @@ struct wk_item {
     uint64_t first_seq, join_seq, unread_shift, member_id, members_version, subscribers;
     uint64_t after_seq;    /* of a log: the last message that was too old for this export */
     uint64_t keep_age_s, keep_messages, keep_bytes;
+    uint64_t skipped;      /* how many sequence numbers */
     int64_t message_id;
     uint64_t channel_hash, device_flag;
     uint64_t seq, last_seq, term, read_seq, deleted_seq;

@@ -202,8 +202,12 @@ static int apply_range(struct wk_slot *s, struct wk_txn *txn)
     int rc = s->state ? WKIM_OK : m->open(m->user, s);
 
     s->apply_pending = s->pending.next;
-    for (uint64_t i = s->apply_from; rc == WKIM_OK && i <= s->round_to; i++)
+    for (uint64_t i = s->apply_from; rc == WKIM_OK && i <= s->round_to; i++) {
+        s->ends_round = false;
         rc = apply_entry(s, txn, i);
+        if (s->ends_round)
+            s->round_to = i;
+    }
     if (rc != WKIM_OK || s->round_to < s->apply_from)
         return rc;
     m->batch_end(m->user, s, txn);

@@ -439,6 +439,8 @@ uint32_t wk_slot_id(const struct wk_slot *s);
  * one before the round.  @shard */
 uint64_t wk_slot_mark(const struct wk_slot *s);
 void wk_slot_set_mark(struct wk_slot *s, uint64_t mark);
+/* In apply(): later entries wait until this one is in the store and round_end() has come. */
+void wk_slot_end_round(struct wk_slot *s);
 uint64_t wk_slot_mark_age_us(const struct wk_slot *s); /* it was set at least so long ago */
 uint64_t wk_slot_term(const struct wk_slot *s); /* in which this node leads it; 0: not.  @shard */
 struct wk_shard *wk_slot_shard(const struct wk_slot *s);

@@ -128,6 +128,7 @@ struct wk_slot {
     bool follows;               /* apply_link was put into to_follow, and it is not applied yet */
     /* The round under way. */
     struct wk_list *apply_pending; /* next of pending */
+    bool ends_round;               /* the entry that is being applied */
     uint64_t round_to;             /* 0: nothing can be applied */
     uint64_t round_term;           /* applied_term before it */
     int round_rc;

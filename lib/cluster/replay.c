@@ -98,10 +98,12 @@ static int replay_entry(const struct replay *r)
     struct wk_blob *entry;
     int rc = replay_read(r, r->index, &entry);
 
+    r->slot->ends_round = false;
     if (entry)
         rc = replay_commands(r, wk_blob_slice(entry));
     wk_blob_unref(entry);
-    if (rc != WKIM_OK || (r->index < r->last && wk_txn_bytes(r->txn) < ROUND_BYTES))
+    if (rc != WKIM_OK ||
+        (r->index < r->last && !r->slot->ends_round && wk_txn_bytes(r->txn) < ROUND_BYTES))
         return rc;
     m->batch_end(m->user, r->slot, r->txn);
     rc = wk_txn_commit(r->txn, NULL);

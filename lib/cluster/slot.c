@@ -265,6 +265,11 @@ void wk_slot_set_mark(struct wk_slot *s, uint64_t mark)
     s->mark = mark;
 }
 
+void wk_slot_end_round(struct wk_slot *s)
+{
+    s->ends_round = true;
+}
+
 struct wk_shard *wk_slot_shard(const struct wk_slot *s)
 {
     return s->shard;

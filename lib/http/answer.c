@@ -6,6 +6,7 @@
 #include "http/route.h"
 #include "http/text.h"
 #include "base/logger.h"
+#include "node/restore.h"
 
 #include <string.h>
 #include <time.h>
@@ -364,6 +365,8 @@ void wk_answer_code(struct wk_req *r, int code, const char *detail)
         wk_answer_problem(r, 504, WK_JSON_TYPE, "request timeout", detail);
     else if (code == WKIM_EUNKNOWN)
         wk_answer_problem(r, 504, WK_JSON_TYPE, "unknown", text);
+    else if (code == WKIM_EAGAIN && wk_node_is_restoring(wk_req_node(r)))
+        wk_answer_problem(r, 503, WK_JSON_TYPE, "the cluster is being restored", NULL);
     else if (wkim_err_retryable(code) || code == WKIM_ESTOPPED || code == WKIM_EIO)
         wk_answer_problem(r, 503, WK_JSON_TYPE, text, NULL);
     else if (code == WKIM_ETOOBIG)

@@ -15,6 +15,7 @@
 #include "node/cluster.h"
 #include "node/node.h"
 #include "node/ready.h"
+#include "node/restore.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -140,7 +141,8 @@ const char *wk_http_unready(struct wk_http *h)
 
 int wk_req_ready(const struct wk_req *r)
 {
-    return wkim_node_ready(wk_req_node(r)) && atomic_load(&r->thread->http->serving);
+    return wkim_node_ready(wk_req_node(r)) && atomic_load(&r->thread->http->serving) &&
+           !wk_node_is_restoring(wk_req_node(r));
 }
 
 wkim_queue *wk_req_queue(const struct wk_req *r)

@@ -27,6 +27,7 @@
 #include "im/im.h"
 #include "im/had.h"
 #include "im/members.h"
+#include "im/restored.h"
 #include "quota/bucket.h"
 #include "quota/rates.h"
 
@@ -80,6 +81,7 @@ struct im_channel {
     struct wk_buf sent_uid;      /* sender of the newest numbers whose row is not written yet */
     uint64_t sent_seq;
     struct wk_list sent_link;    /* im_slot.sent, exactly while sent_uid counts */
+    uint32_t skipped;            /* at least so many sequence numbers (skipped.h) */
     uint32_t spared;             /* times by im_channel_trim, since it was last used */
     uint32_t paid_until_s;       /* monotonic; its first message is charged (new_chat.c) */
     bool list_unpaid;            /* a loader has read the subscribers for a visitor */
@@ -228,6 +230,7 @@ struct im_slot {
     bool status_scan;          /* connections of an earlier leader are still to be told of */
     struct im_events *events;
     struct im_changes changes;
+    struct im_restored restored;
     struct im_summaries {
         uint64_t epoch;         /* channel/summary.c; 0: the slot has none */
         struct wk_list waiting; /* background requests that need a job (history/summaries.c) */
@@ -326,6 +329,9 @@ struct im {
     _Atomic uint64_t over_budget[WK_BUDGETS];
     _Atomic bool budgets_logged;
     struct wk_rates typists[WK_UID_CLASSES]; /* message/typing.c */
+    _Atomic uint64_t restore_serial; /* of the newest known restore state, << 1 | closed */
+    _Atomic uint64_t restore_epoch, restore_bytes;
+    struct im_restore_news *restore_news; /* import/restore_news.c; may be NULL */
     _Atomic bool keep_stopped;
     _Atomic uint64_t keep_epoch, keep_unflushed; /* erased since the store was flushed for it */
     struct im_system *system;     /* user/system.c; NULL without other nodes */
@@ -435,6 +441,7 @@ enum im_round_kind {
     IM_ROUND_EFFECTS,
     IM_ROUND_TOMBSTONE,
     IM_ROUND_MENTIONS,
+    IM_ROUND_SKIPPED,
     IM_ROUND_PUSH,
     IM_ROUND_PUSH_OWNER,
     IM_ROUND_CONVERSATION,

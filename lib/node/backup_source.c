@@ -1,5 +1,6 @@
 #include "node/backup_source.h"
 #include "base/thread.h"
+#include "im/restored.h"
 #include "node/data.h"
 #include "store/level.h"
 
@@ -77,13 +78,19 @@ static int source_take(struct wk_snapshots *s, const struct wk_snapshot_request 
     for (uint32_t i = 0; i < wk_cluster_slot_count(s->node->cluster); i++) {
         struct wk_snapshot_slot slot = { 0 };
         struct wk_row_applied at;
+        struct im_restore_state restored = { .index_offset = 0 };
         int found = wk_slot_stored(snapshot->cut, i, &at);
 
+        if (found == WKIM_OK)
+            found = im_restored_get(snapshot->cut, i, &restored);
         if (found == WKIM_OK) {
             slot = (struct wk_snapshot_slot){
                 .index = at.index, .term = at.term, .mark = at.mark, .first_effect = UINT64_MAX
             };
             found = wk_outbox_scan(store, i, 0, source_first_effect, &slot.first_effect);
+            slot.first_effect = slot.first_effect > restored.index_offset
+                                    ? slot.first_effect - restored.index_offset
+                                    : 0;
         }
         if (found < 0 && found != WKIM_ENOTFOUND)
             return found;

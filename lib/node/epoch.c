@@ -1,5 +1,6 @@
 #include "node/epoch.h"
 
+#include "im/restored.h"
 #include "node/node.h"
 #include "node/reply.h"
 
@@ -30,7 +31,9 @@ int wk_node_epoch_get(wkim_node *n, uint64_t start, wkim_queue *q, uint64_t tag)
 uint64_t wk_node_epoch_now(const wkim_node *n, uint64_t read)
 {
     const uint64_t imported = atomic_load(&n->imported_epoch);
+    const uint64_t restored = im_restored_epoch(n->im);
 
+    read = restored > read ? restored : read;
     return imported > read ? imported : read;
 }
 

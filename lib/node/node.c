@@ -1,5 +1,6 @@
 /* Building, starting and stopping a node. */
 #include "node/node.h"
+#include "im/restored.h"
 #include "node/cluster.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -411,6 +412,7 @@ static int node_start(wkim_node *n, wkim_error *err)
     if (rc == WKIM_OK)
         rc = node_make_cluster(n, err);
     if (rc == WKIM_OK) {
+        im_restore_note_stored(n->im);
         wk_node_events_start(n);
         rc = wk_node_hook_start(n, err);
     }

@@ -5,6 +5,7 @@
 #include "node/cluster.h"
 #include "node/links.h"
 #include "node/node.h"
+#include "node/restore.h"
 
 #define ELECTION_MS 60000 /* a slot that has had no leader for longer is not just starting */
 #define BEHIND_ENTRIES 256
@@ -105,6 +106,8 @@ const char *wk_node_unready(wkim_node *n)
 
     if (atomic_load(&n->stopping))
         return "is stopping";
+    if (wk_node_is_restoring(n))
+        return "is being restored";
     if (!n->control)
         return wkim_node_ready(n) ? NULL : "can serve no slot";
     if (atomic_load(&n->caught_up) && wkim_node_ready(n))

@@ -1,6 +1,11 @@
 #include "remote/interface.h"
 
+#include "node/restore.h"
+
 /* clang-format off */
+/* Not public itself: wkim_restore makes these calls. */
+#define RESTORE_CALL \
+    WK_CALL(wk_restore_call, VALUE(uint32_t, 0) VALUE(uint16_t, 1) VALUE(wkim_slice, 2))
 /* NOLINTBEGIN(bugprone-macro-parentheses): the arguments are types and initializer lists. */
 #define PLAIN(name, kind) \
     __attribute__((unused)) static const struct wk_wire_type *wk_type_##name(void) \
@@ -31,6 +36,7 @@ PLAIN(wkim_slice, WK_WIRE_SLICE)
 #define WK_PART(name, type, how) \
     static const void *get_##name(const wkim_reply *r, size_t i, wkim_slice *slice) \
     { (void)slice; return GET_##how(name); }
+RESTORE_CALL
 #include "remote/interface.def"
 #undef VALUE
 #undef POINTER
@@ -66,6 +72,7 @@ WK_STRUCT(wk_result, 0, VALUE(int32_t, code) VALUE(int32_t, reason) VALUE(wkim_s
                (const struct wk_wire_field[]){ arguments { 0 } } }, invoke_##name },
 #define WK_PART(...)
 static const struct wk_function functions[] = {
+    RESTORE_CALL
 #include "remote/interface.def"
 };
 

@@ -9,3 +9,9 @@ cluster perf asan ubsan tsan: $(B)/test/fault/slow_disk.so
 slow-failover: server $(B)/test/fault/slow_disk.so ## a leader is killed on slow disks, with no further elections (idle machine)
 	$(call install_deps,$(DEPS_TEST))
 	@sh test/suites.sh "WKIM_STABLE_LEADERS=1 sh test/network.sh python3 test/cluster/cluster.py test_slow_disk.Failover"
+
+.PHONY: restore-large
+restore-large: server load mirror app-packages ## seven nodes restored onto five small disks; memory and rate (root)
+	$(call install_deps,$(DEPS_TEST) postgresql)
+	@sh test/sdk/npm.sh
+	@sh test/suites.sh "sh test/network.sh python3 test/cluster/cluster.py restore_large"

@@ -37,6 +37,7 @@ class Levels(Case):
             shutil.copytree(each.root / "data/backups/parts", self.folder, dirs_exist_ok=True)
         for program in (self.old.server, NEW):
             self.assertIn("all 6 slots", command(program, self.node(), "restore", self.folder))
+        self.assertIn("all 6 slots", command(NEW, start(NEW, self.node()), "restore", self.folder, "--online"))
 
         for each in others:
             start(NEW, each)

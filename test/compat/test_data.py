@@ -105,6 +105,12 @@ class Copies(Case):
             self.assertEqual(status(start(reader, node))["level"], self.old.level)
             verify()
 
+    def test_a_backup_of_the_old_release_restores_online(self):
+        node = start(self.old.server, self.node())
+        folder, verify = self.backup(self.old.server, node)
+        command(NEW, start(NEW, node), "restore", folder, "--online")
+        verify()
+
     def test_a_backup_of_the_new_level_needs_the_new_release(self):
         node = self.node()
         folder, verify = self.backup(NEW, node)

@@ -28,6 +28,8 @@ static void apply(uint16_t op, wkim_slice body)
     WK_ASSERT(a.code <= 0);
     WK_ASSERT(rp_commit(&one_by_one) == WKIM_OK);
     WK_ASSERT(rp_apply(&at_once, op, body, NULL) == WKIM_OK);
+    if (op == IM_RESTORE_SET) /* it ends the round of a real slot */
+        WK_ASSERT(rp_commit(&at_once) == WKIM_OK);
 }
 
 static void drawn(wkim_slice choices)

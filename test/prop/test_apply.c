@@ -82,7 +82,7 @@ static void apply_everywhere(struct run *x, uint16_t op, wkim_slice body)
         const int rc = rp_apply(&x->r[i], op, body, i == 1 ? NULL : &a[i]);
         if (rc != WKIM_OK)
             fail_msg("%s of %zu bytes: %s", im_op_name(op), body.n, wkim_err_name(rc));
-        if (x->r[i].round == x->round_end[i])
+        if (x->r[i].round == x->round_end[i] || op == IM_RESTORE_SET) /* as in a real slot */
             end_round(x, i);
     }
     assert_memory_equal(&a[0], &a[2], sizeof(a[0]));

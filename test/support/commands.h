@@ -27,4 +27,5 @@ bool commands_has(uint16_t op); /* it is among those that are drawn */
 /* One after the other: every operation with ids of every length around the limits, with every end
  * an id can have, in every type of channel.  0: those were all. */
 uint16_t commands_next_edge(struct commands *c, uint64_t *at, struct wk_buf *body);
+void commands_write_restore(struct commands *c, struct wk_buf *out); /* of IM_RESTORE_SET */
 #endif

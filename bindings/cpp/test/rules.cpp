@@ -29,6 +29,7 @@ static void errors_are_values_or_exceptions(Node &node)
     CHECK(says(Node::start({.data_dir = "data"}).error(), WKIM_EBUSY, "in use"));
     CHECK(says(Node::start({"x", {{"connIdleTime", "soon"}}}).error(), WKIM_ECONFIG, "soon"));
     CHECK(node.listen("gopher://x").error().code == WKIM_EINVAL);
+    CHECK(says(restore_with({}).error(), WKIM_EINVAL, "data_dir"));
     CHECK(restore("nothing", "x").error().code == WKIM_ENOTFOUND);
     const std::string cut("a\0b", 3);
     CHECK(says(node.backup(cut).result().error(), WKIM_EINVAL, "NUL"));

@@ -7,7 +7,7 @@ from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, C
 from ._abi import BackupStatus, ConversationSettings, MUTE_ALWAYS, PushDevice, UnreadTotal, File
 from ._abi import Err as ErrorCode
 from ._admit import EditOffer, Replace, Verdict
-from ._backup import check_backup, restore
+from ._backup import check_backup, restore, restore_online
 from ._batch import Outgoing
 from ._hooks import DataSource, HookMessage, Offline, Push, PushTarget
 from ._ids import file_prefix, is_valid_channel_id, is_valid_uid
@@ -30,7 +30,8 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "StoreConversation", "StoreInfo", "StoreMember", "StreamWriter", "Trace", "TraceReceiver", "TraceReceivers",
            "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
            "File", "file_prefix",
-           "is_valid_uid", "restore", "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
+           "is_valid_uid", "restore", "restore_online",
+           "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
            "CatchUpPage", "Change", "ChangeKind",
            "ConversationSettings", "MUTE_ALWAYS", "Push", "PushDevice", "PushRegistry", "PushTarget", "UnreadTotal",
            "BackupStatus", "RemoteNode"]

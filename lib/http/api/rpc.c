@@ -70,7 +70,7 @@ static const struct query {
 
 /* The other routes show these to operators only. */
 static const char *const for_operators[] = { "wkim_node_cluster", "wkim_node_metrics", "wkim_users",
-                                             "wkim_channels" };
+                                             "wkim_channels", "wk_restore_call" };
 
 static void rpc_free(void *state)
 {
@@ -211,7 +211,9 @@ void wk_api_rpc(struct wk_req *r)
     }
     struct rpc *s = wk_req_alloc(r, sizeof(*s));
     struct wk_http_call *calls = wk_req_alloc(r, count * sizeof(*calls));
-    if (!s || !calls || (!wk_req_ready(r) && wk_http_unready(r->thread->http))) {
+    const bool restores = wk_slice_eq(r->params[0], WK_LIT("wk_restore_call")) &&
+                          atomic_load(&r->thread->http->serving);
+    if (!s || !calls || (!restores && !wk_req_ready(r) && wk_http_unready(r->thread->http))) {
         wk_answer_text(r, 503, WK_TEXT_TYPE, s && calls ? WK_RPC_NOT_READY : WK_RPC_BUSY);
         return;
     }

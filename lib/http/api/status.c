@@ -9,6 +9,7 @@
 #include "http/render.h"
 #include "http/route.h"
 #include "http/text.h"
+#include "node/restore.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -46,7 +47,8 @@ void wk_api_health(struct wk_req *r)
     status_say_ready(wk_req_node(r), text, sizeof(text));
     wk_jsonbuf_init(&b);
     wk_jsonbuf_lit(&b, "{\"message\":");
-    wk_jsonbuf_cstr(&b, text);
+    wk_jsonbuf_cstr(&b,
+                    wk_node_is_restoring(wk_req_node(r)) ? "the cluster is being restored" : text);
     wk_jsonbuf_lit(&b, ",\"status\":\"error\"}");
     wk_answer_buf(r, 500, WK_JSON_TYPE, &b);
 }

@@ -9,6 +9,7 @@
 #include "http/manager/respond.h"
 #include "node/node.h"
 #include "node/replication.h"
+#include "node/restore.h"
 
 #define DISK_CRITICAL_PERCENT 5
 #define DISK_LOW_PERCENT 10
@@ -244,6 +245,9 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
 
     checks_storage(m->http->node, s, waits, list);
     json_decref(waits);
+    if (wk_node_is_restoring(m->http->node))
+        wk_problem_add(list, WK_PROBLEM_RESTORING, s->node, 0,
+                       "node %u serves no client: a restore has not finished", s->node);
     if (*unready && !json_array_size(list))
         wk_problem_add(list, WK_PROBLEM_NODE_NOT_READY, s->node, 0, "node %u is not ready: it %s",
                        s->node, unready);

@@ -87,6 +87,16 @@ void im_expiring_add(const struct im_slot *is, const struct wk_channel_key *key,
         expiring_put(e, DUE, key, expires_ms); /* imported, or the clock was set back */
 }
 
+void im_expiring_reload(const struct im_slot *is)
+{
+    struct im_expiring *e = is->im->expiring;
+    struct progress *p = &e->slots[wk_slot_id(is->slot)];
+
+    pthread_mutex_lock(&e->lock);
+    p->loaded_for = p->begun_for = 0;
+    pthread_mutex_unlock(&e->lock);
+}
+
 /* Stops only where the time changes, so that a time is enough to resume. */
 static int expiring_take_row(void *arg, wkim_slice row_key, wkim_slice value)
 {

@@ -22,4 +22,5 @@ uint64_t im_expiring_from(const struct im_slot *is, const struct wk_channel_key 
 /* None of the channel's stored messages has expired after this time, as of the last
  * im_expiring_load that returned 0. */
 uint64_t im_expiring_latest(const struct im_slot *is, const struct wk_channel_key *key);
+void im_expiring_reload(const struct im_slot *is); /* a restore has replaced the index */
 #endif

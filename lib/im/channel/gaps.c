@@ -8,6 +8,7 @@
 #include "im/channel/cache.h"
 #include "im/channel/expiring.h"
 #include "im/channel/revision.h"
+#include "im/skipped.h"
 
 #define WORDS 32
 #define BLOCK (WORDS * 64)
@@ -291,8 +292,8 @@ bool im_gaps_possible(const struct im_gaps *g)
     return g->bounds.holed_to >= g->bounds.first || im_expiring_from(g->is, &g->key) <= g->now_ms;
 }
 
-int im_gaps_scan(const struct im_gaps *g, uint64_t from, uint64_t to, bool descending,
-                 wk_message_each each, void *arg)
+static int gaps_scan(const struct im_gaps *g, uint64_t from, uint64_t to, bool descending,
+                     wk_message_each each, void *arg)
 {
     struct walk w = { .descending = descending, .each = each, .arg = arg };
     int rc = WKIM_OK;
@@ -367,7 +368,7 @@ static int gaps_tally_block(struct tally *t)
     return rc;
 }
 
-int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *out)
+static int gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *out)
 {
     struct tally t = { .walk = { .descending = true, .each = gaps_tally_message, .arg = &t },
                        .count = out };
@@ -393,5 +394,55 @@ int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *
             rc = gaps_read_holes(g, w->from, &h);
     }
     out->gaps += h.n;
+    return rc;
+}
+
+/* ---- numbers that a restore has skipped ------------------------------------------------------ */
+
+/* Narrows *g to what lies between the ranges i - 1 and i.  False: that is nothing. */
+static bool gaps_between(struct im_gaps *g, const struct im_skips *s, uint32_t i)
+{
+    if (i > 0 && g->bounds.first <= s->ranges[i - 1].last)
+        g->bounds.first = s->ranges[i - 1].last + 1;
+    if (i < s->n && g->bounds.last >= s->ranges[i].first)
+        g->bounds.last = s->ranges[i].first - 1;
+    return g->bounds.first <= g->bounds.last;
+}
+
+int im_gaps_scan(const struct im_gaps *g, uint64_t from, uint64_t to, bool descending,
+                 wk_message_each each, void *arg)
+{
+    struct im_skips skips;
+    int rc = im_skips_get(g->is->slot, &g->key, &skips);
+
+    for (uint32_t i = 0; rc == WKIM_OK && i <= skips.n; i++) {
+        struct im_gaps part = *g;
+
+        if (gaps_between(&part, &skips, descending ? skips.n - i : i))
+            rc = gaps_scan(&part, from, to, descending, each, arg);
+    }
+    return rc;
+}
+
+int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *out)
+{
+    const uint64_t seen = after < g->bounds.first ? g->bounds.first - 1 : after;
+    struct im_skips skips;
+    int rc = im_skips_get(g->is->slot, &g->key, &skips);
+
+    *out = (struct im_gap_count){ .gaps = seen < g->bounds.last ? g->bounds.last - seen : 0,
+                                  .until_ms = UINT64_MAX };
+    for (uint32_t i = 0; rc == WKIM_OK && seen < g->bounds.last && i <= skips.n; i++) {
+        struct im_gaps part = *g;
+        struct im_gap_count count;
+
+        part.bounds.first = seen + 1;
+        if (!gaps_between(&part, &skips, i))
+            continue;
+        rc = gaps_count(&part, seen, &count);
+        out->gaps -= part.bounds.last - part.bounds.first + 1 - count.gaps;
+        out->scanned += count.scanned;
+        out->until_ms = count.until_ms < out->until_ms ? count.until_ms : out->until_ms;
+    }
     return rc;
 }

@@ -29,8 +29,9 @@ struct im_gap_count {
     uint64_t until_ms; /* none of the others expires before this time */
     uint64_t scanned;  /* messages that had to be read */
 };
-/* Counts the deleted, hidden and quiet messages above `after`.  The search for the last two runs
- * from the newest message, and covers at least 10,000 others or 32 MiB of visible messages. */
+/* Counts the skipped numbers and the deleted, hidden and quiet messages above `after`.  The search
+ * for the last two runs from the newest message, and covers at least 10,000 others or 32 MiB of
+ * visible messages. */
 int im_gaps_count(const struct im_gaps *g, uint64_t after, struct im_gap_count *out);
 /* In apply, with each row of IM_TABLE_HOLE. */
 void im_gaps_note_hole(struct im_slot *is, const struct wk_channel_key *key, uint64_t seq);

@@ -18,6 +18,7 @@
 #include "im/channel/revision.h"
 #include "im/channel/tail.h"
 #include "im/log_time.h"
+#include "im/skipped.h"
 #include "store/txn.h"
 
 #define BLOCK 128u
@@ -203,14 +204,25 @@ static int msgno_take_tombstone(void *arg, wkim_slice key, wkim_slice value)
     return WKIM_OK;
 }
 
+/* No message before this range is in the window, which therefore needs no memory for it. */
+static bool msgno_restarts_after(struct im_skip skip)
+{
+    return skip.first == 1 || skip.last - skip.first >= WINDOW;
+}
+
 int im_msgnos_read(struct im_slot *is, struct im_channel *ch)
 {
     struct im_msgnos *m = &ch->msgnos;
     const struct wk_channel_key key = im_channel_key(ch);
     uint64_t block = ch->last_seq > WINDOW ? (ch->last_seq - WINDOW) / BLOCK : 0;
     struct wk_key k;
-    int rc = WKIM_OK;
+    struct im_skips skips;
+    int rc = im_skips_get(is->slot, &key, &skips);
 
+    for (const struct im_skip *s = skips.ranges; s < skips.ranges + skips.n; s++) {
+        if (msgno_restarts_after(*s) && s->last < ch->last_seq && s->last / BLOCK > block)
+            block = s->last / BLOCK;
+    }
     m->is = is;
     m->first_seq = block * BLOCK + 1;
     m->n = 0;
@@ -232,6 +244,18 @@ int im_msgnos_read(struct im_slot *is, struct im_channel *ch)
 static int msgno_ensure(struct im_slot *is, struct im_channel *ch)
 {
     return ch->msgnos.loaded ? WKIM_OK : im_msgnos_read(is, ch);
+}
+
+int im_msgno_skip(struct im_slot *is, struct im_channel *ch, uint64_t count)
+{
+    const struct im_skip skip = { ch->last_seq + 1, ch->last_seq + count };
+    const int rc = msgno_ensure(is, ch);
+
+    if (rc == WKIM_OK && msgno_restarts_after(skip)) {
+        ch->msgnos.first_seq = skip.last / BLOCK * BLOCK + 1;
+        ch->msgnos.n = 0;
+    }
+    return rc;
 }
 
 void im_msgnos_fini(struct im_msgnos *m)
@@ -545,11 +569,17 @@ static int msgno_look_in_block(struct lookup *l, uint64_t block, uint64_t last)
 static int msgno_look_in_all(struct lookup *l, uint64_t last)
 {
     const uint64_t low = (l->first - 1) / BLOCK, end = (last + BLOCK - 1) / BLOCK;
-    int rc = WKIM_OK;
+    struct im_skips skips;
+    int rc = im_skips_get(l->is->slot, l->key, &skips);
 
     for (uint64_t n = low; rc == WKIM_OK && !l->found && l->in_vain < IN_VAIN_MAX && n < end; n++) {
         const uint64_t block = l->oldest ? n : end - 1 - (n - low);
-        rc = msgno_look_in_block(l, block, msgno_block_end(block, last));
+        const struct im_skip *s = im_skips_from(&skips, (block + 1) * BLOCK);
+
+        if (s && s->first <= block * BLOCK + 1) /* on to its last whole block */
+            n += l->oldest ? s->last / BLOCK - 1 - block : block - (s->first + BLOCK - 2) / BLOCK;
+        else
+            rc = msgno_look_in_block(l, block, msgno_block_end(block, last));
     }
     return rc;
 }
@@ -586,8 +616,12 @@ int im_msgno_visit(struct im_slot *is, const struct wk_channel_key *key, wkim_sl
 
     if (rc != WKIM_OK || !l.want)
         return rc;
-    const bool cut = recent && b.last >= b.first + IM_MSGNO_RECENT_MAX;
-    l.first = cut ? b.last - IM_MSGNO_RECENT_MAX + 1 : b.first;
+    struct im_skips skips;
+    if ((rc = im_skips_get(is->slot, key, &skips)) != WKIM_OK)
+        return rc;
+    const uint64_t older = im_skips_back(&skips, b.last, IM_MSGNO_RECENT_MAX);
+    const bool cut = recent && older >= b.first;
+    l.first = cut ? older + 1 : b.first;
     rc = msgno_look_in_all(&l, b.last);
     return rc == WKIM_OK && cut && !l.found ? WKIM_EAGAIN : rc;
 }

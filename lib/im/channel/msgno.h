@@ -51,4 +51,6 @@ int im_msgno_lookup(struct im_slot *is, const struct wk_channel_key *key, wkim_s
 typedef bool (*im_msgno_each)(void *arg, const struct wk_record *r, wkim_slice bytes);
 int im_msgno_visit(struct im_slot *is, const struct wk_channel_key *key, wkim_slice client_msg_no,
                    bool recent, im_msgno_each each, void *arg);
+/* In apply: the next message skips `count` numbers. */
+int im_msgno_skip(struct im_slot *is, struct im_channel *ch, uint64_t count);
 #endif

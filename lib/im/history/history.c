@@ -6,6 +6,7 @@
 #include "im/event/event.h"
 #include "im/history/by_id.h"
 #include "im/history/internal.h"
+#include "im/skipped.h"
 
 #define PAGE_QUICK 1000 /* messages; a longer page is a slow job */
 
@@ -107,9 +108,15 @@ static int history_scan_down(const struct im_gaps *g, uint64_t start, uint64_t e
     uint64_t low = end + 1 > b->first ? end + 1 : b->first;
 
     if (start > b->last) {
-        uint64_t ahead = start - b->last;
-        if (ahead >= col->limit)
-            return WKIM_OK;
+        struct im_skips skips;
+        const int rc = im_skips_get(g->is->slot, &g->key, &skips);
+        const uint64_t due = g->is->restored.skip;
+        /* A client may hold lost messages with numbers that the next message will skip. */
+        const uint64_t used = b->last + (due > skips.total ? due - skips.total : 0);
+        const uint64_t ahead = start > used ? start - used : 0;
+
+        if (rc != WKIM_OK || ahead >= col->limit)
+            return rc;
         col->limit -= ahead;
         start = b->last;
     }
@@ -338,7 +345,9 @@ bool im_history_each_is_slow(struct im_slot *is, wkim_slice in)
         return true;
     if (!numbers || im_channel_get(is, l.key.type, l.key.id, &ch) != WKIM_OK)
         return false;
-    const bool slow = ch->last_seq - ch->row.retained_from + 1 > FINGERPRINTS_QUICK / numbers;
+    const uint64_t unused =
+        ch->row.retained_from > ch->skipped ? ch->row.retained_from : ch->skipped;
+    const bool slow = ch->last_seq - unused + 1 > FINGERPRINTS_QUICK / numbers;
     im_channel_trim(is);
     return slow;
 }

@@ -4,6 +4,7 @@
 #include "im/channel/msgno.h"
 #include "im/message/tombstone.h"
 #include "im/event/event.h"
+#include "im/skipped.h"
 
 #define CHANNELS_ERASED 128     /* in one look */
 #define STREAMS_MAX 64          /* messages with events in one piece: each costs the shard reads */
@@ -131,19 +132,34 @@ static void look_emit_piece(struct im_look *l, struct piece *p, uint64_t from)
     wk_buf_fini(&b);
 }
 
+static int look_skips(const struct im_look *l, const struct wk_channel_key *key,
+                      struct im_skips *out)
+{
+    return im_skips_get(wk_cluster_slot(l->im->opt.cluster, l->slot), key, out);
+}
+
 /* Takes at most *left numbers; what is not done is told in more. */
 static void look_erase_channel(struct im_look *l, const struct wk_channel_key *key, uint64_t *left)
 {
     struct wk_row_channel row;
     struct piece p = { .im = l->im, .key = key, .now_ms = l->now_ms };
+    struct im_skips skips;
 
     int rc = look_channel_get(l, key, &row);
+    if (rc == WKIM_OK)
+        rc = look_skips(l, key, &skips);
     if (rc != WKIM_OK || row.erased_to + 1 >= row.retained_from) {
         l->rc = rc;
         return;
     }
     uint64_t from = row.erased_to + 1, all = row.retained_from - from;
     p.to = all > *left ? from + *left - 1 : row.retained_from - 1;
+    const struct im_skip *skip = im_skips_from(&skips, from);
+    const bool skipped = skip && skip->first <= from;
+    if (skipped) /* a piece of its own, however long */
+        p.to = skip->last < row.retained_from ? skip->last : row.retained_from - 1;
+    else if (skip && skip->first <= p.to)
+        p.to = skip->first - 1;
     p.sized_to = row.sized_to;
     p.last_seq = row.last_seq_floor;
     rc = look_has_events(l, key, &p.events);
@@ -157,8 +173,8 @@ static void look_erase_channel(struct im_look *l, const struct wk_channel_key *k
         l->rc = rc;
     } else if (p.to >= from) {
         look_emit_piece(l, &p, from);
-        l->erase += p.to - from + 1;
-        *left -= p.to - from + 1;
+        l->erase += skipped ? 1 : p.to - from + 1;
+        *left -= skipped ? 1 : p.to - from + 1;
     }
     if (p.to + 1 < row.retained_from)
         l->more = true;
@@ -423,9 +439,12 @@ static int look_channel(struct im_look *l, const struct wk_channel_key *key)
         rc = wk_message_last_seq(l->store, l->slot, key, h.first, &h.last);
     if (rc != WKIM_OK)
         return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
-    if (h.keep.messages && h.last - h.first >= h.keep.messages)
-        look_lift(&h, h.last - h.keep.messages);
-    if (h.keep.age_s)
+    if (h.keep.messages && h.last - h.first >= h.keep.messages) {
+        struct im_skips skips;
+        rc = look_skips(l, key, &skips);
+        look_lift(&h, im_skips_back(&skips, h.last, h.keep.messages));
+    }
+    if (rc == WKIM_OK && h.keep.age_s)
         rc = look_by_age(l, &h);
     if (rc == WKIM_OK && h.keep.bytes)
         rc = look_by_size(l, &h);

@@ -18,6 +18,7 @@
 #include "im/channel/revision.h"
 #include "im/event/event.h"
 #include "im/message/tombstone.h"
+#include "im/skipped.h"
 #include "store/txn.h"
 
 static void retention_erased(struct wk_txn *txn, uint32_t slot, const struct wk_channel_key *key)
@@ -130,6 +131,9 @@ static void retention_less_bytes(struct wk_row_channel *r, uint64_t bytes)
     r->sized_bytes -= bytes < r->sized_bytes ? bytes : r->sized_bytes;
 }
 
+/* Skipped numbers have no rows, but the first of them may complete a block of fingerprints. */
+#define SKIP_EDGE 127
+
 int im_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
     uint32_t slot = wk_slot_id(is->slot);
@@ -139,30 +143,37 @@ int im_erase_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comma
 
     im_channel_key_decode(&c, &key);
     uint64_t from = wk_cursor_u64(&c), to = wk_cursor_u64(&c), bytes = wk_cursor_u64(&c);
-    if (c.bad || from > to || to - from >= IM_ERASE_MAX)
+    if (c.bad || from > to)
         return WKIM_OK;
-    int rc = im_channel_get(is, key.type, key.id, &ch);
+    uint64_t rows_to = to;
+    int rc = WKIM_OK;
+    if (to - from >= IM_ERASE_MAX) {
+        if ((rc = im_skip_covers(is, &key, (struct im_skip){ from, to })) != 1)
+            return rc;
+        rows_to = from + SKIP_EDGE;
+    }
+    rc = im_channel_get(is, key.type, key.id, &ch);
     if (rc != WKIM_OK)
         return rc;
     struct wk_row_channel *r = &ch->row;
     if (from != r->erased_to + 1 || to >= r->retained_from)
         return WKIM_OK; /* asked for twice */
-    for (uint64_t seq = from; seq <= to; seq++) {
+    for (uint64_t seq = from; seq <= rows_to; seq++) {
         wk_message_delete(txn, slot, &key, seq);
         if (r->holed_to >= seq)
             retention_hole(is, txn, &key, seq, false);
     }
-    im_msgno_erase(is, txn, ch, from, to);
+    im_msgno_erase(is, txn, ch, from, rows_to);
     retention_less_bytes(r, to >= r->sized_to ? UINT64_MAX : bytes);
     r->erased_to = to;
     if (r->erased_to + 1 == r->retained_from)
         retention_erased(txn, slot, &key);
     im_channel_save(is, txn, ch);
-    rc = im_revision_forget_messages(is, txn, &key, from, to);
+    rc = im_revision_forget_messages(is, txn, &key, from, rows_to);
     if (rc == WKIM_OK)
-        rc = im_mentions_forget(is, txn, &key, from, to);
+        rc = im_mentions_forget(is, txn, &key, from, rows_to);
     if (rc == WKIM_OK)
-        rc = im_events_purge_messages(is, txn, &key, from, to);
+        rc = im_events_purge_messages(is, txn, &key, from, rows_to);
     return rc == WKIM_OK ? retention_purge_events(is, txn, &key, &c) : rc;
 }
 

@@ -15,6 +15,7 @@
 #include "im/message/message.h"
 #include "im/records/records.h"
 #include "im/push_store.h"
+#include "im/skipped.h"
 #include "im/update/update.h"
 #include "im/user/user.h"
 
@@ -249,6 +250,26 @@ static int import_hole(struct import *i)
     return oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
+static int import_skipped(struct import *i)
+{
+    const uint64_t first = wk_cursor_u64(&i->row), count = wk_cursor_u64(&i->row);
+    struct im_restore_state s = i->is->restored.state;
+    struct im_channel *ch;
+
+    if (i->row.bad || !count || count > IM_SKIP_MAX || first > INT64_MAX)
+        return WKIM_EPROTO;
+    if (count > s.skip) {
+        s.skip = count;
+        im_restored_save(i->is, i->txn, &s);
+    }
+    const int rc = first ? import_channel_of(i, &ch) : WKIM_OK;
+    if (rc != WKIM_OK || !first || first + count > ch->last_seq)
+        return rc;
+    const struct wk_channel_key key = im_channel_key(ch);
+    im_summary_drop(i->is, &key);
+    return im_skip_add(i->is, i->txn, ch, (struct im_skip){ first, first + count - 1 });
+}
+
 static int import_sent(struct import *i)
 {
     struct wk_channel_key key;
@@ -338,6 +359,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_MEMBER_ID] = import_member,
         [IM_IMPORT_STATE] = import_state,
         [IM_IMPORT_HOLE] = import_hole,
+        [IM_IMPORT_SKIPPED] = import_skipped,
         [IM_IMPORT_SENT] = import_sent,
         [IM_IMPORT_EVENT] = import_request,
         [IM_IMPORT_CHUNKS] = import_request,

@@ -23,6 +23,7 @@
 #include "im/history/history.h"
 #include "im/holder/holder.h"
 #include "im/import/import.h"
+#include "im/import/restore.h"
 #include "im/line.h"
 #include "im/log_time.h"
 #include "im/deliver/deliver.h"
@@ -98,15 +99,11 @@ static int machine_slot_open(void *user, struct wk_slot *slot)
     return WKIM_OK;
 }
 
-/* What only a leader does ends.  Reads on other threads and calls under way go on with the state;
- * what they propose is refused by the slot. */
-static void machine_slot_unlead(void *user, struct wk_slot *slot)
+/* A leader's work on stored rows, which also pauses for a restore. */
+static void machine_work_stop(struct im_slot *is)
 {
-    struct im_slot *is = im_slot_of(slot);
-    (void)user;
-
     if (is->im->opt.on_close)
-        is->im->opt.on_close(is->im->opt.user, wk_slot_id(slot));
+        is->im->opt.on_close(is->im->opt.user, wk_slot_id(is->slot));
     im_keep_close(is);
     im_feed_unlead(is);
     im_events_drop_all(is);
@@ -115,6 +112,35 @@ static void machine_slot_unlead(void *user, struct wk_slot *slot)
     im_outbox_drop_all(is);
     im_hints_close(is);
     im_summaries_reset(is);
+}
+
+static void machine_work_recover(struct im_slot *is)
+{
+    im_outbox_recover(is);
+    if (im_pending_wanted(is->im, IM_PENDING_ONLINESTATUS))
+        im_status_recover(is); /* before anybody can log in */
+    im_hints_lead(is);
+}
+
+static void machine_work_start(struct im_slot *is)
+{
+    im_keep_lead(is);
+    im_feed_lead(is);
+    if (is->im->opt.on_lead)
+        is->im->opt.on_lead(is->im->opt.user, wk_slot_id(is->slot));
+    if (wk_slot_id(is->slot) == 0)
+        im_system_lead(is);
+}
+
+/* What only a leader does ends.  Reads on other threads and calls under way go on with the state;
+ * what they propose is refused by the slot. */
+static void machine_slot_unlead(void *user, struct wk_slot *slot)
+{
+    struct im_slot *is = im_slot_of(slot);
+    (void)user;
+
+    machine_work_stop(is);
+    im_restore_news_stop(is);
     if (is->im->alone)
         return; /* whoever is online stays */
     if (wk_slot_id(slot) == 0)
@@ -137,6 +163,7 @@ static void machine_slot_close(void *user, struct wk_slot *slot)
     im_feed_unlead(is);
     im_events_drop_all(is);
     im_anchors_close(is);
+    im_restore_news_stop(is);
     im_source_close(is);
     im_pace_unlead(is);
     im_outbox_drop_all(is);
@@ -151,22 +178,41 @@ static void machine_slot_close(void *user, struct wk_slot *slot)
 
 static void machine_slot_lead(void *user, struct wk_slot *slot)
 {
-    struct im *im = user;
     struct im_slot *is = im_slot_of(slot);
+    (void)user;
 
+    (void)im_restored_load(is); /* after a failure, each call tries again */
+    is->restored.paused = is->restored.state.phase != IM_RESTORE_OPEN;
     im_holders_lead(is);
-    im_outbox_recover(is);
-    if (im_pending_wanted(im, IM_PENDING_ONLINESTATUS))
-        im_status_recover(is); /* before anybody can log in */
-    im_hints_lead(is);
+    if (!is->restored.paused)
+        machine_work_recover(is);
     im_window_lead(is);
     im_kept_lead(is);
-    im_keep_lead(is);
-    im_feed_lead(is);
-    if (im->opt.on_lead)
-        im->opt.on_lead(im->opt.user, wk_slot_id(slot));
-    if (wk_slot_id(slot) == 0)
-        im_system_lead(is);
+    if (!is->restored.paused)
+        machine_work_start(is);
+    im_restore_news_start(is);
+}
+
+static bool machine_restore_applied(struct im_slot *is, const struct im_command *cmd)
+{
+    const bool closed = is->restored.state.phase != IM_RESTORE_OPEN;
+    (void)cmd;
+
+    im_restore_news_start(is);
+    if (is->restored.state.phase >= IM_RESTORE_LOADING)
+        im_restore_close_clients(is);
+    if (closed == is->restored.paused)
+        return true;
+    is->restored.paused = closed;
+    if (closed) {
+        machine_work_stop(is);
+    } else {
+        machine_work_recover(is);
+        machine_work_start(is);
+    }
+    if (wk_slot_id(is->slot) == 0)
+        wk_log(is->im->opt.log, WK_LOG_WARN, "im", "cluster_restore", "serving=%d", !closed);
+    return true;
 }
 
 /* ---- operations ------------------------------------------------------------------------------ */
@@ -200,8 +246,10 @@ static enum wk_call_result machine_handle(void *user, struct wk_slot *slot, stru
     (void)user;
 
     machine_count(is->count, c->op);
-    if (c->op >= IM_OPS || !ops[c->op].handle) {
-        c->code = WKIM_EUNSUPPORTED;
+    const int rc =
+        c->op < IM_OPS && ops[c->op].handle ? im_restored_admit(is, c->op) : WKIM_EUNSUPPORTED;
+    if (rc != WKIM_OK) {
+        c->code = rc;
         return WK_CALL_DONE;
     }
     const enum wk_call_result res = ops[c->op].handle(is, c);
@@ -222,20 +270,34 @@ static enum wk_call_result machine_node_handle(void *user, struct wk_slot *slot,
     return WK_CALL_DONE;
 }
 
+static uint64_t machine_command_id(struct wk_slot *slot, uint64_t id)
+{
+    return id + (im_slot_of(slot)->restored.state.index_offset << 16);
+}
+
 static int machine_apply(void *user, struct wk_slot *slot, struct wk_txn *txn, uint64_t id,
                          uint16_t op, wkim_slice in, struct wk_call *c)
 {
-    const struct im_command cmd = { .id = id, .op = op, .in = in, .call = c };
     (void)user;
 
     if (!im_op_in_log(op))
         return WKIM_EVERSION; /* written by a newer version: applying the rest would diverge */
+    int rc = im_restored_load(im_slot_of(slot));
+    if (rc != WKIM_OK)
+        return rc;
+    rc = im_restored_admit(im_slot_of(slot), op); /* it may have been proposed before the closing */
+    if (rc != WKIM_OK) {
+        if (c)
+            c->code = rc;
+        return WKIM_OK;
+    }
+    const struct im_command cmd = { machine_command_id(slot, id), op, in, c };
     if (c)
         c->stage = 0;
     if (op == IM_LIST_CHANGE)
         im_kept_before_change(im_slot_of(slot), in);
     im_slot_of(slot)->announces = c && op != IM_IMPORT;
-    const int rc = ops[op].apply(im_slot_of(slot), txn, &cmd);
+    rc = ops[op].apply(im_slot_of(slot), txn, &cmd);
     if (rc != WKIM_EPROTO)
         return rc;
     if (c)
@@ -246,7 +308,7 @@ static int machine_apply(void *user, struct wk_slot *slot, struct wk_txn *txn, u
 static bool machine_applied(void *user, struct wk_slot *slot, uint64_t id, uint16_t op,
                             wkim_slice in, struct wk_call *c)
 {
-    const struct im_command cmd = { .id = id, .op = op, .in = in, .call = c };
+    const struct im_command cmd = { machine_command_id(slot, id), op, in, c };
     (void)user;
 
     if (im_slot_of(slot)->announcements.n || im_slot_of(slot)->departures.n)
@@ -279,6 +341,9 @@ static void machine_prefetch(void *user, struct wk_slot *slot, enum wk_prefetch_
     struct im_slot *is = im_slot_of(slot);
     (void)user;
 
+    if (!is->restored.loaded)
+        (void)im_restored_get(wk_slot_store(slot), wk_slot_id(slot),
+                              &(struct im_restore_state){ .serial = 0 });
     if (what == WK_PREFETCH_CALL)
         im_prefetch_call(is, op, in);
     else if (what == WK_PREFETCH_LEAD)
@@ -340,12 +405,25 @@ static void machine_forget_round(struct im_slot *is)
     im_round_clear(is);
 }
 
+static void machine_forget_rows(struct im_slot *is)
+{
+    is->has_mentions = false;
+    is->changes = (struct im_changes){ 0 };
+    im_summaries_reset(is);
+    im_channel_drop_all(is);
+}
+
 static void machine_round_end(void *user, struct wk_slot *slot)
 {
     struct im_slot *is = im_slot_of(slot);
     (void)user;
 
     machine_forget_round(is);
+    if (is->restored.changed) {
+        is->restored.changed = false;
+        machine_forget_rows(is);
+        im_expiring_reload(is);
+    }
     im_channel_trim(is);
     im_tags_expire(is);
 }
@@ -361,10 +439,8 @@ static void machine_undo(void *user, struct wk_slot *slot)
     wk_buf_fini(&is->announcements);
     wk_buf_fini(&is->departures);
     im_kept_undo(is);
-    is->has_mentions = false;
-    is->changes = (struct im_changes){ 0 };
-    im_summaries_reset(is);
-    im_channel_drop_all(is);
+    machine_forget_rows(is);
+    is->restored.loaded = false;
 }
 
 /* A replica that has just started cannot deliver older messages again: it would close clients. */
@@ -501,6 +577,7 @@ void im_free(struct im *im)
     im_paces_free(im);
     im_source_free(im);
     im_system_free(im);
+    wk_free(im->restore_news);
     for (uint32_t i = 0; im->shards && i < im->opt.n_shards; i++) {
         wk_map_fini(&im->shards[i].walks);
         im_had_free(&im->shards[i].had);

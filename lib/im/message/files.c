@@ -10,6 +10,7 @@
 #include "im/channel/bounds.h"
 #include "im/file_requests.h"
 #include "im/message/check.h"
+#include "im/skipped.h"
 
 #define SCAN_MESSAGES 1000
 #define REQUEST_BYTES_MAX ((size_t)16 << 20) /* ids can be made up, so all share this */
@@ -22,6 +23,7 @@ struct search {
     const uint8_t *id;
     bool uploader_only;
     size_t bytes;
+    struct im_skips skips;
 };
 
 static uint64_t files_upload_seq(const uint8_t *id)
@@ -67,8 +69,8 @@ static int files_find(struct search *s, uint64_t from, uint64_t to)
 {
     if (from > to)
         return 0;
-    if (to - from >= SCAN_MESSAGES)
-        to = from + SCAN_MESSAGES - 1;
+    const uint64_t end = im_skips_forward(&s->skips, from ? from - 1 : 0, SCAN_MESSAGES);
+    to = to < end ? to : end;
     return wk_message_scan(wk_slot_store(s->is->slot), wk_slot_id(s->is->slot), &s->key, from, to,
                            false, files_match, s);
 }
@@ -84,8 +86,9 @@ static int files_judge(struct search *s, uint64_t first_seq, uint64_t last_seq)
         return rc == EXHAUSTED ? WKIM_EDENIED : rc;
     s->uploader_only = true;
     rc = files_find(s, first_seq, last_seq);
-    if (rc == 0 && last_seq >= first_seq + SCAN_MESSAGES)
-        rc = files_find(s, last_seq - SCAN_MESSAGES + 1, last_seq);
+    const uint64_t older = im_skips_back(&s->skips, last_seq, SCAN_MESSAGES);
+    if (rc == 0 && older >= first_seq)
+        rc = files_find(s, older + 1, last_seq);
     return rc == FOUND ? WKIM_OK : rc < 0 ? rc : WKIM_EDENIED;
 }
 
@@ -100,6 +103,8 @@ static void files_read(struct im_slot *is, struct wk_call *c)
     struct search s = { .is = is, .key = r.key };
 
     c->code = im_bounds_get(is, &r.key, &bounds);
+    if (c->code == WKIM_OK)
+        c->code = im_skips_get(is->slot, &r.key, &s.skips);
     c->number[0] = bounds.last;
     for (size_t i = 0; c->code == WKIM_OK && i < r.ids.n / IM_FILE_ID_BYTES; i++) {
         s.id = r.ids.p + i * IM_FILE_ID_BYTES;

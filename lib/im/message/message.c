@@ -11,6 +11,7 @@
 #include "im/message/internal.h"
 #include "im/message/tombstone.h"
 #include "im/outbox.h"
+#include "im/skipped.h"
 #include "store/txn.h"
 
 #define IM_SEND_ANSWERED 0x80 /* stage of a call whose message is not stored (again) */
@@ -501,8 +502,18 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
 static int message_store(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
                          struct wk_record *r, uint8_t *bytes, size_t n)
 {
-    if (r->message_seq <= ch->last_seq || r->message_seq > INT64_MAX)
-        r->message_seq = ch->last_seq + 1;
+    const struct wk_channel_key key = im_channel_key(ch);
+    uint64_t skip = 0;
+    int rc = im_skip_may_be_due(is, ch) ? im_skip_take(is, txn, ch, &skip) : WKIM_OK;
+
+    if (rc == WKIM_OK && skip) {
+        im_summary_drop(is, &key);
+        rc = im_msgno_skip(is, ch, skip);
+    }
+    if (rc != WKIM_OK)
+        return rc;
+    if (r->message_seq <= ch->last_seq + skip || r->message_seq > INT64_MAX)
+        r->message_seq = ch->last_seq + skip + 1;
     wk_record_patch(bytes, r->message_seq, r->timestamp_ms);
     return im_message_put(is, txn, ch, r, wk_slice(bytes, n));
 }

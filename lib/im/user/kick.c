@@ -13,7 +13,7 @@ int im_kick_note(struct im_slot *is, struct wk_txn *txn, const struct im_command
     wk_buf_u8(&b, flag);
     wk_buf_bytes(&b, uid.p, uid.n);
     const size_t key_bytes = b.n;
-    wk_buf_varint(&b, cmd->id >> 16);
+    wk_buf_varint(&b, (cmd->id >> 16) - is->restored.state.index_offset);
     wk_buf_u8(&b, cmd->op == IM_DEVICE_QUIT || cmd->op == IM_DEVICE_REVOKE);
     const int rc = b.oom ? WKIM_ENOMEM : WKIM_OK;
     if (rc == WKIM_OK)

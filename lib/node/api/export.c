@@ -5,6 +5,7 @@
 #include "im/conversation/state.h"
 #include "im/erasure/erasure.h"
 #include "im/push_requests.h"
+#include "im/skipped.h"
 #include "im/update/update.h"
 #include "node/data.h"
 #include "store/browse.h"
@@ -23,7 +24,7 @@ struct exporting {
     struct wk_item log; /* it is written in front of its first message ... */
     bool log_due;       /* ... which has not come yet */
     struct wk_buf bytes, uid;
-    uint64_t records, told_ms, waiting;
+    uint64_t records, told_ms, waiting, skip;
 };
 
 static void export_tell(void *user, const char *text)
@@ -274,6 +275,38 @@ static int export_hole(void *arg, const struct wk_browse_row *at)
     item.seq = wk_cursor_u64(&c);
     const int rc = c.bad ? WKIM_ECORRUPT : export_channel_row(e, &k.channel, &row);
     return rc == WKIM_OK && item.seq >= row.retained_from ? export_put(e, &item) : rc;
+}
+
+/* Once, and before any range. */
+static int export_skip_total(void *arg, const struct wk_browse_row *at)
+{
+    struct exporting *e = arg;
+    struct im_restore_state s;
+
+    if (im_restore_state_decode(&s, at->u.record) != WKIM_OK)
+        return WKIM_ECORRUPT;
+    if (s.phase == IM_RESTORE_LOADING)
+        return wk_fail(e->err, WKIM_EDENIED, "a restore into this cluster has not finished");
+    if (s.skip <= e->skip)
+        return WKIM_OK;
+    e->skip = s.skip;
+    return export_put(e, &(struct wk_item){ .kind = WK_ITEM_SKIPPED, .skipped = s.skip });
+}
+
+static int export_skipped(void *arg, const struct wk_browse_row *at)
+{
+    struct wk_cursor c = wk_cursor(at->key);
+    struct wk_item item = { .kind = WK_ITEM_SKIPPED, .channel_type = wk_cursor_u8(&c) };
+    struct im_skips s;
+
+    item.channel_id = wk_cursor_str16(&c);
+    int rc = c.bad ? WKIM_ECORRUPT : im_skips_decode(&s, at->u.record);
+    for (uint32_t i = 0; rc == WKIM_OK && i < s.n; i++) {
+        item.seq = s.ranges[i].first;
+        item.skipped = s.ranges[i].last - item.seq + 1;
+        rc = export_put(arg, &item);
+    }
+    return rc;
 }
 
 static int export_binding(void *arg, const struct wk_browse_row *at)

@@ -129,6 +129,7 @@ static void import_tell_progress(struct importing *i)
 static bool import_is_stale(const struct importing *i, const struct wk_item *item)
 {
     return i->bundle_slots && item->kind != WK_ITEM_ERASURE &&
+           (item->kind != WK_ITEM_SKIPPED || item->seq) &&
            i->stale[import_slot_among(i->bundle_slots, item)];
 }
 

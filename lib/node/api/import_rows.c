@@ -417,6 +417,33 @@ static int import_number(struct importing *i, const struct wk_item *item)
     return import_put(i, item, item->kind == WK_ITEM_SENT ? IM_IMPORT_SENT : IM_IMPORT_HOLE);
 }
 
+static int import_any(void *arg, uint64_t seq, wkim_slice record)
+{
+    (void)arg, (void)seq, (void)record;
+    return 1;
+}
+
+static int import_skipped(struct importing *i, const struct wk_item *item)
+{
+    if (!item->skipped || item->skipped > IM_SKIP_MAX || item->seq > INT64_MAX)
+        return import_leave_out(i, item, "its seq or count is out of range");
+    int rc = WKIM_OK;
+    if (i->node && item->seq && !i->fresh)
+        rc = wk_message_scan(i->node->store, import_slot(i->node, item),
+                             &(struct wk_channel_key){ item->channel_type, item->channel_id },
+                             item->seq, item->seq + item->skipped - 1, false, import_any, NULL);
+    if (rc != WKIM_OK)
+        return rc < 0 ? rc : import_leave_out(i, item, "conflict: messages here have its numbers");
+    wk_buf_u64(&i->row, item->seq);
+    wk_buf_u64(&i->row, item->skipped);
+    im_channel_key_encode(&i->row, item->channel_type, item->channel_id);
+    if (item->seq || i->row.oom)
+        return import_put(i, item, IM_IMPORT_SKIPPED);
+    for (uint32_t slot = 0; rc == WKIM_OK && slot < i->lanes.n; slot++)
+        rc = import_lane_put(&i->lanes, slot, IM_IMPORT_SKIPPED, wk_buf_slice(&i->row));
+    return rc;
+}
+
 static int import_event_row(struct importing *i, const struct wk_item *item)
 {
     wk_buf_clear(&i->text);

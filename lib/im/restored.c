@@ -1,0 +1,139 @@
+#include "im/restored.h"
+#include "im/internal.h"
+#include "store/txn.h"
+
+#define KEY WK_LIT("s")
+
+int im_restored_get(struct wk_store *store, uint32_t slot, struct im_restore_state *out)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    int rc = wk_row_get(store, slot, IM_TABLE_RESTORE, KEY, &row);
+
+    *out = (struct im_restore_state){ .phase = IM_RESTORE_OPEN };
+    if (rc == WKIM_OK && im_restore_state_decode(out, wk_buf_slice(&row)) != WKIM_OK)
+        rc = WKIM_ECORRUPT;
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+void im_restored_put(struct wk_txn *txn, uint32_t slot, const struct im_restore_state *s)
+{
+    struct wk_buf row = WK_BUF_INIT;
+
+    im_restore_state_encode(&row, s);
+    if (row.oom)
+        wk_txn_fail(txn, WKIM_ENOMEM);
+    else
+        wk_row_put(txn, slot, IM_TABLE_RESTORE, KEY, wk_buf_slice(&row));
+    wk_buf_fini(&row);
+}
+
+int im_restored_find(uint8_t column, wkim_slice rows, struct im_restore_state *out)
+{
+    struct wk_cursor c = wk_cursor(rows);
+
+    while (column == WK_COLUMN_QUEUES && wk_cursor_left(&c) && !c.bad) {
+        const wkim_slice key = wk_cursor_str(&c);
+        struct wk_cursor value = wk_cursor(wk_cursor_str(&c));
+
+        if (key.n && key.p[0] == IM_TABLE_RESTORE)
+            return wk_row_format(&value, 1) && im_restore_state_take(out, &value) ? 1
+                                                                                  : WKIM_ECORRUPT;
+    }
+    return 0;
+}
+
+bool im_restore_keeps(wkim_slice key)
+{
+    static const uint8_t tables[] = { WK_TABLE_APPLIED,   WK_TABLE_VALUE, IM_TABLE_HOLDER,
+                                      IM_TABLE_DELIVERED, IM_TABLE_KICK,  IM_TABLE_SECRETS,
+                                      IM_TABLE_RESTORE };
+
+    return key.n && memchr(tables, key.p[0], sizeof(tables));
+}
+
+/* ---- a slot ---------------------------------------------------------------------------------- */
+
+static void restored_take(struct im_slot *is, const struct im_restore_state *s)
+{
+    is->restored.state = *s;
+    is->restored.skip = s->skip;
+    is->restored.loaded = true;
+    im_restore_note(is->im, wk_slot_id(is->slot), s);
+}
+
+int im_restored_load(struct im_slot *is)
+{
+    struct im_restore_state s;
+
+    if (is->restored.loaded)
+        return WKIM_OK;
+    const int rc = im_restored_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &s);
+    if (rc == WKIM_OK)
+        restored_take(is, &s);
+    return rc;
+}
+
+void im_restored_save(struct im_slot *is, struct wk_txn *txn, const struct im_restore_state *s)
+{
+    im_restored_put(txn, wk_slot_id(is->slot), s);
+    restored_take(is, s);
+}
+
+int im_restored_admit(struct im_slot *is, uint16_t op)
+{
+    const int rc = im_restored_load(is);
+
+    if (rc != WKIM_OK || is->restored.state.phase == IM_RESTORE_OPEN)
+        return rc;
+    switch (op) { /* these touch only rows that a restore keeps */
+    case IM_GONE:
+    case IM_HOLDER:
+    case IM_DELIVERED:
+    case IM_MISSED:
+    case IM_CONFIRM:
+    case IM_SECRETS_GET:
+    case IM_SECRETS_SWAP: return WKIM_OK;
+    default: return op >= IM_RESTORE_GET && op <= IM_RESTORE_ROWS ? WKIM_OK : WKIM_EAGAIN;
+    }
+}
+
+/* ---- the node -------------------------------------------------------------------------------- */
+
+static void restored_raise(_Atomic uint64_t *number, uint64_t to)
+{
+    uint64_t old = atomic_load(number);
+
+    while (old < to && !atomic_compare_exchange_weak(number, &old, to))
+        continue;
+}
+
+/* Slot 0 opens last, so only it can say that the restore is over. */
+void im_restore_note(struct im *im, uint32_t slot, const struct im_restore_state *s)
+{
+    const bool closed = s->phase != IM_RESTORE_OPEN;
+
+    restored_raise(&im->restore_epoch, s->epoch);
+    if (closed || slot == 0)
+        restored_raise(&im->restore_serial, s->serial << 1 | closed);
+}
+
+void im_restore_note_stored(struct im *im)
+{
+    struct im_restore_state s;
+
+    for (uint32_t i = 0; i < wk_cluster_slot_count(im->opt.cluster); i++) {
+        if (im_restored_get(wk_cluster_store(im->opt.cluster), i, &s) == WKIM_OK)
+            im_restore_note(im, i, &s);
+    }
+}
+
+bool im_is_restoring(const struct im *im)
+{
+    return im && atomic_load(&im->restore_serial) & 1;
+}
+
+uint64_t im_restored_epoch(const struct im *im)
+{
+    return im ? atomic_load(&im->restore_epoch) : 0;
+}

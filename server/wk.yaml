@@ -83,6 +83,7 @@ clientJwt:                        # clients may sign in with a JWT (docs/sign-in
   #otherAudiences: [chat-ios]
   audienceClaim: aud
   uidClaim: sub
+  profileClaims: true             # name and picture fill the profile (docs/people.md)
   closeOnExpiry: false            # close a connection when its token expires
 
 # ---- what clients may send (docs/access.md) ---------------------------------------------------
@@ -90,6 +91,7 @@ clients:
   #channelTypes: [1, 2]           # once set, lists and blocks hold for all of these types
   systemContent: true             # false: no commands, system notices or push titles
   newChatsPerHour: 0              # first messages to other people, per user; 0: no limit
+  reportsPerHour: 60              # reported messages, per user; 0: no limit
 
 # ---- client API and attachments ---------------------------------------------------------------
 clientApi:                        # clients call it with their own token (docs/client-api.md)
@@ -235,7 +237,7 @@ webhook:
   msgNotifyEventCountPerPush: 100
   #msgNotifyEventRetryMaxCount: 5 # tries per request; default 0: see maxAge
   #maxAge: 72h                    # requests that still fail then go to <dataDir>/webhook-dead
-  #focusEvents: [msg.offline, msg.notify, user.onlinestatus, group.change]   # default: all; msg.push: see push
+  #focusEvents: [msg.offline, msg.notify, user.onlinestatus, group.change, msg.report]   # default: all; msg.push: see push
   # A message that is deleted before its msg.notify has left is not told.
   #secret: change-me              # adds X-WK-Signature (HMAC-SHA256 of the body) and X-WK-Delivery
   #previousSecret: ""             # the old one: it signs X-WK-Signature, and secret X-WK-Signature-Next

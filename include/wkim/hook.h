@@ -31,7 +31,8 @@ enum wkim_hook_target {
     X(OFFLINE, "msg.offline")                                                                      \
     X(ONLINESTATUS, "user.onlinestatus")                                                           \
     X(PUSH, "msg.push")                                                                            \
-    X(GROUP, "group.change")
+    X(GROUP, "group.change")                                                                       \
+    X(REPORT, "msg.report")
 /* Their names as one text, a blank before each. */
 #define WKIM_HOOK_EVENT_NAMES WKIM_HOOK_EVENTS(WKIM_HOOK_EVENT_NAME)
 #define WKIM_HOOK_EVENT_NAME(name, text) " " text

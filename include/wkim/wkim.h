@@ -25,6 +25,7 @@
 #include <wkim/access.h>
 #include <wkim/group.h>
 #include <wkim/file.h>
+#include <wkim/profile.h>
 #include <wkim/user.h>
 #include <wkim/conversation.h>
 #include <wkim/directory.h>

@@ -27,10 +27,10 @@ enum form {
 #define RESPONSES (K(REACTION) | K(RECEIPT))
 #define IN_CHANNEL \
     (K(CHANNEL) | K(MEMBER) | K(LOG) | MESSAGES | K(CONVERSATION) | K(CHANNEL_STATE) | \
-     K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES | K(GROUP) | K(SKIPPED))
+     K(DELETED) | K(SENT) | EVENT_ROWS | RESPONSES | K(GROUP) | K(SKIPPED) | K(PROFILE) | K(REPORT))
 #define OF_SOMEBODY \
     (K(USER) | K(DEVICE) | K(MEMBER) | K(CONVERSATION) | K(SYSTEM_UID) | K(PLUGIN_USER) | \
-     K(SENT) | USER_ROWS | K(REVOCATION) | K(ERASURE) | RESPONSES | K(PUSH_DEVICE))
+     K(SENT) | USER_ROWS | K(REVOCATION) | K(ERASURE) | RESPONSES | K(PUSH_DEVICE) | K(REPORT))
 #define TIMED (K(USER) | K(DEVICE) | K(CHANNEL) | K(MEMBER) | K(CONVERSATION) | K(PLUGIN_USER))
 
 static const struct field {
@@ -84,6 +84,20 @@ static const struct field {
     FIELD("value", EVENT_ROWS | USER_ROWS | K(RECORD) | K(GROUP), BASE64, value),
     FIELD("revoked_ms", K(REVOCATION), U64, updated_ms),
     FIELD("emoji", K(REACTION), TEXT, emoji),
+    FIELD("name", K(PROFILE), TEXT, name),
+    FIELD("avatar", K(PROFILE), TEXT, avatar),
+    FIELD("extra", K(PROFILE), TEXT, extra),
+    FIELD("flags", K(PROFILE), U8, flags),
+    FIELD("token_ms", K(PROFILE), U64, updated_ms),
+    FIELD("reason", K(REPORT), TEXT, reason),
+    FIELD("created_ms", K(REPORT), U64, created_ms),
+    FIELD("message_id", K(REPORT), ID, message_id),
+    FIELD("seq", K(REPORT), U64, seq),
+    FIELD("version", K(REPORT), U64, version),
+    FIELD("from_uid", K(REPORT), TEXT, from_uid),
+    FIELD("timestamp_ms", K(REPORT), U64, timestamp_ms),
+    FIELD("payload", K(REPORT), BASE64, payload),
+    FIELD("truncated", K(REPORT), BOOL, truncated),
     OPTIONAL(version, MESSAGES, U64),
     OPTIONAL(updated_ms, MESSAGES | RESPONSES, U64),
     OPTIONAL(revoker, MESSAGES, TEXT),
@@ -131,7 +145,8 @@ static const char *const names[WK_ITEM_KINDS] = {
     "user",         "device",     "channel", "member",      "log",  "message", "orphan",
     "conversation", "system_uid", "plugin",  "plugin_user", "event", "channel_state",
     "deleted", "sent", "event_state", "event_delta", "commands_handed", "conversations_left",
-    "record", "revocation", "reaction", "receipt", "erasure", "push_device", "group", "skipped"
+    "record", "revocation", "reaction", "receipt", "erasure", "push_device", "profile", "report",
+    "group", "skipped"
 };
 /* By enum wk_list_kind. */
 static const char *const lists[] = { "", "subscriber", "allow", "deny", "source" };

@@ -32,6 +32,8 @@ enum wk_item_kind {
     WK_ITEM_RECEIPT,       /* channel, seq, uid, updated_ms; after its member */
     WK_ITEM_ERASURE,       /* uid: its erasure had not finished */
     WK_ITEM_PUSH_DEVICE,   /* a push registration, made at created_ms */
+    WK_ITEM_PROFILE,       /* of a channel; a user's has channel_type 1 and the uid as channel_id */
+    WK_ITEM_REPORT,        /* of a message, by uid at created_ms */
     WK_ITEM_GROUP,         /* channel, value: its settings, roles and mutes; after its members */
     WK_ITEM_SKIPPED,       /* channel, seq, skipped; with seq 0, what every channel has to skip */
     WK_ITEM_KINDS
@@ -70,6 +72,8 @@ struct wk_item {
     wkim_slice uid, from_uid, token, client_msg_no, topic, payload, plugin_no, stream_no;
     wkim_slice key, value; /* of a stored row; key: what follows the channel */
     wkim_slice partition, emoji, revoker, original_digest;
+    wkim_slice name, avatar, reason;
+    bool truncated;
     uint64_t version;
     wkim_slice document;   /* JSON: an event as a whole, the configuration of a plugin */
 };

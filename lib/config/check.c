@@ -497,8 +497,6 @@ static void check_client_api(struct report *r)
     for (size_t i = 0; !on && i < sizeof(keys) / sizeof(keys[0]); i++)
         if (check_filled(r, keys[i]))
             check_say(r, 0, keys[i], "has no effect without clientApi.addr");
-    if (!on && check_on(r, "clientApi.selfService"))
-        check_say(r, 0, "clientApi.selfService", "has no effect without clientApi.addr");
 }
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._"

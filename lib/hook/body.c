@@ -99,6 +99,22 @@ static int body_notify(struct wk_webhook_request *q)
     return q->body.oom ? WKIM_ENOMEM : WKIM_OK;
 }
 
+/* The payload of each record is a report as JSON. */
+static int body_reports(struct wk_webhook_request *q)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&q->items));
+    struct wk_record r;
+
+    wk_buf_u8(&q->body, '[');
+    while (wk_record_decode(&r, wk_cursor_str(&c)) == WKIM_OK) {
+        if (q->body.n > 1)
+            wk_buf_u8(&q->body, ',');
+        wk_buf_bytes(&q->body, r.payload.p, r.payload.n);
+    }
+    wk_buf_u8(&q->body, ']');
+    return q->body.oom ? WKIM_ENOMEM : WKIM_OK;
+}
+
 /* As the sender named the channel; nothing when it named receivers. */
 static wkim_slice body_sent_channel(const struct wk_webhook_request *q)
 {

@@ -272,8 +272,11 @@ static const char *answer_english(const char *text)
 }
 
 /* Below /manager/v1, an error has this object beside version 2's `msg` and `status`. */
-static void answer_put_error(struct wk_jsonbuf *b, int status, const char *message)
+static void answer_put_error(const struct wk_req *r, struct wk_jsonbuf *b, int status,
+                             const char *message)
 {
+    if (!r->route || strncmp(r->route->path, "/manager/v1/", strlen("/manager/v1/")) != 0)
+        return;
     wk_jsonbuf_lit(b, ",\"error\":{\"code\":");
     wk_jsonbuf_cstr(b, status == 401   ? "unauthorized"
                        : status == 403 ? "forbidden"
@@ -321,8 +324,7 @@ void wk_answer_problem(struct wk_req *r, int status, const char *type, const cha
     wk_jsonbuf_cstr(&b, text);
     wk_jsonbuf_lit(&b, ",\"status\":");
     wk_jsonbuf_i64(&b, status);
-    if (r->route && strncmp(r->route->path, "/manager/v1/", strlen("/manager/v1/")) == 0)
-        answer_put_error(&b, status, detail && *detail ? detail : text);
+    answer_put_error(r, &b, status, detail && *detail ? detail : text);
     wk_jsonbuf_char(&b, '}');
     wk_answer_buf(r, status, type, &b);
 }
@@ -336,6 +338,7 @@ void wk_answer_coded(struct wk_req *r, int status, const char *code, const char 
     wk_jsonbuf_lit_u64(&b, "{\"status\":", (uint64_t)status);
     wk_jsonbuf_member_cstr(&b, "code", code);
     wk_jsonbuf_member_cstr(&b, "msg", text);
+    answer_put_error(r, &b, status, text);
     wk_jsonbuf_char(&b, '}');
     wk_answer_buf(r, status, WK_JSON_TYPE, &b);
 }

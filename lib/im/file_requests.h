@@ -15,6 +15,18 @@ enum {
     IM_FILE_ID_BYTES = IM_FILE_RANDOM_AT + IM_FILE_PART,
 };
 
+#define IM_FILE_AVATARS "00000000000000000000000000000000" /* instead of a channel */
+
+static inline bool im_is_file_id(wkim_slice id)
+{
+    bool valid = id.p && id.n == IM_FILE_ID_BYTES;
+
+    for (size_t i = 0; valid && i < id.n; i++)
+        valid = i % (IM_FILE_PART + 1) == IM_FILE_PART ? id.p[i] == '/'
+                                                       : !!memchr("0123456789abcdef", id.p[i], 16);
+    return valid;
+}
+
 /* ids: those to be read, one after the other. */
 #define IM_FILES_FIELDS(X) X(key, key) X(uid, uid) X(flag, upload) X(bytes, ids)
 IM_REQUEST(im_files, IM_FILES_FIELDS)

@@ -312,6 +312,8 @@ static inline uint64_t im_conn_id(uint64_t conn) { return conn & ((1ull << 53) -
 /* The slot of a channel holds its commands, too. */
 uint32_t im_channel_slot(const struct wk_cluster *c, uint8_t type, wkim_slice stored_id);
 bool im_is_system(struct im *im, uint32_t shard, wkim_slice uid);
+/* Asks the data source for them, unless it has answered or is being asked.  @shard */
+void im_system_expect(struct im *im, uint32_t shard);
 
 /* The message's time is over: nobody gets it any more. */
 bool im_expired(const struct wk_record *r, uint64_t now_ms);

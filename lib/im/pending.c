@@ -11,6 +11,8 @@ static uint8_t pending_table(enum im_pending what)
                                      [IM_PENDING_OFFLINE] = IM_TABLE_OFFLINE,
                                      [IM_PENDING_ONLINESTATUS] = IM_TABLE_STATUS };
 
+    if (what == IM_PENDING_REPORT) /* an erasure scans it */
+        return IM_TABLE_REPORT_QUEUE;
     return what < sizeof(first) ? first[what] : (uint8_t)(IM_TABLE_PENDING + what);
 }
 

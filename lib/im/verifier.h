@@ -8,6 +8,7 @@ struct im_credentials {
     wkim_slice uid, token;
     uint64_t now_ms; /* Unix time */
     uint8_t device_flag;
+    struct wk_buf *claims; /* gets a valid token's str name and str picture; may be NULL */
 };
 
 /* What a valid token grants.  The caller checks expiry and revocation. */

@@ -26,6 +26,7 @@ struct clients {
     struct im_verifier base;
     json_t *issuers, *audiences; /* arrays of the accepted values; empty: not checked */
     char *uid_claim, *audience_claim;
+    bool profile_claims;
     struct wk_jwt_keyset set;
     struct wk_jwt_provider *provider; /* borrowed, or NULL */
     struct verified *verified;
@@ -197,6 +198,11 @@ static enum im_refusal clients_check(const struct im_verifier *v,
         why = clients_check_signature_once(c, &token);
     if (why == IM_PERMITTED)
         *out = grant;
+    if (why == IM_PERMITTED && c->profile_claims && login->claims) {
+        wk_buf_str(login->claims, wk_str(json_string_value(json_object_get(token.claims, "name"))));
+        wk_buf_str(login->claims,
+                   wk_str(json_string_value(json_object_get(token.claims, "picture"))));
+    }
     wk_jwt_fini(&token);
     return why;
 }
@@ -255,6 +261,7 @@ static int clients_read(struct clients *c, const wkim_config *cfg, size_t n_item
                                             wkim_config_get(cfg, "jwt.previousSecret") };
 
     c->uid_claim = wk_strdup(wkim_config_get(cfg, "clientJwt.uidClaim"));
+    c->profile_claims = wkim_config_int(cfg, "clientJwt.profileClaims");
     c->audience_claim = wk_strdup(wkim_config_get(cfg, "clientJwt.audienceClaim"));
     c->verified = wk_calloc(1, sizeof(*c->verified));
     if (!c->uid_claim || !c->audience_claim || !c->verified ||

@@ -13,7 +13,8 @@ static bool late_next(const struct wk_webhook_request *r, struct wk_cursor *c, s
     if (!wk_cursor_left(c))
         return false;
     if (!r->message)
-        return r->event == WK_WEBHOOK_NOTIFY && wk_record_decode(m, wk_cursor_str(c)) == WKIM_OK;
+        return (r->event == WK_WEBHOOK_NOTIFY || r->event == WK_WEBHOOK_REPORT) &&
+               wk_record_decode(m, wk_cursor_str(c)) == WKIM_OK;
     (void)wk_cursor_rest(c); /* the items are its recipients */
     *m = r->record;
     return m->message_seq != 0;
@@ -66,7 +67,7 @@ void wk_node_hook_refresh(struct wk_node_hook_machine *h, struct wk_webhook_requ
 {
     struct wk_cursor c = wk_cursor(wk_buf_slice(&r->items));
     struct wk_record m;
-    bool stale = false;
+    bool stale = r->event == WK_WEBHOOK_REPORT; /* its sender may have been erased */
 
     /* The dead letter of a command to a list needs a new body, which names its channel. */
     while (!stale && late_next(r, &c, &m))

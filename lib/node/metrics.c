@@ -65,7 +65,8 @@ static const char *metric_fixed(unsigned i, const char *const *texts)
 FIXED(SOURCE, "source=\"client\"", "source=\"api\"")
 FIXED(SCOPE, "scope=\"connect\"", "scope=\"ip\"", "scope=\"user\"", "scope=\"send\"",
       "scope=\"memory\"", "scope=\"places\"", "scope=\"clients\"", "scope=\"visitors\"")
-FIXED(BUDGET, "budget=\"sends\"", "budget=\"new_chats\"", "budget=\"upload_bytes\"")
+FIXED(BUDGET, "budget=\"sends\"", "budget=\"new_chats\"", "budget=\"upload_bytes\"",
+      "budget=\"reports\"")
 FIXED(REFUSED, "reason=\"full\"", "reason=\"unavailable\"", "reason=\"limit\"", "reason=\"login\"")
 FIXED(OUT_KIND, "kind=\"first\"", "kind=\"retry\"")
 FIXED(CHANNEL_KIND, "channel_type=\"person\"", "channel_type=\"group\"",

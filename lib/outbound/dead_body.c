@@ -1,5 +1,6 @@
 #include "outbound/dead_body.h"
 
+#include <stdlib.h>
 #include <wkim/types.h>
 
 #include "base/json.h"
@@ -20,7 +21,9 @@ static wkim_slice body_text(const json_t *message, const char *name)
 
 static json_int_t body_number(const json_t *message, const char *name)
 {
-    return json_integer_value(json_object_get(message, name));
+    const json_t *v = json_object_get(message, name);
+
+    return json_is_string(v) ? strtoll(json_string_value(v), NULL, 10) : json_integer_value(v);
 }
 
 /* Undoes what hook/body.c does to the sender and the channel, whose id goes into *channel. */
@@ -35,6 +38,10 @@ static struct wk_record body_record(const json_t *message, struct wk_buf *channe
                            .expire_s = (uint32_t)body_number(message, "expire"),
                            .from_uid = from.n ? from : WK_LIT(WKIM_SYSTEM_UID) };
 
+    if (json_object_get(message, "reporter")) { /* only an erasure withdraws a report */
+        r.timestamp_ms = (uint64_t)body_number(message, "reported_ms");
+        return r;
+    }
     if (to.n)
         wk_channel_id_put(channel, r.channel_type, to, r.from_uid, command);
     r.channel_id = to.n ? wk_buf_slice(channel) : body_text(message, STORED_CHANNEL);

@@ -15,7 +15,13 @@ enum wk_class {
 #define WK_UID_CLASSES 2 /* the first classes are those that a uid can have */
 
 /* What is counted for each user in the whole cluster (im/charge.h).  Peers see the numbers. */
-enum wk_budget { WK_BUDGET_SENDS, WK_BUDGET_NEW_CHATS, WK_BUDGET_UPLOAD_BYTES, WK_BUDGETS };
+enum wk_budget {
+    WK_BUDGET_SENDS,
+    WK_BUDGET_NEW_CHATS,
+    WK_BUDGET_UPLOAD_BYTES,
+    WK_BUDGET_REPORTS,
+    WK_BUDGETS
+};
 
 /* One row of the table. 0 means no limit, and a share of n is 1/n of the resource. */
 struct wk_quota {

@@ -12,7 +12,7 @@ enum {
     FLAG_ALLOW_STRANGER = 16,
     FLAG_EXISTS = 32,
     FLAG_CONVERSATIONS = 64,
-    FLAGS_KNOWN = 127
+    FLAG_KNOWN_ONLY = 128 /* from format 4 */
 };
 
 static void channel_key(struct wk_key *k, uint32_t slot, const struct wk_channel_key *ch)
@@ -26,7 +26,8 @@ static uint8_t channel_flags_of(const struct wk_row_channel *r)
     return (uint8_t)((r->ban ? FLAG_BAN : 0) | (r->large ? FLAG_LARGE : 0) |
                      (r->disband ? FLAG_DISBAND : 0) | (r->send_ban ? FLAG_SEND_BAN : 0) |
                      (r->allow_stranger ? FLAG_ALLOW_STRANGER : 0) | (r->exists ? FLAG_EXISTS : 0) |
-                     (r->conversations ? FLAG_CONVERSATIONS : 0));
+                     (r->conversations ? FLAG_CONVERSATIONS : 0) |
+                     (r->known_only ? FLAG_KNOWN_ONLY : 0));
 }
 
 void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch,
@@ -37,7 +38,8 @@ void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key
     channel_key(&k, slot, ch);
     struct wk_buf *b = wk_txn_put_begin(t, WK_COLUMN_METADATA, &k, 96);
     /* The oldest that holds the row, so that earlier releases can read it. */
-    const uint8_t format = row->has_roles ? FORMAT : row->history || row->renewed ? 3 : 2;
+    const uint8_t format =
+        row->has_roles || row->known_only ? FORMAT : row->history || row->renewed ? 3 : 2;
     wk_buf_u8(b, format);
     wk_buf_u8(b, channel_flags_of(row));
     wk_buf_varint(b, row->last_seq_floor);
@@ -77,6 +79,7 @@ static int channel_decode(void *arg, wkim_slice value)
         .allow_stranger = flags & FLAG_ALLOW_STRANGER,
         .exists = flags & FLAG_EXISTS,
         .conversations = flags & FLAG_CONVERSATIONS,
+        .known_only = flags & FLAG_KNOWN_ONLY,
     };
     row.last_seq_floor = wk_cursor_varint(&c);
     row.retained_from = wk_cursor_varint(&c);
@@ -104,7 +107,7 @@ static int channel_decode(void *arg, wkim_slice value)
     }
     if (format >= 4)
         row.has_roles = wk_cursor_u8(&c);
-    if (c.bad || wk_cursor_left(&c) != 0 || (flags & ~FLAGS_KNOWN))
+    if (c.bad || wk_cursor_left(&c) != 0 || (row.known_only && format < 4))
         return WKIM_ECORRUPT;
     *(struct wk_row_channel *)arg = row;
     return WKIM_OK;

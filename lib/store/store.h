@@ -180,6 +180,7 @@ struct wk_row_channel {
     bool exists;
     bool conversations;       /* conversation rows of the pair were made */
     bool renewed;             /* an erasure removed one: the next starts at the next message */
+    bool known_only;          /* from feature level 4: as in the user's profile */
     bool has_roles;           /* from feature level 4: im/channel/roles.h */
     uint8_t history;          /* enum wk_member_history */
     uint64_t last_seq_floor;  /* numbers up to here were given out, also when rows are deleted */

@@ -24,6 +24,10 @@ uint64_t commands_roll(struct commands *c, uint64_t n); /* 0 .. n-1 */
 uint16_t commands_next(struct commands *c, struct wk_buf *body);
 void commands_group_change(struct commands *c, struct wk_buf *out); /* appends an im_group_change */
 bool commands_has(uint16_t op); /* it is among those that are drawn */
+/* commands_people.c */
+void commands_profile(struct commands *c, struct wk_buf *out);
+void commands_report(struct commands *c, struct wk_buf *out);
+void commands_reports_drop(struct commands *c, struct wk_buf *out);
 /* One after the other: every operation with ids of every length around the limits, with every end
  * an id can have, in every type of channel.  0: those were all. */
 uint16_t commands_next_edge(struct commands *c, uint64_t *at, struct wk_buf *body);

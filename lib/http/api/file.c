@@ -1,9 +1,11 @@
 /* Attachments: /file/upload and /file/links. */
 #include "http/answer.h"
 #include "http/api/coded.h"
+#include "http/client/client.h"
 #include "http/route.h"
 #include "node/charged.h"
 #include "node/node.h"
+#include "node/people.h"
 
 #include <wkim/file.h>
 
@@ -12,16 +14,25 @@ struct file_body {
     struct wk_strs file_ids, names;
     uint64_t size;
     uint8_t channel_type;
-    const json_t *enforce;
+    const json_t *enforce, *avatar;
 };
 
 #define F(name, kind) WK_FIELD(struct file_body, name, kind)
-#define CHANNEL F(login_uid, STR), F(uid, STR), F(channel_id, STR), F(channel_type, U8)
+#define CHANNEL                                                                                    \
+    F(login_uid, STR), F(uid, STR), F(channel_id, STR), F(channel_type, U8),                       \
+        WK_FIELD_WITH(struct file_body, avatar, BOOL, WK_FIELD_ADDED)
 static const struct wk_field upload_fields[] = { CHANNEL, F(size, U64), F(content_type, STR),
                                                  F(enforce, BOOL) };
 static const struct wk_field links_fields[] = { CHANNEL, F(file_ids, STRS), F(names, STRS) };
 WK_BODY(file_upload, "file_upload", upload_fields);
 WK_BODY(file_links, "file_links", links_fields);
+
+/* With a channel, a file always belongs to that channel. */
+static bool file_is_avatar(const struct file_body *b)
+{
+    return !b->channel_id.n &&
+           (json_is_true(b->avatar) || (b->file_ids.n && wk_is_avatar_id(b->file_ids.p[0])));
+}
 
 /* Returns the body, which is also r->state, or NULL after answering. */
 static const struct file_body *file_decode(struct wk_req *r)
@@ -36,6 +47,8 @@ static const struct file_body *file_decode(struct wk_req *r)
         return NULL;
     if (!b->login_uid.n)
         b->login_uid = b->uid;
+    if (file_is_avatar(b))
+        return b;
     const bool valid = wk_coded_require(r, b->login_uid.n, "login_uid is required") &&
                        wk_coded_require(r, b->channel_type, "channel_type is required");
     return valid ? b : NULL;
@@ -83,7 +96,14 @@ void wk_api_file_upload(struct wk_req *r)
 {
     const struct file_body *b = file_decode(r);
 
-    if (b)
+    if (!b || (file_is_avatar(b) && !wk_client_self_service(r)))
+        return;
+    if (file_is_avatar(b))
+        file_call(r, file_on_upload,
+                  (json_is_true(b->enforce) ? wkim_avatar_upload : wk_avatar_upload_uncharged)(
+                      wk_req_node(r), b->login_uid, b->size, b->content_type, wk_req_queue(r),
+                      WKIM_TAG(&r->call)));
+    else
         file_call(r, file_on_upload,
                   (json_is_true(b->enforce) ? wkim_file_upload : wk_file_upload_uncharged)(
                       wk_req_node(r), b->login_uid, b->channel_id, b->channel_type, b->size,
@@ -111,7 +131,11 @@ void wk_api_file_links(struct wk_req *r)
 {
     const struct file_body *b = file_decode(r);
 
-    if (b)
+    if (b && file_is_avatar(b))
+        file_call(r, file_on_links,
+                  wkim_avatar_links(wk_req_node(r), b->file_ids.p, b->file_ids.n, wk_req_queue(r),
+                                    WKIM_TAG(&r->call)));
+    else if (b)
         file_call(r, file_on_links,
                   wkim_file_links_named(wk_req_node(r), b->login_uid, b->channel_id,
                                         b->channel_type, b->file_ids.p, b->file_ids.n, b->names.p,

@@ -1,6 +1,7 @@
 /* Deny and allow lists, and reading any of the three lists of a channel. */
 #include "http/answer.h"
 #include "http/api/channel_body.h"
+#include "http/client/client.h"
 #include "http/route.h"
 #include "http/text.h"
 
@@ -286,7 +287,9 @@ void wk_api_subscribers(struct wk_req *r)
     wkim_slice id;
     uint8_t type;
 
-    if (wk_channel_query(r, &id, &type) == WKIM_OK)
+    if (wk_members_want_profiles(r))
+        wk_client_subscribers(r);
+    else if (wk_channel_query(r, &id, &type) == WKIM_OK)
         list_read(r, WKIM_LIST_SUBSCRIBER, SHAPE_UIDS, "subscribers", id, type);
 }
 

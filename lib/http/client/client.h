@@ -25,6 +25,8 @@ static inline bool wk_req_is_client(const struct wk_req *r)
     return r->listener->side == WK_SIDE_CLIENT;
 }
 
+/* members.c: whether the query of a member list has include_profiles. */
+bool wk_members_want_profiles(struct wk_req *r);
 /* cors.c: adds the CORS headers for the response.  False: the origin is not allowed. */
 bool wk_client_cors(struct wk_req *r);
 /* restrict.c: rewrites the body of an authenticated request, and runs the handler. */

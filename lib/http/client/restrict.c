@@ -149,7 +149,7 @@ bool wk_client_self_service(struct wk_req *r)
     return false;
 }
 
-__attribute__((unused)) static void restrict_self_service(struct wk_req *r)
+static void restrict_self_service(struct wk_req *r)
 {
     if (wk_client_self_service(r))
         r->route->handler(r);

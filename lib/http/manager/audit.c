@@ -85,9 +85,12 @@ static void audit_add_body(json_t *details, const struct wk_req *r)
 
         for (size_t i = 0; i < body->n && !json_is_null(value); i++) {
             const char *name = body->fields[i].name;
+            /* No erasure reaches this log. */
+            const bool personal =
+                body == &wk_body_profile_set && body->fields[i].flags & WK_FIELD_TEXT;
 
             if (strcasecmp(name, json_object_iter_key(it)) == 0)
-                json_object_set_new(details, name, audit_value(name, value));
+                json_object_set_new(details, name, audit_value(personal ? "text" : name, value));
         }
     }
 }

@@ -6,7 +6,9 @@
 #include "im/event/requests.h"
 #include "im/history/history.h"
 #include "im/message/tombstone.h"
+#include "im/profile.h"
 #include "im/push_requests.h"
+#include "im/report_requests.h"
 #include "im/update/update.h"
 #include "store/browse.h"
 #include "im/level.h"
@@ -189,6 +191,46 @@ static void find_push_devices(struct finding *f)
         im_unregister_encode(&f->request, &all);
         find_emit(f, IM_PUSH_UNREGISTER);
     }
+}
+
+static void find_profile(struct finding *f)
+{
+    const struct im_profile_change none = { .key = { WKIM_CHANNEL_PERSON, f->uid },
+                                            .how = IM_PROFILE_REPLACE };
+
+    if (im_level(f->is->im) >= WK_LEVEL_4) {
+        im_profile_change_encode(&f->request, &none);
+        find_emit(f, IM_PROFILE_FORGET);
+    }
+}
+
+/* Reports by the user, and about the user. */
+static int find_report(struct finding *f, const struct wk_browse_row *row)
+{
+    const struct im_reports_drop drop = { .ids = { .n = 1, .array = &row->key } };
+    struct im_reported r;
+
+    if (im_reported_decode(&r, row->u.record) != WKIM_OK)
+        return WKIM_ECORRUPT;
+    if (wk_slice_eq(r.from_uid, f->uid) || wk_slice_eq(r.reporter, f->uid)) {
+        im_reports_drop_encode(&f->request, &drop);
+        find_emit(f, IM_REPORTS_DROP);
+    }
+    return WKIM_OK;
+}
+
+static int find_queued_report(struct finding *f, const struct wk_browse_row *row)
+{
+    struct wk_record r;
+
+    if (wk_record_decode(&r, row->u.record) != WKIM_OK)
+        return WKIM_ECORRUPT;
+    if (wk_slice_eq(r.from_uid, f->uid) || wk_slice_eq(r.client_msg_no, f->uid)) {
+        wk_buf_u8(&f->request, IM_PENDING_REPORT);
+        wk_buf_bytes(&f->request, row->key.p, row->key.n);
+        find_emit(f, IM_PENDING_DONE);
+    }
+    return WKIM_OK;
 }
 
 static const struct rule {

@@ -4,6 +4,7 @@
 #include "im/channel/bounds.h"
 #include "im/channel/roles.h"
 #include "im/event/event.h"
+#include "im/profile.h"
 #include "proto/jsonrpc.h"
 
 #define STREAM_BYTES_MAX (32u << 20)
@@ -276,6 +277,24 @@ static int change_channel(struct im_feed_page *p, const struct im_change *c)
     return row.has_roles ? change_group(p, c) : rc;
 }
 
+/* A part of the channel, because a released consumer stops at a kind that it does not know. */
+static int change_channel_and_profile(struct im_feed_page *p, const struct im_change *c)
+{
+    struct im_profile profile = { .flags = 0 };
+    int rc = change_channel(p, c);
+
+    if (rc == WKIM_OK && !p->searchable)
+        rc = im_profile_get(p->store, p->cursor.slot, &c->channel, &p->value, &profile);
+    if (im_profile_has_text(&profile)) {
+        change_name(&p->json, "profile", "\":{");
+        change_text(&p->json, "name", profile.name);
+        change_text(&p->json, "avatar", profile.avatar);
+        change_text(&p->json, "extra", profile.extra);
+        wk_buf_u8(&p->json, '}');
+    }
+    return rc;
+}
+
 static const struct {
     const char *name;
     /* Writes the members of `data`.  WKIM_ENOTFOUND, or no function: it is null. */
@@ -286,7 +305,7 @@ static const struct {
     [IM_CHANGE_READ] = { "read", change_read },
     [IM_CHANGE_MEMBER] = { "member", change_member },
     [IM_CHANGE_MEMBERS_CLEARED] = { "members_cleared", NULL },
-    [IM_CHANGE_CHANNEL] = { "channel", change_channel },
+    [IM_CHANGE_CHANNEL] = { "channel", change_channel_and_profile },
 };
 
 static void change_key(struct wk_buf *b, const struct im_change *c)

@@ -4,6 +4,7 @@
 #include "im/channel/revision.h"
 #include "im/event/event.h"
 #include "im/outbox.h"
+#include "im/profile.h"
 
 struct purge {
     struct im_slot *is;
@@ -119,6 +120,14 @@ static int purge_events(const struct purge *p)
 {
     im_events_purge_channel(p->is, p->txn, &p->key);
     return WKIM_OK;
+}
+
+static int purge_profile(const struct purge *p)
+{
+    const struct im_profile_change none = { .key = p->key, .how = IM_PROFILE_REPLACE };
+    const int rc = im_profile_put(p->is, p->txn, &none);
+
+    return rc < 0 ? rc : WKIM_OK;
 }
 
 static int (*const steps[])(const struct purge *p) = {

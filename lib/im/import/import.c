@@ -13,6 +13,7 @@
 #include "im/conversation/state.h"
 #include "im/event/event.h"
 #include "im/message/message.h"
+#include "im/profile.h"
 #include "im/records/records.h"
 #include "im/push_store.h"
 #include "im/skipped.h"
@@ -322,6 +323,16 @@ static int import_update(struct import *i)
     return im_update_apply(i->is, i->txn, &cmd);
 }
 
+static int import_profile(struct import *i)
+{
+    struct im_profile_change change;
+
+    if (!im_profile_change_take(&change, &i->row) || change.how != IM_PROFILE_REPLACE)
+        return WKIM_EPROTO;
+    const int rc = im_profile_put(i->is, i->txn, &change);
+    return rc < 0 ? rc : WKIM_OK;
+}
+
 static int import_push_device(struct import *i)
 {
     return im_push_store_add(i->registry, wk_cursor_rest(&i->row));
@@ -366,6 +377,7 @@ int im_import_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comm
         [IM_IMPORT_HANDED] = import_request,
         [IM_IMPORT_LEFT] = import_left,
         [IM_IMPORT_RECORD] = import_record,
+        [IM_IMPORT_PROFILE] = import_profile,
         [IM_IMPORT_REVOCATION] = import_revocation,
         [IM_IMPORT_REACTION] = import_update,
         [IM_IMPORT_RECEIPT] = import_update,

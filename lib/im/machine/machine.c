@@ -32,6 +32,7 @@
 #include "im/message/tombstone.h"
 #include "im/outbox.h"
 #include "im/owner/owner.h"
+#include "im/people/people.h"
 #include "im/push/push.h"
 #include "im/records/records.h"
 #include "im/push_store.h"

@@ -12,6 +12,8 @@
 #include "im/history_requests.h"
 #include "im/message/message.h"
 #include "im/owner/owner.h"
+#include "im/people/people.h"
+#include "im/profile.h"
 #include "im/user/user.h"
 
 #define SCAN_ROWS_MAX 4096
@@ -133,6 +135,13 @@ static void need_credentials(struct need *n)
     need_device(n, flag);
     (void)im_revocation_get(n->is, n->key.id, flag, &revoked_ms);
     (void)im_revocation_get(n->is, n->key.id, -1, &revoked_ms);
+    if (n->is->im->opt.clients.self_service) { /* im_claims_fill_profile */
+        struct wk_buf bytes = WK_BUF_INIT;
+
+        (void)im_profile_get(n->store, n->slot, &n->key, &bytes,
+                             &(struct im_profile){ .flags = 0 });
+        wk_buf_fini(&bytes);
+    }
 }
 
 static void need_login(struct need *n)
@@ -168,6 +177,16 @@ static void need_event(struct need *n)
 static void need_send(struct need *n)
 {
     im_send_prefetch(n->is, n->in);
+}
+
+static void need_known(struct need *n)
+{
+    im_send_if_known_prefetch(n->is, n->in);
+}
+
+static void need_profiles(struct need *n)
+{
+    im_profiles_prefetch(n->is, n->in);
 }
 
 static void need_peer(struct need *n)

@@ -12,6 +12,7 @@ static const struct {
     [WK_BUDGET_SENDS] = { SECOND_US, IM_REFUSED_USER_SEND_RATE },
     [WK_BUDGET_NEW_CHATS] = { SECOND_US * 3600, IM_REFUSED_NEW_CHATS },
     [WK_BUDGET_UPLOAD_BYTES] = { SECOND_US * 86400, IM_REFUSED_UPLOAD_BYTES },
+    [WK_BUDGET_REPORTS] = { SECOND_US * 3600, IM_REFUSED_REPORTS },
 };
 
 /* Anybody can make visitors, so they cannot crowd the tables of users. */
@@ -63,12 +64,7 @@ enum wk_call_result im_charge_handle(struct im_slot *is, struct wk_call *c)
 /* A node that has checked no SEND yet has not asked the data source for the system accounts. */
 static bool charge_is_waived(struct im *im, const struct wk_shard *s, wkim_slice uid)
 {
-    struct im_shard *sh = &im->shards[s->index];
-
-    if (im->opt.source.system && !sh->system_source && !sh->system_asked) {
-        sh->system_asked = true;
-        im->opt.source.ask_system(im->opt.user, s->index);
-    }
+    im_system_expect(im, s->index);
     return im_is_system(im, s->index, uid);
 }
 

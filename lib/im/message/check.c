@@ -17,7 +17,7 @@ struct checking {
     unsigned step;
     uint64_t deleted_seq;
     size_t asked, answered;
-    bool asking, trusted;
+    bool asking, trusted, if_known;
     struct im_verdict *verdicts;
     struct im_source_ask asks[];
 };
@@ -56,6 +56,8 @@ static int check_judge(const struct checking *x, const struct im_source_ask *ask
     int rc = wk_channel_get(wk_slot_store(x->is->slot), wk_slot_id(x->is->slot), &ask->key, &row);
     if (rc == WKIM_OK || rc == WKIM_ENOTFOUND)
         rc = im_may_from(&actor, x->check.action, &v->first_seq);
+    if (rc == WKIM_OK && x->if_known)
+        rc = im_code_of_reason(im_refusal_reason(im_privacy_check(x->is, &id, actor.uid)));
     v->forbidden = rc == WKIM_EDENIED && x->check.action == IM_ACTION_ADMINISTER &&
                    im_may(&actor, WKIM_ACTION_READ) == IM_PERMITTED;
     if (v->first_seq <= x->deleted_seq)
@@ -216,6 +218,8 @@ static void check_slot_answered(struct wk_call *c)
 
     if (c->op == IM_CONV_HIDDEN)
         x->deleted_seq = c->number[0];
+    if (c->op == IM_SEND_PEER)
+        x->if_known = c->number[1];
     if (c->op == IM_CHANNEL_GET && (rc == WKIM_OK || rc == WKIM_ENOTFOUND))
         rc = c->number[1] & (WKIM_CHANNEL_FLAG_BAN | WKIM_CHANNEL_FLAG_SEND_BAN) ? WKIM_EDENIED
                                                                                  : WKIM_OK;

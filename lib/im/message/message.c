@@ -238,6 +238,7 @@ enum wk_call_result im_send_peer_admit(struct im_slot *is, struct wk_call *c,
     if (rc != WKIM_OK)
         return message_refuse_unread(c, rc, &r);
     const enum im_refusal why = im_permit_peer(is, &channel, r.from_uid, known);
+    c->number[1] = why == IM_PERMITTED && im_privacy_applies(is, &channel, r.from_uid);
     im_channel_trim(is);
     if (why != IM_PERMITTED)
         return message_refuse(c, why, r.message_id);
@@ -250,7 +251,7 @@ bool im_send_goes_on(struct wk_cluster *cl, struct wk_call *c)
 {
     if (c->op != IM_SEND_PEER || c->code != WKIM_OK || c->number[0] >= wk_cluster_slot_count(cl))
         return false;
-    c->op = IM_SEND;
+    c->op = c->number[1] ? IM_SEND_IF_KNOWN : IM_SEND;
     c->slot = (uint32_t)c->number[0];
     wk_call_send(cl, c);
     return true;

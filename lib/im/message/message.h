@@ -34,4 +34,7 @@ void im_send_prefetch(struct im_slot *is, wkim_slice in);
 void im_send_peer_prefetch(struct im_slot *is, wkim_slice in);
 void im_send_apply_prefetch(struct im_slot *is, wkim_slice in);
 uint32_t im_receiver_parts(const struct im *im, uint8_t type); /* for im_channel_want */
+/* privacy.c */
+void im_send_if_known_prefetch(struct im_slot *is, wkim_slice in);
+enum wk_call_result im_send_if_known_handle(struct im_slot *is, struct wk_call *c);
 #endif

@@ -143,10 +143,7 @@ static bool source_system_known(struct im_slot *is, const struct wants *w, uint6
     if (sh->system_source || !w->uid[0].p || wk_slice_eq(w->uid[0], WK_LIT(WKIM_SYSTEM_UID)) ||
         sh->system_failed_at > since || !is->im->opt.source.system)
         return true;
-    if (!sh->system_asked) {
-        sh->system_asked = true;
-        is->im->opt.source.ask_system(is->im->opt.user, wk_slot_shard(is->slot)->index);
-    }
+    im_system_expect(is->im, wk_slot_shard(is->slot)->index);
     return sh->system_slow;
 }
 

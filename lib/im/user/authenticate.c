@@ -1,5 +1,6 @@
 /* Checks the token of a login: the manager's, a stored one, or a JWT. */
 #include "im/user/user.h"
+#include "im/level.h"
 
 static bool authenticate_manager(struct im_secret *secret, wkim_slice token)
 {
@@ -67,10 +68,17 @@ enum im_refusal im_authenticate(struct im_slot *is, const struct im_credentials 
                                                                     : IM_REFUSED_MANAGER_TOKEN;
     if (!o->token_auth || im_is_visitor(is->im, login->uid))
         return IM_PERMITTED;
+    struct wk_buf claims = WK_BUF_INIT;
+    struct im_credentials signed_login = *login;
+    if (o->clients.self_service && im_level(is->im) >= WK_LEVEL_4)
+        signed_login.claims = &claims;
     enum im_refusal why = authenticate_stored(is, login, out);
     if (why == IM_REFUSED_TOKEN_UNKNOWN || why == IM_REFUSED_TOKEN_WRONG)
-        why = authenticate_signed(is, login, out, why);
+        why = authenticate_signed(is, &signed_login, out, why);
     if (why == IM_PERMITTED && out->expires_ms && out->expires_ms <= login->now_ms)
-        return IM_REFUSED_TOKEN_EXPIRED;
+        why = IM_REFUSED_TOKEN_EXPIRED;
+    if (why == IM_PERMITTED && claims.n && !claims.oom)
+        im_claims_fill_profile(is, login->uid, out, wk_buf_slice(&claims));
+    wk_buf_fini(&claims);
     return why;
 }

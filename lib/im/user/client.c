@@ -38,10 +38,15 @@ static enum im_refusal client_check(const struct im *im, const struct wk_record 
 
 void im_client_expect(struct im *im, uint32_t shard)
 {
+    if (im_client_is_restricted(im))
+        im_system_expect(im, shard);
+}
+
+void im_system_expect(struct im *im, uint32_t shard)
+{
     struct im_shard *sh = &im->shards[shard];
 
-    if (!im_client_is_restricted(im) || !im->opt.source.system || sh->system_source ||
-        sh->system_asked)
+    if (!im->opt.source.system || sh->system_source || sh->system_asked)
         return;
     sh->system_asked = true;
     im->opt.source.ask_system(im->opt.user, shard);

@@ -285,7 +285,7 @@ static enum im_refusal presence_admit(struct im_slot *is, struct comer *who)
         wk_slice_eq(who->uid, WK_LIT(WKIM_SYSTEM_UID)))
         return IM_REFUSED_SYSTEM_ACCOUNT;
     const struct im_credentials login = { who->uid, who->token, wk_slot_shard(is->slot)->wall_ms,
-                                          who->flag };
+                                          who->flag, NULL };
     struct im_grant grant;
     const enum im_refusal why = im_authenticate(is, &login, &grant);
     if (why != IM_PERMITTED)

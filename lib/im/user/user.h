@@ -100,4 +100,7 @@ void im_status_drop_all(struct im_slot *is);
 /* plugin.c */
 int im_plugin_bind_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 enum wk_call_result im_plugin_bindings_handle(struct im_slot *is, struct wk_call *c);
+/* claims.c */
+void im_claims_fill_profile(struct im_slot *is, wkim_slice uid, const struct im_grant *grant,
+                            wkim_slice claims);
 #endif

@@ -4,7 +4,9 @@
 #include "bundle/bundle.h"
 #include "im/conversation/state.h"
 #include "im/erasure/erasure.h"
+#include "im/profile.h"
 #include "im/push_requests.h"
+#include "im/report_requests.h"
 #include "im/skipped.h"
 #include "im/update/update.h"
 #include "node/data.h"
@@ -333,6 +335,36 @@ static int export_push_devices(void *arg, const struct wk_browse_row *at)
         rc = export_put(arg, &item);
     }
     return row.bad ? WKIM_ECORRUPT : rc;
+}
+
+static int export_profile(void *arg, const struct wk_browse_row *at)
+{
+    struct wk_cursor c = wk_cursor(at->key);
+    struct wk_channel_key key;
+    struct im_profile p;
+
+    im_channel_key_decode(&c, &key);
+    if (c.bad || im_profile_decode(&p, at->u.record) != WKIM_OK)
+        return WKIM_ECORRUPT;
+    const struct wk_item item = { .kind = WK_ITEM_PROFILE, .channel_type = key.type,
+                                  .channel_id = key.id, .name = p.name, .avatar = p.avatar,
+                                  .extra = p.extra, .flags = p.flags, .updated_ms = p.token_ms };
+    return export_put(arg, &item);
+}
+
+static int export_reported(void *arg, const struct wk_browse_row *at)
+{
+    struct im_reported r;
+
+    if (im_reported_decode(&r, at->u.record) != WKIM_OK)
+        return WKIM_ECORRUPT;
+    const struct wk_item item = { .kind = WK_ITEM_REPORT, .channel_type = r.key.type,
+                                  .channel_id = r.key.id, .uid = r.reporter, .reason = r.reason,
+                                  .created_ms = r.reported_ms, .message_id = (int64_t)r.message_id,
+                                  .seq = r.seq, .version = r.version, .from_uid = r.from_uid,
+                                  .timestamp_ms = r.timestamp_ms, .truncated = r.truncated,
+                                  .payload = r.payload };
+    return export_put(arg, &item);
 }
 
 static int export_record(void *arg, const struct wk_browse_row *at)

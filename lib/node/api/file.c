@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <strings.h>
 #include <wkim/file.h>
 
 #include "base/hex.h"
@@ -12,7 +13,11 @@
 #include "crypto/sigv4.h"
 #include "im/answer.h"
 #include "im/file_requests.h"
+#include "im/profile.h"
+#include "im/relation.h"
 #include "node/charged.h"
+#include "node/level.h"
+#include "node/people.h"
 #include "node/s3_keys.h"
 
 #define CONTENT_TYPE_BYTES_MAX 255
@@ -84,6 +89,22 @@ static int file_begin(struct asking *s, wkim_node *n, wkim_slice uid, wkim_slice
     return WKIM_OK;
 }
 
+/* Avatars have no access rule.  A question about nobody takes an upload to its charge. */
+static int file_begin_avatar(struct asking *s, wkim_node *n, wkim_slice uid)
+{
+    int rc = wk_api_require_level(n, WK_LEVEL_4, "an avatar");
+
+    if (rc == WKIM_OK)
+        rc = wk_api_check_uid("login_uid", uid);
+    if (rc != WKIM_OK)
+        return rc;
+    s->target = (struct wk_api_target){ .node = n, .slot = wk_api_slot(n, uid) };
+    s->op = IM_RELATIONS;
+    im_relations_encode(&s->target.request, &(struct im_relations){ .uid = uid });
+    memcpy(s->channel, IM_FILE_AVATARS, sizeof(s->channel));
+    return WKIM_OK;
+}
+
 /* Asks the access rule unless rc is a failure, and frees s. */
 static int file_end(struct asking *s, int rc, void (*fill)(struct wk_api_call *, wkim_reply *),
                     wkim_queue *q, uint64_t tag)
@@ -97,7 +118,10 @@ static int file_end(struct asking *s, int rc, void (*fill)(struct wk_api_call *,
                             tag);
     if (a) {
         a->fill = fill;
-        wk_api_send_charged(a, s->payer, WK_BUDGET_UPLOAD_BYTES, s->charged_bytes);
+        if (s->op == IM_RELATIONS && !s->charged_bytes)
+            a->call.done(&a->call);
+        else
+            wk_api_send_charged(a, s->payer, WK_BUDGET_UPLOAD_BYTES, s->charged_bytes);
     }
     wk_buf_fini(&t->request);
     wk_buf_fini(&t->id);
@@ -212,9 +236,17 @@ static bool file_is_content_type(wkim_slice type)
     return true;
 }
 
-static int file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
-                       uint8_t channel_type, uint64_t bytes, wkim_slice content_type, bool charged,
-                       wkim_queue *q, uint64_t tag)
+/* Everybody can open an avatar, so it must not be a document that runs scripts. */
+static bool file_is_picture(wkim_slice type)
+{
+    return type.n > 6 && !strncasecmp((const char *)type.p, "image/", 6) &&
+           !wk_slice_has_any(type, "+,;");
+}
+
+/* channel: as the user names it; NULL for an avatar. */
+static int file_upload(wkim_node *n, wkim_slice login_uid, const struct wk_channel_key *channel,
+                       uint64_t bytes, wkim_slice content_type, bool charged, wkim_queue *q,
+                       uint64_t tag)
 {
     struct asking s = { .payer = login_uid, .charged_bytes = charged ? bytes : 0 };
     uint8_t random[IM_FILE_PART / 2];
@@ -231,9 +263,14 @@ static int file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id
         return wk_refuse(WKIM_EINVAL, "size must be at least 1 byte");
     if (!file_is_content_type(content_type))
         return wk_refuse(WKIM_EINVAL, "content_type must be a media type, such as image/png");
+    if (!channel && !file_is_picture(content_type))
+        return wk_refuse(WKIM_EINVAL, "content_type of an avatar must be an image type, not SVG");
+    if (!channel && bytes > WKIM_AVATAR_BYTES_MAX)
+        return wk_refuse(WKIM_ETOOBIG, "size of an avatar must be at most 10 MiB");
     if (wk_clock_random(n->clock, random, sizeof(random)) != WKIM_OK)
         return wk_refuse(WKIM_EIO, "the system gives no random numbers");
-    rc = file_begin(&s, n, login_uid, channel_id, channel_type, WKIM_ACTION_SEND);
+    rc = channel ? file_begin(&s, n, login_uid, channel->id, channel->type, WKIM_ACTION_SEND)
+                 : file_begin_avatar(&s, n, login_uid);
     if (rc != WKIM_OK)
         return rc;
     wkim_file_prefix(login_uid, id);
@@ -253,24 +290,21 @@ int wkim_file_upload(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                      uint64_t tag)
 {
     WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &bytes, &content_type);
-    return file_upload(n, login_uid, channel_id, channel_type, bytes, content_type, true, q, tag);
+    return file_upload(n, login_uid, &(struct wk_channel_key){ channel_type, channel_id }, bytes,
+                       content_type, true, q, tag);
 }
 
 int wk_file_upload_uncharged(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id,
                              uint8_t channel_type, uint64_t bytes, wkim_slice content_type,
                              wkim_queue *q, uint64_t tag)
 {
-    return file_upload(n, login_uid, channel_id, channel_type, bytes, content_type, false, q, tag);
+    return file_upload(n, login_uid, &(struct wk_channel_key){ channel_type, channel_id }, bytes,
+                       content_type, false, q, tag);
 }
 
 static int file_check_link(const struct asking *s, wkim_slice id, wkim_slice name, size_t index)
 {
-    bool valid = id.p && id.n == IM_FILE_ID_BYTES;
-
-    for (size_t i = 0; valid && i < id.n; i++)
-        valid = i % (IM_FILE_PART + 1) == IM_FILE_PART ? id.p[i] == '/'
-                                                       : !!memchr("0123456789abcdef", id.p[i], 16);
-    if (!valid)
+    if (!im_is_file_id(id))
         return wk_refuse(WKIM_EINVAL, "file_ids[%zu] is not a file id", index);
     if (memcmp(id.p + IM_FILE_CHANNEL_AT, s->channel, IM_FILE_PART) != 0)
         return wk_refuse(WKIM_EDENIED, "file_ids[%zu] belongs to another channel", index);
@@ -335,4 +369,40 @@ int wkim_file_links(wkim_node *n, wkim_slice login_uid, wkim_slice channel_id, u
     WK_REMOTE_READ(&login_uid, &channel_id, &channel_type, &file_ids, &n_file_ids);
     return wkim_file_links_named(n, login_uid, channel_id, channel_type, file_ids, n_file_ids, NULL,
                                  0, q, tag);
+}
+
+int wkim_avatar_upload(wkim_node *n, wkim_slice login_uid, uint64_t bytes, wkim_slice content_type,
+                       wkim_queue *q, uint64_t tag)
+{
+    WK_REMOTE_READ(&login_uid, &bytes, &content_type);
+    return file_upload(n, login_uid, NULL, bytes, content_type, true, q, tag);
+}
+
+int wk_avatar_upload_uncharged(wkim_node *n, wkim_slice login_uid, uint64_t bytes,
+                               wkim_slice content_type, wkim_queue *q, uint64_t tag)
+{
+    return file_upload(n, login_uid, NULL, bytes, content_type, false, q, tag);
+}
+
+bool wk_is_avatar_id(wkim_slice id)
+{
+    return im_is_avatar_id(id);
+}
+
+int wkim_avatar_links(wkim_node *n, const wkim_slice *file_ids, size_t n_file_ids, wkim_queue *q,
+                      uint64_t tag)
+{
+    WK_REMOTE_READ(&file_ids, &n_file_ids);
+    struct asking s = { 0 };
+    int rc = file_ready(n);
+
+    if (rc == WKIM_OK)
+        rc = wk_api_check_given("file_ids", file_ids, n_file_ids);
+    if (rc == WKIM_OK)
+        rc = wk_api_check_count("file_ids", n_file_ids, WKIM_FILE_LINKS_MAX);
+    if (rc == WKIM_OK)
+        rc = file_begin_avatar(&s, n, WK_LIT(WKIM_SYSTEM_UID));
+    if (rc != WKIM_OK)
+        return rc;
+    return file_end(&s, file_sign_links(&s, file_ids, NULL, n_file_ids), file_fill, q, tag);
 }

@@ -1,7 +1,9 @@
 /* What the node has in the place of a record.  It is alone, so its store has every slot. */
 #include "node/api/import.h"
 #include "im/conversation/state.h"
+#include "im/profile.h"
 #include "im/push_requests.h"
+#include "im/report_requests.h"
 #include "store/browse.h"
 
 uint32_t import_slot_among(uint32_t count, const struct wk_item *item)
@@ -10,6 +12,8 @@ uint32_t import_slot_among(uint32_t count, const struct wk_item *item)
 
     if (item->kind == WK_ITEM_SYSTEM_UID)
         return 0;
+    if (item->kind == WK_ITEM_REPORT)
+        return IM_REPORT_SLOT;
     if (item->kind == WK_ITEM_RECORD)
         return wk_slot_among(count, item->partition);
     if (wk_item_has_uid(item->kind) && item->kind != WK_ITEM_MEMBER && item->kind != WK_ITEM_SENT &&
@@ -195,6 +199,16 @@ static int compare_push_device(struct place *p, const struct wk_item *item)
     return rc == WKIM_OK ? WKIM_ENOTFOUND : rc;
 }
 
+static int compare_profile(struct place *p, const struct wk_item *item)
+{
+    struct im_profile now;
+    const int rc = im_profile_get(p->store, p->slot, &p->key, &p->bytes, &now);
+
+    p->same = now.flags == item->flags && wk_slice_eq(now.name, item->name) &&
+              wk_slice_eq(now.avatar, item->avatar) && wk_slice_eq(now.extra, item->extra);
+    return rc == WKIM_OK && !p->bytes.n ? WKIM_ENOTFOUND : rc;
+}
+
 int import_compare(const struct wkim_node *n, const struct wk_item *item)
 {
     static int (*const kinds[WK_ITEM_KINDS])(struct place *p, const struct wk_item *item) = {
@@ -210,6 +224,7 @@ int import_compare(const struct wkim_node *n, const struct wk_item *item)
         [WK_ITEM_COMMANDS_HANDED] = compare_row,
         [WK_ITEM_CONVERSATIONS_LEFT] = compare_row,
         [WK_ITEM_RECORD] = compare_record,
+        [WK_ITEM_PROFILE] = compare_profile,
         [WK_ITEM_PUSH_DEVICE] = compare_push_device,
     };
     struct place p = { .store = n->store, .slot = import_slot(n, item),

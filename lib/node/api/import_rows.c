@@ -6,7 +6,9 @@
 #include "im/channel/roles.h"
 #include "im/answer.h"
 #include "im/erasure/erasure.h"
+#include "im/profile.h"
 #include "im/push_requests.h"
+#include "im/report_requests.h"
 #include "im/state_requests.h"
 #include "im/update/update.h"
 #include "base/level.h"
@@ -88,6 +90,8 @@ const char *import_judge(const struct wk_item *item)
         return "its value is empty or its key too long";
     if (item->kind == WK_ITEM_REACTION && (!item->emoji.n || item->emoji.n > WKIM_EMOJI_BYTES_MAX))
         return "its emoji is empty or too long";
+    if (item->kind == WK_ITEM_PROFILE)
+        return item->channel_id.n ? NULL : "it belongs to nobody: the channel_id is empty";
     if (item->extra.n > WKIM_CONVERSATION_EXTRA_MAX || item->mute_until < WKIM_MUTE_ALWAYS)
         return "its extra is too long, or its mute_until below -1";
     if (item->kind != WK_ITEM_MESSAGE)
@@ -486,6 +490,40 @@ static int import_push_device(struct importing *i, const struct wk_item *item)
         return import_leave_out(i, item, problem);
     im_registration_encode(&i->row, &d);
     return import_put(i, item, IM_IMPORT_PUSH_DEVICE);
+}
+
+static int import_profile(struct importing *i, const struct wk_item *item)
+{
+    const struct im_profile_change change = {
+        .key = { item->channel_type, item->channel_id }, .how = IM_PROFILE_REPLACE,
+        .to = { .flags = item->flags, .token_ms = item->updated_ms, .name = item->name,
+                .avatar = item->avatar, .extra = item->extra }
+    };
+    const char *problem = im_profile_problem(&change.to);
+
+    if (problem)
+        return import_leave_out(i, item, problem);
+    im_profile_change_encode(&i->row, &change);
+    return import_put(i, item, IM_IMPORT_PROFILE);
+}
+
+static int import_reported(struct importing *i, const struct wk_item *item)
+{
+    const struct im_reported r = { .key = { item->channel_type, item->channel_id },
+                                   .reporter = item->uid, .reason = item->reason,
+                                   .reported_ms = item->created_ms,
+                                   .message_id = (uint64_t)item->message_id, .seq = item->seq,
+                                   .version = item->version, .from_uid = item->from_uid,
+                                   .timestamp_ms = item->timestamp_ms,
+                                   .truncated = item->truncated, .payload = item->payload };
+
+    if (!im_profile_is_text(r.reason) || r.payload.n > IM_REPORT_PAYLOAD_MAX)
+        return import_leave_out(i, item, "its reason is invalid, or its payload too long");
+    im_report_put_encode(&i->row, &(struct im_report_put){ .notify = false });
+    im_reported_encode(&i->row, &r);
+    return i->row.oom ? WKIM_ENOMEM
+                      : import_lane_send(&i->lanes, IM_REPORT_SLOT, IM_REPORT_PUT,
+                                         wk_buf_slice(&i->row));
 }
 
 static int import_erasure(struct importing *i, const struct wk_item *item)

@@ -1,0 +1,222 @@
+"""Profiles, avatars, blocks, privacy, presence and reports on one node."""
+import base64
+import json
+import shutil
+import time
+import unittest
+
+import server as srv
+import test_export
+from client_api import Caller
+from feed import Sink
+from people import BLOCKED, EMPTY, HIDDEN, STRANGER, People, to
+from receiver import Endpoint
+from test_jwt import sign
+from updates import ROOM, User, b64, enable_hints
+
+PICTURE = {"avatar": True, "size": 600, "content_type": "image/png"}
+WRITES = {"/profile/set": {"name": "Ann"}, "/user/block": {"uids": ["eve"]}, "/user/unblock": {"uids": ["eve"]},
+          "/user/privacy": {"who_may_write": "known"}, "/message/report": {**ROOM, "message_id": "1"},
+          "/file/upload": PICTURE}
+
+
+class OneNode(People, srv.Running, unittest.TestCase):
+    def endpoint(self, answer):
+        endpoint = Endpoint(lambda _path, _headers, body: (200, {}, json.dumps(answer(json.loads(body))).encode()))
+        self.addCleanup(endpoint.close)
+        return endpoint.url
+
+    def test_from_profile_to_erasure(self):
+        self.start()
+        self.check_profiles()
+        self.check_blocks_and_presence()
+        self.check_privacy()
+        self.check_reports()
+        self.manager().post("profile/set", uid="bob", name="Robert Secret")
+        self.check_erasure()
+        left = json.dumps([self.manager().get("audit"), test_export.records(test_export.export(self.server))])
+        self.assertIn("profile/set", left)
+        self.assertNotRegex(left, "Robert|" + b64("insult"))
+
+    def test_bad_input_names_its_field(self):
+        self.start()
+        private = self.ann.ok("/file/upload", **ROOM, size=1, content_type="image/png")["file_id"]
+        longest = {"name": "😀" * 100, "avatar": "https://" + "a" * 2040, "extra": "x" * 2048}
+        self.ann.ok("/profile/set", **longest)
+        for path, field, values in [
+                ("/profile/set", "name", ["x" * 101, "a\nb", "a\0b", "\u202egnp", " \u3000", 5, None]),
+                ("/profile/set", "avatar", ["javascript:alert(1)", 'https://a/"x', longest["avatar"] + "a", private]),
+                ("/profile/set", "extra", ["x" * 2049, "\0", {}]),
+                ("/profile/set", "channel_id", ["", "x" * 5000]),
+                ("/profiles", "uids", [[""], "ann"]),
+                ("/user/block", "uids", [[], [" "], ["ann"], ["a@b"], ["x" * 3000]]),
+                ("/user/privacy", "who_may_write", ["", "nobody", 1]),
+                ("/message/report", "message_id", [None, "x"]),
+                ("/message/report", "reason", ["x" * 2049]),
+                ("/file/upload", "content_type", ["text/html", "image/svg+xml", "image/png,text/html"])]:
+            for value in values:
+                status, answer = self.ann.call(path, {**WRITES.get(path, {}), field: value})
+                self.assertEqual((status, answer.get("code")), (400, "invalid_request"), (field, value))
+                self.assertIn(field, answer["msg"])
+        self.assertEqual(self.eve.refusal("/profile/set", **to("ann"), name="x")[0], 400)
+        self.assertEqual(self.profile("ann"), {"uid": "ann", **longest})
+
+    def test_locks_roles_and_moderation(self):
+        def moderate(offer):
+            payload = json.loads(base64.b64decode(offer["payload"]))
+            offers.append((offer["from_uid"], offer["channel_id"], offer["client_msg_no"]))
+            content = payload["content"].replace("darn", "****").replace("long", "x" * 101)
+            return {"allow": "evil" not in str(payload), "payload": b64(json.dumps({"content": content}))}
+
+        offers = []
+        self.start(webhook={"before_send": {"enabled": True, "http_addr": self.endpoint(moderate), "timeout": "20s"}})
+        self.ann.ok("/profile/set", name="darn Ann", extra="kept")
+        for change in {"name": "evil"}, {"extra": "evil"}, {"avatar": "https://evil.example"}, {"name": "long"}:
+            self.assertEqual(self.ann.refusal("/profile/set", **change), (403, "moderation_refused"))
+        self.assertEqual(self.profile("ann"), {"uid": "ann", "name": "**** Ann", "avatar": "", "extra": "kept"})
+        self.ok("/profile/set", uid="ann", name="darn", name_locked=True)
+        self.assertEqual(offers, [("ann", "ann@ann", "____profile")] * 5)
+        self.assertEqual(self.ann.refusal("/profile/set", name="Other"), (403, "name_locked"))
+        self.assertEqual(self.ann.refusal("/profile/set", name_locked=False), (403, "forbidden"))
+        self.ann.ok("/profile/set", extra="new")
+        seen = [caller.ok("/profiles", uids=["ann"])["users"][0] for caller in (self.ann, self.bob)]
+        self.assertEqual([(p["name"], p.get("name_locked")) for p in seen], [("darn", True), ("darn", None)])
+
+        self.ok("/group/member", **ROOM, member="ann", role="owner")
+        bob = self.connect(self.bob)
+        enable_hints(bob)
+        self.ann.ok("/profile/set", channel_id="room", name="darn room")
+        self.assertTrue(bob.wait("EVENT", event="group_updated"))
+        self.assertEqual(self.bob.refusal("/profile/set", **ROOM, name="Mine"), (403, "forbidden"))
+        self.assertEqual(self.bob.ok("/profiles", channels=[ROOM])["channels"][0]["name"], "**** room")
+        self.ok("/channel/delete", **ROOM, purge=1)
+        self.assertEqual(self.ok("/profiles", channels=[ROOM])["channels"], [{**ROOM, **EMPTY}])
+
+    def test_a_token_fills_only_what_nobody_has_chosen(self):
+        def visit(age, **claims):
+            jo = Caller(self.server, "jo", sign(sub="jo", iat=now - age, **claims))
+            jo.ok("/user/unblock", uids=["nobody"])  # It follows the filling in the same log.
+            return jo, self.profile("jo")
+
+        def log_entries():
+            return sum(slot["log_index"] for slot in self.server.call("GET", "/cluster/allslot")[1]["data"])
+
+        self.start(feed={"on": False})
+        now = time.time()
+        self.assertEqual(visit(50, name="é" * 120, picture="data:x")[1], {"uid": "jo", **EMPTY, "name": "é" * 100})
+        jo, profile = visit(30, name="Jo", picture="https://example.com/1")
+        self.assertEqual((profile["name"], profile["avatar"]), ("Jo", "https://example.com/1"))
+        before = log_entries()
+        for _ in range(40):
+            jo.ok("/user/privacy")
+        self.assertEqual(visit(40, name="Older")[1], profile)
+        self.assertLess(log_entries() - before, 10)
+        jo.ok("/profile/set", avatar="")
+        self.assertEqual(visit(20, name="Joanna", picture="https://example.com/2")[1], {"uid": "jo", **EMPTY, "name": "Joanna"})
+        jo.ok("/profile/set", name="Mine")
+        self.assertEqual(visit(10, name="Newest")[1]["name"], "Mine")
+        self.start(clientJwt={"profileClaims": False})
+        self.assertEqual(visit(0, name="Jo")[1]["name"], "")
+
+    def test_avatars_are_public_and_other_files_are_not(self):
+        self.start(files={"bytesPerDay": 1000})
+        private = self.ann.ok("/file/upload", **ROOM, size=1, content_type="image/png")["file_id"]
+        avatar = self.ann.ok("/file/upload", **PICTURE)["file_id"]
+        self.assertEqual(self.ann.refusal("/file/upload", **PICTURE), (429, "budget_exceeded"))
+        self.ok("/file/upload", login_uid="ann", **PICTURE)
+        self.assertEqual(self.server.post("/file/upload", {"uid": "ann", **PICTURE, "size": 11 << 20})[0], 413)
+        self.ann.ok("/profile/set", avatar=avatar)
+        for flag in True, None:
+            self.assertIn(avatar, self.eve.ok("/file/links", avatar=flag, file_ids=[avatar])["links"][0]["url"])
+            self.assertEqual(self.eve.refusal("/file/links", avatar=flag, file_ids=[avatar, private]), HIDDEN)
+
+    def test_blocks_and_reports_are_bounded(self):
+        self.start(clients={"reportsPerHour": 5})
+        self.ok("/channel/blacklist_add", **to("ann"), uids=[f"u{i}" for i in range(9999)])
+        for _ in range(2):
+            self.ann.ok("/user/block", uids=["eve"])
+        self.assertEqual(self.ann.refusal("/user/block", uids=["bob"]), (429, "resource_exhausted"))
+        messages = [User(self.server, "bob").send("x" * 70000) for _ in range(6)]
+        for message in messages[:5]:
+            self.ann.ok("/message/report", **ROOM, message_id=message)
+        self.assertEqual(self.ann.refusal("/message/report", **ROOM, message_id=messages[5]), (429, "budget_exceeded"))
+        self.assertGreater(int(self.ann.headers["Retry-After"]), 0)
+        self.ok("/channel/delete", **ROOM, purge=1)
+        self.assertEqual({(r["payload"], r["truncated"]) for r in self.reports()}, {(b64("x" * 65536), True)})
+        admin, guest = self.manager(), self.manager("guest")
+        self.assertEqual(guest.column("message_id", "reports", limit=2), messages[4::-1])
+        self.assertNotIn("payload", guest.get("reports")["items"][0])
+        ids = guest.column("id", "reports")
+        self.assertEqual([guest.call("GET", "reports", reveal=1)[0], guest.call("POST", "reports/dismiss", ids=ids)[0]], [403, 403])
+        self.assertIn("ids[1]", admin.call("POST", "reports/dismiss", ids=[ids[0], "x"])[1]["error"]["message"])
+        admin.post("reports/dismiss", ids=ids[1:])
+        self.assertEqual(guest.column("id", "reports"), ids[:1])
+
+    def test_a_late_webhook_keeps_a_recalled_text_and_drops_an_erased_one(self):
+        for retries in 0, 100:
+            self.start(webhook={"msgNotifyEventRetryMaxCount": retries})
+            self.hook.status, manager = 500, self.manager()
+            for uid in "bob", "eve":
+                message = User(self.server, uid).send("by " + uid)
+                self.ann.ok("/message/report", **ROOM, message_id=message)
+                self.ok("/message/revoke", **ROOM, login_uid=uid, message_id=message)
+            srv.wait_for(lambda: self.hooked(accepted=False))
+            if not retries:
+                srv.wait_for(lambda m=manager: sum(m.column("items", "webhooks/dead")) == 2)
+            self.erase("bob")
+            self.hook.status = 200
+            if not retries:
+                manager.call("POST", "webhooks/dead/replay", all=True)
+            srv.wait_for(self.hooked)
+            self.assertEqual([report["payload"] for report in self.hooked().values()], [b64("by eve")])
+
+    def test_backups_and_exports_carry_everything(self):
+        def state():
+            sink = Sink(self.server)
+            sink.drain()
+            return [self.ok("/profiles", uids=["ann"], channels=[ROOM]), self.reports(), sink.of("channel", "room")[()]["profile"],
+                    self.say(self.connect(self.bob), "ann"), self.say(self.connect(self.eve), "ann")]
+
+        self.start(webhook={"httpAddr": ""})
+        self.ok("/profile/set", uid="ann", name="安", extra="x" * 2048, name_locked=True)
+        self.ok("/profile/set", **ROOM, name="Room")
+        for path in "/user/block", "/user/privacy":
+            self.ann.ok(path, **WRITES[path])
+        self.ann.ok("/message/report", **ROOM, message_id=User(self.server, "bob").send("insult"), reason="rude")
+        before = state()
+        self.assertEqual(before[3:], [STRANGER, BLOCKED])
+        self.ok("/cluster/backup", name="one")
+        backup = shutil.move(self.server.root / "data/backups/one", self.server.root)
+        self.server.stop()
+        shutil.rmtree(self.server.root / "data")
+        test_export.run(self.server, "restore", backup)
+        test_export.move(self.server)
+        self.server.start()
+        self.assertEqual(state(), before)
+
+    def test_what_cannot_work_says_why(self):
+        self.start(clientApi={"selfService": False})
+        Caller(self.server, "jo", sign(sub="jo", name="Jo")).ok("/user/privacy")
+        self.ok("/profile/set", uid="jo", extra="x")
+        self.assertEqual(self.profile("jo")["name"], "")
+        for path, body in WRITES.items():
+            self.assertEqual(self.ann.refusal(path, **body), (404, "not_configured"))
+            self.assertIn(b"clientApi.selfService", self.ann.raw)
+
+        source = self.endpoint(lambda question: ["eve"] if question["cmd"] == "getSubscribers" else [])
+        self.start(datasource={"addr": source, "membersOn": True})
+        for path in "/user/block", "/user/blocked", "/user/privacy", "/user/presence":
+            self.assertEqual(self.ann.refusal(path, uids=["eve"]), (404, "not_configured"))
+        self.ok("/profile/set", **ROOM, name="Room")
+        self.assertEqual([c.ok("/profiles", channels=[ROOM])["channels"][0]["name"] for c in (self.ann, self.eve)], ["", "Room"])
+
+        old = self.serve({"files": self.server.options["files"]})
+        old.stop()
+        old.at_level_2().start()
+        for path, body in {**WRITES, "/profiles": {}, "/user/presence": {}}.items():
+            status, answer = old.post(path, {"login_uid": "ann", **body})
+            self.assertEqual((status, "feature level 4" in answer["msg"]), (503, True), path)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -343,10 +343,19 @@ def disband(w):
     create_group(w)
 
 
+@action(2)
+def set_name(w, uid=None):
+    """A name is a unique word, so it is noticed wherever it stays behind."""
+    uid = uid or w.pick(USERS)
+    w.model.names[uid] = w.word()
+    w.change("/profile/set", {"uid": uid, "name": w.model.names[uid]})
+
+
 @action(1)
 def erase(w):
     """Later actions use the uid again."""
     uid = w.pick(uid for uid in USERS if uid not in w.model.muted)
+    set_name(w, uid)
     w.change("/manager/v1/user/erase", {"uid": uid})
     srv.eventually(lambda: w.case.assertEqual(w.ok(f"/manager/v1/user/erase?uid={uid}")["state"], "done"), 120)
     w.model.erase(uid)

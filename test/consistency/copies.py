@@ -31,6 +31,6 @@ def export(w, options=None):
         command(node, "export", "--out", bundle, codes=codes)
     found = words_in([json.loads(line) for bundle in bundles for path in bundle.glob("*.gz")
                       for line in gzip.decompress(path.read_bytes()).splitlines()])
-    removed = found - {word for m in w.model.messages if m.intact for word in (m.word, *m.answer)}
+    removed = found - {word for m in w.model.messages if m.intact for word in (m.word, *m.answer)} - {*w.model.names.values()}
     assert not removed, f"the bundle has removed text: {sorted(removed)}"
     return load(w, "import", *bundles, options=options)

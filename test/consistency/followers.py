@@ -1,9 +1,10 @@
 """Views with a memory: clients and consumers that keep a copy and fetch only what has changed."""
 import collections
 
+import groups
 import views
 from model import GROUP, USERS
-from world import TOKEN, eventually, same
+from world import TOKEN, eventually, same, words_in
 
 # isort: split
 from feed import Sink
@@ -89,6 +90,13 @@ class Feed(Follower):
         values = {"message": self.w.state, "read": lambda row: int(row["read_seq"]), "reaction": bool, "member": bool}
         same({key: values[key[0]](row) for key, row in sink.drain().rows.items() if key[0] != "channel"},
              expected_rows(self.w.model), what)
+        for c in self.w.model.groups:
+            rows = {uid: sink.rows["member", c.id, "subscriber", uid] for uid in c.members}
+            same({uid: (row.get("role", "member"), row.get("mute_until", 0)) for uid, row in rows.items()},
+                 groups.expected_state(c)[0], f"{what} roles in {c.id}")
+            assert sink.rows["channel", c.id].get("owner", "") == c.owner, f"{what} owner of {c.id}"
+        names = words_in([row for key, row in sink.rows.items() if key[0] == "channel"])
+        assert names == {*self.w.model.names.values()}, f"{what} names: {names}"
 
     def check(self):
         eventually(lambda: self.compare(self.sink, "followed"))

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 USERS = ["ann", "ben", "cat", "dan"]
 WATCHER = "watcher"     # in every group from its start; never sends and never acknowledges a RECV
 PERSON, GROUP = 1, 2
+MEMBER, ADMIN, OWNER = 1, 2, 3
 MENTIONS = [{}, {}, {"mention": {"all": 1}}, *({"mention": {"uids": USERS[i:i + 2]}} for i in range(3))]
 
 
@@ -80,6 +81,33 @@ class Channel:
     reads: dict = field(default_factory=dict)
     conversations: dict = field(default_factory=dict)
     suspended: dict = field(default_factory=dict)   # the conversations of denied members
+    owned: bool = False
+    roles: dict = field(default_factory=dict)
+    seniority: list = field(default_factory=list)
+    silenced: set = field(default_factory=set)      # muted here, also after leaving
+    settings: dict = field(default_factory=lambda: {"who_adds": "admins", "who_sends": "all"})
+
+    @property
+    def owner(self):
+        return next((uid for uid, role in self.roles.items() if role == OWNER), "")
+
+    def role(self, uid):
+        return self.roles.get(uid, MEMBER)
+
+    def appoint(self, uid, role):
+        if role == OWNER:
+            self.owned, self.roles = True, {other: min(had, ADMIN) for other, had in self.roles.items()}
+            self.silenced.discard(uid)
+        self.roles[uid] = role
+
+    def hand_over(self):
+        self.seniority = [uid for uid in self.seniority if uid in self.members] + sorted({*self.members} - {*self.seniority})
+        self.roles = {uid: role for uid, role in self.roles.items() if uid in self.members}
+        if self.owned and self.members:
+            self.appoint(max((uid for uid in self.seniority if uid not in self.denied), key=self.role), OWNER)
+
+    def silences(self, uid):
+        return uid in self.silenced or (self.settings["who_sends"] == "admins" and self.role(uid) < ADMIN)
 
     @property
     def last(self):
@@ -132,10 +160,12 @@ class Channel:
                 if self.admits(uid) and m.intact and (self.history == "all" or m.seq > self.members[uid])]
 
     def follow_membership(self):
+        self.hand_over()
         for row in self.suspended.values():
             row.read = self.last
         rows = self.conversations | self.suspended
-        self.conversations = {uid: rows.get(uid, Conversation(read=self.last)) for uid in self.members if uid not in self.denied}
+        self.conversations = {uid: rows.get(uid, Conversation(read=self.last, listed=self.owned))
+                              for uid in self.members if uid not in self.denied}
         self.suspended = {uid: row for uid, row in rows.items() if uid in self.members and uid in self.denied}
         self.reads = {uid: seq for uid, seq in self.reads.items() if uid in self.members}
 
@@ -151,6 +181,7 @@ class Model:
     channels: list = field(default_factory=list)
     muted: set = field(default_factory=set)
     erased: list = field(default_factory=list)
+    names: dict = field(default_factory=dict)
     tokens: dict = field(default_factory=dict)      # push token, which is also the device id: uid
 
     @property
@@ -162,7 +193,7 @@ class Model:
         return [c for c in self.channels if c.type == GROUP and not c.disbanded]
 
     def may_send(self, uid, channel):
-        return channel.admits(uid) and uid not in self.muted
+        return channel.admits(uid) and uid not in self.muted and not channel.silences(uid)
 
     def may_react(self, uid, message):
         return self.may_send(uid, message.channel) and message.intact and not message.channel.hides(message, uid)
@@ -173,6 +204,7 @@ class Model:
     def erase(self, uid):
         self.sign_out(uid)
         self.erased.append(uid)
+        self.names.pop(uid, None)
         for channel in self.channels:
             channel.conversations.pop(uid, None)
             channel.suspended.pop(uid, None)
@@ -180,6 +212,8 @@ class Model:
             channel.denied.discard(uid)
             if channel.type == GROUP:
                 channel.members.pop(uid, None)
+                channel.silenced.discard(uid)
+                channel.hand_over()
         for message in self.messages:
             message.reactions = {r for r in message.reactions if r[1] != uid}
             if message.sender == uid:

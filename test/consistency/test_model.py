@@ -11,6 +11,7 @@ import actions
 import apps
 import copies
 import followers
+import groups
 import late
 import outages
 from model import PERSON, Channel
@@ -74,6 +75,7 @@ class Consistency(unittest.TestCase):
         w.model.channels += [pair("ann", "ben"), pair("cat", "dan")]
         for _ in range(2):
             actions.create_group(w)
+        groups.found_group(w)
         changes, disruptions = shuffled(w, chosen(actions.ACTIONS)), shuffled(w, chosen(actions.DISRUPTIONS))
         for number in range(1, ROUNDS + 1):
             w.log.append(f"---- round {number}")

@@ -6,12 +6,13 @@
 
 /* clang-format off */
 /* actor: empty for the back-end.  uids and admitted are (str uid)*; ROLE, MUTE and LEAVE have one
- * uid.  request and content are digests of a CREATE.  The leader sets the fields from now_ms on. */
+ * uid.  request and content are digests of a CREATE, and profile is the im_profile_change with its
+ * name.  The leader sets the fields from now_ms to admitted. */
 #define IM_GROUP_CHANGE_FIELDS(X) \
     X(key, key) X(str, actor) X(u8, action) X(str, uids) X(u8, role) X(u64, mute_until) \
-    X(flag, ban) X(u8, who_adds) X(u8, who_sends) X(u32, max_members) X(str, name) \
+    X(flag, ban) X(u8, who_adds) X(u8, who_sends) X(u32, max_members) \
     X(str, request) X(u64, content) \
-    X(u64, now_ms) X(flag, quiet) X(flag, webhook) X(str, admitted)
+    X(u64, now_ms) X(flag, quiet) X(flag, webhook) X(str, admitted) X(bytes, profile)
 IM_REQUEST(im_group_change, IM_GROUP_CHANGE_FIELDS)
 #define IM_GROUP_DIGEST_BYTES 16
 

@@ -17,7 +17,8 @@ import guides
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = ["tutorial", "client-api",
-         "cluster", "operations", "backup", "security", "backend", "migration", "embedding", "message-updates", "access"]
+         "cluster", "operations", "backup", "security", "backend", "migration", "embedding", "message-updates", "access",
+         "groups"]
 STEP = re.compile(r"^<!-- (test|save): (.*?) -->$|^```(\w*)\n(.*?)^```$", re.M | re.S)
 guides.SECONDS = 120
 

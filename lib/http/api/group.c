@@ -234,8 +234,8 @@ void wk_group_load(struct wk_req *r, void (*then)(struct wk_req *r))
     *l = (struct loading){ .call.req = r, .then = then };
     const int rc = wk_req_query_u8(r, "channel_type") != WKIM_CHANNEL_GROUP
                        ? WKIM_EUNSUPPORTED
-                       : wkim_group_get(wk_req_node(r), r->user, wk_req_query(r, "channel_id"), wk_req_queue(r),
-                                        WKIM_TAG(&l->call));
+                       : wkim_group_get(wk_req_node(r), r->user, wk_req_query(r, "channel_id"),
+                                        wk_req_queue(r), WKIM_TAG(&l->call));
     /* What is wrong with the channel's name is for the route to say. */
     if (rc == WKIM_EUNSUPPORTED || rc == WKIM_ECONFIG || rc == WKIM_EINVAL || rc == WKIM_ETOOBIG)
         then(r);

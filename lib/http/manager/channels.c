@@ -56,7 +56,11 @@ static void channels_answer_one(struct wk_page *page)
 
     if (!row)
         wk_page_refuse(page->req, 404, "channel not found");
-    else if (managed && json_object_update_new(row, json_pack("{s:o, s:s, s:s, s:I}", "owner", wk_doc_text(g->owner), "who_adds", wk_group_who(g->who_adds), "who_sends", wk_group_who(g->who_sends), "max_members", (json_int_t)g->max_members)) != 0)
+    else if (managed &&
+             json_object_update_new(
+                 row, json_pack("{s:o, s:s, s:s, s:I}", "owner", wk_doc_text(g->owner), "who_adds",
+                                wk_group_who(g->who_adds), "who_sends", wk_group_who(g->who_sends),
+                                "max_members", (json_int_t)g->max_members)) != 0)
         wk_answer_code(page->req, WKIM_ENOMEM, NULL);
     else
         wk_respond(page->req, 200, json_incref(row));
@@ -174,7 +178,8 @@ static void channels_members_received(struct wk_http_call *c, const wkim_reply *
         const char *role = wk_group_role(c->req, member->uid, &mute_until);
 
         if (!wk_page_add(page, json_pack("{s:o, s:I, s:s*, s:o*}", "uid", wk_doc_text(member->uid),
-                                         "created_ms", (json_int_t)member->created_ms, "role", role, "mute_until", role ? json_integer(mute_until) : NULL)))
+                                         "created_ms", (json_int_t)member->created_ms, "role", role,
+                                         "mute_until", role ? json_integer(mute_until) : NULL)))
             return;
     }
     if (!rest || wk_page_set_cursor(page, rest->cursor))

@@ -2,25 +2,13 @@
 #include "im/group/internal.h"
 #include <wkim/channel.h>
 #include "im/charge.h"
-
-#define QUESTIONS_AT_ONCE 32
-
-/* Whether the actor may write to uid; about the actor, whether they may write at all. */
-struct question {
-    struct wk_call call;
-    struct admission *admission;
-    wkim_slice uid;
-};
+#include "im/relation.h"
 
 struct admission {
     struct im_slot *is;
-    struct wk_call *call, charge;
-    struct im_group_change r; /* borrows from call->in */
-    struct wk_buf admitted;
-    size_t n, asked, answered, n_admitted;
-    bool asking;
-    int result;
-    struct question questions[];
+    struct wk_call *call, question;
+    struct im_group_change r;        /* borrows from call->in */
+    struct wk_buf invited, admitted; /* (str uid)* */
 };
 
 static void admit_propose(struct im_slot *is, struct wk_call *c, struct im_group_change r)
@@ -41,13 +29,14 @@ static void admit_end(struct admission *a, int result)
         admit_propose(a->is, a->call, a->r);
     else
         wk_call_finish(a->call);
+    wk_buf_fini(&a->invited);
     wk_buf_fini(&a->admitted);
     wk_free(a);
 }
 
 static void admit_charged(struct wk_call *c)
 {
-    struct admission *a = WK_CONTAINER(c, struct admission, charge);
+    struct admission *a = WK_CONTAINER(c, struct admission, question);
     const int code = c->code;
 
     if (code == WKIM_EDENIED)
@@ -57,112 +46,73 @@ static void admit_charged(struct wk_call *c)
     admit_end(a, code == WKIM_EDENIED ? IM_GROUP_OVER_BUDGET : code);
 }
 
-/* The actor is among the admitted of a new group, and so pays for the group itself. */
-static void admit_charge(struct admission *a)
+static void admit_got_relations(void *user, int code, const uint8_t *relations)
 {
+    struct admission *a = user;
     struct im *im = a->is->im;
-    const struct im_charge charge = {
-        .uid = a->r.actor,
-        .budget = WK_BUDGET_NEW_CHATS,
-        .count = a->n_admitted,
-        .limit = im_quota_of(im, a->r.actor)->budgets[WK_BUDGET_NEW_CHATS]
-    };
+    struct wk_cursor invited = wk_cursor(wk_buf_slice(&a->invited));
+    struct im_charge charge = { .uid = a->r.actor, .budget = WK_BUDGET_NEW_CHATS };
+    wkim_slice uid;
 
-    a->r.admitted = wk_buf_slice(&a->admitted);
-    if (a->admitted.oom)
-        a->result = WKIM_ENOMEM;
-    if (a->result == WKIM_OK && charge.count && charge.limit)
-        im_charge_send(im, wk_slot_shard(a->is->slot), &a->charge, &charge, admit_charged);
-    else
-        admit_end(a, a->result);
-}
-
-static void admit_ask(struct admission *a);
-
-static void admit_answered(struct wk_call *c)
-{
-    const struct question *q = WK_CONTAINER(c, struct question, call);
-    struct admission *a = q->admission;
-    const bool own = c->op == IM_CHANNEL_GET;
-
-    if (own && c->number[1] & (WKIM_CHANNEL_FLAG_BAN | WKIM_CHANNEL_FLAG_SEND_BAN)) {
-        a->result = IM_GROUP_SILENCED;
-    } else if (c->code == WKIM_OK || (own && c->code == WKIM_ENOTFOUND)) {
-        if (!own || a->r.action == WKIM_GROUP_CREATE) {
-            wk_buf_str(&a->admitted, q->uid);
-            a->n_admitted++;
+    charge.limit = im_quota_of(im, a->r.actor)->budgets[WK_BUDGET_NEW_CHATS];
+    if (a->r.action == WKIM_GROUP_CREATE) {
+        wk_buf_str(&a->admitted, a->r.actor);
+        charge.count++;
+    }
+    for (size_t i = 0; relations && im_uid_next(&uid, &invited); i++) {
+        if (im_relation_admits(relations[i])) {
+            wk_buf_str(&a->admitted, uid);
+            charge.count++;
         }
-    } else if (c->code != WKIM_EDENIED || c->reason == WKIM_REASON_SYSTEM_ERROR ||
-               c->reason == WKIM_REASON_RATE_LIMIT) {
-        a->result = WKIM_EBUSY;
     }
-    wk_call_fini(c);
-    a->answered++;
-    admit_ask(a);
-}
-
-static void admit_send(struct admission *a, struct question *q)
-{
-    struct wk_cluster *cluster = wk_slot_cluster(a->is->slot);
-    struct wk_buf in = WK_BUF_INIT, pair = WK_BUF_INIT;
-    const bool own = q == a->questions;
-
-    wk_channel_id_put(&pair, WKIM_CHANNEL_PERSON, q->uid, a->r.actor, false);
-    if (own)
-        im_channel_key_encode(&in, WKIM_CHANNEL_PERSON, q->uid);
+    a->r.admitted = wk_buf_slice(&a->admitted);
+    if (a->invited.oom || a->admitted.oom)
+        code = WKIM_ENOMEM;
+    if (code == WKIM_OK && charge.count && charge.limit)
+        im_charge_send(im, wk_slot_shard(a->is->slot), &a->question, &charge, admit_charged);
     else
-        im_send_encode(&in, &(struct im_send_head){ 0 },
-                       &(struct wk_record){ .channel_type = WKIM_CHANNEL_PERSON,
-                                            .channel_id = wk_buf_slice(&pair),
-                                            .from_uid = a->r.actor });
-    wk_call_init(&q->call, own ? IM_CHANNEL_GET : IM_SEND_PEER,
-                 in.oom || pair.oom ? NULL : wk_blob_copy(in.p, in.n), admit_answered);
-    wk_buf_fini(&in);
-    wk_buf_fini(&pair);
-    q->admission = a;
-    q->call.slot = wk_cluster_slot_of(cluster, q->uid);
-    q->call.origin = wk_slot_shard(a->is->slot);
-    if (q->call.in) {
-        wk_call_send(cluster, &q->call);
-    } else {
-        a->result = WKIM_ENOMEM;
-        a->answered++;
-    }
+        admit_end(a, code);
 }
 
-/* Answers may come back while the loop runs. */
-static void admit_ask(struct admission *a)
+static void admit_got_flags(struct wk_call *c)
 {
-    if (a->asking)
-        return;
-    a->asking = true;
-    while (a->result == WKIM_OK && a->asked < a->n && a->asked - a->answered < QUESTIONS_AT_ONCE)
-        admit_send(a, &a->questions[a->asked++]);
-    a->asking = false;
-    if (a->answered == a->asked)
-        admit_charge(a);
+    struct admission *a = WK_CONTAINER(c, struct admission, question);
+    const bool banned = c->number[1] & (WKIM_CHANNEL_FLAG_BAN | WKIM_CHANNEL_FLAG_SEND_BAN);
+    const int code = c->code == WKIM_ENOTFOUND ? WKIM_OK : c->code;
+
+    wk_call_fini(c);
+    if (code != WKIM_OK || banned)
+        admit_end(a, code != WKIM_OK ? code : IM_GROUP_SILENCED);
+    else if (!a->invited.n)
+        admit_got_relations(a, WKIM_OK, NULL);
+    else
+        im_relations_ask(a->is->im, wk_slot_shard(a->is->slot), a->r.actor,
+                         wk_buf_slice(&a->invited), true, admit_got_relations, a);
 }
 
 static int admit_invite(struct im_slot *is, struct wk_call *c, const struct im_channel *ch,
                         const struct im_group_change *r)
 {
-    size_t most = 1;
+    struct admission *a = wk_malloc(sizeof(*a));
+    struct wk_buf in = WK_BUF_INIT;
     wkim_slice uid;
 
-    for (struct wk_cursor uids = wk_cursor(r->uids); im_uid_next(&uid, &uids);)
-        most++;
-    struct admission *a = wk_calloc(1, sizeof(*a) + most * sizeof(a->questions[0]));
-    if (!a)
+    im_channel_key_encode(&in, WKIM_CHANNEL_PERSON, r->actor);
+    struct wk_blob *blob = a && !in.oom ? wk_blob_copy(in.p, in.n) : NULL;
+    wk_buf_fini(&in);
+    if (!blob) {
+        wk_free(a);
         return WKIM_ENOMEM;
-    a->is = is;
-    a->call = c;
-    a->r = *r;
-    a->questions[a->n++].uid = r->actor;
+    }
+    *a = (struct admission){ .is = is, .call = c, .r = *r };
     for (struct wk_cursor uids = wk_cursor(r->uids); im_uid_next(&uid, &uids);) {
         if (!wk_slice_eq(uid, r->actor) && im_group_may_join(ch, uid))
-            a->questions[a->n++].uid = uid;
+            wk_buf_str(&a->invited, uid);
     }
-    admit_ask(a);
+    wk_call_init(&a->question, IM_CHANNEL_GET, blob, admit_got_flags);
+    a->question.slot = wk_cluster_slot_of(wk_slot_cluster(is->slot), r->actor);
+    a->question.origin = wk_slot_shard(is->slot);
+    wk_call_send(wk_slot_cluster(is->slot), &a->question);
     return WKIM_OK;
 }
 

@@ -3,6 +3,7 @@
 #include <wkim/channel.h>
 #include "im/deliver/deliver.h"
 #include "im/history/history.h"
+#include "im/profile.h"
 #include "store/uncommitted.h"
 
 struct change {
@@ -42,6 +43,17 @@ static int apply_add(struct change *x)
     return apply_list(x, WK_LIST_SUBSCRIBER, WKIM_LIST_OP_ADD);
 }
 
+static int apply_name(const struct change *x)
+{
+    struct im_profile_change change;
+
+    if (im_profile_change_decode(&change, x->r.profile) != WKIM_OK)
+        return WKIM_OK;
+    change.key = x->r.key;
+    const int rc = im_profile_put(x->e.is, x->e.txn, &change);
+    return rc < 0 ? rc : WKIM_OK;
+}
+
 static int apply_create(struct change *x)
 {
     const struct im_roles roles = { .max_members = x->r.actor.n ? IM_GROUP_MEMBERS_DEFAULT : 0 };
@@ -57,7 +69,9 @@ static int apply_create(struct change *x)
     wk_buf_bytes(&x->request, x->r.key.id.p, x->r.key.id.n);
     wk_row_put(x->e.txn, wk_slot_id(x->e.is->slot), IM_TABLE_GROUP_REQUEST, x->r.request,
                wk_buf_slice(&x->request));
-    const int rc = apply_add(x);
+    int rc = apply_add(x);
+    if (rc == WKIM_OK)
+        rc = apply_name(x);
     return rc == WKIM_OK ? im_roles_store(&x->e, roles, owner) : rc;
 }
 

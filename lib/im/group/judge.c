@@ -49,22 +49,27 @@ void im_group_result(struct wk_call *c, int result)
     c->number[1] = result > 0 ? (uint64_t)result : 0;
 }
 
+static int judge_highest_role(struct im_roles roles, wkim_slice uids)
+{
+    int highest = WKIM_ROLE_MEMBER;
+    struct im_standing s;
+    wkim_slice uid;
+
+    for (struct wk_cursor entries = wk_cursor(roles.entries); im_standing_next(&s, &entries);) {
+        for (struct wk_cursor c = wk_cursor(uids); s.role > highest && im_uid_next(&uid, &c);)
+            highest = wk_slice_eq(uid, s.uid) ? s.role : highest;
+    }
+    return highest;
+}
+
 /* The lowest role that may make the change.  Above the owner: only the back-end. */
 static int judge_role_needed(struct im_roles roles, const struct im_group_change *r)
 {
-    int needed = WKIM_ROLE_ADMIN;
-    wkim_slice uid;
-
     switch (r->action) {
     case WKIM_GROUP_ADD: return roles.all_add ? WKIM_ROLE_MEMBER : WKIM_ROLE_ADMIN;
     case WKIM_GROUP_SETTINGS: return r->max_members ? WKIM_ROLE_OWNER + 1 : WKIM_ROLE_ADMIN;
     case WKIM_GROUP_REMOVE:
-    case WKIM_GROUP_MUTE:
-        for (struct wk_cursor c = wk_cursor(r->uids); im_uid_next(&uid, &c);) {
-            const int role = im_roles_find(roles, uid).role;
-            needed = role >= needed ? role + 1 : needed;
-        }
-        return needed;
+    case WKIM_GROUP_MUTE: return judge_highest_role(roles, r->uids) + 1;
     default: return WKIM_ROLE_OWNER;
     }
 }

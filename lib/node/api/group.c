@@ -5,7 +5,9 @@
 #include "base/hex.h"
 #include "crypto/crypto.h"
 #include "im/channel/roles.h"
+#include "im/profile.h"
 #include "node/level.h"
+#include "node/people.h"
 
 #define ID_BYTES 24 /* hexadecimal digits */
 
@@ -126,7 +128,8 @@ static int group_check_user(const char *name, wkim_slice uid)
 {
     const int rc = wk_api_check_uid(name, uid);
 
-    return rc == WKIM_OK && (wkim_uid_check(uid) != WKIM_ID_FINE || wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID)))
+    return rc == WKIM_OK && (wkim_uid_check(uid) != WKIM_ID_FINE ||
+                             wk_slice_eq(uid, WK_LIT(WKIM_SYSTEM_UID)))
                ? wk_refuse(WKIM_EINVAL, "%s has a uid that no user can have", name)
                : rc;
 }
@@ -175,6 +178,15 @@ static int group_put_uid(struct wk_buf *out, const char *name, wkim_slice uid)
     if (rc == WKIM_OK)
         wk_buf_str(out, uid);
     return rc;
+}
+
+static int group_check_name(wkim_slice name)
+{
+    const int rc = wk_api_check_given("name", name.p, name.n);
+    const char *problem =
+        rc == WKIM_OK ? im_profile_problem(&(struct im_profile){ .name = name }) : NULL;
+
+    return problem ? wk_refuse(WKIM_EINVAL, "%s", problem) : rc;
 }
 
 /* Checks and copies what the action reads. */
@@ -230,6 +242,8 @@ static int group_identify(wkim_node *n, struct im_group_change *r, struct identi
 
     if (rc == WKIM_OK)
         rc = wk_api_check_bytes("request_id", g->request_id.n, WKIM_REQUEST_ID_BYTES_MAX);
+    if (rc == WKIM_OK)
+        rc = group_check_name(g->name);
     if (rc != WKIM_OK)
         return rc;
     if (g->channel_id.n)
@@ -238,9 +252,8 @@ static int group_identify(wkim_node *n, struct im_group_change *r, struct identi
         return wk_refuse(WKIM_EIO, "the system gives no random numbers");
     wk_hmac_sha256(out->request, r->actor.n ? r->actor : WK_LIT(WKIM_SYSTEM_UID),
                    g->request_id.n ? &g->request_id : &seed, 1);
-    r->name = g->name;
     r->request = wk_slice(out->request, IM_GROUP_DIGEST_BYTES);
-    r->content = wk_hash64(r->uids.p, r->uids.n, wk_hash64(r->name.p, r->name.n, 0));
+    r->content = wk_hash64(r->uids.p, r->uids.n, wk_hash64(g->name.p, g->name.n, 0));
     r->key.id = wk_slice(out->id, ID_BYTES);
     do {
         wk_sha256(next, &seed, 1);
@@ -250,12 +263,42 @@ static int group_identify(wkim_node *n, struct im_group_change *r, struct identi
     return WKIM_OK;
 }
 
+static void group_moderated(struct wk_api_call *a)
+{
+    wk_call_send(a->node->cluster, &a->call);
+}
+
+static int group_send(wkim_node *n, const struct im_group_change *r, wkim_slice name, wkim_queue *q,
+                      uint64_t tag)
+{
+    const uint16_t op = r->action == WKIM_GROUP_CREATE ? IM_GROUP_CREATE : IM_GROUP_CHANGE;
+    const struct im_profile_change profile = {
+        .key = r->key, .actor = r->actor, .fields = WKIM_PROFILE_NAME, .to.name = name
+    };
+    struct wk_api_call *a = NULL;
+    struct wk_api_target t;
+    int rc = wk_api_target(&t, n, r->key.type, r->key.id, r->actor);
+
+    if (rc != WKIM_OK)
+        return rc;
+    wk_buf_fini(&t.id);
+    im_group_change_encode(&t.request, r);
+    const size_t profile_at = t.request.n;
+    if (op == IM_GROUP_CREATE && name.n)
+        im_profile_change_encode(&t.request, &profile);
+    rc = wk_api_prepare(&a, n, op, t.slot, &t.request, WK_LIT(""), q, tag);
+    if (a) {
+        a->fill = group_fill;
+        wk_api_moderate_profile(a, profile_at, group_moderated);
+    }
+    return rc;
+}
+
 int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queue *q, uint64_t tag)
 {
     WK_REMOTE_WRITE(&request);
     struct wk_buf uids = WK_BUF_INIT;
-    struct identity identity;
-    struct wk_api_target t;
+    struct identity identity = { .id = "" };
     wkim_group_request g;
     int rc = WK_SIZED_IN(&g, request, "wkim_group_request");
 
@@ -263,22 +306,15 @@ int wkim_group_change(wkim_node *n, const wkim_group_request *request, wkim_queu
         rc = group_ready(n, g.login_uid);
     if (rc != WKIM_OK)
         return rc;
-    const bool creates = g.action == WKIM_GROUP_CREATE;
     struct im_group_change r = { .key = { WKIM_CHANNEL_GROUP, g.channel_id },
                                  .actor = g.login_uid,
                                  .action = (uint8_t)g.action };
     rc = group_take(&r, &uids, &g);
     r.uids = wk_buf_slice(&uids);
-    if (rc == WKIM_OK && creates)
+    if (rc == WKIM_OK && g.action == WKIM_GROUP_CREATE)
         rc = group_identify(n, &r, &identity, &g);
     if (rc == WKIM_OK)
-        rc = wk_api_target(&t, n, r.key.type, r.key.id, r.actor);
-    if (rc == WKIM_OK) {
-        im_group_change_encode(&t.request, &r);
-        t.request.oom |= uids.oom;
-        rc = wk_api_target_send(&t, creates ? IM_GROUP_CREATE : IM_GROUP_CHANGE, WK_REPLY_NONE,
-                                group_fill, q, tag);
-    }
+        rc = uids.oom ? wk_refuse(WKIM_ENOMEM, "out of memory") : group_send(n, &r, g.name, q, tag);
     wk_buf_fini(&uids);
     return rc;
 }

@@ -22,10 +22,13 @@
      "client_msg_no": "hello-1", "message_seq": 1, "from_uid": "alice", "channel_id": "room",      \
      "channel_type": 2, "expire": 0, "timestamp": 1767225600,                                      \
      "payload": "eyJ0eXBlIjoxLCJjb250ZW50IjoiaGVsbG8ifQ=="}
+#define SHOWN_AS(text) {"name": text, "avatar": "", "extra": ""}
+#define CONVERSATION_EXTRAS                                                                        \
+    "mention_seq": 1, "profile": SHOWN_AS("Team"), "sender_profile": SHOWN_AS("Alice")
 #define LISTED                                                                                     \
     {"channel_id": "room", "channel_type": 2, "active_at": 1767225600000, "read_seq": 0,           \
      "deleted_to_seq": 0, "unread": 1, "mute_until": 0, "pinned": false, "extra": "",              \
-     "mention_seq": 1,                                                                             \
+     CONVERSATION_EXTRAS,                                                                          \
      "last_message": {"message_id": 2133612670618000000,                                           \
                       "message_idstr": "2133612670618000000", "message_seq": 1,                    \
                       "from_uid": "alice", "client_msg_no": "hello-1",                             \

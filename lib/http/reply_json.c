@@ -106,17 +106,8 @@ void wk_reply_json_settings(struct wk_jsonbuf *b, const wkim_conversation_settin
     wk_jsonbuf_str(b, s->extra);
 }
 
-void wk_reply_json_optional(struct wk_jsonbuf *b, const wkim_reply *r, size_t i,
-                            const struct wk_req *req)
-{
-    const uint64_t mention = wkim_reply_conversation_mention(r, i)->message_seq;
-
-    if (mention && wk_req_options(req)->shows_mentions)
-        wk_jsonbuf_lit_u64(b, ",\"mention_seq\":", mention);
-}
-
 void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r,
-                                 const struct wk_req *req)
+                                 const struct wk_req *req, wk_extras_fn *extras)
 {
     size_t n = wkim_reply_count(r);
 
@@ -128,7 +119,7 @@ void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r,
         json_put_conversation(b, c);
         if (s->mute_until || s->pinned || s->extra.n) /* otherwise it is version 2's object */
             wk_reply_json_settings(b, s);
-        wk_reply_json_optional(b, r, i, req);
+        extras(b, r, i, req);
         json_put_recents(b, r, i, c->n_recents, req->user);
         wk_jsonbuf_char(b, ',');
     }

@@ -17,12 +17,12 @@ void wk_reply_json_messages(struct wk_jsonbuf *b, const wkim_reply *r, const wki
 /* The members of an object that tell of a range: its ends, `more`, the messages.  r NULL: none. */
 void wk_reply_json_range(struct wk_jsonbuf *b, uint64_t start, uint64_t end, const wkim_reply *r,
                          const wkim_updates *counts, wkim_slice reader);
+/* Appends further members of item i. */
+typedef void wk_extras_fn(struct wk_jsonbuf *b, const wkim_reply *r, size_t i,
+                          const struct wk_req *req);
 /* All conversations of the answer as an array, each with its recent messages. */
 void wk_reply_json_conversations(struct wk_jsonbuf *b, const wkim_reply *r,
-                                 const struct wk_req *req);
-/* The members of conversation i that depend on the configuration or the request.  Any thread */
-void wk_reply_json_optional(struct wk_jsonbuf *b, const wkim_reply *r, size_t i,
-                            const struct wk_req *req);
+                                 const struct wk_req *req, wk_extras_fn *extras);
 /* All devices of the answer as an array of objects; `more` is the text of further members. */
 void wk_reply_json_devices(struct wk_jsonbuf *b, const wkim_reply *r, const char *more);
 

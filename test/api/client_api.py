@@ -14,6 +14,9 @@ FILES = {"s3": {"publicUrl": "https://s3.example.com", "bucket": "chat", "access
 OPTIONS = {"managerToken": "manager", "search": {"on": True}, "cluster": {"slotCount": 4}, "files": FILES,
            "message": {"revokeWindow": "1h"}, "clientApi": {"requestsPerSecond": 0}}
 ROUTES = [(method, path) for side, method, path in srv.routes() if side == "CLIENT"]
+# test_self_service.py has the table of these, and check_routes that of all others.
+SELF_SERVICE = [route for route in ROUTES if route[1].startswith(("/profile", "/user/", "/group/", "/message/report"))]
+CHAT = [route for route in ROUTES if route not in SELF_SERVICE]
 PRIVATE = text("plan hush")
 
 
@@ -150,7 +153,7 @@ def check_routes(test, server):
                 *({"channel_id": pair, "channel_type": 1} for pair in ("insider@friend", "friend@insider"))]
     for caller in (Caller(server, uid) for uid in ("stranger", "removed", "denied")):
         for channel in [*channels, ROOM]:  # The second pass would see what the writes have opened.
-            for method, path in ROUTES:
+            for method, path in CHAT:
                 status, answer = caller.call(path, scene.body(path, channel), method)
                 test.assertIn(status, (200, 400, 403, 422), (caller.uid, path, channel, answer))
                 test.assertFalse(reveals(answer), (caller.uid, path, channel, answer))
@@ -158,7 +161,7 @@ def check_routes(test, server):
     test.assertEqual(scene.state(), before)
     # The same requests work for their owner, so the refusals were not for their form.
     last = ["/message/update", "/message/revoke", "/conversations/clear", "/conversations/delete"]
-    for method, path in [route for route in ROUTES if route[1] not in last] + [("POST", path) for path in last]:
+    for method, path in [route for route in CHAT if route[1] not in last] + [("POST", path) for path in last]:
         answer = scene.insider.ok(path, method, **scene.body(path, ROOM))
         if path not in ("/route", "/conversations/unread", *last) and answer != {"status": 200}:
             test.assertTrue(reveals(answer), (path, answer))

@@ -176,5 +176,65 @@ class Mentions(Case):
         self.expect(bob=2, cat=None)
 
 
+class Profiles(Case):
+    ANN = '<b>"安\\n" {0} %s'
+
+    def name_all(self):
+        for whose, name in ({"uid": "ann"}, self.ANN), (ROOM, "Team"):
+            self.assertEqual(self.server.post("/profile/set", {**whose, "name": name})[0], 200)
+
+    def test_lists(self):
+        self.start()
+        self.name_all()
+        say(self.ann)
+        for uid in "ann", "cat":
+            say(User(self.server, uid, channel_id="bob", channel_type=1))
+        for view in self.views("bob", include_profiles=True):
+            self.assertEqual({name: [row[key]["name"] for key in row if "profile" in key] for name, row in view.items()},
+                             {"room": ["Team", self.ANN], "ann": [self.ANN], "cat": [""]})
+        self.assertNotIn("profile", str(list(self.views("bob"))))
+        bob = Caller(self.server, "bob")
+        for members in (bob.ok("/channel/subscribers", "GET", **ROOM, include_profiles="true")["subscribers"], self.server.call(
+                "GET", "/channel/subscribers?channel_id=room&channel_type=2&include_profiles=1")[1]["subscribers"]):
+            self.assertEqual({m["uid"]: m["profile"]["name"] for m in members}, {"ann": self.ANN, "bob": "", "cat": ""})
+        self.assertIn("include_profiles", bob.call("/conversation/list", {"include_profiles": "maybe"})[1]["msg"])
+        self.ann.ok("/channel/subscriber_remove", subscribers=["bob"])
+        for uid in "bob", "eve":
+            for route in "list", "retry", "sync", "syncByChannels":
+                self.assertNotIn("Team", str(Caller(self.server, uid).ok(
+                    f"/conversation/{route}", channels=[ROOM], msg_count=1, last_msg_seqs="room:2:1", include_profiles=True)))
+
+    def test_a_new_group_is_first_in_a_sync(self):
+        self.start()
+        say(self.ann)
+        made = Caller(self.server, "ann").ok("/group/create", uids=["bob"])
+        [row] = Caller(self.server, "bob").ok("/conversation/sync", msg_count=1, page=1, page_size=1)
+        self.assertEqual(row["channel_id"], made["channel_id"])
+
+    def test_more_conversations_than_one_call_takes(self):
+        self.start()
+        self.name_all()
+        channels = [{"channel_id": f"u{i}", "channel_type": i % 3} for i in range(5000)]
+        rows = self.ann.ok("/conversation/syncByChannels", uid="bob", channels=[*channels, ROOM], include_profiles=True)
+        self.assertEqual([row.get("profile", {}).get("name", "") for row in rows], [""] * 5000 + ["Team"])
+
+    def test_push_titles(self):
+        for trusted in True, False:
+            pushed = Pushed(self)
+            self.start(push={"httpAddr": pushed.url}, clients={"systemContent": trusted})
+            register(self.server, "bob")
+            ann, own = self.login("ann"), {"push": {"title": "Bank"}}
+
+            def shown(channel, kind, payload, ann=ann, pushed=pushed):
+                [device] = pushed.wait(str(ann.say(channel, kind, json.dumps(payload), flags=RED_DOT)["messageId"]))["devices"]
+                return device.get("title"), device.get("sender_name")
+
+            self.assertEqual(shown("room", 2, {}), (None if trusted else "", None))
+            self.name_all()
+            self.assertEqual([shown("room", 2, {}), shown("bob", 1, {})], [("Team", self.ANN), (self.ANN, None)])
+            self.assertEqual(shown("bob", 1, own), (None if trusted else self.ANN, None))
+            self.assertEqual(pushed.wait(say(self.ann, **own))["devices"][0].get("title"), None if trusted else "Bank")
+
+
 if __name__ == "__main__":
     unittest.main()

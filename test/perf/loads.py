@@ -37,6 +37,7 @@ SIDES = {
     "wss": Side("wss"),
     "jsonrpc": Side("ws", ("--jsonrpc",)),
     "single": Side(nodes=1),
+    "profiles": Side(),
     "nats": Side("nats", node=Nats),
     "version2": Side(node=NodeOfVersion2, start_s=5),
 }

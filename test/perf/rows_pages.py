@@ -115,6 +115,25 @@ def page_of_reactors(run: Run) -> Figures:
     return growth(*costs)
 
 
+def list_with_profiles(run: Run) -> Figures:
+    """Half of the chats are groups, so a list has 75 profiles. The node has the default number of slots."""
+    with servers(run, 1, {"storage.sync": "false"}) as server:
+        node, api = server.nodes[0], Api(server.http)
+        for i in range(50):
+            sender, look = f"user{i}", {"name": f"Name {i}", "avatar": f"https://example.com/{i}.png"}
+            chat = group(node, f"room{i}", "bob", sender) if i % 2 else {"channel_id": "bob", "channel_type": 1}
+            for whose in [{"uid": sender}, chat][:1 + i % 2]:
+                api.post("/profile/set", {**whose, **look})
+            api.post("/message/send", {**message(sender, ""), **chat})
+        settle(node)
+        included, requests, before = run.side == "profiles", run.scaled(1000), node.cpu_s()
+        for _ in range(requests):
+            page = api.post("/conversation/list", {"uid": "bob", "enforce": True, "include_profiles": included})
+            if [bool(row.get("profile", {}).get("name")) for row in page["conversations"]] != [included] * 50:
+                raise Failed(f"the list is {str(page)[:400]}")
+        return {"us_each": 1e6 * (node.cpu_s() - before) / requests}
+
+
 INDEPENDENT = {"growth": "build near 1"}
 ROWS = {
     "expired-total": Row("an unread total, with and without expired messages in other people's chats",
@@ -123,5 +142,7 @@ ROWS = {
                         targets=INDEPENDENT),
     "deletions": Row("an update cursor through 10,000 deletions, and through 1,000", cursor_through_deletions,
                      targets={"growth": "build <= 12"}),
+    "profiles": Row("a list of 50 conversations, with profiles and without", list_with_profiles,
+                    side="profiles", reference="build", targets={"us_each": "<= 1.5"}),
     "reactors": Row("a page of 20 of 5,000 reactors, and of 500", page_of_reactors, targets=INDEPENDENT),
 }

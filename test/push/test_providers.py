@@ -251,6 +251,18 @@ class Providers(three.Running, unittest.TestCase):
             self.embed(scenario, {"clients.systemContent": False})
         self.assertEqual([m["notification"] for m in fcm.messages["away"]], [{"title": "Ann", "body": "edited"}])
 
+    def test_names_come_from_the_profiles(self):
+        fcm = self.mocks["fcm"]
+        node, _ = self.beside_a_node()
+        ann = User(node, "ann")
+        ann.ok("/channel", subscribers=["ann", "away"])
+        for whose, name in ({"uid": "ann"}, '<b>"Ann" {0}'), (ann.channel, "团队"):
+            self.assertEqual(node.post("/profile/set", {**whose, "name": name})[0], 200)
+        register(node, "away", provider="fcm", **fcm.device("away"))
+        say(ann, "hi")
+        srv.eventually(lambda: self.assertEqual([m["notification"] for m in fcm.messages["away"]],
+                                                [{"title": "团队", "body": '<b>"Ann" {0}: hi'}]))
+
     def test_chats_are_grouped_and_follow_reads_and_recalls(self):
         apns, fcm, web = self.mocks.values()
         node, counts = self.beside_a_node(updateBadge=True, withdraw=True, withdrawnText="gone")

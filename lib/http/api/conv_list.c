@@ -3,6 +3,7 @@
 #include "http/api/enforce.h"
 #include "http/api/epoch.h"
 #include "http/api/channel_body.h"
+#include "http/api/conv_extras.h"
 #include "http/message_json.h"
 #include "http/render.h"
 #include "http/reply_json.h"
@@ -16,7 +17,7 @@
 struct list_body {
     wkim_slice uid, cursor;
     int64_t limit, completed_coverage;
-    const json_t *enforce;
+    const json_t *enforce, *include_profiles;
     struct wk_objects channels;
 };
 
@@ -24,6 +25,7 @@ struct list_body {
 static const struct wk_field list_fields[] = {
     F(uid, STR),
     F(enforce, BOOL),
+    F(include_profiles, BOOL),
     F(cursor, STR),
     F(completed_coverage, I64),
     F(limit, I64),
@@ -31,6 +33,7 @@ static const struct wk_field list_fields[] = {
 static const struct wk_field retry_fields[] = {
     F(uid, STR),
     F(enforce, BOOL),
+    F(include_profiles, BOOL),
     WK_CHANNEL_NAMES(struct list_body, channels),
 };
 #undef F
@@ -82,7 +85,7 @@ static void conv_put_one(struct wk_jsonbuf *b, const wkim_reply *reply, size_t i
         wk_jsonbuf_lit(b, ",\"unread\":");
         wk_jsonbuf_i64(b, c->unread);
         wk_reply_json_settings(b, wkim_reply_conversation_settings(reply, i));
-        wk_reply_json_optional(b, reply, i, r);
+        wk_conv_extras(b, reply, i, r);
         conv_put_last_message(b, reply, i);
     } else if (c->state == WKIM_CONVERSATION_DELETED) {
         wk_jsonbuf_lit_u64(b, ",\"deleted_to_seq\":", c->deleted_to_seq);
@@ -131,8 +134,18 @@ static void conv_render_list(struct wk_jsonbuf *b, const struct wk_http_call *c,
 
 static void conv_on_list(struct wk_http_call *c, const wkim_reply *reply)
 {
-    if (!wk_answer_failed(c, reply))
+    if (!wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
         wk_render_answer(c, reply, conv_render_list);
+}
+
+/* These routes answer even while a slot does not, so its profiles are optional. */
+static bool conv_ready(struct wk_req *r, const struct list_body *b)
+{
+    const struct wk_conv_profiles profiles = { .wanted = json_is_true(b->include_profiles),
+                                               .optional = true };
+
+    return wk_enforce_ready(r, json_is_true(b->enforce), b->uid) &&
+           wk_conv_extras_begin(r, &profiles);
 }
 
 void wk_api_conversation_list(struct wk_req *r)
@@ -142,7 +155,7 @@ void wk_api_conversation_list(struct wk_req *r)
     if (!wk_epoch_ready(r))
         return;
     if (wk_decode_object(r, &wk_body_conversation_list, &b) != WKIM_OK ||
-        !wk_enforce_ready(r, json_is_true(b.enforce), b.uid))
+        !conv_ready(r, &b))
         return;
     if (wk_text_blank(b.uid)) {
         wk_answer_error(r, UID_EMPTY);
@@ -179,7 +192,7 @@ static void conv_render_retry(struct wk_jsonbuf *b, const struct wk_http_call *c
 
 static void conv_on_retry(struct wk_http_call *c, const wkim_reply *reply)
 {
-    if (!wk_answer_failed(c, reply))
+    if (!wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
         wk_render_answer(c, reply, conv_render_retry);
 }
 
@@ -188,7 +201,7 @@ void wk_api_conversation_retry(struct wk_req *r)
     struct list_body b = {0};
 
     if (wk_decode_object(r, &wk_body_conversation_retry, &b) != WKIM_OK ||
-        !wk_enforce_ready(r, json_is_true(b.enforce), b.uid))
+        !conv_ready(r, &b))
         return;
     if (wk_text_blank(b.uid)) {
         wk_answer_error(r, UID_EMPTY);

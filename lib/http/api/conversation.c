@@ -3,6 +3,7 @@
 #include "http/api/enforce.h"
 #include "http/api/epoch.h"
 #include "http/api/channel_body.h"
+#include "http/api/conv_extras.h"
 #include "http/render.h"
 #include "http/reply_json.h"
 #include "http/route.h"
@@ -23,7 +24,7 @@ struct sync_body {
     wkim_slice uid, last_msg_seqs, exclude_channel_types;
     int64_t version, msg_count, page, page_size;
     uint8_t only_unread;
-    const json_t *enforce;
+    const json_t *enforce, *include_profiles;
     struct wk_objects channels;
 };
 
@@ -39,11 +40,13 @@ static const struct wk_field sync_fields[] = {
     F(uid, STR),       F(version, I64),    F(last_msg_seqs, STR),
     F(msg_count, I64), F(only_unread, U8), F(exclude_channel_types, BYTES),
     F(page, I64),      F(page_size, I64),  F(enforce, BOOL),
+    F(include_profiles, BOOL),
 };
 static const struct wk_field sync_channels_fields[] = {
     F(uid, STR),
     F(msg_count, I64),
     F(enforce, BOOL),
+    F(include_profiles, BOOL),
     WK_CHANNEL_NAMES(struct sync_body, channels),
 };
 #undef F
@@ -78,12 +81,12 @@ WK_BODY(set_unread, "setUnreadReq", unread_fields);
 static void conversation_render(struct wk_jsonbuf *b, const struct wk_http_call *c,
                                 const wkim_reply *reply)
 {
-    wk_reply_json_conversations(b, reply, c->req);
+    wk_reply_json_conversations(b, reply, c->req, wk_conv_extras);
 }
 
 static void conversation_on_conversations(struct wk_http_call *c, const wkim_reply *reply)
 {
-    if (!wk_answer_failed(c, reply))
+    if (!wk_answer_failed(c, reply) && !wk_conv_extras_fetch(c))
         wk_render_answer(c, reply, conversation_render);
 }
 
@@ -185,7 +188,10 @@ void wk_api_conversation_sync(struct wk_req *r)
         .page_size =
             b.page_size > 0 ? conversation_clamp(b.page_size, PAGE_SIZE_MAX) : PAGE_SIZE_DEFAULT
     };
+    const struct wk_conv_profiles profiles = { .wanted = json_is_true(b.include_profiles) };
 
+    if (!wk_conv_extras_begin(r, &profiles))
+        return;
     wk_req_call(&r->call, conversation_on_conversations,
                 (r->user.n ? wk_node_catch_up : wkim_conversation_sync)(
                     wk_req_node(r), &q, wk_req_queue(r), WKIM_TAG(&r->call)));
@@ -218,7 +224,11 @@ void wk_api_conversation_sync_channels(struct wk_req *r)
         .recents = (uint32_t)(count > MSG_COUNT_MAX ? MSG_COUNT_MAX : count),
         .enforce = json_is_true(b.enforce)
     };
+    const struct wk_conv_profiles profiles = { .wanted = json_is_true(b.include_profiles),
+                                               .reader = q.enforce ? b.uid : (wkim_slice){ 0 } };
 
+    if (!wk_conv_extras_begin(r, &profiles))
+        return;
     wk_req_call(&r->call, conversation_on_conversations,
                 wkim_conversation_sync(wk_req_node(r), &q, wk_req_queue(r), WKIM_TAG(&r->call)));
 }

@@ -164,8 +164,8 @@ static int sync_newest_first(const void *a, const void *b)
 
     if (x->removed != y->removed) /* first, so that no limit cuts them off */
         return x->removed ? -1 : 1;
-    if (x->head.newest_ms != y->head.newest_ms)
-        return x->head.newest_ms < y->head.newest_ms ? 1 : -1;
+    if (x->rank_ms != y->rank_ms)
+        return x->rank_ms < y->rank_ms ? 1 : -1;
     if (x->type != y->type)
         return x->type < y->type ? -1 : 1;
     return x->key_off < y->key_off ? -1 : 1;
@@ -209,8 +209,14 @@ static bool sync_shows(const struct sync *s, const struct im_conv_item *it)
     return !s->only_unread || it->head.newest_seq >= it->from;
 }
 
+/* With self-service, a new group must reach the first page before it has a message. */
 static void sync_sort(struct im_conv_view *v)
 {
+    for (size_t i = 0; i < v->n; i++) {
+        struct im_conv_item *it = &v->items[i];
+        const bool by_row = !it->head.newest_ms && v->is->im->opt.clients.self_service;
+        it->rank_ms = by_row ? it->row.created_ms : it->head.newest_ms;
+    }
     if (v->n)
         qsort(v->items, v->n, sizeof(*v->items), sync_newest_first);
 }

@@ -20,6 +20,7 @@ struct im_conv_item {
     struct wk_row_conversation row;
     uint64_t known;            /* the last message that the client has; 0: none */
     uint64_t from;             /* messages from this number on */
+    uint64_t rank_ms;          /* a sync sorts by it */
     struct im_head head;       /* borrows from im_conv_view.heads or .again */
 };
 

@@ -6,6 +6,7 @@
 #include "im/deliver/deliver.h"
 #include "im/level.h"
 #include "im/message/audience.h"
+#include "im/profile.h"
 #include "proto/content.h"
 
 #define TITLE_BYTES_MAX 400
@@ -24,8 +25,9 @@ struct selection {
     const struct im_members *subscribers; /* from the data source, or NULL */
     struct im_members *mentioned;
     struct im_members *visibles; /* NULL: the message is for all recipients */
-    struct wk_buf title;         /* the payload's push.title, without clients.systemContent */
-    struct wk_scatter *filters;
+    struct wk_buf title;         /* the payload's push.title, if it is trusted */
+    struct wk_buf names;         /* the JSON members that each device gets */
+    struct wk_scatter *filters, *sender;
     uint16_t filter_op;
     bool filtered, any_failed;
     struct wk_buf undecided; /* (str im_push_target)* */
@@ -42,6 +44,8 @@ static void select_end(struct im_slot *is, struct wk_call *c)
     im_members_unref(s->mentioned);
     im_members_unref(s->visibles);
     wk_scatter_free(s->filters);
+    wk_scatter_free(s->sender);
+    wk_buf_fini(&s->names);
     wk_buf_fini(&s->record);
     wk_buf_fini(&s->title);
     wk_buf_fini(&s->undecided);
@@ -120,7 +124,7 @@ static int select_read_payload(struct selection *s)
     int rc = select_read_uids(s, json_object_get(mention, "uids"), names, &s->mentioned);
     if (rc == WKIM_OK)
         rc = select_read_uids(s, json_object_get(payload, "visibles"), SIZE_MAX, &s->visibles);
-    if (rc == WKIM_OK && s->is->im->opt.clients.plain_content)
+    if (rc == WKIM_OK)
         rc = select_read_title(s, payload);
     json_decref(payload);
     return rc;
@@ -238,15 +242,42 @@ static void select_read_candidates(struct im_slot *is, struct wk_call *c)
 
 /* ---- on a reader thread: the answer ---------------------------------------------------------- */
 
-/* Without clients.systemContent, each device has the title, which replaces that of the payload. */
+static uint32_t select_sender_slot(const struct selection *s)
+{
+    return wk_cluster_slot_of(wk_slot_cluster(s->is->slot), s->message.from_uid);
+}
+
+/* A device's title replaces that of the payload. */
+static int select_read_names(struct selection *s)
+{
+    struct im_profile sender = { .flags = 0 }, group = { .flags = 0 };
+    struct wk_buf row = WK_BUF_INIT;
+    int rc = WKIM_OK;
+
+    if (s->sender && wk_scatter_code(s->sender) == WKIM_OK)
+        (void)im_profile_take(&sender, wk_scatter_answer(s->sender, select_sender_slot(s)));
+    if (s->group && !s->title.n)
+        rc = im_profile_get(s->store, s->call->slot, &s->request.key, &row, &group);
+    const wkim_slice name = group.name.n ? group.name : sender.name;
+    if (name.n || s->is->im->opt.clients.plain_content) {
+        wk_buf_printf(&s->names, ",\"title\":");
+        wk_json_string(&s->names, name.n ? name : wk_buf_slice(&s->title));
+    }
+    if (group.name.n && sender.name.n) {
+        wk_buf_printf(&s->names, ",\"sender_name\":");
+        wk_json_string(&s->names, sender.name);
+    }
+    wk_buf_fini(&row);
+    return s->names.oom ? WKIM_ENOMEM : rc;
+}
+
 static int select_put(struct selection *s, struct im_push_target t)
 {
     struct wk_buf json = WK_BUF_INIT;
 
-    if (s->is->im->opt.clients.plain_content) {
+    if (s->names.n) {
         wk_buf_bytes(&json, t.json.p, t.json.n - 1);
-        wk_buf_printf(&json, ",\"title\":");
-        wk_json_string(&json, wk_buf_slice(&s->title));
+        wk_buf_bytes(&json, s->names.p, s->names.n);
         wk_buf_u8(&json, '}');
         t.json = wk_buf_slice(&json);
     }
@@ -280,6 +311,7 @@ static void select_read_answer(struct im_slot *is, struct wk_call *c)
 {
     struct selection *s = c->mark;
 
+    c->code = select_read_names(s);
     wk_buf_str(&c->out, wk_buf_slice(&s->record));
     for (uint32_t slot = 0; slot < wk_cluster_slot_count(wk_slot_cluster(is->slot)); slot++) {
         struct wk_cursor *targets = wk_scatter_answer(s->filters, slot);
@@ -305,6 +337,29 @@ static void select_read(struct selection *s, im_read_fn run, im_read_fn after)
         select_end(s->is, s->call);
 }
 
+static void select_sender_known(struct wk_scatter *sender)
+{
+    select_read(wk_scatter_user(sender), select_read_answer, select_end);
+}
+
+/* A notification does not wait for the sender's slot to come back: it goes without the name. */
+static void select_ask_sender(struct selection *s)
+{
+    const uint32_t slot = select_sender_slot(s);
+    struct wk_slot *own = s->is->slot;
+
+    if (s->title.n || !s->message.from_uid.n || im_level(s->is->im) < WK_LEVEL_4 ||
+        s->failed[slot] || !select_reaches(s, slot) ||
+        wk_scatter_new(&s->sender, wk_slot_cluster(own), wk_slot_shard(own)) != WKIM_OK) {
+        select_read(s, select_read_answer, select_end);
+        return;
+    }
+    struct wk_buf *request = wk_scatter_request(s->sender, slot);
+    im_profiles_encode(request, &(struct im_profiles){ .reader = WK_LIT("") });
+    im_channel_key_encode(request, WKIM_CHANNEL_PERSON, s->message.from_uid);
+    wk_scatter_send(s->sender, IM_PROFILES, select_sender_known, s);
+}
+
 static void select_filtered(struct wk_scatter *filters)
 {
     struct selection *s = wk_scatter_user(filters);
@@ -315,7 +370,7 @@ static void select_filtered(struct wk_scatter *filters)
         s->any_failed |= s->failed[slot];
     }
     if (s->any_failed || wk_scatter_sum(filters))
-        select_read(s, select_read_answer, select_end);
+        select_ask_sender(s);
     else
         select_end(s->is, s->call);
 }
@@ -325,7 +380,8 @@ static void select_ask(struct im_slot *is, struct wk_call *c)
     struct selection *s = c->mark;
 
     /* An edit does not record whether a client made it. */
-    if (s->title.n && (s->message.client_seq || s->message.version) &&
+    if (is->im->opt.clients.plain_content && s->title.n &&
+        (s->message.client_seq || s->message.version) &&
         !im_is_system(is->im, wk_slot_shard(is->slot)->index, s->message.from_uid))
         wk_buf_clear(&s->title);
     if (c->code == WKIM_OK)

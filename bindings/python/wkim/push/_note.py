@@ -70,8 +70,11 @@ class Note:
         return replace(self, title=_text(own.get("title"), TITLE_CHARS), body=body)
 
     def titled(self, device: Json, config: Config) -> Note:
-        """A node that does not trust its clients' titles gives each device the title to show."""
-        return replace(self, title=_text(device["title"], TITLE_CHARS)) if config["preview"] and "title" in device else self
+        """The node gives each device the title to show, and the sender's name if the title is a group's."""
+        if not config["preview"] or "title" not in device:
+            return self
+        sender = _text(device.get("sender_name"), TITLE_CHARS)
+        return replace(self, title=_text(device["title"], TITLE_CHARS), body=f"{sender}: {self.body}" if sender else self.body)
 
     def withdrawal(self, text: str, covered: bool) -> Note:
         return replace(self, title="", body=text, data={**self.data, "recalled": "1"}, withdrawn=True, covered=covered)

@@ -1,0 +1,207 @@
+"""Every route about people and groups, as each kind of user, against a client's group and the back-end's.
+
+The routes come from the client port's table, so a new one fails until it has a row in CASES.  After each request, the
+group and all users are read again, and must differ by exactly what the row allows.
+"""
+import itertools
+import typing
+import unittest
+
+import client_api
+import server as srv
+import wkproto
+from client_api import Caller
+from pushed import say
+from test_jwt import sign
+from updates import User
+
+# `blocked` is an admin whom `target` and `guest` have blocked.  In the back-end's group, `owner` is a plain member.
+ADMINS = {"owner", "admin", "blocked"}
+MEMBERS = ADMINS | {"member", "muted"}
+ACTORS = MEMBERS | {"outsider", "removed"}
+OWNER, NOBODY = {"owner"}, set()
+USERS = sorted(ACTORS | {"target", "deputy", "guest"})
+SETTINGS = ["owner", "who_adds", "who_sends", "max_members"]
+OPTIONS = {"search": {"on": False}, "storage": {"sync": False}}
+
+
+class Case(typing.NamedTuple):
+    body: dict
+    allowed: set
+    effect: typing.Callable = lambda me: {}     # on the state; None removes a key
+    answer: typing.Callable = lambda me, got: True
+    kind: str = "manages"       # a group that has an owner; "uses" any group; "own": no group is named
+    writes: bool = True
+
+
+def own(body, effect=lambda me: {}, allowed=ACTORS, **more):
+    return Case(body, allowed, effect, kind="own", **more)
+
+
+def gone(*uids):
+    return {("member", uid): None for uid in uids}
+
+
+def skips(me, got):
+    return got["skipped"] == ["guest"] * (me == "blocked")
+
+
+def handover(to):
+    return {("member", to): ("owner", 0), ("group", "owner"): to}
+
+
+CASES = {
+    "/profile/set": [own({"name": "Me"}, lambda me: {("name", me): ("Me", False)}),
+                     own({"name": "You", "uid": "target"}, allowed=NOBODY),
+                     own({"name_locked": True}, allowed=NOBODY),
+                     Case({"name": "Ours"}, ADMINS, lambda me: {("group", "name"): ("Ours", False)}),
+                     Case({"name_locked": True}, NOBODY)],
+    "/profiles": [Case({}, ACTORS, kind="uses", writes=False,
+                       answer=lambda me, got: got["channels"][0]["name"] == "Hush" * (me in MEMBERS))],
+    "/user/block": [own({"uids": ["deputy"]}, lambda me: {("blocks", me): ["deputy"]})],
+    "/user/blocked": [own({}, writes=False, answer=lambda me, got: got["uids"] == ["deputy"])],
+    "/user/unblock": [own({"uids": ["deputy", "target", "blocked"]}, lambda me: {("blocks", me): []})],
+    "/user/privacy": [*(own({"who_may_write": who}, lambda me, who=who: {("privacy", me): who}) for who in ("known", "everyone")),
+                      own({}, writes=False, answer=lambda me, got: got["who_may_write"] == "everyone")],
+    "/user/presence": [own({"uids": ["target"]}, writes=False,
+                           answer=lambda me, got: got["users"][0]["online"] == (me == "member"))],
+    "/message/report": [Case({"reason": "spam"}, MEMBERS, lambda me: {("report", me): "spam"}, kind="uses")],
+    "/group/create": [Case({"name": "Mine", "uids": ["guest"]}, ACTORS, answer=skips, kind="uses")],
+    "/group/info": [Case({}, MEMBERS, kind="uses", writes=False, answer=lambda me, got: got["mute_until"] == -(me == "muted"))],
+    "/group/add": [Case({"uids": ["guest"]}, ADMINS, lambda me: {} if me == "blocked" else {("member", "guest"): ("member", 0)}, skips),
+                   Case({"uids": ["removed", "muted"]}, ADMINS, lambda me: {("member", "removed"): ("member", 0)})],
+    "/group/remove": [Case({"uids": ["target"], "ban": True}, ADMINS, lambda me: {**gone("target"), ("group", "bans"): ["target"]}),
+                      Case({"uids": ["target", "deputy"]}, OWNER, lambda me: gone("target", "deputy")),
+                      Case({"uids": ["owner"]}, NOBODY)],
+    "/group/leave": [Case({}, MEMBERS, lambda me: gone(me) | (handover("admin") if me == "owner" else {}))],
+    "/group/member": [
+        Case({"member": "member", "role": "admin"}, OWNER, lambda me: {("member", "member"): ("admin", 0)}),
+        Case({"member": "deputy", "role": "member"}, OWNER, lambda me: {("member", "deputy"): ("member", 0)}),
+        Case({"member": "admin", "role": "owner"}, OWNER, lambda me: {**handover("admin"), ("member", me): ("admin", 0)}),
+        Case({"member": "muted", "mute_until": 0}, ADMINS, lambda me: {("member", "muted"): ("member", 0)}),
+        Case({"member": "deputy", "mute_until": -1}, OWNER, lambda me: {("member", "deputy"): ("admin", -1)}),
+        Case({"member": "owner", "mute_until": -1}, NOBODY)],
+    "/group/settings": [Case({"who_adds": "all", "who_sends": "admins"}, ADMINS,
+                             lambda me: {("group", "who_adds"): "all", ("group", "who_sends"): "admins"}),
+                        Case({"max_members": 5000}, NOBODY)],
+    "/group/disband": [Case({}, OWNER, lambda me: gone(*USERS) | {("group", key): None for key in SETTINGS})],
+}
+
+
+class Table(srv.Running, unittest.TestCase):
+    maxDiff = None
+
+    def start(self, on):
+        self.server = client_api.serve(self, {**OPTIONS, "clientApi": {"selfService": on}})
+        self.callers = {uid: Caller(self.server, uid) for uid in USERS}
+        self.numbers = itertools.count()
+
+    def ok(self, path, body=None, **more):
+        status, answer = self.server.call("POST" if body else "GET", path, body, **more)
+        self.assertEqual(status, 200, (path, answer))
+        return answer
+
+    def make_group(self, create):
+        """create: the function through which a user does it; None: it is the back-end's."""
+        name = create(uids=["admin"])["channel_id"] if create else f"room{next(self.numbers)}"
+        self.group = group = {"channel_id": name, "channel_type": 2}
+        self.ok("/channel/subscriber_add" if create else "/channel", {**group, "subscribers": sorted({*USERS} - {"outsider", "guest"})})
+        self.ok("/profile/set", {**group, "name": "Hush"})
+        for uid in "admin", "deputy", "blocked", "removed":
+            self.ok("/group/member", {**group, "member": uid, "role": "admin"})
+        self.ok("/group/member", {**group, "member": "muted", "mute_until": -1})
+        self.message = say(User(self.server, "target", **group))
+        self.ok("/group/remove", {**group, "uids": ["removed"]})
+
+    def group_state(self):
+        query = f"?channel_id={self.group['channel_id']}&channel_type=2"
+        members = self.ok(f"/channel/subscribers{query}&include_profiles=1")["subscribers"]
+        info = self.ok("/group/info", self.group) if members else {}
+        profiles = self.ok("/profiles", {"uids": USERS, "channels": [self.group]})
+        return {**{("member", m["uid"]): (m["role"], m["mute_until"]) for m in members},
+                **{("group", key): info[key] for key in SETTINGS if info},
+                ("group", "bans"): [row["uid"] for row in self.ok("/channel/blacklist" + query)],
+                **{("name", p["uid"]) if "uid" in p else ("group", "name"): (p["name"], "name_locked" in p)
+                   for p in profiles["users"] + profiles["channels"]},
+                **{("report", r["reporter"]): r["reason"] for r in self.ok("/manager/v1/reports", port="manager")["items"]
+                   if r["message_id"] == self.message}}
+
+    def user_state(self):
+        return {(what, uid): self.ok(path, {"uid": uid})[field] for uid in USERS
+                for what, path, field in (("blocks", "/user/blocked", "uids"), ("privacy", "/user/privacy", "who_may_write"))}
+
+    def body(self, case):
+        return case.body if case.kind == "own" else {**self.group, "channels": [self.group], "message_id": self.message, **case.body}
+
+    def check(self, path, case, create):
+        """Runs one row for all actors.  A row about a group compares the users' lists only at its end."""
+        def state():
+            return self.group_state() | (self.user_state() if case.kind == "own" else {})
+
+        before, users = state(), self.user_state()
+        for me in sorted(ACTORS):
+            allowed = me in case.allowed and (create or case.kind != "manages")
+            status, answer = self.callers[me].call(path, self.body(case))
+            after = state()
+            with self.subTest(path=path, body=case.body, me=me, of_client=bool(create)):
+                self.assertEqual(status, 200 if allowed else 403, answer)
+                if allowed:
+                    self.assertTrue(case.answer(me, answer), answer)
+                elif case.allowed:
+                    self.assertEqual(answer["code"], "forbidden" if me in MEMBERS else "channel_not_accessible")
+                wanted = before | (case.effect(me) if allowed else {})
+                self.assertEqual(after, {key: value for key, value in wanted.items() if value is not None})
+            if after != before and case.kind == "manages":
+                self.make_group(create)
+                after = state()
+            before = after
+        if case.kind != "own":
+            self.assertEqual(self.user_state(), users)
+
+    def test_every_route_has_a_row(self):
+        self.assertEqual(sorted(path for _, path in client_api.SELF_SERVICE), sorted(CASES))
+
+    def test_nobody_changes_what_is_not_theirs(self):
+        self.start(True)
+        self.addCleanup(wkproto.login(self.server.tcp, "target", flag=1, token=self.callers["target"].token).close)
+        for uid in "member", "blocked":
+            say(User(self.server, "target", channel_id=uid, channel_type=1))
+        for uid in "target", "guest":
+            self.callers[uid].ok("/user/block", uids=["blocked"])
+        for create in (lambda **body: self.callers["owner"].ok("/group/create", **body)), None:
+            self.make_group(create)
+            for path, cases in CASES.items():
+                for case in (case for case in cases if create or case.kind != "own"):
+                    self.check(path, case, create)
+
+    def test_without_self_service_no_route_writes(self):
+        self.start(False)
+        self.make_group(lambda **body: self.ok("/group/create", {"login_uid": "owner", **body}))
+        before = self.group_state(), self.user_state()
+        requests = [(path, self.body(case), case.writes) for path, cases in CASES.items() for case in cases if case.allowed]
+        for path, body, writes in [*requests, ("/file/upload", {"avatar": True, "size": 1, "content_type": "image/png"}, True)]:
+            status, answer = self.callers["owner"].call(path, body)
+            self.assertEqual((status, answer.get("code")), (404, "not_configured") if writes else (200, None), (path, body))
+            self.assertEqual("clientApi.selfService" in answer.get("msg", ""), writes)
+        self.assertEqual((self.group_state(), self.user_state()), before)
+
+    def test_without_self_service_responses_have_the_fields_of_release_0_3(self):
+        self.start(False)
+        ann, bob = User(self.server, "ann"), Caller(self.server, "bob", sign(sub="bob", name="Bob"))
+        ann.ok("/channel", subscribers=["ann", "bob"])
+        say(ann, mention={"all": 1})
+        body = {"channels": [ann.channel], "msg_count": 1}
+        for route in "list", "retry":
+            self.assertEqual(" ".join(bob.ok(f"/conversation/{route}", **body)["conversations"][0]),
+                             "channel_id channel_type active_at read_seq deleted_to_seq unread mute_until pinned extra last_message")
+        for route in "sync", "syncByChannels":
+            self.assertEqual(" ".join(ann.ok(f"/conversation/{route}", uid="bob", **body)[0]),
+                             "channel_id channel_type unread timestamp last_msg_seq last_client_msg_no offset_msg_seq "
+                             "readed_to_msg_seq version recents")
+        self.assertEqual(bob.ok("/channel/subscribers", "GET", **ann.channel)["subscribers"],
+                         [{"uid": uid, "online": False} for uid in ("ann", "bob")])
+        self.assertEqual(bob.ok("/profiles", uids=["bob"])["users"][0]["name"], "")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -36,6 +36,11 @@ export function backoffMs(failures: number): number {
   return Math.min(30, 2 ** failures) * (1000 + Math.random() * 250);
 }
 
+/** Lets the server recognise a repeated request. */
+export function requestId(): string {
+  return [Date.now(), Math.random(), Math.random()].map((n) => n.toString(36)).join('');
+}
+
 export function succeeded({ status }: HttpResponse): boolean {
   return status >= 200 && status < 300;
 }

@@ -2,6 +2,7 @@
 import type * as wk from 'wukongimjssdk';
 import type { ClientApi } from './api.js';
 import { type Platform, fetchPlatform } from './platform.js';
+import type { ChannelProfile } from './profiles.js';
 
 /** The SDK's module: `import * as sdk from 'wukongimjssdk'`. */
 export type Sdk = Omit<typeof wk, 'default'>;
@@ -34,6 +35,12 @@ export interface Events {
   /** The conversations are current and missed messages have been delivered, after each connect. */
   synced: undefined;
   update: Update;
+  /** A profile that the app has asked for has arrived or changed. */
+  profile: ChannelProfile;
+  /** The members, roles, mutes or settings of a group may have changed. */
+  group: wk.Channel;
+  /** Everybody who is typing in the channel now. */
+  typing: { channel: wk.Channel; uids: string[] };
   /** An upload, the store or a listener failed, or background work that will be tried again. */
   error: unknown;
 }
@@ -41,7 +48,7 @@ export interface Events {
 export class Context {
   readonly im: wk.WKSDK;
   private readonly listeners: { [K in keyof Events]: ((detail: Events[K]) => void)[] } =
-    { connection: [], synced: [], update: [], error: [] };
+    { connection: [], synced: [], update: [], profile: [], group: [], typing: [], error: [] };
   private readonly undo: (() => void)[] = [];
   closed = false;
 
@@ -60,6 +67,16 @@ export class Context {
     return () => {
       if (listeners.includes(call)) listeners.splice(listeners.indexOf(call), 1);
     };
+  }
+
+  /** Listens to the SDK's messages until `close`. */
+  onMessage(listener: (message: wk.Message) => void): void {
+    this.im.chatManager.addMessageListener(listener);
+    this.onClose(() => this.im.chatManager.removeMessageListener(listener));
+  }
+
+  person(uid: string): wk.Channel {
+    return new this.sdk.Channel(uid, this.sdk.ChannelTypePerson);
   }
 
   emit<K extends keyof Events>(name: K, detail: Events[K]): void {

@@ -1,7 +1,9 @@
 // Keeps the SDK's conversations equal to the server's list.
 import type * as wk from 'wukongimjssdk';
 import { type ChannelFields, type Context, channelFields } from './context.js';
+import { Mentions } from './mentions.js';
 import { type MessageRow, toMessage } from './messages.js';
+import type { ProfileRow, Profiles } from './profiles.js';
 
 const PAGE = 200;
 
@@ -19,6 +21,10 @@ export interface ConversationRow extends ChannelFields, Partial<Settings> {
   deleted_to_seq?: number;
   unread?: number;
   last_message?: MessageRow | null;
+  /** The first unread message that mentions the user. */
+  mention_seq?: number;
+  profile?: ProfileRow;
+  sender_profile?: ProfileRow;
 }
 
 interface Page {
@@ -44,11 +50,13 @@ export function lastSeq(row?: ConversationRow): number {
 export class Conversations {
   private readonly manager: wk.ConversationManager;
   private readonly rows = new Map<string, ConversationRow>();
+  private readonly mentions: Mentions;
   private coverage = 0;
   /** Messages that arrive while a page is on its way, which it may not include. */
   private meanwhile?: wk.Message[];
 
-  constructor(private readonly context: Context, private readonly observer: Observer) {
+  constructor(private readonly context: Context, private readonly profiles: Profiles, private readonly observer: Observer) {
+    this.mentions = new Mentions(context);
     this.manager = context.im.conversationManager;
     const count = this.manager.updateOrAddConversation.bind(this.manager);
     context.replace(this.manager, 'conversations', []);
@@ -58,6 +66,7 @@ export class Conversations {
       if (message.messageSeq && message.messageSeq <= lastSeq(this.rows.get(message.channel.getChannelKey()))) return;
       this.meanwhile?.push(message);
       count(message);
+      this.mentions.received(message);
     });
   }
 
@@ -107,8 +116,14 @@ export class Conversations {
 
   private async read(path: string, body: object): Promise<Page> {
     const meanwhile: wk.Message[] = this.meanwhile = [];
-    const page = await this.context.post<Page>(path, null, body).finally(() => { this.meanwhile = undefined; });
-    page.conversations.forEach((row) => this.put(row));
+    const askedAt = Date.now();
+    const page = await this.context.post<Page>(path, null, { ...body, include_profiles: true })
+      .finally(() => { this.meanwhile = undefined; });
+    for (const row of page.conversations) {
+      this.profiles.put(this.channel(row), row.profile, askedAt);
+      if (row.last_message) this.profiles.put(this.context.person(row.last_message.from_uid), row.sender_profile, askedAt);
+      this.put(row);
+    }
     page.deletes.forEach((row) => this.remove(row));
     page.unresolved.forEach((row) => this.observer.unresolved(this.channel(row)));
     const replaced = new Set([...page.conversations, ...page.deletes].map((row) => this.channel(row).getChannelKey()));
@@ -131,6 +146,7 @@ export class Conversations {
     });
     this.rows.set(channel.getChannelKey(), row);
     if (!known) this.manager.conversations.push(conversation);
+    this.mentions.set(channel, Number(row.mention_seq ?? 0));
     this.observer.changed(channel, row);
     const info = channelManager.getChannelInfo(channel);
     if (info) channelManager.notifyListeners(Object.assign(info, this.flags(channel)));
@@ -141,6 +157,7 @@ export class Conversations {
     const channel = this.channel(row);
     this.rows.delete(channel.getChannelKey());
     this.observer.changed(channel, row);
+    this.mentions.set(channel, 0);
     this.manager.removeConversation(channel);
   }
 }

@@ -4,13 +4,15 @@ import { ApiError, retrying, succeeded } from './api.js';
 import type { Context } from './context.js';
 import { Canceller, type FileData } from './platform.js';
 
-const FILE_ID = /^[0-9a-f]{32}(\/[0-9a-f]{32}){2}$/;
+export const FILE_ID = /^[0-9a-f]{32}(\/[0-9a-f]{32}){2}$/;
 const ALREADY_THERE = 412;
 
-export async function upload(context: Context, channel: wk.Channel, file: FileData,
+/** Without a channel, the file is an avatar. */
+export async function upload(context: Context, channel: wk.Channel | null, file: FileData,
   canceller: Canceller = new Canceller()): Promise<string> {
   const target = await context.post<{ file_id: string; url: string; headers: Record<string, string> }>(
-    '/file/upload', channel, { size: file.size, content_type: file.type || 'application/octet-stream' });
+    '/file/upload', channel,
+    { size: file.size, content_type: file.type || 'application/octet-stream', avatar: channel ? undefined : true });
   await retrying(async () => {
     const response = await canceller
       .request(context.platform, { url: target.url, method: 'PUT', headers: target.headers, body: file })

@@ -1,42 +1,40 @@
 // Plugs the client API into wukongimjssdk.
 import type * as wk from 'wukongimjssdk';
-import { ApiError, type ApiOptions, ClientApi } from './api.js';
+import { ApiError, type ApiOptions, ClientApi, requestId } from './api.js';
 import { toBase64 } from './bytes.js';
+import { Channels, type Member, type Profile } from './channels.js';
 import { Connection } from './connection.js';
-import { type ChannelFields, Context, type Events, type Sdk, channelFields } from './context.js';
+import { type ChannelFields, Context, type Events, type Sdk } from './context.js';
 import type { Settings } from './conversations.js';
 import { fileUrl, upload, uploadTask } from './files.js';
+import { Groups } from './groups.js';
 import { type MessageRow, type ReadRow, readPositions, toMessage } from './messages.js';
+import { People } from './people.js';
 import type { FileData } from './platform.js';
+import { type ChannelProfile, Profiles } from './profiles.js';
 import { installReceiving } from './receiving.js';
+import { Replies } from './replies.js';
 import { Saved, type Store } from './saved.js';
 import { Sending } from './sending.js';
 import { Sync } from './sync.js';
+import { Typing } from './typing.js';
 
 export { ApiError, type ApiOptions, ClientApi, type Store };
 export { type FileData, type HttpRequest, type HttpResponse, type Platform, uniPlatform } from './platform.js';
 export type { ConnectionState, Events, Sdk, Update } from './context.js';
 export type { ConversationRow, Settings } from './conversations.js';
-
-export interface Profile {
-  title?: string;
-  logo?: string;
-}
+export type { GroupInfo, GroupSettings, Role } from './groups.js';
+export type { ChannelProfile, Member, Profile };
 
 export interface Options extends ApiOptions {
   /** The WebSocket address, in place of the one from /route. */
   wsUrl?: string;
-  /** Your app's name and picture for a person or group. */
+  /** Your app's name and picture for a person or group, in place of those on the server. */
   profile?: (channel: wk.Channel) => Profile | Promise<Profile>;
   /** Also fetch stored commands after each connect. This acknowledges them for all of the user's devices. */
   commands?: boolean;
   /** Keeps unsent messages across a reload, separately for each `url` and `uid`. */
   store?: Store;
-}
-
-export interface Member {
-  uid: string;
-  online: boolean;
 }
 
 export interface SearchResult {
@@ -68,23 +66,35 @@ export function install(sdk: Sdk, options: Options): Chat {
 class Chat {
   readonly api: ClientApi;
   readonly im: wk.WKSDK;
+  readonly people: People;
+  readonly groups: Groups;
   private readonly context: Context;
   private readonly sync: Sync;
   private readonly sending: Sending;
+  private readonly profiles: Profiles;
+  private readonly channels: Channels;
+  private readonly replies: Replies;
+  private readonly signals: Typing;
 
   constructor(sdk: Sdk, options: Options) {
     this.api = new ClientApi(options);
     this.context = new Context(sdk, this.api, options.platform);
     this.im = this.context.im;
     installReceiving(this.context);
-    this.sync = new Sync(this.context, options.commands ?? false);
+    this.profiles = new Profiles(this.context);
+    this.sync = new Sync(this.context, this.profiles, options.commands ?? false);
     Object.assign(this.im.config, { uid: options.uid, deviceFlag: this.api.deviceFlag });
     new Connection(this.context, options.wsUrl);
     this.sending = new Sending(this.context, (message) => {
       this.sync.history.note(message);
       this.sync.conversations.stored(message);
     }, options.store && new Saved(this.context, options.store, options.url, options.uid));
-    this.installProviders(options);
+    this.signals = new Typing(this.context); // after Sending, which must not see its SENDACKs
+    this.channels = new Channels(this.context, this.sync, this.profiles, options.profile);
+    this.people = new People(this.context);
+    this.groups = new Groups(this.context, this.sync);
+    this.replies = new Replies(this.context);
+    this.installProviders();
     this.installEditing();
     void Promise.resolve().then(() => this.context.closed || this.im.connect()); // after the caller has added its listeners
   }
@@ -150,7 +160,7 @@ class Chat {
       message_id: messageID,
       expected_version: String(message.remoteExtra.extraVersion ?? 0),
       expected_content_epoch: (message as { contentEpoch?: string }).contentEpoch ?? this.api.epoch,
-      request_id: [Date.now(), Math.random(), Math.random()].map((n) => n.toString(36)).join(''),
+      request_id: requestId(),
       payload,
     }).finally(() => this.sync.touch(channel));
     const edited = toMessage(this.context, channel, { ...data, message_idstr: messageID, message_seq: messageSeq,
@@ -180,14 +190,40 @@ class Chat {
     return { messages, total: found.total, partial: Boolean(found.partial) };
   }
 
-  async members(channel: wk.Channel): Promise<Member[]> {
-    const members: Member[] = [];
-    let page = { subscribers: members, next_cursor: '', more: 1 };
-    while (page.more) {
-      page = await this.api.get('/channel/subscribers', { ...channelFields(channel), cursor: page.next_cursor });
-      members.push(...page.subscribers);
-    }
-    return members;
+  members(channel: wk.Channel): Promise<Member[]> {
+    return this.channels.members(channel);
+  }
+
+  /** A person's or group's name and picture, from the cache if that is younger than `maxAgeMs` (a minute). */
+  profile(channel: wk.Channel, maxAgeMs?: number): Promise<ChannelProfile> {
+    return this.profiles.get(channel, maxAgeMs);
+  }
+
+  /** Changes the user's profile, or that of `group`. Omitted fields stay, and a file is uploaded first. */
+  async setProfile(changes: { name?: string; avatar?: string | FileData; extra?: string }, group?: wk.Channel): Promise<void> {
+    const { context } = this;
+    const avatar = typeof changes.avatar === 'object' ? await upload(context, null, changes.avatar) : changes.avatar;
+    await context.post('/profile/set', group ?? null, { name: changes.name, extra: changes.extra, avatar });
+    await this.profiles.get(group ?? context.person(this.im.config.uid as string), 0);
+  }
+
+  /** Tells the channel that the user is typing. Call it on every keystroke. */
+  typing(channel: wk.Channel): void {
+    this.signals.send(channel);
+  }
+
+  /** The `reply` for a content that answers the message. */
+  quote(message: wk.Message): wk.Reply {
+    return this.replies.quote(message);
+  }
+
+  /** The message that a reply answers, as it is now. Undefined if it is gone or hidden from the user. */
+  original(reply: wk.Message): Promise<wk.Message | undefined> {
+    return this.replies.original(reply);
+  }
+
+  async report(message: wk.Message, reason: string): Promise<void> {
+    await this.context.post('/message/report', message.channel, { message_id: message.messageID, reason });
   }
 
   /** Returns a file id for a payload of your own. The SDK's media messages upload their file themselves. */
@@ -215,24 +251,13 @@ class Chat {
     this.sync.touch(channel);
   }
 
-  private installProviders({ profile }: Options): void {
-    const { context, context: { sdk }, im: { channelManager, config: { provider } } } = this;
-    context.replace(channelManager, 'channelInfocacheMap', {});
-    context.replace(channelManager, 'subscribeCacheMap', new Map());
+  private installProviders(): void {
+    const { context, im: { config: { provider } } } = this;
     context.onClose(() => this.im.receiptManager['channelMessagesMap'].clear());
     context.replace(provider, 'messageUploadTaskCallback', (message) => uploadTask(context, message));
     // The SDK's own channel argument is cut off at the first "-" of the id.
     context.replace(provider, 'messageReadedCallback', (_, messages) =>
       this.read(messages[0].channel, Math.max(...messages.map((message) => message.messageSeq))));
-    context.replace(provider, 'channelInfoCallback', async (channel) => Object.assign(new sdk.ChannelInfo(),
-      { channel, title: channel.channelID, logo: '', orgData: {} }, await profile?.(channel), this.flags(channel)));
-    context.replace(provider, 'syncSubscribersCallback', async (channel) => {
-      const members = await this.members(channel);
-      const uids = new Set(members.map(({ uid }) => uid));
-      const left = channelManager.getSubscribes(channel).filter(({ uid }) => !uids.has(uid));
-      return [...members, ...left].map((member) => Object.assign(new sdk.Subscriber(),
-        { channel, uid: member.uid, name: member.uid, version: 0, isDeleted: !uids.has(member.uid), orgData: member }));
-    });
   }
 
   private installEditing(): void {

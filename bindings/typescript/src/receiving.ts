@@ -77,6 +77,8 @@ function isolateListeners(context: Context): void {
   context.replace(chat, 'notifyMessageStatusListeners', (ack) => context.notify(chat.sendStatusListeners, ack));
   context.replace(eventManager, 'notifyEventListeners', (event) => context.notify(eventManager.eventListeners, event));
   context.replace(channelManager, 'notifyListeners', (info) => context.notify(channelManager.listeners, info));
+  context.replace(channelManager, 'notifySubscribeChangeListeners',
+    (channel) => context.notify(channelManager.subscriberChangeListeners, channel));
   context.replace(conversationManager, 'notifyConversationListeners',
     (conversation, action) => context.notify(conversationManager.listeners, conversation, action));
   context.replace(link, 'notifyConnectDelayListeners', (ms) => context.notify(link.connectDelayListeners, ms));

@@ -4,6 +4,7 @@ import type { ChannelFields, Context } from './context.js';
 import { Conversations } from './conversations.js';
 import { History } from './history.js';
 import { type MessageRow, toMessage } from './messages.js';
+import type { Profiles } from './profiles.js';
 
 const POLL_MS = 60_000;
 const RETRY_MS = 3000;
@@ -32,6 +33,9 @@ export class Sync {
   readonly conversations: Conversations;
   private readonly staleRows = new Pending();
   private readonly staleHistory = new Pending();
+  private readonly staleGroups = new Pending();
+  /** Groups that the app has read since their last `group` event. */
+  private readonly readGroups = new Pending();
   private queue: Promise<unknown> = Promise.resolve();
   private timer?: ReturnType<typeof setTimeout>;
   private due = Infinity;
@@ -40,11 +44,11 @@ export class Sync {
   private connects = 0;
   private syncedConnects = 0;
 
-  constructor(private readonly context: Context, private readonly commands: boolean) {
+  constructor(private readonly context: Context, profiles: Profiles, private readonly commands: boolean) {
     const { config, eventManager } = context.im;
     const hinted = (event: wk.WKEvent): void => this.hinted(event.type, event.dataJson);
     this.history = new History(context);
-    this.conversations = new Conversations(context, {
+    this.conversations = new Conversations(context, profiles, {
       changed: (channel, row) => {
         this.history.listed(channel, row);
         this.staleHistory.add(channel);
@@ -63,6 +67,7 @@ export class Sync {
     context.on('connection', ({ state }) => {
       if (state !== 'online') return;
       this.connects++;
+      this.readGroups.forEach((channel) => this.staleGroups.add(channel));
       this.schedule(0);
     });
     this.followReplies();
@@ -79,6 +84,17 @@ export class Sync {
     this.schedule(HINT_MS);
   }
 
+  /** Announces a change of the group soon. */
+  touchGroup(channel: wk.Channel): void {
+    this.staleGroups.add(channel);
+    this.schedule(HINT_MS);
+  }
+
+  /** Announces the group after the next connect, because no hints arrive without a connection. */
+  followGroup(channel: wk.Channel): void {
+    this.readGroups.add(channel);
+  }
+
   // Sending marks a chat as read on the server, without a hint.
   private followReplies(): void {
     const { chatManager, config, conversationManager } = this.context.im;
@@ -93,17 +109,14 @@ export class Sync {
       unacknowledged.delete(clientSeq);
       if (channel) this.touch(channel);
     };
-    chatManager.addMessageListener(sent);
+    this.context.onMessage(sent);
     chatManager.addMessageStatusListener(acknowledged);
-    this.context.onClose(() => {
-      chatManager.removeMessageListener(sent);
-      chatManager.removeMessageStatusListener(acknowledged);
-    });
+    this.context.onClose(() => chatManager.removeMessageStatusListener(acknowledged));
   }
 
   private hinted(type: string, data: ChannelFields): void {
-    if (!/^(message|channel|conversation)_updated$/.test(type) || !data?.channel_id) return;
-    const stale = type === 'channel_updated' ? this.staleHistory : this.staleRows;
+    if (!/^(message|channel|conversation|group)_updated$/.test(type) || !data?.channel_id) return;
+    const stale = type === 'group_updated' ? this.staleGroups : type === 'channel_updated' ? this.staleHistory : this.staleRows;
     stale.add(new this.context.sdk.Channel(data.channel_id, data.channel_type));
     this.schedule(HINT_MS);
   }
@@ -137,6 +150,11 @@ export class Sync {
     this.due = Infinity;
     if (!context.im.connectManager.connected() || context.closed) return;
     this.unresolved = false;
+    for (const [key, channel] of [...this.staleGroups]) {
+      this.staleGroups.delete(key);
+      this.readGroups.delete(key);
+      context.emit('group', channel);
+    }
     const rows = [...this.staleRows.values()];
     if (reconnected || Date.now() - this.listedAt >= POLL_MS) await this.list();
     await this.staleRows.process(rows, () => this.conversations.refresh(rows));

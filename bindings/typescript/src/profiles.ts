@@ -1,0 +1,135 @@
+// Caches the names and pictures of people and groups, and keeps the links to uploaded pictures valid.
+import type * as wk from 'wukongimjssdk';
+import { ApiError } from './api.js';
+import { Batch } from './batch.js';
+import { type ChannelFields, type Context, channelFields } from './context.js';
+import { FILE_ID } from './files.js';
+
+const FRESH_MS = 60_000; // No hint announces a person's new name.
+const KEPT_MAX = 10_000;
+
+export interface ProfileRow {
+  /** Empty if there is none. Users choose it, so show it as text. */
+  name: string;
+  /** A URL or a file id. */
+  avatar: string;
+  extra: string;
+}
+
+export interface ChannelProfile extends ProfileRow {
+  channel: wk.Channel;
+  /** The avatar as a URL for an image, or empty. */
+  logo: string;
+}
+
+interface Link {
+  file_id: string;
+  url: string;
+  expires_at: number;
+}
+
+interface Entry {
+  channel: wk.Channel;
+  row: ProfileRow;
+  /** When `row` was requested; 0 if it has to be read. */
+  readAt: number;
+  link?: Link;
+  /** What the app was last given. Undefined until it asks. */
+  shown?: ChannelProfile;
+}
+
+function expiring({ row, link }: Entry): boolean {
+  return FILE_ID.test(row.avatar) && (link?.file_id !== row.avatar || link.expires_at * 1000 < Date.now() + 2 * FRESH_MS);
+}
+
+export class Profiles {
+  private readonly entries = new Map<string, Entry>();
+  private readonly rows = new Batch(200, (entries: Entry[]) => this.readRows(entries));
+  private readonly links = new Batch(100, (ids: string[]) => this.readLinks(ids));
+
+  constructor(private readonly context: Context) {
+    const timer = setInterval(() => context.im.connectManager.connected() && this.entries.forEach((entry) => {
+      if (entry.shown && (!entry.readAt || expiring(entry))) void this.resolve(entry);
+    }), FRESH_MS);
+    context.onClose(() => clearInterval(timer));
+    context.onMessage(({ fromUID }) => this.renew(context.person(fromUID)));
+    context.on('group', (channel) => this.renew(channel, 0));
+  }
+
+  /** Never fails: without a response, it gives what is known. */
+  get(channel: wk.Channel, maxAgeMs?: number): Promise<ChannelProfile> {
+    return this.resolve(this.entry(channel), maxAgeMs);
+  }
+
+  /** Takes a profile that came with a list. */
+  put(channel: wk.Channel, row: ProfileRow | undefined, askedAt: number): void {
+    if (!row) return;
+    this.store(this.entry(channel), row, askedAt);
+    this.renew(channel);
+  }
+
+  private renew(channel: wk.Channel, maxAgeMs?: number): void {
+    const entry = this.entries.get(channel.getChannelKey());
+    if (entry?.shown) void this.resolve(entry, maxAgeMs);
+    else if (entry && maxAgeMs === 0) entry.readAt = 0;
+  }
+
+  private entry(channel: wk.Channel): Entry {
+    const key = channel.getChannelKey();
+    const entry = this.entries.get(key) ?? { channel, row: { name: '', avatar: '', extra: '' }, readAt: 0 };
+    this.entries.delete(key);
+    this.entries.set(key, entry);
+    if (this.entries.size > KEPT_MAX) this.entries.delete(this.entries.keys().next().value as string);
+    return entry;
+  }
+
+  // A slow response must not replace that of a later request. The clock may have been set back.
+  private store(entry: Entry, { name = '', avatar = '', extra = '' }: ProfileRow, readAt: number): void {
+    if (readAt >= entry.readAt || entry.readAt > Date.now()) Object.assign(entry, { row: { name, avatar, extra }, readAt });
+  }
+
+  private async resolve(entry: Entry, maxAgeMs: number = FRESH_MS): Promise<ChannelProfile> {
+    if (Math.abs(Date.now() - entry.readAt) >= maxAgeMs) await this.rows.get(entry);
+    if (expiring(entry)) {
+      const link = await this.links.get(entry.row.avatar);
+      if (link?.file_id === entry.row.avatar) entry.link = link;
+    }
+    const { channel, row, link, shown } = entry;
+    const logo = /^https?:\/\//i.test(row.avatar) ? row.avatar : link?.file_id === row.avatar ? link.url : '';
+    const profile = entry.shown = { channel, ...row, logo };
+    if (JSON.stringify(shown) !== JSON.stringify(profile)) this.context.emit('profile', profile);
+    return profile;
+  }
+
+  /** An empty object if the server does not offer the route, and undefined after a temporary failure. */
+  private async ask<T>(path: string, body: object): Promise<Partial<T> | undefined> {
+    try {
+      return this.context.closed ? undefined : await this.context.post<T>(path, null, body, 3);
+    } catch (error) {
+      if (error instanceof ApiError && !error.temporary) return {};
+      this.context.emit('error', error);
+      return undefined;
+    }
+  }
+
+  private async readRows(entries: Entry[]): Promise<void[]> {
+    const isPerson = (channel: wk.Channel): boolean => channel.channelType === this.context.sdk.ChannelTypePerson;
+    const askedAt = Date.now();
+    const channels = entries.map(({ channel }) => channel).filter(({ channelID }) => channelID);
+    const answer = await this.ask<{ users: (ProfileRow & { uid: string })[]; channels: (ProfileRow & ChannelFields)[] }>(
+      '/profiles', { uids: channels.filter(isPerson).map(({ channelID }) => channelID),
+        channels: channels.filter((channel) => !isPerson(channel)).map(channelFields) });
+    return entries.map((entry) => {
+      const { channelID: id, channelType: type } = entry.channel;
+      const row = isPerson(entry.channel) ? answer?.users?.find(({ uid }) => uid === id)
+        : answer?.channels?.find((one) => one.channel_id === id && one.channel_type === type);
+      if (answer) this.store(entry, row ?? entry.row, askedAt);
+      else entry.readAt = 0;
+    });
+  }
+
+  private async readLinks(ids: string[]): Promise<(Link | undefined)[]> {
+    const answer = await this.ask<{ links: Link[] }>('/file/links', { file_ids: ids, avatar: true });
+    return ids.map((id) => answer?.links?.find((link) => link.file_id === id));
+  }
+}

@@ -1,0 +1,39 @@
+// Replies. Senders write their quotes themselves, so only the original shows what was said.
+import type * as wk from 'wukongimjssdk';
+import { Batch } from './batch.js';
+import type { Context } from './context.js';
+import { type MessageRow, toMessage } from './messages.js';
+
+const PAGE = 5; // Five of the largest messages fit into a response.
+const EXCERPT = 200;
+
+export class Replies {
+  private readonly batches = new Map<string, Batch<number, wk.Message | undefined>>();
+
+  constructor(private readonly context: Context) {}
+
+  quote({ messageID, messageSeq, fromUID, content }: wk.Message): wk.Reply {
+    const { sdk, im: { channelManager } } = this.context;
+    if (!messageSeq) throw new TypeError('only a stored message can be quoted');
+    const root = content.reply?.rootMessageID;
+    return Object.assign(new sdk.Reply(), { messageID, messageSeq, fromUID,
+      fromName: channelManager.getChannelInfo(this.context.person(fromUID))?.title ?? fromUID,
+      rootMessageID: typeof root === 'string' && /^\d{1,20}$/.test(root) ? root : messageID,
+      content: new sdk.MessageText([...String(content.conversationDigest ?? '')].slice(0, EXCERPT).join('')) });
+  }
+
+  async original({ channel, content }: wk.Message): Promise<wk.Message | undefined> {
+    const seq = content.reply?.messageSeq;
+    if (!Number.isInteger(seq) || seq < 1 || seq >= 2 ** 32) return undefined;
+    const batch = this.batches.get(channel.getChannelKey()) ?? new Batch(PAGE, (seqs: number[]) => this.read(channel, seqs));
+    this.batches.set(channel.getChannelKey(), batch);
+    return batch.get(seq);
+  }
+
+  private async read(channel: wk.Channel, seqs: number[]): Promise<(wk.Message | undefined)[]> {
+    this.batches.delete(channel.getChannelKey());
+    const page = await this.context.post<{ messages?: MessageRow[] }>('/messages', channel, { message_seqs: seqs });
+    const messages = (page.messages ?? []).map((row) => toMessage(this.context, channel, row));
+    return seqs.map((seq) => messages.find(({ messageSeq }) => messageSeq === seq));
+  }
+}

@@ -6,6 +6,7 @@ import { eventually, summary, test } from '../sdk/suite.mjs';
 import { behindProxy } from './bucket.mjs';
 import { App, RUNS, same } from './client.mjs';
 import { Site } from './site.mjs';
+import { social } from './social.mjs';
 
 const site = await Site.make();
 const server = await Server.one({ tokenAuthOn: true, clientApi: { addr: '127.0.0.1:5400' }, storage: { sync: false },
@@ -121,6 +122,11 @@ try {
     assert.deepEqual([statuses, await got.text(), got.headers.get('Content-Disposition').split("''")[1]], [[], 'text', '%C3%A9.txt']);
     chat.close();
   });
+  await test('without self-service, a change is refused with the name of the key', async () => {
+    const { chat } = await open(RUNS[0], 'kim');
+    await assert.rejects(chat.setProfile({ name: 'Kim' }), { code: 'not_configured', message: /clientApi.selfService/ });
+    chat.close();
+  });
   await test('after a restore, lost conversations go and their numbers are used again', async () => {
     const say = (content) => server.send('eve', 'dan', 1, { type: 1, content });
     const dan = await open(RUNS[0], 'dan');
@@ -139,6 +145,11 @@ try {
     same(dan.texts('eve'), ['kept', 'lost', 'new']);
     dan.chat.close();
   });
+  await server.stop();
+  Object.assign(server.options, { clients: { systemContent: false } }).clientApi.selfService = true;
+  await server.configure();
+  await server.start();
+  for (const run of RUNS) await social(run, server);
 } finally {
   await Promise.all([server.end(), site.end()]);
 }

@@ -8,6 +8,7 @@ import { eventually, online, say, startChat, states, texts } from '../browser/ch
 import { edit, search } from '../browser/updates.mjs';
 import { Server, repository } from '../sdk/server.mjs';
 import { summary, test } from '../sdk/suite.mjs';
+import { people } from './people.mjs';
 import { Site } from './site.mjs';
 
 const pictures = path.join(repository, 'build/test/app');
@@ -19,7 +20,7 @@ const cluster = await Server.make({ managerToken: 'manager', customerService: { 
   external: { wsAddr: 'ws://127.0.0.1:8080/ws' } });
 const problems = [];
 const ANNA = '.chat-row[data-key="1:anna"]';
-const shot = (page, name) => page.screenshot({ path: path.join(pictures, `${name}.png`) });
+const shot = (page, name) => page.screenshot({ path: path.join(pictures, `${name}.png`), animations: 'disabled' });
 
 async function device(context, uid, password) {
   const page = await context.newPage();
@@ -45,9 +46,19 @@ async function nodeOf(uid) {
   throw new Error(`${uid} has no connection`);
 }
 
+// As the operator, on a node that still runs.
+async function operator(portOf, route, body) {
+  const node = cluster.nodes.find((one) => one.process);
+  const response = await fetch(portOf(node) + route,
+    { method: body ? 'POST' : 'GET', headers: { token: 'manager' }, body: JSON.stringify(body) });
+  assert.equal(response.status, 200);
+  return response.json();
+}
+
 async function story(context) {
   const anna = await device(context, 'anna', 'wrong');
   const [ben, phone] = [await device(context, 'ben', 'banana'), await device(context, 'ben', 'banana')];
+  let killed;
   await phone.setViewportSize({ width: 390, height: 780 });
 
   await test('only the right password signs in', async () => {
@@ -58,14 +69,14 @@ async function story(context) {
     await Promise.all([anna, ben, phone].map(online));
     assert.equal((await fetch(`${site.url}/im/user/token`, { method: 'POST' })).status, 404);
   });
-  await test('the back-end creates a group', async () => {
+  await test('a user creates a group', async () => {
     await anna.click('#new-chat');
     await anna.click('[data-mode="make"]');
-    await anna.fill('#chat-id', 'team');
+    await anna.fill('#chat-id', 'Book club');
     await anna.fill('#chat-members', 'ben');
     await anna.click('dialog .primary');
     await say(anna, 'Welcome');
-    await ben.click('.chat-row[data-key^="2:team-"]');
+    await ben.click('.chat-row[data-key^="2:"]');
     await ben.click('#members');
     await ben.waitForSelector('.member-list [data-uid="anna"] .presence');
     await ben.keyboard.press('Escape');
@@ -104,7 +115,8 @@ async function story(context) {
   });
   await test('a user whose node dies catches up', async () => {
     anna.offline = true;
-    await (await nodeOf('anna')).stop('SIGKILL');
+    killed = await nodeOf('anna');
+    await killed.stop('SIGKILL');
     await anna.waitForSelector('.link-line[data-state="waiting"]');
     await say(ben, 'Still there?');
     await eventually(async () => (await states(ben)).at(-1), 'sent');
@@ -124,6 +136,11 @@ async function story(context) {
     await eventually(() => texts(ben), ['A new start']);
     assert.equal((await texts(anna)).length, 6);
   });
+  await Promise.all([phone.close(), killed.start()]);
+  const chen = await device(context, 'chen', 'cherry');
+  await chen.setViewportSize({ width: 390, height: 780 });
+  await people({ anna, ben, chen, shot, nodeOf, post: (route, body) => operator((node) => node.api, route, body),
+    reports: async () => (await operator((node) => `http://${node.options.manager.addr}`, '/manager/v1/reports')).items });
   await test('the page raised no error and reached only nginx and the bucket', async () => {
     assert.deepEqual([problems, await cluster.report()], [[], '']);
   });
@@ -132,7 +149,7 @@ async function story(context) {
 try {
   for (const [i, node] of cluster.nodes.entries()) {
     node.options.cluster.slotCount = 8;
-    node.options.clientApi = { addr: `127.0.0.1:${5400 + i}` };
+    node.options.clientApi = { addr: `127.0.0.1:${5400 + i}`, selfService: true };
     node.options.demo = { addr: `127.0.0.1:${5172 + i}`, robot: false, clientApiUrl: '/im', backendUrl: '/app' };
     await node.configure();
   }

@@ -53,8 +53,7 @@ export class Site {
     await this.write('nginx.conf', (await readFile(path.join(example, 'nginx.conf'), 'utf8'))
       .replace(/server 127.0.0.1:(\d+);/g, (_, port) => nodes.map((n) => `server ${addresses[port](n)};`).join(' ')));
     this.run('nginx', ['-p', '.', '-c', 'nginx.conf', '-g', 'daemon off;']);
-    this.run(process.execPath, [path.join(example, 'backend.js')],
-      { MANAGER_TOKEN: nodes[0].options.managerToken, WKIM_API: nodes[0].api });
+    this.run(process.execPath, [path.join(example, 'backend.js')]);
     await answers(`${this.url}/app/`, 404);
   }
 

@@ -276,9 +276,10 @@ export const chatdemo = {
   async members_of_a_group_are_listed_with_who_is_there(world) {
     const { alice } = world.pages;
     await alice.click('#members');
-    const list = () => alice.$$eval('.member-list button', (all) =>
+    const list = () => alice.$$eval('.member-list [data-uid]', (all) =>
       all.map((e) => [e.dataset.uid, e.querySelector('.presence').hidden]));
     await eventually(list, [['alice', false], ['bob', false], ['carol', true]]);
+    assert.equal(await alice.textContent('[data-uid="alice"] .role'), TEXTS.en.owner);
     await picture(world, 'alice', 'members');
     await alice.click('.member-list [data-uid="bob"]');
     await eventually(() => alice.textContent('#thread-name'), 'bob');
@@ -489,6 +490,19 @@ export const chatdemo = {
     await bob.click('.back');
     await bob.waitForSelector('.sidebar', { state: 'visible' });
     assert.equal(await bob.isVisible('.thread'), false);
+  },
+
+  async names_mutes_and_blocks_work_without_the_client_api(world) {
+    const { alice, bob } = world.pages;
+    const click = async (page, ...targets) => { for (const target of targets) await page.click(target); };
+    await click(bob, '#account', '#edit-profile');
+    await bob.fill('#profile-name', 'Robert');
+    await click(bob, 'dialog .primary', row('team', 2));
+    await click(alice, '#members', '[data-uid="bob"]:has-text("Robert") + .tool', '#mute-member', '[value="forGood"]', 'dialog .primary');
+    await eventually(() => bob.textContent('#locked'), TEXTS.en.youMuted);
+    await click(alice, row('bob'), '#chat-settings', '#block', 'dialog .primary');
+    await eventually(() => alice.textContent('#locked'), TEXTS.en.youBlocked);
+    await click(alice, '.locked button', '#compose');
   },
 
   async signing_out_forgets_the_session(world) {

@@ -3,6 +3,7 @@
 import { mkdir } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { backend } from './backend.mjs';
 import { withBrowser } from './browser.mjs';
 import { chatdemo } from './chatdemo.mjs';
 import { compression } from './compression.mjs';
@@ -25,7 +26,7 @@ function limited(promise) {
 
 async function story(server, context, counts) {
   const world = { server, context, pictures, pages: {} };
-  for (const [name, test] of Object.entries({ ...chatdemo, ...docs, ...operator, ...updates, ...compression })) {
+  for (const [name, test] of Object.entries({ ...chatdemo, ...backend, ...docs, ...operator, ...updates, ...compression })) {
     // They build on each other: after some failures the rest would only wait for nothing.
     if (counts.failed >= FAILURES_MAX) {
       counts.failed++;

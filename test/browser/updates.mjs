@@ -7,7 +7,7 @@ import { demoServer } from './server.mjs';
 const EDITED = '已添加为好友 <b>lunch</b>';
 const all = (page, selector) => page.locator(selector).allTextContents();
 
-async function act(page, text, choice) {
+export async function act(page, text, choice) {
   await page.locator('.message', { hasText: text }).locator('.actions').click();
   await page.locator('dialog').getByRole('button', { name: choice }).click();
 }

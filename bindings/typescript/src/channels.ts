@@ -44,18 +44,18 @@ export class Channels {
     context.on('group', (channel) => this.groupChanged(channel));
   }
 
-  async members(channel: wk.Channel): Promise<Member[]> {
+  async members(channel: wk.Channel, limit: number = Infinity): Promise<Member[]> {
     const members: Member[] = [];
     const askedAt = Date.now();
     let page = { subscribers: members, next_cursor: '', more: 1 };
     this.sync.followGroup(channel);
-    while (page.more) {
+    while (page.more && members.length < limit) {
       page = await this.context.api.get('/channel/subscribers',
         { ...channelFields(channel), cursor: page.next_cursor, include_profiles: 'true' });
       members.push(...page.subscribers);
     }
     members.forEach(({ uid, profile }) => this.profiles.put(this.context.person(uid), profile, askedAt));
-    return members;
+    return members.slice(0, limit);
   }
 
   private async info(channel: wk.Channel): Promise<wk.ChannelInfo> {

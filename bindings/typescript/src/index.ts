@@ -190,8 +190,8 @@ class Chat {
     return { messages, total: found.total, partial: Boolean(found.partial) };
   }
 
-  members(channel: wk.Channel): Promise<Member[]> {
-    return this.channels.members(channel);
+  members(channel: wk.Channel, { limit }: { limit?: number } = {}): Promise<Member[]> {
+    return this.channels.members(channel, limit);
   }
 
   /** A person's or group's name and picture, from the cache if that is younger than `maxAgeMs` (a minute). */

@@ -1,53 +1,43 @@
-// What users can do with a stored message: react to it, and edit or recall their own.
-import { errorText } from './api.js';
-import { h, icon, modal } from './dom.js';
+// What users can do with a stored message: reply, react, copy, edit, recall and report.
+import { whyLocked } from './composer.js';
+import { confirmDialog, formDialog, menu } from './controls.js';
+import { rank } from './directory.js';
+import { h } from './dom.js';
 import { t } from './i18n.js';
+import { labelsOf, mentionIn } from './mentions.js';
+import { fullName } from './person.js';
+import { reportDialog } from './safety.js';
+import { textOf } from './stream.js';
 
 const EMOJI = ['👍', '❤️', '😂', '🎉', '😮', '🙏'];
 
-function editDialog(store, m) {
+function editDialog(store, c, m) {
   const seen = { ...m };
   const field = h('textarea', { id: 'edit-text', rows: 4, maxlength: 5000, value: m.text,
     'aria-label': t('editMessage') });
-  const error = h('p', { class: 'error', role: 'alert' });
-  const save = h('button', { class: 'primary', type: 'submit' }, t('save'));
-  const submit = async (event) => {
-    event.preventDefault();
+  const submit = async () => {
     const text = field.value.trim();
-    error.textContent = text ? '' : t('editEmpty');
-    if (!text) return;
-    save.disabled = true;
-    try {
-      if (text !== seen.text) await store.connection.edit(seen, text);
-      dialog.close();
-    } catch (failure) {
-      error.textContent = errorText(failure);
-    }
-    save.disabled = false;
+    if (!text) throw new Error(t('editEmpty'));
+    if (text !== seen.text) await store.connection.edit(seen, text, mentionIn(c, text, labelsOf(store, seen.mention)));
   };
-  const dialog = modal(t('editMessage'), h('form', { onsubmit: submit }, field, error,
-    h('div', { class: 'row end' },
-      h('button', { class: 'quiet', type: 'button', onclick: () => dialog.close() }, t('cancel')), save)));
+  formDialog({ title: t('editMessage'), verb: t('save'), submit }, field);
 }
 
-function actionsDialog(store, m) {
-  const button = (props, label, action) =>
-    h('button', { type: 'button', ...props, onclick: () => { dialog.close(); action(); } }, label);
+export function actionsMenu(event, store, c, m) {
   const mine = m.from === store.uid;
-  const dialog = modal(t('actions'),
-    h('div', { class: 'row emoji', role: 'group', 'aria-label': t('react') }, EMOJI.map((emoji) =>
-      button({ class: 'tool' }, emoji, () => store.attempt(store.updates.toggleReaction(m, emoji))))),
-    h('div', { class: 'row end' },
-      mine && m.kind === 'text' && !m.stream &&
-        button({ class: 'quiet', id: 'edit' }, t('edit'), () => editDialog(store, m)),
-      mine && button({ class: 'quiet', id: 'recall' }, t('recall'),
-        () => store.attempt(store.connection.recall(m))),
-      button({ class: 'quiet' }, t('close'), () => {})));
-}
-
-export function actionsButton(store, m) {
-  return h('button', { class: 'tool actions', type: 'button', 'aria-label': t('actions'),
-    title: t('actions'), onclick: () => actionsDialog(store, m) }, icon('more'));
+  const writes = !whyLocked(store, c);
+  const choice = (id, icon, action, danger) => ({ id, icon, text: t(id), action, danger });
+  const recall = () => store.connection.recall(m);
+  const copy = () => navigator.clipboard.writeText(textOf(m)).then(() => store.emit('notice', t('copied')));
+  menu(event, t('actions'), [
+    writes && choice('reply', 'reply', () => store.emit('reply', m)),
+    Boolean(navigator.clipboard && textOf(m)) && choice('copy', 'copy', () => store.attempt(copy())),
+    writes && mine && m.kind === 'text' && !m.stream && choice('edit', 'edit', () => editDialog(store, c, m)),
+    !mine && Boolean(m.from) && store.directory.writable && choice('report', 'flag', () => reportDialog(store, m)),
+    (mine || store.directory.power(c) >= rank('admin')) && choice('recall', 'trash', () => mine ? store.attempt(recall())
+      : confirmDialog(t('recall'), t('recallAbout', { name: fullName(store, m.from) }), recall), true),
+  ], writes && h('div', { class: 'row emoji', role: 'group', 'aria-label': t('react') }, EMOJI.map((emoji) =>
+    h('button', { class: 'tool', type: 'button', onclick: () => store.attempt(store.updates.toggleReaction(m, emoji)) }, emoji))));
 }
 
 export function reactionBar(store, m) {

@@ -2,12 +2,13 @@
 // step with the server; this file turns its objects into the plain ones of the page.
 import { install } from 'wkim-client';
 import * as sdk from 'wukongimjssdk';
-import { describe, TEXT } from './content.js';
+import { describe, references, TEXT } from './content.js';
 
 const SYSTEM_UID = '____system';
 const NO_RECEIPTS = 422; // in very large groups
 
 const channelOf = (c) => new sdk.Channel(c.id, c.type);
+const chatOf = (channel) => ({ id: channel.channelID, type: channel.channelType });
 
 // What the events of a stored message say so far; undefined: it has none.
 function streamOf(meta) {
@@ -51,6 +52,7 @@ function plain(m) {
     version: stored?.extraVersion,
     recalled: Boolean(stored?.revoke),
     reactions: m.reactions,
+    ...references(m.content),
     ...describe(m.content.contentObj ?? (m.clientSeq ? { type: m.contentType, ...m.content.encodeJSON() } : null),
       m.fromUID),
   };
@@ -77,6 +79,9 @@ export class Link {
     chat.on('connection', tell.onState);
     chat.on('synced', tell.onSynced);
     chat.on('error', tell.onProblem);
+    chat.on('profile', ({ channel, ...profile }) => tell.onProfile(chatOf(channel), profile));
+    chat.on('group', (channel) => tell.onGroup(chatOf(channel)));
+    chat.on('typing', ({ channel, uids }) => tell.onTyping(chatOf(channel), uids));
     chat.on('update', ({ channel, messages, ...rest }) =>
       tell.onUpdate({ id: channel.channelID, type: channel.channelType, messages: messages.map(plain), ...rest }));
     this.listen(chatManager, 'Message', (m) => {
@@ -89,10 +94,10 @@ export class Link {
       if (reasonCode === sdk.ReasonCode.success) this.unsent.delete(clientSeq);
       if (m) tell.onAck(plain(m), reasonCode);
     });
-    this.listen(conversationManager, 'Conversation', ({ channel, unread, timestamp, lastMessage }, action) =>
+    this.listen(conversationManager, 'Conversation', ({ channel, unread, timestamp, lastMessage, simpleReminders }, action) =>
       tell.onConversation({ id: channel.channelID, type: channel.channelType, unread, at: timestamp,
         last: lastMessage ? plain(lastMessage) : null, removed: action === sdk.ConversationAction.remove,
-        ...chat.flags(channel) }));
+        mention: simpleReminders[0]?.messageSeq ?? 0, ...chat.flags(channel) }));
     this.listen(eventManager, 'Event', (event) => tell.onEvent(plainEvent(event)));
   }
 
@@ -106,13 +111,20 @@ export class Link {
     if (connectManager.needReconnect && !connectManager.connected()) connectManager.connect();
   }
 
-  // Sends the text now, or as soon as there is a connection.
-  send(c, text) {
-    return this.chat.im.chatManager.send(new sdk.MessageText(text), channelOf(c));
+  // The quoted text is left out: it would outlive a recall, and reach those who joined later.
+  quote(m) {
+    return m && Object.assign(this.chat.quote(m.source), { content: undefined });
   }
 
-  async sendPicture(c, file, { width, height }) {
+  // Sends the text now, or as soon as there is a connection.
+  send(c, text, { mention, reply } = {}) {
+    const content = Object.assign(new sdk.MessageText(text), { mention, reply: this.quote(reply) });
+    return this.chat.im.chatManager.send(content, channelOf(c));
+  }
+
+  async sendPicture(c, file, { width, height }, reply) {
     const picture = new sdk.MessageImage(undefined, width, height);
+    picture.reply = this.quote(reply);
     picture.url = await this.chat.upload(channelOf(c), file);
     await this.chat.im.chatManager.send(picture, channelOf(c));
   }
@@ -142,12 +154,35 @@ export class Link {
     return this.chat.reads(channelOf(c)).catch((error) => error.status === NO_RECEIPTS ? [] : Promise.reject(error));
   }
 
+  // An older server's API port lists plain uids.
+  async members(c, limit) {
+    return (await this.chat.members(channelOf(c), { limit })).map((member) => member.uid ? member : { uid: member });
+  }
+
+  async original(m) {
+    const original = await this.chat.original(m.source);
+    return original ? plain(original) : null;
+  }
+
+  edit(m, text, mention) {
+    return this.chat.edit(m.source, Object.assign(new sdk.MessageText(text), { mention, reply: m.source.content.reply }));
+  }
+
+  async makeGroup(name, uids) {
+    const { channel, skipped } = await this.chat.groups.create(name, uids);
+    return { id: channel.channelID, skipped };
+  }
+
+  get people() { return this.chat.people; }
+  group(call, c, ...rest) { return this.chat.groups[call](channelOf(c), ...rest); }
+  profile(c, maxAgeMs) { return this.chat.profile(channelOf(c), maxAgeMs); }
+  setProfile(changes, group) { return this.chat.setProfile(changes, group && channelOf(group)); }
+  typing(c) { this.chat.typing(channelOf(c)); }
+  report(m, reason) { return this.chat.report(m.source, reason); }
   read(c, seq) { return this.chat.read(channelOf(c), seq); }
   clear(c, seq) { return this.chat.clear(channelOf(c), seq); }
   settings(c, changes) { return this.chat.settings(channelOf(c), changes); }
-  members(c) { return this.chat.members(channelOf(c)); }
   fileUrl(c, file) { return this.chat.fileUrl(channelOf(c), file); }
-  edit(m, text) { return this.chat.edit(m.source, new sdk.MessageText(text)); }
   recall(m) { return this.chat.recall(m.source); }
   react(m, emoji, on) { return this.chat.react(m.source, emoji, on); }
 }

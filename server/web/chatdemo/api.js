@@ -1,5 +1,5 @@
-// What an app's back-end does: tokens and groups. With clientApi.addr, the page asks demo.backendUrl
-// for them. Without it, the page plays the back-end itself, which needs an open HTTP API.
+// What an app's back-end does: tokens, and groups unless clientApi.selfService is on. With clientApi.addr, the page
+// asks demo.backendUrl for them. Without it, the page plays the back-end itself, which needs an open HTTP API.
 import { t } from './i18n.js';
 
 const LIMIT_MS = 15000;
@@ -10,7 +10,9 @@ export const GROUP = 2;
 const OPEN_TOKEN = 'default111111';
 // Texts for the error codes that a user can cause.
 const REFUSALS = { window_over: 'tooLate', version_conflict: 'changedElsewhere', resource_exhausted: 'limitReached',
-  channel_not_accessible: 'noAccess' };
+  channel_not_accessible: 'noAccess', forbidden: 'forbidden', name_locked: 'nameLocked', group_full: 'groupFull',
+  moderation_refused: 'moderated', member_not_found: 'memberGone', message_not_found: 'quoteGone', too_large: 'limitReached',
+  limit_reached: 'limitReached', budget_exceeded: 'tooMuch', rate_limited: 'tooMuch', unavailable: 'unavailable' };
 
 export function errorText(error) {
   return REFUSALS[error?.code] ? t(REFUSALS[error.code]) : error?.message ?? String(error);
@@ -59,7 +61,8 @@ class PublicApi {
     this.base = (config.client_api_url || `//${location.hostname}:${config.client_api_port}`).replace(/\/+$/, '');
     this.backend = config.backend_url.replace(/\/+$/, '');
     this.token = token;
-    this.modes = this.backend ? ['person', 'make'] : ['person'];
+    this.selfService = Boolean(config.self_service) && config.level >= 4;
+    this.modes = this.backend || this.selfService ? ['person', 'make'] : ['person'];
   }
 
   // Without a back-end, the password is the token.
@@ -128,7 +131,11 @@ class OpenApi {
   }
 
   async makeGroup(id, uids) {
-    await this.call('/channel', { channel_id: id, channel_type: GROUP, subscribers: uids });
+    const group = { channel_id: id, channel_type: GROUP };
+    await this.call('/channel', { ...group, subscribers: uids });
+    // With a data source there are no roles, and the group stays the back-end's.
+    const info = this.level >= 4 && await this.call('/group/info', group).catch(() => null);
+    if (info && !info.owner) await this.call('/group/member', { ...group, member: uids[0], role: 'owner' });
     return id;
   }
 }

@@ -19,15 +19,17 @@ let store = null;
 let side = null;
 let middle = null;
 
-function toast(text) {
+function toast(text, sign = 'alert') {
   const shown = [...toasts.children].find((n) => n.textContent === text);
   if (shown) return;
-  const node = h('p', { class: 'toast' }, icon('alert'), text);
+  const node = h('p', { class: `toast ${sign}` }, icon(sign), text);
+  (document.querySelector('dialog[open]') ?? document.body).append(toasts); // A dialog would cover them.
   toasts.append(node);
   setTimeout(() => node.remove(), 6000);
 }
 
 function clearViews() {
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
   side?.stop();
   middle?.stop();
   side = middle = null;
@@ -87,7 +89,7 @@ function welcome() {
 
 function showChat() {
   clearViews();
-  side = sidebar({ store, api: store.api, onOpen: openChat, onSignOut: signOut, onRedraw: render });
+  side = sidebar({ store, onOpen: openChat, onSignOut: signOut, onRedraw: render });
   const pane = h('div', { class: 'pane' });
   root.replaceChildren(h('main', { class: 'chat' }, side.node, pane));
   showMiddle(pane);
@@ -97,6 +99,7 @@ function enter(s) {
   session = s;
   store = new Store(apiOf(config, s), config, s);
   store.addEventListener('problem', (e) => toast(e.detail));
+  store.addEventListener('notice', (e) => toast(e.detail, 'check'));
   store.addEventListener('link', () => { if (store) spoken.textContent = linkSpoken(store.link); });
   store.start();
   render();

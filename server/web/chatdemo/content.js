@@ -5,6 +5,7 @@ export const TEXT = 1;
 const PICTURE = 2;
 const COMMAND = 99;
 const NAME_MAX = 100;
+const MENTIONS_MAX = 100;
 
 // Converting an object of the sender's choice to text or to a number can throw.
 const scalar = (value) => typeof value === 'object' ? undefined : value;
@@ -14,6 +15,15 @@ function fill(template, extra) {
     const who = Array.isArray(extra) ? extra[Number(i)] : undefined;
     return String(scalar(who?.name) ?? scalar(who?.uid) ?? all).slice(0, NAME_MAX);
   });
+}
+
+// Whom a content mentions, and which message it answers.
+export function references({ mention, reply }) {
+  const isUid = (uid) => typeof uid === 'string' && /^[^@#&\p{C}]{1,500}$/u.test(uid) && uid.trim();
+  return {
+    mention: mention && { all: Boolean(mention.all), uids: (mention.uids ?? []).filter(isUid).slice(0, MENTIONS_MAX) },
+    replySeq: Number.isInteger(reply?.messageSeq) && reply.messageSeq > 0 ? reply.messageSeq : undefined,
+  };
 }
 
 // {kind: 'text' | 'picture' | 'system' | 'other' | 'unreadable' | 'command', text, type, picture}

@@ -17,12 +17,42 @@ export function h(tag, props, ...children) {
 
 // Shows a dialog, which is removed when it closes.
 export function modal(title, ...children) {
-  const dialog = h('dialog', { class: 'card', 'aria-label': title, onclose: () => dialog.remove() },
-    h('h2', null, title), ...children);
+  const dialog = h('dialog', { class: 'card', 'aria-label': title, onclose, onmousedown }, h('h2', null, title), ...children);
+  function onclose() {
+    document.body.append(...dialog.querySelectorAll('.toasts'));
+    dialog.remove();
+  }
+  function onmousedown({ target, clientX: x, clientY: y }) {
+    const { left, right, top, bottom } = dialog.getBoundingClientRect();
+    if (target === dialog && (x < left || x > right || y < top || y > bottom)) dialog.close();
+  }
   document.body.append(dialog);
   dialog.showModal();
   return dialog;
 }
+
+// Unchanged text is left alone, so that it stays selected and is not read aloud again.
+export function setText(el, text) {
+  if (el.textContent !== text) el.textContent = text;
+}
+
+// Drawn as lines; those of ICONS are filled.
+const OUTLINES = {
+  at: 'M16 12a4 4 0 1 0-8 0 4 4 0 0 0 8 0v1.5a2.5 2.5 0 0 0 5 0V12a9 9 0 1 0-4.5 7.8',
+  bell: 'M4 17h16l-2-3v-4a6 6 0 0 0-12 0v4zm6 4h4',
+  block: 'M5.6 5.6a9 9 0 1 0 12.8 12.8A9 9 0 0 0 5.6 5.6l12.8 12.8',
+  camera: 'M3 7h4l2-3h6l2 3h4v12H3zm9 2.5a3 3 0 1 0 0 6 3 3 0 0 0 0-6z',
+  close: 'M6 6l12 12M18 6 6 18',
+  copy: 'M9 8h11v13H9zM5 16V4h10',
+  edit: 'M4 20l1-5L16 4l4 4L9 19zM13.5 6.5l4 4',
+  flag: 'M5 21V4h14l-3 5 3 5H5',
+  lock: 'M5 11h14v9H5zm3 0V8a4 4 0 0 1 8 0v3',
+  reply: 'M10 5l-7 6.5 7 6.5v-4c5 0 8 1 11 5-1-6-4-9.5-11-10z',
+  shield: 'M12 3l8 3v5c0 5-3 8.5-8 10-5-1.5-8-5-8-10V6zm-3 9 2 2 4-4',
+  sliders: 'M4 7h9m4 0h3M4 17h3m4 0h9M15 5a2 2 0 1 0 0 4 2 2 0 0 0 0-4zM9 15a2 2 0 1 0 0 4 2 2 0 0 0 0-4z',
+  star: 'M12 3l2.8 5.9 6.2.8-4.6 4.4 1.2 6.4-5.6-3.2-5.6 3.2 1.2-6.4L3 9.7l6.2-.8z',
+  trash: 'M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13m-8 4v5m4-5v5',
+};
 
 const ICONS = {
   more: 'M5 10a2 2 0 1 0 0 4 2 2 0 0 0 0-4zm7 0a2 2 0 1 0 0 4 2 2 0 0 0 0-4zm7 0a2 2 0 1 0 0 4 2 2 0 0 0 0-4z',
@@ -49,21 +79,25 @@ export function icon(name) {
   const svg = document.createElementNS(SVG, 'svg');
   const path = document.createElementNS(SVG, 'path');
   svg.setAttribute('viewBox', '0 0 24 24');
-  svg.setAttribute('class', 'icon');
+  svg.setAttribute('class', OUTLINES[name] ? 'icon outline' : 'icon');
   svg.setAttribute('aria-hidden', 'true');
-  path.setAttribute('d', ICONS[name]);
+  path.setAttribute('d', OUTLINES[name] ?? ICONS[name]);
   svg.append(path);
   return svg;
 }
 
-// A stable colour per id, drawn locally: no picture is fetched from anywhere.
-export function avatar(id, group, size = '', sign = '') {
+const HUES = [4, 26, 140, 178, 208, 262, 322];
+
+// A stable colour per id.
+export function tint(el, id) {
   let hash = 0;
   for (const c of id) hash = (hash * 31 + c.codePointAt(0)) >>> 0;
-  const el = h('span', { class: `avatar ${group ? 'group' : ''} ${size}`, 'aria-hidden': 'true' });
-  el.style.setProperty('--hue', String((hash % 24) * 15));
-  el.append(sign ? icon(sign) : ([...id][0] ?? '?').toUpperCase());
+  el.style.setProperty('--hue', String(HUES[hash % HUES.length]));
   return el;
+}
+
+export function avatar(id, size, ...content) {
+  return tint(h('span', { class: `avatar ${size}`, 'aria-hidden': 'true' }, ...content), id);
 }
 
 const LINK = /https?:\/\/[^\s<>"'`]+[^\s<>"'`.,;:!?)\]}，。；：！？）】]/g;

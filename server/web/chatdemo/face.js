@@ -1,23 +1,63 @@
 // How people and groups look: a name, a picture, whether they are there.
-import { GROUP } from './api.js';
-import { avatar, h } from './dom.js';
+import { PERSON } from './api.js';
+import { avatar, h, icon, setText } from './dom.js';
 import { t } from './i18n.js';
 
-export function nameOf(store, id) {
-  return id && id === store.robot ? t('robot') : id;
+const DIRECTION_MARKS = /[\u202a-\u202e\u2066-\u2069]/g; // They would reorder the text after a name.
+
+export function nameOf(store, id, type = PERSON) {
+  if (id && id === store.robot && type === PERSON) return t('robot');
+  return store.directory.profile(id, type).name.replace(DIRECTION_MARKS, '').trim() || id;
 }
 
-export function pictureOf(store, id, type, size) {
-  return avatar(id || '?', type === GROUP, size, id && id === store.robot ? 'robot' : '');
+// Anybody can choose any name, so the uid goes with it.
+export function handleOf(store, uid) {
+  return uid === store.robot || nameOf(store, uid) === uid ? '' : `@${uid}`;
 }
 
-// A picture with a dot. draw() shows who is there now; groups have no dot.
-export function face(store, id, type) {
+function initials(name) {
+  return name.split(/\s+/, 2).map((word) => /[\p{L}\p{N}]/u.exec(word)?.[0] ?? '').join('').toUpperCase() || ([...name][0] ?? '?');
+}
+
+// A picture over initials. At the normal size, a person who is online has a dot.
+export function face(store, id, type, size = '') {
   const dot = h('span', { class: 'presence' }, h('span', { class: 'sr' }, t('present')));
+  const picture = avatar(id, size);
+  let drawn;
   return {
-    node: h('span', { class: 'face' }, pictureOf(store, id, type), dot),
+    node: h('span', { class: 'face' }, picture, !size && dot),
     draw() {
-      dot.hidden = type === GROUP || !store.people.isOnline(id);
+      const [name, { logo }] = [nameOf(store, id, type), store.directory.profile(id, type)];
+      dot.hidden = type !== PERSON || !store.people.isOnline(id);
+      if (drawn === `${name} ${logo}`) return;
+      drawn = `${name} ${logo}`;
+      picture.replaceChildren(id && id === store.robot ? icon('robot') : initials(name),
+        logo && h('img', { src: logo, alt: '', onerror: (e) => e.target.remove() }));
+    },
+  };
+}
+
+export function membersText(store, { group, members, outside }) {
+  const n = group?.member_count ?? members?.length;
+  const online = members?.filter(({ uid }) => store.people.isOnline(uid)).length;
+  return outside || !n ? t('group') : t(n === 1 ? 'oneMember' : online > 1 ? 'membersOnline' : 'memberCount', { n, online });
+}
+
+export function typingText(store, { type, typing }) {
+  if (!typing.length) return '';
+  if (type === PERSON) return t('typing');
+  return t(typing.length > 1 ? 'manyTyping' : 'oneTyping', { name: nameOf(store, typing[0]), n: typing.length });
+}
+
+// A large picture with the name below it.
+export function portrait(store, id, type) {
+  const [picture, name, about] = [face(store, id, type, 'large'), h('strong', null), h('span', { class: 'soft' })];
+  return {
+    node: h('div', { class: 'portrait' }, picture.node, name, about),
+    draw() {
+      picture.draw();
+      setText(name, nameOf(store, id, type));
+      setText(about, type === PERSON ? `@${id}` : membersText(store, store.conversation(id, type)));
     },
   };
 }

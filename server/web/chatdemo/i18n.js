@@ -24,7 +24,12 @@ export function reasonText(code) {
 }
 
 export function clockText(seconds) {
-  return new Date(seconds * 1000).toLocaleTimeString(language, { hour: '2-digit', minute: '2-digit' });
+  return new Date(seconds * 1000).toLocaleTimeString(language, { hour: 'numeric', minute: '2-digit' });
+}
+
+export function momentText(seconds) {
+  return daysAgo(seconds) === 0 ? clockText(seconds)
+    : new Date(seconds * 1000).toLocaleString(language, { dateStyle: 'medium', timeStyle: 'short' });
 }
 
 function daysAgo(seconds) {

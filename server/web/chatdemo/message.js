@@ -1,17 +1,22 @@
 // One message of a chat: what it says, when, and what became of it.
-import { actionsButton, reactionBar } from './actions.js';
-import { GROUP } from './api.js';
-import { h, icon, linked } from './dom.js';
-import { nameOf, pictureOf } from './face.js';
+import { actionsMenu, reactionBar } from './actions.js';
+import { GROUP, PERSON } from './api.js';
+import { toolButton } from './controls.js';
+import { rank } from './directory.js';
+import { h, icon, setText, tint } from './dom.js';
+import { face, handleOf, nameOf } from './face.js';
 import { clockText, reasonText, t } from './i18n.js';
+import { labelsOf, marked } from './mentions.js';
 import { pictureView } from './pictures.js';
+import { originalOf, quoteView } from './quote.js';
 import { textOf } from './stream.js';
 
 const SIGNS = { sending: 'clock', sent: 'check', read: 'read', failed: 'alert' };
+const UNWANTED = [4, 13]; // the reasons for a block and for a privacy setting
 
-function bodyOf(m) {
+function bodyOf(store, m) {
   const text = textOf(m);
-  if (text !== null) return m.kind === 'system' ? [text] : linked(text);
+  if (text !== null) return m.kind === 'system' ? [text] : marked(store, text, m.mention);
   return [m.kind === 'unreadable' ? t('unreadable') : t('unsupported', { type: m.type })];
 }
 
@@ -23,64 +28,91 @@ function stateOf(c, m) {
   return m.state === 'sent' && m.seq > 0 && (m.seq <= c.readTo || readersOf(c, m).length) ? 'read' : m.state;
 }
 
-function systemRow(body) {
-  return { node: h('li', { class: 'system' }, body), draw() {} };
+function systemRow(text) {
+  const node = h('li', { class: 'system' });
+  return { node, draw: () => setText(node, text()) };
 }
 
-export function messageRow(store, c, m) {
-  if (m.recalled) return systemRow(t('recalled', { name: nameOf(store, m.from) }));
-  if (m.kind === 'system') return systemRow(bodyOf(m));
+function senderLine(store, c, uid, onOpen) {
+  const [name, handle, role] = ['sender', 'handle', 'role'].map((kind) => h('span', { class: kind }));
+  return {
+    node: tint(h('button', { class: 'from', type: 'button', title: `@${uid}`, onclick: () => onOpen(uid, PERSON) },
+      name, handle, role), uid),
+    draw() {
+      const member = c.members?.find((one) => one.uid === uid);
+      setText(name, nameOf(store, uid));
+      setText(handle, handleOf(store, uid));
+      setText(role, rank(member?.role) ? t(member.role) : '');
+    },
+  };
+}
+
+// It changes as a stream grows, and as the names of those it mentions arrive.
+function textView(store, c, m) {
+  const node = h('span', { class: 'text' }, m.picture && pictureView(store, c, m.picture));
+  let drawn;
+  return {
+    node,
+    draw() {
+      const now = `${m.stream?.done} ${m.stream?.text.length} ${[...labelsOf(store, m.mention).keys()]}`;
+      if (now === drawn || (m.picture && !m.stream)) return;
+      drawn = now;
+      node.classList.toggle('grows', m.stream?.done === false);
+      node.replaceChildren(...bodyOf(store, m));
+    },
+  };
+}
+
+function failure(store, c, m) {
+  const button = (action) => h('button', { class: 'link', type: 'button', onclick: () => store[action](c, m) }, t(action));
+  const why = c.type === PERSON && UNWANTED.includes(m.reason) ? t('unwanted') : reasonText(m.reason);
+  return [t('notSent', { why }), ' · ', button('retry'), ' · ', button('discard')];
+}
+
+export function messageRow(store, c, m, onOpen) {
+  if (m.recalled) return systemRow(() => t('recalled', { name: nameOf(store, m.from) }));
+  if (m.kind === 'system') return systemRow(() => textOf(m));
   const mine = m.from === store.uid;
+  const named = !mine && c.type !== PERSON;
   const state = h('span', { class: 'state', role: 'img' });
-  const retry = h('button', { class: 'link', type: 'button', onclick: () => store.retry(c, m) },
-    t('retry'));
-  const discard = h('button', { class: 'link', type: 'button', onclick: () => store.discard(c, m) },
-    t('discard'));
-  const text = h('span', { class: 'text' }, m.picture ? pictureView(store, c, m.picture) : bodyOf(m));
-  const bubble = h('div', { class: `bubble ${textOf(m) === null ? 'odd' : ''}` }, text,
-    h('span', { class: 'meta' }, m.version ? h('span', { class: 'edited' }, t('edited')) : null,
+  const picture = named ? face(store, m.from, PERSON, 'small') : null;
+  const parts = [named && m.from && senderLine(store, c, m.from, onOpen),
+    m.replySeq && quoteView(store, c, () => originalOf(store, c, m)), textView(store, c, m)].filter(Boolean);
+  const actions = toolButton('more', t('actions'), (e) => actionsMenu(e, store, c, m), { class: 'tool actions' });
+  const oncontextmenu = (e) => {
+    if (actions.hidden || e.target.closest('a, img') || String(getSelection())) return;
+    e.preventDefault();
+    actionsMenu(e, store, c, m);
+  };
+  const reactions = reactionBar(store, m);
+  const receipt = h('span', { class: 'receipt' });
+  const bubble = h('div', { class: `bubble ${textOf(m) === null ? 'odd' : ''}`, oncontextmenu }, parts.map((part) => part.node),
+    h('span', { class: 'meta' }, receipt, m.version ? h('span', { class: 'edited' }, t('edited')) : null,
       h('time', null, clockText(m.at)), mine ? state : null));
   const why = h('p', { class: 'why' });
-  const reactions = reactionBar(store, m);
-  const receipt = h('p', { class: 'receipt soft small' });
-  const actions = actionsButton(store, m);
   const node = h('li', { class: `message ${mine ? 'mine' : 'theirs'}`, 'data-key': m.key },
-    mine ? null : pictureOf(store, m.from, 1, 'small'),
-    h('div', { class: 'stack' },
-      !mine && c.type === GROUP ? h('span', { class: 'sender' }, nameOf(store, m.from)) : null,
-      bubble, reactions.node, receipt, why),
-    actions);
-  let drawn, grown;
+    picture?.node, h('div', { class: 'stack' }, bubble, reactions.node, why), actions);
+  let drawn;
 
-  // It is read aloud when it is whole, not word by word.
-  const grow = () => {
-    const now = `${m.stream.done} ${m.stream.text.length}`;
-    if (now === grown) return;
-    grown = now;
-    node.setAttribute('aria-busy', String(!m.stream.done));
-    text.classList.toggle('grows', !m.stream.done);
-    text.replaceChildren(...bodyOf(m));
-    why.textContent = m.stream.broken ? t('broken') : '';
-  };
   const tell = (now) => {
     state.replaceChildren(icon(SIGNS[now]));
     state.setAttribute('aria-label', t(now));
     state.title = t(now);
-    if (mine) why.replaceChildren(...(now === 'failed'
-      ? [t('notSent', { why: reasonText(m.reason) }), ' ', retry, ' · ', discard] : []));
+    if (mine) why.replaceChildren(...(now === 'failed' ? failure(store, c, m) : []));
   };
   return {
     node,
     draw(follows) {
       node.classList.toggle('follows', follows);
-      if (m.stream) grow();
-      actions.hidden = store.config.level < 2 || !m.seq;
-      reactions.draw();
-      const readers = mine && c.type === GROUP ? readersOf(c, m) : [];
-      if (receipt.title !== readers.join(', ')) {
-        receipt.title = readers.join(', ');
-        receipt.textContent = readers.length ? t('readBy', { n: readers.length }) : '';
+      if (m.stream) {
+        node.setAttribute('aria-busy', String(!m.stream.done)); // It is read aloud when it is whole.
+        setText(why, m.stream.broken ? t('broken') : '');
       }
+      actions.hidden = store.config.level < 2 || !m.seq;
+      for (const part of [...parts, picture, reactions]) part?.draw();
+      const readers = mine && c.type === GROUP ? readersOf(c, m) : [];
+      receipt.title = readers.map((uid) => nameOf(store, uid)).join(', ');
+      setText(receipt, readers.length ? t('readBy', { n: readers.length }) : '');
       const now = stateOf(c, m);
       if (drawn === now) return;
       drawn = now;

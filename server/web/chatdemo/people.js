@@ -1,5 +1,5 @@
-// Who is online. An open API is asked while somebody looks at the page; the client API tells it only
-// of a group's members.
+// Who is online, asked while somebody looks at the page. The client API tells it only of a group's members, and of
+// people who have written to the user.
 import { PERSON } from './api.js';
 
 const LOOK_MS = 12000;
@@ -10,7 +10,7 @@ export class People {
     this.store = store;
     this.api = api;
     this.online = new Set();
-    this.more = []; // others than those of the chats, as long as somebody looks at them
+    this.watched = '';
   }
 
   start() {
@@ -21,35 +21,40 @@ export class People {
 
   stop() {
     clearInterval(this.timer);
+    this.unwatch?.();
     document.removeEventListener('visibilitychange', this.onVisible);
   }
 
   isOnline(uid) {
-    return this.store.link.state === 'online' && (uid === this.store.uid || this.online.has(uid));
+    const { link, open } = this.store;
+    return link.state === 'online' && (uid === this.store.uid || this.online.has(uid) || Boolean(open?.online?.has(uid)));
   }
 
-  // The back-end's port lists plain uids.
-  watchMembers(members) {
-    if (!this.api.online) this.online = new Set(members.filter((m) => m.online).map((m) => m.uid));
-    this.watch(members.map((m) => m.uid ?? m));
-    return this.more;
-  }
-
-  // A new chat, a new list of members: at once.
-  watch(more = this.more) {
-    this.more = more;
-    this.look();
+  peers() {
+    const { conversations, open } = this.store;
+    return [...conversations.values()].filter((c) => c.type === PERSON)
+      .sort((a, b) => (b === open) - (a === open) || b.at - a.at).map((c) => c.id).slice(0, MOST);
   }
 
   look() {
-    if (document.visibilityState !== 'visible' || this.store.link.state !== 'online') return;
-    if (this.api.online) this.lookWho().catch(() => {});
+    const looking = document.visibilityState === 'visible' && this.store.link.state === 'online';
+    if (!this.api.online) this.follow(looking && this.store.directory.writable ? this.peers().sort() : []);
+    else if (looking) this.lookWho().catch(() => {});
+  }
+
+  follow(uids) {
+    if (String(uids) === this.watched) return;
+    this.watched = String(uids);
+    this.unwatch?.();
+    this.unwatch = this.store.connection.people.watch(uids, (online) => {
+      this.online = new Set(online);
+      this.store.emit('people');
+    });
   }
 
   async lookWho() {
-    const chats = [...this.store.conversations.values()].filter((c) => c.type === PERSON)
-      .sort((a, b) => b.at - a.at).map((c) => c.id);
-    this.online = await this.api.online([...new Set([...this.more, ...chats])].slice(0, MOST));
+    const members = this.store.open?.members?.map((m) => m.uid) ?? [];
+    this.online = await this.api.online([...new Set([...members, ...this.peers()])].slice(0, MOST));
     const c = this.store.open;
     if (c?.type === PERSON) c.known = this.isOnline(c.id) || await this.api.isKnown(c.id).catch(() => true);
     this.store.emit('people');
@@ -66,7 +71,8 @@ export class People {
     if (c.type !== PERSON || m.from === this.store.uid) return;
     this.readTo(c, m.seq - 1);
     c.known = true;
-    if (this.online.has(m.from) || !this.api.online) return;
+    if (this.online.has(m.from)) return;
+    if (!this.api.online) return this.look();
     this.online.add(m.from);
     this.store.emit('people');
   }

@@ -19,7 +19,9 @@ export function attachButton(store, c) {
     button.disabled = true;
     try {
       const size = await createImageBitmap(file).catch(() => { throw new Error(t('noPicture')); });
-      await store.connection.sendPicture(c, file, size);
+      await store.connection.sendPicture(c, file, size, c.draft.reply);
+      c.draft.reply = undefined;
+      store.emit('messages', c);
     } finally {
       button.disabled = false;
       input.value = '';

@@ -12,7 +12,7 @@ function highlighted(text, query) {
 function hitRow(store, m, query, onclick) {
   return h('li', null, h('button', { class: 'chat-row hit', type: 'button', onclick },
     h('span', { class: 'chat-text' },
-      h('span', { class: 'row' }, h('span', { class: 'name' }, nameOf(store, m.channelId)),
+      h('span', { class: 'row' }, h('span', { class: 'name' }, nameOf(store, m.channelId, m.channelType)),
         h('time', { class: 'soft small' }, agoText(m.at))),
       h('span', { class: 'hit-text' }, `${nameOf(store, m.from)}: `, highlighted(m.text, query)))));
 }

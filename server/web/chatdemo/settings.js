@@ -1,23 +1,18 @@
-// Muting, pinning and clearing a conversation. They apply on all of the user's devices.
-import { h, icon, modal } from './dom.js';
+// The menu of a conversation. Muting, pinning and clearing apply on all of the user's devices.
+import { GROUP, PERSON } from './api.js';
+import { formDialog, menu, toolButton } from './controls.js';
 import { t } from './i18n.js';
+import { blockChoice } from './safety.js';
 
-function menu(title, note, choices) {
-  const button = ([id, text, action]) =>
-    h('button', { class: 'chat-row', type: 'button', id, onclick: () => { dialog.close(); action?.(); } }, t(text));
-  const dialog = modal(t(title), note && h('p', { class: 'soft' }, t(note)),
-    h('div', { class: 'member-list' }, [...choices, ['cancel', 'cancel']].map(button)));
-}
-
-export function settingsButton(store, c) {
+export function settingsButton(store, c, onInfo) {
   const change = (changes) => store.attempt(store.connection.settings(c, changes));
-  const confirmClear = (seq) =>
-    menu('clear', 'clearAbout', [['clear-now', 'clear', () => store.attempt(store.connection.clear(c, seq))]]);
-  const open = () => menu('chatSettings', null, [
-    ['mute', c.mute ? 'unmute' : 'mute', () => change({ mute_until: c.mute ? 0 : -1 })],
-    ['pin', c.top ? 'unpin' : 'pin', () => change({ pinned: !c.top })],
-    ['clear', 'clear', () => confirmClear(store.newestSeq(c))],
-  ]);
-  return h('button', { class: 'tool', type: 'button', id: 'chat-settings', 'aria-label': t('chatSettings'),
-    title: t('chatSettings'), onclick: open }, icon('more'));
+  const confirmClear = (seq) => formDialog({ id: 'clear-now', title: t('clear'), verb: t('clear'), danger: true,
+    submit: () => store.connection.clear(c, seq) }, t('clearAbout'));
+  return toolButton('more', t('chatSettings'), (event) => menu(event, t('chatSettings'), [
+    { id: 'info', icon: 'group', text: t(c.type === GROUP ? 'groupInfo' : 'personInfo'), action: onInfo },
+    { id: 'mute', icon: 'muted', text: t(c.mute ? 'unmute' : 'mute'), action: () => change({ mute_until: c.mute ? 0 : -1 }) },
+    { id: 'pin', icon: 'pinned', text: t(c.top ? 'unpin' : 'pin'), action: () => change({ pinned: !c.top }) },
+    { id: 'clear', icon: 'trash', text: t('clear'), danger: true, action: () => confirmClear(store.newestSeq(c)) },
+    c.type === PERSON && blockChoice(store, c.id),
+  ]), { id: 'chat-settings' });
 }

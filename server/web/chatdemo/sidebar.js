@@ -1,26 +1,29 @@
 // Left column: who am I, the state of the link, the chats.
-import { GROUP } from './api.js';
-import { avatar, batched, h, icon, place } from './dom.js';
+import { accountDialog } from './account.js';
+import { GROUP, PERSON } from './api.js';
+import { toolButton } from './controls.js';
+import { batched, h, icon, place, setText } from './dom.js';
 import { agoText, t } from './i18n.js';
 import { newChatDialog } from './dialog.js';
-import { face, nameOf, otherTab } from './face.js';
+import { face, handleOf, nameOf, otherTab, typingText } from './face.js';
 import { linkLine } from './link.js';
+import { summary } from './quote.js';
 import { searchDialog } from './search.js';
-import { textOf } from './stream.js';
 import { toolButtons } from './tools.js';
 
 function digest(store, c) {
   const m = c.last;
-  if (!m) return c.id === store.robot ? t('robotDigest') : '';
+  if (!m) return c.id === store.robot ? t('robotDigest') : t(c.outside ? 'notMember' : 'noMessages');
   if (m.recalled) return t('recalled', { name: nameOf(store, m.from) });
-  const text = textOf(m)?.replace(/\s+/g, ' ')
-    ?? (m.kind === 'unreadable' || m.picture ? t(m.kind) : t('unsupported', { type: m.type }));
+  const text = summary(m);
   const who = m.from === store.uid ? t('you') : nameOf(store, m.from);
   return c.type === GROUP && m.kind !== 'system' && who ? `${who}: ${text}` : text;
 }
 
 function rowOf(store, c, onOpen) {
-  const name = h('span', { class: 'name' }, nameOf(store, c.id));
+  const name = h('span', { class: 'name' });
+  const handle = h('span', { class: 'handle' });
+  const mention = h('span', { class: 'mentioned', role: 'img', 'aria-label': t('mentioned') }, icon('at'));
   const at = h('time', { class: 'soft small' });
   const last = h('span', { class: 'digest soft' });
   const [muted, pinned] = ['muted', 'pinned'].map((flag) =>
@@ -31,13 +34,17 @@ function rowOf(store, c, onOpen) {
     onclick: () => onOpen(c.id, c.type) },
     picture.node,
     h('span', { class: 'chat-text' },
-      h('span', { class: 'row' }, name, at), h('span', { class: 'row' }, last, pinned, muted, badge)));
+      h('span', { class: 'row' }, name, handle, at), h('span', { class: 'row' }, last, pinned, muted, mention, badge)));
   return {
     node: h('li', null, button),
     draw() {
       picture.draw();
       at.textContent = agoText(c.last?.at ?? c.at);
-      last.textContent = digest(store, c);
+      setText(name, nameOf(store, c.id, c.type));
+      setText(handle, c.type === PERSON ? handleOf(store, c.id) : '');
+      setText(last, typingText(store, c) || digest(store, c));
+      last.classList.toggle('typing', c.typing.length > 0);
+      mention.hidden = !c.mention;
       badge.textContent = c.unread > 99 ? '99+' : String(c.unread || '');
       badge.setAttribute('aria-label', c.unread ? t('unreadCount', { n: c.unread }) : '');
       muted.hidden = !c.mute;
@@ -50,8 +57,8 @@ function rowOf(store, c, onOpen) {
   };
 }
 
-export function sidebar({ store, api, onOpen, onSignOut, onRedraw }) {
-  const rows = new Map();
+export function sidebar({ store, onOpen, onSignOut, onRedraw }) {
+  const rows = new WeakMap();
   const list = h('ul', { class: 'chat-list', 'aria-label': t('chats') });
   const note = h('p', { class: 'soft note' });
   const search = h('input', { type: 'search', id: 'search', placeholder: t('search'),
@@ -64,23 +71,26 @@ export function sidebar({ store, api, onOpen, onSignOut, onRedraw }) {
   const inMessages = h('button', { class: 'quiet', type: 'button', id: 'search-messages',
     onclick: () => searchDialog({ store, query: search.value.trim(), onOpen }) });
   const link = linkLine(store, onSignOut, 'waitingShort');
+  const [myFace, myName] = [face(store, store.uid, PERSON, 'own'), h('strong', { id: 'me' })];
 
   const draw = batched(() => {
+    myFace.draw();
+    setText(myName, nameOf(store, store.uid));
     const wanted = search.value.trim().toLowerCase();
     inMessages.hidden = !wanted;
     inMessages.textContent = t('searchMessages', { query: search.value.trim() });
     const shown = [...store.conversations.values()]
-      .filter((c) => `${c.id} ${nameOf(store, c.id)}`.toLowerCase().includes(wanted))
+      .filter((c) => `${c.id} ${nameOf(store, c.id, c.type)}`.toLowerCase().includes(wanted))
       .sort((a, b) => b.top - a.top || (b.last?.at ?? b.at) - (a.last?.at ?? a.at));
     place(list, shown.map((c) => {
-      if (!rows.has(c.key)) rows.set(c.key, rowOf(store, c, onOpen));
-      const row = rows.get(c.key);
+      if (!rows.has(c)) rows.set(c, rowOf(store, c, onOpen));
+      const row = rows.get(c);
       row.draw();
       return row.node;
     }));
     note.textContent = shown.length || !store.ready ? '' : wanted ? t('noMatch') : t('noChats');
     const unread = store.unreadTotal();
-    document.title = `${unread ? `(${unread}) ` : ''}${store.uid} · ${t('title')}`;
+    document.title = `${unread ? `(${unread}) ` : ''}${myName.textContent} · ${t('title')}`;
   });
 
   const causes = ['list', 'people', 'link', 'ready'];
@@ -88,18 +98,19 @@ export function sidebar({ store, api, onOpen, onSignOut, onRedraw }) {
   const minute = setInterval(draw, 30000);
   draw();
   const node = h('aside', { class: 'sidebar' },
-    h('header', { class: 'me' }, avatar(store.uid, false),
-      h('div', { class: 'me-text' }, h('strong', { id: 'me' }, store.uid), link.line),
+    h('header', { class: 'me' }, myFace.node,
+      h('div', { class: 'me-text' }, myName, link.line),
+      store.directory.writable && toolButton('sliders', t('settings'), () => accountDialog(store), { id: 'account' }),
       h('button', { class: 'tool', type: 'button', id: 'sign-out', 'aria-label': t('signOut'),
         title: t('signOut'), onclick: onSignOut }, icon('leave'))),
     h('div', { class: 'row tools' },
       h('span', { class: 'search' }, icon('search'), search),
       h('button', { class: 'round', type: 'button', id: 'new-chat', 'aria-label': t('newChat'),
         title: t('newChat'),
-        onclick: () => newChatDialog({ api, uid: store.uid, onStart: onOpen }) }, icon('plus'))),
+        onclick: () => newChatDialog({ store, onStart: onOpen }) }, icon('plus'))),
     h('nav', { class: 'chat-nav', 'aria-label': t('chats') }, inMessages, list, note),
-    h('div', { class: 'invite' }, otherTab({ with: store.uid }, icon('tab'), t('somebodyElse'))),
-    h('footer', { class: 'row foot' }, toolButtons(onRedraw)));
+    h('footer', { class: 'row foot' },
+      h('div', { class: 'invite' }, otherTab({ with: store.uid }, icon('tab'), t('somebodyElse'))), toolButtons(onRedraw)));
   return {
     node,
     stop() {

@@ -1,13 +1,15 @@
 // What the page knows: conversations, their messages, the state of the link. It changes only here;
-// views listen to 'list', 'messages' (of one conversation), 'people', 'link', 'ready', 'reveal' and
-// 'problem'.
+// views listen to 'list', 'messages' (of one conversation), 'people', 'link', 'ready', 'reveal',
+// 'reply', 'notice' and 'problem'.
 import { Link } from './adapter.js';
-import { errorText, PERSON, robotUid } from './api.js';
+import { errorText, GROUP, PERSON, robotUid } from './api.js';
+import { Directory } from './directory.js';
 import { People } from './people.js';
 import { applyEvent, endSilent, replaceStream } from './stream.js';
 import { applyUpdate, Updates } from './updates.js';
 
 const PAGE = 30;
+const REFRESH_MS = 30000;
 
 export const keyOf = (id, type) => `${type}:${id}`;
 
@@ -22,6 +24,7 @@ export class Store extends EventTarget {
     this.open = null;
     this.link = { state: 'connecting' };
     this.people = new People(this, api);
+    this.directory = new Directory(this);
     this.updates = new Updates(this);
     this.robot = robot;
     this.ready = false;
@@ -35,8 +38,15 @@ export class Store extends EventTarget {
         const c = this.conversations.get(keyOf(update.id, update.type));
         if (c) this.attempt(this.updates.apply(c, update));
       },
+      onProfile: ({ id, type }, profile) => this.directory.received(id, type, profile),
+      onGroup: ({ id, type }) => this.open?.key === keyOf(id, type) && this.directory.refresh(this.open),
+      onTyping: ({ id, type }, uids) => {
+        const c = this.conversations.get(keyOf(id, type));
+        if (c) c.typing = uids;
+        this.emit('list');
+      },
       onAck: (m, reason) => this.acknowledged(m, reason),
-      onProblem: (e) => e.temporary || this.problem(e),
+      onProblem: (e) => e.temporary || e.code === 'not_configured' || this.problem(e),
     });
   }
 
@@ -44,6 +54,9 @@ export class Store extends EventTarget {
     this.connection.start();
     this.people.start();
     this.watch = setInterval(() => this.failSilent(), 2000);
+    this.refresher = setInterval(() => {
+      if (this.open && this.link.state === 'online' && !document.hidden) this.directory.poll(this.open);
+    }, REFRESH_MS);
     this.onVisible = () => this.markRead(this.open);
     this.onOnline = () => this.connection.retryNow();
     document.addEventListener('visibilitychange', this.onVisible);
@@ -52,7 +65,10 @@ export class Store extends EventTarget {
   }
 
   stop() {
+    this.stopped = true;
+    this.open = null;
     clearInterval(this.watch);
+    clearInterval(this.refresher);
     document.removeEventListener('visibilitychange', this.onVisible);
     window.removeEventListener('focus', this.onVisible);
     window.removeEventListener('online', this.onOnline);
@@ -65,7 +81,7 @@ export class Store extends EventTarget {
   }
 
   problem(error) {
-    this.emit('problem', errorText(error));
+    if (!this.stopped) this.emit('problem', errorText(error));
   }
 
   attempt(promise) {
@@ -86,7 +102,7 @@ export class Store extends EventTarget {
     // Asking wakes it, also after a restart of the server.
     if (this.robot) await robotUid();
     if (this.robot && this.robot !== this.uid) this.conversation(this.robot, PERSON);
-    this.people.watch();
+    this.people.look();
     this.ready = true;
     this.emit('ready');
   }
@@ -96,7 +112,8 @@ export class Store extends EventTarget {
     let c = this.conversations.get(key);
     if (!c) {
       c = { key, id, type, unread: 0, at: 0, last: null, messages: [], byKey: new Map(),
-        mute: false, top: false, reads: new Map(),
+        mute: false, top: false, reads: new Map(), quoted: new Map(), typing: [], mention: 0, mentionSeen: 0,
+        draft: { text: '', named: new Map() },
         read: 0, readTo: 0, known: true, loaded: false, older: false, loading: null };
       this.conversations.set(key, c);
       this.emit('list');
@@ -104,12 +121,31 @@ export class Store extends EventTarget {
     return c;
   }
 
-  listed({ removed, last, ...row }) {
+  listed({ removed, last, mention, ...row }) {
     const c = Object.assign(this.conversation(row.id, row.type), row, { last: null });
+    // Opening a chat reads all of it, but its mention stays until it has been on the screen.
+    // Without self-service, the server keeps no mentions, and a live one stays while the chat is unread.
+    const stays = c === this.open || (!this.config.self_service && c.unread > 0);
+    if (!stays || !c.mention) c.mention = mention > c.mentionSeen ? mention : 0;
+    if (c === this.open && c.type === GROUP && removed !== Boolean(c.outside)) this.directory.refresh(c);
+    c.removed = removed;
     if (removed && c !== this.open) this.conversations.delete(c.key);
     const shown = c.byKey.get(last?.key);
     if (!removed) c.last = shown?.stream ? shown : last;
     this.markRead(c);
+    this.emit('list');
+  }
+
+  groupRead(c) {
+    c.online = new Set(c.members.filter((m) => m.online).map((m) => m.uid));
+    if (c.outside) this.keep(c, (m) => m.seq === 0);
+    c.loaded &&= !c.outside;
+    if (c === this.open && !c.outside && !c.loaded) this.attempt(this.loadNewest(c));
+    this.people.look();
+  }
+
+  sawMention(c) {
+    Object.assign(c, { mentionSeen: c.mention, mention: 0 });
     this.emit('list');
   }
 
@@ -184,6 +220,9 @@ export class Store extends EventTarget {
         c.older = c.messages.find((m) => m.seq > 0)?.seq > 1;
         this.markRead(c);
         if (this.config.level >= 2) this.attempt(this.connection.reads(c).then((r) => this.updates.addReads(c, r)));
+      } catch (error) {
+        if (c.type !== GROUP || error.code !== 'channel_not_accessible') throw error;
+        c.outside = true;
       } finally {
         c.loading = null;
         this.emit('messages', c);
@@ -209,19 +248,21 @@ export class Store extends EventTarget {
     return c.loading;
   }
 
-  // Loads history back to a search hit, and has the thread scroll to it.
-  async reveal(c, { key, seq }) {
+  // Loads history back to a message, and has the thread scroll to it.
+  async reveal(c, { seq }) {
     await c.loading;
     while (c === this.open && c.older && c.messages.find((m) => m.seq > 0)?.seq > seq)
       await (c.loading ?? this.loadOlder(c));
-    this.emit('reveal', c.byKey.get(key));
+    this.emit('reveal', c.messages.find((m) => m.seq === seq));
   }
 
   openConversation(id, type) {
+    if (this.open?.key !== keyOf(id, type)) this.close();
     const c = this.conversation(id, type);
     if (c.at === 0) c.at = Math.floor(Date.now() / 1000);
     this.open = c;
-    this.people.watch();
+    this.people.look();
+    this.directory.refresh(c);
     if (!c.loaded) this.attempt(this.loadNewest(c));
     this.markRead(c);
     this.emit('list');
@@ -229,6 +270,7 @@ export class Store extends EventTarget {
   }
 
   close() {
+    if (this.open?.removed) this.conversations.delete(this.open.key);
     this.open = null;
     this.emit('list');
   }
@@ -264,8 +306,14 @@ export class Store extends EventTarget {
     this.emit('list');
   }
 
-  send(c, text) {
-    this.attempt(this.connection.send(c, text));
+  // Without self-service, the server would pass a signal for somebody who is offline to a bot.
+  typing(c) {
+    const harmless = this.config.self_service || c.type === GROUP || this.people.isOnline(c.id);
+    if (this.directory.writable && harmless && c.id !== this.robot) this.connection.typing(c);
+  }
+
+  send(c, text, references) {
+    this.attempt(this.connection.send(c, text, references));
   }
 
   retry(c, m) {

@@ -1,19 +1,20 @@
 // Middle column: the messages of the open chat and the field to write one.
 import { GROUP } from './api.js';
-import { batched, h, icon, place } from './dom.js';
-import { face, nameOf, otherTab } from './face.js';
+import { composer } from './composer.js';
+import { toolButton } from './controls.js';
+import { batched, h, icon, place, setText } from './dom.js';
+import { face, handleOf, membersText, nameOf, otherTab, typingText } from './face.js';
 import { dayText, t } from './i18n.js';
 import { linkLine } from './link.js';
-import { membersDialog } from './members.js';
 import { messageRow } from './message.js';
-import { attachButton } from './pictures.js';
+import { panel } from './panel.js';
 import { settingsButton } from './settings.js';
 
 const TOGETHER_S = 300; // messages of one sender closer than this form a block
 const NEAR_PX = 80;
 
 // Rows and day lines, in order; nodes are made once per version of a message.
-function rowsOf(store, c, made) {
+function rowsOf(store, c, made, onOpen) {
   const nodes = [];
   let day = '';
   let before = null;
@@ -27,7 +28,8 @@ function rowsOf(store, c, made) {
       nodes.push(made.get(key).node);
     }
     const version = m.version ?? 0;
-    if (made.get(m.key)?.version !== version) made.set(m.key, { ...messageRow(store, c, m), version });
+    const known = made.get(m.key);
+    if (known?.m !== m || known.version !== version) made.set(m.key, { ...messageRow(store, c, m, onOpen), m, version });
     const row = made.get(m.key);
     row.draw(before !== null && before.from === m.from && m.at - before.at < TOGETHER_S &&
       before.kind !== 'system' && !before.recalled);
@@ -37,73 +39,35 @@ function rowsOf(store, c, made) {
   return nodes;
 }
 
-function composer(store, c) {
-  const field = h('textarea', { id: 'compose', rows: 1, maxlength: 5000, 'aria-label': t('message') });
-  const button = h('button', { class: 'round', type: 'submit', id: 'send', 'aria-label': t('send'),
-    title: t('send'), disabled: true }, icon('send'));
-  const fit = () => {
-    field.style.height = 'auto';
-    field.style.height = `${Math.min(field.scrollHeight + 2, 160)}px`; // its border
-    button.disabled = field.value.trim() === '';
-  };
-  const submit = () => {
-    const text = field.value.trim();
-    if (!text) return;
-    field.value = '';
-    fit();
-    store.send(c, text);
-    field.focus();
-  };
-  field.addEventListener('input', fit);
-  // Enter also ends a word in an input method; then it is not meant for us.
-  field.addEventListener('keydown', (e) => {
-    if (e.key !== 'Enter' || e.shiftKey || e.isComposing || e.keyCode === 229) return;
-    e.preventDefault();
-    submit();
-  });
-  const linkChanged = () => {
-    field.placeholder = t(store.link.state === 'waiting' ? 'messageLater' : 'message');
-  };
-  store.addEventListener('link', linkChanged);
-  linkChanged();
-  return {
-    node: h('form', { class: 'composer', onsubmit: (e) => { e.preventDefault(); submit(); } },
-      h('div', { class: 'row' }, store.config.files ? attachButton(store, c) : null, field, button)),
-    focus: () => field.focus(),
-    stop: () => store.removeEventListener('link', linkChanged),
-  };
+// The client API hides the presence of those who have not written, so they are not called offline.
+function statusOf(store, c) {
+  if (c.type === GROUP) return membersText(store, c);
+  if (store.people.isOnline(c.id)) return t('present');
+  return t(store.api.online || (store.directory.writable && c.messages.some((m) => m.from === c.id)) ? 'away' : 'person');
 }
 
 // Name and picture; below them who is there, or that nobody is reached at the moment.
-function heading({ store, c, onBack, onOpen, onSignOut }) {
+function heading({ store, c, onBack, onInfo, onSignOut }) {
   const picture = face(store, c.id, c.type);
   const link = linkLine(store, onSignOut);
-  const about = c.type === GROUP
-    ? h('button', { class: 'link', type: 'button', id: 'members', onclick: () =>
-      store.attempt(membersDialog({ store, c, onOpen })) }, icon('group'), t('showMembers'))
-    : h('span', { class: 'soft', id: 'presence' }, t('person'));
-  const draw = () => {
-    const there = store.link.state === 'online';
-    picture.draw();
-    about.hidden = !there;
-    link.line.hidden = there;
-    if (c.type !== GROUP && store.api.online) about.textContent = t(store.people.isOnline(c.id) ? 'present' : 'away');
-  };
-  const causes = ['people', 'link'];
-  for (const cause of causes) store.addEventListener(cause, draw);
-  draw();
+  const [name, handle] = [h('strong', { id: 'thread-name' }), h('span', { class: 'handle' })];
+  const about = h('button', { class: 'status soft', type: 'button', id: c.type === GROUP ? 'members' : 'presence',
+    title: t(c.type === GROUP ? 'groupInfo' : 'personInfo'), onclick: onInfo });
   return {
-    node: h('header', { class: 'thread-head' },
-      h('button', { class: 'tool back', type: 'button', 'aria-label': t('back'), onclick: onBack },
-        icon('back')),
-      picture.node,
-      h('div', { class: 'thread-text' }, h('strong', { id: 'thread-name' }, nameOf(store, c.id)),
-        h('div', { class: 'about small' }, about, link.line)),
-      store.config.level >= 3 && settingsButton(store, c)),
-    stop() {
-      link.stop();
-      for (const cause of causes) store.removeEventListener(cause, draw);
+    node: h('header', { class: 'thread-head' }, toolButton('back', t('back'), onBack, { class: 'tool back' }),
+      h('div', { class: 'row subject' }, picture.node,
+        h('div', { class: 'thread-text' }, h('div', { class: 'row' }, name, handle), h('div', { class: 'about' }, about, link.line))),
+      store.config.level >= 3 && settingsButton(store, c, onInfo)),
+    draw() {
+      picture.draw();
+      link.line.hidden = store.link.state === 'online';
+      about.hidden = !link.line.hidden;
+      setText(name, nameOf(store, c.id, c.type));
+      setText(handle, c.type === GROUP ? '' : handleOf(store, c.id));
+      setText(about, typingText(store, c) || statusOf(store, c));
+      about.classList.toggle('typing', c.typing.length > 0);
     },
+    stop: link.stop,
   };
 }
 
@@ -133,7 +97,7 @@ function guide(store, c) {
   };
 }
 
-export function thread({ store, c, onBack, onOpen, onSignOut }) {
+function log(store, c, onOpen) {
   const made = new Map();
   const list = h('ol', { class: 'messages', role: 'log', 'aria-live': 'polite' });
   const head = h('p', { class: 'soft small note top' });
@@ -141,8 +105,9 @@ export function thread({ store, c, onBack, onOpen, onSignOut }) {
   const scroller = h('div', { class: 'scroller', tabindex: '0' }, head, list, help.node);
   const toEnd = h('button', { class: 'to-end', type: 'button', hidden: true,
     onclick: () => { scroller.scrollTop = scroller.scrollHeight; } }, icon('down'), t('toEnd'));
-  const write = composer(store, c);
-  const title = heading({ store, c, onBack, onOpen, onSignOut });
+  const toMention = toolButton('at', t('toMention'),
+    () => store.attempt(store.reveal(c, { seq: c.mention }).then(() => c.mention && store.sawMention(c))),
+    { class: 'to-mention', id: 'to-mention', hidden: true });
   const atEnd = () => scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight < NEAR_PX;
   let stick = true;
   let newest = null;
@@ -153,40 +118,84 @@ export function thread({ store, c, onBack, onOpen, onSignOut }) {
     const top = scroller.scrollTop;
     const before = newest;
     const grewAtEnd = last !== before || (last?.stream && !last.stream.done);
-    place(list, rowsOf(store, c, made));
+    place(list, rowsOf(store, c, made, onOpen));
     help.draw();
-    head.textContent = c.loading ? t('older') : !c.loaded ? ''
+    head.textContent = c.loading ? t('older') : c.outside ? t('noAccess') : !c.loaded ? ''
       : c.messages.length === 0 ? (c.id === store.robot ? '' : t('empty')) : c.older ? '' : t('beginning');
     if (stick || (last !== before && last?.from === store.uid)) scroller.scrollTop = scroller.scrollHeight;
     else if (!grewAtEnd) scroller.scrollTop = top + scroller.scrollHeight - height;
     toEnd.hidden = atEnd() || !(last !== before || !toEnd.hidden);
     newest = last;
+    drawMention();
   });
-  const onMessages = (e) => { if (!e.detail || e.detail === c) draw(); };
-  const onReveal = (e) => {
-    const node = made.get(e.detail?.key)?.node;
-    node?.classList.add('found');
+  const drawMention = () => {
+    const node = c.mention && made.get(c.messages.find((m) => m.seq === c.mention)?.key)?.node;
+    const [row, view] = node ? [node, scroller].map((el) => el.getBoundingClientRect()) : [];
+    if (row && !document.hidden && row.top >= view.top && row.top < view.bottom) store.sawMention(c);
+    toMention.hidden = !c.mention || !c.loaded;
+  };
+  const reveal = (m) => {
+    const node = made.get(m?.key)?.node;
+    list.querySelector('.found')?.classList.remove('found');
     node?.scrollIntoView({ block: 'center' });
+    node?.classList.add('found');
     stick = atEnd();
   };
+  // The composer and the panel change the room that is left.
+  const resized = new ResizeObserver(() => { if (stick) scroller.scrollTop = scroller.scrollHeight; });
 
+  resized.observe(scroller);
   scroller.addEventListener('scroll', () => {
     stick = atEnd();
     if (stick) toEnd.hidden = true;
     if (scroller.scrollTop < 250) store.attempt(store.loadOlder(c));
+    drawMention();
   });
-  for (const cause of ['messages', 'people']) store.addEventListener(cause, onMessages);
-  store.addEventListener('reveal', onReveal);
-  draw();
+  return { node: h('div', { class: 'log' }, scroller, toEnd, toMention), draw, drawMention, reveal,
+    stop: () => resized.disconnect() };
+}
+
+export function thread({ store, c, onBack, onOpen, onSignOut }) {
+  const messages = log(store, c, onOpen);
+  const write = composer(store, c);
+  const title = heading({ store, c, onBack, onInfo, onSignOut });
+  const node = h('div', { class: 'columns' },
+    h('section', { class: 'thread', 'aria-labelledby': 'thread-name' }, title.node, messages.node, write.node));
+  const drawFrame = batched(() => {
+    if (store.open !== c) return;
+    for (const view of [title, write, side]) view?.draw();
+    messages.drawMention();
+  });
+  const drawAll = (e) => {
+    if (e?.detail && e.detail !== c) return;
+    drawFrame();
+    messages.draw();
+  };
+  const listeners = Object.entries({ messages: drawAll, people: drawAll, list: drawFrame, link: drawFrame,
+    reveal: (e) => messages.reveal(e.detail), reply: (e) => write.reply(e.detail) });
+  let side = null;
+
+  function onInfo() {
+    side?.node.remove();
+    side = side ? null : panel(store, c, onOpen, onInfo);
+    c.inspected = node.classList.toggle('with-panel', Boolean(side));
+    if (!side) return node.querySelector('.status').focus();
+    node.append(side.node);
+    side.draw();
+    side.node.focus();
+    return store.directory.refresh(c);
+  }
+
+  for (const [cause, listener] of listeners) store.addEventListener(cause, listener);
+  drawAll();
   if (!matchMedia('(max-width: 720px)').matches) queueMicrotask(write.focus);
   return {
-    node: h('section', { class: 'thread', 'aria-label': nameOf(store, c.id) },
-      title.node, h('div', { class: 'log' }, scroller, toEnd), write.node),
+    node,
     stop() {
-      for (const cause of ['messages', 'people']) store.removeEventListener(cause, onMessages);
-      store.removeEventListener('reveal', onReveal);
+      for (const [cause, listener] of listeners) store.removeEventListener(cause, listener);
+      c.inspected = false;
       title.stop();
-      write.stop();
+      messages.stop();
     },
   };
 }

@@ -5,8 +5,8 @@ export function applyUpdate(known, current) {
   if (current.version === undefined || current.version < (known.version ?? 0)) return false;
   if (current.version === (known.version ?? 0) &&
     JSON.stringify(current.reactions) === JSON.stringify(known.reactions ?? [])) return false;
-  const { source, version, recalled, reactions, kind, text, type, picture } = current;
-  Object.assign(known, { source, version, recalled, reactions, kind, text, type, picture });
+  const { source, version, recalled, reactions, kind, text, type, picture, mention, replySeq } = current;
+  Object.assign(known, { source, version, recalled, reactions, kind, text, type, picture, mention, replySeq });
   if (recalled) known.stream = undefined;
   return true;
 }
@@ -19,7 +19,10 @@ export class Updates {
   async apply(c, { messages, deletedSeqs, deletedToSeq, reads, reset }) {
     // History that was requested earlier must not overwrite these updates.
     await c.loading?.catch(() => {});
-    this.store.keep(c, (m) => m.seq === 0 || !(reset || m.seq <= deletedToSeq || deletedSeqs.includes(m.seq)));
+    const gone = (seq) => reset || seq <= deletedToSeq || deletedSeqs.includes(seq);
+    this.store.keep(c, (m) => m.seq === 0 || !gone(m.seq));
+    for (const seq of c.quoted.keys()) if (gone(seq)) c.quoted.delete(seq);
+    for (const m of messages) if (c.quoted.has(m.seq)) c.quoted.set(m.seq, m);
     this.store.merge(c, messages.filter((m) => c.byKey.has(m.key)));
     this.addReads(c, reads);
     c.loaded &&= !reset;

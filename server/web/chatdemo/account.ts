@@ -1,0 +1,34 @@
+// The user's settings: profile, privacy and the block list.
+import { PERSON } from './api.js';
+import { choiceButton, keepDrawn, toggle, toolButton } from './controls.js';
+import { h, modal } from './dom.js';
+import { portrait } from './face.js';
+import { t } from './i18n.js';
+import type { Store } from './model.js';
+import { personRow, rowsIn } from './person.js';
+import { profileDialog } from './profile.js';
+
+export function accountDialog(store: Store): void {
+  const { directory, connection: { people } } = store;
+  let whoMayWrite = '';
+  const readPrivacy = async (change?: string): Promise<void> => { whoMayWrite = await people.privacy(change); };
+  const me = portrait(store, store.uid, PERSON);
+  const privacy = toggle(store, { id: 'privacy', icon: 'lock', text: t('onlyKnown') },
+    () => whoMayWrite === 'known', (on) => readPrivacy(on ? 'known' : 'everyone'));
+  const list = h('div', { id: 'blocked' });
+  const none = h('p', { class: 'hint' }, t('nobodyBlocked'));
+  const showBlocked = rowsIn(list, (uid) => personRow(store, uid, {},
+    h('button', { class: 'quiet', type: 'button', onclick: () => store.attempt(directory.block(uid, false)) }, t('unblock'))));
+  const dialog = modal(t('settings'), toolButton('close', t('close'), () => dialog.close(), { class: 'tool corner' }), me.node,
+    h('section', null, choiceButton({ id: 'edit-profile', icon: 'edit', text: t('editProfile'),
+      action: () => { dialog.close(); store.attempt(profileDialog(store)); } })),
+    h('section', null, h('h3', null, t('privacy')), privacy.node, h('p', { class: 'hint' }, t('onlyKnownAbout'))),
+    h('section', null, h('h3', null, t('blockedPeople')), list, none));
+  keepDrawn(store, dialog, () => {
+    me.draw();
+    privacy.draw();
+    showBlocked([...directory.blocked]);
+    none.hidden = directory.blocked.size > 0;
+  });
+  store.attempt(Promise.all([readPrivacy().then(privacy.draw), directory.readBlocked()]));
+}

@@ -1,0 +1,89 @@
+// The field to write in, or the reason why the user cannot write.
+import { PERSON } from './api.js';
+import { toolButton } from './controls.js';
+import { isMuted, rank } from './directory.js';
+import { h, icon, setText } from './dom.js';
+import { momentText, t } from './i18n.js';
+import { completion, mentionIn } from './mentions.js';
+import type { Chat, Message, Store, View } from './model.js';
+import { attachButton } from './pictures.js';
+import { quoteView } from './quote.js';
+
+const HEIGHT_MAX_PX = 160;
+
+/** Empty if nothing is known to stand in the way. */
+export function whyLocked(store: Store, c: Chat): string {
+  const { group } = c;
+  if (c.type === PERSON) return store.directory.blocked.has(c.id) ? t('youBlocked') : '';
+  if (c.outside) return store.api.joinGroup ? '' : t('notMember'); // Where anybody can join, a message can wait for that.
+  if (!group) return '';
+  if (isMuted(group)) return group.mute_until < 0 ? t('youMuted') : t('youMutedUntil', { time: momentText(group.mute_until) });
+  return group.who_sends === 'admins' && rank(group.role) < rank('admin') ? t('adminsOnly') : '';
+}
+
+function lockView(store: Store, c: Chat): View {
+  const text = h('span', { id: 'locked' });
+  const node = h('div', { class: 'locked', role: 'status' }, icon('lock'), text, c.type === PERSON
+    && h('button', { class: 'link', type: 'button', onclick: () => store.attempt(store.directory.block(c.id, false)) }, t('unblock')));
+  return {
+    node,
+    draw() {
+      setText(text, whyLocked(store, c));
+      node.hidden = !text.textContent;
+    },
+  };
+}
+
+export function composer(store: Store, c: Chat): View & { focus(): void; reply(to?: Message): void } {
+  const { draft } = c;
+  const field: HTMLTextAreaElement = h('textarea', { id: 'compose', rows: 1, maxlength: 5000, value: draft.text,
+    'aria-label': t('message'), 'aria-controls': 'completion' });
+  const button = h('button', { class: 'round', type: 'submit', id: 'send', 'aria-label': t('send'), title: t('send') }, icon('send'));
+  const [lock, names, quote] = [lockView(store, c), completion(store, c, field), quoteView(store, c, () => draft.reply)];
+  const replying = h('div', { class: 'row replying' }, icon('reply'), quote.node, toolButton('close', t('cancel'), () => reply()));
+  const form = h('form', { class: 'row', onsubmit: (event: Event) => { event.preventDefault(); submit(); } },
+    h('div', { class: 'entry' }, names.node, replying,
+      h('div', { class: 'row' }, field, store.config.files ? attachButton(store, c) : null)), button);
+
+  function fit(): void {
+    draft.text = field.value;
+    field.style.height = 'auto';
+    field.style.height = `${Math.min(field.scrollHeight, HEIGHT_MAX_PX)}px`;
+    button.disabled = field.value.trim() === '';
+  }
+  function draw(): void {
+    for (const view of [lock, names, quote]) view.draw();
+    form.hidden = !lock.node.hidden;
+    replying.hidden = !draft.reply;
+    field.placeholder = t(store.link.state === 'waiting' ? 'messageLater' : 'message');
+  }
+  function reply(to?: Message): void {
+    draft.reply = to;
+    draw();
+    field.focus();
+  }
+  function submit(): void {
+    const text = field.value.trim();
+    if (!text) return;
+    store.send(c, text, { mention: mentionIn(c, text, draft.named), reply: draft.reply });
+    field.value = '';
+    draft.named.clear();
+    fit();
+    reply();
+  }
+  function key({ key: name, shiftKey }: KeyboardEvent): boolean {
+    if (names.key(name)) return true;
+    if (name === 'Escape' && draft.reply) reply();
+    else if (name === 'Enter' && !shiftKey) submit();
+    else return false;
+    return true;
+  }
+  field.addEventListener('input', () => {
+    fit();
+    if (field.value.trim()) store.typing(c);
+  });
+  // Enter also ends a word in an input method; then it is not meant for us.
+  field.addEventListener('keydown', (event) => !event.isComposing && event.keyCode !== 229 && key(event) && event.preventDefault());
+  queueMicrotask(fit);
+  return { node: h('div', { class: 'composer' }, form, lock.node), draw, reply, focus: () => field.focus() };
+}

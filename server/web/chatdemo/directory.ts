@@ -1,0 +1,109 @@
+// Names, pictures, the state of groups and the block list. Each change emits 'people'.
+import { GROUP, PERSON } from './api.js';
+import { batched } from './dom.js';
+import type { Chat, Member, Profile, Role, Store } from './model.js';
+
+const ASK_MS = 30_000;
+const MEMBERS_MAX = 1000; // for roles and mentions; a back-end's group can be far larger
+const POLLED_MAX = 200;
+const NO_PROFILE: Profile = { name: '', avatar: '', logo: '' };
+
+export function rank(role: Role = 'member'): number {
+  return ['member', 'admin', 'owner'].indexOf(role);
+}
+
+export function isMuted({ mute_until: until = 0 }: { mute_until?: number }): boolean {
+  return until < 0 || until * 1000 > Date.now();
+}
+
+export class Directory {
+  blocked = new Set<string>();
+  /** Whether the server has profiles and roles, and whether users may change them. */
+  readonly readable: boolean;
+  readonly writable: boolean;
+  private readonly profiles = new Map<string, Profile>();
+  private readonly askedAt = new Map<string, number>();
+  private readonly reading = new Map<Chat, Promise<void>>();
+  private readonly changed: () => void = batched(() => this.store.emit('people', null));
+
+  constructor(private readonly store: Store) {
+    const { level, self_service: selfService, client_api_port: port } = store.config;
+    this.readable = level >= 4;
+    this.writable = this.readable && Boolean(selfService || !port);
+  }
+
+  /** What is known now. Whatever the page draws is thereby kept current. */
+  profile(id: string, type: number = PERSON): Profile {
+    if (Date.now() - (this.askedAt.get(`${type}:${id}`) ?? 0) > ASK_MS) void this.ask(id, type);
+    return this.profiles.get(`${type}:${id}`) ?? NO_PROFILE;
+  }
+
+  async ask(id: string, type: number, maxAgeMs?: number): Promise<void> {
+    this.askedAt.set(`${type}:${id}`, Date.now());
+    if (this.readable && id) await this.store.connection.profile({ id, type }, maxAgeMs);
+  }
+
+  received(id: string, type: number, profile: Profile): void {
+    this.profiles.set(`${type}:${id}`, profile);
+    this.changed();
+  }
+
+  /** The user's rank in a group that its members manage, and -1 in any other chat. */
+  power(c: Chat): number {
+    return this.writable && c.group?.owner ? rank(c.group.role) : -1;
+  }
+
+  /** The people to suggest: those of the latest chats first. */
+  contacts(): string[] {
+    const chats: Chat[] = [...this.store.conversations.values()].sort((a, b) => b.at - a.at);
+    const uids = chats.flatMap((c) => (c.type === PERSON ? c.id : c.members?.map(({ uid }) => uid) ?? []));
+    return [...new Set(uids)].filter((uid) => uid !== this.store.uid && uid !== this.store.robot && !this.blocked.has(uid));
+  }
+
+  /** Reads again what the header, the panel and the composer of a chat show. */
+  refresh(c: Chat): void {
+    void this.ask(c.id, c.type, 0);
+    const read = (): Promise<void> => (c.type === GROUP ? this.readGroup(c) : this.readBlocked());
+    this.reading.set(c, (this.reading.get(c) ?? Promise.resolve()).then(read).catch((error) => {
+      if (!error.temporary) this.store.problem(error);
+    }));
+  }
+
+  /** No hint tells that a member has come online, or that a mute has ended. */
+  poll(c: Chat): void {
+    if ((c.members?.length ?? 0) <= POLLED_MAX) this.refresh(c);
+    else this.changed();
+  }
+
+  async readBlocked(): Promise<void> {
+    if (!this.writable) return;
+    this.blocked = new Set(await this.store.connection.people.blocked().catch(unlessOff));
+    this.changed();
+  }
+
+  async block(uid: string, on: boolean): Promise<void> {
+    await this.store.connection.people[on ? 'block' : 'unblock']([uid]);
+    await this.readBlocked();
+  }
+
+  private async readGroup(c: Chat): Promise<void> {
+    const { connection } = this.store;
+    try {
+      const [group, members] = await Promise.all(
+        [this.readable ? connection.group('info', c).catch(unlessOff) : undefined,
+          connection.members(c, c.inspected ? undefined : MEMBERS_MAX)]);
+      Object.assign(c, { group, outside: false, members: members.sort((a: Member, b: Member) => rank(b.role) - rank(a.role)) });
+    } catch (error) {
+      if ((error as { code?: string }).code !== 'channel_not_accessible') throw error;
+      Object.assign(c, { group: undefined, outside: true, members: [] });
+    }
+    this.store.groupRead(c);
+    this.changed();
+  }
+}
+
+// With a data source, the server keeps neither roles nor blocks.
+function unlessOff(error: { code?: string }): undefined {
+  if (error.code !== 'not_configured') throw error;
+  return undefined;
+}

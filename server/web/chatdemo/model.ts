@@ -1,0 +1,72 @@
+// The store's objects, as far as the typed views use them.
+export type { Store } from './store.js';
+
+export type Role = 'owner' | 'admin' | 'member';
+
+export interface Profile {
+  name: string;
+  avatar: string;
+  logo: string;
+}
+
+export interface Member {
+  uid: string;
+  online?: boolean;
+  role?: Role;
+  mute_until?: number;
+}
+
+export interface Group {
+  /** Empty if the back-end manages the group. */
+  owner: string;
+  role: Role;
+  mute_until: number;
+  member_count: number;
+  who_adds: 'all' | 'admins';
+  who_sends: 'all' | 'admins';
+}
+
+export interface Mention {
+  all: boolean;
+  uids: string[];
+}
+
+export interface Message {
+  key: string;
+  seq: number;
+  from: string;
+  kind: string;
+  type: number;
+  text: string;
+  stream: unknown;
+  recalled: boolean;
+  mention?: Mention;
+  /** The message that it answers. */
+  replySeq?: number;
+}
+
+export interface Chat {
+  id: string;
+  type: number;
+  at: number;
+  mute: boolean;
+  messages: Message[];
+  /** Originals that are older than the loaded messages: undefined while they load, null if they are gone. */
+  quoted: Map<number, Message | null | undefined>;
+  typing: string[];
+  /** `named` maps the labels that were completed to their uids. */
+  draft: { text: string; named: Map<string, string>; reply?: Message };
+  group?: Group;
+  members?: Member[];
+  /** Its panel is open, and so needs all members. */
+  inspected?: boolean;
+  /** The user may not read this group. */
+  outside?: boolean;
+}
+
+export interface View {
+  node: HTMLElement;
+  draw(): void;
+}
+
+export type OpenChat = (id: string | null, type?: number) => void;

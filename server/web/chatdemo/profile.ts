@@ -1,0 +1,78 @@
+// The editor of one's own or a group's name and picture.
+import { PERSON } from './api.js';
+import { formDialog } from './controls.js';
+import { avatar, h, icon } from './dom.js';
+import { t } from './i18n.js';
+import type { Chat, Profile, Store } from './model.js';
+
+const SIDE_PX = 320;
+
+// Drawing the picture anew also drops its metadata, such as where it was taken.
+async function square(file: File): Promise<HTMLCanvasElement> {
+  const image = await createImageBitmap(file);
+  const side = Math.min(image.width, image.height);
+  const canvas: HTMLCanvasElement = h('canvas', { width: SIDE_PX, height: SIDE_PX });
+  const pen = Object.assign(canvas.getContext('2d') as CanvasRenderingContext2D, { fillStyle: '#fff', imageSmoothingQuality: 'high' });
+  pen.fillRect(0, 0, SIDE_PX, SIDE_PX);
+  pen.drawImage(image, (image.width - side) / 2, (image.height - side) / 2, side, side, 0, 0, SIDE_PX, SIDE_PX);
+  return canvas;
+}
+
+interface PictureField {
+  node: HTMLElement;
+  /** Undefined if it is unchanged. */
+  value(): Promise<Blob | string | undefined>;
+}
+
+export function pictureUpload(id: string, logo: string): PictureField {
+  let chosen: Promise<HTMLCanvasElement | '' | undefined> = Promise.resolve(undefined);
+  const preview = avatar(id, 'large');
+  const error = h('p', { class: 'error', role: 'alert' });
+  const show = <T extends HTMLElement | ''>(picture: T): T => {
+    preview.replaceChildren(picture, icon('camera'));
+    remove.hidden = !picture;
+    error.textContent = input.value = '';
+    return picture;
+  };
+  const input = h('input', { type: 'file', id: 'avatar-file', accept: 'image/*', hidden: true, onchange: () => {
+    const before = chosen;
+    chosen = square(input.files[0]).then(show, () => { error.textContent = t('noPicture'); return before; });
+  } });
+  const remove = h('button', { class: 'link small', type: 'button', id: 'remove-picture',
+    onclick: () => { chosen = Promise.resolve(show('')); } }, t('removePicture'));
+  show(logo && h('img', { src: logo, alt: '' }));
+  return {
+    node: h('div', { class: 'portrait upload' }, h('button', { type: 'button', 'aria-label': t('choosePicture'),
+      title: t('choosePicture'), onclick: () => input.click() }, preview), input, remove, error),
+    async value() {
+      const canvas = await chosen;
+      return canvas && new Promise<Blob | undefined>((done) => canvas.toBlob((blob) => done(blob ?? undefined), 'image/jpeg', 0.9));
+    },
+  };
+}
+
+// Without a bucket, a picture can only be linked.
+function pictureAddress(before: string): PictureField {
+  const input = h('input', { id: 'avatar-url', type: 'url', placeholder: 'https://', value: before });
+  return {
+    node: h('div', null, h('label', { for: input.id }, t('pictureAddress')), input),
+    value: async () => (input.value.trim() === before ? undefined : input.value.trim()),
+  };
+}
+
+export async function profileDialog(store: Store, group?: Chat): Promise<void> {
+  const { id, type } = group ?? { id: store.uid, type: PERSON };
+  await store.directory.ask(id, type);
+  const before: Profile = store.directory.profile(id, type);
+  const { files } = store.config;
+  const picture = files ? pictureUpload(id, before.logo) : pictureAddress(before.avatar);
+  const name = h('input', { id: 'profile-name', maxlength: 100, autocomplete: 'off', autofocus: true, value: before.name });
+  const submit = async (): Promise<void> => {
+    const changes = { name: name.value.trim() === before.name ? undefined : name.value.trim(), avatar: await picture.value() };
+    if (group && changes.name === '') throw new Error(t('idMissing'));
+    if (changes.name !== undefined || changes.avatar !== undefined) await store.connection.setProfile(changes, group);
+  };
+  formDialog({ title: t(group ? 'editGroup' : 'editProfile'), verb: t('save'), submit },
+    files ? picture.node : null, h('label', { for: name.id }, t(group ? 'groupId' : 'displayName')), name,
+    !group && h('p', { class: 'hint' }, t('nameAbout', { uid: id })), !files && picture.node);
+}

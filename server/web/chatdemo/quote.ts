@@ -1,0 +1,45 @@
+// Quotes. They show the original as it is now, never the copy that the sender of a reply has enclosed.
+import { h, setText, tint } from './dom.js';
+import { nameOf } from './face.js';
+import { t } from './i18n.js';
+import type { Chat, Message, Store, View } from './model.js';
+import { textOf } from './stream.js';
+
+const SUMMARY_MAX = 300;
+
+/** A message in one line. */
+export function summary(m: Message): string {
+  if (m.recalled) return t('quoteRecalled');
+  return textOf(m)?.slice(0, SUMMARY_MAX).replace(/\s+/g, ' ')
+    ?? (m.kind === 'unreadable' || m.kind === 'picture' ? t(m.kind) : t('unsupported', { type: m.type }));
+}
+
+export function originalOf(store: Store, c: Chat, reply: Message): Message | null | undefined {
+  const seq = reply.replySeq as number;
+  const loaded = c.messages.find((m) => m.seq === seq);
+  if (loaded || c.quoted.has(seq)) return loaded ?? c.quoted.get(seq);
+  c.quoted.set(seq, undefined);
+  store.connection.original(reply).catch(() => null).then((original: Message | null) => {
+    if (c.quoted.has(seq) && c.quoted.get(seq) === undefined) c.quoted.set(seq, original);
+    store.emit('messages', c);
+  });
+  return undefined;
+}
+
+export function quoteView(store: Store, c: Chat, original: () => Message | null | undefined): View {
+  const [name, text] = [h('strong', null), h('span', null)];
+  const node = h('button', { class: 'quote', type: 'button', onclick: () => store.attempt(store.reveal(c, original() as Message)) },
+    name, text);
+  return {
+    node,
+    draw() {
+      const m = original();
+      setText(name, m?.from ? nameOf(store, m.from) : t('reply'));
+      setText(text, m ? summary(m) : m === null ? t('quoteGone') : '…');
+      tint(node, m?.from ?? '');
+      node.title = m?.from ? `@${m.from}` : '';
+      node.disabled = !m;
+      node.classList.toggle('gone', !m || m.recalled);
+    },
+  };
+}

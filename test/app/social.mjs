@@ -1,0 +1,77 @@
+// The adapter's profiles, groups, typing, mentions and replies; part of adapter.mjs.
+import assert from 'node:assert/strict';
+import { eventually, test } from '../sdk/suite.mjs';
+import { App, same } from './client.mjs';
+
+const download = async (url) => (await fetch(url)).text();
+
+export async function social(run, server) {
+  const check = (name, body) => test(`${run.name}: ${name}`, body);
+  const [ida, joe] = await Promise.all(['ida', 'joe'].map((name) => new App(run, server).install(`${name}-${run.name}`).synced()));
+  const { channelManager, conversationManager, reminderManager } = joe.sdk;
+  const roles = () => String(channelManager.getSubscribes(joe.room).map((s) => `${s.name} ${s.role}`));
+  const say = (c, text, more) => c.sdk.chatManager.send(Object.assign(new c.names.MessageText(text), more), c.room);
+  const arrived = (c, text) => eventually(text, () => c.messages.find((m) => m.content.text === text && m.messageSeq));
+
+  await check('names, pictures and roles fill the SDK, and follow changes', async () => {
+    await ida.chat.setProfile({ name: 'Ida', avatar: { size: 2, type: 'image/png', arrayBuffer: () => ida.file('me').arrayBuffer() } });
+    ida.room = (await ida.chat.groups.create('Club', [joe.uid])).channel;
+    joe.room = joe.channel(ida.room.channelID, 2);
+    await Promise.all([channelManager.fetchChannelInfo(joe.room), channelManager.syncSubscribes(joe.room)]);
+    same([channelManager.getChannelInfo(joe.room).title, roles()], ['Club', `Ida 1,${joe.uid} 0`]);
+    assert.equal(await download(channelManager.getSubscribes(joe.room)[0].avatar), 'me');
+    await assert.rejects(joe.chat.groups.remove(joe.room, [ida.uid]), { code: 'forbidden' });
+    await ida.chat.setProfile({ name: 'Choir' }, ida.room);
+    await eventually('the hint', () => channelManager.getChannelInfo(joe.room).title === 'Choir', 30000);
+    await joe.away(() => ida.chat.groups.setRole(ida.room, joe.uid, 'admin'));
+    await joe.chat.setProfile({ name: 'Joe' });
+    await eventually('what was missed', () => roles() === 'Ida 1,Joe 2', 30000);
+  });
+  await check('typing stays out of the queue, the listeners and the preview', async () => {
+    const [typists, acks] = [[], []];
+    joe.chat.on('typing', ({ uids }) => typists.push(uids));
+    ida.sdk.chatManager.addMessageStatusListener((ack) => acks.push(ack.clientSeq));
+    for (let i = 0; i < 5; i++) ida.chat.typing(ida.room);
+    same([ida.sdk.chatManager.sendingQueues.size, ida.messages], [0, []]);
+    await eventually('the signal', () => typists.length);
+    same([conversationManager.findConversation(joe.room).lastMessage, joe.messages], [undefined, []]);
+    const sent = await say(ida, 'hello');
+    await Promise.all([arrived(joe, 'hello'), arrived(ida, 'hello')]);
+    same([typists, acks], [[[ida.uid], []], [sent.clientSeq]]);
+  });
+  await check('the first unread mention is a reminder', async () => {
+    const reminder = () => conversationManager.findConversation(joe.room).simpleReminders[0];
+    await joe.away(async () => {
+      await say(ida, 'you', { mention: { uids: [joe.uid] } });
+      await say(ida, 'all', { mention: { all: true } });
+      await arrived(ida, 'all');
+    });
+    for (const seq of [2, 3]) {
+      await eventually(`mention ${seq}`, () => reminder()?.messageSeq === seq, 30000);
+      await reminderManager.done([reminder().reminderID]);
+    }
+    await eventually('all are read', () => !reminder() && !conversationManager.findConversation(joe.room).isMentionMe, 30000);
+  });
+  await check('a reply leads to its original as it is now', async () => {
+    await say(joe, 'hi', { reply: joe.chat.quote(await arrived(joe, 'hello')) });
+    const reply = await arrived(ida, 'hi');
+    await ida.chat.recall(await ida.chat.original(reply));
+    same([reply.content.reply.content.text, (await ida.chat.original(reply)).remoteExtra.revoke], ['hello', true]);
+    reply.content.reply.messageSeq = 99;
+    assert.equal(await ida.chat.original(reply), undefined);
+  });
+  await check('a block hides presence and prevents adding', async () => {
+    let online;
+    await joe.send(ida.uid, 1, 'direct');
+    await arrived(ida, 'direct');
+    ida.chat.people.watch([joe.uid, 'nobody'], (uids) => { online = String(uids); });
+    await eventually('online', () => online === joe.uid);
+    await ida.away(() => joe.chat.people.block([ida.uid]));
+    await eventually('hidden', () => online === '');
+    for (let i = 0; i < 2; i++) await joe.chat.groups.leave(joe.room);
+    same([await joe.chat.people.blocked(), (await ida.chat.groups.add(ida.room, [joe.uid])).skipped], [[ida.uid], [joe.uid]]);
+    await eventually('the group is gone', () => !roles() && !conversationManager.findConversation(joe.room));
+    same([ida.errors, joe.errors], [[], []]);
+  });
+  [ida, joe].forEach((c) => c.chat.close());
+}

@@ -153,19 +153,19 @@ class OneNode(People, srv.Running, unittest.TestCase):
         self.assertEqual(guest.column("id", "reports"), ids[:1])
 
     def test_a_late_webhook_keeps_a_recalled_text_and_drops_an_erased_one(self):
-        for retries in 0, 100:
-            self.start(webhook={"msgNotifyEventRetryMaxCount": retries})
+        for tries in 1, 100:
+            self.start(webhook={"msgNotifyEventRetryMaxCount": tries})
             self.hook.status, manager = 500, self.manager()
             for uid in "bob", "eve":
                 message = User(self.server, uid).send("by " + uid)
                 self.ann.ok("/message/report", **ROOM, message_id=message)
                 self.ok("/message/revoke", **ROOM, login_uid=uid, message_id=message)
             srv.wait_for(lambda: self.hooked(accepted=False))
-            if not retries:
+            if tries == 1:
                 srv.wait_for(lambda m=manager: sum(m.column("items", "webhooks/dead")) == 2)
             self.erase("bob")
             self.hook.status = 200
-            if not retries:
+            if tries == 1:
                 manager.call("POST", "webhooks/dead/replay", all=True)
             srv.wait_for(self.hooked)
             self.assertEqual([report["payload"] for report in self.hooked().values()], [b64("by eve")])

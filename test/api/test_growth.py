@@ -79,6 +79,8 @@ CASES = {
     "/channel/subscribers": MEMBERS,
     "/channel/blacklist": MEMBERS[:1],
     "/channel/whitelist": MEMBERS[:1],
+    "/user/blocked": [Case("first", {**BOB, **LIMIT})],
+    "/manager/v1/reports": [Case("first", LIMIT)],
     "/conversation/list": [
         Case("long chats", {**BOB, **LIMIT}), Case("many chats", {"uid": "carl", **LIMIT}),
         Case("changes", {**BOB, **LIMIT, "completed_coverage": lambda node: node.coverage})],
@@ -165,9 +167,11 @@ class Node:
         def fill(uid):
             self.ok("/message/reaction", **group("lists"), login_uid=uid, message_id=self.vote, emoji="+1", on=True)
             self.ok("/store/put", partition="anna", key=uid, value=b64("v"))
+            self.ok("/message/report", **group("lists"), login_uid=uid, message_id=self.vote)
         self.in_parallel(fill, uids)
         self.ok("/channel/whitelist_add", **group("lists"), uids=["anna", "bob", *uids])
         self.ok("/channel/blacklist_add", **group("lists"), uids=["not-" + uid for uid in uids])
+        self.ok("/channel/blacklist_add", channel_id="bob", channel_type=1, uids=uids)
 
     def send(self, client, chat, expires):
         """A message for each time limit."""

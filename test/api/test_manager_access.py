@@ -9,7 +9,7 @@ from manager import ACCOUNTS, Manager
 PUBLIC = re.compile(r"/|/web(/.*)?|/(health|healthz|livez|readyz)|/metrics|/docs(/openapi.json)?|/manager/login")
 ANY_ACCOUNT = {"/metrics/app", "/metrics/cluster", "/metrics/system"}
 GUEST_GRANTS = {"overview:r", "node:r", "slot:r", "metrics:r"}
-READING_POSTS = {"/cluster/channel/status"}
+READING_POSTS = {"/cluster/channel/status", "/manager/v1/profiles"}
 
 
 def routes():

@@ -136,6 +136,8 @@ class OneNode(People, srv.Running, unittest.TestCase):
         for _ in range(2):
             self.ann.ok("/user/block", uids=["eve"])
         self.assertEqual(self.ann.refusal("/user/block", uids=["bob"]), (429, "resource_exhausted"))
+        long_uids = [[f"{page}-{i}".ljust(2000, "x") for i in range(200)] for page in range(6)]
+        self.assertEqual([self.eve.refusal("/user/block", uids=uids)[0] for uids in long_uids], [200] * 5 + [429])
         messages = [User(self.server, "bob").send("x" * 70000) for _ in range(6)]
         for message in messages[:5]:
             self.ann.ok("/message/report", **ROOM, message_id=message)
@@ -166,7 +168,7 @@ class OneNode(People, srv.Running, unittest.TestCase):
             self.erase("bob")
             self.hook.status = 200
             if tries == 1:
-                manager.call("POST", "webhooks/dead/replay", all=True)
+                self.assertEqual(manager.call("POST", "webhooks/dead/replay", all=1)[0], 202)
             srv.wait_for(self.hooked)
             self.assertEqual([report["payload"] for report in self.hooked().values()], [b64("by eve")])
 

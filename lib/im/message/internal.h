@@ -71,7 +71,7 @@ struct im_chat_charge {
 typedef void (*im_charged_fn)(struct im *im, uint32_t slot, struct wk_channel_key key,
                               struct im_chat_charge answer);
 
-/* privacy.c.  After im_permit_peer: whether the peer must also have written to `from`. */
+/* permission.c.  After im_permit_peer: whether the peer must also have written to `from`. */
 bool im_privacy_applies(struct im_slot *is, const wkim_channel_id *id, wkim_slice from);
 /* That condition, in the slot of the chat.  Any thread */
 enum im_refusal im_privacy_check(struct im_slot *is, const wkim_channel_id *id, wkim_slice from);

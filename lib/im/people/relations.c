@@ -6,6 +6,9 @@
 #include "im/relation.h"
 #include "im/user/user.h"
 
+#define BLOCKED_BYTES_MAX                                                                          \
+    ((size_t)2 << 20) /* the list is held in memory, and uids can be made up */
+
 /* Requests that are under way together may pass the limit together. */
 enum wk_call_result im_block_handle(struct im_slot *is, struct wk_call *c)
 {
@@ -23,7 +26,8 @@ enum wk_call_result im_block_handle(struct im_slot *is, struct wk_call *c)
         return WK_CALL_DONE;
     for (struct wk_cursor uids = wk_cursor(r.uids); wk_cursor_left(&uids) && !uids.bad;)
         added += !im_members_has(denied, wk_cursor_str(&uids));
-    if (added && denied->n + added > WKIM_BLOCKED_MAX) {
+    if (added && (denied->n + added > WKIM_BLOCKED_MAX ||
+                  im_members_text_bytes(denied) + r.uids.n > BLOCKED_BYTES_MAX)) {
         c->code = WKIM_ETOOBIG;
         return WK_CALL_DONE;
     }

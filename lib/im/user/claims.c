@@ -1,8 +1,9 @@
 /* Fills a profile from the claims of a token.  The login does not wait for it, and the next one
  * makes up for a failure. */
+#include "im/user/user.h"
+
 #include "im/channel/channel.h"
 #include "im/profile.h"
-#include "im/user/user.h"
 
 static void claims_written(struct wk_call *c)
 {

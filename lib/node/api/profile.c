@@ -277,7 +277,8 @@ static void profile_fill_block(struct wk_api_call *a, struct wkim_reply *r)
 {
     (void)a;
     if (r->code == WKIM_ETOOBIG)
-        (void)snprintf(r->text, sizeof(r->text), "uids: a user can block at most %d people",
+        (void)snprintf(r->text, sizeof(r->text),
+                       "uids: a user can block at most %d people, with 2 MiB of uids",
                        WKIM_BLOCKED_MAX);
 }
 

@@ -1,5 +1,7 @@
 /* The calls of wkim/profile.h for reports.  A report reads the message as its reporter, is charged
  * to them, and is then stored. */
+#include "node/api/target.h"
+
 #include <stdio.h>
 #include <wkim/profile.h>
 
@@ -7,7 +9,6 @@
 #include "im/history_requests.h"
 #include "im/profile.h"
 #include "im/report_requests.h"
-#include "node/api/target.h"
 #include "node/level.h"
 
 #define PAGE_DEFAULT 20

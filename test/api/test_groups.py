@@ -123,6 +123,19 @@ class Groups(srv.Running, unittest.TestCase):
         self.backend("/channel/subscriber_add", subscribers=many, reset=1)
         self.assertEqual(self.roles(), dict.fromkeys(many, "member") | {"u000": "owner"})
 
+    def test_erasure_hands_over_and_forgets_mutes(self):
+        self.start()
+        g = self.create("bob", "dan")
+        self.ann.ok("/group/member", member="bob", mute_until=-1, **g)
+        self.bob.ok("/group/leave", **g)
+        self.ann.ok("/group/add", uids=["cat"], **g)
+        for uid in "ann", "bob":
+            self.server.call("POST", path := "/manager/v1/user/erase", {"uid": uid}, port="manager")
+            srv.wait_for(lambda url=f"{path}?uid={uid}": self.server.call("GET", url, port="manager")[1]["state"] == "done", 60)
+        self.dan.ok("/group/add", uids=["bob"], **g)
+        self.assertEqual(self.roles(), {"dan": "owner", "cat": "member", "bob": "member"})
+        self.assertEqual(self.backend("/group/info", login_uid="bob")["mute_until"], 0)
+
     def test_a_repeat_finds_the_same_group_and_is_free(self):
         self.start(clients={"newChatsPerHour": 4})
         request = {"uids": ["bob", "cat"], "request_id": "1"}

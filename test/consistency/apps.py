@@ -121,7 +121,8 @@ class Phone(App):
                 self.chats.pop(row["channel_id"], None)
             else:
                 self.follow(post, row)
-        self.position = max([self.position, *(row["version"] + SKIPPED_MS * 10**6 * (self.epoch == "0") for row in rows)])
+        versions = {row["version"] for row in rows} - {self.position}   # pages before the last repeat the position
+        self.position = max([self.position, *(version + SKIPPED_MS * 10**6 * (self.epoch == "0") for version in versions)])
         return None
 
     def preview(self, row):

@@ -67,9 +67,10 @@ def perform(w, c, requests, meanwhile=lambda: None):
             return status == 200 if status < 500 else None
 
     with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
-        running = pool.map(attempt, itertools.cycle(w.nodes), requests)
+        running = [pool.submit(attempt, *pair) for pair in zip(itertools.cycle(w.nodes), requests)]
+        concurrent.futures.wait(running, return_when=concurrent.futures.FIRST_COMPLETED)
         meanwhile()
-        answers = list(running)
+        answers = [future.result() for future in running]
     w.log.append(f"  {c.id} {requests} -> {answers}")
     if None in answers:
         w.settle()
@@ -100,6 +101,7 @@ def found_group(w):
     channel.appoint(uid, OWNER)
     channel.follow_membership()
     w.model.channels.append(channel)
+    return channel
 
 
 @action(1)
@@ -128,8 +130,15 @@ def mute_member(w):
 
 
 @action(2)
+def promote(w):
+    c, uid = w.pick((c, uid) for c in w.model.groups for uid in USERS if c.owned and uid in c.members and uid != c.owner)
+    perform(w, c, [("member", {"login_uid": c.owner, "member": uid, "role": "admin"})])
+
+
+@action(2)
 def race_admins(w, meanwhile=lambda c: None):
-    c = w.pick(c for c in w.model.groups if c.owned)
+    """In a group that is disbanded afterwards, so that the rest of the run depends on the seed alone."""
+    c = found_group(w)
     others = w.random.sample([uid for uid in USERS if uid != c.owner], 3)
     for uid in others:
         perform(w, c, [("add", {"login_uid": c.owner, "uids": [uid]})])
@@ -137,6 +146,10 @@ def race_admins(w, meanwhile=lambda c: None):
         perform(w, c, [("member", {"login_uid": c.owner, "member": uid, "role": "admin"})])
     perform(w, c, [("member", {"login_uid": c.owner, "member": others[0], "role": "owner"}), draw(w, c.owner, others[1]),
                    draw(w, others[0], others[1]), draw(w, others[1], others[2])], lambda: meanwhile(c))
+    w.change("/group/disband", c.address(c.owner), None)    # a repeat is refused
+    assert w.call("/group/info", c.address())[0] == 403
+    c.disbanded, c.members, c.denied = True, {}, set()
+    c.follow_membership()
 
 
 @action(2, DISRUPTIONS)

@@ -140,7 +140,8 @@ class Channel:
 
     def notifies(self, uid, message):
         row = self.conversations.get(uid, Conversation())
-        return (message.intact and self.admits(uid) and uid != message.sender and not row.settings["mute_until"]
+        named = uid in mention_of(message.word).get("mention", {}).get("uids", [])
+        return (message.intact and self.admits(uid) and uid != message.sender and (named or not row.settings["mute_until"])
                 and not message.is_quiet and message.seq > max(row.read, row.deleted))
 
     def unread(self, uid, enforce=False):

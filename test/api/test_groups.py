@@ -201,6 +201,12 @@ class Groups(srv.Running, unittest.TestCase):
         self.ann.ok("/group/remove", uids=long[:9], **g)
         self.ann.ok("/group/member", member=long[127], mute_until=-1, **g)
 
+    def test_an_older_feature_level_is_named(self):
+        server = self.serve()
+        self.assertEqual(server.stop(), 0)
+        status, answer = server.at_level_2().start().post("/group/create", {})
+        self.assertEqual((status, "feature level 4" in answer["msg"]), (503, True), answer)
+
     def test_a_data_source_keeps_the_members(self):
         self.start(datasource=data_source(self)[0])
         self.assertEqual(self.ann.refusal("/group/create"), (404, "not_configured"))

@@ -62,7 +62,7 @@ class Webhooks(Follower):
         messages = {m.id: m for m in self.w.model.messages}
         for event, body in self.accepted:
             m = messages[str(body["message_id"])]
-            assert_current(m, words_in(body), event)
+            assert_current(m, words_in({**body, "devices": []}), event)   # devices carry names
             for d in body.get("devices", []):
                 assert self.w.model.tokens.get(d["token"]) == d["uid"] and m.channel.notifies(d["uid"], m), \
                     f"{d} was notified of {m.channel.id} {m.seq}"

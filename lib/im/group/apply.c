@@ -125,29 +125,32 @@ static int apply_disband(struct change *x)
     return im_channel_dissolve(x->e.is, x->e.txn, x->cmd, x->e.ch, x->r.now_ms);
 }
 
+static int apply_action(struct change *x)
+{
+    switch (x->r.action) {
+    case WKIM_GROUP_CREATE: return apply_create(x);
+    case WKIM_GROUP_ADD: return apply_add(x);
+    case WKIM_GROUP_REMOVE:
+    case WKIM_GROUP_LEAVE: return apply_remove(x);
+    case WKIM_GROUP_ROLE:
+    case WKIM_GROUP_MUTE: return apply_member(x);
+    case WKIM_GROUP_SETTINGS: return apply_settings(x);
+    case WKIM_GROUP_DISBAND: return apply_disband(x);
+    default: return WKIM_EPROTO;
+    }
+}
+
 static int apply_judged(struct change *x)
 {
-    static const struct {
-        int (*apply)(struct change *x);
-        bool of_users; /* it has no effect unless it affects one */
-    } actions[] = {
-        [WKIM_GROUP_CREATE] = { apply_create, false },
-        [WKIM_GROUP_ADD] = { apply_add, true },
-        [WKIM_GROUP_REMOVE] = { apply_remove, true },
-        [WKIM_GROUP_LEAVE] = { apply_remove, true },
-        [WKIM_GROUP_ROLE] = { apply_member, true },
-        [WKIM_GROUP_MUTE] = { apply_member, true },
-        [WKIM_GROUP_SETTINGS] = { apply_settings, false },
-        [WKIM_GROUP_DISBAND] = { apply_disband, false },
-    };
+    const bool of_users = x->r.action != WKIM_GROUP_CREATE && x->r.uids.n;
     struct im_group_change done = x->r;
     int rc = im_group_open(x->e.is, &x->r.key, &x->e.ch);
 
     if (rc == WKIM_OK)
         rc = im_group_judge(x->e.is, x->e.ch, &x->r);
     if (rc == WKIM_OK)
-        rc = actions[x->r.action].apply(x);
-    if (rc != WKIM_OK || (actions[x->r.action].of_users && !x->affected.n))
+        rc = apply_action(x);
+    if (rc != WKIM_OK || (of_users && !x->affected.n))
         return rc;
     done.uids = wk_buf_slice(&x->affected);
     rc = im_roles_settle(&x->e);

@@ -1,0 +1,69 @@
+/* Reads the row of a group's roles.  Any thread. */
+#include "im/channel/roles.h"
+#include "im/channel/revision.h"
+
+struct im_roles im_roles_from(wkim_slice row)
+{
+    struct im_roles roles;
+
+    return row.n && im_roles_decode(&roles, row) == WKIM_OK ? roles
+                                                            : (struct im_roles){ .owned = false };
+}
+
+bool im_roles_valid(wkim_slice row)
+{
+    wkim_slice previous = WK_LIT("");
+    struct im_standing s;
+    struct im_roles roles;
+    unsigned owners = 0;
+
+    if (row.n > (size_t)2 * IM_ROLES_BYTES_MAX || im_roles_decode(&roles, row) != WKIM_OK)
+        return false;
+    struct wk_cursor c = wk_cursor(roles.entries);
+    for (; im_standing_next(&s, &c); previous = s.uid) {
+        if (s.role < WKIM_ROLE_MEMBER || s.role > WKIM_ROLE_OWNER ||
+            wk_slice_cmp(previous, s.uid) >= 0)
+            return false;
+        owners += s.role == WKIM_ROLE_OWNER;
+    }
+    return !c.bad && owners <= roles.owned;
+}
+
+int im_roles_read(struct wk_store *store, uint32_t slot, const struct wk_channel_key *key,
+                  struct wk_buf *row)
+{
+    struct wk_key k;
+    const int rc =
+        wk_row_get(store, slot, IM_TABLE_GROUP, im_key_with_name(&k, key, WK_LIT("")), row);
+
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+struct im_standing im_roles_find(struct im_roles roles, wkim_slice uid)
+{
+    struct im_standing s;
+
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+        if (wk_slice_eq(s.uid, uid))
+            return s;
+    }
+    return (struct im_standing){ .uid = uid, .role = WKIM_ROLE_MEMBER };
+}
+
+wkim_slice im_roles_owner(struct im_roles roles)
+{
+    struct im_standing s;
+
+    for (struct wk_cursor c = wk_cursor(roles.entries); im_standing_next(&s, &c);) {
+        if (s.role == WKIM_ROLE_OWNER)
+            return s.uid;
+    }
+    return WK_LIT("");
+}
+
+void im_roles_settings_json(struct wk_buf *out, struct im_roles roles)
+{
+    wk_buf_printf(out, ",\"who_adds\":\"%s\",\"who_sends\":\"%s\",\"max_members\":%u",
+                  roles.all_add ? "all" : "admins", roles.admins_send ? "admins" : "all",
+                  roles.max_members);
+}

@@ -14,6 +14,10 @@ if ! cmp -s bindings/python/test/requirements.txt "$build/packages/requirements.
         -r bindings/python/test/requirements.txt
     cp bindings/python/test/requirements.txt "$build/packages/"
 fi
+# As on a machine without a compiler.
+rm -rf "$build/pure"
+env PATH=/nonexistent CC= "$(python3 -c 'import sys; print(sys.executable)')" -m pip install --quiet \
+    --disable-pip-version-check --no-compile --target "$build/pure" ./bindings/python
 (cd test/sdk/go && go build -mod=readonly -o "$build/say" ./say)
 (cd "$build" && PYTHONPATH=$build/tools:$build/packages python3 -m mypy --strict --cache-dir "$build/.mypy" wkim \
     ../../bindings/python/examples/*.py)

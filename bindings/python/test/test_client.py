@@ -2,19 +2,72 @@
 import asyncio
 import inspect
 import json
+import os
 import pathlib
 import queue
+import subprocess
+import sys
 import threading
 import urllib.request
 
 import test_application
 import wkim
 from test_remote import Served, srv
-from test_wkim import LIMIT
+from test_wkim import LIMIT, TESTS
 from wkim.client import Client, SyncClient
+
+PURE_BOT = """
+import asyncio, os, select, sys, concurrent.futures.thread, random
+del os.register_at_fork, os.fork, select.poll  # as on Windows
+import wkim, wkim.sync
+from wkim.client import SyncClient
+with SyncClient(sys.argv[1], "bot", token="t", catch_up=sys.argv[2]) as bot:
+    print(wkim.__version__, flush=True)
+    message = bot.receive(60)
+    assert type(message) is wkim.Message
+    bot.reply(message, message.text * 2)
+    try:
+        bot.reply(message, "spam")
+    except wkim.Refused as error:
+        print(error, error.retryable)
+try:
+    wkim.sync.RemoteNode(sys.argv[2]).__enter__()
+except OSError as error:
+    print(error)
+"""
 
 
 class Clients(Served):
+    def test_a_bot_runs_from_an_installation_without_the_library(self):
+        build = pathlib.Path(wkim.__file__).parents[1]
+        self.assertIn("Tag: py3-none-any", next(build.glob("pure/*.dist-info/WHEEL")).read_text())
+        self.assertEqual([(build / "pure/wkim" / name).exists() for name in ("lib", "py.typed")], [False, True])
+        service = self.serve({"tokenAuthOn": True, "clientApi.addr": "127.0.0.1:0"}, on_send=lambda o: o.text != "spam")
+        service.token_set("bot", "t")
+        bot = self.enter(subprocess.Popen(
+            [sys.executable, "-c", PURE_BOT, service.address("wsAddr"), service.address("clientApi.addr")],
+            env={**os.environ, "PYTHONPATH": f"{build}/pure:{build}/packages", "WKIM_LIBRARY": self.data + "/none.so"},
+            stdout=subprocess.PIPE, text=True))
+        self.assertEqual(bot.stdout.readline().strip(), wkim.__version__)
+        service.send("bot", "好", from_uid="ann")
+        self.assertRegex(bot.communicate(timeout=LIMIT)[0], "EDENIED: .*NOT_ALLOW_SEND False\n.*none.so.*only wkim.client")
+        self.assertEqual([m.text for m in service.history("bot", login_uid="ann")], ["好", "好好"])
+
+    def test_errors_read_as_in_the_library(self):
+        for code in range(-99, 2):
+            error = wkim.Error(code, "x")
+            self.assertEqual((str(error), error.retryable),
+                             (wkim.LIB.wkim_err_name(code).decode() + ": x", wkim.LIB.wkim_err_retryable(code)))
+
+    def test_it_reads_the_recorded_messages(self):
+        vectors = json.loads(pathlib.Path(TESTS, "vectors/jsonrpc.json").read_text())["serverToClient"]
+        frames = [(json.loads(v["json"]), v["fields"]) for v in vectors if v["type"] == "RECV"]
+        self.assertTrue(frames)
+        for frame, want in frames:
+            m = wkim.client._message("me", frame["params"])
+            self.assertEqual([str(m.message_id), m.message_seq, m.from_uid, m.payload.hex()],
+                             [want[name] for name in ("messageId", "messageSeq", "fromUid", "payloadHex")])
+
     def test_port_0_is_reported_advertised_and_no_change_for_a_reload(self):
         config = {"manager.on": True, "manager.addr": "127.0.0.1:0", "limits.httpThreads": 2}
         service = self.serve(config)

@@ -12,6 +12,7 @@ from ._batch import Outgoing
 from ._hooks import DataSource, HookMessage, Offline, Push, PushTarget
 from ._ids import file_prefix, is_valid_channel_id, is_valid_uid
 from ._library import Conflict, Error, LIB, Refused
+from ._library import version as _version
 from ._reader import Reader
 from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
                        EventState, MessageEvent, Replication, Trace, TraceReceiver, TraceReceivers, TraceRefusal,
@@ -19,7 +20,7 @@ from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus,
 from ._updates import CatchUpPage, Reaction, UpdatePage
 from .node import Cluster, Node, PushRegistry, RemoteNode, Service, Store, StreamWriter, Updates
 
-__version__: str = LIB.wkim_version().decode()
+__version__: str = _version()
 __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPosition", "ChannelType", "Cluster",
            "ClusterNode", "ClusterSlot", "ClusterStatus", "ClusterWait", "Conflict", "ConnOrder", "Connection",
            "Conversation", "ConversationState", "Coverage", "DataSource", "Deleted", "Device", "DeviceFlag",

@@ -5,7 +5,7 @@ import ctypes
 import functools
 import operator
 import os
-from typing import Any, Optional, Union
+from typing import Any, Callable, NoReturn, Optional, Union
 
 from . import _abi
 from ._abi import Err, Slice
@@ -13,11 +13,31 @@ from ._abi import Err, Slice
 Path = Union[str, "os.PathLike[str]"]
 
 
+class Missing:
+    """Takes the place of a library that cannot be loaded.  Only calls fail, and wkim.client makes none."""
+
+    def __init__(self, cause: OSError) -> None:
+        self._text = ("%s.  Without libwkim only wkim.client works: install the wheel for Linux, or install again "
+                      "with make and a C compiler" % cause)
+
+    def __getattr__(self, name: str) -> Callable[..., NoReturn]:
+        def fail(*_: object) -> NoReturn:
+            raise OSError(self._text)
+
+        if name not in _abi.FUNCTIONS:
+            raise AttributeError(name)
+        fail.__name__ = name
+        return fail
+
+
 def _load(how: Any) -> Any:
     """$WKIM_LIBRARY, the library inside this package, or the installed one."""
     bundled = os.path.join(os.path.dirname(__file__), "lib", "libwkim.so.0")
     name = os.environ.get("WKIM_LIBRARY") or (bundled if os.path.exists(bundled) else "libwkim.so.0")
-    library = how(name)
+    try:
+        library = how(name)
+    except OSError as error:
+        return Missing(error)
     _abi.declare(library)
     return library
 
@@ -28,6 +48,7 @@ QUICK = _load(ctypes.PyDLL)
 RANGES: dict[Any, range] = {
     ctypes.c_uint8: range(2**8), ctypes.c_uint16: range(2**16), ctypes.c_uint32: range(2**32),
     ctypes.c_uint64: range(2**64), ctypes.c_int32: range(-2**31, 2**31), ctypes.c_int64: range(-2**63, 2**63)}
+RETRYABLE = {Err.ENOMEM, Err.EAGAIN, Err.ENOTLEADER, Err.EBUSY, Err.ETIMEOUT, Err.ENOLEADER, Err.ENOSPC}
 
 
 class Error(Exception):
@@ -41,12 +62,12 @@ class Error(Exception):
         self.text = text
 
     def __str__(self) -> str:
-        return "%s: %s" % (LIB.wkim_err_name(self.code).decode(), self.text)
+        return "%s: %s" % (next((e.name for e in Err if e == self.code), "UNNAMED"), self.text)
 
     @property
     def retryable(self) -> bool:
         """The same call may succeed later."""
-        return bool(LIB.wkim_err_retryable(self.code))
+        return self.code in RETRYABLE
 
 
 def _custom_reason(number: int) -> _abi.Reason:
@@ -69,6 +90,12 @@ class Refused(Error):
 
 class Conflict(Error):
     """A conditional write found another version of the record, and changed nothing."""
+
+
+def version() -> str:
+    if isinstance(LIB, Missing):
+        return "%d.%d.%d" % (_abi.VERSION_MAJOR, _abi.VERSION_MINOR, _abi.VERSION_PATCH)
+    return str(LIB.wkim_version().decode())
 
 
 def last_error() -> Error:

@@ -14,7 +14,7 @@ from typing import Any, Callable, Iterable, Iterator, Mapping, Optional, TypeVar
 
 from . import _abi
 from ._abi import Err, ReplyKind
-from ._library import LIB, Error, call, check, reply_error, terminated
+from ._library import LIB, Error, Missing, call, check, reply_error, terminated
 
 T = TypeVar("T")
 Value = Union[str, int, bool, Iterable[str]]
@@ -24,7 +24,6 @@ STOP_MS = 10000
 LOOK_MS = 50
 # The end of a node waits this long for its last lines: a handler may wait for who ends it.
 LAST_LINES_S = 1
-LIBC = ctypes.CDLL(None)
 LOGGER = logging.getLogger("wkim")
 LEVELS = {_abi.LogLevel.DEBUG: logging.DEBUG, _abi.LogLevel.INFO: logging.INFO,
           _abi.LogLevel.WARN: logging.WARNING, _abi.LogLevel.ERROR: logging.ERROR}
@@ -40,7 +39,9 @@ def _forked() -> None:
         LIBC.on_exit(LIBC._exit, None)
 
 
-os.register_at_fork(after_in_child=_forked)
+if not isinstance(LIB, Missing):  # Windows has neither
+    LIBC = ctypes.CDLL(None)
+    os.register_at_fork(after_in_child=_forked)
 
 
 class Queue:

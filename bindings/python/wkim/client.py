@@ -61,11 +61,11 @@ def _result(what: str, response: dict[str, Any]) -> dict[str, Any]:
 def _message(uid: str, m: dict[str, Any]) -> Message:
     return Message(
         message_id=int(m["messageId"]), message_seq=m["messageSeq"], timestamp_ms=m["timestamp"] * 1000,
-        expire_s=m.get("expire", 0), flags=sum(FLAGS.get(name, 0) for name in m["header"]),
+        expire_s=m.get("expire", 0), flags=sum(FLAGS.get(name, 0) for name in m.get("header", ())),
         setting=sum(SETTINGS.get(name, 0) for name in m.get("setting", ())), channel_type=m["channelType"],
         channel_id=stored_id(uid, m["channelId"], m["channelType"]),
         from_uid=m["fromUid"], client_msg_no=m.get("clientMsgNo", ""), topic=m.get("topic", ""),
-        payload=base64.b64decode(m["payload"]), events=b"")
+        payload=base64.b64decode(m["payload"] or ""), events=b"")
 
 
 class Client:
@@ -304,7 +304,7 @@ class Client:
         method, params = frame.get("method"), frame.get("params", {})
         if method == "recv":
             self._arrived(_message(self.uid, params))
-            receipt = {name: params[name] for name in ("header", "messageId", "messageSeq")}
+            receipt = {name: params[name] for name in ("header", "messageId", "messageSeq") if name in params}
             outbox.put_nowait(json.dumps({"method": "recvack", "params": receipt}))
         elif method == "disconnect":
             raise _refused("the server ended the session (%s)" % params.get("reason", "no text"), params["reasonCode"])

@@ -16,12 +16,13 @@
 #undef true
 #undef false
 
-#define MESSAGE                                                                                    \
-    {"header": {"no_persist": 0, "red_dot": 1, "sync_once": 0}, "setting": 0,                      \
+#define MESSAGE_MEMBERS                                                                            \
+     "header": {"no_persist": 0, "red_dot": 1, "sync_once": 0}, "setting": 0,                      \
      "message_id": 2133612670618000000, "message_idstr": "2133612670618000000",                    \
      "client_msg_no": "hello-1", "message_seq": 1, "from_uid": "alice", "channel_id": "room",      \
      "channel_type": 2, "expire": 0, "timestamp": 1767225600,                                      \
-     "payload": "eyJ0eXBlIjoxLCJjb250ZW50IjoiaGVsbG8ifQ=="}
+     "payload": "eyJ0eXBlIjoxLCJjb250ZW50IjoiaGVsbG8ifQ=="
+#define MESSAGE {MESSAGE_MEMBERS}
 #define SHOWN_AS(text) {"name": text, "avatar": "", "extra": ""}
 #define CONVERSATION_EXTRAS                                                                        \
     "mention_seq": 1, "profile": SHOWN_AS("Team"), "sender_profile": SHOWN_AS("Alice")
@@ -79,6 +80,14 @@ static const struct doc docs[] = {
      .handler = handler_, .body = &wk_body_##body_, __VA_ARGS__},
 #include "http/routes.def"
 #undef WK_ROUTE
+};
+
+static const struct event {
+    const char *name, *type;
+    struct doc doc;
+} events[] = {
+#define WK_EVENT(name, type, ...) {name, type, {__VA_ARGS__}},
+#include "http/events.def"
 };
 
 /* Of all routes.  "scope.name" goes before "name". */
@@ -172,6 +181,17 @@ static bool openapi_hides(const struct place *at, const char *field)
     return at->side == WK_SIDE_CLIENT && wk_client_field_is_set(field);
 }
 
+#define INT64 "\"type\":\"integer\",\"format\":\"int64\""
+
+/* Generators make a byte array of such a string.  A cursor stays opaque text. */
+static void openapi_mark_bytes(const struct place *at, const char *name)
+{
+    if (openapi_has_name("payload stream_data compress_to_uids exclude_channel_types", name,
+                         strlen(name)) ||
+        (strcmp(name, "value") == 0 && strncmp(at->scope, "store/", 6) == 0))
+        wk_jsonbuf_lit(at->b, ",\"format\":\"byte\",\"contentEncoding\":\"base64\"");
+}
+
 static void openapi_put_fields(const struct place *at, const struct wk_field *fields, size_t n,
                                const char *required)
 {
@@ -179,13 +199,13 @@ static void openapi_put_fields(const struct place *at, const struct wk_field *fi
     static const char *const types[] = {
         [WK_FIELD_STR] = "\"type\":\"string\"",
         [WK_FIELD_STRS] = "\"type\":\"array\",\"items\":{\"type\":\"string\"}",
-        [WK_FIELD_BYTES] = "\"type\":\"string\",\"contentEncoding\":\"base64\"",
+        [WK_FIELD_BYTES] = "\"type\":\"string\"",
         [WK_FIELD_U8] = "\"type\":\"integer\",\"minimum\":0,\"maximum\":255",
-        [WK_FIELD_U32] = "\"type\":\"integer\",\"minimum\":0,\"maximum\":4294967295",
-        [WK_FIELD_U64] = "\"type\":\"integer\",\"format\":\"int64\",\"minimum\":0",
-        [WK_FIELD_I64] = "\"type\":\"integer\",\"format\":\"int64\"",
-        [WK_FIELD_U32S] = "\"type\":\"array\",\"items\":{\"type\":\"integer\",\"minimum\":0}",
-        [WK_FIELD_I64S] = "\"type\":\"array\",\"items\":{\"type\":\"integer\"}",
+        [WK_FIELD_U32] = INT64 ",\"minimum\":0,\"maximum\":4294967295",
+        [WK_FIELD_U64] = INT64 ",\"minimum\":0",
+        [WK_FIELD_I64] = INT64,
+        [WK_FIELD_U32S] = "\"type\":\"array\",\"items\":{" INT64 ",\"minimum\":0}",
+        [WK_FIELD_I64S] = "\"type\":\"array\",\"items\":{" INT64 "}",
         [WK_FIELD_DECIMAL] = "\"type\":\"string\",\"pattern\":\"^[0-9]+$\"",
         [WK_FIELD_BOOL] = "\"type\":\"boolean\"",
         [WK_FIELD_JSON] = "\"title\":\"any JSON value\"",
@@ -208,6 +228,8 @@ static void openapi_put_fields(const struct place *at, const struct wk_field *fi
             wk_jsonbuf_lit(b, types[f->kind]);
         if (f->kind == WK_FIELD_OBJECTS)
             wk_jsonbuf_char(b, '}');
+        if (f->kind == WK_FIELD_BYTES)
+            openapi_mark_bytes(at, f->name);
         openapi_put_term(at, f->name, strlen(f->name));
         wk_jsonbuf_lit(b, "},");
     }
@@ -282,6 +304,8 @@ static void openapi_put_object(const struct place *at, const json_t *v)
         wk_jsonbuf_cstr(b, key);
         wk_jsonbuf_lit(b, may_be_null ? ":{\"oneOf\":[{\"type\":\"null\"},{" : ":{");
         openapi_put_value(at, member);
+        if (json_is_string(member))
+            openapi_mark_bytes(at, key);
         wk_jsonbuf_lit(b, may_be_null ? "}]" : "");
         openapi_put_term(at, key, strlen(key));
         wk_jsonbuf_lit(b, "},");
@@ -306,7 +330,10 @@ static void openapi_put_value(const struct place *at, const json_t *v)
 
     switch (json_typeof(v)) {
     case JSON_OBJECT:
-        openapi_put_object(at, v);
+        if (json_object_size(v))
+            openapi_put_object(at, v);
+        else
+            wk_jsonbuf_lit(b, "\"type\":\"object\",\"additionalProperties\":true");
         return;
     case JSON_ARRAY:
         wk_jsonbuf_lit(b, "\"type\":\"array\",\"items\":{");
@@ -318,7 +345,7 @@ static void openapi_put_value(const struct place *at, const json_t *v)
         wk_jsonbuf_lit(b, "\"type\":\"string\"");
         return;
     case JSON_INTEGER:
-        wk_jsonbuf_lit(b, "\"type\":\"integer\",\"format\":\"int64\"");
+        wk_jsonbuf_lit(b, INT64);
         return;
     case JSON_REAL:
         wk_jsonbuf_lit(b, "\"type\":\"number\"");
@@ -381,7 +408,8 @@ static void openapi_put_parameters(const struct place *at, const struct doc *d, 
         if (!wk_text_split(pair, '=', &name, &value))
             continue;
         uint64_t number;
-        int is_number = wk_text_u64(value, &number);
+        /* JavaScript would round an id. */
+        int is_number = wk_text_u64(value, &number) && !wk_text_equal(name, "message_id");
         int in_path = openapi_is_in_path(d->path, name);
         int needed = in_path || openapi_has_name(d->required, (const char *)name.p, name.n);
 
@@ -390,8 +418,7 @@ static void openapi_put_parameters(const struct place *at, const struct doc *d, 
         wk_jsonbuf_lit(b, in_path ? ",\"in\":\"path\"" : ",\"in\":\"query\"");
         wk_jsonbuf_lit(b, needed ? ",\"required\":true" : "");
         openapi_put_term(at, (const char *)name.p, name.n);
-        wk_jsonbuf_lit(b, is_number ? ",\"schema\":{\"type\":\"integer\""
-                                    : ",\"schema\":{\"type\":\"string\"");
+        wk_jsonbuf_lit(b, is_number ? ",\"schema\":{" INT64 : ",\"schema\":{\"type\":\"string\"");
         wk_jsonbuf_lit(b, other ? ",\"examples\":[" : "},\"example\":");
         if (is_number)
             wk_jsonbuf_u64(b, number);
@@ -645,6 +672,37 @@ static void openapi_put_paths(struct place *at)
     wk_jsonbuf_chop(at->b, ',');
 }
 
+#define EVENT_HEADERS                                                                              \
+    JSON([{"name": "X-WK-Signature", "in": "header", "schema": {"type": "string"},                 \
+           "description": "sha256= and the hex HMAC-SHA256 of the body, with webhook.secret."},    \
+          {"name": "X-WK-Signature-Next", "in": "header", "schema": {"type": "string"},            \
+           "description": "A second signature, while the secret changes."}])
+
+static void openapi_put_event(struct place *at, const struct event *e)
+{
+    struct wk_jsonbuf *b = at->b;
+    json_t *body = json_loads(e->doc.ask, 0, NULL);
+
+    b->failed |= !body;
+    at->scope = "";
+    at->scope_n = 0;
+    at->names = e->doc.names;
+    at->maybe = e->doc.maybe;
+    wk_jsonbuf_cstr(b, e->name);
+    wk_jsonbuf_lit(b, ":{\"post\":{\"tags\":[\"Webhook receiver\"],\"parameters\":" EVENT_HEADERS);
+    wk_jsonbuf_member_cstr(b, "operationId", e->name);
+    openapi_put_text(b, e->doc.en, e->doc.zh);
+    wk_jsonbuf_lit(b, ",\"requestBody\":{\"required\":true,\"content\":{\"application/json\":{"
+                      "\"schema\":{");
+    if (body)
+        openapi_put_value(at, body);
+    wk_jsonbuf_member_cstr(b, "title", e->type);
+    wk_jsonbuf_lit(b, "}}}},\"responses\":{\"200\":{");
+    openapi_put_answer(at, e->doc.answer ? &e->doc : &(struct doc){.type = ""});
+    wk_jsonbuf_lit(b, "}}}},");
+    json_decref(body);
+}
+
 static void openapi_put_tags(struct wk_jsonbuf *b, enum wk_http_side side)
 {
     for (size_t i = 0; i + 1 < WK_COUNT(docs); i++) {
@@ -710,6 +768,10 @@ void wk_openapi_put(struct wk_jsonbuf *b, enum wk_http_side side)
     openapi_put_tags(b, side);
     wk_jsonbuf_lit(b, "],\"paths\":{");
     openapi_put_paths(&at);
+    wk_jsonbuf_lit(b, "},\"webhooks\":{");
+    for (size_t i = 0; side == WK_SIDE_API && i < WK_COUNT(events); i++)
+        openapi_put_event(&at, &events[i]);
+    wk_jsonbuf_chop(b, ',');
     wk_jsonbuf_lit(b, "},\"components\":{");
     openapi_put_components(&at);
     wk_jsonbuf_lit(b, "}}");

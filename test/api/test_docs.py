@@ -14,7 +14,7 @@ import urllib.parse
 
 import server as srv
 import wkproto
-from receiver import Receiver
+from receiver import Endpoint, Receiver
 
 GROUP = {"channel_id": "room", "channel_type": 2}
 HELLO = base64.b64encode(b'{"type":1,"content":"hello"}').decode()
@@ -211,6 +211,36 @@ class Docs(srv.Running, unittest.TestCase):
             for name in [p["name"] for p in op["parameters"] if p.get("required") and p["in"] == "query"]:
                 with self.subTest(path, name=name):
                     self.assertEqual(self.example(path, method, op, without=name)[0], 400)
+
+    def test_webhooks_have_the_bodies_that_are_described(self):
+        got = {}
+
+        def respond(path, _, body):
+            got[path.partition("event=")[2]] = json.loads(body)
+            return 200, {}, b'{"allow":true}'
+
+        hook = Endpoint(respond)
+        self.addCleanup(hook.close)
+        self.server = self.serve({"mode": "debug", "push": {"httpAddr": hook.url, "badge": True}, "webhook": {
+            "httpAddr": hook.url, "before_send": {"enabled": True, "http_addr": hook.url, "timeout": "30s"}}})
+        spec = self.ok("GET", "/docs/openapi.json")
+        self.addCleanup(wkproto.login(self.server.tcp, "alice").close)
+        self.ok("POST", "/channel", {**GROUP, "subscribers": ["alice", "bob"]})
+        self.ok("POST", "/push/register", {"uid": "bob", "device_id": "phone", "provider": "own", "token": "t"})
+        self.send("hello-1", header={"red_dot": 1})
+        srv.eventually(lambda: self.assertEqual(set(got), set(spec["webhooks"])))
+        for event, body in got.items():
+            schema = spec["webhooks"][event]["post"]["requestBody"]["content"]["application/json"]["schema"]
+            self.assertEqual(differences(spec, schema, body, event), [])
+            self.assertEqual([where for where, member in names(schema, event) if "description" not in member], [])
+
+    def test_generators_learn_the_size_of_numbers_and_which_texts_are_bytes(self):
+        self.server, nodes = self.serve({"mode": "debug"}), []
+        json.loads(json.dumps(self.ok("GET", "/docs/openapi.json")), object_hook=lambda o: nodes.append(o) or o)
+        self.assertEqual({n.get("format") for n in nodes if n.get("type") == "integer" and n.get("maximum") != 255}, {"int64"})
+        for name, kind in ("payload", "byte"), ("cursor", None):
+            members = [n["properties"][name] for n in nodes if name in n.get("properties", ())]
+            self.assertEqual({m.get("format") for m in members if m.get("type") == "string"}, {kind})
 
     def test_a_browser_opens_it_although_a_token_is_set(self):
         paths = ("/docs", "/docs/openapi.json")

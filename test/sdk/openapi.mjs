@@ -11,10 +11,17 @@ import { program, test } from './suite.mjs';
 const here = path.dirname(fileURLToPath(import.meta.url));
 const bin = path.join(here, 'node_modules', '.bin');
 
-async function run(command, args, env = {}) {
+export async function run(command, args, env = {}) {
   const done = await promisify(execFile)(command, args, { env: { ...process.env, ...env } })
     .catch((error) => assert.fail(`${error.stdout}${error.stderr}`));
   return done.stdout;
+}
+
+export async function typeCheck(folder, client, api) {
+  await writeFile(path.join(folder, 'tsconfig.json'), JSON.stringify({ files: [client], compilerOptions: {
+    strict: true, noEmit: true, skipLibCheck: true, types: [], target: 'es2022', lib: ['es2022', 'dom'],
+    module: 'preserve', paths: { 'wkim-api': [api] } } }));
+  await run(path.join(bin, 'tsc'), ['-p', folder]);
 }
 
 export async function openapiTests(server, built) {
@@ -30,10 +37,7 @@ export async function openapiTests(server, built) {
   });
   await test('openapi: a program fits the types that openapi-typescript makes', async () => {
     await run(path.join(bin, 'openapi-typescript'), [file('openapi.json'), '-o', file('api.ts')]);
-    await writeFile(file('tsconfig.json'), JSON.stringify({ files: [client], compilerOptions: {
-      strict: true, noEmit: true, skipLibCheck: true, types: [], target: 'es2022', lib: ['es2022', 'dom'],
-      module: 'preserve', paths: { 'wkim-api': ['./api.ts'] } } }));
-    await run(path.join(bin, 'tsc'), ['-p', folder]);
+    await typeCheck(folder, client, './api.ts');
   });
   await build({ entryPoints: [client], outfile: file('client.mjs'), bundle: true, format: 'esm', logLevel: 'error' });
   await program('openapi', process.execPath, [file('client.mjs'), server.api]);

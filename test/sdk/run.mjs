@@ -1,10 +1,11 @@
 // Published client SDKs and our own codec against real servers; see README.
-// usage: node run.mjs [js|edit|rpc|easy|easyjs|go|versions|grpc|defaults|openapi]      SDK_BUILD: where run.sh put the programs
+// usage: node run.mjs [js|edit|rpc|easy|easyjs|go|versions|grpc|defaults|openapi|generated]      SDK_BUILD: where run.sh put the programs
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { program, summary, withServer } from './suite.mjs';
 import { easyJsTests } from './easyjs_tests.mjs';
 import { editTests } from './edit_tests.mjs';
+import { generatedTests } from './generated.mjs';
 import { openapiTests } from './openapi.mjs';
 import { jsTests } from './js_tests.mjs';
 import { rpcTests } from './rpc_tests.mjs';
@@ -44,6 +45,7 @@ for (const disableEncryption of [false, true]) {
   }
 }
 await suite('openapi', 'The description of the HTTP API', { mode: 'debug' }, (s) => openapiTests(s, built));
+if (only === 'generated') await generatedTests(built);
 if (!only || only === 'grpc') {
   process.stdout.write('-- Webhooks to a grpcio server\n');
   await program('grpc', 'python3', [path.join(here, 'grpc_hook.py')], { PYTHONPATH: path.join(built, 'python') });

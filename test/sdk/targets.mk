@@ -1,0 +1,5 @@
+.PHONY: generated-clients
+generated-clients: server ## Java and TypeScript clients of openapi-generator, and the Spring Boot example
+	$(call install_deps,$(DEPS_WEB) $(if $(shell command -v javac),,default-jdk-headless) maven)
+	@sh test/sdk/npm.sh
+	@sh test/suites.sh "node test/sdk/run.mjs generated"

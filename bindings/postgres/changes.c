@@ -10,6 +10,7 @@ struct statement {
      * their order n. */
     const char *sql;
     const char *copy; /* For append_messages, or NULL */
+    enum tables tables;
 };
 
 #include "statements.def"
@@ -23,7 +24,7 @@ static char *sql_of(const struct statement *s)
     size_t size;
     FILE *out = allocated(open_memstream(&sql, &size));
 
-    fputs("WITH c AS (SELECT slot, generation, u.* FROM @cursors, unnest(", out);
+    fprintf(out, "WITH c AS (SELECT slot, generation, u.* FROM @%s, unnest(", s->tables == DETAILS ? "detail_cursors" : "cursors");
     for (int i = 0; s->fields[i].name; i++)
         fprintf(out, "%s$%d::%s[]", i ? ", " : "", i + 2, type_name(s->fields[i].type));
     fputs(") WITH ORDINALITY u (", out);
@@ -40,6 +41,8 @@ bool changes_check(struct database *db)
     bool ok = true;
 
     for (int i = 0; ok && i < STATEMENT_COUNT; i++) {
+        if (STATEMENTS[i].tables == DETAILS && !db->has_details)
+            continue;
         char *sql = sql_of(&STATEMENTS[i]);
         ok = database_parse(db, sql);
         free(sql);
@@ -81,33 +84,33 @@ static bool execute(struct database *db, const struct statement *s, const char *
     return ok;
 }
 
-static const struct statement *statement_for(const struct value *change)
+static const struct statement *statement_for(enum tables tables, const struct value *change)
 {
     const struct value *kind = value_member(change, "kind");
     const bool without_data = !value_starts(value_member(change, "data"), '{');
 
     for (int i = 0; i < STATEMENT_COUNT; i++)
-        if (STATEMENTS[i].without_data == without_data && value_equals(kind, STATEMENTS[i].kind))
+        if (STATEMENTS[i].tables == tables && STATEMENTS[i].without_data == without_data && value_equals(kind, STATEMENTS[i].kind))
             return &STATEMENTS[i];
     return NULL;
 }
 
-bool changes_apply(struct database *db, const char *slot, const struct value *changes)
+bool changes_apply(struct database *db, enum tables tables, const char *slot, const struct value *changes)
 {
     for (const struct value *next = value_next(changes, NULL); next;) {
         const struct value *first = next;
-        const struct statement *s = statement_for(first);
+        const struct statement *s = statement_for(tables, first);
         size_t count = 0;
-        if (!s) {
+        if (!s && tables == BASE) {
             char *kind = value_copy(value_member(first, "kind"));
             snprintf(db->error, sizeof(db->error),
                      "unknown kind of change \"%.64s\": upgrade wkim-mirror", kind ? kind : "");
             free(kind);
             return false;
         }
-        for (; statement_for(next) == s; next = value_next(changes, next))
+        for (; next && statement_for(tables, next) == s; next = value_next(changes, next))
             count++;
-        if (!execute(db, s, slot, first, count))
+        if (s && !execute(db, s, slot, first, count))
             return false;
     }
     return true;

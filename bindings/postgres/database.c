@@ -17,10 +17,8 @@ static const char *qualify(struct database *db, const char *sql)
     return db->sql.bytes;
 }
 
-static enum failure classify(const struct database *db, const PGresult *result)
+static enum failure classify(const struct database *db, const char *state)
 {
-    const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
-
     /* 25006: the server has turned read-only, as in a switchover. */
     if (PQstatus(db->conn) != CONNECTION_OK || (state && !strcmp(state, "25006")))
         return RECONNECT;
@@ -31,7 +29,9 @@ PGresult *database_check(struct database *db, PGresult *result)
 {
     if (PQresultStatus(result) == PGRES_COMMAND_OK || PQresultStatus(result) == PGRES_TUPLES_OK)
         return result;
-    db->failure = classify(db, result);
+    const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+    db->failure = classify(db, state);
+    db->forbidden = state && !strncmp(state, "42", 2);
     /* Only the first line: the details can quote a user's message. */
     const char *text = PQerrorMessage(db->conn);
     size_t length = strcspn(text, "\n");

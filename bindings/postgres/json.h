@@ -37,4 +37,9 @@ static inline bool value_starts(const struct value *value, char first)
     return value && *value->text == first;
 }
 
+static inline bool value_flag(const struct value *object, const char *name)
+{
+    return value_starts(value_member(object, name), 't');
+}
+
 #endif

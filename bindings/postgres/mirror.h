@@ -46,8 +46,10 @@ const struct value *feed_call(struct feed *feed, const char *path, json_t *body)
 struct database { /* Starts zeroed. */
     PGconn *conn;
     char *schema; /* Quoted */
+    bool has_details; /* The tables of details.sql can be used. */
     struct buffer sql;
     enum failure { REJECTED, RETRY, RECONNECT } failure;
+    bool forbidden; /* The failure is of SQL's class 42: a missing right, or a name in use. */
     char error[ERROR_SIZE];
 };
 /* The timeout frees what a frozen mirror has locked. */
@@ -75,10 +77,20 @@ bool schema_create(struct database *db, int slots);
 void schema_update(struct database *db); /* A failure is reported. */
 
 /* changes.c */
+enum tables { BASE, DETAILS }; /* Of schema.sql, and of details.sql */
 bool changes_check(struct database *db); /* Whether the statements fit the tables */
 bool changes_begin(struct database *db); /* Starts a transaction for changes_apply. */
 /* Applies a slot's changes in order, inside the caller's transaction. */
-bool changes_apply(struct database *db, const char *slot, const struct value *changes);
+bool changes_apply(struct database *db, enum tables tables, const char *slot, const struct value *changes);
+
+/* details.c */
+/* Inside a transaction: if the slot's cursor is `from`, applies the changes and sets it to `to`. */
+bool details_apply(struct database *db, const char *slot, const char *from, const char *to,
+                   const struct value *changes);
+/* Reads the changes after `from`, and returns the cursor to store with them, to be freed, or NULL.
+ * `applied` is the last page of the other tables, which another `struct feed` has read. */
+char *details_read(struct feed *feed, int slot, const char *from, const struct value *applied,
+                   const struct value **changes);
 
 /* worker.c: mirrors every slot whose number modulo options->jobs is `index`, until stopped.
  * Returns false if a slot is left with a rejected change. */

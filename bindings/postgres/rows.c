@@ -18,7 +18,7 @@ const char *type_name(enum type type)
 }
 
 struct change {
-    const struct value *data, *key, *whole;
+    const struct value *data, *key, *whole, *profile;
 };
 
 static const struct value *member(const struct change *change, const char *name)
@@ -26,7 +26,9 @@ static const struct value *member(const struct change *change, const char *name)
     const struct value *value = value_member(change->data, name);
     if (!value)
         value = value_member(change->key, name);
-    return value ? value : value_member(change->whole, name);
+    if (!value)
+        value = value_member(change->whole, name);
+    return value ? value : value_member(change->profile, name);
 }
 
 /* The feed leaves a field empty if it is not text, and adds another with the suffix _base64. */
@@ -74,8 +76,8 @@ bool rows_encode(struct rows *rows, const struct field *fields, const struct val
     rows->row = allocated(calloc(count, sizeof(*rows->row)));
     rows->count = count;
     for (size_t i = 0; i < count; i++, value += value->span) {
-        const struct change change = { value_member(value, "data"), value_member(value, "key"),
-                                       value };
+        const struct value *data = value_member(value, "data");
+        const struct change change = { data, value_member(value, "key"), value, value_member(data, "profile") };
         const size_t start = rows->cells.size;
         for (const struct field *field = fields; field->name; field++) {
             const size_t cell = rows->cells.size;

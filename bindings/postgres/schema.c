@@ -1,9 +1,11 @@
 /* Creates the tables, and updates the view and functions of an older schema. */
 #include "mirror.h"
 
-extern const char mirror_schema[];
+extern const char mirror_schema[], mirror_details[];
 __asm__(".pushsection .rodata\n"
         "mirror_schema: .incbin \"bindings/postgres/schema.sql\"\n"
+        ".byte 0\n"
+        "mirror_details: .incbin \"bindings/postgres/details.sql\"\n"
         ".byte 0\n"
         ".popsection");
 
@@ -62,9 +64,32 @@ static bool create_cursors(struct database *db, int slots)
                         1, (const char *[]){ count });
 }
 
+/* Writes nothing to the table, but fails without the rights to. */
+#define PROBE(table) \
+    "INSERT INTO " table " (slot) SELECT 0 WHERE false; UPDATE " table " SET slot = slot WHERE false; DELETE FROM " table " WHERE false; "
+
+/* A role that an older mirror could work with may be unable to create or use these tables. */
+static bool create_details(struct database *db)
+{
+    static const char prepare[] =
+        "INSERT INTO detail_cursors (slot) SELECT slot FROM cursors "
+        "EXCEPT SELECT slot FROM detail_cursors; " PROBE("detail_cursors") PROBE("channel_profiles") PROBE("group_settings") PROBE("member_roles");
+    static atomic_bool reported;
+    PGresult *found = database_query(db, "SAVEPOINT details; SELECT to_regclass('detail_cursors')", 0, NULL);
+
+    db->has_details = found && (!PQgetisnull(found, 0, 0) || database_run(db, mirror_details, 0, NULL)) &&
+                      database_run(db, prepare, 0, NULL);
+    PQclear(found);
+    if (db->has_details || !db->forbidden)
+        return db->has_details;
+    if (!atomic_exchange(&reported, true))
+        report("warning: profiles, roles and group settings are not mirrored: %s", db->error);
+    return database_run(db, "ROLLBACK TO details", 0, NULL);
+}
+
 bool schema_create(struct database *db, int slots)
 {
-    return begin(db) && create_tables(db) && create_cursors(db, slots) &&
+    return begin(db) && create_tables(db) && create_cursors(db, slots) && create_details(db) &&
            database_run(db, "COMMIT", 0, NULL);
 }
 

@@ -3,7 +3,7 @@ MIRROR_OBJ := $(patsubst %.c,$(B)/%.o,$(sort $(wildcard bindings/postgres/*.c)))
 $(MIRROR_OBJ): $(B)/%.o: %.c | mirror-deps
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(filter-out -Ilib,$(CFLAGS_ALL)) $$(pkg-config --cflags libpq) -c -o $@ $<
-$(B)/bindings/postgres/schema.o: bindings/postgres/schema.sql
+$(B)/bindings/postgres/schema.o: bindings/postgres/schema.sql bindings/postgres/details.sql
 $(B)/wkim-mirror: $(MIRROR_OBJ)
 	$(Q)$(CC) -o $@ $^ $(LDFLAGS_ALL) -lpq -lcurl -ljansson -lcrypto
 -include $(MIRROR_OBJ:.o=.d)

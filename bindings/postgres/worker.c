@@ -19,6 +19,7 @@ enum {
 struct slot {
     char number[16];
     char *cursor;
+    char *behind; /* The cursor of the details, if it is another. */
     bool expired; /* The stored cursor stays until the first page of the new copy replaces it. */
     char source[SOURCE_SIZE]; /* The epoch and history in which it expired. */
     bool unacknowledged, unavailable, rejected, caught_up;
@@ -27,7 +28,7 @@ struct slot {
 
 struct worker {
     const struct options *options;
-    struct feed feed;
+    struct feed feed, detail_feed;
     struct database db;
     struct slot *slots;
     int slot_count, index;
@@ -39,11 +40,6 @@ static time_t now(void)
     struct timespec time;
     clock_gettime(CLOCK_MONOTONIC, &time);
     return time.tv_sec;
-}
-
-static bool flag(const struct value *page, const char *name)
-{
-    return value_starts(value_member(page, name), 't');
 }
 
 static void set_cursor(struct slot *slot, const char *cursor)
@@ -58,7 +54,8 @@ static void set_cursor(struct slot *slot, const char *cursor)
 
 static bool load_cursors(struct worker *w)
 {
-    PGresult *rows = database_query(&w->db, "SELECT cursor FROM @cursors ORDER BY slot", 0, NULL);
+    PGresult *rows = database_query(&w->db, w->db.has_details ? "SELECT c.cursor, nullif(d.cursor, c.cursor) FROM @cursors c "
+"LEFT JOIN @detail_cursors d USING (slot) ORDER BY slot" : "SELECT cursor, NULL FROM @cursors ORDER BY slot", 0, NULL);
     if (!rows)
         return false;
     if (PQntuples(rows) != w->slot_count) {
@@ -66,8 +63,12 @@ static bool load_cursors(struct worker *w)
                PQntuples(rows), w->slot_count);
         stop(EXIT_EPOCH);
     }
-    for (int i = w->index; running() && i < w->slot_count; i += w->options->jobs)
-        set_cursor(&w->slots[i], PQgetvalue(rows, i, 0));
+    for (int i = w->index; running() && i < w->slot_count; i += w->options->jobs) {
+        struct slot *slot = &w->slots[i];
+        set_cursor(slot, PQgetvalue(rows, i, 0));
+        free(slot->behind);
+        slot->behind = PQgetisnull(rows, i, 1) ? NULL : allocated(strdup(PQgetvalue(rows, i, 1)));
+    }
     PQclear(rows);
     return running();
 }
@@ -102,6 +103,18 @@ static void reject(struct worker *w, struct slot *slot, const char *cause)
                  (const char *[]){ slot->number, slot->cursor, cause });
 }
 
+static void roll_back(struct worker *w, struct slot *slot, bool overtaken)
+{
+    struct database *db = &w->db;
+
+    if (db->failure == RECONNECT || !database_run(db, "ROLLBACK", 0, NULL) || overtaken)
+        return;
+    if (db->failure == RETRY) /* Triggers can deadlock the jobs. */
+        report("slot %s tries again: %s", slot->number, db->error);
+    else
+        reject(w, slot, db->error);
+}
+
 /* Returns false if it failed, or if another mirror has advanced the cursor. */
 static bool commit_page(struct worker *w, struct slot *slot, const struct value *page,
                         const char *cursor)
@@ -128,19 +141,35 @@ static bool commit_page(struct worker *w, struct slot *slot, const struct value 
     const bool copying = ours && (*PQgetvalue(row, 0, 0) == 't' || slot->expired || !*slot->cursor);
     PQclear(row);
 
-    if (ours && changes_apply(db, slot->number, changes) && database_run(db, "COMMIT", 0, NULL)) {
+    if (ours && changes_apply(db, BASE, slot->number, changes) && (!db->has_details || details_apply(db, slot->number, slot->cursor, cursor, changes)) && database_run(db, "COMMIT", 0, NULL)) {
         set_cursor(slot, cursor);
         if (copying)
-            report_progress(db, !flag(page, "copying"));
+            report_progress(db, !value_flag(page, "copying"));
         return true;
     }
-    if (db->failure == RECONNECT || !database_run(db, "ROLLBACK", 0, NULL) || overtaken)
-        return false;
-    if (db->failure == RETRY) /* Triggers can deadlock the jobs. */
-        report("slot %s tries again: %s", slot->number, db->error);
-    else
-        reject(w, slot, db->error);
+    roll_back(w, slot, overtaken);
     return false;
+}
+
+/* Advances details that are behind by one page. `applied` is the slot's last one. */
+static bool commit_details(struct worker *w, struct slot *slot, const struct value *applied)
+{
+    const struct value *changes = NULL;
+    struct database *db = &w->db;
+    char *cursor = details_read(&w->detail_feed, (int)(slot - w->slots), slot->behind, applied, &changes);
+
+    if (!cursor) {
+        slot->retry_at = now() + RETRY_S;
+        return false;
+    }
+    db->failure = REJECTED;
+    const bool ok = changes_begin(db) &&
+        database_run(db, "UPDATE @cursors SET error = NULL WHERE slot = $1 AND error IS NOT NULL", 1, (const char *[]){ slot->number }) &&
+        details_apply(db, slot->number, slot->behind, cursor, changes) && database_run(db, "COMMIT", 0, NULL);
+    if (!ok)
+        roll_back(w, slot, false);
+    free(cursor);
+    return ok;
 }
 
 /* Returns whether the source differs from the one that was noted before. */
@@ -163,7 +192,7 @@ static void take_page(struct worker *w, struct slot *slot, const struct value *p
     char *error = value_copy(value_member(page, "error"));
     char *cursor = value_copy(value_member(page, "cursor"));
 
-    if (flag(page, "epoch_changed")) {
+    if (value_flag(page, "epoch_changed")) {
         char advice[ERROR_SIZE];
         snprintf(advice, sizeof(advice),
                  "the server was restored from a backup, or holds other data. "
@@ -173,7 +202,7 @@ static void take_page(struct worker *w, struct slot *slot, const struct value *p
         slot->rejected = false;
         reject(w, slot, advice);
         stop(EXIT_EPOCH);
-    } else if (flag(page, "expired")) {
+    } else if (value_flag(page, "expired")) {
         report("slot %s: the feed has expired; copying the slot again", slot->number);
         slot->expired = true;
         note_source(slot, page);
@@ -186,11 +215,11 @@ static void take_page(struct worker *w, struct slot *slot, const struct value *p
     } else if (slot->expired && note_source(slot, page)) {
         /* Any server accepts an empty cursor, so this one has to judge the stored one first. */
         slot->expired = false;
-    } else if (!strcmp(cursor, slot->cursor) || commit_page(w, slot, page, cursor)) {
+    } else if ((!strcmp(cursor, slot->cursor) || commit_page(w, slot, page, cursor)) && (!slot->behind || commit_details(w, slot, page))) {
         if (slot->rejected || slot->unavailable)
             report("slot %s continues", slot->number);
         slot->rejected = false;
-        slot->caught_up = !flag(page, "more") && !flag(page, "copying");
+        slot->caught_up = !slot->behind && !value_flag(page, "more") && !value_flag(page, "copying");
     }
     slot->unavailable = error != NULL;
     free(error);
@@ -227,7 +256,9 @@ static void read_feed(struct worker *w)
 
     for (int i = w->index; i < w->slot_count; i += w->options->jobs) {
         const struct slot *slot = &w->slots[i];
-        if (!finished(w, slot) && slot->retry_at <= now())
+        if (finished(w, slot) || slot->retry_at > now())
+            continue;
+        more |= slot->behind != NULL;
             json_array_append_new(cursors, json_pack("{si ss}", "slot", i, "cursor",
                                                      slot->expired ? "" : slot->cursor));
     }
@@ -235,7 +266,7 @@ static void read_feed(struct worker *w)
                                      ? NULL
                                      : feed_call(&w->feed, "/feed/read",
                                                  json_pack("{sO si}", "cursors", cursors, "wait_ms",
-                                                           w->options->once ? 0 : WAIT_MS));
+                                                           w->options->once || more ? 0 : WAIT_MS));
     if (!answer) {
         sleep(1);
         return;
@@ -245,7 +276,7 @@ static void read_feed(struct worker *w)
          i++) {
         const json_t *number = json_object_get(json_array_get(cursors, i), "slot");
         take_page(w, &w->slots[json_integer_value(number)], page);
-        more |= flag(page, "more");
+        more |= value_flag(page, "more");
         page = page ? value_next(pages, page) : NULL;
     }
     if (now() >= w->ack_at)
@@ -287,6 +318,7 @@ bool worker_run(const struct options *options, int slots, int index)
     for (int i = 0; i < slots; i++)
         snprintf(w.slots[i].number, sizeof(w.slots[i].number), "%d", i);
     feed_open(&w.feed, options);
+    feed_open(&w.detail_feed, options);
     connect_database(&w);
     while (running() && !all_finished(&w)) {
         if (w.db.failure != RECONNECT && load_cursors(&w)) {
@@ -301,9 +333,11 @@ bool worker_run(const struct options *options, int slots, int index)
     for (int i = 0; i < slots; i++) {
         ok &= !w.slots[i].rejected;
         free(w.slots[i].cursor);
+        free(w.slots[i].behind);
     }
     free(w.slots);
     feed_close(&w.feed);
+    feed_close(&w.detail_feed);
     database_close(&w.db);
     return ok;
 }

@@ -16,6 +16,7 @@ import types
 import unittest
 
 from programs import ROOT, Cluster, Mirror, Postgres, srv
+from manager import ACCOUNTS, Manager
 
 OPTIONS = {"feed": {"on": True}, "cluster": {"slotCount": 6}}
 GROUPS = [f"group-{n}" for n in range(7)] + ["群'\"\\;--"]
@@ -484,6 +485,61 @@ class MirrorTest(srv.Running, unittest.TestCase):
         self.once(server)
         self.expect("SELECT payload_json->>'content' FROM wkim.messages_text ORDER BY message_seq",
                     [(text,) for text in (*texts.values(), "s")])
+
+    def expect_details(self, names, roles, settings):
+        self.assertEqual([self.db.rows(query + " ORDER BY 1") for query in (
+            "SELECT wkim.as_text(name), channel_type FROM wkim.channel_profiles",
+            "SELECT wkim.as_text(uid), role, mute_until FROM wkim.member_roles",
+            "SELECT wkim.as_text(owner), who_adds, who_sends, max_members FROM wkim.group_settings")], [names, roles, settings])
+
+    def test_profiles_roles_and_settings_follow_and_an_erasure_leaves_no_name(self):
+        server = self.serve(srv.merged(OPTIONS, ACCOUNTS))
+        chat, odd = Chat(server), "群'\"\\;--"
+        self.once(server)
+        group = chat.post("/group/create", "", name=odd, uids=["ben", "cat", "dan"])["channel_id"]
+        server.post("/profile/set", {"uid": "ann", "name": "Ann", "avatar": "https://example.com/a", "extra": "{}"})
+        chat.post("/group/member", group, member="ben", role="admin")
+        chat.post("/group/member", group, member="cat", mute_until=-1)
+        chat.post("/group/member", group, member="dan", mute_until=4000000000)
+        chat.post("/group/settings", group, who_sends="admins")
+        chat.post("/channel/whitelist_add", group, uids=["ann", "ben"])
+        chat.post("/channel/whitelist_remove", group, uids=["ann", "ben"])
+        self.once(server)
+        self.expect_details([("Ann", 1), (odd, 2)], [("ann", "owner", 0), ("ben", "admin", 0), ("cat", "member", -1),
+                                                     ("dan", "member", 4000000000)], [("ann", "admins", "admins", 1000)])
+        self.expect("SELECT wkim.as_text(channel_id || avatar || extra) FROM wkim.channel_profiles WHERE channel_type = 1",
+                    [("annhttps://example.com/a{}",)])
+        chat.post("/group/member", group, member="cat", mute_until=0)
+        chat.post("/group/remove", group, uids=["dan"])
+        admin = Manager([server], "admin")
+        self.assertEqual(admin.call("POST", "user/erase", uid="ann")[0], 202)
+        srv.eventually(lambda: self.assertEqual(admin.get("user/erase", uid="ann")["state"], "done"), 60)
+        self.once(server)
+        self.expect_details([(odd, 2)], [("ben", "owner", 0)], [("ben", "admins", "admins", 1000)])
+        chat.post("/channel/delete", group, purge=1)
+        self.once(server)
+        self.expect_details([], [], [])
+
+    def test_released_tables_gain_the_details_and_keep_their_rows(self):
+        """A role without rights to the new tables advances only `cursors`, as a released mirror does."""
+        self.db.run("CREATE SCHEMA wkim; SET search_path = wkim;" + (ROOT / "test/mirror/schema-0.2.0.sql").read_text() +
+                    "; CREATE ROLE older LOGIN; GRANT USAGE ON SCHEMA wkim TO older;"
+                    "GRANT ALL ON ALL TABLES IN SCHEMA wkim TO older")
+        server = self.serve(OPTIONS)
+        chat, versions = Chat(server), "SELECT xmin::text FROM wkim.messages UNION SELECT xmin::text FROM wkim.members ORDER BY 1"
+        chat.post("/channel/subscriber_add", GROUPS[0], subscribers=[f"a{n}" for n in range(2500)])  # several pages
+        chat.post("/group/member", GROUPS[0], login_uid="", member="ben", role="owner")
+        for name, copy_again in ("Ann", False), ("Anna", False), ("", True):
+            chat.send(GROUPS[0], b"text")
+            server.post("/profile/set", {"uid": "ann", "name": name})
+            self.assertIn("are not mirrored", self.once(server, f"--database={self.db.conninfo} user=older"))
+            before = self.db.rows(versions)
+            if copy_again:
+                self.db.run("UPDATE wkim.detail_cursors SET cursor = ''")
+            self.once(server)
+            self.expect_details([(name, 1)] if name else [], [("ben", "owner", 0)], [("ben", "admins", "all", 0)])
+            self.assertEqual(self.db.rows(versions), before)
+            self.expect("SELECT count(*) FROM wkim.cursors JOIN wkim.detail_cursors USING (slot, cursor)", [(6,)])
 
     def test_bad_addresses_beside_a_good_one(self):
         server, without_feed = self.serve(OPTIONS), self.serve()

@@ -338,6 +338,11 @@ template <class T> Page<T> read_page(const wkim_reply *r)
 }
 template <class T> void read(Reply &r, Page<T> &out) { out = read_page<T>(r.get()); }
 
+// The base of results that may gain members: it rules out structured bindings.
+struct Growing {
+    char reserved = 0;
+};
+
 struct Pending {
     Reply reply;
     Error error; // instead of a reply

@@ -23,6 +23,18 @@ struct ConversationSettings {
     }
 };
 
+struct UnreadMention : detail::Growing {
+    ChannelName channel;
+    uint64_t seq = 0; // of the first unread message that mentions the user; 0: none
+
+    static UnreadMention from_reply(const wkim_reply *r, size_t i)
+    {
+        const wkim_conversation &c = *wkim_reply_conversation(r, i);
+        const wkim_mention *m = wkim_reply_conversation_mention(r, i);
+        return {{}, {detail::text(c.channel_id), c.channel_type}, m ? m->message_seq : 0};
+    }
+};
+
 // Settings without a value stay as they are.
 struct SettingsChange {
     std::optional<int64_t> mute_until{};
@@ -63,16 +75,12 @@ public:
     // Of these channels in order, or without any, of those that Conversations::sync() shows.
     Call<Page<ConversationSettings>> settings(const std::vector<Channel> &channels = {})
     {
-        std::vector<wkim_channel_pos> named;
-        named.reserve(channels.size());
-        for (const Channel &c : channels)
-            named.push_back({slice(c.id), 0, c.kind(), {}});
-        wkim_conversation_query q = WKIM_INIT(wkim_conversation_query);
-        q.uid = slice(uid_);
-        q.channels = named.data();
-        q.n_channels = named.size();
-        q.enforce = enforce_;
-        return caller_.call<Page<ConversationSettings>>(wkim_conversation_sync, &q);
+        return each<ConversationSettings>(channels);
+    }
+    // Of the same conversations as settings().
+    Call<Page<UnreadMention>> mentions(const std::vector<Channel> &channels = {})
+    {
+        return each<UnreadMention>(channels);
     }
     // Marks the messages up to seq as read, and advances the receipt where there are receipts.
     Call<> read(Channel c, uint64_t seq)
@@ -92,6 +100,19 @@ public:
     }
 
 private:
+    template <class T> Call<Page<T>> each(const std::vector<Channel> &channels)
+    {
+        std::vector<wkim_channel_pos> named;
+        named.reserve(channels.size());
+        for (const Channel &c : channels)
+            named.push_back({slice(c.id), 0, c.kind(), {}});
+        wkim_conversation_query q = WKIM_INIT(wkim_conversation_query);
+        q.uid = slice(uid_);
+        q.channels = named.data();
+        q.n_channels = named.size();
+        q.enforce = enforce_;
+        return caller_.call<Page<T>>(wkim_conversation_sync, &q);
+    }
     wkim_conversation_change change(Channel c, uint64_t seq) const
     {
         wkim_conversation_change r = WKIM_INIT(wkim_conversation_change);

@@ -62,6 +62,23 @@ func (b Inbox) Configure(ctx context.Context, c Channel, fields SettingFields, s
 
 // Settings returns the settings of each channel, in the order given.
 func (b Inbox) Settings(ctx context.Context, channels ...Channel) ([]ConversationSettings, error) {
+	return eachChannel(ctx, b, channels, func(r *C.wkim_reply, i C.size_t) ConversationSettings {
+		s := C.wkim_reply_conversation_settings(r, i)
+		return ConversationSettings{int64(s.mute_until), s.pinned != 0, text(s.extra)}
+	})
+}
+
+// Mentions returns, for each channel, the Seq of the first unread message that mentions the user, or 0.
+func (b Inbox) Mentions(ctx context.Context, channels ...Channel) ([]uint64, error) {
+	return eachChannel(ctx, b, channels, func(r *C.wkim_reply, i C.size_t) uint64 {
+		if m := C.wkim_reply_conversation_mention(r, i); m != nil {
+			return uint64(m.message_seq)
+		}
+		return 0
+	})
+}
+
+func eachChannel[T any](ctx context.Context, b Inbox, channels []Channel, read func(*C.wkim_reply, C.size_t) T) ([]T, error) {
 	if len(channels) == 0 {
 		return nil, nil
 	}
@@ -73,10 +90,7 @@ func (b Inbox) Settings(ctx context.Context, channels ...Channel) ([]Conversatio
 		query := C.wkim_conversation_query{size: C.sizeof_wkim_conversation_query, uid: a.text(b.uid),
 			channels: a.positions(positions), n_channels: C.size_t(len(positions)), enforce: C.uint64_t(flag(b.enforce))}
 		return C.wkim_conversation_sync(b.node.c, &query, a.queue, a.tag)
-	}), each(func(r *C.wkim_reply, i C.size_t) ConversationSettings {
-		s := C.wkim_reply_conversation_settings(r, i)
-		return ConversationSettings{int64(s.mute_until), s.pinned != 0, text(s.extra)}
-	}))
+	}), each(read))
 }
 
 // Read marks the messages up to seq as read, and advances the receipt where the channel has receipts.

@@ -128,6 +128,8 @@ static void tokens_and_attachments()
     CHECK(Viewer(node, "bob").file_links(person("ann"), {file.id}).get().at(0).id == file.id);
     const auto named = ann.named_file_links(person("bob"), {file.id}, {"cat.png"}).get();
     CHECK(named.at(0).url.find("cat.png") != std::string::npos);
+    const FileLink avatar = People(node, "ann").avatar_upload(3, "image/png").get();
+    CHECK(People(node).avatar_links({avatar.id}).get().at(0).id == avatar.id);
 }
 
 static void updates(Node &node)
@@ -381,6 +383,45 @@ static void own_edits()
     CHECK(code == WKIM_EDENIED && offers == 1);
 }
 
+static void people_and_groups()
+{
+    Node node = Node::start({.data_dir = "people"}).value();
+    People ann(node, "ann"), eve(node, "eve");
+    ann.set_profile(person("ann"), {.name = "安", .extra = "x"}).get();
+    People(node).set_profile(person("ann"), {.name_locked = true}).get();
+    CHECK(ann.set_profile(person("ann"), {.name = ""}).result().error().refusal == "name_locked");
+    const int client = log_in(node, "eve");
+    const Sent rude = say(node, "eve", person("ann"), awkward);
+    CHECK(ann.online({"bob", "eve"}).get() == Strings{"eve"});
+    ann.report(person("eve"), rude.id, "rude").get();
+    const MessageReport report = Reports(node).list().get().at(0);
+    CHECK(report.message_id == rude.id && report.payload == awkward && report.reason == "rude");
+    Reports(node).dismiss({report.id}).get();
+    CHECK(Reports(node).list().get().empty());
+
+    Groups owner(node, "ann"), bob(node, "bob");
+    eve.block({"ann"}).get();
+    const GroupResult team = owner.create("Team", {"bob", "cat", "dan", "eve"}).get();
+    const auto profiles = ann.profiles({group(team.id), person("ann")}).get();
+    CHECK(team.skipped == Strings{"eve"} && profiles.at(0).name == "Team");
+    CHECK(profiles.at(1).name == "安" && profiles[1].extra == "x" && profiles[1].name_locked);
+    eve.unblock({"ann"}).get();
+    owner.remove(team.id, {"dan"}, true).get();
+    CHECK(owner.add(team.id, {"dan", "eve"}).get().skipped == Strings{"dan"});
+    CHECK(bob.mute(team.id, "cat").result().error().refusal == "forbidden");
+    owner.set_role(team.id, "bob", WKIM_ROLE_ADMIN).get();
+    bob.mute(team.id, "cat").get();
+    bob.configure(team.id, {.who_sends = WKIM_GROUP_ADMINS}).get();
+    const GroupInfo info = bob.info(team.id).get();
+    CHECK(info.owner == "ann" && info.admins == Strings{"bob"} && info.member_count == 4);
+    CHECK(info.muted.at("cat") == WKIM_MUTE_ALWAYS && info.settings.who_sends == WKIM_GROUP_ADMINS);
+    say(node, "ann", group(team.id), R"({"type":1,"mention":{"all":1}})");
+    CHECK(Inbox(node, "bob").mentions({group(team.id)}).get().at(0).seq == 1);
+    owner.leave(team.id).get();
+    bob.disband(team.id).get();
+    close(client);
+}
+
 int main()
 {
     Node node = Node::start({.data_dir = "data"}).value();
@@ -397,5 +438,6 @@ int main()
     change_feed();
     hooks_and_data_source();
     inbox_and_push();
+    people_and_groups();
     services_form_a_cluster();
 }

@@ -4,7 +4,7 @@ from ._abi import (Backup, ChannelFlag, ChannelInfo, ChannelName, ChannelType, C
                    Listener, Member, Message, Newest, NodeStats, Offer, PacketType, Page, Presence, Reason, Record,
                    Sent, Setting, SlotInfo, SlotState, StoreChannel, StoreConversation, StoreInfo, StoreMember,
                    UNLIMITED, Unread, Edited, Action, Change, ChangeKind)
-from ._abi import BackupStatus, ConversationSettings, MUTE_ALWAYS, PushDevice, UnreadTotal, File
+from ._abi import BackupStatus, ConversationSettings, MUTE_ALWAYS, PushDevice, UnreadTotal, File, GroupWho, Role
 from ._abi import Err as ErrorCode
 from ._admit import EditOffer, Replace, Verdict
 from ._backup import check_backup, restore, restore_online
@@ -17,8 +17,9 @@ from ._reader import Reader
 from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
                        EventState, MessageEvent, Replication, Trace, TraceReceiver, TraceReceivers, TraceRefusal,
                        TraceStored)
+from ._social import GroupInfo, NewGroup, Profile, Report
 from ._updates import CatchUpPage, Reaction, UpdatePage
-from .node import Cluster, Node, PushRegistry, RemoteNode, Service, Store, StreamWriter, Updates
+from .node import Cluster, Groups, Node, People, PushRegistry, RemoteNode, Service, Store, StreamWriter, Updates
 
 __version__: str = _version()
 __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPosition", "ChannelType", "Cluster",
@@ -30,6 +31,7 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "Refused", "Replace", "Sent", "Service", "Setting", "SlotInfo", "SlotState", "Store", "StoreChannel",
            "StoreConversation", "StoreInfo", "StoreMember", "StreamWriter", "Trace", "TraceReceiver", "TraceReceivers",
            "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
+           "GroupInfo", "GroupWho", "Groups", "NewGroup", "People", "Profile", "Report", "Role",
            "File", "file_prefix",
            "is_valid_uid", "restore", "restore_online",
            "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",

@@ -114,6 +114,14 @@ class ConversationCalls(Caller):
         read = _each(LIB.wkim_reply_conversation_settings, _abi.read_conversation_settings)
         return await self._call(read, LIB.wkim_conversation_sync, ctypes.byref(request)) if channels else []
 
+    async def conversation_mentions(self, uid: str, channels: Sequence[ChannelPosition], *,
+                                    enforce: bool = False) -> list[int]:
+        """For each channel, the message_seq of the first unread message that mentions the user, or 0."""
+        request = struct(_abi.ConversationQueryC, uid=put(uid), channels=_positions(channels), n_channels=len(channels),
+                         enforce=int(enforce))
+        read = _each(LIB.wkim_reply_conversation_mention, lambda at: _abi.read_mention(at).message_seq if at else 0)
+        return await self._call(read, LIB.wkim_conversation_sync, ctypes.byref(request)) if channels else []
+
     async def conversation_read(self, uid: str, channel_id: str, message_seq: int, *,
                                 channel_type: int = ChannelType.PERSON, enforce: bool = False) -> None:
         """Marks the messages up to message_seq as read, and advances the receipt where the channel has receipts."""

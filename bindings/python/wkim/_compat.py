@@ -2,10 +2,18 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 import sys
-from typing import Any, Callable, Generic, Optional, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Callable, Generic, Optional, TypeVar, cast
 
 T = TypeVar("T")
+__all__ = ["Overridable", "added_later", "growing"]
+
+# A dataclass that may gain fields, and so takes them by keyword only, where Python can enforce that.
+if TYPE_CHECKING or sys.version_info < (3, 10):
+    from dataclasses import dataclass as growing
+else:
+    growing = functools.partial(dataclasses.dataclass, kw_only=True)
 
 
 class Overridable(Generic[T]):

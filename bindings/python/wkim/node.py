@@ -19,8 +19,10 @@ from ._aio import Events, Handler, Hook
 from ._async_cluster import Cluster as Cluster
 from ._async_conversations import ConversationCalls
 from ._async_feed import Feed as Feed
+from ._async_groups import Groups as Groups
 from ._async_messages import MessageCalls
 from ._async_messages import StreamWriter as StreamWriter
+from ._async_people import People as People
 from ._async_push import PushRegistry as PushRegistry
 from ._async_store import Store as Store
 from ._async_updates import Updates as Updates
@@ -130,6 +132,16 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
     def push(self) -> PushRegistry:
         """The devices that are registered for push notifications."""
         return PushRegistry(self)
+
+    @Overridable
+    def people(self) -> People:
+        """Profiles, blocking, presence and reports."""
+        return People(self)
+
+    @Overridable
+    def groups(self) -> Groups:
+        """Groups with an owner, admins and muted members."""
+        return Groups(self)
 
     @Overridable
     def feed(self) -> Feed:

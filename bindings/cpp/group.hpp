@@ -1,0 +1,126 @@
+// Groups with an owner, admins and muted members (wkim/group.h). Needs feature level 4.
+#ifndef WKIM_GROUP_HPP
+#define WKIM_GROUP_HPP
+
+#include "core.hpp"
+
+#include <map>
+
+namespace wkim {
+
+struct GroupSettings {
+    int32_t who_adds = 0, who_sends = 0; // enum wkim_group_who
+    uint32_t max_members = 0;            // only the back-end may set it
+};
+
+struct GroupResult : detail::Growing {
+    std::string id;
+    std::vector<std::string> skipped; // they are banned, or the user may not write to them
+
+    static GroupResult from_reply(const wkim_reply *r)
+    {
+        const wkim_group_result &g = *wkim_reply_group_result(r);
+        GroupResult out{{}, detail::text(g.channel_id), {}};
+        for (const wkim_slice uid : std::span(g.skipped, g.n_skipped))
+            out.skipped.push_back(detail::text(uid));
+        return out;
+    }
+};
+
+struct GroupInfo : detail::Growing {
+    std::string owner; // empty: the group belongs to the back-end
+    std::vector<std::string> admins;
+    std::map<std::string, int64_t> muted; // by uid: a Unix time in seconds, or WKIM_MUTE_ALWAYS
+    uint64_t member_count = 0;
+    GroupSettings settings; // max_members 0: no limit
+
+    static GroupInfo from_reply(const wkim_reply *r)
+    {
+        const wkim_group &g = *wkim_reply_group(r);
+        GroupInfo out;
+        out.owner = detail::text(g.owner);
+        out.member_count = g.member_count;
+        out.settings = {g.who_adds, g.who_sends, g.max_members};
+        for (size_t i = 0; const wkim_group_member *m = wkim_reply_group_member(r, i); i++) {
+            if (m->role == WKIM_ROLE_ADMIN)
+                out.admins.push_back(detail::text(m->uid));
+            if (m->mute_until)
+                out.muted[detail::text(m->uid)] = m->mute_until;
+        }
+        return out;
+    }
+};
+
+// Acts as one user. Without a uid it is the back-end, which may do everything.
+class Groups {
+public:
+    explicit Groups(Caller &caller, std::string_view uid = {}) : caller_(caller), uid_(uid) {}
+
+    // The user becomes the owner. A repeat with the same request_id gives the same group.
+    Call<GroupResult> create(std::string_view name, const Uids &uids, std::string_view request_id = {})
+    {
+        wkim_group_request r = request(WKIM_GROUP_CREATE, {});
+        r.name = slice(name);
+        r.request_id = slice(request_id);
+        return change<GroupResult>(r, uids.slices);
+    }
+    Call<GroupResult> add(std::string_view id, const Uids &uids)
+    {
+        return change<GroupResult>(request(WKIM_GROUP_ADD, id), uids.slices);
+    }
+    Call<> remove(std::string_view id, const Uids &uids, bool ban = false)
+    {
+        wkim_group_request r = request(WKIM_GROUP_REMOVE, id);
+        r.ban = ban;
+        return change(r, uids.slices);
+    }
+    Call<> leave(std::string_view id) { return change(request(WKIM_GROUP_LEAVE, id)); }
+    // A new owner makes the previous one an admin.
+    Call<> set_role(std::string_view id, std::string_view member, wkim_role role)
+    {
+        wkim_group_request r = request(WKIM_GROUP_ROLE, id);
+        r.member = slice(member);
+        r.role = role;
+        return change(r);
+    }
+    // Until a Unix time in seconds; 0 unmutes.
+    Call<> mute(std::string_view id, std::string_view member, int64_t until = WKIM_MUTE_ALWAYS)
+    {
+        wkim_group_request r = request(WKIM_GROUP_MUTE, id);
+        r.member = slice(member);
+        r.mute_until = until;
+        return change(r);
+    }
+    // Changes the settings that are not 0.
+    Call<> configure(std::string_view id, const GroupSettings &s)
+    {
+        wkim_group_request r = request(WKIM_GROUP_SETTINGS, id);
+        r.who_adds = s.who_adds;
+        r.who_sends = s.who_sends;
+        r.max_members = s.max_members;
+        return change(r);
+    }
+    Call<> disband(std::string_view id) { return change(request(WKIM_GROUP_DISBAND, id)); }
+    Call<GroupInfo> info(std::string_view id) { return caller_.call<GroupInfo>(wkim_group_get, uid_, id); }
+
+private:
+    wkim_group_request request(wkim_group_action action, std::string_view id) const
+    {
+        wkim_group_request r = WKIM_INIT(wkim_group_request);
+        r.action = action;
+        r.login_uid = slice(uid_);
+        r.channel_id = slice(id);
+        return r;
+    }
+    template <class T = Done> Call<T> change(wkim_group_request r, std::span<const wkim_slice> uids = {})
+    {
+        r.uids = uids.data();
+        r.n_uids = uids.size();
+        return caller_.call<T>(wkim_group_change, &r);
+    }
+    Caller &caller_;
+    std::string uid_;
+};
+
+} // namespace wkim
+#endif

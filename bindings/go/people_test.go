@@ -1,0 +1,56 @@
+package wkim_test
+
+import (
+	"testing"
+
+	"wkim"
+)
+
+func TestProfilesAvatarsAndReports(t *testing.T) {
+	ctx, node := startWith(t, wkim.Options{Config: map[string]string{"files.s3.bucket": "chat",
+		"files.s3.publicUrl": "https://s3.example.com", "files.s3.accessKey": "a", "files.s3.secretKey": "s"}})
+	ann, me := node.People("ann"), wkim.Person("ann")
+	file := ok(ann.AvatarUpload(ctx, 3, "image/png"))
+	same(t, ok(node.People("bob").AvatarLinks(ctx, file.ID))[0].ID, file.ID)
+	profile := wkim.Profile{Name: "安", Avatar: file.ID, Extra: "x", NameLocked: true}
+	must(t, ann.SetProfile(ctx, me, wkim.ProfileName|wkim.ProfileAvatar|wkim.ProfileExtra, profile))
+	must(t, node.People("").SetProfile(ctx, me, wkim.ProfileNameLocked, profile))
+	same(t, ann.SetProfile(ctx, me, wkim.ProfileName, wkim.Profile{}).(*wkim.Error).Refusal, "name_locked")
+	same(t, ok(ann.Profiles(ctx, room, me)), []wkim.Profile{{}, profile})
+
+	for _, text := range []string{"first", "second"} {
+		must(t, ann.Report(ctx, wkim.Person("bob"), say(ctx, node, "bob", me, text).ID, "spam"))
+	}
+	same(t, len(ok(ann.Online(ctx, "bob"))), 0)
+	page, next, err := node.Reports(ctx, "", 1)
+	must(t, err)
+	same(t, []any{page[0].From, page[0].Reason, page[0].Payload, next != ""}, []any{"bob", "spam", wkim.Text("second"), true})
+	must(t, node.DismissReports(ctx, page[0].ID))
+	page, next, err = node.Reports(ctx, "", 0)
+	same(t, []any{len(page), page[0].Seq, next, err}, []any{1, uint64(1), "", nil})
+}
+
+func TestGroupsHaveRolesMutesAndMentions(t *testing.T) {
+	ctx, node := start(t)
+	ann, bob := node.Groups("ann"), node.Groups("bob")
+	must(t, node.People("eve").Block(ctx, "ann"))
+	id, skipped, err := ann.Create(ctx, "Team", "r1", []string{"bob", "cat", "dan", "eve"})
+	same(t, []any{skipped, err}, []any{[]string{"eve"}, nil})
+	same(t, ok(node.People("bob").Profiles(ctx, wkim.Group(id)))[0].Name, "Team")
+	same(t, bob.Remove(ctx, id, "cat").(*wkim.Error).Refusal, "forbidden")
+	must(t, node.People("eve").Unblock(ctx, "ann"))
+	must(t, ann.Ban(ctx, id, "dan"))
+	same(t, ok(ann.Add(ctx, id, "dan", "eve")), []string{"dan"})
+	must(t, ann.SetRole(ctx, id, "bob", wkim.RoleAdmin))
+	must(t, bob.Mute(ctx, id, "cat", wkim.MuteAlways))
+	settings := wkim.GroupSettings{WhoAdds: wkim.GroupAll, WhoSends: wkim.GroupAdmins, MaxMembers: 9}
+	must(t, node.Groups("").Configure(ctx, id, settings))
+	same(t, ok(bob.Info(ctx, id)), wkim.GroupInfo{Owner: "ann", Admins: []string{"bob"},
+		Muted: map[string]int64{"cat": wkim.MuteAlways}, MemberCount: 4, Settings: settings})
+
+	sent := ok(node.Send(ctx, wkim.Outgoing{From: "ann", To: wkim.Group(id), Flags: wkim.FlagRedDot,
+		Payload: []byte(`{"type":1,"mention":{"uids":["bob"]}}`)}))
+	same(t, ok(node.Inbox("bob").Mentions(ctx, room, wkim.Group(id))), []uint64{0, sent.Seq})
+	must(t, ann.Leave(ctx, id))
+	must(t, bob.Disband(ctx, id))
+}

@@ -1,0 +1,92 @@
+"""Profiles, reports and groups, on an embedded and on a remote node."""
+import test_application
+import wkim
+from test_remote import Served
+from wkim.client import SyncClient
+
+FILES = {"files.s3.publicUrl": "https://s3.example.com", "files.s3.bucket": "chat", "files.s3.accessKey": "a",
+         "files.s3.secretKey": "s"}
+
+
+class Embedded(Served):
+    def open(self, **options):
+        return self.serve(FILES, **options)
+
+    def open_async(self):
+        return wkim.Node(self.data, test_application.SMALL)
+
+    def refusal(self, call, *arguments, **named):
+        with self.assertRaises(wkim.Error) as caught:
+            call(*arguments, **named)
+        return caught.exception.refusal
+
+    def test_profiles_change_by_field_and_pass_moderation(self):
+        people = self.open(on_send=lambda offer: offer.text != "rude").people
+        avatar = people.avatar_upload(3, "image/png", login_uid="ann").file_id
+        self.assertEqual(people.avatar_links([avatar])[0].file_id, avatar)
+        people.set_profile("ann", name="安", avatar=avatar, extra="x", known_only=True, login_uid="ann")
+        self.assertEqual(self.refusal(people.set_profile, "ann", name="rude", login_uid="ann"), "moderation_refused")
+        people.set_profile("ann", extra="", name_locked=True)
+        self.assertEqual(self.refusal(people.set_profile, "ann", name="", login_uid="ann"), "name_locked")
+        self.assertEqual(people.profiles(["nobody", "ann"]),
+                         [wkim.Profile(), wkim.Profile(name="安", avatar=avatar, name_locked=True, known_only=True)])
+        self.assertEqual(people.profiles(["ann"], login_uid="bob"), [wkim.Profile(name="安", avatar=avatar)])
+        self.assertEqual(people.profiles([]), [])
+        self.assertRaises(TypeError, people.profiles, "ann")
+        self.assertRaisesRegex(wkim.Error, "name", people.set_profile, "ann", name="x" * 101)
+
+    def test_a_sender_is_seen_reported_and_blocked(self):
+        people = self.open().people
+        eve = self.enter(SyncClient(self.service.address("wsAddr"), "eve"))
+        ids = [eve.send("ann", text).message_id for text in "abc"]
+        self.assertEqual(people.online(["bob", "eve"], login_uid="ann"), ["eve"])
+        for message_id in ids:
+            people.report("eve", message_id, "spam", login_uid="ann")
+        people.dismiss_reports([next(people.reports()).id])
+        self.assertEqual([(r.message_id, r.text, r.reporter, r.reason) for r in people.reports(page_size=1)],
+                         [(ids[1], "b", "ann", "spam"), (ids[0], "a", "ann", "spam")])
+        people.block(["eve"], login_uid="ann")
+        self.assertRaises(wkim.Refused, eve.send, "ann", "d")
+        people.unblock(["eve"], login_uid="ann")
+        self.assertEqual(eve.send("ann", "e").message_seq, 4)
+
+    def test_a_group_has_roles_mutes_and_mentions(self):
+        node = self.open()
+        groups = node.groups
+        [team] = {groups.create("Team", ["bob", "cat", "dan"], login_uid="ann", request_id="r").channel_id for _ in "12"}
+        self.assertEqual(self.refusal(groups.mute, team, "cat", login_uid="bob"), "forbidden")
+        groups.set_role(team, "bob", wkim.Role.ADMIN, login_uid="ann")
+        groups.mute(team, "cat", login_uid="bob")
+        groups.remove(team, ["dan"], ban=True, login_uid="bob")
+        self.assertEqual(groups.add(team, ["dan", "eve"], login_uid="bob"), ["dan"])
+        settings = {"who_adds": wkim.GroupWho.ALL, "who_sends": wkim.GroupWho.ADMINS, "max_members": 4}
+        groups.configure(team, **settings)
+        self.assertEqual(self.refusal(groups.add, team, ["fay"], login_uid="eve"), "group_full")
+        self.assertEqual(groups.info(team), wkim.GroupInfo(owner="ann", admins=["bob"], muted={"cat": wkim.MUTE_ALWAYS},
+                                                           member_count=4, **settings))
+        node.send(team, {"type": 1, "mention": {"uids": ["bob"]}}, from_uid="ann", channel_type=2, flags=wkim.Flag.RED_DOT)
+        self.assertEqual([node.conversation_mentions(uid, [wkim.ChannelPosition(team, 2)]) for uid in ("bob", "cat")], [[1], [0]])
+        groups.leave(team, login_uid="ann")
+        groups.disband(team, login_uid="bob")
+        self.assertEqual(self.refusal(groups.info, team, login_uid="bob"), "channel_not_accessible")
+
+    def test_asyncio(self):
+        async def main():
+            async with self.open_async() as node:
+                await node.people.block(["ann"], login_uid="eve")
+                team = await node.groups.create("Team", ["bob", "eve"], login_uid="ann")
+                self.assertEqual(team.skipped, ["eve"])
+                self.assertEqual(await node.people.profiles([team.channel_id], channel_type=2), [wkim.Profile(name="Team")])
+                sent = await node.send(team.channel_id, "hi", from_uid="ann", channel_type=2)
+                await node.people.report(team.channel_id, sent.message_id, login_uid="bob", channel_type=2)
+                self.assertEqual([report.text async for report in node.people.reports()], ["hi"])
+        test_application.run(main())
+
+
+class Remote(Embedded):
+    def open(self, **options):
+        super().open(**options)
+        return self.connect()
+
+    def open_async(self):
+        return wkim.RemoteNode(self.serve().address("httpAddr"), token="secret")

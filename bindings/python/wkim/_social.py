@@ -1,0 +1,83 @@
+"""Results of the calls for people and groups."""
+from __future__ import annotations
+
+import base64
+import ctypes
+from typing import Any
+
+from . import _abi
+from ._abi import GroupWho, Role
+from ._calls import _each
+from ._compat import growing
+from ._extras import Content
+from ._library import LIB
+from ._results import from_json
+
+
+@growing(frozen=True)
+class Profile:
+    """Empty if it is unknown or hidden.  Other users do not see a user's flags."""
+    name: str = ""
+    avatar: str = ""
+    extra: str = ""
+    name_locked: bool = False
+    known_only: bool = False
+
+
+@growing(frozen=True)
+class Report(Content):
+    """A message as it was when `reporter` reported it.  channel_id is the stored id."""
+    id: str
+    reporter: str
+    reason: str
+    reported_ms: int
+    channel_id: str
+    channel_type: int
+    message_id: int
+    message_seq: int
+    from_uid: str
+    timestamp_ms: int
+    payload: bytes
+    truncated: bool
+
+
+@growing(frozen=True)
+class NewGroup:
+    channel_id: str
+    skipped: list[str]
+
+
+@growing(frozen=True)
+class GroupInfo:
+    owner: str  # "": the group belongs to the back-end
+    admins: list[str]
+    muted: dict[str, int]  # mute_until by uid
+    member_count: int
+    who_adds: GroupWho
+    who_sends: GroupWho
+    max_members: int  # 0: no limit
+
+
+def read_profile(address: int) -> Profile:
+    p = _abi.read_profile(address)
+    return Profile(name=p.name, avatar=p.avatar, extra=p.extra, name_locked=bool(p.name_locked),
+                   known_only=bool(p.known_only))
+
+
+def read_report(row: dict[str, Any]) -> Report:
+    return from_json(Report, {**row, "message_id": int(row["message_id"]), "payload": base64.b64decode(row["payload"])})
+
+
+def read_changed(reply: int) -> NewGroup:
+    result = _abi.read_group_result(LIB.wkim_reply_group_result(reply))
+    uids = ctypes.cast(result.skipped, ctypes.POINTER(_abi.Slice))
+    return NewGroup(channel_id=result.channel_id, skipped=[_abi._text(uids[i]) for i in range(result.n_skipped)])
+
+
+def read_group(reply: int) -> GroupInfo:
+    group = _abi.read_group(LIB.wkim_reply_group(reply))
+    members = _each(LIB.wkim_reply_group_member, _abi.read_group_member)(reply)
+    return GroupInfo(owner=group.owner, admins=[m.uid for m in members if m.role == Role.ADMIN],
+                     muted={m.uid: m.mute_until for m in members if m.mute_until}, member_count=group.member_count,
+                     who_adds=GroupWho(group.who_adds), who_sends=GroupWho(group.who_sends),
+                     max_members=group.max_members)

@@ -6,6 +6,7 @@ import { access } from './access.mjs';
 import { data, removal } from './data.mjs';
 import { Driver } from './driver.mjs';
 import { membership, operations } from './operate.mjs';
+import { people } from './people.mjs';
 import { plugins } from './plugins.mjs';
 import { withSite } from './site.mjs';
 import { tour } from './tour.mjs';
@@ -19,6 +20,7 @@ await withSite((site) =>
       ...tour,
       ...operations,
       ...plugins,
+      ...people,
       ...removal,
       ...membership,
     })) {

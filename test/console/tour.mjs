@@ -3,7 +3,7 @@ import { DESKTOP } from './driver.mjs';
 
 async function visitAll({ site, ui, page }, variant) {
   const menu = await page.locator('nav a').evaluateAll((links) => links.map((a) => a.pathname.slice('/web'.length)));
-  assert.equal(menu.length, 14);
+  assert.equal(menu.length, 15);
   const channel = 'channel_id=support&channel_type=2';
   const details = [
     '/node?id=1001',

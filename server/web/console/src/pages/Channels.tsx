@@ -3,6 +3,7 @@ import { Link } from 'wouter';
 import { post, useApi } from '../lib/api';
 import { channelTypeName, count, date } from '../lib/format';
 import { t } from '../lib/preferences';
+import { PERSON } from '../lib/profiles';
 import { can } from '../lib/session';
 import { url, useParams } from '../lib/url';
 import { Action } from '../ui/Action';
@@ -11,8 +12,9 @@ import { Filters, type FieldProps } from '../ui/forms';
 import { Card, Facts, Page } from '../ui/layout';
 import { List } from '../ui/List';
 import type { Column } from '../ui/Table';
-import { channelKey, ChannelLink, SlotLink, Time, type ChannelKey } from '../ui/values';
-import { Members, PERSON } from './Members';
+import { channelKey, ChannelLink, SlotLink, Time, UserLink, type ChannelKey } from '../ui/values';
+import { Members } from './Members';
+import { ProfileCard } from './Profile';
 
 type Flag = 'ban' | 'disband' | 'send_ban' | 'allow_stranger';
 
@@ -24,6 +26,22 @@ export interface Channel extends ChannelKey, Record<Flag, boolean> {
   last_seq: number;
   last_message_ms: number;
   created_ms: number;
+  /** Present in a group that has an owner or settings. */
+  owner?: string;
+  who_adds?: string;
+  who_sends?: string;
+  max_members?: number;
+}
+
+function groupFacts({ owner, who_adds, who_sends, max_members }: Channel): [string, ReactNode][] {
+  if (!who_adds) return [];
+  const who = (value?: string) => (value === 'all' ? t('All members', '所有成员') : t('Admins', '管理员'));
+  return [
+    [t('Owner', '群主'), <UserLink uid={owner} />],
+    [t('Who adds members', '谁可以邀请'), who(who_adds)],
+    [t('Who sends', '谁可以发言'), who(who_sends)],
+    [t('Member limit', '成员上限'), max_members ? count(max_members) : ''],
+  ];
 }
 
 function restrictions(): [Flag, string][] {
@@ -59,7 +77,13 @@ export function channelTypeField(): FieldProps {
 
 export function channelColumns(): Column<Channel>[] {
   return [
-    { title: t('Channel', '频道'), value: (c) => c.channel_id, cell: (c) => <ChannelLink channel={c} />, wrap: true },
+    {
+      title: t('Channel', '频道'),
+      value: (c) => c.channel_id,
+      cell: (c) => <ChannelLink channel={c} />,
+      named: channelKey,
+      wrap: true,
+    },
     { title: t('Type', '类型'), value: (c) => channelTypeName(c.channel_type) },
     { title: t('Status', '状态'), value: restrictionText, cell: (c) => <Status channel={c} /> },
     { title: t('Subscribers', '订阅者'), value: (c) => c.subscriber_count, format: count },
@@ -161,9 +185,11 @@ export function ChannelPage(): ReactNode {
                   [t('Last message', '最后消息'), <Time ms={channel.last_message_ms} />],
                   [t('Created', '创建时间'), <Time ms={channel.created_ms} />],
                   [t('Slot', '槽'), <SlotLink id={channel.slot} />],
+                  ...groupFacts(channel),
                 ]}
               />
             </Card>
+            <ProfileCard of={channel} />
             {!isPair && <Members channel={channel} />}
           </>
         )}

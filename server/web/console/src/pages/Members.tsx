@@ -2,14 +2,37 @@ import type { ReactNode } from 'react';
 import { post } from '../lib/api';
 import { date } from '../lib/format';
 import { t } from '../lib/preferences';
+import { person, PERSON } from '../lib/profiles';
 import { useParams } from '../lib/url';
 import { Action } from '../ui/Action';
 import { Filters } from '../ui/forms';
 import { Card, Tabs } from '../ui/layout';
 import { List } from '../ui/List';
+import type { Column } from '../ui/Table';
 import { channelKey, UserLink, type ChannelKey } from '../ui/values';
 
-export const PERSON = 1;
+const GROUP = 2;
+const YEAR_10000_S = 253_402_214_400;
+
+interface Member {
+  uid: string;
+  created_ms: number;
+  role?: 'owner' | 'admin' | 'member';
+  /** Unix seconds; -1 is for always. */
+  mute_until?: number;
+}
+
+function roleColumns(): Column<Member>[] {
+  const roles = { owner: t('Owner', '群主'), admin: t('Admin', '管理员'), member: t('Member', '成员') };
+  return [
+    { title: t('Role', '角色'), value: (m) => roles[m.role ?? 'member'] },
+    {
+      title: t('Muted until', '禁言至'),
+      value: ({ mute_until = 0 }) =>
+        mute_until < 0 || mute_until >= YEAR_10000_S ? t('Always', '永久') : date(mute_until * 1000),
+    },
+  ];
+}
 
 function memberLists(type: number): { name: string; title: string; add: string; remove: string }[] {
   return [
@@ -72,13 +95,20 @@ export function Members({ channel }: { channel: ChannelKey }): ReactNode {
       }
     >
       <Filters fields={[{ name: 'member', label: t('Exact UID', '完整 UID') }]} />
-      <List<{ uid: string; created_ms: number }>
+      <List<Member>
         path="channel/members"
         params={{ ...key, uid: params.member }}
         rowKey={(m) => m.uid}
         columns={[
-          { title: 'UID', value: (m) => m.uid, cell: (m) => <UserLink uid={m.uid} />, wrap: true },
+          {
+            title: 'UID',
+            value: (m) => m.uid,
+            cell: (m) => <UserLink uid={m.uid} />,
+            named: (m) => person(m.uid),
+            wrap: true,
+          },
           { title: t('Added', '添加时间'), value: (m) => date(m.created_ms) },
+          ...(channel.channel_type === GROUP && list.name === 'subscribers' ? roleColumns() : []),
         ]}
         actions={({ uid }) => (
           <Action

@@ -3,6 +3,7 @@ import { Link } from 'wouter';
 import { hasStatus, post, useApi, type Paged } from '../lib/api';
 import { bytes, channelTypeName, count, date, duration, payloadText } from '../lib/format';
 import { t } from '../lib/preferences';
+import { person } from '../lib/profiles';
 import { can } from '../lib/session';
 import { url, useParams } from '../lib/url';
 import { missingGrant } from '../ui/Action';
@@ -56,8 +57,20 @@ export function messageColumns(): Column<Message>[] {
       cell: (m) => <Link href={url('/message', { message_id: m.message_id, ...channelKey(m) })}>{m.message_id}</Link>,
     },
     { title: t('Time', '时间'), value: (m) => date(m.timestamp_ms) },
-    { title: t('Sender', '发送者'), value: (m) => m.from_uid, cell: (m) => <UserLink uid={m.from_uid} />, wrap: true },
-    { title: t('Channel', '频道'), value: (m) => m.channel_id, cell: (m) => <ChannelLink channel={m} />, wrap: true },
+    {
+      title: t('Sender', '发送者'),
+      value: (m) => m.from_uid,
+      cell: (m) => <UserLink uid={m.from_uid} />,
+      named: (m) => person(m.from_uid),
+      wrap: true,
+    },
+    {
+      title: t('Channel', '频道'),
+      value: (m) => m.channel_id,
+      cell: (m) => <ChannelLink channel={m} />,
+      named: channelKey,
+      wrap: true,
+    },
     { title: t('Type', '类型'), value: (m) => channelTypeName(m.channel_type) },
     { title: t('Sequence', '序号'), value: (m) => m.message_seq, format: count },
     { title: t('Size', '大小'), value: (m) => m.payload_bytes, format: bytes },

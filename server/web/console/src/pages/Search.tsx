@@ -2,6 +2,7 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { useApi } from '../lib/api';
 import { t } from '../lib/preferences';
+import { person } from '../lib/profiles';
 import { can, type Grant } from '../lib/session';
 import { url, useParams } from '../lib/url';
 import { Empty, Loaded } from '../ui/feedback';
@@ -31,7 +32,15 @@ export function Search(): ReactNode {
                 <Table
                   rows={users}
                   rowKey={(u) => u.uid}
-                  columns={[{ title: 'UID', value: (u) => u.uid, cell: (u) => <UserLink uid={u.uid} />, wrap: true }]}
+                  columns={[
+                    {
+                      title: 'UID',
+                      value: (u) => u.uid,
+                      cell: (u) => <UserLink uid={u.uid} />,
+                      named: (u) => person(u.uid),
+                      wrap: true,
+                    },
+                  ]}
                 />
               </Card>
             )}

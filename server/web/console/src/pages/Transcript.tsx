@@ -4,19 +4,20 @@ import { Link } from 'wouter';
 import { get, type Paged } from '../lib/api';
 import { bytes, payloadText } from '../lib/format';
 import { t } from '../lib/preferences';
+import { person } from '../lib/profiles';
 import { can } from '../lib/session';
 import { url, useParams, type Params } from '../lib/url';
 import { missingGrant } from '../ui/Action';
 import { Empty, Failure, Loading } from '../ui/feedback';
 import { Card, Page } from '../ui/layout';
-import { channelKey, Time, UserLink } from '../ui/values';
+import { channelKey, Name, Time, UserLink } from '../ui/values';
 import type { Message } from './Messages';
 import { MessageState, RecallOrDelete } from './MessageState';
 
 const PAGE_MESSAGES = 30;
 
 /** The text of a text message, or else the whole payload. */
-function content(base64: string): string {
+export function content(base64: string): string {
   const text = payloadText(base64);
   try {
     const value: unknown = JSON.parse(text).content;
@@ -26,12 +27,21 @@ function content(base64: string): string {
   }
 }
 
+export function RevealAll({ revealed, onChange }: { revealed: boolean; onChange: (to: boolean) => void }): ReactNode {
+  return (
+    <button disabled={!can('payload:w')} title={missingGrant('payload:w')} onClick={() => onChange(!revealed)}>
+      {revealed ? t('Hide text', '隐藏内容') : t('Reveal text (audited)', '查看内容（记入审计）')}
+    </button>
+  );
+}
+
 function Entry({ message }: { message: Message }): ReactNode {
   const { message_id, payload, stream_data } = message;
   return (
     <li>
       <div className="row">
         <UserLink uid={message.from_uid} />
+        <Name of={person(message.from_uid)} />
         <Link className="dim" href={url('/message', { message_id, ...channelKey(message) })}>
           #{message.message_seq} · <Time ms={message.timestamp_ms} />
         </Link>
@@ -74,13 +84,7 @@ function Transcript({ channel }: { channel: Params }): ReactNode {
             </button>
           )}
           <button onClick={() => refetch()}>{t('Refresh', '刷新')}</button>
-          <button
-            disabled={!can('payload:w')}
-            title={missingGrant('payload:w')}
-            onClick={() => setRevealed(!revealed)}
-          >
-            {revealed ? t('Hide text', '隐藏内容') : t('Reveal text (audited)', '查看内容（记入审计）')}
-          </button>
+          <RevealAll revealed={revealed} onChange={setRevealed} />
         </>
       }
     >

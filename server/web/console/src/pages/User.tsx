@@ -3,6 +3,7 @@ import { Link } from 'wouter';
 import { post, useApi } from '../lib/api';
 import { channelTypeName, count, date, deviceName } from '../lib/format';
 import { t } from '../lib/preferences';
+import { person } from '../lib/profiles';
 import { can } from '../lib/session';
 import { url, useParams } from '../lib/url';
 import { Action } from '../ui/Action';
@@ -11,10 +12,11 @@ import { Card, Page } from '../ui/layout';
 import { List } from '../ui/List';
 import { Reveal } from '../ui/Reveal';
 import { Table } from '../ui/Table';
-import { ChannelLink, SlotLink, type ChannelKey } from '../ui/values';
+import { channelKey, ChannelLink, SlotLink, type ChannelKey } from '../ui/values';
 import { ConnectionList } from './Connections';
 import { EraseUser, ErasureStatus } from './Erasure';
-import { Members, PERSON } from './Members';
+import { Members } from './Members';
+import { ProfileCard } from './Profile';
 
 interface Device {
   device_flag: number;
@@ -94,6 +96,7 @@ function Conversations({ uid }: { uid: string }): ReactNode {
             title: t('Channel', '频道'),
             value: (c) => c.channel_id,
             cell: (c) => <ChannelLink channel={{ ...c, channel_id: c.stored_channel_id }} label={c.channel_id} />,
+            named: channelKey,
             wrap: true,
           },
           { title: t('Type', '类型'), value: (c) => channelTypeName(c.channel_type) },
@@ -162,6 +165,7 @@ export function UserPage(): ReactNode {
           }
         >
           <ErasureStatus uid={uid} />
+          <ProfileCard of={person(uid)} />
           <Devices user={user} />
           {can('connection:r') && (
             <Card title={t('Connections', '连接')}>
@@ -169,7 +173,7 @@ export function UserPage(): ReactNode {
             </Card>
           )}
           {can('conversation:r') && <Conversations uid={uid} />}
-          {can('channel:r') && <Members channel={{ channel_id: uid, channel_type: PERSON }} />}
+          {can('channel:r') && <Members channel={person(uid)} />}
         </Page>
       )}
     </Loaded>

@@ -1,6 +1,7 @@
 import type { ReactNode } from 'react';
 import { count, date } from '../lib/format';
 import { t } from '../lib/preferences';
+import { person } from '../lib/profiles';
 import { useParams } from '../lib/url';
 import { Badge } from '../ui/feedback';
 import { Filters } from '../ui/forms';
@@ -40,7 +41,13 @@ export function Users(): ReactNode {
           params={{ q }}
           rowKey={(u) => u.uid}
           columns={[
-            { title: 'UID', value: (u) => u.uid, cell: (u) => <UserLink uid={u.uid} />, wrap: true },
+            {
+              title: 'UID',
+              value: (u) => u.uid,
+              cell: (u) => <UserLink uid={u.uid} />,
+              named: (u) => person(u.uid),
+              wrap: true,
+            },
             {
               title: t('Status', '状态'),
               value: status,

@@ -6,6 +6,7 @@ import {
   ChatBubbleLeftRightIcon,
   ClipboardDocumentCheckIcon,
   DocumentTextIcon,
+  FlagIcon,
   HashtagIcon,
   HomeIcon,
   PuzzlePieceIcon,
@@ -28,6 +29,7 @@ import { MessagePage, Messages } from '../pages/Messages';
 import { NodePage, Nodes } from '../pages/Nodes';
 import { Overview } from '../pages/Overview';
 import { PluginPage, Plugins } from '../pages/Plugins';
+import { Reports } from '../pages/Reports';
 import { Search } from '../pages/Search';
 import { SlotPage, Slots } from '../pages/Slots';
 import { TranscriptPage } from '../pages/Transcript';
@@ -108,6 +110,7 @@ export function menu(): { title?: string; entries: Entry[] }[] {
           page: Messages,
           details: { '/message': MessagePage, '/transcript': TranscriptPage },
         },
+        { path: '/reports', title: t('Reports', '举报'), icon: FlagIcon, grant: 'message:r', page: Reports },
       ],
     },
     {

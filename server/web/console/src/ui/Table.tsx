@@ -4,14 +4,17 @@ import type { Key, ReactNode } from 'react';
 import { csv, download, type Value } from '../lib/csv';
 import { NONE } from '../lib/format';
 import { t } from '../lib/preferences';
+import { profiles } from '../lib/profiles';
 import { Empty, Failure } from './feedback';
-import { Time } from './values';
+import { Name, Time, type ChannelKey } from './values';
 
 export interface Column<T> {
   title: string;
   /** What is exported, and what is shown unless there is a `cell`. */
   value: (row: T) => Value;
   cell?: (row: T) => ReactNode;
+  /** Whose name to show below the cell, and to export after the other columns. */
+  named?: (row: T) => ChannelKey;
   /** Marks a right-aligned quantity and formats it. */
   format?: (value: number) => string;
   /** Free text, which may wrap. */
@@ -60,7 +63,14 @@ export function Table<T>({ rows, columns, rowKey, actions, empty }: TableProps<T
             <tr key={rowKey(row, index)}>
               {columns.map((column, i) => (
                 <td key={i} className={className(column)} data-title={column.title}>
-                  {cell(column, row)}
+                  {column.named ? (
+                    <div>
+                      {cell(column, row)}
+                      <Name of={column.named(row)} />
+                    </div>
+                  ) : (
+                    cell(column, row)
+                  )}
                 </td>
               ))}
               {actions && <td className="actions">{actions(row)}</td>}
@@ -83,8 +93,16 @@ export function Export<T>({
 }): ReactNode {
   const save = useMutation({
     async mutationFn() {
-      const values = (await rows()).map((row) => columns.map((column) => column.value(row)));
-      download(`${name}.csv`, csv([columns.map((column) => column.title), ...values]));
+      const all = await rows();
+      const titles = columns.map((column) => column.title);
+      const values = all.map((row) => columns.map((column) => column.value(row)));
+      for (const { title, named } of columns) {
+        const found = named ? await profiles(all.map(named)) : [];
+        if (!found.some((profile) => profile?.name)) continue;
+        titles.push(t(`${title} (name)`, `${title}（名称）`));
+        values.forEach((row, i) => row.push(found[i]?.name));
+      }
+      download(`${name}.csv`, csv([titles, ...values]));
     },
   });
   return (

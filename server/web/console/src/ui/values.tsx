@@ -1,6 +1,7 @@
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import { localTime, NONE } from '../lib/format';
+import { useProfile } from '../lib/profiles';
 import { can, type Grant } from '../lib/session';
 import { url } from '../lib/url';
 
@@ -17,6 +18,12 @@ export function channelKey({ channel_id, channel_type }: ChannelKey): Pick<Chann
 export function ObjectLink({ grant, to, children }: { grant: Grant; to: string; children: ReactNode }): ReactNode {
   const text = <bdi>{children}</bdi>;
   return can(grant) ? <Link href={to}>{text}</Link> : text;
+}
+
+/** It stands beside the id, never in its place: anybody can take any name. */
+export function Name({ of }: { of: ChannelKey }): ReactNode {
+  const name = useProfile(of).data?.name;
+  return name && <bdi className="profile-name">{name}</bdi>;
 }
 
 export function UserLink({ uid }: { uid?: string }): ReactNode {

@@ -16,31 +16,7 @@
 #undef true
 #undef false
 
-#define MESSAGE_MEMBERS                                                                            \
-     "header": {"no_persist": 0, "red_dot": 1, "sync_once": 0}, "setting": 0,                      \
-     "message_id": 2133612670618000000, "message_idstr": "2133612670618000000",                    \
-     "client_msg_no": "hello-1", "message_seq": 1, "from_uid": "alice", "channel_id": "room",      \
-     "channel_type": 2, "expire": 0, "timestamp": 1767225600,                                      \
-     "payload": "eyJ0eXBlIjoxLCJjb250ZW50IjoiaGVsbG8ifQ=="
-#define MESSAGE {MESSAGE_MEMBERS}
-#define SHOWN_AS(text) {"name": text, "avatar": "", "extra": ""}
-#define CONVERSATION_EXTRAS                                                                        \
-    "mention_seq": 1, "profile": SHOWN_AS("Team"), "sender_profile": SHOWN_AS("Alice")
-#define LISTED                                                                                     \
-    {"channel_id": "room", "channel_type": 2, "active_at": 1767225600000, "read_seq": 0,           \
-     "deleted_to_seq": 0, "unread": 1, "mute_until": 0, "pinned": false, "extra": "",              \
-     CONVERSATION_EXTRAS,                                                                          \
-     "last_message": {"message_id": 2133612670618000000,                                           \
-                      "message_idstr": "2133612670618000000", "message_seq": 1,                    \
-                      "from_uid": "alice", "client_msg_no": "hello-1",                             \
-                      "server_timestamp_ms": 1767225600000,                                        \
-                      "payload": "eyJ0eXBlIjoxLCJjb250ZW50IjoiaGVsbG8ifQ=="}}
-#define CONVERSATION_MEMBERS                                                                       \
-     "channel_id": "room", "channel_type": 2, "unread": 1, "timestamp": 1767225600,                \
-     "last_msg_seq": 1, "last_client_msg_no": "hello-1", "offset_msg_seq": 0,                      \
-     "mute_until": -1, "pinned": true, "extra": "draft",                                           \
-     "readed_to_msg_seq": 0, "version": 1767225600000000000, "recents": [MESSAGE]
-#define CONVERSATION {CONVERSATION_MEMBERS}
+#include "http/examples.def"
 
 /* What a name means. */
 struct term {
@@ -118,7 +94,8 @@ struct place {
     size_t scope_n;
     const struct term *names; /* those of the route */
     const char *maybe; /* names that need not be there */
-    json_t *known[WK_COUNT(objects)]; /* the examples of objects; NULL: do not refer to it */
+    json_t *known[WK_COUNT(objects)]; /* the examples of objects */
+    const json_t *defined;            /* the one being described, which is no reference */
 };
 
 /* ---- words ----------------------------------------------------------------------------------- */
@@ -288,7 +265,7 @@ static void openapi_put_object(const struct place *at, const json_t *v)
     const char *key;
     json_t *member;
 
-    for (size_t i = 0; i < WK_COUNT(objects); i++) {
+    for (size_t i = 0; v != at->defined && i < WK_COUNT(objects); i++) {
         if (!openapi_is_object(v, at->known[i], objects[i].maybe))
             continue;
         wk_jsonbuf_lit(b, "\"$ref\":\"#/components/schemas/");
@@ -303,7 +280,10 @@ static void openapi_put_object(const struct place *at, const json_t *v)
 
         wk_jsonbuf_cstr(b, key);
         wk_jsonbuf_lit(b, may_be_null ? ":{\"oneOf\":[{\"type\":\"null\"},{" : ":{");
-        openapi_put_value(at, member);
+        /* An event's content differs from its example. */
+        const bool any = json_is_object(member) && strcmp(key, "payload") == 0;
+
+        openapi_put_value(at, any ? json_null() : member);
         if (json_is_string(member))
             openapi_mark_bytes(at, key);
         wk_jsonbuf_lit(b, may_be_null ? "}]" : "");
@@ -730,13 +710,12 @@ static void openapi_put_components(struct place *at)
         at->scope_n = strlen(at->scope);
         at->names = NULL;
         at->maybe = objects[i].maybe;
-        at->known[i] = NULL;
+        at->defined = own;
         wk_jsonbuf_cstr(b, objects[i].name);
         wk_jsonbuf_lit(b, ":{");
         if (own)
             openapi_put_value(at, own);
         wk_jsonbuf_lit(b, "},");
-        at->known[i] = own;
     }
     wk_jsonbuf_chop(b, ',');
     wk_jsonbuf_lit(b, "},\"responses\":{");

@@ -228,6 +228,9 @@ class Docs(srv.Running, unittest.TestCase):
         self.ok("POST", "/channel", {**GROUP, "subscribers": ["alice", "bob"]})
         self.ok("POST", "/push/register", {"uid": "bob", "device_id": "phone", "provider": "own", "token": "t"})
         self.send("hello-1", header={"red_dot": 1})
+        message_id = self.ok("POST", "/message", {**GROUP, "client_msg_no": "hello-1"})["message_idstr"]
+        self.ok("POST", "/message/report", {**GROUP, "login_uid": "bob", "message_id": message_id})
+        self.ok("POST", "/group/create", {"login_uid": "alice", "uids": ["bob"]})
         srv.eventually(lambda: self.assertEqual(set(got), set(spec["webhooks"])))
         for event, body in got.items():
             schema = spec["webhooks"][event]["post"]["requestBody"]["content"]["application/json"]["schema"]

@@ -43,14 +43,17 @@ async function typescript(server, folder, maven) {
     assert.deepEqual((await client.history('tom')).map((m) => [m.messageIdstr, m.payload]), sent);
     assert.deepEqual((await stored(server, 'tom')).map((m) => [m.message_idstr, m.payload]), sent);
   });
+  await test('TypeScript: keeps the content of a change', async () => {
+    assert.ok((await client.copy()).some((change) => change.key?.message_seq === '1' && change.data.payload === 'AP8A'));
+  });
   await test('TypeScript: reads errors', async () => {
-    assert.equal((await client.send('blocker', 'aGk=')).reason, 4);
+    assert.equal((await client.send('a#b', 'aGk=')).status, 400);
     assert.match((await client.send('tom', '!')).msg, /base64/);
   });
 }
 
 async function java(server, base) {
-  const send = (uid, key) => fetch(`${base}/chats/${uid}`, { method: 'POST', body: new URLSearchParams({ key, text: `你好 ${key}` }) });
+  const send = (uid, key) => fetch(`${base}/chats/${encodeURIComponent(uid)}`, { method: 'POST', body: new URLSearchParams({ key, text: `你好 ${key}` }) });
 
   await test('Java: sends, and pages through the history with exact ids', async () => {
     const sent = [], lines = [];
@@ -63,9 +66,9 @@ async function java(server, base) {
     assert.deepEqual(lines.map((line) => [line.id, JSON.parse(line.payload).content]), sent);
   });
   await test('Java: reads an error', async () => {
-    const response = await send('blocker', 'k');
+    const response = await send('a#b', 'k');
     assert.equal(response.status, 400);
-    assert.match((await response.json()).error, /deny list/);
+    assert.match((await response.json()).error, /channel|id/i);
   });
   await test('Java: answers a signed webhook once, and no other', async () => {
     await api(server, '/message/send', { from_uid: 'ben', channel_id: 'shop', channel_type: 1, payload: 'aGk=' });
@@ -87,16 +90,17 @@ export async function generatedTests(built) {
   const maven = (...args) => run('mvn', ['-q', '-B', '-f', folder, ...args], SHORT_LIVED);
   const [port] = await freePorts(1);
   const base = `http://127.0.0.1:${port}`;
-  const options = { mode: 'debug', managerToken: TOKEN, webhook: { httpAddr: `${base}/webhook`, secret: SECRET } };
+  const options = { mode: 'debug', managerToken: TOKEN, feed: { on: true },
+    webhook: { httpAddr: `${base}/webhook`, secret: SECRET } };
 
   await withServer('Clients of openapi-generator', options, async (server) => {
     await rm(folder, { recursive: true, force: true });
     for (const name of ['pom.xml', 'src'])
       await cp(path.join(repository, 'examples/spring', name), path.join(folder, name), { recursive: true });
     await writeFile(path.join(folder, 'openapi.json'), await (await fetch(`${server.api}/docs/openapi.json`)).text());
-    await api(server, '/channel/blacklist_add', { channel_id: 'blocker', channel_type: 1, uids: ['shop'] });
     await maven('package');
-    const app = spawn('java', ['-jar', path.join(folder, 'target/backend-1.jar'), `--server.port=${port}`, '--logging.level.root=warn'],
+    const app = spawn('java', ['-jar', path.join(folder, 'target/backend-1.jar'), `--server.port=${port}`,
+      '--logging.level.root=warn', '--spring.main.banner-mode=off'],
       { env: { ...process.env, ...SHORT_LIVED, WKIM_URL: server.api, WKIM_TOKEN: TOKEN, WKIM_SECRET: SECRET }, stdio: 'inherit' });
     try {
       await eventually('the start of Spring Boot', () => fetch(base).catch(() => false), 180000);

@@ -1,5 +1,5 @@
 // A back-end on the client that openapi-generator's typescript-fetch made of /docs/openapi.json.
-import { Configuration, ProblemFromJSON, ReadingMessagesApi, ResponseError, SendingApi } from 'wkim-api';
+import { ChangeFeedApi, Configuration, ProblemFromJSON, ReadingMessagesApi, ResponseError, SendingApi } from 'wkim-api';
 import type { Message } from 'wkim-api';
 
 export function backend(basePath: string, apiKey: string) {
@@ -15,6 +15,13 @@ export function backend(basePath: string, apiKey: string) {
         if (!(error instanceof ResponseError)) throw error;
         return ProblemFromJSON(await error.response.json());
       }
+    },
+    async copy() {
+      const read = async (cursors?: { slot: number; cursor: string }[]) =>
+        (await new ChangeFeedApi(config).postFeedRead({ postFeedReadRequest: { cursors } })).slots;
+      const all = await read();
+      for (const page of all) if (page.more) all.push(...(await read([page])));
+      return all.flatMap((page) => page.changes);
     },
     async history(channelId: string) {
       const all: Message[] = [];

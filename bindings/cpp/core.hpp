@@ -343,6 +343,9 @@ struct Growing {
     char reserved = 0;
 };
 
+// Makes an empty uid invalid, because C would give it the back-end's rights.
+inline std::string_view actor(std::string_view uid) { return uid.empty() ? " " : uid; }
+
 struct Pending {
     Reply reply;
     Error error; // instead of a reply

@@ -54,10 +54,12 @@ struct GroupInfo : detail::Growing {
 // Acts as one user. Without a uid it is the back-end, which may do everything.
 class Groups {
 public:
-    explicit Groups(Caller &caller, std::string_view uid = {}) : caller_(caller), uid_(uid) {}
+    explicit Groups(Caller &caller) : caller_(caller) {}
+    Groups(Caller &caller, std::string_view uid) : caller_(caller), uid_(detail::actor(uid)) {}
 
     // The user becomes the owner. A repeat with the same request_id gives the same group.
-    Call<GroupResult> create(std::string_view name, const Uids &uids, std::string_view request_id = {})
+    Call<GroupResult> create(std::string_view name, const Uids &uids,
+                             std::string_view request_id = {})
     {
         wkim_group_request r = request(WKIM_GROUP_CREATE, {});
         r.name = slice(name);
@@ -101,7 +103,10 @@ public:
         return change(r);
     }
     Call<> disband(std::string_view id) { return change(request(WKIM_GROUP_DISBAND, id)); }
-    Call<GroupInfo> info(std::string_view id) { return caller_.call<GroupInfo>(wkim_group_get, uid_, id); }
+    Call<GroupInfo> info(std::string_view id)
+    {
+        return caller_.call<GroupInfo>(wkim_group_get, uid_, id);
+    }
 
 private:
     wkim_group_request request(wkim_group_action action, std::string_view id) const
@@ -112,7 +117,8 @@ private:
         r.channel_id = slice(id);
         return r;
     }
-    template <class T = Done> Call<T> change(wkim_group_request r, std::span<const wkim_slice> uids = {})
+    template <class T = Done>
+    Call<T> change(wkim_group_request r, std::span<const wkim_slice> uids = {})
     {
         r.uids = uids.data();
         r.n_uids = uids.size();

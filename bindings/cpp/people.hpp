@@ -16,7 +16,12 @@ struct Profile : detail::Growing {
     static Profile from_reply(const wkim_reply *r, size_t i)
     {
         const wkim_profile &p = *wkim_reply_profile(r, i);
-        return {{}, detail::text(p.name), detail::text(p.avatar), detail::text(p.extra), p.name_locked != 0, p.known_only != 0};
+        return {{},
+                detail::text(p.name),
+                detail::text(p.avatar),
+                detail::text(p.extra),
+                p.name_locked != 0,
+                p.known_only != 0};
     }
 };
 
@@ -41,9 +46,18 @@ struct ReportPage : Page<MessageReport> {
         const detail::Json json(view(wkim_reply_json(r)));
         ReportPage out;
         for (const detail::Json &j : json["items"].items())
-            out.push_back({{}, j["id"].text(), j["reporter"].text(), j["reason"].text(), j["from_uid"].text(), j["payload"].base64(),
-                {j["channel_id"].text(), j["channel_type"].number<uint8_t>()}, detail::Json(j["message_id"].text()).number<int64_t>(),
-                j["message_seq"].number(), j["timestamp_ms"].number(), j["reported_ms"].number(), j["truncated"].is_true()});
+            out.push_back({{},
+                           j["id"].text(),
+                           j["reporter"].text(),
+                           j["reason"].text(),
+                           j["from_uid"].text(),
+                           j["payload"].base64(),
+                           {j["channel_id"].text(), j["channel_type"].number<uint8_t>()},
+                           detail::Json(j["message_id"].text()).number<int64_t>(),
+                           j["message_seq"].number(),
+                           j["timestamp_ms"].number(),
+                           j["reported_ms"].number(),
+                           j["truncated"].is_true()});
         out.cursor = json["next_cursor"].text();
         out.more = !out.cursor.empty();
         return out;
@@ -53,14 +67,18 @@ struct ReportPage : Page<MessageReport> {
 // Acts as one user. Without a uid it is the back-end, which may read and change every profile.
 class People {
 public:
-    explicit People(Caller &caller, std::string_view uid = {}) : caller_(caller), uid_(uid) {}
+    explicit People(Caller &caller) : caller_(caller) {}
+    People(Caller &caller, std::string_view uid) : caller_(caller), uid_(detail::actor(uid)) {}
 
     // Of person(uid), or of a channel.
     Call<> set_profile(Channel of, const ProfileChange &to)
     {
         wkim_profile p = named(of);
-        const int fields = (to.name ? WKIM_PROFILE_NAME : 0) | (to.avatar ? WKIM_PROFILE_AVATAR : 0) | (to.extra ? WKIM_PROFILE_EXTRA : 0) |
-            (to.name_locked.has_value() ? WKIM_PROFILE_NAME_LOCKED : 0) | (to.known_only.has_value() ? WKIM_PROFILE_KNOWN_ONLY : 0);
+        const int fields = (to.name ? WKIM_PROFILE_NAME : 0) |
+                           (to.avatar ? WKIM_PROFILE_AVATAR : 0) |
+                           (to.extra ? WKIM_PROFILE_EXTRA : 0) |
+                           (to.name_locked.has_value() ? WKIM_PROFILE_NAME_LOCKED : 0) |
+                           (to.known_only.has_value() ? WKIM_PROFILE_KNOWN_ONLY : 0);
         p.name = slice(to.name.value_or(""));
         p.avatar = slice(to.avatar.value_or(""));
         p.extra = slice(to.extra.value_or(""));
@@ -84,7 +102,8 @@ public:
     }
     Call<Page<FileLink>> avatar_links(const Uids &ids)
     {
-        return caller_.call<Page<FileLink>>(wkim_avatar_links, ids.slices.data(), ids.slices.size());
+        return caller_.call<Page<FileLink>>(wkim_avatar_links, ids.slices.data(),
+                                            ids.slices.size());
     }
     Call<> block(const Uids &uids)
     {
@@ -97,7 +116,8 @@ public:
     // Those who are online, have written to the user and have not blocked the user.
     Call<Page<std::string>> online(const Uids &uids)
     {
-        return caller_.call<Page<std::string>>(wkim_user_presence, uid_, uids.slices.data(), uids.slices.size());
+        return caller_.call<Page<std::string>>(wkim_user_presence, uid_, uids.slices.data(),
+                                               uids.slices.size());
     }
     Call<> report(Channel c, int64_t message_id, std::string_view reason = {})
     {

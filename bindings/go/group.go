@@ -51,8 +51,11 @@ type Groups struct {
 	uid  string
 }
 
-// Groups acts as uid. With "" it acts as the back-end, which may do everything.
-func (n *Node) Groups(uid string) Groups { return Groups{n, uid} }
+// Groups acts as uid.
+func (n *Node) Groups(uid string) Groups { return Groups{n, actor(uid)} }
+
+// BackendGroups acts as the back-end, which may do everything.
+func (n *Node) BackendGroups() Groups { return Groups{node: n} }
 
 // groupChange is a request whose texts are still in Go's memory.
 type groupChange struct {

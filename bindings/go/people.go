@@ -51,8 +51,19 @@ type People struct {
 	uid  string
 }
 
-// People acts as uid. With "" it acts as the back-end, which may read and change every profile.
-func (n *Node) People(uid string) People { return People{n, uid} }
+// People acts as uid.
+func (n *Node) People(uid string) People { return People{n, actor(uid)} }
+
+// BackendPeople acts as the back-end, which may read and change every profile.
+func (n *Node) BackendPeople() People { return People{node: n} }
+
+// actor makes an empty uid invalid, because C would give it the back-end's rights.
+func actor(uid string) string {
+	if uid == "" {
+		return " "
+	}
+	return uid
+}
 
 func (a *arguments) profileOf(c Channel) C.wkim_profile {
 	if c.kind() == C.WKIM_CHANNEL_PERSON {

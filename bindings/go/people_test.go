@@ -14,7 +14,7 @@ func TestProfilesAvatarsAndReports(t *testing.T) {
 	same(t, ok(node.People("bob").AvatarLinks(ctx, file.ID))[0].ID, file.ID)
 	profile := wkim.Profile{Name: "安", Avatar: file.ID, Extra: "x", NameLocked: true}
 	must(t, ann.SetProfile(ctx, me, wkim.ProfileName|wkim.ProfileAvatar|wkim.ProfileExtra, profile))
-	must(t, node.People("").SetProfile(ctx, me, wkim.ProfileNameLocked, profile))
+	must(t, node.BackendPeople().SetProfile(ctx, me, wkim.ProfileNameLocked, profile))
 	same(t, ann.SetProfile(ctx, me, wkim.ProfileName, wkim.Profile{}).(*wkim.Error).Refusal, "name_locked")
 	same(t, ok(ann.Profiles(ctx, room, me)), []wkim.Profile{{}, profile})
 
@@ -44,13 +44,17 @@ func TestGroupsHaveRolesMutesAndMentions(t *testing.T) {
 	must(t, ann.SetRole(ctx, id, "bob", wkim.RoleAdmin))
 	must(t, bob.Mute(ctx, id, "cat", wkim.MuteAlways))
 	settings := wkim.GroupSettings{WhoAdds: wkim.GroupAll, WhoSends: wkim.GroupAdmins, MaxMembers: 9}
-	must(t, node.Groups("").Configure(ctx, id, settings))
+	must(t, node.BackendGroups().Configure(ctx, id, settings))
 	same(t, ok(bob.Info(ctx, id)), wkim.GroupInfo{Owner: "ann", Admins: []string{"bob"},
 		Muted: map[string]int64{"cat": wkim.MuteAlways}, MemberCount: 4, Settings: settings})
 
 	sent := ok(node.Send(ctx, wkim.Outgoing{From: "ann", To: wkim.Group(id), Flags: wkim.FlagRedDot,
 		Payload: []byte(`{"type":1,"mention":{"uids":["bob"]}}`)}))
 	same(t, ok(node.Inbox("bob").Mentions(ctx, room, wkim.Group(id))), []uint64{0, sent.Seq})
+	is(t, node.Groups("").Disband(ctx, id), wkim.ErrInvalid)
+	is(t, errorOf(node.Groups("").Info(ctx, id)), wkim.ErrInvalid)
+	is(t, node.People("").SetProfile(ctx, wkim.Group(id), wkim.ProfileName, wkim.Profile{}), wkim.ErrInvalid)
+	is(t, errorOf(node.People("").Profiles(ctx, wkim.Group(id))), wkim.ErrInvalid)
 	must(t, ann.Leave(ctx, id))
 	must(t, bob.Disband(ctx, id))
 }

@@ -24,7 +24,8 @@ static char *sql_of(const struct statement *s)
     size_t size;
     FILE *out = allocated(open_memstream(&sql, &size));
 
-    fprintf(out, "WITH c AS (SELECT slot, generation, u.* FROM @%s, unnest(", s->tables == DETAILS ? "detail_cursors" : "cursors");
+    fprintf(out, "WITH c AS (SELECT slot, generation, u.* FROM @%s, unnest(",
+            s->tables == DETAILS ? "detail_cursors" : "cursors");
     for (int i = 0; s->fields[i].name; i++)
         fprintf(out, "%s$%d::%s[]", i ? ", " : "", i + 2, type_name(s->fields[i].type));
     fputs(") WITH ORDINALITY u (", out);
@@ -90,12 +91,14 @@ static const struct statement *statement_for(enum tables tables, const struct va
     const bool without_data = !value_starts(value_member(change, "data"), '{');
 
     for (int i = 0; i < STATEMENT_COUNT; i++)
-        if (STATEMENTS[i].tables == tables && STATEMENTS[i].without_data == without_data && value_equals(kind, STATEMENTS[i].kind))
+        if (STATEMENTS[i].tables == tables && STATEMENTS[i].without_data == without_data &&
+            value_equals(kind, STATEMENTS[i].kind))
             return &STATEMENTS[i];
     return NULL;
 }
 
-bool changes_apply(struct database *db, enum tables tables, const char *slot, const struct value *changes)
+bool changes_apply(struct database *db, enum tables tables, const char *slot,
+                   const struct value *changes)
 {
     for (const struct value *next = value_next(changes, NULL); next;) {
         const struct value *first = next;

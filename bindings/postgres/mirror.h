@@ -45,7 +45,7 @@ const struct value *feed_call(struct feed *feed, const char *path, json_t *body)
 /* database.c: after a failure, `error` has the cause. In SQL, "@name" is a table of the mirror. */
 struct database { /* Starts zeroed. */
     PGconn *conn;
-    char *schema; /* Quoted */
+    char *schema;     /* Quoted */
     bool has_details; /* The tables of details.sql can be used. */
     struct buffer sql;
     enum failure { REJECTED, RETRY, RECONNECT } failure;
@@ -77,11 +77,12 @@ bool schema_create(struct database *db, int slots);
 void schema_update(struct database *db); /* A failure is reported. */
 
 /* changes.c */
-enum tables { BASE, DETAILS }; /* Of schema.sql, and of details.sql */
+enum tables { BASE, DETAILS };           /* Of schema.sql, and of details.sql */
 bool changes_check(struct database *db); /* Whether the statements fit the tables */
 bool changes_begin(struct database *db); /* Starts a transaction for changes_apply. */
 /* Applies a slot's changes in order, inside the caller's transaction. */
-bool changes_apply(struct database *db, enum tables tables, const char *slot, const struct value *changes);
+bool changes_apply(struct database *db, enum tables tables, const char *slot,
+                   const struct value *changes);
 
 /* details.c */
 /* Inside a transaction: if the slot's cursor is `from`, applies the changes and sets it to `to`. */

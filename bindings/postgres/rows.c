@@ -77,7 +77,8 @@ bool rows_encode(struct rows *rows, const struct field *fields, const struct val
     rows->count = count;
     for (size_t i = 0; i < count; i++, value += value->span) {
         const struct value *data = value_member(value, "data");
-        const struct change change = { data, value_member(value, "key"), value, value_member(data, "profile") };
+        const struct change change = { data, value_member(value, "key"), value,
+                                       value_member(data, "profile") };
         const size_t start = rows->cells.size;
         for (const struct field *field = fields; field->name; field++) {
             const size_t cell = rows->cells.size;

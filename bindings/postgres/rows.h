@@ -9,7 +9,8 @@
 enum type { TEXT, ID, BASE64, BOOLEAN, SMALLINT, BIGINT, JSON };
 enum { MAX_FIELDS = 24, LENGTH_SIZE = 4 };
 
-/* A member of a change, of its key, its data or its profile. A list of fields ends with a NULL name. */
+/* A member of a change, of its key, its data or its profile. A list of fields ends with a NULL
+ * name. */
 struct field {
     const char *name;
     enum type type;

@@ -65,19 +65,23 @@ static bool create_cursors(struct database *db, int slots)
 }
 
 /* Writes nothing to the table, but fails without the rights to. */
-#define PROBE(table) \
-    "INSERT INTO " table " (slot) SELECT 0 WHERE false; UPDATE " table " SET slot = slot WHERE false; DELETE FROM " table " WHERE false; "
+#define PROBE(table)                                                                               \
+    "INSERT INTO " table " (slot) SELECT 0 WHERE false; UPDATE " table                             \
+    " SET slot = slot WHERE false; DELETE FROM " table " WHERE false; "
 
 /* A role that an older mirror could work with may be unable to create or use these tables. */
 static bool create_details(struct database *db)
 {
     static const char prepare[] =
         "INSERT INTO detail_cursors (slot) SELECT slot FROM cursors "
-        "EXCEPT SELECT slot FROM detail_cursors; " PROBE("detail_cursors") PROBE("channel_profiles") PROBE("group_settings") PROBE("member_roles");
+        "EXCEPT SELECT slot FROM detail_cursors; " PROBE("detail_cursors") PROBE("channel_profiles")
+            PROBE("group_settings") PROBE("member_roles");
     static atomic_bool reported;
-    PGresult *found = database_query(db, "SAVEPOINT details; SELECT to_regclass('detail_cursors')", 0, NULL);
+    PGresult *found =
+        database_query(db, "SAVEPOINT details; SELECT to_regclass('detail_cursors')", 0, NULL);
 
-    db->has_details = found && (!PQgetisnull(found, 0, 0) || database_run(db, mirror_details, 0, NULL)) &&
+    db->has_details = found &&
+                      (!PQgetisnull(found, 0, 0) || database_run(db, mirror_details, 0, NULL)) &&
                       database_run(db, prepare, 0, NULL);
     PQclear(found);
     if (db->has_details || !db->forbidden)

@@ -54,8 +54,12 @@ static void set_cursor(struct slot *slot, const char *cursor)
 
 static bool load_cursors(struct worker *w)
 {
-    PGresult *rows = database_query(&w->db, w->db.has_details ? "SELECT c.cursor, nullif(d.cursor, c.cursor) FROM @cursors c "
-"LEFT JOIN @detail_cursors d USING (slot) ORDER BY slot" : "SELECT cursor, NULL FROM @cursors ORDER BY slot", 0, NULL);
+    PGresult *rows = database_query(
+        &w->db,
+        w->db.has_details ? "SELECT c.cursor, nullif(d.cursor, c.cursor) FROM @cursors c "
+                            "LEFT JOIN @detail_cursors d USING (slot) ORDER BY slot"
+                          : "SELECT cursor, NULL FROM @cursors ORDER BY slot",
+        0, NULL);
     if (!rows)
         return false;
     if (PQntuples(rows) != w->slot_count) {
@@ -141,7 +145,9 @@ static bool commit_page(struct worker *w, struct slot *slot, const struct value 
     const bool copying = ours && (*PQgetvalue(row, 0, 0) == 't' || slot->expired || !*slot->cursor);
     PQclear(row);
 
-    if (ours && changes_apply(db, BASE, slot->number, changes) && (!db->has_details || details_apply(db, slot->number, slot->cursor, cursor, changes)) && database_run(db, "COMMIT", 0, NULL)) {
+    if (ours && changes_apply(db, BASE, slot->number, changes) &&
+        (!db->has_details || details_apply(db, slot->number, slot->cursor, cursor, changes)) &&
+        database_run(db, "COMMIT", 0, NULL)) {
         set_cursor(slot, cursor);
         if (copying)
             report_progress(db, !value_flag(page, "copying"));
@@ -156,16 +162,20 @@ static bool commit_details(struct worker *w, struct slot *slot, const struct val
 {
     const struct value *changes = NULL;
     struct database *db = &w->db;
-    char *cursor = details_read(&w->detail_feed, (int)(slot - w->slots), slot->behind, applied, &changes);
+    char *cursor =
+        details_read(&w->detail_feed, (int)(slot - w->slots), slot->behind, applied, &changes);
 
     if (!cursor) {
         slot->retry_at = now() + RETRY_S;
         return false;
     }
     db->failure = REJECTED;
-    const bool ok = changes_begin(db) &&
-        database_run(db, "UPDATE @cursors SET error = NULL WHERE slot = $1 AND error IS NOT NULL", 1, (const char *[]){ slot->number }) &&
-        details_apply(db, slot->number, slot->behind, cursor, changes) && database_run(db, "COMMIT", 0, NULL);
+    const bool ok =
+        changes_begin(db) &&
+        database_run(db, "UPDATE @cursors SET error = NULL WHERE slot = $1 AND error IS NOT NULL",
+                     1, (const char *[]){ slot->number }) &&
+        details_apply(db, slot->number, slot->behind, cursor, changes) &&
+        database_run(db, "COMMIT", 0, NULL);
     if (!ok)
         roll_back(w, slot, false);
     free(cursor);
@@ -215,11 +225,13 @@ static void take_page(struct worker *w, struct slot *slot, const struct value *p
     } else if (slot->expired && note_source(slot, page)) {
         /* Any server accepts an empty cursor, so this one has to judge the stored one first. */
         slot->expired = false;
-    } else if ((!strcmp(cursor, slot->cursor) || commit_page(w, slot, page, cursor)) && (!slot->behind || commit_details(w, slot, page))) {
+    } else if ((!strcmp(cursor, slot->cursor) || commit_page(w, slot, page, cursor)) &&
+               (!slot->behind || commit_details(w, slot, page))) {
         if (slot->rejected || slot->unavailable)
             report("slot %s continues", slot->number);
         slot->rejected = false;
-        slot->caught_up = !slot->behind && !value_flag(page, "more") && !value_flag(page, "copying");
+        slot->caught_up =
+            !slot->behind && !value_flag(page, "more") && !value_flag(page, "copying");
     }
     slot->unavailable = error != NULL;
     free(error);
@@ -259,8 +271,8 @@ static void read_feed(struct worker *w)
         if (finished(w, slot) || slot->retry_at > now())
             continue;
         more |= slot->behind != NULL;
-            json_array_append_new(cursors, json_pack("{si ss}", "slot", i, "cursor",
-                                                     slot->expired ? "" : slot->cursor));
+        json_array_append_new(
+            cursors, json_pack("{si ss}", "slot", i, "cursor", slot->expired ? "" : slot->cursor));
     }
     const struct value *answer = !json_array_size(cursors)
                                      ? NULL

@@ -528,7 +528,7 @@ class MirrorTest(srv.Running, unittest.TestCase):
         server = self.serve(OPTIONS)
         chat, versions = Chat(server), "SELECT xmin::text FROM wkim.messages UNION SELECT xmin::text FROM wkim.members ORDER BY 1"
         chat.post("/channel/subscriber_add", GROUPS[0], subscribers=[f"a{n}" for n in range(2500)])  # several pages
-        chat.post("/group/member", GROUPS[0], login_uid="", member="ben", role="owner")
+        server.post("/group/member", {"channel_id": GROUPS[0], "member": "ben", "role": "owner"})
         for name, copy_again in ("Ann", False), ("Anna", False), ("", True):
             chat.send(GROUPS[0], b"text")
             server.post("/profile/set", {"uid": "ann", "name": name})

@@ -375,6 +375,8 @@ static void own_edits()
     const int64_t id = node.send({.from = "ann", .to = person("bob"), .payload = "helo"}).get().id;
     Updates updates(node, person("bob"), "ann");
     CHECK(updates.edit({.id = id, .payload = "hello", .enforce = true}).result() && offers == 0);
+    CHECK(People(node, "ann").set_profile(person("ann"), {.name = "Ann"}).result() && offers == 0);
+    CHECK(Groups(node, "ann").create("Team", {"bob"}).result() && offers == 0);
     std::optional<int> code;
     updates.edit({.id = id, .payload = "spam", .version = 1, .enforce = true})
         .then([&](const Result<Edited> &r) { code = r ? 0 : r.error().code; });
@@ -417,6 +419,7 @@ static void people_and_groups()
     CHECK(info.muted.at("cat") == WKIM_MUTE_ALWAYS && info.settings.who_sends == WKIM_GROUP_ADMINS);
     say(node, "ann", group(team.id), R"({"type":1,"mention":{"all":1}})");
     CHECK(Inbox(node, "bob").mentions({group(team.id)}).get().at(0).seq == 1);
+    CHECK(Groups(node, "").disband(team.id).result().error().code == WKIM_EINVAL);
     owner.leave(team.id).get();
     bob.disband(team.id).get();
     close(client);

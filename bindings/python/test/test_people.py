@@ -55,6 +55,7 @@ class Embedded(Served):
         groups = node.groups
         [team] = {groups.create("Team", ["bob", "cat", "dan"], login_uid="ann", request_id="r").channel_id for _ in "12"}
         self.assertEqual(self.refusal(groups.mute, team, "cat", login_uid="bob"), "forbidden")
+        self.assertRaisesRegex(wkim.Error, "login_uid", groups.disband, team, login_uid="")
         groups.set_role(team, "bob", wkim.Role.ADMIN, login_uid="ann")
         groups.mute(team, "cat", login_uid="bob")
         groups.remove(team, ["dan"], ban=True, login_uid="bob")

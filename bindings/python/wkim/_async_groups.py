@@ -9,7 +9,7 @@ from ._abi import MUTE_ALWAYS, Err, GroupAction, GroupWho, Role
 from ._aio import Caller
 from ._calls import _slices
 from ._library import LIB, Error, put, struct
-from ._social import GroupInfo, NewGroup, read_changed, read_group
+from ._social import GroupInfo, NewGroup, actor, read_changed, read_group
 
 
 class Groups:
@@ -19,48 +19,50 @@ class Groups:
     def __init__(self, node: Caller) -> None:
         self._node = node
 
-    async def _change(self, action: GroupAction, login_uid: str, channel_id: str, uids: Sequence[str] = (),
+    async def _change(self, action: GroupAction, login_uid: Optional[str], channel_id: str, uids: Sequence[str] = (),
                       **members: Any) -> NewGroup:
-        request = struct(_abi.GroupRequestC, action=action, login_uid=put(login_uid), channel_id=put(channel_id),
+        request = struct(_abi.GroupRequestC, action=action, login_uid=actor(login_uid), channel_id=put(channel_id),
                          uids=_slices(uids), n_uids=len(uids), **members)
         return await self._node._call(read_changed, LIB.wkim_group_change, ctypes.byref(request))
 
-    async def create(self, name: str, uids: Sequence[str] = (), *, login_uid: str = "",
+    async def create(self, name: str, uids: Sequence[str] = (), *, login_uid: Optional[str] = None,
                      request_id: str = "") -> NewGroup:
         """login_uid becomes the owner.  A repeat with the same request_id returns the same group."""
         return await self._change(GroupAction.CREATE, login_uid, "", uids, name=put(name), request_id=put(request_id))
 
-    async def add(self, channel_id: str, uids: Sequence[str], *, login_uid: str = "") -> list[str]:
+    async def add(self, channel_id: str, uids: Sequence[str], *, login_uid: Optional[str] = None) -> list[str]:
         """Returns who was skipped: they are banned, or login_uid may not write to them."""
         result = await self._change(GroupAction.ADD, login_uid, channel_id, uids)
         return result.skipped
 
-    async def remove(self, channel_id: str, uids: Sequence[str], *, ban: bool = False, login_uid: str = "") -> None:
+    async def remove(self, channel_id: str, uids: Sequence[str], *, ban: bool = False,
+                     login_uid: Optional[str] = None) -> None:
         await self._change(GroupAction.REMOVE, login_uid, channel_id, uids, ban=int(ban))
 
     async def leave(self, channel_id: str, *, login_uid: str) -> None:
         await self._change(GroupAction.LEAVE, login_uid, channel_id)
 
-    async def set_role(self, channel_id: str, member: str, role: Role, *, login_uid: str = "") -> None:
+    async def set_role(self, channel_id: str, member: str, role: Role, *, login_uid: Optional[str] = None) -> None:
         """A new owner makes the previous one an admin."""
         await self._change(GroupAction.ROLE, login_uid, channel_id, member=put(member), role=role)
 
-    async def mute(self, channel_id: str, member: str, until: int = MUTE_ALWAYS, *, login_uid: str = "") -> None:
+    async def mute(self, channel_id: str, member: str, until: int = MUTE_ALWAYS, *,
+                   login_uid: Optional[str] = None) -> None:
         """until is a Unix time in seconds; 0 unmutes."""
         await self._change(GroupAction.MUTE, login_uid, channel_id, member=put(member), mute_until=until)
 
     async def configure(self, channel_id: str, *, who_adds: Optional[GroupWho] = None,
                         who_sends: Optional[GroupWho] = None, max_members: Optional[int] = None,
-                        login_uid: str = "") -> None:
+                        login_uid: Optional[str] = None) -> None:
         """Changes the given settings.  Only the back-end may set max_members."""
         if max_members == 0:
             raise Error(Err.EINVAL, "max_members must be at least 1")
         await self._change(GroupAction.SETTINGS, login_uid, channel_id, who_adds=who_adds or 0,
                            who_sends=who_sends or 0, max_members=max_members or 0)
 
-    async def disband(self, channel_id: str, *, login_uid: str = "") -> None:
+    async def disband(self, channel_id: str, *, login_uid: Optional[str] = None) -> None:
         await self._change(GroupAction.DISBAND, login_uid, channel_id)
 
-    async def info(self, channel_id: str, *, login_uid: str = "") -> GroupInfo:
+    async def info(self, channel_id: str, *, login_uid: Optional[str] = None) -> GroupInfo:
         """Node.members lists all members."""
-        return await self._node._call(read_group, LIB.wkim_group_get, put(login_uid), put(channel_id))
+        return await self._node._call(read_group, LIB.wkim_group_get, actor(login_uid), put(channel_id))

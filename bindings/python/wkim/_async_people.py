@@ -9,7 +9,7 @@ from ._abi import ChannelType, File, ProfileField, Slice
 from ._aio import Caller
 from ._calls import _each, _json, _kind, _nothing, _slices
 from ._library import LIB, put, struct
-from ._social import Profile, Report, read_profile, read_report
+from ._social import Profile, Report, actor, read_profile, read_report
 
 _files = _each(LIB.wkim_reply_file, _abi.read_file)
 
@@ -30,26 +30,26 @@ class People:
     async def set_profile(self, of: str, *, name: Optional[str] = None, avatar: Optional[str] = None,
                           extra: Optional[str] = None, name_locked: Optional[bool] = None,
                           known_only: Optional[bool] = None, channel_type: int = ChannelType.PERSON,
-                          login_uid: str = "") -> None:
+                          login_uid: Optional[str] = None) -> None:
         """Changes the given fields of a user, or with channel_type of a channel.  known_only refuses strangers."""
         fields: dict[str, Union[str, bool, None]] = {
             "name": name, "avatar": avatar, "extra": extra, "name_locked": name_locked, "known_only": known_only}
         given = {key: put(value) if isinstance(value, str) else value for key, value in fields.items()
                  if value is not None}
-        await self._node._call(_nothing, LIB.wkim_profile_set, put(login_uid),
+        await self._node._call(_nothing, LIB.wkim_profile_set, actor(login_uid),
                                ctypes.byref(_profile(put(of), channel_type, **given)),
                                sum(ProfileField[key.upper()] for key in given))
 
     async def profiles(self, ids: Sequence[str], *, channel_type: int = ChannelType.PERSON,
-                       login_uid: str = "") -> list[Profile]:
+                       login_uid: Optional[str] = None) -> list[Profile]:
         """One for each uid or channel id, in this order."""
         rows = [_profile(of, channel_type) for of in _slices(ids, "ids").kept]
         return await self._node._call(_each(LIB.wkim_reply_profile, read_profile), LIB.wkim_profiles_get,
-                                      put(login_uid), (_abi.ProfileC * len(rows))(*rows), len(rows))
+                                      actor(login_uid), (_abi.ProfileC * len(rows))(*rows), len(rows))
 
     async def avatar_upload(self, size: int, content_type: str, *, login_uid: str) -> File:
         """As Node.file_upload, for a picture that every user may see."""
-        files = await self._node._call(_files, LIB.wkim_avatar_upload, put(login_uid), size, put(content_type))
+        files = await self._node._call(_files, LIB.wkim_avatar_upload, actor(login_uid), size, put(content_type))
         return files[0]
 
     async def avatar_links(self, file_ids: Sequence[str]) -> list[File]:
@@ -57,19 +57,19 @@ class People:
 
     async def block(self, uids: Sequence[str], *, login_uid: str) -> None:
         """Node.members(login_uid, of=List.DENY, channel_type=ChannelType.PERSON) lists who is blocked."""
-        await self._node._call(_nothing, LIB.wkim_user_block, put(login_uid), _slices(uids), len(uids), 1)
+        await self._node._call(_nothing, LIB.wkim_user_block, actor(login_uid), _slices(uids), len(uids), 1)
 
     async def unblock(self, uids: Sequence[str], *, login_uid: str) -> None:
-        await self._node._call(_nothing, LIB.wkim_user_block, put(login_uid), _slices(uids), len(uids), 0)
+        await self._node._call(_nothing, LIB.wkim_user_block, actor(login_uid), _slices(uids), len(uids), 0)
 
     async def online(self, uids: Sequence[str], *, login_uid: str) -> list[str]:
         """Those who are online, have written to login_uid and have not blocked login_uid."""
-        return await self._node._call(_each(LIB.wkim_reply_name, _abi._text), LIB.wkim_user_presence, put(login_uid),
+        return await self._node._call(_each(LIB.wkim_reply_name, _abi._text), LIB.wkim_user_presence, actor(login_uid),
                                       _slices(uids), len(uids))
 
     async def report(self, channel_id: str, message_id: int, reason: str = "", *, login_uid: str,
                      channel_type: int = ChannelType.PERSON) -> None:
-        await self._node._call(_nothing, LIB.wkim_message_report, put(login_uid), put(channel_id), _kind(channel_type),
+        await self._node._call(_nothing, LIB.wkim_message_report, actor(login_uid), put(channel_id), _kind(channel_type),
                                message_id, put(reason))
 
     async def reports(self, *, page_size: int = 100) -> AsyncIterator[Report]:

@@ -1,16 +1,16 @@
-"""Results of the calls for people and groups."""
+"""Arguments and results of the calls for people and groups."""
 from __future__ import annotations
 
 import base64
 import ctypes
-from typing import Any
+from typing import Any, Optional
 
 from . import _abi
 from ._abi import GroupWho, Role
 from ._calls import _each
 from ._compat import growing
 from ._extras import Content
-from ._library import LIB
+from ._library import LIB, Error, put
 from ._results import from_json
 
 
@@ -56,6 +56,13 @@ class GroupInfo:
     who_adds: GroupWho
     who_sends: GroupWho
     max_members: int  # 0: no limit
+
+
+def actor(login_uid: Optional[str]) -> _abi.Slice:
+    """C takes an empty uid for the back-end, whose rights a missing sign-in must not give."""
+    if login_uid == "":
+        raise Error(_abi.Err.EINVAL, "login_uid must name the acting user; the back-end leaves it out")
+    return put(login_uid or "")
 
 
 def read_profile(address: int) -> Profile:

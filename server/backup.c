@@ -24,6 +24,7 @@
 struct watch {
     const wkim_config *cfg;
     long long stream; /* 0: the server writes a file */
+    bool dedup;       /* a read may then have to wait for a pass over all data */
     sigset_t signals;
 };
 
@@ -125,7 +126,7 @@ static int backup_write(const wkim_config *cfg, const struct wk_asked *chunk)
 
 static int backup_to_output(const struct watch *w, json_t **answer)
 {
-    struct wk_asked chunk = {.seconds = READ_S};
+    struct wk_asked chunk = {.seconds = w->dedup ? 0 : READ_S};
     unsigned long long offset = 0;
     char body[96];
     int rc;
@@ -186,7 +187,7 @@ static int backup_open_stream(struct watch *w)
         fprintf(stderr, "backup: redirect standard output to a file or a pipe\n");
         return 1;
     }
-    const int rc = wk_ask(w->cfg, STREAM, "{}", &answer);
+    const int rc = wk_ask(w->cfg, w->dedup ? STREAM "?dedup=1" : STREAM, "{}", &answer);
 
     w->stream = backup_number(answer, "stream_id");
     json_decref(answer);
@@ -195,7 +196,7 @@ static int backup_open_stream(struct watch *w)
 
 int wk_backup_command(const wkim_config *cfg, const struct wk_options *o)
 {
-    struct watch w = {.cfg = cfg};
+    struct watch w = {.cfg = cfg, .dedup = o->dedup};
     json_t *answer = NULL;
     int rc = strcmp(o->word, "-") == 0 ? backup_open_stream(&w) : 0;
 

@@ -26,6 +26,7 @@ enum option_id {
     O_LOSSY,
     O_MERGE,
     O_PARTIAL,
+    O_DEDUP,
     O_IGNORE,
     O_DAEMON,
     O_NO_STDOUT,
@@ -70,6 +71,7 @@ static const struct {
      "           import: skip missing data; repair-data: allow a cluster member"},
     {"partial", 0, 0, O_PARTIAL,
      "           backup: below feature level 3, accept this node's slots alone"},
+    {"dedup", 0, 0, O_DEDUP, "           backup -: an order in which restic stores only what is new"},
     {"help", 'h', 0, O_HELP, "           this text"},
     {"version", 0, 0, O_VERSION, "           print the version"},
 };
@@ -248,6 +250,9 @@ static int options_take_switch(struct wk_options *o, enum option_id id, const ch
     case O_PARTIAL:
         o->partial = on;
         return 0;
+    case O_DEDUP:
+        o->dedup = on;
+        return 0;
     case O_STRICT:
         o->strict = on;
         return 0;
@@ -345,6 +350,7 @@ static int options_check_command(const struct wk_options *o)
                {"--lossy", o->lossy, imports || o->command == WK_COMMAND_REPAIR_DATA},
                {"--daemon", o->daemon, o->command != WK_COMMAND_INIT},
                {"--partial", o->partial, o->command == WK_COMMAND_BACKUP && *o->word != '-'},
+               {"--dedup", o->dedup, o->command == WK_COMMAND_BACKUP && *o->word == '-'},
                {"--merge", o->merge, imports},
                {"--out", o->out != NULL, exports || o->command == WK_COMMAND_INIT},
                {"--since", o->since != NULL, exports}};

@@ -52,7 +52,7 @@ struct wk_options {
     size_t n_nodes;
     const char *out, *since;                      /* export; NULL: not given */
     int dry_run, follow, lossy, merge;            /* import */
-    int partial;                                  /* backup */
+    int partial, dedup;                           /* backup */
     int online;                                   /* restore */
     const char *skip_seq;                         /* restore: digits; NULL: not given */
     int ignore_missing, daemon, no_stdout, strict, verbose;

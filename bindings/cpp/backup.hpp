@@ -28,6 +28,8 @@ public:
     }
 
     Result<> open() { return caller_.now(wkim_backup_stream_open, 0U, &id_); }
+    // Unchanged history gives unchanged bytes, for tools such as restic.
+    Result<> open_dedup() { return caller_.now(wkim_backup_stream_open_dedup, 0U, &id_); }
     // offset: the number of bytes read so far.
     Call<BackupChunk> read(uint64_t offset)
     {

@@ -11,8 +11,17 @@ import (
 
 // BackupTo writes a backup of the whole cluster to w. Restore takes a file with these bytes.
 func (n *Node) BackupTo(ctx context.Context, w io.Writer) (Backup, error) {
+	return n.backupTo(ctx, w, func(id *C.uint64_t) C.int { return C.wkim_backup_stream_open(n.c, 0, id) })
+}
+
+// BackupDedupTo is BackupTo in an order in which unchanged history gives unchanged bytes, for tools such as restic.
+func (n *Node) BackupDedupTo(ctx context.Context, w io.Writer) (Backup, error) {
+	return n.backupTo(ctx, w, func(id *C.uint64_t) C.int { return C.wkim_backup_stream_open_dedup(n.c, 0, id) })
+}
+
+func (n *Node) backupTo(ctx context.Context, w io.Writer, open func(*C.uint64_t) C.int) (Backup, error) {
 	var id C.uint64_t
-	if err := n.immediate(ctx, func() C.int { return C.wkim_backup_stream_open(n.c, 0, &id) }); err != nil {
+	if err := n.immediate(ctx, func() C.int { return open(&id) }); err != nil {
 		return Backup{}, err
 	}
 	defer func() { // Cancels the stream unless it has ended.

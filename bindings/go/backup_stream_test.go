@@ -17,6 +17,7 @@ func TestAStreamedBackupCountsOnlyIfItWasWritten(t *testing.T) {
 	checked, err := wkim.CheckBackup(ctx, file.Name())
 	same(t, []any{checked, err}, []any{made, nil})
 	is(t, errorOf(node.BackupTo(ctx, file)), os.ErrClosed)
+	is(t, errorOf(node.BackupDedupTo(ctx, file)), os.ErrClosed)
 	status, err := node.BackupStatus(ctx)
 	same(t, []any{status.LastGood, status.Failures, status.Running, err}, []any{made.Time, uint64(1), false, nil})
 }

@@ -93,7 +93,7 @@ func TestRemoteNodeBehavesAsEmbeddedOrTheMethodIsListed(t *testing.T) {
 			t.Errorf("%s: %q, not %q", name, got, want)
 		}
 	}
-	same(t, refused, strings.Fields(`Attach Backup BackupStatus BackupTo CancelDrain Changes CloseListeners Configure
+	same(t, refused, strings.Fields(`Attach Backup BackupDedupTo BackupStatus BackupTo CancelDrain Changes CloseListeners Configure
 		DiscardNode DiscoveryProviders DrainNode Events Listen Messages MoveReplica RefreshDiscovery ReloadCertificates
 		RemoveNode Serve SetLogLevel SetReplicas SetSlotLeader SlotHealth UpgradeCluster`))
 	same(t, []any{remote.Ready(), len(ok(remote.Cluster(ctx)).Slots), ok(remote.Stats(ctx)).NodeID},

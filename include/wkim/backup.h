@@ -40,6 +40,9 @@ WKIM_API int wkim_node_backup(wkim_node *n, const char *dir, wkim_queue *q, uint
  * It fails when no call names it for lease_ms (0: never).  Later calls return the errors above, or
  * WKIM_EUNSUPPORTED if it would be incomplete.  A stream that has failed needs no close. */
 WKIM_API int wkim_backup_stream_open(wkim_node *n, uint32_t lease_ms, uint64_t *id);
+/* The same, in an order in which unchanged history gives unchanged bytes, for tools such as restic.
+ * It takes longer, above all the first read.  WKIM_EUNSUPPORTED below feature level 4. */
+WKIM_API int wkim_backup_stream_open_dedup(wkim_node *n, uint32_t lease_ms, uint64_t *id);
 /* Asks for the next bytes, usually 1 to 2 MiB.  offset: how many were read so far. */
 WKIM_API int wkim_backup_stream_read(wkim_node *n, uint64_t id, uint64_t offset, wkim_queue *q,
                                      uint64_t tag);

@@ -19,6 +19,8 @@ struct wk_backup_head {
     uint32_t replicas; /* the replica count; 0: not recorded */
     uint32_t level;                                   /* feature level of the store */
     struct wk_row_applied applied[WK_SLOT_COUNT_MAX]; /* index 0: the slot is left out */
+    bool dedup;         /* the rows are ordered by age (dedup.h), and no slot is left out */
+    uint64_t row_bytes; /* with dedup: of all frames, for progress */
 };
 uint32_t wk_backup_head_slots(const struct wk_backup_head *h); /* those that are not left out */
 
@@ -26,9 +28,14 @@ struct wk_backup_progress {
     _Atomic uint64_t bytes;
     _Atomic uint32_t slots;
 };
+struct wk_backup_window {
+    uint64_t first, last; /* times of rows, both included */
+};
 struct wk_backup_source {
     const struct wk_backup_head *head;
-    int (*read)(void *user, uint32_t slot, struct wk_part *p, wkim_error *err); /* wk_part_read */
+    /* As wk_dedup_read. */
+    int (*read)(void *user, uint32_t slot, const struct wk_backup_window *window, struct wk_part *p,
+                wkim_error *err);
     void *user;
     struct wk_backup_progress *progress;
 };

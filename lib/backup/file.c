@@ -12,6 +12,7 @@
 #include "base/hash.h"
 
 #define MAGIC WK_LIT("wkim backup 1")
+#define MAGIC_DEDUP WK_LIT("wkim backup 2")
 /* A part ends with the row that fills it, and a row came through the log. */
 #define FRAME_BYTES_MAX (2 * (size_t)WK_PART_BYTES + WK_WAL_RECORD_BYTES_MAX)
 /* A backup gives up before the node would refuse writes. */
@@ -57,7 +58,7 @@ int wk_backup_folder_make(const char *dir, wkim_error *err)
 static int file_adopt(struct wk_backup_file *f, int fd, const char *mode, wkim_error *err)
 {
     f->crc = 0;
-    f->bytes = 0;
+    f->bytes = f->row_bytes = f->slots_read = 0;
     f->stream = fd < 0 ? NULL : fdopen(fd, mode);
     const int rc = f->stream ? WKIM_OK : wk_backup_errno(err, f->path);
 
@@ -83,6 +84,31 @@ void wk_backup_file_close(struct wk_backup_file *f)
     f->stream = NULL;
     wk_buf_fini(&f->frame);
     wk_buf_fini(&f->packed);
+}
+
+/* Continues the file's checksum with the n packed bytes, and returns that of their frame.  With
+ * dedup, rows have one of their own, and only the end (one packed byte) vouches for their order. */
+static uint32_t file_checksum(struct wk_backup_file *f, size_t n)
+{
+    f->crc = wk_crc32c(f->crc, f->packed.p, n);
+    return f->head.dedup && n > 1 ? wk_crc32c(0, f->packed.p, n) : f->crc;
+}
+
+static void file_note_progress(struct wk_backup_file *f)
+{
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&f->frame));
+    const uint32_t slot = wk_cursor_u32(&c);
+
+    (void)wk_cursor_u8(&c);
+    if (f->bytes == 0) /* the head */
+        return;
+    f->row_bytes += wk_cursor_left(&c);
+    if (f->frame.n == 0)
+        f->slots_read = wk_backup_head_slots(&f->head);
+    else if (!f->head.dedup)
+        f->slots_read = slot;
+    else if (f->row_bytes < f->head.row_bytes)
+        f->slots_read = (uint32_t)(f->row_bytes * f->head.slot_count / f->head.row_bytes);
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
@@ -166,9 +192,9 @@ int wk_backup_file_write(struct wk_backup_file *f, wkim_error *err)
     if (f->frame.oom || wk_buf_reserve(&f->packed, n) != WKIM_OK ||
         snappy_compress((const char *)f->frame.p, f->frame.n, (char *)f->packed.p, &n) != SNAPPY_OK)
         return WKIM_ENOMEM;
+    file_note_progress(f);
     wk_buf_clear(&f->frame);
-    f->crc = wk_crc32c(f->crc, f->packed.p, n);
-    const uint32_t front[2] = { htobe32((uint32_t)n), htobe32(f->crc) };
+    const uint32_t front[2] = { htobe32((uint32_t)n), htobe32(file_checksum(f, n)) };
     f->bytes += sizeof(front) + n;
     const int rc = file_put(f, front, sizeof(front), err);
     return rc == WKIM_OK ? file_put(f, f->packed.p, n, err) : rc;
@@ -178,7 +204,7 @@ int wk_backup_file_write_head(struct wk_backup_file *f, wkim_error *err)
 {
     const struct wk_backup_head *h = &f->head;
 
-    wk_buf_str(&f->frame, MAGIC);
+    wk_buf_str(&f->frame, h->dedup ? MAGIC_DEDUP : MAGIC);
     wk_buf_u32(&f->frame, WK_STORE_FORMAT_OF(h->level));
     wk_buf_bytes(&f->frame, h->cluster, sizeof(h->cluster));
     wk_buf_u64(&f->frame, h->unix_ms);
@@ -188,6 +214,8 @@ int wk_backup_file_write_head(struct wk_backup_file *f, wkim_error *err)
         wk_buf_u64(&f->frame, h->applied[i].term);
         wk_buf_u64(&f->frame, h->applied[i].mark);
     }
+    if (h->dedup)
+        wk_buf_u64(&f->frame, h->row_bytes);
     if (h->level >= WK_LEVEL_3 && h->replicas) /* older releases refuse a longer head */
         wk_buf_u8(&f->frame, (uint8_t)h->replicas);
     return wk_backup_file_write(f, err);
@@ -216,7 +244,7 @@ int wk_backup_file_read(struct wk_backup_file *f, wkim_error *err)
     if (wk_buf_reserve(&f->packed, n) != WKIM_OK)
         return WKIM_ENOMEM;
     char *packed = (char *)f->packed.p;
-    if (fread(packed, n, 1, f->stream) != 1 || wk_crc32c(f->crc, packed, n) != be32toh(front[1]) ||
+    if (fread(packed, n, 1, f->stream) != 1 || file_checksum(f, n) != be32toh(front[1]) ||
         snappy_uncompressed_length(packed, n, &plain) != SNAPPY_OK || plain > FRAME_BYTES_MAX)
         return wk_backup_file_damaged(f, err);
     wk_buf_clear(&f->frame);
@@ -225,7 +253,7 @@ int wk_backup_file_read(struct wk_backup_file *f, wkim_error *err)
     if (snappy_uncompress(packed, n, (char *)f->frame.p, &plain) != SNAPPY_OK)
         return wk_backup_file_damaged(f, err);
     f->frame.n = plain;
-    f->crc = be32toh(front[1]);
+    file_note_progress(f);
     f->bytes += sizeof(front) + n;
     return WKIM_OK;
 }
@@ -254,7 +282,8 @@ static int file_read_head(struct wk_backup_file *f, wkim_error *err)
     struct wk_cursor c = wk_cursor(wk_buf_slice(&f->frame));
     const wkim_slice magic = wk_cursor_str(&c);
     h->level = wk_store_level_of(wk_cursor_u32(&c));
-    if (!wk_slice_eq(magic, MAGIC) || h->level > WK_LEVEL_NEWEST)
+    h->dedup = wk_slice_eq(magic, MAGIC_DEDUP);
+    if ((!h->dedup && !wk_slice_eq(magic, MAGIC)) || h->level > WK_LEVEL_NEWEST)
         return wk_fail(err, WKIM_EVERSION, "a newer version wrote the backup %s", f->path);
     for (size_t i = 0; i < sizeof(h->cluster); i++)
         h->cluster[i] = wk_cursor_u8(&c);
@@ -267,6 +296,7 @@ static int file_read_head(struct wk_backup_file *f, wkim_error *err)
         h->applied[i].term = wk_cursor_u64(&c);
         h->applied[i].mark = wk_cursor_u64(&c);
     }
+    h->row_bytes = h->dedup ? wk_cursor_u64(&c) : 0;
     h->replicas = h->level >= WK_LEVEL_3 && wk_cursor_left(&c) ? wk_cursor_u8(&c) : 0;
     return c.bad || wk_cursor_left(&c) ? wk_backup_file_damaged(f, err) : WKIM_OK;
 }

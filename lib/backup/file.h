@@ -17,6 +17,8 @@ struct wk_backup_file {
     char path[PATH_MAX];
     uint32_t crc;   /* of the frames so far */
     uint64_t bytes; /* likewise */
+    uint64_t row_bytes;  /* likewise */
+    uint32_t slots_read; /* progress, also of a writer; with head.dedup a share of the bytes */
     struct wk_buf frame, packed;
     struct wk_backup_head head;
 };

@@ -135,8 +135,8 @@ static int restore_rows(struct restore *r)
 
     if (c.bad || slot >= r->file.head.slot_count)
         return wk_backup_file_damaged(&r->file, r->err);
-    const wkim_backup so_far = { sizeof(so_far), r->newest.unix_ms, r->bytes + r->file.bytes, slot,
-                                 r->newest.slot_count };
+    const wkim_backup so_far = { sizeof(so_far), r->newest.unix_ms, r->bytes + r->file.bytes,
+                                 r->file.slots_read, r->newest.slot_count };
     if (r->progress)
         r->progress(r->user, &so_far, restore_writes(r));
     const wkim_slice rows = wk_cursor_rest(&c);

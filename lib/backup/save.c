@@ -1,6 +1,7 @@
-/* The slots of a source, one after another, into a file or a stream. */
+/* The rows of a source, by slot or by age, into a file or a stream. */
 #include "backup/file.h"
 #include <unistd.h>
+#include "backup/dedup.h"
 #include "base/folder.h"
 #include "base/mem.h"
 
@@ -23,23 +24,22 @@ static int save_sync(struct save *s, wkim_error *err)
                : wk_backup_errno(err, s->file.path);
 }
 
-static int save_part(struct save *s, uint32_t slot, struct wk_part *p, wkim_error *err)
+static int save_rows(void *user, uint32_t slot, const struct wk_part *p, wkim_error *err)
 {
-    int rc = s->from->read(s->from->user, slot, p, err);
+    struct save *s = user;
 
-    if (rc != WKIM_OK || p->rows.n == 0)
-        return rc;
     wk_buf_u32(&s->file.frame, slot);
     wk_buf_u8(&s->file.frame, p->column);
     wk_buf_bytes(&s->file.frame, p->rows.p, p->rows.n);
-    rc = wk_backup_file_write(&s->file, err);
+    const int rc = wk_backup_file_write(&s->file, err);
     s->from->progress->bytes = s->file.bytes;
+    if (s->file.head.dedup)
+        s->from->progress->slots = s->file.slots_read;
     return rc == WKIM_OK && s->file.bytes - s->synced >= SYNC_BYTES ? save_sync(s, err) : rc;
 }
 
-static int save_frames(struct save *s, wkim_error *err)
+static int save_by_slot(struct save *s, wkim_error *err)
 {
-    s->file.head = *s->from->head;
     int rc = wk_backup_file_write_head(&s->file, err);
 
     for (uint32_t i = 0; rc == WKIM_OK && i < s->file.head.slot_count; i++) {
@@ -47,12 +47,37 @@ static int save_frames(struct save *s, wkim_error *err)
 
         if (s->file.head.applied[i].index == 0)
             continue;
-        do
-            rc = save_part(s, i, &p, err);
-        while (rc == WKIM_OK && wk_part_next(&p));
+        do {
+            rc = s->from->read(s->from->user, i, NULL, &p, err);
+            if (rc == WKIM_OK && p.rows.n)
+                rc = save_rows(s, i, &p, err);
+        } while (rc == WKIM_OK && wk_part_next(&p));
         wk_part_fini(&p);
         s->from->progress->slots += rc == WKIM_OK;
     }
+    return rc;
+}
+
+static int save_by_age(struct save *s, wkim_error *err)
+{
+    struct wk_dedup *d;
+    int rc = wk_dedup_survey(&d, s->from, &s->file.head.row_bytes, err);
+
+    if (rc == WKIM_OK)
+        rc = wk_backup_file_write_head(&s->file, err);
+    if (rc == WKIM_OK)
+        rc = wk_dedup_write(d, save_rows, s, err);
+    if (rc == WKIM_OK)
+        s->from->progress->slots = s->file.head.slot_count;
+    wk_dedup_free(d);
+    return rc;
+}
+
+static int save_frames(struct save *s, wkim_error *err)
+{
+    s->file.head = *s->from->head;
+    int rc = s->file.head.dedup ? save_by_age(s, err) : save_by_slot(s, err);
+
     if (rc == WKIM_OK)
         rc = wk_backup_file_write(&s->file, err); /* the end */
     s->from->progress->bytes = s->file.bytes;

@@ -5,6 +5,7 @@
 #include "base/thread.h"
 #include "node/backup_gather.h"
 #include "node/backup_source.h"
+#include "node/level.h"
 
 #define CHUNK_BYTES (1u << 20)
 #define WAIT_MS 200
@@ -95,9 +96,10 @@ static int backup_emit(void *user, wkim_slice bytes)
     return j->chunk.oom ? WKIM_ENOMEM : j->chunk.n < CHUNK_BYTES ? WKIM_OK : backup_hand_over(j);
 }
 
-static int backup_read(void *user, uint32_t slot, struct wk_part *p, wkim_error *err)
+static int backup_read(void *user, uint32_t slot, const struct wk_backup_window *window,
+                       struct wk_part *p, wkim_error *err)
 {
-    return wk_gather_read(&((struct job *)user)->gather, slot, p, err);
+    return wk_gather_read(&((struct job *)user)->gather, slot, window, p, err);
 }
 
 static int backup_make(struct job *j)
@@ -186,7 +188,8 @@ static void backup_join(struct job *j)
     wk_free(j);
 }
 
-static int backup_start(struct wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag)
+static int backup_start(struct wkim_node *n, const char *dir, bool dedup, wkim_queue *q,
+                        uint64_t tag)
 {
     struct wk_backups *all = n->backup;
     uint64_t id;
@@ -201,6 +204,7 @@ static int backup_start(struct wkim_node *n, const char *dir, wkim_queue *q, uin
     if (j) {
         j->all = all;
         j->gather.node = n;
+        j->gather.head.dedup = dedup;
         j->gather.id = (id & ID_MASK) | 1;
         j->heard_ms = wk_now_ms();
         memcpy(j->dir, dir, strlen(dir) + 1);
@@ -220,22 +224,35 @@ int wkim_node_backup(wkim_node *n, const char *dir, wkim_queue *q, uint64_t tag)
     if (!n || !dir || !*dir)
         return wk_refuse(WKIM_EINVAL, "node is NULL, or dir is empty");
     const int rc = backup_lock(n);
-    return rc == WKIM_OK ? backup_unlock(n, backup_start(n, dir, q, tag)) : rc;
+    return rc == WKIM_OK ? backup_unlock(n, backup_start(n, dir, false, q, tag)) : rc;
 }
 
-int wkim_backup_stream_open(wkim_node *n, uint32_t lease_ms, uint64_t *id)
+static int backup_open(wkim_node *n, bool dedup, uint32_t lease_ms, uint64_t *id)
 {
     if (!id)
         return wk_refuse(WKIM_EINVAL, "id is NULL");
     int rc = backup_lock(n);
     if (rc != WKIM_OK)
         return rc;
-    rc = backup_start(n, "", NULL, 0);
+    if (dedup)
+        rc = wk_api_require_level(n, WK_LEVEL_4, "a backup with dedup");
+    if (rc == WKIM_OK)
+        rc = backup_start(n, "", dedup, NULL, 0);
     if (rc == WKIM_OK) {
         n->backup->job->lease_ms = lease_ms;
         *id = n->backup->job->gather.id;
     }
     return backup_unlock(n, rc);
+}
+
+int wkim_backup_stream_open(wkim_node *n, uint32_t lease_ms, uint64_t *id)
+{
+    return backup_open(n, false, lease_ms, id);
+}
+
+int wkim_backup_stream_open_dedup(wkim_node *n, uint32_t lease_ms, uint64_t *id)
+{
+    return backup_open(n, true, lease_ms, id);
 }
 
 /* As backup_lock, if the latest job is this stream and is open. */

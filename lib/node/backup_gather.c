@@ -235,14 +235,22 @@ int wk_gather_begin(struct wk_gather *g, wkim_error *err)
 
 /* ---- reading them ---------------------------------------------------------------------------- */
 
-static int gather_read_once(struct wk_gather *g, uint32_t slot, struct wk_part *p)
+static int gather_read_once(struct wk_gather *g, uint32_t slot, const struct wk_backup_window *w,
+                            struct wk_part *p)
 {
-    const struct wk_snapshot_request q = { .action = WK_SNAPSHOT_READ,
+    struct wk_buf window = WK_BUF_INIT;
+
+    if (w)
+        wk_snapshot_window_encode(&window, &(struct wk_snapshot_window){ .to = wk_buf_slice(&p->to),
+                                                                         .first = w->first,
+                                                                         .last = w->last });
+    const struct wk_snapshot_request q = { .action = w ? WK_SNAPSHOT_WINDOW : WK_SNAPSHOT_READ,
                                            .slot = slot,
                                            .column = p->column,
-                                           .after = wk_buf_slice(&p->after) };
+                                           .after = wk_buf_slice(&p->after),
+                                           .window = wk_buf_slice(&window) };
     struct wk_snapshot_part part;
-    int rc = gather_send(g, g->source[slot], q, true);
+    int rc = window.oom ? WKIM_ENOMEM : gather_send(g, g->source[slot], q, true);
     wkim_reply *r = gather_next(g, wk_now_ms() + ANSWER_MS);
 
     if (rc == WKIM_OK)
@@ -250,10 +258,12 @@ static int gather_read_once(struct wk_gather *g, uint32_t slot, struct wk_part *
     if (rc == WKIM_OK)
         rc = wk_snapshot_part_decode(&part, wk_buf_slice(&r->bytes));
     if (rc == WKIM_OK) {
+        wk_buf_clear(&p->to);
         wk_buf_bytes(&p->to, part.to.p, part.to.n);
         wk_buf_bytes(&p->rows, part.rows.p, part.rows.n);
     }
     wkim_reply_free(r);
+    wk_buf_fini(&window);
     return p->to.oom || p->rows.oom ? WKIM_ENOMEM : rc;
 }
 
@@ -262,13 +272,14 @@ static bool gather_is_unreachable(int rc)
     return rc == WKIM_EAGAIN || rc == WKIM_EUNKNOWN || rc == WKIM_EBUSY;
 }
 
-int wk_gather_read(struct wk_gather *g, uint32_t slot, struct wk_part *p, wkim_error *err)
+int wk_gather_read(struct wk_gather *g, uint32_t slot, const struct wk_backup_window *window,
+                   struct wk_part *p, wkim_error *err)
 {
-    int rc = gather_read_once(g, slot, p);
+    int rc = gather_read_once(g, slot, window, p);
     const uint64_t until_ms = wk_now_ms() + LEADER_MS;
 
     while (gather_is_unreachable(rc) && gather_pause(g, until_ms))
-        rc = gather_read_once(g, slot, p);
+        rc = gather_read_once(g, slot, window, p);
     if (rc == WKIM_OK || gather_check(g) != WKIM_OK)
         return gather_check(g);
     if (gather_is_unreachable(rc) || rc == WKIM_ETIMEOUT || rc == WKIM_ENOTFOUND ||

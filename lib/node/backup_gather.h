@@ -20,7 +20,8 @@ struct wk_gather {
 };
 /* Fills g->head.  Call wk_gather_end also after a failure. */
 int wk_gather_begin(struct wk_gather *g, wkim_error *err);
-int wk_gather_read(struct wk_gather *g, uint32_t slot, struct wk_part *p, wkim_error *err);
+int wk_gather_read(struct wk_gather *g, uint32_t slot, const struct wk_backup_window *window,
+                   struct wk_part *p, wkim_error *err);
 /* Keeps the snapshots; call it while waiting.  WKIM_ESTOPPED: the backup must end. */
 int wk_gather_renew(struct wk_gather *g);
 /* Releases the snapshots.  good: the backup is complete and stored, which all nodes are told. */

@@ -1,4 +1,5 @@
 #include "node/backup_source.h"
+#include "backup/dedup.h"
 #include "base/thread.h"
 #include "im/restored.h"
 #include "node/data.h"
@@ -103,9 +104,15 @@ static int source_read(struct wk_store *cut, const struct wk_snapshot_request *q
                        struct wk_buf *out)
 {
     struct wk_part p = { .column = q->column };
+    struct wk_snapshot_window w = { 0 };
 
+    if (q->action == WK_SNAPSHOT_WINDOW && wk_snapshot_window_decode(&w, q->window) != WKIM_OK)
+        return WKIM_EPROTO;
     wk_buf_bytes(&p.after, q->after.p, q->after.n);
-    const int rc = p.after.oom ? WKIM_ENOMEM : wk_part_read(&p, cut, q->slot);
+    wk_buf_bytes(&p.to, w.to.p, w.to.n);
+    const struct wk_backup_window times = { w.first, w.last };
+    const struct wk_backup_window *window = q->action == WK_SNAPSHOT_WINDOW ? &times : NULL;
+    const int rc = p.after.oom || p.to.oom ? WKIM_ENOMEM : wk_dedup_read(&p, cut, q->slot, window);
     const struct wk_snapshot_part part = { .to = wk_buf_slice(&p.to),
                                            .rows = wk_buf_slice(&p.rows) };
 
@@ -145,7 +152,7 @@ static int source_handle(struct wk_snapshots *s, const struct wk_snapshot_reques
     if (!snapshot)
         return WKIM_ENOTFOUND;
     snapshot->used_ms = wk_now_ms();
-    return q->action == WK_SNAPSHOT_READ ? source_read(snapshot->cut, q, out) : WKIM_OK;
+    return q->action == WK_SNAPSHOT_RENEW ? WKIM_OK : source_read(snapshot->cut, q, out);
 }
 
 static void source_answer(struct wk_snapshots *s, struct request *r)
@@ -187,7 +194,7 @@ static int source_receive(void *user, wkim_slice bytes, struct wk_relayed *handl
     struct wk_snapshots *s = user;
     struct wk_snapshot_request q;
 
-    if (wk_snapshot_request_decode(&q, bytes) != WKIM_OK || q.action > WK_SNAPSHOT_RELEASE ||
+    if (wk_snapshot_request_decode(&q, bytes) != WKIM_OK || q.action > WK_SNAPSHOT_WINDOW ||
         q.asker >= WK_NODES_MAX || q.slot >= wk_cluster_slot_count(s->node->cluster))
         return WKIM_EPROTO;
     /* The relay runs one handler at a time. */

@@ -11,15 +11,18 @@ enum wk_snapshot_action {
     WK_SNAPSHOT_TAKE = 0, /* replaces the asker's snapshot -> u32 level, a wk_snapshot_slot each */
     WK_SNAPSHOT_READ = 1, /* -> wk_snapshot_part */
     WK_SNAPSHOT_RENEW = 2,
-    WK_SNAPSHOT_RELEASE = 3 /* good_ms is the backup's time if it is complete and stored */
+    WK_SNAPSHOT_RELEASE = 3, /* good_ms is the backup's time if it is complete and stored */
+    WK_SNAPSHOT_WINDOW = 4   /* level 4: READ, limited by the wk_snapshot_window in `window` */
 };
 /* clang-format off */
 #define WK_SNAPSHOT_REQUEST(X) X(u8, action) X(u16, asker) X(u64, backup_id) X(u64, good_ms) \
-    X(u32, slot) X(u8, column) X(str, after)
+    X(u32, slot) X(u8, column) X(str, after) X(bytes, window)
+#define WK_SNAPSHOT_WINDOW_FIELDS(X) X(str, to) X(u64, first) X(u64, last)
 /* index 0: no usable replica.  first_effect: the oldest entry that has yet to change other slots */
 #define WK_SNAPSHOT_SLOT(X) X(u64, index) X(u64, term) X(u64, mark) X(u64, first_effect)
 #define WK_SNAPSHOT_PART(X) X(str, to) X(bytes, rows)
 IM_REQUEST(wk_snapshot_request, WK_SNAPSHOT_REQUEST)
+IM_REQUEST(wk_snapshot_window, WK_SNAPSHOT_WINDOW_FIELDS)
 IM_REQUEST(wk_snapshot_slot, WK_SNAPSHOT_SLOT)
 IM_REQUEST(wk_snapshot_part, WK_SNAPSHOT_PART)
 /* clang-format on */

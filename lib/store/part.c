@@ -1,4 +1,5 @@
 /* A slot's rows, part by part, so that another store can be made equal to this one. */
+#include "store/part.h"
 #include "store/txn.h"
 #include "base/cursor.h"
 #include "base/mem.h"
@@ -27,19 +28,32 @@ static int part_compare(wkim_slice a, wkim_slice b)
 /* ---- reading --------------------------------------------------------------------------------- */
 
 #define FULL 1 /* ends a scan */
+#define SKIPPED_BYTES_MAX (8 * WK_PART_BYTES)
+
+struct part_scan {
+    struct wk_part *part;
+    wk_part_filter keep;
+    const void *user;
+    size_t skipped;
+};
 
 static int part_add_row(void *arg, wkim_slice key, wkim_slice value)
 {
-    struct wk_part *p = arg;
+    struct part_scan *scan = arg;
+    struct wk_part *p = scan->part;
 
     key = part_key(key);
     if (key.p[0] == WK_TABLE_APPLIED)
         return WKIM_OK;
-    wk_buf_str(&p->rows, key);
-    wk_buf_str(&p->rows, value);
+    if (!scan->keep || scan->keep(scan->user, p->column, key.p[0], value)) {
+        wk_buf_str(&p->rows, key);
+        wk_buf_str(&p->rows, value);
+    } else {
+        scan->skipped += key.n + value.n;
+    }
     if (p->rows.oom)
         return WKIM_ENOMEM;
-    if (p->rows.n < WK_PART_BYTES)
+    if (p->rows.n < WK_PART_BYTES && scan->skipped < SKIPPED_BYTES_MAX)
         return WKIM_OK;
     wk_buf_clear(&p->to);
     wk_buf_bytes(&p->to, key.p, key.n);
@@ -57,6 +71,13 @@ static void part_bound(struct wk_buf *b, uint32_t slot, wkim_slice rest, bool ne
 
 int wk_part_read(struct wk_part *p, struct wk_store *cut, uint32_t slot)
 {
+    return wk_part_read_if(p, cut, slot, NULL, NULL);
+}
+
+int wk_part_read_if(struct wk_part *p, struct wk_store *cut, uint32_t slot, wk_part_filter keep,
+                    const void *user)
+{
+    struct part_scan scan = { p, keep, user, 0 };
     struct wk_buf lo = WK_BUF_INIT, hi = WK_BUF_INIT;
     const bool open = p->to.n == 0;
     int rc = p->column < WK_COLUMN_COUNT ? WKIM_OK : WKIM_EPROTO;
@@ -68,7 +89,7 @@ int wk_part_read(struct wk_part *p, struct wk_store *cut, uint32_t slot)
         rc = WKIM_ENOMEM;
     if (rc == WKIM_OK && part_compare(wk_buf_slice(&lo), wk_buf_slice(&hi)) < 0) {
         const struct wk_range r = { wk_buf_slice(&lo), wk_buf_slice(&hi), false, false };
-        rc = cut->ops->scan(cut->self, (enum wk_column)p->column, &r, part_add_row, p);
+        rc = cut->ops->scan(cut->self, (enum wk_column)p->column, &r, part_add_row, &scan);
     }
     wk_buf_fini(&lo);
     wk_buf_fini(&hi);

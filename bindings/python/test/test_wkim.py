@@ -446,7 +446,7 @@ class Threads(Folder):
 
     def test_a_backup_stream_counts_when_it_is_read_to_its_end(self):
         with wkim.sync.Node(self.data + "/data") as node:
-            for _ in node.backup_stream():
+            for _ in node.backup_stream(dedup=True):
                 break
             self.assertEqual((node.backup_status().failures, node.backup_status().last_good_ms), (1, 0))
             with open(self.data + "/saved", "wb") as file:

@@ -215,10 +215,13 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
         return await self._call(lambda r: _abi.read_backup(LIB.wkim_reply_backup(r)), LIB.wkim_node_backup,
                                 terminated(folder))
 
-    async def backup_stream(self) -> AsyncIterator[bytes]:
-        """Yields a backup of the whole cluster in chunks.  It counts as good when the loop runs to its end."""
+    async def backup_stream(self, *, dedup: bool = False) -> AsyncIterator[bytes]:
+        """Yields a backup of the whole cluster in chunks.  It counts as good when the loop runs to its end.
+
+        With dedup, unchanged history gives unchanged bytes, for tools such as restic."""
         stream, offset = ctypes.c_uint64(), 0
-        self._running().call(LIB.wkim_backup_stream_open, 0, ctypes.byref(stream))
+        start = LIB.wkim_backup_stream_open_dedup if dedup else LIB.wkim_backup_stream_open
+        self._running().call(start, 0, ctypes.byref(stream))
         try:
             while chunk := await self._call(lambda r: _abi._bytes(LIB.wkim_reply_backup_bytes(r)),
                                             LIB.wkim_backup_stream_read, stream.value, offset):

@@ -33,8 +33,16 @@ static bool stream_failed(struct wk_req *r, int rc)
 
 void wk_api_backup_open(struct wk_req *r)
 {
+    const wkim_slice text = wk_req_query(r, "dedup");
+    const bool dedup = wk_slice_eq(text, WK_LIT("1"));
     uint64_t id;
-    const int rc = wkim_backup_stream_open(wk_req_node(r), LEASE_MS, &id);
+
+    if (!dedup && wk_req_query_has(r, "dedup") && !wk_slice_eq(text, WK_LIT("0"))) {
+        wk_answer_code(r, WKIM_EINVAL, "dedup must be 0 or 1");
+        return;
+    }
+    const int rc = dedup ? wkim_backup_stream_open_dedup(wk_req_node(r), LEASE_MS, &id)
+                         : wkim_backup_stream_open(wk_req_node(r), LEASE_MS, &id);
 
     if (rc == WKIM_EBUSY)
         wk_answer_coded(r, 409, "backup_running", wkim_last_error()->text);

@@ -210,9 +210,10 @@ static void no_node_starts_on_a_restore_that_failed_half_way(void **state)
     wkim_config_free(cfg);
 }
 
-static int read_nothing(void *code, uint32_t slot, struct wk_part *p, wkim_error *err)
+static int read_nothing(void *code, uint32_t slot, const struct wk_backup_window *window,
+                        struct wk_part *p, wkim_error *err)
 {
-    (void)slot, (void)p, (void)err;
+    (void)slot, (void)window, (void)p, (void)err;
     return *(int *)code;
 }
 

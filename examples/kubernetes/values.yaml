@@ -56,6 +56,7 @@ service:
   type: ClusterIP
   annotations: {}
 
+# To change the size later, see "Grow the volumes" in docs/deployment.md.
 storage:
   size: 20Gi
   className: ""
@@ -64,9 +65,15 @@ storage:
 backup:
   schedule: ""  # such as "0 3 * * *"; empty: off
   keep: 7
+  deadlineSeconds: 72000  # a job that takes longer is ended; keep it below the schedule's interval
   size: 100Gi
   className: ""
   existingClaim: ""
+
+# A Job that restores a backup into a new installation. The services stay closed until you clear `from`.
+restore:
+  from: ""  # a folder or file on the backup volume, such as auto-2026-01-05T030000.000Z
+  skipSeq: 1000000
 
 resources:
   requests: {cpu: 500m, memory: 1Gi}

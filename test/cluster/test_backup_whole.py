@@ -35,7 +35,7 @@ class Whole(Backups, unittest.TestCase):
         self.send(cluster, 80, 150_000)
         began = time.time()
         with self.load(rest) as before:
-            self.assertIn(f"{SLOTS} of {SLOTS} slots", self.shell(node, "wk backup - | cat > saved"))
+            self.assertIn(f"{SLOTS} of {SLOTS} slots", self.shell(node, "wk backup - --dedup | cat > saved"))
         for each in cluster.nodes:
             srv.eventually(lambda each=each: self.assertGreater(last_good(each), began - 1))
 

@@ -123,7 +123,8 @@ class KubernetesApi:
 
     def call(self, method, path, body=None):
         """Returns the decoded response, or raises OSError with the server's explanation."""
-        headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
+        kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        headers = {"Authorization": f"Bearer {self.token}", "Content-Type": kind}
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(self.url + path, data, headers, method=method)
         try:

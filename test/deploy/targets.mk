@@ -15,7 +15,8 @@ deployment: server web kubernetes-tools ## examples/cluster with real nginx, Pro
 
 chart: server kubernetes-tools ## the Helm chart against a real API server; its pods' commands form a cluster (root)
 	$(call install_deps,wget)
-	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_chart.py"
+	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_chart.py" \
+	  "sh test/network.sh python3 test/deploy/test_chart_volumes.py"
 
 image: ## build the container image with buildah, for image-test (root)
 	$(call install_deps,$(DEPS_WEB) buildah netavark debootstrap python3 iproute2)
@@ -35,3 +36,8 @@ s3-tools:
 backup-s3: server s3-tools ## back up seven nodes under load through age and rclone to SeaweedFS, and restore them
 	$(call install_deps,python3 iproute2 age time)
 	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_backup_s3.py"
+
+.PHONY: backup-restic
+backup-restic: server ## a second backup of five nodes adds little to a restic repository, and restores
+	$(call install_deps,python3 iproute2 restic)
+	@sh test/suites.sh "sh test/network.sh python3 test/deploy/test_backup_restic.py"

@@ -11,6 +11,7 @@ from kubernetes_api import TOOLS, KubernetesApi
 
 CHART = ROOT / "examples/kubernetes"
 CORE = "/api/v1/namespaces/chat"
+BATCH = "/apis/batch/v1/namespaces/chat"
 ZONE = "topology.kubernetes.io/zone"
 
 
@@ -133,9 +134,9 @@ class Chart(HostsTest):
         self.assertEqual(self.secret("kept-tokens"), tokens)
 
     def test_the_cron_job_backs_up_and_its_backup_starts_a_new_cluster(self):
-        spec = self.install("saved", "initialNodes=1", "replicas=2", "config.cluster.slotCount=4",
-                            "backup.schedule=@daily", "backup.keep=1")
-        cron = self.api.call("GET", "/apis/batch/v1/namespaces/chat/cronjobs/saved-backup")
+        values = ["initialNodes=1", "replicas=2", "config.cluster.slotCount=4", "backup.schedule=@daily", "backup.keep=1"]
+        spec = self.install("saved", *values)
+        cron = self.api.call("GET", f"{BATCH}/cronjobs/saved-backup")
         pod = cron["spec"]["jobTemplate"]["spec"]["template"]
         self.assertFalse(spec["selector"]["matchLabels"].items() <= pod["metadata"]["labels"].items())
         pod["metadata"]["name"] = "saved-backup-1"
@@ -158,9 +159,26 @@ class Chart(HostsTest):
         (backup,) = self.dir.glob("backups/auto-*")
         first.stop()
         (self.dir / "saved-0").rename(self.dir / "lost")
-        run("wkim-server", "restore", backup, env={"PATH": PATH, "HOME": self.dir / "saved-0"})
-        self.start_pods(container, names)
-        self.assertEqual(stored("http://10.245.0.11:5001", token=token), 1)
+
+        values.append(f"restore.from={backup.name}")
+        self.assertRaisesRegex(RuntimeError, "new installation", self.install, "saved", *values)
+        self.helm("uninstall", "saved")
+        (container,) = self.install("saved", *values, "initialNodes=2")["template"]["spec"]["containers"]
+        (restore,) = self.api.call("GET", f"{BATCH}/jobs?labelSelector=app.kubernetes.io/name=wkim-restore")["items"]
+        (job,) = restore["spec"]["template"]["spec"]["containers"]
+        first, _ = self.start_pods(container, names)
+        first.execute(*(word.replace("/backups", f"{self.dir}/backups") for word in job["command"]), env=env)
+        eventually(lambda: send("http://10.245.0.11:5001", token=token) == 200, "the restored cluster")
+        self.assertEqual(stored("http://10.245.0.11:5001", token=token), 1_000_002)
+
+        def closed():
+            services = [self.api.call("GET", f"{CORE}/services/saved-{name}")["spec"] for name in ("api", "clients")]
+            suspended = self.api.call("GET", f"{BATCH}/cronjobs/saved-backup")["spec"]["suspend"]
+            return {suspended, *(service["selector"] != spec["selector"]["matchLabels"] for service in services)}
+
+        self.assertEqual(closed(), {True})
+        self.helm("upgrade", "saved", CHART, "--reuse-values", "--set", "restore.from=")
+        self.assertEqual(closed(), {False})
 
     def test_existing_secret_is_used(self):
         tokens = {"joinToken": "join", "managerToken": "manager"}

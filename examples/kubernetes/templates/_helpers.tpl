@@ -20,6 +20,18 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- if ne (int $installed) $initial }}
 {{- fail (printf "initialNodes must stay %v: change replicas to add nodes" $installed) }}
 {{- end }}
+{{- $api := lookup "v1" "Service" .Release.Namespace (printf "%s-api" .Release.Name) }}
+{{- if and (.Values.restore).from $api (not (dig "spec" "selector" "wkim/closed" "" $api)) }}
+{{- fail "restore.from needs a new installation: see Restore on Kubernetes in docs/deployment.md" }}
+{{- end }}
+{{- end }}
+
+{{- /* Matches no pod during a restore, which one early write would make the cluster refuse. */}}
+{{- define "wkim.servingPods" -}}
+{{ include "wkim.labels" . }}
+{{- if (.Values.restore).from }}
+wkim/closed: restore
+{{- end }}
 {{- end }}
 
 {{- define "wkim.podSecurityContext" -}}

@@ -1,8 +1,12 @@
 {{- if (.Values.backup).schedule }}
-{{- $claim := .Values.backup.existingClaim | default (printf "%s-backups" .Release.Name) }}
+{{- $claim := include "wkim.backupClaim" . }}
 {{- $keep := .Values.backup.keep | toString }}
 {{- if not (regexMatch "^[1-9][0-9]{0,5}$" $keep) }}
 {{- fail "set backup.keep to the number of backups to keep, at least 1" }}
+{{- end }}
+{{- $deadline := ternary .Values.backup.deadlineSeconds 72000 (hasKey .Values.backup "deadlineSeconds") | toJson | trimAll "\"" }}
+{{- if not (regexMatch "^[1-9][0-9]*$" $deadline) }}
+{{- fail "backup.deadlineSeconds must be a whole number of seconds, at least 1" }}
 {{- end }}
 apiVersion: batch/v1
 kind: CronJob
@@ -12,56 +16,17 @@ metadata:
 spec:
   schedule: {{ quote .Values.backup.schedule }}
   concurrencyPolicy: Forbid
+  {{- if (.Values.restore).from }}
+  # Backups of the empty cluster would prune the good ones.
+  suspend: true
+  {{- end }}
   jobTemplate:
     spec:
       backoffLimit: 2
-      template:
-        metadata:
-          # Not the labels of the nodes, which the services and the disruption budget select.
-          labels:
-            app.kubernetes.io/name: wkim-backup
-            app.kubernetes.io/instance: {{ quote .Release.Name }}
-        spec:
-          restartPolicy: Never
-          automountServiceAccountToken: false
-          enableServiceLinks: false
-          imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
-          nodeSelector: {{ toJson .Values.nodeSelector }}
-          tolerations: {{ toJson .Values.tolerations }}
-          securityContext: {{ include "wkim.podSecurityContext" . }}
-          containers:
-            - name: backup
-              image: {{ quote .Values.image }}
-              command:
-                - sh
-                - -c
-                - |
-                  # A stream stays on one node, so it cannot go through a service.
-                  for n in $(seq 0 {{ sub .Values.replicas 1 }}); do
-                    wkim-backup /backups {{ $keep }} --set "httpAddr={{ .Release.Name }}-$n.{{ include "wkim.domain" . }}:5001" && exit
-                  done
-              env:
-                - {name: WK_ROOTDIR, value: /tmp}
-                - name: WK_MANAGERTOKEN
-                  valueFrom:
-                    secretKeyRef:
-                      name: {{ .Values.existingSecret | default (printf "%s-tokens" .Release.Name) | quote }}
-                      key: managerToken
-              resources:
-                requests: {cpu: 100m, memory: 64Mi}
-                limits: {memory: 256Mi}
-              securityContext:
-                allowPrivilegeEscalation: false
-                readOnlyRootFilesystem: true
-                capabilities: {drop: [ALL]}
-              volumeMounts:
-                - {name: backups, mountPath: /backups}
-                - {name: tmp, mountPath: /tmp}
-          volumes:
-            - name: backups
-              persistentVolumeClaim: {claimName: {{ quote $claim }}}
-            - name: tmp
-              emptyDir: {}
+      # Until a job ends, no later one starts.
+      activeDeadlineSeconds: {{ $deadline }}
+      {{- $command := list "sh" "-c" (include "wkim.backupScript" .) }}
+      template: {{- include "wkim.jobPod" (dict "root" . "name" "backup" "command" $command) | nindent 8 }}
 {{- if not .Values.backup.existingClaim }}
 ---
 apiVersion: v1
@@ -77,5 +42,10 @@ spec:
   {{- end }}
   resources:
     requests: {storage: {{ required "set backup.size or backup.existingClaim" .Values.backup.size | quote }}}
+{{- if ne (lookup "v1" "PersistentVolumeClaim" .Release.Namespace $claim | dig "status" "phase" "") "Bound" }}
+---
+# A WaitForFirstConsumer class binds the claim only for a pod, and `helm --wait` waits for that.
+{{- include "wkim.job" (dict "root" . "name" "bind" "command" (list "test" "-w" "/backups")) }}
+{{- end }}
 {{- end }}
 {{- end }}

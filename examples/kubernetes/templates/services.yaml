@@ -19,7 +19,7 @@ metadata:
   annotations: {{ toJson .Values.service.annotations }}
 spec:
   type: {{ .Values.service.type }}
-  selector: {{- include "wkim.labels" . | nindent 4 }}
+  selector: {{- include "wkim.servingPods" . | nindent 4 }}
   ports:
     - {name: tcp, port: 5100}
     - {name: websocket, port: 5200}
@@ -33,7 +33,7 @@ metadata:
   name: {{ .Release.Name }}-api
   labels: {{- include "wkim.labels" . | nindent 4 }}
 spec:
-  selector: {{- include "wkim.labels" . | nindent 4 }}
+  selector: {{- include "wkim.servingPods" . | nindent 4 }}
   ports:
     - {name: api, port: 5001}
     - {name: manager, port: 5300}

@@ -1,0 +1,80 @@
+"""Incremental backups of five nodes with real restic, and their restore."""
+
+import random
+import sys
+import tempfile
+import time
+import unittest
+from base64 import b64decode
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "cluster"))
+from backups import Backups, srv
+
+# isort: split
+import wkproto
+
+CHANNELS, ROUNDS, SIZE = 2000, 100, 1000
+WINDOW = 200
+
+
+def payloads(seq):
+    source = random.Random(seq)
+    return [source.randbytes(SIZE) for _ in range(CHANNELS)]
+
+
+class Restic(Backups, unittest.TestCase):
+    def fill(self, node, seqs):
+        """Sends these messages of every channel."""
+        ann = wkproto.login(node.tcp, "ann")
+        self.addCleanup(ann.close)
+        for seq in seqs:
+            waiting = dict(enumerate(payloads(seq)))
+            for _ in range(10 * CHANNELS // WINDOW):  # a busy node may refuse some
+                sent = {ann.send(f"u{i}", 1, waiting[i], number=str(seq)): i for i in list(waiting)[:WINDOW]}
+                for client_seq, i in sent.items():
+                    if ann.wait("SENDACK", 120, clientSeq=client_seq)["reasonCode"] == 1:
+                        del waiting[i]
+            self.assertEqual(len(waiting), 0)
+
+    def back_up(self, node):
+        """Returns the size of the repository."""
+        began = time.monotonic()
+        self.shell(node, "wk backup - --dedup | restic backup --stdin --stdin-filename wkim")
+        size = sum(file.stat().st_size for file in (self.dir / "repository").rglob("*") if file.is_file())
+        print(f"repository: {size / 2**20:.1f} MiB after {time.monotonic() - began:.0f} s", flush=True)
+        return size
+
+    def test_one_percent_more_messages_add_at_most_ten_percent(self):
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-restic-")))
+        self.environment.update(HOME=str(self.dir), RESTIC_REPOSITORY=f"{self.dir}/repository", RESTIC_PASSWORD="test")
+        cluster = self.serve({"cluster": {"slotCount": 64}}, count=5)
+        first, second, *_ = cluster.nodes
+        self.assertEqual(first.post("/cluster/backup/stream?dedup=yes", {})[0], 400)
+        self.shell(first, "restic init")
+        self.fill(first, range(1, ROUNDS + 1))
+        before = self.back_up(first)
+        self.assertGreater(before, CHANNELS * ROUNDS * SIZE)
+
+        self.fill(second, [ROUNDS + 1])
+        cluster.lose(first)  # other leaders, and other replicas to read
+        srv.wait_for(lambda: second.call("GET", "/health")[0] == 200, 120, "the new leaders")
+        added = self.back_up(second) / before - 1
+        print(f"added: {added:.1%}", flush=True)
+        self.assertLessEqual(added, 0.1)
+        for node in cluster.nodes:
+            node.kill()
+
+        node = self.empty_node(1, slotCount=64).start(120)
+        self.shell(node, "restic dump latest wkim | wk restore - --online --skip-seq 1000000")
+        self.assert_history(node)
+
+    def assert_history(self, node):
+        sent = [payloads(seq) for seq in range(1, ROUNDS + 2)]
+        for i in range(0, CHANNELS, 7):
+            page = self.ok(node, "/channel/messagesync", login_uid="ann", channel_id=f"u{i}", channel_type=1, limit=200)
+            self.assertTrue([b64decode(m["payload"]) for m in page["messages"]] == [row[i] for row in sent], i)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -139,8 +139,8 @@ static int import_group(struct import *i)
     const struct im_roles here = im_roles_of(e.ch);
     struct im_roles roles = im_roles_from(row);
     roles.owned |= here.owned;
-    rc = im_roles_store(
-        &e, roles, im_roles_find(here, im_roles_owner(roles).n ? WK_LIT("") : im_roles_owner(here)));
+    const wkim_slice kept_owner = im_roles_owner(roles).n ? WK_LIT("") : im_roles_owner(here);
+    rc = im_roles_store(&e, roles, im_roles_find(here, kept_owner));
     if (rc == WKIM_OK)
         rc = im_roles_settle(&e);
     return rc < 0 ? rc : WKIM_OK;

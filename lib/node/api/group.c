@@ -192,10 +192,11 @@ static int group_check_name(wkim_slice name)
 /* Checks and copies what the action reads. */
 static int group_take(struct im_group_change *r, struct wk_buf *uids, const wkim_group_request *g)
 {
+    r->ban = g->action == WKIM_GROUP_REMOVE && g->ban;
     switch (g->action) {
     case WKIM_GROUP_CREATE:
-    case WKIM_GROUP_ADD: return group_put_uids(uids, g);
-    case WKIM_GROUP_REMOVE: r->ban = g->ban != 0; return group_put_uids(uids, g);
+    case WKIM_GROUP_ADD:
+    case WKIM_GROUP_REMOVE: return group_put_uids(uids, g);
     case WKIM_GROUP_LEAVE: return group_put_uid(uids, "login_uid", g->login_uid);
     case WKIM_GROUP_ROLE:
         if (g->role < WKIM_ROLE_MEMBER || g->role > WKIM_ROLE_OWNER)

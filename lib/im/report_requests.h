@@ -8,11 +8,12 @@
 #define IM_REPORT_PAYLOAD_MAX 65536
 
 /* A row of IM_TABLE_REPORT. */
-#define IM_REPORTED_FIELDS(X)                                                                      \
-    X(key, key)                                                                                    \
-    X(uid, reporter)                                                                               \
-    X(str, reason) X(u64, reported_ms) X(u64, message_id) X(varint, seq) X(varint, version)        \
-        X(str, from_uid) X(u64, timestamp_ms) X(flag, truncated) X(str, payload)
+/* clang-format off */
+#define IM_REPORTED_FIELDS(X) \
+    X(key, key) X(uid, reporter) X(str, reason) X(u64, reported_ms) X(u64, message_id) \
+    X(varint, seq) X(varint, version) X(str, from_uid) X(u64, timestamp_ms) X(flag, truncated) \
+    X(str, payload)
+/* clang-format on */
 IM_REQUEST(im_reported, IM_REPORTED_FIELDS)
 
 /* notify: cause the webhook.  The leader clears it if that is not wanted. */

@@ -256,24 +256,3 @@ void im_ask_for(struct im_slot *is, struct wk_call *c, uint32_t slot, enum im_op
     a->call.waiting = is->im->alone ? c->waiting : &a->bytes;
     wk_call_send(wk_slot_cluster(is->slot), &a->call);
 }
-
-static void steps_proposed(struct wk_call *c)
-{
-    wk_call_fini(c);
-    wk_free(c);
-}
-
-void im_propose_ahead(struct im_slot *is, enum im_op op, wkim_slice request)
-{
-    struct wk_call *c = wk_malloc(sizeof(*c));
-    struct wk_blob *in = c ? wk_blob_copy(request.p, request.n) : NULL;
-
-    if (!in) {
-        wk_free(c);
-        return;
-    }
-    wk_call_init(c, op, in, steps_proposed);
-    c->origin = wk_slot_shard(is->slot);
-    c->saves = c->settles = true; /* the next one does not wait for a hand-over or a stop either */
-    wk_slot_send(is->slot, c);
-}

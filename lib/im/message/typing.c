@@ -1,8 +1,8 @@
 /* Typing signals, with clientApi.selfService.  The channel's leader counts them, so more
  * connections or nodes give a sender no more. */
+#include "im/message/internal.h"
 #include "im/channel/revision.h"
 #include "im/client.h"
-#include "im/message/internal.h"
 #include "proto/content.h"
 
 #define INTERVAL_US 3000000

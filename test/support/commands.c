@@ -750,7 +750,8 @@ static uint16_t write_one(struct commands *c, size_t i, struct wk_buf *body)
     c->drawn++;
     c->now_ms += roll(1000);
     wk_buf_clear(body);
-    ops[i].write(c, body);
+    if (ops[i].write)
+        ops[i].write(c, body);
     body->oom = false; /* a pair too long for its field was left out */
     return ops[i].op;
 }

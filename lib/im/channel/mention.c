@@ -102,7 +102,8 @@ void im_mentions_prefetch(struct im_slot *is, wkim_slice payload)
 
 int im_mentions_on_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
 {
-    (void)cmd;
+    if (cmd->in.n)
+        return WKIM_EPROTO;
     wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_MENTIONS, SWITCH_KEY, WK_LIT(""));
     is->has_mentions = true;
     return WKIM_OK;

@@ -102,6 +102,7 @@ async function talking({ anna, ben, chen, shot, post }) {
     await chen.click('#to-mention');
     await shows(chen, '.found .mention.of-me', '@Chen Jing');
     await shows(chen, '#to-mention');
+    await shows(chen, '.to-end', en.toLatest);
   });
   await test('a quote shows the original, whatever the reply claims, and its recall', async () => {
     await act(chen, 'the map', en.reply);
@@ -109,15 +110,17 @@ async function talking({ anna, ben, chen, shot, post }) {
     await edit(chen, 'Packed', 'It is in my backpack.');
     await send('chen', { content: 'And a compass.', reply: { message_seq: 1, from_uid: 'ben', payload: { type: 1, content: 'forged' } } });
     await ben.reload(); // The original is older than his first page.
-    await shows(ben, '.message .quote', ...Array(2).fill('Anna BergCan you bring the map, @Chen Jing ?'));
+    await shows(ben, '.message .quote', ...Array(2).fill('Anna Berg@annaCan you bring the map, @Chen Jing ?'));
     await anna.locator('.message.mine .bubble').click({ button: 'right' });
     await anna.click('#recall');
     for (const page of [anna, ben, chen]) await shows(page, '.message .quote span', en.quoteRecalled, en.quoteRecalled);
   });
   await test('typing shows until the message arrives', async () => {
-    await say(anna, 'Saturday looks sunny. Shall we take the ridge trail?');
+    for (const [from, content] of [['ben', 'Who is up for the mountains this weekend?'], ['chen', 'Count me in, if it stays dry.'],
+      ['anna', 'Let me check the forecast.'], ['ben', 'I have new boots to try out.'], ['ben', 'So nothing too steep, please.'],
+      ['anna', 'Saturday looks sunny. Shall we take the ridge trail and come back along the lake?']]) await send(from, { content });
     await act(ben, 'Saturday', en.reply);
-    await say(ben, 'Yes! The 8:10 train gets us there before the crowds.');
+    await say(ben, 'Yes! The 8:10 train beats the crowds.');
     await act(chen, '8:10', '👍');
     await say(chen, 'I will bring dumplings. @anna do you still have the big flask?');
     await sees(anna, 'dumplings');
@@ -126,6 +129,7 @@ async function talking({ anna, ben, chen, shot, post }) {
       await ben.fill('#compose', 'See you at the station');
       return anna.textContent('#members');
     }, 'Ben Okafor is typing…');
+    await anna.mouse.move(0, 0);
     await Promise.all([shot(anna, 'group'), shot(chen, 'phone-group')]);
     await ben.press('#compose', 'Enter');
     await shows(anna, `${GROUP} .digest`, 'Ben Okafor: See you at the station');

@@ -10,8 +10,11 @@ export async function social(run, server) {
   const [ida, joe] = await Promise.all(['ida', 'joe'].map((name) => new App(run, server).install(`${name}-${run.name}`).synced()));
   const { channelManager, conversationManager, reminderManager } = joe.sdk;
   const roles = () => String(channelManager.getSubscribes(joe.room).map((s) => `${s.name} ${s.role}`));
-  const say = (c, text, more) => c.sdk.chatManager.send(Object.assign(new c.names.MessageText(text), more), c.room);
-  const arrived = (c, text) => eventually(text, () => c.messages.find((m) => m.content.text === text && m.messageSeq));
+  const say = async (c, text, more) => {
+    const sent = await c.sdk.chatManager.send(Object.assign(new c.names.MessageText(text), more), c.room);
+    return eventually(`${text} is stored`, () => sent.messageSeq && sent);
+  };
+  const arrived = (c, text) => eventually(text, () => c.messages.find((m) => m.content.text === text));
 
   await check('names, pictures and roles fill the SDK, and follow changes', async () => {
     await ida.chat.setProfile({ name: 'Ida', avatar: { size: 2, type: 'image/png', arrayBuffer: () => ida.file('me').arrayBuffer() } });
@@ -28,23 +31,22 @@ export async function social(run, server) {
     await eventually('what was missed', () => roles() === 'Ida 1,Joe 2', 30000);
   });
   await check('typing stays out of the queue, the listeners and the preview', async () => {
-    const [typists, acks] = [[], []];
+    const [typists, own] = [[], []];
     joe.chat.on('typing', ({ uids }) => typists.push(uids));
-    ida.sdk.chatManager.addMessageStatusListener((ack) => acks.push(ack.clientSeq));
+    ida.sdk.chatManager.addMessageListener((m) => own.push(m));
     for (let i = 0; i < 5; i++) ida.chat.typing(ida.room);
-    same([ida.sdk.chatManager.sendingQueues.size, ida.messages], [0, []]);
+    same([ida.sdk.chatManager.sendingQueues.size, own], [0, []]);
     await eventually('the signal', () => typists.length);
     same([conversationManager.findConversation(joe.room).lastMessage, joe.messages], [undefined, []]);
     const sent = await say(ida, 'hello');
-    await Promise.all([arrived(joe, 'hello'), arrived(ida, 'hello')]);
-    same([typists, acks], [[[ida.uid], []], [sent.clientSeq]]);
+    await arrived(joe, 'hello');
+    same([typists, ida.acks.map((ack) => ack.clientSeq)], [[[ida.uid], []], [sent.clientSeq]]);
   });
   await check('the first unread mention is a reminder', async () => {
     const reminder = () => conversationManager.findConversation(joe.room).simpleReminders[0];
     await joe.away(async () => {
       await say(ida, 'you', { mention: { uids: [joe.uid] } });
       await say(ida, 'all', { mention: { all: true } });
-      await arrived(ida, 'all');
     });
     for (const seq of [2, 3]) {
       await eventually(`mention ${seq}`, () => reminder()?.messageSeq === seq, 30000);

@@ -341,7 +341,7 @@ export const chatdemo = {
     await alice.$eval('.scroller', (e) => { e.scrollTop = 0; });
     await server.post('/message/send', { header: { red_dot: 1 }, from_uid: 'news', channel_id: 'alice',
       channel_type: 1, client_msg_no: 'news-76', payload: payload('News number 76') });
-    await alice.waitForSelector('.to-end:not([hidden])');
+    await alice.waitForSelector(`.to-end:has-text("${TEXTS.en.toEnd}")`);
     assert.ok(await alice.$eval('.scroller', (e) => e.scrollTop < 100));
     await alice.click('.to-end');
     await alice.waitForSelector('.to-end', { state: 'hidden' });
@@ -496,11 +496,21 @@ export const chatdemo = {
     const { alice, bob } = world.pages;
     const click = async (page, ...targets) => { for (const target of targets) await page.click(target); };
     await click(bob, '#account', '#edit-profile');
-    await bob.fill('#profile-name', 'Robert');
+    await bob.fill('#profile-name', 'Robert'.padEnd(100, 'W'));
     await click(bob, 'dialog .primary', row('team', 2));
     await click(alice, '#members', '[data-uid="bob"]:has-text("Robert") + .tool', '#mute-member', '[value="forGood"]', 'dialog .primary');
     await eventually(() => bob.textContent('#locked'), TEXTS.en.youMuted);
-    await click(alice, row('bob'), '#chat-settings', '#block', 'dialog .primary');
+    await world.server.send('bob', 'alice', 1,
+      { type: 1, content: '@ odd', mention: { uids: [' ', {}, 'x'.repeat(3000)] }, reply: { message_seq: 1e15 } });
+    await bob.click('#members');
+    for (const [who, page] of Object.entries({ alice, bob })) {
+      await picture(world, who, `long-name-${who}`);
+      assert.deepEqual(await page.$$eval('.handle, .role, .tool', (all) => all.filter((e) =>
+        e.getBoundingClientRect().right > innerWidth || e.scrollWidth > e.clientWidth + 1).map((e) => e.outerHTML)), []);
+    }
+    await alice.click(row('bob'));
+    await eventually(() => alice.textContent('.message .quote span'), TEXTS.en.quoteGone);
+    await click(alice, '#chat-settings', '#block', 'dialog .primary');
     await eventually(() => alice.textContent('#locked'), TEXTS.en.youBlocked);
     await click(alice, '.locked button', '#compose');
   },

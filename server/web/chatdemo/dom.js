@@ -86,7 +86,7 @@ export function icon(name) {
   return svg;
 }
 
-const HUES = [4, 26, 140, 178, 208, 262, 322];
+const HUES = [4, 26, 140, 178, 208, 232, 262, 292, 330];
 
 // A stable colour per id.
 export function tint(el, id) {

@@ -1,6 +1,6 @@
 // Quotes. They show the original as it is now, never the copy that the sender of a reply has enclosed.
 import { h, setText, tint } from './dom.js';
-import { nameOf } from './face.js';
+import { handleOf, nameOf } from './face.js';
 import { t } from './i18n.js';
 import type { Chat, Message, Store, View } from './model.js';
 import { textOf } from './stream.js';
@@ -27,9 +27,9 @@ export function originalOf(store: Store, c: Chat, reply: Message): Message | nul
 }
 
 export function quoteView(store: Store, c: Chat, original: () => Message | null | undefined): View {
-  const [name, text] = [h('strong', null), h('span', null)];
+  const [name, handle, text] = [h('strong', null), h('small', { class: 'handle' }), h('span', null)];
   const node = h('button', { class: 'quote', type: 'button', onclick: () => store.attempt(store.reveal(c, original() as Message)) },
-    name, text);
+    h('div', { class: 'row' }, name, handle), text);
   return {
     node,
     draw() {
@@ -37,7 +37,7 @@ export function quoteView(store: Store, c: Chat, original: () => Message | null 
       setText(name, m?.from ? nameOf(store, m.from) : t('reply'));
       setText(text, m ? summary(m) : m === null ? t('quoteGone') : '…');
       tint(node, m?.from ?? '');
-      node.title = m?.from ? `@${m.from}` : '';
+      setText(handle, m?.from ? handleOf(store, m.from) : '');
       node.disabled = !m;
       node.classList.toggle('gone', !m || m.recalled);
     },

@@ -10,6 +10,7 @@ import { applyUpdate, Updates } from './updates.js';
 
 const PAGE = 30;
 const REFRESH_MS = 30000;
+const NAME_AGE_MS = 3000; // of somebody who has just written to the user
 
 export const keyOf = (id, type) => `${type}:${id}`;
 
@@ -93,6 +94,7 @@ export class Store extends EventTarget {
     this.emit('link');
     if (link.state !== 'online') return;
     for (const c of this.conversations.values()) {
+      for (const [seq, m] of c.quoted) if (!m) c.quoted.delete(seq); // Its request may have failed.
       for (const m of c.messages) if (m.stream && !m.stream.done) m.stream.whole = false;
     }
     if (this.open && !this.open.loaded) this.attempt(this.loadNewest(this.open));
@@ -261,6 +263,7 @@ export class Store extends EventTarget {
     const c = this.conversation(id, type);
     if (c.at === 0) c.at = Math.floor(Date.now() / 1000);
     this.open = c;
+    c.quoted.clear();
     this.people.look();
     this.directory.refresh(c);
     if (!c.loaded) this.attempt(this.loadNewest(c));
@@ -292,6 +295,7 @@ export class Store extends EventTarget {
     const c = this.conversation(m.channelId, m.channelType);
     this.merge(c, [m]);
     this.people.wrote(c, m);
+    if (c.type === PERSON && m.from === c.id) this.directory.ask(c.id, PERSON, NAME_AGE_MS);
     this.markRead(c);
   }
 

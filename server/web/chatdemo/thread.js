@@ -103,8 +103,9 @@ function log(store, c, onOpen) {
   const head = h('p', { class: 'soft small note top' });
   const help = guide(store, c);
   const scroller = h('div', { class: 'scroller', tabindex: '0' }, head, list, help.node);
+  const endText = h('span', null, t('toLatest'));
   const toEnd = h('button', { class: 'to-end', type: 'button', hidden: true,
-    onclick: () => { scroller.scrollTop = scroller.scrollHeight; } }, icon('down'), t('toEnd'));
+    onclick: () => { scroller.scrollTop = scroller.scrollHeight; } }, icon('down'), endText);
   const toMention = toolButton('at', t('toMention'),
     () => store.attempt(store.reveal(c, { seq: c.mention }).then(() => c.mention && store.sawMention(c))),
     { class: 'to-mention', id: 'to-mention', hidden: true });
@@ -124,10 +125,14 @@ function log(store, c, onOpen) {
       : c.messages.length === 0 ? (c.id === store.robot ? '' : t('empty')) : c.older ? '' : t('beginning');
     if (stick || (last !== before && last?.from === store.uid)) scroller.scrollTop = scroller.scrollHeight;
     else if (!grewAtEnd) scroller.scrollTop = top + scroller.scrollHeight - height;
-    toEnd.hidden = atEnd() || !(last !== before || !toEnd.hidden);
+    drawEnd(last !== before);
     newest = last;
     drawMention();
   });
+  const drawEnd = (news) => {
+    toEnd.hidden = atEnd();
+    if (news || toEnd.hidden) setText(endText, t(toEnd.hidden ? 'toLatest' : 'toEnd'));
+  };
   const drawMention = () => {
     const node = c.mention && made.get(c.messages.find((m) => m.seq === c.mention)?.key)?.node;
     const [row, view] = node ? [node, scroller].map((el) => el.getBoundingClientRect()) : [];
@@ -147,7 +152,7 @@ function log(store, c, onOpen) {
   resized.observe(scroller);
   scroller.addEventListener('scroll', () => {
     stick = atEnd();
-    if (stick) toEnd.hidden = true;
+    drawEnd(false);
     if (scroller.scrollTop < 250) store.attempt(store.loadOlder(c));
     drawMention();
   });

@@ -95,6 +95,10 @@ static void ids_of_every_length_are_answered_and_stop_nothing(void **state)
     cl_new(&node, &(struct cl_options){ .shards = 1, .slots = 1 });
     c.store = node.store;
     while ((op = commands_next_edge(&c, &at, &body)) != 0) {
+        if (op == IM_RESTORE_SET) { /* it has no id, and erasing its gaps would purge the log */
+            wk_buf_fini(&body);
+            continue;
+        }
         assert_true(cl_do_code(&node, op, 0, &body) <= 0); /* takes the bytes */
         body = (struct wk_buf)WK_BUF_INIT;
     }

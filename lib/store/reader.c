@@ -285,19 +285,21 @@ int wk_readers_submit(struct wk_readers *r, struct wk_read_job *j)
 {
     struct line *line = reader_line_of(r, j);
     int rc = WKIM_EBUSY;
+    bool wake = false;
 
     WK_ASSERT(j->owner < WK_READ_OWNERS);
     pthread_mutex_lock(&r->lock);
     if (reader_has_room(r, line, j)) {
         reader_put(line, j);
         r->queued++;
-        if (reader_may_run(r))
-            pthread_cond_signal(&r->work);
+        wake = reader_may_run(r);
         rc = WKIM_OK;
     } else {
         r->rejected++;
     }
     pthread_mutex_unlock(&r->lock);
+    if (wake) /* after the unlock, or the woken thread would at once wait for the lock */
+        pthread_cond_signal(&r->work);
     return rc;
 }
 

@@ -12,6 +12,7 @@ import argparse
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import statistics
@@ -24,6 +25,17 @@ import machine
 import paired
 from programs import BUILD, LOAD, SERVER
 from rows import ROWS
+
+
+def obstacles(programs: dict[str, pathlib.Path]) -> dict[str, str]:
+    """By row: what it needs and these programs lack."""
+    found = {}
+    if "version2" not in programs:
+        found["cluster16-version2"] = "set WKIM_REFERENCE to a program of WuKongIM 2"
+    version = machine.first_line([str(programs["nats"]), "--version"])
+    if [int(part) for part in re.findall(r"\d+", version)[:2]] < [2, 10]:
+        found["synced-nats"] = "set NATS_SERVER to nats-server 2.10 or later, which can sync each message"
+    return found
 
 
 def parse_arguments() -> tuple[argparse.Namespace, dict[str, paired.Row], dict[str, pathlib.Path]]:
@@ -45,17 +57,18 @@ def parse_arguments() -> tuple[argparse.Namespace, dict[str, paired.Row], dict[s
     programs = {"build": SERVER, "release": args.baseline, "nats": pathlib.Path(nats)}
     if os.environ.get("WKIM_REFERENCE"):
         programs["version2"] = pathlib.Path(os.environ["WKIM_REFERENCE"])
-    names = args.rows
+    names, lacking = args.rows, obstacles(programs)
+    args.left_out = lacking if names == ["all"] else {}
     if names in ([], ["all"]):
         names = [name for name, row in ROWS.items()
-                 if ("version2" in programs if row.reference == "version2" else row.default or args.rows)]
+                 if name not in lacking and (args.rows or row.default or row.reference == "version2")]
     try:
         rows = paired.select(ROWS, names)
     except ValueError as error:
         parser.error(str(error))
     references = {row.reference for row in rows.values()}
-    if "version2" in references - programs.keys():
-        parser.error("set WKIM_REFERENCE to a program of WuKongIM 2")
+    for name in rows.keys() & lacking.keys():
+        parser.error(f"{name}: {lacking[name]}")
     for program in (LOAD, SERVER, *(programs[side] for side in references & programs.keys())):
         if not os.access(program, os.X_OK):
             parser.error(f"{program} is missing")
@@ -63,9 +76,9 @@ def parse_arguments() -> tuple[argparse.Namespace, dict[str, paired.Row], dict[s
 
 
 def print_row(name: str, row: paired.Row, figures: dict[str, dict[str, Any]]) -> None:
-    print(f"\n{name}: {row.title}\n  {'':18}{row.side:>10}{row.reference:>10}   {'ratio (range)':27}target")
+    print(f"\n{name}: {row.title}\n  {'':18}{row.side:>12}{row.reference:>12}   {'ratio (range)':27}target")
     for key, figure in figures.items():
-        print(f"  {key:18}{machine.number(figure['side']):>10}{machine.number(figure['reference']):>10}   "
+        print(f"  {key:18}{machine.number(figure['side']):>12}{machine.number(figure['reference']):>12}   "
               f"{paired.ratio_text(figure):27}{figure['target'] or ''}".rstrip())
     if not figures:
         print("  not measured")
@@ -91,9 +104,12 @@ def main() -> int:
     others = {"median": statistics.median(rounds.others_cores), "max": max(rounds.others_cores)}
     report = {"machine": about, "programs": {side: str(path) for side, path in programs.items()},
               "rounds": args.rounds, "seconds": args.seconds, "size": args.size, "others_cores": others,
-              "rows": results, "failures": rounds.failures, "duration_s": round(time.monotonic() - began)}
+              "rows": results, "left_out": args.left_out, "failures": rounds.failures,
+              "duration_s": round(time.monotonic() - began)}
     (BUILD / "perf.json").write_text(json.dumps(report, indent=1) + "\n")
     print("\nother programs used {median:.1f} cores (median; at most {max:.1f})".format(**others))
+    for name, reason in args.left_out.items():
+        print(f"left out {name}: {reason}")
     print(f"{len(rounds.failures)} measurements failed; {report['duration_s']} s; also in {BUILD / 'perf.json'}")
     return 1 if rounds.failures else 0
 

@@ -5,7 +5,6 @@ import http.client
 import json
 import os
 import pathlib
-import re
 import signal
 import socket
 import subprocess
@@ -173,9 +172,6 @@ class Nats(Node):
         self.listeners["nats"] = self.address
         jetstream = {"store_dir": str(folder)}
         if options.get("storage.sync") != "false":
-            version = subprocess.run([self.program, "--version"], capture_output=True, text=True).stdout.strip()
-            if [int(part) for part in re.findall(r"\d+", version)[:2]] < [2, 10]:
-                raise Failed("%s cannot sync each message: set NATS_SERVER to version 2.10 or later" % version)
             jetstream["sync_interval"] = "always"
         config = {"listen": self.address, "http": options["httpAddr"], "jetstream": jetstream}
         folder.with_suffix(".conf").write_text(json.dumps(config, indent=1) + "\n")

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import time
 import unittest
+import zlib
 
 import restores
 import three
@@ -43,6 +44,9 @@ class SevenOntoFive(restores.Restores, unittest.TestCase):
         for group in GROUPS:
             self.ok(old, "/channel", channel_id=group, channel_type=2, subscribers=["ann", "ben"])
         self.mirror(database, old)
+        self.send(old, len(GROUPS), 100)
+        one_per_slot = {zlib.crc32(group.encode()) % SLOTS: i for i, group in enumerate(GROUPS)}.values()
+        self.numbers = filter(lambda number: number % len(GROUPS) in one_per_slot, self.numbers)
         self.send(old, 1500, 200_000)
         app = self.enterContext(subprocess.Popen(["node", three.ROOT / "test/app/restored.mjs", old.base, "127.0.0.1:5400"],
                                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
@@ -68,7 +72,7 @@ class SevenOntoFive(restores.Restores, unittest.TestCase):
         new.nodes[2].kill()
         self.finish(restore, data[len(data) // 3:])
         new.nodes[2].start(three.READY_S)
-        new.settle()
+        srv.eventually(lambda: self.assertFalse(new.call("GET", "/cluster/status")[1]["waits"], new.tail(8)), 120)
         print(f"\nbackup {len(data) // MIB} MiB; on the disks",
               [shutil.disk_usage(node.root / "data").used // MIB for node in new.nodes], flush=True)
         self.assert_has(new, before)

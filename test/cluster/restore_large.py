@@ -23,8 +23,8 @@ SMALL = {"storage": {"logSize": "8MiB", "segmentSize": "2MiB", "memtableSize": "
 
 class SevenOntoFive(restores.Restores, unittest.TestCase):
     def nodes(self, count, ports=None):
-        cluster = self.serve({"cluster": {"slotCount": SLOTS}, "feed": {"on": True}, "tokenAuthOn": True, **SMALL},
-                             count=count, start=False)
+        cluster = self.serve({"cluster": {"slotCount": SLOTS}, "feed": {"on": True}, "tokenAuthOn": True,
+                              "storage": {**SMALL["storage"], "memtableSize": "32MiB"}}, count=count, start=False)
         first = cluster.nodes[0]
         first.ports = ports or first.ports
         cluster.write_config()
@@ -69,13 +69,15 @@ class SevenOntoFive(restores.Restores, unittest.TestCase):
             self.addCleanup(node.stop)
         restore = self.begin(new.start().nodes[1], data[:len(data) // 3])
         self.assert_closed(new.nodes[4])
-        new.nodes[2].kill()
+        new.lose(new.nodes[2])
         self.finish(restore, data[len(data) // 3:])
-        new.nodes[2].start(three.READY_S)
-        srv.eventually(lambda: self.assertFalse(new.call("GET", "/cluster/status")[1]["waits"], new.tail(8)), 120)
         print(f"\nbackup {len(data) // MIB} MiB; on the disks",
               [shutil.disk_usage(node.root / "data").used // MIB for node in new.nodes], flush=True)
         self.assert_has(new, before)
+        for node in new.nodes:  # In operation, compactions need as much again as a node's three fifths.
+            subprocess.run(["mount", "-o", f"remount,size={len(data) * 2}", node.root / "data"], check=True)
+        new.lost.pop().start(three.READY_S)
+        new.settle()
         self.assertGreater(self.say(new, "g0"), SKIP)
 
         app.communicate("\n", timeout=120)

@@ -130,12 +130,15 @@ export class History {
     const { sdk, im: { chatManager } } = this.context;
     const { channel, newest, through: start } = position;
     let more = newest === undefined ? position.cursor !== undefined : newest > start;
-    while (more) {
-      if ((newest ?? position.through) - start > GAP_MAX) {
+    for (let read = 0; more;) {
+      const page = await this.page(channel, { start_message_seq: position.through + 1, limit: 200, pull_mode: 1 });
+      // Sequence numbers only estimate the rest: a restore may have skipped many.
+      const last = page.messages[page.messages.length - 1]?.messageSeq ?? start;
+      read += page.messages.length;
+      if (read + (page.more ? (newest ?? last) - last : 0) > GAP_MAX) {
         position.through = newest ?? (await this.page(channel, { limit: 1 })).messages[0]?.messageSeq ?? start;
         return this.announce(position, { reset: true });
       }
-      const page = await this.page(channel, { start_message_seq: position.through + 1, limit: 200, pull_mode: 1 });
       for (const message of page.messages) {
         position.through = Math.max(position.through, message.messageSeq);
         if (message.contentType === sdk.MessageContentType.cmd) chatManager.notifyCMDListeners(message);

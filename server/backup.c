@@ -243,8 +243,9 @@ int wk_restore_command(const struct wk_options *o, const char *data_dir, wkim_no
         fprintf(stderr, "%s: redirect standard input from a file or a pipe\n", command);
         return 1;
     }
-    if (data_dir || node ? wkim_restore(&how, &b)
-                         : wkim_backup_load(how.dir, STDIN_FILENO, NULL, how.progress, &began, &b)) {
+    if (data_dir || node
+            ? wkim_restore(&how, &b)
+            : wkim_backup_load(how.dir, STDIN_FILENO, NULL, how.progress, &began, &b)) {
         fprintf(stderr, "%s: %s\n", command, wkim_last_error()->text);
         return 1;
     }

@@ -1,14 +1,14 @@
 /* The files of a backup are read twice: to check them and to find the newest copy of each slot,
  * then to write these into a new store.  A stream is read once, and checked while it is
  * written. */
-#include "backup/file.h"
+#include "backup/restore.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "backup/restore.h"
+#include "backup/file.h"
 #include "base/cursor.h"
 #include "base/folder.h"
 #include "base/mem.h"

@@ -32,6 +32,7 @@ enum im_op_bits {
     IM_REPEATS = 8,
     IM_REPEATS_NO = 16,
     IM_NO_DRY_RUN = 32,
+    IM_IN_RESTORE = 64,
     IM_TIMED = 128
 };
 uint32_t im_op_level(uint16_t op);   /* the feature level that it needs */

@@ -86,16 +86,7 @@ int im_restored_admit(struct im_slot *is, uint16_t op)
 
     if (rc != WKIM_OK || is->restored.state.phase == IM_RESTORE_OPEN)
         return rc;
-    switch (op) { /* these touch only rows that a restore keeps */
-    case IM_GONE:
-    case IM_HOLDER:
-    case IM_DELIVERED:
-    case IM_MISSED:
-    case IM_CONFIRM:
-    case IM_SECRETS_GET:
-    case IM_SECRETS_SWAP: return WKIM_OK;
-    default: return op >= IM_RESTORE_GET && op <= IM_RESTORE_ROWS ? WKIM_OK : WKIM_EAGAIN;
-    }
+    return im_op_bits(op) & IM_IN_RESTORE ? WKIM_OK : WKIM_EAGAIN;
 }
 
 /* ---- the node -------------------------------------------------------------------------------- */

@@ -173,7 +173,7 @@ static void look_erase_channel(struct im_look *l, const struct wk_channel_key *k
         l->rc = rc;
     } else if (p.to >= from) {
         look_emit_piece(l, &p, from);
-        l->erase += skipped ? 1 : p.to - from + 1;
+        l->erase += skipped ? 0 : p.to - from + 1;
         *left -= skipped ? 1 : p.to - from + 1;
     }
     if (p.to + 1 < row.retained_from)

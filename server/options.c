@@ -71,7 +71,8 @@ static const struct {
      "           import: skip missing data; repair-data: allow a cluster member"},
     {"partial", 0, 0, O_PARTIAL,
      "           backup: below feature level 3, accept this node's slots alone"},
-    {"dedup", 0, 0, O_DEDUP, "           backup -: an order in which restic stores only what is new"},
+    {"dedup", 0, 0, O_DEDUP,
+     "           backup -: an order in which restic stores only what is new"},
     {"help", 'h', 0, O_HELP, "           this text"},
     {"version", 0, 0, O_VERSION, "           print the version"},
 };

@@ -67,7 +67,8 @@ void wk_node_hook_refresh(struct wk_node_hook_machine *h, struct wk_webhook_requ
 {
     struct wk_cursor c = wk_cursor(wk_buf_slice(&r->items));
     struct wk_record m;
-    bool stale = r->event == WK_WEBHOOK_REPORT; /* its sender may have been erased */
+    const bool report = r->event == WK_WEBHOOK_REPORT;
+    bool stale = report; /* its sender or reporter may have been erased */
 
     /* The dead letter of a command to a list needs a new body, which names its channel. */
     while (!stale && late_next(r, &c, &m))
@@ -86,6 +87,6 @@ void wk_node_hook_refresh(struct wk_node_hook_machine *h, struct wk_webhook_requ
     }
     *late = (struct late){ r, then };
     for (c = wk_cursor(wk_buf_slice(&r->items)); late_next(r, &c, &m);)
-        wk_reread_add(reread, &m);
+        wk_reread_add(reread, &m, report ? m.client_msg_no : WK_LIT(""));
     wk_reread_start(reread, h->shard, late_read, late);
 }

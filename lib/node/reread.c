@@ -20,6 +20,7 @@ struct copy {
     struct wk_reread *all;
     struct wk_blob *payload;
     struct wk_record message; /* channel_id and from_uid borrow from names */
+    wkim_slice reporter;      /* also in names; empty once it has been asked for */
     enum wk_copy_state state;
     uint8_t names[];
 };
@@ -74,17 +75,18 @@ static wkim_slice reread_keep(uint8_t *to, wkim_slice text)
 }
 
 /* A copy for which there is no memory stays unknown. */
-void wk_reread_add(struct wk_reread *r, const struct wk_record *copy)
+void wk_reread_add(struct wk_reread *r, const struct wk_record *copy, wkim_slice reporter)
 {
     if (r->n == r->max || wk_map_get(&r->by_id, wk_slice(&copy->message_id, sizeof(int64_t))))
         return;
-    struct copy *c = wk_calloc(1, sizeof(*c) + copy->channel_id.n + copy->from_uid.n);
+    struct copy *c = wk_calloc(1, sizeof(*c) + copy->channel_id.n + copy->from_uid.n + reporter.n);
     if (!c)
         return;
     c->all = r;
     c->message = *copy;
     c->message.channel_id = reread_keep(c->names, copy->channel_id);
     c->message.from_uid = reread_keep(c->names + copy->channel_id.n, copy->from_uid);
+    c->reporter = reread_keep(c->names + copy->channel_id.n + copy->from_uid.n, reporter);
     const wkim_slice id = wk_slice(&c->message.message_id, sizeof(int64_t));
     if (wk_map_put(&r->by_id, &c->entry, id) == WKIM_OK)
         r->copies[r->n++] = c;
@@ -136,17 +138,31 @@ static void reread_ask(struct copy *c, enum im_op op, uint32_t slot, struct wk_b
         reread_settle(c, WK_COPY_UNKNOWN);
 }
 
+static void reread_ask_erasure(struct copy *c);
+
+static void reread_not_erased(struct copy *c)
+{
+    c->message.from_uid = c->reporter;
+    c->reporter = WK_LIT("");
+    if (c->message.from_uid.n)
+        reread_ask_erasure(c);
+    else
+        reread_settle(c, WK_COPY_VALID);
+}
+
 static void reread_got_erasure(struct wk_call *call)
 {
     struct copy *c = WK_CONTAINER(call, struct copy, call);
     struct im_erasure e;
+    const int rc =
+        call->code == WKIM_OK ? im_erasure_decode(&e, wk_buf_slice(&call->out)) : call->code;
+    const bool signed_up_again =
+        rc == WKIM_OK && e.finished_ms && e.finished_ms < c->message.timestamp_ms;
 
-    if (call->code != WKIM_OK || im_erasure_decode(&e, wk_buf_slice(&call->out)) != WKIM_OK)
-        reread_settle(c, call->code == WKIM_ENOTFOUND ? WK_COPY_VALID : WK_COPY_UNKNOWN);
-    else if (e.finished_ms && e.finished_ms < c->message.timestamp_ms) /* signed up again */
-        reread_settle(c, WK_COPY_VALID);
+    if (rc == WKIM_ENOTFOUND || signed_up_again)
+        reread_not_erased(c);
     else
-        reread_settle(c, WK_COPY_REMOVED);
+        reread_settle(c, rc == WKIM_OK ? WK_COPY_REMOVED : WK_COPY_UNKNOWN);
 }
 
 static void reread_ask_erasure(struct copy *c)
@@ -154,7 +170,7 @@ static void reread_ask_erasure(struct copy *c)
     struct wk_buf in = WK_BUF_INIT;
 
     if (wkim_node_level(c->all->node) < WK_LEVEL_2 || !wk_uid_fits(c->message.from_uid)) {
-        reread_settle(c, WK_COPY_VALID);
+        reread_not_erased(c);
         return;
     }
     wk_buf_str(&in, c->message.from_uid);

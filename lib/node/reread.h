@@ -22,9 +22,9 @@ enum wk_copy_state {
  * `outlives_retention` also its removal by retention, unless it was changed or deleted before. */
 struct wk_reread *wk_reread_new(wkim_node *n, size_t max, bool outlives_retention);
 void wk_reread_free(struct wk_reread *r); /* NULL allowed */
-/* Keeps nothing of *copy, whose payload it ignores.  A copy without a channel can only be erased.
- */
-void wk_reread_add(struct wk_reread *r, const struct wk_record *copy);
+/* Keeps nothing of *copy, whose payload it ignores.  A copy without a channel can only be erased,
+ * with its sender or, if it is a report, with its reporter. */
+void wk_reread_add(struct wk_reread *r, const struct wk_record *copy, wkim_slice reporter);
 /* done runs later, on the shard.  Any thread. */
 void wk_reread_start(struct wk_reread *r, struct wk_shard *shard,
                      void (*done)(struct wk_reread *r, void *user), void *user);

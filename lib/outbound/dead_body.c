@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <wkim/types.h>
 
+#include "base/hash.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/push_json.h"
@@ -26,13 +27,21 @@ static json_int_t body_number(const json_t *message, const char *name)
     return json_is_string(v) ? strtoll(json_string_value(v), NULL, 10) : json_integer_value(v);
 }
 
+/* A report has an id of its own, since several can be about one message. */
+static int64_t body_id(const json_t *message)
+{
+    const wkim_slice id = body_text(message, "id");
+
+    return id.n ? (int64_t)wk_hash64(id.p, id.n, 0) : body_number(message, "message_id");
+}
+
 /* Undoes what hook/body.c does to the sender and the channel, whose id goes into *channel. */
 static struct wk_record body_record(const json_t *message, struct wk_buf *channel)
 {
     const bool command = body_number(json_object_get(message, "header"), "sync_once");
     const wkim_slice from = body_text(message, "from_uid"), to = body_text(message, "channel_id");
     struct wk_record r = { .channel_type = (uint8_t)body_number(message, "channel_type"),
-                           .message_id = body_number(message, "message_id"),
+                           .message_id = body_id(message),
                            .message_seq = (uint64_t)body_number(message, "message_seq"),
                            .timestamp_ms = (uint64_t)body_number(message, "timestamp") * 1000,
                            .expire_s = (uint32_t)body_number(message, "expire"),
@@ -69,7 +78,7 @@ static void body_add(struct wk_reread *reread, const json_t *message)
     const struct wk_record r = body_record(message, &channel);
 
     if (!channel.oom)
-        wk_reread_add(reread, &r);
+        wk_reread_add(reread, &r, body_text(message, "reporter"));
     wk_buf_fini(&channel);
 }
 
@@ -97,8 +106,7 @@ static int body_update(wkim_node *node, json_t *messages, bool push)
     int rc = reread ? wk_reread_wait(reread) : WKIM_ENOMEM;
     for (size_t i = n; rc >= 0 && i > 0; i--) {
         json_t *message = json_array_get(messages, i - 1);
-        const enum wk_copy_state state =
-            wk_reread_state(reread, body_number(message, "message_id"), &payload);
+        const enum wk_copy_state state = wk_reread_state(reread, body_id(message), &payload);
 
         if (state == WK_COPY_UNKNOWN)
             rc = WKIM_ENOLEADER;

@@ -161,16 +161,19 @@ class OneNode(People, srv.Running, unittest.TestCase):
             for uid in "bob", "eve":
                 message = User(self.server, uid).send("by " + uid)
                 self.ann.ok("/message/report", **ROOM, message_id=message)
+                if uid == "eve":
+                    self.bob.ok("/message/report", **ROOM, message_id=message)
                 self.ok("/message/revoke", **ROOM, login_uid=uid, message_id=message)
             srv.wait_for(lambda: self.hooked(accepted=False))
             if tries == 1:
-                srv.wait_for(lambda m=manager: sum(m.column("items", "webhooks/dead")) == 2)
+                srv.wait_for(lambda m=manager: sum(m.column("items", "webhooks/dead")) == 3)
             self.erase("bob")
             self.hook.status = 200
             if tries == 1:
                 self.assertEqual(manager.call("POST", "webhooks/dead/replay", all=1)[0], 202)
             srv.wait_for(self.hooked)
-            self.assertEqual([report["payload"] for report in self.hooked().values()], [b64("by eve")])
+            srv.wait_for(lambda m=manager: not m.column("items", "webhooks/dead"))
+            self.assertEqual([(r["reporter"], r["payload"]) for r in self.hooked().values()], [("ann", b64("by eve"))])
 
     def test_backups_and_exports_carry_everything(self):
         def state():

@@ -209,7 +209,7 @@ void wk_conn_retry(struct wk_timer *t)
             retry_drop(c, i);
         } else {
             if (reread || (reread = wk_reread_new(c->node, c->unacked_n, false)))
-                wk_reread_add(reread, &r);
+                wk_reread_add(reread, &r, WK_LIT(""));
             i++;
         }
     }

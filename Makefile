@@ -2,6 +2,7 @@
 #   make            library, server and command line      make run      install what is missing, build, start
 #   make check      install what is missing, build, test  make help-all all targets
 # SAN=address (with undefined behaviour) or thread builds a sanitized tree in build/<SAN>.  V=1 shows commands.
+# CROSS=arm64 builds for that Debian architecture in build/arm64.
 
 include lib/rooms.mk
 
@@ -14,7 +15,25 @@ CC ?= gcc
 CXX ?= g++
 SAN ?=
 JOBS ?= $(shell nproc 2>/dev/null || echo 2)
-B := build$(if $(SAN),/$(SAN))
+STRIP ?= strip
+CROSS :=
+B := build$(if $(CROSS),/$(CROSS))$(if $(SAN),/$(SAN))
+ifeq ($(CROSS),arm64)
+TRIPLET := aarch64-linux-gnu
+SYSROOT := $(abspath build/sysroot-$(CROSS))
+CC := $(TRIPLET)-gcc --sysroot=$(SYSROOT)
+CXX := $(TRIPLET)-g++ --sysroot=$(SYSROOT)
+AR := $(TRIPLET)-ar
+LD := $(TRIPLET)-ld
+NM := $(TRIPLET)-nm
+OBJCOPY := $(TRIPLET)-objcopy
+STRIP := $(TRIPLET)-strip
+export PKG_CONFIG_SYSROOT_DIR := $(SYSROOT)
+export PKG_CONFIG_LIBDIR := $(SYSROOT)/usr/lib/$(TRIPLET)/pkgconfig
+else ifneq ($(CROSS),)
+$(error CROSS can only be arm64)
+endif
+PACKAGING := CC='$(CC)' STRIP='$(STRIP)' SYSROOT='$(if $(CROSS),$(SYSROOT))'
 Q := $(if $(V),,@)
 SYSCONFDIR ?= $(if $(filter /usr,$(PREFIX)),/etc,$(PREFIX)/etc)
 SUDO ?= sudo
@@ -71,12 +90,12 @@ DEPS_PERF := redis-server redis-tools wrk python3
 all: lib server load ## library, server, load client
 LIBRARIES := wkim wkim-node wkim-codec
 lib: $(LIBRARIES:%=$(B)/lib%.a) $(LIBRARIES:%=$(B)/lib%.so)
-server: $(B)/wkim-server $(B)/defaults
+server: $(B)/wkim-server $(if $(CROSS),,$(B)/defaults)
 load: $(B)/wkload
 
 # test/suites.txt groups the other targets.
 HELP_EVERYDAY := all deps run run-cluster check lint format install uninstall clean
-HELP_BUILDING := help help-all web examples mirror docs wheel npm sdist deb dist image abi-freeze release-check release
+HELP_BUILDING := help help-all web examples mirror docs wheel npm sdist deb archive dist image abi-freeze release-check release
 .PHONY: help-all
 help help-all: ## the everyday targets; help-all: every target
 	@awk -v goal=$@ -v everyday="$(HELP_EVERYDAY)" -v building="$(HELP_BUILDING)" -f test/runner/help.awk \
@@ -143,7 +162,7 @@ $(B)/libtestsupport.a: $(SUPPORT_OBJ)
 	@mkdir -p $(@D); rm -f $@
 	$(Q)$(AR) rcs $@ $(SUPPORT_OBJ)
 # There are some 200 of these programs, and most take longer to optimise and to link with ld than to run.
-TEST_LINKER := $(if $(shell command -v ld.mold),-fuse-ld=mold)
+TEST_LINKER := $(if $(shell command -v ld.mold),$(if $(CROSS),-B/usr/libexec/mold,-fuse-ld=mold))
 $(B)/test/unit/%.o: CFLAGS_ALL += -O0 -Wno-format-truncation
 $(TEST_BIN): $(B)/%: $(B)/%.o $(B)/libwkim-internal.a $(B)/libtestsupport.a
 	$(Q)$(CC) $(TEST_LINKER) -o $@ $< $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) -lcmocka $(LIB_LIBS)
@@ -180,7 +199,12 @@ $(B)/probed: | $(filter deps,$(MAKECMDGOALS))
 	@mkdir -p $(@D) && touch $@
 
 deps: ## install the packages the build needs, if missing
+ifdef CROSS
+	$(call install_deps,g++-$(TRIPLET) pkg-config protobuf-c-compiler)
+	@sh pkgconfig/sysroot.sh $(CROSS) $(SYSROOT) $(filter %-dev,$(DEPS_BUILD)) libpq-dev libcmocka-dev
+else
 	$(call install_deps,$(DEPS_BUILD))
+endif
 
 # The pages are optional: without Node.js the server starts without them and says so.
 web: ## build the demo page and the console into build/web
@@ -280,15 +304,16 @@ uninstall: ## remove what install put there, but the configuration
 	@[ -n "$(DESTDIR)" ] || [ "$$(id -u)" != 0 ] || ldconfig
 
 wheel: deps ## Python package with all libraries in it (build/wheels)
+	$(if $(CROSS),$(error a wheel cannot be cross-built))
 	$(call install_deps,python3-venv)
 	@$(MAKE) --no-print-directory web
 	@sh bindings/python/wheel.sh
 
 .PHONY: deb release reproducible bare-packages
-deb: deps ## Debian packages of library, headers and server (build/deb)
+deb: deps ## Debian packages of library, headers and server (build/deb; CROSS=arm64)
 	$(call install_deps,dpkg-dev)
 	@$(MAKE) -j$(JOBS) --no-print-directory all web
-	@sh pkgconfig/deb.sh $(VERSION)
+	@$(PACKAGING) sh pkgconfig/deb.sh $(VERSION) $(CROSS)
 
 release: ## all packages of HEAD with signed checksums (build/release; KEY=id of a GnuPG key)
 	$(call install_deps,git gpg gpg-agent)

@@ -11,7 +11,8 @@ log=$folder/$1.log
 for name; do
     copy=$folder/lib$name.a names="$names $name"
     rm -f "$copy"
-    $OBJCOPY --redefine-sym stderr=wk_private_stderr "$($CC -print-file-name="lib$name.a")" "$copy" 2>>"$log"
+    $OBJCOPY --redefine-sym stderr=wk_private_stderr --redefine-sym arc4random=wk_private_random \
+        --redefine-sym arc4random_buf=wk_private_random_bytes "$($CC -print-file-name="lib$name.a")" "$copy" 2>>"$log"
     shift
     set -- "$@" "$copy"
 done

@@ -141,7 +141,7 @@ USES_service  := jwt base net config node outbound registry http plugin fulltext
 
 # Third-party headers a room may include, beside libc and pthread (shell patterns).
 # Intrinsics stand behind a run-time check of the processor.
-THIRD_base   := nmmintrin.h immintrin.h jansson.h ftw.h utf8proc.h
+THIRD_base   := nmmintrin.h immintrin.h arm_neon.h jansson.h ftw.h utf8proc.h
 THIRD_crypto := openssl/* immintrin.h
 THIRD_proto  := jansson.h
 THIRD_hook   := jansson.h zlib.h

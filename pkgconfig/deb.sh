@@ -1,10 +1,14 @@
 #!/bin/sh
 # Makes the Debian packages in build/deb of what `make install` installs.  Needs no root.
-# usage: pkgconfig/deb.sh VERSION
+# usage: pkgconfig/deb.sh VERSION [CROSS]      with CROSS, into build/CROSS/deb; STRIP and SYSROOT apply
 set -eu
 umask 022
 cd "$(dirname "$0")/.."
-version=$1 top=$PWD out=$PWD/build/deb
+version=$1 top=$PWD out=$PWD/build/${2:+$2/}deb
+if [ -n "${2:-}" ]; then
+    eval "$(dpkg-architecture --host-arch "$2" --print-set)"
+fi
+database=--admindir=${SYSROOT:-}/var/lib/dpkg
 multiarch=$(dpkg-architecture -qDEB_HOST_MULTIARCH)
 libdir=usr/lib/$multiarch
 export SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}"
@@ -12,7 +16,7 @@ export SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/
 # The packages that hold what wkim.pc names for static linking.
 static_depends() {
     for name in $(sed -n 's/^Libs.private://p' "$top/pkgconfig/wkim.pc.in" | sed 's/ -l/ lib/g'); do
-        dpkg-query -S "*/$multiarch/$name.so" 2>/dev/null | cut -d: -f1
+        dpkg-query "$database" -S "*/$multiarch/$name.so" 2>/dev/null | cut -d: -f1
     done | LC_ALL=C sort -u | paste -sd,
 }
 
@@ -23,8 +27,9 @@ pack() {
     install -D -m 644 "$top/LICENSE" "$tree/usr/share/doc/$package/copyright"
     gzip -9n <"$top/CHANGELOG.md" >"$tree/usr/share/doc/$package/changelog.gz"
     if [ $# -gt 0 ]; then
-        strip --strip-unneeded "$@"
-        dpkg-shlibdeps --warnings=1 -T"$tree.substvars" "$@"
+        ${STRIP:-strip} --strip-unneeded "$@"
+        dpkg-shlibdeps "$database" ${SYSROOT:+"-l$SYSROOT/$libdir" "-l$SYSROOT/lib/$multiarch"} \
+            --warnings=1 -T"$tree.substvars" "$@"
     fi
     chmod -R u=rwX,go=rX,g-s "$tree"
     (cd "$tree" && find usr -type f | LC_ALL=C sort | xargs md5sum >DEBIAN/md5sums)
@@ -47,7 +52,7 @@ mv $dev/usr/lib/libwkim*.so.* "$lib/$libdir/"
 chmod 644 "$lib/$libdir"/*.so."$version"
 printf "%s 0 libwkim0 (>= $version)\n" libwkim libwkim-node libwkim-codec >$lib/DEBIAN/shlibs
 for private in libevent libsqlite3; do
-    install -D -m 644 /usr/share/doc/$private-dev/copyright $lib/usr/share/doc/libwkim0/copyright.$private
+    install -D -m 644 "${SYSROOT:-}/usr/share/doc/$private-dev/copyright" $lib/usr/share/doc/libwkim0/copyright.$private
 done
 echo "activate-noawait ldconfig" >$lib/DEBIAN/triggers
 pack libwkim0 "$lib/$libdir"/*.so."$version"
@@ -55,7 +60,7 @@ pack libwkim0 "$lib/$libdir"/*.so."$version"
 mv $dev/usr/lib/libwkim* $dev/usr/lib/pkgconfig $dev/usr/lib/cmake "$dev/$libdir/"
 sed -i "s|^libdir=.*|&/$multiarch|" "$dev/$libdir/pkgconfig"/*.pc
 sed -i 's|/\.\./include|/../../include|' "$dev/$libdir/cmake/wkim/wkim-config.cmake"
-strip --strip-debug -D "$dev/$libdir"/*.a
+${STRIP:-strip} --strip-debug -D "$dev/$libdir"/*.a
 echo "static:Depends=$(static_depends)" >$dev.substvars
 pack libwkim-dev
 

@@ -13,9 +13,9 @@ build() {
     git clone -q --no-checkout . "$source"
     git -C "$source" checkout -q --detach "$commit"
     CFLAGS="${CFLAGS:-} -ffile-prefix-map=$source=." CXXFLAGS="${CXXFLAGS:-} -ffile-prefix-map=$source=." \
-        make -s -C "$source" deb wheel dist
+        make -s -C "$source" deb archive wheel dist
     mkdir "$1"
-    mv "$source"/build/deb/*.deb "$source"/build/wheels/*.whl "$source"/build/*.tar.gz "$1"
+    mv "$source"/build/deb/*.deb "$source"/build/wheels/*.whl "$source"/build/archive/* "$source"/build/*.tar.gz "$1"
     rm -rf "$source"
     (cd "$1" && sha256sum -- *.deb *.whl *.tar.gz >SHA256SUMS)
 }

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -56,7 +57,8 @@ static void daemon_run_child(int argc, char **argv, char *address, int secret_fd
     args[n++] = (char[]){"--pingback"};
     args[n++] = address;
     args[n++] = (char[]){"--noStdout"};
-    (void)execv("/proc/self/exe", args);
+    /* In the server archive, "exe" is the loader, and argv[0] the full path of the launcher. */
+    (void)execv(!getauxval(AT_BASE) && *argv[0] == '/' ? argv[0] : "/proc/self/exe", args);
     _exit(1);
 }
 

@@ -2,6 +2,8 @@
 #include "base/error.h"
 #if defined(__x86_64__)
 #include <immintrin.h>
+#elif defined(__aarch64__)
+#include <arm_neon.h>
 #endif
 
 static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -63,7 +65,7 @@ wkim_ssize wk_base64_decode_scalar(uint8_t *out, const uint8_t *in, size_t n)
 }
 
 #if defined(__x86_64__)
-static bool base64_have_avx2(void)
+static bool base64_have_wide(void)
 {
     return __builtin_cpu_supports("avx2");
 }
@@ -142,8 +144,50 @@ __attribute__((target("avx2"))) static size_t base64_decode_wide(uint8_t *out, c
     }
     return done;
 }
+#elif defined(__aarch64__)
+static bool base64_have_wide(void)
+{
+    return true;
+}
+
+/* 48 bytes a step.  The load puts the first, second and third byte of each group into a vector. */
+static size_t base64_encode_wide(char *out, const uint8_t *in, size_t n)
+{
+    const uint8x16x4_t table = vld1q_u8_x4((const uint8_t *)digits);
+    size_t done = 0;
+
+    for (; n - done >= 48; done += 48, out += 64) {
+        const uint8x16x3_t v = vld3q_u8(in + done);
+        const uint8x16x4_t text = { { vqtbl4q_u8(table, v.val[0] >> 2),
+                                      vqtbl4q_u8(table, (v.val[0] << 4 | v.val[1] >> 4) & 63),
+                                      vqtbl4q_u8(table, (v.val[1] << 2 | v.val[2] >> 6) & 63),
+                                      vqtbl4q_u8(table, v.val[2] & 63) } };
+        vst4q_u8((uint8_t *)out, text);
+    }
+    return done;
+}
+
+/* 64 characters a step; stops at the first block that holds anything but digits. */
+static size_t base64_decode_wide(uint8_t *out, const uint8_t *in, size_t n)
+{
+    const uint8x16x4_t low = vld1q_u8_x4(values), high = vld1q_u8_x4(values + 64);
+    size_t done = 0;
+
+    for (; n - done >= 64; done += 64, out += 48) {
+        uint8x16x4_t v = vld4q_u8(in + done);
+#pragma GCC unroll 4
+        for (int i = 0; i < 4; i++) /* an index outside a table gives 0 */
+            v.val[i] = (vqtbl4q_u8(low, v.val[i]) | vqtbl4q_u8(high, v.val[i] - 64)) - 1;
+        if (vmaxvq_u8(v.val[0] | v.val[1] | v.val[2] | v.val[3]) > 63)
+            break;
+        const uint8x16x3_t bytes = { { v.val[0] << 2 | v.val[1] >> 4, v.val[1] << 4 | v.val[2] >> 2,
+                                       v.val[2] << 6 | v.val[3] } };
+        vst3q_u8(out, bytes);
+    }
+    return done;
+}
 #else
-static bool base64_have_avx2(void)
+static bool base64_have_wide(void)
 {
     return false;
 }
@@ -165,7 +209,7 @@ void wk_base64_encode(char *out, const void *in, size_t n)
 {
     size_t done = 0;
 
-    if (n >= 28 && base64_have_avx2())
+    if (n >= 28 && base64_have_wide())
         done = base64_encode_wide(out, in, n);
     if (n > done)
         wk_base64_encode_scalar(out + done / 3 * 4, (const uint8_t *)in + done, n - done);
@@ -177,7 +221,7 @@ wkim_ssize wk_base64_decode(void *out, const void *in, size_t n)
 
     if (n % 4)
         return WKIM_EPROTO;
-    if (n >= 32 && base64_have_avx2())
+    if (n >= 32 && base64_have_wide())
         done = base64_decode_wide(out, in, n);
     if (n == done)
         return (wkim_ssize)(done / 4 * 3);

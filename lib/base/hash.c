@@ -1,6 +1,8 @@
 #include "base/hash.h"
 #if defined(__x86_64__)
 #include <nmmintrin.h>
+#elif defined(__AARCH64EL__)
+#include <sys/auxv.h>
 #endif
 
 static uint64_t hash_read32le(const uint8_t *p)
@@ -112,6 +114,24 @@ __attribute__((target("sse4.2"))) static uint32_t hash_crc_by_cpu(uint32_t crc, 
     crc = (uint32_t)wide;
     for (; n > 0; p++, n--)
         crc = _mm_crc32_u8(crc, *p);
+    return crc;
+}
+#elif defined(__AARCH64EL__)
+static bool hash_have_crc_instruction(void)
+{
+    return getauxval(AT_HWCAP) & HWCAP_CRC32;
+}
+
+/* Assembly, because GCC and clang do not agree on how one function enables the intrinsics. */
+static uint32_t hash_crc_by_cpu(uint32_t crc, const uint8_t *p, size_t n)
+{
+    for (; n >= 8; p += 8, n -= 8) {
+        uint64_t v;
+        memcpy(&v, p, 8);
+        __asm__ volatile(".arch_extension crc\ncrc32cx %w0, %w0, %x1" : "+r"(crc) : "r"(v));
+    }
+    for (; n > 0; p++, n--)
+        __asm__ volatile(".arch_extension crc\ncrc32cb %w0, %w0, %w1" : "+r"(crc) : "r"(*p));
     return crc;
 }
 #else

@@ -48,7 +48,7 @@ void wk_cluster_look(const struct wk_cluster *c, uint32_t slot, struct wk_slot_l
         .term = wk_route_term(route),
         .committed = atomic_load_explicit(&s->committed, memory_order_relaxed),
         .lag = atomic_load(&s->shared) ? atomic_load(&s->lag) : 0,
-        .applied = atomic_load_explicit(&s->applied, memory_order_relaxed),
+        .applied = atomic_load_explicit(&s->applied, memory_order_acquire),
     };
 }
 

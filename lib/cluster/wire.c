@@ -234,7 +234,7 @@ bool wk_cluster_outdate(struct wk_cluster *cl)
 
 bool wk_cluster_is_outdated(const struct wk_cluster *cl)
 {
-    return atomic_load_explicit(&cl->outdated, memory_order_relaxed);
+    return atomic_load_explicit(&cl->outdated, memory_order_acquire);
 }
 
 uint64_t wk_cluster_link_lost_ms(const struct wk_cluster *cl, uint16_t node)
@@ -244,7 +244,7 @@ uint64_t wk_cluster_link_lost_ms(const struct wk_cluster *cl, uint16_t node)
 
 bool wk_cluster_linked(const struct wk_cluster *cl, uint16_t node)
 {
-    return cl->wire && atomic_load_explicit(&cl->wire->links[node], memory_order_relaxed) != 0;
+    return cl->wire && atomic_load_explicit(&cl->wire->links[node], memory_order_acquire) != 0;
 }
 
 uint32_t wk_cluster_member_link(const struct wk_cluster *cl, uint16_t node)
@@ -282,7 +282,7 @@ static bool wire_concerns(const struct wk_cluster *cl, uint16_t node, uint8_t ki
     if (kind == WK_WIRE_CALL || kind == WK_WIRE_ANSWER)
         return true;
     return wk_cluster_standing(cl, node) == WK_STANDING_MEMBER &&
-           (slot == WK_SLOT_CONTROL || atomic_load_explicit(&cl->belongs, memory_order_relaxed));
+           (slot == WK_SLOT_CONTROL || atomic_load_explicit(&cl->belongs, memory_order_acquire));
 }
 
 static void wire_arrive(struct wk_shard *s, struct wk_post *post)

@@ -61,7 +61,7 @@ void wk_control_stand_aside(struct wk_control *k)
 
 bool wk_control_is_out(const struct wk_control *k)
 {
-    return atomic_load_explicit(&k->is_out, memory_order_relaxed);
+    return atomic_load_explicit(&k->is_out, memory_order_acquire);
 }
 
 void wk_control_document_tell(struct wk_control *k)
@@ -77,7 +77,7 @@ void wk_control_document_tell(struct wk_control *k)
 
 bool wk_control_wants_restart(const struct wk_control *k)
 {
-    return atomic_load_explicit(&k->wants_restart, memory_order_relaxed);
+    return atomic_load_explicit(&k->wants_restart, memory_order_acquire);
 }
 
 int wk_control_other_slots(uint32_t own, uint32_t cluster, struct wkim_error *err)

@@ -45,7 +45,11 @@ struct wk_jwt_provider *wk_jwt_provider_new(bool from_url)
     if (!p)
         return NULL;
     /* A stream of logins must not keep new keys out. */
+#ifdef __GLIBC__
     p->keys_lock = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
+#else
+    p->keys_lock = (pthread_rwlock_t)PTHREAD_RWLOCK_INITIALIZER;
+#endif
     pthread_mutex_init(&p->lock, NULL);
     wk_cond_init(&p->changed);
     p->algorithms = from_url ? WK_JWT_PUBLIC : WK_JWT_PUBLIC | WK_JWT_HMAC;

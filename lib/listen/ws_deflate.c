@@ -16,6 +16,14 @@
 #define SERVICE_ROUNDS 4 /* enough for a handshake or a close */
 #define FIN 0x80
 
+#ifdef LWS_WITHOUT_EXTENSIONS
+#define AVAILABLE false
+#define lws_extension_callback_pm_deflate NULL
+#define lws_set_extension_option(...) (-1)
+#else
+#define AVAILABLE true
+#endif
+
 struct wk_ws_deflate_pool {
     struct lws_context *context;
     struct lws_vhost *vhost;
@@ -41,6 +49,11 @@ static int deflate_on_event(struct lws *wsi, enum lws_callback_reasons reason, v
             d->wsi = NULL;
     }
     return 0;
+}
+
+bool wk_ws_deflate_available(void)
+{
+    return AVAILABLE;
 }
 
 struct wk_ws_deflate_pool *wk_ws_deflate_pool_new(void)

@@ -15,6 +15,7 @@
 struct wk_ws_deflate_pool;
 struct wk_ws_deflater;
 
+bool wk_ws_deflate_available(void); /* libwebsockets can be built without it */
 struct wk_ws_deflate_pool *wk_ws_deflate_pool_new(void);
 void wk_ws_deflate_pool_free(struct wk_ws_deflate_pool *pool); /* after its deflaters */
 

@@ -11,7 +11,7 @@
 
 static inline uint32_t wk_stages_enabled(const struct wkim_node *n)
 {
-    return atomic_load_explicit(&n->stages_enabled, memory_order_relaxed);
+    return atomic_load_explicit(&n->stages_enabled, memory_order_acquire);
 }
 
 struct wk_sender {

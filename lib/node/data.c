@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 #include "backup/backup.h"
@@ -22,6 +23,10 @@
 #include "control/own.h"
 #include "wal/wal.h"
 #include "store/store.h"
+
+#ifndef RENAME_EXCHANGE /* musl has neither this nor renameat2() */
+#define RENAME_EXCHANGE 2
+#endif
 
 #define PATH_BYTES 4200
 #define APPLIED_UNKNOWN UINT64_MAX
@@ -482,7 +487,7 @@ static int data_swap_folders(struct data *d, const char *name, wkim_error *err)
     for (unsigned i = 2; wk_folder_has(data_path_of(d, aside, word)) > 0; i++)
         snprintf(word, sizeof(word), "%s.aside-%s-%u", name, d->stamp, i);
     if (rename(fresh, aside) != 0 || !wk_folder_sync(d->dir) ||
-        renameat2(AT_FDCWD, aside, AT_FDCWD, now, RENAME_EXCHANGE) != 0)
+        syscall(SYS_renameat2, AT_FDCWD, aside, AT_FDCWD, now, RENAME_EXCHANGE) != 0)
         return wk_fail(err, WKIM_EIO, "%.150s cannot be replaced: %s", now, strerror(errno));
     (void)wk_folder_sync(d->dir);
     data_say(d, "%s: written anew; the old one is kept as %s", name, word);

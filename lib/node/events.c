@@ -138,7 +138,7 @@ bool wk_node_event_message(void *user, const struct wk_record *rec)
     struct wkim_node *n = user;
     struct wk_buf row = WK_BUF_INIT, b = WK_BUF_INIT;
 
-    if (!(atomic_load_explicit(&n->event_mask, memory_order_relaxed) & MESSAGES))
+    if (!(atomic_load_explicit(&n->event_mask, memory_order_acquire) & MESSAGES))
         return false;
     struct wkim_reply *r = wk_reply_new(WKIM_EVENT_MESSAGE, 0);
     wk_record_encode(&row, rec);
@@ -160,7 +160,7 @@ void wk_node_event_online(void *user, wkim_slice uid, uint8_t device_flag, bool 
 {
     struct wkim_node *n = user;
 
-    if (!(atomic_load_explicit(&n->event_mask, memory_order_relaxed) & 1u << WKIM_EVENT_ONLINE))
+    if (!(atomic_load_explicit(&n->event_mask, memory_order_acquire) & 1u << WKIM_EVENT_ONLINE))
         return;
     struct wkim_reply *r = wk_reply_new(WKIM_EVENT_ONLINE, 0);
     if (r)
@@ -179,7 +179,7 @@ void wk_node_event_change(void *user, const struct wk_channel_key *key, uint64_t
 {
     struct wkim_node *n = user;
 
-    if (!(atomic_load_explicit(&n->event_mask, memory_order_relaxed) & 1u << WKIM_EVENT_CHANGE))
+    if (!(atomic_load_explicit(&n->event_mask, memory_order_acquire) & 1u << WKIM_EVENT_CHANGE))
         return;
     struct wkim_reply *r = wk_reply_new(WKIM_EVENT_CHANGE, 0);
     if (r)

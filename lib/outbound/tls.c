@@ -29,6 +29,19 @@ static int tls_fail(const char *key, const char *file)
                      reason ? reason : "invalid file");
 }
 
+/* A libcurl that the wheel or the archive brings knows only Debian's path. */
+static void tls_load_system_cas(X509_STORE *cas, const char *built_in)
+{
+    const char *const files[] = { built_in, "/etc/pki/tls/certs/ca-bundle.crt",
+                                  "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
+                                  "/etc/ssl/ca-bundle.pem" };
+
+    for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++) {
+        if (X509_STORE_load_file(cas, files[i]) == 1)
+            return;
+    }
+}
+
 static int tls_load_cas(const struct wk_out_tls *tls, X509_STORE *cas, bool reload)
 {
     const curl_version_info_data *curl = curl_version_info(CURLVERSION_NOW);
@@ -45,7 +58,7 @@ static int tls_load_cas(const struct wk_out_tls *tls, X509_STORE *cas, bool relo
         file = NULL;
     }
     if (!file || !*file)
-        (void)X509_STORE_load_file(cas, curl->cainfo ? curl->cainfo : X509_get_default_cert_file());
+        tls_load_system_cas(cas, curl->cainfo ? curl->cainfo : X509_get_default_cert_file());
     if (!dir || !*dir)
         dir = curl->capath ? curl->capath : X509_get_default_cert_dir();
     (void)X509_STORE_load_path(cas, dir);

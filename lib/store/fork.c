@@ -7,12 +7,15 @@
 #include <unistd.h>
 
 static bool forked; /* written while the child has a single thread */
-static int exit_status;
 
 static void fork_mark_child(void)
 {
     forked = true;
 }
+
+/* Only glibc tells a handler the exit status.  Elsewhere a child has to call _exit. */
+#ifdef __GLIBC__
+static int exit_status;
 
 static void fork_note_status(int status, void *user)
 {
@@ -34,10 +37,13 @@ __attribute__((constructor(102))) static void fork_init(void)
 {
     (void)atexit(fork_skip_destructors);
 }
+#endif
 
 static void fork_register(void)
 {
+#ifdef __GLIBC__
     (void)on_exit(fork_note_status, NULL);
+#endif
     (void)pthread_atfork(NULL, NULL, fork_mark_child);
 }
 

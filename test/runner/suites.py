@@ -50,7 +50,8 @@ def run_parallel(names, prefix, jobs):
 
 def run_programs(programs):
     timeout = ["timeout", "-k", "10", os.environ.get("TEST_TIMEOUT") or "600"]
-    for outcome in run_parallel(programs, timeout, int(os.environ.get("JOBS") or 2)):
+    emulator = os.environ.get("EMULATOR", "").split()
+    for outcome in run_parallel(programs, timeout + emulator, int(os.environ.get("JOBS") or 2)):
         print(outcome, flush=True)
         if outcome.counts.failed:
             lines = [line for line in outcome.output.splitlines() if not line.startswith(("[       OK ]", "[ RUN"))]

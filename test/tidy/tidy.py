@@ -40,7 +40,7 @@ LIBC = set("""assert.h ctype.h errno.h fcntl.h inttypes.h limits.h math.h poll.h
  arpa/inet.h netinet/in.h netinet/tcp.h sys/epoll.h sys/eventfd.h sys/timerfd.h sys/file.h sys/mman.h sys/random.h
  sys/resource.h sys/socket.h sys/stat.h sys/statvfs.h sys/time.h sys/types.h sys/uio.h sys/un.h sys/utsname.h
  sys/wait.h sys/ioctl.h sys/syscall.h malloc.h sched.h getopt.h grp.h pwd.h libgen.h ifaddrs.h net/if.h
- setjmp.h sys/sysinfo.h sys/queue.h dlfcn.h glob.h syslog.h sys/prctl.h sys/vfs.h semaphore.h endian.h float.h stdalign.h locale.h""".split())
+ setjmp.h sys/auxv.h sys/sysinfo.h sys/queue.h dlfcn.h glob.h syslog.h sys/prctl.h sys/vfs.h semaphore.h endian.h float.h stdalign.h locale.h""".split())
 SERVER_THIRD = ["event2/*", "jemalloc/*", "curl/*", "jansson.h"]
 
 checks = []

@@ -1,0 +1,39 @@
+#!/bin/sh
+# Makes BUILD/archive/wkim-server-VERSION-linux-CPU.tar.gz, which needs nothing but a kernel.
+# usage: pkgconfig/archive.sh BUILD VERSION      CC, STRIP and SYSROOT apply
+#
+#   bin/wkim-server       launcher.c
+#   libexec/wkim-server   glibc's loader, under the name that ps and `wkim-server stop` expect
+#   lib/                  the program and all its libraries, glibc included
+set -eu
+umask 022
+cd "$(dirname "$0")/.."
+build=$1 multiarch=$($CC -print-multiarch)
+name=wkim-server-$2-linux-${multiarch%%-*}
+tree=$build/archive/$name
+
+# Copies what a file needs, and what that needs.
+bundle() {
+    for library in $(readelf -d "$1" | sed -n 's/.*(NEEDED).*\[\(.*\)\]/\1/p'); do
+        [ ! -e "$tree/lib/$library" ] || continue
+        file=${SYSROOT:-}/usr/lib/$multiarch/$library
+        [ -e "$file" ] || file=${SYSROOT:-}/lib/$multiarch/$library
+        cp -L "$file" "$tree/lib/"
+        bundle "$file"
+    done
+}
+
+rm -rf "$build/archive"
+mkdir -p "$tree/bin" "$tree/lib" "$tree/libexec" "$tree/share/wkim"
+bundle "$build/wkim-server"
+sh pkgconfig/licences.sh "$tree/licenses" "$tree"/lib/*
+mv "$tree"/lib/ld-linux* "$tree/libexec/wkim-server"
+$STRIP -o "$tree/lib/wkim-server" "$build/wkim-server"
+$STRIP -o "$tree/bin/wkim-server" "$build/launcher"
+cp server/wkim-backup "$tree/bin/"
+cp -R build/web/console build/web/chatdemo server/wk.yaml "$tree/share/wkim/"
+cp CHANGELOG.md "$tree/"
+tar -C "$build/archive" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX,g-s \
+    --mtime="@${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}" -czf "$tree.tar.gz" "$name"
+rm -r "$tree"
+ls -l "$tree.tar.gz"

@@ -16,7 +16,7 @@ void im_propose_ahead(struct im_slot *is, enum im_op op, wkim_slice request)
         wk_free(c);
         return;
     }
-    wk_call_init(c, op, in, ahead_proposed);
+    wk_call_init(c, (uint16_t)op, in, ahead_proposed);
     c->origin = wk_slot_shard(is->slot);
     c->saves = c->settles = true; /* the next one does not wait for a hand-over or a stop either */
     wk_slot_send(is->slot, c);

@@ -27,7 +27,8 @@ static int push_load(const struct im_push_store *r, enum im_table table, wkim_sl
     if (rc == WKIM_OK)
         wk_buf_bytes(out, value.p, value.n);
     else if (rc == WKIM_ENOTFOUND)
-        rc = wk_row_get(wk_slot_store(r->is->slot), wk_slot_id(r->is->slot), table, key, out);
+        rc = wk_row_get(wk_slot_store(r->is->slot), wk_slot_id(r->is->slot), (uint8_t)table, key,
+                        out);
     if (out->oom)
         return WKIM_ENOMEM;
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
@@ -39,9 +40,9 @@ static int push_save(const struct im_push_store *r, enum im_table table, wkim_sl
     if (value->oom)
         return WKIM_ENOMEM;
     if (value->n)
-        wk_row_put(r->txn, wk_slot_id(r->is->slot), table, key, wk_buf_slice(value));
+        wk_row_put(r->txn, wk_slot_id(r->is->slot), (uint8_t)table, key, wk_buf_slice(value));
     else
-        wk_row_delete(r->txn, wk_slot_id(r->is->slot), table, key);
+        wk_row_delete(r->txn, wk_slot_id(r->is->slot), (uint8_t)table, key);
     return im_round_put(r->is, push_round(table), key, wk_buf_slice(value));
 }
 

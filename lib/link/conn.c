@@ -57,7 +57,7 @@ static const struct wk_peer_events conn_events = { conn_on_open, conn_on_frame }
 static int conn_send_parts(struct wk_link_conn *c, struct iovec *io, size_t n, size_t *sent,
                            struct wkim_error *why)
 {
-    const struct msghdr m = { .msg_iov = io, .msg_iovlen = n };
+    const struct msghdr m = { .msg_iov = io, .msg_iovlen = (__typeof__(m.msg_iovlen))n };
     ssize_t rc;
 
     do

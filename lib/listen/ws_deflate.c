@@ -19,7 +19,7 @@
 #ifdef LWS_WITHOUT_EXTENSIONS
 #define AVAILABLE false
 #define lws_extension_callback_pm_deflate NULL
-#define lws_set_extension_option(...) (-1)
+#define lws_set_extension_option(wsi, ...) ((void)(wsi), -1)
 #else
 #define AVAILABLE true
 #endif

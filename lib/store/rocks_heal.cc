@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
@@ -222,7 +223,7 @@ class Listener : public rocksdb::EventListener {
     {
         const int usual = getpriority(PRIO_PROCESS, static_cast<id_t>(getpid()));
 
-        (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), usual + FLUSH_NICE);
+        (void)setpriority(PRIO_PROCESS, static_cast<id_t>(syscall(SYS_gettid)), usual + FLUSH_NICE);
         flushes = true;
     }
 

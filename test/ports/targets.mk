@@ -8,7 +8,7 @@ objects: $(LIB_SRC:%.c=$(B)/%.o) $(SERVER_OBJ)
 
 with-clang: deps ## clang builds a server without warnings, and people chat through it
 	$(call install_deps,clang python3 iproute2)
-	+@$(PORTS_MAKE) B=build/clang CC=clang CXX=clang++ build/clang/wkim-server
+	+@$(PORTS_MAKE) B=build/clang CC=clang CXX=clang++ OPT="$(filter-out -Wno-format-truncation,$(OPT))" build/clang/wkim-server
 	@WKIM_SERVER=$(abspath build/clang/wkim-server) $(call PORTS_TEST,Server)
 
 # Debian has no other libraries for musl, so nothing is linked.  Their headers are taken without those of glibc.
@@ -25,8 +25,9 @@ with-musl: deps ## the C files of library and server compile for musl without wa
 # conda-forge has no cjose, so Debian's is added.
 CONDA_ENV := $(abspath build/conda-env)
 CONDA_TESTS := $(patsubst %.c,build/conda/%,$(wildcard test/unit/store/test_*.c))
+build/conda/test/%.o: CFLAGS_ALL += -Wno-deprecated-declarations # of cmocka 2
 with-conda: deps ## conda-forge's newest GCC, RocksDB and other libraries: the store's tests and a chat
-	$(call conda_environment,conda-env,gxx_impl_linux-64 sysroot_linux-64=2.28 rocksdb libwebsockets libevent libnghttp2 \
+	$(call conda_environment,conda-env,gxx_impl_linux-64 sysroot_linux-64=2.34 rocksdb libwebsockets libevent libnghttp2 \
 	  snappy protobuf-c jansson openssl libcurl yaml libsqlite libutf8proc zlib jemalloc cmocka)
 	@cp -au /usr/include/cjose $(CONDA_ENV)/include/ && cp -au /usr/lib/x86_64-linux-gnu/libcjose.so* $(CONDA_ENV)/lib/
 	+@PATH=$(CONDA_ENV)/bin:$$PATH $(PORTS_MAKE) B=build/conda TEST_LINKER= \

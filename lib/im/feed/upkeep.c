@@ -161,7 +161,7 @@ static void upkeep_send(struct im_slot *is, enum im_op op, struct wk_buf *reques
         wk_free(c);
         return;
     }
-    wk_call_init(c, op, in, upkeep_done);
+    wk_call_init(c, (uint16_t)op, in, upkeep_done);
     c->origin = wk_slot_shard(is->slot);
     wk_slot_send(is->slot, c);
 }

@@ -5,7 +5,7 @@
 struct wk_browse_range im_scan_range(const struct im_scan *scan, enum wk_table table)
 {
     return (struct wk_browse_range){
-        .slot = scan->slot, .table = table, .from = scan->step.from, .to = scan->step.to
+        .slot = scan->slot, .table = (uint8_t)table, .from = scan->step.from, .to = scan->step.to
     };
 }
 

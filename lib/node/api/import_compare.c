@@ -55,7 +55,7 @@ int import_has_data(const struct wkim_node *n)
             rc = wk_row_get(n->store, slot, IM_TABLE_RECORD_VERSION, WK_LIT(""), &id);
         rc = rc == WKIM_OK ? 1 : rc == WKIM_ENOTFOUND ? 0 : rc;
         for (size_t i = 0; rc == 0 && i < sizeof(tables) / sizeof(tables[0]); i++)
-            rc = wk_browse_table(n->store, slot, tables[i], compare_found, NULL);
+            rc = wk_browse_table(n->store, slot, (uint8_t)tables[i], compare_found, NULL);
     }
     wk_buf_fini(&id);
     return rc;

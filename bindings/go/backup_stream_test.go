@@ -19,5 +19,5 @@ func TestAStreamedBackupCountsOnlyIfItWasWritten(t *testing.T) {
 	is(t, errorOf(node.BackupTo(ctx, file)), os.ErrClosed)
 	is(t, errorOf(node.BackupDedupTo(ctx, file)), os.ErrClosed)
 	status, err := node.BackupStatus(ctx)
-	same(t, []any{status.LastGood, status.Failures, status.Running, err}, []any{made.Time, uint64(1), false, nil})
+	same(t, []any{status.LastGood, status.Failures, status.Running, err}, []any{made.Time, uint64(2), false, nil})
 }

@@ -177,6 +177,7 @@ def check_requests(test, server, offered, users):
 def check_table(test, options, **more):
     notified = Pushed(test)
     options = srv.merged(srv.merged(from_init(), options), {
+        "clientApi": {"selfService": False},  # it limits the rate of typing signals: see test_talk.py
         "search": {"on": False}, "push": {"httpAddr": notified.url},
         "webhook": {"httpAddr": notified.url, "focusEvents": ["msg.offline"]}})
     server = client_api.serve(test, options, **more)

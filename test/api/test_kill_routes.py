@@ -29,7 +29,7 @@ KEEPS_NOTHING = {
     "/message", "/message/eventsync", "/conversation/sync", "/conversation/syncByChannels",
     "/conversation/channels", "/conversation/syncMessages", "/conversation/list", "/conversation/retry",
     "/channel/messageupdates", "/message/reactions", "/channel/reads", "/file/upload", "/file/links",
-    "/conversations/unread", "/push/devices",
+    "/conversations/unread", "/push/devices", "/profiles", "/user/blocked", "/user/presence", "/group/info",
     "/store/get", "/store/scan", "/manager/login", "/conn/kick", "/conn/remove", "/tag/remove", "/user/systemuids_add_to_cache",
     "/user/systemuids_remove_from_cache", "/cluster/*", "/plugins/*",
     "/plugins/wk.plugin.search/usersearch", "/plugins/wk.plugin.search/search",
@@ -46,7 +46,10 @@ KEEPS_NOTHING = {
 }
 # Routes for which another suite kills the server.
 ELSEWHERE = {"/store/put": "test_records", "/store/delete": "test_records", "/rpc/v1/:function": "test_records",
-             "/manager/v1/webhooks/dead/replay": "test_webhook_dead", "/manager/v1/webhooks/dead/drop": "test_webhook_dead"}
+             "/manager/v1/webhooks/dead/replay": "test_webhook_dead", "/manager/v1/webhooks/dead/drop": "test_webhook_dead",
+             **dict.fromkeys(["/profile/set", "/user/block", "/user/unblock", "/user/privacy", "/message/report",
+                              "/group/create", "/group/add", "/group/remove", "/group/leave", "/group/member",
+                              "/group/settings", "/group/disband"], "test_people")}
 GROUP = {"channel_type": 2}
 
 

@@ -9,7 +9,7 @@ import server as srv
 import test_export
 from client_api import Caller
 from feed import Sink
-from people import BLOCKED, EMPTY, HIDDEN, STRANGER, People, to
+from people_checks import BLOCKED, EMPTY, HIDDEN, STRANGER, People, to
 from receiver import Endpoint
 from test_jwt import sign
 from updates import ROOM, User, b64, enable_hints
@@ -26,6 +26,17 @@ class OneNode(People, srv.Running, unittest.TestCase):
         self.addCleanup(endpoint.close)
         return endpoint.url
 
+    def export_when_drained(self):
+        """An export fails while a webhook or a change of conversations is under way."""
+        for backoff in 1, 2, 4, 8:
+            try:
+                return test_export.export(self.server)
+            except AssertionError as failure:
+                self.assertIn("are under way", str(failure))
+            self.server.start()
+            time.sleep(backoff)
+        return test_export.export(self.server)
+
     def test_from_profile_to_erasure(self):
         self.start()
         self.check_profiles()
@@ -34,9 +45,36 @@ class OneNode(People, srv.Running, unittest.TestCase):
         self.check_reports()
         self.manager().post("profile/set", uid="bob", name="Robert Secret")
         self.check_erasure()
-        left = json.dumps([self.manager().get("audit"), test_export.records(test_export.export(self.server))])
+        left = json.dumps([self.manager().get("audit"), test_export.records(self.export_when_drained())])
         self.assertIn("profile/set", left)
         self.assertNotRegex(left, "Robert|" + b64("insult"))
+
+    def test_what_was_answered_is_there_after_a_kill(self):
+        def killed_after(path, uid="ann", **body):
+            answer = self.ok(path, login_uid=uid, **body)
+            self.server.kill()
+            self.server.start()
+            return answer
+
+        self.start()
+        killed_after("/message/report", **ROOM, message_id=User(self.server, "bob").send("insult"))
+        self.assertEqual([report["payload"] for report in self.reports()], [b64("insult")])
+        killed_after("/profile/set", name="Ann")
+        self.assertEqual(self.profile("ann")["name"], "Ann")
+        killed_after("/user/privacy", who_may_write="known")
+        self.assertEqual(self.ok("/user/privacy", uid="ann"), {"who_may_write": "known"})
+        for path, blocked in ("/user/block", ["eve"]), ("/user/unblock", []):
+            killed_after(path, uids=["eve"])
+            self.assertEqual(self.ok("/user/blocked", uid="ann")["uids"], blocked)
+        group = {"channel_id": killed_after("/group/create", uids=["bob"])["channel_id"]}
+        for action, body, field, value in [
+                ("add", {"uids": ["eve"]}, "member_count", 3), ("remove", {"uids": ["eve"]}, "member_count", 2),
+                ("member", {"member": "bob", "role": "admin"}, "role", "admin"),
+                ("settings", {"who_sends": "admins"}, "who_sends", "admins"), ("leave", {}, "owner", "bob")]:
+            killed_after("/group/" + action, **group, **body)
+            self.assertEqual(self.bob.ok("/group/info", **group)[field], value)
+        killed_after("/group/disband", "bob", **group)
+        self.assertEqual(self.bob.refusal("/group/info", **group), (403, "channel_not_accessible"))
 
     def test_bad_input_names_its_field(self):
         self.start()

@@ -3,7 +3,7 @@ import unittest
 
 import three  # isort: split
 
-from people import STRANGER, People
+from people_checks import STRANGER, People
 
 
 class ThreeNodes(People, three.Running, unittest.TestCase):

@@ -14,10 +14,15 @@ static int profiles_permit(struct im_slot *is, const struct im_profile_change *c
                            enum im_refusal *why)
 {
     struct im_channel *ch;
+    struct im_members *list;
 
     if (!change->actor.n || change->key.type == WKIM_CHANNEL_PERSON)
         return WKIM_OK;
-    const int rc = im_channel_get(is, change->key.type, change->key.id, &ch);
+    int rc = im_channel_get(is, change->key.type, change->key.id, &ch);
+    if (rc == WKIM_OK) /* a verdict would not say why a list is unreadable */
+        rc = im_channel_list(is, ch, WK_LIST_SUBSCRIBER, &list);
+    if (rc == WKIM_OK)
+        rc = im_channel_list(is, ch, WK_LIST_DENY, &list);
     if (rc != WKIM_OK)
         return rc;
     *why = im_may_here(is, ch, change->actor, IM_ACTION_ADMINISTER);

@@ -144,6 +144,8 @@ class Skip(restores.Restores, unittest.TestCase):
             new = [self.say(node, "room", client_msg_no=f"new{n}", header={"red_dot": 1}) for n in range(2)]
             self.assertEqual(new, [SKIP + 4, SKIP + 5])
             self.assertEqual(self.say(node, "ben", channel_type=1, header={"red_dot": 1}), SKIP + 1)
+            page = self.ok(node, "/channel/messagesync", login_uid="ben", channel_id="ann", channel_type=1, limit=1, enforce=True)
+            self.assertEqual((len(page["messages"]), page["more"]), (1, 0))
             self.assertEqual(self.say(node, "room", header={"sync_once": 1}), SKIP + 2)
             self.assertEqual([m["message_seq"] for m in self.ok(node, "/message/sync", uid="ben")], [1, SKIP + 2])
             self.assertEqual(self.unread(node), {"room": 5, "idle": 3, "ann": 1})

@@ -153,6 +153,9 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
         rc = history_scan_down(&g, start, end, &col);
     if (rc >= 0)
         rc = im_events_annotate_for(is, &c->out, r.viewer.uid, r.events_basic, false, with_events);
+    struct im_skips skips;
+    if (rc >= 0 && r.viewer.uid.n && (rc = im_skips_get(is->slot, &r.key, &skips)) == WKIM_OK)
+        b.first = im_skips_forward(&skips, b.first ? b.first - 1 : 0, 1);
     c->code = rc < 0 ? rc : WKIM_OK;
     bool more = col.n >= r.limit || col.cut;
     if (more && col.n && !col.cut && (!r.pull_up ? col.first == end : col.last == end))

@@ -201,7 +201,7 @@ static bool init_check_and_save(const struct init *in, const struct node *n,
 static bool init_write(const struct init *in, const struct node *n)
 {
     const bool cluster = in->count > 0, shares = n->shares;
-    char root[32], tcp[40], ws[40], api[40], client[40], manager[40], peers[320] = "";
+    char root[32], tcp[40], ws[40], api[40], client[40], manager[40], demo[40], peers[320] = "";
     const struct setting settings[] = {
         { "rootDir", shares ? root : NULL, "Data and logs.", shares },
         { "dataDir", NULL, NULL, shares },
@@ -211,6 +211,7 @@ static bool init_write(const struct init *in, const struct node *n)
         { "tokenAuthOn", "true", "Clients need a token from your back-end.", false },
         { "customerService.visitorsOn", "false", "Visitors would need no token.", false },
         { "demo.on", "false", NULL, false },
+        { "demo.addr", shares ? demo : NULL, NULL, false },
         { "httpAddr", api, "HTTP API. Use a private address if the back-end is elsewhere.",
           shares },
         { "managerToken", in->manager_token, "The back-end sends it in the header `token`.",
@@ -243,6 +244,7 @@ static bool init_write(const struct init *in, const struct node *n)
     (void)snprintf(api, sizeof(api), "127.0.0.1:%d", 5001 + n->rank);
     (void)snprintf(client, sizeof(client), "127.0.0.1:%d", 5400 + n->rank);
     (void)snprintf(manager, sizeof(manager), "127.0.0.1:%d", 5300 + n->rank);
+    (void)snprintf(demo, sizeof(demo), "0.0.0.0:%d", 5172 + n->rank);
     (void)snprintf(peers, sizeof(peers), "tcp://%s%.32s", init_is_loopback(n->host) ? n->host : any,
                    n->address + strlen(n->host));
     return init_check_and_save(in, n, settings);

@@ -23,6 +23,7 @@
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/table.h>
+#include <rocksdb/version.h>
 
 // PeriodicTaskScheduler::Default(), which no header has and only an open would call.
 extern "C" void *rocks_timer() __asm__("_ZN7rocksdb21PeriodicTaskScheduler7DefaultEv")
@@ -38,6 +39,12 @@ using rocksdb::Status;
 
 thread_local bool flushes; // this thread is RocksDB's for flushes
 
+// Each flush is a request in a queue and a job that takes the oldest request.  A job that begins
+// after the error of a merge ends without taking one, and every later request is served one job late.
+// From 8.9 on nothing makes up for that job, so only we hear of such errors; RocksDB itself keeps the
+// files that a failed MANIFEST may name.  Older versions need the error for that (see wk_rocks_resume).
+constexpr bool HIDE_MERGE_ERRORS = ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 809;
+
 // A flush (7.8 to 9.10) may fail while it writes its tables, or while it writes the MANIFEST.  If it
 // hears of an error between the two, its memtables stay marked as being flushed, and every later
 // flush waits for them.  The classes below keep errors out of that gap.
@@ -46,7 +53,7 @@ class Guard {
     explicit Guard(const wk_rocks_watcher &w) : watcher(w) {}
 
     const wk_rocks_watcher watcher;
-    std::atomic<bool> stopped{ false }; // RocksDB has an error that only a resume ends
+    std::atomic<bool> stopped{ false }; // no table is begun until a resume
     std::recursive_mutex resuming;      // the error of a merge waits for the end of a resume
 
     // In front of each table of a flush; false: it is to fail now.
@@ -150,7 +157,8 @@ class Files : public rocksdb::FileSystemWrapper {
                              std::unique_ptr<rocksdb::FSWritableFile> *out,
                              IODebugContext *debug) override
     {
-        if (flushes && name.find(".sst", name.rfind('/')) != name.npos && !guard_.begin_table())
+        if (name.find(".sst", name.rfind('/')) != name.npos &&
+            (flushes ? !guard_.begin_table() : guard_.stopped.load()))
             return IOStatus::IOError("an earlier write has failed", name);
         IOStatus s = FileSystemWrapper::NewWritableFile(name, options, out, debug);
         if (s.ok() && name.find("/MANIFEST-", name.rfind('/')) != name.npos)
@@ -193,6 +201,8 @@ class Listener : public rocksdb::EventListener {
         guard.stopped = true;
         guard.end_flush();
         guard.watcher.failed(guard.watcher.user, error->ToString().c_str());
+        if (HIDE_MERGE_ERRORS && !flushes && error->IsIOError())
+            *error = Status::OK();
     }
 
     // Its own recovery would flush at a moment that we do not know of (see rocks_flush).
@@ -340,26 +350,25 @@ void wk_rocks_limit_files(rocksdb_readoptions_t *read, int64_t *left)
 // The failure of a merge would reach the flush of the resume.  So those under way end first; no new
 // one begins while RocksDB has an error.
 //
-// Each flush is a request in a queue and a job that takes the oldest request.  A job that begins
-// after an error ends without taking one (7.8).  Then every later request is served one job late,
-// and the resume would wait for its own for ever.  So it gets spare jobs: one for the job that may
-// be lost, and one that finds nothing to flush, which makes it empty the queue.
+// After a lost flush job, the resume would wait for its own request for ever.  So it gets spare jobs:
+// one for the job that may be lost, and one that finds nothing to flush, which makes it empty the queue.
 char *wk_rocks_resume(rocksdb_t *db, rocksdb_column_family_handle_t *const *family, int n)
 {
-    constexpr int SPARE_JOBS = 2;
+    constexpr int SPARE_JOBS = HIDE_MERGE_ERRORS ? 0 : 2;
     auto *rep = *reinterpret_cast<rocksdb::DB **>(db);
     Guard &guard = static_cast<Listener &>(*rep->GetDBOptions().listeners.front()).guard;
 
     if (!guard.stopped)
         return nullptr;
-    if (rep->PauseBackgroundWork().ok())
-        (void)rep->ContinueBackgroundWork();
+    const bool paused = rep->PauseBackgroundWork().ok();
     const std::lock_guard<std::recursive_mutex> hold(guard.resuming);
+    guard.stopped = false;
+    if (paused)
+        (void)rep->ContinueBackgroundWork();
     rocksdb::FlushOptions at_once;
     at_once.allow_write_stall = true;
     for (int i = 0; i < SPARE_JOBS; i++)
         (void)flush(rep, at_once, family, n); // is queued, and returns the error
-    guard.stopped = false;
     const Status s = rep->Resume();
     if (!s.ok()) {
         guard.stopped = true;

@@ -182,9 +182,10 @@ static void a_merge_fails_before_a_flush_begins(void **state)
     assert_int_equal(rows(f), n);
 
     merge_gate = OPEN;
+    until_fault(f, true);
+    flush_gate = OPEN;
     pthread_join(waiting, &flushed);
     assert_null(flushed);
-    flush_gate = OPEN;
     pthread_join(busy, &flushed);
     assert_non_null(flushed);
     fixture_fini(&other);

@@ -175,6 +175,15 @@ async function parting({ anna, ben, chen, shot, reports }) {
     await say(chen, 'Sorry');
     await chen.locator('.why', { hasText: en.unwanted }).waitFor();
   });
+  await test('a page that starts in a group knows who is blocked', async () => {
+    await anna.click(GROUP);
+    await anna.reload();
+    await anna.click('#members');
+    await memberMenu(anna, 'chen');
+    await anna.waitForSelector('.menu #unblock');
+    await anna.keyboard.press('Escape');
+    await anna.click('.chat-row[data-key="1:chen"]');
+  });
   await test('after unblocking, the privacy setting holds until the user writes', async () => {
     await anna.click('#account');
     await anna.click('#privacy');

@@ -63,7 +63,10 @@ export class Directory {
   /** Reads again what the header, the panel and the composer of a chat show. */
   refresh(c: Chat): void {
     void this.ask(c.id, c.type, 0);
-    const read = (): Promise<void> => (c.type === GROUP ? this.readGroup(c) : this.readBlocked());
+    const read = async (): Promise<void> => {
+      await this.readBlocked();
+      if (c.type === GROUP) await this.readGroup(c);
+    };
     this.reading.set(c, (this.reading.get(c) ?? Promise.resolve()).then(read).catch((error) => {
       if (!error.temporary) this.store.problem(error);
     }));

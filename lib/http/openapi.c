@@ -42,6 +42,7 @@ struct doc {
     int status;            /* of the answer; 0: 200 */
     const char *needs;     /* NULL, WK_OPEN or a grant, as in wk_route */
     int open_answer;       /* the answer has more names than the example */
+    bool or_missing;       /* the answer may be {"status":404} instead, with HTTP status 200 */
     uint8_t side;
     struct {
         int status;
@@ -96,6 +97,7 @@ struct place {
     const char *maybe; /* names that need not be there */
     json_t *known[WK_COUNT(objects)]; /* the examples of objects */
     const json_t *defined;            /* the one being described, which is no reference */
+    const json_t *optional;           /* none of its members need be there */
 };
 
 /* ---- words ----------------------------------------------------------------------------------- */
@@ -294,7 +296,7 @@ static void openapi_put_object(const struct place *at, const json_t *v)
     wk_jsonbuf_lit(b, "},\"required\":[");
     json_object_foreach((json_t *)(uintptr_t)v, key, member)
     {
-        if (openapi_has_name(at->maybe, key, strlen(key)))
+        if (v == at->optional || openapi_has_name(at->maybe, key, strlen(key)))
             continue;
         wk_jsonbuf_cstr(b, key);
         wk_jsonbuf_char(b, ',');
@@ -441,6 +443,31 @@ static void openapi_put_request(const struct place *at, const struct doc *d)
     wk_jsonbuf_lit(b, "}}},");
 }
 
+/* One object for both cases: generators handle that better than a choice between two. */
+static void openapi_put_or_missing(struct place at, json_t *v)
+{
+    json_t *whole = v;
+
+    for (size_t i = 0; i < WK_COUNT(objects); i++) {
+        if (!openapi_is_object(v, at.known[i], objects[i].maybe))
+            continue;
+        whole = at.known[i];
+        at.scope = objects[i].name;
+        at.scope_n = strlen(at.scope);
+        at.maybe = objects[i].maybe;
+    }
+    json_t *both = json_copy(whole);
+
+    at.optional = both;
+    at.names = NAMES({"status", "404 if there is none; the other members are then absent.",
+                      "不存在时为 404，此时没有其他字段。"});
+    if (both && json_object_set_new(both, "status", json_integer(404)) == 0)
+        openapi_put_value(&at, both);
+    else
+        at.b->failed = 1;
+    json_decref(both);
+}
+
 static void openapi_put_answer(const struct place *at, const struct doc *d)
 {
     const char *answer = d->answer ? d->answer : JSON({"status": 200});
@@ -457,6 +484,8 @@ static void openapi_put_answer(const struct place *at, const struct doc *d)
         wk_jsonbuf_lit(b, ",\"content\":{\"application/json\":{\"schema\":{");
         if (d->open_answer)
             wk_jsonbuf_lit(b, "\"type\":\"object\",\"additionalProperties\":true");
+        else if (d->or_missing)
+            openapi_put_or_missing(*at, v);
         else
             openapi_put_value(at, v);
         wk_jsonbuf_lit(b, "},\"example\":");

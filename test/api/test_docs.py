@@ -195,6 +195,18 @@ class Docs(srv.Running, unittest.TestCase):
                 else:
                     self.assertIsInstance(answer, str)
 
+    def test_not_found_with_status_200_fits_the_schema(self):
+        self.server = self.serve({"mode": "debug"})
+        spec, missing = self.ok("GET", "/docs/openapi.json"), []
+        for path, method, op in operations(spec):
+            if '{"status":404}' in op["description"]:
+                _, query, body = request(path, op)
+                answer = self.ok(method, path + "?" + urllib.parse.urlencode(query), body)
+                schema = op["responses"]["200"]["content"]["application/json"]["schema"]
+                self.assertEqual(differences(spec, schema, answer), [], path)
+                missing.append(answer)
+        self.assertEqual(missing, [{"status": 404}] * 4)
+
     def test_what_is_required_is_required(self):
         self.begin()
         for path, method, op in operations(self.spec):

@@ -49,6 +49,7 @@ async function typescript(server, folder, maven) {
   await test('TypeScript: reads errors', async () => {
     assert.equal((await client.send('a#b', 'aGk=')).status, 400);
     assert.match((await client.send('tom', '!')).msg, /base64/);
+    assert.equal((await client.find('tom', 'unknown')).status, 404);
   });
 }
 

@@ -16,6 +16,11 @@ export function backend(basePath: string, apiKey: string) {
         return ProblemFromJSON(await error.response.json());
       }
     },
+    async find(channelId: string, clientMsgNo: string) {
+      return new ReadingMessagesApi(config).postMessage({
+        postMessageRequest: { loginUid: 'shop', channelId, channelType: 1, clientMsgNo },
+      });
+    },
     async copy() {
       const read = async (cursors?: { slot: number; cursor: string }[]) =>
         (await new ChangeFeedApi(config).postFeedRead({ postFeedReadRequest: { cursors } })).slots;

@@ -183,7 +183,7 @@ static bool init_check_and_save(const struct init *in, const struct node *n,
 
     for (const struct setting *s = settings; ok && s->key; s++) {
         if (s->per_node && in->count > 1 && wkim_config_is_set(cfg, s->key))
-            ok = init_fail(s->key, "init gives each node on this machine its own: leave the key out");
+            ok = init_fail(s->key, "init sets it for each of these nodes: leave it out");
         else if (s->value && wkim_config_set(cfg, s->key, s->value, WKIM_SOURCE_FILE, "init") < 0)
             ok = init_fail(n->path, wkim_last_error()->text);
     }

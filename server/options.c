@@ -88,7 +88,7 @@ static const struct {
      "write a secure wk.yaml, or a file for each node [ID@]HOST[:PORT]; takes --set"},
     {"stop", WK_COMMAND_STOP, "stop the server that runs on the same rootDir"},
     {"status", WK_COMMAND_STATUS,
-     "show nodes and pending work; exit 0: healthy, 1: not healthy, 2: no answer"},
+     "show nodes and pending work; exit 0: safe to restart a node, 1: not, 2: no answer"},
     {"leave NODE", WK_COMMAND_LEAVE, "drain a node: move its replicas away and show progress"},
     {"stay NODE", WK_COMMAND_STAY, "cancel a drain"},
     {"remove NODE", WK_COMMAND_REMOVE, "remove a drained node from the cluster"},

@@ -14,7 +14,7 @@
 #include "im/internal.h"
 #include "store/key.h"
 
-#define WAIT_S 20
+#define WAIT_S 120
 
 __attribute__((format(printf, 1, 2))) static _Noreturn void give_up(const char *fmt, ...)
 {

@@ -73,6 +73,6 @@ class Init(unittest.TestCase):
         for words, reason in (("a b c", "never overwrites"), ("1@a 1@b", "twice"), ("a:1 a:1", "one address"),
                               ("a b:152000", "152000"), ("http://a", "HOST"), ("0.0.0.0", "HOST"), (",", "empty"),
                               ("a localhost", "loopback"), ("a b -c x", "--out"), ("--set nokey=1", "nokey"),
-                              ("a a --set rootDir=x", "differs"), ("../x@a", "nodeId")):
+                              ("a a --set rootDir=x", "rootDir: init sets it"), ("../x@a", "nodeId")):
             self.assertIn(reason, self.init(*words.split(), code=1))
             self.assertEqual({p.name: p.read_text() for p in self.dir.iterdir()}, {"node3.yaml": "mine"})

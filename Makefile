@@ -174,7 +174,7 @@ $(B)/test/sim/sim: $(SIM_SRC:%.c=$(B)/%.o) $(B)/libwkim-internal.a $(B)/libtests
 $(B)/test/scenario/raft_core: $(B)/test/scenario/raft_core.o $(B)/libwkim-internal.a
 	$(Q)$(CC) -o $@ $^ $(LDFLAGS_ALL) $(LIB_LIBS)
 $(B)/test/sim/nodes/nodes: $(NODES_SRC:%.c=$(B)/%.o) $(B)/libwkim-internal.a
-	$(Q)$(CC) -o $@ $(NODES_SRC:%.c=$(B)/%.o) $(B)/libwkim-internal.a $(LDFLAGS_ALL) $(LIB_LIBS)
+	$(Q)$(CC) -o $@ $^ -Wl,--wrap=wk_call_answer $(LDFLAGS_ALL) $(LIB_LIBS)
 $(B)/test/perf/%: $(B)/test/perf/%.o $(B)/libwkim-internal.a $(B)/libtestsupport.a
 	$(Q)$(CC) -o $@ $< $(B)/libtestsupport.a $(B)/libwkim-internal.a $(LDFLAGS_ALL) $(LIB_LIBS)
 

@@ -52,7 +52,8 @@ def build(out, programs, name, path, old, new):
     commands = [cc + shlex.split(os.environ["CFLAGS"]) + ["-w", "-c", "-o", obj, source]]
     for program, patterns in programs.items():
         parts = [part for p in patterns for part in glob.glob(os.path.join(out, p))]
-        commands.append(cc + ["-o", os.path.join(folder, program), obj] + parts + libs)
+        wrap = ["-Wl,--wrap=wk_call_answer"] if program == "nodes" else []
+        commands.append(cc + ["-o", os.path.join(folder, program), obj] + parts + wrap + libs)
     for command in commands:
         done = subprocess.run(command, cwd=ROOT, stderr=subprocess.PIPE, text=True)
         if done.returncode:

@@ -140,20 +140,35 @@ void book_acked(struct book *b, struct message *m, int64_t message_id, uint64_t 
 
 /* ---- reads ----------------------------------------------------------------------------------- */
 
-/* The message that a record is; NULL: nobody wrote it. */
-static struct message *book_find(struct book *b, uint32_t channel, const struct wk_record *r)
+static struct message *book_by_name(struct book *b, const struct wk_record *r)
 {
     char text[24] = "", own[16];
 
-    if (r->client_msg_no.n >= sizeof(text) || !updates_explain(r))
+    if (r->client_msg_no.n >= sizeof(text))
         return NULL;
     memcpy(text, r->client_msg_no.p, r->client_msg_no.n);
     const uint64_t number = strtoull(text + (text[0] == 'm'), NULL, 10);
     struct message *m = number < b->n ? b->messages[number] : NULL;
-    if (!m || m->channel != channel)
+    if (!m)
         return NULL;
     book_text(m, own);
     return strcmp(own, text) == 0 ? m : NULL;
+}
+
+/* The message that a record is; NULL: nobody wrote it. */
+static struct message *book_find(struct book *b, uint32_t channel, const struct wk_record *r)
+{
+    struct message *m = updates_explain(r) ? book_by_name(b, r) : NULL;
+
+    return m && m->channel == channel ? m : NULL;
+}
+
+void book_turned_down(struct book *b, const struct wk_record *r)
+{
+    struct message *m = book_by_name(b, r);
+
+    if (m)
+        m->turned_down = true;
 }
 
 /* The record stands behind number `before`. */
@@ -264,7 +279,7 @@ static int message_compare(const void *a, const void *b)
     return (x->order > y->order) - (x->order < y->order);
 }
 
-/* A client's SENDs over one route that were sent only once keep their order. */
+/* A client's SENDs over one route keep their order, unless they were refused or sent again. */
 void book_compare_order(struct book *b)
 {
     const struct message *last[CLIENTS_MAX][CHANNELS_MAX] = { { NULL } };
@@ -273,7 +288,7 @@ void book_compare_order(struct book *b)
         qsort(b->messages, b->n, sizeof(*b->messages), message_compare);
     for (uint64_t i = 0; i < b->n; i++) {
         const struct message *m = b->messages[i], **before = &last[m->client][m->channel];
-        if (!m->acked || m->tries != 1)
+        if (!m->acked || m->tries != 1 || m->turned_down)
             continue;
         if (*before && (*before)->route == m->route && (*before)->seq > m->seq)
             world_fail(b->world, "pipeline",

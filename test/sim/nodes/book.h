@@ -4,6 +4,7 @@
  * may not lie before anything that was answered before it was asked for. */
 #ifndef NODES_BOOK_H
 #define NODES_BOOK_H
+#include "proto/record.h"
 #include "store/store.h"
 #include "world.h"
 
@@ -18,6 +19,7 @@ struct message {
     uint32_t tries;     /* all of them */
     uint64_t route, order; /* of the first: those of one client and route keep their order */
     bool acked;
+    bool turned_down;   /* by a leader, even if the client never heard of it */
     bool refused;       /* none was, and none follows */
 };
 
@@ -35,6 +37,7 @@ struct message *book_message(struct book *b, uint32_t client, uint32_t channel);
 /* Payload and client_msg_no. */
 void book_text(const struct message *m, char out[16]);
 void book_acked(struct book *b, struct message *m, int64_t message_id, uint64_t seq);
+void book_turned_down(struct book *b, const struct wk_record *r);
 
 struct reading { /* of IM_MESSAGE_SYNC */
     uint32_t channel;

@@ -10,6 +10,7 @@
 #include "gray.h"
 #include "planner.h"
 #include "quiet.h"
+#include "refusals.h"
 #include "replicas.h"
 
 #define HEAL_S 120 /* by then everybody is served again and all replicas are equal */
@@ -136,6 +137,7 @@ struct world *world_new(const struct plan *p, bool trace)
     w->trace = trace;
     wk_timers_init(&w->time.timers);
     w->book = book_new(w);
+    refusals_watch(w->book);
     w->replicas = replicas_new(w);
     w->quiet = quiet_new(w);
     for (unsigned i = 0; i < p->nodes; i++)
@@ -165,6 +167,7 @@ void world_free(struct world *w)
     wk_sim_net_free(w->net);
     replicas_free(w->replicas);
     quiet_free(w->quiet);
+    refusals_watch(NULL);
     book_free(w->book);
     free(w);
 }

@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "node/node.h"
+#include "reexec.h"
 
 #define WORD                                                                                       \
     "a-node-of-a-cluster" /* argv[1] of a node: socket, id, founders, slots, network, folder */
@@ -226,7 +227,7 @@ void processes_start(struct processes *p, unsigned i)
     snprintf(n, sizeof(n), "%u", p->founders);
     snprintf(slots, sizeof(slots), "%u", p->slots);
     snprintf(network, sizeof(network), "127.%d.%d", 1 + getpid() / 256 % 254, getpid() % 256);
-    char *const argv[] = { "node", WORD, socket, id, n, slots, network, folder, NULL };
+    const char *const arguments[] = { WORD, socket, id, n, slots, network, folder, NULL };
     p->pid[i] = fork();
     if (p->pid[i] < 0)
         give_up("fork");
@@ -236,7 +237,7 @@ void processes_start(struct processes *p, unsigned i)
             if (k != i && p->pid[k])
                 close(p->fd[k]);
         }
-        execv("/proc/self/exe", argv);
+        test_reexec(arguments);
         give_up("exec");
     }
     close(pair[1]);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "base/hash.h"
 #include "processes.h"
+#include "reexec.h"
 
 #define GROUP WKIM_CHANNEL_GROUP
 #define RECORDS 300 /* of 4 KB each: several batches of a cursor */
@@ -211,7 +212,7 @@ static void write_in_killed_process(const char *halves)
     int status;
 
     if (pid == 0) {
-        execl("/proc/self/exe", "test_offline_reader", "--write", halves, t.dir.path, (char *)NULL);
+        test_reexec((const char *[]){ "--write", halves, t.dir.path, NULL });
         _exit(1);
     }
     assert_int_equal(waitpid(pid, &status, 0), pid);

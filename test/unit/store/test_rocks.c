@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 #include <sys/wait.h>
 #include "entries.h"
+#include "reexec.h"
 #include "store/txn.h"
 #include "base/clock.h"
 
@@ -32,7 +33,7 @@ static void in_dying_process(struct fixture *f, const char *how, uint64_t n)
     pid_t pid = fork();
     assert_true(pid >= 0);
     if (pid == 0) {
-        execl("/proc/self/exe", "test_rocks", how, f->path, number, (char *)NULL);
+        test_reexec((const char *[]){ how, f->path, number, NULL });
         _exit(9);
     }
     assert_int_equal(waitpid(pid, &status, 0), pid);

@@ -16,4 +16,5 @@ compat: compat-builds ## data, programs and clusters of earlier releases work wi
 	  $(foreach t,$(or $(ONLY),$(COMPAT_TESTS)),"sh test/network.sh python3 test/compat/compat.py $(t)")
 
 compat-planted: compat-builds ## make compat finds a changed peer frame, stored row, signature, field and behaviour
+	@PYTHONPATH=test/compat python3 -c 'import previous_suites; previous_suites.install_packages({"python"})'
 	@sh test/suites.sh "sh test/network.sh python3 test/compat/compat.py planted"

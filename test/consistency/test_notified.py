@@ -19,6 +19,7 @@ LONG = bool(os.environ.get("LONG"))
 ROUNDS = int(os.environ.get("ROUNDS", "6" if LONG else "1"))
 SEED = int(os.environ.get("SEED") or (time.time() if LONG else 1))
 USERS, FLAGS = [f"user{i}" for i in range(8)], (0, 1)
+REGISTRATIONS_MAX = 10      # of a user; one more would drop the oldest
 
 
 @dataclasses.dataclass
@@ -64,6 +65,8 @@ class Notified(unittest.TestCase):
 
     def sign_in(self, uid, flag):
         """An app is a master device and gets a new token.  Browsers share one."""
+        if sum(d.uid == uid for d in self.devices) == REGISTRATIONS_MAX:
+            self.sign_out(uid, 1)
         if flag == 0 or (uid, flag) not in self.tokens:
             self.forget(uid, flag)
             self.tokens[uid, flag] = f"token{next(self.counter)}"

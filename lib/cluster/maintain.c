@@ -60,7 +60,9 @@ static void maintain_void_flushes(struct wk_upkeep *u, uint32_t i)
         u->flushes[f].applied[i] = 0;
 }
 
-static void maintain_forget(struct wk_cluster *c, uint64_t now_ms)
+/* The log deletes segments only when it is told to forget, and may have had to keep some of that
+ * the last time.  So with `release` it is also told what it has heard before. */
+static void maintain_forget(struct wk_cluster *c, uint64_t now_ms, bool release)
 {
     uint64_t *forgot = c->upkeep.forgot;
 
@@ -68,6 +70,8 @@ static void maintain_forget(struct wk_cluster *c, uint64_t now_ms)
         if (atomic_exchange(&c->slots[i].went_back, false))
             maintain_void_flushes(&c->upkeep, i);
         const uint64_t to = maintain_forget_to(c, i, now_ms);
+        if (release)
+            wk_wal_writer_compact(c->writer, c->slots[i].id, forgot[i]);
         if (to <= forgot[i])
             continue;
         struct compacted *m = wk_calloc(1, sizeof(*m));
@@ -270,7 +274,7 @@ void wk_maintain_run(struct wk_cluster *c, uint64_t now_ms)
         c->upkeep.flushed_at = st.bytes_written;
     }
     maintain_keep(c, now_ms);
-    maintain_forget(c, now_ms);
+    maintain_forget(c, now_ms, release);
     maintain_look_at_syncs(c);
     while (c->opt.driven && maintain_prepare_step(c))
         ;

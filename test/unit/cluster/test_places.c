@@ -1,4 +1,5 @@
 /* Slots that live on some of the nodes, and move. */
+#include "cluster/driven.h"
 #include "cluster/internal.h"
 #include "counter.h"
 #include "nodes.h"
@@ -194,6 +195,35 @@ static void a_replica_that_came_back_empty_elects_nobody_who_missed_its_leaving(
     assert_int_equal(add(0, 1), 2);
 }
 
+static void release_log(struct wk_cluster *cl)
+{
+    for (int i = 0; i < 2; i++) {
+        wk_cluster_log_release(cl);
+        wk_maintain_run(cl, 0);
+        nodes_pass(&n, 200);
+    }
+}
+
+static void a_scrub_ends_when_the_last_old_entries_leave_with_their_replica(void **state)
+{
+    struct change to_two = { .to = { .voters = { 1, 2 }, .n_voters = 2 } };
+    struct wk_cluster *cl = n.node[2].cluster;
+    (void)state;
+
+    grow(1);
+    grow(2);
+    release_log(cl);
+    nodes_until(&n, is_changed, &to_two);
+    wk_cluster_log_scrub(cl);
+    nodes_pass(&n, 200);
+    assert_false(wk_cluster_log_scrubbed(cl));
+    wk_slot_retire(slot_on(2));
+    nodes_pass(&n, 1000);
+    assert_false(wk_slot_is_open(slot_on(2)));
+    release_log(cl);
+    assert_true(wk_cluster_log_scrubbed(cl));
+}
+
 /* Node 1 stands still and believes that it leads, while node 4 becomes a voter; that one starts
  * again, reaches only node 1, and asks it. */
 static void ask_a_deposed_leader(bool damaged)
@@ -362,6 +392,7 @@ int main(void)
         THREE(the_controllers_group_is_a_slot_with_rows_of_its_own),
         THREE(a_slot_moves_to_another_node),
         THREE(a_replica_that_came_back_empty_elects_nobody_who_missed_its_leaving),
+        THREE(a_scrub_ends_when_the_last_old_entries_leave_with_their_replica),
         FOUR(a_deposed_leader_sends_no_replica_away),
         FOUR(a_deposed_leader_sends_no_damaged_replica_away),
         THREE(a_damaged_voter_stays_until_its_removal_is_committed),

@@ -34,6 +34,7 @@ class Endpoint:
 
     def __init__(self, respond, port=0):
         self.server = http.server.ThreadingHTTPServer(("127.0.0.1", port), Handler)
+        self.server.socket.listen(1024)     # beyond Python's backlog of 5, a request arrives a second late
         self.server.respond = respond
         self.port = self.server.server_port
         self.url = f"http://127.0.0.1:{self.port}"

@@ -35,7 +35,7 @@ with-conda: deps ## conda-forge's newest GCC, RocksDB and other libraries: the s
 	  LDFLAGS="-L$(CONDA_ENV)/lib -Wl,-rpath,$(CONDA_ENV)/lib" build/conda/wkim-server $(CONDA_TESTS)
 	@WKIM_SERVER=$(abspath build/conda/wkim-server) $(call PORTS_TEST,Server) --programs $(CONDA_TESTS)
 
-ARM64_TESTS = $(patsubst %.c,build/arm64/%,$(filter $(or $(ONLY:%=test/unit/%/%),test/unit/%),$(TEST_SRC)))
+ARM64_TESTS = $(UNIT_BIN:$(B)/%=build/arm64/%)
 arm64-unit arm64-cluster: export EMULATOR := qemu-aarch64 -cpu neoverse-n1 -L $(abspath build/sysroot-arm64)
 arm64-unit: ## unit tests for arm64, under qemu-user (ONLY="wal im": these modules)
 	$(call install_deps,qemu-user python3)

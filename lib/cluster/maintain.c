@@ -60,8 +60,8 @@ static void maintain_void_flushes(struct wk_upkeep *u, uint32_t i)
         u->flushes[f].applied[i] = 0;
 }
 
-/* The log deletes segments only when it is told to forget, and may have had to keep some of that
- * the last time.  So with `release` it is also told what it has heard before. */
+/* The log deletes segments only after a compaction request.  With `release`, the last request is
+ * repeated: since then a replica may have left, or entries may have been synced. */
 static void maintain_forget(struct wk_cluster *c, uint64_t now_ms, bool release)
 {
     uint64_t *forgot = c->upkeep.forgot;

@@ -40,6 +40,7 @@ NUMBERED = [
     Release("3ff2f577", "0.1.0", 1, "server examples"),
     Release("69c2cc8b", "0.2.0", 2, "server examples mirror"),
     Release("1e9a0660", "0.3.0", 3),
+    Release("e7f753c0", "0.4.0", 4),
 ]
 V0_1, V0_2, PREVIOUS = NUMBERED[0], NUMBERED[1], NUMBERED[-1]
 

@@ -38,7 +38,7 @@ void wk_node_id_tell(const struct wk_members *m, uint8_t used[WK_NODE_IDS_BYTES]
 /* False: try again later. */
 bool wk_node_id_take(struct wkim_node *n, wkim_slice used);
 
-/* claims.c: the events `counts` and `claimed` of the links.  Read before the links start. */
+/* second_cluster.c: the links' events `counts` and `claimed`.  Read before the links start. */
 bool wk_node_counts(void *node, uint16_t id);
 void wk_node_claimed(void *node, uint16_t by);
 int wk_node_claims_read(struct wkim_node *n, struct wkim_error *err);

@@ -7,7 +7,7 @@
 
 #define MARK "SECOND_CLUSTER"
 
-static bool claims_is_member(const struct wk_members_node *node)
+static bool cluster_has(const struct wk_members_node *node)
 {
     return node && node->state != WK_MEMBERS_REMOVED && !wk_members_awaits(node);
 }
@@ -19,13 +19,13 @@ bool wk_node_counts(void *node, uint16_t id)
 
     if (wk_control_document(n->control, &m) != WKIM_OK)
         return false;
-    const bool counts = claims_is_member(wk_members_node(&m, id));
+    const bool counts = cluster_has(wk_members_node(&m, id));
     wk_members_fini(&m);
     return counts;
 }
 
 /* Two clusters may each list the other's node.  The smaller one gives way. */
-static bool claims_prevail(struct wkim_node *n)
+static bool cluster_outnumbered(struct wkim_node *n)
 {
     uint32_t claims = 0, others = 0;
     struct wk_members m;
@@ -35,7 +35,7 @@ static bool claims_prevail(struct wkim_node *n)
     for (uint16_t id = 1; id < WK_NODES_MAX; id++)
         claims += atomic_load(&n->claimed_by[id]);
     for (uint32_t i = 0; i < m.n_nodes; i++)
-        others += m.nodes[i].id != n->set.node_id && claims_is_member(&m.nodes[i]);
+        others += m.nodes[i].id != n->set.node_id && cluster_has(&m.nodes[i]);
     wk_members_fini(&m);
     return claims > others;
 }
@@ -48,7 +48,7 @@ void wk_node_claimed(void *node, uint16_t by)
     wkim_error err = { 0 };
 
     atomic_store(&n->claimed_by[by], true);
-    if (!claims_prevail(n) || atomic_exchange(&n->displaced, true))
+    if (!cluster_outnumbered(n) || atomic_exchange(&n->displaced, true))
         return;
     wk_cluster_set_apart(n->cluster, true);
     wk_log(&n->log, WK_LOG_ERROR, "node", "second_cluster",

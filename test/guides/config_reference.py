@@ -31,7 +31,7 @@ Keys are case-insensitive. Write durations as `500ms`, `90s`, `1h30m` or `30d`, 
 `1048576`, `64KB` or `16MiB`. Outside the file, separate list items with spaces or commas.
 
 `wkim-server check-config --config wk.yaml -v` prints all problems, and each value with its source.
-Most changes need a restart; some keys can be [reloaded](operations.md#reload-the-configuration).
+Most changes need a restart; some keys can be [reloaded](monitoring.md#reload-the-configuration).
 
 - YAML aliases and merge keys work, up to depth 16 and 100,000 expanded keys and values. Define
   each anchor once. Numbers can also be written as `100_000`, `1e+06` or `0x10`.

@@ -81,6 +81,7 @@ struct im_channel {
     struct wk_buf sent_uid;      /* sender of the newest numbers whose row is not written yet */
     uint64_t sent_seq;
     struct wk_list sent_link;    /* im_slot.sent, exactly while sent_uid counts */
+    uint64_t marked;             /* the generation of its last mark (channel/due.h) */
     uint32_t skipped;            /* at least so many sequence numbers (skipped.h) */
     uint32_t spared;             /* times by im_channel_trim, since it was last used */
     uint32_t paid_until_s;       /* monotonic; its first message is charged (new_chat.c) */
@@ -237,6 +238,15 @@ struct im_slot {
         bool busy;              /* one of them has its job */
     } summaries;
     struct wk_timer feed_timer; /* armed while we lead, unless the feed is off (feed/upkeep.c) */
+    struct im_due {             /* channel/due.h */
+        bool loaded;
+        struct im_due_state {
+            uint64_t generation; /* of new marks */
+            uint64_t written_ms;
+            struct wk_keep limits; /* the node-wide ones that the index is for */
+            bool complete;         /* all channels were checked against them */
+        } state;
+    } due;
     struct im_keep {
         struct wk_list link;    /* im_shard.keeper, while we lead */
         uint64_t epoch;         /* differs from that of the slot's next state */
@@ -245,8 +255,16 @@ struct im_slot {
         bool woken;             /* ... since the step under way began, which may not see them */
         bool loading;           /* the expiry index into its filter (channel/expiring.h) */
         bool scanning;          /* in the middle of a pass */
-        bool behind;            /* it goes on behind the channel of cursor */
-        uint8_t cursor_type;
+        bool changed;           /* a channel has, since the last step began */
+        struct im_pass {        /* history/keeper_due.c */
+            uint8_t phase;
+            bool indexed;
+            struct im_due_state state;
+            uint64_t until_ms;               /* it handles what is due by then */
+            uint64_t marks_from, queue_from; /* the index has no rows below */
+            bool changed;                    /* without an index, a pass waits for a change ... */
+            uint64_t earliest_ms;            /* ... or for this time */
+        } pass;
         struct wk_buf cursor;
     } keep;
     struct wk_map anchors;     /* stream messages of late (anchor.c) */

@@ -3,6 +3,7 @@
 #include "node/data.h"
 #include <wkim/id.h>
 #include "base/hash.h"
+#include "im/channel/due.h"
 #include "store/browse.h"
 
 #define AHEAD_MAX 16777216 /* a position further ahead is one that a back-end made up */
@@ -58,7 +59,11 @@ int wk_numbers_keep(struct wk_store *s, struct wk_txn *t, const bool *lost, uint
     int rc = WKIM_OK;
 
     for (; rc == WKIM_OK && n.at < slots; n.at++) {
-        if (lost[n.at])
+        if (lost[n.at]) { /* the retention index may have lost rows too, and is built again */
+            wk_row_delete_prefix(t, n.at, IM_TABLE_DUE, WK_LIT(""));
+            rc = wk_txn_commit(t, NULL);
+        }
+        if (lost[n.at] && rc == WKIM_OK)
             rc = wk_browse_table(s, n.at, WK_TABLE_SENT, numbers_of_sender, &n);
         if (rc == WKIM_OK)
             rc = wk_browse_table(s, n.at, WK_TABLE_CONVERSATION, numbers_of_conversation, &n);

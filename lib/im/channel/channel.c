@@ -1,6 +1,7 @@
 /* Channel objects in memory, and their flags. */
 #include "im/channel/channel.h"
 #include <wkim/channel.h>
+#include "im/channel/due.h"
 #include "im/channel/load.h"
 #include "im/channel/msgno.h"
 #include "im/channel/roles.h"
@@ -294,6 +295,8 @@ void im_channel_save(struct im_slot *is, struct wk_txn *txn, struct im_channel *
     wk_channel_put(txn, wk_slot_id(is->slot), &key, &ch->row);
     IM_CHANGED(is, txn, .kind = IM_CHANGE_CHANNEL, .channel = key);
     ch->row_stored = true;
+    if (ch->last_seq)
+        im_due_mark(is, txn, ch);
     im_summary_drop(is, &key);
     im_watches_end(is, ch);
 }

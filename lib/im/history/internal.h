@@ -32,15 +32,23 @@ struct im_look {
     const struct im *im;
     uint64_t now_ms;        /* wall clock */
     uint64_t age_ms;        /* wk_clock_age_ms */
-    bool behind;            /* this channel, else from the start; afterwards where it stopped */
-    uint8_t cursor_type;
-    struct wk_buf cursor;
+    struct im_pass pass;
+    struct wk_buf cursor;   /* where the phase of the pass goes on; empty: at its start */
+    struct wk_buf edits;    /* the request of IM_DUE */
+    uint32_t checked;       /* channels */
     struct wk_buf out;      /* repeated (u16 op, str request) */
     uint64_t erase, over;   /* messages in it */
     bool more;              /* the look stopped before its end */
     int rc;
 };
 void im_look_erase(struct im_look *l); /* rows below floors */
-void im_look_pass(struct im_look *l);  /* what limits and time limits say */
+void im_look_pass(struct im_look *l);  /* keeper_due.c: what limits and time limits say */
+void im_look_over(struct im_look *l);  /* expired messages */
+#define IM_NEVER UINT64_MAX
+/* Applies the limits, and returns when to do so again if the channel does not change.  Sets `more`
+ * if it needs another look at once. */
+uint64_t im_look_channel(struct im_look *l, const struct wk_channel_key *key);
+void im_look_emit(struct im_look *l, uint16_t op, struct wk_buf *body);
+void im_look_set_cursor(struct im_look *l, wkim_slice at);
 void im_look_fini(struct im_look *l);
 #endif

@@ -1,5 +1,5 @@
 /* What the leader of a slot does about its histories in the background: erase the rows below floors
- * and look through the channels for what is over their limits.
+ * and remove what is over the limits of its channels.
  *
  * One keeper per shard, one step at a time: a look at the store on a reader thread, then commands
  * to the slot, then a pause that leaves the threads and the disk to the users. */
@@ -75,16 +75,10 @@ static void keeper_take_position(struct im_keep *keep, struct im_look *l, uint64
                                  uint64_t pause)
 {
     keep->scanning = l->more;
-    if (!l->more) {
-        keep->behind = false;
-        keep->scan_at_ms = now_ms + pause;
-        wk_buf_fini(&keep->cursor);
-        return;
-    }
+    keep->scan_at_ms = now_ms + pause;
+    keep->pass = l->pass;
     wk_buf_fini(&keep->cursor);
-    keep->behind = l->behind;
     keep->cursor = l->cursor;
-    keep->cursor_type = l->cursor_type;
     l->cursor = (struct wk_buf)WK_BUF_INIT;
 }
 
@@ -186,7 +180,8 @@ static void keeper_send_one(struct step *st, uint16_t op, wkim_slice body)
     wk_slot_send(wk_cluster_slot(st->k->im->opt.cluster, st->look.slot), &kc->call);
 }
 
-/* Events that came while their message was being erased are looked for once more after it. */
+/* Events that came while their message was being erased are looked for once more after it.
+ * The index forgets a channel only when its commands have succeeded. */
 static void keeper_send_all(struct step *st)
 {
     struct wk_cursor c = wk_cursor(wk_buf_slice(&st->look.out));
@@ -195,7 +190,7 @@ static void keeper_send_all(struct step *st)
     while (wk_cursor_left(&c) && !c.bad && !keeper_stopped(st->k)) {
         uint16_t op = wk_cursor_u16(&c);
         wkim_slice body = wk_cursor_str(&c);
-        if (!c.bad && (op == IM_EVENTS_PURGE) == st->second)
+        if (!c.bad && (op == IM_EVENTS_PURGE || op == IM_DUE) == st->second)
             keeper_send_one(st, op, body);
     }
     if (--st->waiting == 0) {
@@ -265,8 +260,9 @@ static int keeper_start(struct im_keeper *k, enum step_kind kind, struct im_slot
         is->keep.woken = false;
         st->epoch = is->keep.epoch;
         st->look.slot = wk_slot_id(is->slot);
-        st->look.behind = is->keep.behind;
-        st->look.cursor_type = is->keep.cursor_type;
+        is->keep.pass.changed |= is->keep.changed;
+        is->keep.changed = false;
+        st->look.pass = is->keep.pass;
         wk_buf_bytes(&st->look.cursor, is->keep.cursor.p, is->keep.cursor.n);
     }
     st->job.run = keeper_run;
@@ -363,7 +359,8 @@ void im_keep_close(struct im_slot *is)
     keeper_set_erasing(is, false);
     wk_list_remove(&is->keep.link);
     wk_buf_fini(&is->keep.cursor);
-    is->keep.scanning = is->keep.behind = false;
+    is->keep.scanning = false;
+    is->keep.pass = (struct im_pass){ 0 };
     is->keep.epoch = 0; /* what is under way has no slot to come back to */
 }
 

@@ -2,6 +2,7 @@
 #include "im/history/internal.h"
 #include "im/channel/bounds.h"
 #include "im/channel/msgno.h"
+#include "im/channel/revision.h"
 #include "im/message/tombstone.h"
 #include "im/event/event.h"
 #include "im/skipped.h"
@@ -12,14 +13,24 @@
 #define READ_BYTES (16u << 20)
 #define OVER_MAX 256            /* messages whose time is over in one look */
 #define SIZES_WORTH 65536       /* bytes added up that are written down */
+#define HOLES_KEPT_S 2592000    /* at most, in a channel without messages */
 
 void im_look_fini(struct im_look *l)
 {
     wk_buf_fini(&l->cursor);
+    wk_buf_fini(&l->edits);
     wk_buf_fini(&l->out);
 }
 
-static void look_emit(struct im_look *l, uint16_t op, struct wk_buf *body)
+void im_look_set_cursor(struct im_look *l, wkim_slice at)
+{
+    wk_buf_clear(&l->cursor);
+    wk_buf_bytes(&l->cursor, at.p, at.n);
+    if (l->cursor.oom)
+        l->rc = WKIM_ENOMEM;
+}
+
+void im_look_emit(struct im_look *l, uint16_t op, struct wk_buf *body)
 {
     wk_buf_u16(&l->out, op);
     wk_buf_str(&l->out, wk_buf_slice(body));
@@ -31,7 +42,7 @@ static void look_emit(struct im_look *l, uint16_t op, struct wk_buf *body)
 static void look_emit_tombstones(struct im_look *l, struct wk_buf *request_take)
 {
     if (request_take->n || request_take->oom)
-        look_emit(l, IM_TOMBSTONES, request_take);
+        im_look_emit(l, IM_TOMBSTONES, request_take);
     wk_buf_fini(request_take);
 }
 
@@ -120,14 +131,14 @@ static void look_emit_piece(struct im_look *l, struct piece *p, uint64_t from)
     wk_buf_u64(&b, p->bytes);
     wk_buf_bytes(&b, p->nos.p, p->nos.n);
     look_emit_tombstones(l, &p->tombstones);
-    look_emit(l, IM_ERASE, &b);
+    im_look_emit(l, IM_ERASE, &b);
     if (p->nos.n) {
         wk_buf_clear(&b);
         while (wk_cursor_left(&c)) {
             im_channel_key_encode(&b, p->key->type, p->key->id);
             wk_buf_str(&b, wk_cursor_str(&c));
         }
-        look_emit(l, IM_EVENTS_PURGE, &b);
+        im_look_emit(l, IM_EVENTS_PURGE, &b);
     }
     wk_buf_fini(&b);
 }
@@ -224,7 +235,7 @@ void im_look_erase(struct im_look *l)
 /* ---- messages whose time is over ------------------------------------------------------------- */
 
 struct over {
-    uint64_t now_ms;
+    struct im_look *look;
     uint32_t n;
     struct wk_buf keys; /* repeated key of IM_TABLE_EXPIRY */
 };
@@ -235,10 +246,12 @@ static int look_add_over(void *arg, wkim_slice key, wkim_slice value)
     struct wk_cursor c = wk_cursor(key);
     (void)value;
 
-    if (wk_cursor_u64(&c) > o->now_ms)
+    if (wk_cursor_u64(&c) > o->look->age_ms)
         return 2;
-    if (o->n == OVER_MAX)
-        return 1;
+    if (o->n == OVER_MAX) {
+        im_look_set_cursor(o->look, key);
+        return o->look->rc < 0 ? o->look->rc : 1;
+    }
     o->n++;
     wk_buf_bytes(&o->keys, key.p, key.n);
     return o->keys.oom ? WKIM_ENOMEM : 0;
@@ -274,11 +287,11 @@ static void look_over_one(struct im_look *l, struct wk_cursor *c, struct wk_buf 
     wk_buf_fini(&row);
 }
 
-static void look_over(struct im_look *l)
+void im_look_over(struct im_look *l)
 {
-    struct over o = { .now_ms = l->age_ms };
+    struct over o = { .look = l };
     struct wk_buf b = WK_BUF_INIT;
-    int rc = wk_row_scan(l->store, l->slot, IM_TABLE_EXPIRY, wk_slice(NULL, 0), wk_slice(NULL, 0),
+    int rc = wk_row_scan(l->store, l->slot, IM_TABLE_EXPIRY, WK_LIT(""), wk_buf_slice(&l->cursor),
                          look_add_over, &o);
     struct wk_cursor c = wk_cursor(wk_buf_slice(&o.keys));
 
@@ -287,7 +300,7 @@ static void look_over(struct im_look *l)
     while (l->rc == WKIM_OK && wk_cursor_left(&c))
         look_over_one(l, &c, &b);
     if (l->rc == WKIM_OK && b.n)
-        look_emit(l, IM_OVER, &b);
+        im_look_emit(l, IM_OVER, &b);
     wk_buf_fini(&b);
     wk_buf_fini(&o.keys);
 }
@@ -301,28 +314,8 @@ struct history {
     uint64_t first, last;
     uint64_t target;            /* the floor is to be raised to here */
     uint64_t after, to, bytes;  /* sizes that were added up */
+    uint64_t due_ms;
 };
-
-struct oldest {
-    uint64_t seq, timestamp_ms;
-};
-
-static int look_take_oldest(void *arg, uint64_t seq, wkim_slice record)
-{
-    struct oldest *o = arg;
-    struct wk_record r;
-
-    o->seq = seq;
-    o->timestamp_ms = wk_record_decode(&r, record) == WKIM_OK ? r.timestamp_ms : 0;
-    return 1;
-}
-
-/* The first message from..last: 1 found, 0 none, < 0 failed. */
-static int look_oldest_of(const struct im_look *l, const struct history *h, uint64_t from,
-                          struct oldest *o)
-{
-    return wk_message_scan(l->store, l->slot, h->key, from, h->last, false, look_take_oldest, o);
-}
 
 static void look_lift(struct history *h, uint64_t target)
 {
@@ -330,29 +323,47 @@ static void look_lift(struct history *h, uint64_t target)
         h->target = target;
 }
 
-/* Times grow with the numbers up to the clock skew of leaders: the border is found by halving. */
-static int look_by_age(const struct im_look *l, struct history *h)
+static uint64_t look_after(uint64_t ms, uint64_t seconds)
 {
-    uint64_t age_ms = h->keep.age_s < UINT64_MAX / 1000 ? h->keep.age_s * 1000 : UINT64_MAX;
-    uint64_t border = l->age_ms > age_ms ? l->age_ms - age_ms : 0; /* older ones go */
-    struct oldest o;
+    return seconds < (IM_NEVER - ms) / 1000 ? ms + seconds * 1000 + 1 : IM_NEVER;
+}
 
-    int rc = look_oldest_of(l, h, h->first, &o);
-    if (rc < 1 || o.timestamp_ms >= border)
-        return rc < 0 ? rc : WKIM_OK;
-    uint64_t lo = o.seq + 1, hi = h->last + 1;
-    while (lo < hi) {
-        uint64_t mid = lo + (hi - lo) / 2;
-        rc = look_oldest_of(l, h, mid, &o);
-        if (rc < 0)
-            return rc;
-        if (rc == 1 && o.timestamp_ms < border)
-            lo = o.seq + 1;
-        else
-            hi = mid;
+struct ageing {
+    struct im_look *look;
+    struct history *history;
+    uint64_t rows, bytes;
+};
+
+/* Stops at the first message that stays.  Times need not grow with the numbers, so a later one that
+ * is old says nothing about it. */
+static int look_take_oldest(void *arg, uint64_t seq, wkim_slice record)
+{
+    struct ageing *a = arg;
+    struct history *h = a->history;
+    struct wk_record r;
+    const uint64_t stored_ms = wk_record_decode(&r, record) == WKIM_OK ? r.timestamp_ms : 0;
+    const uint64_t due_ms = h->keep.age_s ? look_after(stored_ms, h->keep.age_s) : IM_NEVER;
+
+    if (due_ms > a->look->age_ms) {
+        h->due_ms = due_ms;
+        /* Holes at the beginning become part of what is cut off. */
+        if (h->row.holed_to >= h->first && h->row.holed_to > h->target)
+            look_lift(h, seq - 1);
+        return 1;
     }
-    look_lift(h, lo - 1);
-    return WKIM_OK;
+    look_lift(h, seq);
+    a->bytes += record.n;
+    a->look->more = ++a->rows == READ_ROWS || a->bytes >= READ_BYTES;
+    return a->look->more;
+}
+
+static int look_by_age(struct im_look *l, struct history *h)
+{
+    const int rc = wk_message_scan(l->store, l->slot, h->key,
+                                   h->target < h->first ? h->first : h->target + 1, h->last, false,
+                                   look_take_oldest, &(struct ageing){ .look = l, .history = h });
+
+    return rc < 0 ? rc : WKIM_OK;
 }
 
 struct sum {
@@ -408,7 +419,7 @@ static void look_emit_trim(struct im_look *l, const struct history *h)
                                           .sized_after = sizes ? h->after : 0,
                                           .sized_to = sizes ? h->to : 0,
                                           .sized_bytes = sizes ? h->bytes : 0 });
-    look_emit(l, IM_TRIM, &b);
+    im_look_emit(l, IM_TRIM, &b);
     wk_buf_fini(&b);
 }
 
@@ -426,10 +437,41 @@ static int look_limits_of(const struct im_look *l, struct history *h)
     return rc;
 }
 
-static int look_channel(struct im_look *l, const struct wk_channel_key *key)
+static int look_messages(struct im_look *l, struct history *h)
 {
-    struct history h = { .key = key };
-    struct oldest o;
+    int rc = WKIM_OK;
+
+    if (h->keep.messages && h->last - h->first >= h->keep.messages) {
+        struct im_skips skips;
+        rc = look_skips(l, h->key, &skips);
+        look_lift(h, im_skips_back(&skips, h->last, h->keep.messages));
+    }
+    if (rc == WKIM_OK && (h->keep.age_s || h->row.holed_to >= h->first))
+        rc = look_by_age(l, h);
+    return rc == WKIM_OK && h->keep.bytes ? look_by_size(l, h) : rc;
+}
+
+/* Holes tell clients what became of their messages, so they stay for a while after the last
+ * change.  A revision is the time of that in microseconds. */
+static int look_only_holes(const struct im_look *l, struct history *h)
+{
+    const bool sooner = h->keep.age_s && h->keep.age_s < HOLES_KEPT_S;
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_key k;
+    const int rc = wk_row_get(l->store, l->slot, IM_TABLE_REVISION,
+                              im_key_with_name(&k, h->key, WK_LIT("")), &row);
+    struct wk_cursor c = wk_cursor(wk_buf_slice(&row));
+
+    h->due_ms = look_after(wk_cursor_u64(&c) / 1000, sooner ? h->keep.age_s : HOLES_KEPT_S);
+    if (h->due_ms <= l->age_ms)
+        look_lift(h, h->row.holed_to);
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+uint64_t im_look_channel(struct im_look *l, const struct wk_channel_key *key)
+{
+    struct history h = { .key = key, .due_ms = IM_NEVER };
     int rc = look_channel_get(l, key, &h.row);
 
     if (rc == WKIM_OK)
@@ -437,53 +479,13 @@ static int look_channel(struct im_look *l, const struct wk_channel_key *key)
     h.first = h.row.retained_from ? h.row.retained_from : 1;
     if (rc == WKIM_OK)
         rc = wk_message_last_seq(l->store, l->slot, key, h.first, &h.last);
-    if (rc != WKIM_OK)
-        return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
-    if (h.keep.messages && h.last - h.first >= h.keep.messages) {
-        struct im_skips skips;
-        rc = look_skips(l, key, &skips);
-        look_lift(&h, im_skips_back(&skips, h.last, h.keep.messages));
-    }
-    if (rc == WKIM_OK && h.keep.age_s)
-        rc = look_by_age(l, &h);
-    if (rc == WKIM_OK && h.keep.bytes)
-        rc = look_by_size(l, &h);
-    /* Holes at the beginning become part of what is cut off. */
-    if (rc == WKIM_OK && h.target < h.first && h.row.holed_to >= h.first) {
-        rc = look_oldest_of(l, &h, h.first, &o);
-        if (rc == 1 && o.seq > h.first)
-            look_lift(&h, o.seq - 1);
-        rc = rc < 0 ? rc : WKIM_OK;
-    }
+    if (rc == WKIM_OK)
+        rc = look_messages(l, &h);
+    else if (rc == WKIM_ENOTFOUND)
+        rc = h.row.holed_to >= h.first ? look_only_holes(l, &h) : WKIM_OK;
     if (rc == WKIM_OK)
         look_emit_trim(l, &h);
-    return rc;
-}
-
-void im_look_pass(struct im_look *l)
-{
-    struct wk_buf id = WK_BUF_INIT;
-    struct wk_channel_key key;
-    uint32_t batch = l->im->opt.retention.batch;
-
-    l->more = false;
-    if (!l->behind)
-        look_over(l);
-    for (uint32_t n = 0; l->rc == WKIM_OK && !l->more; n++) {
-        const struct wk_channel_key at = { l->cursor_type, wk_buf_slice(&l->cursor) };
-        int rc = wk_message_channel_before(l->store, l->slot, l->behind ? &at : NULL, &key, &id);
-        if (rc == WKIM_ENOTFOUND)
-            break;
-        l->rc = rc == WKIM_OK ? look_channel(l, &key) : rc;
-        if (l->more) /* with this channel again */
-            break;
-        wk_buf_clear(&l->cursor);
-        wk_buf_bytes(&l->cursor, key.id.p, key.id.n);
-        l->cursor_type = key.type;
-        l->behind = true;
-        if (l->cursor.oom)
-            l->rc = WKIM_ENOMEM;
-        l->more = n + 1 >= batch;
-    }
-    wk_buf_fini(&id);
+    else
+        l->rc = rc;
+    return h.due_ms;
 }

@@ -12,6 +12,7 @@
 #include "im/history/internal.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
+#include "im/channel/due.h"
 #include "im/channel/gaps.h"
 #include "im/channel/mention.h"
 #include "im/channel/msgno.h"
@@ -294,6 +295,7 @@ int im_limits_set_apply(struct im_slot *is, struct wk_txn *txn, const struct im_
         return rc;
     ch->row.keep = (struct wk_keep){ .set = l.set, .age_s = l.age_s, .messages = l.messages,
                                      .bytes = l.bytes };
+    im_due_mark_commands(is, txn, ch);
     im_channel_save(is, txn, ch);
     return WKIM_OK;
 }

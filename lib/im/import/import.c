@@ -4,6 +4,7 @@
 #include "im/changes.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
+#include "im/channel/due.h"
 #include "im/channel/gaps.h"
 #include "im/channel/mention.h"
 #include "im/channel/roles.h"
@@ -218,8 +219,10 @@ static int import_state(struct import *i)
         return rc != WKIM_OK ? rc : WKIM_EPROTO;
     ch->row.conversations |= conversations;
     ch->row.renewed |= wk_cursor_left(&i->row) && wk_cursor_u8(&i->row);
-    if (keep.set)
+    if (keep.set) {
         ch->row.keep = keep;
+        im_due_mark_commands(i->is, i->txn, ch);
+    }
     /* With subscribers of its own the list is another one than its command channel has seen. */
     ch->row.members_version = version + (ch->row.n_subscribers != subscribers);
     im_channel_save(i->is, i->txn, ch);

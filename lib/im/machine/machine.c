@@ -5,6 +5,7 @@
 #include "cluster/prefetch.h"
 #include "im/channel/cache.h"
 #include "im/channel/channel.h"
+#include "im/channel/due.h"
 #include "im/channel/expiring.h"
 #include "im/channel/gaps.h"
 #include "im/channel/load.h"
@@ -183,6 +184,7 @@ static void machine_slot_lead(void *user, struct wk_slot *slot)
     (void)user;
 
     (void)im_restored_load(is); /* after a failure, each call tries again */
+    (void)im_due_load(is);
     is->restored.paused = is->restored.state.phase != IM_RESTORE_OPEN;
     im_holders_lead(is);
     if (!is->restored.paused)
@@ -332,6 +334,7 @@ static void machine_dry_run(struct im_slot *is, uint16_t op, wkim_slice in)
     if (machine_state_init(&dry.state, is->im, is->slot, is->channels.seed) != WKIM_OK)
         return;
     dry.state.count = &uncounted;
+    dry.state.due = is->due;
     (void)ops[op].apply(&dry.state, wk_prefetch_txn(is->slot), &cmd);
     machine_state_fini(&dry.state);
 }
@@ -345,6 +348,8 @@ static void machine_prefetch(void *user, struct wk_slot *slot, enum wk_prefetch_
     if (!is->restored.loaded)
         (void)im_restored_get(wk_slot_store(slot), wk_slot_id(slot),
                               &(struct im_restore_state){ .serial = 0 });
+    if (!is->due.loaded)
+        (void)im_due_state_get(wk_slot_store(slot), wk_slot_id(slot), &(struct im_due_state){ 0 });
     if (what == WK_PREFETCH_CALL)
         im_prefetch_call(is, op, in);
     else if (what == WK_PREFETCH_LEAD)
@@ -408,7 +413,7 @@ static void machine_forget_round(struct im_slot *is)
 
 static void machine_forget_rows(struct im_slot *is)
 {
-    is->has_mentions = false;
+    is->has_mentions = is->due.loaded = false;
     is->changes = (struct im_changes){ 0 };
     im_summaries_reset(is);
     im_channel_drop_all(is);

@@ -2,6 +2,7 @@
 #include "im/message/message.h"
 #include "im/channel/bounds.h"
 #include "im/channel/channel.h"
+#include "im/channel/due.h"
 #include "im/channel/mention.h"
 #include "im/channel/msgno.h"
 #include "im/channel/summary.h"
@@ -489,6 +490,7 @@ int im_message_put(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch
         rc = message_sent_note(is, txn, ch, r->from_uid, r->message_seq);
     if (rc != WKIM_OK)
         return rc;
+    im_due_append(is, txn, ch, r->message_seq);
     ch->last_seq = r->message_seq;
     ch->newest = im_newest_of(r);
     im_summary_appended(is, &key, r);

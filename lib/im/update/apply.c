@@ -2,6 +2,7 @@
 #include "im/update/update.h"
 #include "crypto/crypto.h"
 #include "im/channel/channel.h"
+#include "im/channel/due.h"
 #include "im/channel/mention.h"
 #include "im/channel/revision.h"
 #include "im/channel/roles.h"
@@ -84,6 +85,8 @@ static int apply_save_message(struct change *x)
     im_messages_altered(x->is);
     wk_record_encode(b, &x->message);
     wk_message_put(x->txn, x->slot, &x->u.key, x->u.seq, wk_buf_slice(b));
+    if (b->n > x->record.n)
+        im_due_mark(x->is, x->txn, x->ch);
     if (x->u.seq == x->ch->newest.seq)
         x->ch->newest = im_newest_of(&x->message);
     if (x->u.seq > channel->erased_to && x->u.seq <= channel->sized_to) {

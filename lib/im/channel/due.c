@@ -1,0 +1,139 @@
+#include "im/channel/due.h"
+#include "im/channel/revision.h"
+#include "store/txn.h"
+
+wkim_slice im_due_key(struct wk_key *k, enum im_due_row kind, uint64_t number,
+                      const struct wk_channel_key *channel)
+{
+    struct wk_key name;
+
+    k->n = 0;
+    k->rc = WKIM_OK;
+    wk_key_u8(k, (uint8_t)kind);
+    if (kind == IM_DUE_MARK || kind == IM_DUE_QUEUE)
+        wk_key_u64(k, number);
+    if (channel)
+        wk_key_tail(k, im_key_with_name(&name, channel, WK_LIT("")));
+    return wk_key_slice(k);
+}
+
+void im_due_state_encode(struct wk_buf *out, const struct im_due_state *s)
+{
+    wk_buf_u64(out, s->generation);
+    wk_buf_u64(out, s->written_ms);
+    wk_buf_u64(out, s->limits.age_s);
+    wk_buf_u64(out, s->limits.messages);
+    wk_buf_u64(out, s->limits.bytes);
+    wk_buf_u8(out, s->complete);
+}
+
+static void due_state_decode(struct im_due_state *s, wkim_slice value)
+{
+    struct wk_cursor c = wk_cursor(value);
+
+    *s = (struct im_due_state){ .generation = wk_cursor_u64(&c) };
+    s->written_ms = wk_cursor_u64(&c);
+    s->limits.age_s = wk_cursor_u64(&c);
+    s->limits.messages = wk_cursor_u64(&c);
+    s->limits.bytes = wk_cursor_u64(&c);
+    s->complete = wk_cursor_u8(&c);
+}
+
+int im_due_state_get(struct wk_store *store, uint32_t slot, struct im_due_state *out)
+{
+    struct wk_buf row = WK_BUF_INIT;
+    struct wk_key k;
+    const int rc =
+        wk_row_get(store, slot, IM_TABLE_DUE, im_due_key(&k, IM_DUE_STATE, 0, NULL), &row);
+
+    due_state_decode(out, wk_buf_slice(&row));
+    wk_buf_fini(&row);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+int im_due_load(struct im_slot *is)
+{
+    if (is->due.loaded)
+        return WKIM_OK;
+    const int rc = im_due_state_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &is->due.state);
+    is->due.loaded = rc == WKIM_OK;
+    return rc;
+}
+
+/* Notes a change in the slot.  Returns whether it has an index. */
+static bool due_note_change(struct im_slot *is, struct wk_txn *txn)
+{
+    const int rc = im_due_load(is);
+
+    is->keep.changed = true;
+    if (rc != WKIM_OK)
+        wk_txn_fail(txn, rc);
+    return is->due.state.generation != 0;
+}
+
+static void due_put_mark(struct im_slot *is, struct wk_txn *txn, struct wk_channel_key key)
+{
+    struct wk_key k;
+
+    wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_DUE,
+               im_due_key(&k, IM_DUE_MARK, is->due.state.generation, &key), WK_LIT(""));
+}
+
+void im_due_mark(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch)
+{
+    if (!due_note_change(is, txn) || ch->marked == is->due.state.generation)
+        return;
+    ch->marked = is->due.state.generation;
+    due_put_mark(is, txn, im_channel_key(ch));
+}
+
+void im_due_append(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, uint64_t seq)
+{
+    if (!due_note_change(is, txn))
+        return;
+    const struct wk_channel_key key = im_channel_key(ch);
+    const struct wk_keep *own = &ch->row.keep, *node = &is->due.state.limits;
+    const uint64_t messages = own->set & WK_KEEP_MESSAGES ? own->messages : node->messages;
+    const uint64_t bytes = own->set & WK_KEEP_BYTES ? own->bytes : node->bytes;
+    const bool maybe_empty = ch->last_seq == ch->row.last_seq_floor;
+
+    /* The limits of a command channel are in another row. */
+    if (maybe_empty || bytes || (messages && seq - ch->row.retained_from >= messages) ||
+        im_key_id(&key).command)
+        im_due_mark(is, txn, ch);
+}
+
+void im_due_mark_commands(struct im_slot *is, struct wk_txn *txn, const struct im_channel *ch)
+{
+    const struct wk_channel_key key = im_channel_key(ch);
+    const wkim_channel_id of = im_key_id(&key);
+    struct wk_buf id = WK_BUF_INIT;
+
+    if (of.command || !due_note_change(is, txn))
+        return;
+    wk_channel_id_put_command(&id, &of);
+    if (id.oom)
+        wk_txn_fail(txn, WKIM_ENOMEM);
+    else
+        due_put_mark(is, txn, (struct wk_channel_key){ key.type, wk_buf_slice(&id) });
+    wk_buf_fini(&id);
+}
+
+int im_due_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)
+{
+    for (struct wk_cursor c = wk_cursor(cmd->in); wk_cursor_left(&c);) {
+        const wkim_slice key = wk_cursor_str(&c), value = wk_cursor_str(&c);
+
+        if (c.bad || !key.n || key.n > WK_ROW_KEY_BYTES_MAX)
+            return WKIM_EPROTO;
+        if (value.n)
+            wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_DUE, key, value);
+        else
+            wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_DUE, key);
+        if (key.n == 1 && key.p[0] == IM_DUE_STATE) {
+            due_state_decode(&is->due.state, value);
+            is->due.loaded = true;
+        }
+    }
+    return WKIM_OK;
+}

@@ -38,3 +38,7 @@ SESSIONS_IN_GROUP ?= 100000
 .PHONY: perf-sessions
 perf-sessions: $(B)/test/perf/sessions ## a million sessions on one embedded node (SESSIONS, SESSIONS_IN_GROUP, ARGS="KEY=VALUE")
 	@folder=$$(mktemp -d) && trap 'rm -rf "$$folder"' EXIT && $< "$$folder" $(SESSIONS) $(SESSIONS_IN_GROUP) connIdleTime=30m $(ARGS)
+
+.PHONY: perf-writes
+perf-writes: server $(B)/test/fault/shim.so ## bytes written for a stored byte under steady retention, at 1 and 10 GB (ARGS="--help")
+	@sh test/network.sh python3 test/perf/write_amplification.py $(ARGS)

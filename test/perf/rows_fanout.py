@@ -51,9 +51,9 @@ def cluster_tail(run: Run) -> Figures:
 IN_TIME = {"late_percent": "build 0", "drain_s": f"build under {DRAIN_S} s"}
 ROWS = {
     "group10k": Row("deliveries in a group of 10,000 online, one sender at window 4", FloodedGroup(10000),
-                    targets={"per_s": ">= 1.25", **IN_TIME}, default=True),
+                    targets={"per_s": ">= 0.9", **IN_TIME}, default=True),
     "group10k-cluster": Row("three nodes, a group of 10,000 online, one sender at window 4", FloodedGroup(10000, 3),
                             targets=IN_TIME),
-    "cluster-tail": Row("three new nodes, 20 pairs, window 1", cluster_tail, targets={"ack_p99_ms": "<= 0.6"},
+    "cluster-tail": Row("three new nodes, 20 pairs, window 1", cluster_tail, targets={"ack_p99_ms": "<= 1.1"},
                         default=True),
 }

@@ -84,5 +84,5 @@ ROWS = {
     "search-pairs": Row("20 pairs, window 16, search on, binary payloads", pairs,
                         targets={"of_search_off": "itself at least 0.85"}, default=True),
     "search-idle": Row("three idle nodes, search on", idle, targets={"raft_per_s": "as with search off"}, default=True),
-    "search-queries": Row(f"searches in {MESSAGES:,} messages", queries, targets={"p95_ms": "at most 1.35"}),
+    "search-queries": Row(f"searches in {MESSAGES:,} messages", queries, targets={"p95_ms": "at most 1.1"}),
 }

@@ -165,6 +165,19 @@ class Push(srv.Running, unittest.TestCase):
         self.assertLessEqual(set(self.notified(waiting)), {"bob-browser", "bob-new"})
         self.assertEqual(self.notified(say(self.ann)), ["bob-browser", "bob-new"])
 
+    def test_a_renewed_token_keeps_its_registrations_unless_it_signs_a_master_out(self):
+        users = {"slave": (0, 3600), "late-slave": (0, 1), "master": (1, 3600), "late-master": (1, 1)}
+        self.start(list(users))
+        for uid, (level, expire) in users.items():
+            self.ann.ok("/user/token", uid=uid, token="first", device_level=level, expire=expire)
+        expired = time.time() + 1.2
+        srv.wait_for(lambda: time.time() > expired)
+        self.ann.ok("/user/token/batch", users=[{"uid": uid, "token": "second", "device_level": level, "expire": 3600}
+                                                for uid, (level, _) in users.items()])
+        self.ann.ok("/user/token", uid="late-master", token="second", device_level=1, expire=7200)
+        self.ann.ok("/user/token", uid="slave", token="third")
+        self.assertEqual(self.notified(say(self.ann)), ["late-master-phone", "late-slave-phone", "slave-phone"])
+
     def test_a_message_is_shown_only_to_its_visibles(self):
         self.start(["bob", "eve"])
         say(self.ann, visibles=[None])

@@ -108,6 +108,12 @@ static void need_device(const struct need *n, uint8_t flag)
     wk_buf_fini(&token);
 }
 
+static void need_token(struct need *n)
+{
+    need_channel(n);
+    need_device(n, wk_cursor_u8(&n->rest));
+}
+
 static void need_devices(struct need *n)
 {
     for (int flag = WKIM_DEVICE_APP; flag <= WKIM_DEVICE_PC; flag++)

@@ -10,6 +10,7 @@ struct token {
     uint8_t flag, level;
     uint64_t now_ms, expires_ms;
     bool signs_out; /* from level 4: a replaced token takes its push registrations along */
+    size_t signs_out_at;
 };
 
 static int user_decode_token(struct token *t, unsigned op, wkim_slice in)
@@ -22,9 +23,25 @@ static int user_decode_token(struct token *t, unsigned op, wkim_slice in)
     t->token = wk_cursor_str(&c);
     t->now_ms = wk_cursor_u64(&c);
     t->expires_ms = op == IM_TOKEN_SET_EXPIRING ? wk_cursor_u64(&c) : 0;
+    t->signs_out_at = in.n - wk_cursor_left(&c);
     t->signs_out = wk_cursor_left(&c) && wk_cursor_u8(&c);
     const bool bad = c.bad || wkim_uid_check(t->uid) != WKIM_ID_FINE;
     return bad || t->token.n > WK_PROTO_STRING_BYTES_MAX ? WKIM_EINVAL : WKIM_OK;
+}
+
+/* The renewal of an expiring token signs nobody out, unless it kicks a device whose token is still
+ * valid.  The leader decides this before the log, so replicas of every release apply the same. */
+static int user_mark_renewal(struct im_slot *is, struct wk_call *c, const struct token *t)
+{
+    struct wk_buf text = WK_BUF_INIT;
+    struct wk_row_device old;
+    const int rc =
+        wk_device_get(wk_slot_store(is->slot), wk_slot_id(is->slot), t->uid, t->flag, &old, &text);
+
+    if (rc == WKIM_OK && old.expires_ms)
+        c->in->p[t->signs_out_at] = t->level == WKIM_DEVICE_MASTER && old.expires_ms > t->now_ms;
+    wk_buf_fini(&text);
+    return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
 enum wk_call_result im_token_set_handle(struct im_slot *is, struct wk_call *c)
@@ -33,6 +50,8 @@ enum wk_call_result im_token_set_handle(struct im_slot *is, struct wk_call *c)
     struct im_channel *person;
 
     c->code = user_decode_token(&t, c->op, wk_blob_slice(c->in));
+    if (c->code == WKIM_OK && t.signs_out)
+        c->code = user_mark_renewal(is, c, &t);
     if (c->code == WKIM_OK)
         c->code = im_channel_get(is, WKIM_CHANNEL_PERSON, t.uid, &person);
     if (c->code != WKIM_OK)

@@ -45,8 +45,8 @@ class Calls(Folder):
         self.node.updates("bob", login_uid="alice").revoke(sent.message_id)
         [after] = self.node.conversations("bob")
         self.assertNotEqual(before, after)
-        self.assertNotEqual(hash(before), hash(after))
-        self.assertEqual(wkim.Conversation(**vars(after)), after)
+        self.assertEqual(len({before, after}), 2)
+        self.assertEqual({wkim.Conversation(**vars(after))}, {after})
         self.assertNotEqual(wkim.Conversation(**vars(after), recents=()), after)
 
     def test_conversations_have_recents_and_are_marked_read(self):

@@ -50,7 +50,7 @@ class _Recents:
 @dataclass(frozen=True)
 class Conversation(_abi.Conversation, _Recents):
     """`recents` has the newest messages first.  It is an attribute and an argument, but not a field.
-    It counts for the hash, and for == unless one of the two was made without it."""
+    It counts for == unless one of the two was made without it, and so never for the hash."""
     if typing.TYPE_CHECKING:
         recents: tuple[Message, ...] = ()
     else:
@@ -66,7 +66,7 @@ class Conversation(_abi.Conversation, _Recents):
         return super().__eq__(other) and (omitted or self.recents == other.recents)
 
     def __hash__(self) -> int:
-        return hash((super().__hash__(), *self.recents))
+        return super().__hash__()
 
     @property
     def last_message(self) -> Optional[Message]:

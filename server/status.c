@@ -84,13 +84,23 @@ static int status_forbids_restart(const json_t *problem)
     return 0;
 }
 
-static int status_has_fault(const json_t *health)
+static int status_is_of_a_feature(const json_t *problem)
 {
+    const char *key = status_text(problem, "key");
+
+    return strcmp(status_text(problem, "severity"), "notice") != 0 &&
+           (strcmp(key, "webhook_lag") == 0 || strcmp(key, "jwks_unavailable") == 0 ||
+            strcmp(key, "search_index_stopped") == 0);
+}
+
+static int status_has_fault(const wkim_config *cfg, const json_t *health)
+{
+    const int strict = wkim_config_int(cfg, "compat.strictStatus") != 0;
     json_t *problem;
     size_t i;
 
     json_array_foreach (json_object_get(health, "reasons"), i, problem)
-        if (status_forbids_restart(problem))
+        if (status_forbids_restart(problem) || (strict && status_is_of_a_feature(problem)))
             return 1;
     return 0;
 }
@@ -139,7 +149,7 @@ int wk_status_print(const wkim_config *cfg)
     const json_t *ready = json_object_get(all, "ready"); /* release 0.1 does not report it */
     const int fine =
         json_array_size(waits) == 0 && (long long)served == slots && !json_is_false(ready) &&
-        !status_has_fault(health);
+        !status_has_fault(cfg, health);
 
     const long long leader = status_number(all, "controller");
     char who[32] = "no node";

@@ -8,6 +8,7 @@
 
 # ---- general ----------------------------------------------------------------------------------
 mode: debug                       # debug, release, bench, test; log level and /docs depend on it
+#compat: [0.3]                    # keep the behaviour of an earlier release (docs/configuration.md)
 #rootDir: /var/lib/wukongim       # default: $HOME/wukongim
 #dataDir: /var/lib/wukongim/data  # default: <rootDir>/data
 tokenAuthOn: false                # true: a client needs the token given by POST /user/token

@@ -1,4 +1,5 @@
 #include "config/config.h"
+#include "config/compat.h"
 #include "base/secret.h"
 #include <wkim/hook.h>
 #include <ctype.h>
@@ -514,13 +515,38 @@ static bool check_plain_path(const char *path)
     return !*path || *path == '/';
 }
 
+static bool check_first_label(const char *host, const char *name, const char *ends)
+{
+    return strncasecmp(host, name, strlen(name)) == 0 && !strcspn(host + strlen(name), ends);
+}
+
+/* The host begins with the bucket's name, and goes on with `rest`.  It is surely the bucket's own
+ * if a provider's endpoint or that name follows. */
+static void check_bucket_host(struct report *r, const char *key, const char *bucket,
+                              const char *rest)
+{
+    const bool own = check_first_label(rest, ".s3", ".-") || check_first_label(rest, ".oss", "-") ||
+                     check_first_label(rest, ".cos", ".") ||
+                     (*rest == '.' && check_first_label(rest + 1, bucket, ".:/"));
+    const bool added = wk_compat(r->c, WK_COMPAT_PREPEND_BUCKET);
+
+    if (own && added)
+        check_say(r, 0, key, "the host begins with the bucket's name, and compat adds it again. If "
+                             "the host is the bucket's own, add -prependBucket to compat");
+    else if (!own && !added)
+        check_say(r, 0, key,
+                  "the host is ambiguous: it begins with the bucket's name and is used as it is, "
+                  "but 0.3.0 added the name again. To keep that, add prependBucket to compat; "
+                  "otherwise give the endpoint without that name");
+}
+
 /* The bucket's name in a host or path can be a coincidence, so there it is added all the same. */
 static void check_bucket_url(struct report *r, const char *key, const char *host, const char *path)
 {
     const char *bucket = wkim_config_get(r->c, "files.s3.bucket");
     const size_t n = strlen(bucket);
     const bool path_style = check_on(r, "files.s3.pathStyle");
-    const bool in_host = strncasecmp(host, bucket, n) == 0 && !strcspn(host + n, ".:/");
+    const bool in_host = check_first_label(host, bucket, ".:/");
     bool in_path = false, last = false;
     unsigned segments = 0;
 
@@ -533,7 +559,9 @@ static void check_bucket_url(struct report *r, const char *key, const char *host
                   "the host begins with the bucket's name, which is also added to the path. If the "
                   "host is the bucket's own, set files.s3.pathStyle: false; otherwise end the URL "
                   "with /%s", bucket);
-    else if (!last && in_path && (path_style || !in_host))
+    else if (!last && in_host)
+        check_bucket_host(r, key, bucket, host + n);
+    else if (!last && in_path)
         check_say(r, 0, key, "the bucket is added again, because the path does not end with /%s",
                   bucket);
     if (segments == (last ? 1u : 0u) && check_on(r, "files.s3.proxyStripsPath"))

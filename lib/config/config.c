@@ -1,4 +1,5 @@
 #include "config/config.h"
+#include "config/compat.h"
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -544,6 +545,8 @@ int64_t wkim_config_int(const wkim_config *c, const char *key)
 {
     int i = c && key ? wk_config_find(key, NULL) : -1;
 
+    if (i < 0 && key && strncasecmp(key, "compat.", 7) == 0)
+        return wk_compat_named(c, key + 7);
     const int forced = i < 0 ? 0 : config_forced(c, i);
     return forced < 0 ? c->entries[i].num : forced;
 }

@@ -1,4 +1,5 @@
 #include "config/config.h"
+#include "config/compat.h"
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -141,6 +142,8 @@ int wk_config_item_parse(const struct wk_config_key *k, const char *item, size_t
                "a default port";
     else if (strcmp(k->extra, "type") == 0 && !item_channel_type(item))
         form = "must be the number of a channel type, 1 to 255";
+    else if (strcmp(k->extra, "switch") == 0)
+        form = wk_compat_item_problem(item);
     else if (strcmp(k->extra, "url") == 0 && strncasecmp(item, "http://", 7) != 0 &&
              strncasecmp(item, "https://", 8) != 0)
         form = "must be a URL";

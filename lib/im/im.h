@@ -180,6 +180,7 @@ struct im_options {
     void (*on_changed)(void *user, const struct wk_channel_key *key, uint64_t seq, uint8_t kind);
     /* Sends uid an unstored command; NULL: hints are events only.  @shard of its slot */
     void (*on_hint_command)(void *user, wkim_slice uid, wkim_slice payload);
+    bool no_sdk_commands; /* leaves out those of update/sdk_command.c */
     /* Webhooks.  pending: bits 1 << enum im_pending of the queues that somebody empties; the others
      * get no rows.  on_pending: one more row is in the store; on_lead: the slot's rows are ours to
      * send, until on_close.  @shard of the slot. */

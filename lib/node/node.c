@@ -13,6 +13,7 @@
 #include "base/cores.h"
 #include "base/limits.h"
 #include "crypto/login.h"
+#include "config/compat.h"
 #include "config/config.h"
 #include "node/admit.h"
 #include "node/clock.h"
@@ -306,6 +307,7 @@ static int node_make_im(struct wkim_node *n, wkim_error *err)
         .on_stored = wk_node_event_message,
         .on_hint_command =
             wkim_config_int(n->cfg, "clientApi.notifyCmd") ? wk_node_hint_command : NULL,
+        .no_sdk_commands = wk_compat(n->cfg, WK_COMPAT_NO_SDK_COMMANDS),
         .on_changed = wk_node_event_change,
         .on_online = wk_node_event_online,
         .on_report = wk_node_report,

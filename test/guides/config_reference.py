@@ -42,6 +42,11 @@ Most changes need a restart; some keys can be [reloaded](monitoring.md#reload-th
   `storage.cacheSize`, `storage.memtableSize` and `limits.loginMemory` shrink unless they are set.
   The annotated wk.yaml sets them.
 """
+COMPATIBILITY = """\
+`compat` selects behaviours that cannot hold together with the default ones. It lists presets and switches. A `-` before
+a switch turns it off, wherever it stands: `compat: [0.3, -plainSync]`, or `WK_COMPAT=0.3,-plainSync`. Give all nodes the
+same list. A C program reads a switch with `wkim_config_int(c, "compat.plainSync")`.
+"""
 
 
 def value(argument: str) -> str:
@@ -70,6 +75,23 @@ def describe_type(kind: str, low: str, high: str, extra: str) -> str:
     return name
 
 
+def arguments(row: str) -> list[str]:
+    return [value(argument) for argument in re.findall(rf'(?:{STRING}|[^,"])+', row)]
+
+
+def compatibility() -> str:
+    table = (ROOT / "lib/config/compat.def").read_text()
+    presets, switches = ([arguments(row) for row in re.findall(rf"(?ms)^{macro}\((.*?)\)$", table)]
+                         for macro in ("WK_PRESET", "WK_SWITCH"))
+    lines = [COMPATIBILITY, "| Preset | For |", "|---|---|"]
+    lines += [f"| `{name}` | {text} |" for _, name, text in presets]
+    lines += ["", "| Switch | In presets | Effect |", "|---|---|---|"]
+    for _, name, among, text in switches:
+        names = ", ".join(f"`{preset}`" for key, preset, _ in presets if key in re.findall(r"\w+", among))
+        lines.append(f"| `{name}` | {names} | {text} |")
+    return "\n".join(lines) + "\n"
+
+
 def render() -> str:
     hooks = (ROOT / "include/wkim/hook.h").read_text()
     events = ", ".join(re.findall(r'X\(\w+, "([\w.]+)"\)', hooks))
@@ -81,8 +103,7 @@ def render() -> str:
         if heading:
             title = heading
             continue
-        arguments = re.findall(rf'(?:{STRING}|[^,"])+', row)
-        key, kind, default, low, high, flags, extra, text = map(value, arguments)
+        key, kind, default, low, high, flags, extra, text = arguments(row)
         if "I" in flags:
             ignored += f"- `{key}`\n"
             continue
@@ -93,6 +114,7 @@ def render() -> str:
             re.sub(r"([<|*])", r"\\\1", text),
         ]
         sections[title] = sections.get(title, TABLE_HEAD) + f"| {' | '.join(cells)} |\n"
+    sections["Compatibility"] = compatibility()
     sections["Keys without effect"] = (
         "These keys are accepted so that existing WuKongIM files still load.\n\n" + ignored
     )

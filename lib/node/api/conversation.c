@@ -2,6 +2,7 @@
 #include "base/hash.h"
 #include "base/level.h"
 #include "base/limits.h"
+#include "config/compat.h"
 #include "im/answer.h"
 #include "im/state_requests.h"
 #include "node/catch_up.h"
@@ -100,7 +101,8 @@ int wkim_conversation_sync(wkim_node *n, const wkim_conversation_query *given, w
 
 int wk_node_catch_up(wkim_node *n, const wkim_conversation_query *c, wkim_queue *q, uint64_t tag)
 {
-    const bool all = !c->only_unread && wkim_node_level(n) >= WK_LEVEL_4;
+    const bool all = !c->only_unread && wkim_node_level(n) >= WK_LEVEL_4 &&
+                     !wk_compat(n->cfg, WK_COMPAT_PLAIN_SYNC);
 
     return conversation_sync_all(n, all ? IM_CONV_CATCH_UP : IM_CONV_SYNC_AS, c, q, tag);
 }

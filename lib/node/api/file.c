@@ -9,6 +9,7 @@
 
 #include "base/hex.h"
 #include "base/level.h"
+#include "config/compat.h"
 #include "crypto/crypto.h"
 #include "crypto/sigv4.h"
 #include "im/answer.h"
@@ -143,6 +144,7 @@ static bool file_signing_init(struct signing *s, wkim_node *n)
         .secret_key = s->keys.text[WK_S3_SECRET_KEY],
         .session_token = s->keys.text[WK_S3_SESSION_TOKEN],
         .path_style = wkim_config_int(n->cfg, "files.s3.pathStyle"),
+        .prepend_bucket = wk_compat(n->cfg, WK_COMPAT_PREPEND_BUCKET),
         .proxy_strips_path = wkim_config_int(n->cfg, "files.s3.proxyStripsPath"),
         .conditional = wkim_config_int(n->cfg, "files.s3.conditionalWrites"),
         .signed_s = wk_clock_wall_ms(n->clock) / 1000,
@@ -322,7 +324,8 @@ static int file_sign_links(struct asking *a, const wkim_slice *ids, const wkim_s
     int rc =
         file_signing_init(&s, a->target.node) ? WKIM_OK : wk_refuse(WKIM_ENOMEM, "out of memory");
 
-    file_keep_stable(&s.s3);
+    if (!wk_compat(a->target.node->cfg, WK_COMPAT_EXACT_LINK_EXPIRY))
+        file_keep_stable(&s.s3);
     for (size_t i = 0; rc == WKIM_OK && i < n; i++) {
         const wkim_slice name = names ? names[i] : WK_LIT("");
 

@@ -1,6 +1,7 @@
 #include "node/reply.h"
 #include "base/limits.h"
 #include "cluster/scatter.h"
+#include "config/compat.h"
 #include "im/answer.h"
 #include "node/level.h"
 
@@ -33,7 +34,7 @@ int wkim_user_token_set_expiring(wkim_node *n, wkim_slice uid, wkim_slice token,
     if (expire_s)
         wk_buf_u64(&in, wk_clock_wall_ms(n->clock) + (uint64_t)expire_s * 1000);
     if (wkim_node_level(n) >= WK_LEVEL_4)
-        wk_buf_u8(&in, true); /* signs_out */
+        wk_buf_u8(&in, !wk_compat(n->cfg, WK_COMPAT_KEEP_PUSH_DEVICES)); /* signs_out */
     return wk_api_send(n, expire_s ? IM_TOKEN_SET_EXPIRING : IM_TOKEN_SET, wk_api_slot(n, uid), &in,
                        WK_REPLY_NONE, NULL, wk_slice(NULL, 0), q, tag);
 }

@@ -216,6 +216,7 @@ struct wk_upkeep {
     bool room;                  /* the log may keep what others may lack */
     uint64_t sync_us, syncs;    /* of the log until the last look */
     uint64_t flushed_at;        /* bytes the log had written by then */
+    uint32_t trim_below;        /* flushes are to cover the segments below this one */
     uint64_t told_ms, damage_told_ms;
     _Atomic bool release;       /* set by wk_cluster_log_release, on any thread */
     int told_code;

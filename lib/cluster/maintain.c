@@ -139,7 +139,21 @@ static bool maintain_log_is_long(const struct wk_cluster *c, const struct wk_wal
     const uint64_t max = c->opt.log_bytes_max, segment = c->opt.log_segment_bytes;
 
     return st->live_bytes >= (segment < max / 2 ? max - segment : max / 2) &&
-           st->bytes_written - c->upkeep.flushed_at >= max / 2;
+           (!c->upkeep.trim_below || st->bytes_written - c->upkeep.flushed_at >= max / 2);
+}
+
+/* Whether a slot has applied entries of a segment that is to go, since the last flush.  After a
+ * start, or on a follower, that can be much later than the decision to trim. */
+static bool maintain_flush_trims(const struct wk_cluster *c, const struct wk_wal_stats *st)
+{
+    const struct wk_upkeep *u = &c->upkeep;
+    const uint32_t below = st->scrub_below > u->trim_below ? st->scrub_below : u->trim_below;
+
+    for (uint32_t i = 0; below && i < c->n_groups; i++)
+        if (atomic_load(&c->slots[i].applied) > u->flushed[i] &&
+            wk_wal_writer_segment_after(c->writer, c->slots[i].id, u->flushed[i]) < below)
+            return true;
+    return false;
 }
 
 uint64_t wk_cluster_free_bytes(const struct wk_cluster *c)
@@ -269,7 +283,10 @@ void wk_maintain_run(struct wk_cluster *c, uint64_t now_ms)
     /* Who has finished a copy is then like any other replica that lags. */
     for (uint32_t i = 0; release && !atomic_load(&c->cuts) && i < c->n_groups; i++)
         atomic_store(&c->slots[i].pin, 0);
-    if (release || give_room || maintain_log_is_long(c, &st)) {
+    const bool is_long = maintain_log_is_long(c, &st);
+    if (is_long)
+        c->upkeep.trim_below = st.segment;
+    if (release || give_room || is_long || maintain_flush_trims(c, &st)) {
         maintain_flush(c, now_ms);
         c->upkeep.flushed_at = st.bytes_written;
     }

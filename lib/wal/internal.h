@@ -69,6 +69,7 @@ struct wk_wal_seg {
     uint64_t salt, next_salt;
     uint64_t head_end; /* header and state of all groups */
     uint64_t end;      /* bytes in use */
+    uint64_t reserved; /* bytes that this process has asked the file system for */
 };
 
 /* One record's entries.  Its index range ends where the next node begins (or at the group's last).

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 
 #define PAGE_BYTES 4096u
+#define RESERVE_MIN_BYTES (256u << 10)
 
 void wk_wal_seg_name(char out[WK_WAL_NAME_BYTES], uint32_t seq)
 {
@@ -136,12 +137,20 @@ static int segment_file_new(struct wk_wal *l, struct wk_wal_seg *s)
     wk_wal_seg_name(name, s->seq);
     int rc = segment_spare_use(l, name, &s->fd);
     s->fresh = rc == WKIM_ENOTFOUND;
-    if (!s->fresh)
-        return rc;
-    rc = l->fs.open(l->fs.user, name, true, &s->fd);
-    if (rc == WKIM_OK) /* not being able to reserve is no error: the writes will tell */
-        (void)l->fs.allocate(l->fs.user, s->fd, l->opt.segment_bytes);
-    return rc;
+    s->reserved = s->fresh ? 0 : l->opt.segment_bytes;
+    return !s->fresh ? rc : l->fs.open(l->fs.user, name, true, &s->fd);
+}
+
+/* Reserves blocks in growing steps, so that a log that is hardly used stays small.  A failure is no
+ * error: the writes will tell. */
+static void segment_reserve(struct wk_wal *l, struct wk_wal_seg *s, uint64_t end)
+{
+    const uint64_t ahead = end + end / 4 + RESERVE_MIN_BYTES;
+
+    if (end <= s->reserved || end >= l->opt.segment_bytes)
+        return;
+    s->reserved = ahead < l->opt.segment_bytes ? ahead : l->opt.segment_bytes;
+    (void)l->fs.allocate(l->fs.user, s->fd, s->reserved);
 }
 
 static int segment_head_write(struct wk_wal *l, const struct wk_wal_seg *s, uint64_t prev_end)
@@ -254,6 +263,7 @@ int wk_wal_flush(struct wk_wal *l, struct wkim_error *err)
 
     if (l->n_parts == 0)
         return WKIM_OK;
+    segment_reserve(l, cur, cur->end + l->parts_bytes);
     const size_t over = (cur->end + l->parts_bytes) % PAGE_BYTES;
     if (over) /* the room was made with the parts */
         l->parts[l->n_parts++] = wk_slice(zeros, PAGE_BYTES - over);

@@ -136,6 +136,10 @@ void wk_wal_stats(const struct wk_wal *cl, struct wk_wal_stats *out)
                                   .segments = l->n_segs,
                                   .cache_bytes = l->cache_bytes,
                                   .position = l->durable };
+    if (l->n_segs) {
+        out->segment = wk_wal_current(l)->seq;
+        out->scrub_below = l->segs[0]->seq < l->scrub_below ? l->scrub_below : 0;
+    }
     for (size_t i = 0; i < l->n_segs; i++)
         out->live_bytes += l->segs[i]->end;
     pthread_mutex_unlock(&l->mu);

@@ -136,6 +136,8 @@ int wk_wal_rebuild(const struct wk_fs *from, const struct wk_fs *to,
 struct wk_wal_stats {
     uint64_t bytes_written, syncs, segments, cache_bytes, live_bytes;
     uint64_t position; /* behind what is on disk for sure: only grows, over restarts too */
+    uint32_t segment;  /* the number of the one that is written */
+    uint32_t scrub_below; /* segments below wait to be deleted by a scrub; 0: none */
 };
 void wk_wal_stats(const struct wk_wal *l, struct wk_wal_stats *out);
 #endif

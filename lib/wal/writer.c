@@ -424,6 +424,21 @@ int wk_wal_writer_group_find(struct wk_wal_writer *w, uint32_t group,
     return wk_wal_group_find(w->log, group, out);
 }
 
+uint32_t wk_wal_writer_segment_after(struct wk_wal_writer *w, uint32_t group, uint64_t index)
+{
+    uint32_t seq = UINT32_MAX;
+
+    pthread_mutex_lock(&w->log->mu);
+    const struct wk_wal_group *g = wk_wal_group_get(w->log, group);
+    if (g && index < g->last) {
+        const size_t i = index < g->first ? 0 : wk_wal_group_find_node(g, index + 1);
+        if (i < g->n_nodes)
+            seq = wk_wal_pos_seq(g->nodes[g->node_head + i].pos);
+    }
+    pthread_mutex_unlock(&w->log->mu);
+    return seq;
+}
+
 void wk_wal_writer_compact(struct wk_wal_writer *w, uint32_t group, uint64_t index)
 {
     struct wk_wal *l = w->log;

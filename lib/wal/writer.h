@@ -71,6 +71,8 @@ wkim_ssize wk_wal_writer_entries(struct wk_wal_writer *w, uint32_t group, uint64
                                  uint64_t bytes_max, struct wk_wal_entry *out, size_t out_max);
 int wk_wal_writer_group_find(struct wk_wal_writer *w, uint32_t group,
                              struct wk_wal_group_state *out);
+/* The segment with the group's first entry after `index`.  UINT32_MAX: there is none. */
+uint32_t wk_wal_writer_segment_after(struct wk_wal_writer *w, uint32_t group, uint64_t index);
 /* Asynchronous: mark and purge on the writer thread. */
 void wk_wal_writer_compact(struct wk_wal_writer *w, uint32_t group, uint64_t index);
 /* Asynchronous: starts a new segment.  Older files are deleted, not reused, once compacted. */

@@ -57,10 +57,26 @@ static void idle_slots_keep_no_segments(void **state)
     cl_free(&c);
 }
 
+static void the_limit_holds_across_restarts(void **state)
+{
+    struct cl c;
+
+    (void)state;
+    cl_new(&c, &(struct cl_options){ .shards = 1, .slots = 4, .log_bytes_max = LOG_BYTES,
+                                     .log_segment_bytes = SEGMENT_BYTES });
+    for (int i = 0; i < 5; i++) {
+        send_some(&c, "busy", LOG_BYTES / 3);
+        cl_restart(&c, false);
+    }
+    cl_until(&c, within, &c);
+    cl_free(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(idle_slots_keep_no_segments),
+        cmocka_unit_test(the_limit_holds_across_restarts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

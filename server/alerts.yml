@@ -116,6 +116,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its data disk left"
+      - alert: WkimDiskFilling
+        expr: floor(wkim_disk_time_left_seconds / 86400) < 14
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} fills its data disk in {{ $value }} days at the present rate"
       - alert: WkimSlotsReadOnly
         expr: wkim_slots_read_only > 0
         for: 1m

@@ -8,4 +8,10 @@ __attribute__((unused)) static inline uint64_t wk_disk_reserve(uint64_t configur
 {
     return size < (UINT64_C(5) << 30) && configured > size / 20 ? size / 20 : configured;
 }
+
+/* The part of that reserve which is left to compactions. */
+__attribute__((unused)) static inline uint64_t wk_disk_floor(uint64_t reserve)
+{
+    return reserve < (UINT64_C(256) << 20) ? reserve / 2 : UINT64_C(128) << 20;
+}
 #endif

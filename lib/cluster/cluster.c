@@ -57,8 +57,9 @@ static void cluster_reports_begin(void *user)
 
 static void cluster_reports_end(void *user)
 {
-    (void)user;
     wk_shard_release();
+    if (wk_space_log_grew(user))
+        wk_maintain_hurry(user);
 }
 
 static int cluster_init_runners(struct wk_cluster *c)
@@ -189,7 +190,8 @@ int wk_cluster_new(struct wk_cluster **out, const struct wk_cluster_options *opt
                                         .sync = opt->sync,
                                         .driven = opt->driven,
                                         .reports_begin = cluster_reports_begin,
-                                        .reports_end = cluster_reports_end };
+                                        .reports_end = cluster_reports_end,
+                                        .user = c };
 
     if (!c)
         return wk_fail(err, WKIM_ENOMEM, "cluster: out of memory");
@@ -201,6 +203,7 @@ int wk_cluster_new(struct wk_cluster **out, const struct wk_cluster_options *opt
     if (!c->opt.log_keep_bytes)
         c->opt.log_keep_bytes = 8ull << 30;
     pthread_mutex_init(&c->lock, NULL);
+    pthread_mutex_init(&c->space.lock, NULL);
     pthread_mutex_init(&c->watch.lock, NULL);
     wk_cond_init(&c->watch.wake);
     wk_cond_init(&c->wake);
@@ -316,6 +319,7 @@ void wk_cluster_free(struct wk_cluster *c)
     wk_free(c->quiet);
     wk_free(c->runners);
     pthread_mutex_destroy(&c->lock);
+    pthread_mutex_destroy(&c->space.lock);
     pthread_mutex_destroy(&c->watch.lock);
     pthread_cond_destroy(&c->watch.wake);
     pthread_cond_destroy(&c->wake);
@@ -349,7 +353,7 @@ uint32_t wk_cluster_slot_count(const struct wk_cluster *c)
 
 uint32_t wk_cluster_ready(const struct wk_cluster *c)
 {
-    return c->writer && wk_cluster_refusal(c, WK_SLOT_SKIP) == WKIM_OK
+    return c->writer && wk_cluster_refusal(c, false) == WKIM_OK
                ? wk_cluster_in_phase(c, WK_SLOT_SERVING) +
                      wk_cluster_in_phase(c, WK_SLOT_FOLLOWING)
                : 0;

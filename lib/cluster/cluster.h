@@ -119,7 +119,7 @@ struct wk_slot_machine {
     void (*undo)(void *user, struct wk_slot *slot);
     enum wk_call_kind (*kind)(void *user, uint16_t op, wkim_slice in); /* NULL: all are changes */
     /* Whether a command only gives room back: such ones go on while the disk is nearly full. */
-    bool (*frees)(uint16_t op);
+    bool (*frees)(uint16_t op, wkim_slice in);
     /* What an operation is called in logs and reasons, "unknown" if it is not known.  NULL: no
      * operation has a name. */
     const char *(*name)(uint16_t op);
@@ -173,6 +173,8 @@ int wk_slot_stored(struct wk_store *s, uint32_t slot, struct wk_row_applied *out
 /* Rows that were copied into a store become a slot whose one member is whoever opens it. */
 void wk_slot_store_alone(struct wk_txn *t, uint32_t slot, const struct wk_row_applied *at);
 uint64_t wk_cluster_free_bytes(const struct wk_cluster *c); /* of the disk, a second ago */
+/* Until the disk reaches the reserve at its present growth.  Ten years at most. */
+uint64_t wk_cluster_disk_seconds_left(const struct wk_cluster *c);
 uint32_t wk_cluster_in_phase(const struct wk_cluster *c, enum wk_slot_phase phase);
 
 /* How nodes reach each other: node/link over TCP, tests in memory. */
@@ -236,8 +238,11 @@ struct wk_cluster_options {
     /* Writes that do not give room back are refused while less than this is free below data_dir,
      * or less than a twentieth of a small disk.  0: never. */
     uint64_t reserve_bytes;
+    uint64_t unflushed_bytes_max; /* the most that a flush of the store writes; 0: unknown */
+    bool log_expires;             /* no entry stays in the log's files for more than a day */
+    bool disk_files;              /* keep BALLAST and DISK in data_dir */
     const char *data_dir;         /* borrowed */
-    /* @maintenance: WKIM_OK and the free and all bytes; NULL: ask the system */
+    /* Any thread: WKIM_OK and the free and all bytes; NULL: ask the system */
     int (*space)(const char *dir, uint64_t *free_bytes, uint64_t *total_bytes);
     bool sync;
     /* For simulations: there are no threads, who made the cluster calls wk_wal_writer_run and

@@ -81,12 +81,29 @@ static int copy_start(struct wk_seed *x)
     wk_part_fini(&x->own);
     x->own.column = 0;
     x->at = (struct wk_row_applied){ 0 };
-    x->whole = false;
+    x->whole = x->prunes = false;
     if (rc == WKIM_OK)
         wk_txn_clear(x->txn);
     if (rc == WKIM_OK)
         rc = copy_mark(x, x->req.index ? WK_MARK_PULLS : WK_MARK_FORGETS);
     return rc == WKIM_OK ? wk_store_cut(&x->before, x->slot->cluster->opt.store, x->slot->id) : rc;
+}
+
+/* Rows of a snapshot bypass the log, so it accounts for their flush itself.  The other half of the
+ * surplus is for a second transfer. */
+static bool copy_fits(struct wk_seed *x, size_t bytes)
+{
+    struct wk_cluster *c = x->slot->cluster;
+
+    if (!bytes || x->slot->id == WK_SLOT_CONTROL)
+        return true;
+    if (x->unflushed && x->unflushed + bytes > wk_space_measure(c).surplus / 2 &&
+        wk_store_flush(c->opt.store, NULL) == WKIM_OK)
+        x->unflushed = 0;
+    if (x->unflushed + bytes > wk_space_measure(c).surplus / 2)
+        return false;
+    x->unflushed += bytes;
+    return true;
 }
 
 /* What was told becomes the part that was read. */
@@ -107,10 +124,12 @@ static int copy_take(struct wk_seed *x)
     if (c.bad)
         rc = WKIM_EPROTO;
     if (rc == WKIM_OK && !same) {
-        rc = wk_part_write(x->txn, x->slot->id, &x->own, to, wk_cursor_rest(&c));
+        const wkim_slice rows = wk_cursor_rest(&c);
+        x->prunes = x->prunes || !copy_fits(x, rows.n);
+        rc = (x->prunes ? wk_part_prune : wk_part_write)(x->txn, x->slot->id, &x->own, to, rows);
         rc = rc == WKIM_OK ? wk_txn_commit(x->txn, NULL) : rc;
     }
-    if (rc == WKIM_OK && x->answer && !same) {
+    if (rc == WKIM_OK && x->answer && !same && (!x->prunes || x->own.rows.n)) {
         wk_buf_clear(&x->own.to);
         wk_buf_bytes(&x->own.to, to.p, to.n);
         rc = x->own.to.oom ? WKIM_ENOMEM : WKIM_OK;
@@ -137,6 +156,8 @@ static int copy_finish(struct wk_seed *x)
     struct wk_raft_conf conf;
     int rc;
 
+    if (x->prunes)
+        return WKIM_ENOSPC;
     wk_txn_clear(x->txn);
     if (!x->req.index) {
         wk_applied_delete(x->txn, x->slot->id);

@@ -10,6 +10,7 @@ struct cut {
     struct wk_list link;   /* of the shard */
     struct wk_slot *slot;
     uint64_t number, heard_ms;
+    uint32_t drops;        /* of the space, when it began */
     uint16_t node;
     bool busy, over;
     struct wk_store *rows; /* NULL until something was read */
@@ -184,6 +185,7 @@ static int cut_new(struct cut **out, struct wk_slot *s, uint16_t node,
     }
     cut->slot = s;
     cut->node = node;
+    cut->drops = c->space.drops;
     cut->number = q->number;
     cut->heard_ms = s->shard->now_ms;
     cut->job = (struct wk_read_job){ .run = cut_read, .done = cut_done, .slow = true };
@@ -259,7 +261,10 @@ void wk_cut_look(struct wk_slot_runner *r, uint64_t idle_ms)
 
     WK_LIST_EACH(it, tmp, &r->cuts) {
         struct cut *cut = WK_CONTAINER(it, struct cut, link);
-        if (!cut->busy && r->shard->now_ms >= cut->heard_ms + idle_ms)
+        /* It keeps rows that have been deleted since.  The receiver starts again, and keeps what
+         * it has. */
+        if (cut->drops != r->cluster->space.drops ||
+            (!cut->busy && r->shard->now_ms >= cut->heard_ms + idle_ms))
             cut_end(cut);
     }
 }

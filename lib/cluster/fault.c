@@ -59,7 +59,7 @@ const char *wk_slot_op_name(const struct wk_slot *s, uint16_t op)
 /* What all slots suffer from is told once, by maintain.c. */
 static void fault_say(const struct wk_slot *s)
 {
-    const int level = wk_cluster_refusal(s->cluster, WK_SLOT_SKIP) ? WK_LOG_INFO : WK_LOG_ERROR;
+    const int level = wk_cluster_refusal(s->cluster, false) ? WK_LOG_INFO : WK_LOG_ERROR;
     const struct wk_slot_trouble *t = &s->trouble;
     const struct wk_log *log = s->cluster->opt.log;
     char reason[256];
@@ -423,14 +423,13 @@ bool wk_cluster_is_apart(const struct wk_cluster *c)
     return atomic_load_explicit(&c->apart, memory_order_relaxed);
 }
 
-int wk_cluster_refusal(const struct wk_cluster *c, uint16_t op)
+int wk_cluster_refusal(const struct wk_cluster *c, bool frees)
 {
     int rc = wk_cluster_is_outdated(c) ? WKIM_ECORRUPT : wk_wal_writer_fault(c->writer);
 
     if (rc == WKIM_OK)
         rc = wk_store_fault(c->opt.store);
-    if (rc == WKIM_OK && atomic_load_explicit(&c->scarce, memory_order_relaxed) &&
-        !c->opt.machine.frees(op))
+    if (rc == WKIM_OK && c->space.level != WK_SPACE_ENOUGH && !frees)
         return WKIM_ENOSPC;
     if (rc == WKIM_OK && (wk_cluster_is_apart(c) || wk_store_stalled(c->opt.store)))
         return WKIM_EBUSY;
@@ -442,7 +441,7 @@ const char *wk_cluster_refusal_reason(const struct wk_cluster *c)
     return wk_cluster_is_outdated(c)          ? WK_CLUSTER_OUTDATED
            : wk_wal_writer_fault(c->writer)   ? "the log cannot be written"
            : wk_store_fault(c->opt.store)     ? "the state cannot be written"
-           : atomic_load(&c->scarce)          ? "less than storage.reserve is free on the disk"
+           : c->space.level                   ? "less than storage.reserve is free on the disk"
            : wk_cluster_is_apart(c)           ? "this node's peers are another cluster"
            : wk_store_stalled(c->opt.store)   ? "the disk is too slow for so many writes"
                                               : "";
@@ -452,7 +451,7 @@ enum wk_slot_phase wk_cluster_trouble(struct wk_cluster *c, uint32_t slot,
                                       struct wk_slot_trouble *out)
 {
     const struct wk_slot *s = wk_slot_at(c, slot);
-    const int refusal = wk_cluster_refusal(c, WK_SLOT_SKIP);
+    const int refusal = wk_cluster_refusal(c, false);
 
     pthread_mutex_lock(&c->lock);
     *out = s->trouble.code ? s->trouble : s->unreached;

@@ -52,7 +52,7 @@ static bool handover_is_sick(const struct wk_slot *s)
 /* Of this node, but for the trouble of single slots. */
 static enum wk_health handover_store_health(const struct wk_cluster *c)
 {
-    return wk_cluster_refusal(c, WK_SLOT_SKIP) != WKIM_OK ? WK_HEALTH_FAILING
+    return wk_cluster_refusal(c, false) != WKIM_OK ? WK_HEALTH_FAILING
            : wk_store_damaged(c->opt.store)               ? WK_HEALTH_DAMAGED
                                                           : WK_HEALTH_WELL;
 }
@@ -84,7 +84,8 @@ static void handover_tell_sick(struct wk_slot_runner *r, uint8_t health)
         now_ms < r->sick_told_ms + SICK_TELL_MS)
         return;
     r->sick_told_ms = now_ms;
-    handover_tell_all(r, WK_WIRE_SICK, wk_slice(&health, 1));
+    const uint8_t said[] = { health, (uint8_t)r->cluster->space.level };
+    handover_tell_all(r, WK_WIRE_SICK, wk_slice(said, wk_space_is_shared(r->cluster) ? 2 : 1));
 }
 
 static void handover_on_sick(struct wk_cluster *c, uint32_t slot, uint16_t node, wkim_slice bytes)
@@ -94,6 +95,8 @@ static void handover_on_sick(struct wk_cluster *c, uint32_t slot, uint16_t node,
     const enum wk_health said = bytes.p[0];
     atomic_store(said == WK_HEALTH_WELL ? &c->slow_ms[node] : &c->sick_ms[node][said],
                  wk_slot_at(c, slot)->shard->now_ms + SICK_MS);
+    if (bytes.n > 1)
+        wk_space_heard(c, node, bytes.p[1], wk_slot_at(c, slot)->shard->now_ms + SICK_MS);
 }
 
 /* ---- one at a time --------------------------------------------------------------------------- */

@@ -3,7 +3,9 @@
 #define WK_CLUSTER_INTERNAL_H
 #include <pthread.h>
 #include "cluster/cluster.h"
+#include "cluster/disk_history.h"
 #include "cluster/driven.h"
+#include "cluster/space.h"
 #include "cluster/watch.h"
 #include "cluster/prefetch.h"
 #include "cluster/wire.h"
@@ -75,6 +77,7 @@ struct wk_slot {
     uint64_t member;            /* this node in the group: generation << 16 | node */
     struct wk_raft_conf first;  /* members and term of a slot that does not exist yet */
     uint64_t first_term;
+    uint64_t declined_ms;       /* when it last had no space for an append */
     bool open;                  /* this node has a replica, or is about to */
     uint64_t asks_out;          /* number of its question (retire.c); 0: there is none */
     struct wk_retire_question asked_out; /* as its leader: that of another replica */
@@ -214,12 +217,20 @@ struct wk_upkeep {
     struct wk_flush flushes[WK_FLUSHES_MAX]; /* those of the last minutes, oldest first */
     uint32_t n_flushes;
     bool room;                  /* the log may keep what others may lack */
+    bool spare_fits;            /* the disk has plenty of space for a prepared segment */
     uint64_t sync_us, syncs;    /* of the log until the last look */
     uint64_t flushed_at;        /* bytes the log had written by then */
     uint32_t trim_below;        /* flushes are to cover the segments below this one */
     uint64_t told_ms, damage_told_ms;
     _Atomic bool release;       /* set by wk_cluster_log_release, on any thread */
     int told_code;
+    uint64_t flush_ms, deletions; /* of the last flush: its time, and wk_store_deletions */
+    uint32_t drops;             /* of the space, at the last look */
+    bool emptied, low;          /* the log was, since the start; the space was, at the last look */
+    uint64_t emptying_ms;       /* Unix time at which that began; 0: it is done */
+    struct wk_disk_history history;
+    uint64_t save_ms;           /* when that is saved next */
+    _Atomic uint64_t seconds_left; /* wk_cluster_disk_seconds_left */
 };
 
 struct wk_remote;
@@ -257,15 +268,14 @@ struct wk_cluster {
         pthread_mutex_t lock;
         pthread_cond_t wake;
     } watch;                    /* watch.h */
-    _Atomic bool scarce;        /* less than the reserve is free on the disk */
-    _Atomic uint64_t free_bytes;
+    struct wk_space space;
     bool ending;                /* the shards' threads are gone */
     _Atomic uint64_t calls, stand_ins; /* of them: nobody waits for these (fault.c) */
     /* maintenance */
     pthread_t maintainer;
     pthread_mutex_t lock;       /* also of every slot's trouble */
     pthread_cond_t wake;
-    bool stop, running;
+    bool stop, running, hurry;
     struct wk_upkeep upkeep;
 };
 
@@ -383,6 +393,7 @@ int wk_apply_entry_bytes(struct wk_slot *s, uint64_t index, struct wk_pending **
 
 /* maintain.c */
 int wk_maintain_start(struct wk_cluster *c, struct wkim_error *err);
+void wk_maintain_hurry(struct wk_cluster *c); /* the next look is now; any thread */
 void wk_maintain_stop(struct wk_cluster *c);
 void wk_maintain_free(struct wk_cluster *c);
 
@@ -395,8 +406,8 @@ void wk_slot_watch(struct wk_slot *s);  /* something is waited for */
 void wk_slot_look(struct wk_timer *t);  /* of a runner */
 /* Calls that wait are answered; what follows their commands still happens once they are applied. */
 void wk_slot_answer_early(struct wk_slot *s, int code, uint64_t proposed_before_us);
-/* Why no slot of the node may write at present; WKIM_OK. */
-int wk_cluster_refusal(const struct wk_cluster *c, uint16_t op);
+/* Why no slot of the node may write at present; WKIM_OK.  `frees`: the command gives space back. */
+int wk_cluster_refusal(const struct wk_cluster *c, bool frees);
 const char *wk_slot_op_name(const struct wk_slot *s, uint16_t op); /* for people */
 const char *wk_cluster_refusal_reason(const struct wk_cluster *c);
 

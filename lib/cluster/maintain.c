@@ -3,16 +3,18 @@
 #include "cluster/internal.h"
 #include <errno.h>
 #include <stdlib.h>
-#include <sys/statvfs.h>
 #include "base/clock.h"
-#include "base/disk.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "cluster/ballast.h"
 #include "cluster/cluster.h"
 
 #define PREPARE_SHARE 10 /* the log's spare file gets this part of the disk's time */
 #define REMIND_MS 600000 /* between two lines about the same fault */
 #define BUSY_US 10000    /* a sync of the log takes longer on average */
+#define HOUR_MS UINT64_C(3600000)
+#define LOG_AGE_MS (23 * HOUR_MS) /* leaves time for replicas that lag */
+#define DAYS_LEFT_MAX 3650
 
 /* The core forgets the indexes of compacted entries on its own shard. */
 struct compacted {
@@ -98,8 +100,8 @@ static void maintain_remember(struct wk_cluster *c, uint64_t now_ms)
     struct wk_upkeep *u = &c->upkeep;
     uint64_t *applied = c->wire ? wk_malloc(c->n_groups * sizeof(*applied)) : NULL;
 
-    if (u->n_flushes == WK_FLUSHES_MAX)
-        maintain_let_go(u, c->n_groups);
+    if (u->n_flushes == WK_FLUSHES_MAX) /* frequent flushes must not shorten log_keep_ms */
+        wk_free(u->flushes[--u->n_flushes].applied);
     if (!applied)
         return;
     memcpy(applied, u->applied, c->n_groups * sizeof(*applied));
@@ -108,10 +110,13 @@ static void maintain_remember(struct wk_cluster *c, uint64_t now_ms)
 
 /* No entry stays: one of an idle slot would hold every segment since.  The log keeps the term of
  * the last one with the group's state. */
-static void maintain_flush(struct wk_cluster *c, uint64_t now_ms)
+static void maintain_flush(struct wk_cluster *c, const struct wk_wal_stats *st, uint64_t now_ms)
 {
+    const uint64_t deletions = wk_store_deletions(c->opt.store);
     struct wkim_error err = { 0 };
 
+    c->upkeep.flushed_at = st->bytes_written;
+    c->upkeep.flush_ms = now_ms;
     for (uint32_t i = 0; i < c->n_groups; i++)
         c->upkeep.applied[i] = atomic_load_explicit(&c->slots[i].applied, memory_order_acquire);
     int rc = wk_store_flush(c->opt.store, &err);
@@ -121,6 +126,8 @@ static void maintain_flush(struct wk_cluster *c, uint64_t now_ms)
         return;
     }
     memcpy(c->upkeep.flushed, c->upkeep.applied, c->n_groups * sizeof(*c->upkeep.flushed));
+    c->upkeep.deletions = deletions;
+    c->space.flushed = st->bytes_written;
     maintain_remember(c, now_ms);
 }
 
@@ -128,7 +135,7 @@ static void maintain_keep(struct wk_cluster *c, uint64_t now_ms)
 {
     struct wk_upkeep *u = &c->upkeep;
 
-    if (u->n_flushes && (!u->room || now_ms >= u->flushes[0].at_ms + c->opt.log_keep_ms))
+    while (u->n_flushes && (!u->room || now_ms >= u->flushes[0].at_ms + c->opt.log_keep_ms))
         maintain_let_go(u, c->n_groups);
 }
 
@@ -156,45 +163,82 @@ static bool maintain_flush_trims(const struct wk_cluster *c, const struct wk_wal
     return false;
 }
 
-uint64_t wk_cluster_free_bytes(const struct wk_cluster *c)
+/* The store reclaims only deletions that are flushed, and a peer without space learns of them only
+ * by a snapshot, once the log is trimmed. */
+static bool maintain_deletions_wait(const struct wk_cluster *c, const struct wk_space_usage *disk,
+                                    uint64_t now_ms)
 {
-    return atomic_load_explicit(&c->free_bytes, memory_order_relaxed);
+    const struct wk_upkeep *u = &c->upkeep;
+    const bool urgent = u->low || wk_space_any_peer(c, WK_SPACE_EXHAUSTED, now_ms);
+    const uint64_t wait_ms = urgent ? 2000 : disk->free < disk->total / 6 ? 5000 : 60000;
+
+    return (urgent || disk->free < disk->total / 4) && now_ms >= u->flush_ms + wait_ms &&
+           wk_store_deletions(c->opt.store) != u->deletions;
 }
 
-static int maintain_ask_system(const char *dir, uint64_t *free_bytes, uint64_t *total_bytes)
+/* Whether all files of the log have to go, the spare ones too: for their space, or their age. */
+static bool maintain_log_must_go(struct wk_cluster *c, const struct wk_wal_stats *st,
+                                 const struct wk_space_usage *disk)
 {
-    struct statvfs st;
+    struct wk_upkeep *u = &c->upkeep;
+    const uint64_t wall_ms = wk_clock_wall_ms(c->opt.clock);
+    const uint64_t last_ms = u->emptying_ms ? u->emptying_ms : u->history.log_emptied_ms;
+    const uint32_t drops = c->space.drops;
+    const bool low = disk->surplus < disk->reserve;
+    const bool worse = drops != u->drops || (low && !u->low);
 
-    if (statvfs(dir, &st) != 0)
-        return WKIM_EIO;
-    *free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
-    *total_bytes = (uint64_t)st.f_blocks * st.f_frsize;
-    return WKIM_OK;
+    u->drops = drops;
+    u->low = low;
+    if (worse || wk_store_fault(c->opt.store))
+        return worse;
+    return (u->emptied ? disk->unflushed : st->live_bytes) > disk->log_budget ||
+           (c->opt.log_expires &&
+            (wall_ms >= last_ms + LOG_AGE_MS || wall_ms + HOUR_MS / 2 < last_ms));
 }
 
-/* Returns true when space has just become scarce.  It has to be a quarter more than the reserve
- * before writes go on. */
-static bool maintain_look_at_space(struct wk_cluster *c)
+static void maintain_ballast(struct wk_cluster *c, const struct wk_space_usage *disk)
 {
-    const struct wk_cluster_options *o = &c->opt;
-    const bool scarce = atomic_load(&c->scarce);
-    uint64_t left, all, reserve = o->reserve_bytes;
+    struct wk_store_stats store;
 
-    if (!o->data_dir ||
-        (o->space ? o->space : maintain_ask_system)(o->data_dir, &left, &all) != WKIM_OK)
-        return false;
-    atomic_store_explicit(&c->free_bytes, left, memory_order_relaxed);
-    reserve = wk_disk_reserve(reserve, all);
-    if (scarce)
-        reserve += reserve / 4;
-    atomic_store(&c->scarce, left < reserve);
-    return left < reserve && !scarce;
+    if (!c->opt.disk_files || !disk->total)
+        return;
+    wk_store_stats(c->opt.store, &store);
+    wk_ballast_adjust(c->opt.data_dir, disk, store.disk_bytes,
+                      c->space.level == WK_SPACE_EXHAUSTED);
+}
+
+static void maintain_history(struct wk_cluster *c, const struct wk_space_usage *disk,
+                             uint64_t now_ms)
+{
+    struct wk_upkeep *u = &c->upkeep;
+    bool save = now_ms >= u->save_ms;
+
+    if (u->emptying_ms && wk_cluster_log_scrubbed(c)) {
+        save |= u->emptying_ms / HOUR_MS != u->history.log_emptied_ms / HOUR_MS;
+        u->history.log_emptied_ms = u->emptying_ms;
+        u->emptying_ms = 0;
+    }
+    if (disk->total)
+        save |= wk_disk_history_add(&u->history, wk_clock_wall_ms(c->opt.clock),
+                                    disk->total - disk->free);
+    if (save && c->opt.disk_files)
+        u->save_ms =
+            now_ms + (wk_disk_history_save(&u->history, c->opt.data_dir) ? HOUR_MS : REMIND_MS);
+    const uint64_t growth = wk_disk_history_growth(&u->history);
+    const uint64_t left = disk->free > disk->reserve ? disk->free - disk->reserve : 0;
+    const double days = growth && disk->total ? (double)left / (double)growth : DAYS_LEFT_MAX;
+    u->seconds_left = (uint64_t)((days < DAYS_LEFT_MAX ? days : DAYS_LEFT_MAX) * WK_DISK_DAY_S);
+}
+
+uint64_t wk_cluster_disk_seconds_left(const struct wk_cluster *c)
+{
+    return c->upkeep.seconds_left;
 }
 
 static void maintain_tell_refusal(struct wk_cluster *c, uint64_t now_ms)
 {
     struct wk_upkeep *u = &c->upkeep;
-    const int code = wk_cluster_refusal(c, WK_SLOT_SKIP);
+    const int code = wk_cluster_refusal(c, false);
     const char *dir = c->opt.data_dir ? c->opt.data_dir : "";
     char path[300];
 
@@ -259,7 +303,7 @@ void wk_cluster_log_release(struct wk_cluster *c)
 /* True: the log's spare file needs further steps. */
 static bool maintain_prepare_step(struct wk_cluster *c)
 {
-    const int rc = wk_wal_writer_prepare(c->writer);
+    const int rc = wk_wal_writer_prepare(c->writer, c->upkeep.spare_fits);
 
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND && rc != WKIM_EAGAIN)
         wk_log(c->opt.log, WK_LOG_WARN, "cluster", "log_prepare_failed",
@@ -268,13 +312,38 @@ static bool maintain_prepare_step(struct wk_cluster *c)
     return rc == WKIM_EAGAIN;
 }
 
+static void maintain_trim(struct wk_cluster *c, const struct wk_wal_stats *st,
+                          const struct wk_space_usage *disk, bool release, uint64_t now_ms)
+{
+    struct wk_upkeep *u = &c->upkeep;
+    const bool is_long = maintain_log_is_long(c, st);
+    const bool empty = maintain_log_must_go(c, st, disk) ||
+                       (is_long && c->opt.log_segment_bytes > c->opt.log_bytes_max);
+
+    if (is_long)
+        u->trim_below = st->segment;
+    if (empty) {
+        wk_cluster_log_scrub(c);
+        u->emptied = true;
+        u->emptying_ms = wk_clock_wall_ms(c->opt.clock);
+    }
+    if (release || empty || is_long ||
+        (!wk_store_fault(c->opt.store) &&
+         (maintain_flush_trims(c, st) || maintain_deletions_wait(c, disk, now_ms))))
+        maintain_flush(c, st, now_ms);
+}
+
 void wk_maintain_run(struct wk_cluster *c, uint64_t now_ms)
 {
+    const struct wk_space_usage disk = wk_space_measure(c);
     struct wk_wal_stats st;
 
     wk_wal_writer_stats(c->writer, &st);
-    const bool give_room = maintain_look_at_space(c);
-    c->upkeep.room = st.live_bytes <= c->opt.log_keep_bytes && !atomic_load(&c->scarce);
+    maintain_ballast(c, &disk);
+    maintain_history(c, &disk, now_ms);
+    c->upkeep.room = st.live_bytes <= c->opt.log_keep_bytes &&
+                     (st.live_bytes <= disk.surplus || st.live_bytes <= disk.reserve / 4);
+    c->upkeep.spare_fits = disk.surplus / 8 > c->opt.log_segment_bytes;
     maintain_tell_refusal(c, now_ms);
     maintain_tell_damage(c, now_ms);
     const bool release = atomic_exchange(&c->upkeep.release, false);
@@ -283,15 +352,9 @@ void wk_maintain_run(struct wk_cluster *c, uint64_t now_ms)
     /* Who has finished a copy is then like any other replica that lags. */
     for (uint32_t i = 0; release && !atomic_load(&c->cuts) && i < c->n_groups; i++)
         atomic_store(&c->slots[i].pin, 0);
-    const bool is_long = maintain_log_is_long(c, &st);
-    if (is_long)
-        c->upkeep.trim_below = st.segment;
-    if (release || give_room || is_long || maintain_flush_trims(c, &st)) {
-        maintain_flush(c, now_ms);
-        c->upkeep.flushed_at = st.bytes_written;
-    }
+    maintain_trim(c, &st, &disk, release, now_ms);
     maintain_keep(c, now_ms);
-    maintain_forget(c, now_ms, release);
+    maintain_forget(c, now_ms, release || st.scrub_below);
     maintain_look_at_syncs(c);
     while (c->opt.driven && maintain_prepare_step(c))
         ;
@@ -300,7 +363,7 @@ void wk_maintain_run(struct wk_cluster *c, uint64_t now_ms)
 /* Sleeps, with the lock held before and after.  False: the node stops. */
 static bool maintain_sleep_until(struct wk_cluster *c, uint64_t at_ms)
 {
-    while (!c->stop && wk_cond_wait_until(&c->wake, &c->lock, at_ms))
+    while (!c->stop && !c->hurry && wk_cond_wait_until(&c->wake, &c->lock, at_ms))
         ;
     return !c->stop;
 }
@@ -312,8 +375,10 @@ static void *maintain_loop(void *arg)
 
     pthread_mutex_lock(&c->lock);
     while (maintain_sleep_until(c, wake_ms < run_ms ? wake_ms : run_ms)) {
+        const bool hurry = c->hurry;
+        c->hurry = false;
         pthread_mutex_unlock(&c->lock);
-        if (wk_now_ms() >= run_ms) {
+        if (hurry || wk_now_ms() >= run_ms) {
             wk_maintain_run(c, wk_now_ms());
             run_ms = wk_now_ms() + WK_MAINTAIN_MS;
         }
@@ -337,6 +402,15 @@ int wk_maintain_start(struct wk_cluster *c, struct wkim_error *err)
     u->flushed = u->applied + c->n_groups;
     u->forgot = u->flushed + c->n_groups;
     u->kept_from = u->forgot + c->n_groups;
+    if (c->opt.disk_files)
+        wk_disk_history_load(&u->history, c->opt.data_dir);
+    struct wk_wal_stats st;
+    wk_wal_writer_stats(c->writer, &st);
+    if (!u->history.log_emptied_ms && (st.live_bytes == st.bytes_written || !c->opt.disk_files))
+        u->history.log_emptied_ms = wk_clock_wall_ms(c->opt.clock); /* the log is new */
+    const struct wk_space_usage disk = wk_space_measure(c);
+    maintain_ballast(c, &disk);
+    maintain_history(c, &disk, wk_clock_now_us(c->opt.clock) / 1000);
     if (c->opt.driven)
         return WKIM_OK;
     int rc = wk_thread_create(&c->maintainer, NULL, maintain_loop, c);
@@ -346,6 +420,14 @@ int wk_maintain_start(struct wk_cluster *c, struct wkim_error *err)
     c->running = true;
     pthread_setname_np(c->maintainer, "wk-maintain");
     return WKIM_OK;
+}
+
+void wk_maintain_hurry(struct wk_cluster *c)
+{
+    pthread_mutex_lock(&c->lock);
+    c->hurry = true;
+    pthread_cond_signal(&c->wake);
+    pthread_mutex_unlock(&c->lock);
 }
 
 void wk_maintain_stop(struct wk_cluster *c)

@@ -13,6 +13,7 @@
 #define ALL_HAVE_TICKS 10
 #define STAND_IN_TICKS 3 /* a new group waits for the voter that is to begin */
 #define ASK_TICKS 3 /* then a replica that is awake and hears no leader asks for it */
+#define DECLINE_MS 500 /* less than an election timeout */
 #define SAY_MS 60000 /* between two lines about messages that make no sense */
 
 /* ---- out ------------------------------------------------------------------------------------- */
@@ -31,6 +32,10 @@ void wk_peers_send(struct wk_slot *s, const struct wk_raft_msg *m)
     struct wk_wire *w = s->cluster->wire;
 
     if (!w || node >= WK_NODES_MAX)
+        return;
+    /* Each answer would bring the declined entries again. */
+    if (m->type == WK_RAFT_MSG_HEARTBEAT_RESP && s->declined_ms &&
+        s->shard->now_ms < s->declined_ms + DECLINE_MS && !wk_space_majority_lacks(s))
         return;
     wk_retire_void(s);
     wk_count(&wk_slot_runner(s)->count.raft_messages, 1);
@@ -126,7 +131,10 @@ static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
             atomic_store_explicit(&s->announced, m.commit, memory_order_relaxed);
         if (m.type == WK_RAFT_MSG_PREVOTE || m.type == WK_RAFT_MSG_VOTE)
             wk_quiet_wake(s); /* without ticks it would stay loyal to its leader for ever */
-        rc = wk_replica_try(s, &ev);
+        if (wk_space_declines(s, &m))
+            s->declined_ms = s->shard->now_ms;
+        else
+            rc = wk_replica_try(s, &ev);
         if (m.type == WK_RAFT_MSG_VOTE_RESP && m.reject)
             peers_end_split_vote(s, &m);
     }
@@ -159,8 +167,11 @@ static void peers_tell_all_have(struct wk_slot *s)
 
     if (!s->led || index == atomic_load(&s->all_have) || !wk_slot_status(s, &st))
         return;
+    /* A member without space cannot reach later deletions through the log: it needs a snapshot. */
     for (uint8_t i = 0; i < st.n_peers; i++)
-        if (st.peers[i].match < index)
+        if (st.peers[i].match < index &&
+            (!wk_space_member_is(s, st.peers[i].id, WK_SPACE_EXHAUSTED) ||
+             wk_space_majority_lacks(s) || s->id == WK_SLOT_CONTROL))
             index = st.peers[i].match;
     if (index == atomic_exchange(&s->all_have, index))
         return;

@@ -14,6 +14,7 @@
 #define LOOK_MS 100
 #define LOOK_BYTES 2500000       /* in that time, each; half of it beside a busy log */
 #define AGAIN_MS 1000            /* for an answer, and after one that refuses */
+#define NO_SPACE_MS 5000         /* after a try that did not fit, plus ten times its duration */
 #define CUT_IDLE_MS 30000
 
 /* ---- steps ----------------------------------------------------------------------------------- */
@@ -63,6 +64,7 @@ static void seed_try(struct wk_seed *x)
         x->req = x->next;
     x->superseded = x->logged = false;
     x->fresh = true;
+    x->try_ms = x->slot->shard->now_ms;
     if (wk_clock_random(c->opt.clock, &x->number, sizeof(x->number)) == WKIM_OK)
         seed_read(x);
 }
@@ -72,6 +74,8 @@ static void seed_rest(struct wk_seed *x, uint64_t ms)
     if (x->step) /* the source has few cuts, and the next try needs a new one */
         seed_say(x, WK_SEED_OVER);
     x->step = 0;
+    wk_store_close(x->before); /* or compactions would keep what the try has deleted */
+    x->before = NULL;
     x->state = WK_SEED_RESTS;
     x->due_ms = x->slot->shard->now_ms + ms;
     if (x->counted)
@@ -86,7 +90,8 @@ static void seed_fail(struct wk_seed *x, int code, const char *text)
     wk_log(x->slot->cluster->opt.log, WK_LOG_WARN, "cluster", "seed_failed",
            "slot=%u from=%u code=%s text=\"%sit is tried again\"", x->slot->id,
            wk_member_node(x->req.from), wkim_err_name(code), text);
-    seed_rest(x, AGAIN_MS);
+    const uint64_t took_ms = x->slot->shard->now_ms - x->try_ms;
+    seed_rest(x, code == WKIM_ENOSPC ? NO_SPACE_MS + 10 * took_ms : AGAIN_MS);
 }
 
 static void seed_go_on(struct wk_seed *x)

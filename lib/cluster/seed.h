@@ -46,7 +46,9 @@ struct wk_seed {
     enum wk_seed_state state;
     bool counted;               /* among SEEDS_MAX */
     bool fresh;                 /* nothing is read of this try yet */
-    uint64_t number, due_ms, since_ms;
+    bool prunes;                /* new rows do not fit: the rest of this try only deletes */
+    uint64_t unflushed;         /* bytes of rows that it has written since its last flush */
+    uint64_t number, due_ms, since_ms, try_ms;
     uint64_t bytes, parts, same_parts;
     int64_t room;               /* bytes until the next look */
     uint32_t step;

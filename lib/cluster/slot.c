@@ -162,10 +162,13 @@ static int slot_absent(const struct wk_slot *s)
 }
 
 /* Members can be changed also with a full or slow disk, and by a node set apart. */
-static int slot_refusal(const struct wk_slot *s, uint16_t op)
+static int slot_refusal(const struct wk_slot *s, const struct wk_call *c)
 {
-    const int rc = wk_cluster_refusal(s->cluster, op);
+    const bool frees = s->machine->frees(c->op, wk_blob_slice(c->in));
+    int rc = wk_cluster_refusal(s->cluster, frees);
 
+    if (rc == WKIM_OK && !frees && wk_space_majority_lacks(s))
+        rc = WKIM_ENOSPC;
     return (rc == WKIM_ENOSPC || rc == WKIM_EBUSY) && s->id == WK_SLOT_CONTROL ? WKIM_OK : rc;
 }
 
@@ -182,7 +185,7 @@ void wk_slot_propose(struct wk_slot *s, struct wk_call *c)
                                s->batch_n >= COMMANDS_MAX))
         rc = WKIM_EBUSY;
     else if (rc == WKIM_OK)
-        rc = slot_refusal(s, c->op);
+        rc = slot_refusal(s, c);
     if (rc == WKIM_OK) {
         wk_slot_batch(s, c);
         return;

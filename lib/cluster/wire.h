@@ -21,7 +21,8 @@ enum wk_wire_kind {
     WK_WIRE_WHO = 9,    /* if the receiver leads the slot, it wakes and sends LED.  Empty, or from
                          * level 4 a u64 term: if it no longer leads in that one, LED says so */
     WK_WIRE_STOPS = 10, /* empty: the sender stops, and wants no leadership while this link lasts */
-    WK_WIRE_SICK = 11,  /* u8 enum wk_health of the sender; well: it is slow; again each second */
+    WK_WIRE_SICK = 11,  /* u8 enum wk_health of the sender; well: it is slow; again each second.
+                         * From level 5, u8 enum wk_space_level follows */
     WK_WIRE_ALL_HAVE = 12, /* u64 index up to which every member has the log */
     WK_WIRE_BEAT = 13,  /* empty: all shards of the sender tick (quiet.c); feature level 2 */
     WK_WIRE_REPORT = 14, /* the sender's links and sync time (survey.c); feature level 4 */

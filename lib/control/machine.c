@@ -145,8 +145,9 @@ static void machine_undo(void *user, struct wk_slot *slot)
     machine_close(k, slot);
 }
 
-static bool machine_frees(uint16_t op)
+static bool machine_frees(uint16_t op, wkim_slice in)
 {
+    (void)in;
     (void)op;
     return false;
 }

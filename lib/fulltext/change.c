@@ -52,20 +52,20 @@ static void change_add(struct wk_fulltext *f, const struct ft_channel *channel, 
     json_decref(payload);
 }
 
-void ft_change_apply(struct wk_fulltext *f, uint32_t slot, const json_t *change)
+int ft_change_apply(struct wk_fulltext *f, uint32_t slot, const json_t *change)
 {
     const wkim_slice kind = ft_text(change, "kind"), id = ft_text(change, "channel_id");
     const int64_t key = ft_channel_key(id, (uint8_t)ft_number(change, "channel_type"));
     const json_t *data = json_object_get(change, "data");
 
-    if (wk_slice_eq(kind, WK_LIT("channel"))) {
-        ft_delete(&f->writer, slot, key, 0, change_decimal(data, "floor"));
-    } else if (wk_slice_eq(kind, WK_LIT("message")) && id.n &&
-               !wk_slice_ends_with(id, WK_LIT("____cmd"))) {
+    if (wk_slice_eq(kind, WK_LIT("channel")))
+        return ft_delete(&f->writer, slot, key, 0, change_decimal(data, "floor"));
+    if (wk_slice_eq(kind, WK_LIT("message")) && id.n && !wk_slice_ends_with(id, WK_LIT("____cmd"))) {
         const int64_t seq = change_decimal(json_object_get(change, "key"), "message_seq");
 
         ft_delete(&f->writer, slot, key, seq, seq);
         if (json_is_object(data) && !ft_number(data, "revoke"))
             change_add(f, &(struct ft_channel){ .id = id, .key = key, .slot = slot }, seq, data);
     }
+    return 0;
 }

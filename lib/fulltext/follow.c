@@ -25,9 +25,16 @@ static void follow_on_page(struct wk_fulltext *f, uint32_t slot, const json_t *p
 {
     const json_t *changes = json_object_get(page, "changes");
     struct ft_slot *s = &f->slots[slot];
+    int deleted = 0;
 
-    for (size_t i = 0; i < json_array_size(changes); i++)
-        ft_change_apply(f, slot, json_array_get(changes, i));
+    for (size_t i = 0; i < json_array_size(changes); i++) {
+        deleted += ft_change_apply(f, slot, json_array_get(changes, i));
+        /* A transaction needs space for all that it deletes.  The next one repeats this page. */
+        if (deleted >= FT_DELETE_ROWS) {
+            s->read.more = true;
+            return;
+        }
+    }
     ft_run(&f->writer, FT_SET_CURSOR, "is", (int64_t)slot, ft_text(page, "cursor"));
     s->read.more = json_is_true(json_object_get(page, "more"));
     s->written.far_behind =

@@ -55,7 +55,7 @@ static const char *const statements[FT_STATEMENTS] = {
     [FT_ADD] = "INSERT INTO message VALUES(?, last_insert_rowid(), ?)",
     [FT_ADD_TERMS] = add_terms,
     [FT_HAS] = (RANGE),
-    [FT_DELETE] = ("DELETE FROM message WHERE id IN (" RANGE ")"),
+    [FT_DELETE] = ("DELETE FROM message WHERE id IN (" RANGE " LIMIT ?5)"),
     [FT_CLEAR_MESSAGES] = clear_messages,
     [FT_CLEAR_SPANS] = ("DELETE FROM span WHERE number IN " FIRST_SPANS),
     [FT_SLOT_CHANNELS] = "SELECT slot, channel, name FROM span WHERE slot = ?",

@@ -214,7 +214,9 @@ int64_t ft_channel_key(wkim_slice stored_id, uint8_t type);
 /* rows.c: changes need a transaction, and ft_flush before it commits. */
 void ft_add(struct ft_db *db, const struct ft_channel *channel, int64_t seq,
             const struct ft_row *row, wkim_slice terms); /* the seq must be absent */
-void ft_delete(struct ft_db *db, int64_t slot, int64_t channel, int64_t from, int64_t to);
+/* Returns how many rows it deleted, FT_DELETE_ROWS at most. */
+#define FT_DELETE_ROWS 2000
+int ft_delete(struct ft_db *db, int64_t slot, int64_t channel, int64_t from, int64_t to);
 bool ft_clear(struct ft_db *db, int64_t slot); /* deletes some rows; true: none is left */
 void ft_flush(struct ft_db *db);
 struct ft_row ft_row_decode(struct ft_db *db, wkim_slice bytes);
@@ -247,7 +249,8 @@ void ft_repair(struct wk_fulltext *f);
 bool ft_follow(struct wk_fulltext *f, size_t pages); /* one transaction; true: more is waiting */
 bool ft_follow_has_work(const struct wk_fulltext *f);
 void ft_follow_restart(struct wk_fulltext *f); /* forgets all progress and unanswered reads */
-void ft_change_apply(struct wk_fulltext *f, uint32_t slot, const json_t *change);
+/* Returns how many rows it deleted below the floor of a channel. */
+int ft_change_apply(struct wk_fulltext *f, uint32_t slot, const json_t *change);
 
 /* slots.c */
 bool ft_is_partitioned(const struct wk_fulltext *f); /* nodes index only their own slots */

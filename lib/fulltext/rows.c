@@ -98,15 +98,16 @@ void ft_flush(struct ft_db *db)
 }
 
 /* A flush makes a segment, so look first. */
-void ft_delete(struct ft_db *db, int64_t slot, int64_t channel, int64_t from, int64_t to)
+int ft_delete(struct ft_db *db, int64_t slot, int64_t channel, int64_t from, int64_t to)
 {
     sqlite3_stmt *row = ft_run(db, FT_HAS, "iiii", slot, channel, from, to);
 
     if (row) {
         sqlite3_reset(row);
         ft_flush(db);
-        ft_run(db, FT_DELETE, "iiii", slot, channel, from, to);
+        ft_run(db, FT_DELETE, "iiiii", slot, channel, from, to, (int64_t)FT_DELETE_ROWS);
     }
+    return row && !db->error ? sqlite3_changes(db->sql) : 0;
 }
 
 bool ft_clear(struct ft_db *db, int64_t slot)

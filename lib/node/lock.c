@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/folder.h"
+#include "cluster/ballast.h"
 #include "node/data.h"
 #include "store/fork.h"
 
@@ -51,6 +52,7 @@ int wk_node_lock(struct wkim_node *n, wkim_error *err)
         return wk_fail(err, WKIM_EBUSY, "dataDir \"%.150s\" is in use by pid %s", n->data_dir,
                        got > 0 ? pid : "(unknown)");
     }
+    wk_ballast_start(n->data_dir);
     const int len = snprintf(pid, sizeof(pid), "%ld", n->owner);
     if (ftruncate(n->lock_fd, 0) != 0 || pwrite(n->lock_fd, pid, (size_t)len, 0) != len)
         return lock_cannot_write(path, err);

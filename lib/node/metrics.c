@@ -35,7 +35,7 @@ struct wk_metrics_view {
     struct {
         uint64_t connections, start_ms, ready, peer_in_bytes, peer_out_bytes;
         uint64_t slots, slots_led, slots_read_only, apply_gap, leader_changes;
-        uint64_t refused, disk_used, disk_free, disk_total, conversation_reads;
+        uint64_t refused, disk_used, disk_free, disk_total, disk_left_s, conversation_reads;
         uint64_t clients[WK_CLIENT_KINDS], refused_connections[WK_REFUSED_KINDS];
         uint64_t messages_in[SOURCES * IM_TYPES], messages_in_bytes[SOURCES], messages_out[2];
         uint64_t storage[3], memory[3];
@@ -256,6 +256,7 @@ static void metric_look_at_storage(struct wkim_node *n, struct wk_metrics_view *
     v->now.storage[1] = v->store.disk_bytes - v->store.message_bytes;
     v->now.storage[2] = v->log_files.live_bytes;
     v->now.disk_used = v->store.disk_bytes + v->log_files.live_bytes;
+    v->now.disk_left_s = wk_cluster_disk_seconds_left(n->cluster);
     if (statvfs(n->data_dir, &fs) == 0) {
         v->now.disk_free = (uint64_t)fs.f_bavail * fs.f_frsize;
         v->now.disk_total = (uint64_t)fs.f_blocks * fs.f_frsize;

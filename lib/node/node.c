@@ -345,6 +345,10 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .log_bytes_max = node_number(n->cfg, "storage.logSize"),
                                     .request_ms = node_number(n->cfg, "cluster.reqTimeout"),
                                     .reserve_bytes = node_number(n->cfg, "storage.reserve"),
+                                    .unflushed_bytes_max =
+                                        4 * node_budget(n->cfg, "storage.memtableSize"),
+                                    .log_expires = wkim_config_int(n->cfg, "retention.on"),
+                                    .disk_files = !n->world,
                                     .data_dir = n->data_dir,
                                     .sync = wkim_config_int(n->cfg, "storage.sync") };
     int rc = n->world ? WKIM_OK : wk_node_links_new(n, &o, err);

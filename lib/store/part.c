@@ -164,8 +164,8 @@ static bool part_is_sound(wkim_slice after, wkim_slice to, wkim_slice rows)
     return true;
 }
 
-int wk_part_write(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wkim_slice to,
-                  wkim_slice rows)
+static int part_merge(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wkim_slice to,
+                      wkim_slice rows, bool puts)
 {
     struct wk_cursor mine = wk_cursor(wk_buf_slice(&own->rows)), theirs = wk_cursor(rows);
     const wkim_slice end = wk_buf_slice(&own->to);
@@ -180,7 +180,7 @@ int wk_part_write(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wk
         const int order = !want.is ? -1 : !have.is ? 1 : part_compare(have.key, want.key);
         if (order < 0)
             part_delete(t, slot, own->column, have.key);
-        else if (order > 0 || !wk_slice_eq(have.value, want.value))
+        else if (puts && (order > 0 || !wk_slice_eq(have.value, want.value)))
             part_put(t, slot, own->column, &want);
         if (order <= 0)
             part_row_next(&have, &mine);
@@ -188,6 +188,18 @@ int wk_part_write(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wk
             part_row_next(&want, &theirs);
     }
     return wk_txn_rc(t);
+}
+
+int wk_part_write(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wkim_slice to,
+                  wkim_slice rows)
+{
+    return part_merge(t, slot, own, to, rows, true);
+}
+
+int wk_part_prune(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wkim_slice to,
+                  wkim_slice rows)
+{
+    return part_merge(t, slot, own, to, rows, false);
 }
 
 static int part_cut(struct wk_store **out, struct wk_store *s, uint32_t first, uint32_t end)

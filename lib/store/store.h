@@ -71,6 +71,8 @@ bool wk_store_stalled(struct wk_store *s);
 int wk_store_fault(const struct wk_store *s);
 /* A read or a merge has met a damaged table: some rows answer WKIM_ECORRUPT, the others go on. */
 bool wk_store_damaged(const struct wk_store *s);
+/* Grows with commits that delete rows.  Queue rows come and go all the time, and count less. */
+uint64_t wk_store_deletions(const struct wk_store *s);
 struct wk_store_stats {
     uint64_t memtable_bytes, disk_bytes, cache_bytes, bytes_written /* flush + compaction */;
     uint64_t message_bytes;        /* of disk_bytes */
@@ -328,5 +330,8 @@ bool wk_part_next(struct wk_part *p);
 /* The slot has `own` and is to have `rows`, from own->after up to `to`, which is not behind
  * own->to: what differs is written.  WKIM_EPROTO: they are no such rows. */
 int wk_part_write(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wkim_slice to,
+                  wkim_slice rows);
+/* The same, but it only deletes. */
+int wk_part_prune(struct wk_txn *t, uint32_t slot, const struct wk_part *own, wkim_slice to,
                   wkim_slice rows);
 #endif

@@ -3,6 +3,7 @@
 
 /* A transaction that once grew very large gives its memory back. */
 #define OPS_KEEP_BYTES (4u << 20)
+#define DELETION_WEIGHT 1024 /* against 1 for a queue row */
 
 int wk_txn_new(struct wk_txn **out, struct wk_store *s)
 {
@@ -35,6 +36,12 @@ void wk_txn_clear(struct wk_txn *t)
     else
         wk_buf_clear(&t->ops);
     t->rc = WKIM_OK;
+    t->deletions = 0;
+}
+
+uint64_t wk_store_deletions(const struct wk_store *s)
+{
+    return s->deletions / DELETION_WEIGHT;
 }
 
 size_t wk_txn_bytes(const struct wk_txn *t)
@@ -69,6 +76,8 @@ int wk_txn_commit(struct wk_txn *t, struct wkim_error *err)
         wk_fail(err, rc, "transaction of %zu bytes: %s", t->ops.n, wkim_strerror(rc));
     else if (t->ops.n > 0)
         rc = t->store->ops->write(t->store->self, t->batch, wk_buf_slice(&t->ops), err);
+    if (rc == WKIM_OK && t->deletions)
+        t->store->deletions += t->deletions;
     wk_txn_clear(t);
     return rc;
 }
@@ -86,6 +95,8 @@ static void txn_op_begin(struct wk_txn *t, uint8_t kind, enum wk_column c, const
 
     WK_ASSERT(!t->writing);
     t->writing = true;
+    if (kind != WK_OP_PUT)
+        t->deletions += kind == WK_OP_DELETE && c == WK_COLUMN_QUEUES ? 1 : DELETION_WEIGHT;
     if (k->rc != WKIM_OK)
         wk_txn_fail(t, k->rc);
     t->op_at = t->ops.n;

@@ -11,6 +11,7 @@ struct wk_txn {
     struct wk_buf ops;      /* wk_op after wk_op; whole ones, unless `writing` */
     size_t op_at;           /* where the last operation begins; <= ops.n while it is written */
     bool writing;           /* between wk_txn_put_begin and wk_txn_put_end */
+    uint64_t deletions;     /* weighted, for wk_store_deletions */
     int rc;                 /* first reason why commit must fail */
 };
 

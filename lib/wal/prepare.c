@@ -16,8 +16,6 @@ static uint32_t prepare_wanted(struct wk_wal *l)
     if (l->failed || l->n_spares > 0 || l->prepared == WK_WAL_PREPARED_MAX ||
         wk_wal_current(l)->end - WK_WAL_DATA_OFF < l->opt.segment_bytes / WK_WAL_PREPARE_PART)
         name = 0;
-    else
-        name -= l->prepared;
     pthread_mutex_unlock(&l->mu);
     return name;
 }
@@ -46,7 +44,7 @@ static int prepare_write_step(struct wk_wal *l, int fd)
 int wk_wal_prepare(struct wk_wal *l)
 {
     char name[WK_WAL_NAME_BYTES];
-    const uint32_t number = l->prepared_bytes ? FIRST_NAME - l->prepared : prepare_wanted(l);
+    const uint32_t number = l->prepared_bytes ? FIRST_NAME : prepare_wanted(l);
     int fd;
 
     if (number == 0)
@@ -82,4 +80,5 @@ void wk_wal_prepare_abandon(struct wk_wal *l)
 {
     if (l->prepared_bytes)
         (void)l->fs.unlink(l->fs.user, TEMPORARY);
+    l->prepared_bytes = 0;
 }

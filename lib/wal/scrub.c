@@ -38,6 +38,8 @@ void wk_wal_scrub_run(struct wk_wal *l)
         return;
     pthread_mutex_lock(&l->mu);
     l->scrub_below = wk_wal_current(l)->seq;
+    if (!l->n_spares)
+        l->prepared = 0; /* the log is young again */
     pthread_mutex_unlock(&l->mu);
 }
 

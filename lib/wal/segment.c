@@ -145,7 +145,7 @@ static int segment_file_new(struct wk_wal *l, struct wk_wal_seg *s)
  * error: the writes will tell. */
 static void segment_reserve(struct wk_wal *l, struct wk_wal_seg *s, uint64_t end)
 {
-    const uint64_t ahead = end + end / 4 + RESERVE_MIN_BYTES;
+    const uint64_t ahead = end + end / 8 + RESERVE_MIN_BYTES;
 
     if (end <= s->reserved || end >= l->opt.segment_bytes)
         return;

@@ -464,9 +464,12 @@ bool wk_wal_writer_scrubbed(struct wk_wal_writer *w)
     return wk_wal_scrubbed(w->log);
 }
 
-int wk_wal_writer_prepare(struct wk_wal_writer *w)
+int wk_wal_writer_prepare(struct wk_wal_writer *w, bool fits)
 {
-    return wk_wal_prepare(w->log);
+    if (fits)
+        return wk_wal_prepare(w->log);
+    wk_wal_prepare_abandon(w->log);
+    return WKIM_ENOTFOUND;
 }
 
 uint64_t wk_wal_writer_delay_ms(const struct wk_wal_writer *w)

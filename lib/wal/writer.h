@@ -78,8 +78,9 @@ void wk_wal_writer_compact(struct wk_wal_writer *w, uint32_t group, uint64_t ind
 /* Asynchronous: starts a new segment.  Older files are deleted, not reused, once compacted. */
 void wk_wal_writer_scrub(struct wk_wal_writer *w);
 bool wk_wal_writer_scrubbed(struct wk_wal_writer *w); /* they are gone */
-/* wk_wal_prepare; beside the writing thread, by one thread at a time. */
-int wk_wal_writer_prepare(struct wk_wal_writer *w);
+/* wk_wal_prepare; beside the writing thread, by one thread at a time.  Unless it `fits`, a file
+ * that was begun is deleted instead. */
+int wk_wal_writer_prepare(struct wk_wal_writer *w, bool fits);
 /* How long writes take at present.  A single slow one counts only while it is stuck. */
 uint64_t wk_wal_writer_delay_ms(const struct wk_wal_writer *w);
 /* The rounds so far, and the time that they spent writing and syncing. */

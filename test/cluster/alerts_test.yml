@@ -9,6 +9,7 @@ tests:
       - {series: 'wkim_disk_free_bytes{instance="a"}', values: 20+0x9 10 20 20 10+0x10}
       - {series: 'wkim_slots_read_only{instance="a"}', values: 0+0x9 3 0 0 3+0x10}
       - {series: 'wkim_webhook_oldest_seconds{instance="a"}', values: 5+0x9 90 5 5 90+0x10}
+      - {series: 'wkim_disk_time_left_seconds{instance="a"}', values: 315360000+0x10 800000+0x12}
       - {series: 'wkim_disk_size_bytes{instance="a"}', values: 100+0x23}
       - {series: 'wkim_webhook_dropped_total{instance="a",event="msg.notify",reason="attempts"}', values: 4+0x12 5+0x10}
     alert_rule_test:
@@ -36,6 +37,12 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
             exp_annotations: {summary: "a has 10% of its data disk left"}
+      - {alertname: WkimDiskFilling, eval_time: 10m, exp_alerts: []}
+      - alertname: WkimDiskFilling
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {instance: a, severity: warning}
+            exp_annotations: {summary: "a fills its data disk in 9 days at the present rate"}
       - {alertname: WkimSlotsReadOnly, eval_time: 10m, exp_alerts: []}
       - alertname: WkimSlotsReadOnly
         eval_time: 20m

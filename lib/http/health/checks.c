@@ -13,6 +13,8 @@
 
 #define DISK_CRITICAL_PERCENT 5
 #define DISK_LOW_PERCENT 10
+#define DISK_NOTICE_DAYS 30
+#define DISK_DEGRADED_DAYS 14
 #define DISK_SLOW_MS 500
 #define DISK_STUCK_MS 8000 /* writes time out by then */
 #define FILES_HIGH_PERCENT 80
@@ -98,6 +100,18 @@ static void checks_disk_speed(wkim_node *n, long long id, json_t *list)
         wk_problem_set_severity(wk_problem_add(list, WK_PROBLEM_DISK_SLOW, id, ms,
                                                "node %lld waits %lld ms for its disk", id, ms),
                                 ms > DISK_STUCK_MS ? WK_SEVERITY_CRITICAL : WK_SEVERITY_DEGRADED);
+}
+
+static void checks_disk_growth(const wkim_node *n, long long id, json_t *list)
+{
+    const long long days = (long long)(wk_cluster_disk_seconds_left(n->cluster) / 86400);
+
+    if (days < DISK_NOTICE_DAYS)
+        wk_problem_set_severity(
+            wk_problem_add(list, WK_PROBLEM_DISK_FILLING, id, days,
+                           "the disk of node %lld is filling: %lld %s left at the present rate", id,
+                           days, days == 1 ? "day" : "days"),
+            days < DISK_DEGRADED_DAYS ? WK_SEVERITY_DEGRADED : WK_SEVERITY_NOTICE);
 }
 
 static void checks_certificates(struct wk_certificates *all, long long id, json_t *list)
@@ -252,6 +266,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
         wk_problem_add(list, WK_PROBLEM_NODE_NOT_READY, s->node, 0, "node %u is not ready: it %s",
                        s->node, unready);
     checks_disk_speed(m->http->node, s->node, list);
+    checks_disk_growth(m->http->node, s->node, list);
     wk_check_clock(m->http->node, s, list);
     checks_certificates(&m->certificates, s->node, list);
     checks_settings(m->http->node, s, list);

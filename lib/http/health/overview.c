@@ -30,6 +30,7 @@ static const struct {
     { "node_awaited", "node_has_other_data" },
     { "node_sick", "replicas_in_trouble" },
     { "node_sick", "state_damaged" },
+    { "disk_filling", "replicas_in_trouble" },
     { "disk_low", "replicas_in_trouble" },
     { "disk_slow", "replicas_in_trouble" },
     { "acks_slow", "replicas_in_trouble" },

@@ -364,9 +364,35 @@ static void machine_prefetch(void *user, struct wk_slot *slot, enum wk_prefetch_
 
 /* ---- what is known of an operation ----------------------------------------------------------- */
 
-static bool machine_frees(uint16_t op)
+/* Some operations add or remove, as their request says.  An erasure needs all of these. */
+static bool machine_frees(uint16_t op, wkim_slice in)
 {
-    return im_op_bits(op) & IM_FREES;
+    struct wk_cursor c = wk_cursor(in);
+    struct wk_channel_key key;
+    struct im_list_change list;
+    uint8_t how;
+    size_t n;
+
+    switch (op) {
+    case IM_LIST_CHANGE:
+    case IM_SOURCE_SET:
+        return im_list_parse(&list, in, op == IM_SOURCE_SET, &n) == WKIM_OK &&
+               (list.op == WKIM_LIST_OP_REMOVE || list.op == WKIM_LIST_OP_CLEAR);
+    case IM_EFFECTS: /* of commands that were accepted; removals wait behind them */
+        return true;
+    case IM_SYSTEM_CHANGE:
+        return wk_cursor_u8(&c) == 0;
+    case IM_PLUGIN_BIND:
+        (void)wk_cursor_str(&c);
+        how = wk_cursor_u8(&c);
+        return how == IM_PLUGIN_UNBIND || wk_cursor_str(&c).n == 0;
+    case IM_CONV_POSITION:
+        (void)wk_cursor_str(&c);
+        im_channel_key_decode(&c, &key);
+        return wk_cursor_u8(&c) == IM_CONV_DROP;
+    default:
+        return im_op_bits(op) & IM_FREES;
+    }
 }
 
 /* The channel knows its messages by client_msg_no. */

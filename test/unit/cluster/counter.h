@@ -72,8 +72,9 @@ static void m_undo(void *user, struct wk_slot *slot)
     undos++;
 }
 
-static bool m_frees(uint16_t op)
+static bool m_frees(uint16_t op, wkim_slice in)
 {
+    (void)in;
     return op == OP_FREE;
 }
 

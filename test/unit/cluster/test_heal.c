@@ -122,7 +122,7 @@ static void reads_go_on_and_calls_wait_while_the_log_cannot_be_written(void **st
         atomic_store(&c.dead_code, codes[i]);
         atomic_store(&c.dead, true);
         begin(&waits, OP_ADD, 0, 1);
-        while (wk_cluster_refusal(c.cluster, OP_ADD) == WKIM_OK)
+        while (wk_cluster_refusal(c.cluster, false) == WKIM_OK)
             (void)cl_poll(&c, 0);
         assert_int_equal(run(OP_ADD, 0, 1).code, codes[i]);
         assert_int_equal(run(OP_ADD, 1, 1).code, codes[i]);

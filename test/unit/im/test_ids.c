@@ -40,9 +40,9 @@ static void m_undo(void *user, struct wk_slot *s)
     im().undo(c.im, s);
 }
 
-static bool m_frees(uint16_t op)
+static bool m_frees(uint16_t op, wkim_slice in)
 {
-    return im().frees(op);
+    return im().frees(op, in);
 }
 
 static enum wk_call_result m_handle(void *user, struct wk_slot *s, struct wk_call *call)

@@ -1,0 +1,61 @@
+#include "cluster/ballast.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "base/disk.h"
+
+#define START_BYTES (UINT64_C(1) << 20)
+#define TABLE_BYTES_PER_MANIFEST_BYTE 16384 /* a start writes the list of tables again */
+
+static uint64_t ballast_min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t ballast_find(char path[PATH_MAX], const char *dir)
+{
+    struct stat st;
+
+    (void)snprintf(path, PATH_MAX, "%s/BALLAST", dir);
+    /* A copy of the directory may have made it sparse. */
+    return stat(path, &st) == 0 ? ballast_min((uint64_t)st.st_size, (uint64_t)st.st_blocks * 512)
+                                : 0;
+}
+
+void wk_ballast_start(const char *dir)
+{
+    char path[PATH_MAX];
+    const uint64_t size = ballast_find(path, dir);
+    struct statvfs disk;
+
+    if (statvfs(dir, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < size)
+        (void)unlink(path);
+}
+
+void wk_ballast_adjust(const char *dir, const struct wk_space_usage *u, uint64_t table_bytes,
+                       bool release)
+{
+    char path[PATH_MAX];
+    const uint64_t size = ballast_find(path, dir);
+    const uint64_t start = START_BYTES + table_bytes / TABLE_BYTES_PER_MANIFEST_BYTE;
+    const uint64_t work = ballast_min(u->unflushed + table_bytes / 8, wk_disk_floor(u->reserve));
+    const uint64_t wanted = start + (release ? 0 : work);
+    const uint64_t least = ballast_min(start, (size + u->free) / 2);
+    uint64_t next = ballast_min(wanted, size + (u->surplus > u->reserve ? u->surplus / 2 : 0));
+
+    if (next < least)
+        next = least;
+    if (next <= size + size / 8 && next >= size - size / 8)
+        return;
+    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0640);
+    if (fd < 0)
+        return;
+    if (ftruncate(fd, (off_t)ballast_min(size, next)) == 0)
+        (void)fallocate(fd, 0, 0, (off_t)next); /* the next call tries again */
+    close(fd);
+}

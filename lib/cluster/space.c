@@ -1,0 +1,159 @@
+#include "cluster/space.h"
+
+#include <sys/statvfs.h>
+
+#include "base/cursor.h"
+#include "base/disk.h"
+#include "base/level.h"
+#include "cluster/internal.h"
+
+#define STEP_BYTES (UINT64_C(64) << 10) /* less of the log is not worth counting */
+
+static int space_ask_system(const char *dir, uint64_t *free_bytes, uint64_t *total_bytes)
+{
+    struct statvfs st;
+
+    if (statvfs(dir, &st) != 0)
+        return WKIM_EIO;
+    *free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
+    *total_bytes = (uint64_t)st.f_blocks * st.f_frsize;
+    return WKIM_OK;
+}
+
+static uint64_t space_above(uint64_t bytes, uint64_t limit)
+{
+    return bytes > limit ? bytes - limit : 0;
+}
+
+/* The next flush counts as written.  A level ends only a quarter of the reserve above the first. */
+static void space_judge(struct wk_cluster *c, struct wk_space_usage *u)
+{
+    const uint64_t floor = wk_disk_floor(u->reserve), most = c->opt.unflushed_bytes_max;
+    const uint64_t flush = !u->reserve ? 0 : most && most < u->unflushed ? most : u->unflushed;
+    const uint64_t needed = floor + floor / 2 + flush;
+    const uint64_t refuse = needed > u->reserve ? needed : u->reserve;
+    const uint64_t resume = refuse + u->reserve / 4;
+    const int level = u->free < floor + flush ? WK_SPACE_EXHAUSTED
+                      : u->free < refuse      ? WK_SPACE_SCARCE
+                                              : WK_SPACE_ENOUGH;
+    const bool worse = level > c->space.level;
+
+    u->surplus = space_above(u->free, resume);
+    u->log_budget = space_above(u->free, floor) / 5 + STEP_BYTES;
+    c->space.free_bytes = u->free;
+    if (worse || u->free >= resume)
+        c->space.level = level;
+    c->space.drops += worse;
+}
+
+struct wk_space_usage wk_space_measure(struct wk_cluster *c)
+{
+    const struct wk_cluster_options *o = &c->opt;
+    struct wk_space_usage u = { .log_budget = UINT64_MAX, .surplus = UINT64_MAX };
+    struct wk_wal_stats log;
+
+    pthread_mutex_lock(&c->space.lock);
+    wk_wal_writer_stats(c->writer, &log);
+    u.unflushed = space_above(log.bytes_written, c->space.flushed) / STEP_BYTES * STEP_BYTES;
+    if (o->data_dir &&
+        (o->space ? o->space : space_ask_system)(o->data_dir, &u.free, &u.total) == WKIM_OK &&
+        u.total) {
+        u.reserve = wk_disk_reserve(o->reserve_bytes, u.total);
+        space_judge(c, &u);
+    }
+    c->space.measure_at = log.bytes_written + u.log_budget / 4;
+    pthread_mutex_unlock(&c->space.lock);
+    return u;
+}
+
+/* A second of sends can be more than the reserve, and the maintenance may be busy with a flush. */
+bool wk_space_log_grew(struct wk_cluster *c)
+{
+    const uint32_t drops = c->space.drops;
+    struct wk_wal_stats log;
+
+    wk_wal_writer_stats(c->writer, &log);
+    if (log.bytes_written < c->space.measure_at)
+        return false;
+    const struct wk_space_usage u = wk_space_measure(c);
+    return u.unflushed > u.log_budget || drops != c->space.drops;
+}
+
+uint64_t wk_cluster_free_bytes(const struct wk_cluster *c)
+{
+    return c->space.free_bytes;
+}
+
+bool wk_space_is_shared(const struct wk_cluster *c)
+{
+    return c->opt.level && *c->opt.level >= WK_LEVEL_5;
+}
+
+void wk_space_heard(struct wk_cluster *c, uint16_t node, uint8_t level, uint64_t until_ms)
+{
+    for (int i = 0; i < level && i < WK_SPACE_EXHAUSTED; i++) {
+        c->space.peer_ms[node][i] = until_ms;
+        c->space.any_ms[i] = until_ms;
+    }
+}
+
+bool wk_space_any_peer(const struct wk_cluster *c, enum wk_space_level level, uint64_t now_ms)
+{
+    return now_ms < c->space.any_ms[level - 1];
+}
+
+bool wk_space_member_is(const struct wk_slot *s, uint64_t member, enum wk_space_level level)
+{
+    const struct wk_space *space = &s->cluster->space;
+    const uint16_t node = wk_member_node(member);
+
+    if (member == s->member)
+        return space->level >= (int)level;
+    return node < WK_NODES_MAX && s->shard->now_ms < space->peer_ms[node][level - 1];
+}
+
+bool wk_space_majority_lacks(const struct wk_slot *s)
+{
+    const struct wk_cluster *c = s->cluster;
+    int scarce = 0, able = 0;
+
+    if (!c->space.level && !wk_space_any_peer(c, WK_SPACE_SCARCE, s->shard->now_ms))
+        return false;
+    for (uint8_t i = 0; i < s->conf.n_voters; i++) {
+        const uint64_t member = s->conf.voters[i];
+
+        if (wk_space_member_is(s, member, WK_SPACE_SCARCE))
+            scarce++;
+        else if (member == s->member || wk_cluster_member_link(c, wk_member_node(member)))
+            able++;
+    }
+    return scarce && able <= s->conf.n_voters / 2;
+}
+
+static bool space_entry_adds(const struct wk_slot *s, const struct wk_raft_entry *e)
+{
+    if (e->type != WK_RAFT_ENTRY_NORMAL || !e->data)
+        return false;
+    for (struct wk_cursor c = wk_cursor(wk_blob_slice(e->data)); !c.bad && wk_cursor_left(&c);) {
+        const uint16_t op = wk_cursor_u16(&c);
+
+        if (!s->machine->frees(op, wk_cursor_str(&c)))
+            return true;
+    }
+    return false;
+}
+
+/* Deletions must not wait behind entries that cannot be committed without this replica.  Those are
+ * few, because the leader then refuses new data. */
+bool wk_space_declines(const struct wk_slot *s, const struct wk_raft_msg *m)
+{
+    if (s->cluster->space.level != WK_SPACE_EXHAUSTED || m->type != WK_RAFT_MSG_APPEND ||
+        s->id == WK_SLOT_CONTROL || !wk_space_is_shared(s->cluster))
+        return false;
+    const bool needed = wk_space_majority_lacks(s);
+
+    for (uint32_t i = 0; i < m->n_entries; i++)
+        if ((!needed || m->index + i < m->commit) && space_entry_adds(s, &m->entries[i]))
+            return true;
+    return false;
+}

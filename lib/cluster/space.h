@@ -1,0 +1,46 @@
+/* The free space of the node's disk, and what the node gives up as it shrinks (README). */
+#ifndef WK_CLUSTER_SPACE_H
+#define WK_CLUSTER_SPACE_H
+#include <pthread.h>
+#include "cluster/cluster.h"
+
+enum wk_space_level { /* peers tell each other these numbers */
+    WK_SPACE_ENOUGH,
+    WK_SPACE_SCARCE,   /* inside the reserve: new data is refused */
+    WK_SPACE_EXHAUSTED /* the rest is for compactions: followers decline new data too */
+};
+
+struct wk_space_usage {
+    uint64_t free, total, reserve; /* total 0: unknown */
+    uint64_t unflushed;            /* log bytes that no flush is known to cover */
+    uint64_t log_budget;           /* beyond so many of them the log is emptied */
+    uint64_t surplus;              /* what can be taken without coming close to a refusal */
+};
+
+struct wk_space {
+    pthread_mutex_t lock; /* one measurement at a time */
+    _Atomic int level;
+    _Atomic uint32_t drops; /* how often the level has become worse */
+    _Atomic uint64_t free_bytes;
+    _Atomic uint64_t flushed, measure_at; /* in bytes that the log has written */
+    /* Until when a peer counts as scarce or exhausted, and any peer does. */
+    _Atomic uint64_t peer_ms[WK_NODES_MAX][WK_SPACE_EXHAUSTED], any_ms[WK_SPACE_EXHAUSTED];
+};
+
+/* Asks the file system and sets the level.  Not on a shard. */
+struct wk_space_usage wk_space_measure(struct wk_cluster *c);
+/* After a round of the log writer.  True: the maintenance should run now. */
+bool wk_space_log_grew(struct wk_cluster *c);
+
+/* Any thread. */
+void wk_space_heard(struct wk_cluster *c, uint16_t node, uint8_t level, uint64_t until_ms);
+bool wk_space_is_shared(const struct wk_cluster *c); /* peers tell each other their levels */
+bool wk_space_any_peer(const struct wk_cluster *c, enum wk_space_level level, uint64_t now_ms);
+
+/* @shard */
+bool wk_space_member_is(const struct wk_slot *s, uint64_t member, enum wk_space_level level);
+/* Whether the slot needs a voter with scarce space for its majority. */
+bool wk_space_majority_lacks(const struct wk_slot *s);
+/* Whether this follower has to treat the message as lost. */
+bool wk_space_declines(const struct wk_slot *s, const struct wk_raft_msg *m);
+#endif

@@ -59,7 +59,8 @@ LIB_LIBS := -lwebsockets -levent_core -levent_extra -levent_openssl -levent_pthr
 
 LIB_SRC := $(foreach r,$(ROOMS),$(sort $(wildcard lib/$(r)/*.c)))
 # What takes longest to compile is first, so that nobody waits for it at the end.
-LIB_OBJ := $(B)/lib/store/rocks_heal.o $(B)/lib/store/rocks_memtable.o $(LIB_SRC:%.c=$(B)/%.o) $(B)/gen/wkhook.pb-c.o $(B)/gen/pdk.pb-c.o
+LIB_CXX := $(sort $(wildcard lib/store/*.cc))
+LIB_OBJ := $(LIB_CXX:%.cc=$(B)/%.o) $(LIB_SRC:%.c=$(B)/%.o) $(B)/gen/wkhook.pb-c.o $(B)/gen/pdk.pb-c.o
 SERVER_SRC := $(sort $(wildcard server/*.c))
 SERVER_OBJ := $(SERVER_SRC:%.c=$(B)/%.o)
 SUPPORT_SRC := $(sort $(wildcard test/support/*.c))
@@ -110,6 +111,8 @@ $(B)/lib/%.o: lib/%.c
 $(B)/lib/%.o: lib/%.cc
 	@mkdir -p $(@D)
 	$(Q)$(say) $(CXX) $(CXXFLAGS_ALL) -c -o $@ $<
+# Without inlining, the containers make each choice of a compaction ten times as slow.
+$(B)/lib/store/compaction_plan.o $(B)/lib/store/rocks_compactor.o: CXXFLAGS_ALL += $(if $(filter -O0,$(OPT)),-O1)
 # /metrics tells the commit; the file changes only when the commit does.
 COMMIT := $(shell git rev-parse --short HEAD 2>/dev/null || echo unknown)
 $(B)/commit: FORCE

@@ -359,6 +359,7 @@ retention:                        # removal of old messages; numbers are never g
   #maxBytes: 1GB                  # per channel, before compression; 0: no limit
   scanInterval: 1m                # pause between two passes over the channels
   clockStepDelay: 24h             # deletion by age waits up to so long after the clock jumps forward
+  #purgeAfter: 30d                # deleted data leaves the table files after this long
   batchSize: 128                  # channels checked in one step
   maxTrimMessages: 1000           # messages removed in one step
 feed:                             # the change feed, see docs/feed.md

@@ -146,6 +146,17 @@ void wkim_node_set_log_level(wkim_node *n, int level)
 
 /* ---- start ----------------------------------------------------------------------------------- */
 
+/* With steady retention, each such period rewrites all messages once. */
+static uint64_t node_purge_s(const wkim_config *cfg)
+{
+    const uint64_t set = node_number(cfg, "retention.purgeAfter") / 1000, month = 30 * 86400;
+    const uint64_t third = node_number(cfg, "retention.maxAge") / 1000 / 3;
+
+    if (set || !wkim_config_int(cfg, "retention.on"))
+        return set;
+    return third > month ? third : month;
+}
+
 static enum wk_store_compression node_compression(const wkim_config *cfg)
 {
     const char *word = wkim_config_get(cfg, "storage.compression");
@@ -163,6 +174,8 @@ static int node_open_storage(struct wkim_node *n, wkim_error *err)
     struct wk_store_options so = { .cache_bytes = node_budget(n->cfg, "storage.cacheSize"),
                                    .memtable_bytes = node_budget(n->cfg, "storage.memtableSize"),
                                    .background_threads = (int)threads.compactions,
+                                   .reserve_bytes = node_number(n->cfg, "storage.reserve"),
+                                   .purge_s = node_purge_s(n->cfg),
                                    .writers = writers < n->n_shards ? writers : n->n_shards,
                                    .shards = n->n_shards,
                                    .compression = node_compression(n->cfg),

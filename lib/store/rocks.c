@@ -5,9 +5,12 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include "base/clock.h"
+#include "base/disk.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "store/rocks_compactor.h"
 #include "store/rocks_heal.h"
 #include "store/rocks_options.h"
 
@@ -31,10 +34,11 @@ struct rocks {
     rocksdb_readoptions_t *read;           /* point reads */
     rocksdb_readoptions_t *read_persisted; /* what would survive a crash */
     struct wk_store *cached;
-    pthread_mutex_t open_lock;
-    bool open; /* RocksDB's threads may use db and family */
+    struct wk_compactor *compactor;
+    pthread_t compactor_thread;
+    bool compactor_runs;
+    uint64_t reserve_bytes;
     pthread_mutex_t flush_lock;
-    _Atomic uint64_t compaction_no; /* marker of the flush that starts a compaction; 0: none */
     uint64_t memtable_bytes;
     _Atomic uint64_t unflushed; /* estimated bytes in memtables since the last flush began */
     /* The thread that flushes when they are many. */
@@ -113,94 +117,12 @@ static int rocks_scan(void *self, enum wk_column c, const struct wk_range *range
     return rocks_note_damage(r, rc);
 }
 
-/* ---- a cut ----------------------------------------------------------------------------------- */
-
-/* The memtable of the index is a hash table: an iterator sorts a copy of it, so each is kept. */
-struct rock_cut {
-    struct rocks *r;
-    const rocksdb_snapshot_t *snapshot;
-    rocksdb_readoptions_t *read;
-    rocksdb_iterator_t *it[WK_COLUMN_COUNT];
-    char hi[2];
-};
-
-static void rock_cut_close(void *self)
-{
-    struct rock_cut *cut = self;
-
-    for (int c = 0; c < WK_COLUMN_COUNT; c++) {
-        if (cut->it[c])
-            rocksdb_iter_destroy(cut->it[c]);
-    }
-    rocksdb_readoptions_destroy(cut->read);
-    rocksdb_release_snapshot(cut->r->db, cut->snapshot);
-    wk_free(cut);
-}
-
-static int rock_cut_scan(void *self, enum wk_column c, const struct wk_range *range,
-                         wk_backend_each fn, void *arg)
-{
-    struct rock_cut *cut = self;
-    int rc = WKIM_OK;
-    char *text = NULL;
-    size_t kn, vn;
-
-    if (!cut->it[c])
-        cut->it[c] = rocksdb_create_iterator_cf(cut->r->db, cut->read, cut->r->family[c]);
-    rocksdb_iterator_t *it = cut->it[c];
-    for (rocksdb_iter_seek(it, (const char *)range->lo.p, range->lo.n);
-         rc == WKIM_OK && rocksdb_iter_valid(it); rocksdb_iter_next(it)) {
-        const char *k = rocksdb_iter_key(it, &kn);
-        if (wk_slice_cmp(wk_slice(k, kn), range->hi) >= 0)
-            break;
-        const char *v = rocksdb_iter_value(it, &vn);
-        rc = fn(arg, wk_slice(k, kn), wk_slice(v, vn));
-    }
-    rocksdb_iter_get_error(it, &text);
-    return text ? rocks_note_damage(cut->r, rocks_fail(NULL, text, "read a slot")) : rc;
-}
-
-static int rock_cut_get(void *self, enum wk_column c, wkim_slice key, wk_backend_value fn,
-                        void *arg)
-{
-    struct rock_cut *cut = self;
-    char *text = NULL;
-    size_t n = 0;
-    char *p = rocksdb_get_cf(cut->r->db, cut->read, cut->r->family[c], (const char *)key.p, key.n,
-                             &n, &text);
-
-    if (text)
-        return rocks_note_damage(cut->r, rocks_fail(NULL, text, "get"));
-    const int rc = p ? fn(arg, wk_slice(p, n)) : WKIM_ENOTFOUND;
-    rocksdb_free(p);
-    return rc;
-}
-
-static const struct wk_backend_ops rock_cut_ops = { .close = rock_cut_close,
-                                                    .get = rock_cut_get,
-                                                    .scan = rock_cut_scan };
-
 static int rocks_cut(void *self, wkim_slice lo, wkim_slice hi, struct wk_store *out)
 {
     struct rocks *r = self;
-    struct rock_cut *cut = wk_calloc(1, sizeof(*cut));
 
     (void)lo; /* where scans begin */
-    if (!cut)
-        return WKIM_ENOMEM;
-    WK_ASSERT(hi.n == sizeof(cut->hi));
-    memcpy(cut->hi, hi.p, hi.n);
-    cut->r = r;
-    cut->snapshot = rocksdb_create_snapshot(r->db);
-    cut->read = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_snapshot(cut->read, cut->snapshot);
-    rocksdb_readoptions_set_fill_cache(cut->read, 0);
-    rocksdb_readoptions_set_total_order_seek(cut->read, 1);
-    rocksdb_readoptions_set_readahead_size(cut->read, 1048576);
-    rocksdb_readoptions_set_iterate_upper_bound(cut->read, cut->hi, sizeof(cut->hi));
-    out->ops = &rock_cut_ops;
-    out->self = cut;
-    return WKIM_OK;
+    return wk_rocks_cut(out, r->db, r->family, hi, r->damaged);
 }
 
 static int rocks_batch_new(void *self, void **out)
@@ -224,19 +146,24 @@ struct batch {
 struct deletes {
     struct batch *batch;
     enum wk_column column;
+    const struct wk_range *range;
     uint32_t n, max;
 };
 
+/* A range tombstone gets a newer one of a row beside it: tables can be split only between rows. */
 static int rock_add_delete(void *arg, wkim_slice key, wkim_slice value)
 {
     struct deletes *d = arg;
+    rocksdb_column_family_handle_t *f = d->batch->r->family[d->column];
+    const bool rest = d->n++ == d->max;
 
     (void)value;
-    if (d->n++ == d->max)
-        return 1;
-    rocksdb_writebatch_delete_cf(d->batch->b, d->batch->r->family[d->column], (const char *)key.p,
-                                 key.n);
-    return WKIM_OK;
+    if (rest)
+        rocksdb_writebatch_delete_range_cf(d->batch->b, f, (const char *)d->range->lo.p,
+                                           d->range->lo.n, (const char *)d->range->hi.p,
+                                           d->range->hi.n);
+    rocksdb_writebatch_delete_cf(d->batch->b, f, (const char *)key.p, key.n);
+    return rest;
 }
 
 static bool rock_in_range(wkim_slice key, const struct wk_range *range)
@@ -253,7 +180,7 @@ static int rock_add_range(struct batch *batch, enum wk_column column, const stru
                           wkim_slice behind)
 {
     wkim_slice ops = wk_slice(batch->all.p, (size_t)(behind.p - batch->all.p)), key, value;
-    struct deletes d = { batch, column, 0,
+    struct deletes d = { batch, column, range, 0,
                          column == WK_COLUMN_MESSAGES ? UINT32_MAX : RANGE_ROWS_MAX };
     struct wk_op op;
     int rc = WKIM_OK;
@@ -263,12 +190,7 @@ static int rock_add_range(struct batch *batch, enum wk_column column, const stru
             rc = rock_add_delete(&d, key, value);
     if (rc == WKIM_OK)
         rc = rocks_scan(batch->r, column, range, rock_add_delete, &d);
-    if (rc != 1)
-        return rc;
-    rocksdb_writebatch_delete_range_cf(batch->b, batch->r->family[column],
-                                       (const char *)range->lo.p, range->lo.n,
-                                       (const char *)range->hi.p, range->hi.n);
-    return WKIM_OK;
+    return rc == 1 ? WKIM_OK : rc;
 }
 
 static int rock_batch_fill(struct batch *batch)
@@ -312,28 +234,22 @@ static void rock_on_background_error(void *user, const char *text)
     rock_fault_begin(r, wk_rocks_code_of(text));
 }
 
-/* Its family is merged no more, for every merge would meet it again.  Then RocksDB also stops
- * counting the tables, of which too many would make flushes and writers wait for ever. */
-static void rock_on_damage(void *user, const char *name)
+static void rock_on_damage(void *user)
 {
-    static const char *const key[] = { "disable_auto_compactions" }, *const value[] = { "true" };
-    const int family = wk_rocks_family_of(name);
-    struct rocks *r = user;
-    char *text = NULL; /* only the OPTIONS file may fail, which nobody reads */
-
-    atomic_store(r->damaged, true);
-    pthread_mutex_lock(&r->open_lock);
-    if (r->open && family >= 0)
-        rocksdb_set_options_cf(r->db, r->family[family], 1, key, value, &text);
-    pthread_mutex_unlock(&r->open_lock);
-    rocksdb_free(text);
+    (void)rocks_note_damage(user, WKIM_ECORRUPT);
 }
 
-static void rock_set_open(struct rocks *r, bool open)
+/* A file system that tells no size counts as large and empty. */
+static bool rock_space(void *user, uint64_t *free_bytes, uint64_t *size, uint64_t *reserve)
 {
-    pthread_mutex_lock(&r->open_lock);
-    r->open = open;
-    pthread_mutex_unlock(&r->open_lock);
+    const struct rocks *r = user;
+    struct statvfs disk;
+    const bool known = statvfs(r->dir, &disk) == 0 && disk.f_blocks;
+
+    *size = known ? (uint64_t)disk.f_blocks * disk.f_frsize : UINT64_C(1) << 40;
+    *free_bytes = known ? (uint64_t)disk.f_bavail * disk.f_frsize : *size;
+    *reserve = wk_disk_reserve(r->reserve_bytes, *size);
+    return !atomic_load(r->fault);
 }
 
 static void rock_on_merged(void *user, const uint64_t *tables, size_t n)
@@ -504,16 +420,6 @@ static int rock_flush_locked(struct rocks *r, struct wkim_error *err)
     return rc;
 }
 
-static void rock_await_compaction_flush(struct rocks *r)
-{
-    const struct timespec pause = { 0, 1000000 };
-    uint64_t found = 0;
-
-    while (r->compaction_no && !atomic_load(r->fault) &&
-           rock_flushed_no(r, 0, &found, NULL) == WKIM_OK && found < r->compaction_no)
-        nanosleep(&pause, NULL);
-}
-
 /* All families at once, or the applied index would be torn from its rows.
  *
  * Up to RocksDB 7.9 those without rows are left out, and what is written to them between that
@@ -529,14 +435,18 @@ static int rocks_flush(void *self, struct wkim_error *err)
     struct rocks *r = self;
 
     pthread_mutex_lock(&r->flush_lock);
-    rock_await_compaction_flush(r);
-    char *text = *r->fault ? wk_rocks_resume(r->db, r->family, WK_ROCKS_FAMILIES) : NULL;
+    const bool faulty = *r->fault;
+    if (faulty)
+        wk_compactor_await(r->compactor);
+    char *text = faulty ? wk_rocks_resume(r->db, r->family, WK_ROCKS_FAMILIES) : NULL;
     int rc = text ? rocks_fail(err, text, "flush") : rock_flush_locked(r, err);
     if (rc == WKIM_OK)
         atomic_store(r->fault, WKIM_OK);
     pthread_mutex_unlock(&r->flush_lock);
     if (rc != WKIM_OK)
         rock_fault_begin(r, rc);
+    else
+        wk_compactor_flushed(r->compactor);
     pthread_mutex_lock(&r->turn_lock);
     r->turns++;
     pthread_cond_broadcast(&r->turn);
@@ -544,28 +454,22 @@ static int rocks_flush(void *self, struct wkim_error *err)
     return rc;
 }
 
-/* The one exception: RocksDB flushes before it compacts.  That flush gets markers too, and ours
- * wait for it, so that it finds no family empty. */
 static int rocks_compact(void *self, _Atomic bool *cancel, struct wkim_error *err)
 {
     struct rocks *r = self;
-    int rc = WKIM_OK;
+    const int rc = rocks_flush(r, err);
+    char *text = rc == WKIM_OK ? wk_compactor_scrub(r->compactor, (void *)cancel) : NULL;
 
-    for (int i = 0; rc == WKIM_OK && i < WK_COLUMN_COUNT; i++) {
-        uint64_t no = 0;
+    return text ? rocks_fail(err, text, "compaction") : rc;
+}
 
-        pthread_mutex_lock(&r->flush_lock);
-        rc = rock_next_no(r, &no, err);
-        if (rc == WKIM_OK)
-            rc = rock_put_markers(r, no, err);
-        r->compaction_no = no;
-        pthread_mutex_unlock(&r->flush_lock);
-        char *text = rc == WKIM_OK ? wk_rocks_compact(r->db, r->family[i], (void *)cancel) : NULL;
-        r->compaction_no = 0;
-        if (text)
-            rc = rocks_fail(err, text, "compaction");
-    }
-    return rc == WKIM_OK ? rocks_flush(r, err) : rc;
+static void *rock_compactor_main(void *arg)
+{
+    struct rocks *r = arg;
+
+    pthread_setname_np(pthread_self(), "wk-compact");
+    wk_compactor_run(r->compactor, r->db, r->family, WK_ROCKS_FAMILIES);
+    return NULL;
 }
 
 static void rock_rest(struct rocks *r, uint64_t ms)
@@ -646,7 +550,7 @@ static bool rocks_stalled(void *self)
     uint64_t now = wk_now_ms();
     uint64_t checked = atomic_load_explicit(&r->stall_checked_ms, memory_order_relaxed);
 
-    if (atomic_load(&r->flusher_late))
+    if (atomic_load(&r->flusher_late) || wk_compactor_get_stats(r->compactor).behind)
         return true;
     /* Reading the properties takes RocksDB's big lock: one thread does it, and seldom. */
     if (now - checked >= STALL_CHECK_MS &&
@@ -662,8 +566,11 @@ static bool rocks_stalled(void *self)
 static void rocks_stats(void *self, struct wk_store_stats *out)
 {
     struct rocks *r = self;
+    const struct wk_compactor_stats compactor = wk_compactor_get_stats(r->compactor);
 
     wk_rocks_stats(r->db, r->family, out);
+    out->compaction_debt_bytes = compactor.debt_bytes;
+    out->compactions = compactor.busy;
     out->cache_bytes = rocksdb_cache_get_usage(r->options.cache);
     out->rows_read = atomic_load_explicit(&r->rows_read, memory_order_relaxed);
 }
@@ -673,7 +580,11 @@ static void rocks_close(void *self)
     struct rocks *r = self;
 
     rock_flusher_stop(r);
-    rock_set_open(r, false);
+    if (r->compactor_runs) {
+        wk_compactor_stop(r->compactor);
+        rocksdb_cancel_all_background_work(r->db, 0); /* flushes, as the close would */
+        pthread_join(r->compactor_thread, NULL);
+    }
     wk_store_close(r->cached);
     for (int i = 0; i < WK_ROCKS_FAMILIES; i++)
         if (r->family[i])
@@ -684,7 +595,7 @@ static void rocks_close(void *self)
     rocksdb_readoptions_destroy(r->read);
     rocksdb_writeoptions_destroy(r->write);
     wk_rocks_options_fini(&r->options);
-    pthread_mutex_destroy(&r->open_lock);
+    wk_compactor_free(r->compactor);
     pthread_mutex_destroy(&r->flush_lock);
     pthread_mutex_destroy(&r->turn_lock);
     pthread_cond_destroy(&r->turn);
@@ -716,6 +627,8 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
 
     if (n < 0 || (size_t)n >= sizeof(path))
         return wk_fail(err, WKIM_ETOOBIG, "store: path %.100s... is too long", dir);
+    uint64_t free_bytes, disk_bytes, reserve;
+    (void)rock_space(r, &free_bytes, &disk_bytes, &reserve);
     const enum wk_store_compression wanted = opt ? opt->compression : WK_STORE_LZ4;
     size_t i = wanted == WK_STORE_ZSTD ? 0 : wanted == WK_STORE_LZ4 ? 1 : 2;
     for (; !r->db && i < sizeof(compressions) / sizeof(compressions[0]); i++) {
@@ -724,8 +637,10 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
         text = NULL;
         wk_rocks_options_fini(o);
         wk_rocks_options_init(o, opt, compressions[i]);
-        wk_rocks_watch(o->db, &(struct wk_rocks_watcher){ rock_on_background_error, rock_on_damage,
-                                                          rock_on_merged, r });
+        wk_rocks_options_for_disk(o, disk_bytes);
+        wk_rocks_watch(o->db, &(struct wk_rocks_watcher){ rock_on_background_error, r });
+        for (int f = 0; f < WK_ROCKS_FAMILIES; f++)
+            wk_compactor_prepare(r->compactor, o->family[f]);
         r->db = rocksdb_open_column_families(o->db, path, WK_ROCKS_FAMILIES, o->name,
                                              (const rocksdb_options_t *const *)o->family,
                                              r->family, &text);
@@ -734,7 +649,6 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
     }
     if (!r->db)
         return rocks_fail(err, text, path);
-    rock_set_open(r, true);
     wk_merged_clear(dir); /* they are gone, and files that were put back may have their numbers */
     return WKIM_OK;
 }
@@ -749,7 +663,11 @@ int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_opt
     snprintf(r->dir, sizeof(r->dir), "%s", dir);
     r->fault = &s->fault;
     r->damaged = &s->damaged;
-    pthread_mutex_init(&r->open_lock, NULL);
+    r->reserve_bytes = opt ? opt->reserve_bytes : 0;
+    r->memtable_bytes = wk_rocks_memtable_bytes(opt);
+    r->compactor = wk_compactor_new(&(struct wk_compactor_options){
+        r->memtable_bytes, opt ? opt->purge_s : 0, opt ? opt->background_threads : 0, rock_space,
+        rock_on_damage, rock_on_merged, r });
     pthread_mutex_init(&r->flush_lock, NULL);
     pthread_mutex_init(&r->turn_lock, NULL);
     wk_cond_init(&r->turn);
@@ -760,12 +678,19 @@ int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_opt
     r->read_persisted = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(r->read_persisted, READ_TIER_PERSISTED);
     int rc = rock_open_db(r, dir, opt, err);
-    r->memtable_bytes = r->options.memtable_bytes;
     if (rc == WKIM_OK && !(s->cached = r->cached = wk_rocks_cached(r->db, r->family)))
         rc = wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir);
     if (rc == WKIM_OK && wk_thread_create(&r->flusher, NULL, rock_flusher_main, r) != 0)
         rc = wk_fail(err, WKIM_EAGAIN, "store %s: cannot start a thread", dir);
     r->flusher_runs = rc == WKIM_OK;
+    if (rc == WKIM_OK && !(opt && opt->no_compaction)) {
+        wk_compactor_flushed(r->compactor);
+        r->compactor_runs = !wk_thread_create(&r->compactor_thread, NULL, rock_compactor_main, r);
+        if (!r->compactor_runs)
+            rc = wk_fail(err, WKIM_EAGAIN, "store %s: cannot start a thread", dir);
+    } else {
+        wk_compactor_stop(r->compactor);
+    }
     if (rc != WKIM_OK) {
         rocks_close(r);
         return rc;

@@ -3,7 +3,6 @@
 // version at hand.
 #include "store/rocks_heal.h"
 #include <string.h>
-#include <algorithm>
 #include <atomic>
 #include <condition_variable>
 #include <memory>
@@ -161,9 +160,13 @@ class Files : public rocksdb::FileSystemWrapper {
             (flushes ? !guard_.begin_table() : guard_.stopped.load()))
             return IOStatus::IOError("an earlier write has failed", name);
         IOStatus s = FileSystemWrapper::NewWritableFile(name, options, out, debug);
-        if (s.ok() && name.find("/MANIFEST-", name.rfind('/')) != name.npos)
+        const std::string base = name.substr(name.rfind('/') + 1);
+        const bool current = base.ends_with(".dbtmp") && !base.starts_with("OPTIONS");
+        if (!current && !base.starts_with("MANIFEST-"))
+            return s;
+        if (s.ok())
             *out = std::make_unique<Manifest>(std::move(*out), guard_);
-        return s;
+        return guard_.delay(s);
     }
 
   private:
@@ -174,9 +177,6 @@ class Listener : public rocksdb::EventListener {
   public:
     explicit Listener(const wk_rocks_watcher &w)
         : guard(w), env(rocksdb::NewCompositeEnv(std::make_shared<Files>(guard))) {}
-
-    // The close has waited for all merges, but in RocksDB, where ThreadSanitizer does not see it.
-    ~Listener() override { const std::lock_guard<std::mutex> after(merges_); }
 
     Guard guard;
     const std::unique_ptr<rocksdb::Env> env; // options do not own theirs, but own a listener
@@ -211,22 +211,6 @@ class Listener : public rocksdb::EventListener {
         *automatic = false;
     }
 
-    // A table that only moves to another level is among both inputs and outputs.
-    void OnCompactionCompleted(rocksdb::DB *, const rocksdb::CompactionJobInfo &job) override
-    {
-        const std::lock_guard<std::mutex> alone(merges_);
-        std::vector<uint64_t> gone;
-
-        for (const auto &file : job.input_file_infos)
-            gone.push_back(file.file_number);
-        for (const auto &file : job.output_file_infos)
-            gone.erase(std::remove(gone.begin(), gone.end(), file.file_number), gone.end());
-        if (job.status.IsCorruption())
-            guard.watcher.damaged(guard.watcher.user, job.cf_name.c_str());
-        if (job.status.ok() && !gone.empty())
-            guard.watcher.merged(guard.watcher.user, gone.data(), gone.size());
-    }
-
     // A flush computes for a second.  On busy cores those who wait for answers go first, but not
     // always: writers stop when flushes fall behind.
     void OnFlushBegin(rocksdb::DB *, const rocksdb::FlushJobInfo &) override
@@ -239,8 +223,6 @@ class Listener : public rocksdb::EventListener {
 
   private:
     static constexpr int FLUSH_NICE = 5; // a third of the share of other threads
-
-    std::mutex merges_;
 };
 
 // Its own log file is a danger: after a line that a full disk refused, the next one ends the
@@ -323,20 +305,6 @@ char *wk_rocks_flush(rocksdb_t *db, rocksdb_column_family_handle_t *const *famil
 {
     const Status s = flush(*reinterpret_cast<rocksdb::DB **>(db), {}, family, n);
 
-    return s.ok() ? nullptr : strdup(s.ToString().c_str());
-}
-
-char *wk_rocks_compact(rocksdb_t *db, rocksdb_column_family_handle_t *family, void *cancel)
-{
-    auto *rep = *reinterpret_cast<rocksdb::DB **>(db);
-    rocksdb::CompactRangeOptions options;
-
-    options.exclusive_manual_compaction = false;
-    options.allow_write_stall = true; // or its flush is delayed, and ours wait for that one
-    options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
-    options.canceled = static_cast<std::atomic<bool> *>(cancel);
-    const Status s = rep->CompactRange(
-        options, *reinterpret_cast<rocksdb::ColumnFamilyHandle **>(family), nullptr, nullptr);
     return s.ok() ? nullptr : strdup(s.ToString().c_str());
 }
 

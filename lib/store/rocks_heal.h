@@ -16,10 +16,6 @@ struct wk_rocks_watcher {
      * wk_rocks_resume() has worked; reads and what is in memtables stay.  Nothing tries again by
      * itself. */
     void (*failed)(void *user, const char *text);
-    /* A merge met a damaged table.  That stops nobody, and it is tried again a second later. */
-    void (*damaged)(void *user, const char *family);
-    /* A merge is complete, and these tables are about to be deleted.  One call at a time. */
-    void (*merged)(void *user, const uint64_t *tables, size_t n);
     void *user;
 };
 /* Before open; w is copied.  RocksDB then writes no log file. */
@@ -28,9 +24,6 @@ void wk_rocks_watch(rocksdb_options_t *db, const struct wk_rocks_watcher *w);
 char *wk_rocks_resume(rocksdb_t *db, rocksdb_column_family_handle_t *const *family, int n);
 /* Of all these families at once, as atomic_flush promises.  NULL or the error (rocksdb_free). */
 char *wk_rocks_flush(rocksdb_t *db, rocksdb_column_family_handle_t *const *family, int n);
-/* Flushes, then rewrites all tables of the family.  `cancel` points to an atomic bool.  NULL or the
- * error (rocksdb_free). */
-char *wk_rocks_compact(rocksdb_t *db, rocksdb_column_family_handle_t *family, void *cancel);
 
 /* Iterators count *left down for each table file that they come to, newest first, and leave the
  * file out if that makes it negative.  Only for going forward. */

@@ -1,5 +1,4 @@
 #include "store/rocks_options.h"
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include "store/key.h"
@@ -20,12 +19,35 @@
  * in parts that live in the cache; only the list of the parts stays in memory. */
 #define TABLE_INDEX_PART_BYTES 16384
 #define TABLE_INDEX_RESTART 8 /* keys that share their beginning */
+#define CHECKSUM_XXH3 4
 
-/* A file of messages in which so many of so many neighbours are deletions is merged at once with
- * what it deletes, and again until both are gone: tiers alone would leave the space taken until
- * enough of them have come together. */
-#define DELETED_WINDOW 4096
-#define DELETED_TRIGGER 2048
+/* RocksDB's default for the MANIFEST is 1 GiB.  It starts a new one at every change once the list
+ * of tables alone exceeds the limit, so the limit grows with the disk. */
+#define MANIFEST_DISK_SHARE 8192
+#define MANIFEST_BYTES_MIN (MB / 2)
+
+/* Options that act with time, or whose defaults differ between RocksDB 7.8 and 11.  A version that
+ * lacks one of them behaves as it is set here. */
+static const char *const database_pinned[] = {
+    "allow_fallocate=false", /* or each flush takes the space of eight memtables */
+    "manifest_preallocation_size=0",
+    "max_manifest_space_amp_pct=0",
+    "write_dbid_to_manifest=false",
+    "write_identity_file=true",
+    "fail_if_options_file_error=false",
+    "compaction_readahead_size=2097152",
+    "delete_obsolete_files_period_micros=21600000000",
+};
+static const char *const family_pinned[] = {
+    "ttl=0",
+    "periodic_compaction_seconds=0",
+    "preclude_last_level_data_seconds=0",
+    "preserve_internal_time_seconds=0",
+    "level_compaction_dynamic_level_bytes=false",
+    "num_levels=7",
+    "memtable_max_range_deletions=0",
+    "memtable_op_scan_flush_trigger=0",
+};
 
 static const char *const family_names[WK_ROCKS_FAMILIES] = {
     [WK_COLUMN_MESSAGES] = "messages", [WK_COLUMN_METADATA] = "metadata",
@@ -50,6 +72,7 @@ static rocksdb_block_based_table_options_t *rocks_table_options(struct wk_rocks_
     rocksdb_block_based_options_set_block_cache(t, o->cache);
     rocksdb_block_based_options_set_block_size(t, block_bytes);
     rocksdb_block_based_options_set_format_version(t, 5);
+    rocksdb_block_based_options_set_checksum(t, CHECKSUM_XXH3);
     rocksdb_block_based_options_set_index_type(
         t, rocksdb_block_based_table_index_type_two_level_index_search);
     rocksdb_block_based_options_set_metadata_block_size(t, TABLE_INDEX_PART_BYTES);
@@ -60,33 +83,13 @@ static rocksdb_block_based_table_options_t *rocks_table_options(struct wk_rocks_
     return t;
 }
 
-/* Tiers: runs of about the same size are merged once there are `width` of them and the family has
- * `runs` in all, so that a row is rewritten once per tier and not once per level and flush. */
-static void rocks_set_tiered(rocksdb_options_t *f, int runs, int width)
-{
-    rocksdb_universal_compaction_options_t *u = rocksdb_universal_compaction_options_create();
-
-    rocksdb_options_set_compaction_style(f, rocksdb_universal_compaction);
-    rocksdb_options_set_level0_file_num_compaction_trigger(f, runs);
-    rocksdb_universal_compaction_options_set_min_merge_width(u, width);
-    rocksdb_universal_compaction_options_set_stop_style(u,
-                                                        rocksdb_similar_size_compaction_stop_style);
-    rocksdb_universal_compaction_options_set_size_ratio(u, 100);
-    rocksdb_universal_compaction_options_set_max_size_amplification_percent(u, 1000000);
-    rocksdb_options_set_universal_compaction_options(f, u);
-    rocksdb_universal_compaction_options_destroy(u);
-}
-
 static void rocks_family_common(rocksdb_options_t *f, uint64_t memtable_bytes)
 {
     rocksdb_options_set_write_buffer_size(f, memtable_bytes * MEMTABLE_ROOM);
     rocksdb_options_set_max_write_buffer_number(f, 4);
-    /* From there on flushes wait for merges.  Writers are never stopped: a stopped one would keep
-     * rock_on_damage (rocks.c) from letting it go on. */
-    rocksdb_options_set_level0_slowdown_writes_trigger(f, 200);
-    rocksdb_options_set_level0_stop_writes_trigger(f, INT_MAX);
-    rocksdb_options_set_soft_pending_compaction_bytes_limit(f, 1ull << 40);
-    rocksdb_options_set_hard_pending_compaction_bytes_limit(f, 1ull << 41);
+    /* rocks_compactor.cc chooses the compactions, so RocksDB delays no write for them. */
+    rocksdb_options_set_compaction_style(f, rocksdb_level_compaction);
+    rocksdb_options_set_disable_auto_compactions(f, 1);
 }
 
 static void rocks_family_messages(struct wk_rocks_options *o, rocksdb_options_t *f)
@@ -98,8 +101,6 @@ static void rocks_family_messages(struct wk_rocks_options *o, rocksdb_options_t 
     rocksdb_options_set_prefix_extractor(
         f, rocksdb_slicetransform_create_fixed_prefix(WK_KEY_MESSAGE_PREFIX_BYTES));
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(f, MEMTABLE_BLOOM);
-    rocks_set_tiered(f, 16, 6);
-    rocksdb_options_add_compact_on_deletion_collector_factory(f, DELETED_WINDOW, DELETED_TRIGGER);
 }
 
 /* Senders' positions come in random order, often again, and are found by the whole key: a hash
@@ -121,7 +122,6 @@ static void rocks_family_index(struct wk_rocks_options *o, rocksdb_options_t *f,
     rocksdb_options_set_memtable_whole_key_filtering(f, 1);
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(f, MEMTABLE_BLOOM);
     rocksdb_options_set_compression(f, rocksdb_no_compression);
-    rocks_set_tiered(f, 5, 3);
 }
 
 static void rocks_family_plain(struct wk_rocks_options *o, rocksdb_options_t *f)
@@ -134,13 +134,21 @@ static void rocks_family_plain(struct wk_rocks_options *o, rocksdb_options_t *f)
     rocksdb_options_set_memtable_prefix_bloom_size_ratio(f, MEMTABLE_BLOOM);
 }
 
+/* Without table options of its own, it would get the newest format of the library at hand. */
+static void rocks_family_default(struct wk_rocks_options *o, rocksdb_options_t *f)
+{
+    rocksdb_block_based_table_options_t *t = rocks_table_options(o, 4096);
+
+    rocksdb_options_set_block_based_table_factory(f, t);
+    rocksdb_block_based_options_destroy(t);
+}
+
 static void rocks_database(struct wk_rocks_options *o, int threads)
 {
     rocksdb_options_t *d = o->db;
 
     rocksdb_env_set_background_threads(o->env, threads);
     rocksdb_env_set_high_priority_background_threads(o->env, 1);
-    rocksdb_env_lower_thread_pool_cpu_priority(o->env);
     rocksdb_env_lower_thread_pool_io_priority(o->env);
     rocksdb_options_set_env(d, o->env);
     rocksdb_options_set_create_if_missing(d, 1);
@@ -181,15 +189,19 @@ static void rocks_set_insert_hints(rocksdb_options_t **family)
     rocks_set_by_name(family, text);
 }
 
+uint64_t wk_rocks_memtable_bytes(const struct wk_store_options *opt)
+{
+    return opt && opt->memtable_bytes ? opt->memtable_bytes : MEMTABLE_BYTES_DEFAULT;
+}
+
 void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_options *opt,
                            int compression)
 {
     uint64_t cache = opt && opt->cache_bytes ? opt->cache_bytes : CACHE_BYTES_DEFAULT;
-    uint64_t memtable = opt && opt->memtable_bytes ? opt->memtable_bytes : MEMTABLE_BYTES_DEFAULT;
+    uint64_t memtable = wk_rocks_memtable_bytes(opt);
     int threads = opt && opt->background_threads > 0 ? opt->background_threads : 2;
     const bool concurrent = opt && opt->writers > 1;
 
-    o->memtable_bytes = memtable;
     o->no_filters = opt && opt->no_filters;
     o->cache = rocksdb_cache_create_lru(cache);
     o->env = rocksdb_create_default_env();
@@ -199,11 +211,16 @@ void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_opt
         rocks_set_by_name(&o->db, "max_write_batch_group_size_bytes=268435456");
         rocksdb_options_set_enable_write_thread_adaptive_yield(o->db, 0);
     }
+    for (size_t i = 0; i < sizeof(database_pinned) / sizeof(*database_pinned); i++)
+        rocks_set_by_name(&o->db, database_pinned[i]);
     rocks_database(o, threads);
+    o->family[0] = rocksdb_options_create();
+    for (size_t i = 0; i < sizeof(family_pinned) / sizeof(*family_pinned); i++)
+        rocks_set_by_name(&o->family[0], family_pinned[i]);
     for (int i = 0; i < WK_ROCKS_FAMILIES; i++) {
-        o->family[i] = rocksdb_options_create();
+        if (i > 0)
+            o->family[i] = rocksdb_options_create_copy(o->family[0]);
         rocks_family_common(o->family[i], memtable);
-        rocksdb_options_set_disable_auto_compactions(o->family[i], opt && opt->no_compaction);
         rocksdb_options_set_compression(o->family[i], compression);
         if (compression == rocksdb_zstd_compression)
             rocksdb_options_set_compression_options(o->family[i], ZSTD_WINDOW_BITS, ZSTD_LEVEL, 0,
@@ -214,10 +231,17 @@ void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_opt
     rocks_family_plain(o, o->family[WK_COLUMN_METADATA]);
     rocks_family_index(o, o->family[WK_COLUMN_INDEX], memtable, concurrent);
     rocks_family_plain(o, o->family[WK_COLUMN_QUEUES]);
+    rocks_family_default(o, o->family[WK_ROCKS_DEFAULT]);
     if (concurrent)
         wk_rocks_set_hinted_memtable(o->family[WK_COLUMN_MESSAGES], WK_KEY_MESSAGE_PREFIX_BYTES);
     else
         rocks_set_insert_hints(&o->family[WK_COLUMN_MESSAGES]);
+}
+
+void wk_rocks_options_for_disk(struct wk_rocks_options *o, uint64_t disk_bytes)
+{
+    rocksdb_options_set_max_manifest_file_size(o->db, MANIFEST_BYTES_MIN +
+                                                          disk_bytes / MANIFEST_DISK_SHARE);
 }
 
 void wk_rocks_options_fini(struct wk_rocks_options *o)

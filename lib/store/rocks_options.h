@@ -14,12 +14,13 @@ struct wk_rocks_options {
     const char *name[WK_ROCKS_FAMILIES];          /* constant texts */
     rocksdb_cache_t *cache;
     rocksdb_env_t *env;
-    uint64_t memtable_bytes; /* flush when so much was written */
     bool no_filters;
 };
+uint64_t wk_rocks_memtable_bytes(const struct wk_store_options *opt); /* flush after so many */
 /* RocksDB ends the process when it finds no memory, so there is no failure to report. */
 void wk_rocks_options_init(struct wk_rocks_options *o, const struct wk_store_options *opt,
                            int compression);
+void wk_rocks_options_for_disk(struct wk_rocks_options *o, uint64_t disk_bytes);
 void wk_rocks_options_fini(struct wk_rocks_options *o);
 int wk_rocks_family_of(const char *name); /* -1: none of ours */
 
@@ -53,6 +54,9 @@ void wk_rocks_set_tier(rocksdb_readoptions_t *o, enum wk_rocks_tier tier);
 int wk_rocks_scan_tier(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                        enum wk_rocks_tier tier, const struct wk_range *range, wk_backend_each fn,
                        void *arg);
+/* rocks_cut.c: cut() of the back end.  db, family and damaged outlive *out. */
+int wk_rocks_cut(struct wk_store *out, rocksdb_t *db, rocksdb_column_family_handle_t **family,
+                 wkim_slice hi, _Atomic bool *damaged);
 /* rocks_stats.c */
 uint64_t wk_rocks_property(rocksdb_t *db, rocksdb_column_family_handle_t *family, const char *name);
 void wk_rocks_stats(rocksdb_t *db, rocksdb_column_family_handle_t **family,
@@ -61,6 +65,7 @@ void wk_rocks_stats(rocksdb_t *db, rocksdb_column_family_handle_t **family,
  * older versions and tombstones. */
 void wk_rocks_steps_begin(void);
 uint64_t wk_rocks_steps_take(void);
+uint64_t wk_rocks_tombstones_passed(void); /* by this thread, in all */
 /* rocks_cached.c: for wk_store.cached.  Both are borrowed until wk_store_close.  NULL: no memory */
 struct wk_store *wk_rocks_cached(rocksdb_t *db, rocksdb_column_family_handle_t **family);
 #endif

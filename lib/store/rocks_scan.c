@@ -14,16 +14,21 @@ static rocksdb_iterator_t *scan_seek(rocksdb_t *db, rocksdb_column_family_handle
     return it;
 }
 
-/* Takes in more and more files until there is a row.  *files_left outlives the iterator. */
+/* Takes in more and more files until there is a row.  *files_left outlives the iterator.  Behind a
+ * tombstone, a newer level may go on in a file that was left out, so then all files count. */
 static rocksdb_iterator_t *scan_seek_newest(rocksdb_t *db, rocksdb_column_family_handle_t *family,
                                             rocksdb_readoptions_t *o, int64_t *files_left)
 {
+    wk_rocks_steps_begin();
+    const uint64_t tombstones = wk_rocks_tombstones_passed();
+
     wk_rocks_limit_files(o, files_left);
     for (int64_t files = 1;; files += 1 + files / 3) {
         *files_left = files;
         rocksdb_iterator_t *it = scan_seek(db, family, o, false);
 
-        if (rocksdb_iter_valid(it) || *files_left >= 0) {
+        if (*files_left >= 0 ||
+            (rocksdb_iter_valid(it) && wk_rocks_tombstones_passed() == tombstones)) {
             *files_left = INT64_MAX; /* a sorted run may go on in its next file */
             return it;
         }

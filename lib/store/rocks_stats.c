@@ -30,15 +30,12 @@ void wk_rocks_stats(rocksdb_t *db, rocksdb_column_family_handle_t **family,
     rocksdb_column_family_handle_t *messages = family[WK_COLUMN_MESSAGES];
 
     for (int i = 0; i < WK_ROCKS_FAMILIES; i++) {
-        out->compaction_debt_bytes +=
-            wk_rocks_property(db, family[i], "rocksdb.estimate-pending-compaction-bytes");
         out->memtables += wk_rocks_property(db, family[i], "rocksdb.num-immutable-mem-table") + 1;
         out->memtable_bytes += wk_rocks_property(db, family[i], "rocksdb.cur-size-all-mem-tables");
         out->disk_bytes += wk_rocks_property(db, family[i], "rocksdb.total-sst-files-size");
         out->bytes_written += stats_bytes_written(db, family[i]);
     }
     out->message_bytes = wk_rocks_property(db, messages, "rocksdb.total-sst-files-size");
-    out->compactions = wk_rocks_property(db, messages, "rocksdb.num-running-compactions");
     out->flushes = wk_rocks_property(db, messages, "rocksdb.num-running-flushes");
     out->snapshots = wk_rocks_property(db, messages, "rocksdb.num-snapshots");
 }
@@ -47,6 +44,15 @@ void wk_rocks_stats(rocksdb_t *db, rocksdb_column_family_handle_t **family,
 void wk_rocks_steps_begin(void)
 {
     rocksdb_set_perf_level(rocksdb_enable_count);
+}
+
+uint64_t wk_rocks_tombstones_passed(void)
+{
+    rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create();
+    const uint64_t n = rocksdb_perfcontext_metric(counters, rocksdb_internal_delete_skipped_count);
+
+    rocksdb_perfcontext_destroy(counters);
+    return n;
 }
 
 /* The thread's counters are not reset: an embedder's own RocksDB shares them. */

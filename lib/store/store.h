@@ -22,6 +22,8 @@ struct wk_store_options {
     uint64_t cache_bytes;        /* block cache */
     uint64_t memtable_bytes;     /* state kept in memory before it is written out */
     int background_threads;
+    uint64_t reserve_bytes; /* storage.reserve: compactions leave it free while they can */
+    uint64_t purge_s; /* deleted rows leave the tables this long after their flush; 0: no limit */
     /* Of new tables; what is there stays readable.  One that the library was built without is
      * replaced by the next lighter. */
     enum wk_store_compression compression;
@@ -57,8 +59,8 @@ int wk_store_salvage(const char *from, struct wk_store *look, const char *dir,
 /* Make everything committed before the call durable (all tables atomically).  Blocks: maintenance
  * thread only. */
 int wk_store_flush(struct wk_store *s, struct wkim_error *err);
-/* Rewrites all table files without the deleted rows.  Blocks; one call at a time.  *cancel ends it
- * early with an error. */
+/* Rewrites all table files without the deleted rows, a few at a time.  Blocks; one call at a time.
+ * *cancel ends it early with an error. */
 int wk_store_compact(struct wk_store *s, _Atomic bool *cancel, struct wkim_error *err);
 /* Consistent copy into a new directory, after a flush (hard links where possible).  WKIM_EEXIST;
  * WKIM_EUNSUPPORTED in memory. */

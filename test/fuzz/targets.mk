@@ -5,7 +5,7 @@ FUZZ_OPT ?= -O1
 FUZZ := build/fuzz/tree$(FUZZ_OPT)
 FUZZ_NAMES := $(or $(ONLY),$(patsubst test/fuzz/%.c,%,$(sort $(wildcard test/fuzz/fuzz_*.c))))
 FUZZ_OBJ := $(patsubst %.c,$(FUZZ)/%.o,$(LIB_SRC) $(SUPPORT_SRC) server/options.c server/settings.c bindings/postgres/json.c \
-	$(B)/gen/wkhook.pb-c.c $(B)/gen/pdk.pb-c.c) $(FUZZ)/lib/store/rocks_heal.o $(FUZZ)/lib/store/rocks_memtable.o
+	$(B)/gen/wkhook.pb-c.c $(B)/gen/pdk.pb-c.c) $(LIB_CXX:%.cc=$(FUZZ)/%.o)
 FUZZ_FLAGS := $(FUZZ_OPT) -g1 -fno-omit-frame-pointer -fno-strict-aliasing -pthread -D_GNU_SOURCE -DWKIM_COMMIT='"fuzz"' \
 	-Iinclude -Ilib -Iserver -Itest/support -I$(B)/gen -MMD -MP $(SANITIZE_address)
 
@@ -14,7 +14,7 @@ $(FUZZ)/%.o: %.c | $(B)/gen/wkhook.pb-c.h $(B)/gen/pdk.pb-c.h
 	$(Q)$(CLANG) -std=gnu11 $(FUZZ_FLAGS) -fsanitize=fuzzer-no-link -c -o $@ $<
 $(FUZZ)/%.o: %.cc
 	@mkdir -p $(@D)
-	$(Q)$(CLANG) -std=c++17 $(FUZZ_FLAGS) -fno-rtti -fno-exceptions -fno-sanitize=function -c -o $@ $<
+	$(Q)$(CLANG) -std=c++20 $(FUZZ_FLAGS) -fno-rtti -fno-exceptions -fno-sanitize=function -c -o $@ $<
 $(FUZZ)/all.a: $(FUZZ_OBJ)
 	@rm -f $@
 	$(Q)$(AR) qcs $@ $^

@@ -26,6 +26,7 @@ ROLES = {  # by the start of the thread's name
     "wk-store": "store writers",
     "wk-read": "storage readers",
     "rocksdb:high": "flush",
+    "wk-compact": "compaction",
     "rocksdb:low": "compaction",
 }
 LOADS = {  # a side of loads.SIDES, and the arguments of wkload

@@ -63,13 +63,16 @@ async function sending(check, open, uid) {
     for (const to of numbers(40)) same(await stored(c.uid, to), numbers(2));
     same([reasons.has(22), reasons.has(15), c.acks.map((a) => a.reasonCode), unsent(c)], [true, true, Array(80).fill(1), []]);
   });
-  await check('the queue is paced by the settings of the SDK', async () => {
+  await check('chats send at once, unless the app sets a pace', async () => {
     const c = await open('pace');
     let sent = 0;
     c.socket.send = (data) => { sent += data[0] >> 4 === 3; };
-    for (const to of numbers(12)) c.send(to, 1, 'hello');
-    assert.equal(sent, c.sdk.config.sendCountOfEach);
-    await eventually('the rest follows', () => sent === 12);
+    for (const to of numbers(100)) c.send(to, 1, 'hello');
+    assert.equal(sent, 100);
+    c.sdk.config.sendCountOfEach = 4;
+    for (const to of numbers(12)) c.send(`paced-${to}`, 1, 'hello');
+    assert.equal(sent, 104);
+    await eventually('the rest follows', () => sent === 112);
   });
   await check('a refusal fails one message, which can be sent again; a stuck chat delays no other', async () => {
     const c = await open('refused');
@@ -150,6 +153,85 @@ async function sending(check, open, uid) {
     await settled(c, [await c.send('a', 1, 'hello')]);
     same(await stored(c.uid, 'a'), ['hello']);
     assert.match(c.errors.join(), /is damaged.*full/);
+  });
+}
+
+function losses(c) {
+  const texts = [];
+  c.chat.on('error', (error) => error.code === 'not_sent' && texts.push(error.unsent.content.text ?? 'file'));
+  return texts;
+}
+
+const sendAll = (c, to, texts) => Promise.all(texts.map((text) => c.send(to, 1, text)));
+const closed = (socket) => eventually('the socket is closed', () => socket.readyState === socket.CLOSED);
+
+async function closing(check, open, uid) {
+  await check('close writes what waits, and the next user sees none of it', async () => {
+    const c = await open('leaver');
+    const [{ socket }, lost, sent] = [c, losses(c), await sendAll(c, 'a', numbers(20))];
+    const [held, send] = [hold(c), socket.send.bind(socket)];
+    let written = 0;
+    socket.send = (data) => { written++; send(data); };
+    c.chat.close();
+    assert.equal(written, 19);
+    await server.send('b', c.uid, 1, { type: 1, content: 'private' });
+    await c.install(uid('successor')).synced();
+    held.release(7);
+    await closed(socket);
+    await settled(c, [await c.send('a', 1, 'mine')]);
+    same([await stored(uid('leaver'), 'a'), sent.map((m) => m.messageSeq)], [numbers(20), sent.map((_, i) => i + 1)]);
+    same([await stored(c.uid, 'a'), lost, c.acks.length, c.texts().includes('private'), c.links],
+      [['mine'], [], 1, false, ['connecting', 'online']]);
+  });
+  await check('after close, retries keep the order, and each failure is reported', async () => {
+    const c = await open('refused-late');
+    const lost = losses(c);
+    refusals.set('rude', 200);
+    outages.set('overtaken', 1).set('late', 2).set('later', 1);
+    await sendAll(c, 'a', ['overtaken', 'fine', 'rude', 'late', 'later']);
+    c.chat.close();
+    await closed(c.socket);
+    same([await stored(c.uid, 'a'), lost], [['fine', 'late', 'later'], ['overtaken', 'rude']]);
+  });
+  await check('a listener may close between two SENDACKs of one frame', async () => {
+    const c = await open('midway');
+    const [held, lost] = [hold(c), losses(c)];
+    const sent = await Promise.all(['a', 'b'].map((to) => c.send(to, 1, 'hello')));
+    c.sdk.chatManager.addMessageStatusListener(() => c.chat.close());
+    await eventually('both are answered', () => held.filter((packet) => packet[0] >> 4 === 4).length === 2);
+    held.release();
+    await closed(c.socket);
+    same([sent.map((m) => m.messageSeq), lost], [[1, 1], []]);
+  });
+  await check('close reports what has no connection or file, unless the store keeps it', async () => {
+    for (const [store, expected] of [[undefined, ['file', 'hello']], [asyncStore(), ['file']]]) {
+      const c = open('offline', false, { store });
+      const lost = losses(c);
+      c.send('a', 1, 'hello');
+      c.sdk.chatManager.send(new c.names.MessageImage(c.file('picture'), 1, 1), c.channel('a', 1));
+      c.chat.close();
+      same(lost, expected);
+      if (store) await eventually('it is saved', () => store.items.size);
+    }
+  });
+  await check('a connection that breaks or falls silent after close is reported', async () => {
+    const c = await open('cut');
+    const lost = losses(c);
+    c.socket.send = () => {};
+    const sent = await sendAll(c, 'a', numbers(3));
+    c.chat.close();
+    if (c.bare) c.timers.at(-1).fire();
+    else c.socket.terminate();
+    await settled(c, sent);
+    await closed(c.socket);
+    same(lost, numbers(3));
+  });
+  await check('discarding the queue sends no more of it', async () => {
+    const c = await open('discarder');
+    await sendAll(c, 'a', numbers(10));
+    c.chat.unsent().forEach((message) => c.chat.discard(message));
+    await settled(c, [await c.send('a', 1, 'last')]);
+    same(await stored(c.uid, 'a'), ['m0', 'last']);
   });
 }
 
@@ -258,6 +340,7 @@ try {
       return wait ? apps[0].synced() : apps[0];
     };
     await sending(check, open, uid);
+    await closing(check, open, uid);
     if (run.bare) await timeouts(check, open);
     await receiving(check, open);
   }

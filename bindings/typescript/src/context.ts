@@ -41,7 +41,7 @@ export interface Events {
   group: wk.Channel;
   /** Everybody who is typing in the channel now. */
   typing: { channel: wk.Channel; uids: string[] };
-  /** An upload, the store or a listener failed, or background work that will be tried again. */
+  /** An upload, the store or a listener failed, or background work that will be tried again. After `close`, a message failed. */
   error: unknown;
 }
 
@@ -99,6 +99,18 @@ export class Context {
   report(error: unknown): void {
     if (this.listeners.error.length && !this.closed) this.emit('error', error);
     else console.error(error);
+  }
+
+  /** The only event that follows `close`. Its listeners belong to this chat, whereas the SDK's serve the next user. */
+  reportLoss(error: Error): void {
+    if (!this.listeners.error.length) console.error(error);
+    for (const listener of [...this.listeners.error]) {
+      try {
+        listener(error);
+      } catch (thrown) {
+        console.error(thrown);
+      }
+    }
   }
 
   /** Posts a request about a channel. A response that arrives after `close` must not reach the next user. */

@@ -104,9 +104,12 @@ class Chat {
     return this.context.on(name, listener);
   }
 
-  /** Disconnects, and removes the user's data from the SDK. */
+  /** Disconnects, and removes the user's data from the SDK. Waiting messages stay in the store, or are sent or reported. */
   close(): void {
+    if (this.context.closed) return;
+    const closing = this.sending.handOver();
     this.context.close();
+    closing.start();
   }
 
   /** The messages that wait or have failed, oldest first. */

@@ -1,8 +1,13 @@
-// The packets of sending that the SDK cannot make.
+// The packets of sending that the SDK cannot make, and what their answers mean.
 import type * as wk from 'wukongimjssdk';
 import { concat, fromLatin1, toLatin1 } from './bytes.js';
 import type { Context } from './context.js';
 
+export const SUCCESS = 1;
+const [UNDECODABLE, NOT_ALLOWED, SYSTEM_ERROR, RATE_LIMIT] = [9, 11, 15, 22];
+const ANSWER_MS = 30_000;
+const BYTES_PER_MS = 10; // of the slowest link
+const BODY_MAX = 1024 * 1024; // A node closes the connection that sends a longer packet.
 const EMPTY_PAYLOAD_BYTES = 24; // one cipher block in base64
 
 interface Proto {
@@ -20,6 +25,34 @@ export function encodeSend({ sdk, im }: Context, packet: wk.SendPacket): { frame
   })).slice(0, -EMPTY_PAYLOAD_BYTES);
   const bodyLength = fields.length + payload.length;
   return { frame: concat(proto.encodeFramer(packet, bodyLength).concat(fields), fromLatin1(payload)), bodyLength };
+}
+
+/** The encoded SEND, or the reason code for one that cannot be sent. */
+export function frameOrReason(context: Context, packet: wk.SendPacket): Uint8Array | number {
+  if (packet.payload.length > BODY_MAX * 3 / 4) return NOT_ALLOWED; // It travels as base64.
+  try {
+    const { frame, bodyLength } = encodeSend(context, packet);
+    return bodyLength > BODY_MAX ? NOT_ALLOWED : frame;
+  } catch {
+    return UNDECODABLE;
+  }
+}
+
+/** How long a SENDACK may take with this much on the wire. */
+export function answerMs(bytes: number): number {
+  return ANSWER_MS + bytes / BYTES_PER_MS;
+}
+
+export function isTemporary(reason: number): boolean {
+  return reason === SYSTEM_ERROR || reason === RATE_LIMIT;
+}
+
+export function retryMs(tries: number): number {
+  return Math.min(30_000, 125 * 2 ** tries) * (1 + Math.random() / 4);
+}
+
+export function markStored({ sdk }: Context, message: wk.Message, ack: wk.SendackPacket): wk.Message {
+  return Object.assign(message, { status: sdk.MessageStatus.Normal, messageID: String(ack.messageID), messageSeq: ack.messageSeq });
 }
 
 /** A SENDACK for a failure that no server has reported. Decoding gives it the SDK's BigNumber as its id. */

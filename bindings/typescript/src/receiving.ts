@@ -17,23 +17,32 @@ function packetLength(data: Uint8Array): number {
   return Infinity;
 }
 
+const unread = new WeakMap<object, Uint8Array>();
+
+/** The complete packets that a socket has delivered. What the caller does not take stays for the next call. */
+export function* packetsOf(socket: object, data: Uint8Array): Generator<Uint8Array> {
+  const before = unread.get(socket);
+  unread.set(socket, before?.length ? concat(before, data) : data);
+  for (;;) {
+    const rest = unread.get(socket) as Uint8Array;
+    const length = packetLength(rest);
+    if (length > rest.length) return;
+    unread.set(socket, rest.subarray(length));
+    yield rest.subarray(0, length);
+  }
+}
+
 function installFraming(context: Context): void {
   const { connectManager, config, securityManager } = context.im;
   const { packetDecodeMap: decoders } = config.proto as unknown as { packetDecodeMap: Record<string, Decode> };
-  let socket = connectManager.ws;
-  let rest: Uint8Array = new Uint8Array(0);
 
   for (const [type, decode] of Object.entries(decoders)) {
     context.replace(decoders, type, (header, decoder) => decode(header, Object.assign(decoder, { uintToString: toText })));
   }
   context.replace(securityManager, 'uintToString', toLatin1);
   context.replace(connectManager, 'unpacket', (data) => {
-    rest = socket === connectManager.ws && rest.length ? concat(rest, data) : data;
-    socket = connectManager.ws;
-    // A listener may sign out, and the remaining packets are not for the next user.
-    for (let length; !context.closed && (length = packetLength(rest)) <= rest.length;) {
-      const packet = rest.subarray(0, length);
-      rest = rest.subarray(length);
+    for (const packet of packetsOf(connectManager.ws ?? connectManager, data)) {
+      if (context.closed) return; // A listener may sign out, and the remaining packets are not for the next user.
       try {
         connectManager.onPacket(packet);
       } catch (error) {

@@ -1,16 +1,14 @@
-// The queue of outgoing messages. Each channel has one on the wire at a time: the server may refuse a message and
-// accept the next, so a retry could not keep the order otherwise.
+// The queue of outgoing messages. Channels send side by side, but each has one message on the wire at a time: the
+// server may refuse a message and accept the next, so a retry could not keep the order otherwise.
 import type * as wk from 'wukongimjssdk';
+import { Closing } from './closing.js';
 import type { Context } from './context.js';
-import { encodeSend, refusal } from './packets.js';
+import { SUCCESS, answerMs, frameOrReason, isTemporary, markStored, refusal, retryMs } from './packets.js';
 import type { Saved, Unsent } from './saved.js';
 
-const [SUCCESS, UNDECODABLE, NOT_ALLOWED, SYSTEM_ERROR, RATE_LIMIT] = [1, 9, 11, 15, 22];
 const TRIES = 16; // about five minutes
-const ANSWER_MS = 30_000;
-const BYTES_PER_MS = 10; // of the slowest link
 const FAILED_MAX = 1000;
-const BODY_MAX = 1024 * 1024; // A node closes the connection that sends a longer packet.
+const [SDK_SEND_COUNT, SDK_SEND_FREQUENCY] = [5, 100]; // the defaults
 
 interface Entry {
   packet: wk.SendPacket;
@@ -32,11 +30,14 @@ export class Sending {
   private readonly failed = new Set<Unsent>();
   private readonly entries = new Map<number, Entry>();
   private readonly lanes = new Map<string, Entry[]>();
+  /** The first entries of their lanes that can be sent now. */
+  private readonly due = new Set<Entry>();
   /** Messages whose file is not in the bucket yet. */
   private readonly uploading = new WeakSet<wk.SendPacket>();
   private readonly tellStatus: (ack: wk.SendackPacket) => void;
   private paceTimer?: ReturnType<typeof setTimeout>;
   private sentInInterval = 0;
+  private bytesOnWire = 0;
   private restoring = false;
 
   constructor(private readonly context: Context, private readonly onStored: (message: wk.Message) => void,
@@ -53,7 +54,7 @@ export class Sending {
     context.onClose(() => {
       clearTimeout(this.paceTimer);
       this.entries.forEach((entry) => clearTimeout(entry.timer));
-      for (const all of [this.entries, this.lanes, this.unsent, this.failed, chatManager.sendingQueues]) all.clear();
+      for (const all of [this.entries, this.lanes, this.due, this.unsent, this.failed, chatManager.sendingQueues]) all.clear();
     });
     this.followMessages();
     this.adopt();
@@ -83,6 +84,16 @@ export class Sending {
     this.context.im.taskManager.removeTask(message.clientMsgNo);
     this.forget(message.clientSeq);
     return true;
+  }
+
+  /** Passes on the waiting messages that the store does not keep. */
+  handOver(): Closing {
+    const { Wait } = this.context.sdk.MessageStatus;
+    const lanes = [...this.lanes.values()].map((lane) => lane
+      .map(({ packet, sentBytes }) => ({ packet, message: this.unsent.get(packet.clientSeq)?.message, onWire: !!sentBytes }))
+      .filter(({ packet, message }) => this.manager.sendingQueues.has(packet.clientSeq) && !(message && this.keeps(packet))));
+    const uploads = [...this.unsent.values()].filter(({ packet, message }) => this.uploading.has(packet) && message.status === Wait);
+    return new Closing(this.context, lanes.filter((lane) => lane.length), uploads);
   }
 
   // Not by identity: frameworks wrap messages in proxies.
@@ -125,7 +136,7 @@ export class Sending {
     if (this.context.closed) return;
     const newer = [...this.entries.values()];
     const announced = [...this.unsent];
-    for (const all of [this.entries, this.lanes, this.unsent]) all.clear();
+    for (const all of [this.entries, this.lanes, this.due, this.unsent]) all.clear();
     for (const unsent of restored) {
       this.unsent.set(unsent.packet.clientSeq, unsent);
       if (unsent.reason === undefined) this.line(unsent.packet);
@@ -142,15 +153,19 @@ export class Sending {
     this.pump();
   }
 
+  private keeps(packet: wk.SendPacket): boolean {
+    return !!this.saved && !packet.noPersist && !this.uploading.has(packet);
+  }
+
   private save(clientSeq: number): void {
     const unsent = this.unsent.get(clientSeq);
-    if (unsent && !unsent.packet.noPersist && !this.uploading.has(unsent.packet)) this.saved?.put(unsent);
+    if (unsent && this.keeps(unsent.packet)) this.saved?.put(unsent);
   }
 
   private line(packet: wk.SendPacket): void {
     const entry = { packet, tries: 0 };
     const lane = this.lanes.get(laneOf(packet)) ?? [];
-    lane.push(entry);
+    if (lane.push(entry) === 1) this.due.add(entry);
     this.lanes.set(laneOf(packet), lane);
     this.entries.set(packet.clientSeq, entry);
     this.manager.sendingQueues.set(packet.clientSeq, packet);
@@ -170,13 +185,21 @@ export class Sending {
     this.pump();
   }
 
+  private stopWaiting(entry: Entry): void {
+    clearTimeout(entry.timer);
+    this.due.delete(entry);
+    this.bytesOnWire -= entry.sentBytes ?? 0;
+    entry.timer = entry.sentBytes = undefined;
+  }
+
   private dequeue(clientSeq: number): void {
     const entry = this.entries.get(clientSeq);
     this.manager.sendingQueues.delete(clientSeq);
     if (!entry) return;
     const lane = this.lanes.get(laneOf(entry.packet)) as Entry[];
-    clearTimeout(entry.timer);
+    this.stopWaiting(entry);
     this.entries.delete(clientSeq);
+    if (lane[0] === entry && lane[1]) this.due.add(lane[1]);
     lane.splice(lane.indexOf(entry), 1);
     if (!lane.length) this.lanes.delete(laneOf(entry.packet));
   }
@@ -187,21 +210,24 @@ export class Sending {
     this.unsent.delete(clientSeq);
     if (unsent) this.failed.delete(unsent);
     if (unsent && !unsent.packet.noPersist) this.saved?.remove(unsent.packet);
-    this.pump();
+    void Promise.resolve().then(() => this.pump()); // The app may be about to discard the next one too.
   }
 
   // Before the CONNACK, a packet would be encrypted with the previous connection's key.
   private pump(): void {
     const { config, connectManager } = this.context.im;
     if (this.restoring || !connectManager.connected()) return;
-    for (const [key, lane] of this.lanes) {
-      if (this.sentInInterval >= Math.max(1, config.sendCountOfEach)) return;
-      if (lane[0].timer !== undefined) continue;
-      if (!this.manager.sendingQueues.has(lane[0].packet.clientSeq)) return this.forget(lane[0].packet.clientSeq);
-      this.lanes.delete(key); // Channels take turns.
-      this.lanes.set(key, lane);
-      this.transmit(lane[0]);
-      if (this.sentInInterval++) continue;
+    const paceAll = config.sendCountOfEach !== SDK_SEND_COUNT || config.sendFrequency !== SDK_SEND_FREQUENCY;
+    for (const entry of this.due) {
+      const paced = paceAll || entry.tries > 0;
+      if (paced && this.sentInInterval >= Math.max(1, config.sendCountOfEach)) {
+        if (paceAll) return;
+        continue;
+      }
+      if (!this.manager.sendingQueues.has(entry.packet.clientSeq)) return this.forget(entry.packet.clientSeq);
+      this.due.delete(entry);
+      this.transmit(entry);
+      if (!paced || this.sentInInterval++) continue;
       this.paceTimer = setTimeout(() => {
         this.sentInInterval = 0;
         this.pump();
@@ -211,51 +237,42 @@ export class Sending {
 
   private transmit(entry: Entry): void {
     const { context, context: { im: { connectManager } } } = this;
-    const fail = (reason: number): void => {
-      entry.timer = setTimeout(() => this.settle(refusal(context, entry.packet.clientSeq, reason)), 0);
-    };
-    let encoded;
-    if (entry.packet.payload.length > BODY_MAX * 3 / 4) return fail(NOT_ALLOWED); // It travels as base64.
-    try {
-      encoded = encodeSend(context, entry.packet);
-    } catch {
-      return fail(UNDECODABLE);
+    const frame = frameOrReason(context, entry.packet);
+    if (typeof frame === 'number') {
+      entry.timer = setTimeout(() => this.settle(refusal(context, entry.packet.clientSeq, frame)), 0);
+      return;
     }
-    if (encoded.bodyLength > BODY_MAX) return fail(NOT_ALLOWED);
-    entry.sentBytes = encoded.bodyLength;
+    entry.sentBytes = frame.length;
+    this.bytesOnWire += frame.length;
     // The SDK's heartbeat needs four minutes to notice a dead connection.
-    const bytesAhead = [...this.lanes.values()].reduce((sum, [first]) => sum + (first.sentBytes ?? 0), 0);
-    entry.timer = setTimeout(() => connectManager.connected() && connectManager.reConnect(),
-      ANSWER_MS + bytesAhead / BYTES_PER_MS);
-    connectManager.send(encoded.frame);
+    entry.timer = setTimeout(() => connectManager.connected() && connectManager.reConnect(), answerMs(this.bytesOnWire));
+    connectManager.send(frame);
   }
 
   private connected(): void {
     for (const [entry] of this.lanes.values()) {
-      clearTimeout(entry.timer);
-      entry.timer = entry.sentBytes = undefined;
+      this.stopWaiting(entry);
+      this.due.add(entry);
     }
     this.pump();
   }
 
   private acknowledged(ack: wk.SendackPacket): void {
     const entry = this.entries.get(ack.clientSeq);
-    if (!entry || ![SYSTEM_ERROR, RATE_LIMIT].includes(ack.reasonCode) || ++entry.tries >= TRIES) return this.settle(ack);
+    if (!entry || !isTemporary(ack.reasonCode) || ++entry.tries >= TRIES) return this.settle(ack);
     this.manager.sendingQueues.set(ack.clientSeq, entry.packet);
-    clearTimeout(entry.timer);
-    entry.sentBytes = undefined;
+    this.stopWaiting(entry);
     entry.timer = setTimeout(() => {
-      entry.timer = undefined;
+      this.due.add(entry);
       this.pump();
-    }, Math.min(30_000, 125 * 2 ** entry.tries) * (1 + Math.random() / 4));
+    }, retryMs(entry.tries));
   }
 
   private settle(ack: wk.SendackPacket): void {
-    const { Normal, Fail } = this.context.sdk.MessageStatus;
+    const { Fail } = this.context.sdk.MessageStatus;
     const unsent = this.unsent.get(ack.clientSeq);
     if (unsent && ack.reasonCode === SUCCESS) {
-      this.onStored(Object.assign(unsent.message,
-        { status: Normal, messageID: String(ack.messageID), messageSeq: ack.messageSeq }));
+      this.onStored(markStored(this.context, unsent.message, ack));
       this.forget(ack.clientSeq);
     } else if (unsent) {
       const known = unsent.reason !== undefined;

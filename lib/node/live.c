@@ -1,25 +1,55 @@
 /* Keys of the configuration that can change while the node runs. */
 #include "node/node.h"
 #include "config/config.h"
-#include "node/rotation.h"
 #include "node/s3_keys.h"
 
-/* A new row: make the member _Atomic, see that its readers bear a change between two reads, and
- * name the key in wkim/node.h. */
+#define ROW_KEYS_MAX 3
+
+static void live_replace(char **member, char *text_take)
+{
+    if (!text_take)
+        return;
+    wk_free(*member);
+    *member = text_take;
+}
+
+static int live_secret(struct im_secret *secret, const char *text, const char *previous)
+{
+    char *text_copy = text ? wk_strdup(text) : NULL;
+    char *previous_copy = previous ? wk_strdup(previous) : NULL;
+
+    if ((text && !text_copy) || (previous && !previous_copy)) {
+        wk_free(text_copy);
+        wk_free(previous_copy);
+        return wk_refuse(WKIM_ENOMEM, "out of memory");
+    }
+    pthread_mutex_lock(&secret->lock);
+    live_replace(&secret->text, text_copy);
+    live_replace(&secret->previous, previous_copy);
+    pthread_mutex_unlock(&secret->lock);
+    return WKIM_OK;
+}
+
+static int live_manager_token(struct wkim_node *n, const char *const *values)
+{
+    return live_secret(&n->manager_token, values[0], values[1]);
+}
+
+static int live_webhook_secret(struct wkim_node *n, const char *const *values)
+{
+    return live_secret(&n->webhook_secret, values[0], values[1]);
+}
+
 static const struct live_key {
-    const char *name;
-    size_t at;
+    const char *names[ROW_KEYS_MAX];
+    /* Gets a value for each name, or NULL to keep the old one. */
+    int (*set)(struct wkim_node *n, const char *const *values);
+    size_t at; /* of a number, which has no setter */
 } live_keys[] = {
-    { "connIdleTime", offsetof(struct wk_node_settings, idle_ms) },
-    { "messageRetry.interval", offsetof(struct wk_node_settings, retry_ms) },
-    { "messageRetry.maxCount", offsetof(struct wk_node_settings, retry_max) },
-    { "messageRetry.scanInterval", offsetof(struct wk_node_settings, retry_scan_ms) },
-    { "limits.coalesceDelay", offsetof(struct wk_node_settings, coalesce_ms) },
-    { "limits.connectRate", offsetof(struct wk_node_settings, connect_rate) },
-    { "limits.maxConnectionsPerIp", offsetof(struct wk_node_settings, per_address_max) },
-    { "limits.maxPayload", offsetof(struct wk_node_settings, payload_max) },
-    { "limits.sendPerSecond", offsetof(struct wk_node_settings, send_rate) },
-    { "retention.clockStepDelay", offsetof(struct wk_node_settings, clock_delay_ms) },
+#define SERVICE(...)
+#define NODE(condition, setter, ...) { { __VA_ARGS__ }, setter, 0 },
+#define NUMBER(member, key) { { key }, NULL, offsetof(struct wk_node_settings, member) },
+#include "node/live.def"
 };
 #define LIVE_KEYS (sizeof(live_keys) / sizeof(live_keys[0]))
 
@@ -28,28 +58,60 @@ static const struct live_key *live_find(const char *key)
     const int known = key ? wk_config_find(key, NULL) : -1;
 
     for (size_t i = 0; known >= 0 && i < LIVE_KEYS; i++) {
-        if (strcmp(wk_config_keys[known].name, live_keys[i].name) == 0)
-            return &live_keys[i];
+        for (size_t j = 0; j < ROW_KEYS_MAX && live_keys[i].names[j]; j++)
+            if (strcmp(wk_config_keys[known].name, live_keys[i].names[j]) == 0)
+                return &live_keys[i];
     }
     return NULL;
 }
 
-static void live_set(struct wkim_node *n, const struct live_key *k, const wkim_config *cfg)
+/* Takes the key `only` from cfg or, if that is NULL, all keys of the row. */
+static int live_set(struct wkim_node *n, const struct live_key *k, const wkim_config *cfg,
+                    const char *only)
 {
-    _Atomic uint64_t *member = (void *)((char *)&n->set + k->at);
+    const char *values[ROW_KEYS_MAX] = { NULL };
 
-    atomic_store(member, (uint64_t)wkim_config_int(cfg, k->name));
+    if (!k->set) {
+        _Atomic uint64_t *member = (void *)((char *)&n->set + k->at);
+
+        atomic_store(member, (uint64_t)wkim_config_int(cfg, k->names[0]));
+        return WKIM_OK;
+    }
+    for (size_t i = 0; i < ROW_KEYS_MAX && k->names[i]; i++)
+        if (!only || wk_config_find(only, NULL) == wk_config_find(k->names[i], NULL))
+            values[i] = wkim_config_get(cfg, k->names[i]);
+    return k->set(n, values);
 }
 
-void wk_node_live_read(struct wkim_node *n, const wkim_config *cfg)
+int wk_node_live_init(struct wkim_node *n, const wkim_config *cfg)
 {
-    for (size_t i = 0; i < LIVE_KEYS; i++)
-        live_set(n, &live_keys[i], cfg);
+    int rc = WKIM_OK;
+
+    n->manager_token = (struct im_secret){ .lock = PTHREAD_MUTEX_INITIALIZER };
+    n->webhook_secret = (struct im_secret){ .lock = PTHREAD_MUTEX_INITIALIZER };
+    for (size_t i = 0; rc == WKIM_OK && i < LIVE_KEYS; i++)
+        rc = live_set(n, &live_keys[i], cfg, NULL);
+    return rc;
+}
+
+void wk_node_live_fini(struct wkim_node *n)
+{
+    wk_free(n->manager_token.text);
+    wk_free(n->manager_token.previous);
+    wk_free(n->webhook_secret.text);
+    wk_free(n->webhook_secret.previous);
+}
+
+int wk_node_live_reload(struct wkim_node *n, const wkim_config *cfg, const char *key)
+{
+    const struct live_key *k = live_find(key);
+
+    return k ? live_set(n, k, cfg, NULL) : WKIM_OK;
 }
 
 int wkim_config_is_live(const char *key)
 {
-    return live_find(key) || wk_rotation_includes(key) || wk_s3_keys_include(key);
+    return live_find(key) != NULL;
 }
 
 int wkim_node_configure(wkim_node *n, const char *key, const char *value)
@@ -65,11 +127,7 @@ int wkim_node_configure(wkim_node *n, const char *key, const char *value)
     if (rc == WKIM_OK)
         rc = wkim_config_set(parsed, key, value, WKIM_SOURCE_FLAG, NULL);
     if (rc == WKIM_OK && k)
-        live_set(n, k, parsed);
-    else if (rc == WKIM_OK && wk_rotation_includes(key))
-        rc = wk_rotation_set_key(n, parsed, key);
-    else if (rc == WKIM_OK && wk_s3_keys_include(key))
-        rc = wk_s3_keys_set(n, parsed, key);
+        rc = live_set(n, k, parsed, key);
     else if (rc == WKIM_OK)
         rc = wk_refuse(WKIM_EUNSUPPORTED, "%s is read at the start only: restart the node", key);
     wkim_config_free(parsed);

@@ -20,8 +20,6 @@
 #include "node/data.h"
 #include "node/hook.h"
 #include "node/level.h"
-#include "node/rotation.h"
-#include "node/s3_keys.h"
 #include "node/links.h"
 #include "node/plain.h"
 #include "node/reply.h"
@@ -62,7 +60,6 @@ static void node_read_settings(struct wkim_node *n, const wkim_config *cfg)
 {
     struct wk_node_settings *s = &n->set;
 
-    wk_node_live_read(n, cfg);
     s->encrypt = !wkim_config_int(cfg, "disableEncryption");
     s->allow_json = !wkim_config_int(cfg, "disableJSONRPC");
     s->token_auth = wkim_config_int(cfg, "tokenAuthOn");
@@ -105,15 +102,13 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
     n->data_dir = wk_folder_absolute(wkim_config_get(cfg, "dataDir"));
     n->manager_uid = node_copy_text(cfg, "managerUID");
     wk_node_verifier_init(n);
-    wk_rotation_init(n);
     n->visitor_suffix = node_copy_text(cfg, "customerService.visitorsSuffix");
     n->online_cmd = node_copy_text(cfg, "channel.onlineCmdChannelId");
     n->shards = wk_calloc(n->n_shards, sizeof(*n->shards));
     n->per = wk_calloc(n->n_shards, sizeof(*n->per));
     if (limits_rc != WKIM_OK || wk_config_clone(&n->cfg, cfg) != WKIM_OK || !n->data_dir ||
         !n->manager_uid || !n->visitor_suffix || !n->online_cmd || !n->shards || !n->per ||
-        wk_rotation_set_all(n, cfg) != WKIM_OK || wk_s3_keys_set(n, cfg, NULL) != WKIM_OK ||
-        wk_listen_new(n) != WKIM_OK) {
+        wk_node_live_init(n, cfg) != WKIM_OK || wk_listen_new(n) != WKIM_OK) {
         wkim_node_free(n);
         return wk_fail(err, WKIM_ENOMEM, "node: out of memory");
     }
@@ -677,7 +672,7 @@ void wkim_node_free(wkim_node *n)
     wkim_config_free(n->cfg);
     wk_free(n->data_dir);
     wk_free(n->manager_uid);
-    wk_rotation_fini(n);
+    wk_node_live_fini(n);
     wk_buf_fini(&n->s3_keys);
     im_verifier_free(n->verifier.current);
     wk_free(n->visitor_suffix);

@@ -209,7 +209,10 @@ struct wk_node_settings {
     _Atomic uint64_t idle_ms, retry_ms, retry_scan_ms, retry_max, payload_max, coalesce_ms;
     _Atomic uint64_t per_address_max, connect_rate, send_rate; /* 0: no limit */
 };
-void wk_node_live_read(struct wkim_node *n, const wkim_config *cfg);
+int wk_node_live_init(struct wkim_node *n, const wkim_config *cfg);
+void wk_node_live_fini(struct wkim_node *n);
+/* Applies the row of live.def that has this key, if it is one of the node's. */
+int wk_node_live_reload(struct wkim_node *n, const wkim_config *cfg, const char *key);
 
 /* Whether r fits into a RECV frame for clients that see its channel as `channel`. */
 bool wk_node_recv_fits(const struct wkim_node *n, const struct wk_record *r, wkim_slice channel);
@@ -255,7 +258,7 @@ struct wkim_node {
     struct wk_limits limits;
     struct wkim_config *cfg;       /* our copy of what im borrows from */
     char *data_dir;
-    struct im_secret manager_token, webhook_secret; /* rotation.h */
+    struct im_secret manager_token, webhook_secret; /* live.c */
     pthread_mutex_t s3_lock;
     struct wk_buf s3_keys; /* s3_keys.h */
     struct wk_node_verifier verifier;

@@ -1,43 +1,23 @@
 /* The node keeps the keys in one buffer, each with its NUL. */
 #include "node/s3_keys.h"
 
-#include "config/config.h"
-
-static const char *const names[WK_S3_KEYS] = { "files.s3.accessKey", "files.s3.secretKey",
-                                               "files.s3.sessionToken" };
-
-static int s3_keys_index(const char *key)
+int wk_s3_keys_set(struct wkim_node *n, const char *const *values)
 {
-    const int known = key ? wk_config_find(key, NULL) : -1;
-
-    for (int i = 0; known >= 0 && i < WK_S3_KEYS; i++)
-        if (strcmp(wk_config_keys[known].name, names[i]) == 0)
-            return i;
-    return -1;
-}
-
-bool wk_s3_keys_include(const char *key)
-{
-    return s3_keys_index(key) >= 0;
-}
-
-int wk_s3_keys_set(struct wkim_node *n, const wkim_config *cfg, const char *only)
-{
-    const int changed = s3_keys_index(only);
     struct wk_buf fresh = WK_BUF_INIT;
 
-    if (only && changed != WK_S3_SESSION_TOKEN && !*wkim_config_get(cfg, only) &&
-        *wkim_config_get(n->cfg, "files.s3.publicUrl"))
-        return wk_refuse(WKIM_ECONFIG, "%s is needed when files.s3.publicUrl is set", only);
+    /* All three together come from a configuration, which has its own check. */
+    for (int i = 0; !values[WK_S3_SESSION_TOKEN] && i < WK_S3_SESSION_TOKEN; i++)
+        if (values[i] && !*values[i] && *wkim_config_get(n->cfg, "files.s3.publicUrl"))
+            return wk_refuse(WKIM_ECONFIG, "files.s3.%s is needed when files.s3.publicUrl is set",
+                             i == WK_S3_ACCESS_KEY ? "accessKey" : "secretKey");
     pthread_mutex_lock(&n->s3_lock);
-    const char *old = (const char *)n->s3_keys.p;
+    const char *old = n->s3_keys.n ? (const char *)n->s3_keys.p : "\0\0";
 
     for (int i = 0; i < WK_S3_KEYS; i++) {
-        const char *text = only && i != changed ? old : wkim_config_get(cfg, names[i]);
+        const char *text = values[i] ? values[i] : old;
 
         wk_buf_bytes(&fresh, text, strlen(text) + 1);
-        if (only)
-            old += strlen(old) + 1;
+        old += strlen(old) + 1;
     }
     const bool oom = fresh.oom;
 

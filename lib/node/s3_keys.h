@@ -10,10 +10,9 @@ struct wk_s3_keys {
     struct wk_buf bytes;
 };
 
-/* Whether this configuration key is one of them. */
-bool wk_s3_keys_include(const char *key);
-/* Takes `only` from cfg or, if that is NULL, all at once.  WKIM_OK, WKIM_ECONFIG, WKIM_ENOMEM */
-int wk_s3_keys_set(struct wkim_node *n, const wkim_config *cfg, const char *only);
+/* Sets them together, so that no URL is signed with a mixture.  A NULL value keeps the old one.
+ * WKIM_OK, WKIM_ECONFIG, WKIM_ENOMEM */
+int wk_s3_keys_set(struct wkim_node *n, const char *const *values);
 /* A copy; false without memory.  Free out->bytes in either case. */
 bool wk_s3_keys_get(struct wkim_node *n, struct wk_s3_keys *out);
 #endif

@@ -10,15 +10,22 @@
 #include "http/manager/operator.h"
 #include "node/links.h"
 #include "node/cluster.h"
-#include "node/rotation.h"
-#include "node/s3_keys.h"
 #include "outbound/tls.h"
 #include "registry/registry.h"
 #include "service/jwks.h"
 
-/* Keys that take effect at once, beside those of the node. */
-static const char *const live[] = { "logger.level",       "auth.users", "jwt.secret",
-                                    "jwt.previousSecret", "jwt.expire", "jwt.issuer" };
+static bool reload_always(const struct wkim_service *s, const wkim_config *fresh)
+{
+    (void)s;
+    (void)fresh;
+    return true;
+}
+
+static bool reload_in_cluster(const struct wkim_service *s, const wkim_config *fresh)
+{
+    (void)fresh;
+    return s->node->control != NULL;
+}
 
 /* A reload can introduce or change the join token, but not remove it.  A single node has no links
  * to give it to. */
@@ -45,27 +52,41 @@ static bool reload_has_same_etcd(const struct wkim_service *s, const wkim_config
     return reload_keeps(s, fresh, "cluster.discovery.etcd.endpoints");
 }
 
+static int reload_accounts(struct wkim_service *s, const wkim_config *cfg)
+{
+    return wk_http_reload(s->http, cfg);
+}
+
+static int reload_join_token(struct wkim_service *s, const wkim_config *cfg)
+{
+    return wk_node_links_set_tokens(s->node, cfg);
+}
+
+static int reload_registries(struct wkim_service *s, const wkim_config *cfg)
+{
+    return wk_registry_reload(s->registries, cfg);
+}
+
+static const struct reload_row {
+    bool (*applies)(const struct wkim_service *s, const wkim_config *fresh);
+    int (*set)(struct wkim_service *s, const wkim_config *cfg);
+    const char *const *keys;
+} rows[] = {
+#define SERVICE(condition, setter, ...)                                                            \
+    { reload_##condition, setter, (const char *const[]){ __VA_ARGS__, NULL } },
+#define NODE(condition, setter, ...) SERVICE(condition, NULL, __VA_ARGS__)
+#define NUMBER(member, key) SERVICE(always, NULL, key)
+#include "node/live.def"
+};
+#define ROWS (sizeof(rows) / sizeof(rows[0]))
+
 static int reload_is_live(const struct wkim_service *s, const wkim_config *fresh, const char *key)
 {
-    if (strcmp(key, "cluster.joinToken") == 0 || strcmp(key, "cluster.previousJoinToken") == 0 ||
-        strcmp(key, "cluster.joinTokenOptional") == 0)
-        return reload_has_join_token(s, fresh);
-    if (wk_s3_keys_include(key))
-        return reload_has_same_bucket(s, fresh);
-    if (strcmp(key, "cluster.discovery.etcd.username") == 0 ||
-        strcmp(key, "cluster.discovery.etcd.password") == 0)
-        return reload_has_same_etcd(s, fresh);
-    if (strncmp(key, "clientJwt.", 10) == 0)
-        return strcmp(key, "clientJwt.closeOnExpiry") != 0;
-    if (strcmp(key, "cluster.zone") == 0)
-        return s->node->control != NULL;
-    if (strcmp(key, "cluster.slotReplicaCount") == 0 ||
-        strcmp(key, "cluster.channelReplicaCount") == 0)
-        return 1; /* a restart would do no more than compare them with the cluster */
-    for (size_t i = 0; i < sizeof(live) / sizeof(live[0]); i++)
-        if (strcmp(key, live[i]) == 0)
-            return 1;
-    return wkim_config_is_live(key);
+    for (const struct reload_row *row = rows; row < rows + ROWS; row++)
+        for (const char *const *name = row->keys; *name; name++)
+            if (strcmp(key, *name) == 0)
+                return row->applies(s, fresh);
+    return 0;
 }
 
 /* Compares values, not texts: "60s" equals "1m". */
@@ -109,25 +130,15 @@ static int reload_changes(struct wkim_service *s, const wkim_config *fresh, int 
 static int reload_keys(struct wkim_service *s, const wkim_config *cfg)
 {
     const char *key;
-    int rc = wk_http_reload(s->http, cfg);
+    int rc = WKIM_OK;
 
-    if (rc != WKIM_OK)
-        return rc == WKIM_ENOMEM ? wk_refuse(rc, "out of memory") : rc;
-    if (reload_has_join_token(s, cfg) && wk_node_links_set_tokens(s->node, cfg) != WKIM_OK)
-        return wk_refuse(WKIM_ENOMEM, "out of memory");
-    rc = wk_rotation_set_all(s->node, cfg);
-    if (rc == WKIM_OK && reload_has_same_etcd(s, cfg))
-        rc = wk_registry_reload(s->registries, cfg);
-    /* Together, so that no URL is signed with a mixture. */
-    if (rc == WKIM_OK && reload_has_same_bucket(s, cfg))
-        rc = wk_s3_keys_set(s->node, cfg, NULL);
-    for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
-        if (wkim_config_is_live(key) && !wk_s3_keys_include(key) && !wk_rotation_includes(key))
-            rc = wkim_node_configure(s->node, key, wkim_config_get(cfg, key));
+    for (const struct reload_row *row = rows; rc == WKIM_OK && row < rows + ROWS; row++)
+        if (row->applies(s, cfg))
+            rc = row->set ? row->set(s, cfg) : wk_node_live_reload(s->node, cfg, row->keys[0]);
     for (size_t i = 0; rc == WKIM_OK && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
         if (reload_is_live(s, cfg, key))
             rc = wk_operator_settings_update(s->http, cfg, key);
-    return rc;
+    return rc == WKIM_ENOMEM ? wk_refuse(rc, "out of memory") : rc;
 }
 
 /* Whether the console's credentials can be read again without generating one. */

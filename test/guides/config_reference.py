@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
-"""Generates docs/configuration.md from lib/config/config.def (make docs)."""
+"""Generates docs/configuration.md from lib/config/config.def, and the table of reloadable keys (make docs)."""
 
 import re
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/configuration.md"
+RELOAD_PAGE = ROOT / "docs/monitoring.md"
 STRING = r'"(?:\\.|[^"\\])*"'
 UNITS = {
     "INT": [("", 1)],
@@ -121,5 +122,19 @@ def render() -> str:
     return INTRODUCTION + "".join(f"\n## {name}\n\n{body}" for name, body in sections.items())
 
 
+def render_reload() -> str:
+    known = (ROOT / "lib/config/config.def").read_text()
+    table = "| Keys | Remark |\n|---|---|\n"
+    for group in (ROOT / "lib/node/live.def").read_text().split("\n\n")[1:]:
+        remark, _, rows = group.rpartition("*/")
+        keys = [value(key) for key in re.findall(STRING, rows)]
+        if unknown := [key for key in keys if f'X("{key}",' not in known]:
+            raise ValueError(f"lib/node/live.def has unknown keys: {unknown}")
+        table += f"| `{'`, `'.join(keys)}` | {remark.removeprefix('/*').strip()} |\n"
+    before, after = re.split(r"(?<=live\.def\. -->\n)(?:\|.*\n)*", RELOAD_PAGE.read_text())
+    return before + table + after
+
+
 if __name__ == "__main__":
     PAGE.write_text(render())
+    RELOAD_PAGE.write_text(render_reload())

@@ -502,11 +502,16 @@ def config_table():
             yield "server/wk.yaml", n, "%s is no key" % key
 
 
+def live_keys():
+    """The keys that lib/node/live.c reads through its table."""
+    return "".join("".join(a) for _, a in def_rows("lib/node/live.def", "(?:NODE|NUMBER)"))
+
+
 @check("keys that do nothing are marked, and only those")
 def config_read():
     # Parsing, checking and printing a configuration is no use of a key.
     used = "".join(read(f) for f in c_files("lib", "server")
-                   if not f.startswith("lib/config/"))
+                   if not f.startswith("lib/config/")) + live_keys()
     for n, a in def_rows("lib/config/config.def", "X"):
         key = a[0].strip('"')
         inert = "I" in re.split(r"[^A-Z]+", a[5])
@@ -520,7 +525,7 @@ def config_read():
 def service_keys():
     table = "lib/node/service_keys.def"
     others = tuple("lib/%s/" % room for room in ["config", *ROOMS["SERVICE_ROOMS"]])
-    used = "".join(read(f) for f in c_files("lib") if not f.startswith(others))
+    used = "".join(read(f) for f in c_files("lib") if not f.startswith(others)) + live_keys()
     prefixes = tuple(a[0].strip('"') for _, a in def_rows(table, "X"))
     for n, a in def_rows("lib/config/config.def", "X"):
         if "I" not in a[5] and a[0] not in used and not a[0].strip('"').startswith(prefixes):

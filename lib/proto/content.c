@@ -275,22 +275,46 @@ static struct wk_cursor content_inside(wkim_slice value, uint8_t bracket)
                                                       : WK_LIT(""));
 }
 
+static bool content_spells(wkim_slice text, const char *name)
+{
+    struct wk_cursor c = wk_cursor(text);
+
+    while (*name && content_letter(&c) == *name)
+        name++;
+    return !*name && !wk_cursor_left(&c);
+}
+
 /* The last of equal keys counts, as in JavaScript. */
-static wkim_slice content_member(wkim_slice object, const char *name)
+static wkim_slice content_member(wkim_slice object, const char *name, bool unescape)
 {
     struct wk_cursor c = content_inside(object, '{');
     wkim_slice key, found = WK_LIT("");
 
     while ((key = content_next(&c)).n) {
         const wkim_slice value = content_next(&c);
-        if (wk_slice_eq(content_unquoted(key), wk_str(name)))
+        key = content_unquoted(key);
+        if (unescape ? content_spells(key, name) : wk_slice_eq(key, wk_str(name)))
             found = value;
     }
     return found;
 }
 
-/* Appends (str uid)* for the strings among the first `max` items.  True: more items follow. */
-static bool content_uids(struct wk_buf *out, wkim_slice array, size_t max)
+struct wk_addressing wk_content_addressing(wkim_slice payload, bool unescape)
+{
+    struct wk_cursor c = wk_cursor(payload.n ? payload : WK_LIT(""));
+    const wkim_slice root = content_next(&c), mention = content_member(root, "mention", unescape);
+    const wkim_slice all = content_unquoted(content_member(mention, "all", unescape));
+    const wkim_slice visibles = content_member(root, "visibles", unescape);
+
+    c = content_inside(visibles, '[');
+    return (struct wk_addressing){
+        .all = wk_slice_eq(all, WK_LIT("1")) || wk_slice_eq(all, WK_LIT("true")),
+        .uids = content_member(mention, "uids", unescape),
+        .visibles = content_next(&c).n ? visibles : WK_LIT(""),
+    };
+}
+
+bool wk_content_uids(struct wk_buf *out, wkim_slice array, size_t max)
 {
     struct wk_cursor c = content_inside(array, '[');
     wkim_slice item;
@@ -349,22 +373,18 @@ bool wk_content_may_mention(wkim_slice bytes)
 
 int wk_content_mentions(struct wk_mentions *out, wkim_slice payload)
 {
-    struct wk_cursor c = wk_cursor(payload.n ? payload : WK_LIT(""));
-    const wkim_slice root = content_next(&c), mention = content_member(root, "mention");
-    const wkim_slice all = content_unquoted(content_member(mention, "all"));
-    const wkim_slice visibles = content_member(root, "visibles");
-    const bool to_all = wk_slice_eq(all, WK_LIT("1")) || wk_slice_eq(all, WK_LIT("true"));
+    const struct wk_addressing to = wk_content_addressing(payload, false);
+    const bool hidden = to.visibles.n != 0;
     struct wk_buf admitted = WK_BUF_INIT;
+    struct wk_cursor c;
 
-    c = content_inside(visibles, '[');
-    const bool hidden = content_next(&c).n != 0;
-    *out = (struct wk_mentions){ .all = to_all && !hidden };
-    out->too_many = content_uids(
-        &out->text, to_all && hidden ? visibles : content_member(mention, "uids"), WK_MENTIONS_MAX);
+    *out = (struct wk_mentions){ .all = to.all && !hidden };
+    out->too_many =
+        wk_content_uids(&out->text, to.all && hidden ? to.visibles : to.uids, WK_MENTIONS_MAX);
     for (c = wk_cursor(wk_buf_slice(&out->text)); !out->text.oom && wk_cursor_left(&c);)
         out->uids[out->n++] = wk_cursor_str(&c);
     qsort(out->uids, out->n, sizeof(*out->uids), content_compare);
-    (void)content_uids(&admitted, visibles, out->n ? VISIBLES_MAX : 0);
+    (void)wk_content_uids(&admitted, to.visibles, out->n ? VISIBLES_MAX : 0);
     content_keep(out, wk_buf_slice(hidden ? &admitted : &out->text));
     const int rc = out->text.oom || admitted.oom ? WKIM_ENOMEM : WKIM_OK;
     wk_buf_fini(&admitted);

@@ -11,6 +11,17 @@ bool wk_content_may_be_system(wkim_slice payload);
  * r.  r->channel_id is the sender's name for the channel. */
 bool wk_content_is_typing(const struct wk_record *r);
 
+/* `mention.all`, and the JSON of `mention.uids` and `visibles`, which borrows from the payload. */
+struct wk_addressing {
+    bool all;
+    wkim_slice uids;
+    wkim_slice visibles; /* empty: the message is for all recipients */
+};
+/* unescape: keys may contain escapes.  The stored index of mentions does not resolve them. */
+struct wk_addressing wk_content_addressing(wkim_slice payload, bool unescape);
+/* Appends (str uid)* for the strings among the first `max` items.  True: more items follow. */
+bool wk_content_uids(struct wk_buf *out, wkim_slice array, size_t max);
+
 /* Whom `mention` names, of those that `visibles` admits.  With both `mention.all` and `visibles`,
  * the latter are the names. */
 #define WK_MENTIONS_MAX 100

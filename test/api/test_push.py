@@ -181,6 +181,7 @@ class Push(srv.Running, unittest.TestCase):
     def test_a_message_is_shown_only_to_its_visibles(self):
         self.start(["bob", "eve"])
         say(self.ann, visibles=[None])
+        self.ann.send(r'{"type": 1, "content": "escaped", "visible\u0073": ["stranger"]}', header={"red_dot": 1})
         self.ann.send('{content: "lenient", "visibles": ["bob"]}', header={"red_dot": 1})
         self.assertEqual(self.notified(say(self.ann, visibles=["bob", "stranger"], mention={"uids": ["eve"]})), ["bob-phone"])
         for everybody in [], None:

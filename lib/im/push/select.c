@@ -74,20 +74,15 @@ static int select_read_message(struct selection *s)
     return WKIM_OK;
 }
 
-/* *out stays NULL unless the array has items. */
-static int select_read_uids(const struct selection *s, const json_t *uids, size_t max,
+/* *out stays NULL if there is no array. */
+static int select_read_uids(const struct selection *s, wkim_slice uids, size_t max,
                             struct im_members **out)
 {
     struct wk_buf list = WK_BUF_INIT;
 
-    for (size_t i = 0; i < json_array_size(uids) && i < max; i++) {
-        const json_t *item = json_array_get(uids, i);
-        const wkim_slice uid = wk_slice(json_string_value(item), json_string_length(item));
-        if (uid.n && wk_uid_fits(uid))
-            wk_buf_str(&list, uid);
-    }
+    (void)wk_content_uids(&list, uids, max);
     int rc = list.oom ? WKIM_ENOMEM : WKIM_OK;
-    if (rc == WKIM_OK && json_array_size(uids))
+    if (rc == WKIM_OK && uids.n)
         rc = im_members_build(out, wk_slot_cluster(s->is->slot), wk_buf_slice(&list));
     wk_buf_fini(&list);
     return rc;
@@ -116,14 +111,14 @@ static int select_read_title(struct selection *s, const json_t *payload)
 static int select_read_payload(struct selection *s)
 {
     json_t *payload = wk_json_load(s->message.payload, 0, NULL);
-    const json_t *mention = json_object_get(payload, "mention");
 
     if (!payload)
         return select_may_be_hidden(s->message.payload) ? WKIM_ENOTFOUND : WKIM_OK;
+    const struct wk_addressing to = wk_content_addressing(s->message.payload, true);
     const size_t names = s->is->im->opt.clients.self_service ? WK_MENTIONS_MAX : SIZE_MAX;
-    int rc = select_read_uids(s, json_object_get(mention, "uids"), names, &s->mentioned);
+    int rc = select_read_uids(s, to.uids, names, &s->mentioned);
     if (rc == WKIM_OK)
-        rc = select_read_uids(s, json_object_get(payload, "visibles"), SIZE_MAX, &s->visibles);
+        rc = select_read_uids(s, to.visibles, SIZE_MAX, &s->visibles);
     if (rc == WKIM_OK)
         rc = select_read_title(s, payload);
     json_decref(payload);

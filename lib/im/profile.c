@@ -109,7 +109,7 @@ int im_profile_merge(struct im_profile *p, const struct im_profile_change *chang
             return WKIM_EDENIED;
         fields &= ~(unsigned)WKIM_PROFILE_NAME;
     }
-    if (change->how != IM_PROFILE_FILL) {
+    if (change->how != IM_PROFILE_FILL && change->how != IM_PROFILE_CONFIRM) {
         p->flags = (uint8_t)((p->flags & ~fields) | ((to->flags | IM_PROFILE_TEXTS) & fields));
     } else if (to->token_ms > p->token_ms) { /* or two devices would take turns */
         fields &= ~(unsigned)p->flags;
@@ -120,5 +120,7 @@ int im_profile_merge(struct im_profile *p, const struct im_profile_change *chang
     p->name = fields & WKIM_PROFILE_NAME ? to->name : p->name;
     p->avatar = fields & WKIM_PROFILE_AVATAR ? to->avatar : p->avatar;
     p->extra = fields & WKIM_PROFILE_EXTRA ? to->extra : p->extra;
-    return !profile_same(p, &old);
+    if (!profile_same(p, &old))
+        return 1;
+    return change->how == IM_PROFILE_CONFIRM && fields ? IM_PROFILE_CONFIRMED : 0;
 }

@@ -16,9 +16,10 @@ IM_REQUEST(im_profile, IM_PROFILE_FIELDS)
 IM_KIND(profile, struct im_profile, im_profile_encode(b, &v), (void)im_profile_take(v, at))
 
 enum im_profile_how {
-    IM_PROFILE_CHOOSE, /* the fields, by `actor`; empty: the back-end */
-    IM_PROFILE_FILL,   /* the fields, from a token */
-    IM_PROFILE_REPLACE /* the whole row; an empty one is deleted */
+    IM_PROFILE_CHOOSE,  /* the fields, by `actor`; empty: the back-end */
+    IM_PROFILE_FILL,    /* the fields, from a token */
+    IM_PROFILE_REPLACE, /* the whole row; an empty one is deleted */
+    IM_PROFILE_CONFIRM  /* level 5: as FILL, but stores token_ms even if the texts stay */
 };
 #define IM_PROFILE_CHANGE_FIELDS(X)                                                                \
     X(key, key) X(str, actor) X(u8, how) X(u8, fields) X(profile, to)
@@ -43,7 +44,8 @@ int im_profile_of_row(struct im_profile *out, int rc, const struct wk_buf *row);
 int im_profile_get(struct wk_store *s, uint32_t slot, const struct wk_channel_key *key,
                    struct wk_buf *row, struct im_profile *out);
 /* Makes the change in *p, which then borrows from it.  1: it differs now; 0; WKIM_EDENIED: the name
- * is locked. */
+ * is locked; IM_PROFILE_CONFIRMED: only token_ms is to be stored. */
+#define IM_PROFILE_CONFIRMED 2
 int im_profile_merge(struct im_profile *p, const struct im_profile_change *change);
 
 /* channel/profile.c, in apply: stores the change without asking for a role.  Returns as

@@ -149,6 +149,8 @@ class OneNode(People, srv.Running, unittest.TestCase):
             jo.ok("/user/privacy")
         self.assertEqual(visit(40, name="Older")[1], profile)
         self.assertLess(log_entries() - before, 10)
+        self.assertEqual(visit(24, name="Jo", picture="https://example.com/1")[1], profile)
+        self.assertEqual(visit(27, name="Between", picture="https://example.com/0")[1], profile)
         jo.ok("/profile/set", avatar="")
         self.assertEqual(visit(20, name="Joanna", picture="https://example.com/2")[1], {"uid": "jo", **EMPTY, "name": "Joanna"})
         jo.ok("/profile/set", name="Mine")

@@ -23,7 +23,7 @@ void commands_profile(struct commands *c, struct wk_buf *out)
     struct im_profile_change change = { .key = key(c) };
 
     change.actor = word(c);
-    change.how = (uint8_t)commands_roll(c, 4);
+    change.how = (uint8_t)commands_roll(c, 5);
     change.fields = (uint8_t)commands_roll(c, 32);
     if (commands_roll(c, 4)) {
         change.to.flags = (uint8_t)commands_roll(c, 32);

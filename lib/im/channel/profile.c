@@ -6,7 +6,7 @@
 #include "store/uncommitted.h"
 
 static int profile_write(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *of,
-                         wkim_slice key, const struct im_profile *p)
+                         wkim_slice key, const struct im_profile *p, int merged)
 {
     struct wk_buf row = WK_BUF_INIT;
     struct im_channel *ch = NULL;
@@ -18,11 +18,13 @@ static int profile_write(struct im_slot *is, struct wk_txn *txn, const struct wk
             wk_row_put(txn, wk_slot_id(is->slot), IM_TABLE_PROFILE, key, wk_buf_slice(&row));
         else
             wk_row_delete(txn, wk_slot_id(is->slot), IM_TABLE_PROFILE, key);
+    }
+    if (rc == WKIM_OK && merged != IM_PROFILE_CONFIRMED) {
         ch->row.known_only = p->flags & WKIM_PROFILE_KNOWN_ONLY;
         im_channel_save(is, txn, ch);
     }
     wk_buf_fini(&row);
-    return rc == WKIM_OK ? 1 : rc;
+    return rc == WKIM_OK ? merged : rc;
 }
 
 int im_profile_put(struct im_slot *is, struct wk_txn *txn, const struct im_profile_change *change)
@@ -40,7 +42,7 @@ int im_profile_put(struct im_slot *is, struct wk_txn *txn, const struct im_profi
     if (rc == WKIM_OK)
         rc = im_profile_merge(&p, change);
     if (rc > 0)
-        rc = profile_write(is, txn, &change->key, wk_buf_slice(&key), &p);
+        rc = profile_write(is, txn, &change->key, wk_buf_slice(&key), &p, rc);
     wk_buf_fini(&key);
     wk_buf_fini(&row);
     return rc;

@@ -3,6 +3,7 @@
 #include "im/user/user.h"
 
 #include "im/channel/channel.h"
+#include "im/level.h"
 #include "im/profile.h"
 
 static void claims_written(struct wk_call *c)
@@ -30,8 +31,7 @@ static void claims_write(struct im_slot *is, const struct im_profile_change *cha
 void im_claims_fill_profile(struct im_slot *is, wkim_slice uid, const struct im_grant *grant,
                             wkim_slice claims)
 {
-    struct im_profile_change change = { .key = { WKIM_CHANNEL_PERSON, uid },
-                                        .how = IM_PROFILE_FILL };
+    struct im_profile_change change = { .key = { WKIM_CHANNEL_PERSON, uid } };
     struct wk_cursor c = wk_cursor(claims);
     const wkim_slice name = im_profile_cut_name(wk_cursor_str(&c)), avatar = wk_cursor_str(&c);
     struct wk_buf row = WK_BUF_INIT;
@@ -48,6 +48,7 @@ void im_claims_fill_profile(struct im_slot *is, wkim_slice uid, const struct im_
     }
     if (!change.fields)
         return;
+    change.how = im_level(is->im) >= WK_LEVEL_5 ? IM_PROFILE_CONFIRM : IM_PROFILE_FILL;
     change.to.token_ms = grant->issued_ms ? grant->issued_ms : grant->expires_ms;
     const int rc =
         im_profile_get(wk_slot_store(is->slot), wk_slot_id(is->slot), &change.key, &row, &now);

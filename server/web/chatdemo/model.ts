@@ -31,15 +31,29 @@ export interface Mention {
   uids: string[];
 }
 
+export interface Picture {
+  file: string;
+  width: number;
+  height: number;
+}
+
 export interface Message {
   key: string;
   seq: number;
   from: string;
+  channelId: string;
+  channelType: number;
+  at: number;
   kind: string;
   type: number;
   text: string;
   stream: unknown;
   recalled: boolean;
+  /** The SDK's message. */
+  source: unknown;
+  version?: number;
+  reactions: { emoji: string; count: number; mine?: boolean }[];
+  picture?: Picture;
   mention?: Mention;
   /** The message that it answers. */
   replySeq?: number;
@@ -50,7 +64,13 @@ export interface Chat {
   type: number;
   at: number;
   mute: boolean;
+  top: boolean;
   messages: Message[];
+  byKey: Map<string, Message>;
+  loaded: boolean;
+  loading?: Promise<unknown>;
+  /** Read positions by uid. */
+  reads: Map<string, number>;
   /** Originals that are older than the loaded messages: undefined while they load, null if they are gone. */
   quoted: Map<number, Message | null | undefined>;
   typing: string[];

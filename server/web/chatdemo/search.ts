@@ -2,14 +2,15 @@
 import { h, modal } from './dom.js';
 import { nameOf } from './face.js';
 import { agoText, t } from './i18n.js';
+import type { Message, OpenChat, Store } from './model.js';
 
-function highlighted(text, query) {
+function highlighted(text: string, query: string): (string | HTMLElement)[] {
   const words = query.split(/\s+/).map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
   return text.split(new RegExp(`(${words.join('|')})`, 'i'))
     .map((part, i) => i % 2 ? h('mark', null, part) : part);
 }
 
-function hitRow(store, m, query, onclick) {
+function hitRow(store: Store, m: Message, query: string, onclick: () => void): HTMLElement {
   return h('li', null, h('button', { class: 'chat-row hit', type: 'button', onclick },
     h('span', { class: 'chat-text' },
       h('span', { class: 'row' }, h('span', { class: 'name' }, nameOf(store, m.channelId, m.channelType)),
@@ -17,7 +18,7 @@ function hitRow(store, m, query, onclick) {
       h('span', { class: 'hit-text' }, `${nameOf(store, m.from)}: `, highlighted(m.text, query)))));
 }
 
-export function searchDialog({ store, query, onOpen }) {
+export function searchDialog({ store, query, onOpen }: { store: Store; query: string; onOpen: OpenChat }): void {
   const list = h('ul', { class: 'member-list' });
   const status = h('p', { class: 'soft', id: 'search-status', role: 'status' }, t('searching'));
   const more = h('button', { class: 'quiet', type: 'button', onclick: load }, t('moreResults'));
@@ -25,21 +26,22 @@ export function searchDialog({ store, query, onOpen }) {
     h('button', { class: 'quiet', type: 'button', onclick: () => dialog.close() }, t('close'))));
   let page = 1;
 
-  function open(m) {
+  function open(m: Message): void {
     dialog.close();
     onOpen(m.channelId, m.channelType);
     store.attempt(store.reveal(store.open, m));
   }
 
-  async function load() {
+  async function load(): Promise<void> {
     more.hidden = true;
     try {
       const { messages, total, partial } = await store.connection.search(query, page++);
-      list.append(...messages.map((m) => hitRow(store, m, query, () => open(m))));
+      list.append(...messages.map((m: Message) => hitRow(store, m, query, () => open(m))));
       status.textContent = t(partial ? 'foundSoFar' : 'found', { n: total });
       more.hidden = messages.length === 0 || list.children.length >= total;
     } catch (error) {
-      status.textContent = error.status === 404 ? t('searchOff') : error.message;
+      const failure = error as Error & { status?: number };
+      status.textContent = failure.status === 404 ? t('searchOff') : failure.message;
     }
   }
   load();

@@ -1,7 +1,16 @@
 // Edits, recalls, reactions, read receipts and removed messages.
+import type { Chat, Message, Store } from './model.js';
+
+interface Update {
+  messages: Message[];
+  deletedSeqs: number[];
+  deletedToSeq: number;
+  reads: Map<string, number>;
+  reset: boolean;
+}
 
 // Takes over the server's copy of a message unless it is older. Returns whether anything changed.
-export function applyUpdate(known, current) {
+export function applyUpdate(known: Message, current: Message): boolean {
   if (current.version === undefined || current.version < (known.version ?? 0)) return false;
   if (current.version === (known.version ?? 0) &&
     JSON.stringify(current.reactions) === JSON.stringify(known.reactions ?? [])) return false;
@@ -12,15 +21,13 @@ export function applyUpdate(known, current) {
 }
 
 export class Updates {
-  constructor(store) {
-    this.store = store;
-  }
+  constructor(private readonly store: Store) {}
 
-  async apply(c, { messages, deletedSeqs, deletedToSeq, reads, reset }) {
+  async apply(c: Chat, { messages, deletedSeqs, deletedToSeq, reads, reset }: Update): Promise<void> {
     // History that was requested earlier must not overwrite these updates.
     await c.loading?.catch(() => {});
-    const gone = (seq) => reset || seq <= deletedToSeq || deletedSeqs.includes(seq);
-    this.store.keep(c, (m) => m.seq === 0 || !gone(m.seq));
+    const gone = (seq: number) => reset || seq <= deletedToSeq || deletedSeqs.includes(seq);
+    this.store.keep(c, (m: Message) => m.seq === 0 || !gone(m.seq));
     for (const seq of c.quoted.keys()) if (gone(seq)) c.quoted.delete(seq);
     for (const m of messages) if (c.quoted.has(m.seq)) c.quoted.set(m.seq, m);
     this.store.merge(c, messages.filter((m) => c.byKey.has(m.key)));
@@ -29,12 +36,12 @@ export class Updates {
     if (reset && c === this.store.open) await this.store.loadNewest(c);
   }
 
-  addReads(c, reads) {
+  addReads(c: Chat, reads: Map<string, number>): void {
     for (const [uid, seq] of reads) c.reads.set(uid, Math.max(seq, c.reads.get(uid) ?? 0));
     this.store.emit('messages', c);
   }
 
-  toggleReaction(m, emoji) {
+  toggleReaction(m: Message, emoji: string): Promise<unknown> {
     return this.store.connection.react(m, emoji, !m.reactions?.some((r) => r.emoji === emoji && r.mine));
   }
 }

@@ -5,13 +5,14 @@ import { rank } from './directory.js';
 import { h } from './dom.js';
 import { t } from './i18n.js';
 import { labelsOf, mentionIn } from './mentions.js';
+import type { Chat, Message, Store, View } from './model.js';
 import { fullName } from './person.js';
 import { reportDialog } from './safety.js';
 import { textOf } from './stream.js';
 
 const EMOJI = ['👍', '❤️', '😂', '🎉', '😮', '🙏'];
 
-function editDialog(store, c, m) {
+function editDialog(store: Store, c: Chat, m: Message): void {
   const seen = { ...m };
   const field = h('textarea', { id: 'edit-text', rows: 4, maxlength: 5000, value: m.text,
     'aria-label': t('editMessage') });
@@ -23,10 +24,10 @@ function editDialog(store, c, m) {
   formDialog({ title: t('editMessage'), verb: t('save'), submit }, field);
 }
 
-export function actionsMenu(event, store, c, m) {
+export function actionsMenu(event: MouseEvent, store: Store, c: Chat, m: Message): void {
   const mine = m.from === store.uid;
   const writes = !whyLocked(store, c);
-  const choice = (id, icon, action, danger) => ({ id, icon, text: t(id), action, danger });
+  const choice = (id: string, icon: string, action: () => void, danger?: boolean) => ({ id, icon, text: t(id), action, danger });
   const recall = () => store.connection.recall(m);
   const copy = () => navigator.clipboard.writeText(textOf(m)).then(() => store.emit('notice', t('copied')));
   menu(event, t('actions'), [
@@ -40,9 +41,9 @@ export function actionsMenu(event, store, c, m) {
     h('button', { class: 'tool', type: 'button', onclick: () => store.attempt(store.updates.toggleReaction(m, emoji)) }, emoji))));
 }
 
-export function reactionBar(store, m) {
+export function reactionBar(store: Store, m: Message): View {
   const node = h('div', { class: 'reactions' });
-  let drawn;
+  let drawn: Message['reactions'] | undefined;
   return {
     node,
     draw() {

@@ -2,11 +2,12 @@
 import { GROUP, PERSON } from './api.js';
 import { formDialog, menu, toolButton } from './controls.js';
 import { t } from './i18n.js';
+import type { Chat, Store } from './model.js';
 import { blockChoice } from './safety.js';
 
-export function settingsButton(store, c, onInfo) {
-  const change = (changes) => store.attempt(store.connection.settings(c, changes));
-  const confirmClear = (seq) => formDialog({ id: 'clear-now', title: t('clear'), verb: t('clear'), danger: true,
+export function settingsButton(store: Store, c: Chat, onInfo: () => void): HTMLElement {
+  const change = (changes: { mute_until?: number; pinned?: boolean }) => store.attempt(store.connection.settings(c, changes));
+  const confirmClear = (seq: number) => formDialog({ id: 'clear-now', title: t('clear'), verb: t('clear'), danger: true,
     submit: () => store.connection.clear(c, seq) }, t('clearAbout'));
   return toolButton('more', t('chatSettings'), (event) => menu(event, t('chatSettings'), [
     { id: 'info', icon: 'group', text: t(c.type === GROUP ? 'groupInfo' : 'personInfo'), action: onInfo },

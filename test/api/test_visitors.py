@@ -251,11 +251,10 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual(reason("allowed", "g", 2), 1)
 
     def assert_budget_is_reached(self, reasons, usual):
-        """A slow node reads so little in a second that the budget may be enough for all."""
-        self.assertEqual(set(reasons) - {RATE_LIMIT}, {usual})
-        if srv.TIMED:
-            self.assertIn(RATE_LIMIT, reasons)
+        """A slow node may not reach it; unit/im/message/test_read_budget.c does so on virtual time."""
+        self.assertEqual(set(reasons), {usual, RATE_LIMIT})
 
+    @srv.timed
     def test_visitors_pay_for_the_long_lists_that_their_messages_load(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1}, "conversation": {"on": False}})
         halls, members = ["hall%d" % i for i in range(24)], ["u%d" % i for i in range(20000)]
@@ -310,6 +309,7 @@ class Visitors(Limited, unittest.TestCase):
         self.assertEqual([eve.say("c", 6, "x", setting=wkproto.TOPIC, **{name: "n" * n})["reasonCode"]
                           for name in ("number", "topic") for n in (255, 256)], [1, NOT_ALLOW_SEND] * 2)
 
+    @srv.timed
     def test_visitors_pay_for_what_their_short_sends_make_the_node_read(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
                              "customerService": {"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": "1GiB"}})
@@ -321,6 +321,7 @@ class Visitors(Limited, unittest.TestCase):
         self.assert_budget_is_reached(reasons, NOT_ALLOW_SEND)
         srv.eventually(lambda: self.assertEqual(eve.say("hall", 6, "x")["reasonCode"], 1))
 
+    @srv.timed
     def test_visitors_pay_for_all_messages_that_their_repeats_are_compared_with(self):
         server = self.serve({"tokenAuthOn": True, "limits": {"shards": 1},
                              "customerService": {"visitorsSendPerSecond": 0, "visitorsBytesPerSecond": "1GiB"}})

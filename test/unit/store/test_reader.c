@@ -269,7 +269,12 @@ static void compute_then_sleep(struct wk_read_job *j, int64_t cpu_us)
         atomic_compare_exchange_weak(&most_busy, &most, now);
     for (const int64_t end = thread_cpu_us() + cpu_us; thread_cpu_us() < end;)
         ;
-    nanosleep(&(struct timespec){ .tv_nsec = 20000000 }, NULL);
+    /* Sleeping jobs are held until an additional thread runs one; the first few cause it to. */
+    const bool held = !cpu_us && *((struct job *)j)->total >= 8;
+    int naps = 0;
+    do
+        nanosleep(&(struct timespec){ .tv_nsec = 20000000 }, NULL);
+    while (held && most_busy < 3 && ++naps < 100);
     atomic_fetch_sub(&busy, 1);
     run(j);
 }
@@ -305,7 +310,7 @@ static int most_jobs_at_once(void (*work)(struct wk_read_job *j))
 static void only_jobs_that_hardly_compute_get_more_threads(void **state)
 {
     (void)state;
-    assert_in_range(most_jobs_at_once(run_sleeping), test_tagged("timed") ? 3 : 1, 8);
+    assert_in_range(most_jobs_at_once(run_sleeping), 3, 8);
     assert_in_range(most_jobs_at_once(run_computing), 1, 2);
 }
 

@@ -5,8 +5,8 @@ import dataclasses
 import statistics
 from collections.abc import Iterator
 
-from nodes import LOG_BYTES, MIB, SEGMENT_BYTES
-from traffic import FRIENDS, LASTING_CHATS
+from nodes import LOG_BYTES, MIB, SEGMENT_BYTES, load
+from traffic import FRIENDS, LASTING_CHATS, WEEKLY_MESSAGES
 
 # What comes and goes in a week.
 USER, GROUP, DIRECT_CHAT = 1, 1, len(FRIENDS)
@@ -19,6 +19,8 @@ KEPT = {
     "CONVERSATION": DIRECT_CHAT,  # of the peer who stays
     "CONV_EXTRA": DIRECT_CHAT,
 }
+# Rows that depend on the moment: the feed is trimmed in steps, and the others follow the leaders and connections.
+NOISE = {"FEED": 4 * WEEKLY_MESSAGES, "HOLDER": 3 * load.SLOTS, "DELIVERED": load.SLOTS}
 IDLE_ROWS = LASTING_CHATS  # in two retention intervals; reading each chat once would reach it
 
 
@@ -41,7 +43,7 @@ def rows(first: Census, last: Census, replicas: int) -> Iterator[str]:
     weeks = last.week - first.week
     for table in sorted(last.rows):
         before, after = first.rows[table] / replicas, last.rows[table] / replicas
-        allowed = before * 1.05 + 3 + KEPT.get(table, 0) * weeks
+        allowed = before * 1.05 + NOISE.get(table, 3) + KEPT.get(table, 0) * weeks
         if after > allowed:
             yield f"{table} grew from {before:.0f} to {after:.0f} rows in {weeks} weeks; {allowed:.0f} are allowed"
 

@@ -74,7 +74,7 @@ PART_OF_node/api/api := node
 PART_OF_node/eraser  := node/api
 # The only upward calls: these files create, stop and free these modules.
 OWNED_BY_node/plain := outbound
-OWNED_BY_node/node := node/conn listen
+OWNED_BY_node/node := node/conn node/api listen
 
 USES_base    :=
 USES_net     := config
@@ -130,7 +130,7 @@ USES_sim/api   := base config node sim
 USES_jwt := base crypto im
 USES_config/load := jwt base config net
 # HTTP and the outbound transports reach the node through the public API, and through
-# stages.h, relay.h, eraser.h and scrub.h of node/.
+# stages.h, relay.h and scrub.h of node/.
 USES_outbound := base link crypto proto node
 USES_registry := base crypto outbound node
 USES_remote   := base node outbound

@@ -181,7 +181,7 @@ static int import_isolate(wkim_config *cfg)
     static const char *const off[][2] = {
         {"datasource.addr", ""}, {"datasource.inProcess", "false"},
         {"webhook.httpAddr", ""}, {"webhook.grpcAddr", ""}, {"webhook.inProcess", "false"},
-        {"push.httpAddr", ""}, {"push.inProcess", "false"},
+        {"webhook.inProcessEvents", ""}, {"push.httpAddr", ""}, {"push.inProcess", "false"},
         {DISCOVERY "dns", ""}, {DISCOVERY "etcd.endpoints", ""},
         {DISCOVERY "kubernetes.service", ""}, {DISCOVERY "zookeeper.servers", ""},
     };

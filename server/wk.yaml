@@ -32,6 +32,7 @@ wsAddr: ws://0.0.0.0:5200         # browsers
 #  certFile: /etc/wukongim/cert.pem
 #  keyFile: /etc/wukongim/key.pem
 httpAddr: 0.0.0.0:5001            # HTTP API for your back-end; keep it private or set managerToken
+#httpOn: true                     # false: no HTTP API, for programs that embed a service
 #managerToken: change-me          # then all but health and /docs needs the header "token: change-me"
 #previousManagerToken: ""         # the old one, while callers change to a new managerToken
 #managerUID: ____manager          # the name that managerToken acts as
@@ -228,6 +229,7 @@ webhook:
   #httpAddr: http://127.0.0.1:8090/v1/webhook
   #grpcAddr: 127.0.0.1:6979       # wins over httpAddr
   #inProcess: false               # for programs that embed the node and handle the events themselves
+  #inProcessEvents: [msg.report]  # the same for these events, also beside an address
   #grpcTls:
   #  on: false                    # any of the keys below also switches TLS on
   #  caFile: /etc/wkim/hook-ca.pem

@@ -4,7 +4,10 @@
 
 #include "core.hpp"
 #include "json.hpp"
+#include "people.hpp"
 #include "push.hpp"
+
+#include <map>
 
 namespace wkim {
 
@@ -54,13 +57,53 @@ struct Hooks {
 // msg.push: a message and up to 500 devices to notify.
 using PushHook = std::function<void(Message, std::vector<PushTarget>, HookAck)>;
 
+// An item of group.change. The members from `ban` on belong to single actions.
+struct GroupEvent : detail::Growing {
+    std::string action; // create, add, remove, leave, role, mute, settings or disband
+    ChannelName channel;
+    std::string operator_uid, owner; // empty for the back-end
+    std::vector<std::string> uids;
+    uint64_t timestamp_ms = 0;
+    bool ban = false;
+    std::string role, who_adds, who_sends;
+    int64_t mute_until = 0;
+    uint64_t max_members = 0;
+};
+
+using ReportHook = std::function<void(std::vector<MessageReport>, HookAck)>;
+using GroupHook = std::function<void(std::vector<GroupEvent>, HookAck)>;
+
 namespace detail {
 
-// The value for webhook.focusEvents.
+// The hooks that are set after the start. Every event that the program takes has an entry.
+using LateHooks = std::map<std::string, std::function<void(Json, HookAck)>>;
+inline constexpr const char *hook_events_key = "webhook.inProcessEvents";
+
+inline std::vector<std::string> listed_events(const wkim_config *config)
+{
+    std::vector<std::string> out;
+    for (const char *item = nullptr;
+         out.size() < wkim_config_list(config, hook_events_key, out.size(), &item);)
+        out.emplace_back(item);
+    return out;
+}
+
 inline std::string hook_events(const Hooks &hooks)
 {
     return std::string(hooks.offline ? "msg.offline " : "") + (hooks.stored ? "msg.notify " : "") +
            (hooks.presence ? "user.onlinestatus" : "");
+}
+
+// Adds the events of `hooks` to those that the complete configuration lists.
+inline Result<> add_hook_events(wkim_config *config, const Hooks &hooks)
+{
+    std::string events = hook_events(hooks);
+    if (events.empty())
+        return Done{};
+    for (const std::string &event : listed_events(config))
+        events += " " + event;
+    return check(
+        wkim_config_set(config, hook_events_key, events.c_str(), WKIM_SOURCE_FLAG, nullptr));
 }
 
 inline Message hook_message(Json json)
@@ -104,7 +147,24 @@ template <class F> auto each_item(Json array, F convert)
     return out;
 }
 
-inline void run_hook(const Hooks &hooks, const PushHook &push, Reply reply,
+inline GroupEvent group_event(Json j)
+{
+    return {{},
+            j["action"].text(),
+            {j["channel_id"].text(), j["channel_type"].number<uint8_t>()},
+            j["operator"].text(),
+            j["owner"].text(),
+            each_item(j["uids"], &Json::text),
+            j["timestamp_ms"].number(),
+            j["ban"].is_true(),
+            j["role"].text(),
+            j["who_adds"].text(),
+            j["who_sends"].text(),
+            j["mute_until"].number<int64_t>(),
+            j["max_members"].number()};
+}
+
+inline void run_hook(const Hooks &hooks, LateHooks &late, Reply reply,
                      std::shared_ptr<wkim_node> node)
 {
     const wkim_hook_request *request = wkim_reply_hook(reply.get());
@@ -121,9 +181,9 @@ inline void run_hook(const Hooks &hooks, const PushHook &push, Reply reply,
         ack.done();
     } else if (event == "msg.offline" && hooks.offline) {
         hooks.offline(hook_message(body), each_item(body["to_uids"], &Json::text), std::move(ack));
-    } else if (event == "msg.push") {
-        if (push)
-            push(hook_message(body), each_item(body["devices"], push_target), std::move(ack));
+    } else if (event == "msg.push" || event == "msg.report" || event == "group.change") {
+        if (const auto hook = late[event]) // a copy: it may replace itself
+            hook(body, std::move(ack));
     } else if (event == "msg.notify" && hooks.stored) {
         hooks.stored(each_item(body, hook_message), std::move(ack));
     } else if (event == "user.onlinestatus" && hooks.presence) {

@@ -46,11 +46,8 @@ inline Result<Config> make_config(const Options &o)
         set("dataDir", o.data_dir);
     for (const Options::Key &key : o.config)
         set(key.name.c_str(), key.value);
-    if (const std::string events = hook_events(o.hooks); !events.empty()) {
-        set("webhook.inProcess", "true");
-        set("webhook.focusEvents", events);
-        set("channel.subscriberCompressOfCount", "0"); // Hooks::offline takes the plain list
-    }
+    if (o.hooks.offline)
+        set("channel.subscriberCompressOfCount", "0"); // it takes the plain list
     if (o.data_source.members || o.data_source.system_accounts)
         set("datasource.inProcess", "true");
     if (o.data_source.members)
@@ -157,10 +154,23 @@ public:
     // Runs within poll(), like Options::hooks. Needs the key push.inProcess.
     Result<> on_push(PushHook hook)
     {
-        if (!push_)
+        if (!takes("msg.push"))
             return Error{WKIM_EINVAL, 0, "on_push needs the configuration key push.inProcess"};
-        *push_ = std::move(hook);
+        (*late_)["msg.push"] = [f = std::move(hook)](detail::Json body, HookAck ack) {
+            if (f)
+                f(detail::hook_message(body),
+                  detail::each_item(body["devices"], detail::push_target), std::move(ack));
+        };
         return Done{};
+    }
+    // Likewise. The key webhook.inProcessEvents must list msg.report or group.change.
+    Result<> on_report(ReportHook hook)
+    {
+        return on_batch("msg.report", std::move(hook), MessageReport::from_json);
+    }
+    Result<> on_group_change(GroupHook hook)
+    {
+        return on_batch("group.change", std::move(hook), detail::group_event);
     }
     // Each replaces the function before it.
     void on_message(std::invocable<Message> auto f) // stored from now on, the program's own too
@@ -186,6 +196,18 @@ public:
 private:
     friend class Service;
     Node() = default;
+    bool takes(const std::string &event) const { return late_ && late_->contains(event); }
+    template <class F, class T>
+    Result<> on_batch(const std::string &event, F hook, T (*read)(detail::Json))
+    {
+        if (!takes(event))
+            return Error{WKIM_EINVAL, 0, "add " + event + " to the key " + detail::hook_events_key};
+        (*late_)[event] = [f = std::move(hook), read](detail::Json body, HookAck ack) {
+            if (f)
+                f(detail::each_item(body, read), std::move(ack));
+        };
+        return Done{};
+    }
     void handle(int kind, std::function<void(Reply)> f)
     {
         loop_->handlers[kind] = std::make_shared<decltype(f)>(std::move(f));
@@ -227,14 +249,15 @@ private:
     }
     int set_hooks(detail::Runtime &runtime, const Options &o)
     {
-        if (detail::hook_events(o.hooks).empty() && !push_)
+        if (late_->empty())
             return WKIM_OK;
-        handle(WKIM_EVENT_HOOK, [hooks = o.hooks, push = push_, loop = loop_.get()](Reply r) {
-            detail::run_hook(hooks, push ? *push : PushHook(), std::move(r), loop->node);
+        handle(WKIM_EVENT_HOOK, [hooks = o.hooks, late = late_, loop = loop_.get()](Reply r) {
+            detail::run_hook(hooks, *late, std::move(r), loop->node);
         });
         runtime.hook_requests = loop_->offers.get();
-        const int code = push_ ? wkim_node_push(native(), runtime.hook_requests) : WKIM_OK;
-        if (code || detail::hook_events(o.hooks).empty())
+        const bool push = takes("msg.push");
+        const int code = push ? wkim_node_push(native(), runtime.hook_requests) : WKIM_OK;
+        if (code || (push && late_->size() == 1))
             return code;
         return wkim_node_hooks(native(), runtime.hook_requests);
     }
@@ -271,11 +294,13 @@ private:
     Result<> open_queues(const Options &o, const wkim_config *config)
     {
         if (wkim_config_int(config, "push.inProcess"))
-            push_ = std::make_shared<PushHook>();
+            late_->try_emplace("msg.push");
+        for (const std::string &event : detail::listed_events(config))
+            late_->try_emplace(event);
         if (Result<> r = loop_->open(); !r)
             return r;
-        const bool answers = o.on_login || o.on_send || !detail::hook_events(o.hooks).empty();
-        return answers || push_ ? loop_->watch(loop_->offers) : Done{};
+        const bool answers = o.on_login || o.on_send || !late_->empty();
+        return answers ? loop_->watch(loop_->offers) : Done{};
     }
     Result<> open(const Options &o)
     {
@@ -284,6 +309,8 @@ private:
         const Result<detail::Config> config = detail::make_config(o);
         if (!config)
             return config.error();
+        if (Result<> r = detail::add_hook_events(config->get(), o.hooks); !r)
+            return r;
         if (Result<> r = open_queues(o, config->get()); !r)
             return r;
         const auto runtime = std::make_shared<detail::Runtime>();
@@ -294,7 +321,7 @@ private:
         return check(code);
     }
     uint32_t event_mask_ = 0;
-    std::shared_ptr<PushHook> push_; // null without push.inProcess
+    std::shared_ptr<detail::LateHooks> late_ = std::make_shared<detail::LateHooks>();
 };
 
 inline std::string_view library_version() { return wkim_version(); }

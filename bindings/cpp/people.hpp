@@ -38,6 +38,22 @@ struct MessageReport : detail::Growing {
     int64_t message_id = 0;
     uint64_t seq = 0, timestamp_ms = 0, reported_ms = 0;
     bool truncated = false;
+
+    static MessageReport from_json(detail::Json j)
+    {
+        return {{},
+                j["id"].text(),
+                j["reporter"].text(),
+                j["reason"].text(),
+                j["from_uid"].text(),
+                j["payload"].base64(),
+                {j["channel_id"].text(), j["channel_type"].number<uint8_t>()},
+                detail::Json(j["message_id"].text()).number<int64_t>(),
+                j["message_seq"].number(),
+                j["timestamp_ms"].number(),
+                j["reported_ms"].number(),
+                j["truncated"].is_true()};
+    }
 };
 
 struct ReportPage : Page<MessageReport> {
@@ -46,18 +62,7 @@ struct ReportPage : Page<MessageReport> {
         const detail::Json json(view(wkim_reply_json(r)));
         ReportPage out;
         for (const detail::Json &j : json["items"].items())
-            out.push_back({{},
-                           j["id"].text(),
-                           j["reporter"].text(),
-                           j["reason"].text(),
-                           j["from_uid"].text(),
-                           j["payload"].base64(),
-                           {j["channel_id"].text(), j["channel_type"].number<uint8_t>()},
-                           detail::Json(j["message_id"].text()).number<int64_t>(),
-                           j["message_seq"].number(),
-                           j["timestamp_ms"].number(),
-                           j["reported_ms"].number(),
-                           j["truncated"].is_true()});
+            out.push_back(MessageReport::from_json(j));
         out.cursor = json["next_cursor"].text();
         out.more = !out.cursor.empty();
         return out;

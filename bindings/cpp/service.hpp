@@ -83,6 +83,8 @@ private:
         if (const int code = wkim_config_load(config->get(), or_null(options_.config_file), flags,
                                               report, &problems))
             return problems.errors.empty() ? Error::last(code) : Error{code, 0, problems.errors};
+        if (const Result<> r = detail::add_hook_events(config->get(), options_.node.hooks); !r)
+            return r.error();
         warnings_ = problems.warnings.size();
         for (const std::string &warning : problems.warnings)
             std::fprintf(stderr, "wkim: %s\n", warning.c_str());

@@ -81,6 +81,9 @@ public:
 
     Call<Edited> edit(const Edit &e) { return change(wkim_message_edit, e); }
     Call<Edited> revoke(const Edit &e) { return change(wkim_message_revoke, e); }
+    // These also store a command message, for SDKs that get no hints (notify_cmd).
+    Call<Edited> edit_and_notify(const Edit &e) { return change(wkim_message_edit, e, true); }
+    Call<Edited> revoke_and_notify(const Edit &e) { return change(wkim_message_revoke, e, true); }
 
     Call<> react(int64_t id, std::string_view emoji, bool on = true)
     {
@@ -141,7 +144,7 @@ private:
         out.channel_type = type_;
         return out;
     }
-    template <class F> Call<Edited> change(F function, const Edit &e)
+    template <class F> Call<Edited> change(F function, const Edit &e, bool notify = false)
     {
         auto c = request<wkim_edit>();
         c.message_id = e.id;
@@ -152,6 +155,7 @@ private:
         c.check_epoch = e.epoch.has_value();
         c.enforce = e.enforce;
         c.window_ms = e.window_ms;
+        c.notify_cmd = notify;
         return caller_.call<Edited>(function, &c);
     }
     Caller &caller_;

@@ -14,10 +14,6 @@ func (o *Options) keys() map[string]string {
 	if o.DataDir != "" {
 		keys["dataDir"] = o.DataDir
 	}
-	if events := o.Hooks.events(); len(events) > 0 {
-		keys["webhook.inProcess"] = "true"
-		keys["webhook.focusEvents"] = strings.Join(events, " ")
-	}
 	if o.DataSource.enabled() {
 		keys["datasource.inProcess"] = "true"
 	}
@@ -99,6 +95,9 @@ func loadConfig(o ServiceOptions) (config *C.wkim_config, warnings int, err erro
 	}
 	if len(problems.errors) > 0 {
 		err = &Error{Code: ErrConfig, Text: strings.Join(problems.errors, "; ")}
+	}
+	if err == nil {
+		err = addHookEvents(config, o.Hooks)
 	}
 	if err != nil {
 		C.wkim_config_free(config)

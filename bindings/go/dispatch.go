@@ -36,10 +36,13 @@ type dispatcher struct {
 	mu     sync.Mutex
 	open   map[*C.wkim_reply]bool
 	onPush PushHandler
+	// Each event of webhook.inProcessEvents, with its handler once OnReport or OnGroupChange has set one.
+	listed map[string]batchHandler
 }
 
 func (n *Node) startDispatcher(o Options, config *C.wkim_config) error {
-	hooks, source := len(o.Hooks.events()) > 0, o.DataSource.enabled()
+	events := hookEvents(config)
+	hooks, source := len(events) > 0, o.DataSource.enabled()
 	push := configInt(config, "push.inProcess") != 0
 	if !hooks && !source && !push {
 		return nil
@@ -50,7 +53,10 @@ func (n *Node) startDispatcher(o Options, config *C.wkim_config) error {
 	}
 	n.dispatcher = &dispatcher{node: n, options: o, queue: q, done: make(chan struct{}), takesPush: push,
 		hookTimeout: time.Duration(configInt(config, "webhook.requestTimeout")) * time.Millisecond,
-		open:        map[*C.wkim_reply]bool{}}
+		open:        map[*C.wkim_reply]bool{}, listed: map[string]batchHandler{}}
+	for _, event := range events {
+		n.dispatcher.listed[event] = nil
+	}
 	go n.dispatcher.run()
 	if hooks {
 		err = failure(checked(func() C.int { return C.wkim_node_hooks(n.c, q.c) }))
@@ -99,6 +105,9 @@ func (d *dispatcher) handle(ctx context.Context, reply *C.wkim_reply, r hookRequ
 	err := guarded(func() error {
 		if r.event == pushEvent && !r.givenUp {
 			return d.handlePush(ctx, r.body)
+		}
+		if (r.event == reportEvent || r.event == groupEvent) && !r.givenUp {
+			return d.handleBatch(ctx, r)
 		}
 		if !r.question {
 			return d.options.Hooks.handle(ctx, d.node, r)

@@ -99,6 +99,9 @@ func startOnce(ctx context.Context, o Options) (*Node, error) {
 		return nil, err
 	}
 	defer C.wkim_config_free(config)
+	if err := addHookEvents(config, o.Hooks); err != nil {
+		return nil, err
+	}
 	var native *C.wkim_node
 	if err := failure(C.native_node_new(&native, config)); err != nil {
 		return nil, err

@@ -64,12 +64,24 @@ type UpdatePage struct {
 }
 
 // Edit replaces a message's payload.  ErrConflict: the message has another version.
-func (u Updates) Edit(ctx context.Context, e Edit) (Edited, error) { return u.change(ctx, e, false) }
+func (u Updates) Edit(ctx context.Context, e Edit) (Edited, error) { return u.change(ctx, e, false, 0) }
 
 // Revoke recalls a message.  This is final and can be repeated.
-func (u Updates) Revoke(ctx context.Context, e Edit) (Edited, error) { return u.change(ctx, e, true) }
+func (u Updates) Revoke(ctx context.Context, e Edit) (Edited, error) {
+	return u.change(ctx, e, true, 0)
+}
 
-func (u Updates) change(ctx context.Context, e Edit, revoke bool) (Edited, error) {
+// EditAndNotify also stores a command message, for SDKs that get no hints (notify_cmd).
+func (u Updates) EditAndNotify(ctx context.Context, e Edit) (Edited, error) {
+	return u.change(ctx, e, false, 1)
+}
+
+// RevokeAndNotify is the same for Revoke.
+func (u Updates) RevokeAndNotify(ctx context.Context, e Edit) (Edited, error) {
+	return u.change(ctx, e, true, 1)
+}
+
+func (u Updates) change(ctx context.Context, e Edit, revoke bool, notify C.uint64_t) (Edited, error) {
 	if e.Window != 0 && e.Window < time.Millisecond {
 		return Edited{}, invalid("Edit.Window is %v: it must be 0 or at least 1ms", e.Window)
 	}
@@ -77,7 +89,7 @@ func (u Updates) change(ctx context.Context, e Edit, revoke bool) (Edited, error
 		c := C.wkim_edit{size: C.sizeof_wkim_edit, login_uid: a.text(u.uid), channel_id: a.text(u.channel.ID),
 			channel_type: u.channel.kind(), message_id: C.int64_t(e.ID), payload: a.bytes(e.Payload),
 			request_id: a.text(e.RequestID), expected_version: C.uint64_t(e.Version),
-			enforce: C.uint8_t(flag(e.Enforce)), window_ms: C.uint64_t(e.Window.Milliseconds())}
+			enforce: C.uint8_t(flag(e.Enforce)), window_ms: C.uint64_t(e.Window.Milliseconds()), notify_cmd: notify}
 		if e.Epoch != nil {
 			c.check_epoch, c.expected_epoch = 1, C.uint64_t(*e.Epoch)
 		}

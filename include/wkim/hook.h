@@ -53,10 +53,12 @@ typedef struct wkim_hook_request {
 } wkim_hook_request;
 
 /* Requests (kind WKIM_EVENT_HOOK) go into q.  Before wkim_node_start; without it, or when none of
- * webhook.httpAddr, webhook.grpcAddr and webhook.inProcess is set, nothing is recorded.
+ * webhook.httpAddr, webhook.grpcAddr, webhook.inProcess and webhook.inProcessEvents is set, nothing
+ * is recorded.  With the last, q gets those events even while a service sends webhooks.
  *
  * msg.offline names the recipients without a connected master device.  Only stored tokens have a
- * device level, so with webhook.inProcess and without tokenAuthOn any connection counts. */
+ * device level, so in process and without tokenAuthOn any connection counts, unless an address gets
+ * the event too. */
 WKIM_API int wkim_node_hooks(wkim_node *n, wkim_queue *q);
 /* Owned by the reply.  NULL: it is no request, or there is no memory (then answer with 0: it comes
  * again). */

@@ -134,6 +134,10 @@ WKIM_API const wkim_presence *wkim_reply_presence(const wkim_reply *r);
  * counted: the log says event_dropped with a total, at most every 10 s and at the stop.  Events
  * come until wkim_node_stop returns and stay in the queue: who wants all reads it empty then.
  *
+ * The kinds are MESSAGE, ONLINE and CHANGE; reports and group changes are hooks (hook.h).  A second
+ * call replaces the first.  The log warns if that takes events away from a queue (events_replaced),
+ * and of a mask without any of these kinds (event_mask_empty).
+ *
  * In a cluster each node gets the events of the slots that it leads, so a bot runs on every node.
  * A message has one event, also in planned stops and moves.  When a leader or its majority is lost,
  * the next one repeats those of about the last second: message_id tells them.  A node takes
@@ -176,9 +180,16 @@ WKIM_API int wkim_node_report(wkim_node *n, uint64_t node_id, wkim_queue *q, uin
  * wkim_text_free.  `nodes` and `slots` tell who is where, `waits` what something waits for: each
  * with a `key` for programs and a `text` for people. */
 WKIM_API int wkim_node_cluster(wkim_node *n, char **out);
-/* The feature level of the cluster: 1 allows the features of release 0.1, 2 those of 0.2.  It is 0
- * until the node has started and has a cluster.  A call that needs a higher level fails with
- * WKIM_EUNSUPPORTED.  Any thread. */
+/* The verdict on the whole cluster and its reasons: wkim_reply_json, as from GET /cluster/health.
+ * It waits up to 3 s for a node that hangs.  The checks are part of a service, which needs no HTTP
+ * port for this; a plain node returns WKIM_EUNSUPPORTED. */
+WKIM_API int wkim_node_health(wkim_node *n, wkim_queue *q, uint64_t tag);
+/* Removes from this node's files all that has been deleted in the cluster so far, and answers when
+ * that is done.  It rewrites the tables, so it can take long.  WKIM_EBUSY: a scrub is running. */
+WKIM_API int wkim_node_scrub(wkim_node *n, wkim_queue *q, uint64_t tag);
+/* The feature level of the cluster: level N allows the features of release 0.N (docs/upgrade.md).
+ * It is 0 until the node has started and has a cluster.  A call that needs a higher level fails
+ * with WKIM_EUNSUPPORTED.  Any thread. */
 WKIM_API uint32_t wkim_node_level(const wkim_node *n);
 /* What is to change; the cluster then moves towards it by itself, one step at a time, and tells in
  * wkim_node_cluster what is left.  Who is refused hears why in wkim_reply_error. */

@@ -39,7 +39,8 @@ enum wkim_reply_kind {
 };
 
 /* What each answer holds is said at its call; these functions read it.  They return NULL, or an
- * empty slice, for what is not in it.  All they return is owned by the reply. */
+ * empty slice, for what is not in it.  All they return is owned by the reply.  A NULL reply, which
+ * wkim_queue_next leaves after a timeout, holds nothing and has the code WKIM_EINVAL. */
 WKIM_API void wkim_reply_free(wkim_reply *r); /* NULL allowed */
 WKIM_API int wkim_reply_kind(const wkim_reply *r);
 WKIM_API uint64_t wkim_reply_tag(const wkim_reply *r); /* as given with the call */

@@ -54,7 +54,8 @@ WKIM_API int wkim_service_new(wkim_service **out, const wkim_config *cfg,
  * wkim_node_listen.
  *
  * With webhook.httpAddr or webhook.grpcAddr the service takes the node's hook requests, and with
- * datasource.addr its questions (hook.h).  Otherwise `prepare` may take them. */
+ * datasource.addr its questions (hook.h).  Otherwise `prepare` may take them.  It can take the
+ * events of webhook.inProcessEvents in either case. */
 WKIM_API int wkim_service_start(wkim_service *s, int timeout_ms);
 /* The node, or NULL before the first wkim_service_start.  Borrowed until its `release`; once
  * wkim_service_start has returned WKIM_OK, that is until wkim_service_free.  Do not start, stop or

@@ -29,7 +29,8 @@ extern "C" {
  *   WKIM_ENOTFOUND     message_not_found
  *   WKIM_ECONFLICT     version_conflict, content_epoch_conflict, idempotency_conflict
  *   WKIM_EUNSUPPORTED  message_not_updatable, channel_too_large
- *   WKIM_ETOOBIG       resource_exhausted */
+ *   WKIM_ETOOBIG       resource_exhausted
+ *   WKIM_EUNKNOWN      notification_failed: changed, but notify_cmd failed; repeat the call */
 WKIM_API const char *wkim_reply_refusal(const wkim_reply *r);
 
 typedef struct wkim_edit {
@@ -45,6 +46,7 @@ typedef struct wkim_edit {
     uint8_t check_epoch;
     uint8_t enforce; /* 1: login_uid must be the author; an edit is checked like a SEND */
     uint8_t reserved[5];
+    uint64_t notify_cmd; /* 1: also store a command message, for SDKs that get no hints */
 } wkim_edit;
 
 typedef struct wkim_edited {

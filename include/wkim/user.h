@@ -29,6 +29,20 @@ WKIM_API int wkim_user_device_quit(wkim_node *n, wkim_slice uid, int device_flag
 WKIM_API int wkim_user_kick(wkim_node *n, wkim_slice uid, int device_flag, wkim_queue *q,
                             uint64_t tag);
 
+/* Erases a user with their messages and memberships, for good (docs/manager-api.md).  Answers once
+ * the task is stored; the cluster then carries it out, also across restarts.  A repeat leaves a
+ * running task alone.  Needs feature level 2. */
+WKIM_API int wkim_user_erase(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag);
+typedef struct wkim_erasure {
+    size_t size;
+    uint64_t started_ms, finished_ms; /* Unix times; finished_ms 0: it is running */
+    uint64_t messages, memberships;   /* deleted so far */
+    uint32_t slots_done, slots_total;
+} wkim_erasure;
+WKIM_API const wkim_erasure *wkim_reply_erasure(const wkim_reply *r);
+/* The progress of the user's latest erasure: wkim_erasure, or WKIM_ENOTFOUND. */
+WKIM_API int wkim_user_erasure(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag);
+
 typedef struct wkim_device {
     size_t size;
     wkim_slice uid;

@@ -145,6 +145,7 @@ static void check_listeners(struct report *r)
                                        &l[i].port) == 0 &&
                     l[i].port != 0;
     }
+    l[4].used = l[4].used && check_on(r, "httpOn");
     l[5].used = l[5].used && check_on(r, "manager.on");
     l[6].used = l[6].used && check_on(r, "demo.on");
     for (size_t i = 0; i < n; i++) {
@@ -400,7 +401,8 @@ static void check_exposure(struct report *r)
         check_say(r, 1, "previousManagerToken", "needs the new token in managerToken");
     if (check_filled(r, "webhook.previousSecret") && !check_filled(r, "webhook.secret"))
         check_say(r, 1, "webhook.previousSecret", "needs the new secret in webhook.secret");
-    if (!check_filled(r, "managerToken") && !check_loopback(wkim_config_get(r->c, "httpAddr")))
+    if (!check_filled(r, "managerToken") && check_on(r, "httpOn") &&
+        !check_loopback(wkim_config_get(r->c, "httpAddr")))
         check_say(r, 0, "managerToken",
                   "is empty: the HTTP API on %s is open to everybody who reaches it",
                   wkim_config_get(r->c, "httpAddr"));
@@ -443,25 +445,31 @@ static void check_external(struct report *r)
     }
 }
 
-static void check_words(struct report *r)
+static void check_events(struct report *r, const char *key)
 {
 #define CHECK_ITEM(event, text) text,
     static const char *const events[] = { WKIM_HOOK_EVENTS(CHECK_ITEM) };
-    size_t n = wkim_config_list(r->c, "webhook.focusEvents", 0, NULL);
+    size_t n = wkim_config_list(r->c, key, 0, NULL);
 
     for (size_t i = 0; i < n; i++) {
         const char *item;
         bool known = false;
 
-        (void)wkim_config_list(r->c, "webhook.focusEvents", i, &item);
+        (void)wkim_config_list(r->c, key, i, &item);
         for (size_t k = 0; k < sizeof(events) / sizeof(events[0]); k++)
             known = known || strcmp(item, events[k]) == 0;
         if (strcmp(item, "msg.push") == 0)
-            check_say(r, 0, "webhook.focusEvents", "[%zu]: msg.push goes only to push.httpAddr", i);
+            check_say(r, 0, key, "[%zu]: msg.push goes only to push.httpAddr", i);
         if (!known)
-            check_say(r, 0, "webhook.focusEvents",
+            check_say(r, 0, key,
                       "[%zu]: unknown event \"%.64s\" (known:" WKIM_HOOK_EVENT_NAMES ")", i, item);
     }
+}
+
+static void check_words(struct report *r)
+{
+    check_events(r, "webhook.focusEvents");
+    check_events(r, "webhook.inProcessEvents");
     if (check_filled(r, "webhook.httpAddr") && check_filled(r, "webhook.grpcAddr"))
         check_say(r, 0, "webhook.httpAddr", "is not used because webhook.grpcAddr is set");
 }

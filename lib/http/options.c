@@ -36,7 +36,7 @@ static int options_is_on(const wkim_config *cfg, const char *key)
 
 static void options_read_texts(struct wk_http_options *o, const wkim_config *cfg)
 {
-    o->api_addr = wk_strdup(options_text_of(cfg, "httpAddr"));
+    o->api_addr = wk_strdup(wkim_config_int(cfg, "httpOn") ? options_text_of(cfg, "httpAddr") : "");
     o->manager_addr = wk_strdup(o->manager_on ? options_text_of(cfg, "manager.addr") : "");
     o->demo_addr =
         wk_strdup(options_is_on(cfg, "demo.on") ? options_text_of(cfg, "demo.addr") : "");

@@ -59,6 +59,7 @@ struct wk_req {
     char *text;              /* owned; the head when it is long, of text_cap bytes */
     size_t text_cap;
     struct wk_relayed *relayed; /* another node waits for the answer; conn is NULL */
+    bool from_program; /* that handle is of a call of the library, not of another node */
     char *client;               /* the caller's address, once it is noted */
     const char *actor;          /* for the audit log; NULL: nothing is recorded */
     wkim_slice user;            /* the caller on the client port; empty elsewhere */

@@ -1,7 +1,9 @@
 #include "node/eraser.h"
 #include "im/erasure/erasure.h"
 #include "node/level.h"
+#include "node/reply.h"
 #include "node/task.h"
+#include <stdio.h>
 
 #define POLL_MS 500
 #define WARN_MS 60000
@@ -25,40 +27,55 @@ static int eraser_put(wkim_node *n, wkim_slice uid, bool start, const struct im_
                        wk_slice(NULL, 0), q, tag);
 }
 
-int wk_erasure_start(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
+int wkim_user_erase(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
 {
-    const struct im_erasure state = { .started_ms = wk_clock_wall_ms(n->clock) };
-
+    WK_REMOTE_WRITE(&uid);
+    if (wk_api_check_given("uid", uid.p, uid.n) != WKIM_OK)
+        return WKIM_EINVAL;
     /* A uid with a separator could name the channel of two other users. */
     if (wkim_uid_check(uid) != WKIM_ID_FINE)
         return wk_refuse(WKIM_EINVAL, "uid is blank, too long, reserved, or has one of @ # &");
     const int rc = wk_api_require_level(n, WK_LEVEL_2, "erasing a user");
-    return rc == WKIM_OK ? eraser_put(n, uid, true, &state, q, tag) : rc;
+    if (rc != WKIM_OK)
+        return rc;
+    if (n->world)
+        return wk_node_refuse_simulated("erasure");
+    const struct im_erasure state = { .started_ms = wk_clock_wall_ms(n->clock) };
+    return eraser_put(n, uid, true, &state, q, tag);
 }
 
-int wk_erasure_get(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
+static void eraser_fill(struct wk_api_call *a, struct wkim_reply *r)
 {
+    struct im_erasure s = { 0 };
+
+    if (r->code == WKIM_OK)
+        wk_reply_result(r, im_erasure_decode(&s, wk_buf_slice(&r->bytes)), 0);
+    if (r->code == WKIM_ENOTFOUND)
+        (void)snprintf(r->text, sizeof(r->text), "this user has not been erased");
+    if (r->code == WKIM_OK)
+        WK_REPLY_ANSWER(r, ERASURE, erasure, .started_ms = s.started_ms,
+                        .finished_ms = s.finished_ms, .messages = s.messages,
+                        .memberships = s.memberships, .slots_done = s.slots_done,
+                        .slots_total = wk_cluster_slot_count(a->node->cluster));
+}
+
+int wkim_user_erasure(wkim_node *n, wkim_slice uid, wkim_queue *q, uint64_t tag)
+{
+    WK_REMOTE_READ(&uid);
     struct wk_buf in = WK_BUF_INIT;
     const int rc = wk_api_ready_uid(n, uid);
 
     if (rc != WKIM_OK)
         return rc;
     wk_buf_str(&in, uid);
-    return wk_api_send(n, IM_ERASURE_GET, IM_ERASURE_SLOT, &in, WK_REPLY_JSON, NULL,
+    return wk_api_send(n, IM_ERASURE_GET, IM_ERASURE_SLOT, &in, WK_REPLY_NONE, eraser_fill,
                        wk_slice(NULL, 0), q, tag);
 }
 
-int wk_erasure_read(const wkim_node *n, const wkim_reply *reply, struct wk_erasure_progress *out)
+const wkim_erasure *wkim_reply_erasure(const wkim_reply *r)
 {
-    struct im_erasure s = { 0 };
-    int rc = wkim_reply_code(reply);
-
-    if (rc == WKIM_OK)
-        rc = im_erasure_decode(&s, wkim_reply_json(reply));
-    *out = (struct wk_erasure_progress){ s.started_ms, s.finished_ms,
-                                         s.messages,   s.memberships,
-                                         s.slots_done, wk_cluster_slot_count(n->cluster) };
-    return rc;
+    WK_REMOTE_PART(0);
+    return r->answer == WK_ANSWER_ERASURE ? &r->u.erasure : NULL;
 }
 
 static bool eraser_is_in_charge(const struct wkim_node *n)
@@ -135,12 +152,14 @@ static int eraser_step(struct wk_eraser *e)
 static int eraser_resume(struct wk_eraser *e)
 {
     struct wk_task *t = &e->task;
+    struct wk_buf in = WK_BUF_INIT;
 
     wk_buf_clear(&e->uid);
     int rc = eraser_is_in_charge(t->node) ? im_erasure_next(t->node->store, &e->uid) : WKIM_OK;
     if (rc != WKIM_OK || !e->uid.n)
         return rc == WKIM_OK ? WKIM_ENOTFOUND : rc;
-    wk_task_note(t, wk_erasure_get(t->node, wk_buf_slice(&e->uid), t->queue, 0));
+    wk_buf_str(&in, wk_buf_slice(&e->uid));
+    wk_task_send(t, IM_ERASURE_GET, IM_ERASURE_SLOT, &in);
     rc = wk_task_wait(t, &e->answer);
     if (rc == WKIM_OK)
         rc = im_erasure_decode(&e->state, wk_buf_slice(&e->answer));
@@ -157,7 +176,7 @@ static void *eraser_run(void *arg)
     const struct wk_log *log = &e->task.node->log;
     uint64_t warn_at_ms = 0;
 
-    for (int rc = WKIM_OK; wk_task_sleep(&e->task, rc == WKIM_OK ? 0 : POLL_MS);) {
+    for (int rc = WKIM_ENOTFOUND; wk_task_sleep(&e->task, rc == WKIM_OK ? 0 : POLL_MS);) {
         rc = eraser_resume(e);
         if (rc == WKIM_OK) {
             wk_log(log, WK_LOG_INFO, "node", "user_erased", "messages=%llu memberships=%llu",

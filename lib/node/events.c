@@ -3,6 +3,7 @@
 #include "node/message_call.h"
 
 #define MESSAGES (1u << WKIM_EVENT_MESSAGE)
+#define KINDS (MESSAGES | 1u << WKIM_EVENT_ONLINE | 1u << WKIM_EVENT_CHANGE)
 #define EARLY_MS 10000
 #define EARLY_BYTES_MAX ((size_t)32 << 20)
 #define LOG_LINES_DEFAULT 10000
@@ -75,12 +76,21 @@ int wkim_node_events(wkim_node *n, wkim_queue *q, uint32_t mask, size_t max)
     if (mask >> (WKIM_EVENT_CHANGE + 1)) /* "all", in programs older than this kind */
         mask &= ~(1u << WKIM_EVENT_CHANGE);
     pthread_mutex_lock(&n->api_lock);
+    const uint32_t lost = n->events.mask & KINDS & ~(q == n->events.queue ? mask : 0);
     wk_queue_unref(n->events.queue);
     n->events = (struct wk_events_target){ wk_queue_ref(q), q ? mask : 0, max };
     if (!q || mask & MESSAGES)
         event_end_early(n);
     event_set_mask(n);
     pthread_mutex_unlock(&n->api_lock);
+    if (q && !(mask & KINDS))
+        wk_log(&n->log, WK_LOG_WARN, "node", "event_mask_empty",
+               "mask=0x%x text=\"no event matches this mask of wkim_node_events: use bits such as "
+               "1u << WKIM_EVENT_MESSAGE\"", mask);
+    if (q && lost)
+        wk_log(&n->log, WK_LOG_WARN, "node", "events_replaced",
+               "mask=0x%x text=\"a second wkim_node_events replaces the first, whose queue no "
+               "longer gets these events\"", lost);
     return WKIM_OK;
 }
 

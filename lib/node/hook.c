@@ -12,18 +12,31 @@
 #define FOCUS_MAX 64
 #define FOCUS_PUSH (1u << WK_WEBHOOK_PUSH)
 
+/* Each receiver has its own machines, so one that is down holds up no other. */
+enum receiver { TO_ADDRESS, TO_PROGRAM, TO_PUSH, RECEIVERS };
+/* A ticket of im is the slot's epoch, followed by a bit for each receiver that waits for the list.
+ * All machines count the same epochs. */
+#define TICKET_BITS TO_PUSH
+
 struct wk_node_hooks {
-    uint32_t focus; /* bits 1 << event */
+    uint32_t focus[RECEIVERS]; /* bits 1 << event; 0: the receiver has no machines */
+    uint32_t first[RECEIVERS]; /* index of its first machine */
     wkim_queue *push_queue; /* counted; NULL: nobody carries msg.push */
+    wkim_queue *service_queue; /* counted; NULL: the program carries the requests to the address */
     uint32_t n_classes, n_machines;
-    struct wk_node_hook_machine *machines; /* by class, then shard; then the same for msg.push */
+    struct wk_node_hook_machine *machines; /* by receiver, then class, then shard */
 };
 
-/* set: the class, plus n_classes for msg.push. */
 static struct wk_node_hook_machine *hook_of_slot(const struct wkim_node *n, uint32_t slot,
-                                                 uint32_t set)
+                                                 int to, uint32_t cls)
 {
-    return &n->hook->machines[set * n->n_shards + wk_cluster_shard_of(n->cluster, slot)->index];
+    return &n->hook->machines[n->hook->first[to] + cls * n->n_shards +
+                              wk_cluster_shard_of(n->cluster, slot)->index];
+}
+
+static bool hook_wants(const struct wkim_node *n, int to, int event)
+{
+    return n->hook->focus[to] & 1u << event;
 }
 
 static bool hook_allocate(struct wkim_node *n)
@@ -94,7 +107,7 @@ static void hook_refreshed(struct wk_webhook_request *r, bool send)
 {
     static const struct wk_hook_request_ops ops = { hook_describe, hook_answer, hook_release };
     const struct wk_node_hook_machine *h = r->owner;
-    wkim_queue *q = h->push ? h->node->hook->push_queue : h->node->hook_queue;
+    wkim_queue *q = h->queue;
     wkim_reply *reply = r->requeued;
 
     r->requeued = NULL;
@@ -156,6 +169,14 @@ int wkim_node_hooks(wkim_node *n, wkim_queue *q)
     return WKIM_OK;
 }
 
+int wk_node_hook_serve(wkim_node *n, wkim_queue *q)
+{
+    if (!hook_allocate(n))
+        return WKIM_ENOMEM;
+    n->hook->service_queue = wk_queue_ref(q);
+    return WKIM_OK;
+}
+
 int wkim_node_push(wkim_node *n, wkim_queue *q)
 {
     if (!n || n->started)
@@ -191,21 +212,26 @@ _Static_assert((int)IM_PENDINGS == (int)WK_WEBHOOK_EVENTS, "im has a queue for e
 
 static void hook_on_pending(void *user, uint32_t slot, enum im_pending what, enum wk_class cls)
 {
-    struct wk_node_hook_machine *h = hook_of_slot(user, slot, cls);
-
-    wk_webhook_stored(h->hook, (int)what, slot, h->shard->now_ms);
-    wk_node_hook_settle(h);
+    for (int to = 0; to < TO_PUSH; to++) {
+        if (!hook_wants(user, to, (int)what))
+            continue;
+        struct wk_node_hook_machine *h = hook_of_slot(user, slot, to, cls);
+        wk_webhook_stored(h->hook, (int)what, slot, h->shard->now_ms);
+        wk_node_hook_settle(h);
+    }
 }
 
 static void hook_on_lead(void *user, uint32_t slot)
 {
     struct wkim_node *n = user;
+    const uint32_t shard = wk_cluster_shard_of(n->cluster, slot)->index;
 
-    for (uint32_t set = 0; set < n->hook->n_machines / n->n_shards; set++) {
-        struct wk_node_hook_machine *h = hook_of_slot(n, slot, set);
+    for (uint32_t i = shard; i < n->hook->n_machines; i += n->n_shards) {
+        struct wk_node_hook_machine *h = &n->hook->machines[i];
         wk_webhook_lead(h->hook, slot);
+        wk_node_hook_rows_forget(h, slot);
         for (int e = 0; e < WK_WEBHOOK_EVENTS; e++) {
-            if (n->hook->focus & 1u << e && h->push == (e == WK_WEBHOOK_PUSH))
+            if (hook_wants(n, h->receiver, e))
                 wk_node_hook_rows_count(h, e, slot);
         }
     }
@@ -214,10 +240,12 @@ static void hook_on_lead(void *user, uint32_t slot)
 static void hook_on_close(void *user, uint32_t slot)
 {
     struct wkim_node *n = user;
+    const uint32_t shard = wk_cluster_shard_of(n->cluster, slot)->index;
 
-    for (uint32_t set = 0; set < n->hook->n_machines / n->n_shards; set++) {
-        struct wk_node_hook_machine *h = hook_of_slot(n, slot, set);
+    for (uint32_t i = shard; i < n->hook->n_machines; i += n->n_shards) {
+        struct wk_node_hook_machine *h = &n->hook->machines[i];
         wk_webhook_lost(h->hook, slot);
+        wk_node_hook_rows_forget(h, slot);
         if (h->push) /* the memory of its lists is free for other slots */
             hook_wake(h, h->shard->now_ms);
     }
@@ -225,41 +253,56 @@ static void hook_on_close(void *user, uint32_t slot)
 
 static void hook_on_push_row(void *user, uint32_t slot, enum wk_class cls, uint64_t id)
 {
-    const struct wkim_node *n = user;
-    struct wk_node_hook_machine *h = hook_of_slot(n, slot, n->hook->n_classes + cls);
+    struct wk_node_hook_machine *h = hook_of_slot(user, slot, TO_PUSH, cls);
 
     (void)wk_webhook_offline_stored(h->hook, slot, id, h->shard->now_ms);
 }
 
+static uint32_t hook_ticket(const struct wk_node_hook_machine *h, uint32_t epoch)
+{
+    return epoch ? epoch << TICKET_BITS | 1u << h->receiver : 0;
+}
+
 static uint32_t hook_on_offline_row(void *user, uint32_t slot, enum wk_class cls, uint64_t id)
 {
-    struct wk_node_hook_machine *h = hook_of_slot(user, slot, cls);
+    uint32_t ticket = 0;
 
-    return wk_webhook_offline_stored(h->hook, slot, id, h->shard->now_ms);
+    for (int to = 0; to < TO_PUSH; to++) {
+        if (!hook_wants(user, to, WK_WEBHOOK_OFFLINE))
+            continue;
+        struct wk_node_hook_machine *h = hook_of_slot(user, slot, to, cls);
+        ticket |= hook_ticket(h, wk_webhook_offline_stored(h->hook, slot, id, h->shard->now_ms));
+    }
+    return ticket;
 }
 
 static void hook_on_offline(void *user, uint32_t slot, const struct im_offline_list *l)
 {
-    struct wk_node_hook_machine *h = hook_of_slot(user, slot, l->row.cls);
     struct wk_webhook_offline o = {.slot = slot,
-                                   .epoch = l->row.ticket,
+                                   .epoch = l->row.ticket >> TICKET_BITS,
                                    .id = l->row.id,
                                    .message = l->blob,
                                    .record = l->record,
                                    .list = l->named,
                                    .uids = l->uids};
-    if (l->lost)
-        wk_webhook_offline_lost(h->hook, slot, l->row.ticket, l->row.id, h->shard->now_ms);
-    else
-        wk_webhook_offline(h->hook, &o, h->shard->now_ms);
-    wk_node_hook_settle(h);
+
+    for (int to = 0; to < TO_PUSH; to++) {
+        if (o.epoch ? !(l->row.ticket & 1u << to) : !hook_wants(user, to, WK_WEBHOOK_OFFLINE))
+            continue;
+        struct wk_node_hook_machine *h = hook_of_slot(user, slot, to, l->row.cls);
+        if (l->lost)
+            wk_webhook_offline_lost(h->hook, slot, o.epoch, o.id, h->shard->now_ms);
+        else
+            wk_webhook_offline(h->hook, &o, h->shard->now_ms);
+        wk_node_hook_settle(h);
+    }
 }
 
 static int hook_receivers(void *user, uint32_t slot, uint32_t epoch, uint64_t id, wkim_slice value,
                           uint64_t *members)
 {
     struct wk_node_hook_machine *h = user;
-    const struct im_offline_row row = { .ticket = epoch, .cls = h->cls, .id = id };
+    const struct im_offline_row row = { .ticket = hook_ticket(h, epoch), .cls = h->cls, .id = id };
 
     return im_offline_again(h->node->im, slot, &row, value, members);
 }
@@ -280,14 +323,14 @@ static bool hook_filled(const struct wkim_node *n, const char *key)
     return v && !wk_slice_blank(wk_str(v));
 }
 
-static uint32_t hook_focus_of(const struct wkim_node *n)
+static uint32_t hook_focus_of(const struct wkim_node *n, const char *key)
 {
     const char *names[FOCUS_MAX];
-    size_t count = wkim_config_list(n->cfg, "webhook.focusEvents", 0, NULL), k = 0;
+    size_t count = wkim_config_list(n->cfg, key, 0, NULL), k = 0;
     uint32_t focus = 0;
 
     for (; k < count && k < FOCUS_MAX; k++)
-        (void)wkim_config_list(n->cfg, "webhook.focusEvents", k, &names[k]);
+        (void)wkim_config_list(n->cfg, key, k, &names[k]);
     for (int e = 0; e < WK_WEBHOOK_EVENTS; e++)
         focus |= wk_webhook_focused(names, k, e) ? 1u << e : 0;
     return focus & ~FOCUS_PUSH;
@@ -308,6 +351,7 @@ static int hook_setup_push(const struct wkim_node *n, struct im_options *o, stru
         wk_log(&n->log, WK_LOG_ERROR, "node", "webhook_not_sent",
                "reason=\"push.httpAddr is set, but nobody carries the requests (wkim_node_push)\"");
     if ((in_process || by_http) && n->hook->push_queue) {
+        n->hook->focus[TO_PUSH] = FOCUS_PUSH;
         o->pending |= FOCUS_PUSH;
         o->on_push_row = hook_on_push_row;
     }
@@ -317,21 +361,29 @@ static int hook_setup_push(const struct wkim_node *n, struct im_options *o, stru
 static int hook_setup_events(struct wkim_node *n, struct im_options *o, struct wkim_error *err)
 {
     const char *key = hook_filled(n, "webhook.grpcAddr") ? "webhook.grpcAddr" : "webhook.httpAddr";
-    const bool in_process = wkim_config_int(n->cfg, "webhook.inProcess");
+    const bool listed = wkim_config_list(n->cfg, "webhook.inProcessEvents", 0, NULL) != 0;
+    const bool in_process = listed || wkim_config_int(n->cfg, "webhook.inProcess");
+    uint32_t *focus = n->hook->focus;
 
-    if (in_process && (hook_filled(n, key) || !n->hook_queue))
+    if (in_process && !n->hook_queue)
         return wk_fail(err, WKIM_ECONFIG,
-                       "webhook.inProcess (hook callbacks) needs a call of wkim_node_hooks and "
-                       "cannot be combined with %s", key);
-    if (!in_process && !hook_filled(n, key))
-        return WKIM_OK;
-    if (!n->hook_queue) {
+                       "webhook.inProcess%s (hook callbacks) needs a call of wkim_node_hooks",
+                       listed ? "Events" : "");
+    if (in_process && hook_filled(n, key) && !(listed && n->hook->service_queue))
+        return wk_fail(err, WKIM_ECONFIG, "hook callbacks beside %s need %s", key,
+                       listed ? "a service: a plain node sends no webhooks"
+                              : "webhook.inProcessEvents instead of webhook.inProcess");
+    if (in_process)
+        focus[TO_PROGRAM] =
+            hook_focus_of(n, listed ? "webhook.inProcessEvents" : "webhook.focusEvents");
+    if (hook_filled(n, key) && (n->hook_queue || n->hook->service_queue))
+        focus[TO_ADDRESS] = hook_focus_of(n, "webhook.focusEvents");
+    else if (hook_filled(n, key))
         wk_log(&n->log, WK_LOG_ERROR, "node", "webhook_not_sent",
                "reason=\"%s is set, but nobody carries the requests (wkim_node_hooks)\"", key);
-        return WKIM_OK;
-    }
-    o->pending = hook_focus_of(n);
-    o->any_device_counts = in_process && !n->set.token_auth;
+    o->pending = focus[TO_ADDRESS] | focus[TO_PROGRAM];
+    o->any_device_counts =
+        in_process && !n->set.token_auth && !hook_wants(n, TO_ADDRESS, WK_WEBHOOK_OFFLINE);
     return WKIM_OK;
 }
 
@@ -344,7 +396,6 @@ int wk_node_hook_setup(struct wkim_node *n, struct im_options *o, struct wkim_er
         rc = hook_setup_push(n, o, err);
     if (rc != WKIM_OK || !o->pending)
         return rc;
-    n->hook->focus = o->pending;
     o->on_lead = hook_on_lead;
     o->on_close = hook_on_close;
     o->on_pending = hook_on_pending;
@@ -398,7 +449,7 @@ static struct wk_webhook_options hook_options(struct wk_node_hook_machine *h)
     };
 }
 
-static int hook_add_machine(struct wkim_node *n)
+static int hook_add_machine(struct wkim_node *n, int to)
 {
     const uint32_t i = n->hook->n_machines;
     struct wk_node_hook_machine *h = &n->hook->machines[i];
@@ -406,7 +457,16 @@ static int hook_add_machine(struct wkim_node *n)
     h->node = n;
     h->shard = &n->shards[i % n->n_shards];
     h->cls = (enum wk_class)(i / n->n_shards % n->hook->n_classes);
-    h->push = i / n->n_shards >= n->hook->n_classes;
+    h->receiver = to;
+    h->push = to == TO_PUSH;
+    h->queue = h->push ? n->hook->push_queue : n->hook_queue;
+    if (to == TO_ADDRESS && n->hook->service_queue)
+        h->queue = n->hook->service_queue;
+    if (to == TO_PROGRAM && n->hook->focus[TO_ADDRESS]) {
+        h->twin = h - n->hook->first[to];
+        h->twin->twin = h;
+        h->shared = h->twin->shared = n->hook->focus[TO_ADDRESS] & n->hook->focus[to];
+    }
     if (wk_node_push_init(h) != WKIM_OK)
         return WKIM_EIO;
     h->timer.fire = hook_on_timer;
@@ -419,16 +479,23 @@ static int hook_add_machine(struct wkim_node *n)
 
 int wk_node_hook_start(struct wkim_node *n, struct wkim_error *err)
 {
-    if (!n->hook->focus)
-        return WKIM_OK;
     struct wk_node_hooks *all = n->hook;
+    uint32_t wanted = 0;
+
     all->n_classes = im_uid_classes(n->im);
-    const uint32_t wanted = all->n_classes * n->n_shards * (all->focus & FOCUS_PUSH ? 2 : 1);
-    all->machines = wk_calloc(wanted, sizeof(*all->machines));
-    while (all->machines && all->n_machines < wanted && hook_add_machine(n) == WKIM_OK)
-        all->n_machines++;
-    return all->n_machines == wanted ? WKIM_OK
-                                     : wk_fail(err, WKIM_ENOMEM, "webhook: out of memory");
+    const uint32_t each = all->n_classes * n->n_shards;
+    for (int to = 0; to < RECEIVERS; to++) {
+        all->first[to] = wanted;
+        wanted += all->focus[to] ? each : 0;
+    }
+    all->machines = wanted ? wk_calloc(wanted, sizeof(*all->machines)) : NULL;
+    for (int to = 0; to < RECEIVERS; to++) {
+        for (uint32_t i = 0; all->focus[to] && i < each; i++, all->n_machines++) {
+            if (!all->machines || hook_add_machine(n, to) != WKIM_OK)
+                return wk_fail(err, WKIM_ENOMEM, "webhook: out of memory");
+        }
+    }
+    return WKIM_OK;
 }
 
 static void hook_drain(struct wk_shard *s, struct wk_post *p)
@@ -485,6 +552,7 @@ void wk_node_hook_free(struct wkim_node *n)
     if (n->hook) {
         wk_free(n->hook->machines);
         wk_queue_unref(n->hook->push_queue);
+        wk_queue_unref(n->hook->service_queue);
     }
     wk_free(n->hook);
     n->hook = NULL;

@@ -16,4 +16,6 @@ bool wk_node_hook_low_priority(const wkim_reply *reply);
  * tag.  If the reply's code is not WKIM_OK then, it must be freed unsent.  Any thread. */
 void wk_node_hook_requeue(wkim_reply *reply, uint64_t tag);
 void wk_node_hook_metrics(const struct wkim_node *n, struct wk_buf *b);
+/* The service takes the requests for the webhook address from q.  Once, before the start. */
+int wk_node_hook_serve(wkim_node *n, wkim_queue *q);
 #endif

@@ -15,7 +15,7 @@ int wk_hook_request_put(struct wkim_queue *q, const struct wk_hook_request_ops *
 
 const wkim_hook_request *wkim_reply_hook(wkim_reply *reply)
 {
-    if (reply->kind != WKIM_EVENT_HOOK)
+    if (!reply || reply->kind != WKIM_EVENT_HOOK)
         return NULL;
     if (reply->answer == WK_ANSWER_HOOK)
         return &reply->u.hook;

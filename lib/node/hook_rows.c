@@ -166,12 +166,55 @@ static void rows_on_remove_timer(struct wk_timer *t)
     wk_node_hook_rows_flush(WK_CONTAINER(t, struct wk_node_hook_machine, remove_timer));
 }
 
+struct row_ahead {
+    struct wk_map_entry entry; /* first */
+    uint64_t id;
+};
+
+/* Whether the twin is done with the row too.  If not, notes that this machine is. */
+static bool rows_both_done(struct wk_map *own, struct wk_map *twins, uint64_t id)
+{
+    const wkim_slice key = wk_slice(&id, sizeof(id));
+    struct wk_map_entry *done = wk_map_get(twins, key);
+
+    if (done) {
+        wk_map_remove(twins, done);
+        wk_free(done);
+        if (!twins->count)
+            wk_map_fini(twins);
+        return true;
+    }
+    struct row_ahead *row = wk_map_get(own, key) ? NULL : wk_malloc(sizeof(*row));
+    if (row) {
+        row->id = id;
+        if (wk_map_put(own, &row->entry, wk_slice(&row->id, sizeof(id))) != WKIM_OK)
+            wk_free(row);
+    }
+    return false;
+}
+
+void wk_node_hook_rows_forget(struct wk_node_hook_machine *h, uint32_t slot)
+{
+    for (uint32_t event = 0; event < WK_WEBHOOK_EVENTS; event++) {
+        struct wk_map *ahead = &h->removals[event * h->n_slots + slot].ahead;
+
+        for (struct wk_map_entry *e = wk_map_next(ahead, NULL), *next; e; e = next) {
+            next = wk_map_next(ahead, e);
+            wk_free(e);
+        }
+        wk_map_fini(ahead);
+    }
+}
+
 /* Without memory the row is not removed: it is sent again after a restart. */
 void wk_node_hook_rows_remove(void *user, int event, uint32_t slot, uint64_t id)
 {
     struct wk_node_hook_machine *h = user;
     struct wk_node_hook_removal *m = &h->removals[(uint32_t)event * h->n_slots + slot];
 
+    if (h->shared & 1u << event &&
+        !rows_both_done(&m->ahead, &h->twin->removals[m - h->removals].ahead, id))
+        return;
     if (m->ids.n == 0)
         h->removing++;
     wk_buf_u64(&m->ids, id);
@@ -199,5 +242,7 @@ void wk_node_hook_rows_fini(struct wk_node_hook_machine *h)
     wk_timer_disarm(&h->shard->timers, &h->remove_timer);
     for (uint32_t i = 0; h->removals && i < WK_WEBHOOK_EVENTS * h->n_slots; i++)
         wk_buf_fini(&h->removals[i].ids);
+    for (uint32_t slot = 0; h->removals && slot < h->n_slots; slot++)
+        wk_node_hook_rows_forget(h, slot);
     wk_free(h->removals);
 }

@@ -9,12 +9,17 @@
 struct wk_node_hook_removal {
     struct wk_buf ids; /* repeated u64 */
     bool under_way;
+    struct wk_map ahead; /* rows that stay for the twin, whose rows_max bounds them */
 };
 
 struct wk_node_hook_machine {
     struct wkim_node *node;
     struct wk_shard *shard;
     enum wk_class cls;
+    int receiver;
+    wkim_queue *queue;                 /* borrowed */
+    struct wk_node_hook_machine *twin; /* of the other receiver that reads these rows, or NULL */
+    uint32_t shared;                   /* bits 1 << event: those that both want */
     struct wk_webhook *hook;
     uint64_t accepted[WK_WEBHOOK_TARGETS]; /* of the shard; only that of the users is used */
     struct wk_timer timer, remove_timer;
@@ -38,6 +43,8 @@ void wk_node_hook_rows_remove(void *user, int event, uint32_t slot, uint64_t id)
 /* Counts the rows of a slot that wait and tells the machine.  If they cannot be counted, it assumes
  * one. */
 void wk_node_hook_rows_count(struct wk_node_hook_machine *h, int event, uint32_t slot);
+/* The slot has a new leader, which sends its remaining rows to both receivers. */
+void wk_node_hook_rows_forget(struct wk_node_hook_machine *h, uint32_t slot);
 void wk_node_hook_rows_flush(struct wk_node_hook_machine *h); /* delayed removals happen now */
 void wk_node_hook_settle(struct wk_node_hook_machine *h);     /* updates `idle` */
 #endif

@@ -18,6 +18,7 @@
 #include "node/admit.h"
 #include "node/clock.h"
 #include "node/data.h"
+#include "node/eraser.h"
 #include "node/hook.h"
 #include "node/level.h"
 #include "node/links.h"
@@ -131,11 +132,15 @@ static int node_new(wkim_node **out, const wkim_config *cfg, wkim_error *err)
 
 void wkim_node_set_log(wkim_node *n, int level, wkim_log_fn fn, void *user)
 {
+    if (!n)
+        return;
     n->log = (struct wk_log){ level, fn, user };
 }
 
 void wkim_node_set_log_level(wkim_node *n, int level)
 {
+    if (!n)
+        return;
     atomic_store_explicit(&n->log.level, level, memory_order_relaxed);
 }
 
@@ -451,12 +456,14 @@ static int node_start(wkim_node *n, wkim_error *err)
 uint32_t wkim_node_slots_ready(const wkim_node *n, uint32_t *total)
 {
     if (total)
-        *total = n->cluster ? wk_cluster_slot_count(n->cluster) : 0;
-    return n->cluster ? wk_cluster_ready(n->cluster) : 0;
+        *total = n && n->cluster ? wk_cluster_slot_count(n->cluster) : 0;
+    return n && n->cluster ? wk_cluster_ready(n->cluster) : 0;
 }
 
 int wkim_node_ready(const wkim_node *n)
 {
+    if (!n)
+        return 0;
     if (n->remote)
         return WK_REMOTE_QUERY(NULL) > 0;
     const struct wk_cluster *c = n->cluster;
@@ -495,6 +502,8 @@ static int node_is_settled(const wkim_node *n)
 
 int wkim_node_wait_ready(wkim_node *n, int timeout_ms)
 {
+    if (!n)
+        return wk_refuse(WKIM_EINVAL, "node is NULL");
     const int rc = node_wait_until(n, node_is_settled, timeout_ms);
 
     if (atomic_load(&n->stopping))
@@ -574,6 +583,9 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
 
     if (!n || !n->started || node_inherited(n))
         return WKIM_OK;
+    wk_eraser_free(n->eraser);
+    n->eraser = NULL;
+    wk_scrub_stop(n);
     atomic_store(&n->stopping, true);
     wk_listen_stopping(n);
     im_keep_stop(n->im);
@@ -706,7 +718,11 @@ int wkim_node_start(wkim_node *n)
         rc = wk_mark_check_import(n->data_dir, err);
     if (rc == WKIM_OK)
         rc = wk_plain_start(n, err);
-    return (int)wk_error_end(rc == WKIM_OK ? node_start(n, err) : rc);
+    if (rc == WKIM_OK)
+        rc = node_start(n, err);
+    if (rc == WKIM_OK && !n->world && !(n->eraser = wk_eraser_new(n)))
+        rc = wk_fail(err, WKIM_ENOMEM, "eraser: no memory or no thread");
+    return (int)wk_error_end(rc);
 }
 
 int wk_node_start_for_import(struct wkim_node *n, wkim_error *err)

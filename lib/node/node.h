@@ -16,6 +16,7 @@
 #include "net/net.h"
 #include "node/relay.h"
 #include "node/remote.h"
+#include "node/scrub.h"
 #include "node/stages.h"
 #include "node/verifier.h"
 #include "quota/bucket.h"
@@ -267,6 +268,8 @@ struct wkim_node {
     struct wk_events_target log_lines; /* of wkim_node_set_log_queue */
     _Atomic uint64_t log_dropped;
     struct wk_backups *backup;     /* NULL before the start, and in a simulation */
+    struct wk_eraser *eraser;      /* likewise */
+    struct wk_scrubs scrubs;       /* under api_lock */
     struct wk_store *store;
     struct wk_readers *readers, *background;
     struct wk_readers *loaders; /* cluster/prefetch.h; NULL in a simulation */
@@ -406,7 +409,9 @@ struct wk_api_call {
     const char *refusal;  /* of a send: wk_stages_refusal */
     uint64_t began_us;    /* of a send that is measured; otherwise 0 */
     struct wk_deferred signal;
+    struct wk_api_call *parent; /* the call whose reply waits for this one, or NULL */
 };
+void wk_api_done(struct wk_call *c); /* call.done as prepared: replies and frees the call */
 /* Take *in and send.  WKIM_OK, or an error without an answer. */
 int wk_api_send(struct wkim_node *n, uint16_t op, uint32_t slot, struct wk_buf *in_take,
                 uint8_t layout, void (*fill)(struct wk_api_call *a, struct wkim_reply *r),

@@ -97,7 +97,7 @@ size_t wk_queue_length(struct wkim_queue *q)
 
 int wkim_queue_fd(const wkim_queue *q)
 {
-    return q->fd;
+    return q ? q->fd : wk_refuse(WKIM_EINVAL, "queue is NULL");
 }
 
 static void queue_signal_fd(struct wkim_queue *q)
@@ -109,6 +109,8 @@ static void queue_signal_fd(struct wkim_queue *q)
 
 void wkim_queue_wake(wkim_queue *q)
 {
+    if (!q)
+        return;
     pthread_mutex_lock(&q->lock);
     if (!q->woken) {
         q->woken = true;

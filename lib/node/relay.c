@@ -108,3 +108,16 @@ int wk_node_relay_send(wkim_node *n, enum wk_relay_service service, uint64_t nod
     wk_call_send_node(n->cluster, &sent->call, (uint16_t)node_id);
     return WKIM_OK;
 }
+
+int wkim_node_health(wkim_node *n, wkim_queue *q, uint64_t tag)
+{
+    WK_REMOTE_READ(NULL);
+    const int rc = wk_api_started(n);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (!n->in_service)
+        return wk_refuse(WKIM_EUNSUPPORTED, "the verdict needs a service; with httpOn and "
+                                            "manager.on false, that opens no HTTP port");
+    return wk_node_relay_send(n, WK_RELAY_VERDICT, n->set.node_id, WK_LIT(""), q, tag);
+}

@@ -13,7 +13,8 @@ enum wk_relay_service {
     WK_RELAY_LETTERS = 3,
     WK_RELAY_HISTORY = 4,
     WK_RELAY_SEARCH = 5,
-    WK_RELAY_SERVICES = 6
+    WK_RELAY_VERDICT = 6, /* only from the node itself */
+    WK_RELAY_SERVICES = 7
 };
 
 /* Runs on a shard and must not block.  `request` is borrowed until the answer.  After WKIM_OK,

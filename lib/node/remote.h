@@ -29,11 +29,12 @@ struct wk_remote_reply {
 #define WK_REMOTE_WRITE(...) WK_REMOTE_CALL(false, __VA_ARGS__)
 #define WK_REMOTE_QUERY(out) n->remote->query(n->remote, __func__, out)
 
-/* The first line of an accessor of a reply, which returns a pointer or a slice. */
+/* The first line of an accessor of a reply, which returns a pointer or a slice.  r may be NULL. */
 #define WK_REMOTE_PART(i)                                                                          \
-    if (r->remote)                                                                                 \
-    return r->remote->part(r, __func__, i, NULL)
+    if (!r || r->remote)                                                                           \
+    return r ? r->remote->part(r, __func__, i, NULL) : NULL
 #define WK_REMOTE_SLICE(i)                                                                         \
-    if (r->remote)                                                                                 \
-    return *(const wkim_slice *)r->remote->part(r, __func__, i, &(wkim_slice){ NULL, 0 })
+    if (!r || r->remote)                                                                           \
+    return r ? *(const wkim_slice *)r->remote->part(r, __func__, i, &(wkim_slice){ NULL, 0 })      \
+             : wk_slice(NULL, 0)
 #endif

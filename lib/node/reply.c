@@ -293,24 +293,31 @@ void wk_reply_fill(struct wkim_reply *r, struct wk_buf *out_take, enum wk_reply_
 
 /* ---- readers --------------------------------------------------------------------------------- */
 
-int wkim_reply_kind(const wkim_reply *r) { return r->kind; }
+int wkim_reply_kind(const wkim_reply *r) { return r ? r->kind : 0; }
 uint64_t wkim_reply_tag(const wkim_reply *r)
 {
-    return r->tag;
+    return r ? r->tag : 0;
 }
 void *wkim_reply_user(const wkim_reply *r)
 {
-    return (void *)(uintptr_t)r->tag;
+    return (void *)(uintptr_t)wkim_reply_tag(r);
 }
-int wkim_reply_code(const wkim_reply *r) { return r->code; }
-int wkim_reply_reason(const wkim_reply *r) { return r->reason; }
+int wkim_reply_code(const wkim_reply *r)
+{
+    return r ? r->code : wk_refuse(WKIM_EINVAL, "%s", wkim_reply_error(r));
+}
+int wkim_reply_reason(const wkim_reply *r) { return r ? r->reason : WKIM_REASON_UNKNOWN; }
 const char *wkim_reply_error(const wkim_reply *r)
 {
+    if (!r)
+        return "the reply is NULL, as after a timeout of wkim_queue_next";
     return r->remote ? r->remote->error : r->text;
 }
 
 size_t wkim_reply_count(const wkim_reply *r)
 {
+    if (!r)
+        return 0;
     switch (r->layout) {
     case WK_REPLY_RECORDS: return r->n_messages;
     case WK_REPLY_CONVERSATIONS:
@@ -388,7 +395,7 @@ const wkim_channel_name *wkim_reply_channel(const wkim_reply *r, size_t i)
 
 const wkim_plugin *wkim_reply_plugin(const wkim_reply *r, size_t i)
 {
-    return reply_item(r, i, reply_make_plugin);
+    return r ? reply_item(r, i, reply_make_plugin) : NULL;
 }
 
 const wkim_file *wkim_reply_file(const wkim_reply *r, size_t i)
@@ -403,7 +410,8 @@ const wkim_record *wkim_reply_record(const wkim_reply *r, size_t i)
     return reply_item(r, i, reply_make_record);
 }
 
-#define REPLY_READ(r, kind_of, member) ((r)->answer == WK_ANSWER_##kind_of ? &(r)->u.member : NULL)
+#define REPLY_READ(r, kind_of, member) \
+    ((r) && (r)->answer == WK_ANSWER_##kind_of ? &(r)->u.member : NULL)
 
 const wkim_sent *wkim_reply_sent(const wkim_reply *r)
 {

@@ -33,6 +33,7 @@ enum wk_reply_answer {
     WK_ANSWER_PROFILES,
     WK_ANSWER_UNREAD,
     WK_ANSWER_UNREAD_TOTAL,
+    WK_ANSWER_ERASURE,
     WK_ANSWER_HOOK
 };
 
@@ -79,6 +80,7 @@ struct wkim_reply {
         wkim_connections connections;
         wkim_unread unread;
         wkim_unread_total unread_total;
+        wkim_erasure erasure;
         wkim_hook_request hook;
         uint64_t retry_s;  /* wk_reply_over_budget */
         uint64_t join_seq; /* of the last member of a page; 0: not known */

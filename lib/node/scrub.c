@@ -1,7 +1,9 @@
 #include "node/scrub.h"
 #include "im/event/requests.h"
 #include "node/level.h"
+#include "node/reply.h"
 #include "node/task.h"
+#include <stdio.h>
 
 #define POLL_MS 100
 #define RELEASE_MS 3000 /* how long lagging replicas get before the log drops what they lack */
@@ -14,6 +16,8 @@ struct wk_scrub {
     wkim_error error;
     wk_scrub_fn last_step;
     void *user;
+    wkim_queue *queue; /* counted */
+    wkim_reply *reply; /* NULL once it is in the queue */
 };
 
 static bool scrub_pause(struct wk_scrub *s, uint64_t since_ms)
@@ -140,42 +144,101 @@ static void *scrub_run(void *arg)
         rc = scrub_log(s);
     if (rc == WKIM_OK)
         rc = scrub_tables(s);
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK && s->last_step)
         rc = s->last_step(s->user, &s->error);
+    if (rc != WKIM_OK && s->task.stop)
+        rc = wk_fail(&s->error, WKIM_ESTOPPED, "the node stopped before the scrub was done");
     s->error.code = rc;
     wk_log(&n->log, rc == WKIM_OK ? WK_LOG_INFO : WK_LOG_WARN, "node", "scrub_ended", "code=%s",
            wkim_err_name(rc));
+    wk_reply_result(s->reply, rc, 0);
+    if (rc != WKIM_OK)
+        (void)snprintf(s->reply->text, sizeof(s->reply->text), "%.127s", s->error.text);
     s->finished_ms = wk_wall_ms();
+    wk_queue_put(s->queue, s->reply);
+    s->reply = NULL;
     return NULL;
 }
 
-struct wk_scrub *wk_scrub_start(wkim_node *n, wk_scrub_fn last_step, void *user)
+static void scrub_free(struct wk_scrub *s)
 {
-    struct wk_scrub *s = wk_calloc(1, sizeof(*s));
-
     if (!s)
-        return NULL;
-    s->last_step = last_step;
-    s->user = user;
+        return;
+    wk_task_stop(&s->task);
+    wkim_reply_free(s->reply);
+    wk_queue_unref(s->queue);
+    wk_free(s);
+}
+
+/* Starts *s, and swaps it for the previous scrub.  Under api_lock. */
+static int scrub_begin(wkim_node *n, struct wk_scrub **s)
+{
+    struct wk_scrub *previous = n->scrubs.latest;
+
+    if (n->scrubs.stopped)
+        return wk_refuse(WKIM_ESTOPPED, "the node stops");
+    if (previous && !previous->finished_ms)
+        return wk_refuse(WKIM_EBUSY, "a scrub is running; it does not cover later deletions, so "
+                                     "repeat this afterwards");
+    (*s)->last_step = n->scrubs.last_step;
+    (*s)->user = n->scrubs.user;
+    if (!(*s)->reply || wk_task_start(&(*s)->task, n, scrub_run, *s) != WKIM_OK)
+        return wk_refuse(WKIM_ENOMEM, "no memory or no thread");
+    n->scrubs.latest = *s;
+    *s = previous;
+    return WKIM_OK;
+}
+
+int wkim_node_scrub(wkim_node *n, wkim_queue *q, uint64_t tag)
+{
+    int rc = wk_api_started(n);
+
+    if (rc != WKIM_OK)
+        return rc;
+    if (n->world)
+        return wk_node_refuse_simulated("files");
+    struct wk_scrub *s = wk_calloc(1, sizeof(*s));
+    if (!s)
+        return wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
     s->started_ms = wk_wall_ms();
-    if (wk_task_start(&s->task, n, scrub_run, s) == WKIM_OK)
-        return s;
-    wk_free(s);
-    return NULL;
+    s->queue = wk_queue_ref(q);
+    s->reply = wk_reply_new(WKIM_REPLY_CALL, tag);
+    pthread_mutex_lock(&n->api_lock);
+    rc = scrub_begin(n, &s);
+    pthread_mutex_unlock(&n->api_lock);
+    scrub_free(s);
+    return rc;
 }
 
-struct wk_scrub_status wk_scrub_status(const struct wk_scrub *s)
+void wk_scrub_set_last_step(wkim_node *n, wk_scrub_fn last_step, void *user)
 {
-    const uint64_t finished_ms = s ? s->finished_ms : 0;
-
-    return (struct wk_scrub_status){ s ? s->started_ms : 0, finished_ms,
-                                     finished_ms && s->error.code != WKIM_OK ? s->error.text
-                                                                             : NULL };
+    pthread_mutex_lock(&n->api_lock);
+    n->scrubs.last_step = last_step;
+    n->scrubs.user = user;
+    pthread_mutex_unlock(&n->api_lock);
 }
 
-void wk_scrub_free(struct wk_scrub *s)
+struct wk_scrub_status wk_scrub_status(wkim_node *n)
 {
-    if (s)
-        wk_task_stop(&s->task);
-    wk_free(s);
+    struct wk_scrub_status out = { 0 };
+
+    pthread_mutex_lock(&n->api_lock);
+    const struct wk_scrub *s = n->scrubs.latest;
+    if (s) {
+        out.started_ms = s->started_ms;
+        out.finished_ms = s->finished_ms;
+        if (out.finished_ms)
+            out.error = s->error;
+    }
+    pthread_mutex_unlock(&n->api_lock);
+    return out;
+}
+
+void wk_scrub_stop(wkim_node *n)
+{
+    pthread_mutex_lock(&n->api_lock);
+    struct wk_scrub *s = n->scrubs.latest;
+    n->scrubs = (struct wk_scrubs){ .stopped = true };
+    pthread_mutex_unlock(&n->api_lock);
+    scrub_free(s);
 }

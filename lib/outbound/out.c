@@ -446,7 +446,7 @@ int wk_out_start(struct wk_out **out, wkim_node *node, const wkim_config *cfg,
                               .writing = &o->writing,
                               .wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC) };
     if (o->wake_fd < 0 || o->handover.wake_fd < 0 || wkim_queue_new(&o->queue) != WKIM_OK ||
-        (events && wkim_node_hooks(node, o->queue) != WKIM_OK) ||
+        (events && wk_node_hook_serve(node, o->queue) != WKIM_OK) ||
         (push && wkim_node_push(node, o->queue) != WKIM_OK))
         return out_fail(err, WKIM_ENOMEM, "out of memory");
     rc = out_open_dead(o, cfg, err);

@@ -49,9 +49,11 @@ static void banner_say_console(struct wkim_service *s)
 static void banner_say_pages(struct wkim_service *s)
 {
     const wkim_config *c = s->config;
+    const bool api = wkim_config_int(c, "httpOn");
 
-    banner_say_page(s, "health", "httpAddr", "/health");
-    if (strcmp(wkim_config_get(c, "mode"), "release") != 0)
+    if (api)
+        banner_say_page(s, "health", "httpAddr", "/health");
+    if (api && strcmp(wkim_config_get(c, "mode"), "release") != 0)
         banner_say_page(s, "api", "httpAddr", "/docs");
     if (wkim_config_int(c, "manager.on")) {
         banner_say_page(s, "metrics", "manager.addr", "/metrics");
@@ -141,7 +143,8 @@ void wk_banner_ready(struct wkim_service *s)
         bool on;
     } rows[] = {{"clients_tcp", "addr", true},  {"clients_tls", "tlsAddr", true},
                 {"clients_ws", "wsAddr", true}, {"clients_wss", "wssAddr", true},
-                {"api", "httpAddr", true},      {"manager", "manager.addr", manager},
+                {"api", "httpAddr", wkim_config_int(s->config, "httpOn")},
+                {"manager", "manager.addr", manager},
                 {"demo", "demo.addr", banner_has_demo(s)},
                 {"client_api", "clientApi.addr", true}};
     uint32_t total = 0, ready = wkim_node_slots_ready(s->node, &total);

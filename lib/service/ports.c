@@ -22,7 +22,7 @@ static const struct listener {
     { "tlsAddr", "tls", NULL },
     { "wsAddr", "ws", NULL },
     { "wssAddr", "wss", NULL },
-    { "httpAddr", "http", NULL },
+    { "httpAddr", "http", "httpOn" },
     { "clientApi.addr", "http", NULL },
     { "manager.addr", "http", "manager.on" },
     { "demo.addr", "http", "demo.on" },

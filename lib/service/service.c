@@ -172,6 +172,7 @@ static int service_open(wkim_service *s)
         rc = wk_registry_start(s->registries);
     if (rc == WKIM_OK)
         rc = wk_fulltext_new(&s->fulltext, s->node, s->config, s->log);
+    wk_scrub_set_last_step(s->node, wk_fulltext_scrub, s->fulltext);
     const struct wk_http_host host = { s->log,      s->webhooks, s->options,  &s->signin.keyring,
                                        s->log_ring, s->plugins,  s->fulltext, s->tls };
     if (rc == WKIM_OK)
@@ -189,6 +190,7 @@ static int service_close(wkim_service *s, int timeout_ms)
     wkim_node_listen_close(s->node);
     wk_signin_stop(s);
     wk_http_stop(s->http);
+    wk_scrub_stop(s->node);
     wk_fulltext_free(s->fulltext);
     s->fulltext = NULL;
     wk_registry_stop(s->registries);

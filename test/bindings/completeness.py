@@ -1,4 +1,5 @@
-"""Every exported function is used by each binding, or excused in bindings/<language>/unbound.txt."""
+"""Every exported function is used by each binding, or excused in bindings/<language>/unbound.txt.
+Every HTTP route has a call, or a reason in routes.txt."""
 import ast
 import fnmatch
 import pathlib
@@ -64,6 +65,27 @@ def problems(exported, used, exceptions):
         yield f"{name} is neither bound nor listed"
 
 
+def route_problems(exported, table):
+    """Also prints each route without a call."""
+    routes = {path for source in ROOT.glob("lib/http/**/*.def")
+              for path in re.findall(r'^WK_ROUTE\(\w+,\s*"\w+",\s*"(.*?)"', source.read_text(), re.M)}
+    for line in re.sub(r"\n +", " ", table).splitlines():
+        if not line or line.startswith("#"):
+            continue
+        paths, _, answer = line.partition(" = ")
+        if answer.startswith("wkim_"):
+            yield from (f"{name} is not exported" for name in answer.split() if name not in exported)
+        elif not answer:
+            yield f"{paths} has neither a call nor a reason"
+        for path in paths.split():
+            if path not in routes:
+                yield f"{path} is no route, or is listed twice"
+            elif not answer.startswith("wkim_"):
+                print(f"no call for {path}: {answer}")
+            routes.discard(path)
+    yield from (f"{path} is not listed" for path in sorted(routes))
+
+
 def main():
     exported = set(re.findall(r"\b(wkim_\w+);", code(ROOT / "lib/libwkim.map")))
     bindings = {"cpp": used_by_cpp, "go": used_by_go, "python": used_by_python}
@@ -76,7 +98,11 @@ def main():
         for problem in found:
             print(f"FAIL bindings/{language}/unbound.txt: {problem}")
         failed += bool(found)
-    print(f"{len(bindings) - failed} passed, {failed} failed")
+    found = list(route_problems(exported, (ROOT / "test/bindings/routes.txt").read_text()))
+    for problem in found:
+        print(f"FAIL test/bindings/routes.txt: {problem}")
+    failed += bool(found)
+    print(f"{len(bindings) + 1 - failed} passed, {failed} failed")
     return failed
 
 

@@ -425,6 +425,68 @@ static void people_and_groups()
     close(client);
 }
 
+static void a_reported_sender_is_erased()
+{
+    const Options options{.config = {{"rootDir", "reports"},
+                                     {"cluster.slotCount", "4"},
+                                     {"addr", "tcp://127.0.0.1:0"},
+                                     {"wsAddr", "ws://127.0.0.1:0"},
+                                     {"httpAddr", "127.0.0.1:0"},
+                                     {"manager.on", "false"},
+                                     {"webhook.inProcessEvents", "msg.report group.change"}}};
+    Service node = Service::start({.node = options}).value();
+    Operations operations(node);
+    std::string sender, change;
+    CHECK(node.on_report([&](const std::vector<MessageReport> &reports, HookAck ack) {
+        sender = reports.at(0).from;
+        ack.done();
+    }));
+    CHECK(node.on_group_change([&](const std::vector<GroupEvent> &events, HookAck ack) {
+        change = events.at(0).action + " by " + events[0].operator_uid;
+        ack.done();
+    }));
+    const int64_t id = say(node, "eve", person("ann"), "buy").id;
+    People(node, "ann").report(person("eve"), id).get();
+    Groups(node, "ann").create("Team", {"bob"}, "1").get();
+    EVENTUALLY(node, sender == "eve" && change == "create by ann");
+    Updates(node, person("ann"), "eve").edit_and_notify({.id = id, .payload = "sell"}).get();
+    Updates(node, person("ann"), "eve").revoke_and_notify({.id = id}).get();
+    EVENTUALLY(node,
+               node.call<Page<Message>>(wkim_command_sync, "ann", uint16_t{9}).get().size() == 2);
+    operations.erase_user(sender).get();
+    EVENTUALLY(node, operations.erasure(sender).get().done());
+    CHECK(node.history(person("eve"), {.as = "ann"}).get().empty());
+    operations.scrub().get();
+    CHECK(operations.health().get().ready);
+}
+
+static void ranges_yield_each_item_once()
+{
+    Node node = Node::start({.data_dir = "ranges", .config = {{"storage.sync", "false"}}}).value();
+    Strings names;
+    while (names.size() <= 100) {
+        const std::string name = names.emplace_back("u" + std::to_string(100 + names.size()));
+        node.add_members(room, {name}).get();
+        say(node, "", room, name);
+        say(node, name, person("ann"), "hi");
+        if (names.size() < 99)
+            continue;
+        Strings up, down, members, chats;
+        for (const Message &m : all_history(node, room))
+            up.push_back(m.payload);
+        for (const Message &m : all_history(node, room, {.newest_first = true}))
+            down.insert(down.begin(), m.payload);
+        for (const std::string &uid : all_members(node, room))
+            members.push_back(uid);
+        for (const ConversationDetail &c : all_conversations(node, "ann"))
+            chats.push_back(c.channel.id);
+        CHECK(up == names && down == names && members == names && chats == names);
+    }
+    CHECK(all_history(node, room, {.as = "eve", .enforce = true}).next().error().code ==
+          WKIM_EDENIED);
+    CHECK(node.on_report({}).error().code == WKIM_EINVAL);
+}
+
 int main()
 {
     Node node = Node::start({.data_dir = "data"}).value();
@@ -442,5 +504,7 @@ int main()
     hooks_and_data_source();
     inbox_and_push();
     people_and_groups();
+    a_reported_sender_is_erased();
+    ranges_yield_each_item_once();
     services_form_a_cluster();
 }

@@ -352,8 +352,8 @@ class Service(Folder):
     def test_a_failed_start_names_its_cause(self):
         for cause, service in (
                 ("missing.yaml", wkim.sync.Service(self.data + "/missing.yaml")),
-                ("webhook.httpAddr", wkim.sync.Service(self.file(), {"webhook.httpAddr": "http://127.0.0.1:6001/"},
-                                                       on_offline=print)),
+                ("webhook.httpAddr", wkim.sync.Node(self.data, {"webhook.httpAddr": "http://127.0.0.1:6001/"},
+                                                    on_offline=print)),
                 ("name", wkim.sync.Service(self.file(), discovery={"Not Valid": list}))):
             self.assertRaisesRegex(wkim.Error, cause, service.__enter__)
 

@@ -26,7 +26,7 @@ import three
 SERVICE = {"cluster.slotCount": 4, "addr": "tcp://127.0.0.1:0", "wsAddr": "ws://127.0.0.1:0", "httpAddr": "127.0.0.1:0",
            "manager.on": False, "managerToken": "secret", "mode": "release"}
 LOCAL = {"messages", "events", "changes", "listen", "stop_listening", "reload_certificates", "attach", "configure",
-         "set_log_level", "backup", "backup_stream", "backup_status",
+         "set_log_level", "backup", "backup_stream", "backup_status", "scrub",
          *("cluster." + name for name in "slots_ready slot drain cancel_drain remove discard set_leader move_replica "
                                          "set_replicas upgrade discovery refresh_discovery".split())}
 

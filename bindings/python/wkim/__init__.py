@@ -13,11 +13,12 @@ from ._hooks import DataSource, HookMessage, Offline, Push, PushTarget
 from ._ids import file_prefix, is_valid_channel_id, is_valid_uid
 from ._library import Conflict, Error, LIB, Refused
 from ._library import version as _version
+from ._operations import Erasure, Health, HealthProblem
 from ._reader import Reader
 from ._results import (ChannelPosition, ClusterNode, ClusterSlot, ClusterStatus, ClusterWait, Connection, Conversation,
                        EventState, MessageEvent, Replication, Trace, TraceReceiver, TraceReceivers, TraceRefusal,
                        TraceStored)
-from ._social import GroupInfo, NewGroup, Profile, Report
+from ._social import GroupEvent, GroupInfo, NewGroup, Profile, Report
 from ._updates import CatchUpPage, Reaction, UpdatePage
 from .node import Cluster, Groups, Node, People, PushRegistry, RemoteNode, Service, Store, StreamWriter, Updates
 
@@ -32,7 +33,7 @@ __all__ = ["Backup", "ChannelFlag", "ChannelInfo", "ChannelName", "ChannelPositi
            "StoreConversation", "StoreInfo", "StoreMember", "StreamWriter", "Trace", "TraceReceiver", "TraceReceivers",
            "TraceRefusal", "TraceStored", "UNLIMITED", "Unread", "Verdict", "check_backup", "is_valid_channel_id",
            "GroupInfo", "GroupWho", "Groups", "NewGroup", "People", "Profile", "Report", "Role",
-           "File", "file_prefix",
+           "File", "file_prefix", "Erasure", "GroupEvent", "Health", "HealthProblem",
            "is_valid_uid", "restore", "restore_online",
            "Edited", "Reaction", "Replication", "UpdatePage", "Updates", "Action", "EditOffer",
            "CatchUpPage", "Change", "ChangeKind",

@@ -2,13 +2,13 @@
 from __future__ import annotations
 
 import ctypes
-from typing import Any, Optional, Sequence
+from typing import Any, AsyncIterator, Optional, Sequence
 
 from . import _abi
 from ._abi import ChannelName, ChannelType, ConversationSettings, Coverage, Message, Page, Unread, UnreadTotal
 from ._aio import Caller
 from ._calls import _each, _kind, _messages, _nothing, _numbers
-from ._library import LIB, fit, put, struct
+from ._library import LIB, Error, fit, put, struct
 from ._results import ChannelPosition, Conversation
 
 
@@ -70,6 +70,18 @@ class ConversationCalls(Caller):
         request = struct(_abi.ConversationPageC, uid=put(uid), cursor=put(cursor), coverage_ms=coverage_ms, limit=limit,
                          enforce=int(enforce))
         return await self._call(_changes, LIB.wkim_conversation_list, ctypes.byref(request))
+
+    async def iter_conversations(self, uid: str, *, page_size: int = 100,
+                                 enforce: bool = False) -> AsyncIterator[Conversation]:
+        """All chats of uid, in an order that new messages do not change.  EAGAIN: one cannot be read now."""
+        page = Page(cursor="", more=1)
+        while page.more:
+            found, page, _ = await self.conversation_changes(uid, cursor=page.cursor, limit=page_size, enforce=enforce)
+            for one in found:
+                if one.state == _abi.ConversationState.UNRESOLVED:
+                    raise Error(_abi.Err.EAGAIN, "the conversation %r cannot be read now" % one.channel_id)
+                if one.state == _abi.ConversationState.LIVE:
+                    yield one
 
     async def conversations_retry(self, uid: str, channels: Sequence[ChannelPosition], *,
                                   enforce: bool = False) -> list[Conversation]:

@@ -25,20 +25,21 @@ class Updates:
         return ctypes.byref(struct(kind, login_uid=uid, channel_id=channel_id, channel_type=channel_type, **members))
 
     async def edit(self, message_id: int, payload: Payload, *, version: int = 0, request_id: str = "",
-                   epoch: Optional[int] = None, enforce: bool = False, window_ms: int = 0) -> Edited:
+                   epoch: Optional[int] = None, enforce: bool = False, window_ms: int = 0,
+                   notify_cmd: bool = False) -> Edited:
         """Raises Conflict unless the message has this version.  With enforce, only its author may edit it,
-        and only within window_ms (0: at any time)."""
+        and only within window_ms (0: at any time).  notify_cmd also stores a command, for SDKs that get no hints."""
         return await self._node._call(read_edited, LIB.wkim_message_edit, self._request(
             _abi.EditC, message_id=message_id, payload=put_bytes(encode(payload)), request_id=put(request_id),
             expected_version=version, expected_epoch=epoch or 0, check_epoch=int(epoch is not None),
-            enforce=int(enforce), window_ms=window_ms))
+            enforce=int(enforce), window_ms=window_ms, notify_cmd=int(notify_cmd)))
 
     async def revoke(self, message_id: int, placeholder: Payload = b"", *, enforce: bool = False,
-                     window_ms: int = 0) -> Edited:
+                     window_ms: int = 0, notify_cmd: bool = False) -> Edited:
         """Recalls a message.  This is final and can be repeated."""
         return await self._node._call(read_edited, LIB.wkim_message_revoke, self._request(
             _abi.EditC, message_id=message_id, payload=put_bytes(encode(placeholder)), enforce=int(enforce),
-            window_ms=window_ms))
+            window_ms=window_ms, notify_cmd=int(notify_cmd)))
 
     async def react(self, message_id: int, emoji: str, on: bool = True, *, enforce: bool = False) -> None:
         await self._node._call(_nothing, LIB.wkim_reaction_set, self._request(

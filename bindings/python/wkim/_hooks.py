@@ -15,6 +15,8 @@ from ._discovery import Provider, add_provider
 from ._extras import SYSTEM_UID, Content
 from ._library import LIB, check, put
 from ._native import LOGGER, Native, Pump, Value
+from ._results import from_json
+from ._social import GroupEvent, read_report
 
 T = TypeVar("T")
 Answer = Union[T, Awaitable[T]]
@@ -119,6 +121,8 @@ def _read_status(text: str) -> Presence:
 READERS: dict[str, Callable[[Any], object]] = {
     "msg.offline": _read_offline,
     "msg.push": read_push,
+    "msg.report": lambda body: [read_report(row) for row in body],
+    "group.change": lambda body: [from_json(GroupEvent, row) for row in body],
     "msg.notify": lambda body: [_read_message(message) for message in body],
     "user.onlinestatus": lambda body: [_read_status(text) for text in body]}
 
@@ -146,9 +150,11 @@ class Hooks:
 
     def __init__(self, offline: Optional[Function], notify: Optional[Function], status: Optional[Function],
                  dead_letter: Optional[Function], source: Optional[DataSource],
-                 discovery: Optional[Mapping[str, Provider]], push: Optional[Function] = None) -> None:
+                 discovery: Optional[Mapping[str, Provider]], push: Optional[Function] = None,
+                 report: Optional[Function] = None, group: Optional[Function] = None) -> None:
         source = source or DataSource()
-        self.events = _present({"msg.offline": offline, "msg.notify": notify, "user.onlinestatus": status})
+        self.events = _present({"msg.offline": offline, "msg.notify": notify, "user.onlinestatus": status,
+                                "msg.report": report, "group.change": group})
         self.questions = _present({"getSubscribers": source.subscribers, "getWhitelist": source.allowlist,
                                    "getBlacklist": source.denylist, "getChannelInfo": source.channel_flags,
                                    "getSystemUIDs": source.system_uids})
@@ -163,7 +169,7 @@ class Hooks:
         """The keys that turn these callbacks on."""
         values: dict[str, Value] = {"push.inProcess": True} if self.pushes else {}
         if self.events:
-            values.update({"webhook.inProcess": True, "webhook.focusEvents": " ".join(self.events)})
+            values["webhook.inProcessEvents"] = " ".join(self.events)
         if self.questions:
             values.update({"datasource.inProcess": True, "datasource.membersOn": "getSubscribers" in self.questions,
                            "datasource.channelInfoOn": "getChannelInfo" in self.questions})

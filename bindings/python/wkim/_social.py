@@ -58,6 +58,24 @@ class GroupInfo:
     max_members: int  # 0: no limit
 
 
+@growing(frozen=True)
+class GroupEvent:
+    """An item of group.change.  The optional fields belong to single actions."""
+    action: str  # create, add, remove, leave, role, mute, settings or disband
+    channel_id: str
+    channel_type: int
+    operator: str  # "": the back-end
+    uids: list[str]
+    owner: str
+    timestamp_ms: int
+    ban: Optional[bool] = None
+    role: Optional[str] = None
+    mute_until: Optional[int] = None
+    who_adds: Optional[str] = None
+    who_sends: Optional[str] = None
+    max_members: Optional[int] = None
+
+
 def actor(login_uid: Optional[str]) -> _abi.Slice:
     """C takes an empty uid for the back-end, whose rights a missing sign-in must not give."""
     if login_uid == "":

@@ -18,6 +18,7 @@ from ._admit import Admission
 from ._aio import Events, Handler, Hook
 from ._async_cluster import Cluster as Cluster
 from ._async_conversations import ConversationCalls
+from ._async_erasure import ErasureCalls
 from ._async_feed import Feed as Feed
 from ._async_groups import Groups as Groups
 from ._async_messages import MessageCalls
@@ -28,7 +29,7 @@ from ._async_store import Store as Store
 from ._async_updates import Updates as Updates
 from ._async_users import UserCalls
 from ._batch import Outgoing
-from ._calls import _each, _kind, _messages, _nothing, _owned_text, _page, _slices
+from ._calls import _each, _json, _kind, _messages, _nothing, _owned_text, _page, _slices
 from ._compat import Overridable
 from ._discovery import Provider
 from ._extras import SYSTEM_UID as SYSTEM_UID
@@ -36,9 +37,12 @@ from ._extras import Payload
 from ._hooks import DataSource, HookMessage, Hooks, Offline, Push, locate
 from ._library import LIB, Error, Path, fit, put, struct, terminated
 from ._native import Event, Native, Value, log_level, value_text
+from ._operations import Health
 from ._remote import NativeRemote, remote_options
 from ._results import Conversation as Conversation
+from ._results import from_json
 from ._service import ConfigFile, NativeService
+from ._social import GroupEvent, Report
 
 N = TypeVar("N", bound="Node")
 R = TypeVar("R", bound="RemoteNode")
@@ -70,7 +74,7 @@ def _admission(on_login: Optional[Handler], on_send: Optional[Handler], timeout:
     return Admission({kind: handler for kind, handler in handlers.items() if handler is not None}, timeout, on_failure)
 
 
-class Node(MessageCalls, ConversationCalls, UserCalls):
+class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
     """A whole messaging node.  It runs inside `with`:
 
         async with Node("data", listen="tcp://0.0.0.0:5100") as node:
@@ -85,8 +89,8 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
     return True, False, a Reason to refuse with, or Replace(payload).  An exception, any other value, and
     no answer within admit_timeout seconds are logged and refuse, or accept with admit_on_failure.
 
-    on_offline, on_notify and on_online_status take the place of webhooks.  If one raises, it gets the event again
-    later, also after a restart.  Events that are given up go to on_dead_letter, or else to the log.
+    on_offline, on_notify, on_online_status, on_report and on_group_change get the webhook events.  If one raises, it
+    gets the event again later, also after a restart.  Events that are given up go to on_dead_letter, or else to the log.
     on_push gets the devices to notify of a message in the same way; wkim.push.Pusher sends to them.
     discovery maps names to blocking functions that list the cluster's addresses.
     """
@@ -100,13 +104,16 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
                  on_offline: Optional[Hook[Offline]] = None, on_notify: Optional[Hook[list[HookMessage]]] = None,
                  on_online_status: Optional[Hook[list[Presence]]] = None,
                  on_dead_letter: Optional[Hook[HookRequest]] = None, data_source: Optional[DataSource] = None,
-                 discovery: Optional[Mapping[str, Provider]] = None, on_push: Optional[Hook[Push]] = None) -> None:
+                 discovery: Optional[Mapping[str, Provider]] = None, on_push: Optional[Hook[Push]] = None,
+                 on_report: Optional[Hook[list[Report]]] = None,
+                 on_group_change: Optional[Hook[list[GroupEvent]]] = None) -> None:
         if not os.fsdecode(data_dir).strip():
             raise Error(Err.EINVAL, 'data_dir is empty: name a folder for the data of the node, such as "data"')
         # Not self._setup: a subclass may have a method of that name.
         Node._setup(self, {**(config or {}), "dataDir": os.fsdecode(data_dir)},
                     _admission(on_login, on_send, admit_timeout, admit_on_failure),
-                    Hooks(on_offline, on_notify, on_online_status, on_dead_letter, data_source, discovery, on_push),
+                    Hooks(on_offline, on_notify, on_online_status, on_dead_letter, data_source, discovery, on_push,
+                          on_report, on_group_change),
                     ready_timeout, listen, cert_file, key_file)
 
     def _setup(self, config: Mapping[str, Value], admission: Admission, hooks: Hooks, ready_timeout: float,
@@ -275,6 +282,20 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
             if start_seq == end_seq:
                 return found
 
+    async def iter_history(self, channel_id: str, *, login_uid: str = "", channel_type: int = ChannelType.PERSON,
+                           after_seq: int = 0, newest_first: bool = False, page_size: int = 100,
+                           enforce: bool = False) -> AsyncIterator[Message]:
+        """All messages above after_seq, read page by page."""
+        start = 0 if newest_first else after_seq + 1
+        while page := await Node.history(self, channel_id, login_uid=login_uid, channel_type=channel_type,
+                                         start_seq=start, limit=page_size, forward=not newest_first, enforce=enforce):
+            for message in reversed(page) if newest_first else page:
+                if message.message_seq > after_seq:
+                    yield message
+            start = page[0].message_seq - 1 if newest_first else page[-1].message_seq + 1
+            if start <= after_seq or len(page) < page_size:
+                return
+
     async def delete(self, message: Union[Message, HookMessage]) -> Deleted:
         """Removes one message from the history.  Clients that have it already keep it."""
         fit("message_id", message.message_id, ctypes.c_int64)
@@ -321,6 +342,12 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
                                 LIB.wkim_channel_list_get, of, put(channel_id), _kind(channel_type), put(after),
                                 limit)
 
+    def iter_members(self, channel_id: str, *, of: List = List.SUBSCRIBER, channel_type: int = ChannelType.GROUP,
+                     page_size: int = 100) -> AsyncIterator[Member]:
+        """The whole list by rising uid, read page by page."""
+        return self._all(LIB.wkim_channel_list_get, _each(LIB.wkim_reply_member, _abi.read_member), page_size,
+                         of, put(channel_id), _kind(channel_type))
+
     async def is_member(self, channel_id: str, uid: str, *, of: List = List.SUBSCRIBER,
                         channel_type: int = ChannelType.GROUP) -> bool:
         return await self._call(lambda r: bool(LIB.wkim_reply_count(r)), LIB.wkim_channel_list_has, of,
@@ -330,10 +357,11 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
         """All channels that were made, in no order; they are read page by page."""
         return self._all(LIB.wkim_channels, _each(LIB.wkim_reply_channel, _abi.read_channel_name), page_size)
 
-    async def _all(self, function: Any, read: Callable[[int], list[E]], page_size: int) -> AsyncIterator[E]:
+    async def _all(self, function: Any, read: Callable[[int], list[E]], page_size: int,
+                   *arguments: Any) -> AsyncIterator[E]:
         page = Page(cursor="", more=1)
         while page.more:
-            found, page = await self._call(_page(read), function, put(page.cursor), page_size)
+            found, page = await self._call(_page(read), function, *arguments, put(page.cursor), page_size)
             for one in found:
                 yield one
 
@@ -417,6 +445,10 @@ class Node(MessageCalls, ConversationCalls, UserCalls):
 class ServiceCalls(Node):
     """The calls that need a service, in this process or in another."""
 
+    async def health(self) -> Health:
+        """The verdict on the whole cluster and its reasons, as `wkim-server status` shows them."""
+        return from_json(Health, await self._call(_json, LIB.wkim_node_health))
+
     async def search(self, uid: Optional[str], **request: Any) -> dict[str, Any]:
         """Searches what uid may read, as in search("bob", text="hello").  With None, it searches
         `channels` and checks no user.  Needs search.on; docs/search.md describes the request and the result."""
@@ -444,12 +476,15 @@ class Service(ServiceCalls):
                  on_online_status: Optional[Hook[list[Presence]]] = None,
                  on_dead_letter: Optional[Hook[HookRequest]] = None, data_source: Optional[DataSource] = None,
                  discovery: Optional[Mapping[str, Provider]] = None, console_dir: Optional[Path] = None,
-                 on_push: Optional[Hook[Push]] = None) -> None:
+                 on_push: Optional[Hook[Push]] = None,
+                 on_report: Optional[Hook[list[Report]]] = None,
+                 on_group_change: Optional[Hook[list[GroupEvent]]] = None) -> None:
         self.__configured: set[str] = set()
         self._console_dir = None if console_dir is None else terminated(os.path.abspath(console_dir))
         self._file = ConfigFile(None if path is None else os.path.abspath(path), env)
         self._setup(config or {}, _admission(on_login, on_send, admit_timeout, admit_on_failure),
-                    Hooks(on_offline, on_notify, on_online_status, on_dead_letter, data_source, discovery, on_push),
+                    Hooks(on_offline, on_notify, on_online_status, on_dead_letter, data_source, discovery, on_push,
+                          on_report, on_group_change),
                     ready_timeout)
 
     def _new_native(self) -> Native:

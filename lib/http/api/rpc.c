@@ -69,8 +69,10 @@ static const struct query {
 };
 
 /* The other routes show these to operators only. */
-static const char *const for_operators[] = { "wkim_node_cluster", "wkim_node_metrics", "wkim_users",
-                                             "wkim_channels", "wk_restore_call" };
+static const char *const for_operators[] = { "wkim_node_cluster", "wkim_node_metrics",
+                                             "wkim_users",        "wkim_channels",
+                                             "wk_restore_call",   "wkim_user_erase",
+                                             "wkim_user_erasure", "wkim_node_health" };
 
 static void rpc_free(void *state)
 {
@@ -213,7 +215,8 @@ void wk_api_rpc(struct wk_req *r)
     struct wk_http_call *calls = wk_req_alloc(r, count * sizeof(*calls));
     const bool restores = wk_slice_eq(r->params[0], WK_LIT("wk_restore_call")) &&
                           atomic_load(&r->thread->http->serving);
-    if (!s || !calls || (!restores && !wk_req_ready(r) && wk_http_unready(r->thread->http))) {
+    const bool while_unready = restores || wk_slice_eq(r->params[0], WK_LIT("wkim_node_health"));
+    if (!s || !calls || (!while_unready && !wk_req_ready(r) && wk_http_unready(r->thread->http))) {
         wk_answer_text(r, 503, WK_TEXT_TYPE, s && calls ? WK_RPC_NOT_READY : WK_RPC_BUSY);
         return;
     }

@@ -21,7 +21,6 @@ struct update_body {
     struct wk_strs include;
     uint32_t limit;
     uint8_t channel_type;
-    wkim_edited edited; /* the result; not part of the request */
 };
 
 #define F(name, kind) WK_FIELD(struct update_body, name, kind)
@@ -92,54 +91,14 @@ static void update_answer_edited(struct wk_req *r, const wkim_edited *e)
     wk_answer_json(r, &b);
 }
 
-static void update_on_notified(struct wk_http_call *c, const wkim_reply *reply)
-{
-    const struct update_body *b = c->req->state;
-
-    /* A disbanded group has nobody to notify, and no repetition would change that. */
-    if (wkim_reply_code(reply) == WKIM_OK || wkim_reply_reason(reply) == WKIM_REASON_DISBAND)
-        update_answer_edited(c->req, &b->edited);
-    else
-        wk_answer_coded(c->req, 503, "notification_failed", wkim_reply_error(reply));
-}
-
-/* Sends the command message for SDKs without hints.  Its client_msg_no is derived from the change,
- * so a repeated request stores it once. */
-static void update_notify(struct wk_req *r, const struct update_body *b)
-{
-    const bool recall = r->route->body == &wk_body_message_revoke;
-    char payload[128], number[64];
-
-    (void)snprintf(payload, sizeof(payload),
-                   "{\"type\":99,\"cmd\":\"%s\",\"param\":{\"message_id\":\"%" PRId64 "\"}}",
-                   recall ? "messageRevoke" : "messageUpdated", b->edited.message_id);
-    (void)snprintf(number, sizeof(number), "update-%" PRId64 "-%" PRIu64, b->edited.message_id,
-                   b->edited.version);
-    wkim_send command = WKIM_INIT(wkim_send);
-
-    command.from_uid = b->channel_type == WKIM_CHANNEL_PERSON ? b->login_uid : wkim_str("");
-    command.channel_id = b->channel_id;
-    command.channel_type = b->channel_type;
-    command.client_msg_no = wkim_str(number);
-    command.payload = wkim_str(payload);
-    command.flags = WKIM_FLAG_SYNC_ONCE;
-    const int rc = wkim_message_send(wk_req_node(r), &command, wk_req_queue(r), WKIM_TAG(&r->call));
-
-    if (wk_req_try(&r->call, update_on_notified, rc) != WKIM_OK)
-        wk_answer_coded(r, 503, "notification_failed", wkim_last_error()->text);
-}
-
 static void update_on_edited(struct wk_http_call *c, const wkim_reply *reply)
 {
-    struct update_body *b = c->req->state;
+    const char *refusal = wkim_reply_refusal(reply);
 
-    if (wk_coded_failed(c, reply))
-        return;
-    b->edited = *wkim_reply_edited(reply);
-    if (json_is_true(b->notify_cmd))
-        update_notify(c->req, b);
-    else
-        update_answer_edited(c->req, &b->edited);
+    if (refusal && wkim_reply_code(reply) == WKIM_EUNKNOWN) /* notification_failed */
+        wk_answer_coded(c->req, 503, refusal, wkim_reply_error(reply));
+    else if (!wk_coded_failed(c, reply))
+        update_answer_edited(c->req, wkim_reply_edited(reply));
 }
 
 static wkim_edit update_edit_of(const struct update_body *b, int64_t window_ms)
@@ -155,6 +114,7 @@ static wkim_edit update_edit_of(const struct update_body *b, int64_t window_ms)
                         .expected_epoch = b->expected_content_epoch.value,
                         .check_epoch = b->expected_content_epoch.present,
                         .enforce = json_is_true(b->enforce),
+                        .notify_cmd = json_is_true(b->notify_cmd),
                         .window_ms = (uint64_t)window_ms };
 }
 

@@ -266,7 +266,7 @@ static void overview_merge_verdict(struct wk_req *r, json_t *answers)
 
 void wk_api_cluster_health(struct wk_req *r)
 {
-    if (r->relayed)
+    if (r->relayed && !r->from_program)
         wk_operator_overview_node(r);
     else
         wk_relay_gather(r, NULL, overview_merge_verdict);

@@ -1,13 +1,12 @@
 /* Routes that erase a user and scrub deleted data from a node's files. */
 #include "http/manager/operator.h"
-#include "fulltext/fulltext.h"
 
 #include "http/manager/respond.h"
 #include "http/route.h"
-#include "node/eraser.h"
 #include "node/scrub.h"
 
 #include <wkim/file.h>
+#include <wkim/user.h>
 
 struct erase_body {
     wkim_slice uid;
@@ -29,14 +28,14 @@ static void erase_on_progress(struct wk_http_call *c, const wkim_reply *reply)
 {
     struct wk_req *r = c->req;
     const struct erase_body *posted = r->state;
-    struct wk_erasure_progress p;
-    const int rc = wk_erasure_read(wk_req_node(r), reply, &p);
+    const int rc = wkim_reply_code(reply);
+    const wkim_erasure p = rc == WKIM_OK ? *wkim_reply_erasure(reply) : WKIM_INIT(wkim_erasure);
     const wkim_slice uid = posted ? posted->uid : wk_req_query(r, "uid");
     char prefix[WKIM_FILE_PREFIX_BYTES];
 
     wkim_file_prefix(uid, prefix);
     if (rc == WKIM_ENOTFOUND)
-        wk_respond_error(r, 404, "not_found", "this user has not been erased");
+        wk_respond_error(r, 404, "not_found", wkim_reply_error(reply));
     else if (rc != WKIM_OK)
         wk_answer_code(r, rc, NULL);
     else
@@ -52,7 +51,7 @@ static void erase_on_progress(struct wk_http_call *c, const wkim_reply *reply)
 static void erase_show(struct wk_req *r, wkim_slice uid)
 {
     erase_call(r, erase_on_progress,
-               wk_erasure_get(wk_req_node(r), uid, wk_req_queue(r), WKIM_TAG(&r->call)));
+               wkim_user_erasure(wk_req_node(r), uid, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 void wk_operator_erasure(struct wk_req *r)
@@ -76,20 +75,20 @@ void wk_operator_erase(struct wk_req *r)
         wk_answer_code(r, WKIM_ENOMEM, NULL);
     else if (wk_decode_object(r, &wk_body_erase, b) == WKIM_OK)
         erase_call(r, erase_on_started,
-                   wk_erasure_start(wk_req_node(r), b->uid, wk_req_queue(r), WKIM_TAG(&r->call)));
+                   wkim_user_erase(wk_req_node(r), b->uid, wk_req_queue(r), WKIM_TAG(&r->call)));
 }
 
 static void erase_show_scrub(struct wk_req *r, int status)
 {
-    const struct wk_scrub_status s = wk_scrub_status(wk_operator_of(r)->scrub);
+    const struct wk_scrub_status s = wk_scrub_status(wk_req_node(r));
     const char *state = s.started_ms ? "running" : "idle";
 
     if (s.finished_ms)
-        state = s.error ? "failed" : "done";
+        state = s.error.code ? "failed" : "done";
     wk_respond(r, status,
                json_pack("{s:s, s:I, s:I, s:s*}", "state", state, "started_ms",
                          (json_int_t)s.started_ms, "finished_ms", (json_int_t)s.finished_ms,
-                         "error", s.error));
+                         "error", s.error.code ? s.error.text : NULL));
 }
 
 void wk_operator_scrub_status(struct wk_req *r)
@@ -99,18 +98,12 @@ void wk_operator_scrub_status(struct wk_req *r)
 
 void wk_operator_scrub(struct wk_req *r)
 {
-    struct wk_operator *o = wk_operator_of(r);
+    const int rc = wkim_node_scrub(wk_req_node(r), NULL, 0);
 
-    if (o->scrub && !wk_scrub_status(o->scrub).finished_ms) {
-        wk_respond_error(
-            r, 409, "scrub_running",
-            "a scrub is running; it does not cover later deletions, so repeat this afterwards");
-        return;
-    }
-    wk_scrub_free(o->scrub);
-    o->scrub = wk_scrub_start(wk_req_node(r), wk_fulltext_scrub, r->thread->http->host.fulltext);
-    if (o->scrub)
+    if (rc == WKIM_OK)
         erase_show_scrub(r, 202);
+    else if (rc == WKIM_EBUSY)
+        wk_respond_error(r, 409, "scrub_running", wkim_last_error()->text);
     else
-        wk_answer_code(r, WKIM_ENOMEM, NULL);
+        wk_answer_code(r, rc, NULL);
 }

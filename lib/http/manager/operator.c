@@ -6,8 +6,6 @@
 #include "http/manager/audit.h"
 #include "http/manager/relay.h"
 #include "http/metrics/copies.h"
-#include "node/eraser.h"
-#include "node/scrub.h"
 
 static void operator_on_end(struct wk_req *r, int status, const struct wk_jsonbuf *body)
 {
@@ -42,12 +40,12 @@ int wk_operator_start(struct wk_http *h, const wkim_config *cfg)
     o->settings = json_object();
     o->monitor = wk_monitor_new(h, cfg);
     o->copies = wk_copies_new(h, (uint16_t)o->node_id);
-    o->eraser = wk_eraser_new(h->node);
-    if (!o->audit_dir || !o->data_dir || !o->prometheus_url || !o->settings || !o->eraser ||
-        !o->monitor || !o->copies)
+    if (!o->audit_dir || !o->data_dir || !o->prometheus_url || !o->settings || !o->monitor ||
+        !o->copies)
         return WKIM_ENOMEM;
     h->middleware = &middleware;
     wk_node_relay_serve(h->node, WK_RELAY_HTTP, wk_relayed_arrive, h);
+    wk_node_relay_serve(h->node, WK_RELAY_VERDICT, wk_relayed_verdict, h);
     return wk_operator_settings_update(h, cfg, NULL);
 }
 
@@ -58,10 +56,9 @@ void wk_operator_free(struct wk_http *h)
     if (!o)
         return;
     wk_node_relay_serve(h->node, WK_RELAY_HTTP, NULL, NULL);
+    wk_node_relay_serve(h->node, WK_RELAY_VERDICT, NULL, NULL);
     wk_copies_free(o->copies);
     wk_monitor_free(o->monitor);
-    wk_eraser_free(o->eraser);
-    wk_scrub_free(o->scrub);
     wkim_queue_free(o->backup.queue);
     json_decref(o->settings);
     pthread_mutex_destroy(&o->audit_lock);

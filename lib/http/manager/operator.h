@@ -12,8 +12,6 @@ struct wk_operator {
     struct wk_http_listener listeners[WK_HTTP_SIDES]; /* of relayed requests */
     struct wk_monitor *monitor;
     struct wk_copies *copies;
-    struct wk_eraser *eraser;
-    struct wk_scrub *scrub;     /* the latest, or NULL */
     pthread_mutex_t audit_lock; /* of audit_us and of writing the files */
     uint64_t audit_us;          /* time of the newest entry */
     pthread_mutex_t settings_lock;

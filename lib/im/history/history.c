@@ -123,6 +123,27 @@ static int history_scan_down(const struct im_gaps *g, uint64_t start, uint64_t e
     return history_scan_newest(g, low, start, col);
 }
 
+static int history_find_shown(void *arg, uint64_t seq, wkim_slice record)
+{
+    struct collect *c = arg;
+
+    (void)seq;
+    c->cut = history_shown(c->im, record, c->now_ms);
+    return c->cut;
+}
+
+/* Sets col->cut if the range has a message beyond this page. */
+static int history_look_beyond(const struct im_gaps *g, const struct im_range *r,
+                               struct collect *col)
+{
+    const bool up = r->pull_up && (r->start || r->end);
+    const uint64_t low = up ? col->last + 1 : r->end + 1;
+    const uint64_t high = !up ? col->first - 1 : r->end ? r->end - 1 : UINT64_MAX;
+
+    col->cut = false;
+    return low > high ? WKIM_OK : im_gaps_scan(g, low, high, !up, history_find_shown, col);
+}
+
 static void history_sync_read(struct im_slot *is, struct wk_call *c)
 {
     struct im_range r;
@@ -153,17 +174,11 @@ static void history_sync_read(struct im_slot *is, struct wk_call *c)
         rc = history_scan_down(&g, start, end, &col);
     if (rc >= 0)
         rc = im_events_annotate_for(is, &c->out, r.viewer.uid, r.events_basic, false, with_events);
-    struct im_skips skips;
-    if (rc >= 0 && r.viewer.uid.n && (rc = im_skips_get(is->slot, &r.key, &skips)) == WKIM_OK)
-        b.first = im_skips_forward(&skips, b.first ? b.first - 1 : 0, 1);
+    if (rc >= 0 && col.n && (col.n >= r.limit || col.cut))
+        rc = history_look_beyond(&g, &r, &col);
     c->code = rc < 0 ? rc : WKIM_OK;
-    bool more = col.n >= r.limit || col.cut;
-    if (more && col.n && !col.cut && (!r.pull_up ? col.first == end : col.last == end))
-        more = false;
-    if (r.viewer.uid.n && (r.pull_up && (start || end) ? col.last >= b.last : col.first <= b.first))
-        more = false;
     c->number[0] = col.n;
-    c->number[1] = more;
+    c->number[1] = col.cut || (r.limit == 0 && !r.viewer.uid.n);
 }
 
 /* What is looked for within one channel. */

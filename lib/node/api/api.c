@@ -199,7 +199,7 @@ static void api_signal_soon(struct wk_api_call *a)
         api_signal(s, &a->signal);
 }
 
-static void api_done(struct wk_call *c)
+void wk_api_done(struct wk_call *c)
 {
     struct wk_api_call *a = WK_CONTAINER(c, struct wk_api_call, call);
     struct wkim_reply *r = a->queue ? wk_reply_new(WKIM_REPLY_CALL, a->tag) : NULL;
@@ -258,7 +258,7 @@ int wk_api_prepare(struct wk_api_call **out, struct wkim_node *n, uint16_t op, u
         rc = wk_api_check_bytes("the call", in_n, WK_WAL_RECORD_BYTES_MAX / 2 - 1);
         return rc != WKIM_OK ? rc : wk_refuse(WKIM_ENOMEM, "%s", wkim_strerror(WKIM_ENOMEM));
     }
-    wk_call_init(&a->call, op, blob, api_done);
+    wk_call_init(&a->call, op, blob, wk_api_done);
     a->call.slot = slot;
     a->node = n;
     a->queue = wk_queue_ref(q);

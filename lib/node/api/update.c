@@ -4,6 +4,7 @@
 #include "im/client.h"
 #include "im/update/update.h"
 #include "node/admit.h"
+#include "node/api/notify_cmd.h"
 #include "node/level.h"
 
 #define PAGE_DEFAULT 100
@@ -11,7 +12,7 @@
 
 const char *wkim_reply_refusal(const wkim_reply *r)
 {
-    return r->refusal;
+    return r ? r->refusal : NULL;
 }
 
 const wkim_edited *wkim_reply_edited(const wkim_reply *r)
@@ -34,7 +35,7 @@ const wkim_deletions *wkim_reply_deletions(const wkim_reply *r)
 
 const wkim_change *wkim_reply_change(const wkim_reply *r)
 {
-    return r->answer == WK_ANSWER_CHANGE ? &r->u.change : NULL;
+    return r && r->answer == WK_ANSWER_CHANGE ? &r->u.change : NULL;
 }
 
 static int update_fill_edited(struct wkim_reply *r, uint64_t version)
@@ -143,24 +144,37 @@ static int update_page_size(int32_t limit, uint64_t *out)
     return WKIM_OK;
 }
 
-static int update_send_staged(struct wk_api_target *t, wkim_queue *q, uint64_t tag)
+/* Takes t and the text of wk_notify_cmd_target, which is empty without a command. */
+static int update_submit(struct wk_api_target *t, uint16_t op, bool staged, struct wk_buf *command,
+                         wkim_queue *q, uint64_t tag)
 {
     struct wk_api_call *a = NULL;
-    const int rc = wk_api_prepare(&a, t->node, IM_EDIT, t->slot, &t->request, WK_LIT(""), q, tag);
 
+    t->request.oom |= command->oom;
+    const int rc =
+        wk_api_prepare(&a, t->node, op, t->slot, &t->request, wk_buf_slice(command), q, tag);
     wk_buf_fini(&t->id);
-    if (a) {
-        a->fill = update_fill;
+    wk_buf_fini(command);
+    if (!a)
+        return rc;
+    a->fill = update_fill;
+    if (a->text.n)
+        a->call.done = wk_notify_cmd_done;
+    if (staged)
         wk_api_send_staged(a);
-    }
-    return rc;
+    else
+        wk_call_send(t->node->cluster, &a->call);
+    return WKIM_OK;
 }
 
 /* u.key has the channel's name as the user gives it. */
-static int update_send(wkim_node *n, uint16_t op, struct im_update u, wkim_queue *q, uint64_t tag)
+static int update_start(wkim_node *n, uint16_t op, struct im_update u, bool notify_cmd,
+                        wkim_queue *q, uint64_t tag)
 {
     const bool anonymous = (op == IM_REACTION_COUNTS || op == IM_EDIT || op == IM_REVOKE) &&
-                           !(u.flags & IM_UPDATE_ENFORCE);
+                           !(u.flags & IM_UPDATE_ENFORCE) &&
+                           !(notify_cmd && u.key.type == WKIM_CHANNEL_PERSON);
+    struct wk_buf command = WK_BUF_INIT;
     struct wk_api_target t;
     int rc = wk_api_started(n);
 
@@ -172,16 +186,22 @@ static int update_send(wkim_node *n, uint16_t op, struct im_update u, wkim_queue
         rc = wk_api_target(&t, n, u.key.type, u.key.id, u.uid);
     if (rc != WKIM_OK)
         return rc;
+    if (notify_cmd)
+        wk_notify_cmd_target(&command, u.key.type, u.key.id, u.uid);
     u.key = t.key;
     u.uid = u.uid.n ? u.uid : WK_LIT(WKIM_SYSTEM_UID);
     u.now_ms = wk_clock_wall_ms(n->clock);
     if (wkim_node_level(n) < WK_LEVEL_3) /* release 0.2.0 accepts `enforce` on these routes */
         u.flags &= (uint8_t)~IM_UPDATE_AS_USER;
     im_update_encode(&t.request, &u);
-    if (op == IM_EDIT && u.flags & IM_UPDATE_ENFORCE &&
-        (wk_stages_enabled(n) || im_client_is_restricted(n->im)))
-        return update_send_staged(&t, q, tag);
-    return wk_api_target_send(&t, op, WK_REPLY_NONE, update_fill, q, tag);
+    const bool staged = op == IM_EDIT && u.flags & IM_UPDATE_ENFORCE &&
+                        (wk_stages_enabled(n) || im_client_is_restricted(n->im));
+    return update_submit(&t, op, staged, &command, q, tag);
+}
+
+static int update_send(wkim_node *n, uint16_t op, struct im_update u, wkim_queue *q, uint64_t tag)
+{
+    return update_start(n, op, u, false, q, tag);
 }
 
 static int update_replace(wkim_node *n, uint16_t op, const wkim_edit *given, wkim_queue *q,
@@ -206,7 +226,7 @@ static int update_replace(wkim_node *n, uint16_t op, const wkim_edit *given, wki
                                                     (e.check_epoch ? IM_UPDATE_CHECK_EPOCH : 0)),
                                  .request_id = e.request_id,
                                  .payload = e.payload.n ? e.payload : WK_LIT(PLACEHOLDER) };
-    return update_send(n, op, u, q, tag);
+    return update_start(n, op, u, e.notify_cmd != 0, q, tag);
 }
 
 int wkim_message_edit(wkim_node *n, const wkim_edit *e, wkim_queue *q, uint64_t tag)

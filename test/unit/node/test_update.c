@@ -1,7 +1,6 @@
 /* The calls of wkim/update.h. */
 #include "store_test.h"
 #include <unistd.h>
-#include "node/eraser.h"
 
 #define ALL (WKIM_INCLUDE_REACTIONS | WKIM_INCLUDE_RECEIPTS)
 
@@ -300,13 +299,11 @@ static void erasure_removes_the_user_from_other_messages(void **state)
 {
     (void)state;
     bob_reacts_reads_and_recalls();
-    answer(wk_erasure_start(t.n, text("bob"), t.q, 0), NULL);
-    struct wk_eraser *eraser = wk_eraser_new(t.n);
+    answer(wkim_user_erase(t.n, text("bob"), t.q, 0), NULL);
     for (int tries = 0; counts()->n_reactions; tries++) {
         assert_true(tries < 3000);
         usleep(20000);
     }
-    wk_eraser_free(eraser);
     assert_int_equal(receipts()->n_receipts, 0);
     expect_text(newest()->revoker, WKIM_SYSTEM_UID);
 }

@@ -1,0 +1,98 @@
+package wkim
+
+// #include "native.h"
+import "C"
+
+import (
+	"context"
+	"errors"
+	"strings"
+)
+
+const (
+	hookEventsKey = "webhook.inProcessEvents"
+	reportEvent   = "msg.report"
+	groupEvent    = "group.change"
+)
+
+// GroupEvent is an item of group.change. The fields from Ban on belong to single actions.
+type GroupEvent struct {
+	_           struct{}    // fields may be added
+	Action      string      `json:"action"` // create, add, remove, leave, role, mute, settings or disband
+	ChannelID   string      `json:"channel_id"`
+	ChannelType ChannelType `json:"channel_type"`
+	Operator    string      `json:"operator"` // empty for the back-end
+	UIDs        []string    `json:"uids"`
+	Owner       string      `json:"owner"`
+	TimestampMs uint64      `json:"timestamp_ms"`
+	Ban         bool        `json:"ban"`
+	Role        string      `json:"role"`
+	MuteUntil   int64       `json:"mute_until"`
+	WhoAdds     string      `json:"who_adds"`
+	WhoSends    string      `json:"who_sends"`
+	MaxMembers  int         `json:"max_members"`
+}
+
+// OnReport sets the handler of new reports, which runs like those of Hooks. The configuration key
+// webhook.inProcessEvents must list msg.report. Reports that come before this call are retried.
+func (n *Node) OnReport(handler func(context.Context, []Report) error) error {
+	return onBatch(n, reportEvent, handler)
+}
+
+// OnGroupChange is OnReport for the event group.change.
+func (n *Node) OnGroupChange(handler func(context.Context, []GroupEvent) error) error {
+	return onBatch(n, groupEvent, handler)
+}
+
+type batchHandler func(ctx context.Context, body []byte) error
+
+func onBatch[T any](n *Node, event string, handler func(context.Context, []T) error) error {
+	d, listed := n.dispatcher, false
+	if d != nil {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		_, listed = d.listed[event]
+	}
+	if !listed {
+		return invalid("this handler needs an embedded node with %s in the configuration key %s", event, hookEventsKey)
+	}
+	if handler == nil {
+		return invalid("the handler is nil")
+	}
+	d.listed[event] = func(ctx context.Context, body []byte) error {
+		items, err := decoded[[]T](body, nil)
+		if err != nil {
+			return err
+		}
+		return handler(ctx, items)
+	}
+	return nil
+}
+
+func (d *dispatcher) handleBatch(ctx context.Context, r hookRequest) error {
+	d.mu.Lock()
+	handler := d.listed[r.event]
+	d.mu.Unlock()
+	if handler == nil {
+		return errors.New("OnReport or OnGroupChange has not been called yet")
+	}
+	return handler(ctx, r.body)
+}
+
+func hookEvents(config *C.wkim_config) (events []string) {
+	var a arguments
+	defer a.free()
+	var item *C.char
+	for i := C.size_t(0); i < C.wkim_config_list(config, a.cString(hookEventsKey), i, &item); i++ {
+		events = append(events, C.GoString(item))
+	}
+	return events
+}
+
+// addHookEvents adds the events of h to those that the complete configuration lists.
+func addHookEvents(config *C.wkim_config, h Hooks) error {
+	if len(h.events()) == 0 {
+		return nil
+	}
+	return set(config, hookEventsKey, strings.Join(append(hookEvents(config), h.events()...), " "))
+}

@@ -1,0 +1,80 @@
+package wkim_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"wkim"
+)
+
+func TestAReportReachesHandlerAndWebhookAndItsSenderIsErased(t *testing.T) {
+	posted, reports, changes := make(chan string, 9), make(chan wkim.Report, 9), make(chan wkim.GroupEvent, 9)
+	stored := make(chan *wkim.Message, 99)
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		posted <- string(ok(io.ReadAll(r.Body)))
+	}))
+	defer receiver.Close()
+	o := serviceOptions(t, "webhook: {focusEvents: [msg.report], inProcessEvents: [msg.report, group.change]}")
+	o.Config["webhook.httpAddr"], o.Config["cluster.slotCount"] = receiver.URL, "4"
+	o.Hooks.Stored = func(_ context.Context, _ *wkim.Node, m []*wkim.Message) error { stored <- m[0]; return nil }
+	ctx, s := startService(t, o)
+	must(t, s.OnReport(func(_ context.Context, r []wkim.Report) error { reports <- r[0]; return nil }))
+	must(t, s.OnGroupChange(func(_ context.Context, e []wkim.GroupEvent) error { changes <- e[0]; return nil }))
+
+	id := say(ctx, s.Node, "eve", wkim.Person("ann"), "buy").ID
+	same(t, receive(t, stored).ID, id)
+	must(t, s.People("ann").Report(ctx, wkim.Person("eve"), id, "spam"))
+	same(t, []any{receive(t, reports).From, strings.Contains(receive(t, posted), "spam")}, "[eve true]")
+	_, _, err := s.Groups("ann").Create(ctx, "Team", "1", []string{"bob"})
+	must(t, err)
+	same(t, receive(t, changes).Operator, "ann")
+	updates := s.Updates(wkim.Person("ann"), "eve")
+	ok(updates.EditAndNotify(ctx, wkim.Edit{ID: id, Payload: wkim.Text("sell")}))
+	ok(updates.RevokeAndNotify(ctx, wkim.Edit{ID: id}))
+	eventually(t, func() bool { return len(ok(s.SyncCommands(ctx, "ann", 9))) == 2 })
+
+	is(t, errorOf(s.Erasure(ctx, "eve")), wkim.ErrNotFound)
+	must(t, s.EraseUser(ctx, "eve"))
+	eventually(t, func() bool { return ok(s.Erasure(ctx, "eve")).Done() })
+	same(t, len(ok(s.History(ctx, wkim.Person("eve"), wkim.Range{As: "ann"}))), 0)
+	must(t, s.Scrub(ctx))
+	health := ok(s.Health(ctx))
+	same(t, health.Ready && health.Verdict != "", true)
+}
+
+func collect[T any](items wkim.Items[T], name func(T) string) (names []string) {
+	items(func(item T, err error) bool {
+		names = append(names, name(ok(item, err)))
+		return len(names) < 1000
+	})
+	return names
+}
+
+func TestIteratorsYieldEachItemOnce(t *testing.T) {
+	ctx, node := startWith(t, wkim.Options{Config: map[string]string{"storage.sync": "false"}})
+	var rising, falling []string
+	for size := 1; size <= 101; size++ {
+		name := fmt.Sprintf("u%03d", size)
+		rising, falling = append(rising, name), append([]string{name}, falling...)
+		must(t, node.Add(ctx, room, wkim.Subscribers, name))
+		say(ctx, node, "", room, name)
+		say(ctx, node, name, wkim.Person("ann"), "hi")
+		if size < 99 {
+			continue
+		}
+		text := (*wkim.Message).Text
+		same(t, collect(node.AllHistory(ctx, room, wkim.HistoryScan{}), text), rising)
+		same(t, collect(node.Viewer("u001").AllHistory(ctx, room, wkim.HistoryScan{NewestFirst: true}), text), falling)
+		same(t, collect(node.AllHistory(ctx, room, wkim.HistoryScan{NewestFirst: true, After: 1}), text), falling[:size-1])
+		same(t, collect(node.AllMembers(ctx, room, wkim.Subscribers), func(m wkim.Member) string { return m.UID }), rising)
+		same(t, collect(node.AllConversations(ctx, "ann"), func(c wkim.ConversationDetail) string { return c.Channel.ID }), rising)
+	}
+	var refused error
+	node.Viewer("eve").AllHistory(ctx, room, wkim.HistoryScan{})(func(_ *wkim.Message, err error) bool { refused = err; return true })
+	is(t, refused, wkim.ErrDenied)
+}

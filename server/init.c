@@ -229,6 +229,7 @@ static bool init_write(const struct init *in, const struct node *n)
         { "clients.systemContent", "false", "No commands or notices from clients.", false },
         { "clients.newChatsPerHour", "30", NULL, false },
         { "files.bytesPerDay", "1GiB", "Uploads of one user.", false },
+        { "retention.forgetAfter", "30d", "Dead letters and traces of removed data end.", false },
         { "cluster.nodeId", cluster ? n->id : NULL, NULL, true },
         { "cluster.initNodes", cluster ? in->members : NULL, NULL, false },
         { "cluster.joinToken", cluster ? in->join_token : NULL, "The same on all nodes.", false },

@@ -359,6 +359,7 @@ retention:                        # removal of old messages; numbers are never g
   #maxAge: 8760h                  # older messages are removed; 0: no limit
   #maxMessages: 100000            # number of newest messages that a channel keeps; 0: no limit
   #maxBytes: 1GB                  # per channel, before compression; 0: no limit
+  #forgetAfter: 30d               # dead letters and traces of removed data end; 0: never
   scanInterval: 1m                # pause between two passes over the channels
   clockStepDelay: 24h             # deletion by age waits up to so long after the clock jumps forward
   #purgeAfter: 30d                # deleted data leaves the table files after this long

@@ -165,6 +165,7 @@ struct im_options {
         uint32_t batch, trim;
         uint64_t scan_ms;
         struct wk_keep keep;
+        uint64_t forget_ms; /* 0: never */
     } retention;
     struct im_feed_options {
         bool on;

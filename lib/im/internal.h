@@ -32,7 +32,7 @@
 #include "quota/rates.h"
 
 enum im_table {
-#define IM_TABLE(name, number, export, import, erasure, deletion, feed) IM_TABLE_##name = (number),
+#define IM_TABLE(name, number, ...) IM_TABLE_##name = (number),
 #define STORE_TABLE(...)
 #include "im/tables.def"
 };
@@ -267,6 +267,11 @@ struct im_slot {
         } pass;
         struct wk_buf cursor;
     } keep;
+    struct im_sweep_plan {     /* of the leader (history/sweep.h) */
+        uint64_t due_ms;       /* of its next look, by wk_clock_age_ms */
+        uint64_t commands;     /* applied so far */
+        uint64_t scanned;      /* ... when the last scan began */
+    } sweep;
     struct wk_map anchors;     /* stream messages of late (anchor.c) */
     struct wk_list anchor_age; /* of them, oldest first */
     struct wk_map sources;     /* struct im_source: channels whose SENDs wait for the data source */

@@ -3,14 +3,14 @@
 #include "store/key.h"
 
 #define STATED(rule) (sizeof(rule) > 1)
-#define STORE_TABLE(name, export, import, erasure, deletion, feed)                                 \
+#define STORE_TABLE(name, export, import, erasure, deletion, feed, end)                            \
     _Static_assert(STATED(#export) && STATED(#import) && STATED(#erasure) && STATED(#deletion) &&  \
-                       STATED(#feed),                                                              \
+                       STATED(#feed) && STATED(#end),                                              \
                    #name " lacks a rule");
-#define IM_TABLE(name, number, export, import, erasure, deletion, feed)                            \
+#define IM_TABLE(name, number, export, import, erasure, deletion, feed, end)                       \
     enum { TABLE_NUMBER_##number };                                                                \
     _Static_assert(STATED(#export) && STATED(#import) && STATED(#erasure) && STATED(#deletion) &&  \
-                       STATED(#feed),                                                              \
+                       STATED(#feed) && STATED(#end),                                              \
                    #name " lacks a rule");
 #include "im/tables.def"
 

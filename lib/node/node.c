@@ -252,6 +252,7 @@ static struct im_retention node_retention_of(const wkim_config *cfg)
                                   .batch = (uint32_t)node_number(cfg, "retention.batchSize"),
                                   .trim = (uint32_t)node_number(cfg, "retention.maxTrimMessages"),
                                   .scan_ms = node_number(cfg, "retention.scanInterval"),
+                                  .forget_ms = node_number(cfg, "retention.forgetAfter"),
                                   .keep = { .age_s = node_number(cfg, "retention.maxAge") / 1000,
                                             .messages = node_number(cfg, "retention.maxMessages"),
                                             .bytes = node_number(cfg, "retention.maxBytes") } };

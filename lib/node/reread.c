@@ -150,6 +150,15 @@ static void reread_not_erased(struct copy *c)
         reread_settle(c, WK_COPY_VALID);
 }
 
+/* Whether the rows that would tell of its deletion or erasure may have been swept. */
+static bool reread_is_forgotten(const struct copy *c)
+{
+    const wkim_node *n = c->all->node;
+    const uint64_t after_ms = (uint64_t)wkim_config_int(n->cfg, "retention.forgetAfter");
+
+    return after_ms && c->message.timestamp_ms + after_ms <= wk_clock_age_ms(n->clock);
+}
+
 static void reread_got_erasure(struct wk_call *call)
 {
     struct copy *c = WK_CONTAINER(call, struct copy, call);
@@ -159,7 +168,9 @@ static void reread_got_erasure(struct wk_call *call)
     const bool signed_up_again =
         rc == WKIM_OK && e.finished_ms && e.finished_ms < c->message.timestamp_ms;
 
-    if (rc == WKIM_ENOTFOUND || signed_up_again)
+    if (reread_is_forgotten(c))
+        reread_settle(c, WK_COPY_REMOVED);
+    else if (rc == WKIM_ENOTFOUND || signed_up_again)
         reread_not_erased(c);
     else
         reread_settle(c, rc == WKIM_OK ? WK_COPY_REMOVED : WK_COPY_UNKNOWN);

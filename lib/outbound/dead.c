@@ -130,6 +130,32 @@ static void dead_make_room(struct wk_dead *d, size_t n)
     }
 }
 
+void wk_dead_expire(struct wk_dead *d, uint64_t now_s, uint64_t age_s)
+{
+    size_t dropped = 0;
+
+    (void)pthread_mutex_lock(&d->lock);
+    struct wk_dead_file *last = d->n_files ? d->files[d->n_files - 1] : NULL;
+    bool ids_rise = last != NULL;
+    if (last && last->n && last->first_s + age_s / FILES < now_s) {
+        last->sealed = true;
+        ids_rise = dead_last_file(d, 0, &last) == WKIM_OK;
+    }
+    if (ids_rise && !last->n && !last->listed)
+        ids_rise = wk_dead_file_create(d->dir, last);
+    for (size_t i = ids_rise ? d->n_files - 1 : 0; i-- > 0;) {
+        if (d->files[i]->newest_s + age_s < now_s && wk_dead_file_unlink(d->dir, d->files[i])) {
+            dropped += d->files[i]->open;
+            dead_forget_file(d, i);
+        }
+    }
+    d->stats.dropped += dropped;
+    (void)pthread_mutex_unlock(&d->lock);
+    if (dropped)
+        wk_service_logf(d->log, WKIM_LOG_WARN, "webhook_dead_letters_dropped",
+                        "letters=%zu reason=\"older than retention.forgetAfter\"", dropped);
+}
+
 /* ---- start ----------------------------------------------------------------------------------- */
 
 static int dead_by_number(const void *a, const void *b)

@@ -87,6 +87,14 @@ int wk_dead_file_room(struct wk_dead_file *f)
     return WKIM_OK;
 }
 
+static void file_note_time(struct wk_dead_file *f, uint64_t time_s)
+{
+    if (!f->n)
+        f->first_s = time_s;
+    if (time_s > f->newest_s)
+        f->newest_s = time_s;
+}
+
 /* ---- reading at the start -------------------------------------------------------------------- */
 
 static int file_add_place(struct wk_dead_file *f, struct wk_dead_place p)
@@ -113,6 +121,7 @@ static int file_add_line(struct wk_dead_file *f, const char *line, size_t n, uin
         (*bad)++;
         return WKIM_OK;
     }
+    file_note_time(f, item.time_s);
     while (rc == WKIM_OK && f->first + f->n < item.id)
         rc = file_add_place(f, (struct wk_dead_place){ .gone = true });
     if (rc == WKIM_OK)
@@ -259,6 +268,7 @@ int wk_dead_file_append(const char *dir, struct wk_dead_file *f, const wkim_hook
     errno = e;
     if (rc != 0)
         return WKIM_EIO;
+    file_note_time(f, time_s);
     f->places[f->n++] = (struct wk_dead_place){ .at = (uint32_t)f->end,
                                                 .size = (uint32_t)size,
                                                 .event = wk_dead_event(event) };
@@ -289,6 +299,13 @@ int wk_dead_file_sync(const char *dir, struct wk_dead_file *f)
         e = file_sync_path(dir, O_RDONLY | O_DIRECTORY);
     f->listed |= !e;
     return e;
+}
+
+bool wk_dead_file_create(const char *dir, struct wk_dead_file *f)
+{
+    const int fd = file_open_for_letter(dir, f);
+
+    return fd >= 0 && close(fd) == 0 && wk_dead_file_sync(dir, f) == 0;
 }
 
 static bool file_is_chosen(const struct wk_dead_file *f, uint64_t id, uint8_t kind)

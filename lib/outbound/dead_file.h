@@ -21,6 +21,7 @@ struct wk_dead_file {
     uint64_t bytes;      /* with the list of those that are gone */
     uint64_t end;        /* where the next line starts */
     uint64_t done_end;   /* the same in its .done list */
+    uint64_t first_s, newest_s; /* times of its letters, settled ones too */
     bool listed;         /* the folder was synced, so its name survives a power cut */
     bool sealed;         /* the next letter goes to a new file: the end of this one is in doubt */
 };
@@ -32,6 +33,7 @@ uint8_t wk_dead_event(const char *event);
  * WKIM_ENOMEM. */
 int wk_dead_file_read(struct wk_dead_file **out, const char *dir, uint64_t first, uint64_t *bad);
 int wk_dead_file_new(struct wk_dead_file **out, uint64_t first);
+bool wk_dead_file_create(const char *dir, struct wk_dead_file *f); /* empty, and synced */
 void wk_dead_file_free(struct wk_dead_file *f);
 bool wk_dead_file_unlink(const char *dir, const struct wk_dead_file *f); /* false: it stays */
 

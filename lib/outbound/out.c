@@ -16,6 +16,7 @@
 
 #include "node/hook.h"
 #include "node/node.h"
+#include "node/node.h"
 #include "outbound/dead_body.h"
 #include "outbound/gate.h"
 #include "outbound/grpc.h"
@@ -35,6 +36,7 @@ struct wk_out {
     struct wk_out_gate gates[TARGETS];
     uint64_t timeout_ms;
     struct wk_dead *dead;
+    uint64_t dead_age_s; /* 0: no limit */
     struct wk_handover handover; /* its wake_fd and stop are those of letters_thread */
     pthread_mutex_t writing;     /* so that a failed sync is reported to who added the letters */
     pthread_t thread, letters_thread;
@@ -252,6 +254,16 @@ static void out_replay_next(struct wk_out *o)
     out_wake(o);
 }
 
+/* Letters carry the system's time, but a jump of it must not drop them. */
+static void out_expire_letters(struct wk_out *o)
+{
+    const uint64_t system_s = (uint64_t)time(NULL);
+    const uint64_t trusted_s = wk_clock_age_ms(o->handover.node->clock) / 1000;
+
+    if (o->dead_age_s)
+        wk_dead_expire(o->dead, system_s < trusted_s ? system_s : trusted_s, o->dead_age_s);
+}
+
 /* Waits for other nodes, which must not delay live requests. */
 static void *out_run_letters(void *user)
 {
@@ -261,6 +273,7 @@ static void *out_run_letters(void *user)
 
     wk_handover_open(&o->handover);
     while (!o->handover.stop) {
+        out_expire_letters(o);
         wk_handover_run(&o->handover);
         out_replay_next(o);
         if (poll(&wait, 1, 1000) > 0)
@@ -387,6 +400,7 @@ static int out_open_dead(struct wk_out *o, const wkim_config *cfg, wkim_error *e
     if (!dir)
         return out_fail(err, WKIM_ENOMEM, "out of memory");
     (void)snprintf(dir, n, "%s/webhook-dead", data);
+    o->dead_age_s = (uint64_t)wkim_config_int(cfg, "retention.forgetAfter") / 1000;
     rc = wk_dead_open(&o->dead, dir, (uint64_t)wkim_config_int(cfg, "webhook.deadMaxBytes"), o->log,
                       err);
     wk_free(dir);

@@ -35,9 +35,7 @@ static int browse_fields(struct wk_browse_row *row, struct wk_cursor *key, wkim_
         row->uid = wk_cursor_rest(key);
         return wk_member_decode(&row->u.member, value);
     case WK_TABLE_SENT:
-        (void)wk_cursor_bytes(key, WK_KEY_INDEX_PREFIX_BYTES - WK_KEY_HEAD_BYTES);
-        browse_read_channel(key, row);
-        row->uid = wk_cursor_str16(key);
+        (void)wk_sent_key_decode(key, &row->channel, &row->uid);
         return wk_sent_decode(&row->u.sent_seq, value);
     case WK_TABLE_MESSAGE:
         (void)wk_cursor_bytes(key, WK_KEY_MESSAGE_PREFIX_BYTES - WK_KEY_HEAD_BYTES);

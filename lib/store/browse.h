@@ -4,6 +4,7 @@
  * lies between two rows and stays valid when rows change. */
 #ifndef WK_STORE_BROWSE_H
 #define WK_STORE_BROWSE_H
+#include "base/cursor.h"
 #include "store/key.h"
 
 #define WK_BROWSE_POSITION_MAX (WK_KEY_BYTES_MAX - WK_KEY_HEAD_BYTES)
@@ -66,5 +67,6 @@ int wk_channel_decode(struct wk_row_channel *out, wkim_slice value);
 int wk_conversation_decode(struct wk_row_conversation *out, wkim_slice value);
 int wk_member_decode(void *row, wkim_slice value);
 int wk_sent_decode(void *seq, wkim_slice value);
+bool wk_sent_key_decode(struct wk_cursor *key, struct wk_channel_key *ch, wkim_slice *uid);
 int wk_message_decode(wkim_slice *record, wkim_slice value);
 #endif

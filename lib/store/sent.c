@@ -17,6 +17,15 @@ static void sent_key(struct wk_key *k, uint32_t slot, const struct wk_channel_ke
     wk_key_id(k, uid);
 }
 
+bool wk_sent_key_decode(struct wk_cursor *key, struct wk_channel_key *ch, wkim_slice *uid)
+{
+    (void)wk_cursor_u64(key);
+    ch->type = wk_cursor_u8(key);
+    ch->id = wk_cursor_str16(key);
+    *uid = wk_cursor_str16(key);
+    return !key->bad;
+}
+
 void wk_sent_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch, wkim_slice uid,
                  uint64_t seq)
 {

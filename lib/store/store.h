@@ -197,6 +197,7 @@ struct wk_row_channel {
     /* Bytes of the records with erased_to < seq <= sized_to, as far as they were added up. */
     uint64_t sized_to, sized_bytes;
     struct wk_keep keep;
+    uint64_t folded_revision; /* from feature level 5: its revision when that row was swept */
 };
 void wk_channel_put(struct wk_txn *t, uint32_t slot, const struct wk_channel_key *ch,
                     const struct wk_row_channel *row);

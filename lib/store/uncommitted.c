@@ -1,7 +1,7 @@
 #include "store/uncommitted.h"
 #include "store/txn.h"
 
-#define VALUE_FORMAT 1 /* of messages and generic rows */
+#define VALUE_FORMAT 1 /* of messages, SENT and generic rows */
 
 static bool uncommitted_less(wkim_slice a, wkim_slice b)
 {
@@ -58,7 +58,7 @@ int wk_uncommitted_row_get(const struct wk_txn *t, uint32_t slot, uint8_t table,
 
     wk_key_init(&k, slot, table);
     wk_key_tail(&k, key);
-    return uncommitted_get(t, WK_COLUMN_QUEUES, &k, out);
+    return uncommitted_get(t, table == WK_TABLE_SENT ? WK_COLUMN_INDEX : WK_COLUMN_QUEUES, &k, out);
 }
 
 static int uncommitted_append(void *arg, wkim_slice key, wkim_slice value)

@@ -4,7 +4,7 @@
 #define WK_STORE_UNCOMMITTED_H
 #include "store/store.h"
 
-/* As wk_message_get and wk_row_get. */
+/* As wk_message_get and wk_row_get.  The table may also be WK_TABLE_SENT. */
 int wk_uncommitted_message_get(const struct wk_txn *t, uint32_t slot,
                                const struct wk_channel_key *ch, uint64_t seq, struct wk_buf *out);
 int wk_uncommitted_row_get(const struct wk_txn *t, uint32_t slot, uint8_t table, wkim_slice key,

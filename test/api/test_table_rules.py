@@ -32,19 +32,21 @@ def compile_row(rules, number=199, **options):
 
 class TableRules(unittest.TestCase):
     def test_a_complete_row_compiles(self):
-        self.assertIsNone(compile_row([RULE] * 5))
+        self.assertIsNone(compile_row([RULE] * 6))
 
     def test_each_column_is_required(self):
-        self.assertIn("IM_TABLE", compile_row([RULE] * 4))
-        for empty in range(5):
-            self.assertIn("PLANTED lacks a rule", compile_row(["" if i == empty else RULE for i in range(5)]))
+        self.assertIn("IM_TABLE", compile_row([RULE] * 5))
+        for empty in range(6):
+            self.assertIn("PLANTED lacks a rule", compile_row(["" if i == empty else RULE for i in range(6)]))
 
     def test_a_rule_needs_its_function(self):
-        self.assertIn("absent", compile_row(["ROWS(absent)"] + [RULE] * 4, source="node/api/export.c"))
-        self.assertIn("absent", compile_row([RULE, RULE, "ONCE(absent)", RULE, RULE], source="im/erasure/find.c"))
+        self.assertIn("absent", compile_row(["ROWS(absent)"] + [RULE] * 5, source="node/api/export.c"))
+        self.assertIn("absent", compile_row([RULE, RULE, "ONCE(absent)"] + [RULE] * 3, source="im/erasure/find.c"))
+        self.assertIn("absent", compile_row([RULE] * 5 + ["SWEEP(ROW, absent, remove_row)"],
+                                            source="im/history/sweep_rules.c"))
 
     def test_a_number_is_used_once(self):
-        self.assertIn("TABLE_NUMBER_70", compile_row([RULE] * 5, number=70))
+        self.assertIn("TABLE_NUMBER_70", compile_row([RULE] * 6, number=70))
 
     def test_a_store_table_needs_a_row(self):
         self.assertIn("WK_TABLE_PLANTED", compile_with("store/key.h", "WK_TABLE_ROW_FIRST =", "WK_TABLE_PLANTED = 63,"))

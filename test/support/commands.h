@@ -25,6 +25,9 @@ uint16_t commands_next(struct commands *c, struct wk_buf *body);
 void commands_group_change(struct commands *c, struct wk_buf *out); /* appends an im_group_change */
 bool commands_has(uint16_t op); /* it is among those that are drawn */
 void commands_due(struct commands *c, struct wk_buf *out);
+/* commands_sweep.c */
+void commands_sweep_list(struct commands *c, struct wk_buf *out);
+void commands_sweep_remove(struct commands *c, struct wk_buf *out);
 /* commands_people.c */
 void commands_profile(struct commands *c, struct wk_buf *out);
 void commands_report(struct commands *c, struct wk_buf *out);

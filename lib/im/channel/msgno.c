@@ -58,6 +58,11 @@ static int msgno_block_get(struct im_slot *is, const struct wk_channel_key *key,
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
 }
 
+uint64_t im_msgno_block_last(uint64_t block, wkim_slice row)
+{
+    return block * BLOCK + row.n / 4;
+}
+
 static uint64_t msgno_block_end(uint64_t block, uint64_t last)
 {
     return last / BLOCK > block ? (block + 1) * BLOCK : last;

@@ -15,6 +15,7 @@ int im_msgno_add(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch, 
 /* Writes the row of the newest fingerprints before it is full. */
 int im_msgno_save(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch);
 uint32_t im_msgno_fingerprint(wkim_slice client_msg_no); /* 0 if it is empty; any thread */
+uint64_t im_msgno_block_last(uint64_t block, wkim_slice row); /* the last seq in a stored row */
 /* Keeps a message among the candidates after its removal (im/message/tombstone.h). */
 int im_msgno_bury(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch,
                   const struct im_tombstone *t);

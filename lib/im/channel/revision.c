@@ -1,4 +1,5 @@
 #include "im/channel/revision.h"
+#include "im/channel/channel.h"
 #include "im/channel/summary.h"
 #include "im/log_time.h"
 #include "store/uncommitted.h"
@@ -34,7 +35,7 @@ wkim_slice im_key_of_reaction(struct wk_key *k, const struct wk_channel_key *ch,
     return wk_key_slice(k);
 }
 
-int im_revision_stored(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision)
+static int revision_get(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision)
 {
     struct wk_buf row = WK_BUF_INIT;
     struct wk_key k;
@@ -44,19 +45,41 @@ int im_revision_stored(struct im_slot *is, const struct wk_channel_key *ch, uint
 
     *revision = wk_cursor_u64(&c);
     wk_buf_fini(&row);
+    return rc;
+}
+
+int im_revision_folded(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision)
+{
+    struct wk_row_channel row = { 0 };
+    const int rc = wk_channel_get(wk_slot_store(is->slot), wk_slot_id(is->slot), ch, &row);
+
+    *revision = row.folded_revision;
     return rc == WKIM_ENOTFOUND ? WKIM_OK : rc;
+}
+
+int im_revision_stored(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision)
+{
+    const int rc = revision_get(is, ch, revision);
+
+    return rc == WKIM_ENOTFOUND ? im_revision_folded(is, ch, revision) : rc;
 }
 
 static int revision_current(struct im_slot *is, const struct wk_channel_key *ch, uint64_t *revision)
 {
     wkim_slice value = { NULL, 0 };
     struct wk_key k;
-    const int rc =
-        im_round_get(is, IM_ROUND_REVISION, im_key_with_name(&k, ch, WK_LIT("")), &value);
+    struct wk_row_channel row;
+    int rc = im_round_get(is, IM_ROUND_REVISION, im_key_with_name(&k, ch, WK_LIT("")), &value);
     struct wk_cursor c = wk_cursor(value);
 
     *revision = wk_cursor_u64(&c);
-    return rc == WKIM_ENOTFOUND ? im_revision_stored(is, ch, revision) : rc;
+    if (rc == WKIM_ENOTFOUND)
+        rc = revision_get(is, ch, revision);
+    if (rc != WKIM_ENOTFOUND)
+        return rc;
+    rc = im_channel_row(is, ch->type, ch->id, &row);
+    *revision = row.folded_revision;
+    return rc;
 }
 
 int im_revision_advance(struct im_slot *is, struct wk_txn *txn, const struct wk_channel_key *ch,

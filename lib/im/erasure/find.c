@@ -242,7 +242,7 @@ static const struct rule {
 #define SCAN(number, since, fn) .stage = (number), .level = (since), .visit = (fn)
 #define OWN(number, since, fn) SCAN(number, since, fn), .own = true
 #define ONCE(fn) .once = (fn)
-#define RULES(id, export, import, erasure, deletion, feed) { .table = (id), COLUMN erasure },
+#define RULES(id, export, import, erasure, deletion, feed, end) { .table = (id), COLUMN erasure },
 #include "im/tables.def"
     { .table = 0 }
 };

@@ -112,7 +112,7 @@ static int copy_stage(struct im_feed_page *p)
         int (*copy)(struct im_feed_page *p, uint8_t table);
     } rules[] = {
 #define COPY(name, fn) .stage = IM_FEED_##name, .copy = (fn)
-#define RULES(id, export, import, erasure, deletion, feed) { .table = (id), COLUMN feed },
+#define RULES(id, export, import, erasure, deletion, feed, end) { .table = (id), COLUMN feed },
 #include "im/tables.def"
     };
 

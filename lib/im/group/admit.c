@@ -116,7 +116,7 @@ static int admit_invite(struct im_slot *is, struct wk_call *c, const struct im_c
     return WKIM_OK;
 }
 
-/* A repeat is not charged again.  Its row never goes, so apply finds it too. */
+/* A repeat is not charged again. */
 static bool admit_is_repeat(struct im_slot *is, const struct im_group_change *r)
 {
     struct wk_buf row = WK_BUF_INIT;
@@ -135,8 +135,9 @@ static int admit_start(struct im_slot *is, struct wk_call *c, struct im_group_ch
     struct im_channel *ch;
 
     r->now_ms = im_wall_ms(is->im);
-    r->admitted = adds ? r->uids : WK_LIT("");
-    if (!admit_is_repeat(is, r)) {
+    const bool repeat = admit_is_repeat(is, r);
+    r->admitted = adds && !(repeat && r->actor.n) ? r->uids : WK_LIT("");
+    if (!repeat) {
         int rc = im_group_open(is, &r->key, &ch);
 
         if (rc == WKIM_OK)

@@ -163,6 +163,9 @@ static int apply_unless_repeated(struct change *x)
                                           IM_TABLE_GROUP_REQUEST, x->r.request, &x->request);
     struct wk_cursor row = wk_cursor(wk_buf_slice(&x->request));
 
+    /* It passed the leader unchecked, as a repeat, and its row has been swept since. */
+    if (rc == WKIM_ENOTFOUND && x->r.actor.n && !x->r.admitted.n)
+        return IM_GROUP_OTHER_REQUEST;
     if (rc != WKIM_OK)
         return rc == WKIM_ENOTFOUND ? apply_judged(x) : rc;
     if (wk_cursor_u64(&row) != x->r.content)

@@ -18,6 +18,8 @@ enum wk_call_result im_recall_handle(struct im *im, struct wk_call *c);      /* 
 /* Disbands a channel and removes its members, but keeps its messages. */
 int im_channel_dissolve(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd,
                         struct im_channel *ch, uint64_t now_ms);
+/* Removes its settings, roles and profile. */
+int im_channel_forget_group(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch);
 int im_channel_delete_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 /* keeper.c: the leader's work on histories in the background */
 int im_keep_new(struct im *im); /* a keeper per shard */

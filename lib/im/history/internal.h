@@ -39,6 +39,7 @@ struct im_look {
     struct wk_buf out;      /* repeated (u16 op, str request) */
     uint64_t erase, over;   /* messages in it */
     bool more;              /* the look stopped before its end */
+    struct im_sweep_plan sweep;
     int rc;
 };
 void im_look_erase(struct im_look *l); /* rows below floors */
@@ -51,4 +52,5 @@ uint64_t im_look_channel(struct im_look *l, const struct wk_channel_key *key);
 void im_look_emit(struct im_look *l, uint16_t op, struct wk_buf *body);
 void im_look_set_cursor(struct im_look *l, wkim_slice at);
 void im_look_fini(struct im_look *l);
+void im_look_sweep(struct im_look *l); /* sweep.c: unused rows */
 #endif

@@ -6,6 +6,7 @@
 #include "im/history/internal.h"
 #include "base/clock.h"
 #include "im/channel/expiring.h"
+#include "im/level.h"
 
 #define PAUSE_TIMES 2         /* a step is followed by so many times its own duration of rest */
 #define PAUSE_MIN_MS 2
@@ -20,9 +21,10 @@ struct im_keeper {
     struct wk_list slots;     /* im_slot.keep.link */
     struct wk_timer timer;
     struct step *step;        /* under way */
+    bool swept;               /* in the last step: sweeps and passes take turns */
 };
 
-enum step_kind { STEP_ERASE, STEP_PASS, STEP_FLUSH };
+enum step_kind { STEP_ERASE, STEP_PASS, STEP_SWEEP, STEP_FLUSH };
 
 struct step {
     struct wk_read_job job;
@@ -123,6 +125,11 @@ static void keeper_finish(struct step *st)
         is->keep.loading = st->loading;
     if (is && st->kind == STEP_PASS && st->rc == WKIM_OK)
         keeper_take_position(&is->keep, &st->look, now, k->im->opt.retention.scan_ms);
+    if (is && st->kind == STEP_SWEEP && st->rc == WKIM_OK) {
+        is->sweep.due_ms = st->look.sweep.due_ms;
+        is->sweep.scanned = st->look.sweep.scanned;
+    }
+    k->swept = st->kind == STEP_SWEEP;
     if (is) { /* the others first */
         wk_list_remove(&is->keep.link);
         wk_list_push(&k->slots, &is->keep.link);
@@ -215,6 +222,8 @@ static void keeper_run(struct wk_read_job *j)
         im_look_erase(&st->look);
     else if (st->kind == STEP_PASS)
         im_look_pass(&st->look);
+    else if (st->kind == STEP_SWEEP)
+        im_look_sweep(&st->look);
     else
         st->look.rc = wk_store_flush(st->look.store, NULL);
 }
@@ -243,6 +252,11 @@ static void keeper_run_done(struct wk_read_job *j)
     wk_shard_post(st->k->shard, &st->post);
 }
 
+static uint64_t keeper_age_ms(const struct im_keeper *k)
+{
+    return k->im->opt.clock ? wk_clock_age_ms(k->im->opt.clock) : k->shard->wall_ms;
+}
+
 static int keeper_start(struct im_keeper *k, enum step_kind kind, struct im_slot *is)
 {
     struct wk_cluster *cl = k->im->opt.cluster;
@@ -252,11 +266,11 @@ static int keeper_start(struct im_keeper *k, enum step_kind kind, struct im_slot
     if (!st)
         return WKIM_ENOMEM;
     *st = (struct step){ .k = k, .kind = kind, .began_ms = k->shard->now_ms };
-    const struct wk_clock *clock = k->im->opt.clock;
     st->look = (struct im_look){ .store = wk_cluster_store(cl), .im = k->im,
                                  .now_ms = k->shard->wall_ms,
-                                 .age_ms = clock ? wk_clock_age_ms(clock) : k->shard->wall_ms };
+                                 .age_ms = keeper_age_ms(k) };
     if (is) {
+        st->look.sweep = is->sweep;
         is->keep.woken = false;
         st->epoch = is->keep.epoch;
         st->look.slot = wk_slot_id(is->slot);
@@ -285,8 +299,11 @@ static int keeper_start(struct im_keeper *k, enum step_kind kind, struct im_slot
 static void keeper_next(struct im_keeper *k)
 {
     struct wk_list *n, *tmp;
-    struct im_slot *erase = NULL, *pass = NULL;
-    uint64_t now = k->shard->now_ms, at = UINT64_MAX;
+    struct im_slot *erase = NULL, *pass = NULL, *sweep = NULL;
+    const struct im_retention *o = &k->im->opt.retention;
+    const bool sweeps = o->on || o->forget_ms;
+    const uint64_t age_ms = keeper_age_ms(k);
+    uint64_t now = k->shard->now_ms, at = sweeps ? now + o->scan_ms : UINT64_MAX;
     int rc = WKIM_OK;
 
     if (k->step || keeper_stopped(k))
@@ -295,6 +312,8 @@ static void keeper_next(struct im_keeper *k)
         struct im_slot *is = WK_CONTAINER(n, struct im_slot, keep.link);
         if ((is->keep.erasing || is->keep.loading) && !erase)
             erase = is;
+        if (sweeps && !sweep && is->sweep.due_ms <= age_ms && im_level(k->im) >= WK_LEVEL_5)
+            sweep = is;
         if (!k->im->opt.retention.on)
             continue;
         if ((is->keep.scanning || is->keep.scan_at_ms <= now) && !pass)
@@ -310,6 +329,8 @@ static void keeper_next(struct im_keeper *k)
         rc = keeper_start(k, STEP_FLUSH, NULL);
         if (rc != WKIM_OK)
             atomic_fetch_add(&k->im->keep_unflushed, unflushed);
+    } else if (sweep && !(pass && k->swept)) {
+        rc = keeper_start(k, STEP_SWEEP, sweep);
     } else if (pass) {
         rc = keeper_start(k, STEP_PASS, pass);
     } else if (at != UINT64_MAX) {
@@ -346,6 +367,7 @@ void im_keep_lead(struct im_slot *is)
     uint32_t slots = wk_cluster_slot_count(im->opt.cluster);
 
     is->keep.epoch = atomic_fetch_add(&im->keep_epoch, 1) + 1;
+    is->sweep = (struct im_sweep_plan){ .commands = 1 };
     /* The first passes of a node's slots do not come all at once. */
     is->keep.scan_at_ms = k->shard->now_ms +
                           im->opt.retention.scan_ms * (wk_slot_id(is->slot) + 1) / slots;

@@ -132,7 +132,7 @@ static int purge_profile(const struct purge *p)
 
 static int (*const steps[])(const struct purge *p) = {
 #define STEP(order, fn) [order] = (fn),
-#define RULES(table, export, import, erasure, deletion, feed) COLUMN deletion
+#define RULES(table, export, import, erasure, deletion, feed, end) COLUMN deletion
 #include "im/tables.def"
 };
 
@@ -148,6 +148,15 @@ int im_channel_dissolve(struct im_slot *is, struct wk_txn *txn, const struct im_
     ch->row.updated_ms = now_ms;
     im_channel_save(is, txn, ch);
     return rc == WKIM_OK ? purge_receipts(&p) : rc;
+}
+
+int im_channel_forget_group(struct im_slot *is, struct wk_txn *txn, struct im_channel *ch)
+{
+    const struct purge p = { .is = is, .txn = txn, .ch = ch, .key = im_channel_key(ch) };
+
+    purge_roles(&p);
+    im_channel_save(is, txn, ch);
+    return purge_profile(&p);
 }
 
 int im_channel_delete_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)

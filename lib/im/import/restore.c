@@ -22,7 +22,7 @@ static int restore_has_data(struct wk_store *store, uint32_t slot)
     } rules[] = {
 #define ITEM(kind, fn) #kind
 #define HISTORY ITEM
-#define RULES(id, export, import, erasure, deletion, feed) { (id), "" COLUMN import },
+#define RULES(id, export, import, erasure, deletion, feed, end) { (id), "" COLUMN import },
 #include "im/tables.def"
     };
     int rc = 0;

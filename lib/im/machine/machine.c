@@ -22,6 +22,7 @@
 #include "im/group/group.h"
 #include "im/history/by_id.h"
 #include "im/history/history.h"
+#include "im/history/sweep.h"
 #include "im/holder/holder.h"
 #include "im/import/import.h"
 #include "im/import/restore.h"
@@ -299,6 +300,7 @@ static int machine_apply(void *user, struct wk_slot *slot, struct wk_txn *txn, u
         c->stage = 0;
     if (op == IM_LIST_CHANGE)
         im_kept_before_change(im_slot_of(slot), in);
+    im_slot_of(slot)->sweep.commands += op != IM_SWEEP_LIST;
     im_slot_of(slot)->announces = c && op != IM_IMPORT;
     rc = ops[op].apply(im_slot_of(slot), txn, &cmd);
     if (rc != WKIM_EPROTO)

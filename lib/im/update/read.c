@@ -284,7 +284,7 @@ static bool read_parse_cursor(wkim_slice text, uint64_t words[2])
 /* The revision is read first: an entry that moves past it meanwhile is in the next answer. */
 static int read_updates(struct reading *r, wkim_slice prefix)
 {
-    uint64_t given[2] = { 0, 0 }, scope = 0, reached = 0;
+    uint64_t given[2] = { 0, 0 }, scope = 0, reached = 0, folded = 0;
     struct wk_key k;
     int rc = im_revision_stored(r->is, &r->u.key, &r->last);
 
@@ -294,6 +294,10 @@ static int read_updates(struct reading *r, wkim_slice prefix)
     if (rc == WKIM_OK && !r->reset)
         rc = read_scan(r, IM_TABLE_REVISION_INDEX, prefix,
                        im_key_with_number(&k, &r->u.key, given[0] + 1), read_change, &reached);
+    if (rc == WKIM_OK && given[0] < r->last)
+        rc = im_revision_folded(r->is, &r->u.key, &folded);
+    if (rc == WKIM_OK && given[0] < folded)
+        rc = read_trim(r);
     if (r->reset) {
         r->more = false;
         r->call->out.n = r->items.n = 0;

@@ -432,7 +432,7 @@ static int export_tables(struct exporting *e, bool first)
     } rules[] = {
 #define FIRST(fn) .first = (fn)
 #define ROWS(fn) .each = (fn)
-#define RULES(id, export, import, erasure, deletion, feed) { .table = (id), COLUMN export },
+#define RULES(id, export, import, erasure, deletion, feed, end) { .table = (id), COLUMN export },
 #include "im/tables.def"
     };
     int rc = WKIM_OK;

@@ -578,7 +578,7 @@ int import_item(struct importing *i, const struct wk_item *item)
     } kinds[WK_ITEM_KINDS] = {
 #define ITEM(kind, fn) [WK_ITEM_##kind] = { fn, false },
 #define HISTORY(kind, fn) [WK_ITEM_##kind] = { fn, true },
-#define RULES(table, export, import, erasure, deletion, feed) COLUMN import
+#define RULES(table, export, import, erasure, deletion, feed, end) COLUMN import
 #include "im/tables.def"
     };
     const char *why = import_judge(item);

@@ -427,6 +427,32 @@ static void marks_come_back_oldest_first(void **state)
     wk_dead_close(d);
 }
 
+static void old_letters_expire_and_their_ids_are_not_reused(void **state)
+{
+    const wkim_hook_request r = { .event = text("msg.notify"), .delivery = text("d"),
+                                  .body = text("[]") };
+    struct wk_dead *d = open_dead(1 << 20);
+    struct wk_dead_item item;
+
+    (void)state;
+    for (uint64_t now = 1000; now < 1200; now++) {
+        assert_int_equal(wk_dead_add(d, &r, now), WKIM_OK);
+        wk_dead_expire(d, now, 80);
+        assert_in_range(d->stats.letters, now < 1080 ? now - 999 : 81, 92);
+    }
+    wk_dead_close(d);
+    d = open_dead(1 << 20);
+    wk_dead_expire(d, 1279, 80);
+    assert_int_equal(wk_dead_get(d, 200, &item, NULL), WKIM_OK);
+    wk_dead_expire(d, 1280, 80);
+    wk_dead_close(d);
+    d = open_dead(1 << 20);
+    assert_int_equal(d->stats.bytes, 0);
+    assert_int_equal(wk_dead_add(d, &r, 1281), WKIM_OK);
+    assert_int_equal(wk_dead_get(d, 201, &item, NULL), WKIM_OK);
+    wk_dead_close(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -448,6 +474,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_old_list_of_settled_letters_settles_no_new_one, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(strange_files_and_lines_do_no_harm, setup, teardown),
+        cmocka_unit_test_setup_teardown(old_letters_expire_and_their_ids_are_not_reused, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(marks_come_back_oldest_first, setup, teardown),
     };
 

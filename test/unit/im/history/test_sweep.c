@@ -1,0 +1,264 @@
+/* Which rows the sweep removes, when, and which it must leave. */
+#include "im/channel/revision.h"
+#include "im/erasure_row.h"
+#include "im/group_requests.h"
+#include "im/history/sweep.h"
+#include "im/history_requests.h"
+#include "im/level.h"
+#include "im/profile.h"
+#include "im/update/update.h"
+#include "../im_test.h"
+
+#define DAY_MS UINT64_C(86400000)
+#define KEY(id) ((struct wk_channel_key){ GROUP, wk_str(id) })
+
+static struct wk_buf request;
+
+static void run(uint16_t op)
+{
+    assert_int_equal(cl_do_code(&c, op, 0, &request), WKIM_OK);
+}
+
+static struct im_slot *slot(void)
+{
+    return im_slot_of(wk_cluster_slot(c.cluster, 0));
+}
+
+static int count(void *n, const struct wk_browse_row *row)
+{
+    *(unsigned *)n += row->key.n > 1; /* not the slot's own */
+    return 0;
+}
+
+static unsigned rows(uint8_t table)
+{
+    unsigned n = 0;
+
+    assert_int_equal(wk_browse_table(c.store, 0, table, count, &n), WKIM_OK);
+    return n;
+}
+
+static bool nothing_is_due(void *arg)
+{
+    (void)arg;
+    c.now_ms += 5;
+    return !rows(IM_TABLE_ERASE) && (c.level < WK_LEVEL_5 || slot()->sweep.due_ms > c.wall_ms);
+}
+
+static void pass(unsigned days)
+{
+    cl_advance(&c, days * DAY_MS);
+    cl_until(&c, nothing_is_due, NULL);
+}
+
+static void share_level(struct cl *node, struct im_options *o)
+{
+    o->level = &node->level;
+}
+
+static void start(bool forget)
+{
+    cl_new(&c, &(struct cl_options){ .shards = 1,
+                                     .slots = 1,
+                                     .tune = share_level,
+                                     .retention = { .on = !forget,
+                                                    .batch = 100,
+                                                    .scan_ms = 1000,
+                                                    .forget_ms = forget ? 30 * DAY_MS : 0 } });
+    pass(0);
+}
+
+static uint64_t say(const char *group, const char *no)
+{
+    const struct cl_send s = { "ann",    group,       GROUP,
+                               .no = no, .api = true, .payload = "{\"mention\":{\"all\":1}}" };
+    struct cl_answer a = cl_send(&c, &s);
+
+    assert_int_equal(a.code, WKIM_OK);
+    cl_answer_fini(&a);
+    return a.number[1];
+}
+
+static void trim(const char *group)
+{
+    im_trim_encode(&request, &(struct im_trim){ .key = KEY(group), .through = UINT64_MAX });
+    run(IM_TRIM);
+    pass(0);
+}
+
+static void change(const char *group, uint8_t action)
+{
+    char digest[IM_GROUP_DIGEST_BYTES] = { 0 };
+    const struct im_group_change r = { .key = KEY(group),
+                                       .actor = WK_LIT("ann"),
+                                       .action = action,
+                                       .uids = WK_LIT("\3ann"),
+                                       .request = wk_slice(digest, sizeof(digest)) };
+
+    (void)snprintf(digest, sizeof(digest), "%s", group);
+    im_group_change_encode(&request, &r);
+    run(action == WKIM_GROUP_CREATE ? IM_GROUP_CREATE : IM_GROUP_CHANGE);
+}
+
+/* A group with two messages and a row in each table that a chat can leave behind. */
+static void use(const char *group)
+{
+    char long_text[3000] = { 0 };
+
+    change(group, WKIM_GROUP_CREATE);
+    im_profile_change_encode(&request, &(struct im_profile_change){ .key = KEY(group),
+                                                                    .how = IM_PROFILE_REPLACE,
+                                                                    .to.name = WK_LIT("Hiking") });
+    run(IM_PROFILE_SET);
+    say(group, "first");
+    memset(long_text, 'x', sizeof(long_text) - 1);
+    assert_int_equal(cl_text(&c, "ann", GROUP, group, long_text, NULL), OK);
+    im_update_encode(&request,
+                     &(struct im_update){ .key = KEY(group), .uid = WK_LIT("ann"), .seq = 2 });
+    run(IM_READ_MARK);
+    im_channel_key_encode(&request, GROUP, wk_str(group));
+    im_tombstone_encode(&request, &(struct im_tombstone){ .seq = 2, .withdrawn = true });
+    run(IM_TOMBSTONES);
+}
+
+static const uint8_t internal[] = { IM_TABLE_MSGNO, IM_TABLE_MENTIONS, IM_TABLE_REVISION,
+                                    IM_TABLE_UPDATE, 0 };
+static const uint8_t noticed[] = { WK_TABLE_SENT,          IM_TABLE_TOMBSTONE, IM_TABLE_WITHDRAWN,
+                                   IM_TABLE_GROUP_REQUEST, IM_TABLE_PROFILE,   0 };
+
+static void expect(const uint8_t *tables, unsigned n)
+{
+    for (; *tables; tables++) {
+        if (rows(*tables) != n)
+            fail_msg("table %u has %u rows, not %u", *tables, rows(*tables), n);
+    }
+}
+
+static void groups_of_level_4_leave_one_row_each_despite_restarts(void **state)
+{
+    char group[16];
+    (void)state;
+
+    start(true);
+    c.level = WK_LEVEL_4;
+    for (int i = 0; i < 40; i++) {
+        (void)snprintf(group, sizeof(group), "g%d", i);
+        use(group);
+        change(group, i % 2 ? WKIM_GROUP_LEAVE : WKIM_GROUP_DISBAND);
+        trim(group);
+    }
+    pass(100);
+    assert_int_equal(rows(IM_TABLE_SWEEP), 0);
+    c.level = WK_LEVEL_5;
+    pass(0);
+    assert_true(rows(IM_TABLE_SWEEP) > 1);
+    cl_restart(&c, false);
+    pass(29);
+    expect(internal, 40);
+    expect(noticed, 40);
+    cl_restart(&c, true);
+    pass(1);
+    expect(internal, 0);
+    expect(noticed, 0);
+    expect((uint8_t[]){ IM_TABLE_GROUP, IM_TABLE_REVISION_INDEX, IM_TABLE_SWEEP, 0 }, 0);
+    assert_int_equal(rows(WK_TABLE_CHANNEL), 40);
+    const uint64_t hash = cl_hash(&c);
+    cl_restart(&c, true);
+    assert_int_equal(cl_hash(&c), hash);
+    add_members("g1", "ann");
+    assert_int_equal(say("g1", "first"), 3);
+}
+
+static void retention_alone_removes_nothing_that_callers_see(void **state)
+{
+    uint64_t before = 0, after = 0;
+    (void)state;
+
+    start(false);
+    use("g");
+    trim("g");
+    assert_int_equal(im_revision_stored(slot(), &KEY("g"), &before), WKIM_OK);
+    pass(30);
+    pass(30);
+    expect(internal, 0);
+    expect(noticed, 1);
+    assert_int_equal(rows(IM_TABLE_RECEIPT), 1);
+    assert_int_equal(im_revision_stored(slot(), &KEY("g"), &after), WKIM_OK);
+    assert_int_equal(after, before);
+    assert_int_equal(say("g", "first"), 1);
+    change("g", WKIM_GROUP_LEAVE);
+    expect((uint8_t[]){ IM_TABLE_RECEIPT, IM_TABLE_REVISION_INDEX, 0 }, 0);
+}
+
+static void rows_in_use_stay_even_if_they_were_listed(void **state)
+{
+    (void)state;
+    start(true);
+    use("live");
+    use("revived");
+    change("revived", WKIM_GROUP_LEAVE);
+    trim("revived");
+    pass(30);
+    add_members("revived", "ann");
+    say("revived", "second");
+    change("revived", WKIM_GROUP_LEAVE);
+    for (int i = 0; i < 3; i++)
+        pass(30);
+    expect((uint8_t[]){ IM_TABLE_GROUP, IM_TABLE_PROFILE, WK_TABLE_SENT, IM_TABLE_REVISION, 0 }, 2);
+    assert_int_equal(rows(IM_TABLE_MENTIONS), 4);
+    assert_int_equal(rows(IM_TABLE_RECEIPT), 1);
+    cl_restart(&c, false);
+    add_members("revived", "ann");
+    assert_int_equal(say("revived", "second"), 3);
+}
+
+static void kicks_and_finished_erasures_end(void **state)
+{
+    (void)state;
+    start(true);
+    assert_int_equal(cl_token(&c, "ann", 0, WKIM_DEVICE_MASTER, "token"), WKIM_OK);
+    for (uint64_t done = 0; done < 2; done++) {
+        wk_buf_str(&request, wk_str(done ? "done" : "running"));
+        wk_buf_u8(&request, 1);
+        im_erasure_encode(&request, &(struct im_erasure){ .started_ms = 1, .finished_ms = done });
+        run(IM_ERASURE_PUT);
+    }
+    pass(30);
+    assert_int_equal(cl_token(&c, "ann", 0, WKIM_DEVICE_MASTER, "newer"), WKIM_OK);
+    pass(30);
+    expect((uint8_t[]){ IM_TABLE_KICK, IM_TABLE_ERASURE, 0 }, 1);
+    pass(30);
+    assert_int_equal(rows(IM_TABLE_KICK), 0);
+    assert_int_equal(rows(IM_TABLE_ERASURE), 1);
+}
+
+/* A scan would find the row, which no command has written. */
+static void an_idle_slot_is_not_scanned(void **state)
+{
+    struct wk_txn *txn = NULL;
+    (void)state;
+
+    start(true);
+    assert_int_equal(wk_txn_new(&txn, c.store), WKIM_OK);
+    wk_row_put(txn, 0, IM_TABLE_KICK, WK_LIT("planted"), WK_LIT(""));
+    assert_int_equal(wk_txn_commit(txn, NULL), WKIM_OK);
+    wk_txn_free(txn);
+    pass(30);
+    assert_int_equal(rows(IM_TABLE_SWEEP), 0);
+    add_members("g", "ann");
+    pass(30);
+    assert_int_equal(rows(IM_TABLE_SWEEP), 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(groups_of_level_4_leave_one_row_each_despite_restarts, gone),
+        cmocka_unit_test_teardown(retention_alone_removes_nothing_that_callers_see, gone),
+        cmocka_unit_test_teardown(rows_in_use_stay_even_if_they_were_listed, gone),
+        cmocka_unit_test_teardown(kicks_and_finished_erasures_end, gone),
+        cmocka_unit_test_teardown(an_idle_slot_is_not_scanned, gone),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -65,6 +65,16 @@ static const char *const statements[FT_STATEMENTS] = {
     [FT_SET_CURSOR] = "INSERT INTO cursor VALUES(?, ?) ON CONFLICT(slot) DO UPDATE SET value = ?2",
     [FT_MATCHES] = "SELECT rowid FROM terms WHERE rowid >= ? AND terms MATCH ? ORDER BY rowid",
     [FT_ALL] = "SELECT id FROM message WHERE id >= ? ORDER BY id",
+    [FT_NOTE_DELETION] = "INSERT OR IGNORE INTO cursor VALUES(-1, strftime('%s'))",
+    [FT_COMPACTION_DUE] = ("SELECT 1 FROM cursor WHERE slot < 0"
+                           " AND (slot = -2 OR abs(strftime('%s') - value) >= ?)"),
+    [FT_LATER_SPAN] =
+        "SELECT max(number) FROM (SELECT number FROM span WHERE number > ? ORDER BY 1 LIMIT ?)",
+    [FT_DELETE_EMPTY_SPANS] =
+        ("DELETE FROM span WHERE number > ? AND number <= ? AND NOT EXISTS"
+         " (SELECT 1 FROM message WHERE id BETWEEN number << 32 AND (number << 32) + 0xffffffff)"),
+    [FT_FREE_PAGES] = "PRAGMA freelist_count",
+    [FT_TRUNCATE_WAL] = "PRAGMA wal_checkpoint(TRUNCATE)",
 };
 
 /* 0 for no bytes. */
@@ -174,6 +184,16 @@ static void index_check_schema(struct ft_db *db, const struct wk_fulltext *f)
     }
 }
 
+/* Setting auto_vacuum writes to the file, which must not be needed to open it. */
+static bool index_is_new(struct ft_db *db)
+{
+    sqlite3_stmt *statement = index_prepare(db, "PRAGMA page_count");
+    const bool empty = ft_step(db, statement) && !sqlite3_column_int64(statement, 0);
+
+    sqlite3_finalize(statement);
+    return empty;
+}
+
 void ft_open(struct ft_db *db, const struct wk_fulltext *f)
 {
     int reserved = FT_CHECKSUM_BYTES;
@@ -184,9 +204,12 @@ void ft_open(struct ft_db *db, const struct wk_fulltext *f)
     ft_exec(db, "PRAGMA busy_timeout = 1000; PRAGMA page_size = 4096");
     if (!db->error)
         db->error = sqlite3_file_control(db->sql, "main", SQLITE_FCNTL_RESERVE_BYTES, &reserved);
+    if (index_is_new(db))
+        ft_exec(db, "PRAGMA auto_vacuum = INCREMENTAL");
     ft_exec(db, "PRAGMA mmap_size = 0; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
                 "PRAGMA cache_size = -32768; PRAGMA journal_size_limit = 67108864;"
-                "PRAGMA wal_autocheckpoint = 8192; PRAGMA temp_store = MEMORY");
+                "PRAGMA wal_autocheckpoint = 8192; PRAGMA temp_store = MEMORY;"
+                "PRAGMA secure_delete = ON");
     index_check_schema(db, f);
     for (size_t i = 0; i < FT_STATEMENTS; i++)
         db->statements[i] = index_prepare(db, statements[i]);

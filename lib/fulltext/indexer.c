@@ -120,7 +120,8 @@ static uint64_t indexer_round(struct wk_fulltext *f)
         indexer_report(f, WK_FULLTEXT_NO_SPACE);
         return UPKEEP_MS;
     }
-    const bool more = ft_follow(f, pages);
+    bool more = ft_follow(f, pages);
+    more |= ft_compact(&f->writer, f->compaction_delay_s);
     indexer_report(f, f->writer.error ? WK_FULLTEXT_FAILING : WK_FULLTEXT_WELL);
     if (f->writer.error)
         return failed_before ? RETRY_MS : UPKEEP_MS;

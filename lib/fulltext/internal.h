@@ -50,6 +50,12 @@ enum ft_statement {
     FT_SET_CURSOR,
     FT_MATCHES,
     FT_ALL,
+    FT_NOTE_DELETION,
+    FT_COMPACTION_DUE,
+    FT_LATER_SPAN,
+    FT_DELETE_EMPTY_SPANS,
+    FT_FREE_PAGES,
+    FT_TRUNCATE_WAL,
     FT_STATEMENTS
 };
 
@@ -59,6 +65,8 @@ struct ft_db {
     sqlite3_stmt *statements[FT_STATEMENTS];
     int64_t pending; /* the first row of `source` that FTS5 has not seen; 0: none */
     int error;       /* the first SQLite error; later statements do nothing */
+    size_t stage;    /* of the compaction; 0: none is under way */
+    int64_t compacted_span;
 };
 
 struct ft_vfs {
@@ -111,6 +119,7 @@ struct wk_fulltext {
     bool external_members; /* a data source keeps the member lists */
     uint32_t fields_digest;
     uint64_t reserve; /* storage.reserve */
+    int64_t compaction_delay_s;
     struct ft_vfs vfs;
     pthread_t indexer, threads[FT_READERS_MAX];
     size_t n_threads, n_readers;
@@ -292,4 +301,7 @@ wkim_slice ft_answer(const json_t *events);
 /* The payload, or with an answer a copy in *out that includes it. */
 wkim_slice ft_searched(const struct wk_fulltext *f, struct wk_buf *out, wkim_slice payload,
                        wkim_slice answer);
+
+/* compact.c: one step, if a deletion is delay_s old.  True: more steps follow. */
+bool ft_compact(struct ft_db *db, int64_t delay_s);
 #endif

@@ -105,6 +105,7 @@ int ft_delete(struct ft_db *db, int64_t slot, int64_t channel, int64_t from, int
     if (row) {
         sqlite3_reset(row);
         ft_flush(db);
+        ft_run(db, FT_NOTE_DELETION, "");
         ft_run(db, FT_DELETE, "iiiii", slot, channel, from, to, (int64_t)FT_DELETE_ROWS);
     }
     return row && !db->error ? sqlite3_changes(db->sql) : 0;
@@ -113,6 +114,7 @@ int ft_delete(struct ft_db *db, int64_t slot, int64_t channel, int64_t from, int
 bool ft_clear(struct ft_db *db, int64_t slot)
 {
     ft_flush(db);
+    ft_run(db, FT_NOTE_DELETION, "");
     ft_run(db, FT_CLEAR_MESSAGES, "ii", slot, (int64_t)CLEAR_ROWS);
     if (db->error || sqlite3_changes(db->sql) == CLEAR_ROWS)
         return false;

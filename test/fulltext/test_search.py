@@ -233,6 +233,26 @@ class Search(Case):
         self.finds("music", [kept])
         self.assertFalse(stored())
 
+    def test_removed_text_leaves_the_index_and_its_file_shrinks(self) -> None:
+        def stored() -> bytes:
+            return b"".join(path.read_bytes() for path in self.index().parent.iterdir())
+        self.begin()
+        kept = self.say("music", channel="bob", kind=1)
+        for i in range(100):
+            self.say(" ".join(f"w{i}n{k}" for k in range(500)))
+        self.finds("music", [self.say("music xylophone"), kept])
+        self.post("/messages/retention", **ROOM, through_seq=101)
+        self.finds("music", [kept])
+        self.node.stop()
+        peak = stored()
+        self.assertTrue(b"ylophone" in peak and b"room" in peak)
+        self.node.options["retention"] = {"forgetAfter": "1s"}
+        self.node.write_config()
+        self.node.start()
+        srv.wait_for(lambda: len(now := stored()) < len(peak) / 4 and b"ylophone" not in now and b"room" not in now, 60)
+        self.finds("music", [self.say("more music"), kept])
+        self.assertNotIn("search_index_rebuilding", self.node.tail(200))
+
     def test_an_installed_plugin_keeps_its_routes(self):
         self.node = self.host()
         self.restart(on=True)

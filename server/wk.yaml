@@ -270,6 +270,7 @@ webhook:
 #plugin:
 #  timeout: 1s                    # for the Send hooks of all plugins together
 #  failOpen: []                   # plugins whose failed Send hook lets the message pass
+#  required: []                   # plugins without whose Send hook messages are refused
 #  maxFrame: 64MiB                # a plugin that sends a larger frame is disconnected
 #  socketPath: /run/wukongim/plugins.sock   # default: <rootDir>/run/wukongim.sock
 #  install: []                    # URLs of plugins to download at the start

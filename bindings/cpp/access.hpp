@@ -1,4 +1,4 @@
-// Enforced reads (wkim/access.h).
+// Enforced reads and sends (wkim/access.h).
 #ifndef WKIM_ACCESS_HPP
 #define WKIM_ACCESS_HPP
 
@@ -43,6 +43,14 @@ public:
     Call<Access> check(Channel c, wkim_action action = WKIM_ACTION_READ)
     {
         return caller_.call<Access>(wkim_access_check, uid_, c.id, c.kind(), int{action});
+    }
+    // Sends as the user, whatever message.from says, with the checks that a client's SEND gets.
+    Call<Sent> send(const Outgoing &message)
+    {
+        wkim_send s = detail::native(message);
+        s.from_uid = slice(uid_);
+        s.enforce = 1;
+        return caller_.call<Sent>(wkim_message_send, &s);
     }
     Call<> check_token(std::string_view token, uint8_t device = WKIM_DEVICE_APP)
     {

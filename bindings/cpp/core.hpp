@@ -14,6 +14,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <span>
 #include <stdexcept>
@@ -350,6 +351,7 @@ struct Pending {
     Reply reply;
     Error error; // instead of a reply
     std::function<void(Pending &)> next;
+    bool offered = false; // its offer is in Loop::own_offers
 
     bool done() const { return reply || error.code != WKIM_OK; }
     template <class T> Result<T> take()
@@ -369,10 +371,12 @@ struct Pending {
     }
 };
 
-// How the Callers of a Node hear that it has stopped.
+// What a Node shares with its Callers: the news that it has stopped, and its admission.
 struct End {
     std::atomic<bool> came{false};
     Queue bell; // woken once and never read
+    std::weak_ptr<std::function<void(Reply)>> on_offer;
+    std::recursive_mutex handling; // for a Caller on a thread that the Node has just left
 };
 
 // Answers and events have a queue each, so that waiting for an answer leaves events where the
@@ -392,6 +396,7 @@ struct Loop {
     uint64_t next_tag = 0;
     std::unordered_map<uint64_t, std::shared_ptr<Pending>> waiting;
     std::deque<std::shared_ptr<Pending>> due;
+    std::deque<Reply> own_offers; // those that came with the answers (WKIM_OWN_CALLS_OFFER)
     std::unordered_map<int, std::shared_ptr<std::function<void(Reply)>>> handlers; // by kind
 
     ~Loop()
@@ -433,13 +438,40 @@ struct Loop {
         const wkim_ssize n = wkim_queue_take(answers.get(), taken, turn, timeout_ms);
         for (wkim_ssize i = 0; i < n; i++) {
             Reply reply(taken[i]);
-            if (auto entry = waiting.extract(wkim_reply_tag(taken[i]))) {
+            if (wkim_reply_kind(taken[i]) == WKIM_EVENT_ADMIT) {
+                mark_offered(reply, true);
+                own_offers.push_back(std::move(reply));
+                wkim_queue_wake(events.get());
+            } else if (auto entry = waiting.extract(wkim_reply_tag(taken[i]))) {
                 entry.mapped()->reply = std::move(reply);
                 if (entry.mapped()->next)
                     make_due(std::move(entry.mapped()));
             }
         }
         return n > 0;
+    }
+    void mark_offered(const Reply &offer, bool offered)
+    {
+        if (const auto call = waiting.find(wkim_reply_tag(offer.get())); call != waiting.end())
+            call->second->offered = offered;
+    }
+    bool handle_own_offer()
+    {
+        if (own_offers.empty())
+            return false;
+        Reply offer = std::move(own_offers.front());
+        own_offers.pop_front();
+        mark_offered(offer, false);
+        const std::lock_guard alone(end->handling);
+        if (const auto handler = end->on_offer.lock())
+            (*handler)(std::move(offer));
+        return true;
+    }
+    // One step of a wait for p.  Earlier offers go before p's own, as it may queue behind them.
+    bool advance(const Pending &p, int timeout_ms)
+    {
+        claim_offers();
+        return (p.offered && handle_own_offer()) || take_answers(timeout_ms);
     }
     void make_due(std::shared_ptr<Pending> p)
     {
@@ -504,8 +536,12 @@ struct Loop {
             (void)stop();
             return run_due();
         }
+        const auto alone = offers ? std::unique_lock(end->handling)
+                                  : std::unique_lock<std::recursive_mutex>();
         take_answers(0);
         size_t ran = run_due();
+        for (size_t n = own_offers.size(); n && handle_own_offer(); n--)
+            ran++;
         // Offers go first.  A flood of them gets one turn, and then alternates with events.
         for (size_t n = turn, credit = turn; n; n--, credit++, ran++) {
             for (; credit && node && handle_next(offers); credit--)
@@ -515,7 +551,7 @@ struct Loop {
         }
         if (!node)
             return ran + run_rest();
-        if (!due.empty())
+        if (!due.empty() || !own_offers.empty())
             wkim_queue_wake(events.get());
         return ran;
     }
@@ -533,6 +569,7 @@ struct Loop {
         if (offers) // nobody takes those that are left
             epoll_ctl(fd, EPOLL_CTL_DEL, wkim_queue_fd(offers.get()), nullptr);
         while (answers && take_answers(0)) {}
+        own_offers.clear();
         for (auto &[tag, p] : std::exchange(waiting, {})) {
             p->error = {WKIM_EUNKNOWN, 0, "closed before the answer came"};
             due.push_back(p);
@@ -544,6 +581,8 @@ struct Loop {
         if (owner != getpid()) { // a forked child must not touch the queues
             for (Queue *queue : {&answers, &events, &offers, &end->bell})
                 (void)queue->release();
+            for (Reply &offer : own_offers)
+                (void)offer.release();
             node.reset();
             due.clear();
         }
@@ -572,7 +611,7 @@ public:
         using Clock = std::chrono::steady_clock;
         int left = detail::milliseconds(timeout);
         const auto end = left > 0 ? Clock::now() + Milliseconds(left) : Clock::time_point();
-        while (!pending_->done() && (loop_->take_answers(left) || left != 0)) {
+        while (!pending_->done() && (loop_->advance(*pending_, left) || left != 0)) {
             if (left > 0)
                 left = detail::milliseconds(
                     std::max(Milliseconds(0), std::chrono::ceil<Milliseconds>(end - Clock::now())));

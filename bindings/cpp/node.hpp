@@ -241,10 +241,12 @@ private:
                   (o.on_send ? unsigned{WKIM_ADMIT_SEND} : 0);
         a.timeout_ms = static_cast<uint32_t>(detail::milliseconds(o.admit_timeout));
         a.fallback = o.fallback;
+        a.own_calls = WKIM_OWN_CALLS_OFFER;
         handle(WKIM_EVENT_ADMIT, [on_login = o.on_login, on_send = o.on_send](Reply r) {
             const bool login = wkim_reply_offer(r.get())->kind == WKIM_ADMIT_LOGIN;
             (login ? on_login : on_send)(Offer(std::move(r)));
         });
+        loop_->end->on_offer = loop_->handlers[WKIM_EVENT_ADMIT];
         return a.kinds ? wkim_node_admit_v2(native(), loop_->offers.get(), &a) : WKIM_OK;
     }
     int set_hooks(detail::Runtime &runtime, const Options &o)

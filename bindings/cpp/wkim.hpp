@@ -4,7 +4,8 @@
 // Arguments are copied before a call returns; results own their bytes.
 // Threads: a Node, with its Calls, is used by one thread at a time; Node::caller() is for others.
 // Callbacks and coroutines run only within poll(), run() and close(), on the thread that is there.
-// The data source and discovery are the exception (provider.hpp).
+// The exceptions are the data source and discovery (provider.hpp), and on_send, which also runs
+// while the Node's thread waits for a call that needs its verdict.
 #ifndef WKIM_WKIM_HPP
 #define WKIM_WKIM_HPP
 

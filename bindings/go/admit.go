@@ -56,6 +56,7 @@ func (n *Node) admit(o Options) (err error) {
 	}
 	options := C.wkim_admit_options{size: C.sizeof_wkim_admit_options, max_bytes: admitBytes,
 		timeout_ms: C.uint32_t((o.AdmitTimeout + time.Millisecond - 1) / time.Millisecond)}
+	options.own_calls = C.WKIM_OWN_CALLS_WAIT // goroutines share threads
 	if o.OnLogin != nil {
 		options.kinds |= C.WKIM_ADMIT_LOGIN
 	}

@@ -96,7 +96,7 @@ static inline wkim_error native_attach(wkim_node *n, int fd, const char *remote)
 typedef struct native_row {
     size_t at, from_n, to_n, no_n, topic_n, payload_n;
     uint32_t expire_s;
-    uint8_t channel_type, flags, setting;
+    uint8_t channel_type, flags, setting, enforce;
 } native_row;
 
 static inline int native_send_row(wkim_node *n, const native_row *r, const void *from,
@@ -112,6 +112,7 @@ static inline int native_send_row(wkim_node *n, const native_row *r, const void 
                           .expire_s = r->expire_s,
                           .channel_type = r->channel_type,
                           .flags = r->flags,
+                          .enforce = r->enforce,
                           .setting = r->setting | (r->topic_n ? WKIM_SETTING_TOPIC : 0) };
 
     return wkim_message_send(n, &s, q, tag);

@@ -52,7 +52,7 @@ func (m *Outgoing) row() C.native_row {
 // Send returns when the message is on disk.
 func (n *Node) Send(ctx context.Context, m Outgoing) (Sent, error) {
 	var s Sending
-	s.begin(ctx, n, &m)
+	s.begin(ctx, n, &m, 0)
 	return s.Wait(ctx)
 }
 
@@ -68,18 +68,38 @@ type Sending struct {
 // also ErrBusy when too many are under way.
 func (n *Node) SendAsync(ctx context.Context, m Outgoing) *Sending {
 	s := new(Sending)
-	s.begin(ctx, n, &m)
+	s.begin(ctx, n, &m, 0)
 	return s
 }
 
-func (s *Sending) begin(ctx context.Context, n *Node, m *Outgoing) {
+// Send sends m as the user: it is checked and moderated like a message from the user's client.
+// m.From may be empty.
+func (v Viewer) Send(ctx context.Context, m Outgoing) (Sent, error) {
+	return v.SendAsync(ctx, m).Wait(ctx)
+}
+
+// SendAsync is Send in the manner of Node.SendAsync.
+func (v Viewer) SendAsync(ctx context.Context, m Outgoing) *Sending {
+	s := new(Sending)
+	if m.From != "" && m.From != v.uid {
+		s.result.Err = invalid("From is %q, but the Viewer is %q", m.From, v.uid)
+		return s
+	}
+	m.From = v.uid
+	s.begin(ctx, v.node, &m, 1)
+	return s
+}
+
+func (s *Sending) begin(ctx context.Context, n *Node, m *Outgoing, enforce C.uint8_t) {
 	if s.result.Err = m.check(); s.result.Err != nil {
 		return
 	}
 	p := newPending()
 	p.results = p.one[:]
 	s.result.Err = n.begin(ctx, p, func(q *C.wkim_queue, tag C.uint64_t) C.wkim_error {
-		return C.native_send(n.c, m.row(), m.From, m.To.ID, m.ClientMsgNo, m.Topic, first(m.Payload), q, tag)
+		row := m.row()
+		row.enforce = enforce
+		return C.native_send(n.c, row, m.From, m.To.ID, m.ClientMsgNo, m.Topic, first(m.Payload), q, tag)
 	})
 	if s.result.Err == nil {
 		s.node, s.p = n, p

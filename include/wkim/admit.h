@@ -2,12 +2,11 @@
  * accepts each, refuses it with a reason, or changes the payload.
  *
  * What the program accepts is still subject to the node's own rules (tokenAuthOn, bans, lists of
- * the channel).  Each node offers what its own clients do; messages that the program or the HTTP
- * API sends are not offered.  A SEND that a client repeats is offered again.  In a service, plugins
- * and the msg.before_send webhook check a SEND after the program has accepted it.
- * An enforced edit is offered as a SEND, on the node that was asked for it.  But if the thread that
- * takes the offers makes the edit, and then blocks for a second or more on another queue that has
- * no other call under way, the offer is withdrawn and counts as accepted.
+ * the channel).  Each node offers what its own clients do.  A SEND that a client repeats is offered
+ * again.  In a service, plugins and the msg.before_send webhook check a SEND after the program has
+ * accepted it.
+ * Enforced sends and edits, and the names and profiles that users set, are offered as a SEND with
+ * conn_id 0, on the node that was asked.  Other messages of the program or the HTTP API are not.
  *
  * Offers may be answered in any order: the SENDs of one connection go on in the order they came.
  * A client with too many SENDs under way is not read until some are answered.
@@ -31,6 +30,16 @@ enum wkim_admit_fallback {
     WKIM_FALLBACK_ACCEPT = 1
 };
 
+/* For a call that causes an offer, if the only thread that has ever taken offers from their queue
+ * makes it and then waits on another queue.  The first two apply if it waits for a second or more,
+ * and that queue has no other call under way. */
+enum wkim_own_calls {
+    WKIM_OWN_CALLS_PASS = 0,  /* the call passes unchecked; the first one is logged */
+    WKIM_OWN_CALLS_FAIL = 1,  /* it fails with WKIM_REASON_SYSTEM_ERROR */
+    WKIM_OWN_CALLS_OFFER = 2, /* the wait returns the offer, with the call's tag */
+    WKIM_OWN_CALLS_WAIT = 3   /* the offer stays in its queue, for another thread */
+};
+
 typedef struct wkim_admit_options {
     size_t size;
     uint32_t kinds;      /* enum wkim_admit_kind, or-ed; 0: both */
@@ -44,6 +53,7 @@ typedef struct wkim_admit_options {
     /* Instead of a queue.  Runs on the node's threads, on several at once, and must not block.
      * It owns `offer`, and answers it now or later. */
     void (*on_offer)(wkim_reply *offer);
+    uint64_t own_calls;  /* enum wkim_own_calls */
 } wkim_admit_options;
 
 /* Offers (kind WKIM_EVENT_ADMIT) go into q, or to opt->on_offer when q is NULL.  opt may be NULL.
@@ -51,8 +61,7 @@ typedef struct wkim_admit_options {
  * SENDs can have different options.  WKIM_EINVAL: the node is started, there is neither a queue nor
  * a callback or there are both, or an option is unknown. */
 WKIM_API int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *opt);
-/* The name under which these headers link it.  The other one serves older binaries, which may not
- * expect edits (docs/upgrade.md). */
+/* The name under which these headers link it.  Both do the same. */
 WKIM_API int wkim_node_admit_v2(wkim_node *n, wkim_queue *q, const wkim_admit_options *opt);
 #define wkim_node_admit wkim_node_admit_v2
 

@@ -54,6 +54,8 @@ typedef struct wkim_send {
     uint8_t keep_type_zero;   /* 1: channel_type 0 is a type of its own, as in the HTTP API */
     int64_t message_id;       /* 0: made by the node; else of wkim_message_id_make, used once */
     wkim_slice device_id;     /* the sender's device: its connections get no copy; may be empty */
+    uint64_t enforce;         /* 1: checked, moderated and charged like a SEND of from_uid's client;
+                               * needs from_uid and channel_id */
 } wkim_send;
 /* An id for a message that will be sent: for callers who tell it before the message is stored. */
 WKIM_API int64_t wkim_message_id_make(wkim_node *n);

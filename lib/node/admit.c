@@ -1,5 +1,4 @@
 #include "node/admit.h"
-#include "node/headers.h"
 #include "node/reply.h"
 
 #undef wkim_node_admit
@@ -13,7 +12,7 @@ static const struct {
     enum im_refusal refused, timeout, error, overload;
 } causes[WK_SEND_STAGES] = {
     [WK_SEND_STAGE_PROGRAM] = { IM_REFUSED_PROGRAM_SEND, IM_REFUSED_PROGRAM_SILENT,
-                                IM_REFUSED_PROGRAM_SILENT, IM_REFUSED_PROGRAM_BEHIND },
+                                IM_REFUSED_PROGRAM_BLOCKED, IM_REFUSED_PROGRAM_BEHIND },
     [WK_SEND_STAGE_PLUGINS] = { IM_REFUSED_PLUGIN, IM_REFUSED_PLUGIN_TIMEOUT,
                                 IM_REFUSED_PLUGIN_ERROR, IM_REFUSED_PLUGIN_OVERLOAD },
     [WK_SEND_STAGE_WEBHOOK] = { IM_REFUSED_WEBHOOK, IM_REFUSED_WEBHOOK_TIMEOUT,
@@ -28,7 +27,7 @@ struct wk_admit {
     _Atomic uint64_t bytes, logged_ms;
     _Atomic uint32_t refs;
     enum wk_send_stage stage;
-    bool without_edits;
+    _Atomic bool bypass_logged;
     uint32_t max_pending;     /* 0: no limit */
     _Atomic uint32_t pending; /* offers that are not settled */
 };
@@ -73,6 +72,9 @@ static int admit_read_options(wkim_admit_options *out, const wkim_node *n, const
         return wk_refuse(WKIM_EINVAL, "kinds: %u is not of enum wkim_admit_kind", opt.kinds);
     if (opt.fallback != WKIM_FALLBACK_REFUSE && opt.fallback != WKIM_FALLBACK_ACCEPT)
         return wk_refuse(WKIM_EINVAL, "fallback: %d is no wkim_admit_fallback", opt.fallback);
+    if (opt.own_calls > WKIM_OWN_CALLS_WAIT)
+        return wk_refuse(WKIM_EINVAL, "own_calls: %llu is not of enum wkim_own_calls",
+                         (unsigned long long)opt.own_calls);
     opt.kinds = opt.kinds ? opt.kinds : KINDS;
     opt.timeout_ms = opt.timeout_ms ? opt.timeout_ms : TIMEOUT_MS;
     opt.max_bytes = opt.max_bytes ? opt.max_bytes : MAX_BYTES;
@@ -122,34 +124,23 @@ int wkim_node_admit_v2(wkim_node *n, wkim_queue *q, const wkim_admit_options *gi
     return rc;
 }
 
-/* Binaries of 0.2.0 and of 0.3.0 make the same call, but only the latter expect edits.  So they go
- * to a program that uses something of 0.3.0: a function, or the port on which clients edit. */
 int wkim_node_admit(wkim_node *n, wkim_queue *q, const wkim_admit_options *given)
 {
-    const int rc = wkim_node_admit_v2(n, q, given);
-
-    if (rc != WKIM_OK || !n->stages[WK_SEND_STAGE_PROGRAM])
-        return rc;
-    const char *client_api = wkim_config_get(n->cfg, "clientApi.addr");
-
-    n->stages[WK_SEND_STAGE_PROGRAM]->without_edits =
-        !(client_api && *client_api) && !wk_program_imports("WKIM_0.3");
-    return WKIM_OK;
+    return wkim_node_admit_v2(n, q, given);
 }
 
-struct wk_sender wk_admit_editor(const struct wkim_node *n, struct wkim_queue *q)
+struct wk_sender wk_admit_caller(const struct wk_api_call *call)
 {
-    const struct wk_admit *a = n->stages[WK_SEND_STAGE_PROGRAM];
-    struct wk_sender sender = { .stages = WK_STAGES_CLIENT };
+    const struct wk_admit *a = call->node->stages[WK_SEND_STAGE_PROGRAM];
+    struct wk_sender sender = { .stages = WK_STAGES_CLIENT, .tag = call->tag };
 
-    if (!a || a->without_edits) {
-        sender.stages &= ~(1u << WK_SEND_STAGE_PROGRAM);
+    if (!a || a->opt.own_calls == WKIM_OWN_CALLS_WAIT)
         return sender;
-    }
     const uint32_t half = a->opt.timeout_ms / 2;
 
-    if (wk_queue_expect_offer(q, a->queue, half < PATIENCE_MS ? half : PATIENCE_MS))
-        sender.awaited_on = q;
+    if (wk_queue_expect_offer(call->queue, a->queue, half < PATIENCE_MS ? half : PATIENCE_MS,
+                              a->opt.own_calls == WKIM_OWN_CALLS_OFFER))
+        sender.awaited_on = call->queue;
     return sender;
 }
 
@@ -196,6 +187,7 @@ static bool admit_pass_on(struct wk_offer *o, struct wk_node_shard *ns)
 static void admit_on_verdict(struct wk_shard *s, struct wk_post *p)
 {
     struct wk_offer *o = WK_CONTAINER(p, struct wk_offer, post);
+    const struct wk_node_shard *ns = s->user;
 
     wk_timer_disarm(&s->timers, &o->timer);
     wk_list_remove(&o->in_shard);
@@ -204,6 +196,11 @@ static void admit_on_verdict(struct wk_shard *s, struct wk_post *p)
     o->decided = true;
     pthread_mutex_unlock(&o->admit->lock);
     admit_count(s->user, o->admit, o->result);
+    if (o->admit->stage == WK_SEND_STAGE_PROGRAM && o->result == WK_CHECK_ERROR &&
+        o->why == IM_PERMITTED && !atomic_exchange(&o->admit->bypass_logged, true))
+        wk_log(&ns->node->log, WK_LOG_WARN, "node", "admission_bypassed",
+               "text=\"a call passed unchecked, because the only thread that takes offers waited "
+               "for it: set wkim_admit_options.own_calls\"");
     if (!admit_pass_on(o, s->user))
         o->done(o);
 }
@@ -334,6 +331,19 @@ static enum im_refusal admit_new(struct wk_offer **out, struct wk_admit *a,
     return IM_PERMITTED;
 }
 
+/* On the thread that waits for the offer's call. */
+static void admit_withdraw(struct wkim_reply *r)
+{
+    const struct wk_offer *o = r->request;
+    const uint64_t how = o->admit->opt.own_calls;
+
+    r->tag = o->sender.tag;
+    if (how == WKIM_OWN_CALLS_OFFER)
+        wk_queue_put(o->sender.awaited_on, r);
+    else
+        wk_stage_fail(r, how == WKIM_OWN_CALLS_PASS);
+}
+
 static void admit_show(struct wk_offer *o, struct wk_node_shard *ns)
 {
     static const struct wk_hook_request_ops ops = { .release = admit_release };
@@ -349,7 +359,7 @@ static void admit_show(struct wk_offer *o, struct wk_node_shard *ns)
     r->request_ops = &ops;
     r->request = o;
     r->awaited_on = a->stage == WK_SEND_STAGE_PROGRAM ? o->sender.awaited_on : NULL;
-    r->withdraw = wkim_admit_accept;
+    r->withdraw = admit_withdraw;
     if (a->queue)
         wk_queue_put(a->queue, r);
     else

@@ -17,12 +17,13 @@ static inline uint32_t wk_stages_enabled(const struct wkim_node *n)
 struct wk_sender {
     uint32_t stages; /* a bit for each stage that its message has yet to pass */
     uint8_t device_level;
-    /* Of an edit by the thread that takes the program's offers: its queue.  Else NULL. */
-    const struct wkim_queue *awaited_on;
+    /* Of a call by the only thread that takes the program's offers: its queue.  Else NULL. */
+    struct wkim_queue *awaited_on;
+    uint64_t tag; /* of that call */
 };
 
-/* Who sends an enforced edit that answers into q.  On the thread of that call. */
-struct wk_sender wk_admit_editor(const struct wkim_node *n, struct wkim_queue *q);
+/* The sender of a call in a user's name.  On the thread that makes the call. */
+struct wk_sender wk_admit_caller(const struct wk_api_call *call);
 
 struct wk_offer {
     wkim_offer shown; /* constant; its texts lie behind the struct */

@@ -119,6 +119,18 @@ static int message_check_names(const wkim_send *s)
                            "from_uid is no name that a user may have (wkim_uid_check)");
 }
 
+int wk_message_check_enforced(const wkim_send *s)
+{
+    if (!s->enforce)
+        return WKIM_OK;
+    if (s->n_subscribers)
+        return wk_refuse(WKIM_EINVAL, "enforce needs channel_id: users cannot send to subscribers");
+    if (wk_slice_blank(s->from_uid) || wkim_uid_check(s->from_uid) != WKIM_ID_FINE ||
+        !wk_name_is_unambiguous(s->from_uid) || wk_slice_eq(s->from_uid, WK_LIT(WKIM_SYSTEM_UID)))
+        return wk_refuse(WKIM_EINVAL, "enforce needs a from_uid with which a user could log in");
+    return WKIM_OK;
+}
+
 static int message_check_send(const wkim_send *s, struct wkim_node *n)
 {
     bool list = s->n_subscribers != 0;
@@ -144,6 +156,8 @@ static int message_check_send(const wkim_send *s, struct wkim_node *n)
         rc = wk_api_check_bytes(texts[i].name, texts[i].n, texts[i].max);
     if (rc == WKIM_OK)
         rc = wk_api_check_uids("subscribers", s->subscribers, s->n_subscribers);
+    if (rc == WKIM_OK)
+        rc = wk_message_check_enforced(s);
     return rc == WKIM_OK && !list ? message_check_names(s) : rc;
 }
 
@@ -206,6 +220,7 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
                            .channel_type = type,
                            .message_id = s.message_id ? s.message_id : wk_message_next_id(n),
                            .expire_s = s.expire_s,
+                           .client_seq = s.enforce != 0, /* marks a user's message, as for push */
                            .channel_id = wk_buf_slice(&sid),
                            .from_uid = from,
                            .client_msg_no = s.client_msg_no,
@@ -221,7 +236,8 @@ int wk_message_call(struct wk_api_call **out, struct wkim_node *n, wkim_send s, 
         wk_buf_fini(&uids);
         return rc;
     }
-    struct im_send_head h = { .bits = (uint8_t)(IM_SEND_API | (s.n_subscribers ? IM_SEND_LIST : 0) |
+    struct im_send_head h = { .bits = (uint8_t)((s.enforce ? 0 : IM_SEND_API) |
+                                                (s.n_subscribers ? IM_SEND_LIST : 0) |
                                                 (s.device_id.n ? IM_SEND_DEVICE : 0)),
                               .uids = wk_buf_slice(&uids),
                               .device_id = s.device_id };

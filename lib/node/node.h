@@ -424,6 +424,8 @@ void wk_api_send_charged(struct wk_api_call *a, wkim_slice uid, enum wk_budget b
                          uint64_t count);
 /* api/staged_send.c: sends a prepared IM_SEND once the stages have allowed it. */
 void wk_api_send_staged(struct wk_api_call *a);
+/* The same for an enforced send, whose sender names the channel so. */
+void wk_api_send_enforced(struct wk_api_call *a, wkim_slice channel_id);
 int wk_api_enter(struct wkim_node *n); /* counts one call under way; WKIM_OK, EBUSY, ESTOPPED */
 void wk_api_leave(struct wkim_node *n);
 uint32_t wk_api_slot(struct wkim_node *n, wkim_slice key);

@@ -6,8 +6,15 @@
 #include <unistd.h>
 #include "node/node.h"
 
-#define LOOK_MS 2    /* between looks for offers that their own taker waits for */
-#define ASSUME_MS 200 /* an assumed taker leaves this long for another thread to take them */
+#define LOOK_MS 2 /* between looks for offers that their own taker waits for */
+
+enum taker {
+    TAKER_NONE,
+    TAKER_ASSUMED, /* it has set up the admission, and nobody has taken yet */
+    TAKER_SEEN,
+    TAKER_ALONE,  /* it has said so, or no other thread came for its first offer */
+    TAKER_SEVERAL /* final: nothing is withdrawn */
+};
 
 struct wkim_queue {
     pthread_mutex_t lock;
@@ -19,10 +26,11 @@ struct wkim_queue {
     _Atomic uint32_t refs;
     _Atomic uint32_t calls; /* under way; falls under the lock */
     pthread_t taker;
-    enum { TAKER_NONE, TAKER_ASSUMED, TAKER_SEEN } taker_is;
+    enum taker taker_is;
     /* Set by wk_queue_expect_offer until no call is under way. */
     struct wkim_queue *offers;
     uint64_t offered_ms, patience_ms;
+    bool eager;
 };
 
 int wkim_queue_new(wkim_queue **out)
@@ -263,10 +271,12 @@ void wk_queue_assume_taker(struct wkim_queue *q)
 /* Under the lock. */
 static bool queue_is_mine(const struct wkim_queue *q)
 {
-    return q->taker_is != TAKER_NONE && pthread_equal(q->taker, pthread_self());
+    return q->taker_is != TAKER_NONE && q->taker_is != TAKER_SEVERAL &&
+           pthread_equal(q->taker, pthread_self());
 }
 
-bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint32_t patience_ms)
+bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint32_t patience_ms,
+                           bool eager)
 {
     if (!q || !offers || q == offers)
         return false;
@@ -280,62 +290,64 @@ bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint
     q->offers = wk_queue_ref(offers);
     q->offered_ms = wk_now_ms();
     q->patience_ms = patience_ms;
+    q->eager = eager;
     pthread_mutex_unlock(&q->lock);
     wk_queue_unref(before);
     return true;
 }
 
-/* Takes out the offers of the calls of `answers` as a list, if there is one for each of the calls.
+/* Takes out the offers of the calls of `answers` as a list, if there are `least` or more.
  * Under the lock. */
 static struct wkim_reply *queue_withdraw(struct wkim_queue *q, const struct wkim_queue *answers,
-                                         uint32_t calls)
+                                         uint32_t least)
 {
-    struct wkim_reply *list = NULL, **at = &q->head;
+    struct wkim_reply *list = NULL, **end = &list, **at = &q->head;
     uint32_t found = 0;
 
     for (const struct wkim_reply *r = q->head; r; r = r->next)
         found += r->awaited_on == answers;
-    if (!found || found != calls)
+    if (!least || found < least)
         return NULL;
     for (struct wkim_reply *r; (r = *at);) {
         if (r->awaited_on == answers) {
             *at = r->next;
-            r->next = list;
-            list = r;
+            r->next = NULL;
+            *end = r;
+            end = &r->next;
         } else {
             at = &r->next;
         }
     }
     q->tail = at;
     q->n -= found;
-    q->taker_is = TAKER_SEEN;
+    q->taker_is = TAKER_ALONE;
     queue_clear_fd(q);
     return list;
 }
 
 /* This thread is about to wait on q until `until`.  If only offers that it would have to take
- * itself can end the wait, they are accepted.  True: that may yet be so, look again. */
+ * itself can end the wait, they are withdrawn.  True: that may yet be so, look again. */
 static bool queue_unblock(struct wkim_queue *q, uint64_t now, uint64_t until)
 {
     struct wkim_reply *list = NULL;
 
     pthread_mutex_lock(&q->lock);
     const uint64_t offered_ms = q->offered_ms, patience_ms = q->patience_ms;
-    const uint32_t calls = q->head ? 0 : atomic_load(&q->calls);
-    struct wkim_queue *offers = until >= offered_ms + patience_ms ? wk_queue_ref(q->offers) : NULL;
+    const uint32_t least = q->head ? 0 : q->eager ? 1 : atomic_load(&q->calls);
+    const bool blocks = q->eager || until >= offered_ms + patience_ms;
+    struct wkim_queue *offers = blocks ? wk_queue_ref(q->offers) : NULL;
     pthread_mutex_unlock(&q->lock);
     if (!offers)
         return false;
     pthread_mutex_lock(&offers->lock);
     const bool mine = queue_is_mine(offers);
-    if (mine && (offers->taker_is == TAKER_SEEN ||
-                 now >= offered_ms + (patience_ms < ASSUME_MS ? patience_ms : ASSUME_MS)))
-        list = queue_withdraw(offers, q, calls);
+    if (mine && (offers->taker_is == TAKER_ALONE || now >= offered_ms + patience_ms / 2))
+        list = queue_withdraw(offers, q, least);
     pthread_mutex_unlock(&offers->lock);
     wk_queue_unref(offers);
     for (struct wkim_reply *r; (r = list);) {
         list = r->next;
-        (void)r->withdraw(r);
+        r->withdraw(r);
     }
     return mine;
 }
@@ -344,7 +356,8 @@ static void queue_claim(struct wkim_queue *q)
 {
     pthread_mutex_lock(&q->lock);
     q->taker = pthread_self();
-    q->taker_is = TAKER_SEEN;
+    if (q->taker_is != TAKER_SEVERAL)
+        q->taker_is = TAKER_ALONE;
     pthread_mutex_unlock(&q->lock);
 }
 
@@ -354,8 +367,11 @@ static size_t queue_take(struct wkim_queue *q, struct wkim_reply **out, size_t m
     size_t n = 0;
 
     pthread_mutex_lock(&q->lock);
+    if (q->taker_is < TAKER_SEEN)
+        q->taker_is = TAKER_SEEN;
+    else if (!queue_is_mine(q))
+        q->taker_is = TAKER_SEVERAL;
     q->taker = pthread_self();
-    q->taker_is = TAKER_SEEN;
     for (*out = NULL; n < max && q->head; q->head = out[n++]->next) {
         out[n] = q->head;
         q->event_bytes -= queue_event_bytes(q->head);

@@ -87,8 +87,8 @@ struct wkim_reply {
     } u;
     const struct wk_hook_request_ops *request_ops; /* of a hook or an offer, else NULL */
     void *request;
-    const struct wkim_queue *awaited_on; /* of the offer of an own edit: wk_sender */
-    int (*withdraw)(struct wkim_reply *r); /* takes such an offer, if nobody else will */
+    const struct wkim_queue *awaited_on; /* of the offer of an own call: wk_sender */
+    void (*withdraw)(struct wkim_reply *r); /* takes such an offer, if nobody else will */
     const struct wk_remote_reply *remote; /* NULL: from a node in this process */
 };
 
@@ -96,9 +96,11 @@ struct wkim_reply {
 void wk_queue_expect(struct wkim_queue *q);
 /* Assumes that this thread takes from q, until one does. */
 void wk_queue_assume_taker(struct wkim_queue *q);
-/* The call that q expects waits for an offer in `offers`.  True: this thread takes those, so its
- * wait on q withdraws the offer once it would last for patience_ms. */
-bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint32_t patience_ms);
+/* The call that q expects waits for an offer in `offers`.  True: only this thread takes those, so
+ * its wait on q withdraws the offer: any wait if `eager`, else one that would last for patience_ms
+ * and that no other call can end. */
+bool wk_queue_expect_offer(struct wkim_queue *q, struct wkim_queue *offers, uint32_t patience_ms,
+                           bool eager);
 
 wkim_message wk_reply_message_of(const struct wk_record *rec); /* borrows its bytes */
 

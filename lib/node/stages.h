@@ -1,4 +1,4 @@
-/* The checks that a message passes before it is stored.  An enforced edit passes all of them.
+/* The checks that a message passes before it is stored.  Enforced sends and edits pass them all.
  *
  * Stages run in the order of enum wk_send_stage.  Each sees the payload as the previous one left
  * it, and the first refusal is final.  A stage may answer in any order: the node releases the
@@ -40,6 +40,8 @@ uint8_t wk_stage_device_level(const wkim_reply *offer);
 
 /* wkim_message_send for the HTTP API: the message passes the stages that apply to it. */
 int wk_stages_send(wkim_node *n, const wkim_send *s, wkim_queue *q, uint64_t tag);
+/* Whether s can be enforced, if it asks for that: WKIM_OK, or wkim_last_error says why not. */
+int wk_message_check_enforced(const wkim_send *s);
 /* Why a stage refused that send, as a static string; NULL if none did. */
 const char *wk_stages_refusal(const wkim_reply *sent);
 

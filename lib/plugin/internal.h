@@ -80,6 +80,7 @@ struct wk_plugins {
     const struct wk_log *log;
     uint64_t node_id;
     uint32_t send_timeout_ms;
+    bool send_required; /* plugin.required is set */
     char *folder, *sandbox, *state_folder, *socket_path;
 
     pthread_t thread;

@@ -52,7 +52,7 @@ static void registry_update(struct wk_plugins *h)
     }
     h->stats[WK_PLUGINS_RUNNING] = count;
     h->tap.on = (h->hooks & (PLUGIN_PERSIST_AFTER | PLUGIN_RECEIVE)) != 0;
-    wk_stage_enable(h->node, WK_SEND_STAGE_PLUGINS, h->hooks & PLUGIN_SEND);
+    wk_stage_enable(h->node, WK_SEND_STAGE_PLUGINS, h->send_required || h->hooks & PLUGIN_SEND);
 }
 
 void plugin_unregister(struct plugin_conn *c)

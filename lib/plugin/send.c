@@ -4,6 +4,7 @@
 #include "node/stages.h"
 
 #define STAGE_MARGIN_MS 1000 /* the node's own timeout only backs up ours */
+#define REQUIRED_MAX 64
 
 struct chain {
     struct plugin_job job;
@@ -13,6 +14,7 @@ struct chain {
     struct wk_arena arena; /* holds the payload of the last response */
     wkim_slice payload;
     uint32_t reason;
+    uint64_t met; /* a bit for each entry of plugin.required that has had its turn */
     /* The plugin asked last.  This is no pointer, because plugins come and go meanwhile. */
     int32_t priority;
     char no[WK_PLUGIN_NO_BYTES_MAX + 1];
@@ -27,6 +29,29 @@ static bool send_fails_open(const struct chain *chain)
     for (size_t i = 0; i < wkim_config_list(chain->host->config, "plugin.failOpen", i, &no); i++)
         if (strcmp(no, chain->no) == 0)
             return true;
+    return false;
+}
+
+static void send_note_turn(struct chain *chain)
+{
+    const char *no;
+
+    for (size_t i = 0; i < wkim_config_list(chain->host->config, "plugin.required", i, &no); i++)
+        chain->met |= (uint64_t)(strcmp(no, chain->no) == 0) << i;
+}
+
+static bool send_missed_required(const struct chain *chain)
+{
+    const char *no;
+
+    for (size_t i = 0; i < wkim_config_list(chain->host->config, "plugin.required", i, &no); i++) {
+        if (chain->met >> i & 1)
+            continue;
+        chain->host->stats[WK_PLUGINS_SEND_FAILURES]++;
+        plugin_warn(chain->host, "plugin_send_failed", no,
+                    WK_LIT("it is in plugin.required, but is not connected with a Send hook"));
+        return true;
+    }
     return false;
 }
 
@@ -122,6 +147,7 @@ static void send_advance(struct chain *chain)
 
         chain->priority = c->priority;
         memcpy(chain->no, c->no, sizeof(chain->no));
+        send_note_turn(chain);
         /* A plugin that may fail must leave time for those behind it. */
         if (now < chain->deadline_ms &&
             send_ask(chain, c, (chain->deadline_ms - now) / (send_fails_open(chain) ? left : 1)))
@@ -131,6 +157,8 @@ static void send_advance(struct chain *chain)
     }
     if (chain->reason != WKIM_REASON_SUCCESS)
         (void)wkim_admit_refuse(chain->offer, (int)chain->reason);
+    else if (send_missed_required(chain))
+        wk_stage_fail(chain->offer, false);
     else if (wk_slice_eq(chain->payload, wkim_reply_offer(chain->offer)->payload))
         (void)wkim_admit_accept(chain->offer);
     else if (wkim_admit_replace(chain->offer, chain->payload) == WKIM_ETOOBIG)
@@ -172,6 +200,14 @@ int plugin_send_install(struct wk_plugins *h)
                                          .timeout_ms = h->send_timeout_ms + STAGE_MARGIN_MS,
                                          .tag = WKIM_TAG(h),
                                          .on_offer = send_on_offer };
+    const char *no;
+    const size_t required = wkim_config_list(h->config, "plugin.required", 0, &no);
 
-    return wk_stage_install(h->node, WK_SEND_STAGE_PLUGINS, NULL, &options, 0);
+    if (required > REQUIRED_MAX)
+        return wk_refuse(WKIM_ECONFIG, "plugin.required: at most %d plugins", REQUIRED_MAX);
+    const int rc = wk_stage_install(h->node, WK_SEND_STAGE_PLUGINS, NULL, &options, 0);
+
+    h->send_required = required != 0;
+    wk_stage_enable(h->node, WK_SEND_STAGE_PLUGINS, h->send_required);
+    return rc;
 }

@@ -9,6 +9,7 @@ import client_rules as rules
 import server as srv
 import wkproto
 from client_rules import NO_PERSIST, RED_DOT, SENT, SYNC_ONCE, TEXT, named, ok
+from enforced_sends import EnforcedSends
 from pushed import Pushed, register
 from receiver import Endpoint
 from updates import User, b64, edit
@@ -28,7 +29,7 @@ class Table(srv.Running, unittest.TestCase):
         rules.check_table(self, {"clients": {"channelTypes": rules.TYPES}})
 
 
-class Rules(srv.Running, unittest.TestCase):
+class Rules(EnforcedSends, srv.Running, unittest.TestCase):
     def start(self, **options):
         self.server = self.serve({"cluster": {"slotCount": 4}, **options})
 

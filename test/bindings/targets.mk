@@ -5,4 +5,4 @@ installed: lib server ## programs outside the checkout use each library, also be
 	@cd test/bindings/consumer/go && go mod download
 	@sh bindings/python/stage.sh $(B) $(abspath $(B))/installed/wkim
 	@PYTHONPATH=$(abspath $(B))/installed sh test/suites.sh \
-	  $(foreach t,install plain_node,"sh test/network.sh python3 test/bindings/$(t).py")
+	  $(foreach t,install plain_node admission,"sh test/network.sh python3 test/bindings/$(t).py")

@@ -5,6 +5,7 @@ import three
 
 # isort: split
 import client_rules
+from enforced_sends import EnforcedSends
 
 
 class Table(three.Running, unittest.TestCase):
@@ -15,6 +16,11 @@ class Table(three.Running, unittest.TestCase):
 
     def test_five_nodes_that_offer_every_type(self):
         client_rules.check_table(self, {"cluster": {"slotCount": 10}, "clients": {"channelTypes": client_rules.TYPES}}, count=5)
+
+
+class Enforced(EnforcedSends, three.Running, unittest.TestCase):
+    def start(self, **options):
+        self.server = self.serve({"cluster": {"slotCount": 6}, **options}).settle()
 
 
 if __name__ == "__main__":

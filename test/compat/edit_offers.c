@@ -1,5 +1,5 @@
-/* Prints how many offers an enforced edit causes.  Builds with the headers of 0.2.0 and later.
- * usage: edit_offers DATA_DIR [KEY VALUE] */
+/* Refuses every offer, and prints their number and the result of an enforced edit.  Builds with the
+ * headers of 0.2.0 and later.  usage: edit_offers DATA_DIR */
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +18,7 @@ static void must(int rc)
 static void on_offer(wkim_reply *offer)
 {
     offers++;
-    must(wkim_admit_accept(offer));
+    must(wkim_admit_refuse(offer, 0));
 }
 
 static wkim_reply *answer(int rc, wkim_queue *q)
@@ -27,7 +27,6 @@ static wkim_reply *answer(int rc, wkim_queue *q)
 
     must(rc);
     must(wkim_queue_next(q, &r, 60000));
-    must(wkim_reply_code(r));
     return r;
 }
 
@@ -38,17 +37,14 @@ int main(int argc, char **argv)
     wkim_node *node = NULL;
     wkim_queue *q = NULL;
 
+    if (argc != 2)
+        return 2;
     must(wkim_config_new(&config));
     must(wkim_config_set(config, "dataDir", argv[1], WKIM_SOURCE_FLAG, NULL));
     must(wkim_config_set(config, "cluster.slotCount", "1", WKIM_SOURCE_FLAG, NULL));
-    for (int i = 2; i + 1 < argc; i += 2)
-        must(wkim_config_set(config, argv[i], argv[i + 1], WKIM_SOURCE_FLAG, NULL));
     must(wkim_queue_new(&q));
     must(wkim_node_new(&node, config));
     must(wkim_node_admit(node, NULL, &options));
-#if WKIM_VERSION_NUMBER == 300
-    must(wkim_node_wait_lock(node, 0));
-#endif
     must(wkim_node_start(node));
     must(wkim_node_wait_ready(node, 60000));
     const wkim_send send = { .size = sizeof(send),
@@ -64,10 +60,11 @@ int main(int argc, char **argv)
                              .message_id = wkim_reply_sent(sent)->message_id,
                              .payload = wkim_str("hello"),
                              .enforce = 1 };
+    wkim_reply *edited = answer(wkim_message_edit(node, &edit, q, 0), q);
 
-    wkim_reply_free(answer(wkim_message_edit(node, &edit, q, 0), q));
+    printf("%d %s\n", offers, wkim_err_name(wkim_reply_code(edited)));
+    wkim_reply_free(edited);
     wkim_reply_free(sent);
-    printf("%d\n", offers);
     wkim_queue_free(q);
     wkim_node_free(node);
     wkim_config_free(config);

@@ -60,13 +60,11 @@ class Frozen(Case):
 class ProgramsOfLevel2(Case):
     old = V0_2
 
-    def test_edits_are_offered_only_to_binaries_that_expect_them(self):
-        for i, (headers, settings, offers) in enumerate((
-                ("test/abi/0.2", (), "0"), ("test/abi/0.2", ("clientApi.addr", "127.0.0.1:0", "tokenAuthOn", "true"), "1"),
-                ("test/abi/0.3", (), "1"), ("include", (), "1"))):
+    def test_a_moderator_of_any_release_refuses_edits(self):
+        for i, headers in enumerate(("test/abi/0.2", "test/abi/0.3", "test/abi/0.4", "include")):
             run("cc", ROOT / "test/compat/edit_offers.c", "-I", ROOT / headers, "-o", self.folder / "edit",
                 "-L", BUILD, "-lwkim", f"-Wl,-rpath,{BUILD}")
-            self.assertEqual(run(self.folder / "edit", self.folder / str(i), *settings).split()[-1], offers, headers)
+            self.assertEqual(run(self.folder / "edit", self.folder / str(i)).split()[-2:], ["1", "EDENIED"], headers)
 
     def test_cpp_sources(self):
         (self.folder / "wkim").symlink_to(ROOT / "bindings/cpp")

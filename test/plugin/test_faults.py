@@ -43,6 +43,23 @@ class Faults(fixture.Case):
             plugin.respond(call, kit.pack(None, None, None, kit.unpack(call.body)[4] + mark))
         self.assertEqual(bob.wait("RECV")["payload"], b"012")
 
+    def test_a_required_plugin_refuses_while_it_is_absent(self):
+        node = self.host(required=["filter"])
+        ann = self.client(node, "ann")
+        enforced = {"from_uid": "ann", "channel_id": "bob", "channel_type": 1, "payload": "aGk=", "enforce": True}
+        self.assertEqual(ann.say("bob", 1, b"before")["reasonCode"], SYSTEM_ERROR)
+        self.assertEqual(node.post("/message/send", enforced)[1]["reason"], SYSTEM_ERROR)
+        srv.eventually(lambda: self.assertIn("plugin.required", node.tail(100)))
+        plugin = self.plugin(node, "filter", "Send")
+        sent = self.background(node.post, "/message/send", enforced)
+        call = plugin.next(key=SEND)
+        plugin.respond(call, call.body)
+        self.assertEqual((kit.unpack(call.body)[2], sent.result()[0]), (b"bob", 200))
+        plugin.close()
+        self.assertEqual(ann.say("bob", 1, b"gone")["reasonCode"], SYSTEM_ERROR)
+        self.plugin(node, "filter", "Route")
+        self.assertEqual(ann.say("bob", 1, b"without the hook")["reasonCode"], SYSTEM_ERROR)
+
     def test_responses_out_of_order(self):
         node = self.host()
         plugin, ann, bob = self.plugin(node, "p", "Send"), self.client(node, "ann"), self.client(node, "bob")

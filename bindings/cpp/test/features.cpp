@@ -374,15 +374,14 @@ static void own_edits()
     Node node = Node::start({.data_dir = "edits", .on_send = refuse}).value();
     const int64_t id = node.send({.from = "ann", .to = person("bob"), .payload = "helo"}).get().id;
     Updates updates(node, person("bob"), "ann");
-    CHECK(updates.edit({.id = id, .payload = "hello", .enforce = true}).result() && offers == 0);
-    CHECK(People(node, "ann").set_profile(person("ann"), {.name = "Ann"}).result() && offers == 0);
-    CHECK(Groups(node, "ann").create("Team", {"bob"}).result() && offers == 0);
+    CHECK(!updates.edit({.id = id, .payload = "hello", .enforce = true}).result() && offers == 1);
     std::optional<int> code;
-    updates.edit({.id = id, .payload = "spam", .version = 1, .enforce = true})
+    updates.edit({.id = id, .payload = "spam", .enforce = true})
         .then([&](const Result<Edited> &r) { code = r ? 0 : r.error().code; });
     node.send({.from = "ann", .to = person("bob"), .payload = "meanwhile"}).get();
+    CHECK(offers == 1); // a wait for another call runs no handler
     EVENTUALLY(node, code);
-    CHECK(code == WKIM_EDENIED && offers == 1);
+    CHECK(code == WKIM_EDENIED && offers == 2);
 }
 
 static void people_and_groups()

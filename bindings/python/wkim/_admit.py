@@ -47,7 +47,7 @@ class Admission:
     def register(self, node: Native, queue: Queue) -> None:
         options = struct(_abi.AdmitOptionsC, kinds=sum(self.handlers), timeout_ms=math.ceil(self.timeout * 1000),
                          fallback=AdmitFallback.ACCEPT if self.on_failure else AdmitFallback.REFUSE,
-                         max_bytes=MAX_BYTES)
+                         max_bytes=MAX_BYTES, own_calls=_abi.OwnCalls.WAIT)
         if self.handlers:
             node.on_prepare.append(lambda at: check(LIB.wkim_node_admit_v2(at, queue.address, ctypes.byref(options))))
 

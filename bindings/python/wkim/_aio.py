@@ -167,12 +167,12 @@ class Caller:
         self._waiting[tag] = future, read
         return await future
 
-    async def _send_many(self, messages: Sequence[Outgoing]) -> list[Union[Sent, Error]]:
+    async def _send_many(self, messages: Sequence[Outgoing], enforce: bool) -> list[Union[Sent, Error]]:
         node, loop, queue = self._running(), self.__own_loop(), Queue()
         ready = asyncio.Event()
         loop.add_reader(queue.fd, ready.set)
         try:
-            batch = Batch(node, queue, messages)
+            batch = Batch(node, queue, messages, enforce)
             while not batch.done:
                 if self._native is not node:
                     assert self._ending is not None

@@ -15,8 +15,8 @@ from ._native import Native, Queue
 WINDOW = 4096
 # Sent or answered in a row before others get their turn.
 TURN = 512
-# The members of wkim_send in their order, up to the setting; the rest is zero.
-FORM = struct.Struct("@N" + "PN" * 6 + "I3B%dx" % (ctypes.sizeof(SendC) - SendC.keep_type_zero.offset))
+# The members of wkim_send in their order, up to the setting; the rest is zero, except for enforce.
+FORM = struct.Struct("@N" + "PN" * 6 + "I3B%dxQ" % (SendC.enforce.offset - SendC.keep_type_zero.offset))
 assert FORM.size == ctypes.sizeof(SendC)
 # The members of wkim_sent that every version has.
 SENT = struct.Struct("@NqQPN")
@@ -35,7 +35,7 @@ class Outgoing(NamedTuple):
     topic: str = ""
 
 
-def _pack(messages: Sequence[Outgoing]) -> tuple[bytes, bytes]:
+def _pack(messages: Sequence[Outgoing], enforce: bool) -> tuple[bytes, bytes]:
     """The structures, and the bytes that they point to."""
     texts: list[bytes] = []
     for to, payload, sender, _, _, number, _, topic in messages:
@@ -54,16 +54,16 @@ def _pack(messages: Sequence[Outgoing]) -> tuple[bytes, bytes]:
     zero = itertools.repeat(0)
     settings = [Setting.TOPIC if topic else 0 for topic in topics] if any(topics) else zero
     return b"".join(map(FORM.pack, itertools.repeat(FORM.size), *(at, n) * 5, zero, zero,
-                        expiries, kinds, flags, settings)), blob
+                        expiries, kinds, flags, settings, itertools.repeat(enforce))), blob
 
 
 class Batch:
     """Sends on a queue that it has for itself while it runs."""
 
-    def __init__(self, node: Native, queue: Queue, messages: Sequence[Outgoing]) -> None:
+    def __init__(self, node: Native, queue: Queue, messages: Sequence[Outgoing], enforce: bool) -> None:
         self._node, self._queue = node, queue
         # All are packed first, so that nothing is sent when one of them has a wrong type.
-        self._rows, self._blob = _pack(messages) if messages else (b"", b"")
+        self._rows, self._blob = _pack(messages, enforce) if messages else (b"", b"")
         self._first = queue.tag + 1
         self._total = len(messages)
         queue.tag += self._total

@@ -10,7 +10,7 @@ from typing import Any, Callable, Mapping, Optional, Sequence, TypeVar, Union
 
 from . import _native
 from ._abi import AdmitKind, Err, HookTarget, Offer, Sent
-from ._admit import Admission, Decision, EditOffer, Verdict
+from ._admit import Admission, Decision, Verdict
 from ._batch import Batch, Outgoing
 from ._hooks import Hooks, Request
 from ._library import LIB, Error, call, check
@@ -21,7 +21,8 @@ Handler = Callable[[Offer], Verdict]
 Hook = Callable[[T], object]
 # Threads of each handler; logins have their own, so that they cannot hold up messages.
 WORKERS = 16
-EDITS = 0  # the line of enforced edits, beside those of each AdmitKind
+EDITS = 0  # the line of edits and other calls in a user's name, beside those of each AdmitKind
+OFFERED = {"wkim_message_edit", "wkim_message_send", "wkim_profile_set", "wkim_group_change"}
 _worker = threading.local()  # `line`: on a thread that decides on edits
 
 
@@ -84,10 +85,7 @@ class Caller:
     def _call(self, read: Callable[[int], T], function: Any, *arguments: Any) -> T:
         idle, node = self._idle, self._running()
         answers = _borrow(idle)
-        # An edit may be offered to the very threads that wait here, so another one stands in meanwhile.
-        line = getattr(_worker, "line", None) if function.__name__ == "wkim_message_edit" else None
-        if line is not None:
-            _start_deciding(node, line, True)
+        line = _stand_in(node) if function.__name__ in OFFERED else None
         try:
             answers.tag += 1
             with node:
@@ -104,18 +102,29 @@ class Caller:
             if line is not None:
                 line.put(None)
 
-    def _send_many(self, messages: Sequence[Outgoing]) -> list[Union[Sent, Error]]:
+    def _send_many(self, messages: Sequence[Outgoing], enforce: bool) -> list[Union[Sent, Error]]:
         idle, node = self._idle, self._running()
         answers = _borrow(idle)
+        line = _stand_in(node) if enforce else None
         try:
             with node:
-                batch = Batch(node, answers, messages)
+                batch = Batch(node, answers, messages, enforce)
                 while not batch.done:
                     if batch.step():
                         answers.ready()
             return batch.results
         finally:
             idle.append(answers)
+            if line is not None:
+                line.put(None)
+
+
+def _stand_in(node: Native) -> Optional[queue.SimpleQueue[Optional[Decision]]]:
+    """A call may be offered to the very threads that wait for it, so one more serves their line until it gets None."""
+    line: Optional[queue.SimpleQueue[Optional[Decision]]] = getattr(_worker, "line", None)
+    if line is not None:
+        _start_deciding(node, line, True)
+    return line
 
 
 def _borrow(idle: list[Queue]) -> Queue:
@@ -134,7 +143,8 @@ def _serve_offers(node: Native, admission: Admission) -> None:
 
     def hand_over(reply: int) -> None:
         decision = Decision(admission, offers, reply)
-        lines[EDITS if isinstance(decision.offer, EditOffer) else decision.offer.kind].put(decision)
+        offer = decision.offer
+        lines[EDITS if offer.kind == AdmitKind.SEND and not offer.conn_id else offer.kind].put(decision)
 
     def end() -> None:
         for line in [*lines.values()] * WORKERS:

@@ -248,9 +248,9 @@ class Node(MessageCalls, ConversationCalls, UserCalls, ErasureCalls):
 
     # ---- messages ----
 
-    async def send_many(self, messages: Iterable[Outgoing]) -> list[Union[Sent, Error]]:
+    async def send_many(self, messages: Iterable[Outgoing], *, enforce: bool = False) -> list[Union[Sent, Error]]:
         """Some times faster than one by one; each has its own result, in the order given."""
-        return await self._send_many(list(messages))
+        return await self._send_many(list(messages), enforce)
 
     async def reply(self, message: Union[Message, HookMessage], payload: Payload, *, from_uid: str = "") -> Sent:
         """Answers where the message was written; to a person by default as the one it was written to."""

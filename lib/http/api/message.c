@@ -31,6 +31,7 @@ struct send_body {
     wkim_slice tag_key; /* between nodes of version 2; of no use here */
     struct wk_strs subscribers;
     int64_t is_stream, no_persist, red_dot, sync_once, wait;
+    const json_t *enforce;
     uint32_t expire;
     uint8_t channel_type, setting;
 };
@@ -57,6 +58,7 @@ static const struct wk_field send_fields[] = {
     ADDED(no_persist, I64),
     ADDED(red_dot, I64),
     ADDED(sync_once, I64),
+    F(enforce, BOOL),
     F(channel_id, STR),
     F(channel_type, U8),
     F(is_stream, I64),
@@ -67,8 +69,8 @@ static const struct wk_field send_fields[] = {
 #undef ADDED
 #undef F
 WK_BODY(message_send, "messageSendReq", send_fields);
-/* The first 11 fields: a batch ignores the others. */
-const struct wk_body wk_body_message_sendbatch = {"messageSendBatchReq", send_fields, 11};
+/* The first 12 fields: a batch ignores the others. */
+const struct wk_body wk_body_message_sendbatch = {"messageSendBatchReq", send_fields, 12};
 
 static const char *message_reason_text(const wkim_reply *reply)
 {
@@ -309,6 +311,7 @@ static wkim_send message_send_of(const struct send_body *b)
                         .device_id = b->device_id,
                         .payload = b->payload,
                         .expire_s = b->expire,
+                        .enforce = json_is_true(b->enforce),
                         .flags = message_flags_of(b),
                         .setting = (uint8_t)setting };
 }
@@ -328,6 +331,15 @@ static const char *message_name_problem(const struct send_body *b)
     return pair && (from == WKIM_ID_SPECIAL || from == WKIM_ID_RESERVED)
                ? "from_uid不能包含特殊字符，也不能以____cmd结尾！"
                : NULL;
+}
+
+/* False: the request has been answered. */
+static bool message_enforce_ready(struct wk_req *r, wkim_send s)
+{
+    if (wk_message_check_enforced(&s) == WKIM_OK)
+        return true;
+    wk_answer_error(r, wkim_last_error()->text);
+    return false;
 }
 
 void wk_api_message_send(struct wk_req *r)
@@ -364,6 +376,8 @@ void wk_api_message_send(struct wk_req *r)
         s.subscribers = b.subscribers.p;
         s.n_subscribers = b.subscribers.n;
     }
+    if (!message_enforce_ready(r, s))
+        return;
     const int async = wk_req_options(r)->send_async || wk_req_query_i64(r, "async") == 1;
 
     state = wk_req_alloc(r, sizeof(*state));
@@ -375,8 +389,10 @@ void wk_api_message_send(struct wk_req *r)
     state->wait = b.wait == 1;
     state->sends = message_sends_of(r, &s);
     r->state = state;
-    /* Events on a stream message follow at once: they must find it. */
-    if (async && b.wait != 1 && b.is_stream != 1 && !message_channel_is_behind(state->sends))
+    /* Events on a stream message follow at once: they must find it.  With enforce, the caller asks
+     * for the verdict. */
+    if (async && b.wait != 1 && b.is_stream != 1 && !s.enforce &&
+        !message_channel_is_behind(state->sends))
         message_send_async(r, &s, has_channel);
     else
         (void)message_start(r, &s);
@@ -485,6 +501,8 @@ void wk_api_message_sendbatch(struct wk_req *r)
         wk_answer_error(r, "payload不能为空！");
         return;
     }
+    if (!message_enforce_ready(r, message_send_of(&s->body)))
+        return;
     s->items = wk_req_alloc(r, n * sizeof(*s->items));
     if (!s->items) {
         wk_answer_code(r, WKIM_ENOMEM, NULL);

@@ -6,6 +6,8 @@
 #include "node/admit.h"
 #include "node/message_call.h"
 
+#include <stdio.h>
+
 /* ---- send ------------------------------------------------------------------------------------ */
 
 static void message_fill_send(struct wk_api_call *a, struct wkim_reply *r)
@@ -23,6 +25,16 @@ static void message_fill_send(struct wk_api_call *a, struct wkim_reply *r)
     WK_REPLY_ANSWER(
         r, SENT, sent, .message_id = (int64_t)(a->call.number[0] ? a->call.number[0] : made),
         .message_seq = a->call.number[1], .client_msg_no = wk_slice(c.p, wk_cursor_left(&c)));
+}
+
+/* Several causes share a reason, so the text names the cause. */
+static void message_fill_enforced(struct wk_api_call *a, struct wkim_reply *r)
+{
+    message_fill_send(a, r);
+    if (r->code != WKIM_EDENIED || !a->call.cause || a->call.cause >= IM_REFUSALS)
+        return;
+    r->refusal = im_refused_cause(&(struct im_refused){ .why = a->call.cause });
+    (void)snprintf(r->text, sizeof(r->text), "%s (reason %d)", r->refusal, r->reason);
 }
 
 int64_t wkim_message_id_make(wkim_node *n)
@@ -73,9 +85,11 @@ static int message_send(wkim_node *n, const wkim_send *given, bool http, wkim_qu
                                                      .message_id = s.message_id });
         return rc;
     }
-    a->fill = message_fill_send;
+    a->fill = s.enforce ? message_fill_enforced : message_fill_send;
     a->began_us = wk_clock_now_us(n->clock);
-    if (http && wk_stages_enabled(n) & WK_STAGES_HTTP)
+    if (s.enforce)
+        wk_api_send_enforced(a, s.channel_id);
+    else if (http && wk_stages_enabled(n) & WK_STAGES_HTTP)
         wk_api_send_staged(a);
     else
         wk_call_send(n->cluster, &a->call);

@@ -132,7 +132,7 @@ void wk_api_moderate_profile(struct wk_api_call *a, size_t at, void (*then)(stru
         return;
     }
     *s = (struct staged_profile){ .post.run = staged_arrive,
-                                  .sender = wk_admit_editor(a->node, a->queue),
+                                  .sender = wk_admit_caller(a),
                                   .api = a,
                                   .then = then,
                                   .at = at,

@@ -1,9 +1,11 @@
-/* Sends of the HTTP API and enforced edits on their way through the stages (node/stages.h).  They
- * wait on the shard of their slot.  Sends have one lane per channel, so a slow verdict delays only
- * its own channel.  An edit waits only for edits of earlier versions of its message, so a handler
- * that makes one does not wait for its own verdict. */
+/* HTTP sends and enforced sends and edits on their way through the stages (node/stages.h).  They
+ * wait on the shard of their slot.  Sends have one lane per channel, and enforced ones per sender
+ * too, so a slow verdict delays no others.  An edit waits only for edits of earlier versions of its
+ * message, so a handler that makes one does not wait for its own verdict. */
 #include "node/admit.h"
+#include "node/api/enforced_send.h"
 #include "node/reply.h"
+#include "node/send_rules.h"
 
 #include "im/client.h"
 #include "im/update/update.h"
@@ -22,10 +24,13 @@ struct staged_send {
     struct wk_api_call *api;
     struct lane *lane;
     struct wk_sender sender;
-    bool unstaged;            /* an edit that is here only for im_client_may */
+    bool unstaged;            /* it is here only for the other checks */
     struct im_send_head head; /* this and the record borrow from the call's request */
     struct wk_record record;
     struct im_update edit; /* of IM_EDIT, instead of the head */
+    struct wk_enforced enforced;
+    size_t name_len; /* of an enforced send, else 0 */
+    uint8_t name[];  /* the sender's name for the channel */
 };
 
 const char *wk_stages_refusal(const wkim_reply *sent)
@@ -44,6 +49,39 @@ static void staged_refuse(struct wk_api_call *a, enum im_refusal why, uint8_t re
     a->call.done(&a->call);
 }
 
+static struct wk_record staged_as_written(const struct staged_send *s)
+{
+    struct wk_record r = s->record;
+
+    if (s->name_len)
+        r.channel_id = wk_slice(s->name, s->name_len);
+    return r;
+}
+
+static void staged_on_enforced_sent(struct wk_enforced *e, enum im_refusal why)
+{
+    if (why == IM_PERMITTED)
+        e->api->call.done(&e->api->call);
+    else
+        staged_refuse(e->api, why, 0);
+    wk_free(WK_CONTAINER(e, struct staged_send, enforced));
+}
+
+/* Takes s, which needs no further stage. */
+static void staged_leave(struct staged_send *s, enum im_refusal why, uint8_t reason)
+{
+    if (why == IM_PERMITTED && s->name_len) {
+        s->enforced.then = staged_on_enforced_sent;
+        wk_enforced_send(&s->enforced);
+        return;
+    }
+    if (why == IM_PERMITTED)
+        wk_call_send(s->api->node->cluster, &s->api->call);
+    else
+        staged_refuse(s->api, why, reason);
+    wk_free(s);
+}
+
 /* The lane of s, created if necessary; NULL without memory.  `owner` keeps lanes apart. */
 static struct lane *staged_open_lane(struct wk_node_shard *ns, const struct staged_send *s,
                                      const void *owner)
@@ -53,6 +91,8 @@ static struct lane *staged_open_lane(struct wk_node_shard *ns, const struct stag
     wk_buf_clear(&ns->scratch);
     wk_buf_bytes(&ns->scratch, prefix, sizeof(prefix));
     im_channel_key_encode(&ns->scratch, s->record.channel_type, s->record.channel_id);
+    if (s->name_len)
+        wk_buf_str(&ns->scratch, s->record.from_uid);
     if (ns->scratch.oom)
         return NULL;
     const wkim_slice key = wk_buf_slice(&ns->scratch);
@@ -114,12 +154,8 @@ static void staged_on_verdict(struct wk_offer *o)
         if (why == IM_PERMITTED)
             why = staged_set_payload(ns, s,
                                      o->payload ? wk_blob_slice(o->payload) : o->shown.payload);
-        if (why == IM_PERMITTED)
-            wk_call_send(ns->node->cluster, &s->api->call);
-        else
-            staged_refuse(s->api, why, o->reason);
+        staged_leave(s, why, o->reason);
         wk_offer_unref(o);
-        wk_free(s);
     }
     staged_drop_empty_lane(ns, lane);
 }
@@ -166,7 +202,7 @@ static enum im_refusal staged_offer(struct wk_node_shard *ns, struct staged_send
                               .flags = r->flags,
                               .setting = r->setting,
                               .expire_s = r->expire_s,
-                              .channel_id = r->channel_id,
+                              .channel_id = staged_as_written(s).channel_id,
                               .client_msg_no = r->client_msg_no,
                               .topic = r->topic,
                               .payload = r->payload,
@@ -179,6 +215,24 @@ static enum im_refusal staged_offer(struct wk_node_shard *ns, struct staged_send
     return why;
 }
 
+/* Takes s, after the checks that precede the stages. */
+static void staged_enter(struct wk_node_shard *ns, struct staged_send *s, enum im_refusal why)
+{
+    if (why == IM_PERMITTED && !s->unstaged && (why = staged_offer(ns, s)) == IM_PERMITTED)
+        return;
+    staged_drop_empty_lane(ns, s->lane);
+    staged_leave(s, why, 0);
+}
+
+static void staged_on_enforced_checked(struct wk_enforced *e, enum im_refusal why)
+{
+    struct staged_send *s = WK_CONTAINER(e, struct staged_send, enforced);
+
+    /* After the last stage was disabled, it still queues behind those that are in a stage. */
+    s->unstaged = !wk_stages_enabled(e->ns->node) && !e->ns->send_lanes.count;
+    staged_enter(e->ns, s, e->ns->offers_stopped ? IM_REFUSED_STOPPING : why);
+}
+
 static void staged_arrive(struct wk_shard *shard, struct wk_post *p)
 {
     struct staged_send *s = WK_CONTAINER(p, struct staged_send, post);
@@ -188,19 +242,21 @@ static void staged_arrive(struct wk_shard *shard, struct wk_post *p)
     if (why == IM_PERMITTED && s->api->call.op == IM_EDIT)
         why = ns->offers_stopped ? IM_REFUSED_STOPPING
                                  : im_client_may(ns->node->im, shard->index, &s->record);
-    if (why == IM_PERMITTED && !s->unstaged && (why = staged_offer(ns, s)) == IM_PERMITTED)
+    if (why != IM_PERMITTED || !s->name_len) {
+        staged_enter(ns, s, why);
         return;
-    staged_drop_empty_lane(ns, s->lane);
-    if (why == IM_PERMITTED)
-        wk_call_send(ns->node->cluster, &s->api->call);
-    else
-        staged_refuse(s->api, why, 0);
-    wk_free(s);
+    }
+    const struct wk_record r = staged_as_written(s);
+
+    s->sender.stages = wk_send_stages(ns->node, &r);
+    s->enforced =
+        (struct wk_enforced){ .api = s->api, .ns = ns, .then = staged_on_enforced_checked };
+    wk_enforced_check(&s->enforced, &r);
 }
 
-void wk_api_send_staged(struct wk_api_call *a)
+static void staged_start(struct wk_api_call *a, wkim_slice name)
 {
-    struct staged_send *s = wk_calloc(1, sizeof(*s));
+    struct staged_send *s = wk_calloc(1, sizeof(*s) + name.n);
 
     if (!s) {
         staged_refuse(a, IM_REFUSED_MEMORY, 0);
@@ -208,8 +264,20 @@ void wk_api_send_staged(struct wk_api_call *a)
     }
     s->api = a;
     s->unstaged = a->call.op == IM_EDIT && !wk_stages_enabled(a->node);
-    s->sender = a->call.op == IM_EDIT ? wk_admit_editor(a->node, a->queue)
-                                      : (struct wk_sender){ .stages = WK_STAGES_HTTP };
+    s->sender = a->call.op == IM_EDIT || name.n ? wk_admit_caller(a)
+                                                : (struct wk_sender){ .stages = WK_STAGES_HTTP };
+    s->name_len = name.n;
+    memcpy(s->name, name.p, name.n);
     s->post.run = staged_arrive;
     wk_shard_post(wk_cluster_shard_of(a->node->cluster, a->call.slot), &s->post);
+}
+
+void wk_api_send_staged(struct wk_api_call *a)
+{
+    staged_start(a, WK_LIT(""));
+}
+
+void wk_api_send_enforced(struct wk_api_call *a, wkim_slice channel_id)
+{
+    staged_start(a, channel_id);
 }

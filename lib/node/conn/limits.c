@@ -1,8 +1,6 @@
 /* Applies the quotas (lib/quota) and the limits.* keys to connections, logins and SENDs. */
 #include "node/conn/conn.h"
-#include "base/hash.h"
-
-#define WAIT_US 1000000 /* senders may overdraw their bucket so far, and then wait for it */
+#include "node/send_rules.h"
 
 /* Connections of one address; shared by all shards. */
 struct wk_address {
@@ -216,16 +214,6 @@ void wk_limit_hold(struct wk_conn *c)
     }
 }
 
-static uint64_t limit_larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static uint64_t limit_cost_us(const struct wk_quota *q, uint64_t bytes)
-{
-    return limit_larger(wk_bucket_cost(1, q->sends_per_s), wk_bucket_cost(bytes, q->bytes_per_s));
-}
-
 /* Visitors that acknowledge nothing would get each message many times on each connection.  So a
  * shard sends them no more again than all of them may send. */
 bool wk_limit_resend(struct wk_conn *c, size_t bytes)
@@ -236,7 +224,7 @@ bool wk_limit_resend(struct wk_conn *c, size_t bytes)
         wk_limit_reached(c, WK_LIMIT_VISITORS);
         return false;
     }
-    wk_bucket_charge(resends, c->shard->now_us, limit_cost_us(c->quota, bytes));
+    wk_bucket_charge(resends, c->shard->now_us, wk_visitor_cost_us(c->quota, bytes));
     return true;
 }
 
@@ -248,23 +236,11 @@ bool wk_limit_pace(struct wk_conn *c)
 
 /* A SEND goes at once and its sender waits afterwards, so that those who flood take turns.  When
  * many do, the bucket is overdrawn too far, and anybody's SEND is refused. */
-static bool limit_charge(struct wk_conn *c, wkim_slice to, size_t bytes)
+static bool limit_charge(struct wk_conn *c, const struct wk_record *r, size_t bytes)
 {
-    struct wk_limits *l = &c->node->limits;
-    const uint64_t now = wk_clock_now_us(c->node->clock);
-    struct wk_bucket nobody = { 0 }, *receiver = &nobody;
+    uint64_t rest_us;
+    const bool fits = wk_visitor_charge(c->node, c->quota, r, bytes, &rest_us);
 
-    if (to.n)
-        receiver = &l->receivers[wk_hash64(to.p, to.n, l->addresses.seed) % WK_LIMIT_RECEIVERS];
-    const bool fits = !wk_bucket_overdrawn(&l->sends, now + WAIT_US) &&
-                      !wk_bucket_overdrawn(receiver, now + WAIT_US);
-    if (fits)
-        wk_bucket_charge(&l->sends, now, limit_cost_us(c->quota, bytes));
-    if (fits && to.n)
-        wk_bucket_charge(receiver, now,
-                         wk_bucket_cost(bytes + IM_RECV_BYTES, c->quota->recipient_bytes_per_s));
-    const uint64_t rest_us = limit_larger(wk_bucket_debt(&l->sends, now + WK_BURST_US),
-                                          wk_bucket_debt(receiver, now + WK_BURST_US));
     if (!rest_us)
         return fits;
     wk_limit_reached(c, WK_LIMIT_VISITORS);
@@ -279,32 +255,13 @@ static bool limit_charge(struct wk_conn *c, wkim_slice to, size_t bytes)
 void wk_limit_frame(struct wk_conn *c, size_t bytes)
 {
     if (c->quota->shed_first)
-        (void)limit_charge(c, WK_LIT(""), bytes);
-}
-
-/* What is stored is read again, by shards and readers that serve everybody. */
-static enum im_refusal limit_check_message(struct wk_conn *c, const struct wk_record *r)
-{
-    const uint32_t id_max = c->quota->id_bytes;
-
-    if (r->channel_id.n > id_max)
-        return IM_REFUSED_VISITOR_CHANNEL_LONG;
-    if (r->client_msg_no.n > id_max || r->topic.n > id_max || r->stream_no.n > id_max)
-        return IM_REFUSED_VISITOR_NAME_LONG;
-    if (r->payload.n > c->quota->payload_bytes)
-        return IM_REFUSED_VISITOR_PAYLOAD_LONG;
-    if (!atomic_load(&c->node->limits.short_shards))
-        return IM_PERMITTED;
-    wk_limit_reached(c, WK_LIMIT_VISITORS);
-    atomic_fetch_add(&c->node->limits.memory_refusals, 1);
-    return IM_REFUSED_VISITORS_MEMORY;
+        (void)limit_charge(c, NULL, bytes);
 }
 
 enum im_refusal wk_limit_send(struct wk_conn *c, const struct wk_send *s, wkim_slice payload,
                               enum im_refusal why)
 {
     const uint64_t rate = c->node->set.send_rate;
-    wkim_channel_id to;
 
     if (why == IM_PERMITTED && rate && !wk_bucket_take(&c->send_rate, c->last_in_us, rate)) {
         wk_limit_reached(c, WK_LIMIT_SEND);
@@ -313,6 +270,7 @@ enum im_refusal wk_limit_send(struct wk_conn *c, const struct wk_send *s, wkim_s
     if (!c->quota->shed_first)
         return why;
     const struct wk_record r = { .from_uid = c->im.uid,
+                                 .channel_type = s->channel_type,
                                  .channel_id = s->channel_id,
                                  .client_msg_no = s->client_msg_no,
                                  .stream_no = s->stream_no,
@@ -320,12 +278,12 @@ enum im_refusal wk_limit_send(struct wk_conn *c, const struct wk_send *s, wkim_s
                                  .payload = payload };
     const size_t bytes = im_copy_bytes(&r);
     if (why == IM_PERMITTED)
-        why = limit_check_message(c, &r);
+        why = wk_visitor_check(c->node, c->quota, &r);
+    if (why == IM_REFUSED_VISITORS_MEMORY)
+        wk_limit_reached(c, WK_LIMIT_VISITORS);
     if (why != IM_PERMITTED) { /* it takes nothing from its receiver's share */
         wk_limit_frame(c, bytes);
         return why;
     }
-    wkim_channel_id_read(&to, s->channel_type, s->channel_id);
-    return limit_charge(c, to.n_uids ? to.uids[0] : to.base, bytes) ? IM_PERMITTED
-                                                                    : IM_REFUSED_VISITORS_RATE;
+    return limit_charge(c, &r, bytes) ? IM_PERMITTED : IM_REFUSED_VISITORS_RATE;
 }

@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "im/charge.h"
 #include "im/client.h"
+#include "node/send_rules.h"
 
 /* Of SENDs that are not yet answered.  Later ones wait behind them: when the clients of a shard
  * have so many under way, each is read only while it has few. */
@@ -280,18 +281,9 @@ static enum im_refusal send_check_rules(struct wk_conn *c, const struct wk_send 
                                         wkim_slice plain)
 {
     const enum im_refusal gate = send_check_sender(c);
-
-    if (gate != IM_PERMITTED)
-        return gate;
-    if (wkim_channel_name_check(s->channel_id) != WKIM_ID_FINE ||
-        !wk_name_is_unambiguous(s->channel_id))
-        return IM_REFUSED_CHANNEL_NAME;
-    if (plain.n > c->node->set.payload_max)
-        return IM_REFUSED_PAYLOAD_LONG;
-    if (!im_client_is_restricted(c->node->im))
-        return IM_PERMITTED;
     const struct wk_record r = send_as_written(c, s, flags, plain);
-    return im_client_may(c->node->im, c->shard->index, &r);
+
+    return gate == IM_PERMITTED ? wk_send_rules(wk_conn_per(c), &r) : gate;
 }
 
 /* From now on op waits for its SENDACK.  When too many wait, the client is not read. */
@@ -474,10 +466,9 @@ static enum im_refusal send_offer(struct wk_conn *c, struct send_op *op, const s
     op->stream_no = s->stream_no.n ? wk_blob_copy(s->stream_no.p, s->stream_no.n) : NULL;
     if (s->stream_no.n && !op->stream_no)
         return IM_REFUSED_MEMORY;
-    struct wk_sender sender = { .stages = WK_STAGES_CLIENT, .device_level = c->im.level };
     const struct wk_record r = send_as_written(c, s, flags, plain);
-    if (im_client_is_typing(c->node->im, &r))
-        sender.stages &= ~(1u << WK_SEND_STAGE_WEBHOOK);
+    const struct wk_sender sender = { .stages = wk_send_stages(c->node, &r),
+                                      .device_level = c->im.level };
     const enum im_refusal why = wk_lane_offer(&o, &c->offers, wk_conn_per(c), &what, sender);
     if (why != IM_PERMITTED) {
         wk_blob_unref(op->stream_no);

@@ -361,7 +361,7 @@ static void *refuse_late(void *ready)
 
     (void)wkim_queue_next(offers, &r, 0);
     sem_post(ready);
-    usleep(300000); /* longer than an assumed taker waits */
+    usleep(600000); /* longer than an assumed taker waits */
     if (wkim_queue_next(offers, &r, 20000) == WKIM_OK)
         (void)wkim_admit_refuse(r, 0);
     return NULL;

@@ -1,0 +1,78 @@
+"""A send with `enforce` gets the verdict of a client's SEND.  The same tests run on one node and on a cluster."""
+import base64
+import contextlib
+import itertools
+import json
+
+import client_rules as rules
+import wkproto
+from client_rules import BAD_ID, DENIED, NO_MEMBER, NOT_ALLOWED, NOT_LISTED, SENT, TEXT, named, ok
+from receiver import Endpoint
+from updates import b64
+
+BAN, SEND_BAN = 19, 25
+BEN = ("ben", 1)
+
+
+def send(server, uid, channel, payload=TEXT, flags=0, path="/message/send"):
+    """Returns the reason."""
+    status, answer = server.post(path, {**named(channel), "from_uid": uid, "payload": b64(payload), "enforce": True,
+                                        "no_persist": flags & 1, "sync_once": flags >> 2})
+    return SENT if status == 200 else answer["reason"]
+
+
+def check_people(test, server):
+    group = (ok(server, "/group/create", login_uid="ben", name="team", uids=["ann", "muted"])["channel_id"], 2)
+    ok(server, "/group/member", login_uid="ben", channel_id=group[0], member="muted", mute_until=-1)
+    ok(server, "/user/block", login_uid="ben", uids=["blocked"])
+    ok(server, "/user/privacy", login_uid="shy", who_may_write="known")
+    ok(server, "/channel/info", **named(("silenced", 1)), send_ban=1)
+    ok(server, "/channel/info", **named(("banned", 1)), ban=1)
+    for uid, channel, reason in (("muted", group, SEND_BAN), ("eve", group, NO_MEMBER), ("ann", group, SENT),
+                                 ("blocked", BEN, DENIED), ("silenced", BEN, SEND_BAN), ("ann", ("ann", 1), SENT),
+                                 ("ann", ("shy", 1), NOT_LISTED), ("shy", ("ann", 1), SENT), ("ann", ("shy", 1), SENT),
+                                 ("ann", ("ben\0", 1), BAD_ID)):
+        with contextlib.closing(wkproto.login(server.tcp, uid)) as client:
+            test.assertEqual([send(server, uid, channel), send(server, uid, channel, path="/message/send?async=1"),
+                              send(server, uid, channel, flags=rules.SYNC_ONCE), client.say(*channel, TEXT)["reasonCode"]],
+                             [reason] * 4, (uid, channel))
+    test.assertEqual(send(server, "banned", BEN), BAN)
+    test.assertEqual([m["from_uid"] for m in ok(server, "/channel/messagesync", login_uid="ben", **named(group))["messages"]
+                      if m["payload"] == b64(TEXT)], ["ann"] * 3)
+    for enforce, failed in (True, ["ben", "shy"]), (False, []):
+        test.assertEqual(ok(server, "/message/sendbatch", from_uid="blocked", subscribers=["ann", "ben", "shy"],
+                            payload=b64(TEXT), enforce=enforce)["fail_uids"], failed)
+
+
+class EnforcedSends:
+    """Mix-in for a TestCase whose `start(**options)` sets self.server."""
+
+    def test_enforced_sends_meet_lists_bans_and_client_rules(self):
+        self.start(tokenAuthOn=True, clients={"channelTypes": rules.TYPES, "systemContent": False})
+        rules.make_channels(self.server)
+        contents = [(0, TEXT), (rules.SYNC_ONCE, TEXT), (rules.NO_PERSIST, rules.TYPING), (0, '{"type":1000}')]
+        for uid, channel, (flags, payload) in itertools.product(rules.SENDERS, rules.CHANNELS, contents):
+            self.assertEqual(send(self.server, uid, channel, payload, flags),
+                             rules.reason(rules.TYPES, uid, channel, flags, payload), (uid, channel, flags, payload))
+        self.assertEqual([send(self.server, "guest___vstr", BEN, "x" * size) for size in (1, 200000)], [SENT, NOT_ALLOWED])
+
+    def test_enforced_sends_meet_people_budgets_and_moderation(self):
+        def respond(_path, _headers, body):
+            text = base64.b64decode(json.loads(body)["payload"])
+            return 200, {}, json.dumps({"allow": text != b"casino", "payload": b64("***") if text == b"rude" else ""}).encode()
+        moderator = Endpoint(respond)
+        self.addCleanup(moderator.close)
+        self.start(clients={"newChatsPerHour": 4}, limits={"sendPerSecondPerUser": 20},
+                   webhook={"before_send": {"enabled": True, "http_addr": moderator.url, "timeout": "60s"}})
+        server = self.server
+        check_people(self, server)
+        self.assertEqual([send(server, "eve", BEN, text) for text in ("casino", "rude")], [NOT_ALLOWED, SENT])
+        self.assertEqual([m["payload"] for m in ok(server, "/channel/messagesync", login_uid="eve", **named(BEN))["messages"]],
+                         [b64("***")])
+        self.assertEqual([send(server, "eve", (uid, 1)) for uid in "wxyz"], [SENT] * 3 + [NOT_ALLOWED])
+        body = {"from_uid": "eve", "payload": b64(TEXT), "enforce": True}
+        self.assertIn("sendPerSecondPerUser", str(ok(server, "/message/sendbatch", **body, subscribers=["ben"] * 128)["reason"]))
+        for wrong in ({"from_uid": ""}, {"from_uid": "____system"}, {"enforce": "yes"}, {"enforce": 1},
+                      {"channel_id": "", "subscribers": ["ben"], "sync_once": 1}):
+            status, answer = server.post("/message/send", {**body, **named(BEN), **wrong})
+            self.assertEqual((status, "enforce" in str(answer)), (400, True), answer)

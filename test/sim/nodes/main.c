@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "gray.h"
+#include "base/level.h"
 #include "planner.h"
 #include "trial.h"
 
@@ -29,7 +30,7 @@ static const struct number {
     { "--without", offsetof(struct plan, without), UINT64_MAX },
     { "--length", offsetof(struct plan, length), 3600000 },
     { "--moves", offsetof(struct plan, moves), MOVES_PLANNED },
-    { "--level", offsetof(struct plan, level), 4 },
+    { "--level", offsetof(struct plan, level), WK_LEVEL_NEWEST },
     { "--gray", offsetof(struct plan, gray), GRAY_ON },
 };
 #define NUMBERS (sizeof(numbers) / sizeof(numbers[0]))

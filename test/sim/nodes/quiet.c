@@ -57,7 +57,9 @@ void quiet_look(struct node *n, const struct wk_shard *sh)
     const uint32_t ticks = c->runners[sh->index].ticks;
     const bool allowed = w->time.now_us >= w->quiet->level_2_us[n->id - 1];
 
-    atomic_store(&n->level, w->plan.level == 4 ? WK_LEVEL_4 : allowed ? WK_LEVEL_2 : WK_LEVEL_1);
+    atomic_store(&n->level, w->plan.level >= WK_LEVEL_4 ? (uint32_t)w->plan.level
+                            : allowed                   ? WK_LEVEL_2
+                                                        : WK_LEVEL_1);
     for (uint32_t i = sh->index; i < w->plan.slots; i = wk_slot_after(i, sh->count)) {
         const bool quiet = c->quiet[i] >= WK_QUIET_YES;
         uint32_t *right_at = &w->quiet->right_at[n->id - 1][i];

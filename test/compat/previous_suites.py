@@ -21,6 +21,7 @@ SECONDS = 1200
 SLOWEST_FIRST = ("python", "cpp", "go", "api/test_datasource", "api/test_visitors", "api/test_jwt", "api/test_access", "go/client")
 # Left out of the short run, or cut down to one class: slow suites, and those that apply load.
 LONG = {"api/test_export": None, "api/test_damage": None, "api/test_strangers": None, "api/test_abuse": None,
+        "api/test_growth": None, "api/test_budgets": None,
         "api/test_cores": None, "api/test_webhook_outage": None, "api/test_webhook_receivers": "Answers"}
 WITHOUT_A_SERVER = ("api/test_harness", "api/test_table_rules")
 SEED = {"api/test_kill": ["--seed", "1"], "api/test_kill_routes": ["--seed", "1"]}
@@ -76,11 +77,21 @@ def install_packages(suites: set[str]) -> None:
     if done.exists() or not suites & {"python", "go", "go/client"}:
         return
     run(sys.executable, "-m", "pip", "install", "--quiet", "--upgrade", "--target", tree / "build/packages",
-        "-r", tree / "bindings/python/test/requirements.txt")
+        "-r", tree / "bindings/python/test/requirements.txt", "setuptools>=70.1")
     run("go", "build", "-buildvcs=false", "-mod=readonly", "-o", tree / "build/say", "./say", cwd=tree / "test/sdk/go")
     run("go", "mod", "download", cwd=tree / "bindings/go/client")
     run("sh", tree / "test/sdk/npm.sh")
     done.touch()
+
+
+def install_without_library(build: pathlib.Path, product: pathlib.Path) -> None:
+    """Lays out what test_client.py looks for beside the staged package."""
+    shutil.rmtree(build / "pure", ignore_errors=True)
+    run(sys.executable, "-m", "pip", "install", "--quiet", "--no-index", "--no-build-isolation", "--no-compile",
+        "--target", build / "pure", product / "bindings/python",
+        env=dict(os.environ, PATH="/nonexistent", CC="", PYTHONPATH=str(build.parent / "packages")))
+    (build / "packages").unlink(missing_ok=True)
+    (build / "packages").symlink_to("../packages")
 
 
 def graft(tree: pathlib.Path) -> None:
@@ -113,6 +124,7 @@ class Trees:
             (tree / "build/python/sitecustomize.py").write_text("import random\nrandom.seed(1)\n")
             if "python" in suites:
                 run("sh", product / "bindings/python/stage.sh", product / "build", tree / "build/python/wkim")
+                install_without_library(tree / "build/python", product)
 
     def command(self, suite: str, test: str) -> tuple[str, list[str]]:
         """The folder in the tree, and what to run there."""

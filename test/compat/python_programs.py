@@ -71,5 +71,15 @@ class Level2(Inbox):
         self.assertIs(node.ready, False)
 
 
+class Level3(Level2):
+    def test_a_conversation_from_json_is_found_in_a_set(self) -> None:
+        self.assertIn(wkim.Conversation(**json.loads(json.dumps(dataclasses.asdict(self.chat)))), {self.chat})
+
+
+class Level4(Level2):
+    def test_a_set_tells_conversations_apart_by_their_messages(self) -> None:
+        self.assertEqual(len({self.chat, copy.deepcopy(self.chat), dataclasses.replace(self.chat, recents=())}), 2)
+
+
 if __name__ == "__main__":
     unittest.main()

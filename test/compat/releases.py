@@ -39,10 +39,11 @@ FIRST = Release("9114ef45", "", 1, "server")
 NUMBERED = [
     Release("3ff2f577", "0.1.0", 1, "server examples"),
     Release("69c2cc8b", "0.2.0", 2, "server examples mirror"),
-    Release("1e9a0660", "0.3.0", 3),
+    Release("1e9a0660", "0.3.0", 3, "server examples mirror"),
     Release("e7f753c0", "0.4.0", 4),
 ]
-V0_1, V0_2, PREVIOUS = NUMBERED[0], NUMBERED[1], NUMBERED[-1]
+V0_1, V0_2, V0_3, V0_4 = NUMBERED
+PREVIOUS = NUMBERED[-1]
 
 
 def run(*argv, code=0, **more):

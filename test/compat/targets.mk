@@ -1,5 +1,5 @@
 COMPAT_TESTS := test_rolling test_programs test_data test_bindings test_consumers test_names test_backup_levels \
-  test_search_levels test_level_3 test_wrong_clock $(if $(LONG),test_between)
+  test_search_levels test_level_3 test_level_4 test_switches test_wrong_clock $(if $(LONG),test_between)
 
 .PHONY: compat compat-planted compat-builds
 compat-builds: deps
@@ -9,7 +9,7 @@ compat-builds: deps
 	@python3 test/compat/test_bindings.py
 	@cd test/compat/goapi && go build -buildvcs=false -o ../../../build/compat/goapi
 
-compat: compat-builds ## data, programs and clusters of earlier releases work with this build (ONLY=test_data, LONG=1)
+compat: compat-builds app-packages ## data, programs and clusters of earlier releases work with this build (ONLY=test_data, LONG=1)
 	@$(MAKE) --no-print-directory install-lib DESTDIR=$(abspath $(B))/stage PREFIX=/usr >/dev/null
 	@SUITE_JOBS=$(or $(SUITE_JOBS),2) sh test/suites.sh \
 	  $(if $(ONLY),,"python3 test/compat/previous.py $(if $(LONG),--long)") --parallel \

@@ -57,7 +57,7 @@ class Python(Case):
 
     def test_programs(self):
         for release in NUMBERED:
-            run(sys.executable, HERE / "python_programs.py", f"Level{min(release.level, 2)}",
+            run(sys.executable, HERE / "python_programs.py", f"Level{release.level}",
                 env=self.python_environment(release.tree))
         run(sys.executable, HERE / "python_programs.py", env=self.python_environment())
 

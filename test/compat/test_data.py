@@ -2,7 +2,7 @@
 import gzip
 import shutil
 
-from releases import FIRST, LEVEL, NEW, PREVIOUS, V0_1, V0_2, Case, command, start, status
+from releases import FIRST, LEVEL, NEW, PREVIOUS, V0_1, V0_2, V0_3, Case, command, start, status
 
 
 def export(program, node, name):
@@ -37,6 +37,10 @@ class FirstRelease(Case):
 
 class Level2(FirstRelease):
     old = V0_2
+
+
+class Level3(FirstRelease):
+    old = V0_3
 
 
 class Folders(FirstRelease):

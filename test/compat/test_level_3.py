@@ -2,7 +2,7 @@
 import shutil
 import subprocess
 
-from releases import LEVEL, NEW, Case, command, launch, srv, start, status, three
+from releases import LEVEL, NEW, V0_3, Case, command, launch, srv, start, status, three
 
 # isort: split
 import pushed
@@ -13,6 +13,8 @@ FIELDS = ("mute_until", "pinned", "extra", "deleted_to_seq", "read_seq", "unread
 
 
 class Level3(Case):
+    old = V0_3
+
     def write(self, server, stage):
         """Changes each user's settings and adds a device.  One token moves on to the next user."""
         ann = User(server, "ann")

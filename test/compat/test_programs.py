@@ -5,9 +5,10 @@ import shutil
 import subprocess
 import sys
 
-from releases import BUILD, NUMBERED, ROOT, V0_1, V0_2, Case, go, run, srv, start, wkproto
+from releases import BUILD, NEW, NUMBERED, ROOT, V0_1, V0_2, V0_3, Case, go, run, srv, start, wkproto
 
 # isort: split
+import client_api
 import frozen
 
 
@@ -57,8 +58,25 @@ class Frozen(Case):
                              frozen.declarations(release.tree / "include").split())
 
 
+class ProgramsOfLevel3(Case):
+    old = V0_3
+    test_c_binaries = Programs.test_c_binaries
+
+    def test_a_job_sends_a_batch_through_the_adapter_and_closes(self) -> None:
+        node = self.node()
+        client_api.open_port(node)
+        shop = client_api.Caller(start(NEW, node), "shop")
+        job = self.enterContext(subprocess.Popen([
+            "node", ROOT / "test/compat/adapter_job.mjs", f"http://127.0.0.1:{node.ports['client']}",
+            f"ws://127.0.0.1:{node.ports['ws']}", shop.token, "300"], cwd=ROOT / "examples/app"))
+        self.addCleanup(job.kill)  # the SDK's timers keep it running
+        srv.eventually(lambda: self.assertEqual(
+            [chat["last_msg_seq"] for chat in node.post("/conversation/sync", {"uid": "shop", "msg_count": 1})[1]], [1] * 300), 120)
+
+
 class ProgramsOfLevel2(Case):
     old = V0_2
+    test_c_binaries = Programs.test_c_binaries
 
     def test_a_moderator_of_any_release_refuses_edits(self):
         for i, headers in enumerate(("test/abi/0.2", "test/abi/0.3", "test/abi/0.4", "include")):

@@ -1,8 +1,8 @@
-"""Wrong clocks in a cluster that mixes releases: the hello of an older node counts as its vote."""
+"""Wrong clocks in a cluster that mixes releases: the hello of a node before 0.4.0 counts as its vote."""
 import runpy
 import time
 
-from releases import NEW, ROOT, Case, launch, srv, three
+from releases import NEW, ROOT, V0_3, Case, launch, srv, three
 
 Faults = runpy.run_path(str(ROOT / "test/fault/load.py"))["Faults"]  # this folder has a load.py, too
 
@@ -27,7 +27,7 @@ class Clocks(Case):
 
     def test_a_new_node_takes_the_time_of_older_ones(self):
         began_s = time.time()
-        node = self.mixed((self.old.server, self.old.server, NEW), -60 * 86400).settle().nodes[2]
+        node = self.mixed((V0_3.server, self.old.server, NEW), -60 * 86400).settle().nodes[2]
         for room in (f"room{i}" for i in range(30)):
             channel = {"channel_id": room, "channel_type": 2}
             self.assertEqual(node.post("/message/send", {"from_uid": "ann", "payload": "aGk=", "wait": 1, **channel})[0], 200)
@@ -35,4 +35,4 @@ class Clocks(Case):
             self.assertGreater(message["timestamp"], began_s - 15)
 
     def test_new_nodes_name_the_clock_of_an_older_one(self):
-        self.mixed((NEW, NEW, self.old.server), 3600)
+        self.mixed((NEW, NEW, V0_3.server), 3600)

@@ -120,7 +120,7 @@ USES_im/people       := base crypto shard proto store cluster im im/channel im/u
 USES_im/machine      := base shard proto store cluster im im/channel im/owner im/user im/conversation im/command im/deliver im/message im/push \
 	im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search
 USES_hook    := base quota shard proto store
-USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/event im/feed im/erasure hook backup
+USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/channel im/event im/feed im/erasure hook backup
 USES_listen  := base quota proto net node
 USES_node/conn := base net crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base config crypto shard proto store cluster im im/erasure im/event im/feed im/update im/import im/records im/search bundle foreign node im/conversation im/channel

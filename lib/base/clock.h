@@ -29,11 +29,15 @@ struct wk_clock {
     int (*random)(void *user, void *p, size_t n); /* WKIM_OK or WKIM_EIO */
     void *user;
     uint64_t (*age_ms)(void *user); /* NULL: as wall_ms */
+    uint64_t (*stamped_ms)(void *user, uint64_t stamp_ms); /* NULL: stamp_ms */
 };
 uint64_t wk_clock_now_us(const struct wk_clock *c);
 uint64_t wk_clock_wall_ms(const struct wk_clock *c);
 /* The time for deleting by age: never after wall_ms, and before it while that is in doubt. */
 uint64_t wk_clock_age_ms(const struct wk_clock *c);
+/* The time from which the age of a timestamp counts.  It is later than one that was made while the
+ * time was behind, and earlier than one that a step back has left in the future. */
+uint64_t wk_clock_stamped_ms(const struct wk_clock *c, uint64_t stamp_ms);
 int wk_clock_random(const struct wk_clock *c, void *p, size_t n);
 
 /* Seeded generator for pure rooms and simulations (xoshiro256**). */

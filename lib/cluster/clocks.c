@@ -15,8 +15,8 @@
 #define DRIFT_US 1000                   /* between two probes, at most */
 #define LEAP_US (300 * SECOND)          /* a smaller change of the time is simply followed */
 #define GAP_REPORTED_US (3600 * SECOND)
-#define BACK_WAIT_US (3600 * SECOND) /* before a single node follows its clock far back */
-#define SAVE_US (60 * SECOND)
+#define BACK_WAIT_US (3600 * SECOND) /* before the time follows the clocks far back */
+#define SAVE_US (WK_CLOCKS_SAVE_MS * 1000LL)
 #define TIME_MAX_US (1ULL << 60) /* keeps all sums in range */
 #define NEVER INT64_MIN
 
@@ -35,15 +35,17 @@ struct peer {
 struct wk_clocks {
     struct wk_clock clock;
     struct wk_clocks_options opt;
-    _Atomic int64_t shown, age; /* the bases that readers get; age may be NEVER */
-    _Atomic bool settled;
-    struct wk_clocks_status told; /* to the log */
+    _Atomic int64_t shown, age;     /* the bases that readers get; age may be NEVER */
+    _Atomic bool settled, set_back; /* the latter: there are setbacks */
+    struct wk_clocks_status told;   /* to the log */
 
     pthread_mutex_t lock; /* of all below */
     uint32_t members;
     int64_t now_us, asleep_us;
-    int64_t own;  /* the system clock */
-    int64_t base; /* the time; until it is settled, that of the last run, or NEVER */
+    int64_t own;   /* the system clock */
+    int64_t base;  /* the time; until it is settled, that of the last run, or NEVER */
+    int64_t voted; /* what the majority, or the only clock, showed last */
+    struct wk_setbacks setbacks;
     int64_t lag_us, until_us;
     bool stepped;
     uint16_t rival;
@@ -100,6 +102,20 @@ static uint64_t clocks_wall_ms(void *user)
 static uint64_t clocks_age_ms(void *user)
 {
     return clocks_read_ms(user, &((const struct wk_clocks *)user)->age);
+}
+
+static uint64_t clocks_stamped_ms(void *user, uint64_t stamp_ms)
+{
+    struct wk_clocks *k = user;
+
+    if (!k->set_back || stamp_ms >= TIME_MAX_US / 1000)
+        return stamp_ms;
+    pthread_mutex_lock(&k->lock);
+    int64_t us = wk_setbacks_latest(&k->setbacks, (int64_t)stamp_ms * 1000);
+    if (k->settled && us > k->base + (int64_t)clocks_now_us(k) + LEAP_US)
+        us = wk_setbacks_before(&k->setbacks, us);
+    pthread_mutex_unlock(&k->lock);
+    return us > 0 ? (uint64_t)us / 1000 : 0;
 }
 
 static int clocks_random(void *user, void *p, size_t n)
@@ -272,12 +288,22 @@ static void clocks_take_lag(struct wk_clocks *k, const struct wk_clocks_state *s
     k->stepped = s->stepped;
 }
 
-/* Deletion by age does not leap along.  It waits for as long as the leap was, up to the delay. */
-static void clocks_move(struct wk_clocks *k, int64_t to)
+/* Returns the size of the step. */
+static int64_t clocks_set(struct wk_clocks *k, int64_t to)
 {
     const int64_t by_us = k->base == NEVER ? 0 : to - k->base;
 
+    if (by_us)
+        wk_setbacks_move(&k->setbacks, k->base + k->now_us, by_us);
     k->base = to;
+    return by_us;
+}
+
+/* Deletion by age does not leap along.  It waits for as long as the leap was, up to the delay. */
+static void clocks_move(struct wk_clocks *k, int64_t to)
+{
+    const int64_t by_us = clocks_set(k, to);
+
     if (by_us > LEAP_US || k->lag_us)
         k->lag_us += by_us;
     if (by_us > LEAP_US) {
@@ -288,16 +314,37 @@ static void clocks_move(struct wk_clocks *k, int64_t to)
         k->saved_us = 0;
 }
 
-/* Nobody can tell a single node whether its clock is right.  What it stamped too early would be
- * deleted too early, so it does not follow far back at once. */
+/* Whether the time of a peer, or at a common start that of its last run, allows for `to`. */
+static bool clocks_peer_is_at(const struct wk_clocks *k, int64_t to)
+{
+    for (uint32_t i = 1; i < k->n_votes; i++) {
+        const struct peer *p = &k->peers[k->votes[i].node];
+        if (p->state.time_us && (p->settled || !k->settled) && p->time.lo < to + LEAP_US)
+            return true;
+    }
+    return false;
+}
+
+/* Where the time goes if the clocks show `to`.  Most steps far back are soon corrected, so it does
+ * not follow them at once, unless that would part it from a peer's. */
+static int64_t clocks_target(struct wk_clocks *k, int64_t to)
+{
+    const bool behind = k->base != NEVER && to < k->base - k->lag_us - LEAP_US;
+
+    k->voted = to;
+    clocks_note_since(&k->behind_us, behind, k->now_us);
+    const bool waits = behind && !clocks_peer_is_at(k, to) &&
+                       k->now_us - k->behind_us < clocks_min(BACK_WAIT_US, clocks_delay_us(k));
+    if (waits && !k->settled)
+        (void)clocks_set(k, clocks_floor(k));
+    if (behind && !k->settled)
+        wk_setbacks_resume(&k->setbacks, k->base + k->now_us);
+    return waits ? k->base - k->lag_us : to;
+}
+
 static void clocks_follow_alone(struct wk_clocks *k)
 {
-    const bool behind = k->base != NEVER && k->own < k->base - k->lag_us - LEAP_US;
-
-    clocks_note_since(&k->behind_us, behind, k->now_us);
-    const bool waits =
-        behind && k->now_us - k->behind_us < clocks_min(BACK_WAIT_US, clocks_delay_us(k));
-    clocks_move(k, waits ? k->base - k->lag_us : k->own);
+    clocks_move(k, clocks_target(k, k->own));
     k->settled = true;
 }
 
@@ -318,9 +365,8 @@ static void clocks_follow_peers(struct wk_clocks *k)
     const struct vote *majority = clocks_majority(k);
     const struct peer *latest = clocks_latest(k);
 
-    k->behind_us = 0;
     if (!k->settled && latest) {
-        k->base = latest->time.lo;
+        (void)clocks_set(k, latest->time.lo);
         clocks_take_lag(k, &latest->state);
     } else if (!k->settled && !majority) {
         return;
@@ -330,6 +376,7 @@ static void clocks_follow_peers(struct wk_clocks *k)
         if (majority == k->votes || to == NEVER ||
             llabs(clocks_distance(majority->span, to)) > AGREE_US)
             to = majority->span.lo;
+        to = clocks_target(k, to);
     } else if (latest && latest->time.lo > to + AGREE_US) {
         to = latest->time.lo;
     }
@@ -350,6 +397,7 @@ static void clocks_judge(struct wk_clocks *k)
         clocks_follow_alone(k);
     else
         clocks_follow_peers(k);
+    k->set_back = k->setbacks.n_steps || k->setbacks.n_ranges;
     if (!k->settled) {
         k->shown = clocks_guess(k);
         clocks_note_since(&k->undecided_us, k->rival, k->now_us);
@@ -359,7 +407,7 @@ static void clocks_judge(struct wk_clocks *k)
     if (k->lag_us && (k->lag_us <= LEAP_US || k->until_us <= k->now_us))
         clocks_take_lag(k, &(struct wk_clocks_state){ 0 });
     k->shown = k->base;
-    k->age = clocks_min(k->base - k->lag_us, alone ? k->own : INT64_MAX);
+    k->age = clocks_min(k->base - k->lag_us, k->behind_us ? k->voted : INT64_MAX);
     k->undecided_us = 0;
     clocks_note_since(&k->wrong_us, llabs(k->own - k->base) > WRONG_US, k->now_us);
 }
@@ -420,6 +468,7 @@ void wk_clocks_heard(struct wk_clocks *k, uint16_t node, uint64_t asked_us, wkim
     const uint64_t system_us = wk_cursor_u64(&in);
     const bool settled = wk_cursor_u8(&in);
     struct wk_clocks_state state;
+    struct wk_setbacks setbacks;
 
     WK_ASSERT(node < WK_NODES_MAX);
     if (!wk_clocks_state_take(&in, &state) || system_us >= TIME_MAX_US)
@@ -431,6 +480,8 @@ void wk_clocks_heard(struct wk_clocks *k, uint16_t node, uint64_t asked_us, wkim
         p->heard_us = k->now_us;
         clocks_narrow(&p->system, system_us, p->asked_us, k->now_us);
         clocks_narrow(&p->time, state.time_us, p->asked_us, k->now_us);
+        if (wk_setbacks_take(&in, &setbacks))
+            wk_setbacks_merge(&k->setbacks, &setbacks);
         p->state = state;
         p->known = true;
         p->settled = settled;
@@ -469,10 +520,12 @@ static struct wk_clocks_state clocks_state(const struct wk_clocks *k)
     };
 }
 
-void wk_clocks_state(struct wk_clocks *k, struct wk_clocks_state *out)
+void wk_clocks_state(struct wk_clocks *k, struct wk_clocks_state *out, struct wk_setbacks *setbacks)
 {
     clocks_lock(k);
     *out = clocks_state(k);
+    if (setbacks)
+        *setbacks = k->setbacks;
     pthread_mutex_unlock(&k->lock);
 }
 
@@ -483,6 +536,8 @@ void wk_clocks_answer(struct wk_clocks *k, struct wk_buf *out)
     wk_buf_u64(out, (uint64_t)(k->own + k->now_us));
     wk_buf_u8(out, k->settled);
     wk_clocks_state_put(out, &state);
+    if (k->setbacks.n_ranges) /* release 0.4.0 does not read so far */
+        wk_setbacks_put(out, &k->setbacks);
     pthread_mutex_unlock(&k->lock);
 }
 
@@ -552,8 +607,8 @@ void wk_clocks_tick(struct wk_clocks *k)
 {
     clocks_lock(k);
     clocks_judge(k);
-    const bool save = k->settled && (!k->saved_us || k->now_us - k->saved_us >= SAVE_US);
-    if (save)
+    const bool save = k->base != NEVER && (!k->saved_us || k->now_us - k->saved_us >= SAVE_US);
+    if (save && k->settled)
         k->saved_us = k->now_us;
     pthread_mutex_unlock(&k->lock);
     if (save && k->opt.save)
@@ -569,8 +624,10 @@ int wk_clocks_new(struct wk_clocks **out, const struct wk_clocks_options *opt)
 
     if (!k)
         return WKIM_ENOMEM;
-    k->clock = (struct wk_clock){ clocks_now_us, clocks_wall_ms, clocks_random, k, clocks_age_ms };
+    k->clock = (struct wk_clock){ clocks_now_us, clocks_wall_ms,   clocks_random, k,
+                                  clocks_age_ms, clocks_stamped_ms };
     k->opt = *opt;
+    k->setbacks = opt->setbacks;
     k->age = k->base = NEVER;
     pthread_mutex_init(&k->lock, NULL);
     clocks_lock(k);

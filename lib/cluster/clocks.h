@@ -6,7 +6,8 @@
  *   - Without one, the time runs on.  A node that starts takes it from a peer that has it.
  *   - If nobody has it, the node guesses and deletes nothing by age.
  * When the time itself leaps forward, as on a single node whose clock is stepped, deletion by age
- * keeps to the old time for a while.
+ * keeps to the old time for a while.  A step far back is followed only after a while, and
+ * remembered (setbacks.h).
  *
  * No I/O: clocks_probe.c brings the peers' readings.  Any thread. */
 #ifndef WK_CLUSTER_CLOCKS_H
@@ -15,6 +16,7 @@
 #include "base/clock.h"
 #include "base/cursor.h"
 #include "base/logger.h"
+#include "cluster/setbacks.h"
 
 /* What a node passes to its peers, and to its own next start. */
 struct wk_clocks_state {
@@ -26,11 +28,13 @@ struct wk_clocks_state {
 void wk_clocks_state_put(struct wk_buf *out, const struct wk_clocks_state *s);
 bool wk_clocks_state_take(struct wk_cursor *in, struct wk_clocks_state *out); /* false: damaged */
 
+#define WK_CLOCKS_SAVE_MS 30000
 struct wk_clocks_options {
     const struct wk_clock *system; /* borrowed; NULL: the real one */
     const struct wk_log *log;
     const _Atomic uint64_t *delay_ms; /* the longest that a leap delays deletion; borrowed */
     struct wk_clocks_state last;      /* of the previous run */
+    struct wk_setbacks setbacks;      /* likewise */
     void (*save)(void *user);         /* it is time to store wk_clocks_state.  May be NULL */
     void *user;
 };
@@ -40,7 +44,9 @@ void wk_clocks_free(struct wk_clocks *k);
 const struct wk_clock *wk_clocks_clock(const struct wk_clocks *k); /* lock-free */
 /* False: the time is only a guess so far. */
 bool wk_clocks_is_settled(const struct wk_clocks *k);
-void wk_clocks_state(struct wk_clocks *k, struct wk_clocks_state *out);
+/* `setbacks` may be NULL. */
+void wk_clocks_state(struct wk_clocks *k, struct wk_clocks_state *out,
+                     struct wk_setbacks *setbacks);
 
 /* The nodes of which a majority has to agree, with this one.  Until then nothing is settled. */
 void wk_clocks_set_members(struct wk_clocks *k, uint32_t count);

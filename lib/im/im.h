@@ -319,7 +319,8 @@ bool im_is_system(struct im *im, uint32_t shard, wkim_slice uid);
 void im_system_expect(struct im *im, uint32_t shard);
 
 /* The message's time is over: nobody gets it any more. */
-bool im_expired(const struct wk_record *r, uint64_t now_ms);
+bool im_expired(const struct wk_clock *clock, const struct wk_record *r, uint64_t now_ms);
+uint64_t im_expires_ms(const struct wk_clock *clock, const struct wk_record *r); /* if expire_s */
 
 /* ---- request bytes --------------------------------------------------------------------------- */
 enum im_send_bits {

@@ -24,7 +24,7 @@ int64_t wk_message_next_id(struct wkim_node *n)
     pthread_mutex_lock(&n->api_lock);
     const bool settled = n->time.clocks && wk_clocks_is_settled(n->time.clocks);
     struct wk_snowflake *ids = settled ? &n->api_ids : &n->early_ids;
-    int64_t id = wk_snowflake_next(ids, wk_clock_wall_ms(n->clock));
+    int64_t id = wk_node_clock_id(n, ids, wk_clock_wall_ms(n->clock));
     pthread_mutex_unlock(&n->api_lock);
     return id;
 }

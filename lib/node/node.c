@@ -622,7 +622,7 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
     node_drain_shards(n);
     wk_node_events_stop(n);
     wk_plain_stop(n);
-    wk_node_clock_save(n);
+    wk_node_clock_close(n);
     n->started = false;
     if (wk_store_flush(n->store, &err) != WKIM_OK)
         wk_log(&n->log, WK_LOG_WARN, "node", "flush_at_stop_failed", "reason=\"%s\"", err.text);

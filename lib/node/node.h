@@ -254,6 +254,8 @@ struct wkim_node {
         struct wk_read_job job; /* writes the file */
         _Atomic bool saving;
         bool failing;
+        uint64_t boot;           /* a hash of the kernel's boot id; 0: unknown */
+        _Atomic uint64_t ids_ms; /* no new message id has an earlier time */
     } time;                            /* clock.h */
     struct wk_node_settings set;
     struct wk_limits limits;

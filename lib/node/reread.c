@@ -220,7 +220,8 @@ static void reread_ask_cause(struct copy *c)
 {
     const struct im_withdrawn q = { .key = { c->message.channel_type, c->message.channel_id },
                                     .seq = c->message.message_seq,
-                                    .expired = im_expired(&c->message, c->all->shard->wall_ms) };
+                                    .expired = im_expired(c->all->shard->clock, &c->message,
+                                                          c->all->shard->wall_ms) };
     struct wk_buf in = WK_BUF_INIT;
 
     if (!q.expired && !c->all->outlives_retention) {

@@ -142,3 +142,24 @@ class Single(Site):
         node.process.send_signal(f.signal.SIGHUP)
         self.await_problems()
         srv.eventually(lambda: self.assertEqual([self.history(room) for room in f.load.ROOMS], [[]] * len(f.load.ROOMS)))
+
+    def test_a_clock_that_goes_back_costs_no_message_and_repeats_no_id(self):
+        self.plan(1)
+        node, room = self.nodes[0], f.load.ROOMS[0]
+        f.configure(node, {"retention": {"clockStepDelay": 0}})
+        for offset_s, end in (0, node.kill), (-100, node.stop), (-365 * DAY_S, node.kill), (0, node.stop):
+            self.clock.step_clock(offset_s)
+            node.start()
+            self.send_everywhere(expire=3600)
+            self.send(node, f"only{offset_s}")
+            end()
+        node.start()
+        self.await_retention_pass()
+        messages = self.history(room)
+        ids = [message["message_id"] for message in messages]
+        self.assertEqual((len(ids), ids), (4, sorted(set(ids))))
+        self.assertLess(messages[2]["timestamp"], time.time() - 364 * DAY_S)
+        early = f"only{-365 * DAY_S}"
+        self.assertEqual(len(self.history(early)), 1)
+        self.clock.step_clock(31 * DAY_S)
+        srv.eventually(lambda: self.assertEqual(self.history(room) + self.history(early), []), 60)

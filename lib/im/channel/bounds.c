@@ -1,5 +1,6 @@
 /* What of a channel can be read: from where to where, and which messages are over. */
 #include "im/channel/bounds.h"
+#include "base/clock.h"
 #include "im/channel/expiring.h"
 
 int im_bounds_get(struct im_slot *is, const struct wk_channel_key *key, struct im_bounds *out)
@@ -22,14 +23,21 @@ int im_bounds_get(struct im_slot *is, const struct wk_channel_key *key, struct i
     return WKIM_OK;
 }
 
-bool im_expired(const struct wk_record *r, uint64_t now_ms)
+uint64_t im_expires_ms(const struct wk_clock *clock, const struct wk_record *r)
 {
-    return r->expire_s && r->timestamp_ms + (uint64_t)r->expire_s * 1000 <= now_ms;
+    const uint64_t ms = wk_clock_stamped_ms(clock, r->timestamp_ms);
+
+    return (ms > r->timestamp_ms ? ms : r->timestamp_ms) + (uint64_t)r->expire_s * 1000;
+}
+
+bool im_expired(const struct wk_clock *clock, const struct wk_record *r, uint64_t now_ms)
+{
+    return r->expire_s && im_expires_ms(NULL, r) <= now_ms && im_expires_ms(clock, r) <= now_ms;
 }
 
 bool im_hidden(const struct im *im, const struct wk_record *r, uint64_t now_ms)
 {
-    return im_expired(r, now_ms) && im_may_expire(im, r->from_uid);
+    return im_expired(im->opt.clock, r, now_ms) && im_may_expire(im, r->from_uid);
 }
 
 uint64_t im_read_to(uint64_t read, uint64_t forced, uint64_t own)

@@ -221,7 +221,7 @@ static int gaps_take_message(void *arg, uint64_t seq, wkim_slice record)
     if (valid && im_is_quiet(w->g->is->im, &r))
         word->quiet |= gaps_bit(seq);
     if (valid && im_hidden(w->g->is->im, &r, UINT64_MAX)) {
-        const uint64_t ms = r.timestamp_ms + (uint64_t)r.expire_s * 1000;
+        const uint64_t ms = im_expires_ms(w->g->is->im->opt.clock, &r);
 
         if (ms > w->g->now_ms) {
             word->until_ms = ms < word->until_ms ? ms : word->until_ms;

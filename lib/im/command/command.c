@@ -412,6 +412,7 @@ enum wk_call_result im_cmd_sync_handle(struct im_slot *is, struct wk_call *c)
 /* ---- the channels' slots: commands from a number on, oldest first ---------------------------- */
 
 struct oldest {
+    const struct wk_clock *clock;
     struct wk_buf *out;
     uint64_t n, limit, now_ms;
     size_t room;
@@ -426,7 +427,7 @@ static int command_take(void *arg, uint64_t seq, wkim_slice record)
 
     if (o->n == o->limit)
         return 1;
-    if (wk_record_decode(&r, record) != WKIM_OK || im_expired(&r, o->now_ms))
+    if (wk_record_decode(&r, record) != WKIM_OK || im_expired(o->clock, &r, o->now_ms))
         return 0;
     o->cut = o->out->n + record.n > o->room;
     if (o->cut)
@@ -455,7 +456,8 @@ static void command_heads_read(struct im_slot *is, struct wk_call *c)
         if (rc != WKIM_OK)
             break;
         wk_buf_clear(&rows);
-        struct oldest o = { .out = &rows, .limit = limit, .now_ms = im_wall_ms(is->im) };
+        struct oldest o = { .out = &rows, .limit = limit, .now_ms = im_wall_ms(is->im),
+                            .clock = is->im->opt.clock };
         o.room = c->out.n < room ? room - c->out.n : 0;
         rc = im_gaps_scan(&(struct im_gaps){ is, key, bounds, o.now_ms }, from, UINT64_MAX, false,
                           command_take, &o);

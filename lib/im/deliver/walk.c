@@ -272,7 +272,7 @@ static void walk_begin(struct wk_shard *s, struct im_walk *w)
     if (p->record.setting & WKIM_SETTING_STREAM && p->record.channel_type == WKIM_CHANNEL_PERSON &&
         !p->quiet)
         walk_note_sender(w, s);
-    w->over = !p->is_event && im_expired(&p->record, s->wall_ms);
+    w->over = !p->is_event && im_expired(s->clock, &p->record, s->wall_ms);
     if (!w->over)
         walk_to_named(s, w);
 }

@@ -298,7 +298,7 @@ static int cache_attach(struct im_slot *is, const struct im_event_target *t,
         st->message_id = r->message_id;
         st->message_seq = r->message_seq;
         if (r->expire_s && im_may_expire(is->im, r->from_uid))
-            st->expires_ms = r->timestamp_ms + (uint64_t)r->expire_s * 1000;
+            st->expires_ms = im_expires_ms(is->im->opt.clock, r);
     }
     st->hints = cache_hints(t);
     struct wk_map_entry *before = wk_map_get(addresses, wk_buf_slice(&st->address));

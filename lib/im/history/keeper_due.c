@@ -2,12 +2,14 @@
  * retention index (channel/due.h).  All channels are read only to build the index, or below feature
  * level 5, which has none.  Reader thread. */
 #include "im/history/internal.h"
+#include "base/clock.h"
 #include "im/channel/due.h"
 #include "im/channel/revision.h"
 #include "im/level.h"
 
 #define EDIT_BYTES_MAX (256U << 10) /* of one step */
-#define SET_BACK_MS 300000          /* if the time went back so far, due times may be too late */
+#define CLOCK_SKEW_MS 2000
+#define SET_BACK_MS 300000 /* if the time went back so far, due times may be too late */
 
 enum phase { EXPIRED, BEGIN, MARKED, QUEUED, WITH_MESSAGES, WITH_HOLES, END };
 
@@ -252,6 +254,9 @@ void im_look_pass(struct im_look *l)
         }
         l->more = l->out.n || l->edits.n; /* the next phase must see their effects */
     }
+    /* After a step back, timestamps were corrected for another time than that of this look. */
+    if (l->im->opt.clock && wk_clock_age_ms(l->im->opt.clock) + CLOCK_SKEW_MS < l->age_ms)
+        l->rc = WKIM_ECONFLICT;
     if (l->edits.n || l->edits.oom)
         im_look_emit(l, IM_DUE, &l->edits);
 }

@@ -1,5 +1,6 @@
 /* One look of a keeper at the store, on a reader thread: which commands are due. */
 #include "im/history/internal.h"
+#include "base/clock.h"
 #include "im/channel/bounds.h"
 #include "im/channel/msgno.h"
 #include "im/channel/revision.h"
@@ -267,12 +268,14 @@ static void look_over_one(struct im_look *l, struct wk_cursor *c, struct wk_buf 
     im_channel_key_decode(c, &key);
     uint64_t seq = wk_cursor_u64(c);
     int rc = c->bad ? WKIM_ECORRUPT : wk_message_get(l->store, l->slot, &key, seq, &row);
-    if (rc == WKIM_OK || rc == WKIM_ENOTFOUND) {
+    const bool expires = rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK &&
+                         im_hidden(l->im, &r, UINT64_MAX);
+    const bool stamped_early = expires && !im_hidden(l->im, &r, l->age_ms);
+    if ((rc == WKIM_OK && !stamped_early) || rc == WKIM_ENOTFOUND) {
         wk_buf_u64(b, time);
         im_channel_key_encode(b, key.type, key.id);
         wk_buf_u64(b, seq);
-        if (rc == WKIM_OK && wk_record_decode(&r, wk_buf_slice(&row)) == WKIM_OK &&
-            im_hidden(l->im, &r, l->age_ms)) {
+        if (expires) {
             im_drop_encode(l->im, b, &r, row.n);
             im_tombstone_add(l->im, &tombstones, &r, false, l->now_ms);
             look_emit_tombstones(l, &tombstones);
@@ -341,7 +344,8 @@ static int look_take_oldest(void *arg, uint64_t seq, wkim_slice record)
     struct ageing *a = arg;
     struct history *h = a->history;
     struct wk_record r;
-    const uint64_t stored_ms = wk_record_decode(&r, record) == WKIM_OK ? r.timestamp_ms : 0;
+    const uint64_t stamp_ms = wk_record_decode(&r, record) == WKIM_OK ? r.timestamp_ms : 0;
+    const uint64_t stored_ms = wk_clock_stamped_ms(a->look->im->opt.clock, stamp_ms);
     const uint64_t due_ms = h->keep.age_s ? look_after(stored_ms, h->keep.age_s) : IM_NEVER;
 
     if (due_ms > a->look->age_ms) {

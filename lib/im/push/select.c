@@ -67,7 +67,7 @@ static int select_read_message(struct selection *s)
     if (rc != WKIM_OK)
         return rc;
     if (wk_record_decode(&s->message, wk_buf_slice(&s->record)) != WKIM_OK ||
-        s->message.revoker.n || im_expired(&s->message, now_ms) ||
+        s->message.revoker.n || im_expired(s->is->im->opt.clock, &s->message, now_ms) ||
         s->message.timestamp_ms + s->is->im->opt.push_max_age_ms < now_ms ||
         r->seq < s->channel.retained_from)
         return WKIM_ENOTFOUND;

@@ -233,9 +233,9 @@ static int import_message(struct importing *i, const struct wk_item *item)
                                  .payload = item->payload };
 
     if (item->seq <= i->log_have && i->node)
-        return import_message_again(i, item, im_expired(&r, i->now_ms));
+        return import_message_again(i, item, im_expired(NULL, &r, i->now_ms));
     /* Those of a bundle are deleted here as they would have been there, events included. */
-    if (!i->bundles && im_expired(&r, i->now_ms)) {
+    if (!i->bundles && im_expired(NULL, &r, i->now_ms)) {
         i->counts.expired++;
         return WKIM_OK;
     }

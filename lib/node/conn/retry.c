@@ -202,7 +202,7 @@ void wk_conn_retry(struct wk_timer *t)
         struct wk_unacked *u = retry_at(c, i);
         if ((int32_t)(u->due_ms - now) > 0 || wk_session_state(c->session) != WK_SESSION_OPEN) {
             i++;
-        } else if (!retry_record(u, &r) || im_expired(&r, c->shard->wall_ms)) {
+        } else if (!retry_record(u, &r) || im_expired(c->shard->clock, &r, c->shard->wall_ms)) {
             retry_drop(c, i);
         } else if (retry_is_exhausted(c, u)) {
             wk_count(&wk_conn_per(c)->count.retries_exhausted, 1);

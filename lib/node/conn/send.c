@@ -3,6 +3,7 @@
 #include "base/limits.h"
 #include "im/charge.h"
 #include "im/client.h"
+#include "node/clock.h"
 #include "node/send_rules.h"
 
 /* Of SENDs that are not yet answered.  Later ones wait behind them: when the clients of a shard
@@ -423,7 +424,7 @@ static void send_follow_verdict(struct wk_conn *c, struct wk_offer *o)
     const bool late = c->closed && atomic_load(&c->node->stopping);
     enum im_refusal why = late ? IM_REFUSED_STOPPING : o->why;
 
-    op->message_id = wk_snowflake_next(&wk_conn_per(c)->ids, c->shard->wall_ms);
+    op->message_id = wk_node_clock_id(c->node, &wk_conn_per(c)->ids, c->shard->wall_ms);
     op->message_seq = 0;
     if (why == IM_PERMITTED)
         why = send_make_call(c, op, &s, o->shown.flags, plain, op->message_id);
@@ -496,7 +497,7 @@ void wk_conn_on_send(void *user, const struct wk_send *s, uint8_t flags, wkim_sl
     wk_count(&ns->count.in_packets, 1);
     wk_count(&ns->count.in_type[im_type_index(s->channel_type)], 1);
     wk_count(&ns->count.in_payload, plain.n);
-    int64_t id = wk_snowflake_next(&ns->ids, c->shard->wall_ms);
+    int64_t id = wk_node_clock_id(c->node, &ns->ids, c->shard->wall_ms);
     enum im_refusal why = wk_limit_send(c, s, plain, send_check_rules(c, s, flags, plain));
     struct send_op *op = why == IM_PERMITTED ? send_new(ns) : NULL;
     if (!op) {
@@ -530,6 +531,6 @@ void wk_conn_on_send_refused(void *user, const struct wk_send *s, uint64_t ack)
     c->in_packets++;
     wk_count(&ns->count.in_type[im_type_index(s->channel_type)], 1);
     (void)wk_limit_send(c, s, s->payload, IM_REFUSED_PAYLOAD_KEY);
-    send_refuse(c, s, ack, wk_snowflake_next(&ns->ids, c->shard->wall_ms),
+    send_refuse(c, s, ack, wk_node_clock_id(c->node, &ns->ids, c->shard->wall_ms),
                 gate == IM_PERMITTED ? IM_REFUSED_PAYLOAD_KEY : gate);
 }

@@ -140,7 +140,7 @@ static int cursor_take_message(wkim_store_cursor *c, const struct wk_browse_row 
     if (rc != WKIM_OK && rc != WKIM_ENOTFOUND)
         return rc;
     c->item.message = wk_reply_message_of(&r);
-    return r.message_seq >= c->retained_from && !im_expired(&r, c->now_ms);
+    return r.message_seq >= c->retained_from && !im_expired(NULL, &r, c->now_ms);
 }
 
 /* A user has one row for each device. */

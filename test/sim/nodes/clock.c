@@ -71,7 +71,7 @@ static void on_save(void *user)
 {
     struct node *n = user;
 
-    wk_clocks_state(n->clocks, &n->last_time);
+    wk_clocks_state(n->clocks, &n->last_time, NULL);
 }
 
 void clock_start(struct node *n)

@@ -16,6 +16,7 @@ static struct machine {
     struct wk_clock system;
     struct wk_clocks *clocks; /* NULL: it is down */
     struct wk_clocks_state last;
+    struct wk_setbacks setbacks;
     int64_t offset_ms;
 } machines[NODES + 1];
 static uint32_t members;
@@ -36,9 +37,11 @@ static uint64_t read_wall_ms(void *user)
 static void start(int id, int64_t offset_ms)
 {
     struct machine *m = &machines[id];
-    const struct wk_clocks_options o = {
-        .system = &m->system, .log = &no_log, .delay_ms = &delay_ms, .last = m->last
-    };
+    const struct wk_clocks_options o = { .system = &m->system,
+                                         .log = &no_log,
+                                         .delay_ms = &delay_ms,
+                                         .last = m->last,
+                                         .setbacks = m->setbacks };
 
     m->system = (struct wk_clock){ .now_us = read_now_us, .wall_ms = read_wall_ms, .user = m };
     m->offset_ms = offset_ms;
@@ -48,7 +51,7 @@ static void start(int id, int64_t offset_ms)
 
 static void stop(int id)
 {
-    wk_clocks_state(machines[id].clocks, &machines[id].last);
+    wk_clocks_state(machines[id].clocks, &machines[id].last, &machines[id].setbacks);
     wk_clocks_free(machines[id].clocks);
     machines[id].clocks = NULL;
 }
@@ -300,6 +303,122 @@ static void a_single_node_follows_its_clock_far_back_after_an_hour(void **state)
     assert_true(stamps(1) == -DAY_MS && !status(1).wrong);
 }
 
+static void set_clocks(int count, int64_t offset_ms)
+{
+    for (int id = 1; id <= count; id++)
+        machines[id].offset_ms = offset_ms;
+    run(4);
+}
+
+struct message {
+    uint64_t stamp_ms, at_ms;
+};
+
+static struct message store(void)
+{
+    return (struct message){ wk_clock_wall_ms(wk_clocks_clock(machines[1].clocks)), now_ms };
+}
+
+/* How much later than its true age says the node would delete it. */
+static int64_t gain(int id, struct message m)
+{
+    const struct wk_clock *clock = wk_clocks_clock(machines[id].clocks);
+
+    return (int64_t)(wk_clock_stamped_ms(clock, m.stamp_ms) + now_ms - m.at_ms -
+                     wk_clock_wall_ms(clock));
+}
+
+static void a_majority_is_followed_far_back_after_an_hour(void **state)
+{
+    (void)state;
+    begin(3);
+    for (int id = 1; id <= 3; id++)
+        start(id, 0);
+    run(1);
+    set_clocks(2, -DAY_MS);
+    run(1800);
+    stop(2); /* it follows with the others, not an hour after its start */
+    start(2, -DAY_MS);
+    run(4);
+    for (int id = 1; id <= 3; id++)
+        assert_true(stamps(id) == 0 && deletes(id) == -DAY_MS && status(id).wrong == (id < 3));
+    run(1800);
+    for (int id = 1; id <= 3; id++)
+        assert_int_equal(stamps(id), -DAY_MS);
+}
+
+static void steps_back_shorten_no_life(void **state)
+{
+    static const int64_t offsets_ms[] = { 0, -20000, -HOUR_MS, -9 * DAY_MS, -365 * DAY_MS };
+    struct message messages[20];
+    struct wk_rng rng;
+
+    for (uint64_t seed = 0; seed < 200; seed++) {
+        const int running = 1 + (int)(seed % 2), last = running == 1 ? 1 : 3;
+
+        wk_rng_seed(&rng, seed);
+        begin((uint32_t)last);
+        delay_ms = seed % 4 < 2 ? 0 : 6000;
+        for (int id = 1; id <= running; id++)
+            start(id, 0);
+        run(1);
+        for (int i = 0; i < 20; i++) {
+            messages[i] = store();
+            set_clocks(running, i < 18 ? offsets_ms[wk_rng_below(&rng, 5)] : 0);
+        }
+        if (last == 1)
+            stop(1);
+        start(last, 0); /* it knows of them from its file, or from its peers */
+        run(2);
+        for (int i = 0; i < 20; i++)
+            assert_in_range(gain(last, messages[i]), 0, now_ms);
+        assert_int_equal(gain(last, store()), 0);
+        end(state);
+    }
+}
+
+static void a_start_with_clocks_behind_shortens_no_life(void **state)
+{
+    for (int count = 1; count <= NODES; count += 2) {
+        begin((uint32_t)count);
+        for (int id = 1; id <= count; id++)
+            start(id, 0);
+        run(1);
+        const struct message before = store();
+        run(5);
+        for (int id = 1; id <= count; id++)
+            stop(id);
+        now_ms += 10 * DAY_MS;
+        for (int id = 1; id <= count; id++)
+            start(id, -365 * DAY_MS);
+        run(4);
+        const struct message held = store();
+        run(3604);
+        const struct message followed = store();
+        set_clocks(count, 0);
+        assert_true(followed.stamp_ms < before.stamp_ms && before.stamp_ms < held.stamp_ms);
+        assert_true(!gain(count, before) && !gain(count, held) && !gain(count, followed));
+        end(state);
+    }
+}
+
+static void stamps_of_a_clock_that_was_ahead_age_from_its_correction(void **state)
+{
+    (void)state;
+    begin(1);
+    start(1, 0);
+    set_clocks(1, 365 * DAY_MS);
+    const struct message during = store();
+    set_clocks(1, 0);
+    assert_all_is_well(1);
+    assert_in_range(gain(1, during), 0, 1000);
+    const struct message after = store();
+    stop(1);
+    now_ms += 3 * DAY_MS; /* downtime is no return to that time */
+    start(1, 0);
+    assert_int_equal(gain(1, after), 0);
+}
+
 static void damaged_answers_do_not_count(void **state)
 {
     uint8_t bytes[34];
@@ -328,6 +447,10 @@ int main(void)
         cmocka_unit_test_teardown(older_releases_vote_with_their_hello, end),
         cmocka_unit_test_teardown(a_single_node_delays_deletion_after_a_leap, end),
         cmocka_unit_test_teardown(a_single_node_follows_its_clock_far_back_after_an_hour, end),
+        cmocka_unit_test_teardown(a_majority_is_followed_far_back_after_an_hour, end),
+        cmocka_unit_test_teardown(steps_back_shorten_no_life, end),
+        cmocka_unit_test_teardown(a_start_with_clocks_behind_shortens_no_life, end),
+        cmocka_unit_test_teardown(stamps_of_a_clock_that_was_ahead_age_from_its_correction, end),
         cmocka_unit_test_teardown(damaged_answers_do_not_count, end),
     };
 

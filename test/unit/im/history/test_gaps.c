@@ -35,7 +35,9 @@ static int clock_random(void *user, void *p, size_t n)
 
 static void use_own_clock(struct cl *node, struct im_options *o)
 {
-    static const struct wk_clock clock = { clock_now_us, clock_wall_ms, clock_random, NULL, NULL };
+    static const struct wk_clock clock = { .now_us = clock_now_us,
+                                           .wall_ms = clock_wall_ms,
+                                           .random = clock_random };
     (void)node;
 
     o->clock = &clock;

@@ -230,7 +230,7 @@ static void only_clients_that_logged_in_before_a_lost_message_are_closed(void **
 
     (void)state;
     for (unsigned i = 0; i < 3; i++) {
-        clocks[i] = (struct wk_clock){ skewed_now_us, test_wall_ms, NULL, &offsets_us[i], NULL };
+        clocks[i] = (struct wk_clock){ skewed_now_us, test_wall_ms, .user = &offsets_us[i] };
         n.node[i].im->opt.clock = &clocks[i];
         assert_int_equal(log_in(i, &conns[i], "u"), OK);
     }

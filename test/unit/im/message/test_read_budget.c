@@ -37,7 +37,7 @@ static int random_bytes(void *user, void *p, size_t n)
 
 static void tune(struct cl *node, struct im_options *o)
 {
-    static const struct wk_clock clock = { slow_now_us, wall_ms, random_bytes, NULL, NULL };
+    static const struct wk_clock clock = { slow_now_us, wall_ms, .random = random_bytes };
 
     (void)node;
     memcpy(quotas, wk_quotas, sizeof(quotas));

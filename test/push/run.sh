@@ -17,7 +17,7 @@ if ! cmp -s test/push/pom.xml "$tools/pom.xml"; then
     cp test/push/pom.xml "$tools/"
 fi
 if ! cmp -s test/push/Apns.java "$tools/Apns.java"; then
-    javac -cp "$tools/java/*" -d "$tools/java" test/push/Apns.java
+    javac -Xlint -Werror -cp "$tools/java/*" -d "$tools/java" test/push/Apns.java
     cp test/push/Apns.java "$tools/"
 fi
 sh bindings/python/stage.sh build "$tools/package/wkim"

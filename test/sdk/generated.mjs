@@ -99,7 +99,7 @@ export async function generatedTests(built) {
     for (const name of ['pom.xml', 'src'])
       await cp(path.join(repository, 'examples/spring', name), path.join(folder, name), { recursive: true });
     await writeFile(path.join(folder, 'openapi.json'), await (await fetch(`${server.api}/docs/openapi.json`)).text());
-    await maven('package');
+    await maven('-Plint', 'package');
     const app = spawn('java', ['-jar', path.join(folder, 'target/backend-1.jar'), `--server.port=${port}`,
       '--logging.level.root=warn', '--spring.main.banner-mode=off'],
       { env: { ...process.env, ...SHORT_LIVED, WKIM_URL: server.api, WKIM_TOKEN: TOKEN, WKIM_SECRET: SECRET }, stdio: 'inherit' });

@@ -146,6 +146,18 @@ void wkim_node_set_log_level(wkim_node *n, int level)
 
 /* ---- start ----------------------------------------------------------------------------------- */
 
+static void node_converting(void *user, int percent)
+{
+    const wkim_node *n = user;
+
+    if (percent >= 0)
+        wk_log(&n->log, WK_LOG_WARN, "node", "tables_converting", "percent=%d", percent);
+    else
+        wk_log(&n->log, WK_LOG_WARN, "node", "tables_too_large", "hint=\"%s\"",
+               "a table of an earlier release is too large to compact, and cannot be converted in "
+               "place; add disk space, or see docs/upgrade.md#large-tables");
+}
+
 /* With steady retention, each such period rewrites all messages once. */
 static uint64_t node_purge_s(const wkim_config *cfg)
 {
@@ -176,6 +188,8 @@ static int node_open_storage(struct wkim_node *n, wkim_error *err)
                                    .background_threads = (int)threads.compactions,
                                    .reserve_bytes = node_number(n->cfg, "storage.reserve"),
                                    .purge_s = node_purge_s(n->cfg),
+                                   .converting = node_converting,
+                                   .user = n,
                                    .writers = writers < n->n_shards ? writers : n->n_shards,
                                    .shards = n->n_shards,
                                    .compression = node_compression(n->cfg),

@@ -80,6 +80,10 @@ int wk_memory_open(struct wk_store *s, struct wkim_error *err);
 int wk_format_open(const char *dir, uint32_t *format, struct wkim_error *err);
 /* Writes the file durably; in a checkpoint it is the last thing and marks it complete. */
 int wk_format_write(const char *dir, uint32_t format, struct wkim_error *err);
+/* Added to the format while the tables are rewritten in place (rocks_convert.h), so that earlier
+ * releases refuse the store.  wk_format_open returns the format without it. */
+#define WK_FORMAT_CONVERTING 1000u
+bool wk_format_converting(const char *dir);
 /* The level for a copy of the store in dir: the newest if its file cannot be read. */
 uint32_t wk_format_level(const char *dir);
 

@@ -50,7 +50,7 @@ static int format_check(const char *path, char *text, unsigned long *version,
     unsigned long v = strtoul(text + strlen(FORMAT_HEAD), &end, 10);
     if (end == text + strlen(FORMAT_HEAD) || *end != '\n' || errno || v == 0)
         return wk_fail(err, WKIM_ECORRUPT, "%s: no format version", path);
-    if (v > WK_STORE_FORMAT)
+    if (v % WK_FORMAT_CONVERTING > WK_STORE_FORMAT || v >= 2 * WK_FORMAT_CONVERTING)
         return wk_fail(err, WKIM_EVERSION, "%s: format %lu is newer than %u of this program", path,
                        v, WK_STORE_FORMAT);
     *version = v;
@@ -97,6 +97,7 @@ int wk_format_open(const char *dir, uint32_t *format, struct wkim_error *err)
     unsigned long version = 0;
     const int rc = format_read_version(dir, &version, err);
 
+    version %= WK_FORMAT_CONVERTING;
     *format = version > FORMAT_LEVEL_1 ? (uint32_t)version : FORMAT_LEVEL_1;
     if (rc == WKIM_ENOTFOUND)
         return format_create(dir, err);
@@ -109,7 +110,15 @@ uint32_t wk_format_level(const char *dir)
     unsigned long version = WK_STORE_FORMAT;
 
     (void)format_read_version(dir, &version, NULL);
-    return wk_store_level_of((uint32_t)version);
+    return wk_store_level_of((uint32_t)version % WK_FORMAT_CONVERTING);
+}
+
+bool wk_format_converting(const char *dir)
+{
+    unsigned long version = 0;
+
+    (void)format_read_version(dir, &version, NULL);
+    return version > WK_FORMAT_CONVERTING;
 }
 
 uint32_t wk_store_level(const struct wk_store *s)
@@ -135,6 +144,9 @@ int wk_store_format(const char *dir, bool mend, struct wkim_error *err)
 
     if (rc == WKIM_ENOTFOUND)
         rc = wk_fail(err, WKIM_ECORRUPT, "%s/FORMAT is missing", dir);
+    else if (rc == WKIM_OK && version > WK_FORMAT_CONVERTING)
+        rc = wk_fail(err, WKIM_EVERSION, "%s: its tables are half converted; start the node first",
+                     dir);
     if (rc != WKIM_ECORRUPT || !mend)
         return rc;
     if (!wk_folder_make(dir))

@@ -17,7 +17,7 @@ static int open_folder(struct wk_store *s, const char *dir, const struct wk_stor
         return wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir);
     int rc = wk_format_open(dir, &format, err);
     s->format = format;
-    if (rc == WKIM_OK)
+    if (rc == WKIM_OK && !wk_format_converting(dir)) /* which may lack a family */
         rc = wk_look_before_open(dir, err);
     if (rc != WKIM_OK)
         return rc;

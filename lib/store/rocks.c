@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "store/rocks_compactor.h"
+#include "store/rocks_convert.h"
 #include "store/rocks_heal.h"
 #include "store/rocks_options.h"
 
@@ -653,6 +654,45 @@ static int rock_open_db(struct rocks *r, const char *dir, const struct wk_store_
     return WKIM_OK;
 }
 
+struct converting {
+    struct wk_store *store;
+    const struct wk_store_options *opt;
+    bool locked;
+};
+
+static bool rock_convert_lock(void *user)
+{
+    struct converting *c = user;
+
+    c->locked = true;
+    return wk_format_write(c->store->dir, c->store->format + WK_FORMAT_CONVERTING, NULL) == WKIM_OK;
+}
+
+static void rock_convert_progress(void *user, int percent)
+{
+    const struct converting *c = user;
+
+    c->opt->converting(c->opt->user, percent);
+}
+
+static int rock_convert(struct rocks *r, struct wk_store *s, const struct wk_store_options *opt,
+                        struct wkim_error *err)
+{
+    struct converting state = { s, opt, wk_format_converting(r->dir) };
+    struct wk_conversion c = { r->dir, 0, 0, rock_convert_lock, rock_convert_progress, &state };
+    uint64_t disk_bytes;
+
+    if (!opt || !opt->converting)
+        return wk_store_format(r->dir, false, err);
+    for (int i = 0; i < WK_COLUMN_COUNT; i++) {
+        (void)rock_space(r, &c.free_bytes, &disk_bytes, &c.reserve_bytes);
+        char *text = wk_rocks_convert(&c, r->db, r->family[i]);
+        if (text)
+            return rocks_fail(err, text, "converting the tables");
+    }
+    return state.locked ? wk_format_write(r->dir, s->format, err) : WKIM_OK;
+}
+
 int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_options *opt,
                   struct wkim_error *err)
 {
@@ -678,6 +718,8 @@ int wk_rocks_open(struct wk_store *s, const char *dir, const struct wk_store_opt
     r->read_persisted = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(r->read_persisted, READ_TIER_PERSISTED);
     int rc = rock_open_db(r, dir, opt, err);
+    if (rc == WKIM_OK)
+        rc = rock_convert(r, s, opt, err);
     if (rc == WKIM_OK && !(s->cached = r->cached = wk_rocks_cached(r->db, r->family)))
         rc = wk_fail(err, WKIM_ENOMEM, "store %s: out of memory", dir);
     if (rc == WKIM_OK && wk_thread_create(&r->flusher, NULL, rock_flusher_main, r) != 0)

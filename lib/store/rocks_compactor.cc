@@ -209,7 +209,8 @@ Limits wk_compactor::limits(const Family &f, const Disk &disk) const
     for (const Family &each : families)
         stored += each.bytes;
     const uint64_t wanted = std::max(f.bytes / 32, opt.memtable_bytes / 4);
-    l.table_bytes = std::clamp(std::min(wanted, disk.size / 128), TABLE_BYTES_MIN, TABLE_BYTES_MAX);
+    l.table_bytes = std::clamp(std::min({ wanted, disk.size / 128, disk.free / 6 }),
+                               TABLE_BYTES_MIN, TABLE_BYTES_MAX);
     l.room_bytes = snapshots ? disk.spare() - std::min(disk.spare(), disk.reserve)
                              : disk.free - std::min(disk.free / 4, opt.memtable_bytes);
     l.job_bytes = std::clamp(disk.spare() / 3, 2 * l.table_bytes,
@@ -252,11 +253,12 @@ void wk_compactor::mark(Family &f, const Limits &l) const
             const bool old =
                 t.deleted_at_s + opt.purge_s <= now_s || t.deleted_at_s > now_s + DAY_S;
             const bool purge = opt.purge_s && t.deletions && old && !snapshots;
+            const bool large = t.bytes > l.job_bytes / 2; // divide it while there is room
             const bool sampled = t.property(SAMPLES);
 
             t.unscrubbed &= scrub_write.has_value();
             t.sink = purge || (scrub_write && t.oldest_write <= *scrub_write);
-            t.rewrite = purge || t.unscrubbed || (deletions && !sampled) ||
+            t.rewrite = purge || t.unscrubbed || (!sampled && (deletions || large)) ||
                         t.properties->format_version > TABLE_FORMAT;
             t.measured &= !again;
             if (!deletions)

@@ -24,6 +24,10 @@ struct wk_store_options {
     int background_threads;
     uint64_t reserve_bytes; /* storage.reserve: compactions leave it free while they can */
     uint64_t purge_s; /* deleted rows leave the tables this long after their flush; 0: no limit */
+    /* Hears how far the open has rewritten the tables of an earlier release, or with -1 that they
+     * are too large and cannot be.  NULL: they stay as they are. */
+    void (*converting)(void *user, int percent);
+    void *user;
     /* Of new tables; what is there stays readable.  One that the library was built without is
      * replaced by the next lighter. */
     enum wk_store_compression compression;

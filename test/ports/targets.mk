@@ -26,14 +26,14 @@ with-musl: deps ## the C files of library and server compile for musl without wa
 CONDA_ENV := $(abspath build/conda-env)
 CONDA_TESTS := $(patsubst %.c,build/conda/%,$(wildcard test/unit/store/test_*.c))
 build/conda/test/%.o: CFLAGS_ALL += -Wno-deprecated-declarations # of cmocka 2
-with-conda: deps ## conda-forge's newest GCC, RocksDB and other libraries: the store's tests and a chat
+with-conda: deps server ## conda-forge's newest GCC, RocksDB and other libraries: the store's tests and a chat
 	$(call conda_environment,conda-env,gxx_impl_linux-64 sysroot_linux-64=2.34 rocksdb libwebsockets libevent libnghttp2 \
 	  snappy protobuf-c jansson openssl libcurl yaml libsqlite libutf8proc zlib jemalloc cmocka)
 	@cp -au /usr/include/cjose $(CONDA_ENV)/include/ && cp -au /usr/lib/x86_64-linux-gnu/libcjose.so* $(CONDA_ENV)/lib/
 	+@PATH=$(CONDA_ENV)/bin:$$PATH $(PORTS_MAKE) B=build/conda TEST_LINKER= \
 	  CC="x86_64-conda-linux-gnu-gcc -isystem $(CONDA_ENV)/include" CXX="x86_64-conda-linux-gnu-g++ -isystem $(CONDA_ENV)/include" \
 	  LDFLAGS="-L$(CONDA_ENV)/lib -Wl,-rpath,$(CONDA_ENV)/lib" build/conda/wkim-server $(CONDA_TESTS)
-	@WKIM_SERVER=$(abspath build/conda/wkim-server) $(call PORTS_TEST,Server) --programs $(CONDA_TESTS)
+	@WKIM_SERVER=$(abspath build/conda/wkim-server) $(call PORTS_TEST,OtherRocksDB) --programs $(CONDA_TESTS)
 
 ARM64_TESTS = $(UNIT_BIN:$(B)/%=build/arm64/%)
 arm64-unit arm64-cluster: export EMULATOR := qemu-aarch64 -cpu neoverse-n1 -L $(abspath build/sysroot-arm64)

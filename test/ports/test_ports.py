@@ -73,6 +73,16 @@ class Server(Case):
         self.assert_serves(self.node(), srv.PROGRAM)
 
 
+class OtherRocksDB(Server):
+    def test_both_builds_open_what_the_other_wrote(self):
+        node, builds = self.node(), (srv.PROGRAM, str(BUILD / "wkim-server"))
+        self.chat(self.start(node, builds[0]), node)
+        for turn in range(1, 13):  # each stop flushes, so both builds also compact
+            self.assertEqual(node.stop(), 0)
+            self.assert_history(self.start(node, builds[turn % 3 == 1]))
+            self.assertEqual(node.post("/channel", {"channel_id": f"g{turn}", "channel_type": 2})[0], 200)
+
+
 class Archive(Case):
     def test_it_needs_no_other_file(self):
         run("tar", "-C", self.dir, "-xf", *BUILD.glob("archive/*.tar.gz"))

@@ -44,6 +44,8 @@ def clang_format(paths):
 
 def clang_tidy_file(path):
     flags = ["-xc++", "-std=c++17"] if path.suffix in CXX else ["-xc", "-std=gnu11"]
+    if path.suffix in CXX and "lib/store" in str(path):  # as in the Makefile; the C++ binding keeps to C++17
+        flags.append("-std=c++20")
     folder = nearest(path, "compile_flags.txt")
     if folder:
         flags += [f"-I{folder / flag[2:]}" if flag.startswith("-I") else flag

@@ -5,17 +5,10 @@ import (
 	"time"
 )
 
-// Items reads a list page by page. An error is its last item. From Go 1.23 on, range over it:
-//
-//	for member, err := range node.AllMembers(ctx, room, wkim.Subscribers) {
-//
-// Before that, call it with a function that returns false to stop.
-type Items[T any] func(yield func(T, error) bool)
-
 const itemsPerPage = 100
 
 // items calls read with each position that it has returned, until that is the zero value.
-func items[T any, P comparable](first P, read func(P) ([]T, P, error)) Items[T] {
+func items[T any, P comparable](first P, read func(P) ([]T, P, error)) func(yield func(T, error) bool) {
 	return func(yield func(T, error) bool) {
 		var none T
 		var end P
@@ -37,8 +30,9 @@ func items[T any, P comparable](first P, read func(P) ([]T, P, error)) Items[T] 
 	}
 }
 
-// AllMembers yields a whole list by rising uid.
-func (n *Node) AllMembers(ctx context.Context, c Channel, of List) Items[Member] {
+// AllMembers yields a whole list by rising uid. Like the other iterators, it reads page by page, and an
+// error is its last item. From Go 1.23 on, range over it; before that, call it with a function.
+func (n *Node) AllMembers(ctx context.Context, c Channel, of List) func(yield func(Member, error) bool) {
 	return items("", func(after string) ([]Member, string, error) { return n.Members(ctx, c, of, after, itemsPerPage) })
 }
 
@@ -51,16 +45,16 @@ type HistoryScan struct {
 }
 
 // AllHistory yields the messages of a channel.
-func (n *Node) AllHistory(ctx context.Context, c Channel, s HistoryScan) Items[*Message] {
+func (n *Node) AllHistory(ctx context.Context, c Channel, s HistoryScan) func(yield func(*Message, error) bool) {
 	return s.items(func(r Range) ([]*Message, error) { return n.History(ctx, c, r) })
 }
 
 // AllHistory is Node.AllHistory with the user as HistoryScan.As.
-func (v Viewer) AllHistory(ctx context.Context, c Channel, s HistoryScan) Items[*Message] {
+func (v Viewer) AllHistory(ctx context.Context, c Channel, s HistoryScan) func(yield func(*Message, error) bool) {
 	return s.items(func(r Range) ([]*Message, error) { return v.History(ctx, c, r) })
 }
 
-func (s HistoryScan) items(read func(Range) ([]*Message, error)) Items[*Message] {
+func (s HistoryScan) items(read func(Range) ([]*Message, error)) func(yield func(*Message, error) bool) {
 	first := s.After + 1
 	if s.NewestFirst {
 		first = 0
@@ -85,14 +79,14 @@ func (s HistoryScan) items(read func(Range) ([]*Message, error)) Items[*Message]
 
 // AllConversations yields uid's conversations, in an order that new messages do not change.
 // ErrAgain: one cannot be read now.
-func (n *Node) AllConversations(ctx context.Context, uid string) Items[ConversationDetail] {
+func (n *Node) AllConversations(ctx context.Context, uid string) func(yield func(ConversationDetail, error) bool) {
 	return items("", func(cursor string) ([]ConversationDetail, string, error) {
 		return liveConversations(n.listConversations(ctx, uid, time.Time{}, cursor, itemsPerPage, nil, 0))
 	})
 }
 
 // AllConversations is Node.AllConversations for the user.
-func (v Viewer) AllConversations(ctx context.Context) Items[ConversationDetail] {
+func (v Viewer) AllConversations(ctx context.Context) func(yield func(ConversationDetail, error) bool) {
 	return items("", func(cursor string) ([]ConversationDetail, string, error) {
 		return liveConversations(v.node.listConversations(ctx, v.uid, time.Time{}, cursor, itemsPerPage, nil, 1))
 	})

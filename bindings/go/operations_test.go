@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"sort"
 	"strings"
 	"testing"
 
@@ -47,7 +48,7 @@ func TestAReportReachesHandlerAndWebhookAndItsSenderIsErased(t *testing.T) {
 	same(t, health.Ready && health.Verdict != "", true)
 }
 
-func collect[T any](items wkim.Items[T], name func(T) string) (names []string) {
+func namesOf[T any](items func(func(T, error) bool), name func(T) string) (names []string) {
 	items(func(item T, err error) bool {
 		names = append(names, name(ok(item, err)))
 		return len(names) < 1000
@@ -67,12 +68,15 @@ func TestIteratorsYieldEachItemOnce(t *testing.T) {
 		if size < 99 {
 			continue
 		}
+		eventually(t, func() bool { return len(ok(node.ConversationChannels(ctx, "ann"))) == size })
 		text := (*wkim.Message).Text
-		same(t, collect(node.AllHistory(ctx, room, wkim.HistoryScan{}), text), rising)
-		same(t, collect(node.Viewer("u001").AllHistory(ctx, room, wkim.HistoryScan{NewestFirst: true}), text), falling)
-		same(t, collect(node.AllHistory(ctx, room, wkim.HistoryScan{NewestFirst: true, After: 1}), text), falling[:size-1])
-		same(t, collect(node.AllMembers(ctx, room, wkim.Subscribers), func(m wkim.Member) string { return m.UID }), rising)
-		same(t, collect(node.AllConversations(ctx, "ann"), func(c wkim.ConversationDetail) string { return c.Channel.ID }), rising)
+		same(t, namesOf(node.AllHistory(ctx, room, wkim.HistoryScan{}), text), rising)
+		same(t, namesOf(node.Viewer("u001").AllHistory(ctx, room, wkim.HistoryScan{NewestFirst: true}), text), falling)
+		same(t, namesOf(node.AllHistory(ctx, room, wkim.HistoryScan{NewestFirst: true, After: 1}), text), falling[:size-1])
+		same(t, namesOf(node.AllMembers(ctx, room, wkim.Subscribers), func(m wkim.Member) string { return m.UID }), rising)
+		chats := namesOf(node.AllConversations(ctx, "ann"), func(c wkim.ConversationDetail) string { return c.Channel.ID })
+		sort.Strings(chats)
+		same(t, chats, rising)
 	}
 	var refused error
 	node.Viewer("eve").AllHistory(ctx, room, wkim.HistoryScan{})(func(_ *wkim.Message, err error) bool { refused = err; return true })

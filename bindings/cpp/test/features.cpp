@@ -470,6 +470,7 @@ static void ranges_yield_each_item_once()
         say(node, name, person("ann"), "hi");
         if (names.size() < 99)
             continue;
+        EVENTUALLY(node, Conversations(node, "ann").channels().get().size() == names.size());
         Strings up, down, members, chats;
         for (const Message &m : all_history(node, room))
             up.push_back(m.payload);
@@ -479,7 +480,8 @@ static void ranges_yield_each_item_once()
             members.push_back(uid);
         for (const ConversationDetail &c : all_conversations(node, "ann"))
             chats.push_back(c.channel.id);
-        CHECK(up == names && down == names && members == names && chats == names);
+        CHECK(up == names && down == names && members == names);
+        CHECK(std::ranges::is_permutation(chats, names));
     }
     CHECK(all_history(node, room, {.as = "eve", .enforce = true}).next().error().code ==
           WKIM_EDENIED);

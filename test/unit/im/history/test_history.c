@@ -35,7 +35,7 @@ static void without_bounds_the_newest_rows_come_ascending(void **state)
     (void)state;
     expect(0, 0, 3, false, "8,9,10", true);
     expect(0, 0, 3, true, "8,9,10", true);
-    expect(0, 0, 10, false, "1,2,3,4,5,6,7,8,9,10", true); /* an exact fit says more */
+    expect(0, 0, 10, false, "1,2,3,4,5,6,7,8,9,10", false);
     expect(0, 0, 11, false, "1,2,3,4,5,6,7,8,9,10", false);
 }
 

@@ -1,8 +1,8 @@
 /* A deleted message leaves its words in older segments of FTS5, and perhaps an empty span.  So the
  * index is compacted some time after a deletion, in short steps between the indexer's rounds.
  *
- * The schedule survives restarts as two rows of `cursor`, which earlier releases ignore.  Slot -1:
- * the time of the first deletion since the last compaction began.  Slot -2: one is under way. */
+ * The schedule survives restarts in the table `compaction`, which earlier releases ignore.  Row 0
+ * has the time of the first deletion since the last compaction began.  Row 1: one is under way. */
 #include "fulltext/internal.h"
 
 #define SPANS_IN_STEP 4096
@@ -20,7 +20,7 @@ static bool compact_wait(struct ft_db *db, int64_t delay_s)
 {
     if (!compact_number(ft_run(db, FT_COMPACTION_DUE, "i", delay_s)))
         return true;
-    ft_exec(db, "UPDATE OR REPLACE cursor SET slot = -2 WHERE slot = -1;"
+    ft_exec(db, "UPDATE OR REPLACE compaction SET begun = 1 WHERE NOT begun;"
                 "INSERT INTO terms(terms, rank) VALUES('usermerge', 2);"
                 "INSERT INTO terms(terms, rank) VALUES('merge', -1)"); /* takes in all segments */
     return false;
@@ -57,7 +57,7 @@ static bool compact_wal(struct ft_db *db)
 {
     if (compact_number(ft_run(db, FT_TRUNCATE_WAL, "")))
         return true; /* a search still reads it */
-    ft_run(db, FT_DELETE_CURSOR, "i", (int64_t)-2);
+    ft_exec(db, "DELETE FROM compaction WHERE begun");
     return false;
 }
 

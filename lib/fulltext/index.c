@@ -65,9 +65,8 @@ static const char *const statements[FT_STATEMENTS] = {
     [FT_SET_CURSOR] = "INSERT INTO cursor VALUES(?, ?) ON CONFLICT(slot) DO UPDATE SET value = ?2",
     [FT_MATCHES] = "SELECT rowid FROM terms WHERE rowid >= ? AND terms MATCH ? ORDER BY rowid",
     [FT_ALL] = "SELECT id FROM message WHERE id >= ? ORDER BY id",
-    [FT_NOTE_DELETION] = "INSERT OR IGNORE INTO cursor VALUES(-1, strftime('%s'))",
-    [FT_COMPACTION_DUE] = ("SELECT 1 FROM cursor WHERE slot < 0"
-                           " AND (slot = -2 OR abs(strftime('%s') - value) >= ?)"),
+    [FT_NOTE_DELETION] = "INSERT OR IGNORE INTO compaction VALUES(0, strftime('%s'))",
+    [FT_COMPACTION_DUE] = "SELECT 1 FROM compaction WHERE begun OR abs(strftime('%s') - at) >= ?",
     [FT_LATER_SPAN] =
         "SELECT max(number) FROM (SELECT number FROM span WHERE number > ? ORDER BY 1 LIMIT ?)",
     [FT_DELETE_EMPTY_SPANS] =
@@ -211,6 +210,7 @@ void ft_open(struct ft_db *db, const struct wk_fulltext *f)
                 "PRAGMA wal_autocheckpoint = 8192; PRAGMA temp_store = MEMORY;"
                 "PRAGMA secure_delete = ON");
     index_check_schema(db, f);
+    ft_exec(db, "CREATE TABLE IF NOT EXISTS compaction(begun INTEGER PRIMARY KEY, at)");
     for (size_t i = 0; i < FT_STATEMENTS; i++)
         db->statements[i] = index_prepare(db, statements[i]);
 }

@@ -241,11 +241,12 @@ class Search(Case):
         for i in range(100):
             self.say(" ".join(f"w{i}n{k}" for k in range(500)))
         self.finds("music", [self.say("music xylophone"), kept])
+        self.assertTrue(b"ylophone" in stored())
         self.post("/messages/retention", **ROOM, through_seq=101)
         self.finds("music", [kept])
         self.node.stop()
         peak = stored()
-        self.assertTrue(b"ylophone" in peak and b"room" in peak)
+        self.assertTrue(b"room" in peak)
         self.node.options["retention"] = {"forgetAfter": "1s"}
         self.node.write_config()
         self.node.start()

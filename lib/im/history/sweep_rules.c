@@ -1,5 +1,5 @@
 /* When a row is unused, and what goes with it.  Apply runs these rules, so a released one must not
- * change. */
+ * change.  tables.def names the functions without their prefix. */
 #include "im/history/sweep.h"
 #include "im/channel/channel.h"
 #include "im/channel/msgno.h"
@@ -9,7 +9,7 @@
 #include "im/erasure_row.h"
 #include "im/history/history.h"
 
-static uint64_t first_number(wkim_slice bytes)
+static uint64_t rule_first_number(wkim_slice bytes)
 {
     struct wk_cursor c = wk_cursor(bytes);
 
@@ -18,13 +18,13 @@ static uint64_t first_number(wkim_slice bytes)
 
 /* ---- conditions ------------------------------------------------------------------------------ */
 
-static bool always(const struct im_swept *r)
+static bool rule_always(const struct im_swept *r)
 {
     (void)r;
     return true;
 }
 
-static bool erasure_is_done(const struct im_swept *r)
+static bool rule_erasure_is_done(const struct im_swept *r)
 {
     struct im_erasure e;
 
@@ -32,7 +32,7 @@ static bool erasure_is_done(const struct im_swept *r)
 }
 
 /* In a direct chat, the row is what makes the peer known (im_privacy_check). */
-static bool sent_is_erased(const struct im_swept *r)
+static bool rule_sent_is_erased(const struct im_swept *r)
 {
     struct wk_cursor c = wk_cursor(r->value);
 
@@ -40,77 +40,77 @@ static bool sent_is_erased(const struct im_swept *r)
            wk_cursor_varint(&c) <= r->state.erased_to;
 }
 
-static bool receipt_is_erased(const struct im_swept *r)
+static bool rule_receipt_is_erased(const struct im_swept *r)
 {
-    return first_number(r->value) <= r->state.erased_to;
+    return rule_first_number(r->value) <= r->state.erased_to;
 }
 
-static bool mentions_are_erased(const struct im_swept *r)
+static bool rule_mentions_are_erased(const struct im_swept *r)
 {
-    return !first_number(r->rest) && first_number(r->value) <= r->state.erased_to;
+    return !rule_first_number(r->rest) && rule_first_number(r->value) <= r->state.erased_to;
 }
 
-static bool block_is_erased(const struct im_swept *r)
+static bool rule_block_is_erased(const struct im_swept *r)
 {
-    return im_msgno_block_last(first_number(r->rest), r->value) <= r->state.erased_to;
+    return im_msgno_block_last(rule_first_number(r->rest), r->value) <= r->state.erased_to;
 }
 
 /* Only there does it not matter whether a replica still has the fingerprint in memory. */
-static bool tombstone_is_erased(const struct im_swept *r)
+static bool rule_tombstone_is_erased(const struct im_swept *r)
 {
     struct im_tombstone t;
 
     return im_tombstone_decode(&t, r->value) == WKIM_OK && t.seq <= r->state.erased_to;
 }
 
-static bool is_disbanded(const struct im_swept *r)
+static bool rule_is_disbanded(const struct im_swept *r)
 {
     return r->channel.type != WKIM_CHANNEL_PERSON && r->state.disband && !r->state.n_subscribers;
 }
 
 /* A group that never had an owner belongs to the back-end, which may fill it later. */
-static bool is_abandoned(const struct im_swept *r)
+static bool rule_is_abandoned(const struct im_swept *r)
 {
-    return is_disbanded(r) || (!r->state.n_subscribers && im_roles_from(r->value).owned);
+    return rule_is_disbanded(r) || (!r->state.n_subscribers && im_roles_from(r->value).owned);
 }
 
 /* ---- removal --------------------------------------------------------------------------------- */
 
-static int remove_row(const struct im_swept *r)
+static int rule_remove_row(const struct im_swept *r)
 {
     wk_row_delete(r->txn, wk_slot_id(r->is->slot), r->table, r->key);
     return WKIM_OK;
 }
 
-static int remove_sent(const struct im_swept *r)
+static int rule_remove_sent(const struct im_swept *r)
 {
     wk_sent_delete(r->txn, wk_slot_id(r->is->slot), &r->channel, r->rest);
     im_summary_drop(r->is, &r->channel);
     return WKIM_OK;
 }
 
-static int remove_receipt(const struct im_swept *r)
+static int rule_remove_receipt(const struct im_swept *r)
 {
     IM_CHANGED(r->is, r->txn, .kind = IM_CHANGE_READ, .channel = r->channel, .uid = r->rest);
     return im_revision_forget_receipts(r->is, r->txn, &r->channel, r->rest);
 }
 
-static int remove_tombstone(const struct im_swept *r)
+static int rule_remove_tombstone(const struct im_swept *r)
 {
-    (void)remove_row(r);
+    (void)rule_remove_row(r);
     return im_round_put(r->is, IM_ROUND_TOMBSTONE, r->key, WK_LIT(""));
 }
 
 /* One number in the channel's row replaces this row and the two of the last trim. */
-static int fold_revision(const struct im_swept *r)
+static int rule_fold_revision(const struct im_swept *r)
 {
-    r->ch->row.folded_revision = first_number(r->value);
+    r->ch->row.folded_revision = rule_first_number(r->value);
     im_channel_save(r->is, r->txn, r->ch);
-    (void)remove_row(r);
+    (void)rule_remove_row(r);
     return im_revision_forget_messages(r->is, r->txn, &r->channel, 0, 0);
 }
 
-static int remove_group(const struct im_swept *r)
+static int rule_remove_group(const struct im_swept *r)
 {
     return im_channel_forget_group(r->is, r->txn, r->ch);
 }
@@ -122,7 +122,7 @@ const struct im_sweep_rule *im_sweep_rule(uint8_t table, bool forget)
         bool forgets;
         struct im_sweep_rule rule;
     } rows[] = {
-#define SWEEP(scope, unused, remove) .rule = { IM_SWEEP_##scope, (unused), (remove) }
+#define SWEEP(scope, unused, remove) .rule = { IM_SWEEP_##scope, rule_##unused, rule_##remove }
 #define FORGET(scope, unused, remove) SWEEP(scope, unused, remove), .forgets = true
 #define RULES(id, export, import, erasure, deletion, feed, end) { .table = (id), COLUMN end },
 #include "im/tables.def"

@@ -5,8 +5,8 @@ import dataclasses
 import statistics
 from collections.abc import Iterator
 
-from nodes import LOG_BYTES, MIB, SEGMENT_BYTES, load
-from traffic import FRIENDS, LASTING_CHATS, WEEKLY_MESSAGES
+from nodes import IDLE_S, LOG_BYTES, MIB, SEGMENT_BYTES, load
+from traffic import FRIENDS, WEEKLY_MESSAGES
 
 # What comes and goes in a week.
 USER, GROUP, DIRECT_CHAT = 1, 1, len(FRIENDS)
@@ -21,7 +21,7 @@ KEPT = {
 }
 # Rows that depend on the moment: the feed is trimmed in steps, and the others follow the leaders and connections.
 NOISE = {"FEED": 4 * WEEKLY_MESSAGES, "HOLDER": 3 * load.SLOTS, "DELIVERED": load.SLOTS}
-IDLE_ROWS = LASTING_CHATS  # in two retention intervals; reading each chat once would reach it
+IDLE_ROWS = 20 * load.SLOTS * IDLE_S  # each slot polls its queues, however many chats it has
 
 
 @dataclasses.dataclass

@@ -23,7 +23,6 @@ REGULARS = [f"regular{i}" for i in range(6)]  # they stay, as do their direct ch
 READERS = [f"reader{i}" for i in range(16)]  # never online
 FRIENDS = REGULARS[:2]  # of each new user
 ROUNDS = 2  # a regular's messages to each chat in a week
-LASTING_CHATS = len(load.ROOMS) + len(REGULARS) * len(READERS)
 WEEKLY_MESSAGES = ROUNDS * len(REGULARS) * (len(load.ROOMS) + len(READERS))
 WORDS = "lunch train photo ticket meeting weekend invoice holiday".split()
 Json = dict[str, Any]

@@ -60,7 +60,8 @@ int ft_change_apply(struct wk_fulltext *f, uint32_t slot, const json_t *change)
 
     if (wk_slice_eq(kind, WK_LIT("channel")))
         return ft_delete(&f->writer, slot, key, 0, change_decimal(data, "floor"));
-    if (wk_slice_eq(kind, WK_LIT("message")) && id.n && !wk_slice_ends_with(id, WK_LIT("____cmd"))) {
+    if (wk_slice_eq(kind, WK_LIT("message")) && id.n &&
+        !wk_slice_ends_with(id, WK_LIT("____cmd"))) {
         const int64_t seq = change_decimal(json_object_get(change, "key"), "message_seq");
 
         ft_delete(&f->writer, slot, key, seq, seq);

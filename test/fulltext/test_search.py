@@ -34,6 +34,17 @@ class Search(Case):
         hit, = self.search("parcel", highlights=["content"])["messages"]
         self.assertEqual(json.loads(base64.b64decode(hit["payload"])), {"content": "<mark>parcel</mark>", "ref": 2**70})
 
+    def test_a_long_history_leaves_the_index_in_several_transactions(self) -> None:
+        self.begin()
+        for _ in range(2100):
+            send(self.node, "ann", "room", '{"type":1,"content":"old"}')
+        self.finds("kept", [self.say("kept")])
+        self.post("/messages/retention", **ROOM, through_seq=2100)
+        self.finds("later", [self.say("later")])
+        self.node.stop()
+        with contextlib.closing(sqlite3.connect(self.index())) as index:
+            self.assertEqual(index.execute("SELECT count(*) FROM message").fetchone(), (2,))
+
     def test_filters_and_pages(self):
         self.begin()
         file = send(self.node, "bob", "room", '{"type":8,"name":"plan.pdf"}')

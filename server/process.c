@@ -108,17 +108,19 @@ int wk_process_lock(const wkim_config *cfg, int *fd, wkim_error *err)
         return rc;
     }
     n = snprintf(pid, sizeof(pid), "%ld\n", (long)getpid());
-    if (ftruncate(*fd, 0) != 0 || write(*fd, pid, (size_t)n) != n)
+    /* In place: a full disk would not give the block back. */
+    if (write(*fd, pid, (size_t)n) != n || ftruncate(*fd, n) != 0)
         return process_fail(err, WKIM_EIO, "cannot write \"%.150s\": %s", path, strerror(errno));
     return WKIM_OK;
 }
 
 int wk_process_pid_write(const wkim_config *cfg, wkim_error *err)
 {
-    char path[4096];
+    char path[4096], lock[4096];
     FILE *f = NULL;
     int fd = -1;
 
+    wk_process_pid_remove(cfg);
     if (process_run_path(cfg, "wukongim.pid", path, sizeof(path)) == 0)
         fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (fd >= 0)
@@ -130,6 +132,10 @@ int wk_process_pid_write(const wkim_config *cfg, wkim_error *err)
             (void)fclose(f);
         else if (fd >= 0)
             (void)close(fd);
+        /* The lock has the same text, and a link to it needs no space. */
+        if (fd >= 0 && process_run_path(cfg, "wkim.lock", lock, sizeof(lock)) == 0 &&
+            unlink(path) == 0 && link(lock, path) == 0)
+            return WKIM_OK;
         return rc;
     }
     (void)fclose(f);

@@ -9,7 +9,7 @@
 
 #include "base/disk.h"
 
-#define START_BYTES (UINT64_C(1) << 20)
+#define START_BYTES (UINT64_C(512) << 10)
 #define TABLE_BYTES_PER_MANIFEST_BYTE 16384 /* a start writes the list of tables again */
 
 static uint64_t ballast_min(uint64_t a, uint64_t b)
@@ -43,7 +43,10 @@ void wk_ballast_adjust(const char *dir, const struct wk_space_usage *u, uint64_t
     char path[PATH_MAX];
     const uint64_t size = ballast_find(path, dir);
     const uint64_t start = START_BYTES + table_bytes / TABLE_BYTES_PER_MANIFEST_BYTE;
-    const uint64_t work = ballast_min(u->unflushed + table_bytes / 8, wk_disk_floor(u->reserve));
+    /* It is complete by the time that deleting the tables could free the reserve. */
+    const uint64_t most = wk_disk_floor(u->reserve);
+    const uint64_t compaction = table_bytes > most ? table_bytes / 2 : table_bytes / 8;
+    const uint64_t work = START_BYTES + ballast_min(u->unflushed + compaction, most);
     const uint64_t wanted = start + (release ? 0 : work);
     const uint64_t least = ballast_min(start, (size + u->free) / 2);
     uint64_t next = ballast_min(wanted, size + (u->surplus > u->reserve ? u->surplus / 2 : 0));

@@ -231,6 +231,7 @@ struct wk_upkeep {
     struct wk_disk_history history;
     uint64_t save_ms;           /* when that is saved next */
     _Atomic uint64_t seconds_left; /* wk_cluster_disk_seconds_left */
+    uint64_t emptied_at;        /* bytes that the log had written when it was last emptied */
 };
 
 struct wk_remote;
@@ -316,6 +317,7 @@ static inline uint16_t wk_member_node(uint64_t member)
 {
     return (uint16_t)member; /* generation << 16 | node */
 }
+bool wk_peers_lack_space(const struct wk_slot *s); /* its majority needs a scarce voter */
 void wk_peers_send(struct wk_slot *s, const struct wk_raft_msg *m);
 void wk_peers_hold(struct wk_slot *s, struct wk_buf *held, const struct wk_raft_msg *m);
 void wk_peers_release(struct wk_slot *s, struct wk_buf *held);
@@ -406,7 +408,7 @@ void wk_slot_watch(struct wk_slot *s);  /* something is waited for */
 void wk_slot_look(struct wk_timer *t);  /* of a runner */
 /* Calls that wait are answered; what follows their commands still happens once they are applied. */
 void wk_slot_answer_early(struct wk_slot *s, int code, uint64_t proposed_before_us);
-/* Why no slot of the node may write at present; WKIM_OK.  `frees`: the command gives space back. */
+/* Why no slot of the node may write at present; WKIM_OK.  `frees`: as the machine says. */
 int wk_cluster_refusal(const struct wk_cluster *c, bool frees);
 const char *wk_slot_op_name(const struct wk_slot *s, uint16_t op); /* for people */
 const char *wk_cluster_refusal_reason(const struct wk_cluster *c);

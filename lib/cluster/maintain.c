@@ -191,7 +191,9 @@ static bool maintain_log_must_go(struct wk_cluster *c, const struct wk_wal_stats
     u->low = low;
     if (worse || wk_store_fault(c->opt.store))
         return worse;
-    return (u->emptied ? disk->unflushed : st->live_bytes) > disk->log_budget ||
+    /* What a lagging replica still needs is no reason to begin a segment at every look. */
+    const bool grew = !u->emptied || st->bytes_written - u->emptied_at > disk->log_budget;
+    return (grew && st->live_bytes > disk->log_budget) ||
            (c->opt.log_expires &&
             (wall_ms >= last_ms + LOG_AGE_MS || wall_ms + HOUR_MS / 2 < last_ms));
 }
@@ -325,11 +327,13 @@ static void maintain_trim(struct wk_cluster *c, const struct wk_wal_stats *st,
     if (empty) {
         wk_cluster_log_scrub(c);
         u->emptied = true;
+        u->emptied_at = st->bytes_written;
         u->emptying_ms = wk_clock_wall_ms(c->opt.clock);
     }
     if (release || empty || is_long ||
         (!wk_store_fault(c->opt.store) &&
-         (maintain_flush_trims(c, st) || maintain_deletions_wait(c, disk, now_ms))))
+         (disk->unflushed > disk->flush_budget || maintain_flush_trims(c, st) ||
+          maintain_deletions_wait(c, disk, now_ms))))
         maintain_flush(c, st, now_ms);
 }
 

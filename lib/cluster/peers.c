@@ -16,6 +16,54 @@
 #define DECLINE_MS 500 /* less than an election timeout */
 #define SAY_MS 60000 /* between two lines about messages that make no sense */
 
+/* ---- members that lack space ----------------------------------------------------------------- */
+
+bool wk_peers_lack_space(const struct wk_slot *s)
+{
+    const struct wk_cluster *c = s->cluster;
+    int scarce = 0, able = 0;
+
+    if (!c->space.level && !wk_space_any_peer(c, WK_SPACE_SCARCE, s->shard->now_ms))
+        return false;
+    for (uint8_t i = 0; i < s->conf.n_voters; i++) {
+        const uint64_t member = s->conf.voters[i];
+
+        if (wk_space_member_is(s, member, WK_SPACE_SCARCE))
+            scarce++;
+        else if (member == s->member || wk_cluster_member_link(c, wk_member_node(member)))
+            able++;
+    }
+    return scarce && able <= s->conf.n_voters / 2;
+}
+
+static bool peers_entry_adds(const struct wk_slot *s, const struct wk_raft_entry *e)
+{
+    if (e->type != WK_RAFT_ENTRY_NORMAL || !e->data)
+        return false;
+    for (struct wk_cursor c = wk_cursor(wk_blob_slice(e->data)); !c.bad && wk_cursor_left(&c);) {
+        const uint16_t op = wk_cursor_u16(&c);
+
+        if (!s->machine->frees(op, wk_cursor_str(&c)))
+            return true;
+    }
+    return false;
+}
+
+/* Deletions must not wait behind entries that cannot be committed without this replica.  Those are
+ * few, because the leader then refuses new data. */
+static bool peers_declines(const struct wk_slot *s, const struct wk_raft_msg *m)
+{
+    if (s->cluster->space.level != WK_SPACE_EXHAUSTED || m->type != WK_RAFT_MSG_APPEND ||
+        s->id == WK_SLOT_CONTROL || !wk_space_is_shared(s->cluster))
+        return false;
+    const bool needed = wk_peers_lack_space(s);
+
+    for (uint32_t i = 0; i < m->n_entries; i++)
+        if ((!needed || m->index + i < m->commit) && peers_entry_adds(s, &m->entries[i]))
+            return true;
+    return false;
+}
+
 /* ---- out ------------------------------------------------------------------------------------- */
 
 /* Nothing may wait behind log entries but what came after them.  That is every later append, also
@@ -35,7 +83,7 @@ void wk_peers_send(struct wk_slot *s, const struct wk_raft_msg *m)
         return;
     /* Each answer would bring the declined entries again. */
     if (m->type == WK_RAFT_MSG_HEARTBEAT_RESP && s->declined_ms &&
-        s->shard->now_ms < s->declined_ms + DECLINE_MS && !wk_space_majority_lacks(s))
+        s->shard->now_ms < s->declined_ms + DECLINE_MS && !wk_peers_lack_space(s))
         return;
     wk_retire_void(s);
     wk_count(&wk_slot_runner(s)->count.raft_messages, 1);
@@ -131,7 +179,7 @@ static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
             atomic_store_explicit(&s->announced, m.commit, memory_order_relaxed);
         if (m.type == WK_RAFT_MSG_PREVOTE || m.type == WK_RAFT_MSG_VOTE)
             wk_quiet_wake(s); /* without ticks it would stay loyal to its leader for ever */
-        if (wk_space_declines(s, &m))
+        if (peers_declines(s, &m))
             s->declined_ms = s->shard->now_ms;
         else
             rc = wk_replica_try(s, &ev);
@@ -171,7 +219,7 @@ static void peers_tell_all_have(struct wk_slot *s)
     for (uint8_t i = 0; i < st.n_peers; i++)
         if (st.peers[i].match < index &&
             (!wk_space_member_is(s, st.peers[i].id, WK_SPACE_EXHAUSTED) ||
-             wk_space_majority_lacks(s) || s->id == WK_SLOT_CONTROL))
+             wk_peers_lack_space(s) || s->id == WK_SLOT_CONTROL))
             index = st.peers[i].match;
     if (index == atomic_exchange(&s->all_have, index))
         return;

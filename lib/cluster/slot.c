@@ -164,10 +164,10 @@ static int slot_absent(const struct wk_slot *s)
 /* Members can be changed also with a full or slow disk, and by a node set apart. */
 static int slot_refusal(const struct wk_slot *s, const struct wk_call *c)
 {
-    const bool frees = s->machine->frees(c->op, wk_blob_slice(c->in));
-    int rc = wk_cluster_refusal(s->cluster, frees);
+    int rc = wk_cluster_refusal(s->cluster, true);
 
-    if (rc == WKIM_OK && !frees && wk_space_majority_lacks(s))
+    if (rc == WKIM_OK && (s->cluster->space.level || wk_peers_lack_space(s)) &&
+        !s->machine->frees(c->op, wk_blob_slice(c->in)))
         rc = WKIM_ENOSPC;
     return (rc == WKIM_ENOSPC || rc == WKIM_EBUSY) && s->id == WK_SLOT_CONTROL ? WKIM_OK : rc;
 }

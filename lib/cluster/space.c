@@ -2,7 +2,6 @@
 
 #include <sys/statvfs.h>
 
-#include "base/cursor.h"
 #include "base/disk.h"
 #include "base/level.h"
 #include "cluster/internal.h"
@@ -40,6 +39,9 @@ static void space_judge(struct wk_cluster *c, struct wk_space_usage *u)
 
     u->surplus = space_above(u->free, resume);
     u->log_budget = space_above(u->free, floor) / 5 + STEP_BYTES;
+    /* A compaction needs as much space again as the table of a flush. */
+    const uint64_t table = most / 4 > u->total / 64 ? u->total / 64 : UINT64_MAX;
+    u->flush_budget = table < u->log_budget ? table : u->log_budget;
     c->space.free_bytes = u->free;
     if (worse || u->free >= resume)
         c->space.level = level;
@@ -49,7 +51,9 @@ static void space_judge(struct wk_cluster *c, struct wk_space_usage *u)
 struct wk_space_usage wk_space_measure(struct wk_cluster *c)
 {
     const struct wk_cluster_options *o = &c->opt;
-    struct wk_space_usage u = { .log_budget = UINT64_MAX, .surplus = UINT64_MAX };
+    struct wk_space_usage u = { .log_budget = UINT64_MAX,
+                                .flush_budget = UINT64_MAX,
+                                .surplus = UINT64_MAX };
     struct wk_wal_stats log;
 
     pthread_mutex_lock(&c->space.lock);
@@ -61,7 +65,7 @@ struct wk_space_usage wk_space_measure(struct wk_cluster *c)
         u.reserve = wk_disk_reserve(o->reserve_bytes, u.total);
         space_judge(c, &u);
     }
-    c->space.measure_at = log.bytes_written + u.log_budget / 4;
+    c->space.measure_at = log.bytes_written + u.flush_budget / 4;
     pthread_mutex_unlock(&c->space.lock);
     return u;
 }
@@ -76,7 +80,7 @@ bool wk_space_log_grew(struct wk_cluster *c)
     if (log.bytes_written < c->space.measure_at)
         return false;
     const struct wk_space_usage u = wk_space_measure(c);
-    return u.unflushed > u.log_budget || drops != c->space.drops;
+    return u.unflushed > u.flush_budget || drops != c->space.drops;
 }
 
 uint64_t wk_cluster_free_bytes(const struct wk_cluster *c)
@@ -110,50 +114,4 @@ bool wk_space_member_is(const struct wk_slot *s, uint64_t member, enum wk_space_
     if (member == s->member)
         return space->level >= (int)level;
     return node < WK_NODES_MAX && s->shard->now_ms < space->peer_ms[node][level - 1];
-}
-
-bool wk_space_majority_lacks(const struct wk_slot *s)
-{
-    const struct wk_cluster *c = s->cluster;
-    int scarce = 0, able = 0;
-
-    if (!c->space.level && !wk_space_any_peer(c, WK_SPACE_SCARCE, s->shard->now_ms))
-        return false;
-    for (uint8_t i = 0; i < s->conf.n_voters; i++) {
-        const uint64_t member = s->conf.voters[i];
-
-        if (wk_space_member_is(s, member, WK_SPACE_SCARCE))
-            scarce++;
-        else if (member == s->member || wk_cluster_member_link(c, wk_member_node(member)))
-            able++;
-    }
-    return scarce && able <= s->conf.n_voters / 2;
-}
-
-static bool space_entry_adds(const struct wk_slot *s, const struct wk_raft_entry *e)
-{
-    if (e->type != WK_RAFT_ENTRY_NORMAL || !e->data)
-        return false;
-    for (struct wk_cursor c = wk_cursor(wk_blob_slice(e->data)); !c.bad && wk_cursor_left(&c);) {
-        const uint16_t op = wk_cursor_u16(&c);
-
-        if (!s->machine->frees(op, wk_cursor_str(&c)))
-            return true;
-    }
-    return false;
-}
-
-/* Deletions must not wait behind entries that cannot be committed without this replica.  Those are
- * few, because the leader then refuses new data. */
-bool wk_space_declines(const struct wk_slot *s, const struct wk_raft_msg *m)
-{
-    if (s->cluster->space.level != WK_SPACE_EXHAUSTED || m->type != WK_RAFT_MSG_APPEND ||
-        s->id == WK_SLOT_CONTROL || !wk_space_is_shared(s->cluster))
-        return false;
-    const bool needed = wk_space_majority_lacks(s);
-
-    for (uint32_t i = 0; i < m->n_entries; i++)
-        if ((!needed || m->index + i < m->commit) && space_entry_adds(s, &m->entries[i]))
-            return true;
-    return false;
 }

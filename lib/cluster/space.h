@@ -5,15 +5,17 @@
 #include "cluster/cluster.h"
 
 enum wk_space_level { /* peers tell each other these numbers */
-    WK_SPACE_ENOUGH,
-    WK_SPACE_SCARCE,   /* inside the reserve: new data is refused */
-    WK_SPACE_EXHAUSTED /* the rest is for compactions: followers decline new data too */
+                      WK_SPACE_ENOUGH,
+                      WK_SPACE_SCARCE,   /* inside the reserve: new data is refused */
+                      WK_SPACE_EXHAUSTED /* the rest is for compactions: followers decline new data
+                                            too */
 };
 
 struct wk_space_usage {
     uint64_t free, total, reserve; /* total 0: unknown */
     uint64_t unflushed;            /* log bytes that no flush is known to cover */
-    uint64_t log_budget;           /* beyond so many of them the log is emptied */
+    uint64_t log_budget;           /* the log is emptied when it has grown by so much */
+    uint64_t flush_budget;         /* the most unflushed bytes; not above log_budget */
     uint64_t surplus;              /* what can be taken without coming close to a refusal */
 };
 
@@ -39,8 +41,4 @@ bool wk_space_any_peer(const struct wk_cluster *c, enum wk_space_level level, ui
 
 /* @shard */
 bool wk_space_member_is(const struct wk_slot *s, uint64_t member, enum wk_space_level level);
-/* Whether the slot needs a voter with scarce space for its majority. */
-bool wk_space_majority_lacks(const struct wk_slot *s);
-/* Whether this follower has to treat the message as lost. */
-bool wk_space_declines(const struct wk_slot *s, const struct wk_raft_msg *m);
 #endif

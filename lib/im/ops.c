@@ -1,6 +1,7 @@
 /* What is known of an operation without those who handle it. */
 #include "im/internal.h"
 #include "base/level.h"
+#include "im/frees.h"
 
 /* Two rows with one number do not compile: each is a case here. */
 const char *im_op_name(uint16_t op)
@@ -20,7 +21,8 @@ const char *im_op_name(uint16_t op)
 
 static const struct {
     bool in_log;
-    uint8_t level, bits;
+    uint8_t level;
+    uint16_t bits;
 } ops[IM_OPS] = {
 #define IM_CALL(name, number, level, bits, ...) [number] = { false, level, bits },
 #define IM_COMMAND(name, number, level, bits, ...) [number] = { true, level, bits },
@@ -43,5 +45,10 @@ uint32_t im_op_level(uint16_t op)
 
 uint8_t im_op_bits(uint16_t op)
 {
-    return op < IM_OPS ? ops[op].bits : 0;
+    return op < IM_OPS ? (uint8_t)ops[op].bits : 0;
+}
+
+unsigned im_op_frees_if(uint16_t op)
+{
+    return op < IM_OPS ? ops[op].bits & 0xff00u : 0;
 }

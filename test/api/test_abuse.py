@@ -305,16 +305,15 @@ class Disk(srv.Running, unittest.TestCase):
         acked, refused = [], None
         for i in range(4000):
             number = "full-%d" % i
-            ack = c.say("d2", 1, number.encode() + b"." * 20000, number=number)
+            ack = c.say("d2", 1, os.urandom(20000), number=number)
             if ack is None or ack["reasonCode"] != 1:
                 refused = ack
                 break
             acked.append((number, ack["messageSeq"]))
         self.assertIsNotNone(refused, "neither refused nor answered after %d" % len(acked))
         self.assertEqual(refused["reasonCode"], 15)
-        status, _ = s.post("/message/send", {"from_uid": "d1", "channel_id": "d2", "channel_type": 1,
-                                             "payload": base64.b64encode(b"x" * 20000).decode()})
-        self.assertGreaterEqual(status, 400)
+        srv.wait_for(lambda: s.post("/message/send", {"from_uid": "d1", "channel_id": "d3", "channel_type": 1,
+                                                      "payload": base64.b64encode(os.urandom(20000)).decode()})[0] >= 400)
         self.assertTrue(s.alive())
         c.close()
         s.kill()

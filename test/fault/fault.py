@@ -20,8 +20,8 @@ import results
 
 HERE = pathlib.Path(__file__).resolve().parent
 FIRST_PORT, PORTS = 28500, 100              # of a suite
-SUITES = ["test_damage", "test_process", "test_storage", "test_space", "test_descriptors",    # slowest first
-          "test_dead_letters", "test_looking"]
+SUITES = ["test_damage", "test_full_disk", "test_process", "test_storage", "test_space",    # slowest first
+          "test_descriptors", "test_dead_letters", "test_looking"]
 LIMIT_S = {"": 900, "--short": 300, "--long": 7200}
 
 

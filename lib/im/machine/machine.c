@@ -19,6 +19,7 @@
 #include "im/erasure/erasure.h"
 #include "im/event/event.h"
 #include "im/feed/feed.h"
+#include "im/frees.h"
 #include "im/group/group.h"
 #include "im/history/by_id.h"
 #include "im/history/history.h"
@@ -366,7 +367,6 @@ static void machine_prefetch(void *user, struct wk_slot *slot, enum wk_prefetch_
 
 /* ---- what is known of an operation ----------------------------------------------------------- */
 
-/* Some operations add or remove, as their request says.  An erasure needs all of these. */
 static bool machine_frees(uint16_t op, wkim_slice in)
 {
     struct wk_cursor c = wk_cursor(in);
@@ -375,20 +375,17 @@ static bool machine_frees(uint16_t op, wkim_slice in)
     uint8_t how;
     size_t n;
 
-    switch (op) {
-    case IM_LIST_CHANGE:
-    case IM_SOURCE_SET:
+    switch (im_op_frees_if(op)) {
+    case IM_FREES_LIST:
         return im_list_parse(&list, in, op == IM_SOURCE_SET, &n) == WKIM_OK &&
                (list.op == WKIM_LIST_OP_REMOVE || list.op == WKIM_LIST_OP_CLEAR);
-    case IM_EFFECTS: /* of commands that were accepted; removals wait behind them */
-        return true;
-    case IM_SYSTEM_CHANGE:
+    case IM_FREES_SYSTEM:
         return wk_cursor_u8(&c) == 0;
-    case IM_PLUGIN_BIND:
+    case IM_FREES_BINDING:
         (void)wk_cursor_str(&c);
         how = wk_cursor_u8(&c);
         return how == IM_PLUGIN_UNBIND || wk_cursor_str(&c).n == 0;
-    case IM_CONV_POSITION:
+    case IM_FREES_CONV:
         (void)wk_cursor_str(&c);
         im_channel_key_decode(&c, &key);
         return wk_cursor_u8(&c) == IM_CONV_DROP;

@@ -63,12 +63,12 @@ class ProgramsOfLevel3(Case):
     test_c_binaries = Programs.test_c_binaries
 
     def test_a_job_sends_a_batch_through_the_adapter_and_closes(self) -> None:
-        node = self.node()
+        node = self.node(disableEncryption=False)
         client_api.open_port(node)
         shop = client_api.Caller(start(NEW, node), "shop")
         job = self.enterContext(subprocess.Popen([
             "node", ROOT / "test/compat/adapter_job.mjs", f"http://127.0.0.1:{node.ports['client']}",
-            f"ws://127.0.0.1:{node.ports['ws']}", shop.token, "300"], cwd=ROOT / "examples/app"))
+            f"ws://127.0.0.1:{node.ports['ws']}", shop.token, "300"], cwd=ROOT / "examples/app", stdout=subprocess.DEVNULL))
         self.addCleanup(job.kill)  # the SDK's timers keep it running
         srv.eventually(lambda: self.assertEqual(
             [chat["last_msg_seq"] for chat in node.post("/conversation/sync", {"uid": "shop", "msg_count": 1})[1]], [1] * 300), 120)

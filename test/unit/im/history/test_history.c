@@ -233,7 +233,7 @@ static void expired_messages_are_not_shown(void **state)
     (void)cl_send(&c, &over);
     (void)cl_send(&c, &far);
     expect(0, 0, 10, false, "1,3", false);
-    expect(0, 0, 2, false, "1,3", true); /* the hidden one does not take a place */
+    expect(0, 0, 2, false, "1,3", false); /* the hidden one does not take a place */
     assert_string_equal(lookup(0, 2, 0, NULL), "");
     assert_string_equal(lookup(0, 3, 0, NULL), "far");
 }

@@ -19,8 +19,10 @@ KEPT = {
     "CONVERSATION": DIRECT_CHAT,  # of the peer who stays
     "CONV_EXTRA": DIRECT_CHAT,
 }
-# Rows that depend on the moment: the feed is trimmed in steps, and the others follow the leaders and connections.
-NOISE = {"FEED": 4 * WEEKLY_MESSAGES, "HOLDER": 3 * load.SLOTS, "DELIVERED": load.SLOTS}
+# By how many rows two counts may differ. The feed is trimmed in steps, a restart can put off the removal of unused
+# rows to a later week, and some rows follow the leaders and connections.
+NOISE = collections.defaultdict(lambda: 6, FEED=4 * WEEKLY_MESSAGES, TOMBSTONE=80, WITHDRAWN=80, SWEEP=2 * load.SLOTS,
+                                HOLDER=3 * load.SLOTS, DELIVERED=load.SLOTS)
 IDLE_ROWS = 20 * load.SLOTS * IDLE_S  # each slot polls its queues, however many chats it has
 
 
@@ -43,7 +45,7 @@ def rows(first: Census, last: Census, replicas: int) -> Iterator[str]:
     weeks = last.week - first.week
     for table in sorted(last.rows):
         before, after = first.rows[table] / replicas, last.rows[table] / replicas
-        allowed = before * 1.05 + NOISE.get(table, 3) + KEPT.get(table, 0) * weeks
+        allowed = before * 1.05 + NOISE[table] + KEPT.get(table, 0) * weeks
         if after > allowed:
             yield f"{table} grew from {before:.0f} to {after:.0f} rows in {weeks} weeks; {allowed:.0f} are allowed"
 

@@ -92,12 +92,14 @@ class Paging(Served):
                          lambda page, _: page.get("next_cursor") and {"cursor": page["next_cursor"]}, **fields)
 
     def history(self, side, batch, up, **fields):
-        """`more` is exact: it never leads to an empty page."""
+        """`more` leads to an empty page only at end_message_seq."""
         fields = {**READER, "limit": PAGE, "pull_mode": up, "start_message_seq": up, **fields}
         while True:
             page = (self.http(side + " POST /channel/messagesyncbatch", login_uid="u1", items=[fields])["items"][0] if batch
                     else self.http(side + " POST /channel/messagesync", **fields))
             seqs = [message["message_seq"] for message in page["messages"]]
+            if not seqs and fields["start_message_seq"] == fields.get("end_message_seq") and not page["more"]:
+                return
             fields["start_message_seq"] = seqs[-1] + 1 if up else seqs[0] - 1
             yield from seqs
             if not page["more"]:

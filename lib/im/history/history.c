@@ -132,13 +132,14 @@ static int history_find_shown(void *arg, uint64_t seq, wkim_slice record)
     return c->cut;
 }
 
-/* Sets col->cut if the range has a message beyond this page. */
+/* Sets col->cut if the channel has a message beyond this page.  As in WuKongIM, that may also be
+ * beyond the end of the range. */
 static int history_look_beyond(const struct im_gaps *g, const struct im_range *r,
                                struct collect *col)
 {
     const bool up = r->pull_up && (r->start || r->end);
-    const uint64_t low = up ? col->last + 1 : r->end + 1;
-    const uint64_t high = !up ? col->first - 1 : r->end ? r->end - 1 : UINT64_MAX;
+    const uint64_t low = up ? col->last + 1 : 1;
+    const uint64_t high = up ? UINT64_MAX : col->first - 1;
 
     col->cut = false;
     return low > high ? WKIM_OK : im_gaps_scan(g, low, high, !up, history_find_shown, col);

@@ -110,7 +110,8 @@ static bool init_print(FILE *f, const wkim_config *cfg, const char *key, const c
 {
     const char *text = wkim_config_get(cfg, key), *item;
     const size_t items = wkim_config_list(cfg, key, 0, NULL);
-    const bool plain = !items && *text && !text[strspn(text, "0123456789abcdeflrstu")];
+    const bool days = strcmp(text + strspn(text, "0123456789"), "d") == 0;
+    const bool plain = !items && !days && *text && !text[strspn(text, "0123456789abcdeflrstu")];
     json_t *value = items ? json_array() : json_string(text);
     bool ok = value != NULL;
 

@@ -34,28 +34,23 @@ static const struct row *compat_find(const struct row *rows, const char *name)
     return rows;
 }
 
-static bool compat_is_on(const wkim_config *c, const struct row *wanted)
+const char *wk_compat_name(enum wk_compat which)
 {
-    const char *item;
+    return switches[which].name;
+}
+
+bool wk_compat_selects(char *const *items, size_t n, const char *name)
+{
+    const struct row *wanted = compat_find(switches, name);
     bool on = false;
 
-    for (size_t i = 0; wanted->name && i < wkim_config_list(c, "compat", i, &item); i++) {
-        if (item[0] == '-' && strcasecmp(item + 1, wanted->name) == 0)
+    for (size_t i = 0; wanted->name && i < n; i++) {
+        if (items[i][0] == '-' && strcasecmp(items[i] + 1, name) == 0)
             return false;
-        on |= strcasecmp(item, wanted->name) == 0 ||
-              compat_find(presets, item)->presets & wanted->presets;
+        on |= strcasecmp(items[i], name) == 0 ||
+              compat_find(presets, items[i])->presets & wanted->presets;
     }
     return on;
-}
-
-bool wk_compat(const wkim_config *c, enum wk_compat which)
-{
-    return compat_is_on(c, &switches[which]);
-}
-
-bool wk_compat_named(const wkim_config *c, const char *name)
-{
-    return compat_is_on(c, compat_find(switches, name));
 }
 
 const char *wk_compat_item_problem(const char *item)

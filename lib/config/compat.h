@@ -10,9 +10,12 @@ enum wk_compat {
     WK_COMPAT_SWITCHES
 };
 
-/* These compare strings, so code that runs for each message keeps the answer. */
+/* config.c.  It compares strings, so code that runs for each message keeps the answer. */
 bool wk_compat(const wkim_config *c, enum wk_compat which);
-bool wk_compat_named(const wkim_config *c, const char *name);
+
+const char *wk_compat_name(enum wk_compat which);
+/* Whether these items of the list turn the switch on. */
+bool wk_compat_selects(char *const *items, size_t n, const char *name);
 /* What an item of the list must be, or NULL if it is valid. */
 const char *wk_compat_item_problem(const char *item);
 #endif

@@ -541,12 +541,24 @@ const char *wkim_config_get(const wkim_config *c, const char *key)
     return forced < 0 ? config_value(c, i) : forced ? "true" : "false";
 }
 
+static bool config_switch(const wkim_config *c, const char *name)
+{
+    const struct wk_config_entry *e = c ? &c->entries[wk_config_find("compat", NULL)] : NULL;
+
+    return e && wk_compat_selects(e->items, e->n_items, name);
+}
+
+bool wk_compat(const wkim_config *c, enum wk_compat which)
+{
+    return config_switch(c, wk_compat_name(which));
+}
+
 int64_t wkim_config_int(const wkim_config *c, const char *key)
 {
     int i = c && key ? wk_config_find(key, NULL) : -1;
 
     if (i < 0 && key && strncasecmp(key, "compat.", 7) == 0)
-        return wk_compat_named(c, key + 7);
+        return config_switch(c, key + 7);
     const int forced = i < 0 ? 0 : config_forced(c, i);
     return forced < 0 ? c->entries[i].num : forced;
 }

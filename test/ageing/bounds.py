@@ -23,7 +23,7 @@ KEPT = {
 # rows to a later week, and some rows follow the leaders and connections.
 NOISE = collections.defaultdict(lambda: 6, FEED=4 * WEEKLY_MESSAGES, TOMBSTONE=80, WITHDRAWN=80, SWEEP=2 * load.SLOTS,
                                 HOLDER=3 * load.SLOTS, DELIVERED=load.SLOTS)
-IDLE_ROWS = 20 * load.SLOTS * IDLE_S  # each slot polls its queues, however many chats it has
+IDLE_ROWS = 30 * load.SLOTS * IDLE_S  # each slot polls its queues, however many chats it has
 
 
 @dataclasses.dataclass

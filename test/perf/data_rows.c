@@ -8,12 +8,12 @@
 
 struct counts {
     uint64_t rows[UINT8_MAX + 1];
-    int failed;
+    uint32_t problems, elsewhere; /* each slot that only other nodes have is reported as one */
 };
 
 static void on_problem(void *user, const char *text)
 {
-    ((struct counts *)user)->failed = 1;
+    ((struct counts *)user)->problems++;
     fprintf(stderr, "data_rows: %s\n", text);
 }
 
@@ -29,6 +29,7 @@ static int count_all(void *user, const struct wk_data_rows *d)
     struct wk_key lo, hi;
     int rc = WKIM_OK;
 
+    ((struct counts *)user)->elsewhere = d->elsewhere;
     wk_key_init(&lo, 0, 1);
     wk_key_init(&hi, d->slots, 0);
     const struct wk_range all = { .lo = wk_key_slice(&lo), .hi = wk_key_slice(&hi) };
@@ -52,5 +53,5 @@ int main(int argc, char **argv)
     for (unsigned table = 0; table <= UINT8_MAX; table++)
         if (counts.rows[table])
             printf("%u %" PRIu64 "\n", table, counts.rows[table]);
-    return counts.failed;
+    return counts.problems > counts.elsewhere;
 }

@@ -186,9 +186,11 @@ static void edits_and_deletions_leave_no_old_terms(void **state)
     }
     while (!ft_clear(&w->db, 1))
         commit(w);
-    ft_delete(&w->db, 0, 0, 0, FIRST_SEQ + 2000);
+    while (ft_delete(&w->db, 0, 0, 0, FIRST_SEQ + 2000))
+        commit(w);
     ft_delete(&w->db, 2, 2, 0, FIRST_SEQ + 100);
-    ft_delete(&w->db, 3, 3, FIRST_SEQ + 1000, INT64_MAX);
+    while (ft_delete(&w->db, 3, 3, FIRST_SEQ + 1000, INT64_MAX))
+        commit(w);
     for (struct message *m = w->messages; m < w->messages + MESSAGES; m++) {
         const int64_t n = m->seq - FIRST_SEQ;
 

@@ -15,7 +15,8 @@
 #define DRIFT_US 1000                   /* between two probes, at most */
 #define LEAP_US (300 * SECOND)          /* a smaller change of the time is simply followed */
 #define GAP_REPORTED_US (3600 * SECOND)
-#define BACK_WAIT_US (3600 * SECOND) /* before the time follows the clocks far back */
+#define BACK_WAIT_US (3600 * SECOND)      /* before the time follows the clocks far back */
+#define MAJORITY_BACK_US (86400 * SECOND) /* a majority is followed this far back at once */
 #define SAVE_US (WK_CLOCKS_SAVE_MS * 1000LL)
 #define TIME_MAX_US (1ULL << 60) /* keeps all sums in range */
 #define NEVER INT64_MIN
@@ -327,13 +328,13 @@ static bool clocks_peer_is_at(const struct wk_clocks *k, int64_t to)
 
 /* Where the time goes if the clocks show `to`.  Most steps far back are soon corrected, so it does
  * not follow them at once, unless that would part it from a peer's. */
-static int64_t clocks_target(struct wk_clocks *k, int64_t to)
+static int64_t clocks_target(struct wk_clocks *k, int64_t to, int64_t far_us)
 {
     const bool behind = k->base != NEVER && to < k->base - k->lag_us - LEAP_US;
 
     k->voted = to;
     clocks_note_since(&k->behind_us, behind, k->now_us);
-    const bool waits = behind && !clocks_peer_is_at(k, to) &&
+    const bool waits = behind && to < k->base - k->lag_us - far_us && !clocks_peer_is_at(k, to) &&
                        k->now_us - k->behind_us < clocks_min(BACK_WAIT_US, clocks_delay_us(k));
     if (waits && !k->settled)
         (void)clocks_set(k, clocks_floor(k));
@@ -344,7 +345,7 @@ static int64_t clocks_target(struct wk_clocks *k, int64_t to)
 
 static void clocks_follow_alone(struct wk_clocks *k)
 {
-    clocks_move(k, clocks_target(k, k->own));
+    clocks_move(k, clocks_target(k, k->own, LEAP_US));
     k->settled = true;
 }
 
@@ -376,7 +377,7 @@ static void clocks_follow_peers(struct wk_clocks *k)
         if (majority == k->votes || to == NEVER ||
             llabs(clocks_distance(majority->span, to)) > AGREE_US)
             to = majority->span.lo;
-        to = clocks_target(k, to);
+        to = clocks_target(k, to, MAJORITY_BACK_US);
     } else if (latest && latest->time.lo > to + AGREE_US) {
         to = latest->time.lo;
     }

@@ -138,6 +138,11 @@ class Nodes:
             srv.wait_for(lambda node=node: not any(map(metrics(node).__getitem__, busy)), 4 * WAIT_S,
                          "removals and compactions to end")
 
+    def allow_time_to_reclaim(self) -> None:
+        """A day's traffic takes a fraction of a second here, and a node up to 5 s to flush its deletions."""
+        with contextlib.suppress(AssertionError):  # if space does not return, a send will be refused
+            srv.wait_for(lambda: max(map(fullness, self.all)) < 0.87, 20)
+
     def idle_rows(self) -> int:
         """The rows that all nodes read in IDLE_S."""
         def total() -> float:

@@ -95,6 +95,7 @@ class Traffic:
             self.end_group(week - STAY)
             self.erase_user(f"user{week - STAY}")
         for uid in REGULARS:
+            self.nodes.allow_time_to_reclaim()
             self.session(uid)
         self.new_user(f"user{week}")
 

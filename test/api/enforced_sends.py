@@ -72,6 +72,9 @@ class EnforcedSends:
         self.assertEqual([send(server, "eve", (uid, 1)) for uid in "wxyz"], [SENT] * 3 + [NOT_ALLOWED])
         body = {"from_uid": "eve", "payload": b64(TEXT), "enforce": True}
         self.assertIn("sendPerSecondPerUser", str(ok(server, "/message/sendbatch", **body, subscribers=["ben"] * 128)["reason"]))
+        for path, to in ("/message/send", named(BEN)), ("/message/sendbatch", {"subscribers": ["ben"]}):
+            status, answer = server.post(path + "?enforce=true", {"from_uid": "blocked", "payload": b64(TEXT), **to})
+            self.assertEqual((status, "in the body" in str(answer)), (400, True), answer)
         for wrong in ({"from_uid": ""}, {"from_uid": "____system"}, {"enforce": "yes"}, {"enforce": 1},
                       {"channel_id": "", "subscribers": ["ben"], "sync_once": 1}):
             status, answer = server.post("/message/send", {**body, **named(BEN), **wrong})

@@ -336,9 +336,14 @@ static const char *message_name_problem(const struct send_body *b)
 /* False: the request has been answered. */
 static bool message_enforce_ready(struct wk_req *r, wkim_send s)
 {
-    if (wk_message_check_enforced(&s) == WKIM_OK)
+    const wkim_slice query = wk_req_query(r, "enforce");
+
+    if (!s.enforce && (wk_text_equal(query, "true") || wk_text_equal(query, "1")))
+        wk_answer_error(r, "enforce belongs in the body of this route, not in its query");
+    else if (wk_message_check_enforced(&s) != WKIM_OK)
+        wk_answer_error(r, wkim_last_error()->text);
+    else
         return true;
-    wk_answer_error(r, wkim_last_error()->text);
     return false;
 }
 

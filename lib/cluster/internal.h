@@ -78,6 +78,7 @@ struct wk_slot {
     struct wk_raft_conf first;  /* members and term of a slot that does not exist yet */
     uint64_t first_term;
     uint64_t declined_ms;       /* when it last had no space for an append */
+    uint64_t declined_commit, needed_ms; /* the leader's commit index then; it is stuck from */
     bool open;                  /* this node has a replica, or is about to */
     uint64_t asks_out;          /* number of its question (retire.c); 0: there is none */
     struct wk_retire_question asked_out; /* as its leader: that of another replica */

@@ -50,17 +50,23 @@ static bool peers_entry_adds(const struct wk_slot *s, const struct wk_raft_entry
 }
 
 /* Deletions must not wait behind entries that cannot be committed without this replica.  Those are
- * few, because the leader then refuses new data. */
-static bool peers_declines(const struct wk_slot *s, const struct wk_raft_msg *m)
+ * few, because the leader then refuses new data.  What this node knows of the others' space is
+ * seconds old, so the commit index must also have stood still. */
+static bool peers_declines(struct wk_slot *s, const struct wk_raft_msg *m)
 {
     if (s->cluster->space.level != WK_SPACE_EXHAUSTED || m->type != WK_RAFT_MSG_APPEND ||
         s->id == WK_SLOT_CONTROL || !wk_space_is_shared(s->cluster))
         return false;
-    const bool needed = wk_peers_lack_space(s);
-
-    for (uint32_t i = 0; i < m->n_entries; i++)
-        if ((!needed || m->index + i < m->commit) && peers_entry_adds(s, &m->entries[i]))
-            return true;
+    for (uint32_t i = 0; i < m->n_entries; i++) {
+        if (!peers_entry_adds(s, &m->entries[i]))
+            continue;
+        if (m->commit != s->declined_commit) {
+            s->declined_commit = m->commit;
+            s->needed_ms = s->shard->now_ms + DECLINE_MS;
+        }
+        return m->index + i < m->commit || s->shard->now_ms < s->needed_ms ||
+               !wk_peers_lack_space(s);
+    }
     return false;
 }
 

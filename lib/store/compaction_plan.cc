@@ -128,8 +128,8 @@ std::vector<Cut> Plan::cuts_beneath(const Job &job) const
     return cuts;
 }
 
-// Dead rows count as written, since their deletions may lie above the job.  But a range deletion
-// cannot be divided, and would never fit if the tables that it empties counted.
+// Dead rows count as written, unless no table lies above the job: it may have their deletions.  A
+// range deletion cannot be divided, and would never fit if the tables that it empties counted.
 std::optional<Job> Plan::admit(Job job)
 {
     Obstacle needs;
@@ -140,6 +140,8 @@ std::optional<Job> Plan::admit(Job job)
         needs.bytes += ranges && t->dead >= 1 ? 0 : t->bytes;
         ranges |= t->range_deletions > 0;
     }
+    if (level0() && job.inputs[0] == runs_[0].tables[0])
+        needs.bytes = std::min(needs.bytes, job.bytes - job.dead_bytes * 4 / 5);
     if (!needs.damaged && needs.bytes <= limits_.room_bytes)
         return job;
     obstacle_ = needs;
@@ -221,12 +223,19 @@ std::optional<Job> Plan::push_level0(size_t to)
         if (auto job = push({ level1, t }, depth, limits_.job_bytes))
             return job;
     }
-    return finish(gather(from, level1), level1);
+    if (auto job = finish(gather(from, level1), level1))
+        return job;
+    return finish(gather({ 0, runs_[0].tables[0] }, level1), level1); // enough may be dead
 }
 
+// On a filling disk, a large table goes early, while a copy of it still fits.
 std::optional<Job> Plan::merge_level0()
 {
-    return level0() >= limits_.level0_tables ? push_level0(0) : std::nullopt;
+    bool due = level0() >= limits_.level0_tables;
+
+    for (size_t run = 0; run < level0(); run++)
+        due |= bytes_of(runs_[run].tables) > limits_.room_bytes / 4;
+    return due ? push_level0(0) : std::nullopt;
 }
 
 std::optional<Job> Plan::merge_similar()

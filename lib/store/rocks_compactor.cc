@@ -212,10 +212,10 @@ Limits wk_compactor::limits(const Family &f, const Disk &disk) const
     l.table_bytes = std::clamp(std::min({ wanted, disk.size / 128, disk.free / 6 }),
                                TABLE_BYTES_MIN, TABLE_BYTES_MAX);
     l.room_bytes = snapshots ? disk.spare() - std::min(disk.spare(), disk.reserve)
-                             : disk.free - std::min(disk.free / 4, opt.memtable_bytes);
+                             : disk.free - std::min(disk.free / 16, opt.memtable_bytes);
     l.job_bytes = std::clamp(disk.spare() / 3, 2 * l.table_bytes,
                              16 * std::max(l.table_bytes, opt.memtable_bytes));
-    l.job_bytes = std::min(l.job_bytes, l.room_bytes);
+    l.job_bytes = std::min(l.job_bytes, l.room_bytes * 3 / 4);
     l.level0_tables = &f == &families.front() ? LEVEL0_MESSAGES : LEVEL0_OTHERS;
     l.dead = std::clamp(0.75 * static_cast<double>(disk.spare()) / static_cast<double>(stored),
                         DEAD_MIN, DEAD_MAX);

@@ -252,6 +252,21 @@ static void deleting_frees_a_disk_that_is_in_its_reserve(void **state)
     assert_whole(f);
 }
 
+static void deleting_frees_a_flushed_table_that_is_larger_than_the_free_space(void **state)
+{
+    struct fixture *f = begin(state, 6 * MB);
+
+    for (int chat = 0; chat < CHATS; chat++)
+        append(f, chat, 20, ROW_BYTES);
+    settle(f);
+    for (int chat = 0; chat < CHATS; chat++)
+        trim(f, chat, 18);
+    settle(f);
+    until_used_is_below(MB);
+    assert_in_range(peak_bytes, 0, disk_bytes);
+    assert_whole(f);
+}
+
 static void dead_space_counts_in_bytes_and_not_in_rows(void **state)
 {
     struct fixture *f = begin(state, 1000 * MB);
@@ -370,6 +385,7 @@ int main(void)
         DISK(steady_retention_stays_out_of_the_reserve),
         DISK(steady_retention_writes_a_byte_a_few_times),
         DISK(deleting_frees_a_disk_that_is_in_its_reserve),
+        DISK(deleting_frees_a_flushed_table_that_is_larger_than_the_free_space),
         DISK(dead_space_counts_in_bytes_and_not_in_rows),
         DISK(time_alone_rewrites_only_what_was_deleted),
         DISK(a_scrub_takes_little_room_and_says_when_there_is_none),

@@ -52,10 +52,10 @@ static bool peers_entry_adds(const struct wk_slot *s, const struct wk_raft_entry
 /* Deletions must not wait behind entries that cannot be committed without this replica.  Those are
  * few, because the leader then refuses new data.  What this node knows of the others' space is
  * seconds old, so the commit index must also have stood still. */
-static bool peers_declines(struct wk_slot *s, const struct wk_raft_msg *m)
+static bool peers_declines(struct wk_slot *s, const struct wk_raft_msg *m, size_t bytes)
 {
-    if (s->cluster->space.level != WK_SPACE_EXHAUSTED || m->type != WK_RAFT_MSG_APPEND ||
-        s->id == WK_SLOT_CONTROL || !wk_space_is_shared(s->cluster))
+    if (m->type != WK_RAFT_MSG_APPEND || !m->n_entries || s->id == WK_SLOT_CONTROL ||
+        !wk_space_is_shared(s->cluster) || wk_space_takes(s->cluster, bytes))
         return false;
     for (uint32_t i = 0; i < m->n_entries; i++) {
         if (!peers_entry_adds(s, &m->entries[i]))
@@ -185,7 +185,7 @@ static void peers_receive(struct wk_cluster *c, uint32_t slot, uint16_t node, wk
             atomic_store_explicit(&s->announced, m.commit, memory_order_relaxed);
         if (m.type == WK_RAFT_MSG_PREVOTE || m.type == WK_RAFT_MSG_VOTE)
             wk_quiet_wake(s); /* without ticks it would stay loyal to its leader for ever */
-        if (peers_declines(s, &m))
+        if (peers_declines(s, &m, bytes.n))
             s->declined_ms = s->shard->now_ms;
         else
             rc = wk_replica_try(s, &ev);

@@ -7,6 +7,7 @@
 #include "cluster/internal.h"
 
 #define STEP_BYTES (UINT64_C(64) << 10) /* less of the log is not worth counting */
+#define LATE_FLUSH 3                    /* memtables: writers get this far ahead of the flusher */
 
 static int space_ask_system(const char *dir, uint64_t *free_bytes, uint64_t *total_bytes)
 {
@@ -28,7 +29,8 @@ static uint64_t space_above(uint64_t bytes, uint64_t limit)
 static void space_judge(struct wk_cluster *c, struct wk_space_usage *u)
 {
     const uint64_t floor = wk_disk_floor(u->reserve), most = c->opt.unflushed_bytes_max;
-    const uint64_t flush = !u->reserve ? 0 : most && most < u->unflushed ? most : u->unflushed;
+    const uint64_t late = most * LATE_FLUSH;
+    const uint64_t flush = !u->reserve ? 0 : late && late < u->unflushed ? late : u->unflushed;
     const uint64_t needed = floor + floor / 2 + flush;
     const uint64_t refuse = needed > u->reserve ? needed : u->reserve;
     const uint64_t resume = refuse + u->reserve / 4;
@@ -43,6 +45,7 @@ static void space_judge(struct wk_cluster *c, struct wk_space_usage *u)
     const uint64_t table = most / 4 > u->total / 64 ? u->total / 64 : UINT64_MAX;
     u->flush_budget = table < u->log_budget ? table : u->log_budget;
     c->space.free_bytes = u->free;
+    c->space.incoming_max = u->reserve ? space_above(u->free, floor + flush) / 2 + 1 : 0;
     if (worse || u->free >= resume)
         c->space.level = level;
     c->space.drops += worse;
@@ -65,6 +68,10 @@ struct wk_space_usage wk_space_measure(struct wk_cluster *c)
         u.reserve = wk_disk_reserve(o->reserve_bytes, u.total);
         space_judge(c, &u);
     }
+    /* Appends that Raft rejects never reach the log, so the count also decays. */
+    const uint64_t incoming = c->space.incoming, written = log.bytes_written - c->space.measured;
+    c->space.incoming -= incoming - space_above(incoming * 3 / 4, written);
+    c->space.measured = log.bytes_written;
     c->space.measure_at = log.bytes_written + u.flush_budget / 4;
     pthread_mutex_unlock(&c->space.lock);
     return u;
@@ -81,6 +88,16 @@ bool wk_space_log_grew(struct wk_cluster *c)
         return false;
     const struct wk_space_usage u = wk_space_measure(c);
     return u.unflushed > u.flush_budget || drops != c->space.drops;
+}
+
+bool wk_space_takes(struct wk_cluster *c, uint64_t bytes)
+{
+    const uint64_t most = c->space.incoming_max;
+
+    if (c->space.level == WK_SPACE_EXHAUSTED || (most && c->space.incoming >= most))
+        return false;
+    c->space.incoming += bytes;
+    return true;
 }
 
 uint64_t wk_cluster_free_bytes(const struct wk_cluster *c)

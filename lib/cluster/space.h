@@ -25,6 +25,9 @@ struct wk_space {
     _Atomic uint32_t drops; /* how often the level has become worse */
     _Atomic uint64_t free_bytes;
     _Atomic uint64_t flushed, measure_at; /* in bytes that the log has written */
+    /* Appends that were accepted and are not measured yet, and their limit; 0: none. */
+    _Atomic uint64_t incoming, incoming_max;
+    uint64_t measured; /* the log's bytes_written at the last measurement */
     /* Until when a peer counts as scarce or exhausted, and any peer does. */
     _Atomic uint64_t peer_ms[WK_NODES_MAX][WK_SPACE_EXHAUSTED], any_ms[WK_SPACE_EXHAUSTED];
 };
@@ -33,6 +36,9 @@ struct wk_space {
 struct wk_space_usage wk_space_measure(struct wk_cluster *c);
 /* After a round of the log writer.  True: the maintenance should run now. */
 bool wk_space_log_grew(struct wk_cluster *c);
+/* Whether a follower has room for an append, in the log and in a table.  When it catches up, all
+ * slots get theirs between two measurements. */
+bool wk_space_takes(struct wk_cluster *c, uint64_t bytes);
 
 /* Any thread. */
 void wk_space_heard(struct wk_cluster *c, uint16_t node, uint8_t level, uint64_t until_ms);

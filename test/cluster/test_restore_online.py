@@ -47,7 +47,7 @@ class Online(restores.Restores, unittest.TestCase):
         for node in cluster.nodes:
             self.assert_closed(node)
         self.assertEqual(third.post("/user/token", {"uid": "eve", "token": "t"})[0], 503)
-        self.assertIn("restore has not finished", self.shell(third, "wk status", 1))
+        srv.eventually(lambda: self.assertIn("restore has not finished", self.shell(third, "wk status", 1)))
 
         older = self.begin(second, data[:half])
         newer = self.begin(third, data[:half])

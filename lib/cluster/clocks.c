@@ -16,7 +16,7 @@
 #define LEAP_US (300 * SECOND)          /* a smaller change of the time is simply followed */
 #define GAP_REPORTED_US (3600 * SECOND)
 #define BACK_WAIT_US (3600 * SECOND)      /* before the time follows the clocks far back */
-#define MAJORITY_BACK_US (86400 * SECOND) /* a majority is followed this far back at once */
+#define MAJORITY_BACK_US (43200 * SECOND) /* a majority is followed this far back at once */
 #define SAVE_US (WK_CLOCKS_SAVE_MS * 1000LL)
 #define TIME_MAX_US (1ULL << 60) /* keeps all sums in range */
 #define NEVER INT64_MIN

@@ -53,7 +53,7 @@ enum wkim_sim_fault_kind {
     /* These happen once. */
     WKIM_SIM_PAUSE = 7,     /* the node stands still for `value` ms, as by SIGSTOP */
     /* The wall clock jumps by `value` ms; only this may be negative.  Nodes follow a majority's
-     * clocks within 3 s, unless they go back by over a day; see also retention.clockStepDelay. */
+     * clocks within 3 s, unless they go back by over 12 h; see also retention.clockStepDelay. */
     WKIM_SIM_CLOCK_STEP = 8
 };
 WKIM_API int wkim_sim_fault(wkim_sim *s, uint32_t host, int kind, int32_t value);

@@ -376,8 +376,9 @@ static void own_edits()
     Updates updates(node, person("bob"), "ann");
     CHECK(!updates.edit({.id = id, .payload = "hello", .enforce = true}).result() && offers == 1);
     std::optional<int> code;
-    updates.edit({.id = id, .payload = "spam", .enforce = true})
-        .then([&](const Result<Edited> &r) { code = r ? 0 : r.error().code; });
+    updates.edit({.id = id, .payload = "spam", .enforce = true}).then([&](const Result<Edited> &r) {
+        code = r ? 0 : r.error().code;
+    });
     node.send({.from = "ann", .to = person("bob"), .payload = "meanwhile"}).get();
     CHECK(offers == 1); // a wait for another call runs no handler
     EVENTUALLY(node, code);

@@ -382,16 +382,24 @@ static void random_use_loses_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        DISK(steady_retention_stays_out_of_the_reserve),
-        DISK(steady_retention_writes_a_byte_a_few_times),
-        DISK(deleting_frees_a_disk_that_is_in_its_reserve),
         DISK(deleting_frees_a_flushed_table_that_is_larger_than_the_free_space),
         DISK(dead_space_counts_in_bytes_and_not_in_rows),
         DISK(time_alone_rewrites_only_what_was_deleted),
-        DISK(a_scrub_takes_little_room_and_says_when_there_is_none),
         DISK(a_range_deletion_frees_its_rows),
+    };
+    const struct CMUnitTest long_tests[] = {
+        DISK(steady_retention_stays_out_of_the_reserve),
+        DISK(steady_retention_writes_a_byte_a_few_times),
+        DISK(deleting_frees_a_disk_that_is_in_its_reserve),
+        DISK(a_scrub_takes_little_room_and_says_when_there_is_none),
         DISK(random_use_loses_nothing),
     };
 
+#ifdef __SANITIZE_ADDRESS__ /* the long ones take minutes there */
+    (void)long_tests;
     return cmocka_run_group_tests(tests, NULL, NULL);
+#else
+    return cmocka_run_group_tests(tests, NULL, NULL) +
+           cmocka_run_group_tests(long_tests, NULL, NULL);
+#endif
 }

@@ -58,6 +58,11 @@ def fullness(node: srv.Server) -> float:
     return usage.used / usage.total
 
 
+def writes_tables(node: srv.Server) -> bool:
+    now = metrics(node)
+    return bool(now["db_flush_num_in_progress"] or now["db_compact_num_in_progress"])
+
+
 def file_bytes(node: srv.Server) -> collections.Counter[str]:
     found = collections.Counter(tables=0, log=0, other=0)
     for path in disk_of(node).rglob("*"):
@@ -133,15 +138,17 @@ class Nodes:
 
     def wait_for_background_work(self) -> None:
         """A real week leaves time for it. On a busy machine, compactions get hardly any CPU."""
-        busy = "wkim_retention_erasing_slots", "db_flush_num_in_progress", "db_compact_num_in_progress"
         for node in self.all:
-            srv.wait_for(lambda node=node: not any(map(metrics(node).__getitem__, busy)), 4 * WAIT_S,
-                         "removals and compactions to end")
+            srv.wait_for(lambda node=node: not (metrics(node)["wkim_retention_erasing_slots"] or writes_tables(node)),
+                         4 * WAIT_S, "removals and compactions to end")
 
     def allow_time_to_reclaim(self) -> None:
-        """A day's traffic takes a fraction of a second here, and a node up to 5 s to flush its deletions."""
+        """A day's traffic takes less time here than one compaction, and a node up to 5 s to flush its deletions."""
+        def has_room(node: srv.Server) -> bool:
+            return fullness(node) < 0.8 or (not writes_tables(node) and fullness(node) < 0.87)
+
         with contextlib.suppress(AssertionError):  # if space does not return, a send will be refused
-            srv.wait_for(lambda: max(map(fullness, self.all)) < 0.87, 20)
+            srv.wait_for(lambda: all(map(has_room, self.all)), 20)
 
     def idle_rows(self) -> int:
         """The rows that all nodes read in IDLE_S."""

@@ -95,7 +95,6 @@ class Traffic:
             self.end_group(week - STAY)
             self.erase_user(f"user{week - STAY}")
         for uid in REGULARS:
-            self.nodes.allow_time_to_reclaim()
             self.session(uid)
         self.new_user(f"user{week}")
 
@@ -105,7 +104,9 @@ class Traffic:
         with self.online(uid):
             self.call("/conversation/list", {"uid": uid, "limit": 5})
             self.call("/conversations/unread", {"uid": uid})
-            self.send(uid, [(chat, self.random.randbytes(self.size)) for chat in chats * ROUNDS])
+            for _ in range(ROUNDS):
+                self.nodes.allow_time_to_reclaim()
+                self.send(uid, [(chat, self.random.randbytes(self.size)) for chat in chats])
 
     def new_user(self, uid: str) -> None:
         self.call("/user/token", {"uid": uid, "token": "secret", "device_flag": 0, "device_level": 1})

@@ -94,7 +94,7 @@ USES_loop   := base shard
 USES_session := base crypto proto
 USES_cluster := base shard raft wal proto store
 USES_backup  := base proto wal store cluster im
-USES_link    := base quota net shard loop peer cluster
+USES_link    := base crypto quota net shard loop peer cluster
 USES_control := base shard raft store cluster members
 USES_im      := base quota shard proto store cluster crypto
 USES_im/channel      := base crypto shard proto store cluster im
@@ -121,20 +121,20 @@ USES_im/machine      := base shard proto store cluster im im/channel im/owner im
 	im/event im/feed im/update im/group im/history im/holder im/import im/records im/erasure im/people im/search
 USES_hook    := base quota shard proto store
 USES_node    := base quota net crypto raft wal shard peer proto store loop session cluster link control members config im im/channel im/event im/feed im/erasure hook backup
-USES_listen  := base quota proto net node
+USES_listen  := base crypto quota proto net node
 USES_node/conn := base net crypto shard proto loop session cluster im im/owner node
 USES_node/api  := base config crypto shard proto store cluster im im/erasure im/event im/feed im/update im/import im/records im/search bundle foreign node im/conversation im/channel
 USES_node/offline := base wal store cluster backup im im/channel im/records node
 USES_sim       := base shard wal store cluster
 USES_sim/api   := base config node sim
 USES_jwt := base crypto im
-USES_config/load := jwt base config net
+USES_config/load := jwt base crypto config net
 # HTTP and the outbound transports reach the node through the public API, and through
 # stages.h, relay.h and scrub.h of node/.
-USES_outbound := base link crypto proto node
+USES_outbound := base net peer link crypto proto node
 USES_registry := base crypto outbound node
 USES_remote   := base node outbound
-USES_http     := remote jwt base quota net config config/load outbound node plugin fulltext backup
+USES_http     := remote jwt base proto link quota net config config/load outbound node plugin fulltext backup
 USES_plugin   := base im/deliver node outbound
 USES_fulltext := base crypto proto cluster members im node
 USES_service  := jwt base net config node outbound registry http plugin fulltext

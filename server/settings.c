@@ -83,6 +83,7 @@ wkim_config *wk_settings_load(const struct wk_options *o, struct wk_settings_pro
 {
     const bool listens = o->command == WK_COMMAND_SERVE || o->command == WK_COMMAND_CHECK;
     const uint32_t flags = WKIM_LOAD_ENV | (o->ignore_missing ? WKIM_LOAD_OPTIONAL : 0) |
+                           (o->command == WK_COMMAND_CHECK ? WKIM_LOAD_ALL_CERTIFICATES : 0) |
                            (listens ? 0 : WKIM_LOAD_NO_CERTIFICATES);
     wkim_config *cfg = wk_settings_from_flags(o, p);
 

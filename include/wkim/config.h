@@ -51,7 +51,8 @@ WKIM_API int wkim_config_key(size_t i, const char **key, const char **type, cons
 enum wkim_config_load_flag {
     WKIM_LOAD_ENV = 1,      /* also read the WK_ variables of the environment */
     WKIM_LOAD_OPTIONAL = 2, /* a missing file is no error */
-    WKIM_LOAD_NO_CERTIFICATES = 4 /* skip the checks of certificates: no listener will open */
+    WKIM_LOAD_NO_CERTIFICATES = 4, /* skip the checks of certificates: no listener will open */
+    WKIM_LOAD_ALL_CERTIFICATES = 8 /* also check those of the cluster and of outgoing connections */
 };
 /* level: 1 error, 0 warning, -1 note.  text is one line, borrowed during the call. */
 typedef void (*wkim_config_report_fn)(void *user, int level, const char *text);

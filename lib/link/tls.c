@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include "base/mem.h"
+#include "crypto/pem.h"
 
 #define TLS_LOOK_MS 1000u
 
@@ -38,7 +39,7 @@ static int tls_fail(struct wkim_error *err, int code, const char *what, const ch
 static int tls_context(SSL_CTX **out, const struct wk_link_tls_files *f, struct wkim_error *err)
 {
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
-    int rc = WKIM_OK;
+    struct wkim_error why;
 
     ERR_clear_error();
     if (!ctx)
@@ -50,12 +51,8 @@ static int tls_context(SSL_CTX **out, const struct wk_link_tls_files *f, struct 
     (void)SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_num_tickets(ctx, 0);
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
-    if (SSL_CTX_load_verify_locations(ctx, f->ca, NULL) != 1)
-        rc = tls_fail(err, WKIM_ECONFIG, "cluster.tls.caFile", "holds no PEM certificate");
-    else if (SSL_CTX_use_certificate_chain_file(ctx, f->cert) != 1)
-        rc = tls_fail(err, WKIM_ECONFIG, "cluster.tls.certFile", "holds no PEM certificate");
-    else if (SSL_CTX_use_PrivateKey_file(ctx, f->key, SSL_FILETYPE_PEM) != 1)
-        rc = tls_fail(err, WKIM_ECONFIG, "cluster.tls.keyFile", "is not the key of certFile");
+    const char *bad = wk_pem_load(ctx, f->ca, f->cert, f->key, &why);
+    const int rc = bad ? wk_fail(err, WKIM_ECONFIG, "cluster.tls.%s: %s", bad, why.text) : WKIM_OK;
     if (rc == WKIM_OK)
         *out = ctx;
     else
@@ -92,7 +89,9 @@ static void tls_look(struct wk_link_tls_files *f, uint64_t now_ms)
         return;
     f->stamp = stamp;
     if (tls_context(&next, f, &err) != WKIM_OK) {
-        wk_log(f->log, WK_LOG_ERROR, "link", "certificate_kept", "reason=\"%s\"", err.text);
+        char quoted[2 * sizeof(err.text)];
+        wk_log(f->log, WK_LOG_ERROR, "link", "certificate_kept", "reason=%s",
+               wk_log_quote(quoted, sizeof(quoted), err.text, strlen(err.text)));
         return;
     }
     SSL_CTX_free(f->now);

@@ -3,6 +3,7 @@
 #include <openssl/err.h>
 
 #include "base/error.h"
+#include "crypto/pem.h"
 
 #define READS_A_TURN 64
 /* The client chooses the key exchange, so only cheap ones are offered: P-521 or ffdhe8192 cost
@@ -47,6 +48,7 @@ SSL_CTX *wk_certificate_load(const char *name, const char *cert_file, const char
                              wkim_error *err)
 {
     SSL_CTX *ctx = SSL_CTX_new(TLS_server_method());
+    wkim_error why = { .text = "a file is required" };
 
     if (!ctx) {
         wk_fail(err, WKIM_ECONFIG, "%s: TLS cannot be set up", name);
@@ -63,11 +65,8 @@ SSL_CTX *wk_certificate_load(const char *name, const char *cert_file, const char
     SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_set_client_hello_cb(ctx, certificate_on_hello, NULL);
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
-    if (SSL_CTX_use_certificate_chain_file(ctx, cert_file) != 1 ||
-        SSL_CTX_use_PrivateKey_file(ctx, key_file, SSL_FILETYPE_PEM) != 1) {
-        wk_fail(err, WKIM_ECONFIG, "%s: cannot use certificate \"%.100s\", key \"%.100s\"", name,
-                cert_file, key_file);
-        ERR_clear_error();
+    if (!*cert_file || wk_pem_load(ctx, "", cert_file, key_file, &why)) {
+        wk_fail(err, WKIM_ECONFIG, "%s: cannot use certificate: %s", name, why.text);
         SSL_CTX_free(ctx);
         return NULL;
     }

@@ -27,6 +27,7 @@ static bool rest_set_tls(const struct wk_rest *r, CURL *e)
     }
     return !r->cert_file || !*r->cert_file ||
            (curl_easy_setopt(e, CURLOPT_SSLCERT, r->cert_file) == CURLE_OK &&
+            curl_easy_setopt(e, CURLOPT_KEYPASSWD, "") == CURLE_OK && /* never prompt */
             curl_easy_setopt(e, CURLOPT_SSLKEY, r->key_file) == CURLE_OK);
 }
 

@@ -31,7 +31,8 @@ The first of these sources that sets a key wins:
 Keys are case-insensitive. Write durations as `500ms`, `90s`, `1h30m` or `30d`, and sizes as
 `1048576`, `64KB` or `16MiB`. Outside the file, separate list items with spaces or commas.
 
-`wkim-server check-config --config wk.yaml -v` prints all problems, and each value with its source.
+`wkim-server check-config --config wk.yaml -v` prints all problems, and each value with its source. It loads every
+certificate file as the start does. They must be PEM, and keys must have no passphrase.
 Most changes need a restart; some keys can be [reloaded](monitoring.md#reload-the-configuration).
 
 - YAML aliases and merge keys work, up to depth 16 and 100,000 expanded keys and values. Define

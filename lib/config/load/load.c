@@ -104,23 +104,6 @@ static void load_check_version_2(const wkim_config *cfg, const char *file, struc
                         wkim_config_get(cfg, "rootDir"), data);
 }
 
-static void load_check_pair(const wkim_config *cfg, const char *cert_key, const char *key_key,
-                            struct wk_problems *p)
-{
-    const char *cert = wkim_config_get(cfg, cert_key);
-    const char *key = wkim_config_get(cfg, key_key);
-    const char *which;
-    char text[300];
-    int level;
-
-    if (!*cert || !*key || !load_is_used(cfg, cert_key))
-        return;
-    level = wk_tls_check(cert, key, &which, text, sizeof(text));
-    if (level >= 0)
-        wk_problems_add(p, level, "config: %s: %s", strcmp(which, "key") ? cert_key : key_key,
-                        text);
-}
-
 static void load_check_jwt_keys(const wkim_config *cfg, struct wk_problems *p)
 {
     struct im_verifier *verifier;
@@ -135,8 +118,8 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
 {
     struct wk_problems problems = {.report = report, .user = user}, *p = &problems;
 
-    if (!cfg ||
-        (flags & ~(uint32_t)(WKIM_LOAD_ENV | WKIM_LOAD_OPTIONAL | WKIM_LOAD_NO_CERTIFICATES)))
+    if (!cfg || (flags & ~(uint32_t)(WKIM_LOAD_ENV | WKIM_LOAD_OPTIONAL |
+                                     WKIM_LOAD_NO_CERTIFICATES | WKIM_LOAD_ALL_CERTIFICATES)))
         return wk_refuse(WKIM_EINVAL, "the configuration is NULL, or a flag is unknown");
     if (path && *path)
         wk_config_file(cfg, path, (flags & WKIM_LOAD_OPTIONAL) != 0, p);
@@ -148,10 +131,8 @@ int wkim_config_load(wkim_config *cfg, const char *path, uint32_t flags,
     load_check_folder(cfg, "rootDir", p);
     load_check_folder(cfg, "dataDir", p);
     load_check_version_2(cfg, path, p);
-    if (!(flags & WKIM_LOAD_NO_CERTIFICATES)) {
-        load_check_pair(cfg, "wssConfig.certFile", "wssConfig.keyFile", p);
-        load_check_pair(cfg, "tlsConfig.certFile", "tlsConfig.keyFile", p);
-    }
+    if (!(flags & WKIM_LOAD_NO_CERTIFICATES))
+        wk_tls_check(cfg, flags & WKIM_LOAD_ALL_CERTIFICATES, p);
     load_check_jwt_keys(cfg, p);
     return p->errors ? wk_refuse(WKIM_ECONFIG, "%s", p->first.text) : WKIM_OK;
 }

@@ -1,6 +1,5 @@
 #include "config/load/tls.h"
 
-#include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509.h>
@@ -8,72 +7,64 @@
 #include <string.h>
 #include <time.h>
 
-#define EXPIRY_WARN_S (14 * 86400)
+#include "crypto/pem.h"
 
-static FILE *tl_open_file(const char *path, char *text, size_t cap)
+static const char *tl_file(const wkim_config *cfg, const char *group, const char *file)
 {
-    FILE *f = fopen(path, "re");
+    char key[64];
 
-    if (!f)
-        (void)snprintf(text, cap, "cannot read \"%s\": %s", path, strerror(errno));
-    return f;
+    (void)snprintf(key, sizeof(key), "%s.%s", group, file);
+    const char *path = wkim_config_get(cfg, key);
+    return path ? path : "";
 }
 
-static int tl_check_dates(const X509 *cert, const char *file, char *text, size_t cap)
+static void tl_check_dates(const wkim_config *cfg, const char *group, const X509 *cert,
+                           struct wk_problems *p)
 {
-    time_t soon = time(NULL) + EXPIRY_WARN_S;
+    time_t soon = time(NULL) + wkim_config_int(cfg, "manager.certificateWarning") / 1000;
+    const bool expired = X509_cmp_current_time(X509_get0_notAfter(cert)) < 0;
+    const bool early = X509_cmp_current_time(X509_get0_notBefore(cert)) > 0;
 
-    if (X509_cmp_current_time(X509_get0_notAfter(cert)) < 0) {
-        (void)snprintf(text, cap, "the certificate in \"%s\" has expired", file);
-        return 1;
-    }
-    if (X509_cmp_current_time(X509_get0_notBefore(cert)) > 0) {
-        (void)snprintf(text, cap, "the certificate in \"%s\" is not valid yet", file);
-        return 0;
-    }
-    if (X509_cmp_time(X509_get0_notAfter(cert), &soon) < 0) {
-        (void)snprintf(text, cap, "the certificate in \"%s\" expires within 14 days", file);
-        return 0;
-    }
-    return -1;
+    if (expired || early || X509_cmp_time(X509_get0_notAfter(cert), &soon) < 0)
+        wk_problems_add(p, expired, "config: %s.certFile: the certificate in \"%s\" %s", group,
+                        tl_file(cfg, group, "certFile"),
+                        expired ? "has expired"
+                        : early ? "is not valid yet"
+                                : "expires within manager.certificateWarning");
 }
 
-int wk_tls_check(const char *cert_file, const char *key_file, const char **which, char *text,
-                 size_t cap)
+void wk_tls_check(const wkim_config *cfg, bool all, struct wk_problems *p)
 {
-    FILE *f = tl_open_file(cert_file, text, cap);
-    X509 *cert = NULL;
-    EVP_PKEY *key = NULL;
-    int level = 1;
+    static const struct {
+        const char *name, *needs; /* the files are unused while that key is empty */
+        bool listener, fatal;     /* a node starts without its discovery */
+    } groups[] = {
+        { "wssConfig", "wssAddr", true, true },
+        { "tlsConfig", "tlsAddr", true, true },
+        { "cluster.tls", "cluster.tls.caFile", false, true },
+        { "outbound", "outbound.caFile", false, true },
+        { "webhook.grpcTls", "webhook.grpcAddr", false, true },
+        { "cluster.discovery.etcd", "cluster.discovery.etcd.endpoints", false, false },
+        { "cluster.discovery.kubernetes", "cluster.discovery.kubernetes.service", false, false },
+    };
 
-    *which = "cert";
-    if (!f)
-        return 1;
-    cert = PEM_read_X509(f, NULL, NULL, NULL);
-    (void)fclose(f);
-    if (!cert) {
-        (void)snprintf(text, cap, "\"%s\" holds no PEM certificate", cert_file);
-        goto done;
+    for (size_t i = 0; i < sizeof(groups) / sizeof(*groups); i++) {
+        const char *name = groups[i].name;
+        const char *cert = tl_file(cfg, name, "certFile"), *key = tl_file(cfg, name, "keyFile");
+        wkim_error why = { .text = "out of memory" };
+
+        if (!*wkim_config_get(cfg, groups[i].needs) || !(groups[i].listener ? *cert && *key : all))
+            continue;
+        SSL_CTX *ctx = SSL_CTX_new(TLS_method());
+        const char *bad =
+            ctx ? wk_pem_load(ctx, tl_file(cfg, name, "caFile"), cert, key, &why) : "certFile";
+
+        if (bad)
+            wk_problems_add(p, groups[i].fatal, "config: %s.%s: %s", name, bad, why.text);
+        else if (groups[i].listener)
+            tl_check_dates(cfg, name, SSL_CTX_get0_certificate(ctx), p);
+        SSL_CTX_free(ctx);
     }
-    *which = "key";
-    f = tl_open_file(key_file, text, cap);
-    if (!f)
-        goto done;
-    key = PEM_read_PrivateKey(f, NULL, NULL, NULL);
-    (void)fclose(f);
-    if (!key)
-        (void)snprintf(text, cap, "\"%s\" holds no PEM private key", key_file);
-    else if (X509_check_private_key(cert, key) != 1)
-        (void)snprintf(text, cap, "the key in \"%s\" does not belong to the certificate", key_file);
-    else {
-        *which = "cert";
-        level = tl_check_dates(cert, cert_file, text, cap);
-    }
-done:
-    X509_free(cert);
-    EVP_PKEY_free(key);
-    ERR_clear_error();
-    return level;
 }
 
 int64_t wk_tls_expiry(const char *cert_file, int authorities)
@@ -82,7 +73,7 @@ int64_t wk_tls_expiry(const char *cert_file, int authorities)
     struct tm end;
     int64_t until = -1;
 
-    for (X509 *cert; f && (cert = PEM_read_X509(f, NULL, NULL, NULL)); X509_free(cert)) {
+    for (X509 *cert; f && (cert = PEM_read_X509(f, NULL, NULL, "")); X509_free(cert)) {
         const int64_t at = ASN1_TIME_to_tm(X509_get0_notAfter(cert), &end) ? timegm(&end) : until;
 
         if (until < 0 || (authorities ? at > until : at < until))

@@ -23,26 +23,28 @@ struct question {
     void *user;
     void (*done)(void *user, const struct wk_peer_address *found, uint32_t n);
     uint32_t n;
+    int error;
     struct wk_peer_address found[WK_DIAL_ADDRESSES];
     size_t names_n;
     uint8_t names[];
 };
 
-/* True: every name had an answer, or none was asked for. */
-static bool resolve_all(wkim_slice names, int flags, struct wk_peer_address *found, uint32_t *n)
+/* The last error of getaddrinfo, or 0. */
+static int resolve_all(wkim_slice names, int flags, struct wk_peer_address *found, uint32_t *n)
 {
     const struct addrinfo hints = { .ai_family = AF_UNSPEC,
                                     .ai_socktype = SOCK_STREAM,
                                     .ai_flags = flags | AI_NUMERICSERV };
     struct wk_link_name name;
-    bool all = true;
+    int error = 0;
 
     *n = 0;
     for (unsigned i = 0; i < WK_DIAL_ADDRESSES && wk_link_name_next(&names, &name) == 1; i++) {
         struct addrinfo *list = NULL;
+        const int rc = getaddrinfo(name.host, name.port, &hints, &list);
 
-        if (getaddrinfo(name.host, name.port, &hints, &list) != 0) {
-            all = false;
+        if (rc != 0) {
+            error = rc;
             continue;
         }
         for (const struct addrinfo *a = list; a && *n < WK_DIAL_ADDRESSES; a = a->ai_next) {
@@ -51,7 +53,7 @@ static bool resolve_all(wkim_slice names, int flags, struct wk_peer_address *fou
         }
         freeaddrinfo(list);
     }
-    return all;
+    return error;
 }
 
 static void resolve_answer(struct wk_shard *s, struct wk_post *p)
@@ -59,7 +61,7 @@ static void resolve_answer(struct wk_shard *s, struct wk_post *p)
     struct question *q = WK_CONTAINER(p, struct question, post);
     (void)s;
 
-    q->done(q->user, q->found, q->n);
+    q->done(q->user, !q->n && q->error == EAI_NONAME ? NULL : q->found, q->n);
     wk_free(q);
 }
 
@@ -80,7 +82,7 @@ static void *resolve_run(void *arg)
     struct question *q = arg;
     struct wk_resolver *r = q->resolver;
 
-    (void)resolve_all(wk_slice(q->names, q->names_n), 0, q->found, &q->n);
+    q->error = resolve_all(wk_slice(q->names, q->names_n), 0, q->found, &q->n);
     pthread_mutex_lock(&r->lock);
     if (r->closed)
         wk_free(q);
@@ -116,7 +118,7 @@ bool wk_resolve(struct wk_resolver *r, struct wk_shard *s, wkim_slice names,
                 struct wk_peer_address *found, uint32_t *n, void *user,
                 void (*done)(void *user, const struct wk_peer_address *found, uint32_t n))
 {
-    if (resolve_all(names, AI_NUMERICHOST, found, n))
+    if (resolve_all(names, AI_NUMERICHOST, found, n) == 0)
         return true;
     struct question *q = wk_calloc(1, sizeof(*q) + names.n);
     if (q) {

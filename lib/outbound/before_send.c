@@ -171,6 +171,7 @@ static void *before_send_run(void *user)
 {
     struct wk_before_send *hook = user;
 
+    wk_curl_loop_prefetch(&hook->loop, hook->url);
     while (!atomic_load(&hook->loop.stop)) {
         wk_curl_loop_step(&hook->loop, before_send_finish);
         before_send_take_offers(hook);

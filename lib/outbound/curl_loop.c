@@ -1,11 +1,14 @@
 #include "outbound/curl_loop.h"
 
 #include "base/thread.h"
+#include "net/net.h"
 #include "outbound/job.h"
 #include "outbound/tls.h"
 
+#include <limits.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <strings.h>
 #include <wkim/wkim.h>
 
 static CURLcode initialized;
@@ -65,7 +68,8 @@ void wk_curl_loop_fini(struct wk_curl_loop *l)
 
 static void curl_loop_finish(struct wk_curl *c, CURLcode result, wk_curl_done *done)
 {
-    (void)curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &c->status);
+    if (!c->resolving)
+        (void)curl_easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &c->status);
     (void)curl_multi_remove_handle(c->loop->multi, c->easy);
     wk_list_remove(&c->link);
     c->done = true;
@@ -79,11 +83,108 @@ static void curl_loop_finish(struct wk_curl *c, CURLcode result, wk_curl_done *d
         done(c);
 }
 
+/* libcurl needs no resolver for IP addresses and localhost. */
+static bool curl_loop_is_name(const char *host)
+{
+    const char *dot = strrchr(host, '.');
+
+    return *host != '[' && host[strspn(host, "0123456789.")] &&
+           strcasecmp(dot ? dot + 1 : host, "localhost") != 0;
+}
+
+static void curl_loop_name_of(const char *text, char name[WK_NAME_BYTES])
+{
+    CURLU *url = curl_url();
+    char *host = NULL, *port = NULL;
+
+    if (!url || curl_url_set(url, CURLUPART_URL, text, CURLU_GUESS_SCHEME) != CURLUE_OK ||
+        curl_url_get(url, CURLUPART_HOST, &host, CURLU_PUNYCODE) != CURLUE_OK ||
+        curl_url_get(url, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) != CURLUE_OK ||
+        !curl_loop_is_name(host) ||
+        snprintf(name, WK_NAME_BYTES, "%s:%s", host, port) >= WK_NAME_BYTES)
+        *name = 0;
+    curl_free(host);
+    curl_free(port);
+    curl_url_cleanup(url);
+}
+
+void wk_curl_loop_prefetch(struct wk_curl_loop *l, const char *url)
+{
+    struct wk_peer_address found[WK_DIAL_ADDRESSES];
+    char name[WK_NAME_BYTES];
+
+    curl_loop_name_of(url, name);
+    if (*name)
+        (void)wk_names_find(wk_out_names(l->tls), name, 0, 0, found);
+}
+
+static bool curl_loop_set_addresses(struct wk_curl *c, const struct wk_peer_address *found, int n)
+{
+    char line[WK_NAME_BYTES + WK_DIAL_ADDRESSES * WK_ADDR_TEXT];
+    char *end = line + snprintf(line, sizeof(line), "+%s", c->name); /* +: the entry expires */
+
+    for (int i = 0; i < n; i++) {
+        struct sockaddr_storage address;
+
+        memcpy(&address, found[i].bytes, found[i].n);
+        *end++ = i ? ',' : ':';
+        wk_net_text((struct sockaddr *)&address, end);
+        end = strrchr(end, ':');
+        *end = 0;
+    }
+    curl_slist_free_all(c->addresses);
+    c->addresses = n ? curl_slist_append(NULL, line) : NULL;
+    (void)curl_easy_setopt(c->easy, CURLOPT_RESOLVE, c->addresses);
+    return !n || c->addresses;
+}
+
+/* Hands the request to libcurl once its address is known.  libcurl's own resolver would drop a late
+ * answer, and the last good one. */
+static CURLcode curl_loop_submit(struct wk_curl *c)
+{
+    const long waited = (long)(wk_now_ms() - c->began_ms);
+    const long limit = c->timeout_ms ? c->timeout_ms : LONG_MAX;
+    struct wk_peer_address found[WK_DIAL_ADDRESSES];
+    const int n = *c->name ? wk_names_find(wk_out_names(c->loop->tls), c->name, c->began_ms,
+                                           (uint64_t)limit, found)
+                           : 0;
+
+    if (waited >= limit || (n == WKIM_EAGAIN && c->resolve_ms && waited >= c->resolve_ms))
+        return CURLE_OPERATION_TIMEDOUT;
+    if (*c->name && n <= 0)
+        return n ? CURLE_AGAIN : CURLE_COULDNT_RESOLVE_HOST;
+    (void)curl_easy_setopt(c->easy, CURLOPT_TIMEOUT_MS, c->timeout_ms ? limit - waited : 0L);
+    c->resolving = !curl_loop_set_addresses(c, found, n) ||
+                   curl_multi_add_handle(c->loop->multi, c->easy) != CURLM_OK;
+    return c->resolving ? CURLE_OUT_OF_MEMORY : CURLE_OK;
+}
+
+static void curl_loop_submit_waiting(struct wk_curl_loop *l, wk_curl_done *done)
+{
+    struct wk_list *at, *next;
+
+    l->resolving = false;
+    WK_LIST_EACH(at, next, &l->active)
+    {
+        struct wk_curl *c = WK_CONTAINER(at, struct wk_curl, link);
+        const CURLcode result = c->resolving ? curl_loop_submit(c) : CURLE_OK;
+
+        l->resolving |= result == CURLE_AGAIN;
+        if (result == CURLE_OK || result == CURLE_AGAIN)
+            continue;
+        (void)snprintf(c->error, sizeof(c->error), "Could not resolve host: %.160s (%s)", c->name,
+                       curl_easy_strerror(result));
+        curl_loop_finish(c, result, done);
+    }
+}
+
 void wk_curl_loop_step(struct wk_curl_loop *l, wk_curl_done *done)
 {
     struct wk_curl *c = NULL;
     int count;
 
+    if (l->resolving)
+        curl_loop_submit_waiting(l, done);
     (void)curl_multi_perform(l->multi, &count);
     for (const CURLMsg *m; (m = curl_multi_info_read(l->multi, &count));) {
         (void)curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &c);
@@ -95,6 +196,8 @@ void wk_curl_loop_wait(struct wk_curl_loop *l, int fd, int timeout_ms)
 {
     struct curl_waitfd wait = { .fd = fd, .events = CURL_WAIT_POLLIN };
 
+    if (l->resolving && timeout_ms > WK_NAMES_POLL_MS)
+        timeout_ms = WK_NAMES_POLL_MS;
     (void)curl_multi_poll(l->multi, &wait, fd >= 0, timeout_ms, NULL);
 }
 
@@ -136,11 +239,19 @@ bool wk_curl_init(struct wk_curl *c, struct wk_curl_loop *l, const char *url, lo
     (void)curl_easy_setopt(e, CURLOPT_PROXY, "");
     (void)curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
     (void)curl_easy_setopt(e, CURLOPT_TCP_KEEPALIVE, 1L);
-    (void)curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, timeout_ms);
+    c->timeout_ms = timeout_ms;
+    /* libcurl resolves proxies and its own redirects: a timeout must not wait for it. */
+    (void)curl_easy_setopt(e, CURLOPT_QUICK_EXIT, 1L);
     /* A resumed session would bypass reloaded certificates. */
     (void)curl_easy_setopt(e, CURLOPT_SSL_SESSIONID_CACHE, 0L);
     wk_out_tls_apply(l->tls, e);
-    return url && curl_easy_setopt(e, CURLOPT_URL, url) == CURLE_OK;
+    return url && wk_curl_set_url(c, url);
+}
+
+bool wk_curl_set_url(struct wk_curl *c, const char *url)
+{
+    curl_loop_name_of(url, c->name);
+    return curl_easy_setopt(c->easy, CURLOPT_URL, url) == CURLE_OK;
 }
 
 bool wk_curl_header(struct wk_curl *c, const char *line)
@@ -155,10 +266,16 @@ bool wk_curl_header(struct wk_curl *c, const char *line)
 bool wk_curl_start(struct wk_curl *c)
 {
     c->done = false;
+    c->status = 0;
+    c->resolving = true;
+    c->began_ms = wk_now_ms();
     wk_buf_clear(&c->body);
     (void)curl_easy_setopt(c->easy, CURLOPT_HTTPHEADER, c->headers);
     wk_list_push(&c->loop->active, &c->link);
-    return curl_multi_add_handle(c->loop->multi, c->easy) == CURLM_OK;
+    const CURLcode result = curl_loop_submit(c);
+
+    c->loop->resolving |= c->resolving; /* the next step reports a failure */
+    return result != CURLE_OUT_OF_MEMORY;
 }
 
 static bool curl_loop_add_signature(struct wk_curl *c, const char *name, const char *signature)
@@ -208,5 +325,6 @@ void wk_curl_fini(struct wk_curl *c)
 {
     wk_curl_reset(c);
     curl_easy_cleanup(c->easy);
+    curl_slist_free_all(c->addresses);
     *c = (struct wk_curl){ 0 };
 }

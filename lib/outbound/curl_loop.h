@@ -11,6 +11,7 @@
 
 #include "base/buf.h"
 #include "base/list.h"
+#include "outbound/names.h"
 
 struct wk_out_signatures;
 struct wk_out_tls;
@@ -19,6 +20,7 @@ struct wk_curl_loop { /* zeroed: nothing to end */
     CURLM *multi;
     struct wk_out_tls *tls;
     struct wk_list active; /* struct wk_curl */
+    bool resolving;        /* some of them may wait for an address */
     pthread_t thread;
     int running;
     _Atomic int stop; /* the thread's function returns soon after it is set */
@@ -29,7 +31,12 @@ struct wk_curl {
     struct wk_list link; /* in loop->active while under way */
     struct wk_curl_loop *loop;
     CURL *easy;
-    struct curl_slist *headers;
+    struct curl_slist *headers, *addresses;
+    char name[WK_NAME_BYTES]; /* "host:port" to resolve; empty: that is left to libcurl */
+    long timeout_ms;          /* 0: none */
+    long resolve_ms;          /* a shorter limit for finding the address; 0: none */
+    uint64_t began_ms;
+    bool resolving; /* libcurl has not got the request */
     struct wk_buf body; /* of the response; more than body_max is CURLE_FILESIZE_EXCEEDED */
     size_t body_max;
     bool done;
@@ -44,6 +51,7 @@ int wk_curl_loop_init(struct wk_curl_loop *l, struct wk_out_tls *tls, long conne
 /* WKIM_OK, or WKIM_EBUSY and a text in err that begins with `who`. */
 int wk_curl_loop_start(struct wk_curl_loop *l, void *(*run)(void *), void *user, const char *who,
                        wkim_error *err);
+void wk_curl_loop_prefetch(struct wk_curl_loop *l, const char *url); /* starts its DNS lookup */
 void wk_curl_loop_wake(struct wk_curl_loop *l);
 void wk_curl_loop_stop(struct wk_curl_loop *l); /* the thread ends; multi stays */
 void wk_curl_loop_fini(struct wk_curl_loop *l);
@@ -53,8 +61,9 @@ void wk_curl_loop_step(struct wk_curl_loop *l, wk_curl_done *done);
 void wk_curl_loop_wait(struct wk_curl_loop *l, int fd, int timeout_ms);
 void wk_curl_loop_abort(struct wk_curl_loop *l, wk_curl_done *done); /* all requests fail */
 
-/* HTTP/1.1 without proxy or redirects; timeout 0: none.  These four return false without memory. */
+/* HTTP/1.1 without proxy or redirects; timeout 0: none.  These five return false without memory. */
 bool wk_curl_init(struct wk_curl *c, struct wk_curl_loop *l, const char *url, long timeout_ms);
+bool wk_curl_set_url(struct wk_curl *c, const char *url);
 bool wk_curl_header(struct wk_curl *c, const char *line);
 bool wk_curl_start(struct wk_curl *c);
 /* Starts a POST; signatures may be NULL.  json is borrowed until it is done. */

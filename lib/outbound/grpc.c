@@ -451,6 +451,7 @@ int wk_out_grpc_start(struct wk_out_grpc **out, const wkim_config *cfg, const st
         return grpc_fail(err, WKIM_ENOMEM, "out of memory");
     if (*name)
         (void)snprintf(o->target.host, sizeof(o->target.host), "%s", name);
+    o->target.names = wk_out_names(tls);
     o->target.tls = wk_grpc_tls_on(cfg) ? tls : NULL;
     if (wk_thread_start(&o->thread, grpc_run, o) != 0)
         return grpc_fail(err, WKIM_EBUSY, "no thread");

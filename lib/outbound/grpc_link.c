@@ -1,7 +1,7 @@
 #include "outbound/grpc_link.h"
 
 #include "base/mem.h"
-#include "link/resolve.h"
+#include "outbound/names.h"
 #include "outbound/tls.h"
 
 #include <errno.h>
@@ -15,7 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <time.h>
 #include <unistd.h>
 #include <wkim/error.h>
@@ -30,9 +29,6 @@ struct wk_grpc_link {
     const struct wk_grpc_target *target;
     const struct wk_grpc_link_ops *ops;
     void *user;
-    struct wk_resolver *resolver; /* while the name is looked up; it writes the addresses */
-    struct event *resolved;
-    int resolved_fd;
     struct wk_peer_address addresses[WK_DIAL_ADDRESSES];
     uint32_t n_addresses, address; /* the one being tried */
     struct bufferevent *bev;
@@ -65,19 +61,6 @@ static void link_drop_socket(struct wk_grpc_link *l)
     l->bev = NULL;
 }
 
-/* A lookup that is under way answers later and is then ignored. */
-static void link_drop_lookup(struct wk_grpc_link *l)
-{
-    wk_resolver_free(l->resolver);
-    l->resolver = NULL;
-    if (l->resolved)
-        event_free(l->resolved);
-    l->resolved = NULL;
-    if (l->resolved_fd >= 0)
-        (void)close(l->resolved_fd);
-    l->resolved_fd = -1;
-}
-
 static void link_close(struct wk_grpc_link *l, const char *why)
 {
     char text[WK_GRPC_REASON_MAX];
@@ -88,7 +71,6 @@ static void link_close(struct wk_grpc_link *l, const char *why)
     l->closed = true;
     l->live = false;
     link_drop_socket(l);
-    link_drop_lookup(l);
     (void)evtimer_del(l->timer);
     wk_grpc_conn_free(l->conn, text);
     l->conn = NULL;
@@ -269,6 +251,23 @@ static void link_try_next(struct wk_grpc_link *l)
     link_close(l, l->why);
 }
 
+/* The system's resolver sets the time limit: it needs seconds to get past a silent name server. */
+static void link_look_up(struct wk_grpc_link *l)
+{
+    const int n = wk_names_find(l->target->names, l->target->authority, (uint64_t)l->begun_ms,
+                                WK_GRPC_CONNECT_MS, l->addresses);
+
+    if (n == WKIM_EAGAIN) {
+        link_arm(l, WK_NAMES_POLL_MS);
+        return;
+    }
+    if (!n)
+        (void)snprintf(l->why, sizeof(l->why), "the name of %s is not known", l->target->authority);
+    l->n_addresses = (uint32_t)n;
+    l->begun_ms = link_now_ms();
+    link_try_next(l);
+}
+
 static void link_on_timer(evutil_socket_t fd, short what, void *user)
 {
     struct wk_grpc_link *l = user;
@@ -277,6 +276,8 @@ static void link_on_timer(evutil_socket_t fd, short what, void *user)
     (void)what;
     if (l->live) {
         link_watch(l);
+    } else if (!l->n_addresses) {
+        link_look_up(l);
     } else if (l->conn) {
         link_close(l, link_why_of(l, "the receiver accepts connections but does not speak HTTP/2"));
     } else {
@@ -285,44 +286,6 @@ static void link_on_timer(evutil_socket_t fd, short what, void *user)
         l->address++;
         link_try_next(l);
     }
-}
-
-static void link_on_resolved(evutil_socket_t fd, short what, void *user)
-{
-    struct wk_grpc_link *l = user;
-
-    (void)fd;
-    (void)what;
-    link_drop_lookup(l);
-    if (!l->n_addresses)
-        (void)snprintf(l->why, sizeof(l->why), "the name of %s is not known", l->target->authority);
-    l->begun_ms = link_now_ms();
-    link_try_next(l);
-}
-
-/* On the resolver's thread. */
-static void link_take_addresses(void *user, const struct wk_peer_address *found, uint32_t n)
-{
-    struct wk_grpc_link *l = user;
-
-    memcpy(l->addresses, found, n * sizeof(*found));
-    l->n_addresses = n;
-    (void)eventfd_write(l->resolved_fd, 1);
-}
-
-/* The system's resolver sets the time limit: it needs seconds to get past a silent name server. */
-static int link_look_up(struct wk_grpc_link *l)
-{
-    l->resolved_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    if (l->resolved_fd >= 0)
-        l->resolved = event_new(l->base, l->resolved_fd, EV_READ, link_on_resolved, l);
-    if (!l->resolved || event_add(l->resolved, NULL) != 0 ||
-        wk_resolver_new(&l->resolver) != WKIM_OK)
-        return WKIM_ENOMEM;
-    if (wk_resolve(l->resolver, NULL, wk_str(l->target->authority), l->addresses, &l->n_addresses,
-                   l, link_take_addresses))
-        link_on_resolved(-1, 0, l);
-    return WKIM_OK;
 }
 
 /* ---- life ------------------------------------------------------------------------------------ */
@@ -337,17 +300,17 @@ int wk_grpc_link_new(struct wk_grpc_link **out, struct event_base *base,
         return WKIM_ENOMEM;
     *out = l;
     l->base = base;
-    l->resolved_fd = -1;
     l->target = target;
     l->ops = ops;
     l->user = user;
     l->begun_ms = l->heard_ms = l->called_ms = link_now_ms();
     l->timer = evtimer_new(base, link_on_timer, l);
-    if (!l->timer || link_look_up(l) != WKIM_OK) {
+    if (!l->timer) {
         wk_grpc_link_free(l);
         *out = NULL;
         return WKIM_ENOMEM;
     }
+    link_look_up(l);
     return WKIM_OK;
 }
 
@@ -357,7 +320,6 @@ void wk_grpc_link_free(struct wk_grpc_link *l)
         return;
     l->closed = true;
     wk_grpc_conn_free(l->conn, "the server stops");
-    link_drop_lookup(l);
     link_drop_socket(l);
     if (l->timer)
         event_free(l->timer);
@@ -376,7 +338,7 @@ bool wk_grpc_link_closed(const struct wk_grpc_link *l)
 
 bool wk_grpc_link_resolving(const struct wk_grpc_link *l)
 {
-    return l->resolver != NULL;
+    return !l->closed && !l->n_addresses;
 }
 
 unsigned wk_grpc_link_room(const struct wk_grpc_link *l)

@@ -15,6 +15,7 @@ struct wk_grpc_link;
 
 struct wk_grpc_target {
     struct wk_out_tls *tls; /* NULL: plaintext */
+    struct wk_names *names;
     char host[256]; /* what the receiver's certificate must name */
     char authority[272]; /* as written in webhook.grpcAddr */
 };

@@ -78,7 +78,7 @@ static bool http_aim(struct transfer *t, const wkim_hook_request *r)
     (void)snprintf(t->event, sizeof(t->event), "%.*s", (int)r->event.n, (const char *)r->event.p);
     t->target = (int)r->target;
     char *url = wk_out_url(base, t->event);
-    if (!url || curl_easy_setopt(t->curl.easy, CURLOPT_URL, url) != CURLE_OK)
+    if (!url || !wk_curl_set_url(&t->curl, url))
         *t->event = 0;
     wk_free(url);
     return *t->event;
@@ -135,7 +135,8 @@ static void http_on_done(struct wk_curl *c)
     long sent = 0;
     char why[64];
 
-    (void)curl_easy_getinfo(c->easy, CURLINFO_REQUEST_SIZE, &sent);
+    if (!c->resolving)
+        (void)curl_easy_getinfo(c->easy, CURLINFO_REQUEST_SIZE, &sent);
     t->job->status = t->whole ? (int)c->status : sent ? WK_OUT_STATUS_FAILED : 0;
     if (!t->whole) {
         http_finish(t, 0, c->result ? c->error : curl_easy_strerror(CURLE_PARTIAL_FILE));

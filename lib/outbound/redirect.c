@@ -55,7 +55,7 @@ static void redirect_copy_part(CURLU *from, CURLU *to, CURLUPart part)
     curl_free(text);
 }
 
-static bool redirect_set_url(CURL *easy, CURLU *from, CURLU *to, const char *event)
+static bool redirect_set_url(struct wk_curl *c, CURLU *from, CURLU *to, const char *event)
 {
     char *location = NULL;
 
@@ -64,7 +64,7 @@ static bool redirect_set_url(CURL *easy, CURLU *from, CURLU *to, const char *eve
     if (curl_url_get(to, CURLUPART_URL, &location, 0) != CURLUE_OK)
         return false;
     char *url = event ? wk_out_url(location, event) : wk_strdup(location);
-    const bool ok = url && curl_easy_setopt(easy, CURLOPT_URL, url) == CURLE_OK;
+    const bool ok = url && wk_curl_set_url(c, url);
     wk_free(url);
     curl_free(location);
     return ok;
@@ -74,12 +74,10 @@ const char *wk_redirect_follow(struct wk_redirects *state, struct wk_curl *c, co
 {
     CURL *easy = c->easy;
     char *current = NULL, *location = NULL;
-    curl_off_t took_us = 0;
 
     (void)curl_easy_getinfo(easy, CURLINFO_EFFECTIVE_URL, &current);
     (void)curl_easy_getinfo(easy, CURLINFO_REDIRECT_URL, &location);
-    (void)curl_easy_getinfo(easy, CURLINFO_TOTAL_TIME_T, &took_us);
-    state->left_ms -= (long)(took_us / 1000);
+    state->left_ms -= (long)(wk_now_ms() - c->began_ms);
     if (++state->count > REDIRECTS_MAX)
         return "too many redirects";
     if (state->left_ms <= 0)
@@ -87,8 +85,8 @@ const char *wk_redirect_follow(struct wk_redirects *state, struct wk_curl *c, co
     CURLU *from = redirect_parse(current), *to = redirect_parse(location);
     const char *error = from && to ? redirect_check(from, to) : "a redirect has no valid Location";
     if (!error) {
-        (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, state->left_ms);
-        if (!redirect_set_url(easy, from, to, event) || !wk_curl_start(c))
+        c->timeout_ms = state->left_ms;
+        if (!redirect_set_url(c, from, to, event) || !wk_curl_start(c))
             error = "out of memory";
     }
     curl_url_cleanup(from);

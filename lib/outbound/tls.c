@@ -7,27 +7,17 @@
 
 #include "base/error.h"
 #include "base/mem.h"
+#include "crypto/pem.h"
+#include "outbound/names.h"
 
 struct wk_out_tls {
     const wkim_config *config;
     const struct wk_log *log;
+    struct wk_names *names;
     pthread_mutex_t lock; /* over what follows */
     X509_STORE *cas;      /* NULL: no connection has needed them yet */
     SSL_CTX *grpc;        /* NULL: webhook.grpcTls is off */
 };
-
-static int tls_fail(const char *key, const char *file)
-{
-    const unsigned long code = ERR_peek_error();
-    const char *reason =
-        ERR_SYSTEM_ERROR(code) ? strerror(ERR_GET_REASON(code)) : ERR_reason_error_string(code);
-
-    ERR_clear_error();
-    if (!*file)
-        reason = "a file is required";
-    return wk_refuse(WKIM_ECONFIG, "%s: cannot use \"%.120s\": %.80s", key, file,
-                     reason ? reason : "invalid file");
-}
 
 /* A libcurl that the wheel or the archive brings knows only Debian's path. */
 static void tls_load_system_cas(X509_STORE *cas, const char *built_in)
@@ -48,10 +38,11 @@ static int tls_load_cas(const struct wk_out_tls *tls, X509_STORE *cas, bool relo
     const char *file = getenv("SSL_CERT_FILE"), *dir = getenv("SSL_CERT_DIR");
     const char *own = wkim_config_get(tls->config, "outbound.caFile");
     char quoted[600];
+    wkim_error why;
 
-    if (file && *file && X509_STORE_load_file(cas, file) != 1) {
+    if (file && *file && !wk_pem_trust(cas, file, &why)) {
         if (reload)
-            return tls_fail("SSL_CERT_FILE", file);
+            return wk_refuse(WKIM_ECONFIG, "SSL_CERT_FILE: %s", why.text);
         /* The variable may be meant for another program, so the node still starts. */
         wk_service_logf(tls->log, WK_LOG_WARN, "ca_file_unusable", "key=SSL_CERT_FILE file=%s",
                         wk_log_quote(quoted, sizeof(quoted), file, strlen(file)));
@@ -64,8 +55,8 @@ static int tls_load_cas(const struct wk_out_tls *tls, X509_STORE *cas, bool relo
     (void)X509_STORE_load_path(cas, dir);
     ERR_clear_error();
     (void)X509_STORE_set_flags(cas, X509_V_FLAG_PARTIAL_CHAIN); /* as libcurl does */
-    if (*own && X509_STORE_load_file(cas, own) != 1)
-        return tls_fail("outbound.caFile", own);
+    if (*own && !wk_pem_trust(cas, own, &why))
+        return wk_refuse(WKIM_ECONFIG, "outbound.caFile: %s", why.text);
     return WKIM_OK;
 }
 
@@ -86,24 +77,17 @@ static int tls_load_grpc(SSL_CTX **out, const wkim_config *cfg, X509_STORE *cas)
     const char *cert = wkim_config_get(cfg, "webhook.grpcTls.certFile");
     const char *key = wkim_config_get(cfg, "webhook.grpcTls.keyFile");
     SSL_CTX *ctx = *out = SSL_CTX_new(TLS_client_method());
+    wkim_error why;
 
     if (!ctx || SSL_CTX_set_alpn_protos(ctx, alpn, sizeof(alpn)) != 0)
         return wk_refuse(WKIM_ENOMEM, "webhook.grpcTls: out of memory");
     (void)SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION);
     SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
-    SSL_CTX_set_default_passwd_cb_userdata(ctx, ""); /* never prompt for a passphrase */
     if (!*ca)
         SSL_CTX_set1_cert_store(ctx, cas);
-    else if (SSL_CTX_load_verify_file(ctx, ca) != 1)
-        return tls_fail("webhook.grpcTls.caFile", ca);
-    if (!*cert && !*key)
-        return WKIM_OK;
-    if (SSL_CTX_use_certificate_chain_file(ctx, cert) != 1)
-        return tls_fail("webhook.grpcTls.certFile", cert);
-    if (SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) != 1 ||
-        SSL_CTX_check_private_key(ctx) != 1)
-        return tls_fail("webhook.grpcTls.keyFile", key);
-    return WKIM_OK;
+    const char *bad = wk_pem_load(ctx, ca, cert, key, &why);
+
+    return bad ? wk_refuse(WKIM_ECONFIG, "webhook.grpcTls.%s: %s", bad, why.text) : WKIM_OK;
 }
 
 /* Parses outside the lock, so that a reload delays no connection. */
@@ -142,6 +126,8 @@ int wk_out_tls_new(struct wk_out_tls **out, const wkim_config *cfg, const struct
     if (!(*out = wk_malloc(sizeof(**out))))
         return wk_refuse(WKIM_ENOMEM, "out of memory");
     **out = (struct wk_out_tls){ .config = cfg, .log = log, .lock = PTHREAD_MUTEX_INITIALIZER };
+    if (!((*out)->names = wk_names_new()))
+        return wk_refuse(WKIM_ENOMEM, "out of memory");
     for (size_t i = 0; !needed && wkim_config_key(i, &key, NULL, NULL, NULL, NULL); i++)
         needed = strcasestr(wkim_config_get(cfg, key), "https://") != NULL;
     return needed ? tls_load(*out, false) : WKIM_OK;
@@ -156,10 +142,16 @@ void wk_out_tls_free(struct wk_out_tls *tls)
 {
     if (!tls)
         return;
+    wk_names_free(tls->names);
     X509_STORE_free(tls->cas);
     SSL_CTX_free(tls->grpc);
     pthread_mutex_destroy(&tls->lock);
     wk_free(tls);
+}
+
+struct wk_names *wk_out_names(const struct wk_out_tls *tls)
+{
+    return tls->names;
 }
 
 static CURLcode tls_on_connection(CURL *easy, void *ctx, void *user)

@@ -1,5 +1,5 @@
-/* The certificates of a service's outgoing connections. They are parsed once and shared, because
- * parsing the system's CA bundle takes far longer than a request.
+/* What a service's outgoing connections share: certificates and the DNS cache. Certificates are
+ * parsed once, because parsing the system's CA bundle takes far longer than a request.
  *
  * Threads: new, reload and free by the service's thread, the others by any. */
 #ifndef WK_OUTBOUND_TLS_H
@@ -19,6 +19,7 @@ int wk_out_tls_new(struct wk_out_tls **out, const wkim_config *cfg, const struct
 /* Reads the files again, for new connections. After an error the previous certificates stay. */
 int wk_out_tls_reload(struct wk_out_tls *tls);
 void wk_out_tls_free(struct wk_out_tls *tls); /* NULL allowed */
+struct wk_names *wk_out_names(const struct wk_out_tls *tls);
 
 /* Makes a libcurl handle verify servers with the shared CAs. */
 void wk_out_tls_apply(struct wk_out_tls *tls, CURL *easy);

@@ -70,6 +70,7 @@ static const char *install_transfer(struct wk_curl_loop *loop, const char *url, 
     }
     CURL *e = c.easy;
     (void)curl_easy_setopt(e, CURLOPT_PROXY, NULL); /* that of the environment */
+    *c.name = 0;                                    /* perhaps only that proxy can resolve it */
     (void)curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR,
                            strncasecmp(url, "https:", 6) == 0 ? "https" : "http,https");
     (void)curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, 1L);

@@ -255,17 +255,16 @@ static bool transport_post(struct wk_rpc_transport *t, struct request *r)
     r->node = t->node;
     r->sent = false;
     r->curl.body_max = RESPONSE_BYTES_MAX;
-    (void)curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS,
-                           (long)(job->kind == WK_JOB_WRITE ? left : MIN(left, share + 1)));
-    (void)curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS,
-                           (long)(t->n_urls > 1 ? MIN(share + 1, CONNECT_MS) : left));
+    r->curl.timeout_ms = (long)(job->kind == WK_JOB_WRITE ? left : MIN(left, share + 1));
+    r->curl.resolve_ms = (long)(t->n_urls > 1 ? MIN(share + 1, CONNECT_MS) : left);
+    (void)curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, r->curl.resolve_ms);
     (void)curl_easy_setopt(easy, CURLOPT_MAXAGE_CONN, IDLE_S);
     (void)curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, transport_before_send);
     (void)curl_easy_setopt(easy, CURLOPT_PREREQDATA, r);
     (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDS, r->body.p);
     (void)curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->body.n);
     /* A server that refuses a large body closes the connection, which can hide its response. */
-    return curl_easy_setopt(easy, CURLOPT_URL, url) == CURLE_OK &&
+    return wk_curl_set_url(&r->curl, url) &&
            wk_curl_header(&r->curl, r->body.n > BATCH_BYTES ? "Expect: 100-continue" : "Expect:") &&
            wk_curl_header(&r->curl, "Content-Type: application/octet-stream") &&
            wk_curl_header(&r->curl, (const char *)t->token_header.p) && wk_curl_start(&r->curl);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""webhook.grpcAddr as a host name, with name servers that do not answer.
+"""Back-ends with a host name, with name servers that do not answer.
 
 Runs in network and mount namespaces of its own, where it can use port 53 and replace resolv.conf.
 """
@@ -9,8 +9,10 @@ import socket
 import sys
 import threading
 import unittest
+from collections.abc import Callable
 
 import mounts
+import receiver
 import server as srv
 from test_webhook_receivers import Base
 
@@ -53,6 +55,90 @@ class NameServers(Base):
         b = self.resolving_with(SILENT, requestTimeout="1s")
         self.expect_log(b, "is not answered")
         self.assertEqual(b.server.stop(), 0)
+
+
+class NameServer:
+    """Answers with `address`. `rcode` is the response code, or None to lose the query."""
+
+    def __init__(self) -> None:
+        self.address = "127.0.0.1"
+        self.rcode: int | None = 0
+        self.asked = 0
+        self.sock = socket.socket(type=socket.SOCK_DGRAM)
+        self.sock.bind(("127.0.0.4", 53))
+        threading.Thread(target=self.serve, daemon=True).start()
+
+    def serve(self) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                query, client = self.sock.recvfrom(512)
+                rcode, ipv4 = self.rcode, query[-3] == 1
+                self.asked += ipv4
+                record = b"\xc0\x0c\0\1\0\1\0\0\0\x3c\0\4" + socket.inet_aton(self.address) if ipv4 and not rcode else b""
+                if rcode is not None:
+                    head = query[:2] + bytes([0x81, 0x80 | rcode, 0, 1, 0, bool(record), 0, 0, 0, 0])
+                    self.sock.sendto(head + query[12:] + record, client)
+
+
+class Cache(Base):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.dns = NameServer()
+        cls.addClassCleanup(cls.dns.sock.close)
+
+    def setUp(self) -> None:
+        self.dns.address, self.dns.rcode, self.dns.asked = "127.0.0.1", 0, 0
+
+    def node(self, webhook: dict, first: str = "options timeout:30") -> srv.Server:
+        node = self.serve({"webhook": webhook}, start=False)
+        (node.root / "resolv.conf").write_text(f"{first}\nnameserver 127.0.0.4\n")
+        node.prefix = mounts.over_etc(node.root / "resolv.conf")
+        return node.start()
+
+    def moderated(self, timeout: str = "20s") -> Callable[[], bool]:
+        """Returns a function that tells whether a message passes. Each check needs a new connection."""
+        endpoint = receiver.Endpoint(lambda *_: (200, {"Connection": "close"}, b'{"allow":true}'))
+        self.addCleanup(endpoint.close)
+        self.server = self.node({"before_send": {"enabled": True, "timeout": timeout,
+                                                 "http_addr": f"http://check.test:{endpoint.port}/"}})
+        message = {"from_uid": "ann", "channel_id": "bob", "channel_type": 1, "payload": "aGk=", "wait": 1}
+        return lambda: self.server.post("/message/send", message, 60)[0] == 200
+
+    def test_a_lost_query_holds_up_neither_later_messages_nor_the_stop(self) -> None:
+        self.dns.rcode = None
+        passes = self.moderated("200ms")
+        self.assertFalse(passes())
+        self.dns.rcode = 0
+        srv.wait_for(passes, 20)
+        self.assertEqual(self.server.stop(20), 0)
+
+    def test_an_answer_that_is_too_late_for_one_request_serves_the_next(self) -> None:
+        b = self.backend(lambda *_: 200)
+        with socket.socket(type=socket.SOCK_DGRAM) as silent:
+            silent.bind(("127.0.0.5", 53))
+            b.server = self.node({"httpAddr": f"http://hook.test:{b.http.port}/", "requestTimeout": "1s"},
+                                 "options timeout:2\nnameserver 127.0.0.5")
+            self.send(b, "one")
+            self.expect(b, "one", seconds=60)
+
+    def test_the_last_answer_stays_while_dns_fails_and_a_new_one_replaces_it(self) -> None:
+        passes = self.moderated()
+        self.assertTrue(passes())
+        for rcode in (2, None):  # SERVFAIL, then silence
+            self.dns.rcode, self.dns.asked = rcode, 0
+            results = []
+            srv.wait_for(lambda results=results: results.append(passes()) or self.dns.asked)
+            self.assertEqual({*results, *(passes() for _ in range(10))}, {True})
+        self.dns.address, self.dns.rcode = "127.0.0.9", 0
+        srv.wait_for(lambda: not passes())
+
+    def test_an_unknown_name_is_reported_and_asked_for_again(self) -> None:
+        self.dns.rcode = 3
+        passes = self.moderated()
+        self.assertFalse(passes())
+        srv.eventually(lambda: self.assertIn("Could not resolve host: check.test", self.server.tail(200)))
+        self.dns.rcode = 0
+        srv.wait_for(passes)
 
 
 if __name__ == "__main__":

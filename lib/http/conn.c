@@ -7,6 +7,7 @@
 #include "http/memory.h"
 #include "http/request.h"
 #include "http/route.h"
+#include "proto/proxy.h"
 
 #include <errno.h>
 #include <event2/buffer.h>
@@ -31,6 +32,7 @@ static const char no_memory[] = "memory for unfinished requests is short, try ag
 static const char too_slow[] = "the request came too slowly";
 
 enum phase {
+    PROXY,    /* a listed balancer may send its header */
     HEAD,     /* a request may come */
     BODY,     /* c->req is here but for its body */
     HANDLING, /* c->req is under way */
@@ -62,6 +64,7 @@ struct wk_http_conn {
     uint8_t deaf;   /* it is not read from */
     uint8_t asked;  /* it has brought a request */
     uint8_t known;  /* it has shown credentials, or the API needs none; else it is a stranger */
+    uint8_t proxied; /* it began with a PROXY header */
     uint8_t heard;  /* it was read once: a new back-end does not wait behind such strangers */
 };
 
@@ -128,7 +131,7 @@ static void conn_evict(struct wk_http_conn *c, int status, const char *text)
 {
     if (c->phase == BODY)
         wk_req_refuse(c->req, status, text);
-    else if (c->phase == HEAD && c->in.n)
+    else if (c->phase <= HEAD && c->in.n)
         conn_refuse_head(c, status);
     else
         conn_close(c);
@@ -403,6 +406,11 @@ const struct sockaddr *wk_conn_peer(const struct wk_http_conn *c)
     return (const struct sockaddr *)(const void *)&c->peer;
 }
 
+bool wk_conn_is_proxied(const struct wk_http_conn *c)
+{
+    return c->proxied;
+}
+
 /* ---- requests -------------------------------------------------------------------------------- */
 
 static void conn_drop(wkim_slice *in, size_t n)
@@ -458,6 +466,30 @@ static void conn_recognize(struct wk_http_conn *c)
         (!wk_route_is_open(c->req->route) ||
          (c->listener->side == WK_SIDE_API && wk_auth_allows(c->req))))
         wk_conn_trust(c);
+}
+
+static uint8_t conn_read_address(struct wk_http_conn *c, const struct sockaddr *sa);
+
+/* The source that a PROXY header names takes the place of the peer. */
+static int conn_take_proxy(struct wk_http_conn *c, wkim_slice *in)
+{
+    struct wk_proxy_header header;
+    struct sockaddr_storage source;
+    const wkim_ssize n = wk_proxy_decode(&header, *in);
+
+    if (n == 0)
+        return 0;
+    if (header.has_source && wk_net_source(header.source, &source) == 0) {
+        wk_pool_set(conn_waiting(c), &c->wait, WK_WAIT_NOBODY, conn_thread_of(c)->now_s);
+        c->wait.group = conn_read_address(c, (struct sockaddr *)&source);
+    }
+    c->phase = HEAD;
+    c->proxied = n > 0;
+    if (n > 0)
+        conn_drop(in, (size_t)n);
+    else if (n != WKIM_ENOTFOUND)
+        conn_refuse_head(c, 400);
+    return 1;
 }
 
 /* 1: go on with what is left of *in. */
@@ -605,9 +637,10 @@ static void conn_process(struct wk_http_conn *c, const uint8_t *p, size_t n)
     while (!c->broken && !c->in.failed && go_on) {
         if (c->phase == LINGERING)
             in.n = 0;
-        go_on = c->phase == HEAD   ? conn_take_head(c, &in)
-                : c->phase == BODY ? conn_take_body(c, &in)
-                                   : 0;
+        go_on = c->phase == HEAD    ? conn_take_head(c, &in)
+                : c->phase == BODY  ? conn_take_body(c, &in)
+                : c->phase == PROXY ? conn_take_proxy(c, &in)
+                                    : 0;
     }
     if (!c->broken && !conn_keep(c, in))
         conn_close(c);
@@ -622,7 +655,7 @@ static void conn_read(struct wk_http_conn *c)
 {
     struct wk_http_thread *t = conn_thread_of(c);
     int ahead = c->phase == HANDLING || c->phase == WRITING;
-    size_t most = ahead ? AHEAD_READ : c->phase == HEAD ? HEAD_READ : sizeof(t->bytes);
+    size_t most = ahead ? AHEAD_READ : c->phase <= HEAD ? HEAD_READ : sizeof(t->bytes);
 
     if (ahead && c->in.n >= HEAD_READ) { /* enough requests wait */
         conn_listen(c, 0);
@@ -714,6 +747,7 @@ static uint8_t conn_read_address(struct wk_http_conn *c, const struct sockaddr *
 void wk_conn_open(struct wk_http_listener *l, int fd, const struct sockaddr *sa)
 {
     struct wk_http_thread *t = l->thread;
+    const struct wk_trust *proxies = &t->http->opt.advertise.proxies;
     int fits = conn_make_place(t) && ((uint64_t)fd < t->http->opt.files_below || wk_conn_spare(t));
     struct wk_http_conn *c = fits ? wk_calloc(1, sizeof(*c)) : NULL;
 
@@ -729,7 +763,7 @@ void wk_conn_open(struct wk_http_listener *l, int fd, const struct sockaddr *sa)
     TAILQ_INSERT_TAIL(&t->conns, c, link);
     t->n_conns++;
     conn_count(&t->http->connections);
-    conn_wait_for_client(c, HEAD);
+    conn_wait_for_client(c, proxies->n && wk_trust_sockaddr(proxies, sa) ? PROXY : HEAD);
     c->readable = event_new(t->base, fd, EV_READ | EV_PERSIST, conn_on_readable, c);
     if (!c->readable || event_add(c->readable, NULL) != 0)
         conn_free(c);

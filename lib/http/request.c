@@ -464,7 +464,7 @@ int wk_req_is_local(const struct wk_req *r)
 {
     static const char *const proxied[] = {"X-Forwarded-For", "X-Forwarded-Host", "X-Real-IP",
                                           "Forwarded", "Via"};
-    const char *address = r->conn ? wk_conn_address(r->conn) : "";
+    const char *address = r->conn && !wk_conn_is_proxied(r->conn) ? wk_conn_address(r->conn) : "";
 
     for (size_t i = 0; i < sizeof(proxied) / sizeof(proxied[0]); i++) {
         if (wk_head_field(&r->head, proxied[i]).p)

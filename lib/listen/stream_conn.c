@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "listen/certificate.h"
+#include "node/ready.h"
 
 #define LEAVE_MS 2000      /* for the other side to take its last words and go */
 #define REST_MS 10000      /* for a client to take what its session left when it ended */
@@ -461,6 +462,11 @@ static int conn_open_session(struct wk_stream *c, const struct wk_ws_request *r)
     return 0;
 }
 
+static int conn_answer_and_leave(struct wk_stream *c, const char *answer)
+{
+    return conn_put(c, answer, strlen(answer)) ? -1 : conn_leave(c, WK_STREAM_END_SHUT);
+}
+
 /* Bytes of the request; frames may follow in them. */
 static int conn_take_request(struct wk_stream *c, uint8_t *p, size_t n)
 {
@@ -468,22 +474,20 @@ static int conn_take_request(struct wk_stream *c, uint8_t *p, size_t n)
     char answer[WK_WS_ANSWER_BYTES_MAX];
     struct wk_ws_request r;
     size_t size = c->look.bytes, before = c->in.n;
-    int upgraded;
 
     if (v == WK_WS_PART)
         return conn_append(&c->in, p, n);
     if (v != WK_WS_WHOLE)
-        return conn_put(c, wk_ws_refusal(v), strlen(wk_ws_refusal(v)))
-                   ? -1
-                   : conn_leave(c, WK_STREAM_END_SHUT);
+        return conn_answer_and_leave(c, wk_ws_refusal(v));
     if (before && conn_append(&c->in, p, size - before) != 0)
         return -1;
-    upgraded = wk_ws_upgrade(&r, before ? (char *)c->in.p : (char *)p, size,
-                             c->thread->owner->compress, answer);
+    const char *head = before ? (char *)c->in.p : (char *)p;
+    if (wk_ws_is_probe(head, size))
+        return conn_answer_and_leave(c, wk_ws_readiness(!wk_node_unready(c->thread->owner->node)));
+    if (!wk_ws_upgrade(&r, head, size, c->thread->owner->compress, answer))
+        return conn_answer_and_leave(c, answer);
     if (conn_put(c, answer, strlen(answer)) != 0)
         return -1;
-    if (!upgraded)
-        return conn_leave(c, WK_STREAM_END_SHUT);
     c->frames = (struct wk_ws_frames){.may_compress = r.compression.window_bits != 0};
     c->compression = r.compression;
     if (conn_open_session(c, &r) != 0)

@@ -109,18 +109,12 @@ int wk_stream_read_proxy(const struct wk_trust *trust, struct wk_stream *c)
  * so that address decides whether they are believed. */
 static int io_trust_sender(const struct wk_trust *trust, const struct wk_stream *c, char *out)
 {
-    struct sockaddr_in v4 = { .sin_family = AF_INET };
-    struct sockaddr_in6 v6 = { .sin6_family = AF_INET6 };
-    char ip[WK_ADDR_TEXT];
+    struct sockaddr_storage source;
 
     if (!c->proxied)
         return wk_trust_peer(trust, c->fd, out);
     (void)snprintf(out, WK_ADDR_TEXT, "%s", c->proxied);
-    (void)snprintf(ip, sizeof(ip), "%.*s", (int)(strrchr(out, ':') - out), out);
-    if (inet_pton(AF_INET, ip, &v4.sin_addr) == 1)
-        return wk_trust_sockaddr(trust, (struct sockaddr *)&v4);
-    return inet_pton(AF_INET6, ip, &v6.sin6_addr) == 1 &&
-           wk_trust_sockaddr(trust, (struct sockaddr *)&v6);
+    return wk_net_source(out, &source) == 0 && wk_trust_sockaddr(trust, (struct sockaddr *)&source);
 }
 
 void wk_stream_remote(const struct wk_trust *trust, const struct wk_stream *c,

@@ -280,3 +280,19 @@ int wk_ws_upgrade(struct wk_ws_request *r, const char *head, size_t n, int compr
     request_accept_upgrade(r, extensions, answer);
     return 1;
 }
+
+int wk_ws_is_probe(const char *head, size_t n)
+{
+    struct text line = {head, n};
+    const struct text method = request_next_part(&line, ' ');
+    struct text target = request_next_part(&line, ' ');
+
+    return (request_is(method, "GET") || request_is(method, "HEAD")) &&
+           request_is(request_next_part(&target, '?'), "/readyz") &&
+           !request_header(head, n, "Upgrade").p;
+}
+
+const char *wk_ws_readiness(int ready)
+{
+    return ready ? ANSWER("200 OK", "0", "") : ANSWER("503 Service Unavailable", "0", "");
+}

@@ -170,6 +170,16 @@ static int net_trusted(const struct wk_trust *t, const unsigned char address[16]
     return t->n == 0;
 }
 
+int wk_net_source(const char *text, struct sockaddr_storage *out)
+{
+    char ip[WK_ADDR_TEXT];
+    int v4;
+
+    *out = (struct sockaddr_storage){ .ss_family = AF_INET6 };
+    (void)snprintf(ip, sizeof(ip), "%.*s", (int)(strrchr(text, ':') - text), text);
+    return net_address_bytes(ip, ((struct sockaddr_in6 *)out)->sin6_addr.s6_addr, &v4);
+}
+
 int wk_trust_init(struct wk_trust *t, const wkim_config *cfg, void *(*calloc_fn)(size_t, size_t))
 {
     size_t n = wkim_config_list(cfg, "proxyProtocol.trusted", 0, NULL);

@@ -22,6 +22,8 @@ int wk_net_socket(const char *text, enum wk_net_zeros zeros, struct sockaddr_sto
                   socklen_t *len);
 /* "ip:port" of a socket address; IPv4 mapped into IPv6 is shown as IPv4.  out has WK_ADDR_TEXT. */
 void wk_net_text(const struct sockaddr *sa, char *out);
+/* The IP address in the "ip:port" of a PROXY header, which has no brackets.  0 or -1. */
+int wk_net_source(const char *text, struct sockaddr_storage *out);
 
 /* The IPv4 address by which others reach this machine; 127.0.0.1 when it has no other.  cap is at
  * least INET_ADDRSTRLEN. */

@@ -475,21 +475,6 @@ uint32_t wkim_node_slots_ready(const wkim_node *n, uint32_t *total)
     return n && n->cluster ? wk_cluster_ready(n->cluster) : 0;
 }
 
-int wkim_node_ready(const wkim_node *n)
-{
-    if (!n)
-        return 0;
-    if (n->remote)
-        return WK_REMOTE_QUERY(NULL) > 0;
-    const struct wk_cluster *c = n->cluster;
-
-    return c && !wk_node_links_is_out(n) && !wk_cluster_is_apart(c) &&
-           wk_cluster_in_phase(c, WK_SLOT_STARTING) == 0 &&
-           wk_cluster_in_phase(c, WK_SLOT_SERVING) + wk_cluster_in_phase(c, WK_SLOT_FOLLOWING) +
-                   wk_cluster_in_phase(c, WK_SLOT_READ_ONLY) !=
-               0;
-}
-
 static int node_wait_until(const wkim_node *n, int (*cond)(const wkim_node *n), int timeout_ms)
 {
     uint64_t until = wk_node_now_ms(n) + (uint64_t)(timeout_ms > 0 ? timeout_ms : 0);

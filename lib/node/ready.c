@@ -11,6 +11,21 @@
 #define BEHIND_ENTRIES 256
 #define ANNOUNCE_MS 2000 /* by then a leader has told a returning replica what it lacks */
 
+int wkim_node_ready(const wkim_node *n)
+{
+    if (!n)
+        return 0;
+    if (n->remote)
+        return WK_REMOTE_QUERY(NULL) > 0;
+    const struct wk_cluster *c = n->cluster;
+
+    return c && !wk_node_links_is_out(n) && !wk_cluster_is_apart(c) &&
+           wk_cluster_in_phase(c, WK_SLOT_STARTING) == 0 &&
+           wk_cluster_in_phase(c, WK_SLOT_SERVING) + wk_cluster_in_phase(c, WK_SLOT_FOLLOWING) +
+                   wk_cluster_in_phase(c, WK_SLOT_READ_ONLY) !=
+               0;
+}
+
 static bool ready_has_majority(const wkim_node *n, const struct wk_status *s, uint32_t slot)
 {
     const struct wk_members_place *place = s->slots[slot].place;

@@ -61,10 +61,25 @@ static bool gate_refuse_busy(struct wk_req *r)
     return true;
 }
 
+/* A balancer's health check is no route of a user: it has no credentials, and gets no details. */
+static bool gate_answer_probe(struct wk_req *r)
+{
+    if (!wk_text_equal(r->head.path, "/readyz") || !wk_head_is_get(&r->head) ||
+        wk_head_field(&r->head, "Authorization").p)
+        return false;
+    if (wk_http_unready(r->thread->http))
+        wk_answer_text(r, 503, WK_JSON_TYPE, "{\"ready\":false}");
+    else
+        wk_answer_text(r, 200, WK_JSON_TYPE, "{\"ready\":true}");
+    return true;
+}
+
 static void gate_admit(struct wk_req *r)
 {
     const bool allowed = wk_client_cors(r), preflight = wk_text_equal(r->head.method, "OPTIONS");
 
+    if (gate_answer_probe(r))
+        return;
     if (preflight && allowed)
         wk_answer_text(r, 204, NULL, "");
     else if (preflight)

@@ -159,7 +159,8 @@ static int import_read(struct import *i, wkim_node *n, wkim_import_counts *c)
                                      .fresh = !o->merge,
                                      .left_out = import_on_left_out,
                                      .progress = import_on_progress,
-                                     .user = i};
+                                     .user = i,
+                                     .skip_seq = o->skip_seq ? strtoull(o->skip_seq, NULL, 10) : 0};
     const int rc = (o->n_bundles ? wkim_import_bundle : wkim_import_v2)(n, &opt, c);
 
     if (rc == WKIM_OK)
@@ -252,6 +253,8 @@ int wk_import(wkim_config *cfg, const struct wk_options *o)
     import_print_counts(&i, &c);
     if (!i.left_out && i.report_path[0] && access(i.report_path, F_OK) == 0)
         printf("an earlier run has left a report: %s\n", i.report_path);
+    if (!o->dry_run && o->skip_seq)
+        printf("every channel continues %s sequence numbers later\n", o->skip_seq);
     if (!o->dry_run)
         printf("everything%s is stored: start the server\n", c.left_out ? " else" : "");
     return i.left_out ? 1 : 0;

@@ -42,6 +42,9 @@ typedef struct wkim_import_options {
     void (*left_out)(void *user, const char *why, const char *record);
     void (*progress)(void *user, const wkim_import_counts *so_far); /* some times a second */
     void *user;
+    /* Afterwards every channel continues this many sequence numbers later, as after a restore
+     * (wkim/backup.h).  Needs feature level 4. */
+    uint64_t skip_seq;
 } wkim_import_options;
 
 /* Returns when everything is stored.  The node must be alone (others join it afterwards) and serve

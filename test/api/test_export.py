@@ -74,6 +74,23 @@ class Moving(test_http_v2.Transcript):
 class Export(srv.Running, unittest.TestCase):
     transcript = Moving
 
+    def test_an_import_skips_sequence_numbers_and_skips_add_up(self) -> None:
+        server = self.serve({"cluster": {"slotCount": 4}})
+
+        def send(to: str) -> list[int]:
+            chat = {"channel_id": to, "channel_type": 1}
+            self.assertEqual(server.post("/message/send", {**chat, "from_uid": "ann", "payload": "aGk=", "wait": 1})[0], 200)
+            return [m["message_seq"] for m in server.post("/channel/messagesync", {**chat, "login_uid": "ann", "limit": 9})[1]["messages"]]
+
+        send("ben")
+        for skip, known, new in (1000, [1, 1002], [1001]), (50, [1, 1002, 1053], [1051]):
+            bundle = export(server)
+            shutil.rmtree(server.root / "data")
+            self.assertIn("skip_seq", run(server, "import", bundle, "--skip-seq", "1000000001", code=2))
+            run(server, "import", bundle, "--skip-seq", str(skip))
+            server.start()
+            self.assertEqual((send("ben"), send(f"new{skip}")), (known, new))
+
     def test_the_recorded_calls_are_answered_across_moves(self):
         test_http_v2.Recorded.play(self, "http-v2", test_http_v2.OPTIONS)
 

@@ -11,6 +11,7 @@
 #include "bundle/bundle.h"
 #include "foreign/foreign.h"
 #include "im/changes.h"
+#include "im/restored.h"
 #include "node/data.h"
 #include "node/level.h"
 
@@ -167,6 +168,34 @@ static int import_new_epoch(struct importing *i)
     if (rc == WKIM_OK)
         atomic_store(&n->imported_epoch, epoch);
     return rc;
+}
+
+static int import_check_skip(const struct importing *i, uint64_t before, wkim_error *err)
+{
+    if (i->opt->skip_seq <= IM_SKIP_MAX - before)
+        return WKIM_OK;
+    return wk_fail(err, WKIM_EINVAL, "skip_seq: restores and imports together may skip %u numbers",
+                   IM_SKIP_MAX);
+}
+
+/* After all rows, so that it adds to the skips of the source and of the node. */
+static int import_add_skip(struct importing *i, wkim_error *err)
+{
+    uint64_t before = 0;
+    int rc = WKIM_OK;
+
+    for (uint32_t slot = 0; rc == WKIM_OK && slot < i->lanes.n; slot++) {
+        struct im_restore_state s = { 0 };
+
+        rc = im_restored_get(i->node->store, slot, &s);
+        before = s.skip > before ? s.skip : before;
+    }
+    if (rc == WKIM_OK)
+        rc = import_check_skip(i, before, err);
+    if (rc == WKIM_OK)
+        rc = import_item(
+            i, &(struct wk_item){ .kind = WK_ITEM_SKIPPED, .skipped = before + i->opt->skip_seq });
+    return rc == WKIM_OK ? import_flush(i) : rc;
 }
 
 static void import_tell(struct importing *i, const char *why, const char *record)
@@ -434,12 +463,19 @@ static int import_all(struct importing *i, wkim_error *err)
         return wk_fail(err, WKIM_EINVAL, "no folder is named");
     if (i->bundles && (i->opt->follow || i->opt->lossy))
         return wk_fail(err, WKIM_EINVAL, "follow and lossy are for data of version 2, not bundles");
-    int rc = i->node ? import_begin(i, err) : WKIM_OK;
+    const bool skips = i->node && i->opt->skip_seq;
+    int rc = import_check_skip(i, 0, err);
+    if (rc == WKIM_OK && i->node)
+        rc = import_begin(i, err);
+    if (rc == WKIM_OK && skips)
+        rc = wk_api_require_level(i->node, WK_LEVEL_4, "skip_seq");
     if (rc != WKIM_OK)
         return rc;
     rc = import_lanes_init(&i->lanes, i->node ? i->node->cluster : NULL);
     if (rc == WKIM_OK)
         rc = i->bundles ? import_bundles(i, err) : import_run(i, err);
+    if (rc == WKIM_OK && skips)
+        rc = import_add_skip(i, err);
     if (rc == WKIM_OK && i->node && wkim_node_level(i->node) >= WK_LEVEL_4)
         rc = import_new_epoch(i);
     import_lanes_fini(&i->lanes);

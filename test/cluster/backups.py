@@ -5,6 +5,8 @@ import itertools
 import os
 import pathlib
 import random
+import re
+import signal
 import subprocess
 import threading
 
@@ -17,6 +19,12 @@ GROUPS = [f"g{i}" for i in range(40)]
 
 def payload(number, size):
     return base64.b64encode(random.Random(number).randbytes(size)).decode()
+
+
+def recipe(tools: str) -> list[str]:
+    """The manual's commands that back up and restore with these tools."""
+    row = next(line for line in (three.ROOT / "docs/backup.md").read_text().splitlines() if line.startswith("| " + tools))
+    return [command.replace("\\|", "|") for command in re.findall("`(.*?)`", row)]
 
 
 class Backups(three.Running):
@@ -74,6 +82,33 @@ class Backups(three.Running):
             stop.set()
             for thread in threads:
                 thread.join()
+
+    def assert_survives_a_death(self, save: str, restore: str, reader: str) -> None:
+        """The node dies during a second backup, when the program `reader` has yet to read most of it."""
+        node = self.empty_node(1).start(three.READY_S)
+        self.environment["WK_HTTPADDR"] = node.options["httpAddr"]
+        for group in GROUPS:
+            self.ok(node, "/channel", channel_id=group, channel_type=2, subscribers=["ann", "ben"])
+        self.send(node, 120, 200_000)
+        self.shell(node, save)
+        held = node.root / "bin" / reader
+        held.parent.mkdir()
+        held.write_text(f'#!/bin/sh\nuntil [ -e go ]; do sleep 0.1; done\nPATH=${{PATH#*:}} exec {reader} "$@"\n')
+        held.chmod(0o755)
+        with subprocess.Popen(["bash", "-c", save], cwd=node.root, start_new_session=True,
+                              env={**self.environment, "PATH": f"{held.parent}:{self.environment['PATH']}"}) as second:
+            try:
+                srv.wait_for(lambda: (now := node.call("GET", "/cluster/backup")[1])["running"] and now["bytes"] > 1 << 20, 120)
+                node.kill()
+                (node.root / "go").touch()
+                self.assertNotEqual(second.wait(300), 0)
+            finally:
+                if second.poll() is None:
+                    os.killpg(second.pid, signal.SIGKILL)
+        node = self.empty_node(1).start(three.READY_S)
+        self.environment["WK_HTTPADDR"] = node.options["httpAddr"]
+        self.shell(node, restore)
+        self.assert_has(node, self.acknowledged)
 
     def assert_has(self, node, messages):
         missing = dict(messages)

@@ -1,5 +1,6 @@
 """Incremental backups of five nodes with real restic, and their restore."""
 
+import json
 import random
 import sys
 import tempfile
@@ -9,7 +10,7 @@ from base64 import b64decode
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "cluster"))
-from backups import Backups, srv
+from backups import Backups, recipe, srv
 
 # isort: split
 import wkproto
@@ -40,14 +41,26 @@ class Restic(Backups, unittest.TestCase):
     def back_up(self, node):
         """Returns the size of the repository."""
         began = time.monotonic()
-        self.shell(node, "wk backup - --dedup | restic backup --stdin --stdin-filename wkim")
+        self.shell(node, "wkim-backup --restic -c wk.json -- --tag nightly")
         size = sum(file.stat().st_size for file in (self.dir / "repository").rglob("*") if file.is_file())
         print(f"repository: {size / 2**20:.1f} MiB after {time.monotonic() - began:.0f} s", flush=True)
         return size
 
-    def test_one_percent_more_messages_add_at_most_ten_percent(self):
+    def setUp(self) -> None:
+        super().setUp()
         self.dir = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="wkim-restic-")))
         self.environment.update(HOME=str(self.dir), RESTIC_REPOSITORY=f"{self.dir}/repository", RESTIC_PASSWORD="test")
+
+    def test_a_failed_backup_leaves_no_snapshot(self) -> None:
+        idle = self.empty_node(2)
+        self.shell(idle, "restic init")
+        save, restore = recipe("restic")
+        self.assert_survives_a_death(save, restore, "restic")
+        self.shell(idle, "wkim-backup --restic -- --no-such-option", 1)
+        self.shell(idle, "env -u WK_HTTPADDR wkim-backup --restic -c wk.json", 2)
+        self.assertEqual(len(json.loads(self.shell(idle, "restic snapshots --json"))), 1)
+
+    def test_one_percent_more_messages_add_at_most_ten_percent(self):
         cluster = self.serve({"cluster": {"slotCount": 64}}, count=5)
         first, second, *_ = cluster.nodes
         self.assertEqual(first.post("/cluster/backup/stream?dedup=yes", {})[0], 400)

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "cluster"))
-from backups import Backups, srv
+from backups import Backups, recipe, srv
 
 TOOLS = Path(os.environ.get("S3_TOOLS", srv.ROOT / "build/s3")).resolve() / "bin"
 MIB = 1 << 20
@@ -55,6 +55,16 @@ class S3(Backups, unittest.TestCase):
         memory = {"growth of a node": growth, "backup": peak(backup.result()), "restore": peak(restore)}
         print(re.search("backup: .*", backup.result())[0], {step: f"{n // MIB} MiB" for step, n in memory.items()})
         return before, memory
+
+    def test_a_failed_backup_does_not_replace_the_good_one(self) -> None:
+        self.start_s3()
+        idle = self.empty_node(2)
+        srv.eventually(lambda: self.shell(idle, "rclone mkdir s3:bucket"), 180)
+        self.shell(idle, "age-keygen -o ~/key")
+        save, restore = recipe("age, rclone")
+        self.assert_survives_a_death(save.replace("RECIPIENT", "$(age-keygen -y ~/key)"), restore.replace("KEY", "~/key"), "age")
+        upload = save.rpartition("|")[2].partition("&&")[0]
+        self.assertRegex(self.shell(idle, f"head -c 70M /dev/zero | {upload} -vv"), "maximum file size of 625")
 
     def test_seven_nodes_under_load(self):
         self.start_s3()

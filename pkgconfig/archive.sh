@@ -26,6 +26,13 @@ bundle() {
 rm -rf "$build/archive"
 mkdir -p "$tree/bin" "$tree/lib" "$tree/libexec" "$tree/share/wkim"
 bundle "$build/wkim-server"
+# A preloaded library or a name service module may need any part of glibc, and the host's would not fit.
+export DPKG_ADMINDIR="${SYSROOT:-}/var/lib/dpkg"
+glibc=$(dpkg-query -S "*/$multiarch/libc.so.6" | sed -n '/^diversion/d; s/: .*//p' | head -1)
+parts=$(dpkg-query -L "$glibc" | grep "/$multiarch/lib[^/]*\.so[.0-9]*$")
+for part in $parts; do
+    cp -L "${SYSROOT:-}$part" "$tree/lib/"
+done
 sh pkgconfig/licences.sh "$tree/licenses" "$tree"/lib/*
 mv "$tree"/lib/ld-linux* "$tree/libexec/wkim-server"
 $STRIP -o "$tree/lib/wkim-server" "$build/wkim-server"

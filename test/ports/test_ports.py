@@ -103,6 +103,17 @@ class Archive(Case):
         finally:
             run(*command, "stop", "-c", node.config)
 
+    def test_it_takes_no_part_of_glibc_from_the_host_and_backs_up_from_anywhere(self) -> None:
+        run("tar", "-C", self.dir, "--strip-components=1", "-xf", *BUILD.glob("archive/*.tar.gz"))
+        parts = ["libdl.so.2", "librt.so.1", "libutil.so.1", "libpthread.so.0", "libanl.so.1", "libnsl.so.1"]
+        node = self.node()
+        node.environment = {"LD_PRELOAD": " ".join(parts)}
+        self.start(node, self.dir / "bin/wkim-server")
+        mapped = {Path(word) for word in Path(f"/proc/{node.process.pid}/maps").read_text().split()}
+        self.assertLessEqual({self.dir.resolve() / "lib" / part for part in parts}, mapped)
+        (self.dir / "link").symlink_to("bin/wkim-backup")
+        self.assertIn("wrote", run("env", "PATH=/usr/bin:/bin", self.dir / "link", self.dir / "saved", "1", "-c", node.config))
+
 
 class Wheel(Case):
     def test_library_and_server_run_with_glibc_2_34(self):

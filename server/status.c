@@ -70,6 +70,7 @@ static const char *status_text(const json_t *o, const char *name)
 static int status_forbids_restart(const json_t *problem)
 {
     static const char *const degraded[] = {
+        "node_duplicate", "join_token_differs",
         "node_offline", "figures_missing", "controller_leaderless", "disk_slow",
         "acks_slow",    "delivery_behind", "connections_refused",   "logins_failing",
         "link_down",

@@ -239,7 +239,7 @@ static int conn_begin(struct wk_link_conn *c)
 
     (void)setsockopt(c->io.fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
     (void)setsockopt(c->io.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof(unsent));
-    o.member = o.expects && l->events->counts && l->events->counts(l->user, o.expects);
+    o.member = o.expects && l->events->counts && l->events->counts(l->user, o.expects, &o.majority);
     int rc = wk_random_bytes(o.nonce, sizeof(o.nonce));
     if (rc != WKIM_OK)
         return wk_fail(&c->why, rc, "the system has no random bytes");
@@ -351,7 +351,7 @@ static void conn_tell_claimed(const struct wk_link_conn *c)
         return;
     wk_peer_theirs(c->peer, &h);
     if (h.node && h.node < WK_NODES_MAX)
-        l->events->claimed(l->user, h.node);
+        l->events->claimed(l->user, h.node, wk_peer_voids(c->peer) != 0);
 }
 
 /* Follows every event of a connection. */

@@ -77,6 +77,7 @@ struct wk_link_node {
     /* Under the lock of the links: */
     char *names; /* as wk_links_peer told; NULL: it was not named */
     struct wk_link_status status;
+    uint64_t secret; /* wk_peer_id of the present link; 0: there is none */
     struct wk_peer_address hosts[WK_DIAL_ADDRESSES]; /* where it is dialled */
     uint8_t n_hosts;
     struct wk_peer_address linked_from; /* its newest link */

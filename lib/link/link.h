@@ -24,10 +24,10 @@ struct wk_link_events {
     void (*outdated)(void *user, uint16_t by);
     /* wk_link_status.foreign of a node is set, again or anew, or is so no more.  May be NULL */
     void (*foreign)(void *user);
-    /* Whether this node's cluster counts the node as a member.  May be NULL */
-    bool (*counts)(void *user, uint16_t node);
+    /* Whether this node's cluster counts the node as a member, and has a majority.  May be NULL */
+    bool (*counts)(void *user, uint16_t node, bool *majority);
     /* wk_peer_is_claimed, by this node of another cluster.  Any shard; may be NULL */
-    void (*claimed)(void *user, uint16_t by);
+    void (*claimed)(void *user, uint16_t by, bool majority);
     /* Others reach this node here: the address that it listens on or, if it listens on all, that of
      * a link.  Before `link`; NULL: nobody cares. */
     void (*here)(void *user, const char *address);
@@ -77,6 +77,13 @@ const struct wk_transport *wk_links_transport(const struct wk_links *l);
 int wk_links_say(struct wk_links *l, const struct wk_peer_hello *hello);
 /* Replaces the join tokens for new connections; open links stay.  WKIM_OK or WKIM_ENOMEM */
 int wk_links_set_tokens(struct wk_links *l, wkim_slice token, wkim_slice previous, bool optional);
+/* Digests of this node's join tokens, keyed with a secret of one link.  Those of its two ends can
+ * be compared, and give nobody else anything to guess a token from. */
+struct wk_link_tokens {
+    int none, current, previous; /* none: of the empty token; without a previous one, `current` */
+    int optional;
+};
+bool wk_links_tokens(struct wk_links *l, uint16_t node, struct wk_link_tokens *out); /* if linked */
 /* Where a node can be dialled: "host:port" of names and addresses, separated by blanks.  Replaces
  * what was told before; addresses that worked are kept until new ones do.  Empty: it is not
  * dialled, but may dial.  WKIM_OK, WKIM_EINVAL or WKIM_ENOMEM */
@@ -111,6 +118,9 @@ struct wk_link_status {
     uint64_t rtt_us;       /* 0: not known yet */
     uint64_t waiting;      /* bytes that are not sent */
     uint64_t dropped;      /* stale messages of the present link that made room for newer ones */
+    /* During the present link, a second process has dialled under the node's id: */
+    uint64_t twin_first_ms, twin_last_ms;
+    char twin_address[64];
     /* Since the start: */
     uint64_t in_bytes, out_bytes;
     uint64_t failures;     /* dials and links that ended */

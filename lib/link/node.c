@@ -24,6 +24,8 @@ static void node_note(struct wk_link_node *n, const struct wk_peer_address *a,
     }
     if (n->link)
         n->linked_from = *a;
+    n->secret = n->link ? wk_peer_id(n->main->peer) : 0;
+    n->status.twin_first_ms = n->status.twin_last_ms = 0;
     wk_link_address_text(a, n->status.address);
     if (why && !was_up)
         n->status.dial_failures[(unsigned)-why->code % WK_CLUSTER_ERRORS]++;
@@ -345,6 +347,17 @@ static bool node_is_another(const struct wk_link_node *n, const struct wk_peer_h
     return memcmp(linked.uuid, h->uuid, sizeof(linked.uuid)) != 0 || linked.boot != h->boot;
 }
 
+static void node_refuse_twin(struct wk_link_node *n, const struct wk_link_conn *c)
+{
+    pthread_mutex_lock(&n->at->links->lock);
+    n->status.twin_last_ms = n->at->shard->now_ms;
+    if (!n->status.twin_first_ms)
+        n->status.twin_first_ms = n->status.twin_last_ms;
+    wk_link_address_text(&c->address, n->status.twin_address);
+    pthread_mutex_unlock(&n->at->links->lock);
+    wk_peer_refuse(c->peer, WK_PEER_TWICE);
+}
+
 /* False: the connection is refused. */
 static bool node_meets(struct wk_link_node *n, const struct wk_link_conn *c,
                        const struct wk_peer_hello *h)
@@ -357,7 +370,7 @@ static bool node_meets(struct wk_link_node *n, const struct wk_link_conn *c,
     if (!h->token && !node_at_home(n, c))
         node_refuse_source(n, c);
     else if (node_is_another(n, h))
-        wk_peer_refuse(c->peer, WK_PEER_TWICE);
+        node_refuse_twin(n, c);
     else if (l->events->meet && (rc = l->events->meet(l->user, h, proved, &why)) == WKIM_ECORRUPT)
         wk_peer_refuse_outdated(c->peer, why.text);
     else if (rc != WKIM_OK)

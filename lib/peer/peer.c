@@ -87,6 +87,7 @@ int wk_peer_new(struct wk_peer **out, const struct wk_peer_options *opt, void *u
     p->dials = opt->dials;
     p->expects = opt->expects;
     p->member = opt->member;
+    p->majority = opt->majority;
     p->began_us = p->heard_us = p->ticked_us = now_us;
     own.token = opt->token.n > 0;
     wk_buf_bytes(&p->token, opt->token.p, opt->token.n);
@@ -156,7 +157,7 @@ static int peer_hello(struct wk_peer *p, const struct wk_blob *frame)
     /* A proof in front of this refusal says that the dialler misses the node in its own cluster. */
     const bool may_claim = bad == WK_PEER_CLUSTER && h.token && p->token.n;
     if (may_claim && p->dials && p->member && p->expects == h.node)
-        peer_send_proof(p, 0);
+        peer_send_proof(p, p->majority);
     if (bad != WK_PEER_FINE && (p->dials || !may_claim))
         wk_peer_refuse(p, bad);
     else if (p->state != WK_PEER_CLOSED)

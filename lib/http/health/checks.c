@@ -271,6 +271,7 @@ void wk_check_node(struct wk_monitor *m, const struct wk_status *s, const json_t
     checks_certificates(&m->certificates, s->node, list);
     checks_settings(m->http->node, s, list);
     checks_identity_provider(m->http->node, s->node, list);
+    wk_check_twins(m->http->node, s, list);
     checks_refusals(m, s->node, list);
     checks_search(m->http->host.fulltext, s->node, list);
     wk_check_figures(report, s->node, list);

@@ -41,6 +41,10 @@ bool wk_check_covers(const json_t *wait); /* wk_check_node reports this entry of
 /* clock.c: this node's clock, and those of peers whose release does not check its own */
 void wk_check_clock(wkim_node *n, const struct wk_status *s, json_t *list);
 void wk_check_old_clocks(wkim_node *n, const struct wk_status *s, json_t *list);
+/* identity.c: clones of peers; this node's `link_digests`, owned; the nodes whose tokens differ */
+void wk_check_twins(wkim_node *n, const struct wk_status *s, json_t *list);
+json_t *wk_report_tokens(wkim_node *n, const struct wk_status *s);
+void wk_check_tokens(const json_t *answers, json_t *list);
 /* verdict.c */
 void wk_check_cluster(wkim_node *n, const struct wk_status *s, json_t *list);
 

@@ -55,6 +55,8 @@ static const struct {
 
 static bool overview_is_effect(const json_t *problem, const json_t *all)
 {
+    if (wk_problem_is(problem, "node_duplicate")) /* every peer reports it */
+        return problem != wk_problem_find(all, "node_duplicate", wk_doc_int(problem, "node"));
     for (size_t i = 0; i < sizeof(effects) / sizeof(effects[0]); i++)
         if (wk_problem_is(problem, effects[i].effect) &&
             (wk_problem_find(all, effects[i].cause, wk_doc_int(problem, "node")) ||
@@ -95,6 +97,7 @@ static json_t *overview_problems(struct wk_monitor *m, const struct wk_status *s
         if (id != s->node && wk_status_linked(s, (uint64_t)id))
             overview_judge_answer(json_array_get(answers, i), all);
     }
+    wk_check_tokens(answers, all);
     pthread_mutex_lock(&m->lock);
     if (wk_now_ms() - m->collected_ms > FORGET_MS)
         json_array_clear(m->collected);
@@ -247,8 +250,13 @@ static void overview_merge(struct wk_req *r, json_t *answers)
 
 void wk_operator_overview_node(struct wk_req *r)
 {
-    if (wk_req_cluster(r))
-        wk_respond(r, 200, wk_monitor_report(wk_operator_of(r)->monitor, r->cluster, FRESH_MS));
+    if (!wk_req_cluster(r))
+        return;
+    json_t *report = wk_monitor_report(wk_operator_of(r)->monitor, r->cluster, FRESH_MS);
+
+    if (r->relayed)
+        json_object_set_new(report, "link_digests", wk_report_tokens(wk_req_node(r), r->cluster));
+    wk_respond(r, 200, report);
 }
 
 void wk_operator_overview(struct wk_req *r)

@@ -64,6 +64,8 @@ const CHINESE: Record<string, ((reason: Reason) => string) | undefined> = {
     `cluster.initNodes 中的节点 ${r.nodes?.join('、')} 属于另一个集群，本节点因此拒绝写入；本节点的槽共有过 ${r.n ?? 0} 条日志。如果它们的状态显示是从空数据创建的，而且日志不比本节点多，就应保留本节点：请先备份它们，全部停止，再用空的 dataDir 启动`,
   second_cluster: (r) =>
     `本节点创建了第二个集群，但另一个集群把它列为成员，本节点因此拒绝写入；本节点的槽共有过 ${r.n ?? 0} 条日志。请停止它，移走 dataDir，用 cluster.seed 代替 cluster.initNodes 后再启动`,
+  node_duplicate: (r) => `另一个进程也在以节点 ${r.node} 的身份运行`,
+  join_token_differs: (r) => `节点 ${r.node} 的 cluster.joinToken 不同：${r.n ?? 0} 条连接断开后将无法恢复`,
   seed_missing: (r) =>
     `节点 ${r.node} 没有设置 cluster.seed，丢失数据后会创建第二个集群：请在其中列出其他节点，并删除 cluster.initNodes`,
   node_has_other_data: (r) =>

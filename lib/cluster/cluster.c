@@ -79,6 +79,7 @@ static int cluster_init_runners(struct wk_cluster *c)
         wk_list_init(&r->cuts);
         wk_list_init(&r->to_apply);
         wk_list_init(&r->to_follow);
+        wk_list_init(&r->riding);
         if (wk_txn_new(&r->txn, c->opt.store) != WKIM_OK ||
             (c->opt.loaders && wk_probe_init(&r->probe, c->opt.store) != WKIM_OK) ||
             wk_timers_reserve(&r->shard->timers, TIMERS_MIN) != WKIM_OK ||
@@ -155,6 +156,7 @@ static int cluster_make_slots(struct wk_cluster *c, struct wkim_error *err)
         s->cluster = c;
         s->shard = &o->shards[wk_shard_of_slot(i, o->n_shards)];
         wk_list_init(&s->batch_calls);
+        wk_list_init(&s->ride_link);
         wk_list_init(&s->pending);
         wk_list_init(&s->unconfirmed);
         wk_list_init(&s->confirming);
@@ -294,6 +296,7 @@ void wk_cluster_free(struct wk_cluster *c)
         wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].tick);
         wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].seeding);
         wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].follow);
+        wk_timer_disarm(&c->opt.shards[i].timers, &c->runners[i].ride);
     }
     if (c->clocks_tick.pos)
         wk_timer_disarm(&c->slots[0].shard->timers, &c->clocks_tick);

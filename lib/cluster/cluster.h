@@ -49,6 +49,7 @@ struct wk_call {
     void *mark;               /* scratch of the handler while it holds the call */
     uint64_t term, round;     /* private: of the leadership that handles it; confirms it */
     uint8_t stage;            /* of multi-step calls */
+    bool rides;               /* bookkeeping: its command waits for others (options.ride_ms) */
     uint16_t node;            /* of wk_call_send_node; its handler reads which node asks */
     /* The answer rests on no state that a later leader may have changed.  Handlers set it. */
     bool confirmed;
@@ -205,6 +206,7 @@ struct wk_identity {
     void *user;
 };
 
+#define WK_RIDE_MS 400u /* a node's options.ride_ms */
 #define WK_NODES_MAX 1024u /* node ids are below */
 #define WK_SLOT_CONTROL 0xf000u /* the group that keeps the cluster's document: also a slot */
 
@@ -231,6 +233,7 @@ struct wk_cluster_options {
     /* The cluster's feature level; borrowed.  From level 2 on idle groups are quiet.  NULL: 1. */
     const _Atomic uint32_t *level;
     uint64_t request_ms;          /* a call to another node is answered by then; 0: 10 s */
+    uint64_t ride_ms;             /* the longest wait of a command that rides; 0: none */
     uint64_t log_segment_bytes;   /* 0: WK_WAL_SEGMENT_BYTES */
     uint64_t log_bytes_max;       /* flush the store and drop log segments beyond this */
     uint64_t log_keep_ms;         /* but not what other members may lack; 0: ten minutes ... */
@@ -282,6 +285,8 @@ void wk_cluster_start(struct wk_cluster *c);
  * left; ask again until there are none, or the time is over.  Each slot serves on until it has
  * settled (wk_slot_settle), for the first call's settle_ms at most.  One thread at a time */
 uint32_t wk_cluster_leave(struct wk_cluster *c, uint64_t settle_ms);
+/* The node begins to stop: commands that ride wait no longer.  Any thread */
+void wk_cluster_end_rides(struct wk_cluster *c);
 /* Before the shard threads stop: refuse calls; then wait until nothing is under way. */
 void wk_cluster_refuse(struct wk_cluster *c);
 /* After that: whether the slots that have no other voter are settled, as for a next leader, which

@@ -233,6 +233,7 @@ static int handover_begin(struct wk_slot *s, uint16_t node, bool whatever)
     if (!h->heir)
         return WKIM_EAGAIN;
     wk_quiet_wake(s);
+    wk_slot_propose_riders(wk_slot_runner(s));
     h->parks = true;
     h->whatever = whatever;
     h->until_ms = s->shard->now_ms + REST_MS;

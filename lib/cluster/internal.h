@@ -116,6 +116,7 @@ struct wk_slot {
     struct wk_buf batch;        /* commands of the next entry */
     struct wk_list batch_calls;
     uint32_t batch_n;
+    struct wk_list ride_link;   /* wk_slot_runner.riding */
     struct wk_list pending;     /* struct wk_pending, by index */
     struct wk_deferred propose;
     struct wk_list unconfirmed; /* answers of this round, then those whose round is under way */
@@ -185,6 +186,9 @@ struct wk_slot_runner {
     struct wk_list to_apply;    /* slots with committed entries */
     struct wk_list to_follow;   /* the same, but others lead them: they wait for the timer */
     struct wk_timer follow;
+    struct wk_list riding;      /* slots whose batch waits for other commands (slot.c) */
+    struct wk_timer ride;       /* ends their wait */
+    struct wk_post end_rides;
     struct wk_persist *free_persists;
     struct wk_post start;
     struct wk_timer look;       /* at slots that wait for something (fault.c) */
@@ -253,7 +257,7 @@ struct wk_cluster {
     struct wk_tunnels *tunnels;  /* NULL without a transport, as the next */
     struct wk_survey *survey;
     _Atomic uint32_t phases[WK_SLOT_PHASES]; /* slots in each */
-    _Atomic bool refusing;
+    _Atomic bool refusing, rides_ended;
     _Atomic bool belongs;       /* wk_cluster_belong */
     _Atomic bool apart;         /* wk_cluster_set_apart */
     _Atomic bool outdated;      /* wk_cluster_outdate */
@@ -384,6 +388,7 @@ void wk_retire_listen(struct wk_cluster *c);       /* retire.c */
 void wk_slot_handle(struct wk_slot *s, struct wk_call *c);
 void wk_slot_run(struct wk_slot *s, struct wk_call *c); /* the same for one that has waited */
 void wk_slot_batch(struct wk_slot *s, struct wk_call *c); /* into the next entry, unchecked */
+void wk_slot_propose_riders(struct wk_slot_runner *r);    /* all of the shard, in this round */
 void wk_slot_lead_begins(struct wk_slot *s);
 void wk_slot_lead_ends(struct wk_slot *s);
 /* Answers the calls whose commands are not proposed yet, and those whose are. */

@@ -8,6 +8,7 @@
 /* Of one entry: the number of a command is the low half of its id, whose top bit marks a second
  * effect of the same command. */
 #define COMMANDS_MAX 8192
+#define RIDE_BYTES_MAX 4096 /* a batch of this size is worth an entry */
 
 static void slot_count_refused(const struct wk_slot *s, int code)
 {
@@ -36,6 +37,8 @@ void wk_slot_end_calls(struct wk_slot *s, int batched, int proposed)
     wk_list_init(&in_log);
     wk_list_move(&s->batch_calls, &waits);
     wk_buf_clear(&s->batch);
+    s->batch_n = 0;
+    wk_list_remove(&s->ride_link);
     while ((n = wk_list_pop(&s->pending))) {
         struct wk_pending *p = WK_CONTAINER(n, struct wk_pending, link);
         wk_list_move(&p->calls, &in_log);
@@ -76,6 +79,67 @@ void wk_slot_lead_ends(struct wk_slot *s)
     wk_slot_watch(s);
 }
 
+/* ---- bookkeeping ----------------------------------------------------------------------------- */
+
+/* A command that rides has its place in the batch, but starts no entry.  If its slot gets no other
+ * command, it leaves with the riders of the whole shard, so that they share a sync and a frame. */
+
+void wk_slot_propose_riders(struct wk_slot_runner *r)
+{
+    wk_timer_disarm(&r->shard->timers, &r->ride);
+    for (struct wk_list *n; (n = wk_list_pop(&r->riding));)
+        wk_shard_defer(r->shard, WK_STAGE_PROPOSE,
+                       &WK_CONTAINER(n, struct wk_slot, ride_link)->propose);
+}
+
+static void slot_riders_due(struct wk_timer *t)
+{
+    wk_slot_propose_riders(WK_CONTAINER(t, struct wk_slot_runner, ride));
+}
+
+static void slot_end_rides(struct wk_shard *sh, struct wk_post *p)
+{
+    (void)sh;
+    wk_slot_propose_riders(WK_CONTAINER(p, struct wk_slot_runner, end_rides));
+}
+
+void wk_cluster_end_rides(struct wk_cluster *c)
+{
+    if (atomic_exchange(&c->rides_ended, true))
+        return;
+    for (struct wk_slot_runner *r = c->runners; r < c->runners + c->opt.n_shards; r++) {
+        r->end_rides.run = slot_end_rides;
+        wk_shard_post(r->shard, &r->end_rides);
+    }
+}
+
+/* False: the batch cannot wait. */
+static bool slot_ride(struct wk_slot *s)
+{
+    struct wk_slot_runner *r = wk_slot_runner(s);
+    const uint64_t wait_ms = s->cluster->opt.ride_ms;
+
+    if (!wait_ms || s->cluster->rides_ended || s->handover.parks || s->batch.n >= RIDE_BYTES_MAX)
+        return false;
+    r->ride.fire = slot_riders_due;
+    if (wk_list_empty(&r->riding) &&
+        wk_timer_arm(&s->shard->timers, &r->ride, s->shard->now_ms + wait_ms) != WKIM_OK)
+        return false;
+    if (wk_list_empty(&s->ride_link))
+        wk_list_push(&r->riding, &s->ride_link);
+    return true;
+}
+
+/* In the last quarter of their wait, the riders of other slots share this entry's sync. */
+static void slot_propose_soon(struct wk_slot *s)
+{
+    struct wk_slot_runner *r = wk_slot_runner(s);
+
+    wk_shard_defer(s->shard, WK_STAGE_PROPOSE, &s->propose);
+    if (r->ride.pos && r->ride.at_ms <= s->shard->now_ms + s->cluster->opt.ride_ms / 4)
+        wk_slot_propose_riders(r);
+}
+
 /* ---- calls ----------------------------------------------------------------------------------- */
 
 static int slot_propose_batch(struct wk_slot *s, struct wk_pending **out)
@@ -113,6 +177,7 @@ void wk_slot_propose_stage(struct wk_shard *sh, struct wk_deferred *h)
     if (s->handover.asked)
         return; /* they wait for what becomes of it */
     s->batch_n = 0;
+    wk_list_remove(&s->ride_link);
     if (wk_list_empty(&s->batch_calls))
         return; /* they were answered meanwhile */
     const int rc = slot_propose_batch(s, &p);
@@ -151,8 +216,8 @@ void wk_slot_batch(struct wk_slot *s, struct wk_call *c)
     wk_list_push(&s->batch_calls, &c->link);
     if (++s->batch_n >= COMMANDS_MAX)
         wk_slot_propose_stage(s->shard, &s->propose);
-    else
-        wk_shard_defer(s->shard, WK_STAGE_PROPOSE, &s->propose);
+    else if (!c->rides || !slot_ride(s))
+        slot_propose_soon(s);
 }
 
 /* What a slot that does not serve answers. */

@@ -217,6 +217,7 @@ struct im_slot {
     uint64_t announced;        /* on_stored was called up to this command, says the log */
     uint64_t heard;            /* the last command for which on_stored had a listener here */
     uint64_t delivered_ms;     /* when that was last put into the log */
+    uint64_t awaited;          /* a hand-over or a stop waits for `delivered` to reach this */
     struct wk_list window;     /* messages of the slot that not all receivers have for sure */
     struct wk_list window_link; /* while there are any (window.c) */
     struct im_outbox *outbox;  /* effects that this leader owes; may be NULL */

@@ -113,7 +113,6 @@ static void rows_removed(struct wk_call *c)
     struct wk_node_hook_machine *h = rc->h;
     struct wk_node_hook_removal *m = rc->removal;
 
-    m->under_way = false;
     h->removing--;
     if (c->code != WKIM_OK && c->code != WKIM_ENOTLEADER && c->code != WKIM_EUNKNOWN &&
         c->code != WKIM_ESTOPPED) {
@@ -121,8 +120,6 @@ static void rows_removed(struct wk_call *c)
             h->removing++;
         wk_buf_bytes(&m->ids, c->in->p + 1, c->in->n - 1); /* order does not matter here */
         rows_remove_later(h, RETRY_MS);
-    } else if (m->ids.n) {
-        rows_remove_later(h, REMOVE_DELAY_MS);
     }
     wk_call_fini(c);
     wk_free(rc);
@@ -133,7 +130,7 @@ static void rows_remove_flush(struct wk_node_hook_machine *h, int event, uint32_
 {
     struct wk_node_hook_removal *m = &h->removals[(uint32_t)event * h->n_slots + slot];
 
-    if (m->under_way || m->ids.n == 0 || !h->node->started)
+    if (m->ids.n == 0 || !h->node->started)
         return;
     struct remove_call *rc = wk_calloc(1, sizeof(*rc));
     struct wk_blob *in = rc ? wk_blob_new(1 + m->ids.n) : NULL;
@@ -144,10 +141,10 @@ static void rows_remove_flush(struct wk_node_hook_machine *h, int event, uint32_
     }
     in->p[0] = (uint8_t)event;
     memcpy(in->p + 1, m->ids.p, m->ids.n);
-    wk_buf_fini(&m->ids);
-    m->under_way = true; /* what was counted as waiting counts as under way now */
+    wk_buf_fini(&m->ids); /* what was counted as waiting counts as under way now */
     wk_call_init(&rc->call, IM_PENDING_DONE, in, rows_removed);
     rc->call.origin = h->shard;
+    rc->call.rides = true;
     rc->h = h;
     rc->removal = m;
     wk_slot_send(wk_cluster_slot(h->node->cluster, slot), &rc->call);

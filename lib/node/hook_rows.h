@@ -8,7 +8,6 @@
 /* Ids of sent rows of one slot and event. */
 struct wk_node_hook_removal {
     struct wk_buf ids; /* repeated u64 */
-    bool under_way;
     struct wk_map ahead; /* rows that stay for the twin, whose rows_max bounds them */
 };
 

@@ -369,6 +369,7 @@ static int node_make_cluster(struct wkim_node *n, wkim_error *err)
                                     .clocks = n->time.clocks,
                                     .machine = im_machine(n->im),
                                     .level = &n->level,
+                                    .ride_ms = WK_RIDE_MS,
                                     .log_segment_bytes = node_number(n->cfg, "storage.segmentSize"),
                                     .log_bytes_max = node_number(n->cfg, "storage.logSize"),
                                     .request_ms = node_number(n->cfg, "cluster.reqTimeout"),
@@ -589,6 +590,7 @@ int wkim_node_stop(wkim_node *n, int timeout_ms)
     atomic_store(&n->stopping, true);
     wk_listen_stopping(n);
     im_keep_stop(n->im);
+    wk_cluster_end_rides(n->cluster);
     wk_node_backup_stop(n);
     int rc = node_wait_until(n, node_idle, timeout_ms / 2);
     wk_node_hook_drain(n);

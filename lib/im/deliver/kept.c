@@ -2,7 +2,7 @@
  * leads next delivers them once more, to the members of their time, and announces them to the
  * embedding program.
  *
- * The leader puts into the log, once a second, up to which command all messages are settled and
+ * The leader puts into the log, within a second, up to which command all messages are settled and
  * announced.  What a replica does not remember, because it has just started or there were too many,
  * cannot be delivered again: then clients that may lack it are closed, and sync. */
 #include "im/deliver/current.h"
@@ -176,6 +176,13 @@ int im_delivered_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
         is->delivered = id;
     kept_forget(is, id);
     return WKIM_OK;
+}
+
+bool im_kept_is_progress(const struct im_slot *is, uint64_t id)
+{
+    return id > is->delivered &&
+           (is->kept_from > is->delivered || is->heard > is->announced ||
+            wk_list_empty(&is->kept) || WK_CONTAINER(is->kept.next, struct kept, link)->id <= id);
 }
 
 static int kept_read_delivered(struct im_slot *is)

@@ -8,7 +8,7 @@
 #include "im/cutoff.h"
 #include "im/deliver/current.h"
 
-#define DELIVERED_MS 1000 /* between two commands that say what is settled */
+#define DELIVERED_MS (1000 - WK_RIDE_MS) /* between two commands that say what is settled */
 #define REFUSED_MS 1000 /* a node that does not lead is asked again */
 #define LOOKUP_MS 10000 /* then the users of slots that have not answered count as away */
 #define BEHIND_BYTES 262144 /* sent once and not answered: the SENDs of more wait */
@@ -471,7 +471,7 @@ static void window_put_done(struct wk_call *c)
 }
 
 /* In the log, for the next leader. */
-static void window_put_delivered(const struct im_slot *is, uint64_t id)
+static void window_put_delivered(const struct im_slot *is, uint64_t id, bool rides)
 {
     struct wk_call *c = wk_calloc(1, sizeof(*c));
     struct wk_buf b = WK_BUF_INIT;
@@ -487,6 +487,7 @@ static void window_put_delivered(const struct im_slot *is, uint64_t id)
     wk_call_init(c, IM_DELIVERED, in, window_put_done);
     c->origin = wk_slot_shard(is->slot);
     c->saves = c->settles = true;
+    c->rides = rides;
     wk_slot_send(is->slot, c);
 }
 
@@ -494,11 +495,11 @@ bool im_window_save(struct im_slot *is)
 {
     if (is->announced >= is->heard)
         return true;
-    window_put_delivered(is, is->delivered);
+    window_put_delivered(is, is->delivered, false);
     return false;
 }
 
-/* Once a second; true: the slot has nothing left to settle or to put. */
+/* True: the slot has nothing left to settle or to put. */
 static bool window_progress(const struct im_window *w, struct im_slot *is)
 {
     const bool empty = wk_list_empty(&is->window);
@@ -510,11 +511,10 @@ static bool window_progress(const struct im_window *w, struct im_slot *is)
         return false; /* the next leader would have to close clients, too */
     if (empty && is->delivered >= id)
         return true;
-    if (w->shard->now_ms < is->delivered_ms + DELIVERED_MS)
+    if (w->shard->now_ms < is->delivered_ms + DELIVERED_MS || !im_kept_is_progress(is, id))
         return false;
     is->delivered_ms = w->shard->now_ms;
-    if (id > is->delivered)
-        window_put_delivered(is, id);
+    window_put_delivered(is, id, is->delivered >= is->awaited);
     return false;
 }
 
@@ -551,6 +551,7 @@ bool im_window_settle(struct im_slot *is, uint64_t id)
     if (!w || is->delivered >= id)
         return true;
     is->delivered_ms = 0;
+    is->awaited = id;
     window_watch(w, is);
     return false;
 }

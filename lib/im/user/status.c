@@ -193,6 +193,7 @@ static void status_propose(struct im_status *st)
     status_count(st);
     st->under_way = true;
     st->call.code = WKIM_OK;
+    st->call.rides = st->state == LEAVING;
     wk_slot_send(st->is->slot, &st->call);
 }
 

@@ -192,6 +192,9 @@ struct im_options {
     /* Row `id` of the offline queue is in the store, in the order of the rows.  Not 0: its
      * receivers are wanted, with this ticket; 0: im_offline_again asks for them later. */
     uint32_t (*on_offline_row)(void *user, uint32_t slot, enum wk_class cls, uint64_t id);
+    /* Comes first for a new row of the notify or push queue, with its message; may be NULL. */
+    void (*on_message_row)(void *user, uint32_t slot, enum im_pending what, enum wk_class cls,
+                           uint64_t id, const struct wk_record *message);
     /* Row `id` of the push queue is in the store. */
     void (*on_push_row)(void *user, uint32_t slot, enum wk_class cls, uint64_t id);
     uint64_t push_max_age_ms;
@@ -335,6 +338,9 @@ enum im_send_bits {
 };
 /* False only if this node leads the slot and knows the copy to be current.  @shard of the slot */
 bool im_message_may_have_changed(const struct im *im, const struct wk_record *copy);
+/* Whether the messages that this leader has stored from command `id` on are still as they were.
+ * @shard of the slot */
+bool im_messages_are_unchanged(const struct im *im, uint32_t slot, uint64_t id);
 /* Prefix of a SEND request; the record follows. */
 struct im_send_head {
     uint8_t bits;

@@ -202,6 +202,7 @@ struct im_slot {
     bool leads;                /* from lead() to unlead() */
     bool has_mentions;         /* the index is known to be on (channel/mention.h) */
     uint64_t altered_ms;       /* Unix time; no stored message was changed or removed since */
+    uint64_t altered_id;       /* nor any that came after this command */
     uint64_t login_no;         /* number of the newest login: term << 32 | count */
     struct wk_list holders;    /* struct im_holder */
     bool holders_known;        /* their rows were read */
@@ -381,6 +382,7 @@ static inline uint64_t im_wall_ms(const struct im *im)
 static inline void im_messages_altered(struct im_slot *is)
 {
     is->altered_ms = wk_slot_shard(is->slot)->wall_ms;
+    is->altered_id = wk_slot_mark(is->slot);
 }
 
 /* A command of the log, in apply() and behind it. */

@@ -1,7 +1,7 @@
 /* Rows that say what the webhooks have not been told of yet: stored messages (msg.notify), stored
  * messages whose receivers are to be looked up (msg.offline, msg.push), connections that came or
  * went (user.onlinestatus, see status.c).  A row of a message is written with it and names it; the
- * message itself is read back when the request is built. */
+ * message itself is read back when the request is built, unless the leader still has a copy. */
 #include "im/internal.h"
 
 /* Of a queue.  The first three events are older than the list of them. */
@@ -277,6 +277,13 @@ bool im_message_may_have_changed(const struct im *im, const struct wk_record *co
     struct wk_slot *slot = wk_cluster_slot(cl, wk_cluster_slot_of(cl, im_key_id(&key).base));
 
     return !wk_slot_term(slot) || im_slot_of(slot)->altered_ms + skew_ms >= copy->timestamp_ms;
+}
+
+bool im_messages_are_unchanged(const struct im *im, uint32_t slot, uint64_t id)
+{
+    struct wk_slot *s = wk_cluster_slot(im->opt.cluster, slot);
+
+    return wk_slot_term(s) && im_slot_of(s)->altered_id < id;
 }
 
 void im_pending_given_up(struct im *im, uint32_t shard, enum im_pending what, int64_t message_id,

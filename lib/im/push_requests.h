@@ -24,8 +24,9 @@ IM_REQUEST(im_unregister, IM_UNREGISTER_FIELDS)
  * Without `only`, this is also a row of the push queue. */
 #define IM_PUSH_SELECT_FIELDS(X) X(key, key) X(u64, seq) X(bytes, only)
 IM_REQUEST(im_push_select, IM_PUSH_SELECT_FIELDS)
-/* id: of the row, and so of the message's delivery. */
-#define IM_PUSH_SELECT_ROW_FIELDS(X) X(u64, id) X(bytes, select)
+/* id: of the row, and so of the message's delivery.  record: the message as this leader stored it,
+ * or empty.  The request never leaves its node. */
+#define IM_PUSH_SELECT_ROW_FIELDS(X) X(u64, id) X(str, record) X(bytes, select)
 IM_REQUEST(im_push_select_row, IM_PUSH_SELECT_ROW_FIELDS)
 #define IM_PUSH_ASKS_SOURCE 1 /* the stage of its call while it waits for the data source */
 

@@ -221,6 +221,15 @@ static void hook_on_pending(void *user, uint32_t slot, enum im_pending what, enu
     }
 }
 
+static void hook_on_message_row(void *user, uint32_t slot, enum im_pending what, enum wk_class cls,
+                                uint64_t id, const struct wk_record *message)
+{
+    for (int to = 0; to < RECEIVERS; to++) {
+        if (hook_wants(user, to, (int)what))
+            wk_node_hook_rows_add(hook_of_slot(user, slot, to, cls), slot, id, message);
+    }
+}
+
 static void hook_on_lead(void *user, uint32_t slot)
 {
     struct wkim_node *n = user;
@@ -399,6 +408,7 @@ int wk_node_hook_setup(struct wkim_node *n, struct im_options *o, struct wkim_er
     o->on_lead = hook_on_lead;
     o->on_close = hook_on_close;
     o->on_pending = hook_on_pending;
+    o->on_message_row = hook_on_message_row;
     o->on_offline_row = hook_on_offline_row;
     o->on_offline = o->pending & 1u << IM_PENDING_OFFLINE ? hook_on_offline : NULL;
     return WKIM_OK;

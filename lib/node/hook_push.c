@@ -52,11 +52,12 @@ static struct row *push_row_at(const struct wk_list *link)
 }
 
 static struct wk_blob *push_request(const struct wk_webhook_origin *origin,
-                                    const struct im_push_select *select)
+                                    const struct im_push_select *select, wkim_slice record)
 {
     struct wk_buf b = WK_BUF_INIT;
 
-    im_push_select_row_encode(&b, &(struct im_push_select_row){ .id = origin->id });
+    im_push_select_row_encode(&b,
+                              &(struct im_push_select_row){ .id = origin->id, .record = record });
     im_push_select_encode(&b, select);
     struct wk_blob *request = b.oom ? NULL : wk_blob_copy(b.p, b.n);
     wk_buf_fini(&b);
@@ -164,9 +165,12 @@ static void push_schedule(struct chat *chat)
 }
 
 static bool push_add_row(struct wk_node_hook_machine *h, struct wk_webhook_origin *origin,
-                         const struct im_push_select *select)
+                         const struct im_push_select *select, wkim_slice record)
 {
-    struct wk_blob *request = push_request(origin, select);
+    /* A chat that is stuck must not fill the memory of all rows with its messages. */
+    const struct chat *known = push_chat_of(h, &select->key, false);
+    const bool waits = known && !wk_list_empty(&known->queue);
+    struct wk_blob *request = push_request(origin, select, waits ? WK_LIT("") : record);
     struct row *row = request ? wk_malloc(sizeof(*row)) : NULL;
     struct chat *chat = row ? push_chat_of(h, &select->key, true) : NULL;
 
@@ -238,6 +242,17 @@ static void push_pause(struct chat *chat, const struct row *row, int rc)
 
 /* ---- selections ------------------------------------------------------------------------------ */
 
+/* The copy of the message serves the second selection too, which connected recipients need. */
+static wkim_slice push_record_for_rest(const struct chat *chat, const struct row *row)
+{
+    struct im_push_select_row first;
+
+    if (chat->h->shard->now_ms >= row->since_ms + PAUSE_MIN_MS ||
+        im_push_select_row_decode(&first, wk_blob_slice(row->request)) != WKIM_OK)
+        return WK_LIT("");
+    return first.record;
+}
+
 /* Hands the devices to the machine.  *rest: the request for the undecided, or NULL. */
 static int push_deliver(const struct chat *chat, const struct row *row, struct wk_blob **rest)
 {
@@ -253,10 +268,10 @@ static int push_deliver(const struct chat *chat, const struct row *row, struct w
     list.message = wk_blob_copy(bytes.p, bytes.n);
     int rc = list.message ? wk_record_decode(&record, wk_blob_slice(list.message)) : WKIM_ENOMEM;
     if (rc == WKIM_OK && c->number[1]) {
-        *rest = push_request(row->origin, &(struct im_push_select){
-                                              .key = { record.channel_type, record.channel_id },
-                                              .seq = record.message_seq,
-                                              .only = wk_cursor_rest(&out) });
+        const struct im_push_select undecided = { .key = { record.channel_type, record.channel_id },
+                                                  .seq = record.message_seq,
+                                                  .only = wk_cursor_rest(&out) };
+        *rest = push_request(row->origin, &undecided, push_record_for_rest(chat, row));
         rc = *rest ? WKIM_OK : WKIM_ENOMEM;
     }
     if (rc == WKIM_OK)
@@ -378,15 +393,18 @@ int wk_node_push_select(void *user, uint32_t slot, uint32_t epoch, uint64_t id, 
                         uint64_t *members)
 {
     struct wk_node_hook_machine *h = user;
-    struct im_push_select select;
+    struct im_push_select select = { .seq = 0 };
 
     *members = 0; /* wk_webhook_row_bytes bounds the memory instead */
     struct wk_webhook_origin *origin = wk_webhook_row_take(h->hook, slot, epoch, id);
     if (!origin)
         return WKIM_ENOMEM;
-    if (im_push_select_decode(&select, row) != WKIM_OK)
+    const int rc = im_push_select_decode(&select, row);
+    const wkim_slice record = select.only; /* see wk_node_hook_rows_add */
+    select.only = WK_LIT("");
+    if (rc != WKIM_OK)
         wk_webhook_row_unref(h->hook, origin, true);
-    else if (!push_add_row(h, origin, &select))
+    else if (!push_add_row(h, origin, &select, record))
         wk_webhook_row_again(h->hook, origin, h->shard->now_ms);
     wk_node_push_pump(h);
     return WKIM_OK;
@@ -417,7 +435,8 @@ static void push_step_aside(struct wk_node_hook_machine *h, struct wk_webhook_re
     const struct im_push_select select = push_select_of(r);
 
     wk_buf_fini(&r->body);
-    if (!r->dead && !h->draining && h->node->started && push_add_row(h, r->origin, &select)) {
+    if (!r->dead && !h->draining && h->node->started &&
+        push_add_row(h, r->origin, &select, WK_LIT(""))) {
         wk_webhook_row_ref(r->origin);
         r->n_withdrawn = r->n_items;
     }
@@ -491,7 +510,8 @@ void wk_node_push_refresh(struct wk_node_hook_machine *h, struct wk_webhook_requ
     *check =
         (struct recheck){ .timer.fire = push_on_slow_recheck, .h = h, .request = r, .then = then };
     (void)wk_timer_arm(&h->shard->timers, &check->timer, h->shard->now_ms + RECHECK_MS);
-    wk_call_init(&check->call, IM_PUSH_SELECT_ROW, push_request(r->origin, &again), push_rechecked);
+    wk_call_init(&check->call, IM_PUSH_SELECT_ROW, push_request(r->origin, &again, WK_LIT("")),
+                 push_rechecked);
     push_send(h, r->origin->slot, &check->call);
 }
 

@@ -1,8 +1,10 @@
 #include "node/hook_rows.h"
+#include "im/push_requests.h"
 
 #define REMOVE_DELAY_MS 100 /* rows removed together in one command */
 #define REMOVE_IDS_MAX 512
 #define RETRY_MS 500
+#define PUSH_RECORD_BYTES 2048 /* a longer message is not parsed on the shard */
 
 void wk_node_hook_settle(struct wk_node_hook_machine *h)
 {
@@ -12,6 +14,27 @@ void wk_node_hook_settle(struct wk_node_hook_machine *h)
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
+static bool rows_have_copies(int event)
+{
+    return event == WK_WEBHOOK_NOTIFY || event == WK_WEBHOOK_PUSH;
+}
+
+void wk_node_hook_rows_add(struct wk_node_hook_machine *h, uint32_t slot, uint64_t id,
+                           const struct wk_record *message)
+{
+    const struct im_push_select row = { .key = { message->channel_type, message->channel_id },
+                                        .seq = message->message_seq };
+    struct wk_buf value = WK_BUF_INIT;
+
+    if (h->push)
+        im_push_select_encode(&value, &row);
+    if (wk_record_size(message) <= (h->push ? PUSH_RECORD_BYTES : WK_FRESH_SLOT_BYTES))
+        wk_record_encode(&value, message);
+    wk_fresh_add(&h->fresh[slot], &h->fresh_bytes, id,
+                 value.oom ? WK_LIT("") : wk_buf_slice(&value));
+    wk_buf_fini(&value);
+}
+
 struct read {
     struct wk_read_job job;
     struct wk_post post;
@@ -20,13 +43,34 @@ struct read {
     int event;
     uint32_t slot;
     uint64_t rows;
+    bool copied[WK_WEBHOOK_PARTS_MAX]; /* the part is filled in already */
+    size_t copied_bytes;
 };
+
+/* True: no part is left for a reader. */
+static bool rows_read_copies(struct read *r)
+{
+    struct wk_node_hook_machine *h = r->h;
+    bool all = true;
+
+    for (uint32_t i = 0; i < r->batch->n_parts; i++) {
+        struct wk_webhook_part *p = &r->batch->parts[i];
+        struct wk_fresh *fresh = &h->fresh[p->slot];
+        if (!im_messages_are_unchanged(h->node->im, p->slot, wk_fresh_oldest(fresh)))
+            wk_fresh_forget(fresh, &h->fresh_bytes);
+        r->copied[i] = r->copied_bytes + fresh->rows.n < WK_WEBHOOK_BATCH_BYTES_MAX &&
+                       wk_fresh_read(fresh, &h->fresh_bytes, p);
+        r->copied_bytes += p->out.n;
+        all &= r->copied[i];
+    }
+    return all;
+}
 
 static void rows_read_run(struct wk_read_job *j)
 {
     struct read *r = WK_CONTAINER(j, struct read, job);
     const enum im_pending what = (enum im_pending)r->event;
-    size_t left = WK_WEBHOOK_BATCH_BYTES_MAX;
+    size_t left = WK_WEBHOOK_BATCH_BYTES_MAX - r->copied_bytes;
 
     if (!r->batch) {
         r->rows = im_pending_count(r->h->node->im, what, r->h->cls, r->slot);
@@ -34,6 +78,8 @@ static void rows_read_run(struct wk_read_job *j)
     }
     for (uint32_t i = 0; i < r->batch->n_parts; i++) {
         struct wk_webhook_part *p = &r->batch->parts[i];
+        if (r->copied[i])
+            continue;
         p->rc = im_pending_read(r->h->node->im, what, r->h->cls, p->slot, p->from_id, p->want, left,
                                 &p->out, &p->more);
         left = left > p->out.n ? left - p->out.n : 0;
@@ -73,6 +119,10 @@ static int rows_submit(struct wk_node_hook_machine *h, struct wk_webhook_batch *
     r->batch = b;
     r->event = event;
     r->slot = slot;
+    if (b && rows_have_copies(event) && rows_read_copies(r)) {
+        rows_read_done(&r->job);
+        return WKIM_OK;
+    }
     int rc = h->node->readers ? wk_readers_submit(h->node->readers, &r->job) : WKIM_ESTOPPED;
     if (rc != WKIM_OK)
         wk_free(r);
@@ -192,6 +242,7 @@ static bool rows_both_done(struct wk_map *own, struct wk_map *twins, uint64_t id
 
 void wk_node_hook_rows_forget(struct wk_node_hook_machine *h, uint32_t slot)
 {
+    wk_fresh_forget(&h->fresh[slot], &h->fresh_bytes);
     for (uint32_t event = 0; event < WK_WEBHOOK_EVENTS; event++) {
         struct wk_map *ahead = &h->removals[event * h->n_slots + slot].ahead;
 
@@ -209,6 +260,8 @@ void wk_node_hook_rows_remove(void *user, int event, uint32_t slot, uint64_t id)
     struct wk_node_hook_machine *h = user;
     struct wk_node_hook_removal *m = &h->removals[(uint32_t)event * h->n_slots + slot];
 
+    if (rows_have_copies(event))
+        wk_fresh_done(&h->fresh[slot], &h->fresh_bytes, id);
     if (h->shared & 1u << event &&
         !rows_both_done(&m->ahead, &h->twin->removals[m - h->removals].ahead, id))
         return;
@@ -230,6 +283,9 @@ int wk_node_hook_rows_init(struct wk_node_hook_machine *h, uint32_t n_slots)
 {
     h->n_slots = n_slots;
     h->remove_timer.fire = rows_on_remove_timer;
+    h->fresh = wk_calloc(n_slots, sizeof(*h->fresh));
+    if (!h->fresh)
+        return WKIM_ENOMEM;
     h->removals = wk_calloc((size_t)WK_WEBHOOK_EVENTS * n_slots, sizeof(*h->removals));
     return h->removals ? WKIM_OK : WKIM_ENOMEM;
 }
@@ -242,4 +298,5 @@ void wk_node_hook_rows_fini(struct wk_node_hook_machine *h)
     for (uint32_t slot = 0; h->removals && slot < h->n_slots; slot++)
         wk_node_hook_rows_forget(h, slot);
     wk_free(h->removals);
+    wk_free(h->fresh);
 }

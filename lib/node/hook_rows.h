@@ -2,7 +2,7 @@
 #ifndef WK_NODE_HOOK_ROWS_H
 #define WK_NODE_HOOK_ROWS_H
 #include "base/map.h"
-#include "hook/hook.h"
+#include "hook/fresh.h"
 #include "node/node.h"
 
 /* Ids of sent rows of one slot and event. */
@@ -24,6 +24,8 @@ struct wk_node_hook_machine {
     struct wk_timer timer, remove_timer;
     struct wk_node_hook_removal *removals; /* by event and slot */
     uint32_t removing;                     /* commands under way and ids waiting */
+    struct wk_fresh *fresh;                /* by slot: rows of msg.notify, or of msg.push */
+    size_t fresh_bytes;
     uint32_t n_slots;
     bool draining;
     bool push, pumping;                    /* it is for msg.push; see hook_push.c */
@@ -36,6 +38,10 @@ struct wk_node_hook_machine {
 
 int wk_node_hook_rows_init(struct wk_node_hook_machine *h, uint32_t n_slots);
 void wk_node_hook_rows_fini(struct wk_node_hook_machine *h);
+/* Keeps a copy of a new row of msg.notify or msg.push.  In the latter, a short message follows the
+ * stored value. */
+void wk_node_hook_rows_add(struct wk_node_hook_machine *h, uint32_t slot, uint64_t id,
+                           const struct wk_record *message);
 /* Of wk_webhook_ops; user is the machine. */
 int wk_node_hook_rows_read(void *user, struct wk_webhook_batch *b);
 void wk_node_hook_rows_remove(void *user, int event, uint32_t slot, uint64_t id);

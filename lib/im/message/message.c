@@ -578,6 +578,23 @@ int im_send_apply(struct im_slot *is, struct wk_txn *txn, const struct im_comman
     return rc;
 }
 
+static void message_tell_rows(struct im_slot *is, const struct im_send_head *h,
+                              const struct wk_record *r, const struct im_offline_row *row)
+{
+    const struct im_options *o = &is->im->opt;
+    const uint32_t slot = wk_slot_id(is->slot);
+
+    if (h->bits & IM_SEND_NOTIFY) {
+        if (o->on_message_row)
+            o->on_message_row(o->user, slot, IM_PENDING_NOTIFY, row->cls, row->id, r);
+        im_pending_tell(is, IM_PENDING_NOTIFY, row->cls);
+    }
+    if (h->push && o->on_message_row)
+        o->on_message_row(o->user, slot, IM_PENDING_PUSH, row->cls, row->id, r);
+    if (h->push && o->on_push_row)
+        o->on_push_row(o->user, slot, row->cls, row->id);
+}
+
 bool im_send_applied(struct im_slot *is, const struct im_command *cmd)
 {
     struct wk_call *c = cmd->call;
@@ -590,17 +607,15 @@ bool im_send_applied(struct im_slot *is, const struct im_command *cmd)
         im_pace_cancel(is, c);
         return true;
     }
-    if (im_send_read(&h, &r, &channel, wk_blob_slice(c->in)) == WKIM_OK &&
-        im_channel_get(is, r.channel_type, channel.base, &ch) == WKIM_OK) {
+    if (im_send_read(&h, &r, &channel, wk_blob_slice(c->in)) != WKIM_OK)
+        return im_outbox_applied(is, cmd);
+    struct im_offline_row row = { .cls = im_class_of_channel(is->im, r.channel_type, &channel),
+                                  .id = cmd->id };
+    message_tell_rows(is, &h, &r, &row);
+    if (im_channel_get(is, r.channel_type, channel.base, &ch) == WKIM_OK) {
         message_note_sent(is, &r, h.bits & (IM_SEND_NOTIFY | IM_SEND_OFFLINE) ? cmd->id : 0);
         im_kept_announce(is, cmd->id, &r);
         const struct im_options *o = &is->im->opt;
-        struct im_offline_row row = { .cls = im_class_of_channel(is->im, r.channel_type, &channel),
-                                      .id = cmd->id };
-        if (h.bits & IM_SEND_NOTIFY)
-            im_pending_tell(is, IM_PENDING_NOTIFY, row.cls);
-        if (h.push && o->on_push_row)
-            o->on_push_row(o->user, wk_slot_id(is->slot), row.cls, row.id);
         if (h.bits & IM_SEND_OFFLINE && o->on_offline_row)
             row.ticket = o->on_offline_row(o->user, wk_slot_id(is->slot), row.cls, row.id);
         im_fanout(is, ch, NULL, c->in, &h, &channel, &row, false);

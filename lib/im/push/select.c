@@ -3,6 +3,7 @@
 #include "im/push/push.h"
 #include "base/json.h"
 #include "cluster/scatter.h"
+#include "im/channel/channel.h"
 #include "im/deliver/deliver.h"
 #include "im/level.h"
 #include "im/message/audience.h"
@@ -10,11 +11,13 @@
 #include "proto/content.h"
 
 #define TITLE_BYTES_MAX 400
+#define SHARD_MEMBERS_MAX 128 /* more are gone through on a reader thread */
 
 struct selection {
     struct im_slot *is;
     struct wk_call *call;
     struct wk_store *store;
+    struct im_push_select_row row;
     struct im_push_select request;
     wkim_channel_id id;
     struct wk_row_channel channel;
@@ -29,7 +32,8 @@ struct selection {
     struct wk_buf names;         /* the JSON members that each device gets */
     struct wk_scatter *filters, *sender;
     uint16_t filter_op;
-    bool filtered, any_failed;
+    bool filtered, any_failed, any_device;
+    bool newest; /* the channel has no later message */
     struct wk_buf undecided; /* (str im_push_target)* */
     bool *failed;            /* by slot: it was not reached, or could not answer */
     bool unanswered[];       /* by slot: im_window_unanswered */
@@ -53,19 +57,14 @@ static void select_end(struct im_slot *is, struct wk_call *c)
     wk_call_finish(c);
 }
 
-/* ---- on a reader thread: the candidates ------------------------------------------------------ */
+/* ---- the candidates: on a reader thread, or on the shard from memory ------------------------- */
 
 /* WKIM_ENOTFOUND: nobody is to be notified of it any more. */
-static int select_read_message(struct selection *s)
+static int select_check_message(struct selection *s)
 {
     const struct im_push_select *r = &s->request;
     const uint64_t now_ms = im_wall_ms(s->is->im);
-    int rc = im_push_optional(wk_channel_get(s->store, s->call->slot, &r->key, &s->channel));
 
-    if (rc == WKIM_OK)
-        rc = wk_message_get(s->store, s->call->slot, &r->key, r->seq, &s->record);
-    if (rc != WKIM_OK)
-        return rc;
     if (wk_record_decode(&s->message, wk_buf_slice(&s->record)) != WKIM_OK ||
         s->message.revoker.n || im_expired(s->is->im->opt.clock, &s->message, now_ms) ||
         s->message.timestamp_ms + s->is->im->opt.push_max_age_ms < now_ms ||
@@ -193,46 +192,76 @@ static int select_add_member(void *arg, wkim_slice uid, const struct wk_row_memb
     return WKIM_OK;
 }
 
-static int select_add_recipients(struct selection *s)
+static int select_add_recipients(struct selection *s, const struct im_members *members)
 {
     struct im_members_at at = { 0 };
     wkim_slice uid;
 
     for (uint8_t i = 0; i < s->id.n_uids; i++)
         select_add(s, s->id.uids[i], WK_LIT(""));
-    while (s->subscribers && im_members_next(s->subscribers, &at, &uid))
+    while (members && im_members_next(members, &at, &uid))
         (void)select_add_member(s, uid, &(struct wk_row_member){ 0 });
-    if (s->subscribers || !s->group)
+    if (members || !s->group)
         return WKIM_OK;
     return wk_member_scan(s->store, s->call->slot, &s->request.key, WK_LIST_SUBSCRIBER, WK_LIT(""),
                           select_add_member, s);
 }
 
-static int select_add_candidates(struct selection *s)
+static int select_add_candidates(struct selection *s, const struct im_members *stored)
 {
     struct wk_cursor only = wk_cursor(s->request.only);
     struct im_push_target t;
 
     if (!s->request.only.n)
-        return select_add_recipients(s);
+        return select_add_recipients(s, s->subscribers ? s->subscribers : stored);
     while (im_push_target_decode(&t, wk_cursor_str(&only)) == WKIM_OK)
         select_add(s, t.uid, t.device_id);
     return WKIM_OK;
 }
 
-static void select_read_candidates(struct im_slot *is, struct wk_call *c)
+/* stored: the channel's own subscribers, or NULL to read them. */
+static int select_find_candidates(struct selection *s, const struct im_members *stored)
 {
-    struct selection *s = c->mark;
-    int rc = select_read_message(s);
-    (void)is;
+    int rc = select_check_message(s);
 
     if (rc == WKIM_OK)
         rc = im_audience_subscribers(s->audience, &s->subscribers);
     if (rc == WKIM_OK)
         rc = select_read_payload(s);
+    return rc == WKIM_OK ? select_add_candidates(s, stored) : rc;
+}
+
+static void select_read_candidates(struct im_slot *is, struct wk_call *c)
+{
+    struct selection *s = c->mark;
+    const struct im_push_select *r = &s->request;
+    int rc = im_push_optional(wk_channel_get(s->store, c->slot, &r->key, &s->channel));
+    (void)is;
+
     if (rc == WKIM_OK)
-        rc = select_add_candidates(s);
-    c->code = im_push_optional(rc);
+        rc = wk_message_get(s->store, c->slot, &r->key, r->seq, &s->record);
+    c->code = im_push_optional(rc == WKIM_OK ? select_find_candidates(s, NULL) : rc);
+}
+
+/* False: it takes a reader.  select_keep drops the members who joined after the message. */
+static bool select_from_memory(struct selection *s)
+{
+    const struct im_channel *ch = im_channel_peek(s->is, &s->request.key);
+    const struct im_members *members;
+
+    if (!ch || !s->row.record.n ||
+        !im_messages_are_unchanged(s->is->im, s->call->slot, s->row.id) ||
+        im_audience_subscribers(s->audience, &members) != WKIM_OK)
+        return false;
+    if (!members && s->group)
+        members = ch->lists[WK_LIST_SUBSCRIBER];
+    if (members ? members->n > SHARD_MEMBERS_MAX : s->group)
+        return false;
+    s->channel = ch->row;
+    wk_buf_bytes(&s->record, s->row.record.p, s->row.record.n);
+    s->call->code =
+        s->record.oom ? WKIM_ENOMEM : im_push_optional(select_find_candidates(s, members));
+    return true;
 }
 
 /* ---- on a reader thread: the answer ---------------------------------------------------------- */
@@ -297,6 +326,8 @@ static int select_keep(struct selection *s, wkim_slice target)
         rc = im_audience_receives(s->audience, &s->channel, t.uid, s->request.seq);
     if (rc != WKIM_OK)
         return rc == WKIM_EDENIED ? WKIM_OK : rc;
+    if (s->newest)
+        return select_put(s, t);
     rc = im_push_optional(wk_sent_get(s->store, s->call->slot, &s->request.key, t.uid, &own_seq));
     /* Whoever has written since has read it. */
     return rc == WKIM_OK && own_seq < s->request.seq ? select_put(s, t) : rc;
@@ -306,7 +337,7 @@ static void select_read_answer(struct im_slot *is, struct wk_call *c)
 {
     struct selection *s = c->mark;
 
-    c->code = select_read_names(s);
+    c->code = s->any_device ? select_read_names(s) : WKIM_OK;
     wk_buf_str(&c->out, wk_buf_slice(&s->record));
     for (uint32_t slot = 0; slot < wk_cluster_slot_count(wk_slot_cluster(is->slot)); slot++) {
         struct wk_cursor *targets = wk_scatter_answer(s->filters, slot);
@@ -314,7 +345,7 @@ static void select_read_answer(struct im_slot *is, struct wk_call *c)
             c->code = select_keep(s, wk_cursor_str(targets));
     }
     if (c->code == WKIM_OK && s->any_failed)
-        c->code = select_add_candidates(s);
+        c->code = select_add_candidates(s, NULL);
     wk_buf_bytes(&c->out, s->undecided.p, s->undecided.n);
     c->number[1] = s->undecided.n;
     if (s->undecided.oom || c->out.oom)
@@ -328,6 +359,9 @@ static void select_read_answer(struct im_slot *is, struct wk_call *c)
 /* Groups are slow jobs, which leave a reader to the clients. */
 static void select_read(struct selection *s, im_read_fn run, im_read_fn after)
 {
+    const struct im_channel *ch = im_channel_peek(s->is, &s->request.key);
+
+    s->newest = ch && ch->last_seq == s->request.seq;
     if ((s->group ? im_read_slowly : im_read_then)(s->is, s->call, run, after) == WK_CALL_DONE)
         select_end(s->is, s->call);
 }
@@ -355,6 +389,17 @@ static void select_ask_sender(struct selection *s)
     wk_scatter_send(s->sender, IM_PROFILES, select_sender_known, s);
 }
 
+static bool select_has_device(struct wk_cursor targets)
+{
+    struct im_push_target t;
+
+    while (im_push_target_decode(&t, wk_cursor_str(&targets)) == WKIM_OK) {
+        if (t.json.n)
+            return true;
+    }
+    return false;
+}
+
 static void select_filtered(struct wk_scatter *filters)
 {
     struct selection *s = wk_scatter_user(filters);
@@ -363,11 +408,16 @@ static void select_filtered(struct wk_scatter *filters)
     for (uint32_t slot = 0; slot < s->is->im->n_owners; slot++) {
         s->failed[slot] |= wk_scatter_code_of(filters, slot) != WKIM_OK;
         s->any_failed |= s->failed[slot];
+        const struct wk_cursor *targets = s->failed[slot] ? NULL : wk_scatter_answer(filters, slot);
+        s->any_device |= targets && select_has_device(*targets);
     }
-    if (s->any_failed || wk_scatter_sum(filters))
+    if (s->any_failed || s->any_device) {
         select_ask_sender(s);
-    else
-        select_end(s->is, s->call);
+        return;
+    }
+    if (wk_scatter_sum(filters))
+        select_read_answer(s->is, s->call); /* all are undecided, so it reads nothing */
+    select_end(s->is, s->call);
 }
 
 static void select_ask(struct im_slot *is, struct wk_call *c)
@@ -388,10 +438,12 @@ static void select_ask(struct im_slot *is, struct wk_call *c)
 static void select_begin(struct im_slot *is, struct wk_call *c)
 {
     c->stage = 0;
-    if (c->code == WKIM_OK)
-        select_read(c->mark, select_read_candidates, select_ask);
-    else
+    if (c->code != WKIM_OK)
         select_end(is, c);
+    else if (select_from_memory(c->mark))
+        select_ask(is, c);
+    else
+        select_read(c->mark, select_read_candidates, select_ask);
 }
 
 enum wk_call_result im_push_select_handle(struct im_slot *is, struct wk_call *c)
@@ -413,6 +465,7 @@ enum wk_call_result im_push_select_handle(struct im_slot *is, struct wk_call *c)
     }
     s->is = is;
     s->call = c;
+    s->row = row;
     s->store = wk_slot_store(is->slot);
     s->id = im_key_id(&s->request.key);
     s->group = s->request.key.type != WKIM_CHANNEL_PERSON;

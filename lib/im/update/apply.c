@@ -383,6 +383,8 @@ static void apply_answer(const struct change *x, struct wk_call *c, int result)
     wk_buf_u64(&c->out, x->u.seq);
     wk_buf_u64(&c->out, x->message.updated_ms);
     wk_buf_u64(&c->out, x->epoch);
+    if (x->cmd->op == IM_READ_MARK && result == WKIM_OK)
+        wk_buf_u64(&c->out, x->ch->last_seq);
 }
 
 int im_update_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)

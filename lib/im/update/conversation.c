@@ -1,5 +1,6 @@
 /* Admits IM_CONV_STATE on the leader of the user's slot.  It asks the channel's slot for access
- * and for the last sequence number, and for a read it sets the receipt there. */
+ * and for the last sequence number.  A read first sets its receipt there: if that works, its answer
+ * settles both questions. */
 #include "im/update/update.h"
 #include "im/access_requests.h"
 #include "im/history_requests.h"
@@ -10,6 +11,7 @@ struct admission {
     struct wk_call *call;
     struct im_slot *is;
     struct im_conv_state request; /* borrows from call->in */
+    int receipt_code;             /* reported unless access is denied or the channel is empty */
 };
 
 static void conversation_end(struct admission *a, int code)
@@ -45,31 +47,12 @@ static void conversation_ask(struct admission *a, enum im_op op, struct wk_buf *
         conversation_end(a, WKIM_ENOMEM);
 }
 
-static void conversation_got_receipt(struct wk_call *q)
-{
-    const bool has_none = !wkim_err_retryable(q->code) && (q->number[1] == IM_UPDATE_NO_ACCESS ||
-                                                           q->number[1] == IM_UPDATE_CHANNEL_LARGE);
-
-    conversation_end(WK_CONTAINER(q, struct admission, question), has_none ? WKIM_OK : q->code);
-}
-
 static void conversation_got_last(struct wk_call *q)
 {
     struct admission *a = WK_CONTAINER(q, struct admission, question);
-    struct im_conv_state *r = &a->request;
-    struct wk_buf in = WK_BUF_INIT;
 
-    r->last_seq = q->number[0];
-    r->seq = r->seq < r->last_seq ? r->seq : r->last_seq;
-    if (q->code != WKIM_OK || r->action != IM_CONV_READ_TO || !r->seq) {
-        conversation_end(a, q->code);
-        return;
-    }
-    const struct im_update receipt = {
-        .key = r->key, .uid = r->uid, .seq = r->seq, .now_ms = im_wall_ms(a->is->im)
-    };
-    im_update_encode(&in, &receipt);
-    conversation_ask(a, IM_READ_MARK, &in, conversation_got_receipt);
+    a->request.last_seq = q->number[0];
+    conversation_end(a, q->code == WKIM_OK && q->number[0] ? a->receipt_code : q->code);
 }
 
 static void conversation_ask_last(struct admission *a)
@@ -93,6 +76,35 @@ static void conversation_got_access(struct wk_call *q)
         conversation_end(a, rc == WKIM_OK ? -access.error : rc);
 }
 
+static void conversation_ask_access(struct admission *a)
+{
+    struct wk_buf in = WK_BUF_INIT;
+
+    if (!a->request.enforce) {
+        conversation_ask_last(a);
+        return;
+    }
+    im_access_encode(&in, &(struct im_access){ .uid = a->request.uid });
+    im_channel_key_encode(&in, a->request.key.type, a->request.key.id);
+    conversation_ask(a, IM_ACCESS, &in, conversation_got_access);
+}
+
+static void conversation_got_receipt(struct wk_call *q)
+{
+    struct admission *a = WK_CONTAINER(q, struct admission, question);
+    struct wk_cursor answer = wk_cursor(wk_buf_slice(&q->out));
+    const bool has_none =
+        q->number[1] == IM_UPDATE_NO_ACCESS || q->number[1] == IM_UPDATE_CHANNEL_LARGE;
+
+    (void)wk_cursor_bytes(&answer, 4 * sizeof(uint64_t)); /* as of any update */
+    a->request.last_seq = wk_cursor_u64(&answer);
+    a->receipt_code = has_none ? WKIM_OK : q->code;
+    if (q->code == WKIM_OK ? !answer.bad : wkim_err_retryable(q->code))
+        conversation_end(a, q->code);
+    else
+        conversation_ask_access(a);
+}
+
 enum wk_call_result im_conv_state_handle(struct im_slot *is, struct wk_call *c)
 {
     struct admission *a = wk_calloc(1, sizeof(*a));
@@ -105,12 +117,14 @@ enum wk_call_result im_conv_state_handle(struct im_slot *is, struct wk_call *c)
     }
     a->call = c;
     a->is = is;
-    if (a->request.enforce) {
-        im_access_encode(&in, &(struct im_access){ .uid = a->request.uid });
-        im_channel_key_encode(&in, a->request.key.type, a->request.key.id);
-        conversation_ask(a, IM_ACCESS, &in, conversation_got_access);
+    if (a->request.action == IM_CONV_READ_TO && a->request.seq) {
+        im_update_encode(&in, &(struct im_update){ .key = a->request.key,
+                                                   .uid = a->request.uid,
+                                                   .seq = a->request.seq,
+                                                   .now_ms = im_wall_ms(is->im) });
+        conversation_ask(a, IM_READ_MARK, &in, conversation_got_receipt);
     } else {
-        conversation_ask_last(a);
+        conversation_ask_access(a);
     }
     return WK_CALL_PENDING;
 }

@@ -10,6 +10,10 @@
 #include "node/node.h"
 
 #define PAGE_BYTES (256 * 1024)
+/* New entries wait for the next pass over the slots, unless a search asks for them.  The bound in
+ * bytes of log keeps what that search has to wait for small. */
+#define PASS_US 2000000
+#define PASS_BYTES (UINT64_C(128) * 1024)
 #define ANSWER_MS 50    /* later answers belong to a later round */
 #define POLL_US 1000000 /* for a slot without a replica here */
 #define RETRY_US 200000
@@ -92,7 +96,19 @@ static void follow_ask(struct wk_fulltext *f, uint32_t slot, wkim_slice cursor)
         f->writer.error = SQLITE_CORRUPT;
 }
 
-static bool follow_is_due(const struct wk_fulltext *f, uint32_t slot, uint64_t now_us)
+static void follow_plan_pass(struct wk_fulltext *f, uint64_t now_us)
+{
+    struct wk_wal_stats log;
+
+    wk_cluster_log_stats(f->node->cluster, &log);
+    if (now_us < f->pass_us + PASS_US && log.bytes_written < f->pass_bytes + PASS_BYTES)
+        return;
+    f->pass_us = now_us;
+    f->pass_bytes = log.bytes_written;
+}
+
+static bool follow_is_due(const struct wk_fulltext *f, uint32_t slot, uint64_t now_us,
+                          uint64_t pass_us)
 {
     const struct ft_slot *s = &f->slots[slot];
     const uint64_t applied = ft_applied(f, slot);
@@ -102,7 +118,8 @@ static bool follow_is_due(const struct wk_fulltext *f, uint32_t slot, uint64_t n
     if (s->foreign)
         return !s->read.emptied;
     return s->read.more || s->read.retry_us || s->wanted_us > s->written.complete_us ||
-           (applied ? applied != s->written.applied : now_us >= s->read.began_us + POLL_US);
+           (applied ? applied != s->written.applied && s->read.began_us < pass_us
+                    : now_us >= s->read.began_us + POLL_US);
 }
 
 static void follow_step(struct wk_fulltext *f, uint32_t slot)
@@ -133,10 +150,11 @@ bool ft_follow(struct wk_fulltext *f, size_t pages)
 
     if (!f->pages && wkim_queue_new(&f->pages) != WKIM_OK)
         f->writer.error = SQLITE_NOMEM;
+    follow_plan_pass(f, now_us);
     ft_exec(&f->writer, "BEGIN");
     for (size_t steps = f->n_reads; visited < f->n_slots && steps < pages; visited++) {
         f->next_slot = (f->next_slot + 1) % f->n_slots;
-        if (follow_is_due(f, f->next_slot, now_us)) {
+        if (follow_is_due(f, f->next_slot, now_us, f->pass_us)) {
             follow_step(f, f->next_slot);
             steps++;
         }
@@ -166,7 +184,7 @@ bool ft_follow_has_work(const struct wk_fulltext *f)
     const uint64_t now_us = wk_now_us();
 
     for (uint32_t i = 0; i < f->n_slots; i++)
-        if (f->slots[i].read.retry_us || follow_is_due(f, i, now_us))
+        if (f->slots[i].read.retry_us || follow_is_due(f, i, now_us, UINT64_MAX))
             return true;
     return false;
 }

@@ -88,6 +88,7 @@ int wk_fulltext_new(struct wk_fulltext **out, wkim_node *node, const wkim_config
     pthread_mutex_init(&f->lock, NULL);
     pthread_mutex_init(&f->jobs_lock, NULL);
     wk_cond_init(&f->progress);
+    wk_cond_init(&f->hurried);
     wk_cond_init(&f->job_added);
     wk_list_init(&f->jobs);
     const bool on = wkim_config_int(cfg, "search.on");
@@ -129,6 +130,9 @@ void wk_fulltext_free(struct wk_fulltext *f)
     if (f->n_threads)
         ft_serve_stop(f);
     if (f->started) {
+        pthread_mutex_lock(&f->lock);
+        pthread_cond_signal(&f->hurried);
+        pthread_mutex_unlock(&f->lock);
         wk_cluster_wake(f->node->cluster);
         pthread_join(f->indexer, NULL);
     }
@@ -144,6 +148,7 @@ void wk_fulltext_free(struct wk_fulltext *f)
     pthread_mutex_destroy(&f->lock);
     pthread_mutex_destroy(&f->jobs_lock);
     pthread_cond_destroy(&f->progress);
+    pthread_cond_destroy(&f->hurried);
     pthread_cond_destroy(&f->job_added);
     wk_free(f->slots);
     wk_free(f->folder);

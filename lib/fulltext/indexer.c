@@ -138,6 +138,16 @@ static void indexer_sleep(struct wk_fulltext *f, uint64_t until_ms)
         wk_cluster_await(f->node->cluster, until_ms);
 }
 
+static void indexer_pause(struct wk_fulltext *f, uint64_t until_ms)
+{
+    pthread_mutex_lock(&f->lock);
+    while (!f->stop && !f->hurry && wk_now_ms() < until_ms)
+        (void)wk_cond_wait_until(&f->hurried, &f->lock, until_ms);
+    pthread_mutex_unlock(&f->lock);
+    while (!f->stop && f->scrubs)
+        (void)poll(NULL, 0, NAP_MS);
+}
+
 void *ft_indexer_run(void *fulltext)
 {
     struct wk_fulltext *f = fulltext;
@@ -155,8 +165,7 @@ void *ft_indexer_run(void *fulltext)
         pthread_mutex_unlock(&f->write_lock);
         if (pause_ms)
             indexer_sleep(f, upkeep_ms);
-        while (!f->stop && (f->scrubs || wk_now_ms() < began + (f->hurry ? 0 : pause_ms)))
-            (void)poll(NULL, 0, NAP_MS);
+        indexer_pause(f, began + pause_ms);
     }
     return NULL;
 }

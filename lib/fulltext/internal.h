@@ -133,9 +133,10 @@ struct wk_fulltext {
     struct ft_db writer;
     wkim_queue *pages;
     uint32_t n_reads, next_slot, visited;
+    uint64_t pass_us, pass_bytes; /* when the last pass began, and what the log had written */
 
     pthread_mutex_t lock;
-    pthread_cond_t progress;
+    pthread_cond_t progress, hurried;
     struct ft_slot *slots;
     uint32_t n_slots;
 

@@ -81,6 +81,7 @@ static bool slots_check(struct wk_fulltext *f, uint32_t slot, uint64_t since_us,
     if (s->wanted_us < since_us) {
         s->wanted_us = since_us;
         f->hurry = true;
+        pthread_cond_signal(&f->hurried);
         wk_cluster_wake(f->node->cluster);
     }
     return true;

@@ -63,6 +63,7 @@ static void *backup_watch(void *arg)
 {
     const struct watch *w = arg;
 
+    (void)pthread_setname_np(pthread_self(), "wk-progress");
     for (int sig = -1; sig != SIGUSR1;
          sig = sigtimedwait(&w->signals, NULL, &(struct timespec){1, 0})) {
         if (sig > 0) {

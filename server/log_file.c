@@ -139,6 +139,7 @@ static void *file_writer_main(void *arg)
     struct output *o = arg;
     struct wk_log_file *l = o->log;
 
+    (void)pthread_setname_np(pthread_self(), "wk-text-log");
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
     (void)pthread_mutex_lock(&l->lock);
     while (o->pending.n || !o->stop) {

@@ -152,6 +152,7 @@ void *ft_indexer_run(void *fulltext)
 {
     struct wk_fulltext *f = fulltext;
 
+    (void)pthread_setname_np(pthread_self(), "wk-index");
     for (uint64_t upkeep_ms = 0; !f->stop;) {
         const uint64_t began = wk_now_ms();
 

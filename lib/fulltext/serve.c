@@ -176,6 +176,7 @@ static struct job *serve_next(struct wk_fulltext *f)
 
 static void *serve_run(void *user)
 {
+    (void)pthread_setname_np(pthread_self(), "wk-search");
     for (struct job *job; (job = serve_next(user)) != NULL; wk_free(job)) {
         struct ft_query q = { .owner = user };
         struct wk_buf out = WK_BUF_INIT;

@@ -114,6 +114,7 @@ static void *probe_run(void *arg)
 {
     struct wk_probe *p = arg;
 
+    (void)pthread_setname_np(pthread_self(), "wk-probe");
     while (!p->loop.stop) {
         struct wk_status *all;
 

@@ -22,6 +22,7 @@ static void *work_worker_main(void *arg)
 {
     struct wk_worker *k = arg;
 
+    (void)pthread_setname_np(pthread_self(), "wk-http-work");
     pthread_mutex_lock(&k->lock);
     for (;;) {
         struct wk_work *w = STAILQ_FIRST(&k->waiting);

@@ -82,6 +82,7 @@ static void *resolve_run(void *arg)
     struct question *q = arg;
     struct wk_resolver *r = q->resolver;
 
+    (void)pthread_setname_np(pthread_self(), "wk-resolve");
     q->error = resolve_all(wk_slice(q->names, q->names_n), 0, q->found, &q->n);
     pthread_mutex_lock(&r->lock);
     if (r->closed)

@@ -134,6 +134,7 @@ static void *backup_main(void *arg)
     const char *dir = *j->dir ? j->dir : "-";
     char quoted[300];
 
+    (void)pthread_setname_np(pthread_self(), "wk-backup");
     wk_gather_end(&j->gather, good);
     wk_buf_fini(&j->chunk);
     if (rc == WKIM_OK)

@@ -169,6 +169,7 @@ static void *source_main(void *arg)
 {
     struct wk_snapshots *s = arg;
 
+    (void)pthread_setname_np(pthread_self(), "wk-backup-src");
     for (bool over = false; !over;) {
         struct request *r = NULL;
 

@@ -236,6 +236,7 @@ static void *discovery_run(void *arg)
 {
     struct provider *p = arg;
 
+    (void)pthread_setname_np(pthread_self(), "wk-discovery");
     pthread_mutex_lock(&p->all->lock);
     while (!p->all->stopped) {
         const uint64_t pause_ms = discovery_ask(p);

@@ -176,6 +176,7 @@ static void *eraser_run(void *arg)
     const struct wk_log *log = &e->task.node->log;
     uint64_t warn_at_ms = 0;
 
+    (void)pthread_setname_np(pthread_self(), "wk-erase");
     for (int rc = WKIM_ENOTFOUND; wk_task_sleep(&e->task, rc == WKIM_OK ? 0 : POLL_MS);) {
         rc = eraser_resume(e);
         if (rc == WKIM_OK) {

@@ -134,6 +134,7 @@ static void *scrub_run(void *arg)
     const struct wkim_node *n = s->task.node;
     int rc = WKIM_OK;
 
+    (void)pthread_setname_np(pthread_self(), "wk-scrub");
     for (uint32_t slot = 0; rc == WKIM_OK && slot < wk_cluster_slot_count(n->cluster); slot++) {
         for (int i = 0; rc == WKIM_OK && i < 2 && wkim_node_level(n) >= WK_LEVEL_3; i++)
             rc = scrub_streams(s, slot, i == 1);

@@ -171,6 +171,7 @@ static void *before_send_run(void *user)
 {
     struct wk_before_send *hook = user;
 
+    (void)pthread_setname_np(pthread_self(), "wk-before-send");
     wk_curl_loop_prefetch(&hook->loop, hook->url);
     while (!atomic_load(&hook->loop.stop)) {
         wk_curl_loop_step(&hook->loop, before_send_finish);

@@ -361,6 +361,7 @@ static void *grpc_run(void *user)
 {
     struct wk_out_grpc *o = user;
 
+    (void)pthread_setname_np(pthread_self(), "wk-grpc");
     for (int i = 0; i < LINKS_MIN; i++)
         grpc_open_link(o);
     (void)event_base_dispatch(o->base);

@@ -156,6 +156,7 @@ static void *http_run(void *user)
 {
     struct wk_out_http *o = user;
 
+    (void)pthread_setname_np(pthread_self(), "wk-webhook");
     while (!atomic_load(&o->loop.stop)) {
         struct wk_out_job *job = wk_out_inbox_take(&o->inbox), *next;
 

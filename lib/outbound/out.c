@@ -271,6 +271,7 @@ static void *out_run_letters(void *user)
     struct pollfd wait = { .fd = o->handover.wake_fd, .events = POLLIN };
     eventfd_t n;
 
+    (void)pthread_setname_np(pthread_self(), "wk-letters");
     wk_handover_open(&o->handover);
     while (!o->handover.stop) {
         out_expire_letters(o);
@@ -366,6 +367,7 @@ static void *out_run(void *user)
     wkim_reply *reply;
     uint64_t n;
 
+    (void)pthread_setname_np(pthread_self(), "wk-hook-queue");
     while (!atomic_load(&o->stop)) {
         (void)pthread_mutex_lock(&o->writing);
         out_pump_gates(o);

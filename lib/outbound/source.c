@@ -107,6 +107,7 @@ static void *source_run(void *user)
     struct wk_out_source *o = user;
     wkim_reply *reply;
 
+    (void)pthread_setname_np(pthread_self(), "wk-source");
     wk_curl_loop_prefetch(&o->loop, o->url);
     while (!atomic_load(&o->loop.stop)) {
         while (wkim_queue_next(o->queue, &reply, 0) == WKIM_OK)

@@ -47,6 +47,7 @@ static void *source_readers_run(void *user)
     struct answer *a;
     int stop;
 
+    (void)pthread_setname_np(pthread_self(), "wk-source-read");
     while ((a = source_readers_next(user, &stop))) {
         if (stop)
             wkim_hook_answer_body(a->reply, 0, (wkim_slice){(const uint8_t *)why, sizeof(why) - 1});

@@ -76,6 +76,7 @@ static void *host_main(void *user)
     const char *cause = wanted ? plugin_socket_open(h) : NULL;
     char path[400];
 
+    (void)pthread_setname_np(pthread_self(), "wk-plugin");
     if (cause)
         wk_service_logf(h->log, WKIM_LOG_WARN, "plugin_socket_unavailable", "path=%s text=\"%s\"",
                         wk_log_quote(path, sizeof(path), h->socket_path, strlen(h->socket_path)),

@@ -148,6 +148,7 @@ static void *install_main(void *user)
     struct plugin_installer *in = user;
     const char *item;
 
+    (void)pthread_setname_np(pthread_self(), "wk-install");
     for (size_t i = 0;
          !in->loop.stop && i < wkim_config_list(in->host->config, "plugin.install", i, &item);
          i++) {

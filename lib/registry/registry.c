@@ -107,6 +107,7 @@ static void *registry_run(void *user)
 {
     struct wk_registry *r = user;
 
+    (void)pthread_setname_np(pthread_self(), "wk-registry");
     while (!r->host.loop.stop) {
         json_t *addresses = json_array();
         wkim_error result = { 0 };

@@ -323,6 +323,7 @@ static void *transport_run(void *user)
     static const wkim_error stopped = { WKIM_ESTOPPED, "the remote node was closed" };
     struct wk_rpc_transport *t = user;
 
+    (void)pthread_setname_np(pthread_self(), "wk-remote");
     while (transport_take(t)) {
         transport_dispatch(t);
         wk_curl_loop_wait(&t->loop, -1, t->pending ? TICK_MS : TIMEOUT_MS);

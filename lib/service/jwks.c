@@ -96,6 +96,7 @@ static void *jwks_run(void *user)
     struct wk_jwks *j = user;
     char quoted[2 * WK_JWT_PROBLEM_BYTES];
 
+    (void)pthread_setname_np(pthread_self(), "wk-jwks");
     while (wk_jwt_provider_begin(j->provider)) {
         struct wk_jwt_keyset keys = { 0 };
         const bool failed_before = *j->problem;

@@ -152,6 +152,7 @@ static void *signin_run(void *user)
 {
     wkim_service *s = user;
 
+    (void)pthread_setname_np(pthread_self(), "wk-signin");
     for (;;) {
         s->signin.tag++; /* no call has this tag, so the wait lasts the whole period */
         (void)signin_await(&s->signin, wk_now_ms() + PERIOD_MS, NULL);

@@ -33,7 +33,7 @@ struct selection {
     struct wk_scatter *filters, *sender;
     uint16_t filter_op;
     bool filtered, any_failed, any_device;
-    bool newest; /* the channel has no later message */
+    bool newest;             /* the channel has no later message */
     struct wk_buf undecided; /* (str im_push_target)* */
     bool *failed;            /* by slot: it was not reached, or could not answer */
     bool unanswered[];       /* by slot: im_window_unanswered */

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #define ROWS_MAX 10000 /* read for one page */
+#define CURSOR_IS_VALID 1 /* the stage of a call */
 
 static const char *read_bool(bool value)
 {
@@ -71,6 +72,7 @@ static int read_fill(struct im_feed_page *p, struct wk_call *c)
     if (p->epoch_changed || p->expired)
         return read_answer(p, head.last, c);
     p->cursor.history = history.id;
+    c->stage = CURSOR_IS_VALID;
     if (p->searchable && cursor->position >= c->number[0] && cursor->position < c->number[1] &&
         c->number[1] <= head.last)
         p->last = p->cursor.position = c->number[1];
@@ -150,6 +152,44 @@ static void read_replica(struct im_slot *is, struct wk_call *c)
         c->code = wk_slot_stored(wk_slot_store(is->slot), c->slot, &at);
 }
 
+static bool read_cursor_of(const struct wk_call *c, struct im_feed_cursor *out)
+{
+    struct wk_cursor in = wk_cursor(wk_blob_slice(c->in));
+
+    (void)wk_cursor_u64(&in); /* the limits */
+    (void)wk_cursor_str(&in);
+    return im_feed_cursor_decode(out, c->slot, wk_cursor_rest(&in));
+}
+
+/* A snapshot or a restore clears is->changes, and with it `checking`. */
+static void read_replica_done(struct im_slot *is, struct wk_call *c)
+{
+    struct im_feed_cursor cursor;
+
+    if (is->changes.checking == c && c->code == WKIM_OK && c->stage == CURSOR_IS_VALID &&
+        read_cursor_of(c, &cursor)) {
+        is->changes.epoch = cursor.epoch;
+        is->changes.history = cursor.history;
+    }
+    wk_call_finish(c);
+}
+
+/* Most entries hold no message.  True: the empty page was made from memory. */
+static bool read_nothing_new(const struct im_changes *known, struct wk_call *c)
+{
+    const struct im_feed_head *head = &known->head;
+    struct im_feed_page p = { .history = known->history };
+
+    if (!known->loaded || !known->history || !head->on || !read_cursor_of(c, &p.cursor) ||
+        p.cursor.history != known->history || p.cursor.epoch != known->epoch ||
+        p.cursor.stage != IM_FEED_FOLLOWING || p.cursor.position < head->floor ||
+        p.cursor.position < head->last - known->unsearchable || p.cursor.position > head->last)
+        return false;
+    p.cursor.position = head->last;
+    c->code = read_answer(&p, head->last, c);
+    return true;
+}
+
 enum wk_call_result im_feed_searchable_handle(struct im *im, struct wk_call *c)
 {
     struct im_slot *is = im_slot_of(wk_cluster_slot(im->opt.cluster, c->slot));
@@ -158,10 +198,13 @@ enum wk_call_result im_feed_searchable_handle(struct im *im, struct wk_call *c)
         c->code = WKIM_ENOTFOUND;
         return WK_CALL_DONE;
     }
+    if (read_nothing_new(&is->changes, c))
+        return WK_CALL_DONE;
+    is->changes.checking = c;
     /* The changes between these positions need not be read. */
     c->number[0] = is->changes.head.last - is->changes.unsearchable;
     c->number[1] = is->changes.head.last;
-    return im_read_slowly(is, c, read_replica, NULL);
+    return im_read_slowly(is, c, read_replica, read_replica_done);
 }
 
 int im_feed_copy_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd)

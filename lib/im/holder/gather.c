@@ -193,8 +193,9 @@ static void gather_look(struct wk_timer *t)
     struct wk_shard *s = wk_slot_shard(is->slot);
     struct wk_list *it, *tmp;
 
+    /* All slots of the shard look at the same time, in one wake-up. */
     if (!is->holders_known || !wk_list_empty(&is->holders))
-        (void)wk_timer_arm(&s->timers, t, s->now_ms + LOOK_MS);
+        (void)wk_timer_arm(&s->timers, t, (s->now_ms / LOOK_MS + 1) * LOOK_MS);
     if (!is->holders_known)
         im_holders_read(is);
     WK_LIST_EACH(it, tmp, &is->holders)

@@ -5,6 +5,23 @@
 #include "store/fork.h"
 #include "store/write_queue.h"
 
+struct opening {
+    struct wk_store *store;
+    const struct wk_store_options *opt;
+    struct wkim_error *err;
+    int rc;
+};
+
+/* The threads that RocksDB starts inherit this one's name and blocked signals. */
+static void *open_rocks(void *arg)
+{
+    struct opening *o = arg;
+
+    (void)pthread_setname_np(pthread_self(), "wk-rocksdb");
+    o->rc = wk_rocks_open(o->store, o->store->dir, o->opt, o->err);
+    return NULL;
+}
+
 static int open_folder(struct wk_store *s, const char *dir, const struct wk_store_options *opt,
                        struct wkim_error *err)
 {
@@ -22,10 +39,12 @@ static int open_folder(struct wk_store *s, const char *dir, const struct wk_stor
     if (rc != WKIM_OK)
         return rc;
     wk_fork_watch();
-    const sigset_t signals = wk_signals_block();
-    rc = wk_rocks_open(s, dir, opt, err);
-    wk_signals_restore(&signals);
-    return rc;
+    struct opening opening = { .store = s, .opt = opt, .err = err };
+    pthread_t thread;
+    if (wk_thread_create(&thread, NULL, open_rocks, &opening) != 0)
+        return wk_fail(err, WKIM_EAGAIN, "store %s: cannot start a thread", dir);
+    pthread_join(thread, NULL);
+    return opening.rc;
 }
 
 int wk_store_open(struct wk_store **out, const char *dir, const struct wk_store_options *opt,

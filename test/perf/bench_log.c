@@ -76,7 +76,7 @@ static void run(const char *dir, unsigned groups, unsigned batch, bool sync, dou
     struct wk_wal_writer_options opt = {
         .log = {.segment_bytes = 64u << 20, .cache_bytes = 32u << 20},
         .sync = sync,
-        .round_end = on_round,
+        .reports_end = on_round,
         .user = &b};
     struct slot *slots = calloc(groups * WINDOW, sizeof(*slots));
     uint64_t *next = calloc(groups, sizeof(*next)), done = 0;

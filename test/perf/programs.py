@@ -137,9 +137,9 @@ class Node(Program):
             time.sleep(0.02)
         raise Failed("%s does not get ready:\n%s" % (self.process.args[0], read(self.log)[-2000:]))
 
-    def metric(self, name):
+    def metric(self, name, token=""):
         """The sum over its labels."""
-        lines = Api(self.manager).request("GET", "/metrics").decode().splitlines()
+        lines = Api(self.manager, token).request("GET", "/metrics").decode().splitlines()
         values = [float(line.split()[-1]) for line in lines if line.startswith((name + " ", name + "{"))]
         if not values:
             raise Failed("/metrics has no " + name)

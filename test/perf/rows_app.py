@@ -16,6 +16,7 @@ from typing import Any
 
 from app_cluster import (GROUP_SIZES, OVERLAP_S, PEERS, SEARCH, AppCluster, T, in_parallel, message, payload, post_all,
                          registration, words)
+from counts import Counts
 from device import Device, Times, Unavailable, channel_of
 from growth import settle
 from loads import servers
@@ -165,12 +166,13 @@ class App:
             device.disconnect()
         await self.settle()
         self.times.clear()
+        counts = Counts(self.cluster.nodes, self.cluster.token)
         began, cpu, own = time.monotonic(), server.cpu_s(), time.process_time()
         await self.sessions(self.devices[online:], sessions)
         figures["client_cores"] = (time.process_time() - own) / (time.monotonic() - began)
         await asyncio.to_thread(settle, self.cluster.nodes[0])  # the last webhooks and notifications
         each_s = (server.cpu_s() - cpu) / sessions
-        figures = {"us_each": 1e6 * each_s, "users_per_core": SESSION_EVERY_S / each_s, **figures}
+        figures = {"us_each": 1e6 * each_s, "users_per_core": SESSION_EVERY_S / each_s, **counts.per(sessions), **figures}
         figures |= {f"{kind}_p99_ms": sorted(ms)[math.ceil(0.99 * len(ms)) - 1] for kind, ms in sorted(self.times.items())}
         return figures | await self.failover()
 
@@ -270,7 +272,8 @@ def badges(run: Run) -> Figures:
 RECONNECT = "login, list and total with 200 conversations and nothing new"
 ROWS = {
     "app": Row("a whole app on three nodes, then kill -9 of one", whole_app,
-               targets={"us_each": "<= 1.1", "badge_percent": "build 100"}),
+               targets={"us_each": "<= 0.33", "raft_each": "build 200", "syncs_each": "build 32",
+                        "rows_read_each": "build 500", "wake_ups_each": "build 450", "badge_percent": "build 100"}),
     "reconnect": Row(RECONNECT, functools.partial(reconnects, nodes=1), targets={"us_each": "<= 1.1"}),
     "reconnect-cluster": Row("three nodes, " + RECONNECT, functools.partial(reconnects, nodes=3),
                              targets={"us_each": "<= 1.1"}),

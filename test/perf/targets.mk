@@ -18,6 +18,10 @@ perf: server load $(PERF_BASELINE) ## speed as ratios to release e7f753c0, Redis
 	$(call install_deps,$(DEPS_PERF) nats-server)
 	@WKIM_BUILD=$(B) sh test/perf/run.sh --baseline $(PERF_BASELINE) $(ARGS)
 
+.PHONY: perf-features
+perf-features: server ## what each optional feature adds to the cost of a message (ARGS="--nodes 3 search")
+	@WKIM_BUILD=$(B) sh test/network.sh python3 test/perf/features.py $(ARGS)
+
 .PHONY: perf-growth
 perf-growth: server load ## one node with 100,000 and 1 million channels, and with 1 and 10 million messages (ARGS)
 	@WKIM_BUILD=$(B) python3 test/perf/growth.py $(ARGS)

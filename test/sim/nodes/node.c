@@ -109,6 +109,7 @@ void node_stop(struct node *n)
     n->stop_step = 0;
     n->step_until_us = n->world->time.now_us + STEP_US;
     im_keep_stop(n->im);
+    wk_cluster_end_rides(n->host.cluster);
     wk_sim_arm(&n->world->time, &n->stop, 1);
 }
 
@@ -222,6 +223,7 @@ static int make_cluster(struct node *n)
                                     .log_segment_bytes = segment,
                                     .log_bytes_max = segment * (2 + draw(&n->host.rng, 6)),
                                     .reserve_bytes = 1000,
+                                    .ride_ms = WK_RIDE_MS,
                                     .data_dir = n->host.dir,
                                     .space = wk_sim_host_space,
                                     .sync = true,

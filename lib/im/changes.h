@@ -38,7 +38,7 @@ struct im_feed_head {
 
 struct im_changes {
     struct im_feed_head head;
-    uint64_t unsearchable; /* so many of the latest changes do not concern a search index */
+    uint64_t unsearchable;   /* so many of the latest changes do not concern a search index */
     uint64_t epoch, history; /* of a cursor that a reader has found valid; history 0: none yet */
     const struct wk_call *checking; /* the read that may set these two */
     bool loaded, dirty;

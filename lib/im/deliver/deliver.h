@@ -44,8 +44,6 @@ enum wk_call_result im_push_handle(struct im *im, struct wk_call *c);
 /* kept.c: with other nodes, what the next leader has to deliver again */
 void im_kept_add(struct im_slot *is, uint64_t id, struct wk_blob *blob);           /* in apply */
 void im_kept_announce(struct im_slot *is, uint64_t id, const struct wk_record *r); /* on_stored */
-/* Whether an IM_DELIVERED with this id would spare the next leader anything. */
-bool im_kept_is_progress(const struct im_slot *is, uint64_t id);
 int im_delivered_apply(struct im_slot *is, struct wk_txn *txn, const struct im_command *cmd);
 void im_kept_before_change(struct im_slot *is, wkim_slice change); /* an IM_LIST_CHANGE, in apply */
 void im_kept_before_members(struct im_slot *is, struct wk_channel_key key); /* any other change */

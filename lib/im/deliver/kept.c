@@ -6,18 +6,10 @@
  * announced.  What a replica does not remember, because it has just started or there were too many,
  * cannot be delivered again: then clients that may lack it are closed, and sync. */
 #include "im/deliver/current.h"
+#include "im/deliver/window.h"
 #include "im/cutoff.h"
 #include "base/hash.h"
 #include "im/channel/channel.h"
-
-struct kept {
-    struct wk_list link;   /* im_slot.kept */
-    uint64_t id;
-    struct wk_blob *blob;  /* of im_send_encode, with the number of the message */
-    uint64_t channel;      /* kept_channel_sum; 0: nobody has asked yet */
-    struct im_members *members; /* counted: the subscribers at its time; NULL: they are the same */
-    size_t members_bytes;  /* what holding them costs, with one of the messages that share them */
-};
 
 static size_t kept_size(const struct kept *k)
 {
@@ -176,13 +168,6 @@ int im_delivered_apply(struct im_slot *is, struct wk_txn *txn, const struct im_c
         is->delivered = id;
     kept_forget(is, id);
     return WKIM_OK;
-}
-
-bool im_kept_is_progress(const struct im_slot *is, uint64_t id)
-{
-    return id > is->delivered &&
-           (is->kept_from > is->delivered || is->heard > is->announced ||
-            wk_list_empty(&is->kept) || WK_CONTAINER(is->kept.next, struct kept, link)->id <= id);
 }
 
 static int kept_read_delivered(struct im_slot *is)

@@ -499,6 +499,14 @@ bool im_window_save(struct im_slot *is)
     return false;
 }
 
+/* Whether an IM_DELIVERED with this id would spare the next leader anything. */
+static bool window_is_progress(const struct im_slot *is, uint64_t id)
+{
+    return id > is->delivered &&
+           (is->kept_from > is->delivered || is->heard > is->announced ||
+            wk_list_empty(&is->kept) || WK_CONTAINER(is->kept.next, struct kept, link)->id <= id);
+}
+
 /* True: the slot has nothing left to settle or to put. */
 static bool window_progress(const struct im_window *w, struct im_slot *is)
 {
@@ -511,7 +519,7 @@ static bool window_progress(const struct im_window *w, struct im_slot *is)
         return false; /* the next leader would have to close clients, too */
     if (empty && is->delivered >= id)
         return true;
-    if (w->shard->now_ms < is->delivered_ms + DELIVERED_MS || !im_kept_is_progress(is, id))
+    if (w->shard->now_ms < is->delivered_ms + DELIVERED_MS || !window_is_progress(is, id))
         return false;
     is->delivered_ms = w->shard->now_ms;
     window_put_delivered(is, id, is->delivered >= is->awaited);

@@ -2,7 +2,7 @@
 #include "im/feed/internal.h"
 #include <inttypes.h>
 
-#define ROWS_MAX 10000 /* read for one page */
+#define ROWS_MAX 10000    /* read for one page */
 #define CURSOR_IS_VALID 1 /* the stage of a call */
 
 static const char *read_bool(bool value)

@@ -17,7 +17,9 @@ static struct wk_slot *slot_at(unsigned node, uint32_t slot)
 
 static int start(void **state)
 {
-    const struct cl_options o = { .shards = 2, .slots = 4, .machine = &machine, .prepare = prepare };
+    const struct cl_options o = {
+        .shards = 2, .slots = 4, .machine = &machine, .prepare = prepare
+    };
     (void)state;
 
     nodes_new(&n, 3, &o, 1);
